@@ -126,6 +126,8 @@ debian_python() {
 install_apps() {
   local python=$tools/python-apps ruby=$tools/ruby-sidekiq/root/usr queues
   npm_tool bull@4.16.5 bee-queue@2.0.0 node-resque@9.7.1 rsmq@0.12.4 bottleneck@2.19.5 && queues=$NODE_PATH && install_node_apps || return 1
+  queues+=:$NODE_PATH
+  install_search_apps || return 1
   NODE_PATH+=:$queues
   debian_python python3-channels-redis channels-python && debian_python python3-django-cacheops cacheops-python || return 1
   [ -x "$python/bin/python3" ] || conda_install "$python" celery=5.6 rq=2.4 django=6.0 redis-py=7.4 || return 1
@@ -138,6 +140,14 @@ install_apps() {
     "$(printf '%s:' "$ruby"/lib/{,*/}ruby/{vendor_ruby,vendor_ruby/[0-9]*,[0-9]*})" \
     "$(printf '%s:' "$ruby"/share/rubygems-integration/* "$ruby"/lib/ruby/gems/*)" "$ruby/bin" >"$ruby/bin/sidekiq-ruby"
   chmod +x "$ruby/bin/sidekiq-ruby"
+}
+
+# install_search_apps provides the libraries that use search indexes.
+install_search_apps() {
+  local python=$tools/python-redisvl
+  npm_tool redis-om@0.4.7 redis@4.7 @langchain/core@1 @langchain/redis@1.1 @langchain/langgraph-checkpoint-redis@1 || return 1
+  [ -x "$python/bin/python3" ] || conda_install "$python" redisvl=0.16 || return 1
+  mkdir -p "$python/wrapper" && ln -sf ../bin/python3 "$python/wrapper/redisvl-python" && PATH=$python/wrapper:$PATH
 }
 
 # commit_of VERSION

@@ -5,8 +5,8 @@ import "github.com/sextantdb/sextant/store/slot"
 // Observer maintains state that derives from the keyspace, such as an index. It learns of every change, whether a command, expiry,
 // eviction, a load or a migration makes it. Access times and the bookkeeping of stream consumer groups are not changes.
 //
-// The store calls it with the affected stripes held, so calls for different stripes are concurrent. It must not block or use the
-// store. Its arguments are valid only during the call.
+// The store calls it with the affected stripes held, so calls for different stripes are concurrent. It must not use the store, and
+// may wait only briefly, for a goroutine that takes no stripe. Its arguments are valid only during the call.
 //
 // Database numbers from Store.Databases on belong to the shadow, which a full sync fills and then swaps in.
 type Observer interface {
@@ -27,14 +27,24 @@ func (s *Store) Observe(o Observer) {
 	var t Txn
 	t.BeginAll(s, 0)
 	defer t.End()
+	t.Observe(o)
+}
+
+// Observe is Store.Observe within a transaction. REQUIRES: BeginAll.
+func (t *Txn) Observe(o Observer) {
+	s := t.s
 	if s.observer.Swap(nil) != nil {
 		s.NoteTouched(-1)
 	}
 	if o != nil {
 		s.observer.Store(&o)
 		s.NoteTouched(1)
+		t.touch = true
 	}
 }
+
+// CountChange counts a change of state that is saved with the keys, so that it is journaled and reaches a save point.
+func (t *Txn) CountChange() { t.dirty++ }
 
 // ReportKeys brings the observer up to date within a transaction or a script. A command calls it before it reads derived state.
 func (t *Txn) ReportKeys() { t.reportKeys() }

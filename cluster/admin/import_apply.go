@@ -121,6 +121,9 @@ func (f *follower) translate(ctx context.Context, argv []string) (replay.Effect,
 		}
 		f.db = db
 	}
+	if f.followIndexes(argv) {
+		return replay.Effect{}, nil
+	}
 	effect, err := f.table.Translate(f.db, argv)
 	if err != nil {
 		return effect, Errorf("", "%s: %v", f.status.Addr, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/follow"
 	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 )
 
 const (
@@ -44,6 +45,7 @@ type follower struct {
 	fullSyncs    int             // since the follower last caught up
 	exceptions   replay.Exceptions
 	vectors      vectorSets
+	indexes      catalog.Catalog // of the source shard
 	altered      alteredKeys
 	differed     map[replay.Key]bool // keys that an earlier verification repaired
 	copyOnly     map[replay.Key]bool // keys on which commands are no longer replayed; see repair

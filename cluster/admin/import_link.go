@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/internal/follow"
 	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
@@ -100,7 +101,7 @@ func (f *follower) Reset(ctx context.Context, at follow.Position) error {
 // Load implements follow.Consumer.
 func (f *follower) Load(ctx context.Context, body io.Reader) error {
 	modules := map[string]int64{}
-	rec := new(rdb.Record)
+	rec, hasIndexes := new(rdb.Record), false
 	file := rdb.NewReader(body, rdb.ReaderOptions{Databases: math.MaxInt32, SkipModuleKeys: f.source.opts.SkipModuleKeys, SkippedModule: archive.CountModules(modules)})
 	for rec.Kind != rdb.KindEnd {
 		err := file.Next(rec)
@@ -112,6 +113,11 @@ func (f *follower) Load(ctx context.Context, body io.Reader) error {
 			return Errorf("Change or delete it on the source.", "key %q in database %d of %s cannot be copied: %v", rec.Key, rec.DB, f.status.Addr, corrupt)
 		case err != nil:
 			return fmt.Errorf("reading the snapshot: %w", err)
+		case rec.Kind == rdb.KindAux && string(rec.Key) == rdb.AuxMigration:
+			f.setIndexes(catalog.InMetadata(rec.Text))
+			hasIndexes = true
+		case rec.Kind == rdb.KindEnd && !hasIndexes:
+			f.setIndexes(catalog.Catalog{}, nil)
 		case rec.Kind != rdb.KindKey:
 		case f.source.slots.Has(slot.Of(rec.Key)): // clients cannot see any other key
 			if err := f.target.checkDatabase(ctx, rec.DB); err != nil {

@@ -82,6 +82,12 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
 	}
 	plan.stepf(">>> Load %d keys and %d function libraries from %s into the cluster of %s.", info.Keys, info.Libraries, path, addr)
+	if n := contents.Indexes.Len(); n > 0 {
+		plan.stepf(">>> Create or replace %d search indexes.", n)
+	}
+	if contents.SkippedIndexes != nil {
+		plan.warnf("skipped %v", contents.SkippedIndexes)
+	}
 	if len(state.items) > 0 {
 		plan.stepf(">>> Restore %s.", describeItems(state.items))
 	}
@@ -137,6 +143,9 @@ func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *a
 	var result Restored
 	done := change{}
 	err := restoreLibraries(ctx, c, contents, o.Flush) // first, because a node may reject one
+	if err == nil {
+		err = c.setSearchIndexes(ctx, contents.Indexes, o.Flush)
+	}
 	if err == nil {
 		var l restorer
 		result, err = s.restoreKeys(ctx, c, contents, groups, o.Flush, &l)

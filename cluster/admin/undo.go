@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -31,6 +32,7 @@ type undo struct {
 	dir       string                       // "" if the cluster had no keys
 	saved     *archive.Contents            // the backup in dir
 	libraries map[string]map[string]string // of each primary, by id
+	indexes   *catalog.Catalog             // nil if unknown
 	evicted   int64                        // the primaries' evicted_keys
 }
 
@@ -116,6 +118,9 @@ func (s *session) saveUndo(ctx context.Context, c *cluster, o LoadOptions, keys 
 			return nil, err
 		}
 	}
+	if u.indexes, err = c.searchIndexes(ctx); err != nil {
+		return nil, err
+	}
 	if keys == 0 {
 		return u, nil
 	}
@@ -173,6 +178,10 @@ func (u *undo) rollBack(ctx context.Context, done change) (advice string) {
 
 func (u *undo) revert(ctx context.Context, done change) error {
 	c, err := u.session.awaitPrimaries(ctx, u.cluster)
+	var indexErr error
+	if err == nil && u.indexes != nil { // first, because new indexes take memory that the old keys may need
+		indexErr = c.setSearchIndexes(ctx, *u.indexes, true)
+	}
 	switch {
 	case err != nil:
 	case done.flushed:
@@ -184,7 +193,7 @@ func (u *undo) revert(ctx context.Context, done change) error {
 		return err
 	}
 	nodes, rs := c.primaries()
-	return onAll(rs, func(i int, r *remote) error {
+	err = onAll(rs, func(i int, r *remote) error {
 		if libraries := u.librariesOf(nodes[i].ID); libraries != nil {
 			if err := setLibraries(ctx, r, libraries); err != nil {
 				return err
@@ -192,6 +201,7 @@ func (u *undo) revert(ctx context.Context, done change) error {
 		}
 		return awaitReplicas(ctx, r)
 	})
+	return errors.Join(err, indexErr)
 }
 
 func (u *undo) revertAll(ctx context.Context, c *cluster) error {

@@ -259,3 +259,15 @@ func (l *Ledger) writeLocked(r *record, withhold command.Targets) {
 	e.Append(0, rdb.MigrationCommand(r.encode())...)
 	l.journal(&e)
 }
+
+// UnconfirmedIn returns the unconfirmed keys of a slot in one database.
+func (l *Ledger) UnconfirmedIn(db int, s slot.Slot) (names [][]byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key := range l.keys[s] {
+		if key.db == db {
+			names = append(names, []byte(key.name))
+		}
+	}
+	return names
+}

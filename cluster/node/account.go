@@ -12,7 +12,7 @@ func (n *Node) liveBytes() int64 { return n.liveHeapBytes() + n.store.ExcessSlac
 
 // liveHeapBytes is the part of liveBytes that is on the Go heap.
 func (n *Node) liveHeapBytes() int64 {
-	return n.srv.ClientBytes() + n.channels.Bytes() + n.disp.Tracking().Bytes() + n.scripts.CacheBytes()
+	return n.srv.ClientBytes() + n.channels.Bytes() + n.disp.Tracking().Bytes() + n.scripts.CacheBytes() + n.search.Bytes()
 }
 
 // slowOverhead returns the rest of the overhead, which takes locks to read.

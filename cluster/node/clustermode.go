@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/internal/identity"
 	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
+	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/internal/txn/service"
@@ -40,6 +41,7 @@ type clusterDeps struct {
 	pulse   *pulse
 	store   *store.Store
 	scripts *lua.Engine
+	search  *search.Service
 	repl    *repl.Engine
 	commits *commit.Tracker
 	shard   *shardDriver
@@ -112,7 +114,8 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	if a.Agent, err = agent.Open(c.agentOptions()); err != nil { // last, because it passes the first view to the components
 		return nil, err
 	}
-	gather.Register(c.endpoint, a.View, c.strict)
+	c.joinSearch()
+	gather.Register(c.endpoint, a.View, c.strict, c.search.DropAll)
 	c.shared.handle(c.endpoint)
 	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census}
 	c.endpoint.HandleCrossSlot(crossSlot.serve)
@@ -147,7 +150,7 @@ func (c *clusterMode) parts() modeParts {
 	return modeParts{
 		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace, r.census}, keyspace: r.keyspace,
 		tickets:  c.tickets,
-		metadata: newMetadata(c.transfers, c.crossShard, c.groups),
+		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.search),
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},

@@ -49,6 +49,7 @@ func (c *clusterMode) takeView(v *topology.View) {
 	}
 	c.commits.SetQuorum(commit.OwnQuorum(v)) // the replicas that could succeed this node in async mode
 	c.agent.nextView.Store(v)
+	c.search.ViewChanged(v)
 	c.shared.viewChanged()
 }
 

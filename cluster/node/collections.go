@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"sync"
 
+	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -37,7 +38,8 @@ type collections struct {
 
 	stream streams.Options
 	pub    pubsub.Deps
-	mover  *migrate.Mover // nil in a table that is only read
+	mover  *migrate.Mover  // nil in a table that is only read
+	search *search.Service // likewise
 }
 
 func (c collections) commands() [][]command.Command {
@@ -54,6 +56,7 @@ func (c collections) commands() [][]command.Command {
 		sorting.Commands(c.sort),
 		streams.Commands(c.stream),
 		admin.ConfiguredModules(c.filters, c.filtersIgnored),
+		search.Commands(c.search),
 		pubsub.Commands(c.pub),
 		migrate.Commands(c.mover),
 	}
@@ -61,8 +64,8 @@ func (c collections) commands() [][]command.Command {
 
 func (n *Node) collections(p modeParts) collections {
 	return collections{
-		mover: n.mover,
-		hash:  hash.Options{Limits: n.limits, Rand: rand.Uint64},
+		mover: n.mover, search: n.search,
+		hash: hash.Options{Limits: n.limits, Rand: rand.Uint64},
 		set: sets.Options{
 			Limits: n.limits, Rand: rand.Uint64,
 			LazyServerDel: func() bool { return n.cfg.Now().LazyfreeLazyServerDel },

@@ -36,6 +36,7 @@ func (n *Node) registerInfo() {
 	}
 	cluster := n.info.Register(&n.stats)
 	n.registerWorkload()
+	n.search.Register(n.stats.Section("search", "Search", stat.Everything))
 	n.mode.register(&n.stats, cluster)
 	n.registerHealth(n.healthFields)
 }

@@ -3,14 +3,20 @@ package node
 import (
 	"github.com/sextantdb/sextant/cluster/internal/keygroup"
 	"github.com/sextantdb/sextant/cluster/internal/metadata"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 )
 
 // newMetadata lists the sections of a shard's replicated metadata.
-func newMetadata(transfers *transfer.Engine, transactions *service.Service, groups metadata.Section) *metadata.Set {
+func newMetadata(transfers *transfer.Engine, transactions *service.Service, groups, indexes metadata.Section) *metadata.Set {
 	return metadata.New(transfers,
 		metadata.Named{Name: service.SectionName, Section: transactions}, // release 0.3.0 reads it only as the first member
 		metadata.Named{Name: keygroup.SectionName, Section: groups},
+		metadata.Named{Name: catalog.SectionName, Section: indexes},
 	)
+}
+
+func standaloneMetadata(indexes metadata.Section) *metadata.Set {
+	return metadata.New(noMetadata{}, metadata.Named{Name: catalog.SectionName, Section: indexes})
 }

@@ -8,7 +8,7 @@ type shardMetadata interface {
 	Clear()
 }
 
-// noMetadata lets a standalone node load the files of a cluster member, whose records it ignores.
+// noMetadata lets a standalone node load the files of a cluster member, whose migration state it ignores.
 type noMetadata struct{}
 
 func (noMetadata) Apply([]byte, bool) error { return nil }

@@ -98,10 +98,13 @@ type requestPath struct {
 }
 
 // standalone is the mode of a node without a cluster.
-type standalone struct{ channels *channel.Registry }
+type standalone struct {
+	channels *channel.Registry
+	metadata shardMetadata
+}
 
 func (s standalone) parts() modeParts {
-	return modeParts{channels: s.channels, metadata: noMetadata{}, singleShard: func() bool { return false }}
+	return modeParts{channels: s.channels, metadata: s.metadata, singleShard: func() bool { return false }}
 }
 
 func (standalone) perform(t shard.Task) {

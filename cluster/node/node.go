@@ -18,6 +18,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
@@ -63,6 +64,7 @@ type Node struct {
 	console   *console.Console // nil: http-port is 0
 	mover     *migrate.Mover
 	migration migration
+	search    *search.Service
 	units     *dispatch.Units // of mover
 	quit      chan struct{}   // closed when the node stops
 	over      chan int        // takes the exit code once
@@ -127,7 +129,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		}
 		v = cfg.Now()
 	}
-	n.mode, n.strict = standalone{channel.New(nil)}, isStrict(v)
+	n.mode, n.strict = standalone{}, isStrict(v)
 	n.begin(cfg, log)
 	defer func() {
 		if err != nil {
@@ -166,12 +168,15 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
 	n.shard = newShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
+	n.search = newSearch(n)
 	if v.ClusterEnabled {
 		cluster, err := newClusterMode(n.clusterDeps(v, savedShared))
 		if err != nil {
 			return nil, err
 		}
 		n.mode = cluster
+	} else {
+		n.mode = standalone{channel.New(nil), standaloneMetadata(n.search)}
 	}
 	parts := n.mode.parts()
 	n.channels, n.migration.metadata, n.workload.View = parts.channels, parts.metadata, parts.view
@@ -198,7 +203,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		return nil, err
 	}
 	n.loadACL = parts.loadACL // only for ACL LOAD: attach has applied the shared users to the first load
-	n.reportFindings(parts.findings...)
+	n.reportFindings(append(parts.findings, n.search.Findings)...)
 	n.registerInfo()
 	n.bindConfig()
 	if err := n.openConsole(v, parts); err != nil {
@@ -214,7 +219,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 func (n *Node) clusterDeps(v *Values, savedShared savedSharedState) clusterDeps {
 	return clusterDeps{
 		env: env{cfg: n.cfg, log: n.log, spawn: n.goes, quit: n.quit},
-		tls: n.tls, acl: n.acl, pulse: &n.pulse, store: n.store, scripts: n.scripts,
+		tls: n.tls, acl: n.acl, pulse: &n.pulse, store: n.store, scripts: n.scripts, search: n.search,
 		repl: n.repl, commits: n.commits, shard: n.shard, markers: n.markers, files: newDataFiles(n),
 		savedShared: savedShared, recovery: n.boot.Recovery, dataPresent: n.files.HasData(),
 		newScripts: n.newScripts, enforceACL: func(change acl.Change) { n.enforce(nil, change) },
@@ -344,6 +349,7 @@ func (n *Node) Start() error {
 		return fmt.Errorf("*** FATAL AOF MANIFEST FILE ERROR *** %w", err)
 	}
 	n.shard.enforce(n.admit)
+	n.search.Start()
 	n.mode.beforeServing()
 	n.srv.Start()
 	beat := n.pulse.hear()
@@ -512,6 +518,9 @@ func (n *Node) release() {
 	if n.srv != nil {
 		n.mode.drain(n.ending.drain, time.Duration(n.ending.patience.Load()))
 		n.stopServer()
+	}
+	if n.search != nil {
+		n.search.Close()
 	}
 	n.mode.closeRequests()
 	if n.mover != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
+	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
@@ -41,6 +42,7 @@ type sharedState struct {
 	links   pubLinks
 	filling func() bool
 	groups  *keygroups.Service
+	search  *search.Service
 
 	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach
@@ -154,7 +156,7 @@ func (s *sharedState) Apply(r shared.Register) error {
 		s.cluster = r.Cluster
 		s.overlay.Forget()
 	}
-	return cmp.Or(s.groups.Accepted(r.State), s.overlay.Apply(r.State))
+	return cmp.Or(s.groups.Accepted(r.State), s.overlay.Apply(r.State), s.search.Accepted(r.State))
 }
 
 func (s *sharedState) Changed(old, now shared.Status) {

@@ -67,6 +67,11 @@ var applications = []application{
 	nodeApplication("node-resque", "resque", popped),
 	nodeApplication("rsmq", "rsmq", atLeastOnce),
 	nodeApplication("bottleneck", "bottleneck", broadcast),
+	{"redisvl", "", stored, []string{"redisvl-python", "-c", "import redisvl"}, []string{"redisvl-python", "redisvl_app.py", "produce"},
+		[]string{"redisvl-python", "redisvl_app.py", "work"}},
+	nodeApplication("redis-om", "", stored),
+	searchApplication("langchain", "@langchain/redis"),
+	searchApplication("langgraph", "@langchain/langgraph-checkpoint-redis"),
 	{"socketio", "", broadcast, []string{"node", "-e", `require.resolve("socket.io")`}, []string{"node", "socketio_app.cjs", "produce"},
 		[]string{"node", "socketio_app.cjs", "work"}},
 }
@@ -74,6 +79,12 @@ var applications = []application{
 func nodeApplication(name, preset string, d delivery) application {
 	file := name + "_app.cjs"
 	return application{name, preset, d, []string{"node", "-e", `require.resolve("` + name + `")`}, []string{"node", file, "produce"}, []string{"node", file, "work"}}
+}
+
+func searchApplication(name, library string) application {
+	app := nodeApplication(name, "", stored)
+	app.installed = nodeApplication(library, "", stored).installed
+	return app
 }
 
 // debianApplication runs on the Python that install_apps provides for it.

@@ -16,6 +16,7 @@ func TestClientsCanProbeForModules(t *testing.T) {
 	require.Contains(t, n.Must("INFO", "modules"), "module:name=ReJSON,ver=80800,")
 	require.Contains(t, n.Must("COMMAND", "LIST", "FILTERBY", "MODULE", "ReJSON"), "json.set")
 	require.Contains(t, n.Must("ACL", "CAT", "json"), "json.set")
-	require.Regexp(t, `ERR unknown command 'FT.SEARCH'.* does not support search`, n.Do("FT.SEARCH", "index", "*"))
+	require.Contains(t, n.Must("MODULE", "LIST"), "name search ver 80000")
+	require.Regexp(t, `ERR unknown command 'FT.EXPLAIN'.* does not support this search command`, n.Do("FT.EXPLAIN", "index", "*"))
 	require.Regexp(t, `ERR unknown command 'ts.add'.* does not support time series`, n.Do("ts.add", "key", "*", "1"))
 }

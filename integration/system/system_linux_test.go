@@ -38,6 +38,9 @@ func TestSeeds(t *testing.T) {
 			if w.release != "" {
 				upgrade(w, fork(r))
 			}
+			if seed%2 == 0 { // an index makes replicas apply their stream serially, so half of the seeds have none
+				w.startSearch(rand.New(rand.NewPCG(seed, 1)))
+			}
 			for range *rounds {
 				playRound(w, r)
 				w.endRound()
@@ -61,6 +64,7 @@ func playRound(w *world, r *rand.Rand) {
 		if r.IntN(2) == 0 {
 			w.judgeService()
 		}
+		w.probeSearch()
 		if len(open) > 0 {
 			w.wait(oneOf(r, 0, 0, 0.03, 0.1, 0.3, 0.5, 1.1, 1.5, 3.5))
 		}

@@ -34,6 +34,7 @@ type world struct {
 	traffic  traffic
 	stalls   *stallMeter
 	timeline []string
+	search   *searchModel // nil without an index
 }
 
 // round is the record since the cluster was last judged.

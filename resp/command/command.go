@@ -133,6 +133,7 @@ const (
 	List         Group = "list"
 	Pubsub       Group = "pubsub"
 	Scripting    Group = "scripting"
+	Search       Group = "search"
 	Sentinel     Group = "sentinel"
 	Server       Group = "server"
 	Set          Group = "set"
@@ -271,13 +272,14 @@ const (
 	CatCountMin
 	CatTopK
 	CatTDigest
+	CatSearch
 )
 
 // CategoryNames are the names ACL CAT prints, in bit order.
 var CategoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
-	"array", "json", "bloom", "cuckoo", "cms", "topk", "tdigest",
+	"array", "json", "bloom", "cuckoo", "cms", "topk", "tdigest", "search",
 }
 
 // Names lists the categories in the order of CategoryNames.

@@ -69,3 +69,11 @@ func (b *barrier) ThrottleWrites(on bool) {
 
 // Frozen reports whether s is among the slots of FreezeSlots.
 func (b *barrier) Frozen(s slot.Slot) bool { return b.throttles.Load().freezes(s) }
+
+// FrozenSlots returns the argument of FreezeSlots.
+func (b *barrier) FrozenSlots() (slots slot.Set) {
+	if t := b.throttles.Load(); t != nil {
+		slots = t.frozen
+	}
+	return slots
+}

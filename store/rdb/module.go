@@ -78,13 +78,18 @@ func (d *Decoder) readModule(at int64, v *Value) error {
 	}
 }
 
-// skipModuleAux skips an auxiliary record of a module, and reports it unless it is empty.
-func (r *Reader) skipModuleAux() error {
+// readModuleAux converts the definitions of search indexes to a metadata record. It skips any other auxiliary record of a module,
+// and reports it unless it is empty.
+func (r *Reader) readModuleAux(rec *Record) (found bool, err error) {
 	id, err := r.d.Len()
 	if err != nil {
-		return err
+		return false, err
 	}
-	return r.skipModule(ModuleData{Module: moduleName(id)})
+	data := ModuleData{Module: moduleName(id)}
+	if version := int(id & (1<<moduleVersionBits - 1)); data.Module == searchModule && version >= firstSearchVersion && version <= lastSearchVersion {
+		return r.readSearchIndexes(rec, version)
+	}
+	return false, r.skipModule(data)
 }
 
 // skipModule skips the items that follow a module's type id, and reports them. An auxiliary record starts with an integer that

@@ -213,7 +213,7 @@ func (r *Reader) Next(rec *Record) error {
 		case opFunctionOld:
 			return &UnsupportedError{Offset: at, Reason: "Pre-release function format not supported."}
 		case opModuleAux:
-			if err := r.skipModuleAux(); err != nil {
+			if found, err := r.readModuleAux(rec); found || err != nil {
 				return err
 			}
 			rec.Offset = d.Offset()

@@ -1,4 +1,4 @@
-// Slow commands and clients of all nodes.
+// Slow commands, clients and search indexes of all nodes.
 import {call, rowsOf} from './api.js';
 import {attempt, card, empty, failures, fill, h, table} from './dom.js';
 import * as fmt from './format.js';
@@ -63,5 +63,18 @@ export const clientsPage = signal => listPage({
     {title: 'Age', value: r => r.age, format: fmt.seconds, number: true},
     {title: 'Idle', value: r => r.idle, format: fmt.seconds, number: true},
     {title: 'Memory', value: r => r.memory, format: fmt.bytes, number: true},
+  ],
+}, signal);
+
+export const indexesPage = signal => listPage({
+  title: 'Search indexes', route: 'indexes', pick: data => data, total: data => data.length, sortBy: 'Memory',
+  whenEmpty: 'There is no search index that this user may read.',
+  columns: [
+    {title: 'Index', value: r => r.name, format: code},
+    {title: 'Node', value: r => r.node},
+    {title: 'Documents', value: r => r.documents, format: fmt.count, number: true},
+    {title: 'Memory', value: r => r.bytes, format: fmt.bytes, number: true},
+    {title: 'Built', value: r => r.percent, format: fmt.percent, number: true},
+    {title: 'Indexing failures', value: r => r.failures, format: fmt.count, number: true},
   ],
 }, signal);

@@ -1,5 +1,5 @@
 // The entry point: navigation, the header and the login form.
-import {clientsPage, slowlogPage} from './activity.js';
+import {clientsPage, indexesPage, slowlogPage} from './activity.js';
 import {call, poll} from './api.js';
 import {commandPage} from './command.js';
 import {attempt, badge, fill, h, notice, patch} from './dom.js';
@@ -22,6 +22,7 @@ const pages = [
   {id: 'command', title: 'Command line', render: commandPage, allowed: loggedIn},
   {id: 'hotkeys', title: 'Hot keys', render: hotKeysPage, allowed: loggedIn},
   {id: 'bigkeys', title: 'Big keys', render: bigKeysPage, allowed: loggedIn},
+  {id: 'indexes', title: 'Indexes', render: indexesPage, allowed: loggedIn},
   {id: 'slowlog', title: 'Slow commands', render: slowlogPage, allowed: loggedIn},
   {id: 'clients', title: 'Clients', render: clientsPage, allowed: loggedIn},
   {id: 'login', render: overviewPage, allowed: loggedIn},

@@ -20,11 +20,12 @@ const (
 	errMalformed   resp.Error = "ERR Another node sent an unexpected reply"
 )
 
-// Register adds the handlers to an endpoint. strict says that a failover loses no acknowledged write.
-func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool) {
+// Register adds the handlers to an endpoint. strict says that a failover loses no acknowledged write. flushed follows a flush of
+// database 0.
+func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool, flushed func(context.Context) error) {
 	all := handlers{
 		{Place: dist.AnyShard, Merge: dist.Same}:              onAnyShard,
-		{Place: dist.AllSlots, Merge: dist.Same}:              flush,
+		{Place: dist.AllSlots, Merge: dist.Same}:              afterFlush(flushed).flush,
 		{Place: dist.AllSlots, Merge: dist.Sum}:               dbSize,
 		{Place: dist.AllSlots, Merge: dist.Union}:             keys,
 		{Place: dist.AllSlots, Merge: dist.Random}:            randomKey,

@@ -96,10 +96,15 @@ func randomKey(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *r
 	return err
 }
 
-func flush(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+type afterFlush func(context.Context) error
+
+func (after afterFlush) flush(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	call := u.Call()
 	call.Dedicated = true
 	_, err := overAllSlots(ctx, c, call, 2)
+	if err == nil && (c.DB() == 0 || u.Commands[0].Cmd.FullName() == "FLUSHALL") {
+		err = after(ctx)
+	}
 	out.OK()
 	return err
 }

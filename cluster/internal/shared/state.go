@@ -26,7 +26,8 @@ const (
 	User    Kind = "user"
 	Library Kind = "library"
 	Setting Kind = "setting"
-	Shape   Kind = "shape" // see cluster/internal/shape
+	Shape   Kind = "shape"  // see cluster/internal/shape
+	Search  Kind = "search" // see cluster/internal/search/catalog
 )
 
 // Text is a string of arbitrary bytes, which JSON carries in base64.

@@ -27,4 +27,17 @@ async function produce(submit) {
 const url = process.env.REDIS_URL;
 const { hostname: host, port } = new URL(url);
 
-module.exports = { url, host, port, record, report, produce, sleep };
+// Runs an application with a search index. A job is accepted once a query has found it, and the worker finds it again.
+async function searchable({ store, find }) {
+  if (process.argv[2] === 'produce') {
+    await produce(async (job) => {
+      await store(job);
+      if (!(await find(job))) throw new Error(`job ${job} is not found`);
+    });
+  }
+  for (const job of fs.readFileSync(file('accepted'), 'utf8').trim().split('\n')) {
+    if (await find(Number(job))) record('done', job);
+  }
+}
+
+module.exports = { searchable, url, host, port, record, report, produce, sleep };

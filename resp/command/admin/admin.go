@@ -20,9 +20,11 @@ type Deps struct {
 	Table func() *command.Table
 	// Stats is what INFO prints; CONFIG RESETSTAT resets it (whatever else must be reset
 	// registers itself with Section.OnReset).
-	Stats    *stat.Registry
-	Config   Config
-	Saver    Saver
+	Stats  *stat.Registry
+	Config Config
+	Saver  Saver
+	// Flushed, if set, is called under all stripes after a command has flushed database 0.
+	Flushed  func()
 	Shutdown Shutdown
 	Debug    Debug
 	Memory   Memory

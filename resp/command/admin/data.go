@@ -50,6 +50,9 @@ func (f *family) flushAll(c *command.Ctx) {
 	}
 	save := f.Saver.Flushed() // first, because the flush can let a running save finish
 	c.Txn.FlushAll()
+	if f.Flushed != nil {
+		f.Flushed()
+	}
 	reply := replyOK
 	if save {
 		reply = f.saveEmpty()
@@ -95,6 +98,9 @@ func (f *family) flushDB(c *command.Ctx) {
 		return
 	}
 	c.Txn.FlushDB(c.Txn.DB())
+	if f.Flushed != nil && c.Txn.DB() == 0 {
+		f.Flushed()
+	}
 	flushed(c, lazy, replyOK)
 }
 

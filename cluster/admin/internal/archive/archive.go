@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/keygroup"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
@@ -44,6 +45,9 @@ type Contents struct {
 	KeyGroups *slot.Groups // the newest in any file
 	Conflicts []string     // libraries whose code differs between shards; the first shard's is kept
 	Unchecked []string     // files that have no checksum at all
+	// Indexes has the search indexes of all files, and SkippedIndexes names those that cannot be restored.
+	Indexes        catalog.Catalog
+	SkippedIndexes error
 	// Modules has an entry for each module type whose data is skipped, with its number of keys.
 	Modules map[string]int64
 	// Altered describes the keys whose values a restore changes.
@@ -117,6 +121,10 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 			case rec.Kind == rdb.KindFunction:
 				c.addLibrary(string(rec.Text))
 			case rec.Kind == rdb.KindAux && string(rec.Key) == rdb.AuxMigration:
+				indexes, skipped := catalog.InMetadata(rec.Text)
+				if c.Indexes = c.Indexes.With(indexes); skipped != nil {
+					c.SkippedIndexes = skipped
+				}
 				var state keygroup.State
 				if state, err = keygroup.InMetadata(rec.Text); err != nil {
 					return err

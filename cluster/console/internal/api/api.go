@@ -70,6 +70,7 @@ func New(b Backend, view func() *topology.View, history *timeline.Log) http.Hand
 	mux.Handle("POST /api/logout", route(s.logout))
 	mux.Handle("POST /api/stats", query(s.userOrGuest, pollTimeout, s.stats))
 	mux.Handle("POST /api/slots", query(s.userOrGuest, queryTimeout, s.slots))
+	mux.Handle("POST /api/indexes", query(s.user, queryTimeout, s.indexes))
 	mux.Handle("POST /api/slowlog", query(s.user, queryTimeout, s.slowlog))
 	mux.Handle("POST /api/clients", query(s.user, queryTimeout, s.clients))
 	mux.Handle("POST /api/hotkeys", query(s.user, queryTimeout, s.hotkeys))

@@ -140,7 +140,7 @@ func (d *Definition) parseOption(a *arguments) {
 		d.hints = append(d.hints, a.option)
 	case "INDEXALL":
 		a.choice("ENABLE", "DISABLE")
-	case "TEMPORARY", "PAYLOAD_FIELD":
+	case "TEMPORARY", "PAYLOAD_FIELD", "SYNONYMS":
 		a.fail(Unsupported(a.option))
 	default:
 		a.unknown()

@@ -230,3 +230,6 @@ func parsePoint(v []byte) (value.GeoPoint, bool) {
 	p := value.GeoPoint{Lon: lon, Lat: lat}
 	return p, okLon && okLat && p.Valid()
 }
+
+// Slot returns the argument of Extract.
+func (doc *Document) Slot() slot.Slot { return doc.slot }

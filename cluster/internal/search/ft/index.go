@@ -238,3 +238,6 @@ func (x *Index) removeLocked(p *part, doc int) {
 		x.startSegmentLocked()
 	}
 }
+
+// HasSlot reports whether a slot has documents. Only the writer may call it.
+func (x *Index) HasSlot(s slot.Slot) bool { return x.occupied.Has(s) }

@@ -52,6 +52,10 @@ type Scope struct {
 	Slots    *slot.Set // nil for all
 	Now      int64     // in Unix milliseconds, for expiry
 	Deadline time.Time // zero for none
+	// Done, if set, ends the query like the deadline when it is closed.
+	Done <-chan struct{}
+	// Admit, if set, is called once for each document in Slots, and excludes it by returning false. It may keep the key.
+	Admit func(key []byte) bool
 	// Single makes Run return each match separately, so that Merge can drop the second copy of a key that is migrating.
 	Single bool
 	// Load calls read under the key's lock if the key exists. No lock of the index is held meanwhile.
@@ -73,6 +77,11 @@ func (m *meter) spend(steps int) error {
 	if m.untilClock -= steps; m.untilClock < 0 {
 		if m.untilClock = 1 << 15; !m.Deadline.IsZero() && time.Now().After(m.Deadline) {
 			m.fail(ErrTimeout)
+		}
+		select {
+		case <-m.Done:
+			m.fail(ErrTimeout)
+		default:
 		}
 	}
 	return m.err

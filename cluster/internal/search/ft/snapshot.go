@@ -69,6 +69,11 @@ func (v *view) restrict(sc Scope, stale []hit) []hit {
 			exclude(doc, 0)
 		}
 	}
+	for doc := 0; sc.Admit != nil && doc < len(v.docs); doc++ {
+		if v.live.has(doc) && !sc.Admit(v.keys.at(doc)) {
+			exclude(doc, 0)
+		}
+	}
 	v.numbers[expiryColumn].between(1, float64(sc.Now-1), exclude)
 	v.numbers[staleColumn].between(1, float64(sc.Now-1), func(doc int, _ float64) {
 		if v.live.has(doc) && sc.Load != nil {

@@ -1,0 +1,22 @@
+package catalog
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func FuzzCommands(f *testing.F) {
+	f.Add([]byte("FT.CREATE a SCHEMA t TEXT;FT.ALIASADD b a;FT.ALTER b SCHEMA ADD n NUMERIC;_FT._DROPINDEXIFX b;FT._RESTORE [[]]"))
+	f.Fuzz(func(t *testing.T, script []byte) {
+		var c Catalog
+		for line := range bytes.SplitSeq(script, []byte(";")) {
+			argv := bytes.Split(line, []byte(" "))
+			c, _ = c.Apply(string(argv[0]), argv[1:])
+			decoded, err := Decode(c.Encode())
+			require.NoError(t, err)
+			require.Empty(t, c.CommandsTo(decoded))
+		}
+	})
+}

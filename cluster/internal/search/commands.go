@@ -1,0 +1,72 @@
+package search
+
+import (
+	"strings"
+
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
+)
+
+const shardCommand = "FT._SHARD"
+
+// Commands returns the FT commands. s is nil in a table that is only read.
+func Commands(s *Service) (all []command.Command) {
+	const (
+		read, write, grow = command.ReadOnly, command.Write, command.Write | command.DenyOOM
+		anyState          = command.Loading | command.Stale
+
+		matches     = "O(N) for N matching documents"
+		documents   = "O(N) for N documents"
+		definitions = "O(N) for N indexes"
+		scans       = "O(N) for N keys, in the background"
+	)
+	module := &command.Module{Name: "search", Version: 80000}
+	for _, e := range []struct {
+		names                            string // the second is the conditional form that Redis replicates
+		arity                            int
+		flags                            command.Flags
+		run                              func(*call) error
+		args, reply, complexity, summary string
+	}{
+		{"FT.CREATE FT._CREATEIFNX", -3, grow, (*call).create, "index definition...", "OK", scans, "Creates a search index."},
+		{"FT.ALTER FT._ALTERIFNX", -3, grow, (*call).define, "index change...", "OK", scans, "Adds fields to an index, and rebuilds it."},
+		{"FT.DROPINDEX FT._DROPINDEXIFX", -2, write, (*call).dropIndex, "index [DD]", "OK", documents, "Deletes an index, and with DD its documents."},
+		{"FT.DROP FT._DROPIFX", -2, write, (*call).dropLegacy, "index [KEEPDOCS]", "OK", documents, "Deletes an index and its documents."},
+		{"FT.ALIASADD FT._ALIASADDIFNX", 3, grow, (*call).define, "alias index", "OK", definitions, "Adds an alias of an index."},
+		{"FT.ALIASUPDATE", 3, grow, (*call).define, "alias index", "OK", definitions, "Adds an alias, or moves it to another index."},
+		{"FT.ALIASDEL FT._ALIASDELIFX", 2, write, (*call).define, "alias", "OK", definitions, "Deletes an alias."},
+		{"FT.SEARCH", -3, read, (*call).search, "index query [option...]", "any", matches, "Returns the documents that match a query."},
+		{"FT.AGGREGATE", -3, read, (*call).aggregate, "index query [step...]", "any", matches, "Groups, sorts and transforms the matches of a query."},
+		{"FT.CURSOR", -4, read, (*call).cursor, "(action=READ|DEL) index cursor:int [COUNT count:int]", "any", "O(N) for N rows", "Reads or deletes a cursor of FT.AGGREGATE."},
+		{"FT.INFO", 2, read, (*call).info, "index", "any", documents, "Returns the definition, size and progress of an index."},
+		{"FT.TAGVALS", 3, read, (*call).tagValues, "index field", "<bulk>", "O(N) for N tags", "Returns the distinct values of a tag field."},
+		{"FT._LIST", 1, read, (*call).list, "", "<bulk>", definitions, "Lists the indexes."},
+		{"FT._STATUS", 1, read, (*call).status, "", "[{'name': bulk, 'documents': int, 'bytes': int, 'failures': int, 'percent': int}...]", definitions,
+			"Returns the size and progress of this node's part of each index. Only in Sextant."},
+		{"FT._DUMP", 1, read, (*call).dump, "", "bulk", definitions, "Returns all definitions and aliases. Only in Sextant."},
+		{"FT._RESTORE", -2, write | command.Admin, (*call).define, "payload [FLUSH]", "OK", scans, "Adds or replaces definitions from FT._DUMP. Only in Sextant."},
+		{shardCommand, -3, read | anyState | command.Admin | command.NoScript, (*call).shard, "question argument...", "any", matches,
+			"Answers another node's query for some slots. Only in Sextant."},
+	} {
+		for i, name := range strings.Fields(e.names) {
+			c := command.Command{
+				Name: name, Since: "8.0.0", Group: command.Search, Module: module, Arity: e.arity, Flags: e.flags | command.WholeDB, ACL: command.CatSearch,
+				Args: e.args, Reply: e.reply, Run: s.handler(e.run), Dist: dist.Spec{Place: dist.Entry},
+				Doc: command.Doc{Summary: e.summary, Complexity: e.complexity, SysCmd: i > 0 || name == shardCommand},
+			}
+			if i > 0 {
+				c.Doc.Summary += " Succeeds if that is already done."
+			}
+			if e.flags&read != 0 {
+				c.Scope = command.ScopeKeyCount // it waits for prepared transactions as DBSIZE does, and needs no stripe to start
+			}
+			if s != nil && s.cluster != nil && name != shardCommand {
+				// The entry node uses none of its own data, so it may be a replica or be loading.
+				c.Refine = func(_ [][]byte, f command.Flags) command.Flags { return f&^(read|grow|command.WholeDB) | anyState }
+				c.Scope = command.ScopeAll
+			}
+			all = append(all, c)
+		}
+	}
+	return all
+}

@@ -1,0 +1,174 @@
+package search
+
+import (
+	"cmp"
+	"errors"
+	"hash/crc32"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+const (
+	maxCursors    = 1024
+	maxCursorIdle = 5 * time.Minute
+	defaultPage   = 1000
+
+	// An id is a hash of its node and a random number. It fits a JavaScript number.
+	nodeBits, serialBits = 20, 32
+
+	errNoCursor resp.Error = "Cursor not found"
+)
+
+// cursor holds the remaining rows of an aggregation. The command that has removed it from cursors.open owns it.
+type cursor struct {
+	user, digest string
+	answer       *ft.Answer
+	page         int
+	idle         time.Duration
+	timer        *time.Timer
+	budget       budget
+}
+
+type cursors struct {
+	mu   sync.Mutex
+	open map[int64]*cursor // guarded by mu
+}
+
+// count returns the number of an index's cursors, or of all if def is nil.
+func (all *cursors) count(def *catalog.Index) (n int64) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, k := range all.open {
+		if def == nil || k.digest == def.Digest {
+			n++
+		}
+	}
+	return n
+}
+
+// take removes a cursor, or returns nil.
+func (all *cursors) take(id int64, user, digest string) *cursor {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	k := all.open[id]
+	if k == nil || k.user != user || k.digest != digest {
+		return nil
+	}
+	k.timer.Stop()
+	delete(all.open, id)
+	return k
+}
+
+// put stores a cursor under id, or under the next free one.
+func (all *cursors) put(id int64, k *cursor) int64 {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for all.open[id] != nil {
+		id++
+	}
+	all.open[id] = k
+	k.timer = time.AfterFunc(k.idle, func() {
+		if expired := all.take(id, k.user, k.digest); expired != nil {
+			expired.budget.release()
+		}
+	})
+	return id
+}
+
+func nodeTag(id bus.NodeID) int64 {
+	return int64(crc32.ChecksumIEEE([]byte(id.String())) % (1 << nodeBits))
+}
+
+func (c *call) userName() string {
+	if c.user == nil {
+		return ""
+	}
+	return c.user.Name
+}
+
+func (c *call) openCursor(def *catalog.Index, r *ft.Request, answer *ft.Answer) error {
+	k := &cursor{
+		user: c.userName(), digest: def.Digest, answer: answer, budget: budget{s: c.s},
+		page: cmp.Or(r.CursorCount, defaultPage), idle: min(cmp.Or(r.CursorIdle, maxCursorIdle), maxCursorIdle),
+	}
+	if answer.Len() > k.page && c.s.cursors.count(nil) >= maxCursors {
+		return resp.Errorf("ERR the number of cursors exceeds the limit of %d", maxCursors)
+	}
+	c.budget.release()
+	if err := k.budget.reserve(answer.Bytes()); err != nil {
+		return err
+	}
+	id := 1 + rand.Int64N(1<<(serialBits-1))
+	if c.s.cluster != nil {
+		id |= nodeTag(c.s.cluster.View().Self) << serialBits
+	}
+	c.writePage(id, k)
+	return nil
+}
+
+func (c *call) writePage(id int64, k *cursor) {
+	before := k.answer.Bytes()
+	c.out.Array(2)
+	if k.answer.WriteNext(c.out, k.page); k.answer.Len() == 0 {
+		k.budget.release()
+		c.out.Int(0)
+		return
+	}
+	_ = k.budget.reserve(k.answer.Bytes() - before) // returning memory cannot fail
+	c.out.Int(c.s.cursors.put(id, k))
+}
+
+// cursor serves FT.CURSOR. Behind a load balancer, the cursor may be on another node.
+func (c *call) cursor() error {
+	def, err := c.find(c.args[1], "")
+	if err != nil {
+		return err
+	}
+	if err = c.useCursor(c.userName(), def.Digest, c.args); c.s.cluster == nil {
+		return err
+	}
+	defer c.limit(0)()
+	id, _ := value.ParseInt(c.args[2])
+	nodes := c.s.cluster.View().Nodes
+	for i := 0; i < len(nodes) && errors.Is(err, errNoCursor); i++ {
+		if n := &nodes[i]; !n.Myself && nodeTag(n.ID) == id>>serialBits {
+			var reply []byte
+			if reply, err = c.send(n.ID, question{Op: opCursor, Digest: def.Digest, User: []byte(c.userName()), args: c.args}); err == nil {
+				c.out.Raw(reply)
+			}
+		}
+	}
+	return err
+}
+
+// useCursor runs "READ|DEL index id [COUNT n]" on this node.
+func (c *call) useCursor(user, digest string, args [][]byte) error {
+	read, page, valid := command.Is(args[0], "READ"), int64(0), len(args) == 3
+	if len(args) == 5 && command.Is(args[3], "COUNT") {
+		page, valid = value.ParseInt(args[4])
+	}
+	if !valid || page < 0 || !read && !command.Is(args[0], "DEL") {
+		return resp.ErrSyntax
+	}
+	id, _ := value.ParseInt(args[2])
+	switch k := c.s.cursors.take(id, user, digest); {
+	case k == nil:
+		return errNoCursor
+	case read:
+		k.page = cmp.Or(int(min(page, math.MaxInt32)), k.page)
+		c.writePage(id, k)
+	default:
+		k.budget.release()
+		c.out.OK()
+	}
+	return nil
+}

@@ -1,0 +1,203 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+// A standalone server journals the commands that change its catalog. A cluster keeps the catalog in one entry of the shared state.
+// Both write it into snapshots, as a metadata.Section.
+
+const (
+	entryName       = "indexes"
+	parallelDeletes = 64
+)
+
+// Snapshot implements metadata.Section.
+func (s *Service) Snapshot() []byte {
+	if c := s.catalog(); c.Len() > 0 {
+		return c.Encode()
+	}
+	return nil
+}
+
+// Apply implements metadata.Section. An unsupported definition does not stop the load of the keys.
+func (s *Service) Apply(value []byte) error {
+	if s.cluster == nil {
+		c, err := catalog.Decode(value)
+		if s.indexer.install(c); err != nil {
+			s.deps.Skipped(err)
+		}
+	}
+	return nil
+}
+
+// Clear implements metadata.Section. It also follows a flush of this node's database 0.
+func (s *Service) Clear() {
+	if s.cluster == nil {
+		s.indexer.install(catalog.Catalog{})
+	}
+}
+
+// Accepted puts the catalog of the shared state into effect.
+func (s *Service) Accepted(state shared.State) error {
+	e, _ := state.Get(shared.Search, entryName)
+	c, err := catalog.Decode([]byte(e.Value))
+	s.indexer.install(c)
+	return err
+}
+
+// DropAll follows a flush of the whole cluster.
+func (s *Service) DropAll(ctx context.Context) error {
+	if s.catalog().Len() == 0 {
+		return nil
+	}
+	if _, refusal := s.cluster.Change(ctx, func(d *shared.Draft) []byte { d.Release(shared.Search, entryName); return nil }); refusal != "" {
+		return resp.Errorf("ERR The keys are deleted, but the search indexes may remain: %s", refusal)
+	}
+	return nil
+}
+
+func (c *call) dump() error {
+	if !c.permits([]string{""}, acl.Read) {
+		return resp.ErrNoPermKey
+	}
+	c.out.Bulk(c.s.catalog().Encode())
+	return nil
+}
+
+// edit applies the command to a catalog. The user must be allowed to read each index that it affects.
+func (c *call) edit(old catalog.Catalog) (next catalog.Catalog, changed bool, err error) {
+	if c.in.DB != 0 && !c.replayed {
+		return old, false, errDatabase
+	}
+	next, err = old.Apply(c.cmd.FullName(), c.args)
+	affected := append(old.Replaced(next), next.Replaced(old)...)
+	if slices.ContainsFunc(affected, func(x *catalog.Index) bool { return !c.permits(x.Prefixes, acl.Read) }) {
+		return old, false, resp.ErrNoPermKey
+	}
+	return next, len(affected) > 0, err
+}
+
+// define serves the commands that change the catalog.
+func (c *call) define() error {
+	if c.s.cluster != nil {
+		return c.defineShared()
+	}
+	next, changed, err := c.edit(c.s.catalog())
+	if c.out.OK(); changed {
+		c.s.indexer.install(next)
+		c.txn.CountChange()
+	}
+	return err
+}
+
+func (c *call) defineShared() error {
+	if !c.s.cluster.View().Supports(bus.FeatureLevel2) {
+		return resp.ErrMixedReleases
+	}
+	failure, refusal := c.s.cluster.Change(c.ctx, func(d *shared.Draft) []byte {
+		e, _ := d.Get(shared.Search, entryName)
+		old, err := catalog.Decode([]byte(e.Value))
+		if err != nil { // writing it back would drop the definitions of a later release
+			return []byte(resp.Errorf("ERR %v", err))
+		}
+		switch next, changed, err := c.edit(old); {
+		case err != nil:
+			return []byte(err.Error())
+		case next.Len() == 0:
+			d.Release(shared.Search, entryName)
+		case changed:
+			d.Set(shared.Search, entryName, string(next.Encode()))
+		}
+		return nil
+	})
+	if refusal = cmp.Or(refusal, resp.Error(failure)); refusal != "" {
+		return refusal
+	}
+	c.out.OK()
+	return nil
+}
+
+// create honours SKIPINITIALSCAN only on a standalone server. A member may learn of the index after later writes.
+func (c *call) create() error {
+	name := string(c.args[0])
+	existed := c.s.catalog().Find(name) != nil
+	if err := c.define(); err != nil || existed || c.txn == nil || c.s.deps.Loading() {
+		return err
+	}
+	set := c.s.indexer.current.Load()
+	if def := set.catalog.Find(name); def != nil && def.SkipInitialScan {
+		return c.s.indexer.buildNow(c.ctx, c.txn, set.byDigest[def.Digest], false)
+	}
+	return nil
+}
+
+func (c *call) dropIndex() error  { return c.drop("DD", false) }
+func (c *call) dropLegacy() error { return c.drop("KEEPDOCS", true) }
+
+// drop deletes the documents first, so that the command can be repeated after a failure. The option inverts deletes.
+func (c *call) drop(option string, deletes bool) error {
+	switch {
+	case len(c.args) == 1 || len(c.args) == 2 && len(c.args[1]) == 0: // redis-py sends an empty word
+	case len(c.args) == 2 && command.Is(c.args[1], option):
+		deletes = !deletes
+	case c.replayed: // an internal option of Redis
+		deletes = false
+	default:
+		return resp.ErrSyntax
+	}
+	if def := c.s.catalog().Find(string(c.args[0])); deletes && def != nil && c.in.DB == 0 {
+		if !c.permits(def.Prefixes, acl.Read|acl.Write) {
+			return resp.ErrNoPermKey
+		}
+		if err := c.deleteDocuments(def); err != nil {
+			return err
+		}
+	}
+	return c.define()
+}
+
+func (c *call) deleteDocuments(def *catalog.Index) error {
+	unlink := []byte("UNLINK")
+	for {
+		keys, err := c.names(def, opKeys)
+		if err != nil {
+			return err
+		}
+		if c.txn != nil {
+			c.host.PropagateAs([]byte("FT.DROPINDEX"), []byte(def.Name))
+			for _, key := range keys {
+				if c.txn.Delete(key) {
+					c.host.PropagateAs(unlink, key)
+					c.host.Notify(command.EventGeneric, "del", key)
+				}
+			}
+			return nil
+		}
+		var senders sync.WaitGroup
+		client, errs := c.s.cluster.Endpoint.NodeClient(), make([]error, parallelDeletes)
+		for i := range errs {
+			senders.Go(func() {
+				for k := i; k < len(keys) && errs[i] == nil; k += len(errs) {
+					reply, err := client.ToSlot(c.ctx, c.s.deps.Store.Slot(keys[k]), endpoint.Call{Argv: [][]byte{unlink, keys[k]}, AsNode: true, Idempotent: true})
+					errs[i] = cmp.Or(err, reply.Err())
+				}
+			})
+		}
+		senders.Wait()
+		if c.budget.release(); cmp.Or(errs...) != nil || len(keys) < maxListedKeys {
+			return cmp.Or(errs...)
+		}
+	}
+}

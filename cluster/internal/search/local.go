@@ -1,0 +1,218 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	errBuilding    resp.Error = "LOADING The search index is being built"
+	errIndexMemory resp.Error = "OOM The search index does not fit into maxmemory"
+	errRedefined   resp.Error = "TRYAGAIN The search index has changed"
+
+	// buildPatience is how long one attempt waits for a build. FT.INFO then reports the progress of a new index.
+	buildPatience = 250 * time.Millisecond
+	maxListedKeys = 10000
+)
+
+// operation is what a command needs from each shard.
+type operation string
+
+const (
+	opRun    operation = "run"
+	opStats  operation = "stats"
+	opInfo   operation = "info"
+	opTags   operation = "tags"
+	opKeys   operation = "keys"
+	opCursor operation = "cursor"
+)
+
+// question is an operation on one index. Its exported fields travel between nodes; see docs/formats.md.
+type question struct {
+	Op        operation `json:"op"`
+	Digest    string    `json:"digest,omitempty"`
+	Aggregate bool      `json:"aggregate,omitempty"`
+	Stats     []byte    `json:"stats,omitempty"`
+	TimeoutMs int64     `json:"timeout_ms"`
+	Slots     slotList  `json:"slots,omitempty"`
+	Side      side      `json:"side,omitempty"`
+	Except    [][]byte  `json:"except,omitempty"` // the keys that the source has answered for
+	User      []byte    `json:"user,omitempty"`   // of opCursor
+
+	args    [][]byte    // of the client's command
+	request *ft.Request // parsed from args, or nil
+}
+
+// part is one node's answer for some slots.
+type part struct {
+	Slots   slotList            `json:"slots,omitempty"`
+	Open    map[string]slotList `json:"open,omitempty"`    // the slots that migrate key by key, by the id of their target
+	Covered [][]byte            `json:"covered,omitempty"` // see question.Except
+	Info    *ft.Info            `json:"info,omitempty"`
+	Names   [][]byte            `json:"names,omitempty"` // tags or keys
+
+	node    string
+	encoded []byte     // statistics, or the result of another node
+	result  *ft.Result // on the node that computed it
+}
+
+func (q *question) parse(d *ft.Definition) (err error) {
+	if q.Aggregate {
+		q.request, err = ft.ParseAggregate(d, q.args)
+	} else {
+		q.request, err = ft.ParseSearch(d, q.args)
+	}
+	return err
+}
+
+// awaitIndex returns an index once it has all earlier writes.
+func (c *call) awaitIndex(q *question) (*index, error) {
+	n := c.s.indexer
+	x := n.current.Load().byDigest[q.Digest]
+	switch {
+	case x == nil:
+		return nil, errRedefined
+	case c.txn != nil:
+		if c.txn.ReportKeys(); !x.isBuilt() && (c.replayed || n.deps.Store.DBSize(0) <= inlineScanKeys) {
+			return x, n.buildNow(c.ctx, c.txn, x, true)
+		}
+	case !x.isBuilt():
+		select {
+		case <-x.built:
+		case <-x.retired:
+		case <-c.ctx.Done():
+		case <-time.After(buildPatience):
+		}
+	}
+	switch {
+	case x.isBuilt() || q.Op == opInfo && !x.rebuild:
+		return x, n.queue.drain(c.ctx)
+	case n.stalled.Load():
+		return nil, errIndexMemory
+	}
+	return nil, errBuilding
+}
+
+// scope returns a Scope for one goroutine. Its loads neither expire nor touch keys.
+func (c *call) scope() ft.Scope {
+	t, now := c.txn, time.Now().UnixMilli()
+	if t == nil {
+		t = new(store.Txn)
+	} else {
+		now = t.Now()
+	}
+	deadline, _ := c.ctx.Deadline()
+	return ft.Scope{Now: now, Deadline: deadline, Done: c.ctx.Done(), Reserve: c.budget.reserve, Load: func(key []byte, read func(ft.Source)) {
+		if c.txn == nil {
+			t.BeginKey(c.s.deps.Store, now, key)
+			t.ExpectReads()
+			defer t.End()
+		}
+		defer t.SetView(t.View())
+		t.SetView(store.ViewReplica)
+		if e, found := t.Lookup(key, store.NoTouch|store.NoStats); found {
+			read(sourceOf(e, now))
+		}
+	}}
+}
+
+// answer runs a question on this node's index.
+func (c *call) answer(q *question, sc ft.Scope, p *part) error {
+	x, err := c.awaitIndex(q)
+	if err != nil {
+		return err
+	}
+	if dropped := x.dropped.Load(); dropped != nil && sc.Slots != nil {
+		sc.Slots = new(*sc.Slots)
+		sc.Slots.Subtract(dropped)
+	}
+	if c.txn != nil {
+		return c.evaluate(x, q, sc, p)
+	}
+	select {
+	case c.s.running <- struct{}{}:
+	case <-c.ctx.Done():
+		return ft.ErrTimeout
+	}
+	err = c.evaluate(x, q, sc, p)
+	if <-c.s.running; isClosed(x.retired) { // its keys may have been flushed meanwhile
+		return errRedefined
+	} else if err != nil || q.Op == opStats {
+		return err
+	}
+	if err = c.s.deps.Commit(c.ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		return resp.ErrClusterDown
+	}
+	return err
+}
+
+func (c *call) evaluate(x *index, q *question, sc ft.Scope, p *part) (err error) {
+	var stats *ft.Stats
+	if q.request == nil && (q.Op == opRun || q.Op == opStats) {
+		err = q.parse(x.Definition())
+	}
+	if err == nil && q.Stats != nil {
+		stats, err = ft.DecodeStats(q.Stats)
+	}
+	switch {
+	case err != nil:
+	case q.Op == opRun:
+		p.result, err = x.Run(q.request, sc, stats)
+	case q.Op == opStats:
+		if stats, err = x.Stats(q.request, sc); err == nil {
+			p.encoded = stats.Encode()
+		}
+	case q.Op == opInfo:
+		progress := c.s.indexer.progress(x) // first, so that a complete index never reports an earlier count
+		p.Info = new(x.Info(sc))
+		p.Info.Indexing, p.Info.Progress = progress < 1, progress
+	case q.Op == opTags && len(q.args) == 2:
+		var tags []string
+		tags, err = x.TagValues(string(q.args[1]), sc)
+		for _, tag := range tags {
+			p.Names = append(p.Names, []byte(tag))
+		}
+	case q.Op == opKeys:
+		for key := range x.Keys(sc) {
+			if p.Names = append(p.Names, key); len(p.Names) == maxListedKeys && c.txn == nil {
+				break
+			}
+		}
+	default:
+		err = resp.ErrSyntax
+	}
+	return err
+}
+
+// slotList is a set of slots in a message, as pairs of a first and a last slot.
+type slotList [][2]slot.Slot
+
+func listOf(s *slot.Set) (l slotList) {
+	for _, r := range s.Ranges() {
+		l = append(l, [2]slot.Slot{r.First, r.Last})
+	}
+	return l
+}
+
+// set ignores invalid ranges.
+func (l slotList) set() *slot.Set {
+	var s slot.Set
+	for _, r := range l {
+		if r[0] <= r[1] && r[1] < slot.Count {
+			s.AddRange(slot.Range{First: r[0], Last: r[1]})
+		}
+	}
+	return &s
+}
+
+func intersect(s, other *slot.Set) {
+	for i := range s {
+		s[i] &= other[i]
+	}
+}

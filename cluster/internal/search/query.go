@@ -1,0 +1,152 @@
+package search
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+	"github.com/sextantdb/sextant/resp/acl"
+)
+
+func (c *call) search() error    { return c.query(question{Op: opRun, args: c.args}) }
+func (c *call) aggregate() error { return c.query(question{Op: opRun, args: c.args, Aggregate: true}) }
+
+func (c *call) query(q question) error {
+	def, err := c.find(c.args[0], "")
+	if err == nil {
+		err = q.parse(def.Definition)
+	}
+	if err != nil {
+		return err
+	}
+	r := q.request
+	defer c.limit(r.Timeout)()
+	parts, err := c.gatherRanked(def, q)
+	results := make([]*ft.Result, len(parts))
+	for i := 0; i < len(parts) && err == nil; i++ {
+		if results[i] = parts[i].result; results[i] == nil {
+			results[i], err = r.DecodeResult(parts[i].encoded)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	c.budget.release() // Merge counts the rows that it keeps
+	answer, err := r.Merge(results, c.scope())
+	if err != nil {
+		return err
+	} else if r.Cursor {
+		return c.openCursor(def, r, answer)
+	}
+	answer.Write(c.out)
+	return nil
+}
+
+// gatherRanked first sums the statistics that scores depend on, unless a single part covers all slots.
+func (c *call) gatherRanked(def *catalog.Index, q question) ([]*part, error) {
+	if ranked := q.request.NeedsStats(); !ranked || c.s.cluster == nil || c.s.cluster.View().Size == 1 {
+		if parts, err := c.gather(def, q); err != nil || !ranked || len(parts) == 1 {
+			return parts, err
+		}
+	}
+	parts, err := c.gather(def, question{Op: opStats, Aggregate: q.Aggregate})
+	if err != nil {
+		return nil, err
+	}
+	var sum ft.Stats
+	for _, p := range parts {
+		stats, err := ft.DecodeStats(p.encoded)
+		if err != nil {
+			return nil, err
+		}
+		sum.Add(stats)
+	}
+	q.Stats = sum.Encode()
+	return c.gather(def, q)
+}
+
+func (c *call) info() error {
+	def, err := c.find(c.args[0], catalog.ErrUnknownIndex)
+	if err != nil {
+		return err
+	}
+	defer c.limit(0)()
+	parts, err := c.gather(def, question{Op: opInfo})
+	if err != nil {
+		return err
+	}
+	sum, seen := ft.Info{Cursors: c.s.cursors.count(def)}, map[string]bool{}
+	for _, p := range parts {
+		i := *p.Info
+		if seen[p.node] { // the other figures describe the whole node
+			i = ft.Info{Docs: i.Docs, Records: i.Records, Indexing: i.Indexing, Progress: i.Progress}
+		}
+		sum.Add(i)
+		seen[p.node] = true
+	}
+	def.WriteInfo(c.out, sum)
+	return nil
+}
+
+// names gathers tags or keys, sorted and distinct.
+func (c *call) names(def *catalog.Index, op operation) (names [][]byte, err error) {
+	defer c.limit(0)()
+	parts, err := c.gather(def, question{Op: op})
+	for _, p := range parts {
+		names = append(names, p.Names...)
+	}
+	slices.SortFunc(names, bytes.Compare)
+	return slices.CompactFunc(names, bytes.Equal), err
+}
+
+func (c *call) tagValues() error {
+	def, err := c.find(c.args[0], "")
+	if err != nil {
+		return err
+	}
+	tags, err := c.names(def, opTags)
+	if err != nil {
+		return err
+	}
+	c.out.Set(len(tags))
+	for _, tag := range tags {
+		c.out.Bulk(tag)
+	}
+	return nil
+}
+
+func (c *call) visible() []*index {
+	return slices.DeleteFunc(slices.Clone(c.s.indexer.current.Load().all), func(x *index) bool {
+		return c.in.DB != 0 || !c.permits(x.def.Prefixes, acl.Read)
+	})
+}
+
+func (c *call) list() error {
+	all := c.visible()
+	c.out.Set(len(all))
+	for _, x := range all {
+		c.out.BulkString(x.def.Name)
+	}
+	return nil
+}
+
+func (c *call) status() error {
+	all, now := c.visible(), c.scope().Now
+	c.out.Array(len(all))
+	figure := func(name string, n int64) {
+		c.out.BulkString(name)
+		c.out.Int(n)
+	}
+	for _, x := range all {
+		percent, i := int64(100*c.s.indexer.progress(x)), x.Info(ft.Scope{Now: now})
+		c.out.Map(5)
+		c.out.BulkString("name")
+		c.out.BulkString(x.def.Name)
+		figure("documents", i.Docs)
+		figure("bytes", i.Bytes)
+		figure("failures", i.Failures)
+		figure("percent", percent)
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+// Package search serves the FT commands. It derives one node's indexes from its keys, keeps their definitions in the journal or the
+// shared state, and gathers answers that cover every slot exactly once. Package ft has the indexes and the query language.
+package search
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+const (
+	defaultTimeout = 30 * time.Second
+	maxTimeout     = 10 * time.Minute
+
+	// Queries and cursors together may hold 1/queryShare of maxmemory, within these bounds.
+	queryShare    = 8
+	minQueryBytes = 4 << 20
+	maxQueryBytes = 1 << 30
+
+	errQueryMemory resp.Error = "OOM The running search queries and open cursors have reached their memory limit"
+)
+
+// Deps is what the Service uses of any node. All fields are required, and any goroutine may call the functions.
+type Deps struct {
+	Store *store.Store
+	Spawn func(func())
+	// Loading reports whether a load is filling the served databases.
+	Loading func() bool
+	// OutOfMemory reports whether maxmemory refuses writes.
+	OutOfMemory func() bool
+	MaxMemory   func() int64
+	// Commit waits until a read may reveal the writes so far.
+	Commit func(context.Context) error
+	// Finished reports the duration of a command that ran in the background.
+	Finished func(argv [][]byte, client string, took time.Duration)
+	// Skipped reports the definitions of a data file that cannot be used.
+	Skipped func(error)
+}
+
+// Service is safe for concurrent use.
+type Service struct {
+	// Immutable after Start.
+	deps    Deps
+	cluster *Cluster // nil on a standalone server
+	ctx     context.Context
+	stop    context.CancelFunc
+	indexer *indexer
+	running chan struct{} // a semaphore for the queries on this node's indexes
+
+	cursors    cursors
+	claims     claims
+	queryBytes atomic.Int64
+	retries    stat.Counter
+}
+
+// New returns a Service without indexes.
+func New(d Deps) *Service {
+	s := &Service{deps: d, indexer: newIndexer(d), running: make(chan struct{}, max(8, runtime.GOMAXPROCS(0)))}
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.cursors.open, s.claims.open = map[int64]*cursor{}, map[*claim]bool{}
+	return s
+}
+
+// Start must precede the load of the data.
+func (s *Service) Start() {
+	s.deps.Spawn(func() { s.indexer.work(s.ctx) })
+	s.deps.Spawn(func() { s.indexer.scan(s.ctx) })
+}
+
+// Close ends the goroutines and the running queries.
+func (s *Service) Close() { s.stop() }
+
+func (s *Service) catalog() catalog.Catalog { return s.indexer.current.Load().catalog }
+
+// Bytes is the memory that counts toward maxmemory. It takes no lock.
+func (s *Service) Bytes() int64 {
+	return s.indexer.bytes.Load() + s.indexer.queue.documentBytes.Load() + s.queryBytes.Load()
+}
+
+// budget is the memory of one query or cursor.
+type budget struct {
+	s    *Service
+	held atomic.Int64
+}
+
+func (b *budget) reserve(bytes int64) error {
+	limit := int64(maxQueryBytes)
+	if maxMemory := b.s.deps.MaxMemory(); maxMemory > 0 {
+		limit = min(max(maxMemory/queryShare, minQueryBytes), limit)
+	}
+	if b.s.queryBytes.Add(bytes) > limit && bytes > 0 {
+		b.s.queryBytes.Add(-bytes)
+		return errQueryMemory
+	}
+	b.held.Add(bytes)
+	return nil
+}
+
+func (b *budget) release() { b.s.queryBytes.Add(-b.held.Swap(0)) }
+
+func (s *Service) building() (n int64) {
+	for _, x := range s.indexer.current.Load().all {
+		if !x.isBuilt() {
+			n++
+		}
+	}
+	return n
+}
+
+// Register adds the INFO fields.
+func (s *Service) Register(section *stat.Section) {
+	section.Int("search_number_of_indexes", "search indexes", stat.Gauge, func() int64 { return int64(s.catalog().Len()) })
+	section.Int("search_indexes_building", "indexes that this node has not finished building", stat.Gauge, s.building)
+	section.Int("search_used_memory_indexes", "bytes of this node's indexes", stat.Gauge, s.indexer.bytes.Load)
+	section.Int("search_queue_bytes", "bytes of documents that wait to be indexed", stat.Gauge, s.indexer.queue.documentBytes.Load)
+	section.Int("search_query_bytes", "bytes of running queries and open cursors", stat.Gauge, s.queryBytes.Load)
+	section.Int("search_cursors", "open cursors", stat.Gauge, func() int64 { return s.cursors.count(nil) })
+	section.Counted("search_write_waits", "writes that waited for room in the indexing queue", &s.indexer.queue.waits)
+	section.Counted("search_retries", "rounds that queries repeated because a shard was unavailable or slots moved", &s.retries)
+}
+
+// Findings reports indexes that this node cannot query.
+func (s *Service) Findings() []health.Finding {
+	switch n := s.building(); {
+	case n == 0:
+		return nil
+	case s.indexer.stalled.Load():
+		return []health.Finding{{
+			Code: "search-index-out-of-memory", Severity: health.Degraded,
+			Summary: fmt.Sprintf("search indexes that do not fit into maxmemory: %d", n), Advice: "Raise maxmemory, add shards or drop an index.",
+		}}
+	default:
+		return []health.Finding{{
+			Code: "search-index-building", Severity: health.Warning,
+			Summary: fmt.Sprintf("search indexes that are being built: %d", n), Advice: "Queries wait for the primaries' indexes. FT._STATUS shows the progress.",
+		}}
+	}
+}

@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/search"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func newSearch(n *Node) *search.Service {
+	return search.New(search.Deps{
+		Store: n.store, Spawn: n.goes,
+		Loading:     func() bool { return n.shard.State().Admission.Loading },
+		OutOfMemory: func() bool { return n.disp.OutOfMemory() },
+		MaxMemory:   func() int64 { return n.cfg.Now().MaxMemory },
+		Commit: func(ctx context.Context) error {
+			if !n.strict && !n.commits.Fsync() {
+				return nil
+			}
+			level := commit.Synced
+			if n.strict {
+				level = commit.Committed
+			}
+			err := n.commits.Wait(ctx, level)
+			if !n.strict && (errors.Is(err, commit.ErrDemoted) || errors.Is(err, commit.ErrNoAOF)) {
+				return nil // the reads of a replica do not wait
+			}
+			return err
+		},
+		Finished: func(argv [][]byte, client string, took time.Duration) {
+			if n.slowlog.Slow(took.Microseconds()) {
+				n.slowlog.Add(time.Now().Unix(), took.Microseconds(), argv, client, "")
+			}
+		},
+		Skipped: func(err error) { n.log.Warn("Definitions in the snapshot are skipped: {error}", zap.Error(err)) },
+	})
+}
+
+func (c *clusterMode) joinSearch() {
+	c.shared.search = c.search
+	c.search.Join(search.Cluster{
+		Endpoint: c.endpoint, View: c.agent.View, NextView: c.agent.nextView.Load, Unconfirmed: c.ledger.UnconfirmedIn, Change: c.shared.change,
+		Frozen:   func() slot.Set { return c.disp.FrozenSlots() },
+		RetryFor: func() time.Duration { return endpointSettings(c.cfg.Now()).RetryFor },
+		Refusal: func(s slot.Slot) resp.Error {
+			if v := c.agent.Route(command.RouteQuery{Slot: s, Asking: true, Mono: int64(agent.BootTime())}); v.Kind == command.Refuse {
+				return v.Err
+			}
+			return ""
+		},
+	})
+}

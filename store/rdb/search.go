@@ -1,0 +1,210 @@
+package rdb
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+)
+
+// The auxiliary record of RediSearch 2.8 to 8.8. See docs/formats.md.
+const (
+	searchModule       = "ft_index0"
+	firstSearchVersion = 23
+	lastSearchVersion  = 26
+	maxSearchBytes     = 64 << 20
+)
+
+// searchItem is a tagged item of that record.
+type searchItem struct {
+	tag, number uint64
+	text        string // also of a double
+}
+
+// readSearchIndexes reads all items before it interprets them, so that an unknown layout is skipped like any module's record.
+func (r *Reader) readSearchIndexes(rec *Record, version int) (found bool, err error) {
+	p := searchParser{version: version}
+	for size := 0; ; {
+		item, err := r.d.searchItem()
+		if err != nil {
+			return false, err
+		} else if item.tag == moduleEnd {
+			break
+		}
+		if size += 32 + len(item.text); size <= maxSearchBytes {
+			p.items = append(p.items, item)
+		}
+	}
+	p.uint() // when to load it
+	p.repeat(p.index)
+	if p.failed || len(p.items) > 0 {
+		if p.commands = nil; r.o.SkippedModule != nil {
+			r.o.SkippedModule(ModuleData{Module: searchModule})
+		}
+	}
+	if len(p.commands) == 0 {
+		return false, nil
+	}
+	rec.Kind, rec.Key = KindAux, []byte(AuxMigration)
+	rec.Text, err = json.Marshal(map[string][][][]byte{"search": p.commands})
+	return true, err
+}
+
+func (d *Decoder) searchItem() (item searchItem, err error) {
+	at := d.Offset()
+	if item.tag, err = d.Len(); err != nil {
+		return item, err
+	}
+	switch item.tag {
+	case moduleEnd:
+	case moduleSigned, moduleUnsigned:
+		item.tag = moduleUnsigned
+		item.number, err = d.Len()
+	case moduleFloat:
+		_, err = d.take(4)
+	case moduleDouble:
+		var f float64
+		f, err = d.Double()
+		item.text = strconv.FormatFloat(f, 'g', -1, 64)
+	case moduleString:
+		var s []byte
+		s, err = d.String()
+		item.text = string(s)
+	default:
+		err = d.Corrupt(at, "unknown item type %d in the data of module '%s'", item.tag, searchModule)
+	}
+	return item, err
+}
+
+// searchParser turns items into FT.CREATE and FT.ALIASADD commands. It keeps unsupported options, so that they are refused by name.
+type searchParser struct {
+	version  int
+	items    []searchItem
+	failed   bool
+	commands [][][]byte
+}
+
+func (p *searchParser) next(tag uint64) (item searchItem) {
+	if p.failed = p.failed || len(p.items) == 0 || p.items[0].tag != tag; !p.failed {
+		item, p.items = p.items[0], p.items[1:]
+	}
+	return item
+}
+
+func (p *searchParser) uint() uint64    { return p.next(moduleUnsigned).number }
+func (p *searchParser) decimal() string { return strconv.FormatUint(p.uint(), 10) }
+func (p *searchParser) double() string  { return p.next(moduleDouble).text }
+func (p *searchParser) text() string    { return strings.TrimSuffix(p.next(moduleString).text, "\x00") }
+
+func (p *searchParser) repeat(read func()) {
+	for n := p.uint(); n > 0 && !p.failed; n-- {
+		read()
+	}
+}
+
+// list returns a count and its strings.
+func (p *searchParser) list() []string {
+	words := []string{""}
+	p.repeat(func() { words = append(words, p.text()) })
+	words[0] = strconv.Itoa(len(words) - 1)
+	return words
+}
+
+func (p *searchParser) choice(names string) string {
+	if all, n := strings.Fields(names), p.uint(); n < uint64(len(all)) {
+		return all[n]
+	}
+	return "unknown"
+}
+
+func (p *searchParser) emit(words ...string) {
+	argv := make([][]byte, len(words))
+	for i, word := range words {
+		argv[i] = []byte(word)
+	}
+	p.commands = append(p.commands, argv)
+}
+
+func (p *searchParser) index() {
+	const hasStopWords, hasSynonyms = 0x8, 0x100
+	name, flags, schema := p.text(), p.uint(), []string{"SCHEMA"}
+	p.repeat(func() { schema = append(schema, p.field()...) })
+	words := append([]string{"FT.CREATE", name, "ON", p.text(), "PREFIX"}, p.list()...)
+	for _, option := range []string{"FILTER", "LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD"} {
+		if p.uint() == 1 {
+			words = append(words, option, p.text())
+		}
+	}
+	words = append(words, "SCORE", p.double(), "LANGUAGE", p.choice("english arabic basque catalan chinese danish dutch finnish french german "+
+		"greek hindi hungarian italian indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish"))
+	if p.version >= 24 {
+		p.uint() // INDEXALL
+	}
+	if flags&hasStopWords != 0 {
+		words = append(append(words, "STOPWORDS"), p.list()...)
+	}
+	if flags&hasSynonyms != 0 {
+		words = append(words, "SYNONYMS")
+		p.repeat(func() { p.text(); p.list() })
+	}
+	p.uint() // the timeout of a temporary index
+	p.emit(append(words, schema...)...)
+	p.repeat(func() { p.emit("FT.ALIASADD", p.text(), name) })
+}
+
+func (p *searchParser) field() []string {
+	words := []string{p.text()}
+	if p.uint() == 1 {
+		words = []string{p.text(), "AS", words[0]}
+	}
+	kind, options := p.uint(), p.uint()
+	p.uint() // the position among the sortable fields
+	switch kind {
+	case 1:
+		p.uint() // the id
+		words = append(words, "TEXT", "WEIGHT", p.double())
+	case 2:
+		words = append(words, "NUMERIC")
+	case 4:
+		words = append(words, "GEO")
+	case 8:
+		if words = append(words, "TAG"); p.uint()&1 != 0 {
+			words = append(words, "CASESENSITIVE")
+		}
+		words = append(words, "SEPARATOR", p.text())
+	case 16:
+		words = append(words, p.vector()...)
+	case 32:
+		p.uint()
+		words = append(words, "GEOSHAPE")
+	default:
+		p.failed = true
+	}
+	for bit, name := range []string{"SORTABLE", "NOSTEM", "NOINDEX", "PHONETIC", 5: "UNF", "WITHSUFFIXTRIE", 8: "INDEXEMPTY", "INDEXMISSING"} {
+		if options&(1<<bit) != 0 && name != "" {
+			words = append(words, name)
+		}
+	}
+	return words
+}
+
+func (p *searchParser) vector() []string {
+	p.uint() // the size of a vector
+	algorithm := p.choice("FLAT HNSW tiered")
+	if algorithm == "tiered" {
+		algorithm = p.choice("FLAT HNSW")
+		p.uint() // a threshold
+	}
+	words := []string{"TYPE", p.choice("FLOAT32 FLOAT64 BFLOAT16 FLOAT16 INT8 UINT8"), "DIM", p.decimal(), "DISTANCE_METRIC", p.choice("L2 IP COSINE")}
+	p.uint() // whether a document may have several vectors
+	if p.version <= 24 {
+		p.uint() // the capacity
+	}
+	if algorithm == "HNSW" {
+		if words = append(words, "M", p.decimal(), "EF_CONSTRUCTION", p.decimal(), "EF_RUNTIME", p.decimal()); p.version > 24 {
+			p.double() // epsilon
+		}
+	} else if p.version <= 24 {
+		p.uint() // the block size
+	}
+	return append([]string{"VECTOR", algorithm, strconv.Itoa(len(words))}, words...)
+}
