@@ -30,7 +30,7 @@ func (s *sharedState) handle(e *endpoint.Endpoint) {
 }
 
 func (s *sharedState) changes(c endpoint.Command) bool {
-	return c.Cmd.Dist.Place == dist.SharedState && !s.overlay.IsLocal(overlay.Call{Cmd: c.Cmd, Argv: c.Argv})
+	return c.Cmd.Dist.Place == dist.SharedState && c.Cmd.Group != command.Search && !s.overlay.IsLocal(overlay.Call{Cmd: c.Cmd, Argv: c.Argv})
 }
 
 // run makes one change of a command or of a whole transaction.
@@ -41,6 +41,10 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 		switch {
 		case u.Multi && (len(u.Watches) > 0 || !s.changes(queued)):
 			return resp.ErrExecAbortBecause(errSharedInMulti)
+		case queued.Cmd.Group == command.Search: // its own handler changes the state, as on the ordinary port
+			reply, err := c.ToNode(ctx, c.View().Self, endpoint.Call{Argv: queued.Argv, DB: &queued.DB, Dedicated: true})
+			out.Raw(reply)
+			return err
 		case !s.changes(queued):
 			return s.setLocally(call, out)
 		case call.Flushes():

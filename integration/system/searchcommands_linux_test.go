@@ -98,10 +98,10 @@ func TestSearchAtMaxmemory(t *testing.T) {
 	require.Equal(t, keys, matchCount(n, "i"))
 }
 
-func TestSearchThroughImportOpenSlotAndRestore(t *testing.T) {
+func TestSearchThroughOpenSlotAndRestore(t *testing.T) {
 	t.Parallel()
 	proc.SkipIfShort(t, "starts a cluster")
-	alone := proc.NewNode(t, "--repl-diskless-sync-delay", "0").Start()
+	alone := proc.NewNode(t).Start()
 	alone.Must("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
 	for i, key := range strings.Fields("{b}1 {b}2 {b}3 a c d") {
 		alone.Must("HSET", key, "t", "oak"+strings.Repeat(" elm", i))
@@ -117,8 +117,8 @@ func TestSearchThroughImportOpenSlotAndRestore(t *testing.T) {
 		}
 		converse(t, to, fmt.Sprint("FT.INFO i => num_docs ", matchCount(alone, "i")))
 	}
-	c.Tool("import", from.Addr(), "--from", alone.Addr(), "--yes")
-	alone.Must("CLIENT", "UNPAUSE")
+	alone.Must("SAVE")
+	c.Tool("restore", from.Addr(), alone.Path("dump.rdb"), "--yes")
 	sameAnswers()
 
 	const open = 3300 // of {b}

@@ -59,6 +59,8 @@ func Commands(s *Service) (all []command.Command) {
 			}
 			if e.flags&read != 0 {
 				c.Scope = command.ScopeKeyCount // it waits for prepared transactions as DBSIZE does, and needs no stripe to start
+			} else {
+				c.Dist.Place = dist.SharedState
 			}
 			if s != nil && s.cluster != nil && name != shardCommand {
 				// The entry node uses none of its own data, so it may be a replica or be loading.
