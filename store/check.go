@@ -3,6 +3,8 @@ package store
 import (
 	"fmt"
 	"math"
+
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // Check panics if the data structures of the stripes held contradict themselves. It looks
@@ -28,6 +30,7 @@ func (s *Store) checkLocked(st *stripe) {
 			values++
 			must(int(get64(b, off+8)) <= len(st.values.bytes(get64(b, off))), "the value of %q exceeds its block", key)
 		}
+		must(entryFlags(b)&flagCompressed == 0 || entryType(b) == value.String && entryFlags(b)&flagEdited == 0, "key %q must not be compressed", key)
 		entries++
 		asked += int64(entrySize(b))
 	}

@@ -25,6 +25,7 @@ func (t *Txn) Defrag(budget int) (moved int, more bool) {
 			st.markDefragDue()
 		}
 		st.values.trim()
+		t.s.resizeGhosts(st, false)
 		if st.entries.Stats().Blocks == 0 {
 			st.entries.Trim()
 			st.tables.Trim()

@@ -27,8 +27,10 @@ const (
 	flagObject  // the payload is a handle of the stripe's objects
 	flagOutline // the payload lies in the stripe's values
 	flagLongKey
-	flagMark      // see Store.mark
-	flagCutExpiry // the expiry time has changed since the cut; see stripe.cutExpiry
+	flagMark       // see Store.mark
+	flagCutExpiry  // the expiry time has changed since the cut; see stripe.cutExpiry
+	flagCompressed // see compress.go
+	flagEdited     // the string has been edited in place, so it is not compressed
 
 	entryHeader = 8
 
@@ -180,10 +182,20 @@ func (e Entry) Encoding() value.Encoding {
 // ExpireAt is the time in ms the key dies at, or NoExpire.
 func (e Entry) ExpireAt() int64 { return entryExpire(e.b) }
 
-// Payload is the value's bytes as stored: a string's bytes, the 8 little-endian bytes of
+// Payload is the value's bytes: a string's bytes, the 8 little-endian bytes of
 // an Int, or a compact collection; nil for an Object. Not to be written to.
-func (e Entry) Payload() []byte { return e.st.payload(e.b) }
+func (e Entry) Payload() []byte {
+	switch f := entryFlags(e.b); {
+	case f&(flagObject|flagOutline|flagCompressed) == 0:
+		off, n := inlineAt(e.b)
+		return span(e.b, off, n)
+	case f&flagCompressed != 0:
+		return e.t.decompress(e.st, e.b)
+	}
+	return e.st.payload(e.b)
+}
 
+// payload is the payload as it is stored, which may be compressed.
 func (st *stripe) payload(b block) []byte {
 	off, n := inlineAt(b)
 	switch f := entryFlags(b); {
@@ -217,7 +229,7 @@ func (e Entry) Bytes(scratch []byte) []byte {
 func (e Entry) StrLen() int {
 	n, ok := e.Int()
 	if !ok {
-		return len(e.Payload())
+		return e.st.originalLen(e.b)
 	}
 	digits := 1
 	if n < 0 {
@@ -256,8 +268,8 @@ func (e Entry) Content() (value.Encoding, []byte, value.Object) {
 	case f&flagObject != 0:
 		o := e.st.objects[get32(e.b, off)]
 		return o.Encoding(), nil, o
-	case f&flagOutline != 0:
-		return entryEnc(e.b), e.st.payload(e.b), nil
+	case f&(flagOutline|flagCompressed) != 0:
+		return entryEnc(e.b), e.Payload(), nil
 	}
 	return entryEnc(e.b), span(e.b, off, n), nil
 }
@@ -269,7 +281,7 @@ func (e Entry) Value() value.Value {
 }
 
 // IdleSeconds is OBJECT IDLETIME: seconds since the last touch, by the LRU clock.
-func (e Entry) IdleSeconds() int64 { return lruIdle(entryClock(e.b), e.t.now) }
+func (e Entry) IdleSeconds() int64 { return e.t.s.idleSeconds(e.b, e.t.now) }
 
 // Freq is OBJECT FREQ: the LFU counter, decayed to now.
 func (e Entry) Freq() int { return int(lfuDecayed(entryClock(e.b), e.t.now, e.t.s.evictionNow())) }

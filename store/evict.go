@@ -22,11 +22,12 @@ const (
 	VolatileTTL
 	VolatileLRM // least recently modified
 	AllKeysLRM
+	AllKeysAdaptive // by learned hit density; see adaptive.go
 )
 
-func policyNames() [10]string {
-	return [10]string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",
-		"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm", "allkeys-lrm"}
+func policyNames() [11]string {
+	return [11]string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",
+		"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm", "allkeys-lrm", "allkeys-adaptive"}
 }
 
 // String is the name in redis.conf.
@@ -46,13 +47,15 @@ func ParsePolicy(name string) (Policy, bool) {
 func (p Policy) LFU() bool { return p == AllKeysLFU || p == VolatileLFU }
 
 // Clocks reports whether p looks at when or how often single keys were used.
-func (p Policy) Clocks() bool { return p.LFU() || p == AllKeysLRU || p == VolatileLRU || p.lrm() }
+func (p Policy) Clocks() bool {
+	return p.LFU() || p == AllKeysLRU || p == VolatileLRU || p.lrm() || p == AllKeysAdaptive
+}
 
 // lrm reports whether only writes advance access clocks under p.
 // AllKeys reports whether p may evict keys that have no expiry.
 func (p Policy) AllKeys() bool { return p != NoEviction && !p.volatile() }
 
-func (p Policy) lrm() bool { return p >= VolatileLRM }
+func (p Policy) lrm() bool { return p == VolatileLRM || p == AllKeysLRM }
 
 // volatile reports whether p evicts only keys that have an expiry.
 func (p Policy) volatile() bool { return p >= VolatileLRU && p <= VolatileLRM }
@@ -70,6 +73,11 @@ type eviction struct {
 // lfu-log-factor and lfu-decay-time (minutes). Any time, from anywhere.
 func (s *Store) SetEviction(p Policy, lfuLogFactor, lfuDecayMinutes int) {
 	s.eviction.Store(uint64(p) | uint64(uint16(lfuDecayMinutes))<<8 | uint64(uint32(lfuLogFactor))<<32)
+	if p != AllKeysAdaptive && s.EvictionHistoryBytes() > 0 {
+		for i := range s.stripes {
+			s.stripes[i].markDefragDue() // Defrag frees the ghosts
+		}
+	}
 }
 
 func (s *Store) evictionNow() eviction {
@@ -103,9 +111,12 @@ func lfuDecayed(clock uint32, nowMs int64, ev eviction) uint8 {
 }
 
 // newClock is the access clock of a key just made.
-func (t *Txn) newClock() uint32 {
-	if t.s.evictionNow().policy.LFU() {
+func (t *Txn) newClock(p *place) uint32 {
+	switch policy := t.s.evictionNow().policy; {
+	case policy.LFU():
 		return lfuMinutes(t.now)<<8 | lfuInit
+	case policy == AllKeysAdaptive:
+		return t.s.density.Inserted(&t.accesses, &p.st.ghosts, p.ghostHash(), t.s.density.Now(t.now))
 	}
 	return lruClock(t.now)
 }
@@ -113,8 +124,11 @@ func (t *Txn) newClock() uint32 {
 // rewrittenClock is the access clock of a key whose value was replaced: frequency stays
 // with the key.
 func (t *Txn) rewrittenClock(old uint32) uint32 {
-	if t.s.evictionNow().policy.LFU() {
+	switch policy := t.s.evictionNow().policy; {
+	case policy.LFU():
 		return old
+	case policy == AllKeysAdaptive:
+		return t.s.density.Now(t.now).Stamp(old)
 	}
 	return lruClock(t.now)
 }
@@ -124,6 +138,9 @@ func (t *Txn) touchedClock(st *stripe, old uint32) uint32 {
 	ev := t.s.evictionNow()
 	if ev.policy.lrm() {
 		return old
+	}
+	if ev.policy == AllKeysAdaptive {
+		return t.s.density.Hit(&t.accesses, old, t.s.density.Now(t.now))
 	}
 	if !ev.policy.LFU() {
 		return lruClock(t.now)
@@ -259,8 +276,12 @@ func (e *Evictor) Sample(t *Txn, n int) {
 				reach = min(reach, sampleReach*reach/len(tables)+1)
 			}
 			e.drawn = st.sample(e.drawn[:0], int(min(int64(n), p.evictable(ev.policy))), tables, ev.policy.volatile(), reach, t.s.hiddenSlots.Load())
-			for _, b := range e.drawn {
-				e.offer(db, b, e.worth(st, b, t.now, ev))
+			if ev.policy == AllKeysAdaptive {
+				e.offerByDensity(t, st, db)
+			} else {
+				for _, b := range e.drawn {
+					e.offer(db, b, e.worth(st, b, t.now, ev))
+				}
 			}
 			clear(e.drawn) // their memory may be Go's one day
 		}
@@ -441,7 +462,11 @@ func (t *Txn) Evict(key []byte) bool {
 	if t.s.Hidden(t.s.Slot(key)) || !t.locate(&p, key) || t.s.evictionNow().policy.volatile() && entryFlags(p.b)&flagExpire == 0 {
 		return false
 	}
-	t.discardUnseen(&p)
+	if t.s.evictionNow().policy == AllKeysAdaptive {
+		t.evictToGhost(&p)
+	} else {
+		t.discardUnseen(&p)
+	}
 	t.changed(&p, key)
 	return true
 }

@@ -102,6 +102,8 @@ type sim struct {
 	pos   store.WalkPos
 
 	watches []*watching
+
+	compressing bool
 }
 
 type watching struct {
@@ -146,6 +148,9 @@ func (z *sim) val() []byte {
 	b := make([]byte, n)
 	for i := range b {
 		b[i] = byte('a' + z.r.IntN(26))
+	}
+	if z.compressing && z.r.IntN(2) == 0 {
+		return append(document(z.r, int(z.now/4000)), b...)
 	}
 	return b
 }
@@ -368,6 +373,10 @@ func (z *sim) step() {
 	case op < 91:
 		all()
 		x.Defrag(z.r.IntN(300))
+		if z.compressing {
+			z.s.SetCompression(z.r.IntN(4) > 0)
+			x.Recompress(z.r.IntN(z.s.Stripes()), z.r.IntN(300))
+		}
 	case op < 92:
 		all()
 		x.Reclaim(z.r.IntN(300))
@@ -558,6 +567,9 @@ func TestStoreIsTheModel(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			z := newSim(t, uint64(seed), 1<<(seed%4), seed%3 == 1)
+			if z.compressing = seed%2 == 1; z.compressing {
+				z.s.SetEviction(store.AllKeysAdaptive, 10, 1)
+			}
 			for i := range steps {
 				z.step()
 				if i%2000 == 0 {
@@ -584,6 +596,9 @@ func TestStoreIsTheModel(t *testing.T) {
 			require.Zero(t, m.Watched)
 			z.x.End()
 			require.Zero(t, z.s.UsedBytes())
+			z.s.SetCompression(false)
+			left := z.s.CompressionStats()
+			require.Equal(t, store.CompressionStats{Scanning: left.Scanning}, left)
 		})
 	}
 }

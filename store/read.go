@@ -77,7 +77,11 @@ func (t *Txn) Touch(key []byte) bool {
 // keeps LRU times. It is no change of the key.
 func (t *Txn) SetIdle(key []byte, seconds int64) {
 	var p place
-	if !t.s.evictionNow().policy.LFU() && t.locate(&p, key) {
+	switch policy := t.s.evictionNow().policy; {
+	case policy.LFU() || !t.locate(&p, key):
+	case policy == AllKeysAdaptive:
+		setEntryClock(p.b, t.s.density.IdleStamp(seconds, t.now))
+	default:
 		setEntryClock(p.b, lruClock(t.now-seconds*1000))
 	}
 }

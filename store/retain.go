@@ -149,9 +149,9 @@ func (img *Image) Borrow() (Loan, bool) {
 }
 
 // Borrow keeps e.Payload() valid and unchanged until the Loan is returned, even if the key is changed or deleted. It reports
-// false for a small payload, which the caller must copy.
+// false for a small or compressed payload, which the caller must copy.
 func (e Entry) Borrow() (Loan, bool) {
-	if entryFlags(e.b)&flagOutline == 0 {
+	if entryFlags(e.b)&(flagOutline|flagCompressed) != flagOutline {
 		return Loan{}, false
 	}
 	off, _ := inlineAt(e.b)

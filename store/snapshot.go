@@ -132,12 +132,14 @@ func (sn *Snapshot) Expires(db int) int64 { return sn.expires[db] }
 func (sn *Snapshot) MayHaveTimedFields() bool { return sn.s.timed.Load() }
 
 // image describes the entry b.
-func (sn *Snapshot) image(img *Image, st *stripe, b block, sl slot.Slot, space int) {
+func (sn *Snapshot) image(t *Txn, img *Image, st *stripe, b block, sl slot.Slot, space int) {
 	*img = Image{
 		DB: sn.db[space], Slot: sl, Key: entryKey(b), Type: entryType(b), Encoding: entryEnc(b),
 		ExpireAt: st.expiryAtCut(b), Payload: st.payload(b),
 	}
-	if entryFlags(b)&flagOutline != 0 {
+	if entryFlags(b)&flagCompressed != 0 {
+		img.Payload = t.decompressOnce(st, b)
+	} else if entryFlags(b)&flagOutline != 0 {
 		off, _ := inlineAt(b)
 		img.outline = Loan{sn.s.pool, st.values.blocks[get64(b, off)]}
 	}
@@ -146,6 +148,8 @@ func (sn *Snapshot) image(img *Image, st *stripe, b block, sl slot.Slot, space i
 	}
 	if ev := sn.s.evictionNow(); ev.policy.LFU() {
 		img.Freq = lfuDecayed(entryClock(b), sn.now, ev)
+	} else if ev.policy == AllKeysAdaptive {
+		img.IdleSeconds = sn.s.density.IdleSeconds(entryClock(b), sn.now)
 	} else {
 		img.IdleSeconds = lruIdle(entryClock(b), sn.now)
 	}
@@ -157,7 +161,7 @@ func (t *Txn) preImage(p *place, gone bool) {
 	sn := t.s.snap
 	if !sn.aborted.Load() && sn.db[p.space] != unsaved {
 		img := &t.img
-		sn.image(img, p.st, p.b, p.slot, p.space)
+		sn.image(t, img, p.st, p.b, p.slot, p.space)
 		if gone && len(img.Payload) <= copyBytes {
 			img.outline = Loan{}
 		}
@@ -304,7 +308,7 @@ func (w *walker) visit(b block, sl slot.Slot, space int) {
 		sn.setMark(w.st, b)
 		return
 	}
-	sn.image(&w.img, w.st, b, sl, space)
+	sn.image(&sn.txn, &w.img, w.st, b, sl, space)
 	sn.setMark(w.st, b)
 	w.bytes -= len(w.img.Key) + len(w.img.Payload)
 	if o := (Entry{b: b, st: w.st}).Object(); o != nil {
@@ -319,7 +323,7 @@ func (w *walker) size(b block) int {
 	if o := (Entry{b: b, st: w.st}).Object(); o != nil {
 		return int(o.MemBytes())
 	}
-	return len(w.st.payload(b))
+	return w.st.originalLen(b)
 }
 
 // Abort stops the pre-images at the next change; the snapshot is worthless from then on.

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/internal/density"
+	"github.com/sextantdb/sextant/store/internal/dictionary"
 	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
@@ -61,6 +63,8 @@ type Store struct {
 	pool        *pool.Pool
 	stripes     []stripe
 	hints       []tableHint // by slot & slotMask
+	codec       *dictionary.Codec
+	density     *density.Model
 
 	groups keyGroups
 
@@ -92,6 +96,8 @@ type Store struct {
 	keysAtHide  atomic.Int64             // keys of database 0 when hiding began
 	generation  atomic.Uint64            // see Generation
 	keyLists    keyLists
+
+	recompressions atomic.Int64 // how often a pass of Recompress has been requested
 }
 
 // stripe is the unit of locking. Its mutex guards all that is in it, but for the atomics,
@@ -117,7 +123,7 @@ type stripe struct {
 	freeObjects []uint32       // free handles
 	liveObjects int            // handles in use
 	objectBytes objectSize     // sum of objectSizes
-	goBytes     int64          // of the directories
+	goBytes     int64          // of the directories and ghosts
 	fixedBytes  int64          // of the parts; see exemptDatabases
 
 	pool         *pool.Pool   // for objects; nil without Options.PoolObjects
@@ -154,6 +160,11 @@ type stripe struct {
 
 	expired, expiredFields, nextExpire, heldBytes, heapBytes, lazyFreed atomic.Int64
 
+	ghosts        density.Ghosts
+	codec         *dictionary.Codec // the store's; immutable
+	recompression recompression
+	recompressed  atomic.Int64 // the request of the last complete pass
+
 	_ [64]byte // keep neighbours' locks off this one's cache line
 }
 
@@ -187,6 +198,7 @@ func New(o Options) (*Store, error) {
 	}
 	s.hints = make([]tableHint, s.slotMask+1)
 	s.pool = pool.New(s.arena)
+	s.codec, s.density = dictionary.New(), density.New(s.TotalKeys)
 	numbers := o.Databases
 	if o.Shadow {
 		numbers *= 2
@@ -206,7 +218,7 @@ func New(o Options) (*Store, error) {
 		if o.PoolObjects {
 			st.pool = s.pool
 		}
-		st.keyLists = &s.keyLists
+		st.keyLists, st.codec = &s.keyLists, s.codec
 		st.visitor.Attach(&st.values, s.pool)
 		st.parts = make([]atomic.Pointer[part], numbers)
 		st.rand = mix(o.RandSeed+uint64(i)+1, 0x9e3779b97f4a7c15) | 1

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/sextantdb/sextant/store/internal/density"
+	"github.com/sextantdb/sextant/store/internal/dictionary"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -66,6 +68,10 @@ type Txn struct {
 	noteBytes, touchedKeys []byte
 	scratch                []KeyNote // what Expired and Touched return
 	reported               int       // leading notes of touched already reported to the Observer
+
+	decompressed []byte // the strings that this transaction has read; see decompress
+	compressed   dictionary.Buffer
+	accesses     density.Log // kept from one use to the next
 }
 
 // maxNotesKept is how much room for notes a Txn keeps from one use to the next.
@@ -250,7 +256,7 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	t.Forget()
 	t.upcoming, t.nextKnown = nil, 0
 	t.notes, t.touched, t.reported = t.notes[:0], t.touched[:0], 0
-	t.fieldNotes = nil
+	t.fieldNotes, t.decompressed = nil, t.decompressed[:0]
 	t.noteBytes, t.touchedKeys = t.noteBytes[:0], t.touchedKeys[:0]
 	if cap(t.notes)+cap(t.touched) > maxNotesKept || cap(t.noteBytes)+cap(t.touchedKeys) > maxNotesKept*16 {
 		t.notes, t.touched, t.noteBytes, t.touchedKeys, t.scratch = nil, nil, nil, nil, nil

@@ -54,7 +54,7 @@ func (t *Txn) put(p *place, key []byte, sh *shape) (payload []byte, existed bool
 		}
 		ref := st.entries.Alloc(sh.size(len(key)))
 		b := st.entries.At(ref)
-		payload = sh.write(b, key, t.newClock(), t.s.mark)
+		payload = sh.write(b, key, t.newClock(p), t.s.mark)
 		t.s.insert(p, ref, sh.expire)
 		return payload, false
 	}
@@ -100,14 +100,19 @@ func (p *place) move(ref arena.Ref, size int) {
 // freeValue frees what b owns besides itself, and returns the object that b had. b's payload is meaningless afterwards.
 func (st *stripe) freeValue(b block) value.Object {
 	f := entryFlags(b)
-	if f&(flagObject|flagOutline) == 0 {
+	if f&(flagObject|flagOutline|flagCompressed) == 0 {
 		return nil
 	}
 	off, _ := inlineAt(b)
 	if f&flagObject != 0 {
 		return st.dropObject(get32(b, off))
 	}
-	st.values.free(get64(b, off))
+	if f&flagCompressed != 0 {
+		st.codec.Release(st.payload(b))
+	}
+	if f&flagOutline != 0 {
+		st.values.free(get64(b, off))
+	}
 	return nil
 }
 
@@ -166,6 +171,11 @@ func (t *Txn) SetString(key, val []byte, at int64) bool {
 	enc, n := value.StringEncoding(val)
 	if enc == value.Int {
 		return t.SetInt(key, n, at)
+	}
+	if enc == value.Raw && t.s.codec.Enabled() {
+		if data := compress(t.s.codec, &t.compressed, val); data != nil {
+			return t.setCompressed(key, data, at)
+		}
 	}
 	return t.SetPayload(key, value.String, enc, val, at)
 }
@@ -365,6 +375,10 @@ func (t *Txn) editString(key []byte, n int) (text []byte, old int) {
 // stretch makes the string at p a Raw one of n bytes, not fewer than it has, and returns
 // them for writing. What is new has arbitrary content. Blocks that move get room to grow.
 func (t *Txn) stretch(p *place, n int) []byte {
+	if entryFlags(p.b)&flagCompressed != 0 {
+		p.recode(t.decompressOnce(p.st, p.b), 0)
+	}
+	*at8(p.b, 1) |= flagEdited
 	b, st := p.b, p.st
 	off, inline := inlineAt(b)
 	if entryFlags(b)&flagOutline != 0 {
@@ -429,7 +443,7 @@ func (p *place) reshape(enc value.Encoding, flag uint8, n, roomy int) []byte {
 		b = p.b
 	}
 	*at8(b, 0) = *at8(b, 0)&0xf0 | uint8(enc)
-	*at8(b, 1) = entryFlags(b)&^(flagObject|flagOutline) | flag
+	*at8(b, 1) = entryFlags(b)&^(flagObject|flagOutline|flagCompressed) | flag
 	put16(b, 6, uint16(n))
 	return span(b, off, n)
 }
@@ -480,7 +494,7 @@ func (t *Txn) Move(key []byte, dstDB int) bool {
 func (t *Txn) transfer(p *place, src []byte, dstDB int, dst []byte) {
 	t.changing(p) // an object is cloned for the snapshot: it lives on under dst
 	from, b, st := t.db, p.b, p.st
-	sh := shape{typ: entryType(b), enc: entryEnc(b), flags: entryFlags(b) & (flagObject | flagOutline), expire: entryExpire(b)}
+	sh := shape{typ: entryType(b), enc: entryEnc(b), flags: entryFlags(b) & (flagObject | flagOutline | flagCompressed | flagEdited), expire: entryExpire(b)}
 	clock := entryClock(b)
 	off, inline := inlineAt(b)
 	sh.inline = inline
@@ -515,7 +529,7 @@ func (t *Txn) transfer(p *place, src []byte, dstDB int, dst []byte) {
 	t.SelectDB(from)
 
 	// What src owned is dst's now. Its place may have shifted meanwhile.
-	*at8(b, 1) &^= flagObject | flagOutline
+	*at8(b, 1) &^= flagObject | flagOutline | flagCompressed
 	t.find(p, src)
 	t.discard(p)
 	t.changed(p, src)
@@ -535,6 +549,10 @@ func (t *Txn) Copy(src, dst []byte, dstDB int) bool {
 		t.putObject(&q, dst, o.Clone(), entryExpire(b))
 	} else {
 		t.putBytes(&q, dst, entryType(b), entryEnc(b), st.payload(b), entryExpire(b))
+		if entryFlags(b)&flagCompressed != 0 {
+			*at8(q.b, 1) |= flagCompressed
+			st.codec.Retain(st.payload(b))
+		}
 	}
 	t.changed(&q, dst)
 	t.SelectDB(from)

@@ -529,7 +529,7 @@ func writeRDB(ctx context.Context, out io.Writer, snap *snapshot.Snapshot, in *s
 	switch {
 	case o.Policy.LFU():
 		usage = rdb.UsageFreq
-	case o.Policy == store.AllKeysLRU || o.Policy == store.VolatileLRU:
+	case o.Policy == store.AllKeysLRU || o.Policy == store.VolatileLRU || o.Policy == store.AllKeysAdaptive:
 		usage = rdb.UsageIdle
 	}
 	var v rdb.Value // here, because the encoder makes it escape: an allocation for each key kept the collector running

@@ -1,0 +1,186 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/sextantdb/sextant/store/internal/dictionary"
+	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// An entry with flagCompressed holds a Raw string in the format of package dictionary, and one reference to its dictionary. Entry and
+// Image return the original bytes, so no other package sees that format.
+
+// SetCompression sets value-compression. Turning it on also has Recompress visit the existing values. Turning it off leaves them
+// compressed, because they might not fit otherwise. It needs no Txn.
+func (s *Store) SetCompression(on bool) {
+	if s.codec.SetEnabled(on) && on && s.UsedBytes() > 0 {
+		s.recompressions.Add(1)
+	}
+}
+
+// Compresses reports whether value-compression is on.
+func (s *Store) Compresses() bool { return s.codec.Enabled() }
+
+// CompressionStats describes the compressed values.
+type CompressionStats struct {
+	Values       int64
+	SavedBytes   int64 // original minus compressed length
+	Dictionaries int64
+	Bytes        int64 // of dictionaries and samples; not part of UsedBytes
+	Scanning     bool  // Recompress has work
+}
+
+// CompressionStats needs no Txn.
+func (s *Store) CompressionStats() CompressionStats {
+	x := CompressionStats{Bytes: s.codec.Bytes()}
+	x.Values, x.SavedBytes, x.Dictionaries = s.codec.Usage()
+	for i := 0; i < len(s.stripes) && !x.Scanning && s.recompressions.Load() > 0; i++ {
+		x.Scanning = s.RecompressDue(i)
+	}
+	return x
+}
+
+// compress is Codec.Compress, except that it skips HyperLogLogs, whose commands read and edit a few bytes at a time.
+func compress(c *dictionary.Codec, buf *dictionary.Buffer, text []byte) []byte {
+	if bytes.HasPrefix(text, []byte("HYLL")) {
+		return nil
+	}
+	return c.Compress(buf, text)
+}
+
+// setCompressed stores a result of compress.
+func (t *Txn) setCompressed(key, data []byte, at int64) bool {
+	var p place
+	existed := t.putBytes(&p, key, value.String, value.Raw, data, at)
+	*at8(p.b, 1) |= flagCompressed
+	t.changed(&p, key)
+	return existed
+}
+
+// decompress returns the string of a compressed entry, valid until the next Begin. It leaves a full buffer to the garbage collector,
+// so a transaction that reads many values holds only those that its caller keeps.
+func (t *Txn) decompress(st *stripe, b block) []byte {
+	data := st.payload(b)
+	from, n := len(t.decompressed), dictionary.Len(data)
+	if room := cap(t.decompressed); from+n > room {
+		t.decompressed, from = make([]byte, 0, max(n, min(2*room, dictionary.MaxLen))), 0
+	}
+	t.decompressed = t.decompressed[:from+n]
+	text := t.decompressed[from : from+n : from+n]
+	st.codec.Decompress(text, data)
+	return text
+}
+
+// decompressOnce is decompress for a result that is needed only until the next call of either.
+func (t *Txn) decompressOnce(st *stripe, b block) []byte {
+	text := t.decompress(st, b)
+	t.decompressed = t.decompressed[:len(t.decompressed)-len(text)]
+	return text
+}
+
+// originalLen is the length of Entry.Payload.
+func (st *stripe) originalLen(b block) int {
+	payload := st.payload(b)
+	if entryFlags(b)&flagCompressed != 0 {
+		return dictionary.Len(payload)
+	}
+	return len(payload)
+}
+
+// SavedBytes returns by how much value-compression has shortened the value. If it is not 0, each read makes a copy.
+func (e Entry) SavedBytes() int64 {
+	if entryFlags(e.b)&flagCompressed == 0 {
+		return 0
+	}
+	data := e.st.payload(e.b)
+	return int64(dictionary.Len(data) - len(data))
+}
+
+// recode replaces the payload at p with another form of the same string. That is not a change of the key, so a snapshot needs no
+// pre-image. flag is flagCompressed or 0.
+func (p *place) recode(payload []byte, flag uint8) {
+	p.st.freeValue(p.b)
+	if n := len(payload); n <= inlineMax {
+		copy(p.reshape(value.Raw, flag, n, n), payload)
+		return
+	}
+	h := p.st.values.alloc(len(payload))
+	copy(p.st.values.bytes(h), payload)
+	inline := p.reshape(value.Raw, flag|flagOutline, 16, 16)
+	binary.LittleEndian.PutUint64(inline, h)
+	binary.LittleEndian.PutUint64(inline[8:], uint64(len(payload)))
+}
+
+// recompression is the position of a pass over a stripe. Guarded by the stripe's lock.
+type recompression struct {
+	request     int64 // Store.recompressions when the pass began; 0 between passes
+	space, slot int   // slot counts the slots of the stripe
+	pos         uint64
+}
+
+// ReviewDictionaries requests a pass of Recompress if several dictionaries are kept for only a few values. It needs no Txn.
+func (s *Store) ReviewDictionaries() {
+	if s.codec.Drain() {
+		s.recompressions.Add(1)
+	}
+}
+
+// RecompressDue reports whether Recompress has work in a stripe.
+func (s *Store) RecompressDue(stripe int) bool {
+	requested := s.recompressions.Load()
+	return requested != 0 && s.stripes[stripe].recompressed.Load() != requested
+}
+
+// Recompress visits about budget keys of a stripe, which must be held. It compresses plain strings and moves values off wasteful
+// dictionaries. It reports whether the pass has more to do.
+func (t *Txn) Recompress(stripe, budget int) (more bool) {
+	t.rearranging()
+	s, st := t.s, &t.s.stripes[stripe]
+	r := &st.recompression
+	if r.request == 0 {
+		r.request = s.recompressions.Load()
+	}
+	for ; r.space < len(st.parts); r.space, r.slot, r.pos = r.space+1, 0, 0 {
+		for p := st.parts[r.space].Load(); p != nil && r.slot < s.maxPositions(); {
+			if budget <= 0 {
+				return true
+			}
+			var next uint64
+			if tab := s.table(p, slot.Slot(r.slot<<s.stripeBits|stripe)); tab != nil {
+				_, next = st.scanStep(tab, r.pos, 1, func(b block) { budget -= 1 + t.recompressEntry(st, r.space, b)>>10 })
+			}
+			if r.pos = next; next == 0 {
+				r.slot++
+			}
+		}
+	}
+	st.recompressed.Store(r.request)
+	*r = recompression{}
+	return false
+}
+
+// recompressEntry returns the number of bytes that it has processed. It may move b, but no other entry.
+func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
+	if entryType(b) != value.String || entryEnc(b) != value.Raw || entryFlags(b)&flagEdited != 0 {
+		return 0
+	}
+	text, compressed := st.payload(b), entryFlags(b)&flagCompressed != 0
+	if compressed {
+		if !st.codec.Draining(text) {
+			return 0
+		}
+		text = t.decompressOnce(st, b)
+	}
+	payload, flag := compress(st.codec, &t.compressed, text), uint8(flagCompressed)
+	if payload == nil && compressed {
+		payload, flag = text, 0
+	}
+	if payload != nil {
+		var p place
+		t.s.findKey(&p, space, entryKey(b))
+		p.recode(payload, flag)
+	}
+	return len(text)
+}

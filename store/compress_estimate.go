@@ -1,0 +1,49 @@
+package store
+
+import (
+	"math/bits"
+	"math/rand/v2"
+
+	"github.com/sextantdb/sextant/store/internal/dictionary"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// A CompressionEstimator compresses all of the first estimateBytes, and then one value in estimateEvery.
+const (
+	estimateBytes = 4 << 20
+	estimateEvery = 32
+)
+
+// CompressionEstimator predicts what value-compression saves on a sequence of values, for capacity checks. The zero value is ready.
+// One goroutine owns it.
+type CompressionEstimator struct {
+	codec *dictionary.Codec
+	buf   dictionary.Buffer
+	bytes int // of the values that were tried
+	// recent has decaying sums over those values, by the bit length of their size.
+	recent [bits.UintSize]struct{ bytes, saved float64 }
+}
+
+// Saving returns about how many bytes less v takes in a store that compresses.
+func (e *CompressionEstimator) Saving(v *value.Value) int64 {
+	n := len(v.Payload)
+	if v.Type != value.String || n < dictionary.MinLen || n > dictionary.MaxLen {
+		return 0
+	}
+	recent := &e.recent[bits.Len(uint(n))]
+	if e.bytes > estimateBytes && recent.bytes > 0 && rand.N(estimateEvery) != 0 {
+		return int64(float64(n) * recent.saved / recent.bytes)
+	}
+	if e.codec == nil {
+		e.codec = dictionary.New()
+		e.codec.SetEnabled(true)
+	}
+	saved := 0
+	if data := compress(e.codec, &e.buf, v.Payload); data != nil {
+		saved = n - len(data)
+		e.codec.Release(data)
+	}
+	const decay = 0.98
+	e.bytes, recent.bytes, recent.saved = e.bytes+n, decay*recent.bytes+float64(n), decay*recent.saved+float64(saved)
+	return int64(saved)
+}
