@@ -8,14 +8,17 @@ import (
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // The estimate of a source shard measures up to measuredKeys keys. It reads up to fetchKeys of them, of at most sampledBytes each
-// and about sampleBytes together.
+// and about sampleBytes together. For a target that compresses, it reads up to trainingKeys, to learn dictionaries from them.
 const (
 	measuredKeys = 20000
+	trainingKeys = 8192
 	sampledBytes = 1 << 20
 	sampleBytes  = 16 << 20
 )
@@ -24,10 +27,12 @@ const (
 func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error) {
 	check := loadCheck{LoadOptions: im.LoadOptions, sizes: new(manage.SlotLoads), unsaved: slot.SetOf(slot.Range{Last: slot.Count - 1}), flush: im.Flush}
 	_, targets := im.target.primaries()
-	limited := slices.ContainsFunc(targets, func(r *remote) bool {
-		info, _ := r.readInfo(ctx) // the check reports an error
-		return info.memory().Max > 0
-	})
+	limited, compresses := false, true
+	for _, r := range targets {
+		if info, _ := r.readInfo(ctx); info.memory().Max > 0 { // the check reports an error
+			limited, compresses = true, compresses && info.compresses()
+		}
+	}
 	groups, err := im.target.keyGroups(ctx)
 	if err != nil {
 		return nil, err
@@ -36,7 +41,7 @@ func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error
 		if check.unsaved.Subtract(&source.slots); !limited {
 			continue
 		}
-		err := source.estimate(ctx, groups, check.sizes)
+		err := source.estimate(ctx, groups, compresses, check.sizes)
 		if source.primary.disconnect(); err != nil {
 			warnings = append(warnings, "the size of "+source.primary.addr+" is not checked: "+explain(err))
 		}
@@ -47,12 +52,12 @@ func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error
 
 // estimate adds the memory that the shard's keys need on the target to sizes. Measured keys count in their own slots. The rest of
 // the shard's memory is spread evenly over its slots. A sample of values converts the source's bytes to the target's.
-func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, sizes *manage.SlotLoads) error {
+func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, compresses bool, sizes *manage.SlotLoads) error {
 	info, err := s.primary.readInfo(ctx)
 	if err != nil {
 		return err
 	}
-	m := measurement{sample: map[replay.Key]int64{}, groups: groups, grouped: map[slot.Slot]float64{}}
+	m := measurement{sample: map[replay.Key]int64{}, groups: groups, compresses: compresses, grouped: map[slot.Slot]float64{}}
 	dbs, keys := keyspace(info)
 	for _, db := range dbs {
 		if err := m.scan(ctx, s, db); err != nil {
@@ -88,8 +93,9 @@ type measurement struct {
 	sample  map[replay.Key]int64 // some of the other keys
 	sampled int64                // their bytes
 
-	groups  *slot.Groups          // of the target
-	grouped map[slot.Slot]float64 // the bytes of their keys, which are not in bytes
+	compresses bool                  // the target has value-compression on
+	groups     *slot.Groups          // of the target
+	grouped    map[slot.Slot]float64 // the bytes of their keys, which are not in bytes
 }
 
 func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
@@ -111,7 +117,7 @@ func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
 			}
 			if sizes[i] > sampledBytes && !grouped {
 				m.large += float64(sizes[i])
-			} else if sizes[i] > 0 && len(m.sample) < fetchKeys && m.sampled < sampleBytes {
+			} else if sizes[i] > 0 && (len(m.sample) < fetchKeys || m.compresses && len(m.sample) < trainingKeys) && m.sampled < sampleBytes {
 				m.sample[key], m.sampled = sizes[i], m.sampled+sizes[i]
 			}
 		}
@@ -123,10 +129,14 @@ func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
 // ratio returns the target's bytes per byte of the source. Values too large to sample count as they are.
 func (m *measurement) ratio(ctx context.Context, s *sourceShard) (float64, error) {
 	var ours, theirs int64
+	var compression store.CompressionEstimator
 	for keys := slices.SortedFunc(maps.Keys(m.sample), func(a, b replay.Key) int { return a.DB - b.DB }); len(keys) > 0; {
 		n, err := s.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, _ int64) {
 			if rec != nil {
 				ours, theirs = ours+archive.Footprint(rec), theirs+m.sample[key]
+				if m.compresses {
+					ours -= compression.Saving((*value.Value)(&rec.Value))
+				}
 			}
 		})
 		if err != nil {

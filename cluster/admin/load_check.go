@@ -23,6 +23,7 @@ type LoadOptions struct {
 type loadCheck struct {
 	LoadOptions
 	sizes   *manage.SlotLoads // the memory that the keys need
+	savings *manage.SlotLoads // the part of sizes that value-compression saves, or nil
 	unsaved slot.Set          // the slots that the data does not cover
 	flush   bool
 	nextMax int64  // the maxmemory that takes effect after the load, or 0
@@ -45,6 +46,9 @@ func (l *loadCheck) run(ctx context.Context, c *cluster) (warnings []string, err
 			}
 		}
 		memory, need := info.memory(), int64(l.sizes.Sum(&nodes[i].Slots))
+		if l.savings != nil && info.compresses() {
+			need -= int64(l.savings.Sum(&nodes[i].Slots))
+		}
 		if l.nextMax > 0 && (memory.Max == 0 || l.nextMax < memory.Max) {
 			memory.Max = l.nextMax
 			warnings = append(warnings, fmt.Sprintf("the maxmemory of %s drops to %s after the load; evictions from then on are not counted", r.addr, megabytes(l.nextMax)))

@@ -27,6 +27,9 @@ func (v vitals) memory() capacity.Node {
 	return n
 }
 
+// compresses reports whether the node has value-compression on.
+func (v vitals) compresses() bool { return v["compression_enabled"] == "1" }
+
 // dataBytes returns the memory of the keys, their values and their indexes.
 func (v vitals) dataBytes() int64 {
 	if _, keys := keyspace(v); keys == 0 {
@@ -35,7 +38,7 @@ func (v vitals) dataBytes() int64 {
 	data := v.number("used_memory")
 	for _, other := range []string{
 		"used_memory_startup", "used_memory_scripts", "mem_clients_normal", "mem_clients_slaves", "mem_replication_backlog", "mem_aof_buffer",
-		"mem_tracking_table", "mem_acl_users", "mem_logs", "mem_latency_histograms",
+		"mem_tracking_table", "mem_acl_users", "mem_logs", "mem_latency_histograms", "mem_compression",
 	} {
 		data -= v.number(other)
 	}

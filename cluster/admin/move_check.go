@@ -85,6 +85,7 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batch
 	}
 	var need int64
 	var oversized error
+	shrinks := false // the keys may need less memory on the target, and only the nodes can tell how much
 	jobs := map[int][]slot.Set{}
 	for i := range batches {
 		b := &batches[i]
@@ -99,6 +100,13 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batch
 		if err != nil {
 			return err
 		}
+		if saved := source.number("compression_saved_bytes"); saved > 0 && !info.compresses() {
+			growth := 1 + float64(saved)/float64(max(source.dataBytes(), 1))
+			for s := range b.Slots.All {
+				sizes[s] *= growth
+			}
+		}
+		shrinks = shrinks || info.compresses() && (!source.compresses() || source["compression_scan_in_progress"] == "1")
 		before := memory
 		before.Used += need
 		need += int64(sizes.Sum(&b.Slots))
@@ -110,7 +118,10 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batch
 		oversized = cmp.Or(oversized, checkJobs(target.addr, before, jobs[i], sizes))
 	}
 	memory.Used += info.backlogGrowth(need)
-	if room := memory.MigrationRoom(); need > room {
+	if room := memory.MigrationRoom(); need > room && shrinks && memory.Evictable == 0 && !o.KeyByKey {
+		check.warnings = append(check.warnings, fmt.Sprintf("the keys fit on %s only if they compress from %s to %s; it refuses a job that does not fit", target.addr, megabytes(need), megabytes(room)))
+		return nil
+	} else if need > room {
 		advice := "Raise its maxmemory, or move fewer slots to it."
 		if memory.Evictable > 0 {
 			advice += " A move may evict half of the keys that the target's policy can evict; --ignore-capacity lets it evict more."

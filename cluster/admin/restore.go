@@ -175,6 +175,7 @@ func (o RestoreOptions) preflight(ctx context.Context, c *cluster, contents *arc
 		return 0, nil, err
 	}
 	check := loadCheck{LoadOptions: o.LoadOptions, sizes: (*manage.SlotLoads)(&contents.SlotBytes), unsaved: contents.Unsaved(), flush: o.Flush}
+	check.savings = (*manage.SlotLoads)(&contents.SlotSavings)
 	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
 	if o.Replace && keys > 0 {
 		check.overwritten = func(ctx context.Context, c *cluster) ([]int64, error) {

@@ -30,7 +30,7 @@ var Sections = []string{"memory", "persistence", "replication", "health", "tls"}
 var ComparedSettings = []string{
 	"appendfsync", "appendonly", "cluster-allow-reads-when-down", "cluster-consistency", "cluster-node-timeout",
 	"cluster-require-full-coverage", "cluster-strict-min-in-sync", "maxmemory-policy", "min-replicas-max-lag", "min-replicas-to-write",
-	"notify-keyspace-events", "proto-max-bulk-len", "save",
+	"notify-keyspace-events", "proto-max-bulk-len", "save", "value-compression",
 }
 
 // Report is what a node says about itself. The zero value of a field never indicates a problem.

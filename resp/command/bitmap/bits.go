@@ -333,8 +333,18 @@ func combine(c *command.Ctx, op *bitOp, result []byte, keys [][]byte) {
 		operands = few[:len(keys)]
 	} else {
 		many := make([][]byte, len(keys))
+		const manyOperands, longOperand = 128, 64
+		var long map[string][]byte // a compressed value that is named repeatedly is decompressed once
 		for i, key := range keys {
-			many[i] = operandAt(c, key, nil)
+			if many[i] = long[string(key)]; many[i] != nil {
+				continue
+			}
+			if many[i] = operandAt(c, key, nil); len(keys) > manyOperands && len(many[i]) > longOperand {
+				if long == nil {
+					long = map[string][]byte{}
+				}
+				long[string(key)] = many[i]
+			}
 		}
 		operands = many
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // Archive is a stored backup. Reading it takes memory for one value at a time.
@@ -50,6 +51,8 @@ type Contents struct {
 	Altered AlteredKeys
 	// SlotBytes is the Footprint of the keys to restore that have not expired.
 	SlotBytes [slot.Count]float64
+	// SlotSavings is the part of SlotBytes that value-compression would save.
+	SlotSavings [slot.Count]float64
 
 	archive  *Archive
 	shards   []shardContents
@@ -92,6 +95,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 		return nil, err
 	}
 	c := &Contents{archive: a, Shared: items, Databases: map[int]bool{}, Libraries: map[string]string{}, Modules: map[string]int64{}}
+	var compression store.CompressionEstimator
 	now, groupsSeq := time.Now().UnixMilli(), uint64(0)
 	for _, s := range a.Shards {
 		found, importing := shardContents{slots: s.Slots.set(), ledger: migrate.NewLedger(nil, nil)}, s.Importing.set()
@@ -112,6 +116,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				c.Altered.add(rec)
 				if c.occupied.Add(at); rec.ExpireAt == 0 || rec.ExpireAt > now {
 					c.SlotBytes[at] = max(c.SlotBytes[at], slotFootprint) + float64(Footprint(rec))
+					c.SlotSavings[at] += float64(compression.Saving((*value.Value)(&rec.Value)))
 				}
 				c.Largest = max(c.Largest, r.Offset()-rec.Offset)
 			case rec.Kind == rdb.KindFunction:

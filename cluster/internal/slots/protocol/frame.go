@@ -18,7 +18,7 @@ const (
 	FrameCommands FrameKind = 'C' // number: the database; payload: RESP commands
 	FrameSync     FrameKind = 'S' // acknowledged when the target's replicas have all earlier frames; number: see SyncLegacy
 	FrameReady    FrameKind = 'R' // like FrameSync; number: the map version of the handoff
-	FrameAck      FrameKind = '+' // number: see AckLegacy
+	FrameAck      FrameKind = '+' // number: see AckLegacy; payload: empty, or "compresses" after FrameBegin
 	FrameError    FrameKind = '-' // payload: the reason; ends the job
 )
 

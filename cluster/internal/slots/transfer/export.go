@@ -156,23 +156,33 @@ func (x *exporter) copyAll() error {
 }
 
 func (x *exporter) sendSize() error {
-	x.measure()
-	size := protocol.Frame{Kind: protocol.FrameSize, Number: uint64(x.job.bytesTotal.Load())}
+	need := x.measure(string(x.lastAck.Payload) == ackCompresses)
+	size := protocol.Frame{Kind: protocol.FrameSize, Number: uint64(need)}
 	if x.job.noEvict {
 		size.Payload = []byte(sizeNoEvict)
 	}
 	return x.call(size)
 }
 
-// measure counts the keys and their memory.
-func (x *exporter) measure() {
+// measure counts the keys and their memory. It returns the memory that they need on a target that does or does not compress.
+func (x *exporter) measure(compresses bool) int64 {
 	var t store.Txn
-	var keys, size int64
+	var estimator store.CompressionEstimator
+	var keys, size, growth int64
+	count := func(e store.Entry) {
+		keys, size = keys+1, size+e.MemoryUsage()
+		if saved := e.SavedBytes(); !compresses {
+			growth += saved
+		} else if saved == 0 {
+			v := e.Value()
+			growth -= estimator.Saving(&v)
+		}
+	}
 	for s := range x.job.slots.All {
 		for db, pos, more := 0, uint64(0), true; more && x.job.ctx.Err() == nil; {
 			t.Begin(x.Store, 0, s)
 			if more = selectNonEmpty(&t, s, db); more {
-				pos = t.WalkSlot(s, pos, stepKeys, func(e store.Entry) { keys, size = keys+1, size+e.MemoryUsage() })
+				pos = t.WalkSlot(s, pos, stepKeys, count)
 				if db = t.DB(); pos == 0 {
 					db++
 				}
@@ -182,6 +192,7 @@ func (x *exporter) measure() {
 	}
 	x.job.keysTotal.Store(keys)
 	x.job.bytesTotal.Store(size)
+	return size + growth
 }
 
 func (x *exporter) sendLibraries() error {

@@ -148,7 +148,7 @@ func (f *feed) advance(s slot.Slot) (size int64) {
 	next := f.txn.WalkSlot(s, f.hash, stepKeys, func(e store.Entry) {
 		if hash := f.store.SpotOf(e.Key()).Hash; hash >= f.hash && !f.isStale(e.Key()) {
 			f.entries = append(f.entries, hashedEntry{e, hash})
-			total += e.MemoryUsage()
+			total += e.MemoryUsage() + e.SavedBytes()
 		}
 	})
 	defer clear(f.entries)
@@ -192,6 +192,7 @@ func (f *feed) copyStale() (size int64) {
 	return size
 }
 
+// copyEntry returns the uncompressed size of the key.
 func (f *feed) copyEntry(e store.Entry) (size int64) {
 	size = e.MemoryUsage()
 	r := &f.record
@@ -204,7 +205,7 @@ func (f *feed) copyEntry(e store.Entry) (size int64) {
 	*r = record{}
 	last := &f.chunks[len(f.chunks)-1]
 	last.keys, last.size = last.keys+1, last.size+size
-	return size
+	return size + e.SavedBytes()
 }
 
 // clone returns a record that is valid without the stripe, until release. Collections are copied on write.

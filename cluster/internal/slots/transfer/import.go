@@ -101,6 +101,9 @@ func (m *importer) perform(a protocol.Action) (err error) {
 	case protocol.Receive:
 		err = m.receiveFrame()
 	case protocol.Reply:
+		if m.frame.Kind == protocol.FrameBegin && m.Store.Compresses() {
+			a.Frame.Payload = []byte(ackCompresses)
+		}
 		err = m.link.send(a.Frame)
 	case protocol.AwaitMap:
 		err = m.awaitMap(ctx, a.Version)
@@ -232,7 +235,9 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 					err = next.parse(table, commands, &m.job.slots)
 				}
 			}
-			m.job.received.Add(c.Txn.HeldBytes() - before)
+			grown := c.Txn.HeldBytes() - before
+			m.job.received.Add(grown)
+			m.job.reserved.Add(-grown)
 			return err
 		})
 	}

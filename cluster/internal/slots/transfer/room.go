@@ -12,6 +12,9 @@ import (
 // a client that does not split its jobs could otherwise not move slots into a full cache. Release 0.2.0 ignores the payload.
 const sizeNoEvict = "noevict"
 
+// ackCompresses is the payload with which a target with value-compression acknowledges FrameBegin. Older sources ignore it.
+const ackCompresses = "compresses"
+
 var errNoMemory = errors.New("OOM the slots do not fit under maxmemory")
 
 var errWouldEvict = errors.New(capacity.WouldEvict)
@@ -64,7 +67,6 @@ func (e *Engine) overdraw(bytes int64) {
 // checkRoom stops an import whose slots have outgrown its admission, before the node evicts for it. Without noEvict, it stops before
 // the node evicts the rest of its keys.
 func (m *importer) checkRoom(size int64) error {
-	m.job.reserved.Add(-size)
 	memory := m.Memory()
 	if memory.Max == 0 {
 		return nil

@@ -276,7 +276,7 @@ func (t *term) measure(operands []txn.Call) (bytes int64) {
 		if o.DB < x.Store().Databases() && x.Holds(x.Store().Slot(o.Argv[0])) {
 			x.SelectDB(o.DB)
 			if e, ok := x.Lookup(o.Argv[0], store.NoTouch|store.NoStats); ok {
-				bytes += e.MemoryUsage()
+				bytes += e.MemoryUsage() + e.SavedBytes()
 			}
 		}
 	}
