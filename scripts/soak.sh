@@ -8,6 +8,7 @@
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 1
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
+#   scripts/soak.sh compact [tests]             with value-compression and allkeys-adaptive
 #   scripts/soak.sh arm64
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
@@ -79,6 +80,20 @@ system() {
   go test ./integration/system -count=1 -v -timeout 0 -run $tests -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -system.seeds="$1" -system.seed="$2"
 }
 
+# Runs the differential, conformance and memory-bound tests whose name matches $1 with value-compression and allkeys-adaptive.
+compact() {
+  local failed=0
+  install_peers || return
+  SEXTANT_TEST_COMPACT=1 go test ./integration/{compat,datatypes} -count=1 -p 1 -timeout 0 -run "$1" || failed=1
+  SEXTANT_TEST_COMPACT=1 SEXTANT_SOAK=1 go test ./integration/memory -count=1 -v -timeout 0 -run "$1" || failed=1
+  return $failed
+}
+
+if [ "${1:-}" = compact ]; then
+  compact "${2:-.}"
+  exit
+fi
+
 # Compares the arm64 binary, under emulation, with the native one.
 arm64() (
   debian_tool qemu-user qemu-aarch64 && dir=$(mktemp -d) || exit
@@ -140,6 +155,7 @@ env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
+compact . || status=1
 apps . 1 || status=1
 apps '^[^m]' 3 || status=1 # all but "manual"
 system 200 "$seed" || status=1

@@ -31,7 +31,10 @@ var since72 = []string{
 // own are fields of our own, and why.
 var own = map[string]string{
 	"sextant_version": "the version that is not Redis'", "go_version": "in place of gcc_version", "event_loops": "of our network", "mem_go_heap": "of our memory",
-	"mem_clients_blocked": "of our memory", "mem_tracking_table": "of our memory", "mem_stream_pending": "of our memory",
+	"compression_enabled": "of our memory", "compression_values": "of our memory", "compression_saved_bytes": "of our memory",
+	"compression_dictionaries": "of our memory", "compression_scan_in_progress": "of our memory", "mem_compression": "of our memory",
+	"mem_eviction_history": "of our memory",
+	"mem_clients_blocked":  "of our memory", "mem_tracking_table": "of our memory", "mem_stream_pending": "of our memory",
 	"mem_collection_headers": "of our memory", "mem_slab_slack": "of our memory", "mem_buffer_pools": "of our memory",
 	"mem_acl_users": "of our memory", "mem_reserve_used": "of our memory", "mem_logs": "of our memory", "mem_latency_histograms": "of our memory",
 	"snapshot_retained_bytes": "of our snapshots", "snapshot_spilled_bytes": "of our snapshots", "snapshot_throttled_ms": "of our snapshots",

@@ -24,6 +24,13 @@ type shape func(*rand.Rand) []string
 
 var filler = strings.Repeat("v", 1<<20)
 
+// noise keeps a string from compressing to almost nothing.
+var noise = func() string {
+	b := make([]byte, 2<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
+	return string(b)
+}()
+
 // collection writes n distinct elements of about size bytes, each preceded by its number if pairs is set.
 func collection(verb string, n, size int, pairs bool) shape {
 	words := []string{verb}
@@ -39,7 +46,8 @@ func collection(verb string, n, size int, pairs bool) shape {
 // stringsBetween writes strings whose sizes are spread logarithmically.
 func stringsBetween(least, most float64) shape {
 	return func(r *rand.Rand) []string {
-		return []string{"SET", filler[:int(least*math.Pow(most/least, r.Float64()))]}
+		n := int(least * math.Pow(most/least, r.Float64()))
+		return []string{"SET", filler[:n/4] + noise[r.IntN(1<<20):][:n-n/4]}
 	}
 }
 

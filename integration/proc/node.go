@@ -83,10 +83,14 @@ func (n *Node) Launch() *Node {
 			// The kernel would pick 127.0.0.1 as the source, and Redis regards only that address as local.
 			n.Argv = append(n.Argv, "--bind-source-addr", n.Host, "--protected-mode", "no")
 		}
+		fixed := len(n.Argv)
 		if n.cluster != nil {
 			n.Argv = append(n.Argv, n.cluster.Directives...)
 		}
 		n.Argv = append(n.Argv, n.Directives...)
+		if Compact() && n.Program == Binary() {
+			n.Argv = append(n.Argv[:fixed], withCompaction(n.Argv[fixed:])...)
+		}
 	}
 	n.Process.Start()
 	return n

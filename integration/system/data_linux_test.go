@@ -11,7 +11,7 @@ import (
 )
 
 // judgements run at the end of each round, while the clients are stopped. They get the keys that the cluster serves.
-var judgements = []func(*world, keySet){judgeWrites, judgeValues, judgeBackups, judgeDelays, judgeExpiry}
+var judgements = []func(*world, keySet){judgeWrites, judgeValues, judgeBackups, judgeDelays, judgeExpiry, judgeDocuments}
 
 // awaitEqualCopies waits until no transaction is open and every replica equals its primary, and returns the keys.
 func (w *world) awaitEqualCopies() (data keySet) {

@@ -29,7 +29,11 @@ func churnCache(w *world, r *rand.Rand) func() {
 	_, _ = listener.Pipeline([][]string{{"PSUBSCRIBE", "__key*"}}) // fails if the node is stopping
 	fill := [][]string{{"CONFIG", "SET", "notify-keyspace-events", "KEA", "maxmemory-policy", "volatile-lru"}}
 	for i := range keys {
-		fill = append(fill, proc.Words("SET", fmt.Sprint(l.tag, "cached", i), strings.Repeat("v", size), "PX", 1000+r.IntN(1000)))
+		value := strings.Repeat("v", size/2)
+		for len(value) < size { // compression leaves this half
+			value += strconv.FormatUint(r.Uint64(), 36)
+		}
+		fill = append(fill, proc.Words("SET", fmt.Sprint(l.tag, "cached", i), value, "PX", 1000+r.IntN(1000)))
 	}
 	n.ask(fill...)
 	info := proc.Text(n.ask([]string{"INFO"})[0])
@@ -39,6 +43,9 @@ func churnCache(w *world, r *rand.Rand) func() {
 		n.ask(proc.Words("CONFIG", "SET", "maxmemory", used-uncounted-keys*size/8))
 		w.wait(0.1)
 		n.MustRetry("CONFIG", "SET", "maxmemory", 0)
+	}
+	if w.compact {
+		n.ask(proc.Words("CONFIG", "SET", "maxmemory-policy", "allkeys-adaptive"))
 	}
 	return func() { listener.Close() }
 }

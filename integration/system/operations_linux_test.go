@@ -29,6 +29,7 @@ var operations = []operation{
 	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.syncSlowly(n) }, slowLoad)},
 	{4, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.handOver(n) }, handingOver)},
 	{3, nil, churnCache},
+	{2, func(s setup) bool { return s.compact }, writeDocuments},
 	{2, nil, runLongCommands},
 	{7, nil, outage},
 	{6, func(s setup) bool { return s.proxied }, partition},

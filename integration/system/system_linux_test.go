@@ -38,6 +38,9 @@ func TestSeeds(t *testing.T) {
 			if w.release != "" {
 				upgrade(w, fork(r))
 			}
+			if w.compact {
+				writeDocuments(w, fork(r))
+			}
 			for range *rounds {
 				playRound(w, r)
 				w.endRound()
@@ -119,13 +122,14 @@ type setup struct {
 	endpoint        bool // the clients use the endpoint instead of the ordinary port
 	partialCoverage bool
 	passwords       bool
+	compact         bool          // value compression and adaptive eviction
 	proxied         bool          // allows partitions, but a dead node's address then accepts connections
 	release         string        // the release that the cluster starts with, if not the binary under test
 	timeout         time.Duration // the node timeout; 0 is one second, or two for nine nodes
 }
 
 func drawSetup(r *rand.Rand) setup {
-	return setup{
+	s := setup{
 		shape:           oneOf(r, sixNodes, sixNodes, sixNodes, sixNodes, selfForming, oneShard, oneShard, oneShard, withWitness, nineNodes),
 		disk:            oneOf(r, snapshots, snapshots, snapshots, snapshots, snapshots, aofEverysec, aofEverysec, aofAlways, noFiles),
 		strict:          r.IntN(3) == 0,
@@ -136,4 +140,6 @@ func drawSetup(r *rand.Rand) setup {
 		proxied:         r.IntN(2) == 0,
 		release:         oneOf(r, "0.3.0", "", "", "", "", "", "", ""),
 	}
+	s.compact = s.release == "" && s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
+	return s
 }

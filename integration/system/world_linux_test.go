@@ -118,6 +118,9 @@ func (s setup) directives() []string {
 	if s.loops > 0 {
 		list = proc.Words(list, "--event-loops", s.loops)
 	}
+	if s.compact {
+		list = append(list, proc.CompactDirectives...)
+	}
 	if s.strict {
 		list = append(list, "--cluster-consistency", "strict")
 	}

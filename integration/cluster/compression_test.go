@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// The documents take 14 MB, or about 5 MB compressed.
+const documents, documentRoom = 30_000, 9 << 20
+
+func writeDocuments(n *proc.Node) (digest string) {
+	for from := 0; from < documents; from += 500 {
+		write := []string{"MSET"}
+		for id := from; id < from+500; id++ {
+			write = append(write, inSlot0(fmt.Sprint(id)), proc.Document(id))
+		}
+		n.Must(write)
+	}
+	return n.Must("DEBUG", "DIGEST")
+}
+
+func TestDataThatFitsOnlyCompressed(t *testing.T) {
+	t.Parallel()
+	g := newGrid(t, 3, "--enable-debug-command", "yes", "--repl-backlog-size", "100kb", "--repl-diskless-sync-delay", "0")
+	g.formOurs(0)
+	first, second := g.Nodes[0], g.Nodes[1]
+	limit := fmt.Sprint(second.Number("used_memory") + documentRoom)
+	digest := writeDocuments(first)
+	holds := func(n *proc.Node) {
+		t.Helper()
+		require.Equal(t, digest, n.Must("DEBUG", "DIGEST"))
+		require.Greater(t, n.Number("compression_saved_bytes"), documents*200)
+	}
+	move := func(from, to *proc.Node) []string {
+		return []string{"reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", "1", "--yes"}
+	}
+
+	second.Must("CONFIG", "SET", "maxmemory", limit, "value-compression", "yes")
+	g.Tool(move(first, second)...)
+	holds(second)
+	first.Await("the moved keys are freed", func() bool { return first.Number("used_memory_dataset") < 1<<20 })
+
+	first.Must("CONFIG", "SET", "maxmemory", limit, "value-compression", "no")
+	require.Contains(t, g.ToolFails(move(second, first)...), "would receive about")
+	require.Contains(t, g.ToolFails(append(move(second, first), "--ignore-capacity")...), "do not fit")
+	require.Empty(t, first.Info("cmdstat_set"), "the target refuses before the copy")
+	first.Must("CONFIG", "SET", "value-compression", "yes")
+	g.Tool(move(second, first)...)
+	holds(first)
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	g.Tool("backup", first.Addr(), backup)
+	source := proc.NewNode(t, "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0").Start()
+	writeDocuments(source)
+	for _, load := range [][]string{{"restore", first.Addr(), backup, "--yes", "--flush"}, {"import", first.Addr(), "--from", source.Addr(), "--yes", "--flush"}} {
+		first.Must("CONFIG", "SET", "value-compression", "no")
+		require.Contains(t, g.ToolFails(load...), "would receive about")
+		first.Must("CONFIG", "SET", "value-compression", "yes")
+		g.Tool(load...)
+		holds(first)
+	}
+
+	compressing := []string{"--maxmemory", limit, "--value-compression", "yes"}
+	replica := g.Replicate(g.Join(g.NewNode(compressing...).Start(), first), first)
+	replica.AwaitCaughtUp(first)
+	holds(replica)
+
+	source.Must("CONFIG", "SET", "value-compression", "yes")
+	source.AwaitInfo("compression_scan_in_progress", "0")
+	holds(source)
+	source.Must("SAVE")
+	source.Directives = append(source.Directives, compressing...)
+	source.Restart()
+	holds(source)
+	source.Must("SET", "room", "left")
+}
