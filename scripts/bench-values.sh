@@ -12,7 +12,7 @@ sessions() {
       for (id = ""; length(id) < 32;) id = id sprintf("%04x", r(65536))
       v = sprintf("{\"session_id\":\"%s\",\"user_id\":%d,\"email\":\"user%d@example.com\",\"created_at\":%d,\"ip\":\"10.%d.%d.%d\",", id, r(1e8), r(1e8), 1.7e9 + r(1e7), r(256), r(256), r(256))
       v = v sprintf("\"user_agent\":\"Mozilla/5.0 (%s) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/%d.0.%d.0 Safari/537.36\",", platform[1 + r(3)], 100 + r(30), r(7000))
-      v = v sprintf("\"roles\":[\"customer\",\"newsletter\"],\"preferences\":{\"locale\":\"%s\",\"theme\":\"%s\",\"currency\":\"USD\"},\"cart_items\":%d}", locale[1 + r(5)], r(2) ? "dark" : "light", r(20))
+      v = v sprintf("\"roles\":[\"customer\",\"newsletter\"],\"preferences\":{\"locale\":\"%s\",\"theme\":\"%s\",\"currency\":\"USD\"},\"verified\":true,\"cart_items\":%d}", locale[1 + r(5)], r(2) ? "dark" : "light", r(20))
       printf "*3\r\n$3\r\nSET\r\n$16\r\nkey:%012d\r\n$%d\r\n%s\r\n", i, length(v), v
     }
   }'

@@ -8,6 +8,9 @@ import (
 
 // Under AllKeysAdaptive, access clocks are the stamps of package density. All stripes share one model, and each has its own ghosts.
 
+// adaptiveBatch is the number of evictions whose samples are drawn together. Neighbours are cheap to draw, which pays for the ghosts.
+const adaptiveBatch = 3
+
 // EvictionHistoryBytes is the part of UsedBytes in which AllKeysAdaptive remembers evicted keys.
 func (s *Store) EvictionHistoryBytes() int64 { return s.density.GhostBytes() }
 

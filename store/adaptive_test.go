@@ -41,9 +41,11 @@ func (c *lookAside) replay(requests int, next func(r *rand.Rand, i int) int) (mi
 			misses++
 		}
 		for l.x.End(); c.s.UsedBytes() > 1<<20; l.x.End() {
-			l.x.BeginStripe(c.s, c.now, l.e.Next(c.s, c.policy))
-			l.e.Sample(&l.x, 5)
-			l.x.End()
+			if l.e.Wants(c.policy) {
+				l.x.BeginStripe(c.s, c.now, l.e.Next(c.s, c.policy))
+				l.e.Sample(&l.x, 5)
+				l.x.End()
+			}
 			_, victim, _ := l.e.Best()
 			l.x.BeginKey(c.s, c.now, victim)
 			l.x.Evict(victim)

@@ -174,11 +174,12 @@ const evictionPool = 16
 // one goroutine. Use: Sample a stripe if it Wants that, then evict the Best, and so on. Who takes out
 // all that was sampled evicts at random.
 type Evictor struct {
-	pool   [evictionPool]candidate // [0,n), ascending by worth
-	n      int
-	best   []byte
-	policy Policy  // by which their worth was told
-	drawn  []block // room for a sample
+	pool    [evictionPool]candidate // [0,n), ascending by worth
+	n       int
+	best    []byte
+	policy  Policy  // by which their worth was told
+	drawn   []block // room for a sample
+	prepaid int     // calls of Best that the last sample still covers
 
 	// Where Next is: each stripe brings credit for its keys, and a sample costs price.
 	stripe        int
@@ -193,7 +194,9 @@ type candidate struct {
 }
 
 // Wants reports whether Sample is to come before the next Best.
-func (e *Evictor) Wants(p Policy) bool { return e.n == 0 || p != e.policy || !p.random() }
+func (e *Evictor) Wants(p Policy) bool {
+	return e.n == 0 || p != e.policy || !p.random() && e.prepaid == 0
+}
 
 // Next is the stripe to sample now: they take turns, each as often as it has keys. A slot may have more than all others together
 // (hash tags), and keys in use are not to go because their slots are small.
@@ -264,6 +267,9 @@ func (e *Evictor) Sample(t *Txn, n int) {
 	}
 	if ev.policy == NoEviction {
 		return
+	}
+	if e.prepaid = 0; ev.policy == AllKeysAdaptive {
+		e.prepaid, n = adaptiveBatch, adaptiveBatch*min(n, 1<<24)
 	}
 	t.eachStripe(func(st *stripe) {
 		for db := range t.s.databases {
@@ -449,7 +455,7 @@ func (e *Evictor) Best() (db int, key []byte, ok bool) {
 	if e.n == 0 {
 		return 0, nil, false
 	}
-	e.n--
+	e.n, e.prepaid = e.n-1, max(e.prepaid-1, 0)
 	c := &e.pool[e.n]
 	e.best = append(e.best[:0], c.key...)
 	return c.db, e.best, true

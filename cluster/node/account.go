@@ -26,6 +26,7 @@ func (n *Node) slowOverhead() info.Overhead {
 		Users:        n.acl.Bytes(),
 		Logs:         n.aclLog.Bytes() + n.slowlog.Bytes() + n.largeRequests.Bytes() + n.largeReplies.Bytes(),
 		Histograms:   n.commands.Bytes(),
+		Compression:  n.store.CompressionStats().Bytes,
 	}
 }
 

@@ -267,7 +267,8 @@ func memoryLimits(v *Values) dispatch.Memory {
 		MaxBytes: v.MaxMemory, Policy: v.MaxMemoryPolicy, Samples: int(v.MaxMemorySamples),
 		EvictFor:     evictFor(v.MaxMemoryEvictionTenacity),
 		LFULogFactor: int(v.LFULogFactor), LFUDecay: int(v.LFUDecayTime),
-		OnReplica: !v.ReplicaIgnoreMaxMemory && v.ClusterConsistency != ConsistencyStrict,
+		Compression: v.ValueCompression,
+		OnReplica:   !v.ReplicaIgnoreMaxMemory && v.ClusterConsistency != ConsistencyStrict,
 	}
 }
 

@@ -25,6 +25,11 @@ const (
 	releaseShare   = 16      // or this fraction of what is free, if that is more
 )
 
+const (
+	compressBudgetNs = 20e6
+	compressStep     = 32 // keys, or kilobytes, compressed per lock hold
+)
+
 // taskHost is what expirer, evictor and tidier need from the worker that runs them.
 type taskHost interface {
 	// now returns the Unix time of the round in milliseconds.
@@ -67,6 +72,7 @@ func (w *worker) scheduleHousekeeping() {
 		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: e.ownDue, Step: e.stepOwn},
 		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.ReclaimDue, Step: k.tidier.free},
 		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: k.tidier.compactionDue, Step: k.tidier.compact},
+		&housekeep.Task{Parts: stripes, BudgetNs: func() int64 { return compressBudgetNs }, Due: d.store.RecompressDue, Step: k.tidier.compress},
 		k.eviction)
 }
 
@@ -118,6 +124,7 @@ func (w *worker) tick() {
 	if w.index == 0 {
 		d.tracking.Trim(w.loop)
 		d.store.ReviewPool()
+		d.store.ReviewDictionaries()
 		k.tidier.planRelease(w.mono, d.limits.maxMemory.Load())
 		w.evictor.flow.enforceLimit(w.loop, w.evictor.maxMemory)
 	}

@@ -62,11 +62,13 @@ type Memory struct {
 	LFULogFactor int
 	LFUDecay     int  // minutes
 	OnReplica    bool // replica-ignore-maxmemory no
+	Compression  bool // value-compression
 }
 
 // SetMemory puts m in force, here and in the store, whose access clocks follow the policy.
 func (d *Dispatcher) SetMemory(m Memory) {
 	d.store.SetEviction(m.Policy, m.LFULogFactor, m.LFUDecay)
+	d.store.SetCompression(m.Compression)
 	d.limits.maxMemory.Store(m.MaxBytes)
 	d.tracking.SetMaxBytes((m.MaxBytes + 1) / 2) // tracked keys must not displace all data
 	d.limits.onReplica.Store(m.OnReplica)

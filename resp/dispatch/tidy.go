@@ -57,6 +57,20 @@ func (t *tidier) compact(stripe int) housekeep.Result {
 	return progress(more, more && txn.Fragmented(t.store.UsedBytes()))
 }
 
+// compress compresses some existing values. It keeps pace with the holes that they leave, because compactionDue waits while the data
+// shrinks.
+func (t *tidier) compress(stripe int) housekeep.Result {
+	txn := t.host.tryStripe(stripe)
+	if txn == nil {
+		return housekeep.Locked
+	}
+	defer txn.End()
+	if txn.Fragmented(t.store.UsedBytes()) {
+		txn.Defrag(defragStep)
+	}
+	return progress(txn.Recompress(stripe, compressStep), false)
+}
+
 // planRelease decides how much free memory goes back to the system in this tick.
 func (t *tidier) planRelease(nowNs, maxMemory int64) {
 	if n := t.store.LargeAllocations(); n != t.largeAllocs {

@@ -4,7 +4,7 @@ import "math/bits"
 
 const (
 	pageSlots = 256
-	pageBytes = 4*pageSlots + 8
+	pageBytes = 4*pageSlots + 24
 
 	ghostsPerKey = 2
 	memoryShare  = 32 // ghosts take at most this fraction of the memory of the keys
@@ -16,7 +16,7 @@ const (
 // It is a lossy table with linear hashing, which grows by one page at a time so that its memory never causes a burst of evictions.
 // A slot is 0, or 8 bits of a key's hash above its stamp. The zero value is empty. The caller serializes its use.
 type Ghosts struct {
-	pages     []*[pageSlots]uint32
+	pages     [][]uint32 // not array pointers, whose nil check would be a cache miss
 	evictions int
 }
 
@@ -71,8 +71,8 @@ func (m *Model) Resize(g *Ghosts, keys, bytes int64, grow bool) {
 	n, want := len(g.pages), int(min((ghostsPerKey*keys+pageSlots-1)/pageSlots, bytes/memoryShare/pageBytes))
 	switch {
 	case n < want && grow:
-		if g.pages = append(g.pages, new([pageSlots]uint32)); n > 0 {
-			clear(g.pages[n-1<<(bits.Len(uint(n))-1)][:]) // an unknown half of its ghosts now belongs in the new page
+		if g.pages = append(g.pages, make([]uint32, pageSlots)); n > 0 {
+			clear(g.pages[n-1<<(bits.Len(uint(n))-1)]) // an unknown half of its ghosts now belongs in the new page
 		}
 	case n > want+1: // the margin avoids losing a page whenever the number of keys varies
 		clear(g.pages[want:])

@@ -184,6 +184,7 @@ var evictionPolicyNames = []named[EvictionPolicy]{
 	{"volatile-lru", store.VolatileLRU}, {"volatile-lfu", store.VolatileLFU}, {"volatile-random", store.VolatileRandom},
 	{"volatile-ttl", store.VolatileTTL}, {"volatile-lrm", store.VolatileLRM}, {"allkeys-lru", store.AllKeysLRU}, {"allkeys-lfu", store.AllKeysLFU},
 	{"allkeys-random", store.AllKeysRandom}, {"allkeys-lrm", store.AllKeysLRM}, {"noeviction", store.NoEviction},
+	{"allkeys-adaptive", store.AllKeysAdaptive},
 }
 
 // Consistency selects when a write is acknowledged.

@@ -118,6 +118,7 @@ type Values struct {
 	MaxMemoryEvictionTenacity     int64
 	LFULogFactor                  int64
 	LFUDecayTime                  int64
+	ValueCompression              bool
 	ImportMode                    bool
 	ActiveExpireEffort            int64
 	LazyfreeLazyEviction          bool

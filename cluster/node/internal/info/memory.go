@@ -17,12 +17,12 @@ type Memory struct {
 
 // Overhead is the memory beside the keyspace that has no counter of its own, in bytes.
 type Overhead struct {
-	Startup, Backlog, Functions, Interpreters, Users, Logs, Histograms int64
+	Startup, Backlog, Functions, Interpreters, Users, Logs, Histograms, Compression int64
 }
 
 // Total is the sum of all fields.
 func (o Overhead) Total() int64 {
-	return o.Startup + o.Backlog + o.Functions + o.Interpreters + o.Users + o.Logs + o.Histograms
+	return o.Startup + o.Backlog + o.Functions + o.Interpreters + o.Users + o.Logs + o.Histograms + o.Compression
 }
 
 func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[store.Stats]) {
@@ -89,6 +89,8 @@ func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[stor
 	now.Int("mem_acl_users", "bytes of ACL users", stat.Gauge, func(m Memory) int64 { return m.Parts.Users })
 	now.Int("mem_logs", "bytes of the slow log, the command logs and the ACL log", stat.Gauge, func(m Memory) int64 { return m.Parts.Logs })
 	now.Int("mem_latency_histograms", "bytes of the event loops' latency histograms", stat.Gauge, func(m Memory) int64 { return m.Parts.Histograms })
+	s.Int("mem_eviction_history", "bytes in which allkeys-adaptive remembers evicted keys", stat.Gauge, n.Store.EvictionHistoryBytes)
+	now.Int("mem_compression", "bytes of compression dictionaries and samples", stat.Gauge, func(m Memory) int64 { return m.Parts.Compression })
 	s.Int("mem_slab_slack", "bytes of partly filled slabs that count towards maxmemory", stat.Gauge, n.Store.ExcessSlackBytes)
 	s.Int("mem_buffer_pools", "bytes of free buffers that event loops keep for reuse", stat.Gauge, n.Server.PoolBytes)
 	s.Int("mem_cluster_links", "buffers of the connections with other nodes", stat.Gauge, n.BusMemory)
@@ -98,4 +100,10 @@ func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[stor
 	s.Int("active_defrag_running", "defragmentation moved a block in the last second", stat.Gauge, func() int64 { return boolInt(n.Dispatcher.Defrag().Running) })
 	keyspace.Int("lazyfree_pending_objects", "flushed keys and very large deleted values that wait to be freed", stat.Gauge, func(k store.Stats) int64 { return k.LazyPending })
 	keyspace.Int("lazyfreed_objects", "flushed keys and very large deleted values that were freed in the background", stat.Count, func(k store.Stats) int64 { return k.LazyFreed })
+	s.Int("compression_enabled", "value-compression is on", stat.Gauge, func() int64 { return boolInt(n.Store.Compresses()) })
+	compression := stat.Sampled(s, n.Store.CompressionStats)
+	compression.Int("compression_values", "strings that are stored compressed", stat.Gauge, func(c store.CompressionStats) int64 { return c.Values })
+	compression.Int("compression_saved_bytes", "bytes by which compression has shortened strings", stat.Gauge, func(c store.CompressionStats) int64 { return c.SavedBytes })
+	compression.Int("compression_dictionaries", "compression dictionaries in use", stat.Gauge, func(c store.CompressionStats) int64 { return c.Dictionaries })
+	compression.Int("compression_scan_in_progress", "existing strings are being compressed", stat.Gauge, func(c store.CompressionStats) int64 { return boolInt(c.Scanning) })
 }
