@@ -55,9 +55,9 @@ func TestDataThatFitsOnlyCompressed(t *testing.T) {
 
 	backup := filepath.Join(t.TempDir(), "backup")
 	g.Tool("backup", first.Addr(), backup)
-	source := proc.NewNode(t, "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0").Start()
-	writeDocuments(source)
-	for _, load := range [][]string{{"restore", first.Addr(), backup, "--yes", "--flush"}, {"import", first.Addr(), "--from", source.Addr(), "--yes", "--flush"}} {
+	redis := proc.NewNodeOf(t, proc.PinnedRedis(t), "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0").Start()
+	writeDocuments(redis)
+	for _, load := range [][]string{{"restore", first.Addr(), backup, "--yes", "--flush"}, {"import", first.Addr(), "--from", redis.Addr(), "--yes", "--flush", "--cutover", "--no-verify", "--max-pause", "20s"}} {
 		first.Must("CONFIG", "SET", "value-compression", "no")
 		require.Contains(t, g.ToolFails(load...), "would receive about")
 		first.Must("CONFIG", "SET", "value-compression", "yes")
@@ -70,6 +70,8 @@ func TestDataThatFitsOnlyCompressed(t *testing.T) {
 	replica.AwaitCaughtUp(first)
 	holds(replica)
 
+	source := proc.NewNode(t, "--enable-debug-command", "yes").Start()
+	writeDocuments(source)
 	source.Must("CONFIG", "SET", "value-compression", "yes")
 	source.AwaitInfo("compression_scan_in_progress", "0")
 	holds(source)

@@ -64,7 +64,7 @@ func TestHashConditionsAgainstValkey(t *testing.T) {
 func TestFieldExpiryAboveMaxmemoryAgainstPeers(t *testing.T) {
 	t.Parallel()
 	for _, peer := range []string{"redis", "valkey"} {
-		besidePeer(t, peer, false).agree(t, nothingVaries, `HSET h a 1 b 2; CONFIG SET maxmemory 1; HSETEX h FIELDS 1 c 1; HEXPIRE h 1000 FIELDS 1 a;
+		besidePeer(t, peer, false).agree(t, nothingVaries, `HSET h a 1 b 2; CONFIG SET maxmemory-policy noeviction maxmemory 1; HSETEX h FIELDS 1 c 1; HEXPIRE h 1000 FIELDS 1 a;
 			HPEXPIRE h 1000000 FIELDS 1 a; HEXPIREAT h 4000000000 FIELDS 1 a; HPEXPIREAT h 1 FIELDS 1 b; CONFIG SET maxmemory 0; HGETALL h`)
 	}
 }

@@ -57,6 +57,12 @@ var samples = []sample{
 		changes: []string{"APPEND x", "SETRANGE 9 y"},
 	},
 	{
+		typ: "string", variant: "compressible", inline: true, compact: true,
+		element: func(i int) string { return "SET " + text(i) + longText },
+		read:    []string{"GET"},
+		changes: []string{"APPEND x", "SETRANGE 9 y"},
+	},
+	{
 		typ: "string", variant: "integer", inline: true, compact: true,
 		element: func(i int) string { return fmt.Sprint("DECRBY ", i) },
 		read:    []string{"GET"},

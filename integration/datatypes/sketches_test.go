@@ -12,7 +12,7 @@ import (
 
 func TestSketchesRespectMaxmemory(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, append(directives, "--maxmemory", "100mb", "--appendonly", "yes")...).Start()
+	n := proc.NewNode(t, append(directives, "--maxmemory", "100mb", "--maxmemory-policy", "noeviction", "--appendonly", "yes")...).Start()
 	for _, command := range [][]any{
 		{"BF.RESERVE", "k", "0.001", 1 << 30}, {"BF.INSERT", "k", "CAPACITY", 1 << 30, "ITEMS", "a"},
 		{"CF.RESERVE", "k", 1 << 30}, {"CF.INSERT", "k", "CAPACITY", 1 << 30, "ITEMS", "a"},

@@ -25,7 +25,7 @@ func fullNode(t *testing.T) *node {
 	require.NoError(t, c.Eval(t.Context(), "for i = 1, ARGV[1] + 0 do redis.call('xadd', 's', '1-' .. i, 'f', 'v') end return 1", nil, queuedEntries).Err())
 	var err error
 	for i := 0; err == nil; i++ {
-		err = c.Set(t.Context(), strconv.Itoa(i), filler[:20_000], 0).Err()
+		err = c.Set(t.Context(), strconv.Itoa(i), text(20_000), 0).Err()
 	}
 	require.ErrorContains(t, err, "OOM")
 	return n

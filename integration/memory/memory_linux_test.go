@@ -24,7 +24,9 @@ type shape func(*rand.Rand) []string
 
 var filler = strings.Repeat("v", 1<<20)
 
-// noise keeps a string from compressing to almost nothing.
+// text returns n bytes that compress by a quarter, so that they fill a node with value-compression too.
+func text(n int) string { return filler[:n/4] + noise[rand.IntN(1<<20):][:n-n/4] }
+
 var noise = func() string {
 	b := make([]byte, 2<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
@@ -46,8 +48,7 @@ func collection(verb string, n, size int, pairs bool) shape {
 // stringsBetween writes strings whose sizes are spread logarithmically.
 func stringsBetween(least, most float64) shape {
 	return func(r *rand.Rand) []string {
-		n := int(least * math.Pow(most/least, r.Float64()))
-		return []string{"SET", filler[:n/4] + noise[r.IntN(1<<20):][:n-n/4]}
+		return []string{"SET", text(int(least * math.Pow(most/least, r.Float64())))}
 	}
 }
 
