@@ -2,6 +2,7 @@ package memory_test
 
 import (
 	"bytes"
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -108,7 +109,7 @@ var structures = []structure{
 	{"small values of many sizes", "used_memory_dataset", func(n *node, step int) {
 		c := n.dial()
 		for i := range 4000 {
-			c.buffer(fmt.Sprintf("SET small:%d:%d %s", step, i, filler[:1+n.rand.IntN(720)]))
+			c.buffer(fmt.Sprintf("SET small:%d:%d %s", step, i, hex.EncodeToString([]byte(text(360)))[:1+n.rand.IntN(720)]))
 		}
 		c.do()
 	}},
