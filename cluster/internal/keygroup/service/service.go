@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/health"
@@ -35,6 +36,8 @@ type Deps struct {
 	// Installed reports new groups of the store, with all stripes held.
 	Installed func(*slot.Groups)
 	Spawn     func(func())
+	// WasSharded reports whether a single shard is only a stage of a repair, so that no script can depend on it.
+	WasSharded func() bool
 }
 
 // Service is safe for concurrent use.
@@ -45,6 +48,10 @@ type Service struct {
 	life   context.Context
 	stop   context.CancelFunc
 	worker *worker // set by Attach
+
+	// startup guards the worker until Start. It is taken before stripes.
+	startup sync.Mutex
+	started atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -116,6 +123,9 @@ func (s *Service) Apply(value []byte) error {
 	err := json.Unmarshal(value, &state)
 	if err == nil {
 		s.update(func(m *keygroup.Machine) { m.Learn(state) })
+		if !s.started.Load() && s.Changing() {
+			s.deps.Spawn(s.installDuringLoad) // the caller may hold a stripe
+		}
 	}
 	return err
 }
@@ -145,7 +155,7 @@ func (s *Service) RefuseMove() resp.Error {
 		return "TRYAGAIN The key groups are being changed"
 	case s.known().Groups != nil && !v.Supports(bus.FeatureLevel2):
 		return "ERR Slots cannot move while the cluster has key groups and a node runs a release before 0.4.0"
-	case v.Nodes[v.Me].SlotCount == slot.Count && !s.Advisor.dismissed.Load():
+	case v.Nodes[v.Me].SlotCount == slot.Count && !s.Advisor.dismissed.Load() && !s.deps.WasSharded():
 		if lines := s.Advisor.proposals(true); len(lines) > 0 {
 			return resp.Errorf("ERR Scripts use undeclared keys in several slots, and would fail with a second shard. First run KEYGROUP ADD %s (or KEYGROUP DISMISS on this node)",
 				strings.Join(lines, " and KEYGROUP ADD "))
