@@ -79,7 +79,9 @@ func TestEveryViewNamesTheNodeThatAShardWaitsFor(t *testing.T) {
 			require.NoError(c, json.Unmarshal(out, &status))
 			require.Equal(c, "down", status.State)
 			require.Contains(c, fmt.Sprint(status.Findings), wait)
-			require.Equal(c, []string{"Start " + primary.Addr() + ". " + replica.Addr() + " is " + wait + "."}, status.Advice)
+			require.Len(c, status.Advice, 2)
+			require.Equal(c, "Start "+primary.Addr()+". "+replica.Addr()+" is "+wait+".", status.Advice[0])
+			require.Contains(c, status.Advice[1], "appendonly yes") // for the MSET
 			require.Contains(c, fmt.Sprint(entry.overview(c).Findings), wait)
 		})
 	}
