@@ -87,6 +87,10 @@ func (c *crossShardNode) Send(ctx context.Context, to bus.NodeID, argv [][]byte)
 	return delivery(c.endpoint.NodeClient().ToNode(ctx, to, stepCall(argv)))
 }
 
+func (c *crossShardNode) Begin(to bus.NodeID, argv [][]byte, timeout time.Duration, done func(service.Delivery)) {
+	c.endpoint.Begin(to, argv, timeout, func(reply endpoint.Reply, err error) { done(delivery(reply, err)) })
+}
+
 func stepCall(argv [][]byte) endpoint.Call {
 	return endpoint.Call{Argv: argv, AsNode: true, Dedicated: true}
 }
@@ -133,6 +137,7 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Proto: c.Proto()}, Client: c}
 	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
 	r.Caller = scriptCaller{h.census, h.users, r.User}
+	r.Commands = make([]plan.Command, 0, len(u.Commands))
 	for _, cmd := range u.Commands {
 		r.Commands = append(r.Commands, plan.Command{Cmd: cmd.Cmd, Argv: cmd.Argv, DB: cmd.DB})
 	}
