@@ -333,17 +333,14 @@ func combine(c *command.Ctx, op *bitOp, result []byte, keys [][]byte) {
 		operands = few[:len(keys)]
 	} else {
 		many := make([][]byte, len(keys))
-		const manyOperands, longOperand = 128, 64
-		var long map[string][]byte // a compressed value that is named repeatedly is decompressed once
+		room := int64(expandedBytes + 2*len(result))
 		for i, key := range keys {
-			if many[i] = long[string(key)]; many[i] != nil {
-				continue
+			if e, found := c.Txn.Lookup(key, store.NoTouch|store.NoStats); found {
+				many[i], room = e.Bytes(nil), room-e.SavedBytes()
 			}
-			if many[i] = operandAt(c, key, nil); len(keys) > manyOperands && len(many[i]) > longOperand {
-				if long == nil {
-					long = map[string][]byte{}
-				}
-				long[string(key)] = many[i]
+			if room < 0 {
+				combineSerially(c, op, result, keys)
+				return
 			}
 		}
 		operands = many
@@ -359,6 +356,34 @@ func combine(c *command.Ctx, op *bitOp, result []byte, keys [][]byte) {
 	}
 	for ; at < len(result); at += combineBlock {
 		op.apply(result[at:min(at+combineBlock, len(result))], operands, at)
+	}
+}
+
+// expandedBytes bounds the decompressed operands that combine holds, beyond the memory that combineSerially may need.
+const expandedBytes = 1 << 20
+
+// combineSerially is combine for three or more keys, and holds one operand at a time.
+func combineSerially(c *command.Ctx, op *bitOp, result []byte, keys [][]byte) {
+	first, each := keys[0], op.each
+	var several, both []byte
+	if op.aside {
+		keys, each = keys[1:], value.BitOr
+	} else if each == value.BitOnce {
+		several, both, each = make([]byte, len(result)), make([]byte, len(result)), value.BitOr
+	}
+	clear(result[copy(result, operandAt(c, keys[0], nil)):])
+	for _, key := range keys[1:] {
+		operand := operandAt(c, key, nil)
+		if several != nil {
+			value.CombineBitsInto(value.BitAnd, both, result, operand)
+			value.CombineBits(value.BitOr, several, both)
+		}
+		value.CombineBits(each, result, operand)
+	}
+	if op.aside {
+		value.CombineBits(op.each, result, operandAt(c, first, nil))
+	} else if several != nil {
+		value.CombineBits(value.BitAndNot, result, several)
 	}
 }
 
