@@ -16,6 +16,7 @@ import (
 // compressed, because they might not fit otherwise. It needs no Txn.
 func (s *Store) SetCompression(on bool) {
 	if s.codec.SetEnabled(on) && on && s.UsedBytes() > 0 {
+		s.activations.Add(1)
 		s.recompressions.Add(1)
 	}
 }
@@ -42,9 +43,16 @@ func (s *Store) CompressionStats() CompressionStats {
 	return x
 }
 
-// compress is Codec.Compress, except that it skips HyperLogLogs, whose commands read and edit a few bytes at a time.
+// accessedInParts reports whether text looks like a HyperLogLog or a sparse bitmap, whose commands use a few bytes at a time. It goes
+// by the content, because files and full syncs do not carry flagEdited. REQUIRES: len(text) >= dictionary.MinLen.
+func accessedInParts(text []byte) bool {
+	const head = 6 // text that is padded with zeros has none here
+	return bytes.HasPrefix(text, []byte("HYLL")) || bytes.IndexByte(text[:head], 0) >= 0 && bytes.Count(text, []byte{0}) > len(text)*2/3
+}
+
+// compress is Codec.Compress, except that it skips values that are accessedInParts.
 func compress(c *dictionary.Codec, buf *dictionary.Buffer, text []byte) []byte {
-	if bytes.HasPrefix(text, []byte("HYLL")) {
+	if len(text) < dictionary.MinLen || len(text) > dictionary.MaxLen || accessedInParts(text) {
 		return nil
 	}
 	return c.Compress(buf, text)
@@ -118,11 +126,13 @@ type recompression struct {
 	request     int64 // Store.recompressions when the pass began; 0 between passes
 	space, slot int   // slot counts the slots of the stripe
 	pos         uint64
+	activations int64 // Store.activations when the latest pass began
+	plain       bool  // the pass also tries plain strings
 }
 
 // ReviewDictionaries requests a pass of Recompress if several dictionaries are kept for only a few values. It needs no Txn.
 func (s *Store) ReviewDictionaries() {
-	if s.codec.Drain() {
+	if s.codec.Drain(s.UsedBytes()) {
 		s.recompressions.Add(1)
 	}
 }
@@ -133,14 +143,16 @@ func (s *Store) RecompressDue(stripe int) bool {
 	return requested != 0 && s.stripes[stripe].recompressed.Load() != requested
 }
 
-// Recompress visits about budget keys of a stripe, which must be held. It compresses plain strings and moves values off wasteful
-// dictionaries. It reports whether the pass has more to do.
+// Recompress visits about budget keys of a stripe, which must be held. It moves values off wasteful dictionaries, and compresses plain
+// strings in the first pass after SetCompression. It reports whether the pass has more to do.
 func (t *Txn) Recompress(stripe, budget int) (more bool) {
 	t.rearranging()
 	s, st := t.s, &t.s.stripes[stripe]
 	r := &st.recompression
 	if r.request == 0 {
 		r.request = s.recompressions.Load()
+		n := s.activations.Load()
+		r.plain, r.activations = n != r.activations, n
 	}
 	for ; r.space < len(st.parts); r.space, r.slot, r.pos = r.space+1, 0, 0 {
 		for p := st.parts[r.space].Load(); p != nil && r.slot < s.maxPositions(); {
@@ -157,7 +169,7 @@ func (t *Txn) Recompress(stripe, budget int) (more bool) {
 		}
 	}
 	st.recompressed.Store(r.request)
-	*r = recompression{}
+	*r = recompression{activations: r.activations}
 	return false
 }
 
@@ -166,16 +178,18 @@ func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
 	if entryType(b) != value.String || entryEnc(b) != value.Raw || entryFlags(b)&flagEdited != 0 {
 		return 0
 	}
-	text, compressed := st.payload(b), entryFlags(b)&flagCompressed != 0
-	if compressed {
-		if !st.codec.Draining(text) {
-			return 0
-		}
+	var payload []byte
+	text, flag := st.payload(b), uint8(flagCompressed)
+	switch compressed := entryFlags(b)&flagCompressed != 0; {
+	case compressed && st.codec.Draining(text):
 		text = t.decompressOnce(st, b)
-	}
-	payload, flag := compress(st.codec, &t.compressed, text), uint8(flagCompressed)
-	if payload == nil && compressed {
-		payload, flag = text, 0
+		if payload = st.codec.Recompress(&t.compressed, text); payload == nil {
+			payload, flag = text, 0
+		}
+	case !compressed && st.recompression.plain:
+		payload = compress(st.codec, &t.compressed, text)
+	default:
+		return 0
 	}
 	if payload != nil {
 		var p place

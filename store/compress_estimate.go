@@ -27,7 +27,7 @@ type CompressionEstimator struct {
 // Saving returns about how many bytes less v takes in a store that compresses.
 func (e *CompressionEstimator) Saving(v *value.Value) int64 {
 	n := len(v.Payload)
-	if v.Type != value.String || n < dictionary.MinLen || n > dictionary.MaxLen {
+	if v.Type != value.String || n < dictionary.MinLen || n > dictionary.MaxLen || accessedInParts(v.Payload) {
 		return 0
 	}
 	recent := &e.recent[bits.Len(uint(n))]
@@ -39,11 +39,20 @@ func (e *CompressionEstimator) Saving(v *value.Value) int64 {
 		e.codec.SetEnabled(true)
 	}
 	saved := 0
-	if data := compress(e.codec, &e.buf, v.Payload); data != nil {
+	if data := e.codec.Compress(&e.buf, v.Payload); data != nil {
 		saved = n - len(data)
 		e.codec.Release(data)
 	}
 	const decay = 0.98
 	e.bytes, recent.bytes, recent.saved = e.bytes+n, decay*recent.bytes+float64(n), decay*recent.saved+float64(saved)
 	return int64(saved)
+}
+
+// FurtherSaving is Saving for a stored value. It is 0 for a compressed string, and for an edited one, which its next edit would expand.
+func (e *CompressionEstimator) FurtherSaving(entry Entry) int64 {
+	if entryFlags(entry.b)&(flagCompressed|flagEdited) != 0 {
+		return 0
+	}
+	v := entry.Value()
+	return e.Saving(&v)
 }

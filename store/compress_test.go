@@ -120,9 +120,12 @@ func TestCompressionLeavesSomeValuesAlone(t *testing.T) {
 		x.SetString(b("noise"), noise, store.NoExpire)
 		x.SetString(b("long"), make([]byte, 100_000), store.NoExpire)
 		x.SetString(b("hll"), append(b("HYLL"), text...), store.NoExpire)
+		x.SetString(b("bitmap"), append(make([]byte, 5000), 1), store.NoExpire)
 		x.SetString(b("edited"), text, store.NoExpire)
 		require.EqualValues(t, 1, s.CompressionStats().Values)
 		require.Equal(t, len(text)+1, x.Append(b("edited"), b("!")))
+		e, _ := x.Lookup(b("edited"), 0)
+		require.Zero(t, new(store.CompressionEstimator).FurtherSaving(e))
 	})
 	s.SetCompression(false)
 	s.SetCompression(true)
@@ -142,7 +145,11 @@ func TestCompressionRetiresWastefulDictionaries(t *testing.T) {
 		})
 	}
 	require.GreaterOrEqual(t, s.CompressionStats().Dictionaries, int64(kinds-1))
+	all(s, t0, func(x *store.Txn) {
+		x.SetPayload(b("plain"), value.String, value.Raw, bytes.Repeat(b("text"), 5000), store.NoExpire)
+	})
 	recompress(s)
+	require.Less(t, s.CompressionStats().SavedBytes, int64(10_000), "the pass skips plain strings")
 	require.LessOrEqual(t, s.CompressionStats().Dictionaries, int64(2))
 	for kind := range kinds {
 		checkDocuments(t, s, kind, keys-1, keys)

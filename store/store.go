@@ -98,6 +98,7 @@ type Store struct {
 	keyLists    keyLists
 
 	recompressions atomic.Int64 // how often a pass of Recompress has been requested
+	activations    atomic.Int64 // those of the requests that SetCompression made
 }
 
 // stripe is the unit of locking. Its mutex guards all that is in it, but for the atomics,

@@ -23,8 +23,9 @@ const (
 	maxDictionaries = 1024
 	// sizeClasses is the number of learners. Separating values by size keeps long ones from filling the dictionary of short ones.
 	sizeClasses = 4
-	// drainBatch is the number of wasteful dictionaries that justifies a pass over all values.
+	// drainBatch is the number of wasteful dictionaries that justifies a pass over all values. It rises by one per drainBytes of data.
 	drainBatch = 8
+	drainBytes = 64 << 20
 )
 
 // dictionary is the state of one ID. ID 0 has no content and is never freed.
@@ -110,12 +111,17 @@ type Buffer struct{ encoded, decoded []byte }
 func worthwhile(compressed, original int) bool { return compressed <= original-original/8 }
 
 // Compress returns the compressed form of text in buf, or nil if text should be stored as it is. The caller must Release a result.
-func (c *Codec) Compress(buf *Buffer, text []byte) []byte {
+func (c *Codec) Compress(buf *Buffer, text []byte) []byte { return c.compress(buf, text, true) }
+
+// Recompress is Compress for an old value, which must not influence the dictionary for new ones.
+func (c *Codec) Recompress(buf *Buffer, text []byte) []byte { return c.compress(buf, text, false) }
+
+func (c *Codec) compress(buf *Buffer, text []byte, learn bool) []byte {
 	if len(text) < MinLen || len(text) > MaxLen || !c.Enabled() {
 		return nil
 	}
 	l := &c.learners[min((bits.Len(uint(len(text)/MinLen))-1)/2, sizeClasses-1)]
-	sampled := l.eager.Load() || rand.Uint32()%sampleEvery == 0
+	sampled := learn && (l.eager.Load() || rand.Uint32()%sampleEvery == 0)
 	if !sampled && l.incompressible.Load() {
 		return nil
 	}
@@ -214,14 +220,14 @@ func (c *Codec) all(yield func(*dictionary) bool) {
 
 // Drain marks the superseded dictionaries that save less than their own size, once there are enough of them. If it reports true, the
 // caller should replace all values that are Draining, which frees more memory than it can take.
-func (c *Codec) Drain() bool {
+func (c *Codec) Drain(dataBytes int64) bool {
 	wasteful := make([]*dictionary, 0, drainBatch)
 	for d := range c.all {
 		if !d.current.Load() && !d.draining.Load() && d.saved.Load() < d.size {
 			wasteful = append(wasteful, d)
 		}
 	}
-	if len(wasteful) < drainBatch {
+	if int64(len(wasteful)) < min(drainBatch+dataBytes/drainBytes, maxDictionaries/4) {
 		return false
 	}
 	for _, d := range wasteful {

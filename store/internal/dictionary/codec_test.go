@@ -44,3 +44,27 @@ func TestLearningResumesAfterIncompressibleData(t *testing.T) {
 		require.Less(t, i, 20_000)
 	}
 }
+
+func TestLongIncompressibleValuesGetFewTrials(t *testing.T) {
+	c, noise, text, trials := New(), rand.NewChaCha8([32]byte{}), make([]byte, sampleBytes), 0
+	c.SetEnabled(true)
+	l := &c.learners[sizeClasses-1]
+	for range 16 * batchBytes / sampleBytes {
+		_, _ = noise.Read(text)
+		if l.observe(c, text, len(text)); len(l.samples) == 0 && l.steady == 0 {
+			trials++
+		}
+	}
+	require.Equal(t, 2, trials)
+}
+
+func TestDrainThresholdRisesWithTheData(t *testing.T) {
+	c := New()
+	for range drainBatch {
+		d := &dictionary{size: 1}
+		require.True(t, c.register(d))
+		d.current.Store(false)
+	}
+	require.False(t, c.Drain(10e9))
+	require.True(t, c.Drain(1000))
+}

@@ -105,7 +105,10 @@ func (l *learner) observe(c *Codec, text []byte, encoded int) {
 func (l *learner) endBatch(c *Codec) {
 	mean, adopted := l.ratios/float64(len(l.samples)), false
 	l.incompressible.Store(!l.shrunk)
-	if l.steady++; mean > min(1.1*l.expected, 0.8) || l.steady == trialEvery {
+	l.steady++
+	// A poor ratio cannot rise to signal new data, so it gets regular trials. Counting samples bounds their cost per write.
+	retry := mean > 0.8 && l.steady*len(l.samples) >= batchSamples/2
+	if retry || mean > 1.1*l.expected || l.steady == trialEvery {
 		l.expected, l.steady = mean, 0
 		adopted = l.trial(c)
 	}

@@ -171,11 +171,10 @@ func (x *exporter) measure(compresses bool) int64 {
 	var keys, size, growth int64
 	count := func(e store.Entry) {
 		keys, size = keys+1, size+e.MemoryUsage()
-		if saved := e.SavedBytes(); !compresses {
-			growth += saved
-		} else if saved == 0 {
-			v := e.Value()
-			growth -= estimator.Saving(&v)
+		if compresses {
+			growth -= estimator.FurtherSaving(e)
+		} else {
+			growth += e.SavedBytes()
 		}
 	}
 	for s := range x.job.slots.All {
