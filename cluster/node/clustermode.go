@@ -184,6 +184,7 @@ func (c *clusterMode) attach(p requestPath) error {
 	}
 	c.shared.attach(p.disp, c.tickets.IsMember, overlay.Node{
 		Table: p.table, Users: c.acl, Scripts: c.scripts, NewScripts: c.newScripts, Loading: c.shard.filling, Enforce: c.enforceACL,
+		Level2: func() bool { return c.agent.View().Supports(bus.FeatureLevel2) },
 		Exclusive: func(f func()) {
 			var t store.Txn
 			t.BeginAll(c.store, nowMs())

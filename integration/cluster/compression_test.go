@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -80,4 +81,45 @@ func TestDataThatFitsOnlyCompressed(t *testing.T) {
 	source.Restart()
 	holds(source)
 	source.Must("SET", "room", "left")
+}
+
+func TestBitopOfManyCompressedOperands(t *testing.T) {
+	t.Parallel()
+	var digests []string
+	for _, compression := range []string{"no", "yes"} {
+		n := proc.NewNode(t, "--enable-debug-command", "yes", "--value-compression", compression).Start()
+		var keys []string
+		for i := range 40 {
+			keys = append(keys, fmt.Sprint(i))
+			n.Must("SET", keys[i], strings.Repeat("@", 60_000+50*i)+proc.Document(i))
+		}
+		require.Equal(t, compression == "yes", n.Number("compression_saved_bytes") > 2<<20)
+		for _, op := range []string{"AND", "OR", "XOR", "DIFF", "DIFF1", "ANDOR", "ONE"} {
+			n.Must("BITOP", op, op, keys)
+			n.Must("BITOP", op, op+"2", keys, "absent", keys[3])
+		}
+		digests = append(digests, n.Must("DEBUG", "DIGEST"))
+	}
+	require.Equal(t, digests[0], digests[1])
+}
+
+// A shared setting that one member cannot apply would make every later change of the shared state report an error.
+func TestNewSharedSettingsWaitForTheUpgrade(t *testing.T) {
+	t.Parallel()
+	release := proc.ReleaseOf(t, "0.3.0")
+	c := newShards(t, "--cluster-node-timeout", "1000")
+	crashInto(release, c.Nodes[1])
+	s := dialogueWith(t, c.endpoint)
+	c.Await("the old member is known", func() bool {
+		return strings.Contains(s.do("SHAREDSTATE LOAD CHECK setting repl-tail no"), "needs release 0.4.0")
+	})
+	for _, setting := range []string{"value-compression yes", "maxmemory-policy ALLKEYS-ADAPTIVE"} {
+		require.Contains(t, s.do("CONFIG SET maxmemory-samples 9 "+setting), "needs release 0.4.0")
+	}
+	require.Equal(t, "[]", s.do("SHAREDSTATE LIST"))
+	c.Await("an old setting is shared", func() bool { return s.do("CONFIG SET maxmemory-policy allkeys-lru") == "OK" })
+	crashInto(proc.Binary(), c.Nodes[1])
+	c.Await("the new settings are shared", func() bool {
+		return s.do("CONFIG SET value-compression yes maxmemory-policy allkeys-adaptive") == "OK"
+	})
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/resp/command"
@@ -12,6 +13,19 @@ var nodeSpecific = []string{
 	"availability-zone", "bind", "bind-source-addr", "cluster-announce-*", "cluster-name",
 	"cluster-replica-no-failover", "cluster-seeds", "dbfilename", "dir", "http-*", "huge-pages", "oom-score-adj*", "port",
 	"proc-title-template", "replica-announce*", "replica-priority", "tls-*",
+}
+
+// level2Settings lists the shared settings that release 0.3.0 rejects, as patterns for a name and a value.
+var level2Settings = []string{
+	"backup-sealed-ttl *", "backupdirname *", "bf-*", "cf-*", "cluster-disposable-data *", "cluster-identity-login *",
+	"hash-max-template-*", "hash-min-template-*", "hash-rdb-load-*", "maxmemory-policy allkeys-adaptive", "repl-tail*",
+	"requirepass-overlap *", "value-compression *",
+}
+
+// NeedsLevel2 reports whether only a node of bus.FeatureLevel2 accepts the current value of a directive, given by its main name.
+func (c *Config) NeedsLevel2(name string) bool {
+	line := name + " " + c.Value(name)
+	return slices.ContainsFunc(level2Settings, func(pattern string) bool { return matchesDirective(pattern, line) })
 }
 
 func matchesDirective(pattern, name string) bool {

@@ -148,6 +148,9 @@ func (o *Overlay) editSettings(d *shared.Draft, params []admin.Param) resp.Error
 	if len(names) < len(params) {
 		return errMixedSettings
 	}
+	if i := slices.IndexFunc(names, scratch.NeedsLevel2); i >= 0 && !o.node.Level2() {
+		return resp.ErrConfigSet(names[i], "sharing this setting needs release 0.4.0 or later on every node")
+	}
 	for _, name := range names {
 		d.Set(shared.Setting, name, scratch.Value(name))
 	}

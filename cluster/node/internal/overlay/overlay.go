@@ -31,6 +31,8 @@ type Node struct {
 	// Exclusive runs f with all stripes held.
 	Exclusive func(f func())
 	Loading   func() bool
+	// Level2 reports whether all members support bus.FeatureLevel2.
+	Level2 func() bool
 }
 
 // entries are the entries of one kind that are in effect, by name.
