@@ -119,6 +119,9 @@ func (c *clusterMode) setTerm(term uint64) {
 	c.crossShard.SetTerm(term)
 }
 
+// discardUnits calls service.Service.Discard. REQUIRES: all stripes are held.
+func (c *clusterMode) discardUnits() [][]byte { return c.crossShard.Discard() }
+
 // perform performs the role tasks that only a cluster has.
 func (c *clusterMode) perform(t shard.Task) {
 	switch t.Kind {

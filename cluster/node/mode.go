@@ -55,6 +55,7 @@ type mode interface {
 	submit(core.Admin) error
 	perform(shard.Task)
 	setTerm(term uint64)
+	discardUnits() (record [][]byte)
 	restoreLibraries()
 
 	// replicaLogin implements repl.Deps.Login.
@@ -122,6 +123,7 @@ func (standalone) closeRequests()                                     {}
 func (standalone) close()                                             {}
 func (standalone) poke()                                              {}
 func (standalone) submit(core.Admin) error                            { return resp.ErrClusterDisabled }
+func (standalone) discardUnits() [][]byte                             { return nil }
 func (standalone) setTerm(uint64)                                     {}
 func (standalone) restoreLibraries()                                  {}
 func (standalone) view() *topology.View                               { return nil }

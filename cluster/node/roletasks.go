@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/resp/command"
 )
 
 // runRoleWorker is the shard controller's worker after Start.
@@ -46,8 +47,16 @@ func (n *Node) perform(t shard.Task) bool {
 	case shard.TaskFlush:
 		n.repl.DiscardPosition()
 		n.empty()
+		var record [][]byte
+		n.exclusive(func() { record = n.mode.discardUnits() })
 		n.migration.clear()
 		n.repl.ChangeID()
+		if record != nil { // after ChangeID, because former replicas must keep their transactions
+			var e command.Effects
+			e.Append(0, record...)
+			n.repl.Stream.Append(&e)
+			n.aof.Commit()
+		}
 	case shard.TaskFlushFiles:
 		n.emptyFiles()
 	case shard.TaskEndRestore:

@@ -128,3 +128,29 @@ func TestPreparedTransactionFollowsItsShard(t *testing.T) {
 	replica.AwaitReply(primary.Do("DEBUG", "DIGEST"), "DEBUG", "DIGEST")
 	c.Nodes[2].AwaitInfo("cross_shard_decisions", "0")
 }
+
+// A replica is promoted before its data is flushed, so it inherits the shard's prepared transactions.
+func TestReplicaLeavesItsShardWithAPreparedTransaction(t *testing.T) {
+	t.Parallel()
+	c, decide := newUndecidedShards(t)
+	primary := c.Nodes[1]
+	mustStep(primary, prepareRequest(1, "c", "default", "INCR c"))
+	for _, leave := range []string{"CLUSTER REPLICATE NO ONE", "CLUSTER RESET HARD"} {
+		n := c.Join(c.NewNode().Start(), primary)
+		c.Replicate(n, primary)
+		n.AwaitAOF()
+		require.Equal(t, "1", n.Info("cross_shard_prepared"))
+
+		require.Equal(t, "OK", dialogueWith(t, n.Addr()).do(leave))
+		n.AwaitInfo("cross_shard_prepared", "0")
+		require.Equal(t, "0", n.Do("DBSIZE"), leave)
+		n.MustRetry("FLUSHALL")
+
+		n.Stop()
+		n.Start()
+		n.AwaitReply("0", "DBSIZE")
+		require.Equal(t, "0", n.Info("cross_shard_prepared"), leave)
+	}
+	decide(1, "c")
+	require.Equal(t, "1", primary.MustRetry("GET", "c"))
+}

@@ -155,7 +155,7 @@ const (
 	// TaskPromote closes the link to the primary, forks the history and steps Journal. It does nothing
 	// unless the journal relays.
 	TaskPromote
-	// TaskFlush deletes the keys, the marker and the migration state, and begins an unrelated history.
+	// TaskFlush deletes the keys, the marker, the migration state and cross-shard transactions, and begins an unrelated history.
 	TaskFlush
 	// TaskFlushFiles empties the data files.
 	TaskFlushFiles

@@ -98,6 +98,29 @@ func (s *Service) Clear() {
 	s.ledger.Ledger = txn.Ledger{}
 }
 
+// Discard drops all units and releases their slots, because this node has left their shard. Clear is not enough on a primary, whose
+// participant has its own copy of the ledger. Discard returns the command that ends the units in the AOF, or nil if there were none.
+// REQUIRES: all stripes are held.
+func (s *Service) Discard() [][]byte {
+	dropped := s.ledgerSnapshot()
+	s.Clear()
+	if t := s.term.Load(); t != nil {
+		s.SetTerm(0)
+		s.SetTerm(t.number)
+	}
+	var ended []txn.ID
+	for _, in := range dropped.Intents {
+		ended = append(ended, in.ID)
+	}
+	for _, d := range dropped.Decisions {
+		ended = append(ended, d.ID)
+	}
+	if len(ended) == 0 {
+		return nil
+	}
+	return recordCommand(&txn.Record{Ended: ended})
+}
+
 func (s *Service) ledgerLen() (intents, decisions int) {
 	s.ledger.Lock()
 	defer s.ledger.Unlock()
