@@ -13,21 +13,21 @@ import (
 // The documents of the search model change only between rounds. The model is read back from the keys after each round, because
 // faults may lose some.
 
-const documentsPerLane = 12
+const itemsPerLane = 12
 
 var searchWords = strings.Fields("oak elm ash fir")
 
-type document struct {
+type searchItem struct {
 	key, words, tag string
 	number          int
 }
 
 type searchModel struct {
 	r         *rand.Rand
-	documents []document // sorted by key
+	documents []searchItem // sorted by key
 }
 
-func documentKey(l *lane, i int) string { return fmt.Sprint(l.tag, "doc", i) }
+func itemKey(l *lane, i int) string { return fmt.Sprint(l.tag, "item", i) }
 
 func (w *world) startSearch(r *rand.Rand) {
 	w.nodes[0].AwaitReply("OK", strings.Fields("FT._CREATEIFNX model FILTER exists(@number) SCHEMA words TEXT tag TAG number NUMERIC"))
@@ -38,8 +38,8 @@ func (w *world) startSearch(r *rand.Rand) {
 func (m *searchModel) edit(w *world) {
 	for _, l := range w.lanes {
 		var commands [][]string
-		for i := range documentsPerLane {
-			key, words := documentKey(l, i), oneOf(m.r, searchWords...)+" "+oneOf(m.r, searchWords...)
+		for i := range itemsPerLane {
+			key, words := itemKey(l, i), oneOf(m.r, searchWords...)+" "+oneOf(m.r, searchWords...)
 			put := []string{"HSET", key, "words", words, "tag", oneOf(m.r, searchWords...), "number", strconv.Itoa(m.r.IntN(100))}
 			commands = append(commands, [][]string{put, put, put, {"DEL", key}, {"PEXPIRE", key, "1"}, {"EXISTS", key}}[m.r.IntN(6)])
 		}
@@ -53,22 +53,22 @@ func (m *searchModel) read(w *world) {
 		m.documents = nil
 		for _, l := range w.lanes {
 			var commands [][]string
-			for i := range documentsPerLane {
-				commands = append(commands, []string{"PTTL", documentKey(l, i)}, []string{"HMGET", documentKey(l, i), "words", "tag", "number"})
+			for i := range itemsPerLane {
+				commands = append(commands, []string{"PTTL", itemKey(l, i)}, []string{"HMGET", itemKey(l, i), "words", "tag", "number"})
 			}
 			replies := w.awaitPrimary(l).Send(commands...)
-			for i := range documentsPerLane {
+			for i := range itemsPerLane {
 				ttl, fields := replies[2*i].Int, replies[2*i+1].Texts()
 				if ttl >= 0 || len(fields) != 3 {
 					return false
 				} else if number, err := strconv.Atoi(fields[2]); err == nil {
-					m.documents = append(m.documents, document{documentKey(l, i), fields[0], fields[1], number})
+					m.documents = append(m.documents, searchItem{itemKey(l, i), fields[0], fields[1], number})
 				}
 			}
 		}
 		return true
 	})
-	slices.SortFunc(m.documents, func(a, b document) int { return strings.Compare(a.key, b.key) })
+	slices.SortFunc(m.documents, func(a, b searchItem) int { return strings.Compare(a.key, b.key) })
 }
 
 // draw returns a query, and the keys that it finds by brute force.
