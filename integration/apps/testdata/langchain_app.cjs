@@ -9,7 +9,7 @@ createClient({ url }).on('error', report).connect().then((redisClient) => {
   const vectors = new RedisVectorStore(embeddings, { redisClient, indexName: 'jobs' });
   return searchable({
     // The library numbers keys from num_docs, so a stale count would overwrite a job.
-    store: (job) => vectors.addDocuments([{ pageContent: String(job), metadata: { kind: 'job' } }]),
+    store: (job) => vectors.addDocuments([{ pageContent: String(job), metadata: { kind: 'a job to do' } }]), // it escapes the quotes, which join the outer words
     find: async (job) => (await vectors.similaritySearch(String(job), 3, ['job']))[0]?.pageContent === String(job),
   });
 });
