@@ -43,6 +43,7 @@ var onlyErrors = map[string]string{
 	"MODULE|LOAD": "there are no modules", "MODULE|LOADEX": "there are no modules", "MODULE|UNLOAD": "there are no modules",
 	"CLUSTER|SHAPE":   "needs cluster-seeds",
 	"CLUSTER|RESOLVE": "needs a shard that is down",
+	"FT.CURSOR":       "needs the random id of an earlier reply",
 }
 
 // noReply are commands that a client hears nothing of, and why.
