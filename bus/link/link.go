@@ -265,6 +265,9 @@ type Net struct {
 	cancel   context.CancelFunc
 	dialBack chan Target // members to probe; see review.go
 
+	reviewDue   chan struct{} // capacity 1
+	sinceReview atomic.Int64  // nanoseconds, counted by Pulse
+
 	dead       atomic.Int64 // DeadAfter as SetTimes left it, ns
 	beat       atomic.Int64 // Heartbeat likewise
 	budget     [numChannels]atomic.Int64
@@ -305,7 +308,7 @@ func New(opts Options) (*Net, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
-	n := &Net{opts: opts.withDefaults(), dialBack: make(chan Target, maxDialBacks)}
+	n := &Net{opts: opts.withDefaults(), dialBack: make(chan Target, maxDialBacks), reviewDue: make(chan struct{}, 1)}
 	n.dead.Store(int64(n.opts.DeadAfter))
 	n.beat.Store(int64(n.opts.Heartbeat))
 	for ch := range n.budget {
@@ -360,6 +363,7 @@ func (n *Net) pulses() int32 {
 // Pulse has all connections that are due send their heartbeats: at one instant, in which the owner is awake anyway. It does
 // not wait for them. Any goroutine.
 func (n *Net) Pulse() {
+	n.pulseReview()
 	most := n.pulses()
 	if most == 0 {
 		return

@@ -52,18 +52,33 @@ func (n *Net) reviewLoop() {
 	for range maxProbes {
 		probers.Go(n.probeLoop)
 	}
-	ticker := time.NewTicker(reviewInterval)
-	defer ticker.Stop()
+	var tick <-chan time.Time
+	if n.opts.Pulse == 0 {
+		tick = time.Tick(reviewInterval)
+	}
 	for n.ctx.Err() == nil {
 		access.Keys.flush(access.Save)
 		select {
-		case <-ticker.C:
+		case <-tick:
+			n.review()
+		case <-n.reviewDue:
 			n.review()
 		case <-n.ctx.Done():
 		}
 	}
 	probers.Wait()
 	access.Keys.flush(access.Save)
+}
+
+// pulseReview starts a review once per reviewInterval.
+func (n *Net) pulseReview() {
+	if time.Duration(n.sinceReview.Add(int64(n.opts.Pulse))) >= reviewInterval {
+		n.sinceReview.Store(0)
+		select {
+		case n.reviewDue <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // probeLoop dials members in order to record their keys.

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/fanout"
 	"github.com/sextantdb/sextant/cluster/internal/census"
+	"github.com/sextantdb/sextant/cluster/internal/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/identity"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/channel"
@@ -95,13 +96,14 @@ func (r *relay) viewChanged() {
 // run ends subscriptions to shard channels whose slots another shard serves, as soon
 // as that is so, and tidies up behind the fan-out.
 func (r *relay) run(disp *dispatch.Dispatcher, quit <-chan struct{}) {
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTimer(time.Second)
 	defer tick.Stop()
 	for {
 		select {
 		case <-quit:
 			return
 		case <-tick.C:
+			tick.Reset(coalesce.Next(time.Second))
 			r.fanout.Tidy()
 			r.keyspace.Tidy()
 			r.tickets.Review()

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/internal/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/secrets"
@@ -94,10 +95,14 @@ func aclFile(f *front, v *Values) *secrets.File {
 
 func (s *secretFiles) run(quit <-chan struct{}) {
 	for len(s.files) > 0 {
+		wait := coalesce.Next(secretPollInterval)
+		if wait < secretPollInterval/2 { // two equal reads show that a file is complete only if they are apart
+			wait += secretPollInterval
+		}
 		select {
 		case <-quit:
 			return
-		case <-time.After(secretPollInterval):
+		case <-time.After(wait):
 		}
 		for _, file := range s.files {
 			before, directive := file.Problem(), zap.String("directive", file.Directive)

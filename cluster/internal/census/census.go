@@ -126,10 +126,11 @@ func (c *Census) update(from bus.NodeID, serial uint64, m *bus.Census) bool {
 	return true
 }
 
-func (c *Census) dropDisconnected() {
+func (c *Census) dropDisconnected() (remaining int) {
 	c.remote.Lock()
 	defer c.remote.Unlock()
 	maps.DeleteFunc(c.remote.tables, func(id bus.NodeID, t *table) bool { return t.serial != c.links.Standing(id) })
+	return len(c.remote.tables)
 }
 
 // Len returns the number of counts that this node stores for others.

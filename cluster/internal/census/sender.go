@@ -5,12 +5,15 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/coalesce"
 	"github.com/sextantdb/sextant/resp/channel"
 )
 
 const (
 	// tick paces the checks for changed connections, which have no signal.
 	tick = 250 * time.Millisecond
+	// idleTick replaces tick while no node has had a subscriber.
+	idleTick = time.Second
 	// patience is how long a subscription waits for a peer. Later ones do not wait for that peer until it has caught up.
 	patience = 500 * time.Millisecond
 	// restartAfter is how long an update may be unanswered before all counts are sent again.
@@ -134,15 +137,23 @@ type sender struct {
 
 // Run sends this node's counts until quit is closed.
 func (c *Census) Run(quit <-chan struct{}) {
-	s, ticker := sender{Census: c}, time.NewTicker(tick)
-	defer ticker.Stop()
-	for {
+	s, timer := sender{Census: c}, time.NewTimer(tick)
+	defer timer.Stop()
+	for idle := false; ; {
 		select {
 		case <-quit:
 			return
-		case <-ticker.C:
-			c.dropDisconnected()
+		case <-timer.C:
+			period := tick
+			if idle = c.dropDisconnected() == 0 && s.peers == nil && c.local.Clients() == 0; idle {
+				period = idleTick
+			}
+			timer.Reset(coalesce.Next(period))
 		case <-c.wake:
+			if idle {
+				idle = false
+				timer.Reset(tick)
+			}
 		}
 		s.step(time.Now())
 	}

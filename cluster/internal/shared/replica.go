@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/coalesce"
 )
 
 const (
@@ -194,7 +195,7 @@ func (r *Replica) Run(quit <-chan struct{}) {
 		if r.machine.Busy() {
 			timer.Reset(busyTick)
 		} else {
-			timer.Reset(idleTick)
+			timer.Reset(coalesce.Next(idleTick))
 		}
 	}
 }

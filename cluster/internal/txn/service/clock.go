@@ -3,6 +3,7 @@ package service
 import (
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 )
 
@@ -31,7 +32,7 @@ func (s *Service) keepTime() {
 				s.idle.Store(false)
 				tick.Reset(timeouts.Retry())
 			} else {
-				tick.Reset(idleTick)
+				tick.Reset(coalesce.Next(idleTick))
 			}
 		}
 	}

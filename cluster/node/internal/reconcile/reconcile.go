@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/shape"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -138,7 +139,7 @@ func (r *Reconciler) Run(quit <-chan struct{}) {
 		select {
 		case <-quit:
 			return
-		case <-time.After(delay):
+		case <-time.After(coalesce.Next(delay)):
 		}
 	}
 }
