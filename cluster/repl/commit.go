@@ -96,8 +96,8 @@ func (e *Engine) AOFSynced() {
 	e.mu.Lock()
 	l := e.link
 	e.mu.Unlock()
-	if l != nil && l.owesFack.Swap(false) {
-		l.askAck()
+	if l != nil {
+		l.ackSync()
 	}
 }
 

@@ -677,7 +677,11 @@ func (e *Engine) cron(now int64) {
 			freed = e.Stream.DropBacklog(e.newID())
 		}
 	}
+	l := e.link
 	e.mu.Unlock()
+	if l != nil {
+		l.ackProgress()
+	}
 	if ping {
 		e.Stream.AppendControl(pingBytes)
 	}

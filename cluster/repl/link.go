@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus/wire"
+	"github.com/sextantdb/sextant/cluster/internal/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
@@ -49,9 +50,6 @@ const (
 	applyBatch = 1024
 
 	ackPeriod = time.Second
-	// progressDelay is how soon an async member acknowledges new data unasked. A GETACK can be stuck behind a backlog, and
-	// the primary removes a member that shows no progress.
-	progressDelay = 100 * time.Millisecond
 )
 
 // link is our connection to one primary, over all reconnects. The goroutine of run owns
@@ -66,7 +64,7 @@ type link struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	done    chan struct{} // closed when run has returned
-	ackSoon chan struct{} // capacity 1: GETACK
+	ackSoon chan struct{} // capacity 1: see askAck
 
 	// Any goroutine.
 	stopped atomic.Bool
@@ -77,21 +75,20 @@ type link struct {
 	lastIO  atomic.Int64 // Unix ms of the last byte
 	size    atomic.Int64 // of the RDB being received; 0 when it ends with a mark
 	read    atomic.Int64
-	// owesFack: the last acknowledgement may have told the primary of more bytes than are on disk, or not yet of all.
-	owesFack atomic.Bool
-	ackTimed atomic.Bool            // ackProgress has started a timer
-	stash    atomic.Pointer[stash]  // what is kept of the stream while a data set is loaded; nil: nothing
-	failure  atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
-	said     atomic.Pointer[Member] // who we have called ourselves since we stream; cluster mode only
+	stash   atomic.Pointer[stash]  // what is kept of the stream while a data set is loaded; nil: nothing
+	failure atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
+	said    atomic.Pointer[Member] // who we have called ourselves since we stream; cluster mode only
 
 	inexact inexactState // any goroutine
+	acks    ackState     // any goroutine
 
 	sess  *session.Session // stands for the link in CLIENT LIST; immutable
 	since atomic.Int64     // Unix ms of the last connection attempt
 
 	connMu sync.Mutex
-	conn   net.Conn // guarded by connMu; also orders writes of requests after the handshake
-	side   net.Conn // guarded by connMu; see dualSync
+	conn   net.Conn   // guarded by connMu; also orders writes of requests after the handshake
+	wire   *wire.Conn // guarded by connMu; conn's, or nil
+	side   net.Conn   // guarded by connMu; see dualSync
 
 	argv    [][]byte
 	ahead   ahead
@@ -102,9 +99,10 @@ type link struct {
 	inMulti bool
 	multiDB int // database at the end of the open transaction
 
-	missingDB  bool  // the stream has selected a database that this node lacks
-	batchStart int64 // offset before the commands being applied
-	repair     repairBackoff
+	missingDB   bool  // the stream has selected a database that this node lacks
+	wasParallel bool  // the last batch was applied in parallel
+	batchStart  int64 // offset before the commands being applied
+	repair      repairBackoff
 }
 
 func newLink(e *Engine, host string, port int) *link {
@@ -249,7 +247,7 @@ func (l *link) attempt() error {
 	conn := &timedConn{Conn: raw, wire: wire.New(raw), l: l}
 	l.remoteIP.Store(new(hostOf(raw.RemoteAddr().String())))
 	l.connMu.Lock()
-	l.conn = raw
+	l.conn, l.wire = raw, conn.wire
 	l.connMu.Unlock()
 	ended := make(chan struct{})
 	var acks sync.WaitGroup
@@ -263,7 +261,7 @@ func (l *link) attempt() error {
 		raw.Close()
 		acks.Wait()
 		l.connMu.Lock()
-		l.conn = nil
+		l.conn, l.wire = nil, nil
 		l.connMu.Unlock()
 	}()
 	if l.stopped.Load() {
@@ -381,6 +379,13 @@ func (l *link) send(p []byte) error {
 	if l.conn == nil {
 		return net.ErrClosed
 	}
+	if l.wire != nil {
+		n, err := l.wire.TryWrite(p)
+		if p = p[n:]; err != nil || len(p) == 0 {
+			return err
+		}
+		defer l.conn.SetWriteDeadline(time.Time{}) // it would fail a later TryWrite
+	}
 	if err := l.conn.SetWriteDeadline(time.Now().Add(l.e.opts.Load().Timeout)); err != nil {
 		return err
 	}
@@ -489,34 +494,16 @@ func buffered(in *bufio.Reader) []byte {
 	return append([]byte(nil), p...)
 }
 
-// askAck makes the link send an acknowledgement now.
-func (l *link) askAck() {
-	select {
-	case l.ackSoon <- struct{}{}:
-	default:
-	}
-}
-
-// ackProgress makes an async member acknowledge within progressDelay.
-func (l *link) ackProgress() {
-	if d := &l.e.deps; d.Self != nil && d.Strict == nil && l.ackTimed.CompareAndSwap(false, true) {
-		time.AfterFunc(progressDelay, func() {
-			l.ackTimed.Store(false)
-			l.askAck()
-		})
-	}
-}
-
 // runAcks tells the primary once a second, and when asked, how far we are; while a full sync
 // is taken in, a newline says that we live. announced are the options of this connection's handshake.
 func (l *link) runAcks(announced *Options, ended <-chan struct{}) {
-	t := time.NewTicker(ackPeriod)
+	t := time.NewTimer(coalesce.Next(ackPeriod))
 	defer t.Stop()
-	var buf []byte
 	for {
 		asked := false
 		select {
 		case <-t.C:
+			t.Reset(coalesce.Next(ackPeriod))
 		case <-l.ackSoon:
 			asked = true
 		case <-ended:
@@ -530,8 +517,7 @@ func (l *link) runAcks(announced *Options, ended <-chan struct{}) {
 				l.hangUp()
 				return
 			}
-			buf = l.appendAck(buf[:0])
-			err = l.send(buf)
+			err = l.sendAck()
 		case linkTransfer:
 			if !asked {
 				err = l.send([]byte{'\n'})
@@ -541,33 +527,6 @@ func (l *link) runAcks(announced *Options, ended <-chan struct{}) {
 			return // the reader sees the same connection fail
 		}
 	}
-}
-
-func (l *link) appendAck(buf []byte) []byte {
-	var off, fack [20]byte
-	offset := l.e.Stream.Offset()
-	l.owesFack.Store(true) // first, or a sync that ends right now would go unnoticed
-	f, on := l.e.storage.Fsynced()
-	on = on && f >= 0
-	offset, f = l.e.verifiedOffset(offset), l.e.verifiedOffset(f)
-	if s := l.e.deps.Strict; s != nil && on && f < offset && s.Durable() {
-		offset = f
-	}
-	if l.e.deps.Self != nil {
-		// The cluster may take us for another member any time: another process has spoken under our name, or Discard came too late.
-		if self := l.e.deps.Self(); l.said.Load() == nil || *l.said.Load() != self {
-			l.said.Store(&self)
-			buf = resp.AppendCommandStrings(buf, "REPLCONF", identity, self.String())
-		}
-	}
-	args := append(make([][]byte, 0, 7), []byte("REPLCONF"), []byte("ACK"), strconv.AppendInt(off[:0], offset, 10))
-	if on {
-		args = append(args, []byte("FACK"), strconv.AppendInt(fack[:0], f, 10))
-	}
-	if l.e.diverged.Load() != nil {
-		args = append(args, []byte(divergedOption), []byte("1"))
-	}
-	return resp.AppendCommand(buf, args...)
 }
 
 // ackBytes is how much a replica applies before it acknowledges unasked. Its primary keeps unacknowledged bytes in memory.
@@ -583,6 +542,8 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 	e.reopenMarker()
 	l.synced.Store(true)
 	l.said.Store(nil)
+	l.acks.requested.Store(e.Stream.Offset())
+	l.acks.synced.Store(-1)
 	l.set(linkConnected)
 	l.askAck()
 
@@ -590,7 +551,6 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 	end := copy(buf, rest)
 	kept, next := 0, 0
 	var p resp.Parser
-	var ack []byte
 	unacked := 0
 	for {
 		for more := end > 0; more; {
@@ -607,11 +567,9 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 			if kept, next, more, err = l.apply(&p, buf[:end], kept, next); err != nil {
 				return err
 			}
-			l.ackProgress()
 		}
 		if e.deps.Strict != nil { // clients of the primary wait for it
-			ack = l.appendAck(ack[:0])
-			if err := l.send(ack); err != nil {
+			if err := l.sendAck(); err != nil {
 				return err
 			}
 		} else if unacked >= ackBytes {
@@ -693,13 +651,18 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	if ran == nil && kept == next && !l.missingDB {
 		if n := l.applyParallel(buf[next:]); n > 0 {
 			p.Reset()
+			l.wasParallel = true
 			e.Stream.EndApply()
 			e.Ship()
 			return next + n, next + n, true, nil
 		}
 	}
 	known := 0 // of l.ahead, those that come next
-	for i := range applyBatch {
+	batch := applyBatch
+	if l.wasParallel { // one command such as GETACK may have ended that run
+		batch, l.wasParallel = store.WarmAhead, false
+	}
+	for i := range batch {
 		if i%store.WarmAhead == 0 {
 			if known = l.ahead.look(buf[next:]); known > 0 {
 				p.Reset() // it may have begun with the first of them
@@ -761,7 +724,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	e.Stream.EndApply()
 	e.Ship()
 	if askAck {
-		l.askAck()
+		l.answerGetack()
 	}
 	return unit, next, more, nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -75,7 +74,7 @@ type Replica struct {
 	// joined is closed when a side channel's place has been handed over.
 	joined chan struct{}
 
-	sending sync.Mutex // held during non-blocking writes of the stream
+	sending journal.WriteGroup // of the non-blocking writes of the stream
 
 	// Owned by whoever has the baton: the way into the connection, and the reading of cursor. run has it at first, and
 	// has it when it closes cursor.
@@ -249,7 +248,11 @@ func (r *Replica) read(buf []byte) {
 	const most = 64 << 10 // a replica has nothing longer to say
 	var p resp.Parser
 	var argv [][]byte
-	chunk := make([]byte, 4<<10)
+	var kept []byte // the backing array of buf
+	chunk, read := make([]byte, 4<<10), r.conn.Read
+	if r.wire != nil {
+		read = r.wire.Read
+	}
 	for {
 		for {
 			args, n, bad := p.Next(buf, argv, resp.Limits{MaxBulk: most})
@@ -265,12 +268,13 @@ func (r *Replica) read(buf []byte) {
 			}
 			buf = buf[n:]
 		}
-		n, err := r.conn.Read(chunk)
+		n, err := read(chunk)
 		if err != nil {
 			return
 		}
 		r.e.Counters.InputBytes.Add(int64(n))
-		buf = append(buf, chunk[:n]...)
+		kept = append(append(kept[:0], buf...), chunk[:n]...)
+		buf = kept
 	}
 }
 

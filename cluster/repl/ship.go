@@ -1,6 +1,9 @@
 package repl
 
-import "sync/atomic"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // What the stream has for a replica is written to its connection by the event loop that appended it, once a round: waking
 // another goroutine for that costs more than the writing, and on a machine whose cores are all busy the clients pay for it.
@@ -66,17 +69,19 @@ func (e *Engine) Ship() {
 
 // ship sends what the socket takes up to end. When that is not all, or fails, the replica's goroutine goes on.
 func (r *Replica) ship(end int64) {
-	r.sending.Lock()
-	defer r.sending.Unlock()
-	if r.sent.Load() < end && r.baton.take() && !(r.shipSome(end) && r.baton.drop()) {
+	if !r.sending.Lead(&r.sent, end) {
+		return
+	}
+	defer r.sending.Done()
+	if r.baton.take() && !(r.shipSome(end) && r.baton.drop()) {
 		r.goOn <- struct{}{} // has room: only who has the baton sends
 	}
 }
 
 // handBack sends the rest of the stream and returns the baton to the event loops. It fails if the socket is full.
 func (r *Replica) handBack() bool {
-	r.sending.Lock()
-	defer r.sending.Unlock()
+	r.sending.Lead(&r.sent, math.MaxInt64) // always leads
+	defer r.sending.Done()
 	for r.shipSome(r.e.Stream.Offset()) {
 		if r.baton.drop() {
 			return true

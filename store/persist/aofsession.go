@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/store/aof"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // session copies the journal to incremental files for the lifetime of one tap. Fields are guarded by io
@@ -22,7 +23,7 @@ type session struct {
 	stopOnce sync.Once
 	done     chan struct{}
 
-	inline sync.Mutex // serializes WriteNow; taken before io
+	inline journal.WriteGroup // the callers of WriteNow; its leader takes io
 
 	rotations    []*rotation           // guarded by a.mu; in journal order
 	synced       atomic.Pointer[place] // everything before it is on disk; written under io
@@ -150,7 +151,7 @@ func (s *session) run() {
 		}
 		timer.Reset(s.idleTimeout())
 		// Wait so that writes are batched.
-		wait := commitTime
+		wait, lastWrite := commitTime, s.lastWrite
 		if s.a.o.Settings().Fsync != FsyncAlways {
 			wait = gatherTime - s.a.o.Now().Sub(s.lastWrite)
 		}
@@ -161,6 +162,9 @@ func (s *session) run() {
 		select {
 		case <-s.tap.Ready():
 			more = true
+			if s.a.o.Settings().Fsync == FsyncAlways { // a write that follows a pause needs no timer
+				wait = commitTime - max(0, s.a.o.Now().Sub(lastWrite))
+			}
 		case <-s.a.now:
 			more = s.a.o.Settings().Fsync != FsyncAlways
 		case <-timer.C:

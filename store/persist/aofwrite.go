@@ -18,11 +18,10 @@ func (a *AOF) WriteNow() {
 	end := a.journal.Total()
 	s := a.writer.Load()
 	if s != nil {
-		s.inline.Lock()
-		defer s.inline.Unlock()
-		if a.written.Load() >= end {
+		if !s.inline.Lead(&a.written, end) {
 			return
 		}
+		defer s.inline.Done()
 	}
 	if s == nil || !s.io.TryLock() {
 		a.Commit() // the lock holder may have looked before this round appended

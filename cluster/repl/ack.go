@@ -1,0 +1,96 @@
+package repl
+
+import (
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/resp"
+)
+
+// ackState is what a replica has acknowledged on its current connection, and what its primary waits for.
+type ackState struct {
+	requested atomic.Int64 // the offset after the last GETACK, or at the start of the stream
+
+	// The offsets when the last acknowledgement was built. Written under mu.
+	applied, synced atomic.Int64
+
+	mu  sync.Mutex // keeps acknowledgements in order; taken before link.connMu
+	buf []byte     // guarded by mu
+}
+
+// askAck makes runAcks send an acknowledgement now. It does not block.
+func (l *link) askAck() {
+	select {
+	case l.ackSoon <- struct{}{}:
+	default:
+	}
+}
+
+// answerGetack acknowledges on the applier's goroutine, which saves waking another thread.
+func (l *link) answerGetack() {
+	l.acks.requested.Store(l.e.Stream.Offset()) // first, or an fsync that ends right now would go unreported
+	_ = l.sendAck()                             // the next read sees the same connection fail
+}
+
+// ackSync reports an fsync at once if a client of the primary may be waiting for it.
+func (l *link) ackSync() {
+	if l.e.deps.Strict != nil || l.acks.synced.Load() < l.acks.requested.Load() {
+		l.askAck()
+	}
+}
+
+// ackProgress reports any other progress, once per tick. A GETACK can be stuck behind a backlog, and the primary of a cluster
+// removes a member that shows no progress.
+func (l *link) ackProgress() {
+	d := &l.e.deps
+	if linkState(l.state.Load()) != linkConnected {
+		return
+	}
+	if l.fsynced() != l.acks.synced.Load() || d.Self != nil && d.Strict == nil && l.e.Stream.Offset() != l.acks.applied.Load() {
+		l.askAck()
+	}
+}
+
+// fsynced returns the offset up to which the AOF is durable, or -1.
+func (l *link) fsynced() int64 {
+	if f, on := l.e.storage.Fsynced(); on {
+		return f
+	}
+	return -1
+}
+
+func (l *link) sendAck() error {
+	l.acks.mu.Lock()
+	defer l.acks.mu.Unlock()
+	l.acks.buf = l.appendAck(l.acks.buf[:0])
+	return l.send(l.acks.buf)
+}
+
+// appendAck builds an acknowledgement. REQUIRES: acks.mu.
+func (l *link) appendAck(buf []byte) []byte {
+	var off, fack [20]byte
+	offset, f := l.e.Stream.Offset(), l.fsynced()
+	l.acks.applied.Store(offset)
+	l.acks.synced.Store(f)
+	on := f >= 0
+	offset, f = l.e.verifiedOffset(offset), l.e.verifiedOffset(f)
+	if s := l.e.deps.Strict; s != nil && on && f < offset && s.Durable() {
+		offset = f
+	}
+	if l.e.deps.Self != nil {
+		// The cluster may take us for another member any time: another process has spoken under our name, or Discard came too late.
+		if self := l.e.deps.Self(); l.said.Load() == nil || *l.said.Load() != self {
+			l.said.Store(new(self))
+			buf = resp.AppendCommandStrings(buf, "REPLCONF", identity, self.String())
+		}
+	}
+	args := append(make([][]byte, 0, 7), []byte("REPLCONF"), []byte("ACK"), strconv.AppendInt(off[:0], offset, 10))
+	if on {
+		args = append(args, []byte("FACK"), strconv.AppendInt(fack[:0], f, 10))
+	}
+	if l.e.diverged.Load() != nil {
+		args = append(args, []byte(divergedOption), []byte("1"))
+	}
+	return resp.AppendCommand(buf, args...)
+}

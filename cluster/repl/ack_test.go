@@ -1,0 +1,42 @@
+package repl
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+type syncedStorage struct {
+	*testStorage
+	offset int64
+}
+
+func (s *syncedStorage) Fsynced() (int64, bool) { return s.offset, true }
+
+func TestFsyncIsAcknowledgedAtOnceOnlyIfRequested(t *testing.T) {
+	var disk syncedStorage
+	n := nodeWith(t, func(n *testNode, d *Deps) { disk.testStorage, d.Storage = &n.storage, &disk })
+	defer n.l.Close()
+	l := newLink(n.e, "127.0.0.1", n.port)
+	l.set(linkConnected)
+	acknowledges := func(event func(), synced int64) bool {
+		disk.offset = synced
+		event()
+		select {
+		case <-l.ackSoon:
+			l.appendAck(nil)
+			return true
+		default:
+			return false
+		}
+	}
+	require.False(t, acknowledges(l.ackSync, 10), "no client waits")
+	require.True(t, acknowledges(l.ackProgress, 10), "the next tick reports it")
+	require.False(t, acknowledges(l.ackProgress, 10))
+
+	end := n.e.Stream.AppendRaw(make([]byte, 30), nil, 0)
+	l.answerGetack()
+	require.True(t, acknowledges(l.ackSync, end-1))
+	require.True(t, acknowledges(l.ackSync, end), "the first fsync did not cover the request")
+	require.False(t, acknowledges(l.ackSync, end+1))
+}
