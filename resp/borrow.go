@@ -28,6 +28,7 @@ func (w *Writer) BulkBorrowed(b []byte, loan Loan) {
 		return
 	}
 	w.buf = append(strconv.AppendUint(append(w.buf, '$'), uint64(len(b)), 10), '\r', '\n')
+	w.full = slices.Grow(w.full, 2)
 	if len(w.buf) < minBorrow {
 		w.appendPiece(Piece{Bytes: slices.Clone(w.buf)}) // usually only framing, so the buffer stays in use
 		w.buf = w.buf[:0]

@@ -26,6 +26,9 @@ func (a *ahead) reset() { a.next, a.args = a.next[:0], a.args[:0] }
 
 // executeGroup gives a turn to each connection that was read, prefetching for a batch of connections at a time.
 func (l *Loop) executeGroup() {
+	if len(l.group) > 0 {
+		_, l.Mono = l.srv.opts.Clock()
+	}
 	for at := 0; at < len(l.group); {
 		l.ahead.reset()
 		end := at

@@ -53,6 +53,7 @@ func (l *Loop) readable(c *Conn) {
 	n, err := c.sock.read(c.in[carried:cap(c.in)])
 	if l.recordRead(c, n, err) {
 		c.in = c.in[:carried+n]
+		_, l.Mono = l.srv.opts.Clock()
 		l.processInput(c, c.in, 0, nil)
 	}
 }

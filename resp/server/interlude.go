@@ -41,7 +41,7 @@ func (l *Loop) Interlude() {
 	l.poll.setAside()
 	l.rounds++
 	l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readySpare = in.rbuf, 0, in.group[:0], in.argv, in.ahead, in.deep, in.ready[:0]
-	nowMs, mono, turn := l.NowMs, l.Mono, l.Turn
+	nowMs, turn := l.NowMs, l.Turn
 	l.NowMs, l.Mono = l.srv.opts.Clock()
 
 	l.poll.wait(false)
@@ -56,7 +56,7 @@ func (l *Loop) Interlude() {
 
 	in.group, in.argv, in.ahead, in.deep, in.ready = l.group, l.argv, l.ahead, l.deep, l.readySpare
 	l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readySpare = rbuf, rused, group, argv, first, deep, readySpare
-	l.NowMs, l.Mono, l.Turn = nowMs, mono, turn
+	l.NowMs, l.Turn = nowMs, turn
 	l.poll.takeUp()
 }
 

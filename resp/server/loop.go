@@ -9,6 +9,7 @@ import (
 // Loop is one event loop. The package documentation describes its round. Its exported fields may be used on the loop only.
 type Loop struct {
 	// NowMs is wall time in milliseconds and Mono is CLOCK_BOOTTIME in nanoseconds. Both are read once per round, after the poll.
+	// Mono is read again after the sockets, so it is never older than the running request: a lease is checked against it.
 	NowMs int64
 	Mono  int64
 	// Turn changes with every turn: commands that see the same number run back to back.
@@ -27,6 +28,9 @@ type Loop struct {
 	foreseer  Foreseer      // the handler, if it implements Foreseer
 	chunkFunc func() []byte // newChunk, bound once for every connection's Out.Chunk
 
+	// driver is held by the goroutine that runs the rounds, which is "the loop's goroutine": its own or a combiner's.
+	driver sync.Mutex
+
 	// Owned by the loop's goroutine.
 	rounds     uint64        // rounds and interludes so far
 	all        []*Conn       // every connection of this loop; all[i].at == i
@@ -44,6 +48,7 @@ type Loop struct {
 	bufferPools
 	ticked      bool  // the timer has fired since the last housekeeping
 	scanAt      int   // index in all of the next timeout check
+	roundBegan  int64 // in Mono
 	alarm       int64 // pending alarm in Mono, or 0
 	again       bool  // see Again
 	yields      bool  // a request has yielded in this round
@@ -120,7 +125,7 @@ func (l *Loop) WakeAt(mono int64) {
 // RoundNs returns how long the current round has taken so far. On the loop only.
 func (l *Loop) RoundNs() int64 {
 	_, mono := l.srv.opts.Clock()
-	return mono - l.Mono
+	return mono - l.roundBegan
 }
 
 // Again starts the next round without blocking in the poller. On the loop only.
@@ -128,8 +133,11 @@ func (l *Loop) Again() { l.again = true }
 
 func (l *Loop) run() {
 	defer l.srv.running.Done()
+	l.driver.Lock()
+	defer l.driver.Unlock()
 	for !l.stopping || len(l.all) > 0 {
-		l.round()
+		l.round(!l.hasWork())
+		l.srv.combining.lend(l)
 	}
 	// Drain late mail, so that connections posted during shutdown are adopted and closed.
 	for ended := false; !ended; {
@@ -145,12 +153,19 @@ func (l *Loop) run() {
 	l.poll.close()
 }
 
-func (l *Loop) round() {
-	l.poll.wait(len(l.ready) == 0 && len(l.toClose) == 0 && !l.mailPending && !l.again)
+// hasWork reports whether the loop needs another round even without an event. The poller may have consumed the event of a
+// wake that came after takeWake.
+func (l *Loop) hasWork() bool {
+	return len(l.ready) > 0 || len(l.toClose) > 0 || l.mailPending || l.again || l.poll.woken.Load()
+}
+
+func (l *Loop) round(block bool) {
+	l.poll.wait(block)
 	l.again = false
 	l.rounds++
 	began := time.Now()
 	l.NowMs, l.Mono = l.srv.opts.Clock()
+	l.roundBegan = l.Mono
 	if l.alarm != 0 && l.alarm <= l.Mono {
 		l.alarm = 0
 	}
@@ -184,7 +199,7 @@ func (l *Loop) round() {
 		before := time.Now()
 		l.srv.handler.Housekeeping(l, true)
 		l.srv.Stats.TickNs.Add(int64(time.Since(before)))
-		l.lastTick.Store(l.Mono)
+		l.lastTick.Store(l.roundBegan)
 	} else {
 		l.srv.handler.Housekeeping(l, false)
 	}

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -29,35 +28,22 @@ const maxVector = 64
 const acceptsPerRound = 128
 
 // poller is a loop's epoll descriptor, with an eventfd for waking it and timers for its ticks and alarms.
-//
-// A loop with nothing to do sleeps in one of two ways. If Options.Brisk allows it, and while its sleeps are short on average, it waits
-// inside epoll_wait, keeping its thread and its processor of Go's scheduler: what comes is served on the spot, with a warm
-// cache. Otherwise it parks like any goroutine that waits for a socket: another epoll descriptor, which Go's poller
-// knows, watches this one meanwhile. It watches only then, for every event would wake a thread that waits in Go's poller.
 type poller struct {
+	epoll
 	loop *Loop
 
 	// Immutable after construction.
-	epfd, evfd int
-	tmfd, alfd int      // ticks; alarms of WakeAt
-	outer      *os.File // owns outerfd, the epoll descriptor that Go's poller knows
-	outerfd    int
-	raw        syscall.RawConn    // of outer
-	again      func(uintptr) bool // polls once more; made once, so that parking allocates nothing
+	evfd       int
+	tmfd, alfd int // ticks; alarms of WakeAt
 
 	// Owned by the loop.
 	table  []watched // by descriptor number
-	brief  bool      // the last wait was brief
-	events [pollEvents]unix.EpollEvent
-	n      int
 	gen    int32
 	aside  []unix.EpollEvent // see setAside
 	apart  bool              // events are set aside: the requests further up the stack may lie in together's slots
 	cipher []byte            // lent to a TLS connection while it encrypts
 
 	vector [maxVector]unix.Iovec // see writeVector
-
-	averageWait time.Duration // exponential moving average
 
 	together *together // nil without io_uring
 
@@ -79,24 +65,11 @@ type watched struct {
 
 func newPoller(l *Loop, hz int) (*poller, error) {
 	p := &poller{loop: l, evfd: -1, tmfd: -1, alfd: -1}
-	var err error
-	if p.epfd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
-		return nil, os.NewSyscallError("epoll_create1", err)
+	err := p.open(l.srv.opts.Brisk)
+	if err != nil {
+		return nil, err
 	}
-	if p.outerfd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
-		unix.Close(p.epfd)
-		return nil, os.NewSyscallError("epoll_create1", err)
-	}
-	if err = unix.SetNonblock(p.outerfd, true); err == nil { // else NewFile would not tell Go's poller
-		p.outer = os.NewFile(uintptr(p.outerfd), "epoll")
-		p.raw, err = p.outer.SyscallConn()
-	}
-	if err == nil {
-		err = unix.EpollCtl(p.outerfd, unix.EPOLL_CTL_ADD, p.epfd, &unix.EpollEvent{})
-	}
-	if err == nil {
-		p.evfd, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
-	}
+	p.evfd, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err == nil {
 		p.tmfd, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK)
 	}
@@ -114,10 +87,6 @@ func newPoller(l *Loop, hz int) (*poller, error) {
 	}
 	if !l.srv.opts.OneByOne {
 		p.together = newTogether()
-	}
-	p.again = func(uintptr) bool {
-		p.poll(0)
-		return p.n > 0
 	}
 	p.setHz(hz)
 	return p, nil
@@ -158,78 +127,6 @@ func (p *poller) wake() {
 
 // takeWake reports whether somebody woke the loop since it looked last. What they left was there before.
 func (p *poller) takeWake() bool { return p.woken.Load() && p.woken.Swap(false) }
-
-// Bounds of how a loop sleeps.
-const (
-	// briskWaitMs bounds one wait with its thread. A timeout that ends before the next scheduler tick
-	// makes the kernel reprogram the hardware timer for every wait, which is expensive in a virtual machine.
-	briskWaitMs = 10
-	// briskBelow is the average wait below which keeping the thread is cheaper than parking. A parked process also stops the
-	// runtime's monitor thread, which the next file write wakes for several more context switches.
-	briskBelow = briskWaitMs * time.Millisecond / 2
-	briefWait  = 20 * time.Microsecond // after one that was shorter the loop looks once more before it waits: clients pay for waking it
-)
-
-// wait polls, and if nothing is there and block is true sleeps until something is. It may return without an event.
-func (p *poller) wait(block bool) {
-	block = block && !p.woken.Load() // serve may have consumed the event of a wake that came after takeWake
-	brisk := block && p.keepsThread()
-	if !brisk || p.brief {
-		if p.poll(0); p.n > 0 || !block {
-			return
-		}
-	}
-	began := time.Now()
-	if brisk {
-		p.poll(briskWaitMs)
-	} else {
-		p.park()
-	}
-	waited := time.Since(began)
-	p.brief = waited < briefWait
-	p.averageWait += (min(waited, briskWaitMs*time.Millisecond) - p.averageWait) / 8
-	if !brisk && p.keepsThread() {
-		// The loop may have resumed on the thread that was waiting in Go's poller, and the runtime does not replace that
-		// thread. Yielding starts another, which serves timers, parked loops and the sockets of other goroutines.
-		runtime.Gosched()
-	}
-}
-
-// keepsThread reports whether the next blocking wait is inside epoll_wait.
-func (p *poller) keepsThread() bool { return p.loop.srv.opts.Brisk && p.averageWait < briskBelow }
-
-// park waits for an event in Go's poller.
-func (p *poller) park() {
-	p.show(unix.EPOLLIN)
-	// Read polls before it parks, in the order that misses no event.
-	if err := p.raw.Read(p.again); err != nil {
-		panic("server: epoll descriptor lost: " + err.Error())
-	}
-	p.show(0)
-}
-
-// show has the outer descriptor report these events of ours.
-func (p *poller) show(events uint32) {
-	ev := unix.EpollEvent{Events: events}
-	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_CTL, uintptr(p.outerfd), unix.EPOLL_CTL_MOD, uintptr(p.epfd), uintptr(unsafe.Pointer(&ev)), 0, 0)
-	if errno != 0 {
-		panic("server: epoll_ctl: " + errno.Error())
-	}
-}
-
-// poll takes what there is, or waits for it up to ms milliseconds, with the thread. A signal, by which the runtime stops
-// a goroutine, ends the wait.
-func (p *poller) poll(ms int) {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.epfd), uintptr(unsafe.Pointer(&p.events[0])),
-		pollEvents, uintptr(ms), 0, 0)
-	if errno != 0 {
-		if errno != unix.EINTR {
-			panic("server: epoll_wait: " + errno.Error())
-		}
-		n = 0
-	}
-	p.n = int(n)
-}
 
 // setAside keeps the events that are being worked off until takeUp, so that others can be waited for in between.
 func (p *poller) setAside() {
@@ -322,12 +219,7 @@ func (p *poller) close() {
 			unix.Close(fd)
 		}
 	}
-	if p.outer != nil {
-		p.outer.Close()
-	} else {
-		unix.Close(p.outerfd)
-	}
-	unix.Close(p.epfd)
+	p.epoll.close()
 	if p.together != nil {
 		p.together.ring.Close()
 	}

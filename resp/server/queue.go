@@ -56,7 +56,11 @@ func (c *Conn) toQueue() {
 
 // queueFull moves Out's completed pieces to the chunk queue.
 func (c *Conn) queueFull() {
-	for _, piece := range c.Out.TakePieces() {
+	pieces := c.Out.TakePieces()
+	if len(pieces) > 1 {
+		c.queue = slices.Grow(c.queue, len(pieces))
+	}
+	for _, piece := range pieces {
 		piece.Bytes = piece.Bytes[c.outSent:]
 		c.enqueue(replyChunk(piece))
 		c.outSent = 0
