@@ -104,7 +104,7 @@ func (a *Applier) Ahead(next [][][]byte) {
 	a.next, a.notes, a.at = next, a.notes[:0], 0
 	w.prefetch.begin()
 	clear(w.hashed[:]) // its keys keep earlier requests alive
-	warm := d.store.UsedBytes() > warmFrom
+	warm := d.store.UsedBytes() > warmFrom && (len(next) > 1 || len(next) == 1 && len(next[0]) >= warmArgs)
 	for _, argv := range next {
 		var note server.Note
 		if warm {

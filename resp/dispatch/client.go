@@ -153,6 +153,7 @@ func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 		w.inner.tally()
 	}
 	d.flushInvalidations(l)
+	w.keeper.unshipped = false
 	d.shipper.Ship()
 	if p := d.rounds.Load(); p != nil && (*p).RoundEnded() {
 		l.Again()

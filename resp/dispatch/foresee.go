@@ -10,6 +10,9 @@ import (
 // warmFrom is the size of the data set below which it lies in the processor's caches anyway.
 const warmFrom = 1 << 20
 
+// warmArgs is the number of arguments from which a single command may have enough keys to gain from prefetching.
+const warmArgs = 6
+
 // warmFromKeys is the number of keys below which their entries are cached, however long their strings are.
 const warmFromKeys = 1024
 

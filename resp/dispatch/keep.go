@@ -47,6 +47,7 @@ type keeper struct {
 	eviction  *housekeep.Task
 	tidier    tidier
 	large     bool // see worthPrefetching
+	unshipped bool // the worker may have appended to the journal since BeforeWrite
 }
 
 // scheduleHousekeeping gives the worker of a loop its tasks, for its share of the stripes.
@@ -72,10 +73,14 @@ func (w *worker) scheduleHousekeeping() {
 
 // Housekeeping implements server.Handler.
 func (d *Dispatcher) Housekeeping(l *server.Loop, tick bool) {
-	if w := d.workers[l.Index()]; tick || w.keeper.scheduler.Pending() || w.keeper.tidier.release > 0 || w.evictor.backlog {
+	w := d.workers[l.Index()]
+	if tick || w.keeper.scheduler.Pending() || w.keeper.tidier.release > 0 || w.evictor.backlog {
 		w.keep(l, tick)
+		w.keeper.unshipped = true
 	}
-	d.shipper.Ship()
+	if w.keeper.unshipped { // otherwise it would only send, or wait for, parts of the rounds of other loops
+		d.shipper.Ship()
+	}
 	d.pace()
 	if d.fill() {
 		l.Again()
@@ -107,6 +112,7 @@ func (w *worker) tick() {
 	d, k := w.d, &w.keeper
 	w.evictor.tick()
 	k.tidier.data.Sample(d.store.UsedBytes())
+	k.tidier.rest.tick(d.store.UsedBytes(), d.store.ArenaBytes())
 	k.large = d.worthPrefetching()
 	w.ctx.Effects.Shrink()
 	w.spare.Shrink()

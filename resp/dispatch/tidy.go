@@ -23,9 +23,10 @@ type tidier struct {
 	defrag *defragTimer
 
 	data          housekeep.Trend // of the size of the data
-	release       int64           // bytes to give back to the system in this tick
-	largeAllocs   int64           // Store.LargeAllocations at the last tick
-	residentUntil int64           // see residentNs
+	rest          compactionRest
+	release       int64 // bytes to give back to the system in this tick
+	largeAllocs   int64 // Store.LargeAllocations at the last tick
+	residentUntil int64 // see residentNs
 }
 
 // free frees some deleted data.
@@ -38,19 +39,40 @@ func (t *tidier) free(stripe int) housekeep.Result {
 	return progress(txn.Reclaim(reclaimStep) > 0, true)
 }
 
+// A compaction pass that finds no work is repeated after restTicks, or when memory use has changed by restBytes.
+const (
+	restTicks = 10
+	restBytes = 256 << 10
+)
+
+// compactionRest keeps a few writes from causing a scan of every stripe in every tick.
+type compactionRest struct {
+	ticks       int   // since the last pass
+	worked      bool  // that pass found work or a locked stripe
+	used, arena int64 // bytes at its start
+}
+
+func (r *compactionRest) tick(used, arena int64) {
+	if r.ticks++; r.worked || r.ticks == restTicks || max(used-r.used, r.used-used, arena-r.arena) >= restBytes {
+		*r = compactionRest{used: used, arena: arena}
+	}
+}
+
 // compactionDue waits for the end of a mass deletion, during which compaction would move the remaining keys many times.
 func (t *tidier) compactionDue(stripe int) bool {
-	return !t.data.Shrinking() && t.store.DefragDue(stripe)
+	return t.rest.ticks == 0 && !t.data.Shrinking() && t.store.DefragDue(stripe)
 }
 
 // compact moves some blocks out of sparse slabs.
 func (t *tidier) compact(stripe int) housekeep.Result {
 	txn := t.host.tryStripe(stripe)
 	if txn == nil {
+		t.rest.worked = true
 		return housekeep.Locked
 	}
 	defer txn.End()
 	moved, more := txn.Defrag(defragStep)
+	t.rest.worked = t.rest.worked || moved > 0 || more
 	if moved > 0 {
 		t.defrag.note(t.clock())
 	}
