@@ -115,8 +115,8 @@ func (w *Warmer) Run(s *Store) {
 			prefetchSegment(&w.lines, seg, tagOf(it.Hash, depth), uint64(d.keys)>>depth)
 		}
 		w.leave(it)
+		w.lines.Flush() // per key: some processors drop most of a burst of hundreds of prefetches
 	}
-	w.lines.Flush()
 	for i := range items {
 		it := &items[i]
 		tab := w.enter(s, it)
@@ -131,9 +131,9 @@ func (w *Warmer) Run(s *Store) {
 			w.lines.Add(b)
 			w.lines.Add(b + 64)
 			w.lines.Add(b + 96) // half of the entries of a hundred bytes reach into a third line
+			w.lines.Flush()
 		}
 	}
-	w.lines.Flush()
 	if large {
 		w.prefetchValues(s, items)
 	}
