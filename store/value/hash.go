@@ -150,6 +150,33 @@ func (h HashView) ExpiresAt(field []byte) (at int64, ok bool) {
 	return at, true
 }
 
+// HashCursor is the place where a search of a compact hash continues. The zero value is the start. Any other is valid, also for an
+// edit of the hash, until the hash changes.
+type HashCursor struct{ at int }
+
+// ExpiresAtFrom is ExpiresAt for a series of fields. It needs one pass over a compact hash if they come in its order.
+func (h *HashView) ExpiresAtFrom(c *HashCursor, field []byte) (at int64, ok bool) {
+	if h.t != nil {
+		return h.ExpiresAt(field)
+	}
+	i := -1
+	if c.at != 0 && c.at != h.p.End() {
+		i = h.p.Find(c.at, field, h.stride()-1)
+	}
+	if i < 0 {
+		if i, c.at = h.findAny(field), 0; i < 0 {
+			return 0, false
+		}
+	}
+	if c.at = h.p.Next(h.p.Next(i)); h.timed {
+		at, c.at = h.p.Get(c.at).Int, h.p.Next(c.at)
+	}
+	if h.gone(at) {
+		return 0, false
+	}
+	return at, true
+}
+
 // ValueLen is the length of a field's value, 0 without the field.
 func (h HashView) ValueLen(field []byte) int {
 	if h.t != nil {

@@ -2,6 +2,7 @@ package hash
 
 import (
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/sextantdb/sextant/resp"
@@ -115,12 +116,16 @@ func (f family) expire(c *command.Ctx, base, unit int64) {
 	t := timing{f: f, c: c, key: key, entry: entry, h: h, at: at}
 	c.Out.Array(len(fields))
 	for i, field := range fields {
-		has, there := t.h.ExpiresAt(field)
+		has, there := t.h.ExpiresAtFrom(&t.cursor, field)
 		switch {
 		case !there:
 			c.Out.Int(noField)
 		case !d.Allows(has == 0, has, at):
 			c.Out.Int(refused)
+		case has == at && !c.ExpiresAtOnce(at):
+			t.begin()
+			t.noteTimed(fields[i:])
+			c.Out.Int(done)
 		case t.set(fields[i:]):
 			c.Out.Int(deleted)
 		default:
@@ -140,6 +145,7 @@ type timing struct {
 	h     value.HashView
 	at    int64
 
+	cursor         value.HashCursor // in h
 	begun          bool
 	e              edit
 	timed, removed [][]byte // the fields that have got a time, or are gone
@@ -159,7 +165,7 @@ func appendFirst(list, fields [][]byte) [][]byte {
 	if list == nil {
 		return fields[:1:1]
 	}
-	return append(list, fields[0])
+	return append(slices.Grow(list, min(len(fields), 64)), fields[0])
 }
 
 // set gives the time to fields[0], which exists, and reports whether that deleted it.
@@ -172,11 +178,16 @@ func (t *timing) set(fields [][]byte) (gone bool) {
 		gone = true
 	} else {
 		t.e.SetExpiry(field, t.at)
-		t.e.timed = true
-		t.timed = appendFirst(t.timed, fields)
+		t.noteTimed(fields)
 	}
-	t.h = t.e.HashView
+	t.h, t.cursor = t.e.HashView, value.HashCursor{}
 	return gone
+}
+
+// noteTimed records that fields[0] has the time.
+func (t *timing) noteTimed(fields [][]byte) {
+	t.e.timed = true
+	t.timed = appendFirst(t.timed, fields)
 }
 
 // finish stores the hash, publishes and propagates what was done.
