@@ -1,6 +1,7 @@
 # Servers and workloads for bench.sh and profile.sh.
 # shellcheck shell=bash
 export LC_ALL=C
+unset GOMAXPROCS # setting it changes how the event loops wait
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 port=${PORT:-7900} keys=${KEYS:-1000000}
 

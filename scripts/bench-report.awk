@@ -52,7 +52,7 @@ function print_table(table, title, last,    r, s, key, value, threaded, ours, le
     }
     if (table == "cost" && row[table, r] ~ /CPU/) least = 1 / least # higher is better in every row
     printf " %.2f |\n", least
-    if (table == "cpu" || table == "time") {
+    if (table == "cpu" || table == "time" || table == "paced") {
       label[++bars] = row[table, r] (table == "cpu" ? ": CPU" : "")
       sub(/, m?s(\/s)?$/, "", label[bars])
       ratio[bars] = least
@@ -79,6 +79,7 @@ function draw(    b, most, unit, y, height) {
 }
 
 END {
+  print_table("paced", "CPU of all six nodes, ms/s", "Ratio")
   print_table("cpu", "Server CPU per request, µs", "Ratio")
   print_table("rate", "Requests per second", "Ratio")
   print_table("time", "Latency and duration", "Ratio")

@@ -9,9 +9,10 @@
 #   SERVER    Redis or Valkey binaries; by default those that scripts/test.sh installs
 #
 # Environment: SEXTANT (binary), ROUNDS, MILLISECONDS (per run), KEYS, IO_THREADS, PORT (first of 60),
-# SUITES (any of: broad production standalone bullmq persistence idle costs), ONLY (a regular expression that selects broad workloads).
+# SUITES (any of: broad paced production standalone bullmq persistence idle costs), ONLY (a regular expression that selects broad workloads).
 set -euo pipefail
 . "$(dirname "$0")/bench-lib.sh"
+. "$(dirname "$0")/bench-paced.sh"
 
 rounds=15 ms=300 write=
 while (($#)); do
@@ -26,11 +27,11 @@ done
 cpus=$(nproc)
 host="$cpus CPUs ($(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)), $(uname -sm)"
 rounds=${ROUNDS:-$rounds} ms=${MILLISECONDS:-$ms} io_threads=${IO_THREADS:-$((cpus < 4 ? 2 : cpus > 16 ? 8 : cpus / 2))}
-suites=${SUITES:-broad production standalone bullmq persistence idle costs}
+suites=${SUITES:-broad paced production standalone bullmq persistence idle costs}
 positive ROUNDS "$rounds"
 positive MILLISECONDS "$ms"
 positive IO_THREADS "$io_threads"
-for suite in $suites; do [[ $suite =~ ^(broad|production|standalone|bullmq|persistence|idle|costs)$ ]] || die "unknown suite $suite"; done
+for suite in $suites; do [[ $suite =~ ^(broad|paced|production|standalone|bullmq|persistence|idle|costs)$ ]] || die "unknown suite $suite"; done
 if ((!$#)); then
   peers=$(. "$root/scripts/lib.sh" && install_peers >&2 && echo "$SEXTANT_PEERS")
   set -- "$peers"/redis-server=*/bin/redis-server "$peers"/valkey-server=*/bin/valkey-server
@@ -59,8 +60,10 @@ turns() {
   done
 }
 
+samples=$work/samples
+
 # record SERVER TABLE ROW VALUE
-record() { printf '%s\t' "$2" "$3" "${names[$1]}" "${threads[$1]}" && echo "$4"; } >>"$work/samples"
+record() { printf '%s\t' "$2" "$3" "${names[$1]}" "${threads[$1]}" && echo "$4"; } >>"$samples"
 
 # figures SERVER COMMAND... runs a load generator and sets rate, cost (CPU µs per request) and p99.
 figures() {
@@ -247,4 +250,5 @@ report() {
 }
 
 report broad performance-broad.svg
+report paced performance-paced.svg
 report results performance.svg

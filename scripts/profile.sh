@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Regenerates the profile for profile-guided optimization. It merges CPU profiles of a standalone server, and of a primary and its
-# replica in the production configuration of bench.sh, including a snapshot and a restart, and of the broad workloads.
+# replica in the production configuration of bench.sh, including a snapshot and a restart, of paced clusters and of the broad workloads.
 # Run it on an idle machine after the request path has changed, and measure before committing.
 #
 #   scripts/profile.sh [file]     default: cmd/sextant/default.pgo
 set -euo pipefail
 . "$(dirname "$0")/bench-lib.sh"
+. "$(dirname "$0")/bench-paced.sh"
 out=${1:-$root/cmd/sextant/default.pgo}
 go build -C "$root" -pgo=off -o "$work/sextant" ./cmd/sextant
 
@@ -42,6 +43,17 @@ exercise
 stop 1 TERM
 serve 1 restart "${production[@]}"
 stop 1 TERM
+stop_all TERM
+
+profiles=$work/paced paced_start 0 "$work/sextant" --event-loops 1
+profiles=$work/paced paced_start 1 "$work/sextant" --event-loops 4 --cluster-consistency strict --io-uring no
+for cluster in 0 1; do
+  paced_fill $cluster
+  paced_load $cluster plain 10000 10000
+  paced_load $cluster wait 10000 5000
+  paced_persist $cluster everysec
+  paced_load $cluster plain 10000 8000
+done >/dev/null
 stop_all TERM
 
 SEXTANT_CPUPROFILE=$work/broad.prof start_broad 0 "$work/sextant"
