@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
 
 func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
@@ -21,11 +22,15 @@ func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
 	g.Start(g.Nodes[:3]...)
 	entry.Await("two more nodes", func() bool { return entry.ClusterInfo("cluster_known_nodes") == "3" })
 	require.NotContains(t, g.ToolFails("check", entry.Addr()), "cluster fix")
-	require.Contains(t, g.Tool(declare("1", "--if-formed")...), "Nothing was declared")
+	require.Contains(t, g.Tool(declare("1", "--if-formed", "--seeds", entry.Addr())...), "Nothing was declared")
 	g.Start(g.Nodes[3])
 	awaitFormation("member", g.Nodes...)
 	g.writeKeys("k", 200, 10)
 	want := contentsOf(t, g.primaries()...)
+
+	unavailable := []string{"shape", "127.0.0.1:" + strconv.Itoa(proc.FreePort(t)), "--if-formed", "--seeds", entry.Addr(), "--replicas", "1", "--shards"}
+	require.Contains(t, g.ToolFails(append(unavailable, "1")...), "cannot be drained")
+	require.Contains(t, g.Tool(append(unavailable, "2")...), "Nothing was declared")
 
 	g.Tool("shape", entry.Addr(), "--pause")
 	job := proc.Prepare(t, append([]string{proc.Binary(), "cluster"}, declare("1")...)...)
@@ -52,6 +57,40 @@ func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
 	g.Tool(declare("2", "--wait", "settled")...)
 	require.Len(t, g.primaries(), 2)
 	require.Equal(t, want, contentsOf(t, g.primaries()...))
+}
+
+// The repair passes through one shard, where a script can use several slots. The nodes need TLS and a login for all its steps.
+func TestTwoShardsAreSeparatedOnRequest(t *testing.T) {
+	t.Parallel()
+	f := tlstest.New(t).Files(t.TempDir(), "node")
+	g := seededGrid(t, 2, 1, "--cluster-node-timeout", "2000", "--requirepass", "secret", "--masterauth", "secret", "--tls-cluster", "yes",
+		"--tls-replication", "yes", "--tls-cert-file", f.Cert, "--tls-key-file", f.Key, "--tls-ca-cert-file", f.CA)
+	g.Directives = g.Directives[:len(g.Directives)-len(g.Nodes)]
+	var endpoint string
+	for _, n := range g.Nodes {
+		secure := strconv.Itoa(proc.FreePort(t))
+		n.Client.Password, endpoint = "secret", strconv.Itoa(proc.FreePort(t))
+		n.Directives = []string{"--tls-port", secure, "--cluster-endpoint-port", endpoint}
+		g.Directives = append(g.Directives, "127.0.0.1:"+secure)
+	}
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	entry := g.Nodes[0]
+	send := func(argv ...string) string { return proc.Text(proc.Send("127.0.0.1:"+endpoint, entry.Client, argv)[0]) }
+	entry.Await("a write to both shards", func() bool { return send("MSET", "a", "1", "b", "2") == "OK" })
+	g.AwaitAll("a replica in each shard", func(n *proc.Node) bool { return n.ClusterInfo("cluster_shape_state") == "settled" })
+	for _, n := range g.Nodes {
+		n.Must("CONFIG", "SET", "availability-zone", n.Must("CLUSTER", "MYSHARDID"))
+	}
+	g.AwaitAll("the bad placement", func(n *proc.Node) bool { return n.ClusterInfo("cluster_shape_state") == "waiting" })
+	declare := []string{"shape", entry.Addr(), "--pass", "secret", "--shards", "2", "--replicas", "1", "--yes"}
+	require.Contains(t, g.Tool(append(declare, "--adopt")...), "wait for a spare node")
+
+	g.Tool(declare...)
+	entry.Await("a script on one shard", func() bool { return send("EVAL", "return redis.call('EXISTS', 'y:1')", "1", "x:1") == "0" })
+	g.Tool(append(declare, "--wait", "settled", "--timeout", proc.Patience.String())...)
+	require.Len(t, g.primaries(), 2)
+	require.Equal(t, "[1 2]", send("MGET", "a", "b"))
 }
 
 func TestDisposableShardReturnsEmpty(t *testing.T) {

@@ -18,10 +18,14 @@ type Executor struct {
 	w      *worker
 	client *client
 	out    resp.Writer
+	spare  []byte // unused memory for short replies
 
 	admitted *acl.User // as the last Admit found it
 	scripts  bool      // the stripes were locked by BeginScripts
 }
+
+// maxPackedReply is the length up to which replies share an allocation.
+const maxPackedReply = 32
 
 // NewExecutor returns an Executor.
 func (d *Dispatcher) NewExecutor() *Executor {
@@ -85,13 +89,14 @@ func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 // REQUIRES: Begin.
 func (x *Executor) Writable(despiteClients bool) bool {
 	d := x.w.d
-	return x.Primary() && (d.gates.closed()&GatePause == 0 || despiteClients && d.barrier.holders() == 0)
-}
-
-// Primary is Writable without regard to any pause. REQUIRES: Begin.
-func (x *Executor) Primary() bool {
-	d := x.w.d
-	return d.gates.closed()&GateLoading == 0 && d.gates.view() == store.ViewPrimary && !x.Interrupted()
+	gates := Gate(d.gates.Load())
+	if gates&GateLoading != 0 || d.gates.view() != store.ViewPrimary || x.Interrupted() {
+		return false
+	}
+	if gates&GatePause == 0 {
+		return true
+	}
+	return despiteClients && d.barrier.holders() == 0
 }
 
 // Txn returns the open transaction, for lookups that change nothing. REQUIRES: Begin.
@@ -125,7 +130,14 @@ func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, l
 	}
 	var reply []byte
 	if !x.out.Full() {
-		reply = bytes.Clone(x.out.Bytes())
+		if n := x.out.Len(); n > maxPackedReply {
+			reply = bytes.Clone(x.out.Bytes())
+		} else {
+			if len(x.spare) <= n {
+				x.spare = make([]byte, 16*maxPackedReply)
+			}
+			reply, x.spare = append(x.spare[:0:n], x.out.Bytes()...), x.spare[n:]
+		}
 	}
 	if discardReply(&x.out, 0); x.out.Cap() > keptReply {
 		x.out.Swap(nil)

@@ -121,6 +121,9 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 	var size int64
 	for i, c := range r.Commands {
 		r.Commands[i].groups = r.Groups
+		if c.Cmd.LowerName() == "restore" && len(c.Argv) > 4 { // the owner must not take a client's "EVENTS" for a write-back
+			c.Argv[4] = bytes.ToLower(c.Argv[4])
+		}
 		if size += txn.Size([]txn.Call{{Argv: c.Argv}}) + repeatedBytes(c); size > b.maxBytes {
 			return nil, ErrTooLarge
 		}
@@ -179,7 +182,11 @@ func (b *builder) command(c Command) resp.Error {
 }
 
 func keysOf(c Command) []command.KeyRef {
-	refs, _ := c.Cmd.KeysOf(c.Argv, nil, true)
+	var refs []command.KeyRef
+	if c.Cmd.Dist.Has(dist.Relaxable) {
+		refs = make([]command.KeyRef, 0, len(c.Argv)/2)
+	}
+	refs, _ = c.Cmd.KeysOf(c.Argv, refs, true)
 	return refs
 }
 

@@ -40,8 +40,7 @@ type term struct {
 	ctx    context.Context // cancelled with all stripes held, so it is stable under any stripe
 	end    context.CancelFunc
 
-	status        atomic.Pointer[Status]
-	pipelineCount atomic.Int64 // len(pipelines)
+	status atomic.Pointer[Status]
 
 	mu          sync.Mutex // guards the fields below
 	participant *txn.Participant
@@ -52,9 +51,8 @@ type term struct {
 	watches     map[txn.ID][]watch                  // of the Hold requests that have not been answered
 	commits     map[chan struct{}]struct{}          // each is closed when its wait has ended
 	requests    map[*txn.Request]func(txn.Response) // that have not been answered
-	pipelines   map[txn.ID]chan struct{}            // exclusive holds of pipelines; each is closed at its release
-	handingOver bool                                // AwaitCommits waits for the pipelines
 	unshipped   bool                                // the journal has a write that no commit will send to the replicas
+	slow        bool                                // see hasSlowLocked
 	deferred    []func()                            // callbacks to run before mu is released
 }
 
@@ -83,10 +81,11 @@ func (s *Service) SetTerm(number uint64) {
 	t.holds, t.homes, t.watches = map[txn.ID]*dispatch.Hold{}, map[txn.ID]*dispatch.Hold{}, map[txn.ID][]watch{}
 	t.ctx, t.end = context.WithCancel(s.life)
 	t.requests = map[*txn.Request]func(txn.Response){}
-	t.epoch, t.pipelines = rand.Uint64(), map[txn.ID]chan struct{}{}
+	t.epoch = rand.Uint64()
 	t.status.Store(new(Status))
 	inherited := s.ledgerSnapshot()
 	t.holdHomes(inherited)
+	t.slow = len(inherited.Intents) > 0
 	t.participant = txn.NewParticipant(t, inherited, s.timeouts(), 0)
 	context.AfterFunc(t.ctx, t.abandon)
 	s.term.Store(t)
@@ -104,6 +103,12 @@ func (t *term) do(f func(*txn.Participant)) bool {
 		return false
 	}
 	f(t.participant)
+	t.flushLocked()
+	return true
+}
+
+// flushLocked runs the deferred callbacks and sends the journal.
+func (t *term) flushLocked() {
 	for i := 0; i < len(t.deferred); i++ {
 		t.deferred[i]()
 	}
@@ -113,7 +118,6 @@ func (t *term) do(f func(*txn.Participant)) bool {
 		t.unshipped = false
 		t.exec.Ship()
 	}
-	return true
 }
 
 // tick reports whether the participant needs further ticks.
@@ -131,22 +135,27 @@ func (t *term) tick(timeouts txn.Timeouts) (busy bool) {
 
 // handle gives a request to the participant, and calls reply once. reply must not block.
 func (s *Service) handle(r *txn.Request, watches []watch, reply func(txn.Response)) {
-	t, timeouts := s.term.Load(), s.timeouts()
-	taken := t.do(func(p *txn.Participant) {
-		p.SetTimeouts(timeouts) // those of the last tick may be idleTick old
-		if t.requests[r] = reply; len(watches) > 0 {
-			t.watches[r.ID] = watches
-		}
-		p.Handle(r, func(got txn.Response) {
-			delete(t.watches, r.ID)
-			delete(t.requests, r)
-			reply(got)
-		})
+	t, slow := s.term.Load(), s.mayBeSlow(r)
+	taken := t.do(func(*txn.Participant) {
+		t.slow = t.hasSlowLocked() || slow
+		t.handleLocked(r, watches, reply)
 	})
 	if !taken {
 		reply(txn.Response{Status: txn.Retry})
 	}
-	s.needTicks()
+}
+
+func (t *term) handleLocked(r *txn.Request, watches []watch, reply func(txn.Response)) {
+	t.participant.SetTimeouts(t.s.timeouts()) // those of the last tick may be idleTick old
+	if t.requests[r] = reply; len(watches) > 0 {
+		t.watches[r.ID] = watches
+	}
+	t.participant.Handle(r, func(got txn.Response) {
+		delete(t.watches, r.ID)
+		delete(t.requests, r)
+		reply(got)
+	})
+	t.s.needTicks()
 }
 
 // abandon answers the open requests after the term has ended.
@@ -171,7 +180,7 @@ func (t *term) Serves(s slot.Slot) bool {
 
 // transient reports whether a refusal ends with a failover or a load.
 func transient(err resp.Error) bool {
-	return slices.Contains([]string{"READONLY", "LOADING", "MASTERDOWN"}, err.Code())
+	return err != "" && slices.Contains([]string{"READONLY", "LOADING", "MASTERDOWN"}, err.Code())
 }
 
 func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
@@ -191,15 +200,6 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	defer t.exec.End()
 	r.NowMs = time.Now().UnixMilli() // no command on these stripes has seen a later time
 	t.exec.Txn().Advance(r.NowMs)
-	if l.Order == txn.Pipelined && l.Exclusive { // before the check for a pause, so that a backup cannot miss it
-		t.pipelines[id] = make(chan struct{})
-		t.pipelineCount.Add(1)
-		defer func() {
-			if r.Status != txn.OK {
-				t.Release(id)
-			}
-		}()
-	}
 	if r.Status, r.Err = t.available(l); r.Status != txn.OK {
 		return r, false
 	}
@@ -287,14 +287,7 @@ func (t *term) Inherit(in *txn.Intent) {
 	t.holds[in.ID] = t.s.disp.Hold(in.Slots, dispatch.HoldExclusive)
 }
 
-func (t *term) Release(id txn.ID) {
-	t.release(t.holds, id)
-	if released := t.pipelines[id]; released != nil {
-		delete(t.pipelines, id)
-		t.pipelineCount.Add(-1)
-		close(released)
-	}
-}
+func (t *term) Release(id txn.ID) { t.release(t.holds, id) }
 
 func (t *term) release(holds map[txn.ID]*dispatch.Hold, id txn.ID) {
 	if h := holds[id]; h != nil {
@@ -321,8 +314,7 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	t.prefetch(w.Calls)
 	t.begin(w.NowMs, slots, w.Calls, w.Env)
 	defer t.exec.End()
-	writable := t.exec.Writable(w.Recovery) || t.handingOver && t.pipelines[w.ID] != nil && t.exec.Primary()
-	if t.ctx.Err() != nil || !writable || !t.s.node.Leased() {
+	if t.ctx.Err() != nil || !t.exec.Writable(w.Recovery) || !t.s.node.Leased() {
 		return nil, false
 	}
 	results = make([][]byte, len(w.Calls))
@@ -383,24 +375,19 @@ func (t *term) Commit(d txn.Durability, done func()) {
 
 // AwaitCommits gives the steps that have been journaled a moment to commit and answer. Call it when a handover has paused writes:
 // after the handover their results would be lost, and their clients disconnected.
-// Pipelines that hold slots may still run meanwhile, because their other shards do not wait.
 func (s *Service) AwaitCommits() {
 	var pending []chan struct{}
 	t := s.term.Load()
-	await := func(most time.Duration) {
-		limit := time.After(most)
-		for _, finished := range pending {
-			select {
-			case <-finished:
-			case <-limit:
-				return
-			}
+	t.do(func(*txn.Participant) { pending = slices.Collect(maps.Keys(t.commits)) })
+	limit := time.NewTimer(handoverWait)
+	defer limit.Stop()
+	for _, finished := range pending {
+		select {
+		case <-finished:
+		case <-limit.C:
+			return
 		}
 	}
-	t.do(func(*txn.Participant) { t.handingOver, pending = true, slices.Collect(maps.Values(t.pipelines)) })
-	await(s.timeouts().Hold)
-	t.do(func(*txn.Participant) { t.handingOver, pending = false, slices.Collect(maps.Keys(t.commits)) })
-	await(handoverWait)
 }
 
 func (t *term) Call(r *txn.Request, done func(txn.Response)) {
