@@ -2,7 +2,6 @@ package repl
 
 import (
 	"strconv"
-	"sync"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp"
@@ -12,11 +11,8 @@ import (
 type ackState struct {
 	requested atomic.Int64 // the offset after the last GETACK, or at the start of the stream
 
-	// The offsets when the last acknowledgement was built. Written under mu.
+	// The offsets when the last acknowledgement was built. Written under link.out.
 	applied, synced atomic.Int64
-
-	mu  sync.Mutex // keeps acknowledgements in order; taken before link.connMu
-	buf []byte     // guarded by mu
 }
 
 // askAck makes runAcks send an acknowledgement now. It does not block.
@@ -27,10 +23,25 @@ func (l *link) askAck() {
 	}
 }
 
-// answerGetack acknowledges on the applier's goroutine, which saves waking another thread.
+// answerGetack acknowledges on the applier's goroutine, which saves waking another thread. It leaves a write that
+// could block to runAcks.
 func (l *link) answerGetack() {
 	l.acks.requested.Store(l.e.Stream.Offset()) // first, or an fsync that ends right now would go unreported
-	_ = l.sendAck()                             // the next read sees the same connection fail
+	if !l.tryAck() {
+		l.askAck()
+	}
+}
+
+func (l *link) tryAck() bool {
+	if !l.out.TryLock() {
+		return false
+	}
+	defer l.out.Unlock()
+	if l.out.wire == nil || len(l.out.unsent) > 0 {
+		return false
+	}
+	l.out.unsent = l.appendAck(l.out.unsent)
+	return l.tryFlush()
 }
 
 // ackSync reports an fsync at once if a client of the primary may be waiting for it.
@@ -61,13 +72,13 @@ func (l *link) fsynced() int64 {
 }
 
 func (l *link) sendAck() error {
-	l.acks.mu.Lock()
-	defer l.acks.mu.Unlock()
-	l.acks.buf = l.appendAck(l.acks.buf[:0])
-	return l.send(l.acks.buf)
+	l.out.Lock()
+	defer l.out.Unlock()
+	l.out.unsent = l.appendAck(l.out.unsent)
+	return l.flush()
 }
 
-// appendAck builds an acknowledgement. REQUIRES: acks.mu.
+// appendAck builds an acknowledgement. REQUIRES: out.
 func (l *link) appendAck(buf []byte) []byte {
 	var off, fack [20]byte
 	offset, f := l.e.Stream.Offset(), l.fsynced()

@@ -35,7 +35,7 @@ func TestFsyncIsAcknowledgedAtOnceOnlyIfRequested(t *testing.T) {
 	require.False(t, acknowledges(l.ackProgress, 10))
 
 	end := n.e.Stream.AppendRaw(make([]byte, 30), nil, 0)
-	l.answerGetack()
+	require.True(t, acknowledges(l.answerGetack, 10))
 	require.True(t, acknowledges(l.ackSync, end-1))
 	require.True(t, acknowledges(l.ackSync, end), "the first fsync did not cover the request")
 	require.False(t, acknowledges(l.ackSync, end+1))

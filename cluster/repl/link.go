@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -85,10 +87,16 @@ type link struct {
 	sess  *session.Session // stands for the link in CLIENT LIST; immutable
 	since atomic.Int64     // Unix ms of the last connection attempt
 
+	// out orders writes to conn. It is taken before connMu, which is never held during a write.
+	out struct {
+		sync.Mutex
+		wire   *wire.Conn // conn's, or nil
+		unsent []byte     // while out is unlocked, at most one acknowledgement
+	}
+
 	connMu sync.Mutex
-	conn   net.Conn   // guarded by connMu; also orders writes of requests after the handshake
-	wire   *wire.Conn // guarded by connMu; conn's, or nil
-	side   net.Conn   // guarded by connMu; see dualSync
+	conn   net.Conn // guarded by connMu
+	side   net.Conn // guarded by connMu; see dualSync
 
 	argv    [][]byte
 	ahead   ahead
@@ -246,9 +254,7 @@ func (l *link) attempt() error {
 	}
 	conn := &timedConn{Conn: raw, wire: wire.New(raw), l: l}
 	l.remoteIP.Store(new(hostOf(raw.RemoteAddr().String())))
-	l.connMu.Lock()
-	l.conn, l.wire = raw, conn.wire
-	l.connMu.Unlock()
+	l.attach(raw)
 	ended := make(chan struct{})
 	var acks sync.WaitGroup
 	acks.Add(1)
@@ -260,9 +266,7 @@ func (l *link) attempt() error {
 		close(ended)
 		raw.Close()
 		acks.Wait()
-		l.connMu.Lock()
-		l.conn, l.wire = nil, nil
-		l.connMu.Unlock()
+		l.attach(nil)
 	}()
 	if l.stopped.Load() {
 		return l.ctx.Err()
@@ -375,23 +379,54 @@ func ask(send func([]byte) error, in *bufio.Reader, words ...string) (string, er
 }
 
 func (l *link) send(p []byte) error {
+	l.out.Lock()
+	defer l.out.Unlock()
+	l.out.unsent = append(l.out.unsent, p...)
+	return l.flush()
+}
+
+// tryFlush writes what the socket takes without blocking, and reports whether that was everything. REQUIRES: out.
+func (l *link) tryFlush() bool {
+	if l.out.wire != nil {
+		n, _ := l.out.wire.TryWrite(l.out.unsent) // flush reports a failed connection
+		l.out.unsent = slices.Delete(l.out.unsent, 0, n)
+	}
+	return len(l.out.unsent) == 0
+}
+
+// flush writes all unsent bytes. A timeout closes the connection: it may have cut a request short, and the reader would not
+// notice it. REQUIRES: out.
+func (l *link) flush() error {
+	if l.tryFlush() {
+		return nil
+	}
+	p := l.out.unsent
+	l.out.unsent = p[:0]
 	l.connMu.Lock()
-	defer l.connMu.Unlock()
-	if l.conn == nil {
+	conn := l.conn
+	l.connMu.Unlock()
+	if conn == nil {
 		return net.ErrClosed
 	}
-	if l.wire != nil {
-		n, err := l.wire.TryWrite(p)
-		if p = p[n:]; err != nil || len(p) == 0 {
-			return err
-		}
-		defer l.conn.SetWriteDeadline(time.Time{}) // it would fail a later TryWrite
-	}
-	if err := l.conn.SetWriteDeadline(time.Now().Add(l.e.opts.Load().Timeout)); err != nil {
+	if err := conn.SetWriteDeadline(time.Now().Add(l.e.opts.Load().Timeout)); err != nil {
 		return err
 	}
-	_, err := l.conn.Write(p)
+	_, err := conn.Write(p)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		conn.Close()
+	}
+	_ = conn.SetWriteDeadline(time.Time{}) // it would fail a later TryWrite
 	return err
+}
+
+// attach makes conn, which may be nil, the current connection.
+func (l *link) attach(conn net.Conn) {
+	l.out.Lock()
+	defer l.out.Unlock()
+	l.out.wire, l.out.unsent = wire.New(conn), nil
+	l.connMu.Lock()
+	defer l.connMu.Unlock()
+	l.conn = conn
 }
 
 // readLine reads up to a line end; a line is shorter than the reader's buffer.
