@@ -19,6 +19,9 @@ const (
 	combineShare = 4
 	// They separate when the combiner has worked this much longer than it has waited, or when one round takes this long.
 	separateAfter = 20 * time.Millisecond
+	// After a long round they stay separate for a backoff, which doubles unless they were combined for maxCombineBackoff.
+	minCombineBackoff = 2 * time.Second
+	maxCombineBackoff = 2 * time.Minute
 )
 
 // combining decides when the loops of a server share a combiner.
@@ -27,14 +30,16 @@ type combining struct {
 
 	mu struct {
 		sync.Mutex
-		since   time.Duration // the uptime at which the interval began
-		roundNs int64         // Stats.RoundNs at that time
+		since     time.Duration // the uptime at which the interval began
+		roundNs   int64         // Stats.RoundNs at that time
+		backoff   time.Duration
+		notBefore time.Duration // the uptime at which the backoff ends
 	}
 }
 
 func uptime() time.Duration { return time.Since(processStart) }
 
-// review combines loops that have little work, and frees those that wait behind a long round. Any goroutine.
+// review combines loops that have little work. Any goroutine.
 func (g *combining) review(s *Server) {
 	if len(s.loops) == 1 || !s.opts.Brisk {
 		return
@@ -42,16 +47,27 @@ func (g *combining) review(s *Server) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now, roundNs := uptime(), s.Stats.RoundNs.Load()
-	if c := g.current.Load(); c != nil {
-		if began := c.roundBegan.Load(); began != 0 && now-time.Duration(began) > separateAfter && c.roundBegan.CompareAndSwap(began, 0) {
-			c.end()
+	if g.current.Load() == nil && now >= g.mu.notBefore {
+		elapsed := now - g.mu.since
+		if elapsed < combineAfter {
+			return
 		}
-	} else if elapsed := now - g.mu.since; elapsed < combineAfter {
-		return
-	} else if time.Duration(roundNs-g.mu.roundNs) < elapsed/combineShare {
-		g.current.Store(&combiner{srv: s, ended: make(chan struct{})})
+		if time.Duration(roundNs-g.mu.roundNs) < elapsed/combineShare {
+			g.current.Store(&combiner{srv: s, began: now, ended: make(chan struct{})})
+		}
 	}
 	g.mu.since, g.mu.roundNs = now, roundNs
+}
+
+// backOff postpones the next combiner after one that lasted so long and ended in a long round.
+func (g *combining) backOff(lasted time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if lasted >= maxCombineBackoff {
+		g.mu.backoff = 0
+	}
+	g.mu.backoff = min(max(2*g.mu.backoff, minCombineBackoff), maxCombineBackoff)
+	g.mu.notBefore = uptime() + g.mu.backoff
 }
 
 // lend lets the current combiner, if there is one, run l until the loops separate. REQUIRES: l.driver, between rounds.
@@ -77,6 +93,7 @@ func (g *combining) count() int64 {
 type combiner struct {
 	// Immutable.
 	srv   *Server
+	began time.Duration // in uptime
 	ended chan struct{}
 
 	loops atomic.Int64 // that were lent to it
@@ -108,9 +125,11 @@ func (c *combiner) add(l *Loop) bool {
 	}
 	if p := new(epoll); p.open(true) == nil {
 		if watch(p) {
-			c.mu.poll = p
-			c.srv.running.Go(func() { c.run(p) })
-			return true
+			if dog, err := startWatchdog(c.endIfStuck); err == nil {
+				c.mu.poll = p
+				c.srv.running.Go(func() { c.run(p, dog) })
+				return true
+			}
 		}
 		p.close()
 	}
@@ -128,11 +147,26 @@ func (c *combiner) end() {
 	close(c.ended)
 }
 
-func (c *combiner) run(p *epoll) {
+// endIfStuck frees the loops that wait behind a long round, and reports whether it did.
+func (c *combiner) endIfStuck() bool {
+	began, now := c.roundBegan.Load(), uptime()
+	if began == 0 || now-time.Duration(began) < separateAfter || !c.roundBegan.CompareAndSwap(began, 0) {
+		return false
+	}
+	c.srv.combining.backOff(now - c.began)
+	c.end()
+	return true
+}
+
+func (c *combiner) run(p *epoll, dog *watchdog) {
 	defer p.close()
+	defer dog.stop()
 	var due []*Loop
 	var excess time.Duration // of working time over waiting time
 	for now := uptime(); ; {
+		if len(due) == 0 && !p.keepsThread() { // the wait has no time limit
+			dog.disarm()
+		}
 		p.wait(len(due) == 0)
 		for _, ev := range p.events[:p.n] {
 			if l := c.srv.loops[ev.Fd]; !slices.Contains(due, l) {
@@ -140,6 +174,7 @@ func (c *combiner) run(p *epoll) {
 			}
 		}
 		woke := uptime()
+		dog.feed(woke)
 		excess, now = max(0, excess-(woke-now)), woke
 		unfinished := due[:0]
 		for _, l := range due {
@@ -153,7 +188,7 @@ func (c *combiner) run(p *epoll) {
 			stopping := l.stopping
 			l.driver.Unlock()
 			if c.roundBegan.Swap(0) == 0 {
-				<-c.ended // review ends it, and add may use p until then
+				<-c.ended // the watchdog ends it, and add may use p until then
 				return
 			}
 			now = uptime()

@@ -30,6 +30,7 @@ func combine(t *testing.T, s *Server) {
 	eventually(t, "the loops combine", func() bool {
 		s.combining.mu.Lock()
 		s.combining.mu.since -= combineAfter
+		s.combining.mu.notBefore = 0
 		s.combining.mu.Unlock()
 		s.Probe()
 		return s.CombinedLoops() == 3
@@ -64,10 +65,6 @@ func TestCombinedLoopsServeAndSeparateUnderLoad(t *testing.T) {
 func TestBlockedLoopDoesNotBlockThoseCombinedWithIt(t *testing.T) {
 	s, clients := combinedServer(t)
 	atOnce(s, func() {
-		eventually(t, "the loops separate", func() bool {
-			s.Probe()
-			return s.CombinedLoops() == 0
-		})
 		for _, c := range clients {
 			c.send("PING\r\n")
 		}
@@ -76,4 +73,21 @@ func TestBlockedLoopDoesNotBlockThoseCombinedWithIt(t *testing.T) {
 		clients[0].expectQuiet()
 	})
 	clients[0].expect("+PONG\r\n")
+}
+
+func TestLongRoundsPostponeCombining(t *testing.T) {
+	s := &Server{loops: make([]*Loop, 2), opts: Options{Brisk: true}}
+	g := &s.combining
+	for _, seconds := range []time.Duration{2, 4, 8, 16, 32, 64, 120, 120} {
+		c := &combiner{srv: s, began: uptime(), ended: make(chan struct{})}
+		require.False(t, c.endIfStuck(), "no round is running")
+		c.roundBegan.Store(int64(uptime() - separateAfter))
+		require.True(t, c.endIfStuck())
+		require.Equal(t, seconds*time.Second, g.mu.backoff)
+	}
+	g.mu.since -= combineAfter
+	g.review(s)
+	require.Nil(t, g.current.Load())
+	g.backOff(maxCombineBackoff)
+	require.Equal(t, minCombineBackoff, g.mu.backoff)
 }

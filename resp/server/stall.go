@@ -8,8 +8,7 @@ import "time"
 
 // Probe asks every loop to record its next progress. It does not wake idle loops. Any goroutine.
 //
-// With Options.Brisk it also lets lightly loaded loops share a thread, and separates them when a round takes long. Such a server
-// must be probed regularly or never.
+// With Options.Brisk it also lets lightly loaded loops share a thread.
 func (s *Server) Probe() {
 	s.combining.review(s)
 	for _, l := range s.loops {
