@@ -65,6 +65,8 @@ type BackupInfo struct {
 	Users     int       `json:"users,omitempty"`
 	Settings  int       `json:"settings,omitempty"`
 	Path      string    `json:"path,omitempty"` // set by Backup once the backup is complete, even if deleting old ones fails
+	// Timeline is set by VerifyBackup for a continuous archive, even a damaged one. The other fields then describe its newest base.
+	Timeline *Timeline `json:"timeline,omitempty"`
 }
 
 // Backup writes a snapshot of all shards, taken at one point in time, to the directory dir.
@@ -259,7 +261,11 @@ func (s *session) verify(ctx context.Context, a *archive.Archive, pass func(cont
 
 // VerifyBackup checks the backup at path without contacting a cluster.
 func VerifyBackup(ctx context.Context, opts Options, path string) (BackupInfo, error) {
-	_, info, err := (&session{Options: opts}).openBackup(ctx, path, false)
+	s := &session{Options: opts}
+	if log := s.log(path); log.Exists(ctx) {
+		return s.verifyLog(ctx, log)
+	}
+	_, info, err := s.openBackup(ctx, path, false)
 	return info, err
 }
 

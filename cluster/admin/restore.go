@@ -26,6 +26,11 @@ type RestoreOptions struct {
 	SkipUsers    bool
 	ReplaceUsers bool // also overwrite or delete the users that differ from the backup
 	Settings     bool // apply the backup's shared settings
+
+	// Time or Latest selects a point in a continuous archive.
+	Time   time.Time
+	Latest bool
+	point  *archive.Point
 }
 
 // Restored is the result of a restore.
@@ -37,6 +42,8 @@ type Restored struct {
 	Seconds   float64 `json:"seconds"`
 	Users     int     `json:"users,omitempty"`
 	Settings  int     `json:"settings,omitempty"`
+	// Time is the restored point of a continuous archive. Keys then includes those that have expired since.
+	Time time.Time `json:"time,omitzero"`
 }
 
 // PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
@@ -47,10 +54,11 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 	if err != nil {
 		return nil, err
 	}
-	contents, info, err := s.openBackup(ctx, path, o.AllowPartial)
+	point, contents, info, err := s.openSource(ctx, path, o)
 	if err != nil {
 		return nil, err
 	}
+	o.point = point
 	s.disconnect() // idle connections may have timed out during the verification
 	if c, err = s.refresh(ctx, c, busyTimeout); err != nil {
 		return nil, err
@@ -82,6 +90,9 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
 	}
 	plan.stepf(">>> Load %d keys and %d function libraries from %s into the cluster of %s.", info.Keys, info.Libraries, path, addr)
+	if point != nil {
+		plan.stepf(">>> Replay %d changes from the log, up to %v.", point.Records, point.Tick)
+	}
 	if len(state.items) > 0 {
 		plan.stepf(">>> Restore %s.", describeItems(state.items))
 	}
@@ -139,8 +150,8 @@ func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *a
 	err := restoreLibraries(ctx, c, contents, o.Flush) // first, because a node may reject one
 	if err == nil {
 		var l restorer
-		result, err = s.restoreKeys(ctx, c, contents, groups, o.Flush, &l)
-		done = change{flushed: o.Flush, written: contents, sent: l.keys.Load()}
+		result, err = s.restoreKeys(ctx, c, contents, groups, o, &l)
+		done = change{flushed: o.Flush || o.point != nil, written: contents, sent: l.keys.Load()}
 	}
 	if err == nil {
 		err = o.checkEvictions(result, existing)
@@ -161,6 +172,7 @@ func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *a
 // A cluster that had keys before gives them up only for at least nine tenths of the backup.
 func (o RestoreOptions) checkEvictions(r Restored, existing int64) error {
 	switch acceptable := existing == 0 || o.Flush && r.Keys >= 9*r.Evicted; {
+	case r.Evicted > 0 && o.point != nil: // later writes would rebuild a part of an evicted value
 	case r.Evicted == 0 || acceptable && o.IgnoreCapacity:
 		return nil
 	case acceptable:
@@ -190,7 +202,10 @@ func (o RestoreOptions) checkTarget(ctx context.Context, c *cluster, contents *a
 	if report := manage.Check(c.seen); !report.OK() {
 		return 0, Errorf("Nothing was changed. sextant cluster check lists the problems.", "the cluster is not healthy: %s", report.Problems[0])
 	}
-	const notEmpty = "Nothing was changed. Add --flush to empty the cluster first, or --replace to overwrite only what the backup has."
+	notEmpty := "Nothing was changed. Add --flush to empty the cluster first, or --replace to overwrite only what the backup has."
+	if o.point != nil {
+		notEmpty = "Nothing was changed. Add --flush to empty the cluster first."
+	}
 	_, primaries := c.primaries()
 	for _, r := range primaries {
 		size, err := r.totalKeys(ctx)
@@ -205,6 +220,11 @@ func (o RestoreOptions) checkTarget(ctx context.Context, c *cluster, contents *a
 			if limit, err := strconv.ParseInt(r.setting(ctx, name), 10, 64); err == nil && contents.Largest > limit {
 				return 0, Errorf("Nothing was changed. Raise "+name+" on all nodes."+limitsAdvice(contents.Shared),
 					"the backup has a value of %d bytes, but %s accepts only %d", contents.Largest, r.addr, limit)
+			}
+		}
+		if o.point != nil {
+			if err := checkReplayable(ctx, r); err != nil {
+				return 0, Errorf("Nothing was changed.", "%s cannot replay the log: %v", r.addr, err)
 			}
 		}
 		if o.Flush || o.Replace || len(contents.Libraries) == 0 {
@@ -251,10 +271,10 @@ func restoreLibraries(ctx context.Context, c *cluster, contents *archive.Content
 	return nil
 }
 
-func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive.Contents, groups []string, flush bool, l *restorer) (Restored, error) {
+func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive.Contents, groups []string, o RestoreOptions, l *restorer) (Restored, error) {
 	began := time.Now()
 	_, rs := c.primaries()
-	if flush {
+	if o.Flush {
 		if err := onPrimaries(ctx, c, "FLUSHALL", "SYNC"); err != nil {
 			return Restored{}, err
 		}
@@ -264,7 +284,9 @@ func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive
 	}
 	before := make([]map[string]string, len(rs))
 	err := onAll(rs, func(i int, r *remote) (err error) {
-		before[i], err = r.info(ctx, "INFO")
+		if before[i], err = r.info(ctx, "INFO"); err == nil && o.point != nil {
+			err = r.do(ctx, "CLIENT", "IMPORT-STREAM") // the log may extend the life of a key that has expired in the base
+		}
 		return err
 	})
 	if err != nil {
@@ -275,20 +297,30 @@ func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive
 		_, err := sendPerKey(ctx, c, contents, l.command)
 		return err
 	})
+	if err == nil && o.point != nil {
+		err = s.replayLog(ctx, c, o.point)
+	}
 	if err != nil {
 		return Restored{}, err
 	}
 	s.progress("waiting for replicas", 0, len(rs))
-	var evicted atomic.Int64
+	var evicted, keys atomic.Int64
 	err = onAll(rs, func(i int, r *remote) error {
 		n, err := confirmRestore(ctx, r, before[i])
-		evicted.Add(n)
+		if evicted.Add(n); err == nil && o.point != nil {
+			n, err = r.totalKeys(ctx)
+			keys.Add(n)
+		}
 		return err
 	})
-	return Restored{
+	result := Restored{
 		Keys: max(l.keys.Load()-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(),
 		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(),
-	}, err
+	}
+	if o.point != nil {
+		result.Keys, result.Expired, result.Time = keys.Load(), 0, o.point.Tick.End()
+	}
+	return result, err
 }
 
 // confirmRestore waits until a primary's healthy replicas have all that r has written, and returns how many keys it has evicted.

@@ -106,7 +106,7 @@ func dbIndex(word []byte) (int, bool) {
 
 func (f *family) swapDB(c *command.Ctx) {
 	oneShard := c.Sess.Endpoint() && f.SingleShard != nil && f.SingleShard() && !c.MixedReleases()
-	if f.ClusterMode && !oneShard && !c.Obeys() {
+	if f.ClusterMode && !oneShard && !c.Propagated() {
 		c.Fail(resp.ErrSwapDBInCluster)
 		return
 	}

@@ -1,4 +1,5 @@
-// Package archive reads and writes cluster backups in a Storage: one RDB file per shard and a manifest. It knows nothing of connections.
+// Package archive reads and writes cluster backups in a Storage: one RDB file per shard and a manifest. A continuous
+// archive, or Log, adds the writes between such backups. The package knows nothing of connections.
 package archive
 
 import (
@@ -39,6 +40,8 @@ type Manifest struct {
 	Shared File `json:"shared,omitzero"`
 	// Cluster is the ID of the source. It is empty for Redis and Valkey, and in the backups of releases up to 0.3.0.
 	Cluster string `json:"cluster,omitempty"`
+	// Log is set for the base of a continuous archive.
+	Log Anchor `json:"log,omitzero"`
 }
 
 // File describes a file as it is stored.

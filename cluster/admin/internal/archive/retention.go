@@ -88,14 +88,19 @@ func Prune(ctx context.Context, parent Location, latest string, keep uint) (warn
 		r.incomplete = slices.DeleteFunc(r.incomplete, func(name string) bool { return name > recent })
 	}
 	for _, name := range slices.Concat(r.replaced, r.incomplete) {
-		at := parent.Sub(name)
-		for _, path := range []string{at.join(manifestName), at.Path + "/"} { // a partly deleted backup must not look complete
-			if err := at.storage().Delete(ctx, path); err != nil {
-				return warnings, fmt.Errorf("deleting an old one failed: %w", err)
-			}
+		if err := deleteBackup(ctx, parent.Sub(name)); err != nil {
+			return warnings, fmt.Errorf("deleting an old one failed: %w", err)
 		}
 	}
 	return warnings, nil
+}
+
+// deleteBackup removes the manifest first, because a partly deleted backup must not look complete.
+func deleteBackup(ctx context.Context, at Location) error {
+	if err := at.storage().Delete(ctx, at.join(manifestName)); err != nil {
+		return err
+	}
+	return at.storage().Delete(ctx, at.Path+"/")
 }
 
 // retention classifies backups, newest first.

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,9 @@ import (
 type Storage interface {
 	// Put writes a file durably. The file appears only when it is complete.
 	Put(ctx context.Context, path string, from io.Reader) error
+	// Create is Put for a file that must not exist, or else it returns fs.ErrExist. Of concurrent calls, at most one succeeds.
+	// Each call of contents returns a new reader of the same size bytes.
+	Create(ctx context.Context, path string, size int64, contents func() io.Reader) error
 	// Open returns a file's contents and size, or fs.ErrNotExist.
 	Open(ctx context.Context, path string) (io.ReadCloser, int64, error)
 	// List returns the sorted names in a directory, or none if it does not exist. The name of a subdirectory ends with a slash.
@@ -80,10 +84,24 @@ func (l Location) checkFiles(ctx context.Context, limit int) error {
 type localStorage struct{}
 
 func (localStorage) Put(_ context.Context, path string, from io.Reader) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	return writeFile(path, path+".tmp", from, os.Rename)
+}
+
+func (localStorage) Create(_ context.Context, path string, _ int64, contents func() io.Reader) error {
+	return writeFile(path, path+".tmp-"+rand.Text(), contents(), func(temporary, path string) error {
+		if err := os.Link(temporary, path); err != nil {
+			return &fs.PathError{Op: "link", Path: path, Err: errors.Unwrap(err)}
+		}
+		return os.Remove(temporary)
+	})
+}
+
+// writeFile writes a temporary file, and has publish give it its name.
+func writeFile(path, temporary string, from io.Reader, publish func(temporary, path string) error) error {
+	if err := makeDir(filepath.Dir(path)); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
@@ -91,13 +109,26 @@ func (localStorage) Put(_ context.Context, path string, from io.Reader) error {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = publish(f.Name(), path)
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(path))
+	return syncDir(filepath.Dir(path))
+}
+
+func makeDir(path string) error {
+	if _, err := os.Stat(path); err == nil {
+		return nil
+	}
+	err := os.MkdirAll(path, 0o700)
+	_ = syncDir(filepath.Dir(path)) // the parent may be unreadable
+	return err
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ func permanent(reply minio.ErrorResponse) bool {
 	case http.StatusNotImplemented, http.StatusInsufficientStorage:
 		return true
 	default:
-		return status >= 300 && status < 500 && !slices.Contains([]string{"RequestTimeout", "IncompleteBody", "BadDigest"}, reply.Code)
+		return status >= 300 && status < 500 && !slices.Contains([]string{"RequestTimeout", "IncompleteBody", "BadDigest", "ConditionalRequestConflict"}, reply.Code)
 	}
 }
 

@@ -6,7 +6,10 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"errors"
 	"io"
+	"io/fs"
+	"net/http"
 	"strings"
 	"time"
 
@@ -59,6 +62,23 @@ func (b *Bucket) Put(ctx context.Context, path string, from io.Reader) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 		defer cancel()
 		_ = b.retry(ctx, "abort", path, func() error { return b.core.AbortMultipartUpload(ctx, b.name, key, id) })
+	}
+	return err
+}
+
+// Create uploads an object in one conditional request.
+func (b *Bucket) Create(ctx context.Context, path string, size int64, contents func() io.Reader) error {
+	sum, o := md5.New(), minio.PutObjectOptions{DisableContentSha256: true}
+	if _, err := io.Copy(sum, contents()); err != nil {
+		return err
+	}
+	o.SetMatchETagExcept("*")
+	err := b.retry(ctx, "write", path, func() error {
+		_, err := b.core.PutObject(ctx, b.name, b.key(path), contents(), size, base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", o)
+		return err
+	})
+	if reply, _ := errors.AsType[minio.ErrorResponse](err); reply.StatusCode == http.StatusPreconditionFailed {
+		return &fs.PathError{Op: "write", Path: path, Err: fs.ErrExist}
 	}
 	return err
 }

@@ -1,0 +1,157 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+)
+
+// Anchor ties a base to its log. The base has exactly the writes up to Tick, provided that the log continues from the object Seq
+// to that tick without a gap or a new generation.
+type Anchor struct {
+	Tick  Tick   `json:"tick"`
+	Seq   int64  `json:"seq"`   // an object that was written before the base was taken
+	Hash  string `json:"hash"`  // of that object
+	Total int64  `json:"total"` // of that object
+}
+
+// Anchor returns the anchor of a base that was taken at tick, after h was written.
+func (h *Header) Anchor(tick Tick) Anchor { return Anchor{tick, h.Seq, h.Hash, h.Total} }
+
+// Base is a backup in a continuous archive.
+type Base struct {
+	Anchor
+	At    Location
+	Began time.Time // by the archiver's clock
+	Bytes int64
+	// Err is set if the manifest is unusable. It is fs.ErrNotExist while the base is incomplete.
+	Err error
+}
+
+// Incomplete reports whether the base is being written, or was abandoned.
+func (b *Base) Incomplete() bool { return errors.Is(b.Err, fs.ErrNotExist) }
+
+// NewBase returns the location for a base that begins now.
+func (l Log) NewBase(now time.Time) Location { return l.Sub(baseDir).Sub(now.UTC().Format(DatedName)) }
+
+// Bases returns the bases, newest first.
+func (l Log) Bases(ctx context.Context) (bases []Base, _ error) {
+	names, err := l.Sub(baseDir).list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range datedBackups(names) {
+		b := Base{At: l.Sub(baseDir).Sub(name)}
+		b.Began, _ = time.Parse(DatedName, name) // datedBackups has checked it
+		var a Archive
+		a.Manifest, b.Err = readManifest(ctx, b.At)
+		if storageFailed(b.Err) {
+			return nil, b.Err
+		}
+		if b.Anchor, b.Bytes = a.Log, a.Size(); b.Err == nil && b.Seq < 1 {
+			b.Err = errors.New("it is foreign: it is not the base of a log")
+		}
+		bases = append(bases, b)
+	}
+	return bases, nil
+}
+
+// storageFailed reports whether err leaves open what the storage holds.
+func storageFailed(err error) bool {
+	_, storage := errors.AsType[*fs.PathError](err)
+	return storage && !errors.Is(err, fs.ErrNotExist) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+}
+
+var (
+	errForeignBase = errors.New("it is foreign: it belongs to another log")
+	// ErrNotReached reports a base whose tick the log has not reached yet, or never will.
+	ErrNotReached = errors.New("the log does not reach its time")
+)
+
+// Attach checks that a base belongs to the log, and returns the newest object that has no later write than the base. A replay
+// continues after that object, and skips the records up to the base's tick.
+func (l Log) Attach(ctx context.Context, b *Base, last int64) (Header, error) {
+	if b.Err != nil {
+		return Header{}, b.Err
+	}
+	at, err := l.Header(ctx, b.Seq)
+	if err != nil {
+		return at, err
+	} else if at.Hash != b.Hash || at.Tick > b.Tick {
+		return at, errForeignBase
+	}
+	for at.Tick < b.Tick {
+		if at.Seq >= last {
+			return at, ErrNotReached
+		}
+		next, err := l.Header(ctx, at.Seq+1)
+		if err != nil {
+			return at, err
+		}
+		switch err := next.follows(&at); {
+		case err != nil:
+			return at, &ObjectError{next.Seq, Foreign, err}
+		case next.Kind != Writes:
+			return at, ErrNotReached
+		case next.Tick > b.Tick:
+			return at, nil
+		}
+		at = next
+	}
+	return at, nil
+}
+
+// Prune deletes what is not needed to restore the times from horizon on: the bases and the objects before the newest base that
+// is at least that old. It keeps foreign and damaged bases.
+func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) error {
+	var oldest *Base // that is kept
+	floor, superseded := last, false
+	for i := range bases {
+		b := &bases[i]
+		var err error
+		switch {
+		case b.Incomplete() && (oldest != nil || superseded && time.Since(b.Began) > abandonedAfter):
+			err = deleteBackup(ctx, b.At)
+		case b.Err != nil:
+		case oldest != nil && b.Tick <= oldest.Tick:
+			var h Header
+			if h, err = l.Header(ctx, b.Seq); h.Hash == b.Hash || IsMissing(err) {
+				err = deleteBackup(ctx, b.At)
+			}
+		default:
+			if floor, superseded = min(floor, b.Seq), true; b.Tick <= horizon && oldest == nil {
+				if _, err = l.Attach(ctx, b, last); err == nil {
+					oldest = b
+				}
+			}
+		}
+		if storageFailed(err) {
+			return fmt.Errorf("%s: %w", b.At.Path, err)
+		}
+	}
+	if oldest == nil {
+		return nil
+	}
+	return l.deleteBefore(ctx, floor)
+}
+
+func (l Log) deleteBefore(ctx context.Context, floor int64) error {
+	dirs, err := l.numbers(ctx, logDir)
+	for _, dir := range dirs {
+		if err == nil && dir < floor/objectsPerDir {
+			err = l.storage().Delete(ctx, l.join(dirName(dir))+"/")
+		}
+	}
+	if err != nil {
+		return err
+	}
+	seqs, err := l.objectsIn(ctx, floor/objectsPerDir)
+	for _, seq := range seqs {
+		if err == nil && seq < floor {
+			err = l.storage().Delete(ctx, l.join(objectName(seq)))
+		}
+	}
+	return err
+}

@@ -1,0 +1,159 @@
+package archive
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+)
+
+const idName = "id"
+
+var (
+	// ErrTaken reports that another writer has created the object.
+	ErrTaken = errors.New("another writer has continued the log")
+	// ErrOverwrites reports a storage on which two writers could fork the log.
+	ErrOverwrites = errors.New("the storage does not support conditional writes (If-None-Match)")
+)
+
+// Claim returns the ID for a new log, which is the same for all writers. It fails with ErrOverwrites if the storage cannot hold one.
+func (l Log) Claim(ctx context.Context) (string, error) {
+	if names, err := l.list(ctx); err != nil {
+		return "", err
+	} else if slices.Contains(names, manifestName) || slices.Contains(names, nodesName) {
+		return "", fmt.Errorf("%s holds an ordinary backup", l.Path)
+	}
+	path, id := l.Sub(logDir).join(idName), rand.Text()
+	var err error
+	for attempt := 0; attempt < 2 && err == nil; attempt++ {
+		err = l.storage().Create(ctx, path, int64(len(id)), func() io.Reader { return strings.NewReader(id) })
+	}
+	if !errors.Is(err, fs.ErrExist) {
+		return "", cmp.Or(err, ErrOverwrites)
+	}
+	f, _, err := l.storage().Open(ctx, path)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = f.Close() }()
+	text, err := io.ReadAll(io.LimitReader(f, int64(len(id))))
+	return string(text), err
+}
+
+// Body collects the records of one object, and encodes them as they arrive. One goroutine uses it at a time.
+type Body struct {
+	records  recordWriter
+	encoding string
+	finish   func() error // ends the encoding; until then, the encoder's goroutine owns stored and sum
+	stored   spool
+	sum      hash.Hash
+}
+
+// NewBody returns an empty body. The caller must close it.
+func (l Log) NewBody() *Body {
+	b := &Body{sum: sha256.New()}
+	to, wait := io.MultiWriter(&b.stored, b.sum), func() error { return nil }
+	if l.Codec != nil && l.Codec.Suffix() != "" {
+		out, in := io.Pipe()
+		done := make(chan error, 1)
+		go func(stored io.Writer) {
+			err := l.Codec.Encode(stored, out)
+			out.CloseWithError(err)
+			done <- err
+		}(to)
+		b.encoding, to, wait = l.Codec.Suffix(), in, func() error { return cmp.Or(in.Close(), <-done) }
+	}
+	b.records.out = bufio.NewWriterSize(to, recordBuffer)
+	b.finish = sync.OnceValue(func() error { return cmp.Or(b.records.out.Flush(), wait()) })
+	return b
+}
+
+// Add appends a record. Its tick must not be lower than that of the previous one.
+func (b *Body) Add(r *Record) error { return b.records.write(r) }
+
+// Len returns the approximate size of the records before compression. b may be nil.
+func (b *Body) Len() int64 {
+	if b == nil {
+		return 0
+	}
+	return b.records.bytes
+}
+
+// Spill ends the body and moves it to a temporary file. After an error, it is still in memory. b may be nil.
+func (b *Body) Spill() error {
+	if b == nil {
+		return nil
+	} else if err := b.finish(); err != nil {
+		return err
+	}
+	return b.stored.spill()
+}
+
+// Close frees the body, which may be nil.
+func (b *Body) Close() {
+	if b != nil {
+		_ = b.finish()
+		b.stored.close()
+	}
+}
+
+// Append creates the object after prev, and returns its complete header. h comes from prev.Next, and body may be nil.
+// Append can be repeated after an error. It fails with ErrTaken if a different object has that number.
+func (l Log) Append(ctx context.Context, prev *Header, h Header, body *Body) (Header, error) {
+	if err := h.follows(prev); err != nil {
+		return h, fmt.Errorf("cannot write %s: %w", objectName(h.Seq), err)
+	}
+	stored := new(spool)
+	if body != nil {
+		if err := body.finish(); err != nil {
+			return h, err
+		}
+		stored = &body.stored
+		h.Encoding, h.Bytes, h.SHA256, h.Total = body.encoding, stored.size, hex.EncodeToString(body.sum.Sum(nil)), prev.Total+stored.size
+	}
+	prefix, err := h.encode()
+	if err == nil {
+		contents := func() io.Reader { return io.MultiReader(bytes.NewReader(prefix), stored.reader()) }
+		err = l.storage().Create(ctx, l.join(objectName(h.Seq)), int64(len(prefix))+stored.size, contents)
+	}
+	if errors.Is(err, fs.ErrExist) { // perhaps from an attempt whose response was lost
+		var existing Header
+		if existing, err = l.Header(ctx, h.Seq); err == nil && existing.Hash != h.Hash {
+			err = ErrTaken
+		}
+	}
+	return h, err
+}
+
+// Seal ends a generation at the newest object, even while its archiver is writing. It returns the existing seal if the log
+// already ends with one for that generation and successor.
+func (l Log) Seal(ctx context.Context, generation int64, successor string, forced bool) (Header, error) {
+	head, err := l.Head(ctx)
+	for err == nil {
+		seal := head.Next(Seal)
+		switch seal.Successor, seal.Forced = successor, forced; {
+		case head.Seq == 0:
+			return head, errors.New("the log is empty")
+		case head.Kind == Seal && head.Generation == generation && head.Successor == successor:
+			return head, nil
+		case seal.Generation != generation:
+			return head, fmt.Errorf("the log is at generation %d of cluster %s, not at generation %d", seal.Generation, seal.Cluster, generation)
+		}
+		if seal, err = l.Append(ctx, &head, seal, nil); err != ErrTaken {
+			return seal, err
+		}
+		head, err = l.Header(ctx, seal.Seq)
+	}
+	return head, err
+}

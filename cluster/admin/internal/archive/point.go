@@ -1,0 +1,160 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+)
+
+// Latest stands for the newest tick of a log.
+const Latest Tick = math.MaxInt64
+
+// Point is a time that can be restored: a base, and the verified part of the log that follows it.
+type Point struct {
+	Tick Tick
+	Base *Base
+	// From and To are the object before the first one to replay, and the last one.
+	From, To Header
+	Records  int64
+	Warnings []string // about newer bases that cannot be used
+
+	log       Log
+	state     *State // the last one
+	databases map[int]bool
+	largest   int64
+}
+
+// GapError reports that the log lacks the writes after a tick.
+type GapError struct {
+	After  Tick
+	Reason string
+}
+
+func (e *GapError) Error() string {
+	return fmt.Sprintf("the log has a gap after %v: %s", e.After, e.Reason)
+}
+
+// Locate chooses the newest base for tick that passes verify, and checks every object from there to tick. progress gets the number
+// of ticks that it has checked, and their total.
+func (l Log) Locate(ctx context.Context, tick Tick, verify func(*Base) error, progress func(done, total Tick)) (*Point, error) {
+	bases, err := l.Bases(ctx)
+	if err != nil {
+		return nil, err
+	}
+	last, err := l.Last(ctx)
+	if err != nil {
+		return nil, err
+	}
+	switch head, err := l.Header(ctx, max(last, 1)); {
+	case err != nil && tick == Latest:
+		return nil, err
+	case tick == Latest:
+		tick = head.Tick
+	case err == nil && tick > head.Tick:
+		return nil, fmt.Errorf("the log ends at %v", head.Tick)
+	}
+	p := &Point{Tick: tick, log: l, databases: map[int]bool{}}
+	var failure error
+	var later string
+	slices.SortStableFunc(bases, func(a, b Base) int { return cmp.Compare(b.Tick, a.Tick) })
+	for i := range bases {
+		b := &bases[i]
+		if b.Incomplete() {
+			continue
+		} else if b.Tick > tick {
+			later = fmt.Sprintf("; the next restorable time is %v", b.Tick)
+			continue
+		}
+		if p.From, err = l.Attach(ctx, b, last); err == nil {
+			err = verify(b)
+		}
+		if err == nil {
+			p.Base, p.To.Seq = b, last
+			if err = p.check(ctx, progress); err == nil {
+				return p, nil
+			}
+			failure = errors.Join(failure, err)
+			break
+		}
+		err = fmt.Errorf("base %s: %w", b.At.Path, err)
+		if failure, p.Warnings = cmp.Or(failure, err), append(p.Warnings, err.Error()); storageFailed(err) {
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf("%w%s", cmp.Or(failure, errors.New("no complete base is that old")), later)
+}
+
+func (p *Point) check(ctx context.Context, progress func(done, total Tick)) (err error) {
+	p.To, err = p.read(ctx, func(r *Record) error {
+		progress(r.Tick-p.Base.Tick, p.Tick-p.Base.Tick)
+		p.Records++
+		p.state, p.databases[r.DB] = cmp.Or(r.State, p.state), true
+		for _, word := range r.Argv {
+			p.largest = max(p.largest, int64(len(word)))
+		}
+		return nil
+	})
+	if _, defect := errors.AsType[*ObjectError](err); defect {
+		err = fmt.Errorf("%w; the last restorable time before it is %v", err, max(p.To.Tick, p.Base.Tick))
+	}
+	return err
+}
+
+// read returns the last object that it has read completely.
+func (p *Point) read(ctx context.Context, visit func(*Record) error) (Header, error) {
+	at := p.From
+	if p.Tick == p.Base.Tick {
+		return at, nil
+	}
+	for o, err := range p.log.After(ctx, at, p.To.Seq) {
+		if err == nil && o.Kind == Start {
+			err = &GapError{at.Tick, o.Reason}
+		} else if err == nil {
+			err = o.Each(func(r *Record) error {
+				if r.Tick <= p.Base.Tick || r.Tick > p.Tick {
+					return nil
+				}
+				return visit(r)
+			})
+		}
+		if err != nil {
+			return at, err
+		}
+		if at = o.Header; at.Tick >= p.Tick {
+			return at, nil
+		}
+	}
+	return at, fmt.Errorf("the log ends at %v", at.Tick)
+}
+
+// Each downloads the log again, and calls visit for the records between the base and the point.
+func (p *Point) Each(ctx context.Context, visit func(*Record) error) error {
+	to, err := p.read(ctx, visit)
+	if err == nil && to.Hash != p.To.Hash {
+		return errors.New("the log has changed since it was verified")
+	}
+	return err
+}
+
+// Update brings the contents of the base up to the point, except for the keys.
+func (p *Point) Update(c *Contents) {
+	c.Largest = max(c.Largest, p.largest)
+	for db := range p.databases {
+		c.Databases[db] = true
+	}
+	if p.state != nil {
+		c.Shared, c.KeyGroups, c.Libraries = p.state.Shared, p.state.KeyGroups, p.state.LibrariesByName()
+	}
+}
+
+// LibrariesByName returns the code of each library.
+func (s *State) LibrariesByName() map[string]string {
+	c := Contents{Libraries: map[string]string{}}
+	for _, code := range s.Libraries {
+		c.addLibrary(string(code))
+	}
+	return c.Libraries
+}

@@ -1,0 +1,142 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/admin/internal/redo"
+)
+
+// Timeline describes a continuous archive.
+type Timeline = archive.Timeline
+
+func (o *Options) log(path string) archive.Log { return archive.Log{Location: o.location(path)} }
+
+// verifyBase is the check of one base for archive.Log.
+func (s *session) verifyBase(ctx context.Context, b *archive.Base) (*archive.Archive, *archive.Contents, error) {
+	a, err := archive.Open(ctx, b.At)
+	if err != nil {
+		return nil, nil, err
+	}
+	if missing := a.Missing(); !missing.Empty() {
+		return nil, nil, errors.New("it has no shard for slots " + missing.Brief())
+	}
+	contents, err := s.verify(ctx, a, a.Verify)
+	return a, contents, err
+}
+
+// percentProgress returns a function that reports each new percent of a phase, at most once a second.
+func (s *session) percentProgress(phase string) func(done, total int64) {
+	percent, reported := int64(0), time.Now()
+	return func(done, total int64) {
+		if now := 100 * done / max(total, 1); now != percent {
+			if percent = now; time.Since(reported) >= time.Second {
+				reported = time.Now()
+				s.progress(phase, int(percent), 100)
+			}
+		}
+	}
+}
+
+func (s *session) verifyLog(ctx context.Context, log archive.Log) (BackupInfo, error) {
+	var info BackupInfo
+	timeline, err := log.Verify(ctx, func(b *archive.Base) error {
+		a, contents, err := s.verifyBase(ctx, b)
+		if err == nil && info.Time.IsZero() {
+			info = describeBackup(a, contents)
+		}
+		return err
+	}, s.percentProgress("verifying the log"))
+	switch info.Timeline = timeline; {
+	case err != nil:
+		return info, Errorf("", "the archive cannot be read: %v", err)
+	case len(timeline.Problems) > 0:
+		return info, Errorf("The listed times can still be restored. Put the files back, or restart the archiver with --new-base.",
+			"the archive is damaged: %s", timeline.Problems[0])
+	case len(timeline.Restorable) == 0:
+		return info, Errorf("Wait for the archiver to finish its first base.", "the archive has no complete base")
+	}
+	return info, nil
+}
+
+// openSource verifies what a restore loads. The point is nil for an ordinary backup.
+func (s *session) openSource(ctx context.Context, path string, o RestoreOptions) (*archive.Point, *archive.Contents, BackupInfo, error) {
+	log, tick := s.log(path), archive.TickBefore(o.Time)
+	if o.Latest {
+		tick = archive.Latest
+	} else if o.Time.IsZero() {
+		if log.Exists(ctx) {
+			return nil, nil, BackupInfo{}, Errorf("Add --time with a time or with latest. "+timesAdvice, "%s is a continuous archive", path)
+		}
+		contents, info, err := s.openBackup(ctx, path, o.AllowPartial)
+		return nil, contents, info, err
+	}
+	if o.Replace { // a logged INCR must not find a key that the source did not have
+		return nil, nil, BackupInfo{}, Errorf("Restore into an empty cluster, or use --flush.", "--time cannot be combined with --replace")
+	}
+	return s.openPoint(ctx, log, tick)
+}
+
+const timesAdvice = "sextant cluster verify-backup lists the restorable times."
+
+// openPoint verifies a base and the log up to tick. The contents have the keys of the base, and all else as of tick.
+func (s *session) openPoint(ctx context.Context, log archive.Log, tick archive.Tick) (_ *archive.Point, contents *archive.Contents, info BackupInfo, _ error) {
+	if last, err := log.Last(ctx); err == nil && last == 0 {
+		return nil, nil, info, Errorf("Name the location of sextant cluster backup --follow.", "%s is not a continuous archive", log.Path)
+	}
+	var base *archive.Archive
+	report := s.percentProgress("verifying the log")
+	point, err := log.Locate(ctx, tick, func(b *archive.Base) (err error) {
+		base, contents, err = s.verifyBase(ctx, b)
+		return err
+	}, func(done, total archive.Tick) { report(int64(done), int64(total)) })
+	if err != nil {
+		return nil, nil, info, Errorf("Nothing was changed. "+timesAdvice, "that time cannot be restored: %v", interruption(ctx, err))
+	}
+	point.Update(contents)
+	info = describeBackup(base, contents)
+	info.Warnings = append(info.Warnings, point.Warnings...)
+	return point, contents, info, nil
+}
+
+// checkReplayable fails if a node lacks the commands of a replay, or denies them to the user.
+func checkReplayable(ctx context.Context, r *remote) error {
+	probe := r.clone()
+	defer probe.disconnect()
+	_, err := probe.pipeline(ctx, [][]string{{"COMMAND", "GETKEYSANDFLAGS", "DEL", "key"}, {"CLIENT", "IMPORT-STREAM"}})
+	return err
+}
+
+// replayLog applies the log to a cluster that has the base. REQUIRES: the connections of c have sent CLIENT IMPORT-STREAM.
+func (s *session) replayLog(ctx context.Context, c *cluster, point *archive.Point) error {
+	target, err := newLogTarget(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer target.close()
+	replayer, err := redo.New(ctx, target, target.groups)
+	if err != nil {
+		return err
+	}
+	done, report := int64(0), s.percentProgress("replaying the log")
+	err = point.Each(ctx, func(r *archive.Record) error {
+		done++
+		switch report(done, point.Records); {
+		case r.Flush != nil:
+			return target.flush(ctx, r.Flush)
+		case r.Argv != nil:
+			return replayer.Apply(ctx, r.DB, r.Argv)
+		}
+		return nil // openPoint has the last state
+	})
+	if err == nil {
+		err = target.drainAll(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("replaying the log: %w", err)
+	}
+	return nil
+}
