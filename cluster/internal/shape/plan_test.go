@@ -146,6 +146,7 @@ func TestRandomLayoutsReachTheDeclaredShape(t *testing.T) {
 		m.declare(spec)
 		p := m.run()
 		require.True(t, p.State == Settled && p.Drained && p.Problem == "", "seed %d: %+v after %q", seed, p, m.steps)
+		require.False(t, p.Record.WasSharded)
 		l := arrange(m.v, p.Record, 0)
 		require.Len(t, l.serving, spec.Shards)
 		for _, g := range l.serving {
@@ -164,6 +165,25 @@ func TestPlacementMovesSlotsOnlyWithoutASpareCopy(t *testing.T) {
 		require.Empty(t, arrange(m.v, m.run().Record, 0).narrow(), shards)
 		require.Equal(t, shards == "aa bc bc" || shards == "aa bb", m.moved > 0, shards)
 	}
+}
+
+func TestAdoptionMovesSlotsOnlyForLaterFaults(t *testing.T) {
+	spec := Spec{2, 1, 0}
+	m := newModel(t, "aa bb")
+	adopt := func() *Plan {
+		require.Empty(t, m.edit(Adopt(m.v, Read(m.state).Version, spec, 0)))
+		return m.run()
+	}
+	adopt()
+	require.NotEmpty(t, adopt().Problem)
+	require.Zero(t, m.moved)
+	m.declare(spec)
+	require.Empty(t, adopt().Problem)
+
+	m = newModel(t, "ab ba")
+	adopt()
+	m.v.Nodes[1].Zone, m.v.Nodes[3].Zone = "a", "b"
+	require.Empty(t, adopt().Problem)
 }
 
 func TestEmptyPrimaryFillsAShardOnlyUnderADeclaration(t *testing.T) {
@@ -237,11 +257,14 @@ func TestStoppingNodes(t *testing.T) {
 
 	m = newModel(t, "ab bc")
 	m.stop(2, 3)
-	s := m.plan().step
-	m.edit(s.Claim())
-	m.edit(s.Release(m.v, errors.New("OOM")))
+	for range 3 {
+		s := m.plan().step
+		require.Equal(t, Move, s.Kind)
+		m.edit(s.Claim())
+		m.edit(s.Release(m.v, errors.New("OOM")))
+	}
 	require.Equal(t, "make n1:1 a replica of n2:1", m.plan().Next)
-	s = m.plan().step
+	s := m.plan().step
 	m.edit(s.Claim())
 	require.True(t, m.plan().Confirms(s))
 	m.stop(1, 0)
