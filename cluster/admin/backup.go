@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/feed"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -38,7 +39,8 @@ type BackupOptions struct {
 	// SkipUsers omits the shared users, and with them all password hashes.
 	SkipUsers bool
 
-	dataOnly bool // omit the shared users and settings
+	dataOnly bool       // omit the shared users and settings
+	base     *baseHooks // set for the base of a log
 }
 
 // destination returns the directory of a new backup, and its name if it is a subdirectory.
@@ -154,11 +156,15 @@ func (s *session) backup(ctx context.Context, c *cluster, w *archive.Writer, o B
 	}
 	w.Time, w.Shards = snap.time, snap.shards
 	var warnings []string
-	if !o.dataOnly {
-		if warnings, err = storeShared(ctx, snap.cluster, w, o.SkipUsers); err != nil {
-			snap.close(ctx)
-			return nil, BackupInfo{}, err
-		}
+	if o.base != nil {
+		err = o.base.onCut(*snap.feedCut)
+	}
+	if err == nil && !o.dataOnly {
+		warnings, err = storeShared(ctx, snap.cluster, w, o.SkipUsers)
+	}
+	if err != nil {
+		snap.close(ctx)
+		return nil, BackupInfo{}, err
 	}
 	if err := s.download(ctx, snap, w); err != nil {
 		return nil, BackupInfo{}, err
@@ -190,6 +196,9 @@ func (s *session) snapshotWithRetry(ctx context.Context, c *cluster, o BackupOpt
 	for end := time.Now().Add(o.Wait); ; {
 		snap := s.newSnapshot(ctx, c, o.FromReplicas)
 		snap.cancelSaves = last != nil && cancelsLeft > 0 && time.Now().After(cancelFrom)
+		if o.base != nil {
+			snap.feedCut = new(feed.Position)
+		}
 		err := snap.take(ctx, cmp.Or(o.MaxPause, DefaultMaxPause))
 		if err == nil {
 			return snap, nil
@@ -203,6 +212,9 @@ func (s *session) snapshotWithRetry(ctx context.Context, c *cluster, o BackupOpt
 		if code := errorCode(err); code == resp.NoPerm || code == "ERR" || !time.Now().Before(end) {
 			return nil, cmp.Or(last, interruption(ctx, err))
 		}
+		if o.base != nil && !expired(ctx) {
+			o.base.retrying(err)
+		}
 		s.progress(fmt.Sprintf("waiting for a snapshot (%v)", err), 0, len(snap.control))
 		select {
 		case <-ctx.Done():
@@ -212,7 +224,7 @@ func (s *session) snapshotWithRetry(ctx context.Context, c *cluster, o BackupOpt
 			return nil, fmt.Errorf("%w while waiting for a snapshot: %w", interruption(ctx, err), last)
 		case <-time.After(max(4*pollInterval, pauseBackoff*snap.pause)):
 		}
-		if next, err := s.refresh(ctx, c, 0); err == nil {
+		if next, err := s.refreshFromAny(ctx, c); err == nil {
 			c = next
 		}
 	}

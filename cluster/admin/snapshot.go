@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/feed"
 	"github.com/sextantdb/sextant/cluster/internal/follow"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/slot"
@@ -31,6 +32,8 @@ type snapshot struct {
 
 	cancelSaves bool   // the attempt may cancel background saves
 	cancelled   []bool // for each sender, whether it did
+
+	feedCut *feed.Position // if set, take also ends a tick of the archive feed, and stores its position here
 
 	time   time.Time
 	pause  time.Duration
@@ -135,6 +138,9 @@ func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
 	})
 	if err == nil {
 		s.shards, err = describeShards(s.cluster.nodes, selves)
+	}
+	if err == nil && s.feedCut != nil {
+		*s.feedCut, err = cutFeed(ctx, s.control, positions)
 	}
 	for i := range s.shards {
 		if s.senders[i] != s.control[i] {

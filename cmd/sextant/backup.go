@@ -22,14 +22,19 @@ const bucketHelp = "\n\nThe location can be s3://bucket/prefix. Set AWS_ACCESS_K
 func backupCommand(t *terminal) *cobra.Command {
 	var v verb
 	var o admin.BackupOptions
+	var continuous archiveFlags
 	storage := storageFlags{writes: true}
 	c := &cobra.Command{
 		Use:   "backup ENTRY directory",
 		Short: "Save all shards at one point in time as RDB files",
 		Long: "Save all shards at one point in time to a new or empty directory: one RDB file per shard and a\n" +
-			"manifest with checksums. Writes pause only until every primary has started its snapshot." + bucketHelp,
+			"manifest with checksums. Writes pause only until every primary has started its snapshot.\n\n" +
+			"With --follow, keep running and archive every write, for restore --time and for a standby." + bucketHelp,
 		Args: cobra.ExactArgs(2),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := continuous.check(c); err != nil {
+				return err
+			}
 			if o.MaxPause < time.Millisecond {
 				return admin.Errorf("", "--max-pause must be at least 1ms")
 			}
@@ -44,6 +49,10 @@ func backupCommand(t *terminal) *cobra.Command {
 			opts.SkipModuleKeys = v.skipModuleKeys
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // to remove partial files
 			defer stop()
+			if continuous.follow {
+				continuous.options.BackupOptions, continuous.options.Event = o, printEvents(t, v.json)
+				return admin.Archive(ctx, opts, args[0], dir, continuous.options)
+			}
 			ctx, cancel := context.WithTimeout(ctx, v.timeout)
 			defer cancel()
 			if v.dryRun {
@@ -66,6 +75,7 @@ func backupCommand(t *terminal) *cobra.Command {
 	}
 	v.flags(c, backupTimeout)
 	storage.add(c)
+	continuous.add(c)
 	moduleFlag(c, &v.skipModuleKeys)
 	_ = c.Flags().MarkHidden("yes") // accepted like everywhere else, but a backup asks nothing
 	c.Flags().UintVar(&o.Keep, "keep", 0, "write to a new dated subdirectory, then delete all but the newest `N` and the last before a data loss")
@@ -90,7 +100,9 @@ func verifyBackupCommand(t *terminal) *cobra.Command {
 				return err
 			}
 			info, err := admin.VerifyBackup(context.Background(), opts, args[0])
-			if bar.clear(); err == nil {
+			if bar.clear(); info.Timeline != nil {
+				return printTimeline(t, info, asJSON, err)
+			} else if err == nil {
 				printBackup(t, info, asJSON, "verified")
 			}
 			return err
@@ -149,6 +161,9 @@ func restoreCommand(t *terminal) *cobra.Command {
 					OK bool `json:"ok"`
 					admin.Restored
 				}{true, done})
+			case !done.Time.IsZero():
+				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored as of %s in %.1f s.\n", done.Keys, done.Libraries, done.Time.Format(time.RFC3339Nano), done.Seconds)
+				printShared(t, done.Users, done.Settings)
 			default:
 				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored in %.1f s; %d keys had expired.\n", done.Keys, done.Libraries, done.Seconds, done.Expired)
 				printShared(t, done.Users, done.Settings)
@@ -166,6 +181,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 	exclusiveFlags(c, "skip-users", "replace-users")
 	c.Flags().BoolVar(&o.Settings, "settings", false, "restore the shared settings")
 	c.Flags().DurationVar(&o.Wait, "wait", 0, "how long to wait for the cluster to be reachable and healthy")
+	timeFlag(c, &o)
 	v.loadFlags(c, &o.LoadOptions)
 	return c
 }

@@ -158,7 +158,7 @@ var law = []pkg{
 	{"cluster/internal/follow/replay", false, "resp store/rdb store/slot store/value"},
 	{"cluster/admin/internal/redo", false, "cluster/internal/follow/replay resp store/slot"},
 	{"cluster/internal/follow", false, "cluster/internal/follow/replay resp resp/client store/rdb"},
-	{"cluster/admin", false, "cluster/internal/keygroup cluster/internal/follow cluster/internal/shared cluster/internal/health cluster/internal/placement cluster/internal/capacity cluster/internal/tolerance cluster/internal/follow/replay cluster/admin/internal/archive cluster/admin/internal/redo store/rdb store/value cluster/manage resp resp/client store/slot"},
+	{"cluster/admin", false, "cluster/internal/keygroup cluster/internal/follow cluster/internal/shared cluster/internal/health cluster/internal/placement cluster/internal/capacity cluster/internal/tolerance cluster/internal/follow/replay cluster/admin/internal/archive cluster/admin/internal/redo cluster/internal/feed store/rdb store/value cluster/manage resp resp/client store/slot"},
 	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
 	{"cmd/sextant/internal/bucket", false, "resp/client"},
 	{"cmd/sextant/internal/codec", false, ""},

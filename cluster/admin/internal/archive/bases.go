@@ -103,6 +103,21 @@ func (l Log) Attach(ctx context.Context, b *Base, last int64) (Header, error) {
 	return at, nil
 }
 
+// Current returns the newest of bases from which the log leads to head, or nil. It counts a base that the log has yet to reach.
+func (l Log) Current(ctx context.Context, bases []Base, head *Header) (*Base, error) {
+	for i := range bases {
+		if b := &bases[i]; b.Err == nil && b.Seq >= head.Start {
+			switch at, err := l.Attach(ctx, b, head.Seq); {
+			case err == nil, err == ErrNotReached && at.Seq >= head.Seq:
+				return b, nil
+			case storageFailed(err):
+				return nil, err
+			}
+		}
+	}
+	return nil, nil
+}
+
 // Prune deletes what is not needed to restore the times from horizon on: the bases and the objects before the newest base that
 // is at least that old. It keeps foreign and damaged bases.
 func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) error {

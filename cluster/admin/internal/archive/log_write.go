@@ -117,7 +117,7 @@ func (l Log) Append(ctx context.Context, prev *Header, h Header, body *Body) (He
 	stored := new(spool)
 	if body != nil {
 		if err := body.finish(); err != nil {
-			return h, err
+			return h, errors.New("encoding a log object: " + err.Error()) // not wrapped: a retry cannot help
 		}
 		stored = &body.stored
 		h.Encoding, h.Bytes, h.SHA256, h.Total = body.encoding, stored.size, hex.EncodeToString(body.sum.Sum(nil)), prev.Total+stored.size

@@ -1,0 +1,123 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/feed"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+)
+
+const (
+	statePollInterval = 250 * time.Millisecond
+	// stateRefreshInterval bounds the delay of a change that the polled node has missed.
+	stateRefreshInterval = time.Minute
+	// maxPendingStates bounds the changes that wait for a lagging feed. Later ones are merged.
+	maxPendingStates = 4
+)
+
+// statePoller watches the users, settings, libraries and key groups of a cluster. It polls, because the shared state is not journaled.
+type statePoller struct {
+	source    *archiveSource
+	events    *eventLog
+	skipUsers bool
+	stale     atomic.Bool    // the feed has shown a change
+	last      *archive.State // owned by run
+
+	mu      sync.Mutex
+	pending []timedState // guarded by mu
+}
+
+type timedState struct {
+	tick  feed.Tick // by a node's clock, after the state was read
+	state *archive.State
+}
+
+// due returns the state to record in a tick, or nil. A change never appears in the log before the time at which it was made.
+func (p *statePoller) due(tick feed.Tick) (state *archive.State) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for ; len(p.pending) > 0 && p.pending[0].tick <= tick; p.pending = p.pending[1:] {
+		state = p.pending[0].state
+	}
+	return state
+}
+
+func (p *statePoller) run(ctx context.Context) {
+	for failures := 0; ctx.Err() == nil; {
+		err := p.source.use(ctx, func(_ *session, c *cluster) error { return p.watch(ctx, c) })
+		if failures++; err == nil {
+			failures = 0
+		} else if sleep(ctx, objectInterval) && failures > 10 { // fewer are normal during a failover
+			p.events.add("cannot read the users, settings and libraries: " + err.Error())
+		}
+	}
+}
+
+// watch records the state, and returns when it may have changed.
+func (p *statePoller) watch(ctx context.Context, c *cluster) error {
+	p.stale.Store(false)
+	version := func() (string, error) {
+		info, err := c.entry.info(ctx, "INFO", "shared_state")
+		return info["shared_state_version"], err
+	}
+	before, err := version()
+	if err != nil {
+		return err
+	}
+	state, err := p.read(ctx, c)
+	if err != nil {
+		return err
+	}
+	info, err := c.entry.info(ctx, "INFO", "server")
+	if err != nil {
+		return err
+	}
+	refresh := stateRefreshInterval
+	if !reflect.DeepEqual(state, p.last) {
+		p.last, refresh = state, objectInterval // some primaries may not have applied the change yet
+		tick := feed.TickAt(time.UnixMicro(vitals(info).number("server_time_usec")))
+		p.mu.Lock()
+		p.pending = append(p.pending[:min(len(p.pending), maxPendingStates-1)], timedState{tick, state})
+		p.mu.Unlock()
+	}
+	for end := time.Now().Add(refresh); sleep(ctx, statePollInterval) && !p.stale.Load() && time.Now().Before(end); {
+		if now, err := version(); err != nil || now != before {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *statePoller) read(ctx context.Context, c *cluster) (state *archive.State, err error) {
+	nodes, rs := c.primaries()
+	if _, err := describeShards(c.nodes, nodes); err != nil { // the libraries of an absent shard would appear deleted
+		return nil, err
+	}
+	state = new(archive.State)
+	if state.Shared, err = c.sharedItems(ctx); err != nil && !unavailable(err) { // each base warns of that
+		return nil, err
+	}
+	state.Shared = slices.DeleteFunc(state.Shared, func(item archive.Item) bool { return p.skipUsers && item.Kind == shared.User })
+	libraries := map[string]string{}
+	for _, r := range slices.Backward(rs) { // as in a backup, the first shard's version counts
+		own, err := r.libraries(ctx)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(libraries, own)
+	}
+	for _, name := range slices.Sorted(maps.Keys(libraries)) {
+		state.Libraries = append(state.Libraries, []byte(libraries[name]))
+	}
+	if state.KeyGroups, err = c.keyGroups(ctx); err == nil && state.KeyGroups == nil {
+		err = rs[0].do(ctx, "KEYGROUP", "LIST") // keyGroups hides a refusal
+	}
+	return state, err
+}

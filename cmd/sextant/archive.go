@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sextantdb/sextant/cluster/admin"
+)
+
+// period is a flag for a positive duration, which may be a number of days such as 7d.
+type period time.Duration
+
+func (p *period) Type() string { return "duration" }
+
+func (p *period) String() string {
+	if *p == 0 {
+		return ""
+	}
+	return time.Duration(*p).String()
+}
+
+func (p *period) Set(text string) error {
+	const day = 24 * time.Hour
+	d, _ := time.ParseDuration(text)
+	if number, ok := strings.CutSuffix(text, "d"); ok {
+		if days, err := strconv.ParseUint(number, 10, 64); err == nil && days < uint64(math.MaxInt64/day) {
+			d = time.Duration(days) * day
+		}
+	}
+	if *p = period(d); d < time.Second {
+		return errors.New("it must be at least a second, such as 90m, 36h or 7d")
+	}
+	return nil
+}
+
+// archiveFlags are the flags of backup --follow.
+type archiveFlags struct {
+	follow  bool
+	options admin.ArchiveOptions
+}
+
+func (f *archiveFlags) add(c *cobra.Command) {
+	c.Flags().BoolVar(&f.follow, "follow", false, "keep running and archive every write, so that any time can be restored")
+	c.Flags().Var((*period)(&f.options.KeepFor), "keep-for", "with --follow, delete what is not needed to restore this far back, such as 7d")
+	c.Flags().Var((*period)(&f.options.BaseEvery), "base-every", "with --follow, the longest time between two full backups (default 1d)")
+	c.Flags().BoolVar(&f.options.NewBase, "new-base", false, "with --follow, take a full backup at once")
+}
+
+func (f *archiveFlags) check(c *cobra.Command) error {
+	refused, reason := []string{"keep-for", "base-every", "new-base"}, "needs"
+	if f.follow {
+		refused, reason = []string{"keep", "timeout", "dry-run"}, "cannot be combined with"
+	}
+	for _, name := range refused {
+		if c.Flags().Changed(name) {
+			return fmt.Errorf("--%s %s --follow", name, reason)
+		}
+	}
+	return nil
+}
+
+// printEvents returns a function that prints the lines of a command that keeps running.
+func printEvents(t *terminal, asJSON bool) func(string) {
+	return func(text string) {
+		if now := time.Now().UTC().Format(time.RFC3339); asJSON {
+			printJSON(t, map[string]string{"time": now, "event": text})
+		} else {
+			fmt.Fprintln(t.out, now, text)
+		}
+	}
+}
+
+// timeFlag adds --time to restore.
+func timeFlag(c *cobra.Command, o *admin.RestoreOptions) {
+	c.Flags().Func("time", "restore a continuous archive as of this `time`, such as 2027-01-31T12:00:05Z, or latest", func(text string) (err error) {
+		o.Time, err = time.Parse(time.RFC3339, text)
+		if o.Latest = text == "latest"; err != nil && !o.Latest {
+			return errors.New("it must be latest, or have the form 2027-01-31T12:00:05Z or 2027-01-31T13:00:05+01:00")
+		}
+		return nil
+	})
+}
+
+// printTimeline prints what verify-backup has found in a continuous archive, also if it has failed.
+func printTimeline(t *terminal, info admin.BackupInfo, asJSON bool, failure error) error {
+	timeline := info.Timeline
+	printLines(t.err, "[WARNING] ", append(info.Warnings, timeline.Gaps...))
+	if asJSON {
+		detail, _ := errors.AsType[*admin.Error](failure)
+		printJSON(t, struct {
+			OK bool `json:"ok"`
+			*admin.Error
+			admin.BackupInfo
+		}{failure == nil, detail, info})
+		if failure != nil {
+			return errReported
+		}
+		return nil
+	}
+	for _, w := range timeline.Restorable {
+		fmt.Fprintf(t.out, "Restorable: %s to %s\n", w.From.Format(time.RFC3339Nano), w.To.Format(time.RFC3339Nano))
+	}
+	for _, f := range timeline.Flushes {
+		command := "FLUSHALL"
+		if f.DB >= 0 {
+			command = fmt.Sprint("FLUSHDB of database ", f.DB)
+		}
+		fmt.Fprintf(t.out, "Flush: %s in %d slots; the last time before it is %s\n", command, f.Slots, f.Before.Format(time.RFC3339Nano))
+	}
+	printLines(t.out, "Promotion: ", timeline.Promotions)
+	printLines(t.out, "[ERR] ", timeline.Problems)
+	if failure == nil {
+		fmt.Fprintf(t.out, "[OK] %d bases and %d log objects (%d bytes) verified.\n", timeline.Bases, timeline.Objects, timeline.Bytes)
+	}
+	return failure
+}
+
+func stopArchiveCommand(t *terminal) *cobra.Command {
+	var v verb
+	c := &cobra.Command{
+		Use:   "stop-archive ENTRY",
+		Short: "End a continuous backup, so that the nodes stop retaining writes for it",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			stopped, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[bool], error) {
+				return admin.PlanStopArchive(ctx, opts, args[0])
+			})
+			if err == nil && v.json {
+				printJSON(t, map[string]bool{"ok": true, "stopped": stopped})
+			} else if err == nil {
+				fmt.Fprintln(t.out, "[OK] The cluster has no archive.")
+			}
+			return err
+		},
+	}
+	v.flags(c, 2*time.Minute)
+	return c
+}
