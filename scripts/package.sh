@@ -37,15 +37,16 @@ build
 version=$("$stage/sextant" version | awk 'NR == 1 { print $2 }')
 mkdir "$stage/completions"
 for shell in bash zsh fish; do "$stage/sextant" completion $shell >"$stage/completions/sextant.$shell"; done
-cp -R LICENSE README.md CHANGELOG.md docs scripts/monitoring scripts/sextant.service scripts/packaging/* "$stage"
+cp -R LICENSE README.md CHANGELOG.md docs scripts/monitoring scripts/sextant*.service scripts/packaging/* "$stage"
 sed -n '/^\[Unit\]/,$p' scripts/sextant.service | sed 's|/usr/local/bin/|/usr/bin/|' >"$stage/packaged.service"
+for tool in archive standby; do sed 's|/usr/local/bin/|/usr/bin/|' scripts/sextant-$tool.service >"$stage/packaged-$tool.service"; done
 
 for platform in ${platforms:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
   os=${platform%/*} arch=${platform#*/}
   echo "== $platform"
   GOOS=$os GOARCH=$arch build
   tar -czf "$out/sextant_${version}_${os}_$arch.tar.gz" --owner=root:0 --group=root:0 -C "$stage" \
-    sextant LICENSE README.md CHANGELOG.md docs completions monitoring redis.conf sextant.service
+    sextant LICENSE README.md CHANGELOG.md docs completions monitoring redis.conf sextant{,-archive,-standby}.service
   [ "$os" = linux ] || continue
   for format in deb rpm; do
     (cd "$stage" && VERSION=$version ARCH=$arch nfpm package --packager $format --target "$out")

@@ -43,6 +43,11 @@ func TestSystemdUnit(t *testing.T) {
 		}
 		here := strings.ReplaceAll(string(text), installed, proc.Binary())
 		require.Empty(t, verify(here))
+		for _, tool := range []string{"archive", "standby"} {
+			unit, err := os.ReadFile("../../scripts/sextant-" + tool + ".service")
+			require.NoError(t, err)
+			require.Empty(t, verify(strings.ReplaceAll(string(unit), installed, proc.Binary())), tool)
+		}
 		require.Contains(t, verify(strings.Replace(here, "Type=", "Tipe=", 1)), "Unknown key", "it would tell")
 	})
 

@@ -151,6 +151,19 @@ func TestOnlyTheJobsGetTheBucketsSecrets(t *testing.T) {
 	}
 }
 
+func TestOnlyTheStandbysFollowerGetsThePrivateKey(t *testing.T) {
+	const values = "archive.url=s3://b/db,archive.standby=true,backup.bucket.existingSecret=s3-keys,backup.encryptTo={age1x},restore.identitySecret=age-key"
+	text, err := offlineHelm(t, "template", "db", chart, "--set", values, "--show-only", "templates/archive.yaml")
+	require.NoError(t, err)
+	archiver, follower, _ := strings.Cut(text, "name: db-sextant-standby")
+	assert.Contains(t, archiver, `"s3://b/db","--follow","--keep-for","7d","--encrypt-to","age1x"]`)
+	assert.NotContains(t, archiver, "age-key")
+	assert.Regexp(t, `(?s)"restore",.*"s3://b/db","--follow","--yes",.*"--identity".*"age-key"`, follower)
+	for _, part := range []string{`"s3-keys"`, "restartPolicy: Always", "TMPDIR, value: /tmp"} {
+		assert.Equal(t, 2, strings.Count(text, part), part)
+	}
+}
+
 func TestOnlyAConfigChangeRestartsPods(t *testing.T) {
 	annotations := func(values string) map[string]string {
 		return render(t, "--set", values)["StatefulSet/db-sextant"].Spec.Template.Metadata.Annotations
@@ -230,6 +243,8 @@ func TestChartRefusesMistakes(t *testing.T) {
 	for values, message := range map[string]string{
 		"replicaCount=6":                      "replicaCount",
 		"backup.bucket.url=s3://b/db":         "a bucket needs",
+		"archive.url=s3://b/db":               "a bucket needs",
+		"archive.standby=true":                "needs archive.url",
 		"restore.from=monday":                 "backup.existingClaim",
 		"auth.password=":                      "each rendering would generate",
 		"auth.enabled=false,auth.aclSecret=a": "needs auth.enabled",

@@ -10,6 +10,8 @@ license: BSD-3-Clause
 contents:
   - {src: sextant, dst: /usr/bin/sextant}
   - {src: packaged.service, dst: /usr/lib/systemd/system/sextant.service}
+  - {src: packaged-archive.service, dst: /usr/lib/systemd/system/sextant-archive.service}
+  - {src: packaged-standby.service, dst: /usr/lib/systemd/system/sextant-standby.service}
   # The server owns its configuration, because CONFIG REWRITE replaces the file.
   - {dst: /etc/sextant, type: dir, file_info: {owner: sextant, group: sextant, mode: 0750}}
   - {src: redis.conf, dst: /etc/sextant/redis.conf, type: config|noreplace, file_info: {owner: sextant, group: sextant, mode: 0640}}

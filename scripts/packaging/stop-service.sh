@@ -1,5 +1,5 @@
 #!/bin/sh
 # For a removal, as opposed to an upgrade, dpkg passes "remove" and rpm passes 0.
 case $1 in
-  remove | 0) if [ -d /run/systemd/system ]; then systemctl disable --now sextant.service || true; fi ;;
+  remove | 0) if [ -d /run/systemd/system ]; then systemctl disable --now sextant.service sextant-archive.service sextant-standby.service || true; fi ;;
 esac

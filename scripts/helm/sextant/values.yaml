@@ -104,6 +104,19 @@ backup:
   keep: 7
   extraArgs: [] # for sextant cluster backup, such as --from-replicas
 
+# A continuous backup. It uses the settings of backup.bucket other than url, and backup.encryptTo.
+archive:
+  url: "" # s3://bucket/prefix. It turns on the archiver.
+  keepFor: 7d
+  extraArgs: [] # for sextant cluster backup --follow
+  # Also run the follower, which makes this cluster a standby while another one writes the archive. It uses restore.identitySecret.
+  standby: false
+  standbyArgs: [] # for sextant cluster restore --follow
+  resources:
+    requests:
+      cpu: 250m
+      memory: 256Mi
+
 # A Job that loads a backup after the install. It uses the claim or the bucket settings of backup.
 restore:
   from: "" # an s3:// URL, or a directory on the claim

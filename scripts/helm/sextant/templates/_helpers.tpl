@@ -140,7 +140,8 @@ securityContext:
 
 {{/*
 A Pod spec that runs "sextant cluster". It takes root and args, and optionally claim (mounted at /backups), bucket (the values of
-backup.bucket), identity (a Secret, mounted at /identity), scratch (for a writable /tmp) and early (for a hook before an upgrade).
+backup.bucket), identity (a Secret, mounted at /identity), scratch (for a writable /tmp), early (for a hook before an upgrade),
+resources and restart (the restartPolicy).
 */}}
 {{- define "sextant.toolPod" -}}
 {{- $bucket := .bucket | default dict -}}
@@ -154,12 +155,12 @@ backup.bucket), identity (a Secret, mounted at /identity), scratch (for a writab
 {{- with $bucket.serviceAccountName | default $account }}
 serviceAccountName: {{ quote . }}
 {{- end }}
-restartPolicy: Never
+restartPolicy: {{ .restart | default "Never" }}
 containers:
   - name: {{ first .args }}
     {{- include "sextant.containerSettings" .root | nindent 4 }}
     args: {{ concat (list "cluster") $args (include "sextant.tlsFlags" .root | splitList " " | compact) | toStrings | toJson }}
-    resources: {{ toJson .root.Values.jobs.resources }}
+    resources: {{ .resources | default .root.Values.jobs.resources | toJson }}
     env:
       {{- include "sextant.passwordEnv" .root | nindent 6 }}
       {{- if .scratch }}
