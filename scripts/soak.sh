@@ -4,6 +4,7 @@
 #
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
 #   scripts/soak.sh system [seeds] [first seed] e.g. scripts/soak.sh system 200 1
+#   scripts/soak.sh archive [seeds] [first seed] [MB]  e.g. scripts/soak.sh archive 1 1 2048
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 1
@@ -79,6 +80,16 @@ system() {
   go test ./integration/system -count=1 -v -timeout 0 -run $tests -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -system.seeds="$1" -system.seed="$2"
 }
 
+# Restores random times of a continuous backup, for $1 seeds from seed $2, with $3 MB of data.
+archive() {
+  local rounds=5 restores=50
+  [ "$3" -lt 100 ] || rounds=1 restores=2
+  debian_tool strace strace && install_object_store || return
+  [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
+  go test ./integration/system -count=1 -v -timeout 0 -run '^TestArchive$' -parallel "${SOAK_PARALLEL:-$(nproc)}" -archive.seeds="$1" \
+    -system.seed="$2" -archive.mb="$3" -archive.rounds=$rounds -archive.restores=$restores -archive.outage=1m
+}
+
 # Compares the arm64 binary, under emulation, with the native one.
 arm64() (
   debian_tool qemu-user qemu-aarch64 && dir=$(mktemp -d) || exit
@@ -95,6 +106,10 @@ if [ "${1:-}" = arm64 ]; then
 fi
 if [ "${1:-}" = system ]; then
   system "${2:-200}" "${3:-$(date +%s)000}"
+  exit
+fi
+if [ "${1:-}" = archive ]; then
+  archive "${2:-10}" "${3:-$(date +%s)000}" "${4:-1}"
   exit
 fi
 if [ "${1:-}" = deploy ]; then
@@ -134,7 +149,7 @@ go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMi
   -sim.seed="$seed" -sim.seeds=500 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=20 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1
-go test ./integration/cluster -count=1 -timeout 0 -run TestImportOfRandomWrites -import.seed="$seed" -import.seeds=20 -import.rounds=20 || status=1
+go test ./integration/cluster -count=1 -timeout 0 -run 'Test(Import|Archive)OfRandomWrites' -import.seed="$seed" -import.seeds=20 -import.rounds=20 || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
@@ -143,6 +158,8 @@ go test ./integration/memory -count=1 -v -timeout 0 || status=1
 apps . 1 || status=1
 apps '^[^m]' 3 || status=1 # all but "manual"
 system 200 "$seed" || status=1
+archive 10 "$seed" 1 || status=1
+archive 1 "$seed" 2048 || status=1
 matrix "" "$seed" || status=1
 fuzz 10s . || status=1
 deploy . || status=1

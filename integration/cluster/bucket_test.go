@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/json"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -20,14 +18,12 @@ import (
 
 	"filippo.io/age"
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/signer"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/s3test"
 	"github.com/sextantdb/sextant/integration/proc"
 )
-
-const bucketName, bucketKey, bucketSecret, bucketRegion = "backups", "test-key", "test-secret", "us-east-1"
 
 // objectStore is a MinIO server on loopback. The tools reach it through a proxy that injects faults.
 type objectStore struct {
@@ -41,19 +37,11 @@ type objectStore struct {
 }
 
 func newObjectStore(t *testing.T) *objectStore {
-	if _, err := exec.LookPath("minio"); err != nil {
-		t.Skip("minio is not installed; scripts/test.sh installs it")
-	}
-	s := &objectStore{t: t, addr: fmt.Sprint("127.0.0.1:", proc.FreePort(t)), held: make(chan struct{}, 16)}
-	server := proc.Prepare(t, "minio", "server", "--quiet", "--address", s.addr, "--certs-dir", t.TempDir(), t.TempDir())
-	server.Env = []string{"MINIO_ROOT_USER=" + bucketKey, "MINIO_ROOT_PASSWORD=" + bucketSecret, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CI_CD=on"}
-	var err error
-	s.client, err = minio.New(s.addr, &minio.Options{Creds: credentials.NewStaticV4(bucketKey, bucketSecret, ""), Region: bucketRegion})
-	require.NoError(t, err)
-	server.Serve(proc.Patience, func() bool { return s.client.MakeBucket(t.Context(), bucketName, minio.MakeBucketOptions{}) == nil })
+	server := s3test.NewServer(t)
+	s := &objectStore{t: t, addr: server.Addr, client: server.Client, held: make(chan struct{}, 16)}
 	proxy := httptest.NewServer(s)
 	t.Cleanup(proxy.Close)
-	s.proxy = proxy.URL
+	s.proxy = proxy.Listener.Addr().String()
 	return s
 }
 
@@ -82,7 +70,7 @@ func (s *objectStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if query.Has("list-type") {
 		query.Set("max-keys", "2")
 		out.URL.RawQuery = query.Encode()
-		out = signer.SignV4(*out, bucketKey, bucketSecret, "", bucketRegion)
+		out = signer.SignV4(*out, s3test.Key, s3test.Secret, "", s3test.Region)
 	}
 	reply, err := http.DefaultTransport.RoundTrip(out)
 	if err != nil {
@@ -103,7 +91,7 @@ func (s *objectStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // start runs a tool with no environment but the proxy's address, the test's keys and env.
 func (s *objectStore) start(env []string, args ...string) *proc.Process {
-	argv := append([]string{"env", "-i", "AWS_ENDPOINT_URL=" + s.proxy, "AWS_ACCESS_KEY_ID=" + bucketKey, "AWS_SECRET_ACCESS_KEY=" + bucketSecret, "HOME=" + s.t.TempDir()}, env...)
+	argv := append(s3test.Env(s.t, s.proxy), env...)
 	tool := proc.Prepare(s.t, append(append(argv, proc.Binary(), "cluster"), args...)...)
 	tool.Start()
 	return tool
@@ -118,11 +106,11 @@ func (s *objectStore) run(code int, args ...string) string {
 
 // contents lists the objects and the unfinished uploads.
 func (s *objectStore) contents() (keys []string) {
-	for object := range s.client.ListObjectsIter(s.t.Context(), bucketName, minio.ListObjectsOptions{Recursive: true}) {
+	for object := range s.client.ListObjectsIter(s.t.Context(), s3test.Bucket, minio.ListObjectsOptions{Recursive: true}) {
 		require.NoError(s.t, object.Err)
 		keys = append(keys, object.Key)
 	}
-	for upload := range s.client.ListIncompleteUploads(s.t.Context(), bucketName, "", true) {
+	for upload := range s.client.ListIncompleteUploads(s.t.Context(), s3test.Bucket, "", true) {
 		require.NoError(s.t, upload.Err)
 		keys = append(keys, "unfinished "+upload.Key)
 	}
@@ -191,7 +179,7 @@ func TestBackupsInABucket(t *testing.T) {
 		require.Equal(t, 1, tool.Code(proc.Patience))
 		require.Contains(t, tool.Out.String(), message)
 	}
-	require.NoError(t, s.client.RemoveObject(t.Context(), bucketName, dir+"/shard-002.rdb.zst.age", minio.RemoveObjectOptions{}))
+	require.NoError(t, s.client.RemoveObject(t.Context(), s3test.Bucket, dir+"/shard-002.rdb.zst.age", minio.RemoveObjectOptions{}))
 	require.Contains(t, s.run(1, "restore", entry, info.Path, "--identity", identity, "--flush", "--yes"), "shard-002")
 	require.Equal(t, sample, g.readSample())
 }

@@ -110,7 +110,12 @@ func (h *Header) encode() ([]byte, error) {
 	}
 	sum := sha256.Sum256(text)
 	h.Hash = hex.EncodeToString(sum[:])
-	return append(append(binary.BigEndian.AppendUint32([]byte(logMagic), uint32(len(text))), sum[:]...), text...), err
+	return frameHeader(text), err
+}
+
+func frameHeader(text []byte) []byte {
+	sum := sha256.Sum256(text)
+	return append(append(binary.BigEndian.AppendUint32([]byte(logMagic), uint32(len(text))), sum[:]...), text...)
 }
 
 func readHeader(from io.Reader) (h Header, _ error) {
