@@ -18,5 +18,14 @@ func (s *Store) SetHeld(sl slot.Slot, held bool) {
 	}
 }
 
-// Held reports whether SetHeld has marked sl.
-func (s *Store) Held(sl slot.Slot) bool { return s.held[sl/64].Load()&(1<<(sl%64)) != 0 }
+// SetFrozen replaces a second set of held slots, which has another owner. To add a slot, the caller must hold its stripe.
+func (s *Store) SetFrozen(slots slot.Set) {
+	for i, word := range slots {
+		s.frozen[i].Store(word)
+	}
+}
+
+// Held reports whether SetHeld or SetFrozen has marked sl.
+func (s *Store) Held(sl slot.Slot) bool {
+	return (s.held[sl/64].Load()|s.frozen[sl/64].Load())&(1<<(sl%64)) != 0
+}

@@ -89,6 +89,7 @@ type Store struct {
 
 	hiddenSlots atomic.Pointer[slot.Set] // see Hide; nil if none
 	held        heldSlots                // see SetHeld
+	frozen      heldSlots                // see SetFrozen
 	keysAtHide  atomic.Int64             // keys of database 0 when hiding began
 	generation  atomic.Uint64            // see Generation
 	keyLists    keyLists

@@ -91,6 +91,8 @@ type Options struct {
 	Tombstones func(*store.Txn, slot.Slot) [][]byte
 	// Conflict, if not nil, returns why clients may not reassign or open these slots now, or "". Command handlers call it.
 	Conflict func(*slot.Set) resp.Error
+	// RefuseOpen, if not nil, returns why clients may not begin a key-by-key migration, or "". Command handlers call it.
+	RefuseOpen func() resp.Error
 	// Info, if not nil, returns further fields for CLUSTER INFO. Command handlers call it.
 	Info func() []topology.Field
 	// Removed, if not nil, reports whether this node has left a cluster whose clients may still ask it for the topology.

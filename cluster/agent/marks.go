@@ -94,6 +94,12 @@ func setSlotTimeout(c *command.Ctx) (words int, ms int64, ok bool) {
 
 // conflict applies Options.Conflict to the slots that cmd names.
 func (a *Agent) conflict(cmd *core.Admin) resp.Error {
+	// A migration that has begun may finish.
+	if setsMark(cmd.Kind) && cmd.Kind != core.AdminSetSlotStable && a.opt.RefuseOpen != nil && !a.View().Opened.Has(cmd.Slot) {
+		if refusal := a.opt.RefuseOpen(); refusal != "" {
+			return refusal
+		}
+	}
 	var slots slot.Set
 	for _, s := range cmd.Slots {
 		slots.Add(s)

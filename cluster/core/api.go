@@ -231,6 +231,8 @@ type Local struct {
 	// SharedPending is the first voter version that the shared state has yet to follow, or 0 if it depends on no voters.
 	// Departures wait while that version or a later one is in force.
 	SharedPending uint64
+	// Unarchived keeps the node in a shard that has lost its last slot, because an archive still needs that shard's journal.
+	Unarchived bool
 	// FullSync is true while a replica receives a full copy.
 	FullSync bool
 	// Shard is RoleChange.Shard of the last role that the data side has taken; zero if unknown.

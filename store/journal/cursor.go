@@ -25,6 +25,7 @@ type Cursor struct {
 	ended   bool // the stream left its history, or it is closed
 	closed  bool
 	absent  bool  // it is the position of a detached Hold
+	polling bool  // that hold is from HoldUntilAck
 	lost    error // see Err
 }
 

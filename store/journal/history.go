@@ -3,6 +3,7 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -80,10 +81,21 @@ func (s *Stream) ReplaceHistory(h History, relaying bool) {
 func (s *Stream) ForkHistory(id string, relaying bool) {
 	s.lock()
 	defer s.unlock()
+	s.forks = append(s.forks[max(len(s.forks)+1-maxForks, 0):], s.history)
 	s.setHistory(History{ID: id, ID2: s.history.ID, Second: s.offset + 1})
 	s.reselect()
 	s.setRelaying(relaying)
 	s.updateActive()
+}
+
+const maxForks = 64
+
+// Continues reports whether history id up to pos is a prefix of the current one, even after several promotions.
+func (s *Stream) Continues(id string, pos int64) (current string, ok bool) {
+	s.lock()
+	defer s.unlock()
+	forked := func(h History) bool { return h.ID2 == id && pos < h.Second }
+	return s.history.ID, pos <= s.offset && (id == s.history.ID || forked(s.history) || slices.ContainsFunc(s.forks, forked))
 }
 
 // ErrNotInBacklog means that the history matches but the requested position is not retained.

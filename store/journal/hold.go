@@ -40,7 +40,13 @@ func (c *Cursor) Hold() *Hold {
 }
 
 // HoldBacklog returns a detached hold at the start of the backlog, or nil if there is no backlog.
-func (s *Stream) HoldBacklog() *Hold {
+func (s *Stream) HoldBacklog() *Hold { return s.holdBacklog(false) }
+
+// HoldUntilAck is HoldBacklog for a reader without a lasting cursor. The hold follows Ack, and uses the tail as late as a
+// connected replica does.
+func (s *Stream) HoldUntilAck() *Hold { return s.holdBacklog(true) }
+
+func (s *Stream) holdBacklog(polling bool) *Hold {
 	s.lock()
 	defer s.unlock()
 	if !s.backlog {
@@ -49,7 +55,7 @@ func (s *Stream) HoldBacklog() *Hold {
 	if s.head == nil {
 		s.grow()
 	}
-	h := s.addHold(&Hold{at: Cursor{s: s, b: s.head, pos: s.start()}})
+	h := s.addHold(&Hold{at: Cursor{s: s, b: s.head, pos: s.start(), polling: polling}})
 	h.detach()
 	return h
 }
@@ -78,6 +84,15 @@ func (h *Hold) Release() {
 
 // Err returns the cause if the journal has ended the hold.
 func (h *Hold) Err() error { return h.at.Err() }
+
+// Evicted reports whether the hold has ended because the tail was full, slow or damaged.
+func (h *Hold) Evicted() bool {
+	err := h.Err()
+	return err != nil && err != errHistoryChanged
+}
+
+// Bytes returns the length of the stream that the hold keeps.
+func (h *Hold) Bytes() int64 { return max(h.at.s.Offset()-h.at.Pos(), 0) }
 
 // EvictHold ends the reader that is furthest behind if it is a detached hold, and reports whether it was.
 func (s *Stream) EvictHold(cause error) bool {
@@ -108,16 +123,24 @@ func (s *Stream) addHold(h *Hold) *Hold {
 func (h *Hold) detach() {
 	h.trails, h.at.absent = nil, true
 	h.limit = max(h.at.counted(), 0) + maxHoldQueue
+	if h.at.polling {
+		h.limit += connectedSlack
+	}
 }
 
 // advanceHolds moves the trailing holds forward, and ends the detached ones that keep too much memory.
 func (s *Stream) advanceHolds() {
 	for _, h := range s.disk.holds {
-		if c, at := h.trails, &h.at; c != nil {
+		at := &h.at
+		if c := h.trails; c != nil {
 			at.pos = max(at.pos, min(h.acked.Load(), c.pos), c.pos-maxUnacked-s.disk.burstAfter(at.pos))
-			for at.b.next != nil && at.b.next.start <= at.pos {
-				at.nextBlock()
-			}
+		} else if at.polling {
+			at.pos = max(at.pos, min(h.acked.Load(), s.offset))
+		} else {
+			continue
+		}
+		for at.b.next != nil && at.b.next.start <= at.pos {
+			at.nextBlock()
 		}
 	}
 	s.endHolds(errSlowTail, func(h *Hold) bool { return h.at.absent && h.at.counted() > h.limit })

@@ -48,6 +48,7 @@ type Stream struct {
 
 	mu       sync.Mutex // guards the fields below; take it with lock, except for the fields of a Cursor
 	history  History
+	forks    []History // the last maxForks values of history that ForkHistory has replaced
 	marking  marking
 	offset   int64
 	db       int   // database selected for replicas; -1 forces a SELECT

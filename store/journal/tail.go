@@ -158,7 +158,7 @@ func (c *Cursor) surplus() int64 {
 	switch {
 	case !c.offloads():
 		return 0
-	case c.absent:
+	case c.absent && !c.polling:
 		return c.buffered() - c.s.size - absentSlack
 	}
 	return c.buffered() - c.s.size - connectedSlack
@@ -218,6 +218,7 @@ func (s *Stream) forgetTail() {
 	s.endHolds(errHistoryChanged, func(*Hold) bool { return true })
 	s.disk.clear()
 	s.disk.burstEnd, s.disk.burstBytes = 0, 0
+	s.forks = nil
 }
 
 // noteBurst records a large write that is about to be appended.

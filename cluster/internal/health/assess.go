@@ -41,6 +41,7 @@ type Verdict struct {
 	Findings  []Finding // the most severe first
 	Members   map[string]MemberVerdict
 	Tolerance tolerance.Report
+	Archive   *Archive // nil if there is none
 }
 
 // MemberVerdict describes one member.
@@ -65,7 +66,7 @@ const (
 
 // Assess judges a cluster.
 func Assess(c Cluster) Verdict {
-	v := Verdict{Members: map[string]MemberVerdict{}, Tolerance: tolerance.Assess(c.Tolerance())}
+	v := Verdict{Members: map[string]MemberVerdict{}, Tolerance: tolerance.Assess(c.Tolerance()), Archive: archiveOf(c.Members)}
 	findings := Membership(c.Members)
 	shards := c.shardNumbers()
 	for i := range c.Members {
@@ -82,7 +83,7 @@ func Assess(c Cluster) Verdict {
 			findings = append(findings, f)
 		}
 	}
-	findings = slices.Concat(c.Observed, findings, drift(c.Members))
+	findings = slices.Concat(c.Observed, findings, drift(c.Members), v.Archive.findings())
 	if outage := v.Tolerance.Outage; outage != "" {
 		findings = append(findings, SlotsUnavailable.Findingf("", "slots are unavailable: %s", outage))
 	}

@@ -85,6 +85,8 @@ var (
 	NoReplica           = Kind{"no-replica", Warning}
 	PersistenceFailing  = Kind{"persistence-failing", Warning}
 	SettingsDiffer      = Kind{"settings-differ", Warning}
+	ArchiveLag          = Kind{"archive-lag", Warning}
+	ClockSkew           = Kind{"clock-skew", Warning}
 	UsersDiffer         = Kind{"users-differ", Warning}
 )
 
@@ -107,6 +109,7 @@ var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
+	ArchiveLag, ClockSkew,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

@@ -23,7 +23,7 @@ const (
 )
 
 // Sections are the arguments of an INFO command that returns all the fields that ParseReport reads.
-var Sections = []string{"memory", "persistence", "replication", "health", "tls"}
+var Sections = []string{"memory", "persistence", "replication", "health", "tls", "archive"}
 
 // ComparedSettings are the directives that change the cluster's behavior after a failover or a slot migration if they differ.
 // None may be a secret, because the metrics show their values.
@@ -61,6 +61,7 @@ type Report struct {
 	UsersDigest string
 	Users       map[string]string
 
+	Archive   Archive
 	Published []Finding
 }
 
@@ -94,6 +95,7 @@ func ParseReport(f map[string]string) *Report {
 		UsedMemory: number("used_memory") - number("mem_not_counted_for_evict"), MaxMemory: number("maxmemory"),
 		MemoryLimit: cmp.Or(number(FieldMemoryLimit), number("total_system_memory")),
 		Settings:    map[string]string{}, UsersDigest: f[FieldUsers], Wait: f["cluster_election_wait"],
+		Archive: Archive{f[FieldArchiveID], number(FieldArchiveLag), number(FieldClockSkew), f[FieldArchiveWaiting]},
 	}
 	if _, reported := f[FieldLinkError]; reported && r.LinkError == "" && r.NeverUp { // the primary may be waiting out repl-diskless-sync-delay
 		r.Syncing = true

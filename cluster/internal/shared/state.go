@@ -26,7 +26,8 @@ const (
 	User    Kind = "user"
 	Library Kind = "library"
 	Setting Kind = "setting"
-	Shape   Kind = "shape" // see cluster/internal/shape
+	Shape   Kind = "shape"   // see cluster/internal/shape
+	Archive Kind = "archive" // see cluster/internal/feed/service
 )
 
 // Text is a string of arbitrary bytes, which JSON carries in base64.
@@ -94,9 +95,9 @@ func (s State) Of(kind Kind) []Entry {
 	return s.Entries[first:end]
 }
 
-// affectsClients reports whether the state has been used for more than the cluster's shape.
+// affectsClients reports whether the state has been used for more than the cluster's shape and archive.
 func (s State) affectsClients() bool {
-	return s.Version > 0 && (len(s.Entries) != 1 || s.Entries[0].Kind != Shape)
+	return s.Version > 0 && (len(s.Entries) == 0 || len(s.Entries) > len(s.Of(Shape))+len(s.Of(Archive)))
 }
 
 // Bytes is the size of the names and values.

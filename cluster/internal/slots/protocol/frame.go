@@ -17,8 +17,8 @@ const (
 	FrameLibrary  FrameKind = 'L' // payload: the code of a function library
 	FrameCommands FrameKind = 'C' // number: the database; payload: RESP commands
 	FrameSync     FrameKind = 'S' // acknowledged when the target's replicas have all earlier frames; number: see SyncLegacy
-	FrameReady    FrameKind = 'R' // like FrameSync; number: the map version of the handoff
-	FrameAck      FrameKind = '+' // number: see AckLegacy
+	FrameReady    FrameKind = 'R' // like FrameSync; number: the map version of the handoff; payload: Input.Mark
+	FrameAck      FrameKind = '+' // number: see AckLegacy; payload, after FrameReady: Input.Mark
 	FrameError    FrameKind = '-' // payload: the reason; ends the job
 )
 

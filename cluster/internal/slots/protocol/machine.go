@@ -25,6 +25,8 @@ const (
 	CommitFrozen
 	// Fence has the voters decide a new map version. It ignores cancellation and demotion, because neither decides a handoff.
 	Fence
+	// RecordHandoff journals the other end's Input.Mark, which is the payload of Action.Frame.
+	RecordHandoff
 	// Backoff delays the next Fence. It fails only at shutdown.
 	Backoff
 )
@@ -104,6 +106,9 @@ type Input struct {
 	View *topology.View
 	// Frame is the last frame that was received.
 	Frame Frame
+	// Mark is nil unless the cluster has an archive. At the source it is the end of the journal, and at the target the result
+	// of the last RecordHandoff.
+	Mark []byte
 
 	// At the source.
 	Now       time.Time

@@ -113,7 +113,19 @@ func (s *source) prepare(in Input) Action {
 		return finish(refusal)
 	}
 	s.version = v.SlotVer
-	return s.run(s.propose, Action{Op: SendLibraries}, Action{Op: Flush}, call(FrameReady, s.version), Action{Op: CommitFrozen})
+	ready := call(FrameReady, s.version)
+	if ready.Frame.Payload = in.Mark; in.Mark != nil { // the target's journal may refer only to a committed position
+		return s.run(s.recordTarget, Action{Op: SendLibraries}, Action{Op: Flush}, Action{Op: CommitFrozen}, ready)
+	}
+	return s.run(s.propose, Action{Op: SendLibraries}, Action{Op: Flush}, ready, Action{Op: CommitFrozen})
+}
+
+// recordTarget tells the readers of the archive feed about a target that has had no slots.
+func (s *source) recordTarget(in Input) Action {
+	if len(in.Frame.Payload) == 0 {
+		return s.propose(in)
+	}
+	return s.run(s.propose, Action{Op: RecordHandoff, Frame: in.Frame}, Action{Op: CommitFrozen})
 }
 
 func (s *source) propose(Input) Action {

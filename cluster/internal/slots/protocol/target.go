@@ -64,6 +64,9 @@ func (t *target) acknowledge(in Input) Action {
 	if in.Stored {
 		ack.Number = AckStored
 	}
+	if in.Frame.Kind == FrameReady && len(in.Frame.Payload) > 0 {
+		ack.Payload = in.Mark
+	}
 	return t.run(t.receive, Action{Op: Reply, Frame: ack})
 }
 
@@ -136,6 +139,9 @@ func (t *target) confirm(in Input) Action {
 // promise binds the target to keep the copy until a map version after that of FrameReady is decided.
 func (t *target) promise(in Input) Action {
 	t.ready = max(t.ready, in.Frame.Number)
+	if len(in.Frame.Payload) > 0 {
+		return t.run(t.acknowledge, Action{Op: RecordHandoff, Frame: in.Frame}, Action{Op: CommitFrozen})
+	}
 	return t.run(t.acknowledge, Action{Op: CommitFrozen})
 }
 

@@ -130,6 +130,8 @@ type Deps struct {
 	Units  Units
 	Groups Groups
 	Listen func(Event)
+	// Archive is required for jobs.
+	Archive Archive
 	// Froze receives each change of the frozen slots, under the engine's lock.
 	Froze func(slot.Set)
 	// SoleDatabase, if not nil, reports whether the node must keep to database 0.

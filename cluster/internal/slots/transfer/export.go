@@ -52,6 +52,9 @@ func (e *Engine) export(j *job, l *link) (err error) {
 		if x.link != nil {
 			e.hangUp(x.link, err)
 		}
+		if err == nil { // the caller may remove the node next
+			e.Archive.AwaitDrained(j.ctx)
+		}
 	}()
 	select {
 	case e.turn <- struct{}{}:
@@ -61,7 +64,7 @@ func (e *Engine) export(j *job, l *link) (err error) {
 	}
 	machine := protocol.NewSource(protocol.Job{Slots: &j.slots, Peer: j.peer, Files: e.Files})
 	for {
-		a := machine.Next(protocol.Input{Err: err, View: e.cluster.View(), Frame: x.lastAck, Now: time.Now(), Forwarded: x.forwarded})
+		a := machine.Next(protocol.Input{Err: err, View: e.cluster.View(), Frame: x.lastAck, Now: time.Now(), Forwarded: x.forwarded, Mark: e.Archive.Mark()})
 		if a.Op == protocol.Finish {
 			return a.Err
 		}
@@ -101,6 +104,9 @@ func (x *exporter) perform(a protocol.Action) error {
 		return x.freeze()
 	case protocol.SendLibraries:
 		return x.sendLibraries()
+	case protocol.RecordHandoff:
+		_, err := x.recordHandoff(j.ctx, j, x.generation, a.Frame.Payload)
+		return err
 	case protocol.Propose:
 		return x.ask(core.Admin{Kind: core.AdminHandOff, Slots: slices.Collect(j.slots.All), Shard: a.Shard, MapVersion: a.Version})
 	}

@@ -38,6 +38,7 @@ type importer struct {
 	generation uint64         // of the store when the import began
 	noEvict    bool           // the job fails rather than evict before the handoff
 	reserve    int64          // the evictable bytes that the import must leave to the node
+	mark       []byte         // see protocol.Input
 	next       call
 	storing    *task // the last request to store the copy
 }
@@ -87,7 +88,7 @@ func (e *Engine) receive(j *job, l *link) error {
 }
 
 func (m *importer) input(err error) protocol.Input {
-	in := protocol.Input{Err: err, View: m.cluster.View(), Frame: m.frame, Flushed: m.Store.Generation() != m.generation}
+	in := protocol.Input{Err: err, View: m.cluster.View(), Frame: m.frame, Mark: m.mark, Flushed: m.Store.Generation() != m.generation}
 	if m.storing != nil {
 		in.Stored, in.StoreErr = m.storing.within(0)
 	}
@@ -113,6 +114,8 @@ func (m *importer) perform(a protocol.Action) (err error) {
 		err = m.markIncoming(ctx)
 	case protocol.Apply:
 		err = m.applyFrame(ctx, a.Frame)
+	case protocol.RecordHandoff:
+		m.mark, err = m.recordHandoff(ctx, m.job, m.generation, a.Frame.Payload)
 	case protocol.StartStore:
 		m.startStore(a.Local, a.Replicas)
 	case protocol.DelayLegacySource:

@@ -1,0 +1,198 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/feed/cut"
+	"github.com/sextantdb/sextant/cluster/internal/follow"
+	"github.com/sextantdb/sextant/resp"
+)
+
+// goneAfter is how long a shard or the registration must be missing before that is a gap. One node's view can lag.
+const goneAfter = 10 * time.Second
+
+// chunk is a reply to CLUSTER ARCHIVE READ. It may end within a command.
+type chunk struct {
+	history   string
+	committed int64 // the end of the journal when the primary was at tick now
+	now       Tick
+	data      []byte
+	err       error // ends the stream
+}
+
+func readChunk(ctx context.Context, call callFunc, archive, shard string, at cut.Cursor, bytes int64) (chunk, error) {
+	v, err := call(ctx, "CLUSTER", "ARCHIVE", "READ", archive, at.History, decimal(at.Offset), decimal(bytes), shard)
+	if reply, ok := errors.AsType[resp.Error](err); ok && reply.Code() == cut.GapCode {
+		return chunk{}, &GapError{Shard: shard, Reason: strings.TrimPrefix(string(reply), cut.GapCode+" ")}
+	} else if err != nil {
+		return chunk{}, err
+	} else if len(v.Elems) != 4 {
+		return chunk{}, errors.New("malformed reply to CLUSTER ARCHIVE READ")
+	}
+	return chunk{history: v.Elems[0].Text(), committed: v.Elems[1].Int, now: Tick(v.Elems[2].Int), data: v.Elems[3].Str}, nil
+}
+
+// stream is a window on one shard's journal. Its goroutine prefetches one chunk.
+type stream struct {
+	// Immutable.
+	source *source
+	shard  string
+	chunks chan chunk
+	stop   context.CancelFunc
+
+	failure atomic.Pointer[string] // of the last request
+
+	// Owned by the caller of Next.
+	start, next cut.Cursor // of buf, and after the unit there
+	buf         []byte
+	last        chunk // without its data
+	parser      parser
+	parsedAt    int64 // the offset of parser.unit, or -1
+}
+
+func (s *source) openStream(shard string, at cut.Cursor) *stream {
+	ctx, stop := context.WithCancel(s.life)
+	st := &stream{source: s, shard: shard, chunks: make(chan chunk), stop: stop, start: at, parsedAt: -1}
+	st.parser.init(s.keys)
+	s.workers.Go(func() { st.fetch(ctx, at) })
+	return st
+}
+
+// close accepts a nil stream.
+func (s *stream) close() {
+	if s != nil {
+		s.stop()
+	}
+}
+
+func (s *stream) fetch(ctx context.Context, at cut.Cursor) {
+	l := link{cluster: s.source.cluster}
+	defer l.close()
+	for {
+		c, err := s.request(ctx, &l, at)
+		c.err = err
+		select {
+		case s.chunks <- c:
+		case <-ctx.Done():
+			return
+		}
+		if err != nil {
+			return
+		}
+		at.History, at.Offset = c.history, at.Offset+int64(len(c.data))
+	}
+}
+
+// request repeats a read on the shard's current primary until it succeeds or cannot succeed.
+func (s *stream) request(ctx context.Context, l *link, at cut.Cursor) (c chunk, err error) {
+	for seen := time.Now(); ctx.Err() == nil; _ = sleep(ctx, retryInterval) {
+		found := s.source.lookup.Load()
+		addr, exists := found.primaries[s.shard]
+		switch {
+		case errors.Is(found.err, errUnregistered):
+			err, exists = errUnregistered, false
+		case !exists:
+			err, exists = errors.New("the shard has left the cluster"), found.err != nil
+		case addr == "":
+			err = errors.New("the shard has no primary")
+		default:
+			attempt, cancel := s.whilePrimary(ctx, addr)
+			c, err = readChunk(attempt, l.to(addr, readTimeout), s.source.archive, s.shard, at, s.source.chunkBytes.Load())
+			cancel()
+		}
+		if _, gap := errors.AsType[*GapError](err); err == nil || gap || follow.Refused(err) {
+			s.failure.Store(nil)
+			return c, err
+		}
+		if s.failure.Store(new(err.Error())); exists {
+			seen = time.Now()
+		} else if time.Since(seen) > goneAfter {
+			return c, &GapError{Shard: s.shard, Reason: err.Error()}
+		}
+	}
+	return c, ctx.Err()
+}
+
+// whilePrimary returns a context that ends soon after another node has replaced addr.
+func (s *stream) whilePrimary(ctx context.Context, addr string) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	s.source.workers.Go(func() {
+		for sleep(ctx, lookupInterval) == nil {
+			if s.source.lookup.Load().primaries[s.shard] != addr {
+				cancel()
+			}
+		}
+	})
+	return ctx, cancel
+}
+
+// continues is false if the shard has retired and joined again at another point.
+func (s *stream) continues(at cut.Cursor) bool { return at == s.start || at == s.next }
+
+func (s *stream) discard(to cut.Cursor) { s.buf, s.start = s.buf[to.Offset-s.start.Offset:], to }
+
+// unit waits for the unit at a cursor, or until the journal is known to end there for all of tick.
+func (s *stream) unit(ctx context.Context, at cut.Cursor, tick Tick) (*cut.Unit, error) {
+	u := &s.parser.unit
+	if s.parsedAt != at.Offset {
+		s.parsedAt = -1
+		if err := s.parse(ctx, at, tick); err != nil {
+			return nil, err
+		}
+		if u.End.History, u.Now = s.last.history, s.last.now; !u.Idle {
+			s.parsedAt = at.Offset
+		}
+	}
+	if at == s.start {
+		s.next = u.End
+	}
+	return u, nil
+}
+
+func (s *stream) parse(ctx context.Context, at cut.Cursor, tick Tick) error {
+	for s.parser.begin(at); ; {
+		rest := s.buf[at.Offset-s.start.Offset:]
+		switch done, err := s.parser.scan(rest); {
+		case err != nil:
+			return &GapError{Shard: s.shard, Reason: err.Error()}
+		case done:
+			return nil
+		case len(rest) == 0 && at.Offset == s.last.committed && s.last.now > tick:
+			s.parser.unit.Idle = true
+			return nil
+		}
+		s.noteWait(tick)
+		select {
+		case s.last = <-s.chunks:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if s.last.err != nil {
+			return s.last.err
+		}
+		if len(s.buf) == 0 {
+			s.buf = s.last.data
+		} else {
+			// Reserving a large value at once avoids the copies of a growing buffer.
+			missing := s.parser.awaited() - len(rest)
+			s.buf = append(slices.Grow(s.buf, max(missing, 0)+len(s.last.data)), s.last.data...)
+		}
+		s.last.data = nil
+	}
+}
+
+func (s *stream) noteWait(tick Tick) {
+	reason := "it is slow to answer, or its clock is behind"
+	if tick == math.MaxInt64 {
+		reason = "it has not applied a decided transaction"
+	}
+	if w := s.source.waiting.Load(); w == nil || w.stream != s || w.reason != reason {
+		s.source.waiting.Store(&wait{s, time.Now(), reason})
+	}
+}
