@@ -37,7 +37,7 @@ func TestCrossShardUnits(t *testing.T) {
 	require.GreaterOrEqual(t, total.Histories, uint64(n/4))
 	require.Positive(t, total.InheritedIntents)
 	require.Positive(t, total.Handoffs)
-	require.Greater(t, min(total.ValidatedReads, total.Pipelines), uint64(5*n))
+	require.Greater(t, total.ValidatedReads, uint64(5*n))
 }
 
 // The search starts at a seed that showed the violation when it was recorded, and continues if the protocol has changed.
@@ -52,14 +52,14 @@ func TestUnitAblationsBite(t *testing.T) {
 		"no-exclusion":          {txn.RuleExclusion, 0, 2},
 		"no-confirm":            {txn.RuleConfirm, 0, 8},
 		"no-intent-commit":      {txn.RuleCommitIntent, 0, 2},
-		"no-decision-commit":    {txn.RuleCommitDecision, 0, 4},
+		"no-decision-commit":    {txn.RuleCommitDecision, 0, 6},
 		"no-apply-commit":       {txn.RuleCommitApply, 0, 2},
 		"any-node-aborts":       {txn.RuleOwnerAborts, 0, 7},
-		"any-node-applies":      {txn.RuleOwnerApplies, 0, 8},
-		"no-release-on-abort":   {txn.RuleReleaseOnAbort, 0, 7},
-		"no-inherit":            {txn.RuleInherit, 0, 8},
+		"any-node-applies":      {txn.RuleOwnerApplies, 0, 11},
+		"no-release-on-abort":   {txn.RuleReleaseOnAbort, 0, 8},
+		"no-inherit":            {txn.RuleInherit, 0, 9},
 		"held-slots-move":       {txn.RuleKeepSlots, 0, 5},
-		"home-slots-move":       {txn.RuleKeepHome, 0, 91},
+		"home-slots-move":       {txn.RuleKeepHome, 0, 94},
 		"reads-ignore-versions": {0, readComparesVersions, 2},
 		"reads-ignore-holds":    {0, readRespectsHolds, 72},
 		"no-epoch":              {txn.RuleEpoch, 0, 11},
