@@ -171,7 +171,8 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 	for {
 		ended := reading.Err() != nil
 		b, more := queue.take()
-		if b.end.Tick > stored.Tick && (b.body != nil || ended || time.Since(confirmed) >= idleInterval || a.bases.awaits(head.Tick)) {
+		awaited := a.bases.awaits(head.Tick) || b.end.Supersedes(stored)
+		if b.end.Tick > stored.Tick && (b.body != nil || ended || awaited || time.Since(confirmed) >= idleInterval) {
 			began := time.Now()
 			if head, err = a.store(ctx, head, b, confirmed); err != nil {
 				return err

@@ -23,7 +23,7 @@ const (
 func collectTicks(ctx context.Context, reader *feed.Reader, states *statePoller, queue *tickQueue) error {
 	for {
 		end, err := reader.Next(ctx, func(e *feed.Effect) error {
-			if e.Kind == feed.Library || e.Kind == feed.KeyGroups {
+			if e.Kind == feed.Library {
 				states.stale.Store(true)
 				return nil
 			}
@@ -44,6 +44,9 @@ func collectTicks(ctx context.Context, reader *feed.Reader, states *statePoller,
 }
 
 func recordOf(e *feed.Effect) archive.Record {
+	if e.Kind == feed.KeyGroups {
+		return archive.Record{Tick: archive.Tick(e.Tick), KeyGroups: &archive.KeyGroups{Groups: e.Groups}}
+	}
 	r := archive.Record{Tick: archive.Tick(e.Tick), DB: e.DB, Argv: make([]string, len(e.Argv))}
 	for i, word := range e.Argv {
 		r.Argv[i] = string(word)

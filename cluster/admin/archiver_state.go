@@ -22,7 +22,7 @@ const (
 	maxPendingStates = 4
 )
 
-// statePoller watches the users, settings, libraries and key groups of a cluster. It polls, because the shared state is not journaled.
+// statePoller watches the users, settings and libraries of a cluster. It polls, because the shared state is not journaled.
 type statePoller struct {
 	source    *archiveSource
 	events    *eventLog
@@ -116,8 +116,5 @@ func (p *statePoller) read(ctx context.Context, c *cluster) (state *archive.Stat
 	for _, name := range slices.Sorted(maps.Keys(libraries)) {
 		state.Libraries = append(state.Libraries, []byte(libraries[name]))
 	}
-	if state.KeyGroups, err = c.keyGroups(ctx); err == nil && state.KeyGroups == nil {
-		err = rs[0].do(ctx, "KEYGROUP", "LIST") // keyGroups hides a refusal
-	}
-	return state, err
+	return state, nil
 }

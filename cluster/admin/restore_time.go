@@ -130,7 +130,7 @@ func (s *session) replayLog(ctx context.Context, c *cluster, point *archive.Poin
 		case r.Argv != nil:
 			return replayer.Apply(ctx, r.DB, r.Argv)
 		}
-		return nil // openPoint has the last state
+		return nil // openPoint has the last state and key groups
 	})
 	if err == nil {
 		err = target.drainAll(ctx)

@@ -148,6 +148,7 @@ func TestArchiveUndoesAFlush(t *testing.T) {
 	require.Equal(t, before, contentsOf(t, to.Nodes...))
 	require.Equal(t, "1", to.Nodes[3].Do("FCALL", "one", 0))
 	require.Contains(t, to.Nodes[0].Do("ACL", "USERS"), "app")
+	require.Contains(t, to.Nodes[0].Do("KEYGROUP", "LIST"), "grouped:")
 
 	require.Contains(t, to.ToolFails(restore("2001-01-01T00:00:00Z")...), "the next restorable time is")
 	require.Contains(t, to.ToolFails(restore("2101-01-01T00:00:00Z")...), "the log ends at")

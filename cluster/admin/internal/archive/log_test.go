@@ -235,6 +235,7 @@ func sampleRecords(value string) []Record {
 	return []Record{
 		{Tick: 101, DB: 3, Argv: []string{"SET", "", value}},
 		{Tick: 101, State: &State{Libraries: [][]byte{{0xff}}}},
+		{Tick: 101, KeyGroups: &KeyGroups{}},
 		{Tick: 102, Flush: &Flush{DB: AllDatabases, Slots: Ranges{{0, 9}}}},
 		{Tick: 104, Flush: &Flush{DB: AllDatabases, Slots: Ranges{{10, 19}}}},
 	}

@@ -22,7 +22,8 @@ type Point struct {
 	Warnings []string // about newer bases that cannot be used
 
 	log       Log
-	state     *State // the last one
+	state     *State     // the last one
+	groups    *KeyGroups // the last ones
 	databases map[int]bool
 	largest   int64
 }
@@ -91,7 +92,7 @@ func (p *Point) check(ctx context.Context, progress func(done, total Tick)) (err
 	p.To, err = p.read(ctx, func(r *Record) error {
 		progress(r.Tick-p.Base.Tick, p.Tick-p.Base.Tick)
 		p.Records++
-		p.state, p.databases[r.DB] = cmp.Or(r.State, p.state), true
+		p.state, p.groups, p.databases[r.DB] = cmp.Or(r.State, p.state), cmp.Or(r.KeyGroups, p.groups), true
 		for _, word := range r.Argv {
 			p.largest = max(p.largest, int64(len(word)))
 		}
@@ -146,7 +147,10 @@ func (p *Point) Update(c *Contents) {
 		c.Databases[db] = true
 	}
 	if p.state != nil {
-		c.Shared, c.KeyGroups, c.Libraries = p.state.Shared, p.state.KeyGroups, p.state.LibrariesByName()
+		c.Shared, c.Libraries = p.state.Shared, p.state.LibrariesByName()
+	}
+	if p.groups != nil {
+		c.KeyGroups = p.groups.Groups
 	}
 }
 

@@ -17,13 +17,19 @@ import (
 // AllDatabases is the database of a FLUSHALL.
 const AllDatabases = -1
 
-// Record is one change in the log. Exactly one of Argv, Flush and State is set.
+// Record is one change in the log. Exactly one of Argv, Flush, State and KeyGroups is set.
 type Record struct {
-	Tick  Tick
-	DB    int      // of Argv
-	Argv  []string // a write as a replica would get it; the name is in upper case
-	Flush *Flush
-	State *State
+	Tick      Tick
+	DB        int      // of Argv
+	Argv      []string // a write as a replica would get it; the name is in upper case
+	Flush     *Flush
+	State     *State
+	KeyGroups *KeyGroups
+}
+
+// KeyGroups are the source's key groups from its record on.
+type KeyGroups struct {
+	Groups *slot.Groups `json:"key_groups,omitempty"`
 }
 
 // Flush deletes the keys that one shard of the source had.
@@ -36,11 +42,10 @@ type Flush struct {
 // SlotSet returns Slots as a set.
 func (f *Flush) SlotSet() slot.Set { return f.Slots.set() }
 
-// State is what a cluster stores besides keys. It replaces the previous state.
+// State is a cluster's users, settings and libraries. It replaces the previous state.
 type State struct {
-	Shared    []Item       `json:"shared,omitempty"`
-	Libraries [][]byte     `json:"libraries,omitempty"` // their code, sorted by name
-	KeyGroups *slot.Groups `json:"key_groups,omitempty"`
+	Shared    []Item   `json:"shared,omitempty"`
+	Libraries [][]byte `json:"libraries,omitempty"` // their code, sorted by name
 }
 
 // The first byte of a record.
@@ -49,6 +54,7 @@ const (
 	tagCommand = 'C'
 	tagFlush   = 'F'
 	tagState   = 'S'
+	tagGroups  = 'G'
 )
 
 const recordBuffer = 64 << 10
@@ -77,9 +83,14 @@ func (w *recordWriter) write(r *Record) (err error) {
 	tag, words := byte(tagCommand), r.Argv
 	if words == nil {
 		var text []byte
-		if tag = tagState; r.Flush == nil {
+		switch {
+		case r.State != nil:
+			tag = tagState
 			text, err = json.Marshal(r.State)
-		} else {
+		case r.KeyGroups != nil:
+			tag = tagGroups
+			text, err = json.Marshal(r.KeyGroups)
+		default:
 			tag = tagFlush
 			text, err = json.Marshal(r.Flush)
 		}
@@ -163,6 +174,9 @@ func (r *recordReader) next() (rec Record, _ error) {
 	case tag == tagState:
 		rec.State = new(State)
 		err = json.Unmarshal([]byte(words[0]), rec.State)
+	case tag == tagGroups:
+		rec.KeyGroups = new(KeyGroups)
+		err = json.Unmarshal([]byte(words[0]), rec.KeyGroups)
 	case tag == tagFlush:
 		f := new(Flush)
 		if rec.Flush, err = f, json.Unmarshal([]byte(words[0]), f); !f.Slots.valid() || f.DB < AllDatabases || f.DB >= store.MaxDatabases {
