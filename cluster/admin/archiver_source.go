@@ -40,7 +40,7 @@ func (a *archiveSource) use(ctx context.Context, f func(*session, *cluster) erro
 		case id == "" || len(c.seen) == 0:
 			err = Errorf("", "%s is not a member of a Sextant cluster", addr)
 		case known.cluster != "" && id != known.cluster:
-			err = fmt.Errorf("%s now belongs to another cluster", addr)
+			err = permanentError{fmt.Errorf("%s now belongs to another cluster", addr)} // only the entry's error is returned
 		case known.cluster != "" && c.status().QuorumLost:
 			err = fmt.Errorf("%s has no quorum", addr)
 		default:

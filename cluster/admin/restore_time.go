@@ -13,6 +13,14 @@ import (
 // Timeline describes a continuous archive.
 type Timeline = archive.Timeline
 
+// FlushTime describes a flush in a continuous archive.
+type FlushTime = archive.FlushTime
+
+// ListFlushes returns the flushes in the continuous archive at path, without verifying it.
+func ListFlushes(ctx context.Context, opts Options, path string) ([]FlushTime, error) {
+	return opts.log(path).Flushes(ctx)
+}
+
 func (o *Options) log(path string) archive.Log { return archive.Log{Location: o.location(path)} }
 
 // verifyBase is the check of one base for archive.Log.
@@ -50,9 +58,13 @@ func (s *session) verifyLog(ctx context.Context, log archive.Log) (BackupInfo, e
 		}
 		return err
 	}, s.percentProgress("verifying the log"))
-	switch info.Timeline = timeline; {
-	case err != nil:
+	if err != nil {
 		return info, Errorf("", "the archive cannot be read: %v", err)
+	}
+	for _, path := range timeline.Incomplete {
+		info.Warnings = append(info.Warnings, "base "+path+" has no manifest: it is unfinished, or the file is missing")
+	}
+	switch info.Timeline = timeline; {
 	case len(timeline.Problems) > 0:
 		return info, Errorf("The listed times can still be restored. Put the files back, or restart the archiver with --new-base.",
 			"the archive is damaged: %s", timeline.Problems[0])

@@ -107,19 +107,41 @@ func printTimeline(t *terminal, info admin.BackupInfo, asJSON bool, failure erro
 	for _, w := range timeline.Restorable {
 		fmt.Fprintf(t.out, "Restorable: %s to %s\n", w.From.Format(time.RFC3339Nano), w.To.Format(time.RFC3339Nano))
 	}
-	for _, f := range timeline.Flushes {
-		command := "FLUSHALL"
-		if f.DB >= 0 {
-			command = fmt.Sprint("FLUSHDB of database ", f.DB)
-		}
-		fmt.Fprintf(t.out, "Flush: %s in %d slots; the last time before it is %s\n", command, f.Slots, f.Before.Format(time.RFC3339Nano))
-	}
+	printFlushes(t, timeline.Flushes)
 	printLines(t.out, "Promotion: ", timeline.Promotions)
 	printLines(t.out, "[ERR] ", timeline.Problems)
 	if failure == nil {
 		fmt.Fprintf(t.out, "[OK] %d bases and %d log objects (%d bytes) verified.\n", timeline.Bases, timeline.Objects, timeline.Bytes)
 	}
 	return failure
+}
+
+func printFlushes(t *terminal, flushes []admin.FlushTime) {
+	for _, f := range flushes {
+		command := "FLUSHALL"
+		if f.DB >= 0 {
+			command = fmt.Sprint("FLUSHDB of database ", f.DB)
+		}
+		fmt.Fprintf(t.out, "Flush: %s in %d slots; the last time before it is %s\n", command, f.Slots, f.Before.Format(time.RFC3339Nano))
+	}
+}
+
+func listFlushes(t *terminal, opts admin.Options, path string, asJSON bool) error {
+	flushes, err := admin.ListFlushes(context.Background(), opts, path)
+	switch {
+	case err != nil:
+		return admin.Errorf("", "the archive cannot be read: %v", err)
+	case asJSON:
+		printJSON(t, struct {
+			OK      bool              `json:"ok"`
+			Flushes []admin.FlushTime `json:"flushes"`
+		}{true, flushes})
+	case len(flushes) == 0:
+		fmt.Fprintln(t.out, "The archive has no flush.")
+	default:
+		printFlushes(t, flushes)
+	}
+	return nil
 }
 
 func stopArchiveCommand(t *terminal) *cobra.Command {

@@ -87,7 +87,7 @@ func backupCommand(t *terminal) *cobra.Command {
 }
 
 func verifyBackupCommand(t *terminal) *cobra.Command {
-	var asJSON, skipModuleKeys bool
+	var asJSON, skipModuleKeys, onlyFlushes bool
 	var storage storageFlags
 	c := &cobra.Command{
 		Use:   "verify-backup path",
@@ -99,6 +99,9 @@ func verifyBackupCommand(t *terminal) *cobra.Command {
 			if err := storage.apply(&opts, args[0]); err != nil {
 				return err
 			}
+			if onlyFlushes {
+				return listFlushes(t, opts, args[0], asJSON)
+			}
 			info, err := admin.VerifyBackup(context.Background(), opts, args[0])
 			if bar.clear(); info.Timeline != nil {
 				return printTimeline(t, info, asJSON, err)
@@ -109,6 +112,7 @@ func verifyBackupCommand(t *terminal) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	c.Flags().BoolVar(&onlyFlushes, "flushes", false, "only list the flushes in a continuous archive, which is fast")
 	storage.add(c)
 	moduleFlag(c, &skipModuleKeys)
 	return c

@@ -142,6 +142,7 @@ func TestArchiveUndoesAFlush(t *testing.T) {
 
 	flush := regexp.MustCompile(`FLUSHALL in 546\d slots; the last time before it is (\S+)`).FindStringSubmatch(from.Tool(verify...))
 	require.NotEmpty(t, flush)
+	require.Contains(t, from.Tool(append(verify, "--flushes")...), flush[0])
 	to.Tool(restore("latest")...)
 	require.Equal(t, contentsOf(t, from.Nodes...), contentsOf(t, to.Nodes...), "a flush covers only its shard")
 	to.Tool(restore(flush[1])...)

@@ -51,10 +51,11 @@ type Header struct {
 	Prev       string `json:"prev"`    // the Hash of the predecessor
 	Kind       Kind   `json:"kind"`
 	Generation int64  `json:"generation"`
-	Cluster    string `json:"cluster"` // the ID of the generation's source
-	Start      int64  `json:"start"`   // the Seq of the latest Start
-	Tick       Tick   `json:"tick"`    // the log is complete up to and including this tick
-	Total      int64  `json:"total"`   // the stored bytes of all bodies so far
+	Cluster    string `json:"cluster"`           // the ID of the generation's source
+	Start      int64  `json:"start"`             // the Seq of the latest Start
+	Tick       Tick   `json:"tick"`              // the log is complete up to and including this tick
+	Total      int64  `json:"total"`             // the stored bytes of all bodies so far
+	Flushed    int64  `json:"flushed,omitempty"` // the Seq of the latest object with a flush
 	// Position is where the source's feed continues after Tick.
 	Position json.RawMessage `json:"position,omitempty"`
 
@@ -74,7 +75,7 @@ type Header struct {
 func (h *Header) Next(kind Kind) Header {
 	next := Header{
 		Archive: h.Archive, Seq: h.Seq + 1, Prev: h.Hash, Kind: kind, Generation: max(h.Generation, 1), Cluster: h.Cluster,
-		Start: h.Start, Tick: h.Tick, Total: h.Total, Position: h.Position,
+		Start: h.Start, Tick: h.Tick, Total: h.Total, Flushed: h.Flushed, Position: h.Position,
 	}
 	if h.Kind == Seal {
 		next.Generation, next.Cluster, next.Position = h.Generation+1, h.Successor, nil

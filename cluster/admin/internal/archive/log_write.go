@@ -55,6 +55,7 @@ func (l Log) Claim(ctx context.Context) (string, error) {
 type Body struct {
 	records  recordWriter
 	encoding string
+	flushes  bool
 	finish   func() error // ends the encoding; until then, the encoder's goroutine owns stored and sum
 	stored   spool
 	sum      hash.Hash
@@ -80,7 +81,10 @@ func (l Log) NewBody() *Body {
 }
 
 // Add appends a record. Its tick must not be lower than that of the previous one.
-func (b *Body) Add(r *Record) error { return b.records.write(r) }
+func (b *Body) Add(r *Record) error {
+	b.flushes = b.flushes || r.Flush != nil
+	return b.records.write(r)
+}
 
 // Len returns the approximate size of the records before compression. b may be nil.
 func (b *Body) Len() int64 {
@@ -119,7 +123,9 @@ func (l Log) Append(ctx context.Context, prev *Header, h Header, body *Body) (He
 		if err := body.finish(); err != nil {
 			return h, errors.New("encoding a log object: " + err.Error()) // not wrapped: a retry cannot help
 		}
-		stored = &body.stored
+		if stored = &body.stored; body.flushes {
+			h.Flushed = h.Seq
+		}
 		h.Encoding, h.Bytes, h.SHA256, h.Total = body.encoding, stored.size, hex.EncodeToString(body.sum.Sum(nil)), prev.Total+stored.size
 	}
 	prefix, err := h.encode()

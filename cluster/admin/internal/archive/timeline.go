@@ -17,7 +17,8 @@ type Timeline struct {
 	Flushes    []FlushTime `json:"flushes"` // the newest maxListed
 	Gaps       []string    `json:"gaps"`
 	Promotions []string    `json:"promotions"`
-	Problems   []string    `json:"problems"` // missing, damaged and foreign objects and bases
+	Problems   []string    `json:"problems"`             // missing, damaged and foreign objects and bases
+	Incomplete []string    `json:"incomplete,omitempty"` // the bases without a manifest
 	Bases      int         `json:"bases"`
 	Objects    int64       `json:"objects"`
 	Bytes      int64       `json:"bytes"`
@@ -56,7 +57,12 @@ func (l Log) Verify(ctx context.Context, verify func(*Base) error, progress func
 		Restorable: []Window{}, Flushes: []FlushTime{}, Gaps: []string{}, Promotions: []string{}, Problems: []string{}, attached: map[int64]Tick{},
 	}
 	first := last
-	bases = slices.DeleteFunc(bases, func(b Base) bool { return b.Incomplete() })
+	bases = slices.DeleteFunc(bases, func(b Base) bool {
+		if b.Incomplete() {
+			t.Incomplete = append(t.Incomplete, b.At.Path)
+		}
+		return b.Incomplete()
+	})
 	for i := range bases {
 		b := &bases[i]
 		from, err := l.Attach(ctx, b, last)
@@ -153,6 +159,33 @@ func (t *Timeline) add(o *Object) error {
 	}
 	t.prev, t.Objects, t.Bytes = o.Header, t.Objects+1, t.Bytes+o.Bytes
 	return nil
+}
+
+// Flushes returns the newest flushes, oldest first. It reads only the objects that have one.
+func (l Log) Flushes(ctx context.Context) ([]FlushTime, error) {
+	h, err := l.Head(ctx)
+	if err == nil && h.Seq == 0 {
+		return nil, fmt.Errorf("%s is not a continuous archive", l.Path)
+	}
+	var seqs []int64
+	for err == nil && h.Flushed > 0 && len(seqs) < maxListed {
+		seqs = append(seqs, h.Flushed)
+		h, err = l.Header(ctx, h.Flushed-1)
+	}
+	if err != nil && !IsMissing(err) { // retention has deleted the rest
+		return nil, err
+	}
+	t := Timeline{Flushes: []FlushTime{}}
+	for _, seq := range slices.Backward(seqs) {
+		o, err := l.fetch(ctx, seq, nil)
+		if err == nil {
+			err = o.Each(t.noteFlush)
+		}
+		if o.body.close(); err != nil && !IsMissing(err) {
+			return nil, err
+		}
+	}
+	return t.Flushes, nil
 }
 
 func (t *Timeline) noteFlush(r *Record) error {
