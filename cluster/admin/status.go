@@ -20,6 +20,8 @@ type (
 	Verdict = tolerance.Verdict
 	// Finding is a problem or a warning with its code and severity.
 	Finding = health.Finding
+	// ArchiveStatus is the state of a continuous backup.
+	ArchiveStatus = health.Archive
 )
 
 // ClusterStatus describes a cluster at one moment.
@@ -33,6 +35,7 @@ type ClusterStatus struct {
 	Advice     []string          `json:"next_steps,omitempty"`
 	Tolerance  Tolerance         `json:"tolerance"`
 	Findings   []Finding         `json:"findings"` // Problems and Warnings, the most severe first
+	Archive    *ArchiveStatus    `json:"archive,omitempty"`
 }
 
 // NodeStatus describes one member.
@@ -87,6 +90,7 @@ func (m *Monitor) Status(ctx context.Context) (_ *ClusterStatus, err error) {
 	return &ClusterStatus{
 		Time: time.Now(), State: string(verdict.State), Nodes: o.members(verdict), Migrations: m.session.migrations(ctx, o),
 		Problems: report.Problems, Warnings: report.Warnings, Advice: report.Advice, Tolerance: verdict.Tolerance, Findings: verdict.Findings,
+		Archive: verdict.Archive,
 	}, nil
 }
 

@@ -11,6 +11,7 @@ import (
 // tickClaims gives up claims that a greater epoch has taken, and resolves equal epochs.
 func (m *Machine) tickClaims() {
 	if m.formed() {
+		m.tickDrained()
 		m.tickFollow()
 		return
 	}

@@ -105,6 +105,8 @@ type Machine struct {
 	hadSlot slot.Slot
 	hadBy   bus.NodeID
 
+	delayedDrain *delayedDrain // nil unless Local.Unarchived keeps this node in a shard without slots
+
 	orphans  Mono // since when this replica sees a primary that it should move to; 0 if none
 	orphanAt Mono // next check
 

@@ -735,10 +735,27 @@ func (m *Machine) drained(had slot.Slot) {
 	if !m.cfg.ReplicaMigration || m.marks.importing() { // a replica would discard the keys imported so far
 		return
 	}
+	if m.data.report.Unarchived {
+		m.delayedDrain = &delayedDrain{m.shard(), had}
+		return
+	}
 	if to, ok := m.slots.at(had); ok && to != m.me.row.Shard {
 		if p := m.members.primaryOf(to); p != nil && p != m.me {
 			m.event(EvRole, p.row.ID, 0, "this shard has no slots left; replicating %s", p.row.ID.Short())
 			m.changed(func(r *bus.Row) { r.Shard, r.Primary = to, p.row.ID })
 		}
+	}
+}
+
+type delayedDrain struct {
+	shard bus.ShardID
+	had   slot.Slot
+}
+
+// tickDrained repeats a delayed call of drained, unless the node has slots or another shard by now.
+func (m *Machine) tickDrained() {
+	d := m.delayedDrain
+	if m.delayedDrain = nil; d != nil && d.shard == m.shard() && !m.ownsSlots(d.shard) {
+		m.drained(d.had)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
 	"github.com/sextantdb/sextant/cluster/internal/gather"
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/internal/identity"
@@ -81,6 +82,7 @@ type clusterMode struct {
 	shape      *reconcile.Reconciler
 	backup     *backupMark
 	groups     *keygroups.Service
+	feed       *feed.Service
 
 	requestPath // immutable after attach
 
@@ -102,7 +104,8 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.repl.Stream.Append(e) })
 	c.lost = &lostSlots{spawn: d.spawn, groups: d.store.Groups}
 	c.groups = c.newKeyGroups()
-	c.shared.groups = c.groups
+	c.feed = c.newFeed()
+	c.shared.groups, c.shared.feed = c.groups, c.feed
 	c.transfers = c.newTransfers(dialer)
 	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
 	c.shape = newReconciler(c.formation, c.shared, c.transfers, dialer)
@@ -130,6 +133,7 @@ type clusterCommands struct {
 	shared     *sharedState
 	backup     *backupMark
 	groups     *keygroups.Service
+	feed       *feed.Service
 	shape      *reconcile.Reconciler
 	wire       *wire // for DEBUG
 }
@@ -138,7 +142,7 @@ func (c clusterCommands) families() [][]command.Command {
 	return [][]command.Command{
 		agent.Commands(c.agent), transfer.Commands(c.transfers), service.Commands(c.crossShard), endpoint.Commands(c.endpoint),
 		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup), keygroups.Commands(c.groups),
-		reconcile.Commands(c.shape),
+		reconcile.Commands(c.shape), feed.Commands(c.feed),
 	}
 }
 
@@ -147,11 +151,11 @@ func (c *clusterMode) parts() modeParts {
 	return modeParts{
 		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace, r.census}, keyspace: r.keyspace,
 		tickets:  c.tickets,
-		metadata: newMetadata(c.transfers, c.crossShard, c.groups),
+		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.feed),
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},
-			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape,
+			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape, feed: c.feed,
 		},
 		sharedLogin: c.shared.overlay.SharesDefaultUser,
 		mover:       c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
@@ -170,7 +174,7 @@ func (c *clusterMode) extendDispatch(o *dispatch.Options) {
 	o.Endpoint.Copied = c.transfers.Copied
 	o.Endpoint.Advisor = &c.groups.Advisor
 	o.Endpoint.ResendsScripts = func() bool { return c.agent.View().Supports(bus.FeatureLevel2) }
-	o.Sink = &clusterSink{c.repl.Stream, c.transfers}
+	o.Sink = &clusterSink{c.repl.Stream, c.transfers, c.feed}
 }
 
 // attach gives the components the request path, and opens the bus port.
@@ -178,6 +182,7 @@ func (c *clusterMode) attach(p requestPath) error {
 	c.requestPath, c.lost.disp = p, p.disp
 	c.transfers.Attach(c.agent.Agent, p.disp)
 	c.crossShard.Attach(p.disp)
+	c.feed.Attach(p.disp)
 	c.endpoint.Attach(p.disp, p.srv)
 	if err := c.wire.open(c.cfg.Now(), c.tls, busGuard{env: c.env, agent: c.agent, acl: c.acl, table: p.table}, c.relay); err != nil {
 		return err
@@ -210,6 +215,7 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 	c.endpoint.Register(r.Section("endpoint", "Endpoint", stat.Everything), &c.disp.Stats)
 	c.groups.Register(r.Section("key_groups", "Key_groups", stat.Everything))
 	c.backup.register(r.Section("backup", "Backup", stat.Everything))
+	c.feed.Register(r.Section("archive", "Archive", stat.Everything))
 	c.shared.register(r.Section("shared_state", "Shared_state", stat.Everything))
 	c.relay.register(r.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))
 }
@@ -259,11 +265,15 @@ func (c *clusterMode) loaded() {
 }
 
 // tick runs ten times a second.
-func (c *clusterMode) tick() { c.transfers.Tick() }
+func (c *clusterMode) tick() {
+	c.transfers.Tick()
+	c.feed.Tick()
+}
 
 // closeRequests ends the components that run client requests, after the server has stopped. Like close, it also follows a failed
 // New, so attach and start may not have run.
 func (c *clusterMode) closeRequests() {
+	c.feed.Close()
 	c.groups.Close()
 	c.crossShard.Close()
 	c.endpoint.Close()

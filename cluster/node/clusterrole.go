@@ -29,7 +29,7 @@ func (c *clusterMode) agentOptions() agent.Options {
 		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: c.strictAgent(), InSync: c.require,
 		Pulse: c.pulse.hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.slotConflict,
-		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed,
+		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed, RefuseOpen: c.feed.RefuseOpen,
 		Info:  func() []topology.Field { return append(c.formation.fields(), c.shape.Fields()...) },
 		InUse: func(s slot.Slot) bool { return c.disp.HasHold(s) },
 		Role:  func(r core.RoleChange) { c.shard.step(shard.Role(r)) },
@@ -49,6 +49,7 @@ func (c *clusterMode) takeView(v *topology.View) {
 	}
 	c.commits.SetQuorum(commit.OwnQuorum(v)) // the replicas that could succeed this node in async mode
 	c.agent.nextView.Store(v)
+	c.feed.SetView(v)
 	c.shared.viewChanged()
 }
 
@@ -82,6 +83,7 @@ func (c *clusterMode) localReport() core.Local {
 		s.Changes = c.store.Stats().Changes
 	}
 	report := c.shard.step(s).Report
+	report.Unarchived = c.feed.Unarchived()
 	if r := c.shared.replica.Load(); r != nil {
 		report.SharedPending = r.Status().PendingVoterVersion
 	}
@@ -115,6 +117,7 @@ func (c *clusterMode) submit(cmd core.Admin) error {
 
 // setTerm passes on shard.State.Term. REQUIRES: all stripes are held.
 func (c *clusterMode) setTerm(term uint64) {
+	c.feed.SetTerm(term)
 	c.transfers.SetTerm(term)
 	c.crossShard.SetTerm(term)
 }

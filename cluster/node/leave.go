@@ -19,6 +19,11 @@ const farewellLinger = 50 * time.Millisecond
 
 // leave hands this node's shard and vote over before a shutdown. The cluster machine bounds the wait.
 func (c *clusterMode) leave(ctx context.Context, o admin.ShutdownOptions) error {
+	if !o.Now {
+		bounded, cancel := context.WithTimeout(ctx, time.Duration(c.cfg.Now().ShutdownTimeout)*time.Second)
+		c.feed.AwaitDrained(bounded)
+		cancel()
+	}
 	v := c.agent.View()
 	leave := c.shard.step(shard.Leave{
 		Epoch: v.Rec.Epoch, OwnsSlots: ownsSlots(v), Now: o.Now, Failover: o.Failover, Safe: o.Safe, Force: o.Force,

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/bus"
+	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
@@ -41,6 +42,7 @@ type sharedState struct {
 	links   pubLinks
 	filling func() bool
 	groups  *keygroups.Service
+	feed    *feed.Service
 
 	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach
@@ -154,6 +156,7 @@ func (s *sharedState) Apply(r shared.Register) error {
 		s.cluster = r.Cluster
 		s.overlay.Forget()
 	}
+	s.feed.Accepted(r.State)
 	return cmp.Or(s.groups.Accepted(r.State), s.overlay.Apply(r.State))
 }
 

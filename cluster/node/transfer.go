@@ -7,9 +7,11 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // newTransfers returns the engine of atomic slot migration.
@@ -19,8 +21,12 @@ func (c *clusterMode) newTransfers(dialer memberDialer) *transfer.Engine {
 		Libraries:  func() [][]byte { return c.scripts.Libraries().Codes() },
 		HasLibrary: func(code []byte) bool { return c.scripts.Libraries().HasNameOf(code) },
 		Shard:      &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits},
-		Files:      c.files, Froze: c.lost.froze, Dial: dialer.dialMember, Memory: c.memoryForImport,
-		Units: c.crossShard, Groups: c.groups,
+		Files:      c.files, Dial: dialer.dialMember, Memory: c.memoryForImport,
+		Units: c.crossShard, Groups: c.groups, Archive: c.feed,
+		Froze: func(slots slot.Set) {
+			c.feed.Freeze(slots)
+			c.lost.froze(slots)
+		},
 	})
 }
 
@@ -102,11 +108,13 @@ func (c *clusterMode) memoryForImport() capacity.Node {
 type clusterSink struct {
 	stream    *journal.Stream
 	transfers *transfer.Engine
+	feed      *feed.Service
 }
 
 func (s *clusterSink) Active() bool { return s.stream.Active() || s.transfers.Exporting() }
 
 func (s *clusterSink) Append(e *journal.Effects) int64 {
+	s.feed.BeforeWrite()
 	s.transfers.Observe(e)
 	return s.stream.Append(e)
 }

@@ -63,6 +63,9 @@ func (w *World) ordinary(key int, found, val uint64) (replied func()) {
 func (w *World) startUnits() {
 	w.history = history{versions: map[uint64]version{}, since: w.now, moves: w.check.forcedMoves()}
 	w.unitFaults = stream(w.plan.Seed, forUnits+1)
+	if w.p.archive {
+		w.startArchiver()
+	}
 	w.runUnits(stream(w.plan.Seed, forUnits))
 	w.runRuns(stream(w.plan.Seed, forUnits+2))
 }
@@ -104,6 +107,9 @@ func (w *World) checkUnits() {
 	g.checkAtomic()
 	if w.p.Strict {
 		g.checkOrder()
+	}
+	if w.archiver != nil {
+		w.archiver.check()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/feed/cut"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
@@ -70,7 +71,10 @@ type Params struct {
 	ablateUnit     txn.Rule
 	ablateRead     readRule
 	ablateUnitWait bool // ordinary requests ignore holds
-	ablateHold     bool // replies ignore the commit tracker
+
+	archive    bool // an archiver follows the cluster
+	ablateCut  cut.Rule
+	ablateHold bool // replies ignore the commit tracker
 }
 
 const (

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/feed/cut"
 	"github.com/sextantdb/sextant/cluster/internal/route"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -22,6 +23,7 @@ type server struct {
 	state    shard.State // the controller's last state
 	commits  *commit.State
 	audit    replyAudit
+	stamper  cut.Stamper
 	units    *unitShard     // nil unless the node is a primary in a run with units
 	shared   *sharedReplica // nil unless Params.sharedState is set
 	migrator *migrator      // nil unless Params.Migrations is set
@@ -105,6 +107,7 @@ func (s *server) step(in shard.Input) shard.Effects {
 	s.followTerm()
 	if s.migrator != nil && e.State.Term != old.Term {
 		s.migrator.changeTerm()
+		s.stamper.BeginTerm()
 	}
 	if e.State.Phase != old.Phase {
 		s.p.w.log("%s is %s", s.p, e.State.Phase)

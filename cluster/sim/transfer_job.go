@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/feed/cut"
 	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -64,6 +65,7 @@ type job struct {
 	audit     handoff
 
 	stored func() bool // at the target: whether the last StartStore has ended
+	join   *cut.Mark   // at the target
 }
 
 func (j *job) alive() bool { return !j.ended && j.p.up && j.p.srv == j.server }
@@ -95,7 +97,7 @@ func (j *job) resume() {
 
 func (j *job) next(err error) {
 	j.progress, j.action = nil, j.machine.Next(protocol.Input{
-		Err: err, View: j.p.view, Frame: j.last, Now: timeOf(j.p.w.now), Forwarded: j.forwarded,
+		Err: err, View: j.p.view, Frame: j.last, Now: timeOf(j.p.w.now), Forwarded: j.forwarded, Mark: j.archiveMark(),
 		Flushed: j.d.generation != j.generation, Stored: j.stored != nil && j.stored(),
 	})
 	j.auditAction()
@@ -172,6 +174,8 @@ func (j *job) performCancellable(a protocol.Action) progress {
 		return j.write(func() error { return j.claim(incoming) })
 	case protocol.Apply:
 		return j.write(func() error { return j.apply(a.Frame.Payload) })
+	case protocol.RecordHandoff:
+		return j.write(func() error { return j.recordHandoff(a.Frame.Payload) })
 	case protocol.StartStore:
 		j.startStore(a)
 		return result(nil)

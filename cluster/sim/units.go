@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/feed/cut"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -28,11 +29,15 @@ func unitCall(verb byte, key int, operation uint64) txn.Call {
 type unitEntry struct {
 	writes []op
 	record *txn.Record
+	stamp  *cut.Stamp
 }
 
 func (d *dataset) applyUnit(e *unitEntry) {
 	for _, o := range e.writes {
 		d.set(o)
+	}
+	if e.stamp != nil {
+		d.p.srv.stamper.Observe(e.stamp.Tick)
 	}
 	if e.record != nil {
 		d.units.Apply(e.record)
@@ -181,7 +186,7 @@ func (u *unitShard) Write(wr *txn.Write) ([][]byte, bool) {
 		return nil, false
 	}
 	results, writes := u.run(wr.Calls)
-	d.append(op{key: -1, unit: &unitEntry{writes, wr.Record}})
+	d.append(op{key: -1, unit: &unitEntry{writes: writes, record: wr.Record}})
 	d.lastWrite = d.offset
 	for _, o := range writes {
 		u.s.wrote(o.key)

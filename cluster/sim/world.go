@@ -56,7 +56,7 @@ const (
 	forNodes // + index
 
 	forMigrations uint64 = 1 << 32
-	forUnits      uint64 = 1 << 31 // and the next two
+	forUnits      uint64 = 1 << 31 // and the next three
 	forShared     uint64 = 1 << 30
 	forServers    uint64 = 1 << 33 // + index<<16 + life
 )
@@ -88,6 +88,7 @@ type World struct {
 	snapshots snapshots
 	shared    sharedHistory
 	groups    groupsWorld
+	archiver  *archiver // nil unless Params.archive is set
 
 	history    history // of a run with units
 	unitFaults *rng
@@ -154,6 +155,7 @@ type Counts struct {
 
 	sharedChanges uint64 // acknowledged
 	regroupings   uint64 // by any node
+	cuts          uint64 // of the archive
 }
 
 // Violation is a broken invariant.

@@ -31,6 +31,9 @@ func renderStatus(s *admin.ClusterStatus) string {
 	renderNodes(&b, s.Nodes)
 	q := s.Tolerance.Quorum
 	fmt.Fprintf(&b, "\nQuorum: %d of %d votes are up, %d needed\n", q.Live, q.Total, q.Needed)
+	if a := s.Archive; a != nil {
+		fmt.Fprintf(&b, "Archive: %s is %.1f s behind; clock skew %d ms\n", printable(a.ID), float64(a.LagMs)/1000, a.ClockSkewMs)
+	}
 	renderMigrations(&b, s.Migrations)
 	renderFindings(&b, "[ERR] ", s.Problems)
 	renderFindings(&b, "[WARNING] ", s.Warnings)

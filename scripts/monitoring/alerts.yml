@@ -233,6 +233,22 @@ groups:
           summary: "The last complete backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old."
           description: Check the schedule and the output of sextant cluster backup.
 
+      - alert: SextantArchiveLagging
+        expr: max by (job) (sextant_archive_lag_ms) / 1000 > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of {{ $labels.job }} is {{ $value | humanizeDuration }} behind."
+          description: Check sextant cluster backup --follow and its bucket. sextant cluster status names a shard that delays it.
+
+      - alert: SextantClockSkew
+        expr: max by (job) (sextant_health_findings{code="clock-skew"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of the primaries of {{ $labels.job }} differ by 500 ms or more."
+          description: Restores to a point in time are off by as much. Synchronize the clocks.
+
       - alert: SextantCertificateExpiring
         expr: sextant_health_findings{code="certificate-expiring"} > 0
         for: 1h

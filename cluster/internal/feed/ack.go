@@ -24,6 +24,7 @@ type acker struct {
 	source *source
 	wake   chan struct{} // capacity 1
 	last   atomic.Pointer[ack]
+	skewed atomic.Bool // the primaries have been told of a skew beyond cut.MaxSkew
 
 	// Owned by run.
 	links  map[string]*link // by shard
@@ -88,6 +89,7 @@ func (a *acker) send(last *ack) {
 		}
 		return err
 	})
+	a.skewed.Store(a.skewMs > int64(cut.MaxSkew)*cut.TickLength.Milliseconds())
 	a.skewMs = skew(clocks)
 }
 

@@ -94,6 +94,9 @@ func (r *Reader) Next(ctx context.Context, emit func(*Effect) error) (Position, 
 	if err := errors.Join(ctx.Err(), r.source.life.Err()); err != nil {
 		return r.pos, err
 	}
+	if r.acks.skewed.Load() { // the cuts would lack the recent writes of the shard that is ahead
+		return r.pos, errors.New("the clocks of the primaries differ by more than 30 seconds")
+	}
 	r.logs.ctx = ctx
 	r.source.chunkBytes.Store(int64(min(max(chunkBudget/len(r.pos.Shards), minChunk), maxChunk)))
 	var err error
@@ -108,7 +111,7 @@ func (r *Reader) Next(ctx context.Context, emit func(*Effect) error) (Position, 
 // may call it, and it does not block.
 func (r *Reader) Ack(stored Position, through Tick) { r.acks.set(stored, through) }
 
-// Waiting says what Next has been waiting for since more than a second, or returns "". Any goroutine may call it.
+// Waiting says what Next is waiting for, if that has lasted a second, or returns "". Any goroutine may call it.
 func (r *Reader) Waiting() string { return r.source.describeWait() }
 
 func (s *source) describeWait() string {

@@ -39,6 +39,8 @@ type Record struct {
 	Decisions []*Decision `json:"decisions,omitempty"`
 	// Ended units have neither an intent nor a decision on this shard any more.
 	Ended []ID `json:"ended,omitempty"`
+	// Aborted tells the archive feed that an intent has ended without running.
+	Aborted bool `json:"aborted,omitempty"`
 }
 
 // MarshalText implements encoding.TextMarshaler.

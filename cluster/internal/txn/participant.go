@@ -336,7 +336,7 @@ func (p *Participant) abort(id ID) bool {
 	case h.intent == nil:
 		p.release(h)
 	default:
-		if _, ok := p.shard.Write(&Write{ID: id, Record: &Record{Ended: []ID{id}}, Release: true, Recovery: true}); !ok {
+		if _, ok := p.shard.Write(&Write{ID: id, Record: &Record{Ended: []ID{id}, Aborted: true}, Release: true, Recovery: true}); !ok {
 			h.deadline = 0
 			return false
 		}

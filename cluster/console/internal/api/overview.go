@@ -90,6 +90,7 @@ type overviewReply struct {
 	Findings  []health.Finding    `json:"findings"`
 	Nodes     []member            `json:"nodes"`
 	Tolerance *tolerance.Report   `json:"tolerance,omitempty"`
+	Archive   *health.Archive     `json:"archive,omitempty"`
 	Timeline  []timeline.Entry    `json:"timeline,omitempty"`
 	User      string              `json:"user,omitempty"`
 	Guest     bool                `json:"guest"` // statistics need no login
@@ -113,7 +114,7 @@ func (s *server) overview(r *http.Request, _ none) (overviewReply, error) {
 		verdict = s.assess(v, reports)
 		o.Cluster, o.Nodes, o.Tolerance, o.Timeline = true, s.membersOf(v), &verdict.Tolerance, s.timeline.Entries()
 	}
-	o.Status, o.Findings = string(verdict.State), verdict.Findings
+	o.Status, o.Findings, o.Archive = string(verdict.State), verdict.Findings, verdict.Archive
 	if verdict.State != health.StateHealthy {
 		o.Reason = verdict.Findings[0].Summary
 	}

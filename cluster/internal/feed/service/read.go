@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/feed/cut"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -73,8 +75,10 @@ func (s *Service) read(shard string, from cut.Cursor, limit int64) (h *horizon, 
 		return h, nil, ""
 	}
 	cursor, _, err := s.deps.Journal.Resume(history, from.Offset)
-	if err != nil {
+	if errors.Is(err, journal.ErrNotInBacklog) {
 		return nil, nil, errTrimmed
+	} else if err != nil {
+		return nil, nil, errNotPrimary
 	}
 	defer cursor.Close()
 	if data = make([]byte, min(limit, maxReadBytes, h.Offset-from.Offset)); !s.deps.Read(cursor, data) {

@@ -35,7 +35,9 @@ func (s *Service) Tick() {
 	if s.archive.Load() != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.retainLocked()
+		if s.retainLocked(); s.mu.term != 0 && !s.mu.drain.read {
+			s.mu.retention.advance(s.deps.Journal.Offset())
+		}
 	}
 }
 
@@ -64,6 +66,7 @@ const (
 // drain follows a shard that gives away its last slot. Its nodes then join other shards, which ends its journal.
 type drain struct {
 	shard   bus.ShardID
+	read    bool // it has had slots or accepted a handoff. No reader needs its journal before that.
 	owning  bool
 	version uint64    // the last version of the slot map in which it had slots
 	until   time.Time // zero once the archive has the end of its journal
@@ -72,9 +75,9 @@ type drain struct {
 func (d *drain) setView(v *topology.View, registered bool) {
 	switch {
 	case v.Primary >= 0 && v.Nodes[v.Primary].SlotCount > 0:
-		*d = drain{shard: v.Shard, owning: true, version: v.SlotVer}
+		*d = drain{shard: v.Shard, read: true, owning: true, version: v.SlotVer}
 	case v.Shard != d.shard || !registered:
-		*d = drain{}
+		*d = drain{shard: v.Shard}
 	case d.owning:
 		d.owning, d.until = false, time.Now().Add(drainPatience)
 	}

@@ -91,6 +91,7 @@ func (s *Service) Apply(value []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.stamper.Observe(stamp.Tick)
+	s.mu.drain.read = s.mu.drain.read || stamp.After != nil
 	s.mu.retention.advance(min(stamp.Archived, s.deps.Journal.Offset()))
 	return nil
 }
@@ -131,6 +132,7 @@ func (s *Service) RecordHandoff(exporting bool, peerMark []byte) (reply []byte, 
 			stamp, _ = st.Stamp(clock, l)
 			stamp.Join = peer
 		} else {
+			s.mu.drain.read = true
 			stamp, join = st.Accept(clock, l, peer, s.view.Load().Shard.String(), s.end())
 		}
 		return stamp, true

@@ -98,6 +98,12 @@ func (s *Service) Clear() {
 	s.ledger.Ledger = txn.Ledger{}
 }
 
+// HasIntents reports whether the shard has prepared a unit that has not ended.
+func (s *Service) HasIntents() bool {
+	intents, _ := s.ledgerLen()
+	return intents > 0
+}
+
 func (s *Service) ledgerLen() (intents, decisions int) {
 	s.ledger.Lock()
 	defer s.ledger.Unlock()

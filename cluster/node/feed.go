@@ -1,0 +1,34 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+
+	"go.uber.org/zap"
+
+	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
+	"github.com/sextantdb/sextant/cluster/internal/keygroup"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func (c *clusterMode) newFeed() *feed.Service {
+	return feed.New(feed.Deps{
+		Store: c.store, Journal: c.repl.Stream, Commits: c.commits, Read: c.repl.ReadFull, Transit: c.ledger.Transit,
+		Prepared: c.crossShard.HasIntents, Leased: c.agent.leased, Permits: c.shared.permits, Spawn: c.spawn,
+		Leading: func() bool { return c.shard.State().Leading },
+		Groups: func() (*slot.Groups, uint64) {
+			var state keygroup.State
+			if json.Unmarshal(c.groups.Snapshot(), &state) != nil || state.Cluster != c.agent.nextView.Load().Cluster.String() {
+				return state.Groups, 0 // there are none, or they came with the files of another cluster
+			}
+			return state.Groups, state.Seq
+		},
+		Change: func(ctx context.Context, edit func(*shared.Draft) []byte) shared.Outcome {
+			return c.shared.replica.Load().Change(ctx, edit)
+		},
+		Overflowed: func(cause error) {
+			c.log.Warn("Dropping journal that is not archived yet, so the archive may need a new base: {error}", zap.Error(cause))
+		},
+	})
+}
