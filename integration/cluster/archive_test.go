@@ -142,12 +142,14 @@ func TestArchiveUndoesAFlush(t *testing.T) {
 
 	flush := regexp.MustCompile(`FLUSHALL in 546\d slots; the last time before it is (\S+)`).FindStringSubmatch(from.Tool(verify...))
 	require.NotEmpty(t, flush)
+	require.Contains(t, from.Tool(append(verify, "--flushes")...), flush[0])
 	to.Tool(restore("latest")...)
 	require.Equal(t, contentsOf(t, from.Nodes...), contentsOf(t, to.Nodes...), "a flush covers only its shard")
 	to.Tool(restore(flush[1])...)
 	require.Equal(t, before, contentsOf(t, to.Nodes...))
 	require.Equal(t, "1", to.Nodes[3].Do("FCALL", "one", 0))
 	require.Contains(t, to.Nodes[0].Do("ACL", "USERS"), "app")
+	require.Contains(t, to.Nodes[0].Do("KEYGROUP", "LIST"), "grouped:")
 
 	require.Contains(t, to.ToolFails(restore("2001-01-01T00:00:00Z")...), "the next restorable time is")
 	require.Contains(t, to.ToolFails(restore("2101-01-01T00:00:00Z")...), "the log ends at")
