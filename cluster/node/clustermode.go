@@ -17,6 +17,7 @@ import (
 	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
+	standby "github.com/sextantdb/sextant/cluster/internal/standby/service"
 	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
@@ -83,6 +84,7 @@ type clusterMode struct {
 	backup     *backupMark
 	groups     *keygroups.Service
 	feed       *feed.Service
+	standby    *standby.Service
 
 	requestPath // immutable after attach
 
@@ -105,7 +107,8 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.lost = &lostSlots{spawn: d.spawn, groups: d.store.Groups}
 	c.groups = c.newKeyGroups()
 	c.feed = c.newFeed()
-	c.shared.groups, c.shared.feed = c.groups, c.feed
+	c.standby = c.newStandby()
+	c.shared.groups, c.shared.feed, c.shared.standby = c.groups, c.feed, c.standby
 	c.transfers = c.newTransfers(dialer)
 	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
 	c.shape = newReconciler(c.formation, c.shared, c.transfers, dialer)
@@ -134,6 +137,7 @@ type clusterCommands struct {
 	backup     *backupMark
 	groups     *keygroups.Service
 	feed       *feed.Service
+	standby    *standby.Service
 	shape      *reconcile.Reconciler
 	wire       *wire // for DEBUG
 }
@@ -142,7 +146,7 @@ func (c clusterCommands) families() [][]command.Command {
 	return [][]command.Command{
 		agent.Commands(c.agent), transfer.Commands(c.transfers), service.Commands(c.crossShard), endpoint.Commands(c.endpoint),
 		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup), keygroups.Commands(c.groups),
-		reconcile.Commands(c.shape), feed.Commands(c.feed),
+		reconcile.Commands(c.shape), feed.Commands(c.feed), standby.Commands(c.standby),
 	}
 }
 
@@ -151,11 +155,11 @@ func (c *clusterMode) parts() modeParts {
 	return modeParts{
 		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace, r.census}, keyspace: r.keyspace,
 		tickets:  c.tickets,
-		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.feed),
+		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.feed, c.standby),
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},
-			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape, feed: c.feed,
+			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape, feed: c.feed, standby: c.standby,
 		},
 		sharedLogin: c.shared.overlay.SharesDefaultUser,
 		mover:       c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
@@ -183,6 +187,7 @@ func (c *clusterMode) attach(p requestPath) error {
 	c.transfers.Attach(c.agent.Agent, p.disp)
 	c.crossShard.Attach(p.disp)
 	c.feed.Attach(p.disp)
+	c.standby.Attach(p.disp)
 	c.endpoint.Attach(p.disp, p.srv)
 	if err := c.wire.open(c.cfg.Now(), c.tls, busGuard{env: c.env, agent: c.agent, acl: c.acl, table: p.table}, c.relay); err != nil {
 		return err
@@ -216,6 +221,7 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 	c.groups.Register(r.Section("key_groups", "Key_groups", stat.Everything))
 	c.backup.register(r.Section("backup", "Backup", stat.Everything))
 	c.feed.Register(r.Section("archive", "Archive", stat.Everything))
+	c.standby.Register(r.Section("standby", "Standby", stat.Everything))
 	c.shared.register(r.Section("shared_state", "Shared_state", stat.Everything))
 	c.relay.register(r.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))
 }
@@ -274,6 +280,7 @@ func (c *clusterMode) tick() {
 // New, so attach and start may not have run.
 func (c *clusterMode) closeRequests() {
 	c.feed.Close()
+	c.standby.Close()
 	c.groups.Close()
 	c.crossShard.Close()
 	c.endpoint.Close()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,11 +30,12 @@ func (c *clusterMode) agentOptions() agent.Options {
 		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: c.strictAgent(), InSync: c.require,
 		Pulse: c.pulse.hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.slotConflict,
-		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed, RefuseOpen: c.feed.RefuseOpen,
-		Info:  func() []topology.Field { return append(c.formation.fields(), c.shape.Fields()...) },
-		InUse: func(s slot.Slot) bool { return c.disp.HasHold(s) },
-		Role:  func(r core.RoleChange) { c.shard.step(shard.Role(r)) },
-		Pause: func(p core.Pause) { c.shard.step(shard.Pause(p)) },
+		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed,
+		RefuseOpen: func() resp.Error { return cmp.Or(c.feed.RefuseOpen(), c.standby.RefuseOpen()) },
+		Info:       func() []topology.Field { return append(c.formation.fields(), c.shape.Fields()...) },
+		InUse:      func(s slot.Slot) bool { return c.disp.HasHold(s) },
+		Role:       func(r core.RoleChange) { c.shard.step(shard.Role(r)) },
+		Pause:      func(p core.Pause) { c.shard.step(shard.Pause(p)) },
 		Fatal: func(err error) {
 			c.log.Warn("The cluster state cannot be saved: {error}. Exiting.", zap.Error(err))
 			c.exit(1)

@@ -17,6 +17,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
+	standby "github.com/sextantdb/sextant/cluster/internal/standby/service"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
@@ -43,6 +44,7 @@ type sharedState struct {
 	filling func() bool
 	groups  *keygroups.Service
 	feed    *feed.Service
+	standby *standby.Service
 
 	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach
@@ -157,7 +159,7 @@ func (s *sharedState) Apply(r shared.Register) error {
 		s.overlay.Forget()
 	}
 	s.feed.Accepted(r.State)
-	return cmp.Or(s.groups.Accepted(r.State), s.overlay.Apply(r.State))
+	return cmp.Or(s.standby.Accepted(r.State), s.groups.Accepted(r.State), s.overlay.Apply(r.State))
 }
 
 func (s *sharedState) Changed(old, now shared.Status) {

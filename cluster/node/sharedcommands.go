@@ -43,6 +43,8 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 			return resp.ErrExecAbortBecause(errSharedInMulti)
 		case !s.changes(queued):
 			return s.setLocally(call, out)
+		case queued.Cmd.Flags&command.Write != 0 && !s.standby.Writable():
+			return resp.ErrStandby
 		case call.Flushes():
 			if call.Elsewhere, err = gather.Libraries(ctx, c); err != nil {
 				return err

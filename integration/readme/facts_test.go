@@ -441,7 +441,7 @@ var ours = map[string]string{
 	"CLUSTER|FLUSHSLOT": "of Valkey 9", "CLUSTER|MIGRATION": "of Redis 8.4", "TRIMSLOTS": "of Redis 8.4", "CLUSTER|TRANSFERSLOTS": cluster,
 	"CLUSTER|FORWARD": cluster,
 
-	"CLUSTER|SHAPE": cluster, "CLUSTER|ARCHIVE": cluster,
+	"CLUSTER|SHAPE": cluster, "CLUSTER|ARCHIVE": cluster, "CLUSTER|STANDBY": cluster,
 
 	"CLUSTER|RESOLVE": cluster, "CLUSTER|TRANSACTIONS": cluster, "CLUSTER|TXNSTEP": cluster, "CLUSTER|TXNWAIT": cluster,
 }

@@ -27,6 +27,8 @@ type Admission struct {
 	RoleVersion uint8
 	// MixedReleases closes GateMixedReleases: a member of the cluster runs an earlier release.
 	MixedReleases bool
+	// Standby refuses writes on every node, and leaves expiry and eviction to the cluster whose archive this one follows.
+	Standby bool
 }
 
 // The gate word also carries the clients' store.View and Admission.RoleVersion, so that they change with the gates.
@@ -38,7 +40,7 @@ const (
 
 	loadGates      = GateLoading | GateAside
 	admissionGates = loadGates | GateReadOnly | GatePromoting | GateStale | GateReplicas | GateDisk | GateRedirect | GateMixedReleases |
-		viewBits | roleVersionBits
+		gateStandby | viewBits | roleVersionBits
 )
 
 // SetAdmission replaces the admission state in one atomic step. It does not wait for running commands, so the caller
@@ -51,7 +53,7 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 	}{
 		{GateLoading, a.Loading}, {GateAside, a.LoadingAside}, {Gate(store.ViewReplica) << viewShift, a.Replica},
 		{GateReadOnly, a.ReadOnly}, {GatePromoting, a.Promoting}, {GateStale, a.Stale}, {GateReplicas, a.FewReplicas},
-		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""}, {GateMixedReleases, a.MixedReleases},
+		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""}, {GateMixedReleases, a.MixedReleases}, {gateStandby, a.Standby},
 	} {
 		if g.on {
 			closed |= g.gate

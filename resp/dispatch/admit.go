@@ -47,6 +47,8 @@ const (
 	GatePromoting
 	// GateMixedReleases: a member of the cluster runs an earlier release; NewFormat is refused.
 	GateMixedReleases
+	// gateStandby: the whole cluster is read-only. Write is refused, and keys neither expire nor are evicted.
+	gateStandby
 )
 
 // gateWord is the set of closed gates, with viewBits and roleVersionBits. Any goroutine may use it.
@@ -131,6 +133,9 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 	}
 	if g&GateRedirect != 0 && w.sentAway(c, cmd, flags) {
 		return *d.elsewhere.Load()
+	}
+	if g&gateStandby != 0 && flags&command.Write != 0 {
+		return resp.ErrStandby
 	}
 	if g&GateMemory != 0 && g&(GatePause|GateBusy) == 0 {
 		w.room = w.evictor.makeRoom()

@@ -55,7 +55,7 @@ func (c *client) view(d *Dispatcher, gates Gate) store.View {
 		return store.ViewStream
 	}
 	v := d.gates.view()
-	if v == store.ViewPrimary && gates&GatePause != 0 {
+	if v == store.ViewPrimary && gates&(GatePause|gateStandby) != 0 {
 		return store.ViewReplica
 	}
 	return v

@@ -162,7 +162,7 @@ func (e *evictor) evictDownTo(limit int64) bool {
 			continue
 		}
 		policy := store.Policy(e.limits.policy.Load())
-		suspended := e.gates.closed()&GateImport != 0
+		suspended := e.gates.closed()&(GateImport|gateStandby) != 0
 		if suspended || tries > 2*e.store.Stripes() || tries == 0 && !e.store.Evictable(policy) { // no search where there is nothing: each call would make it
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
 			if e.recount(); e.limits.used() <= limit {

@@ -21,7 +21,7 @@ type expirer struct {
 
 func (e *expirer) due(stripe int) bool {
 	return e.store.NextExpire(stripe) < e.host.now() &&
-		e.gates.view() == store.ViewPrimary && e.enabled.Load() && e.gates.closed()&(GateLoading|GatePause) == 0
+		e.gates.view() == store.ViewPrimary && e.enabled.Load() && e.gates.closed()&(GateLoading|GatePause|gateStandby) == 0
 }
 
 // step removes some expired keys and hash fields, on a primary.

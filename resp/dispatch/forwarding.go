@@ -74,7 +74,7 @@ func (d *Dispatcher) closeForwarding(c *client) {
 func retryable(err resp.Error) bool {
 	switch err.Code() {
 	case "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "CROSSSLOT", "LOADING", "READONLY", "MASTERDOWN", "NOREPLICAS":
-		return true
+		return err != resp.ErrStandby
 	}
 	return false
 }

@@ -53,7 +53,7 @@ func (d *Dispatcher) stateGrowth() int64 {
 }
 
 func (d *Dispatcher) canEvict() bool {
-	return Gate(d.gates.Load())&GateImport == 0 && d.store.Evictable(store.Policy(d.limits.policy.Load()))
+	return Gate(d.gates.Load())&(GateImport|gateStandby) == 0 && d.store.Evictable(store.Policy(d.limits.policy.Load()))
 }
 
 // Full reports whether the node is above maxmemory and has no key to evict. Any goroutine.

@@ -173,7 +173,7 @@ func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
 	if !w.reach(w.d.store.Slot(key)) {
 		return false, true // a script has it; others may go
 	}
-	if Gate(w.d.gates.Load())&GatePause != 0 || !w.d.limits.evicts() {
+	if Gate(w.d.gates.Load())&(GatePause|gateStandby) != 0 || !w.d.limits.evicts() {
 		w.txn.End()
 		return false, false
 	}

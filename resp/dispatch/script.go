@@ -134,6 +134,9 @@ func (s *scriptRunner) refuseRun(r command.ScriptRules, gates Gate, oom bool) re
 		return resp.ErrScriptStaleFlag
 	}
 	if !r.NoWrites {
+		if gates&gateStandby != 0 {
+			return resp.ErrStandby
+		}
 		if gates&GateReadOnly != 0 {
 			return resp.ErrScriptReadOnly
 		}
@@ -256,6 +259,8 @@ func (s *scriptRunner) admitCall(c *command.Ctx, cmd *command.Command, malformed
 	}
 	if flags&command.Write != 0 && !s.dirty {
 		switch {
+		case gates&gateStandby != 0:
+			return resp.ErrStandby
 		case gates&GateReadOnly != 0:
 			return resp.ErrReadOnly
 		case gates&GateDisk != 0:

@@ -10,7 +10,7 @@ const online = node => node.health === 'online';
 const stat = name => node => model.stats.get(node.id)?.[name];
 
 function tiles() {
-  const {nodes, cluster, tolerance, archive} = model.overview, total = figures(nodes);
+  const {nodes, cluster, tolerance, archive, standby} = model.overview, total = figures(nodes);
   const tile = (label, value, note) => h('div.card.tile', h('small', label), h('b', value), h('small', note));
   const serving = model.shards.filter(s => s.size), silent = serving.filter(s => !model.stats.has(s.nodes[0].id)).length;
   const scope = !mayQuery() ? 'needs a login' : silent ? `without ${fmt.plural(silent, 'shard')}` : cluster ? 'on primaries' : 'on this node';
@@ -21,6 +21,7 @@ function tiles() {
       tile('Votes reachable', `${tolerance.quorum.live} / ${tolerance.quorum.total}`, `${tolerance.quorum.needed} needed for a quorum`),
     ],
     archive && tile('Archive lag', `${(archive.lag_ms / 1000).toFixed(1)} s`, `clock skew ${archive.clock_skew_ms} ms`),
+    standby && tile('Standby lag', `${(standby.lag_ms / 1000).toFixed(1)} s`, standby.loading ? 'loading a base' : `${standby.role}, read-only`),
     tile('Keys', fmt.count(total.keys), scope),
     tile('Memory', fmt.bytes(total.memory), total.limit ? `of ${fmt.bytes(total.limit)} ${scope}` : scope),
     tile('Clients', fmt.count(total.clients), mayQuery() ? `on ${fmt.plural(model.stats.size, 'node')}` : scope),

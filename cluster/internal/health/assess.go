@@ -42,6 +42,7 @@ type Verdict struct {
 	Members   map[string]MemberVerdict
 	Tolerance tolerance.Report
 	Archive   *Archive // nil if there is none
+	Standby   *Standby // nil if the cluster accepts writes
 }
 
 // MemberVerdict describes one member.
@@ -66,7 +67,7 @@ const (
 
 // Assess judges a cluster.
 func Assess(c Cluster) Verdict {
-	v := Verdict{Members: map[string]MemberVerdict{}, Tolerance: tolerance.Assess(c.Tolerance()), Archive: archiveOf(c.Members)}
+	v := Verdict{Members: map[string]MemberVerdict{}, Tolerance: tolerance.Assess(c.Tolerance()), Archive: archiveOf(c.Members), Standby: standbyOf(c.Members)}
 	findings := Membership(c.Members)
 	shards := c.shardNumbers()
 	for i := range c.Members {
@@ -83,7 +84,7 @@ func Assess(c Cluster) Verdict {
 			findings = append(findings, f)
 		}
 	}
-	findings = slices.Concat(c.Observed, findings, drift(c.Members), v.Archive.findings())
+	findings = slices.Concat(c.Observed, findings, drift(c.Members), v.Archive.findings(), v.Standby.findings())
 	if outage := v.Tolerance.Outage; outage != "" {
 		findings = append(findings, SlotsUnavailable.Findingf("", "slots are unavailable: %s", outage))
 	}

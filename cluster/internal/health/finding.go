@@ -86,6 +86,8 @@ var (
 	PersistenceFailing  = Kind{"persistence-failing", Warning}
 	SettingsDiffer      = Kind{"settings-differ", Warning}
 	ArchiveLag          = Kind{"archive-lag", Warning}
+	StandbyLag          = Kind{"standby-lag", Warning}
+	ClusterDemoted      = Kind{"cluster-demoted", Warning}
 	ClockSkew           = Kind{"clock-skew", Warning}
 	UsersDiffer         = Kind{"users-differ", Warning}
 )
@@ -109,7 +111,7 @@ var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
-	ArchiveLag, ClockSkew,
+	ArchiveLag, ClockSkew, StandbyLag, ClusterDemoted,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

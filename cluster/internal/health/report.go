@@ -23,7 +23,7 @@ const (
 )
 
 // Sections are the arguments of an INFO command that returns all the fields that ParseReport reads.
-var Sections = []string{"memory", "persistence", "replication", "health", "tls", "archive"}
+var Sections = []string{"memory", "persistence", "replication", "health", "tls", "archive", "standby"}
 
 // ComparedSettings are the directives that change the cluster's behavior after a failover or a slot migration if they differ.
 // None may be a secret, because the metrics show their values.
@@ -62,6 +62,7 @@ type Report struct {
 	Users       map[string]string
 
 	Archive   Archive
+	Standby   *Standby // nil if the cluster accepts writes
 	Published []Finding
 }
 
@@ -96,6 +97,9 @@ func ParseReport(f map[string]string) *Report {
 		MemoryLimit: cmp.Or(number(FieldMemoryLimit), number("total_system_memory")),
 		Settings:    map[string]string{}, UsersDigest: f[FieldUsers], Wait: f["cluster_election_wait"],
 		Archive: Archive{f[FieldArchiveID], number(FieldArchiveLag), number(FieldClockSkew), f[FieldArchiveWaiting]},
+	}
+	if number(FieldStandbyReadOnly) == 1 {
+		r.Standby = &Standby{f[FieldStandbyRole], number(FieldStandbyLag), number(FieldStandbyLoading) == 1, f[FieldStandbyProblem]}
 	}
 	if _, reported := f[FieldLinkError]; reported && r.LinkError == "" && r.NeverUp { // the primary may be waiting out repl-diskless-sync-delay
 		r.Syncing = true

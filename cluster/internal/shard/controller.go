@@ -15,6 +15,7 @@ type Controller struct {
 	health   Health
 	disk     Disk
 	upstream string
+	standby  bool
 	loads    LoadKind
 	holds    HoldReason // without those of handover and shutdown
 
@@ -102,7 +103,7 @@ func (c *Controller) derive() State {
 	case a.Replica:
 		s.Phase = Following
 	case c.cfg.Cluster && !c.view.Leading:
-		s.Phase = Standby
+		s.Phase = Unelected
 	case a.Holds&^HoldFlush != 0:
 		s.Phase = HandingOver
 	default:
@@ -124,6 +125,7 @@ func (c *Controller) admission() Admission {
 		FewReplicas:   !relaying && (c.health.FewReplicas || c.health.Shortage != 0),
 		DiskError:     c.disk.Error,
 		MixedReleases: c.view.MixedReleases,
+		Standby:       c.standby,
 		Holds:         c.holds,
 		RoleVersion:   last.RoleVersion,
 	}
@@ -154,6 +156,7 @@ func (c *Controller) replacingData() bool { return c.loads&^LoadAside != 0 }
 func (in Pause) apply(c *Controller, _ *Effects)    { c.handover.wanted = in.Tok }
 func (in Upstream) apply(c *Controller, _ *Effects) { c.upstream = in.Addr }
 func (in ReadOnly) apply(c *Controller, _ *Effects) { c.cfg.ReadOnly = bool(in) }
+func (in Standby) apply(c *Controller, _ *Effects)  { c.standby = bool(in) }
 func (in Hold) apply(c *Controller, _ *Effects)     { c.holds = setBits(c.holds, in.Reason, in.On) }
 
 func (in View) apply(c *Controller, _ *Effects) {

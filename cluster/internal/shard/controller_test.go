@@ -88,7 +88,7 @@ func TestAdmission(t *testing.T) {
 		{"a cluster does not use REDIRECT", clustered, true, []Input{Upstream{"h:1"}}, Following, Admission{Replica: true, ReadOnly: true}, RefuseReadOnly},
 		{"elected", clustered, true, []Input{elected}, Promoting, Admission{Replica: true, ReadOnly: true, Promoting: true}, Wait},
 		{"elected and writable", clustered, true, []Input{ReadOnly(false), elected}, Promoting, Admission{Replica: true, Promoting: true}, Wait},
-		{"not elected", clustered, false, nil, Standby, Admission{}, Admit},
+		{"not elected", clustered, false, nil, Unelected, Admission{}, Admit},
 		{"loads overlap", standalone, false, []Input{Load{LoadSync, true}, Load{LoadDamaged, true}, Load{LoadSync, false}}, Loading, Admission{Loading: true}, Refuse},
 		{"load aside", standalone, false, []Input{Load{LoadAside, true}}, Leading, Admission{LoadingAside: true}, Admit},
 		{"FAILOVER", standalone, false, []Input{Hold{HoldFailover, true}}, HandingOver, Admission{Holds: HoldFailover}, Wait},

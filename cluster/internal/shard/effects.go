@@ -61,13 +61,13 @@ const (
 	Loading                      // the data set is incomplete
 	Promoting                    // elected, but the journal still relays or lacks the term's marker
 	Following                    // the journal relays
-	Standby                      // the journal does not relay, but the cluster has not named this node as the primary
+	Unelected                    // the journal does not relay, but the cluster has not named this node as the primary
 	HandingOver                  // writes are held until a replica takes over
 	Leading                      // the journal records local writes
 )
 
 func (p Phase) String() string {
-	return [...]string{"unknown", "stopping", "loading", "promoting", "following", "standby", "handing over", "leading"}[p]
+	return [...]string{"unknown", "stopping", "loading", "promoting", "following", "unelected", "handing over", "leading"}[p]
 }
 
 // Admission is the part of the state that the dispatcher enforces.
@@ -80,6 +80,7 @@ type Admission struct {
 	Stale         bool   // commands that need the data are refused
 	FewReplicas   bool   // writes are refused
 	MixedReleases bool   // commands that need the current feature level are refused
+	Standby       bool   // writes are refused in the whole cluster, and keys neither expire nor are evicted
 	DiskError     string // if not "", writes are refused with it
 	Redirect      string // if not "", the address to which capable clients are redirected
 	Holds         HoldReason
@@ -114,6 +115,8 @@ const (
 // Write returns what the dispatcher does with a write under a, for drivers that have no dispatcher.
 func (a Admission) Write() Verdict {
 	switch {
+	case a.Standby:
+		return Refuse
 	case a.ReadOnly && a.Promoting:
 		return Wait
 	case a.ReadOnly:

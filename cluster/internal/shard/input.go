@@ -79,6 +79,9 @@ type Upstream struct{ Addr string }
 // ReadOnly is a new value of replica-read-only.
 type ReadOnly bool
 
+// Standby says whether the cluster's role refuses writes; see package standby.
+type Standby bool
+
 // Health is a sample of the replication conditions that refuse commands.
 type Health struct {
 	// Seq orders concurrent samples; the driver draws it before it reads the other fields. A sample with

@@ -91,6 +91,7 @@ type overviewReply struct {
 	Nodes     []member            `json:"nodes"`
 	Tolerance *tolerance.Report   `json:"tolerance,omitempty"`
 	Archive   *health.Archive     `json:"archive,omitempty"`
+	Standby   *health.Standby     `json:"standby,omitempty"`
 	Timeline  []timeline.Entry    `json:"timeline,omitempty"`
 	User      string              `json:"user,omitempty"`
 	Guest     bool                `json:"guest"` // statistics need no login
@@ -114,7 +115,7 @@ func (s *server) overview(r *http.Request, _ none) (overviewReply, error) {
 		verdict = s.assess(v, reports)
 		o.Cluster, o.Nodes, o.Tolerance, o.Timeline = true, s.membersOf(v), &verdict.Tolerance, s.timeline.Entries()
 	}
-	o.Status, o.Findings, o.Archive = string(verdict.State), verdict.Findings, verdict.Archive
+	o.Status, o.Findings, o.Archive, o.Standby = string(verdict.State), verdict.Findings, verdict.Archive, verdict.Standby
 	if verdict.State != health.StateHealthy {
 		o.Reason = verdict.Findings[0].Summary
 	}

@@ -20,6 +20,8 @@ const (
 	FrameReady    FrameKind = 'R' // like FrameSync; number: the map version of the handoff; payload: Input.Mark
 	FrameAck      FrameKind = '+' // number: see AckLegacy; payload, after FrameReady: Input.Mark
 	FrameError    FrameKind = '-' // payload: the reason; ends the job
+
+	FramePositions FrameKind = 'P' // only in a standby cluster; payload: the positions of the slots in its archive
 )
 
 // The numbers of FrameSync from a source. Release 0.2.0 sends 0 and ignores the number.

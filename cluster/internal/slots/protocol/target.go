@@ -43,7 +43,7 @@ func (t *target) handle(in Input) Action {
 		return t.begin(in)
 	case in.Flushed:
 		return t.hangUp(ErrFlushed)
-	case f.Kind == FrameSize, f.Kind == FrameLibrary, f.Kind == FrameCommands:
+	case f.Kind == FrameSize, f.Kind == FrameLibrary, f.Kind == FramePositions, f.Kind == FrameCommands:
 		return t.apply(f)
 	case f.Kind == FrameSync && f.Number == SyncCommit:
 		return t.run(t.acknowledge, Action{Op: Commit})

@@ -130,8 +130,9 @@ type Deps struct {
 	Units  Units
 	Groups Groups
 	Listen func(Event)
-	// Archive is required for jobs.
+	// Archive and Standby are required for jobs.
 	Archive Archive
+	Standby Standby
 	// Froze receives each change of the frozen slots, under the engine's lock.
 	Froze func(slot.Set)
 	// SoleDatabase, if not nil, reports whether the node must keep to database 0.

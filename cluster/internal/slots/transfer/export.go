@@ -80,6 +80,11 @@ func (x *exporter) perform(a protocol.Action) error {
 	case protocol.Connect:
 		return x.connect(a.Peer)
 	case protocol.Call:
+		if a.Frame.Kind == protocol.FrameReady {
+			if err := x.sendPositions(); err != nil {
+				return err
+			}
+		}
 		return x.call(a.Frame)
 	case protocol.Copy:
 		return x.copyAll()

@@ -111,7 +111,9 @@ func (m *importer) perform(a protocol.Action) (err error) {
 	case protocol.CheckWritable:
 		err = m.replayer.Refusal()
 	case protocol.MarkIncoming:
-		err = m.markIncoming(ctx)
+		if err = m.markIncoming(ctx); err == nil { // a snapshot must not pair the copy with the position of an earlier one
+			err = m.adoptPositions(ctx, nil)
+		}
 	case protocol.Apply:
 		err = m.applyFrame(ctx, a.Frame)
 	case protocol.RecordHandoff:
@@ -154,6 +156,8 @@ func (m *importer) applyFrame(ctx context.Context, f protocol.Frame) error {
 	switch {
 	case f.Kind == protocol.FrameSize:
 		return m.admit(f.Number, string(f.Payload) == sizeNoEvict)
+	case f.Kind == protocol.FramePositions:
+		return m.adoptPositions(ctx, f.Payload)
 	case f.Kind == protocol.FrameLibrary:
 		return m.loadLibrary(ctx, f.Payload)
 	case f.Number >= uint64(m.Store.Databases()), f.Number > 0 && m.SoleDatabase != nil && m.SoleDatabase():

@@ -168,7 +168,7 @@ func (t *term) Serves(s slot.Slot) bool {
 
 // transient reports whether a refusal ends with a failover or a load.
 func transient(err resp.Error) bool {
-	return slices.Contains([]string{"READONLY", "LOADING", "MASTERDOWN"}, err.Code())
+	return err != resp.ErrStandby && slices.Contains([]string{"READONLY", "LOADING", "MASTERDOWN"}, err.Code())
 }
 
 func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {

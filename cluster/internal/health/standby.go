@@ -1,0 +1,57 @@
+package health
+
+import (
+	"cmp"
+	"time"
+)
+
+// The fields of INFO standby.
+const (
+	FieldStandbyRole     = "standby_role"
+	FieldStandbyReadOnly = "standby_read_only"
+	FieldStandbyLag      = "standby_lag_ms"
+	FieldStandbyLoading  = "standby_loading"
+	FieldStandbyProblem  = "standby_problem"
+)
+
+// Standby is the state of a cluster whose role refuses writes.
+type Standby struct {
+	Role    string `json:"role"` // "standby", "demoted" or "fenced"
+	LagMs   int64  `json:"lag_ms"`
+	Loading bool   `json:"loading"`
+	Problem string `json:"problem,omitempty"`
+}
+
+// standbyOf returns the worst values that the members report, or nil if all are writable.
+func standbyOf(members []Member) (worst *Standby) {
+	for i := range members {
+		if s := members[i].report().Standby; s != nil {
+			w := cmp.Or(worst, s)
+			worst = &Standby{w.Role, max(w.LagMs, s.LagMs), w.Loading || s.Loading, cmp.Or(w.Problem, s.Problem)}
+		}
+	}
+	return worst
+}
+
+// findings accepts nil. They are warnings, because the remedy can be a reshard or a restart, which need a healthy cluster.
+func (s *Standby) findings() []Finding {
+	if s == nil {
+		return nil
+	}
+	lag := time.Duration(s.LagMs) * time.Millisecond
+	f := StandbyLag.Findingf("", "the standby is %v behind", lag.Round(time.Second)).
+		advise("Check sextant cluster restore --follow, and the archiver of the active cluster.")
+	switch {
+	case s.Role != "standby":
+		f = ClusterDemoted.Findingf("", "the cluster is %s: it refuses writes, and does not follow the archive yet", s.Role).
+			advise("Run sextant cluster restore --follow on it. If a switchover was interrupted, repeat sextant cluster promote.")
+	case s.Loading:
+		f.Summary = "the standby has not loaded its base yet, and cannot be promoted"
+	case lag < archiveLagLimit && s.Problem == "":
+		return nil
+	}
+	if s.Problem != "" {
+		f.Summary += ": " + s.Problem
+	}
+	return []Finding{f}
+}

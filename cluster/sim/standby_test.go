@@ -1,0 +1,279 @@
+package sim
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/internal/standby"
+)
+
+// This file runs the production rules for promotions on two simulated clusters, with their elections, leases and shared state.
+// Competing tools stall, and are killed at any step. The log and the committed journals are models.
+
+type fencingRule uint8
+
+const (
+	ruleJournalRole fencingRule = iota + 1 // a shard commits the demotion with its data
+	ruleAwaitDrain                         // the seal waits for that
+	ruleCompareRole                        // a role changes only from the one that the tool has read
+)
+
+var errTwoWritable = errors.New("two writable clusters")
+
+// region is one cluster, with its archiver and follower.
+type region struct {
+	*World
+	journals map[bus.ShardID]standby.Role
+	accepted map[*proc]standby.Role
+	stalled  map[*proc]core.Mono // a slow disk keeps the node from applying the shared state until then
+	role     standby.Role        // as its tools have read it
+	drained  map[bus.ShardID]standby.Role
+	busy     core.Mono
+	forced   int64 // its last generation that was sealed by force
+}
+
+type promoteTool struct {
+	standby.Promotion
+	target   int
+	roles    [2]standby.Role
+	log      standby.Log // TimeMs counts its objects
+	lifetime int         // in steps
+	busy     core.Mono
+}
+
+type twoRegions struct {
+	regions [2]*region
+	tools   [3]*promoteTool
+	log     standby.Log
+	r       *rng
+	off     fencingRule
+	killed  map[standby.Op]int // by the last step
+}
+
+func (g *region) journaled(p *proc) (role standby.Role) {
+	if p.isPrimary() {
+		role = g.journals[p.view.Shard]
+	}
+	return role
+}
+
+func (g *region) inForce(p *proc) standby.Role {
+	return standby.InForce(g.home.String(), g.accepted[p], g.journaled(p))
+}
+
+// writes returns the newest generation in which a node would accept a write, or 0.
+func (g *region) writes() (generation int64) {
+	for _, p := range g.procs {
+		if g.stalled[p] <= g.now {
+			g.accepted[p], _ = standby.Read(p.disk.shared.State)
+		}
+		if p.serves() {
+			role := g.inForce(p)
+			if p.srv.step(shard.Standby(!role.Writable())); p.admitsWrites() {
+				generation = max(generation, role.Generation, 1)
+			}
+		}
+	}
+	return generation
+}
+
+// swap sends CLUSTER STANDBY ROLE to some node, and keeps its sender busy until the reply or a timeout.
+func (s *twoRegions) swap(g *region, next standby.Role, result *standby.Role, busy *core.Mono) {
+	p := pick(s.r, g.procs...)
+	if !p.data.answers() || p.view == nil {
+		return
+	}
+	r, change := p.srv.shared, &shared.Proposal{Edit: func(d *shared.Draft) []byte {
+		if now, _ := standby.Read(d.State); s.off == ruleCompareRole && next.Epoch > 0 {
+			next.Epoch = now.Epoch + 1
+		}
+		return standby.Swap(g.home.String(), g.journaled(p), next)(d)
+	}}
+	*busy = s.regions[0].now + 3*core.Second
+	r.callbacks[change] = func(o shared.Outcome) {
+		*result, *busy = standby.Role{}, 0
+		_ = json.Unmarshal(o.Reply, result) // after an error, the role must be read again
+	}
+	r.step(func() { r.m.Propose(change) })
+}
+
+// drain commits the role in one shard, and reports whether all have it.
+func (s *twoRegions) drain(g *region) bool {
+	if p := pick(s.r, g.procs...); p.serves() && g.inForce(p) == g.role {
+		if g.drained[p.view.Shard] = g.role; s.off != ruleJournalRole {
+			g.journals[p.view.Shard] = g.role
+		}
+	}
+	count := 0
+	for _, role := range g.drained {
+		count += b2i(role == g.role)
+	}
+	return count == g.plan.Primaries || s.off == ruleAwaitDrain
+}
+
+func (s *twoRegions) runFollowers(g *region) {
+	known, _ := standby.Read(pick(s.r, g.procs...).disk.shared.State)
+	switch fenced, due := g.role.Fence(s.log, s.log.Archive); {
+	case g.busy > s.regions[0].now:
+	case g.role.Cluster == "" || known.Epoch > g.role.Epoch:
+		s.swap(g, standby.Role{}, &g.role, &g.busy)
+	case due:
+		s.swap(g, fenced, &g.role, &g.busy)
+	case g.role.Writable() || !s.drain(g) || g.role.State == standby.Standby:
+	case g.role.Superseded(s.log):
+		s.swap(g, g.role.Join(standby.Position{}), &g.role, &g.busy)
+	case s.log.Owner == g.role.Cluster && s.log.SealedBy == "" && s.log.Final != g.role.Epoch:
+		s.log.Final, s.log.TimeMs = g.role.Epoch, s.log.TimeMs+1
+	}
+}
+
+func (s *twoRegions) runTool(t *promoteTool) {
+	if t.busy > s.regions[0].now {
+		return
+	} else if i := slices.Index(t.roles[:], standby.Role{}); i >= 0 {
+		s.swap(s.regions[i], standby.Role{}, &t.roles[i], &t.busy)
+		return
+	}
+	target, source := &t.roles[t.target], &t.roles[1-t.target]
+	step := t.Next(t.log, *target, *source)
+	switch op := step.Op; {
+	case op == standby.Done, op == standby.Refuse, op == standby.Prepare && target.State != standby.Standby:
+		t.lifetime = 1
+	case op == standby.Prepare:
+		t.Prepared = true
+	case op == standby.Demote:
+		s.swap(s.regions[1-t.target], step.Role, source, &t.busy)
+	case op == standby.Activate:
+		s.swap(s.regions[t.target], step.Role, target, &t.busy)
+	case op == standby.Seal && t.log == s.log, op == standby.SealNow && t.log.Generation == s.log.Generation:
+		if op == standby.SealNow && t.Force && s.log.Owner != target.Cluster {
+			s.regions[1-t.target].forced = s.log.Generation
+		}
+		s.log = standby.Log{Archive: "a", Generation: s.log.Generation + 1, Owner: target.Cluster, SealedBy: s.log.Owner, TimeMs: s.log.TimeMs + 1}
+	case (op == standby.Resume || op == standby.Continue) && t.log == s.log:
+		s.log.SealedBy, s.log.TimeMs = "", s.log.TimeMs+1
+	}
+	if t.log = s.log; step.Op != standby.Wait || s.r.pct(2) {
+		t.lifetime--
+		s.killed[step.Op] += b2i(t.lifetime == 0)
+	}
+}
+
+func (s *twoRegions) strike(g *region) {
+	switch p, length := pick(s.r, g.procs...), s.r.in(g.p.T, 4*g.p.T); s.r.n(4) {
+	case 0:
+		p.crash(keepAll, 0, s.r.pct(50))
+		p.revive(length, true)
+	case 1:
+		for _, q := range g.procs {
+			if q != p {
+				g.net.cutOff(p, q, g.now+length)
+				g.net.cutOff(q, p, g.now+length)
+			}
+		}
+	default:
+		g.stalled[p] = g.now + 2*length
+		g.at(length, func() {
+			if p.running() {
+				p.admin(core.Admin{Kind: core.AdminFailover})
+			}
+		})
+	}
+}
+
+// advance requires that only a generation that was sealed by force overlaps a later one.
+func (s *twoRegions) advance() error {
+	for _, g := range s.regions {
+		if g.run(20 * ms); g.bad != nil {
+			return g.bad
+		}
+		s.runFollowers(g)
+	}
+	if a, b := s.regions[0], s.regions[1]; min(a.writes()-a.forced, b.writes()-b.forced) > 0 {
+		return fmt.Errorf("%w: generations %d and %d", errTwoWritable, a.writes(), b.writes())
+	}
+	return nil
+}
+
+func playPromotions(seed uint64, off fencingRule, killed map[standby.Op]int) (generations int64, elections uint64, err error) {
+	s := &twoRegions{r: stream(seed, forShared+1), off: off, killed: killed}
+	for i := range s.regions {
+		pl := OperatorPlan(2*seed + uint64(i)).with(func(p *Params) { p.sharedState, p.Encode = true, false })
+		pl.Primaries, pl.Replicas, pl.Clients = 3-2*i, 1+i, 0
+		s.regions[i] = &region{
+			World: beginOperations(pl, false).w, accepted: map[*proc]standby.Role{}, stalled: map[*proc]core.Mono{},
+			journals: map[bus.ShardID]standby.Role{}, drained: map[bus.ShardID]standby.Role{},
+		}
+		s.regions[i].operated = false
+	}
+	a, b := s.regions[0], s.regions[1]
+	s.log = standby.Log{Archive: "a", Generation: 1, Owner: a.home.String()}
+	s.swap(b, standby.Role{Cluster: b.home.String()}.Load(s.log, "base", standby.Position{}), &b.role, &b.busy)
+	b.run(b.p.T)
+	for end := a.now + 40*core.Second; a.now < end && err == nil; err = s.advance() {
+		if s.r.pct(2) {
+			s.strike(pick(s.r, a, b))
+		}
+		for i, t := range s.tools {
+			switch alive := t != nil && t.lifetime > 0; {
+			case alive && s.r.pct(4):
+				t.busy = a.now + s.r.in(0, 3*core.Second)
+			case alive:
+				s.runTool(t)
+			case s.r.pct(5):
+				s.tools[i] = &promoteTool{target: s.r.n(2), log: s.log, lifetime: 1 + s.r.n(8)}
+				s.tools[i].Force = seed%3 == 0 && s.r.pct(20)
+			}
+		}
+	}
+	// Repeating the command for the owner of the log must leave just that cluster writable.
+	owner := b2i(s.log.Owner == b.home.String())
+	for t, end := new(promoteTool), a.now+20*core.Second; a.now < end && err == nil; err = s.advance() {
+		if t.lifetime <= 0 && s.r.pct(2) {
+			t = &promoteTool{target: owner, log: s.log, lifetime: 100}
+		} else if t.lifetime > 0 {
+			s.runTool(t)
+		}
+	}
+	if err == nil && (s.regions[owner].writes() != s.log.Generation || s.regions[1-owner].writes() != 0) {
+		err = fmt.Errorf("not converged: %+v, %+v, %+v", s.log, a.role, b.role)
+	}
+	return s.log.Generation, a.counts.Elections + b.counts.Elections, err
+}
+
+func TestPromotions(t *testing.T) {
+	n, killed := seedCount(12, 12), map[standby.Op]int{}
+	var generations, elections int
+	for seed := range uint64(n) {
+		g, e, err := playPromotions(*simSeed+seed, 0, killed)
+		require.NoError(t, err, "seed %d", *simSeed+seed)
+		generations, elections = generations+int(g), elections+int(e)
+	}
+	t.Logf("%d generations, %d elections; tools killed after each step: %v", generations, elections, killed)
+	require.Greater(t, min(generations, elections), 5*n)
+	for op := standby.Prepare; op <= standby.Activate; op++ {
+		require.Positive(t, killed[op], "step %d", op)
+	}
+}
+
+// Each search starts at a seed that is known to fail.
+func TestPromotionsNeedEachRule(t *testing.T) {
+	for rule, seed := range map[fencingRule]uint64{ruleJournalRole: 1, ruleAwaitDrain: 1, ruleCompareRole: 1} {
+		for end := seed + 200; ; seed++ {
+			require.Less(t, seed, end, "no seed needs rule %d", rule)
+			if _, _, err := playPromotions(seed, rule, map[standby.Op]int{}); errors.Is(err, errTwoWritable) {
+				t.Logf("rule %d, seed %d: %v", rule, seed, err)
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,20 @@
+package dispatch
+
+import "github.com/sextantdb/sextant/resp"
+
+// FailBlocked answers the clients that wait for keys with err. REQUIRES: not within Run.
+func (u *Units) FailBlocked(err resp.Error, nowMs int64) {
+	for _, t := range u.w.d.blocked.removeAll(nowMs) {
+		t.wake(func(w *resp.Writer) { t.unblocked(w, err, false) })
+	}
+}
+
+// HasExclusiveHold reports whether a cross-shard unit holds a slot for writing.
+func (b *barrier) HasExclusiveHold() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.mu.holds.total[HoldExclusive] > 0
+}
+
+// Reply returns the reply to the last command, in RESP2. It is valid until the next one.
+func (r *Replayer) Reply() []byte { return r.out.Bytes() }
