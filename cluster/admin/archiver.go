@@ -120,17 +120,6 @@ func (a *archiver) attempt(ctx context.Context) error {
 	return err
 }
 
-// admit fails unless the cluster may write the object after head.
-func (a *archiver) admit(_ context.Context, _ *cluster, head *archive.Header) error {
-	switch id := a.source.clusterID(); {
-	case head.Kind == archive.Seal:
-		return permanentError{fmt.Errorf("%s is sealed for cluster %s", a.log.Path, head.Successor)}
-	case head.Cluster != id:
-		return permanentError{fmt.Errorf("%s is the archive of cluster %s, not of cluster %s", a.log.Path, head.Cluster, id)}
-	}
-	return nil
-}
-
 // standBy returns when no other archiver of this cluster advances the log.
 func (a *archiver) standBy(ctx context.Context) {
 	for seen := int64(0); ; sleep(ctx, takeoverDelay) { // a bucket sends no notifications
@@ -171,7 +160,8 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 	for {
 		ended := reading.Err() != nil
 		b, more := queue.take()
-		awaited := a.bases.awaits(head.Tick) || b.end.Supersedes(stored)
+		b.final = states.demotion.epochAt(b.end.Tick)
+		awaited := a.bases.awaits(head.Tick) || b.end.Supersedes(stored) || b.final > head.Final
 		if b.end.Tick > stored.Tick && (b.body != nil || ended || awaited || time.Since(confirmed) >= idleInterval) {
 			began := time.Now()
 			if head, err = a.store(ctx, head, b, confirmed); err != nil {
@@ -200,7 +190,7 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 func (a *archiver) store(ctx context.Context, head archive.Header, b tickBatch, confirmed time.Time) (h archive.Header, err error) {
 	defer b.body.Close()
 	next := head.Next(archive.Writes)
-	next.Tick = archive.Tick(b.end.Tick)
+	next.Tick, next.Final = archive.Tick(b.end.Tick), b.final
 	if next.Position, err = json.Marshal(b.end); err != nil {
 		return h, err
 	}

@@ -32,13 +32,17 @@ func collectTicks(ctx context.Context, reader *feed.Reader, states *statePoller,
 		if err != nil {
 			return err
 		}
+		drained := states.demotion.drained.Load()
 		if state := states.due(end.Tick); state != nil {
 			if err := queue.add(archive.Record{Tick: archive.Tick(end.Tick), State: state}); err != nil {
 				return err
 			}
 		}
+		final := states.demotion.reach(drained, end.Tick)
 		if err := queue.endTick(ctx, end); err != nil {
 			return err
+		} else if final {
+			notify(queue.filled)
 		}
 	}
 }
@@ -63,8 +67,9 @@ func recordOf(e *feed.Effect) archive.Record {
 
 // tickBatch is the contents of one log object.
 type tickBatch struct {
-	body *archive.Body // nil if the ticks are empty
-	end  feed.Position
+	body  *archive.Body // nil if the ticks are empty
+	end   feed.Position
+	final int64 // see archive.Header
 }
 
 // tickQueue groups complete ticks into batches. The tick in progress stays apart, because it cannot end while a shard is down,

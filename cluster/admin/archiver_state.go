@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -27,6 +28,7 @@ type statePoller struct {
 	source    *archiveSource
 	events    *eventLog
 	skipUsers bool
+	demotion  demotion
 	stale     atomic.Bool    // the feed has shown a change
 	last      *archive.State // owned by run
 
@@ -71,6 +73,10 @@ func (p *statePoller) watch(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
+	final, err := p.demotion.drain(ctx, p.source, c)
+	if err != nil {
+		return fmt.Errorf("draining the demoted cluster: %w", err)
+	}
 	state, err := p.read(ctx, c)
 	if err != nil {
 		return err
@@ -79,13 +85,15 @@ func (p *statePoller) watch(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	refresh := stateRefreshInterval
+	refresh, tick := stateRefreshInterval, feed.TickAt(time.UnixMicro(vitals(info).number("server_time_usec")))
 	if !reflect.DeepEqual(state, p.last) {
 		p.last, refresh = state, objectInterval // some primaries may not have applied the change yet
-		tick := feed.TickAt(time.UnixMicro(vitals(info).number("server_time_usec")))
 		p.mu.Lock()
 		p.pending = append(p.pending[:min(len(p.pending), maxPendingStates-1)], timedState{tick, state})
 		p.mu.Unlock()
+	}
+	if final != nil {
+		p.demotion.drained.Store(&finalTick{max(final.tick, tick), final.epoch})
 	}
 	for end := time.Now().Add(refresh); sleep(ctx, statePollInterval) && !p.stale.Load() && time.Now().Before(end); {
 		if now, err := version(); err != nil || now != before {

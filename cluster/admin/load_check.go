@@ -17,6 +17,8 @@ type LoadOptions struct {
 	IgnoreCapacity bool   // load the data even if it appears not to fit under maxmemory
 	NoUndo         bool   // take no copy of the keys that the command deletes or overwrites, and do not roll back
 	UndoDir        string // where to keep that copy; "" means the first writable one of TMPDIR, /var/tmp and the working directory
+
+	standby bool // the keys arrive in batches, which a read-only cluster accepts
 }
 
 // loadCheck checks that a cluster can take the keys of a restore or an import. It changes nothing.
@@ -39,7 +41,7 @@ func (l *loadCheck) run(ctx context.Context, c *cluster) (warnings []string, err
 		if err != nil {
 			return nil, err
 		}
-		if _, keys := keyspace(info); keys > 0 {
+		if _, keys := keyspace(info); keys > 0 && !l.standby {
 			if err := l.checkDeletion(ctx, r, nodes[i].Slots); err != nil {
 				return nil, err
 			}

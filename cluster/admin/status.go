@@ -22,6 +22,8 @@ type (
 	Finding = health.Finding
 	// ArchiveStatus is the state of a continuous backup.
 	ArchiveStatus = health.Archive
+	// StandbyStatus is the state of a cluster whose role refuses writes.
+	StandbyStatus = health.Standby
 )
 
 // ClusterStatus describes a cluster at one moment.
@@ -36,6 +38,7 @@ type ClusterStatus struct {
 	Tolerance  Tolerance         `json:"tolerance"`
 	Findings   []Finding         `json:"findings"` // Problems and Warnings, the most severe first
 	Archive    *ArchiveStatus    `json:"archive,omitempty"`
+	Standby    *StandbyStatus    `json:"standby,omitempty"`
 }
 
 // NodeStatus describes one member.
@@ -90,7 +93,7 @@ func (m *Monitor) Status(ctx context.Context) (_ *ClusterStatus, err error) {
 	return &ClusterStatus{
 		Time: time.Now(), State: string(verdict.State), Nodes: o.members(verdict), Migrations: m.session.migrations(ctx, o),
 		Problems: report.Problems, Warnings: report.Warnings, Advice: report.Advice, Tolerance: verdict.Tolerance, Findings: verdict.Findings,
-		Archive: verdict.Archive,
+		Archive: verdict.Archive, Standby: verdict.Standby,
 	}, nil
 }
 

@@ -140,15 +140,20 @@ func printShared(t *terminal, users, settings int) {
 func restoreCommand(t *terminal) *cobra.Command {
 	var v verb
 	var o admin.RestoreOptions
+	var follow bool
 	var storage storageFlags
 	c := &cobra.Command{
 		Use:   "restore ENTRY path",
 		Short: "Load a backup into a cluster with any number of shards",
 		Long: "Load a backup into a running cluster with any number of shards. The path is a directory written by\n" +
 			"sextant cluster backup or redis-cli --cluster backup, or one RDB file. The whole backup is verified\n" +
-			"before anything is written. The cluster must be empty, unless --flush or --replace is given." + bucketHelp,
+			"before anything is written. The cluster must be empty, unless --flush or --replace is given.\n\n" +
+			"With --follow, make the cluster a read-only standby of a continuous archive, and keep running." + bucketHelp,
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if follow {
+				return followArchive(t, &v, &storage, args, o)
+			}
 			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Restored], error) {
 				if err := cmp.Or(checkLocalPath(o.UndoDir), storage.apply(&opts, args[1])); err != nil {
 					return nil, err
@@ -186,6 +191,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 	c.Flags().BoolVar(&o.Settings, "settings", false, "restore the shared settings")
 	c.Flags().DurationVar(&o.Wait, "wait", 0, "how long to wait for the cluster to be reachable and healthy")
 	timeFlag(c, &o)
+	c.Flags().BoolVar(&follow, "follow", false, "keep running, and keep the cluster a read-only standby of a continuous archive")
 	v.loadFlags(c, &o.LoadOptions)
 	return c
 }

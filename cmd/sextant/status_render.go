@@ -34,6 +34,9 @@ func renderStatus(s *admin.ClusterStatus) string {
 	if a := s.Archive; a != nil {
 		fmt.Fprintf(&b, "Archive: %s is %.1f s behind; clock skew %d ms\n", printable(a.ID), float64(a.LagMs)/1000, a.ClockSkewMs)
 	}
+	if r := s.Standby; r != nil {
+		fmt.Fprintf(&b, "Role: %s (read-only), %.1f s behind\n", printable(r.Role), float64(r.LagMs)/1000)
+	}
 	renderMigrations(&b, s.Migrations)
 	renderFindings(&b, "[ERR] ", s.Problems)
 	renderFindings(&b, "[WARNING] ", s.Warnings)

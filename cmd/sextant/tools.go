@@ -98,7 +98,7 @@ func tools(t *terminal) *cobra.Command {
 			return c.Help()
 		}}
 	cluster.AddCommand(createCommand(t), checkCommand(t), fixCommand(t), addNodeCommand(t), delNodeCommand(t), reshardCommand(t), rebalanceCommand(t), scaleCommand(t), shapeCommand(t), upCommand(t))
-	cluster.AddCommand(backupCommand(t), verifyBackupCommand(t), restoreCommand(t), stopArchiveCommand(t), importCommand(t))
+	cluster.AddCommand(backupCommand(t), verifyBackupCommand(t), restoreCommand(t), promoteCommand(t), stopArchiveCommand(t), importCommand(t))
 	cluster.AddCommand(statusCommand(t), failoverCommand(t), callCommand(t), rollingRestartCommand(t), prepareStopCommand(t))
 	root.AddCommand(cluster, clientCommand(t), versionCommand(t))
 	root.SetGlobalNormalizationFunc(canonicalFlag)

@@ -62,6 +62,8 @@ type Header struct {
 	Reason    string `json:"reason,omitempty"`    // for a gap
 	Successor string `json:"successor,omitempty"` // of a Seal: a cluster ID
 	Forced    bool   `json:"forced,omitempty"`    // of a Seal: the source may have later writes
+	// Final, if set, says that the source is demoted, and that the log has all its writes. It is the epoch of that role.
+	Final int64 `json:"final,omitempty"`
 
 	Encoding string `json:"encoding,omitempty"` // of the body: the Suffix of its Codec
 	Bytes    int64  `json:"bytes,omitempty"`

@@ -17,6 +17,7 @@ type Writer struct {
 	Archive
 	claim      string // the file that reserves the directory until the backup is complete
 	suffix     string // of the Codec
+	writes     File   // see StoreWrites
 	committing bool   // the manifest may exist
 }
 
@@ -97,7 +98,7 @@ func (w *Writer) Discard(ctx context.Context) {
 	for _, s := range w.Shards {
 		names = append(names, s.File)
 	}
-	for _, name := range append(names, w.Shared.Name, w.claim) {
+	for _, name := range append(names, w.Shared.Name, w.writes.Name, w.claim) {
 		if name != "" && w.at.storage().Delete(ctx, w.at.join(name)) != nil {
 			return
 		}

@@ -54,7 +54,7 @@ func addOwnKey[I age.Identity, R age.Recipient](c *Codec, generate func() (I, er
 	return err
 }
 
-// ForReading returns a Codec that decrypts with the private keys in a file, unless its name is empty.
+// ForReading returns a Codec that decrypts with the private keys in a file, unless its name is empty. It encrypts to the first.
 func ForReading(identityFile string) (*Codec, error) {
 	if identityFile == "" {
 		return &Codec{}, nil
@@ -70,7 +70,16 @@ func ForReading(identityFile string) (*Codec, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a file of age private keys", identityFile) // err may quote a key
 	}
-	return &Codec{identities: identities}, nil
+	c := &Codec{identities: identities}
+	switch key := identities[0].(type) {
+	case *age.X25519Identity:
+		c.recipients = append(c.recipients, key.Recipient())
+	case *age.HybridIdentity:
+		c.recipients = append(c.recipients, key.Recipient())
+	default:
+		return nil, fmt.Errorf("%s has a key of an unsupported type", identityFile)
+	}
+	return c, nil
 }
 
 // Suffix ends the names of the files that Encode writes.

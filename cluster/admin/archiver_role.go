@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/feed"
+	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/standby"
+)
+
+// admit waits until the cluster may continue the log, and updates head. It fences a cluster whose generation has ended.
+func (a *archiver) admit(ctx context.Context, c *cluster, head *archive.Header) error {
+	for end := (logEnd{Log: a.log, head: *head}); ; *head = end.head {
+		info, err := c.entry.info(ctx, "INFO", "standby", "archive")
+		l, id := describeLog(head), a.source.clusterID()
+		switch readOnly := info[health.FieldStandbyReadOnly] == "1"; {
+		case err != nil:
+			return err
+		case head.Seq == 0 && readOnly:
+			return errors.New("a standby cannot begin an archive")
+		case l.Owner == id && l.SealedBy == "":
+			return nil
+		case l.Owner == id || readOnly:
+			a.bases.stop()
+			a.events.add("this cluster is not the active one; waiting")
+		case info[health.FieldArchiveID] != l.Archive:
+			return permanentError{fmt.Errorf("%s is the archive of cluster %s, not of cluster %s", a.log.Path, l.Owner, id)}
+		default:
+			if fenced, err := c.entry.fence(ctx, l); err != nil {
+				return fmt.Errorf("cluster %s was promoted, but this cluster cannot be fenced: %w", l.Owner, err)
+			} else if fenced {
+				a.events.add(describeFence(l))
+			}
+		}
+		sleep(ctx, objectInterval/2) // a bucket sends no notifications
+		if err := end.refresh(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// finalTick is a tick by which the feed has all writes of a demoted cluster, and the epoch of that role.
+type finalTick struct {
+	tick  feed.Tick
+	epoch int64
+}
+
+// demotion lets a planned switchover know when the log is complete. It is safe for concurrent use.
+type demotion struct {
+	drained atomic.Pointer[finalTick] // set by the statePoller, after it has queued the last state
+	queued  atomic.Pointer[finalTick] // set by collectTicks, at the first tick that has that state too
+}
+
+// drain returns nil unless the cluster is newly demoted.
+func (d *demotion) drain(ctx context.Context, source *archiveSource, c *cluster) (*finalTick, error) {
+	info, err := c.entry.info(ctx, "INFO", "standby")
+	if err != nil || info[health.FieldStandbyRole] != string(standby.Demoted) {
+		return nil, err
+	}
+	role, err := c.entry.swapRole(ctx, standby.Role{})
+	if last := d.drained.Load(); err != nil || role.State != standby.Demoted || last != nil && last.epoch == role.Epoch {
+		return nil, err
+	}
+	cut, err := drainWrites(ctx, source, c, role)
+	return &finalTick{cut.Tick, role.Epoch}, err
+}
+
+// reach reports whether tick is the first to complete drained, which was loaded before the tick's state was queued.
+func (d *demotion) reach(drained *finalTick, tick feed.Tick) bool {
+	if drained == nil || tick < drained.tick || d.epochAt(tick) == drained.epoch {
+		return false
+	}
+	d.queued.Store(&finalTick{tick, drained.epoch})
+	return true
+}
+
+// epochAt returns Header.Final for an object that ends with tick.
+func (d *demotion) epochAt(tick feed.Tick) int64 {
+	if final := d.queued.Load(); final != nil && tick >= final.tick {
+		return final.epoch
+	}
+	return 0
+}

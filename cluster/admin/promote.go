@@ -1,0 +1,378 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/feed"
+	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/standby"
+)
+
+const (
+	// DefaultSwitchoverPause is the default of PromoteOptions.MaxPause.
+	DefaultSwitchoverPause = 30 * time.Second
+	// switchoverLag is how far the archive may lag when a switchover stops the writes.
+	switchoverLag = 5 * time.Second
+	// fenceTimeout bounds the attempt to reach the old cluster during a forced promotion.
+	fenceTimeout = 3 * time.Second
+)
+
+// PromoteOptions say how a standby becomes the active cluster.
+type PromoteOptions struct {
+	From     string        // a node of the active cluster
+	Force    bool          // do not wait for that cluster, and give up the writes that it has not archived
+	Detach   bool          // only make the cluster writable, without changing the archive
+	MaxPause time.Duration // cancel a switchover whose source has not archived its last write by then
+
+	SkipUsers, Settings bool // as in RestoreOptions
+}
+
+// Promotion is the result of a promotion.
+type Promotion struct {
+	Generation int64     `json:"generation,omitempty"`
+	Time       time.Time `json:"time,omitzero"`      // up to which the cluster has the archive's writes, if this run has replayed them
+	PauseMs    int64     `json:"pause_ms,omitempty"` // from the demotion of the source, if this run has made it
+	Warnings   []string  `json:"warnings,omitempty"`
+}
+
+// party is one of the two clusters of a promotion.
+type party struct {
+	*archiveSource
+	session *session
+	cluster *cluster     // nil: it and the role must be read again
+	role    standby.Role // the last result of swapRole
+}
+
+func newParty(opts Options, addr string) *party {
+	opts.Progress = nil
+	return &party{archiveSource: &archiveSource{opts: opts, entry: addr}, session: new(session)}
+}
+
+// connect does nothing without an address.
+func (p *party) connect(ctx context.Context) error {
+	if p.cluster != nil || p.entry == "" {
+		return nil
+	}
+	return p.use(ctx, func(s *session, c *cluster) (err error) {
+		if p.role, err = c.entry.swapRole(ctx, standby.Role{}); err == nil {
+			p.session, p.cluster = s, c
+		}
+		return err
+	})
+}
+
+func (p *party) disconnect() {
+	p.session.disconnect()
+	p.cluster = nil
+}
+
+func (p *party) swapRole(ctx context.Context, next standby.Role) (err error) {
+	p.role, err = p.cluster.entry.swapRole(ctx, next)
+	return err
+}
+
+// promoter performs the steps of a standby.Promotion. One goroutine owns it.
+type promoter struct {
+	PromoteOptions
+	machine        standby.Promotion
+	log            logEnd
+	target, source *party
+	progress       func(phase string, done, total int)
+
+	demoted time.Time // when this run began to demote the source, or to wait for it
+	result  Promotion
+}
+
+const promoteAdvice = "Remove the cause and repeat the command. If the archive cannot be used, see --detach."
+
+// PlanPromote plans to make the cluster at addr the active cluster of the archive at dir. It continues an interrupted promotion.
+func PlanPromote(ctx context.Context, opts Options, addr, dir string, o PromoteOptions) (*Plan[Promotion], error) {
+	plan := &Plan[Promotion]{session: &session{Options: opts}}
+	o.MaxPause = cmp.Or(o.MaxPause, DefaultSwitchoverPause)
+	p := &promoter{
+		PromoteOptions: o, machine: standby.Promotion{Force: o.Force}, log: logEnd{Log: opts.log(dir)},
+		target: newParty(opts, addr), source: newParty(opts, o.From), progress: plan.session.progress,
+	}
+	if o.Force {
+		p.source.entry = ""
+	}
+	defer p.disconnect()
+	if o.Detach {
+		return plan, p.planDetach(ctx, plan)
+	} else if err := p.connect(ctx); err != nil {
+		return nil, Errorf("Nothing was changed. If the active cluster is lost, use --force. If the archive is lost, see --detach.", "%v", err)
+	}
+	switch step := p.next(); {
+	case step.Op == standby.Refuse:
+		return nil, Errorf("Nothing was changed.", "%s", step.Reason)
+	case step.Op == standby.Done:
+	case step.Op != standby.Prepare:
+		plan.stepf(">>> End an interrupted promotion, and let the cluster of %s accept writes.", addr)
+	case o.Force:
+		plan.warnf("the archive ends at %v, %v ago; the cluster will lack later writes", p.log.head.Tick, time.Since(p.log.head.Tick.End()).Round(time.Second))
+		plan.stepf(">>> Seal the archive against cluster %s, and let the cluster of %s accept writes.", p.log.describe().Owner, addr)
+	default:
+		plan.stepf(">>> Make the cluster of %s read-only, and archive its last writes.", o.From)
+		plan.stepf(">>> Apply them to the cluster of %s, and let it accept writes.", addr)
+	}
+	plan.apply = func(ctx context.Context) (Promotion, error) {
+		defer p.disconnect()
+		if err := p.run(ctx); err != nil {
+			return p.result, Errorf(p.cancel(ctx), "%v", err)
+		}
+		return p.result, nil
+	}
+	return plan, nil
+}
+
+func (p *promoter) connect(ctx context.Context) error {
+	if err := cmp.Or(p.target.connect(ctx), p.log.refresh(ctx)); err != nil || p.log.describe().Owner == p.target.role.Cluster {
+		return err // after the seal, the source may be lost
+	}
+	return p.source.connect(ctx)
+}
+
+func (p *promoter) disconnect() {
+	p.target.disconnect()
+	p.source.disconnect()
+}
+
+func (p *promoter) next() standby.Step {
+	return p.machine.Next(p.log.describe(), p.target.role, p.source.role)
+}
+
+func (p *promoter) warn(text string) {
+	if !slices.Contains(p.result.Warnings, text) {
+		p.result.Warnings = append(p.result.Warnings, text)
+	}
+}
+
+// run retries through failovers, slot moves and competing tools.
+func (p *promoter) run(ctx context.Context) error {
+	for last := error(nil); ; p.disconnect() {
+		err := p.connect(ctx)
+		for err == nil {
+			step := p.next()
+			if step.Op == standby.Done {
+				return nil
+			}
+			err = p.perform(ctx, step)
+		}
+		switch {
+		case expired(ctx):
+			return fmt.Errorf("%w: %w", interruption(ctx, context.DeadlineExceeded), cmp.Or(last, err))
+		case p.overdue(), needsOperator(err):
+			return err
+		}
+		last = err
+		p.progress("retrying: "+err.Error(), 0, 1)
+		sleep(ctx, tailInterval)
+	}
+}
+
+func needsOperator(err error) bool {
+	return err == errLoading || err == errLostOperands || slices.Contains([]string{"ERR", "OOM", "NOPERM"}, errorCode(err)) ||
+		errors.As(err, new(permanentError)) || errors.As(err, new(*archive.GapError)) || errors.As(err, new(*archive.ObjectError))
+}
+
+// unsealed reports whether the source may be demoted, and still owns the archive.
+func (p *promoter) unsealed() bool {
+	return !p.demoted.IsZero() && p.log.describe().Owner == p.source.clusterID()
+}
+
+func (p *promoter) overdue() bool { return p.unsealed() && time.Since(p.demoted) > p.MaxPause }
+
+// cancel lets the source write again if it can, and returns the advice for the operator.
+func (p *promoter) cancel(ctx context.Context) (advice string) {
+	if !p.unsealed() {
+		return promoteAdvice
+	}
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), DefaultSwitchoverPause)
+	defer stop()
+	p.disconnect()
+	back := &promoter{log: p.log, target: p.source, source: newParty(Options{}, ""), progress: p.progress}
+	if err := back.run(ctx); err != nil {
+		return fmt.Sprintf("Both clusters may refuse writes, because the switchover was not cancelled: %v. Repeat the command, or promote %s.", err, p.From)
+	}
+	return "The switchover was cancelled, and " + p.From + " accepts writes again."
+}
+
+func (p *promoter) perform(ctx context.Context, step standby.Step) (err error) {
+	if step.Op == standby.Demote || step.Op == standby.Wait {
+		p.demoted = cmp.Or(p.demoted, time.Now())
+		var stop context.CancelFunc
+		ctx, stop = context.WithDeadline(ctx, p.demoted.Add(p.MaxPause))
+		defer stop()
+	}
+	switch step.Op {
+	case standby.Prepare:
+		err = p.prepare(ctx)
+		p.machine.Prepared = err == nil
+	case standby.Demote:
+		err = p.source.swapRole(ctx, step.Role)
+	case standby.Wait:
+		p.progress("waiting for the archiver", 0, 1)
+		if pause(ctx) {
+			err = p.log.refresh(ctx)
+		}
+		if expired(ctx) {
+			err = errors.New("the archiver of the active cluster has not stored its last writes; see its output")
+		}
+	case standby.Seal:
+		seal := p.log.head.Next(archive.Seal)
+		seal.Successor, seal.Final = p.target.role.Cluster, p.log.head.Final
+		err = p.log.extend(ctx, seal)
+	case standby.SealNow:
+		err = p.sealNow(ctx)
+	case standby.Resume:
+		err = p.resume(ctx)
+	case standby.Continue:
+		h := p.log.head.Next(archive.Resume)
+		h.Position = p.log.head.Position
+		err = p.log.extend(ctx, h)
+	case standby.Activate:
+		err = p.activate(ctx, step.Role)
+	case standby.Refuse, standby.Done:
+		err = permanentError{errors.New(step.Reason)}
+	}
+	return err
+}
+
+// prepare finds what would make the promotion fail or take long, before anything changes.
+func (p *promoter) prepare(ctx context.Context) error {
+	if role := p.target.role; role.State != standby.Standby {
+		seal, err := p.log.FindSeal(ctx, role.Generation, p.log.head.Seq)
+		if err != nil {
+			return err
+		} else if seal.Final != role.Epoch {
+			return permanentError{errors.New("the cluster may have writes that the archive lacks; run sextant cluster restore --follow on it first")}
+		} else if err := p.target.swapRole(ctx, role.Join(positionAfter(&seal))); err != nil {
+			return err
+		}
+	}
+	if _, err := p.log.Claim(ctx); err != nil {
+		return fmt.Errorf("the archive cannot be written: %w", err)
+	}
+	for {
+		began := time.Now()
+		if err := cmp.Or(p.log.refresh(ctx), p.catchUp(ctx)); err != nil || p.Force {
+			return err
+		} else if time.Since(began) < objectInterval {
+			return p.checkArchiver(ctx)
+		}
+	}
+}
+
+func (p *promoter) checkArchiver(ctx context.Context) error {
+	_, rs := p.source.cluster.primaries()
+	return onAll(rs, func(_ int, r *remote) error {
+		info, err := r.info(ctx, "INFO", "archive")
+		if lag := time.Duration(vitals(info).number(health.FieldArchiveLag)) * time.Millisecond; lag > switchoverLag && p.source.role.Writable() {
+			return permanentError{fmt.Errorf("the archive is %v behind; a switchover needs a running sextant cluster backup --follow", lag.Round(time.Second))}
+		}
+		return err
+	})
+}
+
+// catchUp applies the log, beside any follower.
+func (p *promoter) catchUp(ctx context.Context) error {
+	for {
+		r, err := openReplay(ctx, p.target.cluster, p.target.role, p.log.Log, RestoreOptions{SkipUsers: p.SkipUsers, Settings: p.Settings}, p.warn)
+		if err != nil {
+			return err
+		}
+		p.progress("applying the log", int(r.at.Seq), int(p.log.head.Seq))
+		err = r.catchUp(ctx, p.log.head.Seq)
+		if r.close(); err != standby.ErrMoved || !pause(ctx) {
+			return err
+		}
+	}
+}
+
+func (p *promoter) sealNow(ctx context.Context) error {
+	l, id := p.log.describe(), p.target.role.Cluster
+	seal, err := p.log.Seal(ctx, l.Generation, id, l.Owner != id)
+	if err != nil {
+		return err
+	}
+	if p.log.head = seal; !seal.Forced {
+		return nil
+	}
+	ctx, stop := context.WithTimeout(ctx, fenceTimeout)
+	defer stop()
+	fence := func(_ *session, c *cluster) error {
+		if _, err := c.entry.fence(ctx, p.log.describe()); err != nil {
+			return err
+		}
+		now, err := c.entry.progress(ctx)
+		if now.Role.Cluster != seal.Cluster || now.Role.Writable() {
+			return standby.ErrRoleChanged
+		}
+		return err
+	}
+	if p.From == "" || newParty(p.target.opts, p.From).use(ctx, fence) != nil {
+		p.warn("the old cluster accepts writes until its archiver or follower reads the seal; keep clients away from it")
+	}
+	return nil
+}
+
+// resume begins the target's feed after the last write of the log.
+func (p *promoter) resume(ctx context.Context) error {
+	if err := p.catchUp(ctx); err != nil {
+		return err
+	} else if err := feed.Register(ctx, p.target.feed(), p.log.head.Archive); err != nil {
+		return err
+	}
+	cut, err := feed.FinalCut(ctx, p.target.feed())
+	if err != nil {
+		return err
+	}
+	// A failover before the cut may have undone another follower's batch. After the cut, the feed reports a loss as a gap.
+	if at, err := p.commonPosition(ctx); err != nil || at.Seq != p.log.head.Seq {
+		return cmp.Or(err, standby.ErrMoved)
+	}
+	h := p.log.head.Next(archive.Resume)
+	if h.Tick, p.result.Time = archive.Tick(cut.Tick), p.log.head.Tick.End(); h.Tick < p.log.head.Tick {
+		return fmt.Errorf("the cluster's clocks are behind the archive, which ends at %v", p.log.head.Tick)
+	} else if h.Position, err = json.Marshal(cut); err != nil {
+		return err
+	}
+	return p.log.extend(ctx, h)
+}
+
+var errNoCut = errors.New("the shards are at different points of the log")
+
+// commonPosition returns the cut at which all slots of the target are.
+func (p *promoter) commonPosition(ctx context.Context) (at standby.Position, _ error) {
+	lanes, _, err := surveyStandby(ctx, p.target.cluster)
+	if err != nil {
+		return at, err
+	}
+	switch at = lanes[0].At; {
+	case slices.ContainsFunc(lanes, func(l *standbyLane) bool { return l.At.Seq == 0 }):
+		return at, errLoading
+	case at.Step != 0 || slices.ContainsFunc(lanes, func(l *standbyLane) bool { return l.At != at }):
+		return at, errNoCut
+	}
+	return at, nil
+}
+
+func (p *promoter) activate(ctx context.Context, role standby.Role) error {
+	if p.target.role.State == standby.Standby { // a shard may have lost data since an earlier run resumed the log
+		if _, err := p.commonPosition(ctx); err != nil {
+			return err
+		}
+	}
+	err := p.target.swapRole(ctx, role)
+	if p.result.Generation = role.Generation; !p.demoted.IsZero() {
+		p.result.PauseMs = time.Since(p.demoted).Milliseconds()
+	}
+	return err
+}
