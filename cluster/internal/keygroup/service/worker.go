@@ -41,8 +41,20 @@ func (s *Service) Attach(d *dispatch.Dispatcher) {
 	s.worker.install()
 }
 
+// installDuringLoad installs groups that only the data files have. After the load, that would need a list of all their keys.
+func (s *Service) installDuringLoad() {
+	s.startup.Lock()
+	defer s.startup.Unlock()
+	if !s.started.Load() {
+		s.worker.install()
+	}
+}
+
 // Start installs the groups of the loaded data files, and starts the background work.
 func (s *Service) Start() {
+	s.startup.Lock()
+	defer s.startup.Unlock()
+	s.started.Store(true)
 	if s.deps.Store.TotalKeys() > 0 {
 		s.update(func(*keygroup.Machine) { s.mu.reserving = false })
 	}
@@ -76,15 +88,19 @@ func (w *worker) run() {
 		if !v.Leading {
 			w.journaled = 0
 		}
+		// A step precedes the keys that are written under it, because a reader of the journal may lack the shared state.
+		recorded := !v.Leading || w.journaled == known.Seq || w.journal(known)
 		limit := pollEvery
 		switch action { // Next repeats an action that has failed
 		case keygroup.Idle:
-			if w.cancelScan(); !v.Leading || w.journaled == known.Seq || w.journal(known) {
+			if w.cancelScan(); recorded {
 				limit = 0
 			}
 		case keygroup.Wait:
 		case keygroup.Install:
-			w.install()
+			if recorded {
+				w.install()
+			}
 		case keygroup.Publish:
 			_, _ = w.submit(nil)
 		case keygroup.Inspect:
