@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"unsafe"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/internal/feed"
@@ -43,13 +44,18 @@ func collectTicks(ctx context.Context, reader *feed.Reader, states *statePoller,
 	}
 }
 
+// recordOf does not copy a word of objectBytes or more, which tickQueue.add encodes at once.
 func recordOf(e *feed.Effect) archive.Record {
 	if e.Kind == feed.KeyGroups {
 		return archive.Record{Tick: archive.Tick(e.Tick), KeyGroups: &archive.KeyGroups{Groups: e.Groups}}
 	}
 	r := archive.Record{Tick: archive.Tick(e.Tick), DB: e.DB, Argv: make([]string, len(e.Argv))}
 	for i, word := range e.Argv {
-		r.Argv[i] = string(word)
+		if len(word) < objectBytes {
+			r.Argv[i] = string(word)
+		} else {
+			r.Argv[i] = unsafe.String(&word[0], len(word))
+		}
 	}
 	if r.Argv[0] = strings.ToUpper(r.Argv[0]); e.Kind != feed.Keyspace || r.Argv[0] == "SWAPDB" { // only a sole shard swaps
 		return r

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"time"
@@ -64,6 +66,13 @@ func (f *archiveFlags) check(c *cobra.Command) error {
 		}
 	}
 	return nil
+}
+
+// limitGarbage keeps a tool from holding several dead copies of a large value. The limit is soft.
+func limitGarbage() {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(192 << 20)
+	}
 }
 
 // printEvents returns a function that prints the lines of a command that keeps running.

@@ -50,6 +50,7 @@ func backupCommand(t *terminal) *cobra.Command {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // to remove partial files
 			defer stop()
 			if continuous.follow {
+				limitGarbage()
 				continuous.options.BackupOptions, continuous.options.Event = o, printEvents(t, v.json)
 				return admin.Archive(ctx, opts, args[0], dir, continuous.options)
 			}
@@ -152,6 +153,9 @@ func restoreCommand(t *terminal) *cobra.Command {
 			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Restored], error) {
 				if err := cmp.Or(checkLocalPath(o.UndoDir), storage.apply(&opts, args[1])); err != nil {
 					return nil, err
+				}
+				if o.Latest || !o.Time.IsZero() {
+					limitGarbage()
 				}
 				return admin.PlanRestore(ctx, opts, args[0], args[1], o)
 			})

@@ -102,6 +102,7 @@ func TestArchiveOfRandomWrites(t *testing.T) {
 			for range *importRounds {
 				write(1000)
 			}
+			from.must("SET large " + strings.Repeat("123456789", 1<<20)) // its tick is an object of its own
 			from.awaitArchived()
 			to.Tool("restore", to.Nodes[0].Addr(), from.dir, "--time", "latest", "--yes")
 			require.Equal(t, contentsOf(t, from.Nodes...), contentsOf(t, to.Nodes...))

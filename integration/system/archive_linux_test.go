@@ -59,7 +59,7 @@ func TestArchive(t *testing.T) {
 func playArchive(t *testing.T, r *rand.Rand, anyFault bool) {
 	s := setup{shape: sixNodes, disk: oneOf(r, snapshots, aofEverysec), strict: r.IntN(2) == 0, loops: 1 + r.IntN(2), endpoint: true}
 	if s.timeout = time.Duration(1+min(*archiveMegabytes/100, 9)) * time.Second; anyFault {
-		s.disk, s.proxied = aofAlways, true // otherwise the source itself may tear a transfer
+		s.disk, s.proxied, s.timeout = aofAlways, r.IntN(2) == 0, 2*time.Second // with another disk setting, the source itself may tear a transfer
 	}
 	a := &archived{bucket: proc.NewRoad(t, s3test.NewServer(t).Addr), patience: proc.Patience + time.Duration(*archiveMegabytes)*time.Second/2}
 	a.world = newWorld(t, s)

@@ -213,6 +213,11 @@ func (c *Client) Pipeline(requests [][]string) ([]resp.Value, error) {
 
 // Send writes a request to the buffer, which goes out when it is full or at Flush.
 func (c *Client) Send(argv ...string) error {
+	for _, word := range argv {
+		if len(word) > keptRequest {
+			return c.sendLarge(argv)
+		}
+	}
 	c.buf = resp.AppendCommandStrings(c.buf[:0], argv...)
 	return c.sendBuf()
 }
