@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/resp"
@@ -34,7 +35,12 @@ func (r *restorer) command(rec *rdb.Record) []string {
 		r.expired++ // sent all the same: the node's clock decides, and an existing key must go
 	}
 	r.payload = rdb.AppendPayload(r.payload[:0], &rec.Value, rdb.WriterOptions{Compress: true})
-	return restoreCommand(rec, r.payload)
+	if len(r.payload) <= writeBatchBytes {
+		return restoreCommand(rec, r.payload)
+	}
+	argv := restoreCommand(rec, nil)
+	argv[payloadAt], r.payload = unsafe.String(&r.payload[0], len(r.payload)), nil // the command takes over the buffer
+	return argv
 }
 
 // lane is the way to one primary.
@@ -122,8 +128,8 @@ func sendPerKey(ctx context.Context, c *cluster, contents *archive.Contents, com
 	return sums, context.Cause(ctx)
 }
 
-// replaceAt is the index of the option REPLACE in the result of restoreCommand.
-const replaceAt = 4
+// The indexes of the payload and of the option REPLACE in the result of restoreCommand.
+const payloadAt, replaceAt = 3, 4
 
 func restoreCommand(rec *rdb.Record, payload []byte) []string {
 	argv := []string{"RESTORE", string(rec.Key), strconv.FormatInt(rec.ExpireAt, 10), string(payload), "REPLACE", "ABSTTL"}

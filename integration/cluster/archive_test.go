@@ -98,6 +98,7 @@ func TestArchiveOfRandomWrites(t *testing.T) {
 				require.GreaterOrEqual(t, len(from.send(strings.Join(lines, ";"))), count)
 			}
 			write(500)
+			from.must("SET base " + strings.ReplaceAll(fmt.Sprint(r.Perm(300_000)), " ", ",")) // its payload exceeds a batch
 			from.follow("--compress")
 			for range *importRounds {
 				write(1000)
