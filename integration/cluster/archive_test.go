@@ -98,10 +98,12 @@ func TestArchiveOfRandomWrites(t *testing.T) {
 				require.GreaterOrEqual(t, len(from.send(strings.Join(lines, ";"))), count)
 			}
 			write(500)
+			from.must("SET base " + strings.ReplaceAll(fmt.Sprint(r.Perm(300_000)), " ", ",")) // its payload exceeds a batch
 			from.follow("--compress")
 			for range *importRounds {
 				write(1000)
 			}
+			from.must("SET large " + strings.Repeat("123456789", 1<<20)) // its tick is an object of its own
 			from.awaitArchived()
 			to.Tool("restore", to.Nodes[0].Addr(), from.dir, "--time", "latest", "--yes")
 			require.Equal(t, contentsOf(t, from.Nodes...), contentsOf(t, to.Nodes...))
