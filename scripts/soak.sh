@@ -158,6 +158,8 @@ go test ./integration/memory -count=1 -v -timeout 0 || status=1
 apps . 1 || status=1
 apps '^[^m]' 3 || status=1 # all but "manual"
 system 200 "$seed" || status=1
+go test ./cluster/sim -count=1 -timeout 0 -run 'TestPromotions$' -sim.seed="$seed" -sim.seeds=1000 || status=1
+go test ./integration/cluster -count=1 -timeout 0 -run 'TestStandby|TestSwitchover' -import.seed="$seed" -standby.rounds=20 || status=1
 archive 10 "$seed" 1 || status=1
 archive 1 "$seed" 2048 || status=1
 matrix "" "$seed" || status=1

@@ -265,9 +265,34 @@ func (p *promoter) prepare(ctx context.Context) error {
 		if err := cmp.Or(p.log.refresh(ctx), p.catchUp(ctx)); err != nil || p.Force {
 			return err
 		} else if time.Since(began) < objectInterval {
-			return p.checkArchiver(ctx)
+			return cmp.Or(p.checkKey(ctx), p.checkArchiver(ctx))
 		}
 	}
+}
+
+// checkKey decodes a recent object, because catchUp decodes none if a follower is ahead of it.
+func (p *promoter) checkKey(ctx context.Context) error {
+	const maxObjects = 8
+	for h := p.log.head; h.Seq > max(p.log.head.Seq-maxObjects, 1); {
+		previous, err := p.log.Header(ctx, h.Seq-1)
+		if archive.IsMissing(err) {
+			break
+		} else if err != nil {
+			return err
+		} else if h.Bytes == 0 {
+			h = previous
+			continue
+		}
+		for o, err := range p.log.After(ctx, previous, h.Seq) {
+			if err != nil {
+				return err
+			} else if err := o.Each(func(*archive.Record) error { return nil }); err != nil {
+				return permanentError{err}
+			}
+		}
+		break
+	}
+	return nil
 }
 
 func (p *promoter) checkArchiver(ctx context.Context) error {

@@ -303,16 +303,19 @@ func (f *standbyFollower) load(ctx context.Context, s *session, r *standbyReplay
 }
 
 func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
+	if f.following != f.role {
+		f.following = f.role
+		f.events.add(fmt.Sprintf("following %s from %v", f.log.Path, archive.TickBefore(time.UnixMilli(r.at.TimeMs))))
+	}
 	for checked := time.Now(); ; {
 		if err := r.catchUp(ctx, f.log.head.Seq); err != nil {
 			return err
 		} else if r.at.Seq > f.log.head.Seq {
 			return standby.ErrMoved
 		}
-		if f.base.newest != "" || f.reported || f.following != f.role {
-			f.events.add(fmt.Sprintf("following %s; the standby is at %v", f.log.Path, r.previous.Tick))
+		if f.base = (verifiedBase{}); f.reported {
+			f.events.add("the standby has caught up")
 		}
-		f.base, f.following = verifiedBase{}, f.role
 		f.report(ctx, r.cluster, nil)
 		sleep(ctx, tailInterval)
 		if time.Since(checked) > surveyInterval { // a restart can take a shard back while the log is idle

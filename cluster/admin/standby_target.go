@@ -21,7 +21,7 @@ const (
 	// A node has batchTimeout for a batch, and a second for each batchRate bytes of it.
 	batchTimeout, batchRate = 12 * time.Second, 4 << 20
 	// flushSlots is how many slots one batch flushes.
-	flushSlots = 512
+	flushSlots = 1024
 )
 
 var errLostOperands = errors.New("a shard has lost data that it cannot rebuild from the log")
@@ -117,7 +117,8 @@ func (t *standbyTarget) batch(l *standbyLane, to standby.Position) standby.Batch
 	return standby.Batch{Role: t.role, Slots: l.Slots, From: l.At, To: to, Groups: t.groups}
 }
 
-// start sends the payload. The node replies once the batch would survive a failover. REQUIRES: no batch is in flight.
+// start sends the payload. Unless it has reads, the node replies once the batch would survive a failover.
+// REQUIRES: no batch is in flight.
 func (l *standbyLane) start(ctx context.Context, b standby.Batch) {
 	timeout, done := batchTimeout+time.Duration(l.payload.Bytes/batchRate)*time.Second, make(chan error, 1)
 	argv := append([]string{"CLUSTER", "STANDBY", "APPLY", string(standby.Encode(b))}, l.payload.Take()...)

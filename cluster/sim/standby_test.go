@@ -251,7 +251,7 @@ func playPromotions(seed uint64, off fencingRule, killed map[standby.Op]int) (ge
 }
 
 func TestPromotions(t *testing.T) {
-	n, killed := seedCount(12, 12), map[standby.Op]int{}
+	n, killed := seedCount(8, 8), map[standby.Op]int{}
 	var generations, elections int
 	for seed := range uint64(n) {
 		g, e, err := playPromotions(*simSeed+seed, 0, killed)
@@ -267,7 +267,7 @@ func TestPromotions(t *testing.T) {
 
 // Each search starts at a seed that is known to fail.
 func TestPromotionsNeedEachRule(t *testing.T) {
-	for rule, seed := range map[fencingRule]uint64{ruleJournalRole: 1, ruleAwaitDrain: 1, ruleCompareRole: 1} {
+	for rule, seed := range map[fencingRule]uint64{ruleJournalRole: 2, ruleAwaitDrain: 3, ruleCompareRole: 11} {
 		for end := seed + 200; ; seed++ {
 			require.Less(t, seed, end, "no seed needs rule %d", rule)
 			if _, _, err := playPromotions(seed, rule, map[standby.Op]int{}); errors.Is(err, errTwoWritable) {

@@ -17,6 +17,7 @@ func followArchive(t *terminal, v *verb, storage *storageFlags, args []string, o
 			return fmt.Errorf("--%s cannot be combined with --follow", name)
 		}
 	}
+	limitGarbage()
 	v.timeout = 100 * 365 * 24 * time.Hour
 	_, err := execute(t, v, func(ctx context.Context, opts admin.Options) (*admin.Plan[struct{}], error) {
 		if err := storage.apply(&opts, args[1]); err != nil {
@@ -42,6 +43,7 @@ func promoteCommand(t *terminal) *cobra.Command {
 			if o.MaxPause < time.Second {
 				return admin.Errorf("", "--max-pause must be at least 1s")
 			}
+			limitGarbage()
 			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Promotion], error) {
 				if !o.Detach {
 					if err := storage.apply(&opts, args[1]); err != nil {

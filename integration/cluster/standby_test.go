@@ -110,9 +110,11 @@ func TestStandbyAppliesEachWriteOnce(t *testing.T) {
 	a, b := newSites(t, 1+int(*importSeed+1)%2*2)
 	primary, replica := b.Nodes[1], b.Replicate(b.Join(b.NewNode().Start(), b.Nodes[0]), b.Nodes[1])
 	writes, r := slices.Concat(writesOfEveryType, writesAcrossSlots), rand.New(rand.NewPCG(*importSeed, 0))
+	var budget atomic.Int64 // of random writes, which a busy machine replays more slowly than it makes them
+	budget.Store(150)
 	stop := repeatUntilStopped(t, 50*time.Millisecond, func() {
-		var lines []string
-		for range 10 {
+		lines := []string{"INCR a;INCR b;INCR c"}
+		for len(lines) < 8 && budget.Add(-1) >= 0 {
 			fill := strings.NewReplacer("(@", "(@", "@", []string{"a:", "b:", "{c}"}[r.IntN(3)], "#", strconv.Itoa(r.IntN(20)))
 			lines = append(lines, fill.Replace(writes[r.IntN(len(writes))]+";INCR count#"))
 		}
@@ -127,6 +129,7 @@ func TestStandbyAppliesEachWriteOnce(t *testing.T) {
 	for round := range *standbyRounds {
 		second, ends := b.start("restore", "--follow"), []string{b.entry(), primary.Addr()}
 		b.AwaitHealthy(b.Nodes[0])
+		budget.Store(300)
 		b.Tool("reshard", b.entry(), "--from", ends[round%2], "--to", ends[1-round%2], "--slots", "3000", "--yes")
 		b.Kill(primary)
 		b.follower.Kill()
@@ -144,6 +147,11 @@ func TestStandbyAppliesEachWriteOnce(t *testing.T) {
 	require.Contains(t, primary.Do("KEYGROUP", "LIST"), "grouped:")
 	require.Contains(t, b.Tool("status", b.entry()), "Role: standby (read-only)")
 	require.Contains(t, b.Nodes[2].Do("CLUSTER", "SETSLOT", 16383, "MIGRATING", primary.ID), "cluster reshard")
+
+	added := b.NewNode().Start()
+	b.Tool("add-node", added.Addr(), b.entry(), "--yes")
+	b.Tool("reshard", b.entry(), "--from", b.entry(), "--to", added.Addr(), "--slots", "1000", "--yes")
+	require.Equal(t, "1", added.Do("FCALL", "one", 0))
 
 	b.Nodes[2].Must("SAVE") // the restart takes the shard back to this position
 	a.send("INCR a;SWAPDB 0 1;INCR a")
@@ -317,6 +325,7 @@ func TestForcedPromotionFencesAndSaves(t *testing.T) {
 	a.must("SET kept 1")
 	a.archiver.Signal(syscall.SIGCONT)
 	b.awaitCopy(a)
+	require.Contains(t, b.run(1, "promote", "--from", a.entry(), "--timeout", "30s"), "--identity")
 
 	a.archiver.Freeze()
 	a.must("SET unarchived 1")

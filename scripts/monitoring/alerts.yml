@@ -241,6 +241,22 @@ groups:
           summary: "The archive of {{ $labels.job }} is {{ $value | humanizeDuration }} behind."
           description: Check sextant cluster backup --follow and its bucket. sextant cluster status names a shard that delays it.
 
+      - alert: SextantStandbyLag
+        expr: max by (job) (sextant_standby_lag_ms) / 1000 > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind."
+          description: Check sextant cluster restore --follow and the archiver of the active cluster. sextant cluster status shows the follower's error.
+
+      - alert: SextantClusterDemoted
+        expr: max by (job) (sextant_health_findings{code="cluster-demoted"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} refuses writes and does not follow the archive."
+          description: If a switchover was interrupted, repeat sextant cluster promote. Otherwise run sextant cluster restore --follow on this cluster.
+
       - alert: SextantClockSkew
         expr: max by (job) (sextant_health_findings{code="clock-skew"}) > 0
         for: 15m

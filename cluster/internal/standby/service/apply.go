@@ -70,22 +70,21 @@ func (s *Service) validate(b *standby.Batch, payload []byte) (*plan, error) {
 	return p, nil
 }
 
-// apply runs a batch and waits for its commit. It returns the replies to the reads, in RESP.
+// apply runs a batch. It returns the replies to its reads, in RESP, or else waits for its commit.
 func (s *Service) apply(b *standby.Batch, payload []byte) ([]byte, error) {
 	p, err := s.validate(b, payload)
 	if err != nil {
 		return nil, err
 	}
-	replies, err := s.run(p)
-	if err != nil {
-		return nil, err
+	if replies, err := s.run(p); err != nil || len(replies) > 0 {
+		return replies, err
 	}
 	ctx, cancel := context.WithTimeout(s.life, patience)
 	defer cancel()
 	if !s.deps.Commit(ctx) {
 		return nil, errors.New("the batch is not committed yet")
 	}
-	return replies, nil
+	return nil, nil
 }
 
 func (s *Service) run(p *plan) (replies []byte, err error) {
@@ -207,7 +206,7 @@ func (s *Service) flush(b *standby.Batch) (err error) {
 	f, sameSlots := b.Flush, b.Groups.Equal(b.Flush.Groups)
 	for db := range s.deps.Store.Databases() {
 		for at := range b.Slots.All {
-			if f.DB >= 0 && f.DB != db || sameSlots && !f.Slots.Has(at) || s.deps.Store.DBSize(db) == 0 {
+			if f.DB >= 0 && f.DB != db || sameSlots && !f.Slots.Has(at) || s.deps.Store.DBSize(db) == 0 || !s.hasKeys(db, at) {
 				continue
 			}
 			only := slot.SetOf(slot.Range{First: at, Last: at})
@@ -221,6 +220,15 @@ func (s *Service) flush(b *standby.Batch) (err error) {
 		}
 	}
 	return err
+}
+
+func (s *Service) hasKeys(db int, at slot.Slot) bool {
+	var t store.Txn
+	t.Begin(s.deps.Store, 0, at)
+	defer t.End()
+	t.SetView(store.ViewStream)
+	t.SelectDB(db)
+	return t.CountInSlot(at) > 0
 }
 
 func unlinkSome(c *command.Ctx, f *standby.Flush, at slot.Slot, cursor uint64) uint64 {
