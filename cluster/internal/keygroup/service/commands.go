@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/sextantdb/sextant/cluster/internal/keygroup"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
@@ -79,6 +80,8 @@ func (s *Service) changeAndReply(c *command.Ctx, edit func(*slot.Groups) (*slot.
 		ticket.Finish(func(w *resp.Writer) {
 			if reply, ok := errors.AsType[resp.Error](err); ok {
 				w.Error(reply)
+			} else if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && refusal.Temporary || errors.Is(err, shared.ErrNoQuorum) {
+				w.Error(resp.Errorf("TRYAGAIN The key groups were not changed: %v", err))
 			} else if err != nil {
 				w.Error(resp.Errorf("ERR The key groups were not changed: %v", err))
 			} else {
