@@ -19,7 +19,7 @@ import (
 // period is a flag for a positive duration, which may be a number of days such as 7d.
 type period time.Duration
 
-func (p *period) Type() string { return "duration" }
+func (p *period) Type() string { return "period" }
 
 func (p *period) String() string {
 	if *p == 0 {
@@ -37,7 +37,7 @@ func (p *period) Set(text string) error {
 		}
 	}
 	if *p = period(d); d < time.Second {
-		return errors.New("it must be at least a second, such as 90m, 36h or 7d")
+		return strconv.ErrRange
 	}
 	return nil
 }
@@ -86,15 +86,21 @@ func printEvents(t *terminal, asJSON bool) func(string) {
 	}
 }
 
-// timeFlag adds --time to restore.
+// restoreTime is the flag --time.
+type restoreTime admin.RestoreOptions
+
+func (r *restoreTime) Type() string   { return "time" }
+func (r *restoreTime) String() string { return "" }
+
+func (r *restoreTime) Set(text string) (err error) {
+	if r.Latest = text == "latest"; !r.Latest {
+		r.Time, err = time.Parse(time.RFC3339, text)
+	}
+	return err
+}
+
 func timeFlag(c *cobra.Command, o *admin.RestoreOptions) {
-	c.Flags().Func("time", "restore a continuous archive as of this `time`, such as 2027-01-31T12:00:05Z, or latest", func(text string) (err error) {
-		o.Time, err = time.Parse(time.RFC3339, text)
-		if o.Latest = text == "latest"; err != nil && !o.Latest {
-			return errors.New("it must be latest, or have the form 2027-01-31T12:00:05Z or 2027-01-31T13:00:05+01:00")
-		}
-		return nil
-	})
+	c.Flags().Var((*restoreTime)(o), "time", "restore a continuous archive as of this time, such as 2027-01-31T12:00:05Z, or latest")
 }
 
 // printTimeline prints what verify-backup has found in a continuous archive, also if it has failed.

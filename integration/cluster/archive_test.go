@@ -153,6 +153,7 @@ func TestArchiveUndoesAFlush(t *testing.T) {
 	require.Contains(t, to.Nodes[0].Do("ACL", "USERS"), "app")
 	require.Contains(t, to.Nodes[0].Do("KEYGROUP", "LIST"), "grouped:")
 
+	require.Contains(t, to.ToolFails(restore("noon")...), "expected latest, or a time")
 	require.Contains(t, to.ToolFails(restore("2001-01-01T00:00:00Z")...), "the next restorable time is")
 	require.Contains(t, to.ToolFails(restore("2101-01-01T00:00:00Z")...), "the log ends at")
 	require.Contains(t, to.ToolFails("restore", to.Nodes[0].Addr(), from.dir), "Add --time")
