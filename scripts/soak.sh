@@ -130,7 +130,7 @@ wait $simulator || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestDeclaredShape|TestOutages$|TestUpgradeAndRollback' \
   -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
 go test ./cluster/sim -count=1 -timeout 0 || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState|TestKeyGroups' \
+go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState|TestKeyGroups|TestArchiveCuts' \
   -sim.seed="$seed" -sim.seeds=500 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=20 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1

@@ -110,10 +110,9 @@ func transfer(t *testing.T, endpoint string, accounts int) (stop func()) {
 }
 
 func TestFeedFollowsFailoversAndShards(t *testing.T) {
-	proc.SkipIfShort(t, "it runs a cluster")
 	t.Parallel()
 	const accounts = 30
-	c, port := proc.NewCluster(t, "--repl-backlog-size", "16kb"), strconv.Itoa(proc.FreePort(t))
+	c, port := proc.NewCluster(t, "--cluster-node-timeout", "3000", "--repl-backlog-size", "16kb", "--repl-diskless-sync-delay", "0"), strconv.Itoa(proc.FreePort(t))
 	a := c.NewNode("--cluster-endpoint-port", port).Start()
 	others := c.StartNodes(2)
 	b, drained := others[0], others[1]
@@ -151,7 +150,6 @@ func TestFeedFollowsFailoversAndShards(t *testing.T) {
 }
 
 func TestFeedOfOneShard(t *testing.T) {
-	proc.SkipIfShort(t, "it runs a cluster")
 	t.Parallel()
 	c := proc.NewCluster(t)
 	n := c.StartNodes(1)[0]
@@ -171,6 +169,7 @@ func TestFeedOfOneShard(t *testing.T) {
 	require.NoError(t, f.follow(func() bool { return f.pos.Tick >= base.Tick }))
 	at := n.Must("CLUSTER", "KEYSLOT", "job:1")
 	require.Equal(t, []string{"[g job:]", "SET " + at, "BITOP " + at, "XGROUP " + at, "FLUSHALL 16384"}, f.others)
+	n.Must("CLUSTER", "ARCHIVE", "ACK", base.Archive, "another history", 1<<40, 0, 0, 0, "") // must free nothing
 	require.Contains(t, c.Tool("status", n.Addr()), "Archive: test is ")
 
 	_, err := feed.Cut(t.Context(), []feed.Primary{{Call: func(_ context.Context, argv ...string) (resp.Value, error) {
