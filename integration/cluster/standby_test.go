@@ -121,7 +121,7 @@ func TestStandbyAppliesEachWriteOnce(t *testing.T) {
 		a.send(strings.Join(lines, ";"))
 	})
 	a.follow()
-	b.must("SET old 1")
+	b.must("SET old 1;CONFIG SET cluster-node-timeout 3000")
 	require.Contains(t, b.run(1, "restore", "--follow"), "not empty")
 	b.startFollower("--flush")
 	a.must("KEYGROUP ADD b grouped:;MSET grouped:1 1 grouped:2 1;ACL SETUSER app on >secret")
