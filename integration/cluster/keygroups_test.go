@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -37,7 +39,10 @@ func TestKeyGroupsOnSeveralShards(t *testing.T) {
 	require.Equal(t, "[jobs:wait x]", blocked.next())
 	watcher.want("OK|QUEUED|(nil)", "MULTI", "DEL jobs:1", "EXEC")
 	require.Contains(t, a.do("KEYGROUP DEL jobs"), "would change")
-	a.want("1", `EVAL "return redis.call('get', KEYS[2])" 3 1700000000 jobs:1 ""`)
+	a.want("1", `EVAL "return redis.call('get', KEYS[2] .. 1)" 4 1700000000 jobs: "" `+strings.Repeat("a1", 16))
+	for i, other := range []string{"{a}n", "{b}n", "{c}n", "user1"} {
+		a.want(fmt.Sprintf("[%d 1]", i+1), `EVAL "return {redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2])}" 2 jobs:n `+other)
+	}
 	a.want("OK|OK|[1 2 3]", "MSET in:{a} 1 {b} 2 {c} 3", "RENAME {c} out:{c}", "MGET in:{a} {b} out:{c}")
 	a.want("1|[1]", "RPUSH jobs:list 1", "SORT jobs:list GET jobs:*")
 	for _, tag := range []string{"{a}", "{b}", "{c}"} {
@@ -102,6 +107,10 @@ func TestKeyGroupsBeforeSecondShard(t *testing.T) {
 
 	// A data file brings its groups to a new cluster.
 	primary.Must("SAVE")
+	loading := proc.NewCluster(t).NewNode("--key-load-delay", "2000000000")
+	loading.WriteFile("dump.rdb", primary.ReadFile("dump.rdb"))
+	loading.Launch().AwaitOutput("The key groups are now [jobs jobs:]")
+	f.Kill(loading)
 	clone := proc.NewCluster(t).NewNode()
 	clone.WriteFile("dump.rdb", primary.ReadFile("dump.rdb"))
 	hasAll(clone.Start())
@@ -113,4 +122,65 @@ func TestKeyGroupsBeforeSecondShard(t *testing.T) {
 	second.Restart()
 	hasAll(second)
 	c.want("1", takeJob)
+}
+
+// Dramatiq, Channels and Bull list their keys in scripts.
+func TestScriptListsKeysOfItsSlot(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0)
+	c := f.dial(f.Nodes[0])
+	const (
+		keys = `EVAL "return redis.call('keys', ARGV[1])" `
+		scan = `EVAL "return redis.call('scan', 0, 'match', ARGV[1])" `
+	)
+	c.want("OK|OK", "KEYGROUP ADD dramatiq", "MSET dramatiq:acks.1 1 dramatiq:other 1 {a}1 1 {b}1 1 {c}1 1")
+	for _, start := range []string{"dramatiq:acks.", "{a}", "{b}", "{c}"} {
+		for _, args := range []string{"0 " + start + "*", "1 " + start + " " + start + "*"} {
+			c.want("["+start+"1]|[0 ["+start+"1]]", keys+args, scan+args)
+		}
+	}
+	c.want("OK|QUEUED|QUEUED|[OK [dramatiq:acks.1]]", "MULTI", "MSET {a}1 2 {b}1 2", keys+"1 dramatiq dramatiq:a*", "EXEC")
+	for _, args := range []string{"0 *", "1 dramatiq drama*", "1 dramatiq {a}*"} {
+		require.Contains(t, c.do(keys+args), "whole keyspace")
+		require.Contains(t, c.do(scan+args), "whole keyspace")
+	}
+	f.Nodes[0].Must("CLUSTER", "SETSLOT", slot.OfString("b"), "MIGRATING", f.Nodes[1].ID)
+	require.Contains(t, c.do(keys+"1 {b}1 {b}*"), "whole keyspace", "an open slot's keys may be on two shards")
+}
+
+func TestKeyGroupIsJournaledBeforeItsKeys(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0, "--appendonly", "yes")
+	owner, late, c := f.Nodes[0], f.Nodes[1], f.dial(f.Nodes[2])
+	late.Must("CLIENT", "PAUSE", 600_000, "WRITE") // a paused primary cannot journal, and so cannot vote
+	c.send("KEYGROUP ADD b {a}")
+	twoVotes := regexp.MustCompile(`ready\W+[0-9a-f]{40}\W+[0-9a-f]{40}`)
+	owner.Await("has voted", func() bool {
+		state, _ := os.ReadFile(owner.Path("nodes.conf.shared")) // it may not exist yet
+		return twoVotes.Match(state)
+	})
+	owner.Must("CLIENT", "PAUSE", 600_000, "WRITE")
+	late.Must("CLIENT", "UNPAUSE")
+	require.Equal(t, "OK", c.next())
+	owner.AwaitReply("[b {a}]", "KEYGROUP", "LIST")
+	owner.Await("accepts the key", func() bool {
+		return owner.Send([]string{"CLIENT", "UNPAUSE"}, []string{"SET", "{a}", "first"})[1].Err() == nil
+	})
+	owner.Stop()
+	require.Regexp(t, `(?s)"seq":2,.*first`, owner.ReadFile("appendonlydir/appendonly.aof.1.incr.aof"))
+}
+
+func TestRestoreChecksCapacityByTargetGroups(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0)
+	c, backup := f.dial(f.Nodes[0]), filepath.Join(t.TempDir(), "backup")
+	for _, tag := range []string{"{a}", "{b}", "{c}"} {
+		c.want("8000001", "SETRANGE bull:"+tag+" 8000000 x")
+	}
+	f.Tool("backup", f.Nodes[0].Addr(), backup)
+	c.want("OK|OK", "FLUSHALL SYNC", "KEYGROUP ADD bull")
+	for _, n := range f.Nodes {
+		n.Must("CONFIG", "SET", "repl-backlog-size", "1mb", "maxmemory", "20mb")
+	}
+	require.Contains(t, f.ToolFails("restore", f.Nodes[0].Addr(), backup, "--yes"), "If the estimate is wrong")
 }
