@@ -151,7 +151,10 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 	defer workers.Wait()
 	reading, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	workers.Go(func() { states.run(reading) })
+	workers.Go(func() {
+		states.run(reading)
+		stop(archive.ErrTaken)
+	})
 	workers.Go(func() { stop(collectTicks(reading, reader, states, queue)) })
 	a.events.add(fmt.Sprintf("archiving to %s from %v", a.log.Path, head.Tick))
 

@@ -55,10 +55,14 @@ type demotion struct {
 	queued  atomic.Pointer[finalTick] // set by collectTicks, at the first tick that has that state too
 }
 
+var errSuperseded = errors.New("the cluster has become a standby")
+
 // drain returns nil unless the cluster is newly demoted.
 func (d *demotion) drain(ctx context.Context, source *archiveSource, c *cluster) (*finalTick, error) {
 	info, err := c.entry.info(ctx, "INFO", "standby")
-	if err != nil || info[health.FieldStandbyRole] != string(standby.Demoted) {
+	if state := standby.State(info[health.FieldStandbyRole]); state == standby.Standby && d.drained.Load() != nil {
+		return nil, errSuperseded
+	} else if state != standby.Demoted {
 		return nil, err
 	}
 	role, err := c.entry.swapRole(ctx, standby.Role{})

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -51,11 +52,14 @@ func (p *statePoller) due(tick feed.Tick) (state *archive.State) {
 	return state
 }
 
+// run returns when ctx ends, or when the cluster has become a standby.
 func (p *statePoller) run(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; {
 		err := p.source.use(ctx, func(_ *session, c *cluster) error { return p.watch(ctx, c) })
 		if failures++; err == nil {
 			failures = 0
+		} else if errors.Is(err, errSuperseded) {
+			return
 		} else if sleep(ctx, objectInterval) && failures > 10 { // fewer are normal during a failover
 			p.events.add("cannot read the users, settings and libraries: " + err.Error())
 		}
