@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/admin"
@@ -31,7 +33,7 @@ var (
 const (
 	archiveURL    = "s3://" + s3test.Bucket + "/db"
 	toolMemory    = 256 << 20
-	fillerBytes   = 1 << 10
+	fillerBytes   = 8 << 10
 	fillersPerMiB = 1 << 20 / fillerBytes
 )
 
@@ -226,17 +228,23 @@ func (a *archived) fill(from, to int) {
 
 // onFillers sends a command for each of a range of incompressible values, and checks its reply.
 func (a *archived) onFillers(endpoint string, from, to int, command func(key, value string) (argv []string, reply string)) {
-	const batch = fillersPerMiB / 2
-	for value := make([]byte, fillerBytes); from < to; from += batch {
-		commands, want := make([][]string, batch), make([]string, batch)
-		values := rand.NewChaCha8([32]byte(fmt.Appendf(nil, "%32d", from)))
-		for i := range batch {
-			_, _ = values.Read(value)
-			commands[i], want[i] = command(fmt.Sprintf("filler{%d}%d", from, i), string(value))
-		}
-		a.within(a.recoveryLimit(), commands[0][0]+" "+commands[0][1]+" and its batch succeed", func() bool {
-			replies := proc.Send(endpoint, client.Options{IOTimeout: proc.Patience}, commands...)
-			return slices.EqualFunc(replies, want, func(v resp.Value, text string) bool { return v.Text() == text })
+	const batch, clients = fillersPerMiB / 2, 16
+	var running sync.WaitGroup
+	for c := range clients {
+		running.Go(func() {
+			for first := from + c*batch; first < to && !a.t.Failed(); first += clients * batch {
+				commands, want, value := make([][]string, batch), make([]string, batch), make([]byte, fillerBytes)
+				values := rand.NewChaCha8([32]byte(fmt.Appendf(nil, "%32d", first)))
+				for i := range batch {
+					_, _ = values.Read(value)
+					commands[i], want[i] = command(fmt.Sprintf("filler{%d}%d", first, i), string(value))
+				}
+				assert.True(a.t, proc.Poll(proc.Patience, func() bool {
+					replies := proc.Send(endpoint, client.Options{IOTimeout: proc.Patience}, commands...)
+					return slices.EqualFunc(replies, want, func(v resp.Value, text string) bool { return v.Text() == text })
+				}), "the batch of %s", commands[0][:2])
+			}
 		})
 	}
+	running.Wait()
 }
