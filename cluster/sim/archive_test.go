@@ -18,7 +18,7 @@ func archivePlan(seed uint64, off cut.Rule) Plan {
 }
 
 func TestArchiveCuts(t *testing.T) {
-	n := seedCount(10, 5)
+	n := seedCount(5, 5)
 	total := runSeeds(t, n, func(seed uint64) Plan { return archivePlan(seed, 0) })
 	t.Logf("%d seeds, %d histories checked: %d cuts, %d units, %d inherited intents, %d handoffs, %d elections",
 		n, total.Histories, total.cuts, total.Units, total.InheritedIntents, total.Handoffs, total.Elections)

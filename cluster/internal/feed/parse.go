@@ -74,10 +74,9 @@ type parser struct {
 	effect  Effect // the last command; its Kind is 0 if it changes no data
 }
 
-func (p *parser) init(keys keyTable) { p.keys, p.effects = keys, p.emit }
+func (p *parser) init(keys keyTable) { *p = parser{keys: keys, effects: p.emit} }
 
 func (p *parser) begin(at cut.Cursor) {
-	clear(p.effect.Argv) // they may refer to a large buffer
 	p.unit, p.raw, p.firstDB, p.inMulti, p.effect.DB = cut.Unit{End: at}, nil, at.DB, false, at.DB
 }
 

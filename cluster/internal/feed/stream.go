@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,6 +17,9 @@ import (
 
 // goneAfter is how long a shard or the registration must be missing before that is a gap. One node's view can lag.
 const goneAfter = 10 * time.Second
+
+// collectFrom is the size of a value that is worth a garbage collection.
+const collectFrom = 32 << 20
 
 // chunk is a reply to CLUSTER ARCHIVE READ. It may end within a command.
 type chunk struct {
@@ -135,7 +139,28 @@ func (s *stream) whilePrimary(ctx context.Context, addr string) (context.Context
 // continues is false if the shard has retired and joined again at another point.
 func (s *stream) continues(at cut.Cursor) bool { return at == s.start || at == s.next }
 
-func (s *stream) discard(to cut.Cursor) { s.buf, s.start = s.buf[to.Offset-s.start.Offset:], to }
+func (s *stream) discard(to cut.Cursor) {
+	n := to.Offset - s.start.Offset
+	if s.buf, s.start = s.buf[n:], to; n > maxChunk { // the rest must not keep a large unit alive
+		s.buf, s.parsedAt = append([]byte(nil), s.buf...), -1
+		s.parser.init(s.source.keys)
+	}
+}
+
+// extend appends a chunk. It reserves the missing bytes of a large value at once, after freeing the previous one.
+func (s *stream) extend(data []byte, missing int) {
+	if len(s.buf) == 0 {
+		s.buf = data
+		return
+	}
+	if missing > max(cap(s.buf)-len(s.buf), maxChunk) {
+		if missing > collectFrom {
+			debug.FreeOSMemory()
+		}
+		s.buf = slices.Grow(s.buf, missing+maxChunk)
+	}
+	s.buf = append(s.buf, data...)
+}
 
 // unit waits for the unit at a cursor, or until the journal is known to end there for all of tick.
 func (s *stream) unit(ctx context.Context, at cut.Cursor, tick Tick) (*cut.Unit, error) {
@@ -176,13 +201,7 @@ func (s *stream) parse(ctx context.Context, at cut.Cursor, tick Tick) error {
 		if s.last.err != nil {
 			return s.last.err
 		}
-		if len(s.buf) == 0 {
-			s.buf = s.last.data
-		} else {
-			// Reserving a large value at once avoids the copies of a growing buffer.
-			missing := s.parser.awaited() - len(rest)
-			s.buf = append(slices.Grow(s.buf, max(missing, 0)+len(s.last.data)), s.last.data...)
-		}
+		s.extend(s.last.data, s.parser.awaited()-len(rest))
 		s.last.data = nil
 	}
 }

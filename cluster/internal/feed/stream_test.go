@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 
@@ -41,22 +43,42 @@ func serveJournal(conn net.Conn, journal []byte) {
 	}
 }
 
-func TestALatePartIsFoundWithoutBufferingTheWritesBeforeIt(t *testing.T) {
-	logs := map[string][]byte{
-		"a": journalOf(`MULTI;incr home;{"units":{"decisions":[{"id":"x","others":[1]}]}};EXEC`),
-		"b": journalOf(`{"units":{"intents":[{"id":"x"}]}};{"archive":{"tick":2}};SELECT 3;` + strings.Repeat("INCR k;", 1000) +
-			`MULTI;INCR part;SELECT 4;{"units":{"ended":["x"]}};EXEC;INCR last`),
-	}
+func serveShards(t *testing.T, logs map[string][]byte, chunkBytes int64) (*journals, Position) {
 	s := &source{life: t.Context(), cluster: Cluster{Dial: func(_ context.Context, addr string) (*client.Client, error) {
 		near, far := net.Pipe()
 		go serveJournal(far, logs[addr])
 		return client.New(near, client.Options{}), nil
 	}}}
 	t.Cleanup(s.workers.Wait)
-	s.chunkBytes.Store(100)
+	s.chunkBytes.Store(chunkBytes)
 	s.lookup.Store(&lookup{members: &members{primaries: map[string]string{"a": "a", "b": "b"}}})
 	j, all := &journals{source: s, ctx: t.Context(), streams: map[string]*stream{}}, &cut.Layout{Owned: cut.Slots{Set: slot.SetOf(slot.Range{Last: slot.Count - 1})}}
-	pos, got := Position{Shards: []*cut.Shard{{ID: "a", Layout: all}, {ID: "b", Layout: all}}}, map[string]int{}
+	return j, Position{Shards: []*cut.Shard{{ID: "a", Layout: all}, {ID: "b", Layout: all}}}
+}
+
+func TestALargeValueIsFreedBeforeTheNext(t *testing.T) {
+	large := journalOf("SET k " + strings.Repeat("v", 3*maxChunk))
+	j, pos := serveShards(t, map[string][]byte{"a": large, "b": large}, maxChunk)
+	var previous weak.Pointer[byte]
+	values := 0
+	_, err := cut.Next(pos, j, func(e *Effect) error {
+		runtime.GC()
+		require.Nil(t, previous.Value())
+		previous, values = weak.Make(&e.Raw[0]), values+1
+		return nil
+	}, 0)
+	require.NoError(t, err)
+	require.Equal(t, 2, values)
+}
+
+func TestALatePartIsFoundWithoutBufferingTheWritesBeforeIt(t *testing.T) {
+	logs := map[string][]byte{
+		"a": journalOf(`MULTI;incr home;{"units":{"decisions":[{"id":"x","others":[1]}]}};EXEC`),
+		"b": journalOf(`{"units":{"intents":[{"id":"x"}]}};{"archive":{"tick":2}};SELECT 3;` + strings.Repeat("INCR k;", 1000) +
+			`MULTI;INCR part;SELECT 4;{"units":{"ended":["x"]}};EXEC;INCR last`),
+	}
+	j, pos := serveShards(t, logs, 100)
+	got := map[string]int{}
 	for pos.Tick < 2 {
 		var err error
 		pos, err = cut.Next(pos, j, func(e *Effect) error {
