@@ -22,6 +22,7 @@ func (c *clusterMode) leave(ctx context.Context, o admin.ShutdownOptions) error 
 	if !o.Now {
 		bounded, cancel := context.WithTimeout(ctx, time.Duration(c.cfg.Now().ShutdownTimeout)*time.Second)
 		c.feed.AwaitDrained(bounded)
+		c.feed.AwaitArchived(bounded)
 		cancel()
 	}
 	v := c.agent.View()

@@ -101,7 +101,7 @@ func transfer(t *testing.T, endpoint string, accounts int) (stop func()) {
 		clients.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(3 * time.Millisecond) {
 				n := rand.N(1000)
-				proc.Send(endpoint, client.Options{Timeout: proc.Patience}, []string{"MULTI"},
+				proc.Send(endpoint, client.Options{IOTimeout: proc.Patience}, []string{"MULTI"},
 					proc.Words("INCRBY", rand.N(accounts), n), proc.Words("INCRBY", rand.N(accounts), -n), []string{"EXEC"})
 			}
 		})
@@ -145,7 +145,7 @@ func TestFeedFollowsFailoversAndShards(t *testing.T) {
 	require.Empty(t, f.others, "copies of slots are not effects")
 	require.Len(t, f.balances, accounts)
 	for key, balance := range f.balances {
-		require.Equal(t, strconv.Itoa(balance), proc.Text(proc.Send("127.0.0.1:"+port, client.Options{}, []string{"GET", key})[0]))
+		require.Equal(t, strconv.Itoa(balance), proc.Text(proc.Send("127.0.0.1:"+port, client.Options{IOTimeout: proc.Patience}, []string{"GET", key})[0]))
 	}
 }
 

@@ -201,6 +201,9 @@ func (s *stream) parse(ctx context.Context, at cut.Cursor, tick Tick) error {
 		if s.last.err != nil {
 			return s.last.err
 		}
+		if tick != math.MaxInt64 && s.last.now+cut.MaxSkew < tick { // one tick would collect all writes until the clock is back
+			return &GapError{Shard: s.shard, Reason: "its clock is more than 30 seconds behind the archive"}
+		}
 		s.extend(s.last.data, s.parser.awaited()-len(rest))
 		s.last.data = nil
 	}

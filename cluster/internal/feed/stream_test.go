@@ -92,6 +92,13 @@ func TestALatePartIsFoundWithoutBufferingTheWritesBeforeIt(t *testing.T) {
 	require.Equal(t, map[string]int{"tick 1 db 0 home": 1, "tick 1 db 3 part": 1, "tick 2 db 3 k": 1000, "tick 2 db 4 last": 1}, got)
 }
 
+func TestAClockThatWasSetBackIsAGap(t *testing.T) {
+	j, pos := serveShards(t, nil, 100)
+	pos.Tick = 36000
+	_, err := cut.Next(pos, j, nil, 0)
+	require.ErrorContains(t, err, "behind the archive")
+}
+
 func TestSkewExcludesNetworkDelay(t *testing.T) {
 	require.Zero(t, skew(nil))
 	require.Zero(t, skew([]*clockRange{{0, 100}, {90, 300}}))

@@ -45,7 +45,7 @@ func (a *Archive) findings() (found []Finding) {
 	}
 	if lag := time.Duration(a.LagMs) * time.Millisecond; lag >= archiveLagLimit {
 		f := ArchiveLag.Findingf("", "the archive is %v behind", lag.Round(time.Second)).
-			advise("Check sextant cluster backup --follow and its bucket. To end the archive, run CLUSTER ARCHIVE UNREGISTER %q.", a.ID)
+			advise("Check sextant cluster backup --follow and its bucket. To end the archive, run sextant cluster stop-archive.")
 		if a.WaitingFor != "" {
 			f.Summary, f.Advice = f.Summary+", and waits for "+a.WaitingFor, "Repair that shard. The archive then catches up."
 		}

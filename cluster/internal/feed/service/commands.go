@@ -182,7 +182,7 @@ func (s *Service) register(id string, add bool) resp.Error {
 	case outcome.Err != nil:
 		return resp.Errorf("TRYAGAIN %v", outcome.Err)
 	case len(outcome.Reply) > 0:
-		return resp.Errorf("ERR The cluster has another archive. To end it, run CLUSTER ARCHIVE UNREGISTER %q", outcome.Reply)
+		return resp.Errorf("ERR The cluster has another archive, %q. To end it, run sextant cluster stop-archive", outcome.Reply)
 	}
 	return ""
 }

@@ -2,6 +2,7 @@ package service
 
 import (
 	"cmp"
+	"context"
 	"strings"
 	"time"
 
@@ -31,9 +32,19 @@ func (p *progress) report(through time.Time, skewMs int64, waiting string) {
 // from its promotion until the archiver reports.
 func (s *Service) Lag() (lag time.Duration, registered bool) {
 	if s.stamped.Load() != nil {
-		lag = max(time.Since(s.progress().through), 0)
+		lag = time.Since(s.progress().through).Abs() // after a clock was set back, the cut is in the future
 	}
 	return lag, s.archive.Load() != nil
+}
+
+// AwaitArchived polls until the archive has the writes so far, because a successor that has just restarted lacks their journal. It
+// returns at once without replicas, or if no archiver has reported for drainPatience.
+func (s *Service) AwaitArchived(ctx context.Context) {
+	for v, began := s.view.Load(), time.Now(); ctx.Err() == nil && len(v.Replicas(v.Me)) > 0; sleep(ctx, drainPoll) {
+		if p := s.progress(); time.Since(p.reported) > drainPatience || !p.through.Before(began) {
+			return
+		}
+	}
 }
 
 func (s *Service) progress() progress {

@@ -30,6 +30,7 @@ const (
 	errNotPrimary  resp.Error = "TRYAGAIN This node is not the serving primary of the shard"
 	errUncommitted resp.Error = "TRYAGAIN A replica has not acknowledged the journal"
 	errForked      resp.Error = cut.GapCode + " its primary has another history: it has restarted, made a full sync or lost committed writes"
+	errUnstamped   resp.Error = cut.GapCode + " it has had a primary of a release before 0.4.0"
 	errTrimmed     resp.Error = cut.GapCode + " its primary no longer has that part of the journal; see repl-tail-size"
 )
 
@@ -73,6 +74,13 @@ func (s *Service) read(shard string, from cut.Cursor, limit int64) (h *horizon, 
 		return nil, nil, errForked
 	} else if limit == 0 {
 		return h, nil, ""
+	}
+	s.mu.Lock()
+	s.mu.retention.markRead(from.Offset)
+	unstamped := from.Offset < s.mu.unstamped
+	s.mu.Unlock()
+	if unstamped {
+		return nil, nil, errUnstamped
 	}
 	cursor, _, err := s.deps.Journal.Resume(history, from.Offset)
 	if errors.Is(err, journal.ErrNotInBacklog) {

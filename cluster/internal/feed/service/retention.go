@@ -12,20 +12,34 @@ import (
 // retention keeps the journal from the last archived offset on.
 type retention struct {
 	hold      *journal.Hold // nil without an archive or a backlog
+	unread    *journal.Hold // follows the reads too, so that a running reader survives the overflow of hold
 	archived  int64
 	announced int64 // to the replicas
+	readTo    int64
+	unstamped int64 // the end of the writes of a primary whose release has no stamps
 }
 
 func (r *retention) advance(offset int64) {
 	if r.hold != nil && offset > r.archived {
 		r.archived = offset
 		r.hold.Ack(offset)
+		r.markRead(offset)
+	}
+}
+
+func (r *retention) markRead(offset int64) {
+	if r.unread != nil && offset > r.readTo {
+		r.readTo = offset
+		r.unread.Ack(offset)
 	}
 }
 
 func (r *retention) release() {
 	if r.hold != nil {
 		r.hold.Release()
+	}
+	if r.unread != nil {
+		r.unread.Release()
 	}
 	*r = retention{}
 }
@@ -49,7 +63,10 @@ func (s *Service) retainLocked() {
 			s.overflows.Inc()
 			s.deps.Overflowed(r.hold.Err())
 		}
-		r.release()
+		r.hold, r.archived, r.announced = nil, 0, 0
+	}
+	if (r.unread == nil || r.unread.Err() != nil) && s.archive.Load() != nil {
+		r.unread, r.readTo = s.deps.Journal.HoldUntilAck(), 0
 	}
 	if r.hold == nil && s.archive.Load() != nil {
 		r.hold = s.deps.Journal.HoldUntilAck()

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/feed/cut"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
@@ -100,7 +101,10 @@ func (s *Service) Close() { s.stop() }
 func (s *Service) SetView(v *topology.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.view.Store(v)
+	if old := s.view.Swap(v); old != nil && old.Primary >= 0 && old.Primary != old.Me && s.mu.hold != nil &&
+		old.Nodes[old.Primary].FeatureLevel < bus.FeatureLevel2 {
+		s.mu.unstamped = s.deps.Journal.Offset()
+	}
 	s.mu.drain.setView(v, s.archive.Load() != nil)
 }
 
