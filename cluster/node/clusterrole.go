@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,10 +31,11 @@ func (c *clusterMode) agentOptions() agent.Options {
 		Pulse: c.pulse.hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.slotConflict,
 		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed,
-		Info:  func() []topology.Field { return append(c.formation.fields(), c.shape.Fields()...) },
-		InUse: func(s slot.Slot) bool { return c.disp.HasHold(s) },
-		Role:  func(r core.RoleChange) { c.shard.step(shard.Role(r)) },
-		Pause: func(p core.Pause) { c.shard.step(shard.Pause(p)) },
+		RefuseOpen: func() resp.Error { return cmp.Or(c.feed.RefuseOpen(), c.standby.RefuseOpen()) },
+		Info:       func() []topology.Field { return append(c.formation.fields(), c.shape.Fields()...) },
+		InUse:      func(s slot.Slot) bool { return c.disp.HasHold(s) },
+		Role:       func(r core.RoleChange) { c.shard.step(shard.Role(r)) },
+		Pause:      func(p core.Pause) { c.shard.step(shard.Pause(p)) },
 		Fatal: func(err error) {
 			c.log.Warn("The cluster state cannot be saved: {error}. Exiting.", zap.Error(err))
 			c.exit(1)
@@ -49,6 +51,7 @@ func (c *clusterMode) takeView(v *topology.View) {
 	}
 	c.commits.SetQuorum(commit.OwnQuorum(v)) // the replicas that could succeed this node in async mode
 	c.agent.nextView.Store(v)
+	c.feed.SetView(v)
 	c.shared.viewChanged()
 }
 
@@ -82,6 +85,7 @@ func (c *clusterMode) localReport() core.Local {
 		s.Changes = c.store.Stats().Changes
 	}
 	report := c.shard.step(s).Report
+	report.Unarchived = c.feed.Unarchived()
 	if r := c.shared.replica.Load(); r != nil {
 		report.SharedPending = r.Status().PendingVoterVersion
 	}
@@ -115,6 +119,7 @@ func (c *clusterMode) submit(cmd core.Admin) error {
 
 // setTerm passes on shard.State.Term. REQUIRES: all stripes are held.
 func (c *clusterMode) setTerm(term uint64) {
+	c.feed.SetTerm(term)
 	c.transfers.SetTerm(term)
 	c.crossShard.SetTerm(term)
 }

@@ -13,9 +13,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/bus"
+	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
+	standby "github.com/sextantdb/sextant/cluster/internal/standby/service"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
@@ -41,6 +43,8 @@ type sharedState struct {
 	links   pubLinks
 	filling func() bool
 	groups  *keygroups.Service
+	feed    *feed.Service
+	standby *standby.Service
 
 	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach
@@ -154,7 +158,8 @@ func (s *sharedState) Apply(r shared.Register) error {
 		s.cluster = r.Cluster
 		s.overlay.Forget()
 	}
-	return cmp.Or(s.groups.Accepted(r.State), s.overlay.Apply(r.State))
+	s.feed.Accepted(r.State)
+	return cmp.Or(s.standby.Accepted(r.State), s.groups.Accepted(r.State), s.overlay.Apply(r.State))
 }
 
 func (s *sharedState) Changed(old, now shared.Status) {

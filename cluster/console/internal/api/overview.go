@@ -90,6 +90,8 @@ type overviewReply struct {
 	Findings  []health.Finding    `json:"findings"`
 	Nodes     []member            `json:"nodes"`
 	Tolerance *tolerance.Report   `json:"tolerance,omitempty"`
+	Archive   *health.Archive     `json:"archive,omitempty"`
+	Standby   *health.Standby     `json:"standby,omitempty"`
 	Timeline  []timeline.Entry    `json:"timeline,omitempty"`
 	User      string              `json:"user,omitempty"`
 	Guest     bool                `json:"guest"` // statistics need no login
@@ -113,7 +115,7 @@ func (s *server) overview(r *http.Request, _ none) (overviewReply, error) {
 		verdict = s.assess(v, reports)
 		o.Cluster, o.Nodes, o.Tolerance, o.Timeline = true, s.membersOf(v), &verdict.Tolerance, s.timeline.Entries()
 	}
-	o.Status, o.Findings = string(verdict.State), verdict.Findings
+	o.Status, o.Findings, o.Archive, o.Standby = string(verdict.State), verdict.Findings, verdict.Archive, verdict.Standby
 	if verdict.State != health.StateHealthy {
 		o.Reason = verdict.Findings[0].Summary
 	}
