@@ -50,11 +50,15 @@ type Contents struct {
 	Altered AlteredKeys
 	// SlotBytes is the Footprint of the keys to restore that have not expired.
 	SlotBytes [slot.Count]float64
+	// SlotSavings is the part of SlotBytes that value-compression would save.
+	SlotSavings [slot.Count]float64
 
 	archive  *Archive
 	shards   []shardContents
 	occupied slot.Set     // the slots that have keys
 	sizedBy  *slot.Groups // the groups of SlotBytes
+
+	compression store.CompressionEstimator
 }
 
 type shardContents struct {
