@@ -28,9 +28,6 @@ type Loop struct {
 	foreseer  Foreseer      // the handler, if it implements Foreseer
 	chunkFunc func() []byte // newChunk, bound once for every connection's Out.Chunk
 
-	// driver is held by the goroutine that runs the rounds, which is "the loop's goroutine": its own or a combiner's.
-	driver sync.Mutex
-
 	// Owned by the loop's goroutine.
 	rounds     uint64        // rounds and interludes so far
 	all        []*Conn       // every connection of this loop; all[i].at == i
@@ -133,11 +130,8 @@ func (l *Loop) Again() { l.again = true }
 
 func (l *Loop) run() {
 	defer l.srv.running.Done()
-	l.driver.Lock()
-	defer l.driver.Unlock()
 	for !l.stopping || len(l.all) > 0 {
-		l.round(!l.hasWork())
-		l.srv.combining.lend(l)
+		l.round()
 	}
 	// Drain late mail, so that connections posted during shutdown are adopted and closed.
 	for ended := false; !ended; {
@@ -159,8 +153,8 @@ func (l *Loop) hasWork() bool {
 	return len(l.ready) > 0 || len(l.toClose) > 0 || l.mailPending || l.again || l.poll.woken.Load()
 }
 
-func (l *Loop) round(block bool) {
-	l.poll.wait(block)
+func (l *Loop) round() {
+	l.poll.wait(!l.hasWork())
 	l.again = false
 	l.rounds++
 	began := time.Now()

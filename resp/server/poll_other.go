@@ -67,13 +67,6 @@ func (p *poller) writeVector(*Conn, int) (n, size int, err error) {
 
 func (p *poller) close() { p.ticker.Stop() }
 
-// combining does nothing here, because these loops do not keep a thread.
-type combining struct{}
-
-func (combining) review(*Server) {}
-func (combining) count() int64   { return 0 }
-func (combining) lend(*Loop)     {}
-
 // acceptor is a listener with a goroutine that accepts from it.
 // Guarded by Server.mu.
 type acceptor struct {

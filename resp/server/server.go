@@ -98,8 +98,6 @@ type Server struct {
 	turn atomic.Uint64 // round robin over loops
 	open atomic.Int64  // connections accepted and not closed
 
-	combining combining
-
 	refusals  atomic.Int64  // clients too many, in their TLS handshake; see secure
 	computing chan struct{} // held by who computes for a TLS handshake
 
@@ -494,9 +492,6 @@ func (s *Server) unadmit() {
 	s.open.Add(-1)
 	s.Stats.Connected.Add(-1)
 }
-
-// CombinedLoops returns the number of loops that share one thread because the load is light. Any goroutine.
-func (s *Server) CombinedLoops() int64 { return s.combining.count() }
 
 func (s *Server) nextLoop() *Loop { return s.loops[int(s.turn.Add(1)-1)%len(s.loops)] }
 

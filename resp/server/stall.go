@@ -7,10 +7,7 @@ import "time"
 // off the request path.
 
 // Probe asks every loop to record its next progress. It does not wake idle loops. Any goroutine.
-//
-// With Options.Brisk it also lets lightly loaded loops share a thread.
 func (s *Server) Probe() {
-	s.combining.review(s)
 	for _, l := range s.loops {
 		l.probed.Store(true)
 	}

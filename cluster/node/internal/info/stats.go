@@ -101,7 +101,6 @@ func (f *Frontend) registerConnections(s *stat.Section, lag ...*stat.Counter) {
 	s.Counted("dump_payload_sanitizations", "RESTORE payloads validated", f.PayloadsValidated)
 	s.Counted("total_reads_processed", "reads from client sockets", &net.Reads)
 	s.Counted("total_writes_processed", "writes to client sockets", &net.Writes)
-	s.Int("eventloops_combined", "event loops that share one thread because the load is light", stat.Gauge, f.Server.CombinedLoops)
 	s.Counted("io_uring_requests", "socket reads and writes batched through io_uring", &net.Together)
 	threaded := boolInt(f.Loops > 1)
 	s.Int("io_threaded_reads_processed", "socket reads, if there are several event loops", stat.Count, func() int64 { return threaded * net.Reads.Load() })
