@@ -12,8 +12,8 @@
 # SUITES (any of: broad paced production standalone bullmq persistence idle costs values), ONLY (a regular expression that selects broad workloads).
 set -euo pipefail
 . "$(dirname "$0")/bench-lib.sh"
-. "$(dirname "$0")/bench-values.sh"
 . "$(dirname "$0")/bench-paced.sh"
+. "$(dirname "$0")/bench-values.sh"
 
 rounds=15 ms=300 write=
 while (($#)); do
