@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Rule names a rule, so that the simulator can switch it off.
@@ -140,6 +143,9 @@ func (m *merger) filter(s *Shard) func(*Effect) error {
 			}
 			if e.Slots = &l.Owned.Set; l.Owned.Empty() {
 				return nil
+			}
+			if l.Owned.Len() < slot.Count && len(e.Argv) > 0 && strings.EqualFold(string(e.Argv[0]), "SWAPDB") {
+				return &GapError{s.ID, "it ran SWAPDB, which cannot be replayed for only a part of the slots"}
 			}
 		}
 		return m.emit(e)
