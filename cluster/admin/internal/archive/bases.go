@@ -28,6 +28,22 @@ type Base struct {
 	Bytes int64
 	// Err is set if the manifest is unusable. It is fs.ErrNotExist while the base is incomplete.
 	Err error
+
+	files []File
+}
+
+// checkSizes fails unless every file exists with the size in the manifest.
+func (b *Base) checkSizes(ctx context.Context) error {
+	for _, want := range b.files {
+		f, size, err := b.At.storage().Open(ctx, b.At.join(want.Name))
+		if err != nil {
+			return err
+		}
+		if _ = f.Close(); size != want.Bytes {
+			return fmt.Errorf("%q does not match the size in the manifest", want.Name)
+		}
+	}
+	return nil
 }
 
 // Incomplete reports whether the base is being written, or was abandoned.
@@ -52,6 +68,12 @@ func (l Log) Bases(ctx context.Context) (bases []Base, _ error) {
 		}
 		if b.Anchor, b.Bytes = a.Log, a.Size(); b.Err == nil && b.Seq < 1 {
 			b.Err = errors.New("it is foreign: it is not the base of a log")
+		}
+		for _, s := range a.Shards {
+			b.files = append(b.files, File{s.File, s.Bytes, s.SHA256})
+		}
+		if a.Shared.Name != "" {
+			b.files = append(b.files, a.Shared)
 		}
 		bases = append(bases, b)
 	}
@@ -103,12 +125,16 @@ func (l Log) Attach(ctx context.Context, b *Base, last int64) (Header, error) {
 	return at, nil
 }
 
-// Current returns the newest of bases from which the log leads to head, or nil. It counts a base that the log has yet to reach.
+// Current returns the newest intact base from which the log leads to head, or nil. It counts a base that the log has yet to reach.
 func (l Log) Current(ctx context.Context, bases []Base, head *Header) (*Base, error) {
 	for i := range bases {
 		if b := &bases[i]; b.Err == nil && b.Seq >= head.Start {
-			switch at, err := l.Attach(ctx, b, head.Seq); {
-			case err == nil, err == ErrNotReached && at.Seq >= head.Seq:
+			at, err := l.Attach(ctx, b, head.Seq)
+			if err == nil || err == ErrNotReached && at.Seq >= head.Seq {
+				err = b.checkSizes(ctx)
+			}
+			switch {
+			case err == nil:
 				return b, nil
 			case storageFailed(err):
 				return nil, err
@@ -119,7 +145,7 @@ func (l Log) Current(ctx context.Context, bases []Base, head *Header) (*Base, er
 }
 
 // Prune deletes what is not needed to restore the times from horizon on: the bases and the objects before the newest base that
-// is at least that old. It keeps foreign and damaged bases.
+// is at least that old and has all its files. It keeps foreign bases, and those with a damaged manifest.
 func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) error {
 	var oldest *Base // that is kept
 	floor, superseded := last, false
@@ -138,6 +164,9 @@ func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) 
 		default:
 			if floor, superseded = min(floor, b.Seq), true; b.Tick <= horizon && oldest == nil {
 				if _, err = l.Attach(ctx, b, last); err == nil {
+					err = b.checkSizes(ctx)
+				}
+				if err == nil {
 					oldest = b
 				}
 			}
