@@ -10,6 +10,9 @@ import (
 // retiredFor is how long a position remembers a vacant shard. It far exceeds MaxSkew, the age of the oldest unread Mark.
 const retiredFor = Tick(time.Hour / TickLength)
 
+// supersedeBytes is how much journal without effects, such as the copies of a reshard, is worth a new position.
+const supersedeBytes = 8 << 20
+
 // Position is a cut, with all that a reader needs to continue from it. It is immutable.
 type Position struct {
 	Tick Tick `json:"tick"`
@@ -62,12 +65,12 @@ func (p Position) Shard(id string) *Shard {
 	return nil
 }
 
-// Supersedes reports whether p follows a failover or a change of the shards that old precedes. The nodes may soon be unable to
-// continue from old, so store p even if there were no effects.
+// Supersedes reports whether p follows a failover, a change of the shards or much journal that old precedes. The nodes may soon be
+// unable to continue from old, so store p even if there were no effects.
 func (p Position) Supersedes(old Position) bool {
 	return slices.ContainsFunc(p.Shards, func(s *Shard) bool {
 		was := old.Shard(s.ID)
-		return was == nil || was.History != s.History || was.Retired != s.Retired
+		return was == nil || was.History != s.History || was.Retired != s.Retired || s.Offset-was.Offset >= supersedeBytes
 	})
 }
 
