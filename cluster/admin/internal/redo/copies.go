@@ -28,6 +28,9 @@ func copyPrefix(at slot.Slot) string { return fmt.Sprintf(" sextant-replay{%d}",
 
 // applyStore replays a command that writes one key and reads others, such as SUNIONSTORE.
 func (r *Replayer) applyStore(ctx context.Context, db int, argv []string) error {
+	if home, ok := r.specs.soleSlot(argv, r.groups); ok {
+		return r.target.Queue(ctx, home, db, argv)
+	}
 	keys, err := r.ask(ctx, append([]string{"COMMAND", "GETKEYSANDFLAGS"}, argv...)...)
 	if err != nil {
 		return fmt.Errorf("finding the keys of %.100q: %w", argv[0], err)

@@ -35,13 +35,14 @@ type Replayer struct {
 	target Target
 	groups *slot.Groups
 	table  replay.Table
+	specs  keySpecs
 }
 
 // New returns a Replayer for a target with the given key groups.
 func New(ctx context.Context, target Target, groups *slot.Groups) (*Replayer, error) {
 	r := &Replayer{target: target, groups: groups}
 	commands, err := r.ask(ctx, "COMMAND")
-	r.table = replay.NewTable(commands)
+	r.table, r.specs = replay.NewTable(commands), newKeySpecs(commands)
 	return r, err
 }
 
