@@ -138,7 +138,6 @@ func (a *archived) playToleratedFaults(r *rand.Rand, round int) {
 	a.startArchiver()
 	a.within(a.patience, victim.name+" returns", func() bool { return victim.Info("master_link_status") == "up" })
 	a.awaitHealth()
-	a.awaitTimeline(time.Now()) // until then, only the new primary has the writes from before the victim's restart
 	reshard(a.world, r)
 	a.command(a.groups[r.IntN(a.shards)][1], "CLUSTER", "FAILOVER")
 	a.awaitTimeline(time.Now())

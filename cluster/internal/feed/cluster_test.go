@@ -149,6 +149,36 @@ func TestFeedFollowsFailoversAndShards(t *testing.T) {
 	}
 }
 
+func TestFeedReadsWhatARestartedPrimaryLacksFromAReplica(t *testing.T) {
+	t.Parallel()
+	c := proc.NewCluster(t, "--repl-backlog-size", "16kb", "--repl-diskless-sync-delay", "0")
+	a := c.StartNodes(3)[0]
+	c.Create(0)
+	c.AwaitReady()
+	b := c.Replicate(c.Join(c.NewNode().Start(), a), a)
+	f, key := newFollower(t, c), 0
+	for own := a.View(a).Slots; !own.Has(slot.OfString(strconv.Itoa(key))); {
+		key++
+	}
+	for _, forked := range []bool{false, true} {
+		a.MustRetry("SET", key, strings.Repeat("v", 5<<20))
+		if forked { // the restarted node will not know the reader's history
+			c.Failover(a, b)
+			a, b = b, a
+		}
+		b.Kill()
+		a.MustRetry("APPEND", key, "v")
+		b.Start()
+		c.AwaitReplicating(b, a)
+		c.AwaitReady()
+		c.Failover(a, b)
+		a, b, f.others = b, a, nil
+		a.MustRetry("DEL", key)
+		require.NoError(t, f.catchUp())
+		require.Regexp(t, `^SET \d+,APPEND \d+,DEL \d+$`, strings.Join(f.others, ","))
+	}
+}
+
 func TestFeedOfOneShard(t *testing.T) {
 	t.Parallel()
 	c := proc.NewCluster(t)

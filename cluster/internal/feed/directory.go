@@ -68,9 +68,10 @@ func query[T cut.Status | cut.Shard](ctx context.Context, call callFunc, args ..
 
 // members is the cluster as one node sees it. It is immutable.
 type members struct {
-	entry     string            // that node's address
-	primaries map[string]string // by shard: an address, or "" if it has no primary
-	owners    []string          // the addresses of the primaries with slots
+	entry     string              // that node's address
+	primaries map[string]string   // by shard: an address, or "" if it has no primary
+	replicas  map[string][]string // by shard: the addresses of its other live nodes
+	owners    []string            // the addresses of the primaries with slots
 }
 
 // directory finds the primaries. One goroutine owns it.
@@ -116,7 +117,7 @@ func (d *directory) ask(ctx context.Context, addr string) (*members, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, addrs := &members{entry: addr, primaries: map[string]string{}}, map[string]string{}
+	m, addrs := &members{entry: addr, primaries: map[string]string{}, replicas: map[string][]string{}}, map[string]string{}
 	d.known = []string{addr}
 	for i := range nodes {
 		n := &nodes[i]
@@ -132,6 +133,11 @@ func (d *directory) ask(ctx context.Context, addr string) (*members, error) {
 	}
 	for shard, node := range status.Primaries {
 		m.primaries[shard] = addrs[node]
+		for _, member := range status.Members[shard] {
+			if member != node && addrs[member] != "" {
+				m.replicas[shard] = append(m.replicas[shard], addrs[member])
+			}
+		}
 	}
 	return m, nil
 }

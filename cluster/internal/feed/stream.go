@@ -3,6 +3,7 @@ package feed
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"runtime/debug"
 	"slices"
@@ -31,13 +32,17 @@ type chunk struct {
 }
 
 func readChunk(ctx context.Context, call callFunc, archive, shard string, at cut.Cursor, bytes int64) (chunk, error) {
-	v, err := call(ctx, "CLUSTER", "ARCHIVE", "READ", archive, at.History, decimal(at.Offset), decimal(bytes), shard)
+	return requestChunk(ctx, call, "READ", archive, shard, at, bytes)
+}
+
+func requestChunk(ctx context.Context, call callFunc, action, archive, shard string, at cut.Cursor, bytes int64) (chunk, error) {
+	v, err := call(ctx, "CLUSTER", "ARCHIVE", action, archive, at.History, decimal(at.Offset), decimal(bytes), shard)
 	if reply, ok := errors.AsType[resp.Error](err); ok && reply.Code() == cut.GapCode {
 		return chunk{}, &GapError{Shard: shard, Reason: strings.TrimPrefix(string(reply), cut.GapCode+" ")}
 	} else if err != nil {
 		return chunk{}, err
 	} else if len(v.Elems) != 4 {
-		return chunk{}, errors.New("malformed reply to CLUSTER ARCHIVE READ")
+		return chunk{}, errors.New("malformed reply to CLUSTER ARCHIVE " + action)
 	}
 	return chunk{history: v.Elems[0].Text(), committed: v.Elems[1].Int, now: Tick(v.Elems[2].Int), data: v.Elems[3].Str}, nil
 }
@@ -76,10 +81,11 @@ func (s *stream) close() {
 }
 
 func (s *stream) fetch(ctx context.Context, at cut.Cursor) {
-	l := link{cluster: s.source.cluster}
+	l, replica := link{cluster: s.source.cluster}, link{cluster: s.source.cluster}
 	defer l.close()
+	defer replica.close()
 	for {
-		c, err := s.request(ctx, &l, at)
+		c, err := s.request(ctx, &l, &replica, at)
 		c.err = err
 		select {
 		case s.chunks <- c:
@@ -94,7 +100,7 @@ func (s *stream) fetch(ctx context.Context, at cut.Cursor) {
 }
 
 // request repeats a read on the shard's current primary until it succeeds or cannot succeed.
-func (s *stream) request(ctx context.Context, l *link, at cut.Cursor) (c chunk, err error) {
+func (s *stream) request(ctx context.Context, l, replica *link, at cut.Cursor) (c chunk, err error) {
 	for seen := time.Now(); ctx.Err() == nil; _ = sleep(ctx, retryInterval) {
 		found := s.source.lookup.Load()
 		addr, exists := found.primaries[s.shard]
@@ -108,6 +114,10 @@ func (s *stream) request(ctx context.Context, l *link, at cut.Cursor) (c chunk, 
 		default:
 			attempt, cancel := s.whilePrimary(ctx, addr)
 			c, err = readChunk(attempt, l.to(addr, readTimeout), s.source.archive, s.shard, at, s.source.chunkBytes.Load())
+			if gap, ok := errors.AsType[*GapError](err); ok {
+				c, err = s.readFromReplicas(attempt, l.to(addr, readTimeout), replica, at, gap)
+				exists = false // bounds the wait for a replica that does not answer
+			}
 			cancel()
 		}
 		if _, gap := errors.AsType[*GapError](err); err == nil || gap || follow.Refused(err) {
@@ -121,6 +131,29 @@ func (s *stream) request(ctx context.Context, l *link, at cut.Cursor) (c chunk, 
 		}
 	}
 	return c, ctx.Err()
+}
+
+// readFromReplicas reads a range that the primary lacks, for example because it restarted before its promotion. The primary
+// confirms that the range is a committed part of its history. The error is gap unless another attempt may succeed.
+func (s *stream) readFromReplicas(ctx context.Context, primary callFunc, l *link, at cut.Cursor, gap *GapError) (chunk, error) {
+	addrs, failure := slices.Clone(s.source.lookup.Load().replicas[s.shard]), error(gap)
+	if i := slices.Index(addrs, l.addr); i > 0 { // prefer the open connection
+		addrs[0], addrs[i] = addrs[i], addrs[0]
+	}
+	for _, addr := range addrs {
+		c, err := requestChunk(ctx, l.to(addr, goneAfter), "RETAINED", s.source.archive, s.shard, at, s.source.chunkBytes.Load())
+		if err == nil {
+			data, end := c.data, cut.Cursor{History: c.history, Offset: at.Offset + int64(len(c.data))}
+			if c, err = readChunk(ctx, primary, s.source.archive, s.shard, end, 0); err == nil {
+				c.data = data
+				return c, nil
+			}
+		}
+		if _, lacks := errors.AsType[*GapError](err); !lacks && !follow.Refused(err) {
+			failure = fmt.Errorf("%s; reading from a replica: %w", gap.Reason, err)
+		}
+	}
+	return chunk{}, failure
 }
 
 // whilePrimary returns a context that ends soon after another node has replaced addr.

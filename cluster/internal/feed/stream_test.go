@@ -3,6 +3,7 @@ package feed
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"runtime"
@@ -97,6 +98,21 @@ func TestAClockThatWasSetBackIsAGap(t *testing.T) {
 	pos.Tick = 36000
 	_, err := cut.Next(pos, j, nil, 0)
 	require.ErrorContains(t, err, "behind the archive")
+}
+
+func TestAReplicasJournalNeedsThePrimarysConfirmation(t *testing.T) {
+	j, _ := serveShards(t, map[string][]byte{"replica": journalOf("INCR k")}, 100)
+	j.source.lookup.Store(&lookup{members: &members{replicas: map[string][]string{"a": {"replica"}}}})
+	s, l, gap := &stream{source: j.source, shard: "a"}, &link{cluster: j.source.cluster}, new(GapError)
+	defer l.close()
+	for refusal, final := range map[resp.Error]bool{cut.GapCode + " forked": true, "TRYAGAIN uncommitted": false} {
+		_, err := s.readFromReplicas(t.Context(), func(_ context.Context, argv ...string) (resp.Value, error) {
+			require.Equal(t, []string{"h", "21"}, argv[4:6])
+			return resp.Value{}, refusal
+		}, l, cut.Cursor{}, gap)
+		require.Error(t, err)
+		require.Equal(t, final, errors.Is(err, gap))
+	}
 }
 
 func TestSkewExcludesNetworkDelay(t *testing.T) {

@@ -11,6 +11,8 @@ type Status struct {
 	Assigned int `json:"assigned"`
 	// Primaries has the node id of each shard's primary, or "". It is nil unless the node reaches a quorum.
 	Primaries map[string]string `json:"primaries"`
+	// Members has the ids of each shard's nodes that have not failed.
+	Members map[string][]string `json:"members,omitempty"`
 }
 
 // GapCode is the code of the error reply that becomes a GapError.

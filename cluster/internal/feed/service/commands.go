@@ -21,7 +21,7 @@ func Commands(s *Service) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "ARCHIVE", Since: "7.2.0", Group: command.Cluster, Arity: -3,
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Stale,
-		Args:  "(action=STATUS|REGISTER|UNREGISTER|READ|CUT|ACK) [argument]...", Reply: "OK | int | bulk | [bulk, int, int, bulk]",
+		Args:  "(action=STATUS|REGISTER|UNREGISTER|READ|RETAINED|CUT|ACK) [argument]...", Reply: "OK | int | bulk | [bulk, int, int, bulk]",
 		Doc: command.Doc{Summary: "Registers an archive and serves its feed. Used by sextant cluster backup. Only in Sextant.", Complexity: "O(n) for n bytes to send"},
 		Run: s.serve,
 	}}
@@ -48,7 +48,9 @@ func (s *Service) serve(c *command.Ctx) {
 			return (*resp.Writer).OK, s.register(args[0], action == "REGISTER")
 		})
 	case action == "READ" && len(args) == 5:
-		refusal = s.serveRead(c, args)
+		refusal = s.serveRead(c, args, s.read)
+	case action == "RETAINED" && len(args) == 5:
+		refusal = s.serveRead(c, args, s.readRetained)
 	case action == "CUT" && len(args) == 4:
 		refusal = s.serveCut(c, args)
 	case action == "ACK" && len(args) == 7:
@@ -88,13 +90,17 @@ func (s *Service) parse(args []string) (at cut.Cursor, numbers []int64, _ resp.E
 	return cut.Cursor{History: args[1], Offset: numbers[0]}, numbers[1:], ""
 }
 
-func (s *Service) serveRead(c *command.Ctx, args []string) resp.Error {
+func (s *Service) serveRead(c *command.Ctx, args []string, read func(string, cut.Cursor, int64) (*horizon, []byte, resp.Error)) resp.Error {
 	at, n, refusal := s.parse(args[:4])
 	if refusal != "" {
 		return refusal
 	}
 	s.background(c, func() (func(*resp.Writer), resp.Error) {
-		h, data, refusal := s.read(args[4], at, n[0])
+		defer s.reads.Add(-1)
+		if s.reads.Add(1) > maxReads {
+			return nil, "TRYAGAIN Too many clients are reading the archive feed"
+		}
+		h, data, refusal := read(args[4], at, n[0])
 		return func(w *resp.Writer) {
 			w.Array(4)
 			w.BulkString(h.History)
@@ -143,10 +149,13 @@ func (s *Service) status() *cut.Status {
 	if !v.Complete || !v.HasQuorum {
 		return status
 	}
-	status.Primaries = map[string]string{}
+	status.Primaries, status.Members = map[string]string{}, map[string][]string{}
 	ranks := map[string]int{} // a replaced primary keeps its role until it returns
 	for i := range v.Nodes {
 		n, shard := &v.Nodes[i], v.Nodes[i].Shard.String()
+		if n.Health != topology.Failed {
+			status.Members[shard] = append(status.Members[shard], n.ID.String())
+		}
 		switch rank := 1 + n.SlotCount; {
 		case n.Role == topology.RolePrimary && (n.SlotCount > 0 || n.Health != topology.Failed) && rank > ranks[shard]:
 			status.Primaries[shard], ranks[shard] = n.ID.String(), rank

@@ -34,7 +34,7 @@ const (
 	errTrimmed     resp.Error = cut.GapCode + " its primary no longer has that part of the journal; see repl-tail-size"
 )
 
-// horizon is a committed end of the journal. Later writes belong to now or a later tick. It is immutable.
+// horizon is an end of the journal. Later writes belong to now or a later tick. It is immutable.
 type horizon struct {
 	cut.Cursor
 	now cut.Tick
@@ -55,10 +55,6 @@ func (s *Service) leads(shard string) bool {
 
 // read returns up to limit committed bytes. If there are none, it waits for the next tick, unless limit is 0.
 func (s *Service) read(shard string, from cut.Cursor, limit int64) (h *horizon, data []byte, _ resp.Error) {
-	defer s.reads.Add(-1)
-	if s.reads.Add(1) > maxReads {
-		return nil, nil, "TRYAGAIN Too many clients are reading the archive feed"
-	}
 	history, continues := s.deps.Journal.Continues(from.History, from.Offset)
 	if h = s.committed.Load(); h == nil || h.History != history || h.Offset <= from.Offset {
 		if h != nil && limit > 0 {
@@ -75,6 +71,25 @@ func (s *Service) read(shard string, from cut.Cursor, limit int64) (h *horizon, 
 	} else if limit == 0 {
 		return h, nil, ""
 	}
+	return s.readUpTo(h, from, limit)
+}
+
+// readRetained is read for any member of the shard. The bytes may be uncommitted, so the client must confirm them with the primary.
+func (s *Service) readRetained(shard string, from cut.Cursor, limit int64) (*horizon, []byte, resp.Error) {
+	v, h := s.view.Load(), s.horizon()
+	switch history, continues := s.deps.Journal.Continues(from.History, from.Offset); {
+	case !continues || v.Shard.String() != shard:
+		return nil, nil, errForked
+	case followsOlderRelease(v):
+		return nil, nil, errUnstamped
+	case h.History != history || h.Offset <= from.Offset:
+		return nil, nil, "TRYAGAIN This node has not received that part of the journal"
+	}
+	return s.readUpTo(h, from, limit)
+}
+
+// readUpTo returns h and the first bytes between from and h. REQUIRES: h continues from.
+func (s *Service) readUpTo(h *horizon, from cut.Cursor, limit int64) (_ *horizon, data []byte, _ resp.Error) {
 	s.mu.Lock()
 	s.mu.retention.markRead(from.Offset)
 	unstamped := from.Offset < s.mu.unstamped
@@ -82,7 +97,7 @@ func (s *Service) read(shard string, from cut.Cursor, limit int64) (h *horizon, 
 	if unstamped {
 		return nil, nil, errUnstamped
 	}
-	cursor, _, err := s.deps.Journal.Resume(history, from.Offset)
+	cursor, _, err := s.deps.Journal.Resume(h.History, from.Offset)
 	if errors.Is(err, journal.ErrNotInBacklog) {
 		return nil, nil, errTrimmed
 	} else if err != nil {

@@ -101,11 +101,14 @@ func (s *Service) Close() { s.stop() }
 func (s *Service) SetView(v *topology.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if old := s.view.Swap(v); old != nil && old.Primary >= 0 && old.Primary != old.Me && s.mu.hold != nil &&
-		old.Nodes[old.Primary].FeatureLevel < bus.FeatureLevel2 {
+	if old := s.view.Swap(v); old != nil && s.mu.hold != nil && followsOlderRelease(old) {
 		s.mu.unstamped = s.deps.Journal.Offset()
 	}
 	s.mu.drain.setView(v, s.archive.Load() != nil)
+}
+
+func followsOlderRelease(v *topology.View) bool {
+	return v.Primary >= 0 && v.Primary != v.Me && v.Nodes[v.Primary].FeatureLevel < bus.FeatureLevel2
 }
 
 // SetTerm follows shard.State.Term, which is 0 on a replica. REQUIRES: all stripes are held.

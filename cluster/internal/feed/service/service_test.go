@@ -55,6 +55,8 @@ func TestAnOverflowSparesARunningReader(t *testing.T) {
 func TestWritesOfAnOlderReleaseAreAGap(t *testing.T) {
 	s, read := newPrimary()
 	s.SetView(viewWithPrimary(1))
+	_, _, refusal := s.readRetained(bus.ShardID{}.String(), cut.Cursor{History: "h"}, 1)
+	require.Equal(t, errUnstamped, refusal)
 	s.SetView(viewWithPrimary(0))
 	require.Equal(t, errUnstamped, read(0))
 }
