@@ -7,10 +7,14 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 )
 
 // Latest stands for the newest tick of a log.
 const Latest Tick = math.MaxInt64
+
+// largeLogBytes is the least size of a log that deserves a warning about memory.
+const largeLogBytes = 16 << 20
 
 // Point is a time that can be restored: a base, and the verified part of the log that follows it.
 type Point struct {
@@ -19,7 +23,7 @@ type Point struct {
 	// From and To are the object before the first one to replay, and the last one.
 	From, To Header
 	Records  int64
-	Warnings []string // about newer bases that cannot be used
+	Warnings []string // about newer bases that cannot be used, and a large log
 
 	log       Log
 	state     *State     // the last one
@@ -75,6 +79,9 @@ func (l Log) Locate(ctx context.Context, tick Tick, verify func(*Base) error, pr
 		if err == nil {
 			p.Base, p.To.Seq = b, last
 			if err = p.check(ctx, progress); err == nil {
+				if bytes := p.To.Total - p.From.Total; bytes > max(b.Bytes, largeLogBytes) {
+					p.Warnings = append(p.Warnings, fmt.Sprintf("the memory check covers the base (%d MiB stored), but not the %d MiB of log after it", b.Bytes>>20, bytes>>20))
+				}
 				return p, nil
 			}
 			failure = errors.Join(failure, err)
@@ -93,6 +100,11 @@ func (p *Point) check(ctx context.Context, progress func(done, total Tick)) (err
 		progress(r.Tick-p.Base.Tick, p.Tick-p.Base.Tick)
 		p.Records++
 		p.state, p.groups, p.databases[r.DB] = cmp.Or(r.State, p.state), cmp.Or(r.KeyGroups, p.groups), true
+		for _, word := range databaseArguments(r.Argv) {
+			if db, err := strconv.Atoi(word); err == nil {
+				p.databases[db] = true
+			}
+		}
 		for _, word := range r.Argv {
 			p.largest = max(p.largest, int64(len(word)))
 		}
@@ -102,6 +114,22 @@ func (p *Point) check(ctx context.Context, progress func(done, total Tick)) (err
 		err = fmt.Errorf("%w; the last restorable time before it is %v", err, max(p.To.Tick, p.Base.Tick))
 	}
 	return err
+}
+
+// databaseArguments returns the words of a command in which a number is a database.
+func databaseArguments(argv []string) []string {
+	if len(argv) < 3 {
+		return nil
+	}
+	switch argv[0] {
+	case "SWAPDB":
+		return argv[1:]
+	case "MOVE":
+		return argv[2:]
+	case "COPY":
+		return argv[3:]
+	}
+	return nil
 }
 
 // read returns the last object that it has read completely.
