@@ -30,6 +30,7 @@ type follower struct {
 	pos      feed.Position
 	balances map[string]int
 	others   []string
+	until    feed.Tick // if set, later effects are ignored
 }
 
 func newFollower(t *testing.T, c *proc.Cluster) *follower {
@@ -79,6 +80,7 @@ func (f *follower) catchUp() error {
 
 func (f *follower) apply(e *feed.Effect) error {
 	switch {
+	case f.until != 0 && e.Tick > f.until:
 	case e.Kind == feed.KeyGroups:
 		f.others = append(f.others, fmt.Sprint(e.Groups.Lines()))
 	case e.Kind == feed.Keyspace:
@@ -165,6 +167,9 @@ func TestFeedReadsWhatARestartedPrimaryLacksFromAReplica(t *testing.T) {
 		if forked { // the restarted node will not know the reader's history
 			c.Failover(a, b)
 			a, b = b, a
+		} else { // it will resume after the write
+			b.Await("the write", func() bool { return b.Do("DBSIZE") == "1" })
+			b.Must("SAVE")
 		}
 		b.Kill()
 		a.MustRetry("APPEND", key, "v")
@@ -195,6 +200,7 @@ func TestFeedOfOneShard(t *testing.T) {
 		require.NoError(t, n.Send(strings.Fields(command))[0].Err())
 	}
 	base := f.finalCut()
+	f.until = base.Tick // the reader skips that tick if it has no writes
 	n.Must("SET", "later", 1)
 	require.NoError(t, f.follow(func() bool { return f.pos.Tick >= base.Tick }))
 	at := n.Must("CLUSTER", "KEYSLOT", "job:1")
@@ -212,7 +218,7 @@ func TestFeedOfOneShard(t *testing.T) {
 			n.Must("SET", "k", strings.Repeat("v", 4<<20))
 		}
 	}
-	f.pos, f.others = f.finalCut(), nil
+	f.pos, f.others, f.until = f.finalCut(), nil, 0
 	fill(40)
 	n.Await("the tail", func() bool { return n.Number("repl_tail_bytes") > 0 })
 	require.NoError(t, f.follow(func() bool { return n.Number("archive_retained_bytes") < 1<<20 && n.Number("repl_tail_bytes") == 0 }))
