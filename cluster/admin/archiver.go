@@ -161,7 +161,7 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 	ticker := time.NewTicker(objectInterval)
 	defer ticker.Stop()
 	for {
-		ended := reading.Err() != nil
+		ended, previous := reading.Err() != nil, head.Seq
 		b, more := queue.take()
 		b.final = states.demotion.epochAt(b.end.Tick)
 		awaited := a.bases.awaits(head.Tick) || b.end.Supersedes(stored) || b.final > head.Final
@@ -177,6 +177,9 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 			continue
 		} else if ended {
 			return context.Cause(reading)
+		}
+		if time.Since(confirmed) >= objectInterval && head.Seq == previous && a.taken(ctx, head.Seq+1) {
+			return archive.ErrTaken
 		}
 		if waiting := reader.Waiting(); waiting != "" {
 			a.events.add("waiting for " + waiting)

@@ -43,6 +43,15 @@ func (a *archiver) admit(ctx context.Context, c *cluster, head *archive.Header) 
 	}
 }
 
+// taken reports whether another writer has created an object. While a shard is down, the archiver appends nothing, and must still
+// notice a seal. The next append reports a failure of the storage.
+func (a *archiver) taken(ctx context.Context, seq int64) bool {
+	ctx, stop := context.WithTimeout(ctx, fenceTimeout)
+	defer stop()
+	_, err := a.log.Header(ctx, seq)
+	return err == nil
+}
+
 // finalTick is a tick by which the feed has all writes of a demoted cluster, and the epoch of that role.
 type finalTick struct {
 	tick  feed.Tick

@@ -353,3 +353,17 @@ func TestForcedPromotionFencesAndSaves(t *testing.T) {
 	require.NotContains(t, a.run(0, "promote", identity, "--force", "--from", b.entry()), "keep clients away")
 	b.requireReadOnly()
 }
+
+func TestAClusterThatLacksAShardIsFenced(t *testing.T) {
+	t.Parallel()
+	a, b := newSites(t, 3)
+	a.follow()
+	b.startFollower()
+	a.Kill(a.Nodes[2])
+	a.awaitEvent("waiting for shard", 1)
+	a.archiver.Kill() // its successor has no complete tick to append
+	a.archiver = a.start("backup", "--follow")
+	a.awaitEvent("waiting for shard", 1)
+	b.run(0, "promote", "--force")
+	a.Nodes[1].AwaitInfo("standby_role", "fenced")
+}
