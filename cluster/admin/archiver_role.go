@@ -60,7 +60,7 @@ type finalTick struct {
 
 // demotion lets a planned switchover know when the log is complete. It is safe for concurrent use.
 type demotion struct {
-	drained atomic.Pointer[finalTick] // set by the statePoller, after it has queued the last state
+	drained atomic.Pointer[finalTick] // set by the statePoller, after it has queued the last state; nil once the cluster writes again
 	queued  atomic.Pointer[finalTick] // set by collectTicks, at the first tick that has that state too
 }
 
@@ -72,6 +72,9 @@ func (d *demotion) drain(ctx context.Context, source *archiveSource, c *cluster)
 	if state := standby.State(info[health.FieldStandbyRole]); state == standby.Standby && d.drained.Load() != nil {
 		return nil, errSuperseded
 	} else if state != standby.Demoted {
+		if state == standby.Active {
+			d.drained.Store(nil)
+		}
 		return nil, err
 	}
 	role, err := c.entry.swapRole(ctx, standby.Role{})
@@ -93,7 +96,7 @@ func (d *demotion) reach(drained *finalTick, tick feed.Tick) bool {
 
 // epochAt returns Header.Final for an object that ends with tick.
 func (d *demotion) epochAt(tick feed.Tick) int64 {
-	if final := d.queued.Load(); final != nil && tick >= final.tick {
+	if final, drained := d.queued.Load(), d.drained.Load(); final != nil && drained != nil && final.epoch == drained.epoch && tick >= final.tick {
 		return final.epoch
 	}
 	return 0

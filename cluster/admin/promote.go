@@ -87,6 +87,7 @@ type promoter struct {
 	progress       func(phase string, done, total int)
 
 	demoted time.Time // when this run began to demote the source, or to wait for it
+	applied int64     // the end of the log when the target was prepared
 	result  Promotion
 }
 
@@ -178,7 +179,8 @@ func (p *promoter) run(ctx context.Context) error {
 }
 
 func needsOperator(err error) bool {
-	return err == errLoading || err == errLostOperands || slices.Contains([]string{"ERR", "OOM", "NOPERM"}, errorCode(err)) ||
+	return err == errLoading || err == errLostOperands || err == archive.ErrNewGap ||
+		slices.Contains([]string{"ERR", "OOM", "NOPERM"}, errorCode(err)) ||
 		errors.As(err, new(permanentError)) || errors.As(err, new(*archive.GapError)) || errors.As(err, new(*archive.ObjectError))
 }
 
@@ -214,7 +216,7 @@ func (p *promoter) perform(ctx context.Context, step standby.Step) (err error) {
 	switch step.Op {
 	case standby.Prepare:
 		err = p.prepare(ctx)
-		p.machine.Prepared = err == nil
+		p.machine.Prepared, p.applied = err == nil, p.log.head.Seq
 	case standby.Demote:
 		err = p.source.swapRole(ctx, step.Role)
 	case standby.Wait:
@@ -226,9 +228,7 @@ func (p *promoter) perform(ctx context.Context, step standby.Step) (err error) {
 			err = errors.New("the archiver of the active cluster has not stored its last writes; see its output")
 		}
 	case standby.Seal:
-		seal := p.log.head.Next(archive.Seal)
-		seal.Successor, seal.Final = p.target.role.Cluster, p.log.head.Final
-		err = p.log.extend(ctx, seal)
+		err = p.seal(ctx)
 	case standby.SealNow:
 		err = p.sealNow(ctx)
 	case standby.Resume:
@@ -247,6 +247,9 @@ func (p *promoter) perform(ctx context.Context, step standby.Step) (err error) {
 
 // prepare finds what would make the promotion fail or take long, before anything changes.
 func (p *promoter) prepare(ctx context.Context) error {
+	if err := p.checkTarget(ctx); err != nil {
+		return err
+	}
 	if role := p.target.role; role.State != standby.Standby {
 		seal, err := p.log.FindSeal(ctx, role.Generation, p.log.head.Seq)
 		if err != nil {
@@ -321,9 +324,27 @@ func (p *promoter) catchUp(ctx context.Context) error {
 	}
 }
 
+// seal ends the source's generation, unless either cluster has changed its role during the wait for the archiver.
+func (p *promoter) seal(ctx context.Context) error {
+	source, target, generation := p.source.role, p.target.role, p.log.describe().Generation
+	if err := cmp.Or(p.target.swapRole(ctx, standby.Role{}), p.source.swapRole(ctx, standby.Role{})); err != nil {
+		return err
+	} else if p.source.role != source || p.target.role != target {
+		if err := p.log.refresh(ctx); err != nil || p.log.describe().Generation != generation { // another run has sealed it
+			return err
+		}
+		return permanentError{errors.New("the role of a cluster has changed during the switchover")}
+	} else if p.log.head.Start > p.applied {
+		return archive.ErrNewGap
+	}
+	seal := p.log.head.Next(archive.Seal)
+	seal.Successor, seal.Final = target.Cluster, p.log.head.Final
+	return p.log.extend(ctx, seal)
+}
+
 func (p *promoter) sealNow(ctx context.Context) error {
 	l, id := p.log.describe(), p.target.role.Cluster
-	seal, err := p.log.Seal(ctx, l.Generation, id, l.Owner != id)
+	seal, err := p.log.Seal(ctx, l.Generation, id, l.Owner != id, p.applied)
 	if err != nil {
 		return err
 	}

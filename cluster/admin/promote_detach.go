@@ -10,8 +10,16 @@ import (
 // planDetach plans to make a cluster writable with the data that it has, for when the archive is lost or cannot be continued.
 func (p *promoter) planDetach(ctx context.Context, plan *Plan[Promotion]) error {
 	check := func(ctx context.Context) error {
-		if err := p.target.connect(ctx); err != nil || p.target.role.State != standby.Standby {
+		if err := p.target.connect(ctx); err != nil || p.target.role.Writable() {
 			return err
+		}
+		if state := p.target.role.State; state != standby.Standby {
+			if p.Force {
+				return nil
+			}
+			return Errorf("Nothing was changed. To cancel a switchover, omit --detach. If the archive cannot be used, stop any running "+
+				"promotion, check that the other cluster refuses writes, and add --force.",
+				"the cluster is %s, so another cluster may accept writes now or shortly", state)
 		}
 		switch at, err := p.commonPosition(ctx); {
 		case err == nil:

@@ -334,6 +334,7 @@ func TestForcedPromotionFencesAndSaves(t *testing.T) {
 	a.archiver.Signal(syscall.SIGCONT)
 	a.awaitEvent("now refuses writes", 1)
 	a.requireReadOnly()
+	require.Contains(t, a.run(1, "promote", "--detach"), "is fenced")
 	require.Contains(t, a.run(1, "promote", identity, "--from", b.entry()), "may have writes that the archive lacks")
 	a.startFollower(identity)
 	a.awaitCopy(b)
@@ -366,4 +367,35 @@ func TestAClusterThatLacksAShardIsFenced(t *testing.T) {
 	a.awaitEvent("waiting for shard", 1)
 	b.run(0, "promote", "--force")
 	a.Nodes[1].AwaitInfo("standby_role", "fenced")
+}
+
+func TestASwitchoverChecksBothClustersBeforeTheSeal(t *testing.T) {
+	t.Parallel()
+	a, b := newSites(t, 3)
+	a.must("ACL SETUSER limited on >secret ~* +@all -cluster|archive")
+	a.follow()
+	b.startFollower()
+	require.Contains(t, b.run(1, "promote", "--from", a.entry(), "--user", "limited", "--pass", "secret"), "cluster|archive")
+	a.must("SET a 1")
+
+	a.archiver.Freeze()
+	n := a.Nodes[0] // demote it directly, because promote refuses to once the archive lags
+	demoted := fmt.Sprintf(`,"epoch":1,"copy":1,"generation":1,"state":"demoted","archive":%q}`, n.Info("archive_id"))
+	n.Must("CLUSTER", "STANDBY", "ROLE", strings.Replace(n.Do("CLUSTER", "STANDBY", "ROLE", "{}"), "}", demoted, 1))
+	stalled := b.start("promote", "--from", a.entry(), "--max-pause", "10m")
+	b.Await("the switchover stalls", func() bool { return strings.Contains(stalled.Out.String(), "aiting for the archiver") })
+	stalled.Freeze()
+	a.archiver.Signal(syscall.SIGCONT)
+	a.Await("the log has the last writes", func() bool {
+		objects, _ := filepath.Glob(filepath.Join(a.dir, "log", "*", "0*"))
+		last, _ := os.ReadFile(objects[len(objects)-1])
+		return strings.Contains(string(last), `"final":1`)
+	})
+	a.archiver.Kill()
+	require.Contains(t, a.run(1, "promote", "--detach"), "add --force")
+	a.run(0, "promote", "--detach", "--force")
+	stalled.Signal(syscall.SIGCONT)
+	require.Equal(t, 1, stalled.Code(proc.Patience), "%s", stalled.Out)
+	a.must("SET a 2")
+	b.requireReadOnly()
 }

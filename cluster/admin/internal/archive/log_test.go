@@ -43,7 +43,7 @@ func newTestLog(t testing.TB, script string) *testLog {
 			}
 			l.add(Writes, 10, body)
 		case 'p':
-			l.head, err = l.Seal(t.Context(), l.head.Generation, "b", true)
+			l.head, err = l.Seal(t.Context(), l.head.Generation, "b", true, l.head.Seq)
 			require.NoError(t, err)
 			l.add(Resume, 0, nil)
 		case 'b':
@@ -193,12 +193,14 @@ func TestOneWriterWinsAndASealFences(t *testing.T) {
 	require.EqualValues(t, 1, winners.Load())
 	head, err := l.Head(t.Context())
 	require.NoError(t, err)
-	seal, err := l.Seal(t.Context(), 1, "b", true)
+	_, err = l.Seal(t.Context(), 1, "b", true, head.Start-1)
+	require.Equal(t, ErrNewGap, err)
+	seal, err := l.Seal(t.Context(), 1, "b", true, head.Seq)
 	require.NoError(t, err)
-	again, err := l.Seal(t.Context(), 1, "b", true)
+	again, err := l.Seal(t.Context(), 1, "b", true, head.Seq)
 	require.NoError(t, err)
 	assert.Equal(t, seal, again)
-	_, err = l.Seal(t.Context(), 1, "c", true)
+	_, err = l.Seal(t.Context(), 1, "c", true, head.Seq)
 	assert.ErrorContains(t, err, "generation 2 of cluster b")
 	_, err = l.Append(t.Context(), &head, head.Next(Writes), nil)
 	assert.Equal(t, ErrTaken, err)

@@ -23,6 +23,8 @@ const idName = "id"
 var (
 	// ErrTaken reports that another writer has created the object.
 	ErrTaken = errors.New("another writer has continued the log")
+	// ErrNewGap refuses a seal that its successor could not reach.
+	ErrNewGap = errors.New("the log has a new gap, which the standby cannot follow")
 	// ErrOverwrites reports a storage on which two writers could fork the log.
 	ErrOverwrites = errors.New("the storage does not support conditional writes (If-None-Match)")
 )
@@ -143,8 +145,8 @@ func (l Log) Append(ctx context.Context, prev *Header, h Header, body *Body) (He
 }
 
 // Seal ends a generation at the newest object, even while its archiver is writing. It returns the existing seal if the log
-// already ends with one for that generation and successor.
-func (l Log) Seal(ctx context.Context, generation int64, successor string, forced bool) (Header, error) {
+// already ends with one for that generation and successor. A forced seal fails if there is a gap after the object applied.
+func (l Log) Seal(ctx context.Context, generation int64, successor string, forced bool, applied int64) (Header, error) {
 	head, err := l.Head(ctx)
 	for err == nil {
 		seal := head.Next(Seal)
@@ -155,6 +157,8 @@ func (l Log) Seal(ctx context.Context, generation int64, successor string, force
 			return head, nil
 		case seal.Generation != generation:
 			return head, fmt.Errorf("the log is at generation %d of cluster %s, not at generation %d", seal.Generation, seal.Cluster, generation)
+		case forced && head.Start > applied:
+			return head, ErrNewGap
 		}
 		if seal, err = l.Append(ctx, &head, seal, nil); err != ErrTaken {
 			return seal, err
