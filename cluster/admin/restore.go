@@ -31,6 +31,9 @@ type RestoreOptions struct {
 	Time   time.Time
 	Latest bool
 	point  *archive.Point
+
+	// AcceptGap lets a standby load a much smaller base after the gap with this number.
+	AcceptGap int64
 }
 
 // Restored is the result of a restore.

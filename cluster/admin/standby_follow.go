@@ -36,6 +36,7 @@ type standbyFollower struct {
 	following    standby.Role // the last one that it has announced
 	saved        standby.Role // the last one whose diverged data it has saved
 	base         verifiedBase // while it is being loaded
+	refused      gapRefusal
 	failingSince time.Time
 	reported     bool // the nodes show a problem
 }
@@ -228,6 +229,9 @@ func (f *standbyFollower) replaceData(ctx context.Context, s *session, c *cluste
 		return err
 	}
 	o, point := f.options, f.base.point
+	if err := f.checkGap(ctx, c, point.From.Start); err != nil {
+		return err
+	}
 	o.Flush, o.standby = true, true
 	keys, warnings, err := o.preflight(ctx, c, f.base.contents)
 	if err != nil {

@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 func TestASwitchoverRefusesSlowClocks(t *testing.T) {
@@ -24,4 +27,12 @@ func TestAnUndoneDemotionIsNotFinal(t *testing.T) {
 	require.EqualValues(t, 1, d.epochAt(6))
 	d.drained.Store(nil)
 	require.Zero(t, d.epochAt(6))
+}
+
+func TestOneEmptiedShardCountsAsALoss(t *testing.T) {
+	keys := &[slot.Count]int64{0: 1000, slot.Count - 1: 100}
+	for left, lost := range map[int64]bool{0: true, 49: true, 50: false, 200: false} {
+		shards := []archive.Shard{{Slots: archive.Ranges{{0, 9}}, Keys: 1000}, {Slots: archive.Ranges{{10, slot.Count - 1}}, Keys: left}}
+		require.Equal(t, lost, checkKeyCounts(shards, keys) != nil, left)
+	}
 }

@@ -154,6 +154,8 @@ func restoreCommand(t *terminal) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			if follow {
 				return followArchive(t, &v, &storage, args, o)
+			} else if o.AcceptGap != 0 {
+				return admin.Errorf("", "--accept-gap needs --follow")
 			}
 			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Restored], error) {
 				if err := cmp.Or(checkLocalPath(o.UndoDir), storage.apply(&opts, args[1])); err != nil {
@@ -196,6 +198,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 	c.Flags().DurationVar(&o.Wait, "wait", 0, "how long to wait for the cluster to be reachable and healthy")
 	timeFlag(c, &o)
 	c.Flags().BoolVar(&follow, "follow", false, "keep running, and keep the cluster a read-only standby of a continuous archive")
+	c.Flags().Int64Var(&o.AcceptGap, "accept-gap", 0, "with --follow, discard the data that the standby has kept at the gap with this `number`")
 	v.loadFlags(c, &o.LoadOptions)
 	return c
 }

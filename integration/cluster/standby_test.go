@@ -182,7 +182,21 @@ func TestStandbyDeletesNothingByItself(t *testing.T) {
 
 	a.Kill(a.Nodes[2]) // loses its data, which is a gap
 	a.Start(a.Nodes[2])
+	var gap string
+	b.Await("the standby refuses the empty shard", func() (found bool) {
+		_, gap, found = strings.Cut(b.Nodes[1].Info("standby_problem"), "--accept-gap ")
+		return found
+	})
+	require.Equal(t, "1", b.Nodes[2].Do("GET", "a"))
+	b.run(0, "promote", "--detach", "--dry-run")
+	b.follower.Kill()
+	b.startFollower("--accept-gap", gap)
 	b.awaitFollower("needs a new copy", 1)
+	b.awaitCopy(a)
+	a.Nodes[1].Must("SAVE") // a gap without a loss needs no operator
+	a.Kill(a.Nodes[1])
+	a.Start(a.Nodes[1])
+	b.awaitFollower("needs a new copy", 2)
 	b.awaitCopy(a)
 	b.follower.Kill()
 	b.Kill(b.Nodes[1])
