@@ -179,6 +179,12 @@ func TestStandbyDeletesNothingByItself(t *testing.T) {
 	require.Equal(t, "1", b.Nodes[0].Do("DBSIZE"))
 	require.Contains(t, b.run(1, "promote", "--detach"), "different points")
 	b.Nodes[0].Must("CONFIG", "SET", "maxmemory", 0)
+	a.must("SETRANGE {b}large 64000000 1")
+	b.Nodes[0].AwaitReply("3", "DBSIZE")
+	b.Nodes[0].Must("CONFIG", "SET", "maxmemory", (b.Nodes[0].Number("used_memory")-b.Nodes[0].Number("mem_not_counted_for_evict"))/100*97)
+	a.must("SET {b}2 2;DEL {b}large") // as a full cache evicts
+	b.Nodes[0].AwaitReply("2", "DBSIZE")
+	b.Nodes[0].Must("CONFIG", "SET", "maxmemory", 0)
 
 	a.Kill(a.Nodes[2]) // loses its data, which is a gap
 	a.Start(a.Nodes[2])

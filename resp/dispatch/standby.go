@@ -18,3 +18,11 @@ func (b *barrier) HasExclusiveHold() bool {
 
 // Reply returns the reply to the last command, in RESP2. It is valid until the next one.
 func (r *Replayer) Reply() []byte { return r.out.Bytes() }
+
+// NearLimit reports whether the node exceeds maxmemory by at most a sixteenth. A standby needs that margin, because its source
+// exceeds the limit before it evicts, and the evictions arrive after the writes.
+func (r *Replayer) NearLimit() bool {
+	d := r.w.d
+	limit := d.limits.maxMemory.Load()
+	return d.limits.used()-d.limits.allowance.Load()-limit <= limit/16
+}

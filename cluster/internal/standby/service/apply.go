@@ -98,7 +98,7 @@ func (s *Service) run(p *plan) (replies []byte, err error) {
 		err = s.drain(p.Batch)
 	case p.Flush != nil:
 		err = s.flush(p.Batch)
-	case p.grows && !r.MakeRoom(time.Now().UnixMilli()):
+	case p.grows && !r.MakeRoom(time.Now().UnixMilli()) && !r.NearLimit():
 		err = resp.Error("OOM A standby does not evict keys. Raise maxmemory, or add shards")
 	case len(p.commands) > 0:
 		err = r.Refusal()
