@@ -43,6 +43,15 @@ func (a *archiver) admit(ctx context.Context, c *cluster, head *archive.Header) 
 	}
 }
 
+// taken reports whether another writer has created an object. While a shard is down, the archiver appends nothing, and must still
+// notice a seal. The next append reports a failure of the storage.
+func (a *archiver) taken(ctx context.Context, seq int64) bool {
+	ctx, stop := context.WithTimeout(ctx, fenceTimeout)
+	defer stop()
+	_, err := a.log.Header(ctx, seq)
+	return err == nil
+}
+
 // finalTick is a tick by which the feed has all writes of a demoted cluster, and the epoch of that role.
 type finalTick struct {
 	tick  feed.Tick
@@ -51,7 +60,7 @@ type finalTick struct {
 
 // demotion lets a planned switchover know when the log is complete. It is safe for concurrent use.
 type demotion struct {
-	drained atomic.Pointer[finalTick] // set by the statePoller, after it has queued the last state
+	drained atomic.Pointer[finalTick] // set by the statePoller, after it has queued the last state; nil once the cluster writes again
 	queued  atomic.Pointer[finalTick] // set by collectTicks, at the first tick that has that state too
 }
 
@@ -63,6 +72,9 @@ func (d *demotion) drain(ctx context.Context, source *archiveSource, c *cluster)
 	if state := standby.State(info[health.FieldStandbyRole]); state == standby.Standby && d.drained.Load() != nil {
 		return nil, errSuperseded
 	} else if state != standby.Demoted {
+		if state == standby.Active {
+			d.drained.Store(nil)
+		}
 		return nil, err
 	}
 	role, err := c.entry.swapRole(ctx, standby.Role{})
@@ -84,7 +96,7 @@ func (d *demotion) reach(drained *finalTick, tick feed.Tick) bool {
 
 // epochAt returns Header.Final for an object that ends with tick.
 func (d *demotion) epochAt(tick feed.Tick) int64 {
-	if final := d.queued.Load(); final != nil && tick >= final.tick {
+	if final, drained := d.queued.Load(), d.drained.Load(); final != nil && drained != nil && final.epoch == drained.epoch && tick >= final.tick {
 		return final.epoch
 	}
 	return 0

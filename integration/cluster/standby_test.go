@@ -179,9 +179,30 @@ func TestStandbyDeletesNothingByItself(t *testing.T) {
 	require.Equal(t, "1", b.Nodes[0].Do("DBSIZE"))
 	require.Contains(t, b.run(1, "promote", "--detach"), "different points")
 	b.Nodes[0].Must("CONFIG", "SET", "maxmemory", 0)
+	a.must("SETRANGE {b}large 64000000 1")
+	b.Nodes[0].AwaitReply("3", "DBSIZE")
+	b.Nodes[0].Must("CONFIG", "SET", "maxmemory", (b.Nodes[0].Number("used_memory")-b.Nodes[0].Number("mem_not_counted_for_evict"))/100*97)
+	a.must("SET {b}2 2;DEL {b}large") // as a full cache evicts
+	b.Nodes[0].AwaitReply("2", "DBSIZE")
+	b.Nodes[0].Must("CONFIG", "SET", "maxmemory", 0)
 
 	a.Kill(a.Nodes[2]) // loses its data, which is a gap
 	a.Start(a.Nodes[2])
+	var gap string
+	b.Await("the standby refuses the empty shard", func() (found bool) {
+		_, gap, found = strings.Cut(b.Nodes[1].Info("standby_problem"), "--accept-gap ")
+		return found
+	})
+	require.Equal(t, "1", b.Nodes[2].Do("GET", "a"))
+	b.run(0, "promote", "--detach", "--dry-run")
+	accepting := b.start("restore", "--follow", "--accept-gap", gap)
+	b.awaitCopy(a)
+	accepting.Kill()
+	a.Nodes[1].Must("SAVE") // a gap that keeps most keys needs no operator
+	a.must("INCR c")
+	b.Nodes[1].AwaitReply("2", "GET", "c")
+	a.Kill(a.Nodes[1])
+	a.Start(a.Nodes[1])
 	b.awaitFollower("needs a new copy", 1)
 	b.awaitCopy(a)
 	b.follower.Kill()
@@ -334,6 +355,7 @@ func TestForcedPromotionFencesAndSaves(t *testing.T) {
 	a.archiver.Signal(syscall.SIGCONT)
 	a.awaitEvent("now refuses writes", 1)
 	a.requireReadOnly()
+	require.Contains(t, a.run(1, "promote", "--detach"), "is fenced")
 	require.Contains(t, a.run(1, "promote", identity, "--from", b.entry()), "may have writes that the archive lacks")
 	a.startFollower(identity)
 	a.awaitCopy(b)
@@ -351,5 +373,50 @@ func TestForcedPromotionFencesAndSaves(t *testing.T) {
 	require.Contains(t, a.Tool("verify-backup", a.dir, identity), "Promotion: ")
 
 	require.NotContains(t, a.run(0, "promote", identity, "--force", "--from", b.entry()), "keep clients away")
+	b.requireReadOnly()
+}
+
+func TestAClusterThatLacksAShardIsFenced(t *testing.T) {
+	t.Parallel()
+	a, b := newSites(t, 3)
+	a.follow()
+	b.startFollower()
+	a.Kill(a.Nodes[2])
+	a.awaitEvent("waiting for shard", 1)
+	a.archiver.Kill() // its successor has no complete tick to append
+	a.archiver = a.start("backup", "--follow")
+	a.awaitEvent("waiting for shard", 1)
+	b.run(0, "promote", "--force")
+	a.Nodes[1].AwaitInfo("standby_role", "fenced")
+}
+
+func TestASwitchoverChecksBothClustersBeforeTheSeal(t *testing.T) {
+	t.Parallel()
+	a, b := newSites(t, 3)
+	a.must("ACL SETUSER limited on >secret ~* +@all -cluster|archive")
+	a.follow()
+	b.startFollower()
+	require.Contains(t, b.run(1, "promote", "--from", a.entry(), "--user", "limited", "--pass", "secret"), "cluster|archive")
+	a.must("SET a 1")
+
+	a.archiver.Freeze()
+	n := a.Nodes[0] // demote it directly, because promote refuses to once the archive lags
+	demoted := fmt.Sprintf(`,"epoch":1,"copy":1,"generation":1,"state":"demoted","archive":%q}`, n.Info("archive_id"))
+	n.Must("CLUSTER", "STANDBY", "ROLE", strings.Replace(n.Do("CLUSTER", "STANDBY", "ROLE", "{}"), "}", demoted, 1))
+	stalled := b.start("promote", "--from", a.entry(), "--max-pause", "10m")
+	b.Await("the switchover stalls", func() bool { return strings.Contains(stalled.Out.String(), "aiting for the archiver") })
+	stalled.Freeze()
+	a.archiver.Signal(syscall.SIGCONT)
+	a.Await("the log has the last writes", func() bool {
+		objects, _ := filepath.Glob(filepath.Join(a.dir, "log", "*", "0*"))
+		last, _ := os.ReadFile(objects[len(objects)-1])
+		return strings.Contains(string(last), `"final":1`)
+	})
+	a.archiver.Kill()
+	require.Contains(t, a.run(1, "promote", "--detach"), "add --force")
+	a.run(0, "promote", "--detach", "--force")
+	stalled.Signal(syscall.SIGCONT)
+	require.Equal(t, 1, stalled.Code(proc.Patience), "%s", stalled.Out)
+	a.must("SET a 2")
 	b.requireReadOnly()
 }
