@@ -156,7 +156,7 @@ func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) 
 		case b.Incomplete() && (oldest != nil || superseded && time.Since(b.Began) > abandonedAfter):
 			err = deleteBackup(ctx, b.At)
 		case b.Err != nil:
-		case oldest != nil && b.Tick <= oldest.Tick:
+		case oldest != nil && b.Tick <= oldest.Tick && b.Seq <= oldest.Seq:
 			var h Header
 			if h, err = l.Header(ctx, b.Seq); h.Hash == b.Hash || IsMissing(err) {
 				err = deleteBackup(ctx, b.At)

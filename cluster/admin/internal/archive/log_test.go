@@ -36,6 +36,8 @@ func newTestLog(t testing.TB, script string) *testLog {
 		switch step {
 		case 'g':
 			l.add(Start, 100, nil)
+		case 'c': // a gap, because the clock was set back
+			l.add(Start, -33, nil)
 		case 'w':
 			body := l.NewBody()
 			for tick := l.head.Tick + 1; tick <= l.head.Tick+10; tick++ {

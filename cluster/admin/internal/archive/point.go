@@ -53,18 +53,19 @@ func (l Log) Locate(ctx context.Context, tick Tick, verify func(*Base) error, pr
 	if err != nil {
 		return nil, err
 	}
+	var start int64 // of the part of the log that must have the base; times repeat after a clock was set back
 	switch head, err := l.Header(ctx, max(last, 1)); {
 	case err != nil && tick == Latest:
 		return nil, err
 	case tick == Latest:
-		tick = head.Tick
+		tick, start = head.Tick, head.Start
 	case err == nil && tick > head.Tick:
 		return nil, fmt.Errorf("the log ends at %v", head.Tick)
 	}
 	p := &Point{Tick: tick, log: l, databases: map[int]bool{}}
 	var failure error
 	var later string
-	slices.SortStableFunc(bases, func(a, b Base) int { return cmp.Compare(b.Tick, a.Tick) })
+	slices.SortStableFunc(bases, func(a, b Base) int { return cmp.Or(cmp.Compare(b.Seq, a.Seq), cmp.Compare(b.Tick, a.Tick)) })
 	for i := range bases {
 		b := &bases[i]
 		if b.Incomplete() {
@@ -78,7 +79,9 @@ func (l Log) Locate(ctx context.Context, tick Tick, verify func(*Base) error, pr
 		}
 		if err == nil {
 			p.Base, p.To.Seq = b, last
-			if err = p.check(ctx, progress); err == nil {
+			if err = p.check(ctx, progress); err == nil && p.To.Seq < start {
+				err = errors.New("no usable base follows the last gap")
+			} else if err == nil {
 				if bytes := p.To.Total - p.From.Total; bytes > max(b.Bytes, largeLogBytes) {
 					p.Warnings = append(p.Warnings, fmt.Sprintf("the memory check covers the base (%d MiB stored), but not the %d MiB of log after it", b.Bytes>>20, bytes>>20))
 				}

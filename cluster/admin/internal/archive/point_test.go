@@ -30,3 +30,16 @@ func TestALogLargerThanItsBaseIsAWarning(t *testing.T) {
 		require.Len(t, p.Warnings, warnings)
 	}
 }
+
+func TestLatestAfterAClockWasSetBack(t *testing.T) {
+	_, err := newTestLog(t, "bwwwcww").Locate(t.Context(), Latest, anyBase, func(_, _ Tick) {})
+	require.ErrorContains(t, err, "gap")
+
+	l := newTestLog(t, "bwwwcbww")
+	bases, err := l.Bases(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, l.Prune(t.Context(), bases, l.head.Tick, l.head.Seq))
+	p, err := l.Locate(t.Context(), Latest, anyBase, func(_, _ Tick) {})
+	require.NoError(t, err)
+	require.Equal(t, l.head.Seq, p.To.Seq)
+}
