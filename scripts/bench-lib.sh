@@ -64,10 +64,8 @@ stop() {
 # stop_all SIGNAL stops every server and deletes its data.
 stop_all() {
   local i
-  for i in "${!pids[@]}"; do
-    stop "$i" "$1"
-    rm -rf "${work:?}/$i"
-  done
+  for i in "${!pids[@]}"; do stop "$i" "$1"; done
+  rm -rf "${work:?}"/[0-9]*/
 }
 
 own_slots() {
