@@ -33,7 +33,7 @@ func TestHeldSlotDelaysOnlyItsOwnRequests(t *testing.T) {
 	for range writes {
 		require.Equal(t, "OK", other.do("MSET b 2 k 2"))
 	}
-	require.Less(t, int(c.Nodes[0].Number("cross_shard_retries")-retries), writes/4, "each write has waited for an attempt to time out")
+	require.Less(t, c.Nodes[0].Number("cross_shard_retries")-retries, writes/4, "each write has waited for an attempt to time out")
 	for _, i := range []int{1, 0} {
 		owner.MustRetry("CLUSTER", "RESOLVE", fmt.Sprint("0000000000000000-", i+1), "COMMIT")
 		require.Equal(t, "1", proc.Text(readers[i].value()))

@@ -21,7 +21,7 @@ const SectionName = "key_groups"
 
 const (
 	entryKind shared.Kind = "keygroups"
-	entryName             = "cluster"
+	entryName string      = "cluster"
 )
 
 // State is one step in the history of a cluster's groups. It is immutable.

@@ -117,7 +117,7 @@ func InForce(cluster string, accepted, journaled Role) Role {
 
 const (
 	entryKind shared.Kind = "standby"
-	entryName             = "role"
+	entryName string      = "role"
 )
 
 // Read returns the role in a shared state.
