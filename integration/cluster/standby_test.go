@@ -408,7 +408,7 @@ func TestASwitchoverChecksBothClustersBeforeTheSeal(t *testing.T) {
 	stalled.Freeze()
 	a.archiver.Signal(syscall.SIGCONT)
 	a.Await("the log has the last writes", func() bool {
-		objects, _ := filepath.Glob(filepath.Join(a.dir, "log", "*", "0*"))
+		objects, _ := filepath.Glob(filepath.Join(a.dir, "log", "*", strings.Repeat("[0-9]", 12))) // not the temporary files
 		last, _ := os.ReadFile(objects[len(objects)-1])
 		return strings.Contains(string(last), `"final":1`)
 	})
