@@ -38,7 +38,7 @@ tests() {
 packages() { go list ./... | grep -E "$@"; }
 
 # The race detector is for packages with goroutines of their own, so it leaves out these.
-sequential='/(slot|value|glob|core|sentinel|topology|sim|formation|internal/txn|plan|filter|grisu|libm|jsondoc|hnsw)$'
+sequential='/(slot|value|glob|core|sentinel|topology|sim|formation|internal/txn|plan|filter|grisu|libm|jsondoc|hnsw|datadir|store/internal/(sketch|sparse)|listpack)$'
 external='/(manage|rdb|integration/[a-z]+)$'
 allocator='/store(/arena|/internal/pool)?$'
 clusters='/integration/(cluster|availability|system|busy)$'
