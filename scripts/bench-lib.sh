@@ -1,6 +1,7 @@
 # Servers and workloads for bench.sh and profile.sh.
 # shellcheck shell=bash
 export LC_ALL=C
+unset GOMAXPROCS # setting it changes how the event loops wait
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 port=${PORT:-7900} keys=${KEYS:-1000000}
 
@@ -63,10 +64,8 @@ stop() {
 # stop_all SIGNAL stops every server and deletes its data.
 stop_all() {
   local i
-  for i in "${!pids[@]}"; do
-    stop "$i" "$1"
-    rm -rf "${work:?}/$i"
-  done
+  for i in "${!pids[@]}"; do stop "$i" "$1"; done
+  rm -rf "${work:?}"/[0-9]*/
 }
 
 own_slots() {

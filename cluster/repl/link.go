@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus/wire"
+	"github.com/sextantdb/sextant/cluster/internal/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
@@ -49,9 +52,6 @@ const (
 	applyBatch = 1024
 
 	ackPeriod = time.Second
-	// progressDelay is how soon an async member acknowledges new data unasked. A GETACK can be stuck behind a backlog, and
-	// the primary removes a member that shows no progress.
-	progressDelay = 100 * time.Millisecond
 )
 
 // link is our connection to one primary, over all reconnects. The goroutine of run owns
@@ -66,7 +66,7 @@ type link struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	done    chan struct{} // closed when run has returned
-	ackSoon chan struct{} // capacity 1: GETACK
+	ackSoon chan struct{} // capacity 1: see askAck
 
 	// Any goroutine.
 	stopped atomic.Bool
@@ -77,20 +77,25 @@ type link struct {
 	lastIO  atomic.Int64 // Unix ms of the last byte
 	size    atomic.Int64 // of the RDB being received; 0 when it ends with a mark
 	read    atomic.Int64
-	// owesFack: the last acknowledgement may have told the primary of more bytes than are on disk, or not yet of all.
-	owesFack atomic.Bool
-	ackTimed atomic.Bool            // ackProgress has started a timer
-	stash    atomic.Pointer[stash]  // what is kept of the stream while a data set is loaded; nil: nothing
-	failure  atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
-	said     atomic.Pointer[Member] // who we have called ourselves since we stream; cluster mode only
+	stash   atomic.Pointer[stash]  // what is kept of the stream while a data set is loaded; nil: nothing
+	failure atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
+	said    atomic.Pointer[Member] // who we have called ourselves since we stream; cluster mode only
 
 	inexact inexactState // any goroutine
+	acks    ackState     // any goroutine
 
 	sess  *session.Session // stands for the link in CLIENT LIST; immutable
 	since atomic.Int64     // Unix ms of the last connection attempt
 
+	// out orders writes to conn. It is taken before connMu, which is never held during a write.
+	out struct {
+		sync.Mutex
+		wire   *wire.Conn // conn's, or nil
+		unsent []byte     // while out is unlocked, at most one acknowledgement
+	}
+
 	connMu sync.Mutex
-	conn   net.Conn // guarded by connMu; also orders writes of requests after the handshake
+	conn   net.Conn // guarded by connMu
 	side   net.Conn // guarded by connMu; see dualSync
 
 	argv    [][]byte
@@ -102,9 +107,10 @@ type link struct {
 	inMulti bool
 	multiDB int // database at the end of the open transaction
 
-	missingDB  bool  // the stream has selected a database that this node lacks
-	batchStart int64 // offset before the commands being applied
-	repair     repairBackoff
+	missingDB   bool  // the stream has selected a database that this node lacks
+	wasParallel bool  // the last batch was applied in parallel
+	batchStart  int64 // offset before the commands being applied
+	repair      repairBackoff
 }
 
 func newLink(e *Engine, host string, port int) *link {
@@ -248,9 +254,7 @@ func (l *link) attempt() error {
 	}
 	conn := &timedConn{Conn: raw, wire: wire.New(raw), l: l}
 	l.remoteIP.Store(new(hostOf(raw.RemoteAddr().String())))
-	l.connMu.Lock()
-	l.conn = raw
-	l.connMu.Unlock()
+	l.attach(raw)
 	ended := make(chan struct{})
 	var acks sync.WaitGroup
 	acks.Add(1)
@@ -262,9 +266,7 @@ func (l *link) attempt() error {
 		close(ended)
 		raw.Close()
 		acks.Wait()
-		l.connMu.Lock()
-		l.conn = nil
-		l.connMu.Unlock()
+		l.attach(nil)
 	}()
 	if l.stopped.Load() {
 		return l.ctx.Err()
@@ -377,16 +379,54 @@ func ask(send func([]byte) error, in *bufio.Reader, words ...string) (string, er
 }
 
 func (l *link) send(p []byte) error {
+	l.out.Lock()
+	defer l.out.Unlock()
+	l.out.unsent = append(l.out.unsent, p...)
+	return l.flush()
+}
+
+// tryFlush writes what the socket takes without blocking, and reports whether that was everything. REQUIRES: out.
+func (l *link) tryFlush() bool {
+	if l.out.wire != nil {
+		n, _ := l.out.wire.TryWrite(l.out.unsent) // flush reports a failed connection
+		l.out.unsent = slices.Delete(l.out.unsent, 0, n)
+	}
+	return len(l.out.unsent) == 0
+}
+
+// flush writes all unsent bytes. A timeout closes the connection: it may have cut a request short, and the reader would not
+// notice it. REQUIRES: out.
+func (l *link) flush() error {
+	if l.tryFlush() {
+		return nil
+	}
+	p := l.out.unsent
+	l.out.unsent = p[:0]
 	l.connMu.Lock()
-	defer l.connMu.Unlock()
-	if l.conn == nil {
+	conn := l.conn
+	l.connMu.Unlock()
+	if conn == nil {
 		return net.ErrClosed
 	}
-	if err := l.conn.SetWriteDeadline(time.Now().Add(l.e.opts.Load().Timeout)); err != nil {
+	if err := conn.SetWriteDeadline(time.Now().Add(l.e.opts.Load().Timeout)); err != nil {
 		return err
 	}
-	_, err := l.conn.Write(p)
+	_, err := conn.Write(p)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		conn.Close()
+	}
+	_ = conn.SetWriteDeadline(time.Time{}) // it would fail a later TryWrite
 	return err
+}
+
+// attach makes conn, which may be nil, the current connection.
+func (l *link) attach(conn net.Conn) {
+	l.out.Lock()
+	defer l.out.Unlock()
+	l.out.wire, l.out.unsent = wire.New(conn), nil
+	l.connMu.Lock()
+	defer l.connMu.Unlock()
+	l.conn = conn
 }
 
 // readLine reads up to a line end; a line is shorter than the reader's buffer.
@@ -490,34 +530,16 @@ func buffered(in *bufio.Reader) []byte {
 	return append([]byte(nil), p...)
 }
 
-// askAck makes the link send an acknowledgement now.
-func (l *link) askAck() {
-	select {
-	case l.ackSoon <- struct{}{}:
-	default:
-	}
-}
-
-// ackProgress makes an async member acknowledge within progressDelay.
-func (l *link) ackProgress() {
-	if d := &l.e.deps; d.Self != nil && d.Strict == nil && l.ackTimed.CompareAndSwap(false, true) {
-		time.AfterFunc(progressDelay, func() {
-			l.ackTimed.Store(false)
-			l.askAck()
-		})
-	}
-}
-
 // runAcks tells the primary once a second, and when asked, how far we are; while a full sync
 // is taken in, a newline says that we live. announced are the options of this connection's handshake.
 func (l *link) runAcks(announced *Options, ended <-chan struct{}) {
-	t := time.NewTicker(ackPeriod)
+	t := time.NewTimer(coalesce.Next(ackPeriod))
 	defer t.Stop()
-	var buf []byte
 	for {
 		asked := false
 		select {
 		case <-t.C:
+			t.Reset(coalesce.Next(ackPeriod))
 		case <-l.ackSoon:
 			asked = true
 		case <-ended:
@@ -531,8 +553,7 @@ func (l *link) runAcks(announced *Options, ended <-chan struct{}) {
 				l.hangUp()
 				return
 			}
-			buf = l.appendAck(buf[:0])
-			err = l.send(buf)
+			err = l.sendAck()
 		case linkTransfer:
 			if !asked {
 				err = l.send([]byte{'\n'})
@@ -542,33 +563,6 @@ func (l *link) runAcks(announced *Options, ended <-chan struct{}) {
 			return // the reader sees the same connection fail
 		}
 	}
-}
-
-func (l *link) appendAck(buf []byte) []byte {
-	var off, fack [20]byte
-	offset := l.e.Stream.Offset()
-	l.owesFack.Store(true) // first, or a sync that ends right now would go unnoticed
-	f, on := l.e.storage.Fsynced()
-	on = on && f >= 0
-	offset, f = l.e.verifiedOffset(offset), l.e.verifiedOffset(f)
-	if s := l.e.deps.Strict; s != nil && on && f < offset && s.Durable() {
-		offset = f
-	}
-	if l.e.deps.Self != nil {
-		// The cluster may take us for another member any time: another process has spoken under our name, or Discard came too late.
-		if self := l.e.deps.Self(); l.said.Load() == nil || *l.said.Load() != self {
-			l.said.Store(&self)
-			buf = resp.AppendCommandStrings(buf, "REPLCONF", identity, self.String())
-		}
-	}
-	args := append(make([][]byte, 0, 7), []byte("REPLCONF"), []byte("ACK"), strconv.AppendInt(off[:0], offset, 10))
-	if on {
-		args = append(args, []byte("FACK"), strconv.AppendInt(fack[:0], f, 10))
-	}
-	if l.e.diverged.Load() != nil {
-		args = append(args, []byte(divergedOption), []byte("1"))
-	}
-	return resp.AppendCommand(buf, args...)
 }
 
 // ackBytes is how much a replica applies before it acknowledges unasked. Its primary keeps unacknowledged bytes in memory.
@@ -584,6 +578,8 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 	e.reopenMarker()
 	l.synced.Store(true)
 	l.said.Store(nil)
+	l.acks.requested.Store(e.Stream.Offset())
+	l.acks.synced.Store(-1)
 	l.set(linkConnected)
 	l.askAck()
 
@@ -591,7 +587,6 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 	end := copy(buf, rest)
 	kept, next := 0, 0
 	var p resp.Parser
-	var ack []byte
 	unacked := 0
 	for {
 		for more := end > 0; more; {
@@ -608,11 +603,9 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 			if kept, next, more, err = l.apply(&p, buf[:end], kept, next); err != nil {
 				return err
 			}
-			l.ackProgress()
 		}
 		if e.deps.Strict != nil { // clients of the primary wait for it
-			ack = l.appendAck(ack[:0])
-			if err := l.send(ack); err != nil {
+			if err := l.sendAck(); err != nil {
 				return err
 			}
 		} else if unacked >= ackBytes {
@@ -694,13 +687,18 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	if ran == nil && kept == next && !l.missingDB {
 		if n := l.applyParallel(buf[next:]); n > 0 {
 			p.Reset()
+			l.wasParallel = true
 			e.Stream.EndApply()
 			e.Ship()
 			return next + n, next + n, true, nil
 		}
 	}
 	known := 0 // of l.ahead, those that come next
-	for i := range applyBatch {
+	batch := applyBatch
+	if l.wasParallel { // one command such as GETACK may have ended that run
+		batch, l.wasParallel = store.WarmAhead, false
+	}
+	for i := range batch {
 		if i%store.WarmAhead == 0 {
 			if known = l.ahead.look(buf[next:]); known > 0 {
 				p.Reset() // it may have begun with the first of them
@@ -762,7 +760,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	e.Stream.EndApply()
 	e.Ship()
 	if askAck {
-		l.askAck()
+		l.answerGetack()
 	}
 	return unit, next, more, nil
 }

@@ -55,7 +55,7 @@ func (c *client) view(d *Dispatcher, gates Gate) store.View {
 		return store.ViewStream
 	}
 	v := d.gates.view()
-	if v == store.ViewPrimary && gates&GatePause != 0 {
+	if v == store.ViewPrimary && gates&(GatePause|gateStandby) != 0 {
 		return store.ViewReplica
 	}
 	return v
@@ -157,6 +157,7 @@ func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 		w.inner.tally()
 	}
 	d.flushInvalidations(l)
+	w.keeper.unshipped = false
 	d.shipper.Ship()
 	if p := d.rounds.Load(); p != nil && (*p).RoundEnded() {
 		l.Again()

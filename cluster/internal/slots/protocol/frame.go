@@ -17,9 +17,11 @@ const (
 	FrameLibrary  FrameKind = 'L' // payload: the code of a function library
 	FrameCommands FrameKind = 'C' // number: the database; payload: RESP commands
 	FrameSync     FrameKind = 'S' // acknowledged when the target's replicas have all earlier frames; number: see SyncLegacy
-	FrameReady    FrameKind = 'R' // like FrameSync; number: the map version of the handoff
-	FrameAck      FrameKind = '+' // number: see AckLegacy; payload: empty, or "compresses" after FrameBegin
+	FrameReady    FrameKind = 'R' // like FrameSync; number: the map version of the handoff; payload: Input.Mark
+	FrameAck      FrameKind = '+' // number: see AckLegacy; payload: may be "compresses" after FrameBegin, or Input.Mark after FrameReady
 	FrameError    FrameKind = '-' // payload: the reason; ends the job
+
+	FramePositions FrameKind = 'P' // only in a standby cluster; payload: the positions of the slots in its archive
 )
 
 // The numbers of FrameSync from a source. Release 0.2.0 sends 0 and ignores the number.

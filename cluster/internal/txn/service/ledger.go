@@ -121,6 +121,12 @@ func (s *Service) Discard() [][]byte {
 	return recordCommand(&txn.Record{Ended: ended})
 }
 
+// HasIntents reports whether the shard has prepared a unit that has not ended.
+func (s *Service) HasIntents() bool {
+	intents, _ := s.ledgerLen()
+	return intents > 0
+}
+
 func (s *Service) ledgerLen() (intents, decisions int) {
 	s.ledger.Lock()
 	defer s.ledger.Unlock()
