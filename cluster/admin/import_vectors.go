@@ -34,9 +34,11 @@ func (s *sourceShard) snapshotStamp(ctx context.Context) (string, error) {
 	return stamp, nil
 }
 
+func isVectorSet(rec *rdb.Record) bool { return rec != nil && rec.Value.Type == value.VectorSet }
+
 // copied records the value that a key has on the source. rec is nil for a missing key.
 func (v *vectorSets) copied(key replay.Key, rec *rdb.Record) {
-	if rec != nil && rec.Value.Type == value.VectorSet {
+	if isVectorSet(rec) {
 		v.keys[key] = true
 	} else {
 		delete(v.keys, key)

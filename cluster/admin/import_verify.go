@@ -38,6 +38,8 @@ type expectation struct {
 	digest   replay.Digest
 	offset   int64
 	repaired bool
+	// vectorSet describes the key at offset. When the target's reply arrives, later commands may have renamed or deleted it.
+	vectorSet bool
 }
 
 // startScan starts a verification of all keys, or with r, of those in the overflow of f.changes.
@@ -141,7 +143,7 @@ func (f *follower) expect(ctx context.Context, keys []replay.Key, repaired bool)
 		if rec != nil && rec.Altered != f.altered[key] { // the digest cannot show this, and a copy records it
 			f.exceptions.MarkStale(key)
 		}
-		v.expected = append(v.expected, expectation{key, replay.DigestOf(rec), offset, repaired})
+		v.expected = append(v.expected, expectation{key, replay.DigestOf(rec), offset, repaired, isVectorSet(rec)})
 	})
 	return keys[n:], err
 }
@@ -177,7 +179,7 @@ func (f *follower) compare(want expectation, replies []resp.Value, now int64) er
 	case f.exceptions.Skips(want.key, want.offset+1): // a newer copy replaces it
 	case want.digest.ExpiresBy(now) || got.ExpiresBy(now+clockSkewMillis):
 		f.exceptions.MarkStale(want.key)
-	case f.vectors.keys[want.key]: // the source may have replaced an element
+	case want.vectorSet: // the source may have replaced an element
 		f.exceptions.MarkStale(want.key)
 	default:
 		return f.repair(want)

@@ -7,6 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 func TestReplayEndsForKeysThatDiffer(t *testing.T) {
@@ -21,6 +24,20 @@ func TestReplayEndsForKeysThatDiffer(t *testing.T) {
 	require.False(t, replayedAfterRepair("a", nil))
 	require.False(t, replayedAfterRepair("b", new(recheck)))
 	require.ErrorContains(t, f.repair(expectation{key: replay.Key{Name: "b"}, repaired: true}), "still differs")
+}
+
+func TestAVectorSetThatIsDeletedDuringItsComparisonNeedsNoRepair(t *testing.T) {
+	f := newFollower(&sourceShard{primary: new(remote)}, new(targetWriter), new(ImportOptions), nil)
+	f.verification = new(verification)
+	key := replay.Key{Name: "v"}
+	f.vectors.observe(replay.Step{Key: key, Argv: []string{"VADD"}}, false)
+	want := expectation{key: key, vectorSet: true}
+	f.vectors.observe(replay.Step{Key: key, Argv: []string{"UNLINK"}}, false)
+
+	other := rdb.Dumper{}.AppendDump(nil, &value.Value{Type: value.String, Encoding: value.Raw})
+	require.NoError(t, f.compare(want, []resp.Value{{Kind: resp.KindBulk, Str: other}, {Kind: resp.KindInt, Int: -1}}, 0))
+	require.Zero(t, f.status.Repaired)
+	require.Equal(t, []replay.Key{key}, f.exceptions.Stale())
 }
 
 func TestRecheckStartsWithTheRecordedKeys(t *testing.T) {
