@@ -20,10 +20,10 @@ trap 'for job in $(jobs -p); do kill -- "-$job" 2>/dev/null || true; done; rm -r
 
 # step NAME COMMAND... runs a command at the priority in $niceness and records a failure.
 step() {
-  local name=$1 start=$SECONDS result=ok
+  local name=$1 result=ok times TIMEFORMAT='%0R s (CPU: %0U s user, %0S s system)'
   shift
-  nice -n "${niceness:-0}" "$@" >"$work/$name.log" 2>&1 || { result=FAILED; echo "FAILED: $name" >>"$work/failed"; }
-  echo "== $name: $result after $((SECONDS - start)) s"
+  times=$({ time nice -n "${niceness:-0}" "$@" >"$work/$name.log" 2>&1; } 2>&1) || { result=FAILED; echo "FAILED: $name" >>"$work/failed"; }
+  echo "== $name: $result after $times"
   cat "$work/$name.log"
 }
 
@@ -38,7 +38,9 @@ tests() {
 packages() { go list ./... | grep -E "$@"; }
 
 # The race detector is for packages with goroutines of their own, so it leaves out these.
-sequential='/(slot|value|glob|core|sentinel|topology|sim|formation|internal/txn|plan|filter|grisu|libm|jsondoc|hnsw|datadir|store/internal/(sketch|sparse)|listpack)$'
+sequential='/(slot|value|glob|core|sentinel|topology|sim|formation|shape|shared|internal/txn|plan|filter|grisu|libm|jsondoc|hnsw|datadir|store/internal/(sketch|sparse)|listpack)$'
+# These run with the checking allocator and the invariants, which the race detector also turns on.
+checked='/(command/(bitmap|generic|geo|hash|hll|list|set|sorting|str|stream|zset)|value/internal/vector)$'
 external='/(manage|rdb|integration/[a-z]+)$'
 allocator='/store(/arena|/internal/pool)?$'
 clusters='/integration/(cluster|availability|system|busy)$'
@@ -48,13 +50,19 @@ race=(-race -gcflags=./cluster/core=-race=false)
 # This work has no deadlines. It uses the CPU time that is left while the other tests wait.
 compute_jobs() {
   local niceness=19
-  step compile-race go list "${race[@]}" -test -export -f '{{""}}' $(packages -v "$sequential|$external")
+  step compile-race go list "${race[@]}" -test -export -f '{{""}}' $(packages -v "$sequential|$checked|$external")
   step static scripts/check.sh
   # The race detector replaces the allocator with a checking one, so these packages also run without it.
   tests allocator $(packages "$allocator")
-  tests sequential $(packages "$sequential" | grep -v '/sim$')
-  tests simulator -short ./cluster/sim # scripts/soak.sh runs more seeds
+  tests sequential $(packages "$sequential" | grep -Ev '/(core|sim)$')
   step compile-pgo env CGO_ENABLED=0 go build -pgo=auto -o "$work/sextant-pgo" ./cmd/sextant # as scripts/package.sh does
+}
+
+# The simulations use one CPU, so they run beside compute_jobs.
+simulations() {
+  local niceness=19
+  GOGC=400 tests simulator -short ./cluster/sim # scripts/soak.sh runs more seeds
+  GOGC=400 tests core ./cluster/core
 }
 
 # install_tools provides the programs that only the full run uses.
@@ -84,21 +92,22 @@ if [ "$*" = --quick ]; then
 else
   install_tools
   scripts/release-binary.sh >/dev/null
-  set -m # gives the job its own process group, for the trap
+  set -m # gives each job its own process group, for the trap
   compute_jobs </dev/null &
-  compute=$!
+  simulations </dev/null &
   set +m
   tests cluster -parallel 4 ./integration/cluster
   tests availability ./integration/availability
   tests system -parallel 4 ./integration/system
   tests busy -parallel 4 ./integration/busy
   tests external -parallel 4 $(packages "$external" | grep -Ev "$clusters")
-  tests race "${race[@]}" -p 3 -parallel 3 $(packages -v "$sequential|$external")
+  tests checked -tags arenacheck,invariants -skip Allocat $(packages "$checked")
+  GORACE=atexit_sleep_ms=0 tests race "${race[@]}" -p 3 -parallel 3 $(packages -v "$sequential|$checked|$external")
   SEXTANT_EVENT_LOOPS=3 tests loops -run '^TestKillNine' ./cluster/node
   tests portable -tags portable ./resp/server ./resp/dispatch
   # The race detector allocates, so allocations are counted without it.
   tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs|allocatedBy' --include='*_test.go' . | xargs -n1 dirname | sort -u)
-  wait $compute
+  wait
   # The other tests use a server without profile-guided optimization, but users get one with it.
   SEXTANT_TEST_BINARY=$work/sextant-pgo tests pgo -run '^TestCleanRestartsWithAOFNeedNoFullSync$' ./integration/availability
 fi

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/arena"
 )
 
 // lookAside is a cache whose requests pass through several event loops in turn.
@@ -55,6 +56,9 @@ func (c *lookAside) replay(requests int, next func(r *rand.Rand, i int) int) (mi
 }
 
 func TestAdaptiveMissesAgainstLRU(t *testing.T) {
+	if arena.Checked {
+		t.Skip("needs too many evictions for the checked arena")
+	}
 	const beforeWrap = (1600<<20 - 10_000) * 1000 // the clock wraps during each trace
 	for _, trace := range []struct {
 		name string
