@@ -51,6 +51,8 @@ func (s *Selector) setForeignCommand(name string, on bool, c *Catalog) bool {
 		if e := c.find(counterparts[name]); e != nil {
 			s.setCommand(e, on)
 		}
+	case !on && c.find(container) != nil && strings.HasPrefix(container, "ft."): // FT.CURSOR has subcommands in Redis, but not here
+		s.setCommand(c.find(container), false)
 	case c.find(container) != nil || !slices.ContainsFunc(families, func(f family) bool { return f.has(name) }):
 		return false
 	}

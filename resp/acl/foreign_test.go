@@ -8,23 +8,24 @@ import (
 )
 
 func TestRulesOfOtherServers(t *testing.T) {
-	const get, transfer, jsonSet = 0, 2, 3
+	const get, transfer, jsonSet, cursor = 0, 2, 3, 4
 	l := NewList()
 	l.SetCatalog(NewCatalog([]string{"read"}, []Command{
 		{Name: "get", ID: get}, {Name: "cluster", ID: 1}, {Name: "cluster|transferslots", ID: transfer}, {Name: "json.set", ID: jsonSet},
+		{Name: "ft.cursor", ID: cursor},
 	}))
 	for rules, allowed := range map[string][]int{
 		"+@all -@search -@timeseries -ft.config|set -vadd -ts.add":            {get, transfer, jsonSet},
-		"-@all +@search +ft.search +ft.config|get +_ft.debug +json.resp +get": {get},
+		"-@all +@search +ft.search +ft.config|get +_ft.debug +json.resp +get": {get, cursor},
 		"-@all +cluster|syncslots":                                            {transfer},
-		"+@all -cluster|syncslots -@json":                                     {get},
+		"+@all -cluster|syncslots -@json -ft.cursor|del":                      {get},
 	} {
 		_, err := l.Load("users.acl", "user u on "+rules)
 		require.NoError(t, err)
 		s := l.Get("u").User().Selectors()[0]
 		assert.Equal(t, rules, s.Commands(), "ACL SAVE keeps the rules")
 		var got []int
-		for _, id := range []int{get, transfer, jsonSet} {
+		for _, id := range []int{get, transfer, jsonSet, cursor} {
 			if s.MayRun(id, nil) {
 				got = append(got, id)
 			}
