@@ -81,6 +81,7 @@ type searchParser struct {
 	items    []searchItem
 	failed   bool
 	commands [][][]byte
+	bytes    int // of commands; each alias repeats the name of its index
 }
 
 func (p *searchParser) next(tag uint64) (item searchItem) {
@@ -119,8 +120,9 @@ func (p *searchParser) choice(names string) string {
 func (p *searchParser) emit(words ...string) {
 	argv := make([][]byte, len(words))
 	for i, word := range words {
-		argv[i] = []byte(word)
+		argv[i], p.bytes = []byte(word), p.bytes+len(word)
 	}
+	p.failed = p.failed || p.bytes > maxSearchBytes
 	p.commands = append(p.commands, argv)
 }
 
@@ -135,7 +137,8 @@ func (p *searchParser) index() {
 		}
 	}
 	words = append(words, "SCORE", p.double(), "LANGUAGE", p.choice("english arabic basque catalan chinese danish dutch finnish french german "+
-		"greek hindi hungarian italian indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish"))
+		"greek hindi hungarian italian indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish "+
+		"armenian serbian yiddish"))
 	if p.version >= 24 {
 		p.uint() // INDEXALL
 	}

@@ -40,6 +40,13 @@ func TestSearchDefinitionsBecomeCommands(t *testing.T) {
 	require.Equal(t, "FT.ALIASADD live shop", string(bytes.Join(got.Search[1], []byte(" "))))
 }
 
+func TestAliasesCannotMultiplyALongName(t *testing.T) {
+	items := strings.NewReplacer("shop", strings.Repeat("x", 1<<20), "1 live", "65"+strings.Repeat(" a", 65)).Replace(searchSample)
+	var rec Record
+	require.NoError(t, NewReader(strings.NewReader(searchFile(items)), ReaderOptions{Databases: 1}).Next(&rec))
+	require.Equal(t, KindEnd, rec.Kind)
+}
+
 // No layout of the items may stop a load.
 func FuzzSearchDefinitions(f *testing.F) {
 	f.Add(searchSample)
