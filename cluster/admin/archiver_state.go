@@ -24,7 +24,7 @@ const (
 	maxPendingStates = 4
 )
 
-// statePoller watches the users, settings and libraries of a cluster. It polls, because the shared state is not journaled.
+// statePoller watches the users, settings, libraries and search definitions of a cluster. The shared state is not journaled, so it polls.
 type statePoller struct {
 	source    *archiveSource
 	events    *eventLog
@@ -117,6 +117,11 @@ func (p *statePoller) read(ctx context.Context, c *cluster) (state *archive.Stat
 		return nil, err
 	}
 	state.Shared = slices.DeleteFunc(state.Shared, func(item archive.Item) bool { return p.skipUsers && item.Kind == shared.User })
+	if state.Indexes, err = c.dumpIndexes(ctx); unavailable(err) {
+		p.events.add("only the bases will have the search indexes: " + err.Error())
+	} else if err != nil {
+		return nil, err
+	}
 	libraries := map[string]string{}
 	for _, r := range slices.Backward(rs) { // as in a backup, the first shard's version counts
 		own, err := r.libraries(ctx)

@@ -310,6 +310,9 @@ func describeBackup(a *archive.Archive, c *archive.Contents) BackupInfo {
 	}
 	info.Warnings = append(info.Warnings, describeSkipped(c.Modules)...)
 	info.Warnings = append(info.Warnings, c.Altered.Warnings()...)
+	if c.SkippedIndexes != nil {
+		warn("skipped " + c.SkippedIndexes.Error())
+	}
 	if c.InTransit > 0 && a.Format == 0 {
 		warn("slots were moving during this backup, and its files are from different moments: keys may be missing")
 	}

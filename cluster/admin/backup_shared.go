@@ -21,8 +21,8 @@ func unavailable(err error) bool {
 	return errorCode(err) == resp.NoPerm || strings.HasPrefix(string(reply), "ERR unknown ")
 }
 
-// sharedItems returns the shared users and settings from the primary that has their newest version.
-func (c *cluster) sharedItems(ctx context.Context) (items []archive.Item, err error) {
+// newestShared returns the primary that has the newest version of the shared state, or nil if the state has never changed.
+func (c *cluster) newestShared(ctx context.Context) (_ *remote, err error) {
 	_, rs := c.primaries()
 	versions := make([]int64, len(rs))
 	err = onAll(rs, func(i int, r *remote) error {
@@ -33,7 +33,15 @@ func (c *cluster) sharedItems(ctx context.Context) (items []archive.Item, err er
 	if err != nil || len(rs) == 0 || slices.Max(versions) == 0 {
 		return nil, err
 	}
-	r := rs[slices.Index(versions, slices.Max(versions))]
+	return rs[slices.Index(versions, slices.Max(versions))], nil
+}
+
+// sharedItems returns the shared users and settings.
+func (c *cluster) sharedItems(ctx context.Context) (items []archive.Item, err error) {
+	r, err := c.newestShared(ctx)
+	if r == nil {
+		return nil, err
+	}
 	reply, err := r.call(ctx, replyTimeout, "SHAREDSTATE", "DUMP")
 	if err != nil {
 		return nil, fmt.Errorf("%s: SHAREDSTATE DUMP: %w", r.addr, err)

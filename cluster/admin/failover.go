@@ -63,6 +63,9 @@ func PlanFailover(ctx context.Context, opts Options, addr, name string, mode Fai
 	if mode != Handover {
 		plan.warnf("writes that %s has not received are lost", replica.Addr())
 	}
+	if o.vitals[replica.ID].buildsIndexes() {
+		plan.warnf("search queries will wait until %s has built its indexes", replica.Addr())
+	}
 	if mode == Takeover {
 		plan.warnf("a takeover bypasses consensus: if %s is still running, the writes that it accepts are lost too", primary.Addr())
 	}
@@ -116,12 +119,17 @@ func (o *observation) checkFailover(replica, primary *manage.Node, mode Failover
 }
 
 // bestReplica returns the replica that should replace a primary, or nil. It prefers one that is in
-// sync, then the highest replication offset.
+// sync, then one that has built its search indexes, then the highest replication offset.
 func (o *observation) bestReplica(primary string) (best *manage.Node) {
+	builds := func(n *manage.Node) bool { return o.vitals[n.ID].buildsIndexes() }
 	offset := func(n *manage.Node) int64 { return o.vitals[n.ID].number("slave_repl_offset") }
 	for _, n := range manage.SurvivingReplicas(o.seen, o.nodes, primary) {
 		switch {
 		case n.Has("nofailover"):
+		case best != nil && o.up(primary) && o.inSync(n) && o.inSync(best) && builds(n) != builds(best): // a handover loses no write
+			if builds(best) {
+				best = n
+			}
 		case best == nil, o.inSync(n) && !o.inSync(best), o.inSync(n) == o.inSync(best) && offset(n) > offset(best):
 			best = n
 		}

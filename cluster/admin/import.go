@@ -86,6 +86,7 @@ type Imported struct {
 	Shards      []ShardStatus `json:"shards"`
 	Altered     []string      `json:"altered,omitempty"`         // one line for each key that is not copied exactly
 	Unverified  []string      `json:"unverified_keys,omitempty"` // one line for each key that ShardStatus.Unverified counts
+	Skipped     []string      `json:"skipped,omitempty"`         // the search indexes and module data that are not copied
 }
 
 // An import treats an error in one of three ways. An *Error ends it. A targetLost starts it over, because the target may lack
@@ -108,6 +109,7 @@ type importer struct {
 	session   *session
 	target    *cluster
 	sources   []*sourceShard
+	indexes   copiedIndexes
 	followers []*follower
 }
 
@@ -210,6 +212,7 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 			result.Altered = append(result.Altered, f.altered.describeAll()...)
 			result.Unverified = append(result.Unverified, f.describeUnverified()...)
 		}
+		result.Skipped = im.describeOmissions()
 		return result, nil
 	}
 	advice := "There was no cutover: keep using the source. To start again, repeat the command with --flush."
@@ -266,6 +269,11 @@ func (im *importer) attempt(ctx context.Context) (Imported, error) {
 	if err := onAll(rs, func(_ int, r *remote) error { return resetTarget(ctx, r) }); err != nil {
 		return Imported{}, err
 	}
+	if im.Flush {
+		if err := im.target.setSearchIndexes(ctx, im.indexes.sent, true); err != nil && !refusesIndexes(err) {
+			return Imported{}, targetError(err)
+		}
+	}
 	groups, err := im.target.keyGroups(ctx)
 	if err != nil {
 		return Imported{}, targetError(err)
@@ -309,6 +317,11 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 		case <-tick.C:
 		}
 		status := im.status()
+		if im.indexes.refusal == nil { // after a refusal, only a cutover tries again
+			if err := im.copyIndexes(ctx); err != nil {
+				im.report(ImportStatus{Event: fmt.Sprintf("cannot copy the search indexes yet: %v", err)})
+			}
+		}
 		status.CutoverRequested = requested
 		if im.report(status); !status.Ready || !requested {
 			continue

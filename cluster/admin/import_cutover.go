@@ -75,12 +75,16 @@ func (im *importer) complete(ctx context.Context, sources []*remote) ([]ShardSta
 		return nil, err
 	}
 	shards := make([]ShardStatus, len(sources))
-	return shards, onAll(sources, func(i int, r *remote) (err error) {
+	err = onAll(sources, func(i int, r *remote) (err error) {
 		if shards[i], err = im.followers[i].drain(ctx); err == nil && shards[i].Addr != r.addr {
 			return errors.New("its shard failed over")
 		}
 		return err
 	})
+	if err != nil {
+		return nil, err
+	}
+	return shards, im.copyIndexes(ctx)
 }
 
 // mergeLibraries returns the function libraries of all the nodes.

@@ -45,7 +45,8 @@ type follower struct {
 	fullSyncs    int             // since the follower last caught up
 	exceptions   replay.Exceptions
 	vectors      vectorSets
-	indexes      catalog.Catalog // of the source shard
+	indexes      atomic.Pointer[catalog.Catalog] // of the source shard; set by Load, and also read by the importer
+	skipped      []string                        // see noteSkipped
 	altered      alteredKeys
 	differed     map[replay.Key]bool // keys that an earlier verification repaired
 	copyOnly     map[replay.Key]bool // keys on which commands are no longer replayed; see repair

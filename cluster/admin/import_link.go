@@ -134,7 +134,7 @@ func (f *follower) Load(ctx context.Context, body io.Reader) error {
 		}
 	}
 	for _, warning := range describeSkipped(modules) {
-		f.eventf("warning: %s", warning)
+		f.noteSkipped(warning)
 	}
 	f.vectors.stamp = f.syncStamp
 	if f.verifyCopies {

@@ -2,85 +2,90 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
-// searchIndexes returns the cluster's definitions, or nil if the release or the user cannot provide them.
+// dumpIndexes returns the cluster's search definitions in their stored form. It needs no permission for a cluster without any.
+func (c *cluster) dumpIndexes(ctx context.Context) ([]byte, error) {
+	var info vitals
+	r, err := c.newestShared(ctx)
+	if r != nil {
+		info, err = r.info(ctx, "INFO", "search")
+	}
+	if err != nil {
+		return nil, err
+	} else if info.number("search_number_of_indexes") == 0 {
+		return catalog.Catalog{}.Encode(), nil
+	}
+	reply, err := r.call(ctx, replyTimeout, "FT._DUMP")
+	if err != nil {
+		return nil, fmt.Errorf("%s: FT._DUMP: %w", r.addr, err)
+	}
+	return reply.Str, nil
+}
+
+// searchIndexes returns the cluster's definitions, or nil if the user may not read them.
 func (c *cluster) searchIndexes(ctx context.Context) (*catalog.Catalog, error) {
-	reply, err := c.entry.call(ctx, replyTimeout, "FT._DUMP")
+	encoded, err := c.dumpIndexes(ctx)
 	if unavailable(err) {
 		return nil, nil
 	} else if err != nil {
-		return nil, fmt.Errorf("%s: FT._DUMP: %w", c.entry.addr, err)
+		return nil, err
 	}
-	indexes, err := catalog.Decode(reply.Str)
+	indexes, err := catalog.Decode(encoded)
 	return &indexes, err
 }
 
 // setSearchIndexes adds or replaces definitions. With flush, it drops all others.
-func (c *cluster) setSearchIndexes(ctx context.Context, want catalog.Catalog, flush bool) error {
-	if want.Len() == 0 && !flush {
-		return nil
+func (c *cluster) setSearchIndexes(ctx context.Context, want catalog.Catalog, flush bool) (err error) {
+	var have *catalog.Catalog
+	if flush {
+		if have, err = c.searchIndexes(ctx); err != nil {
+			return err
+		}
 	}
-	c.entry.disconnect() // the connection may have timed out during a load
-	have, err := c.searchIndexes(ctx)
-	if err != nil {
-		return err
-	} else if have == nil || !flush {
+	if have == nil {
 		have = new(catalog.Catalog)
 	}
-	for _, argv := range have.CommandsTo(want) {
-		if _, err := c.entry.call(ctx, loadTimeout, argv...); err != nil {
-			return fmt.Errorf("%s: %s: %w", c.entry.addr, argv[0], err)
+	return c.changeIndexes(ctx, have.CommandsTo(want)...)
+}
+
+// changeIndexes uses a new connection, because an idle one may have timed out during a load.
+func (c *cluster) changeIndexes(ctx context.Context, commands ...[]string) error {
+	_, rs := c.primaries()
+	r := append(rs, c.entry)[0].clone()
+	defer r.disconnect()
+	for _, argv := range commands {
+		if _, err := r.call(ctx, loadTimeout, argv...); err != nil {
+			return fmt.Errorf("%s: %s: %w", r.addr, argv[0], err)
 		}
 	}
 	return nil
 }
 
-// followIndexes applies a command's effect on the source's definitions, and reports whether it has no other effect.
-func (f *follower) followIndexes(argv []string) bool {
-	name := argv[0]
-	if name == "FLUSHALL" || name == "FLUSHDB" && f.db == 0 {
-		if f.source.slots.Len() < slot.Count { // the other shards still have the indexes
-			f.indexes = catalog.Catalog{}
-		}
-		f.setIndexes(catalog.Catalog{}, nil)
+// refusesIndexes reports whether the user or a member's release rules out definitions. The keys are then loaded without them.
+func refusesIndexes(err error) bool { return unavailable(err) || errors.Is(err, resp.ErrMixedReleases) }
+
+// planIndexes removes the definitions from contents if the cluster refuses them.
+func (p *Plan[R]) planIndexes(ctx context.Context, c *cluster, contents *archive.Contents) error {
+	n := contents.Indexes.Len()
+	if n == 0 {
+		return nil
 	}
-	if !strings.HasPrefix(strings.TrimPrefix(name, "_"), "FT.") || strings.Contains(name, "FT.SUG") { // suggestions are keys
-		return false
+	err := c.changeIndexes(ctx, []string{"FT._RESTORE", "[]"}) // changes nothing
+	if refusesIndexes(err) {
+		p.warnf("%d search indexes are not restored: %v", n, err)
+		contents.Indexes = catalog.Catalog{}
+		return nil
 	}
-	var args [][]byte
-	for _, arg := range argv[1:] {
-		args = append(args, []byte(arg))
-	}
-	next, err := f.indexes.Apply(name, args)
-	if err != nil {
-		err = fmt.Errorf("%.64q: %w", argv[:min(len(argv), 2)], err)
-	}
-	f.setIndexes(next, err)
-	return true
+	p.stepf(">>> Create or replace %d search indexes.", n)
+	return err
 }
 
-// setIndexes queues the commands that give the target the source's new definitions. Each shard's follower repeats them.
-func (f *follower) setIndexes(next catalog.Catalog, skipped error) {
-	if skipped != nil {
-		f.eventf("warning: skipped %v", skipped)
-	}
-	for _, argv := range f.indexes.CommandsTo(next) {
-		f.target.queue(replay.Key{}, func(replies []resp.Value, _ int64) error {
-			err := replies[0].Err()
-			if unavailable(err) || err == resp.ErrMixedReleases {
-				f.eventf("warning: the search indexes are not copied: %.100s", err)
-				return nil
-			}
-			return err
-		}, argv)
-	}
-	f.indexes = next
-}
+// buildsIndexes reports whether the node, as a primary, would make queries wait.
+func (v vitals) buildsIndexes() bool { return v.number("search_indexes_building") > 0 }

@@ -58,7 +58,7 @@ func (v vitals) backlogGrowth(size int64) int64 {
 func (r *remote) slotSizes(ctx context.Context, info vitals, slots *slot.Set) (*manage.SlotLoads, error) {
 	sizes := new(manage.SlotLoads)
 	if measured, err := r.slotStats(ctx, slots, sizes, "memory-bytes", statsSlots); err == nil && measured == slots.Len() {
-		return sizes, nil
+		return sizes, r.addIndexSizes(ctx, info, slots, sizes)
 	}
 	contents, err := r.contentsOf(ctx, slots)
 	_, keys := keyspace(info)
@@ -67,6 +67,21 @@ func (r *remote) slotSizes(ctx context.Context, info vitals, slots *slot.Set) (*
 		sizes[s] = average * float64(contents[s].keys)
 	}
 	return sizes, err
+}
+
+// addIndexSizes divides the node's search indexes evenly among its keys, as the source of a migration does.
+func (r *remote) addIndexSizes(ctx context.Context, info vitals, slots *slot.Set, sizes *manage.SlotLoads) error {
+	search, err := r.info(ctx, "INFO", "search")
+	bytes := vitals(search).number("search_used_memory_indexes")
+	if bytes == 0 {
+		return err
+	}
+	contents, err := r.contentsOf(ctx, slots)
+	_, keys := keyspace(info)
+	for s := range slots.All {
+		sizes[s] += float64(bytes) * float64(contents[s].keys) / float64(max(keys, 1))
+	}
+	return err
 }
 
 // readInfo returns the default sections of INFO.

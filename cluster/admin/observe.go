@@ -69,7 +69,7 @@ func (v vitals) minCopies() int {
 
 func (r *remote) readVitals(ctx context.Context) (vitals, error) {
 	v := vitals{}
-	for _, argv := range [][]string{{"INFO"}, {"INFO", "health"}, {"INFO", "archive"}, {"INFO", "standby"}, {"CLUSTER", "INFO"}} {
+	for _, argv := range [][]string{{"INFO"}, {"INFO", "health"}, {"INFO", "archive"}, {"INFO", "standby"}, {"INFO", "search"}, {"CLUSTER", "INFO"}} {
 		fields, err := r.info(ctx, argv...)
 		if err != nil {
 			return nil, err

@@ -93,11 +93,8 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
 	}
 	plan.stepf(">>> Load %d keys and %d function libraries from %s into the cluster of %s.", info.Keys, info.Libraries, path, addr)
-	if n := contents.Indexes.Len(); n > 0 {
-		plan.stepf(">>> Create or replace %d search indexes.", n)
-	}
-	if contents.SkippedIndexes != nil {
-		plan.warnf("skipped %v", contents.SkippedIndexes)
+	if err := plan.planIndexes(ctx, c, contents); err != nil {
+		return nil, err
 	}
 	if point != nil {
 		plan.stepf(">>> Replay %d changes from the log, up to %v.", point.Records, point.Tick)

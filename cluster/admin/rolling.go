@@ -243,8 +243,13 @@ func (r *rollout) until(ctx context.Context, holds func() error) (reason error) 
 // curedByRestart are the problems that do not hold up a rollout, because its purpose may be to apply the remedy.
 var curedByRestart = []health.Kind{health.RefusesOOM, health.ReplicaTooSmall, health.CertificateExpired}
 
-// healthy returns nil if all members are up and in sync in every member's view, and no slot is migrating.
+// healthy returns nil if all members are up and in sync in every member's view, have built their indexes, and migrate no slot.
 func (r *rollout) healthy() error {
+	for i := range r.members {
+		if member := &r.members[i]; r.now.vitals[member.ID].buildsIndexes() {
+			return fmt.Errorf("%s is building search indexes", member.Addr())
+		}
+	}
 	verdict, _ := r.now.assess()
 	for _, f := range verdict.Findings {
 		if f.IsProblem() && !slices.Contains(curedByRestart, f.Kind()) {

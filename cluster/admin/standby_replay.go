@@ -56,7 +56,7 @@ func (r *standbyReplay) loadBase(ctx context.Context, contents *archive.Contents
 		err = r.addGroups(ctx, contents.KeyGroups)
 	}
 	if err == nil {
-		err = r.applyState(ctx, contents.Shared, contents.Libraries)
+		err = r.applyState(ctx, contents.Shared, contents.Libraries, contents.Indexes.Encode())
 	}
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func (r *standbyReplay) applyObject(ctx context.Context, o *archive.Object) erro
 		case first+recordSteps <= applied, rec.Tick.End().UnixMilli() <= r.role.Start.TimeMs:
 			return nil
 		case rec.State != nil:
-			return r.applyState(ctx, rec.State.Shared, rec.State.LibrariesByName())
+			return r.applyState(ctx, rec.State.Shared, rec.State.LibrariesByName(), rec.State.Indexes)
 		case rec.KeyGroups != nil:
 			return r.addGroups(ctx, rec.KeyGroups.Groups)
 		case rec.Flush != nil:
@@ -131,12 +131,16 @@ func (r *standbyReplay) applyObject(ctx context.Context, o *archive.Object) erro
 }
 
 // applyState is one step, which can be repeated. What belongs to the whole cluster is not applied again for a shard that lags.
-func (r *standbyReplay) applyState(ctx context.Context, items []archive.Item, libraries map[string]string) error {
+func (r *standbyReplay) applyState(ctx context.Context, items []archive.Item, libraries map[string]string, indexes []byte) error {
 	behind, err := r.barrier(ctx)
 	for _, l := range behind {
 		if err == nil {
 			err = r.setLibraries(ctx, l, libraries)
 		}
+	}
+	if err == nil && len(behind) == len(r.lanes) && indexes != nil {
+		at := standby.Encode(standby.Batch{Role: r.role, To: r.at})
+		err = r.tolerate(behind[0].remote.do(ctx, "CLUSTER", "STANDBY", "INDEXES", string(at), string(indexes)))
 	}
 	if err != nil || len(behind) < len(r.lanes) || len(items) == 0 {
 		return err
@@ -176,7 +180,7 @@ func (r *standbyReplay) tolerate(err error) error {
 	if errorCode(err) != "ERR" && !unavailable(err) {
 		return err
 	}
-	r.warn("the standby lacks a user, setting or key group of the archive: " + err.Error())
+	r.warn("the standby lacks a user, setting, search index or key group of the archive: " + err.Error())
 	return nil
 }
 

@@ -134,6 +134,7 @@ func (n *Node) reload(o admin.ReloadOptions) resp.Error {
 	_, err := n.loader.File(context.Background(), v.Path(v.DBFilename), persist.LoadOptions{
 		Library: libs.add, KeepExpired: true, SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy, Merge: o.NoFlush,
 		Pace: n.loadPace(), Limits: limitsOf(v),
+		Migration: func(record []byte) error { return standaloneMetadata(n.search).Apply(record, false) }, // the other sections stay
 	})
 	if err != nil {
 		return resp.Errorf("ERR Error trying to load the RDB dump, check server logs: %v", err)
@@ -152,6 +153,7 @@ func (n *Node) empty() {
 	var t store.Txn
 	t.BeginAll(n.store, nowMs())
 	t.FlushAll()
+	n.search.Clear()
 	t.End()
 	n.disp.AllStale(nil)
 }

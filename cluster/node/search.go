@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/search"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
@@ -40,14 +41,14 @@ func newSearch(n *Node) *search.Service {
 				n.slowlog.Add(time.Now().Unix(), took.Microseconds(), argv, client, "")
 			}
 		},
-		Skipped: func(err error) { n.log.Warn("Definitions in the snapshot are skipped: {error}", zap.Error(err)) },
+		Skipped: func(err error) { n.log.Warn("Search definitions are skipped: {error}", zap.Error(err)) },
 	})
 }
 
 func (c *clusterMode) joinSearch() {
 	c.shared.search = c.search
 	c.search.Join(search.Cluster{
-		Endpoint: c.endpoint, View: c.agent.View, NextView: c.agent.nextView.Load, Unconfirmed: c.ledger.UnconfirmedIn, Change: c.shared.change,
+		Endpoint: c.endpoint, View: c.agent.View, NextView: c.agent.nextView.Load, Unconfirmed: c.ledger.UnconfirmedIn, Change: c.shared.changeIfWritable,
 		Frozen:   func() slot.Set { return c.disp.FrozenSlots() },
 		RetryFor: func() time.Duration { return endpointSettings(c.cfg.Now()).RetryFor },
 		Refusal: func(s slot.Slot) resp.Error {
@@ -56,5 +57,15 @@ func (c *clusterMode) joinSearch() {
 			}
 			return ""
 		},
+	})
+}
+
+// changeIfWritable replies with the text of an error, instead of running the edit, if the cluster's role refuses writes.
+func (s *sharedState) changeIfWritable(ctx context.Context, edit func(*shared.Draft) []byte) ([]byte, resp.Error) {
+	return s.change(ctx, func(d *shared.Draft) []byte {
+		if !s.standby.RoleIn(d.State).Writable() {
+			return []byte(resp.ErrStandby)
+		}
+		return edit(d)
 	})
 }

@@ -136,7 +136,7 @@ const maxUnverifiedLines = 100
 
 // printImported prints the result before the unverified keys, because writes are paused until the operator acts on it.
 func printImported(t *terminal, done admin.Imported, asJSON bool) {
-	printLines(t.err, "[WARNING] ", done.Altered)
+	printLines(t.err, "[WARNING] ", slices.Concat(done.Altered, done.Skipped))
 	if asJSON {
 		printJSON(t, struct {
 			OK bool `json:"ok"`

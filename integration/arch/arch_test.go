@@ -120,7 +120,7 @@ var law = []pkg{
 	{"cluster/internal/formation", true, "cluster/core cluster/internal/placement cluster/topology bus store/slot"},
 	{"cluster/manage", true, "cluster/internal/health cluster/internal/placement cluster/topology store/slot"},
 	{"cluster/internal/route", true, "cluster/core cluster/topology resp resp/command store/slot"},
-	{"cluster/internal/standby/service", false, "bus cluster/internal/health cluster/internal/metadata cluster/internal/shared cluster/internal/standby cluster/topology resp resp/command resp/dispatch store store/slot store/stat"},
+	{"cluster/internal/standby/service", false, "cluster/internal/search/catalog bus cluster/internal/health cluster/internal/metadata cluster/internal/shared cluster/internal/standby cluster/topology resp resp/command resp/dispatch store store/slot store/stat"},
 	{"cluster/internal/standby", true, "cluster/internal/feed/cut cluster/internal/shared store/slot"},
 	{"cluster/internal/feed/cut", true, "store/slot"},
 	{"cluster/internal/feed/service", false, "bus cluster/internal/commit cluster/internal/feed/cut cluster/internal/health cluster/internal/metadata cluster/internal/shared cluster/topology resp resp/command resp/dispatch store store/journal store/slot store/stat"},

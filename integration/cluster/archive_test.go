@@ -123,9 +123,10 @@ func TestArchiveUndoesAFlush(t *testing.T) {
 	restore := func(at string) []string {
 		return []string{"restore", to.Nodes[0].Addr(), from.dir, "--identity", identity, "--flush", "--yes", "--time", at}
 	}
-	from.must("SET session 1 PX 2000")
+	from.must("FT.CREATE dropped SCHEMA t TEXT;SET session 1 PX 2000")
 	from.follow("--encrypt-to", key.Recipient().String())
-	from.must("PERSIST session;ACL SETUSER app on >secret;KEYGROUP ADD b grouped:;SET grouped:1 plaintext;SET grouped:2 1")
+	from.must("PERSIST session;FT.DROPINDEX dropped;FT.CREATE docs SCHEMA t TEXT;HSET doc t oak")
+	from.must("ACL SETUSER app on >secret;KEYGROUP ADD b grouped:;SET grouped:1 plaintext;SET grouped:2 1")
 	from.Nodes[1].Must("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)")
 	for i := range 50 {
 		from.must(fmt.Sprint("SET key", i, " 1"))
@@ -149,6 +150,8 @@ func TestArchiveUndoesAFlush(t *testing.T) {
 	require.Equal(t, contentsOf(t, from.Nodes...), contentsOf(t, to.Nodes...), "a flush covers only its shard")
 	to.Tool(restore(flush[1])...)
 	require.Equal(t, before, contentsOf(t, to.Nodes...))
+	require.Equal(t, []string{"docs"}, to.Nodes[0].MustReply("FT._LIST").Texts())
+	require.Contains(t, to.Nodes[0].Do("FT.SEARCH", "docs", "oak"), "doc [t oak]")
 	require.Equal(t, "1", to.Nodes[3].Do("FCALL", "one", 0))
 	require.Contains(t, to.Nodes[0].Do("ACL", "USERS"), "app")
 	require.Contains(t, to.Nodes[0].Do("KEYGROUP", "LIST"), "grouped:")

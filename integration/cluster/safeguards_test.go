@@ -291,7 +291,10 @@ func TestRollbackLeavesTheKeysThatTheRestoreDidNotReach(t *testing.T) {
 	g.formOurs(0)
 	g.writeKeys("k", 9000, 10)
 	door := g.Nodes[0].Addr()
+	mustLines(g.Nodes[0], "FT.CREATE saved SCHEMA t TEXT", "FT.CREATE altered SCHEMA t TEXT")
 	g.Tool("backup", door, dir)
+	mustLines(g.Nodes[0], "FT.DROPINDEX saved", "FT.ALTER altered SCHEMA ADD n NUMERIC")
+	indexes := g.Nodes[0].Must("FT._DUMP")
 	g.configure("CONFIG SET maxmemory 1") // the first shard of the backup fails at its first batch
 	g.ToolFails("restore", door, dir, "--replace", "--yes", "--ignore-capacity", "--undo-dir", t.TempDir())
 	untouched := 0
@@ -301,4 +304,9 @@ func TestRollbackLeavesTheKeysThatTheRestoreDidNotReach(t *testing.T) {
 		}
 	}
 	require.Equal(t, 2, untouched)
+	require.Equal(t, indexes, g.Nodes[0].Must("FT._DUMP"))
+
+	g.configure("CONFIG SET maxmemory 0")
+	g.configure("ACL SETUSER default -@search")
+	require.Contains(t, g.Tool("restore", door, dir, "--flush", "--yes", "--no-undo"), "2 search indexes are not restored")
 }

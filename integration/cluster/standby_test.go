@@ -83,11 +83,15 @@ func (s *site) awaitCopy(active *site) {
 }
 
 func (s *site) requireReadOnly() {
-	for _, line := range []string{"SET a 1", "SET b 1", "SET c 1", "MSET a 1 b 1", "FLUSHALL", "FUNCTION FLUSH", "BLPOP a 0", "EVAL redis.call('DEL',KEYS[1]) 1 a"} {
+	for _, line := range []string{
+		"SET a 1", "SET b 1", "SET c 1", "MSET a 1 b 1", "FLUSHALL", "FUNCTION FLUSH", "BLPOP a 0", "EVAL redis.call('DEL',KEYS[1]) 1 a",
+		"FT.CREATE refused SCHEMA t TEXT", "FT.DROPINDEX docs", "FT.DROPINDEX docs DD", "FT._RESTORE [] FLUSH",
+	} {
 		require.ErrorContains(s.T, s.send(line)[0].Err(), "against a standby cluster", line)
 	}
 	for _, n := range s.Running() {
 		require.Equal(s.T, resp.ErrStandby, n.Reply("FLUSHALL").Err())
+		require.Equal(s.T, resp.ErrStandby, n.Reply("FT.DROPINDEX", "docs", "DD").Err())
 	}
 }
 
@@ -120,10 +124,12 @@ func TestStandbyAppliesEachWriteOnce(t *testing.T) {
 		}
 		a.send(strings.Join(lines, ";"))
 	})
+	a.must("FT.CREATE docs PREFIX 1 doc: SCHEMA t TEXT;FT.CREATE dropped SCHEMA t TEXT")
 	a.follow()
-	b.must("SET old 1;CONFIG SET cluster-node-timeout 3000")
+	b.must("SET old 1;FT.CREATE old SCHEMA t TEXT;CONFIG SET cluster-node-timeout 3000")
 	require.Contains(t, b.run(1, "restore", "--follow"), "not empty")
 	b.startFollower("--flush")
+	a.must("FT.DROPINDEX dropped;FT.ALIASADD live docs")
 	a.must("KEYGROUP ADD b grouped:;MSET grouped:1 1 grouped:2 1;ACL SETUSER app on >secret")
 	a.Nodes[0].Must("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)")
 	for round := range *standbyRounds {
@@ -140,8 +146,11 @@ func TestStandbyAppliesEachWriteOnce(t *testing.T) {
 		require.NotContains(t, second.Out.String(), "the base")
 	}
 	stop()
+	a.must("HSET doc:1 t oak;HSET doc:2 t oak")
 	b.awaitCopy(a)
 	b.requireReadOnly()
+	primary.Await("has the definitions", func() bool { return primary.Do("FT._DUMP") == a.Nodes[0].Do("FT._DUMP") })
+	require.Contains(t, primary.Do("FT.SEARCH", "live", "oak", "NOCONTENT"), "2 doc:1 doc:2")
 	require.Contains(t, primary.Do("FUNCTION", "LIST"), "one")
 	require.Contains(t, primary.Do("ACL", "USERS"), "app")
 	require.Contains(t, primary.Do("KEYGROUP", "LIST"), "grouped:")
@@ -295,7 +304,7 @@ func TestSwitchoverAndLoss(t *testing.T) {
 	for round := range 2 * *standbyRounds {
 		from, to := []*site{a, b}[round%2], []*site{b, a}[round%2]
 		y.await(t, time.Now(), settle)
-		from.must(fmt.Sprint("ACL SETUSER user", round))
+		from.must(fmt.Sprint("ACL SETUSER user", round, ";FT.CREATE index", round, " SCHEMA t TEXT"))
 		began := time.Now()
 		if round > 0 && *standbyRTT == 0 {
 			killed := to.start("promote", "--from", from.entry())
@@ -307,6 +316,7 @@ func TestSwitchoverAndLoss(t *testing.T) {
 		t.Logf("switchover %d stopped writes for %v", round, y.await(t, began, 1))
 		from.requireReadOnly()
 		require.Contains(t, to.Nodes[1].Do("ACL", "USERS"), fmt.Sprint("user", round))
+		require.Len(t, to.Nodes[0].MustReply("FT._LIST").Elems, round+1)
 	}
 	require.Equal(t, resp.ErrStandby, (<-blocked)[0].Err())
 	stop()

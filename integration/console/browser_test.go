@@ -64,6 +64,13 @@ func TestBrowserThroughAFailover(t *testing.T) {
 		write(t, nodes, "HGETALL", markup)
 		seeAsText("td")
 	})
+	home.Must("FT.CREATE", markup, "SCHEMA", "title", "TEXT")
+	home.AwaitInfo("search_indexes_building", "0")
+	b.onPage("Indexes", func() {
+		seeAsText("td")
+		b.see("td", "100%")
+	})
+	b.screenshot("indexes")
 	b.onPage("Clients", func() { b.see("th", "Last command") })
 	b.click("nav a", "Slots")
 	b.see("td", "3300")

@@ -51,6 +51,23 @@ func TestReplicaIsReadyOnceItHasData(t *testing.T) {
 	replica.await("/readyz", 503, "link to the primary")
 }
 
+func TestReplicaIsNotReadyWhileItRebuildsAnIndex(t *testing.T) {
+	t.Parallel()
+	primary := start(t, "--repl-diskless-sync-delay", "0")
+	primary.Must("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+	primary.Must("HSET", "doc", "t", "oak")
+	replica := start(t, "--replicaof", "127.0.0.1", strconv.Itoa(primary.Port), "--replica-ignore-maxmemory", "no")
+	replica.AwaitInfo("master_link_status", "up")
+	replica.await("/readyz", 200, "ok")
+	replica.Must("CONFIG", "SET", "maxmemory", 1) // stalls the rebuild
+	primary.Must("SWAPDB", 0, 1)
+	primary.Must("SWAPDB", 0, 1)
+	replica.await("/metrics", 200, "search-index-out-of-memory")
+	replica.await("/readyz", 503, "search indexes")
+	replica.Must("CONFIG", "SET", "maxmemory", 0)
+	replica.await("/readyz", 200, "ok")
+}
+
 // startSentinel starts a Sentinel that monitors primary as "orders".
 func startSentinel(t *testing.T, primary *proc.Node) *node {
 	conf := filepath.Join(t.TempDir(), "sentinel.conf")

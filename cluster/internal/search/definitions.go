@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -19,7 +20,7 @@ import (
 // Both write it into snapshots, as a metadata.Section.
 
 const (
-	entryName       = "indexes"
+	entryName       = shared.SearchEntry
 	parallelDeletes = 64
 )
 
@@ -33,10 +34,17 @@ func (s *Service) Snapshot() []byte {
 
 // Apply implements metadata.Section. An unsupported definition does not stop the load of the keys.
 func (s *Service) Apply(value []byte) error {
+	c, err := catalog.Decode(value)
+	if err != nil {
+		s.deps.Skipped(err)
+	}
 	if s.cluster == nil {
-		c, err := catalog.Decode(value)
-		if s.indexer.install(c); err != nil {
-			s.deps.Skipped(err)
+		s.indexer.install(s.catalog().With(c))
+		return nil
+	}
+	for _, x := range c.Indexes() {
+		if s.catalog().Find(x.Name) == nil {
+			s.deps.Skipped(fmt.Errorf("the snapshot has the index %.64q, which a cluster loads only with sextant cluster restore", x.Name))
 		}
 	}
 	return nil
@@ -62,7 +70,8 @@ func (s *Service) DropAll(ctx context.Context) error {
 	if s.catalog().Len() == 0 {
 		return nil
 	}
-	if _, refusal := s.cluster.Change(ctx, func(d *shared.Draft) []byte { d.Release(shared.Search, entryName); return nil }); refusal != "" {
+	failure, refusal := s.cluster.Change(ctx, func(d *shared.Draft) []byte { d.Release(shared.Search, entryName); return nil })
+	if refusal = cmp.Or(refusal, resp.Error(failure)); refusal != "" {
 		return resp.Errorf("ERR The keys are deleted, but the search indexes may remain: %s", refusal)
 	}
 	return nil
@@ -95,6 +104,10 @@ func (c *call) define() error {
 		return c.defineShared()
 	}
 	next, changed, err := c.edit(c.s.catalog())
+	if err != nil && c.replayed { // the keys are unaffected, and a full sync would skip the definition too
+		c.s.deps.Skipped(fmt.Errorf("%s %.64q: %w", c.cmd.Name, c.args[0], err))
+		err = nil
+	}
 	if c.out.OK(); changed {
 		c.s.indexer.install(next)
 		c.txn.CountChange()

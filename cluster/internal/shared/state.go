@@ -31,6 +31,9 @@ const (
 	Search  Kind = "search"  // see cluster/internal/search/catalog
 )
 
+// SearchEntry names the only entry of the kind Search.
+const SearchEntry = "indexes"
+
 // Text is a string of arbitrary bytes, which JSON carries in base64.
 type Text string
 

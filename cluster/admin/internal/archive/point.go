@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"strconv"
+
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 )
 
 // Latest stands for the newest tick of a log.
@@ -28,6 +30,7 @@ type Point struct {
 	log       Log
 	state     *State     // the last one
 	groups    *KeyGroups // the last ones
+	indexes   []byte     // the last ones
 	databases map[int]bool
 	largest   int64
 }
@@ -103,6 +106,9 @@ func (p *Point) check(ctx context.Context, progress func(done, total Tick)) (err
 		progress(r.Tick-p.Base.Tick, p.Tick-p.Base.Tick)
 		p.Records++
 		p.state, p.groups, p.databases[r.DB] = cmp.Or(r.State, p.state), cmp.Or(r.KeyGroups, p.groups), true
+		if r.State != nil && r.State.Indexes != nil {
+			p.indexes = r.State.Indexes
+		}
 		for _, word := range databaseArguments(r.Argv) {
 			if db, err := strconv.Atoi(word); err == nil {
 				p.databases[db] = true
@@ -179,6 +185,9 @@ func (p *Point) Update(c *Contents) {
 	}
 	if p.state != nil {
 		c.Shared, c.Libraries = p.state.Shared, p.state.LibrariesByName()
+	}
+	if p.indexes != nil {
+		c.Indexes, c.SkippedIndexes = catalog.Decode(p.indexes)
 	}
 	if p.groups != nil {
 		c.KeyGroups = p.groups.Groups

@@ -42,10 +42,12 @@ type Flush struct {
 // SlotSet returns Slots as a set.
 func (f *Flush) SlotSet() slot.Set { return f.Slots.set() }
 
-// State is a cluster's users, settings and libraries. It replaces the previous state.
+// State is a cluster's users, settings, libraries and search definitions. It replaces the previous state.
 type State struct {
 	Shared    []Item   `json:"shared,omitempty"`
 	Libraries [][]byte `json:"libraries,omitempty"` // their code, sorted by name
+	// Indexes is absent if the archiver cannot read the definitions. The earlier ones then remain.
+	Indexes json.RawMessage `json:"indexes,omitempty"`
 }
 
 // The first byte of a record.

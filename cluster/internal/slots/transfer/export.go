@@ -202,7 +202,7 @@ func (x *exporter) measure(compresses bool) int64 {
 	}
 	x.job.keysTotal.Store(keys)
 	x.job.bytesTotal.Store(size)
-	return size + growth
+	return size + growth + x.IndexBytes(keys)
 }
 
 func (x *exporter) sendLibraries() error {

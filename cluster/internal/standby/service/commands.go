@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/internal/standby"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -20,7 +22,7 @@ func Commands(s *Service) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "STANDBY", Since: "7.2.0", Group: command.Cluster, Arity: -3,
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Stale,
-		Args:  "(action=STATUS|ROLE|APPLY|REPORT) [argument]...", Reply: "OK | bulk",
+		Args:  "(action=STATUS|ROLE|APPLY|INDEXES|REPORT) [argument]...", Reply: "OK | bulk",
 		Doc: command.Doc{
 			Summary:    "Changes the cluster's role and applies an archive. Used by sextant cluster restore and promote. Only in Sextant.",
 			Complexity: "That of the commands to apply",
@@ -54,6 +56,10 @@ func (s *Service) serve(c *command.Ctx) {
 		payload := bytes.Join(args[1:], nil)
 		if batch.Role.State != standby.Standby || s.deps.Permits(c, "flushall") {
 			s.background(c, func() ([]byte, error) { return s.apply(&batch, payload) })
+		}
+	case action == "INDEXES" && len(args) == 2 && json.Unmarshal(args[0], &batch) == nil:
+		if definitions := bytes.Clone(args[1]); s.deps.Permits(c, "ft._restore", "[]") {
+			s.background(c, func() ([]byte, error) { return nil, s.setIndexes(&batch, definitions) })
 		}
 	default:
 		c.Fail(resp.ErrSyntax)
@@ -89,4 +95,22 @@ func (s *Service) swap(next standby.Role) ([]byte, error) {
 	}
 	outcome := s.deps.Change(s.life, standby.Swap(s.cluster(), p.Role, next))
 	return outcome.Reply, outcome.Err
+}
+
+func (s *Service) setIndexes(b *standby.Batch, definitions []byte) error {
+	if indexes, err := catalog.Decode(definitions); err != nil {
+		return resp.Errorf("ERR %v", err)
+	} else if indexes.Len() == 0 {
+		definitions = nil
+	}
+	outcome := s.deps.Change(s.life, func(d *shared.Draft) []byte {
+		if err := standby.SetIndexes(d, s.RoleIn(d.State), b, string(definitions)); err != nil {
+			return []byte(err.Error())
+		}
+		return nil
+	})
+	if outcome.Err == nil && len(outcome.Reply) > 0 {
+		return errors.New(string(outcome.Reply))
+	}
+	return outcome.Err
 }

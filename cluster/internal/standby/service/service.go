@@ -113,6 +113,13 @@ func (s *Service) Writable() bool {
 	return role.Writable()
 }
 
+// RoleIn returns the role that applies to an edit of state. An edit that checks it is ordered with every change of the role.
+func (s *Service) RoleIn(state shared.State) standby.Role {
+	stored, _ := standby.Read(state) // Accepted reports a damaged entry
+	_, p := s.state()
+	return standby.InForce(s.cluster(), stored, p.Role)
+}
+
 // Accepted takes the node's copy of the shared state.
 func (s *Service) Accepted(state shared.State) error {
 	role, err := standby.Read(state)
