@@ -73,6 +73,7 @@ func (d replDispatcher) HoldWrites(on bool) { d.n.holdWrites(shard.HoldFailover,
 
 func (d replDispatcher) AwaitUnpaused(done <-chan struct{}) {
 	d.n.source.AwaitRoom(done)
+	d.n.disp.AwaitBacklog(done)
 	d.n.awaitApplying(done)
 }
 

@@ -21,6 +21,7 @@ func newSearch(n *Node) *search.Service {
 		Loading:     func() bool { return n.shard.State().Admission.Loading },
 		OutOfMemory: func() bool { return n.disp.OutOfMemory() },
 		MaxMemory:   func() int64 { return n.cfg.Now().MaxMemory },
+		Writes:      func() search.Writes { return n.disp },
 		Commit: func(ctx context.Context) error {
 			if !n.strict && !n.commits.Fsync() {
 				return nil

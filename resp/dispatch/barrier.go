@@ -88,7 +88,7 @@ func (b *barrier) blocks(p *probe) bool {
 func (b *barrier) activeLocked(p *probe) (active reasons, held slot.Slot) {
 	m := &b.mu
 	active = loadReasons.when(m.patience != nil) | m.pause.reasons() | m.holds.anySlot() |
-		b.throttles.Load().onSnapshot() | keyMoving.when(p.reasons&keyMoving != 0 && p.usesKey(m.moving))
+		b.throttles.Load().onKeys() | keyMoving.when(p.reasons&keyMoving != 0 && p.usesKey(m.moving))
 	if p.reasons&migrationReasons != 0 {
 		active |= p.throttles.on(p.slots[0])
 	}
@@ -125,5 +125,6 @@ func (b *barrier) restrictsSlots(t *throttles) bool { return t != nil || b.holdC
 
 // restrictsKeys is the inlined fast path of awaitKeys.
 func (b *barrier) restrictsKeys(gates Gate) bool {
-	return gates&GateMoving != 0 || b.throttles.Load().onSnapshot() != 0
+	t := b.throttles.Load()
+	return gates&GateMoving != 0 || t != nil && (t.writes || t.backlog != nil)
 }

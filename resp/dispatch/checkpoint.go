@@ -58,13 +58,17 @@ func (w *worker) awaitHandoff(c *client, argv [][]byte, t *throttles, version ui
 
 // awaitKeys is the last checkpoint, for a command that is known to run on this node. REQUIRES: its stripes are held.
 func (w *worker) awaitKeys(c *client, cmd *command.Command, flags command.Flags, gates Gate) bool {
-	suspected := keyMoving.when(gates&GateMoving != 0) | w.d.barrier.throttles.Load().onSnapshot().when(c.policy.mayWait)
+	t := w.d.barrier.throttles.Load()
+	suspected := keyMoving.when(gates&GateMoving != 0) | t.onKeys().when(c.policy.mayWait)
 	if suspected == 0 {
 		return false
 	}
 	a := accessOf(flags)
-	if suspected&snapshotFull != 0 && w.burdensSnapshot(c, cmd, w.argv, flags) {
+	if suspected&snapshotFull != 0 && w.mayWrite(c, cmd, flags, w.txn.BurdensSnapshot) {
 		a |= accessSnapshot
+	}
+	if suspected&backlogFull != 0 && w.mayWrite(c, cmd, flags, t.backlog.Covers) {
+		a |= accessBacklog
 	}
 	usesKey := func(m movingKeys) bool { return w.mayUseMovingKey(c, cmd, flags, m) }
 	return w.await(c, w.argv, &probe{reasons: suspected, access: a, usesKey: usesKey})
@@ -126,15 +130,15 @@ func (w *worker) mayUseMovingKey(c *client, cmd *command.Command, flags command.
 	return false
 }
 
-// burdensSnapshot reports whether a call may add to the memory of the running snapshot. REQUIRES: its stripes are held.
-func (w *worker) burdensSnapshot(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) bool {
+// mayWrite reports whether a request may write a key that matches. REQUIRES: its stripes are held.
+func (w *worker) mayWrite(c *client, cmd *command.Command, flags command.Flags, matches func(db int, key []byte) bool) bool {
 	if flags&(command.Write|command.MayReplicate) == 0 {
 		return false
 	}
 	if flags&command.RunsScript != 0 { // it may write keys that it did not name
 		return true
 	}
-	for call := range w.d.callsOf(c, cmd, argv) {
+	for call := range w.d.callsOf(c, cmd, w.argv) {
 		if call.cmd.FlagsOf(call.argv)&command.Write == 0 {
 			continue
 		}
@@ -142,7 +146,7 @@ func (w *worker) burdensSnapshot(c *client, cmd *command.Command, argv [][]byte,
 		refs, _ := call.cmd.KeysOf(call.argv, nil, false)
 		for _, r := range refs {
 			key := call.argv[r.Index]
-			if w.txn.BurdensSnapshot(call.in.DB, key) || crosses && w.txn.BurdensSnapshot(other, key) {
+			if matches(call.in.DB, key) || crosses && matches(other, key) {
 				return true
 			}
 		}

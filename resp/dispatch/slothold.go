@@ -6,11 +6,12 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// throttles are the delays that atomic slot migrations and snapshots ask for. A published value is immutable, and nil is empty.
+// throttles are the delays that atomic slot migrations, snapshots and indexes ask for. A published value is immutable, and nil is empty.
 type throttles struct {
 	frozen    slot.Set // all commands wait
 	throttled slot.Set // writes wait
 	writes    bool     // see ThrottleWrites
+	backlog   Backlog  // see SetBacklog
 }
 
 // FreezeSlots replaces the set of slots on which no command runs. If the caller holds their stripes, none is running either.
@@ -54,7 +55,13 @@ func (t *throttles) on(s slot.Slot) reasons {
 	return slotFrozen.when(t.frozen.Has(s)) | slotThrottled.when(t.throttled.Has(s))
 }
 
-func (t *throttles) onSnapshot() reasons { return snapshotFull.when(t != nil && t.writes) }
+// onKeys returns the reasons that depend on the keys of a write.
+func (t *throttles) onKeys() reasons {
+	if t == nil {
+		return 0
+	}
+	return snapshotFull.when(t.writes) | backlogFull.when(t.backlog != nil)
+}
 
 // handingOff reports whether v refuses a frozen slot only because its new owner has not learned of the handoff yet.
 func (t *throttles) handingOff(s slot.Slot, v command.Verdict) bool {

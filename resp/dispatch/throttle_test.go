@@ -17,6 +17,9 @@ import (
 // throttles make a write to key k in database 0 wait.
 var throttles = map[string]func(d *dispatch.Dispatcher, on bool){
 	"snapshot": (*dispatch.Dispatcher).ThrottleWrites,
+	"backlog": func(d *dispatch.Dispatcher, on bool) {
+		d.SetBacklog(map[bool]dispatch.Backlog{true: keyBacklog{key: "k"}}[on])
+	},
 	"migration": func(d *dispatch.Dispatcher, on bool) {
 		var slots slot.Set
 		if on {
@@ -82,4 +85,21 @@ func cutSnapshot(t *testing.T, s *store.Store) {
 	txn.BeginAll(s, 0)
 	defer txn.End()
 	t.Cleanup(txn.Cut(discardImages{}).End)
+}
+
+// keyBacklog covers one key of database 0.
+type keyBacklog struct {
+	dispatch.Backlog
+	key string
+}
+
+func (b keyBacklog) Covers(db int, key []byte) bool { return db == 0 && string(key) == b.key }
+
+func TestBacklogDelaysOnlyItsWrites(t *testing.T) {
+	r, c := throttledWriter(t, throttles["backlog"])
+	other := r.dial()
+	other.send("GET k").want("$3", "old")
+	other.send("SET {k}2 v").want("+OK")
+	r.d.SetBacklog(keyBacklog{key: "another"})
+	c.want("+OK")
 }

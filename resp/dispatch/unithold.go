@@ -131,14 +131,17 @@ func (b *barrier) HasHold(s slot.Slot) bool {
 	return b.mu.holds.on(s) != 0
 }
 
-// Delays reports whether a migration or a snapshot keeps a new hold off s. A MIGRATE in progress also keeps shared holds off,
+// Delays reports whether a migration, a snapshot or a Backlog keeps a new hold off s. A MIGRATE in progress also keeps shared holds off,
 // because it deletes its keys without checking for holds. REQUIRES: the stripe is held.
 func (b *barrier) Delays(s slot.Slot, write bool) bool {
 	t, a := b.throttles.Load(), accessAny
 	if write {
 		a |= accessWrite | accessSnapshot
+		if t.onKeys()&backlogFull != 0 && t.backlog.Overdue() {
+			a |= accessBacklog
+		}
 	}
-	return (t.on(s) | t.onSnapshot()).delay(a) || b.movesKeyIn(func(at slot.Slot) bool { return at == s })
+	return (t.on(s) | t.onKeys()).delay(a) || b.movesKeyIn(func(at slot.Slot) bool { return at == s })
 }
 
 // countHoldLocked adds h to the counts (delta 1) or removes it (-1).

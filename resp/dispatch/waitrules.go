@@ -24,6 +24,7 @@ const (
 	anySlotExclusive                     // some slot has an exclusive Hold
 	keyMoving                            // see HoldKeys
 	snapshotFull                         // see ThrottleWrites
+	backlogFull                          // see SetBacklog
 
 	loadReasons      = loadBeginning | anyLoadBeginning
 	pauseReasons     = allPaused | writesPaused
@@ -42,6 +43,7 @@ const (
 	accessFlush                          // it writes keys that it does not name
 	accessScan                           // it reads keys that it does not name
 	accessSnapshot                       // it adds to the memory of the running snapshot
+	accessBacklog                        // it adds to the Backlog
 )
 
 // accessOf returns the properties that follow from a command's flags alone.
@@ -98,6 +100,7 @@ var waitRules = [...]waitRule{
 	{anySlotExclusive, accessScan, olderHoldsEnded, true},
 	{keyMoving, accessWrite, keysMoved, false},
 	{snapshotFull, accessSnapshot, throttlesChanged, true},
+	{backlogFull, accessBacklog, throttlesChanged, true},
 }
 
 // decide returns the first rule that delays a command while the reasons are active, or the zero rule.

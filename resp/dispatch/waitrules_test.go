@@ -13,27 +13,28 @@ func TestWaitRules(t *testing.T) {
 	read, write := accessOf(command.ReadOnly), accessOf(command.Write)
 	commands := []access{
 		read, write, accessOf(command.MayReplicate), accessOf(command.NoAsyncLoading),
-		read | accessDrain, read | accessScan, write | accessFlush, write | accessSnapshot,
+		read | accessDrain, read | accessScan, write | accessFlush, write | accessSnapshot, write | accessBacklog,
 	}
 	rows := []struct {
 		reason reasons
 		waits  string // x for each of commands that waits
 		until  event
 	}{
-		{loadBeginning, "xxxxxxxx", loadChanged},
-		{anyLoadBeginning, "...x....", loadChanged},
-		{allPaused, "xxxxxxxx", pauseEnded},
-		{writesPaused, ".xx...xx", pauseEnded},
-		{primaryChanging, "xxxxxxxx", pauseEnded},
-		{slotFrozen, "xxxxxxxx", throttlesChanged},
-		{slotThrottled, ".xx...xx", throttlesChanged},
-		{slotExclusive, "xxxxxxxx", slotUnlocked},
-		{slotShared, ".xx...xx", slotUnlocked},
-		{slotHeld, "....x...", slotUnlocked},
-		{anySlotLocked, "......x.", allUnlocked},
-		{anySlotExclusive, ".....x..", olderHoldsEnded},
-		{keyMoving, ".xx...xx", keysMoved},
-		{snapshotFull, ".......x", throttlesChanged},
+		{loadBeginning, "xxxxxxxxx", loadChanged},
+		{anyLoadBeginning, "...x.....", loadChanged},
+		{allPaused, "xxxxxxxxx", pauseEnded},
+		{writesPaused, ".xx...xxx", pauseEnded},
+		{primaryChanging, "xxxxxxxxx", pauseEnded},
+		{slotFrozen, "xxxxxxxxx", throttlesChanged},
+		{slotThrottled, ".xx...xxx", throttlesChanged},
+		{slotExclusive, "xxxxxxxxx", slotUnlocked},
+		{slotShared, ".xx...xxx", slotUnlocked},
+		{slotHeld, "....x....", slotUnlocked},
+		{anySlotLocked, "......x..", allUnlocked},
+		{anySlotExclusive, ".....x...", olderHoldsEnded},
+		{keyMoving, ".xx...xxx", keysMoved},
+		{snapshotFull, ".......x.", throttlesChanged},
+		{backlogFull, "........x", throttlesChanged},
 	}
 	require.Len(t, waitRules, len(rows))
 	for active := range reasons(1) << len(rows) {

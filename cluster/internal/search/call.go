@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
@@ -58,6 +59,7 @@ func (s *Service) handler(run func(*call) error) func(*command.Ctx) {
 		case mayWait && (s.cluster != nil || c.cmd.Flags&command.Write == 0):
 			c.start(host, run, size)
 		case s.cluster != nil && c.replayed: // a standalone server's AOF; a cluster takes its definitions from the shared state
+			s.deps.Skipped(fmt.Errorf("a cluster does not replay %s %.64q", c.cmd.Name, c.argv[1:min(2, len(c.argv))]))
 			host.Out.OK()
 		case s.cluster != nil:
 			host.Fail(errNested)

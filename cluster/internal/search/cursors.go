@@ -30,12 +30,12 @@ const (
 
 // cursor holds the remaining rows of an aggregation. The command that has removed it from cursors.open owns it.
 type cursor struct {
-	user, digest string
-	answer       *ft.Answer
-	page         int
-	idle         time.Duration
-	timer        *time.Timer
-	budget       budget
+	user, index string
+	answer      *ft.Answer
+	page        int
+	idle        time.Duration
+	timer       *time.Timer
+	budget      budget
 }
 
 type cursors struct {
@@ -48,7 +48,7 @@ func (all *cursors) count(def *catalog.Index) (n int64) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, k := range all.open {
-		if def == nil || k.digest == def.Digest {
+		if def == nil || k.index == def.Name {
 			n++
 		}
 	}
@@ -56,11 +56,11 @@ func (all *cursors) count(def *catalog.Index) (n int64) {
 }
 
 // take removes a cursor, or returns nil.
-func (all *cursors) take(id int64, user, digest string) *cursor {
+func (all *cursors) take(id int64, user, index string) *cursor {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	k := all.open[id]
-	if k == nil || k.user != user || k.digest != digest {
+	if k == nil || k.user != user || k.index != index {
 		return nil
 	}
 	k.timer.Stop()
@@ -77,7 +77,7 @@ func (all *cursors) put(id int64, k *cursor) int64 {
 	}
 	all.open[id] = k
 	k.timer = time.AfterFunc(k.idle, func() {
-		if expired := all.take(id, k.user, k.digest); expired != nil {
+		if expired := all.take(id, k.user, k.index); expired != nil {
 			expired.budget.release()
 		}
 	})
@@ -97,7 +97,7 @@ func (c *call) userName() string {
 
 func (c *call) openCursor(def *catalog.Index, r *ft.Request, answer *ft.Answer) error {
 	k := &cursor{
-		user: c.userName(), digest: def.Digest, answer: answer, budget: budget{s: c.s},
+		user: c.userName(), index: def.Name, answer: answer, budget: budget{s: c.s},
 		page: cmp.Or(r.CursorCount, defaultPage), idle: min(cmp.Or(r.CursorIdle, maxCursorIdle), maxCursorIdle),
 	}
 	if answer.Len() > k.page && c.s.cursors.count(nil) >= maxCursors {
@@ -129,11 +129,11 @@ func (c *call) writePage(id int64, k *cursor) {
 
 // cursor serves FT.CURSOR. Behind a load balancer, the cursor may be on another node.
 func (c *call) cursor() error {
-	def, err := c.find(c.args[1], "")
+	_, err := c.find(c.args[1], "")
 	if err != nil {
 		return err
 	}
-	if err = c.useCursor(c.userName(), def.Digest, c.args); c.s.cluster == nil {
+	if err = c.useCursor(c.userName(), c.args); c.s.cluster == nil {
 		return err
 	}
 	defer c.limit(0)()
@@ -142,7 +142,7 @@ func (c *call) cursor() error {
 	for i := 0; i < len(nodes) && errors.Is(err, errNoCursor); i++ {
 		if n := &nodes[i]; !n.Myself && nodeTag(n.ID) == id>>serialBits {
 			var reply []byte
-			if reply, err = c.send(n.ID, question{Op: opCursor, Digest: def.Digest, User: []byte(c.userName()), args: c.args}); err == nil {
+			if reply, err = c.send(n.ID, question{Op: opCursor, User: []byte(c.userName()), args: c.args}); err == nil {
 				c.out.Raw(reply)
 			}
 		}
@@ -151,7 +151,7 @@ func (c *call) cursor() error {
 }
 
 // useCursor runs "READ|DEL index id [COUNT n]" on this node.
-func (c *call) useCursor(user, digest string, args [][]byte) error {
+func (c *call) useCursor(user string, args [][]byte) error {
 	read, page, valid := command.Is(args[0], "READ"), int64(0), len(args) == 3
 	if len(args) == 5 && command.Is(args[3], "COUNT") {
 		page, valid = value.ParseInt(args[4])
@@ -159,8 +159,12 @@ func (c *call) useCursor(user, digest string, args [][]byte) error {
 	if !valid || page < 0 || !read && !command.Is(args[0], "DEL") {
 		return resp.ErrSyntax
 	}
+	def := c.s.catalog().Find(string(args[1]))
+	if def == nil {
+		return errNoCursor
+	}
 	id, _ := value.ParseInt(args[2])
-	switch k := c.s.cursors.take(id, user, digest); {
+	switch k := c.s.cursors.take(id, user, def.Name); {
 	case k == nil:
 		return errNoCursor
 	case read:

@@ -4,24 +4,18 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
-	"github.com/sextantdb/sextant/resp/command"
 )
 
 // A standalone server journals the commands that change its catalog. A cluster keeps the catalog in one entry of the shared state.
 // Both write it into snapshots, as a metadata.Section.
 
-const (
-	entryName       = "indexes"
-	parallelDeletes = 64
-)
+const entryName = "indexes"
 
 // Snapshot implements metadata.Section.
 func (s *Service) Snapshot() []byte {
@@ -141,63 +135,4 @@ func (c *call) create() error {
 		return c.s.indexer.buildNow(c.ctx, c.txn, set.byDigest[def.Digest], false)
 	}
 	return nil
-}
-
-func (c *call) dropIndex() error  { return c.drop("DD", false) }
-func (c *call) dropLegacy() error { return c.drop("KEEPDOCS", true) }
-
-// drop deletes the documents first, so that the command can be repeated after a failure. The option inverts deletes.
-func (c *call) drop(option string, deletes bool) error {
-	switch {
-	case len(c.args) == 1 || len(c.args) == 2 && len(c.args[1]) == 0: // redis-py sends an empty word
-	case len(c.args) == 2 && command.Is(c.args[1], option):
-		deletes = !deletes
-	case c.replayed: // an internal option of Redis
-		deletes = false
-	default:
-		return resp.ErrSyntax
-	}
-	if def := c.s.catalog().Find(string(c.args[0])); deletes && def != nil && c.in.DB == 0 {
-		if !c.permits(def.Prefixes, acl.Read|acl.Write) {
-			return resp.ErrNoPermKey
-		}
-		if err := c.deleteDocuments(def); err != nil {
-			return err
-		}
-	}
-	return c.define()
-}
-
-func (c *call) deleteDocuments(def *catalog.Index) error {
-	unlink := []byte("UNLINK")
-	for {
-		keys, err := c.names(def, opKeys)
-		if err != nil {
-			return err
-		}
-		if c.txn != nil {
-			c.host.PropagateAs([]byte("FT.DROPINDEX"), []byte(def.Name))
-			for _, key := range keys {
-				if c.txn.Delete(key) {
-					c.host.PropagateAs(unlink, key)
-					c.host.Notify(command.EventGeneric, "del", key)
-				}
-			}
-			return nil
-		}
-		var senders sync.WaitGroup
-		client, errs := c.s.cluster.Endpoint.NodeClient(), make([]error, parallelDeletes)
-		for i := range errs {
-			senders.Go(func() {
-				for k := i; k < len(keys) && errs[i] == nil; k += len(errs) {
-					reply, err := client.ToSlot(c.ctx, c.s.deps.Store.Slot(keys[k]), endpoint.Call{Argv: [][]byte{unlink, keys[k]}, AsNode: true, Idempotent: true})
-					errs[i] = cmp.Or(err, reply.Err())
-				}
-			})
-		}
-		senders.Wait()
-		if c.budget.release(); cmp.Or(errs...) != nil || len(keys) < maxListedKeys {
-			return cmp.Or(errs...)
-		}
-	}
 }

@@ -19,6 +19,8 @@ import (
 const (
 	errMalformed resp.Error = "ERR Another node sent an unexpected reply"
 	maxBackoff              = 100 * time.Millisecond
+	// maxRounds bounds the concurrent rounds for one index, because each takes a connection to every shard.
+	maxRounds = 64
 )
 
 func retryable(err error) bool {
@@ -65,6 +67,16 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 // askOwners runs one round, and moves the answered slots from left to parts. A node discards its answer if one of the slots leaves
 // meanwhile, so a retry splits each node's slots in two. A slow query then makes progress while slots keep moving.
 func (c *call) askOwners(q question, left *slot.Set, split bool, parts []*part) (_ []*part, worst error) {
+	x := c.s.indexer.current.Load().byDigest[q.Digest]
+	if x == nil {
+		return parts, errRedefined
+	}
+	select {
+	case x.rounds <- struct{}{}:
+		defer func() { <-x.rounds }()
+	case <-c.ctx.Done():
+		return parts, ft.ErrTimeout
+	}
 	v := c.s.cluster.View()
 	if v.Assigned == 0 || v.FullCoverage && v.Assigned < slot.Count {
 		return parts, resp.ErrClusterDownUnbound

@@ -1,12 +1,15 @@
 package search
 
 import (
+	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
@@ -19,12 +22,14 @@ type index struct {
 	def     *catalog.Index
 	rebuild bool          // it follows a load, rather than a new definition
 	built   chan struct{} // closed by the worker
-	retired chan struct{} // closed when it is dropped or replaced
+	rounds  chan struct{} // a semaphore for the rounds that this node gathers
 
-	following atomic.Bool              // the observer feeds it; set before its scan begins
-	scanned   atomic.Int32             // tables of the store
-	dropped   atomic.Pointer[slot.Set] // slots whose documents await deletion, or nil; written by the worker
-	purge     *purge                   // owned by the worker
+	queue       queue                    // closed when the index is dropped or replaced
+	predecessor atomic.Pointer[index]    // see alter.go; written under indexer.mu
+	following   atomic.Bool              // the observer feeds it; set before its scan begins
+	scanned     atomic.Int32             // tables of the store
+	dropped     atomic.Pointer[slot.Set] // slots whose documents await deletion, or nil; written by the worker
+	purge       *purge                   // owned by the worker
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -36,21 +41,26 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-func (x *index) isBuilt() bool { return isClosed(x.built) }
+func (x *index) isBuilt() bool   { return isClosed(x.built) }
+func (x *index) isRetired() bool { return isClosed(x.queue.closed) }
 
 // indexSet is immutable.
 type indexSet struct {
 	catalog  catalog.Catalog
 	all      []*index
+	fed      []*index // all, and their predecessors
 	byDigest map[string]*index
 }
 
 // indexer derives the indexes from database 0. As the store's observer and in its scan, it copies a key's fields and queues them
-// under the key's stripe, so the worker sees each key's versions in order.
+// under the key's stripe, so an index's worker sees each key's versions in order.
 type indexer struct {
 	deps      Deps // immutable
 	clustered bool // immutable after Start
-	queue     queue
+	stopped   <-chan struct{}
+	working   chan struct{} // a semaphore for the steps of the workers
+	throttle  throttle
+	memory    memory
 	changed   chan struct{} // wakes the scan; capacity 1
 
 	mu      sync.Mutex // serializes the writers of current
@@ -58,14 +68,14 @@ type indexer struct {
 
 	observing bool      // guarded by all stripes
 	yielded   time.Time // owned by scan
+	offered   int64     // the weight of the tasks that scan has not waited for; owned by scan
 	started   atomic.Bool
 	stalled   atomic.Bool // the scan waits for memory
-	bytes     atomic.Int64
 }
 
-func newIndexer(d Deps) *indexer {
-	n := &indexer{deps: d, changed: make(chan struct{}, 1)}
-	n.queue.wake, n.queue.room.L = make(chan struct{}, 1), &n.queue.mu
+func newIndexer(d Deps, stopped <-chan struct{}) *indexer {
+	n := &indexer{deps: d, stopped: stopped, changed: make(chan struct{}, 1), working: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
+	n.throttle.publish = func(b dispatch.Backlog) { d.Writes().SetBacklog(b) }
 	n.current.Store(&indexSet{})
 	return n
 }
@@ -85,19 +95,30 @@ func (n *indexer) replaceLocked(c catalog.Catalog, empty bool) {
 	for _, def := range c.Indexes() {
 		x := old.byDigest[def.Digest]
 		if x == nil || empty {
-			x = &index{Index: ft.NewIndex(def.Definition), def: def, built: make(chan struct{}), retired: make(chan struct{})}
-			x.rebuild = empty || !n.started.Load() || n.deps.Loading()
+			if x = n.newIndex(def, empty || !n.started.Load() || n.deps.Loading()); !empty {
+				x.predecessor.Store(old.predecessorFor(def.Definition))
+			}
 		}
-		next.all, next.byDigest[def.Digest] = append(next.all, x), x
+		next.all, next.fed, next.byDigest[def.Digest] = append(next.all, x), append(next.fed, x), x
+		if earlier := x.predecessor.Load(); earlier != nil {
+			next.fed = append(next.fed, earlier)
+		}
+	}
+	// A query that still has a retired index must notice that before the index misses a write.
+	for _, x := range old.fed {
+		if next.byDigest[x.def.Digest] != x && !slices.Contains(next.fed, x) {
+			x.queue.close()
+		}
 	}
 	n.current.Store(next)
-	for _, x := range old.all {
-		if next.byDigest[x.def.Digest] != x {
-			close(x.retired)
-		}
-	}
 	signal(n.changed)
-	signal(n.queue.wake) // to count the memory
+}
+
+func (n *indexer) newIndex(def *catalog.Index, rebuild bool) *index {
+	x := &index{Index: ft.NewIndex(def.Definition), def: def, rebuild: rebuild, built: make(chan struct{}), rounds: make(chan struct{}, maxRounds)}
+	x.queue = queue{def: def.Definition, throttle: &n.throttle, total: &n.memory, wake: make(chan struct{}, 1), closed: make(chan struct{})}
+	go n.work(x) // it does not use the store, so the node need not wait for it
+	return x
 }
 
 // observe makes the store report changes exactly while there are indexes, and returns those. REQUIRES: all stripes are held.
@@ -130,8 +151,8 @@ func sourceOf(e store.Entry, now int64) ft.Source {
 	return src
 }
 
-func (x *index) accepts(t value.Type) bool {
-	return x.def.JSON && t == value.JSON || !x.def.JSON && t == value.Hash
+func accepts(def *catalog.Index, t value.Type) bool {
+	return def.JSON && t == value.JSON || !def.JSON && t == value.Hash
 }
 
 // put returns the task that indexes a key. REQUIRES: its stripe is held.
@@ -142,22 +163,18 @@ func (n *indexer) put(x *index, e store.Entry) task {
 	}
 	doc := new(ft.Document)
 	x.def.Extract(doc, e.Key(), at, sourceOf(e, 0))
-	return task{index: x, doc: doc}
+	return task{doc: doc}
 }
 
-// note queues a change. Its backpressure applies to every writer, including the replication stream and a migration.
 func (n *indexer) note(db int, key []byte, e *store.Entry) {
-	for _, x := range n.current.Load().all {
+	for _, x := range n.current.Load().fed {
 		if db != 0 || !x.def.Covers(key) || !x.following.Load() {
 			continue
 		}
-		if n.queue.awaitRoom(maxQueueBytes) {
-			n.queue.waits.Inc()
-		}
-		if e != nil && x.accepts(e.Type()) {
-			n.queue.push(n.put(x, *e))
+		if e != nil && accepts(x.def, e.Type()) {
+			x.queue.push(n.put(x, *e))
 		} else {
-			n.queue.push(task{index: x, key: append([]byte(nil), key...)})
+			x.queue.push(task{key: append([]byte(nil), key...)})
 		}
 	}
 }
@@ -178,10 +195,7 @@ func (n *indexer) Flushed(db int) {
 }
 
 func (n *indexer) SlotDropped(s slot.Slot) {
-	all := n.current.Load().all
-	n.queue.push(task{run: func() {
-		for _, x := range all {
-			x.dropSlot(s)
-		}
-	}})
+	for _, x := range n.current.Load().fed {
+		x.queue.push(task{run: func() { x.dropSlot(s) }})
+	}
 }

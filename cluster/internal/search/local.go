@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
@@ -71,28 +72,32 @@ func (q *question) parse(d *ft.Definition) (err error) {
 	return err
 }
 
-// awaitIndex returns an index once it has all earlier writes.
-func (c *call) awaitIndex(q *question) (*index, error) {
+// awaitIndex returns x or its predecessor, once it has all earlier writes.
+func (c *call) awaitIndex(x *index, q *question) (*index, error) {
 	n := c.s.indexer
-	x := n.current.Load().byDigest[q.Digest]
-	switch {
-	case x == nil:
-		return nil, errRedefined
-	case c.txn != nil:
-		if c.txn.ReportKeys(); !x.isBuilt() && (c.replayed || n.deps.Store.DBSize(0) <= inlineScanKeys) {
-			return x, n.buildNow(c.ctx, c.txn, x, true)
-		}
-	case !x.isBuilt():
-		select {
-		case <-x.built:
-		case <-x.retired:
-		case <-c.ctx.Done():
-		case <-time.After(buildPatience):
+	if c.txn != nil {
+		c.txn.ReportKeys()
+	}
+	if old := x.predecessor.Load(); old != nil && !n.isSmall() && !slices.ContainsFunc(x.def.Fields[len(old.def.Fields):], q.mayUse) {
+		if err := old.queue.drain(c.ctx); err != errRedefined {
+			return old, err
 		}
 	}
 	switch {
-	case x.isBuilt() || q.Op == opInfo && !x.rebuild:
-		return x, n.queue.drain(c.ctx)
+	case x.isBuilt():
+	case c.txn == nil:
+		select {
+		case <-x.built:
+		case <-x.queue.closed:
+		case <-c.ctx.Done():
+		case <-time.After(buildPatience):
+		}
+	case c.replayed || n.isSmall():
+		return x, n.buildNow(c.ctx, c.txn, x, true)
+	}
+	switch {
+	case x.isBuilt() || q.Op == opInfo && !x.rebuild && (!n.isSmall() || n.stalled.Load()):
+		return x, x.queue.drain(c.ctx)
 	case n.stalled.Load():
 		return nil, errIndexMemory
 	}
@@ -124,9 +129,21 @@ func (c *call) scope() ft.Scope {
 
 // answer runs a question on this node's index.
 func (c *call) answer(q *question, sc ft.Scope, p *part) error {
-	x, err := c.awaitIndex(q)
+	latest := c.s.indexer.current.Load().byDigest[q.Digest]
+	if latest == nil {
+		return errRedefined
+	}
+	x, err := c.awaitIndex(latest, q)
 	if err != nil {
 		return err
+	}
+	if x != latest { // the request must be parsed with the predecessor's definition
+		q = new(*q)
+		q.request = nil
+	}
+	if q.Op == opInfo { // before the count, so that a complete index never reports an earlier one
+		progress := c.s.indexer.progress(latest)
+		p.Info = &ft.Info{Indexing: progress < 1, Progress: progress}
 	}
 	if dropped := x.dropped.Load(); dropped != nil && sc.Slots != nil {
 		sc.Slots = new(*sc.Slots)
@@ -141,7 +158,7 @@ func (c *call) answer(q *question, sc ft.Scope, p *part) error {
 		return ft.ErrTimeout
 	}
 	err = c.evaluate(x, q, sc, p)
-	if <-c.s.running; isClosed(x.retired) { // its keys may have been flushed meanwhile
+	if <-c.s.running; x.isRetired() { // its keys may have been flushed meanwhile
 		return errRedefined
 	} else if err != nil || q.Op == opStats {
 		return err
@@ -169,9 +186,7 @@ func (c *call) evaluate(x *index, q *question, sc ft.Scope, p *part) (err error)
 			p.encoded = stats.Encode()
 		}
 	case q.Op == opInfo:
-		progress := c.s.indexer.progress(x) // first, so that a complete index never reports an earlier count
-		p.Info = new(x.Info(sc))
-		p.Info.Indexing, p.Info.Progress = progress < 1, progress
+		p.Info.Add(x.Info(sc))
 	case q.Op == opTags && len(q.args) == 2:
 		var tags []string
 		tags, err = x.TagValues(string(q.args[1]), sc)

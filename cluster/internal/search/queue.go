@@ -6,41 +6,48 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
-	"github.com/sextantdb/sextant/store/stat"
 )
 
 const (
-	maxQueueBytes = 1 << 20 // also bounds how long a query waits for earlier writes
-	taskBytes     = 56
+	// Writers wait from maxQueueWeight until half of it is left. It also bounds how long a query waits for earlier writes.
+	maxQueueWeight = 1 << 20
+	taskWeight     = 256 // in addition to its bytes
 )
 
 // task puts a document, deletes a key, or calls run. It needs no stripe.
 type task struct {
-	index *index
-	doc   *ft.Document
-	key   []byte
-	run   func()
+	doc *ft.Document
+	key []byte
+	run func()
 }
 
-func (t *task) size() (all, document int64) {
+func (t *task) size() (weight, document int64) {
 	if t.doc != nil {
 		document = t.doc.Bytes()
 	}
-	return taskBytes + int64(len(t.key)) + document, document
+	return taskWeight + int64(len(t.key)) + document, document
 }
 
-// queue passes tasks to the worker in order.
-type queue struct {
-	wake chan struct{} // capacity 1
-	// documentBytes leaves out deletions, because an eviction must not add to the memory in use.
-	documentBytes atomic.Int64
-	waits         stat.Counter
+// memory is the sum over all indexes.
+type memory struct {
+	indexes atomic.Int64
+	queued  atomic.Int64 // leaves out deletions, because an eviction must not add to the memory in use
+}
 
-	mu     sync.Mutex // guards the fields below
-	room   sync.Cond
-	tasks  []task
-	bytes  int64 // includes the tasks that the worker has taken and not finished
-	closed bool
+// queue passes the tasks of one index to its worker in order, and keeps the index's share of the memory totals.
+type queue struct {
+	// Immutable.
+	def      *ft.Definition
+	throttle *throttle
+	total    *memory
+	wake     chan struct{} // capacity 1
+	closed   chan struct{} // closed under mu
+
+	mu             sync.Mutex // guards the fields below
+	tasks          []task
+	weight, queued int64 // include the tasks that the worker has taken and not finished
+	indexBytes     int64
+	overflow       *overflow // nil unless it is full
 }
 
 func signal(c chan<- struct{}) {
@@ -50,32 +57,34 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// push adds a task regardless of the bound.
-func (q *queue) push(t task) {
+// push adds a task, and returns its weight. It never waits: a full queue delays later writes before they run.
+func (q *queue) push(t task) int64 {
+	weight, document := t.size()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.closed {
-		all, document := t.size()
-		q.tasks, q.bytes = append(q.tasks, t), q.bytes+all
-		q.documentBytes.Add(document)
+	if !isClosed(q.closed) {
+		q.tasks = append(q.tasks, t)
+		q.addLocked(weight, document)
 		signal(q.wake)
 	}
+	return weight
 }
 
-// awaitRoom waits until at most limit bytes are queued. The caller may hold stripes.
-func (q *queue) awaitRoom(limit int64) (waited bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for ; q.bytes > limit && !q.closed; waited = true {
-		q.room.Wait()
+func (q *queue) addLocked(weight, document int64) {
+	q.weight, q.queued = q.weight+weight, q.queued+document
+	q.total.queued.Add(document)
+	if q.overflow == nil && q.weight > maxQueueWeight {
+		q.overflow = q.throttle.begin(q.def)
+	} else if q.overflow != nil && q.weight <= maxQueueWeight/2 {
+		q.throttle.end(q.overflow)
+		q.overflow = nil
 	}
-	return waited
 }
 
 // drain waits for the tasks that are queued now. The caller may hold stripes.
 func (q *queue) drain(ctx context.Context) error {
 	q.mu.Lock()
-	idle := q.bytes == 0 && !q.closed
+	idle := q.weight == 0 && !isClosed(q.closed)
 	q.mu.Unlock()
 	if idle {
 		return nil
@@ -85,34 +94,51 @@ func (q *queue) drain(ctx context.Context) error {
 	select {
 	case <-done:
 		return nil
+	case <-q.closed:
+		return errRedefined
 	case <-ctx.Done():
 		return ft.ErrTimeout
 	}
 }
 
-// take returns the queued tasks, and reuses an earlier result.
-func (q *queue) take(spare []task) (tasks []task) {
+// take appends the oldest tasks to batch, up to its capacity.
+func (q *queue) take(batch []task) []task {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	tasks, q.tasks = q.tasks, spare[:0]
-	return tasks
+	n := min(len(q.tasks), cap(batch)-len(batch))
+	batch = append(batch, q.tasks[:n]...)
+	clear(q.tasks[:n])
+	if q.tasks = q.tasks[n:]; len(q.tasks) == 0 {
+		q.tasks = nil
+	}
+	return batch
 }
 
-func (q *queue) finish(tasks []task) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
+// finish releases tasks from take, and records the size that the index has after them.
+func (q *queue) finish(tasks []task, indexBytes int64) {
+	var weights, documents int64
 	for i := range tasks {
-		all, document := tasks[i].size()
-		q.bytes -= all
-		q.documentBytes.Add(-document)
+		weight, document := tasks[i].size()
+		weights, documents = weights+weight, documents+document
 	}
 	clear(tasks)
-	q.room.Broadcast()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !isClosed(q.closed) {
+		q.addLocked(-weights, -documents)
+		q.total.indexes.Add(indexBytes - q.indexBytes)
+		q.indexBytes = indexBytes
+	}
 }
 
+// close discards the tasks. The index stops counting at once, so that a write after a flush finds the memory free.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.closed = true
-	q.room.Broadcast()
+	if !isClosed(q.closed) {
+		close(q.closed)
+		q.tasks = nil
+		q.addLocked(-q.weight, -q.queued)
+		q.total.indexes.Add(-q.indexBytes)
+	}
 }

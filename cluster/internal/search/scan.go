@@ -14,8 +14,10 @@ const (
 	scanStep = 32 // keys in one hold of a stripe
 	// scanPoll paces a scan that waits for the end of a load or for free memory, neither of which has a signal.
 	scanPoll = 20 * time.Millisecond
-	// inlineScanKeys is the largest database that a command scans while it holds all stripes.
-	inlineScanKeys = 1000
+	// scanWeight is how much a scan queues before it waits for the workers. Writers keep the rest of a queue, but cannot starve it.
+	scanWeight = maxQueueWeight / 4
+	// smallDatabase is the number of keys that a command may scan or delete while it holds all stripes.
+	smallDatabase = 1000
 )
 
 // tables is the number of the store's key tables.
@@ -26,8 +28,10 @@ func (n *indexer) tables() int {
 	return n.deps.Store.Stripes()
 }
 
+func (n *indexer) isSmall() bool { return n.deps.Store.DBSize(0) <= smallDatabase }
+
 func (n *indexer) progress(x *index) float64 {
-	if x.isBuilt() {
+	if x.isBuilt() && x.predecessor.Load() == nil {
 		return 1
 	}
 	return min(float64(x.scanned.Load())/float64(n.tables()), 0.99)
@@ -40,6 +44,7 @@ func (n *indexer) scan(ctx context.Context) {
 	var pending []*index
 	for table := 0; ctx.Err() == nil; table = (table + 1) % n.tables() {
 		for n.deps.Loading() && sleep(ctx, scanPoll) {
+			set, pending = nil, nil // the load needs the memory of the indexes that it has replaced
 		}
 		if n.started.Store(true); set != n.current.Load() {
 			t.BeginAll(n.deps.Store, 0)
@@ -70,7 +75,7 @@ func (n *indexer) scan(ctx context.Context) {
 // scanTable reports false if the node stops or all the indexes have been retired.
 func (n *indexer) scanTable(ctx context.Context, t *store.Txn, table slot.Slot, indexes []*index) bool {
 	wanted := func() bool {
-		return ctx.Err() == nil && slices.ContainsFunc(indexes, func(x *index) bool { return !isClosed(x.retired) })
+		return ctx.Err() == nil && slices.ContainsFunc(indexes, func(x *index) bool { return !x.isRetired() })
 	}
 	for pos := uint64(0); wanted(); {
 		if time.Since(n.yielded) > time.Millisecond { // an event loop may share the processor
@@ -78,12 +83,15 @@ func (n *indexer) scanTable(ctx context.Context, t *store.Txn, table slot.Slot, 
 			n.yielded = time.Now()
 		}
 		t.Begin(n.deps.Store, 0, table)
-		found := false
-		pos = t.WalkSlot(table, pos, scanStep, func(e store.Entry) { found = n.offer(indexes, e) || found })
+		var weight int64
+		pos = t.WalkSlot(table, pos, scanStep, func(e store.Entry) { weight += n.offer(indexes, e) })
 		t.End()
-		n.queue.awaitRoom(maxQueueBytes / 8) // writers keep the rest
-		for found && n.deps.OutOfMemory() && wanted() && sleep(ctx, scanPoll) {
-			n.stalled.Store(true)
+		n.offered = pace(ctx, indexes, n.offered+weight)
+		for weight > 0 && n.deps.OutOfMemory() && wanted() {
+			// An altered index may fit only without its predecessor.
+			if !slices.ContainsFunc(indexes, n.dropPredecessor) && sleep(ctx, scanPoll) {
+				n.stalled.Store(true)
+			}
 		}
 		if n.stalled.Store(false); pos == 0 {
 			return true
@@ -92,19 +100,30 @@ func (n *indexer) scanTable(ctx context.Context, t *store.Txn, table slot.Slot, 
 	return false
 }
 
-func (n *indexer) offer(indexes []*index, e store.Entry) (found bool) {
+// pace waits for the workers once a scan has queued scanWeight. It returns the weight that it has not waited for.
+func pace(ctx context.Context, indexes []*index, weight int64) int64 {
+	if weight < scanWeight {
+		return weight
+	}
 	for _, x := range indexes {
-		if x.accepts(e.Type()) && x.def.Covers(e.Key()) {
-			n.queue.push(n.put(x, e))
-			found = true
+		_ = x.queue.drain(ctx) // the caller notices a retired index or the end of ctx
+	}
+	return 0
+}
+
+func (n *indexer) offer(indexes []*index, e store.Entry) (weight int64) {
+	for _, x := range indexes {
+		if accepts(x.def, e.Type()) && x.def.Covers(e.Key()) {
+			weight += x.queue.push(n.put(x, e))
 		}
 	}
-	return found
+	return weight
 }
 
 func (n *indexer) markBuilt(x *index) {
-	n.queue.push(task{run: func() {
+	x.queue.push(task{run: func() {
 		if !x.isBuilt() {
+			n.supersede(x)
 			close(x.built)
 		}
 	}})
@@ -115,15 +134,15 @@ func (n *indexer) buildNow(ctx context.Context, t *store.Txn, x *index, existing
 	n.observe(t)
 	t.ReportKeys()
 	x.following.Store(true)
+	only, weight := []*index{x}, int64(0)
 	for table := 0; existing && table < n.tables(); table++ {
 		t.EachInSlot(slot.Slot(table), func(e store.Entry) bool {
-			n.queue.awaitRoom(maxQueueBytes)
-			n.offer([]*index{x}, e)
+			weight = pace(ctx, only, weight+n.offer(only, e))
 			return true
 		})
 	}
 	n.markBuilt(x)
-	return n.queue.drain(ctx)
+	return x.queue.drain(ctx)
 }
 
 // sleep reports false if ctx ends first.

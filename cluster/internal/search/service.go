@@ -12,7 +12,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -37,12 +39,22 @@ type Deps struct {
 	// OutOfMemory reports whether maxmemory refuses writes.
 	OutOfMemory func() bool
 	MaxMemory   func() int64
+	// Writes is not called before Start.
+	Writes func() Writes
 	// Commit waits until a read may reveal the writes so far.
 	Commit func(context.Context) error
 	// Finished reports the duration of a command that ran in the background.
 	Finished func(argv [][]byte, client string, took time.Duration)
 	// Skipped reports the definitions of a data file that cannot be used.
 	Skipped func(error)
+}
+
+// Writes is the part of the dispatcher that delays writes and runs those of the node itself.
+type Writes interface {
+	SetBacklog(dispatch.Backlog)
+	AwaitBacklog(done <-chan struct{})
+	Delays(s slot.Slot, write bool) bool
+	NewUnits() *dispatch.Units
 }
 
 // Service is safe for concurrent use.
@@ -63,15 +75,15 @@ type Service struct {
 
 // New returns a Service without indexes.
 func New(d Deps) *Service {
-	s := &Service{deps: d, indexer: newIndexer(d), running: make(chan struct{}, max(8, runtime.GOMAXPROCS(0)))}
+	s := &Service{deps: d, running: make(chan struct{}, max(8, runtime.GOMAXPROCS(0)))}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.indexer = newIndexer(d, s.ctx.Done())
 	s.cursors.open, s.claims.open = map[int64]*cursor{}, map[*claim]bool{}
 	return s
 }
 
 // Start must precede the load of the data.
 func (s *Service) Start() {
-	s.deps.Spawn(func() { s.indexer.work(s.ctx) })
 	s.deps.Spawn(func() { s.indexer.scan(s.ctx) })
 }
 
@@ -82,7 +94,7 @@ func (s *Service) catalog() catalog.Catalog { return s.indexer.current.Load().ca
 
 // Bytes is the memory that counts toward maxmemory. It takes no lock.
 func (s *Service) Bytes() int64 {
-	return s.indexer.bytes.Load() + s.indexer.queue.documentBytes.Load() + s.queryBytes.Load()
+	return s.indexer.memory.indexes.Load() + s.indexer.memory.queued.Load() + s.queryBytes.Load()
 }
 
 // budget is the memory of one query or cursor.
@@ -108,7 +120,7 @@ func (b *budget) release() { b.s.queryBytes.Add(-b.held.Swap(0)) }
 
 func (s *Service) building() (n int64) {
 	for _, x := range s.indexer.current.Load().all {
-		if !x.isBuilt() {
+		if s.indexer.progress(x) < 1 {
 			n++
 		}
 	}
@@ -119,11 +131,11 @@ func (s *Service) building() (n int64) {
 func (s *Service) Register(section *stat.Section) {
 	section.Int("search_number_of_indexes", "search indexes", stat.Gauge, func() int64 { return int64(s.catalog().Len()) })
 	section.Int("search_indexes_building", "indexes that this node has not finished building", stat.Gauge, s.building)
-	section.Int("search_used_memory_indexes", "bytes of this node's indexes", stat.Gauge, s.indexer.bytes.Load)
-	section.Int("search_queue_bytes", "bytes of documents that wait to be indexed", stat.Gauge, s.indexer.queue.documentBytes.Load)
+	section.Int("search_used_memory_indexes", "bytes of this node's indexes", stat.Gauge, s.indexer.memory.indexes.Load)
+	section.Int("search_queue_bytes", "bytes of documents that wait to be indexed", stat.Gauge, s.indexer.memory.queued.Load)
 	section.Int("search_query_bytes", "bytes of running queries and open cursors", stat.Gauge, s.queryBytes.Load)
 	section.Int("search_cursors", "open cursors", stat.Gauge, func() int64 { return s.cursors.count(nil) })
-	section.Counted("search_write_waits", "writes that waited for room in the indexing queue", &s.indexer.queue.waits)
+	section.Counted("search_write_waits", "times that a full indexing queue made writes wait", &s.indexer.throttle.overflows)
 	section.Counted("search_retries", "rounds that queries repeated because a shard was unavailable or slots moved", &s.retries)
 }
 
@@ -140,7 +152,7 @@ func (s *Service) Findings() []health.Finding {
 	default:
 		return []health.Finding{{
 			Code: "search-index-building", Severity: health.Warning,
-			Summary: fmt.Sprintf("search indexes that are being built: %d", n), Advice: "Queries wait for the primaries' indexes. FT._STATUS shows the progress.",
+			Summary: fmt.Sprintf("search indexes that are being built: %d", n), Advice: "Queries of a new index or field wait for the primaries. FT._STATUS shows the progress.",
 		}}
 	}
 }

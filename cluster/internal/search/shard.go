@@ -1,14 +1,13 @@
 package search
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
-	"github.com/sextantdb/sextant/cluster/internal/search/ft"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -137,7 +136,7 @@ func (c *call) shard() error {
 	case json.Unmarshal(c.args[0], &q) != nil || len(q.args) == 0:
 		return resp.ErrSyntax
 	case q.Op == opCursor:
-		return c.useCursor(string(q.User), q.Digest, q.args)
+		return c.useCursor(string(q.User), q.args)
 	}
 	defer c.limit(time.Duration(q.TimeoutMs) * time.Millisecond)()
 	slots, release := c.s.claim(&q)
@@ -177,16 +176,18 @@ func (c *call) answerSlots(q *question, slots *slot.Set, p *part) error {
 	sc := c.scope()
 	sc.Slots, sc.Single = slots, q.Side != owner
 	var overflow error
-	switch q.Side {
-	case source:
-		sc.Admit = func(key []byte) bool {
-			if overflow == nil {
-				p.Covered, overflow = append(p.Covered, key), c.budget.reserve(int64(24+2*len(key)))
-			}
-			return true
+	covered := map[string]bool{}
+	cover := func(key []byte) bool {
+		if overflow == nil && !covered[string(key)] {
+			covered[string(key)] = true
+			p.Covered, overflow = append(p.Covered, bytes.Clone(key)), c.budget.reserve(int64(64+3*len(key)))
 		}
-	case target:
-		covered := make(map[string]bool, len(q.Except))
+		return true
+	}
+	switch {
+	case q.Side == source && q.Op != opRun: // a result may lack a key that leaves meanwhile, so the target answers for it too
+		sc.Admit = cover
+	case q.Side == target:
 		for _, key := range q.Except {
 			covered[string(key)] = true
 		}
@@ -195,18 +196,25 @@ func (c *call) answerSlots(q *question, slots *slot.Set, p *part) error {
 	if err := c.answer(q, sc, p); err != nil || q.Side != source {
 		return err
 	}
-	if q.Op == opRun { // a key that has left since the snapshot may be missing from the result, so the target answers for it too
-		p.Covered = slices.DeleteFunc(p.Covered, func(key []byte) bool {
-			gone := true
-			sc.Load(key, func(ft.Source) { gone = false })
-			return gone
-		})
+	x := c.s.indexer.current.Load().byDigest[q.Digest]
+	if x == nil {
+		return errRedefined
 	}
+	// The source decides for all keys that it still has, also for those that are no longer documents.
 	var t store.Txn
 	for s := range slots.All {
-		t.Begin(c.s.deps.Store, sc.Now, s)
-		p.Covered = append(p.Covered, c.s.cluster.Unconfirmed(0, s)...)
-		t.End()
+		for pos, more := uint64(0), true; more && overflow == nil; more = pos != 0 {
+			t.Begin(c.s.deps.Store, sc.Now, s)
+			pos = t.WalkSlot(s, pos, scanStep, func(e store.Entry) {
+				if x.def.Covers(e.Key()) {
+					cover(e.Key())
+				}
+			})
+			if pos == 0 {
+				p.Covered = append(p.Covered, c.s.cluster.Unconfirmed(0, s)...)
+			}
+			t.End()
+		}
 	}
 	return overflow
 }

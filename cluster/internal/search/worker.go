@@ -1,10 +1,8 @@
 package search
 
 import (
-	"context"
 	"iter"
 	"runtime"
-	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
 	"github.com/sextantdb/sextant/store/slot"
@@ -13,64 +11,47 @@ import (
 // batchTasks is how many documents the worker writes or purges between two steps of maintenance.
 const batchTasks = 64
 
-// work is the only writer of the indexes. It never takes a stripe, so the holder of one may wait for it.
-func (n *indexer) work(ctx context.Context) {
-	defer n.queue.close()
-	var tasks []task
-	var untidy []*index // in round-robin order
-	listed := map[*index]bool{}
-	list := func(x *index) {
-		if x != nil && !listed[x] {
-			listed[x], untidy = true, append(untidy, x)
+// work is the only writer of an index. It never takes a stripe, so the holder of one may wait for it.
+func (n *indexer) work(x *index) {
+	const supersedeEvery = 64 // steps
+	defer x.queue.close()
+	defer x.endPurge()
+	batch := make([]task, 0, batchTasks)
+	for step := 0; !x.isRetired() && !isClosed(n.stopped); step++ {
+		n.working <- struct{}{}
+		batch = x.queue.take(batch[:0])
+		for i := range batch {
+			batch[i].perform(x)
 		}
-	}
-	maintain := func() {
-		if len(untidy) > 0 {
-			x := untidy[0]
-			untidy = slices.Delete(untidy, 0, 1)
-			if delete(listed, x); x.maintain() {
-				list(x)
-			}
+		x.queue.finish(batch, x.countedBytes())
+		more := x.maintain()
+		x.queue.finish(nil, x.countedBytes())
+		<-n.working
+		if x.isBuilt() && (!more || step%supersedeEvery == 0) {
+			n.supersede(x)
 		}
-		var bytes int64
-		for _, x := range n.current.Load().all {
-			used, reclaimable := x.Memory()
-			if bytes += used - reclaimable; x.dropped.Load() != nil {
-				list(x)
-			}
+		if more || len(batch) == batchTasks {
+			runtime.Gosched() // an event loop or a query may share the processor
+			continue
 		}
-		n.bytes.Store(bytes)
-		runtime.Gosched() // an event loop or a query may share the processor
-	}
-	for ctx.Err() == nil {
-		if tasks = n.queue.take(tasks); len(tasks) == 0 {
-			maintain()
+		select {
+		case <-x.queue.wake:
+		case <-x.queue.closed:
+		case <-n.stopped:
 		}
-		for batch := range slices.Chunk(tasks, batchTasks) {
-			for i := range batch {
-				batch[i].perform()
-				list(batch[i].index)
-			}
-			n.queue.finish(batch)
-			maintain()
-		}
-		if len(untidy) == 0 {
-			select {
-			case <-n.queue.wake:
-			case <-ctx.Done():
-			}
-		}
-	}
-	for _, x := range untidy {
-		x.endPurge()
 	}
 }
 
-func (t *task) perform() {
-	switch x := t.index; {
+// countedBytes leaves out what maintenance is about to free, so that eviction does not overshoot.
+func (x *index) countedBytes() int64 {
+	used, reclaimable := x.Memory()
+	return used - reclaimable
+}
+
+func (t *task) perform(x *index) {
+	switch {
 	case t.run != nil:
 		t.run()
-	case isClosed(x.retired):
 	case t.doc == nil:
 		x.Delete(t.key)
 	default:
@@ -83,11 +64,17 @@ func (t *task) perform() {
 	}
 }
 
+const (
+	purgeStepsPerMerge = 32   // more merges would rewrite the same segments many times
+	maxPurgeSteps      = 2048 // a purge then starts again, because its snapshot keeps the old segments in memory
+)
+
 // purge deletes the documents of dropped slots in steps, because a migration drops millions at once.
 type purge struct {
 	slots *slot.Set
 	next  func() ([]byte, bool)
 	stop  func()
+	steps int
 }
 
 func (x *index) dropSlot(s slot.Slot) {
@@ -110,10 +97,6 @@ func (x *index) endPurge() {
 
 // maintain takes one step, and reports whether more work may remain.
 func (x *index) maintain() bool {
-	if isClosed(x.retired) {
-		x.endPurge()
-		return false
-	}
 	dropped := x.dropped.Load()
 	if dropped == nil {
 		return x.Maintain()
@@ -127,9 +110,15 @@ func (x *index) maintain() bool {
 		if !more {
 			x.dropped.CompareAndSwap(x.purge.slots, nil) // otherwise more slots were dropped meanwhile
 			x.endPurge()
-			break
+			return true
 		}
 		x.Delete(key)
+	}
+	if x.purge.steps++; x.purge.steps%purgeStepsPerMerge == 0 {
+		x.Maintain()
+	}
+	if x.purge.steps == maxPurgeSteps {
+		x.endPurge()
 	}
 	return true
 }

@@ -213,6 +213,7 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 	if len(commands) == 0 {
 		return nil
 	}
+	m.disp.AwaitBacklog(ctx.Done())
 	if err := m.checkRoom(int64(len(commands))); err != nil {
 		return err
 	}
