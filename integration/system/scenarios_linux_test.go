@@ -99,6 +99,7 @@ var scenarios = []struct {
 	{"members have no common password", setup{shape: sixNodes, disk: aofEverysec, endpoint: true, passwords: true}, failOverWithoutACommonPassword},
 	{"primary restarts while the shape changes", setup{shape: selfForming, disk: aofEverysec, endpoint: true, passwords: true}, restartDuringReshaping},
 	{"full sync outlives its source", setup{shape: sixNodes, disk: aofAlways}, outliveTheSource},
+	{"search through failovers and moves", setup{shape: sixNodes, disk: aofEverysec, timeout: 2 * time.Second}, searchThroughMoves},
 	{"all stop with snapshots", setup{shape: sixNodes, disk: snapshots}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
 	{"all stop with an AOF", setup{shape: sixNodes, disk: aofEverysec}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
 	{"all crash in a rewrite", setup{shape: sixNodes, disk: aofAlways, loops: 3}, func(w *world, a, _, _ *node) {

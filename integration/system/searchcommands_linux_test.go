@@ -53,6 +53,7 @@ func TestSearchStandalone(t *testing.T) {
 		FT.SEARCH j * => NOPERM
 		FT.ALIASUPDATE live j => NOPERM
 		FT.DROPINDEX i DD => NOPERM`)
+	n.Must("EVAL", `for i = 1, 3000 do redis.call('JSON.SET', i, '$', '{"n":1}') end`, 0) // enough for DD to work in steps
 	n.Restart()
 	replica := proc.NewNode(t).Start()
 	replica.Must("REPLICAOF", n.Host, n.Port)
@@ -65,7 +66,7 @@ func TestSearchStandalone(t *testing.T) {
 	converse(t, replica, `
 		FT.SEARCH live * NOCONTENT => 2 p:1 p:2
 		FT.INFO j => Unknown index name
-		EXISTS doc => 0
+		EXISTS doc 1 3000 => 0
 		FT.DROPINDEX i => READONLY`)
 	n.Must("SWAPDB", 0, 1)
 	require.Zero(t, matchCount(n, "i"))
@@ -127,18 +128,22 @@ func TestSearchThroughOpenSlotAndRestore(t *testing.T) {
 	from.Must("MIGRATE", to.Host, to.Port, "{b}1", 0, 30000)
 	converse(t, to, "ASKING\nHSET {b}2 t stale-oak-elm => 1")
 	sameAnswers()
+	from.Must("SET", "{b}2", "no document")
+	alone.Must("SET", "{b}2", "no document")
+	sameAnswers()
 	from.Must("MIGRATE", to.Host, to.Port, "", 0, 30000, "REPLACE", "KEYS", "{b}2", "{b}3")
 	to.Must("CLUSTER", "SETSLOT", open, "NODE", to.ID)
 	from.Must("CLUSTER", "SETSLOT", open, "NODE", to.ID)
 	sameAnswers()
 
 	cursor := strconv.FormatInt(from.MustReply("FT.AGGREGATE", "i", "*", "LOAD", 1, "@__key", "WITHCURSOR", "COUNT", 4).Elems[1].Int, 10)
+	to.Must("FT.ALTER", "i", "SCHEMA", "ADD", "n", "NUMERIC")
 	converse(t, to, "FT.CURSOR READ i "+cursor+" => {b}3\nFT.CURSOR READ i "+cursor+" => Cursor not found")
 
 	c.AwaitHealthy(from)
 	dir := filepath.Join(t.TempDir(), "backup")
 	c.Tool("backup", from.Addr(), dir)
-	converse(t, to, "FT.DROPINDEX i DD => OK\nFT.INFO i => Unknown index name")
+	converse(t, to, "FT.DROPINDEX i DD => OK\nFT.INFO i => Unknown index name\nDEL {b}2 => 1")
 	c.Tool("restore", from.Addr(), dir, "--yes") // needs an empty cluster
 	sameAnswers()
 	c.Kill(from)

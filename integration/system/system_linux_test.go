@@ -67,7 +67,6 @@ func playRound(w *world, r *rand.Rand) {
 		if r.IntN(2) == 0 {
 			w.judgeService()
 		}
-		w.probeSearch()
 		if len(open) > 0 {
 			w.wait(oneOf(r, 0, 0, 0.03, 0.1, 0.3, 0.5, 1.1, 1.5, 3.5))
 		}
