@@ -13,5 +13,5 @@ func (s *Service) IndexBytes(keys int64) int64 {
 	for db := range s.deps.Store.Databases() {
 		all += s.deps.Store.DBSize(db)
 	}
-	return int64(float64(s.indexer.bytes.Load()) * float64(keys) / float64(max(all, keys, 1)))
+	return int64(float64(s.indexer.memory.indexes.Load()) * float64(keys) / float64(max(all, keys, 1)))
 }
