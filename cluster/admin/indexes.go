@@ -7,7 +7,6 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
-	"github.com/sextantdb/sextant/resp"
 )
 
 // dumpIndexes returns the cluster's search definitions in their stored form. It needs no permission for a cluster without any.
@@ -41,7 +40,7 @@ func (c *cluster) searchIndexes(ctx context.Context) (*catalog.Catalog, error) {
 	return &indexes, err
 }
 
-// setSearchIndexes adds or replaces definitions. With flush, it drops all others.
+// setSearchIndexes adds or replaces definitions. With flush, it drops all others, if the cluster allows that.
 func (c *cluster) setSearchIndexes(ctx context.Context, want catalog.Catalog, flush bool) (err error) {
 	var have *catalog.Catalog
 	if flush {
@@ -52,7 +51,10 @@ func (c *cluster) setSearchIndexes(ctx context.Context, want catalog.Catalog, fl
 	if have == nil {
 		have = new(catalog.Catalog)
 	}
-	return c.changeIndexes(ctx, have.CommandsTo(want)...)
+	if err = c.changeIndexes(ctx, have.CommandsTo(want)...); want.Len() == 0 && refusesIndexes(err) {
+		return nil
+	}
+	return err
 }
 
 // changeIndexes uses a new connection, because an idle one may have timed out during a load.
@@ -69,7 +71,9 @@ func (c *cluster) changeIndexes(ctx context.Context, commands ...[]string) error
 }
 
 // refusesIndexes reports whether the user or a member's release rules out definitions. The keys are then loaded without them.
-func refusesIndexes(err error) bool { return unavailable(err) || errors.Is(err, resp.ErrMixedReleases) }
+func refusesIndexes(err error) bool {
+	return unavailable(err) || errors.Is(err, catalog.ErrMixedReleases)
+}
 
 // planIndexes removes the definitions from contents if the cluster refuses them.
 func (p *Plan[R]) planIndexes(ctx context.Context, c *cluster, contents *archive.Contents) error {

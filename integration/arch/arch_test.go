@@ -129,7 +129,7 @@ var law = []pkg{
 	{"cluster/internal/keygroup", true, "bus cluster/internal/shared cluster/topology store/slot"},
 	{"cluster/internal/search/ft", false, "resp resp/command/expr resp/glob store/slot store/value"},
 	{"cluster/internal/search/catalog", false, "cluster/internal/search/ft resp"},
-	{"cluster/internal/search", false, "bus cluster/internal/endpoint cluster/internal/health cluster/internal/search/catalog cluster/internal/search/ft cluster/internal/shared cluster/topology resp resp/acl resp/command resp/command/dist resp/dispatch store store/slot store/stat store/value"},
+	{"cluster/internal/search", false, "bus cluster/internal/metadata cluster/internal/endpoint cluster/internal/health cluster/internal/search/catalog cluster/internal/search/ft cluster/internal/shared cluster/topology resp resp/acl resp/command resp/command/dist resp/dispatch store store/slot store/stat store/value"},
 	{"cluster/internal/metadata", true, "store/rdb"},
 	{"cluster/internal/outbox", true, "cluster/core"},
 	{"cluster/internal/shard", true, "cluster/core cluster/topology bus"},

@@ -63,7 +63,7 @@ func TestSearchDefinitionsFollowTheDataFiles(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "--appendonly", "yes", "--aof-use-rdb-preamble", "no", "--enable-debug-command", "yes")
 	var aof []byte
-	for _, line := range []string{"FT._CREATEIFNX shapes SCHEMA s GEOSHAPE", "FT._CREATEIFNX saved SCHEMA t TEXT", "HSET doc t oak"} {
+	for _, line := range []string{"FT._CREATEIFNX shapes SCHEMA s GEOSHAPE", "_FT._CREATEIFNX saved SCHEMA t TEXT", "HSET doc t oak"} {
 		aof = resp.AppendCommandStrings(aof, strings.Fields(line)...)
 	}
 	require.NoError(t, os.WriteFile(n.Path("appendonly.aof"), aof, 0o600))
@@ -79,4 +79,16 @@ func TestSearchDefinitionsFollowTheDataFiles(t *testing.T) {
 	check()
 	mustLines(n, "SAVE", "FT.DROPINDEX saved", "FT.CREATE unsaved SCHEMA t TEXT", "DEBUG RELOAD NOSAVE")
 	check()
+}
+
+func TestRedisReplicatesAServerWithIndexes(t *testing.T) {
+	t.Parallel()
+	n := startPeer(t, proc.Binary())
+	replica := startPeer(t, laterPeer(t, "redis"), "--replicaof", n.Host, fmt.Sprint(n.Port))
+	replica.AwaitInfo("master_link_status", "up")
+	n.Must("EVAL", "redis.call('FT.CREATE', 'i', 'SCHEMA', 't', 'TEXT') return redis.call('SET', 'kept', 1)", 0)
+	mustLines(n, "HSET doc t oak", "FT.DROPINDEX i DD", "SET last 1")
+	replica.Await("catches up", func() bool { return replica.Do("EXISTS", "last") == "1" })
+	require.ElementsMatch(t, []string{"kept", "last"}, replica.MustReply("KEYS", "*").Texts())
+	require.Zero(t, replica.Number("unexpected_error_replies"))
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -172,7 +173,11 @@ const longestName = 64
 // none. It checks the arity too. It does not allocate when it succeeds.
 func (t *Table) Find(argv [][]byte) (*Command, resp.Error) {
 	var buf [longestName]byte
-	c := t.byName[string(upper(argv[0], &buf))]
+	name := upper(argv[0], &buf)
+	c := t.byName[string(name)]
+	if c == nil && bytes.HasPrefix(name, []byte("_FT.")) { // as Redis 8 journals its search commands
+		c = t.byName[string(name[1:])]
+	}
 	if c == nil {
 		return nil, unknownCommand(argv)
 	}

@@ -14,8 +14,6 @@ func Commands(s *Service) (all []command.Command) {
 	const (
 		read, write, grow = command.ReadOnly, command.Write, command.Write | command.DenyOOM
 		anyState          = command.Loading | command.Stale
-		// The deletions are journaled outside a transaction, which a Redis replica without the module would abort.
-		drop = write | command.TouchesArbitraryKeys
 
 		matches     = "O(N) for N matching documents"
 		documents   = "O(N) for N documents"
@@ -32,8 +30,8 @@ func Commands(s *Service) (all []command.Command) {
 	}{
 		{"FT.CREATE FT._CREATEIFNX", -3, grow, (*call).create, "index definition...", "OK", scans, "Creates a search index."},
 		{"FT.ALTER FT._ALTERIFNX", -3, grow, (*call).define, "index change...", "OK", scans, "Adds fields to an index, and rebuilds it."},
-		{"FT.DROPINDEX FT._DROPINDEXIFX", -2, drop, (*call).dropIndex, "index [DD]", "OK", documents, "Deletes an index, and with DD its documents."},
-		{"FT.DROP FT._DROPIFX", -2, drop, (*call).dropLegacy, "index [KEEPDOCS]", "OK", documents, "Deletes an index and its documents."},
+		{"FT.DROPINDEX FT._DROPINDEXIFX", -2, write, (*call).dropIndex, "index [DD]", "OK", documents, "Deletes an index, and with DD its documents."},
+		{"FT.DROP FT._DROPIFX", -2, write, (*call).dropLegacy, "index [KEEPDOCS]", "OK", documents, "Deletes an index and its documents."},
 		{"FT.ALIASADD FT._ALIASADDIFNX", 3, grow, (*call).define, "alias index", "OK", definitions, "Adds an alias of an index."},
 		{"FT.ALIASUPDATE", 3, grow, (*call).define, "alias index", "OK", definitions, "Adds an alias, or moves it to another index."},
 		{"FT.ALIASDEL FT._ALIASDELIFX", 2, write, (*call).define, "alias", "OK", definitions, "Deletes an alias."},

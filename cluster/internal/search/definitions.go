@@ -7,14 +7,15 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/metadata"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 )
 
-// A standalone server journals the commands that change its catalog. A cluster keeps the catalog in one entry of the shared state.
-// Both write it into snapshots, as a metadata.Section.
+// A standalone server journals the changes of its catalog as metadata records, which Redis and earlier releases ignore. A cluster
+// keeps the catalog in one entry of the shared state. Both write it into snapshots, as a metadata.Section.
 
 // Snapshot implements metadata.Section.
 func (s *Service) Snapshot() []byte {
@@ -26,17 +27,18 @@ func (s *Service) Snapshot() []byte {
 
 // Apply implements metadata.Section. An unsupported definition does not stop the load of the keys.
 func (s *Service) Apply(value []byte) error {
-	c, err := catalog.Decode(value)
+	old := s.catalog()
+	next, err := old.Replay(value)
 	if err != nil {
 		s.deps.Skipped(err)
 	}
 	if s.cluster == nil {
-		s.indexer.install(s.catalog().With(c))
+		s.indexer.install(next)
 		return nil
 	}
-	for _, x := range c.Indexes() {
-		if s.catalog().Find(x.Name) == nil {
-			s.deps.Skipped(fmt.Errorf("the snapshot has the index %.64q, which a cluster loads only with sextant cluster restore", x.Name))
+	for _, x := range next.Indexes() {
+		if old.Find(x.Name) == nil {
+			s.deps.Skipped(fmt.Errorf("the loaded data has the index %.64q, which a cluster takes only from sextant cluster restore", x.Name))
 		}
 	}
 	return nil
@@ -103,13 +105,14 @@ func (c *call) define() error {
 	if c.out.OK(); changed {
 		c.s.indexer.install(next)
 		c.txn.CountChange()
+		c.host.PropagateAs(metadata.Command(catalog.SectionName, catalog.EncodeChange(c.cmd.FullName(), c.args))...)
 	}
 	return err
 }
 
 func (c *call) defineShared() error {
 	if !c.s.cluster.View().Supports(bus.FeatureLevel2) {
-		return resp.ErrMixedReleases
+		return catalog.ErrMixedReleases
 	}
 	failure, refusal := c.s.cluster.Change(c.ctx, func(d *shared.Draft) []byte {
 		e, _ := d.Get(shared.Search, shared.SearchEntry)

@@ -71,7 +71,6 @@ func (c *call) dropStandalone(def *catalog.Index) error {
 			c.host.PropagateAs(unlink, key)
 		}
 	}
-	c.host.PropagateAs([]byte("FT.DROPINDEX"), []byte(def.Name))
 	return c.define()
 }
 

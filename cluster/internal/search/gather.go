@@ -134,7 +134,7 @@ func pieces(slots slot.Set, split bool) []slotList {
 // before it leaves the source. The parts are valid even with an error.
 func (c *call) askOwner(node *topology.Node, q question, slots slotList) (parts []*part, err error) {
 	if node.FeatureLevel == bus.FeatureLevel1 {
-		return nil, resp.ErrMixedReleases
+		return nil, catalog.ErrMixedReleases
 	}
 	q.Slots = slots
 	p, err := c.ask(node.ID, q)

@@ -35,6 +35,9 @@ const (
 	errUnknownAlias resp.Error = "Alias does not exist"
 )
 
+// ErrMixedReleases refuses search in a cluster with an older member.
+const ErrMixedReleases resp.Error = "ERR Search needs release 0.4.0 or later on every node; upgrade or forget the other nodes"
+
 // Index is an immutable definition.
 type Index struct {
 	*ft.Definition
@@ -266,6 +269,28 @@ func Decode(encoded []byte) (Catalog, error) {
 		return c, errors.New(strings.Join(problems, "; "))
 	}
 	return c, nil
+}
+
+// change is a command in a metadata record.
+type change struct {
+	Command string   `json:"command"`
+	Args    [][]byte `json:"args"`
+}
+
+// EncodeChange returns the stored form of a command that Apply has accepted.
+func EncodeChange(name string, args [][]byte) []byte {
+	encoded, _ := json.Marshal(change{name, args}) // cannot fail for this type
+	return encoded
+}
+
+// Replay returns c after a result of EncodeChange, or with that of Encode. The error names what it has skipped.
+func (c Catalog) Replay(encoded []byte) (Catalog, error) {
+	var ch change
+	if json.Unmarshal(encoded, &ch) == nil {
+		return c.Apply(ch.Command, ch.Args)
+	}
+	saved, err := Decode(encoded)
+	return c.With(saved), err
 }
 
 // InMetadata is Decode for the metadata record of a snapshot.

@@ -13,7 +13,9 @@ func FuzzCommands(f *testing.F) {
 		var c Catalog
 		for line := range bytes.SplitSeq(script, []byte(";")) {
 			argv := bytes.Split(line, []byte(" "))
+			replayed, _ := c.Replay(EncodeChange(string(argv[0]), argv[1:]))
 			c, _ = c.Apply(string(argv[0]), argv[1:])
+			require.Equal(t, c.Encode(), replayed.Encode())
 			decoded, err := Decode(c.Encode())
 			require.NoError(t, err)
 			require.Empty(t, c.CommandsTo(decoded))
