@@ -3,25 +3,19 @@ package search
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/metadata"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
-	"github.com/sextantdb/sextant/resp/command"
 )
 
-// A standalone server journals the commands that change its catalog. A cluster keeps the catalog in one entry of the shared state.
-// Both write it into snapshots, as a metadata.Section.
-
-const (
-	entryName       = "indexes"
-	parallelDeletes = 64
-)
+// A standalone server journals the changes of its catalog as metadata records, which Redis and earlier releases ignore. A cluster
+// keeps the catalog in one entry of the shared state. Both write it into snapshots, as a metadata.Section.
 
 // Snapshot implements metadata.Section.
 func (s *Service) Snapshot() []byte {
@@ -33,10 +27,18 @@ func (s *Service) Snapshot() []byte {
 
 // Apply implements metadata.Section. An unsupported definition does not stop the load of the keys.
 func (s *Service) Apply(value []byte) error {
+	old := s.catalog()
+	next, err := old.Replay(value)
+	if err != nil {
+		s.deps.Skipped(err)
+	}
 	if s.cluster == nil {
-		c, err := catalog.Decode(value)
-		if s.indexer.install(c); err != nil {
-			s.deps.Skipped(err)
+		s.indexer.install(next)
+		return nil
+	}
+	for _, x := range next.Indexes() {
+		if old.Find(x.Name) == nil {
+			s.deps.Skipped(fmt.Errorf("the loaded data has the index %.64q, which a cluster takes only from sextant cluster restore", x.Name))
 		}
 	}
 	return nil
@@ -51,7 +53,7 @@ func (s *Service) Clear() {
 
 // Accepted puts the catalog of the shared state into effect.
 func (s *Service) Accepted(state shared.State) error {
-	e, _ := state.Get(shared.Search, entryName)
+	e, _ := state.Get(shared.Search, shared.SearchEntry)
 	c, err := catalog.Decode([]byte(e.Value))
 	s.indexer.install(c)
 	return err
@@ -62,7 +64,8 @@ func (s *Service) DropAll(ctx context.Context) error {
 	if s.catalog().Len() == 0 {
 		return nil
 	}
-	if _, refusal := s.cluster.Change(ctx, func(d *shared.Draft) []byte { d.Release(shared.Search, entryName); return nil }); refusal != "" {
+	failure, refusal := s.cluster.Change(ctx, func(d *shared.Draft) []byte { d.Release(shared.Search, shared.SearchEntry); return nil })
+	if refusal = cmp.Or(refusal, resp.Error(failure)); refusal != "" {
 		return resp.Errorf("ERR The keys are deleted, but the search indexes may remain: %s", refusal)
 	}
 	return nil
@@ -95,19 +98,24 @@ func (c *call) define() error {
 		return c.defineShared()
 	}
 	next, changed, err := c.edit(c.s.catalog())
+	if err != nil && c.replayed { // the keys are unaffected, and a full sync would skip the definition too
+		c.s.deps.Skipped(fmt.Errorf("%s %.64q: %w", c.cmd.Name, c.args[0], err))
+		err = nil
+	}
 	if c.out.OK(); changed {
 		c.s.indexer.install(next)
 		c.txn.CountChange()
+		c.host.PropagateAs(metadata.Command(catalog.SectionName, catalog.EncodeChange(c.cmd.FullName(), c.args))...)
 	}
 	return err
 }
 
 func (c *call) defineShared() error {
 	if !c.s.cluster.View().Supports(bus.FeatureLevel2) {
-		return resp.ErrMixedReleases
+		return catalog.ErrMixedReleases
 	}
 	failure, refusal := c.s.cluster.Change(c.ctx, func(d *shared.Draft) []byte {
-		e, _ := d.Get(shared.Search, entryName)
+		e, _ := d.Get(shared.Search, shared.SearchEntry)
 		old, err := catalog.Decode([]byte(e.Value))
 		if err != nil { // writing it back would drop the definitions of a later release
 			return []byte(resp.Errorf("ERR %v", err))
@@ -116,9 +124,9 @@ func (c *call) defineShared() error {
 		case err != nil:
 			return []byte(err.Error())
 		case next.Len() == 0:
-			d.Release(shared.Search, entryName)
+			d.Release(shared.Search, shared.SearchEntry)
 		case changed:
-			d.Set(shared.Search, entryName, string(next.Encode()))
+			d.Set(shared.Search, shared.SearchEntry, string(next.Encode()))
 		}
 		return nil
 	})
@@ -141,63 +149,4 @@ func (c *call) create() error {
 		return c.s.indexer.buildNow(c.ctx, c.txn, set.byDigest[def.Digest], false)
 	}
 	return nil
-}
-
-func (c *call) dropIndex() error  { return c.drop("DD", false) }
-func (c *call) dropLegacy() error { return c.drop("KEEPDOCS", true) }
-
-// drop deletes the documents first, so that the command can be repeated after a failure. The option inverts deletes.
-func (c *call) drop(option string, deletes bool) error {
-	switch {
-	case len(c.args) == 1 || len(c.args) == 2 && len(c.args[1]) == 0: // redis-py sends an empty word
-	case len(c.args) == 2 && command.Is(c.args[1], option):
-		deletes = !deletes
-	case c.replayed: // an internal option of Redis
-		deletes = false
-	default:
-		return resp.ErrSyntax
-	}
-	if def := c.s.catalog().Find(string(c.args[0])); deletes && def != nil && c.in.DB == 0 {
-		if !c.permits(def.Prefixes, acl.Read|acl.Write) {
-			return resp.ErrNoPermKey
-		}
-		if err := c.deleteDocuments(def); err != nil {
-			return err
-		}
-	}
-	return c.define()
-}
-
-func (c *call) deleteDocuments(def *catalog.Index) error {
-	unlink := []byte("UNLINK")
-	for {
-		keys, err := c.names(def, opKeys)
-		if err != nil {
-			return err
-		}
-		if c.txn != nil {
-			c.host.PropagateAs([]byte("FT.DROPINDEX"), []byte(def.Name))
-			for _, key := range keys {
-				if c.txn.Delete(key) {
-					c.host.PropagateAs(unlink, key)
-					c.host.Notify(command.EventGeneric, "del", key)
-				}
-			}
-			return nil
-		}
-		var senders sync.WaitGroup
-		client, errs := c.s.cluster.Endpoint.NodeClient(), make([]error, parallelDeletes)
-		for i := range errs {
-			senders.Go(func() {
-				for k := i; k < len(keys) && errs[i] == nil; k += len(errs) {
-					reply, err := client.ToSlot(c.ctx, c.s.deps.Store.Slot(keys[k]), endpoint.Call{Argv: [][]byte{unlink, keys[k]}, AsNode: true, Idempotent: true})
-					errs[i] = cmp.Or(err, reply.Err())
-				}
-			})
-		}
-		senders.Wait()
-		if c.budget.release(); cmp.Or(errs...) != nil || len(keys) < maxListedKeys {
-			return cmp.Or(errs...)
-		}
-	}
 }
