@@ -174,7 +174,7 @@ func (n *indexer) note(db int, key []byte, e *store.Entry) {
 		if e != nil && accepts(x.def, e.Type()) {
 			x.queue.push(n.put(x, *e))
 		} else {
-			x.queue.push(task{key: append([]byte(nil), key...)})
+			x.queue.push(task{key: append([]byte(nil), key...), removed: e == nil})
 		}
 	}
 }

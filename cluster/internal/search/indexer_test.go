@@ -172,3 +172,31 @@ func TestDeletionReleasesTheStripes(t *testing.T) {
 	require.True(t, d.complete)
 	require.EqualValues(t, 1, r.deps.Store.DBSize(0))
 }
+
+func TestQueuedRemovalsCountAsFreed(t *testing.T) {
+	r := newRig(t)
+	x := r.create("a")
+	r.fill("a", 1000)
+	require.NoError(t, x.queue.drain(t.Context()))
+	r.await(func() bool { return r.indexer.memory.queued.Load() == 0 })
+	r.stopWorker(x)
+	before := r.Bytes()
+	for i := range 500 {
+		r.want(fmt.Sprint("HDEL a", i, " t n m"), ":3")
+	}
+	require.Less(t, r.Bytes(), before*6/10)
+}
+
+func TestShortQueryPassesLongOnes(t *testing.T) {
+	one := turns{make(chan struct{}, 1), make(chan struct{}, 1)}
+	sc := ft.Scope{Load: func([]byte, func(ft.Source)) {}}
+	require.NoError(t, one.run(sc, func(long ft.Scope) error {
+		for range longQueryLoads {
+			long.Load(nil, nil)
+		}
+		require.Empty(t, one.short)
+		require.Len(t, one.long, 1)
+		return nil
+	}))
+	require.Empty(t, one.long)
+}

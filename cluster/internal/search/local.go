@@ -152,13 +152,8 @@ func (c *call) answer(q *question, sc ft.Scope, p *part) error {
 	if c.txn != nil {
 		return c.evaluate(x, q, sc, p)
 	}
-	select {
-	case c.s.running <- struct{}{}:
-	case <-c.ctx.Done():
-		return ft.ErrTimeout
-	}
-	err = c.evaluate(x, q, sc, p)
-	if <-c.s.running; x.isRetired() { // its keys may have been flushed meanwhile
+	err = c.s.turns.run(sc, func(sc ft.Scope) error { return c.evaluate(x, q, sc, p) })
+	if x.isRetired() { // its keys may have been flushed meanwhile
 		return errRedefined
 	} else if err != nil || q.Op == opStats {
 		return err

@@ -19,14 +19,31 @@ type task struct {
 	doc *ft.Document
 	key []byte
 	run func()
+
+	removed bool // the key is gone, so it may have been evicted
 }
 
-func (t *task) size() (weight, document int64) {
+// load sums tasks.
+type load struct{ weight, documentBytes, removals int64 }
+
+func (l *load) add(t *task, sign int64) {
+	l.weight += sign * t.weight()
 	if t.doc != nil {
-		document = t.doc.Bytes()
+		l.documentBytes += sign * t.doc.Bytes()
+	} else if t.removed {
+		l.removals += sign
 	}
-	return taskWeight + int64(len(t.key)) + document, document
 }
+
+func (t *task) weight() int64 {
+	if t.doc != nil {
+		return taskWeight + t.doc.Bytes()
+	}
+	return taskWeight + int64(len(t.key))
+}
+
+// indexSize leaves out the bytes that maintenance is about to free.
+type indexSize struct{ bytes, documents int64 }
 
 // memory is the sum over all indexes.
 type memory struct {
@@ -43,11 +60,12 @@ type queue struct {
 	wake     chan struct{} // capacity 1
 	closed   chan struct{} // closed under mu
 
-	mu             sync.Mutex // guards the fields below
-	tasks          []task
-	weight, queued int64 // include the tasks that the worker has taken and not finished
-	indexBytes     int64
-	overflow       *overflow // nil unless it is full
+	mu       sync.Mutex // guards the fields below
+	tasks    []task
+	load     // includes the tasks that the worker has taken and not finished
+	size     indexSize
+	counted  struct{ index, queued int64 } // its share of total
+	overflow *overflow                     // nil unless it is full
 }
 
 func signal(c chan<- struct{}) {
@@ -59,20 +77,27 @@ func signal(c chan<- struct{}) {
 
 // push adds a task, and returns its weight. It never waits: a full queue delays later writes before they run.
 func (q *queue) push(t task) int64 {
-	weight, document := t.size()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !isClosed(q.closed) {
 		q.tasks = append(q.tasks, t)
-		q.addLocked(weight, document)
+		q.add(&t, 1)
+		q.publishLocked()
 		signal(q.wake)
 	}
-	return weight
+	return t.weight()
 }
 
-func (q *queue) addLocked(weight, document int64) {
-	q.weight, q.queued = q.weight+weight, q.queued+document
-	q.total.queued.Add(document)
+// publishLocked updates the totals and the throttle. A queued removal counts as having freed an average document, because eviction
+// is faster than the worker, and would otherwise go on until no key is left.
+func (q *queue) publishLocked() {
+	index := q.size.bytes
+	if q.removals > 0 && q.size.documents > 0 {
+		index -= index / q.size.documents * min(q.removals, q.size.documents)
+	}
+	q.total.indexes.Add(index - q.counted.index)
+	q.total.queued.Add(q.documentBytes - q.counted.queued)
+	q.counted.index, q.counted.queued = index, q.documentBytes
 	if q.overflow == nil && q.weight > maxQueueWeight {
 		q.overflow = q.throttle.begin(q.def)
 	} else if q.overflow != nil && q.weight <= maxQueueWeight/2 {
@@ -115,19 +140,16 @@ func (q *queue) take(batch []task) []task {
 }
 
 // finish releases tasks from take, and records the size that the index has after them.
-func (q *queue) finish(tasks []task, indexBytes int64) {
-	var weights, documents int64
-	for i := range tasks {
-		weight, document := tasks[i].size()
-		weights, documents = weights+weight, documents+document
-	}
-	clear(tasks)
+func (q *queue) finish(tasks []task, size indexSize) {
+	defer clear(tasks)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !isClosed(q.closed) {
-		q.addLocked(-weights, -documents)
-		q.total.indexes.Add(indexBytes - q.indexBytes)
-		q.indexBytes = indexBytes
+		for i := range tasks {
+			q.add(&tasks[i], -1)
+		}
+		q.size = size
+		q.publishLocked()
 	}
 }
 
@@ -137,8 +159,7 @@ func (q *queue) close() {
 	defer q.mu.Unlock()
 	if !isClosed(q.closed) {
 		close(q.closed)
-		q.tasks = nil
-		q.addLocked(-q.weight, -q.queued)
-		q.total.indexes.Add(-q.indexBytes)
+		q.tasks, q.load, q.size = nil, load{}, indexSize{}
+		q.publishLocked()
 	}
 }

@@ -5,7 +5,6 @@ package search
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -65,7 +64,7 @@ type Service struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	indexer *indexer
-	running chan struct{} // a semaphore for the queries on this node's indexes
+	turns   turns
 
 	cursors    cursors
 	claims     claims
@@ -75,7 +74,7 @@ type Service struct {
 
 // New returns a Service without indexes.
 func New(d Deps) *Service {
-	s := &Service{deps: d, running: make(chan struct{}, max(8, runtime.GOMAXPROCS(0)))}
+	s := &Service{deps: d, turns: newTurns()}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.indexer = newIndexer(d, s.ctx.Done())
 	s.cursors.open, s.claims.open = map[int64]*cursor{}, map[*claim]bool{}

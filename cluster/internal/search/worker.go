@@ -23,9 +23,9 @@ func (n *indexer) work(x *index) {
 		for i := range batch {
 			batch[i].perform(x)
 		}
-		x.queue.finish(batch, x.countedBytes())
+		x.queue.finish(batch, x.size())
 		more := x.maintain()
-		x.queue.finish(nil, x.countedBytes())
+		x.queue.finish(nil, x.size())
 		<-n.working
 		if x.isBuilt() && (!more || step%supersedeEvery == 0) {
 			n.supersede(x)
@@ -42,10 +42,9 @@ func (n *indexer) work(x *index) {
 	}
 }
 
-// countedBytes leaves out what maintenance is about to free, so that eviction does not overshoot.
-func (x *index) countedBytes() int64 {
+func (x *index) size() indexSize {
 	used, reclaimable := x.Memory()
-	return used - reclaimable
+	return indexSize{used - reclaimable, int64(x.Len())}
 }
 
 func (t *task) perform(x *index) {

@@ -239,5 +239,13 @@ func (x *Index) removeLocked(p *part, doc int) {
 	}
 }
 
+// Len returns the number of documents. Only the writer may call it.
+func (x *Index) Len() (n int) {
+	for _, p := range x.parts {
+		n += p.count
+	}
+	return n
+}
+
 // HasSlot reports whether a slot has documents. Only the writer may call it.
 func (x *Index) HasSlot(s slot.Slot) bool { return x.occupied.Has(s) }

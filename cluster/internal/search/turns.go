@@ -1,0 +1,53 @@
+package search
+
+import (
+	"runtime"
+
+	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+)
+
+const (
+	longQueryLoads = 2048 // documents
+	loadsPerYield  = 128
+)
+
+// turns bounds the queries that run on this node's indexes. One that loads many documents moves to a second semaphore, so that short
+// queries do not wait for it.
+type turns struct{ short, long chan struct{} }
+
+func newTurns() turns {
+	n := max(8, runtime.GOMAXPROCS(0))
+	return turns{make(chan struct{}, n), make(chan struct{}, n)}
+}
+
+func (t turns) run(sc ft.Scope, query func(ft.Scope) error) error {
+	var held chan struct{}
+	leave := func() {
+		if held != nil {
+			<-held
+			held = nil
+		}
+	}
+	enter := func(semaphore chan struct{}) {
+		select {
+		case semaphore <- struct{}{}:
+			held = semaphore
+		case <-sc.Done: // this also ends a running query
+		}
+	}
+	if enter(t.short); held == nil {
+		return ft.ErrTimeout
+	}
+	defer leave()
+	load, loads := sc.Load, 0
+	sc.Load = func(key []byte, read func(ft.Source)) {
+		if loads++; loads == longQueryLoads {
+			leave()
+			enter(t.long)
+		} else if loads%loadsPerYield == 0 {
+			runtime.Gosched() // an event loop may share the processor
+		}
+		load(key, read)
+	}
+	return query(sc)
+}
