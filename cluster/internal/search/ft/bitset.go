@@ -18,6 +18,14 @@ func (b bitset) count() (n int) {
 	return n
 }
 
+// exceeds reports whether the set has more than n documents.
+func (b bitset) exceeds(n int) bool {
+	for i := 0; i < len(b) && n >= 0; i++ {
+		n -= bits.OnesCount64(b[i])
+	}
+	return n < 0
+}
+
 // all yields the documents in order. The caller may remove the current one.
 func (b bitset) all(yield func(int) bool) {
 	for i, w := range b {

@@ -79,7 +79,11 @@ func identity(n int) []uint32 {
 // pack returns a packed segment with the live documents of consecutive parts.
 func pack(d *Definition, parts []*part) *segment {
 	s, inputs := newSegment(d), make([]packInput, len(parts))
-	s.open = nil
+	docs := 0
+	for _, p := range parts {
+		docs += p.count
+	}
+	s.open, s.docs = nil, slices.Grow(s.docs, docs)
 	for i, p := range parts {
 		in := packInput{p, make([]uint16, len(p.docs)), identity(len(p.terms.ends))}
 		if inputs[i] = in; p.open != nil {
@@ -89,22 +93,25 @@ func pack(d *Definition, parts []*part) *segment {
 	}
 	s.copyTerms(inputs)
 	for i, c := range s.numbers {
-		order := identity(len(c.values))
+		order := slices.Clone(c.order)
 		slices.SortFunc(order, func(a, b uint32) int { return cmp.Compare(c.values[a], c.values[b]) })
 		s.numbers[i] = numberColumn{slices.Clone(c.docs), slices.Clone(c.values), order, c.irregular}
 	}
 	for i := range s.sortKeys {
 		s.sortKeys[i].trim()
 	}
-	s.docs = slices.Clone(s.docs)
 	s.keys.trim()
 	s.terms.trim()
 	s.postings.trim()
+	s.table = newTermTable(&s.terms)
 	return s
 }
 
 func (s *segment) copyDocuments(in packInput) {
-	s.docs = slices.Grow(s.docs, in.count)
+	s.keys.grow(&in.keys)
+	for i := range in.sortKeys {
+		s.sortKeys[i].grow(&in.sortKeys[i])
+	}
 	for doc := range in.live.all {
 		in.renumbered[doc] = uint16(len(s.docs))
 		s.docs = append(s.docs, in.docs[doc])
@@ -115,21 +122,41 @@ func (s *segment) copyDocuments(in packInput) {
 			}
 		}
 	}
-	for i, c := range in.numbers {
-		for j, doc := range c.docs {
-			if in.live.has(int(doc)) {
-				s.numbers[i].add(int(in.renumbered[doc]), c.values[j])
-			}
+	for i := range in.numbers {
+		s.numbers[i].appendLive(&in.numbers[i], &in)
+	}
+}
+
+// appendLive keeps the order of the values, so that sorting those of a single packed segment takes linear time.
+func (c *numberColumn) appendLive(from *numberColumn, in *packInput) {
+	n, order := len(from.docs), from.order
+	c.docs, c.values, c.order = slices.Grow(c.docs, n), slices.Grow(c.values, n), slices.Grow(c.order, n)
+	moved := make([]uint32, n)
+	for i, doc := range from.docs {
+		if moved[i] = uint32(len(c.docs)); in.live.has(int(doc)) {
+			c.add(int(in.renumbered[doc]), from.values[i])
+		}
+	}
+	if order == nil {
+		order = identity(n)
+	}
+	for _, i := range order {
+		if in.live.has(int(from.docs[i])) {
+			c.order = append(c.order, moved[i])
 		}
 	}
 }
 
 func (s *segment) copyTerms(inputs []packInput) {
-	size := 0
+	var terms, termBytes, listBytes int
 	for _, in := range inputs {
-		size += len(in.postings.data)
+		terms, termBytes = terms+len(in.remaining), termBytes+len(in.terms.data)
+		for term := range in.remaining {
+			listBytes += len(in.list(term))
+		}
 	}
-	s.postings.data = make([]byte, 0, size+size/16)
+	s.terms = blobs{make([]byte, 0, termBytes), make([]uint32, 0, terms)}
+	s.postings = blobs{make([]byte, 0, listBytes), make([]uint32, 0, terms)}
 	for list := postingList(nil); ; list = list[:0] {
 		var term []byte
 		for _, in := range inputs {
@@ -140,19 +167,14 @@ func (s *segment) copyTerms(inputs []packInput) {
 		if term == nil {
 			return
 		}
-		var last uint16
 		for i, in := range inputs {
 			if len(in.remaining) == 0 || !bytes.Equal(in.terms.at(int(in.remaining[0])), term) {
 				continue
 			}
-			for doc, place := range in.list(int(in.remaining[0])).all {
-				if in.live.has(doc) {
-					list, last = list.with(int(in.renumbered[doc]-last), place), in.renumbered[doc]
-				}
-			}
+			list = list.appendLive(in.list(int(in.remaining[0])), &inputs[i])
 			inputs[i].remaining = in.remaining[1:]
 		}
-		if len(list) > 0 {
+		if len(list) > postingHeader {
 			s.terms.add(term)
 			s.postings.add(list)
 		}

@@ -42,11 +42,13 @@ func (e *execution) match(n *node, v *view, within bitset) (out bitset) {
 		}
 		excluded.release()
 	case andNode:
-		out = e.match(n.children[0], v, within)
-		for _, child := range n.children[1:] {
-			before := out
-			out = e.match(child, v, before)
-			before.release()
+		first, _ := e.rarest(n, v)
+		out = e.match(first, v, within)
+		for _, child := range n.children {
+			if before := out; child != first {
+				out = e.match(child, v, before)
+				before.release()
+			}
 		}
 		if out != nil && (n.slop >= 0 || n.inOrder) {
 			e.keepNear(n, v, out)
@@ -68,6 +70,36 @@ func (e *execution) match(n *node, v *view, within bitset) (out bitset) {
 	return out
 }
 
+// rarest returns the child of n with the lowest estimate. An intersection starts there, and seeks its matches in the others.
+func (e *execution) rarest(n *node, v *view) (rarest *node, least int) {
+	least = unlimited
+	for i := 0; i < len(n.children) && least > 0; i++ {
+		if matches := e.estimate(n.children[i], v); matches < least {
+			rarest, least = n.children[i], matches
+		}
+	}
+	return rarest, least
+}
+
+// estimate bounds the number of matches without reading postings.
+func (e *execution) estimate(n *node, v *view) (matches int) {
+	switch n.kind {
+	case termNode:
+		e.eachTerm(n, v, func(_ string, list postingList) { matches += list.entries() })
+	case numberNode:
+		matches = v.numbers[fieldColumns+n.field.id].cost(n.low, n.high)
+	case andNode:
+		_, matches = e.rarest(n, v)
+	case orNode:
+		for _, child := range n.children {
+			matches += e.estimate(child, v)
+		}
+	case notNode, optionalNode, allNode, patternNode, geoNode, rangeNode, keysNode:
+		matches = len(v.docs)
+	}
+	return matches
+}
+
 func (e *execution) matchLeaf(n *node, v *view, within bitset) (out bitset) {
 	add := func(doc int) {
 		if within.has(doc) {
@@ -80,21 +112,22 @@ func (e *execution) matchLeaf(n *node, v *view, within bitset) (out bitset) {
 	switch n.kind {
 	case termNode, patternNode:
 		e.eachTerm(n, v, func(_ string, list postingList) {
-			for doc, place := range list.all {
-				if within.has(doc) && (n.fields == nil || n.fields[e.textID(place)]) {
+			list.each(within, func(doc, at int) {
+				if n.fields == nil || n.fields[e.textID(list.place(at))] {
 					add(doc)
 				}
-			}
+			})
 		})
 		return out
 	case numberNode:
 		c := &v.numbers[fieldColumns+n.field.id]
-		if c.irregular || c.order != nil && 2*len(c.span(n.low, n.high)) <= within.count() {
+		if cost := c.cost(n.low, n.high); c.irregular && within.exceeds(cost/seekCost) || within.exceeds(2*cost) {
 			c.between(n.low, n.high, func(doc int, _ float64) { add(doc) })
 			break
 		}
 		for doc := range within.all {
-			if doc < len(c.values) && c.values[doc] >= n.low && c.values[doc] <= n.high {
+			if c.irregular && c.hasBetween(doc, n.low, n.high) ||
+				!c.irregular && doc < len(c.values) && c.values[doc] >= n.low && c.values[doc] <= n.high {
 				add(doc)
 			}
 		}
@@ -133,20 +166,42 @@ func (e *execution) eachTerm(n *node, v *view, visit func(term string, list post
 		}
 		return
 	}
-	if e.expanded == nil {
-		e.expanded = map[string]bool{}
+	for _, i := range e.expand(n, v) {
+		if list := e.list(v, int(i)); e.spend(64+len(list)) == nil {
+			visit(string(v.terms.at(int(i))), list)
+		}
 	}
-	e.scanTerms(v, n.terms[0], n.accept, func(term string, list postingList) {
-		if !e.expanded[term] {
+}
+
+// expansion is a pattern in one segment.
+type expansion struct {
+	pattern *node
+	view    *view
+}
+
+// expand returns the terms that a pattern matches. Statistics, matching and scoring all need them, and a pattern without a prefix
+// reads the whole dictionary, so the result is kept.
+func (e *execution) expand(n *node, v *view) []uint32 {
+	if e.expanded == nil {
+		e.expanded, e.expansions = map[string]bool{}, map[expansion][]uint32{}
+	}
+	terms, known := e.expansions[expansion{n, v}]
+	if known {
+		return terms
+	}
+	e.scanTerms(v, n.terms[0], n.accept, func(i int, term []byte) {
+		if terms = append(terms, uint32(i)); !e.expanded[string(term)] {
 			e.hold(mapEntryBytes + len(term))
-			if e.expanded[term] = true; len(e.expanded) > MaxExpansions {
+			if e.expanded[string(term)] = true; len(e.expanded) > MaxExpansions {
 				e.fail(errLimit("the number of terms that the patterns match", MaxExpansions))
 			}
 		}
-		if e.spend(len(list)) == nil {
-			visit(term, list)
-		}
 	})
+	if n.accept != nil && len(v.docs) > 1 { // the view of retest must not stay alive
+		e.expansions[expansion{n, v}] = terms
+		e.hold(mapEntryBytes + 4*cap(terms))
+	}
+	return terms
 }
 
 // keepNear removes the documents in which the children of n are too far apart or out of order.
@@ -158,11 +213,11 @@ func (e *execution) keepNear(n *node, v *view, docs bitset) {
 		child.eachWord(func(leaf *node) {
 			e.eachTerm(leaf, v, func(_ string, list postingList) {
 				before := cap(found)
-				for doc, place := range list.all {
-					if docs.has(doc) && (leaf.fields == nil || leaf.fields[e.textID(place)]) {
+				list.each(docs, func(doc, at int) {
+					if place := list.place(at); leaf.fields == nil || leaf.fields[e.textID(place)] {
 						found = append(found, doc<<32|int(place>>e.index.def.fieldBits))
 					}
-				}
+				})
 				e.hold(8 * (cap(found) - before))
 			})
 		})

@@ -21,10 +21,11 @@ func (h *hit) key() []byte      { return h.view.keys.at(h.doc) }
 // execution is a query on one node.
 type execution struct {
 	snapshot
-	request  *Request
-	stats    *Stats
-	expanded map[string]bool // the terms that patterns have matched
-	ranges   map[*vectorQuery]*rangeMatches
+	request    *Request
+	stats      *Stats
+	expanded   map[string]bool // the terms that patterns have matched
+	expansions map[expansion][]uint32
+	ranges     map[*vectorQuery]*rangeMatches
 
 	// Scratch memory.
 	floats []float64

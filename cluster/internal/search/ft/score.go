@@ -44,13 +44,7 @@ func (e *execution) localStats() *Stats {
 				if counted[term] == v {
 					return
 				}
-				docs, last := 0, -1
-				for doc := range list.all {
-					if doc != last && v.live.has(doc) {
-						docs, last = docs+1, doc
-					}
-				}
-				s.terms[term], counted[term] = s.terms[term]+docs, v
+				s.terms[term], counted[term] = s.terms[term]+list.documents(v, unlimited), v
 			})
 		})
 	}
@@ -117,19 +111,20 @@ func (e *execution) addScores(sheet *scoreSheet, n *node, v *view, within bitset
 		all := max(float64(e.stats.docs), containing)
 		idf, average := math.Log(1+(all-containing+0.5)/(containing+0.5)), float64(max(e.stats.words, 1))/all
 		at, frequency := 0, 0.0
-		for doc, place := range list.all {
-			if !within.has(doc) || n.fields != nil && !n.fields[e.textID(place)] {
-				continue
+		list.each(within, func(doc, entry int) {
+			field := e.textID(list.place(entry))
+			if n.fields != nil && !n.fields[field] {
+				return
 			}
 			if sheet.docs[at] != doc {
 				if at, frequency = at+1, 0; sheet.docs[at] != doc {
 					at += sort.SearchInts(sheet.docs[at:], doc)
 				}
 			}
-			frequency += e.index.def.weights[e.textID(place)]
+			frequency += e.index.def.weights[field]
 			saturation := float64(bm25K1 * (1 - bm25B + bm25B*float64(v.docs[doc].length)/average))
 			sheet.leaf[at] = max(sheet.leaf[at], idf*frequency*(bm25K1+1)/(frequency+saturation))
-		}
+		})
 	})
 	for i, score := range sheet.leaf {
 		sheet.total[i] += float64(weight * score)

@@ -3,7 +3,6 @@ package ft
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"math"
 	"slices"
 	"sort"
@@ -37,7 +36,8 @@ type segment struct {
 	numbers  []numberColumn
 	sortKeys []blobs // by field; a value follows a marker byte, so that it differs from a missing one
 
-	terms blobs // sorted if the segment is packed
+	terms blobs     // sorted if the segment is packed
+	table termTable // of a packed segment
 	// postings has the occurrences of each term of a packed segment, and open those of any other.
 	postings blobs
 	open     *openPostings
@@ -73,7 +73,13 @@ func (b *blobs) add(s []byte) {
 }
 
 func (b *blobs) size() int { return cap(b.data) + 4*cap(b.ends) }
-func (b *blobs) trim()     { b.data, b.ends = slices.Clone(b.data), slices.Clone(b.ends) }
+
+// grow makes room for the entries of another list.
+func (b *blobs) grow(o *blobs) {
+	b.data, b.ends = slices.Grow(b.data, len(o.data)), slices.Grow(b.ends, len(o.ends))
+}
+
+func (b *blobs) trim() { b.data, b.ends = slices.Clone(b.data), slices.Clone(b.ends) }
 
 // numberColumn has any number of values for each document, in the order of the documents.
 type numberColumn struct {
@@ -98,6 +104,24 @@ func (c *numberColumn) first(doc int) (float64, bool) {
 	return 0, false
 }
 
+// hasBetween reports whether a document has a value from low to high.
+func (c *numberColumn) hasBetween(doc int, low, high float64) bool {
+	for i, _ := slices.BinarySearch(c.docs, uint16(doc)); i < len(c.docs) && int(c.docs[i]) == doc; i++ {
+		if c.values[i] >= low && c.values[i] <= high {
+			return true
+		}
+	}
+	return false
+}
+
+// cost is the number of values that between reads.
+func (c *numberColumn) cost(low, high float64) int {
+	if c.order == nil {
+		return len(c.values)
+	}
+	return len(c.span(low, high))
+}
+
 // between visits the values from low to high, inclusive.
 func (c *numberColumn) between(low, high float64, visit func(doc int, f float64)) {
 	if c.order == nil {
@@ -119,32 +143,6 @@ func (c *numberColumn) span(low, high float64) []uint32 {
 	return order[:sort.Search(len(order), func(i int) bool { return c.values[order[i]] > high })]
 }
 
-// postingList has two numbers for each occurrence of a term. The increase of the document's number has 7 bits, or 15 if the
-// lowest bit is set. The place is a varint: the word's position followed by Definition.fieldBits bits of its field.
-type postingList []byte
-
-func (p postingList) with(increase int, place uint64) postingList {
-	if increase < 1<<7 {
-		return binary.AppendUvarint(append(p, byte(increase<<1)), place)
-	}
-	return binary.AppendUvarint(append(p, byte(increase<<1|1), byte(increase>>7)), place)
-}
-
-func (p postingList) all(yield func(doc int, place uint64) bool) {
-	for doc, i := 0, 0; i < len(p); {
-		long := int(p[i] & 1) // a branch would be unpredictable
-		doc += int(p[i]>>1) | int(p[i+1])<<7&-long
-		i += 1 + long
-		place, n := uint64(p[i]), 1
-		if place >= 0x80 {
-			place, n = binary.Uvarint(p[i:])
-		}
-		if i += n; !yield(doc, place) {
-			return
-		}
-	}
-}
-
 // openPostings are the postings of a segment that is not packed. Index.mu guards them.
 type openPostings struct {
 	ids   map[string]int32
@@ -155,7 +153,6 @@ type openPostings struct {
 
 type openList struct {
 	postingList
-	lastDoc  int32
 	stem     int32     // the term of the word's stem in language, or -1
 	language *language // nil until the word is stemmed
 }
@@ -169,6 +166,7 @@ func newSegment(d *Definition) *segment {
 
 func (s *segment) size() int {
 	n := int(unsafe.Sizeof(*s)) + cap(s.docs)*int(unsafe.Sizeof(docEntry{})) + s.keys.size() + s.terms.size() + s.postings.size()
+	n += 4 * cap(s.table.entries)
 	for i := range s.numbers {
 		c := &s.numbers[i]
 		n += int(unsafe.Sizeof(*c)) + 2*cap(c.docs) + 8*cap(c.values) + 4*cap(c.order)
@@ -204,7 +202,7 @@ func (s *segment) intern(prefix string, text []byte) int32 {
 func (s *segment) post(term int32, place uint64) {
 	l := &s.open.lists[term]
 	before := cap(l.postingList)
-	l.postingList, l.lastDoc = l.with(len(s.docs)-int(l.lastDoc), place), int32(len(s.docs))
+	l.postingList = l.with(len(s.docs), place)
 	s.open.bytes += cap(l.postingList) - before
 }
 

@@ -138,14 +138,14 @@ func (s *snapshot) lookup(v *view, term string) postingList {
 		if i, found := v.open.ids[term]; found {
 			return v.list(int(i))
 		}
-	} else if i := v.seekTerm(term); i < len(v.terms.ends) && string(v.terms.at(i)) == term {
+	} else if i, found := v.table.find(&v.terms, term); found {
 		return v.list(i)
 	}
 	return nil
 }
 
 // scanTerms visits the terms of live documents that have a prefix, and whose rest passes accept if that is set.
-func (s *snapshot) scanTerms(v *view, prefix string, accept func([]byte) bool, visit func(term string, list postingList)) {
+func (s *snapshot) scanTerms(v *view, prefix string, accept func([]byte) bool, visit func(i int, term []byte)) {
 	i := 0
 	if v.open == nil {
 		i = v.seekTerm(prefix)
@@ -156,19 +156,19 @@ func (s *snapshot) scanTerms(v *view, prefix string, accept func([]byte) bool, v
 		if s.spend(len(term)) != nil || !prefixed && v.open == nil {
 			return
 		}
-		if !prefixed || accept != nil && !accept(term[len(prefix):]) {
-			continue
-		}
-		s.index.mu.RLock()
-		list := v.list(i)
-		s.index.mu.RUnlock()
-		for doc := range list.all {
-			if v.live.has(doc) {
-				visit(string(term), list)
-				break
-			}
+		if prefixed && (accept == nil || accept(term[len(prefix):])) && s.list(v, i).documents(v, 1) > 0 {
+			visit(i, term)
 		}
 	}
+}
+
+// list is lookup by the number of a term.
+func (s *snapshot) list(v *view, term int) postingList {
+	if v.open != nil {
+		s.index.mu.RLock()
+		defer s.index.mu.RUnlock()
+	}
+	return v.list(term)
 }
 
 // Keys yields the keys of the documents, regardless of the deadline. The caller may write to the index meanwhile.
@@ -198,8 +198,8 @@ func (x *Index) TagValues(field string, sc Scope) ([]string, error) {
 	s.take(x, sc)
 	tags, prefix := map[string]bool{}, f.term(tagTerm)
 	for i := range s.views {
-		s.scanTerms(&s.views[i], prefix, func(tag []byte) bool { return !tags[string(tag)] }, func(term string, _ postingList) {
-			tags[term[len(prefix):]] = true
+		s.scanTerms(&s.views[i], prefix, func(tag []byte) bool { return !tags[string(tag)] }, func(_ int, term []byte) {
+			tags[string(term[len(prefix):])] = true
 			s.hold(mapEntryBytes + len(term))
 		})
 	}
