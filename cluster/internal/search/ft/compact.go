@@ -103,7 +103,7 @@ func pack(d *Definition, parts []*part) *segment {
 	s.keys.trim()
 	s.terms.trim()
 	s.postings.trim()
-	s.table = newTermTable(&s.terms)
+	s.table, s.bySlot = newTermTable(&s.terms), orderBySlot(s.docs)
 	return s
 }
 

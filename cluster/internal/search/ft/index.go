@@ -46,6 +46,12 @@ type view struct {
 	count, length int // the documents in live, and their words
 }
 
+func (v *view) include(doc int) {
+	v.live.add(doc)
+	v.count++
+	v.length += int(v.docs[doc].length)
+}
+
 func (v *view) exclude(doc int) {
 	v.live.remove(doc)
 	v.count--
@@ -80,9 +86,7 @@ func (p *part) include(doc int) {
 	if p.unshare(); doc%64 == 0 {
 		p.live = append(p.live, 0)
 	}
-	p.live.add(doc)
-	p.count++
-	p.length += int(p.docs[doc].length)
+	p.view.include(doc)
 	p.weight += int(p.docs[doc].weight)
 }
 

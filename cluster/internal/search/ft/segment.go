@@ -32,6 +32,7 @@ const (
 // is immutable and has a constant number of pointers, so it costs the garbage collector almost nothing.
 type segment struct {
 	docs     []docEntry
+	bySlot   []uint16 // the documents by ascending slot; nil unless the segment is packed
 	keys     blobs
 	numbers  []numberColumn
 	sortKeys []blobs // by field; a value follows a marker byte, so that it differs from a missing one
@@ -166,7 +167,7 @@ func newSegment(d *Definition) *segment {
 
 func (s *segment) size() int {
 	n := int(unsafe.Sizeof(*s)) + cap(s.docs)*int(unsafe.Sizeof(docEntry{})) + s.keys.size() + s.terms.size() + s.postings.size()
-	n += 4 * cap(s.table.entries)
+	n += 4*cap(s.table.entries) + 2*cap(s.bySlot)
 	for i := range s.numbers {
 		c := &s.numbers[i]
 		n += int(unsafe.Sizeof(*c)) + 2*cap(c.docs) + 8*cap(c.values) + 4*cap(c.order)

@@ -27,7 +27,7 @@ func (s *snapshot) take(x *Index, sc Scope) {
 	s.index, s.Scope = x, sc
 	x.mu.RLock()
 	s.version, s.views = x.version, make([]view, 0, len(x.parts))
-	outside := x.occupied
+	occupied := x.occupied
 	for _, p := range x.parts {
 		v := p.view
 		if s.stored += v.count; v.count == 0 {
@@ -40,20 +40,19 @@ func (s *snapshot) take(x *Index, sc Scope) {
 		s.views = append(s.views, v)
 	}
 	x.mu.RUnlock()
-	if sc.Slots != nil {
-		if outside.Subtract(sc.Slots); outside.Empty() {
-			sc.Slots = nil
-		}
-	}
+	filter := newSlotFilter(sc.Slots, &occupied)
 	s.indexed = len(s.views)
 	var stale []hit
 	for i := 0; i < s.indexed && s.spend(s.views[i].count) == nil; i++ {
+		if filter != nil {
+			filter.apply(&s.views[i])
+		}
 		stale = s.views[i].restrict(sc, stale)
 	}
 	s.reload(stale)
 }
 
-// restrict excludes the documents that are out of scope or expired. It moves those with expired fields to stale.
+// restrict excludes the documents that are expired or not admitted. It moves those with expired fields to stale.
 func (v *view) restrict(sc Scope, stale []hit) []hit {
 	before := v.count
 	exclude := func(doc int, _ float64) {
@@ -64,14 +63,11 @@ func (v *view) restrict(sc Scope, stale []hit) []hit {
 			v.exclude(doc)
 		}
 	}
-	for doc := 0; sc.Slots != nil && doc < len(v.docs); doc++ {
-		if !sc.Slots.Has(v.docs[doc].slot) {
-			exclude(doc, 0)
-		}
-	}
-	for doc := 0; sc.Admit != nil && doc < len(v.docs); doc++ {
-		if v.live.has(doc) && !sc.Admit(v.keys.at(doc)) {
-			exclude(doc, 0)
+	if sc.Admit != nil {
+		for doc := range v.live.all {
+			if !sc.Admit(v.keys.at(doc)) {
+				exclude(doc, 0)
+			}
 		}
 	}
 	v.numbers[expiryColumn].between(1, float64(sc.Now-1), exclude)
