@@ -13,9 +13,9 @@ import (
 // The work of a search is counted in bytes of vectors compared. A search holds the lock of the vectors for a bounded time, so
 // that a scan does not stall the writer.
 const (
-	lookupCost    = 8 << 10 // of finding a vector by its key
-	scanBatchCost = 128 << 10
-	maxGraphSteps = 256 // of a value.VectorCursor; a longer search becomes a scan
+	lookupCost               = 8 << 10 // of finding a vector by its key
+	minTurnCost, maxTurnCost = 128 << 10, 64 << 20
+	maxGraphSteps            = 256 // of a value.VectorCursor; a longer search becomes a scan
 )
 
 // candidate is a vector of a document, with its approximate distance.
@@ -36,6 +36,7 @@ type vectorSearch struct {
 
 	found       topList[candidate] // may have duplicates
 	approximate bool               // the graph was used
+	turnCost    int                // since the search last took vectors.mu
 
 	// Scratch memory.
 	record, name []byte
@@ -49,8 +50,8 @@ func (s *vectorSearch) findCandidates(limit int) {
 	s.found.items, s.record = make([]candidate, 0, minEffort), v.graph.Encode(s.record, s.approx)
 	defer sort.Sort(&s.found)
 	v.mu.RLock()
+	defer v.mu.RUnlock()
 	linked, unlinked, replaced := v.graph.Len(), v.unlinked.Len(), v.replaced
-	v.mu.RUnlock()
 
 	// A graph search compares about M/2 vectors for each one that it keeps, and keeps only those that pass the filter.
 	effort, each := max(limit, s.effort, minEffort), len(s.record)+512
@@ -68,15 +69,22 @@ func (s *vectorSearch) findCandidates(limit int) {
 		return
 	}
 	// Vectors move from unlinked to the graph, so this order misses only those that are replaced meanwhile.
-	s.scanSet(v.unlinked, 1+scanBatchCost/each)
+	s.scanSet(v.unlinked, each)
 	if s.approximate = s.approximate && s.searchGraph(effort); !s.approximate {
-		s.scanSet(v.graph, 1+scanBatchCost/each)
+		s.scanSet(v.graph, each)
 	}
-	v.mu.RLock()
-	end := v.replaced
-	v.mu.RUnlock()
-	for ; replaced != end; replaced = replaced.next {
+	for end := v.replaced; replaced != end; replaced = replaced.next {
 		s.lookUp(replaced.key)
+	}
+}
+
+// yield counts work, and lets the writer take a turn once the search has had a longer one. With short turns, a scan would wait for
+// a step of Maintain after every few vectors. REQUIRES: vectors.mu, as do the methods below.
+func (s *vectorSearch) yield(cost int) {
+	if s.turnCost += cost; s.turnCost >= min(max(4*s.vectors.turnCost, minTurnCost), maxTurnCost) {
+		s.vectors.mu.RUnlock()
+		s.turnCost = 0
+		s.vectors.mu.RLock()
 	}
 }
 
@@ -90,7 +98,7 @@ func (s *vectorSearch) admits(attributes []byte) bool {
 	return found && s.allowed[i].has(doc)
 }
 
-// offer adds an element to s.found if it is near enough and allowed. REQUIRES: vectors.mu.
+// offer adds an element to s.found if it is near enough and allowed.
 func (s *vectorSearch) offer(set value.Vectors, id value.VectorID, distance float32) {
 	full := s.found.full()
 	if full && float64(distance) >= s.found.items[0].distance || !s.admits(set.Attributes(id)) {
@@ -106,27 +114,24 @@ func (s *vectorSearch) offer(set value.Vectors, id value.VectorID, distance floa
 }
 
 // scanSet compares all elements. It runs backward, because a removal between two batches moves the last element to a lower ID.
-func (s *vectorSearch) scanSet(set value.Vectors, batch int) {
-	for end := unlimited; end > 0 && s.spend(scanBatchCost/16) == nil; end -= batch {
-		s.vectors.mu.RLock()
-		end = min(end, set.Len())
+func (s *vectorSearch) scanSet(set value.Vectors, each int) {
+	batch := 1 + minTurnCost/each
+	for end := set.Len(); end > 0 && s.spend(minTurnCost/16) == nil; end = min(end-batch, set.Len()) {
 		for id := value.VectorID(max(end-batch, 0)); int(id) < end; id++ {
 			s.offer(set, id, set.DistanceTo(id, s.record))
 		}
-		s.vectors.mu.RUnlock()
+		s.yield(min(batch, end) * each)
 	}
 }
 
 // searchGraph reports false, and adds nothing, if the graph yields too few candidates or takes too long.
 func (s *vectorSearch) searchGraph(effort int) bool {
-	s.vectors.mu.RLock()
-	defer s.vectors.mu.RUnlock()
 	graph := s.vectors.graph
 	if graph.Len() == 0 {
 		return false
 	}
 	q := value.VectorQuery{Vector: s.approx, Count: s.found.limit, Effort: effort, FilterEffort: math.MaxInt}
-	if s.passing != s.stored {
+	if s.passing != s.stored || s.vectors.deleted > 0 {
 		q.Filter = func(attributes []byte) (bool, error) { return s.admits(attributes), nil }
 	}
 	c := graph.Start(q)
@@ -148,8 +153,7 @@ func (s *vectorSearch) searchGraph(effort int) bool {
 
 // lookUp compares the vectors of a key.
 func (s *vectorSearch) lookUp(key []byte) {
-	s.vectors.mu.RLock()
-	defer s.vectors.mu.RUnlock()
+	s.yield(lookupCost + len(s.record))
 	for ordinal := 0; (ordinal == 0 || s.index.def.JSON) && s.spend(256) == nil; ordinal++ {
 		set, id, found := s.vectors.find(&s.name, key, ordinal)
 		if !found {

@@ -21,9 +21,16 @@ func (x *Index) Maintain() (more bool) {
 		return true
 	}
 	for _, v := range x.vectors {
-		more = v.linkSome() || more
+		more = v.maintain() || more
 	}
 	return more
+}
+
+// catchUp bounds the memory that awaits compaction. A few large documents leave more work than one step of Maintain does.
+func (x *Index) catchUp() {
+	for x.unpackedBytes+x.deadBytes > 2*openBytes+x.partBytes/32 && x.compact() {
+		x.publishMemory()
+	}
 }
 
 // compact rewrites one segment or merges two. It reports false if there was nothing to do.

@@ -35,6 +35,7 @@ type Index struct {
 	slotDocs             map[slot.Slot]uint32
 	untidy               bool // compact may have work
 	partBytes, deadBytes int
+	unpackedBytes        int
 
 	used, reclaimable atomic.Int64
 }
@@ -120,16 +121,20 @@ func (x *Index) Memory() (used, reclaimable int64) { return x.used.Load(), x.rec
 func (x *Index) account(p *part, sign int) {
 	x.partBytes += sign * p.bytes
 	x.deadBytes += sign * p.reclaimable()
+	if p.open != nil {
+		x.unpackedBytes += sign * p.bytes
+	}
 }
 
 func (x *Index) publishMemory() {
 	const slotBytes = 18
 	used := int64(int(unsafe.Sizeof(*x)) + x.partBytes + x.keys.bytes + slotBytes*len(x.slotDocs))
+	reclaimable := int64(x.deadBytes)
 	for _, v := range x.vectors {
-		used += v.size()
+		used, reclaimable = used+v.size(), reclaimable+v.reclaimable()
 	}
 	x.used.Store(used)
-	x.reclaimable.Store(int64(x.deadBytes))
+	x.reclaimable.Store(reclaimable)
 }
 
 func (x *Index) hash(b []byte) uint64 { return maphash.Bytes(x.seed, b) }
@@ -164,6 +169,7 @@ func (x *Index) Put(doc *Document) {
 		}
 		return
 	}
+	x.catchUp()
 	fingerprint := x.hash(doc.data)
 	old, id := x.find(doc.key)
 	if old != nil && old.docs[id].fingerprint == fingerprint && old.docs[id].slot == doc.slot {

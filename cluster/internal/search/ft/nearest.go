@@ -39,7 +39,8 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 	}
 	best := topList[float64]{limit: q.k, compare: func(a, b *float64) int { return cmp.Compare(*a, *b) }}
 	seen, bound, spare := map[string]bool{}, q.radius, 0
-	margin := 0.0 // twice the largest error of an approximate distance so far
+	margin := 0.0   // twice the largest error of an approximate distance so far
+	improvedAt := 0 // spare when the bound last fell
 	for ; s.passing > 0 && q.k > 0 && e.err == nil; limit *= 4 {
 		s.findCandidates(limit)
 		for _, c := range s.found.items {
@@ -65,13 +66,13 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 				spare++
 			}
 			if ok && d <= bound && visit(c, d) {
-				if best.offer(&d); best.full() {
-					bound = best.items[0]
+				if best.offer(&d); best.full() && best.items[0] < bound {
+					bound, improvedAt = best.items[0], spare
 				}
 			}
 		}
-		// A graph search does not follow a long run of nearly equal distances to its end.
-		if !s.approximate && !s.found.full() || s.approximate && best.full() && spare > 4*q.k+1024 {
+		// A graph search does not follow a long run of nearly equal distances to its end, unless it still finds nearer vectors there.
+		if !s.approximate && !s.found.full() || s.approximate && best.full() && spare > max(4*q.k+1024, 4*improvedAt) {
 			return
 		}
 	}
@@ -141,6 +142,7 @@ func (e *execution) eachNeighbor(visit func(hit)) {
 	for i := range e.views {
 		if allowed[i] = e.views[i].live; e.request.root.kind != allNode {
 			allowed[i] = e.match(e.request.root, &e.views[i], allowed[i])
+			defer allowed[i].release()
 		}
 	}
 	e.nearest(e.request.knn, allowed, func(c candidate, d float64) bool {

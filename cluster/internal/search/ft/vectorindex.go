@@ -15,7 +15,8 @@ const quantizedDim = 128
 // vectorIndex finds candidates by approximate distance. The exact vectors are only in the documents.
 //
 // An element's name is the key followed by the vector's number within the document. Its attributes are the document's version and
-// slot, so a write that keeps the vector does not change the graph.
+// slot, so a write that keeps the vector does not change the graph. A deleted element of the graph has version 0 until Maintain
+// removes it, because repairing the graph is too slow for expiry and eviction.
 type vectorIndex struct {
 	field *Field // immutable
 
@@ -24,6 +25,10 @@ type vectorIndex struct {
 	graph    value.Vectors
 	unlinked value.Vectors // all vectors of a FLAT field, and those that wait for Maintain
 	replaced *replacement  // the empty end of a list
+	deleted  int           // elements of the graph with version 0
+	turnCost int           // of the writer's last turn under mu; see vectorSearch.yield
+
+	removals []string // the names of the deleted elements, and of some that were written again; owned by the writer
 
 	// The writer's scratch memory.
 	floats       []float32
@@ -55,7 +60,11 @@ func newVectorIndex(f *Field) *vectorIndex {
 
 func (v *vectorIndex) size() int64 { return v.graph.MemBytes() + v.unlinked.MemBytes() }
 
-const ordinalBytes = 4
+func (v *vectorIndex) reclaimable() int64 {
+	return v.graph.MemBytes() / int64(max(v.graph.Len(), 1)) * int64(v.deleted)
+}
+
+const ordinalBytes, attributeBytes = 4, 10
 
 // find looks up a vector of a key, and leaves the element's name in name.
 func (v *vectorIndex) find(name *[]byte, key []byte, ordinal int) (value.Vectors, value.VectorID, bool) {
@@ -69,9 +78,10 @@ func (v *vectorIndex) find(name *[]byte, key []byte, ordinal int) (value.Vectors
 
 // put replaces the vectors of a key.
 func (v *vectorIndex) put(doc *Document, version uint64) {
-	attributes := binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(make([]byte, 0, 10), version), doc.slot)
+	attributes := binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(make([]byte, 0, attributeBytes), version), doc.slot)
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.turnCost = 0
 	ordinal, changed := 0, false
 	for input, blob := range doc.values {
 		if input != v.field.id {
@@ -80,11 +90,14 @@ func (v *vectorIndex) put(doc *Document, version uint64) {
 		v.floats = decodeVector(&v.field.vector, v.floats, blob)
 		v.record = v.graph.Encode(v.record, v.floats)
 		set, id, found := v.find(&v.name, doc.key, ordinal)
+		if found && isDeleted(set, id) {
+			v.deleted--
+		}
 		if ordinal++; found && bytes.Equal(set.Record(id), v.record) {
 			set.SetAttributes(id, attributes)
 			continue
 		} else if found {
-			set.Remove(id)
+			v.removeLocked(set, id)
 		}
 		v.unlinked.AddRecord(v.name, v.record, attributes, 0)
 		changed = changed || found
@@ -93,12 +106,43 @@ func (v *vectorIndex) put(doc *Document, version uint64) {
 		*v.replaced = replacement{bytes.Clone(doc.key), new(replacement)}
 		v.replaced = v.replaced.next
 	}
+	for range min(ordinal, len(v.removals)) { // so that deleted elements cannot accumulate
+		v.removeNextLocked()
+	}
 	for ; ; ordinal++ {
-		set, id, found := v.find(&v.name, doc.key, ordinal)
-		if !found {
+		switch set, id, found := v.find(&v.name, doc.key, ordinal); {
+		case !found || isDeleted(set, id):
 			return
+		case set == v.unlinked:
+			set.Remove(id)
+		default:
+			set.SetAttributes(id, make([]byte, attributeBytes))
+			v.deleted, v.removals = v.deleted+1, append(v.removals, string(v.name))
 		}
-		set.Remove(id)
+	}
+}
+
+func isDeleted(set value.Vectors, id value.VectorID) bool {
+	version, _ := decodeAttributes(set.Attributes(id))
+	return version == 0
+}
+
+func (v *vectorIndex) removeLocked(set value.Vectors, id value.VectorID) {
+	if set == v.graph {
+		v.turnCost += int(set.PutCost(4 * set.M))
+	}
+	set.Remove(id)
+}
+
+// removeNextLocked consumes an entry of removals.
+func (v *vectorIndex) removeNextLocked() {
+	if id, found := v.graph.Find([]byte(v.removals[0])); found && isDeleted(v.graph, id) {
+		v.deleted--
+		v.removeLocked(v.graph, id)
+	}
+	v.turnCost += lookupCost
+	if v.removals[0], v.removals = "", v.removals[1:]; len(v.removals) == 0 {
+		v.removals = nil
 	}
 }
 
@@ -114,19 +158,21 @@ func (v *vectorIndex) backlog() int {
 	return v.unlinked.Len()
 }
 
-// linkSome moves vectors to the graph for about a millisecond, and reports whether more remain.
-func (v *vectorIndex) linkSome() bool {
+// maintain removes deleted vectors from the graph and links new ones for about a millisecond. It reports whether more remain.
+func (v *vectorIndex) maintain() bool {
 	const stepCost = 8 << 20
-	if v.backlog() == 0 {
+	if v.backlog()+len(v.removals) == 0 {
 		return false
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	effort := v.field.vector.buildEffort
-	for cost := int64(0); cost < stepCost && v.backlog() > 0; cost += v.graph.PutCost(effort) {
+	for v.turnCost = 0; v.turnCost < stepCost && len(v.removals) > 0; {
+		v.removeNextLocked()
+	}
+	for effort := v.field.vector.buildEffort; v.turnCost < stepCost && v.backlog() > 0; v.turnCost += int(v.graph.PutCost(effort)) {
 		id := value.VectorID(v.unlinked.Len() - 1)
 		v.graph.AddRecord(v.unlinked.Name(id), v.unlinked.Record(id), v.unlinked.Attributes(id), effort)
 		v.unlinked.Remove(id)
 	}
-	return v.backlog() > 0
+	return v.backlog()+len(v.removals) > 0
 }
