@@ -79,6 +79,7 @@ func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
 	c.ctx, cancel = context.WithCancel(c.ctx)
 	client, ticket := host.Conn.Addr(), host.Park(command.Park{Gone: cancel, Bytes: int64(size)})
 	c.s.deps.Spawn(func() {
+		growStack()
 		defer cancel()
 		began := time.Now()
 		if refusal := c.finish(run); refusal != "" {

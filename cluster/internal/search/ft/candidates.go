@@ -13,7 +13,7 @@ import (
 // The work of a search is counted in bytes of vectors compared. A search holds the lock of the vectors for a bounded time, so
 // that a scan does not stall the writer.
 const (
-	lookupCost               = 8 << 10 // of finding a vector by its key
+	lookupCost               = 2 << 10 // of finding a vector by its key
 	minTurnCost, maxTurnCost = 128 << 10, 64 << 20
 	maxGraphSteps            = 256 // of a value.VectorCursor; a longer search becomes a scan
 )

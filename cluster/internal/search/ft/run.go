@@ -3,6 +3,7 @@ package ft
 import (
 	"bytes"
 	"slices"
+	"sync"
 
 	"github.com/sextantdb/sextant/resp/command/expr"
 	"github.com/sextantdb/sextant/store/value"
@@ -27,10 +28,17 @@ type execution struct {
 	expansions map[expansion][]uint32
 	ranges     map[*vectorQuery]*rangeMatches
 
-	// Scratch memory.
-	floats []float64
-	paths  value.JSONQuery
+	*scratch // nil in Stats
+	paths    value.JSONQuery
 }
+
+// scratch is memory that queries reuse. The dimension of a vector and the documents of a segment bound its size.
+type scratch struct {
+	floats []float64
+	sheet  scoreSheet
+}
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
 // Result is one node's part of an answer.
 type Result struct {
@@ -41,7 +49,8 @@ type Result struct {
 
 // Run executes a query and the first phase of its pipeline. If stats is nil, it ranks by the documents in scope.
 func (x *Index) Run(r *Request, sc Scope, stats *Stats) (*Result, error) {
-	e := &execution{request: r, stats: stats, ranges: map[*vectorQuery]*rangeMatches{}}
+	e := &execution{request: r, stats: stats, ranges: map[*vectorQuery]*rangeMatches{}, scratch: scratches.Get().(*scratch)}
+	defer scratches.Put(e.scratch)
 	if e.take(x, sc); r.ranked && stats == nil {
 		e.stats = e.localStats()
 	}
@@ -72,6 +81,7 @@ func (x *Index) Run(r *Request, sc Scope, stats *Stats) (*Result, error) {
 // collect passes the matches through a phase, with the given columns filled.
 func (e *execution) collect(p *phase, columns []int) *collector {
 	c := newCollector(&e.meter, e.request, p)
+	c.best.items = slices.Grow(c.best.items, min(c.best.limit, 16))
 	var r row
 	visit := func(h hit) {
 		if r.hit = h; e.outranked(c, &h) {
@@ -84,14 +94,13 @@ func (e *execution) collect(p *phase, columns []int) *collector {
 		e.eachNeighbor(visit)
 		return c
 	}
-	var sheet scoreSheet
 	for i := range e.views {
 		v := &e.views[i]
 		matches := e.match(e.request.root, v, v.live)
 		if p.count == 0 && len(p.steps) == 0 {
 			c.total += matches.count()
 		} else {
-			e.eachScored(v, matches, &sheet, visit)
+			e.eachScored(v, matches, &e.sheet, visit)
 		}
 		matches.release()
 	}

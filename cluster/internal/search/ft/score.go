@@ -60,7 +60,7 @@ type scoreSheet struct {
 
 // eachScored visits the matches in a segment. Without ranking, a match has its document's score.
 func (e *execution) eachScored(v *view, matches bitset, sheet *scoreSheet, visit func(hit)) {
-	if e.request.ranked {
+	if e.request.ranked && matches != nil {
 		n := matches.count()
 		sheet.docs = slices.AppendSeq(slices.Grow(sheet.docs[:0], n), matches.all)
 		sheet.total, sheet.leaf = append(sheet.total[:0], make([]float64, n)...), append(sheet.leaf[:0], make([]float64, n)...)

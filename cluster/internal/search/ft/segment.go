@@ -181,9 +181,17 @@ func (s *segment) size() int {
 	return n
 }
 
+// find interpolates first. Versions are distinct, so the difference of two bounds the distance of their documents.
 func (s *segment) find(version uint64) (doc int, found bool) {
-	doc = sort.Search(len(s.docs), func(i int) bool { return s.docs[i].version >= version })
-	return doc, doc < len(s.docs) && s.docs[doc].version == version
+	if len(s.docs) == 0 || version < s.docs[0].version || version > s.lastVersion() {
+		return 0, false
+	}
+	first := s.docs[0].version
+	guess := int((version - first) * uint64(len(s.docs)) / (s.lastVersion() - first + 1))
+	other := min(max(guess+int(version-s.docs[guess].version), 0), len(s.docs)-1)
+	low, high := min(guess, other), max(guess, other)
+	doc = low + sort.Search(high-low, func(i int) bool { return s.docs[low+i].version >= version })
+	return doc, s.docs[doc].version == version
 }
 
 func (s *segment) intern(prefix string, text []byte) int32 {

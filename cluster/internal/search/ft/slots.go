@@ -33,9 +33,6 @@ type slotFilter struct {
 
 // newSlotFilter returns nil if all occupied slots are inside.
 func newSlotFilter(slots, occupied *slot.Set) *slotFilter {
-	if slots == nil {
-		return nil
-	}
 	sides := [2]slot.Set{*occupied, *occupied}
 	if sides[0].Subtract(slots); sides[0].Empty() {
 		return nil

@@ -27,7 +27,10 @@ func (s *snapshot) take(x *Index, sc Scope) {
 	s.index, s.Scope = x, sc
 	x.mu.RLock()
 	s.version, s.views = x.version, make([]view, 0, len(x.parts))
-	occupied := x.occupied
+	var filter *slotFilter
+	if sc.Slots != nil {
+		filter = newSlotFilter(sc.Slots, &x.occupied)
+	}
 	for _, p := range x.parts {
 		v := p.view
 		if s.stored += v.count; v.count == 0 {
@@ -40,7 +43,6 @@ func (s *snapshot) take(x *Index, sc Scope) {
 		s.views = append(s.views, v)
 	}
 	x.mu.RUnlock()
-	filter := newSlotFilter(sc.Slots, &occupied)
 	s.indexed = len(s.views)
 	var stale []hit
 	for i := 0; i < s.indexed && s.spend(s.views[i].count) == nil; i++ {

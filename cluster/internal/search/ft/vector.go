@@ -98,12 +98,14 @@ func float32At(blob []byte, i int) float64 {
 
 func decodeVector[F float32 | float64](o *vectorOptions, dst []F, blob []byte) []F {
 	dst = slices.Grow(dst[:0], o.dim)[:o.dim]
-	for i := range dst {
-		if o.component == typeFloat32 { // avoids a call
-			dst[i] = F(float32At(blob, i))
-		} else {
-			dst[i] = F(o.at(blob, i))
+	if o.component == typeFloat32 {
+		for i := range dst {
+			dst[i] = F(math.Float32frombits(binary.LittleEndian.Uint32(blob[4*i : 4*i+4])))
 		}
+		return dst
+	}
+	for i := range dst {
+		dst[i] = F(o.at(blob, i))
 	}
 	return dst
 }
@@ -155,8 +157,13 @@ func (o *vectorOptions) fromJSON(array value.JSONNode) ([]byte, error) {
 // distance is the exact distance that a client sees.
 func (o *vectorOptions) distance(a, b []float64) (d float64) {
 	if b = b[:len(a)]; o.metric == metricL2 {
-		for i, x := range a {
-			d += float64((x - b[i]) * (x - b[i]))
+		i := 0
+		for ; i+3 < len(a); i += 4 { // shortens the chain of dependent additions
+			x, y := (*[4]float64)(a[i:i+4]), (*[4]float64)(b[i:i+4])
+			d += (square(x[0]-y[0]) + square(x[1]-y[1])) + (square(x[2]-y[2]) + square(x[3]-y[3]))
+		}
+		for ; i < len(a); i++ {
+			d += square(a[i] - b[i])
 		}
 	} else {
 		var ab, aa, bb float64
@@ -172,3 +179,5 @@ func (o *vectorOptions) distance(a, b []float64) (d float64) {
 	}
 	return float64(float32(d))
 }
+
+func square(x float64) float64 { return float64(x * x) }

@@ -3,6 +3,7 @@ package ft
 import (
 	"bytes"
 	"encoding/binary"
+	"hash/maphash"
 	"sync"
 
 	"github.com/sextantdb/sextant/store/slot"
@@ -18,12 +19,14 @@ const quantizedDim = 128
 // slot, so a write that keeps the vector does not change the graph. A deleted element of the graph has version 0 until Maintain
 // removes it, because repairing the graph is too slow for expiry and eviction.
 type vectorIndex struct {
-	field *Field // immutable
+	field *Field       // immutable
+	seed  maphash.Seed // immutable
 
 	// The writer changes the sets under mu, and reads them without it. No other lock is taken under mu.
 	mu       sync.RWMutex
 	graph    value.Vectors
 	unlinked value.Vectors // all vectors of a FLAT field, and those that wait for Maintain
+	names    keyTable      // has positions in place of versions; the sets find a name only by binary search
 	replaced *replacement  // the empty end of a list
 	deleted  int           // elements of the graph with version 0
 	turnCost int           // of the writer's last turn under mu; see vectorSearch.yield
@@ -46,7 +49,7 @@ func newVectorIndex(f *Field) *vectorIndex {
 	if f.vector.graph && c.Dim >= quantizedDim {
 		c.Quantization = value.VectorInt8
 	}
-	v := &vectorIndex{field: f, graph: value.NewVectors(c), unlinked: value.NewVectors(c), replaced: new(replacement)}
+	v := &vectorIndex{field: f, seed: maphash.MakeSeed(), graph: value.NewVectors(c), unlinked: value.NewVectors(c), replaced: new(replacement)}
 	for _, set := range [...]value.Vectors{v.graph, v.unlinked} {
 		switch f.vector.metric {
 		case metricL2:
@@ -58,7 +61,9 @@ func newVectorIndex(f *Field) *vectorIndex {
 	return v
 }
 
-func (v *vectorIndex) size() int64 { return v.graph.MemBytes() + v.unlinked.MemBytes() }
+func (v *vectorIndex) size() int64 {
+	return v.graph.MemBytes() + v.unlinked.MemBytes() + int64(v.names.bytes)
+}
 
 func (v *vectorIndex) reclaimable() int64 {
 	return v.graph.MemBytes() / int64(max(v.graph.Len(), 1)) * int64(v.deleted)
@@ -69,12 +74,24 @@ const ordinalBytes, attributeBytes = 4, 10
 // find looks up a vector of a key, and leaves the element's name in name.
 func (v *vectorIndex) find(name *[]byte, key []byte, ordinal int) (value.Vectors, value.VectorID, bool) {
 	*name = binary.BigEndian.AppendUint32(append((*name)[:0], key...), uint32(ordinal))
-	if id, found := v.graph.Find(*name); found {
-		return v.graph, id, true
+	for position := range v.names.versions(maphash.Bytes(v.seed, *name)) {
+		set, id := [...]value.Vectors{v.unlinked, v.graph}[position>>32-1], value.VectorID(position)
+		if bytes.Equal(set.Name(id), *name) {
+			return set, id, true
+		}
 	}
-	id, found := v.unlinked.Find(*name)
-	return v.unlinked, id, found
+	return value.Vectors{}, 0, false
 }
+
+// entry returns what names holds for an element.
+func (v *vectorIndex) entry(set value.Vectors, id value.VectorID) (hash, position uint64) {
+	if position = 1<<32 | uint64(id); set == v.graph {
+		position += 1 << 32
+	}
+	return maphash.Bytes(v.seed, set.Name(id)), position
+}
+
+func lastID(set value.Vectors) value.VectorID { return value.VectorID(set.Len() - 1) }
 
 // put replaces the vectors of a key.
 func (v *vectorIndex) put(doc *Document, version uint64) {
@@ -100,6 +117,7 @@ func (v *vectorIndex) put(doc *Document, version uint64) {
 			v.removeLocked(set, id)
 		}
 		v.unlinked.AddRecord(v.name, v.record, attributes, 0)
+		v.names.add(v.entry(v.unlinked, lastID(v.unlinked)))
 		changed = changed || found
 	}
 	if changed {
@@ -114,7 +132,7 @@ func (v *vectorIndex) put(doc *Document, version uint64) {
 		case !found || isDeleted(set, id):
 			return
 		case set == v.unlinked:
-			set.Remove(id)
+			v.removeLocked(set, id)
 		default:
 			set.SetAttributes(id, make([]byte, attributeBytes))
 			v.deleted, v.removals = v.deleted+1, append(v.removals, string(v.name))
@@ -131,7 +149,13 @@ func (v *vectorIndex) removeLocked(set value.Vectors, id value.VectorID) {
 	if set == v.graph {
 		v.turnCost += int(set.PutCost(4 * set.M))
 	}
-	set.Remove(id)
+	last := lastID(set) // it takes the place of id
+	if v.names.remove(v.entry(set, id)); id != last {
+		v.names.remove(v.entry(set, last))
+	}
+	if set.Remove(id); id != last {
+		v.names.add(v.entry(set, id))
+	}
 }
 
 // removeNextLocked consumes an entry of removals.
@@ -170,9 +194,10 @@ func (v *vectorIndex) maintain() bool {
 		v.removeNextLocked()
 	}
 	for effort := v.field.vector.buildEffort; v.turnCost < stepCost && v.backlog() > 0; v.turnCost += int(v.graph.PutCost(effort)) {
-		id := value.VectorID(v.unlinked.Len() - 1)
+		id := lastID(v.unlinked)
 		v.graph.AddRecord(v.unlinked.Name(id), v.unlinked.Record(id), v.unlinked.Attributes(id), effort)
-		v.unlinked.Remove(id)
+		v.names.add(v.entry(v.graph, lastID(v.graph)))
+		v.removeLocked(v.unlinked, id)
 	}
 	return v.backlog()+len(v.removals) > 0
 }
