@@ -83,10 +83,10 @@ func identity(n int) []uint32 {
 	return order
 }
 
-// pack returns a packed segment with the live documents of consecutive parts.
+// pack returns a packed segment with the live documents of consecutive parts. It computes sizes first, because the bound on a
+// node's memory has little room for garbage.
 func pack(d *Definition, parts []*part) *segment {
-	s, inputs := newSegment(d), make([]packInput, len(parts))
-	docs := 0
+	s, inputs, docs := newSegment(d), make([]packInput, len(parts)), 0
 	for _, p := range parts {
 		docs += p.count
 	}
@@ -96,70 +96,81 @@ func pack(d *Definition, parts []*part) *segment {
 		if inputs[i] = in; p.open != nil {
 			slices.SortFunc(in.remaining, func(a, b uint32) int { return bytes.Compare(p.terms.at(int(a)), p.terms.at(int(b))) })
 		}
-		s.copyDocuments(in)
+		for doc := range p.live.all {
+			in.renumbered[doc], s.docs = uint16(len(s.docs)), append(s.docs, p.docs[doc])
+		}
+	}
+	s.keys = packBlobs(parts, docs, func(p *part) *blobs { return &p.keys })
+	for i := range s.sortKeys {
+		if len(parts[0].sortKeys[i].ends) > 0 {
+			s.sortKeys[i] = packBlobs(parts, docs, func(p *part) *blobs { return &p.sortKeys[i] })
+		}
+	}
+	for i := range s.numbers {
+		s.numbers[i] = packNumbers(inputs, i)
 	}
 	s.copyTerms(inputs)
-	for i, c := range s.numbers {
-		order := slices.Clone(c.order)
-		slices.SortFunc(order, func(a, b uint32) int { return cmp.Compare(c.values[a], c.values[b]) })
-		s.numbers[i] = numberColumn{slices.Clone(c.docs), slices.Clone(c.values), order, c.irregular}
-	}
-	for i := range s.sortKeys {
-		s.sortKeys[i].trim()
-	}
-	s.keys.trim()
 	s.terms.trim()
 	s.postings.trim()
 	s.table, s.bySlot = newTermTable(&s.terms), orderBySlot(s.docs)
 	return s
 }
 
-func (s *segment) copyDocuments(in packInput) {
-	s.keys.grow(&in.keys)
-	for i := range in.sortKeys {
-		s.sortKeys[i].grow(&in.sortKeys[i])
+func packBlobs(parts []*part, docs int, of func(*part) *blobs) blobs {
+	size := 0
+	for _, p := range parts {
+		for doc := range p.live.all {
+			size += len(of(p).at(doc))
+		}
 	}
-	for doc := range in.live.all {
-		in.renumbered[doc] = uint16(len(s.docs))
-		s.docs = append(s.docs, in.docs[doc])
-		s.keys.add(in.keys.at(doc))
-		for i := range in.sortKeys {
-			if c := &in.sortKeys[i]; len(c.ends) > 0 {
-				s.sortKeys[i].add(c.at(doc))
+	b := blobs{make([]byte, 0, size), make([]uint32, 0, docs)}
+	for _, p := range parts {
+		for doc := range p.live.all {
+			b.add(of(p).at(doc))
+		}
+	}
+	return b
+}
+
+func packNumbers(inputs []packInput, column int) numberColumn {
+	n := 0
+	for _, in := range inputs {
+		for _, doc := range in.numbers[column].docs {
+			if in.live.has(int(doc)) {
+				n++
 			}
 		}
 	}
-	for i := range in.numbers {
-		s.numbers[i].appendLive(&in.numbers[i], &in)
-	}
-}
-
-// appendLive keeps the order of the values, so that sorting those of a single packed segment takes linear time.
-func (c *numberColumn) appendLive(from *numberColumn, in *packInput) {
-	n, order := len(from.docs), from.order
-	c.docs, c.values, c.order = slices.Grow(c.docs, n), slices.Grow(c.values, n), slices.Grow(c.order, n)
-	moved := make([]uint32, n)
-	for i, doc := range from.docs {
-		if moved[i] = uint32(len(c.docs)); in.live.has(int(doc)) {
-			c.add(int(in.renumbered[doc]), from.values[i])
+	c := numberColumn{docs: make([]uint16, 0, n), values: make([]float64, 0, n), order: make([]uint32, 0, n)}
+	for _, in := range inputs {
+		from := in.numbers[column]
+		moved := make([]uint32, len(from.docs))
+		for i, doc := range from.docs {
+			if moved[i] = uint32(len(c.docs)); in.live.has(int(doc)) {
+				c.add(int(in.renumbered[doc]), from.values[i])
+			}
+		}
+		if from.order == nil {
+			from.order = identity(len(from.docs))
+		}
+		for _, i := range from.order { // so that the sort takes linear time for a single packed segment
+			if in.live.has(int(from.docs[i])) {
+				c.order = append(c.order, moved[i])
+			}
 		}
 	}
-	if order == nil {
-		order = identity(n)
-	}
-	for _, i := range order {
-		if in.live.has(int(from.docs[i])) {
-			c.order = append(c.order, moved[i])
-		}
-	}
+	slices.SortFunc(c.order, func(a, b uint32) int { return cmp.Compare(c.values[a], c.values[b]) })
+	return c
 }
 
 func (s *segment) copyTerms(inputs []packInput) {
 	var terms, termBytes, listBytes int
 	for _, in := range inputs {
-		terms, termBytes = terms+len(in.remaining), termBytes+len(in.terms.data)
 		for term := range in.remaining {
-			listBytes += len(in.list(term))
+			list, size := in.list(term), 0
+			if list.each(in.live, func(int, int) { size += int(list[0]) }); size > 0 {
+				terms, termBytes, listBytes = terms+1, termBytes+len(in.terms.at(term)), listBytes+postingHeader+size
+			}
 		}
 	}
 	s.terms = blobs{make([]byte, 0, termBytes), make([]uint32, 0, terms)}

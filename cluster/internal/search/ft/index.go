@@ -114,8 +114,14 @@ func NewIndex(d *Definition) *Index {
 // Definition returns the argument of NewIndex.
 func (x *Index) Definition() *Definition { return x.def }
 
-// Memory returns the bytes that the index holds, and how many of them Maintain is about to free.
-func (x *Index) Memory() (used, reclaimable int64) { return x.used.Load(), x.reclaimable.Load() }
+// Memory returns the bytes that the index needs, and how many of them Maintain is about to free.
+func (x *Index) Memory() (used, reclaimable int64) {
+	held := x.used.Load()
+	return withReserve(held), withReserve(held) - withReserve(held-x.reclaimable.Load())
+}
+
+// withReserve adds the holes that rewritten segments leave in the Go heap, and the copy of the one that is being rewritten.
+func withReserve(held int64) int64 { return held + held/5 + min(held/3, packedBytes) }
 
 // account adds a part to the totals, or subtracts it if sign is -1.
 func (x *Index) account(p *part, sign int) {

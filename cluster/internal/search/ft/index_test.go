@@ -44,7 +44,7 @@ func TestMemoryIsCountedAndReturned(t *testing.T) {
 		require.Less(t, used, first*5/4)
 	}
 	used, _ := s.Memory()
-	assert.InEpsilon(t, heapBytes()-before, used, 0.2)
+	assert.InEpsilon(t, withReserve(heapBytes()-before), used, 0.2)
 
 	all := slot.SetOf(slot.Range{Last: slot.Count - 1})
 	s.DeleteSlots(&all)
@@ -54,7 +54,7 @@ func TestMemoryIsCountedAndReturned(t *testing.T) {
 	s.settle()
 	used, reclaimable = s.Memory()
 	assert.Zero(t, reclaimable)
-	assert.Less(t, used, int64(80<<10))
+	assert.Less(t, used, withReserve(80<<10))
 }
 
 func TestChangedDocumentsAreTestedAgain(t *testing.T) {

@@ -51,7 +51,7 @@ func TestLargeWritesDoNotOutrunCompaction(t *testing.T) {
 		s.hset("k", "g", fmt.Sprint(i, strings.Repeat("x", openBytes/4)))
 	}
 	used, _ := s.Memory()
-	assert.Less(t, used, int64(5*openBytes))
+	assert.Less(t, used, withReserve(5*openBytes))
 }
 
 func TestDeletedVectorsLeaveTheGraphLater(t *testing.T) {

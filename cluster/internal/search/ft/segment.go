@@ -75,12 +75,15 @@ func (b *blobs) add(s []byte) {
 
 func (b *blobs) size() int { return cap(b.data) + 4*cap(b.ends) }
 
-// grow makes room for the entries of another list.
-func (b *blobs) grow(o *blobs) {
-	b.data, b.ends = slices.Grow(b.data, len(o.data)), slices.Grow(b.ends, len(o.ends))
-}
+func (b *blobs) trim() { b.data, b.ends = trimmed(b.data), trimmed(b.ends) }
 
-func (b *blobs) trim() { b.data, b.ends = slices.Clone(b.data), slices.Clone(b.ends) }
+// trimmed copies a slice if much of its capacity is unused.
+func trimmed[T byte | uint32](s []T) []T {
+	if cap(s)-len(s) > len(s)/32 {
+		return append([]T(nil), s...)
+	}
+	return s
+}
 
 // numberColumn has any number of values for each document, in the order of the documents.
 type numberColumn struct {
