@@ -62,7 +62,9 @@ func Commands(s *Service) (all []command.Command) {
 			} else {
 				c.Dist.Place = dist.SharedState
 			}
-			if s != nil && s.cluster != nil && name != shardCommand {
+			if name == shardCommand {
+				c.Dist.Place = dist.ClusterPort
+			} else if s != nil && s.cluster != nil {
 				// The entry node uses none of its own data, so it may be a replica or be loading.
 				c.Refine = func(_ [][]byte, f command.Flags) command.Flags { return f&^(read|grow|command.WholeDB) | anyState }
 				c.Scope = command.ScopeAll
