@@ -79,8 +79,22 @@ func (p postingList) each(docs bitset, visit func(doc, at int)) {
 
 // documents counts the documents of a view that have entries. It may stop at enough.
 func (p postingList) documents(v *view, enough int) (n int) {
-	if v.open == nil && v.count == len(v.docs) {
-		return int(binary.LittleEndian.Uint16(p[1:]))
+	stored, excluded := int(binary.LittleEndian.Uint16(p[1:])), len(v.docs)-v.count
+	switch {
+	case stored > 0 && excluded == 0 || stored-excluded >= enough:
+		return stored - excluded
+	case stored > 2*len(v.live) && excluded < v.count: // it is faster to subtract
+		others, last := borrowBitset(v.live), -1
+		defer others.release()
+		for i, w := range v.live {
+			others[i] = ^w
+		}
+		p.each(others, func(doc, _ int) {
+			if doc != last {
+				stored, last = stored-1, doc
+			}
+		})
+		return stored
 	}
 	for at, last := postingHeader, -1; at < len(p) && n < enough; at += int(p[0]) {
 		if doc := p.doc(at); doc != last && v.live.has(doc) {
