@@ -19,7 +19,8 @@ type vectorQuery struct {
 }
 
 const (
-	// spareCandidates is how many more candidates than results a search reads at least.
+	// spareCandidates is how many more candidates than results an exact search reads at least. Any search reads that
+	// many in all before it trusts its estimate of the error.
 	spareCandidates = 8
 	// minEffort keeps recall high with the default EF_RUNTIME.
 	minEffort = 64
@@ -44,7 +45,8 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 	for ; s.passing > 0 && q.k > 0 && e.err == nil; limit *= 4 {
 		s.findCandidates(limit)
 		for _, c := range s.found.items {
-			if spare >= spareCandidates && c.distance-margin > bound || e.err != nil {
+			sampled := spare >= spareCandidates || q.field.vector.graph && spare > 1 && len(seen) > spareCandidates
+			if sampled && c.distance-margin > bound || e.err != nil {
 				return
 			}
 			if seen[string(c.key)] {
