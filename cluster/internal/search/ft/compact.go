@@ -21,9 +21,16 @@ func (x *Index) Maintain() (more bool) {
 		return true
 	}
 	for _, v := range x.vectors {
-		more = v.linkSome() || more
+		more = v.maintain() || more
 	}
 	return more
+}
+
+// catchUp bounds the memory that awaits compaction. A few large documents leave more work than one step of Maintain does.
+func (x *Index) catchUp() {
+	for x.unpackedBytes+x.deadBytes > 2*openBytes+x.partBytes/32 && x.compact() {
+		x.publishMemory()
+	}
 }
 
 // compact rewrites one segment or merges two. It reports false if there was nothing to do.
@@ -76,60 +83,98 @@ func identity(n int) []uint32 {
 	return order
 }
 
-// pack returns a packed segment with the live documents of consecutive parts.
+// pack returns a packed segment with the live documents of consecutive parts. It computes sizes first, because the bound on a
+// node's memory has little room for garbage.
 func pack(d *Definition, parts []*part) *segment {
-	s, inputs := newSegment(d), make([]packInput, len(parts))
-	s.open = nil
+	s, inputs, docs := newSegment(d), make([]packInput, len(parts)), 0
+	for _, p := range parts {
+		docs += p.count
+	}
+	s.open, s.docs = nil, slices.Grow(s.docs, docs)
 	for i, p := range parts {
 		in := packInput{p, make([]uint16, len(p.docs)), identity(len(p.terms.ends))}
 		if inputs[i] = in; p.open != nil {
 			slices.SortFunc(in.remaining, func(a, b uint32) int { return bytes.Compare(p.terms.at(int(a)), p.terms.at(int(b))) })
 		}
-		s.copyDocuments(in)
+		for doc := range p.live.all {
+			in.renumbered[doc], s.docs = uint16(len(s.docs)), append(s.docs, p.docs[doc])
+		}
+	}
+	s.keys = packBlobs(parts, docs, func(p *part) *blobs { return &p.keys })
+	for i := range s.sortKeys {
+		if len(parts[0].sortKeys[i].ends) > 0 {
+			s.sortKeys[i] = packBlobs(parts, docs, func(p *part) *blobs { return &p.sortKeys[i] })
+		}
+	}
+	for i := range s.numbers {
+		s.numbers[i] = packNumbers(inputs, i)
 	}
 	s.copyTerms(inputs)
-	for i, c := range s.numbers {
-		order := identity(len(c.values))
-		slices.SortFunc(order, func(a, b uint32) int { return cmp.Compare(c.values[a], c.values[b]) })
-		s.numbers[i] = numberColumn{slices.Clone(c.docs), slices.Clone(c.values), order, c.irregular}
-	}
-	for i := range s.sortKeys {
-		s.sortKeys[i].trim()
-	}
-	s.docs = slices.Clone(s.docs)
-	s.keys.trim()
 	s.terms.trim()
 	s.postings.trim()
+	s.table, s.bySlot = newTermTable(&s.terms), orderBySlot(s.docs)
 	return s
 }
 
-func (s *segment) copyDocuments(in packInput) {
-	s.docs = slices.Grow(s.docs, in.count)
-	for doc := range in.live.all {
-		in.renumbered[doc] = uint16(len(s.docs))
-		s.docs = append(s.docs, in.docs[doc])
-		s.keys.add(in.keys.at(doc))
-		for i := range in.sortKeys {
-			if c := &in.sortKeys[i]; len(c.ends) > 0 {
-				s.sortKeys[i].add(c.at(doc))
-			}
+func packBlobs(parts []*part, docs int, of func(*part) *blobs) blobs {
+	size := 0
+	for _, p := range parts {
+		for doc := range p.live.all {
+			size += len(of(p).at(doc))
 		}
 	}
-	for i, c := range in.numbers {
-		for j, doc := range c.docs {
+	b := blobs{make([]byte, 0, size), make([]uint32, 0, docs)}
+	for _, p := range parts {
+		for doc := range p.live.all {
+			b.add(of(p).at(doc))
+		}
+	}
+	return b
+}
+
+func packNumbers(inputs []packInput, column int) numberColumn {
+	n := 0
+	for _, in := range inputs {
+		for _, doc := range in.numbers[column].docs {
 			if in.live.has(int(doc)) {
-				s.numbers[i].add(int(in.renumbered[doc]), c.values[j])
+				n++
 			}
 		}
 	}
+	c := numberColumn{docs: make([]uint16, 0, n), values: make([]float64, 0, n), order: make([]uint32, 0, n)}
+	for _, in := range inputs {
+		from := in.numbers[column]
+		moved := make([]uint32, len(from.docs))
+		for i, doc := range from.docs {
+			if moved[i] = uint32(len(c.docs)); in.live.has(int(doc)) {
+				c.add(int(in.renumbered[doc]), from.values[i])
+			}
+		}
+		if from.order == nil {
+			from.order = identity(len(from.docs))
+		}
+		for _, i := range from.order { // so that the sort takes linear time for a single packed segment
+			if in.live.has(int(from.docs[i])) {
+				c.order = append(c.order, moved[i])
+			}
+		}
+	}
+	slices.SortFunc(c.order, func(a, b uint32) int { return cmp.Compare(c.values[a], c.values[b]) })
+	return c
 }
 
 func (s *segment) copyTerms(inputs []packInput) {
-	size := 0
+	var terms, termBytes, listBytes int
 	for _, in := range inputs {
-		size += len(in.postings.data)
+		for term := range in.remaining {
+			list, size := in.list(term), 0
+			if list.each(in.live, func(int, int) { size += int(list[0]) }); size > 0 {
+				terms, termBytes, listBytes = terms+1, termBytes+len(in.terms.at(term)), listBytes+postingHeader+size
+			}
+		}
 	}
-	s.postings.data = make([]byte, 0, size+size/16)
+	s.terms = blobs{make([]byte, 0, termBytes), make([]uint32, 0, terms)}
+	s.postings = blobs{make([]byte, 0, listBytes), make([]uint32, 0, terms)}
 	for list := postingList(nil); ; list = list[:0] {
 		var term []byte
 		for _, in := range inputs {
@@ -140,19 +185,14 @@ func (s *segment) copyTerms(inputs []packInput) {
 		if term == nil {
 			return
 		}
-		var last uint16
 		for i, in := range inputs {
 			if len(in.remaining) == 0 || !bytes.Equal(in.terms.at(int(in.remaining[0])), term) {
 				continue
 			}
-			for doc, place := range in.list(int(in.remaining[0])).all {
-				if in.live.has(doc) {
-					list, last = list.with(int(in.renumbered[doc]-last), place), in.renumbered[doc]
-				}
-			}
+			list = list.appendLive(in.list(int(in.remaining[0])), &inputs[i])
 			inputs[i].remaining = in.remaining[1:]
 		}
-		if len(list) > 0 {
+		if len(list) > postingHeader {
 			s.terms.add(term)
 			s.postings.add(list)
 		}

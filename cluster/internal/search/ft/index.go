@@ -35,6 +35,7 @@ type Index struct {
 	slotDocs             map[slot.Slot]uint32
 	untidy               bool // compact may have work
 	partBytes, deadBytes int
+	unpackedBytes        int
 
 	used, reclaimable atomic.Int64
 }
@@ -44,6 +45,12 @@ type view struct {
 	*segment
 	live          bitset
 	count, length int // the documents in live, and their words
+}
+
+func (v *view) include(doc int) {
+	v.live.add(doc)
+	v.count++
+	v.length += int(v.docs[doc].length)
 }
 
 func (v *view) exclude(doc int) {
@@ -80,9 +87,7 @@ func (p *part) include(doc int) {
 	if p.unshare(); doc%64 == 0 {
 		p.live = append(p.live, 0)
 	}
-	p.live.add(doc)
-	p.count++
-	p.length += int(p.docs[doc].length)
+	p.view.include(doc)
 	p.weight += int(p.docs[doc].weight)
 }
 
@@ -109,23 +114,33 @@ func NewIndex(d *Definition) *Index {
 // Definition returns the argument of NewIndex.
 func (x *Index) Definition() *Definition { return x.def }
 
-// Memory returns the bytes that the index holds, and how many of them Maintain is about to free.
-func (x *Index) Memory() (used, reclaimable int64) { return x.used.Load(), x.reclaimable.Load() }
+// Memory returns the bytes that the index needs, and how many of them Maintain is about to free.
+func (x *Index) Memory() (used, reclaimable int64) {
+	held := x.used.Load()
+	return withReserve(held), withReserve(held) - withReserve(held-x.reclaimable.Load())
+}
+
+// withReserve adds the holes that rewritten segments leave in the Go heap, and the copy of the one that is being rewritten.
+func withReserve(held int64) int64 { return held + held/5 + min(held/3, packedBytes) }
 
 // account adds a part to the totals, or subtracts it if sign is -1.
 func (x *Index) account(p *part, sign int) {
 	x.partBytes += sign * p.bytes
 	x.deadBytes += sign * p.reclaimable()
+	if p.open != nil {
+		x.unpackedBytes += sign * p.bytes
+	}
 }
 
 func (x *Index) publishMemory() {
 	const slotBytes = 18
 	used := int64(int(unsafe.Sizeof(*x)) + x.partBytes + x.keys.bytes + slotBytes*len(x.slotDocs))
+	reclaimable := int64(x.deadBytes)
 	for _, v := range x.vectors {
-		used += v.size()
+		used, reclaimable = used+v.size(), reclaimable+v.reclaimable()
 	}
 	x.used.Store(used)
-	x.reclaimable.Store(int64(x.deadBytes))
+	x.reclaimable.Store(reclaimable)
 }
 
 func (x *Index) hash(b []byte) uint64 { return maphash.Bytes(x.seed, b) }
@@ -160,6 +175,7 @@ func (x *Index) Put(doc *Document) {
 		}
 		return
 	}
+	x.catchUp()
 	fingerprint := x.hash(doc.data)
 	old, id := x.find(doc.key)
 	if old != nil && old.docs[id].fingerprint == fingerprint && old.docs[id].slot == doc.slot {

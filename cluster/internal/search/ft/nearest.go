@@ -19,7 +19,8 @@ type vectorQuery struct {
 }
 
 const (
-	// spareCandidates is how many more candidates than results a search reads at least.
+	// spareCandidates is how many more candidates than results an exact search reads at least. Any search reads that
+	// many in all before it trusts its estimate of the error.
 	spareCandidates = 8
 	// minEffort keeps recall high with the default EF_RUNTIME.
 	minEffort = 64
@@ -39,11 +40,13 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 	}
 	best := topList[float64]{limit: q.k, compare: func(a, b *float64) int { return cmp.Compare(*a, *b) }}
 	seen, bound, spare := map[string]bool{}, q.radius, 0
-	margin := 0.0 // twice the largest error of an approximate distance so far
+	margin := 0.0   // twice the largest error of an approximate distance so far
+	improvedAt := 0 // spare when the bound last fell
 	for ; s.passing > 0 && q.k > 0 && e.err == nil; limit *= 4 {
 		s.findCandidates(limit)
 		for _, c := range s.found.items {
-			if spare >= spareCandidates && c.distance-margin > bound || e.err != nil {
+			sampled := spare >= spareCandidates || q.field.vector.graph && spare > 1 && len(seen) > spareCandidates
+			if sampled && c.distance-margin > bound || e.err != nil {
 				return
 			}
 			if seen[string(c.key)] {
@@ -65,13 +68,13 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 				spare++
 			}
 			if ok && d <= bound && visit(c, d) {
-				if best.offer(&d); best.full() {
-					bound = best.items[0]
+				if best.offer(&d); best.full() && best.items[0] < bound {
+					bound, improvedAt = best.items[0], spare
 				}
 			}
 		}
-		// A graph search does not follow a long run of nearly equal distances to its end.
-		if !s.approximate && !s.found.full() || s.approximate && best.full() && spare > 4*q.k+1024 {
+		// A graph search does not follow a long run of nearly equal distances to its end, unless it still finds nearer vectors there.
+		if !s.approximate && !s.found.full() || s.approximate && best.full() && spare > max(4*q.k+1024, 4*improvedAt) {
 			return
 		}
 	}
@@ -141,6 +144,7 @@ func (e *execution) eachNeighbor(visit func(hit)) {
 	for i := range e.views {
 		if allowed[i] = e.views[i].live; e.request.root.kind != allNode {
 			allowed[i] = e.match(e.request.root, &e.views[i], allowed[i])
+			defer allowed[i].release()
 		}
 	}
 	e.nearest(e.request.knn, allowed, func(c candidate, d float64) bool {

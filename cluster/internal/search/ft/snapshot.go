@@ -27,7 +27,10 @@ func (s *snapshot) take(x *Index, sc Scope) {
 	s.index, s.Scope = x, sc
 	x.mu.RLock()
 	s.version, s.views = x.version, make([]view, 0, len(x.parts))
-	outside := x.occupied
+	var filter *slotFilter
+	if sc.Slots != nil {
+		filter = newSlotFilter(sc.Slots, &x.occupied)
+	}
 	for _, p := range x.parts {
 		v := p.view
 		if s.stored += v.count; v.count == 0 {
@@ -40,20 +43,18 @@ func (s *snapshot) take(x *Index, sc Scope) {
 		s.views = append(s.views, v)
 	}
 	x.mu.RUnlock()
-	if sc.Slots != nil {
-		if outside.Subtract(sc.Slots); outside.Empty() {
-			sc.Slots = nil
-		}
-	}
 	s.indexed = len(s.views)
 	var stale []hit
 	for i := 0; i < s.indexed && s.spend(s.views[i].count) == nil; i++ {
+		if filter != nil {
+			filter.apply(&s.views[i])
+		}
 		stale = s.views[i].restrict(sc, stale)
 	}
 	s.reload(stale)
 }
 
-// restrict excludes the documents that are out of scope or expired. It moves those with expired fields to stale.
+// restrict excludes the documents that are expired or not admitted. It moves those with expired fields to stale.
 func (v *view) restrict(sc Scope, stale []hit) []hit {
 	before := v.count
 	exclude := func(doc int, _ float64) {
@@ -64,14 +65,11 @@ func (v *view) restrict(sc Scope, stale []hit) []hit {
 			v.exclude(doc)
 		}
 	}
-	for doc := 0; sc.Slots != nil && doc < len(v.docs); doc++ {
-		if !sc.Slots.Has(v.docs[doc].slot) {
-			exclude(doc, 0)
-		}
-	}
-	for doc := 0; sc.Admit != nil && doc < len(v.docs); doc++ {
-		if v.live.has(doc) && !sc.Admit(v.keys.at(doc)) {
-			exclude(doc, 0)
+	if sc.Admit != nil {
+		for doc := range v.live.all {
+			if !sc.Admit(v.keys.at(doc)) {
+				exclude(doc, 0)
+			}
 		}
 	}
 	v.numbers[expiryColumn].between(1, float64(sc.Now-1), exclude)
@@ -138,14 +136,14 @@ func (s *snapshot) lookup(v *view, term string) postingList {
 		if i, found := v.open.ids[term]; found {
 			return v.list(int(i))
 		}
-	} else if i := v.seekTerm(term); i < len(v.terms.ends) && string(v.terms.at(i)) == term {
+	} else if i, found := v.table.find(&v.terms, term); found {
 		return v.list(i)
 	}
 	return nil
 }
 
 // scanTerms visits the terms of live documents that have a prefix, and whose rest passes accept if that is set.
-func (s *snapshot) scanTerms(v *view, prefix string, accept func([]byte) bool, visit func(term string, list postingList)) {
+func (s *snapshot) scanTerms(v *view, prefix string, accept func([]byte) bool, visit func(i int, term []byte)) {
 	i := 0
 	if v.open == nil {
 		i = v.seekTerm(prefix)
@@ -156,19 +154,19 @@ func (s *snapshot) scanTerms(v *view, prefix string, accept func([]byte) bool, v
 		if s.spend(len(term)) != nil || !prefixed && v.open == nil {
 			return
 		}
-		if !prefixed || accept != nil && !accept(term[len(prefix):]) {
-			continue
-		}
-		s.index.mu.RLock()
-		list := v.list(i)
-		s.index.mu.RUnlock()
-		for doc := range list.all {
-			if v.live.has(doc) {
-				visit(string(term), list)
-				break
-			}
+		if prefixed && (accept == nil || accept(term[len(prefix):])) && s.list(v, i).documents(v, 1) > 0 {
+			visit(i, term)
 		}
 	}
+}
+
+// list is lookup by the number of a term.
+func (s *snapshot) list(v *view, term int) postingList {
+	if v.open != nil {
+		s.index.mu.RLock()
+		defer s.index.mu.RUnlock()
+	}
+	return v.list(term)
 }
 
 // Keys yields the keys of the documents, regardless of the deadline. The caller may write to the index meanwhile.
@@ -198,8 +196,8 @@ func (x *Index) TagValues(field string, sc Scope) ([]string, error) {
 	s.take(x, sc)
 	tags, prefix := map[string]bool{}, f.term(tagTerm)
 	for i := range s.views {
-		s.scanTerms(&s.views[i], prefix, func(tag []byte) bool { return !tags[string(tag)] }, func(term string, _ postingList) {
-			tags[term[len(prefix):]] = true
+		s.scanTerms(&s.views[i], prefix, func(tag []byte) bool { return !tags[string(tag)] }, func(_ int, term []byte) {
+			tags[string(term[len(prefix):])] = true
 			s.hold(mapEntryBytes + len(term))
 		})
 	}
