@@ -85,6 +85,7 @@ func (c *call) info() error {
 		sum.Add(i)
 		seen[p.node] = true
 	}
+	sum.AllCursors, sum.MaxCursors = c.s.cursors.count(nil), maxCursors
 	def.WriteInfo(c.out, sum)
 	return nil
 }

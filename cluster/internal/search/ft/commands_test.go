@@ -86,15 +86,16 @@ func TestCommands(t *testing.T) {
 }
 
 func TestInfoKeepsThePositionsThatClientsRead(t *testing.T) {
-	s := newShard(t, "i PREFIX 1 p: SCHEMA t AS u TEXT SORTABLE")
+	s := newShard(t, "i PREFIX 1 p: LANGUAGE dutch SCHEMA t AS u TEXT SORTABLE")
 	s.hset("p:1", "t", "x")
 	info := s.Info(Scope{})
 	info.Add(Info{Docs: 2, Indexing: true, Progress: 0.5})
+	info.AllCursors, info.MaxCursors = 5, 9
 	write := func(w *resp.Writer) { s.def.WriteInfo(w, info) }
 	reply := readReply(t, 2, write).Elems
 	for i, want := range map[int]string{
-		5: "[key_type HASH prefixes [p:] default_score 1]", 7: "[[identifier t attribute u type TEXT WEIGHT 1 SORTABLE]]",
-		9: "3", 41: "1", 43: "0.5", 45: "[segments 1]", 47: "[index_total 0]",
+		5: "[key_type HASH prefixes [p:] default_score 1 default_language dutch]", 7: "[[identifier t attribute u type TEXT WEIGHT 1 SORTABLE]]",
+		9: "3", 41: "1", 43: "0.5", 45: "[segments 1]", 47: "[global_idle 5 global_total 5 index_capacity 9 index_total 0]",
 	} {
 		assert.Equal(t, want, render(reply[i]))
 	}

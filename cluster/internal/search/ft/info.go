@@ -27,6 +27,8 @@ type Info struct {
 	Indexing bool
 	Progress float64 // from 0 to 1, while Indexing
 	Cursors  int64
+	// The cursors of all indexes on the entry node, and their limit.
+	AllCursors, MaxCursors int64
 }
 
 // Info describes the index.
@@ -104,7 +106,7 @@ func writeStrings(w *resp.Writer, all []string) {
 }
 
 // WriteInfo writes the reply of FT.INFO. Some clients read it by position: num_docs must be entry 4, counted from 0, and entries
-// 22 and 23 must be maps.
+// 22 and 23 must be maps. go-redis panics unless cursor_stats has four entries, and index_definition and Index Errors three.
 func (d *Definition) WriteInfo(w *resp.Writer, i Info) {
 	megabytes := func(n int64) float64 { return float64(n) / (1 << 20) }
 	ratio := func(a, b int64) float64 { return float64(a) / float64(max(b, 1)) }
@@ -142,6 +144,9 @@ func (d *Definition) WriteInfo(w *resp.Writer, i Info) {
 	gc.key("segments").Int(i.Segments)
 	gc.end()
 	cursors := startMap(m.key("cursor_stats"))
+	cursors.key("global_idle").Int(i.AllCursors) // a cursor is not counted while a command reads it
+	cursors.key("global_total").Int(i.AllCursors)
+	cursors.key("index_capacity").Int(i.MaxCursors)
 	cursors.key("index_total").Int(i.Cursors)
 	cursors.end()
 	if d.customStopWords {
@@ -167,10 +172,10 @@ func (d *Definition) writeRule(w *resp.Writer) {
 	}
 	m.key("key_type").Simple(keyType)
 	writeStrings(m.key("prefixes"), d.Prefixes)
+	m.key("default_score").Double(d.score)
 	optional("filter", d.filterText, "")
 	optional("default_language", d.language.name, "english")
 	optional("language_field", d.languageField, "")
-	m.key("default_score").Double(d.score)
 	optional("score_field", d.scoreField, "")
 	m.end()
 }
