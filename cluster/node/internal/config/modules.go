@@ -16,7 +16,7 @@ import (
 // The file names of the modules whose commands are built in. A platform or version may follow, as in rejson.Linux-x86_64.2.8.so.
 const (
 	bloomModules = `(?i)^(lib)?(redis|re|valkey[-_]?)bloom([-.]|$)`
-	otherModules = `(?i)^(lib)?((redis|re|valkey[-_]?)?json|vset|vector-?sets?|valkeylua)([-.]|$)`
+	otherModules = `(?i)^(lib)?((redis|re|valkey[-_]?)?json|(redi|valkey[-_]?)?search|vset|vector-?sets?|valkeylua)([-.]|$)`
 )
 
 // bloomArguments maps the arguments of RedisBloom to directives. The module also accepts the names of directives.
@@ -32,7 +32,7 @@ func (c *Config) loadModule(v *Values, path string, args []string, in setting) e
 		}
 		return nil
 	case !regexp.MustCompile(bloomModules).MatchString(file):
-		return errors.New("Modules are not supported, except the built-in JSON, Bloom and vector set modules")
+		return errors.New("Modules are not supported, except the built-in JSON, Bloom, search and vector set modules")
 	case len(args)%2 != 0:
 		return errArgCount
 	}
