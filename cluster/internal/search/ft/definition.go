@@ -68,9 +68,10 @@ type Definition struct {
 
 	args      []string
 	hints     []string
-	inputs    []locator // what Extract copies: the fields, then what the options below need
-	weights   []float64 // of the text fields
-	fieldBits int       // enough for a textID
+	fieldIDs  map[string]int // by name
+	inputs    []locator      // what Extract copies: the fields, then what the options below need
+	weights   []float64      // of the text fields
+	fieldBits int            // enough for a textID
 
 	filterText                string
 	filter                    expr.Expression // its columns are the key and then the inputs
@@ -86,6 +87,7 @@ type Definition struct {
 func ParseCreate(args [][]byte) (*Definition, error) {
 	a := newArguments(args, MaxDefinitionBytes)
 	d := &Definition{args: a.rest, score: 1, language: findLanguage("english"), stopWords: wordSet(strings.Fields(defaultStopWords))}
+	d.fieldIDs = map[string]int{}
 	for d.Name = a.next(); a.more() && !a.accept("SCHEMA"); {
 		d.parseOption(a)
 	}
@@ -175,15 +177,19 @@ func (d *Definition) parseField(a *arguments) {
 	if f.has(sortable) && (d.JSON || f.Type == Numeric || f.has(caseSensitive)) {
 		f.options |= unnormalized
 	}
-	d.Fields = append(d.Fields, f)
+	d.Fields, d.fieldIDs[f.Name] = append(d.Fields, f), f.id
 }
 
 func (d *Definition) parseFieldOption(a *arguments, f *Field) bool {
+	// No option has a type or AS as its value, so "weight NUMERIC" is the next field.
+	startsField := len(a.rest) > 1 && (slices.Contains(fieldTypes, strings.ToUpper(a.rest[1])) || strings.EqualFold(a.rest[1], "AS"))
 	switch i := slices.IndexFunc(optionNames, a.accept); {
 	case i >= 0:
 		if f.options |= 1 << i; f.Type == Vector && f.has(^indexMissing) || f.Type != Tag && f.has(caseSensitive) {
 			a.bad("Not an option of a " + f.Type.String() + " field")
 		}
+	case startsField:
+		return false
 	case f.Type == Text && a.accept("WEIGHT"):
 		d.weights[f.textID] = a.float(0, math.MaxFloat32)
 	case f.Type == Text && a.accept("PHONETIC"):
@@ -243,10 +249,8 @@ func (d *Definition) Covers(key []byte) bool {
 }
 
 func (d *Definition) field(name string) *Field {
-	for i := range d.Fields {
-		if d.Fields[i].Name == name {
-			return &d.Fields[i]
-		}
+	if id, found := d.fieldIDs[name]; found {
+		return &d.Fields[id]
 	}
 	return nil
 }

@@ -234,8 +234,11 @@ func (f *reducer) result(a *accumulator) expr.Value {
 	case reduceCount:
 		x = a.n
 	case reduceSum, reduceMin, reduceMax:
+		if a.n == 0 {
+			x = [...]float64{reduceSum: math.NaN(), reduceMin: math.Inf(1), reduceMax: math.Inf(-1)}[f.kind]
+		}
 	case reduceAverage:
-		x /= max(a.n, 1)
+		x /= a.n
 	case reduceDeviation:
 		x = math.Sqrt(a.squares / max(a.n-1, 1))
 	case reduceQuantile:

@@ -151,6 +151,9 @@ func (r *Request) Merge(parts []*Result, sc Scope) (*Answer, error) {
 			a.total = c.total
 		}
 	}
+	for _, o := range a.outputs { // the reply repeats each name in every row
+		m.hold(len(o.name) * len(a.rows))
+	}
 	if m.err != nil {
 		return nil, m.err
 	}

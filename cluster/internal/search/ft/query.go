@@ -94,7 +94,7 @@ func (p *queryParser) parse() (root *node, knn *vectorQuery) {
 		root = p.expression()
 	}
 	if p.dialect > 1 && p.take("=>") {
-		knn = p.knn()
+		root, knn = cmp.Or(root, &node{kind: allNode}), p.knn() // stop words restrict nothing, as in an intersection
 	}
 	if p.peek() != 0 {
 		p.syntaxError()
@@ -119,6 +119,9 @@ func (p *queryParser) peek() byte {
 }
 
 func startsWord(s string) bool { return s != "" && isWordByte(s[0]) || len(s) > 1 && s[0] == '\\' }
+
+// startsNegative reports whether s starts with a negative number, which is a word rather than a negation.
+func startsNegative(s string) bool { return len(s) > 1 && s[0] == '-' && s[1]-'0' < 10 }
 
 // cut consumes a token that follows immediately.
 func (p *queryParser) cut(token string) (ok bool) {
@@ -195,6 +198,8 @@ func (p *queryParser) param(name string) string {
 func (p *queryParser) word() string {
 	if p.cut("$") {
 		return p.param(p.name())
+	} else if startsNegative(p.input) && p.cut("-") {
+		return "-" + p.name()
 	}
 	return p.name()
 }
@@ -262,7 +267,7 @@ func (p *queryParser) operand() (n *node) {
 	case p.cut("("):
 		n = p.expression()
 		p.expect(")")
-	case p.cut("-"):
+	case !startsNegative(p.input) && p.cut("-"):
 		n = p.prefixed(notNode, `-~"`)
 	case p.cut("~"):
 		n = p.prefixed(optionalNode, "~")

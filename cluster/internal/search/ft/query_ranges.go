@@ -26,6 +26,15 @@ func (p *queryParser) argument() string {
 	return unescape(raw)
 }
 
+// bound reads an argument of a range. A parameter cannot make it exclusive.
+func (p *queryParser) bound() string {
+	s := p.argument()
+	if strings.HasPrefix(s, "(") {
+		p.syntaxError()
+	}
+	return s
+}
+
 // brackets parses a numeric range, a circle or a vector range.
 func (p *queryParser) brackets() *node {
 	if p.dialect > 1 && p.take("VECTOR_RANGE") {
@@ -43,7 +52,7 @@ func (p *queryParser) brackets() *node {
 		if p.cut("(") {
 			args = append(args, "("+p.argument())
 		} else {
-			args = append(args, p.argument())
+			args = append(args, p.bound())
 		}
 	}
 	switch {
@@ -89,7 +98,7 @@ func (p *queryParser) comparison() *node {
 		p.syntaxError()
 		return nil
 	}
-	x := p.argument()
+	x := p.bound()
 	bounds := [][2]string{{x, x}, {x, x}, {x, "inf"}, {"-inf", x}, {"(" + x, "inf"}, {"-inf", "(" + x}}[i]
 	n := p.between(p.field, bounds[0], bounds[1])
 	if operators[i] == "!=" {

@@ -20,18 +20,21 @@ func (p *queryParser) textOperand() *node {
 	case p.atWildcard():
 		return p.textLeaf(p.wildcard(wordTerm, fold))
 	}
+	isParam := strings.HasPrefix(p.input, "$")
 	suffix, word := p.cut("*"), fold(p.word())
 	if prefix := p.cut("*"); prefix || suffix {
 		return p.textLeaf(affix(wordTerm, word, prefix, suffix))
+	} else if isParam { // dropping a stop word would let the value remove the condition
+		return p.wordLeaf(word, p.verbatim)
 	}
-	run := []*node{p.wordLeaf(word, p.verbatim)}
+	run := []*node{p.unlessStopWord(word)}
 	for p.dialect == 1 && p.peek() != 0 && startsWord(p.input) {
 		before := p.input
 		if word = fold(p.name()); p.cut("*") {
 			p.input = before
 			break
 		}
-		run = append(run, p.wordLeaf(word, p.verbatim))
+		run = append(run, p.unlessStopWord(word))
 	}
 	return p.combine(andNode, run...)
 }
@@ -41,8 +44,15 @@ func (p *queryParser) textLeaf(n node) *node {
 	return p.add(n)
 }
 
+func (p *queryParser) unlessStopWord(word string) *node {
+	if p.def.stopWords[word] && !p.keepStopWords {
+		return nil
+	}
+	return p.wordLeaf(word, p.verbatim)
+}
+
 func (p *queryParser) wordLeaf(word string, verbatim bool) *node {
-	if p.err != nil || p.def.stopWords[word] && !p.keepStopWords {
+	if p.err != nil {
 		return nil
 	}
 	terms := append(make([]string, 0, 3), wordTerm+word)

@@ -60,13 +60,19 @@ func (p *planner) milliseconds() time.Duration {
 	return time.Duration(min(p.integer(0, math.MaxInt), math.MaxInt32)) * time.Millisecond
 }
 
+// page reads the arguments of LIMIT.
+func (p *planner) page() (offset, count int) {
+	if offset, count = p.integer(0, math.MaxInt), p.integer(0, math.MaxInt); offset > 0 && count == 0 {
+		p.bad("The offset must be 0 when the count is 0")
+	}
+	return min(offset, unlimited), min(count, unlimited)
+}
+
 // commonOption parses the option that was just read, if both commands have it.
 func (p *planner) commonOption() {
 	switch p.option {
 	case "DIALECT":
-		if p.dialect = p.integer(1, 4); p.dialect == 4 {
-			p.fail(Unsupported("DIALECT 4"))
-		}
+		p.dialect = p.integer(1, 4) // 4 only adds WITHOUTCOUNT to 3
 	case "PARAMS":
 		p.params = map[string][]byte{}
 		p.each(p.list(), func() {

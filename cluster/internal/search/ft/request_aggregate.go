@@ -48,7 +48,7 @@ func ParseAggregate(d *Definition, args [][]byte) (*Request, error) {
 				limited = true
 			}
 		case "LIMIT":
-			p.limit(p.integer(0, math.MaxInt), p.integer(0, math.MaxInt))
+			p.limit(p.page())
 			limited = true
 		case "WITHCURSOR":
 			p.parseCursor()

@@ -43,6 +43,7 @@ const (
 	opModulo
 	opPower
 	opCall
+	opSkip // jumps past the && or || at the position in field, if the left operand decides it
 )
 
 // instruction is a step of a postfix program.
@@ -124,6 +125,11 @@ func (p *parser) expression(precedence, depth int) bool {
 		}
 		if o := operators[i]; o.op == opPower { // associates to the right
 			ok = p.expression(o.precedence, depth+1)
+		} else if p.search != nil && (o.op == opAnd || o.op == opOr) {
+			skip := len(p.program)
+			p.program = append(p.program, instruction{op: opSkip})
+			ok = p.expression(o.precedence+1, depth)
+			p.program[skip].field = len(p.program)
 		} else {
 			ok = p.expression(o.precedence+1, depth)
 		}

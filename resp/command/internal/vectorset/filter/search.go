@@ -148,7 +148,7 @@ func (p *parser) call(depth int) (step instruction, ok bool) {
 func (e *Expression) Eval(row []Value, scratch *[]Value, spend func(steps int) error) (Value, error) {
 	const maxComputedBytes = 64 << 20
 	stack, computed := (*scratch)[:0], 0
-	for i := range e.program {
+	for i := 0; i < len(e.program); i++ {
 		var err error
 		switch step, top := &e.program[i], len(stack)-1; step.op {
 		case opLiteral:
@@ -157,6 +157,10 @@ func (e *Expression) Eval(row []Value, scratch *[]Value, spend func(steps int) e
 			stack = append(stack, row[step.field])
 		case opNot:
 			stack[top] = boolean(!stack[top].truth())
+		case opSkip:
+			if left := stack[top].truth(); left == (e.program[step.field].op == opOr) {
+				stack[top], i = boolean(left), step.field
+			}
 		case opCall:
 			c := &e.calls[step.field]
 			var result Value
