@@ -42,6 +42,7 @@ func TestSearchStandalone(t *testing.T) {
 		EXEC => 2 p:1 p:2
 		EVAL return(redis.call('FT.SEARCH','i','*','NOCONTENT')) 0 => 2 p:1 p:2
 		FT.CREATE i SCHEMA t TEXT => Index already exists
+		FT.ALIASADD i i => Alias conflicts with an existing index name
 		FT.ALIASADD live i => OK
 		FT.CREATE j ON JSON SCHEMA $.n AS n NUMERIC => OK
 		JSON.SET doc $ {"n":1}

@@ -32,6 +32,7 @@ const (
 	ErrUnknownIndex resp.Error = "Unknown index name"
 	errIndexExists  resp.Error = "Index already exists"
 	errAliasExists  resp.Error = "Alias already exists"
+	errAliasIsIndex resp.Error = "Alias conflicts with an existing index name"
 	errUnknownAlias resp.Error = "Alias does not exist"
 )
 
@@ -102,7 +103,7 @@ func (c Catalog) apply(name string, args [][]byte) error {
 		return resp.ErrSyntax
 	}
 	err := c.edit(verb, args)
-	if conditional && err != nil && (slices.Contains([]error{ErrUnknownIndex, errIndexExists, errAliasExists, errUnknownAlias}, err) ||
+	if conditional && err != nil && (slices.Contains([]error{ErrUnknownIndex, errIndexExists, errAliasExists, errAliasIsIndex, errUnknownAlias}, err) ||
 		verb == "ALTER" && strings.HasPrefix(err.Error(), "Duplicate field")) {
 		return nil
 	}
@@ -140,7 +141,7 @@ func (c Catalog) edit(verb string, args [][]byte) error {
 		case isAlias && verb == "ALIASADD":
 			return errAliasExists
 		case x != nil && !isAlias:
-			return errIndexExists
+			return errAliasIsIndex
 		}
 		c.aliases[name] = string(args[1])
 	case "ALIASDEL":

@@ -95,6 +95,7 @@ func TestInfoKeepsThePositionsThatClientsRead(t *testing.T) {
 	reply := readReply(t, 2, write).Elems
 	for i, want := range map[int]string{
 		5: "[key_type HASH prefixes [p:] default_score 1 default_language dutch]", 7: "[[identifier t attribute u type TEXT WEIGHT 1 SORTABLE]]",
+		22: "offset_vectors_sz_mb", 34: "offsets_per_term_avg", 36: "offset_bits_per_record_avg",
 		9: "3", 41: "1", 43: "0.5", 45: "[segments 1]", 47: "[global_idle 5 global_total 5 index_capacity 9 index_total 0]",
 	} {
 		assert.Equal(t, want, render(reply[i]))

@@ -140,6 +140,7 @@ func (d *Definition) parseOption(a *arguments) {
 		d.SkipInitialScan = true
 	case "MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS":
 		d.hints = append(d.hints, a.option)
+	case "ASYNC": // every scan is
 	case "INDEXALL":
 		a.choice("ENABLE", "DISABLE")
 	case "TEMPORARY", "PAYLOAD_FIELD", "SYNONYMS":

@@ -2,6 +2,7 @@ package ft
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -170,22 +171,38 @@ var timeLayouts = map[byte]string{
 	'Y': "2006", 'y': "06", 'm': "01", 'd': "02", 'e': "_2", 'j': "002", 'H': "15", 'I': "03", 'M': "04", 'S': "05", 'p': "PM",
 	'a': "Mon", 'A': "Monday", 'b': "Jan", 'B': "January", 'z': "-0700", 'Z': "MST",
 	'F': time.DateOnly, 'T': time.TimeOnly, 'D': "01/02/06", 'R': "15:04", 'c': time.ANSIC,
+	'h': "Jan", 'r': "03:04:05 PM", 'x': "01/02/06", 'X': time.TimeOnly,
 }
+
+// unpaddedLayouts let parsetime read numbers without leading zeros.
+var unpaddedLayouts = map[byte]string{'m': "1", 'd': "2", 'I': "3", 'M': "4", 'F': "2006-1-2", 'D': "1/2/06"}
 
 func formatTime(a []expr.Value) (expr.Value, error) {
 	t, ok := timeOf(&a[0])
 	if !ok {
 		return expr.Value{}, nil
 	}
-	return expand(optionalText(a, 1, "%FT%TZ"), func(c byte) (string, bool) { return t.Format(timeLayouts[c]), timeLayouts[c] != "" })
+	return expand(optionalText(a, 1, "%FT%TZ"), func(c byte) (string, bool) {
+		switch year, week := t.ISOWeek(); c {
+		case 's':
+			return fmt.Sprint(t.Unix()), true
+		case 'G':
+			return fmt.Sprint(year), true
+		case 'V':
+			return fmt.Sprintf("%02d", week), true
+		}
+		return t.Format(timeLayouts[c]), timeLayouts[c] != ""
+	})
 }
 
 func parseTime(a []expr.Value) (expr.Value, error) {
-	pattern, err := expand(string(a[1].Bytes()), func(c byte) (string, bool) { return timeLayouts[c], timeLayouts[c] != "" })
-	if t, mismatch := time.ParseInLocation(string(pattern.Bytes()), string(a[0].Bytes()), time.UTC); mismatch == nil {
-		return expr.Number(float64(t.Unix())), err
+	for _, layouts := range []map[byte]string{timeLayouts, unpaddedLayouts} {
+		pattern, err := expand(string(a[1].Bytes()), func(c byte) (string, bool) { return cmp.Or(layouts[c], timeLayouts[c]), timeLayouts[c] != "" })
+		if t, mismatch := time.ParseInLocation(string(pattern.Bytes()), string(a[0].Bytes()), time.UTC); mismatch == nil || err != nil {
+			return expr.Number(float64(t.Unix())), err
+		}
 	}
-	return expr.Value{}, err
+	return expr.Value{}, nil
 }
 
 // geoDistance takes two locations, each as a string or as two numbers, and returns meters.

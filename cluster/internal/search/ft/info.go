@@ -129,14 +129,14 @@ func (d *Definition) WriteInfo(w *resp.Writer, i Info) {
 	m.key("inverted_sz_mb").Double(megabytes(i.TermBytes))
 	m.key("vector_index_sz_mb").Double(megabytes(i.VectorBytes))
 	m.key("total_inverted_index_blocks").Int(i.Terms)
-	m.key("total_index_memory_sz_mb").Double(megabytes(i.Bytes))
+	m.key("offset_vectors_sz_mb").Double(0) // there are none, because each record is one position
 	m.key("doc_table_size_mb").Double(megabytes(i.DocBytes))
 	m.key("sortable_values_size_mb").Double(megabytes(i.SortBytes))
 	m.key("key_table_size_mb").Double(megabytes(max(i.Bytes-i.TermBytes-i.VectorBytes-i.DocBytes-i.SortBytes, 0)))
 	m.key("records_per_doc_avg").Double(ratio(i.Records, i.Docs))
 	m.key("bytes_per_record_avg").Double(ratio(i.TermBytes, i.Records))
-	m.key("bytes_per_doc_avg").Double(ratio(i.Bytes, i.Docs))
-	m.key("unlinked_vectors").Int(i.Unlinked)
+	m.key("offsets_per_term_avg").Double(1)
+	m.key("offset_bits_per_record_avg").Double(0)
 	m.key("hash_indexing_failures").Int(i.Failures)
 	m.key("indexing").Int(indexing)
 	m.key("percent_indexed").Double(progress)
@@ -157,6 +157,8 @@ func (d *Definition) WriteInfo(w *resp.Writer, i Info) {
 	failures.key("last indexing error").BulkString(cmp.Or(i.LastError, "N/A"))
 	failures.key("last indexing error key").BulkString(cmp.Or(i.LastErrorKey, "N/A"))
 	failures.end()
+	m.key("total_index_memory_sz_mb").Double(megabytes(i.Bytes))
+	m.key("unlinked_vectors").Int(i.Unlinked)
 	m.end()
 }
 

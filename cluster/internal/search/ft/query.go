@@ -279,7 +279,7 @@ func (p *queryParser) operand() (n *node) {
 		n = p.brackets()
 	case p.dialect > 1 && p.cut("ismissing("):
 		n = p.missing()
-	case c == '*' && !p.modified && !startsWord(strings.TrimPrefix(p.input[1:], "$")):
+	case c == '*' && !p.modified && !startsWord(strings.TrimPrefix(p.input[1:], "$")) && !strings.HasPrefix(p.input, `*"`):
 		p.cut("*")
 		n = p.add(node{kind: allNode})
 	default:
@@ -300,6 +300,7 @@ func (p *queryParser) prefixed(kind nodeKind, stops string) *node {
 // fieldName reads the name of a field. In dialect 1, an unknown field is no error and matches nothing.
 func (p *queryParser) fieldName() *Field {
 	offset, name := len(p.query)-len(p.input)-1, p.name()
+	name += unescape(p.span(func(c byte) bool { return c == '.' || isWordByte(c) })) // LangChain does not escape dots
 	f := p.def.field(name)
 	if f == nil && p.dialect > 1 {
 		p.fail(fmt.Errorf("Unknown field at offset %d near %.64s", offset, name))

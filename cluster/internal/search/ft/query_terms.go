@@ -13,8 +13,12 @@ import (
 func (p *queryParser) textOperand() *node {
 	p.searchable(p.field, Text)
 	switch c := p.peek(); {
-	case c == '"' || c == '\'':
-		return p.phrase(p.quoted())
+	case c == '"' || c == '\'' || strings.HasPrefix(p.input, `*"`):
+		suffix, raw := p.cut("*"), p.quoted()
+		if prefix := p.cut("*"); prefix || suffix {
+			return p.textLeaf(affix(wordTerm, fold(unescape(raw)), prefix, suffix))
+		}
+		return p.phrase(raw)
 	case c == '%':
 		return p.fuzzy()
 	case p.atWildcard():

@@ -3,6 +3,7 @@ package ft
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 )
@@ -35,14 +36,14 @@ type planner struct {
 	// deferred holds the parts of the plan that need the query, which cannot be parsed before PARAMS and DIALECT.
 	deferred        []func()
 	names           map[string]int // the columns that the next step can refer to
-	documentScore   bool           // SCORER DOCSCORE
+	scorer          string
 	loadsAll        bool
 	grouped         bool
 	expressionBytes int
 }
 
 func newPlanner(d *Definition, args [][]byte) *planner {
-	p := &planner{r: &Request{layout: layout{score: -1, sortKey: -1, content: -1}}, names: map[string]int{}}
+	p := &planner{r: &Request{layout: layout{score: -1, sortKey: -1, content: -1}}, names: map[string]int{}, scorer: "BM25STD"}
 	p.arguments, p.def = newArguments(args, MaxRequestBytes), d
 	p.queryOptions = queryOptions{dialect: 1, slop: -1, language: d.language}
 	p.next()
@@ -95,9 +96,9 @@ func (p *planner) commonOption() {
 	case "LANGUAGE":
 		p.language = parseLanguage(p.arguments)
 	case "SCORER":
-		name := p.keyword()
-		if p.documentScore = name == "DOCSCORE"; !p.documentScore && name != "BM25STD" && name != "BM25" {
-			p.fail(Unsupported("SCORER " + name))
+		// redis-py sends TFIDF with every aggregation, so addScore refuses it only if the answer depends on it.
+		if p.scorer = p.keyword(); !slices.Contains([]string{"BM25STD", "BM25", "DOCSCORE", "TFIDF"}, p.scorer) {
+			p.fail(Unsupported("SCORER " + p.scorer))
 		}
 	case "WITHCOUNT", "WITHOUTCOUNT": // the count is always exact
 	case "FORMAT":
@@ -178,7 +179,10 @@ func (p *planner) addDistance(q *vectorQuery) int {
 }
 
 func (p *planner) addScore() int {
-	p.r.root.eachWord(func(*node) { p.r.ranked = !p.documentScore })
+	p.r.root.eachWord(func(*node) { p.r.ranked = p.scorer != "DOCSCORE" })
+	if p.r.ranked && p.scorer == "TFIDF" {
+		p.fail(Unsupported("SCORER TFIDF") + "; use SCORER BM25STD")
+	}
 	return p.addColumn(column{kind: scoreColumn})
 }
 

@@ -185,7 +185,9 @@ func (p *planner) parseReducer(name string, args []string) reducer {
 		f.input = p.nextProperty()
 	}
 	if kind == reduceQuantile {
-		f.quantile = p.float(0, 1)
+		if f.quantile = p.float(0, 1); p.more() {
+			p.integer(1, math.MaxInt) // the resolution of an estimate
+		}
 	} else if kind == reduceFirst && p.accept("BY") {
 		f.by.order = []sortKey{{p.nextProperty(), p.descending()}}
 	}

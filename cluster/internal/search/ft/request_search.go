@@ -44,9 +44,9 @@ func ParseSearch(d *Definition, args [][]byte) (*Request, error) {
 			p.each(p.list(), func() { keys[p.next()] = true })
 			p.restrict(p.add(node{kind: keysNode, accept: func(key []byte) bool { return keys[string(key)] }}))
 		case "FILTER":
-			p.restrict(p.between(d.field(p.next()), p.next(), p.next()))
+			p.restrict(p.between(p.filteredField(), p.next(), p.next()))
 		case "GEOFILTER":
-			p.restrict(p.circle(d.field(p.next()), []string{p.next(), p.next(), p.next(), p.next()}))
+			p.restrict(p.circle(p.filteredField(), []string{p.next(), p.next(), p.next(), p.next()}))
 		default:
 			p.commonOption()
 		}
@@ -64,6 +64,18 @@ func (p *planner) inFields(names []string) {
 			p.fields[f.textID] = true
 		}
 	}
+}
+
+// filteredField reads the field of FILTER or GEOFILTER. The dialect may not be known yet.
+func (p *planner) filteredField() *Field {
+	name := p.next()
+	f := p.def.field(name)
+	p.later(func() {
+		if f == nil && p.dialect > 1 {
+			p.fail(fmt.Errorf("Unknown Field '%.64s'", name))
+		}
+	})
+	return f
 }
 
 func (p *planner) restrict(n *node) {

@@ -145,6 +145,8 @@ func (p *parser) unary(depth int) (ok bool) {
 		p.err = errTooDeep
 	case p.accept("("):
 		return p.expression(0, depth+1) && p.accept(")")
+	case p.search != nil && p.accept("!"): // applies to a whole comparison
+		step.op, ok = opNot, p.expression(2, depth+1)
 	case p.accept("not") || p.accept("!"):
 		step.op, ok = opNot, p.unary(depth+1)
 	case p.search != nil:

@@ -102,7 +102,10 @@ func (p *parser) searchOperand(depth int) (step instruction, ok bool) {
 	case p.accept("-"):
 		p.program = append(p.program, instruction{literal: numeric(0)})
 		return instruction{op: opSubtract}, p.unary(depth + 1)
-	case p.accept("+inf") || p.accept("inf"):
+	case p.accept("+"):
+		p.program = append(p.program, instruction{literal: numeric(0)})
+		return instruction{op: opAdd}, p.unary(depth + 1)
+	case p.accept("inf"):
 		return instruction{literal: numeric(math.Inf(1))}, true
 	case p.accept("NULL") || p.accept("null"):
 		return step, true
