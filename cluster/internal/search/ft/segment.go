@@ -211,7 +211,7 @@ func (s *segment) post(term int32, place uint64) {
 // add appends a document that d admits.
 func (s *segment) add(d *Definition, doc *Document, version, fingerprint uint64) {
 	const entryWeight, valueGap = 64, 100 // the gap keeps a phrase within one value
-	id, lang, position := len(s.docs), d.language, 0
+	id, lang, position, lastText := len(s.docs), d.language, 0, 0
 	e := docEntry{version: version, fingerprint: fingerprint, slot: doc.slot, score: float32(d.score), weight: uint32(entryWeight + len(doc.key))}
 	if v := doc.first(d.languageInput); v != nil {
 		lang = cmp.Or(findLanguage(string(v)), lang)
@@ -242,9 +242,12 @@ func (s *segment) add(d *Definition, doc *Document, version, fingerprint uint64)
 		case f.Type == Tag:
 			s.addTags(f, v)
 		case f.Type == Text:
+			if position > 0 && input != lastText {
+				position -= valueGap - 1 // SLOP reaches into the next field
+			}
 			words := s.addText(d, f, lang, v, position)
 			e.length += uint32(words)
-			position += words + valueGap
+			position, lastText = position+words+valueGap, input
 		}
 	}
 	for i := range d.Fields {
