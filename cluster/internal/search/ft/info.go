@@ -27,6 +27,8 @@ type Info struct {
 	Indexing bool
 	Progress float64 // from 0 to 1, while Indexing
 	Cursors  int64
+	// The cursors of all indexes on the entry node, and their limit.
+	AllCursors, MaxCursors int64
 }
 
 // Info describes the index.
@@ -104,7 +106,7 @@ func writeStrings(w *resp.Writer, all []string) {
 }
 
 // WriteInfo writes the reply of FT.INFO. Some clients read it by position: num_docs must be entry 4, counted from 0, and entries
-// 22 and 23 must be maps.
+// 22 and 23 must be maps. go-redis panics unless cursor_stats has four entries, and index_definition and Index Errors three.
 func (d *Definition) WriteInfo(w *resp.Writer, i Info) {
 	megabytes := func(n int64) float64 { return float64(n) / (1 << 20) }
 	ratio := func(a, b int64) float64 { return float64(a) / float64(max(b, 1)) }
@@ -127,14 +129,14 @@ func (d *Definition) WriteInfo(w *resp.Writer, i Info) {
 	m.key("inverted_sz_mb").Double(megabytes(i.TermBytes))
 	m.key("vector_index_sz_mb").Double(megabytes(i.VectorBytes))
 	m.key("total_inverted_index_blocks").Int(i.Terms)
-	m.key("total_index_memory_sz_mb").Double(megabytes(i.Bytes))
+	m.key("offset_vectors_sz_mb").Double(0) // there are none, because each record is one position
 	m.key("doc_table_size_mb").Double(megabytes(i.DocBytes))
 	m.key("sortable_values_size_mb").Double(megabytes(i.SortBytes))
 	m.key("key_table_size_mb").Double(megabytes(max(i.Bytes-i.TermBytes-i.VectorBytes-i.DocBytes-i.SortBytes, 0)))
 	m.key("records_per_doc_avg").Double(ratio(i.Records, i.Docs))
 	m.key("bytes_per_record_avg").Double(ratio(i.TermBytes, i.Records))
-	m.key("bytes_per_doc_avg").Double(ratio(i.Bytes, i.Docs))
-	m.key("unlinked_vectors").Int(i.Unlinked)
+	m.key("offsets_per_term_avg").Double(1)
+	m.key("offset_bits_per_record_avg").Double(0)
 	m.key("hash_indexing_failures").Int(i.Failures)
 	m.key("indexing").Int(indexing)
 	m.key("percent_indexed").Double(progress)
@@ -142,6 +144,9 @@ func (d *Definition) WriteInfo(w *resp.Writer, i Info) {
 	gc.key("segments").Int(i.Segments)
 	gc.end()
 	cursors := startMap(m.key("cursor_stats"))
+	cursors.key("global_idle").Int(i.AllCursors) // a cursor is not counted while a command reads it
+	cursors.key("global_total").Int(i.AllCursors)
+	cursors.key("index_capacity").Int(i.MaxCursors)
 	cursors.key("index_total").Int(i.Cursors)
 	cursors.end()
 	if d.customStopWords {
@@ -152,6 +157,8 @@ func (d *Definition) WriteInfo(w *resp.Writer, i Info) {
 	failures.key("last indexing error").BulkString(cmp.Or(i.LastError, "N/A"))
 	failures.key("last indexing error key").BulkString(cmp.Or(i.LastErrorKey, "N/A"))
 	failures.end()
+	m.key("total_index_memory_sz_mb").Double(megabytes(i.Bytes))
+	m.key("unlinked_vectors").Int(i.Unlinked)
 	m.end()
 }
 
@@ -167,10 +174,10 @@ func (d *Definition) writeRule(w *resp.Writer) {
 	}
 	m.key("key_type").Simple(keyType)
 	writeStrings(m.key("prefixes"), d.Prefixes)
+	m.key("default_score").Double(d.score)
 	optional("filter", d.filterText, "")
 	optional("default_language", d.language.name, "english")
 	optional("language_field", d.languageField, "")
-	m.key("default_score").Double(d.score)
 	optional("score_field", d.scoreField, "")
 	m.end()
 }

@@ -13,25 +13,32 @@ import (
 func (p *queryParser) textOperand() *node {
 	p.searchable(p.field, Text)
 	switch c := p.peek(); {
-	case c == '"' || c == '\'':
-		return p.phrase(p.quoted())
+	case c == '"' || c == '\'' || strings.HasPrefix(p.input, `*"`):
+		suffix, raw := p.cut("*"), p.quoted()
+		if prefix := p.cut("*"); prefix || suffix {
+			return p.textLeaf(affix(wordTerm, fold(unescape(raw)), prefix, suffix))
+		}
+		return p.phrase(raw)
 	case c == '%':
 		return p.fuzzy()
 	case p.atWildcard():
 		return p.textLeaf(p.wildcard(wordTerm, fold))
 	}
+	isParam := strings.HasPrefix(p.input, "$")
 	suffix, word := p.cut("*"), fold(p.word())
 	if prefix := p.cut("*"); prefix || suffix {
 		return p.textLeaf(affix(wordTerm, word, prefix, suffix))
+	} else if isParam { // dropping a stop word would let the value remove the condition
+		return p.wordLeaf(word, p.verbatim)
 	}
-	run := []*node{p.wordLeaf(word, p.verbatim)}
+	run := []*node{p.unlessStopWord(word)}
 	for p.dialect == 1 && p.peek() != 0 && startsWord(p.input) {
 		before := p.input
 		if word = fold(p.name()); p.cut("*") {
 			p.input = before
 			break
 		}
-		run = append(run, p.wordLeaf(word, p.verbatim))
+		run = append(run, p.unlessStopWord(word))
 	}
 	return p.combine(andNode, run...)
 }
@@ -41,8 +48,15 @@ func (p *queryParser) textLeaf(n node) *node {
 	return p.add(n)
 }
 
+func (p *queryParser) unlessStopWord(word string) *node {
+	if p.def.stopWords[word] && !p.keepStopWords {
+		return nil
+	}
+	return p.wordLeaf(word, p.verbatim)
+}
+
 func (p *queryParser) wordLeaf(word string, verbatim bool) *node {
-	if p.err != nil || p.def.stopWords[word] && !p.keepStopWords {
+	if p.err != nil {
 		return nil
 	}
 	terms := append(make([]string, 0, 3), wordTerm+word)

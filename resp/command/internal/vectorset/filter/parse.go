@@ -43,6 +43,7 @@ const (
 	opModulo
 	opPower
 	opCall
+	opSkip // jumps past the && or || at the position in field, if the left operand decides it
 )
 
 // instruction is a step of a postfix program.
@@ -124,6 +125,11 @@ func (p *parser) expression(precedence, depth int) bool {
 		}
 		if o := operators[i]; o.op == opPower { // associates to the right
 			ok = p.expression(o.precedence, depth+1)
+		} else if p.search != nil && (o.op == opAnd || o.op == opOr) {
+			skip := len(p.program)
+			p.program = append(p.program, instruction{op: opSkip})
+			ok = p.expression(o.precedence+1, depth)
+			p.program[skip].field = len(p.program)
 		} else {
 			ok = p.expression(o.precedence+1, depth)
 		}
@@ -139,6 +145,8 @@ func (p *parser) unary(depth int) (ok bool) {
 		p.err = errTooDeep
 	case p.accept("("):
 		return p.expression(0, depth+1) && p.accept(")")
+	case p.search != nil && p.accept("!"): // applies to a whole comparison
+		step.op, ok = opNot, p.expression(2, depth+1)
 	case p.accept("not") || p.accept("!"):
 		step.op, ok = opNot, p.unary(depth+1)
 	case p.search != nil:
