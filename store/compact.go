@@ -15,7 +15,7 @@ type compaction struct {
 
 // worthCompacting reports whether the recoverable bytes justify a walk over all pooled blocks.
 func worthCompacting(recoverable, used int64) bool {
-	return arena.Checked || recoverable > max(2<<20, used/48)
+	return arena.Checked || recoverable > max(1<<20, used/48)
 }
 
 // Fragmented reports whether Defrag has fallen behind in the stripes held or in the pool, so that holes in slabs take a

@@ -60,7 +60,12 @@ func (h *Heap) Recoverable() (n int64) {
 			if h.class[ci].slabs < 2 {
 				continue
 			}
-			n += max(0, h.class[ci].excess(ci)) * int64(classSize[ci])
+			excess := max(0, h.class[ci].excess(ci))
+			if per := int64(slabBlocks[ci]); slabKind[ci] == 2 {
+				// One excess block frees a whole slab. For the largest slabs, the difference adds up to megabytes.
+				excess = (excess + per - 1) / per * per
+			}
+			n += excess * int64(classSize[ci])
 		}
 	}
 	return n

@@ -54,7 +54,7 @@ func (s *Shared) Free(p unsafe.Pointer, n int) {
 }
 
 // Sparse reports whether reallocating the block would help to empty a slab: its size class has slabs to spare, and its slab
-// is no fuller than the average and is not the one being filled.
+// is less than half full or no fuller than the average, and is not the one being filled.
 func (s *Shared) Sparse(p unsafe.Pointer, n int) bool {
 	if n > slabMax {
 		return false
@@ -63,7 +63,8 @@ func (s *Shared) Sparse(p unsafe.Pointer, n int) bool {
 	defer sh.mu.Unlock()
 	slab := slabOf(Ref(uintptr(p)) | kind)
 	c := &sh.heap.class[slab.class]
-	return c.excess(int(slab.class)) > 0 && int64(slab.live-1)*int64(c.slabs) < int64(c.live) && slab.bin < bins && slab != c.fullest()
+	sparse := slab.bin == 0 || int64(slab.live-1)*int64(c.slabs) < int64(c.live)
+	return c.excess(int(slab.class)) > 0 && sparse && slab.bin < bins && slab != c.fullest()
 }
 
 func (s *Shared) each(fn func(*Heap)) {
