@@ -418,8 +418,12 @@ func (e *HashEdit) SetExpiring(field, val []byte, at int64) {
 		return
 	}
 	if at != 0 && e.timed && !e.packedTable && max(len(field), len(val)) <= e.limits.HashValue && len(e.p)+len(val) <= packMax {
-		if i := e.find(field); i >= 0 { // the field moves once instead of twice
+		switch i := e.findAny(field); {
+		case i >= 0 && !e.gone(e.timeAt(i)): // the field moves once instead of twice
 			e.p = e.p.Delete(i, 3)
+			e.insert(field, val, at)
+			return
+		case i < 0 && e.p.Len()/3 < e.limits.HashEntries && len(e.p)+len(field)+len(val) <= packMax:
 			e.insert(field, val, at)
 			return
 		}

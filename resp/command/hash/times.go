@@ -490,20 +490,21 @@ func (f family) hsetex(c *command.Ctx) {
 // have in h. Redis 7.4 and Valkey 9 know these words; HSETEX, which would say it all at once, is of Redis 8.
 func propagateTimes(c *command.Ctx, key []byte, h value.HashView, pairs ...[]byte) {
 	var room [4][]byte
-	same := room[:0] // fields that expire at the same time
+	var cursor value.HashCursor
+	same := slices.Grow(room[:0], min(len(pairs)/2, 64)) // consecutive fields that expire at sameAt
+	sameAt := int64(0)
 	for i := 0; i < len(pairs); i += 2 {
-		at, _ := h.ExpiresAt(pairs[i])
-		if at == 0 {
-			continue
+		at, _ := h.ExpiresAtFrom(&cursor, pairs[i])
+		if at != sameAt && len(same) > 0 {
+			propagateTime(c, key, sameAt, same)
+			same = same[:0]
 		}
-		same = append(same, pairs[i])
-		if i+2 < len(pairs) {
-			if next, _ := h.ExpiresAt(pairs[i+2]); next == at {
-				continue
-			}
+		if sameAt = at; at != 0 {
+			same = append(same, pairs[i])
 		}
-		propagateTime(c, key, at, same)
-		same = same[:0]
+	}
+	if len(same) > 0 {
+		propagateTime(c, key, sameAt, same)
 	}
 }
 
