@@ -26,11 +26,12 @@ const (
 // checkLoad checks the target against the coverage and the estimated size of the source.
 func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error) {
 	check := loadCheck{LoadOptions: im.LoadOptions, sizes: new(manage.SlotLoads), unsaved: slot.SetOf(slot.Range{Last: slot.Count - 1}), flush: im.Flush}
-	_, targets := im.target.primaries()
+	nodes, targets := im.target.primaries()
 	limited, compresses := false, true
-	for _, r := range targets {
+	for i, r := range targets {
 		if info, _ := r.readInfo(ctx); info.memory().Max > 0 { // the check reports an error
-			limited, compresses = true, compresses && info.compresses()
+			shard, _ := im.target.shardCompresses(ctx, nodes[i].ID, info)
+			limited, compresses = true, compresses && shard
 		}
 	}
 	groups, err := im.target.keyGroups(ctx)

@@ -48,7 +48,8 @@ func (l *loadCheck) run(ctx context.Context, c *cluster) (warnings []string, err
 			}
 		}
 		memory, need := info.memory(), int64(l.sizes.Sum(&nodes[i].Slots))
-		if l.savings != nil && info.compresses() {
+		compresses, replicaAdvice := c.shardCompresses(ctx, nodes[i].ID, info)
+		if l.savings != nil && compresses {
 			need -= int64(l.savings.Sum(&nodes[i].Slots))
 		}
 		if l.nextMax > 0 && (memory.Max == 0 || l.nextMax < memory.Max) {
@@ -72,7 +73,7 @@ func (l *loadCheck) run(ctx context.Context, c *cluster) (warnings []string, err
 			memory.Used -= overwritten[i]
 		}
 		if need > memory.Free() {
-			err := shortage(r.addr, need, memory.Free(), "Raise maxmemory or add shards. If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."+l.advice)
+			err := shortage(r.addr, need, memory.Free(), "Raise maxmemory or add shards. If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."+replicaAdvice+l.advice)
 			if !l.IgnoreCapacity {
 				return nil, err
 			}

@@ -30,6 +30,23 @@ func (v vitals) memory() capacity.Node {
 // compresses reports whether the node has value-compression on.
 func (v vitals) compresses() bool { return v["compression_enabled"] == "1" }
 
+// shardCompresses reports whether a primary, whose INFO is info, and its replicas all have value-compression on. A replica ignores
+// maxmemory, so it would not refuse keys that fit only compressed. If one is the obstacle, advice names it.
+func (c *cluster) shardCompresses(ctx context.Context, primary string, info vitals) (compresses bool, advice string) {
+	if !info.compresses() {
+		return false, ""
+	}
+	for i := range c.nodes {
+		if n := &c.nodes[i]; n.Primary == primary && c.reachable(n.ID) {
+			r := c.remotes[n.ID]
+			if replica, err := r.readInfo(ctx); err == nil && !replica.compresses() {
+				return false, fmt.Sprintf(" The keys count at their full size, because the replica %s has value-compression off.", r.addr)
+			}
+		}
+	}
+	return true, ""
+}
+
 // dataBytes returns the memory of the keys, their values and their indexes.
 func (v vitals) dataBytes() int64 {
 	if _, keys := keyspace(v); keys == 0 {

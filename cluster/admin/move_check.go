@@ -83,6 +83,7 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batch
 	if err != nil || memory.Max == 0 {
 		return err
 	}
+	compresses, replicaAdvice := c.shardCompresses(ctx, id, info)
 	var need int64
 	var oversized error
 	shrinks := false // the keys may need less memory on the target, and only the nodes can tell how much
@@ -100,13 +101,13 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batch
 		if err != nil {
 			return err
 		}
-		if saved := source.number("compression_saved_bytes"); saved > 0 && !info.compresses() {
+		if saved := source.number("compression_saved_bytes"); saved > 0 && !compresses {
 			growth := 1 + float64(saved)/float64(max(source.dataBytes(), 1))
 			for s := range b.Slots.All {
 				sizes[s] *= growth
 			}
 		}
-		shrinks = shrinks || info.compresses() && (!source.compresses() || source["compression_scan_in_progress"] == "1")
+		shrinks = shrinks || compresses && (!source.compresses() || source["compression_scan_in_progress"] == "1")
 		before := memory
 		before.Used += need
 		need += int64(sizes.Sum(&b.Slots))
@@ -122,7 +123,7 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batch
 		check.warnings = append(check.warnings, fmt.Sprintf("the keys fit on %s only if they compress from %s to %s; it refuses a job that does not fit", target.addr, megabytes(need), megabytes(room)))
 		return nil
 	} else if need > room {
-		advice := "Raise its maxmemory, or move fewer slots to it."
+		advice := "Raise its maxmemory, or move fewer slots to it." + replicaAdvice
 		if memory.Evictable > 0 {
 			advice += " A move may evict half of the keys that the target's policy can evict; --ignore-capacity lets it evict more."
 		}
