@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/arena"
 )
 
 // lookAside is a cache whose requests pass through several event loops in turn.
@@ -103,4 +104,74 @@ func TestAdaptiveHistoryIsBoundedAndFreed(t *testing.T) {
 	all(c.s, c.now, func(x *store.Txn) { x.Defrag(0) })
 	require.Zero(t, c.s.EvictionHistoryBytes())
 	require.Equal(t, used-history, c.s.UsedBytes())
+}
+
+func TestIdleTimesSurviveASwitchToLRU(t *testing.T) {
+	c := newLookAside(t, store.AllKeysAdaptive, t0)
+	for range 100 {
+		c.replay(100, func(r *rand.Rand, i int) int { return int(c.now/1000)*i + r.IntN(3) })
+		c.now += 900
+	}
+	idleTimes := func() map[string]int64 {
+		times := map[string]int64{}
+		all(c.s, c.now, func(x *store.Txn) {
+			x.Keys(func(e store.Entry) bool {
+				times[string(e.Key())] = e.IdleSeconds()
+				return true
+			})
+		})
+		return times
+	}
+	want := idleTimes()
+	require.Positive(t, c.s.EvictionHistoryBytes())
+	c.s.SetEviction(store.AllKeysLRU, 10, 1)
+	for stripe := range c.s.Stripes() {
+		for c.s.ConvertClocksDue(stripe) {
+			c.s.SetEviction(store.VolatileLRU, 10, 1) // must neither restart nor cancel the pass
+			all(c.s, c.now, func(x *store.Txn) {
+				key := "new" + strconv.Itoa(len(want))
+				x.SetString(b(key), b("v"), store.NoExpire)
+				want[key] = 0
+				x.ConvertClocks(stripe, 50)
+			})
+		}
+	}
+	require.Equal(t, want, idleTimes())
+}
+
+// The policy drains the large size classes, and leaves each with a few blocks in several slabs.
+func TestAdaptiveLeavesLittleUncountedSlabSpace(t *testing.T) {
+	if arena.Checked {
+		t.Skip("the checking heap has no slabs")
+	}
+	s, err := store.New(store.Options{Databases: 1, Stripes: 64, HashSeed: [2]uint64{3, 4}})
+	require.NoError(t, err)
+	t.Cleanup(s.Close)
+	s.SetEviction(store.AllKeysAdaptive, 10, 1)
+	var x store.Txn
+	var e store.Evictor
+	var worst int64
+	r, val := rand.New(rand.NewPCG(1, 2)), make([]byte, 1<<20)
+	for i := range 40_000 {
+		now, key := t0+int64(i/10), b(strconv.Itoa(i))
+		x.BeginKey(s, now, key)
+		x.SetString(key, val[:int(1750*math.Exp(1.2*r.NormFloat64()))%len(val)], store.NoExpire)
+		for x.End(); s.UsedBytes()+s.ExcessSlackBytes() > 57<<20; x.End() {
+			if e.Wants(store.AllKeysAdaptive) {
+				x.BeginStripe(s, now, e.Next(s, store.AllKeysAdaptive))
+				e.Sample(&x, 5)
+				x.End()
+			}
+			_, victim, _ := e.Best()
+			x.BeginKey(s, now, victim)
+			x.Evict(victim)
+		}
+		if i%500 == 0 {
+			all(s, now, func(x *store.Txn) { x.Defrag(1 << 20) })
+			s.ReleaseFree(1 << 30)
+			worst = max(worst, s.ArenaBytes()-s.UsedBytes()-s.ExcessSlackBytes())
+		}
+	}
+	t.Logf("%d KB", worst>>10)
+	require.Less(t, worst, int64(9<<20))
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 
 	"github.com/sextantdb/sextant/store/internal/dictionary"
-	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -124,8 +123,7 @@ func (p *place) recode(payload []byte, flag uint8) {
 // recompression is the position of a pass over a stripe. Guarded by the stripe's lock.
 type recompression struct {
 	request     int64 // Store.recompressions when the pass began; 0 between passes
-	space, slot int   // slot counts the slots of the stripe
-	pos         uint64
+	cursor      stripeCursor
 	activations int64 // Store.activations when the latest pass began
 	plain       bool  // the pass also tries plain strings
 }
@@ -154,19 +152,8 @@ func (t *Txn) Recompress(stripe, budget int) (more bool) {
 		n := s.activations.Load()
 		r.plain, r.activations = n != r.activations, n
 	}
-	for ; r.space < len(st.parts); r.space, r.slot, r.pos = r.space+1, 0, 0 {
-		for p := st.parts[r.space].Load(); p != nil && r.slot < s.maxPositions(); {
-			if budget <= 0 {
-				return true
-			}
-			var next uint64
-			if tab := s.table(p, slot.Slot(r.slot<<s.stripeBits|stripe)); tab != nil {
-				_, next = st.scanStep(tab, r.pos, 1, func(b block) { budget -= 1 + t.recompressEntry(st, r.space, b)>>10 })
-			}
-			if r.pos = next; next == 0 {
-				r.slot++
-			}
-		}
+	if r.cursor.advance(s, stripe, budget, func(space int, b block) int { return 1 + t.recompressEntry(st, space, b)>>10 }) {
+		return true
 	}
 	st.recompressed.Store(r.request)
 	*r = recompression{activations: r.activations}

@@ -72,7 +72,8 @@ type eviction struct {
 // SetEviction sets the maxmemory-policy in force (it decides what touching does),
 // lfu-log-factor and lfu-decay-time (minutes). Any time, from anywhere.
 func (s *Store) SetEviction(p Policy, lfuLogFactor, lfuDecayMinutes int) {
-	s.eviction.Store(uint64(p) | uint64(uint16(lfuDecayMinutes))<<8 | uint64(uint32(lfuLogFactor))<<32)
+	old := s.eviction.Swap(uint64(p) | uint64(uint16(lfuDecayMinutes))<<8 | uint64(uint32(lfuLogFactor))<<32)
+	s.planClockConversion(Policy(old&0xff), p)
 	if p != AllKeysAdaptive && s.EvictionHistoryBytes() > 0 {
 		for i := range s.stripes {
 			s.stripes[i].markDefragDue() // Defrag frees the ghosts

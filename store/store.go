@@ -100,6 +100,8 @@ type Store struct {
 
 	recompressions atomic.Int64 // how often a pass of Recompress has been requested
 	activations    atomic.Int64 // those of the requests that SetCompression made
+
+	conversion atomic.Pointer[clockConversion] // the latest one, or nil
 }
 
 // stripe is the unit of locking. Its mutex guards all that is in it, but for the atomics,

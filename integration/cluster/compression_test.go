@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -58,7 +59,8 @@ func TestDataThatFitsOnlyCompressed(t *testing.T) {
 	g.Tool("backup", first.Addr(), backup)
 	redis := proc.NewNodeOf(t, proc.PinnedRedis(t), "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0").Start()
 	writeDocuments(redis)
-	for _, load := range [][]string{{"restore", first.Addr(), backup, "--yes", "--flush"}, {"import", first.Addr(), "--from", redis.Addr(), "--yes", "--flush", "--cutover", "--no-verify", "--max-pause", "20s"}} {
+	loads := [][]string{{"restore", first.Addr(), backup, "--yes", "--flush"}, {"import", first.Addr(), "--from", redis.Addr(), "--yes", "--flush", "--cutover", "--no-verify", "--max-pause", "20s"}}
+	for _, load := range loads {
 		first.Must("CONFIG", "SET", "value-compression", "no")
 		require.Contains(t, g.ToolFails(load...), "would receive about")
 		first.Must("CONFIG", "SET", "value-compression", "yes")
@@ -71,6 +73,18 @@ func TestDataThatFitsOnlyCompressed(t *testing.T) {
 	replica.AwaitCaughtUp(first)
 	holds(replica)
 
+	g.Tool(move(first, second)...)
+	first.Await("the moved keys are freed", func() bool { return first.Number("used_memory_dataset") < 1<<20 })
+	replica.Must("CONFIG", "SET", "value-compression", "no")
+	second.Await("the replica is known", func() bool { return strings.Contains(second.Must("CLUSTER", "NODES"), "slave "+first.ID) })
+	require.Contains(t, g.ToolFails(move(second, first)...), replica.Addr()+" has value-compression off")
+	replica.Must("CONFIG", "SET", "value-compression", "yes")
+	g.Tool(move(second, first)...)
+	replica.Must("CONFIG", "SET", "value-compression", "no")
+	for _, load := range loads {
+		require.Contains(t, g.ToolFails(load...), replica.Addr()+" has value-compression off")
+	}
+
 	source := proc.NewNode(t, "--enable-debug-command", "yes").Start()
 	writeDocuments(source)
 	source.Must("CONFIG", "SET", "value-compression", "yes")
@@ -81,6 +95,18 @@ func TestDataThatFitsOnlyCompressed(t *testing.T) {
 	source.Restart()
 	holds(source)
 	source.Must("SET", "room", "left")
+}
+
+func TestIdleTimeAfterLeavingAdaptiveEviction(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "--maxmemory-policy", "allkeys-adaptive").Start()
+	n.Must("SET", "source", "v")
+	n.Must("RESTORE", "k", 0, n.Must("DUMP", "source"), "IDLETIME", 5000)
+	n.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	n.Await("the idle time is converted", func() bool {
+		idle, _ := strconv.Atoi(n.Must("OBJECT", "IDLETIME", "k"))
+		return idle/1000 == 5
+	})
 }
 
 func TestBitopOfManyCompressedOperands(t *testing.T) {

@@ -19,6 +19,7 @@ const (
 	expireLagMs    = 5000    // expiry is behind when keys are overdue by this much
 	expireStep     = 256     // keys looked at per lock hold
 	reclaimStep    = 512     // keys freed per lock hold
+	convertStep    = 512     // access clocks converted per lock hold
 	defragStep     = 128     // blocks moved per lock hold
 	releaseStep    = 1 << 20 // bytes given back to the system between two rounds
 	releaseMin     = 8 << 20 // and per tick,
@@ -74,6 +75,7 @@ func (w *worker) scheduleHousekeeping() {
 		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.ReclaimDue, Step: k.tidier.free},
 		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: k.tidier.compactionDue, Step: k.tidier.compact},
 		&housekeep.Task{Parts: stripes, BudgetNs: func() int64 { return compressBudgetNs }, Due: d.store.RecompressDue, Step: k.tidier.compress},
+		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.ConvertClocksDue, Step: k.tidier.convertClocks},
 		k.eviction)
 }
 

@@ -93,6 +93,16 @@ func (t *tidier) compress(stripe int) housekeep.Result {
 	return progress(txn.Recompress(stripe, compressStep), false)
 }
 
+// convertClocks converts some access clocks. It is urgent, because eviction misjudges the remaining keys.
+func (t *tidier) convertClocks(stripe int) housekeep.Result {
+	txn := t.host.tryStripe(stripe)
+	if txn == nil {
+		return housekeep.Locked
+	}
+	defer txn.End()
+	return progress(txn.ConvertClocks(stripe, convertStep), true)
+}
+
 // planRelease decides how much free memory goes back to the system in this tick.
 func (t *tidier) planRelease(nowNs, maxMemory int64) {
 	if n := t.store.LargeAllocations(); n != t.largeAllocs {
