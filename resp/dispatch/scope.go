@@ -28,8 +28,9 @@ func (w *worker) scopeSlot(scope command.Scope) (slot.Slot, bool) {
 		return slot.Slot(cursor & (slot.Count - 1)), ok && cursor >= 0 && w.pageIsPartial()
 	default:
 		_, counted := s.CountedKeys(db)
-		// Any one stripe makes Fence wait for the call. A reply that waits for a commit needs the marks of all.
-		return slot.Slot(slot.Count - 1 - w.index), counted && w.d.commit.Load() == nil
+		// Any one stripe makes Fence wait for the call. A reply that waits for a commit needs the marks of all, and a search
+		// runs in place if its caller cannot wait.
+		return slot.Slot(slot.Count - 1 - w.index), counted && w.client.policy.mayWait && w.d.commit.Load() == nil
 	}
 }
 

@@ -126,7 +126,8 @@ func (d *deletion) Prepare(_ [][]byte, canceled func() bool) {
 				}
 			}
 		}
-		d.complete = len(keys) < maxListedKeys
+		// The command would otherwise wait for the queue while it holds the stripes.
+		d.complete = len(keys) < maxListedKeys && x.queue.drain(c.ctx) == nil
 	}
 }
 
