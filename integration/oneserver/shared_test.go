@@ -70,6 +70,7 @@ func TestSharedStateReachesEveryNode(t *testing.T) {
 	down.Start()
 	require.Regexp(t, "^-LOADING", down.Do("AUTH", "former", "old"))
 	require.Regexp(t, "^-LOADING", c.at(2).Do("PING"))
+	require.Regexp(t, "^-LOADING", c.at(2).Do("RPUSH", "list", 1, 2, 3, 4, 5, 6, 7, 8, 9), "longer than a client may send before AUTH")
 	c.Kill(down)
 
 	c.Nodes[0].Launch()

@@ -91,8 +91,10 @@ func (d *Dispatcher) loginImplicitly(c *client) {
 			sc.CloseAfterReply()
 		}
 	}
-	if d.refuseLogin(&c.sess, account) != "" {
-		account = nil
+	if err := d.refuseLogin(&c.sess, account); err != "" && account != nil {
+		c.sess.SetAccount(nil)
+		sc.DeferLogin(err)
+		return
 	}
 	c.sess.SetAccount(account)
 	sc.SetUnauthenticated(account == nil)

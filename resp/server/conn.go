@@ -50,6 +50,7 @@ type Conn struct {
 
 	// Owned by the loop.
 	unauth      bool
+	unauthReply resp.Error // see DeferLogin
 	noIdle      bool
 	shared      bool   // see SetShared
 	substitute  []byte // see BoundSharedReplies
@@ -373,7 +374,11 @@ func (c *Conn) Resume() {
 func (c *Conn) Paused() bool { return c.paused > 0 }
 
 // SetUnauthenticated switches the bounds for clients that have yet to AUTH on and off. It takes effect with the next request.
-func (c *Conn) SetUnauthenticated(on bool) { c.unauth = on }
+func (c *Conn) SetUnauthenticated(on bool) { c.unauth, c.unauthReply = on, "" }
+
+// DeferLogin is SetUnauthenticated(true) for a client that needs no AUTH but cannot be logged in yet. A request beyond the bounds
+// gets reason instead of a protocol error, so that the client retries it.
+func (c *Conn) DeferLogin(reason resp.Error) { c.unauth, c.unauthReply = true, reason }
 
 // SetNoIdleTimeout exempts the connection from Settings.IdleTimeout.
 func (c *Conn) SetNoIdleTimeout(on bool) { c.noIdle = on }

@@ -186,6 +186,9 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 
 func (l *Loop) protocolFailed(c *Conn, bad resp.Error, query []byte) {
 	l.srv.opts.Events(ProtocolFailed{ID: c.id, Addr: c.addr, Err: bad, Query: slices.Clone(query[:min(len(query), loggedQueryBytes)])})
+	if c.unauthReply != "" && (bad == resp.ErrProtoUnauthMultibulk || bad == resp.ErrProtoUnauthBulk) {
+		bad = c.unauthReply
+	}
 	if c.owed {
 		c.malformed = bad
 		c.Pause()
