@@ -173,5 +173,5 @@ func TestAdaptiveLeavesLittleUncountedSlabSpace(t *testing.T) {
 		}
 	}
 	t.Logf("%d KB", worst>>10)
-	require.Less(t, worst, int64(9<<20))
+	require.Less(t, worst, int64(7<<20))
 }

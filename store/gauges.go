@@ -21,7 +21,8 @@ func (s *Store) HeaderBytes() int64 {
 // ExcessSlackBytes estimates the unused space in slabs that compaction cannot return, beyond the ordinary overhead. It is
 // significant when little data of many sizes is spread over many stripes. UsedBytes does not include it.
 func (s *Store) ExcessSlackBytes() int64 {
-	return max(0, s.arena.Slack()-max(toleratedSlack, s.UsedBytes()/slackShare))
+	slack := s.arena.Slack() * 5 / 4 // under steady eviction, a size class has about 5/8 of a slab free
+	return max(0, slack-max(toleratedSlack, s.UsedBytes()/slackShare))
 }
 
 // ArenaBytes is the size of the arena pages in use.
