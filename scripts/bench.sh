@@ -66,12 +66,15 @@ samples=$work/samples
 # record SERVER TABLE ROW VALUE
 record() { printf '%s\t' "$2" "$3" "${names[$1]}" "${threads[$1]}" && echo "$4"; } >>"$samples"
 
-# figures SERVER COMMAND... runs a load generator and sets rate, cost (CPU µs per request) and p99.
+# figures SERVER COMMAND... runs a load generator and sets rate, cost (CPU µs per request) and p99. If the caller has set
+# charged[SERVER], the cost starts at that CPU time, so it includes the work that the previous turn left behind, such as its fsync.
 figures() {
-  local before
-  before=$(cpu "$1")
+  local before after
+  before=${charged[$1]:-$(cpu "$1")}
   "${@:2}" >"$work/report" || return
-  read -r rate cost p99 < <(awk -v a="$before" -v b="$(cpu "$1")" '/requests completed/ { n = $1 } /throughput summary/ { rate = $3 }
+  after=$(cpu "$1")
+  [[ ! ${charged[$1]:-} ]] || charged[$1]=$after
+  read -r rate cost p99 < <(awk -v a="$before" -v b="$after" '/requests completed/ { n = $1 } /throughput summary/ { rate = $3 }
     /avg +min/ { getline; p99 = $5 } END { print rate + 0, (b - a) * 1e6 / n, p99 }' "$work/report")
 }
 
@@ -100,12 +103,22 @@ suite_broad() {
   } >"$work/broad"
 }
 
+# insert SERVER WORKLOAD writes every key once. The turns that follow only overwrite, which is cheaper.
+insert() {
+  local requests=$keys
+  [[ $2 != MSET ]] || requests=$(((keys + 9) / 10))
+  figures "$1" load "$1" "$2" 16 -n "$requests" --sequence 0
+  record "$1" cpu "Production $2, new keys" "$cost"
+}
+
 suite_production() {
-  local tag='{m}' workload
+  local tag='{m}' workload charged i
   each start_one "${production[@]}"
   each own_slots
   for workload in SET GET 'SET EX' HSET MSET MGET; do
-    [[ $workload == *GET ]] || each fill "$workload"
+    charged=()
+    [[ $workload == *GET ]] || each insert "$workload"
+    for i in "${!names[@]}"; do charged[i]=$(cpu "$i"); done
     turns measure "$workload" 16
   done
 }
