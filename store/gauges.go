@@ -21,7 +21,10 @@ func (s *Store) HeaderBytes() int64 {
 // ExcessSlackBytes estimates the unused space in slabs that compaction cannot return, beyond the ordinary overhead. It is
 // significant when little data of many sizes is spread over many stripes. UsedBytes does not include it.
 func (s *Store) ExcessSlackBytes() int64 {
-	slack := s.arena.Slack() * 5 / 4 // under steady eviction, a size class has about 5/8 of a slab free
+	slack := s.arena.Slack()
+	if s.evictionNow().policy == AllKeysAdaptive { // it drains many size classes at once, which leaves about 5/8 of a slab free in each
+		slack += slack / 4
+	}
 	return max(0, slack-max(toleratedSlack, s.UsedBytes()/slackShare))
 }
 
