@@ -102,7 +102,7 @@ func (c *clusterMode) memoryForImport() capacity.Node {
 	used := c.store.UsedBytes()
 	evictable := float64(max(used-c.store.UnevictableBytes(v.MaxMemoryPolicy), 0)) * float64(visible) / float64(max(keys, 1))
 	evictable *= 1 + float64(c.search.IndexBytes(keys))/float64(max(used, 1))
-	return capacity.Node{Max: v.MaxMemory, Used: used + c.overheadBytes(), Evictable: int64(evictable)}
+	return capacity.Node{Max: v.MaxMemory, Used: used + c.overheadBytes(), Evictable: int64(evictable), Cache: v.MaxMemoryPolicy.AllKeys()}
 }
 
 // clusterSink passes writes to the journal and to a running slot export.

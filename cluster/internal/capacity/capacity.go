@@ -20,6 +20,7 @@ type Node struct {
 	Max       int64 // maxmemory; 0 is unlimited
 	Used      int64 // what counts toward Max
 	Evictable int64 // the part of Used that the eviction policy may free
+	Cache     bool  // the policy may evict any key, so also the incoming ones after their handoff
 }
 
 // Free returns how many bytes fit without eviction. It is negative above maxmemory.
@@ -54,10 +55,23 @@ func (n Node) JobBytes() int64 { return n.Max / jobsPerMaxMemory }
 // of during the copy, so a job that fails has evicted nothing. It also applies while the data seems to fit, because the memory that
 // a command needs is known only after it has run.
 func (n Node) Allowance() int64 {
-	if n.Evictable == 0 {
+	if n.Evictable == 0 && !n.Cache {
 		return 0
 	}
 	return n.Max / allowancesPerMaxMemory
+}
+
+// CopyRoom returns how many more bytes an admitted job may bring, if the node keeps reserve bytes of its evictable keys. A cache may
+// use the Allowance even without such keys: the slots of a full cache fill an empty node of the same size, give or take its buffers.
+func (n Node) CopyRoom(reserve int64) int64 {
+	if n.Max == 0 {
+		return math.MaxInt64
+	}
+	beyond := max(n.Evictable-reserve, 0)
+	if n.Cache {
+		beyond = max(beyond, n.Allowance())
+	}
+	return max(n.Free()+beyond, 0)
 }
 
 // Overdraft returns by how many bytes a node may exceed maxmemory while a NOEVICT job adds a frame of size bytes to received bytes.

@@ -26,6 +26,21 @@ func TestRoomAndEviction(t *testing.T) {
 	}
 }
 
+func TestACopyMayOutgrowAnEmptyCacheByTheAllowance(t *testing.T) {
+	for name, c := range map[string]struct {
+		node Node
+		room int64 // with a reserve of 20
+	}{
+		"unlimited":            {Node{Used: 99, Evictable: 40}, math.MaxInt64},
+		"noeviction":           {Node{Max: 100, Used: 99}, 1},
+		"only incoming keys":   {Node{Max: 100, Used: 99, Cache: true}, 6},
+		"beyond the allowance": {Node{Max: 100, Used: 106, Cache: true}, 0},
+		"keys of its own":      {Node{Max: 100, Used: 99, Evictable: 40, Cache: true}, 21},
+	} {
+		require.Equal(t, c.room, c.node.CopyRoom(20), name)
+	}
+}
+
 func TestJobsFitIntoFreeMemoryAndTheAllowance(t *testing.T) {
 	for name, c := range map[string]struct {
 		node           Node

@@ -75,7 +75,7 @@ func (m *importer) checkRoom(size int64) error {
 	if m.noEvict && memory.Outgrown(received, size) {
 		return fmt.Errorf("%w: its memory is full after %d bytes of the copy. %s", errWouldEvict, received, evictAdvice)
 	}
-	if room := max(memory.Free()+max(memory.Evictable-m.reserve, 0), 0); size > room {
+	if room := memory.CopyRoom(m.reserve); size > room {
 		return fmt.Errorf("%w: %d more bytes are needed and %d are available", errNoMemory, size, room)
 	}
 	if m.noEvict {
