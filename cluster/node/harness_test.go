@@ -40,6 +40,15 @@ func eventually(t testing.TB, ok func() bool, what string, args ...any) {
 	}
 }
 
+// cleanUp is t.Cleanup, but releases f afterwards. The testing package keeps the cleanups of parallel tests until the whole run
+// ends, and the collection at each node's start would scan all stopped nodes.
+func cleanUp(t testing.TB, f func()) {
+	t.Cleanup(func() {
+		f()
+		f = nil
+	})
+}
+
 // testNode is a Node in this process.
 type testNode struct {
 	*Node
@@ -87,7 +96,7 @@ func buildOn(t testing.TB, d disk.FS, dir string, port int, directives ...string
 	}
 	s.Node, err = New(cfg, NewLog(s.out, "", "verbose", false))
 	require.NoError(t, err)
-	t.Cleanup(func() {
+	cleanUp(t, func() {
 		s.Stop()
 		if t.Failed() {
 			t.Logf("log of %d:\n%s", port, s.out)
@@ -117,7 +126,7 @@ func dialTo(t testing.TB, network, addr string) *client {
 	t.Helper()
 	c, err := net.Dial(network, addr)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = c.Close() })
+	cleanUp(t, func() { _ = c.Close() })
 	return &client{Conn: c, t: t, r: bufio.NewReader(c)}
 }
 
