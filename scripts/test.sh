@@ -32,15 +32,16 @@ step() {
 tests() {
   local name=$1
   shift
-  step "$name" gotestsum --format standard-quiet --hide-summary skipped,failed --jsonfile "$work/$name.json" -- -count=1 -vet=off -timeout 20m "$@"
+  step "$name" gotestsum --format standard-quiet --hide-summary skipped,failed --jsonfile "$work/$name.json" -- -count=1 -vet=off -timeout "${timeout:-20m}" "$@"
 }
 
 packages() { go list ./... | grep -E "$@"; }
 
 # The race detector is for packages with goroutines of their own, so it leaves out these.
 sequential='/(slot|value|glob|core|sentinel|topology|sim|formation|shape|shared|internal/txn|plan|filter|grisu|libm|jsondoc|hnsw|datadir|store/internal/(sketch|sparse)|listpack)$'
-# These run with the checking allocator and the invariants, which the race detector also turns on.
-checked='/(command/(bitmap|generic|geo|hash|hll|list|set|sorting|str|stream|zset)|value/internal/vector)$'
+# These start no goroutines either, but need the checking allocator and the invariants, which the race detector also turns on.
+# scripts/soak.sh runs them with the race detector.
+checked='/(command/(bitmap|generic|geo|hash|hll|list|set|sorting|str|stream|zset)|store|value/internal/(quicklist|sorted|stream|vector)|search/ft)$'
 external='/(manage|rdb|integration/[a-z]+)$'
 allocator='/store(/arena|/internal/pool)?$'
 clusters='/integration/(cluster|availability|system|busy)$'
@@ -49,7 +50,7 @@ race=(-race -gcflags=./cluster/core=-race=false)
 
 # This work has no deadlines. It uses the CPU time that is left while the other tests wait.
 compute_jobs() {
-  local niceness=19
+  local niceness=19 timeout=1h
   step compile-race go list "${race[@]}" -test -export -f '{{""}}' $(packages -v "$sequential|$checked|$external")
   step static scripts/check.sh
   # The race detector replaces the allocator with a checking one, so these packages also run without it.
@@ -60,7 +61,7 @@ compute_jobs() {
 
 # The simulations use one CPU, so they run beside compute_jobs.
 simulations() {
-  local niceness=19
+  local niceness=19 timeout=1h
   GOGC=400 tests simulator -short ./cluster/sim # scripts/soak.sh runs more seeds
   GOGC=400 tests core ./cluster/core
 }

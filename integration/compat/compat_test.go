@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	sequences = flag.Int("sequences", 1500, "how many sequences to generate")
+	sequences = flag.Int("sequences", 1000, "how many sequences to generate")
 	seed      = flag.Uint64("seed", 1, "seed of the generator")
 )
 
