@@ -58,6 +58,7 @@ func TestSearchStandalone(t *testing.T) {
 	n.Restart()
 	replica := proc.NewNode(t).Start()
 	replica.Must("REPLICAOF", n.Host, n.Port)
+	replica.AwaitInfo("master_link_status", "up") // the offsets can be equal before the full sync has ended
 	replica.AwaitCaughtUp(n)
 	converse(t, n, `
 		FT.DROPINDEX j DD => OK
@@ -80,6 +81,7 @@ func TestSearchAtMaxmemory(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "--maxmemory-policy", "allkeys-random").Start()
 	n.Must("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+	n.AwaitInfo("search_indexes_building", "0") // an unfinished scan would stall under noeviction
 	n.Must("CONFIG", "SET", "maxmemory", n.Number("used_memory")+4<<20)
 	var writes [][]string
 	for i := range 8000 {
