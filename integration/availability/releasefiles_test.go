@@ -112,6 +112,7 @@ func TestAOFChecksumsAndResumeFileOfTheRelease(t *testing.T) {
 	proc.EachRelease(t, "0.3.0", func(t *testing.T, version string) {
 		primary := releaseServer(t, version, durable...).Start()
 		replica := releaseServer(t, version, "--appendonly", "yes", "--replicaof", primary.Host, strconv.Itoa(primary.Port)).Start()
+		replica.AwaitInfo("master_link_status", "up") // before the first sync, equal offsets prove nothing
 		primary.Must("SET", "key", "original")
 		replica.AwaitCaughtUp(primary)
 		replica.AwaitAOF()

@@ -59,6 +59,7 @@ func TestRequestsWithoutATransaction(t *testing.T) {
 	owner.MustRetry("CLUSTER", "SETSLOT", slot.OfString("c"), "MIGRATING", c.Nodes[2].ID)
 	s.send("DEL a b c k")
 	entry.Await("retries", func() bool { return entry.Number("cross_shard_retries") > 0 })
+	entry.AwaitReply("0", "EXISTS", "b") // the parts run concurrently
 	entry.Must("SET", "b", "later")
 	owner.MustRetry("CLUSTER", "SETSLOT", slot.OfString("c"), "STABLE")
 	require.Equal(t, "3", proc.Text(s.value()))

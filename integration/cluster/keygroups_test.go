@@ -26,7 +26,9 @@ func TestKeyGroupsOnSeveralShards(t *testing.T) {
 	t.Parallel()
 	f := newForwarding(t, 3, 0, "--cluster-key-group", "bull", "--cluster-key-group", "mail", "in:", "out:")
 	a, b := f.dial(f.Nodes[0]), f.dial(f.Nodes[1])
-	b.want("OK|[bull bull: mail in: out:]", "SET bull:early 1", "KEYGROUP LIST")
+	b.want("OK", "SET bull:early 1")
+	// The owner of the key can learn the groups before the entry node does.
+	f.Await("the configured groups", func() bool { return b.do("KEYGROUP LIST") == "[bull bull: mail in: out:]" })
 
 	require.Contains(t, a.do(`EVAL "return redis.call('get', 'bq:1')" 2 bq:wait bq:active`), "KEYGROUP ADD bee-queue bq:")
 	require.Contains(t, a.do(takeJob), "KEYGROUP ADD jobs jobs:")

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,6 +38,6 @@ func TestPasswordAndACLFilesAreReloaded(t *testing.T) {
 	n.Client.Password = "new"
 	n.WriteFile("password", "")
 	n.AwaitOutput("Cannot reload requirepass-file")
-	require.Contains(t, n.Must("INFO", "health"), "reload-failed")
+	n.Await("the finding", func() bool { return strings.Contains(n.Must("INFO", "health"), "reload-failed") })
 	require.False(t, accepts("default", ""))
 }

@@ -47,10 +47,12 @@ func TestEntryNodesActAsOne(t *testing.T) {
 		require.Equal(t, "0", here.Do("EXISTS", "a", "c"))
 		require.Equal(t, "OK", here.Do("EVAL", script, 2, "a", "b", "b"))
 		var heard []string
-		for range 4 {
+		for len(heard) < 4 {
 			m, err := listener.Receive()
 			require.NoError(t, err)
-			heard = append(heard, strings.TrimPrefix(m.Elems[2].Text(), "__keyevent@0__:"))
+			if channel := m.Elems[2].Text(); channel != "room" { // a message of the previous subtest may still arrive
+				heard = append(heard, strings.TrimPrefix(channel, "__keyevent@0__:"))
+			}
 		}
 		require.ElementsMatch(t, []string{"sadd", "b", "rename_from", "rename_to"}, heard)
 		require.Contains(t, c.Tool("status", c.Nodes[0].Addr()), "without an AOF")
