@@ -201,9 +201,12 @@ func TestArchiveRecoversFromGapsAndPrunes(t *testing.T) {
 		g.must("INCR c")
 		return !strings.Contains(g.Tool("verify-backup", g.dir), "gap") && strings.Count(g.archiver.Out.String(), "saved the base") > 1
 	})
+	g.Await("retention deletes the first object", func() bool { // it deletes the bases first, which already hides the gaps
+		_, err := os.Stat(filepath.Join(g.dir, "log/000000000/000000000001"))
+		return os.IsNotExist(err)
+	})
 	g.awaitArchived()
 	g.archiver.Kill()
-	require.NoFileExists(t, filepath.Join(g.dir, "log/000000000/000000000001"))
 	want := contentsOf(t, g.Nodes...)
 	g.Tool("restore", entry, g.dir, "--time", "latest", "--flush", "--yes")
 	require.Equal(t, want, contentsOf(t, g.Nodes...))

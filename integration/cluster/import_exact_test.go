@@ -135,7 +135,7 @@ func TestReplicaWarnsOfInexactTypes(t *testing.T) {
 		replica = follow(valkey, "--hide-user-data-from-log", hide)
 		replica.AwaitInfo("slave_inexact_types", "ReJSON-RL")
 		replica.Await("warns", func() bool { return strings.Contains(replica.Out.String(), "Keys of type ReJSON-RL may differ") })
-		require.Contains(t, replica.Out.String(), key+" in database 0 is not loaded exactly")
+		replica.AwaitOutput(key + " in database 0 is not loaded exactly")
 	}
 	out, err := proc.Run(proc.Binary(), "cluster", "verify-backup", valkey.Path("dump.rdb"))
 	require.NoError(t, err, out)

@@ -31,6 +31,7 @@ func TestImportCopiesSearchIndexes(t *testing.T) {
 	require.Equal(t, "[2 a b]", target.Do("FT.SEARCH", "live", "oak @n:[1 1]", "NOCONTENT"))
 
 	mustLines(from, "CLIENT UNPAUSE")
+	proc.AwaitEach(to.Nodes, "disconnected", func(p *proc.Node) bool { return !strings.Contains(p.Do("CLIENT", "LIST"), "sextant-import") })
 	to.configure("ACL SETUSER default -@search")
 	im = startImport(to, from.Addr(), "--flush", "--no-undo")
 	im.await("Ready")

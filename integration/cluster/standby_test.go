@@ -74,6 +74,8 @@ func (s *site) startFollower(flags ...string) {
 
 // awaitCopy requires that s gets exactly the data of active.
 func (s *site) awaitCopy(active *site) {
+	// The key must exist before the awaited cut. Later beats only keep the log advancing.
+	active.Await("the first beat", func() bool { return active.send("SET beat 1")[0].Err() == nil })
 	since := time.Now().Add(200 * time.Millisecond)
 	s.AwaitAll("the standby catches up", func(n *proc.Node) bool {
 		active.send("SET beat 1")
@@ -180,6 +182,8 @@ func TestStandbyDeletesNothingByItself(t *testing.T) {
 	a.follow()
 	b.startFollower()
 	a.must("SET b 1 PX 50;MSET a 1 c 1")
+	written := time.Now()
+	a.Await("the TTL ends", func() bool { return time.Since(written).Milliseconds() > 50 })
 	b.Nodes[0].AwaitReply("1", "DBSIZE")
 	require.True(t, b.send("GET b")[0].IsNull())
 	b.Nodes[0].Must("CONFIG", "SET", "maxmemory", 1, "maxmemory-policy", "allkeys-lru")
