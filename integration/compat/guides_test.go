@@ -59,6 +59,7 @@ func resumedPrimaryShows(t *testing.T, s *server, replicas int, replid2, secondO
 func replicaShows(t *testing.T, s, primary *server) {
 	t.Helper()
 	s.inSync(primary)
+	s.Await("it has identified its primary", func() bool { return s.info("replication")["slave_inexact_types"] != "unknown" })
 	shows(t, s.info("replication"), map[string]string{
 		"role":                           `^slave$`,
 		"master_host":                    `^127\.0\.0\.1$`,
