@@ -7,7 +7,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
-const shardCommand = "FT._SHARD"
+const shardCommand, unlinkCommand = "FT._SHARD", "FT._UNLINK"
 
 // Commands returns the FT commands. s is nil in a table that is only read.
 func Commands(s *Service) (all []command.Command) {
@@ -72,5 +72,9 @@ func Commands(s *Service) (all []command.Command) {
 			all = append(all, c)
 		}
 	}
-	return all
+	return append(all, command.Command{
+		Name: unlinkCommand, Since: "8.0.0", Group: command.Search, Module: module, Arity: 3, Flags: write | command.Admin, ACL: command.CatSearch,
+		Args: "key digest", Reply: "int", Run: s.unlinkDocument, Keys: []command.KeySpec{command.At(1, command.RM|command.Delete)},
+		Doc: command.Doc{Summary: "Deletes a key if it is a document of an index. Only in Sextant.", Complexity: "O(N) for N indexed bytes", SysCmd: true},
+	})
 }

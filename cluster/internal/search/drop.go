@@ -2,6 +2,7 @@ package search
 
 import (
 	"cmp"
+	"errors"
 	"runtime"
 	"slices"
 	"sync"
@@ -20,6 +21,9 @@ const (
 	parallelDeletes = 64
 	deleteStep      = 128 // keys in one hold of the stripes
 )
+
+// errDropChanged is not retryable, because a second attempt could delete the documents of another index.
+const errDropChanged resp.Error = "ERR The index or its alias changed while its documents were being deleted"
 
 var unlink = []byte("UNLINK")
 
@@ -44,9 +48,12 @@ func (c *call) drop(option string, deletes bool) error {
 		if c.txn != nil {
 			return c.dropStandalone(def)
 		}
-		if err := c.deleteOnShards(def); err != nil {
+		if err := c.deleteOnShards(def); errors.Is(err, errRedefined) {
+			return errDropChanged
+		} else if err != nil {
 			return err
 		}
+		c.args[0] = []byte(def.Name) // an alias may have moved meanwhile
 	}
 	return c.define()
 }
@@ -56,6 +63,8 @@ func (c *call) dropStandalone(def *catalog.Index) error {
 	done, _ := c.host.Prepared().(*deletion)
 	if done != nil && done.err != nil {
 		return done.err
+	} else if done != nil && done.def.Digest != def.Digest {
+		return errDropChanged
 	}
 	// Only a primary can delete in the background.
 	inSteps := !c.replayed && c.txn.View() == store.ViewPrimary && !c.s.indexer.isSmall()
@@ -74,13 +83,27 @@ func (c *call) dropStandalone(def *catalog.Index) error {
 	return c.define()
 }
 
-// deleteDocument spares a key that has been replaced by another type since it was listed.
+// deleteDocument spares a key that has left the index since it was listed.
 func deleteDocument(host *command.Ctx, def *catalog.Index, key []byte) bool {
 	e, found := host.Txn.Lookup(key, store.NoTouch|store.NoStats)
-	if found = found && accepts(def, e.Type()) && host.Txn.Delete(key); found {
+	if found = found && def.Includes(key, sourceOf(e, 0)) && host.Txn.Delete(key); found {
 		host.Notify(command.EventGeneric, "del", key)
 	}
 	return found
+}
+
+// unlinkDocument serves FT._UNLINK, with which an entry node deletes a document on its shard.
+func (s *Service) unlinkDocument(host *command.Ctx) {
+	key, x := host.Argv[1], s.indexer.current.Load().byDigest[string(host.Argv[2])]
+	switch _, found := host.Txn.Lookup(key, store.NoTouch|store.NoStats); {
+	case found && x == nil:
+		host.Fail(errDropChanged)
+	case found && host.Txn.DB() == 0 && deleteDocument(host, x.def, key):
+		host.PropagateAs(unlink, key)
+		host.Out.Int(1)
+	default:
+		host.Out.Int(0)
+	}
 }
 
 // deletion is a command.Preparation that deletes the documents of a standalone server's index in steps.
@@ -141,7 +164,8 @@ func (c *call) deleteOnShards(def *catalog.Index) error {
 		for i := range errs {
 			senders.Go(func() {
 				for k := i; k < len(keys) && errs[i] == nil; k += len(errs) {
-					reply, err := client.ToSlot(c.ctx, c.s.deps.Store.Slot(keys[k]), endpoint.Call{Argv: [][]byte{unlink, keys[k]}, AsNode: true, Idempotent: true})
+					argv := [][]byte{[]byte(unlinkCommand), keys[k], []byte(def.Digest)}
+					reply, err := client.ToSlot(c.ctx, c.s.deps.Store.Slot(keys[k]), endpoint.Call{Argv: argv, AsNode: true, Idempotent: true})
 					errs[i] = cmp.Or(err, reply.Err())
 				}
 			})

@@ -172,6 +172,13 @@ func (d *Definition) extractJSON(doc *Document, input int, v value.JSONNode, nes
 	}
 }
 
+// Includes reports whether a key with this value is a document of the index.
+func (d *Definition) Includes(key []byte, src Source) bool {
+	var doc Document
+	d.Extract(&doc, key, 0, src)
+	return d.Covers(key) && d.admits(&doc)
+}
+
 // admits reports whether a document belongs in the index. If it is invalid, doc.err says why.
 func (d *Definition) admits(doc *Document) bool {
 	if !doc.exists || doc.err != nil || d.filterText != "" && !d.passesFilter(doc) {
