@@ -56,6 +56,7 @@ compute_jobs() {
   # The race detector replaces the allocator with a checking one, so these packages also run without it.
   tests allocator $(packages "$allocator")
   tests sequential $(packages "$sequential" | grep -Ev '/(core|sim)$')
+  GOGC=400 tests core ./cluster/core
   step compile-pgo env CGO_ENABLED=0 go build -pgo=auto -o "$work/sextant-pgo" ./cmd/sextant # as scripts/package.sh does
 }
 
@@ -63,7 +64,6 @@ compute_jobs() {
 simulations() {
   local niceness=19 timeout=1h
   GOGC=400 tests simulator -short ./cluster/sim # scripts/soak.sh runs more seeds
-  GOGC=400 tests core ./cluster/core
 }
 
 # install_tools provides the programs that only the full run uses.
