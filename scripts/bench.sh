@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares Sextant with Redis and Valkey and prints Markdown tables; see docs/performance.md.
-# Needs Linux, Go, a C compiler, openssl, redis-cli and redis-benchmark.
+# Needs Linux, Go, a C compiler, openssl, ss, redis-cli and redis-benchmark.
 #
 #   scripts/bench.sh [--quick] [--write] [SERVER...]
 #
@@ -183,10 +183,17 @@ suite_persistence() {
 # cpu_ns sums the CPU time of all running servers without sending them a request.
 cpu_ns() { local pid; for pid in "${pids[@]}"; do cat /proc/"$pid"/task/*/schedstat; done | awk '{ s += $1 } END { printf "%.0f", s }'; }
 
+# bus_bytes prints the bytes that the bus connections of the sixty nodes have received.
+bus_bytes() {
+  local first=$((port + 10000)) last=$((port + 10059))
+  ss -Htin "( sport >= :$first and sport <= :$last ) or ( dport >= :$first and dport <= :$last )" |
+    awk -v RS='[[:space:]]+' -F: '$1 == "bytes_received" { sum += $2 } END { printf "%.0f\n", sum }'
+}
+
 # idle_cluster SERVER forms a cluster of 30 primaries and 30 replicas. I/O threads cannot help an idle node.
 idle_cluster() {
   ((threads[$1] == 1)) || return 0
-  local shards=30 window=$((rounds < 15 ? 5 : 15)) i began before
+  local shards=30 window=$((rounds < 15 ? 5 : 15)) i began before received
   for ((i = 0; i < 2 * shards; i++)); do start $i "${programs[$1]}" --cluster-enabled yes; done
   began=$EPOCHREALTIME
   for ((i = 0; i < shards; i++)); do cli $i CLUSTER ADDSLOTSRANGE $((16384 * i / shards)) $((16384 * (i + 1) / shards - 1)); done >/dev/null
@@ -199,9 +206,12 @@ idle_cluster() {
   done
   record "$1" time 'Sixty nodes: formation, s' "$(since "$began")"
   sleep $window
+  began=$EPOCHREALTIME received=$(bus_bytes)
   before=$(cpu_ns)
   sleep $window
   record "$1" time 'Sixty nodes: idle CPU per node, ms/s' "$(awk "BEGIN { print ($(cpu_ns) - $before) / 1e6 / $window / (2 * $shards) }")"
+  record "$1" time 'Sixty nodes: idle bus traffic per node, KB/s' \
+    "$(awk "BEGIN { print ($(bus_bytes) - $received) / 1e3 / $(since "$began") / (2 * $shards) }")"
   stop_all KILL
 }
 
