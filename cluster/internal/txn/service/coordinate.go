@@ -229,8 +229,9 @@ type network struct {
 	s      *Service
 	client context.Context
 	*Request
-	view   *topology.View // for the holds, so that a shard has one primary
-	owners []txn.Owner    // saves an allocation for each slot
+	view    *topology.View // for the holds, so that a shard has one primary
+	owners  []txn.Owner    // saves an allocation for each slot
+	granted []string       // the nodes that have granted a hold
 	// events has room for a callback from each shard. The coordinator never waits for more, so a sender does not block.
 	events chan func()
 	local  func() // a call to this node, which runs after those to other nodes have been sent
@@ -297,7 +298,20 @@ func (n *network) Send(node string, r *txn.Request) {
 		n.s.needTicks()
 		return
 	}
-	n.s.running.spawn(func() { n.s.send(bus.NodeID([]byte(node)), r, n.s.timeouts().Hold) })
+	t := n.s.timeouts()
+	// A lost Release blocks the slots until their hold expires, so it is repeated. A node that granted no hold may be down, and
+	// gets it once.
+	repeatUntil := n.s.now()
+	if slices.Contains(n.granted, node) {
+		repeatUntil += t.Hold
+	}
+	n.s.running.spawn(func() {
+		for n.s.send(bus.NodeID([]byte(node)), r, t.Hold).Status != txn.OK && n.s.now() < repeatUntil {
+			if sleep(n.s.life, t.Retry()) != nil {
+				return
+			}
+		}
+	})
 }
 
 func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done func(txn.Response)) {
@@ -314,6 +328,9 @@ func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done 
 	answered := func(got txn.Response) {
 		if r.Kind == txn.Hold {
 			n.s.admission.noteHold(node, got)
+			if got.Status == txn.OK {
+				n.granted = append(n.granted, node)
+			}
 		}
 		done(got)
 	}
