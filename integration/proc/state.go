@@ -77,8 +77,9 @@ func (n *Node) AwaitReply(want string, args ...any) {
 func (n *Node) AwaitCaughtUp(primary *Node) {
 	n.T.Helper()
 	n.Await("the offset of "+primary.Addr(), func() bool {
-		offset := n.Info("slave_repl_offset")
-		return offset != "" && offset == primary.Info("master_repl_offset")
+		info := n.Do("INFO", "replication")
+		// The offsets can be equal before a full sync has ended.
+		return Field(info, "master_link_status") == "up" && Field(info, "slave_repl_offset") == primary.Info("master_repl_offset")
 	})
 }
 

@@ -58,7 +58,6 @@ func TestSearchStandalone(t *testing.T) {
 	n.Restart()
 	replica := proc.NewNode(t).Start()
 	replica.Must("REPLICAOF", n.Host, n.Port)
-	replica.AwaitInfo("master_link_status", "up") // the offsets can be equal before the full sync has ended
 	replica.AwaitCaughtUp(n)
 	converse(t, n, `
 		FT.DROPINDEX j DD => OK
