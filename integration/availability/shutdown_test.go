@@ -3,6 +3,7 @@ package availability
 import (
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -43,11 +44,18 @@ func TestPlannedStopWaitsForAFullSync(t *testing.T) {
 	primary, replica := primaries[0], replicas[0]
 	c.Kill(replica)
 	require.NoError(t, os.Remove(replica.Path("dump.rdb"))) // from its first sync
-	primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", 2)
+	primary.Await("the bus link closes", func() bool { return !primary.View(replica).Linked })
+	primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", int(proc.Forever.Seconds()))
 	replica.Start()
 	primary.AwaitInfo("sync_full", "2")
-	c.Stop(primary)
-	assert.Contains(t, primary.ReadFile("log"), "waiting up to shutdown-timeout")
+	// The replication link can open first, and a primary does not wait for a replica that the bus cannot reach.
+	primary.Await("the bus link opens", func() bool { return primary.View(replica).Linked })
+	primary.Signal(syscall.SIGTERM)
+	primary.Await("the shutdown waits", func() bool { return strings.Contains(primary.ReadFile("log"), "waiting up to shutdown-timeout") })
+	primary.Await("the full sync is released", func() bool {
+		return primary.HasEnded() || primary.Do("CONFIG", "SET", "repl-diskless-sync-delay", 0) == "OK"
+	})
+	primary.AwaitExit()
 	assert.NotContains(t, primary.ReadFile("log"), "No replica has taken over")
 	c.requireServing()
 }
