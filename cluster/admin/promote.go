@@ -354,7 +354,8 @@ func (p *promoter) sealNow(ctx context.Context) error {
 	ctx, stop := context.WithTimeout(ctx, fenceTimeout)
 	defer stop()
 	fence := func(_ *session, c *cluster) error {
-		if _, err := c.entry.fence(ctx, p.log.describe()); err != nil {
+		// The cluster's follower may have fenced it first, and made it a standby.
+		if _, err := c.entry.fence(ctx, p.log.describe()); err != nil && !errors.Is(err, standby.ErrRoleChanged) {
 			return err
 		}
 		now, err := c.entry.progress(ctx)
