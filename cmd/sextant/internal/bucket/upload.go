@@ -44,11 +44,7 @@ func (b *Bucket) Put(ctx context.Context, path string, from io.Reader) error {
 		return err
 	}
 	if data := first.Bytes(); len(data) < partSize(1) {
-		return b.retry(ctx, "write", path, func() error {
-			_, err := b.core.PutObject(ctx, b.name, key, bytes.NewReader(data), int64(len(data)), contentMD5(data), "",
-				minio.PutObjectOptions{DisableContentSha256: true})
-			return err
-		})
+		return b.retry(ctx, "write", path, func() error { return b.putObject(ctx, key, data) })
 	}
 	var id string
 	err := b.retry(ctx, "write", path, func() (err error) {
@@ -63,6 +59,21 @@ func (b *Bucket) Put(ctx context.Context, path string, from io.Reader) error {
 		defer cancel()
 		_ = b.retry(ctx, "abort", path, func() error { return b.core.AbortMultipartUpload(ctx, b.name, key, id) })
 	}
+	return err
+}
+
+// putObject waits up to abortTimeout for the response after ctx ends. The server may otherwise store the object after the caller's
+// cleanup has deleted it.
+func (b *Bucket) putObject(ctx context.Context, key string, data []byte) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	request, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(abortTimeout, cancel) })
+	defer stop()
+	_, err := b.core.PutObject(request, b.name, key, bytes.NewReader(data), int64(len(data)), contentMD5(data), "",
+		minio.PutObjectOptions{DisableContentSha256: true})
 	return err
 }
 

@@ -1,8 +1,16 @@
 package bucket
 
 import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 )
 
@@ -15,4 +23,23 @@ func TestPartSizes(t *testing.T) {
 		total += int64(partSize(number))
 	}
 	require.Greater(t, total, int64(500<<30))
+}
+
+func TestCancelledPutWaitsForItsResponse(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		cancel()
+		select {
+		case <-r.Context().Done(): // the client has abandoned the request
+		case <-time.After(100 * time.Millisecond):
+		}
+	}))
+	defer server.Close()
+	core, err := minio.NewCore(server.Listener.Addr().String(), &minio.Options{Creds: credentials.NewStaticV4("key", "secret", ""), Region: "us-east-1"})
+	require.NoError(t, err)
+	b := &Bucket{name: "backups", core: core}
+	require.NoError(t, b.Put(ctx, "s3://backups/first", strings.NewReader("data")))
+	require.ErrorIs(t, b.Put(ctx, "s3://backups/second", strings.NewReader("data")), context.Canceled)
 }
