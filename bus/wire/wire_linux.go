@@ -6,6 +6,8 @@ import (
 	"os"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // Conn reads and writes a connection's descriptor. No call blocks: what must wait parks in the runtime's poller, until
@@ -43,7 +45,7 @@ func New(conn net.Conn) *Conn {
 	}
 	w := &Conn{rc: rc}
 	w.read = func(fd uintptr) bool {
-		n, errno := rawCall(syscall.SYS_READ, fd, w.in.p)
+		n, errno := rawCall(unix.SYS_RECVFROM, fd, w.in.p, 0)
 		switch {
 		case errno == syscall.EAGAIN:
 			return false
@@ -56,7 +58,7 @@ func New(conn net.Conn) *Conn {
 		return true
 	}
 	w.write = func(fd uintptr) bool {
-		n, errno := rawCall(syscall.SYS_WRITE, fd, w.out.p[w.out.n:])
+		n, errno := rawCall(unix.SYS_SENDTO, fd, w.out.p[w.out.n:], unix.MSG_NOSIGNAL)
 		switch {
 		case errno == syscall.EAGAIN:
 			return !w.wait
@@ -71,9 +73,9 @@ func New(conn net.Conn) *Conn {
 }
 
 // rawCall reads or writes p, which is not empty.
-func rawCall(call, fd uintptr, p []byte) (n int, errno syscall.Errno) {
+func rawCall(call, fd uintptr, p []byte, flags uintptr) (n int, errno syscall.Errno) {
 	for {
-		r, _, errno := syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))
+		r, _, errno := syscall.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), flags, 0, 0)
 		if errno == 0 {
 			return int(r), 0
 		}

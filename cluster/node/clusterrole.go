@@ -76,7 +76,7 @@ func (c *clusterMode) localReport() core.Local {
 	if s.Since.Started {
 		st, l := c.repl.Status(), &s.Local
 		*l = core.Local{
-			Offset: st.Marker.Limit(st.Offset), Marker: shardMarker(st.Marker), Unsaved: c.markers.unsaved(),
+			Offset: st.Marker.Limit(st.Offset), Marker: c.markers.parse(st.Marker), Unsaved: c.markers.unsaved(),
 			Second: st.Second, Keys: c.store.TotalKeys(), Floor: c.commits.Floor(c.repl.Stream.LastWrite()), Silent: core.Mono(c.stalledFor()),
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || c.repl.Flushed(),
 		}

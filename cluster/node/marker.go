@@ -28,6 +28,7 @@ type markers struct {
 	saveNow func(reason error) error
 
 	syncTo atomic.Int64 // the offset up to which the AOF must be durable
+	parsed atomic.Pointer[parsedMarker]
 }
 
 // append performs shard.TaskMark.
@@ -91,17 +92,28 @@ func (m *markers) unsaved() bool {
 // final returns core.Admin.Final.
 func (m *markers) final() bus.Position {
 	marker, offset := m.repl.Stream.LastMarkedWrite()
-	return bus.Position{Marker: shardMarker(marker).Marker, Offset: offset}
+	return bus.Position{Marker: m.parse(marker).Marker, Offset: offset}
 }
 
 func (m *markers) register(s *stat.Section) {
 	s.Int("repl_marker_epoch", "epoch of the last primary whose marker this copy has applied; 0 if none", stat.Gauge, func() int64 {
 		_, _, marker := m.repl.Stream.Position()
-		return int64(shardMarker(marker).Marker.Epoch)
+		return int64(m.parse(marker).Marker.Epoch)
 	})
 }
 
-func shardMarker(m journal.Marker) bus.ShardMarker {
-	s, _ := bus.ParseShardMarker(m.Name())
-	return s
+type parsedMarker struct {
+	text   journal.Marker
+	marker bus.ShardMarker
+}
+
+// parse caches its last result, because the agent asks ten times a second.
+func (m *markers) parse(text journal.Marker) bus.ShardMarker {
+	p := m.parsed.Load()
+	if p == nil || p.text != text {
+		p = &parsedMarker{text: text}
+		p.marker, _ = bus.ParseShardMarker(text.Name())
+		m.parsed.Store(p)
+	}
+	return p.marker
 }

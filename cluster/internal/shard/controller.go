@@ -7,8 +7,9 @@ import (
 
 // Controller owns the role of a node's data side. It is not safe for concurrent use.
 type Controller struct {
-	cfg   Config
-	state State // the result of the last step
+	cfg     Config
+	state   State   // the result of the last step
+	effects Effects // of the running step; a local variable would escape to the heap
 
 	// The newest inputs.
 	view     View
@@ -78,8 +79,9 @@ func (c *Controller) State() State { return c.state }
 
 // Step applies one input.
 func (c *Controller) Step(in Input) Effects {
-	var e Effects
-	in.apply(c, &e)
+	in.apply(c, &c.effects)
+	e := c.effects
+	c.effects = Effects{}
 	c.state = c.derive()
 	e.State, e.Wake = c.state, c.running.Kind == TaskNone && c.due() != TaskNone
 	return e

@@ -113,13 +113,14 @@ func (e *Engine) storeWhenIdle() {
 
 // maintainUnconfirmed drops the unconfirmed keys that no primary will settle.
 func (e *Engine) maintainUnconfirmed() {
+	orphaned := e.ticker.orphaned
+	if e.ticker.orphaned = 0; e.Ledger.Len() == 0 {
+		return
+	}
 	e.mu.Lock()
-	in := e.inputLocked()
+	v := e.inputLocked().View
 	e.mu.Unlock()
-	v, orphaned := in.View, e.ticker.orphaned
-	e.ticker.orphaned = 0
 	switch {
-	case e.Ledger.Len() == 0:
 	case e.Shard.Leading():
 		anySlot := oneSlot(0)
 		e.ticker.units.Run(nowMs(), 0, &anySlot, func(*command.Ctx) {
