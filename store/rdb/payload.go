@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -148,6 +149,16 @@ func PayloadModule(payload []byte) string {
 // Later reports whether a payload, which ParsePayload has read, is of a version that not everybody reads who reads ours.
 func Later(payload []byte) bool {
 	return binary.LittleEndian.Uint16(payload[len(payload)-payloadFooter:]) > Version
+}
+
+// Relabel returns a copy of a payload, which ParsePayload has read, with our version in its footer. It returns nil if the
+// value has to be encoded again for that version.
+func Relabel(payload []byte) []byte {
+	switch payload[0] {
+	case TypeString, TypeSet, TypeHash, TypeZSet2, TypeSetIntset, TypeHashListpack, TypeZSetListpack, TypeListQuicklist2:
+		return appendFooter(bytes.Clone(payload)[:len(payload)-payloadFooter], 0)
+	}
+	return nil
 }
 
 func appendFooter(buf []byte, from int) []byte { return appendFooterOf(Version, buf, from) }

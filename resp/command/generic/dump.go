@@ -121,7 +121,9 @@ func (f family) decode(parser *rdb.PayloadParser, payload []byte, canceled func(
 	valkey := f.ValkeyDialect != nil && v.TimedFields() && f.ValkeyDialect()
 	rewritten := rdb.Later(payload) || valkey
 	if rewritten { // a replica may be older than the payload's source
-		payload = rdb.AppendPayload(nil, v, rdb.WriterOptions{Compress: f.Compress(), Valkey: valkey})
+		if payload = rdb.Relabel(payload); payload == nil {
+			payload = rdb.AppendPayload(nil, v, rdb.WriterOptions{Compress: f.Compress(), Valkey: valkey})
+		}
 	}
 	return decodedPayload{value: v, payload: payload, rewritten: rewritten}
 }
