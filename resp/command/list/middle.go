@@ -73,9 +73,11 @@ func lrange(c *command.Ctx) {
 			left -= n
 			continue
 		}
-		it.Next()
-		c.Out.Bulk(it.Element())
-		left--
+		for range min(left, 16) { // a number is usually followed by more numbers
+			it.Next()
+			c.Out.Bulk(it.Element())
+			left--
+		}
 	}
 }
 
