@@ -96,12 +96,13 @@ func (l *link) appendAck(buf []byte) []byte {
 			buf = resp.AppendCommandStrings(buf, "REPLCONF", identity, self.String())
 		}
 	}
-	args := append(make([][]byte, 0, 7), []byte("REPLCONF"), []byte("ACK"), strconv.AppendInt(off[:0], offset, 10))
+	// With append, every word would escape to the heap.
+	args, n := [7][]byte{[]byte("REPLCONF"), []byte("ACK"), strconv.AppendInt(off[:0], offset, 10)}, 3
 	if on {
-		args = append(args, []byte("FACK"), strconv.AppendInt(fack[:0], f, 10))
+		args[n], args[n+1], n = []byte("FACK"), strconv.AppendInt(fack[:0], f, 10), n+2
 	}
 	if l.e.diverged.Load() != nil {
-		args = append(args, []byte(divergedOption), []byte("1"))
+		args[n], args[n+1], n = []byte(divergedOption), []byte("1"), n+2
 	}
-	return resp.AppendCommand(buf, args...)
+	return resp.AppendCommand(buf, args[:n]...)
 }
