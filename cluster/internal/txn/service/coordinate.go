@@ -161,7 +161,6 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		case txn.Busy: // it keeps its place
 			if len(res.Blocked) > 0 {
 				s.admission.blocked(ticket, res.Blocked[0])
-				s.awaitSlot(ctx, r, res.Blocked[0])
 			}
 			giveUp = s.now() + patience
 		case txn.Retry: // the units behind it may not need the unavailable shard
@@ -174,7 +173,10 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		if s.now() > giveUp || order == txn.InTurn && sleep(ctx, delay) != nil {
 			return res
 		}
-		s.retries.Inc()
+		if s.retries.Inc(); len(res.Blocked) > 0 {
+			s.awaitSlot(ctx, r, res.Blocked[0])
+			giveUp = s.now() + patience
+		}
 	}
 }
 
@@ -182,8 +184,8 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 func (s *Service) awaitSlot(ctx context.Context, r *Request, at slot.Slot) {
 	ping := txn.Op{Call: txn.Call{Argv: [][]byte{[]byte("PING")}}, Slot: at}
 	probe := &txn.Unit{Ops: []txn.Op{ping}, Proto: r.Proto, MaxReadBytes: smallReply}
-	for ctx.Err() == nil && len(s.attempt(ctx, r, probe, txn.InTurn, s.timeouts()).Blocked) > 0 {
-		s.retries.Inc()
+	for held := true; held && ctx.Err() == nil; {
+		held = len(s.attempt(ctx, r, probe, txn.InTurn, s.timeouts()).Blocked) > 0
 	}
 }
 
