@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
 )
 
 // The outcome must be the same whether the other client's changes come during the deletion or after it.
@@ -36,15 +37,39 @@ func TestDropIndexDeletesOnlyItsOwnDocuments(t *testing.T) {
 			require.EqualValues(t, documents+1, n.MustReply("DBSIZE").Int)
 
 			dropper, dropped := n.Dial(), make(chan error, 1)
+			var reply resp.Value
 			go func() {
-				_, err := dropper.Do("FT.DROPINDEX", "live", "DD")
+				var err error
+				reply, err = dropper.Do("FT.DROPINDEX", "live", "DD")
 				dropped <- err
 			}()
 			n.Await("the deletion has begun", func() bool { return n.MustReply("DBSIZE").Int <= documents })
 			n.Send(append(changes, []string{"FT.ALIASUPDATE", "live", "new"})...)
 			require.NoError(t, <-dropped)
+			require.Equal(t, "OK", string(reply.Str))
+			require.Equal(t, "[new]", n.Do("FT._LIST"))
 			require.EqualValues(t, spared+1, n.MustReply("DBSIZE").Int)
 			require.Equal(t, "[1 new:1]", n.Do("FT.SEARCH", "new", "*", "NOCONTENT"))
 		})
 	}
+}
+
+// The encoded keys exceed the 4 MB that queries may hold, and their slot is being migrated.
+func TestDropIndexListsKeysWithinTheQueryMemory(t *testing.T) {
+	t.Parallel()
+	const documents = 1000
+	m := newSlotMove(t, 0, "--save", "")
+	n, others := m.source, m.source.MustReply("DBSIZE").Int
+	n.AwaitReply("OK", "FT._CREATEIFNX", "i", "SCHEMA", "n", "NUMERIC")
+	var fill [][]string
+	for i := range documents {
+		fill = append(fill, []string{"HSET", inSlot0(fmt.Sprintf("%04000d", i)), "n", "1"})
+	}
+	n.Send(fill...)
+	require.Equal(t, others+documents, n.MustReply("DBSIZE").Int)
+	n.AwaitInfo("search_indexes_building", "0")
+	n.Must("CONFIG", "SET", "maxmemory", "32mb")
+	m.open()
+	require.Equal(t, "OK", n.Do("FT.DROPINDEX", "i", "DD"))
+	require.Equal(t, others, n.MustReply("DBSIZE").Int)
 }

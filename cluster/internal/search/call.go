@@ -34,6 +34,7 @@ type call struct {
 	in         command.Selection
 	out        *resp.Writer
 	budget     budget
+	dropping   *catalog.Index // the index whose documents the command has deleted, or nil
 
 	// Set if the command runs in place, with all stripes held.
 	host     *command.Ctx

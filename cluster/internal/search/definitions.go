@@ -84,6 +84,11 @@ func (c *call) edit(old catalog.Catalog) (next catalog.Catalog, changed bool, er
 	if c.in.DB != 0 && !c.replayed {
 		return old, false, errDatabase
 	}
+	if c.dropping != nil {
+		if now := old.Find(c.dropping.Name); now != nil && now.Digest != c.dropping.Digest {
+			return old, false, errDropChanged
+		}
+	}
 	next, err = old.Apply(c.cmd.FullName(), c.args)
 	affected := append(old.Replaced(next), next.Replaced(old)...)
 	if slices.ContainsFunc(affected, func(x *catalog.Index) bool { return !c.permits(x.Prefixes, acl.Read) }) {

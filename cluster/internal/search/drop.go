@@ -19,11 +19,15 @@ import (
 
 const (
 	parallelDeletes = 64
-	deleteStep      = 128 // keys in one hold of the stripes
+	// One hold of the stripes ends after this many keys, or this many bytes of indexed fields.
+	deleteStep      = 128
+	deleteStepBytes = 1 << 20
+	// One listing from all shards may take 1/listingShare of the memory for queries.
+	listingShare = 8
 )
 
 // errDropChanged is not retryable, because a second attempt could delete the documents of another index.
-const errDropChanged resp.Error = "ERR The index or its alias changed while its documents were being deleted"
+const errDropChanged resp.Error = "ERR The index changed while its documents were being deleted"
 
 var unlink = []byte("UNLINK")
 
@@ -41,55 +45,74 @@ func (c *call) drop(option string, deletes bool) error {
 	default:
 		return resp.ErrSyntax
 	}
-	if def := c.s.catalog().Find(string(c.args[0])); deletes && def != nil && c.in.DB == 0 {
-		if !c.permits(def.Prefixes, acl.Read|acl.Write) {
-			return resp.ErrNoPermKey
+	def := c.s.catalog().Find(string(c.args[0]))
+	var done *deletion
+	if c.host != nil {
+		if done, _ = c.host.Prepared().(*deletion); done != nil {
+			def = done.def // an alias may have moved meanwhile
 		}
-		if c.txn != nil {
-			return c.dropStandalone(def)
-		}
-		if err := c.deleteOnShards(def); errors.Is(err, errRedefined) {
-			return errDropChanged
-		} else if err != nil {
-			return err
-		}
-		c.args[0] = []byte(def.Name) // an alias may have moved meanwhile
 	}
+	switch {
+	case !deletes || def == nil || c.in.DB != 0:
+		return c.define()
+	case !c.permits(def.Prefixes, acl.Read|acl.Write):
+		return resp.ErrNoPermKey
+	case c.txn != nil:
+		return c.dropStandalone(def, done)
+	}
+	if err := c.deleteOnShards(def); errors.Is(err, errRedefined) {
+		return errDropChanged
+	} else if err != nil {
+		return err
+	}
+	return c.dropDefinition(def)
+}
+
+// dropDefinition drops def by its name. It fails if the name now refers to another definition.
+func (c *call) dropDefinition(def *catalog.Index) error {
+	c.dropping, c.args = def, append([][]byte{[]byte(def.Name)}, c.args[1:]...)
 	return c.define()
 }
 
 // dropStandalone leaves most documents of a large database to a deletion. The command then runs again, and deletes the rest.
-func (c *call) dropStandalone(def *catalog.Index) error {
-	done, _ := c.host.Prepared().(*deletion)
+func (c *call) dropStandalone(def *catalog.Index, done *deletion) error {
 	if done != nil && done.err != nil {
 		return done.err
-	} else if done != nil && done.def.Digest != def.Digest {
-		return errDropChanged
+	} else if c.s.indexer.current.Load().byDigest[def.Digest] == nil {
+		return c.dropDefinition(def) // reports that the index is gone or has changed
 	}
 	// Only a primary can delete in the background.
 	inSteps := !c.replayed && c.txn.View() == store.ViewPrimary && !c.s.indexer.isSmall()
 	if inSteps && (done == nil || !done.complete) && c.host.Prepare(&deletion{s: c.s, def: def}) {
 		return nil
 	}
-	keys, err := c.names(def, opKeys)
+	keys, _, err := c.names(def, question{Op: opKeys})
 	if err != nil {
 		return err
 	}
-	for _, key := range keys {
-		if deleteDocument(c.host, def, key) {
+	for _, key := range keys { // listed in this hold of the stripes, so each is still a document
+		if deleteKey(c.host, key) {
 			c.host.PropagateAs(unlink, key)
 		}
 	}
-	return c.define()
+	return c.dropDefinition(def)
 }
 
-// deleteDocument spares a key that has left the index since it was listed.
-func deleteDocument(host *command.Ctx, def *catalog.Index, key []byte) bool {
-	e, found := host.Txn.Lookup(key, store.NoTouch|store.NoStats)
-	if found = found && def.Includes(key, sourceOf(e, 0)) && host.Txn.Delete(key); found {
+func deleteKey(host *command.Ctx, key []byte) bool {
+	deleted := host.Txn.Delete(key)
+	if deleted {
 		host.Notify(command.EventGeneric, "del", key)
 	}
-	return found
+	return deleted
+}
+
+// deleteDocument spares a key that has left the index since it was listed. It also returns the bytes that it examined.
+func deleteDocument(host *command.Ctx, def *catalog.Index, key []byte) (deleted bool, examined int) {
+	e, found := host.Txn.Lookup(key, store.NoTouch|store.NoStats)
+	if found {
+		found, examined = def.Includes(key, sourceOf(e, 0))
+	}
+	return found && deleteKey(host, key), examined
 }
 
 // unlinkDocument serves FT._UNLINK, with which an entry node deletes a document on its shard.
@@ -98,12 +121,15 @@ func (s *Service) unlinkDocument(host *command.Ctx) {
 	switch _, found := host.Txn.Lookup(key, store.NoTouch|store.NoStats); {
 	case found && x == nil:
 		host.Fail(errDropChanged)
-	case found && host.Txn.DB() == 0 && deleteDocument(host, x.def, key):
-		host.PropagateAs(unlink, key)
-		host.Out.Int(1)
-	default:
-		host.Out.Int(0)
+		return
+	case found && host.Txn.DB() == 0:
+		if deleted, _ := deleteDocument(host, x.def, key); deleted {
+			host.PropagateAs(unlink, key)
+			host.Out.Int(1)
+			return
+		}
 	}
+	host.Out.Int(0)
 }
 
 // deletion is a command.Preparation that deletes the documents of a standalone server's index in steps.
@@ -121,41 +147,49 @@ func (d *deletion) Prepare(_ [][]byte, canceled func() bool) {
 	units, all := disp.NewUnits(), slot.SetOf(slot.Range{Last: slot.Count - 1})
 	x := d.s.indexer.current.Load().byDigest[d.def.Digest]
 	for x != nil && !d.complete {
-		keys, err := c.names(d.def, opKeys)
+		keys, more, err := c.names(d.def, question{Op: opKeys})
 		if err != nil {
 			if err != errRedefined {
 				d.err = err
 			}
 			return
 		}
-		for batch := range slices.Chunk(keys, deleteStep) {
-			delayed := true
+		for len(keys) > 0 {
+			batch, delayed := keys[:min(len(keys), deleteStep)], false
 			step := func(host *command.Ctx) {
 				delayed = slices.ContainsFunc(batch, func(key []byte) bool { return disp.Delays(d.s.deps.Store.Slot(key), true) })
-				host.Effects.Apart = true
-				for _, key := range batch {
-					if !delayed && !x.isRetired() && deleteDocument(host, d.def, key) {
-						host.Effects.Append(0, unlink, key)
-					}
+				if !delayed && !x.isRetired() {
+					keys = keys[d.step(host, batch):]
 				}
 			}
-			for delayed {
-				disp.AwaitBacklog(c.ctx.Done())
-				if runtime.Gosched(); canceled() || x.isRetired() || !units.Run(time.Now().UnixMilli(), 0, &all, step) {
-					return
-				} else if delayed {
-					time.Sleep(time.Millisecond) // Delays has no signal
-				}
+			disp.AwaitBacklog(c.ctx.Done())
+			if runtime.Gosched(); canceled() || x.isRetired() || !units.Run(time.Now().UnixMilli(), 0, &all, step) {
+				return
+			} else if delayed {
+				time.Sleep(time.Millisecond) // Delays has no signal
 			}
 		}
 		// The command would otherwise wait for the queue while it holds the stripes.
-		d.complete = len(keys) < maxListedKeys && x.queue.drain(c.ctx) == nil
+		d.complete = !more && x.queue.drain(c.ctx) == nil
 	}
+}
+
+// step deletes documents until it has examined deleteStepBytes, and returns the number of keys that it has handled.
+func (d *deletion) step(host *command.Ctx, keys [][]byte) (n int) {
+	host.Effects.Apart = true
+	for total := 0; n < len(keys) && total < deleteStepBytes; n++ {
+		deleted, examined := deleteDocument(host, d.def, keys[n])
+		if total += examined; deleted {
+			host.Effects.Append(0, unlink, keys[n])
+		}
+	}
+	return n
 }
 
 func (c *call) deleteOnShards(def *catalog.Index) error {
 	for {
-		keys, err := c.names(def, opKeys)
+		shards := int64(max(c.s.cluster.View().Size, 1))
+		keys, more, err := c.names(def, question{Op: opKeys, MaxBytes: c.s.queryLimit() / listingShare / shards})
 		if err != nil {
 			return err
 		}
@@ -171,7 +205,7 @@ func (c *call) deleteOnShards(def *catalog.Index) error {
 			})
 		}
 		senders.Wait()
-		if c.budget.release(); cmp.Or(errs...) != nil || len(keys) < maxListedKeys {
+		if c.budget.release(); cmp.Or(errs...) != nil || !more {
 			return cmp.Or(errs...)
 		}
 	}

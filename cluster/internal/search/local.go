@@ -2,6 +2,7 @@ package search
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"slices"
 	"time"
@@ -43,8 +44,9 @@ type question struct {
 	TimeoutMs int64     `json:"timeout_ms"`
 	Slots     slotList  `json:"slots,omitempty"`
 	Side      side      `json:"side,omitempty"`
-	Except    [][]byte  `json:"except,omitempty"` // the keys that the source has answered for
-	User      []byte    `json:"user,omitempty"`   // of opCursor
+	Except    [][]byte  `json:"except,omitempty"`    // the keys that the source has answered for
+	User      []byte    `json:"user,omitempty"`      // of opCursor
+	MaxBytes  int64     `json:"max_bytes,omitempty"` // if positive, opKeys stops once the encoded keys reach it
 
 	args    [][]byte    // of the client's command
 	request *ft.Request // parsed from args, or nil
@@ -57,6 +59,7 @@ type part struct {
 	Covered [][]byte            `json:"covered,omitempty"` // see question.Except
 	Info    *ft.Info            `json:"info,omitempty"`
 	Names   [][]byte            `json:"names,omitempty"` // tags or keys
+	More    bool                `json:"more,omitempty"`  // opKeys stopped before the last key
 
 	node    string
 	encoded []byte     // statistics, or the result of another node
@@ -78,7 +81,9 @@ func (c *call) awaitIndex(x *index, q *question) (*index, error) {
 	if c.txn != nil {
 		c.txn.ReportKeys()
 	}
-	if old := x.predecessor.Load(); old != nil && !n.isSmall() && !slices.ContainsFunc(x.def.Fields[len(old.def.Fields):], q.mayUse) {
+	// A predecessor cannot list the keys, because it also has those with an invalid value in an added field.
+	old := x.predecessor.Load()
+	if old != nil && q.Op != opKeys && !n.isSmall() && !slices.ContainsFunc(x.def.Fields[len(old.def.Fields):], q.mayUse) {
 		if err := old.queue.drain(c.ctx); err != errRedefined {
 			return old, err
 		}
@@ -189,10 +194,13 @@ func (c *call) evaluate(x *index, q *question, sc ft.Scope, p *part) (err error)
 			p.Names = append(p.Names, []byte(tag))
 		}
 	case q.Op == opKeys:
+		var size int64
 		for key := range x.Keys(sc) {
-			if p.Names = append(p.Names, key); len(p.Names) == maxListedKeys && c.txn == nil {
+			if p.More = c.txn == nil && len(p.Names) == maxListedKeys || q.MaxBytes > 0 && size >= q.MaxBytes; p.More {
 				break
 			}
+			p.Names = append(p.Names, key)
+			size += int64(base64.StdEncoding.EncodedLen(len(key)) + len(`"",`))
 		}
 	default:
 		err = resp.ErrSyntax

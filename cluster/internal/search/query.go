@@ -90,15 +90,15 @@ func (c *call) info() error {
 	return nil
 }
 
-// names gathers tags or keys, sorted and distinct.
-func (c *call) names(def *catalog.Index, op operation) (names [][]byte, err error) {
+// names gathers tags or keys, sorted and distinct. It reports whether a shard has more keys than it listed.
+func (c *call) names(def *catalog.Index, q question) (names [][]byte, more bool, err error) {
 	defer c.limit(0)()
-	parts, err := c.gather(def, question{Op: op})
+	parts, err := c.gather(def, q)
 	for _, p := range parts {
-		names = append(names, p.Names...)
+		names, more = append(names, p.Names...), more || p.More
 	}
 	slices.SortFunc(names, bytes.Compare)
-	return slices.CompactFunc(names, bytes.Equal), err
+	return slices.CompactFunc(names, bytes.Equal), more, err
 }
 
 func (c *call) tagValues() error {
@@ -106,7 +106,7 @@ func (c *call) tagValues() error {
 	if err != nil {
 		return err
 	}
-	tags, err := c.names(def, opTags)
+	tags, _, err := c.names(def, question{Op: opTags})
 	if err != nil {
 		return err
 	}

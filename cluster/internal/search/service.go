@@ -102,12 +102,16 @@ type budget struct {
 	held atomic.Int64
 }
 
-func (b *budget) reserve(bytes int64) error {
-	limit := int64(maxQueryBytes)
-	if maxMemory := b.s.deps.MaxMemory(); maxMemory > 0 {
-		limit = min(max(maxMemory/queryShare, minQueryBytes), limit)
+// queryLimit bounds the sum of all budgets.
+func (s *Service) queryLimit() int64 {
+	if maxMemory := s.deps.MaxMemory(); maxMemory > 0 {
+		return min(max(maxMemory/queryShare, minQueryBytes), maxQueryBytes)
 	}
-	if b.s.queryBytes.Add(bytes) > limit && bytes > 0 {
+	return maxQueryBytes
+}
+
+func (b *budget) reserve(bytes int64) error {
+	if b.s.queryBytes.Add(bytes) > b.s.queryLimit() && bytes > 0 {
 		b.s.queryBytes.Add(-bytes)
 		return errQueryMemory
 	}

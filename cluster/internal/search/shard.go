@@ -193,7 +193,8 @@ func (c *call) answerSlots(q *question, slots *slot.Set, p *part) error {
 		}
 		sc.Admit = func(key []byte) bool { return !covered[string(key)] }
 	}
-	if err := c.answer(q, sc, p); err != nil || q.Side != source {
+	// Both sides may list the same key, so opKeys needs no covered keys.
+	if err := c.answer(q, sc, p); err != nil || q.Side != source || q.Op == opKeys {
 		return err
 	}
 	x := c.s.indexer.current.Load().byDigest[q.Digest]

@@ -172,11 +172,11 @@ func (d *Definition) extractJSON(doc *Document, input int, v value.JSONNode, nes
 	}
 }
 
-// Includes reports whether a key with this value is a document of the index.
-func (d *Definition) Includes(key []byte, src Source) bool {
+// Includes reports whether a key with this value is a document of the index, and how many bytes it examined.
+func (d *Definition) Includes(key []byte, src Source) (included bool, examined int) {
 	var doc Document
 	d.Extract(&doc, key, 0, src)
-	return d.Covers(key) && d.admits(&doc)
+	return d.Covers(key) && d.admits(&doc), len(doc.key) + len(doc.data)
 }
 
 // admits reports whether a document belongs in the index. If it is invalid, doc.err says why.
