@@ -22,7 +22,7 @@ const (
 	// One hold of the stripes ends after this many keys, or this many bytes of indexed fields.
 	deleteStep      = 128
 	deleteStepBytes = 1 << 20
-	// One listing from all shards may take 1/listingShare of the memory for queries.
+	// One listing from all shards may take 1/listingShare of the memory for queries, and that of migrating slots as much again.
 	listingShare = 8
 )
 

@@ -143,6 +143,9 @@ func (c *call) askOwner(node *topology.Node, q question, slots slotList) (parts 
 	} else if len(p.Slots) > 0 {
 		parts = append(parts, p)
 	}
+	if sides := int64(2 * len(p.Open)); sides > 0 { // they share one allowance
+		q.MaxBytes = (q.MaxBytes + sides - 1) / sides
+	}
 	for peer, open := range p.Open {
 		q.Slots, q.Side, q.Except = open, source, nil
 		from, err := c.ask(node.ID, q)
