@@ -45,7 +45,7 @@ func TestPlannedStopWaitsForAFullSync(t *testing.T) {
 	c.Kill(replica)
 	require.NoError(t, os.Remove(replica.Path("dump.rdb"))) // from its first sync
 	primary.Await("the bus link closes", func() bool { return !primary.View(replica).Linked })
-	primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", int(proc.Forever.Seconds()))
+	primary.Must("CONFIG", "SET", "rdb-key-save-delay", 1000000) // a second per key
 	replica.Start()
 	primary.AwaitInfo("sync_full", "2")
 	// The replication link can open first, and a primary does not wait for a replica that the bus cannot reach.
@@ -53,7 +53,7 @@ func TestPlannedStopWaitsForAFullSync(t *testing.T) {
 	primary.Signal(syscall.SIGTERM)
 	primary.Await("the shutdown waits", func() bool { return strings.Contains(primary.ReadFile("log"), "waiting up to shutdown-timeout") })
 	primary.Await("the full sync is released", func() bool {
-		return primary.HasEnded() || primary.Do("CONFIG", "SET", "repl-diskless-sync-delay", 0) == "OK"
+		return primary.HasEnded() || primary.Do("CONFIG", "SET", "rdb-key-save-delay", 0) == "OK"
 	})
 	primary.AwaitExit()
 	assert.NotContains(t, primary.ReadFile("log"), "No replica has taken over")
