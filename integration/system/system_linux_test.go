@@ -141,7 +141,7 @@ func drawSetup(r *rand.Rand) setup {
 		partialCoverage: r.IntN(2) == 0,
 		passwords:       r.IntN(2) == 0,
 		proxied:         r.IntN(2) == 0,
-		release:         oneOf(r, "0.3.0", "", "", "", "", "", "", ""),
+		release:         oneOf(r, "0.3.0", "0.4.0", "", "", "", "", "", ""),
 	}
 	s.compact = s.release == "" && s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
 	return s
