@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // diverge sends r a command that it does not know, and then one that it does.
@@ -57,7 +59,7 @@ func TestDivergedReplicaDoesNotSatisfyMinReplicas(t *testing.T) {
 	postponeRepair(r, time.Now().Add(time.Hour).UnixMilli())
 	p.e.Stream.Append(effects(0, []string{"LPUSH", "l", "x"}))
 	p.e.Stream.Signal()
-	require.Eventually(t, func() bool { return !p.e.EnoughReplicas() }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return !p.e.EnoughReplicas() }, proc.Patience, time.Millisecond)
 	require.Equal(t, "0", p.field("min_slaves_good_slaves"))
 
 	postponeRepair(r, 0)

@@ -25,7 +25,7 @@ import (
 const shortTimeout = 2 * time.Second
 
 var (
-	soak = os.Getenv("SEXTANT_SOAK") != ""
+	soak = soak.Enabled()
 
 	ownAddresses bool // set by partitionable before the test starts a node
 )

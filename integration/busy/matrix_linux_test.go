@@ -1,7 +1,7 @@
 // Package busy_test runs each background job of a node under each kind of load.
 //
 // In every cell of this matrix the job must finish with the right data, no request may fail, no failover may happen, and the
-// resident size of each node must stay within the bound in docs/memory.md. By default the data and the limits are scaled down:
+// anonymous memory of each node must stay within the bound in docs/memory.md. By default the data and the limits are scaled down:
 //
 //	go test ./integration/busy -run Matrix/bgsave/flush -busy.seed 7
 //	go test ./integration/busy -v -timeout 0 -busy.full
@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/rss"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -173,14 +174,14 @@ func (c *cell) suspendSaves() (resume func()) {
 func (c *cell) checkMemory(nodes ...*node) {
 	var peaks []string
 	for _, n := range nodes {
-		peak, bound := n.Memory("VmHWM"), n.memoryBound()
+		peak, bound := rss.Peak(n.Node), n.memoryBound()
 		if n == c.primary || n.Number("rdb_saves")+n.Number("rdb_bgsave_in_progress") > 0 {
 			bound += c.snapshotLimit
 		}
 		peaks = append(peaks, fmt.Sprintf("%s %d of %d MB", n.name, peak/mb, bound/mb))
-		assert.LessOrEqual(c.t, peak, bound, "RSS of the %s", n.name)
+		assert.LessOrEqual(c.t, peak, bound, "anonymous memory of the %s", n.name)
 	}
-	c.t.Log("peak RSS:", strings.Join(peaks, ", "))
+	c.t.Log("peak anonymous memory:", strings.Join(peaks, ", "))
 }
 
 // checkOwner compares the node that serves the data with the model. It may lack as many keys as were evicted.

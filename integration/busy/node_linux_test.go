@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/sextantdb/sextant/integration/internal/rss"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
@@ -34,7 +35,7 @@ func isMoved(reply resp.Value) bool {
 	return reply.Err() != nil && bytes.HasPrefix(reply.Str, []byte("MOVED "))
 }
 
-func (n *node) memoryBound() int { return n.maxMemory*115/100 + 30*mb + n.extraMemory }
+func (n *node) memoryBound() int { return rss.Bound(n.maxMemory) + n.extraMemory }
 
 // await is proc.Await with the limit of the cell's size.
 func (c *cell) await(what string, ok func() bool) {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -39,7 +40,9 @@ func envInt(name string, def int) int {
 // middle, and sees: the slots served again in time, what was acknowledged still there, the
 // old primary back as a replica with equal data.
 func TestFailoverUnderLoad(t *testing.T) {
-	// Not parallel: it measures the failover time.
+	if !soak.Enabled() { // a long run measures the failover time
+		t.Parallel()
+	}
 	limit := envInt("SEXTANT_STANZAS", 3000)
 	for _, how := range []struct {
 		name   string
@@ -52,12 +55,12 @@ func TestFailoverUnderLoad(t *testing.T) {
 			}
 			// cluster/core holds the figure to the millisecond, on a clock of its own. Here a vote may wait for a disk that is
 			// busy with other things; not every time, though.
-			for slices.Min(times) > servedWithin && len(times) < 3 {
+			for slices.Min(times) > soak.Limit(servedWithin) && len(times) < 3 {
 				times = append(times, failover(t, limit, how.signal))
 			}
 			slices.Sort(times)
 			fmt.Printf("%s: slots served again after %v (median of %d: %v)\n", how.name, times, len(times), times[len(times)/2])
-			assert.LessOrEqual(t, times[0], servedWithin)
+			assert.LessOrEqual(t, times[0], soak.Limit(servedWithin))
 		})
 	}
 }
@@ -73,9 +76,10 @@ func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 	client := g.client()
 	ctx := context.Background()
 	var next, acked atomic.Int64
-	ackedAt := make([]time.Time, len(data)) // each written by the goroutine that has the stanza
+	// The goroutine that has a stanza writes its times.
+	sentAt, ackedAt := make([]time.Time, len(data)), make([]time.Time, len(data))
 	var wg sync.WaitGroup
-	half := make(chan struct{})
+	quarter, half := make(chan struct{}), make(chan struct{})
 	for range 8 {
 		wg.Add(1)
 		go func() {
@@ -85,33 +89,53 @@ func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 				if i >= len(data) {
 					return
 				}
+				sentAt[i] = time.Now()
 				for client.Set(ctx, data[i].name, data[i].text, 0).Err() != nil {
 					time.Sleep(10 * time.Millisecond) // what an application would do
 				}
 				ackedAt[i] = time.Now()
-				if acked.Add(1) == int64(len(data)/2) {
+				switch int(acked.Add(1)) {
+				case len(data) / 4:
+					close(quarter)
+				case len(data) / 2:
 					close(half)
 				}
 			}
 		}()
 	}
+	<-quarter
+	replicated, offset := time.Now(), victim.Number("master_repl_offset")
+	heir.Await("has the writes so far", func() bool { return heir.Number("slave_repl_offset") >= offset })
 	<-half
 
 	// A key of a slot that the victim owns, asked for at its heir from the moment of the end.
 	probe := ownedKey(t, victim)
 	ended := time.Now()
 	victim.Signal(how)
+	victim.Await("is gone", func() bool { return victim.HasEnded() || victim.Stopped() })
+	gone := time.Now()
 	served := probeUntilServed(t, heir, probe, ended)
 	wg.Wait()
 	total := time.Since(ended)
 
-	missing := 0
+	// Replication is asynchronous, so the heir has a prefix of the writes that the victim acknowledged.
+	var missing []int
 	for i, s := range data {
-		if v, err := client.Get(ctx, s.name).Result(); err != nil || v != s.text {
-			missing++
-			fmt.Printf("  missing: %s, acknowledged %.2f ms after the end (%d bytes, %v)\n",
-				s.name, float64(ackedAt[i].Sub(ended).Microseconds())/1000, len(v), err)
+		v, err := client.Get(ctx, s.name).Result()
+		if err == redis.Nil {
+			missing = append(missing, i)
+			continue
 		}
+		require.NoError(t, err)
+		require.Equal(t, s.text, v)
+		if ackedAt[i].Before(ended) && sentAt[i].After(replicated) && heir.Do("EXISTS", s.name) == "1" {
+			replicated = sentAt[i]
+		}
+	}
+	for _, i := range missing {
+		assert.Equal(t, "0", heir.Do("EXISTS", data[i].name), "another shard lost %s", data[i].name)
+		assert.True(t, ackedAt[i].After(replicated), "%s is missing, but the heir has a later write", data[i].name)
+		assert.True(t, sentAt[i].Before(gone), "%s is missing, but the heir acknowledged it", data[i].name)
 	}
 	// The third primary, which had no part in it, tells in its log who went and who came.
 	bystander := g.Nodes[0]
@@ -119,10 +143,7 @@ func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 		bystander.Await("log says "+said, func() bool { return strings.Contains(bystander.Out.String(), said) })
 	}
 	fmt.Printf("  %d stanzas, all acknowledged %.2f s after the end; slots served again after %v; acknowledged writes missing: %d\n",
-		len(data), total.Seconds(), served.Round(time.Millisecond), missing)
-	// Writes are acknowledged before they are replicated, so those of the last half millisecond may be lost (contract S1): three
-	// round trips of eight writers at most. More would be a fault.
-	assert.LessOrEqual(t, missing, 24)
+		len(data), total.Seconds(), served.Round(time.Millisecond), len(missing))
 
 	if how == syscall.SIGSTOP {
 		victim.Signal(syscall.SIGCONT)
@@ -158,7 +179,7 @@ func probeUntilServed(t *testing.T, node *proc.Node, key string, began time.Time
 	c := redis.NewClient(&redis.Options{Addr: node.Addr(), Protocol: 2, MaxRetries: -1, DisableIdentity: true, PoolSize: 1})
 	defer c.Close()
 	last := ""
-	for time.Since(began) < 30*time.Second {
+	for time.Since(began) < proc.Patience {
 		err := c.Set(context.Background(), key, "x", 0).Err()
 		if err == nil {
 			return time.Since(began)
@@ -166,7 +187,7 @@ func probeUntilServed(t *testing.T, node *proc.Node, key string, began time.Time
 		last = err.Error()
 		time.Sleep(2 * time.Millisecond) // polling another process
 	}
-	t.Fatalf("slots not served within 30 s: %s\n%s", last, proc.Tail(node.Out.String(), 40))
+	t.Fatalf("slots not served: %s\n%s", last, proc.Tail(node.Out.String(), 40))
 	return 0
 }
 

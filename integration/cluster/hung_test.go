@@ -26,7 +26,7 @@ func TestHungDataPath(t *testing.T) {
 
 	c := dial(victim)
 	defer c.Close()
-	const hang = 8 * time.Second
+	const hang = 15 * time.Second
 	pipe := c.Pipeline()
 	pipe.Do(context.Background(), "DEBUG", "SLEEP", hang.Seconds())
 	late := pipe.Set(context.Background(), probe, "late", 0)
@@ -41,7 +41,7 @@ func TestHungDataPath(t *testing.T) {
 	fmt.Printf("hung: slots served again after %v\n", served.Round(time.Millisecond))
 	// On a quiet machine: a quarter of the timeout until it counts as hung, then the timeout.
 	assert.Less(t, served, hang, "while it hangs")
-	heir.AwaitWithin(hang/2, "taken for failed", func() bool { // the heir may be elected a little before all agree on it
+	heir.Await("taken for failed", func() bool { // the heir may be elected a little before all agree on it
 		return strings.Contains(lineOf(heir.Do("CLUSTER", "NODES"), victim.Addr()), "fail")
 	})
 

@@ -43,7 +43,7 @@ type application struct {
 }
 
 // stepLimit is how long one step of an activity may take; what takes longer has failed.
-const stepLimit = 15 * time.Second
+const stepLimit = proc.Patience
 
 func runApplication(t *testing.T, activities ...*activity) *application {
 	ctx, cancel := context.WithCancel(context.Background())

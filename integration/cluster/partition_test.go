@@ -66,10 +66,11 @@ func TestMinorityStopsServing(t *testing.T) {
 		} else {
 			last = asked
 		}
-		require.Less(t, time.Since(cut), 10*time.Second, "the minority goes on serving")
+		require.Less(t, time.Since(cut), proc.Patience, "the minority goes on serving")
 		time.Sleep(time.Millisecond)
 	}
 	assert.True(t, strings.HasPrefix(refused, "CLUSTERDOWN"), refused)
+	// A slow machine cannot lengthen this interval: the lease runs from a heartbeat sent before the cut.
 	assert.Less(t, last.Sub(cut), 2000*time.Millisecond, "the lease is over within the node timeout")
 	taken := probeUntilServed(t, heir, key, cut)
 	fmt.Printf("  minority served for %v after the cut, the majority again after %v\n", last.Sub(cut).Round(time.Millisecond), taken.Round(time.Millisecond))

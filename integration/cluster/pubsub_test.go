@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // A cluster client of a library subscribes wherever it likes; what is published on any node, primary
@@ -17,7 +18,7 @@ func TestPublishReachesAllNodes(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 6)
 	g.formOurs(1)
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
 	defer cancel()
 	next := func(s *redis.PubSub) string {
 		m, err := s.ReceiveMessage(ctx)

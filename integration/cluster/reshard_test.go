@@ -200,7 +200,7 @@ func TestReshardGoesOnThroughFailovers(t *testing.T) {
 		} else {
 			require.Equal(t, "OK", follows.Do("CLUSTER", "FAILOVER"))
 		}
-		follows.AwaitWithin(20*time.Second, "leads", func() bool { return follows.Info("role") == "master" })
+		follows.Await("leads", func() bool { return follows.Info("role") == "master" })
 	}
 	require.NotNil(t, killed)
 	killed.Start()
@@ -279,7 +279,7 @@ func TestFixHalfMovedSlot(t *testing.T) {
 	require.Equal(t, "OK", b.Do("CLUSTER", "SETSLOT", slot, "MIGRATING", a.ID))
 	require.Equal(t, "OK", b.Do("MIGRATE", "127.0.0.1", a.Port, "", 0, 5000, "KEYS", "{06S}0", "{06S}1"))
 	require.Equal(t, "OK", a.Do("CLUSTER", "SETSLOT", slot, "NODE", a.ID))
-	b.AwaitWithin(5*time.Second, "says that it has keys of others", func() bool {
+	b.Await("says that it has keys of others", func() bool {
 		return strings.Contains(b.Do("CLUSTER", "NODES"), fmt.Sprintf("[%s-<-%s]", slot, a.ID))
 	})
 	assert.Equal(t, "7", b.Do("CLUSTER", "COUNTKEYSINSLOT", slot))

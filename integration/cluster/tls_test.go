@@ -55,7 +55,7 @@ func TestClusterOverTLS(t *testing.T) {
 	victim.Kill()
 	heir.Await("leads", func() bool { return heir.Info("role") == "master" })
 	for i := range 300 {
-		require.Eventually(t, func() bool { n, err := c.StrLen(ctx, key(i)).Result(); return err == nil && n == int64(i*100) }, 15*time.Second, 10*time.Millisecond)
+		require.Eventually(t, func() bool { n, err := c.StrLen(ctx, key(i)).Result(); return err == nil && n == int64(i*100) }, proc.Patience, 10*time.Millisecond)
 	}
 	out, err := proc.Run(proc.Binary(), "cluster", "check", secure[1], "--tls", "--cacert", filepath.Join(folder, "none"))
 	require.Error(t, err)

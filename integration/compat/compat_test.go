@@ -79,7 +79,7 @@ func (c *client) do(t testing.TB, calls [][]string) (replies [][]byte) {
 	for _, call := range calls {
 		out = resp.AppendCommandStrings(out, call...)
 	}
-	require.NoError(t, c.SetDeadline(time.Now().Add(20*time.Second)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(proc.Patience)))
 	_, err := c.Write(out)
 	require.NoError(t, err)
 	for range calls {
@@ -181,7 +181,7 @@ func (s *side) raw(t *testing.T, b []byte) []byte {
 	_, err := c.Write(b)
 	require.NoError(t, err)
 	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
-	require.NoError(t, c.SetDeadline(time.Now().Add(5*time.Second)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(proc.Patience)))
 	got, _ := io.ReadAll(c) // a connection that is reset has said what it had to say
 	return got
 }

@@ -200,7 +200,7 @@ func alone(t *testing.T, proto int, seen map[string]bool) {
 // takesOver reports whether the stream of a whole copy follows a call, or else the connection ended.
 func takesOver(t *testing.T, s *side, words ...string) bool {
 	c := s.dial(t)
-	require.NoError(t, c.SetDeadline(time.Now().Add(20*time.Second)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(proc.Patience)))
 	_, err := c.Write(resp.AppendCommandStrings(nil, words...))
 	require.NoError(t, err)
 	for {

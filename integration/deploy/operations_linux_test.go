@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -23,7 +24,7 @@ const quick = "minReadySeconds=0,"
 // TestOperationsOnKubernetes runs each operation on a release of its own.
 func TestOperationsOnKubernetes(t *testing.T) {
 	t.Parallel()
-	if os.Getenv("SEXTANT_SOAK") != "" {
+	if soak.Enabled() {
 		proc.ReleaseOf(t, "0.3.0") // the build may need the network
 	}
 	if !isolated(t, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm") {

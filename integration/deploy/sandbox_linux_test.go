@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -27,7 +28,7 @@ const (
 
 // isolated reports whether the calling test runs in its own network namespace; see proc.Isolated.
 func isolated(t *testing.T, programs ...string) bool {
-	if os.Getenv("SEXTANT_SOAK") == "" {
+	if !soak.Enabled() {
 		t.Skip("scripts/soak.sh deploy runs this test")
 	}
 	need(t, append(programs, "nsenter")...)

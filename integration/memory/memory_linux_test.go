@@ -1,19 +1,19 @@
-// Package memory_test checks the resident size of the built server against maxmemory.
+// Package memory_test checks the anonymous memory of the built server against maxmemory.
 package memory_test
 
 import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/rss"
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -57,7 +57,7 @@ func TestResidentSizeFollowsMaxmemory(t *testing.T) {
 	maxMB := 200
 	hashes, lists := collection("HSET", 2000, 200, true), collection("RPUSH", 1000, 100, false)
 	workloads := map[string][]shape{"large hashes": {hashes}, "lists": {lists}}
-	if os.Getenv("SEXTANT_SOAK") != "" {
+	if soak.Enabled() {
 		maxMB = 400
 		workloads["sets"] = []shape{collection("SADD", 2000, 30, false)}
 		workloads["sorted sets"] = []shape{collection("ZADD", 2000, 30, true)}
@@ -81,19 +81,16 @@ func TestResidentSizeFollowsMaxmemory(t *testing.T) {
 					writeMegabyte(t, c, r, next)
 				}
 			}
-			peak := statusMB(t, p, "VmHWM")
-			require.LessOrEqual(t, peak, maxMB*115/100+30)
+			requireBound(t, p, maxMB)
 
-			start := time.Now()
 			require.NoError(t, c.FlushAllAsync(ctx).Err())
-			p.Await("memory is returned", func() bool { return statusMB(t, p, "VmRSS") < 50 })
-			t.Logf("maxmemory %d MB: peak %d MB, below 50 MB %.1f s after FLUSHALL", maxMB, peak, time.Since(start).Seconds())
+			p.Await("memory is returned", func() bool { return p.Memory("RssAnon") < 32<<20 })
 		})
 	}
 }
 
 func TestLoadingOneLargeHashStaysWithinMaxmemory(t *testing.T) {
-	if os.Getenv("SEXTANT_SOAK") == "" {
+	if !soak.Enabled() {
 		t.Skip("set SEXTANT_SOAK")
 	}
 	const maxMB, fields = 400, 1_600_000
@@ -111,9 +108,7 @@ func TestLoadingOneLargeHashStaysWithinMaxmemory(t *testing.T) {
 
 	p, c = serve(t, dir, maxMB)
 	require.EqualValues(t, fields, c.HLen(ctx, "h").Val())
-	peak := statusMB(t, p, "VmHWM")
-	require.LessOrEqual(t, peak, maxMB*115/100+30)
-	t.Logf("maxmemory %d MB: peak %d MB with a hash of %d MB", maxMB, peak, c.MemoryUsage(ctx, "h").Val()>>20)
+	requireBound(t, p, maxMB)
 }
 
 // serve starts a cache with a memory limit, and returns it with a go-redis client.
@@ -138,4 +133,9 @@ func writeMegabyte(t *testing.T, c *redis.Client, r *rand.Rand, next shape) {
 	require.NoError(t, err)
 }
 
-func statusMB(_ *testing.T, p *proc.Node, field string) int { return p.Memory(field) >> 20 }
+func requireBound(t *testing.T, p *proc.Node, maxMB int) {
+	t.Helper()
+	peak, bound := rss.Peak(p), rss.Bound(maxMB<<20)
+	t.Logf("maxmemory %d MB: peak anonymous memory %d of %d MB", maxMB, peak>>20, bound>>20)
+	require.LessOrEqual(t, peak, bound)
+}

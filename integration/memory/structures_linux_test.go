@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
@@ -125,7 +125,7 @@ var structures = []structure{
 func TestEveryStructureStaysWithinTheBound(t *testing.T) {
 	proc.SkipIfShort(t, "writes hundreds of megabytes")
 	maxMB, steps := 64, 32
-	if os.Getenv("SEXTANT_SOAK") != "" {
+	if soak.Enabled() {
 		maxMB, steps = 400, 400
 	}
 	for _, s := range structures {
@@ -139,12 +139,9 @@ func TestEveryStructureStaysWithinTheBound(t *testing.T) {
 					s.grow(n, step)
 				}
 				require.Greater(t, n.info(s.field), steps<<20/20, s.field)
-				grown := statusMB(t, p, "VmHWM")
 				n.closeAll()
 				n.fill(maxMB)
-				peak := statusMB(t, p, "VmHWM")
-				t.Logf("maxmemory %d MB: peak %d MB while growing, %d MB in the end", maxMB, grown, peak)
-				require.LessOrEqual(t, peak, maxMB*115/100+30)
+				requireBound(t, p, maxMB)
 			})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -26,7 +27,7 @@ func TestUnfitReplicasDelayNoCommand(t *testing.T) {
 			began := time.Now()
 			require.NoError(t, entry.Send(command)[0].Err(), "%s: %s", fault, command)
 			t.Log(fault, command[:2], time.Since(began))
-			require.Less(t, time.Since(began), 5*time.Second, "%s: %s", fault, command)
+			require.Less(t, time.Since(began), soak.Limit(5*time.Second), "%s: %s", fault, command)
 		}
 		primary.Await("has "+inSync+" copies in sync", func() bool { return primary.ClusterInfo("in_sync") == inSync })
 	}

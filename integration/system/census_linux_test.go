@@ -9,12 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/rss"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
 
-// maxRSS bounds the peak memory of a node, which holds less than 1 MB of data.
-const maxRSS = 128 << 20
+// maxAnonymous bounds the peak memory of a node, which holds less than 1 MB of data.
+const maxAnonymous = 96 << 20
 
 type keySet map[string]bool
 
@@ -91,8 +92,8 @@ func (w *world) takeCensus() *census {
 		if n.responsive() {
 			h = &holding{interval: interval{time.Now(), never}, running: true}
 			asking.Go(func() { h.read(n) })
-			if rss := n.Memory("VmHWM"); rss > maxRSS {
-				w.fail(fmt.Sprintf("the RSS of %s reached %d MB", n, rss>>20))
+			if peak := rss.Peak(n.Node); peak > maxAnonymous {
+				w.fail(fmt.Sprintf("the anonymous memory of %s reached %d MB", n, peak>>20))
 			}
 		}
 		h.isolated = w.has(n, partitioned)

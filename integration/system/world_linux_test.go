@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
@@ -286,15 +287,16 @@ func (w *world) wait(timeouts float64) { time.Sleep(time.Duration(timeouts * flo
 // recoveryLimit bounds waits that include full syncs and retries, whose timers do not follow the node timeout.
 func (w *world) recoveryLimit() time.Duration { return 15*time.Second + 5*w.timeout }
 
-// within ends the test unless done returns true within limit, not counting stalls of the machine.
-func (w *world) within(limit time.Duration, what string, done func() bool) {
+// within ends the test unless done returns true within soak.Limit(promised), not counting stalls of the machine.
+func (w *world) within(promised time.Duration, what string, done func() bool) {
+	limit := soak.Limit(promised)
 	for start := time.Now(); ; time.Sleep(20*time.Millisecond + min(time.Since(start)/10, time.Second)) { // other processes give no signal
 		asked := time.Now()
 		if done() {
 			return
 		}
 		w.requireProcesses()
-		if w.stalls.elapsed(start, asked) > limit || asked.Sub(start) > limit+proc.Patience {
+		if w.stalls.elapsed(start, asked) > limit || asked.Sub(start) > promised+proc.Patience {
 			stalled, _ := w.stalls.between(start, asked)
 			w.fail(fmt.Sprintf("not within %v: %s (the machine stalled for %v)", limit, what, stalled.Round(time.Millisecond)))
 			w.t.FailNow()

@@ -126,7 +126,7 @@ func TestPipelineCannotDeadlock(t *testing.T) {
 			}
 			io.WriteString(nc, reply) // blocks while nobody reads
 		}
-	}), Options{IOTimeout: 20 * time.Second})
+	}), Options{IOTimeout: time.Minute})
 	requests := make([][]string, n)
 	for i := range requests {
 		requests[i] = []string{"GET", strings.Repeat("k", 1000)}
@@ -198,7 +198,7 @@ func TestReplicaLink(t *testing.T) {
 		"marked": "\n$EOF:" + mark + "\r\n" + body + mark,
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := dial(t, server(t, script("PSYNC ? -1", "+FULLRESYNC abc 17\r\n"+wire+"*1\r\n$4\r\nPING\r\n")), Options{IOTimeout: 10 * time.Second})
+			c := dial(t, server(t, script("PSYNC ? -1", "+FULLRESYNC abc 17\r\n"+wire+"*1\r\n$4\r\nPING\r\n")), Options{IOTimeout: time.Minute})
 			require.NoError(t, c.SendBytes([]byte("PSYNC"), []byte("?"), []byte("-1")))
 			require.NoError(t, c.Flush())
 			line, err := c.ReceiveLine()

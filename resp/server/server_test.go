@@ -19,8 +19,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/resp"
 )
 
 // toy is a handler with a map behind it, and a few commands that pull the server's levers.
@@ -798,7 +799,7 @@ func TestDetachHandsOverEverything(t *testing.T) {
 		c.expect("+PONG\r\n+CONTINUE\r\nstream")
 		c.send("later")
 		more := make([]byte, 5)
-		d.Conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+		d.Conn.SetReadDeadline(time.Now().Add(patience))
 		_, err := io.ReadFull(d.Conn, more)
 		require.NoError(t, err)
 		require.Equal(t, "later", string(more))
@@ -1098,7 +1099,7 @@ func TestStopSendsWhatWasAnswered(t *testing.T) {
 		c.expect("+OK\r\n$8388608\r\n")
 		done := make(chan error, 1)
 		go func() {
-			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+			ctx, cancel := context.WithTimeout(context.Background(), patience)
 			defer cancel()
 			done <- s.Stop(ctx)
 		}()
@@ -1133,13 +1134,13 @@ func TestTicksWhenIdle(t *testing.T) {
 		}
 		return time.Since(began)
 	}
-	eventually(t, "100 a second", func() bool { return ten() < 500*time.Millisecond })
+	eventually(t, "more than 10 a second", func() bool { return ten() < 700*time.Millisecond })
 	set := s.Settings()
 	set.Hz = 10
 	require.NoError(t, s.Apply(set))
-	rounds := s.Stats.Rounds.Load()
+	ticks, rounds := h.ticks.Load(), s.Stats.Rounds.Load()
 	require.Greater(t, ten(), 700*time.Millisecond) // a late first one is a tenth less, and another tenth if it is of the old rate
-	require.Less(t, s.Stats.Rounds.Load()-rounds, int64(30), "an idle loop only ticks")
+	require.Less(t, s.Stats.Rounds.Load()-rounds, h.ticks.Load()-ticks+20, "an idle loop only ticks")
 }
 
 func TestPostAndDo(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/disk/disktest"
 	"github.com/sextantdb/sextant/store/journal"
@@ -320,7 +321,7 @@ func TestAOFUnderWritesThatNeverPause(t *testing.T) {
 				select {
 				case err := <-done:
 					require.NoError(t, err, what)
-				case <-time.After(20 * time.Second):
+				case <-time.After(proc.Patience):
 					t.Fatal(what, "does not end")
 				}
 			}
