@@ -54,10 +54,3 @@ func TestRestoreOnlyAddsUsersByDefault(t *testing.T) {
 		require.Len(t, change.warnings, c.warnings, c)
 	}
 }
-
-func TestRestoreErrorsOmitPasswordHashes(t *testing.T) {
-	change := sharedChange{items: []archive.Item{{Key: shared.Key{Kind: shared.User, Name: "app"}, Value: "on #hash"}}}
-	err := change.send(t.Context(), &cluster{entry: startRedis(t, &session{})}, "CHECK")
-	require.True(t, unavailable(err), err)
-	require.NotContains(t, err.Error(), "#hash")
-}

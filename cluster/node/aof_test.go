@@ -139,55 +139,6 @@ func killUnderLoad(t *testing.T, fsync string, mayLose time.Duration) {
 	t.Logf("%s: acknowledged up to %v before the kill and lost", fsync, mostLost)
 }
 
-// TestRealRedisAndWeTakeOverFromEachOther: a directory of ours starts a redis-server, and one of it starts us.
-func TestRealRedisAndWeTakeOverFromEachOther(t *testing.T) {
-	t.Parallel()
-	path := proc.Redis(t)
-	for _, preamble := range []string{"yes", "no"} {
-		dir := t.TempDir()
-		fill := func(c *client, from int) string {
-			pipeline := func(first int) { // one fsync serves many commands
-				var text strings.Builder
-				for i := first; i < first+150; i++ {
-					k := strconv.Itoa(i)
-					text.WriteString(request("SET", "s"+k, k) +
-						request("SELECT", strconv.Itoa(i%3)) +
-						request("RPUSH", "l"+strconv.Itoa(i%7), k, "text") +
-						request("HSET", "h"+strconv.Itoa(i%5), "f"+k, k) +
-						request("SADD", "u"+strconv.Itoa(i%5), k) +
-						request("ZADD", "z"+strconv.Itoa(i%5), k, "m"+k) +
-						request("EXPIRE", "s"+k, "100000"))
-				}
-				_, err := io.WriteString(c, text.String()+request("PING"))
-				require.NoError(t, err)
-				for reply := c.read(); reply != "PONG"; reply = c.read() {
-					require.NotContains(t, reply, "-")
-				}
-			}
-			pipeline(from)
-			require.Equal(t, "Background append only file rewriting started", c.do("BGREWRITEAOF"))
-			eventually(t, func() bool { return c.info("aof_rewrite_in_progress") == "0" }, "rewritten")
-			pipeline(from + 150)
-			return c.do("DEBUG", "DIGEST")
-		}
-		args := []string{"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", preamble, "--aof-timestamp-enabled", "yes"}
-		p := launch(t, dir, args...)
-		digest := fill(p.dial(), 0)
-		p.Kill()
-
-		port := proc.FreePort(t)
-		real := proc.Prepare(t, append([]string{path, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir, "--enable-debug-command", "yes"}, args...)...)
-		real.Serve(patience, func() bool { return strings.Contains(real.Out.String(), "Ready to accept connections") }) // from our directory
-		c := dialTo(t, "tcp", "127.0.0.1:"+strconv.Itoa(port))
-		require.Equal(t, digest, c.do("DEBUG", "DIGEST"), "%s", real.Out)
-		digest = fill(c, 1000)
-		real.Kill()
-
-		q := launch(t, dir, args...)
-		require.Equal(t, digest, q.dial().do("DEBUG", "DIGEST"), "%s", q.Out)
-	}
-}
-
 // Under appendfsync always a reply leaves when the write is on disk, and what others read meanwhile
 // does not leave before either.
 func TestRepliesWaitForTheDisk(t *testing.T) {

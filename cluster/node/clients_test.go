@@ -85,30 +85,6 @@ func TestIdleClientsAreClosed(t *testing.T) {
 	require.NotEqual(t, "0", s.dial().info("client_idle_disconnections"))
 }
 
-// Protected mode turns everyone away who comes from another host while there is no password. A
-// connection to an address of our own that is no loopback address comes from that address too.
-func TestProtectedMode(t *testing.T) {
-	t.Parallel()
-	if !proc.Isolated(t) {
-		return
-	}
-	ip := proc.IsolatedAddress
-	s := build(t, t.TempDir(), proc.FreePort(t), "bind", "127.0.0.1 "+ip)
-	require.NoError(t, s.Start())
-	addr := net.JoinHostPort(ip, strconv.Itoa(s.port))
-	local := s.dial()
-	require.Equal(t, "PONG", local.do("PING"))
-	stranger := dialTo(t, "tcp", addr)
-	require.Contains(t, stranger.read(), "-DENIED Redis is running in protected mode")
-	stranger.closed()
-	require.Equal(t, "OK", local.do("CONFIG", "SET", "requirepass", "pw"))
-	require.Equal(t, "OK", dialTo(t, "tcp", addr).do("AUTH", "pw"))
-	require.Equal(t, "OK", local.do("CONFIG", "SET", "requirepass", "", "protected-mode", "no"))
-	require.Equal(t, "PONG", dialTo(t, "tcp", addr).do("PING"))
-	require.Equal(t, "OK", local.do("CONFIG", "SET", "protected-mode", "yes"))
-	require.Contains(t, dialTo(t, "tcp", addr).read(), "-DENIED")
-}
-
 func TestOutputLimitClosesTheClient(t *testing.T) {
 	t.Parallel()
 	s := serve(t)

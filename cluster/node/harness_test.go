@@ -253,13 +253,6 @@ func launch(t testing.TB, dir string, args ...string) *child {
 
 func (p *child) dial() *client { return dialTo(p.T, "tcp", p.Addr()) }
 
-// realRedis starts Redis and returns a client and its port.
-func realRedis(t testing.TB, args ...string) (*client, int) {
-	t.Helper()
-	n := proc.NewNodeOf(t, proc.Redis(t), append([]string{"--save", ""}, args...)...).Start()
-	return dialTo(t, "tcp", n.Addr()), n.Port
-}
-
 func write(t testing.TB, dir, name, text string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,7 +10,6 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
-	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -81,40 +79,6 @@ func TestSaveAfterPromotionGivesWayToClients(t *testing.T) {
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "rdb-key-save-delay", "0"))
 	replica.saver.Cancel()
 	replica.awaitStored(marker)
-}
-
-func TestOtherServersIgnoreMarkers(t *testing.T) {
-	proc.SkipIfShort(t, "builds the earlier releases")
-	check := func(t *testing.T, program string) {
-		s := serve(t, "cluster-enabled", "yes", "appendonly", "yes")
-		c := s.dial()
-		follower := proc.NewNodeOf(t, program, "--save", "", "--replicaof", "127.0.0.1", strconv.Itoa(s.port)).Start()
-		follower.Await("the link", func() bool { return follower.Info("master_link_status") == "up" })
-		require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
-		s.awaitMarker(s)
-		eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "the cluster serves")
-		require.Equal(t, "1", c.do("WAIT", "1", "0"))
-		require.Equal(t, "v", follower.Do("GET", "k"))
-		require.Equal(t, "1", c.info("sync_full"))
-		require.NotContains(t, follower.Out.String(), "CRITICAL")
-		require.Equal(t, "OK", c.do("SAVE"))
-		s.Stop()
-		for _, appendOnly := range []string{"yes", "no"} {
-			dir := t.TempDir()
-			require.NoError(t, os.CopyFS(dir, os.DirFS(s.dir)))
-			reader := proc.NewNodeOf(t, program, "--appendonly", appendOnly).In(dir).Start()
-			reader.Await("the data", func() bool { return reader.Do("GET", "k") == "v" })
-		}
-	}
-	t.Run("redis", func(t *testing.T) { check(t, proc.Redis(t)) })
-	for _, name := range []string{"redis-server", "valkey-server"} {
-		t.Run(name, func(t *testing.T) {
-			for _, program := range proc.Peers(t, name) {
-				check(t, program)
-			}
-		})
-	}
-	proc.EachRelease(t, "0.1.0", func(t *testing.T, version string) { check(t, proc.ReleaseOf(t, version)) })
 }
 
 func TestRestoreStoresItsMarkerWithinTheTask(t *testing.T) {

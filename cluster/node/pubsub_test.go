@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,8 +14,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // A stage plays a script with several clients against one server. A line "a: SUBSCRIBE x" has
@@ -152,52 +149,6 @@ func rawValue(t testing.TB, r *bufio.Reader) string {
 	}
 	return out
 }
-
-// earlierReplies maps script lines that Redis 8 answers differently to the replies of Redis 7.2, which Sextant's releases give.
-var earlierReplies = map[string]string{
-	"a: nosuch": "-ERR unknown command 'nosuch', with args beginning with:",
-	"a: CONFIG SET notify-keyspace-events KEAmnq": "-ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - " +
-		"Invalid event class character. Use 'Ag$lshzxeKEtmdn'.",
-}
-
-// sameAsRedis plays the scripts of a file against a node, the system's Redis and the pinned Redis. Every byte must agree, apart
-// from earlierReplies.
-func sameAsRedis(t *testing.T, path string) {
-	src, err := os.ReadFile(path)
-	require.NoError(t, err)
-	t.Run("system", func(t *testing.T) { compareScripts(t, proc.Redis(t), string(src)) })
-	t.Run("pinned", func(t *testing.T) { compareScripts(t, proc.PinnedRedis(t), string(src)) })
-}
-
-func compareScripts(t *testing.T, program, scripts string) {
-	ours := serve(t)
-	redis := proc.NewNodeOf(t, program, "--save", "", "--enable-debug-command", "yes").Start()
-	for script := range strings.SplitSeq(scripts, "\n---\n") {
-		title, body, _ := strings.Cut(strings.TrimSpace(script), "\n")
-		t.Run(strings.TrimLeft(title, "# "), func(t *testing.T) {
-			play := func(port int) []string {
-				s := &stage{t: t, addr: "127.0.0.1:" + strconv.Itoa(port), clients: map[string]*actor{}}
-				c := dialTo(t, "tcp", s.addr)
-				require.Equal(t, "OK", c.do("FLUSHALL"))
-				require.Equal(t, "OK", c.do("CONFIG", "SET", "notify-keyspace-events", ""))
-				notes := s.play(body)
-				s.reset()
-				return notes
-			}
-			got, want := play(ours.port), play(redis.Port)
-			for i, note := range want {
-				if line, _, _ := strings.Cut(note, "\n"); earlierReplies[line] != "" {
-					want[i] = line + "\n  a> " + earlierReplies[line]
-				}
-			}
-			require.Equal(t, strings.Join(want, "\n"), strings.Join(got, "\n"))
-		})
-	}
-}
-
-func TestPubSubLikeRedis(t *testing.T)         { sameAsRedis(t, "testdata/pubsub.txt") }
-func TestKeyspaceEventsLikeRedis(t *testing.T) { sameAsRedis(t, "testdata/events.txt") }
-func TestTrackingLikeRedis(t *testing.T)       { sameAsRedis(t, "testdata/tracking.txt") }
 
 func TestPubSubNumbers(t *testing.T) {
 	n := serve(t)

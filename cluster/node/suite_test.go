@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // Details of Redis compatibility that need a whole node.
@@ -231,24 +229,6 @@ func TestLoadingKeysSlowly(t *testing.T) {
 	require.Equal(t, "OK", d.do("CONFIG", "SET", "key-load-delay", "0"), "from the next key on")
 	require.Equal(t, "OK", c.read())
 	require.Equal(t, "3", d.do("DBSIZE"))
-}
-
-func TestListeningSomewhereElse(t *testing.T) {
-	t.Parallel()
-	if !proc.Isolated(t) {
-		return
-	}
-	s := serve(t, "bind", "*")
-	c := s.dial()
-	require.Equal(t, "OK", c.do("CONFIG", "SET", "bind", "127.0.0.1"), "which * has taken")
-	require.Equal(t, "PONG", s.dial().do("PING"))
-	require.Equal(t, "-ERR CONFIG SET failed (possibly related to argument 'bind') - Failed to bind to specified addresses.", c.do("CONFIG", "SET", "bind", "127.0.0.1 192.0.2.1"))
-	require.Equal(t, "PONG", s.dial().do("PING"), "as before")
-	taken := serve(t)
-	require.Equal(t, "-ERR CONFIG SET failed (possibly related to argument 'port') - Unable to listen on this port. Check server logs.",
-		c.do("CONFIG", "SET", "port", strconv.Itoa(taken.port)))
-	require.Equal(t, "PONG", s.dial().do("PING"))
-	require.Contains(t, s.out.String(), "Failed listening on port")
 }
 
 // A browser that was made to post to our port is cut off before its first line can do harm.

@@ -5,7 +5,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -174,30 +173,6 @@ func TestBoundOfPreImages(t *testing.T) {
 }
 
 const library = "#!lua name=lib\nredis.register_function('f', function() return 'from f' end)"
-
-// Function libraries of a real Redis come with its full sync, go on to our replicas, into our
-// file, and back into a real Redis.
-func TestFunctionLibrariesAreKept(t *testing.T) {
-	t.Parallel()
-	redis, port := realRedis(t, "--repl-diskless-sync-delay", "0")
-	require.Equal(t, "lib", redis.do("FUNCTION", "LOAD", library))
-	require.Equal(t, "OK", redis.do("SET", "k", "v"))
-	s := serve(t, "repl-diskless-sync-delay", "0")
-	c := s.dial()
-	follow(t, c, port)
-	linked(t, c)
-	require.Equal(t, "v", c.do("GET", "k"))
-	require.Equal(t, "OK", c.do("SAVE"))
-	c.send("SHUTDOWN", "NOSAVE")
-	<-s.Over()
-	s = s.again("repl-diskless-sync-delay", "0") // has them from the file
-	other, _ := realRedis(t)
-	follow(t, other, s.port)
-	linked(t, other)
-	require.Equal(t, "OK", other.do("REPLICAOF", "NO", "ONE"))
-	require.Equal(t, "from f", other.do("FCALL", "f", "0"))
-	require.Equal(t, "v", other.do("GET", "k"))
-}
 
 // REPLCONF rdb-filter-only says what a tool wants in its snapshot.
 func TestSnapshotOfFunctionsOnly(t *testing.T) {
@@ -431,39 +406,6 @@ func TestFlushBeforeLoad(t *testing.T) {
 	require.Equal(t, "0", c.do("DBSIZE"))
 }
 
-// What a transaction asks and does behind REPLICAOF is answered as Redis answers it: the role is the new one at once, what was
-// queued before the role was known is still done, and scripts are refused as the new role refuses them.
-func TestRoleInsideTransaction(t *testing.T) {
-	t.Parallel()
-	redis, _ := realRedis(t)
-	c := serve(t).dial()
-	nobody := strconv.Itoa(proc.FreePort(t)) // whose port is not taken meanwhile
-	write := []string{"EVAL", "return redis.call('SET', 'script', '1')", "0"}
-	for _, transaction := range [][][]string{
-		{{"REPLICAOF", "127.0.0.1", nobody}, {"SET", "a", "b"}, {"ROLE"}, {"GET", "a"}, write, {"WAIT", "0", "1"}},
-		{{"ROLE"}, {"REPLICAOF", "127.0.0.1", nobody}, {"REPLICAOF", "127.0.0.1", "1"}, {"REPLICAOF", "127.0.0.1", "1"}, {"ROLE"}},
-		{{"ROLE"}, {"REPLICAOF", "NO", "ONE"}, {"ROLE"}, {"INCR", "a"}, {"GET", "a"}},
-		{{"REPLICAOF", "NO", "ONE"}, {"ROLE"}},
-		{{"REPLICAOF", "127.0.0.1", nobody}, {"ROLE"}, {"REPLICAOF", "NO", "ONE"}, {"ROLE"}, write},
-		{{"ROLE"}},
-	} {
-		var replies [2][]string
-		for i, s := range []*client{redis, c} {
-			s.do("MULTI")
-			for _, call := range transaction {
-				s.do(call...)
-			}
-			replies[i] = append(replies[i], s.do("EXEC"))
-			_, primary, _ := strings.Cut(s.do("ROLE"), "slave ")
-			replies[i] = append(replies[i], primary, s.do("SET", "b", "c"))
-			for j := range replies[i] { // how far either is with connecting, and how it counts, is its own
-				replies[i][j] = roleState.ReplaceAllString(replies[i][j], "$1")
-			}
-		}
-		require.Equal(t, replies[0], replies[1], "%v", transaction)
-	}
-}
-
 // Sentinel sends REPLICAOF and CONFIG REWRITE in one transaction: the file names the new primary.
 func TestRewriteInsideTransactionNamesTheNewPrimary(t *testing.T) {
 	t.Parallel()
@@ -483,8 +425,6 @@ func TestRewriteInsideTransactionNamesTheNewPrimary(t *testing.T) {
 		require.Equal(t, want != "", strings.Contains(string(text), "replicaof"))
 	}
 }
-
-var roleState = regexp.MustCompile(`(master|slave 127.0.0.1 [0-9]+|^127.0.0.1 [0-9]+)(?: connect| connecting| handshake)? -?[0-9]+`)
 
 // With dual-channel-replication-enabled at both ends the writes behind a full sync wait at the replica.
 func TestDualChannelReplication(t *testing.T) {

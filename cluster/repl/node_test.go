@@ -678,14 +678,6 @@ func (c *client) field(name string) string {
 	return proc.Field(text, name)
 }
 
-// realRedis starts Redis and returns a client and its port.
-func realRedis(t testing.TB, args ...string) (*client, int) {
-	t.Helper()
-	n := proc.NewNodeOf(t, proc.Redis(t), append([]string{"--save", "", "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1",
-		"--enable-debug-command", "yes"}, args...)...).Start()
-	return dial(t, n.Addr()), n.Port
-}
-
 // newFakePrimary answers a handshake and then sends payload as the full sync.
 func newFakePrimary(t *testing.T, payload string) (port int) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package repl
 
 import (
@@ -194,4 +196,12 @@ func TestRedisCLITakesACopy(t *testing.T) {
 		require.Contains(t, string(out), "1000 keys read")
 	}
 	require.Eventually(t, func() bool { return p.field("connected_slaves") == "0" }, time.Minute, 5*time.Millisecond)
+}
+
+// realRedis starts Redis and returns a client and its port.
+func realRedis(t testing.TB, args ...string) (*client, int) {
+	t.Helper()
+	n := proc.NewNodeOf(t, proc.Redis(t), append([]string{"--save", "", "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1",
+		"--enable-debug-command", "yes"}, args...)...).Start()
+	return dial(t, n.Addr()), n.Port
 }

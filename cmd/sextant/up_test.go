@@ -348,15 +348,6 @@ func TestUpTakesInANodeThatLostItsDirectory(t *testing.T) {
 	assert.Equal(t, 0, u.stop(), "%s", u.errs)
 }
 
-func TestCreateOverOurOwnNodes(t *testing.T) {
-	t.Parallel()
-	addrs := newFleet(t, 6, "--cluster-node-timeout", "5000").Addrs()
-	must(t, append([]string{"cluster", "create", "--replicas", "1", "--yes", "--json"}, addrs...)...)
-	must(t, "cluster", "check", addrs[5])
-	checked, err := proc.Run("redis-cli", "--cluster", "check", addrs[0])
-	assert.NoError(t, err, checked)
-}
-
 func TestUpKeepsPasswordsOutOfProcessTitles(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package apps runs real applications with their default settings on the cluster endpoint, behind HAProxy, while nodes are killed
 // and restarted. scripts/soak.sh apps installs and runs all of them.
 //

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package availability tests with real processes that a cluster keeps serving, and keeps its data,
 // through failures, maintenance and upgrades.
 //

@@ -1,3 +1,5 @@
+//go:build memory
+
 // Package busy_test runs each background job of a node under each kind of load.
 //
 // In every cell of this matrix the job must finish with the right data, no request may fail, no failover may happen, and the

@@ -1,3 +1,5 @@
+//go:build memory
+
 package busy_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package cluster tests whole clusters as a user runs them: processes of the built proc.Binary(),
 // real sockets, the real redis-cli, a Redis client library.
 package cluster

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package compat plays the same words to a Sextant process and to the redis-server of this
 // machine, side by side over real sockets, and compares the replies byte for byte: scripts
 // written by hand (testdata) and sequences generated from the argument grammar of every

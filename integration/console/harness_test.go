@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package console_test tests the web console against real server processes.
 package console_test
 

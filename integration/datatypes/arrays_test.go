@@ -1,3 +1,5 @@
+//go:build integration
+
 package datatypes
 
 import (
@@ -17,8 +19,6 @@ import (
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/rdb"
 )
-
-const maxArrayIndex = "18446744073709551614"
 
 // arrayCalls generates calls whose indexes are mostly below span.
 type arrayCalls struct {

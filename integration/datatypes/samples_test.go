@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+const maxArrayIndex = "18446744073709551614"
+
 // sample describes a value at any size. Commands are words separated by spaces; the key is inserted after the name,
 // unless the word $key gives its position.
 type sample struct {

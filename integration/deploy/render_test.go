@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package deploy tests the Helm chart and the Compose file.
 //
 // The quick tests lint and render them. With SEXTANT_SOAK set, the chart is installed on a real

@@ -1,3 +1,5 @@
+//go:build memory
+
 package memory_test
 
 import (

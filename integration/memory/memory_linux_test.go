@@ -1,3 +1,5 @@
+//go:build memory
+
 // Package memory_test checks the anonymous memory of the built server against maxmemory.
 package memory_test
 

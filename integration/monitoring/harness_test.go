@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package monitoring tests the probes, the metrics, the alert rules and the dashboard against real processes.
 package monitoring
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package oneserver tests the commands that make a cluster act as one server on its endpoint port.
 package oneserver
 

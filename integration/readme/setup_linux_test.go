@@ -1,3 +1,5 @@
+//go:build integration
+
 package readme
 
 import (
@@ -13,8 +15,6 @@ import (
 
 	"github.com/sextantdb/sextant/integration/proc"
 )
-
-func TestMain(m *testing.M) { proc.Main(m) }
 
 // TestSetupPage runs the commands of docs/setup.md with a loopback address and a directory for each
 // machine. It skips the installation, which needs root, and runs the unit's ExecStart in place of systemd.

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package system tests whole clusters of real processes under overlapping faults and operations.
 //
 // A seed draws a setup and plays several rounds. A round starts on a healthy cluster, overlaps entries of the operations table while the

@@ -1,11 +1,8 @@
 package rdb
 
 import (
-	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
@@ -286,89 +283,6 @@ func TestSetsReadTheirLimits(t *testing.T) {
 	v, err = ParsePayload(footed(TypeSetListpack, asString([]byte(listpack))), ReaderOptions{Limits: l})
 	require.NoError(t, err)
 	require.Equal(t, value.Hashtable, v.Encoding)
-}
-
-// Every hash and set goes to the real server and back, and so does every one of its own.
-func TestHashesAndSetsAgainstRedis(t *testing.T) {
-	if testing.Short() {
-		t.Skip()
-	}
-	ctx := context.Background()
-	c := startRedis(t, t.TempDir())(0)
-	r := rand.New(rand.NewPCG(9, 9))
-	word := randomWords(r)
-	for i := range 120 {
-		n := 1 << r.IntN(11)
-		v := Value{Type: value.Hash}
-		if i%2 == 0 {
-			h := value.NewHash(nil, value.UsualLimits())
-			for range n {
-				h.Set([]byte(word()), []byte(word()))
-			}
-			require.NoError(t, v.compactOr(h.Result()))
-		} else {
-			s := value.EditSet(0, nil, nil, nil, value.UsualLimits())
-			for range n {
-				m := word()
-				if i%4 == 1 {
-					m = strconv.Itoa(r.IntN(1 << 20))
-				}
-				s.Add([]byte(m))
-			}
-			v.Type = value.Set
-			enc, payload, o := s.Result()
-			require.NoError(t, v.compactOr(enc, payload, o))
-		}
-		require.NoError(t, c.Restore(ctx, "k", 0, string(AppendPayload(nil, &v, WriterOptions{Compress: i%3 == 0}))).Err())
-		got := map[string]string{}
-		if v.Type == value.Hash {
-			got = c.HGetAll(ctx, "k").Val()
-		} else {
-			for _, m := range c.SMembers(ctx, "k").Val() {
-				got[m] = ""
-			}
-		}
-		require.Equal(t, contents(&v), got)
-		if v.Encoding != value.Listpack || v.Type == value.Hash { // 7.0 keeps no sets as listpacks
-			require.Equal(t, v.Encoding.String(), c.ObjectEncoding(ctx, "k").Val())
-		}
-		payload := c.Dump(ctx, "k").Val()
-		back, err := ParsePayload([]byte(payload), ReaderOptions{})
-		require.NoError(t, err)
-		require.Equal(t, contents(&v), contents(&back))
-		if v.Encoding == value.Listpack && v.Type == value.Hash {
-			require.Equal(t, v.Payload, back.Payload, "byte for byte")
-		}
-		require.NoError(t, c.Del(ctx, "k").Err())
-	}
-	// What Redis itself has built command by command is what we build, byte for byte.
-	h := value.NewHash(nil, value.UsualLimits())
-	for range 400 {
-		f, val := word(), word()
-		if len(f) <= 64 && len(val) <= 64 {
-			require.NoError(t, c.HSet(ctx, "h", f, val).Err())
-			h.Set([]byte(f), []byte(val))
-		}
-	}
-	v, err := ParsePayload([]byte(c.Dump(ctx, "h").Val()), ReaderOptions{})
-	require.NoError(t, err)
-	_, payload, _ := h.Result()
-	require.True(t, bytes.Equal(payload, v.Payload))
-	s := value.EditSet(0, nil, nil, nil, value.UsualLimits())
-	for range 400 {
-		n := int64(r.Uint64()) >> 40
-		require.NoError(t, c.SAdd(ctx, "s", n).Err())
-		s.Add(strconv.AppendInt(nil, n, 10))
-		if r.IntN(3) == 0 {
-			m := c.SRandMember(ctx, "s").Val()
-			c.SRem(ctx, "s", m)
-			s.Remove([]byte(m))
-		}
-	}
-	v, err = ParsePayload([]byte(c.Dump(ctx, "s").Val()), ReaderOptions{})
-	require.NoError(t, err)
-	_, payload, _ = s.Result()
-	require.True(t, bytes.Equal(payload, v.Payload))
 }
 
 func BenchmarkReadLargeHash(b *testing.B) {

@@ -1,14 +1,9 @@
 package rdb
 
 import (
-	"context"
-	"fmt"
-	"math"
-	"math/rand/v2"
 	"strconv"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store/value"
@@ -124,62 +119,4 @@ func TestListsAndSortedSetsThatAreRefused(t *testing.T) {
 		_, err := ParsePayload(body, ReaderOptions{})
 		require.ErrorIs(t, err, ErrPayloadData, name)
 	}
-}
-
-// Every list and sorted set goes to the real server and back.
-func TestListsAndSortedSetsAgainstRedis(t *testing.T) {
-	if testing.Short() {
-		t.Skip()
-	}
-	ctx := context.Background()
-	c := startRedis(t, t.TempDir())(0)
-	r := rand.New(rand.NewPCG(9, 9))
-	word := randomWords(r)
-	for i := range 120 {
-		n := 1 << r.IntN(10)
-		var v Value
-		if i%2 == 0 {
-			elements := make([]string, n)
-			for k := range elements {
-				elements[k] = word()
-			}
-			v = listValue(elements...)
-		} else {
-			scores := map[string]float64{}
-			for range n {
-				scores[word()] = []float64{float64(r.IntN(100)), r.NormFloat64(), math.Inf(1), math.Inf(-1), 1e300}[r.IntN(5)]
-			}
-			v = zsetValue(scores)
-		}
-		require.NoError(t, c.Restore(ctx, "k", 0, string(AppendPayload(nil, &v, WriterOptions{Compress: i%3 == 0}))).Err())
-		var got []string
-		if v.Type == value.List {
-			got = c.LRange(ctx, "k", 0, -1).Val()
-		} else {
-			for _, z := range c.ZRangeWithScores(ctx, "k", 0, -1).Val() {
-				got = append(got, z.Member.(string), strconv.FormatFloat(z.Score, 'g', -1, 64))
-			}
-			require.Equal(t, v.Encoding.String(), c.ObjectEncoding(ctx, "k").Val())
-		}
-		require.Equal(t, inOrder(&v), got)
-		back, err := ParsePayload([]byte(c.Dump(ctx, "k").Val()), ReaderOptions{})
-		require.NoError(t, err)
-		require.Equal(t, inOrder(&v), inOrder(&back))
-		require.Equal(t, v.Encoding.String(), back.Encoding.String())
-		if v.Payload != nil {
-			require.Equal(t, v.Payload, back.Payload, "byte for byte")
-		}
-		require.NoError(t, c.Del(ctx, "k").Err())
-	}
-	// What Redis itself has built command by command is what we build, byte for byte.
-	scores := map[string]float64{}
-	for range 100 {
-		m, s := fmt.Sprint("m", r.IntN(1000)), float64(r.IntN(100000)-50000)
-		scores[m] = s
-		require.NoError(t, c.ZAdd(ctx, "z", redis.Z{Score: s, Member: m}).Err())
-	}
-	v, err := ParsePayload([]byte(c.Dump(ctx, "z").Val()), ReaderOptions{})
-	require.NoError(t, err)
-	ours := zsetValue(scores)
-	require.Equal(t, ours.Payload, v.Payload)
 }

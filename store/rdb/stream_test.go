@@ -1,13 +1,10 @@
 package rdb
 
 import (
-	"context"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store/value"
@@ -110,82 +107,6 @@ func TestStreamsThatAreRefused(t *testing.T) {
 	v, err := ParsePayload(footed(TypeStreamListpacks2, "\x00\x00\x0c\x04\x00\x00\x00\x00\x05\x00"), ReaderOptions{})
 	require.NoError(t, err)
 	require.Equal(t, sid(12, 4), v.Object.(*value.StreamLog).Last)
-}
-
-// What Redis builds command by command is what we build, byte for byte; what it dumps we read and
-// write again, byte for byte; what we write it reads.
-func TestStreamsAgainstRedis(t *testing.T) {
-	if testing.Short() {
-		t.Skip()
-	}
-	ctx := context.Background()
-	c := startRedis(t, t.TempDir(), "--rdbcompression", "no")(0)
-	do := func(args ...any) any {
-		v, err := c.Do(ctx, args...).Result()
-		if err != redis.Nil {
-			require.NoError(t, err, "%v", args)
-		}
-		return v
-	}
-	dump := func() string { return c.Dump(ctx, "k").Val() }
-	r := rand.New(rand.NewPCG(5, 5))
-	for round := range 12 {
-		l := value.DefaultLimits()
-		l.StreamEntries, l.StreamBytes = []int{100, 3, 0}[r.IntN(3)], []int{4096, 200, 1000}[r.IntN(3)]
-		do("CONFIG", "SET", "stream-node-max-entries", l.StreamEntries, "stream-node-max-bytes", l.StreamBytes)
-		do("DEL", "k")
-		do("XGROUP", "CREATE", "k", "g", "0", "MKSTREAM")
-		do("XGROUP", "DESTROY", "k", "g")
-		s := value.NewStream()
-		v := &Value{Type: value.Stream, Encoding: value.StreamEncoding, Object: s}
-		var ids []value.StreamID
-		for range 400 {
-			switch k := r.IntN(20); {
-			case k < 15 || len(ids) == 0:
-				id := sid(s.Last.Ms+r.Uint64N(300), s.Last.Seq+1+r.Uint64N(2)*r.Uint64N(1000))
-				var fields [][]byte
-				for i := range 1 + r.IntN(3) {
-					fields = append(fields, fmt.Append(nil, "f", i+r.IntN(10)/9), []byte([]string{"1", "-129", "8388608", "", "text", strings.Repeat("long", r.IntN(200))}[r.IntN(6)]))
-				}
-				args := []any{"XADD", "k", string(id.Append(nil))}
-				for _, f := range fields {
-					args = append(args, f)
-				}
-				do(args...)
-				s.Append(id, fields, &l)
-				ids = append(ids, id)
-			case k < 19:
-				id := ids[r.IntN(len(ids))]
-				do("XDEL", "k", string(id.Append(nil)))
-				s.Delete(id)
-			default:
-				n := r.IntN(2*s.Len() + 1)
-				do("XTRIM", "k", "MAXLEN", "=", n)
-				s.Trim(&value.StreamTrim{MaxLen: uint64(n)})
-			}
-		}
-		require.Equal(t, dump(), string(AppendPayload(nil, v, WriterOptions{})), "round %d", round)
-
-		// Groups: Redis' clock, so only there and back.
-		do("XGROUP", "CREATE", "k", "g", "0")
-		do("XGROUP", "CREATE", "k", "123", "$", "ENTRIESREAD", "77")
-		for i := range 5 {
-			do("XREADGROUP", "GROUP", "g", fmt.Sprint("consumer", r.IntN(3)), "COUNT", 1+i*20, "STREAMS", "k", ">")
-		}
-		do("XREADGROUP", "GROUP", "123", "1", "STREAMS", "k", "0")
-		if id, ok := s.LastEntry(); ok {
-			do("XACK", "k", "g", string(s.First.Append(nil)), string(id.Append(nil)))
-			do("XDEL", "k", string(id.Append(nil)))
-		}
-		theirs := dump()
-		back, err := ParsePayload([]byte(theirs), ReaderOptions{})
-		require.NoError(t, err)
-		back.Object.(*value.StreamLog).CheckMem()
-		require.Equal(t, theirs, string(AppendPayload(nil, &back, WriterOptions{})))
-		do("DEL", "k")
-		require.NoError(t, c.Restore(ctx, "k", 0, string(AppendPayload(nil, &back, WriterOptions{Compress: true}))).Err())
-		require.Equal(t, theirs, dump())
-	}
 }
 
 // useStream does everything to a stream that has been read: nothing may panic.

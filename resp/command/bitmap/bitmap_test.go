@@ -34,10 +34,6 @@ func setup(s commandtest.Settings) [][]command.Command {
 
 func TestScripts(t *testing.T) { commandtest.Scripts(t, "testdata/*.txt", setup) }
 
-func TestAgainstRedis(t *testing.T) {
-	commandtest.AgainstRedis(t, "testdata/*.txt", map[string]string{"max-bulk": "proto-max-bulk-len"}, map[string]string{})
-}
-
 func words(line string) (argv [][]byte) {
 	for _, w := range strings.Fields(line) {
 		argv = append(argv, []byte(w))

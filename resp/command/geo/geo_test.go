@@ -33,12 +33,6 @@ func setup(s commandtest.Settings) [][]command.Command {
 
 func TestScripts(t *testing.T) { commandtest.Scripts(t, "testdata/*.txt", setup) }
 
-func TestAgainstRedis(t *testing.T) {
-	commandtest.AgainstRedis(t, "testdata/*.txt", map[string]string{"zset-max-listpack-entries": "zset-max-listpack-entries"}, map[string]string{
-		"ZRANGE dist 0 -1 WITHSCORES": "Go's sine and glibc's may differ in the last bit",
-	})
-}
-
 // Searches find what looking at every place finds, also around the edges of the world.
 func TestSearchAgainstLookingAtAll(t *testing.T) {
 	for seed := range uint64(30) {

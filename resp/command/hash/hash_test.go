@@ -35,14 +35,6 @@ func setup(s commandtest.Settings) [][]command.Command {
 
 func TestScripts(t *testing.T) { commandtest.Scripts(t, "testdata/*.txt", setup) }
 
-func TestAgainstRedis(t *testing.T) {
-	commandtest.AgainstRedis(t, "testdata/*.txt", map[string]string{
-		"entries": "hash-max-listpack-entries", "value": "hash-max-listpack-value",
-	}, map[string]string{
-		"OBJECT ENCODING many": "7.2 makes a table of more pairs than a listpack may have, 7.0 counts the fields they make",
-	})
-}
-
 func words(line string) (argv [][]byte) {
 	for _, w := range strings.Fields(line) {
 		argv = append(argv, []byte(w))

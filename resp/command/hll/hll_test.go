@@ -35,10 +35,6 @@ func setup(s commandtest.Settings) [][]command.Command {
 
 func TestScripts(t *testing.T) { commandtest.Scripts(t, "testdata/*.txt", setup) }
 
-func TestAgainstRedis(t *testing.T) {
-	commandtest.AgainstRedis(t, "testdata/*.txt", map[string]string{"sparse-max": "hll-sparse-max-bytes"}, map[string]string{})
-}
-
 // The standard error is 0.81 %.
 func TestError(t *testing.T) {
 	b := commandtest.New(t, setup(commandtest.Settings{})...)

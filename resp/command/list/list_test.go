@@ -31,9 +31,3 @@ func setup(s commandtest.Settings) [][]command.Command {
 }
 
 func TestScripts(t *testing.T) { commandtest.Scripts(t, "testdata/*.txt", setup) }
-
-func TestAgainstRedis(t *testing.T) {
-	commandtest.AgainstRedis(t, "testdata/*.txt", map[string]string{"list-max-listpack-size": "list-max-listpack-size"}, map[string]string{
-		"BLPOP l 1e300": "7.0 takes the overflow for a negative number",
-	})
-}

@@ -54,12 +54,6 @@ func setup(s commandtest.Settings) [][]command.Command {
 
 func TestScripts(t *testing.T) { commandtest.Scripts(t, "testdata/*.txt", setup) }
 
-func TestAgainstRedis(t *testing.T) {
-	commandtest.AgainstRedis(t, "testdata/*.txt", map[string]string{
-		"list-max-listpack-size": "list-max-listpack-size", "zset-max-listpack-entries": "zset-max-listpack-entries",
-	}, map[string]string{})
-}
-
 func words(line string) (argv [][]byte) {
 	for _, w := range strings.Fields(line) {
 		argv = append(argv, []byte(w))

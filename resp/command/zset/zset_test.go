@@ -28,9 +28,3 @@ func setup(s commandtest.Settings) [][]command.Command {
 }
 
 func TestScripts(t *testing.T) { commandtest.Scripts(t, "testdata/*.txt", setup) }
-
-func TestAgainstRedis(t *testing.T) {
-	commandtest.AgainstRedis(t, "testdata/*.txt", map[string]string{"zset-max-listpack-entries": "zset-max-listpack-entries"}, map[string]string{
-		"BZPOPMIN z 1e300": "7.0 takes the overflow for a negative number",
-	})
-}

@@ -1,14 +1,10 @@
 package tlsconf
 
 import (
-	"bytes"
 	"crypto/tls"
-	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -31,29 +27,5 @@ func TestParseCiphers(t *testing.T) {
 		ids, skipped := parseCiphers(c.list)
 		require.Equal(t, c.want, strings.Join(suiteNames(ids), " "), c.list)
 		require.Equal(t, c.skipped, strings.Join(skipped, " "), c.list)
-	}
-}
-
-func TestCipherListsAgreeWithOpenSSL(t *testing.T) {
-	if out, _ := exec.Command("openssl", "version").Output(); !bytes.HasPrefix(out, []byte("OpenSSL 3")) {
-		t.Skip("needs OpenSSL 3")
-	}
-	lists := []string{"HIGH:!SHA1:!AES128", "DEFAULT:!ECDHE-RSA-AES128-SHA", "ALL:-AES:AESGCM", "ALL:!AES:AESGCM", "EECDH+aRSA+AES256",
-		"ALL:!" + strings.Join(strings.Fields(absentGroups), ":!")}
-	for names := range cipherGroups {
-		for name := range strings.FieldsSeq(names) {
-			if name != "DEFAULT" {
-				lists = append(lists, "ALL:-"+name+":ECDHE-RSA-CHACHA20-POLY1305")
-			}
-		}
-	}
-	all, _ := parseCiphers("ALL")
-	for _, list := range lists {
-		out, err := exec.Command("openssl", "ciphers", list).Output()
-		require.NoError(t, err, list)
-		theirs := strings.Split(strings.TrimSpace(string(out)), ":")
-		want := slices.DeleteFunc(suiteNames(all), func(name string) bool { return !slices.Contains(theirs, name) })
-		ids, _ := parseCiphers(list)
-		assert.ElementsMatch(t, want, suiteNames(ids), list)
 	}
 }

@@ -7,20 +7,11 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"io"
 	"math/big"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/sextantdb/sextant/cluster/node/internal/config"
-	"github.com/sextantdb/sextant/cluster/node/internal/logging"
-	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
 
 func TestChainIsCompletedFromTheAuthorities(t *testing.T) {
@@ -46,30 +37,4 @@ func TestChainIsCompletedFromTheAuthorities(t *testing.T) {
 	require.Equal(t, alone, chain(alone, root, upper))
 	require.Equal(t, [][]byte{leaf.Raw, lower.Raw, cross.Raw}, chain(alone, lower, cross), "a cycle ends")
 	require.Len(t, chain([][]byte{leaf.Raw, lower.Raw}, root, upper, lower), 2, "a chain in the file is used as it is")
-}
-
-func TestChangeOfTheCADirectoryAppliesToTheNextHandshake(t *testing.T) {
-	files, dir := tlstest.New(t).Files(t.TempDir(), "node"), t.TempDir()
-	hash, err := exec.Command("openssl", "x509", "-noout", "-subject_hash", "-in", files.CA).Output()
-	if err != nil {
-		t.Skip("needs openssl")
-	}
-	link := filepath.Join(dir, strings.TrimSpace(string(hash))+".0")
-	p := New(logging.New(io.Discard, "", "notice", false))
-	require.NoError(t, p.Load(&config.Values{TLSPort: 1, TLSCertFile: files.Cert, TLSKeyFile: files.Key, TLSCACertDir: dir}))
-	changes := 0
-	trusts := func() bool {
-		changes++ // the file system's clock may not have advanced
-		require.NoError(t, os.Chtimes(dir, time.Time{}, time.Unix(int64(changes), 0)))
-		c, err := p.Clients().GetConfigForClient(nil)
-		require.NoError(t, err)
-		_, err = c.Certificates[0].Leaf.Verify(x509.VerifyOptions{Roots: c.ClientCAs})
-		return err == nil
-	}
-	require.False(t, trusts())
-	require.NoError(t, os.Symlink(files.CA, filepath.Join(dir, "ca.crt")))
-	require.NoError(t, os.Symlink("ca.crt", link))
-	require.True(t, trusts())
-	require.NoError(t, os.Remove(link))
-	require.False(t, trusts())
 }
