@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/sextantdb/sextant/integration/internal/soak"
 )
 
 const (
@@ -72,6 +74,15 @@ func (w *world) markAffected() {
 	}
 }
 
+// delayLimit returns the longest wait on a lane that is not affected. Every node can be an entry node, even a replica. If it
+// fails, its transactions keep their slots until the holds time out; see docs/limits.md.
+func (w *world) delayLimit(l *lane) time.Duration {
+	if w.endpoint && len(w.faults) > 0 && slices.Contains(w.movableLanes(), l) {
+		return maxDelay + min(max(w.timeout/2, 250*time.Millisecond), 2*time.Second)
+	}
+	return maxDelay
+}
+
 // judgeDelays bounds the time from a client's first attempt to its next success, while its lane and its node were not affected.
 func judgeDelays(w *world, _ keySet) {
 	waiting, wrong := map[string]time.Time{}, findings{}
@@ -83,8 +94,9 @@ func judgeDelays(w *world, _ keySet) {
 		if waiting[q.client].IsZero() {
 			waiting[q.client] = q.sent
 		}
-		if w.stalls.elapsed(waiting[q.client], earliest(q.done, q.lanes[0].affected)) > maxDelay {
-			wrong.add(fmt.Sprint("requests to unaffected shards that waited for more than ", maxDelay), q)
+		limit := soak.Limit(w.delayLimit(q.lanes[0]))
+		if w.stalls.elapsed(waiting[q.client], earliest(q.done, q.lanes[0].affected)) > limit {
+			wrong.add(fmt.Sprint("requests to unaffected shards that waited for more than ", limit), q)
 		}
 		if q.outcome == acknowledged {
 			delete(waiting, q.client)
