@@ -1,5 +1,7 @@
 # Run as `scripts/check.sh lint`, which pins the version and selects the files added since release 0.1.0.
 version: "2"
+run:
+  build-tags: [integration, memory]
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

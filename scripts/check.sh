@@ -14,13 +14,15 @@ trap 'rm -rf "$work"' EXIT
 
 check_format() { gofmt -l . >"$work/unformatted" && ! grep . "$work/unformatted"; }
 
-check_vet() { go vet ./...; }
+check_vet() { go vet -tags integration,memory ./...; }
+
+need_release() { have_release "$1" || { echo "The git history lacks release $1." >&2; return 1; }; }
 
 # list_added PATHSPEC... writes the files added since the first release to $work/added, including uncommitted
 # ones. The linters apply only to those. It fails if there is nothing to lint.
 list_added() {
   local release=${releases%%$'\n'*}
-  have_release "$release" || { skip "lint of $1: the git history lacks release $release"; return 1; }
+  need_release "$release" || exit
   { git diff --name-only --find-renames --diff-filter=A "$(commit_of "$release")" -- "$@" && git ls-files --others --exclude-standard -- "$@"; } >"$work/added" || exit
   [ -s "$work/added" ]
 }
@@ -37,13 +39,13 @@ check_lint() {
 
 check_shell() {
   list_added '*.sh' || return 0
-  debian_tool shellcheck shellcheck || { skip "shellcheck: it could not be installed"; return; }
+  debian_tool shellcheck shellcheck || return
   xargs shellcheck --external-sources --source-path=SCRIPTDIR <"$work/added"
 }
 
 check_js() {
   list_added '*.js' '*.cjs' ':!*/third_party/*' || return 0
-  npm_tool "${eslint_packages[@]}" || { skip "ESLint: it could not be installed with npm"; return; }
+  npm_tool "${eslint_packages[@]}" || return
   xargs eslint --config scripts/eslint.config.cjs --max-warnings 0 <"$work/added"
 }
 
@@ -52,11 +54,11 @@ check_api() {
   local release status=0
   go -C scripts/apicheck test . || return
   for release in $releases; do
-    have_release "$release" || { skip "apidiff: the git history lacks release $release"; continue; }
+    need_release "$release" || return
     { unpack_release "$release" "$work/$release" && go -C scripts/apicheck run . "$work/$release" "$PWD" >"$work/$release.added"; } ||
       { echo "The API is not compatible with release $release."; status=1; }
   done
-  if [ $status = 0 ] && have_release "$release"; then # the latest one
+  if [ $status = 0 ]; then # compare with the latest release
     [ -z "${API_UPDATE:-}" ] || cp "$work/$release.added" scripts/apicheck/added.txt
     diff -u scripts/apicheck/added.txt "$work/$release.added" ||
       { echo "A released name stays for ever. Make new names internal, or record them with API_UPDATE=1 scripts/check.sh api."; status=1; }

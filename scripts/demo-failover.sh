@@ -7,5 +7,5 @@
 #   scripts/demo-failover.sh [rounds]     default 1; the median is printed
 set -euo pipefail
 cd "$(dirname "$0")/.."
-SEXTANT_STANZAS=0 SEXTANT_CLI_STANZAS=0 SEXTANT_ROUNDS=${1:-1} exec go test ./integration/cluster \
+SEXTANT_SOAK=1 SEXTANT_STANZAS=0 SEXTANT_CLI_STANZAS=0 SEXTANT_ROUNDS=${1:-1} exec go test -tags integration ./integration/cluster \
   -run 'TestFailoverUnderLoad|TestBothWaysOfCreating' -count=1 -timeout 60m -v

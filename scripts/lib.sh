@@ -12,16 +12,16 @@ export SEXTANT_PEERS=${SEXTANT_PEERS:-$cache/sextant-peers}
 
 # With the same flags everywhere, all steps share compiled packages. Profile-guided optimization
 # would recompile every package.
-export GOFLAGS="${GOFLAGS:-} -trimpath -pgo=off -buildvcs=false"
+export GOFLAGS="${GOFLAGS:-} -trimpath -pgo=off -buildvcs=false" CGO_ENABLED=0
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
-# skip REASON reports a step that cannot run here. scripts/test.sh repeats the list at its end.
-skip() { echo "SKIPPED: $*" | tee -a "${SEXTANT_SKIPPED:-/dev/null}"; }
+# needs_program PROGRAM PURPOSE fails with a message if the program is missing.
+needs_program() { have "$1" || { echo "$1 is needed to install $2" >&2; return 1; }; }
 
 # conda_install DIR PACKAGE=VERSION...
 conda_install() {
-  have micromamba || return 1
+  needs_program micromamba "$2" || return 1
   echo "== installing $2 from conda-forge"
   timeout 300 micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}" >/dev/null || { rm -rf "$1"; return 1; }
 }
@@ -46,7 +46,7 @@ go_tool() {
   local dir=$tools/$name-${2#v}
   PATH=$dir/bin:$PATH
   [ ! -x "$dir/bin/$name" ] || return 0
-  if [ "${3:-}" = conda ] && conda_install "$dir" "$name=${2#v}"; then return 0; fi
+  if [ "${3:-}" = conda ] && have micromamba && conda_install "$dir" "$name=${2#v}"; then return 0; fi
   echo "== building $name $2"
   GOTOOLCHAIN=$(go env GOVERSION) GOBIN=$dir/bin go install "$1@$2"
 }
@@ -60,7 +60,7 @@ debian_tool() {
   [ -n "$missing" ] || return 0
   PATH=$dir/bin:$PATH
   [ ! -d "$dir/bin" ] || return 0
-  have apt-get || return 1
+  needs_program apt-get "$package" || return 1
   echo "== unpacking $package"
   rm -rf "$dir"
   mkdir -p "$dir"/apt/{lists,archives}/partial "$dir/wrappers"
@@ -92,7 +92,7 @@ npm_tool() {
   PATH=$dir/node_modules/.bin:$PATH
   export NODE_PATH=$dir/node_modules
   [ ! -d "$dir" ] || return 0
-  have npm || return 1
+  needs_program npm "$1" || return 1
   echo "== installing $1 with npm"
   npm install --silent --prefix "$dir" --ignore-scripts --no-audit --no-fund "$@" || { rm -rf "$dir"; return 1; }
 }
@@ -103,8 +103,7 @@ install_peers() {
   debian_tool redis-tools redis-server redis-cli redis-benchmark redis-check-rdb redis-check-aof ||
     { echo "The tests need redis-server and its tools on PATH." >&2; return 1; }
   for peer in redis-server=8.8.0 valkey-server=9.1.0; do
-    [ -x "$SEXTANT_PEERS/$peer/bin/redis-server" ] || conda_install "$SEXTANT_PEERS/$peer" "$peer" ||
-      skip "tests against $peer: it could not be installed with micromamba"
+    [ -x "$SEXTANT_PEERS/$peer/bin/redis-server" ] || conda_install "$SEXTANT_PEERS/$peer" "$peer" || return 1
   done
 }
 
@@ -132,7 +131,7 @@ install_apps() {
   debian_python python3-channels-redis channels-python && debian_python python3-django-cacheops cacheops-python || return 1
   [ -x "$python/bin/python3" ] || conda_install "$python" celery=5.6 rq=2.4 django=6.0 redis-py=7.4 || return 1
   PATH=$python/bin:$PATH
-  python3 -c 'import dramatiq' 2>/dev/null || python3 -m pip install -q --retries 0 dramatiq==2.2.1 || skip "Dramatiq: pip could not install it"
+  python3 -c 'import dramatiq' 2>/dev/null || python3 -m pip install -q --retries 0 dramatiq==2.2.1 || echo "pip could not install Dramatiq, so its test is skipped"
   # sidekiq-ruby is a Ruby that finds Sidekiq. Debian's has absolute load paths, so an unpacked one needs them replaced.
   debian_tool ruby-sidekiq sidekiq-ruby || return 1
   # shellcheck disable=SC2016 # the wrapper expands PATH

@@ -19,7 +19,7 @@
 # smoke test and the install tests run last.
 #
 # The whole-system test runs its scenarios and by default 200 seeds, $SOAK_PARALLEL (default: two per CPU) at a time.
-# With one seed, it leaves out the scenarios.
+# With one seed, it leaves out the scenarios. Unlike in CI, it enforces the promises about time, so use an idle machine.
 #
 # The matrix uses 2 GB of data, and needs about 10 GB each of memory and temporary disk space. "cells" is
 # JOBS/LOADS, where each part is a regular expression; see integration/busy for the names.
@@ -30,6 +30,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
+GOFLAGS+=" -tags=integration,memory"
 
 matrix() {
   local jobs=${1%%/*} loads=
@@ -78,7 +79,7 @@ system() {
   [ "$1" != 1 ] || tests=TestSeeds
   debian_tool strace strace || return
   [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
-  go test ./integration/system -count=1 -v -timeout 0 -run $tests -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -system.seeds="$1" -system.seed="$2"
+  SEXTANT_SOAK=1 go test ./integration/system -count=1 -v -timeout 0 -run $tests -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -system.seeds="$1" -system.seed="$2"
 }
 
 # Runs the differential, conformance and memory-bound tests whose name matches $1 with value-compression and allkeys-adaptive.
@@ -101,7 +102,7 @@ archive() {
   [ "$3" -lt 100 ] || rounds=1 restores=2
   debian_tool strace strace && install_object_store || return
   [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
-  go test ./integration/system -count=1 -v -timeout 0 -run '^TestArchive$' -parallel "${SOAK_PARALLEL:-$(nproc)}" -archive.seeds="$1" \
+  SEXTANT_SOAK=1 go test ./integration/system -count=1 -v -timeout 0 -run '^TestArchive$' -parallel "${SOAK_PARALLEL:-$(nproc)}" -archive.seeds="$1" \
     -system.seed="$2" -archive.mb="$3" -archive.rounds=$rounds -archive.restores=$restores -archive.outage=1m
 }
 
@@ -167,6 +168,7 @@ go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults
 go test ./integration/cluster -count=1 -timeout 0 -run 'Test(Import|Archive)OfRandomWrites' -import.seed="$seed" -import.seeds=20 -import.rounds=20 || status=1
 go test -race ./store/... ./resp/command/... ./cluster/internal/search/... -count=1 -timeout 0 || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
+go test ./integration/{cluster,oneserver} -count=1 -p 1 -run 'TestFailoverUnderLoad|TestUnfitReplicasDelayNoCommand' || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1

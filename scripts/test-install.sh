@@ -11,7 +11,7 @@ dist=${1:+$(cd "$1" && pwd)}
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
-{ [ "$(uname)" = Linux ] && have dpkg-deb; } || { skip "install tests: they need Linux and dpkg-deb"; exit; }
+{ [ "$(uname)" = Linux ] && have dpkg-deb; } || { echo "The install tests are skipped: they need Linux and dpkg-deb."; exit; }
 
 work=$(mktemp -d) port=${INSTALL_TEST_PORT:-7600} arch=$(go env GOARCH) as_user=()
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT

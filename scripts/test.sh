@@ -1,119 +1,138 @@
 #!/usr/bin/env bash
-# Runs the static checks and all tests, then lists what failed and what was skipped. It needs Go and
-# a C compiler. Missing tools, and the servers to compare with, go into the user's cache directory.
+# Runs tiers of tests, one step at a time. It installs the programs that a tier needs into the user's cache directory, and fails
+# if it cannot. A test fails its step by skipping, unless scripts/skips.txt lists it.
 #
-#   scripts/test.sh           everything
-#   scripts/test.sh --quick   formatting, vet and `go test -short`, without the simulator, the comparisons with Redis and whole clusters
+#   scripts/test.sh [TIER...]   by default all of them, in this order:
+#
+#   static       formatting and vet
+#   go           go test ./..., with only Go, a shell and coreutils on PATH
+#   integration  the tests with that build tag: peers, browser, bucket, earlier releases, long process tests and simulations
+#   checks       the race detector, the checking allocator, other builds and the linters
+#   memory       the tests with that build tag: memory bounds
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
-case "$*" in
-  '' | --quick) ;;
-  *) echo "usage: scripts/test.sh [--quick]" >&2; exit 2 ;;
-esac
-
 work=$(mktemp -d)
-export SEXTANT_SKIPPED=$work/skipped SEXTANT_TEST_BINARY=$work/sextant
-touch "$SEXTANT_SKIPPED" "$work/failed"
-trap 'for job in $(jobs -p); do kill -- "-$job" 2>/dev/null || true; done; rm -rf "$work"' EXIT
+trap 'rm -rf "$work"' EXIT
+failed=
 
-# step NAME COMMAND... runs a command at the priority in $niceness and records a failure.
+# step NAME COMMAND... runs a command, and records its time and a failure.
 step() {
-  local name=$1 result=ok times TIMEFORMAT='%0R s (CPU: %0U s user, %0S s system)'
+  local name=$1 TIMEFORMAT="$1: %0R s (CPU: %0U s user, %0S s system)"
   shift
-  times=$({ time nice -n "${niceness:-0}" "$@" >"$work/$name.log" 2>&1; } 2>&1) || { result=FAILED; echo "FAILED: $name" >>"$work/failed"; }
-  echo "== $name: $result after $times"
-  cat "$work/$name.log"
+  echo "== $name"
+  { time "$@" 2>&3; } 3>&2 2>>"$work/times" || { failed+=" $name" && echo "FAILED: $name"; }
+  tail -1 "$work/times"
 }
 
-# tests NAME ARGUMENTS... is a step that runs go test. The result cache is off, because it does not
-# see the servers that tests start.
-tests() {
-  local name=$1
-  shift
-  step "$name" gotestsum --format standard-quiet --hide-summary skipped,failed --jsonfile "$work/$name.json" -- -count=1 -vet=off -timeout "${timeout:-20m}" "$@"
+# report COMMAND... runs a `go test -json` command. It prints each failure as it happens.
+report() {
+  local status=0
+  gotestsum --format pkgname-and-test-fails --format-icons text --format-hide-empty-pkg --hide-summary skipped,output \
+    --jsonfile "$work/events" --raw-command -- "$@" || status=1
+  check_skips || status=1
+  return $status
 }
 
-packages() { go list ./... | grep -E "$@"; }
-
-# The race detector is for packages with goroutines of their own, so it leaves out these.
-sequential='/(slot|value|glob|core|sentinel|topology|sim|formation|shape|shared|internal/txn|plan|filter|grisu|libm|jsondoc|hnsw|datadir|store/internal/(sketch|sparse)|listpack)$'
-# These start no goroutines either, but need the checking allocator and the invariants, which the race detector also turns on.
-# scripts/soak.sh runs them with the race detector.
-checked='/(command/(bitmap|generic|geo|hash|hll|list|set|sorting|str|stream|zset)|store|value/internal/(quicklist|sorted|stream|vector)|search/ft)$'
-external='/(manage|rdb|integration/[a-z]+)$'
-allocator='/store(/arena|/internal/pool)?$'
-clusters='/integration/(cluster|availability|system|busy)$'
-# One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
-race=(-race -gcflags=./cluster/core=-race=false)
-
-# This work has no deadlines. It uses the CPU time that is left while the other tests wait.
-compute_jobs() {
-  local niceness=19 timeout=1h
-  step compile-race go list "${race[@]}" -test -export -f '{{""}}' $(packages -v "$sequential|$checked|$external")
-  step static scripts/check.sh
-  # The race detector replaces the allocator with a checking one, so these packages also run without it.
-  tests allocator $(packages "$allocator")
-  tests sequential $(packages "$sequential" | grep -Ev '/(core|sim)$')
-  GOGC=400 tests core ./cluster/core
-  step compile-pgo env CGO_ENABLED=0 go build -pgo=auto -o "$work/sextant-pgo" ./cmd/sextant # as scripts/package.sh does
+# check_skips fails if a skipped test has no line in scripts/skips.txt for the running step.
+check_skips() {
+  local package test status=0
+  while read -r package test; do
+    skip_is_listed "${package#"$module"/} $test" && continue
+    echo "UNLISTED SKIP: $package $test"
+    grep -F "\"Package\":\"$package\",\"Test\":\"$test\",\"Output\"" "$work/events" | tail -2 | sed 's/.*"Output"://'
+    status=1
+  done < <(sed -n 's/.*"Action":"skip","Package":"\([^"]*\)","Test":"\(.*\)","Elapsed".*/\1 \2/p' "$work/events")
+  return $status
 }
 
-# The simulations use one CPU, so they run beside compute_jobs.
-simulations() {
-  local niceness=19 timeout=1h
-  GOGC=400 tests simulator -short ./cluster/sim # scripts/soak.sh runs more seeds
+skip_is_listed() {
+  local steps package test
+  while read -r steps package test _; do
+    # shellcheck disable=SC2053 # the name of a test may have wildcards
+    [[ ,$steps, != *,$name,* || $1 != "$package "$test ]] || return 0
+  done <scripts/skips.txt
+  return 1
 }
 
-# install_tools provides the programs that only the full run uses.
-install_tools() {
-  debian_tool prometheus prometheus || skip "test of the alert rules and the dashboard: prometheus could not be installed"
-  install_renderers || skip "tests of the Helm chart and the Compose file: helm or docker-compose could not be installed"
-  debian_tool strace strace || skip "slow-disk test, whole-system test and the comparison with Redis Cluster: strace could not be installed"
-  install_object_store || skip "test of backups in a bucket: minio-server could not be installed"
-  install_node_apps || skip "application test on the endpoint: HAProxy or BullMQ could not be installed"
-  # Ubuntu's package unpacks, but holds no browser.
-  if [ -z "${SEXTANT_CHROMIUM:-}" ] && ! { debian_tool chromium chromium && chromium --version >/dev/null; }; then
-    skip "browser test: Chromium could not be installed"
-    export SEXTANT_CHROMIUM=/nonexistent
-  fi
+# tests NAME ARGUMENTS... is a step that runs go test. The result cache is off, because it does not see the servers that tests start.
+tests() { step "$1" report go test -json -count=1 -vet=off -timeout 30m "${@:2}"; }
+
+# test_files [FLAG...] lists the test files that go test would compile.
+test_files() {
+  # shellcheck disable=SC2016 # a Go template
+  go list "$@" -f '{{$d := .Dir}}{{range .TestGoFiles}}{{$d}}/{{println .}}{{end}}{{range .XTestGoFiles}}{{$d}}/{{println .}}{{end}}' ./... | sort
 }
 
-install_peers
-debian_tool systemd systemd-analyze || skip "check of the systemd unit: systemd-analyze could not be installed"
-go_tool gotest.tools/gotestsum v1.13.0
-echo "== building the server"
-go build -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
+# tagged TAG ARGUMENTS... is a step that runs only the tests that a build tag adds.
+tagged() {
+  local files packages
+  mapfile -t files < <(comm -13 <(test_files) <(test_files -tags "$1"))
+  mapfile -t packages < <(dirname "${files[@]}" | sort -u)
+  tests "$1" -tags "$@" -run "^($(sed -n 's/^func \(\(Test\|Fuzz\)[^(]*\)(.*/\1/p' "${files[@]}" | sort -u | paste -sd'|'))\$" "${packages[@]}"
+}
 
-if [ "$*" = --quick ]; then
-  skip "linters, apidiff, cross-builds, race detector, portable network path, simulator, compatibility suite and long tests: --quick"
-  step static scripts/check.sh format vet
-  tests quick -short -p 4 $(packages -v '/(sim|compat)$')
-else
-  install_tools
+# build_server builds the server for the process tests as scripts/package.sh does, with profile-guided optimization.
+build_server() {
+  export SEXTANT_TEST_BINARY=$work/sextant
+  [ -x "$SEXTANT_TEST_BINARY" ] || go build -pgo=auto -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
+}
+
+tier_static() { step static scripts/check.sh format vet; }
+
+tier_go() {
+  local program
+  mkdir -p "$work/path"
+  for program in go sh cat echo env mkdir rm sleep touch true; do ln -sf "$(type -P $program)" "$work/path"; done
+  step go report env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -count=1 -pgo=auto ./...
+}
+
+tier_integration() {
+  install_peers
+  install_renderers
+  install_object_store
+  install_node_apps
+  debian_tool openssl openssl
+  debian_tool iproute2 ip
+  debian_tool prometheus prometheus
+  debian_tool strace strace
+  debian_tool systemd systemd-analyze
+  [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
   scripts/release-binary.sh >/dev/null
-  set -m # gives each job its own process group, for the trap
-  compute_jobs </dev/null &
-  simulations </dev/null &
-  set +m
-  tests cluster -parallel 4 ./integration/cluster
-  tests availability ./integration/availability
-  tests system -parallel 4 ./integration/system
-  tests busy -parallel 4 ./integration/busy
-  tests external -parallel 4 $(packages "$external" | grep -Ev "$clusters")
-  tests checked -tags arenacheck,invariants -skip Allocat $(packages "$checked")
-  GORACE=atexit_sleep_ms=0 tests race "${race[@]}" -p 3 -parallel 3 $(packages -v "$sequential|$checked|$external")
+  build_server
+  tagged integration -p 2 -parallel 4
+}
+
+tier_checks() {
+  local concurrent
+  install_peers
+  debian_tool openssl openssl
+  debian_tool iproute2 ip
+  build_server
+  # The race detector is for the packages that start goroutines, in their code or their tests. One goroutine owns the cluster
+  # machine, and instrumenting its slot tables slows every cluster test.
+  mapfile -t concurrent < <(git grep -lE --untracked '^\s*go [a-z]|\.Go\(' -- '*.go' ':!integration' | xargs dirname | sort -u)
+  CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 tests race -race -gcflags=./cluster/core=-race=false -tags integration -p 3 -parallel 3 "${concurrent[@]/#/./}"
+  tests invariants -tags arenacheck,invariants -skip Allocat ./store/... ./resp/command/... ./cluster/internal/search/...
   SEXTANT_EVENT_LOOPS=3 tests loops -run '^TestKillNine' ./cluster/node
   tests portable -tags portable ./resp/server ./resp/dispatch
-  # The race detector allocates, so allocations are counted without it.
-  tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs|allocatedBy' --include='*_test.go' . | xargs -n1 dirname | sort -u)
-  wait
-  # The other tests use a server without profile-guided optimization, but users get one with it.
-  SEXTANT_TEST_BINARY=$work/sextant-pgo tests pgo -run '^TestCleanRestartsWithAOFNeedNoFullSync$' ./integration/availability
-fi
+  step linters scripts/check.sh lint shell js api cross
+}
 
+tier_memory() {
+  build_server
+  tagged memory -p 1 -parallel 4
+}
+
+[ $# -gt 0 ] || set -- static go integration checks memory
+for tier; do have "tier_$tier" || { echo "unknown tier: $tier" >&2; exit 2; }; done
+module=$(go list -m)
+go_tool gotest.tools/gotestsum v1.13.0
+for tier; do
+  "tier_$tier"
+  [ -z "$failed" ] || break
+done
 echo "== summary after $SECONDS s"
-gotestsum --format none --raw-command -- cat "$work"/*.json || true
-cat "$SEXTANT_SKIPPED" "$work/failed"
-[ ! -s "$work/failed" ]
+cat "$work/times"
+[ -z "$failed" ] || { echo "FAILED:$failed"; exit 1; }

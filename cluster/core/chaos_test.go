@@ -1,3 +1,5 @@
+//go:build integration
+
 package core
 
 import (
@@ -174,7 +176,6 @@ var (
 )
 
 func TestChaos(t *testing.T) {
-	skipIfShort(t)
 	for seed := *chaosStart; seed < *chaosStart+*chaosSeeds; seed++ {
 		c := runChaos(t, seed, 30*Second, 0)
 		require.Empty(t, c.bad, "seed %d", seed)

@@ -186,44 +186,6 @@ func (n *net) founding(d Mono) {
 	n.run(d)
 }
 
-// The founder dies for good at any moment of its attempt: the others finish it, or make another one, and its replica
-// leads its shard. Whatever the founder has installed is what they have when it comes back.
-func TestFounderDiesForGood(t *testing.T) {
-	skipIfShort(t)
-	for after := Mono(0); after < 10*Millisecond; after += Millisecond {
-		for _, primaries := range []int{3, 4, 5} {
-			n := unformed(t, primaries, 2*Second)
-			n.founding(after)
-			f := n.nodes[0]
-			f.kill()
-			n.until(10*Second, "its replica leads", func() bool { return n.server(0) == n.nodes[primaries] })
-			f.start(false)
-			n.until(20*Second, "whole", func() bool { return f.m.isReplica() && n.healthy(1) })
-		}
-	}
-}
-
-// It was only stopped, and goes on with all answers to its proposal when the others have finished it.
-func TestFounderIsStoppedAndGoesOn(t *testing.T) {
-	skipIfShort(t)
-	for after := Mono(0); after < 10*Millisecond; after += Millisecond {
-		n := unformed(t, 4, 2*Second)
-		n.founding(after)
-		f := n.nodes[0]
-		f.stop()
-		n.check = func(*tnode) {
-			require.False(t, f.serves() && n.nodes[4].serves(), "two serve slot 0: %s", n.dump())
-		}
-		n.until(10*Second, "its replica leads", func() bool { return n.server(0) == n.nodes[4] })
-		held := f.held
-		f.paused, f.held = false, nil
-		for _, g := range held {
-			g() // the network fails the test on a second first voter set
-		}
-		n.until(20*Second, "whole", func() bool { return f.m.isReplica() && n.healthy(1) })
-	}
-}
-
 // An owner that is started anew serves nothing before it has heard from the others, whether it had agreed or not: its
 // replica may lead. (Found by the simulator, TestFormation seeds 79 and 1535.)
 func TestOwnerStartsWhenTheOthersHaveFormed(t *testing.T) {

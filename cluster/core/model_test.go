@@ -1,3 +1,5 @@
+//go:build integration
+
 package core
 
 import (
@@ -114,7 +116,6 @@ func (m model) explore() (states int, safe bool) {
 }
 
 func TestModelOfAVoterChange(t *testing.T) {
-	skipIfShort(t)
 	six, four, three := planVoters(topologyOf(1, 1, 1), nil), planVoters(topologyOf(1, 1), nil), planVoters(topologyOf(0, 0, 0), nil)
 	for _, configs := range [][2]voterConfig{{six, six}, {three, six}, {six, four}, {four, three}} {
 		states, safe := model{configs: configs}.explore()

@@ -645,10 +645,3 @@ func (x *tnode) pump() {
 	}
 	rest()
 }
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("-short: simulates many runs or many nodes")
-	}
-}

@@ -17,29 +17,6 @@ func (x *tnode) stopWithHandover() (led uint64, successor *tnode) {
 	return led, successor
 }
 
-// The successor's first write arrives at various moments around the start of the restored node.
-func TestRestoreNeverDiscardsASuccessorsWrite(t *testing.T) {
-	skipIfShort(t)
-	outcomes := map[bool]int{}
-	for delay := Millisecond; delay < 4*Second; delay *= 2 {
-		n, primary, _ := sixWithData(t)
-		led, successor := primary.stopWithHandover()
-		primary.boot(Boot{RestoredFrom: led})
-		n.run(delay)
-		written := successor.serves() && successor.local.Paused == 0
-		if written {
-			successor.local.Unchanged = 0
-			successor.local.Offset++
-			n.check = func(*tnode) { require.Greater(t, successor.lease, n.now, "the successor lost its lease") }
-		}
-		n.run(5 * Second)
-		require.Equal(t, written, successor.serves(), "write after %d ms", delay/Millisecond)
-		require.Equal(t, !written, primary.serves())
-		outcomes[written]++
-	}
-	require.Len(t, outcomes, 2)
-}
-
 func TestRestoreAfterTwoHandovers(t *testing.T) {
 	for _, written := range []bool{false, true} {
 		n, primary := nineWithData(t)

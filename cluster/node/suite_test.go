@@ -83,7 +83,8 @@ func TestMaxmemoryIsKeptByEvicting(t *testing.T) {
 	for i := range 2000 {
 		require.Equal(t, "OK", c.do("SETEX", fmt.Sprintf("k%d", i), "10000", strings.Repeat("x", 100)), i)
 	}
-	require.Less(t, used(), limit+4096)
+	// INFO counts the slow log and the latency histograms at once, and eviction only after the next round of the cron.
+	eventually(t, func() bool { return c.do("SETEX", "k", "10000", "x") == "OK" && used() < limit+4096 }, "the node is within maxmemory")
 	require.NotEqual(t, "0", c.info("evicted_keys"))
 
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "maxmemory", "0"))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package sim
 
 import (
@@ -134,15 +136,13 @@ func unheardInstall(pl *Plan) {
 }
 
 func strictly(p *Params) { p.Strict, p.InPlace, p.ClientEvery = true, true, p.T/100 }
-func calmNet(p *Params)  { p.SlowPct, p.LossPct, p.DupPct, p.Reorder, p.Bandwidth = 0, 0, 0, false, 0 }
+
 func slowNet(p *Params) {
 	p.Reorder, p.SlowPct, p.SlowMax, p.Bandwidth = true, 30, p.T*3/4, 0
 }
 
 // quickVoters: faults come close together, so that voters restart while a primary is cut off.
 func quickVoters(p *Params) { p.FaultEvery = p.T / 6 }
-
-func oneShard(pl *Plan) { pl.Primaries, pl.Replicas, pl.Spares, pl.Foreign = 1, 2, 0, false }
 
 // planFor draws the plan of a seed in surroundings where the rule matters.
 func planFor(a ablation, seed uint64, off bool) Plan {

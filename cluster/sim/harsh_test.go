@@ -1,3 +1,5 @@
+//go:build integration
+
 package sim
 
 import (
@@ -21,14 +23,6 @@ func TestHarshOperations(t *testing.T) {
 		total.add(&r.Counts)
 	}
 	require.Greater(t, total.Elections, 2*n)
-}
-
-// harshCluster forms three shards with one replica each. Odd seeds use async mode, even seeds strict mode.
-func harshCluster(seed uint64, omit core.Rule) operator {
-	pl := HarshPlan(seed)
-	tune := pl.Tune
-	pl.Primaries, pl.Replicas, pl.Tune = 3, 1, func(p *Params) { tune(p); p.Omit = omit }
-	return beginOperations(pl, false)
 }
 
 // Each rule is switched off in a run of the fault that it is for. The same run must pass with the rule.

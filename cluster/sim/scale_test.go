@@ -1,3 +1,5 @@
+//go:build integration
+
 package sim
 
 import (
@@ -127,8 +129,8 @@ func index(v *topology.View, id bus.NodeID) int {
 func TestScale(t *testing.T) {
 	n := *scaleNodes
 	if n == 0 {
-		if testing.Short() {
-			t.Skip("short")
+		if !soak {
+			t.Skip("needs -sim.scale or SEXTANT_SOAK")
 		}
 		n = 100
 	}

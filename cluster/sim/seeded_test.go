@@ -1,3 +1,5 @@
+//go:build integration
+
 package sim
 
 import (
@@ -19,19 +21,6 @@ func TestSeededFormation(t *testing.T) {
 			t.Errorf("seed %d: %s", seed, report(pl, r))
 		}
 	}
-}
-
-// quietFleet is a fleet on a reliable network in which every node is a seed.
-func quietFleet(seed uint64, shards, replicas, spares int, tune func(*Params)) *fleet {
-	pl := OperatorPlan(seed)
-	reliable := pl.Tune
-	pl.Primaries, pl.Replicas, pl.Spares = shards, replicas, spares
-	pl.Tune = func(p *Params) {
-		if reliable(p); tune != nil {
-			tune(p)
-		}
-	}
-	return newFleet(pl, 1000, seed%2 == 0, *simTrace)
 }
 
 // eachFleet runs a scenario on formed clusters with clients, and then requires convergence.

@@ -54,13 +54,16 @@ func failed(pl Plan, r Result) (Plan, Result) {
 	return pl, r
 }
 
-// seedCount is how many seeds a test takes: as many as the flags ask for, else its usual number, or that of short tests.
-func seedCount(usual, short int) int {
+// soak is set in the long runs of scripts/soak.sh.
+var soak = os.Getenv("SEXTANT_SOAK") != ""
+
+// seedCount is how many seeds a test takes: as many as the flags ask for, else its number for a long run or its usual one.
+func seedCount(long, usual int) int {
 	switch {
 	case *simSeeds != 0:
 		return *simSeeds
-	case testing.Short():
-		return short
+	case soak:
+		return long
 	}
 	return usual
 }
@@ -126,7 +129,7 @@ func (c *Counts) add(o *Counts) {
 // TestShortSeeds is many small runs: three nodes or six, few timeouts, faults close together.
 func TestShortSeeds(t *testing.T) {
 	n := 400
-	if testing.Short() {
+	if !soak {
 		n = 50
 	}
 	for seed := uint64(100001); seed < 100001+uint64(n); seed++ {
@@ -157,7 +160,7 @@ func shortPlan(seed uint64) Plan {
 // The same plan gives the same run, to the last effect of the last machine.
 func TestDeterminism(t *testing.T) {
 	n := uint64(40)
-	if testing.Short() {
+	if !soak {
 		n = 10
 	}
 	seen := map[uint64]bool{}

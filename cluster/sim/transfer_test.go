@@ -1,3 +1,5 @@
+//go:build integration
+
 package sim
 
 import (
@@ -7,11 +9,6 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 )
-
-// migrating leaves out the two faults that reassign a slot by force, which gives up its keys.
-func migrating(p *Params) {
-	p.Migrations, p.On[faultMoveSlot], p.On[faultRaceSlots], p.On[faultCrash] = true, false, false, true
-}
 
 func TestAtomicMigration(t *testing.T) {
 	n := seedCount(20, 8)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package sim
 
 import (
@@ -77,7 +79,7 @@ func TestUnitAblationsBite(t *testing.T) {
 			for seed := a.from; seed < a.from+uint64(seedCount(500, 500)); seed++ {
 				v := Run(plan(seed, true)).Violation
 				if v != nil && (v.Name == unitTorn || v.Name == unitReordered) {
-					if !testing.Short() {
+					if soak {
 						require.Nil(t, Run(plan(seed, false)).Violation, "seed %d fails with the rule too", seed)
 					}
 					t.Logf("seed %d: %.200s", seed, v.Error())

@@ -127,3 +127,13 @@ func TestMistakesAreExplained(t *testing.T) {
 	assert.Contains(t, f.Message, "connection refused")
 	assert.NotEmpty(t, f.Advice)
 }
+
+func addrOf(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+
+// must runs a tool that has to succeed.
+func must(t testing.TB, args ...string) (out, errs string) {
+	t.Helper()
+	code, out, errs := sextant("", args...)
+	require.Equal(t, 0, code, "%v: %s%s", args, out, errs)
+	return out, errs
+}

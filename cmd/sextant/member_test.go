@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -19,16 +21,6 @@ import (
 // ours starts n nodes without zones.
 func ours(t *testing.T, n int) []*proc.Node {
 	return proc.NewCluster(t, "--cluster-node-timeout", "5000", "--save", "").StartNodes(n)
-}
-
-func addrOf(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
-
-// must runs a tool that has to succeed.
-func must(t testing.TB, args ...string) (out, errs string) {
-	t.Helper()
-	code, out, errs := sextant("", args...)
-	require.Equal(t, 0, code, "%v: %s%s", args, out, errs)
-	return out, errs
 }
 
 func TestNodesComeAndGo(t *testing.T) {

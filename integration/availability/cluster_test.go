@@ -26,11 +26,7 @@ import (
 // shortTimeout is the usual node timeout.
 const shortTimeout = 2 * time.Second
 
-var (
-	soak = soak.Enabled()
-
-	ownAddresses bool // set by partitionable before the test starts a node
-)
+var ownAddresses bool // set by partitionable before the test starts a node
 
 func TestMain(m *testing.M) {
 	// The tests mostly sleep, so more of them than there are CPUs can run at once.

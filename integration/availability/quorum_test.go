@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -18,7 +19,7 @@ import (
 func TestSimultaneousFailures(t *testing.T) {
 	t.Parallel()
 	shapes := []string{"RRR", "RPR", "P-P"}
-	if soak {
+	if soak.Enabled() {
 		shapes = append(shapes, "R--", "-RR", "--P", "PR-", "PP-", "-PP", "PRR", "RRP")
 	}
 	for _, mode := range []string{"async", "strict"} {
@@ -154,7 +155,7 @@ func TestScaleInFromSevenShardsToThree(t *testing.T) {
 func TestLosingOneOfThreeZones(t *testing.T) {
 	t.Parallel()
 	for _, shards := range []int{3, 9} { // nine primaries are more than the voter set holds
-		if shards > 3 && !soak {
+		if shards > 3 && !soak.Enabled() {
 			continue
 		}
 		c := newCluster(t, shortTimeout)
