@@ -5,8 +5,8 @@
 // In every cell of this matrix the job must finish with the right data, no request may fail, no failover may happen, and the
 // anonymous memory of each node must stay within the bound in docs/memory.md. By default the data and the limits are scaled down:
 //
-//	go test ./integration/busy -run Matrix/bgsave/flush -busy.seed 7
-//	go test ./integration/busy -v -timeout 0 -busy.full
+//	go test -tags memory ./integration/busy -run Matrix/bgsave/flush -busy.seed 7
+//	go test -tags memory ./integration/busy -v -timeout 0 -busy.full
 package busy_test
 
 import (
