@@ -76,7 +76,7 @@ deploy() {
 # Runs $1 seeds of the whole-system test, beginning with seed $2.
 system() {
   local tests=.
-  [ "$1" != 1 ] || tests=TestSeeds
+  [ "$1" != 1 ] || tests=TestRandomRounds
   debian_tool strace strace || return
   [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
   SEXTANT_SOAK=1 go test ./integration/system -count=1 -v -timeout 0 -run $tests -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -system.seeds="$1" -system.seed="$2"

@@ -131,7 +131,7 @@ func readReply(in *bufio.Reader, b []byte) ([]byte, error) {
 
 // Scripts are calls, one a line; "b> call" is of another client than "> call". A line
 // "raw> "bytes"" sends bytes on a connection of its own and reads until it ends. "@ ms" waits.
-func TestScripts(t *testing.T) {
+func TestCommandScripts(t *testing.T) {
 	ours, theirs := both(t)
 	files, err := filepath.Glob("testdata/*.txt")
 	require.NoError(t, err)

@@ -23,7 +23,7 @@ func TestThroughEndpoint(t *testing.T) {
 	defer func(all int) { *sequences = all }(*sequences)
 	*sequences /= 10
 	for name, test := range map[string]func(*testing.T){
-		"Scripts": TestScripts, "GeneratedSequences": TestGeneratedSequences,
+		"Scripts": TestCommandScripts, "GeneratedSequences": TestGeneratedSequences,
 		"Migrate":          TestMigrate,
 		"WrappedSequences": TestWrappedSequences, "SequencesNotify": TestSequencesNotify, "DigestsOfValues": TestDigestsOfValues,
 		"CommandGetKeys": TestCommandGetKeys,

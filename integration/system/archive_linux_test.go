@@ -48,7 +48,7 @@ type archived struct {
 }
 
 // TestArchive restores random times of a bank into two and five shards. An odd seed draws only faults that must need no new base.
-// An even seed plays the rounds of TestSeeds, which can cause gaps.
+// An even seed plays the rounds of TestRandomRounds, which can cause gaps.
 func TestArchive(t *testing.T) {
 	t.Parallel()
 	for seed := *firstSeed; seed < *firstSeed+*archiveSeeds; seed++ {

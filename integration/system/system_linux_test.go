@@ -28,7 +28,7 @@ var (
 
 func TestMain(m *testing.M) { proc.Main(m) }
 
-func TestSeeds(t *testing.T) {
+func TestRandomRounds(t *testing.T) {
 	t.Parallel()
 	for i := range *seedCount {
 		seed := *firstSeed + i
