@@ -74,7 +74,7 @@ func isAccepted(message string) bool {
 
 // load returns the packages in dir that other modules can import.
 func load(dir string) (*apidiff.Module, error) {
-	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedModule}, "./...")
+	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedFiles | packages.NeedTypes | packages.NeedImports | packages.NeedModule}, "./...")
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,8 @@ func load(dir string) (*apidiff.Module, error) {
 	}
 	module := &apidiff.Module{Path: all[0].Module.Path}
 	for _, p := range all {
-		if p.Name != "main" && !strings.Contains(p.PkgPath+"/", "/internal/") {
+		// A directory that has only tests exports nothing.
+		if p.Name != "main" && len(p.GoFiles) > 0 && !strings.Contains(p.PkgPath+"/", "/internal/") {
 			module.Packages = append(module.Packages, p.Types)
 		}
 	}
