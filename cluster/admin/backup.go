@@ -113,7 +113,9 @@ func backupAdvice(err error) string {
 	case errors.Is(err, rdb.ErrModuleValue):
 		return strings.TrimSpace(moduleAdvice(err))
 	case errorCode(err) == resp.NoPerm:
-		return "The user needs +client|pause +client|unpause +replconf +psync."
+		return "The user needs +client|pause +client|unpause +replconf +psync, and on a standby +cluster|standby."
+	case errors.Is(err, errLoading), errors.Is(err, errNoCut):
+		return "Repeat the command when sextant cluster restore --follow has caught up, or back up the active cluster."
 	}
 	return "See sextant cluster check and the logs of the nodes."
 }
@@ -209,7 +211,7 @@ func (s *session) snapshotWithRetry(ctx context.Context, c *cluster, o BackupOpt
 		if snap.close(ctx); !expired(ctx) {
 			last = err
 		}
-		if code := errorCode(err); code == resp.NoPerm || code == "ERR" || !time.Now().Before(end) {
+		if code := errorCode(err); code == resp.NoPerm || code == "ERR" || errors.Is(err, errLoading) || !time.Now().Before(end) {
 			return nil, cmp.Or(last, interruption(ctx, err))
 		}
 		if o.base != nil && !expired(ctx) {

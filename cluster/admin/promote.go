@@ -402,6 +402,11 @@ func (p *promoter) commonPosition(ctx context.Context) (at standby.Position, _ e
 	if err != nil {
 		return at, err
 	}
+	return commonCut(lanes)
+}
+
+// commonCut returns the cut at which all lanes are.
+func commonCut(lanes []*standbyLane) (at standby.Position, _ error) {
 	switch at = lanes[0].At; {
 	case slices.ContainsFunc(lanes, func(l *standbyLane) bool { return l.At.Seq == 0 }):
 		return at, errLoading

@@ -93,6 +93,9 @@ func (s *snapshot) take(ctx context.Context, maxPause time.Duration) error {
 	if err := onAll(s.control, func(i int, _ *remote) error { return s.onSender(i, s.prepare(ctx, i)) }); err != nil {
 		return err
 	}
+	if _, err := s.dataTime(ctx); err != nil { // start no snapshot that cut would discard
+		return err
+	}
 	if err := onAll(s.senders, func(i int, _ *remote) error { return s.cancelOldSave(ctx, i) }); err != nil {
 		return err
 	}
@@ -131,7 +134,9 @@ func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
 	if err != nil {
 		return err
 	}
-	s.time = time.Now().UTC()
+	if s.time, err = s.dataTime(ctx); err != nil { // before the offsets, so that it describes the positions
+		return err
+	}
 	err = onAll(s.control, func(i int, r *remote) (err error) {
 		selves[i], err = confirmPosition(ctx, r, positions[i])
 		return err
