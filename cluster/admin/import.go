@@ -151,6 +151,9 @@ func PlanImport(ctx context.Context, opts Options, addr, from string, o ImportOp
 			return nil, err
 		}
 	}
+	if err := plan.checkSharedLibraries(ctx, im.target); err != nil {
+		return nil, err
+	}
 	if o.Flush {
 		plan.stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
 	}

@@ -75,6 +75,11 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		return nil, err
 	}
 	plan := &Plan[Restored]{session: s, Warnings: slices.Concat(info.Warnings, warnings, state.warnings)}
+	if o.Flush || len(contents.Libraries) > 0 {
+		if err := plan.checkSharedLibraries(ctx, c); err != nil {
+			return nil, err
+		}
+	}
 	if existing > 0 {
 		if err := plan.planUndo(ctx, c, &o.LoadOptions); err != nil {
 			return nil, err
@@ -115,6 +120,10 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 			return result, err
 		}
 		// Last, so that a rollback has nothing to undo here, and restored users never see partial data.
+		if err := replaceSharedLibraries(ctx, c, contents.Libraries, o.Flush); err != nil {
+			return result, Errorf("See SHAREDSTATE LIST. Remove the cause, then repeat the command with --replace or --flush.",
+				"the keys are restored, but replacing the shared function libraries failed: %v", err)
+		}
 		if err := s.applyShared(ctx, c, o, contents.Shared, state); err != nil {
 			return result, Errorf("See SHAREDSTATE LIST. Remove the cause, then repeat the command with --replace.",
 				"the keys are restored, but restoring the users and settings failed: %v", err)
