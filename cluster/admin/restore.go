@@ -21,6 +21,8 @@ type RestoreOptions struct {
 	Flush   bool // delete all keys and libraries first
 	LoadOptions
 	Wait time.Duration // how long to wait for the cluster to be reachable and healthy; 0 means not at all
+	// Once records the finished restore in the cluster, and skips the restore if the cluster has such a record.
+	Once bool
 
 	// By default, a restore adds the backup's shared users that the cluster lacks, and changes no setting.
 	SkipUsers    bool
@@ -47,6 +49,8 @@ type Restored struct {
 	Settings  int     `json:"settings,omitempty"`
 	// Time is the restored point of a continuous archive. Keys then includes those that have expired since.
 	Time time.Time `json:"time,omitzero"`
+	// Skipped reports that nothing was changed, because of RestoreOptions.Once.
+	Skipped bool `json:"skipped,omitempty"`
 }
 
 // PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
@@ -56,6 +60,11 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 	c, err := s.awaitTarget(ctx, addr, o.Wait)
 	if err != nil {
 		return nil, err
+	}
+	if done, err := o.alreadyRestored(ctx, c); err != nil { // first, because the backup may no longer exist
+		return nil, err
+	} else if done {
+		return &Plan[Restored]{session: s, apply: func(context.Context) (Restored, error) { return Restored{Skipped: true}, nil }}, nil
 	}
 	point, contents, info, err := s.openSource(ctx, path, o)
 	if err != nil {
@@ -109,10 +118,13 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 	}
 	plan.apply = func(ctx context.Context) (Restored, error) {
 		c, err := s.refresh(ctx, c, busyTimeout) // the confirmation may have taken long
-		if err == nil {
-			existing, _, err = o.preflight(ctx, c, contents)
-		}
 		if err != nil {
+			return Restored{}, err
+		}
+		if done, err := o.alreadyRestored(ctx, c); err != nil || done {
+			return Restored{Skipped: done}, err
+		}
+		if existing, _, err = o.preflight(ctx, c, contents); err != nil {
 			return Restored{}, err
 		}
 		result, err := s.restoreOrRollBack(ctx, c, contents, groups, o, existing)
@@ -128,8 +140,10 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 			return result, Errorf("See SHAREDSTATE LIST. Remove the cause, then repeat the command with --replace.",
 				"the keys are restored, but restoring the users and settings failed: %v", err)
 		}
-		result.Users, result.Settings = countItems(state.items)
-		return result, nil
+		if result.Users, result.Settings = countItems(state.items); o.Once {
+			err = s.recordRestore(ctx, c)
+		}
+		return result, err
 	}
 	return plan, nil
 }

@@ -176,6 +176,8 @@ func restoreCommand(t *terminal) *cobra.Command {
 					OK bool `json:"ok"`
 					admin.Restored
 				}{true, done})
+			case done.Skipped:
+				fmt.Fprintln(t.out, "[OK] The cluster has already been restored with --once. Nothing was changed.")
 			case !done.Time.IsZero():
 				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored as of %s in %.1f s.\n", done.Keys, done.Libraries, done.Time.Format(time.RFC3339Nano), done.Seconds)
 				printShared(t, done.Users, done.Settings)
@@ -196,6 +198,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 	exclusiveFlags(c, "skip-users", "replace-users")
 	c.Flags().BoolVar(&o.Settings, "settings", false, "restore the shared settings")
 	c.Flags().DurationVar(&o.Wait, "wait", 0, "how long to wait for the cluster to be reachable and healthy")
+	c.Flags().BoolVar(&o.Once, "once", false, "record the finished restore in the cluster, and do nothing if it has such a record")
 	timeFlag(c, &o)
 	c.Flags().BoolVar(&follow, "follow", false, "keep running, and keep the cluster a read-only standby of a continuous archive")
 	c.Flags().Int64Var(&o.AcceptGap, "accept-gap", 0, "with --follow, discard the data that the standby has kept at the gap with this `number`")

@@ -29,7 +29,11 @@ const (
 	Shape   Kind = "shape"   // see cluster/internal/shape
 	Archive Kind = "archive" // see cluster/internal/feed/service
 	Search  Kind = "search"  // see cluster/internal/search/catalog
+	Restore Kind = "restore" // the record of sextant cluster restore --once
 )
+
+// RestoreEntry names the only entry of the kind Restore. It is written once; a further attempt gets an error with RestoredCode.
+const RestoreEntry, RestoredCode = "finished", "RESTORED"
 
 // SearchEntry names the only entry of the kind Search.
 const SearchEntry = "indexes"
@@ -99,9 +103,9 @@ func (s State) Of(kind Kind) []Entry {
 	return s.Entries[first:end]
 }
 
-// affectsClients reports whether the state has been used for more than the cluster's shape and archive.
+// affectsClients reports whether the state has been used for more than the cluster's shape, archive and restore record.
 func (s State) affectsClients() bool {
-	return s.Version > 0 && (len(s.Entries) == 0 || len(s.Entries) > len(s.Of(Shape))+len(s.Of(Archive)))
+	return s.Version > 0 && (len(s.Entries) == 0 || len(s.Entries) > len(s.Of(Shape))+len(s.Of(Archive))+len(s.Of(Restore)))
 }
 
 // Bytes is the size of the names and values.

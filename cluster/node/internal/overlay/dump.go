@@ -22,7 +22,7 @@ func (o *Overlay) Dump(s shared.State) (words []string) {
 	return words
 }
 
-// Load writes items in the form of Dump to a draft. It stops at the first invalid one.
+// Load writes items in the form of Dump, or the record of a restore, to a draft. It stops at the first invalid one.
 func (o *Overlay) Load(d *shared.Draft, words []string) resp.Error {
 	if len(words)%3 != 0 {
 		return resp.ErrSyntax
@@ -37,6 +37,11 @@ func (o *Overlay) Load(d *shared.Draft, words []string) resp.Error {
 			if err := o.editSettings(d, []admin.Param{{Name: name, Value: value}}); err != "" {
 				return err
 			}
+		case kind == shared.Restore && name == shared.RestoreEntry:
+			if e, ok := d.Get(kind, name); ok {
+				return resp.Errorf("%s The cluster was restored at %q", shared.RestoredCode, e.Value)
+			}
+			d.Set(kind, name, value)
 		case kind != shared.User:
 			return resp.ErrSyntax
 		case value == "" && name == acl.DefaultName:

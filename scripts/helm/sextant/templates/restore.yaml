@@ -11,6 +11,10 @@
 {{- if $restore.identitySecret }}
 {{- $args = concat $args (list "--identity" "/identity/key.txt") }}
 {{- end }}
+{{- /* Argo CD renders the chart without a cluster, and runs this hook after every sync. */}}
+{{- if include "sextant.offline" $ }}
+{{- $args = append $args "--once" }}
+{{- end }}
 {{- $args = concat $args ($restore.extraArgs | default list) }}
 apiVersion: batch/v1
 kind: Job
