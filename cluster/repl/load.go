@@ -169,7 +169,7 @@ type incoming struct {
 	finish   func(rest []byte) error // checks what follows the RDB
 	at       rdb.Replication         // the ID and offset that the primary announced
 	received bool                    // src is a complete, verified file
-	base     string                  // a hard link to that file, if it is to become the AOF's base
+	base     string                  // a synced copy of that file, if it is to become the AOF's base
 	rejected func()                  // called if the content cannot be loaded, before any reload; may be nil
 }
 
@@ -316,7 +316,9 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	in := incoming{src: f, finish: func([]byte) error { return nil }, at: rdb.Replication{ID: id, Offset: offset}, received: true}
 	// A base must record its position, because elections rank the AOF by it.
 	if files := l.e.deps.Files; files != nil && files.WantsBase() && got.at.ID == id && got.at.Offset == offset {
-		in.base = tempLink(o, "sync-base", f.temp) // without a link, the AOF is rewritten
+		if in.base, err = copyForBase(l.ctx, o, f); err != nil && l.ctx.Err() == nil {
+			l.e.warn(EvLoad, "Cannot copy the received file for the AOF, which will be rewritten instead: %v", err)
+		}
 		defer removeLink(in.base)
 	}
 	if old := tempLink(o, "sync-old", o.RDBPath); old != "" {

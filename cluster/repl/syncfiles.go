@@ -1,7 +1,11 @@
 package repl
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"io"
+	"math"
 	"os"
 
 	"github.com/sextantdb/sextant/store/rdb"
@@ -47,7 +51,31 @@ func tempLink(o *Options, purpose, path string) string {
 	return name
 }
 
-// removeLink removes the result of tempLink, unless it has been renamed.
+// copyForBase returns the name of a synced copy of the received file. A hard link would not do: backup jobs overwrite the RDB file
+// in place, and the AOF's commands would then be replayed on other data.
+func copyForBase(ctx context.Context, o *Options, received *rdbFile) (name string, _ error) {
+	base, err := createRDB(o, "sync-base", true)
+	if err != nil {
+		return "", err
+	}
+	const stepBytes = 4 << 20 // between two checks of ctx
+	from := io.NewSectionReader(received, 0, math.MaxInt64)
+	for err == nil {
+		if err = ctx.Err(); err == nil {
+			_, err = io.CopyN(base.out, from, stepBytes)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		err = base.Sync()
+	}
+	if err = cmp.Or(err, base.Close()); err != nil {
+		_ = base.unname() // the next start removes it otherwise
+		return "", err
+	}
+	return base.temp, nil
+}
+
+// removeLink removes the result of tempLink or copyForBase, unless it has been renamed.
 func removeLink(name string) {
 	if name != "" {
 		_ = os.Remove(name)

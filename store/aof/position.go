@@ -42,11 +42,21 @@ func (p Position) AppendTo(b []byte) []byte {
 // Position returns the position after the last complete command or transaction that was read.
 func (r *Reader) Position() Position { return r.repl.committed }
 
+// FirstOffset returns the offset in the replication history id at which the first record that was read from that history begins.
+// ok is false if there was none. Local records belong to no history.
+func (r *Reader) FirstOffset(id string) (offset int64, ok bool) {
+	offset, ok = r.repl.first[id]
+	return offset, ok
+}
+
 // positionTracker follows the position while a file is read.
 type positionTracker struct {
 	current, committed Position
 	inMulti            bool
 	marker             string // of the previous line
+
+	first     map[string]int64 // see FirstOffset
+	annotated bool             // no record has followed the last position
 }
 
 func (t *positionTracker) annotation(line []byte) {
@@ -66,7 +76,7 @@ func (t *positionTracker) annotation(line []byte) {
 		t.current.Local = true // stop counting: the position must never be too high
 		return
 	}
-	t.current = Position{ID: id, Offset: int64(offset), Local: local, Marker: marker}
+	t.current, t.annotated = Position{ID: id, Offset: int64(offset), Local: local, Marker: marker}, true
 	if !t.inMulti {
 		t.committed = t.current
 	}
@@ -78,6 +88,9 @@ func (t *positionTracker) record(argv [][]byte, size int64) {
 		return
 	}
 	if !t.current.Local {
+		if t.annotated {
+			t.noteFirst()
+		}
 		t.current.Offset += size
 	}
 	switch {
@@ -89,5 +102,14 @@ func (t *positionTracker) record(argv [][]byte, size int64) {
 	}
 	if !t.inMulti {
 		t.committed = t.current
+	}
+}
+
+func (t *positionTracker) noteFirst() {
+	if t.annotated = false; t.first == nil {
+		t.first = map[string]int64{}
+	}
+	if _, seen := t.first[t.current.ID]; !seen {
+		t.first[t.current.ID] = t.current.Offset
 	}
 }

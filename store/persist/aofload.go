@@ -279,6 +279,9 @@ func (l *aofFile) end(b *aof.Batch, at int64) error {
 	if err := l.stopError(b); err != nil {
 		return err
 	}
+	if err := l.checkBase(); err != nil {
+		return err
+	}
 	err := b.Err
 	if errors.Is(err, io.EOF) {
 		if l.multi < 0 {
@@ -293,6 +296,20 @@ func (l *aofFile) end(b *aof.Batch, at int64) error {
 		}
 	}
 	return l.cut(max(at, l.reader.Verified()), err) // keep the checksum of the last complete write
+}
+
+// checkBase fails if the file has commands from before the position of the base, which already includes their effects.
+func (l *aofFile) checkBase() error {
+	base := l.got.Base.Replication
+	if base == nil {
+		return nil
+	}
+	if first, ok := l.reader.FirstOffset(base.ID); ok && first < base.Offset {
+		return damaged(fmt.Errorf("the AOF base file has been overwritten with later data: it is at replication offset %d, but %s has "+
+			"commands from offset %d, which would run twice. Make a backup of the AOF. Then restore the whole directory, or on a replica "+
+			"move it away to get a full sync", base.Offset, l.f.Name, first))
+	}
+	return nil
 }
 
 // zeroTail reports whether the file from offset on is the beginning of a record and then zeros to the end: what
