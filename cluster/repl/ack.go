@@ -86,8 +86,8 @@ func (l *link) appendAck(buf []byte) []byte {
 	l.acks.synced.Store(f)
 	on := f >= 0
 	offset, f = l.e.verifiedOffset(offset), l.e.verifiedOffset(f)
-	if s := l.e.deps.Strict; s != nil && on && f < offset && s.Durable() {
-		offset = f
+	if s := l.e.deps.Strict; s != nil && f < offset && s.Durable() {
+		offset = max(f, 0) // an AOF without a base holds nothing
 	}
 	if l.e.deps.Self != nil {
 		// The cluster may take us for another member any time: another process has spoken under our name, or Discard came too late.

@@ -18,15 +18,16 @@ type Cursor struct {
 	detours []detour // not yet taken, in order; none is before pos
 
 	// Guarded by s.mu.
-	listed  bool // in s.idle
-	b       *block
-	pos     int64
-	overrun bool
-	ended   bool // the stream left its history, or it is closed
-	closed  bool
-	absent  bool  // it is the position of a detached Hold
-	polling bool  // that hold is from HoldUntilAck
-	lost    error // see Err
+	listed   bool // in s.idle
+	b        *block
+	pos      int64
+	overrun  bool
+	ended    bool // the stream left its history, or it is closed
+	stranded bool // see Stranded
+	closed   bool
+	absent   bool  // it is the position of a detached Hold
+	polling  bool  // that hold is from HoldUntilAck
+	lost     error // see Err
 }
 
 // detour is a point where a tap diverges from the replication stream: it reads put, then skips skip bytes.
@@ -153,6 +154,13 @@ func (c *Cursor) Origin() (id string, tapOnly bool) {
 }
 
 func (c *Cursor) atDetour() bool { return len(c.detours) > 0 && c.detours[0].at == c.pos }
+
+// Stranded reports whether the stream has been reset since the cursor was opened. The cursor's offsets then belong to other data.
+func (c *Cursor) Stranded() bool {
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	return c.stranded
+}
 
 // Ready gets a token when there is something to Look at again, and when the cursor has ended.
 func (c *Cursor) Ready() <-chan struct{} { return c.ready }

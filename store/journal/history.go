@@ -45,7 +45,7 @@ func (s *Stream) ResetMarked(h History, offset int64, m Marker, relaying bool) {
 	s.dropBlocks()
 	s.backlog = true
 	for _, c := range s.cursors {
-		c.ended = true
+		c.ended, c.stranded = true, true
 		c.notify()
 	}
 	s.cursors, s.idle, s.taps = nil, nil, 0

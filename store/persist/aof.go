@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // AOFState is whether there is an append only file.
@@ -79,6 +80,8 @@ type AOF struct {
 	syncing atomic.Bool // a sync runs beside the writer
 	failed  atomic.Pointer[error]
 	sleep   atomic.Int64 // DEBUG AOF-FLUSH-SLEEP, ns
+
+	cursor atomic.Pointer[journal.Cursor] // the tap of the last session, if it is one; written under mu
 
 	loadedEnd atomic.Pointer[fileEnd] // of the last file with data that Load has read; nil if its position is unknown
 
@@ -171,6 +174,10 @@ func (a *AOF) Present() bool {
 func (a *AOF) Fsynced() (pos int64, on bool) {
 	if !a.on.Load() {
 		return 0, false
+	}
+	// After a full sync, durable is an offset in the old history until the session notices, which a slow disk can delay.
+	if c := a.cursor.Load(); c != nil && c.Stranded() {
+		return -1, true
 	}
 	return a.durable.Load(), true
 }

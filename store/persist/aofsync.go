@@ -154,16 +154,17 @@ func (s *session) markSynced(at place) {
 	s.publishDurable()
 }
 
-// publishDurable reports the synced position as durable, unless the files may have a hole before it.
+// publishDurable reports the synced position as durable, provided that a restart would load everything before it. It would not
+// while the session's file awaits its base, or if the files may have a hole.
 func (s *session) publishDurable() {
 	a := s.a
 	a.mu.Lock()
-	at, intact := s.synced.Load(), !s.needsRewrite()
-	if intact && a.state == AOFOn && a.sess == s {
+	at, loadable := s.synced.Load(), a.state == AOFOn && a.sess == s && !s.needsRewrite()
+	if loadable {
 		a.durable.Store(at.pos)
 	}
 	a.mu.Unlock()
-	if intact {
+	if loadable {
 		a.observer.Synced(at.total)
 	}
 }
