@@ -214,7 +214,8 @@ type Rec struct {
 	// Forced tells that an operator's override or a cold start made this record, not the
 	// rules: data may have been lost (possible_loss).
 	Forced bool
-	// Keepers are former primaries whose data files still count, because no successor has saved since their planned stop or handover.
+	// Keepers are former primaries whose data files still count, because no successor has saved since their planned stop or handover,
+	// or since a successor with unmarked files replaced them.
 	Keepers []NodeID
 }
 

@@ -243,6 +243,8 @@ type Local struct {
 	Marker bus.ShardMarker
 	// Unsaved is true while this node keeps data files and they do not durably reach Marker.
 	Unsaved bool
+	// UnmarkedFiles is true while a restart would load data that was saved without a marker, as by releases up to 0.3.0.
+	UnmarkedFiles bool
 }
 
 // Effects is what must happen now, in field order.

@@ -80,7 +80,9 @@ func (l *leader) successorOf(base *bus.Rec) *bus.Rec {
 		return next
 	}
 	keepers := slices.Clone(base.Keepers)
-	if p := l.members.find(base.Primary.ID); p != nil && (e.reason == bus.VoteHandover || p.exit() != nil) && !has(keepers, p.row.ID) {
+	// Without a keeper, placeUnmarked would take this node's unmarked files for the data of the new term.
+	keeps := e.reason == bus.VoteHandover || l.data.report.UnmarkedFiles
+	if p := l.members.find(base.Primary.ID); p != nil && (keeps || p.exit() != nil) && !has(keepers, p.row.ID) {
 		keepers = append(keepers, p.row.ID)
 	}
 	for _, id := range keepers {

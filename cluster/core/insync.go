@@ -80,7 +80,9 @@ func (l *leader) noteLateReplicas() {
 }
 
 // saved reports whether this primary's data files hold all that it inherited, or it keeps none.
-func (l *leader) saved() bool { return l.data.stat().Marker == l.marker() && !l.data.report.Unsaved }
+func (l *leader) saved() bool {
+	return l.data.stat().Marker == l.marker() && !l.data.report.Unsaved && !l.data.report.UnmarkedFiles
+}
 
 // changeSet proposes next, unless this primary has abandoned a round for a higher epoch. Voters that promised that epoch
 // still renew the lease but refuse next, and a pending proposal would block another round, so that round comes first.

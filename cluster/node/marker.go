@@ -3,12 +3,14 @@ package node
 import (
 	"errors"
 	"math"
+	"sync"
 	"sync/atomic"
 
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/persist"
@@ -22,6 +24,7 @@ type markers struct {
 	// Immutable.
 	repl    *repl.Engine
 	files   *persist.Manager
+	dir     *datadir.Dir
 	config  func() *Values
 	log     *Log
 	spawn   func(func())
@@ -29,6 +32,9 @@ type markers struct {
 
 	syncTo atomic.Int64 // the offset up to which the AOF must be durable
 	parsed atomic.Pointer[parsedMarker]
+
+	peeking     sync.Mutex  // held while filesChanged reads the files; taken before the AOF's locks
+	wasUnmarked atomic.Bool // describes the files at the start or at the last filesChanged; written by New, then under peeking
 }
 
 // append performs shard.TaskMark.
@@ -70,6 +76,7 @@ func (m *markers) store(v *Values) {
 // adopts that file or rewrites itself.
 func (m *markers) synced() {
 	m.syncTo.Store(0)
+	m.filesChanged()
 	v := m.config()
 	if !v.ClusterEnabled || v.AppendOnly {
 		return
@@ -79,6 +86,29 @@ func (m *markers) synced() {
 	if at, _ := m.files.Loader.PeekPosition(v.Path(v.DBFilename)); saving || at == nil || at.ID != h.ID || at.Offset != offset {
 		m.files.Saver.RequestCheckpoint()
 	}
+}
+
+// isUnmarked reports whether files that end at a position have a replication history, but no marker.
+func isUnmarked(at *shard.Position) bool {
+	return at != nil && at.Offset > 0 && at.Marker.Marker.IsZero()
+}
+
+// filesChanged runs after a save, a rewrite or a full sync. It does not block.
+func (m *markers) filesChanged() {
+	if !m.config().ClusterEnabled {
+		return
+	}
+	go func() { // not spawn, because a rewrite can end while the node closes
+		m.peeking.Lock()
+		defer m.peeking.Unlock()
+		m.wasUnmarked.Store(isUnmarked(datadir.PositionOf(m.dir.End())))
+	}()
+}
+
+// unmarkedFiles returns core.Local.UnmarkedFiles. An AOF that has its base stores each marker at once.
+func (m *markers) unmarkedFiles() bool {
+	durable, on := m.files.AOF.Fsynced()
+	return m.wasUnmarked.Load() && (!on || durable < 0)
 }
 
 // unsaved returns core.Local.Unsaved. Read the marker first.

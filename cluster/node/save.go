@@ -19,7 +19,8 @@ import (
 func (n *Node) buildPersistence() {
 	n.source.Throttle = func(on bool) { n.disp.ThrottleWrites(on) }
 	n.persist = persist.NewManager(persist.Options{
-		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent, Ended: n.changed.notify,
+		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
+		Ended:       func() { n.changed.notify(); n.markers.filesChanged() },
 		Settings:    func() persist.Settings { return n.saveSettings(n.cfg.Now()) },
 		Replication: n.repl.Position,
 		UsedMemory:  func() int64 { return n.memoryNow().Used },
@@ -32,7 +33,7 @@ func (n *Node) buildPersistence() {
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
 	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
 	n.files.Open(n.cfg.Disk, func() datadir.Settings { return fileSettings(n.cfg.Now()) }, n.persist, n.log)
-	n.markers = &markers{repl: n.repl, files: n.persist, config: n.cfg.Now, log: n.log, spawn: n.goes, saveNow: n.saveNow}
+	n.markers = &markers{repl: n.repl, files: n.persist, dir: &n.files, config: n.cfg.Now, log: n.log, spawn: n.goes, saveNow: n.saveNow}
 }
 
 func (n *Node) saveSettings(v *Values) persist.Settings {
