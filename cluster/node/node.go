@@ -388,6 +388,7 @@ func (n *Node) Start() error {
 	n.shard.step(loaded)
 	n.performTasks() // starts replication, applies the role and admits clients
 	n.goes(func() { n.secretFiles.run(n.quit) })
+	n.goes(func() { n.files.SeparateBase(n.quit) })
 	n.goes(n.runRoleWorker)
 	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })

@@ -52,7 +52,8 @@ func TestStartSeparatesALinkedBase(t *testing.T) {
 			require.NoError(t, os.Link(base, replica.Path("dump.rdb")))
 			content, directives := replica.ReadFile("dump.rdb"), replica.Directives
 			replica.Directives = proc.Words(directives, "--appendonly", appendOnly)
-			replica.Start().Stop()
+			replica.Start().AwaitOutput("are now separate files")
+			replica.Stop()
 			require.Equal(t, content, replica.ReadFile("dump.rdb"))
 
 			replica.WriteFile("dump.rdb", later)

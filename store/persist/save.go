@@ -290,6 +290,19 @@ func (p *Saver) Supersede(rename func() error) error {
 	}
 }
 
+// WhileIdle is Supersede, except that it waits for a running save instead of stopping it. REQUIRES: as Cancel.
+func (p *Saver) WhileIdle(rename func() error) error {
+	for {
+		p.Wait()
+		p.mu.Lock()
+		if p.job == nil {
+			defer p.mu.Unlock()
+			return rename()
+		}
+		p.mu.Unlock() // another has begun
+	}
+}
+
 // Adopt runs rename, which makes a snapshot that somebody else wrote the RDB file; changes is what the store's Changes
 // were at its cut. It does nothing when a save of a later cut has been made or is under way.
 func (p *Saver) Adopt(changes int64, rename func() error) error {

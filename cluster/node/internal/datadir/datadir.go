@@ -63,7 +63,6 @@ func (d *Dir) Open(base disk.FS, settings func() Settings, files *persist.Manage
 		_ = d.fs.SyncDir(dir) // the directory may be missing or read-only
 	}
 	d.removeTempFiles()
-	d.separateBase(v)
 	if err := d.kept.recover(keptDir(v)); err != nil {
 		d.log.Warn("Cannot clean up the replaced data files of an earlier run: {error}", zap.Error(err))
 	}

@@ -2,43 +2,83 @@ package datadir
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/store/disk"
 )
 
-// separateBase gives the RDB file and the base of the AOF their own inodes. Release 0.4.0 links them after a full sync, and a
-// program that overwrites the RDB file in place then changes the AOF too. REQUIRES: the node has not begun to write.
-func (d *Dir) separateBase(v Settings) {
-	paths := d.aof.Paths()
-	if len(paths) == 0 || !d.fs.sameFile(paths[0], v.rdbPath()) {
+var errCopyObsolete = errors.New("the copy is no longer needed")
+
+// SeparateBase gives the RDB file and the base of the AOF their own inodes. Release 0.4.0 links them after a full sync, and a
+// program that overwrites the RDB file in place then changes the AOF too. It runs while the node serves, and stops when quit is closed.
+func (d *Dir) SeparateBase(quit <-chan struct{}) {
+	v, paths := d.settings(), d.aof.Paths()
+	if len(paths) == 0 {
 		return
 	}
-	// Replace the file that this start does not load, because the shutdown records have the modification time of the other.
-	path, temp := v.rdbPath(), v.path(fmt.Sprintf("temp-sync-base-%d.rdb", os.Getpid()))
+	// Replace the file that a restart does not load, because the shutdown records have the modification time of the other.
+	path, other, exclusive := v.rdbPath(), paths[0], d.files.Saver.WhileIdle
 	if !v.AppendOnly {
-		path, temp = paths[0], filepath.Join(filepath.Dir(paths[0]), fmt.Sprintf("temp-rewriteaof-%d.aof", os.Getpid()))
+		path, other = other, path
+		exclusive = func(rename func() error) error { return d.aof.WithFiles(func([]string) error { return rename() }) }
+	}
+	linked, err := d.fs.Stat(path)
+	if err != nil || linked.links < 2 || !d.fs.unchanged(other, linked) {
+		return
 	}
 	d.log.Notice("The RDB file is a hard link to the base of the AOF. Replacing {file} with a copy.", zap.String("file", path))
-	if err := d.fs.replaceWithCopy(path, temp); err != nil {
+	temp := v.path(fmt.Sprintf("temp-sync-copy-%d.rdb", os.Getpid()))
+	defer func() { _ = d.fs.Remove(temp) }()
+	if err = checkSpace(v.path("."), 2*linked.size); err == nil { // leave room for a save or a rewrite
+		err = d.fs.copyFile(path, temp, quit)
+	}
+	if err == nil {
+		err = exclusive(func() error {
+			if !d.fs.unchanged(path, linked) || !d.fs.unchanged(other, linked) {
+				return errCopyObsolete
+			}
+			return d.fs.Rename(temp, path)
+		})
+	}
+	if err == nil {
+		err = d.fs.SyncDir(filepath.Dir(path))
+	}
+	switch {
+	case err == nil:
+		d.log.Notice("The RDB file and the base of the AOF are now separate files.")
+	case !errors.Is(err, errCopyObsolete):
 		d.log.Warn("Cannot separate the RDB file from the base of the AOF, so do not overwrite it in place: {error}", zap.Error(err))
 	}
 }
 
-// sameFile reports whether a and b are hard links to one file.
-func (f fileSystem) sameFile(a, b string) bool {
-	first, err := f.Stat(a)
-	second, secondErr := f.Stat(b)
-	return err == nil && secondErr == nil && first.links > 1 && first == second
+// unchanged reports whether path names the file that was describes, with the same size and modification time.
+func (f fileSystem) unchanged(path string, was fileInfo) bool {
+	now, err := f.Stat(path)
+	return err == nil && now.inode == was.inode && now.size == was.size && now.modified == was.modified
 }
 
-// replaceWithCopy atomically replaces path with a copy of itself, which it writes to temp.
-func (f fileSystem) replaceWithCopy(path, temp string) error {
+// checkSpace fails unless the file system of dir has that many free bytes.
+func checkSpace(dir string, bytes int64) error {
+	var fs syscall.Statfs_t
+	if err := syscall.Statfs(dir, &fs); err != nil {
+		return fmt.Errorf("measuring the free space in %s: %w", dir, err)
+	}
+	if free := int64(fs.Bavail * uint64(fs.Bsize)); free < bytes {
+		return fmt.Errorf("the copy needs %d free bytes, but the disk has %d", bytes, free)
+	}
+	return nil
+}
+
+// copyFile writes a synced copy of path to temp. It returns errCopyObsolete when quit is closed.
+func (f fileSystem) copyFile(path, temp string, quit <-chan struct{}) error {
+	const stepBytes = 4 << 20 // between two checks of quit
 	from, _, err := f.Open(path)
 	if err != nil {
 		return err
@@ -48,15 +88,16 @@ func (f fileSystem) replaceWithCopy(path, temp string) error {
 	if err != nil {
 		return err
 	}
-	if _, err = io.Copy(disk.Paced(to, true), from); err == nil {
+	for out := disk.Paced(to, true); err == nil; {
+		select {
+		case <-quit:
+			err = errCopyObsolete
+		default:
+			_, err = io.CopyN(out, from, stepBytes)
+		}
+	}
+	if errors.Is(err, io.EOF) {
 		err = to.Sync()
 	}
-	if err = cmp.Or(err, to.Close()); err == nil {
-		err = f.Rename(temp, path)
-	}
-	if err != nil {
-		_ = f.Remove(temp)
-		return err
-	}
-	return f.SyncDir(filepath.Dir(path))
+	return cmp.Or(err, to.Close())
 }

@@ -15,7 +15,7 @@ import (
 
 // The temporary files of saves and full syncs, of AOF rewrites, and of replaceDurably. The group is the writer's process ID.
 var (
-	tempRDBName    = regexp.MustCompile(`^temp-(?:sync-(?:to|from|spill|tail|base|old)-)?([1-9]\d{0,6})\.rdb$`)
+	tempRDBName    = regexp.MustCompile(`^temp-(?:sync-(?:to|from|spill|tail|base|old|copy)-)?([1-9]\d{0,6})\.rdb$`)
 	tempAOFName    = regexp.MustCompile(`^temp-rewriteaof-(?:bg-)?([1-9]\d{0,6})\.aof$`)
 	tempRecordName = regexp.MustCompile(`\.(?:complete|shutdown|exports)\.temp-([1-9]\d{0,6})$`)
 )
