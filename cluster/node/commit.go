@@ -20,7 +20,6 @@ func (n *Node) commitFollows(v *Values) {
 	n.commitMu.Lock()
 	defer n.commitMu.Unlock()
 	fsync := v.AppendOnly && v.AppendFsync == FsyncAlways && !n.files.FsyncRelaxed()
-	n.repl.Stream.SetAwaited(fsync)
 	n.commits.SetFsync(fsync)
 	if !v.AppendOnly && !n.strict {
 		n.disp.SetCommit(nil, false)

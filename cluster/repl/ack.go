@@ -81,13 +81,19 @@ func (l *link) sendAck() error {
 // appendAck builds an acknowledgement. REQUIRES: out.
 func (l *link) appendAck(buf []byte) []byte {
 	var off, fack [20]byte
+	awaitsBase := l.e.awaitsBase.Load() // first, so that f is from after that full sync
 	offset, f := l.e.Stream.Offset(), l.fsynced()
 	l.acks.applied.Store(offset)
 	l.acks.synced.Store(f)
 	on := f >= 0
 	offset, f = l.e.verifiedOffset(offset), l.e.verifiedOffset(f)
-	if s := l.e.deps.Strict; s != nil && f < offset && s.Durable() {
-		offset = max(f, 0) // an AOF without a base holds nothing
+	durable := l.e.deps.Strict != nil && l.e.deps.Strict.Durable()
+	if awaitsBase && (on || !durable) {
+		l.e.awaitsBase.Store(false)
+	}
+	// A replica whose AOF was enabled at run time keeps acknowledging from memory, so that the in-sync set keeps its members.
+	if durable && (on || awaitsBase) {
+		offset = min(offset, max(f, 0))
 	}
 	if l.e.deps.Self != nil {
 		// The cluster may take us for another member any time: another process has spoken under our name, or Discard came too late.

@@ -59,8 +59,13 @@ type Engine struct {
 	good         atomic.Int32
 	online       atomic.Pointer[[]*Replica] // those that Ship serves; nil: none. Written under mu
 
-	diverged atomic.Pointer[divergence]   // nil unless a command of the primary has failed; see diverge.go
-	flushed  atomic.Bool                  // see Flushed
+	diverged atomic.Pointer[divergence] // nil unless a command of the primary has failed; see diverge.go
+	flushed  atomic.Bool                // see Flushed
+
+	// awaitsBase is true from a full sync of a durable strict replica until its AOF has a base. The link's goroutine sets it, and
+	// appendAck clears it.
+	awaitsBase atomic.Bool
+
 	received atomic.Pointer[receivedFile] // see FileAhead
 
 	quit    chan struct{} // closed by Close

@@ -237,6 +237,15 @@ func (l *link) load(in incoming, how LoadHow) error {
 	}
 	e.emit(EvLoad, "Done loading RDB, keys loaded: %d, keys expired: 0.", got.keys)
 	if !inPlace {
+		// The AOF will have no base until its rewrite ends, so this node must not stay electable.
+		if s := e.deps.Strict; s != nil && in.base == "" && s.Durable() {
+			if err := s.Discard(); err != nil {
+				return abandon(err)
+			}
+			if err := ctx.Err(); err != nil { // Discard waits for the disk
+				return abandon(err)
+			}
+		}
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Swapping active DB with loaded DB")
 	}
 	installed := false
@@ -278,6 +287,7 @@ func (l *link) replaced(db int) error {
 	e.dropAll("this node completed a full sync from its own primary")
 	l.resetApplier(db)
 	if s := e.deps.Strict; s != nil {
+		e.awaitsBase.Store(s.Durable())
 		if err := s.Replaced(); err != nil {
 			e.abandonHistory() // or the next connection would go on from here
 			return err

@@ -1,57 +1,88 @@
+//go:build integration
+
 package recovery
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-func TestStrictReplicaAcknowledgesNothingWithoutABase(t *testing.T) {
+var (
+	strictAlways = []string{"--cluster-consistency", "strict", "--cluster-strict-replica-reads", "stale",
+		"--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0"}
+	endlessRewrite = []string{"--rdb-key-save-delay", "1000000000"}
+)
+
+func awaitMember(n *proc.Node) {
+	n.Await("the in-sync set", func() bool { return n.ClusterInfo("in_sync_member") == "1" })
+}
+
+func TestStrictReplicaWithoutABaseIsNotPromoted(t *testing.T) {
 	t.Parallel()
 	c, primary := singleShard(t, strictAlways...)
 	primary.MustRetry("SET", "k", "old")
-	replica := c.NewNode(proc.Words(strictAlways, "--repl-diskless-load", "swapdb", "--rdb-key-save-delay", 1_000_000_000)...).Start()
+	replica := c.NewNode(proc.Words(strictAlways, endlessRewrite, "--repl-diskless-load", "swapdb")...).Start()
 	c.Join(replica, primary)
 	replica.AwaitReply("OK", "CLUSTER", "REPLICATE", primary.ID)
 	replica.AwaitCaughtUp(primary)
 	replica.AwaitInfo("aof_rewrite_in_progress", "1")
 
+	replica.Do("CLUSTER", "FAILOVER") // refused, or never completed
 	// The test expects this wait to time out.
 	require.Equal(t, "0", proc.Text(primary.Send([]string{"SET", "k", "new"}, []string{"WAIT", "1", "1000"})[1]))
 	require.Equal(t, "0", replica.ClusterInfo("in_sync_member"))
-	replica.AwaitCaughtUp(primary)
-	require.Equal(t, "new", proc.Text(replica.Send([]string{"READONLY"}, []string{"GET", "k"})[1]), "reads on a replica do not wait")
+	require.Equal(t, "slave", replica.Info("role"))
+	primary.MustRetry("SET", "k", "acknowledged")
 
-	replica.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
-	replica.Must("CONFIG", "SET", "appendonly", "no") // ends the rewrite that sleeps
-	replica.Must("CONFIG", "SET", "appendonly", "yes")
-	replica.AwaitAOF()
-	replica.Await("the in-sync set", func() bool { return replica.ClusterInfo("in_sync_member") == "1" })
+	c.Kill(replica, primary)
+	replica.Directives = proc.Words(replica.Directives, "--rdb-key-save-delay", 0)
+	c.Start(replica, primary)
+	primary.AwaitReply("acknowledged", "GET", "k")
+	awaitMember(replica)
+	c.Failover(primary, replica)
+	replica.AwaitReply("acknowledged", "GET", "k")
 }
 
-func TestAlwaysHoldsRepliesUntilTheFirstBase(t *testing.T) {
+func TestEnablingTheAOFKeepsAStrictShardWritable(t *testing.T) {
 	t.Parallel()
-	proc.SkipIfShort(t, "starts a server")
-	n := proc.NewNode(t, "--appendfsync", "always", "--save", "", "--rdb-key-save-delay", "1000000000").Start()
-	n.Must("SET", "old", "v")
-	n.Must("BGSAVE") // postpones the rewrite
-	n.Must("CONFIG", "SET", "appendonly", "yes")
-	changes := n.Number("rdb_changes_since_last_save")
-	reply := make(chan string, 1)
-	go func() { reply <- n.Do("SET", "k", "v") }()
-	n.Await("the write", func() bool { return n.Number("rdb_changes_since_last_save") > changes })
-	n.Must("PING")
-	require.Empty(t, reply)
-
-	n.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
-	n.Must("BGSAVE", "CANCEL")
-	require.Equal(t, "OK", <-reply)
-	n.Kill()
-	n.Directives = []string{"--appendonly", "yes"}
-	require.Equal(t, "v", n.Start().MustRetry("GET", "k"))
+	directives := proc.Words(strictAlways, "--appendonly", "no", "--save", "")
+	c, primary := singleShard(t, directives...)
+	replica := c.NewNode(directives...).Start()
+	c.Join(replica, primary)
+	c.Replicate(replica, primary)
+	primary.MustRetry("SET", "k", "old")
+	awaitMember(replica)
+	for _, n := range c.Nodes {
+		n.Must("CONFIG", "SET", "cluster-strict-min-in-sync", 2, "rdb-key-save-delay", endlessRewrite[1])
+		n.Must("CONFIG", "SET", "appendonly", "yes")
+		n.AwaitInfo("aof_rewrite_in_progress", "1")
+	}
+	primary.AwaitReply("OK", "SET", "k", "new") // needs the replica's acknowledgement
+	require.Equal(t, "1", primary.Info("aof_rewrite_in_progress"))
+	require.Equal(t, "1", replica.Info("aof_rewrite_in_progress"))
+	c.Kill(c.Nodes...)
 }
 
-var strictAlways = []string{"--cluster-consistency", "strict", "--cluster-strict-replica-reads", "stale",
-	"--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0"}
+func TestStrictMemberLeavesTheSetAfterADisklessSync(t *testing.T) {
+	t.Parallel()
+	directives := proc.Words(strictAlways, "--repl-diskless-load", "swapdb", "--enable-debug-command", "yes")
+	c, primary := singleShard(t, directives...)
+	replica := c.NewNode(directives...).Start()
+	c.Join(replica, primary)
+	c.Replicate(replica, primary)
+	primary.MustRetry("SET", "k", "v")
+	awaitMember(replica)
+	replica.AwaitAOF()
+
+	replica.Must("CONFIG", "SET", "rdb-key-save-delay", endlessRewrite[1])
+	primary.Must("DEBUG", "CHANGE-REPL-ID")
+	primary.Must("CLIENT", "KILL", "TYPE", "replica")
+	replica.AwaitInfo("aof_rewrite_in_progress", "1")
+	replica.Await("the end of the membership", func() bool { return replica.ClusterInfo("in_sync_member") == "0" })
+	proc.Throughout(time.Second, func() { require.Equal(t, "0", replica.ClusterInfo("in_sync_member")) })
+	c.Kill(c.Nodes...)
+}

@@ -56,7 +56,6 @@ type Stream struct {
 	relayDB  int   // database selected in the primary's stream at offset
 	relaying bool  // this node is a replica: its replicas receive only AppendRaw data
 	backlog  bool  // history is retained
-	awaited  bool  // see SetAwaited
 	size     int64 // minimum bytes retained
 	from     int64 // first position of this history
 	taps     int   // open cursors that are not replicas
@@ -87,7 +86,7 @@ func New(id string, backlogBytes, maxLag int64, shipped bool) *Stream {
 // Signals receives a token when replicas need attention: there is data to send, or an overrun.
 func (s *Stream) Signals() <-chan struct{} { return s.wake }
 
-// Active reports whether local writes have a reader: a tap, or the backlog of a primary. See also SetAwaited.
+// Active reports whether local writes have a reader: a tap, or the backlog of a primary.
 func (s *Stream) Active() bool { return s.active.Load() }
 
 // Tapped reports whether a tap is open.
@@ -152,15 +151,4 @@ func (s *Stream) Signal() {
 	}
 }
 
-func (s *Stream) updateActive() {
-	s.active.Store(s.taps > 0 || (s.backlog || s.awaited) && !s.relaying)
-}
-
-// SetAwaited sets whether replies wait for the writes of a primary. Those writes then advance Need even while they have no reader,
-// as between two attempts to write the AOF's base.
-func (s *Stream) SetAwaited(on bool) {
-	s.lock()
-	defer s.unlock()
-	s.awaited = on
-	s.updateActive()
-}
+func (s *Stream) updateActive() { s.active.Store(s.taps > 0 || s.backlog && !s.relaying) }

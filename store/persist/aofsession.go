@@ -134,7 +134,7 @@ func (s *session) run() {
 	defer gather.Stop()
 	s.io.Lock()
 	defer s.io.Unlock()
-	s.publishDurable() // no sync will come for what was before the cut
+	s.a.observer.Synced(s.synced.Load().total) // no sync will come for what was before the cut
 	for {
 		alive, rest := s.write(s.a.journal.Total(), false)
 		s.behind = rest && s.a.Lag() > batchBytes
@@ -145,7 +145,7 @@ func (s *session) run() {
 		if !alive {
 			s.close()
 			s.a.lost(s)
-			s.a.observer.Synced(0) // only a notification: the next base releases the replies
+			s.a.observer.Synced(s.a.journal.Total())
 			return
 		}
 		if s.sync() || rest {
@@ -201,7 +201,7 @@ func (s *session) run() {
 		if stop {
 			_ = s.flush(true) // failures are logged
 			s.close()
-			s.a.observer.Synced(0) // as above; Disable releases the replies itself
+			s.a.observer.Synced(s.a.journal.Total())
 			return
 		}
 	}

@@ -154,17 +154,16 @@ func (s *session) markSynced(at place) {
 	s.publishDurable()
 }
 
-// publishDurable reports the synced position as durable, provided that a restart would load everything before it. It would not
-// while the session's file awaits its base, or if the files may have a hole.
+// publishDurable reports the synced position as durable, unless the files may have a hole before it.
 func (s *session) publishDurable() {
 	a := s.a
 	a.mu.Lock()
-	at, loadable := s.synced.Load(), a.state == AOFOn && a.sess == s && !s.needsRewrite()
-	if loadable {
+	at, intact := s.synced.Load(), !s.needsRewrite()
+	if intact && a.state == AOFOn && a.sess == s {
 		a.durable.Store(at.pos)
 	}
 	a.mu.Unlock()
-	if loadable {
+	if intact {
 		a.observer.Synced(at.total)
 	}
 }
