@@ -169,7 +169,7 @@ type incoming struct {
 	finish   func(rest []byte) error // checks what follows the RDB
 	at       rdb.Replication         // the ID and offset that the primary announced
 	received bool                    // src is a complete, verified file
-	base     string                  // a synced copy of that file, if it is to become the AOF's base
+	base     *baseCopy               // of that file, if it is to become the AOF's base
 	rejected func()                  // called if the content cannot be loaded, before any reload; may be nil
 }
 
@@ -228,6 +228,10 @@ func (l *link) load(in incoming, how LoadHow) error {
 		return fmt.Errorf("Failed trying to load the MASTER synchronization DB: %w", err)
 	}
 	got, err := l.parse(ctx, in.src, in.finish, ds.Put)
+	var base string
+	if err == nil && in.base != nil {
+		base = in.base.await(ctx)
+	}
 	if ctx.Err() != nil {
 		return abandon(ctx.Err())
 	}
@@ -238,7 +242,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 	e.emit(EvLoad, "Done loading RDB, keys loaded: %d, keys expired: 0.", got.keys)
 	if !inPlace {
 		// The AOF will have no base until its rewrite ends, so this node must not stay electable.
-		if s := e.deps.Strict; s != nil && in.base == "" && s.Durable() {
+		if s := e.deps.Strict; s != nil && base == "" && s.Durable() {
 			if err := s.Discard(); err != nil {
 				return abandon(err)
 			}
@@ -270,8 +274,8 @@ func (l *link) load(in incoming, how LoadHow) error {
 		installed = true
 		return l.replaced(got.at.StreamDB)
 	}
-	if in.base != "" {
-		err = e.deps.Files.AdoptBase(in.base, install)
+	if base != "" {
+		err = e.deps.Files.AdoptBase(base, install)
 	} else {
 		err = install(func() {})
 	}
@@ -324,19 +328,17 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	}
 	l.preserveFiles(id, offset)
 	in := incoming{src: f, finish: func([]byte) error { return nil }, at: rdb.Replication{ID: id, Offset: offset}, received: true}
-	// A base must record its position, because elections rank the AOF by it.
-	if files := l.e.deps.Files; files != nil && files.WantsBase() && got.at.ID == id && got.at.Offset == offset {
-		if in.base, err = copyForBase(l.ctx, o, f); err != nil && l.ctx.Err() == nil {
-			l.e.warn(EvLoad, "Cannot copy the received file for the AOF, which will be rewritten instead: %v", err)
-		}
-		defer removeLink(in.base)
-	}
 	if old := tempLink(o, "sync-old", o.RDBPath); old != "" {
 		defer removeLink(old)
 		in.rejected = func() { l.restoreFile(f, old, o.RDBPath) }
 	}
 	if err := l.keepFile(f, o.RDBPath); err != nil {
 		return err
+	}
+	// A base must record its position, because elections rank the AOF by it.
+	if files := l.e.deps.Files; files != nil && files.WantsBase() && got.at.ID == id && got.at.Offset == offset {
+		in.base = l.e.startBaseCopy(o, f)
+		defer in.base.close()
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err

@@ -51,6 +51,44 @@ func tempLink(o *Options, purpose, path string) string {
 	return name
 }
 
+// baseCopy is a run of copyForBase beside the load.
+type baseCopy struct {
+	cancel context.CancelFunc // immutable
+	done   chan struct{}      // immutable
+	name   string             // owned by the copying goroutine until done is closed; "" after a failure
+}
+
+// startBaseCopy starts a copy that outlives the link, as a load in place does. The caller must close it before it closes received.
+func (e *Engine) startBaseCopy(o *Options, received *rdbFile) *baseCopy {
+	ctx, cancel := context.WithCancel(e.life)
+	c := &baseCopy{cancel: cancel, done: make(chan struct{})}
+	go func() {
+		defer close(c.done)
+		var err error
+		if c.name, err = copyForBase(ctx, o, received); err != nil && ctx.Err() == nil {
+			e.warn(EvLoad, "Cannot copy the received file for the AOF, which will be rewritten instead: %v", err)
+		}
+	}()
+	return c
+}
+
+// await returns the name of the finished copy, or "" if it has failed or ctx has ended.
+func (c *baseCopy) await(ctx context.Context) string {
+	select {
+	case <-c.done:
+		return c.name
+	case <-ctx.Done():
+		return ""
+	}
+}
+
+// close stops the copy, and removes it unless the AOF has adopted it.
+func (c *baseCopy) close() {
+	c.cancel()
+	<-c.done
+	removeLink(c.name)
+}
+
 // copyForBase returns the name of a synced copy of the received file. A hard link would not do: backup jobs overwrite the RDB file
 // in place, and the AOF's commands would then be replayed on other data.
 func copyForBase(ctx context.Context, o *Options, received *rdbFile) (name string, _ error) {
