@@ -1,3 +1,5 @@
+//go:build integration
+
 package recovery
 
 import (
@@ -62,4 +64,14 @@ func TestUnmarkedFileOfASuccessorLosesToANewerOne(t *testing.T) {
 			require.Equal(t, "new", value)
 		})
 	}
+}
+
+func TestPrimaryWithoutSavePointsReplacesAnUnmarkedFile(t *testing.T) {
+	t.Parallel()
+	c, n := singleShard(t, "--save", "")
+	n.MustRetry("SET", "k", "v")
+	n.Shutdown("SAVE")
+	removeMarker(t, n)
+	c.Start(n)
+	n.Await("a marked file", func() bool { return strings.Contains(n.ReadFile("dump.rdb"), "sextant-marker") })
 }
