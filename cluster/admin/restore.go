@@ -57,11 +57,12 @@ type Restored struct {
 func PlanRestore(ctx context.Context, opts Options, addr, path string, o RestoreOptions) (*Plan[Restored], error) {
 	s := &session{Options: opts}
 	defer s.disconnect()
+	waitEnd := time.Now().Add(o.Wait)
 	c, err := s.awaitTarget(ctx, addr, o.Wait)
 	if err != nil {
 		return nil, err
 	}
-	if done, err := o.alreadyRestored(ctx, c); err != nil { // first, because the backup may no longer exist
+	if done, err := s.alreadyRestored(ctx, c, o, time.Until(waitEnd)); err != nil { // first, because the backup may no longer exist
 		return nil, err
 	} else if done {
 		return &Plan[Restored]{session: s, apply: func(context.Context) (Restored, error) { return Restored{Skipped: true}, nil }}, nil
@@ -121,7 +122,7 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		if err != nil {
 			return Restored{}, err
 		}
-		if done, err := o.alreadyRestored(ctx, c); err != nil || done {
+		if done, err := s.alreadyRestored(ctx, c, o, busyTimeout); err != nil || done {
 			return Restored{Skipped: done}, err
 		}
 		if existing, _, err = o.preflight(ctx, c, contents); err != nil {
@@ -131,19 +132,20 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		if err != nil {
 			return result, err
 		}
+		recordErr := s.recordRestore(ctx, c, o) // first, because clients may write from now on
+		repeat := "See SHAREDSTATE LIST. Remove the cause, then repeat the command"
+		if o.Once {
+			repeat += " without --once and"
+		}
 		// Last, so that a rollback has nothing to undo here, and restored users never see partial data.
 		if err := replaceSharedLibraries(ctx, c, contents.Libraries, o.Flush); err != nil {
-			return result, Errorf("See SHAREDSTATE LIST. Remove the cause, then repeat the command with --replace or --flush.",
-				"the keys are restored, but replacing the shared function libraries failed: %v", err)
+			return result, Errorf(repeat+" with --replace or --flush.", "the keys are restored, but replacing the shared function libraries failed: %v", err)
 		}
 		if err := s.applyShared(ctx, c, o, contents.Shared, state); err != nil {
-			return result, Errorf("See SHAREDSTATE LIST. Remove the cause, then repeat the command with --replace.",
-				"the keys are restored, but restoring the users and settings failed: %v", err)
+			return result, Errorf(repeat+" with --replace.", "the keys are restored, but restoring the users and settings failed: %v", err)
 		}
-		if result.Users, result.Settings = countItems(state.items); o.Once {
-			err = s.recordRestore(ctx, c)
-		}
-		return result, err
+		result.Users, result.Settings = countItems(state.items)
+		return result, recordErr
 	}
 	return plan, nil
 }

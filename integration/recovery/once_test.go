@@ -23,7 +23,7 @@ func TestRestoreOnceKeepsLaterWrites(t *testing.T) {
 	n.Must("SET", "k", "new")
 	n.Restart()
 	c.AwaitReady()
-	require.Contains(t, c.Tool("restore", n.Addr(), dir, "--yes", "--once", "--flush"), "already been restored")
+	require.Contains(t, c.Tool("restore", n.Addr(), dir, "--yes", "--once", "--flush", "--wait", "5m"), "already been restored")
 	require.Contains(t, c.Tool("restore", n.Addr(), dir+"/pruned", "--yes", "--once", "--json"), `"skipped"`)
 	require.Equal(t, "new", n.Must("GET", "k"))
 
