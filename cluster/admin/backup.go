@@ -113,7 +113,7 @@ func backupAdvice(err error) string {
 	case errors.Is(err, rdb.ErrModuleValue):
 		return strings.TrimSpace(moduleAdvice(err))
 	case errorCode(err) == resp.NoPerm:
-		return "The user needs +client|pause +client|unpause +replconf +psync, and on a standby +cluster|standby."
+		return "The user needs +client|pause +client|unpause +replconf +psync, and +cluster|standby on a standby that runs release 0.4.0."
 	case errors.Is(err, errLoading), errors.Is(err, errNoCut):
 		return "Repeat the command when sextant cluster restore --follow has caught up, or back up the active cluster."
 	}

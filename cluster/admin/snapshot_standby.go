@@ -2,35 +2,65 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/internal/standby"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // dataTime returns the time of the cluster's data. That is now, except on a standby, which has the data of an earlier cut of its
 // archive. It fails if a standby is not at one cut, because keys or parts of transactions may then be missing.
 func (s *snapshot) dataTime(ctx context.Context) (time.Time, error) {
 	now := time.Now().UTC()
-	var isStandby atomic.Bool
-	err := onAll(s.control, func(_ int, r *remote) error {
-		info, err := r.info(ctx, "INFO", "standby")
-		if info[health.FieldStandbyRole] == string(standby.Standby) {
-			isStandby.Store(true)
-		}
+	infos := make([]vitals, len(s.control))
+	err := onAll(s.control, func(i int, r *remote) (err error) {
+		infos[i], err = r.info(ctx, "INFO", "standby")
 		return err
 	})
-	if err != nil || !isStandby.Load() {
+	if err != nil || !slices.ContainsFunc(infos, func(v vitals) bool { return v[health.FieldStandbyRole] == string(standby.Standby) }) {
 		return now, err
 	}
-	lanes, roles, err := surveyStandby(ctx, s.cluster)
+	if slices.ContainsFunc(infos, func(v vitals) bool { return v.number(health.FieldStandbyLoading) == 1 }) {
+		return time.Time{}, errLoading
+	}
+	lanes, roles, err := parsePositions(infos)
+	if errors.Is(err, errNoPositionField) {
+		lanes, roles, err = surveyStandby(ctx, s.cluster) // needs +cluster|standby
+	}
 	if err != nil {
 		return time.Time{}, fmt.Errorf("reading the position of the standby: %w", err)
 	}
 	return standbyTime(lanes, roles)
+}
+
+var errNoPositionField = errors.New("a primary runs release 0.4.0")
+
+// parsePositions is surveyStandby for the INFO of all primaries. It fails unless the reported positions cover all slots.
+func parsePositions(infos []vitals) (lanes []*standbyLane, roles []standby.Role, _ error) {
+	covered := 0
+	for _, info := range infos {
+		text, ok := info[health.FieldStandbyPosition]
+		if !ok {
+			return nil, nil, errNoPositionField
+		} else if text == "" {
+			continue
+		}
+		var at standby.Position
+		role, slots := standby.Role{State: standby.Standby}, 0
+		if _, err := fmt.Sscanf(text, health.StandbyPositionFormat, &role.Epoch, &at.Seq, &at.Step, &at.TimeMs, &slots); err != nil {
+			return nil, nil, fmt.Errorf("invalid %s %q: %w", health.FieldStandbyPosition, text, err)
+		}
+		lanes, roles = append(lanes, &standbyLane{Span: standby.Span{At: at}}), append(roles, role)
+		covered += slots
+	}
+	if covered != slot.Count {
+		return nil, nil, fmt.Errorf("%w, or slots are moving", errNoCut)
+	}
+	return lanes, roles, nil
 }
 
 // standbyTime returns the time of the cut at which a survey has found all slots.

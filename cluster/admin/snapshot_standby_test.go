@@ -36,3 +36,17 @@ func TestStandbyTimeNeedsOneCut(t *testing.T) {
 		})
 	}
 }
+
+func TestReportedPositionsMustCoverAllSlots(t *testing.T) {
+	half, empty := vitals{"standby_position": "epoch=1,seq=9,step=0,time_ms=9000,slots=8192"}, vitals{"standby_position": ""}
+	lanes, roles, err := parsePositions([]vitals{half, empty, half})
+	require.NoError(t, err)
+	at, err := standbyTime(lanes, roles)
+	require.NoError(t, err)
+	require.EqualValues(t, 9000, at.UnixMilli())
+
+	_, _, err = parsePositions([]vitals{half, empty})
+	require.ErrorIs(t, err, errNoCut)
+	_, _, err = parsePositions([]vitals{half, {}})
+	require.ErrorIs(t, err, errNoPositionField)
+}

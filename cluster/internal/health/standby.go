@@ -12,7 +12,11 @@ const (
 	FieldStandbyLag      = "standby_lag_ms"
 	FieldStandbyLoading  = "standby_loading"
 	FieldStandbyProblem  = "standby_problem"
+	FieldStandbyPosition = "standby_position"
 )
+
+// StandbyPositionFormat is the format of FieldStandbyPosition.
+const StandbyPositionFormat = "epoch=%d,seq=%d,step=%d,time_ms=%d,slots=%d"
 
 // Standby is the state of a cluster whose role refuses writes.
 type Standby struct {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -248,6 +249,22 @@ func (s *Service) report() health.Standby {
 	return r
 }
 
+// position returns the value of health.FieldStandbyPosition. It is empty unless this node can advance a slot of a standby.
+func (s *Service) position() string {
+	if s.Writable() {
+		return ""
+	}
+	slots := s.writable() // first, because imported slots have their positions before they are writable
+	role, p := s.state()
+	spans := p.Of(role, slots).Spans
+	if role.State != standby.Standby || len(spans) == 0 {
+		return ""
+	}
+	oldest := slices.MinFunc(spans, func(a, b standby.Span) int { return a.At.Compare(b.At) })
+	at := oldest.At
+	return fmt.Sprintf(health.StandbyPositionFormat, role.Epoch, at.Seq, at.Step, max(at.TimeMs, role.Start.TimeMs), oldest.Slots.Len())
+}
+
 // Register adds the INFO fields.
 func (s *Service) Register(section *stat.Section) {
 	flag := func(name, help string, on func() bool) {
@@ -263,5 +280,6 @@ func (s *Service) Register(section *stat.Section) {
 	section.Int(health.FieldStandbyLag, "on a primary of a standby cluster, the age of its newest cut", stat.Gauge, func() int64 { return s.report().LagMs })
 	flag(health.FieldStandbyLoading, "1 while that primary lacks a part of the base", func() bool { return s.report().Loading })
 	section.Text(health.FieldStandbyProblem, "why the follower cannot continue", func() string { return s.report().Problem })
+	section.Text(health.FieldStandbyPosition, "on a primary of a standby cluster, its oldest position and the number of slots there", s.position)
 	section.Counted("standby_applied_commands", "commands from the archive that this node has applied as a primary", &s.applied)
 }
