@@ -3,9 +3,9 @@ package admin
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 )
 
@@ -41,25 +41,40 @@ func (p *Plan[R]) checkSharedLibraries(ctx context.Context, c *cluster) error {
 	return err
 }
 
-// replaceSharedLibraries releases the shared entries that would override libraries, or with flush all of them. It then loads
-// libraries again, because a node may have applied the entries since the last load. A rollback does not restore the entries.
-func replaceSharedLibraries(ctx context.Context, c *cluster, libraries map[string]string, flush bool) error {
+// releaseSharedLibraries releases the shared entries that would override libraries, or with flush all of them. It reports whether
+// there were any. A rollback does not restore the entries.
+func releaseSharedLibraries(ctx context.Context, c *cluster, libraries map[string]string, flush bool) (released bool, _ error) {
 	names, err := c.sharedLibraries(ctx)
 	if unavailable(err) {
-		return nil // see checkSharedLibraries
+		return false, nil // see checkSharedLibraries
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !flush && libraries[name] == "" })
-	if len(names) == 0 {
-		return err
-	}
 	_, primaries := c.primaries()
 	for _, name := range names {
 		if _, err := primaries[0].call(ctx, loadTimeout, "SHAREDSTATE", "RELEASE", "LIBRARY", name); err != nil {
-			return fmt.Errorf("releasing the shared library %q: %w", name, err)
+			return false, fmt.Errorf("releasing the shared library %q: %w", name, err)
 		}
 	}
-	if err := restoreLibraries(ctx, c, &archive.Contents{Libraries: libraries}, flush); err != nil {
+	return len(names) > 0, err
+}
+
+// replaceSharedLibraries calls releaseSharedLibraries. It then corrects the libraries that differ, because a node may have applied
+// the entries since the last load.
+func replaceSharedLibraries(ctx context.Context, c *cluster, libraries map[string]string, flush bool) error {
+	if released, err := releaseSharedLibraries(ctx, c, libraries, flush); !released {
 		return err
 	}
-	return onAll(primaries, func(_ int, r *remote) error { return awaitReplicas(ctx, r) })
+	_, primaries := c.primaries()
+	return onAll(primaries, func(_ int, r *remote) error {
+		want := map[string]string{}
+		if !flush {
+			have, err := r.libraries(ctx)
+			if err != nil {
+				return err
+			}
+			maps.Copy(want, have)
+		}
+		maps.Copy(want, libraries)
+		return setLibraries(ctx, r, want)
+	})
 }

@@ -22,7 +22,7 @@ func (im *importer) cutover(ctx context.Context, shards []ShardStatus, recheckFo
 	// A rehearsal opens the connections, leaves little to do during the pause, and finds most failures without one.
 	rehearsal, cancel := context.WithTimeout(ctx, max(replyTimeout, im.MaxPause))
 	defer cancel()
-	if err := replaceSharedLibraries(rehearsal, im.target, nil, true); err != nil { // complete loads those of the source
+	if _, err := releaseSharedLibraries(rehearsal, im.target, nil, true); err != nil { // complete loads those of the source
 		return Imported{}, err
 	}
 	if _, err := im.complete(rehearsal, s.remotes); err != nil {
