@@ -21,6 +21,8 @@ type RestoreOptions struct {
 	Flush   bool // delete all keys and libraries first
 	LoadOptions
 	Wait time.Duration // how long to wait for the cluster to be reachable and healthy; 0 means not at all
+	// Once records the finished restore in the cluster, and skips the restore if the cluster has such a record.
+	Once bool
 
 	// By default, a restore adds the backup's shared users that the cluster lacks, and changes no setting.
 	SkipUsers    bool
@@ -47,15 +49,23 @@ type Restored struct {
 	Settings  int     `json:"settings,omitempty"`
 	// Time is the restored point of a continuous archive. Keys then includes those that have expired since.
 	Time time.Time `json:"time,omitzero"`
+	// Skipped reports that nothing was changed, because of RestoreOptions.Once.
+	Skipped bool `json:"skipped,omitempty"`
 }
 
 // PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
 func PlanRestore(ctx context.Context, opts Options, addr, path string, o RestoreOptions) (*Plan[Restored], error) {
 	s := &session{Options: opts}
 	defer s.disconnect()
+	waitEnd := time.Now().Add(o.Wait)
 	c, err := s.awaitTarget(ctx, addr, o.Wait)
 	if err != nil {
 		return nil, err
+	}
+	if done, err := s.alreadyRestored(ctx, c, o, time.Until(waitEnd)); err != nil { // first, because the backup may no longer exist
+		return nil, err
+	} else if done {
+		return &Plan[Restored]{session: s, apply: func(context.Context) (Restored, error) { return Restored{Skipped: true}, nil }}, nil
 	}
 	point, contents, info, err := s.openSource(ctx, path, o)
 	if err != nil {
@@ -75,6 +85,11 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		return nil, err
 	}
 	plan := &Plan[Restored]{session: s, Warnings: slices.Concat(info.Warnings, warnings, state.warnings)}
+	if o.Flush || len(contents.Libraries) > 0 {
+		if err := plan.checkSharedLibraries(ctx, c); err != nil {
+			return nil, err
+		}
+	}
 	if existing > 0 {
 		if err := plan.planUndo(ctx, c, &o.LoadOptions); err != nil {
 			return nil, err
@@ -104,23 +119,33 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 	}
 	plan.apply = func(ctx context.Context) (Restored, error) {
 		c, err := s.refresh(ctx, c, busyTimeout) // the confirmation may have taken long
-		if err == nil {
-			existing, _, err = o.preflight(ctx, c, contents)
-		}
 		if err != nil {
+			return Restored{}, err
+		}
+		if done, err := s.alreadyRestored(ctx, c, o, busyTimeout); err != nil || done {
+			return Restored{Skipped: done}, err
+		}
+		if existing, _, err = o.preflight(ctx, c, contents); err != nil {
 			return Restored{}, err
 		}
 		result, err := s.restoreOrRollBack(ctx, c, contents, groups, o, existing)
 		if err != nil {
 			return result, err
 		}
+		recordErr := s.recordRestore(ctx, c, o) // first, because clients may write from now on
+		repeat := "See SHAREDSTATE LIST. Remove the cause, then repeat the command"
+		if o.Once {
+			repeat += " without --once and"
+		}
 		// Last, so that a rollback has nothing to undo here, and restored users never see partial data.
+		if err := replaceSharedLibraries(ctx, c, contents.Libraries, o.Flush); err != nil {
+			return result, Errorf(repeat+" with --replace or --flush.", "the keys are restored, but replacing the shared function libraries failed: %v", err)
+		}
 		if err := s.applyShared(ctx, c, o, contents.Shared, state); err != nil {
-			return result, Errorf("See SHAREDSTATE LIST. Remove the cause, then repeat the command with --replace.",
-				"the keys are restored, but restoring the users and settings failed: %v", err)
+			return result, Errorf(repeat+" with --replace.", "the keys are restored, but restoring the users and settings failed: %v", err)
 		}
 		result.Users, result.Settings = countItems(state.items)
-		return result, nil
+		return result, recordErr
 	}
 	return plan, nil
 }

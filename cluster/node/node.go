@@ -166,6 +166,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.commits = n.repl.Commits()
 	n.buildPersistence()
 	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
+	n.markers.wasUnmarked.Store(isUnmarked(n.boot.Files))
 	n.shard = newShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
 	n.search = newSearch(n)
@@ -387,6 +388,7 @@ func (n *Node) Start() error {
 	n.shard.step(loaded)
 	n.performTasks() // starts replication, applies the role and admits clients
 	n.goes(func() { n.secretFiles.run(n.quit) })
+	n.goes(func() { n.files.SeparateBase(n.quit) })
 	n.goes(n.runRoleWorker)
 	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })

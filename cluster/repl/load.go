@@ -169,7 +169,7 @@ type incoming struct {
 	finish   func(rest []byte) error // checks what follows the RDB
 	at       rdb.Replication         // the ID and offset that the primary announced
 	received bool                    // src is a complete, verified file
-	base     string                  // a hard link to that file, if it is to become the AOF's base
+	base     *baseCopy               // of that file, if it is to become the AOF's base
 	rejected func()                  // called if the content cannot be loaded, before any reload; may be nil
 }
 
@@ -228,6 +228,10 @@ func (l *link) load(in incoming, how LoadHow) error {
 		return fmt.Errorf("Failed trying to load the MASTER synchronization DB: %w", err)
 	}
 	got, err := l.parse(ctx, in.src, in.finish, ds.Put)
+	var base string
+	if err == nil && in.base != nil {
+		base = in.base.await(ctx)
+	}
 	if ctx.Err() != nil {
 		return abandon(ctx.Err())
 	}
@@ -237,6 +241,15 @@ func (l *link) load(in incoming, how LoadHow) error {
 	}
 	e.emit(EvLoad, "Done loading RDB, keys loaded: %d, keys expired: 0.", got.keys)
 	if !inPlace {
+		// The AOF will have no base until its rewrite ends, so this node must not stay electable.
+		if s := e.deps.Strict; s != nil && base == "" && s.Durable() {
+			if err := s.Discard(); err != nil {
+				return abandon(err)
+			}
+			if err := ctx.Err(); err != nil { // Discard waits for the disk
+				return abandon(err)
+			}
+		}
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Swapping active DB with loaded DB")
 	}
 	installed := false
@@ -261,8 +274,8 @@ func (l *link) load(in incoming, how LoadHow) error {
 		installed = true
 		return l.replaced(got.at.StreamDB)
 	}
-	if in.base != "" {
-		err = e.deps.Files.AdoptBase(in.base, install)
+	if base != "" {
+		err = e.deps.Files.AdoptBase(base, install)
 	} else {
 		err = install(func() {})
 	}
@@ -278,6 +291,7 @@ func (l *link) replaced(db int) error {
 	e.dropAll("this node completed a full sync from its own primary")
 	l.resetApplier(db)
 	if s := e.deps.Strict; s != nil {
+		e.awaitsBase.Store(s.Durable())
 		if err := s.Replaced(); err != nil {
 			e.abandonHistory() // or the next connection would go on from here
 			return err
@@ -314,17 +328,17 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	}
 	l.preserveFiles(id, offset)
 	in := incoming{src: f, finish: func([]byte) error { return nil }, at: rdb.Replication{ID: id, Offset: offset}, received: true}
-	// A base must record its position, because elections rank the AOF by it.
-	if files := l.e.deps.Files; files != nil && files.WantsBase() && got.at.ID == id && got.at.Offset == offset {
-		in.base = tempLink(o, "sync-base", f.temp) // without a link, the AOF is rewritten
-		defer removeLink(in.base)
-	}
 	if old := tempLink(o, "sync-old", o.RDBPath); old != "" {
 		defer removeLink(old)
 		in.rejected = func() { l.restoreFile(f, old, o.RDBPath) }
 	}
 	if err := l.keepFile(f, o.RDBPath); err != nil {
 		return err
+	}
+	// A base must record its position, because elections rank the AOF by it.
+	if files := l.e.deps.Files; files != nil && files.WantsBase() && got.at.ID == id && got.at.Offset == offset {
+		in.base = l.e.startBaseCopy(o, f)
+		defer in.base.close()
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err

@@ -85,6 +85,8 @@ func (a *AOF) begin(tap Tap, db int, log *aof.Log, key aof.Key) {
 		a.durable.Store(at.pos)
 	}
 	a.sess = s
+	cursor, _ := tap.(*journal.Cursor)
+	a.cursor.Store(cursor)
 	a.writer.Store(s)
 	go s.run()
 }

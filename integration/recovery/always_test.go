@@ -1,0 +1,88 @@
+//go:build integration
+
+package recovery
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+var (
+	strictAlways = []string{"--cluster-consistency", "strict", "--cluster-strict-replica-reads", "stale",
+		"--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0"}
+	endlessRewrite = []string{"--rdb-key-save-delay", "1000000000"}
+)
+
+func awaitMember(n *proc.Node) {
+	n.Await("the in-sync set", func() bool { return n.ClusterInfo("in_sync_member") == "1" })
+}
+
+func TestStrictReplicaWithoutABaseIsNotPromoted(t *testing.T) {
+	t.Parallel()
+	c, primary := singleShard(t, strictAlways...)
+	primary.MustRetry("SET", "k", "old")
+	replica := c.NewNode(proc.Words(strictAlways, endlessRewrite, "--repl-diskless-load", "swapdb")...).Start()
+	c.Join(replica, primary)
+	replica.AwaitReply("OK", "CLUSTER", "REPLICATE", primary.ID)
+	replica.AwaitCaughtUp(primary)
+	replica.AwaitInfo("aof_rewrite_in_progress", "1")
+
+	replica.Do("CLUSTER", "FAILOVER") // refused, or never completed
+	// The test expects this wait to time out.
+	require.Equal(t, "0", proc.Text(primary.Send([]string{"SET", "k", "new"}, []string{"WAIT", "1", "1000"})[1]))
+	require.Equal(t, "0", replica.ClusterInfo("in_sync_member"))
+	require.Equal(t, "slave", replica.Info("role"))
+	primary.MustRetry("SET", "k", "acknowledged")
+
+	c.Kill(replica, primary)
+	replica.Directives = proc.Words(replica.Directives, "--rdb-key-save-delay", 0)
+	c.Start(replica, primary)
+	primary.AwaitReply("acknowledged", "GET", "k")
+	awaitMember(replica)
+	c.Failover(primary, replica)
+	replica.AwaitReply("acknowledged", "GET", "k")
+}
+
+func TestEnablingTheAOFKeepsAStrictShardWritable(t *testing.T) {
+	t.Parallel()
+	directives := proc.Words(strictAlways, "--appendonly", "no", "--save", "")
+	c, primary := singleShard(t, directives...)
+	replica := c.NewNode(directives...).Start()
+	c.Join(replica, primary)
+	c.Replicate(replica, primary)
+	primary.MustRetry("SET", "k", "old")
+	awaitMember(replica)
+	for _, n := range c.Nodes {
+		n.Must("CONFIG", "SET", "cluster-strict-min-in-sync", 2, "rdb-key-save-delay", endlessRewrite[1])
+		n.Must("CONFIG", "SET", "appendonly", "yes")
+		n.AwaitInfo("aof_rewrite_in_progress", "1")
+	}
+	primary.AwaitReply("OK", "SET", "k", "new") // needs the replica's acknowledgement
+	require.Equal(t, "1", primary.Info("aof_rewrite_in_progress"))
+	require.Equal(t, "1", replica.Info("aof_rewrite_in_progress"))
+	c.Kill(c.Nodes...)
+}
+
+func TestStrictMemberLeavesTheSetAfterADisklessSync(t *testing.T) {
+	t.Parallel()
+	directives := proc.Words(strictAlways, "--repl-diskless-load", "swapdb", "--enable-debug-command", "yes")
+	c, primary := singleShard(t, directives...)
+	replica := c.NewNode(directives...).Start()
+	c.Join(replica, primary)
+	c.Replicate(replica, primary)
+	primary.MustRetry("SET", "k", "v")
+	awaitMember(replica)
+	replica.AwaitAOF()
+
+	replica.Must("CONFIG", "SET", "rdb-key-save-delay", endlessRewrite[1])
+	primary.Must("DEBUG", "CHANGE-REPL-ID")
+	primary.Must("CLIENT", "KILL", "TYPE", "replica")
+	replica.AwaitInfo("aof_rewrite_in_progress", "1")
+	replica.Await("the end of the membership", func() bool { return replica.ClusterInfo("in_sync_member") == "0" })
+	proc.Throughout(time.Second, func() { require.Equal(t, "0", replica.ClusterInfo("in_sync_member")) })
+	c.Kill(c.Nodes...)
+}
