@@ -332,12 +332,16 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 		defer removeLink(old)
 		in.rejected = func() { l.restoreFile(f, old, o.RDBPath) }
 	}
+	verified, err := f.Stat() // other programs can open the file once it has its name
+	if err != nil {
+		return err
+	}
 	if err := l.keepFile(f, o.RDBPath); err != nil {
 		return err
 	}
 	// A base must record its position, because elections rank the AOF by it.
 	if files := l.e.deps.Files; files != nil && files.WantsBase() && got.at.ID == id && got.at.Offset == offset {
-		in.base = l.e.startBaseCopy(o, f)
+		in.base = l.e.startBaseCopy(o, f, verified)
 		defer in.base.close()
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {

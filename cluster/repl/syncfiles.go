@@ -59,13 +59,13 @@ type baseCopy struct {
 }
 
 // startBaseCopy starts a copy that outlives the link, as a load in place does. The caller must close it before it closes received.
-func (e *Engine) startBaseCopy(o *Options, received *rdbFile) *baseCopy {
+func (e *Engine) startBaseCopy(o *Options, received *rdbFile, was os.FileInfo) *baseCopy {
 	ctx, cancel := context.WithCancel(e.life)
 	c := &baseCopy{cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(c.done)
 		var err error
-		if c.name, err = copyForBase(ctx, o, received); err != nil && ctx.Err() == nil {
+		if c.name, err = copyForBase(ctx, o, received, was); err != nil && ctx.Err() == nil {
 			e.warn(EvLoad, "Cannot copy the received file for the AOF, which will be rewritten instead: %v", err)
 		}
 	}()
@@ -90,8 +90,9 @@ func (c *baseCopy) close() {
 }
 
 // copyForBase returns the name of a synced copy of the received file. A hard link would not do: backup jobs overwrite the RDB file
-// in place, and the AOF's commands would then be replayed on other data.
-func copyForBase(ctx context.Context, o *Options, received *rdbFile) (name string, _ error) {
+// in place, and the AOF's commands would then be replayed on other data. For the same reason, the copy fails unless the file is still
+// as was describes it.
+func copyForBase(ctx context.Context, o *Options, received *rdbFile, was os.FileInfo) (name string, _ error) {
 	base, err := createRDB(o, "sync-base", true)
 	if err != nil {
 		return "", err
@@ -104,13 +105,21 @@ func copyForBase(ctx context.Context, o *Options, received *rdbFile) (name strin
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		err = base.Sync()
+		err = cmp.Or(checkUnchanged(received, was), base.Sync())
 	}
 	if err = cmp.Or(err, base.Close()); err != nil {
 		_ = base.unname() // the next start removes it otherwise
 		return "", err
 	}
 	return base.temp, nil
+}
+
+func checkUnchanged(f *rdbFile, was os.FileInfo) error {
+	now, err := f.Stat()
+	if err == nil && (now.Size() != was.Size() || !now.ModTime().Equal(was.ModTime())) {
+		return errors.New("another program has overwritten the RDB file")
+	}
+	return err
 }
 
 // removeLink removes the result of tempLink or copyForBase, unless it has been renamed.
