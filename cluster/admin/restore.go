@@ -134,8 +134,10 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		}
 		recordErr := s.recordRestore(ctx, c, o) // first, because clients may write from now on
 		repeat := "See SHAREDSTATE LIST. Remove the cause, then repeat the command"
-		if o.Once {
-			repeat += " without --once and"
+		if recordErr != nil {
+			repeat = "The restore is not recorded either, so another run with --once would overwrite newer writes. " + repeat
+		} else if o.Once {
+			repeat = "Later runs with --once do nothing, and one without it overwrites newer writes. " + repeat + " without --once and"
 		}
 		// Last, so that a rollback has nothing to undo here, and restored users never see partial data.
 		if err := replaceSharedLibraries(ctx, c, contents.Libraries, o.Flush); err != nil {
