@@ -166,7 +166,8 @@ go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMi
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=20 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run 'Test(Import|Archive)OfRandomWrites' -import.seed="$seed" -import.seeds=20 -import.rounds=20 || status=1
-CGO_ENABLED=1 go test -race ./store/... ./resp/command/... ./cluster/internal/search/... -count=1 -timeout 0 || status=1
+go list ./... | grep -Ev '/integration/|/cluster/(core|sim)$' | CGO_ENABLED=1 xargs go test -race -count=1 -timeout 0 || status=1
+go test ./cluster/node -count=1 -run TestKillNine || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 go test ./integration/{cluster,oneserver} -count=1 -p 1 -run 'TestFailoverUnderLoad|TestUnfitReplicasDelayNoCommand' || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1

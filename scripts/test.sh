@@ -68,7 +68,9 @@ test_files() {
 # tagged TAG ARGUMENTS... is a step that runs only the tests that a build tag adds.
 tagged() {
   local files packages
-  mapfile -t files < <(comm -13 <(test_files) <(test_files -tags "$1"))
+  test_files >"$work/untagged"
+  test_files -tags "$1" | comm -13 "$work/untagged" - | grep . >"$work/tagged"
+  mapfile -t files <"$work/tagged"
   mapfile -t packages < <(dirname "${files[@]}" | sort -u)
   tests "$1" -tags "$@" -run "^($(sed -n 's/^func \(\(Test\|Fuzz\)[^(]*\)(.*/\1/p' "${files[@]}" | sort -u | paste -sd'|'))\$" "${packages[@]}"
 }
@@ -112,9 +114,9 @@ tier_checks() {
   build_server
   # The race detector is for the packages that start goroutines, in their code or their tests. One goroutine owns the cluster
   # machine, and instrumenting its slot tables slows every cluster test.
-  mapfile -t concurrent < <(git grep -lE --untracked '^\s*go [a-z]|\.Go\(' -- '*.go' ':!integration' | xargs dirname | sort -u)
+  mapfile -t concurrent < <(git grep -lE --untracked '^\s*go [a-z]|\.(Go|AfterFunc)\(' -- '*.go' ':!integration' | xargs dirname | sort -u)
   CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 tests race -race -gcflags=./cluster/core=-race=false -tags integration -p 3 -parallel 3 "${concurrent[@]/#/./}"
-  tests invariants -tags arenacheck,invariants -skip Allocat ./store/... ./resp/command/... ./cluster/internal/search/...
+  tests invariants -tags arenacheck,invariants,integration -skip Allocat ./store/... ./resp/command/... ./cluster/internal/search/...
   SEXTANT_EVENT_LOOPS=3 tests loops -run '^TestKillNine' ./cluster/node
   tests portable -tags portable ./resp/server ./resp/dispatch
   step linters scripts/check.sh lint shell js api cross
