@@ -9,11 +9,14 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// Access restricts a bus that has neither a secret nor TLS as the node's client port is restricted.
+// Access restricts a bus without AuthHMAC as the node's client port is restricted.
 //
 // A node joins by proving a password. From then on the members recognize it by its node key, so that changing passwords
 // cannot split the cluster. A node that has no key on record for a member takes the one it finds by dialing the member's
 // address. Release 0.1.0 has no keys; a member found to run it is recorded as keyless until it shows one.
+//
+// With AuthTLS, the certificate replaces the rules about addresses, but no password. Options.Secret, if set, is the only password,
+// and members must prove it too. Releases before 0.5.0 have no keys over TLS, so they are the keyless ones there.
 //
 // The functions are called on any goroutine.
 type Access struct {
@@ -41,7 +44,30 @@ const (
 	passwordRequired
 	protectedMode
 	publicAddress
+	secretRequired // only over TLS
 )
+
+// policy returns the Access policy, adjusted for TLS.
+func (n *Net) policy() Policy {
+	p := n.opts.Access.Policy()
+	if n.hasTLSSecret() {
+		p.Passwords = [][sha256.Size]byte{sha256.Sum256(n.opts.Secret)}
+	}
+	return p
+}
+
+func (n *Net) hasTLSSecret() bool { return n.opts.Auth == AuthTLS && len(n.opts.Secret) > 0 }
+
+// restriction returns the reason why the peer at remote must authenticate under p.
+func (n *Net) restriction(p Policy, remote net.Addr, dialed bool) restriction {
+	switch {
+	case p.Required && n.hasTLSSecret():
+		return secretRequired
+	case !p.Required && n.opts.Auth == AuthTLS:
+		return unrestricted
+	}
+	return p.restriction(remote, dialed)
+}
 
 func (p Policy) restriction(remote net.Addr, dialed bool) restriction {
 	tcp, isTCP := remote.(*net.TCPAddr)
@@ -61,6 +87,8 @@ func (r restriction) refusal(theirs bool) *refusal {
 	case protectedMode:
 		return &refusal{reason: PublicAddress, theirs: theirs,
 			detail: "protected mode admits loopback peers only; set a password or cluster-bus-secret on all nodes, or protected-mode no"}
+	case secretRequired:
+		return &refusal{reason: BadProof, theirs: theirs, detail: "wrong secret; give all nodes the same cluster-bus-secret"}
 	case publicAddress:
 		return &refusal{reason: PublicAddress, theirs: theirs,
 			detail: "a public address needs authentication; set a password or cluster-bus-secret on all nodes"}
@@ -71,7 +99,7 @@ func (r restriction) refusal(theirs bool) *refusal {
 
 // evidence is what a handshake and the keyring say about a peer.
 type evidence struct {
-	key      nodeKey           // the key it proved; keyless for release 0.1.0
+	key      nodeKey           // the key it proved, or keyless
 	password bool              // it proved a password
 	proved   [sha256.Size]byte // which one, on an accepted connection
 	dialed   bool              // this node chose the address: a member's, or one given to CLUSTER MEET
@@ -81,32 +109,47 @@ type evidence struct {
 	member    bool
 	recorded  keyRecord // zero unless it is a member
 	upgrading bool      // some member is recorded as keyless
+	alone     bool      // this node has no other members
+	certified bool      // it showed a trusted certificate
+	strict    bool      // a key cannot replace the password, which is the secret
 }
 
 // authenticates reports whether the evidence admits a peer that is under a restriction, and may be recorded.
 func (e evidence) authenticates() bool {
 	pinned := e.recorded.pinned != keyless
-	if e.key == keyless {
+	switch {
+	case e.key == keyless && e.certified:
+		// Once all members have keys, not even CLUSTER MEET admits a keyless node. A new node may join a cluster of them.
+		return e.recorded.legacy || e.dialed && (e.member && !pinned || e.upgrading || e.alone)
+	case e.key == keyless:
 		// A member may roll back only while another keyless member leaves the bus open anyway.
 		return e.private && (e.recorded.legacy || e.dialed && (!pinned || e.upgrading))
+	case e.strict:
+		return e.password
 	}
-	return e.password || e.key == e.recorded.pinned || e.member && !pinned && (e.expected || e.dialed && e.private)
+	return e.password || e.key == e.recorded.pinned || e.member && !pinned && (e.expected || e.dialed && e.trustedOrigin())
 }
+
+func (e evidence) trustedOrigin() bool { return e.private || e.certified }
 
 // provisional reports whether a peer with an unverified key is admitted because it would be admitted without one. That lets
 // a member that was upgraded at a new address announce the address, where a probe then verifies the key.
-func (e evidence) provisional() bool { return e.private && e.recorded == keyRecord{legacy: true} }
+func (e evidence) provisional() bool {
+	return !e.strict && e.trustedOrigin() && e.recorded == keyRecord{legacy: true}
+}
 
 // admit completes e from the keyring, decides, and records the key of an admitted member.
 func (n *Net) admit(id bus.NodeID, r restriction, e evidence) bool {
 	access := n.opts.Access
 	var member Target
-	for _, m := range access.Members() {
+	members := access.Members()
+	for _, m := range members {
 		if m.ID == id {
 			member, e.member, e.recorded = m, true, access.Keys.lookup(id)
 		}
 	}
-	e.upgrading = access.Keys.Keyless() > 0
+	e.upgrading, e.alone = access.Keys.Keyless() > 0, len(members) == 0
+	e.certified, e.strict = n.opts.Auth == AuthTLS, r == secretRequired
 	admitted := r == unrestricted || e.authenticates()
 	switch {
 	case e.member && admitted:

@@ -3,6 +3,7 @@ package link
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"net"
@@ -18,6 +19,8 @@ import (
 // All proofs derive from the X25519 secret of the two node keys and from both nonces, so an eavesdropper can neither replay
 // them nor test passwords against them. The acceptor proves only a password that the dialer has proved, so connecting to
 // it yields nothing to test offline either. Frames carry a MAC if either end has a restriction.
+//
+// Over TLS, the proofs also cover the session, so a third certificate holder cannot relay them, and frames need no MAC.
 
 // Flags in byte 7 of hello and answer. Release 0.1.0 sends 0 there and ignores the byte.
 const (
@@ -56,17 +59,24 @@ func (k keys) passwordProof(role string, password [sha256.Size]byte) proof {
 
 func sameProof(a, b proof) bool { return hmac.Equal(a[:], b[:]) }
 
-func (n *Net) exchangeKeys(h *hello, a *answer, o *offer, peer nodeKey) (keys, error) {
+func (n *Net) exchangeKeys(nc net.Conn, h *hello, a *answer, o *offer, peer nodeKey) (keys, error) {
 	secret, err := n.opts.Access.Keys.sharedSecret(peer)
 	if err != nil {
 		return keys{}, &refusal{reason: Rubbish}
 	}
-	return keys{secret: secret, transcript: slices.Concat(h[:], a[:], o.Key[:], []byte{byte(o.Restriction)})}, nil
+	var session []byte
+	if tc, ok := nc.(*tls.Conn); ok && n.opts.Auth == AuthTLS {
+		state := tc.ConnectionState()
+		if session, err = state.ExportKeyingMaterial("EXPORTER-sextant-bus", nil, sha256.Size); err != nil {
+			return keys{}, fmt.Errorf("link: bind the proofs to the TLS session: %w", err)
+		}
+	}
+	return keys{secret: secret, transcript: slices.Concat(h[:], a[:], o.Key[:], []byte{byte(o.Restriction)}, session)}, nil
 }
 
 // forFrames returns the keys for the rest of the connection.
-func (k keys) forFrames(o *offer, v *verdict, e evidence) keys {
-	if o.Restriction == unrestricted && v.Restriction == unrestricted {
+func (n *Net) forFrames(k keys, o *offer, v *verdict, e evidence) keys {
+	if n.opts.Auth == AuthTLS || o.Restriction == unrestricted && v.Restriction == unrestricted {
 		k.secret = nil
 	}
 	k.peer = e
@@ -75,17 +85,17 @@ func (k keys) forFrames(o *offer, v *verdict, e evidence) keys {
 
 // dialerExchange authenticates the node that sent answer a.
 func (n *Net) dialerExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
-	policy, id := n.opts.Access.Policy(), a.identity().ID
-	o := offer{Key: n.opts.Access.Keys.public(), Restriction: policy.restriction(nc.RemoteAddr(), true)}
+	policy, id := n.policy(), a.identity().ID
+	o := offer{Key: n.opts.Access.Keys.public(), Restriction: n.restriction(policy, nc.RemoteAddr(), true)}
 	e := evidence{dialed: true, expected: !h.expected().IsZero(), private: isPrivate(nc.RemoteAddr())}
 	if a[flagsAt]&flagExchange == 0 {
 		if !n.admit(id, o.Restriction, e) {
-			return keys{}, &refusal{reason: WrongAuth, detail: keylessDetail}
+			return keys{}, &refusal{reason: WrongAuth, detail: n.keylessDetail()}
 		}
 		return keys{peer: e}, nil
 	}
 	e.key = nodeKey(a.proof())
-	k, err := n.exchangeKeys(h, a, &o, e.key)
+	k, err := n.exchangeKeys(nc, h, a, &o, e.key)
 	if err != nil {
 		return keys{}, err
 	}
@@ -113,7 +123,7 @@ func (n *Net) dialerExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	case !v.Admitted:
 		return keys{}, v.Restriction.refusal(true)
 	}
-	return k.forFrames(&o, &v, e), nil
+	return n.forFrames(k, &o, &v, e), nil
 }
 
 // acceptorExchange authenticates the node that sent hello h with flagExchange.
@@ -122,15 +132,15 @@ func (n *Net) acceptorExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	if err := binary.Read(nc, binary.BigEndian, &o); err != nil {
 		return keys{}, fmt.Errorf("link: offer: %w", err)
 	}
-	k, err := n.exchangeKeys(h, a, &o, o.Key)
+	k, err := n.exchangeKeys(nc, h, a, &o, o.Key)
 	if err != nil {
 		return keys{}, err
 	}
 	if !sameProof(o.KeyProof, proof(k.proof("offer"))) {
 		return keys{}, &refusal{reason: BadProof}
 	}
-	policy, e := n.opts.Access.Policy(), evidence{key: o.Key, private: isPrivate(nc.RemoteAddr())}
-	v := verdict{Restriction: policy.restriction(nc.RemoteAddr(), false)}
+	policy, e := n.policy(), evidence{key: o.Key, private: isPrivate(nc.RemoteAddr())}
+	v := verdict{Restriction: n.restriction(policy, nc.RemoteAddr(), false)}
 	for _, password := range policy.Passwords {
 		want := k.passwordProof("dialer", password)
 		if slices.ContainsFunc(o.Passwords[:], func(p proof) bool { return sameProof(p, want) }) {
@@ -146,12 +156,17 @@ func (n *Net) acceptorExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	if !v.Admitted {
 		return keys{}, v.Restriction.refusal(false)
 	}
-	return k.forFrames(&o, &v, e), nil
+	return n.forFrames(k, &o, &v, e), nil
 }
 
 // admitKeyless decides about a dialer that did not set flagExchange.
 func (n *Net) admitKeyless(remote net.Addr, h *hello) bool {
-	return n.admit(h.identity().ID, n.opts.Access.Policy().restriction(remote, false), evidence{private: isPrivate(remote)})
+	return n.admit(h.identity().ID, n.restriction(n.policy(), remote, false), evidence{private: isPrivate(remote)})
 }
 
-const keylessDetail = "the peer runs release 0.1.0, which cannot prove a password on the bus"
+func (n *Net) keylessDetail() string {
+	if n.opts.Auth == AuthTLS {
+		return "the peer runs a release before 0.5.0, which cannot prove a secret or password over TLS"
+	}
+	return "the peer runs release 0.1.0, which cannot prove a password on the bus"
+}

@@ -217,7 +217,7 @@ func (n *Net) serverHandshake(ctx context.Context, raw net.Conn) (*conn, error) 
 	case !h.expected().IsZero() && h.expected() != self.ID:
 		status = NotExpected
 	case n.opts.Access != nil && !exchange && !n.admitKeyless(nc.RemoteAddr(), &h):
-		status, detail = WrongAuth, keylessDetail
+		status, detail = WrongAuth, n.keylessDetail()
 	}
 	var a answer
 	putHead(a[:], byte(status), n.opts.Auth, self)

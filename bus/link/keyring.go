@@ -28,7 +28,7 @@ var keyless nodeKey
 // keyRecord is what a node knows about a member. The zero value means nothing.
 type keyRecord struct {
 	pinned nodeKey // the last key it proved, or keyless
-	legacy bool    // it last answered as release 0.1.0; that is unauthenticated, so it leaves pinned in place
+	legacy bool    // it last answered without a key; that is unauthenticated, so it leaves pinned in place
 }
 
 // with returns the record after the member has shown key.
@@ -116,7 +116,7 @@ func (k *Keyring) flush(save func([]byte) error) {
 	k.dirty = k.dirty || err != nil
 }
 
-// Keyless returns the number of members that are admitted without authentication because they run release 0.1.0.
+// Keyless returns the number of members that are admitted without a key because their release has none; see Access.
 func (k *Keyring) Keyless() (n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -94,7 +94,7 @@ const (
 	AuthNone Auth = iota
 	// AuthHMAC proves knowledge of Options.Secret and protects each frame by a MAC and a counter.
 	AuthHMAC
-	// AuthTLS leaves both to TLS with certificates on both sides (Options.TLS).
+	// AuthTLS leaves both to TLS with certificates on both sides (Options.TLS). Options.Access adds a secret or passwords.
 	AuthTLS
 )
 
@@ -146,11 +146,11 @@ type Target struct {
 type Options struct {
 	Self   Identity
 	Auth   Auth
-	Secret []byte      // of AuthHMAC
+	Secret []byte      // of AuthHMAC, or of AuthTLS with Access
 	TLS    *tls.Config // of AuthTLS: certificates for both roles, client certificates required
 	// DialTLS, if set, supplies the configuration of each outgoing connection in place of TLS.
 	DialTLS func() *tls.Config
-	Access  *Access // of AuthNone; optional
+	Access  *Access // of AuthNone and AuthTLS; optional
 	Owner   Owner
 	// Events takes what a log wants to know; nil drops it. It is called on any goroutine and must not block.
 	Events func(Event)
@@ -228,8 +228,8 @@ func (o Options) Validate() error {
 		return errors.New("link: the secret of hmac authentication is shorter than 16 bytes")
 	case o.Auth == AuthTLS && (o.TLS == nil || o.TLS.ClientAuth != tls.RequireAndVerifyClientCert):
 		return errors.New("link: tls authentication needs a configuration that requires and verifies client certificates")
-	case o.Access != nil && o.Auth != AuthNone:
-		return errors.New("link: Access cannot be combined with a secret or TLS")
+	case o.Access != nil && o.Auth == AuthHMAC:
+		return errors.New("link: Access cannot be combined with hmac authentication")
 	case o.Auth > AuthTLS:
 		return fmt.Errorf("link: unknown %v", o.Auth)
 	case o.LocalAddr != "" && net.ParseIP(o.LocalAddr) == nil:

@@ -107,7 +107,7 @@ func (n *Net) review() {
 		switch c := n.standing(m.ID, ForControl); {
 		case c != nil && r == keyRecord{}: // it joined over this connection
 			access.Keys.record(m.ID, c.evidence.key)
-		case c != nil && c.evidence.key == keyless: // it still runs release 0.1.0
+		case c != nil && c.evidence.key == keyless: // it still runs a release without keys
 		case (r.legacy || r.pinned == keyless) && len(n.dialBack) < maxProbes:
 			n.requestProbe(m)
 		}
@@ -119,14 +119,14 @@ func (n *Net) review() {
 	n.mu.Unlock()
 	for _, c := range conns {
 		if r := access.Keys.lookup(c.peer.ID); !r.legacy && r.pinned != keyless && r.pinned != c.evidence.key && !c.evidence.password {
-			if why := access.Policy().restriction(c.nc.RemoteAddr(), c.peer.Dialed); why != unrestricted {
+			if why := n.restriction(n.policy(), c.nc.RemoteAddr(), c.peer.Dialed); why != unrestricted {
 				c.close(why.refusal(false)) // it was admitted before the member proved another key
 			}
 		}
-		if isMember[c.peer.ID] || c.peer.Dialed || c.evidence.password && slices.Contains(access.Policy().Passwords, c.evidence.proved) {
+		if isMember[c.peer.ID] || c.peer.Dialed || c.evidence.password && slices.Contains(n.policy().Passwords, c.evidence.proved) {
 			continue
 		}
-		if r := access.Policy().restriction(c.nc.RemoteAddr(), false); r != unrestricted {
+		if r := n.restriction(n.policy(), c.nc.RemoteAddr(), false); r != unrestricted {
 			c.close(r.refusal(false))
 		}
 	}

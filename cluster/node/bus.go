@@ -29,7 +29,7 @@ type wire struct {
 	net       *link.Net
 	relay     *relay
 	listeners []net.Listener
-	access    *link.Access // nil with a secret or TLS
+	access    *link.Access // nil with a secret and no TLS
 
 	badFrames stat.Counter
 
@@ -66,15 +66,15 @@ func (w *wire) open(v *Values, certs *tlsconf.Provider, guard busGuard, r *relay
 		OwnerPings:       true,
 	}
 	o.Heartbeat, o.DeadAfter = linkTimes(v)
-	if v.ClusterBusAuth == BusAuthHMAC && v.ClusterBusSecret != "" {
-		o.Auth, o.Secret = link.AuthHMAC, []byte(v.ClusterBusSecret)
-	}
+	o.Secret = []byte(v.ClusterBusSecret)
 	if tlsconf.BusEnabled(v) {
 		o.Auth, o.TLS, o.DialTLS = link.AuthTLS, certs.Bus(), certs.Dial
+	} else if v.ClusterBusAuth == BusAuthHMAC && v.ClusterBusSecret != "" {
+		o.Auth = link.AuthHMAC
 	}
 	o.Budget[link.PubSub] = int(v.ClusterLinkSendbufLimit)
 	var err error
-	if o.Auth == link.AuthNone {
+	if o.Auth != link.AuthHMAC {
 		if w.access, err = guard.access(v); err != nil {
 			return err
 		}
@@ -290,6 +290,6 @@ func (w *wire) register(s *stat.Section) {
 	s.Counted("cluster_rejects_wrong_secret", "bus connections refused because of a wrong secret", &st.Rejects[link.BadProof])
 	s.Counted("cluster_rejects_wrong_auth", "bus connections refused because only one side has a secret", &st.Rejects[link.WrongAuth])
 	s.Counted("cluster_dropped_bytes", "bytes that did not fit into a connection's budget", &st.DroppedBytes)
-	s.Int("cluster_bus_keyless_members", "members admitted without bus authentication because they run release 0.1.0", stat.Gauge, w.keylessMembers)
+	s.Int("cluster_bus_keyless_members", "members admitted without a bus secret or password because they run release 0.1.0, or a release before 0.5.0 with TLS", stat.Gauge, w.keylessMembers)
 	s.Counted("cluster_bad_frames", "malformed bus frames", &w.badFrames)
 }

@@ -22,7 +22,7 @@ import (
 // keyFileSuffix follows cluster-config-file in the name of the bus keyring.
 const keyFileSuffix = ".keys"
 
-// busGuard extends the node's passwords and protected mode to a bus without a secret or TLS.
+// busGuard extends the node's passwords and protected mode to the bus. Over TLS, it also requires the secret.
 type busGuard struct {
 	env
 	agent *clusterAgent
@@ -81,7 +81,7 @@ func (g busGuard) policy() link.Policy {
 			}
 		}
 	}
-	p.Required = v.ClusterBusAuth != BusAuthNone && (!def.Open() || !g.mayAddNodes(def) && len(p.Passwords) > 0)
+	p.Required = v.ClusterBusAuth == BusAuthHMAC && (v.ClusterBusSecret != "" || !def.Open() || !g.mayAddNodes(def) && len(p.Passwords) > 0)
 	return p
 }
 

@@ -37,10 +37,11 @@ func (h identityHost) Members() (ids []bus.NodeID) {
 	return ids
 }
 
-// TrustsBus is false if the bus admits peers that the passwords would keep out, or if a member could not send AUTH.
+// TrustsBus is false if the bus admits peers that the passwords would keep out, or if a member could not send AUTH. Over TLS,
+// keyless members do not count, because release 0.4.0 relies on tickets there.
 func (h identityHost) TrustsBus() bool {
 	v := h.cfg.Now()
-	return v.ClusterIdentityLogin && (v.ClusterBusAuth != BusAuthNone || tlsconf.BusEnabled(v)) && h.links.wire.keylessMembers() == 0 &&
+	return v.ClusterIdentityLogin && (tlsconf.BusEnabled(v) || v.ClusterBusAuth != BusAuthNone && h.links.wire.keylessMembers() == 0) &&
 		!slices.ContainsFunc(h.cfg.Renames, func(r command.Rename) bool { return command.Is([]byte(r.From), "AUTH") })
 }
 
