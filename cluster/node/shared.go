@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
@@ -40,13 +41,14 @@ type sharedState struct {
 	// Immutable.
 	env
 	savedSharedState
-	agent   *clusterAgent
-	links   pubLinks
-	filling func() bool
-	groups  *keygroups.Service
-	search  *search.Service
-	feed    *feed.Service
-	standby *standby.Service
+	agent    *clusterAgent
+	links    pubLinks
+	filling  func() bool
+	groups   *keygroups.Service
+	search   *search.Service
+	endpoint *endpoint.Endpoint
+	feed     *feed.Service
+	standby  *standby.Service
 
 	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach

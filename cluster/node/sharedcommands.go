@@ -14,12 +14,14 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
 const errSharedInMulti resp.Error = "ERR on the cluster endpoint, a transaction that changes shared users, libraries or settings can contain nothing else"
 
 // handle makes the endpoint's commands change the shared state.
 func (s *sharedState) handle(e *endpoint.Endpoint) {
+	s.endpoint = e
 	e.Handle(endpoint.Strategy{Place: dist.SharedState}, s.run)
 	e.Intercept(func(u *endpoint.Unit) endpoint.Handler {
 		if slices.ContainsFunc(u.Commands, s.changes) {
@@ -42,6 +44,9 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 		case u.Multi && (len(u.Watches) > 0 || !s.changes(queued)):
 			return resp.ErrExecAbortBecause(errSharedInMulti)
 		case queued.Cmd.Group == command.Search: // its own handler changes the state, as on the ordinary port
+			if err := s.approve(ctx, c, queued.Cmd); err != nil {
+				return err
+			}
 			reply, err := c.ToNode(ctx, c.View().Self, endpoint.Call{Argv: queued.Argv, DB: &queued.DB, Dedicated: true})
 			out.Raw(reply)
 			return err
@@ -53,6 +58,9 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 			if call.Elsewhere, err = gather.Libraries(ctx, c); err != nil {
 				return err
 			}
+		}
+		if err := s.approve(ctx, c, queued.Cmd); err != nil {
+			return err
 		}
 		calls[i] = call
 	}
@@ -71,6 +79,15 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 	}
 	out.Raw(reply)
 	return nil
+}
+
+// approve asks the other nodes before a client without a password changes their state. If this node has lost its password, the
+// client could otherwise create a user that they all accept.
+func (s *sharedState) approve(ctx context.Context, c *endpoint.Client, cmd *command.Command) error {
+	if !c.Login().Open() || !c.View().Supports(bus.FeatureLevel1) { // change refuses the latter
+		return nil
+	}
+	return gather.Approve(ctx, c, cmd)
 }
 
 // setLocally runs CONFIG SET on this node. An endpoint client is never local, because a load balancer may be.
@@ -197,8 +214,16 @@ func (s *sharedState) release(c *command.Ctx) {
 
 // changeAndReply parks the client until the change is complete.
 func (s *sharedState) changeAndReply(c *command.Ctx, edit func(*shared.Draft) []byte) {
-	ticket := c.Park(command.Park{})
+	client := s.endpoint.NodeClient()
+	if u := c.Sess.User(); u != nil {
+		client = s.endpoint.ClientOf(u.Name, dispatch.LoginOf(u))
+	}
+	cmd, ticket := c.Cmd, c.Park(command.Park{})
 	s.spawn(func() {
+		if err := s.approve(context.Background(), client, cmd); err != nil {
+			ticket.Finish(func(w *resp.Writer) { w.Error(refusalOf(err)) })
+			return
+		}
 		reply, refusal := s.change(context.Background(), edit)
 		ticket.Finish(func(w *resp.Writer) {
 			if refusal != "" {
@@ -208,4 +233,11 @@ func (s *sharedState) changeAndReply(c *command.Ctx, edit func(*shared.Draft) []
 			}
 		})
 	})
+}
+
+func refusalOf(err error) resp.Error {
+	if refusal, ok := errors.AsType[resp.Error](err); ok {
+		return refusal
+	}
+	return resp.Errorf("CLUSTERDOWN %v", err)
 }

@@ -54,8 +54,6 @@ func outputEnd(sc *server.Conn) int64 { return sc.Sent() + int64(sc.Pending()) }
 
 var overflowReply = []byte(string(LinkOverflow) + "ERR The reply exceeds client-output-buffer-limit or maxmemory-clients on the node that owns the key\r\n")
 
-const errUnknownUser resp.Error = "NOPERM The user does not exist on the node that owns the key"
-
 // MayForward returns a function that reports whether a user may open a link with this call, and keep it. A link has all
 // permissions, so the permission for the call alone is enough only for nodeUser, which returns "" if there is none.
 func MayForward(cmd *command.Command, argv [][]byte, nodeUser func() string) func(*acl.User) bool {
@@ -199,7 +197,11 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 		}
 		if account = k.user; account == nil {
 			k.err = errUnknownUser
+		} else {
+			k.err = refuseRemote(account.User(), x.Login)
 		}
+	} else if x.Login != 0 {
+		k.err = w.refuseOnBehalf(x, user)
 	}
 	if s.Account() != account {
 		s.SetAccount(account)

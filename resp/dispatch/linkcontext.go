@@ -55,6 +55,9 @@ const (
 	LinkSpan        LinkFlags = 1 << 15 // they may use any slots that the receiver owns
 )
 
+// loginShift locates LinkContext.Login, which has two bits, in the encoded flags. Releases before 0.5.0 ignore those bits.
+const loginShift = 12
+
 // LinkContext says on whose behalf and how the following requests of a link run.
 type LinkContext struct {
 	Flags      LinkFlags
@@ -64,6 +67,10 @@ type LinkContext struct {
 	ElapsedMs  int64  // is subtracted from the timeout of a blocking command
 	User       string // the client's; the empty name is a valid one
 	Addr, Name string // of the client, for logs
+	Login      Login  // of User on the entry node
+	// Command, with LinkAsNode and a Login, is the lower-case name of the client's command that the requests serve. The receiver
+	// refuses them unless User may run it there.
+	Command string
 }
 
 // contextHeader is the size of the fixed part: a zero byte, flags, slot, database, queued, elapsed time, and the lengths of Addr and
@@ -73,16 +80,20 @@ const contextHeader = 1 + 2 + 2 + 4 + 4 + 8 + 1 + 1
 // Append encodes the context as a request of one word.
 func (x *LinkContext) Append(dst []byte) []byte {
 	addr, name := x.Addr[:min(len(x.Addr), 255)], x.Name[:min(len(x.Name), 255)]
+	tail := x.User
+	if x.Command != "" {
+		tail = x.Command + " " + x.User
+	}
 	dst = append(dst, "*1\r\n$"...)
-	dst = strconv.AppendInt(dst, int64(contextHeader+len(addr)+len(name)+len(x.User)), 10)
+	dst = strconv.AppendInt(dst, int64(contextHeader+len(addr)+len(name)+len(tail)), 10)
 	dst = append(dst, '\r', '\n', 0)
-	dst = binary.LittleEndian.AppendUint16(dst, uint16(x.Flags))
+	dst = binary.LittleEndian.AppendUint16(dst, uint16(x.Flags)|uint16(x.Login)<<loginShift)
 	dst = binary.LittleEndian.AppendUint16(dst, x.Slot)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(x.DB))
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(x.Queued))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(x.ElapsedMs))
 	dst = append(dst, byte(len(addr)), byte(len(name)))
-	dst = append(append(append(dst, addr...), name...), x.User...)
+	dst = append(append(append(dst, addr...), name...), tail...)
 	return append(dst, '\r', '\n')
 }
 
@@ -107,7 +118,8 @@ func (x *LinkContext) parse(b []byte) (addr, name, user []byte, ok bool) {
 		return nil, nil, nil, false
 	}
 	le := binary.LittleEndian
-	x.Flags, x.Slot = LinkFlags(le.Uint16(b[1:])), le.Uint16(b[3:])
+	flags := LinkFlags(le.Uint16(b[1:]))
+	x.Flags, x.Login, x.Slot = flags&^(3<<loginShift), Login(flags>>loginShift&3), le.Uint16(b[3:])
 	x.DB, x.Queued, x.ElapsedMs = int(int32(le.Uint32(b[5:]))), int(int32(le.Uint32(b[9:]))), int64(le.Uint64(b[13:]))
 	return b[contextHeader:addrEnd], b[addrEnd:nameEnd], b[nameEnd:], x.Slot < slot.Count && x.DB >= 0 && x.Queued >= 0 && x.ElapsedMs >= 0
 }

@@ -36,6 +36,8 @@ type Call struct {
 	Multi [][][]byte
 	// AsNode runs the call with all permissions, instead of the client's user.
 	AsNode bool
+	// For, with AsNode, is the client's command that the call serves. The receiver refuses the call unless the client may run it there.
+	For *command.Command
 	// Idempotent allows a retry after a link has failed. Reads imply it.
 	Idempotent bool
 	// Dedicated gives the call a link of its own. Set it if the call can block or run long. Blocking commands imply it.
@@ -94,6 +96,13 @@ func (e *Endpoint) NodeClient() *Client {
 	return &Client{loop: e.loops[0], context: dispatch.LinkContext{Flags: dispatch.LinkAsNode}, proto: resp.RESP2}
 }
 
+// ClientOf is NodeClient for a user that has logged in on either port. Its calls must set AsNode and For.
+func (e *Endpoint) ClientOf(user string, login dispatch.Login) *Client {
+	c := e.NodeClient()
+	c.context.User, c.context.Login = user, login
+	return c
+}
+
 func (c *conn) client(untracked bool) *Client {
 	cl := &Client{
 		loop: c.loop, conn: c, context: c.linkContext(), proto: c.sess.Proto(), tracking: c.sess.Any(session.Tracking),
@@ -107,6 +116,9 @@ func (c *conn) client(untracked bool) *Client {
 
 // User is the name of the client's user.
 func (c *Client) User() string { return c.context.User }
+
+// Login says how this node admitted the client's user when the request began.
+func (c *Client) Login() dispatch.Login { return c.context.Login }
 
 // ID is the client's CLIENT ID.
 func (c *Client) ID() int64 { return c.conn.sess.ID }
@@ -264,7 +276,11 @@ func (c *Client) prepare(call Call) attempt {
 	}
 	a.idempotent = a.idempotent || call.Idempotent
 	if call.AsNode {
-		a.context.User, a.context.Flags = "", a.context.Flags|dispatch.LinkAsNode
+		if a.context.Flags |= dispatch.LinkAsNode; call.For != nil {
+			a.context.Command = call.For.LowerName()
+		} else {
+			a.context.User, a.context.Login = "", 0
+		}
 	}
 	a.context.ElapsedMs = call.Elapsed.Milliseconds()
 	if call.DB != nil {

@@ -266,7 +266,7 @@ func (l *loop) slotOf(cmd *command.Command, argv [][]byte) (s slot.Slot, keys ke
 func (c *conn) linkContext() dispatch.LinkContext {
 	x := dispatch.LinkContext{Flags: protoFlag(c.sess.Proto()), DB: c.sess.DB(), Addr: c.socket.Addr(), Name: c.sess.Name()}
 	if account := c.sess.Account(); account != nil {
-		x.User = account.Name
+		x.User, x.Login = account.Name, dispatch.LoginOf(account.User())
 	}
 	if c.sess.Any(session.NoTouch) {
 		x.Flags |= dispatch.LinkNoTouch

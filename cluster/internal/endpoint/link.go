@@ -178,7 +178,7 @@ func (k *link) send(r *request, x *dispatch.LinkContext) {
 // extend sends a request that must not run unless the previous one has.
 func (k *link) extend(r *request, x *dispatch.LinkContext) {
 	k.load(r.scripts)
-	if (x.Flags^k.context.Flags)&^dispatch.LinkChained != 0 || x.Flags&(dispatch.LinkMulti|dispatch.LinkSlot) != 0 {
+	if (x.Flags^k.context.Flags)&^dispatch.LinkChained != 0 || x.Login != k.context.Login || x.Flags&(dispatch.LinkMulti|dispatch.LinkSlot) != 0 {
 		x.Flags |= dispatch.LinkChained
 		k.writeContext(x)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/scancursor"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 )
 
 func dbSize(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
@@ -28,7 +29,7 @@ func keys(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 		return err
 	}
 	if replies == nil {
-		return keysByScan(ctx, c, call.Argv[1], out)
+		return keysByScan(ctx, c, u.Commands[0].Cmd, call.Argv[1], out)
 	}
 	var all elements
 	for _, reply := range replies {
@@ -62,12 +63,12 @@ func (e *elements) write(out *resp.Writer) {
 	}
 }
 
-func keysByScan(ctx context.Context, c *endpoint.Client, pattern []byte, out *resp.Writer) error {
+func keysByScan(ctx context.Context, c *endpoint.Client, cmd *command.Command, pattern []byte, out *resp.Writer) error {
 	seen := map[string]bool{}
 	for cursor, done := (scancursor.Cursor{}), false; !done; {
 		var page endpoint.Reply
 		var err error
-		if page, cursor, done, err = scanPage(ctx, c, cursor, append(words("COUNT", "10000", "MATCH"), pattern)); err != nil {
+		if page, cursor, done, err = scanPage(ctx, c, cmd, cursor, append(words("COUNT", "10000", "MATCH"), pattern)); err != nil {
 			return err
 		}
 		for _, key := range page.Value().Elems {

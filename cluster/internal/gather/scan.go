@@ -59,7 +59,7 @@ func scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	var keys elements
 	for hops, cursor := 0, scancursor.FromNumber(number); !done; hops++ {
 		var page endpoint.Reply
-		if page, cursor, done, err = scanPage(ctx, c, cursor, argv[2:]); err != nil {
+		if page, cursor, done, err = scanPage(ctx, c, u.Commands[0].Cmd, cursor, argv[2:]); err != nil {
 			return err
 		}
 		if !keys.add(page) {
@@ -80,8 +80,8 @@ func scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 }
 
 // scanPage runs one CLUSTERSCAN. keys is an array.
-func scanPage(ctx context.Context, c *endpoint.Client, at scancursor.Cursor, options [][]byte) (keys endpoint.Reply, next scancursor.Cursor, done bool, err error) {
-	reply, err := c.ToSlot(ctx, at.Slot, endpoint.Call{Argv: append(words("CLUSTERSCAN", at.String()), options...), AsNode: true, Redirects: true})
+func scanPage(ctx context.Context, c *endpoint.Client, cmd *command.Command, at scancursor.Cursor, options [][]byte) (keys endpoint.Reply, next scancursor.Cursor, done bool, err error) {
+	reply, err := c.ToSlot(ctx, at.Slot, endpoint.Call{Argv: append(words("CLUSTERSCAN", at.String()), options...), AsNode: true, For: cmd, Redirects: true})
 	if err == nil {
 		err = reply.Err()
 	}

@@ -128,12 +128,12 @@ func (t *Tickets) Receive(from bus.NodeID, m *bus.Ticket) bool {
 	return true
 }
 
-// accept declines a newcomer that has no password while this node has one, because it would serve this node's data to any client.
+// accept declines a member that has no password while this node has one, because it would serve this node's data to any client.
 func (t *Tickets) accept(from bus.NodeID, m *bus.Ticket) bool {
 	exposes := m.Open && !t.host.Open()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if exposes && t.accounts[from] == nil || len(t.byHash) >= maxTickets {
+	if exposes || len(t.byHash) >= maxTickets {
 		return false
 	}
 	if _, repeated := t.byHash[string(m.Hash)]; !repeated {
@@ -190,12 +190,10 @@ func (t *Tickets) Len() int64 {
 // Review drops expired tickets and disconnects the nodes that are no longer members. Call it about once a second.
 func (t *Tickets) Review() {
 	t.mu.Lock()
-	now, open, former := time.Now(), t.host.Open(), maps.Clone(t.accounts)
+	now, former := time.Now(), maps.Clone(t.accounts)
 	maps.DeleteFunc(t.byHash, func(_ string, k ticket) bool { return now.After(k.expires) })
 	for _, id := range t.host.Members() {
-		if delete(former, id); open { // it is no newcomer if this node gets a password later
-			t.accountLocked(id)
-		}
+		delete(former, id)
 	}
 	var revoked []acl.Change
 	for id, account := range former {

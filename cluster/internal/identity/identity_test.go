@@ -81,7 +81,9 @@ func TestWhoIsDeclined(t *testing.T) {
 	b.open = true
 	b.Review()
 	b.open = false
-	require.NoError(t, request(), "the first password is set node by node")
+	require.ErrorIs(t, request(), ErrDeclined, "a known member without a password")
+	a.open = false
+	require.NoError(t, request())
 	b.distrusts = true
 	require.ErrorIs(t, request(), ErrDeclined)
 }

@@ -188,6 +188,7 @@ func (c *call) ask(node bus.NodeID, q question) (*part, error) {
 func (c *call) send(node bus.NodeID, q question) (endpoint.Reply, error) {
 	deadline, _ := c.ctx.Deadline()
 	q.TimeoutMs = max(time.Until(deadline).Milliseconds(), 0) + 1
+	q.Client = c.client()
 	header, err := json.Marshal(q)
 	if err != nil {
 		return nil, err

@@ -47,6 +47,7 @@ type question struct {
 	Except    [][]byte  `json:"except,omitempty"`    // the keys that the source has answered for
 	User      []byte    `json:"user,omitempty"`      // of opCursor
 	MaxBytes  int64     `json:"max_bytes,omitempty"` // if positive, opKeys stops once the encoded keys reach it
+	Client    *client   `json:"client,omitempty"`    // nil from release 0.4.0
 
 	args    [][]byte    // of the client's command
 	request *ft.Request // parsed from args, or nil

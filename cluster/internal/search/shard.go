@@ -12,6 +12,8 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -31,6 +33,9 @@ type Cluster struct {
 	Unconfirmed func(db int, s slot.Slot) [][]byte
 	Change      func(context.Context, func(*shared.Draft) []byte) ([]byte, resp.Error)
 	RetryFor    func() time.Duration
+	// RemoteUser is Dispatcher.RemoteUser, and Find is Table.FindJournaled.
+	RemoteUser func(name string, entry dispatch.Login) (*acl.User, resp.Error)
+	Find       func(argv [][]byte) (*command.Command, resp.Error)
 }
 
 // Join makes the Service part of a cluster. It must precede Start.
@@ -135,7 +140,10 @@ func (c *call) shard() error {
 		return resp.ErrNoPermKey
 	case json.Unmarshal(c.args[0], &q) != nil || len(q.args) == 0:
 		return resp.ErrSyntax
-	case q.Op == opCursor:
+	}
+	if refusal := c.refuseClient(&q); refusal != "" {
+		return refusal
+	} else if q.Op == opCursor {
 		return c.useCursor(string(q.User), q.args)
 	}
 	defer c.limit(time.Duration(q.TimeoutMs) * time.Millisecond)()

@@ -39,6 +39,7 @@ type Unit struct {
 	// MaxOperandBytes and MaxReadBytes become the Limits.
 	MaxOperandBytes, MaxReadBytes int64
 	User                          string
+	Login                         uint8
 	Proto                         int
 }
 
@@ -211,7 +212,7 @@ func (c *Coordinator) partOf(s slot.Slot) *part {
 	}
 	i := slices.IndexFunc(c.parts, func(p *part) bool { return p.Shard == owner.Shard })
 	if i < 0 {
-		lock := Lock{Checks: slices.Clip(c.unit.Admit), Scripts: c.unit.Scripts, User: c.unit.User, Proto: c.unit.Proto}
+		lock := Lock{Checks: slices.Clip(c.unit.Admit), Scripts: c.unit.Scripts, User: c.unit.User, Login: c.unit.Login, Proto: c.unit.Proto}
 		lock.Slots = make([]slot.Slot, 0, min(len(c.unit.Ops), 64))
 		i, c.parts = len(c.parts), append(c.parts, &part{Owner: owner, lock: lock})
 	}

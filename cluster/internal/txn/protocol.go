@@ -132,6 +132,7 @@ type Lock struct {
 	Scripts [][]byte
 	Limits  Limits
 	User    string
+	Login   uint8 // the dispatch.Login of User on the entry node
 	Proto   int
 	// Extension is added to Timeouts.Hold for this unit.
 	Extension time.Duration

@@ -47,6 +47,7 @@ type Request struct {
 	Multi    bool
 	Watched  []slot.Slot
 	User     string
+	Login    dispatch.Login
 	Proto    int
 	Groups   *slot.Groups
 	// Scripts are the scripts of its EVALSHA commands, as far as the entry node knows them.
@@ -115,7 +116,7 @@ type builder struct {
 func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 	b := &builder{Planner: p, request: r, proto: r.Proto, maxBytes: min(p.limit(), math.MaxInt64/2/readFactor)}
 	b.plan.Unit = txn.Unit{
-		Watched: r.Watched, Scripts: r.Scripts, User: r.User, Proto: r.Proto,
+		Watched: r.Watched, Scripts: r.Scripts, User: r.User, Login: uint8(r.Login), Proto: r.Proto,
 		MaxOperandBytes: b.maxBytes, MaxReadBytes: readFactor * b.maxBytes,
 	}
 	var size int64

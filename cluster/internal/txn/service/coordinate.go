@@ -200,7 +200,7 @@ func (s *Service) runSplit(ctx context.Context, r *Request, u *txn.Unit) txn.Res
 	for i, op := range u.Ops {
 		owner := ownerOf(v, op.Slot)
 		if parts[owner] == nil {
-			parts[owner] = &part{Unit: txn.Unit{User: u.User, Proto: u.Proto, MaxReadBytes: u.MaxReadBytes}}
+			parts[owner] = &part{Unit: txn.Unit{User: u.User, Login: u.Login, Proto: u.Proto, MaxReadBytes: u.MaxReadBytes}}
 		}
 		p := parts[owner]
 		p.Ops, p.Checks, p.at = append(p.Ops, op), append(p.Checks, u.Checks[i]), append(p.at, i)

@@ -187,6 +187,11 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	if !t.s.disp.MayHold(l.Slots) {
 		return r, true
 	}
+	if l.Login != 0 {
+		if _, err := t.s.disp.RemoteUser(l.User, dispatch.Login(l.Login)); err != "" {
+			return txn.Response{Status: txn.Failed, Err: string(err)}, false
+		}
+	}
 	r.NowMs = time.Now().UnixMilli()
 	for _, c := range l.Checks {
 		if err := t.exec.Admit(r.NowMs, l.User, c.DB, c.Argv, l.Grows); transient(err) || err == resp.ErrNoReplicas && t.s.node.Settings().Strict {
