@@ -14,6 +14,7 @@ func Commands(s *Service) (all []command.Command) {
 	const (
 		read, write, grow = command.ReadOnly, command.Write, command.Write | command.DenyOOM
 		anyState          = command.Loading | command.Stale
+		dangerous         = command.CatDangerous
 
 		matches     = "O(N) for N matching documents"
 		documents   = "O(N) for N documents"
@@ -25,32 +26,33 @@ func Commands(s *Service) (all []command.Command) {
 		names                            string // the second is the conditional form that Redis replicates
 		arity                            int
 		flags                            command.Flags
+		acl                              command.Categories // besides @search and those that follow from the flags
 		run                              func(*call) error
 		args, reply, complexity, summary string
 	}{
-		{"FT.CREATE FT._CREATEIFNX", -3, grow, (*call).create, "index definition...", "OK", scans, "Creates a search index."},
-		{"FT.ALTER FT._ALTERIFNX", -3, grow, (*call).define, "index change...", "OK", scans, "Adds fields to an index, and rebuilds it."},
-		{"FT.DROPINDEX FT._DROPINDEXIFX", -2, write, (*call).dropIndex, "index [DD]", "OK", documents, "Deletes an index, and with DD its documents."},
-		{"FT.DROP FT._DROPIFX", -2, write, (*call).dropLegacy, "index [KEEPDOCS]", "OK", documents, "Deletes an index and its documents."},
-		{"FT.ALIASADD FT._ALIASADDIFNX", 3, grow, (*call).define, "alias index", "OK", definitions, "Adds an alias of an index."},
-		{"FT.ALIASUPDATE", 3, grow, (*call).define, "alias index", "OK", definitions, "Adds an alias, or moves it to another index."},
-		{"FT.ALIASDEL FT._ALIASDELIFX", 2, write, (*call).define, "alias", "OK", definitions, "Deletes an alias."},
-		{"FT.SEARCH", -3, read, (*call).search, "index query [option...]", "any", matches, "Returns the documents that match a query."},
-		{"FT.AGGREGATE", -3, read, (*call).aggregate, "index query [step...]", "any", matches, "Groups, sorts and transforms the matches of a query."},
-		{"FT.CURSOR", -4, read, (*call).cursor, "(action=READ|DEL) index cursor:int [COUNT count:int]", "any", "O(N) for N rows", "Reads or deletes a cursor of FT.AGGREGATE."},
-		{"FT.INFO", 2, read, (*call).info, "index", "any", documents, "Returns the definition, size and progress of an index."},
-		{"FT.TAGVALS", 3, read, (*call).tagValues, "index field", "<bulk>", "O(N) for N tags", "Returns the distinct values of a tag field."},
-		{"FT._LIST", 1, read, (*call).list, "", "<bulk>", definitions, "Lists the indexes."},
-		{"FT._STATUS", 1, read, (*call).status, "", "[{'name': bulk, 'documents': int, 'bytes': int, 'failures': int, 'percent': int}...]", definitions,
+		{"FT.CREATE FT._CREATEIFNX", -3, grow, 0, (*call).create, "index definition...", "OK", scans, "Creates a search index."},
+		{"FT.ALTER FT._ALTERIFNX", -3, grow, 0, (*call).define, "index change...", "OK", scans, "Adds fields to an index, and rebuilds it."},
+		{"FT.DROPINDEX FT._DROPINDEXIFX", -2, write, dangerous, (*call).dropIndex, "index [DD]", "OK", documents, "Deletes an index, and with DD its documents."},
+		{"FT.DROP FT._DROPIFX", -2, write, dangerous, (*call).dropLegacy, "index [KEEPDOCS]", "OK", documents, "Deletes an index and its documents."},
+		{"FT.ALIASADD FT._ALIASADDIFNX", 3, grow, 0, (*call).define, "alias index", "OK", definitions, "Adds an alias of an index."},
+		{"FT.ALIASUPDATE", 3, grow, 0, (*call).define, "alias index", "OK", definitions, "Adds an alias, or moves it to another index."},
+		{"FT.ALIASDEL FT._ALIASDELIFX", 2, write, 0, (*call).define, "alias", "OK", definitions, "Deletes an alias."},
+		{"FT.SEARCH", -3, read, 0, (*call).search, "index query [option...]", "any", matches, "Returns the documents that match a query."},
+		{"FT.AGGREGATE", -3, read, 0, (*call).aggregate, "index query [step...]", "any", matches, "Groups, sorts and transforms the matches of a query."},
+		{"FT.CURSOR", -4, read, 0, (*call).cursor, "(action=READ|DEL) index cursor:int [COUNT count:int]", "any", "O(N) for N rows", "Reads or deletes a cursor of FT.AGGREGATE."},
+		{"FT.INFO", 2, read, 0, (*call).info, "index", "any", documents, "Returns the definition, size and progress of an index."},
+		{"FT.TAGVALS", 3, read, dangerous, (*call).tagValues, "index field", "<bulk>", "O(N) for N tags", "Returns the distinct values of a tag field."},
+		{"FT._LIST", 1, read, command.CatAdmin, (*call).list, "", "<bulk>", definitions, "Lists the indexes."},
+		{"FT._STATUS", 1, read, 0, (*call).status, "", "[{'name': bulk, 'documents': int, 'bytes': int, 'failures': int, 'percent': int}...]", definitions,
 			"Returns the size and progress of this node's part of each index. Only in Sextant."},
-		{"FT._DUMP", 1, read, (*call).dump, "", "bulk", definitions, "Returns all definitions and aliases. Only in Sextant."},
-		{"FT._RESTORE", -2, write | command.Admin, (*call).define, "payload [FLUSH]", "OK", scans, "Adds or replaces definitions from FT._DUMP. Only in Sextant."},
-		{shardCommand, -3, read | anyState | command.Admin | command.NoScript, (*call).shard, "question argument...", "any", matches,
+		{"FT._DUMP", 1, read, 0, (*call).dump, "", "bulk", definitions, "Returns all definitions and aliases. Only in Sextant."},
+		{"FT._RESTORE", -2, write | command.Admin, 0, (*call).define, "payload [FLUSH]", "OK", scans, "Adds or replaces definitions from FT._DUMP. Only in Sextant."},
+		{shardCommand, -3, read | anyState | command.Admin | command.NoScript, 0, (*call).shard, "question argument...", "any", matches,
 			"Answers another node's query for some slots. Only in Sextant."},
 	} {
 		for i, name := range strings.Fields(e.names) {
 			c := command.Command{
-				Name: name, Since: "8.0.0", Group: command.Search, Module: module, Arity: e.arity, Flags: e.flags | command.WholeDB, ACL: command.CatSearch,
+				Name: name, Since: "8.0.0", Group: command.Search, Module: module, Arity: e.arity, Flags: e.flags | command.WholeDB, ACL: command.CatSearch | e.acl,
 				Args: e.args, Reply: e.reply, Run: s.handler(e.run), Dist: dist.Spec{Place: dist.Entry},
 				Doc: command.Doc{Summary: e.summary, Complexity: e.complexity, SysCmd: i > 0 || name == shardCommand},
 			}
