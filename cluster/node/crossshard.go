@@ -97,7 +97,7 @@ func stepCall(argv [][]byte) endpoint.Call {
 
 func delivery(reply endpoint.Reply, err error) service.Delivery {
 	_, notRun := errors.AsType[*endpoint.NotRunError](err)
-	return service.Delivery{Reply: reply, NotRun: notRun}
+	return service.Delivery{Reply: reply, NotRun: notRun, Refusal: endpoint.Refusal(err)}
 }
 
 // crossShardFindings reports a prepared transaction that has outlasted a failover of its home.

@@ -29,6 +29,14 @@ func (e *NotRunError) Error() string { return string(e.Reason) }
 // Unwrap returns the error for the client, which is never a redirection.
 func (e *NotRunError) Unwrap() error { return finalError(e.Reason) }
 
+// Refusal returns the reason if err says that a node has refused this node's login, which a retry cannot change. Otherwise it returns "".
+func Refusal(err error) resp.Error {
+	if e, ok := errors.AsType[*NotRunError](err); ok && e.Reason != "" && e.Reason.Code() == "ERR" {
+		return e.Reason
+	}
+	return ""
+}
+
 // Call is a request that a handler sends.
 type Call struct {
 	Argv [][]byte

@@ -244,7 +244,9 @@ func onNode(ctx context.Context, c *endpoint.Client, id bus.NodeID, call endpoin
 		if err == nil || ctx.Err() != nil {
 			return reply, err
 		}
-		if refusal, _ := errors.AsType[resp.Error](err); refusal.Code() == "ERR" || backoff.Wait(ctx) != nil { // ERR is a refused login
+		if refusal := endpoint.Refusal(err); refusal != "" {
+			return nil, refusal
+		} else if backoff.Wait(ctx) != nil {
 			return nil, resp.Errorf("CLUSTERDOWN Node %s did not answer: %v", id, err)
 		}
 	}

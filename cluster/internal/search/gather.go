@@ -195,7 +195,9 @@ func (c *call) send(node bus.NodeID, q question) (endpoint.Reply, error) {
 	}
 	argv := append([][]byte{[]byte(shardCommand), header}, q.args...)
 	reply, err := c.s.cluster.Endpoint.NodeClient().ToNode(c.ctx, node, endpoint.Call{Argv: argv, AsNode: true, Dedicated: true, Proto: c.out.Proto})
-	if err != nil {
+	if refusal := endpoint.Refusal(err); refusal != "" {
+		return nil, refusal
+	} else if err != nil {
 		return nil, resp.Errorf("CLUSTERDOWN Node %s did not answer: %v", node, err)
 	}
 	return reply, reply.Err()

@@ -341,7 +341,7 @@ func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done 
 	case r.Kind == txn.Hold && len(r.Lock.Watched) > 0:
 		n.s.running.spawn(func() { post(n.sendWatched(to, r, timeout)) })
 	case to != n.s.node.View().Self:
-		n.s.node.Begin(to, stepCommand(r), timeout, func(d Delivery) { n.events <- func() { answered(d.response()) } })
+		n.s.node.Begin(to, stepCommand(r), timeout, func(d Delivery) { n.events <- func() { answered(d.response(r)) } })
 	case n.local != nil: // a slot has moved to this node during the attempt
 		n.s.running.spawn(func() { post(n.s.send(to, r, timeout)) })
 	default:
@@ -367,7 +367,7 @@ func (n *network) sendWatched(to bus.NodeID, r *txn.Request, timeout time.Durati
 	if d.NotRun {
 		return txn.Response{Status: txn.Changed}
 	}
-	return d.response()
+	return d.response(r)
 }
 
 // send delivers a request to a participant, which may be this node's.
@@ -377,7 +377,7 @@ func (s *Service) send(to bus.NodeID, r *txn.Request, timeout time.Duration) txn
 	}
 	ctx, cancel := context.WithTimeout(s.life, timeout)
 	defer cancel()
-	return s.node.Send(ctx, to, stepCommand(r)).response()
+	return s.node.Send(ctx, to, stepCommand(r)).response(r)
 }
 
 // submit gives a request to this node's participant.
@@ -404,9 +404,11 @@ func stepCommand(r *txn.Request) [][]byte {
 	return slices.AppendSeq([][]byte{[]byte("CLUSTER"), []byte("TXNSTEP")}, slices.Chunk(encode(r, (*coder).request), stepChunk))
 }
 
-func (d Delivery) response() txn.Response {
+func (d Delivery) response(r *txn.Request) txn.Response {
 	line, rest, _ := bytes.Cut(d.Reply, []byte("\r\n"))
 	switch {
+	case d.Refusal != "" && r.Kind == txn.Hold: // the later steps must be repeated until they succeed
+		return txn.Response{Status: txn.Failed, Err: string(d.Refusal)}
 	case d.NotRun:
 		return txn.Response{Status: txn.Retry}
 	case bytes.HasPrefix(line, []byte("$")):

@@ -18,6 +18,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 	"github.com/sextantdb/sextant/cluster/internal/txn/plan"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
@@ -66,6 +67,8 @@ type Delivery struct {
 	Reply []byte
 	// NotRun is set if there is no reply and the command certainly did not run.
 	NotRun bool
+	// Refusal is set with NotRun if the node has refused this node's login.
+	Refusal resp.Error
 }
 
 // Service is safe for concurrent use.
