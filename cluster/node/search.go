@@ -12,9 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -52,10 +50,10 @@ func (c *clusterMode) joinSearch() {
 	c.shared.search = c.search
 	c.search.Join(search.Cluster{
 		Endpoint: c.endpoint, View: c.agent.View, NextView: c.agent.nextView.Load, Unconfirmed: c.ledger.UnconfirmedIn, Change: c.shared.changeIfWritable,
-		Frozen:     func() slot.Set { return c.disp.FrozenSlots() },
-		RetryFor:   func() time.Duration { return endpointSettings(c.cfg.Now()).RetryFor },
-		RemoteUser: func(name string, entry dispatch.Login) (*acl.User, resp.Error) { return c.disp.RemoteUser(name, entry) },
-		Find:       func(argv [][]byte) (*command.Command, resp.Error) { return c.table.FindJournaled(argv) },
+		Frozen:   func() slot.Set { return c.disp.FrozenSlots() },
+		RetryFor: func() time.Duration { return endpointSettings(c.cfg.Now()).RetryFor },
+		Users:    c.acl,
+		Find:     func(argv [][]byte) (*command.Command, resp.Error) { return c.table.FindJournaled(argv) },
 		Refusal: func(s slot.Slot) resp.Error {
 			if v := c.agent.Route(command.RouteQuery{Slot: s, Asking: true, Mono: int64(agent.BootTime())}); v.Kind == command.Refuse {
 				return v.Err

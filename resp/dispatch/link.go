@@ -201,7 +201,7 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 			k.err = refuseRemote(account.User(), x.Login)
 		}
 	} else if x.Login != 0 {
-		k.err = w.refuseOnBehalf(x, user)
+		k.err = refuseOnBehalf(w.d, x, user)
 	}
 	if s.Account() != account {
 		s.SetAccount(account)

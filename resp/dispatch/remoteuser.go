@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
 )
 
 // Login says how a node lets clients log in as a user. A higher value admits more clients. An entry node sends it with the name of
@@ -51,32 +52,38 @@ func refuseRemote(u *acl.User, entry Login) resp.Error {
 	return errOwnerNoAuth
 }
 
-// RemoteUser returns this node's rules for a client that has logged in on another node, or the error for that client. Any goroutine.
-func (d *Dispatcher) RemoteUser(name string, entry Login) (*acl.User, resp.Error) {
+// RemoteUser returns this node's rules for a client that has logged in on another node, or the error for that client.
+func RemoteUser(users *acl.List, name string, entry Login) (*acl.User, resp.Error) {
 	var u *acl.User
-	if account := d.acl.Get(name); account != nil {
+	if account := users.Get(name); account != nil {
 		u = account.User()
 	}
 	return u, refuseRemote(u, entry)
 }
 
+// AdmitLogin returns the error of RemoteUser for the client of a unit.
+func (x *Executor) AdmitLogin(user string, entry Login) resp.Error {
+	_, err := RemoteUser(x.w.d.acl, user, entry)
+	return err
+}
+
 // refuseOnBehalf checks the client for which a link runs requests with all permissions. tail is the command's name, a space and the
 // user's name; see LinkContext.Command.
-func (w *worker) refuseOnBehalf(x *LinkContext, tail []byte) resp.Error {
+func refuseOnBehalf(d *Dispatcher, x *LinkContext, tail []byte) resp.Error {
 	name, user, _ := bytes.Cut(tail, []byte(" "))
-	u, err := w.d.RemoteUser(string(user), x.Login)
+	u, err := RemoteUser(d.acl, string(user), x.Login)
 	if err != "" || u.MayAll() {
 		return err
 	}
 	argv := bytes.Split(name, []byte("|"))
-	cmd, _ := w.d.table.FindJournaled(argv)
+	cmd, _ := d.table.FindJournaled(argv)
 	if cmd == nil {
 		return resp.ErrNoPermCommand(u.Name, string(name))
 	}
 	for len(argv) < max(cmd.Arity, -cmd.Arity) {
 		argv = append(argv, nil)
 	}
-	if why, _ := cmd.PermissionIn(w.d.selection(x.DB), u, argv, &w.refs); why != acl.Allowed {
+	if why, _ := cmd.PermissionIn(d.selection(x.DB), u, argv, new([]command.KeyRef)); why != acl.Allowed {
 		return denial(u, cmd, why)
 	}
 	return ""

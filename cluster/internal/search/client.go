@@ -25,7 +25,7 @@ func (c *call) refuseClient(q *question) resp.Error {
 	if q.Client == nil {
 		return ""
 	}
-	user, refusal := c.s.cluster.RemoteUser(string(q.Client.User), q.Client.Login)
+	user, refusal := dispatch.RemoteUser(c.s.cluster.Users, string(q.Client.User), q.Client.Login)
 	if refusal != "" || user.MayAll() {
 		return refusal
 	}

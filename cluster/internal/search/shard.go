@@ -13,7 +13,6 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -33,9 +32,9 @@ type Cluster struct {
 	Unconfirmed func(db int, s slot.Slot) [][]byte
 	Change      func(context.Context, func(*shared.Draft) []byte) ([]byte, resp.Error)
 	RetryFor    func() time.Duration
-	// RemoteUser is Dispatcher.RemoteUser, and Find is Table.FindJournaled.
-	RemoteUser func(name string, entry dispatch.Login) (*acl.User, resp.Error)
-	Find       func(argv [][]byte) (*command.Command, resp.Error)
+	Users       *acl.List
+	// Find is Table.FindJournaled.
+	Find func(argv [][]byte) (*command.Command, resp.Error)
 }
 
 // Join makes the Service part of a cluster. It must precede Start.

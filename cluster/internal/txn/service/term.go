@@ -188,7 +188,7 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 		return r, true
 	}
 	if l.Login != 0 {
-		if _, err := t.s.disp.RemoteUser(l.User, dispatch.Login(l.Login)); err != "" {
+		if err := t.exec.AdmitLogin(l.User, dispatch.Login(l.Login)); err != "" {
 			return txn.Response{Status: txn.Failed, Err: string(err)}, false
 		}
 	}
