@@ -1,4 +1,5 @@
-// Package access tests who is admitted to a node, and what an admitted client may do.
+//go:build integration
+
 package access
 
 import (
@@ -22,8 +23,6 @@ import (
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
-
-func TestMain(m *testing.M) { proc.Main(m) }
 
 const (
 	password    = "the password"
