@@ -46,6 +46,7 @@ func PlanAddNode(ctx context.Context, opts Options, addr, newAddr string, role A
 		return nil, Errorf(fmt.Sprintf("Name the new node first: sextant cluster add-node %s %s", addr, newAddr),
 			"the arguments appear to be swapped: %s belongs to a cluster, and %s does not", newAddr, addr)
 	}
+	ignoreOlderDialers(ctx, rs, facts, reach)
 	if problems := manage.Preflight(facts, reach); len(problems) > 0 {
 		return nil, preflightError(problems)
 	}

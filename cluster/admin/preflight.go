@@ -41,13 +41,43 @@ func (s *session) survey(ctx context.Context, rs []*remote) ([]manage.Fact, []ma
 			if facts[j].Err != "" || facts[j].CPort == 0 {
 				continue
 			}
-			v, err := r.call(ctx, replyTimeout, "CLUSTER", "PROBE", rs[j].ip, strconv.Itoa(rs[j].port), strconv.Itoa(facts[j].CPort))
-			if err == nil && len(v.Elems) == 2 {
-				reach[i] = append(reach[i], manage.Reach{From: i, To: j, Client: v.Elems[0].Text(), Bus: v.Elems[1].Text()})
+			if client, bus, ok := r.probe(ctx, rs[j], facts[j].CPort); ok {
+				reach[i] = append(reach[i], manage.Reach{From: i, To: j, Client: client, Bus: bus})
 			}
 		}
 	})
 	return facts, slices.Concat(reach...)
+}
+
+// probe returns the results of CLUSTER PROBE for the two ports of another node.
+func (r *remote) probe(ctx context.Context, to *remote, busPort int) (client, bus string, ok bool) {
+	v, err := r.call(ctx, replyTimeout, "CLUSTER", "PROBE", to.ip, strconv.Itoa(to.port), strconv.Itoa(busPort))
+	if err != nil || len(v.Elems) != 2 {
+		return "", "", false
+	}
+	return v.Elems[0].Text(), v.Elems[1].Text(), true
+}
+
+// ignoreOlderDialers clears the failed handshakes from older members to the new node, rs[0], if the reverse probe succeeds. The new
+// node refuses a dialer without a node key until it knows that dialer as a member. The reverse probe is sent here, because the survey
+// of a large cluster omits it.
+func ignoreOlderDialers(ctx context.Context, rs []*remote, facts []manage.Fact, reach []manage.Reach) {
+	for i, r := range reach {
+		if r.To != 0 || !strings.HasPrefix(r.Bus, "handshake failed") || !olderRelease(facts[r.From].Version, facts[0].Version) {
+			continue
+		}
+		if _, bus, _ := rs[0].probe(ctx, rs[r.From], facts[r.From].CPort); bus == "ok" {
+			reach[i].Bus = bus
+		}
+	}
+}
+
+// olderRelease compares the major and minor numbers of two versions. It is false if either is malformed.
+func olderRelease(a, b string) bool {
+	var x, y [2]int
+	_, errA := fmt.Sscanf(a, "%d.%d", &x[0], &x[1])
+	_, errB := fmt.Sscanf(b, "%d.%d", &y[0], &y[1])
+	return errA == nil && errB == nil && slices.Compare(x[:], y[:]) < 0
 }
 
 func (r *remote) readFact(ctx context.Context, f *manage.Fact) error {
