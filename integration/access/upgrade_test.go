@@ -3,6 +3,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
@@ -71,6 +73,29 @@ func startWriter(t *testing.T, endpoints []string, o client.Options) *writer {
 	return w
 }
 
+// awaitForwarding waits until every node's endpoint writes to, scans and searches all shards. Each of the keys has its own shard.
+func (c *tlsCluster) awaitForwarding() {
+	for _, addr := range c.endpoints[:len(c.Nodes)] {
+		do := func(args ...any) resp.Value { return proc.Send(addr, c.Client, proc.Words(args...))[0] }
+		c.Await("MSET on "+addr, func() bool { return proc.Text(do("MSET", "a", 1, "b", 1, "c", 1)) == "OK" })
+		c.Await("SCAN on "+addr, func() bool {
+			found := map[string]bool{}
+			for cursor := ""; cursor != "0"; {
+				page := do("SCAN", cmp.Or(cursor, "0"), "MATCH", "[abc]", "COUNT", 10000)
+				if len(page.Elems) != 2 {
+					return false
+				}
+				cursor = page.Elems[0].Text()
+				for _, key := range page.Elems[1].Elems {
+					found[key.Text()] = true
+				}
+			}
+			return len(found) == 3
+		})
+		c.Await("FT.SEARCH on "+addr, func() bool { return proc.Text(do("FT.SEARCH", "docs", "word", "LIMIT", 0, 0)) == "[3]" })
+	}
+}
+
 // probe reports whether from and to would accept each other on the bus, if from dials.
 func probe(from, to *proc.Node) string { return from.Do("CLUSTER", "PROBE", to.Host, to.Port) }
 
@@ -89,8 +114,15 @@ func TestTLSClusterUpgradesNodeByNode(t *testing.T) {
 				c.add()
 			}
 			files := authority.Files(t.TempDir(), "tool")
-			c.Create(1, "--tls", "--cert", files.Cert, "--key", files.Key, "--cacert", files.CA, "-a", password)
+			toolFlags := []string{"--tls", "--cert", files.Cert, "--key", files.Key, "--cacert", files.CA, "-a", password}
+			c.Create(1, toolFlags...)
 			c.AwaitReady()
+			c.Nodes[0].AwaitReply("OK", "FT._CREATEIFNX", "docs", "PREFIX", 1, "doc:", "SCHEMA", "text", "TEXT")
+			for _, key := range []string{"doc:{a}", "doc:{b}", "doc:{c}"} {
+				c.Await(key, func() bool {
+					return proc.Send(c.endpoints[0], c.Client, []string{"HSET", key, "text", "word"})[0].Err() == nil
+				})
+			}
 			c.Directives = append(c.Directives, "--masterauth", "outdated") // a restarted node depends on tickets
 			w := startWriter(t, slices.Clone(c.endpoints), c.Client)
 			linked := func() {
@@ -104,12 +136,14 @@ func TestTLSClusterUpgradesNodeByNode(t *testing.T) {
 				n.Start()
 				linked()
 				c.AwaitReady()
+				c.awaitForwarding()
 				before := w.count.Load()
 				c.Await("more writes", func() bool { return w.count.Load() > before+12 })
 			}
 
 			c.Program = proc.Binary()
-			newcomer := c.Join(c.add(), c.Nodes[0]) // a new node joins members that are all old
+			newcomer := c.add() // a new node joins members that are all old
+			c.Tool(proc.Words("add-node", toolFlags, "--yes", newcomer.Addr(), c.Nodes[0].Addr())...)
 			c.Replicate(newcomer, c.Nodes[0])
 			newcomer.AwaitInfo("cluster_bus_keyless_members", "6")
 
@@ -145,6 +179,7 @@ func TestTLSClusterUpgradesNodeByNode(t *testing.T) {
 			}
 			c.Nodes = append(c.Nodes, newcomer.Start())
 			linked()
+			c.awaitForwarding()
 
 			w.stop()
 			for keys := range slices.Chunk(w.acked, 500) {
