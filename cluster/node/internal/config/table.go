@@ -746,7 +746,7 @@ func directives() []*directive {
 			"How much the clocks of two nodes may differ in speed, in parts per million; leases are shortened by it."),
 		choice("cluster-bus-auth", "", busAuthNames, "hmac", fixed|unlisted,
 			func(v *Values) *BusAuth { return &v.ClusterBusAuth },
-			"How cluster bus peers authenticate: with cluster-bus-secret or else client passwords, in addition to the certificates of tls-cluster (hmac), or with certificates alone (tls). With none, only protected mode and the peer's address apply."),
+			"How cluster bus peers authenticate: with cluster-bus-secret or else client passwords, in addition to the certificates of tls-cluster (hmac), or with certificates alone (tls). With none, peers need a certificate if tls-cluster is on; otherwise only protected mode and the peer's address apply."),
 		integer("http-port", "", number, 0, 65535, 0, fixed|unlisted,
 			func(v *Values) *int64 { return &v.HTTPPort },
 			"Port for /metrics, /livez, /readyz and the web console; 0 disables it."),
