@@ -27,6 +27,7 @@ func (c *clusterMode) newFeed() *feed.Service {
 		Change: func(ctx context.Context, edit func(*shared.Draft) []byte) shared.Outcome {
 			return c.shared.replica.Load().Change(ctx, edit)
 		},
+		Approval: c.shared.approval,
 		Overflowed: func(cause error) {
 			c.log.Warn("Dropping journal that is not archived yet, so the archive may need a new base: {error}", zap.Error(cause))
 		},

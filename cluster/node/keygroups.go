@@ -9,6 +9,7 @@ import (
 	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -19,6 +20,7 @@ func (c *clusterMode) newKeyGroups() *keygroups.Service {
 		Change: func(ctx context.Context, edit func(*shared.Draft) []byte) shared.Outcome {
 			return c.shared.replica.Load().Change(ctx, edit)
 		},
+		Approval:  func(call *command.Ctx) func(context.Context) resp.Error { return c.shared.approval(call) },
 		Commit:    func(ctx context.Context) bool { return primary.Commit(ctx, false) },
 		Migrating: func() bool { return c.transfers.Busy() },
 		Loading:   c.shard.filling, Spawn: c.spawn,

@@ -53,6 +53,7 @@ func (c *clusterMode) joinSearch() {
 		Frozen:   func() slot.Set { return c.disp.FrozenSlots() },
 		RetryFor: func() time.Duration { return endpointSettings(c.cfg.Now()).RetryFor },
 		Users:    c.acl,
+		Approval: c.shared.approval,
 		Find:     func(argv [][]byte) (*command.Command, resp.Error) { return c.table.FindJournaled(argv) },
 		Refusal: func(s slot.Slot) resp.Error {
 			if v := c.agent.Route(command.RouteQuery{Slot: s, Asking: true, Mono: int64(agent.BootTime())}); v.Kind == command.Refuse {

@@ -14,8 +14,8 @@ import (
 func newReconciler(f *formationDriver, shared *sharedState, transfers *transfer.Engine, dialer memberDialer) *reconcile.Reconciler {
 	return reconcile.New(reconcile.Deps{
 		Spawn: f.spawn, Shared: shared.replica.Load, Submit: f.submit, Export: transfers.Export, Dial: dialer.dialMember,
-		DataBytes: f.store.UsedBytes,
-		View:      func() *topology.View { return f.agent.View() }, // the agent is opened later
+		DataBytes: f.store.UsedBytes, Approval: shared.approval,
+		View: func() *topology.View { return f.agent.View() }, // the agent is opened later
 		Listen: func(e reconcile.Event) {
 			if step := zap.String("step", e.Step); e.Err != nil {
 				f.log.Warn("Cluster shape: cannot {step}: {error}", step, zap.Error(e.Err))

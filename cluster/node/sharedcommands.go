@@ -44,9 +44,6 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 		case u.Multi && (len(u.Watches) > 0 || !s.changes(queued)):
 			return resp.ErrExecAbortBecause(errSharedInMulti)
 		case queued.Cmd.Group == command.Search: // its own handler changes the state, as on the ordinary port
-			if err := s.approve(ctx, c, queued.Cmd); err != nil {
-				return err
-			}
 			reply, err := c.ToNode(ctx, c.View().Self, endpoint.Call{Argv: queued.Argv, DB: &queued.DB, Dedicated: true})
 			out.Raw(reply)
 			return err
@@ -59,8 +56,8 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 				return err
 			}
 		}
-		if err := s.approve(ctx, c, queued.Cmd); err != nil {
-			return err
+		if refusal := s.approve(ctx, c, queued.Cmd); refusal != "" {
+			return refusal
 		}
 		calls[i] = call
 	}
@@ -83,11 +80,25 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 
 // approve asks the other nodes before a client without a password changes their state. If this node has lost its password, the
 // client could otherwise create a user that they all accept.
-func (s *sharedState) approve(ctx context.Context, c *endpoint.Client, cmd *command.Command) error {
+func (s *sharedState) approve(ctx context.Context, c *endpoint.Client, cmd *command.Command) resp.Error {
 	if !c.Login().Open() || !c.View().Supports(bus.FeatureLevel1) { // change refuses the latter
-		return nil
+		return ""
 	}
-	return gather.Approve(ctx, c, cmd)
+	err := gather.Approve(ctx, c, cmd, nodeTimeout(s.cfg.Now()))
+	if refusal, ok := errors.AsType[resp.Error](err); ok || err == nil {
+		return refusal
+	}
+	return resp.Errorf("CLUSTERDOWN %v", err)
+}
+
+// approval binds approve to a running command, on either port. Every handler that changes the shared state must call the result
+// first, off the event loop.
+func (s *sharedState) approval(c *command.Ctx) func(context.Context) resp.Error {
+	client, cmd := s.endpoint.NodeClient(), c.Cmd
+	if u := c.Sess.User(); u != nil {
+		client = s.endpoint.ClientOf(u.Name, dispatch.LoginOf(u))
+	}
+	return func(ctx context.Context) resp.Error { return s.approve(ctx, client, cmd) }
 }
 
 // setLocally runs CONFIG SET on this node. An endpoint client is never local, because a load balancer may be.
@@ -214,14 +225,10 @@ func (s *sharedState) release(c *command.Ctx) {
 
 // changeAndReply parks the client until the change is complete.
 func (s *sharedState) changeAndReply(c *command.Ctx, edit func(*shared.Draft) []byte) {
-	client := s.endpoint.NodeClient()
-	if u := c.Sess.User(); u != nil {
-		client = s.endpoint.ClientOf(u.Name, dispatch.LoginOf(u))
-	}
-	cmd, ticket := c.Cmd, c.Park(command.Park{})
+	approve, ticket := s.approval(c), c.Park(command.Park{})
 	s.spawn(func() {
-		if err := s.approve(context.Background(), client, cmd); err != nil {
-			ticket.Finish(func(w *resp.Writer) { w.Error(refusalOf(err)) })
+		if refusal := approve(context.Background()); refusal != "" {
+			ticket.Finish(func(w *resp.Writer) { w.Error(refusal) })
 			return
 		}
 		reply, refusal := s.change(context.Background(), edit)
@@ -233,11 +240,4 @@ func (s *sharedState) changeAndReply(c *command.Ctx, edit func(*shared.Draft) []
 			}
 		})
 	})
-}
-
-func refusalOf(err error) resp.Error {
-	if refusal, ok := errors.AsType[resp.Error](err); ok {
-		return refusal
-	}
-	return resp.Errorf("CLUSTERDOWN %v", err)
 }

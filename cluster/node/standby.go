@@ -27,6 +27,7 @@ func (c *clusterMode) newStandby() *service.Service {
 		Change: func(ctx context.Context, edit func(*shared.Draft) []byte) shared.Outcome {
 			return c.shared.replica.Load().Change(ctx, edit)
 		},
+		Approval: c.shared.approval,
 		Enforce: func(r standby.Role) {
 			c.shard.step(shard.Standby(!r.Writable()))
 			c.log.Info("The cluster's role is now {cluster_role}", zap.String("cluster_role", string(cmp.Or(r.State, standby.Active))))

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client"
 )
 
 // reachingOtherShards are requests of node 0's endpoint that use the other nodes. Node 0 owns the key b, node 1 c, and node 2 a.
@@ -17,6 +19,15 @@ var reachingOtherShards = []string{
 	"EVAL return(redis.call('get',KEYS[1])) 1 a", "MULTI; DEL a; DEL c; EXEC", "SCAN 0 COUNT 1000", "KEYS *", "FLUSHALL",
 	"FT.SEARCH docs private", "FT.AGGREGATE docs * LOAD *", "FT.TAGVALS docs tag", "FT.DROPINDEX docs DD", "FT.DROPINDEX docs",
 	"ACL SETUSER stranger on >x ~* +@all", "CONFIG SET requirepass x", "SHAREDSTATE LOAD APPLY setting requirepass x",
+	"KEYGROUP ADD group prefix:", "FT.CREATE other SCHEMA text TEXT",
+}
+
+// sharedChanges change the shared state through node 0's client port.
+var sharedChanges = []string{
+	"FT.CREATE other SCHEMA text TEXT", "FT.ALTER docs SCHEMA ADD more TEXT", "FT.ALIASADD alias docs", "FT.ALIASUPDATE alias docs",
+	"FT.ALIASDEL alias", "FT._RESTORE [] FLUSH", "FT.DROPINDEX docs", "FT.DROPINDEX docs DD", "FT.DROP docs KEEPDOCS",
+	"KEYGROUP ADD group prefix:", "KEYGROUP DEL group", "SHAREDSTATE RELEASE USER ops", "SHAREDSTATE LOAD APPLY setting requirepass x",
+	"CLUSTER ARCHIVE REGISTER archive", "CLUSTER ARCHIVE UNREGISTER archive", "CLUSTER STANDBY ROLE {}", "CLUSTER STANDBY INDEXES {} []",
 }
 
 // shards is a cluster of three primaries with data. The test logs in as ops.
@@ -25,9 +36,19 @@ type shards struct {
 	endpoint *proc.Node // of node 0; its client sends no password
 }
 
-func startShards(t *testing.T) shards {
+func newCluster(t *testing.T) *proc.Cluster {
 	c := proc.NewCluster(t, "--save", "", "--appendonly", "yes", "--user", "ops", "on", ">ops", "~*", "&*", "+@all")
 	c.Client.Username, c.Client.Password = "ops", "ops"
+	return c
+}
+
+// anonymous sends a command to the client port of n, without a password.
+func anonymous(n *proc.Node, line string) string {
+	return proc.Text(proc.Send(n.Addr(), client.Options{}, strings.Fields(line))[0])
+}
+
+func startShards(t *testing.T) shards {
+	c := newCluster(t)
 	s := shards{c, proc.NewNodeAt(t, proc.FreePort(t))}
 	c.NewNode("--cluster-endpoint-port", strconv.Itoa(s.endpoint.Port)).Start()
 	c.StartNodes(2)
@@ -46,7 +67,8 @@ func (s shards) onOwners(line string) {
 	}
 }
 
-// requireRefused checks that the endpoint's client gets the error code for all other shards, and has changed nothing there.
+// requireRefused checks that node 0's anonymous clients get the error code for all other shards and for the shared state, and have
+// changed nothing there.
 func (s shards) requireRefused(code string) {
 	t := s.T
 	for _, request := range reachingOtherShards {
@@ -57,6 +79,10 @@ func (s shards) requireRefused(code string) {
 		replies := s.endpoint.Send(commands...)
 		assert.Regexp(t, "^-.*"+code, proc.Text(replies[len(replies)-1]), request)
 	}
+	for _, request := range sharedChanges {
+		assert.Regexp(t, "^-.*"+code, anonymous(s.Nodes[0], request), request)
+	}
+	require.Equal(t, "[]", s.Nodes[2].Do("KEYGROUP", "LIST"))
 	require.Equal(t, "private", s.Nodes[1].Do("GET", "c"))
 	require.Equal(t, "private", s.Nodes[2].Do("GET", "a"))
 	require.Equal(t, "1", s.Nodes[2].Do("EXISTS", "{a}doc"))
@@ -83,6 +109,45 @@ func TestTheOwnersRulesApplyToEachRequest(t *testing.T) {
 	s.onOwners("ACL SETUSER default %R~*")
 	require.Equal(t, "[1 {a}doc]", s.endpoint.Do("FT.SEARCH", "docs", "private", "NOCONTENT"))
 	require.Regexp(t, "^-NOPERM", s.endpoint.Do("FT.DROPINDEX", "docs", "DD"))
+}
+
+func TestTheOwnersAdmitARestrictedUser(t *testing.T) {
+	t.Parallel()
+	s := startShards(t)
+	s.onOwners("ACL SETUSER default -@all +scan +ft.aliasadd +acl|setuser")
+
+	var keys []string
+	for cursor := ""; cursor != "0"; {
+		page := s.endpoint.MustReply("SCAN", cmp.Or(cursor, "0"), "COUNT", 1000)
+		cursor = page.Elems[0].Text()
+		for _, key := range page.Elems[1].Elems {
+			keys = append(keys, key.Text())
+		}
+	}
+	require.ElementsMatch(t, []string{"a", "b", "c", "{a}doc"}, keys)
+	require.Equal(t, "OK", anonymous(s.Nodes[0], "FT.ALIASADD alias docs"))
+	require.Equal(t, "OK", s.endpoint.Do("ACL", "SETUSER", "app"))
+	s.Nodes[2].Await("the shared user", func() bool { return strings.Contains(s.Nodes[2].Do("ACL", "USERS"), "app") })
+	require.Regexp(t, "^-NOPERM", s.endpoint.Do("ACL", "DELUSER", "app"))
+}
+
+func TestAChangeOfTheShapeNeedsApproval(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	for range 3 {
+		c.NewNode()
+	}
+	c.Directives = proc.Words(c.Directives, "--cluster-seeds", c.Addrs(), "--cluster-shards", 3, "--cluster-replicas", 0)
+	c.Start(c.Nodes...)
+	c.AwaitReady()
+	entry := c.Nodes[0]
+	entry.Await("an approved change", func() bool { return anonymous(entry, "CLUSTER SHAPE PAUSE") == "OK" })
+	for _, n := range c.Nodes[1:] {
+		n.Must("CONFIG", "SET", "requirepass", "password")
+	}
+	for _, action := range []string{"RESUME", "SET 9 2 0 0 0", "LEAVING 60"} {
+		assert.Regexp(t, "^-.*NOAUTH", anonymous(entry, "CLUSTER SHAPE "+action), action)
+	}
 }
 
 func TestAMemberWithoutItsPasswordServesNoOtherShard(t *testing.T) {

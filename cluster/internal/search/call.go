@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store"
 )
 
@@ -78,6 +79,9 @@ func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
 	for i, word := range host.Argv {
 		c.argv[i] = bytes.Clone(word)
 	}
+	if c.s.cluster != nil && c.cmd.Dist.Place == dist.SharedState {
+		run = afterApproval(c.s.cluster.Approval(host), run)
+	}
 	var cancel context.CancelFunc
 	c.ctx, cancel = context.WithCancel(c.ctx)
 	client, ticket := host.Conn.Addr(), host.Park(command.Park{Gone: cancel, Bytes: int64(size)})
@@ -93,6 +97,16 @@ func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
 		}
 		ticket.Finish(func(w *resp.Writer) { w.Raw(c.out.Bytes()) })
 	})
+}
+
+// afterApproval precedes the whole command with the approval, because DD deletes documents before it changes the catalog.
+func afterApproval(approve func(context.Context) resp.Error, run func(*call) error) func(*call) error {
+	return func(c *call) error {
+		if refusal := approve(c.ctx); refusal != "" {
+			return refusal
+		}
+		return run(c)
+	}
 }
 
 // finish runs the command. It leaves no reply if it returns an error.

@@ -31,6 +31,7 @@ type Cluster struct {
 	// Unconfirmed returns the keys of which a migration's target may have a stale copy.
 	Unconfirmed func(db int, s slot.Slot) [][]byte
 	Change      func(context.Context, func(*shared.Draft) []byte) ([]byte, resp.Error)
+	Approval    func(*command.Ctx) func(context.Context) resp.Error
 	RetryFor    func() time.Duration
 	Users       *acl.List
 	// Find is Table.FindJournaled.

@@ -44,7 +44,11 @@ func (s *Service) serve(c *command.Ctx) {
 	case action == "STATUS" && len(args) == 0:
 		c.Out.Bulk(encode(s.status()))
 	case (action == "REGISTER" || action == "UNREGISTER") && len(args) == 1:
+		approve := s.deps.Approval(c)
 		s.background(c, func() (func(*resp.Writer), resp.Error) {
+			if refusal := approve(s.life); refusal != "" {
+				return nil, refusal
+			}
 			return (*resp.Writer).OK, s.register(args[0], action == "REGISTER")
 		})
 	case action == "READ" && len(args) == 5:

@@ -39,6 +39,8 @@ type Deps struct {
 	Leading, Leased func() bool
 	// Change runs an edit of the shared state.
 	Change func(context.Context, func(*shared.Draft) []byte) shared.Outcome
+	// Approval returns a blocking check that the other members allow a client's command to change the shared state.
+	Approval func(*command.Ctx) func(context.Context) resp.Error
 	// Permits fails a call unless its user may also run another command.
 	Permits func(c *command.Ctx, equivalent ...string) bool
 	// Overflowed reports that the node has dropped a part of the journal that the archive lacks.

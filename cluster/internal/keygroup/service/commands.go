@@ -74,8 +74,12 @@ func (s *Service) del(c *command.Ctx) {
 }
 
 func (s *Service) changeAndReply(c *command.Ctx, edit func(*slot.Groups) (*slot.Groups, error)) {
-	ticket := c.Park(command.Park{})
+	approve, ticket := s.deps.Approval(c), c.Park(command.Park{})
 	s.deps.Spawn(func() {
+		if refusal := approve(s.life); refusal != "" {
+			ticket.Finish(func(w *resp.Writer) { w.Error(refusal) })
+			return
+		}
 		err := s.change(edit)
 		ticket.Finish(func(w *resp.Writer) {
 			if reply, ok := errors.AsType[resp.Error](err); ok {

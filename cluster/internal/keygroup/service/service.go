@@ -17,6 +17,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
@@ -29,6 +30,8 @@ type Deps struct {
 	View       func() *topology.View
 	// Change runs an edit of the shared state.
 	Change func(context.Context, func(*shared.Draft) []byte) shared.Outcome
+	// Approval returns a blocking check that the other members allow a client's command to change the shared state.
+	Approval func(*command.Ctx) func(context.Context) resp.Error
 	// Commit waits until the journal would survive a failover, and reports whether the node is still the primary.
 	Commit    func(context.Context) bool
 	Migrating func() bool // see keygroup.Inspection

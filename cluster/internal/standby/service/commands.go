@@ -51,7 +51,7 @@ func (s *Service) serve(c *command.Ctx) {
 		s.update(func() { s.mu.problem, s.mu.problemAt = text, time.Now() })
 		c.Out.OK()
 	case action == "ROLE" && len(args) == 1 && json.Unmarshal(args[0], &next) == nil:
-		s.background(c, func() ([]byte, error) { return s.swap(next) })
+		s.afterApproval(c, func() ([]byte, error) { return s.swap(next) })
 	case action == "APPLY" && len(args) > 0 && json.Unmarshal(args[0], &batch) == nil:
 		payload := bytes.Join(args[1:], nil)
 		if batch.Role.State != standby.Standby || s.deps.Permits(c, "flushall") {
@@ -59,7 +59,7 @@ func (s *Service) serve(c *command.Ctx) {
 		}
 	case action == "INDEXES" && len(args) == 2 && json.Unmarshal(args[0], &batch) == nil:
 		if definitions := bytes.Clone(args[1]); s.deps.Permits(c, "ft._restore", "[]") {
-			s.background(c, func() ([]byte, error) { return nil, s.setIndexes(&batch, definitions) })
+			s.afterApproval(c, func() ([]byte, error) { return nil, s.setIndexes(&batch, definitions) })
 		}
 	default:
 		c.Fail(resp.ErrSyntax)
@@ -80,6 +80,17 @@ func (s *Service) background(c *command.Ctx, work func() ([]byte, error)) {
 				w.Bulk(reply)
 			}
 		})
+	})
+}
+
+// afterApproval is background for work that changes the shared state.
+func (s *Service) afterApproval(c *command.Ctx, work func() ([]byte, error)) {
+	approve := s.deps.Approval(c)
+	s.background(c, func() ([]byte, error) {
+		if refusal := approve(s.life); refusal != "" {
+			return nil, refusal
+		}
+		return work()
 	})
 }
 

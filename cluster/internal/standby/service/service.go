@@ -41,6 +41,8 @@ type Deps struct {
 	Commit func(context.Context) bool
 	// Change runs an edit of the shared state.
 	Change func(context.Context, func(*shared.Draft) []byte) shared.Outcome
+	// Approval returns a blocking check that the other members allow a client's command to change the shared state.
+	Approval func(*command.Ctx) func(context.Context) resp.Error
 	// Permits fails a call unless its user may also run another command.
 	Permits func(c *command.Ctx, equivalent ...string) bool
 	// Enforce puts a new role into effect. It runs under the service's lock.

@@ -42,6 +42,7 @@ func (r *Reconciler) serve(c *command.Ctx) {
 		}
 		numbers = append(numbers, int64(n))
 	}
+	stopping, holding := r.stoppingUntil.Load(), r.holdingUntil.Load()
 	edit, refusal := r.request(strings.ToUpper(string(c.Argv[2])), numbers)
 	switch {
 	case refusal != "":
@@ -49,8 +50,14 @@ func (r *Reconciler) serve(c *command.Ctx) {
 	case edit == nil:
 		c.Out.OK()
 	default:
-		ticket := c.Park(command.Park{})
+		approve, ticket := r.deps.Approval(c), c.Park(command.Park{})
 		r.deps.Spawn(func() {
+			if refusal := approve(context.Background()); refusal != "" {
+				r.stoppingUntil.Store(stopping) // Run would announce the leases that request has set
+				r.holdingUntil.Store(holding)
+				ticket.Finish(func(w *resp.Writer) { w.Error(refusal) })
+				return
+			}
 			outcome := r.deps.Shared().Change(context.Background(), edit.Apply)
 			ticket.Finish(func(w *resp.Writer) { writeOutcome(w, outcome) })
 		})

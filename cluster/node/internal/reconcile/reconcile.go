@@ -15,7 +15,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shape"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -46,6 +48,8 @@ type Deps struct {
 	Local  func() Local
 	View   func() *topology.View
 	Shared func() *shared.Replica
+	// Approval returns a blocking check that the other members allow a client's command to change the shared state.
+	Approval func(*command.Ctx) func(context.Context) resp.Error
 	// Submit passes a command to the cluster machine.
 	Submit func(core.Admin) core.AdminReply
 	// Export runs an atomic migration to its end.
