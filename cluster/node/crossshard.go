@@ -97,7 +97,7 @@ func stepCall(argv [][]byte) endpoint.Call {
 
 func delivery(reply endpoint.Reply, err error) service.Delivery {
 	_, notRun := errors.AsType[*endpoint.NotRunError](err)
-	return service.Delivery{Reply: reply, NotRun: notRun}
+	return service.Delivery{Reply: reply, NotRun: notRun, Refusal: endpoint.Refusal(err)}
 }
 
 // crossShardFindings reports a prepared transaction that has outlasted a failover of its home.
@@ -134,7 +134,7 @@ type crossSlotHandler struct {
 }
 
 func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
-	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Proto: c.Proto()}, Client: c}
+	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Login: c.Login(), Proto: c.Proto()}, Client: c}
 	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
 	r.Caller = scriptCaller{h.census, h.users, r.User}
 	r.Commands = make([]plan.Command, 0, len(u.Commands))

@@ -52,6 +52,9 @@ func (c *clusterMode) joinSearch() {
 		Endpoint: c.endpoint, View: c.agent.View, NextView: c.agent.nextView.Load, Unconfirmed: c.ledger.UnconfirmedIn, Change: c.shared.changeIfWritable,
 		Frozen:   func() slot.Set { return c.disp.FrozenSlots() },
 		RetryFor: func() time.Duration { return endpointSettings(c.cfg.Now()).RetryFor },
+		Users:    c.acl,
+		Approval: c.shared.approval,
+		Find:     func(argv [][]byte) (*command.Command, resp.Error) { return c.table.FindJournaled(argv) },
 		Refusal: func(s slot.Slot) resp.Error {
 			if v := c.agent.Route(command.RouteQuery{Slot: s, Asking: true, Mono: int64(agent.BootTime())}); v.Kind == command.Refuse {
 				return v.Err

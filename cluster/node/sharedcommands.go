@@ -14,12 +14,14 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
 const errSharedInMulti resp.Error = "ERR on the cluster endpoint, a transaction that changes shared users, libraries or settings can contain nothing else"
 
 // handle makes the endpoint's commands change the shared state.
 func (s *sharedState) handle(e *endpoint.Endpoint) {
+	s.endpoint = e
 	e.Handle(endpoint.Strategy{Place: dist.SharedState}, s.run)
 	e.Intercept(func(u *endpoint.Unit) endpoint.Handler {
 		if slices.ContainsFunc(u.Commands, s.changes) {
@@ -54,6 +56,9 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 				return err
 			}
 		}
+		if refusal := s.approve(ctx, c, queued.Cmd); refusal != "" {
+			return refusal
+		}
 		calls[i] = call
 	}
 	reply, refusal := s.change(ctx, func(d *shared.Draft) []byte {
@@ -71,6 +76,29 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 	}
 	out.Raw(reply)
 	return nil
+}
+
+// approve asks the other nodes before a client without a password changes their state. If this node has lost its password, the
+// client could otherwise create a user that they all accept.
+func (s *sharedState) approve(ctx context.Context, c *endpoint.Client, cmd *command.Command) resp.Error {
+	if !c.Login().Open() || !c.View().Supports(bus.FeatureLevel1) { // change refuses the latter
+		return ""
+	}
+	err := gather.Approve(ctx, c, cmd, nodeTimeout(s.cfg.Now()))
+	if refusal, ok := errors.AsType[resp.Error](err); ok || err == nil {
+		return refusal
+	}
+	return resp.Errorf("CLUSTERDOWN %v", err)
+}
+
+// approval binds approve to a running command, on either port. Every handler that changes the shared state must call the result
+// first, off the event loop.
+func (s *sharedState) approval(c *command.Ctx) func(context.Context) resp.Error {
+	client, cmd := s.endpoint.NodeClient(), c.Cmd
+	if u := c.Sess.User(); u != nil {
+		client = s.endpoint.ClientOf(u.Name, dispatch.LoginOf(u))
+	}
+	return func(ctx context.Context) resp.Error { return s.approve(ctx, client, cmd) }
 }
 
 // setLocally runs CONFIG SET on this node. An endpoint client is never local, because a load balancer may be.
@@ -197,8 +225,12 @@ func (s *sharedState) release(c *command.Ctx) {
 
 // changeAndReply parks the client until the change is complete.
 func (s *sharedState) changeAndReply(c *command.Ctx, edit func(*shared.Draft) []byte) {
-	ticket := c.Park(command.Park{})
+	approve, ticket := s.approval(c), c.Park(command.Park{})
 	s.spawn(func() {
+		if refusal := approve(context.Background()); refusal != "" {
+			ticket.Finish(func(w *resp.Writer) { w.Error(refusal) })
+			return
+		}
 		reply, refusal := s.change(context.Background(), edit)
 		ticket.Finish(func(w *resp.Writer) {
 			if refusal != "" {
