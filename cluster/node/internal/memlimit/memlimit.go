@@ -20,9 +20,10 @@ type Limits struct {
 	Available int64 // what can still be allocated before a cgroup or the host runs out
 }
 
-// Footprint is the resident size that a node may reach with the given maxmemory.
+// Footprint is the resident size that a node may reach with the given maxmemory: the bound on anonymous memory, and
+// 14 MB of the executable.
 func Footprint(maxMemory int64) int64 {
-	return maxMemory + min(maxMemory/100*15+30<<20, Unlimited-maxMemory)
+	return maxMemory + min(maxMemory/100*15+34<<20, Unlimited-maxMemory)
 }
 
 // controller names the files of one version of the cgroup memory controller.
