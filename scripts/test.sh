@@ -107,16 +107,22 @@ tier_integration() {
 }
 
 tier_checks() {
-  local concurrent
+  local concurrent sequential
   install_peers
   debian_tool openssl openssl
   debian_tool iproute2 ip
   build_server
-  # The race detector is for the packages that start goroutines, in their code or their tests. One goroutine owns the cluster
-  # machine, and instrumenting its slot tables slows every cluster test.
-  mapfile -t concurrent < <(git grep -lE --untracked '^\s*go [a-z]|\.(Go|AfterFunc)\(' -- '*.go' ':!integration' | xargs dirname | sort -u)
-  CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 tests race -race -gcflags=./cluster/core=-race=false -tags integration -p 3 -parallel 3 "${concurrent[@]/#/./}"
-  tests invariants -tags arenacheck,invariants,integration -skip Allocat ./store/... ./resp/command/... ./cluster/internal/search/...
+  # The race detector is for the packages that start goroutines, in their code or their tests. The keyspace and its indexes are
+  # too slow under it, and get it in scripts/soak.sh.
+  git grep -lE --untracked '^\s*go [a-z]|\.(Go|AfterFunc)\(' -- '*.go' ':!integration' ':(glob,exclude)store/*.go' ':!store/value' \
+    ':!cluster/internal/search/ft' | xargs dirname | sed "s|^|$module/|" | sort -u >"$work/concurrent"
+  go list ./store/... ./resp/command/... ./cluster/internal/search/... | grep -vxFf "$work/concurrent" >"$work/sequential"
+  mapfile -t concurrent <"$work/concurrent"
+  mapfile -t sequential <"$work/sequential"
+  # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
+  CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 tests race -race -gcflags=./cluster/core=-race=false -tags integration -p 3 -parallel 3 "${concurrent[@]}"
+  # The race detector also turns on these checks.
+  tests invariants -tags arenacheck,invariants,integration -skip Allocat -p 3 "${sequential[@]}"
   SEXTANT_EVENT_LOOPS=3 tests loops -run '^TestKillNine' ./cluster/node
   tests portable -tags portable ./resp/server ./resp/dispatch
   step linters scripts/check.sh lint shell js api cross

@@ -5,7 +5,6 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"testing"
@@ -18,12 +17,6 @@ import (
 
 // fleet is a cluster that the tests operate through the tools in the test's own process.
 type fleet struct{ *proc.Cluster }
-
-func self(t *testing.T) string {
-	exe, err := os.Executable()
-	require.NoError(t, err)
-	return exe
-}
 
 // newFleet starts n nodes in three zones, without persistence.
 func newFleet(t *testing.T, n int, directives ...string) *fleet {

@@ -110,6 +110,12 @@ func callWithPassword(port int, password string, argv ...string) (string, error)
 }
 
 // sixPorts finds six client ports in a row that are free with their bus ports.
+func self(t *testing.T) string {
+	exe, err := os.Executable()
+	require.NoError(t, err)
+	return exe
+}
+
 func sixPorts(t *testing.T) int { return proc.FreeRow(t, 6) }
 
 func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {

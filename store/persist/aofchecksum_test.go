@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store/aof"
+	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/disk/disktest"
 	"github.com/sextantdb/sextant/store/journal"
@@ -104,7 +105,7 @@ func TestNoBitFlipLoadsAsWrongData(t *testing.T) {
 		require.NoError(t, err)
 		for _, path := range d.Names() {
 			good := d.Content(path)
-			for bit := int(seed); bit < 8*len(good); bit += 2 {
+			for bit := int(seed); bit < 8*len(good); bit += 2 * stride() {
 				bad := bytes.Clone(good)
 				bad[bit/8] ^= 1 << (bit % 8)
 				flipped := withFile(d, path, bad)
@@ -148,7 +149,7 @@ func TestEveryCutLoadsAndPeeksAlike(t *testing.T) {
 	reader := newWorld(t, disktest.New(), checked)
 	whole, _, err := replayed(reader, w.disk)
 	require.NoError(t, err)
-	for cut := from; cut <= len(file); cut++ {
+	for cut := from; cut <= len(file); cut += stride() {
 		d := withFile(w.disk, firstIncr, file[:cut])
 		o := reader.aof.o
 		o.FS = d
@@ -371,4 +372,12 @@ func TestPeekPositionOfALoadedFileWithoutAnchors(t *testing.T) {
 	at, err := w.aof.PeekPosition()
 	require.NoError(t, err)
 	require.Equal(t, &rdb.Replication{ID: "first", Offset: int64(5 + len(record))}, at)
+}
+
+// stride is the step of the exhaustive tests. They try only a sample under the race detector, which slows them tenfold.
+func stride() int {
+	if arena.Checked {
+		return 11
+	}
+	return 1
 }
