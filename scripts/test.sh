@@ -103,7 +103,7 @@ tier_integration() {
   [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
   scripts/release-binary.sh >/dev/null
   build_server
-  tagged integration -p 3 -parallel 4
+  tagged integration -p 2 -parallel 4
 }
 
 tier_checks() {

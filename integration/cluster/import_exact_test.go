@@ -50,13 +50,16 @@ func TestRecheckScansOnlyForUnrecordedChanges(t *testing.T) {
 	im := startImport(to, from.Addr())
 	im.await("Ready")
 	to.redisCLI(0, "INCR early\nINCR late\n")
-	// The long names fill the record of changed keys.
-	eachLongName := "for i=1,64 do redis.call(ARGV[1],ARGV[2]..i) end"
-	long := strings.Repeat("k", 1<<20)
+	// The long names fill the record of changed keys. One script for all of them could block the source until the import reconnects.
+	eachLongName := func(command string) {
+		for i := range 64 {
+			from.MustReply(command, fmt.Sprint(strings.Repeat("k", 1<<20), i))
+		}
+	}
 	mustLines(from, "INCR early")
-	from.MustReply("EVAL", eachLongName, 0, "INCR", long)
+	eachLongName("INCR")
 	mustLines(from, "INCR late")
-	from.MustReply("EVAL", eachLongName, 0, "DEL", long)
+	eachLongName("DEL")
 	im.Signal(syscall.SIGUSR1)
 	im.await(`key "early" differs`, `key "late" differs`, "2 repaired, 2 rechecked", "[OK]")
 	require.NotContains(t, im.Out.String(), "not all keys were verified")
