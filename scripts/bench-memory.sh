@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints one server's RSS growth per item for several data types; see docs/performance.md.
+# Prints one server's RSS growth per item for several data types; see docs/reference/performance.md.
 # Needs Linux and redis-cli.
 #
 #   scripts/bench-memory.sh ./sextant server

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Compares Sextant with Redis and Valkey and prints Markdown tables; see docs/performance.md.
+# Compares Sextant with Redis and Valkey and prints Markdown tables; see docs/reference/performance.md.
 # Needs Linux, Go, a C compiler, openssl, ss, redis-cli and redis-benchmark.
 #
 #   scripts/bench.sh [--quick] [--write] [SERVER...]
 #
 #   --quick   three rounds on 500,000 keys, instead of fifteen on a million, and shorter idle periods
-#   --write   also replace the results in docs/performance.md and docs/performance.svg
+#   --write   also replace the results in docs/reference/performance.md and docs/reference/performance.svg
 #   SERVER    Redis or Valkey binaries; by default those that scripts/test.sh installs
 #
 # Environment: SEXTANT (binary), ROUNDS, MILLISECONDS (per run), KEYS, IO_THREADS, PORT (first of 60),
@@ -268,9 +268,9 @@ report() {
   [[ -e $work/$1 ]] || return 0
   cat "$work/$1"
   [[ $write ]] || return 0
-  install -m 644 "$work/$1.svg" "$root/docs/$2"
+  install -m 644 "$work/$1.svg" "$root/docs/reference/$2"
   printf '\n![Ratio of Sextant to the better peer for each workload](%s)\n' "$2" >>"$work/$1"
-  sed -i -e "/^<!-- $1 -->/,/^<!-- end of $1 -->/{/^<!--/!d}" -e "/^<!-- $1 -->/r $work/$1" "$root/docs/performance.md"
+  sed -i -e "/^<!-- $1 -->/,/^<!-- end of $1 -->/{/^<!--/!d}" -e "/^<!-- $1 -->/r $work/$1" "$root/docs/reference/performance.md"
 }
 
 report broad performance-broad.svg

@@ -8,7 +8,7 @@ import (
 )
 
 // This file is the rule by which a shard chooses the copy that it serves next. It is a function of one shardCopies value,
-// which ranking.go assembles. See "Choosing a copy" in docs/cluster-protocol.md.
+// which ranking.go assembles. See "Choosing a copy" in docs/internals/cluster-protocol.md.
 
 // evidence is how a candidate knows the position of a copy.
 type evidence uint8

@@ -2,7 +2,7 @@ package core
 
 import "github.com/sextantdb/sextant/bus"
 
-// Atomic slot migration needs two operations on the slot map; docs/cluster-protocol.md has the whole protocol.
+// Atomic slot migration needs two operations on the slot map; docs/internals/cluster-protocol.md has the whole protocol.
 //
 // A handoff is a compare-and-set: it applies only to the map version at which both shards agreed that the copy is complete. A fence
 // raises the version and changes nothing else. Once a later version is decided, the handoff is either part of it or can never apply.

@@ -3,7 +3,7 @@
 // its effects; cluster/sim runs the very same code over virtual networks. It is pure: it must
 // not know sockets, files, clocks, goroutines, or the data it decides about.
 //
-// docs/cluster-protocol.md is the specification, and api.go has the inputs, effects and configuration.
+// docs/internals/cluster-protocol.md is the specification, and api.go has the inputs, effects and configuration.
 //
 // # Components
 //

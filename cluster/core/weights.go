@@ -8,7 +8,7 @@ import (
 )
 
 // This file maps a cluster's topology to its voter configuration. It is pure.
-// docs/cluster-protocol.md derives the weights.
+// docs/internals/cluster-protocol.md derives the weights.
 
 // committeeSize is the number of voters when there are too many primaries for all to vote.
 const committeeSize = 9

@@ -10,7 +10,7 @@ import (
 )
 
 // record is one change to a shard's migration state, as stored in the replication stream, the append-only file and RDB files.
-// docs/formats.md specifies the format. Readers ignore fields they do not know.
+// docs/internals/formats.md specifies the format. Readers ignore fields they do not know.
 type record struct {
 	Writer  string         `json:"writer"`
 	Marks   *marksRecord   `json:"marks,omitempty"`

@@ -8,7 +8,7 @@ import (
 )
 
 // This file says which writes an election may give up (invariant 20). It states the contract of "Choosing a copy" in
-// docs/cluster-protocol.md in terms of the writes that each copy holds.
+// docs/internals/cluster-protocol.md in terms of the writes that each copy holds.
 
 // candidacy is the checker's record of a node's last round.
 type candidacy struct {

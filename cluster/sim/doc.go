@@ -37,7 +37,7 @@
 //
 // # Invariants
 //
-// Comments cite these numbers; docs/cluster-protocol.md defines the other labels. T is the node timeout.
+// Comments cite these numbers; docs/internals/cluster-protocol.md defines the other labels. T is the node timeout.
 //
 //	1      An epoch of a shard has one primary. No record, voter set or slot map version is decided twice.
 //	2      A shard has at most one leased primary at a time. Commands execute in epoch order.

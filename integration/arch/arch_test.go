@@ -28,7 +28,7 @@ type pkg struct {
 	may  string
 }
 
-// law is the import table that docs/architecture.md describes, lowest layers first.
+// law is the import table that docs/internals/architecture.md describes, lowest layers first.
 var law = []pkg{
 	{"resp/command/dist", true, ""},
 	{"store/stat", false, ""},

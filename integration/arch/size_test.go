@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-const useAComponent = "add a component with its own inputs instead; see docs/extending.md"
+const useAComponent = "add a component with its own inputs instead; see docs/internals/extending.md"
 
 // names reports whether x is the named type or a pointer to it.
 func names(x ast.Expr, name string) bool { return strings.TrimPrefix(types.ExprString(x), "*") == name }

@@ -20,7 +20,7 @@ import (
 )
 
 // BenchmarkCrossShard sends requests to the endpoint of a replica, in a cluster of three shards with one replica each. Each client has
-// its own slots and sends one request at a time. cpu-µs/op is the CPU time of all six nodes. docs/performance.md has the command and
+// its own slots and sends one request at a time. cpu-µs/op is the CPU time of all six nodes. docs/reference/performance.md has the command and
 // the results.
 func BenchmarkCrossShard(b *testing.B) {
 	for _, mode := range []string{"async", "strict"} {

@@ -15,7 +15,7 @@ import (
 
 // These tests act as the coordinator, so that they can stop between the steps of a transaction. Its home slot is that of the key a.
 
-// stepEncoder writes the argument of CLUSTER TXNSTEP as docs/formats.md specifies it.
+// stepEncoder writes the argument of CLUSTER TXNSTEP as docs/internals/formats.md specifies it.
 type stepEncoder []byte
 
 func (e *stepEncoder) numbers(all ...int) {

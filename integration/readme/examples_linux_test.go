@@ -23,7 +23,7 @@ func codeBlocks(t *testing.T, page, label string) []string {
 
 // eachCodeBlock runs a subtest for each code block of the manual that has the label.
 func eachCodeBlock(t *testing.T, label string, test func(t *testing.T, block string)) {
-	pages, err := fs.Glob(repository, "docs/*.md")
+	pages, err := fs.Glob(repository, "docs/*/*.md")
 	require.NoError(t, err)
 	found := false
 	for _, page := range pages {

@@ -42,7 +42,7 @@ func startLongExample(t *testing.T, spares int) (c *proc.Cluster, endpoint strin
 	return c, endpoint
 }
 
-// TestLongClientPrograms runs each program of docs/clients.md on a healthy cluster, and again during a failover
+// TestLongClientPrograms runs each program of docs/guide/clients.md on a healthy cluster, and again during a failover
 // with the default node timeout.
 func TestLongClientPrograms(t *testing.T) {
 	for _, language := range []struct{ label, file, run string }{
@@ -61,7 +61,7 @@ func TestLongClientPrograms(t *testing.T) {
 			for i, n := range c.Nodes {
 				ports = append(ports, strconv.Itoa(7000+i), strconv.Itoa(n.Port))
 			}
-			programs := codeBlocks(t, "docs/clients.md", language.label)
+			programs := codeBlocks(t, "docs/guide/clients.md", language.label)
 			require.Len(t, programs, 1)
 			file := filepath.Join(t.TempDir(), language.file)
 			require.NoError(t, os.WriteFile(file, []byte(strings.NewReplacer(ports...).Replace(programs[0])), 0o600))
@@ -76,7 +76,7 @@ func TestLongClientPrograms(t *testing.T) {
 	}
 }
 
-// TestLongReshardingPage runs the commands of docs/resharding.md in order.
+// TestLongReshardingPage runs the commands of docs/guide/resharding.md in order.
 func TestLongReshardingPage(t *testing.T) {
 	c, endpoint := startLongExample(t, 2)
 	output(t, "MSET a 1 b 2 c 3\n", proc.Binary(), "cli", "-p", endpoint)
@@ -84,7 +84,7 @@ func TestLongReshardingPage(t *testing.T) {
 	for i, n := range c.Nodes {
 		names = append(names, fmt.Sprintf("10.0.0.%d:6379", i+1), n.Addr())
 	}
-	script := strings.NewReplacer(names...).Replace(strings.Join(codeBlocks(t, "docs/resharding.md", "sh"), ""))
+	script := strings.NewReplacer(names...).Replace(strings.Join(codeBlocks(t, "docs/guide/resharding.md", "sh"), ""))
 	require.NotContains(t, script, "10.0.", "an address has no test node")
 	commands := captures(`(?m)^sextant cluster ([^#\n]+)`, script)
 	require.NotEmpty(t, commands)

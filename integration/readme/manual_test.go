@@ -33,7 +33,7 @@ func captures(pattern, text string) (found []string) {
 
 func TestCitedLabelsAreDefined(t *testing.T) {
 	label := regexp.MustCompile(`\b([RSHI]\d{1,2}|PROTOCOL \d+(\.\d+)?|DESIGN( \d+)?)\b`)
-	defined := captures(`\[([A-Z]+ ?[\d.]+)\]`, read(t, "docs/cluster-protocol.md"))
+	defined := captures(`\[([A-Z]+ ?[\d.]+)\]`, read(t, "docs/internals/cluster-protocol.md"))
 	cited := map[string]string{}
 	require.NoError(t, fs.WalkDir(repository, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") {
@@ -52,14 +52,14 @@ func TestCitedLabelsAreDefined(t *testing.T) {
 	}))
 	require.NotEmpty(t, cited)
 	for l, name := range cited {
-		assert.Contains(t, defined, l, "%s cites a label that docs/cluster-protocol.md lacks", name)
+		assert.Contains(t, defined, l, "%s cites a label that docs/internals/cluster-protocol.md lacks", name)
 	}
 }
 
 func TestDependenciesAreExplained(t *testing.T) {
 	modules := captures(`(?m)^\t(?:github.com/)?(\S+?)(?:/v\d+)? v\S+$`, read(t, "go.mod"))
 	require.NotEmpty(t, modules)
-	assert.Subset(t, captures("`([^`\\n]+)`", read(t, "docs/architecture.md")), modules)
+	assert.Subset(t, captures("`([^`\\n]+)`", read(t, "docs/internals/architecture.md")), modules)
 }
 
 func anchors(page string) (found []string) {
@@ -72,7 +72,7 @@ func anchors(page string) (found []string) {
 
 func TestLinksResolve(t *testing.T) {
 	const relativeLink = `\]\(([^):\s]+)\)`
-	pages, err := fs.Glob(repository, "docs/*.md")
+	pages, err := fs.Glob(repository, "docs/*/*.md")
 	require.NoError(t, err)
 	assert.Subset(t, captures(relativeLink, read(t, "README.md")), pages, "the README must link every page")
 	for _, page := range append(pages, "README.md", "CHANGELOG.md", "CONTRIBUTING.md") {

@@ -15,10 +15,10 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-var update = flag.Bool("update", false, "write the table into docs/commands.md")
+var update = flag.Bool("update", false, "write the table into docs/reference/commands.md")
 
 const (
-	path  = "../../docs/commands.md"
+	path  = "../../docs/reference/commands.md"
 	begin = "<!-- commands: written by go test ./integration/readme -update -->\n"
 	end   = "<!-- end of commands -->\n"
 )

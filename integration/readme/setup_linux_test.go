@@ -16,7 +16,7 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// TestSetupPage runs the commands of docs/setup.md with a loopback address and a directory for each
+// TestSetupPage runs the commands of docs/guide/setup.md with a loopback address and a directory for each
 // machine. It skips the installation, which needs root, and runs the unit's ExecStart in place of systemd.
 func TestSetupPage(t *testing.T) {
 	if _, err := exec.LookPath("redis-cli"); err != nil {
@@ -29,7 +29,7 @@ func TestSetupPage(t *testing.T) {
 			"/usr/local/bin/sextant", proc.Binary(), "sextant cl", proc.Binary()+" cl").Replace(text)
 	}
 	run := func(heading, dir string, env ...string) string {
-		blocks := captures("(?s)\n## "+heading+"\n.*?```sh\n(.*?)```", read(t, "docs/setup.md"))
+		blocks := captures("(?s)\n## "+heading+"\n.*?```sh\n(.*?)```", read(t, "docs/guide/setup.md"))
 		require.Len(t, blocks, 1, heading)
 		shell := proc.Prepare(t, "sh", "-euc", localize(blocks[0], dir))
 		shell.Env = append(env, "PASSWORD=setup-page-password")

@@ -75,7 +75,7 @@ func (w *world) markAffected() {
 }
 
 // delayLimit returns the longest wait on a lane that is not affected. Every node can be an entry node, even a replica. If it
-// fails, its transactions keep their slots until the holds time out; see docs/limits.md.
+// fails, its transactions keep their slots until the holds time out; see docs/reference/limits.md.
 func (w *world) delayLimit(l *lane) time.Duration {
 	if w.endpoint && len(w.faults) > 0 && slices.Contains(w.movableLanes(), l) {
 		return maxDelay + min(max(w.timeout/2, 250*time.Millisecond), 2*time.Second)

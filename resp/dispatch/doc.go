@@ -22,6 +22,6 @@
 //
 // A worker (one per event loop, one per Applier) is owned by one goroutine. A client is
 // owned by its loop; while it is parked for keys its session may also be read, and its ticket
-// ended, by the worker that holds the stripes of those keys. docs/architecture.md has the lock order.
+// ended, by the worker that holds the stripes of those keys. docs/internals/architecture.md has the lock order.
 // The queues of parked clients have no lock of their own: a key's is guarded by its stripe.
 package dispatch

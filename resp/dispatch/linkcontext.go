@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The link protocol extends RESP with a context request and a declined reply. docs/formats.md describes it.
+// The link protocol extends RESP with a context request and a declined reply. docs/internals/formats.md describes it.
 const (
 	// LinkVersion is the version of the link protocol.
 	LinkVersion = 1

@@ -50,7 +50,7 @@
 // # System calls
 //
 // Without pipelines, system calls dominate the cost of a request. Busy polling before parking costs CPU without raising
-// throughput on a busy machine. Measurements are in docs/performance.md.
+// throughput on a busy machine. Measurements are in docs/reference/performance.md.
 //
 // The loop makes raw system calls only. An ordinary one wakes the runtime's monitor thread, which looks around every 20 µs
 // from then on; one a round cost 1.3 µs per operation at P=1.

@@ -1,5 +1,5 @@
 // Command sweep measures the CPU that servers need for every data command, at a small and a large size, and for some everyday
-// workloads. scripts/bench.sh starts the servers and runs it; docs/performance.md has the method.
+// workloads. scripts/bench.sh starts the servers and runs it; docs/reference/performance.md has the method.
 //
 //	sweep [flags] NAME=SOCKET...
 //

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The auxiliary record of RediSearch 2.8 to 8.8. See docs/formats.md.
+// The auxiliary record of RediSearch 2.8 to 8.8. See docs/internals/formats.md.
 const (
 	searchModule       = "ft_index0"
 	firstSearchVersion = 23

@@ -1,5 +1,5 @@
 // Package metadata routes the state that a shard replicates and persists beside its keys. A record is a JSON object with one member
-// for each section that it changes. Records travel in the replication stream, the AOF and RDB files; see docs/formats.md.
+// for each section that it changes. Records travel in the replication stream, the AOF and RDB files; see docs/internals/formats.md.
 package metadata
 
 import (

@@ -35,7 +35,7 @@ const (
 	opCursor operation = "cursor"
 )
 
-// question is an operation on one index. Its exported fields travel between nodes; see docs/formats.md.
+// question is an operation on one index. Its exported fields travel between nodes; see docs/internals/formats.md.
 type question struct {
 	Op        operation `json:"op"`
 	Digest    string    `json:"digest,omitempty"`

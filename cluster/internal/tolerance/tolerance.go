@@ -3,7 +3,7 @@
 //
 // A cluster survives a failure if it serves reads and writes for all slots again without an operator.
 // That requires more than half of the total vote weight, and in every shard either the primary or a
-// replica that can be promoted. See docs/cluster-protocol.md.
+// replica that can be promoted. See docs/internals/cluster-protocol.md.
 package tolerance
 
 import (

@@ -33,7 +33,7 @@ type Decision struct {
 	Others []slot.Slot `json:"others"`
 }
 
-// Record is one change to a Ledger. docs/formats.md specifies the encoding.
+// Record is one change to a Ledger. docs/internals/formats.md specifies the encoding.
 type Record struct {
 	Intents   []*Intent   `json:"intents,omitempty"`
 	Decisions []*Decision `json:"decisions,omitempty"`

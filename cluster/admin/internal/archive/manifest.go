@@ -29,7 +29,7 @@ const (
 	encodedFormat = 2
 )
 
-// Manifest describes a backup. docs/formats.md specifies the format.
+// Manifest describes a backup. docs/internals/formats.md specifies the format.
 type Manifest struct {
 	Format int       `json:"format"` // 0 for a backup by another tool, which has only File and Slots
 	Time   time.Time `json:"time"`

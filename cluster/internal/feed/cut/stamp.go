@@ -2,7 +2,7 @@
 // Next orders the committed journals by those stamps and by the records of transactions. Clocks decide only which cut receives a
 // write, never whether a cut is consistent.
 //
-// The package is pure, and knows neither RESP nor connections. docs/archive-feed.md has the rules.
+// The package is pure, and knows neither RESP nor connections. docs/internals/archive-feed.md has the rules.
 package cut
 
 import (

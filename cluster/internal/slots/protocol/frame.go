@@ -1,6 +1,6 @@
 package protocol
 
-// Frame is a message between the two ends of a job; docs/formats.md specifies its encoding.
+// Frame is a message between the two ends of a job; docs/internals/formats.md specifies its encoding.
 type Frame struct {
 	Kind    FrameKind
 	Number  uint64

@@ -1,5 +1,5 @@
 // Package protocol makes the decisions of atomic slot migration: the steps of a job at its source and its target, and the contents
-// of the export log. docs/cluster-protocol.md specifies the protocol.
+// of the export log. docs/internals/cluster-protocol.md specifies the protocol.
 //
 // The package is pure, and knows nothing of keys or connections. A driver performs one Action of a Machine at a time, and reports
 // its result. Package transfer is the server's driver, and the simulator has another.

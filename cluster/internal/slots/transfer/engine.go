@@ -3,7 +3,7 @@
 // is in package migrate.
 //
 // In a job, the source copies slots to the target, which keeps them hidden; it then freezes them and has the voters change their
-// owner. docs/cluster-protocol.md specifies the protocol. Jobs exist only in memory. What must survive a failover or restart is
+// owner. docs/internals/cluster-protocol.md specifies the protocol. Jobs exist only in memory. What must survive a failover or restart is
 // the shard's topology.Transit and the node's export log, and the cleaner resolves any slot in them that has no job.
 //
 // # Lock order

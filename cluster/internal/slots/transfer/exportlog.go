@@ -18,7 +18,7 @@ import (
 // exportLogInterval is how often a non-empty export log is compared with the data files.
 const exportLogInterval = 200 * time.Millisecond
 
-// exportLogFormat is the version of exportRecord; docs/formats.md specifies it.
+// exportLogFormat is the version of exportRecord; docs/internals/formats.md specifies it.
 const exportLogFormat = 1
 
 type exportRecord struct {

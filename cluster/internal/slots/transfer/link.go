@@ -16,7 +16,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// wireVersion is the version of the frames; docs/formats.md specifies them.
+// wireVersion is the version of the frames; docs/internals/formats.md specifies them.
 const wireVersion = "1"
 
 // The roles that CLUSTER TRANSFERSLOTS gives to its receiver.

@@ -10,7 +10,7 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file encodes the argument and the reply of CLUSTER TXNSTEP. docs/formats.md specifies the format.
+// This file encodes the argument and the reply of CLUSTER TXNSTEP. docs/internals/formats.md specifies the format.
 
 var errMalformed = errors.New("malformed message of a cross-shard transaction")
 

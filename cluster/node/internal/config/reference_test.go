@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var update = flags.Bool("update", false, "regenerate docs/configuration.md")
+var update = flags.Bool("update", false, "regenerate docs/reference/configuration.md")
 
 const (
-	referencePath = "../../../../docs/configuration.md"
+	referencePath = "../../../../docs/reference/configuration.md"
 	regenerate    = "go test ./cluster/node/internal/config -update"
 	referenceMark = "<!-- The rest of this page is generated: " + regenerate + " -->\n"
 )
@@ -88,5 +88,5 @@ func TestReferenceIsCurrent(t *testing.T) {
 		require.NoError(t, os.WriteFile(referencePath, []byte(intro+referenceMark+reference()), 0o644))
 		return
 	}
-	require.True(t, generated == reference(), "docs/configuration.md is stale; run: "+regenerate)
+	require.True(t, generated == reference(), "docs/reference/configuration.md is stale; run: "+regenerate)
 }
