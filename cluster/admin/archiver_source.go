@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/sextantdb/sextant/cluster/internal/feed"
+	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
 	"github.com/sextantdb/sextant/resp/client"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
-	"github.com/sextantdb/sextant/cluster/internal/feed"
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
 )
 
 func largeRecord(tick feed.Tick) archive.Record {

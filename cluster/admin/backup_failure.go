@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"net"
 
-	"github.com/sextantdb/sextant/cluster/internal/follow"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 )
 
 // A node applies the shared function libraries over its data set at every start and after every full sync. A tool that replaces a

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 

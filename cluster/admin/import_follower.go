@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/follow"
-	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 )
 
 const (

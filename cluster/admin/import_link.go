@@ -9,10 +9,10 @@ import (
 	"math"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
-	"github.com/sextantdb/sextant/cluster/internal/follow"
-	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"

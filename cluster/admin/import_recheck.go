@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 )
 
 const (

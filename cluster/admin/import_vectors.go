@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/value"
 )

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 )
 
 // dumpIndexes returns the cluster's search definitions in their stored form. It needs no permission for a cluster without any.

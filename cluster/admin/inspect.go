@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/slot"
 )

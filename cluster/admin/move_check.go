@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/internal/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"

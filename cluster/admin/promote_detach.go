@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/standby"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
 )
 
 // planDetach plans to make a cluster writable with the data that it has, for when the archive is lost or cannot be continued.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/resp"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
-	"github.com/sextantdb/sextant/cluster/admin/internal/redo"
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/redo"
 )
 
 // Timeline describes a continuous archive.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/tolerance"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/placement"
+	"github.com/sextantdb/sextant/cluster/internal/membership/placement"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/slot"
 )

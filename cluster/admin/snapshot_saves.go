@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/follow"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
 	"github.com/sextantdb/sextant/resp"
 )
 

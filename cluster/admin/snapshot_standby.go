@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/standby"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/internal/standby"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
 )
 
 func TestStandbyTimeNeedsOneCut(t *testing.T) {

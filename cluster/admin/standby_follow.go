@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/standby"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 )
 
 const (

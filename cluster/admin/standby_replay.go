@@ -8,10 +8,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
-	"github.com/sextantdb/sextant/cluster/admin/internal/redo"
-	"github.com/sextantdb/sextant/cluster/internal/keygroup"
-	"github.com/sextantdb/sextant/cluster/internal/standby"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/redo"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )

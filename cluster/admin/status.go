@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/tolerance"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/slot"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// Support for nodes that form their cluster by themselves (Config.Seeded). cluster/internal/formation gives the commands.
+// Support for nodes that form their cluster by themselves (Config.Seeded). cluster/internal/membership/formation gives the commands.
 //
 // Such nodes may disagree about which of them are the primaries, so a majority of the slot owners does not prevent two first voter
 // sets. Every seed must therefore accept the proposal as well. Two founders share a seed, and a seed that is in a cluster refuses.

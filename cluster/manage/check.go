@@ -5,7 +5,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

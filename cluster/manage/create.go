@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/internal/placement"
+	"github.com/sextantdb/sextant/cluster/internal/membership/placement"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/internal/placement"
+	"github.com/sextantdb/sextant/cluster/internal/membership/placement"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -8,18 +8,18 @@ import (
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
-	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
-	"github.com/sextantdb/sextant/cluster/internal/gather"
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/identity"
-	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/gather"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/crossshard"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/feedserver"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby/applier"
 	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
-	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
-	standby "github.com/sextantdb/sextant/cluster/internal/standby/service"
-	"github.com/sextantdb/sextant/cluster/internal/txn/service"
+	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup/registry"
+	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
@@ -77,16 +77,16 @@ type clusterMode struct {
 	shared     *sharedState
 	endpoint   *endpoint.Endpoint // exists whether or not it listens for clients
 	relay      *relay
-	crossShard *service.Service
+	crossShard *crossshard.Service
 	ledger     *migrate.Ledger
 	lost       *lostSlots
 	transfers  *transfer.Engine
 	formation  *formationDriver
 	shape      *reconcile.Reconciler
 	backup     *backupMark
-	groups     *keygroups.Service
-	feed       *feed.Service
-	standby    *standby.Service
+	groups     *registry.Service
+	feed       *feedserver.Service
+	standby    *applier.Service
 
 	requestPath // immutable after attach
 
@@ -104,7 +104,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.shared = newSharedState(d.env, d.savedShared, a, pubLinks{c.wire}, d.shard.filling)
 	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward)
 	c.relay = newRelay(a, pubLinks{c.wire}, d.shard, c.endpoint.ShardSubscribers, c.shared.receive, c.tickets)
-	c.crossShard = service.New(&crossShardNode{cfg: d.cfg, agent: a, commits: d.commits, scripts: d.scripts, endpoint: c.endpoint}, d.store)
+	c.crossShard = crossshard.New(&crossShardNode{cfg: d.cfg, agent: a, commits: d.commits, scripts: d.scripts, endpoint: c.endpoint}, d.store)
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.repl.Stream.Append(e) })
 	c.lost = &lostSlots{spawn: d.spawn, groups: d.store.Groups}
 	c.groups = c.newKeyGroups()
@@ -133,23 +133,23 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 type clusterCommands struct {
 	agent      *agent.Agent
 	transfers  *transfer.Engine
-	crossShard *service.Service
+	crossShard *crossshard.Service
 	endpoint   *endpoint.Endpoint
 	local      *localState
 	shared     *sharedState
 	backup     *backupMark
-	groups     *keygroups.Service
-	feed       *feed.Service
-	standby    *standby.Service
+	groups     *registry.Service
+	feed       *feedserver.Service
+	standby    *applier.Service
 	shape      *reconcile.Reconciler
 	wire       *wire // for DEBUG
 }
 
 func (c clusterCommands) families() [][]command.Command {
 	return [][]command.Command{
-		agent.Commands(c.agent), transfer.Commands(c.transfers), service.Commands(c.crossShard), endpoint.Commands(c.endpoint),
-		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup), keygroups.Commands(c.groups),
-		reconcile.Commands(c.shape), feed.Commands(c.feed), standby.Commands(c.standby),
+		agent.Commands(c.agent), transfer.Commands(c.transfers), crossshard.Commands(c.crossShard), endpoint.Commands(c.endpoint),
+		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup), registry.Commands(c.groups),
+		reconcile.Commands(c.shape), feedserver.Commands(c.feed), applier.Commands(c.standby),
 	}
 }
 

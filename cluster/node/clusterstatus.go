@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/agent"
-	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"

@@ -8,12 +8,12 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/agent"
-	"github.com/sextantdb/sextant/cluster/internal/census"
-	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/txn/plan"
-	"github.com/sextantdb/sextant/cluster/internal/txn/service"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/census"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/crossshard"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/plan"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -24,7 +24,7 @@ import (
 
 // This file connects cross-shard transactions to the node and its endpoint.
 
-// crossShardNode implements service.Node.
+// crossShardNode implements crossshard.Node.
 type crossShardNode struct {
 	cfg      *Config
 	agent    *clusterAgent
@@ -33,10 +33,10 @@ type crossShardNode struct {
 	endpoint *endpoint.Endpoint
 }
 
-func (c *crossShardNode) Settings() service.Settings {
+func (c *crossShardNode) Settings() crossshard.Settings {
 	v := c.cfg.Now()
 	e := endpointSettings(v)
-	return service.Settings{
+	return crossshard.Settings{
 		NodeTimeout: nodeTimeout(v), RetryFor: e.RetryFor, Strict: e.Strict,
 		MaxBytes: v.ClusterCrossShardMaxSize, Split: v.ClusterCrossShardSplit,
 	}
@@ -83,11 +83,11 @@ func (c *crossShardNode) Library(function string) []byte {
 	return nil
 }
 
-func (c *crossShardNode) Send(ctx context.Context, to bus.NodeID, argv [][]byte) service.Delivery {
+func (c *crossShardNode) Send(ctx context.Context, to bus.NodeID, argv [][]byte) crossshard.Delivery {
 	return delivery(c.endpoint.NodeClient().ToNode(ctx, to, stepCall(argv)))
 }
 
-func (c *crossShardNode) Begin(to bus.NodeID, argv [][]byte, timeout time.Duration, done func(service.Delivery)) {
+func (c *crossShardNode) Begin(to bus.NodeID, argv [][]byte, timeout time.Duration, done func(crossshard.Delivery)) {
 	c.endpoint.Begin(to, argv, timeout, func(reply endpoint.Reply, err error) { done(delivery(reply, err)) })
 }
 
@@ -95,9 +95,9 @@ func stepCall(argv [][]byte) endpoint.Call {
 	return endpoint.Call{Argv: argv, AsNode: true, Dedicated: true}
 }
 
-func delivery(reply endpoint.Reply, err error) service.Delivery {
+func delivery(reply endpoint.Reply, err error) crossshard.Delivery {
 	_, notRun := errors.AsType[*endpoint.NotRunError](err)
-	return service.Delivery{Reply: reply, NotRun: notRun, Refusal: endpoint.Refusal(err)}
+	return crossshard.Delivery{Reply: reply, NotRun: notRun, Refusal: endpoint.Refusal(err)}
 }
 
 // crossShardFindings reports a prepared transaction that has outlasted a failover of its home.
@@ -128,13 +128,13 @@ func (c *clusterMode) durabilityFindings() []health.Finding {
 
 // crossSlotHandler is the endpoint's handler of units that span slots.
 type crossSlotHandler struct {
-	service *service.Service
+	service *crossshard.Service
 	users   *acl.List
 	census  *census.Census
 }
 
 func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
-	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Login: c.Login(), Proto: c.Proto()}, Client: c}
+	r := &crossshard.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Login: c.Login(), Proto: c.Proto()}, Client: c}
 	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
 	r.Caller = scriptCaller{h.census, h.users, r.User}
 	r.Commands = make([]plan.Command, 0, len(u.Commands))
@@ -142,7 +142,7 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 		r.Commands = append(r.Commands, plan.Command{Cmd: cmd.Cmd, Argv: cmd.Argv, DB: cmd.DB})
 	}
 	for _, w := range u.Watches {
-		r.Watches = append(r.Watches, service.Watch{Slot: w.Slot, Node: w.Link.Node(), Send: func(ctx context.Context, argv [][]byte) service.Delivery {
+		r.Watches = append(r.Watches, crossshard.Watch{Slot: w.Slot, Node: w.Link.Node(), Send: func(ctx context.Context, argv [][]byte) crossshard.Delivery {
 			return delivery(w.Link.Do(ctx, stepCall(argv)))
 		}})
 	}

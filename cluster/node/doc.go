@@ -5,7 +5,7 @@
 //
 // The package builds the components, gives them their inputs and performs their effects; none of them
 // imports it. cluster/internal/shard decides the role and which commands are admitted,
-// cluster/internal/commit when a reply may leave, and cluster/internal/slots which keys may be deleted.
+// cluster/internal/shard/commit when a reply may leave, and cluster/internal/shard/slots which keys may be deleted.
 // This package itself decides the order of startup and shutdown. The rules for data files, configuration,
 // logging, process management, INFO and TLS are in packages under internal.
 //

@@ -6,14 +6,14 @@ import (
 
 	"go.uber.org/zap"
 
-	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
-	"github.com/sextantdb/sextant/cluster/internal/keygroup"
-	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/feedserver"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-func (c *clusterMode) newFeed() *feed.Service {
-	return feed.New(feed.Deps{
+func (c *clusterMode) newFeed() *feedserver.Service {
+	return feedserver.New(feedserver.Deps{
 		Store: c.store, Journal: c.repl.Stream, Commits: c.commits, Read: c.repl.ReadFull, Transit: c.ledger.Transit,
 		Prepared: c.crossShard.HasIntents, Leased: c.agent.leased, Permits: c.shared.permits, Spawn: c.spawn,
 		Leading: func() bool { return c.shard.State().Leading },

@@ -13,9 +13,9 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/formation"
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/peers"
+	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/seeds"

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/identity"
+	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"

@@ -6,16 +6,16 @@ import (
 
 	"go.uber.org/zap"
 
-	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
-	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup/registry"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-func (c *clusterMode) newKeyGroups() *keygroups.Service {
+func (c *clusterMode) newKeyGroups() *registry.Service {
 	primary := &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits}
-	return keygroups.New(keygroups.Deps{
+	return registry.New(registry.Deps{
 		Store: c.store, Configured: c.cfg.Now().ClusterKeyGroups, View: c.agent.nextView.Load,
 		Change: func(ctx context.Context, edit func(*shared.Draft) []byte) shared.Outcome {
 			return c.shared.replica.Load().Change(ctx, edit)

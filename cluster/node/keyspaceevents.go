@@ -7,7 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/fanout"
-	"github.com/sextantdb/sextant/cluster/internal/census"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/census"
 	"github.com/sextantdb/sextant/resp/channel"
 )
 

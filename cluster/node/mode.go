@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/identity"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/metrics"

@@ -3,9 +3,9 @@ package node
 import (
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/cluster/internal/formation"
+	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
-	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
 	"github.com/sextantdb/sextant/cluster/topology"
 )

@@ -14,12 +14,12 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
-	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/feedserver"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby/applier"
 	"github.com/sextantdb/sextant/cluster/internal/search"
-	"github.com/sextantdb/sextant/cluster/internal/shared"
-	standby "github.com/sextantdb/sextant/cluster/internal/standby/service"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup/registry"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
@@ -44,11 +44,11 @@ type sharedState struct {
 	agent    *clusterAgent
 	links    pubLinks
 	filling  func() bool
-	groups   *keygroups.Service
+	groups   *registry.Service
 	search   *search.Service
 	endpoint *endpoint.Endpoint
-	feed     *feed.Service
-	standby  *standby.Service
+	feed     *feedserver.Service
+	standby  *applier.Service
 
 	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach

@@ -6,16 +6,16 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby/applier"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
-	"github.com/sextantdb/sextant/cluster/internal/shared"
-	"github.com/sextantdb/sextant/cluster/internal/standby"
-	"github.com/sextantdb/sextant/cluster/internal/standby/service"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-func (c *clusterMode) newStandby() *service.Service {
+func (c *clusterMode) newStandby() *applier.Service {
 	primary := &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits}
-	return service.New(service.Deps{
+	return applier.New(applier.Deps{
 		Store: c.store, View: c.agent.nextView.Load, Transit: c.ledger.Transit, Permits: c.shared.permits, Spawn: c.spawn,
 		Serving:    func() bool { return primary.Leading() && c.agent.leased() },
 		Migrating:  func() bool { return c.transfers.Busy() },

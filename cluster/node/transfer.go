@@ -5,10 +5,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/cluster/internal/capacity"
-	"github.com/sextantdb/sextant/cluster/internal/commit"
-	feed "github.com/sextantdb/sextant/cluster/internal/feed/service"
-	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/feedserver"
+	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
@@ -109,7 +109,7 @@ func (c *clusterMode) memoryForImport() capacity.Node {
 type clusterSink struct {
 	stream    *journal.Stream
 	transfers *transfer.Engine
-	feed      *feed.Service
+	feed      *feedserver.Service
 }
 
 func (s *clusterSink) Active() bool { return s.stream.Active() || s.transfers.Exporting() }

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 )
 
 // Replies connects the commit tracker to the node's clients and to its AOF. Its methods must not block.

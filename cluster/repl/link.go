@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus/wire"
-	"github.com/sextantdb/sextant/cluster/internal/coalesce"
-	"github.com/sextantdb/sextant/cluster/internal/peers"
+	"github.com/sextantdb/sextant/cluster/internal/membership/coalesce"
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"

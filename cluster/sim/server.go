@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/commit"
-	"github.com/sextantdb/sextant/cluster/internal/feed/cut"
-	"github.com/sextantdb/sextant/cluster/internal/route"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard/route"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/formation"
-	"github.com/sextantdb/sextant/cluster/internal/shape"
-	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 )
 
-// This file runs the production shape planner (cluster/internal/shape) in a fleet, on the production machine of the shared state.
+// This file runs the production shape planner (cluster/internal/membership/shape) in a fleet, on the production machine of the shared state.
 // Slots change their owner without their keys; transfer.go covers the copy.
 
 // reconciler drives the planner for one life of a process, like cluster/node/internal/reconcile.

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/shape"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 )
 
 // Declarations supersede each other while nodes restart in other zones and are cut off. The last one must be reached, and then kept.

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/metadata"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
-	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
-	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"

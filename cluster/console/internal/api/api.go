@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/console/internal/timeline"
-	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"

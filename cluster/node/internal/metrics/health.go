@@ -1,8 +1,8 @@
 package metrics
 
 import (
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/tolerance"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/capacity"
-	"github.com/sextantdb/sextant/cluster/internal/health"
-	"github.com/sextantdb/sextant/cluster/internal/peers"
-	"github.com/sextantdb/sextant/cluster/internal/shape"
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )

@@ -1,0 +1,172 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// This file plans a transaction in which a write to one slot depends on the data of another. All probes see the data as it was
+// before the transaction. A command such as RPOPLPUSH therefore keeps its own plan only if no earlier command writes its keys.
+// Otherwise it runs on copies, as RENAME and scripts across slots always do, and so does each earlier command that shares a key with
+// one that runs on copies. The copies are written back first, and the remaining commands then run on their owners.
+
+// step derives the writes of one command from the replies to all probes. Its merge takes the replies to those writes.
+type step func(probed [][]byte) ([]txn.Op, merge)
+
+// dependent reports whether c spans slots and does not split by key.
+func (c Command) dependent() bool {
+	keys := keysOf(c)
+	if !dispatch.Executable(c.Cmd) || !c.spans(keys) {
+		return false
+	}
+	switch c.Cmd.Dist.Split {
+	case dist.ConcatByKey, dist.SumByKey, dist.SetByKey, dist.ReadStreams:
+		return false
+	case dist.SetWithOptions:
+		options, ok := msetexOptions(c, keys)
+		return !ok || slices.ContainsFunc(options, isCondition)
+	}
+	return true
+}
+
+// usesWholeSlot reports whether c may use keys that it does not name.
+func (c Command) usesWholeSlot() bool {
+	return c.runsScript() && !c.spans(keysOf(c)) || dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0
+}
+
+// footprint is the data that some commands may use. It ignores databases.
+type footprint struct {
+	keys         map[string]bool
+	slots, whole slot.Set // of the keys; those in which any key may be used
+}
+
+func (f *footprint) add(c Command, whole bool) {
+	for _, key := range dataKeys(c) {
+		f.keys[string(c.Argv[key.Index])] = true
+		if f.slots.Add(c.slot(key)); whole {
+			f.whole.Add(c.slot(key))
+		}
+	}
+}
+
+func (f *footprint) overlaps(c Command) bool {
+	whole := c.usesWholeSlot()
+	return slices.ContainsFunc(dataKeys(c), func(key command.KeyRef) bool {
+		return f.keys[string(c.Argv[key.Index])] || f.whole.Has(c.slot(key)) || whole && f.slots.Has(c.slot(key))
+	})
+}
+
+// dataKeys is keysOf without shard channels.
+func dataKeys(c Command) []command.KeyRef {
+	if !dispatch.Executable(c.Cmd) || c.Cmd.Dist.Has(dist.Portable) {
+		return nil
+	}
+	return keysOf(c)
+}
+
+// chooseCopies reports for each command whether it runs on copies.
+func chooseCopies(commands []Command) []bool {
+	onCopies := make([]bool, len(commands))
+	written, copied := footprint{keys: map[string]bool{}}, footprint{keys: map[string]bool{}}
+	for i, c := range commands {
+		if onCopies[i] = c.dependent() && (c.Cmd.Dist.Split == dist.Copy || written.overlaps(c)); c.writes() {
+			written.add(c, c.usesWholeSlot())
+		}
+	}
+	for i, c := range slices.Backward(commands) {
+		if onCopies[i] = onCopies[i] || copied.overlaps(c); onCopies[i] {
+			copied.add(c, false)
+		}
+	}
+	return onCopies
+}
+
+func (b *builder) dependentTransaction(anchor slot.Slot) resp.Error {
+	u, commands := &b.plan.Unit, b.request.Commands
+	var copied []Command
+	var outcomes []outcome // of the current attempt
+	steps, written := make([]step, len(commands)), footprint{keys: map[string]bool{}}
+	for i, onCopies := range chooseCopies(commands) {
+		switch c, at := commands[i], len(copied); {
+		case onCopies && c.usesWholeSlot() && !c.runsScript():
+			return errPattern
+		case onCopies:
+			copied = append(copied, c)
+			steps[i] = func([][]byte) ([]txn.Op, merge) { return outcomes[at].messages, fixed(outcomes[at].reply) }
+			if keys := keysOf(c); c.spans(keys) {
+				u.Admit = append(u.Admit, check(c))
+			} else {
+				u.Checks = append(u.Checks, txn.Op{Call: check(c), Slot: c.slot(keys[0])})
+			}
+		default:
+			alone := &builder{Planner: b.Planner, request: b.request, proto: b.proto, maxBytes: b.maxBytes}
+			var refusal resp.Error
+			if c.dependent() {
+				refusal = alone.command(c)
+			} else {
+				alone.plan.Reply, refusal = alone.queued(i, anchor)
+			}
+			if refusal != "" {
+				return refusal
+			}
+			steps[i] = b.include(&alone.plan, c.writes() || written.overlaps(c))
+		}
+		if c := commands[i]; c.writes() {
+			written.add(c, c.usesWholeSlot())
+		}
+	}
+	cp := b.copyKeys(copied...)
+	b.decideBy(func(probed [][]byte) (writes []txn.Op, _ merge) {
+		if len(copied) > 0 {
+			var failure resp.Error
+			if writes, outcomes, failure = cp.evaluate(probed); failure != "" {
+				return nil, fixed(errorReply(resp.ErrExecAbortBecause(failure)))
+			}
+		}
+		merges := make([]merge, len(steps))
+		for i, step := range steps {
+			own, reply := step(probed)
+			first := len(writes)
+			writes, merges[i] = append(writes, own...), func(replies [][]byte) []byte { return reply(replies[first : first+len(own)]) }
+		}
+		return writes, array(merges)
+	})
+	if len(u.Ops) == 0 { // all commands with keys are invalid, so the unit may not run
+		u.Plan(nil)
+	}
+	return ""
+}
+
+// include adds the plan that a command would have alone. If that is a list of calls and late is set, they run after the decision.
+func (b *builder) include(p *Plan, late bool) step {
+	u, own := &b.plan.Unit, &p.Unit
+	u.Checks, u.Admit, u.Grows = append(u.Checks, own.Checks...), append(u.Admit, own.Admit...), append(u.Grows, own.Grows...)
+	if own.Plan == nil && late {
+		b.holdFor(own.Ops)
+		return func([][]byte) ([]txn.Op, merge) { return own.Ops, p.Reply }
+	}
+	first := len(u.Ops)
+	u.Ops = append(u.Ops, own.Ops...)
+	return func(probed [][]byte) ([]txn.Op, merge) {
+		if probed = probed[first : first+len(own.Ops)]; own.Plan != nil {
+			return own.Plan(probed), p.Reply
+		}
+		return nil, func([][]byte) []byte { return p.Reply(probed) }
+	}
+}
+
+// holdFor adds probes that do nothing but hold the slots of calls that run after the decision.
+func (b *builder) holdFor(calls []txn.Op) {
+	u, ping := &b.plan.Unit, [][]byte{[]byte("PING")}
+	for _, op := range calls {
+		if u.Ops = append(u.Ops, txn.Op{Call: txn.Call{Argv: ping}, Slot: op.Slot, Write: true}); !op.Write {
+			u.PlannedReads++
+		}
+	}
+}

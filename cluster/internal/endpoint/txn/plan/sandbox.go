@@ -1,0 +1,158 @@
+package plan
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/lua"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const errScriptTime resp.Error = "ERR A script across slots ran for more than 5 seconds, and was stopped without effect"
+
+func errUndeclared(key string) resp.Error {
+	return resp.Errorf("%s. A script across slots may use only its declared keys, and %.100q is not one. It had no effect", resp.ErrCrossSlot, key)
+}
+
+// scratchFactor times the size limit bounds a scratch store, which holds the operands, the arguments and the results.
+const scratchFactor = 4
+
+// Caller is what a script that runs on the entry node needs of that node.
+type Caller interface {
+	// Account returns the client's permissions. They do not change afterwards.
+	Account() *acl.Account
+	// Subscribers returns the reply that PUBLISH or SPUBLISH would give.
+	Subscribers(channel []byte, sharded bool) int
+}
+
+// sandbox is one run of commands on copies. The attempt may still be abandoned, so it records their events and messages instead of
+// publishing them.
+type sandbox struct {
+	*copies
+	*scratch
+
+	declared  map[keyName]bool // by the running script
+	firstSlot slot.Slot        // of the running script
+	messages  []txn.Op         // of the running script
+
+	events  map[keyName][][]byte // as the arguments of RESTORE ... EVENTS
+	size    int64                // of all that will be written
+	failure resp.Error           // the first
+}
+
+func (x *sandbox) fail(err resp.Error) { x.failure = cmp.Or(x.failure, err) }
+
+// spend counts words that will be sent to an owner, and reports whether the run may continue.
+func (x *sandbox) spend(words ...[]byte) bool {
+	if x.size += txn.Size([]txn.Call{{Argv: words}}) + wordBytes; x.size > x.maxBytes {
+		x.fail(ErrTooLarge)
+	}
+	return x.failure == ""
+}
+
+func (x *sandbox) checkMemory() {
+	if x.exec.Txn().UsedBytes() > scratchKeptBytes+scratchFactor*x.maxBytes {
+		x.fail(ErrTooLarge)
+	}
+}
+
+func (x *sandbox) run(nowMs int64) (outcomes []outcome) {
+	x.recorder.box = x
+	x.exec.BeginScripts(nowMs, onlyStripe)
+	defer func() {
+		x.exec.End()
+		x.exec.Sandbox(nil, nil)
+		x.recorder.box = nil
+	}()
+	room := readFactor * x.maxBytes
+	for _, c := range x.commands {
+		var code []byte
+		if x.messages = nil; c.runsScript() {
+			code = x.beginScript(c)
+		}
+		reply := x.exec.Call(c.DB, x.request.Proto, c.Argv, code, true, int(room)+1)
+		if room -= int64(len(reply)); x.exec.TimedOut() {
+			x.fail(errScriptTime)
+		} else if reply == nil || room < 0 {
+			x.fail(ErrReplyTooLarge)
+		}
+		if x.checkMemory(); x.failure != "" {
+			return nil
+		}
+		outcomes = append(outcomes, outcome{reply, x.messages})
+	}
+	return outcomes
+}
+
+// beginScript confines c to its keys. It returns the code of EVALSHA if the request has it.
+func (x *sandbox) beginScript(c Command) []byte {
+	x.declared, x.firstSlot = map[keyName]bool{}, c.slot(keysOf(c)[0])
+	x.eachKey(c, func(name keyName, _ command.KeyRef) { x.declared[name] = true })
+	x.exec.Sandbox(x.request.Caller.Account(), x.intercept)
+	for _, code := range x.request.Scripts {
+		if bytes.EqualFold([]byte(lua.Digest(code)), c.Argv[1]) {
+			return code
+		}
+	}
+	return nil
+}
+
+// intercept sees each permitted call of a script. A refusal fails the request even if the script catches it.
+func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte {
+	c := Command{cmd, argv, db, x.request.Groups}
+	if !dispatch.Executable(cmd) || c.usesWholeSlot() {
+		x.fail(resp.Errorf("%s. A script across slots cannot make this call of '%s'. It had no effect", resp.ErrCrossSlot, cmd.LowerName()))
+	}
+	at := x.firstSlot
+	x.eachKey(c, func(name keyName, ref command.KeyRef) {
+		if at = c.slot(ref); !x.declared[name] {
+			x.fail(errUndeclared(name.key) + x.groupAdvice([]byte(name.key)))
+		} else if at != x.byName[name].slot { // a shard channel does not follow its key into a group, so its slot is not held
+			x.fail(errUndeclared(name.key))
+		}
+	})
+	publishes := cmd.Flags&command.PubSub != 0
+	switch x.checkMemory(); {
+	case x.failure != "" || publishes && !x.spend(argv...):
+		return errorReply(x.failure)
+	case publishes:
+		own := slices.Clone(argv)
+		for i := range own {
+			own[i] = bytes.Clone(own[i])
+		}
+		x.messages = append(x.messages, txn.Op{Call: txn.Call{DB: db, Argv: own}, Slot: at, Write: true})
+		return header(':', x.request.Caller.Subscribers(argv[1], cmd.HasKeys()))
+	}
+	return nil
+}
+
+// recorder is the dispatch.FieldBroadcaster of a scratch store.
+type recorder struct{ box *sandbox } // nil while keys are loaded or dumped
+
+func (r *recorder) Wants() command.EventClass {
+	if r.box == nil {
+		return 0
+	}
+	return ^(command.EventMiss | command.EventTypeChanged) // the owner derives these
+}
+
+func (r *recorder) Keyspace(_ any, class command.EventClass, event string, db int, key []byte) {
+	name, words := keyName{db, string(key)}, [][]byte{decimal(int64(class)), []byte(event), decimal(0)}
+	if r.box.spend(words...) {
+		r.box.events[name] = append(r.box.events[name], words...)
+	}
+}
+
+func (r *recorder) Fields(_ any, _ string, db int, key []byte, fields [][]byte) {
+	if name := (keyName{db, string(key)}); r.box.spend(fields...) {
+		words := r.box.events[name]
+		words[len(words)-1] = decimal(int64(len(fields)))
+		r.box.events[name] = append(words, fields...)
+	}
+}

@@ -1,0 +1,65 @@
+package registry
+
+import (
+	"bytes"
+	"slices"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// maxAccesses bounds the remembered accesses of each kind, declared and undeclared.
+const maxAccesses = 32
+
+// access has the prefixes of two keys in different slots that one script has used.
+type access struct {
+	first, other []byte
+	declared     bool
+}
+
+// Advisor implements dispatch.ScriptAdvisor.
+type Advisor struct {
+	groups    func() *slot.Groups
+	seen      atomic.Pointer[[]access] // copied on write
+	dismissed atomic.Bool
+}
+
+// Observe implements dispatch.ScriptAdvisor.
+func (a *Advisor) Observe(first, other []byte, declared bool) {
+	old, alike := a.seen.Load(), 0
+	for _, s := range *old {
+		if s.declared == declared {
+			if alike++; alike == maxAccesses || bytes.HasPrefix(first, s.first) && bytes.HasPrefix(other, s.other) {
+				return
+			}
+		}
+	}
+	if first, other = keygroup.Prefix(first), keygroup.Prefix(other); len(first) > 0 && len(other) > 0 {
+		a.seen.CompareAndSwap(old, new(append(slices.Clone(*old), access{bytes.Clone(first), bytes.Clone(other), declared})))
+	}
+}
+
+// Advise implements dispatch.ScriptAdvisor.
+func (a *Advisor) Advise(first, other []byte) string {
+	return keygroup.Advice(a.groups(), first, other)
+}
+
+// proposals returns the groups that would keep the observed scripts in one slot. With onlyRequired, it leaves out the scripts that
+// declare all their keys.
+func (a *Advisor) proposals(onlyRequired bool) []string {
+	wanted := a.groups()
+	for _, s := range *a.seen.Load() {
+		if !onlyRequired || !s.declared {
+			wanted, _, _ = keygroup.Join(wanted, s.first, s.other)
+		}
+	}
+	return keygroup.Missing(a.groups(), wanted)
+}
+
+// forgetGrouped drops the accesses under a prefix that some group uses or refines. Scripts that still span slots are observed again.
+func (a *Advisor) forgetGrouped() {
+	text, _ := a.groups().MarshalText()
+	used := func(prefix []byte) bool { return bytes.Contains(text, append([]byte(" "), prefix...)) }
+	a.seen.Store(new(slices.DeleteFunc(slices.Clone(*a.seen.Load()), func(s access) bool { return used(s.first) && used(s.other) })))
+}

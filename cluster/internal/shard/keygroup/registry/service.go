@@ -1,0 +1,264 @@
+// Package registry runs the key groups of one node. It performs the actions of keygroup.Machine on the store, the journal and the
+// shared state, and has the KEYGROUP command.
+package registry
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+// Deps is what the service needs of its node. All fields but Configured are required.
+type Deps struct {
+	Store      *store.Store
+	Configured *slot.Groups // by cluster-key-group
+	View       func() *topology.View
+	// Change runs an edit of the shared state.
+	Change func(context.Context, func(*shared.Draft) []byte) shared.Outcome
+	// Approval returns a blocking check that the other members allow a client's command to change the shared state.
+	Approval func(*command.Ctx) func(context.Context) resp.Error
+	// Commit waits until the journal would survive a failover, and reports whether the node is still the primary.
+	Commit    func(context.Context) bool
+	Migrating func() bool // see keygroup.Inspection
+	Loading   func() bool
+	// Installed reports new groups of the store, with all stripes held.
+	Installed func(*slot.Groups)
+	Spawn     func(func())
+	// WasSharded reports whether a single shard is only a stage of a repair, so that no script can depend on it.
+	WasSharded func() bool
+}
+
+// Service is safe for concurrent use.
+type Service struct {
+	Advisor Advisor
+
+	deps   Deps
+	life   context.Context
+	stop   context.CancelFunc
+	worker *worker // set by Attach
+
+	// startup guards the worker until Start. It is taken before stripes.
+	startup sync.Mutex
+	started atomic.Bool
+
+	mu struct {
+		sync.Mutex
+		machine keygroup.Machine
+		// reserving fences the keys of the configured groups in a new cluster, where one early key would prevent its group.
+		reserving bool
+		problem   string        // why the configured or inherited groups have not been added
+		changed   chan struct{} // closed and replaced by update
+	}
+}
+
+// New returns a Service that accepts inputs once the node has a view.
+func New(d Deps) *Service {
+	s := &Service{deps: d, Advisor: Advisor{groups: d.Store.Groups}}
+	s.Advisor.seen.Store(new([]access))
+	s.life, s.stop = context.WithCancel(context.Background())
+	s.mu.changed = make(chan struct{})
+	return s
+}
+
+// Close ends the service's goroutines.
+func (s *Service) Close() { s.stop() }
+
+// update runs f under the lock, and fences the ambiguous keys before it returns.
+func (s *Service) update(f func(*keygroup.Machine)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m, installed := &s.mu.machine, s.deps.Store.Groups()
+	m.SetCluster(s.deps.View().Cluster)
+	f(m)
+	others := m.Others(installed)
+	if s.mu.reserving {
+		if g, err := installed.WithLines(s.deps.Configured.Lines()); err == nil && !g.Equal(installed) {
+			others = append(others, g)
+		}
+	}
+	s.deps.Store.SetOtherGroups(others)
+	close(s.mu.changed)
+	s.mu.changed = make(chan struct{})
+}
+
+// read returns a copy of the machine, and a channel that the next update closes.
+func (s *Service) read() (*keygroup.Machine, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return new(s.mu.machine), s.mu.changed
+}
+
+func (s *Service) known() keygroup.State {
+	m, _ := s.read()
+	return m.Known()
+}
+
+// Wake reports a new view.
+func (s *Service) Wake() { s.update(func(*keygroup.Machine) {}) }
+
+// Accepted takes the node's copy of the shared state.
+func (s *Service) Accepted(state shared.State) error {
+	r, err := keygroup.RegisterOf(state)
+	if err == nil {
+		s.update(func(m *keygroup.Machine) { m.Accepted(r) })
+	}
+	return err
+}
+
+// Apply implements metadata.Section. The store follows later, because neither the stream nor a data file depends on slots.
+func (s *Service) Apply(value []byte) error {
+	var state keygroup.State
+	err := json.Unmarshal(value, &state)
+	if err == nil {
+		s.update(func(m *keygroup.Machine) { m.Learn(state) })
+		if !s.started.Load() && s.Changing() {
+			s.deps.Spawn(s.installDuringLoad) // the caller may hold a stripe
+		}
+	}
+	return err
+}
+
+// Snapshot implements metadata.Section.
+func (s *Service) Snapshot() []byte {
+	if m, _ := s.read(); m.Stored().Seq > 0 {
+		return keygroup.Encode(m.Stored())
+	}
+	return nil
+}
+
+// Clear implements metadata.Section. The cluster's own groups stay.
+func (s *Service) Clear() { s.update((*keygroup.Machine).Emptied) }
+
+// Changing reports whether keys may still change their slots.
+func (s *Service) Changing() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.machine.Changing(s.deps.Store.Groups())
+}
+
+// RefuseMove returns why this node must not begin to give away or take slots, or "".
+func (s *Service) RefuseMove() resp.Error {
+	switch v := s.deps.View(); {
+	case s.Changing():
+		return "TRYAGAIN The key groups are being changed"
+	case s.known().Groups != nil && !v.Supports(bus.FeatureLevel2):
+		return "ERR Slots cannot move while the cluster has key groups and a node runs a release before 0.4.0"
+	case v.Nodes[v.Me].SlotCount == slot.Count && !s.Advisor.dismissed.Load() && !s.deps.WasSharded():
+		if lines := s.Advisor.proposals(true); len(lines) > 0 {
+			return resp.Errorf("ERR Scripts use undeclared keys in several slots, and would fail with a second shard. First run KEYGROUP ADD %s (or KEYGROUP DISMISS on this node)",
+				strings.Join(lines, " and KEYGROUP ADD "))
+		}
+	}
+	return ""
+}
+
+// submit applies op to the register, and returns the resulting state.
+func (s *Service) submit(op keygroup.Op) (keygroup.State, error) {
+	outcome := s.deps.Change(s.life, keygroup.Edit(s.known(), op))
+	if errors.Is(outcome.Err, shared.ErrNoQuorum) || errors.Is(outcome.Err, shared.ErrTooLarge) {
+		return keygroup.State{}, outcome.Err
+	} else if outcome.Err != nil {
+		return keygroup.State{}, errInDoubt
+	}
+	var result keygroup.Result
+	if err := json.Unmarshal(outcome.Reply, &result); err != nil {
+		return keygroup.State{}, err
+	}
+	s.update(func(m *keygroup.Machine) { m.Completed(result) })
+	if result.Refusal != nil {
+		return keygroup.State{}, result.Refusal
+	}
+	return result.Head, nil
+}
+
+const errInDoubt resp.Error = "INDOUBT The change may or may not take effect. Check KEYGROUP LIST"
+
+// change proposes an edit of the groups and waits for the outcome.
+func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error)) error {
+	v := s.deps.View()
+	if err := keygroup.MayPropose(v); err != nil {
+		return err
+	}
+	proposed, err := s.submit(keygroup.Propose(v, edit))
+	if err != nil {
+		return err
+	}
+	outcome := proposed.Seq // without a change, only wait until this node has installed the groups
+	if proposed.Change != nil {
+		outcome++
+	}
+	ctx, cancel := context.WithTimeout(s.life, 2*keygroup.VoteTimeout)
+	defer cancel()
+	for {
+		m, changed := s.read()
+		if now := m.Known(); now.Seq >= outcome && s.deps.Store.Groups().Equal(m.Stored().Groups) {
+			_, _ = s.submit(nil) // waits for the reachable nodes; the outcome stands if it fails
+			if again, err := edit(now.Groups); err == nil && again.Equal(now.Groups) {
+				return nil
+			} else if now.Seq == outcome && now.Refusal != nil {
+				return now.Refusal
+			}
+			return errInDoubt
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return errInDoubt
+		}
+	}
+}
+
+// missing returns the configured and inherited groups that the cluster lacks.
+func (s *Service) missing() []string {
+	m, _ := s.read()
+	return slices.Concat(m.Inherited().Lines(), keygroup.Missing(m.Known().Groups, s.deps.Configured))
+}
+
+// Findings returns the problems with key groups.
+func (s *Service) Findings() (found []health.Finding) {
+	s.mu.Lock()
+	problem := s.mu.problem
+	s.mu.Unlock()
+	if missing := s.missing(); problem != "" && len(missing) > 0 {
+		found = append(found, health.Finding{
+			Code: "key-group-missing", Severity: health.Degraded,
+			Summary: "the cluster lacks the key groups of this node's configuration or data files: " + problem,
+			Advice:  "Remove the cause, then run KEYGROUP ADD " + strings.Join(missing, " and KEYGROUP ADD "),
+		})
+	}
+	if s.known().Groups != nil && !s.deps.View().Supports(bus.FeatureLevel2) {
+		found = append(found, health.Finding{
+			Code: "key-group-unsupported", Severity: health.Degraded, ClusterWide: true,
+			Summary: "a node runs a release that does not know key groups, and looks for grouped keys in the wrong slots",
+			Advice:  "Upgrade or remove that node.",
+		})
+	}
+	return found
+}
+
+// Register adds the INFO fields.
+func (s *Service) Register(section *stat.Section) {
+	section.Int("key_groups", "key groups in effect on this node", stat.Gauge, func() int64 { return int64(len(s.deps.Store.Groups().Lines())) })
+	section.Int("key_groups_proposed", "groups that KEYGROUP PROPOSALS lists", stat.Gauge, func() int64 { return int64(len(s.Advisor.proposals(false))) })
+	section.Int("key_groups_changing", "1 while the key groups are being changed", stat.Gauge, func() int64 {
+		if s.Changing() {
+			return 1
+		}
+		return 0
+	})
+}

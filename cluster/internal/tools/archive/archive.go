@@ -1,0 +1,280 @@
+package archive
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"hash"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
+	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Archive is a stored backup. Reading it takes memory for one value at a time.
+type Archive struct {
+	Manifest
+	// Progress counts the bytes read or written. Any goroutine may read or reset it.
+	Progress atomic.Int64
+	// SkipModuleKeys leaves out the keys of module types, which otherwise make the backup unreadable.
+	SkipModuleKeys bool
+
+	at     Location
+	names  []string // in the directory
+	single bool     // one RDB file without an index
+}
+
+// Contents is what Verify found.
+type Contents struct {
+	Keys      int64        // in the files of the shards that owned them
+	InTransit int64        // in the files of shards that were importing them
+	Obsolete  int64        // left in a shard that had given their slot away; not restored
+	Largest   int64        // bytes of the largest key and value, as stored
+	Databases map[int]bool // those with keys to restore
+	Libraries map[string]string
+	Shared    []Item
+	KeyGroups *slot.Groups // the newest in any file
+	Conflicts []string     // libraries whose code differs between shards; the first shard's is kept
+	Unchecked []string     // files that have no checksum at all
+	// Indexes has the search indexes of all files, and SkippedIndexes names those that cannot be restored.
+	Indexes        catalog.Catalog
+	SkippedIndexes error
+	// Modules has an entry for each module type whose data is skipped, with its number of keys.
+	Modules map[string]int64
+	// Altered describes the keys whose values a restore changes.
+	Altered AlteredKeys
+	// SlotBytes is the Footprint of the keys to restore that have not expired.
+	SlotBytes [slot.Count]float64
+	// SlotSavings is the part of SlotBytes that value-compression would save.
+	SlotSavings [slot.Count]float64
+
+	archive  *Archive
+	shards   []shardContents
+	occupied slot.Set     // the slots that have keys
+	sizedBy  *slot.Groups // the groups of SlotBytes
+
+	compression store.CompressionEstimator
+}
+
+type shardContents struct {
+	keys, inTransit int64
+	slots           slot.Set
+	ledger          *migrate.Ledger
+	groups          keygroup.State // of its file
+}
+
+// Size returns the stored size of the files.
+func (a *Archive) Size() int64 {
+	bytes := a.Shared.Bytes
+	for _, s := range a.Shards {
+		bytes += s.Bytes
+	}
+	return bytes
+}
+
+// Verify decodes every value and compares the files with the manifest.
+func (a *Archive) Verify(ctx context.Context) (*Contents, error) {
+	c, err := a.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i, s := range a.Shards {
+		if a.Format != 0 && c.shards[i].keys != s.Keys {
+			return nil, fmt.Errorf("%q has %d keys in its slots, but the manifest says %d", s.File, c.shards[i].keys, s.Keys)
+		}
+	}
+	return c, nil
+}
+
+func (a *Archive) survey(ctx context.Context) (*Contents, error) {
+	items, err := a.readShared(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &Contents{archive: a, Shared: items, Databases: map[int]bool{}, Libraries: map[string]string{}, Modules: map[string]int64{}}
+	now, groupsSeq := time.Now().UnixMilli(), uint64(0)
+	for _, s := range a.Shards {
+		found, importing := shardContents{slots: s.Slots.set(), ledger: migrate.NewLedger(nil, nil)}, s.Importing.set()
+		err := a.scan(ctx, &s, CountModules(c.Modules), func(r *rdb.Reader, rec *rdb.Record) (err error) {
+			switch {
+			case rec.Kind == rdb.KindKey:
+				at := found.slotOf(rec.Key)
+				switch {
+				case found.slots.Has(at):
+					found.keys++
+				case importing.Has(at):
+					found.inTransit++
+				default:
+					c.Obsolete++
+					return nil
+				}
+				c.Databases[rec.DB] = true
+				c.Altered.add(rec)
+				c.occupied.Add(at)
+				c.addSize(at, rec, now)
+				c.Largest = max(c.Largest, r.Offset()-rec.Offset)
+			case rec.Kind == rdb.KindFunction:
+				c.addLibrary(string(rec.Text))
+			case rec.Kind == rdb.KindAux && string(rec.Key) == rdb.AuxMigration:
+				indexes, skipped := catalog.InMetadata(rec.Text)
+				if c.Indexes = c.Indexes.With(indexes); skipped != nil {
+					c.SkippedIndexes = skipped
+				}
+				var state keygroup.State
+				if state, err = keygroup.InMetadata(rec.Text); err != nil {
+					return err
+				}
+				if found.groups = state; state.Seq > groupsSeq {
+					c.KeyGroups, c.sizedBy, groupsSeq = state.Groups, state.Groups, state.Seq
+				}
+				_, err = found.ledger.Apply(rec.Text)
+			case rec.Kind == rdb.KindEnd && r.Unchecked() && a.Format == 0:
+				c.Unchecked = append(c.Unchecked, s.File)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		c.Keys, c.InTransit, c.shards = c.Keys+found.keys, c.InTransit+found.inTransit, append(c.shards, found)
+	}
+	return c, nil
+}
+
+// CountModules returns a value for rdb.ReaderOptions.SkippedModule that fills modules like Contents.Modules.
+func CountModules(modules map[string]int64) func(rdb.ModuleData) {
+	return func(m rdb.ModuleData) {
+		keys := modules[m.Module]
+		if m.IsKey {
+			keys++
+		}
+		modules[m.Module] = keys
+	}
+}
+
+func (c *Contents) addLibrary(code string) {
+	shebang, _, _ := strings.Cut(code, "\n")
+	_, name, _ := strings.Cut(shebang, "=") // name is the only attribute that a library can have
+	name = strings.Trim(name, " \t\r\"'")
+	if known, ok := c.Libraries[name]; !ok {
+		c.Libraries[name] = code
+	} else if known != code && !slices.Contains(c.Conflicts, name) {
+		c.Conflicts = append(c.Conflicts, name)
+	}
+}
+
+// EachKey calls visit for the keys to restore. If a key is visited twice, the later value is the right one: keys in transit come
+// first, because the slot's owner serves a key for as long as it has it.
+func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Record) error) error {
+	for _, inTransit := range []bool{true, false} {
+		for i, s := range c.archive.Shards {
+			slots := c.shards[i].slots
+			if inTransit {
+				if c.shards[i].inTransit == 0 {
+					continue
+				}
+				slots = s.Importing.set()
+				slots.Subtract(&c.shards[i].slots)
+			}
+			err := c.archive.scan(ctx, &s, nil, func(_ *rdb.Reader, rec *rdb.Record) error {
+				at := c.shards[i].slotOf(rec.Key)
+				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) {
+					return nil
+				}
+				return visit(at, rec)
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// staleCopy reports whether the owner of a slot had sent key without confirmation, and may have deleted it since.
+func (c *Contents) staleCopy(at slot.Slot, db int, key []byte) bool {
+	for i := range c.shards {
+		if s := &c.shards[i]; s.slots.Has(at) {
+			return s.ledger.Unconfirmed(db, key)
+		}
+	}
+	return false
+}
+
+// scan reads one file to its end and checks its checksums.
+func (a *Archive) scan(ctx context.Context, s *Shard, skipped func(rdb.ModuleData), visit func(*rdb.Reader, *rdb.Record) error) error {
+	return a.read(ctx, File{s.File, s.Bytes, s.SHA256}, func(in io.Reader) error {
+		r := rdb.NewReader(in, rdb.ReaderOptions{Databases: store.MaxDatabases, SkipModuleKeys: a.SkipModuleKeys, SkippedModule: skipped})
+		for rec := new(rdb.Record); rec.Kind != rdb.KindEnd; {
+			if err := r.Next(rec); err != nil {
+				return fmt.Errorf("%q: %w", s.File, err)
+			}
+			if err := visit(r, rec); err != nil {
+				return err
+			}
+		}
+		switch rest, err := io.Copy(io.Discard, in); {
+		case err != nil:
+			return fmt.Errorf("%q: %w", s.File, err)
+		case rest > 0 || len(r.Rest()) > 0: // for example an append-only file with an RDB preamble
+			return fmt.Errorf("%q has data after the end of the RDB", s.File)
+		}
+		return nil
+	})
+}
+
+// read passes the decoded contents of a file to consume, which must read them all, and compares the file with the manifest.
+func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) error) error {
+	f, _, err := a.at.storage().Open(ctx, a.at.join(want.Name))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	m := a.newMeter(ctx)
+	in := io.NopCloser(io.TeeReader(f, m))
+	if a.at.Codec != nil {
+		if in, err = a.at.Codec.Decode(want.Name, in); err != nil {
+			return fmt.Errorf("%q: %w", want.Name, err)
+		}
+	}
+	defer func() { _ = in.Close() }()
+	if err := consume(in); err != nil {
+		return err
+	}
+	if a.Format != 0 && m.file(want.Name) != want {
+		return fmt.Errorf("%q does not match the size and SHA-256 checksum in the manifest", want.Name)
+	}
+	return nil
+}
+
+// meter counts and hashes the bytes of a file, and stops a copy when its context ends.
+type meter struct {
+	ctx      context.Context
+	progress *atomic.Int64
+	sum      hash.Hash
+	bytes    int64
+}
+
+func (a *Archive) newMeter(ctx context.Context) *meter {
+	return &meter{ctx: ctx, progress: &a.Progress, sum: sha256.New()}
+}
+
+func (m *meter) Write(p []byte) (int, error) {
+	m.sum.Write(p)
+	m.bytes += int64(len(p))
+	m.progress.Add(int64(len(p)))
+	return len(p), context.Cause(m.ctx)
+}
+
+func (m *meter) file(name string) File {
+	return File{name, m.bytes, hex.EncodeToString(m.sum.Sum(nil))}
+}

@@ -1,0 +1,143 @@
+package feed
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+type callFunc = func(ctx context.Context, argv ...string) (resp.Value, error)
+
+// link is a connection that is opened on demand. One goroutine owns it.
+type link struct {
+	cluster Cluster
+	addr    string
+	conn    *client.Client
+}
+
+// to returns a function that sends commands to addr. It returns an error reply as an error.
+func (l *link) to(addr string, timeout time.Duration) callFunc {
+	return func(ctx context.Context, argv ...string) (v resp.Value, err error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		if l.conn == nil || l.addr != addr {
+			l.close()
+			if l.conn, err = l.cluster.Dial(ctx, addr); err != nil {
+				return v, fmt.Errorf("%s: %w", addr, err)
+			}
+			l.addr = addr
+			l.conn.SetIOTimeout(readTimeout)
+		}
+		if v, err = l.conn.DoContext(ctx, argv...); err != nil {
+			l.close()
+		} else if err = v.Err(); err == nil {
+			return v, nil
+		}
+		return v, fmt.Errorf("%s: %w", addr, err)
+	}
+}
+
+func (l *link) close() {
+	if l.conn != nil {
+		_ = l.conn.Close()
+		l.conn = nil
+	}
+}
+
+// query runs an action of CLUSTER ARCHIVE that replies with JSON.
+func query[T cut.Status | cut.Shard](ctx context.Context, call callFunc, args ...string) (*T, error) {
+	v, err := call(ctx, append([]string{"CLUSTER", "ARCHIVE"}, args...)...)
+	if err != nil {
+		return nil, err
+	}
+	if err := v.Err(); err != nil {
+		return nil, err
+	}
+	result := new(T)
+	return result, json.Unmarshal(v.Str, result)
+}
+
+// members is the cluster as one node sees it. It is immutable.
+type members struct {
+	entry     string              // that node's address
+	primaries map[string]string   // by shard: an address, or "" if it has no primary
+	replicas  map[string][]string // by shard: the addresses of its other live nodes
+	owners    []string            // the addresses of the primaries with slots
+}
+
+// directory finds the primaries. One goroutine owns it.
+type directory struct {
+	link
+	archive string   // if set, it ignores the nodes with another registration
+	known   []string // the members' addresses; the first has answered last
+}
+
+var errUnregistered = errors.New("the cluster has no archive, or has registered another one")
+
+// lookup asks one node after the other, until one reaches a quorum.
+func (d *directory) lookup(ctx context.Context) (*members, error) {
+	failure := errors.New("no node address is known")
+	for _, addr := range slices.Concat(d.known, d.cluster.Seeds) {
+		m, err := d.ask(ctx, addr)
+		if err == nil {
+			return m, nil
+		}
+		if !errors.Is(failure, errUnregistered) {
+			failure = err
+		}
+	}
+	return nil, failure
+}
+
+func (d *directory) ask(ctx context.Context, addr string) (*members, error) {
+	call := d.to(addr, queryTimeout)
+	status, err := query[cut.Status](ctx, call, "STATUS")
+	switch {
+	case err != nil:
+		return nil, err
+	case status.Primaries == nil:
+		return nil, fmt.Errorf("%s has no quorum", addr)
+	case d.archive != "" && status.Archive != d.archive:
+		return nil, errUnregistered
+	}
+	reply, err := call(ctx, "CLUSTER", "NODES")
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := manage.ParseNodes(reply.Text())
+	if err != nil {
+		return nil, err
+	}
+	m, addrs := &members{entry: addr, primaries: map[string]string{}, replicas: map[string][]string{}}, map[string]string{}
+	d.known = []string{addr}
+	for i := range nodes {
+		n := &nodes[i]
+		if addrs[n.ID] = net.JoinHostPort(n.Host, decimal(n.Port)); n.Host == "" && n.Has("myself") {
+			addrs[n.ID] = addr
+		}
+		if addrs[n.ID] != addr {
+			d.known = append(d.known, addrs[n.ID])
+		}
+		if !n.Slots.Empty() {
+			m.owners = append(m.owners, addrs[n.ID])
+		}
+	}
+	for shard, node := range status.Primaries {
+		m.primaries[shard] = addrs[node]
+		for _, member := range status.Members[shard] {
+			if member != node && addrs[member] != "" {
+				m.replicas[shard] = append(m.replicas[shard], addrs[member])
+			}
+		}
+	}
+	return m, nil
+}

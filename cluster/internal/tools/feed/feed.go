@@ -1,0 +1,53 @@
+// Package feed is the client of the archive feed. It reads the committed journals of all shards through failovers and slot moves,
+// and yields their effects in consistent cuts. Package cut makes the decisions, and package service is the node's side. This
+// package does not know where the effects are stored.
+package feed
+
+import (
+	"context"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+// See package cut.
+type (
+	Tick     = cut.Tick
+	Position = cut.Position
+	Effect   = cut.Effect
+	Kind     = cut.Kind
+	GapError = cut.GapError
+)
+
+// See package cut.
+const (
+	Write     = cut.Write
+	Keyspace  = cut.Keyspace
+	Library   = cut.Library
+	KeyGroups = cut.KeyGroups
+)
+
+// TickAt returns the tick that contains t.
+func TickAt(t time.Time) Tick { return cut.TickAt(t) }
+
+// Cluster says how to reach the source.
+type Cluster struct {
+	Seeds []string // node ports
+	// Dial returns an authenticated connection. Several goroutines call it.
+	Dial func(ctx context.Context, addr string) (*client.Client, error)
+}
+
+const (
+	queryTimeout  = 2 * time.Second
+	readTimeout   = time.Minute // a read also ends when its shard has another primary
+	retryInterval = 50 * time.Millisecond
+)
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err()
+}
