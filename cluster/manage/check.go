@@ -46,14 +46,6 @@ func (r *Report) Add(findings ...health.Finding) {
 	}
 }
 
-// Member converts n to the input of the health model.
-func (n *Node) Member() health.Member {
-	return health.Member{
-		ID: n.ID, Addr: n.Addr(), Host: n.Host, Zone: n.Zone, Replica: n.Replica(), Primary: n.Primary, Witness: n.Witness, Slots: n.Slots,
-		NoFailover: n.Has("nofailover"), Failed: n.Has("fail"), Suspected: n.Has("fail?"),
-	}
-}
-
 // OK reports whether nothing is wrong. Warnings do not count.
 func (r *Report) OK() bool { return len(r.Problems) == 0 }
 

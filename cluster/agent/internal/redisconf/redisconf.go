@@ -14,7 +14,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/cluster/internal/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -60,7 +60,7 @@ func (p *parser) line(line string) error {
 		p.Epoch, p.complete = max(p.Epoch, epoch), true
 		return err
 	}
-	nodes, err := manage.ParseNodes(line)
+	nodes, err := nodelist.Parse(line)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func nodeID(text string) (bus.NodeID, error) {
 	return id, nil
 }
 
-func rowOf(n *manage.Node) (row bus.Row, err error) {
+func rowOf(n *nodelist.Node) (row bus.Row, err error) {
 	if min(n.Port, n.CPort) < 0 || max(n.Port, n.CPort) > math.MaxUint16 || n.Epoch > math.MaxInt64 {
 		return row, errors.New("a port or the epoch is out of range")
 	}
@@ -123,7 +123,7 @@ func rowOf(n *manage.Node) (row bus.Row, err error) {
 	return row, err
 }
 
-func marksOf(n *manage.Node) (marks []topology.Open, err error) {
+func marksOf(n *nodelist.Node) (marks []topology.Open, err error) {
 	for i, o := range slices.Concat(n.Migrating, n.Importing) {
 		peer, err := nodeID(o.Peer)
 		if err != nil {

@@ -17,8 +17,8 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
+	"github.com/sextantdb/sextant/cluster/internal/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
-	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -178,7 +178,7 @@ func parseReport(nodesText, infoText string, caller bus.NodeID) (r formation.Rep
 	r.Stray = info[fieldStray] == "1"
 	r.Shape.Shards, _ = strconv.Atoi(info[fieldShards])
 	r.Shape.Replicas, _ = strconv.Atoi(info[fieldReplicas])
-	nodes, err := manage.ParseNodes(nodesText)
+	nodes, err := nodelist.Parse(nodesText)
 	if err != nil {
 		return r, err
 	}
