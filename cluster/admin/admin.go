@@ -9,22 +9,9 @@ package admin
 
 import (
 	"context"
-	"crypto/tls"
-	"fmt"
-)
 
-// Options say how to connect to the nodes and where to report progress.
-type Options struct {
-	User, Password string
-	TLS            *tls.Config // nil: plain TCP
-	// Progress, if set, is called on the caller's goroutine while a phase runs. Calls may repeat.
-	Progress func(phase string, done, total int)
-	// SkipModuleKeys leaves out the keys of module types in a backup or in the source of an import, instead of failing.
-	SkipModuleKeys bool
-	// Storage and Codec apply to the path of a backup. If nil, backups are plain files on the local file system.
-	Storage Storage
-	Codec   Codec
-}
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+)
 
 // Plan is a change that has been checked but not yet made. It holds no connections.
 type Plan[R any] struct {
@@ -33,49 +20,16 @@ type Plan[R any] struct {
 	// Steps describe the change. There are none if there is nothing to do.
 	Steps []string
 
-	session *session
-	apply   func(context.Context) (R, error)
+	apply func(context.Context) (R, error)
 }
 
 // Apply makes the change and waits until the nodes agree on it. Call it at most once.
-func (p *Plan[R]) Apply(ctx context.Context) (R, error) {
-	defer p.session.disconnect()
-	return p.apply(ctx)
-}
+func (p *Plan[R]) Apply(ctx context.Context) (R, error) { return p.apply(ctx) }
 
-func (p *Plan[R]) stepf(format string, args ...any) {
-	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
-}
-
-func (p *Plan[R]) warnf(format string, args ...any) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
-}
-
-// Node describes a cluster member in a result.
-type Node struct {
-	Addr    string `json:"addr"`
-	ID      string `json:"id"`
-	Role    string `json:"role"`              // "primary" or "replica"
-	Slots   string `json:"slots,omitempty"`   // ranges
-	Primary string `json:"primary,omitempty"` // the address of a replica's primary
-	Zone    string `json:"zone,omitempty"`
-	Witness bool   `json:"witness,omitempty"` // a primary that only votes
-
-	Hostname string `json:"hostname,omitempty"` // cluster-announce-hostname
-
-	// SlotSummary is Slots, abbreviated if there are many ranges.
-	SlotSummary string `json:"-"`
-}
-
-// Error is a failure together with the operator's next step.
-type Error struct {
-	Message string `json:"error"`
-	Advice  string `json:"advice,omitempty"`
-}
-
-func (e *Error) Error() string { return e.Message }
-
-// Errorf returns an *Error with a formatted message.
-func Errorf(advice, format string, args ...any) error {
-	return &Error{Message: fmt.Sprintf(format, args...), Advice: advice}
+// exportPlan keeps the fields and methods that build a plan out of the public API.
+func exportPlan[R any](p *session.Plan[R], err error) (*Plan[R], error) {
+	if p == nil {
+		return nil, err
+	}
+	return &Plan[R]{Warnings: p.Warnings, Steps: p.Steps, apply: p.Apply}, err
 }

@@ -1,5 +1,5 @@
 // Package feed is the client of the archive feed. It reads the committed journals of all shards through failovers and slot moves,
-// and yields their effects in consistent cuts. Package cut makes the decisions, and package service is the node's side. This
+// and yields their effects in consistent cuts. Package cut makes the decisions, and package feedserver is the node's side. This
 // package does not know where the effects are stored.
 package feed
 

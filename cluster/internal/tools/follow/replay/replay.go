@@ -1,5 +1,5 @@
 // Package replay turns the replication stream of a Redis or Valkey primary into single-key steps that a cluster of any shape can
-// apply, and compares values. Package admin uses it for a live import. It opens no connections.
+// apply, and compares values. Package importer uses it for a live import. It opens no connections.
 package replay
 
 import (

@@ -1,0 +1,112 @@
+package archiver
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/standbyclient"
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+// Source reaches one cluster through any of its nodes. It is safe for concurrent use.
+type Source struct {
+	Opts  session.Options
+	Entry string
+	known atomic.Pointer[sourceMembers] // nil until use has reached the cluster
+}
+
+type sourceMembers struct {
+	cluster string
+	addrs   []string
+}
+
+func (a *Source) ClusterID() string { return a.known.Load().cluster }
+
+// Use calls f with a new session and the current members.
+func (a *Source) Use(ctx context.Context, f func(*session.Session, *session.Cluster) error) (err error) {
+	s := &session.Session{Options: a.Opts}
+	defer s.Disconnect()
+	known := cmp.Or(a.known.Load(), &sourceMembers{addrs: []string{a.Entry}})
+	for _, addr := range known.addrs {
+		var c *session.Cluster
+		var info session.Vitals
+		if c, err = s.Inspect(ctx, addr, 0); err == nil {
+			info, err = c.Entry.Info(ctx, "CLUSTER", "INFO")
+		}
+		switch id := info["cluster_id"]; {
+		case err != nil:
+		case id == "" || len(c.Seen) == 0:
+			err = session.Errorf("", "%s is not a member of a Sextant cluster", addr)
+		case known.cluster != "" && id != known.cluster:
+			err = session.Permanent(fmt.Errorf("%s now belongs to another cluster", addr)) // only the entry's error is returned
+		case known.cluster != "" && c.Status().QuorumLost:
+			err = fmt.Errorf("%s has no quorum", addr)
+		default:
+			now := &sourceMembers{id, []string{c.Entry.Endpoint()}}
+			for _, seen := range c.Seen {
+				if r := c.Remotes[seen.Want]; r != c.Entry {
+					now.addrs = append(now.addrs, r.Endpoint())
+				}
+			}
+			now.addrs = append(now.addrs, a.Entry) // its name may outlive all addresses
+			a.known.Store(now)
+			return f(s, c)
+		}
+	}
+	return err
+}
+
+func (a *Source) Feed() feed.Cluster {
+	return feed.Cluster{Seeds: a.known.Load().addrs, Dial: func(ctx context.Context, addr string) (*client.Client, error) {
+		r, err := (&session.Session{Options: a.Opts}).Resolve(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		err = r.Connect(ctx)
+		return r.Conn, err
+	}}
+}
+
+// PlanStopArchive plans to end the continuous backup of a cluster, whose nodes then no longer retain their writes for it.
+// The result says whether it had one.
+func PlanStopArchive(ctx context.Context, opts session.Options, addr string) (*session.Plan[bool], error) {
+	source, plan := &Source{Opts: opts, Entry: addr}, &session.Plan[bool]{Session: new(session.Session)}
+	var info session.Vitals
+	err := source.Use(ctx, func(_ *session.Session, c *session.Cluster) (err error) {
+		info, err = c.Entry.Info(ctx, "INFO", "archive")
+		return err
+	})
+	id := info["archive_id"]
+	if id != "" {
+		plan.Warnf("stop the archiver first, or it will start the archive again")
+		plan.Stepf(">>> End the archive %s. Its files stay, but continuing it needs a new base, and any standby needs a new copy.", id)
+	}
+	plan.Run = func(ctx context.Context) (bool, error) {
+		if id == "" {
+			return false, nil
+		}
+		return true, feed.Unregister(ctx, source.Feed(), id)
+	}
+	return plan, err
+}
+
+// DrainWrites commits a read-only role in every shard, so that no failover undoes it. It returns a cut with all writes.
+func DrainWrites(ctx context.Context, source *Source, c *session.Cluster, role standby.Role) (feed.Position, error) {
+	t, err := standbyclient.Open(ctx, c, role)
+	if err != nil {
+		return feed.Position{}, err
+	}
+	defer t.Close()
+	for _, l := range t.Lanes {
+		l.Start(ctx, t.Batch(l, standby.Drained))
+	}
+	if err := t.Wait(); err != nil {
+		return feed.Position{}, err
+	}
+	return feed.FinalCut(ctx, source.Feed())
+}

@@ -1,0 +1,133 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// LoadOptions relax the safeguards of a restore or an import.
+type LoadOptions struct {
+	AllowPartial   bool   // accept data that lacks some slots
+	IgnoreCapacity bool   // load the data even if it appears not to fit under maxmemory
+	NoUndo         bool   // take no copy of the keys that the command deletes or overwrites, and do not roll back
+	UndoDir        string // where to keep that copy; "" means the first writable one of TMPDIR, /var/tmp and the working directory
+
+	standby bool // the keys arrive in batches, which a read-only cluster accepts
+}
+
+// LoadCheck checks that a cluster can take the keys of a restore or an import. It changes nothing.
+type LoadCheck struct {
+	LoadOptions
+	Sizes   *manage.SlotLoads // the memory that the keys need
+	savings *manage.SlotLoads // the part of sizes that value-compression saves, or nil
+	Unsaved slot.Set          // the slots that the data does not cover
+	Flush   bool
+	nextMax int64  // the maxmemory that takes effect after the load, or 0
+	advice  string // added to the advice for a memory shortage
+	// overwritten, if set, returns for each primary the memory of the keys that the load replaces.
+	overwritten func(context.Context, *session.Cluster) ([]int64, error)
+}
+
+func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []string, err error) {
+	nodes, rs := c.Primaries()
+	var overwritten []int64
+	for i, r := range rs {
+		info, err := r.ReadInfo(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if _, keys := session.Keyspace(info); keys > 0 && !l.standby {
+			if err := l.checkDeletion(ctx, r, nodes[i].Slots); err != nil {
+				return nil, err
+			}
+		}
+		memory, need := info.Memory(), int64(l.Sizes.Sum(&nodes[i].Slots))
+		compresses, replicaAdvice := c.ShardCompresses(ctx, nodes[i].ID, info)
+		if l.savings != nil && compresses {
+			need -= int64(l.savings.Sum(&nodes[i].Slots))
+		}
+		if l.nextMax > 0 && (memory.Max == 0 || l.nextMax < memory.Max) {
+			memory.Max = l.nextMax
+			warnings = append(warnings, fmt.Sprintf("the maxmemory of %s drops to %s after the load; evictions from then on are not counted", r.Addr, session.Megabytes(l.nextMax)))
+		}
+		if memory.Used += info.BacklogGrowth(need); l.Flush {
+			memory.Used -= info.DataBytes()
+		}
+		if need == 0 || need <= memory.Free() {
+			continue
+		}
+		if l.overwritten != nil && overwritten == nil {
+			if overwritten, err = l.overwritten(ctx, c); session.ErrorCode(err) == resp.NoPerm {
+				return append(warnings, fmt.Sprintf("the keys fit under the maxmemory of %s only if they replace others, which is not checked: %v", r.Addr, err)), nil
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		if overwritten != nil {
+			memory.Used -= overwritten[i]
+		}
+		if need > memory.Free() {
+			err := session.Shortage(r.Addr, need, memory.Free(), "Raise maxmemory or add shards. If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."+replicaAdvice+l.advice)
+			if !l.IgnoreCapacity {
+				return nil, err
+			}
+			warnings = append(warnings, err.Error())
+		}
+	}
+	return warnings, nil
+}
+
+// checkDeletion checks a primary that has keys to lose.
+func (l *LoadCheck) checkDeletion(ctx context.Context, r *session.Remote, owned slot.Set) error {
+	if err := checkWritable(ctx, r, &owned, l.Flush); err != nil {
+		return session.Errorf("Nothing was changed.", "%s would refuse a command: %s", r.Addr, session.Explain(err))
+	}
+	covered := owned
+	covered.Subtract(&l.Unsaved)
+	lost := owned
+	if lost.Subtract(&covered); !l.Flush || l.AllowPartial || lost.Empty() {
+		return nil
+	}
+	if contents, err := r.ContentsOf(ctx, &lost); err == nil && len(contents) == 0 {
+		return nil
+	}
+	return session.Errorf("Nothing was changed. "+partialAdvice, "--flush would delete the keys of %s in slots %s, which the new data does not cover", r.Addr, lost.Brief())
+}
+
+const partialAdvice = "If the other slots are all that you need, add --allow-partial."
+
+// checkWritable fails if a primary would refuse the commands of a load from this user. Their arguments are invalid, so they
+// have no effect.
+func checkWritable(ctx context.Context, r *session.Remote, owned *slot.Set, flush bool) error {
+	if owned.Empty() {
+		return nil
+	}
+	groups, err := r.KeyGroups(ctx)
+	if err != nil {
+		return err
+	}
+	key := "0"
+	for i := 1; !owned.Has(groups.OfString(key)); i++ {
+		if key = strconv.Itoa(i); groups != nil {
+			key = " " + key // no prefix has a space
+		}
+	}
+	probes := [][]string{{"RESTORE", key, "0", "", "REPLACE"}, {"WAIT", "invalid", "1"}}
+	if flush {
+		probes = append(probes, []string{"FLUSHALL", "invalid"})
+	}
+	for _, argv := range probes {
+		err := r.Do(ctx, argv...)
+		if code := session.ErrorCode(err); err != nil && (code != "ERR" && code != "OOM" || strings.Contains(err.Error(), "unknown command")) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// DescribeSkipped returns a warning for each entry of archive.Contents.Modules.
+func DescribeSkipped(modules map[string]int64) (warnings []string) {
+	for _, module := range slices.Sorted(maps.Keys(modules)) {
+		if keys := modules[module]; keys > 0 {
+			warnings = append(warnings, fmt.Sprintf("%d keys of module type %q are skipped", keys, module))
+		} else {
+			warnings = append(warnings, fmt.Sprintf("the auxiliary data of module type %q is skipped", module))
+		}
+	}
+	return warnings
+}
+
+// IsCoreType reports whether a reply to TYPE names something that --skip-module-keys keeps: a supported type or a missing key.
+func IsCoreType(name string) bool {
+	_, supported := value.ParseType([]byte(name))
+	return supported || name == "none"
+}
+
+// ModuleAdvice names the flag that gets past err, if there is one. The text ends with a space.
+func ModuleAdvice(err error) string {
+	if errors.Is(err, rdb.ErrModuleValue) {
+		return "Add --skip-module-keys to leave out the keys of modules. "
+	}
+	return ""
+}

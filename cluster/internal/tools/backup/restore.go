@@ -1,0 +1,383 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// RestoreOptions allow a restore into a cluster that is not empty.
+type RestoreOptions struct {
+	Replace bool // overwrite the keys and libraries that the backup has, and keep the others
+	Flush   bool // delete all keys and libraries first
+	LoadOptions
+	Wait time.Duration // how long to wait for the cluster to be reachable and healthy; 0 means not at all
+	// Once records the finished restore in the cluster, and skips the restore if the cluster has such a record.
+	Once bool
+
+	// By default, a restore adds the backup's shared users that the cluster lacks, and changes no setting.
+	SkipUsers    bool
+	ReplaceUsers bool // also overwrite or delete the users that differ from the backup
+	Settings     bool // apply the backup's shared settings
+
+	// Time or Latest selects a point in a continuous archive.
+	Time   time.Time
+	Latest bool
+	point  *archive.Point
+
+	// AcceptGap lets a standby load a much smaller base after the gap with this number.
+	AcceptGap int64
+}
+
+// Restored is the result of a restore.
+type Restored struct {
+	Keys      int64   `json:"keys"`
+	Expired   int64   `json:"expired"`           // keys whose expiry time had passed; not counted in Keys
+	Evicted   int64   `json:"evicted,omitempty"` // keys that the nodes evicted, with IgnoreCapacity; not counted in Keys
+	Libraries int     `json:"libraries"`
+	Seconds   float64 `json:"seconds"`
+	Users     int     `json:"users,omitempty"`
+	Settings  int     `json:"settings,omitempty"`
+	// Time is the restored point of a continuous archive. Keys then includes those that have expired since.
+	Time time.Time `json:"time,omitzero"`
+	// Skipped reports that nothing was changed, because of RestoreOptions.Once.
+	Skipped bool `json:"skipped,omitempty"`
+}
+
+// PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
+func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o RestoreOptions) (*session.Plan[Restored], error) {
+	s := &session.Session{Options: opts}
+	defer s.Disconnect()
+	waitEnd := time.Now().Add(o.Wait)
+	c, err := AwaitTarget(ctx, s, addr, o.Wait)
+	if err != nil {
+		return nil, err
+	}
+	if done, err := alreadyRestored(ctx, s, c, o, time.Until(waitEnd)); err != nil { // first, because the backup may no longer exist
+		return nil, err
+	} else if done {
+		return &session.Plan[Restored]{Session: s, Run: func(context.Context) (Restored, error) { return Restored{Skipped: true}, nil }}, nil
+	}
+	point, contents, info, err := openSource(ctx, s, path, o)
+	if err != nil {
+		return nil, err
+	}
+	o.point = point
+	s.Disconnect() // idle connections may have timed out during the verification
+	if c, err = s.Refresh(ctx, c, session.BusyTimeout); err != nil {
+		return nil, err
+	}
+	existing, warnings, err := PreflightRestore(ctx, o, c, contents)
+	if err != nil {
+		return nil, err
+	}
+	state, err := o.planShared(ctx, c, contents.Shared)
+	if err != nil {
+		return nil, err
+	}
+	plan := &session.Plan[Restored]{Session: s, Warnings: slices.Concat(info.Warnings, warnings, state.Warnings)}
+	if o.Flush || len(contents.Libraries) > 0 {
+		if err := CheckSharedLibraries(ctx, plan, c); err != nil {
+			return nil, err
+		}
+	}
+	if existing > 0 {
+		if err := PlanUndo(ctx, plan, c, &o.LoadOptions); err != nil {
+			return nil, err
+		}
+	}
+	if o.Flush {
+		plan.Stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
+	} else if existing > 0 {
+		plan.Warnf("the cluster has %d keys; those that are also in the backup will be overwritten", existing)
+	}
+	groups, err := planKeyGroups(ctx, plan, c, contents.KeyGroups, existing > 0 && !o.Flush)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Time.IsZero() {
+		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
+	}
+	plan.Stepf(">>> Load %d keys and %d function libraries from %s into the cluster of %s.", info.Keys, info.Libraries, path, addr)
+	if err := planIndexes(ctx, plan, c, contents); err != nil {
+		return nil, err
+	}
+	if point != nil {
+		plan.Stepf(">>> Replay %d changes from the log, up to %v.", point.Records, point.Tick)
+	}
+	if len(state.Items) > 0 {
+		plan.Stepf(">>> Restore %s.", describeItems(state.Items))
+	}
+	plan.Run = func(ctx context.Context) (Restored, error) {
+		c, err := s.Refresh(ctx, c, session.BusyTimeout) // the confirmation may have taken long
+		if err != nil {
+			return Restored{}, err
+		}
+		if done, err := alreadyRestored(ctx, s, c, o, session.BusyTimeout); err != nil || done {
+			return Restored{Skipped: done}, err
+		}
+		if existing, _, err = PreflightRestore(ctx, o, c, contents); err != nil {
+			return Restored{}, err
+		}
+		result, err := restoreOrRollBack(ctx, s, c, contents, groups, o, existing)
+		if err != nil {
+			return result, err
+		}
+		recordErr := recordRestore(ctx, s, c, o) // first, because clients may write from now on
+		repeat := "See SHAREDSTATE LIST. Remove the cause, then repeat the command"
+		if recordErr != nil {
+			repeat = "The restore is not recorded either, so another run with --once would overwrite newer writes. " + repeat
+		} else if o.Once {
+			repeat = "Later runs with --once do nothing, and one without it overwrites newer writes. " + repeat + " without --once and"
+		}
+		// Last, so that a rollback has nothing to undo here, and restored users never see partial data.
+		if err := replaceSharedLibraries(ctx, c, contents.Libraries, o.Flush); err != nil {
+			return result, session.Errorf(repeat+" with --replace or --flush.", "the keys are restored, but replacing the shared function libraries failed: %v", err)
+		}
+		if err := applyShared(ctx, s, c, o, contents.Shared, state); err != nil {
+			return result, session.Errorf(repeat+" with --replace.", "the keys are restored, but restoring the users and settings failed: %v", err)
+		}
+		result.Users, result.Settings = countItems(state.Items)
+		return result, recordErr
+	}
+	return plan, nil
+}
+
+// AwaitTarget polls until the cluster is healthy. After wait, it returns the last result, even if that is an unhealthy cluster.
+func AwaitTarget(ctx context.Context, s *session.Session, addr string, wait time.Duration) (*session.Cluster, error) {
+	for end := time.Now().Add(wait); ; {
+		c, err := s.Inspect(ctx, addr, session.BusyTimeout)
+		if err == nil && manage.Check(c.Seen).OK() || !time.Now().Before(end) {
+			return c, err
+		}
+		s.Disconnect()
+		s.ReportProgress("waiting for a healthy cluster", 0, 1)
+		select {
+		case <-ctx.Done():
+			return nil, Interruption(ctx, ctx.Err())
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Cluster, contents *archive.Contents, groups []string, o RestoreOptions, existing int64) (Restored, error) {
+	var u *Undo
+	if !o.NoUndo {
+		var err error
+		if u, err = SaveUndo(ctx, s, c, o.LoadOptions, existing); err != nil {
+			return Restored{}, err
+		}
+		s.Disconnect() // idle connections may have timed out during the copy
+	}
+	var result Restored
+	done := Change{}
+	err := restoreLibraries(ctx, c, contents, o.Flush) // first, because a node may reject one
+	if err == nil {
+		err = SetSearchIndexes(ctx, c, contents.Indexes, o.Flush)
+	}
+	if err == nil {
+		var l Restorer
+		result, err = restoreKeys(ctx, s, c, contents, groups, o, &l)
+		done = Change{Flushed: o.Flush || o.point != nil, written: contents, sent: l.keys.Load()}
+	}
+	if err == nil {
+		err = o.checkEvictions(result, existing)
+	}
+	switch {
+	case err != nil && u != nil:
+		return Restored{}, session.Errorf(u.RollBack(ctx, done), "%v", Interruption(ctx, err))
+	case err != nil:
+		return Restored{}, session.Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command with --replace or --flush.",
+			"%v", Interruption(ctx, err))
+	case u != nil:
+		u.Discard()
+	}
+	return result, nil
+}
+
+// checkEvictions decides whether a restore stands although the nodes evicted keys, as they do for the backup of a full cache.
+// A cluster that had keys before gives them up only for at least nine tenths of the backup.
+func (o RestoreOptions) checkEvictions(r Restored, existing int64) error {
+	switch acceptable := existing == 0 || o.Flush && r.Keys >= 9*r.Evicted; {
+	case r.Evicted > 0 && o.point != nil: // later writes would rebuild a part of an evicted value
+	case r.Evicted == 0 || acceptable && o.IgnoreCapacity:
+		return nil
+	case acceptable:
+		return fmt.Errorf("the nodes evicted %d keys during the restore: raise maxmemory, or add --ignore-capacity to accept evictions", r.Evicted)
+	}
+	return fmt.Errorf("the nodes evicted %d keys during the restore: maxmemory is too low", r.Evicted)
+}
+
+// PreflightRestore checks that the cluster can take the backup, and returns how many keys it has now.
+func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster, contents *archive.Contents) (keys int64, warnings []string, err error) {
+	if keys, err = o.checkTarget(ctx, c, contents); err != nil {
+		return 0, nil, err
+	}
+	if err := sizeForTarget(ctx, c, contents, keys > 0 && !o.Flush); err != nil {
+		return 0, nil, err
+	}
+	check := LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}
+	check.savings = (*manage.SlotLoads)(&contents.SlotSavings)
+	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
+	if o.Replace && keys > 0 {
+		check.overwritten = func(ctx context.Context, c *session.Cluster) ([]int64, error) {
+			return sendPerKey(ctx, c, contents, func(rec *rdb.Record) []string { return []string{"MEMORY", "USAGE", string(rec.Key)} })
+		}
+	}
+	warnings, err = check.Run(ctx, c)
+	return keys, warnings, err
+}
+
+// checkTarget checks the cluster's health, limits and contents.
+func (o RestoreOptions) checkTarget(ctx context.Context, c *session.Cluster, contents *archive.Contents) (keys int64, err error) {
+	if report := manage.Check(c.Seen); !report.OK() {
+		return 0, session.Errorf("Nothing was changed. sextant cluster check lists the problems.", "the cluster is not healthy: %s", report.Problems[0])
+	}
+	notEmpty := "Nothing was changed. Add --flush to empty the cluster first, or --replace to overwrite only what the backup has."
+	if o.point != nil {
+		notEmpty = "Nothing was changed. Add --flush to empty the cluster first."
+	}
+	_, primaries := c.Primaries()
+	for _, r := range primaries {
+		size, err := r.TotalKeys(ctx)
+		if err != nil {
+			return 0, fmt.Errorf("%s: DBSIZE: %w", r.Addr, err)
+		}
+		keys += size
+		if err := r.CheckDatabases(ctx, slices.Sorted(maps.Keys(contents.Databases))...); err != nil {
+			return 0, session.Errorf("Nothing was changed.", "the cluster cannot take the backup: %v", err)
+		}
+		for _, name := range []string{"proto-max-bulk-len", "client-query-buffer-limit"} {
+			if limit, err := strconv.ParseInt(r.Setting(ctx, name), 10, 64); err == nil && contents.Largest > limit {
+				return 0, session.Errorf("Nothing was changed. Raise "+name+" on all nodes."+limitsAdvice(contents.Shared),
+					"the backup has a value of %d bytes, but %s accepts only %d", contents.Largest, r.Addr, limit)
+			}
+		}
+		if o.point != nil {
+			if err := checkReplayable(ctx, r); err != nil {
+				return 0, session.Errorf("Nothing was changed.", "%s cannot replay the log: %v", r.Addr, err)
+			}
+		}
+		if o.Flush || o.Replace || len(contents.Libraries) == 0 {
+			continue
+		}
+		libraries, err := r.Libraries(ctx)
+		if err != nil {
+			return 0, err
+		}
+		for name, code := range libraries {
+			if saved, ok := contents.Libraries[name]; ok && saved != code {
+				return 0, session.Errorf(notEmpty, "%s has a different version of function library %q", r.Addr, name)
+			}
+		}
+	}
+	if keys > 0 && !o.Flush && !o.Replace {
+		return 0, session.Errorf(notEmpty, "the cluster is not empty: it has %d keys", keys)
+	}
+	return keys, nil
+}
+
+// onPrimaries runs a command that may take long on every primary.
+func onPrimaries(ctx context.Context, c *session.Cluster, argv ...string) error {
+	_, rs := c.Primaries()
+	return session.OnAll(rs, func(_ int, r *session.Remote) error {
+		if _, err := r.Call(ctx, session.LoadTimeout, argv...); err != nil {
+			return fmt.Errorf("%s: %w", argv[0], err)
+		}
+		return nil
+	})
+}
+
+func restoreLibraries(ctx context.Context, c *session.Cluster, contents *archive.Contents, flush bool) error {
+	if flush {
+		if err := onPrimaries(ctx, c, "FUNCTION", "FLUSH"); err != nil {
+			return err
+		}
+	}
+	for _, code := range contents.Libraries {
+		if err := onPrimaries(ctx, c, "FUNCTION", "LOAD", "REPLACE", code); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, contents *archive.Contents, groups []string, o RestoreOptions, l *Restorer) (Restored, error) {
+	began := time.Now()
+	_, rs := c.Primaries()
+	if o.Flush {
+		if err := onPrimaries(ctx, c, "FLUSHALL", "SYNC"); err != nil {
+			return Restored{}, err
+		}
+	}
+	if err := AddKeyGroups(ctx, c, groups); err != nil {
+		return Restored{}, err
+	}
+	before := make([]map[string]string, len(rs))
+	err := session.OnAll(rs, func(i int, r *session.Remote) (err error) {
+		if before[i], err = r.Info(ctx, "INFO"); err == nil && o.point != nil {
+			err = r.Do(ctx, "CLIENT", "IMPORT-STREAM") // the log may extend the life of a key that has expired in the base
+		}
+		return err
+	})
+	if err != nil {
+		return Restored{}, err
+	}
+	report := func() { s.ReportProgress("restoring keys", int(l.keys.Load()), int(contents.Keys+contents.InTransit)) }
+	err = session.Reporting(report, func() error {
+		_, err := sendPerKey(ctx, c, contents, l.Command)
+		return err
+	})
+	if err == nil && o.point != nil {
+		err = replayLog(ctx, s, c, o.point)
+	}
+	if err != nil {
+		return Restored{}, err
+	}
+	s.ReportProgress("waiting for replicas", 0, len(rs))
+	var evicted, keys atomic.Int64
+	err = session.OnAll(rs, func(i int, r *session.Remote) error {
+		n, err := confirmRestore(ctx, r, before[i])
+		if evicted.Add(n); err == nil && o.point != nil {
+			n, err = r.TotalKeys(ctx)
+			keys.Add(n)
+		}
+		return err
+	})
+	result := Restored{
+		Keys: max(l.keys.Load()-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(),
+		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(),
+	}
+	if o.point != nil {
+		result.Keys, result.Expired, result.Time = keys.Load(), 0, o.point.Tick.End()
+	}
+	return result, err
+}
+
+// confirmRestore waits until a primary's healthy replicas have all that r has written, and returns how many keys it has evicted.
+// before is its INFO from the start.
+func confirmRestore(ctx context.Context, r *session.Remote, before session.Vitals) (evicted int64, err error) {
+	if err := session.AwaitReplicas(ctx, r); err != nil {
+		return 0, err
+	}
+	after, err := r.Info(ctx, "INFO")
+	switch evicted = session.Vitals(after).Number("evicted_keys") - before.Number("evicted_keys"); {
+	case err != nil:
+		return 0, err
+	case after["role"] != "master" || after["master_replid2"] != before["master_replid2"]:
+		return 0, errors.New("its shard failed over during the restore")
+	case evicted < 0:
+		return 0, errors.New("its statistics were reset during the restore, so its evictions are unknown")
+	}
+	return evicted, nil
+}

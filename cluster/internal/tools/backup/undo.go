@@ -1,0 +1,277 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+const (
+	undoPrefix = "sextant-undo-"
+	// UndoWait is how long the undo copy waits for another snapshot to end.
+	UndoWait = 5 * time.Minute
+	// rollbackTimeout bounds a rollback, which also runs after the command's own time limit has passed.
+	rollbackTimeout = 24 * time.Hour
+)
+
+// Undo holds what a restore or an import needs to return the cluster to its previous state.
+type Undo struct {
+	session   *session.Session
+	cluster   *session.Cluster
+	Dir       string                       // "" if the cluster had no keys
+	saved     *archive.Contents            // the backup in dir
+	libraries map[string]map[string]string // of each primary, by id
+	indexes   *catalog.Catalog             // nil if unknown
+	evicted   int64                        // the primaries' evicted_keys
+}
+
+// Change is what a failed command may have done to the keys.
+type Change struct {
+	Flushed bool              // it deleted all keys
+	written *archive.Contents // it sent the first keys of this backup
+	sent    int64             // how many
+}
+
+// Interruption names the reason if err follows from the end of ctx.
+func Interruption(ctx context.Context, err error) error {
+	switch {
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return errors.New("--timeout has passed")
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// evictedKeys sums the counters of the primaries that answer.
+func evictedKeys(ctx context.Context, c *session.Cluster) (n int64) {
+	_, rs := c.Primaries()
+	for _, r := range rs {
+		info, _ := r.Info(ctx, "INFO", "stats")
+		n += session.Vitals(info).Number("evicted_keys")
+	}
+	return n
+}
+
+// findUndoDir returns the absolute path of the first of dirs in which it can create a directory. It skips empty names.
+func findUndoDir(dirs ...string) (_ string, err error) {
+	for _, dir := range dirs {
+		if dir == "" {
+			continue
+		}
+		var probe string
+		if probe, err = os.MkdirTemp(dir, undoPrefix); err == nil {
+			_ = os.Remove(probe)
+			return filepath.Abs(dir)
+		}
+	}
+	return "", err
+}
+
+// undoDir returns where to keep the copy. The container image has no temporary directory.
+func (o LoadOptions) undoDir() (string, error) {
+	if o.UndoDir != "" {
+		return findUndoDir(o.UndoDir)
+	}
+	return findUndoDir(os.Getenv("TMPDIR"), "/var/tmp", ".")
+}
+
+// PlanUndo adds the undo copy of a cluster that has keys to the plan. It sets NoUndo if the user may not take a backup.
+func PlanUndo[R any](ctx context.Context, p *session.Plan[R], c *session.Cluster, o *LoadOptions) error {
+	if o.NoUndo {
+		return nil
+	}
+	probe := c.Entry.Clone()
+	defer probe.Disconnect()
+	if err := probe.Do(ctx, "REPLCONF", "rdb-only", "1"); session.ErrorCode(err) == resp.NoPerm || session.ErrorCode(err) == "ERR" {
+		o.NoUndo = true
+		p.Warnf("a failure cannot be rolled back, because this user cannot take a backup: %v", err)
+		return nil
+	}
+	dir, err := o.undoDir()
+	if err != nil {
+		return session.Errorf(undoAdvice, "the cluster's current data cannot be saved: %v", err)
+	}
+	p.Stepf(">>> Save the cluster's current data under %s, to roll back after a failure.", dir)
+	return nil
+}
+
+const undoAdvice = "Nothing was changed. Name a directory with enough space in --undo-dir, or add --no-undo."
+
+// SaveUndo records the state of c. The caller must call discard or RollBack.
+func SaveUndo(ctx context.Context, s *session.Session, c *session.Cluster, o LoadOptions, keys int64) (_ *Undo, err error) {
+	u := &Undo{session: s, cluster: c, libraries: map[string]map[string]string{}, evicted: evictedKeys(ctx, c)}
+	nodes, rs := c.Primaries()
+	for i, r := range rs {
+		if u.libraries[nodes[i].ID], err = r.Libraries(ctx); err != nil && session.ErrorCode(err) != resp.NoPerm {
+			return nil, err
+		}
+	}
+	if u.indexes, err = searchIndexes(ctx, c); err != nil {
+		return nil, err
+	}
+	if keys == 0 {
+		return u, nil
+	}
+	var w *archive.Writer
+	parent, err := o.undoDir()
+	if err == nil {
+		u.Dir, err = os.MkdirTemp(parent, undoPrefix)
+	}
+	if err == nil {
+		w, err = archive.Create(ctx, archive.Location{Path: u.Dir})
+	}
+	if err == nil {
+		u.saved, _, err = Take(ctx, s, c, w, BackupOptions{Wait: UndoWait, dataOnly: true})
+	}
+	if err != nil {
+		u.Discard()
+		return nil, session.Errorf(undoAdvice, "the cluster's current data cannot be saved: %v", err)
+	}
+	return u, nil
+}
+
+func (u *Undo) Discard() {
+	if u.Dir != "" {
+		_ = os.RemoveAll(u.Dir)
+	}
+}
+
+// Keep returns the advice for the operator when a rollback could do harm.
+func (u *Undo) Keep(reason string) (advice string) {
+	if advice = "The target was not rolled back, because " + reason + "."; u.Dir != "" {
+		advice += " " + u.loadAdvice()
+	}
+	return advice
+}
+
+func (u *Undo) loadAdvice() string {
+	return "The previous data is in " + u.Dir + "; load it with sextant cluster restore --flush --no-undo."
+}
+
+// RollBack returns the advice for the operator. It keeps the copy if it fails.
+func (u *Undo) RollBack(ctx context.Context, done Change) (advice string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
+	defer cancel()
+	u.session.ReportProgress("rolling back", 0, 1)
+	switch err := u.revert(ctx, done); {
+	case err == nil:
+		u.Discard()
+		return "The cluster was rolled back to its previous data."
+	case u.Dir == "":
+		return fmt.Sprintf("The cluster may hold part of the new data, because the rollback failed: %v.", err)
+	default:
+		return fmt.Sprintf("The rollback failed: %v. %s", err, u.loadAdvice())
+	}
+}
+
+func (u *Undo) revert(ctx context.Context, done Change) error {
+	c, err := AwaitPrimaries(ctx, u.session, u.cluster)
+	var indexErr error
+	if err == nil && u.indexes != nil { // first, because new indexes take memory that the old keys may need
+		indexErr = SetSearchIndexes(ctx, c, *u.indexes, true)
+	}
+	switch {
+	case err != nil:
+	case done.Flushed:
+		err = u.revertAll(ctx, c)
+	case done.sent > 0:
+		err = u.revertKeys(ctx, c, done)
+	}
+	if err != nil {
+		return err
+	}
+	nodes, rs := c.Primaries()
+	err = session.OnAll(rs, func(i int, r *session.Remote) error {
+		if libraries := u.librariesOf(nodes[i].ID); libraries != nil {
+			if err := session.SetLibraries(ctx, r, libraries); err != nil {
+				return err
+			}
+		}
+		return session.AwaitReplicas(ctx, r)
+	})
+	return errors.Join(err, indexErr)
+}
+
+func (u *Undo) revertAll(ctx context.Context, c *session.Cluster) error {
+	_, rs := c.Primaries()
+	_ = session.OnAll(rs, func(_ int, r *session.Remote) error { return CloseImportClients(ctx, r) }) // the user of a restore may not be allowed to
+	err := onPrimaries(ctx, c, "FLUSHALL", "SYNC")
+	if err == nil && u.saved != nil {
+		_, err = sendPerKey(ctx, c, u.saved, new(Restorer).Command)
+	}
+	return err
+}
+
+// revertKeys keeps the writes of clients to keys that the load did not reach. If the load caused evictions, it also restores missing keys.
+func (u *Undo) revertKeys(ctx context.Context, c *session.Cluster, done Change) error {
+	seed, deleted := maphash.MakeSeed(), map[uint64]bool{}
+	id := func(rec *rdb.Record) uint64 { return maphash.Bytes(seed, rec.Key) + uint64(rec.DB) }
+	_, err := sendPerKey(ctx, c, done.written, func(rec *rdb.Record) []string {
+		if done.sent--; done.sent < 0 {
+			return nil
+		}
+		if u.saved != nil {
+			deleted[id(rec)] = true
+		}
+		return []string{"DEL", string(rec.Key)}
+	})
+	if err != nil || u.saved == nil {
+		return err
+	}
+	var r Restorer
+	evicted := evictedKeys(ctx, c) != u.evicted
+	_, err = sendPerKey(ctx, c, u.saved, func(rec *rdb.Record) []string {
+		switch {
+		case deleted[id(rec)]:
+			return r.Command(rec)
+		case evicted:
+			return slices.Delete(r.Command(rec), replaceAt, replaceAt+1)
+		}
+		return nil
+	})
+	return err
+}
+
+// librariesOf returns the libraries that the shard of a node had, or nil if they are unknown.
+func (u *Undo) librariesOf(id string) map[string]string {
+	for i := range u.cluster.Nodes {
+		if n := &u.cluster.Nodes[i]; n.ID == id && n.Replica() {
+			return u.libraries[n.Primary]
+		}
+	}
+	return u.libraries[id]
+}
+
+// AwaitPrimaries waits until every slot of a cluster has a primary that serves it and is not migrating it.
+func AwaitPrimaries(ctx context.Context, s *session.Session, old *session.Cluster) (c *session.Cluster, err error) {
+	for end := time.Now().Add(FailoverPatience); time.Now().Before(end) && session.Pause(ctx); {
+		s.Disconnect()
+		for _, entry := range old.Remotes {
+			if c, err = s.Refresh(ctx, &session.Cluster{Entry: entry, Remotes: old.Remotes}, 0); err != nil {
+				continue
+			}
+			nodes, rs := c.Primaries()
+			if _, err = DescribeShards(c.Nodes, nodes); err == nil {
+				err = session.OnAll(rs, func(i int, r *session.Remote) error { return CheckOwner(ctx, r, &nodes[i].Slots) })
+			}
+			if err == nil {
+				return c, nil
+			}
+			break
+		}
+	}
+	return nil, fmt.Errorf("the target did not recover: %w", cmp.Or(err, ctx.Err(), errors.New("it has no nodes")))
+}

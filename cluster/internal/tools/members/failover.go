@@ -1,0 +1,175 @@
+package members
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// FailoverMode is the option of CLUSTER FAILOVER.
+type FailoverMode string
+
+// The failover modes, from the safest to the riskiest.
+const (
+	Handover FailoverMode = ""         // needs the primary and a quorum; loses no write
+	Force    FailoverMode = "FORCE"    // needs a quorum
+	Takeover FailoverMode = "TAKEOVER" // bypasses consensus
+)
+
+const (
+	// failoverAttempts is small because each attempt can pause the shard's writes.
+	failoverAttempts = 3
+	// handoverTimeout exceeds the five seconds after which the nodes abandon a handover.
+	handoverTimeout = 7 * time.Second
+)
+
+// Promoted is the result of a failover.
+type Promoted struct {
+	ID       string `json:"id"`
+	Addr     string `json:"addr"`
+	Replaced string `json:"replaced"` // the address of the former primary
+}
+
+// PlanFailover plans to promote the named replica or, if name is a primary, its most advanced
+// replica. An empty name means the node at addr.
+func PlanFailover(ctx context.Context, opts session.Options, addr, name string, mode FailoverMode) (*session.Plan[Promoted], error) {
+	s := &session.Session{Options: opts}
+	defer s.Disconnect()
+	c, err := s.Inspect(ctx, addr, session.QueryTimeout)
+	if err != nil {
+		return nil, err
+	}
+	o, err := s.Observe(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	replica, err := session.FindNode(ctx, o.Nodes, cmp.Or(name, session.Myself(c.Nodes).ID))
+	if err != nil {
+		return nil, err
+	}
+	if named := replica; !named.Replica() {
+		if replica = bestReplica(o, named.ID); replica == nil {
+			return nil, session.Errorf(session.ListAdvice, "primary %s has no reachable replica that is allowed to fail over", named.Addr())
+		}
+	}
+	primary := manage.Find(o.Nodes, replica.Primary)
+	if err := checkFailover(o, replica, primary, mode); err != nil {
+		return nil, err
+	}
+	plan := &session.Plan[Promoted]{Session: s}
+	if mode != Handover {
+		plan.Warnf("writes that %s has not received are lost", replica.Addr())
+	}
+	if o.Vitals[replica.ID].BuildsIndexes() {
+		plan.Warnf("search queries will wait until %s has built its indexes", replica.Addr())
+	}
+	if mode == Takeover {
+		plan.Warnf("a takeover bypasses consensus: if %s is still running, the writes that it accepts are lost too", primary.Addr())
+	}
+	plan.Stepf("%s (%s) replaces %s as the primary of slots %s", replica.Addr(), replica.ID, primary.Addr(), cmp.Or(primary.Slots.Brief(), "(none)"))
+	plan.Run = func(ctx context.Context) (Promoted, error) {
+		if err := promote(ctx, s, o, replica, mode); err != nil {
+			return Promoted{}, session.Errorf("See sextant cluster status and the log of "+replica.Addr()+".", "%v", err)
+		}
+		return Promoted{replica.ID, replica.Addr(), primary.Addr()}, nil
+	}
+	return plan, nil
+}
+
+// AwaitSuccessor waits while the best replica of the primary at addr is catching up. It returns nil at once if waiting
+// cannot help; PlanFailover then gives the reason.
+func AwaitSuccessor(ctx context.Context, opts session.Options, addr string) error {
+	s := &session.Session{Options: opts}
+	defer s.Disconnect()
+	o, err := s.ObserveAt(ctx, addr)
+	if err != nil {
+		return err
+	}
+	primary := session.Myself(o.Nodes)
+	for err == nil {
+		replica := bestReplica(o, primary.ID)
+		if replica == nil || o.InSync(replica) || primary.Slots.Empty() || o.Status().QuorumLost {
+			return nil
+		}
+		session.Pause(ctx)
+		if o, err = s.Observe(ctx, o.Cluster); session.Expired(ctx) {
+			return session.Errorf("Wait until sextant cluster status shows it as ok.", "timed out: %s is not in sync with its primary", replica.Addr())
+		}
+	}
+	return err
+}
+
+func checkFailover(o *session.Observation, replica, primary *manage.Node, mode FailoverMode) error {
+	switch {
+	case !o.Reachable(replica.ID):
+		return session.Errorf("Start it, or name another replica.", "replica %s is unreachable", replica.Addr())
+	case primary == nil:
+		return session.Errorf("Run sextant cluster check.", "the primary of %s is not a member of the cluster", replica.Addr())
+	case mode != Takeover && o.Status().QuorumLost:
+		return session.Errorf("Start the missing voters. sextant cluster check names them and the alternatives.", "the cluster has no quorum")
+	case mode == Handover && !o.Up(primary.ID):
+		return session.Errorf("Wait for the automatic failover, or add --force, which can lose recent writes.", "primary %s is unreachable and cannot hand over", primary.Addr())
+	case mode == Handover && !o.Vitals[replica.ID].LinkUp():
+		return session.Errorf("Wait until sextant cluster status shows it as ok.", "%s is not in sync with its primary", replica.Addr())
+	}
+	return nil
+}
+
+// bestReplica returns the replica that should replace a primary, or nil. It prefers one that is in
+// sync, then one that has built its search indexes, then the highest replication offset.
+func bestReplica(o *session.Observation, primary string) (best *manage.Node) {
+	builds := func(n *manage.Node) bool { return o.Vitals[n.ID].BuildsIndexes() }
+	offset := func(n *manage.Node) int64 { return o.Vitals[n.ID].Number("slave_repl_offset") }
+	for _, n := range manage.SurvivingReplicas(o.Seen, o.Nodes, primary) {
+		switch {
+		case n.Has("nofailover"):
+		case best != nil && o.Up(primary) && o.InSync(n) && o.InSync(best) && builds(n) != builds(best): // a handover loses no write
+			if builds(best) {
+				best = n
+			}
+		case best == nil, o.InSync(n) && !o.InSync(best), o.InSync(n) == o.InSync(best) && offset(n) > offset(best):
+			best = n
+		}
+	}
+	return best
+}
+
+// promote makes a replica the primary of its shard, and waits until the connected members agree.
+func promote(ctx context.Context, s *session.Session, o *session.Observation, replica *manage.Node, mode FailoverMode) (err error) {
+	r, phase := o.Remotes[replica.ID], "promoting "+replica.Addr()
+	argv, patience := []string{"CLUSTER", "FAILOVER"}, handoverTimeout
+	if mode != Handover {
+		argv, patience = append(argv, string(mode)), failoverTimeout(ctx, o.Cluster)
+	}
+	promoted := inView(func(nodes []manage.Node) error {
+		if n := manage.Find(nodes, replica.ID); n == nil || n.Replica() {
+			return fmt.Errorf("it does not see %s as a primary", replica.Addr())
+		}
+		return nil
+	})
+	for range failoverAttempts {
+		if err := s.Run(ctx, r, argv...); err != nil && promoted(ctx, r) != nil {
+			return err
+		}
+		attempt, cancel := context.WithTimeout(ctx, patience)
+		err = s.Await(attempt, phase, []*session.Remote{r}, promoted)
+		cancel()
+		if err == nil || session.Expired(ctx) {
+			break
+		}
+	}
+	if err != nil {
+		return err
+	}
+	var connected []*session.Remote
+	for id, r := range o.Remotes {
+		if o.Up(id) {
+			connected = append(connected, r)
+		}
+	}
+	return s.Await(ctx, "waiting for agreement", connected, promoted, failedOver(replica.Primary))
+}

@@ -1,0 +1,35 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+)
+
+// ReplicasCaughtUp waits up to a second for a primary's healthy replicas to have all that r has written.
+func ReplicasCaughtUp(ctx context.Context, r *Remote) (bool, error) {
+	nodes, err := r.Nodes(ctx)
+	if err != nil {
+		return false, err
+	}
+	id, replicas := Myself(nodes).ID, 0
+	for i := range nodes {
+		if nodes[i].Primary == id && !nodes[i].Has("fail") {
+			replicas++
+		}
+	}
+	acks, err := r.Call(ctx, ReplyTimeout, "WAIT", strconv.Itoa(replicas), "1000")
+	if err != nil {
+		return false, fmt.Errorf("waiting for replicas: %w", err)
+	}
+	return acks.Int >= int64(replicas), nil
+}
+
+// AwaitReplicas repeats ReplicasCaughtUp until it holds.
+func AwaitReplicas(ctx context.Context, r *Remote) error {
+	for {
+		if done, err := ReplicasCaughtUp(ctx, r); done || err != nil {
+			return err
+		}
+	}
+}

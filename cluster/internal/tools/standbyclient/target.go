@@ -1,0 +1,268 @@
+package standbyclient
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	// A batch locks a whole shard, so it is short.
+	BatchCommands = 1024
+	// A node has batchTimeout for a batch, and a second for each batchRate bytes of it.
+	batchTimeout, batchRate = 12 * time.Second, 4 << 20
+	// flushSlots is how many slots one batch flushes.
+	flushSlots = 1024
+)
+
+var ErrLostOperands = errors.New("a shard has lost data that it cannot rebuild from the log")
+
+// Target is the redo.Target of a standby. It numbers the steps, and sends each only to slots that lack it. The nodes refuse
+// a batch unless it continues their position, so after any error the caller opens a new target. One goroutine owns it.
+type Target struct {
+	Role   standby.Role
+	Groups *slot.Groups
+	Lanes  []*Lane
+	owners [slot.Count]*Lane
+	At     standby.Position // after the current step
+}
+
+// Lane is the slots of one primary that are at one position. It has one batch in flight while the next is filled.
+type Lane struct {
+	standby.Span // after the batch in flight
+	Payload      standby.Payload
+	pending      chan error // the result of that batch, or nil
+
+	// Owned by the batch in flight, if there is one.
+	Remote  *session.Remote
+	replies []byte
+}
+
+// Survey returns a lane for each span of each primary.
+func Survey(ctx context.Context, c *session.Cluster) (lanes []*Lane, roles []standby.Role, _ error) {
+	_, rs := c.Primaries()
+	reports := make([]standby.Progress, len(rs))
+	err := session.OnAll(rs, func(i int, r *session.Remote) (err error) {
+		reports[i], err = ReadProgress(ctx, r)
+		return err
+	})
+	missing, claims := slot.SetOf(slot.Range{Last: slot.Count - 1}), 0
+	for i, report := range reports {
+		for _, span := range report.Spans {
+			missing.Subtract(&span.Slots.Set)
+			claims += span.Slots.Len()
+			lanes, roles = append(lanes, &Lane{Span: span, Remote: rs[i].Clone()}), append(roles, report.Role)
+		}
+	}
+	if !missing.Empty() {
+		return nil, nil, cmp.Or(err, fmt.Errorf("slots %s are moving, or have no reachable primary", missing.Brief()))
+	} else if claims > slot.Count {
+		return nil, nil, standby.ErrMoved
+	}
+	return lanes, roles, nil
+}
+
+// Open reads the positions of all slots. role is the result of SwapRole.
+func Open(ctx context.Context, c *session.Cluster, role standby.Role) (*Target, error) {
+	lanes, roles, err := Survey(ctx, c)
+	if err != nil {
+		return nil, err
+	} else if slices.ContainsFunc(roles, func(r standby.Role) bool { return r != role }) {
+		return nil, standby.ErrRoleChanged
+	}
+	t := &Target{Role: role, Lanes: lanes, At: lanes[0].At}
+	for _, l := range lanes {
+		for s := range l.Slots.All {
+			t.owners[s] = l
+		}
+		if l.At.Compare(t.At) < 0 {
+			t.At = l.At
+		}
+	}
+	t.Groups, err = c.KeyGroups(ctx)
+	return t, err
+}
+
+func (t *Target) Close() {
+	_ = t.Wait() // only after another error
+	for _, l := range t.Lanes {
+		l.Remote.Disconnect()
+	}
+}
+
+func (l *Lane) wait() (err error) {
+	if l.pending != nil {
+		err, l.pending = <-l.pending, nil
+	}
+	return err
+}
+
+func (t *Target) Wait() (err error) {
+	for _, l := range t.Lanes {
+		err = cmp.Or(err, l.wait())
+	}
+	return err
+}
+
+func (t *Target) Batch(l *Lane, to standby.Position) standby.Batch {
+	return standby.Batch{Role: t.Role, Slots: l.Slots, From: l.At, To: to, Groups: t.Groups}
+}
+
+// Start sends the payload. Unless it has reads, the node replies once the batch would survive a failover.
+// REQUIRES: no batch is in flight.
+func (l *Lane) Start(ctx context.Context, b standby.Batch) {
+	timeout, done := batchTimeout+time.Duration(l.Payload.Bytes/batchRate)*time.Second, make(chan error, 1)
+	argv := append([]string{"CLUSTER", "STANDBY", "APPLY", string(standby.Encode(b))}, l.Payload.Take()...)
+	l.At, l.pending = b.To, done
+	go func() {
+		reply, err := l.Remote.Call(ctx, timeout, argv...)
+		if l.replies = reply.Str; err != nil && strings.HasSuffix(err.Error(), standby.ErrMoved.Error()) {
+			err = standby.ErrMoved
+		} else if err != nil {
+			err = fmt.Errorf("%s: %w", l.Remote.Addr, err)
+		}
+		done <- err
+	}()
+}
+
+// Run sends the payload and waits for it.
+func (l *Lane) Run(ctx context.Context, b standby.Batch) error {
+	if err := l.wait(); err != nil {
+		return err
+	}
+	l.Start(ctx, b)
+	return l.wait()
+}
+
+// lacks reports whether a lane has not applied the current step.
+func (t *Target) lacks(l *Lane) bool { return l.At.Compare(t.At) < 0 }
+
+// Advance sends what the lanes lack up to the current step.
+func (t *Target) Advance(ctx context.Context, lanes ...*Lane) error {
+	for _, l := range lanes {
+		if err := l.wait(); err != nil {
+			return err
+		} else if t.lacks(l) {
+			l.Start(ctx, t.Batch(l, t.At))
+		}
+	}
+	return nil
+}
+
+// Barrier commits all earlier steps, begins a new one, and returns the lanes that lack it.
+func (t *Target) Barrier(ctx context.Context) (behind []*Lane, _ error) {
+	if err := cmp.Or(t.Advance(ctx, t.Lanes...), t.Wait()); err != nil {
+		return nil, err
+	}
+	t.At.Step++
+	return slices.DeleteFunc(slices.Clone(t.Lanes), func(l *Lane) bool { return !t.lacks(l) }), nil
+}
+
+func (t *Target) Queue(ctx context.Context, at slot.Slot, db int, argv []string) error {
+	l := t.owners[at]
+	if t.At.Step++; t.lacks(l) {
+		l.Payload.Add(t.At.Step, db, argv)
+	}
+	switch {
+	case l.Payload.Bytes > session.WriteBatchBytes: // do not hold one large value for each shard
+		return l.Run(ctx, t.Batch(l, t.At))
+	case l.Payload.Bytes >= session.LoadBatchBytes || l.Payload.Commands >= BatchCommands:
+		return t.Advance(ctx, l)
+	}
+	return nil
+}
+
+func (t *Target) Derive(ctx context.Context, at slot.Slot, db int, build func() ([][]string, error)) error {
+	l := t.owners[at]
+	if t.At.Step++; !t.lacks(l) {
+		return l.Run(ctx, t.Batch(l, l.At)) // the follower that has applied it may not have seen its commit
+	}
+	commands, err := build()
+	if err == ErrLostOperands { // unless another follower has advanced since the survey
+		return cmp.Or(l.Run(ctx, t.Batch(l, t.beforeStep())), err)
+	} else if err != nil {
+		return err
+	}
+	for _, argv := range commands {
+		l.Payload.Add(t.At.Step, db, argv)
+	}
+	return l.Run(ctx, t.Batch(l, t.At))
+}
+
+func (t *Target) beforeStep() standby.Position {
+	at := t.At
+	at.Step--
+	return at
+}
+
+func (t *Target) Read(ctx context.Context, at slot.Slot, db int, commands ...[]string) (replies []resp.Value, _ error) {
+	l := t.owners[at]
+	if !t.lacks(l) {
+		return nil, ErrLostOperands
+	}
+	for _, argv := range commands {
+		l.Payload.Add(t.At.Step, db, argv)
+	}
+	if err := l.Run(ctx, t.Batch(l, t.beforeStep())); err != nil {
+		return nil, err
+	}
+	in := resp.NewReader(bytes.NewReader(l.replies), resp.ReadLimits{})
+	for range commands {
+		reply, err := in.ReadValue()
+		if err != nil {
+			return nil, err
+		}
+		replies = append(replies, reply)
+	}
+	return replies, nil
+}
+
+// Broadcast needs all slots of a shard in one lane.
+func (t *Target) Broadcast(ctx context.Context, argv []string) error {
+	behind, err := t.Barrier(ctx)
+	for _, l := range behind {
+		switch i := slices.IndexFunc(t.Lanes, func(o *Lane) bool { return o != l && o.Remote.Addr == l.Remote.Addr }); {
+		case i >= 0 && t.lacks(t.Lanes[i]):
+			return standby.ErrMoved // the barrier has merged them
+		case i >= 0:
+			return ErrLostOperands
+		}
+		l.Payload.Add(t.At.Step, 0, argv)
+	}
+	return cmp.Or(err, t.Advance(ctx, behind...))
+}
+
+func (t *Target) Ask(ctx context.Context, commands ...[]string) ([]resp.Value, error) {
+	if err := t.Lanes[0].wait(); err != nil {
+		return nil, err
+	}
+	return t.Lanes[0].Remote.Exchange(ctx, session.ReplyTimeout, commands...)
+}
+
+// Flush is one step.
+func (t *Target) Flush(ctx context.Context, f *standby.Flush) error {
+	behind, err := t.Barrier(ctx)
+	for _, l := range behind {
+		for part := range slices.Chunk(slices.Collect(l.Slots.All), flushSlots) {
+			b := t.Batch(l, l.At)
+			b.Flush, b.Slots.Set = f, slot.Set{}
+			for _, s := range part {
+				b.Slots.Add(s)
+			}
+			if err == nil && (b.Slots.Intersects(&f.Slots.Set) || !f.Groups.Equal(t.Groups)) {
+				err = l.Run(ctx, b)
+			}
+		}
+	}
+	return err
+}
