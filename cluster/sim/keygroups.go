@@ -40,7 +40,7 @@ type groupsWorld struct {
 	journals map[bus.ShardID]keygroup.State // committed, so every later primary has it
 }
 
-// groupsNode drives the machine for one life of a process, as package keygroup/service does.
+// groupsNode drives the machine for one life of a process, as package keygroup/registry does.
 type groupsNode struct {
 	*sharedReplica
 	machine   keygroup.Machine

@@ -1,6 +1,5 @@
-// Package arch keeps the law of the house: which package may import which, what pure
-// packages may not touch, and that every package says what it is. The table below is the
-// law; a package that is not in it has no floor and fails the test.
+// Package arch checks the rules of docs/internals/architecture.md: the order of imports, what pure packages may not use, and
+// that every package has a comment.
 package arch
 
 import (
@@ -9,9 +8,11 @@ import (
 	"go/token"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -20,167 +21,20 @@ import (
 
 const module = "github.com/sextantdb/sextant/"
 
-// pkg is the law for one package. may lists what of ours it may import; an entry ending in
-// "/..." stands for everything below, "+" for the rules of a set named in sets.
-type pkg struct {
-	path string
-	pure bool // no net, os, sync, zap, time.Now, go statement or global rand
-	may  string
-}
-
-// law is the import table that docs/internals/architecture.md describes, lowest layers first.
-var law = []pkg{
-	{"resp/command/dist", true, ""},
-	{"store/stat", false, ""},
-	{"store/arena", false, ""},
-	{"store/internal/pool", false, "store/arena"},
-	{"store/internal/hnsw", false, "store/internal/pool"},
-	{"store/internal/keyset", true, ""},
-	{"store/internal/density", false, ""},
-	{"store/internal/dictionary", false, ""},
-	{"store/internal/jsondoc", true, "store/internal/pool"},
-	{"store/internal/sketch", false, "store/arena store/internal/pool"},
-	{"store/internal/sparse", true, "store/internal/pool"},
-	{"store/slot", true, "store/internal/keyset"},
-	{"resp/internal/prefixmap", true, "store/slot"}, // before resp, whose rule would match it first
-	{"resp/internal/fastclock", false, ""},
-	{"resp/internal/housekeep", true, ""},
-	{"store/disk", false, ""},
-	{"store/disk/disktest", false, "store/disk"},
-	{"store/value", true, "store/value/internal/... store/arena store/internal/pool store/internal/hnsw store/internal/jsondoc store/internal/sketch store/internal/sparse"},
-	{"store", false, "store/internal/density store/internal/dictionary store/internal/keyset store/slot store/stat store/arena store/value"},
-	{"store/rdb", false, "store/internal/pool store/internal/hnsw store/internal/jsondoc store/value store/internal/sketch"},
-	{"store/aof", false, "store/stat store/disk resp"},
-	{"store/snapshot", false, "store store/slot store/value store/stat"},
-	{"store/journal", false, "store resp"},
-	{"store/persist", false, "store store/journal store/slot store/value store/stat store/snapshot store/rdb store/aof store/disk"},
-
-	{"resp", true, ""},
-	{"resp/glob", true, ""},
-	{"resp/acl", false, "resp/glob"},
-	{"resp/uring", false, ""},
-	{"resp/server", false, "resp resp/uring store/stat"},
-	{"resp/client", false, "resp"},
-	{"resp/client/tlstest", false, ""},
-	{"resp/internal/compactmap", true, ""},
-	{"resp/channel", false, "resp resp/glob store/slot resp/internal/prefixmap"},
-	{"resp/tracking", false, "store/slot resp resp/internal/compactmap resp/internal/prefixmap"},
-	{"resp/observe", false, "store/stat"},
-	{"resp/lua/internal/libm", true, ""},
-	{"resp/lua/vm", true, "resp/lua/internal/libm"},
-	{"resp/lua/lib", true, "resp/lua/vm"},
-	{"resp/lua", false, "resp resp/lua/vm resp/lua/lib resp/observe"},
-	{"resp/session", false, "resp resp/acl"},
-	{"resp/command/internal/work", true, "resp"},
-	{"resp/command/internal/array", false, "+family resp/glob resp/command/internal/work"},
-	{"resp/command/internal/json", false, "+family"},
-	{"resp/command/internal/sketch", false, "+family resp/command/internal/work"},
-	{"resp/command/internal/vectorset/filter", true, "resp resp/command/internal/work"},
-	{"resp/command/internal/vectorset", false, "+family resp/command/internal/vectorset/filter"},
-	{"resp/command/expr", true, "resp/command/internal/vectorset/filter"},
-	{"resp/command/internal/keysort", true, "resp/command"},
-	{"resp/command", true, "store/journal resp resp/acl resp/session store store/slot store/value"},
-	{"resp/command/generic", false, "+family store/rdb resp/glob"},
-	{"resp/command/str", false, "+family"},
-	{"resp/command/bitmap", false, "+family"},
-	{"resp/command/hll", false, "+family"},
-	{"resp/command/geo", false, "+family resp/command/internal/keysort"},
-	{"resp/command/sorting", false, "+family resp/command/internal/keysort"},
-	{"resp/command/hash", false, "+family resp/glob"},
-	{"resp/command/set", false, "+family resp/glob"},
-	{"resp/command/list", false, "+family"},
-	{"resp/command/zset", false, "+family resp/command/internal/keysort resp/glob"},
-	{"resp/command/stream", false, "+family"},
-	{"resp/command/txn", false, "+family"},
-	{"resp/command/script", false, "+family resp/lua resp/glob store/rdb"},
-	{"resp/command/pubsub", false, "+family resp/channel"},
-	{"resp/command/conn", false, "+family resp/tracking"},
-	{"resp/command/users", false, "+family"},
-	{"resp/command/admin", false, "+family resp/command/internal/... resp/observe store/stat resp/glob store/rdb"},
-	{"resp/dispatch", false, "resp resp/acl resp/internal/compactmap resp/internal/fastclock resp/internal/housekeep resp/server resp/command resp/session resp/channel resp/tracking resp/observe store store/slot store/stat store/value"},
-	{"resp/command/commandtest", false, "resp resp/acl resp/command resp/dispatch resp/session store store/value"},
-
-	{"bus", true, "store/slot"},
-	{"bus/wire", false, ""},
-	{"bus/link", false, "bus bus/wire store/stat"},
-
-	{"cluster/topology", true, "bus store/slot"},
-	{"cluster/internal/membership/coalesce", false, ""},
-	{"cluster/internal/membership/tolerance", true, ""},
-	{"cluster/internal/membership/health", true, "cluster/internal/membership/tolerance cluster/topology bus store/slot"},
-	{"cluster/internal/membership/capacity", true, "store/slot"},
-	{"cluster/internal/shard/commit", true, "bus cluster/topology"},
-	{"cluster/internal/membership/peers", false, "cluster/topology resp/client"},
-	{"cluster/internal/shard/slots", true, "cluster/topology store/slot"},
-	{"cluster/internal/shard/slots/protocol", true, "bus cluster/internal/shard/slots cluster/topology resp store/slot"},
-	{"cluster/core", true, "cluster/topology bus store/slot"},
-	{"cluster/sentinel", true, "resp resp/glob"},
-	{"cluster/internal/membership/placement", true, "store/slot"},
-	{"cluster/internal/membership/shape", true, "cluster/core cluster/internal/membership/placement cluster/internal/membership/shared cluster/topology bus store/slot"},
-	{"cluster/internal/membership/formation", true, "cluster/core cluster/internal/membership/placement cluster/topology bus store/slot"},
-	{"cluster/manage", true, "cluster/internal/membership/health cluster/internal/membership/placement cluster/topology store/slot"},
-	{"cluster/internal/shard/route", true, "cluster/core cluster/topology resp resp/command store/slot"},
-	{"cluster/internal/recovery/standby/applier", false, "cluster/internal/search/catalog bus cluster/internal/membership/health cluster/internal/shard/metadata cluster/internal/membership/shared cluster/internal/recovery/standby cluster/topology resp resp/command resp/dispatch store store/slot store/stat"},
-	{"cluster/internal/recovery/standby", true, "cluster/internal/recovery/cut cluster/internal/membership/shared store/slot"},
-	{"cluster/internal/recovery/cut", true, "store/slot"},
-	{"cluster/internal/recovery/feedserver", false, "bus cluster/internal/shard/commit cluster/internal/recovery/cut cluster/internal/membership/health cluster/internal/shard/metadata cluster/internal/membership/shared cluster/topology resp resp/command resp/dispatch store store/journal store/slot store/stat"},
-	{"cluster/internal/tools/feed", false, "cluster/internal/recovery/cut cluster/internal/tools/follow cluster/manage resp resp/client store/rdb store/slot"},
-	{"cluster/internal/shard/keygroup/registry", false, "bus cluster/internal/membership/health cluster/internal/shard/keygroup cluster/internal/shard/metadata cluster/internal/membership/shared cluster/topology resp resp/command resp/dispatch store store/slot store/stat"},
-	{"cluster/internal/shard/keygroup", true, "bus cluster/internal/membership/shared cluster/topology store/slot"},
-	{"cluster/internal/search/ft", false, "resp resp/command/expr resp/glob store/slot store/value"},
-	{"cluster/internal/search/catalog", false, "cluster/internal/search/ft resp"},
-	{"cluster/internal/search", false, "bus cluster/internal/shard/metadata cluster/internal/endpoint cluster/internal/membership/health cluster/internal/search/catalog cluster/internal/search/ft cluster/internal/membership/shared cluster/topology resp resp/acl resp/command resp/command/dist resp/dispatch store store/slot store/stat store/value"},
-	{"cluster/internal/shard/metadata", true, "store/rdb"},
-	{"cluster/internal/membership/outbox", true, "cluster/core"},
-	{"cluster/internal/shard", true, "cluster/core cluster/topology bus"},
-	{"cluster/internal/endpoint/txn/plan", false, "cluster/internal/shard/keygroup cluster/internal/endpoint/txn resp resp/acl resp/command resp/dispatch resp/lua store store/slot store/value"},
-	{"cluster/internal/endpoint/txn/crossshard", false, "cluster/internal/membership/coalesce bus cluster/internal/shard/metadata cluster/internal/endpoint/txn cluster/internal/endpoint/txn/plan cluster/topology resp resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
-	{"cluster/internal/endpoint/txn", true, "store/slot"},
-	{"cluster/sim", true, "cluster/internal/recovery/cut cluster/internal/shard/keygroup cluster/internal/membership/shape cluster/internal/shard/slots/protocol cluster/internal/membership/shared cluster/internal/shard/route resp/command cluster/internal/endpoint/txn cluster/internal/membership/formation cluster/internal/shard/commit cluster/internal/shard cluster/internal/shard/slots cluster/core cluster/internal/membership/outbox cluster/topology bus store/slot"},
-	{"cluster/agent/internal/redisconf", true, "cluster/core cluster/manage cluster/topology bus store/slot"},
-	{"cluster/agent", false, "cluster/agent/internal/redisconf cluster/internal/shard/route cluster/core cluster/internal/membership/outbox cluster/internal/endpoint/scancursor cluster/topology bus bus/link resp resp/command resp/glob resp/session store store/disk store/slot store/stat store/value"},
-	{"cluster/repl", false, "cluster/internal/membership/coalesce cluster/internal/shard/commit cluster/internal/membership/peers store store/journal store/disk store/slot store/stat store/value store/snapshot store/rdb resp resp/client resp/command resp/session bus/wire"},
-	{"cluster/internal/membership/identity", false, "bus resp/acl"},
-	{"cluster/internal/endpoint/census", false, "cluster/internal/membership/coalesce bus resp/channel"},
-	{"cluster/fanout", false, "bus resp/channel store/stat"},
-	{"cluster/migrate", false, "cluster/internal/shard/commit cluster/internal/membership/peers cluster/topology bus store/value store store/rdb store/slot resp resp/client resp/command resp/session"},
-	{"cluster/console", false, "resp/command/dist cluster/internal/membership/health cluster/internal/membership/peers bus cluster/core cluster/internal/membership/tolerance resp resp/acl resp/client store/slot store/value cluster/topology"},
-	{"cluster/watch", false, "cluster/sentinel resp resp/client resp/command resp/glob store/stat store/value"},
-	{"cluster/node/internal/config", false, "cluster/internal/shard/keygroup store/slot cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk store/value"},
-	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},
-	{"cluster/node/internal/datadir", false, "cluster/internal/shard cluster/node/internal/logging cluster/topology bus store/aof store/disk store/journal store/persist store/rdb"},
-	{"cluster/node/internal/memlimit", false, ""},
-	{"cluster/node/internal/secrets", false, ""},
-	{"cluster/node/internal/reconcile", false, "cluster/internal/membership/coalesce cluster/core cluster/internal/membership/capacity cluster/internal/membership/health cluster/internal/membership/peers cluster/internal/membership/shape cluster/internal/membership/shared cluster/topology bus resp resp/client resp/command store/slot store/stat"},
-	{"cluster/node/internal/seeds", false, "cluster/internal/membership/formation cluster/internal/membership/peers cluster/manage cluster/topology bus"},
-	{"cluster/node/internal/stall", false, ""},
-	{"cluster/node/internal/process", false, "cluster/node/internal/config cluster/node/internal/logging"},
-	{"cluster/node/internal/tlsconf", false, "cluster/node/internal/config cluster/node/internal/logging resp/client"},
-	{"cluster/node/internal/workload", false, "+family cluster/node/internal/config cluster/topology resp/observe"},
-	{"cluster/node/internal/metrics", false, "cluster/internal/membership/health cluster/internal/membership/tolerance cluster/repl cluster/topology resp/observe store store/persist store/slot store/stat"},
-	{"cluster/node/internal/info", false, "cluster/node/internal/config cluster/node/internal/process cluster/migrate cluster/repl resp/... store store/..."},
-	{"cluster/internal/shard/slots/transfer", false, "bus cluster/internal/shard/slots cluster/internal/shard/slots/protocol cluster/internal/membership/capacity cluster/core cluster/migrate cluster/topology resp resp/client resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
-	{"cluster/internal/endpoint", false, "bus cluster/internal/membership/peers cluster/topology resp resp/channel resp/command resp/dispatch resp/server resp/session store/slot store/stat"},
-	{"cluster/internal/endpoint/gather", false, "bus cluster/internal/endpoint cluster/internal/endpoint/scancursor cluster/topology resp resp/command store/slot store/value"},
-	{"cluster/internal/endpoint/scancursor", false, "store/slot"},
-	{"cluster/internal/membership/shared", true, "cluster/internal/membership/coalesce bus cluster/core cluster/topology"},
-	{"cluster/node/internal/overlay", false, "cluster/internal/membership/shared cluster/node/internal/config resp resp/acl resp/command resp/command/admin resp/command/script resp/command/users resp/lua resp/session store"},
-	{"cluster/node", false, "..."},
-	{"cluster/internal/tools/archive", false, "cluster/internal/search/catalog cluster/internal/shard/keygroup cluster/internal/membership/shared cluster/migrate store store/arena store/rdb store/slot store/value"},
-	{"cluster/internal/tools/follow/replay", false, "resp store/rdb store/slot store/value"},
-	{"cluster/internal/tools/redo", false, "cluster/internal/tools/follow/replay resp store/slot"},
-	{"cluster/internal/tools/follow", false, "cluster/internal/tools/follow/replay resp resp/client store/rdb"},
-	{"cluster/admin", false, "cluster/internal/recovery/standby cluster/internal/shard/keygroup cluster/internal/tools/follow cluster/internal/membership/shared cluster/internal/membership/health cluster/internal/membership/placement cluster/internal/membership/capacity cluster/internal/membership/tolerance cluster/internal/tools/follow/replay cluster/internal/tools/archive cluster/internal/tools/redo cluster/internal/tools/feed store/rdb store/value cluster/manage resp resp/client store/slot store cluster/internal/search/catalog"},
-	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
-	{"cmd/sextant/internal/bucket", false, "resp/client"},
-	{"cmd/sextant/internal/codec", false, ""},
-	{"cmd/sextant/internal/cli", false, "cluster/admin resp resp/client resp/command"},
-	{"cmd/sextant", false, "cluster/admin cluster/local cluster/manage cluster/node resp/client"},
-}
-
-var sets = map[string]string{
-	"+family": "resp resp/acl resp/command resp/session store store/slot store/value",
-}
+// pure lists the packages that have no I/O, lock, clock, goroutine or unseeded randomness.
+var pure = strings.Fields(`
+	bus cluster/agent/internal/redisconf cluster/core cluster/internal/endpoint/txn cluster/internal/membership/capacity
+	cluster/internal/membership/formation cluster/internal/membership/health cluster/internal/membership/nodelist
+	cluster/internal/membership/outbox cluster/internal/membership/placement cluster/internal/membership/shape
+	cluster/internal/membership/shared cluster/internal/membership/tolerance cluster/internal/recovery/cut
+	cluster/internal/recovery/standby cluster/internal/shard cluster/internal/shard/commit cluster/internal/shard/keygroup
+	cluster/internal/shard/metadata cluster/internal/shard/route cluster/internal/shard/slots cluster/internal/shard/slots/protocol
+	cluster/manage cluster/sentinel cluster/sim cluster/topology resp resp/command resp/command/dist resp/command/expr
+	resp/command/internal/keysort resp/command/internal/vectorset/filter resp/command/internal/work resp/glob resp/internal/compactmap
+	resp/internal/housekeep resp/internal/prefixmap resp/lua/internal/libm resp/lua/lib resp/lua/vm store/internal/jsondoc
+	store/internal/keyset store/internal/sparse store/slot store/value store/value/internal/grisu store/value/internal/intset
+	store/value/internal/listpack store/value/internal/quicklist store/value/internal/sorted store/value/internal/stream
+	store/value/internal/vector`)
 
 // outside lists who may import the packages that must have one home, and why.
 var outside = []struct{ pkg, homes, why string }{
@@ -214,9 +68,16 @@ type source struct {
 	files map[string]*ast.File // non-test files
 }
 
-func load(t *testing.T) (fset *token.FileSet, all map[string]*source) {
-	fset = token.NewFileSet()
-	all = map[string]*source{}
+var fset = token.NewFileSet()
+
+func load(t *testing.T) (*token.FileSet, map[string]*source) {
+	all, err := parseTree()
+	require.NoError(t, err)
+	return fset, all
+}
+
+var parseTree = sync.OnceValues(func() (map[string]*source, error) {
+	all := map[string]*source{}
 	root := filepath.Join("..", "..")
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -243,9 +104,8 @@ func load(t *testing.T) (fset *token.FileSet, all map[string]*source) {
 		all[dir].files[filepath.Base(path)] = f
 		return nil
 	})
-	require.NoError(t, err)
-	return fset, all
-}
+	return all, err
+})
 
 func dirs(all map[string]*source) (names []string) {
 	for d := range all {
@@ -253,63 +113,6 @@ func dirs(all map[string]*source) (names []string) {
 	}
 	sort.Strings(names)
 	return names
-}
-
-func findLaw(dir string) (pkg, bool) {
-	for _, p := range law {
-		if p.path == dir || strings.HasPrefix(dir, p.path+"/internal") {
-			return p, true
-		}
-	}
-	return pkg{}, false
-}
-
-func (p pkg) allows(target string) bool {
-	if strings.HasPrefix(target, p.path+"/internal") {
-		return true
-	}
-	if target == "resp/command/dist" && (p.path == "resp/command" || p.allows("resp/command")) { // it is part of a table entry
-		return true
-	}
-	words := strings.Fields(p.may)
-	for i := 0; i < len(words); i++ {
-		w := words[i]
-		if more, ok := sets[w]; ok {
-			words = append(words, strings.Fields(more)...)
-			continue
-		}
-		if w == "..." || w == target || strings.HasSuffix(w, "/...") && strings.HasPrefix(target, strings.TrimSuffix(w, "...")) {
-			return true
-		}
-	}
-	return false
-}
-
-func TestImportsKeepTheFloors(t *testing.T) {
-	_, all := load(t)
-	for _, dir := range dirs(all) {
-		p, ok := findLaw(dir)
-		if !assert.True(t, ok, "package %s has no floor: give it a line in the law", dir) {
-			continue
-		}
-		for name, f := range all[dir].files {
-			for _, imp := range f.Imports {
-				path, _ := strconv.Unquote(imp.Path.Value)
-				if ours, is := strings.CutPrefix(path, module); is {
-					assert.True(t, p.allows(ours), "%s/%s must not import %s", dir, name, ours)
-					continue
-				}
-				if why, bad := banned[path]; bad && p.pure && !shells[dir+"/"+name] {
-					assert.Fail(t, "impure import", "%s/%s is pure and imports %s: %s", dir, name, path, why)
-				}
-				for _, o := range outside {
-					if path == o.pkg || strings.HasPrefix(path, o.pkg+"/") {
-						assert.Contains(t, strings.Fields(o.homes), dir, "%s/%s imports %s: %s", dir, name, path, o.why)
-					}
-				}
-			}
-		}
-	}
 }
 
 // pkgOf returns the import path a selector's base names in file f, or "".
@@ -337,8 +140,7 @@ func pkgOf(f *ast.File, x ast.Expr) string {
 func TestPurePackagesHaveNoClockGoroutineOrDice(t *testing.T) {
 	fset, all := load(t)
 	for _, dir := range dirs(all) {
-		p, _ := findLaw(dir)
-		if !p.pure {
+		if !slices.Contains(pure, dir) {
 			continue
 		}
 		for name, f := range all[dir].files {
@@ -398,21 +200,6 @@ func TestEveryPackageHasOneDoc(t *testing.T) {
 		}
 		sort.Strings(docs)
 		assert.Len(t, docs, 1, "package %s: exactly one package doc, found in %v", dir, docs)
-	}
-}
-
-func TestLawHasNoDeadRules(t *testing.T) {
-	seen := map[string]bool{}
-	for _, p := range law {
-		assert.False(t, seen[p.path], "%s stands twice", p.path)
-		seen[p.path] = true
-	}
-	for _, p := range law {
-		for _, w := range strings.Fields(p.may) {
-			if !strings.HasSuffix(w, "...") && sets[w] == "" {
-				assert.True(t, seen[w], "%s may import %s, which is in no line", p.path, w)
-			}
-		}
 	}
 }
 

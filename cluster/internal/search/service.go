@@ -1,5 +1,3 @@
-// Package search serves the FT commands. It derives one node's indexes from its keys, keeps their definitions in the journal or the
-// shared state, and gathers answers that cover every slot exactly once. Package ft has the indexes and the query language.
 package search
 
 import (

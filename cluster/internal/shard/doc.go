@@ -22,4 +22,9 @@
 //   - A primary admits no write before its term's first marker, and appends no marker during a handover's pause.
 //   - A pause token is reported only while writes are held and have drained.
 //   - In strict mode, a demoted primary fails its waiting replies before it releases them or leads again.
+//
+// # The shard group
+//
+// The subpackages own the other state of one shard: the commit path, routing, slots, key groups and replicated metadata.
+// Of the groups in cluster/internal, this one may import only membership. It must not import cluster/node.
 package shard

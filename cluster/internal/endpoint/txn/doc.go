@@ -1,6 +1,6 @@
 // Package txn holds the state machines that run a unit (a command or a transaction) atomically on several shards. They have no
 // lock, clock, socket or goroutine, so cluster/sim runs them unchanged. They do not interpret commands: package plan turns a
-// client's request into a Unit, and package service connects the machines to a node.
+// client's request into a Unit, and package crossshard connects the machines to a node.
 //
 // Commands do not roll back, and every reason to refuse one is known before it runs, so the protocol needs no undo:
 //

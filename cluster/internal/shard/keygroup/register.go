@@ -1,5 +1,5 @@
 // Package keygroup decides how a cluster changes its key groups without leaving a key on a shard that does not own it. The package
-// is pure: package service and the simulator drive it. docs/internals/cluster-protocol.md has the rules.
+// is pure: package registry and the simulator drive it. docs/internals/cluster-protocol.md has the rules.
 //
 // A change is a two-phase commit whose log is one entry of the shared state, so any node can finish it.
 package keygroup
