@@ -76,7 +76,9 @@ func TestRollingUpdateWithoutVolumesOverTLS(t *testing.T) {
 		n.Stop()
 		emptyDirectory(n)
 		n.Start().Await("readiness", func() bool { return ready(n) })
-		require.Equal(t, "3", n.ClusterInfo("cluster_known_nodes"))
+		// If a member has invited the node first, the node's own MEET may still be listed as a handshake.
+		nodes := n.MustReply("CLUSTER", "NODES").Text()
+		require.Equal(t, 3, strings.Count(nodes, "\n")-strings.Count(nodes, "handshake"), nodes)
 	}
 	require.Equal(t, "before", g.primaries()[0].Do("GET", "written"))
 }
