@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
@@ -14,7 +15,7 @@ import (
 func newReconciler(f *formationDriver, shared *sharedState, transfers *transfer.Engine, dialer memberDialer) *reconcile.Reconciler {
 	return reconcile.New(reconcile.Deps{
 		Spawn: f.spawn, Shared: shared.replica.Load, Submit: f.submit, Export: transfers.Export, Dial: dialer.dialMember,
-		DataBytes: f.store.UsedBytes, Approval: shared.approval,
+		SlotBytes: transfers.SlotBytes, Approval: shared.approval,
 		View: func() *topology.View { return f.agent.View() }, // the agent is opened later
 		Listen: func(e reconcile.Event) {
 			if step := zap.String("step", e.Step); e.Err != nil {
@@ -26,8 +27,9 @@ func newReconciler(f *formationDriver, shared *sharedState, transfers *transfer.
 		Local: func() reconcile.Local {
 			v, state := f.cfg.Now(), f.status().State
 			return reconcile.Local{
-				Seeded: seeded(v), Replicas: int(v.ClusterReplicas), NodeTimeout: nodeTimeout(v),
-				Placed: (state == formation.Member || state == formation.Syncing) && f.shard.State().Phase != shard.Stopping,
+				Seeded: seeded(v), NodeTimeout: nodeTimeout(v),
+				Settings: shape.Settings{Replicas: int(v.ClusterReplicas), ReplicaMigration: v.ClusterAllowReplicaMigration},
+				Placed:   (state == formation.Member || state == formation.Syncing) && f.shard.State().Phase != shard.Stopping,
 			}
 		},
 	})

@@ -25,6 +25,7 @@ type fleet struct {
 	wiped  []bool
 	moves  int // addresses given out
 
+	memory     shardMemory
 	shapeSteps int // performed by all nodes
 }
 

@@ -4,10 +4,13 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // This file runs the production shape planner (cluster/internal/membership/shape) in a fleet, on the production machine of the shared state.
@@ -22,7 +25,8 @@ type reconciler struct {
 }
 
 func (f *fleet) shapePlan(p *proc) *shape.Plan {
-	return new(shape.Next(p.view, shape.Read(p.srv.shared.m.Register().State), f.shape.Replicas))
+	settings := shape.Settings{Replicas: f.shape.Replicas, ReplicaMigration: true}
+	return new(shape.Next(p.view, shape.Read(p.srv.shared.m.Register().State), settings))
 }
 
 // changeShape calls done with the result, unless the process ends first.
@@ -42,13 +46,52 @@ func (r *reconciler) tick() {
 	if !plan.Record.Shows(p.id, shape.Activity{}) {
 		r.finish(shape.Announce(p.view, shape.Activity{}))
 	} else if s := r.machine.Start(plan, p.local(), p.cfg.NodeTimeout); s != nil {
+		s, refusal := r.fit(s)
 		r.busy = true
 		changeShape(p, s.Claim(), func(ok bool) {
-			if r.busy = ok && r.f.shapePlan(p).Confirms(s); r.busy {
+			if r.busy = ok && r.f.shapePlan(p).Confirms(s); r.busy && refusal != nil {
+				r.finish(s.Release(p.view, refusal))
+			} else if r.busy {
 				r.perform(s)
 			}
 		})
 	}
+}
+
+// shardMemory gives the slots of a fleet sizes, and its shards a limit. The zero value has only empty slots.
+type shardMemory struct {
+	bytes map[slot.Slot]int64
+	max   int64
+}
+
+// room returns the free bytes of a shard, by the latest slot map of any node. Keys arrive before the planner's view shows them.
+func (f *fleet) room(shard bus.ShardID) int64 {
+	latest := &topology.View{}
+	for _, p := range f.w.procs {
+		if p.view != nil && p.view.SlotVer > latest.SlotVer {
+			latest = p.view
+		}
+	}
+	room := f.memory.max
+	for i := range latest.Nodes {
+		if n := &latest.Nodes[i]; n.Shard == shard {
+			for s := range new(slot.SetOf(n.Ranges...)).All {
+				room -= f.memory.bytes[s]
+			}
+		}
+	}
+	return room
+}
+
+func (r *reconciler) fit(s *shape.Step) (*shape.Step, error) {
+	var room []int64
+	for _, d := range s.Destinations {
+		room = append(room, r.f.room(d.Primary.Shard))
+	}
+	if room == nil {
+		return s, nil
+	}
+	return s.Fit(func(x slot.Slot) int64 { return r.f.memory.bytes[x] }, room)
 }
 
 // sweep deletes the keys of a drained primary, as the end of a migration does.
@@ -82,6 +125,9 @@ func (r *reconciler) perform(s *shape.Step) {
 		var err error
 		if refusal := p.replies[token].Err; isCommand && refusal != "" {
 			err = errors.New(refusal)
+		}
+		if s.Kind == shape.Move && r.f.room(s.Target.Shard) < 0 {
+			p.w.violated("keys evicted", "%s: %s", p, s.Text)
 		}
 		r.finish(s.Release(p.view, err))
 	})

@@ -21,13 +21,14 @@ func prepareStopCommand(t *terminal) *cobra.Command {
 		Long: "If the node is a primary, hand its shard to a replica, without asking for confirmation. Then wait, even\n" +
 			"after a failure, while the node redirects its clients. Run this before stopping a node whose address\n" +
 			"disappears with it, such as a container: a client that has not been redirected waits for a timeout.\n\n" +
-			"With cluster-seeds, if all copies of the shard are stopping, wait until other nodes have its data.",
+			"With cluster-seeds, if all copies of the shard are stopping, wait until other nodes have its data. If the\n" +
+			"data does not fit there without eviction, move nothing and fail.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := l.complete(t); err != nil {
 				return err
 			}
-			opts := admin.Options{User: l.user, Password: l.pass, TLS: l.tls}
+			opts := admin.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
 			defer time.Sleep(linger) // no signal says that all clients have followed

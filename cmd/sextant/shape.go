@@ -31,7 +31,7 @@ func shapeCommand(t *terminal) *cobra.Command {
 		Use:   "shape ENTRY [--shards N --replicas R | --pause | --resume]",
 		Short: "Show or declare the shape that a self-forming cluster keeps",
 		Long: "Declare the shards and replicas of a cluster with cluster-seeds. The nodes make the change themselves.\n" +
-			"Surplus nodes, the last in the order of host names, may be stopped once they are drained. If this command\n" +
+			"The command lists the surplus nodes, which may be stopped once they are drained. If it\n" +
 			"times out or is interrupted before that, it withdraws the declaration. Without flags, show the shape.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -56,7 +56,8 @@ func shapeCommand(t *terminal) *cobra.Command {
 	f.BoolVar(&v.goal.IfFormed, "if-formed", false, "do nothing if ENTRY is not running or its cluster has not formed, instead of waiting")
 	f.StringVar(&v.goal.Seeds, "seeds", "", "with --if-formed, a host:port of all nodes; fail if ENTRY is unavailable and their cluster would shrink")
 	f.DurationVar(&v.goal.LoginWait, "login-wait", 0, "how long to retry a password that the nodes may not have reloaded yet")
-	f.BoolVar(&v.goal.Adopt, "adopt", false, "move no slots to repair a placement from before the first declaration")
+	f.BoolVar(&v.goal.Adopt, "adopt", false, "move no slots to repair the placement, unless the shape changes")
+	f.StringSliceVar(&v.goal.Retire, "retire", nil, "the nodes that retire, as `ADDRESS,...` (default: the last in the order of host names)")
 	f.BoolVar(&v.pause, "pause", false, "cancel the running step, and start no other")
 	f.BoolVar(&v.resume, "resume", false, "end a pause")
 	c.MarkFlagsRequiredTogether("shards", "replicas")
@@ -75,8 +76,8 @@ func (v *shapeVerb) declare(t *terminal, addr string) (admin.ShapeStatus, error)
 }
 
 func (v *shapeVerb) show(t *terminal, addr string) (admin.ShapeStatus, error) {
-	if v.goal.Spares != 0 || v.megabytes != 0 {
-		return admin.ShapeStatus{}, admin.Errorf("Add --shards and --replicas.", "--spares and --rate are part of a declaration")
+	if v.goal.Spares != 0 || v.megabytes != 0 || len(v.goal.Retire) > 0 {
+		return admin.ShapeStatus{}, admin.Errorf("Add --shards and --replicas.", "--spares, --rate and --retire are part of a declaration")
 	}
 	opts, err := v.options(t, nil)
 	if err != nil {

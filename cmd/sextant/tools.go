@@ -109,6 +109,7 @@ func tools(t *terminal) *cobra.Command {
 // login is how connections authenticate, and whether they are encrypted.
 type login struct {
 	user, pass string
+	passFile   string // where pass was read from, or ""
 	ask        bool
 	entry      entry
 
@@ -143,7 +144,7 @@ func (l *login) credentialFlags(c *cobra.Command) {
 // options returns the connection options that the flags describe.
 func (l *login) options(t *terminal, bar *progress) (admin.Options, error) {
 	err := l.complete(t)
-	return admin.Options{User: l.user, Password: l.pass, TLS: l.tls, Progress: bar.set}, err
+	return admin.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls, Progress: bar.set}, err
 }
 
 // complete fills the password in from the terminal or the environment, and reads the certificates.
@@ -156,7 +157,7 @@ func (l *login) complete(t *terminal) error {
 		if err != nil {
 			return admin.Errorf("Correct SEXTANT_PASSWORD_FILE.", "reading the password: %v", err)
 		}
-		l.pass = string(password)
+		l.pass, l.passFile = string(password), file
 	}
 	return l.readCertificates()
 }

@@ -113,3 +113,46 @@ func TestDisposableShardReturnsEmpty(t *testing.T) {
 	})
 	require.Equal(t, kept, g.Nodes[0].Do("DBSIZE"))
 }
+
+func TestStoppingShardThatDoesNotFitStaysInPlace(t *testing.T) {
+	t.Parallel()
+	g := seededGrid(t, 2, 0, "--maxmemory-policy", "allkeys-lru")
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	g.writeKeys("k", 400, 50_000)
+	stopping, other := g.Nodes[0], g.Nodes[1]
+	used, err := strconv.Atoi(other.Info("used_memory"))
+	require.NoError(t, err)
+	other.Must("CONFIG", "SET", "maxmemory", used+6<<20) // room for about half of the other shard
+	stop := []string{"prepare-stop", stopping.Addr(), "--drain", "--linger", "0", "--timeout", proc.Patience.String()}
+	require.Regexp(t, "(?s)do not fit.*no data files", g.ToolFails(stop...))
+	require.Contains(t, g.ToolFails("shape", other.Addr(), "--shards", "1", "--replicas", "0", "--yes"), "Nothing was changed")
+	require.Equal(t, 8192, other.View(other).Slots.Len())
+	other.AwaitOutput("do not fit")
+
+	stopping.Must("CLUSTER", "SHAPE", "LEAVING", 0)
+	other.Must("CONFIG", "SET", "maxmemory", 0)
+	g.Tool(stop...)
+	other.AwaitReply("400", "DBSIZE")
+}
+
+func TestShapeDeclaredDuringAnImportWaitsForIt(t *testing.T) {
+	t.Parallel()
+	source := startPeer(t, proc.Redis(t))
+	source.Must("MSET", "a", 1, "b", 2, "c", 3)
+	g := seededGrid(t, 2, 0)
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	slices.SortFunc(g.Nodes, func(a, b *proc.Node) int { return a.Port - b.Port })
+	retiring, entry := g.Nodes[0], g.Nodes[1]
+	im := startImport(g, source.Addr())
+	im.await("Ready")
+
+	out := g.Tool("shape", entry.Addr(), "--shards", "1", "--replicas", "0", "--retire", retiring.Addr(), "--wait", "none", "--yes")
+	require.Contains(t, out, "retire: "+retiring.Addr())
+	require.Contains(t, out, "wait for a running sextant cluster command")
+	im.verifyAndCutOver()
+	entry.Await("the drain", func() bool { return entry.ClusterInfo("cluster_shape_drained") == "1" })
+	require.Equal(t, 16384, entry.View(entry).Slots.Len())
+	entry.AwaitReply("3", "DBSIZE")
+}

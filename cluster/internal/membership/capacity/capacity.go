@@ -31,6 +31,9 @@ func (n Node) Free() int64 {
 	return n.Max - n.Used
 }
 
+// SafeRoom returns how many bytes fit without eviction, less a margin for the writes and buffers during a move.
+func (n Node) SafeRoom() int64 { return n.Free() - n.Max/allowancesPerMaxMemory }
+
 // Evicts returns how many bytes of its own keys the node evicts to store size more bytes.
 func (n Node) Evicts(size int64) int64 {
 	if size <= n.Free() {

@@ -29,7 +29,10 @@ type layout struct {
 	view   *topology.View
 	record Record
 	spec   Spec // the target: the declaration if it applies, and otherwise what the cluster has
+	// pinReplicas forbids repairs that move a replica to another shard.
+	pinReplicas bool
 
+	retirees       []string // names
 	nodes, staying []*node
 	serving        []*group // the groups with slots
 	kept           []*group // those that are not draining, and the empty groups that will get slots
@@ -39,6 +42,7 @@ type layout struct {
 
 func arrange(v *topology.View, r Record, defaultReplicas int) *layout {
 	l := &layout{view: v, record: r, spec: r.Spec, nodes: dataNodes(v)}
+	l.retirees = l.stillRetiring()
 	var empty []*group
 	for _, g := range l.groups() {
 		switch {
@@ -93,7 +97,7 @@ func (l *layout) groups() (all []*group) {
 
 func (l *layout) copies() int { return 1 + l.spec.Replicas }
 
-func (l *layout) retiring(n *node) bool { return slices.Contains(l.record.Retiring, name(n)) }
+func (l *layout) retiring(n *node) bool { return slices.Contains(l.retirees, name(n)) }
 func (l *layout) stopping(n *node) bool { return slices.Contains(l.record.Stopping, n.ID.String()) }
 
 // endangered reports whether all copies of g are about to stop.

@@ -12,8 +12,8 @@ import (
 // evacuationAttempts allows for failures that pass, such as a handover in the target shard.
 const evacuationAttempts = 3
 
-// evacuate saves a shard whose copies are all stopping. It gives the shard a spare node, or else moves its slots. If that keeps failing,
-// another shard gives up its last replica, because the alternative is to lose data.
+// evacuate saves a shard whose copies are all stopping. It gives the shard a spare node, or else moves its slots. If they fit and the
+// move keeps failing, another shard gives up its last replica, because the alternative is to lose data.
 func (l *layout) evacuate() (s *Step) {
 	i := slices.IndexFunc(l.serving, l.endangered)
 	if i < 0 {
@@ -22,8 +22,7 @@ func (l *layout) evacuate() (s *Step) {
 	g := l.serving[i]
 	targets := slices.DeleteFunc(slices.Clone(l.kept), l.endangered)
 	if len(targets) > 0 {
-		to := slices.MinFunc(targets, bySlots)
-		s = move(g, to, share(targets)-to.slots())
+		s = empty(g, targets)
 	}
 	if t := l.bestTransfer(g, min(l.copies(), 2)); t != nil && l.canSpare(t.from, t.node) && slices.Contains(l.kept, g) {
 		s = replicate(t.node, g)
@@ -88,5 +87,5 @@ func (l *layout) needed(me *node) (needed bool, successor *node) {
 // RestartsInPlace reports whether this node's shard is meant to be down while the node restarts, because it has no replicas by design.
 func (p *Plan) RestartsInPlace(v *topology.View) bool {
 	me := &v.Nodes[v.Me]
-	return p.Spec.Replicas == 0 && me.SlotCount > 0 && len(v.Replicas(v.Me)) == 0 && !slices.Contains(p.Record.Retiring, name(me))
+	return p.Spec.Replicas == 0 && me.SlotCount > 0 && len(v.Replicas(v.Me)) == 0 && !p.retiring
 }

@@ -22,10 +22,10 @@ const (
 	Forget                    // remove Target from the cluster
 	Move                      // migrate Slots to Target
 	Drain                     // mark the actor's shard as draining
-	Regroup                   // the same, but fail unless the other shards have room without evicting
+	Regroup                   // the same, if its slots fit into the other shards
 	EndDrain                  // clear Record.Draining
 	EndResharding             // clear Record.Resharding
-	EndAdoption               // clear Record.KeepPlacement
+	EndRequest                // clear Record.Requested
 )
 
 // Step is one change, or the reason why none is possible.
@@ -35,7 +35,10 @@ type Step struct {
 	Actor, Target *topology.Node
 	Slots         []slot.Slot
 	Rate          int64
+	// Destinations are set if the step depends on sizes. Its actor then calls Fit before it claims the step.
+	Destinations []Destination
 
+	empties bool // all slots of the actor must fit
 	urgent  bool // it saves a shard whose copies are all stopping
 	patient bool // its cause may pass by itself, as during a rolling update
 	silent  bool // Target may still be running
@@ -80,17 +83,30 @@ type Plan struct {
 	Stopping, Needed bool
 	// Successor is the replica to which it should hand its shard, or nil.
 	Successor *topology.Node
+	// Replaced has the IDs of the failed members that retire first.
+	Replaced []string
 
-	step  *Step // nil if nothing remains to do
-	ready bool  // step may be claimed
+	retiring bool  // this node
+	step     *Step // nil if nothing remains to do
+	ready    bool  // step may be claimed
 }
 
-// Next plans one step. defaultReplicas applies until a shape is declared.
-func Next(v *topology.View, r Record, defaultReplicas int) Plan {
-	l := arrange(v, r, defaultReplicas)
+// Settings are the directives of the node that plans.
+type Settings struct {
+	Replicas         int  // cluster-replicas, which applies until a shape is declared
+	ReplicaMigration bool // cluster-allow-replica-migration; a change that an operator requests ignores it
+}
+
+// Next plans one step.
+func Next(v *topology.View, r Record, settings Settings) Plan {
+	l := arrange(v, r, settings.Replicas)
+	l.pinReplicas = !settings.ReplicaMigration && !r.Requested && !r.Resharding && l.drained()
 	s := l.next()
 	p := Plan{Record: r, Spec: l.spec, State: Settled, Problem: l.problem(), Drained: l.drained(), step: s}
-	p.Stopping = l.stopping(&v.Nodes[v.Me])
+	for _, n := range l.replaced() {
+		p.Replaced = append(p.Replaced, n.ID.String())
+	}
+	p.Stopping, p.retiring = l.stopping(&v.Nodes[v.Me]), l.retiring(&v.Nodes[v.Me])
 	p.Needed, p.Successor = l.needed(&v.Nodes[v.Me])
 	if s != nil {
 		s.spec, s.declared, s.revision, s.patient = l.spec, r.Spec, r.revision, s.patient || !s.urgent && l.outdated()
@@ -102,8 +118,8 @@ func Next(v *topology.View, r Record, defaultReplicas int) Plan {
 	switch locked, urgent := alive(find(v, r.Holder)), s != nil && s.urgent; {
 	case r.Paused && !urgent:
 		p.State, p.ready = Paused, false
-	case locked && r.Manual && !urgent:
-		p.State, p.Next, p.ready = Changing, "wait for sextant cluster scale", false
+	case locked && r.Manual && s != nil && !urgent:
+		p.State, p.Next, p.ready = Changing, "wait for a running sextant cluster command", false
 	case locked && !r.Manual:
 		p.State, p.Next, p.ready = Changing, r.Last.Text, false
 	case s != nil && s.Kind == Wait && !s.patient:

@@ -26,6 +26,10 @@ type model struct {
 	migrate bool // a drained shard's nodes follow its slots
 	steps   []string
 	moved   int
+
+	bytes     [slot.Count]int64
+	maxMemory int64
+	pinned    bool // cluster-allow-replica-migration no
 }
 
 // newModel takes one word per shard, with the zone of each node. The primary comes first.
@@ -57,10 +61,30 @@ func (m *model) edit(e Edit) string {
 	return string(refusal)
 }
 
-func (m *model) declare(s Spec) {
-	require.Empty(m.t, m.edit(Declare(m.v, Read(m.state).Version, s, 0)))
+func (m *model) declare(s Spec, chosen ...string) {
+	retiring, err := m.plan().Surplus(m.v, s, chosen...)
+	require.NoError(m.t, err)
+	require.Empty(m.t, m.edit(Declare(m.v, Read(m.state).Version, s, 0, retiring)))
 }
-func (m *model) plan() *Plan { return new(Next(m.v, Read(m.state), 1)) }
+func (m *model) plan() *Plan { return new(Next(m.v, Read(m.state), Settings{1, !m.pinned})) }
+
+func (m *model) used(n *node) (bytes int64) {
+	for s := range new(slot.SetOf(n.Ranges...)).All {
+		bytes += m.bytes[s]
+	}
+	return bytes
+}
+
+func (m *model) fit(s *Step) (*Step, error) {
+	var room []int64
+	for _, d := range s.Destinations {
+		room = append(room, m.maxMemory-m.used(d.Primary))
+	}
+	if room == nil {
+		return s, nil
+	}
+	return s.Fit(func(x slot.Slot) int64 { return m.bytes[x] }, room)
+}
 
 func (m *model) stop(indexes ...int) {
 	for _, i := range indexes {
@@ -93,6 +117,7 @@ func (m *model) perform(s *Step) {
 		}
 		own(n, from)
 		own(s.Target, to)
+		require.LessOrEqual(m.t, m.used(s.Target), m.maxMemory, "keys are evicted: %q", m.steps)
 		m.moved, m.v.Size = m.moved+len(s.Slots), count(dataNodes(m.v), func(x *node) bool { return x.SlotCount > 0 })
 		for _, x := range shard {
 			if from.Empty() && m.migrate {
@@ -105,7 +130,7 @@ func (m *model) perform(s *Step) {
 func (m *model) run() *Plan {
 	for {
 		p := m.plan()
-		if !p.ready {
+		if !p.ready || p.State == Waiting {
 			n := first(dataNodes(m.v), func(n *node) bool { return !n.InSync })
 			if n == nil {
 				return p
@@ -115,11 +140,14 @@ func (m *model) run() *Plan {
 		}
 		m.steps = append(m.steps, p.Next)
 		require.Less(m.t, len(m.steps), 150, "no end: %q", m.steps)
-		require.Empty(m.t, m.edit(p.step.Claim()))
+		s, refusal := m.fit(p.step)
+		require.Empty(m.t, m.edit(s.Claim()))
 		require.False(m.t, m.plan().ready, "a second step may start")
 		require.True(m.t, m.plan().Confirms(p.step))
-		m.perform(p.step)
-		m.edit(p.step.Release(m.v, nil))
+		if refusal == nil {
+			m.perform(s)
+		}
+		m.edit(s.Release(m.v, refusal))
 	}
 }
 
@@ -167,11 +195,11 @@ func TestPlacementMovesSlotsOnlyWithoutASpareCopy(t *testing.T) {
 	}
 }
 
-func TestAdoptionMovesSlotsOnlyForLaterFaults(t *testing.T) {
+func TestPlacementMovesSlotsOnlyOnRequest(t *testing.T) {
 	spec := Spec{2, 1, 0}
 	m := newModel(t, "aa bb")
 	adopt := func() *Plan {
-		require.Empty(t, m.edit(Adopt(m.v, Read(m.state).Version, spec, 0)))
+		require.Empty(t, m.edit(Adopt(m.v, Read(m.state).Version, spec, 0, nil)))
 		return m.run()
 	}
 	adopt()
@@ -181,9 +209,19 @@ func TestAdoptionMovesSlotsOnlyForLaterFaults(t *testing.T) {
 	require.Empty(t, adopt().Problem)
 
 	m = newModel(t, "ab ba")
-	adopt()
+	m.declare(spec)
+	m.run()
 	m.v.Nodes[1].Zone, m.v.Nodes[3].Zone = "a", "b"
-	require.Empty(t, adopt().Problem)
+	require.Contains(t, adopt().Next, "sextant cluster scale")
+	require.Zero(t, m.moved)
+}
+
+func TestPinnedReplicasMoveOnlyOnRequest(t *testing.T) {
+	m := newModel(t, "a bc cab")
+	m.pinned = true
+	require.Contains(t, m.run().Next, "cluster-allow-replica-migration")
+	m.declare(Spec{3, 1, 0})
+	require.Equal(t, Settled, m.run().State)
 }
 
 func TestEmptyPrimaryFillsAShardOnlyUnderADeclaration(t *testing.T) {
@@ -203,7 +241,7 @@ func TestSupersededRequestsDoNothing(t *testing.T) {
 	m.declare(Spec{3, 1, 0})
 	require.True(t, m.plan().Cancels(s))
 	m.edit(s.Release(m.v, nil))
-	for _, late := range []Edit{s.Claim(), Declare(m.v, 1, Spec{2, 1, 0}, 0), Hold(m.v.Self, 1)} {
+	for _, late := range []Edit{s.Claim(), Declare(m.v, 1, Spec{2, 1, 0}, 0, nil), Hold(m.v.Self, 1)} {
 		require.Equal(t, ErrSuperseded.Error(), m.edit(late))
 	}
 	require.Equal(t, Settled, m.run().State)
@@ -237,6 +275,7 @@ func TestRestartingReplicaIsNotReplacedAtOnce(t *testing.T) {
 func TestRetiringNodeIsForgottenSoonOnlyAfterAnAnnouncedStop(t *testing.T) {
 	m, machine := newModel(t, "abc"), Machine{}
 	m.declare(Spec{1, 1, 0})
+	m.run()
 	m.v.Nodes[2].Health = topology.Failed
 	require.Nil(t, machine.Start(m.plan(), 0, core.Second))
 	require.Nil(t, machine.Start(m.plan(), 10*core.Second, core.Second))
@@ -261,7 +300,7 @@ func TestStoppingNodes(t *testing.T) {
 		s := m.plan().step
 		require.Equal(t, Move, s.Kind)
 		m.edit(s.Claim())
-		m.edit(s.Release(m.v, errors.New("OOM")))
+		m.edit(s.Release(m.v, errors.New("connection refused")))
 	}
 	require.Equal(t, "make n1:1 a replica of n2:1", m.plan().Next)
 	s := m.plan().step
@@ -277,6 +316,6 @@ func FuzzRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		d := shared.State{}.Edit()
 		d.Set(shared.Shape, entryName, text)
-		require.True(t, Next(newModel(t, "aa bc b").v, Read(d.State), 1).Spec.Valid())
+		require.True(t, Next(newModel(t, "aa bc b").v, Read(d.State), Settings{1, true}).Spec.Valid())
 	})
 }

@@ -50,7 +50,9 @@ type Record struct {
 	Resharding bool `json:"resharding,omitempty"`
 	// WasSharded is true if the cluster has had several shards during this resharding.
 	WasSharded bool `json:"was_sharded,omitempty"`
-	// KeepPlacement forbids slot moves for the placement that an adopted cluster already had. It ends once the placement is good.
+	// Requested lasts from an operator's declaration until the shape is reached. It permits slot moves that improve the placement.
+	Requested bool `json:"requested,omitempty"`
+	// KeepPlacement forbids those moves on nodes of release 0.4.0. Later releases only preserve it, until the next request.
 	KeepPlacement bool `json:"keep_placement,omitempty"`
 
 	Retiring []string `json:"retiring,omitempty"` // names of the nodes beyond Spec.Nodes
@@ -60,7 +62,7 @@ type Record struct {
 	FailedEvacuations int `json:"failed_evacuations,omitempty"`
 
 	Holder string  `json:"holder,omitempty"` // ID of the node that has the lock; void while that node is down
-	Manual bool    `json:"manual,omitempty"` // the lock is held for sextant cluster scale
+	Manual bool    `json:"manual,omitempty"` // the lock is held for a tool
 	Last   Attempt `json:"last,omitzero"`
 
 	revision uint64 // of the entry
@@ -111,35 +113,32 @@ func (r *Record) encode() string {
 }
 
 // Declare replaces the declaration with the given version. Repeating a shape supersedes earlier requests, but does not interrupt a step.
-func Declare(v *topology.View, version uint64, spec Spec, rate int64) Edit {
-	var names []string
-	for _, n := range dataNodes(v) {
-		names = append(names, name(n))
-	}
-	names = slices.Compact(names) // a replaced node has the name of its successor
-	retiring := names[min(spec.Nodes(), len(names)):]
+// retiring is the result of Plan.Surplus.
+func Declare(v *topology.View, version uint64, spec Spec, rate int64, retiring []string) Edit {
 	return func(r *Record) error {
 		if r.Version != version {
 			return ErrSuperseded
 		}
 		if r.Version++; r.Spec != spec {
-			r.Spec, r.Draining, r.Last.Error = spec, nil, ""
+			r.Spec, r.Draining = spec, nil
 		}
 		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || v.Size != spec.Shards
-		r.KeepPlacement = false
+		r.Requested, r.KeepPlacement, r.Last.Error = true, false, ""
 		return nil
 	}
 }
 
-// Adopt is Declare for a tool that cannot tell an upgrade from a request. It moves no slots of a cluster that has the shards already.
-func Adopt(v *topology.View, version uint64, spec Spec, rate int64) Edit {
-	declare := Declare(v, version, spec, rate)
+// Adopt is Declare for a tool that cannot tell an upgrade from a request. Only a changed shape counts as a request.
+func Adopt(v *topology.View, version uint64, spec Spec, rate int64, retiring []string) Edit {
+	declare := Declare(v, version, spec, rate, retiring)
 	return func(r *Record) error {
-		keep := (r.Version == 0 || r.KeepPlacement) && v.Size == spec.Shards
+		before := *r
 		if err := declare(r); err != nil {
 			return err
 		}
-		r.KeepPlacement = keep
+		if v.Size == spec.Shards && (before.Version == 0 || before.Spec == spec) {
+			r.Requested, r.KeepPlacement = before.Requested, before.KeepPlacement || before.Version == 0
+		}
 		return nil
 	}
 }
@@ -189,7 +188,7 @@ func Announce(v *topology.View, a Activity) Edit {
 			r.FailedEvacuations = 0
 		}
 		if a.Stopping {
-			r.Stopping = append(r.Stopping, self)
+			r.Stopping, r.Last.Error = append(r.Stopping, self), "" // an earlier refusal says nothing about this stop
 		}
 		return nil
 	}
@@ -208,7 +207,7 @@ func (s *Step) Claim() Edit {
 		if s.Kind == Replicate || s.Kind == Detach {
 			r.Last.Node, r.Last.Left = r.Holder, s.Actor.Shard.String()
 		}
-		if s.Kind == Move {
+		if s.Kind == Move && len(s.Slots) > 0 {
 			r.Resharding, r.WasSharded = true, r.WasSharded || s.Actor.SlotCount < slot.Count
 			if r.Version == 0 { // an evacuated shard returns with its nodes
 				r.Version, r.Spec = 1, s.spec
@@ -225,21 +224,26 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 			return nil
 		}
 		r.Holder, r.Last.MapVersion, r.Last.Error = "", v.SlotVer, ""
-		if r.FailedEvacuations++; !s.urgent || s.Kind != Move || failure == nil {
+		noRoom := errors.Is(failure, ErrNoRoom)
+		if r.FailedEvacuations++; !s.urgent || s.Kind != Move || failure == nil || noRoom {
 			r.FailedEvacuations = 0
 		}
-		switch {
-		case s.superseded(r):
-		case failure != nil:
+		if s.superseded(r) {
+			return nil
+		}
+		if failure != nil {
 			r.Last = Attempt{Text: s.Text, Error: fmt.Sprintf("%.300s", failure)}
+		}
+		switch {
+		case s.Kind == EndResharding, noRoom && !s.empties:
+			r.Resharding, r.WasSharded = false, false
+		case s.Kind == EndRequest, noRoom && s.Kind == Regroup:
+			r.Requested = false
+		case failure != nil: // the step is repeated
 		case s.Kind == Drain || s.Kind == Regroup:
 			r.Resharding, r.Draining = true, append(r.Draining, s.Actor.Shard.String())
 		case s.Kind == EndDrain:
 			r.Draining = nil
-		case s.Kind == EndResharding:
-			r.Resharding, r.WasSharded = false, false
-		case s.Kind == EndAdoption:
-			r.KeepPlacement = false
 		}
 		return nil
 	}

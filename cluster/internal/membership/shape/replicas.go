@@ -3,6 +3,7 @@ package shape
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // This file has the rules that move replicas. They cannot oscillate: fill evens out the sizes of the shards, and separate, together
@@ -76,6 +77,8 @@ func replicate(n *node, to *group) *Step {
 // perform waits until the transfer is safe. A worse one would have to be undone.
 func (l *layout) perform(t *transfer, patient bool) *Step {
 	switch {
+	case l.pinReplicas && t.from.slots() > 0:
+		return wait("an operator to move " + name(t.node) + ", because cluster-allow-replica-migration is no")
 	case !l.canSpare(t.from, t.node):
 		return awaitSync(t.from)
 	case t.to == nil:
@@ -176,16 +179,20 @@ func (l *layout) separate() *Step {
 }
 
 // regroup improves a placement for which separate would have to take a shard's only replica. It drains that shard instead. The
-// other rules then build it again, and may exchange its nodes while it has no data.
+// other rules then build it again, and may exchange its nodes while it has no data. Only an operator starts this.
 func (l *layout) regroup() *Step {
 	g := l.crowded()
 	switch {
-	case g == nil && l.record.KeepPlacement:
-		return &Step{Kind: EndAdoption, Actor: l.staying[0], Text: "finish adopting the cluster"}
+	case g == nil && l.record.Requested: // any node may take this step, because release 0.4.0 does not know it
+		return &Step{Kind: EndRequest, Actor: &l.view.Nodes[l.view.Me], Text: "finish the requested change"}
 	case g == nil:
 		return nil
-	case l.record.Spec != l.spec || l.record.KeepPlacement:
-		return wait("a spare node, or a declaration with sextant cluster shape, which permits slot moves")
+	case !l.record.Requested && strings.HasPrefix(l.record.Last.Error, ErrNoRoom.Error()):
+		return wait("a spare node, because the other shards have no room for a repair that moves slots")
+	case l.record.Spec != l.spec || !l.record.Requested || len(l.kept) < 2:
+		return wait("a spare node, or for sextant cluster scale, which moves slots to separate the copies")
 	}
-	return &Step{Kind: Regroup, Actor: g.primary, patient: true, Text: "drain the shard of " + name(g.primary) + ", and build it again in separate zones"}
+	s := empty(g, slices.DeleteFunc(slices.Clone(l.kept), func(h *group) bool { return h == g }))
+	s.Kind, s.patient, s.Text = Regroup, true, "drain the shard of "+name(g.primary)+", and build it again in separate zones"
+	return s
 }

@@ -22,21 +22,22 @@ func (l *layout) chooseDraining() *Step {
 	return &Step{Kind: Drain, Actor: g.primary, Text: "drain the shard of " + name(g.primary)}
 }
 
-// drain waits until the target has a spare copy for the slots, unless only the drain can free a node for that.
+// drain waits until the other shards have a spare copy for the slots, unless only the drain can free a node for that.
 func (l *layout) drain() *Step {
 	if len(l.draining) == 0 {
 		return nil
 	}
-	from, to := l.draining[0], slices.MinFunc(l.kept, bySlots)
-	if count(to.live, inSync) < min(l.copies(), 2, len(from.live)) {
-		if len(to.live) > 1 {
+	from := l.draining[0]
+	for _, to := range l.kept {
+		switch {
+		case count(to.live, inSync) >= min(l.copies(), 2, len(from.live)):
+		case len(to.live) > 1:
 			return awaitSync(to)
-		}
-		if len(l.staying) < l.spec.Shards*l.copies() {
+		case len(l.staying) < l.spec.Shards*l.copies():
 			return l.awaitNodes()
 		}
 	}
-	return move(from, to, share(l.kept)-to.slots())
+	return empty(from, l.kept)
 }
 
 // balance evens out the slots at the end of a change. It tolerates the rounding of sextant cluster rebalance.
@@ -48,7 +49,11 @@ func (l *layout) balance() *Step {
 	if to.slots() > 0 && from.slots()-to.slots() <= 2 {
 		return &Step{Kind: EndResharding, Actor: l.staying[0], Text: "finish resharding"}
 	}
-	return move(from, to, min(from.slots()-slot.Count/len(l.kept), share(l.kept)-to.slots()))
+	quota := min(from.slots()-slot.Count/len(l.kept), share(l.kept)-to.slots())
+	return &Step{
+		Kind: Move, Actor: from.primary, Destinations: []Destination{{to.primary, quota}},
+		Text: fmt.Sprintf("move %d slots from %s to %s", quota, name(from.primary), name(to.primary)),
+	}
 }
 
 func bySlots(a, b *group) int { return a.slots() - b.slots() }
@@ -56,13 +61,11 @@ func bySlots(a, b *group) int { return a.slots() - b.slots() }
 // share is the number of slots per group, rounded up.
 func share(groups []*group) int { return (slot.Count + len(groups) - 1) / len(groups) }
 
-// move takes up to limit slots. They form one job, because each job may cost the target a snapshot.
-func move(from, to *group, limit int) *Step {
-	owned := slot.SetOf(from.primary.Ranges...)
-	slots := slices.Collect(owned.All)
-	slots = slots[:min(limit, len(slots))]
-	return &Step{
-		Kind: Move, Actor: from.primary, Target: to.primary, Slots: slots,
-		Text: fmt.Sprintf("move %d slots from %s to %s", len(slots), name(from.primary), name(to.primary)),
+// empty moves all slots of a shard. Each step serves one destination, in one job, because a job may cost its target a snapshot.
+func empty(from *group, to []*group) *Step {
+	s := &Step{Kind: Move, Actor: from.primary, empties: true, Text: fmt.Sprintf("move %d slots from %s to other shards", from.slots(), name(from.primary))}
+	for _, g := range slices.SortedStableFunc(slices.Values(to), bySlots) {
+		s.Destinations = append(s.Destinations, Destination{g.primary, share(to) - g.slots()})
 	}
+	return s
 }

@@ -142,7 +142,10 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 			return nil, session.Errorf("Nothing was changed.", "the source cannot be imported: %v", err)
 		}
 	}
-	plan := &session.Plan[Imported]{Session: s, Run: im.run}
+	plan := &session.Plan[Imported]{Session: s, Run: func(ctx context.Context) (Imported, error) {
+		defer im.target.HoldShape(ctx)()
+		return im.run(ctx)
+	}}
 	if plan.Warnings, err = im.checkLoad(ctx); err != nil {
 		return nil, err
 	}

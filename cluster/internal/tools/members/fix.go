@@ -72,6 +72,7 @@ func planRepairs(ctx context.Context, s *session.Session, c *session.Cluster, o 
 		plan.Warnf("cannot be fixed: %s", problem)
 	}
 	plan.Run = func(ctx context.Context) (Fixed, error) {
+		defer c.HoldShape(ctx)()
 		start := time.Now()
 		for i := range repairs {
 			if err := m.repair(ctx, &repairs[i]); err != nil {

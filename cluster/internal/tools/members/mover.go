@@ -233,10 +233,10 @@ func (m *mover) migrateKeys(ctx context.Context, from *session.Remote, toID stri
 		if m.Replace || m.interrupted { // the source's copy is the current one for as long as it exists
 			argv = append(argv, "REPLACE")
 		}
-		if m.Password != "" && m.User != "" {
-			argv = append(argv, "AUTH2", m.User, m.Password)
-		} else if m.Password != "" {
-			argv = append(argv, "AUTH", m.Password)
+		if password := session.CurrentPassword(&m.Options); password != "" && m.User != "" {
+			argv = append(argv, "AUTH2", m.User, password)
+		} else if password != "" {
+			argv = append(argv, "AUTH", password)
 		}
 		argv = append(argv, "KEYS")
 		for _, k := range keys.Elems {

@@ -155,6 +155,7 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 		if len(moves) == 0 {
 			return Moved{}, nil
 		}
+		defer c.HoldShape(ctx)()
 		m, start := newMover(s, c, o, len(moves)), time.Now()
 		check, err := o.checkMoves(ctx, c, batches) // the confirmation may have taken long
 		if err != nil {

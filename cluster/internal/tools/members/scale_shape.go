@@ -5,45 +5,44 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/resp"
 )
-
-// holdSeconds is how long the nodes take no steps of their own after a run of PlanScale has ended without notice.
-const holdSeconds = 30
 
 // applyAndDeclare scales a cluster that reconciles its shape. It holds the nodes' own steps back meanwhile, and declares the result
 // only after it is reached, so a run that fails or is superseded has no later effect.
 func (s *scaling) applyAndDeclare(ctx context.Context) (Scaled, error) {
-	leader := s.cluster.Remotes[s.leaders[0]]
-	holder := &session.Remote{Addr: leader.Addr, IP: leader.IP, Port: leader.Port, Opts: leader.Opts}
+	holder := s.cluster.Remotes[s.leaders[0]].Clone()
 	defer holder.Disconnect()
-	hold := func(ctx context.Context, seconds int64) error {
-		return shapeCommand(ctx, holder, "HOLD", seconds, s.shape.Version)
-	}
-	if err := hold(ctx, holdSeconds); session.ErrorCode(err) == "NOPERM" && s.shape.Version == 0 {
+	// A short hold proves that the user may declare the result, and that the plan is current.
+	if err := shapeCommand(ctx, holder, "HOLD", 1, s.shape.Version); session.ErrorCode(err) == "NOPERM" && s.shape.Version == 0 {
 		return s.apply(ctx)
 	} else if err != nil {
 		return Scaled{}, session.Errorf("Nothing was changed.", "%s: %s", holder.Addr, session.Explain(err))
 	}
+	staying := *s.cluster
+	staying.Entry = holder
+	release := staying.HoldShape(ctx)
 	running, end := context.WithCancelCause(ctx)
-	var renewer sync.WaitGroup
-	renewer.Go(func() {
-		for sleepFor(running, 2*time.Second) {
-			if err := hold(running, holdSeconds); session.ErrorCode(err) == "SUPERSEDED" {
-				end(err)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for sleepFor(running, time.Second) {
+			if info, _ := holder.Info(running, "CLUSTER", "INFO"); shapeOf(info).Version > s.shape.Version {
+				end(resp.Errorf("SUPERSEDED %v", shape.ErrSuperseded))
 			}
 		}
 	})
 	result, err := s.apply(running)
 	end(nil)
-	renewer.Wait()
+	watcher.Wait()
 	if cause := context.Cause(running); session.ErrorCode(cause) != "" {
 		err = cause
 	}
 	if err == nil {
 		err = declare(ctx, holder, s.shape.Version, s.reached(len(result.Nodes)), s.Move.Rate, false)
 	}
-	_ = hold(context.WithoutCancel(ctx), 0) // otherwise it expires
+	release()
 	if err != nil {
 		return Scaled{}, err
 	}
@@ -54,9 +53,14 @@ func (s *scaling) applyAndDeclare(ctx context.Context) (Scaled, error) {
 	return result, nil
 }
 
-// reached returns the shape of the scaled cluster.
+// reached returns the shape of the scaled cluster. Only the operator lowers the number of replicas, because a node may still arrive.
 func (s *scaling) reached(nodes int) Shape {
-	return Shape{Shards: s.Shards, Replicas: nodes/s.Shards - 1, Spares: nodes % s.Shards}
+	result := Shape{Shards: s.Shards, Replicas: s.Replicas}
+	if s.Replicas == AllNodes {
+		result.Replicas = max(nodes/s.Shards-1, s.shape.Replicas)
+	}
+	result.Spares = max(nodes-result.nodes(), 0)
+	return result
 }
 
 // awaitSteps waits while the nodes improve the placement.

@@ -8,9 +8,11 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
@@ -50,8 +52,10 @@ type ShapeOptions struct {
 	Seeds string
 	// LoginWait is how long to retry a rejected password, which the nodes may not have reloaded yet.
 	LoginWait time.Duration
-	// Adopt moves no slots to repair a placement from before the first declaration.
+	// Adopt moves no slots to repair the placement, unless the shape changes.
 	Adopt bool
+	// Retire names nodes that retire first, by address or ID.
+	Retire []string
 }
 
 func shapeOf(v session.Vitals) ShapeStatus {
@@ -68,6 +72,9 @@ func (st ShapeStatus) pending() string {
 	}
 	return st.State + ": " + st.NextStep
 }
+
+// lacksRoom reports whether the nodes have refused the next step because it would evict keys.
+func (st ShapeStatus) lacksRoom() bool { return strings.Contains(st.Problem, shape.ErrNoRoom.Error()) }
 
 // shapeEntry is a node that may restart at another address while a command waits.
 type shapeEntry struct {
@@ -98,19 +105,23 @@ func (e *shapeEntry) failure(err error) error {
 }
 
 func shapeCommand(ctx context.Context, r *session.Remote, action string, numbers ...int64) error {
+	return r.Do(ctx, shapeArgs(action, numbers...)...)
+}
+
+func shapeArgs(action string, numbers ...int64) []string {
 	argv := []string{"CLUSTER", "SHAPE", action}
 	for _, n := range numbers {
 		argv = append(argv, strconv.FormatInt(n, 10))
 	}
-	return r.Do(ctx, argv...)
+	return argv
 }
 
-func declare(ctx context.Context, r *session.Remote, replaces int64, s Shape, rate int64, adopt bool) error {
+func declare(ctx context.Context, r *session.Remote, replaces int64, s Shape, rate int64, adopt bool, retiring ...string) error {
 	action := "SET"
 	if adopt {
 		action = "ADOPT"
 	}
-	return shapeCommand(ctx, r, action, replaces, int64(s.Shards), int64(s.Replicas), int64(s.Spares), rate)
+	return r.Do(ctx, append(shapeArgs(action, replaces, int64(s.Shards), int64(s.Replicas), int64(s.Spares), rate), retiring...)...)
 }
 
 func sleepFor(ctx context.Context, d time.Duration) bool {
@@ -164,15 +175,15 @@ func PlanShape(ctx context.Context, opts session.Options, addr string, o ShapeOp
 	if err != nil {
 		return nil, err
 	}
-	if err := checkShrink(ctx, c, o.Shards, plan); err != nil {
+	if err := checkShrink(ctx, c, o.Shards); err != nil {
 		return nil, err
 	}
 	if o.Shards > 1 {
 		warnOfMultiSlotUnits(ctx, plan, c)
 	}
 	plan.Stepf("declare shape version %d: shards %d, replicas %d, spares %d", old.Version+1, o.Shards, o.Replicas, o.Spares)
-	if dataNodes(c.Nodes) > o.nodes() {
-		plan.Stepf("the nodes after the first %d, in the order of host names, retire", o.nodes())
+	if o.Retire, err = planRetirement(ctx, c, o, plan); err != nil {
+		return nil, err
 	}
 	plan.Run = func(ctx context.Context) (ShapeStatus, error) { return e.change(ctx, old, o) }
 	return plan, nil
@@ -249,8 +260,8 @@ func (e *shapeEntry) checkSeeds(ctx context.Context, o ShapeOptions) error {
 	return nil
 }
 
-// checkShrink fails unless the keys fit into fewer shards. The nodes choose which shards stay, so it checks each.
-func checkShrink(ctx context.Context, c *session.Cluster, shards int, plan *session.Plan[ShapeStatus]) (err error) {
+// checkShrink fails unless the keys fit into fewer shards without eviction. The nodes choose which shards stay, so it checks each.
+func checkShrink(ctx context.Context, c *session.Cluster, shards int) (err error) {
 	primaries := slices.DeleteFunc(slices.Clone(c.Nodes), func(n manage.Node) bool { return n.Slots.Empty() })
 	if len(primaries) <= shards {
 		return nil
@@ -267,11 +278,12 @@ func checkShrink(ctx context.Context, c *session.Cluster, shards int, plan *sess
 	}
 	for i, info := range infos {
 		need, memory := total/int64(shards)-info.DataBytes(), info.Memory()
-		if memory.Used += info.BacklogGrowth(need); need > memory.MigrationRoom() {
-			return session.Shortage(primaries[i].Addr(), need, memory.MigrationRoom(), "Raise maxmemory, or keep more shards.")
-		}
-		if evicted := memory.Evicts(need); evicted > 0 {
-			plan.Warnf("%s will evict about %s of keys if its shard stays", primaries[i].Addr(), session.Megabytes(evicted))
+		if memory.Used += info.BacklogGrowth(need); need > max(memory.SafeRoom(), 0) {
+			advice := "Raise maxmemory, or keep more shards."
+			if memory.Evictable > 0 {
+				advice += " To shrink a cache by evicting keys, use sextant cluster scale."
+			}
+			return session.Shortage(primaries[i].Addr(), need, memory.SafeRoom(), advice)
 		}
 	}
 	return nil
@@ -284,7 +296,7 @@ func (e *shapeEntry) change(ctx context.Context, old ShapeStatus, o ShapeOptions
 		switch st := shapeOf(info); {
 		case st.State == "":
 		case st.Version <= old.Version:
-			err := declare(ctx, e.remote, old.Version, o.Shape, o.Rate, o.Adopt)
+			err := declare(ctx, e.remote, old.Version, o.Shape, o.Rate, o.Adopt, o.Retire...)
 			if code := session.ErrorCode(err); code == "ERR" || code == "NOPERM" {
 				return st, session.Errorf("", "%v", err)
 			} else if err != nil {
@@ -294,6 +306,10 @@ func (e *shapeEntry) change(ctx context.Context, old ShapeStatus, o ShapeOptions
 			return st, session.Errorf("", "this request is superseded by shape version %d", st.Version)
 		case o.Until == nil || o.Until(st):
 			return st, nil
+		case st.lacksRoom() && !st.Drained && old.Shape != o.Shape:
+			return ShapeStatus{}, session.Errorf(e.withdraw(ctx, old), "the surplus nodes cannot be drained; %s", st.pending())
+		case st.lacksRoom():
+			return ShapeStatus{}, session.Errorf("Raise maxmemory, or declare more shards.", "the shape cannot be reached; %s", st.pending())
 		default:
 			drained, reason = st.Drained, st.pending()
 		}

@@ -1,6 +1,7 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"syscall"
@@ -11,6 +12,9 @@ import (
 
 // stopLease is how long a node counts as stopping after the last renewal and the linger time.
 const stopLease = time.Minute
+
+// loginPatience is how long a successor may reject the password, while a changed password file reaches the nodes.
+const loginPatience = 5 * time.Second
 
 // AnnounceStop tells a self-forming cluster that the node at addr is about to stop, and waits until other nodes have its shard or its
 // slots. A shard without replicas is drained only if drain is set. The node will keep running for linger afterwards.
@@ -23,6 +27,7 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 		return false, nil
 	}
 	action, reason := map[bool]string{false: "STOPPING", true: "LEAVING"}[drain], "the stop is not announced yet"
+	var handoverSince time.Time
 	for {
 		// The reply also waits for members that have just failed. CLUSTER INFO shows the announcement before that.
 		brief, cancel := context.WithTimeout(ctx, time.Second)
@@ -34,6 +39,8 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 		switch needed, successor := info["cluster_shape_needed"], info["cluster_shape_successor"]; {
 		case err != nil && !session.Expired(ctx) && (e.remote == nil || errors.Is(err, syscall.ECONNREFUSED)):
 			return true, e.failure(err)
+		case session.ErrorCode(err) == "WRONGPASS" || session.ErrorCode(err) == "NOAUTH":
+			return true, e.failure(err)
 		case needed == "0":
 			return true, nil
 		case successor != "":
@@ -44,6 +51,13 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 			if err != nil {
 				reason = err.Error()
 			}
+			if handoverSince = cmp.Or(handoverSince, time.Now()); err != nil && time.Since(handoverSince) > loginPatience {
+				if err := e.checkLogin(ctx, successor); err != nil {
+					return true, err
+				}
+			}
+		case needed != "" && shapeOf(info).lacksRoom():
+			return true, session.Errorf(e.describeFiles(ctx), "all copies of the shard of %s are stopping, and it stays on them; %s", addr, shapeOf(info).pending())
 		case needed != "":
 			announced, reason = true, shapeOf(info).pending()
 		}
@@ -51,4 +65,28 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 			return true, session.Errorf("Keep the node running, or start it again with its directory.", "the shard of %s still needs it; %s", addr, reason)
 		}
 	}
+}
+
+// checkLogin fails if the member with the given ID rejects the credentials.
+func (e *shapeEntry) checkLogin(ctx context.Context, id string) error {
+	c, err := e.Refresh(ctx, &session.Cluster{Entry: e.remote}, 0)
+	defer e.Disconnect()
+	if err == nil && c.Remotes[id] != nil {
+		err = c.Remotes[id].Do(ctx, "PING")
+		if code := session.ErrorCode(err); code == "WRONGPASS" || code == "NOAUTH" {
+			return session.Errorf("Stop the node with SIGTERM, which also hands its shard over.", "%s: %s", c.Remotes[id].Addr, session.Explain(err))
+		}
+	}
+	return nil
+}
+
+// describeFiles says whether the node keeps its keys through a restart.
+func (e *shapeEntry) describeFiles(ctx context.Context) string {
+	switch aof := e.remote.Setting(ctx, "appendonly"); {
+	case aof == "yes" || e.remote.Setting(ctx, "save") != "":
+		return "The node has data files: its keys return if it restarts with its directory. Do not delete that."
+	case aof == "no":
+		return "The node has no data files: its keys are lost if it stops. Add a spare node, or raise maxmemory on the other shards."
+	}
+	return "This user cannot read whether the node has data files. Without them, its keys are lost if it stops."
 }

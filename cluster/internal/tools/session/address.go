@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -79,12 +80,16 @@ func FindNode(ctx context.Context, nodes []manage.Node, name string) (*manage.No
 	}
 	name = target.Addr
 	matches := func(n *manage.Node) bool { return strings.HasPrefix(n.ID, strings.ToLower(name)) }
+	announces := func(n manage.Node) bool { return n.Name != "" && n.Name+":"+strconv.Itoa(n.Port) == name }
 	switch {
 	case manage.Find(nodes, name) != nil:
 		matches = func(n *manage.Node) bool { return n.ID == name || n.Addr() == name }
 	case strings.Contains(name, ":"):
 		r, err := new(Session).Resolve(ctx, name)
-		if err != nil {
+		if err != nil && slices.ContainsFunc(nodes, announces) { // the name of a dead member may no longer resolve
+			matches = func(n *manage.Node) bool { return announces(*n) }
+			break
+		} else if err != nil {
 			return nil, err
 		}
 		matches = func(n *manage.Node) bool { return n.Host == r.IP && n.Port == r.Port }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"os"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 )
@@ -12,6 +13,8 @@ import (
 type Options struct {
 	User, Password string
 	TLS            *tls.Config // nil: plain TCP
+	// PasswordFile, if set, is read at each login, so that a running command follows a rotation. Password applies if that fails.
+	PasswordFile string
 	// Progress, if set, is called on the caller's goroutine while a phase runs. Calls may repeat.
 	Progress func(phase string, done, total int)
 	// SkipModuleKeys leaves out the keys of module types in a backup or in the source of an import, instead of failing.
@@ -19,6 +22,16 @@ type Options struct {
 	// Storage and Codec apply to the path of a backup. If nil, backups are plain files on the local file system.
 	Storage Storage
 	Codec   Codec
+}
+
+// CurrentPassword returns the password for a new login.
+func CurrentPassword(o *Options) string {
+	if o.PasswordFile != "" {
+		if password, err := os.ReadFile(o.PasswordFile); err == nil && len(password) > 0 {
+			return string(password)
+		}
+	}
+	return o.Password
 }
 
 // Plan is a change that has been checked but not yet made. It holds no connections.

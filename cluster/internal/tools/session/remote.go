@@ -49,7 +49,7 @@ func (r *Remote) Connect(ctx context.Context) (err error) {
 	if r.Conn != nil {
 		return nil
 	}
-	opts := client.Options{Timeout: QueryTimeout, Username: r.Opts.User, Password: r.Opts.Password, TLS: r.Opts.TLS}
+	opts := client.Options{Timeout: QueryTimeout, Username: r.Opts.User, Password: CurrentPassword(r.Opts), TLS: r.Opts.TLS}
 	r.Conn, err = client.Dial(ctx, r.Endpoint(), opts)
 	if ErrorCode(err) == "ERR" && strings.Contains(err.Error(), "unknown command") {
 		return resp.Error("ERR the server does not support AUTH") // its reply quotes the password

@@ -17,12 +17,15 @@ import (
 // maxLease bounds STOPPING and HOLD, in seconds.
 const maxLease = 24 * 60 * 60
 
+// declarationNumbers is the number of arguments of SET and ADOPT before the IDs of retiring nodes.
+const declarationNumbers = 5
+
 // Commands returns CLUSTER SHAPE. r is nil outside cluster mode.
 func Commands(r *Reconciler) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "SHAPE", Since: "7.2.0", Group: command.Cluster, Arity: -3,
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Stale | command.Loading,
-		Args:  "(action=SET|ADOPT|PAUSE|RESUME|HOLD|STOPPING|LEAVING) [number:int]...", Reply: "OK",
+		Args:  "(action=SET|ADOPT|PAUSE|RESUME|HOLD|STOPPING|LEAVING) [number:int]... [node-id]...", Reply: "OK",
 		Doc: command.Doc{Summary: "Changes the declared shape of a self-forming cluster. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
 		Run: r.serve,
 	}}
@@ -34,7 +37,12 @@ func (r *Reconciler) serve(c *command.Ctx) {
 		return
 	}
 	var numbers []int64
+	var nodes []string
 	for _, word := range c.Argv[3:] {
+		if len(numbers) == declarationNumbers {
+			nodes = append(nodes, string(word))
+			continue
+		}
 		n, err := strconv.ParseUint(string(word), 10, 63)
 		if err != nil {
 			c.Fail(resp.ErrSyntax)
@@ -43,7 +51,7 @@ func (r *Reconciler) serve(c *command.Ctx) {
 		numbers = append(numbers, int64(n))
 	}
 	stopping, holding := r.stoppingUntil.Load(), r.holdingUntil.Load()
-	edit, refusal := r.request(strings.ToUpper(string(c.Argv[2])), numbers)
+	edit, refusal := r.request(strings.ToUpper(string(c.Argv[2])), numbers, nodes)
 	switch {
 	case refusal != "":
 		c.Fail(refusal)
@@ -80,7 +88,7 @@ func writeOutcome(w *resp.Writer, o shared.Outcome) {
 }
 
 // request returns the change that an action needs. There is none if the action only renews a lease.
-func (r *Reconciler) request(action string, n []int64) (shape.Edit, resp.Error) {
+func (r *Reconciler) request(action string, n []int64, nodes []string) (shape.Edit, resp.Error) {
 	p, v := r.plan(), r.deps.View()
 	lease := func() int64 { return r.now() + min(n[0], maxLease)*int64(time.Second) }
 	switch {
@@ -90,15 +98,19 @@ func (r *Reconciler) request(action string, n []int64) (shape.Edit, resp.Error) 
 		return nil, "CLUSTERDOWN The cluster has not formed yet, or has no quorum"
 	case !v.Supports(bus.FeatureLevel2):
 		return nil, "ERR A member runs a release without a declared shape"
-	case (action == "SET" || action == "ADOPT") && len(n) == 5:
+	case (action == "SET" || action == "ADOPT") && len(n) == declarationNumbers:
 		spec := shape.Spec{Shards: int(n[1]), Replicas: int(n[2]), Spares: int(n[3])}
 		if !spec.Valid() {
 			return nil, "ERR The shape is out of range"
 		}
-		if action == "ADOPT" {
-			return shape.Adopt(v, uint64(n[0]), spec, n[4]), ""
+		retiring, err := p.Surplus(v, spec, nodes...)
+		if err != nil {
+			return nil, resp.Errorf("ERR %v", err)
 		}
-		return shape.Declare(v, uint64(n[0]), spec, n[4]), ""
+		if action == "ADOPT" {
+			return shape.Adopt(v, uint64(n[0]), spec, n[4], retiring), ""
+		}
+		return shape.Declare(v, uint64(n[0]), spec, n[4], retiring), ""
 	case (action == "PAUSE" || action == "RESUME") && len(n) == 0:
 		return shape.Pause(action == "PAUSE"), ""
 	case action == "HOLD" && len(n) == 2:

@@ -1,17 +1,10 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
-	"github.com/sextantdb/sextant/cluster/internal/membership/health"
-	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
@@ -30,9 +23,11 @@ func (r *Reconciler) perform(ctx context.Context, s *shape.Step) error {
 	case shape.Promote:
 		return r.awaitPromotion(ctx)
 	case shape.Move:
-		return r.move(ctx, s)
-	case shape.Regroup:
-		return r.checkRoom(ctx)
+		var job slot.Set
+		for _, x := range s.Slots {
+			job.Add(x)
+		}
+		return r.deps.Export(ctx, s.Target.ID, job, s.Rate)
 	}
 	return nil
 }
@@ -45,62 +40,4 @@ func (r *Reconciler) awaitPromotion(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// move halves its jobs while the target would have to evict before a handoff.
-func (r *Reconciler) move(ctx context.Context, s *shape.Step) error {
-	for rest, size := s.Slots, len(s.Slots); len(rest) > 0 && ctx.Err() == nil; {
-		var job slot.Set
-		size = min(size, len(rest))
-		for _, x := range rest[:size] {
-			job.Add(x)
-		}
-		switch err := r.deps.Export(ctx, s.Target.ID, job, s.Rate); {
-		case err == nil:
-			rest = rest[size:]
-		case size > 1 && strings.Contains(err.Error(), capacity.WouldEvict):
-			size /= 2
-		default:
-			return err
-		}
-	}
-	return ctx.Err()
-}
-
-// checkRoom fails unless every node of the other shards can hold its part of this node's data.
-func (r *Reconciler) checkRoom(ctx context.Context) error {
-	v := r.deps.View()
-	need := r.deps.DataBytes() / int64(max(v.Size-1, 1))
-	for i := range v.Nodes {
-		n := &v.Nodes[i]
-		if n.Shard == v.Shard || n.Witness || n.Handshake || n.Health != topology.Online {
-			continue
-		}
-		switch room, err := r.roomOf(ctx, n); {
-		case err != nil:
-			return fmt.Errorf("reading the memory of node %s: %w", n.ID.Short(), err)
-		case need > room:
-			return fmt.Errorf("node %s lacks the memory for its part of the shard; add a spare node", n.ID.Short())
-		}
-	}
-	return nil
-}
-
-// roomOf leaves a tenth of maxmemory for writes. Without maxmemory, it counts half of the node's memory.
-func (r *Reconciler) roomOf(ctx context.Context, n *topology.Node) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, peers.DefaultTimeout)
-	defer cancel()
-	c, err := r.deps.Dial(ctx, n)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = c.Close() }()
-	reply, err := c.DoContext(ctx, "INFO", "memory", "health")
-	if err != nil {
-		return 0, err
-	}
-	fields := health.ParseFields(reply.Text())
-	report := health.ParseReport(fields)
-	system, _ := strconv.ParseInt(fields["total_system_memory"], 10, 64)
-	return cmp.Or(report.MaxMemory/10*9, report.MemoryLimit/2, system/2) - report.UsedMemory, reply.Err()
 }

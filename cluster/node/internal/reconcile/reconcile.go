@@ -31,7 +31,7 @@ const (
 type Local struct {
 	Seeded      bool
 	Placed      bool // formation has given it a role, and it is not shutting down
-	Replicas    int  // cluster-replicas
+	Settings    shape.Settings
 	NodeTimeout time.Duration
 }
 
@@ -53,9 +53,10 @@ type Deps struct {
 	// Submit passes a command to the cluster machine.
 	Submit func(core.Admin) core.AdminReply
 	// Export runs an atomic migration to its end.
-	Export    func(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64) error
-	Dial      func(context.Context, *topology.Node) (*client.Client, error)
-	DataBytes func() int64
+	Export func(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64) error
+	Dial   func(context.Context, *topology.Node) (*client.Client, error)
+	// SlotBytes returns the memory that slots need on a target, indexed by slot.
+	SlotBytes func(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error)
 }
 
 // Reconciler is safe for concurrent use.
@@ -67,12 +68,14 @@ type Reconciler struct {
 	// The leases of CLUSTER SHAPE STOPPING and HOLD, in nanoseconds since started.
 	stoppingUntil, holdingUntil atomic.Int64
 	stepping                    atomic.Bool // written by Run
+
+	lastReported *shape.Attempt // owned by Run; nil before the first plan
 }
 
 type planInput struct {
 	view     *topology.View
 	status   *shared.Status
-	replicas int
+	settings shape.Settings
 }
 
 type cachedPlan struct {
@@ -91,13 +94,13 @@ func (r *Reconciler) plan() *shape.Plan {
 	if !local.Seeded || replica == nil {
 		return nil
 	}
-	in := planInput{r.deps.View(), replica.Status(), local.Replicas}
+	in := planInput{r.deps.View(), replica.Status(), local.Settings}
 	if !in.view.Complete || in.status.CatchingUp {
 		return nil
 	}
 	c := r.cached.Load()
 	if c == nil || c.input != in {
-		c = &cachedPlan{in, shape.Next(in.view, shape.Read(in.status.State), in.replicas)}
+		c = &cachedPlan{in, shape.Next(in.view, shape.Read(in.status.State), in.settings)}
 		r.cached.Store(c)
 	}
 	return &c.plan
@@ -124,16 +127,22 @@ func (r *Reconciler) change(ctx context.Context, e shape.Edit) error {
 
 // Run reconciles until quit is closed.
 func (r *Reconciler) Run(quit <-chan struct{}) {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		<-quit
+		cancel()
+	}()
 	var machine shape.Machine
 	for {
 		p, local, v := r.plan(), r.deps.Local(), r.deps.View()
+		r.reportLast(p)
 		switch {
 		case p == nil:
 		case !p.Record.Shows(v.Self, r.activity()):
 			_ = r.change(context.Background(), r.announce) // repeated until the record agrees
 		case local.Placed:
 			if s := machine.Start(p, core.Mono(r.now()), core.Mono(local.NodeTimeout)); s != nil {
-				r.runStep(s, quit)
+				r.runStep(ctx, s)
 			}
 		}
 		delay := idleEvery
@@ -149,7 +158,11 @@ func (r *Reconciler) Run(quit <-chan struct{}) {
 }
 
 // runStep claims and performs a step. If it leaves the lock behind, the next announcement releases it.
-func (r *Reconciler) runStep(s *shape.Step, quit <-chan struct{}) {
+func (r *Reconciler) runStep(ctx context.Context, s *shape.Step) {
+	s, err := r.fit(ctx, s)
+	if ctx.Err() != nil {
+		return
+	}
 	r.stepping.Store(true)
 	defer r.stepping.Store(false)
 	if r.change(context.Background(), s.Claim()) != nil {
@@ -158,32 +171,46 @@ func (r *Reconciler) runStep(s *shape.Step, quit <-chan struct{}) {
 	if p := r.plan(); p == nil || !p.Confirms(s) {
 		return
 	}
-	r.deps.Listen(Event{Step: s.Text})
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		defer cancel()
-		r.watch(ctx, s, quit)
+		r.watch(ctx, s)
 	})
-	err := r.perform(ctx, s)
+	if err == nil {
+		r.reportLast(r.plan())
+		err = r.perform(ctx, s)
+	}
 	cancelled := ctx.Err() != nil
 	cancel()
 	watcher.Wait()
 	if err != nil && cancelled {
 		return
 	}
-	if err != nil {
-		r.deps.Listen(Event{Step: s.Text, Err: err})
+	if r.change(context.Background(), s.Release(r.deps.View(), err)) != nil && err != nil {
+		r.deps.Listen(Event{Step: s.Text, Err: err}) // the record may lack it
 	}
-	_ = r.change(context.Background(), s.Release(r.deps.View(), err))
+}
+
+// reportLast reports each new step and failure in the record, so that the log of any node shows them.
+func (r *Reconciler) reportLast(p *shape.Plan) {
+	if p == nil {
+		return
+	}
+	before, last := r.lastReported, p.Record.Last
+	switch r.lastReported = &last; {
+	case before == nil:
+	case last.Error != "" && (last.Error != before.Error || last.Text != before.Text):
+		r.deps.Listen(Event{Step: last.Text, Err: errors.New(last.Error)})
+	case last.Text != before.Text:
+		r.deps.Listen(Event{Step: last.Text})
+	}
 }
 
 // watch returns when s has ended or must be cancelled.
-func (r *Reconciler) watch(ctx context.Context, s *shape.Step, quit <-chan struct{}) {
+func (r *Reconciler) watch(ctx context.Context, s *shape.Step) {
 	for p := r.plan(); p != nil && !p.Cancels(s); p = r.plan() {
 		select {
-		case <-quit:
-			return
 		case <-ctx.Done():
 			return
 		case <-time.After(planEvery):

@@ -46,6 +46,7 @@ func (r *Reconciler) Fields() (fields []topology.Field) {
 	add("state", string(p.State))
 	add("next_step", p.Next)
 	add("problem", p.Problem)
+	add("replaced", strings.Join(p.Replaced, " "))
 	add("drained", flag[p.Drained])
 	if p.Stopping {
 		add("needed", flag[p.Needed])

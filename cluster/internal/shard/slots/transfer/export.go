@@ -177,32 +177,13 @@ func (x *exporter) sendSize() error {
 
 // measure counts the keys and their memory. It returns the memory that they need on a target that does or does not compress.
 func (x *exporter) measure(compresses bool) int64 {
-	var t store.Txn
-	var estimator store.CompressionEstimator
-	var keys, size, growth int64
-	count := func(e store.Entry) {
-		keys, size = keys+1, size+e.MemoryUsage()
-		if compresses {
-			growth -= estimator.FurtherSaving(e)
-		} else {
-			growth += e.SavedBytes()
-		}
-	}
-	for s := range x.job.slots.All {
-		for db, pos, more := 0, uint64(0), true; more && x.job.ctx.Err() == nil; {
-			t.Begin(x.Store, 0, s)
-			if more = selectNonEmpty(&t, s, db); more {
-				pos = t.WalkSlot(s, pos, stepKeys, count)
-				if db = t.DB(); pos == 0 {
-					db++
-				}
-			}
-			t.End()
-		}
-	}
-	x.job.keysTotal.Store(keys)
-	x.job.bytesTotal.Store(size)
-	return size + growth + x.IndexBytes(keys)
+	var total slotSize
+	x.measureSlots(x.job.ctx, &x.job.slots, compresses, func(_ slot.Slot, size slotSize) {
+		total = slotSize{total.keys + size.keys, total.bytes + size.bytes, total.growth + size.growth}
+	})
+	x.job.keysTotal.Store(total.keys)
+	x.job.bytesTotal.Store(total.bytes)
+	return x.onTarget(total)
 }
 
 func (x *exporter) sendLibraries() error {

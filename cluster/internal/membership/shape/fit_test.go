@@ -1,0 +1,79 @@
+package shape
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// filled returns a model whose slots have equal sizes, and fill each shard to a percentage.
+func filled(t *testing.T, shards string, percent int64) *model {
+	m := newModel(t, shards)
+	for s := range m.bytes {
+		m.bytes[s] = 100
+	}
+	m.maxMemory = m.used(&m.v.Nodes[0]) * 100 / percent
+	return m
+}
+
+func TestStoppingShardMovesOnlyIfAllOfItFits(t *testing.T) {
+	m := filled(t, "ab bc ca", 85)
+	m.stop(5, 4)
+	for range 2 * evacuationAttempts {
+		s, refusal := m.fit(m.plan().step)
+		require.ErrorIs(t, refusal, ErrNoRoom)
+		m.edit(s.Claim())
+		m.edit(s.Release(m.v, refusal))
+	}
+	require.Contains(t, m.plan().Problem, ErrNoRoom.Error())
+	require.False(t, m.plan().Record.Resharding, "slots would move after the restart")
+
+	m = filled(t, "ab bc ca", 66)
+	m.stop(5, 4)
+	require.False(t, m.run().Needed)
+}
+
+func TestPlacementRepairThatDoesNotFitEnds(t *testing.T) {
+	m := filled(t, "aa bb", 60)
+	m.declare(Spec{2, 1, 0})
+	require.Contains(t, m.run().Next, "no room")
+	require.Zero(t, m.moved)
+}
+
+func TestLargeSlotMovesToTheShardWithRoom(t *testing.T) {
+	m := newModel(t, "a a a a")
+	m.maxMemory, m.bytes[0], m.bytes[4096], m.bytes[8192], m.bytes[12288] = 360, 190, 190, 50, 190
+	m.declare(Spec{3, 0, 0})
+	require.Equal(t, Settled, m.run().State)
+	require.Equal(t, 3, m.v.Size)
+}
+
+func TestRandomSizesReachTheShapeOrAreRefused(t *testing.T) {
+	outcomes := map[State]int{}
+	for seed := range uint64(60) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		m := filled(t, strings.Repeat("ab ", 2+r.IntN(4)), 100)
+		for range r.IntN(10) {
+			m.bytes[r.IntN(slot.Count)] = r.Int64N(m.maxMemory)
+		}
+		var total int64
+		for _, n := range dataNodes(m.v) {
+			total, m.maxMemory = total+m.used(n), max(m.maxMemory, m.used(n))
+		}
+		m.maxMemory += r.Int64N(m.maxMemory)
+		shards := 1 + r.IntN(len(m.v.Nodes))
+		m.declare(Spec{shards, 0, 0})
+		p := m.run()
+		if outcomes[p.State]++; p.State == Settled {
+			require.Equal(t, shards, m.v.Size, "seed %d", seed)
+		} else {
+			require.Contains(t, p.Problem, ErrNoRoom.Error(), "seed %d", seed)
+			require.Greater(t, total, m.maxMemory*int64(shards)*3/4, "seed %d", seed)
+		}
+	}
+	require.Len(t, outcomes, 2)
+}

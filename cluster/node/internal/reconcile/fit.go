@@ -1,0 +1,71 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// fit measures this node's slots and the room in the destinations of s, and lets the planner choose the slots. A shard has the room
+// of its fullest node, because any replica may be promoted.
+func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error) {
+	if len(s.Destinations) == 0 {
+		return s, nil
+	}
+	v, room, compresses := r.deps.View(), make([]int64, len(s.Destinations)), true
+	for i, d := range s.Destinations {
+		room[i] = math.MaxInt64
+		for k := range v.Nodes {
+			n := &v.Nodes[k]
+			if n.ID != d.Primary.ID && (n.Shard != d.Primary.Shard || n.Health != topology.Online || !n.Linked || !n.InSync) {
+				continue
+			}
+			info, err := r.readInfo(ctx, n)
+			if err != nil {
+				return s, fmt.Errorf("reading the memory of node %s: %w", n.ID.Short(), err)
+			}
+			room[i], compresses = min(room[i], roomOf(info)), compresses && info["compression_enabled"] == "1"
+		}
+	}
+	bytes, err := r.deps.SlotBytes(ctx, new(slot.SetOf(s.Actor.Ranges...)), compresses)
+	if err != nil {
+		return s, err
+	}
+	return s.Fit(func(x slot.Slot) int64 { return bytes[x] }, room)
+}
+
+// roomOf reserves the replication backlog, which the move fills. Without maxmemory, it counts 80% of the node's memory.
+func roomOf(info map[string]string) int64 {
+	number := func(field string) int64 {
+		n, _ := strconv.ParseInt(info[field], 10, 64) // a missing field is 0
+		return n
+	}
+	report := health.ParseReport(info)
+	backlog := number("repl_backlog_active") * max(number("repl_backlog_size")-number("mem_replication_backlog"), 0)
+	room := capacity.Node{Max: cmp.Or(report.MaxMemory, report.MemoryLimit/5*4), Used: report.UsedMemory}.SafeRoom()
+	return room - min(backlog, room/2) // the backlog grows by no more than the data
+}
+
+func (r *Reconciler) readInfo(ctx context.Context, n *topology.Node) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, peers.DefaultTimeout)
+	defer cancel()
+	c, err := r.deps.Dial(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = c.Close() }()
+	reply, err := c.DoContext(ctx, "INFO", "default", "health")
+	if err != nil {
+		return nil, err
+	}
+	return health.ParseFields(reply.Text()), reply.Err()
+}
