@@ -96,6 +96,11 @@ func (r *release) awaitSettled(t *testing.T) {
 	assert.Equal(t, fmt.Sprint(r.shards), r.clusterInfo(first, "cluster_shape_shards"))
 }
 
+// repairPlacement permits the slot moves that separate the copies of a shard in a cluster without a spare node.
+func (r *release) repairPlacement(t *testing.T) {
+	r.mustTool(t, "shape", "--shards", fmt.Sprint(r.shards), "--replicas", fmt.Sprint(r.replicas), "--yes")
+}
+
 // awaitOutput returns the worker of a Pod once its log has the text.
 func (r *release) awaitOutput(t *testing.T, ordinal int, text string) (w *podWorker) {
 	await(t, "a Pod logs "+text, func() bool {
@@ -383,6 +388,7 @@ func (r *release) drainNodes(t *testing.T) {
 			return strings.Contains(status, "shape-degraded")
 		})
 		r.mustTool(t, "shape", "--resume", "--yes")
+		r.repairPlacement(t)
 		r.awaitSettled(t)
 		r.assertZonesDiffer(t)
 	})
@@ -391,6 +397,7 @@ func (r *release) drainNodes(t *testing.T) {
 			r.api.must(t, "kubectl", "drain", node, "--delete-emptydir-data", "--timeout", patience.String(), "--pod-selector=app.kubernetes.io/instance="+r.name)
 			r.api.must(t, "kubectl", "uncordon", node)
 		}
+		r.repairPlacement(t)
 		r.assertZonesDiffer(t) // as soon as the cluster is reported healthy
 		r.awaitSettled(t)
 	})

@@ -67,10 +67,11 @@ func offlineHelm(t *testing.T, args ...string) (string, error) {
 }
 
 type manifest struct {
-	Kind     string
-	Metadata struct{ Name string }
-	Data     map[string]string
-	Spec     struct {
+	Kind      string
+	Metadata  struct{ Name string }
+	Data      map[string]string
+	Immutable bool
+	Spec      struct {
 		Groups   []alertGroup
 		Template struct {
 			Metadata struct{ Annotations map[string]string }
@@ -106,6 +107,18 @@ func renderConfig(t *testing.T, values string) string {
 	file := filepath.Join(t.TempDir(), "values.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(values), 0o600))
 	return render(t, "--values", file)["ConfigMap/db-sextant"].Data["sextant.conf"]
+}
+
+func TestOnlyAPasswordGeneratedOfflineIsImmutable(t *testing.T) {
+	assert.True(t, render(t, "--set=auth.password=")["Secret/db-sextant"].Immutable)
+	assert.False(t, render(t)["Secret/db-sextant"].Immutable)
+}
+
+func TestFullnameOverrideReplacesTheReleaseName(t *testing.T) {
+	text, err := offlineHelm(t, "template", "umbrella", chart, "--set", allFeatures, "--set=fullnameOverride=cache")
+	require.NoError(t, err)
+	assert.Contains(t, text, "cache-headless")
+	assert.NotContains(t, text, "umbrella")
 }
 
 func TestChartLints(t *testing.T) {
@@ -248,7 +261,6 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"archive.url=s3://b/db":               "a bucket needs",
 		"archive.standby=true":                "needs archive.url",
 		"restore.from=monday":                 "backup.existingClaim",
-		"auth.password=":                      "each rendering would generate",
 		"auth.enabled=false,auth.aclSecret=a": "needs auth.enabled",
 		"shards=0":                            "shards",
 		"auth=null":                           "missing property",

@@ -5,6 +5,9 @@ replicasPerShard: 1
 # With a spare Pod, the cluster separates the copies of a shard without moving slots.
 spares: 0
 
+# Replaces the names of all objects, and their label app.kubernetes.io/instance. Set it only at the first install.
+fullnameOverride: ""
+
 image:
   repository: sextant
   tag: "" # default: the chart's appVersion
@@ -30,7 +33,7 @@ maxmemoryPercent: 60
 
 auth:
   enabled: true
-  # Without password or existingSecret, the chart generates a password at the first install. helm template needs one of them.
+  # Without password or existingSecret, the chart generates a password at the first install.
   password: ""
   existingSecret: ""
   secretKey: password

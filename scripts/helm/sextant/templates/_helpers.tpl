@@ -1,10 +1,16 @@
 {{/* The name leaves room for suffixes: a StatefulSet or CronJob name has at most 52 characters. */}}
 {{- define "sextant.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-sextant" .Release.Name) (contains "sextant" .Release.Name) -}}
+{{- $name = .Values.fullnameOverride | default $name -}}
 {{- if gt (len $name) 43 -}}
 {{- $name = printf "%s-%s" (trunc 34 $name) (sha256sum $name | trunc 8) -}}
 {{- end -}}
 {{- $name -}}
+{{- end }}
+
+{{/* Two aliases of the chart share a release name, so fullnameOverride also separates their selectors and metrics. */}}
+{{- define "sextant.instance" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
 {{- end }}
 
 {{- define "sextant.domain" -}}
@@ -75,7 +81,7 @@ its container had started may hold data that is only in memory. If all are runni
 
 {{- define "sextant.releaseLabels" -}}
 app.kubernetes.io/name: sextant
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/instance: {{ include "sextant.instance" . | quote }}
 {{- end }}
 
 {{- define "sextant.serverLabels" -}}

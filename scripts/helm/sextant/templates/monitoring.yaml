@@ -16,7 +16,7 @@ spec:
       interval: {{ .Values.monitoring.interval }}
       relabelings:
         {{- /* The alert rules and the dashboard need one job per cluster, with the prefix "sextant". */}}
-        - {action: replace, targetLabel: job, replacement: sextant-{{ .Release.Namespace }}-{{ .Release.Name }}}
+        - {action: replace, targetLabel: job, replacement: sextant-{{ .Release.Namespace }}-{{ include "sextant.instance" . }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 {{- end }}
 {{- if .Values.monitoring.alertRules }}
@@ -33,11 +33,11 @@ spec:
     - name: sextant-backup-schedule
       rules:
         - alert: SextantBackupMissing
-          expr: max by (job) (sextant_last_backup_timestamp_seconds{job="sextant-{{ .Release.Namespace }}-{{ .Release.Name }}"}) == 0
+          expr: max by (job) (sextant_last_backup_timestamp_seconds{job="sextant-{{ .Release.Namespace }}-{{ include "sextant.instance" . }}"}) == 0
           for: 26h
           labels: {severity: warning}
           annotations:
-            summary: No node of {{ .Release.Namespace }}/{{ .Release.Name }} has recorded a complete backup.
+            summary: No node of {{ .Release.Namespace }}/{{ include "sextant.instance" . }} has recorded a complete backup.
             description: Check the logs of the CronJob {{ include "sextant.name" . }}-backup.
     {{- end }}
 {{- end }}

@@ -1,7 +1,4 @@
 {{- if and .Values.auth.enabled (not .Values.auth.existingSecret) }}
-{{- if and (not .Values.auth.password) (include "sextant.offline" .) }}
-{{- fail "set auth.existingSecret or auth.password: without access to the cluster, each rendering would generate another password" }}
-{{- end }}
 {{- $current := lookup "v1" "Secret" .Release.Namespace (include "sextant.name" .) | dig "data" .Values.auth.secretKey "" | b64dec }}
 apiVersion: v1
 kind: Secret
@@ -9,6 +6,10 @@ metadata:
   name: {{ include "sextant.name" . }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "sextant.labels" . | nindent 4 }}
+{{- if and (not .Values.auth.password) (include "sextant.offline" .) }}
+# Each rendering generates another password, which must not replace this one. Set auth.existingSecret or auth.password to avoid that.
+immutable: true
+{{- end }}
 data:
   {{ .Values.auth.secretKey | quote }}: {{ coalesce .Values.auth.password $current (randAlphaNum 40) | b64enc | quote }}
 {{- end }}
