@@ -64,13 +64,17 @@ func openRanges(open []OpenSlot) (out []openRange) {
 	}
 	sort.Strings(peers)
 	for _, p := range peers {
-		what := "slot " + at[p].String() + " is"
-		if at[p].Len() > 1 {
-			what = "slots " + at[p].Brief() + " are"
-		}
-		out = append(out, openRange{what, p})
+		out = append(out, openRange{slotsAre(at[p]), p})
 	}
 	return out
+}
+
+// slotsAre begins a sentence about one or more slots.
+func slotsAre(s *slot.Set) string {
+	if s.Len() > 1 {
+		return "slots " + s.Brief() + " are"
+	}
+	return "slot " + s.String() + " is"
 }
 
 // self is the id of the node whose picture nodes are.
@@ -88,7 +92,7 @@ func Check(seen []Seen) *Report {
 	r := &Report{Agree: true, Problems: []string{}, Warnings: []string{}}
 	var first *Seen
 	var covered slot.Set
-	owners := map[slot.Slot]string{}
+	var owners []*Node // each by its own view
 	for i := range seen {
 		s := &seen[i]
 		if s.Err != "" {
@@ -121,14 +125,14 @@ func Check(seen []Seen) *Report {
 			for _, o := range openRanges(n.Importing) {
 				r.Add(health.MigrationOpen.Findingf(n.ID, "%s: %s open, importing from %s", s.Addr, o.what, o.peer))
 			}
-			for _, rg := range n.Slots.Ranges() {
-				for at := int(rg.First); at <= int(rg.Last); at++ {
-					if other, twice := owners[slot.Slot(at)]; twice && other != n.ID {
-						r.Add(health.ViewsDiffer.Findingf("", "slot %d is served by %s and by %s", at, other, n.ID))
-					}
-					owners[slot.Slot(at)] = n.ID
+			for _, other := range owners {
+				both, only := n.Slots, n.Slots
+				only.Subtract(&other.Slots)
+				if both.Subtract(&only); !both.Empty() && other.ID != n.ID {
+					r.Add(health.ViewsDiffer.Findingf("", "%s served by %s and by %s", slotsAre(&both), other.ID, n.ID))
 				}
 			}
+			owners = append(owners, n)
 		}
 	}
 	if first == nil {
