@@ -519,7 +519,7 @@ type Event struct {
 	Refusal RefusalCode
 
 	// State is the new state in EvClusterState, and StateReason is topology.View.Reason.
-	// Planned is true if the state is fail only because of a planned failover.
+	// Planned is true if the state is fail only because of a planned failover, or if the node of EvNodeSuspect has announced its stop.
 	State       topology.State
 	StateReason string
 	Planned     bool

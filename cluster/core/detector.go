@@ -42,7 +42,7 @@ func (d *failureDetector) tick(startedAt Mono) {
 		first := !p.suspect
 		if first {
 			p.suspect = true
-			d.out.event(EvNodeSuspect, p.row.ID, 0, "no message for %d ms", quiet/Millisecond)
+			d.out.emit(Event{Kind: EvNodeSuspect, Node: p.row.ID, Planned: p.leaving(), Text: fmt.Sprintf("no message for %d ms", quiet/Millisecond)})
 			d.out.viewDirty = true
 			d.out.peersDirt = d.out.peersDirt || !members.fullMesh
 		} else if d.now-p.suspectAt < d.pingEvery() {

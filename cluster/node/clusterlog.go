@@ -32,7 +32,7 @@ var clusterLines = map[core.EventKind]struct {
 	core.EvNodeBack:        {logging.Notice, "Clear FAIL state for node {id}: it is reachable again. {node}: {text}"},
 	core.EvClusterState:    {logging.Notice, "Cluster state changed: {text}"},
 	core.EvClusterID:       {logging.Notice, "Cluster ID {text}"},
-	core.EvVoterSet:        {logging.Notice, "Voter set: {text}"},
+	core.EvVoterSet:        {logging.Verbose, "Voter set: {text}"},
 	core.EvFormation:       {logging.Notice, "Forming the cluster: {text}"},
 	core.EvElectionStarted: {logging.Notice, "Starting a failover election for epoch {epoch}. {Text}"},
 	core.EvElectionWon:     {logging.Notice, "Failover election won: I'm the new master. Epoch {epoch}, {text}"},
@@ -99,6 +99,9 @@ func clusterLevel(v *topology.View, e core.Event) zapcore.Level {
 	if outage || repairsStateFile(v, e) {
 		return logging.Warning
 	}
+	if e.Kind == core.EvVoterSet && !e.Node.IsZero() { // a recovery, not routine bookkeeping
+		return logging.Notice
+	}
 	return clusterLines[e.Kind].level
 }
 
@@ -115,6 +118,8 @@ func clusterMessage(v *topology.View, e core.Event) string {
 		if text = e.State.String(); e.StateReason != "" {
 			text += ". " + capitalize(e.StateReason)
 		}
+	case e.Kind == core.EvNodeSuspect && e.Planned:
+		template = "Node {node} has shut down, and has not returned yet: {text}"
 	case e.Follows:
 		template = "Configuration change detected. Reconfiguring myself as a replica of {id}. The primary is {node}"
 	case repairsStateFile(v, e):
