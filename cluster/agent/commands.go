@@ -416,7 +416,7 @@ func clusterProbe(a *Agent, c *command.Ctx) {
 }
 
 func clusterSetSlot(a *Agent, c *command.Ctx) {
-	if a.View().Role == topology.RoleReplica {
+	if a.View().Role == topology.RoleReplica && !command.Is(c.Argv[3], "NODE") { // the machine decides about NODE
 		c.Fail("ERR Please use SETSLOT only with masters.")
 		return
 	}

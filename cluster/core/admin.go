@@ -277,7 +277,8 @@ func (m *Machine) stray(a *Admin) {
 }
 
 func (m *Machine) setSlot(a *Admin) {
-	if m.isReplica() {
+	// redis-cli keeps announcing new owners to a primary that it has emptied, although that node has become a replica.
+	if m.isReplica() && (a.Kind != AdminSetSlotNode || !m.emptied) {
 		m.reply(a.Tok, "ERR Please use SETSLOT only with masters.")
 		return
 	}

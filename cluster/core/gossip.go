@@ -179,7 +179,7 @@ func (m *Machine) learnBan(b *bus.Ban) {
 		return
 	}
 	left := min(Mono(b.LeftMs)*Millisecond, m.cfg.BanTime)
-	if left <= 0 {
+	if left <= 0 || m.members.readmitted(b.ID, left) {
 		return
 	}
 	m.remove(b.ID, left)

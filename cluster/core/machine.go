@@ -91,6 +91,7 @@ type Machine struct {
 	form      former
 	change    changer
 	plan      voterPlan
+	emptied   bool         // this process has become a replica by losing its last slot
 	forgotten []bus.NodeID // voters with slots that an operator has removed; durable
 
 	// Slot changes.

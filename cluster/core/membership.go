@@ -125,8 +125,9 @@ func (p *peer) noteStat(stat bus.Stat, now Mono) {
 func (p *peer) unserving() bool { return p.stat.Flags&bus.StatStuck != 0 }
 
 type ban struct {
-	id    bus.NodeID
-	until Mono
+	id     bus.NodeID
+	until  Mono
+	lifted bool // by a MEET; the entry only filters late notices of the removal
 }
 
 // maxNodes bounds the table.
@@ -189,20 +190,32 @@ func (t *membership) banIndex(id bus.NodeID) (int, bool) {
 func (t *membership) ban(id bus.NodeID, d Mono) {
 	i, exists := t.banIndex(id)
 	if !exists {
-		t.bans = slices.Insert(t.bans, i, ban{id, t.now + d})
+		t.bans = slices.Insert(t.bans, i, ban{id: id})
+	} else if t.bans[i].lifted {
+		t.bans[i] = ban{id: id}
 	}
 	t.bans[i].until = max(t.bans[i].until, t.now+d)
 }
 
+// banNoticeDelay allows for the time that the notice of a ban spends in transit, by which it overstates the ban's end.
+const banNoticeDelay = Second
+
+// unban lifts a ban. Other members still have it, and may gossip it until it ends.
 func (t *membership) unban(id bus.NodeID) {
-	if i, exists := t.banIndex(id); exists {
-		t.bans = slices.Delete(t.bans, i, i+1)
+	if i, exists := t.banIndex(id); exists && !t.bans[i].lifted {
+		t.bans[i] = ban{id: id, until: t.now + t.cfg.BanTime + banNoticeDelay, lifted: true}
 	}
+}
+
+// readmitted reports whether a MEET has followed the removal whose ban lasts for another left.
+func (t *membership) readmitted(id bus.NodeID, left Mono) bool {
+	i, exists := t.banIndex(id)
+	return exists && t.bans[i].lifted && t.now+left <= t.bans[i].until
 }
 
 // banLeft returns for how long a node remains banned, or 0.
 func (t *membership) banLeft(id bus.NodeID) Mono {
-	if i, exists := t.banIndex(id); exists {
+	if i, exists := t.banIndex(id); exists && !t.bans[i].lifted {
 		return max(0, t.bans[i].until-t.now)
 	}
 	return 0

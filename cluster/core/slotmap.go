@@ -742,6 +742,7 @@ func (m *Machine) drained(had slot.Slot) {
 	if to, ok := m.slots.at(had); ok && to != m.me.row.Shard {
 		if p := m.members.primaryOf(to); p != nil && p != m.me {
 			m.event(EvRole, p.row.ID, 0, "this shard has no slots left; replicating %s", p.row.ID.Short())
+			m.emptied = m.emptied || !m.isReplica()
 			m.changed(func(r *bus.Row) { r.Shard, r.Primary = to, p.row.ID })
 		}
 	}
