@@ -119,11 +119,17 @@ func (n *Node) startAOF(v *Values) error {
 
 // switchAOF is CONFIG SET appendonly.
 func (n *Node) switchAOF(v *Values) error {
+	if v.AppendOnly {
+		if err := n.aofLock.Acquire(v.Dir, v.AppendDirname, v.AppendFilename); err != nil {
+			return err
+		}
+	}
 	if err := n.fsyncChanged(v); err != nil {
 		return err
 	}
 	if !v.AppendOnly {
 		n.aof.Disable()
+		n.aofLock.Release()
 		n.changed.notify()
 		return nil
 	}

@@ -89,6 +89,7 @@ type Node struct {
 	loadPatience time.Duration                   // loadingPatience, unless a test changes it before Start
 	departure    atomic.Pointer[shard.Departure] // set by a clean shutdown, stored by release
 	files        datadir.Dir
+	aofLock      datadir.AOFLock
 	commitMu     sync.Mutex // serializes commitFollows
 	libraries    libraries
 	scripts      *lua.Engine // immutable
@@ -136,6 +137,11 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 			n.release()
 		}
 	}()
+	if v.AppendOnly {
+		if err := n.aofLock.Acquire(v.Dir, v.AppendDirname, v.AppendFilename); err != nil {
+			return nil, err
+		}
+	}
 	if err := n.tls.Load(v); err != nil {
 		return nil, fmt.Errorf("Failed to configure TLS: %w", err)
 	}
@@ -541,6 +547,7 @@ func (n *Node) release() {
 	}
 	n.pulse.close()
 	n.background.Wait()
+	n.aofLock.Release()
 	n.tls.Close()
 	if n.store != nil {
 		n.store.Close()
