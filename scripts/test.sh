@@ -97,6 +97,7 @@ tier_integration() {
   install_node_apps
   debian_tool openssl openssl
   debian_tool iproute2 ip
+  debian_tool nftables nft
   debian_tool prometheus prometheus
   debian_tool strace strace
   debian_tool systemd systemd-analyze

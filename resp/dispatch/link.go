@@ -75,6 +75,9 @@ func (d *Dispatcher) AcceptLink(c *command.Ctx, mayForward func(*acl.User) bool)
 	return true
 }
 
+// FD returns the descriptor of the connection, or -1. The endpoint sets the socket options of a link with it.
+func (f face) FD() int { return f.c.FD() }
+
 // AcceptOwnLink turns a connection from this node itself into a link, which has all permissions. On the connection's loop.
 func (d *Dispatcher) AcceptOwnLink(sc *server.Conn) {
 	sc.SetUnauthenticated(false)

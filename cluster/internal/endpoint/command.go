@@ -43,6 +43,9 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 	case !e.disp.AcceptLink(c, mayForward):
 		c.Fail("ERR This connection cannot forward requests")
 	default:
+		if socket, ok := c.Conn.(interface{ FD() int }); ok {
+			startHeartbeat(socket.FD(), e.deps.Settings().NodeTimeout)
+		}
 		c.Out.Int(c.Sess.ID)
 	}
 }

@@ -114,6 +114,7 @@ func (k *link) refused(code string, err error) {
 // Attached implements server.Receiver.
 func (k *link) Attached(c *server.Conn) {
 	k.socket = c
+	startHeartbeat(c.FD(), k.peer.loop.e.deps.Settings().NodeTimeout)
 	switch {
 	case k.closed:
 		c.Close(nil)

@@ -144,7 +144,7 @@ func (l *loop) maintain() {
 		}
 		gone := !member || p.lost()
 		for k := range p.links {
-			if gone || k.loginOverdue() {
+			if gone || k.loginOverdue() || k.silent() {
 				doomed = append(doomed, k)
 			}
 		}
@@ -177,6 +177,14 @@ func (p *peer) lost() bool {
 	set := p.loop.e.deps.Settings()
 	silent := p.loop.events.NowMs-p.node.PongMs >= set.NodeTimeout.Milliseconds()
 	return p.node.SlotCount == 0 && silent || now-p.downSince > int64(set.RetryFor)
+}
+
+// silent reports whether the requests on a link no longer reach its node. A parked request has reached it.
+func (k *link) silent() bool {
+	if !k.ready || k.sent.len() == 0 || k.sent.len() == 1 && k.sent.at(0).call != nil && k.sent.at(0).call.parked {
+		return false
+	}
+	return peerIsSilent(k.socket.FD(), k.peer.loop.e.deps.Settings().NodeTimeout)
 }
 
 func (k *link) loginOverdue() bool {
