@@ -70,6 +70,9 @@ func TestModesOfRedisCLI(t *testing.T) {
 		piped, err := exec.Command("redis-cli", "-p", strconv.Itoa(s.Port), "--rdb", "-").Output()
 		require.NoError(t, err)
 		require.Equal(t, "REDIS0010", string(piped[:9]))
+		ours, err := exec.Command(proc.Binary(), "cli", "-p", strconv.Itoa(s.Port), "--rdb", "-").Output()
+		require.NoError(t, err)
+		require.Equal(t, "REDIS0010", string(ours[:9]))
 	})
 
 	t.Run("replica", func(t *testing.T) {
