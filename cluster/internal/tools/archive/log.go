@@ -77,15 +77,26 @@ func (l Log) Head(ctx context.Context) (Header, error) {
 
 // Header returns the header of one object.
 func (l Log) Header(ctx context.Context, seq int64) (Header, error) {
-	h, body, err := l.open(ctx, seq)
+	open := l.storage().Open
+	if remote, ok := l.Storage.(peeker); ok {
+		open = remote.Peek
+	}
+	h, body, err := l.open(ctx, seq, open)
 	if err == nil {
 		_ = body.Close()
 	}
 	return h, err
 }
 
-func (l Log) open(ctx context.Context, seq int64) (h Header, body io.ReadCloser, err error) {
-	if body, _, err = l.storage().Open(ctx, l.join(objectName(seq))); errors.Is(err, fs.ErrNotExist) {
+// peeker is a Storage in which Open transfers more than its caller reads. Peek is Open for a caller that needs only the beginning.
+type peeker interface {
+	Peek(ctx context.Context, path string) (io.ReadCloser, int64, error)
+}
+
+type opener func(ctx context.Context, path string) (io.ReadCloser, int64, error)
+
+func (l Log) open(ctx context.Context, seq int64, open opener) (h Header, body io.ReadCloser, err error) {
+	if body, _, err = open(ctx, l.join(objectName(seq))); errors.Is(err, fs.ErrNotExist) {
 		return h, nil, &ObjectError{seq, Missing, nil}
 	} else if err != nil {
 		return h, nil, err

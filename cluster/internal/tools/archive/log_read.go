@@ -32,7 +32,7 @@ type Object struct {
 func (l Log) fetch(ctx context.Context, seq int64, budget *atomic.Int64) (o *Object, err error) {
 	o = &Object{codec: l.Codec}
 	var body io.ReadCloser
-	if o.Header, body, err = l.open(ctx, seq); err != nil {
+	if o.Header, body, err = l.open(ctx, seq, l.storage().Open); err != nil {
 		return o, err
 	}
 	defer func() { _ = body.Close() }()

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -119,28 +120,55 @@ func (b *Bucket) Open(ctx context.Context, path string) (io.ReadCloser, int64, e
 	return d, d.size, nil
 }
 
+// firstWindow is the size of the first request of Peek. Each further request is twice as large.
+const firstWindow = 4 << 10
+
+// Peek is Open with ranged requests, so that the server sends little more than the caller reads.
+func (b *Bucket) Peek(ctx context.Context, path string) (io.ReadCloser, int64, error) {
+	d := &download{ctx: ctx, bucket: b, path: path, window: firstWindow}
+	err := b.retry(ctx, "read", path, d.request)
+	if reply, _ := errors.AsType[minio.ErrorResponse](err); reply.StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		return b.Open(ctx, path) // the object is empty
+	} else if err != nil {
+		return nil, 0, err
+	}
+	return d, d.size, nil
+}
+
 // download belongs to the goroutine that reads it.
 type download struct {
 	ctx          context.Context
 	bucket       *Bucket
 	path, etag   string
 	offset, size int64
+	window       int64         // the size of the next request; 0 is the rest of the object
 	body         io.ReadCloser // nil after a failure
 }
 
 func (d *download) request() error {
 	var o minio.GetObjectOptions
-	if d.offset > 0 {
-		if err := errors.Join(o.SetRange(d.offset, 0), o.SetMatchETag(d.etag)); err != nil {
-			return err
-		}
+	var err error
+	if d.window > 0 {
+		err = o.SetRange(d.offset, d.offset+d.window-1)
+	} else if d.offset > 0 {
+		err = o.SetRange(d.offset, 0)
 	}
-	body, info, _, err := d.bucket.core.GetObject(d.ctx, d.bucket.name, d.bucket.key(d.path), o)
+	if d.offset > 0 {
+		err = errors.Join(err, o.SetMatchETag(d.etag))
+	}
 	if err != nil {
 		return err
 	}
-	if d.body = body; d.offset == 0 {
+	body, info, header, err := d.bucket.core.GetObject(d.ctx, d.bucket.name, d.bucket.key(d.path), o)
+	if err != nil {
+		return err
+	}
+	if d.body, d.window = body, 2*d.window; d.offset == 0 {
 		d.etag, d.size = info.ETag, info.Size
+		_, total, _ := strings.Cut(header.Get("Content-Range"), "/")
+		if size, err := strconv.ParseInt(total, 10, 64); err == nil {
+			d.size = size
+		}
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func New(location string, instanceCredentials bool) (*Bucket, error) {
 	}
 	o := &minio.Options{
 		Secure: endpoint.Scheme == "https", Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
-		MaxRetries: 1, // see Bucket.retry
+		MaxRetries: 2, // the second attempt follows a redirection to the bucket's region; Bucket.retry makes any others
 	}
 	if o.Creds, err = findCredentials(instanceCredentials); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -23,12 +24,34 @@ const abortTimeout = 5 * time.Second
 // 1 GiB, so that the 10,000 parts that S3 allows hold more than 500 GiB.
 func partSize(number int) int { return 8 << 20 << min(max(number-8192+255, 0)/256, 7) }
 
-// readPart fills buffer with a part, which is short at the end of the input.
-func readPart(buffer *bytes.Buffer, from io.Reader, number int) error {
+// maxBufferedParts bounds the memory of all uploads of the process. No upload waits for a buffer while it keeps an idle one.
+const maxBufferedParts = 8
+
+var (
+	bufferedParts = make(chan struct{}, maxBufferedParts)
+	partBuffers   = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+)
+
+// readPart returns the next part, which is short at the end of the input. Unless it fails, the caller must call releasePart.
+func readPart(ctx context.Context, from io.Reader, number int) (*bytes.Buffer, error) {
+	select {
+	case bufferedParts <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	buffer := partBuffers.Get().(*bytes.Buffer)
 	buffer.Reset()
 	buffer.Grow(partSize(number) + bytes.MinRead)
-	_, err := buffer.ReadFrom(io.LimitReader(from, int64(partSize(number))))
-	return err
+	if _, err := buffer.ReadFrom(io.LimitReader(from, int64(partSize(number)))); err != nil {
+		releasePart(buffer)
+		return nil, err
+	}
+	return buffer, nil
+}
+
+func releasePart(buffer *bytes.Buffer) {
+	partBuffers.Put(buffer)
+	<-bufferedParts
 }
 
 // contentMD5 is the checksum that all S3 servers verify, and that Object Lock requires.
@@ -37,21 +60,24 @@ func contentMD5(data []byte) string {
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// Put uploads a stream of unknown length. It holds two parts in memory.
+// Put uploads a stream of unknown length. It holds up to two parts in memory.
 func (b *Bucket) Put(ctx context.Context, path string, from io.Reader) error {
-	first, key := new(bytes.Buffer), b.key(path)
-	if err := readPart(first, from, 1); err != nil {
+	key := b.key(path)
+	first, err := readPart(ctx, from, 1)
+	if err != nil {
 		return err
 	}
 	if data := first.Bytes(); len(data) < partSize(1) {
+		defer releasePart(first)
 		return b.retry(ctx, "write", path, func() error { return b.putObject(ctx, key, data) })
 	}
 	var id string
-	err := b.retry(ctx, "write", path, func() (err error) {
+	err = b.retry(ctx, "write", path, func() (err error) {
 		id, err = b.core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{})
 		return err
 	})
 	if err != nil {
+		releasePart(first)
 		return err
 	}
 	if err = b.putParts(ctx, path, id, first, from); err != nil {
@@ -94,27 +120,34 @@ func (b *Bucket) Create(ctx context.Context, path string, size int64, contents f
 	return err
 }
 
-// putParts sends each part while it reads the next, and completes the upload.
+// putParts sends each part while it reads the next, and completes the upload. It releases current.
 func (b *Bucket) putParts(ctx context.Context, path, id string, current *bytes.Buffer, from io.Reader) error {
 	var parts []minio.CompletePart
 	var size int64
-	key, sent := b.key(path), make(chan error)
-	for next := new(bytes.Buffer); current.Len() > 0; current, next = next, current {
+	key, sent := b.key(path), make(chan error, 1)
+	for current.Len() > 0 {
 		number, data := len(parts)+1, current.Bytes()
 		var part minio.ObjectPart
+		sending := current
 		go func() {
+			defer releasePart(sending)
 			sent <- b.retry(ctx, "write", path, func() (err error) {
 				part, err = b.core.PutObjectPart(ctx, b.name, key, id, number, bytes.NewReader(data), int64(len(data)),
 					minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true})
 				return err
 			})
 		}()
-		readErr := readPart(next, from, number+1)
+		var readErr error
+		current, readErr = readPart(ctx, from, number+1)
 		if err := cmp.Or(<-sent, readErr); err != nil {
+			if readErr == nil {
+				releasePart(current)
+			}
 			return err
 		}
 		parts, size = append(parts, minio.CompletePart{PartNumber: number, ETag: part.ETag}), size+int64(len(data))
 	}
+	releasePart(current)
 	return b.retry(ctx, "write", path, func() error {
 		_, err := b.core.CompleteMultipartUpload(ctx, b.name, key, id, parts, minio.PutObjectOptions{})
 		if minio.ToErrorResponse(err).Code == minio.NoSuchUpload { // an attempt whose response was lost may have succeeded

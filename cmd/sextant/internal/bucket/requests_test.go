@@ -1,0 +1,97 @@
+package bucket
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func mockBucket(t *testing.T, region string, handler http.HandlerFunc) *Bucket {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	for name, value := range map[string]string{
+		"AWS_ENDPOINT_URL_S3": server.URL, "AWS_REGION": region, "AWS_DEFAULT_REGION": "", "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret",
+	} {
+		t.Setenv(name, value)
+	}
+	b, err := New("s3://backups", false)
+	require.NoError(t, err)
+	return b
+}
+
+func TestPeekRequestsOnlyWhatIsRead(t *testing.T) {
+	object, ranges := bytes.Repeat([]byte("0123456789"), 100_000), make(chan string, 100)
+	b := mockBucket(t, "us-east-1", func(w http.ResponseWriter, r *http.Request) {
+		ranges <- r.Header.Get("Range")
+		w.Header().Set("ETag", `"1"`)
+		http.ServeContent(w, r, "", time.Now(), bytes.NewReader(object))
+	})
+	body, size, err := b.Peek(t.Context(), "s3://backups/object")
+	require.NoError(t, err)
+	defer body.Close()
+	got, err := io.ReadAll(io.LimitReader(body, 5000))
+	require.NoError(t, err)
+	require.Equal(t, object[:5000], got)
+	require.EqualValues(t, len(object), size)
+	require.Equal(t, []string{"bytes=0-4095", "bytes=4096-12287"}, []string{<-ranges, <-ranges})
+	require.Empty(t, ranges)
+}
+
+func TestRegionIsFoundWithoutGetBucketLocation(t *testing.T) {
+	b := mockBucket(t, "", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("location") {
+			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+		} else if !strings.Contains(r.Header.Get("Authorization"), "/eu-west-1/") {
+			http.Error(w, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region></Error>", http.StatusBadRequest)
+		}
+	})
+	require.NoError(t, b.Put(t.Context(), "s3://backups/object", strings.NewReader("data")))
+}
+
+// countingReader adds the bytes that it delivers to a total.
+type countingReader struct{ total *atomic.Int64 }
+
+func (r countingReader) Read(p []byte) (int, error) {
+	r.total.Add(int64(len(p)))
+	return len(p), nil
+}
+
+func TestUploadsShareTheirBuffers(t *testing.T) {
+	var unsent atomic.Int64
+	b := mockBucket(t, "us-east-1", func(w http.ResponseWriter, r *http.Request) {
+		n, _ := io.Copy(io.Discard, r.Body)
+		switch query := r.URL.Query(); {
+		case query.Has("uploads"):
+			fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+		case query.Has("partNumber"):
+			assert.LessOrEqual(t, unsent.Add(-n)+n, int64(maxBufferedParts*partSize(1)))
+			if strings.HasSuffix(r.URL.Path, "/0") && query.Get("partNumber") == "2" {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		case r.Method == http.MethodPost:
+			fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>backups</Bucket></CompleteMultipartUploadResult>")
+		default:
+			w.WriteHeader(http.StatusNoContent)
+		}
+	})
+	var uploads sync.WaitGroup
+	for i := range 2 * maxBufferedParts {
+		uploads.Go(func() {
+			err := b.Put(t.Context(), fmt.Sprint("s3://backups/", i), io.LimitReader(countingReader{&unsent}, int64(partSize(1)+1)))
+			assert.Equal(t, i == 0, err != nil, "upload %d: %v", i, err)
+		})
+	}
+	uploads.Wait()
+	require.Zero(t, unsent.Load())
+	require.Eventually(t, func() bool { return len(bufferedParts) == 0 }, time.Minute, time.Millisecond)
+}
