@@ -65,11 +65,14 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 		return session.Errorf(backup.DirectoryAdvice, "the archive cannot be written: %v", err)
 	}
 	for ctx.Err() == nil {
-		switch err := a.attempt(ctx); {
+		err := a.attempt(ctx)
+		switch permanent, isPermanent := errors.AsType[session.PermanentError](err); {
 		case err == nil || ctx.Err() != nil:
 		case errors.Is(err, archive.ErrTaken):
 			a.standBy(ctx)
-		case errors.As(err, new(session.PermanentError)):
+		case isPermanent && errors.As(permanent.Reason(), new(*session.Error)):
+			return permanent.Reason()
+		case isPermanent:
 			return session.Errorf(archiveAdvice, "%v", err)
 		default:
 			a.events.Add("retrying: " + err.Error())
@@ -96,7 +99,7 @@ func (a *archiver) attempt(ctx context.Context) error {
 	if err := a.source.Use(ctx, func(_ *session.Session, c *session.Cluster) error { return a.admit(ctx, c, &head) }); err != nil {
 		return err
 	}
-	if err := feed.Register(ctx, a.source.Feed(), head.Archive); follow.Refused(err) {
+	if err := feed.Register(ctx, a.source.Feed(), head.Archive); follow.Refused(err) && !session.LoginRejected(err) { // Use judges logins
 		return session.Permanent(err)
 	} else if err != nil {
 		return err

@@ -58,7 +58,25 @@ func (a *Source) Use(ctx context.Context, f func(*session.Session, *session.Clus
 			return f(s, c)
 		}
 	}
+	if known.cluster != "" && a.Opts.PasswordFile == "" && loginRejected(ctx, s, known.addrs) { // a file may still be updated
+		return session.Permanent(session.Errorf("Start the command again with the current password.", "the nodes no longer accept the login"))
+	}
 	return err
+}
+
+// loginRejected reports whether some node rejects the credentials and none accepts them.
+func loginRejected(ctx context.Context, s *session.Session, addrs []string) (rejected bool) {
+	for _, addr := range addrs {
+		r, err := s.Resolve(ctx, addr)
+		if err == nil {
+			_, err = r.Nodes(ctx)
+		}
+		if err == nil {
+			return false
+		}
+		rejected = rejected || session.LoginRejected(err)
+	}
+	return rejected
 }
 
 func (a *Source) Feed() feed.Cluster {

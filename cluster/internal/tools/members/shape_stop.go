@@ -39,7 +39,7 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 		switch needed, successor := info["cluster_shape_needed"], info["cluster_shape_successor"]; {
 		case err != nil && !session.Expired(ctx) && (e.remote == nil || errors.Is(err, syscall.ECONNREFUSED)):
 			return true, e.failure(err)
-		case session.ErrorCode(err) == "WRONGPASS" || session.ErrorCode(err) == "NOAUTH":
+		case session.LoginRejected(err):
 			return true, e.failure(err)
 		case needed == "0":
 			return true, nil
@@ -73,7 +73,7 @@ func (e *shapeEntry) checkLogin(ctx context.Context, id string) error {
 	defer e.Disconnect()
 	if err == nil && c.Remotes[id] != nil {
 		err = c.Remotes[id].Do(ctx, "PING")
-		if code := session.ErrorCode(err); code == "WRONGPASS" || code == "NOAUTH" {
+		if session.LoginRejected(err) {
 			return session.Errorf("Stop the node with SIGTERM, which also hands its shard over.", "%s: %s", c.Remotes[id].Addr, session.Explain(err))
 		}
 	}

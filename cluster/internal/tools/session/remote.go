@@ -182,6 +182,11 @@ func ErrorCode(err error) string {
 
 func IsLoading(err error) bool { return ErrorCode(err) == resp.ErrLoading.Code() }
 
+// LoginRejected reports whether a node has refused the credentials.
+func LoginRejected(err error) bool {
+	return ErrorCode(err) == "WRONGPASS" || ErrorCode(err) == "NOAUTH"
+}
+
 // IsBusy reports whether the node rejected a command that it may accept shortly.
 func IsBusy(err error) bool { return IsLoading(err) || ErrorCode(err) == resp.ErrTryAgain.Code() }
 

@@ -149,7 +149,7 @@ func (s *Service) replay(c *command.Ctx, p *plan) (replies []byte, err error) {
 
 func (s *Service) admit(b *standby.Batch) error {
 	role, progress := s.state()
-	if !b.Groups.Equal(s.deps.Store.Groups()) {
+	if b.To != standby.Drained && !b.Groups.Equal(s.deps.Store.Groups()) { // a drain routes no keys, and the archiver may not read the groups
 		return standby.ErrMoved
 	}
 	return progress.Admit(b, role, s.writable())

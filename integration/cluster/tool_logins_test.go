@@ -1,0 +1,50 @@
+//go:build integration
+
+package cluster
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// archiverRules are the permissions that the manual lists for the archiver of a cluster with a standby.
+const archiverRules = "+ping +info +cluster|nodes +cluster|info +client|pause +client|unpause +replconf +psync +bgsave +sharedstate " +
+	"+acl|list +config|get +markbackup +cluster|archive +command +function|list %R~* +ft._dump +cluster|standby"
+
+func TestRestrictedArchiverThroughRotationsAndASwitchover(t *testing.T) {
+	t.Parallel()
+	a, b := newSites(t, 1)
+	a.must("ACL SETUSER archiver on >first " + archiverRules + ";KEYGROUP ADD g grouped:;SET grouped:1 v")
+	rotate := func(password string) {
+		a.must("ACL SETUSER archiver resetpass >" + password)
+		a.Nodes[0].Must("CLIENT", "KILL", "USER", "archiver")
+	}
+	archive := func(variable string) *proc.Process {
+		p := proc.Prepare(t, proc.Binary(), "cluster", "backup", a.entry(), a.dir, "--follow", "--max-pause", "20s", "--user", "archiver")
+		p.Env = []string{variable}
+		p.Start()
+		a.Await("the archiver", func() bool { return strings.Contains(p.Out.String(), "archiving to") })
+		return p
+	}
+
+	fixed := archive("REDISCLI_AUTH=first")
+	b.startFollower()
+	rotate("second")
+	require.Equal(t, 1, fixed.Code(proc.Patience))
+	require.Contains(t, fixed.Out.String(), "no longer accept the login")
+
+	file := filepath.Join(t.TempDir(), "password")
+	require.NoError(t, os.WriteFile(file, []byte("second"), 0o600))
+	archive("SEXTANT_PASSWORD_FILE=" + file)
+	rotate("third")
+	require.NoError(t, os.WriteFile(file, []byte("third"), 0o600))
+	b.awaitCopy(a)
+	b.run(0, "promote", "--from", a.entry())
+	b.must("SET grouped:2 v")
+}
