@@ -18,7 +18,7 @@ type Piece struct {
 }
 
 // Borrows reports whether BulkBorrowed may be used, and is worthwhile, for a string of n bytes.
-func (w *Writer) Borrows(n int) bool { return n >= minBorrow && w.Borrow }
+func (w *Writer) Borrows(n int) bool { return n >= minBorrow && w.Borrow && n >= w.BorrowFrom }
 
 // BulkBorrowed is like Bulk, but refers to b instead of copying it. The Writer takes over the loan.
 // REQUIRES: Borrows(len(b)).

@@ -31,6 +31,8 @@ type Writer struct {
 	Chunk func() []byte
 	// Borrow allows BulkBorrowed. The owner that sets it must return the loans that TakePieces gives it.
 	Borrow bool
+	// BorrowFrom raises the length from which a string is borrowed.
+	BorrowFrom int
 
 	buf     []byte  // the end of the output
 	full    []Piece // what stands before buf, in order

@@ -10,6 +10,7 @@
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 1
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
 #   scripts/soak.sh compact [tests]             with value-compression and allkeys-adaptive
+#   scripts/soak.sh budget [tests]              working memory on a full cache of 2 GB
 #   scripts/soak.sh arm64
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
@@ -96,6 +97,18 @@ if [ "${1:-}" = compact ]; then
   exit
 fi
 
+# Runs the tests of working memory whose name matches $1 with ten times the data. Each server gets a memory limit if $SOAK_CGROUP
+# names a directory in which this user may create memory cgroups.
+budget() {
+  [ -n "${SOAK_CGROUP:-}" ] || echo "SOAK_CGROUP is not set: the servers run without a cgroup limit"
+  go test ./integration/memory -count=1 -v -timeout 0 -run "^TestWorkingMemory/./$1" -budget.scale=10 -budget.cgroup="${SOAK_CGROUP:-}"
+}
+
+if [ "${1:-}" = budget ]; then
+  budget "${2:-.}"
+  exit
+fi
+
 # Restores random times of a continuous backup, for $1 seeds from seed $2, with $3 MB of data.
 archive() {
   local rounds=5 restores=50
@@ -174,6 +187,7 @@ env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
+budget . || status=1
 compact . || status=1
 apps . 1 || status=1
 apps '^[^m]' 3 || status=1 # all but "manual"

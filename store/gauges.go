@@ -28,5 +28,8 @@ func (s *Store) ExcessSlackBytes() int64 {
 	return max(0, slack-max(toleratedSlack, s.UsedBytes()/slackShare))
 }
 
+// RetainedBytes is the memory of changed or deleted values that loans and clones still use. UsedBytes does not include it.
+func (s *Store) RetainedBytes() int64 { return s.pool.Retained() }
+
 // ArenaBytes is the size of the arena pages in use.
 func (s *Store) ArenaBytes() int64 { return s.arena.Mapped() - s.arena.Free() }

@@ -7,12 +7,14 @@ import (
 // This file is the one account of the memory that a node holds beside its keys and values. used_memory and the maxmemory check
 // both derive from it. docs/guide/memory.md lists every structure that can grow, and a new one belongs in both places.
 
-// liveBytes is the overhead that clients can increase quickly. Reading it takes no lock.
-func (n *Node) liveBytes() int64 { return n.liveHeapBytes() + n.store.ExcessSlackBytes() }
-
-// liveHeapBytes is the part of liveBytes that is on the Go heap.
+// liveHeapBytes is the overhead on the Go heap that clients can increase quickly. Reading it takes no lock.
 func (n *Node) liveHeapBytes() int64 {
-	return n.srv.ClientBytes() + n.channels.Bytes() + n.disp.Tracking().Bytes() + n.scripts.CacheBytes() + n.search.Bytes()
+	return n.disp.Budget().ClientBytes() + n.search.QueryBytes() + n.registryBytes()
+}
+
+// registryBytes is the part of liveHeapBytes that the budget of working memory does not know.
+func (n *Node) registryBytes() int64 {
+	return n.channels.Bytes() + n.disp.Tracking().Bytes() + n.scripts.CacheBytes() + n.search.Bytes()
 }
 
 // slowOverhead returns the rest of the overhead, which takes locks to read.
@@ -32,7 +34,7 @@ func (n *Node) slowOverhead() info.Overhead {
 
 // besidesNow is what counts towards maxmemory beside the keyspace.
 func (n *Node) besidesNow() int64 {
-	return n.besides.Load() + n.liveBytes() - n.srv.ClientNoticeBytes()
+	return n.besides.Load() + n.registryBytes() + n.store.ExcessSlackBytes() + n.disp.Budget().Counted(n.cfg.Now().MaxMemory)
 }
 
 // weighBesides refreshes the slow part of besidesNow. The cron calls it.

@@ -97,7 +97,8 @@ func (n *Node) memoryNow() (m info.Memory) {
 	k := n.store.Stats()
 	m.Parts = n.slowOverhead()
 	m.Clients, m.Replicas = n.clientBytes()
-	overhead := m.Parts.Total() + n.liveBytes() // what replicas wait for is in the backlog's blocks
+	overhead := m.Parts.Total() + n.liveHeapBytes() + n.store.ExcessSlackBytes() // what replicas wait for is in the backlog's blocks
+	m.UncountedWorking = n.disp.Budget().Uncounted(n.cfg.Now().MaxMemory)
 	m.Used = k.UsedBytes + overhead
 	m.Peak = n.peak.see(m.Used)
 	m.RSS = process.ResidentBytes()

@@ -264,6 +264,7 @@ func (n *Node) buildDispatch(v *Values, remote *keyspaceFanout) {
 		},
 	}
 	n.mode.extendDispatch(&o)
+	o.QueryBytes = n.search.QueryBytes
 	n.disp = dispatch.New(o)
 	n.units = n.disp.NewUnits()
 	n.disp.Tracking().SetMax(v.TrackingTableMaxKeys)

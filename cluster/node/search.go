@@ -22,6 +22,7 @@ func newSearch(n *Node) *search.Service {
 		Loading:     func() bool { return n.shard.State().Admission.Loading },
 		OutOfMemory: func() bool { return n.disp.OutOfMemory() },
 		MaxMemory:   func() int64 { return n.cfg.Now().MaxMemory },
+		WorkingRoom: func() int64 { return n.disp.Budget().Room() },
 		Writes:      func() search.Writes { return n.disp },
 		Commit: func(ctx context.Context) error {
 			if !n.strict && !n.commits.Fsync() {

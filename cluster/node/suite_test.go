@@ -68,7 +68,7 @@ func TestConfigSetHoldsForTheNextCommand(t *testing.T) {
 func serveSecond(c *client) *client { return dialTo(c.t, "tcp", c.RemoteAddr().String()) }
 
 // used_memory and maxmemory count the same things: a bound a little above what is used is kept
-// by evicting, for keys and for what clients hold.
+// by evicting, but not for the replies that clients have not read.
 func TestMaxmemoryIsKeptByEvicting(t *testing.T) {
 	t.Parallel()
 	c := serve(t).dial()
@@ -96,7 +96,9 @@ func TestMaxmemoryIsKeptByEvicting(t *testing.T) {
 	for range 20 { // more than the sockets take
 		slow.send("GET", "big")
 	}
-	eventually(t, func() bool { c.do("SET", "probe", "x"); return c.do("EXISTS", "big") == "0" }, "what a client does not read pushes keys out")
+	slow.send("SET", "probe", "x")
+	eventually(t, func() bool { return c.do("EXISTS", "probe") == "1" }, "the reads have run")
+	require.Equal(t, "1", c.do("EXISTS", "big"))
 	require.NoError(t, slow.Close())
 	eventually(t, func() bool { return c.info("connected_clients") == "1" }, "gone")
 	require.Equal(t, "OK", c.do("SET", "k", big[:1<<19]), "and what it held is not held against who comes next")

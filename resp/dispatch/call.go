@@ -24,7 +24,11 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 		w.showMonitors("", argv)
 	}
 	mark := ctx.Out.Len()
-	cmd.Run(ctx)
+	if w.d.limits.working.Contended() {
+		w.runContended(cmd)
+	} else {
+		cmd.Run(ctx)
+	}
 	ctx.ReplyBytes = max(ctx.Out.Len()-mark, 0)
 	if w.client.sess.Any(session.Tracking) {
 		w.noteStale(w.client.cache.Load()) // before: what a reading call changes itself (PFCOUNT) is in its reply

@@ -19,6 +19,7 @@ const (
 type cost struct {
 	session   int64 // Session.Bytes
 	blocked   int64 // bytes of the call that is parked, set aside or running as a job
+	steps     int64 // the part of blocked that a job reports as its Bytes
 	forwarded int64 // requests and replies of an endpoint client that are in transit
 	watching  int64 // 1 if it watches keys
 	reserved  int64 // state beyond connectionAllowance
@@ -35,16 +36,20 @@ func (c *client) updateCost() {
 	now := cost{session: c.sess.Bytes(), watching: int64(min(c.sess.Watching(), 1)), noEvict: c.sess.Any(session.NoEvict)}
 	now.blocked = callBytes(c.postponed)
 	now.blocked += c.ticket.size() + c.job.size()
+	if c.job != nil && c.job.steps != nil {
+		now.steps = c.job.steps.Bytes()
+	}
 	if c.forwarding != nil {
 		now.forwarded = c.forwarding.bytes
 	}
 	now.reserved = max(0, c.stateBytes()-connectionAllowance)
 	c.setCost(now)
-	bytes := now.session + now.blocked + now.forwarded
+	state := now.session
 	if cache := c.cache.Load(); cache != nil {
-		bytes += cache.Bytes()
+		state += cache.Bytes()
 	}
-	c.conn.SetCost(bytes, now.noEvict)
+	c.conn.SetStateCost(state + c.ticket.size())
+	c.conn.SetCost(state+now.blocked+now.forwarded, now.noEvict)
 }
 
 func (c *client) setCost(now cost) {
@@ -57,6 +62,7 @@ func (c *client) setCost(now cost) {
 	if n := now.reserved - c.cost.reserved; n != 0 {
 		c.w.d.connectionState.Add(n)
 	}
+	c.w.d.Budget().AddJobBytes(now.steps - c.cost.steps)
 	c.cost = now
 }
 

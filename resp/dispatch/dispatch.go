@@ -47,6 +47,8 @@ type Options struct {
 	Channels *channel.Registry
 	// OtherBytes is the memory in use outside the keyspace that counts towards maxmemory.
 	OtherBytes func() int64
+	// QueryBytes is the working memory that belongs to no connection. It may be nil.
+	QueryBytes func() int64
 	// ScriptSlow is told of a script that runs over its time. nil: nobody is.
 	ScriptSlow func(name string, ms int64)
 	// Denied is told of every call that ACL rules refuse, on the client's loop. nil: nobody is.
@@ -95,7 +97,6 @@ type Dispatcher struct {
 	elsewhere atomic.Pointer[resp.Error] // what GateRedirect answers
 	commit    atomic.Pointer[Commit]     // nil: replies wait for nothing
 	rounds    atomic.Pointer[Commit]     // who is told when rounds end, or nil
-	limits    limits
 	notices   noticeSources
 
 	connectionState atomic.Int64 // sum of cost.reserved
@@ -115,6 +116,7 @@ type Dispatcher struct {
 
 	// These components are embedded for their exported methods.
 	barrier
+	limits
 	scriptMonitor
 
 	blocked blockedClients
@@ -201,6 +203,7 @@ func New(o Options) *Dispatcher {
 	if o.OtherBytes == nil {
 		d.limits.other = func() int64 { return 0 }
 	}
+	d.limits.working = d.limits.newBudget(o.QueryBytes)
 	d.scriptMonitor = scriptMonitor{gates: &d.gates, clock: d.clock, onSlow: o.ScriptSlow}
 	d.certUser = o.CertUser
 	if d.denied = o.Denied; d.denied == nil {

@@ -43,7 +43,8 @@ type evictor struct {
 	candidates   store.Evictor
 	flow         noticeFlow
 	backlog      bool  // makeRoom has left work to housekeeping
-	level        int64 // memory in use after the last eviction or at the last tick
+	couldEvict   bool  // at the last tick
+	level        int64 // see noteLevel
 	maxMemory    int64 // the limit at the last noteLevel
 	scriptWaitNs int64 // how long eviction has waited for a script without freeing anything
 	evicted      int64 // bytes evicted since compactAfterEviction last worked
@@ -52,6 +53,8 @@ type evictor struct {
 
 func (e *evictor) tick() {
 	e.noteLevel()
+	e.couldEvict = e.maxMemory > 0 && e.limits.evicts() && e.gates.closed()&(GateLoading|GatePause|GateImport|gateStandby) == 0 &&
+		e.store.Evictable(store.Policy(e.limits.policy.Load()))
 	if !e.store.AnyReclaimable() {
 		e.scriptWaitNs = 0
 	}
@@ -96,16 +99,20 @@ func (e *evictor) makeRoom() bool {
 	return e.evictDownTo(limit)
 }
 
-// noteLevel records the memory in use, which commands must not raise while housekeeping evicts a backlog.
+// noteLevel records the memory in use, which commands must not raise while housekeeping evicts a backlog. Only a new limit,
+// or a time without eviction, adds to the backlog. Large writes would otherwise get further ahead with every tick.
 func (e *evictor) noteLevel() {
-	e.maxMemory = e.limits.maxMemory.Load()
-	e.level = e.limits.used()
+	maxMemory, used := e.limits.maxMemory.Load(), e.limits.used()
+	if maxMemory == e.maxMemory && e.couldEvict {
+		used = min(used, max(e.level, maxMemory+e.limits.allowance.Load()))
+	}
+	e.maxMemory, e.level = maxMemory, used
 }
 
 // listenersBehind reports whether the eviction of a backlog should wait for its notices to be sent.
 func (e *evictor) listenersBehind() bool {
 	l := e.host.eventLoop()
-	return l != nil && e.flow.congested(l.Server().UnsentNoticeBytes(), l.Mono)
+	return l != nil && (e.limits.working.Paused() || e.flow.congested(l.Server().UnsentNoticeBytes(), l.Mono))
 }
 
 // evictDownTo is makeRoom for a node above the limit.
@@ -129,7 +136,7 @@ func (e *evictor) evictDownTo(limit int64) bool {
 		e.compactAfterEviction(before - e.store.UsedBytes())
 		e.noteLevel()
 		e.observer.Worked(observe.EventEvictionCycle, e.clock()-start)
-		e.limits.setOver(e.level > limit)
+		e.limits.setOver(e.limits.used() > limit)
 	}()
 	backoff := lockWaitLeast
 	for tries, evicted := 0, 0; e.limits.used() > limit; {
@@ -176,7 +183,7 @@ func (e *evictor) evictDownTo(limit int64) bool {
 			}
 			continue
 		}
-		if (scheduled || e.listenersBehind()) && canWait() {
+		if e.reviewPushes() || (scheduled || e.listenersBehind()) && canWait() {
 			e.backlog = true
 			return true
 		}
@@ -227,7 +234,7 @@ func (e *evictor) compactAfterEviction(freed int64) {
 
 // due reports whether this loop has a backlog. The first loop also enforces maxmemory while no command does.
 func (e *evictor) due(int) bool {
-	return e.backlog || e.enforces && e.maxMemory > 0 && (e.level > e.maxMemory && e.limits.evicts() || e.limits.since.Load() != 0)
+	return e.backlog || e.enforces && e.maxMemory > 0 && (e.limits.used() > e.maxMemory && e.limits.evicts() || e.limits.since.Load() != 0)
 }
 
 // step evicts for as long as one command may.

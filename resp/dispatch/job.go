@@ -31,6 +31,9 @@ type job struct {
 	body  resp.Writer
 	ns    int64 // spent so far
 
+	needsMemory bool // it waits for the budget instead of the jobQueue
+	noYield     bool // the command keeps its locks when it runs again; see overBudget
+
 	preparation command.Preparation
 	canceled    atomic.Bool // also read by the preparation
 }
@@ -49,6 +52,9 @@ func (j *job) size() int64 {
 
 // repeatable reports whether the command has had no effect so far.
 func (j *job) repeatable() bool { return j.steps == nil || j.cmd.Flags&command.Write == 0 }
+
+// unwanted reports whether the job only produces a reply that cannot be delivered.
+func (j *job) unwanted() bool { return j.c.conn.WasReset() && onlyReads(j.cmd) }
 
 // waitMode says what becomes of a command that takes long.
 type waitMode uint8
@@ -82,6 +88,8 @@ func (w *worker) RunJob(steps command.Job, o command.JobOptions) {
 	for next := steps.Step(&w.txn, body); next != command.JobDone && !body.Full(); next = steps.Step(&w.txn, body) {
 		switch {
 		case mode == finishNow || w.d.clock() < deadline:
+		case ctx.Cmd.Flags&command.Write == 0 && (w.noYield || !w.d.Budget().JobsMayYield(next == command.JobUnlocked)):
+			mode = finishNow
 		case mode == decline || !w.jobs.hasRoom(ctx.Cmd, o.Limit):
 			steps.Close()
 			*body = resp.Writer{}
@@ -160,7 +168,11 @@ func (w *worker) suspend(j *job) {
 	c.conn.Suspend()
 	c.updateCost()
 	w.d.Stats.Jobs.Add(1)
-	w.jobs.add(j)
+	if j.needsMemory {
+		c.conn.AwaitMemory(j.finish)
+	} else {
+		w.jobs.add(j)
+	}
 }
 
 // noteUnfinished replaces the statistics of a call that counts when it ends. Monitors see it when it takes effect.
@@ -180,15 +192,19 @@ func (j *job) finish() {
 	}
 	j.leave()
 	doubt := c.conn.Unsuspend()
+	if j.unwanted() {
+		c.updateCost()
+		return
+	}
 	if j.next == command.JobRestart || j.steps == nil {
 		c.sess.Set(j.flags)
 		c.prepared = j.preparation
 		c.postponed, c.asking = j.argv, false
 		c.conn.Pause()
 		c.w.d.Stats.Blocked.Add(1)
-		c.w.repeated = j.request
+		c.w.repeated, c.w.noYield = j.request, j.noYield
 		c.retry()
-		c.w.repeated = request{}
+		c.w.repeated, c.w.noYield = request{}, false
 		return
 	}
 	j.reply(doubt)

@@ -64,7 +64,7 @@ func (j *longJob) Prepare(_ [][]byte, canceled func() bool) {
 
 func longCommand(r *rig) command.Command {
 	return command.Command{
-		Name: "LONG", Since: "1", Group: command.Generic, Arity: 2, Args: "mode", Reply: "simple", Doc: command.Doc{Summary: "test", Complexity: "O(1)"},
+		Name: "LONG", Flags: command.ReadOnly, Since: "1", Group: command.Generic, Arity: 2, Args: "mode", Reply: "simple", Doc: command.Doc{Summary: "test", Complexity: "O(1)"},
 		Run: func(c *command.Ctx) {
 			if j, mode := (&longJob{all: &r.long}), string(c.Argv[1]); mode != "prepare" {
 				c.RunJob(j, command.JobOptions{Limit: 1, CancelOnEOF: mode == "optional"})
@@ -143,6 +143,23 @@ func TestJobIsCanceledOnEOF(t *testing.T) {
 	c := r.dial().send("LONG optional")
 	r.awaitJobs(1, 1)
 	require.NoError(t, c.Close())
+	r.awaitJobs(0, 0)
+}
+
+func TestResetCancelsReadsButNotTheRestOfThePipeline(t *testing.T) {
+	r := newSlowRig(t)
+	var callers []*dialed
+	for range 4 {
+		callers = append(callers, r.dial().send("LONG steps", "LONG steps", "RPUSH end 1"))
+	}
+	r.awaitJobs(4, 2)
+	for _, c := range callers {
+		require.NoError(t, c.Conn.(*net.TCPConn).SetLinger(0))
+		require.NoError(t, c.Close())
+	}
+	for range callers {
+		r.dial().send("BLPOP end 0").want("*2", "$3", "end", "$1", "1")
+	}
 	r.awaitJobs(0, 0)
 }
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -88,12 +89,16 @@ func (q *jobQueue) run() {
 	for n := len(q.runnable); n > 0 && left > 0; n-- {
 		j := q.runnable[0]
 		q.runnable[0], q.runnable = nil, q.runnable[1:]
-		if j.abandoned() {
+		switch {
+		case j.canceled.Load() || j.unwanted():
+		case j.abandoned():
 			j.c.conn.Close(io.EOF)
-		} else if !j.canceled.Load() {
+		case j.overBudget():
+			j.giveUp()
+		default:
 			left -= j.advance(left)
 		}
-		if j.canceled.Load() || j.c.conn.Closing() || j.done() {
+		if j.canceled.Load() || j.unwanted() || j.c.conn.Closing() || j.done() {
 			q.end(j)
 		} else {
 			q.runnable = append(q.runnable, j)
@@ -106,6 +111,13 @@ func (q *jobQueue) run() {
 // abandoned reports whether the client is presumed to have left. An entry node never half-closes a link.
 func (j *job) abandoned() bool {
 	return j.c.conn.InputEnded() && (j.c.isLink.Load() || j.CancelOnEOF && j.ns >= eofGraceNs)
+}
+
+// giveUp frees the job's memory at once, so that the other jobs can continue.
+func (j *job) giveUp() {
+	j.steps.Close()
+	j.steps, j.body, j.next, j.noYield = nil, resp.Writer{}, command.JobRestart, true
+	j.c.updateCost()
 }
 
 func (j *job) done() bool {

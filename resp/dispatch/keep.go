@@ -82,6 +82,7 @@ func (w *worker) scheduleHousekeeping() {
 // Housekeeping implements server.Handler.
 func (d *Dispatcher) Housekeeping(l *server.Loop, tick bool) {
 	w := d.workers[l.Index()]
+	w.evictor.reviewPushes()
 	if tick || w.keeper.scheduler.Pending() || w.keeper.tidier.release > 0 || w.evictor.backlog {
 		w.keep(l, tick)
 		w.keeper.unshipped = true
@@ -126,6 +127,9 @@ func (w *worker) tick() {
 	w.spare.Shrink()
 	w.prefetch.begin() // its keys keep input buffers alive
 	w.trimScratch()
+	if !d.Budget().Contended() {
+		w.oversized = nil
+	}
 	if d := w.d; d.router != nil && d.Stats.BlockingKeys.Load() != 0 && !d.handingOver() {
 		w.waker.redirect(len(d.workers))
 	}
@@ -134,7 +138,6 @@ func (w *worker) tick() {
 		d.store.ReviewPool()
 		d.store.ReviewDictionaries()
 		k.tidier.planRelease(w.mono, d.limits.maxMemory.Load())
-		w.evictor.flow.enforceLimit(w.loop, w.evictor.maxMemory)
 	}
 	k.scheduler.Tick()
 }

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/resp/internal/budget"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -16,6 +17,8 @@ type limits struct {
 	clock  func() int64
 	other  func() int64 // Options.OtherBytes
 	overNs *stat.Counter
+
+	working *budget.Budget // immutable
 
 	maxMemory atomic.Int64 // bytes; 0: no bound
 	allowance atomic.Int64 // see SetAllowance

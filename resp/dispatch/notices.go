@@ -6,25 +6,18 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 )
 
-// Eviction sends notices to listeners: invalidations to tracking clients, and events to subscribers. Unsent notices do not count
-// towards maxmemory, so they have flow control and a bound of their own.
+// Eviction sends notices to listeners: invalidations to tracking clients, and events to subscribers. They are working memory.
 const (
 	// Eviction that can wait pauses when it is noticeWindow bytes ahead of the listeners, for at most noticePatienceNs.
 	noticeWindow     = 2 << 20
 	noticePatienceNs = 200e6
 	noticePollNs     = 1e6 // the listeners' loops do not signal their progress
-
-	// Listeners are disconnected after their notices have exceeded the larger of these for noticeGraceNs.
-	minNoticeLimit   = 32 << 20
-	noticeLimitShare = 16 // of maxmemory
-	noticeGraceNs    = 1e9
 )
 
 // noticeFlow is the flow control of one loop's eviction. Owned by the loop.
 type noticeFlow struct {
 	stalled int64 // unsent bytes that eviction no longer waits for
 	pause   overrun
-	excess  overrun
 }
 
 // overrun times a condition.
@@ -51,12 +44,16 @@ func (f *noticeFlow) congested(unsent, nowNs int64) bool {
 	return f.pause.active
 }
 
-// enforceLimit disconnects the listeners that stay too far behind.
-func (f *noticeFlow) enforceLimit(l *server.Loop, maxMemory int64) {
-	limit := max(minNoticeLimit, maxMemory/noticeLimitShare)
-	if f.excess.lasted(maxMemory > 0 && l.Server().UnsentNoticeBytes() > limit, l.Mono, noticeGraceNs) {
+// reviewPushes reports whether unsent pushes have paused the node, and disconnects the listeners that keep it paused.
+func (e *evictor) reviewPushes() bool {
+	l := e.host.eventLoop()
+	if l == nil {
+		return false
+	}
+	if limit, overdue := e.limits.working.ReviewPushes(l.Server().UnsentNoticeBytes(), l.Mono); overdue {
 		l.Server().ShedNotices(limit)
 	}
+	return e.limits.working.Paused()
 }
 
 // noticeSources tells which pushes are notices. Any goroutine.

@@ -238,8 +238,8 @@ func (t *ticket) wakeNow(reply func(w *resp.Writer)) {
 	if t.c.sessionChanged() { // a subscription that waited for the other nodes
 		t.c.updateCost()
 	}
-	if text := out.From(mark); !t.keyed() && len(text) > 0 && text[0] == '-' {
-		t.w.observer.Failed(t.w.cur.index, t.cmd, resp.Error(bytes.TrimSpace(text[1:])))
+	if n := out.Len() - mark; !t.keyed() && n > 0 && n < resp.ChunkBytes && out.From(mark)[0] == '-' { // From would copy a long reply
+		t.w.observer.Failed(t.w.cur.index, t.cmd, resp.Error(bytes.TrimSpace(out.From(mark+1))))
 	}
 	if t.silent {
 		discardReply(out, mark)

@@ -46,7 +46,10 @@ type worker struct {
 	jobs       jobQueue
 	jobBody    resp.Writer // of the job that runs under its command's locks
 	repeated   request     // of the job whose command is running again
+	noYield    bool        // job.noYield of that job
 	unfinished bool        // the running call continues as a job, or is to be repeated
+
+	oversized []*command.Command // see runContended
 
 	finder    command.Finder
 	done      tally

@@ -1,8 +1,12 @@
 package server
 
 import (
+	"os"
 	"slices"
 	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/sextantdb/sextant/resp"
 )
@@ -94,7 +98,16 @@ func (l *Loop) recycle(buf []byte) {
 	if cap(buf) > pooledLarge && l.hugeBytes+cap(buf) <= pooledHuge && l.reservePool(buf) {
 		l.hugePool = append(l.hugePool, buf[:0])
 		l.hugeBytes += cap(buf)
+	} else if cap(buf) >= maxDoubled && l.srv.budget.Contended() {
+		releasePages(buf[:cap(buf)])
 	}
+}
+
+// releasePages returns the memory of an unused buffer to the system without waiting for the garbage collector.
+func releasePages(buf []byte) {
+	page := os.Getpagesize()
+	buf = buf[-uintptr(unsafe.Pointer(&buf[0]))&uintptr(page-1):]
+	_ = unix.Madvise(buf[:len(buf)/page*page], unix.MADV_DONTNEED) // on failure it only stays resident
 }
 
 // Half of Settings.PoolMemory is divided among the loops' small buffers, which every request uses. The loops share the other
@@ -156,12 +169,16 @@ func (l *Loop) trimPools() {
 // growInput makes room after in for another read. It reaches the announced size need in a few steps, so that each byte is
 // copied about once, but allocates at most a small multiple of what the client has sent.
 func (l *Loop) growInput(in []byte, need int) []byte {
-	if cap(in)-len(in) >= maxCarry || cap(in) >= need && cap(in) > len(in) {
+	if hasRoom(in, need) {
 		return in
 	}
 	grown := l.copyInput(in, need)
 	l.recycle(in)
 	return grown
+}
+
+func hasRoom(in []byte, need int) bool {
+	return cap(in)-len(in) >= maxCarry || cap(in) >= need && cap(in) > len(in)
 }
 
 // copyInput copies in to a buffer of the next size.

@@ -82,7 +82,6 @@ type Conn struct {
 	queueBytes  int    // len of all of queue, without what was sent of queue[0]
 	queueCap    int    // cap of all of queue
 	queueOff    int    // sent bytes of queue[0]
-	borrowing   bool   // queue may hold borrowed chunks
 	outSent     int    // sent bytes of Out
 	muchOut     bool   // the last loan of a buffer was for much output
 	sentTotal   int64  // stream position of the next byte to send
@@ -91,6 +90,7 @@ type Conn struct {
 	softSinceMs int64  // since when above the soft limit; 0: below
 	deferred
 	timesharing
+	budgeted
 
 	// mu guards what other goroutines leave for the loop.
 	mu struct {
@@ -103,7 +103,7 @@ type Conn struct {
 	}
 	class     atomic.Uint32         // Class; written by the loop
 	counted   atomic.Int64          // its share of Server.clientBytes
-	notices   noticeCount           // its share of Server.notices
+	notices   atomic.Int64          // its share of Server.notices; written under mu
 	extra     atomic.Int64          // SetCost; written by the loop
 	keep      atomic.Bool           // SetCost; written by the loop
 	hasPush   atomic.Bool           // mu.bytes is not 0; written under mu
@@ -117,6 +117,8 @@ type Conn struct {
 	outBytes  atomic.Int64 // unsent reply bytes after the last write
 	outChunks atomic.Int64 // in queue
 	outMem    atomic.Int64 // memory of queue and Out
+
+	unsentPushes atomic.Int64 // at most this much of the output is pushes; written by the loop
 }
 
 // Constants of a connection: any goroutine.
@@ -299,6 +301,7 @@ func (c *Conn) DoNow(f func()) {
 	f()
 	c.endReply()
 	c.inDo = false
+	c.chargeIfLarge()
 	c.loop.markDirty(c)
 }
 

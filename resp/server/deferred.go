@@ -72,7 +72,7 @@ func (c *Conn) SetOwed(on bool) {
 
 // hasRequests reports whether requests that have been read are waiting for the server. They run even if the socket fails, so that timing does not
 // decide what becomes of a pipeline whose client does not wait for the replies. The sender on a shared connection has given up on them.
-func (c *Conn) hasRequests() bool { return (c.owed || c.ready) && !c.shared }
+func (c *Conn) hasRequests() bool { return (c.owed || c.ready || c.draining) && !c.shared }
 
 // MoreInput reports whether input follows the running request. REQUIRES: called inside Handler.Command.
 func (c *Conn) MoreInput() bool { return c.curUsed < len(c.cur) }

@@ -69,12 +69,19 @@ func (c *Conn) account(n int64) {
 // settle counts c after a round.
 func (l *Loop) settle(c *Conn) {
 	set := l.srv.settings.Load()
+	c.settlePushes()
 	switch {
 	case !set.counts():
 	case c.gone || c.closeWhy != nil:
 		c.account(0)
+		c.charge(0)
 	default:
 		n := c.Memory()
+		if n <= baseBytes+idleBuffers && c.Pending() == 0 && c.Class() != ClassReplica {
+			c.charge(n)
+		} else {
+			c.chargeNow()
+		}
 		if need := int64(c.parser.Need()); set.ClientMemory > 0 && need > set.ClientMemory && !c.keep.Load() {
 			n = max(n, need) // what it has announced can never be taken: it need not be sent first
 		}

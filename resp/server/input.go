@@ -20,7 +20,7 @@ type pendingRead struct {
 // readable reads from c at most once per round, so that requests are answered before a following EOF is seen. executeGroup
 // runs the requests.
 func (l *Loop) readable(c *Conn) {
-	if c.gone || c.closeWhy != nil || c.ready || c.throttled || c.halfClose || c.readIn == l.rounds || c.busy() {
+	if c.gone || c.closeWhy != nil || c.ready || c.throttled || c.awaitsInput || c.halfClose || c.readIn == l.rounds || c.busy() {
 		return // buffered input runs first, and the poller reports the socket again; for busy, see Interlude
 	}
 	if c.limited && len(c.in) >= largeInput {
@@ -49,7 +49,9 @@ func (l *Loop) readable(c *Conn) {
 		}
 		return
 	}
-	c.in = l.growInput(c.in, c.parser.Need())
+	if !l.reserveInput(c) {
+		return
+	}
 	n, err := c.sock.read(c.in[carried:cap(c.in)])
 	if l.recordRead(c, n, err) {
 		c.in = c.in[:carried+n]
@@ -62,7 +64,7 @@ func (l *Loop) readable(c *Conn) {
 func (l *Loop) recordRead(c *Conn, n int, err error) bool {
 	if err != nil {
 		if err == io.EOF && c.owed || err != errAgain && c.hasRequests() {
-			c.halfClose = true
+			c.halfClose, c.reset = true, c.reset || err != io.EOF
 			c.watchReadable(false)
 		} else if err != errAgain {
 			c.Close(err)
@@ -96,7 +98,7 @@ func (l *Loop) serveStream(c *Conn, s inward) {
 // requeueIfReadable schedules c again if its socket has buffered input. It does so once per round: each mailbox entry
 // schedules its own successor, so duplicates would accumulate while c is not read.
 func (l *Loop) requeueIfReadable(c *Conn, s inward) {
-	if readable, _ := s.state(); readable && c.closeWhy == nil && !c.gone && !c.throttled && !c.halfClose && c.requeuedIn != l.rounds {
+	if readable, _ := s.state(); readable && c.closeWhy == nil && !c.gone && !c.throttled && !c.awaitsInput && !c.halfClose && c.requeuedIn != l.rounds {
 		c.requeuedIn = l.rounds
 		l.wakeFor(c)
 	}
@@ -107,7 +109,11 @@ func (l *Loop) requeueIfReadable(c *Conn, s inward) {
 func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 	used := 0
 	if !l.checkInput(c, len(buf)) && !l.weigh(c, len(buf)) && c.paused == 0 { // check first: a large request can arrive in few reads
-		used = l.turn(c, buf, known)
+		if c.mustDrain(len(buf)) {
+			c.draining = true
+		} else if used = l.turn(c, buf, known); used > 0 && c.uploading {
+			c.uploading, c.lagSinceMs = false, 0
+		}
 	}
 	own := len(c.in) > 0 && len(buf) > 0 && &c.in[0] == &buf[0]
 	switch {
@@ -115,6 +121,10 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 		c.in = nil
 	case c.inputKept && len(buf)-used <= maxMoved:
 		c.in = append([]byte(nil), buf[used:]...)
+	case used < len(buf) && !c.inputKept && (own && used > len(buf)/2 || !own && len(buf)-used > maxCarry) && l.srv.budget.Exceeded():
+		rest := append([]byte(nil), buf[used:]...) // spare capacity must come from reserveInput
+		l.recycle(c.in)
+		c.in = rest
 	case own && len(buf)-used > maxMoved:
 		c.in = buf[used:] // moving a long backlog after every turn would take quadratic time
 	case own:
@@ -125,7 +135,7 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 		c.in = c.in[:n]
 	case len(buf)-used > maxCarry: // the next read appends to it
 		l.recycle(c.in)
-		c.in = l.copyInput(buf[used:], c.parser.Need())
+		c.in, c.uploading = l.copyInput(buf[used:], c.parser.Need()), c.parser.Need() > largeInput
 	case used > 0:
 		c.in = append(c.in[:0], buf[used:]...)
 	default:
@@ -140,5 +150,6 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 		c.inBytes.Store(kept)
 		c.inCap.Store(int64(cap(c.in)))
 	}
+	c.chargeIfLarge()
 	l.markDirty(c)
 }

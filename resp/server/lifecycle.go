@@ -7,7 +7,9 @@ func (l *Loop) adopt(c *Conn) {
 	c.at = len(l.all)
 	l.all = append(l.all, c)
 	c.Out.Chunk = l.chunkFunc
-	c.Out.Borrow = c.plain() // other sockets would send the framing and the value separately
+	if c.Out.Borrow = true; !c.plain() {
+		c.Out.BorrowFrom = chunkBytes // these sockets send the framing and the value separately
+	}
 	l.acquireOutput(c)
 	if c.receiver != nil {
 		c.receiver.Attached(c)
@@ -45,6 +47,9 @@ func (l *Loop) closeConn(c *Conn, why error) {
 	}
 	c.gone = true
 	c.account(0)
+	if c.charge(0); c.waits > 0 {
+		l.srv.budget.Forget(&c.charges)
+	}
 	if !c.detached {
 		c.sock.forget()
 	}

@@ -157,6 +157,7 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 	if c.Pending() > 0 && !l.checkOutput(c, set) {
 		return
 	}
+	l.checkLag(c)
 	if c.lingers && c.Pending() == 0 && l.NowMs-c.lastMs.Load() > lingerMs {
 		c.Close(c.afterReply)
 		return
@@ -165,7 +166,7 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 		l.limitHit(c, ErrUnauthTimeout, 0, int64(set.UnauthTimeout))
 		return
 	}
-	if set.IdleTimeout > 0 && !c.noIdle && !c.owed && c.paused == 0 && c.Class() == ClassNormal &&
+	if set.IdleTimeout > 0 && !c.noIdle && !c.owed && c.paused == 0 && c.waits == 0 && c.Class() == ClassNormal &&
 		(l.NowMs-c.lastMs.Load())/1000 > int64(set.IdleTimeout) {
 		l.limitHit(c, ErrIdle, 0, int64(set.IdleTimeout))
 	}

@@ -186,6 +186,7 @@ func (l *Loop) round() {
 		l.checkTimeouts()
 	}
 	l.closeScheduled()
+	l.srv.budget.Admit()
 	l.again = l.again || len(l.dirty) > 0 // a Receiver's Closed may have written to other connections
 	executed := l.commands
 	l.flushStats()

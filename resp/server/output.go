@@ -51,12 +51,13 @@ func (l *Loop) flush(c *Conn) {
 	if c.Pending() > 0 && (!l.checkOutput(c, set) || !c.wantsWrite && !l.send(c)) {
 		return
 	}
-	if c.borrowing {
-		l.endLoans(c)
-	}
+	l.reviewDrain(c)
 	pending := c.Pending()
 	if pending == 0 {
 		l.releaseOutput(c)
+		if !c.uploading {
+			c.lagSinceMs = 0
+		}
 		if c.afterReply != nil && !c.lingers {
 			c.Close(c.afterReply)
 		}
@@ -132,7 +133,9 @@ func (l *Loop) consume(c *Conn, n int) {
 		if c.queueOff += sent; c.queueOff < len(first.b) {
 			return
 		}
-		c.queueCap -= cap(first.b)
+		if c.queueCap -= cap(first.b); first.kind == chunkBorrowed {
+			c.lent -= cap(first.b)
+		}
 		l.releaseChunk(first)
 		c.queue[0] = chunk{}
 		if c.queue, c.queueOff = c.queue[1:], 0; len(c.queue) == 0 {
@@ -151,6 +154,7 @@ func (l *Loop) recordWrite(c *Conn, n, size int, err error) (taken int, again, o
 		// The input that arrived before a reset is still readable, and the read after it closes the connection.
 		reset := errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
 		if reset && c.hasRequests() {
+			c.reset = true
 			c.sentTotal += int64(size) // discards the replies
 			return size, false, true
 		}
@@ -208,10 +212,17 @@ func (c *Conn) duePushes() bool { return c.hasPush.Load() && c.posted.Load() == 
 func (c *Conn) takePushes() {
 	c.loop.acquireOutput(c)
 	c.mu.Lock()
+	closable := c.closable()
+	if closable && c.Pending()+c.mu.bytes > idleBuffers {
+		c.unsentPushes.Add(int64(c.mu.bytes))
+	}
 	if len(c.mu.chunks) > 0 {
 		c.toQueue()
 		c.loop.acquireOutput(c)
 		for _, next := range c.mu.chunks {
+			if next.kind == chunkShared && closable {
+				next.kind, next.loan = chunkBorrowed, c.loop.srv.budget.Share(next.b)
+			}
 			c.enqueue(next)
 		}
 		c.mu.chunks = nil

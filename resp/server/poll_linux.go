@@ -168,6 +168,9 @@ func (p *poller) serve() {
 			p.loop.writable(w.conn)
 		}
 		if ev.Events&^uint32(unix.EPOLLOUT) != 0 {
+			if ev.Events&unix.EPOLLHUP != 0 { // also reported for a socket that is not being read
+				w.conn.reset = true
+			}
 			p.loop.readable(w.conn)
 			if w.conn.tls {
 				p.loop.requeueIfReadable(w.conn, w.conn.sock.(inward))

@@ -20,7 +20,7 @@ const (
 	chunkOutput   chunkKind = iota // to the loop's buffer pools
 	chunkPush                      // to the server's pushPool
 	chunkShared                    // nowhere: other connections may still send the same message
-	chunkBorrowed                  // back to the store
+	chunkBorrowed                  // back to its lender
 )
 
 func replyChunk(p resp.Piece) chunk {
@@ -71,13 +71,14 @@ func (c *Conn) enqueue(ch chunk) {
 	c.queue = append(c.queue, ch)
 	c.queueBytes += len(ch.b)
 	c.queueCap += cap(ch.b)
-	c.borrowing = c.borrowing || ch.kind == chunkBorrowed
+	if ch.kind == chunkBorrowed {
+		c.lent += cap(ch.b)
+	}
 }
 
-// endLoans replaces the borrowed chunks that the socket did not take with copies. A loan thus ends in the round in which it
-// began, and a slow client cannot keep deleted values in the store's memory.
+// endLoans replaces the borrowed chunks with copies.
 func (l *Loop) endLoans(c *Conn) {
-	c.borrowing = false
+	c.lent = 0
 	first := slices.IndexFunc(c.queue, func(ch chunk) bool { return ch.kind == chunkBorrowed })
 	if first < 0 {
 		return

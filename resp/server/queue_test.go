@@ -32,11 +32,9 @@ func pattern(n int) []byte {
 }
 
 // lender answers "LEND n" with n borrowed bytes, "PUSH n" with a push of n bytes and "HOLD" with a held reply. It counts the
-// rounds that end with an open loan.
-func lender(late *atomic.Int64) *toy {
-	var open atomic.Int64
+// open loans.
+func lender(open *atomic.Int64) *toy {
 	h := newToy()
-	h.onHouse = func(*Loop) { late.Add(max(open.Load(), -open.Load())) }
 	h.onCmd = func(c *Conn, argv [][]byte) bool {
 		n, _ := strconv.Atoi(string(argv[len(argv)-1]))
 		switch b := pattern(n); string(argv[0]) {
@@ -46,7 +44,7 @@ func lender(late *atomic.Int64) *toy {
 				break
 			}
 			open.Add(1)
-			c.Out.BulkBorrowed(b, testLoan{b, &open})
+			c.Out.BulkBorrowed(b, testLoan{b, open})
 		case "PUSH":
 			for ; len(b) > 0; b = b[min(len(b), 100):] {
 				c.PushFrom(c.Loop(), b[:min(len(b), 100)])
@@ -65,8 +63,8 @@ func lender(late *atomic.Int64) *toy {
 
 func TestBorrowedRepliesAndPushesReachASlowClient(t *testing.T) {
 	for seed := range uint64(4) {
-		var late atomic.Int64
-		s := serve(t, lender(&late), nil)
+		var open atomic.Int64
+		s := serve(t, lender(&open), nil)
 		c := dial(t, s)
 		r := rand.New(rand.NewPCG(seed, 0))
 		var requests string
@@ -99,28 +97,28 @@ func TestBorrowedRepliesAndPushesReachASlowClient(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(want.Bytes(), got))
 		eventually(t, "nothing counted", func() bool { return s.Conns()[0].outBytes.Load()|s.Conns()[0].outMem.Load() == 0 })
-		require.Zero(t, late.Load())
+		require.Zero(t, open.Load())
 	}
 }
 
 func TestClosingReturnsLoans(t *testing.T) {
 	for _, limit := range []int64{0, 30000} {
-		var late atomic.Int64
-		h := lender(&late)
+		var open atomic.Int64
+		h := lender(&open)
 		s := serve(t, h, func(o *Options) { o.Settings.Output[ClassNormal].Hard = limit })
 		c := dial(t, s)
 		c.send("LEND 20000\r\nLEND 20000\r\nLEND 90000\r\nDROP\r\n")
 		c.expectEnd()
 		ticks := h.ticks.Load()
 		eventually(t, "a later round", func() bool { return h.ticks.Load() > ticks })
-		require.Zero(t, late.Load())
+		require.Zero(t, open.Load())
 	}
 }
 
 // A paused read is retried by Conn.Do, so its reply can still be borrowed when Doubt discards it.
 func TestDoubtReturnsLoans(t *testing.T) {
-	var late atomic.Int64
-	h := lender(&late)
+	var open atomic.Int64
+	h := lender(&open)
 	s := serve(t, h, nil)
 	c := dial(t, s)
 	c.send("PING\r\n")
@@ -136,5 +134,5 @@ func TestDoubtReturnsLoans(t *testing.T) {
 	c.expect("-INDOUBT unknown\r\n")
 	ticks := h.ticks.Load()
 	eventually(t, "a later round", func() bool { return h.ticks.Load() > ticks })
-	require.Zero(t, late.Load())
+	require.Zero(t, open.Load())
 }

@@ -76,6 +76,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/internal/budget"
 )
 
 // Server is the listeners and loops of one node. Its methods may be called from any goroutine that is not a loop, unless they
@@ -88,6 +89,7 @@ type Server struct {
 	handler Handler
 	opts    Options
 	loops   []*Loop
+	budget  *budget.Budget
 
 	settings atomic.Pointer[Settings]
 	released atomic.Int64 // see Release
@@ -105,7 +107,7 @@ type Server struct {
 	largePooled atomic.Int64 // capacity of every loop's largePool and hugePool
 
 	clientBytes atomic.Int64 // sum of Conn.counted: see evict.go
-	notices     noticeCount  // sum of Conn.notices
+	notices     atomic.Int64 // sum of Conn.notices
 	futile      atomic.Int64 // of clientBytes, when last nobody could be evicted; 0: try
 	evicting    sync.Mutex   // held by the one who looks whom to evict; under it Server.mu and loops' mailboxes
 	ranking     ranking
@@ -141,6 +143,10 @@ func New(opts Options, h Handler) (*Server, error) {
 		}
 	}
 	s := &Server{handler: h, opts: opts, computing: make(chan struct{}, atOnceHandshakes())}
+	s.budget = new(budget.Budget)
+	if b, ok := h.(budgeter); ok {
+		s.budget = b.Budget()
+	}
 	s.mu.conns = make(map[uint64]*Conn)
 	set := opts.Settings.withDefaults()
 	s.settings.Store(&set)

@@ -9,6 +9,7 @@ type timesharing struct {
 	preempted bool       // EndTurn or Suspend ended the last turn
 	suspended bool       // see Suspend
 	inputKept bool       // see KeepRequest
+	reset     bool       // see WasReset
 	doubt     resp.Error // see Unsuspend
 }
 
@@ -39,6 +40,9 @@ func (c *Conn) Unsuspend() resp.Error {
 
 // InputEnded reports whether the client of a suspended connection has closed its side. On the loop.
 func (c *Conn) InputEnded() bool { return c.halfClose }
+
+// WasReset reports whether the client can no longer receive replies. The requests that it has sent still run. On the loop.
+func (c *Conn) WasReset() bool { return c.reset }
 
 // KeepRequest reports whether the arguments of the running request stay valid after Handler.Command returns. It succeeds for a large
 // request, whose buffer the connection gives up.

@@ -76,6 +76,7 @@ func (s *Service) handler(run func(*call) error) func(*command.Ctx) {
 
 func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
 	c.argv, c.out = make([][]byte, len(host.Argv)), resp.NewWriter(nil, host.Out.Proto)
+	c.out.Chunk = func() []byte { return make([]byte, 0, resp.ChunkBytes+resp.ChunkBytes/8) }
 	for i, word := range host.Argv {
 		c.argv[i] = bytes.Clone(word)
 	}
@@ -95,7 +96,7 @@ func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
 		if c.cmd.Name != shardCommand {
 			c.s.deps.Finished(c.argv, client, time.Since(began))
 		}
-		ticket.Finish(func(w *resp.Writer) { w.Raw(c.out.Bytes()) })
+		ticket.Finish(func(w *resp.Writer) { w.Take(c.out) })
 	})
 }
 

@@ -104,6 +104,9 @@ func (c *call) openCursor(def *catalog.Index, r *ft.Request, answer *ft.Answer) 
 		return resp.Errorf("ERR the number of cursors exceeds the limit of %d", maxCursors)
 	}
 	c.budget.release()
+	if answer.Len() > k.page && answer.Bytes() > c.s.deps.WorkingRoom() {
+		return errQueryMemory
+	}
 	if err := k.budget.reserve(answer.Bytes()); err != nil {
 		return err
 	}

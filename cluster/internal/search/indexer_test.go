@@ -37,7 +37,8 @@ func newRig(t *testing.T) *rig {
 	var running sync.WaitGroup
 	r.Service = New(Deps{
 		Store: keys, Spawn: running.Go, OutOfMemory: r.full.Load, Writes: func() Writes { return r.disp },
-		Loading: func() bool { return false }, MaxMemory: func() int64 { return 0 }, Commit: func(context.Context) error { return nil },
+		WorkingRoom: func() int64 { return 1 << 40 },
+		Loading:     func() bool { return false }, MaxMemory: func() int64 { return 0 }, Commit: func(context.Context) error { return nil },
 	})
 	t.Cleanup(func() { r.Close(); running.Wait() })
 	table, err := command.New(nil, Commands(r.Service), hash.Commands(hash.Options{Limits: func() *value.Limits { return &limits }}))

@@ -36,6 +36,8 @@ type Deps struct {
 	// OutOfMemory reports whether maxmemory refuses writes.
 	OutOfMemory func() bool
 	MaxMemory   func() int64
+	// WorkingRoom is the unused part of the node's budget of working memory. It may be negative.
+	WorkingRoom func() int64
 	// Writes is not called before Start.
 	Writes func() Writes
 	// Commit waits until a read may reveal the writes so far.
@@ -89,10 +91,13 @@ func (s *Service) Close() { s.stop() }
 
 func (s *Service) catalog() catalog.Catalog { return s.indexer.current.Load().catalog }
 
-// Bytes is the memory that counts toward maxmemory. It takes no lock.
+// Bytes is the memory of the indexes and their queues. It takes no lock.
 func (s *Service) Bytes() int64 {
-	return s.indexer.memory.indexes.Load() + s.indexer.memory.queued.Load() + s.queryBytes.Load()
+	return s.indexer.memory.indexes.Load() + s.indexer.memory.queued.Load()
 }
+
+// QueryBytes is the working memory of queries and cursors. It takes no lock.
+func (s *Service) QueryBytes() int64 { return s.queryBytes.Load() }
 
 // budget is the memory of one query or cursor.
 type budget struct {
@@ -108,7 +113,14 @@ func (s *Service) queryLimit() int64 {
 	return maxQueryBytes
 }
 
+// smallQueryBytes is what a query may hold even if the node has no working memory left.
+const smallQueryBytes = 256 << 10
+
+// reserve lets a query exceed the node's working memory only while all other uses are within it.
 func (b *budget) reserve(bytes int64) error {
+	if held := b.held.Load(); bytes > 0 && held+bytes > smallQueryBytes && b.s.deps.WorkingRoom() < -held {
+		return errQueryMemory
+	}
 	if b.s.queryBytes.Add(bytes) > b.s.queryLimit() && bytes > 0 {
 		b.s.queryBytes.Add(-bytes)
 		return errQueryMemory

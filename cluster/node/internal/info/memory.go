@@ -12,6 +12,7 @@ type Memory struct {
 	Used, RSS, Peak, Overhead, Dataset int64
 	Allocated, Active, Resident        int64 // arena: live blocks, pages with live blocks, all pages
 	Clients, Replicas                  int64
+	UncountedWorking                   int64 // working memory in Used that maxmemory leaves out
 	Parts                              Overhead
 }
 
@@ -75,8 +76,10 @@ func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[stor
 	now.Float("mem_fragmentation_ratio", "resident bytes per byte of used_memory", stat.Gauge, 2, func(m Memory) float64 { return ratio(m.RSS, m.Used) })
 	now.Int("mem_fragmentation_bytes", "", stat.Gauge, func(m Memory) int64 { return m.RSS - m.Used })
 	now.Int("mem_not_counted_for_evict", "buffers that maxmemory leaves out", stat.Gauge, func(m Memory) int64 {
-		return max(0, m.Parts.Backlog-n.Config.Now().ReplBacklogSize) + n.Server.ClientNoticeBytes()
+		return max(0, m.Parts.Backlog-n.Config.Now().ReplBacklogSize) + m.UncountedWorking
 	})
+	s.Int("mem_working", "bytes of requests, replies and other working memory", stat.Gauge, n.Dispatcher.Budget().Used)
+	s.Int("mem_working_waiters", "clients that wait for working memory", stat.Gauge, n.Dispatcher.Budget().Waiting)
 	now.Int("mem_replication_backlog", "", stat.Gauge, func(m Memory) int64 { return m.Parts.Backlog })
 	now.Int("mem_total_replication_buffers", "", stat.Gauge, func(m Memory) int64 { return m.Parts.Backlog })
 	now.Int("mem_clients_slaves", "", stat.Gauge, func(m Memory) int64 { return m.Replicas })

@@ -1,0 +1,177 @@
+//go:build memory
+
+package memory_test
+
+import (
+	"bufio"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/internal/rss"
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
+)
+
+var (
+	scale  = flag.Int("budget.scale", 1, "multiplies the data of the tests of working memory")
+	cgroup = flag.String("budget.cgroup", "", "a memory cgroup in which those tests create one for each server")
+)
+
+const (
+	// intermediateBytes allows for the intermediate results of running commands, which are outside the bound. An overloaded machine
+	// collects them late. It does not grow with the data.
+	intermediateBytes = 32 << 20
+	// maxWorkingBytes is the budget of 7 MB, the overdraft, and three replies on each of four loops, at 1.3 MB a reply.
+	maxWorkingBytes = 24 << 20
+)
+
+// cache is a node that is full of small keys with an expiry time. It evicts only those.
+type cache struct {
+	*proc.Node
+	t      *testing.T
+	socket string // a unix socket buffers little, so a slow client's data stays in the server
+	maxMB  int
+	keys   int64 // when it became full
+	writer *rawConn
+	next   int // of the small keys
+}
+
+func startCache(t *testing.T, loops string) *cache {
+	dir, err := os.MkdirTemp("", "cache") // t.TempDir can be too long for a socket
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	c := &cache{t: t, socket: filepath.Join(dir, "socket"), maxMB: 200 * *scale}
+	confine := newCgroup(t, rss.Bound(c.maxMB<<20)+14<<20)
+	c.Node = proc.NewNode(t, "--save", "", "--unixsocket", c.socket, "--event-loops", loops, "--value-compression", "no",
+		"--maxmemory", fmt.Sprint(c.maxMB, "mb"), "--maxmemory-policy", "volatile-ttl").Start()
+	confine(c.PID())
+	c.writer = c.dial()
+	return c
+}
+
+// newCgroup returns a function that limits the memory of a process, if -budget.cgroup is set.
+func newCgroup(t *testing.T, bytes int) func(pid int) {
+	if *cgroup == "" {
+		return func(int) {}
+	}
+	dir, err := os.MkdirTemp(*cgroup, "sextant")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = os.Remove(dir) })
+	limit := filepath.Join(dir, "memory.max")
+	if _, err := os.Stat(limit); err != nil {
+		limit = filepath.Join(dir, "memory.limit_in_bytes")
+	}
+	return func(pid int) {
+		require.NoError(t, os.WriteFile(limit, []byte(strconv.Itoa(bytes)), 0))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0))
+	}
+}
+
+func (c *cache) dial() *rawConn {
+	conn, err := net.Dial("unix", c.socket)
+	require.NoError(c.t, err)
+	c.t.Cleanup(func() { _ = conn.Close() })
+	return &rawConn{t: c.t, conn: conn}
+}
+
+// write adds small keys. Their long names make notifications and the changes ahead of KEYS large.
+func (c *cache) write(keys int) {
+	for range keys {
+		c.next++
+		c.writer.unsent = resp.AppendCommandStrings(c.writer.unsent, "SET", strconv.Itoa(10+c.next%50)+strconv.Itoa(1e8+c.next)+filler[:300], filler[:700], "EX", "100000")
+	}
+	c.writer.do()
+}
+
+func (c *cache) number(section, field string) int {
+	n, err := strconv.Atoi(proc.Field(c.Must("INFO", section), field))
+	require.NoError(c.t, err, field)
+	return n
+}
+
+func (c *cache) fill() {
+	for before := c.number("stats", "evicted_keys"); c.number("stats", "evicted_keys") == before; {
+		c.write(2000)
+	}
+	c.keys = c.MustReply("DBSIZE").Int
+}
+
+// writeUntil writes until done, and requires that the cache keeps its keys and its bound.
+func (c *cache) writeUntil(what string, keys int, done func() bool) {
+	c.t.Helper()
+	for last, deadline := false, time.Now().Add(time.Duration(*scale)*proc.Patience); !last; {
+		require.True(c.t, time.Now().Before(deadline), "%s: timeout", what)
+		last = done()
+		c.write(keys)
+		require.GreaterOrEqual(c.t, c.MustReply("DBSIZE").Int, c.keys*95/100, "%s: keys", what)
+		require.LessOrEqual(c.t, rss.Peak(c.Node), rss.Bound(c.maxMB<<20)+intermediateBytes, "%s: memory", what)
+		require.LessOrEqual(c.t, c.number("memory", "mem_working"), maxWorkingBytes**scale, "%s: working memory", what)
+		if !last {
+			time.Sleep(2 * time.Millisecond) // limits the load
+		}
+	}
+}
+
+// many clients with a megabyte each need three times the budget.
+const many = 24
+
+// crowd has several clients send a request. They read nothing until the server has answered or delayed them all. Then some
+// leave, and the others must get their replies.
+func (c *cache) crowd(what string, clients int, request []byte, replies int) {
+	c.t.Helper()
+	const staying = 3
+	var answered atomic.Int64
+	read, results := make(chan struct{}), make(chan error, staying)
+	conns, evicted := make([]net.Conn, clients), c.number("stats", "evicted_clients")
+	for i := range conns {
+		conns[i] = c.dial().conn
+		go func() {
+			in := bufio.NewReader(conns[i])
+			_, err := conns[i].Write(request)
+			_, _ = in.Peek(1)
+			if answered.Add(1); i < clients-staying {
+				return
+			}
+			<-read
+			if err == nil {
+				err = readReplies(in, replies)
+			}
+			results <- err
+		}()
+	}
+	c.writeUntil(what, 20, func() bool { return int(answered.Load())+c.number("memory", "mem_working_waiters") >= clients })
+	closeAll(conns[:clients-staying])
+	close(read)
+	c.writeUntil(what, 20, func() bool { return len(results) == staying })
+	for range staying {
+		// A search is refused instead of delayed. On an overloaded machine, this test itself can be the stalled client.
+		if err := <-results; err != nil && !strings.HasPrefix(err.Error(), "OOM The running search queries") {
+			evicted++
+			require.GreaterOrEqual(c.t, c.number("stats", "evicted_clients"), evicted, "%s: %v", what, err)
+		}
+	}
+	closeAll(conns)
+}
+
+func closeAll(conns []net.Conn) {
+	for _, conn := range conns {
+		_ = conn.Close()
+	}
+}
+
+func encode(commands ...string) (request []byte) {
+	for _, command := range commands {
+		request = resp.AppendCommandStrings(request, strings.Fields(command)...)
+	}
+	return request
+}

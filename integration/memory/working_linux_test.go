@@ -1,0 +1,159 @@
+//go:build memory
+
+package memory_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/internal/rss"
+	"github.com/sextantdb/sextant/resp"
+)
+
+// behaviours are the kinds of clients that take working memory. Each runs on a full cache.
+var behaviours = []struct {
+	name string
+	run  func(*cache)
+}{
+	{"every read", everyRead},
+	{"pipelines", func(c *cache) { c.crowd("LINDEX", many, bytes.Repeat(encode("LINDEX list 0"), 500**scale), 500**scale) }},
+	{"transactions", func(c *cache) { c.crowd("EXEC", many, encode("MULTI", "LRANGE list 0 -1", "EXEC"), 3) }},
+	{"large requests", func(c *cache) { c.crowd("EXISTS", many, encode("EXISTS "+strings.Repeat(filler, *scale)), 1) }},
+	{"readers of a changing value", func(c *cache) { c.crowd("GET", many, encode("SETRANGE string 0 x", "GET string"), 2) }},
+	{"stalled clients", stalledClients},
+	{"stalled listeners", stalledListeners},
+	{"KEYS beside writes", func(c *cache) {
+		c.repeat(2, 1, "KEYS *x", func() {}, 2000)
+	}},
+	{"VSIM beside VADD", searchesBesideUpdates},
+	{"large writes beside subscribers", largeWritesBesideSubscribers},
+}
+
+func TestWorkingMemoryKeepsTheCacheAndTheBound(t *testing.T) {
+	for _, loops := range []string{"1", "4"} {
+		t.Run(loops, func(t *testing.T) {
+			t.Parallel()
+			c := startCache(t, loops)
+			c.addFixtures()
+			for _, b := range behaviours {
+				passed := t.Run(b.name, func(t *testing.T) {
+					c.t, c.T, c.writer.t = t, t, t
+					c.Await("working memory is freed", func() bool { return c.number("memory", "mem_working") < 1<<20 })
+					c.fill()
+					b.run(c)
+					t.Logf("peak so far: %d of %d MB", rss.Peak(c.Node)>>20, rss.Bound(c.maxMB<<20)>>20)
+				})
+				require.True(t, passed, "the peak of the process would fail the other behaviours too")
+			}
+		})
+	}
+}
+
+// repeat has some clients run a command several times, and calls meanwhile and writes keys until they have finished.
+func (c *cache) repeat(clients, times int, command string, meanwhile func(), keys int) {
+	results := make(chan error, clients)
+	for range clients {
+		conn := c.dial().conn
+		go func() {
+			_, err := conn.Write(bytes.Repeat(encode(command), times))
+			if err == nil {
+				err = readReplies(conn, times)
+			}
+			results <- err
+		}()
+	}
+	c.writeUntil(strings.Fields(command)[0], keys, func() bool { meanwhile(); return len(results) == clients })
+	for range clients {
+		require.NoError(c.t, <-results)
+	}
+}
+
+func readReplies(from io.Reader, count int) (err error) {
+	for r := resp.NewReader(from, resp.ReadLimits{}); count > 0 && err == nil; count-- {
+		var v resp.Value
+		if v, err = r.ReadValue(); err == nil {
+			err = v.Err()
+		}
+	}
+	return err
+}
+
+// stalledClients stop in the middle of a request or a reply. Small commands go on, and a large one waits until they are closed.
+func stalledClients(c *cache) {
+	upload := encode("EXISTS " + strings.Repeat(filler, *scale))
+	requests, evicted := [][]byte{upload[:len(upload)-10], encode("LRANGE list 0 -1")}, c.number("stats", "evicted_clients")
+	for i := 0; c.number("memory", "mem_working_waiters") == 0; i++ {
+		var started atomic.Bool
+		conn := c.dial().conn
+		go func() {
+			if _, _ = conn.Write(requests[i%2]); i%2 == 1 {
+				_, _ = conn.Read(make([]byte, 1))
+			}
+			started.Store(true)
+		}()
+		c.writeUntil("stalling", 20, func() bool { return started.Load() || c.number("memory", "mem_working_waiters") > 0 })
+	}
+	for _, command := range []string{"WATCH a", "SUBSCRIBE a", "BLPOP a 0.001", "XREADGROUP GROUP 1 c COUNT 1 STREAMS stream >", "LINDEX list 0"} {
+		require.NoError(c.t, c.Send(strings.Fields(command))[0].Err())
+	}
+	require.Len(c.t, c.MustReply("LRANGE", "list", 0, -1).Elems, 256**scale)
+	require.Greater(c.t, c.number("stats", "evicted_clients"), evicted)
+}
+
+func stalledListeners(c *cache) {
+	c.Must("CONFIG", "SET", "notify-keyspace-events", "KEA")
+	defer c.Must("CONFIG", "SET", "notify-keyspace-events", "")
+	for range 4 {
+		c.dial().do("PSUBSCRIBE *")
+		c.dial().do("HELLO 3", "CLIENT TRACKING ON BCAST")
+		c.dial().send("MONITOR")
+	}
+	evicted := c.number("stats", "evicted_clients")
+	c.writeUntil("listeners", 500, func() bool { return c.number("stats", "evicted_clients") >= evicted+6 })
+}
+
+func searchesBesideUpdates(c *cache) {
+	const dimensions = 2048
+	elements := 6000 * *scale
+	vector := make([]byte, 4*dimensions)
+	add := func(i int) {
+		for d := range 16 {
+			vector[4*d+2], vector[4*d+3] = byte(rand.Int()), 0x3f
+		}
+		c.writer.unsent = resp.AppendCommandStrings(c.writer.unsent, "VADD", "docs", "FP32", string(vector), fmt.Sprint(i), "NOQUANT", "EF", "4", "M", "4")
+	}
+	for i := range elements {
+		if add(i); i%100 == 99 {
+			c.writer.do()
+		}
+	}
+	defer c.Must("DEL", "docs")
+	c.fill()
+	c.repeat(32, 3, "VSIM docs ELE 1 TRUTH", func() {
+		for range 200 {
+			add(rand.IntN(elements))
+		}
+	}, 20)
+}
+
+func largeWritesBesideSubscribers(c *cache) {
+	c.Must("CONFIG", "SET", "notify-keyspace-events", "Ee")
+	defer c.Must("CONFIG", "SET", "notify-keyspace-events", "")
+	for range 20 {
+		go func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }(c.dial().do("SUBSCRIBE __keyevent@0__:evicted").conn)
+	}
+	const writes, megabytes = 6, 4
+	for i := range writes {
+		c.Must("SET", fmt.Sprint("large", i), strings.Repeat(filler, megabytes**scale))
+	}
+	c.keys -= int64(writes * megabytes << 20 * *scale / 1000) // data does evict data
+	c.writeUntil("subscribers", 1, func() bool { return true })
+}

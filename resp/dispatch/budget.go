@@ -1,0 +1,82 @@
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/internal/budget"
+)
+
+// This file applies the budget of working memory to commands.
+
+// Budget returns the budget of working memory, which the server shares.
+func (l *limits) Budget() *budget.Budget { return l.working }
+
+func (l *limits) newBudget(queries func() int64) *budget.Budget {
+	if queries == nil {
+		queries = func() int64 { return 0 }
+	}
+	enforced := func() int64 {
+		if !l.evicts() {
+			return 0
+		}
+		return l.maxMemory.Load()
+	}
+	return budget.New(budget.Inputs{MaxMemory: enforced, Used: l.used, Retained: l.store.RetainedBytes, Queries: queries})
+}
+
+// yieldToPushes puts a request back if it could add to the pushes that have paused the node, and reports whether it did.
+func (w *worker) yieldToPushes(c *client, argv [][]byte, flags command.Flags) bool {
+	if flags&(command.Write|command.MayReplicate) == 0 || w.within || !same(w.request.argv, argv) {
+		return false
+	}
+	c.conn.Yield()
+	return true
+}
+
+// onlyReads reports whether a call can be dropped or repeated. Scripts and search cursors have state of their own.
+func onlyReads(cmd *command.Command) bool {
+	return cmd.Flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly && cmd.Group != command.Search
+}
+
+// runContended runs a handler while clients compete for working memory. The size of a reply is not known in advance. A read finds
+// it out by trying. Any other command waits if one of its calls has had a large reply during this shortage.
+func (w *worker) runContended(cmd *command.Command) {
+	ctx := &w.ctx
+	switch mark := ctx.Out.Len(); {
+	case cmd.Flags&command.Admin != 0 || w.waker.again != nil || w.waitMode(true) != suspend || !w.client.conn.LacksMemory():
+		cmd.Run(ctx)
+	case onlyReads(cmd) && (ctx.Out.Max == 0 || ctx.Out.Max > mark+budget.Large):
+		w.tryRead(cmd)
+	case slices.Contains(w.oversized, cmd):
+		w.suspend(&job{needsMemory: true})
+	default:
+		if cmd.Run(ctx); ctx.Out.Len()-mark >= budget.Large {
+			w.oversized = append(w.oversized, cmd)
+		}
+	}
+}
+
+// tryRead runs a read with a small output limit. If it reaches that limit, it waits for the budget and runs again.
+func (w *worker) tryRead(cmd *command.Command) {
+	ctx, c := &w.ctx, w.client
+	out, mark := ctx.Out, ctx.Out.Len()
+	limit := out.Max
+	out.Max = mark + budget.Large
+	cmd.Run(ctx)
+	large := out.Full()
+	switch out.Max = limit; {
+	case c.job != nil:
+		c.job.body.Max = limit
+	case large:
+		discardReply(out, mark)
+		w.suspend(&job{needsMemory: true, noYield: w.noYield})
+	case out.Len() >= budget.Large:
+		c.conn.EndTurn() // the server decides whether the pipeline continues
+	}
+}
+
+// overBudget reports whether a job must give up its memory and run again without yielding.
+func (j *job) overBudget() bool {
+	return j.repeatable() && (!j.c.w.d.Budget().JobsMayYield(j.next == command.JobUnlocked) || j.body.Len() >= budget.Large && j.c.conn.LacksMemory())
+}

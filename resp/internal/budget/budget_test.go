@@ -1,0 +1,111 @@
+package budget
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	mb        = 1 << 20
+	maxMemory = 640 * mb
+	fullLimit = 20 * mb
+)
+
+type node struct {
+	*Budget
+	data, retained int64
+}
+
+func fullNode() *node {
+	n := &node{data: maxMemory}
+	n.Budget = New(Inputs{
+		MaxMemory: func() int64 { return maxMemory }, Used: func() int64 { return n.data + n.Counted(maxMemory) },
+		Retained: func() int64 { return n.retained }, Queries: func() int64 { return 0 },
+	})
+	return n
+}
+
+func (n *node) reply(a *Account, bytes int64) {
+	n.Charge(a, Usage{Working: bytes})
+	n.SetLarge(a, bytes > 0)
+}
+
+func TestWorkingMemoryEvictsAFixedShare(t *testing.T) {
+	n := fullNode()
+	n.Charge(new(Account), Usage{State: mb, Working: 500 * mb})
+	require.EqualValues(t, 11*mb, n.Counted(maxMemory))
+	require.EqualValues(t, 490*mb, n.Uncounted(maxMemory))
+	require.EqualValues(t, fullLimit, n.Limit())
+	require.True(t, n.Exceeded())
+	n.data = 100 * mb
+	require.False(t, n.Exceeded(), "free memory is part of the budget")
+}
+
+func TestLentValuesCountOnceTheyAreReplaced(t *testing.T) {
+	n, reader := fullNode(), new(Account)
+	n.Charge(reader, Usage{Lent: 100 * mb})
+	require.False(t, n.Exceeded() || n.Frees(reader))
+	n.retained = 100 * mb
+	require.True(t, n.Exceeded() && n.Frees(reader))
+	n.Charge(reader, Usage{})
+	require.False(t, n.Exceeded(), "a snapshot has its own limit")
+}
+
+func TestClientsTakeTheOverdraftInTurn(t *testing.T) {
+	n := fullNode()
+	var first, second, gone, third, fourth Account
+	n.reply(&first, 100*mb)
+	require.False(t, n.MustWait(&second), "one client delays no other")
+	n.reply(&second, 100*mb)
+
+	var woken []*Account
+	for _, a := range []*Account{&gone, &third, &fourth} {
+		require.True(t, n.MustWait(a))
+		n.Wait(a, func() { woken = append(woken, a) })
+	}
+	n.Forget(&gone)
+	n.Admit()
+	require.Empty(t, woken)
+
+	n.reply(&first, 0)
+	require.True(t, n.MustWait(&first), "it must not overtake the queue")
+	n.Admit()
+	n.reply(&third, 0) // the end of a round before it resumes
+	n.Admit()
+	require.Len(t, woken, 1)
+	require.False(t, n.MustWait(&third))
+	n.reply(&third, 100*mb)
+	n.Resumed()
+
+	n.reply(&second, 0)
+	n.Admit()
+	require.Same(t, &fourth, woken[1])
+	require.False(t, n.MustWait(&fourth))
+}
+
+func TestPushesPauseTheNodeForALimitedTime(t *testing.T) {
+	n := fullNode()
+	for _, step := range []struct {
+		unsent, nowNs   int64
+		paused, overdue bool
+	}{
+		{fullLimit, 1, false, false},
+		{fullLimit + 1, 2, true, false},
+		{fullLimit/2 + 1, pauseNs, true, false},
+		{fullLimit/2 + 1, pauseNs + 2, true, true},
+		{fullLimit / 2, pauseNs + 3, false, false},
+	} {
+		_, overdue := n.ReviewPushes(step.unsent, step.nowNs)
+		require.Equal(t, [2]bool{step.paused, step.overdue}, [2]bool{n.Paused(), overdue}, "%+v", step)
+	}
+}
+
+func TestSharedMessageCountsOnce(t *testing.T) {
+	n, message := fullNode(), make([]byte, mb)
+	for _, m := range []Message{n.Share(message), n.Share(message)} {
+		require.EqualValues(t, mb, n.Used())
+		m.Return()
+	}
+	require.Zero(t, n.Used())
+}
