@@ -90,11 +90,11 @@ func TestPushesPauseTheNodeForALimitedTime(t *testing.T) {
 		unsent, nowNs   int64
 		paused, overdue bool
 	}{
-		{fullLimit, 1, false, false},
-		{fullLimit + 1, 2, true, false},
-		{fullLimit/2 + 1, pauseNs, true, false},
-		{fullLimit/2 + 1, pauseNs + 2, true, true},
-		{fullLimit / 2, pauseNs + 3, false, false},
+		{fullLimit / 2, 1, false, false},
+		{fullLimit/2 + 1, 2, true, false},
+		{fullLimit/4 + 1, pauseNs, true, false},
+		{fullLimit/4 + 1, pauseNs + 2, true, true},
+		{fullLimit / 4, pauseNs + 3, false, false},
 	} {
 		_, overdue := n.ReviewPushes(step.unsent, step.nowNs)
 		require.Equal(t, [2]bool{step.paused, step.overdue}, [2]bool{n.Paused(), overdue}, "%+v", step)

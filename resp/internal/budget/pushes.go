@@ -17,20 +17,20 @@ type backpressure struct {
 // Paused reports whether writes and eviction wait for pushes to be sent.
 func (b *Budget) Paused() bool { return b.paused.Load() }
 
-// ReviewPushes starts a pause when unsent pushes exceed the limit, and ends it at half of the limit. atLeast is a count of them that
+// ReviewPushes starts a pause when unsent pushes exceed half of the limit, and ends it at a quarter. atLeast is a count of them that
 // includes the current round. If the pause has lasted too long, the caller must disconnect receivers until shedTo bytes remain.
 func (b *Budget) ReviewPushes(atLeast, nowNs int64) (shedTo int64, overdue bool) {
 	unsent := max(atLeast, b.pushed.Load())
 	switch {
 	case !b.Paused():
-		if unsent > minMargin && unsent > b.Limit() {
+		if unsent > minMargin/2 && unsent > b.Limit()/2 {
 			b.deadline.Store(nowNs + pauseNs)
 			b.paused.Store(true)
 		}
-	case unsent <= b.Limit()/2:
+	case unsent <= b.Limit()/4:
 		b.paused.Store(false)
 	case nowNs >= b.deadline.Load():
-		return b.Limit() / 2, true
+		return b.Limit() / 4, true
 	}
 	return 0, false
 }
