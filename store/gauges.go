@@ -31,5 +31,8 @@ func (s *Store) ExcessSlackBytes() int64 {
 // RetainedBytes is the memory of changed or deleted values that loans and clones still use. UsedBytes does not include it.
 func (s *Store) RetainedBytes() int64 { return s.pool.Retained() }
 
+// RetiredBytes grows by the blocks that writes leave to clones. A clone keeps at most the growth since it was made.
+func (s *Store) RetiredBytes() int64 { return s.pool.Retired() }
+
 // ArenaBytes is the size of the arena pages in use.
 func (s *Store) ArenaBytes() int64 { return s.arena.Mapped() - s.arena.Free() }

@@ -109,6 +109,9 @@ func stalledClients(c *cache) {
 }
 
 func stalledListeners(c *cache) {
+	// Listeners may together take the output limit of one, which by default is far above the budget of so small a cache.
+	c.Must("CONFIG", "SET", "client-output-buffer-limit", fmt.Sprint("pubsub ", 7**scale, "mb 0 0"))
+	defer c.Must("CONFIG", "SET", "client-output-buffer-limit", "pubsub 32mb 8mb 60")
 	c.Must("CONFIG", "SET", "notify-keyspace-events", "KEA")
 	defer c.Must("CONFIG", "SET", "notify-keyspace-events", "")
 	for range 4 {
@@ -156,4 +159,5 @@ func largeWritesBesideSubscribers(c *cache) {
 	}
 	c.keys -= int64(writes * megabytes << 20 * *scale / 1000) // data does evict data
 	c.writeUntil("subscribers", 1, func() bool { return true })
+	require.EqualValues(c.t, 20, c.MustReply("PUBSUB", "NUMSUB", "__keyevent@0__:evicted").Elems[1].Int)
 }

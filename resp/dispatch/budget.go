@@ -25,9 +25,9 @@ func (l *limits) newBudget(queries func() int64) *budget.Budget {
 	return budget.New(budget.Inputs{MaxMemory: enforced, Used: l.used, Retained: l.store.RetainedBytes, Queries: queries})
 }
 
-// yieldToPushes puts a request back if it could add to the pushes that have paused the node, and reports whether it did.
-func (w *worker) yieldToPushes(c *client, argv [][]byte, flags command.Flags) bool {
-	if flags&(command.Write|command.MayReplicate) == 0 || w.within || !same(w.request.argv, argv) {
+// yieldToEviction puts a request back if it could add data while eviction is paused, and reports whether it did.
+func (w *worker) yieldToEviction(c *client, argv [][]byte, flags command.Flags) bool {
+	if flags&(command.DenyOOM|command.RunsScript) == 0 || w.within || !same(w.request.argv, argv) {
 		return false
 	}
 	c.conn.Yield()
@@ -48,7 +48,7 @@ func (w *worker) runContended(cmd *command.Command) {
 		cmd.Run(ctx)
 	case onlyReads(cmd) && (ctx.Out.Max == 0 || ctx.Out.Max > mark+budget.Large):
 		w.tryRead(cmd)
-	case slices.Contains(w.oversized, cmd):
+	case cmd.Flags&command.Blocking == 0 && slices.Contains(w.oversized, cmd): // consumers free memory
 		w.suspend(&job{needsMemory: true})
 	default:
 		if cmd.Run(ctx); ctx.Out.Len()-mark >= budget.Large {
@@ -78,5 +78,9 @@ func (w *worker) tryRead(cmd *command.Command) {
 
 // overBudget reports whether a job must give up its memory and run again without yielding.
 func (j *job) overBudget() bool {
-	return j.repeatable() && (!j.c.w.d.Budget().JobsMayYield(j.next == command.JobUnlocked) || j.body.Len() >= budget.Large && j.c.conn.LacksMemory())
+	d, kept := j.c.w.d, int64(0)
+	if j.next == command.JobUnlocked { // it reads a clone
+		kept = d.store.RetiredBytes() - j.retired
+	}
+	return j.repeatable() && (!d.Budget().JobsMayYield(kept) || j.body.Len() >= budget.Large && j.c.conn.LacksMemory())
 }

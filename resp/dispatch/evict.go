@@ -183,7 +183,7 @@ func (e *evictor) evictDownTo(limit int64) bool {
 			}
 			continue
 		}
-		if e.reviewPushes() || (scheduled || e.listenersBehind()) && canWait() {
+		if e.paused() || (scheduled || e.listenersBehind()) && canWait() {
 			e.backlog = true
 			return true
 		}

@@ -31,8 +31,9 @@ type job struct {
 	body  resp.Writer
 	ns    int64 // spent so far
 
-	needsMemory bool // it waits for the budget instead of the jobQueue
-	noYield     bool // the command keeps its locks when it runs again; see overBudget
+	retired     int64 // Store.RetiredBytes when it was detached
+	needsMemory bool  // it waits for the budget instead of the jobQueue
+	noYield     bool  // the command keeps its locks when it runs again; see overBudget
 
 	preparation command.Preparation
 	canceled    atomic.Bool // also read by the preparation
@@ -88,7 +89,7 @@ func (w *worker) RunJob(steps command.Job, o command.JobOptions) {
 	for next := steps.Step(&w.txn, body); next != command.JobDone && !body.Full(); next = steps.Step(&w.txn, body) {
 		switch {
 		case mode == finishNow || w.d.clock() < deadline:
-		case ctx.Cmd.Flags&command.Write == 0 && (w.noYield || !w.d.Budget().JobsMayYield(next == command.JobUnlocked)):
+		case ctx.Cmd.Flags&command.Write == 0 && (w.noYield || !w.d.Budget().JobsMayYield(0)):
 			mode = finishNow
 		case mode == decline || !w.jobs.hasRoom(ctx.Cmd, o.Limit):
 			steps.Close()
@@ -96,7 +97,7 @@ func (w *worker) RunJob(steps command.Job, o command.JobOptions) {
 			w.runAgain(mode, &job{JobOptions: o})
 			return
 		case steps.Detach(&w.txn):
-			w.suspend(&job{JobOptions: o, steps: steps, next: next, body: *body})
+			w.suspend(&job{JobOptions: o, steps: steps, next: next, body: *body, retired: w.d.store.RetiredBytes()})
 			*body = resp.Writer{}
 			return
 		default:

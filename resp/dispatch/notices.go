@@ -1,8 +1,11 @@
 package dispatch
 
 import (
+	"cmp"
+	"math"
 	"sync/atomic"
 
+	"github.com/sextantdb/sextant/resp/internal/budget"
 	"github.com/sextantdb/sextant/resp/server"
 )
 
@@ -12,12 +15,16 @@ const (
 	noticeWindow     = 2 << 20
 	noticePatienceNs = 200e6
 	noticePollNs     = 1e6 // the listeners' loops do not signal their progress
+
+	minPushLimit  = 32 << 20 // for subscribers without a hard output limit
+	noticeGraceNs = 1e9
 )
 
 // noticeFlow is the flow control of one loop's eviction. Owned by the loop.
 type noticeFlow struct {
 	stalled int64 // unsent bytes that eviction no longer waits for
 	pause   overrun
+	excess  overrun
 }
 
 // overrun times a condition.
@@ -44,16 +51,22 @@ func (f *noticeFlow) congested(unsent, nowNs int64) bool {
 	return f.pause.active
 }
 
-// reviewPushes reports whether unsent pushes have paused the node, and disconnects the listeners that keep it paused.
-func (e *evictor) reviewPushes() bool {
-	l := e.host.eventLoop()
-	if l == nil {
-		return false
+// enforceLimit disconnects the listeners that are too far behind. The count of notices includes a shared one for each listener, so it
+// must stay above the limit for a while.
+func (f *noticeFlow) enforceLimit(l *server.Loop, b *budget.Budget) {
+	notices, limit := l.Server().UnsentNoticeBytes(), int64(math.MaxInt64)
+	if max(notices, b.Pushed()) > noticeWindow {
+		limit = max(b.Limit(), cmp.Or(l.Server().Settings().Output[server.ClassPubSub].Hard, minPushLimit))
 	}
-	if limit, overdue := e.limits.working.ReviewPushes(l.Server().UnsentNoticeBytes(), l.Mono); overdue {
+	if f.excess.lasted(notices > limit, l.Mono, noticeGraceNs) || b.Pushed() > limit {
 		l.Server().ShedNotices(limit)
 	}
-	return e.limits.working.Paused()
+}
+
+// paused reports whether even eviction that makes room for a write must wait for the listeners.
+func (e *evictor) paused() bool {
+	l := e.host.eventLoop()
+	return l != nil && e.limits.working.ReviewNotices(l.Server().UnsentNoticeBytes(), l.Mono)
 }
 
 // noticeSources tells which pushes are notices. Any goroutine.

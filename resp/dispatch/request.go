@@ -13,7 +13,7 @@ const (
 	proceed           outcome = iota // continue with the next step
 	answered                         // the request has its reply, or has left a ticket or a job that will give it
 	postponed                        // the barrier delays it
-	yielded                          // a script holds its stripes or pushes are behind, so the event loop repeats it in the next round
+	yielded                          // a script holds its stripes or eviction is paused, so the event loop repeats it in the next round
 	reroute                          // the routes changed before it had its stripes
 	restart                          // it has had no effect, and starts again at admission
 	restartLockingAll                // the same for a script that needs all stripes
@@ -142,7 +142,7 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 		return w.refuseOrRedirect(c, cmd, argv, flags, refusal, gates)
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
 		return w.queue(c, cmd, argv)
-	case gates&GateMemory != 0 && w.d.limits.working.Paused() && w.yieldToPushes(c, argv, flags):
+	case gates&GateMemory != 0 && w.d.limits.working.Paused() && w.yieldToEviction(c, argv, flags):
 		return yielded
 	}
 	return proceed

@@ -56,12 +56,14 @@ func (s *Server) UnsentNoticeBytes() int64 { return s.notices.Load() }
 // Deprecated: Notices are working memory, and need no account of their own.
 func (s *Server) ClientNoticeBytes() int64 { return min(s.notices.Load(), s.ClientBytes()) }
 
-// ShedNotices closes the connections with the most unsent notices or other pushes until the rest fit in limit. Any goroutine.
+// ShedNotices closes the connections with the most unsent notices or other pushes until the rest fit in limit, or in the hard
+// output limit of one subscriber if that is higher. Any goroutine.
 func (s *Server) ShedNotices(limit int64) {
 	type holder struct {
 		c     *Conn
 		bytes int64
 	}
+	limit = max(limit, s.settings.Load().Output[ClassPubSub].Hard)
 	var holders []holder
 	var total int64
 	for _, c := range s.Conns() {

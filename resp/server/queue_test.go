@@ -97,7 +97,7 @@ func TestBorrowedRepliesAndPushesReachASlowClient(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(want.Bytes(), got))
 		eventually(t, "nothing counted", func() bool { return s.Conns()[0].outBytes.Load()|s.Conns()[0].outMem.Load() == 0 })
-		require.Zero(t, open.Load())
+		eventually(t, "loans returned", func() bool { return open.Load() == 0 })
 	}
 }
 
@@ -111,7 +111,7 @@ func TestClosingReturnsLoans(t *testing.T) {
 		c.expectEnd()
 		ticks := h.ticks.Load()
 		eventually(t, "a later round", func() bool { return h.ticks.Load() > ticks })
-		require.Zero(t, open.Load())
+		eventually(t, "loans returned", func() bool { return open.Load() == 0 })
 	}
 }
 
@@ -134,5 +134,5 @@ func TestDoubtReturnsLoans(t *testing.T) {
 	c.expect("-INDOUBT unknown\r\n")
 	ticks := h.ticks.Load()
 	eventually(t, "a later round", func() bool { return h.ticks.Load() > ticks })
-	require.Zero(t, open.Load())
+	eventually(t, "loans returned", func() bool { return open.Load() == 0 })
 }

@@ -34,8 +34,8 @@ type Usage struct {
 
 // Account is a connection's entry in a Budget. Owned by the connection's loop.
 type Account struct {
-	usage   Usage
-	working atomic.Int64 // usage.Working, for other loops
+	usage         Usage
+	working, lent atomic.Int64 // of usage, for other loops
 }
 
 // Budget is safe for concurrent use. The zero value has no limit.
@@ -65,6 +65,7 @@ func (b *Budget) Charge(a *Account, u Usage) {
 	add(&b.lent, u.Lent-a.usage.Lent)
 	a.usage = u
 	a.working.Store(u.Working)
+	a.lent.Store(u.Lent)
 }
 
 func add(sum *atomic.Int64, n int64) {
@@ -92,8 +93,15 @@ func (b *Budget) Uncounted(maxMemory int64) int64 {
 }
 
 // Used is the working memory in use. The store does not know for whom it retains a value, so at most the lent bytes count.
-func (b *Budget) Used() int64 {
-	return b.working.Load() + b.in.Queries() + min(b.lent.Load(), b.in.Retained())
+func (b *Budget) Used() int64 { return b.usedWithout(nil) }
+
+// usedWithout leaves out a, which may be nil.
+func (b *Budget) usedWithout(a *Account) int64 {
+	working, lent := b.working.Load(), b.lent.Load()
+	if a != nil {
+		working, lent = working-a.working.Load(), lent-a.lent.Load()
+	}
+	return max(0, working+b.in.Queries()+min(lent, b.in.Retained()))
 }
 
 // Limit is the size of the budget. It includes the part of maxmemory that data leaves free.
@@ -114,18 +122,18 @@ func (b *Budget) maxMemory() int64 {
 }
 
 // Exceeded reports whether working memory is above the limit.
-func (b *Budget) Exceeded() bool { return b.exceededBy(0) }
+func (b *Budget) Exceeded() bool { return b.exceededWithout(nil) }
 
-func (b *Budget) exceededBy(bytes int64) bool {
+func (b *Budget) exceededWithout(a *Account) bool {
 	if b.maxMemory() == 0 {
 		return false
 	}
-	used := b.Used() - bytes
+	used := b.usedWithout(a)
 	return used > minMargin && used > b.Limit()
 }
 
 // Room is what the clients without the overdraft leave of the limit. It is negative if the budget is Exhausted.
-func (b *Budget) Room() int64 { return b.Limit() - max(b.Used()-b.overdrawn(), 0) }
+func (b *Budget) Room() int64 { return b.Limit() - b.usedWithout(b.holder.Load()) }
 
 // Frees reports whether closing a connection may free a Large amount of working memory.
 func (b *Budget) Frees(a *Account) bool {
@@ -135,11 +143,5 @@ func (b *Budget) Frees(a *Account) bool {
 // AddJobBytes changes the part of the working memory that jobs need only because they yield, such as a log of changes.
 func (b *Budget) AddJobBytes(n int64) { add(&b.jobs, n) }
 
-// JobsMayYield reports whether that memory is within half of the limit. clone says that the job keeps old values in the store.
-func (b *Budget) JobsMayYield(clone bool) bool {
-	used := b.jobs.Load()
-	if clone {
-		used += b.in.Retained()
-	}
-	return used <= b.Limit()/2
-}
+// JobsMayYield reports whether that memory, and the old values that a job keeps in the store, are within half of the limit.
+func (b *Budget) JobsMayYield(kept int64) bool { return b.jobs.Load()+kept <= b.Limit()/2 }

@@ -48,6 +48,8 @@ func TestLentValuesCountOnceTheyAreReplaced(t *testing.T) {
 	require.False(t, n.Exceeded() || n.Frees(reader))
 	n.retained = 100 * mb
 	require.True(t, n.Exceeded() && n.Frees(reader))
+	n.SetLarge(reader, true)
+	require.False(t, n.MustWait(new(Account)), "one reader delays no other client")
 	n.Charge(reader, Usage{})
 	require.False(t, n.Exceeded(), "a snapshot has its own limit")
 }
@@ -84,20 +86,18 @@ func TestClientsTakeTheOverdraftInTurn(t *testing.T) {
 	require.False(t, n.MustWait(&fourth))
 }
 
-func TestPushesPauseTheNodeForALimitedTime(t *testing.T) {
+func TestEvictionWaitsOnlyForListenersThatRead(t *testing.T) {
 	n := fullNode()
 	for _, step := range []struct {
-		unsent, nowNs   int64
-		paused, overdue bool
+		unsentMB, nowMs int64
+		paused          bool
 	}{
-		{fullLimit / 2, 1, false, false},
-		{fullLimit/2 + 1, 2, true, false},
-		{fullLimit/4 + 1, pauseNs, true, false},
-		{fullLimit/4 + 1, pauseNs + 2, true, true},
-		{fullLimit / 4, pauseNs + 3, false, false},
+		{10, 0, false}, {11, 0, true}, {6, 100, true}, {5, 110, false}, // they catch up
+		{11, 1000, true}, {11, 1050, false}, {21, 1060, false}, // they stall
+		{22, 2000, true}, {21, 2200, true}, {20, 2250, false}, // they are slow
+		{0, 3000, false}, {11, 3000, true},
 	} {
-		_, overdue := n.ReviewPushes(step.unsent, step.nowNs)
-		require.Equal(t, [2]bool{step.paused, step.overdue}, [2]bool{n.Paused(), overdue}, "%+v", step)
+		require.Equal(t, step.paused, n.ReviewNotices(step.unsentMB*mb, step.nowMs*1e6), "%+v", step)
 	}
 }
 

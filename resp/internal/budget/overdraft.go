@@ -26,14 +26,7 @@ type waiter struct {
 func (b *Budget) Contended() bool { return b.holder.Load() != nil || b.waiting.Load() > 0 }
 
 // Exhausted reports whether the clients without the overdraft exceed the limit.
-func (b *Budget) Exhausted() bool { return b.exceededBy(b.overdrawn()) }
-
-func (b *Budget) overdrawn() int64 {
-	if a := b.holder.Load(); a != nil {
-		return a.working.Load()
-	}
-	return 0
-}
+func (b *Budget) Exhausted() bool { return b.exceededWithout(b.holder.Load()) }
 
 // MustWait reports whether a must Wait before it allocates a Large amount.
 func (b *Budget) MustWait(a *Account) bool { return b.Contended() && !b.Holds(a) && b.Exhausted() }

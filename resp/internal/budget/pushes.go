@@ -5,34 +5,52 @@ import (
 	"sync/atomic"
 )
 
-// pauseNs is how long writes and eviction wait for the clients that receive pushes.
-const pauseNs = 1e9
+// A pause ends after idleNs without progress, and after pauseNs in any case.
+const (
+	idleNs  = 50e6
+	pauseNs = 250e6
+)
 
-// backpressure pauses the sources of pushes, because their receivers cannot be made to wait.
+// backpressure pauses eviction, and the writes that need it, while listeners read its notices.
 type backpressure struct {
-	paused   atomic.Bool
-	deadline atomic.Int64 // of the last pause
+	paused  atomic.Bool  // written under pause
+	stalled atomic.Int64 // unsent bytes that no pause waits for again; written under pause
+	pause   struct {
+		sync.Mutex
+		sinceNs, progressNs int64
+		least               int64 // unsent bytes at progressNs
+	}
 }
 
-// Paused reports whether writes and eviction wait for pushes to be sent.
+// Paused reports whether eviction waits for its notices to be sent.
 func (b *Budget) Paused() bool { return b.paused.Load() }
 
-// ReviewPushes starts a pause when unsent pushes exceed half of the limit, and ends it at a quarter. atLeast is a count of them that
-// includes the current round. If the pause has lasted too long, the caller must disconnect receivers until shedTo bytes remain.
-func (b *Budget) ReviewPushes(atLeast, nowNs int64) (shedTo int64, overdue bool) {
-	unsent := max(atLeast, b.pushed.Load())
-	switch {
-	case !b.Paused():
-		if unsent > minMargin/2 && unsent > b.Limit()/2 {
-			b.deadline.Store(nowNs + pauseNs)
-			b.paused.Store(true)
-		}
-	case unsent <= b.Limit()/4:
-		b.paused.Store(false)
-	case nowNs >= b.deadline.Load():
-		return b.Limit() / 4, true
+// Pushed is the memory of all unsent pushes.
+func (b *Budget) Pushed() int64 { return b.pushed.Load() }
+
+// ReviewNotices starts a pause when the unsent notices exceed half of the limit, and ends it at a quarter. It returns Paused.
+func (b *Budget) ReviewNotices(unsent, nowNs int64) bool {
+	if fresh := unsent - b.stalled.Load(); !b.Paused() && fresh >= 0 && fresh <= minMargin/2 {
+		return false
 	}
-	return 0, false
+	p := &b.pause
+	p.Lock()
+	defer p.Unlock()
+	b.stalled.Store(min(b.stalled.Load(), unsent))
+	if unsent < p.least {
+		p.least, p.progressNs = unsent, nowNs
+	}
+	switch fresh := unsent - b.stalled.Load(); {
+	case !b.Paused():
+		p.sinceNs, p.progressNs, p.least = nowNs, nowNs, unsent
+		b.paused.Store(fresh > b.Limit()/2)
+	case fresh <= b.Limit()/4:
+		b.paused.Store(false)
+	case nowNs-p.progressNs >= idleNs || nowNs-p.sinceNs >= pauseNs:
+		b.stalled.Store(unsent)
+		b.paused.Store(false)
+	}
+	return b.Paused()
 }
 
 // messages counts the connections that have yet to send each long message.

@@ -39,6 +39,7 @@ type Pool struct {
 
 	loans    loans
 	retained atomic.Int64 // see Retained
+	retired  atomic.Int64 // see Retired
 
 	mu     sync.Mutex
 	leases map[*Owner]*lease // guarded by mu; the newest, by the original's Owner
@@ -197,5 +198,9 @@ func (p *Pool) retire(origin *Owner, b *Block) bool {
 		return false
 	}
 	p.retained.Add(b.Size())
+	p.retired.Add(b.Size())
 	return true
 }
+
+// Retired is the size of all blocks that have ever been kept for clones.
+func (p *Pool) Retired() int64 { return p.retired.Load() }
