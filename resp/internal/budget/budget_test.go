@@ -89,15 +89,15 @@ func TestClientsTakeTheOverdraftInTurn(t *testing.T) {
 func TestEvictionWaitsOnlyForListenersThatRead(t *testing.T) {
 	n := fullNode()
 	for _, step := range []struct {
-		unsentMB, nowMs int64
+		unsentKB, nowMs int64
 		paused          bool
 	}{
-		{10, 0, false}, {11, 0, true}, {6, 100, true}, {5, 110, false}, // they catch up
-		{11, 1000, true}, {11, 1050, false}, {21, 1060, false}, // they stall
-		{22, 2000, true}, {21, 2200, true}, {20, 2250, false}, // they are slow
-		{0, 3000, false}, {11, 3000, true},
+		{10_000, 0, false}, {11_000, 0, true}, {10_500, 100, true}, {9_000, 110, false}, // they catch up
+		{11_000, 1000, true}, {11_000, 1050, false}, {13_000, 1060, false}, // they stall
+		{14_000, 2000, true}, {13_900, 2200, true}, {13_800, 2250, false}, // they are slow
+		{0, 3000, false}, {11_000, 3000, true},
 	} {
-		require.Equal(t, step.paused, n.ReviewNotices(step.unsentMB*mb, step.nowMs*1e6), "%+v", step)
+		require.Equal(t, step.paused, n.ReviewNotices(step.unsentKB<<10, step.nowMs*1e6), "%+v", step)
 	}
 }
 

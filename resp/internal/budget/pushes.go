@@ -5,10 +5,11 @@ import (
 	"sync/atomic"
 )
 
-// A pause ends after idleNs without progress, and after pauseNs in any case.
+// A pause ends when resumeBytes are sent, after idleNs without progress, and after pauseNs in any case.
 const (
-	idleNs  = 50e6
-	pauseNs = 250e6
+	resumeBytes = 1 << 20
+	idleNs      = 50e6
+	pauseNs     = 250e6
 )
 
 // backpressure pauses eviction, and the writes that need it, while listeners read its notices.
@@ -18,7 +19,7 @@ type backpressure struct {
 	pause   struct {
 		sync.Mutex
 		sinceNs, progressNs int64
-		least               int64 // unsent bytes at progressNs
+		first, least        int64 // unsent bytes at those times
 	}
 }
 
@@ -28,7 +29,7 @@ func (b *Budget) Paused() bool { return b.paused.Load() }
 // Pushed is the memory of all unsent pushes.
 func (b *Budget) Pushed() int64 { return b.pushed.Load() }
 
-// ReviewNotices starts a pause when the unsent notices exceed half of the limit, and ends it at a quarter. It returns Paused.
+// ReviewNotices starts a pause when the unsent notices exceed half of the limit, and ends it. It returns Paused.
 func (b *Budget) ReviewNotices(unsent, nowNs int64) bool {
 	if fresh := unsent - b.stalled.Load(); !b.Paused() && fresh >= 0 && fresh <= minMargin/2 {
 		return false
@@ -42,9 +43,9 @@ func (b *Budget) ReviewNotices(unsent, nowNs int64) bool {
 	}
 	switch fresh := unsent - b.stalled.Load(); {
 	case !b.Paused():
-		p.sinceNs, p.progressNs, p.least = nowNs, nowNs, unsent
-		b.paused.Store(fresh > b.Limit()/2)
-	case fresh <= b.Limit()/4:
+		p.sinceNs, p.progressNs, p.first, p.least = nowNs, nowNs, unsent, unsent
+		b.paused.Store(unsent > b.Limit()/2 && fresh > max(minMargin/2, b.Limit()/16))
+	case unsent <= p.first-resumeBytes:
 		b.paused.Store(false)
 	case nowNs-p.progressNs >= idleNs || nowNs-p.sinceNs >= pauseNs:
 		b.stalled.Store(unsent)
