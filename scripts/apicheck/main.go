@@ -51,6 +51,7 @@ func compare(oldDir, newDir string) (changes, added []string, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	followInternalMoves(before, after)
 	for _, old := range before.Packages {
 		if i := slices.IndexFunc(after.Packages, func(p *types.Package) bool { return p.Path() == old.Path() }); i >= 0 {
 			undoMoves(old, after.Packages[i])
@@ -103,4 +104,35 @@ func undoMoves(old, current *types.Package) {
 			*moved.Obj() = *types.NewTypeName(is.Pos(), current, name, moved)
 		}
 	}
+}
+
+// followInternalMoves puts the old types of a moved internal package into the new package of the same name. Programs cannot name
+// either path.
+func followInternalMoves(before, after *apidiff.Module) {
+	was, is := internalPackages(before), internalPackages(after)
+	for path, old := range was {
+		for _, moved := range is {
+			if is[path] != nil || was[moved.Path()] != nil || moved.Name() != old.Name() {
+				continue
+			}
+			for _, name := range old.Scope().Names() {
+				if t, ok := old.Scope().Lookup(name).(*types.TypeName); ok {
+					*t = *types.NewTypeName(t.Pos(), moved, name, t.Type())
+				}
+			}
+		}
+	}
+}
+
+// internalPackages returns the module's internal packages that its API refers to, by path.
+func internalPackages(m *apidiff.Module) map[string]*types.Package {
+	found := map[string]*types.Package{}
+	for pending := slices.Clone(m.Packages); len(pending) > 0; pending = pending[1:] {
+		for _, p := range pending[0].Imports() {
+			if strings.HasPrefix(p.Path(), m.Path+"/") && strings.Contains(p.Path(), "/internal/") && found[p.Path()] == nil {
+				found[p.Path()], pending = p, append(pending, p)
+			}
+		}
+	}
+	return found
 }

@@ -42,3 +42,16 @@ func TestAddedNamesAreListed(t *testing.T) {
 		t.Errorf("got %q, %v, %v; want %q", got, changes, err, want)
 	}
 }
+
+func TestInternalPackageMayMove(t *testing.T) {
+	const types = "type U struct{}; type V struct{}"
+	old := writeModule(t, `import "example.com/m/internal/q"; var Same, Changed q.U`, types)
+	current := writeModule(t, `import "example.com/m/internal/group/q"; var Same q.U; var Changed q.V`, types)
+	if err := os.CopyFS(current+"/internal/group/q", os.DirFS(current+"/internal/q")); err != nil {
+		t.Fatal(err)
+	}
+	changes, _, err := compare(old, current)
+	if err != nil || len(changes) != 1 || !strings.HasPrefix(changes[0], "./p.Changed:") {
+		t.Errorf("got %q, %v; want only a change of p.Changed", changes, err)
+	}
+}

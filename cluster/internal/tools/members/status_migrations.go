@@ -34,7 +34,10 @@ func runningExports(ctx context.Context, r *session.Remote) (out []session.Migra
 		v := session.Vitals{}
 		v.Add(job)
 		if v["operation"] == "EXPORT" && !slices.Contains([]string{"success", "failed", "cancelled"}, v["state"]) {
-			out = append(out, session.MigrationStatus{v["source_node"], v["target_node"], v["slot_ranges"], v["state"], v.Number("keys_done"), v.Number("keys_total")})
+			out = append(out, session.MigrationStatus{
+				From: v["source_node"], To: v["target_node"], Slots: v["slot_ranges"], State: v["state"],
+				KeysDone: v.Number("keys_done"), KeysTotal: v.Number("keys_total"),
+			})
 		}
 	}
 	return out
