@@ -28,7 +28,7 @@ type CompressionStats struct {
 	Values       int64
 	SavedBytes   int64 // original minus compressed length
 	Dictionaries int64
-	Bytes        int64 // of dictionaries and samples; not part of UsedBytes
+	Bytes        int64 // of dictionaries and the learner; not part of UsedBytes
 	Scanning     bool  // Recompress has work
 }
 
@@ -50,11 +50,11 @@ func accessedInParts(text []byte) bool {
 }
 
 // compress is Codec.Compress, except that it skips values that are accessedInParts.
-func compress(c *dictionary.Codec, buf *dictionary.Buffer, text []byte) []byte {
+func compress(c *dictionary.Codec, buf *dictionary.Buffer, key, text []byte) []byte {
 	if len(text) < dictionary.MinLen || len(text) > dictionary.MaxLen || accessedInParts(text) {
 		return nil
 	}
-	return c.Compress(buf, text)
+	return c.Compress(buf, key, text)
 }
 
 // setCompressed stores a result of compress.
@@ -128,7 +128,8 @@ type recompression struct {
 	plain       bool  // the pass also tries plain strings
 }
 
-// ReviewDictionaries requests a pass of Recompress if several dictionaries are kept for only a few values. It needs no Txn.
+// ReviewDictionaries replaces an outdated dictionary, and requests a pass of Recompress if old ones are kept for only a few values.
+// It needs no Txn.
 func (s *Store) ReviewDictionaries() {
 	if s.codec.Drain(s.UsedBytes()) {
 		s.recompressions.Add(1)
@@ -174,7 +175,7 @@ func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
 			payload, flag = text, 0
 		}
 	case !compressed && st.recompression.plain:
-		payload = compress(st.codec, &t.compressed, text)
+		payload = compress(st.codec, &t.compressed, entryKey(b), text)
 	default:
 		return 0
 	}

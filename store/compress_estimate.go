@@ -3,6 +3,7 @@ package store
 import (
 	"math/bits"
 	"math/rand/v2"
+	"strconv"
 
 	"github.com/sextantdb/sextant/store/internal/dictionary"
 	"github.com/sextantdb/sextant/store/value"
@@ -39,9 +40,9 @@ func (e *CompressionEstimator) Saving(v *value.Value) int64 {
 		e.codec.SetEnabled(true)
 	}
 	saved := 0
-	if data := e.codec.Compress(&e.buf, v.Payload); data != nil {
-		saved = n - len(data)
-		e.codec.Release(data)
+	key := strconv.AppendInt(nil, int64(e.bytes), 10) // differs for each value
+	if data := e.codec.Compress(&e.buf, key, v.Payload); data != nil {
+		saved = n - len(data) // not released, because a dictionary grows with what it saves
 	}
 	const decay = 0.98
 	e.bytes, recent.bytes, recent.saved = e.bytes+n, decay*recent.bytes+float64(n), decay*recent.saved+float64(saved)

@@ -143,6 +143,7 @@ func TestCompressionRetiresWastefulDictionaries(t *testing.T) {
 				x.Delete(fmt.Appendf(nil, "doc:%d:%d", kind, i))
 			}
 		})
+		s.ReviewDictionaries()
 	}
 	require.GreaterOrEqual(t, s.CompressionStats().Dictionaries, int64(kinds-1))
 	all(s, t0, func(x *store.Txn) {

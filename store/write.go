@@ -173,7 +173,7 @@ func (t *Txn) SetString(key, val []byte, at int64) bool {
 		return t.SetInt(key, n, at)
 	}
 	if enc == value.Raw && t.s.codec.Enabled() {
-		if data := compress(t.s.codec, &t.compressed, val); data != nil {
+		if data := compress(t.s.codec, &t.compressed, key, val); data != nil {
 			return t.setCompressed(key, data, at)
 		}
 	}

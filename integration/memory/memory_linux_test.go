@@ -4,6 +4,7 @@
 package memory_test
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -27,13 +28,13 @@ type shape func(*rand.Rand) []string
 var filler = strings.Repeat("v", 1<<20)
 
 // text returns n bytes that compress by a quarter, so that they fill a node with value-compression too.
-func text(n int) string { return filler[:n/4] + noise[rand.IntN(1<<20):][:n-n/4] }
-
-var noise = func() string {
-	b := make([]byte, 2<<20)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
-	return string(b)
-}()
+func text(n int) string {
+	b := append(make([]byte, 0, n+8), filler[:n/4]...)
+	for len(b) < n {
+		b = binary.LittleEndian.AppendUint64(b, rand.Uint64())
+	}
+	return string(b[:n])
+}
 
 // collection writes n distinct elements of about size bytes, each preceded by its number if pairs is set.
 func collection(verb string, n, size int, pairs bool) shape {

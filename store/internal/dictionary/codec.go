@@ -1,7 +1,10 @@
 // Package dictionary compresses short values with dictionaries that it learns from them. It owns the dictionaries and counts their
-// users, and knows nothing about keys. It learns within Compress, so that it keeps up with a load without a background task.
+// users, and uses keys only to tell values apart. It learns within Compress, so that it keeps up with a load without a background task.
 //
-// A compressed value is the ID of its dictionary as a uvarint, followed by an S2 block. It never leaves the process.
+// All kinds of values share one growing dictionary, which is replaced only after most of its values are gone.
+//
+// A compressed value is the ID of its dictionary as a uvarint, followed by a block: an S2 block for ID 0, and otherwise as described
+// in block.go. It never leaves the process.
 package dictionary
 
 import (
@@ -20,27 +23,42 @@ const (
 	MinLen = 64
 	MaxLen = 64 << 10
 
-	maxDictionaries = 1024
-	// sizeClasses is the number of learners. Separating values by size keeps long ones from filling the dictionary of short ones.
-	sizeClasses = 4
-	// drainBatch is the number of wasteful dictionaries that justifies a pass over all values. It rises by one per drainBytes of data.
-	drainBatch = 8
-	drainBytes = 64 << 20
+	maxDictionaries = 128
+	// One value in sampleEvery is sampled. After maxFailures samples in a row have not shrunk, other values of that size are not tried.
+	sampleEvery, maxFailures = 32, 256
+	// Wasteful dictionaries justify a pass over all values when they take drainBytes plus a drainShare of the data.
+	drainBytes, drainShare = 256 << 10, 2048
+	// turnoverFactor times the size of a dictionary must be deleted or overwritten before it is worth learning again.
+	turnoverFactor = 256
 )
 
-// dictionary is the state of one ID. ID 0 has no content and is never freed.
+// dictionary is the state of one ID. ID 0 has empty content and is never freed.
 type dictionary struct {
-	// Immutable.
-	id      int
-	size    int64
-	decoder *s2.Dict // never encodes, so it builds no hash table
+	id       int                     // immutable
+	content  atomic.Pointer[content] // written under learner.mu, while the dictionary is current
+	draining atomic.Bool             // see Codec.Drain
+	_        [64]byte                // keeps the counters off the cache line that reads use
 
-	current  atomic.Bool // a learner holds a reference
-	draining atomic.Bool // see Codec.Drain
-	_        [64]byte    // keeps the counters off the cache line that reads use
+	refs              atomic.Int64 // values, plus one while current. Zero is final.
+	saved             atomic.Int64 // bytes, over those values
+	written, released atomic.Int64 // compressed bytes, since its creation
+}
 
-	refs  atomic.Int64 // values, plus one while current. Zero is final.
-	saved atomic.Int64 // bytes, over those values
+func newDictionary() *dictionary {
+	d := new(dictionary)
+	d.content.Store(new(content))
+	d.refs.Store(1)
+	return d
+}
+
+func (d *dictionary) size() int64 { return d.content.Load().bytes() }
+
+func (d *dictionary) wasteful() bool { return d.saved.Load() < d.size() }
+
+// outdated reports whether most of the values from which d has learned are gone.
+func (d *dictionary) outdated() bool {
+	released := d.released.Load()
+	return 2*released > d.written.Load() && (d.wasteful() && released > d.size() || released > turnoverFactor*d.size() || d.refs.Load() == 1)
 }
 
 // acquire adds a reference, unless the dictionary has been freed.
@@ -52,42 +70,35 @@ func (d *dictionary) acquire() bool {
 	}
 }
 
-// encoder is a dictionary with the hash table that compression needs. It is immutable.
-type encoder struct {
-	*dictionary
-	table *s2.Dict
-}
-
-//nolint:staticcheck // the successor of S2 has no dictionaries
-func (e *encoder) encode(buf *[]byte, text []byte) []byte {
-	*buf = slices.Grow((*buf)[:0], binary.MaxVarintLen16+s2.MaxEncodedLen(len(text)))
-	out := binary.AppendUvarint(*buf, uint64(e.id))
-	block := out[len(out):cap(out)]
-	if e.table == nil {
-		return out[:len(out)+len(s2.Encode(block, text))]
+// encode returns the compressed form of text in buf, and sets buf.literals.
+func (d *dictionary) encode(buf *Buffer, text []byte) []byte {
+	buf.encoded, buf.literals = slices.Grow(buf.encoded[:0], binary.MaxVarintLen16+s2.MaxEncodedLen(len(text))), buf.literals[:0]
+	out := binary.AppendUvarint(buf.encoded, uint64(d.id))
+	if d.id != 0 {
+		return d.content.Load().encode(out, text, buf)
 	}
-	return out[:len(out)+len(e.table.Encode(block, text))]
+	buf.literals = append(buf.literals, span{0, len(text)})
+	return out[:len(out)+len(s2.Encode(out[len(out):cap(out)], text))] //nolint:staticcheck // its successor is a further dependency
 }
 
 // Codec is safe for concurrent use.
 type Codec struct {
-	enabled  atomic.Bool
-	plain    encoder // ID 0; immutable
-	byID     [maxDictionaries]atomic.Pointer[dictionary]
-	learners [sizeClasses]learner
+	enabled atomic.Bool
+	plain   *dictionary // ID 0; immutable
+	byID    [maxDictionaries]atomic.Pointer[dictionary]
+	learner learner
+	// failures counts the sampled values since one has shrunk, by the bit length of their size.
+	failures [bits.UintSize]atomic.Int64
 
-	count, bytes atomic.Int64 // of the dictionaries with content
+	count atomic.Int64 // of the dictionaries with content
+	bytes atomic.Int64 // see Bytes
 }
 
 // New returns a Codec that is disabled.
 func New() *Codec {
-	c := &Codec{plain: encoder{dictionary: new(dictionary)}}
-	c.plain.refs.Store(1)
-	c.plain.current.Store(true)
-	c.byID[0].Store(c.plain.dictionary)
-	for i := range c.learners {
-		c.learners[i].reset(c)
-	}
+	c := &Codec{plain: newDictionary()}
+	c.byID[0].Store(c.plain)
+	c.learner.current.Store(c.plain)
 	return c
 }
 
@@ -97,65 +108,68 @@ func (c *Codec) Enabled() bool { return c.enabled.Load() }
 // SetEnabled reports whether the setting has changed. Compressed values stay readable in either state.
 func (c *Codec) SetEnabled(on bool) (changed bool) {
 	if changed = c.enabled.Swap(on) != on; changed && !on {
-		for i := range c.learners {
-			c.learners[i].reset(c)
-		}
+		c.learner.restart(c)
 	}
 	return changed
 }
 
 // Buffer is the scratch space of one caller of Compress.
-type Buffer struct{ encoded, decoded []byte }
+type Buffer struct {
+	encoded, decoded []byte
+	literals         []span
+	recent           *recentTable
+}
 
 // worthwhile reports whether a saving justifies decoding on every read.
 func worthwhile(compressed, original int) bool { return compressed <= original-original/8 }
 
 // Compress returns the compressed form of text in buf, or nil if text should be stored as it is. The caller must Release a result.
-func (c *Codec) Compress(buf *Buffer, text []byte) []byte { return c.compress(buf, text, true) }
+func (c *Codec) Compress(buf *Buffer, key, text []byte) []byte {
+	return c.compress(buf, key, text, true)
+}
 
 // Recompress is Compress for an old value, which must not influence the dictionary for new ones.
-func (c *Codec) Recompress(buf *Buffer, text []byte) []byte { return c.compress(buf, text, false) }
+func (c *Codec) Recompress(buf *Buffer, text []byte) []byte { return c.compress(buf, nil, text, false) }
 
-func (c *Codec) compress(buf *Buffer, text []byte, learn bool) []byte {
+func (c *Codec) compress(buf *Buffer, key, text []byte, learn bool) []byte {
 	if len(text) < MinLen || len(text) > MaxLen || !c.Enabled() {
 		return nil
 	}
-	l := &c.learners[min((bits.Len(uint(len(text)/MinLen))-1)/2, sizeClasses-1)]
-	sampled := learn && (l.eager.Load() || rand.Uint32()%sampleEvery == 0)
-	if !sampled && l.incompressible.Load() {
+	sampled, failures := rand.Uint32()%sampleEvery == 0, &c.failures[bits.Len(uint(len(text)))]
+	if !sampled && failures.Load() >= maxFailures {
 		return nil
 	}
-	e := l.encoder.Load()
-	for !e.acquire() {
-		e = l.encoder.Load()
+	d := c.learner.current.Load()
+	for !d.acquire() {
+		d = c.learner.current.Load()
 	}
-	data := e.encode(&buf.encoded, text)
-	if sampled {
-		l.observe(c, text, len(data))
+	data := d.encode(buf, text)
+	if learn && (sampled || !c.learner.quiet.Load()) && c.learner.observe(c, key, text, buf.literals) {
+		failures.Store(0)
+		c.release(d)
+		return c.Recompress(buf, text)
 	}
 	if worthwhile(len(data), len(text)) {
-		// This will be the only copy of the value, and checking it costs a tenth of encoding it.
-		var err error
-		if buf.decoded, err = c.decode(buf.decoded, data); err == nil && bytes.Equal(buf.decoded, text) {
-			e.saved.Add(int64(len(text) - len(data)))
+		// This will be the only copy of the value, and checking it costs much less than encoding it.
+		buf.decoded = slices.Grow(buf.decoded[:0], len(text))[:len(text)]
+		if c.Decompress(buf.decoded, data); bytes.Equal(buf.decoded, text) {
+			d.saved.Add(int64(len(text) - len(data)))
+			d.written.Add(int64(len(data)))
+			if failures.Load() != 0 {
+				failures.Store(0)
+			}
 			return data
 		}
+	} else if sampled {
+		failures.Add(1)
 	}
-	c.release(e.dictionary)
+	c.release(d)
 	return nil
 }
 
 func (c *Codec) split(data []byte) (d *dictionary, block []byte) {
 	id, n := binary.Uvarint(data)
 	return c.byID[id].Load(), data[n:]
-}
-
-func (c *Codec) decode(dst, data []byte) ([]byte, error) {
-	d, block := c.split(data)
-	if d.decoder == nil {
-		return s2.Decode(dst, block)
-	}
-	return d.decoder.Decode(dst, block)
 }
 
 // Len returns the original length of a compressed value.
@@ -167,7 +181,9 @@ func Len(data []byte) int {
 
 // Decompress fills dst, whose length must be Len(data).
 func (c *Codec) Decompress(dst, data []byte) {
-	if text, err := c.decode(dst, data); err != nil || len(text) != len(dst) {
+	if d, block := c.split(data); d != c.plain {
+		d.content.Load().decode(dst, block)
+	} else if text, err := s2.Decode(dst, block); err != nil || len(text) != len(dst) {
 		panic("dictionary: a compressed value is corrupt")
 	}
 }
@@ -176,6 +192,7 @@ func (c *Codec) Decompress(dst, data []byte) {
 func (c *Codec) Retain(data []byte) {
 	d, _ := c.split(data)
 	d.refs.Add(1)
+	d.written.Add(int64(len(data)))
 	d.saved.Add(int64(Len(data) - len(data)))
 }
 
@@ -183,6 +200,7 @@ func (c *Codec) Retain(data []byte) {
 func (c *Codec) Release(data []byte) {
 	d, _ := c.split(data)
 	d.saved.Add(int64(len(data) - Len(data)))
+	d.released.Add(int64(len(data)))
 	c.release(d)
 }
 
@@ -190,22 +208,20 @@ func (c *Codec) release(d *dictionary) {
 	if d.refs.Add(-1) == 0 {
 		c.byID[d.id].Store(nil)
 		c.count.Add(-1)
-		c.bytes.Add(-d.size)
+		c.bytes.Add(-d.size())
 	}
 }
 
-// register gives a new current dictionary the lowest free ID. It reports false if there is none.
-func (c *Codec) register(d *dictionary) bool {
-	d.refs.Store(1)
-	d.current.Store(true)
+// register returns an empty dictionary with the lowest free ID, or nil if there is none.
+func (c *Codec) register() *dictionary {
+	d := newDictionary()
 	for d.id = 1; d.id < maxDictionaries; d.id++ {
 		if c.byID[d.id].CompareAndSwap(nil, d) {
 			c.count.Add(1)
-			c.bytes.Add(d.size)
-			return true
+			return d
 		}
 	}
-	return false
+	return nil
 }
 
 func (c *Codec) all(yield func(*dictionary) bool) {
@@ -218,16 +234,23 @@ func (c *Codec) all(yield func(*dictionary) bool) {
 	}
 }
 
-// Drain marks the superseded dictionaries that save less than their own size, once there are enough of them. If it reports true, the
-// caller should replace all values that are Draining, which frees more memory than it can take.
+// held reports whether the codec itself has a reference to d.
+func (c *Codec) held(d *dictionary) bool { return d == c.plain || d == c.learner.current.Load() }
+
+// Drain supersedes an outdated dictionary. It marks the superseded ones that save less than their own size, once there are enough of
+// them. If it reports true, the caller should replace all values that are Draining, which frees more memory than it can take.
 func (c *Codec) Drain(dataBytes int64) bool {
-	wasteful := make([]*dictionary, 0, drainBatch)
+	if d := c.learner.current.Load(); d != c.plain && d.outdated() && c.count.Load() < maxDictionaries/2 {
+		c.learner.restart(c)
+	}
+	var wasteful []*dictionary
+	var waste int64
 	for d := range c.all {
-		if !d.current.Load() && !d.draining.Load() && d.saved.Load() < d.size {
-			wasteful = append(wasteful, d)
+		if !c.held(d) && !d.draining.Load() && d.wasteful() {
+			wasteful, waste = append(wasteful, d), waste+d.size()
 		}
 	}
-	if int64(len(wasteful)) < min(drainBatch+dataBytes/drainBytes, maxDictionaries/4) {
+	if waste < drainBytes+dataBytes/drainShare && len(wasteful) < maxDictionaries/4 {
 		return false
 	}
 	for _, d := range wasteful {
@@ -245,20 +268,12 @@ func (c *Codec) Draining(data []byte) bool {
 // Usage returns the number of compressed values, the bytes by which they are shorter, and the number of dictionaries.
 func (c *Codec) Usage() (values, saved, dictionaries int64) {
 	for d := range c.all {
-		if values, saved = values+d.refs.Load(), saved+d.saved.Load(); d.current.Load() {
+		if values, saved = values+d.refs.Load(), saved+d.saved.Load(); c.held(d) {
 			values--
 		}
 	}
 	return values, saved, c.count.Load()
 }
 
-// Bytes returns the memory of the dictionaries and of the learners that are in use.
-func (c *Codec) Bytes() int64 {
-	n := c.bytes.Load()
-	for i := range c.learners {
-		if c.learners[i].inUse.Load() {
-			n += learnerBytes
-		}
-	}
-	return n
-}
+// Bytes returns the memory of the dictionaries and of the learner.
+func (c *Codec) Bytes() int64 { return c.bytes.Load() }

@@ -1,6 +1,7 @@
 package dictionary
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// requireRoundTrip bypasses the check in Compress, which would hide a wrong block.
+func requireRoundTrip(t *testing.T, encoder, decoder *content, buf *Buffer, text []byte) {
+	got := make([]byte, len(text))
+	decoder.decode(got, encoder.encode(nil, text, buf))
+	require.True(t, bytes.Equal(text, got))
+}
+
 // FuzzCodec trains a codec on variations of the input.
 func FuzzCodec(f *testing.F) {
 	f.Add([]byte(`{"user":"someone","roles":["reader","writer"],"locale":"en-GB","active":true}`), uint16(0))
@@ -16,14 +24,17 @@ func FuzzCodec(f *testing.F) {
 	f.Fuzz(func(t *testing.T, base []byte, padding uint16) {
 		c, buf := New(), new(Buffer)
 		c.SetEnabled(true)
-		for i := range 2 * min(batchSamples, batchBytes/min(int(padding)+1, sampleBytes)) {
-			cut := i * 7 % (len(base) + 1)
-			text := slices.Concat(base[:cut], fmt.Append(nil, i), make([]byte, padding), base[cut:])
-			if data := c.Compress(buf, text); data != nil {
+		for i := range 50 {
+			cut, key := i*7%(len(base)+1), fmt.Append(nil, i)
+			text := slices.Concat(base[:cut], key, make([]byte, padding), base[cut:])
+			if data := c.Compress(buf, key, text); data != nil {
 				got := make([]byte, Len(data))
 				c.Decompress(got, data)
 				require.Equal(t, text, got)
 				c.Release(data)
+			}
+			if learned := c.learner.current.Load().content.Load(); learned.text != nil && len(text) <= MaxLen {
+				requireRoundTrip(t, learned, learned, buf, text)
 			}
 		}
 		c.SetEnabled(false)
@@ -31,40 +42,75 @@ func FuzzCodec(f *testing.F) {
 	})
 }
 
-func TestLearningResumesAfterIncompressibleData(t *testing.T) {
-	c, buf, noise, text := New(), new(Buffer), rand.NewChaCha8([32]byte{}), make([]byte, 400)
-	c.SetEnabled(true)
-	for range 1000 {
-		_, _ = noise.Read(text)
-		require.Nil(t, c.Compress(buf, text))
-	}
-	require.True(t, c.learners[1].incompressible.Load())
-	for i := 0; c.Compress(buf, text) == nil; i++ {
-		_, _ = noise.Read(text[:50])
-		require.Less(t, i, 20_000)
+// Each value is encoded with a version whose table may already point beyond its text, as happens beside a concurrent learner.
+func TestLaterVersionsDecodeRandomBlocks(t *testing.T) {
+	r, buf := rand.New(rand.NewPCG(1, 2)), new(Buffer)
+	for c := new(content).with(letters(r, MinLen)); len(c.text) < maxContentBytes-MaxLen; {
+		text, length := letters(r, 1), MinLen<<r.IntN(11)
+		for len(text) < length {
+			n := 1 + r.IntN(1<<r.IntN(11))
+			source := [][]byte{c.text, c.text[len(c.text)-MinLen:], text, letters(r, n), make([]byte, n)}[r.IntN(5)]
+			source = source[r.IntN(2)*r.IntN(len(source)):]
+			text = append(text, source[:min(n, len(source), length-len(text))]...)
+		}
+		next := c.with(text)
+		requireRoundTrip(t, c, next, buf, text)
+		requireRoundTrip(t, next, next, buf, text)
+		c = next
 	}
 }
 
-func TestLongIncompressibleValuesGetFewTrials(t *testing.T) {
-	c, noise, text, trials := New(), rand.NewChaCha8([32]byte{}), make([]byte, sampleBytes), 0
-	c.SetEnabled(true)
-	l := &c.learners[sizeClasses-1]
-	for range 16 * batchBytes / sampleBytes {
+func TestLearningResumesAfterIncompressibleData(t *testing.T) {
+	k, noise, text := newKeyspace(), rand.NewChaCha8([32]byte{}), make([]byte, 400)
+	for key := range 2 * sampleEvery * maxFailures {
 		_, _ = noise.Read(text)
-		if l.observe(c, text, len(text)); len(l.samples) == 0 && l.steady == 0 {
-			trials++
+		require.Equal(t, len(text), k.set(key, text))
+	}
+	require.Zero(t, k.count.Load())
+	for key := 0; k.set(key, text) == len(text); key++ {
+		_, _ = noise.Read(text[:50])
+		require.Less(t, key, 2000)
+	}
+}
+
+func TestRewritingKeysTeachesNothing(t *testing.T) {
+	k := newKeyspace()
+	for i := range 1000 {
+		k.set(i%10, letters(rand.New(rand.NewPCG(uint64(i%10), 0)), 400))
+	}
+	require.Zero(t, k.count.Load())
+}
+
+func TestDictionaryIsBounded(t *testing.T) {
+	k, r := newKeyspace(), rand.New(rand.NewPCG(1, 2))
+	for kind := range 2 * maxContentBytes / MaxLen {
+		text := letters(r, MaxLen)
+		for i := range 12 {
+			k.set(12*kind+i, text)
 		}
 	}
-	require.Equal(t, 2, trials)
+	require.Greater(t, k.Bytes(), int64(2*maxContentBytes))
+	require.Less(t, k.Bytes(), int64(4*maxContentBytes+1<<20))
+}
+
+func TestDictionaryIsReplacedAfterTurnover(t *testing.T) {
+	k, r := newKeyspace(), rand.New(rand.NewPCG(1, 2))
+	var values [][]byte
+	for header := letters(r, 1000); len(values) < 1000; {
+		values = append(values, slices.Concat(header, letters(r, 2000)))
+	}
+	k.fill(values)
+	first := k.learner.current.Load()
+	for round := 0; first.refs.Load() > 0; round++ {
+		require.Less(t, k.fill(values), 2.6e6)
+		require.Less(t, round, 30)
+	}
+	require.EqualValues(t, 1, k.count.Load())
 }
 
 func TestDrainThresholdRisesWithTheData(t *testing.T) {
 	c := New()
-	for range drainBatch {
-		d := &dictionary{size: 1}
-		require.True(t, c.register(d))
-		d.current.Store(false)
-	}
+	c.register().content.Store(&content{text: make([]byte, drainBytes)})
 	require.False(t, c.Drain(10e9))
 	require.True(t, c.Drain(1000))
 }

@@ -1,158 +1,148 @@
 package dictionary
 
 import (
+	"hash/crc32"
+	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/klauspost/compress/s2"
 )
 
 const (
-	sampleEvery = 32      // values per sample, unless the learner is eager
-	sampleBytes = 4 << 10 // a sample is a prefix of at most this length
+	// The learner observes every value until it has taken none of quietAfter in a row. Then it observes only sampled ones.
+	quietAfter = 2048
 
-	// A batch of samples ends at either limit. They keep a trial near one millisecond.
-	batchBytes   = 96 << 10
-	batchSamples = 384
+	// About usualAnchors grams stand for the literals of a value. Their hashes select them, so similar values have the same anchors.
+	usualAnchors = 16
 
-	trialEvery = 16 // batches per trial while the ratio is steady
-	// driftRun is the number of consecutive poorly compressed samples that indicates new data. Each false alarm doubles it.
-	driftRun = 8
+	// A dictionary grows while its size is below creditBytes plus half of what it saves.
+	creditBytes = 4 << 20
 
-	learnerBytes = batchBytes + sampleBytes + 32<<10 // the batch, and the hash table of the encoder
+	minHistoryEntries = 1 << 16
 )
 
-// learner chooses the dictionary for new values of one size class. It collects batches of samples. In a trial, it builds a candidate
-// from two thirds of a batch, and adopts it if it compresses the rest clearly better.
+// history counts the values that had an anchor in a literal. A collision replaces an entry. Its length is a power of two that grows
+// with the dictionary, because more values lie between two of one kind when there are more kinds.
+type history []struct {
+	tag   uint16 // of the anchor
+	key   uint8  // a hash of the latest value's key, because rewriting one key must not count
+	count uint8
+}
+
+func (h history) bytes() int64 { return 4 * int64(len(h)) }
+
+// learner appends a value to the current dictionary once the lack of its content has cost enough in other values. That depends on
+// the number of those values and not on their order, so a load, which mixes all kinds, learns what the original node has learned.
 type learner struct {
 	// Written under mu.
-	encoder        atomic.Pointer[encoder]
-	eager          atomic.Bool // every value is sampled
-	incompressible atomic.Bool // no recent sample has shrunk, so other values are not tried
-	inUse          atomic.Bool // text is allocated
-	_              [64]byte
+	current atomic.Pointer[dictionary] // for new values
+	quiet   atomic.Bool
+	_       [64]byte
 
-	mu       sync.Mutex
-	text     []byte   // holds the samples
-	samples  [][]byte // the batch
-	ratios   float64  // the sum of compressed over original length in the batch
-	shrunk   bool     // a value of the batch was worth compressing
-	expected float64  // the lowest mean ratio of a batch since the last trial; 0 for a new dictionary
-	steady   int      // batches since the last trial
-	run      int      // consecutive samples well above expected
-	alarms   int      // false alarms since the last adoption
-	core     [][]byte // see train
+	mu      sync.Mutex
+	history history // nil until the first value
+	refused int     // values since the last one that was taken
 }
 
-func (l *learner) reset(c *Codec) {
+// restart makes the learner begin a new dictionary.
+func (l *learner) restart(c *Codec) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.adopt(c, &c.plain, nil)
-	l.text, l.samples, l.expected = nil, nil, 0
-	l.inUse.Store(false)
-	l.beginBatch(true)
-}
-
-// adopt makes e the encoder of new values. REQUIRES: l.mu.
-func (l *learner) adopt(c *Codec, e *encoder, core [][]byte) {
-	l.core, l.alarms = core, 0
-	l.incompressible.Store(false)
-	if old := l.encoder.Swap(e); old != nil && old != &c.plain {
-		old.current.Store(false)
-		c.release(old.dictionary)
+	l.refused = 0
+	l.quiet.Store(false)
+	c.bytes.Add(-l.history.bytes())
+	l.history = nil
+	if old := l.current.Swap(c.plain); old != c.plain {
+		c.release(old)
 	}
 }
 
-// beginBatch discards the samples. REQUIRES: l.mu.
-func (l *learner) beginBatch(eager bool) {
-	l.text, l.samples, l.ratios, l.shrunk, l.run = l.text[:0], l.samples[:0], 0, false, 0
-	l.eager.Store(eager)
-}
-
-// observe samples a value that was encoded in the given number of bytes. It never waits for another caller's trial.
-func (l *learner) observe(c *Codec, text []byte, encoded int) {
-	if !l.mu.TryLock() {
-		return
+// observe learns from the literals of a value, and reports whether it has taken the value. It never waits for another caller.
+func (l *learner) observe(c *Codec, key, text []byte, literals []span) (taken bool) {
+	if len(literals) == 0 || !l.mu.TryLock() {
+		return false
 	}
 	defer l.mu.Unlock()
 	if !c.Enabled() {
-		return
-	}
-	if l.text == nil {
-		l.text = make([]byte, 0, batchBytes+sampleBytes)
-		l.inUse.Store(true)
-	}
-	ratio := float64(encoded) / float64(len(text))
-	if l.run++; l.expected == 0 || ratio < 1.25*l.expected {
-		l.run = 0
-	} else if l.run >= driftRun<<l.alarms && !l.eager.Load() {
-		l.alarms++
-		l.beginBatch(true)
-	}
-	if !l.shrunk && worthwhile(encoded, len(text)) {
-		l.shrunk = true
-		l.incompressible.Store(false)
-	}
-	from := len(l.text)
-	l.text = append(l.text, text[:min(len(text), sampleBytes)]...)
-	l.samples, l.ratios = append(l.samples, l.text[from:]), l.ratios+ratio
-	if len(l.text) >= batchBytes || len(l.samples) == batchSamples {
-		l.endBatch(c)
-	}
-}
-
-// endBatch runs a trial if one is due. REQUIRES: l.mu.
-func (l *learner) endBatch(c *Codec) {
-	mean, adopted := l.ratios/float64(len(l.samples)), false
-	l.incompressible.Store(!l.shrunk)
-	l.steady++
-	// A poor ratio cannot rise to signal new data, so it gets regular trials. Counting samples bounds their cost per write.
-	retry := mean > 0.8 && l.steady*len(l.samples) >= batchSamples/2
-	if retry || mean > 1.1*l.expected || l.steady == trialEvery {
-		l.expected, l.steady = mean, 0
-		adopted = l.trial(c)
-	}
-	if l.expected = min(l.expected, mean); adopted {
-		l.expected = 0
-	}
-	l.beginBatch(adopted) // measure a new dictionary at once
-}
-
-// trial reports whether it has adopted a new dictionary. REQUIRES: l.mu.
-func (l *learner) trial(c *Codec) bool {
-	var training, test [][]byte
-	for i, sample := range l.samples {
-		if uint32(i)*0x9e3779b9 < 1<<32/3 { // an irregular pattern, because clients often write kinds of values in turn
-			test = append(test, sample)
-		} else {
-			training = append(training, sample)
-		}
-	}
-	content, core := train(training, l.core)
-	if content == nil {
 		return false
 	}
-	start := training[len(training)-1][:16]
-	candidate := &encoder{&dictionary{size: int64(cap(content)), decoder: s2.MakeDict(content, start)}, s2.MakeDict(content, start)}
-	// The required gain rises as IDs run out, so that chance cannot use them up.
-	gain := 0.08 + 0.5*float64(c.count.Load())/maxDictionaries
-	if storedBytes(candidate, test) > (1-gain)*storedBytes(l.encoder.Load(), test) || !c.register(candidate.dictionary) {
-		return false
+	if l.history == nil {
+		l.history = make(history, minHistoryEntries)
+		c.bytes.Add(l.history.bytes())
 	}
-	l.adopt(c, candidate, core)
-	return true
+	anchors, spacing := findAnchors(make([]uint64, 0, 4*usualAnchors), text, literals)
+	taken = l.takeLocked(c, text, spacing*l.history.count(anchors, uint8(crc32.ChecksumIEEE(key))))
+	if l.refused++; taken {
+		l.refused = 0
+		for _, anchor := range anchors {
+			l.history[anchor&uint64(len(l.history)-1)].count = 0
+		}
+	}
+	if quiet := l.refused > quietAfter; quiet != l.quiet.Load() {
+		l.quiet.Store(quiet)
+	}
+	return taken
 }
 
-// storedBytes returns about the memory that keys with these values would take.
-func storedBytes(e *encoder, values [][]byte) (total float64) {
-	const keyBytes = 32
-	var buf []byte
-	for _, text := range values {
-		n := len(e.encode(&buf, text))
-		if !worthwhile(n, len(text)) {
-			n = len(text)
+// findAnchors appends hashes of anchors to dst, up to its capacity. Each stands for spacing bytes.
+func findAnchors(dst []uint64, text []byte, literals []span) (anchors []uint64, spacing int) {
+	grams := 0
+	for _, s := range literals {
+		grams += s.to - s.from - gramBytes + 1
+	}
+	spacing = 1 + grams/usualAnchors
+	limit := math.MaxUint64 / uint64(spacing)
+	for _, s := range literals {
+		for i := s.from; i <= s.to-gramBytes; i++ {
+			if h := hash(load64(text, i)); h <= limit && len(dst) < cap(dst) {
+				dst = append(dst, hash(h>>24)>>24)
+			}
 		}
-		total += float64(keyBytes + n)
+	}
+	return dst, spacing
+}
+
+// count records the anchors of a value, and returns how often other values had them.
+func (h history) count(anchors []uint64, key uint8) (total int) {
+	for _, anchor := range anchors {
+		if e, tag := &h[anchor&uint64(len(h)-1)], uint16(anchor>>24); e.tag != tag {
+			e.tag, e.key, e.count = tag, key, 1
+		} else if e.key != key {
+			total += int(e.count)
+			e.key, e.count = key, min(e.count, math.MaxUint8-1)+1
+		}
 	}
 	return total
+}
+
+// price returns the bytes that other values must have lost for each byte that is added to a dictionary of the given length. It rises
+// without limit, so that rare content leaves room for frequent content.
+func price(length int) float64 {
+	const least = 0.15 // more than chance gives to random values
+	full := float64(length) / maxContentBytes
+	return max(least, 2*math.Sqrt(full)/(1-full))
+}
+
+// takeLocked appends text to the current dictionary if the lost bytes justify that. REQUIRES: l.mu.
+func (l *learner) takeLocked(c *Codec, text []byte, lost int) bool {
+	d := l.current.Load()
+	old := d.content.Load()
+	length := len(old.text) + len(text)
+	if length >= maxContentBytes || float64(lost) < price(length)*float64(len(text)) || old.bytes() > creditBytes+d.saved.Load()/2 {
+		return false
+	}
+	if d == c.plain {
+		if d = c.register(); d == nil {
+			return false
+		}
+	}
+	next := old.with(text)
+	d.content.Store(next)
+	c.bytes.Add(next.bytes() - old.bytes())
+	l.current.Store(d)
+	if l.history.bytes() < int64(length) {
+		c.bytes.Add(l.history.bytes())
+		l.history = slices.Repeat(l.history, 2)
+	}
+	return true
 }
