@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// A stamp is the 24-bit access clock of a key: a saturating count of hits above the time of the last access.
+// A stamp is the 24-bit access clock of a key: a count of hits (see exactHits) above the time of the last access.
 //
 // Time is counted in ticks. A tick passes every second, and turnoverTicks more pass while a cache evicts as many keys as it holds. The
 // resolution therefore suits any size and load. The time wraps after 12 days or 512 turnovers; a key that stays idle for that long
@@ -41,7 +41,7 @@ type Time int64
 func (m *Model) Now(nowMs int64) Time { return Time(nowMs/1000 + m.evictionTicks.Load()) }
 
 // Stamp returns the stamp of a key that is written at t. old is its previous stamp, or 0.
-func (t Time) Stamp(old uint32) uint32 { return old&(maxHits<<timeBits) | uint32(t)&timeMask }
+func (t Time) Stamp(old uint32) uint32 { return t.cooled(old)<<timeBits | uint32(t)&timeMask }
 
 func (t Time) age(stamp uint32) uint32 {
 	if age := (uint32(t) - stamp) & timeMask; age <= maxAge {

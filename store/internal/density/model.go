@@ -30,6 +30,7 @@ const (
 // Log buffers the events of one goroutine, so that a request writes no shared memory. The zero value is ready.
 type Log struct {
 	n, evictions int
+	random       uint64 // the state of a linear congruential generator
 	events       [128]uint16
 }
 
@@ -71,10 +72,7 @@ func New(countKeys func() int64) *Model {
 // Hit records an access and returns the key's new stamp.
 func (m *Model) Hit(log *Log, stamp uint32, now Time) uint32 {
 	m.record(log, eventHit+cellOf(stamp, now.age(stamp)))
-	if stamp>>timeBits < maxHits {
-		stamp += 1 << timeBits
-	}
-	return now.Stamp(stamp)
+	return log.counted(now.Stamp(stamp))
 }
 
 // Rank returns a number that is greater for a key that should be evicted sooner. The key must be a random sample.
@@ -82,9 +80,10 @@ func (m *Model) Rank(log *Log, stamp uint32, bytes int64, now Time) uint64 {
 	age := now.age(stamp)
 	cell := cellOf(stamp, age)
 	m.record(log, eventSample+cell)
+	worth := max(m.worth.Load()[cell], ownRate(stamp, age))
 	// This is bytes / (worth + recency/idle), with one division.
 	idle, recency := float32(age+2), recencyWeight*float32(1+stamp>>timeBits)
-	return uint64(math.Float32bits(float32(bytes) * idle / (float32(m.worth.Load()[cell]*idle) + recency)))
+	return uint64(math.Float32bits(float32(bytes) * idle / (float32(worth*idle) + recency)))
 }
 
 func (m *Model) record(log *Log, event int) {
