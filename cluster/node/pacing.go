@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"os"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,16 @@ func systemLimits() memlimit.Limits { return memlimit.Read(os.DirFS("/")) }
 
 // roomFor reports whether the host and the cgroup have memory for bytes more and a quarter on top.
 func roomFor(bytes int64) bool { return systemLimits().Available >= bytes+bytes/4 }
+
+// guardLoad returns the memory check for one load.
+func (n *Node) guardLoad() func(bytes int64) error {
+	g := &memlimit.Guard{
+		Headroom: func() (int64, string) { return memlimit.Headroom(os.DirFS("/")) },
+		Used:     n.store.UsedBytes,
+		Reclaim:  func() { n.store.ReleaseFree(memlimit.Unlimited); debug.FreeOSMemory() },
+	}
+	return g.Reserve
+}
 
 // paceCollector paces the garbage collector until the node stops. REQUIRES: the node owns the process.
 func (n *Node) paceCollector(step <-chan time.Time) {

@@ -27,6 +27,7 @@ func (n *Node) buildPersistence() {
 		Libraries:   n.libraries.all,
 		Migration:   n.migration.Snapshot,
 
+		GuardLoad:      n.guardLoad,
 		ValkeyDialect:  n.valkeyDialect,
 		SkipModuleKeys: func() bool { return n.cfg.Now().RDBSkipModuleKeys },
 		HideUserData:   func() bool { return n.cfg.Now().HideUserDataFromLog },

@@ -218,12 +218,16 @@ func (l *aofFile) commands(ctx context.Context, r *aof.Reader) error {
 	l.multi = -1
 	next, stop := r.ReadAhead()
 	defer stop()
+	reserve := l.loader.o.GuardLoad()
 	for reported := int64(0); ; {
 		b := next()
 		at := b.From
 		for i, argv := range b.Records {
 			if i%store.WarmAhead == 0 && l.o.Ahead != nil {
 				l.o.Ahead(b.Records[i:min(i+store.WarmAhead, len(b.Records))])
+			}
+			if err := reserve(b.Ends[i] - at); err != nil {
+				return fmt.Errorf("loading the append only file %s: %w", l.f.Name, err)
 			}
 			if err := l.command(ctx, argv, at); err != nil {
 				return l.refused(ctx, err, at, b, next)

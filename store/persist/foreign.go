@@ -39,7 +39,7 @@ func (e alteredKey) String() string {
 	return text
 }
 
-// ModuleOptions returns o with the handling of module data for one load.
+// ModuleOptions returns o with the handling of module data and the memory check for one load.
 func (l *Loader) ModuleOptions(o rdb.ReaderOptions) rdb.ReaderOptions {
 	const maxReports = 100
 	reported := map[SkippedModuleData]bool{}
@@ -50,6 +50,7 @@ func (l *Loader) ModuleOptions(o rdb.ReaderOptions) rdb.ReaderOptions {
 			l.o.Listener(e)
 		}
 	}
+	o.Reserve = l.o.GuardLoad()
 	o.HideKeys = l.o.HideUserData != nil && l.o.HideUserData()
 	altered := 0
 	o.Altered = func(rec *rdb.Record) {

@@ -35,6 +35,8 @@ type LoaderOptions struct {
 	SkipModuleKeys func() bool
 	// HideUserData, if set, reports whether to keep altered and unreadable keys out of events and errors.
 	HideUserData func() bool
+	// GuardLoad, if set, returns the memory check for one file or stream. See rdb.ReaderOptions.Reserve.
+	GuardLoad func() (reserve func(bytes int64) error)
 }
 
 // LoadOptions are those of one load. The zero value loads what a primary may serve.
@@ -116,6 +118,9 @@ func NewLoader(o LoaderOptions) *Loader {
 	}
 	if o.Listener == nil {
 		o.Listener = func(Event) {}
+	}
+	if o.GuardLoad == nil {
+		o.GuardLoad = func() func(int64) error { return func(int64) error { return nil } }
 	}
 	return &Loader{o: o}
 }

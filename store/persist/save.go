@@ -55,9 +55,10 @@ type Options struct {
 	UsedMemory func() int64
 	// ValkeyDialect reports whether the files must stay readable by Valkey instead of Redis. May be nil.
 	ValkeyDialect func() bool
-	// SkipModuleKeys and HideUserData are passed to the Manager's Loader. May be nil.
+	// SkipModuleKeys, HideUserData and GuardLoad are passed to the Manager's Loader. May be nil.
 	SkipModuleKeys func() bool
 	HideUserData   func() bool
+	GuardLoad      func() (reserve func(bytes int64) error)
 	// Ended is called when a save or a Manager's AOF rewrite has ended and its result is visible. It must not block. May be nil.
 	Ended func()
 }

@@ -65,7 +65,15 @@ type Decoder struct {
 
 	templates map[uint64]hashTemplate // by id; only a file defines them
 
-	canceled func() bool // see ReaderOptions.Canceled
+	canceled func() bool             // see ReaderOptions.Canceled
+	reserver func(bytes int64) error // see ReaderOptions.Reserve
+}
+
+func (d *Decoder) reserve(bytes int) error {
+	if d.reserver == nil {
+		return nil
+	}
+	return d.reserver(int64(bytes))
 }
 
 // grown is called after each addition to the collection being read. o is nil while the collection is compact.
@@ -113,6 +121,9 @@ func (d *Decoder) checksum() uint64 {
 func (d *Decoder) fill(n int) error {
 	if d.src == nil {
 		return d.truncated(n)
+	}
+	if err := d.reserve(d.pos); err != nil {
+		return err
 	}
 	d.checksum()
 	copy(d.window, d.window[d.pos:d.end])
@@ -188,6 +199,9 @@ func (d *Decoder) raw(n uint64, long *[]byte) ([]byte, error) {
 	for uint64(len(p)) < n {
 		chunk := min(n-uint64(len(p)), uint64(max(firstChunk, len(p))))
 		if need := len(p) + int(chunk); need > cap(p) {
+			if err := d.reserve(need); err != nil {
+				return nil, err
+			}
 			p = append(make([]byte, 0, need), p...)
 		}
 		for to := len(p) + int(chunk); len(p) < to; {
@@ -199,7 +213,7 @@ func (d *Decoder) raw(n uint64, long *[]byte) ([]byte, error) {
 		}
 	}
 	*long = p
-	return p, nil
+	return p, d.reserve(len(p)) // for the caller's copy
 }
 
 // Uint64 reads eight bytes, little endian.
@@ -318,6 +332,9 @@ func (d *Decoder) compressed(from int64) ([]byte, error) {
 	}
 	if n > packedLen*lzfMaxRatio { // no overflow: packedLen bytes have really been read
 		return nil, d.Corrupt(from, "%d compressed bytes cannot expand to %d", packedLen, n)
+	}
+	if err := d.reserve(2 * int(n)); err != nil { // with the caller's copy
+		return nil, err
 	}
 	if uint64(cap(d.scratch)) < n || cap(d.scratch) > scratchKeep {
 		d.scratch = make([]byte, n)

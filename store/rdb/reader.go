@@ -65,6 +65,8 @@ type ReaderOptions struct {
 	Pool *pool.Pool
 	// Canceled, once it reports true, makes a PayloadParser fail at the next element of a collection. It may be nil.
 	Canceled func() bool
+	// Reserve, when set, is called before a Reader reads, expands or returns about that many bytes. Next returns its error.
+	Reserve func(bytes int64) error
 }
 
 func (o *ReaderOptions) limits() value.Limits {
@@ -109,6 +111,7 @@ func NewReader(src io.Reader, o ReaderOptions) *Reader {
 	r := &Reader{d: newStreamDecoder(src), o: o}
 	r.d.noCRC = o.SkipChecksum
 	r.d.limits = o.limits()
+	r.d.reserver = o.Reserve
 	r.d.stage.Pool = o.Pool
 	r.d.audit = new(value.JSONAudit)
 	return r

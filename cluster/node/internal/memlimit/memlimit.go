@@ -1,5 +1,5 @@
 // Package memlimit keeps the process within its memory limits: it reads the limits of the host and of the process's cgroup,
-// and it paces the garbage collector. Only package node uses it.
+// stops loads that would exceed them, and paces the garbage collector. Only package node uses it.
 package memlimit
 
 import (
@@ -27,11 +27,11 @@ func Footprint(maxMemory int64) int64 {
 }
 
 // controller names the files of one version of the cgroup memory controller.
-type controller struct{ limit, usage, inactiveFile string }
+type controller struct{ limit, usage, inactiveFile, anonymous, shared string }
 
 var (
-	cgroupV1 = controller{"memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"}
-	cgroupV2 = controller{"memory.max", "memory.current", "inactive_file"}
+	cgroupV1 = controller{"memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file", "total_rss ", "total_shmem "}
+	cgroupV2 = controller{"memory.max", "memory.current", "inactive_file", "anon ", "shmem "}
 )
 
 // Read returns the current limits. root is the root file system.
