@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/store"
 )
 
 // cgroupInterval is how often the cgroup's limit is read, because a container can be resized while it runs.
@@ -22,11 +23,11 @@ func systemLimits() memlimit.Limits { return memlimit.Read(os.DirFS("/")) }
 func roomFor(bytes int64) bool { return systemLimits().Available >= bytes+bytes/4 }
 
 // guardLoad returns the memory check for one load.
-func (n *Node) guardLoad() func(bytes int64) error {
+func guardLoad(s *store.Store) func(bytes int64) error {
 	g := &memlimit.Guard{
 		Headroom: func() (int64, string) { return memlimit.Headroom(os.DirFS("/")) },
-		Used:     n.store.UsedBytes,
-		Reclaim:  func() { n.store.ReleaseFree(memlimit.Unlimited); debug.FreeOSMemory() },
+		Used:     s.UsedBytes,
+		Reclaim:  func() { s.ReleaseFree(memlimit.Unlimited); debug.FreeOSMemory() },
 	}
 	return g.Reserve
 }

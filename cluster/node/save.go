@@ -27,7 +27,7 @@ func (n *Node) buildPersistence() {
 		Libraries:   n.libraries.all,
 		Migration:   n.migration.Snapshot,
 
-		GuardLoad:      n.guardLoad,
+		GuardLoad:      func() func(int64) error { return guardLoad(n.store) },
 		ValkeyDialect:  n.valkeyDialect,
 		SkipModuleKeys: func() bool { return n.cfg.Now().RDBSkipModuleKeys },
 		HideUserData:   func() bool { return n.cfg.Now().HideUserDataFromLog },

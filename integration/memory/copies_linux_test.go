@@ -55,6 +55,13 @@ func TestCopiesOfCompressedDataAreNoLarger(t *testing.T) {
 	nodes := c.StartNodes(3)
 	c.Create(0)
 	first, second := nodes[0], nodes[1]
+	const patience = 10 * proc.Patience // the soak moves a gigabyte in each step
+	first.Patience, second.Patience = patience, patience
+	tool := func(args ...string) {
+		p := proc.Prepare(t, append([]string{proc.Binary(), "cluster"}, args...)...)
+		p.Start()
+		require.Zero(t, p.Code(patience), args[0])
+	}
 	writePages(first)
 	size := func(n *proc.Node) int { return n.Number("used_memory_dataset") + n.Number("mem_compression") }
 	original, digest := size(first), first.Must("DEBUG", "DIGEST")
@@ -71,16 +78,19 @@ func TestCopiesOfCompressedDataAreNoLarger(t *testing.T) {
 	check("restart", first)
 
 	backup := filepath.Join(t.TempDir(), "backup")
-	c.Tool("backup", first.Addr(), backup)
+	tool("backup", first.Addr(), backup)
 	first.Must("FLUSHALL", "SYNC")
 	first.AwaitInfo("compression_dictionaries", "0")
-	c.Tool("restore", first.Addr(), backup, "--yes")
+	tool("restore", first.Addr(), backup, "--yes")
 	check("restore", first)
 
-	c.Tool("reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
+	tool("reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
 	check("slot move", second)
 
-	replica := c.Replicate(c.Join(c.NewNode().Start(), second), second)
+	replica := c.Join(c.NewNode().Start(), second)
+	replica.Patience = patience
+	replica.MustRetry("CLUSTER", "REPLICATE", second.ID)
+	replica.AwaitInfo("master_link_status", "up")
 	replica.AwaitCaughtUp(second)
 	check("full sync", replica)
 }
