@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"os"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/store"
 )
 
 // cgroupInterval is how often the cgroup's limit is read, because a container can be resized while it runs.
@@ -19,6 +21,16 @@ func systemLimits() memlimit.Limits { return memlimit.Read(os.DirFS("/")) }
 
 // roomFor reports whether the host and the cgroup have memory for bytes more and a quarter on top.
 func roomFor(bytes int64) bool { return systemLimits().Available >= bytes+bytes/4 }
+
+// guardLoad returns the memory check for one load.
+func guardLoad(s *store.Store) func(bytes int64) error {
+	g := &memlimit.Guard{
+		Headroom: func() (int64, string) { return memlimit.Headroom(os.DirFS("/")) },
+		Used:     s.UsedBytes,
+		Reclaim:  func() { s.ReleaseFree(memlimit.Unlimited); debug.FreeOSMemory() },
+	}
+	return g.Reserve
+}
 
 // paceCollector paces the garbage collector until the node stops. REQUIRES: the node owns the process.
 func (n *Node) paceCollector(step <-chan time.Time) {
