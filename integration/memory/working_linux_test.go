@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -151,7 +151,9 @@ func largeWritesBesideSubscribers(c *cache) {
 	c.Must("CONFIG", "SET", "notify-keyspace-events", "Ee")
 	defer c.Must("CONFIG", "SET", "notify-keyspace-events", "")
 	for range 20 {
-		go func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }(c.dial().do("SUBSCRIBE __keyevent@0__:evicted").conn)
+		conn := c.dial().do("SUBSCRIBE __keyevent@0__:evicted").conn
+		require.NoError(c.t, conn.SetDeadline(time.Time{}))
+		go func() { _, _ = io.Copy(io.Discard, conn) }()
 	}
 	const writes, megabytes = 6, 4
 	for i := range writes {

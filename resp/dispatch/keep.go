@@ -82,7 +82,7 @@ func (w *worker) scheduleHousekeeping() {
 // Housekeeping implements server.Handler.
 func (d *Dispatcher) Housekeeping(l *server.Loop, tick bool) {
 	w := d.workers[l.Index()]
-	d.Budget().ReviewNotices(l.Server().UnsentNoticeBytes(), l.Mono)
+	d.Budget().ReviewNotices(l.Server().UnsentNoticeBytes(), d.clock)
 	w.evictor.flow.enforceLimit(l, d.Budget())
 	if tick || w.keeper.scheduler.Pending() || w.keeper.tidier.release > 0 || w.evictor.backlog {
 		w.keep(l, tick)

@@ -66,7 +66,7 @@ func (f *noticeFlow) enforceLimit(l *server.Loop, b *budget.Budget) {
 // paused reports whether even eviction that makes room for a write must wait for the listeners.
 func (e *evictor) paused() bool {
 	l := e.host.eventLoop()
-	return l != nil && e.limits.working.ReviewNotices(l.Server().UnsentNoticeBytes(), l.Mono)
+	return l != nil && e.limits.working.ReviewNotices(l.Server().UnsentNoticeBytes(), e.clock)
 }
 
 // noticeSources tells which pushes are notices. Any goroutine.

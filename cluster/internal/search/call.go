@@ -93,11 +93,23 @@ func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
 		if refusal := c.finish(run); refusal != "" {
 			c.out.Error(refusal)
 		}
+		c.holdReply()
 		if c.cmd.Name != shardCommand {
 			c.s.deps.Finished(c.argv, client, time.Since(began))
 		}
-		ticket.Finish(func(w *resp.Writer) { w.Take(c.out) })
+		if !ticket.Finish(func(w *resp.Writer) { w.Take(c.out); c.budget.release() }) {
+			c.budget.release()
+		}
 	})
+}
+
+// holdReply counts a large reply until its event loop takes it. The loop drops it without a signal if the client has just left.
+func (c *call) holdReply() {
+	if n := int64(c.out.Len()); n > smallQueryBytes {
+		c.s.queryBytes.Add(n)
+		c.budget.held.Add(n)
+		time.AfterFunc(time.Second, c.budget.release)
+	}
 }
 
 // afterApproval precedes the whole command with the approval, because DD deletes documents before it changes the catalog.

@@ -97,7 +97,7 @@ func TestEvictionWaitsOnlyForListenersThatRead(t *testing.T) {
 		{14_000, 2000, true}, {13_900, 2200, true}, {13_800, 2250, false}, // they are slow
 		{0, 3000, false}, {11_000, 3000, true},
 	} {
-		require.Equal(t, step.paused, n.ReviewNotices(step.unsentKB<<10, step.nowMs*1e6), "%+v", step)
+		require.Equal(t, step.paused, n.ReviewNotices(step.unsentKB<<10, func() int64 { return step.nowMs * 1e6 }), "%+v", step)
 	}
 }
 

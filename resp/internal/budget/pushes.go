@@ -30,13 +30,14 @@ func (b *Budget) Paused() bool { return b.paused.Load() }
 func (b *Budget) Pushed() int64 { return b.pushed.Load() }
 
 // ReviewNotices starts a pause when the unsent notices exceed half of the limit, and ends it. It returns Paused.
-func (b *Budget) ReviewNotices(unsent, nowNs int64) bool {
+func (b *Budget) ReviewNotices(unsent int64, clock func() int64) bool {
 	if fresh := unsent - b.stalled.Load(); !b.Paused() && fresh >= 0 && fresh <= minMargin/2 {
 		return false
 	}
 	p := &b.pause
 	p.Lock()
 	defer p.Unlock()
+	nowNs := clock()
 	b.stalled.Store(min(b.stalled.Load(), unsent))
 	if unsent < p.least {
 		p.least, p.progressNs = unsent, nowNs
