@@ -23,13 +23,19 @@ func systemLimits() memlimit.Limits { return memlimit.Read(os.DirFS("/")) }
 func roomFor(bytes int64) bool { return systemLimits().Available >= bytes+bytes/4 }
 
 // guardLoad returns the memory check for one load.
-func guardLoad(s *store.Store) func(bytes int64) error {
+func (p *pacing) guardLoad(s *store.Store) func(bytes int64) error {
 	g := &memlimit.Guard{
 		Headroom: func() (int64, string) { return memlimit.Headroom(os.DirFS("/")) },
 		Used:     s.UsedBytes,
 		Reclaim:  func() { s.ReleaseFree(memlimit.Unlimited); debug.FreeOSMemory() },
 	}
-	return g.Reserve
+	return func(bytes int64) error {
+		err := g.Reserve(bytes)
+		if err != nil {
+			p.refusedLoad.Store(true)
+		}
+		return err
+	}
 }
 
 // paceCollector paces the garbage collector until the node stops. REQUIRES: the node owns the process.
@@ -75,6 +81,8 @@ type pacing struct {
 	step   atomic.Pointer[pacerStep] // nil if the node does not own the process
 	arena  atomic.Int64              // the arena's size when a loop last checked
 	cgroup atomic.Int64              // the cgroup's limit when it was last read
+	// refusedLoad is set once a load has run out of memory. Later full syncs replace the data in place.
+	refusedLoad atomic.Bool
 }
 
 // pacerStep is the result of one step of the pacer. Immutable.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
+	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -27,7 +28,7 @@ func (n *Node) buildPersistence() {
 		Libraries:   n.libraries.all,
 		Migration:   n.migration.Snapshot,
 
-		GuardLoad:      func() func(int64) error { return guardLoad(n.store) },
+		GuardLoad:      func() func(int64) error { return n.pacing.guardLoad(n.store) },
 		ValkeyDialect:  n.valkeyDialect,
 		SkipModuleKeys: func() bool { return n.cfg.Now().RDBSkipModuleKeys },
 		HideUserData:   func() bool { return n.cfg.Now().HideUserDataFromLog },
@@ -138,6 +139,10 @@ func (n *Node) reload(o admin.ReloadOptions) resp.Error {
 		Pace: n.loadPace(), Limits: limitsOf(v),
 		Migration: func(record []byte) error { return standaloneMetadata(n.search).Apply(record, false) }, // the other sections stay
 	})
+	if errors.Is(err, memlimit.ErrNoRoom) { // the next save would replace an intact file with a part of its data
+		n.log.Warning("%v", err)
+		n.finish(1)
+	}
 	if err != nil {
 		return resp.Errorf("ERR Error trying to load the RDB dump, check server logs: %v", err)
 	}

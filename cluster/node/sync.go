@@ -37,7 +37,9 @@ func withinBound(v *Values, bytes int64) bool {
 func (n *Node) replTarget() repl.Target {
 	target := repl.StoreTarget{
 		Store: n.store, Now: nowMs, Libraries: n.libraries.replace, Migration: n.migration.replace,
-		Room:   func(bytes int64) bool { return withinBound(n.cfg.Now(), n.memoryNow().Used+bytes) && roomFor(bytes) },
+		Room: func(bytes int64) bool {
+			return !n.pacing.refusedLoad.Load() && withinBound(n.cfg.Now(), n.memoryNow().Used+bytes) && roomFor(bytes)
+		},
 		Limits: func() values.Limits { return limitsOf(n.cfg.Now()) },
 		Policy: func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
 		Loading: func(how repl.LoadHow, on bool) {

@@ -90,6 +90,26 @@ func TestLoadsUnderACgroupLimit(t *testing.T) {
 		require.Equal(t, keys, n.Start().Must("DBSIZE"))
 		n.Kill()
 	}
+
+	n := proc.NewNodeOf(t, limited, "--value-compression", "yes", "--enable-debug-command", "yes").In(source.Dir).Start()
+	before := fileChecksums(t, source.Dir)
+	n.Must("CONFIG", "SET", "value-compression", "no")
+	n.Do("DEBUG", "RELOAD", "NOSAVE")
+	require.Equal(t, 1, n.ExitCode())
+	require.Equal(t, before, fileChecksums(t, source.Dir))
+}
+
+func TestSwapdbFallsBackUnderACgroupLimit(t *testing.T) {
+	if !soak.Enabled() {
+		t.Skip("set SEXTANT_SOAK")
+	}
+	directives := []string{"--save", "", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0", "--repl-diskless-load", "swapdb"}
+	source, replica := proc.NewNode(t, directives...).Start(), proc.NewNodeOf(t, limitedProgram(t, 300<<20), directives...).Start()
+	source.Must("DEBUG", "POPULATE", 17000, "new", 10000)
+	replica.Must("DEBUG", "POPULATE", 16000, "old", 10000)
+	replica.Must("REPLICAOF", source.Host, source.Port)
+	replica.AwaitOutput("the data does not fit in memory")
+	replica.AwaitReply("17000", "DBSIZE")
 }
 
 func TestLoadOfOneKeyUnderACgroupLimit(t *testing.T) {

@@ -1,6 +1,12 @@
 package memlimit
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
+
+// ErrNoRoom is wrapped by the error of a load that a Guard has stopped.
+var ErrNoRoom = errors.New("the data does not fit in memory")
 
 const (
 	// reserveBytes stay free for the executable and for the allocations between two checks.
@@ -36,9 +42,9 @@ func (g *Guard) Reserve(bytes int64) error {
 		const leastGain = 1 << 20 // or a load at the limit would collect garbage at every step
 		g.Reclaim()
 		if free, limit := g.Headroom(); free-bytes < floor+leastGain {
-			return fmt.Errorf("the data does not fit in memory: %s has %d MB left, and the load needs more than %d MB to continue. "+
+			return fmt.Errorf("%w: %s has %d MB left, and the load needs more than %d MB to continue. "+
 				"Give the node more memory, or check that value-compression is set as when the data was written",
-				limit, free>>20, (bytes+floor+leastGain)>>20)
+				ErrNoRoom, limit, free>>20, (bytes+floor+leastGain)>>20)
 		}
 	}
 	g.credit = min(max((free-bytes-reserveBytes)/maxExpansion, minStepBytes), maxStepBytes)

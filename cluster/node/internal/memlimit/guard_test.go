@@ -53,6 +53,7 @@ func TestHeadroom(t *testing.T) {
 	}{
 		"no proc":              {nil, files{}, Unlimited},
 		"machine":              {nil, files{meminfo: swapping}, 9 << 10},
+		"ZFS":                  {nil, files{meminfo: swapping, "proc/spl/kstat/zfs/arcstats": "c_max   4    9\nsize    4    1024\n"}, 10 << 10},
 		"full machine":         {v2, files{meminfo: "MemAvailable: 0 kB"}, 0},
 		"v1":                   {v1, files{}, 700},
 		"v1 with limited swap": {v1, files{meminfo: swapping, "cg/memory.memsw.limit_in_bytes": "1050"}, 750},

@@ -12,7 +12,7 @@ func Headroom(root fs.FS) (bytes int64, limit string) {
 	swapKB, _ := number(root, "/proc/meminfo", "SwapFree:")
 	bytes, limit = Unlimited, "the machine"
 	if kb, ok := number(root, "/proc/meminfo", "MemAvailable:"); ok {
-		bytes = (kb + swapKB) << 10
+		bytes = (kb+swapKB)<<10 + zfsCache(root)
 	}
 	c, dirs := cgroupDirs(root)
 	swap := swapKB << 10
@@ -32,6 +32,16 @@ func Headroom(root fs.FS) (bytes int64, limit string) {
 		}
 	}
 	return bytes, limit
+}
+
+// zfsCache returns the size of the ARC, which shrinks on demand although MemAvailable omits it.
+func zfsCache(root fs.FS) (bytes int64) {
+	for _, line := range lines(root, "/proc/spl/kstat/zfs/arcstats") {
+		if _, err := fmt.Sscanf(line, "size 4 %d", &bytes); err == nil {
+			break
+		}
+	}
+	return bytes
 }
 
 // freeSwap returns how much more one cgroup may swap out.
