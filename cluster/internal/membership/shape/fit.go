@@ -27,6 +27,7 @@ type Destination struct {
 // step takes the slots that fit.
 func (s *Step) Fit(size func(slot.Slot) int64, room []int64) (*Step, error) {
 	p := packing{size: size, room: slices.Clone(room), placed: make([]slot.Set, len(room)), rest: slot.SetOf(s.Actor.Ranges...)}
+	p.large = max(p.restBytes(), slices.Min(room)) / largeSlotDivisor
 	if s.empties {
 		p.placeLarge()
 	}
@@ -57,6 +58,7 @@ type packing struct {
 	room   []int64
 	placed []slot.Set
 	rest   slot.Set
+	large  int64 // the size above which a slot is large
 }
 
 func (p *packing) restBytes() (bytes int64) {
@@ -79,20 +81,22 @@ func (p *packing) place(s slot.Slot, to int) bool {
 
 // placeLarge assigns the slots that matter to the destinations' memory first, the largest to the destination with the most room.
 func (p *packing) placeLarge() {
-	threshold := max(p.restBytes(), slices.Min(p.room)) / largeSlotDivisor
-	large := slices.DeleteFunc(slices.Collect(p.rest.All), func(s slot.Slot) bool { return p.size(s) <= threshold })
+	large := slices.DeleteFunc(slices.Collect(p.rest.All), func(s slot.Slot) bool { return p.size(s) <= p.large })
 	slices.SortStableFunc(large, func(a, b slot.Slot) int { return cmp.Compare(p.size(b), p.size(a)) })
 	for _, s := range large {
 		p.place(s, slices.Index(p.room, slices.Max(p.room)))
 	}
 }
 
-// fill assigns slots in ascending order, which keeps ranges together, until a destination has limit slots.
+// fill assigns slots in ascending order until a destination has limit slots or is full. It skips only large slots, which keeps
+// ranges together.
 func (p *packing) fill(to, limit int) {
 	missing := limit - p.placed[to].Len()
 	for _, s := range slices.Collect(p.rest.All) {
 		if missing > 0 && p.place(s, to) {
 			missing--
+		} else if p.size(s) <= p.large {
+			return
 		}
 	}
 }

@@ -77,3 +77,37 @@ func TestRandomSizesReachTheShapeOrAreRefused(t *testing.T) {
 	}
 	require.Len(t, outcomes, 2)
 }
+
+func TestShardThatDoesNotFitDelaysNoOther(t *testing.T) {
+	m := newModel(t, "a b c")
+	m.maxMemory, m.bytes[0], m.bytes[6000], m.bytes[12000] = 100, 90, 10, 50
+	m.stop(0, 1)
+	require.False(t, m.run().Unfit)
+	require.Zero(t, m.v.Nodes[1].SlotCount)
+	m.v.Me = 0
+	require.True(t, m.plan().Unfit)
+}
+
+func TestBalancingStopsAtAFullTargetAndResumes(t *testing.T) {
+	m := newModel(t, "ab")
+	for s := 0; s < slot.Count; s += 2 {
+		m.bytes[s] = 1
+	}
+	m.maxMemory = 1000
+	m.declare(Spec{2, 0, 0})
+	require.True(t, m.run().Uneven)
+	require.Len(t, m.v.Nodes[1].Ranges, 1)
+
+	m.maxMemory = slot.Count
+	m.declare(Spec{2, 0, 0})
+	require.False(t, m.run().Uneven)
+	require.Equal(t, slot.Count/2, m.v.Nodes[1].SlotCount)
+}
+
+func TestRenewedHoldsDoNotDelayAnEvacuation(t *testing.T) {
+	m := newModel(t, "a b c")
+	m.stop(2)
+	s := m.plan().step
+	m.edit(Hold(m.v.Nodes[0].ID, 0))
+	require.Empty(t, m.edit(s.Claim()))
+}

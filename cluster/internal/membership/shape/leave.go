@@ -15,11 +15,11 @@ const evacuationAttempts = 3
 // evacuate saves a shard whose copies are all stopping. It gives the shard a spare node, or else moves its slots. If they fit and the
 // move keeps failing, another shard gives up its last replica, because the alternative is to lose data.
 func (l *layout) evacuate() (s *Step) {
-	i := slices.IndexFunc(l.serving, l.endangered)
-	if i < 0 {
+	stopping := slices.DeleteFunc(slices.Clone(l.serving), func(g *group) bool { return !l.endangered(g) })
+	if len(stopping) == 0 {
 		return nil
 	}
-	g := l.serving[i]
+	g := slices.MinFunc(stopping, func(a, b *group) int { return rank(l.unfit(a)) - rank(l.unfit(b)) })
 	targets := slices.DeleteFunc(slices.Clone(l.kept), l.endangered)
 	if len(targets) > 0 {
 		s = empty(g, targets)
@@ -34,6 +34,11 @@ func (l *layout) evacuate() (s *Step) {
 	}
 	s.urgent = true
 	return s
+}
+
+// unfit reports whether the evacuation of g has been refused.
+func (l *layout) unfit(g *group) bool {
+	return l.endangered(g) && slices.Contains(l.record.Unfit, g.primary.Shard.String())
 }
 
 func canLead(n *node) bool { return n.InSync && !n.NoFail }
@@ -87,5 +92,5 @@ func (l *layout) needed(me *node) (needed bool, successor *node) {
 // RestartsInPlace reports whether this node's shard is meant to be down while the node restarts, because it has no replicas by design.
 func (p *Plan) RestartsInPlace(v *topology.View) bool {
 	me := &v.Nodes[v.Me]
-	return p.Spec.Replicas == 0 && me.SlotCount > 0 && len(v.Replicas(v.Me)) == 0 && !p.retiring
+	return p.Spec.Replicas == 0 && me.SlotCount > 0 && len(v.Replicas(v.Me)) == 0 && !slices.Contains(p.Retiring, me.ID.String())
 }

@@ -85,10 +85,15 @@ type Plan struct {
 	Successor *topology.Node
 	// Replaced has the IDs of the failed members that retire first.
 	Replaced []string
+	// Retiring has the IDs of the nodes that retire under Spec.
+	Retiring []string
+	// Unfit is true if all copies of this node's shard are stopping, and its keys do not fit into the other shards.
+	Unfit bool
+	// Uneven is true while the shards have unequal numbers of slots because a target was full.
+	Uneven bool
 
-	retiring bool  // this node
-	step     *Step // nil if nothing remains to do
-	ready    bool  // step may be claimed
+	step  *Step // nil if nothing remains to do
+	ready bool  // step may be claimed
 }
 
 // Settings are the directives of the node that plans.
@@ -106,7 +111,14 @@ func Next(v *topology.View, r Record, settings Settings) Plan {
 	for _, n := range l.replaced() {
 		p.Replaced = append(p.Replaced, n.ID.String())
 	}
-	p.Stopping, p.retiring = l.stopping(&v.Nodes[v.Me]), l.retiring(&v.Nodes[v.Me])
+	for _, n := range l.nodes {
+		if l.retiring(n) {
+			p.Retiring = append(p.Retiring, n.ID.String())
+		}
+	}
+	p.Unfit = slices.ContainsFunc(l.serving, func(g *group) bool { return g.primary.Shard == v.Nodes[v.Me].Shard && l.unfit(g) })
+	p.Uneven = r.Uneven && !r.Resharding && slices.ContainsFunc(l.serving, func(g *group) bool { return g.slots() > share(l.serving)+slotTolerance })
+	p.Stopping = l.stopping(&v.Nodes[v.Me])
 	p.Needed, p.Successor = l.needed(&v.Nodes[v.Me])
 	if s != nil {
 		s.spec, s.declared, s.revision, s.patient = l.spec, r.Spec, r.revision, s.patient || !s.urgent && l.outdated()

@@ -48,6 +48,8 @@ type Record struct {
 	Paused bool  `json:"paused,omitempty"`
 	// Resharding permits slot moves, until the declared shards exist and have equal shares.
 	Resharding bool `json:"resharding,omitempty"`
+	// Uneven is true if the last resharding ended early, because a target was full.
+	Uneven bool `json:"uneven,omitempty"`
 	// WasSharded is true if the cluster has had several shards during this resharding.
 	WasSharded bool `json:"was_sharded,omitempty"`
 	// Requested lasts from an operator's declaration until the shape is reached. It permits slot moves that improve the placement.
@@ -58,6 +60,7 @@ type Record struct {
 	Retiring []string `json:"retiring,omitempty"` // names of the nodes beyond Spec.Nodes
 	Stopping []string `json:"stopping,omitempty"` // IDs of the nodes that have announced a stop
 	Draining []string `json:"draining,omitempty"` // IDs of the shards that give up their slots
+	Unfit    []string `json:"unfit,omitempty"`    // IDs of the stopping shards that do not fit into the others
 	// FailedEvacuations counts the consecutive steps that could not move the slots of a stopping shard.
 	FailedEvacuations int `json:"failed_evacuations,omitempty"`
 
@@ -122,7 +125,7 @@ func Declare(v *topology.View, version uint64, spec Spec, rate int64, retiring [
 		if r.Version++; r.Spec != spec {
 			r.Spec, r.Draining = spec, nil
 		}
-		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || v.Size != spec.Shards
+		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || r.Uneven || v.Size != spec.Shards
 		r.Requested, r.KeepPlacement, r.Last.Error = true, false, ""
 		return nil
 	}
@@ -137,7 +140,7 @@ func Adopt(v *topology.View, version uint64, spec Spec, rate int64, retiring []s
 			return err
 		}
 		if v.Size == spec.Shards && (before.Version == 0 || before.Spec == spec) {
-			r.Requested, r.KeepPlacement = before.Requested, before.KeepPlacement || before.Version == 0
+			r.Resharding, r.Requested, r.KeepPlacement = before.Resharding, before.Requested, before.KeepPlacement || before.Version == 0
 		}
 		return nil
 	}
@@ -188,7 +191,7 @@ func Announce(v *topology.View, a Activity) Edit {
 			r.FailedEvacuations = 0
 		}
 		if a.Stopping {
-			r.Stopping, r.Last.Error = append(r.Stopping, self), "" // an earlier refusal says nothing about this stop
+			r.Stopping, r.Unfit, r.Last.Error = append(r.Stopping, self), nil, "" // an earlier refusal says nothing about this stop
 		}
 		return nil
 	}
@@ -197,7 +200,7 @@ func Announce(v *topology.View, a Activity) Edit {
 // Claim takes the lock for s.
 func (s *Step) Claim() Edit {
 	return func(r *Record) error {
-		if r.revision != s.revision {
+		if r.revision != s.revision && !(s.urgent && r.Manual) { // tools keep renewing their holds, and Confirms checks the step
 			return ErrSuperseded
 		}
 		if r.Last.Text != s.Text {
@@ -208,6 +211,7 @@ func (s *Step) Claim() Edit {
 			r.Last.Node, r.Last.Left = r.Holder, s.Actor.Shard.String()
 		}
 		if s.Kind == Move && len(s.Slots) > 0 {
+			r.Unfit = s.otherShards(r.Unfit)
 			r.Resharding, r.WasSharded = true, r.WasSharded || s.Actor.SlotCount < slot.Count
 			if r.Version == 0 { // an evacuated shard returns with its nodes
 				r.Version, r.Spec = 1, s.spec
@@ -236,9 +240,11 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 		}
 		switch {
 		case s.Kind == EndResharding, noRoom && !s.empties:
-			r.Resharding, r.WasSharded = false, false
+			r.Resharding, r.WasSharded, r.Uneven = false, false, noRoom
 		case s.Kind == EndRequest, noRoom && s.Kind == Regroup:
 			r.Requested = false
+		case noRoom && s.urgent:
+			r.Unfit = append(s.otherShards(r.Unfit), s.Actor.Shard.String())
 		case failure != nil: // the step is repeated
 		case s.Kind == Drain || s.Kind == Regroup:
 			r.Resharding, r.Draining = true, append(r.Draining, s.Actor.Shard.String())
@@ -251,4 +257,8 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 
 func (s *Step) superseded(r *Record) bool {
 	return !s.urgent && (r.Spec != s.declared || r.Paused || r.Rate != s.Rate)
+}
+
+func (s *Step) otherShards(ids []string) []string {
+	return slices.DeleteFunc(ids, func(id string) bool { return id == s.Actor.Shard.String() })
 }

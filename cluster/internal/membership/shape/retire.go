@@ -47,7 +47,7 @@ func (l *layout) replaced() []*node {
 }
 
 // Surplus returns the names of the nodes that retire under a new declaration. They are the nodes with the chosen IDs, then the
-// replaced members, and then the last in the order of host names.
+// replaced members, then those that already retire under the same shape, and then the last in the order of host names.
 func (p *Plan) Surplus(v *topology.View, spec Spec, chosen ...string) ([]string, error) {
 	nodes := dataNodes(v)
 	var named []string
@@ -59,7 +59,8 @@ func (p *Plan) Surplus(v *topology.View, spec Spec, chosen ...string) ([]string,
 		named = append(named, name(n))
 	}
 	order := func(n *node) int {
-		return 2*rank(slices.Contains(named, name(n))) + rank(slices.Contains(p.Replaced, n.ID.String()))
+		id := n.ID.String()
+		return 4*rank(slices.Contains(named, name(n))) + 2*rank(slices.Contains(p.Replaced, id)) + rank(spec == p.Spec && slices.Contains(p.Retiring, id))
 	}
 	slices.SortStableFunc(nodes, func(a, b *node) int { return order(a) - order(b) })
 	all := names(nodes)

@@ -37,6 +37,9 @@ func TestOperatorChoosesTheRetiringNodes(t *testing.T) {
 	require.NoError(t, err)
 	require.ElementsMatch(t, chosen, p.SaferSurplus(m.v, spec, byName))
 	require.Nil(t, p.SaferSurplus(m.v, spec, chosen))
+	m.declare(spec, id(2), id(5))
+	m.declare(spec)
+	require.ElementsMatch(t, chosen, m.plan().Record.Retiring, "a repetition reverses the choice")
 
 	_, err = p.Surplus(m.v, spec, id(0), id(1), id(2), id(3))
 	require.ErrorContains(t, err, "only 3 can retire")

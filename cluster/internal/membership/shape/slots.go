@@ -40,13 +40,16 @@ func (l *layout) drain() *Step {
 	return empty(from, l.kept)
 }
 
-// balance evens out the slots at the end of a change. It tolerates the rounding of sextant cluster rebalance.
+// slotTolerance allows for the rounding of sextant cluster rebalance.
+const slotTolerance = 2
+
+// balance evens out the slots at the end of a change.
 func (l *layout) balance() *Step {
 	if !l.record.Resharding {
 		return nil
 	}
 	from, to := slices.MaxFunc(l.kept, bySlots), slices.MinFunc(l.kept, bySlots)
-	if to.slots() > 0 && from.slots()-to.slots() <= 2 {
+	if to.slots() > 0 && from.slots()-to.slots() <= slotTolerance {
 		return &Step{Kind: EndResharding, Actor: l.staying[0], Text: "finish resharding"}
 	}
 	quota := min(from.slots()-slot.Count/len(l.kept), share(l.kept)-to.slots())

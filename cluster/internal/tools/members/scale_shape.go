@@ -53,11 +53,11 @@ func (s *scaling) applyAndDeclare(ctx context.Context) (Scaled, error) {
 	return result, nil
 }
 
-// reached returns the shape of the scaled cluster. Only the operator lowers the number of replicas, because a node may still arrive.
+// reached returns the shape of the scaled cluster. Only the operator changes the number of replicas, because a node may still arrive.
 func (s *scaling) reached(nodes int) Shape {
 	result := Shape{Shards: s.Shards, Replicas: s.Replicas}
 	if s.Replicas == AllNodes {
-		result.Replicas = max(nodes/s.Shards-1, s.shape.Replicas)
+		result.Replicas = s.shape.Replicas
 	}
 	result.Spares = max(nodes-result.nodes(), 0)
 	return result

@@ -26,7 +26,10 @@ func planRetirement(ctx context.Context, c *session.Cluster, o ShapeOptions, pla
 	if err != nil {
 		return nil, err
 	}
-	v, spec, current := viewOf(c.Nodes), shape.Spec(o.Shape), shape.Plan{Replaced: strings.Fields(info["cluster_shape_replaced"])}
+	v, spec := viewOf(c.Nodes), shape.Spec(o.Shape)
+	current := shape.Plan{
+		Spec: shape.Spec(shapeOf(info).Shape), Replaced: strings.Fields(info["cluster_shape_replaced"]), Retiring: strings.Fields(info["cluster_shape_retiring"]),
+	}
 	retiring, err := current.Surplus(v, spec, chosen...)
 	if err != nil {
 		return nil, session.Errorf("Name fewer nodes with --retire.", "%v", err)

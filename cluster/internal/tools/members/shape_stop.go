@@ -56,8 +56,8 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 					return true, err
 				}
 			}
-		case needed != "" && shapeOf(info).lacksRoom():
-			return true, session.Errorf(e.describeFiles(ctx), "all copies of the shard of %s are stopping, and it stays on them; %s", addr, shapeOf(info).pending())
+		case info["cluster_shape_unfit"] == "1":
+			return true, session.Errorf(e.describeFiles(ctx), "all copies of the shard of %s are stopping, and its keys do not fit into the other shards", addr)
 		case needed != "":
 			announced, reason = true, shapeOf(info).pending()
 		}

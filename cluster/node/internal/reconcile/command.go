@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
@@ -50,7 +51,6 @@ func (r *Reconciler) serve(c *command.Ctx) {
 		}
 		numbers = append(numbers, int64(n))
 	}
-	stopping, holding := r.stoppingUntil.Load(), r.holdingUntil.Load()
 	edit, refusal := r.request(strings.ToUpper(string(c.Argv[2])), numbers, nodes)
 	switch {
 	case refusal != "":
@@ -61,8 +61,6 @@ func (r *Reconciler) serve(c *command.Ctx) {
 		approve, ticket := r.deps.Approval(c), c.Park(command.Park{})
 		r.deps.Spawn(func() {
 			if refusal := approve(context.Background()); refusal != "" {
-				r.stoppingUntil.Store(stopping) // Run would announce the leases that request has set
-				r.holdingUntil.Store(holding)
 				ticket.Finish(func(w *resp.Writer) { w.Error(refusal) })
 				return
 			}
@@ -91,6 +89,13 @@ func writeOutcome(w *resp.Writer, o shared.Outcome) {
 func (r *Reconciler) request(action string, n []int64, nodes []string) (shape.Edit, resp.Error) {
 	p, v := r.plan(), r.deps.View()
 	lease := func() int64 { return r.now() + min(n[0], maxLease)*int64(time.Second) }
+	// Run announces a lease, so it begins only with the edit, after the other members have approved the command.
+	withLease := func(until *atomic.Int64, edit shape.Edit) shape.Edit {
+		return func(record *shape.Record) error {
+			until.Store(lease())
+			return edit(record)
+		}
+	}
 	switch {
 	case !r.deps.Local().Seeded:
 		return nil, "ERR This node has no cluster-seeds"
@@ -114,17 +119,18 @@ func (r *Reconciler) request(action string, n []int64, nodes []string) (shape.Ed
 	case (action == "PAUSE" || action == "RESUME") && len(n) == 0:
 		return shape.Pause(action == "PAUSE"), ""
 	case action == "HOLD" && len(n) == 2:
-		if r.holdingUntil.Store(lease()); n[0] == 0 {
-			return r.announce, ""
+		if n[0] == 0 {
+			return withLease(&r.holdingUntil, r.announce), ""
 		}
-		return shape.Hold(v.Self, uint64(n[1])), ""
+		return withLease(&r.holdingUntil, shape.Hold(v.Self, uint64(n[1]))), ""
 	case action == "STOPPING" && len(n) == 1 && n[0] > 0 && p.RestartsInPlace(v):
 		return nil, "NOREPLICAS This shard has no replicas; use LEAVING to move its slots away"
 	case (action == "STOPPING" || action == "LEAVING") && len(n) == 1:
-		if r.stoppingUntil.Store(lease()); p.Record.Shows(v.Self, r.activity()) {
+		if p.Stopping && n[0] > 0 {
+			r.stoppingUntil.Store(lease())
 			return nil, ""
 		}
-		return r.announce, ""
+		return withLease(&r.stoppingUntil, r.announce), ""
 	}
 	return nil, resp.ErrSyntax
 }

@@ -47,9 +47,11 @@ func (r *Reconciler) Fields() (fields []topology.Field) {
 	add("next_step", p.Next)
 	add("problem", p.Problem)
 	add("replaced", strings.Join(p.Replaced, " "))
+	add("retiring", strings.Join(p.Retiring, " "))
 	add("drained", flag[p.Drained])
 	if p.Stopping {
 		add("needed", flag[p.Needed])
+		add("unfit", flag[p.Unfit])
 	}
 	if p.Successor != nil {
 		add("successor", p.Successor.ID.String())
@@ -71,6 +73,10 @@ func (r *Reconciler) Findings() (findings []health.Finding) {
 	}
 	if p.Next != "" {
 		add("shape-changing", health.Warning, fmt.Sprintf("next step towards shape version %d: %s", p.Record.Version, p.Next), "")
+	}
+	if p.Uneven {
+		add("shape-uneven", health.Warning, "the shards have unequal numbers of slots, because moving more would evict keys",
+			"Run sextant cluster rebalance, which says how much it will evict, or raise maxmemory and declare the shape again.")
 	}
 	if p.Record.Paused {
 		add("shape-paused", health.Warning, "the nodes do not repair the shape while it is paused", "Run sextant cluster shape with --resume.")
