@@ -245,6 +245,8 @@ type Local struct {
 	Unsaved bool
 	// UnmarkedFiles is true while a restart would load data that was saved without a marker, as by releases up to 0.3.0.
 	UnmarkedFiles bool
+	// Attached counts the live replication connections that may come from nodes of the shard, including those in a full sync.
+	Attached int
 }
 
 // Effects is what must happen now, in field order.

@@ -210,6 +210,16 @@ func (m *Machine) shardPeers() []*peer {
 	return slices.DeleteFunc(slices.Clone(m.members.nodes), func(p *peer) bool { return p == m.me || p.row.Shard != m.shard() })
 }
 
+// replicaPrecedesBus reports whether more replicas are attached to this primary than the bus reaches. After a restart, the replication
+// link can open first.
+func (m *Machine) replicaPrecedesBus() bool {
+	reached := 0
+	for _, p := range m.shardPeers() {
+		reached += b2i(m.members.responsive(p.row.ID))
+	}
+	return m.data.report.Attached > reached
+}
+
 // notJoinedYet is the one obstacle that does not prevent an offer, because the replica repeats its request until it has joined.
 const notJoinedYet = "the replica is not in the in-sync set yet"
 
@@ -222,7 +232,7 @@ func (m *Machine) successorObstacle(p *peer, rec *bus.Rec) (why string, passes b
 	case p.row.Flags&bus.RowProtocol2 == 0:
 		return "the replica runs release 0.1.0", false
 	case !justConnected && !m.members.responsive(p.row.ID):
-		return "the replica is unreachable", false
+		return "the replica is unreachable", m.replicaPrecedesBus()
 	case justConnected, !m.members.reportsCopy(p, rec.Shard):
 		return "the replica has not reported its state yet", true
 	case p.leaving():

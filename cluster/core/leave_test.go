@@ -139,3 +139,14 @@ func TestDeparturesWaitForTheSharedState(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppingPrimaryWaitsForTheBusLinkOfAnAttachedReplica(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	replica.leave()
+	replica.kill()
+	primary.local.Attached = 1
+	n.run(Second)
+	n.at(3*Second, func() { replica.start(false) })
+	primary.leave()
+	require.True(t, replica.serves())
+}

@@ -80,7 +80,7 @@ func (c *clusterMode) localReport() core.Local {
 			Second: st.Second, Keys: c.store.TotalKeys(), Floor: c.commits.Floor(c.repl.Stream.LastWrite()), Silent: core.Mono(c.stalledFor()),
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || c.repl.Flushed(),
 		}
-		l.UnmarkedFiles = c.markers.unmarkedFiles()
+		l.UnmarkedFiles, l.Attached = c.markers.unmarkedFiles(), st.Attached
 		l.ReplID, _ = bus.ParseNodeID(st.ID)
 		l.ReplID2, _ = bus.ParseNodeID(st.ID2)
 		l.InSync, l.Caught, l.Late = c.repl.InSync()

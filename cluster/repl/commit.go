@@ -83,10 +83,13 @@ func (e *Engine) lead() {
 	}
 }
 
+// trackedLocked reports whether waits consider r. They ignore the snapshot of a tool, which announces no port. REQUIRES: e.mu.
+func (r *Replica) trackedLocked() bool { return !r.gone && (r.state == replicaOnline || r.port != 0) }
+
 // trackLocked reports a replica's progress to the tracker. REQUIRES: e.mu.
 func (e *Engine) trackLocked(r *Replica) {
-	if r.state == replicaOnline && !r.gone {
-		e.commits.SetReplica(commit.Replica{ID: r.id, Member: commit.Member(r.member), Applied: r.ackOff, Synced: r.fackOff})
+	if r.trackedLocked() {
+		e.commits.SetReplica(commit.Replica{ID: r.id, Member: commit.Member(r.member), Applied: r.ackOff, Synced: r.fackOff, Syncing: r.state != replicaOnline})
 	}
 }
 

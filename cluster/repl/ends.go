@@ -9,7 +9,7 @@ func (e *Engine) Behind() (n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, r := range e.replicas {
-		if r.state == replicaOnline && !r.gone && r.ackOff < end {
+		if r.trackedLocked() && (r.state != replicaOnline || r.ackOff < end) {
 			n++
 		}
 	}

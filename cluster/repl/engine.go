@@ -302,6 +302,8 @@ type Status struct {
 	// Marker is the last marker at Offset. Copies are compared by Marker.Limit(Offset).
 	Marker journal.Marker
 	Paused bool
+	// Attached counts the connected replicas that are alive and may belong to the cluster.
+	Attached int
 }
 
 // Status reads the state of now.
@@ -319,7 +321,7 @@ func (e *Engine) Status() Status {
 		st.Beside = l.beside.Load()
 		st.Synced = l.synced.Load() && !st.Diverged
 	}
-	st.Reverted = e.reverted
+	st.Reverted, st.Attached = e.reverted, e.attachedLocked()
 	return st
 }
 

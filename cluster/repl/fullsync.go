@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -191,7 +192,7 @@ func (e *Engine) Saving() bool {
 }
 
 // syncDue decides whether a snapshot should begin now. The first replica's arrival starts the
-// delay in which others may join; it does not hold when files are made anyway or enough wait.
+// delay in which others may join; it does not hold when files are made anyway, enough wait or a shutdown waits.
 func (e *Engine) syncDue(retryAt int64) bool {
 	o := e.opts.Load()
 	now := e.deps.Now()
@@ -211,7 +212,7 @@ func (e *Engine) syncDue(retryAt int64) bool {
 			file = file || !r.streamed(o)
 		}
 	}
-	return waiting > 0 && (file || now-oldest >= o.DisklessSyncDelay.Milliseconds() ||
+	return waiting > 0 && (file || e.commits.Awaits(commit.CaughtUp) || now-oldest >= o.DisklessSyncDelay.Milliseconds() ||
 		o.DisklessSyncMaxReplicas > 0 && waiting >= o.DisklessSyncMaxReplicas)
 }
 

@@ -52,3 +52,14 @@ func (e *Engine) vouch(value string) resp.Error {
 	}
 	return ""
 }
+
+// attachedLocked returns Status.Attached. A member names itself only after its full sync. REQUIRES: e.mu.
+func (e *Engine) attachedLocked() (n int) {
+	for _, r := range e.replicas {
+		alive := e.deps.Now()-r.ackTime <= 2*ackPeriod.Milliseconds()
+		if r.ours && r.port != 0 && !r.side && (r.state != replicaOnline || alive && (r.member.Node != "" || r.ackOff == 0)) {
+			n++
+		}
+	}
+	return n
+}

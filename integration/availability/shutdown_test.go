@@ -50,8 +50,8 @@ func TestPlannedStopWaitsForAFullSync(t *testing.T) {
 	primary.Must("CONFIG", "SET", "rdb-key-save-delay", 1000000) // a second per key
 	replica.Start()
 	primary.AwaitInfo("sync_full", "2")
-	// The replication link can open first, and a primary does not wait for a replica that the bus cannot reach.
-	primary.Await("the bus link opens", func() bool { return primary.View(replica).Linked })
+	primary.AwaitInfo("connected_slaves", "1")
+	replica.AwaitInfo("master_sync_in_progress", "1")
 	primary.Signal(syscall.SIGTERM)
 	primary.Await("the shutdown waits", func() bool { return strings.Contains(primary.ReadFile("log"), "waiting up to shutdown-timeout") })
 	primary.Await("the full sync is released", func() bool {
@@ -67,4 +67,17 @@ func TestSafeShutdownRefusesWithoutASuccessor(t *testing.T) {
 	c, nodes := threeNodes(t)
 	assert.Contains(t, nodes[0].Do("SHUTDOWN", "SAFE"), "-ERR")
 	c.requireServing()
+}
+
+func TestStandaloneStopCompletesAPendingFullSync(t *testing.T) {
+	t.Parallel()
+	for _, dualChannel := range []string{"no", "yes"} {
+		directives := proc.Words("--save", "", "--repl-diskless-sync-delay", 3600, "--shutdown-timeout", 60, "--dual-channel-replication-enabled", dualChannel)
+		primary := proc.NewNode(t, directives...).Start()
+		primary.Must("SET", "k", "v")
+		replica := proc.NewNode(t, proc.Words(directives, "--replicaof", primary.Host, primary.Port)...).Start()
+		primary.AwaitInfo("connected_slaves", "1")
+		primary.Stop()
+		replica.AwaitReply("v", "GET", "k")
+	}
 }

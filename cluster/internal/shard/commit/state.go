@@ -26,12 +26,13 @@ type Member struct {
 	Incarnation uint64
 }
 
-// Replica is the progress of one online replication connection.
+// Replica is the progress of one replication connection.
 type Replica struct {
 	ID      int64  // of the connection
 	Member  Member // zero unless the replica has identified itself
 	Applied int64  // acknowledged offset
 	Synced  int64  // offset that the replica's AOF has synced
+	Syncing bool   // its full sync is incomplete, so it has no position, not even offset 0
 }
 
 // Disk is the progress of the local AOF.
@@ -103,7 +104,7 @@ func (s *State) Synced(total int64) { s.synced = max(s.synced, total) }
 // SetQuorum describes the shard of an async primary.
 func (s *State) SetQuorum(q Quorum) { s.quorum = q }
 
-// SetReplica adds or updates an online replica.
+// SetReplica adds or updates a replica.
 func (s *State) SetReplica(r Replica) {
 	for i := range s.replicas {
 		if s.replicas[i].ID == r.ID {

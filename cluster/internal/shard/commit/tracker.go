@@ -2,7 +2,6 @@ package commit
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,7 +63,7 @@ func (t *Tracker) advance(change func(*State)) []*Waiter {
 	if t.least.Load() != s.Least() {
 		t.least.Store(s.Least())
 	}
-	publish(&t.awaitsWrite, slices.ContainsFunc(s.waiters, func(w *Waiter) bool { return w.Goal.Level&Written != 0 }))
+	publish(&t.awaitsWrite, s.Awaits(Written))
 	if s.Waiters() > 0 {
 		s.SetDisk(t.host.Disk())
 	}
@@ -245,4 +244,11 @@ func (t *Tracker) Waiters() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.state.Waiters()
+}
+
+// Awaits calls State.Awaits.
+func (t *Tracker) Awaits(level Level) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.state.Awaits(level)
 }

@@ -19,7 +19,7 @@ const (
 	Applied
 	// ReplicaSynced means that Goal.Replicas replicas have synced the position. It excludes Applied.
 	ReplicaSynced
-	// CaughtUp means that every online replica has acknowledged the position.
+	// CaughtUp means that every connected replica has completed any full sync and acknowledged the position.
 	CaughtUp
 	// Background modifies Committed for a wait that blocks no client. In async mode it makes a member late only if that member
 	// stops advancing.
@@ -73,6 +73,11 @@ func (s *State) Cancel(w *Waiter) {
 // Waiters returns the number of pending waits.
 func (s *State) Waiters() int { return len(s.waiters) }
 
+// Awaits reports whether a pending wait includes level.
+func (s *State) Awaits(level Level) bool {
+	return slices.ContainsFunc(s.waiters, func(w *Waiter) bool { return w.Goal.Level&level != 0 })
+}
+
 // EndGoal returns the goal that everything in the journal reaches level.
 func (s *State) EndGoal(level Level) Goal {
 	total := s.journal.End()
@@ -114,7 +119,7 @@ func (s *State) committed(g Goal) bool {
 // count returns how many replicas have applied offset, or synced it.
 func (s *State) count(offset int64, synced bool) (n int) {
 	for i := range s.replicas {
-		if r := &s.replicas[i]; synced && r.Synced >= offset || !synced && r.Applied >= offset {
+		if r := &s.replicas[i]; !r.Syncing && (synced && r.Synced >= offset || !synced && r.Applied >= offset) {
 			n++
 		}
 	}
