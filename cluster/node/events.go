@@ -104,8 +104,8 @@ func (n *Node) replEvent(e repl.Event) {
 	}
 	n.log.Emit(level, e.Text, eventFields("replication", e.Kind.String())...)
 	n.mode.poke()
-	if e.Kind == repl.EvReplicaOnline || e.Kind == repl.EvReplicaLost {
-		n.refreshGates() // min-replicas-to-write
+	if e.Kind == repl.EvReplicaOnline || e.Kind == repl.EvReplicaLost || e.Kind == repl.EvLinkUp {
+		n.refreshGates() // min-replicas-to-write and replica-serve-stale-data
 	}
 	if v := n.cfg.Now(); e.Kind == repl.EvApplyError && v.ReplicaReadOnly && v.PropagationErrorBehavior != PropagationIgnore {
 		n.log.Flush()

@@ -43,6 +43,8 @@ func (n *Node) notReady() string {
 		return "the replica has failed to apply a command of its primary"
 	} else if status.Replica && !status.Synced {
 		return "the replica has not synchronized with its primary yet"
+	} else if status.CatchingUp {
+		return "the replica is catching up with its primary"
 	} else if status.Replica && n.search.Rebuilding() { // a rolling update would make it the primary next
 		return "the replica is rebuilding its search indexes"
 	}

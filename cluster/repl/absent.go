@@ -17,8 +17,9 @@ type absentReplica struct {
 	hosts []string
 	port  int
 
-	since int64 // Unix ms
-	hold  *journal.Hold
+	since    int64 // Unix ms
+	hold     *journal.Hold
+	recalled bool // see recallLocked; for repl-timeout, the stream is kept as for a connected replica
 }
 
 func (a absentReplica) name() string {
@@ -64,7 +65,10 @@ func (s *absentReplicas) review(connected []*Replica, shard []string, o *Options
 	s.list = slices.DeleteFunc(s.list, func(a absentReplica) bool {
 		why := ""
 		switch err := a.hold.Err(); {
-		case !o.Tail.Absent, slices.ContainsFunc(connected, a.is), a.node != "" && !slices.Contains(shard, a.node):
+		case slices.ContainsFunc(connected, a.is), a.node != "" && !slices.Contains(shard, a.node):
+		case a.recalled && err == nil && now-a.since <= o.Timeout.Milliseconds():
+			return false
+		case !o.Tail.Absent:
 		case a.node == "" && a.port == 0 && now-a.since > o.Timeout.Milliseconds(): // there may be no replica
 		case err != nil:
 			why = err.Error()
@@ -91,7 +95,8 @@ func (s *absentReplicas) clear() {
 // updateHoldLocked makes the journal keep what r has not acknowledged, if r could resume later. Tools that read the stream
 // announce no port. REQUIRES: e.mu.
 func (r *Replica) updateHoldLocked() {
-	wanted := r.e.opts.Load().Tail.Absent && r.state.fed() && r.port != 0 && !r.prePsync && !r.diverged && !r.noResume
+	tail := r.e.opts.Load().Tail
+	wanted := (tail.Absent || tail.Lagging && (!r.gone || r.recalled)) && r.state.fed() && r.port != 0 && !r.prePsync && !r.progress.Diverged && !r.noResume
 	if r.hold != nil && (!wanted || r.hold.Err() != nil) {
 		r.hold.Release()
 		r.hold = nil
@@ -105,7 +110,7 @@ func (r *Replica) updateHoldLocked() {
 func (r *Replica) leaveLocked() {
 	if r.updateHoldLocked(); r.hold != nil {
 		r.hold.Detach()
-		r.e.absent.add(absentReplica{node: r.member.Node, hosts: []string{r.address()}, port: r.port, since: r.e.deps.Now(), hold: r.hold})
+		r.e.absent.add(absentReplica{node: r.member.Node, hosts: []string{r.address()}, port: r.port, since: r.e.deps.Now(), hold: r.hold, recalled: r.recalled})
 		r.hold = nil
 	}
 }

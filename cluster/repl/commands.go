@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
@@ -39,7 +40,7 @@ func (e *Engine) Commands() []command.Command {
 			Name: "REPLCONF", Since: "3.0.0", Group: command.Server, Arity: -1,
 			Dist:  dist.Spec{Place: dist.NodePort, Traits: dist.Session},
 			Flags: command.Admin | command.NoScript | command.Loading | command.Stale | command.AllowBusy,
-			Reply: "OK",
+			Reply: "simple",
 			Doc:   command.Doc{Summary: "Reports a replica's settings and offset to its primary. Used by replicas.", Complexity: "O(1)", SysCmd: true},
 			Run:   e.replconf,
 		},
@@ -169,7 +170,7 @@ func (e *Engine) psync(c *command.Ctx) {
 		}
 	}
 	e.mu.Lock()
-	ready := !e.replica.Load() || e.link != nil && linkState(e.link.state.Load()) == linkConnected && !e.awaitsRepair()
+	ready := !e.replica.Load() || e.link != nil && e.link.phase() == progress.Current && !e.awaitsRepair()
 	h := handshake{}
 	if p := e.handshakes[c.Sess.ID]; p != nil {
 		h = *p
@@ -315,6 +316,7 @@ func (e *Engine) replconf(c *command.Ctx) {
 		c.Fail(resp.ErrSyntax)
 		return
 	}
+	reply := "OK"
 	for i := 1; i < len(c.Argv); i += 2 {
 		option, value := string(c.Argv[i]), c.Argv[i+1]
 		switch {
@@ -338,6 +340,9 @@ func (e *Engine) replconf(c *command.Ctx) {
 		e.mu.Lock()
 		h := e.shakeOf(c.Sess.ID)
 		err := h.set(option, value)
+		if equalFold(option, "capa") && string(value) == roundsCapa {
+			h.rounds, reply = true, roundsReply
+		}
 		if h.sideID != 0 && e.sideLocked(h.sideID) == nil {
 			err = resp.Errorf("ERR Unrecognized RDB client id %d", h.sideID)
 			h.sideID = 0
@@ -348,7 +353,7 @@ func (e *Engine) replconf(c *command.Ctx) {
 			return
 		}
 	}
-	c.Out.OK()
+	c.Out.Simple(reply)
 }
 
 // oursCapa is what a Sextant says as a replica, so that it gets its primary's own form of RDB.
@@ -494,7 +499,7 @@ func (e *Engine) role(c *command.Ctx) {
 		out.BulkString("slave")
 		out.BulkString(l.host)
 		out.Int(int64(l.port))
-		state := linkState(l.state.Load())
+		state := l.shownState()
 		out.BulkString(state.role())
 		if state != linkConnected {
 			offset = -1
@@ -515,7 +520,7 @@ func (e *Engine) role(c *command.Ctx) {
 		out.Array(3)
 		out.BulkString(r.address())
 		out.BulkString(strconv.Itoa(r.port))
-		out.BulkInt(r.ackOff)
+		out.BulkInt(r.progress.Applied)
 	}
 	out.EndArray(m, n)
 }

@@ -89,7 +89,9 @@ func (r *Replica) trackedLocked() bool { return !r.gone && (r.state == replicaOn
 // trackLocked reports a replica's progress to the tracker. REQUIRES: e.mu.
 func (e *Engine) trackLocked(r *Replica) {
 	if r.trackedLocked() {
-		e.commits.SetReplica(commit.Replica{ID: r.id, Member: commit.Member(r.member), Applied: r.ackOff, Synced: r.fackOff, Syncing: r.state != replicaOnline})
+		e.commits.SetReplica(commit.Replica{
+			ID: r.id, Member: commit.Member(r.member), Applied: r.progress.Applied, Synced: r.progress.Durable, Syncing: !r.progress.Has(0),
+		})
 	}
 }
 

@@ -37,7 +37,7 @@ func (e *Engine) EachConn(f func(*Conn)) {
 		}
 		c := &Conn{
 			Sess: r.sess, Addr: r.conn.RemoteAddr().String(), LocalAddr: r.conn.LocalAddr().String(),
-			CreatedMs: r.arrived + jump, LastMs: r.ackTime + jump,
+			CreatedMs: r.arrived + jump, LastMs: r.progress.HeardAt + jump,
 		}
 		if r.cursor != nil {
 			c.UnsentBytes, _ = r.cursor.Buffered()

@@ -9,7 +9,7 @@ func (e *Engine) Behind() (n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, r := range e.replicas {
-		if r.trackedLocked() && (r.state != replicaOnline || r.ackOff < end) {
+		if r.trackedLocked() && !r.progress.Has(end) {
 			n++
 		}
 	}
@@ -77,16 +77,16 @@ func (e *Engine) TellLagging() {
 			continue
 		}
 		all++
-		if r.state == replicaOnline && r.ackOff >= end {
+		if r.progress.Has(end) {
 			inSync++
 			continue
 		}
 		lag := int64(0)
 		if r.state == replicaOnline {
-			lag = max(now-r.ackTime, 0) / 1000
+			lag = max(now-r.progress.HeardAt, 0) / 1000
 		}
 		lines = append(lines, fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=%s.",
-			r.name(), end-r.ackOff, lag, replicaStateNames[r.state]))
+			r.name(), end-r.progress.Applied, lag, replicaStateNames[r.state]))
 	}
 	e.mu.Unlock()
 	for _, line := range lines {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/stat"
@@ -290,6 +291,8 @@ type Status struct {
 	// LinkUp: the link to the primary streams. Synced: a whole copy of that primary's data is
 	// held: its first full sync is done, or a partial one was accepted.
 	LinkUp, Synced bool
+	// CatchingUp: the replica has not become current since its stream last began, so its data may be of any age.
+	CatchingUp bool
 	// Syncing: a full sync is being received; Loading: and our data is gone until it is done;
 	// Beside: it is being loaded while our data is still there.
 	Syncing, Loading, Beside bool
@@ -314,12 +317,12 @@ func (e *Engine) Status() Status {
 	st.History, st.Offset, st.Marker = e.Stream.Position()
 	st.Offset, st.Diverged = e.verifiedOffset(st.Offset), e.diverged.Load() != nil
 	if l := e.link; l != nil {
-		state := linkState(l.state.Load())
-		st.LinkUp = state == linkConnected
-		st.Syncing = state == linkTransfer
+		phase := l.phase()
+		st.LinkUp, st.Syncing = phase >= progress.CatchingUp, phase == progress.Syncing
 		st.Loading = l.loading.Load()
 		st.Beside = l.beside.Load()
 		st.Synced = l.synced.Load() && !st.Diverged
+		st.CatchingUp = l.behind.Load() // last, because a stream sets it first
 	}
 	st.Reverted, st.Attached = e.reverted, e.attachedLocked()
 	return st
@@ -337,13 +340,15 @@ func (e *Engine) LinkError() string {
 	return ""
 }
 
-// Stale reports whether clients' reads must be refused: the link is down and
+// Stale reports whether clients' reads must be refused: the replica is not current and
 // replica-serve-stale-data is no.
 func (e *Engine) Stale() bool {
 	if !e.replica.Load() || e.opts.Load().ServeStale {
 		return false
 	}
-	return !e.Status().LinkUp
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.link == nil || e.link.phase() != progress.Current
 }
 
 // Quiesce calls Stream.Quiesce.
@@ -471,7 +476,7 @@ func (e *Engine) followLocked(host string, port int) {
 		// replica will confirm by knowing the id.
 		e.valid = true
 	}
-	if old != nil && linkState(old.state.Load()) == linkConnected {
+	if old != nil && old.phase() == progress.Current {
 		e.downSince = e.deps.Now()
 	}
 	e.link = l
@@ -550,7 +555,7 @@ func (e *Engine) PauseFeed(on bool) {
 	}
 }
 
-// GoodReplicas is how many replicas are online, have not diverged and lag at most min-replicas-max-lag.
+// GoodReplicas is how many replicas are current, have not diverged and lag at most min-replicas-max-lag.
 func (e *Engine) GoodReplicas() int {
 	o := e.opts.Load()
 	if o.MinReplicas == 0 || o.MinReplicasMaxLag == 0 {
@@ -564,7 +569,7 @@ func (e *Engine) GoodReplicas() int {
 func (e *Engine) goodLocked(o *Options) (n int) {
 	oldest := e.deps.Now() - o.MinReplicasMaxLag.Milliseconds()
 	for _, r := range e.replicas {
-		if r.state == replicaOnline && r.ackTime >= oldest && !r.diverged {
+		if r.progress.Good(oldest) {
 			n++
 		}
 	}
@@ -704,7 +709,7 @@ func (e *Engine) cron(now int64) {
 
 // expireLocked drops r if it was silent or lagged too long.
 func (e *Engine) expireLocked(r *Replica, o *Options, now int64) bool {
-	if r.state == replicaOnline && !r.prePsync && now-r.ackTime > o.Timeout.Milliseconds() {
+	if r.state == replicaOnline && !r.prePsync && now-r.progress.HeardAt > o.Timeout.Milliseconds() {
 		e.Counters.ReplicasDropped.Inc()
 		e.warn(EvReplicaDropped, "Disconnecting timedout replica (streaming sync): %s", r.name())
 		e.dropLocked(r)
@@ -719,7 +724,7 @@ func (e *Engine) expireLocked(r *Replica, o *Options, now int64) bool {
 	if r.cursor == nil {
 		return false
 	}
-	if e.dropIfTailLostLocked(r) {
+	if e.dropIfTailLostLocked(r) || e.recallLocked(r, o, now) {
 		return true
 	}
 	_, lag := r.cursor.Buffered()

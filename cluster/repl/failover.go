@@ -147,7 +147,7 @@ func (f *failover) next(now, offset int64, replicas []standing) (step failoverSt
 func (e *Engine) standingsLocked() []standing {
 	all := make([]standing, 0, len(e.replicas))
 	for _, r := range e.replicas {
-		all = append(all, standing{r.address(), r.port, r.state == replicaOnline, r.ackOff})
+		all = append(all, standing{r.address(), r.port, r.state == replicaOnline, r.progress.Applied})
 	}
 	return all
 }

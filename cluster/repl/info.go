@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -30,7 +31,7 @@ func (e *Engine) Register(s *stat.Section) {
 		defer e.mu.Unlock()
 		for _, r := range e.replicas {
 			if r.state == replicaOnline {
-				emit(r.name(), float64(end-r.ackOff))
+				emit(r.name(), float64(end-r.progress.Applied))
 			}
 		}
 	})
@@ -108,7 +109,7 @@ func (e *Engine) linkRows(emit func(name, value string)) {
 			emit(name, "0")
 		}
 	}
-	state := linkState(l.state.Load())
+	state := l.shownState()
 	status, ago := "down", int64(-1)
 	if state == linkConnected {
 		status = "up"
@@ -174,7 +175,11 @@ func (e *Engine) replicaRows(emit func(name, value string)) {
 	for i, r := range e.replicas {
 		lag := int64(0)
 		if r.state == replicaOnline {
-			lag = max(now-r.ackTime, 0) / 1000
+			lag = max(now-r.progress.HeardAt, 0) / 1000
+		}
+		state := r.state
+		if r.progress.Phase == progress.CatchingUp && e.Stream.Offset()-r.sent.Load() > max(o.BacklogBytes, progress.Slack) {
+			state = replicaSendBulk // tools take online to mean that the sync is over
 		}
 		kind := "" // Redis has one
 		if r.side {
@@ -183,7 +188,7 @@ func (e *Engine) replicaRows(emit func(name, value string)) {
 			kind = ",type=main-channel"
 		}
 		emit("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d%s",
-			r.address(), r.port, replicaStateNames[r.state], r.ackOff, lag, kind))
+			r.address(), r.port, replicaStateNames[state], r.progress.Applied, lag, kind))
 	}
 	if places := e.waitingPlacesLocked(); o.DualChannel || places > 0 {
 		emit("replicas_waiting_psync", strconv.Itoa(places))

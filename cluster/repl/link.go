@@ -72,6 +72,7 @@ type link struct {
 	stopped atomic.Bool
 	state   atomic.Int32
 	synced  atomic.Bool
+	behind  atomic.Bool  // the last stream has not made this node current; see phase
 	loading atomic.Bool  // our data is incomplete
 	beside  atomic.Bool  // a full sync is being loaded, and our data is still there
 	lastIO  atomic.Int64 // Unix ms of the last byte
@@ -107,6 +108,7 @@ type link struct {
 	inMulti bool
 	multiDB int // database at the end of the open transaction
 
+	rounds      bool  // the primary has accepted roundsCapa
 	missingDB   bool  // the stream has selected a database that this node lacks
 	wasParallel bool  // the last batch was applied in parallel
 	batchStart  int64 // offset before the commands being applied
@@ -162,7 +164,9 @@ func (l *link) run(prev <-chan struct{}) {
 		if wasUp {
 			l.failure.Store(nil)
 			e.mu.Lock()
-			e.downSince = e.deps.Now()
+			if !l.behind.Load() {
+				e.downSince = e.deps.Now()
+			}
 			e.mu.Unlock()
 			e.emit(EvLinkDown, "Connection with master lost.")
 			e.emit(EvLinkDown, "Caching the disconnected master state.")
@@ -282,7 +286,7 @@ func (l *link) attempt() error {
 		return err
 	}
 	defer l.stash.Store(nil)
-	return l.stream(from, rest)
+	return l.stream(l.beginStream(from, rest))
 }
 
 // handshake says who we are and what we understand.
@@ -305,15 +309,17 @@ func (l *link) handshake(in *bufio.Reader, o *Options) error {
 	if o.AnnounceIP != "" {
 		tell = append(tell, []string{"REPLCONF", "ip-address", o.AnnounceIP})
 	}
-	capa := []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", oursCapa, "capa", databasesCapa + strconv.Itoa(e.databases())}
+	capa := []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", oursCapa, "capa", roundsCapa, "capa", databasesCapa + strconv.Itoa(e.databases())}
 	if o.DualChannel {
 		capa = append(capa, "capa", "dual-channel")
 	}
 	tell = append(tell, capa, []string{"REPLCONF", "version", rdb.ReadsValkey})
+	l.rounds = false
 	for _, words := range tell {
 		if reply, err = ask(l.send, in, words...); err != nil {
 			return err
 		}
+		l.rounds = l.rounds || reply == "+"+roundsReply
 		if reply[0] == '-' { // an old primary can do without
 			e.emit(EvLink, "(Non critical) Master does not understand REPLCONF %s: %s", words[1], reply)
 		}
@@ -570,11 +576,8 @@ const ackBytes = 512 << 10
 
 // stream applies what the primary sends until the connection ends. buf[kept:next] was applied
 // but belongs to a transaction that has not ended, buf[next:end] is not applied.
-func (l *link) stream(conn io.Reader, rest []byte) error {
+func (l *link) stream(conn io.Reader) error {
 	e := l.e
-	e.mu.Lock()
-	e.downSince = 0
-	e.mu.Unlock()
 	e.reopenMarker()
 	l.synced.Store(true)
 	l.said.Store(nil)
@@ -583,9 +586,8 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 	l.set(linkConnected)
 	l.askAck()
 
-	buf := make([]byte, max(readBytes, 2*len(rest)))
-	end := copy(buf, rest)
-	kept, next := 0, 0
+	buf := make([]byte, readBytes)
+	kept, next, end := 0, 0, 0
 	var p resp.Parser
 	unacked := 0
 	for {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -56,8 +57,8 @@ func (e *Engine) vouch(value string) resp.Error {
 // attachedLocked returns Status.Attached. A member names itself only after its full sync. REQUIRES: e.mu.
 func (e *Engine) attachedLocked() (n int) {
 	for _, r := range e.replicas {
-		alive := e.deps.Now()-r.ackTime <= 2*ackPeriod.Milliseconds()
-		if r.ours && r.port != 0 && !r.side && (r.state != replicaOnline || alive && (r.member.Node != "" || r.ackOff == 0)) {
+		alive := e.deps.Now()-r.progress.HeardAt <= 2*ackPeriod.Milliseconds()
+		if r.ours && r.port != 0 && !r.side && (r.progress.Phase == progress.Syncing || alive && r.member.Node != "") {
 			n++
 		}
 	}

@@ -28,7 +28,7 @@ func BenchmarkReplica(b *testing.B) {
 				if len(p.e.replicas) == 0 || p.e.replicas[0].state != replicaOnline {
 					return -1
 				}
-				return p.e.replicas[0].ackOff
+				return p.e.replicas[0].progress.Applied
 			}
 			for acked() < 0 {
 				time.Sleep(time.Millisecond)

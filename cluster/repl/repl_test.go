@@ -18,7 +18,7 @@ import (
 func same(t *testing.T, a, b *testNode) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		return b.e.Status().LinkUp && a.e.Stream.Offset() == b.e.Stream.Offset()
+		return b.field("master_link_status") == "up" && a.e.Stream.Offset() == b.e.Stream.Offset()
 	}, time.Minute, 5*time.Millisecond, "offsets %d and %d", a.e.Stream.Offset(), b.e.Stream.Offset())
 	require.Equal(t, a.dump(), b.dump())
 }
@@ -32,7 +32,7 @@ func follow(t *testing.T, replica *testNode, port int) *client {
 
 func up(t *testing.T, n *testNode) {
 	t.Helper()
-	require.Eventually(t, func() bool { return n.e.Status().LinkUp }, time.Minute, 5*time.Millisecond, "the link does not come up")
+	require.Eventually(t, func() bool { return n.field("master_link_status") == "up" }, time.Minute, 5*time.Millisecond, "the link does not come up")
 }
 
 func TestFullSyncThenStream(t *testing.T) {

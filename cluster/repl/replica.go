@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus/wire"
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/journal"
 )
 
-// replicaState is how far a replica is, in INFO's words.
+// replicaState is what a connection is being sent, in INFO's words. Replica.progress says what the replica has.
 type replicaState uint8
 
 const (
@@ -42,6 +43,7 @@ type handshake struct {
 	skipData, skipFunc bool
 	valkey             bool  // it is a Valkey from 9.0 on, or reads the files of one
 	ours               bool  // it is a Sextant
+	rounds             bool  // it has announced roundsCapa
 	dual               bool  // it can take a full sync by a side channel
 	side               bool  // it is a side channel
 	sideID             int64 // the session of the side channel that serves it; 0: none does
@@ -86,16 +88,14 @@ type Replica struct {
 	state     replicaState
 	member    Member // who it says it is, in strict mode
 	gone      bool
-	ackOff    int64
-	fackOff   int64
-	ackTime   int64 // Unix ms
-	diverged  bool  // according to its last acknowledgement
+	progress  progress.State
 	softSince int64
 	cursor    *Cursor  // set once, before it is online; of a side channel nil again when the other one has taken over
 	other     *Replica // the other connection of a sync by two; nil: none yet
 
 	hold     *journal.Hold // guarded by e.mu; nil unless the stream is kept for a reconnection
 	noResume bool          // guarded by e.mu; the stream is not to be kept
+	recalled bool          // guarded by e.mu; see recallLocked
 }
 
 // name is the replica as log lines call it.
@@ -136,7 +136,7 @@ func (e *Engine) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsy
 	r := &Replica{
 		e: e, conn: conn, handshake: h, prePsync: prePsync, unsent: append(append([]byte(nil), unsent...), start...),
 		arrived: now, done: make(chan struct{}), begin: make(chan *transfer, 1), acked: make(chan struct{}, 1), joined: make(chan struct{}),
-		goOn: make(chan struct{}, 1), wire: wire.New(conn), cursor: c, resumed: c, ackTime: now, remoteIP: hostOf(conn.RemoteAddr().String()),
+		goOn: make(chan struct{}, 1), wire: wire.New(conn), cursor: c, resumed: c, progress: progress.Connect(now), remoteIP: hostOf(conn.RemoteAddr().String()),
 	}
 	if t, ok := beneath(conn).(*net.TCPConn); ok && e.opts.Load().DisableTCPNoDelay {
 		_ = t.SetNoDelay(false) // an optimisation: without it all is well too
@@ -157,6 +157,9 @@ func (e *Engine) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsy
 		return r
 	}
 	e.joinLocked(r)
+	if r.state == replicaOnline {
+		r.progress.Loaded(e.Stream.Offset())
+	}
 	e.nextID++
 	r.id = e.nextID
 	e.replicas = append(e.replicas, r)
@@ -184,6 +187,7 @@ func (e *Engine) dropLocked(r *Replica) {
 		return
 	}
 	r.gone = true
+	r.progress.Disconnect()
 	r.leaveLocked()
 	e.commits.RemoveReplica(r.id)
 	for i := range e.replicas {
@@ -284,7 +288,7 @@ func (r *Replica) said(args [][]byte) bool {
 	e := r.e
 	if len(args) == 0 { // a newline says: I am loading, be patient
 		e.mu.Lock()
-		r.ackTime = e.deps.Now()
+		r.progress.Heard(e.deps.Now())
 		e.mu.Unlock()
 		return true
 	}
@@ -314,16 +318,14 @@ func (r *Replica) said(args [][]byte) bool {
 		}
 	}
 	e.mu.Lock()
-	r.ackOff = max(r.ackOff, off)
+	r.progress.Ack(off, fack, is(args[len(args)-2], divergedOption), e.deps.Now())
 	if r.hold != nil {
-		r.hold.Ack(r.ackOff)
+		r.hold.Ack(r.progress.Applied)
 	}
-	r.fackOff = max(r.fackOff, fack)
-	r.diverged = is(args[len(args)-2], divergedOption)
-	r.ackTime = e.deps.Now()
 	loaded := r.state == replicaFed
 	if loaded {
 		r.state = replicaOnline
+		r.progress.Loaded(e.Stream.Offset())
 	}
 	e.refreshGoodLocked()
 	e.trackLocked(r)
@@ -354,7 +356,7 @@ func (r *Replica) run() {
 		return
 	}
 	r.unsent = nil
-	if r.resumed != nil || r.fullSync() {
+	if (r.resumed != nil || r.fullSync()) && r.sendRounds() {
 		r.follow()
 	}
 }
@@ -407,23 +409,26 @@ func (r *Replica) fullSync() bool {
 	}
 	e.mu.Lock()
 	r.state = replicaOnline
-	r.ackTime = e.deps.Now()
+	r.progress.Heard(e.deps.Now())
 	r.sent.Store(r.cursor.Pos())
 	r.updateHoldLocked()
 	e.trackLocked(r)
 	e.relistLocked()
-	e.refreshGoodLocked()
 	e.mu.Unlock()
 	e.emit(EvReplicaOnline, "Synchronization with replica %s succeeded", r.name())
-	if t.marked {
+	if t.marked || r.rounds {
 		// It looks for the end mark at the end of what it reads, so nothing may follow the mark
-		// until it says that it has seen it.
+		// until it says that it has seen it. The rounds must cover the writes during the load.
 		select {
 		case <-r.acked:
 		case <-r.done:
 			return false
 		}
 	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r.progress.Loaded(e.Stream.Offset())
+	e.trackLocked(r)
 	return true
 }
 

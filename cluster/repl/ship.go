@@ -153,29 +153,29 @@ func (r *Replica) follow() {
 		}
 		r.stuck.Store(true)
 		r.e.dropIfLagging(r) // who looked before did not hold it against r
-		if !r.catchUp() {
+		if !r.sendUpTo(math.MaxInt64, new([]byte)) {
 			return
 		}
 	}
 }
 
-// catchUp sends all there is, waiting as long as the other end does not read. It reports false when r has ended.
-func (r *Replica) catchUp() bool {
-	var buf []byte
-	for {
-		p, ok := r.e.tail.next(r.cursor, &buf)
+// sendUpTo sends all there is before end, waiting as long as the other end does not read. It reports false when r has ended.
+func (r *Replica) sendUpTo(end int64, buf *[]byte) bool {
+	for r.sent.Load() < end {
+		p, ok := r.e.tail.next(r.cursor, buf)
 		if !ok || r.ended() {
 			return false
 		}
 		if p == nil {
 			return true
 		}
-		n, err := r.write(p)
+		n, err := r.write(p[:min(int64(len(p)), end-r.sent.Load())])
 		r.shipped(n)
 		if err != nil {
 			return false
 		}
 	}
+	return true
 }
 
 // lagsLocked reports whether r is to be dropped because it lags more than hard bytes. While event loops send to it what

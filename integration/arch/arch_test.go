@@ -28,7 +28,8 @@ var pure = strings.Fields(`
 	cluster/internal/membership/outbox cluster/internal/membership/placement cluster/internal/membership/shape
 	cluster/internal/membership/shared cluster/internal/membership/tolerance cluster/internal/recovery/cut
 	cluster/internal/recovery/standby cluster/internal/shard cluster/internal/shard/commit cluster/internal/shard/keygroup
-	cluster/internal/shard/metadata cluster/internal/shard/route cluster/internal/shard/slots cluster/internal/shard/slots/protocol
+	cluster/internal/shard/metadata cluster/internal/shard/progress
+	cluster/internal/shard/route cluster/internal/shard/slots cluster/internal/shard/slots/protocol
 	cluster/manage cluster/sentinel cluster/sim cluster/topology resp resp/command resp/command/dist resp/command/expr
 	resp/command/internal/keysort resp/command/internal/vectorset/filter resp/command/internal/work resp/glob resp/internal/compactmap
 	resp/internal/housekeep resp/internal/prefixmap resp/lua/internal/libm resp/lua/lib resp/lua/vm store/internal/jsondoc

@@ -26,8 +26,8 @@ func (d Data) collect(s sink) {
 	status := d.Repl()
 	s.flag("is_primary", "1 on a primary, 0 on a replica.", !status.Replica)
 	if status.Replica {
-		s.flag("primary_link_up", "Whether the replica receives its primary's stream.", status.LinkUp)
-		s.flag("primary_sync_in_progress", "Whether the replica is receiving a full sync.", status.Syncing)
+		s.flag("primary_link_up", "Whether the replica receives its primary's stream and has caught up.", status.LinkUp && !status.CatchingUp)
+		s.flag("primary_sync_in_progress", "Whether the replica is receiving a full sync or catching up.", status.Syncing || status.LinkUp && status.CatchingUp)
 	}
 
 	aof := d.Persist.AOF.Info()

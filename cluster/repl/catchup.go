@@ -1,0 +1,152 @@
+package repl
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+
+	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+)
+
+// PSYNC does not tell a replica how far behind it is, and the tail can hold gigabytes. A primary therefore starts each stream in
+// rounds, each up to the end of the journal at its start, until the replica is current. If the replica has announced roundsCapa, the
+// line "=LENGTH" precedes each round, and "=0" the rest of the stream. These lines do not count towards the offset.
+const (
+	roundsCapa  = "sextant-rounds"
+	roundsReply = "ROUNDS" // in place of OK, which every server answers to an unknown capability
+)
+
+// roundPoll spaces the rounds while a replica loads a dual-channel sync. The journal does not signal appends to replicas.
+const roundPoll = 10 * time.Millisecond
+
+// sendRounds sends the stream until r is current. It reports false if r has ended. REQUIRES: the baton.
+func (r *Replica) sendRounds() bool {
+	e := r.e
+	var buf []byte
+	for !r.ended() {
+		sent, end := r.sent.Load(), e.Stream.Offset()
+		e.mu.Lock()
+		current, loading := r.progress.Sent(sent, end), r.progress.Phase == progress.Syncing
+		e.refreshGoodLocked()
+		e.mu.Unlock()
+		if current {
+			e.emit(EvReplicaOnline, "Replica %s has caught up", r.name())
+			return r.announceRound(0)
+		}
+		r.stuck.Store(true)
+		if end < sent || end > sent && (!r.announceRound(end-sent) || !r.sendUpTo(end, &buf)) {
+			return false
+		}
+		if loading {
+			time.Sleep(roundPoll)
+		}
+	}
+	return false
+}
+
+func (r *Replica) announceRound(length int64) bool {
+	return !r.rounds || r.send(fmt.Appendf(nil, "=%d\r\n", length)) == nil
+}
+
+// recallLocked disconnects a replica that is no longer current, so that it resumes from the tail in rounds. While writes are paused
+// for a handover or a shutdown, it is about to catch up instead. REQUIRES: e.mu.
+func (e *Engine) recallLocked(r *Replica, o *Options, now int64) bool {
+	unsent := e.Stream.Offset() - r.sent.Load()
+	if !r.progress.FellBehind(unsent, o.hardLimit(), now) || r.hold == nil || e.paused.Load() || e.commits.Awaits(commit.CaughtUp) {
+		return false
+	}
+	r.recalled = true
+	e.Counters.ReplicasDropped.Inc()
+	e.warn(EvReplicaDropped, "Disconnecting replica %s, which is %d bytes behind. It can resume from the replication tail.", r.name(), unsent)
+	e.dropLocked(r)
+	return true
+}
+
+// phase returns what this node is to its primary.
+func (l *link) phase() progress.Phase {
+	switch state := linkState(l.state.Load()); {
+	case state < linkTransfer:
+		return progress.Absent
+	case state == linkTransfer:
+		return progress.Syncing
+	case l.behind.Load():
+		return progress.CatchingUp
+	}
+	return progress.Current
+}
+
+// shownState is the state for INFO and ROLE. Tools promote a replica whose link is up, so catching up is a part of the sync.
+func (l *link) shownState() linkState {
+	state := linkState(l.state.Load())
+	if state == linkConnected && l.phase() != progress.Current {
+		return linkTransfer
+	}
+	return state
+}
+
+func (l *link) becomeCurrent() {
+	l.e.mu.Lock()
+	defer l.e.mu.Unlock()
+	l.e.downSince = 0
+	l.behind.Store(false)
+}
+
+// roundReader removes the announcements from the stream. The link applies all that it has read before it reads again, so it is
+// current when it reads the last one. Owned by the link's goroutine.
+type roundReader struct {
+	l    *link
+	in   *bufio.Reader
+	left int64 // of the round
+}
+
+func (r *roundReader) Read(p []byte) (int, error) {
+	if r.left == 0 && r.l.behind.Load() {
+		if err := r.nextRound(); err != nil {
+			return 0, err
+		}
+	}
+	if r.left == 0 {
+		return r.in.Read(p) // bypasses the buffer, which is smaller than p
+	}
+	n, err := r.in.Read(p[:min(int64(len(p)), r.left)])
+	r.left -= int64(n)
+	r.l.read.Add(int64(n))
+	return n, err
+}
+
+func (r *roundReader) nextRound() error {
+	line, err := readLine(r.in)
+	if err != nil {
+		return err
+	}
+	text, ok := strings.CutPrefix(line, "=")
+	if r.left, err = strconv.ParseInt(text, 10, 64); !ok || err != nil || r.left < 0 {
+		return errStream
+	}
+	r.l.size.Add(r.left)
+	if r.left == 0 {
+		r.l.becomeCurrent()
+		r.l.askAck()
+		r.l.e.emit(EvLinkUp, "MASTER <-> REPLICA sync: Caught up with the primary")
+	}
+	return nil
+}
+
+// beginStream returns the stream, which starts with rest. If the primary announces no rounds, the replica is current at once.
+func (l *link) beginStream(conn io.Reader, rest []byte) io.Reader {
+	conn = io.MultiReader(bytes.NewReader(rest), conn)
+	if !l.rounds {
+		l.becomeCurrent()
+		return conn
+	}
+	l.behind.Store(true)
+	l.size.Store(0)
+	l.read.Store(0)
+	return &roundReader{l: l, in: bufio.NewReader(conn)}
+}
