@@ -188,7 +188,7 @@ func replOptions(v *Values) repl.Options {
 	usual := repl.DefaultOptions()
 	o.Tail = repl.TailOptions{
 		Lagging:  v.ReplTail && o.HardLimit == usual.HardLimit && o.SoftLimit == usual.SoftLimit && o.SoftTime == usual.SoftTime,
-		Absent:   v.ReplTail && (o.BacklogBytes == usual.BacklogBytes || v.ReplTailSize > 0),
+		Absent:   v.ReplTail && (o.BacklogBytes == usual.BacklogBytes && (o.SavePoints || v.AppendOnly) || v.ReplTailSize > 0),
 		MaxBytes: v.ReplTailSize,
 		Persists: o.SavePoints || v.AppendOnly || !o.DisklessSync,
 	}

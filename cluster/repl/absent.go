@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/store/journal"
 )
 
@@ -16,6 +17,10 @@ type absentReplica struct {
 	node  string // in a cluster
 	hosts []string
 	port  int
+
+	// The end of its last connection; zero if it had none.
+	last progress.State
+	sent int64
 
 	since    int64 // Unix ms
 	hold     *journal.Hold
@@ -42,6 +47,12 @@ func (a absentReplica) is(r *Replica) bool {
 	return a.node == ""
 }
 
+// mayHaveMovedTo reports whether r can be this replica at a new address. Outside a cluster only its position identifies a replica.
+// REQUIRES: Engine.mu.
+func (a absentReplica) mayHaveMovedTo(r *Replica) bool {
+	return a.node == "" && a.last.HeardAt != 0 && r.arrived >= a.last.HeardAt && r.port != 0 && r.had != nil && *r.had <= a.sent
+}
+
 // absentReplicas decides how long the journal keeps the stream for disconnected replicas. Guarded by Engine.mu.
 type absentReplicas struct {
 	listen Listener
@@ -60,12 +71,39 @@ func (s *absentReplicas) add(a absentReplica) {
 	s.list = append(s.list, a)
 }
 
-// review releases the holds of replicas that have returned or can no longer resume. shard lists the nodes of this node's shard.
-func (s *absentReplicas) review(connected []*Replica, shard []string, o *Options, now int64) {
+// welcome releases the holds of replicas that have returned. A wrong match by position costs another replica a full sync.
+func (s *absentReplicas) welcome(connected []*Replica) {
+	release := func(i int, r *Replica) {
+		s.list[i].hold.Release()
+		s.list, r.returned = slices.Delete(s.list, i, i+1), true
+	}
+	for i, a := range slices.Backward(s.list) {
+		if at := slices.IndexFunc(connected, a.is); at >= 0 {
+			release(i, connected[at])
+		}
+	}
+	// Of several matches, the last one that r has reached goes. The earlier holds keep its part of the stream.
+	slices.SortStableFunc(s.list, func(a, b absentReplica) int { return cmp.Compare(a.last.Applied, b.last.Applied) })
+	for _, r := range connected {
+		match := -1
+		for i, a := range s.list {
+			if !r.returned && a.mayHaveMovedTo(r) && (match < 0 || a.last.Applied <= *r.had) {
+				match = i
+			}
+		}
+		halfOpen := func(old *Replica) bool { return old != r && old.name() == r.name() }
+		if match >= 0 && !slices.ContainsFunc(connected, halfOpen) {
+			release(match, r)
+		}
+	}
+}
+
+// review releases the holds of replicas that should no longer resume. shard lists the nodes of this node's shard.
+func (s *absentReplicas) review(shard []string, o *Options, dataBytes, now int64) {
 	s.list = slices.DeleteFunc(s.list, func(a absentReplica) bool {
 		why := ""
 		switch err := a.hold.Err(); {
-		case slices.ContainsFunc(connected, a.is), a.node != "" && !slices.Contains(shard, a.node):
+		case a.node != "" && !slices.Contains(shard, a.node):
 		case a.recalled && err == nil && now-a.since <= o.Timeout.Milliseconds():
 			return false
 		case !o.Tail.Absent:
@@ -74,6 +112,8 @@ func (s *absentReplicas) review(connected []*Replica, shard []string, o *Options
 			why = err.Error()
 		case o.BacklogTTL > 0 && now-a.since > o.BacklogTTL.Milliseconds():
 			why = "it has been away for longer than repl-backlog-ttl"
+		case o.Tail.MaxBytes == 0 && progress.FullSyncIsCheaper(a.hold.Bytes(), dataBytes):
+			why = "a full sync is cheaper than the stream that it has missed"
 		default:
 			return false
 		}
@@ -110,7 +150,10 @@ func (r *Replica) updateHoldLocked() {
 func (r *Replica) leaveLocked() {
 	if r.updateHoldLocked(); r.hold != nil {
 		r.hold.Detach()
-		r.e.absent.add(absentReplica{node: r.member.Node, hosts: []string{r.address()}, port: r.port, since: r.e.deps.Now(), hold: r.hold, recalled: r.recalled})
+		r.e.absent.add(absentReplica{
+			node: r.member.Node, hosts: []string{r.address()}, port: r.port, last: r.progress, sent: r.sent.Load(),
+			since: r.e.deps.Now(), hold: r.hold, recalled: r.recalled,
+		})
 		r.hold = nil
 	}
 }
@@ -143,6 +186,7 @@ func (e *Engine) reviewHoldsLocked() {
 		r.updateHoldLocked()
 	}
 	if len(e.absent.list) > 0 {
-		e.absent.review(e.replicas, e.deps.shardPeers(), e.opts.Load(), e.deps.Now())
+		e.absent.welcome(e.replicas)
+		e.absent.review(e.deps.shardPeers(), e.opts.Load(), e.deps.dataBytes(), e.deps.Now())
 	}
 }

@@ -200,6 +200,9 @@ func (e *Engine) psync(c *command.Ctx) {
 			return
 		}
 		asked = n
+		if _, ours := e.Stream.Continues(id, asked-1); ours {
+			h.had = new(asked - 1)
+		}
 	}
 	h.side = h.side && !partial
 	h.sess = c.Sess

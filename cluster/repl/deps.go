@@ -111,6 +111,13 @@ func (d *Deps) follows(host string, port int) {
 	}
 }
 
+func (d *Deps) dataBytes() int64 {
+	if d.DataBytes == nil {
+		return 0
+	}
+	return d.DataBytes()
+}
+
 func (d *Deps) shardPeers() []string {
 	if d.ShardPeers == nil {
 		return nil

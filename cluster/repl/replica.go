@@ -33,7 +33,8 @@ func (s replicaState) fed() bool { return s >= replicaFed }
 
 // handshake is what a client says with REPLCONF before PSYNC.
 type handshake struct {
-	databases int // 0 if not announced
+	databases int    // 0 if not announced
+	had       *int64 // the offset that PSYNC named in this node's history, or nil
 
 	sess               *session.Session // the client that asked; nil in tests
 	port               int
@@ -96,6 +97,7 @@ type Replica struct {
 	hold     *journal.Hold // guarded by e.mu; nil unless the stream is kept for a reconnection
 	noResume bool          // guarded by e.mu; the stream is not to be kept
 	recalled bool          // guarded by e.mu; see recallLocked
+	returned bool          // guarded by e.mu; it has been matched with an absentReplica
 }
 
 // name is the replica as log lines call it.

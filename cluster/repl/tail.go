@@ -75,12 +75,9 @@ func (e *Engine) newTail() *tail {
 		stream: e.Stream, listen: e.deps.Listen, loggedAt: map[string]time.Time{},
 		queue: diskQueue{create: func() (queueFile, error) { return e.createQueueFile("sync-tail") }},
 		budget: func(used int64) (tailBudget, error) {
-			o, dataBytes := e.opts.Load(), int64(0)
-			if e.deps.DataBytes != nil {
-				dataBytes = e.deps.DataBytes()
-			}
+			o := e.opts.Load()
 			disk, err := measureDisk(o.TempDir)
-			return o.Tail.budget(disk, used, dataBytes), err
+			return o.Tail.budget(disk, used, e.deps.dataBytes()), err
 		},
 	}
 }

@@ -155,3 +155,46 @@ func TestTailBudget(t *testing.T) {
 		require.Equal(t, [2]int64{test.grow, test.keep}, [2]int64{b.grow, b.keep}, name)
 	}
 }
+
+func TestAbsentReplicaIsRecognizedAtANewAddress(t *testing.T) {
+	p, moved, away := newNode(t, withTail), newNode(t), newNode(t)
+	awaitAbsent := func(count int) {
+		proc.Await(t, fmt.Sprint(count, " absent replicas"), func() bool {
+			p.e.mu.Lock()
+			defer p.e.mu.Unlock()
+			p.e.reviewHoldsLocked()
+			return len(p.e.absent.list) == count
+		})
+	}
+	roads := map[*testNode]*proc.Road{}
+	for _, r := range []*testNode{away, moved} {
+		roads[r] = proc.NewRoad(t, p.addr())
+		follow(t, r, roads[r].Port()) // a new replica replaces no absent one
+		c := dial(t, p.addr())
+		writeMegabytes(c, 3)
+		c.do("WAIT", "1", "0")
+		roads[r].Close()
+		awaitAbsent(len(roads))
+	}
+	for i, r := range []*testNode{moved, away} {
+		o := r.e.Options()
+		o.AnnounceIP = "127.0.0.2"
+		require.NoError(t, r.e.Configure(o))
+		roads[r].Open()
+		awaitAbsent(1 - i)
+		same(t, p, r)
+	}
+	require.Equal(t, "2", p.field("sync_full"))
+}
+
+func TestTailEndsWhenAFullSyncIsCheaper(t *testing.T) {
+	p, r := newNode(t, withTail), newNode(t)
+	follow(t, r, p.port)
+	up(t, r)
+	r.stop()
+	for c, i := dial(t, p.addr()), 0; i < 2; i++ {
+		writeMegabytes(c, 33)
+		p.awaitTail(i == 0)
+	}
+	p.logged("a full sync is cheaper")
+}
