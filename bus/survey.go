@@ -24,6 +24,14 @@ type Report struct {
 	Empty  bool     // the primary held no keys then
 	// SlotsMoved is true if the shard's slots may have changed since the primary read Floor.
 	SlotsMoved bool
+	// Absences lists the shard's failed nodes that fell silent before that renewal.
+	Absences []Absence
+}
+
+// Absence says for how long a primary served without a node.
+type Absence struct {
+	ID       NodeID
+	Duration int64 // in nanoseconds
 }
 
 // Copy is a node's description of its data, relayed by another node.

@@ -40,7 +40,7 @@ type rankedCopy struct {
 	intact   bool // it has lost nothing that its node acknowledged
 	binding  bool // it is what an async primary saved at a clean stop, so the winner must reach it
 
-	mayReturn bool // the node is silent, but not yet for 2 T
+	mayReturn bool // the node is silent, but not yet for surveyor.patience
 	hadTurn   bool // the node has been free to win for surveyor.turn
 
 	// These only explain a wait.

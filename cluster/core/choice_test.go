@@ -239,3 +239,32 @@ func TestTakeoverOutlastsTheFencedPrimary(t *testing.T) {
 	n.nodes[1].ok(Admin{Kind: AdminFailover, Mode: FailoverTakeover})
 	n.until(8*Second, "the replica serves", n.nodes[1].serves)
 }
+
+func TestRestartedPrimaryWaitsForADeadReplica(t *testing.T) {
+	const timeout = 10 * Second
+	for name, c := range map[string]struct {
+		alone, down, wait Mono
+		offset            int64
+	}{
+		"not at all with every write":   {alone: 2 * timeout, offset: 100},
+		"briefly with older files":      {alone: 3 * timeout, offset: 50, wait: startupGrace},
+		"fully if they failed together": {down: 3 * timeout, offset: 100, wait: 2 * timeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNet(t, 6, timeout)
+			n.create(3, 1)
+			primary, replica := n.nodes[0], n.nodes[3]
+			primary.local.Offset, primary.local.Keys, primary.local.Empty = 100, 1, false
+			n.run(timeout)
+			replica.crash()
+			n.run(c.alone)
+			primary.crash()
+			n.run(c.down)
+			primary.local.Offset = c.offset
+			primary.start(false)
+			began := n.now
+			n.until(3*timeout, "the primary serves", primary.serves)
+			require.InDelta(t, int64(c.wait), int64(n.now-began), float64(3*Second))
+		})
+	}
+}

@@ -77,7 +77,7 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 	c := &rankedCopy{member: known.Member, empty: true, evidence: how}
 	c.binding = async && known.Member == rec.Primary && data.is(bus.StatResumed) && s.rules.bindsCleanStop()
 	if how == unknown {
-		if c.mayReturn = min(s.members.silent(p), s.now-s.quorumSince) < 2*s.t(); c.binding {
+		if c.mayReturn = min(s.members.silent(p), s.now-s.quorumSince) < s.patience(p, last); c.binding {
 			c.position = known.Stat.Position()
 		}
 		return c
@@ -97,6 +97,19 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 		c.intact = s.copies.intact(rec, known) || !primary && s.couldJoin(p, data, rec, last)
 	}
 	return c
+}
+
+// startupGrace is the time for a node that starts together with the candidate to make itself known.
+const startupGrace = 5 * Second
+
+// patience returns how long an incomplete candidate waits for the silent node p. The wait of 2 T includes the time for which the last
+// primary served without p, which a candidate that has restarted learns from the voters.
+func (s *surveyor) patience(p *peer, last lastRenewal) Mono {
+	absent := last.servedWithout(p.row.ID)
+	if absent >= s.t()/2 && last.floor.Offset > 0 && s.copies.data.stat().Position().Compare(last.floor) >= 0 {
+		return 0 // this copy has every write from before p failed
+	}
+	return max(2*s.t()-absent, min(2*s.t(), startupGrace))
 }
 
 // couldJoin reports whether an async replica outside the set is as good as a member: it was replicating, and lacks at most the

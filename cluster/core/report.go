@@ -42,9 +42,11 @@ func (r *reporter) sampled(stat bus.Stat) {
 func (r *reporter) answer(to bus.NodeID, survey bus.Survey, stat bus.Stat) {
 	v := r.voter
 	report := &bus.Report{Survey: survey, Isolated: !r.members.quorumResponsive(), Voter: v.isMember() && v.ver == v.chosen.voterVer}
+	var renewedAt Mono
 	if reg := v.findRegister(survey.Shard); reg != nil {
 		report.Rec, report.Leased = reg.Rec, v.leaseLeft(reg) > 0 || v.quarantineLeft(reg) > 0
 		report.Floor = bus.Position{Marker: reg.leaseStat.Marker, Offset: reg.floor}
+		renewedAt = reg.floorAt
 		report.Empty = reg.leaseStat.Flags&bus.StatEmpty != 0
 		report.SlotsMoved = reg.slotsMovedAt != 0 && reg.floorAt-reg.slotsMovedAt < r.t()/4
 	}
@@ -56,6 +58,8 @@ func (r *reporter) answer(to bus.NodeID, survey bus.Survey, stat bus.Stat) {
 		ping.Rows = append(ping.Rows, p.row)
 		if r.members.reportsCopy(p, survey.Shard) {
 			report.Copies = append(report.Copies, bus.Copy{Member: r.members.incarnationOf(p), Stat: p.stat})
+		} else if absent := renewedAt - max(p.heardAt, p.statAt, p.addedAt); p.failed && renewedAt != 0 && absent > 0 {
+			report.Absences = append(report.Absences, bus.Absence{ID: p.row.ID, Duration: int64(absent)})
 		}
 	}
 	r.out.sendUrgent(to, ping, v.chosen.voterVer, 0)

@@ -163,7 +163,22 @@ type lastRenewal struct {
 	known      bool         // the voters that remember a renewal intersect every quorum
 	floor      bus.Position // after its last write
 	empty      bool
-	slotsMoved bool // since then
+	slotsMoved bool          // since then
+	reports    []*bus.Report // of the voters that remember it
+}
+
+// servedWithout returns for how long a node had been silent at the renewal, by the shortest account.
+func (l lastRenewal) servedWithout(id bus.NodeID) (shortest Mono) {
+	for _, r := range l.reports {
+		i := slices.IndexFunc(r.Absences, func(a bus.Absence) bool { return a.ID == id })
+		if i < 0 {
+			return 0
+		}
+		if d := Mono(r.Absences[i].Duration); shortest == 0 || d < shortest {
+			shortest = d
+		}
+	}
+	return shortest
 }
 
 func (s *surveyor) lastRenewal(rec *bus.Rec, since uint64) lastRenewal {
@@ -177,6 +192,7 @@ func (s *surveyor) lastRenewal(rec *bus.Rec, since uint64) lastRenewal {
 		if last.slotsMoved = last.slotsMoved || r != nil && r.SlotsMoved; !knows(i) {
 			continue
 		}
+		last.reports = append(last.reports, r)
 		if last.empty = last.empty && r.Empty; r.Floor.Compare(last.floor) > 0 {
 			last.floor = r.Floor
 		}

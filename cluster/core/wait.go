@@ -72,7 +72,7 @@ func causeOfWait(all *shardCopies, own, o *rankedCopy) waitCause {
 	case o.evidence != unknown:
 		return because(betterSibling, "it holds newer data, but has cluster-replica-no-failover set, has diverged or keeps failing to load")
 	case all.missing(own) == nil:
-		return because(betterCopyMayReturn, "it is unreachable and may hold newer data; the wait ends after two node timeouts")
+		return because(betterCopyMayReturn, "it is unreachable and may hold newer data; the wait ends within two node timeouts")
 	case o.member.ID == all.rec.Primary.ID:
 		return because(dataTooOld, "it was the last primary, is unreachable and may hold newer data")
 	}
