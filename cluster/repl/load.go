@@ -105,7 +105,13 @@ func (l *link) fullSync(in *bufio.Reader, id string, offset int64) (rest []byte,
 		} else if h.ID != id {
 			how = LoadClosed
 		}
-		err = l.load(incoming{src: src, finish: src.finish, at: rdb.Replication{ID: id, Offset: offset}}, how)
+		snapshot := incoming{src: src, finish: src.finish, at: rdb.Replication{ID: id, Offset: offset}}
+		if files := e.deps.Files; files != nil && files.WantsBase() && e.commits.Fsync() {
+			base := e.startBaseTee(snapshot.at)
+			defer base.close()
+			snapshot.src, snapshot.base = io.TeeReader(src, base), base
+		}
+		err = l.load(snapshot, how)
 	}
 	if err != nil {
 		return nil, err
@@ -169,7 +175,7 @@ type incoming struct {
 	finish   func(rest []byte) error // checks what follows the RDB
 	at       rdb.Replication         // the ID and offset that the primary announced
 	received bool                    // src is a complete, verified file
-	base     *baseCopy               // of that file, if it is to become the AOF's base
+	base     pendingBase             // a copy of src, if it is to become the AOF's base
 	rejected func()                  // called if the content cannot be loaded, before any reload; may be nil
 }
 
@@ -230,7 +236,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 	got, err := l.parse(ctx, in.src, in.finish, ds.Put)
 	var base string
 	if err == nil && in.base != nil {
-		base = in.base.await(ctx)
+		base = in.base.await(ctx, got)
 	}
 	if ctx.Err() != nil {
 		return abandon(ctx.Err())
@@ -281,6 +287,12 @@ func (l *link) load(in incoming, how LoadHow) error {
 	}
 	if !installed {
 		return abandon(err)
+	}
+	if s := e.deps.Strict; err == nil && s != nil && base != "" && !inPlace && s.Durable() && l.fsynced() < 0 {
+		// The adoption has failed, so the files lack the new data after all.
+		if err = s.Discard(); err != nil {
+			e.abandonHistory()
+		}
 	}
 	return err
 }

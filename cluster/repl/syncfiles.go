@@ -51,6 +51,59 @@ func tempLink(o *Options, purpose, path string) string {
 	return name
 }
 
+// pendingBase is a copy of a full sync's snapshot that is written during the load, to become the AOF's base.
+type pendingBase interface {
+	// await returns the name of the complete and synced copy of the loaded snapshot, or "" if it has failed or ctx has ended.
+	await(ctx context.Context, loaded rdbSummary) string
+	// close stops the copy, and removes it unless the AOF has adopted it.
+	close()
+}
+
+// baseTee copies a snapshot that is loaded from the socket. Under appendfsync always a rewrite would come too late, because the
+// node can be promoted and acknowledge writes before it ends. Owned by the link's goroutine.
+type baseTee struct {
+	e    *Engine
+	at   rdb.Replication // as the primary announced it
+	file *rdbFile        // nil if it could not be created
+	err  error
+}
+
+func (e *Engine) startBaseTee(at rdb.Replication) *baseTee {
+	file, err := createRDB(e.opts.Load(), "sync-base", true)
+	return &baseTee{e: e, at: at, file: file, err: err}
+}
+
+// Write never fails, because the load does not need the disk.
+func (t *baseTee) Write(p []byte) (int, error) {
+	if t.err == nil {
+		if _, t.err = t.file.Write(p); t.err != nil {
+			t.close() // the disk may be full
+		}
+	}
+	return len(p), nil
+}
+
+func (t *baseTee) await(_ context.Context, loaded rdbSummary) string {
+	if loaded.at.ID != t.at.ID || loaded.at.Offset != t.at.Offset {
+		return ""
+	}
+	if t.err == nil {
+		t.err = cmp.Or(t.file.Truncate(loaded.length), t.file.Sync()) // the parser has also read the end mark
+	}
+	if t.err != nil {
+		t.e.warn(EvLoad, "Cannot store the received snapshot for the AOF, which will be rewritten instead: %v", t.err)
+		return ""
+	}
+	return t.file.temp
+}
+
+func (t *baseTee) close() {
+	if t.file != nil {
+		_ = t.file.Close() // await has synced a file that is used
+		removeLink(t.file.temp)
+	}
+}
+
 // baseCopy is a run of copyForBase beside the load.
 type baseCopy struct {
 	cancel context.CancelFunc // immutable
@@ -72,8 +125,7 @@ func (e *Engine) startBaseCopy(o *Options, received *rdbFile, was os.FileInfo) *
 	return c
 }
 
-// await returns the name of the finished copy, or "" if it has failed or ctx has ended.
-func (c *baseCopy) await(ctx context.Context) string {
+func (c *baseCopy) await(ctx context.Context, _ rdbSummary) string {
 	select {
 	case <-c.done:
 		return c.name
@@ -82,7 +134,6 @@ func (c *baseCopy) await(ctx context.Context) string {
 	}
 }
 
-// close stops the copy, and removes it unless the AOF has adopted it.
 func (c *baseCopy) close() {
 	c.cancel()
 	<-c.done

@@ -3,6 +3,8 @@
 package recovery
 
 import (
+	"fmt"
+	"os"
 	"testing"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 var (
 	strictAlways = []string{"--cluster-consistency", "strict", "--cluster-strict-replica-reads", "stale",
 		"--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0"}
+	needsRewrite   = []string{"--repl-diskless-load", "swapdb", "--aof-use-rdb-preamble", "no"}
 	endlessRewrite = []string{"--rdb-key-save-delay", "1000000000"}
 )
 
@@ -25,7 +28,7 @@ func TestStrictReplicaWithoutABaseIsNotPromoted(t *testing.T) {
 	t.Parallel()
 	c, primary := singleShard(t, strictAlways...)
 	primary.MustRetry("SET", "k", "old")
-	replica := c.NewNode(proc.Words(strictAlways, endlessRewrite, "--repl-diskless-load", "swapdb")...).Start()
+	replica := c.NewNode(proc.Words(strictAlways, endlessRewrite, needsRewrite)...).Start()
 	c.Join(replica, primary)
 	replica.AwaitReply("OK", "CLUSTER", "REPLICATE", primary.ID)
 	replica.AwaitCaughtUp(primary)
@@ -69,7 +72,7 @@ func TestEnablingTheAOFKeepsAStrictShardWritable(t *testing.T) {
 
 func TestStrictMemberLeavesTheSetAfterADisklessSync(t *testing.T) {
 	t.Parallel()
-	directives := proc.Words(strictAlways, "--repl-diskless-load", "swapdb", "--enable-debug-command", "yes")
+	directives := proc.Words(strictAlways, needsRewrite, "--enable-debug-command", "yes")
 	c, primary := singleShard(t, directives...)
 	replica := c.NewNode(directives...).Start()
 	c.Join(replica, primary)
@@ -84,5 +87,40 @@ func TestStrictMemberLeavesTheSetAfterADisklessSync(t *testing.T) {
 	replica.AwaitInfo("aof_rewrite_in_progress", "1")
 	replica.Await("the end of the membership", func() bool { return replica.ClusterInfo("in_sync_member") == "0" })
 	proc.Throughout(time.Second, func() { require.Equal(t, "0", replica.ClusterInfo("in_sync_member")) })
+	c.Kill(c.Nodes...)
+}
+
+func TestPromotionAfterADisklessSyncIsDurable(t *testing.T) {
+	t.Parallel()
+	primary := proc.NewNode(t, "--repl-diskless-sync-delay", "0").Start()
+	primary.Must("SET", "n", 1)
+	for _, load := range []string{"swapdb", "on-empty-db", "flush-before-load"} {
+		n := proc.NewNode(t, proc.Words(endlessRewrite, "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-load", load)...).Start()
+		n.Must("REPLICAOF", primary.Host, primary.Port)
+		n.AwaitCaughtUp(primary)
+		n.Must("REPLICAOF", "NO", "ONE")
+		n.Must("INCR", "n")
+		n.Kill()
+		require.Equal(t, "2", n.Start().MustRetry("GET", "n"), load)
+		n.Kill()
+	}
+}
+
+func TestStrictMemberLeavesTheSetIfItCannotAdoptABase(t *testing.T) {
+	t.Parallel()
+	directives := proc.Words(strictAlways, "--enable-debug-command", "yes", "--cluster-strict-ack-timeout", 600000)
+	c, primary := singleShard(t, directives...)
+	replica := c.NewNode(directives...).Start()
+	c.Join(replica, primary)
+	c.Replicate(replica, primary)
+	primary.MustRetry("SET", "k", "v")
+	awaitMember(replica)
+	replica.AwaitAOF()
+
+	// A directory takes the temporary name of the base.
+	require.NoError(t, os.MkdirAll(replica.Path(fmt.Sprintf("appendonlydir/temp-rewriteaof-bg-%d.aof/full", replica.PID())), 0o755))
+	primary.Must("DEBUG", "CHANGE-REPL-ID")
+	replica.AwaitInfo("aof_last_bgrewrite_status", "err")
+	replica.Await("the end of the membership", func() bool { return replica.ClusterInfo("in_sync_member") == "0" })
 	c.Kill(c.Nodes...)
 }
