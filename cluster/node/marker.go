@@ -42,7 +42,7 @@ func (m *markers) append(marker bus.ShardMarker, save shard.Urgency) {
 	v := m.config()
 	release := m.repl.Quiesce() // no snapshot begins between the request and the marker
 	if m.wasUnmarked.Load() && !v.AppendOnly && len(v.Save) == 0 && save != shard.SaveFirst {
-		m.files.Saver.Schedule() // the record names its keepers until this file is replaced, and no checkpoint would do that
+		m.files.Saver.ForceCheckpoint() // the record names its keepers until this file is replaced
 	}
 	if save == shard.SaveLater {
 		m.repl.AppendMarker(marker.String())

@@ -10,6 +10,7 @@ import (
 // BGSAVE and full syncs, and its failure does not stop writes.
 type checkpoints struct {
 	requested, done atomic.Uint64 // any successful save completes the requests made before its cut
+	forced          atomic.Uint64 // the last request that needs no save points
 	retryAt         time.Time     // guarded by Saver.mu
 	suspended       int           // guarded by Saver.mu; see SuspendCheckpoints
 	preempted       uint64        // guarded by Saver.mu; requested, when SuspendCheckpoints last cancelled a checkpoint
@@ -17,6 +18,9 @@ type checkpoints struct {
 
 // RequestCheckpoint makes Cron save in the background, while there are save points, until the file is newer than this call.
 func (p *Saver) RequestCheckpoint() { p.checkpoints.requested.Add(1) }
+
+// ForceCheckpoint is RequestCheckpoint that also saves without save points.
+func (p *Saver) ForceCheckpoint() { p.checkpoints.forced.Store(p.checkpoints.requested.Add(1)) }
 
 // CheckpointPending reports whether the file is older than the last RequestCheckpoint. It takes no lock.
 func (p *Saver) CheckpointPending() bool {

@@ -64,3 +64,20 @@ func TestSyncsPreemptACheckpointOncePerRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestForcedCheckpointIsRetriedWithoutSavePoints(t *testing.T) {
+	b := newBench(t)
+	b.settings.SavePoints = nil
+	b.saver.ForceCheckpoint()
+	for _, failure := range []error{syscall.EIO, nil} {
+		b.fs.Fail("create", failure)
+		b.saver.Cron()
+		b.saver.Wait()
+		require.Equal(t, failure != nil, b.saver.CheckpointPending())
+		b.pass(retryDelaySeconds * time.Second)
+	}
+	b.saver.RequestCheckpoint()
+	b.saver.Cron()
+	b.saver.Wait()
+	require.True(t, b.saver.CheckpointPending(), "a later request needs save points again")
+}

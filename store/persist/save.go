@@ -219,7 +219,8 @@ func (p *Saver) Cron() {
 	state := SaveState{Dirty: changes - p.clean, LastSave: p.lastSave, LastTry: p.lastTry, LastFailed: p.failed.Load()}
 	scheduled := p.scheduled && p.job == nil
 	idle := p.job == nil
-	checkpoint := p.CheckpointPending() && len(st.SavePoints) > 0 && !p.o.Now().Before(p.checkpoints.retryAt)
+	forced := p.checkpoints.done.Load() < p.checkpoints.forced.Load()
+	checkpoint := (forced || p.CheckpointPending() && len(st.SavePoints) > 0) && !p.o.Now().Before(p.checkpoints.retryAt)
 	p.mu.Unlock()
 	if !idle {
 		return
