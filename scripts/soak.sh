@@ -10,6 +10,7 @@
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 1
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
 #   scripts/soak.sh compact [tests]             with value-compression and allkeys-adaptive
+#   scripts/soak.sh mutants [names]             e.g. scripts/soak.sh mutants early
 #   scripts/soak.sh arm64
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
@@ -116,6 +117,37 @@ arm64() (
   go test ./integration/compat -count=1 -v -run '^TestArm64$' -arm64="$dir/sextant"
 )
 
+# Plants each bug of scripts/mutants whose name matches $1 in a copy of the tree, and fails unless the tests that it names fail.
+mutants() (
+  dir=$(mktemp -d) || exit
+  trap 'rm -rf "$dir"' EXIT
+  git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$dir" && cd "$dir" && git init -q || exit
+  unset SEXTANT_TEST_BINARY SEXTANT_SOAK
+  failed=0
+  for patch in scripts/mutants/*.patch; do
+    name=$(basename "$patch" .patch)
+    [[ $name =~ $1 ]] || continue
+    read -ra tests < <(sed -n 's/^Tests: //p' "$patch")
+    git apply "$patch" || exit
+    # A process test would also fail if the server did not compile.
+    go build "./$(dirname "$(sed -n 's|^+++ b/||p' "$patch")")" || exit
+    go test -count=1 -vet=off -failfast "${tests[@]}" >output 2>&1 || true
+    if caught=$(grep -m1 -e '^--- FAIL' output); then
+      echo "$name: caught by ${caught#*: }"
+    else
+      echo "$name: SURVIVED"
+      tail output
+      failed=1
+    fi
+    git apply -R "$patch" || exit
+  done
+  exit $failed
+)
+
+if [ "${1:-}" = mutants ]; then
+  mutants "${2:-.}"
+  exit
+fi
 if [ "${1:-}" = arm64 ]; then
   arm64
   exit
@@ -183,6 +215,7 @@ go test ./integration/cluster -count=1 -timeout 0 -run 'TestStandby|TestSwitchov
 archive 10 "$seed" 1 || status=1
 archive 1 "$seed" 2048 || status=1
 matrix "" "$seed" || status=1
+mutants . || status=1
 fuzz 10s . || status=1
 deploy . || status=1
 arm64 || status=1

@@ -40,3 +40,13 @@ func TestFsyncIsAcknowledgedAtOnceOnlyIfRequested(t *testing.T) {
 	require.True(t, acknowledges(l.ackSync, end), "the first fsync did not cover the request")
 	require.False(t, acknowledges(l.ackSync, end+1))
 }
+
+func TestDurableStrictReplicaAcknowledgesOnlySyncedWrites(t *testing.T) {
+	disk := syncedStorage{offset: 10}
+	n := nodeWith(t, func(n *testNode, d *Deps) {
+		disk.testStorage, d.Storage, d.Strict = &n.storage, &disk, &Strict{Durable: func() bool { return true }}
+	})
+	defer n.l.Close()
+	require.EqualValues(t, 30, n.e.Stream.AppendRaw(make([]byte, 30), nil, 0))
+	require.Contains(t, string(newLink(n.e, "", 0).appendAck(nil)), "\nACK\r\n$2\r\n10\r\n")
+}
