@@ -44,7 +44,7 @@ func (n *Node) notReady() string {
 	} else if status.Replica && !status.Synced {
 		return "the replica has not synchronized with its primary yet"
 	} else if status.CatchingUp {
-		return "the replica is catching up with its primary"
+		return "the replica has not caught up with its primary yet"
 	} else if status.Replica && n.search.Rebuilding() { // a rolling update would make it the primary next
 		return "the replica is rebuilding its search indexes"
 	}

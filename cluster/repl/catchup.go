@@ -9,9 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
-
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 )
 
 // PSYNC does not tell a replica how far behind it is, and the tail can hold gigabytes. A primary therefore starts each stream in
@@ -32,7 +31,7 @@ func (r *Replica) sendRounds() bool {
 	for !r.ended() {
 		sent, end := r.sent.Load(), e.Stream.Offset()
 		e.mu.Lock()
-		current, loading := r.progress.Sent(sent, end), r.progress.Phase == progress.Syncing
+		current, loading := r.progress.Sent(sent, end, e.opts.Load().BacklogBytes), r.progress.Phase == progress.Syncing
 		e.refreshGoodLocked()
 		e.mu.Unlock()
 		if current {
@@ -58,7 +57,7 @@ func (r *Replica) announceRound(length int64) bool {
 // for a handover or a shutdown, it is about to catch up instead. REQUIRES: e.mu.
 func (e *Engine) recallLocked(r *Replica, o *Options, now int64) bool {
 	unsent := e.Stream.Offset() - r.sent.Load()
-	if !r.progress.FellBehind(unsent, o.hardLimit(), now) || r.hold == nil || e.paused.Load() || e.commits.Awaits(commit.CaughtUp) {
+	if !r.progress.FellBehind(unsent, o.hardLimit(), now) || !r.rounds || r.hold == nil || e.paused.Load() || e.commits.Awaits(commit.CaughtUp) {
 		return false
 	}
 	r.recalled = true
@@ -100,9 +99,10 @@ func (l *link) becomeCurrent() {
 // roundReader removes the announcements from the stream. The link applies all that it has read before it reads again, so it is
 // current when it reads the last one. Owned by the link's goroutine.
 type roundReader struct {
-	l    *link
-	in   *bufio.Reader
-	left int64 // of the round
+	l           *link
+	in          *bufio.Reader
+	left        int64 // of the round
+	announcedAt int64 // of the round, in Unix ms
 }
 
 func (r *roundReader) Read(p []byte) (int, error) {
@@ -120,7 +120,16 @@ func (r *roundReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// roundApplied makes the link's downtime the age of the data, by which Sentinel judges a replica.
+func (r *roundReader) roundApplied() {
+	e := r.l.e
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.downSince = max(e.downSince, r.announcedAt)
+}
+
 func (r *roundReader) nextRound() error {
+	r.roundApplied()
 	line, err := readLine(r.in)
 	if err != nil {
 		return err
@@ -129,6 +138,7 @@ func (r *roundReader) nextRound() error {
 	if r.left, err = strconv.ParseInt(text, 10, 64); !ok || err != nil || r.left < 0 {
 		return errStream
 	}
+	r.announcedAt = r.l.e.deps.Now()
 	r.l.size.Add(r.left)
 	if r.left == 0 {
 		r.l.becomeCurrent()

@@ -78,6 +78,8 @@ func TestReplicaThatFallsBehindCatchesUpAgain(t *testing.T) {
 	follow(t, r, p.port)
 	c := dial(t, p.addr())
 	up(t, r)
+	c.do("SET", "k", "v")
+	proc.Await(t, "the first acknowledgement", func() bool { return p.e.Behind() == 0 })
 	resume := gate.stop()
 	for range 20 {
 		writeMegabytes(c, 4)
@@ -108,4 +110,12 @@ func TestRoundsAreRemovedFromTheStream(t *testing.T) {
 		require.Equal(t, want.stream, string(got))
 		require.Equal(t, want.behind, l.behind.Load(), wire)
 	}
+}
+
+func TestAppliedRoundShortensTheDowntime(t *testing.T) {
+	l := newLink(newNode(t).e, "", 0)
+	l.rounds, l.e.downSince = true, 1
+	_, err := io.ReadAll(l.beginStream(strings.NewReader("=1\r\na=2\r\nb"), nil))
+	require.NoError(t, err)
+	require.Greater(t, l.e.downSince, int64(1))
 }

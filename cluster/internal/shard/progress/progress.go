@@ -15,7 +15,7 @@ const (
 )
 
 const (
-	// Slack is the unsent stream with which a replica becomes current. It is the default size of the backlog.
+	// Slack is the unsent stream with which a replica becomes current. A larger backlog raises it.
 	Slack = 1 << 20
 	// lagGraceMs is how long a current replica may exceed its lag limit, as it does after one large write.
 	lagGraceMs = 5000
@@ -60,8 +60,8 @@ func (s *State) Loaded(end int64) {
 
 // Sent records that the stream was sent up to sent, and reports whether the replica is current. Acknowledgements cannot decide
 // that: on a busy link they always trail by more than Slack.
-func (s *State) Sent(sent, end int64) (current bool) {
-	if s.Phase == CatchingUp && sent >= s.target && end-sent <= Slack {
+func (s *State) Sent(sent, end, backlog int64) (current bool) {
+	if s.Phase == CatchingUp && sent >= s.target && end-sent <= max(Slack, backlog) {
 		s.Phase = Current
 	}
 	return s.Phase == Current
