@@ -1,23 +1,23 @@
 package dispatch
 
 import (
+	"cmp"
+	"math"
 	"sync/atomic"
 
+	"github.com/sextantdb/sextant/resp/internal/budget"
 	"github.com/sextantdb/sextant/resp/server"
 )
 
-// Eviction sends notices to listeners: invalidations to tracking clients, and events to subscribers. Unsent notices do not count
-// towards maxmemory, so they have flow control and a bound of their own.
+// Eviction sends notices to listeners: invalidations to tracking clients, and events to subscribers. They are working memory.
 const (
 	// Eviction that can wait pauses when it is noticeWindow bytes ahead of the listeners, for at most noticePatienceNs.
 	noticeWindow     = 2 << 20
 	noticePatienceNs = 200e6
 	noticePollNs     = 1e6 // the listeners' loops do not signal their progress
 
-	// Listeners are disconnected after their notices have exceeded the larger of these for noticeGraceNs.
-	minNoticeLimit   = 32 << 20
-	noticeLimitShare = 16 // of maxmemory
-	noticeGraceNs    = 1e9
+	minPushLimit  = 32 << 20 // for subscribers without a hard output limit
+	noticeGraceNs = 1e9
 )
 
 // noticeFlow is the flow control of one loop's eviction. Owned by the loop.
@@ -51,12 +51,22 @@ func (f *noticeFlow) congested(unsent, nowNs int64) bool {
 	return f.pause.active
 }
 
-// enforceLimit disconnects the listeners that stay too far behind.
-func (f *noticeFlow) enforceLimit(l *server.Loop, maxMemory int64) {
-	limit := max(minNoticeLimit, maxMemory/noticeLimitShare)
-	if f.excess.lasted(maxMemory > 0 && l.Server().UnsentNoticeBytes() > limit, l.Mono, noticeGraceNs) {
+// enforceLimit disconnects the listeners that are too far behind. The count of notices includes a shared one for each listener, so it
+// must stay above the limit for a while.
+func (f *noticeFlow) enforceLimit(l *server.Loop, b *budget.Budget) {
+	notices, limit := l.Server().UnsentNoticeBytes(), int64(math.MaxInt64)
+	if max(notices, b.Pushed()) > noticeWindow {
+		limit = max(b.Limit(), cmp.Or(l.Server().Settings().Output[server.ClassPubSub].Hard, minPushLimit))
+	}
+	if f.excess.lasted(notices > limit, l.Mono, noticeGraceNs) || b.Pushed() > limit {
 		l.Server().ShedNotices(limit)
 	}
+}
+
+// paused reports whether even eviction that makes room for a write must wait for the listeners.
+func (e *evictor) paused() bool {
+	l := e.host.eventLoop()
+	return l != nil && e.limits.working.ReviewNotices(l.Server().UnsentNoticeBytes(), l.Mono)
 }
 
 // noticeSources tells which pushes are notices. Any goroutine.
