@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -51,4 +52,15 @@ func (e *Engine) vouch(value string) resp.Error {
 		return resp.Error(fmt.Sprintf("NOTLEADING %s", why))
 	}
 	return ""
+}
+
+// attachedLocked returns Status.Attached. A member names itself only after its full sync. REQUIRES: e.mu.
+func (e *Engine) attachedLocked() (n int) {
+	for _, r := range e.replicas {
+		alive := e.deps.Now()-r.progress.HeardAt <= 2*ackPeriod.Milliseconds()
+		if r.ours && r.port != 0 && !r.side && (r.progress.Phase == progress.Syncing || alive && r.member.Node != "") {
+			n++
+		}
+	}
+	return n
 }
