@@ -104,6 +104,9 @@ func (n *Node) replEvent(e repl.Event) {
 	}
 	n.log.Emit(level, e.Text, eventFields("replication", e.Kind.String())...)
 	n.mode.poke()
+	if e.Kind == repl.EvLinkUp {
+		n.pacing.refusedLoad.Store(false)
+	}
 	if e.Kind == repl.EvReplicaOnline || e.Kind == repl.EvReplicaLost || e.Kind == repl.EvLinkUp {
 		n.refreshGates() // min-replicas-to-write and replica-serve-stale-data
 	}

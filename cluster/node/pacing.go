@@ -81,7 +81,7 @@ type pacing struct {
 	step   atomic.Pointer[pacerStep] // nil if the node does not own the process
 	arena  atomic.Int64              // the arena's size when a loop last checked
 	cgroup atomic.Int64              // the cgroup's limit when it was last read
-	// refusedLoad is set once a load has run out of memory. Later full syncs replace the data in place.
+	// refusedLoad is set from a load that ran out of memory until the next sync succeeds. That sync replaces the data in place.
 	refusedLoad atomic.Bool
 }
 

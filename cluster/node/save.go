@@ -120,9 +120,14 @@ func (n *Node) reload(o admin.ReloadOptions) resp.Error {
 	defer func() { n.disp.Changed(nowMs()) }() // once clients are let in again
 	// First nothing may change any more: what came behind the save would be lost.
 	thaw := n.repl.Freeze()
-	defer thaw()
 	n.setLoading(shard.LoadReload, true)
-	defer n.setLoading(shard.LoadReload, false)
+	exiting := false // with a part of its data, the node must neither serve nor save
+	defer func() {
+		if !exiting {
+			n.setLoading(shard.LoadReload, false)
+			thaw()
+		}
+	}()
 	n.disp.Fence(nowMs())
 	if !o.NoSave {
 		n.saver.Cancel()
@@ -139,7 +144,7 @@ func (n *Node) reload(o admin.ReloadOptions) resp.Error {
 		Pace: n.loadPace(), Limits: limitsOf(v),
 		Migration: func(record []byte) error { return standaloneMetadata(n.search).Apply(record, false) }, // the other sections stay
 	})
-	if errors.Is(err, memlimit.ErrNoRoom) { // the next save would replace an intact file with a part of its data
+	if exiting = errors.Is(err, memlimit.ErrNoRoom); exiting {
 		n.log.Warning("%v", err)
 		n.finish(1)
 	}

@@ -48,10 +48,10 @@ func (w *worker) runContended(cmd *command.Command) {
 		cmd.Run(ctx)
 	case onlyReads(cmd) && (ctx.Out.Max == 0 || ctx.Out.Max > mark+budget.Large):
 		w.tryRead(cmd)
-	case cmd.Flags&command.Blocking == 0 && slices.Contains(w.oversized, cmd): // consumers free memory
+	case slices.Contains(w.oversized, cmd):
 		w.suspend(&job{needsMemory: true})
 	default:
-		if cmd.Run(ctx); ctx.Out.Len()-mark >= budget.Large {
+		if cmd.Run(ctx); ctx.Out.Len()-mark >= budget.Large && cmd.Flags&command.Blocking == 0 { // consumers free memory
 			w.oversized = append(w.oversized, cmd)
 		}
 	}

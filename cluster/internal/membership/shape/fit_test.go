@@ -81,7 +81,12 @@ func TestRandomSizesReachTheShapeOrAreRefused(t *testing.T) {
 func TestShardThatDoesNotFitDelaysNoOther(t *testing.T) {
 	m := newModel(t, "a b c")
 	m.maxMemory, m.bytes[0], m.bytes[6000], m.bytes[12000] = 100, 90, 10, 50
-	m.stop(0, 1)
+	m.stop(1, 0)
+	s, refusal := m.fit(m.plan().step)
+	m.edit(s.Claim())
+	m.edit(s.Release(m.v, refusal))
+	require.False(t, m.plan().Unfit, "its stop would end the other evacuation")
+	m.v.Me = 1
 	require.False(t, m.run().Unfit)
 	require.Zero(t, m.v.Nodes[1].SlotCount)
 	m.v.Me = 0

@@ -87,7 +87,8 @@ type Plan struct {
 	Replaced []string
 	// Retiring has the IDs of the nodes that retire under Spec.
 	Retiring []string
-	// Unfit is true if all copies of this node's shard are stopping, and its keys do not fit into the other shards.
+	// Unfit is true if all copies of this node's shard are stopping, and its keys do not fit into the other shards. It stays
+	// false while another shard is being evacuated, because that needs all slots to be served.
 	Unfit bool
 	// Uneven is true while the shards have unequal numbers of slots because a target was full.
 	Uneven bool
@@ -116,7 +117,8 @@ func Next(v *topology.View, r Record, settings Settings) Plan {
 			p.Retiring = append(p.Retiring, n.ID.String())
 		}
 	}
-	p.Unfit = slices.ContainsFunc(l.serving, func(g *group) bool { return g.primary.Shard == v.Nodes[v.Me].Shard && l.unfit(g) })
+	p.Unfit = slices.ContainsFunc(l.serving, func(g *group) bool { return g.primary.Shard == v.Nodes[v.Me].Shard && l.unfit(g) }) &&
+		!slices.ContainsFunc(l.serving, func(g *group) bool { return l.endangered(g) && !l.unfit(g) })
 	p.Uneven = r.Uneven && !r.Resharding && slices.ContainsFunc(l.serving, func(g *group) bool { return g.slots() > share(l.serving)+slotTolerance })
 	p.Stopping = l.stopping(&v.Nodes[v.Me])
 	p.Needed, p.Successor = l.needed(&v.Nodes[v.Me])
