@@ -23,9 +23,9 @@ func drawn(t *testing.T, lines ...string) (seen []Seen) {
 			var at int
 			var peer string
 			if _, err := fmt.Sscanf(w, "%d>%s", &at, &peer); err == nil {
-				n.Migrating = append(n.Migrating, OpenSlot{slot.Slot(at), peer})
+				n.Migrating = append(n.Migrating, OpenSlot{Slot: slot.Slot(at), Peer: peer})
 			} else if _, err := fmt.Sscanf(w, "%d<%s", &at, &peer); err == nil {
-				n.Importing = append(n.Importing, OpenSlot{slot.Slot(at), peer})
+				n.Importing = append(n.Importing, OpenSlot{Slot: slot.Slot(at), Peer: peer})
 			} else if w[0] == '@' {
 				n.Flags, n.Primary = append(n.Flags, "slave"), w[1:]
 			} else {

@@ -150,8 +150,8 @@ func TestParseNodes(t *testing.T) {
 	require.Len(t, nodes, 3)
 	a, b := nodes[0], nodes[1]
 	assert.Equal(t, "host.example", a.Name)
-	assert.Equal(t, []OpenSlot{{5461, idB}}, a.Migrating)
-	assert.Equal(t, []OpenSlot{{7000, idC}}, a.Importing)
+	assert.Equal(t, []OpenSlot{{Slot: 5461, Peer: idB}}, a.Migrating)
+	assert.Equal(t, []OpenSlot{{Slot: 7000, Peer: idC}}, a.Importing)
 	assert.Equal(t, 5462, a.Slots.Len())
 	assert.True(t, a.Has("myself"))
 	assert.Equal(t, "::1", b.Host)
