@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"os"
 
 	"go.uber.org/zap"
@@ -92,7 +93,7 @@ func (n *Node) aofError() error {
 	if err := n.files.Full(); err != nil {
 		return err
 	}
-	return n.aof.Failed()
+	return cmp.Or(n.aof.Failed(), n.aof.BaseFailed())
 }
 
 // holdsStream reports whether a replica must wait for disk space before it applies its primary's writes.

@@ -106,6 +106,26 @@ func TestPromotionAfterADisklessSyncIsDurable(t *testing.T) {
 	}
 }
 
+func TestPromotedNodeAcknowledgesNoWriteBeforeItsBase(t *testing.T) {
+	t.Parallel()
+	primary := proc.NewNode(t, "--repl-diskless-sync-delay", "0").Start()
+	primary.Must("SET", "n", 1)
+	n := proc.NewNode(t, proc.Words(needsRewrite, "--appendonly", "yes", "--appendfsync", "always")...).Start()
+	obstacle := n.Path(fmt.Sprintf("appendonlydir/temp-rewriteaof-bg-%d.aof", n.PID())) // the temporary name of the base
+	require.NoError(t, os.MkdirAll(obstacle+"/full", 0o755))
+	n.Must("REPLICAOF", primary.Host, primary.Port)
+	n.AwaitCaughtUp(primary)
+	n.AwaitInfo("aof_last_bgrewrite_status", "err")
+	n.Must("REPLICAOF", "NO", "ONE")
+	require.Equal(t, "1", n.Do("GET", "n"))
+	require.Contains(t, n.Do("INCR", "n"), "MISCONF")
+
+	require.NoError(t, os.RemoveAll(obstacle))
+	n.AwaitReply("2", "INCR", "n")
+	n.Kill()
+	require.Equal(t, "2", n.Start().MustRetry("GET", "n"))
+}
+
 func TestStrictMemberLeavesTheSetIfItCannotAdoptABase(t *testing.T) {
 	t.Parallel()
 	directives := proc.Words(strictAlways, "--enable-debug-command", "yes", "--cluster-strict-ack-timeout", 600000)

@@ -96,6 +96,7 @@ type AOF struct {
 	state     AOFState
 	sess      *session // nil: nobody writes
 	job       *rewrite // nil: no rewrite runs
+	replaced  bool     // the AOF was on, and its files are obsolete until the next base is complete
 	scheduled bool
 	retryAt   time.Time     // of a scheduled rewrite
 	restUntil time.Time     // of one that begins by itself; see rested
@@ -355,7 +356,7 @@ func (a *AOF) Disable() {
 	if a.scheduled {
 		a.o.Listener(AOFScheduleDropped{})
 	}
-	a.state, a.scheduled = AOFOff, false
+	a.state, a.scheduled, a.replaced = AOFOff, false, false
 	a.on.Store(false)
 	if j := a.job; j != nil && !j.committing {
 		a.o.Listener(AOFRewriteKilled{})

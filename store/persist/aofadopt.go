@@ -78,7 +78,7 @@ func (a *AOF) beginAdoption() *rewrite {
 	}
 	j := &rewrite{adopts: true, began: a.o.Now(), done: make(chan struct{})}
 	j.ctx, j.cancel = context.WithCancelCause(context.Background())
-	a.job, a.state, a.scheduled = j, AOFWaiting, false
+	a.job, a.state, a.scheduled, a.replaced = j, AOFWaiting, false, a.replaced || a.state == AOFOn
 	a.durable.Store(-1)
 	if s := a.sess; s != nil {
 		a.sess, a.ended = nil, s.done

@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,6 +19,33 @@ func (w *world) resetAsByFullSync() {
 	w.journal.Reset(journal.History{ID: "other"}, 0, false)
 	txn.End()
 	w.put("synced", "1")
+}
+
+func TestNoReplyIsReleasedBeforeTheBaseOfAFullSync(t *testing.T) {
+	w := newWorld(t, disktest.New())
+	require.NoError(t, w.open())
+	w.committed(w.set("old", "1"))
+	w.resetAsByFullSync()
+	w.set("before-cut", "1")
+	beforeCut := w.journal.Need()
+	require.NoError(t, w.aof.Flush(true))
+	require.True(t, w.aof.Waiting())
+
+	w.change(func(st *AOFSettings) { st.Pace = Pace{Micros: func() int64 { return 1e9 }} }) // the rewrite runs until it is cancelled
+	w.await(func() bool { w.aof.Cron(); return w.aof.writer.Load() != nil })
+	afterCut := w.set("after-cut", "1")
+	require.NoError(t, w.aof.Flush(true))
+	require.Less(t, w.synced.Load(), beforeCut)
+
+	w.change(func(st *AOFSettings) { st.Pace = Pace{} })
+	w.aof.CancelRewrite(syscall.ENOSPC)
+	w.await(func() bool { return !w.aof.Rewriting() })
+	require.Less(t, w.synced.Load(), beforeCut, "after a cancelled rewrite")
+
+	w.await(func() bool { w.aof.Cron(); return w.synced.Load() >= afterCut })
+	next := w.again(w.disk.PowerCut(func(int) int { return 0 }))
+	require.NoError(t, next.load())
+	require.Equal(t, map[string]string{"synced": "1", "before-cut": "1", "after-cut": "1"}, next.state())
 }
 
 func TestDurableOffsetEndsWithItsHistory(t *testing.T) {

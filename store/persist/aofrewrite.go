@@ -235,7 +235,7 @@ func (a *AOF) commitBase(j *rewrite, temp string, isRDB bool, next *aof.Log) err
 		completed = initial || s.needsRewrite()
 		s.baseTo = j.cutAt
 		if initial {
-			a.state = AOFOn
+			a.state, a.replaced = AOFOn, false
 		}
 	}
 	a.size.Store(all)
@@ -405,7 +405,7 @@ func (a *AOF) finish(j *rewrite, err error) {
 	cancelled := err != nil && context.Cause(j.ctx) != nil
 	busy := errors.Is(err, errBusy) || errors.Is(err, errAOFOff) && !cancelled
 	a.mu.Lock()
-	initial := a.state == AOFWaiting
+	initial, failures := a.state == AOFWaiting, a.failures
 	var temp *session // collected commands for a base that did not come about
 	if err != nil && j.sess != nil && a.sess == j.sess && initial {
 		temp, a.sess, a.ended = a.sess, nil, j.sess.done
@@ -436,8 +436,11 @@ func (a *AOF) finish(j *rewrite, err error) {
 			a.retryAt = now.Add(retryAfter)
 		}
 	}
-	off := a.state == AOFOff
+	off, healthChanged := a.state == AOFOff, (failures == 0) != (a.failures == 0)
 	a.mu.Unlock()
+	if healthChanged {
+		a.observer.HealthChanged()
+	}
 	if temp != nil {
 		temp.end()
 		<-temp.done

@@ -96,7 +96,7 @@ func (a *AOF) lost(s *session) {
 	a.mu.Lock()
 	if a.sess == s {
 		a.sess, a.ended = nil, s.done
-		a.state, a.scheduled = AOFWaiting, true
+		a.state, a.scheduled, a.replaced = AOFWaiting, true, a.replaced || a.state == AOFOn
 		a.retryAt = time.Time{}
 		a.durable.Store(-1)
 		if j := a.job; j != nil && !j.committing {
@@ -134,7 +134,7 @@ func (s *session) run() {
 	defer gather.Stop()
 	s.io.Lock()
 	defer s.io.Unlock()
-	s.a.observer.Synced(s.synced.Load().total) // no sync will come for what was before the cut
+	s.a.release(s.synced.Load().total) // no sync will come for what was before the cut
 	for {
 		alive, rest := s.write(s.a.journal.Total(), false)
 		s.behind = rest && s.a.Lag() > batchBytes
@@ -145,7 +145,7 @@ func (s *session) run() {
 		if !alive {
 			s.close()
 			s.a.lost(s)
-			s.a.observer.Synced(s.a.journal.Total())
+			s.a.release(s.a.journal.Total())
 			return
 		}
 		if s.sync() || rest {
@@ -201,7 +201,7 @@ func (s *session) run() {
 		if stop {
 			_ = s.flush(true) // failures are logged
 			s.close()
-			s.a.observer.Synced(s.a.journal.Total())
+			s.a.release(s.a.journal.Total())
 			return
 		}
 	}

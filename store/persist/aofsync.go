@@ -164,8 +164,32 @@ func (s *session) publishDurable() {
 	}
 	a.mu.Unlock()
 	if intact {
-		a.observer.Synced(at.total)
+		a.release(at.total)
 	}
+}
+
+// release lets the replies up to total leave. After a full sync they wait for the new base, because a restart would load the old
+// files. They do not wait for the first base of an AOF that was enabled at run time, which has promised nothing yet.
+func (a *AOF) release(total int64) {
+	a.mu.Lock()
+	if a.replaced {
+		total = 0
+	}
+	a.mu.Unlock()
+	a.observer.Synced(total)
+}
+
+var errNoBase = errors.New("the AOF could not be rewritten after a full sync")
+
+// BaseFailed returns an error while replies wait for a base whose last rewrite has failed. The caller should refuse writes.
+func (a *AOF) BaseFailed() error {
+	always := a.o.Settings().Fsync == FsyncAlways
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if always && a.replaced && a.failures > 0 {
+		return errNoBase
+	}
+	return nil
 }
 
 var errNeedsRewrite = errors.New("an fsync of the append only file failed and the file has not been rewritten yet")

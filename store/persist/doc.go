@@ -42,7 +42,7 @@
 // where it goes on in that file → the snapshot's walk into a new base, synced → rename → manifest, by which the old base and the files
 // before the cut become history → their removal. The session syncs a file before it writes to the next. When it is switched on
 // (or the data was replaced by a full sync) the commands go to a file that no manifest names until its base is complete:
-// until then the files on disk are the old data as it was, and nothing counts as durable.
+// until then the files on disk are the old data as it was, and nothing counts as durable. See release for the replies.
 //
 // Loading executes the files in order. Only at the end of the last one that holds anything may a record be torn, or
 // a transaction open, or zeros stand where a file system lost a write: it is cut there, with aof-load-truncated, and the cut is synced.
