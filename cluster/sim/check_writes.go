@@ -87,6 +87,17 @@ func (c *checker) serving(p *proc) {
 	c.last[p.view.Shard] = p.data.last
 }
 
+// losesBase checks that a strict member, which crashes before its AOF has a base, has every committed write in its earlier files.
+func (c *checker) losesBase(p *proc) {
+	rec := c.newest[p.insp.Shard]
+	if !c.w.p.Strict || c.light || !c.intact(p, &rec) {
+		return
+	}
+	if x := firstOwed(p.files.snapshot.lacks(c.last[rec.Shard])); x != nil && x.committed && p.data.holds(x) {
+		c.w.violated(writeLost, "%s is in the in-sync set, but its files lack %s", p, x)
+	}
+}
+
 // commit marks x and its predecessors up to an offset.
 func (x *write) commit(offset int64) {
 	for ; x != nil && !x.committed; x = x.prev {

@@ -65,6 +65,7 @@ type dataset struct {
 	link     *feed
 	synced   bool
 	loading  bool      // the data is being discarded for a full sync
+	baseless bool      // under appendfsync always, the files hold the data from before a full sync until the next save ends
 	slowSync core.Mono // if not 0, the next sync is a full one and takes so long
 
 	stuckSince, stuck core.Mono // the data path hangs during this interval
@@ -147,6 +148,7 @@ func (d *dataset) fork() {
 // die ends the process, or replaces its data files.
 func (d *dataset) die(keep keepData) {
 	d.closeLink()
+	d.baseless = false
 	if keep == keepAll {
 		d.p.saveNow()
 		return

@@ -23,6 +23,7 @@
 //   - operate.go, availability.go: random maintenance and its invariants
 //   - harsh.go: slow disks, long loads, partial partitions, rollbacks and clones during maintenance
 //   - outage.go: outages of a shard or of all nodes, rolling upgrades and rollbacks
+//   - steer.go: faults at moments of change
 //   - seeded.go: nodes with cluster-seeds, which form and heal their cluster by themselves
 //   - shrink.go: minimizing a failure
 //
@@ -84,8 +85,8 @@
 //
 // # Lost writes
 //
-// Nodes restart from their files: a snapshot, a log that has lost its tail, or nothing. Each candidate is checked by the
-// writes that it holds, when it proposes itself. It may lack an acknowledged write only in these cases (Counts.LostWrites):
+// Nodes restart from their files: a snapshot, a log that has lost its tail or lacks its base, or nothing. Each candidate is
+// checked by the writes that it holds, when it proposes itself. It may lack an acknowledged write only in these cases (Counts.LostWrites):
 //
 //   - No node of the shard holds the write, in memory or in usable files.
 //   - The operator has ordered TAKEOVER or, in async mode, FORCE.
@@ -101,7 +102,7 @@
 //
 // After the last fault, an operator starts stopped nodes, rejoins or forgets lost ones, closes open
 // slots and reassigns those of lost shards. Within 3 T + 2 s all nodes must agree, serve every slot
-// and have their replicas in sync. The limit grows by 5 s for replica migration, by two full syncs,
+// and have their replicas in sync. The limit grows by 5 s for replica migration, by two full syncs and their rewrites,
 // and, for a cold start, by ColdGrace + 3 T.
 //
 // # Limits

@@ -93,6 +93,9 @@ func (s *server) save() {
 		p.files.snapshot, p.files.cut, s.saves.done, s.saves.running = snapshot, cut, wanted, false
 		if s.unsaved() {
 			s.save()
+		} else if s.d.baseless {
+			s.d.baseless = false
+			s.syncAOF()
 		}
 	})
 }
@@ -120,6 +123,7 @@ func (p *proc) exit(save bool) {
 		p.w.run(50 * ms) // the announcement leaves
 	}
 	if save {
+		d.baseless = false // a shutdown completes the rewrite
 		p.w.check.exiting(p)
 		p.crash(keepAll, 0, false)
 	} else {

@@ -151,6 +151,9 @@ func (d *dataset) fullSync(l *feed) {
 			d.unlink()
 			return
 		}
+		if d.awaitBase(l); !p.up { // a trap has ended the process
+			return
+		}
 		d.reset(snapshot.replid, offset)
 		moving := d.inTransit() || snapshot.inTransit()
 		if d.copyOf(snapshot); moving {
@@ -166,6 +169,22 @@ func (d *dataset) fullSync(l *feed) {
 		d.ack(l)
 		p.poke()
 	})
+}
+
+// awaitBase makes every other full sync under appendfsync always need a rewrite of the AOF. A strict replica gives up its
+// membership first, and acknowledges nothing until the rewrite ends.
+func (d *dataset) awaitBase(l *feed) {
+	p := d.p
+	if !p.w.p.FsyncAlways || p.w.p.persistence == memoryOnly || p.legacy() || !d.baseless && l.id%2 == 0 {
+		return
+	}
+	if !d.baseless && !d.damaged {
+		p.saveNow()
+	}
+	if p.w.p.Strict && !p.w.p.ablateBase {
+		p.admin(core.Admin{Kind: core.AdminDiscard})
+	}
+	d.baseless = p.up
 }
 
 // discard deletes a strict replica's data before a full sync in place, once the cluster no longer counts on it.
@@ -237,7 +256,9 @@ func (d *dataset) arrive(l *feed, ops []op, id bus.ReplID) {
 func (d *dataset) ack(l *feed) {
 	w := d.p.w
 	offset, member := d.offset, bus.NewMember(d.p.id, d.p.view.Incarnation)
-	l.ackLost = false
+	if l.ackLost = d.baseless && w.p.Strict && !w.p.ablateBase; l.ackLost {
+		return
+	}
 	if l.primaryAlive() {
 		l.y.srv.audit.applied(member, offset)
 	}

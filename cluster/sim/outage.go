@@ -80,13 +80,19 @@ func (o operator) outage() {
 		o.diverge(shard)
 		w.run(pick(o.r, w.p.T/50, w.p.T/4, 2*w.p.T))
 	}
+	o.failAndRestart(shard)
+}
+
+// failAndRestart fails the nodes, or the whole cluster, and starts all but one in any order.
+func (o operator) failAndRestart(nodes []*proc) {
+	w := o.w
 	w.log("--- outage")
 	hostsFail := o.r.pct(70)
-	for _, p := range pick(o.r, shard, w.procs) {
+	for _, p := range pick(o.r, nodes, w.procs) {
 		p.kill(hostsFail)
 	}
 	o.heal()
-	away := pick(o.r, pick(o.r, shard...), pick(o.r, w.procs...), nil)
+	away := pick(o.r, pick(o.r, nodes...), pick(o.r, w.procs...), nil)
 	for _, p := range o.shuffled(w.procs) {
 		if !p.up && p != away {
 			p.start(true)

@@ -31,6 +31,11 @@ func TestOutages(t *testing.T) {
 	require.GreaterOrEqual(t, total.Waits, uint64(n/10))
 }
 
+func TestFaultsAtChanges(t *testing.T) {
+	n := seedCount(150, 20)
+	require.GreaterOrEqual(t, runOutageSeeds(t, n, runSteered).Waits, uint64(n/10))
+}
+
 func TestUpgradeAndRollback(t *testing.T) {
 	n := seedCount(40, 6)
 	require.GreaterOrEqual(t, runOutageSeeds(t, n, runUpgrade).Handovers, uint64(n))

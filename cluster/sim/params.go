@@ -71,6 +71,7 @@ type Params struct {
 	ablateUnit     txn.Rule
 	ablateRead     readRule
 	ablateUnitWait bool // ordinary requests ignore holds
+	ablateBase     bool // a strict replica acknowledges writes although its AOF has no base
 
 	archive    bool // an archiver follows the cluster
 	ablateCut  cut.Rule

@@ -199,6 +199,10 @@ func (p *proc) crash(keep keepData, torn uint64, quietly bool) {
 	if !p.up {
 		return
 	}
+	if keep == keepAll && p.data.baseless {
+		p.w.check.losesBase(p)
+		keep, p.settled = keepStale, false
+	}
 	p.w.log("%s dies, keeps %s", p, keep)
 	p.up = false
 	p.touched = p.w.now

@@ -162,7 +162,7 @@ func (s *server) trySend(r reply) (sent bool) {
 // syncAOF models the group commit of appendfsync always.
 func (s *server) syncAOF() {
 	end := s.d.End()
-	if !s.p.w.p.FsyncAlways || s.syncing || s.audit.synced >= end {
+	if !s.p.w.p.FsyncAlways || s.d.baseless || s.syncing || s.audit.synced >= end {
 		return
 	}
 	s.syncing = true

@@ -313,7 +313,8 @@ func (w *World) calm() {
 
 // healLimit: 3T + 2 s, see the package comment for what is added and why.
 func (p *Params) healLimit() core.Mono {
-	return 3*p.T + 2*core.Second + 5*core.Second + 2*p.FullMax + p.LoadMax
+	rewrites := core.Mono(b2i(p.Strict && p.FsyncAlways)) * 2 * p.saveMax // see awaitBase
+	return 3*p.T + 2*core.Second + 5*core.Second + 2*p.FullMax + p.LoadMax + rewrites
 }
 
 // coldLimit is what a shard needs longer whose last set nobody has survived in.

@@ -64,6 +64,12 @@ func TestEarlyRepliesAreDetected(t *testing.T) {
 	requireViolation(t, replyBeforeLevel, "synced", func(p *Params) { p.FsyncAlways = true }, early)
 }
 
+func TestMemberWithoutABaseIsDetected(t *testing.T) {
+	requireViolation(t, writeLost, "its files lack", func(p *Params) {
+		p.Strict, p.FsyncAlways, p.FullOnly, p.InPlace, p.persistence, p.saveMax = true, true, true, false, appendOnly, 20*p.T
+	}, func(p *Params) { p.ablateBase = true })
+}
+
 // With cluster-strict-min-in-sync, a write that had too few copies is failed and never acknowledged.
 func TestStrictMinimumOfCopies(t *testing.T) {
 	n := seedCount(40, 8)
