@@ -49,7 +49,9 @@ type holding struct {
 	replica bool // false if the role is unknown
 	linked  bool // a replica whose link is up
 	serving bool // a primary that accepts requests
+	member  bool // it regards itself as a member of the in-sync set, or runs and did not answer
 	inSync  int
+	feeds   int // connected replicas
 
 	crashed  bool // the event erased the memory, and the node could neither save it nor hand over
 	paused   bool
@@ -62,6 +64,11 @@ type holding struct {
 // mayHaveHeld reports whether the key can have been in the node's memory when the event took effect.
 func (h *holding) mayHaveHeld(q *request, key string) bool {
 	return h.running && q.sent.Before(h.to) && (h.memory == nil || h.memory[key] || q.done.After(h.from))
+}
+
+// showed reports whether the node listed a key of the write. A node that listed nothing may have had any earlier write.
+func (h *holding) showed(q *request) bool {
+	return h.memory.count(q) > 0 || h.memory == nil && q.sent.Before(h.to)
 }
 
 // kept reports whether the node certainly had the key after the event.
@@ -83,6 +90,12 @@ func (c *census) complete(group []*node) bool {
 	linked := filter(group, func(n *node) bool { return c.of[n].linked })
 	rest := except(group, linked...)
 	return len(rest) == 1 && c.of[rest[0]].serving && c.of[rest[0]].inSync == len(group)
+}
+
+// mayBeMember reports whether a replica can be in the in-sync set. One that has restarted does not know that its primary still counts it.
+func (c *census) mayBeMember(replica, primary *node, group []*node) bool {
+	known, size := filter(group, func(n *node) bool { return c.of[n].member }), c.of[primary].inSync
+	return c.of[replica].member || size == 0 || size > len(known)
 }
 
 func (w *world) takeCensus() *census {
@@ -110,6 +123,8 @@ func (h *holding) read(n *node) {
 	info := proc.Text(replies[0]) + proc.Text(replies[1])
 	h.replica, h.linked = proc.Field(info, "role") == "slave", proc.Field(info, "master_link_status") == "up"
 	h.inSync, _ = strconv.Atoi(proc.Field(info, "in_sync"))
+	h.feeds, _ = strconv.Atoi(proc.Field(info, "connected_slaves"))
+	h.member = proc.Field(info, "in_sync_member") != "0"
 	if replies[2].Err() == nil {
 		h.memory = keysOf(replies[2])
 		h.serving = !h.replica && proc.Field(info, "cluster_state") == "ok" && proc.Field(info, "cluster_not_serving_reason") == ""
@@ -143,7 +158,7 @@ func (w *world) record(c *census) {
 		if h.to.Equal(never) {
 			h.to = c.at
 		}
-		n.last = holding{interval: h.interval, running: true, memory: h.memory, replica: h.replica, paused: h.paused}
+		n.last = holding{interval: h.interval, running: true, memory: h.memory, replica: h.replica, member: h.member, inSync: h.inSync, paused: h.paused}
 		if !n.Running() {
 			n.last = holding{files: h.files}
 		}

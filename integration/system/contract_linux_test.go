@@ -35,7 +35,8 @@ func (w *world) unreplicated(c *census, group []*node, q *request, key string) b
 	for _, primary := range group {
 		others := except(group, primary)
 		for _, successor := range others {
-			if !canReplace(c.of[successor], c.of[primary]) || !c.of[primary].mayHaveHeld(q, key) || c.of[successor].kept(key) {
+			if !canReplace(c.of[successor], c.of[primary]) || !c.of[primary].mayHaveHeld(q, key) || c.of[successor].kept(key) ||
+				!w.mayLack(c, successor, primary, q) {
 				continue
 			}
 			// The successor must give way to a better replica that it can reach.
@@ -46,6 +47,31 @@ func (w *world) unreplicated(c *census, group []*node, q *request, key string) b
 	}
 	return false
 }
+
+// mayLack reports whether an async replica without a write is still recent enough to replace its primary. Any replica may lack the
+// writes of one lease. A member of the in-sync set may also lack those since its first fault, for the validity time.
+func (w *world) mayLack(c *census, replica, primary *node, q *request) bool {
+	if w.oldest == "0.3.0" {
+		return true
+	}
+	if q.crossesShards() { // its steps were committed
+		return false
+	}
+	last := q.done
+	for _, later := range w.traffic.history() {
+		if later.outcome == acknowledged && later.done.After(last) && len(later.keys) > 0 && c.of[primary].showed(later) {
+			last = later.done
+		}
+	}
+	since := last
+	if i := slices.IndexFunc(w.faults, func(f *fault) bool { return f.node == replica }); i >= 0 && c.mayBeMember(replica, primary, w.groups[replica.shard]) {
+		since = earliest(last, w.faults[i].from)
+	}
+	return w.stalls.elapsed(q.done, since) <= w.timeout && w.stalls.elapsed(q.done, last) <= 2*w.validity()
+}
+
+// validity is the default time for which an async replica that does not replicate stays in the in-sync set.
+func (w *world) validity() time.Duration { return 10*time.Second + 10*w.timeout }
 
 func (w *world) wasPartitioned(n *node) bool {
 	return slices.ContainsFunc(w.faults, func(f *fault) bool { return f.node == n && f.kind == partitioned })
@@ -61,6 +87,11 @@ func (w *world) destroyed(c *census, shard int, q *request, key string) string {
 	if slices.ContainsFunc(group, func(n *node) bool { return !w.disturbed(n) && (c.of[n].serving || w.strict && c.complete(group)) }) {
 		return ""
 	}
+	return w.givenUp(c, group, q, key)
+}
+
+// givenUp returns why a shard that restarts after a census may lack an acknowledged key, or "".
+func (w *world) givenUp(c *census, group []*node, q *request, key string) string {
 	holders := filter(group, func(n *node) bool { return c.of[n].kept(key) })
 	switch {
 	case len(holders) == 0 && !w.durable(c, group, q, key):
@@ -73,7 +104,9 @@ func (w *world) destroyed(c *census, shard int, q *request, key string) string {
 
 // durable reports whether the key had to be in some node's files at a census.
 func (w *world) durable(c *census, group []*node, q *request, key string) bool {
-	slow := slices.ContainsFunc(w.faults, func(f *fault) bool { return f.kind == slowDisk && f.overlap(q.done, q.done.Add(2*time.Second)) > 0 })
+	slow := slices.ContainsFunc(w.faults, func(f *fault) bool {
+		return (f.kind == slowDisk || f.kind == fullDisk) && f.overlap(q.done, q.done.Add(2*time.Second)) > 0
+	})
 	if w.disk == aofAlways || w.disk == aofEverysec && !slow && w.stalls.elapsed(q.done, c.at) > 2*time.Second {
 		return true
 	}
@@ -119,19 +152,21 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// mayTear reports whether a shard of a transaction across slots can have lost committed writes:
-// a node crashed, and no member of the in-sync set is known to have kept running.
+// mayTear reports whether a shard of a transaction across slots can have lost committed writes: a node crashed, no member of the
+// in-sync set is known to have kept running, and the files that the shard restarted from did not have to hold the transaction.
 func (w *world) mayTear(q *request) bool {
 	if q.lanes[0] == q.lanes[1] || w.disk == aofAlways {
 		return false
 	}
-	for _, shard := range slices.Concat(q.lanes[0].shards, q.lanes[1].shards) {
-		group := w.groups[shard]
-		for _, c := range w.censuses {
-			crashed := slices.ContainsFunc(group, func(n *node) bool { return c.of[n].crashed })
-			survived := slices.ContainsFunc(group, func(n *node) bool { return !w.disturbed(n) && (c.of[n].serving || c.complete(group)) })
-			if crashed && !survived && q.sent.Before(c.at) {
-				return true
+	for i, l := range q.lanes {
+		for _, shard := range l.shards {
+			group := w.groups[shard]
+			for _, c := range w.censuses {
+				crashed := slices.ContainsFunc(group, func(n *node) bool { return c.of[n].crashed })
+				survived := slices.ContainsFunc(group, func(n *node) bool { return !w.disturbed(n) && (c.of[n].serving || c.complete(group)) })
+				if crashed && !survived && q.sent.Before(c.at) && (q.outcome != acknowledged || w.givenUp(c, group, q, q.keys[i]) != "") {
+					return true
+				}
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // judgements run at the end of each round, while the clients are stopped. They get the keys that the cluster serves.
-var judgements = []func(*world, keySet){judgeWrites, judgeValues, judgeBackups, judgeDelays, judgeExpiry, judgeDocuments, judgeSearch}
+var judgements = []func(*world, keySet){judgeWrites, judgeReads, judgeValues, judgeBackups, judgeDelays, judgeExpiry, judgeDocuments, judgeSearch}
 
 // awaitEqualCopies waits until no transaction is open and every replica equals its primary, and returns the keys.
 func (w *world) awaitEqualCopies() (data keySet) {
@@ -71,6 +71,34 @@ func judgeWrites(w *world, data keySet) {
 		}
 	}
 	excused.report(w.log)
+	wrong.report(w.fail)
+}
+
+// judgeReads requires that a read shows the writes that were acknowledged before it, and in strict mode only writes that survive.
+func judgeReads(w *world, data keySet) {
+	wrong := findings{}
+	for _, q := range w.traffic.history() {
+		if q.reads == nil || q.outcome != acknowledged || q.reads.sent.Before(w.began) {
+			continue
+		}
+		write, i := *q.reads, slices.Index(q.reads.lanes, q.lanes[0])
+		switch q.reply {
+		case "(nil)":
+			if write.outcome == acknowledged && write.done.Before(q.sent) && w.excuse(&write, i) == "" {
+				wrong.add("reads that missed an acknowledged write", q)
+			}
+		case "1":
+			if write.outcome == refused {
+				wrong.add("reads of a refused write", q)
+			}
+			write.outcome, write.done = acknowledged, earliest(write.done, q.done)
+			if w.strict && !data[write.keys[i]] && w.excuse(&write, i) == "" {
+				wrong.add("reads of a write that was undone", q)
+			}
+		default:
+			wrong.add("reads of a value that no client wrote", q)
+		}
+	}
 	wrong.report(w.fail)
 }
 

@@ -5,17 +5,14 @@ package system
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
 )
 
 type faultKind string
@@ -25,6 +22,9 @@ const (
 	paused      faultKind = "pause"
 	partitioned faultKind = "partition"
 	slowDisk    faultKind = "slow disk"
+	fullDisk    faultKind = "full disk"
+	lagging     faultKind = "lag"
+	joining     faultKind = "joining"
 	slowLoad    faultKind = "slow load"
 	brokenLink  faultKind = "broken link"
 	handingOver faultKind = "handover"
@@ -61,7 +61,7 @@ func (r *round) disturbed(n *node) bool {
 func (w *world) begin(kind faultKind, n *node, c *census) *fault {
 	f := &fault{interval: interval{time.Now(), never}, kind: kind, node: n}
 	group := w.groups[max(n.shard, 0)]
-	f.tolerated = c.complete(group) && all(group, w.unimpaired)
+	f.tolerated = len(group) > 1 && c.complete(group) && all(group, w.unimpaired)
 	for _, earlier := range w.faults {
 		earlier.tolerated = earlier.tolerated && !slices.Contains(group, earlier.node)
 	}
@@ -83,17 +83,18 @@ func (w *world) end(n *node, kinds ...faultKind) {
 	}
 }
 
-// takeDown records what the running ones among nodes hold before and after exit, which must end their processes.
-func (w *world) takeDown(event string, lossless bool, nodes []*node, exit func([]*node)) {
+// takeDown records what the running ones among nodes hold before and after exit. That must end their processes, and report
+// whether they have saved or passed on their data.
+func (w *world) takeDown(event string, nodes []*node, exit func(*census, []*node) (lossless bool)) {
 	nodes = filter(nodes, (*node).Running)
 	c := w.takeCensus()
 	w.log(fmt.Sprint(event, " ", nodes))
 	for _, n := range nodes {
 		w.begin(down, n, c)
 	}
-	exit(nodes)
+	lossless := exit(c, nodes)
 	for _, n := range nodes {
-		w.end(n, paused, slowDisk, slowLoad, brokenLink)
+		w.end(n, paused, slowDisk, fullDisk, slowLoad, brokenLink)
 		c.of[n].crashed, c.of[n].files = !lossless, w.copyFiles(n)
 	}
 	w.record(c)
@@ -109,15 +110,25 @@ func (w *world) kill(nodes []*node) {
 	w.cluster.Kill(processes(nodes)...)
 }
 
-func (w *world) crash(nodes ...*node) { w.takeDown("crash", false, nodes, w.kill) }
+func (w *world) crash(nodes ...*node) {
+	w.takeDown("crash", nodes, func(_ *census, nodes []*node) bool {
+		w.kill(nodes)
+		return false
+	})
+}
 
-// stop shuts nodes down cleanly.
+// shutdownTimeout is in proportion to the node timeout.
+const shutdownTimeout = 2 * time.Second
+
+// stop shuts nodes down cleanly. Without files that loses nothing only if one node stops, and the rest of its shard has the data or
+// can receive it in time.
 func (w *world) stop(nodes ...*node) {
 	for _, n := range nodes {
-		w.end(n, paused)
+		w.end(n, paused, fullDisk) // a node that cannot save refuses to stop
 	}
-	handsOver := len(nodes) == 1 && len(w.faults) == 0
-	w.takeDown("stop", w.disk != noFiles || handsOver, nodes, func(nodes []*node) {
+	first := len(w.faults) == 0
+	w.takeDown("stop", nodes, func(c *census, nodes []*node) bool {
+		began := time.Now()
 		for _, n := range nodes {
 			n.Signal(syscall.SIGTERM)
 		}
@@ -125,53 +136,13 @@ func (w *world) stop(nodes ...*node) {
 		for _, n := range nodes {
 			n.AwaitExit()
 		}
+		if w.disk != noFiles || len(nodes) != 1 || nodes[0].shard < 0 {
+			return w.disk != noFiles
+		}
+		h, others := c.of[nodes[0]], except(w.groups[nodes[0].shard], nodes[0])
+		fed := h.serving && h.feeds == len(others) && all(others, w.unimpaired) && time.Since(began) < shutdownTimeout
+		return len(others) > 0 && (first || fed && w.oldest == "")
 	})
-}
-
-// cutPower crashes the nodes, and keeps only the fraction keep of what each AOF had not synced.
-// The disks hang shortly before, so the test knows which bytes cannot have been synced.
-func (w *world) cutPower(keep func(*node) float64, nodes ...*node) {
-	nodes = filter(nodes, (*node).Running)
-	synced := map[*node]map[string]int64{}
-	if w.disk.hasAOF() {
-		writing := filter(nodes, (*node).responsive)
-		w.slowDisks(proc.Forever, writing...)
-		for _, n := range writing {
-			synced[n] = aofSizes(n)
-		}
-		time.Sleep(200 * time.Millisecond) // the clients write the tails
-	}
-	w.takeDown("power failure", false, nodes, func(nodes []*node) {
-		w.kill(nodes)
-		for _, n := range nodes {
-			for file, size := range aofSizes(n) {
-				if floor, ok := synced[n][file]; ok && size > floor {
-					lost := int64(float64(size-floor) * (1 - keep(n)))
-					require.NoError(w.t, os.Truncate(file, size-lost))
-					w.log(fmt.Sprintf("%s loses %d bytes of its AOF", n, lost))
-				}
-			}
-			// In another directory, as after a reboot, the file lock does not prove that the previous process has ended.
-			dir := w.newDir(n.name)
-			entries, err := os.ReadDir(n.Dir)
-			require.NoError(w.t, err)
-			for _, entry := range entries {
-				require.NoError(w.t, os.Rename(n.Path(entry.Name()), filepath.Join(dir, entry.Name())))
-			}
-			n.Dir = dir
-		}
-	})
-}
-
-func aofSizes(n *node) map[string]int64 {
-	sizes := map[string]int64{}
-	files, _ := filepath.Glob(n.Path("appendonlydir/*.incr.aof")) // the pattern is valid
-	for _, file := range files {
-		if info, err := os.Stat(file); err == nil { // a rewrite may have deleted it
-			sizes[file] = info.Size()
-		}
-	}
-	return sizes
 }
 
 // start starts those nodes that are down, and does not wait for their data to load.
@@ -185,6 +156,9 @@ func (w *world) start(nodes ...*node) {
 		initialized := regexp.MustCompile(fmt.Sprintf(`\n%d:.* Server initialized`, n.PID()))
 		n.Await("startup", func() bool { return n.HasEnded() || initialized.MatchString(w.logOf(n)) })
 		w.end(n, down)
+		if w.has(n, joining) {
+			w.addToCluster(n)
+		}
 	}
 }
 
@@ -247,18 +221,6 @@ func (w *world) partition(nodes ...*node) (heal func()) {
 	}
 }
 
-// slowDisks delays each fsync of the nodes. Their faults end together.
-func (w *world) slowDisks(delay time.Duration, nodes ...*node) {
-	c := w.takeCensus()
-	var undo func()
-	for _, n := range nodes {
-		w.end(n, slowDisk)
-		w.begin(slowDisk, n, c).undo = func() { undo() }
-	}
-	w.log(fmt.Sprint("each fsync takes ", delay, " on ", nodes))
-	undo = proc.SlowDisks(delay, processes(nodes)...)
-}
-
 // breakLink keeps a node from logging in to its primary. The cluster bus is not affected.
 func (w *world) breakLink(n *node) {
 	f := w.beginSetting(brokenLink, n, "masteruser", "")
@@ -276,12 +238,22 @@ func (w *world) breakLink(n *node) {
 	n.MustRetry("CLIENT", "KILL", "TYPE", "master")
 }
 
-// overflowBacklog writes more to a shard than its replication backlog holds, without a tail on disk, if the shard serves.
+// burst writes more to a shard than its replication backlog holds, if the shard serves.
+func (w *world) burst(shard int) {
+	if primary := w.primaryOf(w.lanes[shard]); primary != nil {
+		w.log(fmt.Sprint("burst on ", primary, ": ", proc.Text(primary.ask(w.ballast(shard)...)[0])))
+	}
+}
+
+func (w *world) ballast(shard int) [][]string {
+	return slices.Repeat([][]string{{"SET", w.lanes[shard].tag + "ballast", strings.Repeat("x", 64<<10)}}, 40)
+}
+
+// overflowBacklog is a burst without a tail on disk.
 func (w *world) overflowBacklog(shard int) {
 	if primary := w.primaryOf(w.lanes[shard]); primary != nil {
-		write := []string{"SET", w.lanes[shard].tag + "ballast", strings.Repeat("x", 64<<10)}
-		burst := slices.Concat([][]string{{"CONFIG", "SET", "repl-tail", "no"}}, slices.Repeat([][]string{write}, 40), [][]string{{"CONFIG", "SET", "repl-tail", "yes"}})
-		w.log(fmt.Sprint("burst on ", primary, ": ", proc.Text(primary.ask(burst...)[40])))
+		burst := slices.Concat([][]string{{"CONFIG", "SET", "repl-tail", "no"}}, w.ballast(shard), [][]string{{"CONFIG", "SET", "repl-tail", "yes"}})
+		w.log(fmt.Sprint("burst without a tail on ", primary, ": ", proc.Text(primary.ask(burst...)[40])))
 	}
 }
 
@@ -304,8 +276,10 @@ func (w *world) handOver(n *node) {
 }
 
 // command sends a command that may fail because of other faults.
-func (w *world) command(n *node, words ...string) {
-	w.log(fmt.Sprint(n, " ", words, ": ", proc.Text(n.ask(words)[0])))
+func (w *world) command(n *node, words ...string) resp.Value {
+	reply := n.ask(words)[0]
+	w.log(fmt.Sprint(n, " ", words, ": ", proc.Text(reply)))
+	return reply
 }
 
 func shuffled(r *rand.Rand, nodes []*node) []*node {

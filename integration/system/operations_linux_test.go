@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
 )
 
 // operation is a fault or an operator's action. Other operations run between start and end, so both must accept any state of the cluster.
@@ -30,6 +31,12 @@ var operations = []operation{
 	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.breakLink(n) }, brokenLink)},
 	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.syncSlowly(n) }, slowLoad)},
 	{4, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.handOver(n) }, handingOver)},
+	// With appendfsync always, a node exits when a write fails, as Redis does.
+	{2, func(s setup) bool { return s.disk == snapshots || s.disk == aofEverysec }, onNode(anyRole, func(w *world, _ *rand.Rand, n *node) { w.fillDisk(n) }, fullDisk)},
+	{3, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.breakLink(n); w.burst(n.shard) }, brokenLink)},
+	{16, func(s setup) bool { return s.replicas > 0 }, failAtAChange},
+	// A self-forming node joins by itself, and a blank one does not know a password that was changed through the endpoint.
+	{5, func(s setup) bool { return s.replicas > 0 && !s.selfForming && !(s.passwords && s.endpoint) }, removeAndAddAgain},
 	{3, nil, churnCache},
 	{2, func(s setup) bool { return s.compact }, writeDocuments},
 	{2, nil, runLongCommands},
@@ -113,7 +120,11 @@ func outage(w *world, r *rand.Rand) func() {
 			w.wait(oneOf(r, 0, 0, 0.3, 1.3))
 		}
 	default:
-		w.cutPower(func(*node) float64 { return r.Float64() }, victims...)
+		w.cutPower(func(*node) powerLoss { return drawPowerLoss(r) }, func() {
+			if r.IntN(2) == 0 {
+				save(w, r)
+			}
+		}, victims...)
 	}
 	gaps := []float64{0, 0, 0, 0.1, 0.3, 2.5}[:oneOf(r, 1, 5, 6)]
 	for _, n := range shuffled(r, victims)[r.IntN(2):] {
@@ -121,6 +132,10 @@ func outage(w *world, r *rand.Rand) func() {
 		w.start(n)
 	}
 	return func() { w.start(victims...) }
+}
+
+func drawPowerLoss(r *rand.Rand) powerLoss {
+	return powerLoss{oneOf(r, 0, r.Float64()), r.IntN(2) == 0}
 }
 
 func partition(w *world, r *rand.Rand) func() {
@@ -133,15 +148,20 @@ func partition(w *world, r *rand.Rand) func() {
 
 // save stands in for save points and automatic rewrites, which a short test does not reach.
 func save(w *world, r *rand.Rand) func() {
-	command := "BGSAVE"
-	if w.disk.hasAOF() {
-		command = "BGREWRITEAOF"
-	}
 	for _, n := range filter(shuffled(r, w.nodes)[len(w.nodes)/3:], (*node).responsive) {
-		w.command(n, command)
-		w.wait(0.05)
+		if w.disk != noFiles {
+			w.save(n)
+			w.wait(0.05)
+		}
 	}
 	return nothing
+}
+
+func (w *world) save(n *node) resp.Value {
+	if w.disk.hasAOF() {
+		return w.command(n, "BGREWRITEAOF")
+	}
+	return w.command(n, "BGSAVE")
 }
 
 // reshard starts to move a lane to or from the first shard.
@@ -210,10 +230,11 @@ func changePassword(w *world, r *rand.Rand) func() {
 	return nothing
 }
 
-// upgrade replaces the release with the binary under test, on all nodes at once or one by one. The new guarantees hold only
-// afterwards, so one node is down at a time, and other faults begin as soon as the cluster is healthy again.
+// upgrade replaces the release with the binary under test, on all nodes at once or one by one. Members of release 0.3.0 lose
+// writes when faults overlap, so only later releases get a round of faults in the middle.
 func upgrade(w *world, r *rand.Rand) {
 	affect(w.lanes...)
+	left := 1 + r.IntN(len(w.nodes)-1)
 	for batch := range slices.Chunk(shuffled(r, w.nodes), oneOf(r, 1, 1, 1, len(w.nodes))) {
 		if o := r.IntN(6); o == 0 {
 			takeBackup(w, r)
@@ -232,6 +253,12 @@ func upgrade(w *world, r *rand.Rand) {
 		w.start(batch...)
 		w.judgeService()
 		w.awaitHealth()
+		if left -= len(batch); left == 0 && w.release != "0.3.0" {
+			w.endRound()
+			playRound(w, r)
+			w.endRound()
+			affect(w.lanes...)
+		}
 	}
 	w.endRound()
 }

@@ -64,14 +64,15 @@ func (w *world) awaitHealthyReports() {
 
 // judgeReports may run during any faults. It reads the reports before the data, so a node that catches up meanwhile causes no failure.
 func (w *world) judgeReports() {
-	responsive, asked := filter(w.nodes, (*node).responsive), time.Now()
+	members := filter(w.nodes, func(n *node) bool { return !w.has(n, joining) })
+	responsive, asked := filter(members, (*node).responsive), time.Now()
 	ready := filter(responsive, (*node).ready)
 	if len(ready) == 0 && len(w.faults) == 1 && w.mustServe() && w.endpoint {
 		w.fail("no node passes /readyz after a single fault, so a load balancer cannot reach the endpoint")
 	}
 	var s status
 	// The tool would wait for a paused node, and so lengthen every pause.
-	if len(responsive) > 0 && len(responsive) == len(filter(w.nodes, (*node).Running)) {
+	if len(responsive) > 0 && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.paused.Load() }) {
 		s = w.status(responsive[0])
 	}
 	w.log(fmt.Sprintf("status is %q, and %v are ready", s.State, ready))

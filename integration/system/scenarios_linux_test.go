@@ -21,7 +21,7 @@ var scenarios = []struct {
 		w.stop(c)
 		w.promote(b)
 		w.wait(1.5)
-		w.cutPower(func(n *node) float64 { return map[*node]float64{a: 1, b: 0}[n] }, a, b)
+		w.cutPower(func(n *node) powerLoss { return map[*node]powerLoss{a: {1, true}}[n] }, nothing, a, b)
 		w.start(a, c)
 	}},
 	{"stopped primary boots last", setup{shape: sixNodes, disk: snapshots}, func(w *world, a, b, _ *node) {
@@ -113,7 +113,7 @@ var scenarios = []struct {
 		w.crash(w.nodes...)
 		w.start(w.nodes...)
 		w.endRound()
-		w.cutPower(func(*node) float64 { return 0 }, w.nodes...)
+		w.cutPower(func(*node) powerLoss { return powerLoss{entries: true} }, func() { w.save(a) }, w.nodes...)
 	}},
 }
 

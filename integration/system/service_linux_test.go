@@ -31,7 +31,7 @@ func (w *world) judgeService() {
 		w.requireService(failoverLimit)
 	case w.mustServe():
 		w.requireService(restartLimit)
-	case len(active) == 1 && active[0].kind == down && active[0].node.shard >= 0:
+	case len(active) == 1 && active[0].kind == down && active[0].node.shard >= 0 && w.replicas > 0:
 		w.requireServiceOrReason(active[0].node)
 	}
 }

@@ -36,7 +36,12 @@ func TestRandomRounds(t *testing.T) {
 			t.Parallel()
 			t.Logf("to repeat: scripts/soak.sh system 1 %d", seed)
 			r := rand.New(rand.NewPCG(seed, 0))
-			w := newWorld(t, drawSetup(r))
+			s := drawSetup(r)
+			if s.shape == withSentinel {
+				playSentinelRounds(t, s, r)
+				return
+			}
+			w := newWorld(t, s)
 			if w.release != "" {
 				upgrade(w, fork(r))
 			}
@@ -90,11 +95,13 @@ type shape struct {
 }
 
 var (
-	sixNodes    = shape{shards: 3, replicas: 1}
-	nineNodes   = shape{shards: 3, replicas: 2}
-	oneShard    = shape{shards: 1, replicas: 2}
-	withWitness = shape{shards: 1, replicas: 1, witness: true}
-	selfForming = shape{shards: 3, replicas: 1, selfForming: true}
+	sixNodes     = shape{shards: 3, replicas: 1}
+	nineNodes    = shape{shards: 3, replicas: 2}
+	noReplicas   = shape{shards: 3}
+	withSentinel = shape{replicas: 2}
+	oneShard     = shape{shards: 1, replicas: 2}
+	withWitness  = shape{shards: 1, replicas: 1, witness: true}
+	selfForming  = shape{shards: 3, replicas: 1, selfForming: true}
 )
 
 type persistence string
@@ -127,7 +134,9 @@ type setup struct {
 	endpoint        bool // the clients use the endpoint instead of the ordinary port
 	partialCoverage bool
 	passwords       bool
-	compact         bool          // value compression and adaptive eviction
+	compact         bool   // value compression and adaptive eviction
+	load            string // repl-diskless-load, if not the default
+	syncFromDisk    bool
 	proxied         bool          // allows partitions, but a dead node's address then accepts connections
 	release         string        // the release that the cluster starts with, if not the binary under test
 	timeout         time.Duration // the node timeout; 0 is one second, or two for nine nodes
@@ -135,7 +144,7 @@ type setup struct {
 
 func drawSetup(r *rand.Rand) setup {
 	s := setup{
-		shape:           oneOf(r, sixNodes, sixNodes, sixNodes, sixNodes, selfForming, oneShard, oneShard, oneShard, withWitness, nineNodes),
+		shape:           oneOf(r, sixNodes, sixNodes, sixNodes, sixNodes, selfForming, oneShard, oneShard, oneShard, withWitness, nineNodes, noReplicas, withSentinel),
 		disk:            oneOf(r, snapshots, snapshots, snapshots, snapshots, snapshots, aofEverysec, aofEverysec, aofAlways, noFiles),
 		strict:          r.IntN(3) == 0,
 		loops:           oneOf(r, 1, 1, 2, 3),
@@ -143,7 +152,9 @@ func drawSetup(r *rand.Rand) setup {
 		partialCoverage: r.IntN(2) == 0,
 		passwords:       r.IntN(2) == 0,
 		proxied:         r.IntN(2) == 0,
-		release:         oneOf(r, "0.3.0", "0.4.0", "", "", "", "", "", ""),
+		release:         oneOf(r, "0.3.0", "0.4.0", "0.4.0", "", "", "", "", ""),
+		load:            oneOf(r, "", "", "on-empty-db", "swapdb", "flush-before-load"),
+		syncFromDisk:    r.IntN(4) == 0,
 	}
 	s.compact = s.release == "" && s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
 	return s

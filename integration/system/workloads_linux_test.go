@@ -30,9 +30,18 @@ var workloads = []workload{
 	{"writes", 120 * time.Millisecond, func(w *world) []*lane { return w.lanes[1:] }, singleWrite},
 	{"fast writes", 15 * time.Millisecond, func(w *world) []*lane { return w.lanes[:1] }, singleWrite},
 	{"transactions", 120 * time.Millisecond, (*world).movableLanes, anyTransaction},
-	{"reads", 200 * time.Millisecond, (*world).movableLanes, func(_ *world, l *lane) *request {
-		return &request{lanes: []*lane{l}, commands: [][]string{{"EXISTS", l.tag}}}
-	}},
+	{"reads", 100 * time.Millisecond, (*world).movableLanes, readLatest},
+	{"fast reads", 30 * time.Millisecond, func(w *world) []*lane { return w.lanes[:1] }, readLatest},
+}
+
+// readLatest reads the key of the lane's latest write, which may still be running.
+func readLatest(_ *world, l *lane) *request {
+	q, key := &request{lanes: []*lane{l}, reads: l.latest.Load()}, l.tag
+	if q.reads != nil {
+		key = q.reads.keys[slices.Index(q.reads.lanes, l)]
+	}
+	q.commands = [][]string{{"GET", key}}
+	return q
 }
 
 func singleWrite(w *world, l *lane) *request { return w.newWrite(l) }
@@ -49,6 +58,7 @@ type lane struct {
 	tag      string
 	shards   []int     // the possible owners in this round
 	affected time.Time // from then on, the events of this round may delay the lane's clients
+	latest   atomic.Pointer[request]
 }
 
 func newLanes(shards int) (lanes []*lane) {
@@ -80,6 +90,7 @@ type request struct {
 	commands [][]string
 	lanes    []*lane
 	keys     []string // of a write: one for each lane
+	reads    *request // of a read: the write whose key it asks for, or nil
 
 	client     string // empty for the test's own probes
 	via        *node
@@ -92,6 +103,11 @@ func (q *request) String() string {
 	return fmt.Sprintf("%s to %s via %s: %v %s: %s", clock(q.sent), clock(q.done), q.via, q.commands, q.outcome, q.reply)
 }
 
+// crossesShards reports whether q is a transaction whose keys were on different shards throughout the round.
+func (q *request) crossesShards() bool {
+	return len(q.lanes) > 1 && !slices.ContainsFunc(q.lanes[0].shards, func(shard int) bool { return slices.Contains(q.lanes[1].shards, shard) })
+}
+
 const writtenKeys = "{?}w*"
 
 func (w *world) newWrite(lanes ...*lane) *request {
@@ -102,6 +118,9 @@ func (w *world) newWrite(lanes ...*lane) *request {
 	}
 	if len(lanes) > 1 {
 		q.commands = slices.Concat([][]string{{"MULTI"}}, q.commands, [][]string{{"EXEC"}})
+	}
+	for _, l := range lanes {
+		l.latest.Store(q)
 	}
 	return q
 }

@@ -46,6 +46,7 @@ type round struct {
 	faults   []*fault
 	censuses []*census
 	backups  []*backup
+	oldest   string // the release that some node ran when the round began, or ""
 }
 
 type node struct {
@@ -55,8 +56,9 @@ type node struct {
 	shard                     int    // -1 for a witness
 	paused                    atomic.Bool
 
-	last    holding   // what the node held when it was paused or went down
-	awaited time.Time // see holding.awaited
+	last    holding       // what the node held when it was paused or went down
+	awaited time.Time     // see holding.awaited
+	adding  *proc.Process // the last add-node for this node
 }
 
 func (n *node) String() string { return n.name }
@@ -115,16 +117,28 @@ func newWorld(t *testing.T, s setup) *world {
 	return w
 }
 
-func (s setup) directives() []string {
-	list := proc.Words(s.disk.directives(), "--cluster-node-timeout", s.timeout.Milliseconds(), "--enable-debug-command", "yes",
-		"--shutdown-timeout", 2, "--cluster-manual-failover-timeout", 2000, // in proportion to the node timeout
-		"--cluster-allow-replica-migration", "no") // the judgements assume that a node stays in its shard during a round
+// dataDirectives are the settings that do not need cluster mode.
+func (s setup) dataDirectives() []string {
+	list := s.disk.directives()
 	if s.loops > 0 {
 		list = proc.Words(list, "--event-loops", s.loops)
+	}
+	if s.load != "" {
+		list = append(list, "--repl-diskless-load", s.load)
+	}
+	if s.syncFromDisk {
+		list = append(list, "--repl-diskless-sync", "no")
 	}
 	if s.compact {
 		list = append(list, proc.CompactDirectives...)
 	}
+	return list
+}
+
+func (s setup) directives() []string {
+	list := proc.Words(s.dataDirectives(), "--cluster-node-timeout", s.timeout.Milliseconds(), "--enable-debug-command", "yes",
+		"--shutdown-timeout", int(shutdownTimeout.Seconds()), "--cluster-manual-failover-timeout", 2000, // in proportion to the node timeout
+		"--cluster-allow-replica-migration", "no") // the judgements assume that a node stays in its shard during a round
 	if s.strict {
 		list = append(list, "--cluster-consistency", "strict")
 	}
@@ -250,6 +264,9 @@ func (w *world) beginRound() {
 		n.awaited = time.Time{}
 	}
 	w.round = round{began: time.Now()}
+	if !all(w.nodes, func(n *node) bool { return n.Program == proc.Binary() }) {
+		w.oldest = w.release
+	}
 	w.log(fmt.Sprint("a round begins with the shards ", w.groups))
 }
 
@@ -261,8 +278,9 @@ func (w *world) awaitPrimary(l *lane) (primary *node) {
 	return primary
 }
 
-// endRound waits for the cluster to recover, judges the round and begins the next. REQUIRES: all faults have ended.
+// endRound waits for the cluster to recover, judges the round and begins the next. REQUIRES: all faults but joins have ended.
 func (w *world) endRound() {
+	w.completeJoins()
 	require.Empty(w.t, w.activeFaults())
 	w.judgeService()
 	for _, b := range w.backups {
