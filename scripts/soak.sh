@@ -141,6 +141,7 @@ mutants() (
     name=$(basename "$patch" .patch)
     [[ $name =~ $1 ]] || continue
     read -ra tests < <(sed -n 's/^Tests: //p' "$patch")
+    go test -count=1 -vet=off -failfast "${tests[@]}" >output 2>&1 || { echo "$name: the tests fail without the bug"; tail output; exit 1; }
     git apply "$patch" || exit
     # A process test would also fail if the server did not compile.
     go build "./$(dirname "$(sed -n 's|^+++ b/||p' "$patch")")" || exit
@@ -203,7 +204,7 @@ trap 'kill -- -$simulator 2>/dev/null || true' EXIT
 status=0
 go test ./integration/availability -count=1 -v -timeout 0 -diff.duration="$duration" -diff.seed="$seed" -diff.steps=40 || status=1
 wait $simulator || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestDeclaredShape|TestOutages$|TestUpgradeAndRollback' \
+go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestDeclaredShape|TestOutages$|TestFaultsAtChanges|TestUpgradeAndRollback' \
   -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
 go test ./cluster/sim -count=1 -timeout 0 || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState|TestKeyGroups|TestArchiveCuts' \
