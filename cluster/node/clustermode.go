@@ -99,7 +99,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	v, a := d.cfg.Now(), &clusterAgent{groups: d.store.Groups}
 	c := &clusterMode{clusterDeps: d, strict: isStrict(v), agent: a}
 	c.wire = newWire(d.log, a)
-	c.tickets = identity.New(identityHost{d.cfg, a, d.acl, pubLinks{c.wire}, d.enforceACL})
+	c.tickets = identity.New(identityHost{d.cfg, a, d.acl, pubLinks{c.wire}, d.enforceACL, d.savedShared.overlay})
 	dialer := memberDialer{d.cfg, d.tls, c.tickets}
 	c.shared = newSharedState(d.env, d.savedShared, a, pubLinks{c.wire}, d.shard.filling)
 	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward)
@@ -110,7 +110,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.groups = c.newKeyGroups()
 	c.feed = c.newFeed()
 	c.standby = c.newStandby()
-	c.shared.groups, c.shared.feed, c.shared.standby = c.groups, c.feed, c.standby
+	c.shared.groups, c.shared.feed, c.shared.standby, c.shared.tickets = c.groups, c.feed, c.standby, c.tickets
 	c.transfers = c.newTransfers(dialer)
 	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
 	c.shape = newReconciler(c.formation, c.shared, c.transfers, dialer)
@@ -205,6 +205,7 @@ func (c *clusterMode) attach(p requestPath) error {
 			f()
 		},
 	})
+	c.tickets.Start() // after the shared users are applied
 	c.groups.Attach(p.disp)
 	return nil
 }

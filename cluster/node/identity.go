@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
+	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -18,13 +19,18 @@ type identityHost struct {
 	acl    *acl.List
 	links  pubLinks
 	revoke func(acl.Change)
+	shared *overlay.Overlay
 }
 
 func (h identityHost) Open() bool               { return h.acl.Default().User().Open() }
+func (h identityHost) SharesLogin() bool        { return h.shared.SharesDefaultUser() }
 func (h identityHost) Revoke(change acl.Change) { h.revoke(change) }
 
 func (h identityHost) Send(to bus.NodeID, m *bus.Ticket) {
-	h.links.SendControl(h.links.Standing(to), to, m)
+	v := h.agent.View()
+	if i, member := v.Find(to); m.Reply || member && v.Nodes[i].FeatureLevel >= bus.FeatureLevel2 {
+		h.links.SendControl(h.links.Standing(to), to, m)
+	}
 }
 
 func (h identityHost) Members() (ids []bus.NodeID) {

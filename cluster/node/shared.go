@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/internal/recovery/feedserver"
 	"github.com/sextantdb/sextant/cluster/internal/recovery/standby/applier"
@@ -49,6 +50,7 @@ type sharedState struct {
 	endpoint *endpoint.Endpoint
 	feed     *feedserver.Service
 	standby  *applier.Service
+	tickets  *identity.Tickets
 
 	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach

@@ -79,9 +79,10 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 }
 
 // approve asks the other nodes before a client without a password changes their state. If this node has lost its password, the
-// client could otherwise create a user that they all accept.
+// client could otherwise create a user that they all accept. After such a loss it asks for every client, because an anonymous one may
+// have set the password that it logs in with.
 func (s *sharedState) approve(ctx context.Context, c *endpoint.Client, cmd *command.Command) resp.Error {
-	if !c.Login().Open() || !c.View().Supports(bus.FeatureLevel1) { // change refuses the latter
+	if !c.Login().Open() && !s.tickets.MayHaveLostPassword() || !c.View().Supports(bus.FeatureLevel1) { // change refuses the latter
 		return ""
 	}
 	err := gather.Approve(ctx, c, cmd, nodeTimeout(s.cfg.Now()))

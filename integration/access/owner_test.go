@@ -172,6 +172,18 @@ func TestAMemberWithoutItsPasswordServesNoOtherShard(t *testing.T) {
 	s.requireRefused("NOAUTH")
 	require.Contains(t, s.endpoint.Do("GET", "a"), "cannot open a link", "the owner gives no ticket")
 
+	require.Equal(t, "OK", anonymous(entry, "CONFIG SET cluster-node-timeout 2000 bind-source-addr 192.0.2.1")) // not an address of this machine
+	s.endpoint.Await("no owner answers", func() bool {
+		reply := s.endpoint.Do("ACL", "SETUSER", "stranger")
+		require.NotEqual(t, "OK", reply)
+		return strings.HasPrefix(reply, "-CLUSTERDOWN too few nodes")
+	})
+	require.Equal(t, "OK", anonymous(entry, "CONFIG SET bind-source-addr "+entry.Host+" requirepass guess"))
+	s.endpoint.Client.Password = "guess"
+	require.Regexp(t, "^-.*(NOAUTH|WRONGPASS)", s.endpoint.Do("GET", "a"), "a password that an anonymous client has set")
+	require.Regexp(t, "^-.*(NOAUTH|WRONGPASS)|^-CLUSTERDOWN too few", s.endpoint.Do("ACL", "SETUSER", "stranger"))
+	s.endpoint.Client.Password = ""
+
 	restart("--masterauth", "password")
 	s.requireRefused("NOAUTH")
 	s.endpoint.Client = entry.Client

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
@@ -14,42 +16,61 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-// Approve returns an error if another node would not let the client log in and run cmd, which has no keys. A node that does not
-// answer cannot refuse. Like a change of the shared state, Approve waits only for members that are online and not absent, and for
-// at most nodeTimeout.
+// errTooFewApprovals keeps a node from passing a change over the bus while it cannot reach the other client ports, which one of its
+// clients could arrange.
+var errTooFewApprovals = errors.New("too few nodes answer on their client ports to approve the change")
+
+// Approve returns an error if another node would not let the client log in and run cmd, which has no keys. Like a change of the shared
+// state, it waits only for members that are online and not absent, and for at most nodeTimeout. If one of those does not answer, the
+// nodes that have approved must be a quorum.
 func Approve(ctx context.Context, c *endpoint.Client, cmd *command.Command, nodeTimeout time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
-	call := endpoint.Call{Argv: words("PING"), AsNode: true, For: cmd, Idempotent: true}
-	_, err := each(c.View().Nodes, func(n topology.Node) (endpoint.Reply, error) {
-		if n.Myself {
-			return nil, nil
+	v, call := c.View(), endpoint.Call{Argv: words("PING"), AsNode: true, For: cmd, Idempotent: true}
+	var approved atomic.Int64 // the weight of the voters
+	var unanswered atomic.Bool
+	_, err := each(v.Nodes, func(n topology.Node) (_ endpoint.Reply, refusal error) {
+		ctx, cancel := c.UntilAbsent(limited, n.ID)
+		defer cancel()
+		answered := n.Myself
+		if !answered {
+			answered, refusal = approveOn(ctx, c, n.ID, call)
 		}
-		return nil, approveOn(limited, c, n.ID, call)
+		if i := slices.Index(v.Voters, n.ID); answered && i >= 0 {
+			approved.Add(int64(v.VoterWeights[i]))
+		} else if !answered && isOnline(c.View(), n.ID) && !errors.Is(context.Cause(ctx), endpoint.ErrAbsent) {
+			unanswered.Store(true)
+		}
+		return nil, refusal
 	})
-	return cmp.Or(err, ctx.Err())
+	var total int64
+	for _, weight := range v.VoterWeights {
+		total += int64(weight)
+	}
+	if err = cmp.Or(err, ctx.Err()); err == nil && unanswered.Load() && 2*approved.Load() <= total {
+		return errTooFewApprovals
+	}
+	return err
 }
 
-// approveOn returns the node's refusal, or nil.
-func approveOn(ctx context.Context, c *endpoint.Client, id bus.NodeID, call endpoint.Call) error {
-	ctx, cancel := c.UntilAbsent(ctx, id)
-	defer cancel()
+// approveOn reports whether the node has answered, and returns its refusal.
+func approveOn(ctx context.Context, c *endpoint.Client, id bus.NodeID, call endpoint.Call) (answered bool, _ error) {
 	for backoff := c.Backoff(); isOnline(c.View(), id); {
 		reply, err := c.ToNode(ctx, id, call)
 		if err == nil { // other error replies concern PING, and the node sends them only after it has accepted the client
 			if refusal, _ := errors.AsType[resp.Error](reply.Err()); refusal.Code() == "NOAUTH" || refusal.Code() == "NOPERM" {
-				return refusal
+				return true, refusal
 			}
-			break
+			return true, nil
 		}
 		refusal := endpoint.Refusal(err)
 		if deniesAccess(refusal) {
-			return refusal
+			return true, refusal
 		} else if refusal != "" || backoff.Wait(ctx) != nil {
 			break
 		}
 	}
-	return nil
+	return false, nil
 }
 
 func isOnline(v *topology.View, id bus.NodeID) bool {

@@ -4,11 +4,13 @@
 package identity
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,6 +44,8 @@ type Host interface {
 	TrustsBus() bool
 	// Open reports whether the default user needs no password.
 	Open() bool
+	// SharesLogin reports whether the shared state defines the default user, so that all members have agreed to its password.
+	SharesLogin() bool
 	// Revoke closes the connections of a deleted account.
 	Revoke(acl.Change)
 }
@@ -65,6 +69,8 @@ type Tickets struct {
 	accounts map[bus.NodeID]*acl.Account
 	byHash   map[string]ticket
 	requests map[request]chan bool // capacity 1
+	// openTo has the members that must treat this node as open, whatever its password is by now; see Start. It only shrinks.
+	openTo map[bus.NodeID]bool
 }
 
 // New returns Tickets without calling the host.
@@ -79,6 +85,29 @@ func hashOf(password []byte) string {
 	return string(sum[:])
 }
 
+// probeHash is announced only to learn whether a member is open. No known password has this hash.
+var probeHash = make([]byte, sha256.Size)
+
+// Start must be called before the node serves clients. A member that starts without a password may have lost it, and any client
+// can then set another. It therefore presents itself as open to each member, until that member turns out to be open too.
+func (t *Tickets) Start() {
+	if t.host.Open() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.openTo = map[bus.NodeID]bool{}
+		for _, id := range t.host.Members() {
+			t.openTo[id] = true
+		}
+	}
+}
+
+// MayHaveLostPassword reports whether the node started without a password, and some member may have required one all along.
+func (t *Tickets) MayHaveLostPassword() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.openTo) > 0
+}
+
 // Request returns a password with which User can log in to a member once.
 func (t *Tickets) Request(ctx context.Context, to bus.NodeID) (string, error) {
 	if !t.host.TrustsBus() {
@@ -88,6 +117,7 @@ func (t *Tickets) Request(ctx context.Context, to bus.NodeID) (string, error) {
 	r, answer := request{to, hashOf([]byte(password))}, make(chan bool, 1)
 	t.mu.Lock()
 	t.requests[r] = answer
+	startedOpen := t.openTo[to]
 	t.mu.Unlock()
 	defer func() {
 		t.mu.Lock()
@@ -95,7 +125,7 @@ func (t *Tickets) Request(ctx context.Context, to bus.NodeID) (string, error) {
 		delete(t.requests, r)
 	}()
 	for range sends {
-		t.host.Send(to, &bus.Ticket{Hash: []byte(r.hash), Open: t.host.Open()})
+		t.host.Send(to, &bus.Ticket{Hash: []byte(r.hash), Open: startedOpen || t.host.Open()})
 		select {
 		case accepted := <-answer:
 			if !accepted {
@@ -118,6 +148,9 @@ func (t *Tickets) Receive(from bus.NodeID, m *bus.Ticket) bool {
 	case m.Reply:
 		t.mu.Lock()
 		defer t.mu.Unlock()
+		if m.Accepted && bytes.Equal(m.Hash, probeHash) {
+			delete(t.openTo, from)
+		}
 		select {
 		case t.requests[request{from, string(m.Hash)}] <- m.Accepted:
 		default:
@@ -187,8 +220,24 @@ func (t *Tickets) Len() int64 {
 	return int64(len(t.byHash))
 }
 
-// Review drops expired tickets and disconnects the nodes that are no longer members. Call it about once a second.
+// probe asks the members in openTo whether they are open.
+func (t *Tickets) probe() {
+	if !t.MayHaveLostPassword() {
+		return
+	}
+	members, agreed := t.host.Members(), t.host.SharesLogin()
+	t.mu.Lock()
+	maps.DeleteFunc(t.openTo, func(id bus.NodeID, _ bool) bool { return agreed || !slices.Contains(members, id) })
+	unknown := slices.Collect(maps.Keys(t.openTo))
+	t.mu.Unlock()
+	for _, id := range unknown {
+		t.host.Send(id, &bus.Ticket{Hash: probeHash, Open: true})
+	}
+}
+
+// Review drops expired tickets, disconnects the nodes that are no longer members, and probes. Call it about once a second.
 func (t *Tickets) Review() {
+	t.probe()
 	t.mu.Lock()
 	now, former := time.Now(), maps.Clone(t.accounts)
 	maps.DeleteFunc(t.byHash, func(_ string, k ticket) bool { return now.After(k.expires) })

@@ -16,6 +16,7 @@ type node struct {
 	peer                   *node
 	sent                   *bus.Ticket
 	open, distrusts, alone bool
+	sharesLogin            bool
 	revoked                *acl.Account
 }
 
@@ -24,6 +25,7 @@ var peerID = bus.NodeID{1}
 func (n *node) Send(_ bus.NodeID, m *bus.Ticket) { n.sent = m; n.peer.Receive(peerID, m) }
 func (n *node) TrustsBus() bool                  { return !n.distrusts }
 func (n *node) Open() bool                       { return n.open }
+func (n *node) SharesLogin() bool                { return n.sharesLogin }
 func (n *node) Revoke(c acl.Change)              { n.revoked = c.Account }
 
 func (n *node) Members() []bus.NodeID {
@@ -86,6 +88,27 @@ func TestWhoIsDeclined(t *testing.T) {
 	require.NoError(t, request())
 	b.distrusts = true
 	require.ErrorIs(t, request(), ErrDeclined)
+}
+
+func TestPasswordThatIsSetAfterAnOpenStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		peerWasOpen, shared bool
+		want                error
+	}{
+		"the node has lost its password":       {false, false, ErrDeclined},
+		"the first password, node by node":     {true, false, nil},
+		"the shared state has repaired a loss": {false, true, nil},
+	} {
+		a, b := pair()
+		a.open, b.open = true, c.peerWasOpen
+		a.Start()
+		a.Review()
+		a.open, b.open, a.sharesLogin = false, false, c.shared
+		a.Review()
+		_, err := a.Request(t.Context(), peerID)
+		require.Equal(t, c.want, err, name)
+		require.Equal(t, c.want != nil, a.MayHaveLostPassword(), name)
+	}
 }
 
 func FuzzTicket(f *testing.F) {
