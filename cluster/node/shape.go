@@ -27,7 +27,7 @@ func newReconciler(f *formationDriver, shared *sharedState, transfers *transfer.
 		Local: func() reconcile.Local {
 			v, state := f.cfg.Now(), f.status().State
 			return reconcile.Local{
-				Seeded: seeded(v), NodeTimeout: nodeTimeout(v),
+				Seeded: seeded(v), NodeTimeout: nodeTimeout(v), MaxMemory: v.MaxMemory, Compresses: v.ValueCompression,
 				Settings: shape.Settings{Replicas: int(v.ClusterReplicas), ReplicaMigration: v.ClusterAllowReplicaMigration},
 				Placed:   (state == formation.Member || state == formation.Syncing) && f.shard.State().Phase != shard.Stopping,
 			}

@@ -156,3 +156,23 @@ func TestShapeDeclaredDuringAnImportWaitsForIt(t *testing.T) {
 	require.Equal(t, 16384, entry.View(entry).Slots.Len())
 	entry.AwaitReply("3", "DBSIZE")
 }
+
+func TestStoppingShardSkipsASpareThatIsTooSmall(t *testing.T) {
+	t.Parallel()
+	g := seededGrid(t, 2, 0, "--maxmemory-policy", "allkeys-lru", "--repl-backlog-size", "64kb")
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	leaving := g.Nodes[1]
+	g.Tool("shape", leaving.Addr(), "--shards", "2", "--replicas", "0", "--spares", "1", "--yes")
+	spare := g.NewNode().Start()
+	awaitFormation("member", spare)
+	if spare.View(spare).Primary == leaving.ID { // it has joined a shard as an extra replica
+		leaving = g.Nodes[0]
+	}
+	g.fillShard(leaving, "k", 800)
+	spare.Must("CONFIG", "SET", "maxmemory", leaving.Number("used_memory")-4<<20)
+	g.AwaitReady()
+	require.Contains(t, g.ToolFails("prepare-stop", leaving.Addr(), "--drain", "--linger", "0", "--timeout", proc.Patience.String()), "do not fit")
+	require.True(t, spare.View(spare).Slots.Empty())
+	require.Equal(t, "800", leaving.Do("DBSIZE"))
+}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -35,6 +37,39 @@ func TestStoppingShardMovesOnlyIfAllOfItFits(t *testing.T) {
 	m = filled(t, "ab bc ca", 66)
 	m.stop(5, 4)
 	require.False(t, m.run().Needed)
+}
+
+func TestUndersizedNodeGetsNoShard(t *testing.T) {
+	withSmall := func(shards string, percent int64, small int) *model {
+		m := filled(t, shards, percent)
+		m.smaller = map[*node]int64{&m.v.Nodes[small]: m.used(&m.v.Nodes[0]) / 2}
+		return m
+	}
+	m := withSmall("ab abcc", 90, 5)
+	m.stop(1, 0)
+	m.run()
+	require.Equal(t, m.v.Nodes[0].Shard, m.v.Nodes[4].Shard, "another spare takes the shard")
+
+	m = withSmall("ab abc", 40, 4)
+	m.v.Nodes[3].Health = topology.Failed
+	m.stop(1, 0)
+	require.False(t, m.run().Needed, "the slots move instead")
+
+	m = withSmall("ab", 90, 1)
+	m.v.Nodes[1].Role, m.v.Nodes[1].Shard = topology.RolePrimary, bus.ShardID{9}
+	m.declare(Spec{1, 1, 0})
+	require.Contains(t, m.run().Problem, ErrNoRoom.Error(), "a missing replica")
+	m.stop(0)
+	require.True(t, m.run().Unfit, "there is no other shard")
+
+	m = withSmall("ab", 90, 1)
+	m.declare(Spec{1, 0, 0}, m.v.Nodes[0].ID.String())
+	require.Contains(t, m.run().Problem, ErrNoRoom.Error(), "a handover")
+
+	m = withSmall("aaa bbb", 90, 2)
+	m.declare(Spec{2, 2, 0})
+	m.smaller[&m.v.Nodes[5]] = 1
+	require.Equal(t, Settled, m.run().State, "exchanges end")
 }
 
 func TestPlacementRepairThatDoesNotFitEnds(t *testing.T) {

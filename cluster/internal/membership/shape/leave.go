@@ -24,9 +24,9 @@ func (l *layout) evacuate() (s *Step) {
 	if len(targets) > 0 {
 		s = empty(g, targets)
 	}
-	if t := l.bestTransfer(g, min(l.copies(), 2)); t != nil && l.canSpare(t.from, t.node) && slices.Contains(l.kept, g) {
+	if t := l.fittingTransfer(g, min(l.copies(), 2)); t != nil && l.canSpare(t.from, t.node) && slices.Contains(l.kept, g) {
 		s = replicate(t.node, g)
-	} else if t := l.bestTransfer(g, 1); t != nil && (s == nil || l.record.FailedEvacuations >= evacuationAttempts) {
+	} else if t := l.fittingTransfer(g, 1); t != nil && (s == nil || l.record.FailedEvacuations >= evacuationAttempts) {
 		s = replicate(t.node, g)
 	}
 	if s == nil {
@@ -36,9 +36,15 @@ func (l *layout) evacuate() (s *Step) {
 	return s
 }
 
-// unfit reports whether the evacuation of g has been refused.
+// unfit reports whether the evacuation of g has been refused, by the other shards or, if there are none, by all nodes.
 func (l *layout) unfit(g *group) bool {
-	return l.endangered(g) && slices.Contains(l.record.Unfit, g.primary.Shard.String())
+	if !l.endangered(g) {
+		return false
+	}
+	if t := l.bestTransfer(g, 1); t != nil && !slices.ContainsFunc(l.kept, func(h *group) bool { return !l.endangered(h) }) {
+		return l.undersized(t.node, g)
+	}
+	return slices.Contains(l.record.Unfit, g.primary.Shard.String())
 }
 
 func canLead(n *node) bool { return n.InSync && !n.NoFail }
@@ -48,8 +54,9 @@ func (l *layout) replaceRetiring() *Step {
 		if !l.retiring(g.primary) || len(g.staying) == 0 {
 			continue
 		}
-		if successor := first(g.staying, canLead); successor != nil {
-			return &Step{Kind: Promote, Actor: successor, Text: "hand the shard of " + name(g.primary) + " to " + name(successor)}
+		fitting := first(g.staying, func(n *node) bool { return canLead(n) && !l.undersized(n, g) })
+		if successor := cmp.Or(fitting, first(g.staying, canLead)); successor != nil {
+			return &Step{Kind: Promote, Actor: successor, Copies: g.primary, Text: "hand the shard of " + name(g.primary) + " to " + name(successor)}
 		}
 		if g.synced() {
 			return wait("a replica of " + name(g.primary) + " that may fail over")

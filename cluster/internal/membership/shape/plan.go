@@ -37,6 +37,8 @@ type Step struct {
 	Rate          int64
 	// Destinations are set if the step depends on sizes. Its actor then calls Fit before it claims the step.
 	Destinations []Destination
+	// Copies is set if the actor joins or takes over the shard of this primary, which has slots. The actor then calls Admit.
+	Copies *topology.Node
 
 	empties bool // all slots of the actor must fit
 	urgent  bool // it saves a shard whose copies are all stopping

@@ -1,6 +1,7 @@
 package shape
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/membership/placement"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -29,7 +31,8 @@ type model struct {
 
 	bytes     [slot.Count]int64
 	maxMemory int64
-	pinned    bool // cluster-allow-replica-migration no
+	smaller   map[*node]int64 // replaces maxMemory
+	pinned    bool            // cluster-allow-replica-migration no
 }
 
 // newModel takes one word per shard, with the zone of each node. The primary comes first.
@@ -76,6 +79,9 @@ func (m *model) used(n *node) (bytes int64) {
 }
 
 func (m *model) fit(s *Step) (*Step, error) {
+	if s.Copies != nil {
+		return s, s.Admit(capacity.Node{Max: cmp.Or(m.smaller[s.Actor], m.maxMemory)}, capacity.Node{Max: m.maxMemory, Used: m.used(s.Copies)}, 0)
+	}
 	var room []int64
 	for _, d := range s.Destinations {
 		room = append(room, m.maxMemory-m.used(d.Primary))
@@ -100,6 +106,9 @@ func (m *model) perform(s *Step) {
 	follow := func(x *node) { x.Role, x.Shard, x.InSync = topology.RoleReplica, s.Target.Shard, false }
 	if (s.Kind == Replicate || s.Kind == Detach) && primary != nil && n.InSync && s.spec.Replicas > 0 {
 		require.Greater(m.t, count(shard, inSync), 2, "the last spare copy is given up: %q", m.steps)
+	}
+	if limit, small := m.smaller[n]; small && (s.Kind == Replicate || s.Kind == Promote) {
+		require.LessOrEqual(m.t, m.used(cmp.Or(s.Target, primary)), limit, "keys are evicted: %q", m.steps)
 	}
 	switch s.Kind {
 	case Replicate:

@@ -61,6 +61,8 @@ type Record struct {
 	Stopping []string `json:"stopping,omitempty"` // IDs of the nodes that have announced a stop
 	Draining []string `json:"draining,omitempty"` // IDs of the shards that give up their slots
 	Unfit    []string `json:"unfit,omitempty"`    // IDs of the stopping shards that do not fit into the others
+	// Undersized has "node ID/shard ID" for each node that has lacked the memory for a shard, since the last declaration or stop.
+	Undersized []string `json:"undersized,omitempty"`
 	// FailedEvacuations counts the consecutive steps that could not move the slots of a stopping shard.
 	FailedEvacuations int `json:"failed_evacuations,omitempty"`
 
@@ -126,7 +128,7 @@ func Declare(v *topology.View, version uint64, spec Spec, rate int64, retiring [
 			r.Spec, r.Draining = spec, nil
 		}
 		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || r.Uneven || v.Size != spec.Shards
-		r.Requested, r.KeepPlacement, r.Last.Error = true, false, ""
+		r.Requested, r.KeepPlacement, r.Undersized, r.Last.Error = true, false, nil, ""
 		return nil
 	}
 }
@@ -191,7 +193,8 @@ func Announce(v *topology.View, a Activity) Edit {
 			r.FailedEvacuations = 0
 		}
 		if a.Stopping {
-			r.Stopping, r.Unfit, r.Last.Error = append(r.Stopping, self), nil, "" // an earlier refusal says nothing about this stop
+			r.Stopping = append(r.Stopping, self)
+			r.Unfit, r.Undersized, r.Last.Error = nil, nil, "" // an earlier refusal says nothing about this stop
 		}
 		return nil
 	}
@@ -239,6 +242,11 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 			r.Last = Attempt{Text: s.Text, Error: fmt.Sprintf("%.300s", failure)}
 		}
 		switch {
+		case s.Copies != nil:
+			pair := pairOf(s.Actor, s.Copies)
+			if r.Undersized = slices.DeleteFunc(r.Undersized, func(p string) bool { return p == pair }); noRoom {
+				r.Undersized = append(r.Undersized, pair)
+			}
 		case s.Kind == EndResharding, noRoom && !s.empties:
 			r.Resharding, r.WasSharded, r.Uneven = false, false, noRoom
 		case s.Kind == EndRequest, noRoom && s.Kind == Regroup:
@@ -254,6 +262,8 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 		return nil
 	}
 }
+
+func pairOf(n, primary *node) string { return n.ID.String() + "/" + primary.Shard.String() }
 
 func (s *Step) superseded(r *Record) bool {
 	return !s.urgent && (r.Spec != s.declared || r.Paused || r.Rate != s.Rate)

@@ -44,7 +44,21 @@ type transfer struct {
 	gain     int    // in both groups
 }
 
+// undersized reports whether n is known to lack the memory for g, which may be nil.
+func (l *layout) undersized(n *node, g *group) bool {
+	return g != nil && len(l.record.Undersized) > 0 && slices.Contains(l.record.Undersized, pairOf(n, g.primary))
+}
+
+// fittingTransfer is bestTransfer without the undersized nodes.
+func (l *layout) fittingTransfer(to *group, floor int) *transfer {
+	if t := l.bestTransfer(to, floor); t != nil && !l.undersized(t.node, to) {
+		return t
+	}
+	return nil
+}
+
 // bestTransfer chooses a node for a group, from the unused groups and the kept ones with more than floor nodes. It may return nil.
+// An undersized node comes last, and is tried again because its maxmemory may have been raised.
 func (l *layout) bestTransfer(to *group, floor int) (best *transfer) {
 	var bestScore []int
 	for _, g := range slices.Concat(l.kept, l.unused) {
@@ -59,6 +73,7 @@ func (l *layout) bestTransfer(to *group, floor int) (best *transfer) {
 			loss := -l.gain(g, n, nil)
 			t := &transfer{n, g, to, l.gain(to, nil, n) - loss}
 			score := []int{
+				rank(!l.undersized(n, to)),
 				rank(unused || len(g.staying) > l.copies()), t.gain, -loss, rank(l.canSpare(g, n)), rank(to != nil || !n.NoFail),
 				rank(unused || !n.InSync), slices.Index(l.nodes, n), // the last nodes leave first, so they should share a shard
 			}
@@ -71,7 +86,11 @@ func (l *layout) bestTransfer(to *group, floor int) (best *transfer) {
 }
 
 func replicate(n *node, to *group) *Step {
-	return &Step{Kind: Replicate, Actor: n, Target: to.primary, Text: fmt.Sprintf("make %s a replica of %s", name(n), name(to.primary))}
+	s := &Step{Kind: Replicate, Actor: n, Target: to.primary, Text: fmt.Sprintf("make %s a replica of %s", name(n), name(to.primary))}
+	if to.slots() > 0 {
+		s.Copies = to.primary
+	}
+	return s
 }
 
 // perform waits until the transfer is safe. A worse one would have to be undone.
@@ -102,7 +121,7 @@ func (l *layout) fill() (blocked *Step) {
 		}
 		if t := l.bestTransfer(g, floor); t != nil {
 			members := count(l.nodes, func(n *node) bool { return n.Shard == g.primary.Shard && !l.retiring(n) })
-			if blocked = l.perform(t, members >= l.copies()); blocked.Kind != Wait {
+			if blocked = l.perform(t, members >= l.copies()); blocked.Kind != Wait && !l.undersized(t.node, g) {
 				break
 			}
 		}
@@ -133,7 +152,8 @@ func (l *layout) exchanges(g *group) (halves []*transfer) {
 	for _, h := range l.kept {
 		for _, x := range g.staying {
 			for _, y := range h.staying {
-				if h != g && x != g.primary && y != h.primary && l.gain(g, x, y) > 0 && l.gain(h, y, x) >= 0 {
+				if h != g && x != g.primary && y != h.primary && l.gain(g, x, y) > 0 && l.gain(h, y, x) >= 0 &&
+					!l.undersized(x, h) && !l.undersized(y, g) {
 					halves = append(halves, &transfer{node: x, from: g, to: h}, &transfer{node: y, from: h, to: g})
 				}
 			}
@@ -145,7 +165,7 @@ func (l *layout) exchanges(g *group) (halves []*transfer) {
 // crowded returns a shard with slots whose placement can be improved, or nil.
 func (l *layout) crowded() *group {
 	for _, g := range l.narrow() {
-		if t := l.bestTransfer(g, l.copies()); g.slots() > 0 && (t != nil && t.gain > 0 || len(l.exchanges(g)) > 0) {
+		if t := l.fittingTransfer(g, l.copies()); g.slots() > 0 && (t != nil && t.gain > 0 || len(l.exchanges(g)) > 0) {
 			return g
 		}
 	}
@@ -158,7 +178,7 @@ func (l *layout) separate() *Step {
 	var begin, lend *transfer
 	patient := !l.record.Resharding
 	for _, g := range l.narrow() {
-		spare := l.bestTransfer(g, l.copies())
+		spare := l.fittingTransfer(g, l.copies())
 		if spare != nil && spare.gain > 0 {
 			return l.perform(spare, patient)
 		}

@@ -57,7 +57,7 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 				}
 			}
 		case info["cluster_shape_unfit"] == "1":
-			return true, session.Errorf(e.describeFiles(ctx), "all copies of the shard of %s are stopping, and its keys do not fit into the other shards", addr)
+			return true, session.Errorf(e.describeFiles(ctx), "all copies of the shard of %s are stopping, and its keys do not fit into the other shards or a spare node", addr)
 		case needed != "":
 			announced, reason = true, shapeOf(info).pending()
 		}

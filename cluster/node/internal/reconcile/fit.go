@@ -19,7 +19,7 @@ import (
 // of its fullest node, because any replica may be promoted.
 func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error) {
 	if len(s.Destinations) == 0 {
-		return s, nil
+		return s, r.admit(ctx, s)
 	}
 	v, room, compresses := r.deps.View(), make([]int64, len(s.Destinations)), true
 	for i, d := range s.Destinations {
@@ -41,6 +41,24 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 		return s, err
 	}
 	return s.Fit(func(x slot.Slot) int64 { return bytes[x] }, room)
+}
+
+// admit fails if the step gives this node a shard that exceeds its maxmemory. A replica ignores that limit until it is promoted.
+func (r *Reconciler) admit(ctx context.Context, s *shape.Step) error {
+	local := r.deps.Local()
+	if s.Copies == nil || local.MaxMemory == 0 {
+		return nil
+	}
+	info, err := r.readInfo(ctx, s.Copies)
+	if err != nil {
+		return fmt.Errorf("reading the memory of node %s: %w", s.Copies.ID.Short(), err)
+	}
+	var expansion int64
+	if !local.Compresses {
+		expansion, _ = strconv.ParseInt(info["compression_saved_bytes"], 10, 64) // a missing field is 0
+	}
+	report := health.ParseReport(info)
+	return s.Admit(capacity.Node{Max: local.MaxMemory}, capacity.Node{Max: report.MaxMemory, Used: report.UsedMemory}, max(expansion, 0))
 }
 
 // roomOf reserves the replication backlog, which the move fills. Without maxmemory, it counts 80% of the node's memory.

@@ -33,6 +33,8 @@ type Local struct {
 	Placed      bool // formation has given it a role, and it is not shutting down
 	Settings    shape.Settings
 	NodeTimeout time.Duration
+	MaxMemory   int64
+	Compresses  bool // value-compression
 }
 
 // Event reports the start of a step or, with Err, its failure.
