@@ -5,6 +5,7 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -66,6 +67,25 @@ func TestMovesCheckTheTargetsMemory(t *testing.T) {
 	keys, err := strconv.Atoi(target.Do("DBSIZE"))
 	require.NoError(t, err)
 	require.Greater(t, keys, 900, "the cache is still full")
+}
+
+func TestScaleInPlacesALargeSlotWhereItFits(t *testing.T) {
+	t.Parallel()
+	g := newGrid(t, 3, "--repl-backlog-size", "64kb", "--maxmemory-policy", "allkeys-lru")
+	g.formOurs(0)
+	slices.SortFunc(g.Nodes, func(a, b *proc.Node) int { return a.Port - b.Port })
+	leaving := g.Nodes[2]
+	first, _ := leaving.View(leaving).Slots.Next(0)
+	g.fillShard(leaving, tagOf(first), 500)
+	scale := []string{"scale", g.Nodes[0].Addr(), "--shards", "2", "--replicas", "0"}
+	for _, full := range g.Nodes[:2] {
+		full.Must("CONFIG", "SET", "maxmemory", full.Number("used_memory")+2<<20)
+		g.Tool(append(scale, "--dry-run")...)
+		full.Must("CONFIG", "SET", "maxmemory", 0)
+	}
+	g.Nodes[0].Must("CONFIG", "SET", "maxmemory", g.Nodes[0].Number("used_memory")+2<<20)
+	g.Tool(append(scale, "--yes")...)
+	require.Equal(t, "500", g.Nodes[1].Do("DBSIZE"))
 }
 
 // tagOf returns a hash tag of slot s.

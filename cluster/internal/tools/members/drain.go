@@ -15,7 +15,7 @@ func planDrain(ctx context.Context, opts session.Options, addr string, n *manage
 		if len(moves) == 0 {
 			return nil, session.Errorf("Move them with sextant cluster reshard.", "no other primary has slots, so none is chosen for those of %s", n.Addr())
 		}
-		return moves, nil
+		return fitMoves(ctx, c, moves), nil
 	})
 	if err != nil {
 		return nil, err

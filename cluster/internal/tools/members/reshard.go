@@ -101,8 +101,10 @@ func PlanRebalance(ctx context.Context, opts session.Options, addr string, goal 
 		}
 		goal.Weights = byID
 		_, moves, err := manage.Rebalance(nodes, goal)
-		if err != nil || by == BySlots {
-			return moves, err
+		if err != nil {
+			return nil, err
+		} else if by == BySlots {
+			return fitMoves(ctx, c, moves), nil
 		}
 		loads, err := measureLoads(ctx, c, by, cmp.Or(o.Sample, DefaultSample))
 		if err != nil {

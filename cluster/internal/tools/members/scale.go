@@ -232,6 +232,9 @@ func (s *scaling) describe(ctx context.Context, plan *session.Plan[Scaled]) erro
 	if err != nil {
 		return err
 	}
+	if len(s.detach) == 0 { // see below
+		moves = fitMoves(ctx, s.cluster, moves)
+	}
 	batches := manage.Group(moves, slot.Count)
 	for _, b := range batches {
 		plan.Stepf("%s -> %s: %d slots", addr(b.From), addr(b.To), b.Slots.Len())
@@ -437,7 +440,10 @@ func (s *scaling) moveSlots(ctx context.Context) (Moved, error) {
 	if err := s.Settle(ctx, s.cluster, manage.Check); err != nil {
 		return Moved{}, err
 	}
-	plan, err := planMoves(ctx, s.Options, s.cluster.Entry.Addr, s.Move, func(c *session.Cluster) ([]manage.Move, error) { return s.slotMoves(c.Nodes) })
+	plan, err := planMoves(ctx, s.Options, s.cluster.Entry.Addr, s.Move, func(c *session.Cluster) ([]manage.Move, error) {
+		moves, err := s.slotMoves(c.Nodes)
+		return fitMoves(ctx, c, moves), err
+	})
 	if err != nil {
 		return Moved{}, err
 	}
