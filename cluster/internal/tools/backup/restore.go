@@ -119,7 +119,6 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		plan.Stepf(">>> Restore %s.", describeItems(state.Items))
 	}
 	plan.Run = func(ctx context.Context) (Restored, error) {
-		defer c.HoldShape(ctx)()
 		c, err := s.Refresh(ctx, c, session.BusyTimeout) // the confirmation may have taken long
 		if err != nil {
 			return Restored{}, err
@@ -151,6 +150,7 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		result.Users, result.Settings = countItems(state.Items)
 		return result, recordErr
 	}
+	plan.HoldShape(ctx, c)
 	return plan, nil
 }
 

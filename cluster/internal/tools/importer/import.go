@@ -142,13 +142,11 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 			return nil, session.Errorf("Nothing was changed.", "the source cannot be imported: %v", err)
 		}
 	}
-	plan := &session.Plan[Imported]{Session: s, Run: func(ctx context.Context) (Imported, error) {
-		defer im.target.HoldShape(ctx)()
-		return im.run(ctx)
-	}}
+	plan := &session.Plan[Imported]{Session: s, Run: im.run}
 	if plan.Warnings, err = im.checkLoad(ctx); err != nil {
 		return nil, err
 	}
+	plan.HoldShape(ctx, im.target)
 	if existing > 0 {
 		if err := backup.PlanUndo(ctx, plan, im.target, &im.LoadOptions); err != nil {
 			return nil, err

@@ -72,7 +72,6 @@ func planRepairs(ctx context.Context, s *session.Session, c *session.Cluster, o 
 		plan.Warnf("cannot be fixed: %s", problem)
 	}
 	plan.Run = func(ctx context.Context) (Fixed, error) {
-		defer c.HoldShape(ctx)()
 		start := time.Now()
 		for i := range repairs {
 			if err := m.repair(ctx, &repairs[i]); err != nil {
@@ -86,6 +85,7 @@ func planRepairs(ctx context.Context, s *session.Session, c *session.Cluster, o 
 		}
 		return result, s.Settle(ctx, c, manage.Diagnose)
 	}
+	plan.HoldShape(ctx, c)
 	return plan, nil
 }
 

@@ -157,7 +157,6 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 		if len(moves) == 0 {
 			return Moved{}, nil
 		}
-		defer c.HoldShape(ctx)()
 		m, start := newMover(s, c, o, len(moves)), time.Now()
 		check, err := o.checkMoves(ctx, c, batches) // the confirmation may have taken long
 		if err != nil {
@@ -169,6 +168,9 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 		}
 		result := Moved{m.slots, m.keys, time.Since(start).Seconds()}
 		return result, s.Settle(ctx, c, manage.Check)
+	}
+	if len(moves) > 0 {
+		plan.HoldShape(ctx, c)
 	}
 	return plan, nil
 }

@@ -23,7 +23,10 @@ func (s *scaling) applyAndDeclare(ctx context.Context) (Scaled, error) {
 	}
 	staying := *s.cluster
 	staying.Entry = holder
-	release := staying.HoldShape(ctx)
+	release, err := staying.HoldShape(ctx)
+	if err != nil {
+		return Scaled{}, err
+	}
 	running, end := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
