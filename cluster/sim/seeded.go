@@ -26,6 +26,7 @@ type fleet struct {
 	moves  int // addresses given out
 
 	memory     shardMemory
+	leases     shapeLeases
 	shapeSteps int // performed by all nodes
 }
 

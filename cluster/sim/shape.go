@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
@@ -22,6 +23,21 @@ type reconciler struct {
 	p       *proc
 	machine shape.Machine
 	busy    bool // a change of the record or a step is in progress
+}
+
+// shapeLeases are the effects of CLUSTER SHAPE STOPPING and HOLD, by process. They end with its life.
+type shapeLeases map[*proc]shapeLease
+
+type shapeLease struct {
+	life int
+	shape.Activity
+}
+
+func (f *fleet) activity(p *proc) shape.Activity {
+	if lease := f.leases[p]; lease.life == p.life {
+		return lease.Activity
+	}
+	return shape.Activity{}
 }
 
 func (f *fleet) shapePlan(p *proc) *shape.Plan {
@@ -43,8 +59,8 @@ func (r *reconciler) tick() {
 	}
 	r.sweep()
 	plan := r.f.shapePlan(p)
-	if !plan.Record.Shows(p.id, shape.Activity{}) {
-		r.finish(shape.Announce(p.view, shape.Activity{}))
+	if activity := r.f.activity(p); !plan.Record.Shows(p.id, activity) {
+		r.finish(shape.Announce(p.view, activity))
 	} else if s := r.machine.Start(plan, p.local(), p.cfg.NodeTimeout); s != nil {
 		s, refusal := r.fit(s)
 		r.busy = true
@@ -64,23 +80,25 @@ type shardMemory struct {
 	max   int64
 }
 
-// room returns the free bytes of a shard, by the latest slot map of any node. Keys arrive before the planner's view shows them.
-func (f *fleet) room(shard bus.ShardID) int64 {
+// slotsOf returns the slots of a shard, by the latest slot map of any node. Keys arrive before the planner's view shows them.
+func (f *fleet) slotsOf(shard bus.ShardID) (slots slot.Set) {
 	latest := &topology.View{}
 	for _, p := range f.w.procs {
 		if p.view != nil && p.view.SlotVer > latest.SlotVer {
 			latest = p.view
 		}
 	}
-	room := f.memory.max
 	for i := range latest.Nodes {
-		if n := &latest.Nodes[i]; n.Shard == shard {
-			for s := range new(slot.SetOf(n.Ranges...)).All {
-				room -= f.memory.bytes[s]
-			}
+		if n := &latest.Nodes[i]; n.Shard == shard && n.SlotCount > 0 {
+			slots = slot.SetOf(n.Ranges...)
 		}
 	}
-	return room
+	return slots
+}
+
+// room returns the free bytes of a shard.
+func (f *fleet) room(shard bus.ShardID) int64 {
+	return f.memory.max - capacity.Bytes(new(f.slotsOf(shard)), func(s slot.Slot) int64 { return f.memory.bytes[s] })
 }
 
 func (r *reconciler) fit(s *shape.Step) (*shape.Step, error) {
