@@ -19,13 +19,15 @@ const cgroupInterval = 10 * time.Second
 
 func systemLimits() memlimit.Limits { return memlimit.Read(os.DirFS("/")) }
 
+func systemHeadroom() (bytes int64, limit string) { return memlimit.Headroom(os.DirFS("/")) }
+
 // roomFor reports whether the host and the cgroup have memory for bytes more and a quarter on top.
 func roomFor(bytes int64) bool { return systemLimits().Available >= bytes+bytes/4 }
 
 // guardLoad returns the memory check for one load.
 func (p *pacing) guardLoad(s *store.Store) func(bytes int64) error {
 	g := &memlimit.Guard{
-		Headroom: func() (int64, string) { return memlimit.Headroom(os.DirFS("/")) },
+		Headroom: systemHeadroom,
 		Used:     s.UsedBytes,
 		Reclaim:  func() { s.ReleaseFree(memlimit.Unlimited); debug.FreeOSMemory() },
 	}
@@ -81,7 +83,7 @@ type pacing struct {
 	step   atomic.Pointer[pacerStep] // nil if the node does not own the process
 	arena  atomic.Int64              // the arena's size when a loop last checked
 	cgroup atomic.Int64              // the cgroup's limit when it was last read
-	// refusedLoad is set from a load that ran out of memory until the next sync succeeds. That sync replaces the data in place.
+	// refusedLoad is set from a load that ran out of memory until the next sync succeeds. See memlimit.Sync.
 	refusedLoad atomic.Bool
 }
 

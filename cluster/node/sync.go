@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/store"
 	values "github.com/sextantdb/sextant/store/value"
@@ -38,7 +39,12 @@ func (n *Node) replTarget() repl.Target {
 	target := repl.StoreTarget{
 		Store: n.store, Now: nowMs, Libraries: n.libraries.replace, Migration: n.migration.replace,
 		Room: func(bytes int64) bool {
-			return !n.pacing.refusedLoad.Load() && withinBound(n.cfg.Now(), n.memoryNow().Used+bytes) && roomFor(bytes)
+			v, used := n.cfg.Now(), n.memoryNow().Used
+			headroom, _ := systemHeadroom()
+			return memlimit.Sync{
+				Bytes: bytes, Used: used, Headroom: headroom, BothFit: withinBound(v, used+bytes) && roomFor(bytes),
+				Swap: v.ReplDisklessLoad == DisklessLoadSwapDB, Refused: n.pacing.refusedLoad.Load(),
+			}.KeepsOldData()
 		},
 		Limits: func() values.Limits { return limitsOf(n.cfg.Now()) },
 		Policy: func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },

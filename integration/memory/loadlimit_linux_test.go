@@ -110,6 +110,13 @@ func TestSwapdbFallsBackUnderACgroupLimit(t *testing.T) {
 	replica.Must("REPLICAOF", source.Host, source.Port)
 	replica.AwaitOutput("the data does not fit in memory")
 	replica.AwaitReply("17000", "DBSIZE")
+
+	larger := proc.NewNode(t, directives...).Start()
+	larger.Must("DEBUG", "POPULATE", 35000, "large", 10000)
+	replica.Must("REPLICAOF", larger.Host, larger.Port)
+	replica.Await("three refusals", func() bool { return larger.Number("sync_full") > 3 })
+	replica.Must("REPLICAOF", "NO", "ONE")
+	require.Equal(t, "17000", replica.Must("DBSIZE"), "the new data does not fit alone")
 }
 
 func TestLoadOfOneKeyUnderACgroupLimit(t *testing.T) {
