@@ -9,9 +9,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,9 +30,8 @@ var (
 )
 
 const (
-	// intermediateBytes allows for the intermediate results of running commands, which are outside the bound. An overloaded machine
-	// collects them late. It does not grow with the data.
-	intermediateBytes = 32 << 20
+	// commandBytes covers the arguments, intermediate results and reply of any one command of these tests.
+	commandBytes = 4 << 20
 	// maxWorkingBytes is the budget of 7 MB, the overdraft, and three replies on each of four loops, at 1.3 MB a reply.
 	maxWorkingBytes = 24 << 20
 )
@@ -41,19 +42,36 @@ type cache struct {
 	t      *testing.T
 	socket string // a unix socket buffers little, so a slow client's data stays in the server
 	maxMB  int
+	bound  int   // of the manual, which leaves out one command for each event loop and one more
 	keys   int64 // when it became full
 	writer *rawConn
 	next   int // of the small keys
+
+	// In a cluster, the clients under test use the endpoint, and the small keys have a hash tag.
+	clients *proc.Node
+	tag     string
 }
 
-func startCache(t *testing.T, loops string) *cache {
+func startCache(t *testing.T, loops int, clustered bool) *cache {
 	dir, err := os.MkdirTemp("", "cache") // t.TempDir can be too long for a socket
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	c := &cache{t: t, socket: filepath.Join(dir, "socket"), maxMB: 200 * *scale}
+	c.bound = rss.Bound(c.maxMB<<20) + (loops+1)*commandBytes
 	confine := newCgroup(t, rss.Bound(c.maxMB<<20)+14<<20)
-	c.Node = proc.NewNode(t, "--save", "", "--unixsocket", c.socket, "--event-loops", loops, "--value-compression", "no",
-		"--maxmemory", fmt.Sprint(c.maxMB, "mb"), "--maxmemory-policy", "volatile-ttl").Start()
+	directives := []string{"--save", "", "--unixsocket", c.socket, "--event-loops", strconv.Itoa(loops), "--value-compression", "no",
+		"--maxmemory", fmt.Sprint(c.maxMB, "mb"), "--maxmemory-policy", "volatile-ttl"}
+	if clustered {
+		cluster := proc.NewCluster(t, "--save", "")
+		c.clients, c.tag = proc.NewNodeAt(t, proc.FreePort(t)), "{b}"
+		c.Node = cluster.NewNode(append(directives, "--cluster-endpoint-port", strconv.Itoa(c.clients.Port))...).Start()
+		cluster.StartNodes(2)
+		cluster.Create(0)
+		cluster.AwaitReady()
+	} else {
+		c.Node = proc.NewNode(t, directives...).Start()
+		c.clients = c.Node
+	}
 	confine(c.PID())
 	c.writer = c.dial()
 	return c
@@ -84,11 +102,25 @@ func (c *cache) dial() *rawConn {
 	return &rawConn{t: c.t, conn: conn}
 }
 
+// dialClient returns a connection of a client under test. Small segments keep the kernel from buffering a megabyte for the endpoint.
+func (c *cache) dialClient() *rawConn {
+	if c.clients == c.Node {
+		return c.dial()
+	}
+	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
+		return raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 4000) })
+	}}
+	conn, err := dialer.Dial("tcp", c.clients.Addr())
+	require.NoError(c.t, err)
+	c.t.Cleanup(func() { _ = conn.Close() })
+	return &rawConn{t: c.t, conn: conn}
+}
+
 // write adds small keys. Their long names make notifications and the changes ahead of KEYS large.
 func (c *cache) write(keys int) {
 	for range keys {
 		c.next++
-		c.writer.unsent = resp.AppendCommandStrings(c.writer.unsent, "SET", strconv.Itoa(10+c.next%50)+strconv.Itoa(1e8+c.next)+filler[:300], filler[:700], "EX", "100000")
+		c.writer.unsent = resp.AppendCommandStrings(c.writer.unsent, "SET", strconv.Itoa(10+c.next%50)+strconv.Itoa(1e8+c.next)+c.tag+filler[:300], filler[:700], "EX", "100000")
 	}
 	c.writer.do()
 }
@@ -114,7 +146,7 @@ func (c *cache) writeUntil(what string, keys int, done func() bool) {
 		last = done()
 		c.write(keys)
 		require.GreaterOrEqual(c.t, c.MustReply("DBSIZE").Int, c.keys*95/100, "%s: keys", what)
-		require.LessOrEqual(c.t, rss.Peak(c.Node), rss.Bound(c.maxMB<<20)+intermediateBytes, "%s: memory", what)
+		require.LessOrEqual(c.t, rss.Peak(c.Node), c.bound, "%s: memory", what)
 		require.LessOrEqual(c.t, c.number("memory", "mem_working"), maxWorkingBytes**scale, "%s: working memory", what)
 		if !last {
 			time.Sleep(2 * time.Millisecond) // limits the load
@@ -129,15 +161,22 @@ const many = 24
 // leave, and the others must get their replies.
 func (c *cache) crowd(what string, clients int, request []byte, replies int) {
 	c.t.Helper()
+	c.crowdOn(c.dialClient, what, slices.Repeat([][]byte{request}, clients), replies)
+}
+
+// crowdOn is crowd with one request for each client.
+func (c *cache) crowdOn(dial func() *rawConn, what string, requests [][]byte, replies int) {
+	c.t.Helper()
 	const staying = 3
+	clients := len(requests)
 	var answered atomic.Int64
 	read, results := make(chan struct{}), make(chan error, staying)
 	conns, evicted := make([]net.Conn, clients), c.number("stats", "evicted_clients")
 	for i := range conns {
-		conns[i] = c.dial().conn
+		conns[i] = dial().conn
 		go func() {
 			in := bufio.NewReader(conns[i])
-			_, err := conns[i].Write(request)
+			_, err := conns[i].Write(requests[i])
 			_, _ = in.Peek(1)
 			if answered.Add(1); i < clients-staying {
 				return

@@ -5,13 +5,16 @@ package memory_test
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/stretchr/testify/require"
 
 	server "github.com/sextantdb/sextant/cluster/node"
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // fixtures adds an element to the key that is named after a group of commands. # is the element's number, and @ is 4 KB of text.
@@ -28,25 +31,25 @@ const readScript = "return(redis.call('lrange','list',0,-1))"
 
 // examples has the arguments of the commands for which the grammar yields no valid call, or none with a large reply.
 var examples = map[string]string{
-	"EVAL_RO": readScript + " 0", "FCALL_RO": "read 0", "KEYS": "10*", "SORT_RO": "list ALPHA", "LCS": "a b",
-	"VSIM": "vector_set VALUES 2 1 1 COUNT 100000", "FT.SEARCH": "1 *", "FT.AGGREGATE": "1 * LOAD *",
+	"EVAL_RO": readScript + " 1 list", "FCALL_RO": "read 1 list", "KEYS": "10*", "SORT_RO": "list ALPHA", "LCS": "a b",
+	"CLUSTERSCAN": "0-{b}-0 COUNT 1000",
+	"VSIM":        "vector_set VALUES 2 1 1 COUNT 100000", "FT.SEARCH": "1 *", "FT.AGGREGATE": "1 * LOAD *",
 }
 
-// unavailable are the commands that this test's node or clients cannot call.
-var unavailable = map[string]string{
-	"CLUSTERSCAN": "needs a cluster", "FT._SHARD": "needs a cluster", "FT.CURSOR": "a cursor has one reader", "OBJECT|FREQ": "needs LFU",
-}
+// unavailable are the commands that a crowd cannot call as they are.
+var unavailable = map[string]string{"FT._SHARD": "only nodes send it", "FT.CURSOR": "see cursorReaders", "OBJECT|FREQ": "needs LFU"}
 
 func (c *cache) addFixtures() {
-	c.Must("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function{function_name='read', flags={'no-writes'}, callback=function() "+readScript+" end}")
-	c.writer.do("CMS.INITBYDIM cms 100 5", "TDIGEST.CREATE tdigest", "TOPK.RESERVE topk 10", "JSON.SET json $ []",
+	writer := c.dialClient()
+	c.clients.Must("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function{function_name='read', flags={'no-writes'}, callback=function() "+readScript+" end}")
+	writer.do("CMS.INITBYDIM cms 100 5", "TDIGEST.CREATE tdigest", "TOPK.RESERVE topk 10", "JSON.SET json $ []",
 		"XGROUP CREATE stream 1 0 MKSTREAM", "GEOADD geo 1 1 1", "FT.CREATE 1 PREFIX 1 hash SCHEMA 1 TAG")
 	for i := range 256 * *scale {
 		element := strings.NewReplacer("#", fmt.Sprint(i), "@", filler[:4000])
 		for _, add := range fixtures {
-			c.writer.buffer(element.Replace(add))
+			writer.buffer(element.Replace(add))
 		}
-		c.writer.do()
+		writer.do()
 	}
 }
 
@@ -81,14 +84,26 @@ func arguments(grammar []command.Arg, key string, value func() string) (words []
 	return words
 }
 
-// everyRead has a crowd call each read-only command of the table, with the largest reply that it can find.
+// everyRead has a crowd call each read-only command of the table, with the largest reply that it can find. Through the endpoint,
+// only the soak goes on with the commands of a route after one has had a large reply.
 func everyRead(c *cache) {
 	table, err := server.DocTable()
 	require.NoError(c.t, err)
-	loaded := map[string]string{"EVALSHA_RO": c.Must("SCRIPT", "LOAD", readScript) + " 0"}
+	loaded := map[string]string{"EVALSHA_RO": c.clients.Must("SCRIPT", "LOAD", readScript) + " 1 list"}
+	covered := map[string]bool{} // the routes of the endpoint that have had a large reply
 	for _, cmd := range table.All() {
 		if cmd.Flags&command.ReadOnly == 0 || cmd.Run == nil || unavailable[cmd.FullName()] != "" {
 			continue
+		}
+		route := fmt.Sprint(cmd.Dist.Place, cmd.Dist.Merge, cmd.Dist.Split, cmd.Flags&(command.RunsScript|command.Blocking))
+		if c.clients != c.Node && covered[route] && !soak.Enabled() {
+			continue
+		}
+		node, dial := c.clients, c.dialClient
+		if cmd.Dist.Place == dist.ClusterPort {
+			if node, dial = c.Node, c.dial; c.clients == c.Node {
+				continue
+			}
 		}
 		key, best, size, last := string(cmd.Group), "", 0, ""
 		if fixtures[cmd.Group] == "" {
@@ -102,7 +117,7 @@ func everyRead(c *cache) {
 				continue
 			}
 			last = call
-			if reply := c.Send(strings.Fields(call))[0]; reply.Err() == nil {
+			if reply := node.Send(strings.Fields(call))[0]; reply.Err() == nil {
 				var out resp.Writer
 				if reply.AppendTo(&out); out.Len() > size {
 					best, size = call, out.Len()
@@ -110,10 +125,34 @@ func everyRead(c *cache) {
 			}
 		}
 		require.NotEmpty(c.t, best, "%s %s needs a fixture or an example", cmd.FullName(), cmd.Args)
+		covered[route] = covered[route] || size > 500_000
 		clients := many
 		if size < 1000 {
 			clients = 4
 		}
-		c.crowd(best, clients, encode(best), 1)
+		c.crowdOn(dial, best, slices.Repeat([][]byte{encode(best)}, clients), 1)
 	}
+}
+
+// cursorReaders open cursors until the budget refuses one, and then read them.
+func cursorReaders(c *cache) {
+	c.clients.Must("FT.CREATE", "rows", "PREFIX", 1, "row:", "SCHEMA", "n", "NUMERIC")
+	defer c.clients.Must("FT.DROPINDEX", "rows", "DD")
+	writer := c.dialClient()
+	for i := range 128 * *scale {
+		writer.buffer(fmt.Sprint("HSET row:", i, " n ", i, " text ", filler[:4000]))
+	}
+	writer.do()
+	var reads [][]byte
+	for len(reads) < 2*many {
+		reply := c.clients.Send(strings.Fields("FT.AGGREGATE rows * LOAD 2 n text WITHCURSOR COUNT 1"))[0]
+		if err := reply.Err(); err != nil {
+			require.ErrorContains(c.t, err, "OOM")
+			break
+		}
+		id := reply.Elems[1].Int
+		defer c.clients.Do("FT.CURSOR", "DEL", "rows", id)
+		reads = append(reads, encode(fmt.Sprint("FT.CURSOR READ rows ", id, " COUNT 100000")))
+	}
+	c.crowdOn(c.dialClient, "FT.CURSOR", reads, 1)
 }

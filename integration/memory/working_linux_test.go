@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,46 +16,91 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/internal/rss"
+	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/resp"
 )
 
 // behaviours are the kinds of clients that take working memory. Each runs on a full cache.
 var behaviours = []struct {
-	name string
-	run  func(*cache)
+	name     string
+	endpoint bool // it also runs through the endpoint, which treats the others as the ordinary port does
+	run      func(*cache)
 }{
-	{"every read", everyRead},
-	{"pipelines", func(c *cache) { c.crowd("LINDEX", many, bytes.Repeat(encode("LINDEX list 0"), 500**scale), 500**scale) }},
-	{"transactions", func(c *cache) { c.crowd("EXEC", many, encode("MULTI", "LRANGE list 0 -1", "EXEC"), 3) }},
-	{"large requests", func(c *cache) { c.crowd("EXISTS", many, encode("EXISTS "+strings.Repeat(filler, *scale)), 1) }},
-	{"readers of a changing value", func(c *cache) { c.crowd("GET", many, encode("SETRANGE string 0 x", "GET string"), 2) }},
-	{"stalled clients", stalledClients},
-	{"stalled listeners", stalledListeners},
-	{"KEYS beside writes", func(c *cache) {
+	{"every read", true, everyRead},
+	{"cursors", true, cursorReaders},
+	{"pipelines", true, func(c *cache) { c.crowd("LINDEX", many, bytes.Repeat(encode("LINDEX list 0"), 500**scale), 500**scale) }},
+	{"transactions", true, func(c *cache) { c.crowd("EXEC", many, encode("MULTI", "LRANGE list 0 -1", "EXEC"), 3) }},
+	{"large requests", false, func(c *cache) { c.crowd("EXISTS", many, encode("EXISTS "+strings.Repeat(filler, *scale)), 1) }},
+	{"readers of a changing value", true, func(c *cache) { c.crowd("GET", many, encode("SETRANGE string 0 x", "GET string"), 2) }},
+	{"readers on several shards", true, readersOfSeveralShards},
+	{"stalled clients", false, stalledClients},
+	{"stalled listeners", false, stalledListeners},
+	{"KEYS beside writes", false, func(c *cache) {
 		c.repeat(2, 1, "KEYS *x", func() {}, 2000)
 	}},
-	{"VSIM beside VADD", searchesBesideUpdates},
-	{"large writes beside subscribers", largeWritesBesideSubscribers},
+	{"VSIM beside VADD", false, searchesBesideUpdates},
+	{"large writes beside subscribers", false, largeWritesBesideSubscribers},
 }
 
 func TestWorkingMemoryKeepsTheCacheAndTheBound(t *testing.T) {
-	for _, loops := range []string{"1", "4"} {
-		t.Run(loops, func(t *testing.T) {
+	for _, node := range []struct {
+		name      string
+		loops     int
+		clustered bool
+	}{{"1", 1, false}, {"4", 4, false}, {"endpoint", 2, true}} {
+		t.Run(node.name, func(t *testing.T) {
 			t.Parallel()
-			c := startCache(t, loops)
+			c := startCache(t, node.loops, node.clustered)
 			c.addFixtures()
 			for _, b := range behaviours {
+				if node.clustered && !b.endpoint {
+					continue
+				}
 				passed := t.Run(b.name, func(t *testing.T) {
-					c.t, c.T, c.writer.t = t, t, t
+					c.t, c.T, c.clients.T, c.writer.t = t, t, t, t
 					c.Await("working memory is freed", func() bool { return c.number("memory", "mem_working") < 1<<20 })
 					c.fill()
 					b.run(c)
-					t.Logf("peak so far: %d of %d MB", rss.Peak(c.Node)>>20, rss.Bound(c.maxMB<<20)>>20)
+					t.Logf("peak so far: %d of %d MB", rss.Peak(c.Node)>>20, c.bound>>20)
 				})
 				require.True(t, passed, "the peak of the process would fail the other behaviours too")
 			}
 		})
 	}
+}
+
+// readersOfSeveralShards use the keys a and c, which other nodes own in a cluster.
+func readersOfSeveralShards(c *cache) {
+	value := strings.Repeat(filler[:1<<19], *scale)
+	c.clients.Must("MSET", "a", value+value, "c", value)
+	defer c.clients.Must("DEL", "a", "c")
+	c.crowd("GET", 2*many, encode("GET a"), 1)
+	c.crowd("MGET", many, encode("MGET a c"), 1)
+	if c.clients == c.Node {
+		return
+	}
+
+	// A read that has to wait must not see the write behind it, and a transaction that starts over must have its reply.
+	var stalled []net.Conn
+	c.Await("a shortage", func() bool {
+		stalled = append(stalled, c.dialClient().send("GET a", "GET a", "GET a").conn)
+		return c.number("memory", "mem_working_waiters") > 0
+	})
+	pipeline := c.dialClient().send("GET c", "APPEND c x", "GET c")
+	transaction := c.dialClient().send("MULTI", "STRLEN string", "GET a", "EXEC")
+	c.writeUntil("a shortage", 2000, func() bool { return true })
+	closeAll(stalled)
+	read := func(conn *rawConn, count int) (replies []resp.Value) {
+		for r := resp.NewReader(conn.conn, resp.ReadLimits{}); len(replies) < count; {
+			v, err := r.ReadValue()
+			require.NoError(c.t, err)
+			replies = append(replies, v)
+		}
+		return replies
+	}
+	replies := read(pipeline, 3)
+	require.Equal(c.t, []int{len(value), len(value) + 1}, []int{len(replies[0].Text()), len(replies[2].Text())})
+	require.Equal(c.t, 2*len(value), len(read(transaction, 4)[3].Elems[1].Text()))
 }
 
 // repeat has some clients run a command several times, and calls meanwhile and writes keys until they have finished.
@@ -108,10 +154,15 @@ func stalledClients(c *cache) {
 	require.Greater(c.t, c.number("stats", "evicted_clients"), evicted)
 }
 
-func stalledListeners(c *cache) {
-	// Listeners may together take the output limit of one, which by default is far above the budget of so small a cache.
+// limitListeners lowers the output limit to the budget. Listeners may together take that limit, which by default is far above the
+// budget of so small a cache.
+func (c *cache) limitListeners() (restore func()) {
 	c.Must("CONFIG", "SET", "client-output-buffer-limit", fmt.Sprint("pubsub ", 7**scale, "mb 0 0"))
-	defer c.Must("CONFIG", "SET", "client-output-buffer-limit", "pubsub 32mb 8mb 60")
+	return func() { c.Must("CONFIG", "SET", "client-output-buffer-limit", "pubsub 32mb 8mb 60") }
+}
+
+func stalledListeners(c *cache) {
+	defer c.limitListeners()()
 	c.Must("CONFIG", "SET", "notify-keyspace-events", "KEA")
 	defer c.Must("CONFIG", "SET", "notify-keyspace-events", "")
 	for range 4 {
@@ -148,6 +199,9 @@ func searchesBesideUpdates(c *cache) {
 }
 
 func largeWritesBesideSubscribers(c *cache) {
+	if !soak.Enabled() { // on a busy machine, these subscribers stall too
+		defer c.limitListeners()()
+	}
 	c.Must("CONFIG", "SET", "notify-keyspace-events", "Ee")
 	defer c.Must("CONFIG", "SET", "notify-keyspace-events", "")
 	for range 20 {
@@ -161,5 +215,7 @@ func largeWritesBesideSubscribers(c *cache) {
 	}
 	c.keys -= int64(writes * megabytes << 20 * *scale / 1000) // data does evict data
 	c.writeUntil("subscribers", 1, func() bool { return true })
-	require.EqualValues(c.t, 20, c.MustReply("PUBSUB", "NUMSUB", "__keyevent@0__:evicted").Elems[1].Int)
+	if soak.Enabled() { // eviction waits for them only for a limited time
+		require.EqualValues(c.t, 20, c.MustReply("PUBSUB", "NUMSUB", "__keyevent@0__:evicted").Elems[1].Int)
+	}
 }

@@ -43,11 +43,13 @@ func onlyReads(cmd *command.Command) bool {
 // it out by trying. Any other command waits if one of its calls has had a large reply during this shortage.
 func (w *worker) runContended(cmd *command.Command) {
 	ctx := &w.ctx
-	switch mark := ctx.Out.Len(); {
-	case cmd.Flags&command.Admin != 0 || w.waker.again != nil || w.waitMode(true) != suspend || !w.client.conn.LacksMemory():
+	switch mark, mode := ctx.Out.Len(), w.waitMode(true); {
+	case cmd.Flags&command.Admin != 0 || w.waker.again != nil || mode == finishNow || !w.client.conn.LacksMemory():
 		cmd.Run(ctx)
 	case onlyReads(cmd) && (ctx.Out.Max == 0 || ctx.Out.Max > mark+budget.Large):
-		w.tryRead(cmd)
+		w.tryRead(cmd, mode)
+	case mode == decline: // the endpoint would send it over a link, which does not wait either
+		cmd.Run(ctx)
 	case slices.Contains(w.oversized, cmd):
 		w.suspend(&job{needsMemory: true})
 	default:
@@ -58,7 +60,7 @@ func (w *worker) runContended(cmd *command.Command) {
 }
 
 // tryRead runs a read with a small output limit. If it reaches that limit, it waits for the budget and runs again.
-func (w *worker) tryRead(cmd *command.Command) {
+func (w *worker) tryRead(cmd *command.Command, mode waitMode) {
 	ctx, c := &w.ctx, w.client
 	out, mark := ctx.Out, ctx.Out.Len()
 	limit := out.Max
@@ -70,7 +72,7 @@ func (w *worker) tryRead(cmd *command.Command) {
 		c.job.body.Max = limit
 	case large:
 		discardReply(out, mark)
-		w.suspend(&job{needsMemory: true, noYield: w.noYield})
+		w.runAgain(mode, &job{needsMemory: true, noYield: w.noYield})
 	case out.Len() >= budget.Large:
 		c.conn.EndTurn() // the server decides whether the pipeline continues
 	}

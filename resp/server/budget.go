@@ -73,6 +73,7 @@ func (c *Conn) LacksMemory() bool { return !c.shared && c.loop.srv.budget.MustWa
 func (c *Conn) AwaitMemory(f func()) {
 	b := c.loop.srv.budget
 	c.waits++
+	c.loop.markDirty(c) // the end of the round counts what the client has given up
 	b.Wait(&c.charges, func() {
 		c.loop.Post(func() {
 			c.waits--

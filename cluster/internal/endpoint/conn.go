@@ -33,6 +33,7 @@ type conn struct {
 	collecting bool                // see collect
 	scatter    *scatter            // nothing else is in flight meanwhile
 	retry      retryState
+	turn       memoryTurn
 	timer      *time.Timer // delays the next attempt
 
 	task    *task // the running handler; nothing is in flight meanwhile

@@ -151,15 +151,16 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 		out := resp.NewWriter(nil, t.client.proto)
 		err := h(ctx, t.client, u, out)
 		cancel()
-		c.loop.events.Post(func() { c.finish(t, out.Bytes(), err) })
+		c.loop.events.Post(func() {
+			if !c.closed && !c.restarts(t, out.Bytes(), func() { c.start(h, u, silent, untracked) }) {
+				c.finish(t, out.Bytes(), err)
+			}
+		})
 	})
 }
 
 // finish writes the result of a handler and resumes the client.
 func (c *conn) finish(t *task, reply []byte, err error) {
-	if c.closed {
-		return
-	}
 	c.setBlocked(t, false)
 	c.task = nil
 	c.account(-t.bytes)

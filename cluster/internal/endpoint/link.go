@@ -36,6 +36,7 @@ type link struct {
 
 	scanner replyScanner
 	partial partialReply
+	arrival arrival
 
 	pinnedBy *conn    // see conn.pin
 	tracking tracking // as set up on the node
@@ -208,6 +209,12 @@ func (k *link) Receive(in []byte) (used int) {
 		}
 		reply := in[used : used+n]
 		used += n
+		if k.discards(reply, complete) {
+			if !complete {
+				break
+			}
+			continue
+		}
 		if !complete {
 			k.partial.add(reply, k.scanner.skip)
 			k.socket.SetCost(k.partial.bytes, true)
@@ -269,6 +276,7 @@ func (r *request) complete(k *link, res result) {
 func (s *callState) finish(k *link, res result) {
 	if s.task != nil {
 		s.task.parked = slices.DeleteFunc(s.task.parked, func(other *link) bool { return other == k })
+		s.task.received(res)
 	}
 	if s.task != nil && k.tracking.on && res.reply != nil {
 		s.task.hasValues = s.task.unit.Multi || s.task.blocks

@@ -271,7 +271,7 @@ func (c *conn) advance() {
 // sendQueued sends requests as far as the rules above allow. It returns false if one of them failed at once.
 func (c *conn) sendQueued() bool {
 	l := c.loop
-	for ; c.unsent < c.queue.len() && c.timer == nil && c.task == nil && c.scatter == nil && !c.collecting; c.unsent++ {
+	for ; c.unsent < c.queue.len() && c.timer == nil && c.task == nil && c.scatter == nil && !c.collecting && !c.turn.waiting; c.unsent++ {
 		r := c.queue.at(c.unsent)
 		if r.done {
 			continue
@@ -373,6 +373,8 @@ func (c *conn) completed(r *request, k *link, res result) {
 		c.inFlight = slices.DeleteFunc(c.inFlight, func(f flight) bool { return f.n == 0 })
 	}
 	switch {
+	case c.turn.waiting:
+		c.discarded(r)
 	case res.reply != nil:
 		c.retry.attempts = 0
 		c.noteReply(res.size())
@@ -390,6 +392,7 @@ func (c *conn) completed(r *request, k *link, res result) {
 func (c *conn) noteReply(size int) { c.replyMax = max(size, c.replyMax-c.replyMax/8) }
 
 func (c *conn) answer(r *request, res result) {
+	c.endTurn()
 	reply := res.reply
 	switch r.done = true; {
 	case r.silent:

@@ -188,6 +188,8 @@ func (s *scatter) endRound() {
 	again := s.validate && !s.second
 	failed := slices.ContainsFunc(s.parts, func(p *part) bool { return p.failed || again && p.link.closed })
 	switch {
+	case c.turn.waiting:
+		s.awaitTurn()
 	case failed && !s.run[0].read:
 		s.keepDeclined(s.run[0])
 	case failed:
@@ -237,6 +239,9 @@ func (p *part) next() (value []byte) {
 // merge joins the shards' replies to a split request. route has the part of each key. An error of one shard is the reply.
 func (s *scatter) merge(r *request, route []*part) []byte {
 	l := s.conn.loop
+	if len(s.run) == 1 {
+		l.scratch = slices.Grow(l.scratch[:0], int(s.bytes)) // growing in steps would leave several copies as garbage
+	}
 	out := append(strconv.AppendInt(append(l.scratch[:0], '*'), int64(len(route)), 10), '\r', '\n')
 	var refusal []byte
 	var refused []*part

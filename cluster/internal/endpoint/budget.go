@@ -1,0 +1,173 @@
+package endpoint
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/session"
+)
+
+// This file applies the budget of working memory to forwarded replies. A shared link cannot wait for one client, so the entry node
+// discards a large reply as it arrives. It sends the read again in the client's turn, with memory reserved for the reply.
+
+// largeReply is the size from which a reply may have to wait for the budget, as on the ordinary port.
+const largeReply = 64 << 10
+
+// memoryTurn is a client's wait for working memory. Owned by the loop.
+type memoryTurn struct {
+	waiting  bool  // a reply has been discarded, and the client sends nothing until its turn
+	wanted   int64 // the size of the largest discarded reply
+	reserved int64 // counted in conn.bytes from its turn until the next reply
+}
+
+// arrival is the reply that a link is receiving. Owned by the loop.
+type arrival struct {
+	bytes     int64
+	push      bool
+	judged    bool // it is large, and discarded is final
+	discarded bool
+}
+
+// discards is called with each piece of a reply, and reports whether it has consumed the piece.
+func (k *link) discards(piece []byte, complete bool) bool {
+	a := &k.arrival
+	if a.bytes == 0 {
+		if len(piece) == 0 || complete && len(piece) < largeReply {
+			return false
+		}
+		a.push = piece[0] == byte(resp.KindPush)
+	}
+	if a.bytes += int64(len(piece)); !a.judged && a.bytes+k.scanner.skip >= largeReply {
+		if a.judged, a.discarded = true, k.ready && !a.push && k.sent.len() > 0 && k.sent.at(0).postpone(); a.discarded {
+			k.partial = partialReply{}
+			k.socket.SetCost(0, true)
+		}
+	}
+	last := *a
+	if complete {
+		if *a = (arrival{}); last.discarded {
+			if c := k.sent.at(0).client(); c.turn.waiting {
+				c.turn.wanted = max(c.turn.wanted, last.bytes)
+			}
+			k.complete(result{reason: errLinkLost, lost: true})
+		}
+	}
+	return last.discarded
+}
+
+// client returns the client of a request. REQUIRES: the request is not that of a NodeClient.
+func (r *request) client() *conn {
+	if r.call != nil {
+		return r.call.task.client.conn
+	}
+	return r.conn
+}
+
+// lacksMemory reports whether the client must not get a large reply now.
+func (c *conn) lacksMemory() bool {
+	return c.closed || c.turn.waiting || c.turn.reserved == 0 && c.socket.LacksMemory()
+}
+
+// postpone reports whether the large reply to r must be discarded, and then arranges that r runs again.
+func (r *request) postpone() bool {
+	switch {
+	case r.call != nil:
+		return r.call.task != nil && r.call.task.postpone()
+	case r.part != nil && !r.part.scatter.run[0].read, r.part == nil && !r.read, !r.conn.lacksMemory():
+		return false
+	}
+	c := r.conn
+	for i := range c.queue.len() {
+		if other := c.queue.at(i); other.link != nil && !other.read {
+			return false // the repeated read would see this later write
+		}
+	}
+	c.turn.waiting = true
+	return true
+}
+
+// discarded handles the outcome of a request while the client waits for its turn. The later reads are repeated too, so that they
+// do not return older data than the first.
+func (c *conn) discarded(r *request) {
+	if c.failed(r, dispatch.LinkSkipped); len(c.inFlight) == 0 {
+		c.awaitTurn(c.advance)
+	}
+}
+
+// awaitTurn lets a run of reads form again after one of its replies was discarded.
+func (s *scatter) awaitTurn() {
+	for _, r := range s.run {
+		r.tries++
+	}
+	s.conn.turn.wanted += s.bytes
+	s.conn.awaitTurn(s.conn.advance)
+}
+
+func (c *conn) awaitTurn(resume func()) {
+	c.socket.AwaitMemory(func() {
+		if c.closed {
+			return
+		}
+		c.turn = memoryTurn{reserved: max(c.turn.wanted, largeReply)}
+		c.account(c.turn.reserved)
+		c.loop.refresh()
+		resume()
+	})
+}
+
+func (c *conn) endTurn() {
+	if n := c.turn.reserved; n > 0 {
+		c.turn.reserved = 0
+		c.account(-n)
+	}
+}
+
+// repeatable reports whether a handler for u can be cancelled and started again. Search has its own share of the budget.
+func (c *conn) repeatable(u *Unit) bool {
+	return len(u.Watches) == 0 && !c.sess.Any(session.Tracking) && !slices.ContainsFunc(u.Commands, func(x Command) bool {
+		return x.Cmd.Flags&(command.ReadOnly|command.Blocking) != command.ReadOnly || x.Cmd.Group == command.Search
+	})
+}
+
+// postpone is request.postpone for a handler, which it cancels.
+func (t *task) postpone() bool {
+	c := t.client.conn
+	switch {
+	case !c.repeatable(t.unit):
+		return false
+	case c.task != t: // it has been cancelled
+		return true
+	case !c.lacksMemory():
+		return false
+	}
+	c.turn.waiting = true
+	t.cancel()
+	return true
+}
+
+// received counts a large reply that a handler keeps until it returns.
+func (t *task) received(res result) {
+	c := t.client.conn
+	if n := int64(res.size()); n >= largeReply && c.task == t && c.repeatable(t.unit) {
+		t.bytes += n
+		c.account(n)
+	}
+}
+
+// restarts reports whether the result of a handler is discarded. It then runs again in the client's turn.
+func (c *conn) restarts(t *task, reply []byte, again func()) bool {
+	if !c.turn.waiting && (len(reply) < largeReply || !t.postpone()) {
+		c.endTurn()
+		return false
+	}
+	c.turn.wanted = max(c.turn.wanted, int64(len(reply)))
+	c.account(-t.bytes)
+	t.bytes = 0
+	c.awaitTurn(func() {
+		again()
+		c.task.request = t.request
+	})
+	return true
+}
