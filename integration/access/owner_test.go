@@ -176,12 +176,17 @@ func TestAMemberWithoutItsPasswordServesNoOtherShard(t *testing.T) {
 	s.endpoint.Await("no owner answers", func() bool {
 		reply := s.endpoint.Do("ACL", "SETUSER", "stranger")
 		require.NotEqual(t, "OK", reply)
-		return strings.HasPrefix(reply, "-CLUSTERDOWN too few nodes")
+		return strings.HasPrefix(reply, "-CLUSTERDOWN no quorum")
 	})
-	require.Equal(t, "OK", anonymous(entry, "CONFIG SET bind-source-addr "+entry.Host+" requirepass guess"))
+	require.Equal(t, "OK", anonymous(entry, "CONFIG SET cluster-node-timeout 15000 bind-source-addr "+entry.Host+" requirepass guess"))
 	s.endpoint.Client.Password = "guess"
-	require.Regexp(t, "^-.*(NOAUTH|WRONGPASS)", s.endpoint.Do("GET", "a"), "a password that an anonymous client has set")
-	require.Regexp(t, "^-.*(NOAUTH|WRONGPASS)|^-CLUSTERDOWN too few", s.endpoint.Do("ACL", "SETUSER", "stranger"))
+	var reply string
+	s.endpoint.Await("an owner answers", func() bool {
+		reply = s.endpoint.Do("GET", "a")
+		return !strings.HasPrefix(reply, "-CLUSTERDOWN")
+	})
+	require.Regexp(t, "^-.*(NOAUTH|WRONGPASS)", reply, "a password that an anonymous client has set")
+	require.Regexp(t, "^-.*(NOAUTH|WRONGPASS|CLUSTERDOWN)", s.endpoint.Do("ACL", "SETUSER", "stranger"))
 	s.endpoint.Client.Password = ""
 
 	restart("--masterauth", "password")

@@ -18,11 +18,11 @@ import (
 
 // errTooFewApprovals keeps a node from passing a change over the bus while it cannot reach the other client ports, which one of its
 // clients could arrange.
-var errTooFewApprovals = errors.New("too few nodes answer on their client ports to approve the change")
+var errTooFewApprovals = errors.New("no quorum of the voters answered on their client ports; nothing was changed")
 
 // Approve returns an error if another node would not let the client log in and run cmd, which has no keys. Like a change of the shared
-// state, it waits only for members that are online and not absent, and for at most nodeTimeout. If one of those does not answer, the
-// nodes that have approved must be a quorum.
+// state, it waits only for members that are online and not absent, and for at most nodeTimeout. Unless only absent members are
+// missing, the nodes that have approved must be a quorum.
 func Approve(ctx context.Context, c *endpoint.Client, cmd *command.Command, nodeTimeout time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
@@ -38,7 +38,7 @@ func Approve(ctx context.Context, c *endpoint.Client, cmd *command.Command, node
 		}
 		if i := slices.Index(v.Voters, n.ID); answered && i >= 0 {
 			approved.Add(int64(v.VoterWeights[i]))
-		} else if !answered && isOnline(c.View(), n.ID) && !errors.Is(context.Cause(ctx), endpoint.ErrAbsent) {
+		} else if !answered && !errors.Is(context.Cause(ctx), endpoint.ErrAbsent) {
 			unanswered.Store(true)
 		}
 		return nil, refusal
