@@ -23,17 +23,28 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 	}
 	v, room, compresses := r.deps.View(), make([]int64, len(s.Destinations)), true
 	for i, d := range s.Destinations {
-		room[i] = math.MaxInt64
+		nodes := []*topology.Node{d.Primary}
 		for k := range v.Nodes {
-			n := &v.Nodes[k]
-			if n.ID != d.Primary.ID && (n.Shard != d.Primary.Shard || n.Health != topology.Online || !n.Linked || !n.InSync) {
-				continue
+			if n := &v.Nodes[k]; n.ID != d.Primary.ID && n.Shard == d.Primary.Shard && n.Health == topology.Online && n.Linked {
+				nodes = append(nodes, n)
 			}
+		}
+		room[i] = math.MaxInt64
+		var primaryUsed int64
+		for _, n := range nodes {
 			info, err := r.readInfo(ctx, n)
-			if err != nil {
+			if err != nil && n != d.Primary && !n.InSync { // it may still be starting
+				continue
+			} else if err != nil {
 				return s, fmt.Errorf("reading the memory of node %s: %w", n.ID.Short(), err)
 			}
-			room[i], compresses = min(room[i], roomOf(info)), compresses && info["compression_enabled"] == "1"
+			used := health.ParseReport(info).UsedMemory
+			if n == d.Primary {
+				primaryUsed = used
+			} else if !n.InSync { // it has yet to load the shard, or holds two copies
+				used = primaryUsed
+			}
+			room[i], compresses = min(room[i], roomOf(info, used)), compresses && info["compression_enabled"] == "1"
 		}
 	}
 	bytes, err := r.deps.SlotBytes(ctx, new(slot.SetOf(s.Actor.Ranges...)), compresses)
@@ -62,14 +73,14 @@ func (r *Reconciler) admit(ctx context.Context, s *shape.Step) error {
 }
 
 // roomOf reserves the replication backlog, which the move fills. Without maxmemory, it counts 80% of the node's memory.
-func roomOf(info map[string]string) int64 {
+func roomOf(info map[string]string, used int64) int64 {
 	number := func(field string) int64 {
 		n, _ := strconv.ParseInt(info[field], 10, 64) // a missing field is 0
 		return n
 	}
 	report := health.ParseReport(info)
 	backlog := number("repl_backlog_active") * max(number("repl_backlog_size")-number("mem_replication_backlog"), 0)
-	room := capacity.Node{Max: cmp.Or(report.MaxMemory, report.MemoryLimit/5*4), Used: report.UsedMemory}.SafeRoom()
+	room := capacity.Node{Max: cmp.Or(report.MaxMemory, report.MemoryLimit/5*4), Used: used}.SafeRoom()
 	return room - min(backlog, room/2) // the backlog grows by no more than the data
 }
 
