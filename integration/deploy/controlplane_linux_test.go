@@ -204,8 +204,8 @@ type volume struct {
 type claim struct {
 	Metadata metadata
 	Spec     struct {
-		VolumeName string
-		Resources  struct{ Requests struct{ Storage string } }
+		VolumeName, StorageClassName string
+		Resources                    struct{ Requests struct{ Storage string } }
 	}
 }
 

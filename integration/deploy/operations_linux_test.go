@@ -4,6 +4,7 @@ package deploy
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,7 +28,8 @@ const quick = "minReadySeconds=0,"
 func TestOperationsOnKubernetes(t *testing.T) {
 	t.Parallel()
 	if soak.Enabled() {
-		proc.ReleaseOf(t, "0.3.0") // the build may need the network
+		proc.ReleaseOf(t, "0.3.0") // the builds may need the network
+		proc.ReleaseOf(t, "0.4.0")
 	}
 	if !isolated(t, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm") {
 		return
@@ -42,8 +44,11 @@ func TestOperationsOnKubernetes(t *testing.T) {
 		{"unready", 1, 0, (*release).keepUnreadyPods},
 		{"stale-dns", 2, 0, (*release).ignoreStaleDNS},
 		{"secrets", 2, 1, (*release).changeSecrets},
-		{"old-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "persistence.enabled=true") }},
-		{"old-chart-memory", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "persistence.enabled=false") }},
+		{"old-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.3.0", "persistence.enabled=true") }},
+		{"old-chart-memory", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.3.0", "persistence.enabled=false") }},
+		{"last-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.4.0", "persistence.enabled=true") }},
+		{"grow-volumes", 2, 1, (*release).growVolumes},
+		{"generated-password", 1, 0, (*release).keepGeneratedPassword},
 		{"rollback", 3, 1, (*release).undoScaleOut},
 		{"failed-upgrade", 3, 0, (*release).supersedeFailedUpgrade},
 		{"template", 2, 0, (*release).scaleByTemplate},
@@ -223,11 +228,53 @@ func (r *release) changeSecrets(t *testing.T) {
 	})
 }
 
-func (r *release) upgradeOldChart(t *testing.T, values string) {
-	r.images.Store("sextant:0.3.0-dev", proc.ReleaseOf(t, "0.3.0")) // that commit's appVersion
+// oldChart returns the directory of a release's chart.
+func oldChart(t *testing.T, version string) string {
 	dir := t.TempDir()
-	require.NoError(t, shell(`cd ../..; git archive "$(sed -n 's/^0.3.0 //p' scripts/releases.txt)" scripts | tar -x --no-same-owner -C "$1"`, dir))
-	r.startInstall(t, dir+"/scripts/helm/sextant", r.values(values, "config.slowlog-max-len=77"))()
+	require.NoError(t, shell(`cd ../..; git archive "$(sed -n "s/^$2 //p" scripts/releases.txt)" scripts | tar -x --no-same-owner -C "$1"`, dir, version))
+	return dir + "/scripts/helm/sextant"
+}
+
+func (r *release) keepGeneratedPassword(t *testing.T) {
+	apply := func(chart string) error {
+		text, err := offlineHelm(t, "template", r.name, chart, "--namespace", namespace, "--show-only", "templates/secret.yaml")
+		require.NoError(t, err)
+		file := filepath.Join(t.TempDir(), "secret.yaml")
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+		_, err = r.api.run("kubectl", "apply", "--filename", file)
+		return err
+	}
+	for _, first := range []string{chart, oldChart(t, "0.3.0")} {
+		require.NoError(t, apply(first))
+		require.ErrorContains(t, apply(chart), "immutable")
+		r.api.must(t, "kubectl", "delete", "secret", r.name)
+	}
+}
+
+// growVolumes follows the manual. The stand-in has no driver that would resize the volumes.
+func (r *release) growVolumes(t *testing.T) {
+	_, err := r.api.request(http.MethodPost, "/apis/storage.k8s.io/v1/storageclasses",
+		`{"metadata": {"name": "growing"}, "provisioner": "stand-in", "allowVolumeExpansion": true}`)
+	require.NoError(t, err)
+	r.install(t, r.values("persistence.storageClass=growing"))
+	r.underLoad(t, "no Pod restarts", func(t *testing.T) {
+		before := addresses(r.pods(t))
+		claims := r.api.must(t, "kubectl", "get", "pvc", "--selector=app.kubernetes.io/instance="+r.name, "--output=name")
+		for claim := range strings.FieldsSeq(claims) {
+			r.api.must(t, "kubectl", "patch", claim, "--patch", `{"spec": {"resources": {"requests": {"storage": "20Gi"}}}}`)
+		}
+		r.api.must(t, "kubectl", "delete", "statefulset", r.name, "--cascade=orphan")
+		r.upgrade(t, "persistence.size=20Gi")
+		assert.Equal(t, before, addresses(r.pods(t)))
+	})
+	r.scenario(t, "scale out", func(t *testing.T) { r.scale(t, 3) })
+	sizes := r.api.must(t, "kubectl", "get", "pvc", "--selector=app.kubernetes.io/instance="+r.name, "--output=jsonpath={..spec.resources.requests.storage}")
+	assert.Equal(t, slices.Repeat([]string{"20Gi"}, 6), strings.Fields(sizes))
+}
+
+func (r *release) upgradeOldChart(t *testing.T, version, values string) {
+	r.images.Store("sextant:"+version+"-dev", proc.ReleaseOf(t, version)) // that commit's appVersion
+	r.startInstall(t, oldChart(t, version), r.values(values, "config.slowlog-max-len=77"))()
 	slots := func() (ranges []string) {
 		for _, n := range r.awaitHealthy(t).Nodes {
 			ranges = append(ranges, n.Slots)

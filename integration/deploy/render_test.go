@@ -71,6 +71,7 @@ type manifest struct {
 	Metadata  struct{ Name string }
 	Data      map[string]string
 	Immutable bool
+	Type      string
 	Spec      struct {
 		Groups   []alertGroup
 		Template struct {
@@ -112,6 +113,7 @@ func renderConfig(t *testing.T, values string) string {
 func TestOnlyAPasswordGeneratedOfflineIsImmutable(t *testing.T) {
 	assert.True(t, render(t, "--set=auth.password=")["Secret/db-sextant"].Immutable)
 	assert.False(t, render(t)["Secret/db-sextant"].Immutable)
+	assert.NotEqual(t, render(t)["Secret/db-sextant"].Type, render(t, "--set=auth.password=")["Secret/db-sextant"].Type)
 }
 
 func TestFullnameOverrideReplacesTheReleaseName(t *testing.T) {

@@ -75,9 +75,9 @@ func (s *standIn) syncVolumes() error {
 			continue // already provisioned
 		}
 		_, failed := s.api.request(http.MethodPost, "/api/v1/persistentvolumes", fmt.Sprintf(`{"metadata": {"name": %q}, "spec": {
-			"accessModes": ["ReadWriteOnce"], "capacity": {"storage": %q}, "hostPath": {"path": %q},
+			"accessModes": ["ReadWriteOnce"], "capacity": {"storage": %q}, "hostPath": {"path": %q}, "storageClassName": %q,
 			"claimRef": {"namespace": %q, "name": %q, "uid": %q}}}`,
-			name, c.Spec.Resources.Requests.Storage, filepath.Join(s.volumes, name), namespace, c.Metadata.Name, c.Metadata.UID))
+			name, c.Spec.Resources.Requests.Storage, filepath.Join(s.volumes, name), c.Spec.StorageClassName, namespace, c.Metadata.Name, c.Metadata.UID))
 		err = errors.Join(err, failed)
 	}
 	return err

@@ -9,6 +9,8 @@ metadata:
 {{- if and (not .Values.auth.password) (include "sextant.offline" .) }}
 # Each rendering generates another password, which must not replace this one. Set auth.existingSecret or auth.password to avoid that.
 immutable: true
+# Kubernetes refuses to change a Secret's type, which protects the password in a mutable Secret from an earlier install.
+type: sextant/generated-password
 {{- end }}
 data:
   {{ .Values.auth.secretKey | quote }}: {{ coalesce .Values.auth.password $current (randAlphaNum 40) | b64enc | quote }}
