@@ -146,7 +146,6 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	if plan.Warnings, err = im.checkLoad(ctx); err != nil {
 		return nil, err
 	}
-	plan.HoldShape(ctx, im.target)
 	if existing > 0 {
 		if err := backup.PlanUndo(ctx, plan, im.target, &im.LoadOptions); err != nil {
 			return nil, err
@@ -160,6 +159,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	}
 	plan.Stepf(">>> Copy %d keys of %d shards from %s into the cluster of %s, and follow their writes.", keys, len(im.sources), from, addr)
 	plan.Stepf(">>> At the cutover, pause writes on the source and leave them paused for %v.", o.Hold)
+	plan.HoldShape(ctx, im.target)
 	return plan, nil
 }
 
