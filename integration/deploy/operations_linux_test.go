@@ -237,7 +237,7 @@ func oldChart(t *testing.T, version string) string {
 
 func (r *release) keepGeneratedPassword(t *testing.T) {
 	apply := func(chart string) error {
-		text, err := offlineHelm(t, "template", r.name, chart, "--namespace", namespace, "--show-only", "templates/secret.yaml")
+		text, err := offlineHelm(t, "template", r.name, chart, "--namespace", namespace, "--set=auth.password=", "--show-only", "templates/secret.yaml")
 		require.NoError(t, err)
 		file := filepath.Join(t.TempDir(), "secret.yaml")
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
