@@ -142,10 +142,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 			return nil, session.Errorf("Nothing was changed.", "the source cannot be imported: %v", err)
 		}
 	}
-	plan := &session.Plan[Imported]{Session: s, Run: func(ctx context.Context) (Imported, error) {
-		defer im.target.HoldShape(ctx)()
-		return im.run(ctx)
-	}}
+	plan := &session.Plan[Imported]{Session: s, Run: im.run}
 	if plan.Warnings, err = im.checkLoad(ctx); err != nil {
 		return nil, err
 	}
@@ -162,6 +159,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	}
 	plan.Stepf(">>> Copy %d keys of %d shards from %s into the cluster of %s, and follow their writes.", keys, len(im.sources), from, addr)
 	plan.Stepf(">>> At the cutover, pause writes on the source and leave them paused for %v.", o.Hold)
+	plan.HoldShape(ctx, im.target)
 	return plan, nil
 }
 
