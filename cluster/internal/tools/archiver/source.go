@@ -121,9 +121,9 @@ func DrainWrites(ctx context.Context, source *Source, c *session.Cluster, role s
 	}
 	defer t.Close()
 	for _, l := range t.Lanes {
-		l.Start(ctx, t.Batch(l, standby.Drained))
+		err = cmp.Or(err, l.Start(ctx, t.Batch(l, standby.Drained)))
 	}
-	if err := t.Wait(); err != nil {
+	if err = cmp.Or(err, t.Wait()); err != nil {
 		return feed.Position{}, err
 	}
 	return feed.FinalCut(ctx, source.Feed())

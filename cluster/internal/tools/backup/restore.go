@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -314,8 +314,7 @@ func restoreLibraries(ctx context.Context, c *session.Cluster, contents *archive
 }
 
 func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, contents *archive.Contents, groups []string, o RestoreOptions, l *Restorer) (Restored, error) {
-	began := time.Now()
-	_, rs := c.Primaries()
+	began, w := time.Now(), writer.New(c)
 	if o.Flush {
 		if err := onPrimaries(ctx, c, "FLUSHALL", "SYNC"); err != nil {
 			return Restored{}, err
@@ -324,13 +323,10 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	if err := AddKeyGroups(ctx, c, groups); err != nil {
 		return Restored{}, err
 	}
-	before := make([]map[string]string, len(rs))
-	err := session.OnAll(rs, func(i int, r *session.Remote) (err error) {
-		if before[i], err = r.Info(ctx, "INFO"); err == nil && o.point != nil {
-			err = r.Do(ctx, "CLIENT", "IMPORT-STREAM") // the log may extend the life of a key that has expired in the base
-		}
-		return err
-	})
+	err := w.Mark(ctx)
+	if err == nil && o.point != nil {
+		err = onPrimaries(ctx, c, "CLIENT", "IMPORT-STREAM") // the log may extend the life of a key that has expired in the base
+	}
 	if err != nil {
 		return Restored{}, err
 	}
@@ -345,12 +341,15 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	if err != nil {
 		return Restored{}, err
 	}
-	s.ReportProgress("waiting for replicas", 0, len(rs))
+	s.ReportProgress("waiting for replicas", 0, len(w.Primaries))
 	var evicted, keys atomic.Int64
-	err = session.OnAll(rs, func(i int, r *session.Remote) error {
-		n, err := confirmRestore(ctx, r, before[i])
+	err = w.Each(func(_ int, p *writer.Primary) error {
+		if err := session.AwaitReplicas(ctx, p.Remote); err != nil {
+			return err
+		}
+		n, err := p.Check(ctx)
 		if evicted.Add(n); err == nil && o.point != nil {
-			n, err = r.TotalKeys(ctx)
+			n, err = p.Remote.TotalKeys(ctx)
 			keys.Add(n)
 		}
 		return err
@@ -363,22 +362,4 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		result.Keys, result.Expired, result.Time = keys.Load(), 0, o.point.Tick.End()
 	}
 	return result, err
-}
-
-// confirmRestore waits until a primary's healthy replicas have all that r has written, and returns how many keys it has evicted.
-// before is its INFO from the start.
-func confirmRestore(ctx context.Context, r *session.Remote, before session.Vitals) (evicted int64, err error) {
-	if err := session.AwaitReplicas(ctx, r); err != nil {
-		return 0, err
-	}
-	after, err := r.Info(ctx, "INFO")
-	switch evicted = session.Vitals(after).Number("evicted_keys") - before.Number("evicted_keys"); {
-	case err != nil:
-		return 0, err
-	case after["role"] != "master" || after["master_replid2"] != before["master_replid2"]:
-		return 0, errors.New("its shard failed over during the restore")
-	case evicted < 0:
-		return 0, errors.New("its statistics were reset during the restore, so its evictions are unknown")
-	}
-	return evicted, nil
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/redo"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 )
 
 // Timeline describes a continuous archive.
@@ -127,11 +129,11 @@ func checkReplayable(ctx context.Context, r *session.Remote) error {
 
 // replayLog applies the log to a cluster that has the base. REQUIRES: the connections of c have sent CLIENT IMPORT-STREAM.
 func replayLog(ctx context.Context, s *session.Session, c *session.Cluster, point *archive.Point) error {
-	target, err := newLogTarget(ctx, c)
+	groups, err := c.KeyGroups(ctx)
 	if err != nil {
 		return err
 	}
-	defer target.close()
+	target := logTarget{writer.New(c), groups}
 	replayer, err := redo.New(ctx, target, target.groups)
 	if err != nil {
 		return err
@@ -148,9 +150,9 @@ func replayLog(ctx context.Context, s *session.Session, c *session.Cluster, poin
 		return nil // OpenPoint has the last state and key groups
 	})
 	if err == nil {
-		err = target.drainAll(ctx)
+		err = target.Flush(ctx)
 	}
-	if err != nil {
+	if err = cmp.Or(err, target.Wait()); err != nil {
 		return fmt.Errorf("replaying the log: %w", err)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 func TestAlteredDocumentsOfASnapshotAreNamed(t *testing.T) {
@@ -17,10 +18,7 @@ func TestAlteredDocumentsOfASnapshotAreNamed(t *testing.T) {
 	}
 	snapshot := "VALKEY080\xfe\x00" + document("a", "[1.50]") + document("b", "[25000000000000000001]") + "\xff" + strings.Repeat("\x00", 8)
 	f := newFollower(&sourceShard{primary: new(session.Remote)}, new(targetWriter), new(ImportOptions), nil)
-	lane := new(targetLane)
-	for s := range f.target.owners {
-		f.target.owners[s] = lane
-	}
+	f.target.Add(new(session.Remote), new(slot.SetOf(slot.Range{Last: slot.Count - 1})), 0)
 	rec := new(rdb.Record)
 	file := rdb.NewReader(strings.NewReader(snapshot), rdb.ReaderOptions{Databases: 1})
 	for range 2 {

@@ -168,7 +168,7 @@ func (f *follower) maintain(ctx context.Context, p *pacing) (err error) {
 	if err := f.flush(ctx); err != nil {
 		return err
 	}
-	if began := time.Now(); began.After(p.nextRecopy) || f.exceptions.StaleCount() >= session.WriteBatchCommands {
+	if began := time.Now(); began.After(p.nextRecopy) || f.exceptions.StaleCount() >= flushCommands {
 		if err := f.recopy(ctx); err != nil {
 			return err
 		}

@@ -52,7 +52,7 @@ func (f *follower) startScan(ctx context.Context, r *recheck) error {
 	if err != nil {
 		return err
 	}
-	target, err := keyTables(ctx, f.target.remotes...)
+	target, err := keyTables(ctx, f.target.Remotes()...)
 	if err != nil {
 		return targetError(err)
 	}

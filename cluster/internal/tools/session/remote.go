@@ -24,6 +24,8 @@ const (
 	QueryTimeout = 5 * time.Second
 	// ReplyTimeout bounds any other command. Those that wait for a quorum take longest.
 	ReplyTimeout = 20 * time.Second
+	// LoadTimeout allows for decoding the largest value that a node accepts.
+	LoadTimeout = 5 * time.Minute
 	// BusyTimeout bounds the retries at a node that replies LOADING or TRYAGAIN.
 	BusyTimeout = 30 * time.Second
 	// pipelineDepth is the number of commands sent before their replies are read.
@@ -129,8 +131,11 @@ func (r *Remote) Info(ctx context.Context, argv ...string) (map[string]string, e
 	if err != nil {
 		return nil, err
 	}
-	return health.ParseFields(v.Text()), nil
+	return ParseInfo(v), nil
 }
+
+// ParseInfo returns the fields of a reply to INFO or CLUSTER INFO.
+func ParseInfo(v resp.Value) Vitals { return health.ParseFields(v.Text()) }
 
 // Status runs CLUSTER INFO.
 func (r *Remote) Status(ctx context.Context) (manage.Status, error) {

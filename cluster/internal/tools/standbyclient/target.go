@@ -12,13 +12,12 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
 const (
-	// A batch locks a whole shard, so it is short.
-	BatchCommands = 1024
 	// A node has batchTimeout for a batch, and a second for each batchRate bytes of it.
 	batchTimeout, batchRate = 12 * time.Second, 4 << 20
 	// flushSlots is how many slots one batch flushes.
@@ -37,15 +36,14 @@ type Target struct {
 	At     standby.Position // after the current step
 }
 
-// Lane is the slots of one primary that are at one position. It has one batch in flight while the next is filled.
+// Lane is the queue for the slots of one primary that are at one position.
 type Lane struct {
 	standby.Span // after the batch in flight
-	Payload      standby.Payload
-	pending      chan error // the result of that batch, or nil
+	writer.Queue
 
 	// Owned by the batch in flight, if there is one.
-	Remote  *session.Remote
-	replies []byte
+	payload standby.Payload
+	replies []byte // to the reads of the last batch
 }
 
 // Survey returns a lane for each span of each primary.
@@ -61,7 +59,7 @@ func Survey(ctx context.Context, c *session.Cluster) (lanes []*Lane, roles []sta
 		for _, span := range report.Spans {
 			missing.Subtract(&span.Slots.Set)
 			claims += span.Slots.Len()
-			lanes, roles = append(lanes, &Lane{Span: span, Remote: rs[i].Clone()}), append(roles, report.Role)
+			lanes, roles = append(lanes, &Lane{Span: span, Queue: writer.Queue{Remote: rs[i].Clone()}}), append(roles, report.Role)
 		}
 	}
 	if !missing.Empty() {
@@ -100,16 +98,9 @@ func (t *Target) Close() {
 	}
 }
 
-func (l *Lane) wait() (err error) {
-	if l.pending != nil {
-		err, l.pending = <-l.pending, nil
-	}
-	return err
-}
-
 func (t *Target) Wait() (err error) {
 	for _, l := range t.Lanes {
-		err = cmp.Or(err, l.wait())
+		err = cmp.Or(err, l.Wait())
 	}
 	return err
 }
@@ -118,30 +109,32 @@ func (t *Target) Batch(l *Lane, to standby.Position) standby.Batch {
 	return standby.Batch{Role: t.Role, Slots: l.Slots, From: l.At, To: to, Groups: t.Groups}
 }
 
-// Start sends the payload. Unless it has reads, the node replies once the batch would survive a failover.
-// REQUIRES: no batch is in flight.
-func (l *Lane) Start(ctx context.Context, b standby.Batch) {
-	timeout, done := batchTimeout+time.Duration(l.Payload.Bytes/batchRate)*time.Second, make(chan error, 1)
-	argv := append([]string{"CLUSTER", "STANDBY", "APPLY", string(standby.Encode(b))}, l.Payload.Take()...)
-	l.At, l.pending = b.To, done
-	go func() {
-		reply, err := l.Remote.Call(ctx, timeout, argv...)
-		if l.replies = reply.Str; err != nil && strings.HasSuffix(err.Error(), standby.ErrMoved.Error()) {
-			err = standby.ErrMoved
-		} else if err != nil {
-			err = fmt.Errorf("%s: %w", l.Remote.Addr, err)
+// Start sends the queued commands as one batch. Unless it has reads, the node replies once the batch would survive a failover.
+func (l *Lane) Start(ctx context.Context, b standby.Batch) error {
+	l.At = b.To
+	return l.Send(ctx, func(ctx context.Context, r *session.Remote, batch []writer.Command) ([]resp.Value, error) {
+		for _, c := range batch {
+			l.payload.Add(c.Step, c.DB, c.Argv)
 		}
-		done <- err
-	}()
+		timeout := batchTimeout + time.Duration(l.payload.Bytes/batchRate)*time.Second
+		reply, err := r.Call(ctx, timeout, append([]string{"CLUSTER", "STANDBY", "APPLY", string(standby.Encode(b))}, l.payload.Take()...)...)
+		if l.replies = reply.Str; err != nil && strings.HasSuffix(err.Error(), standby.ErrMoved.Error()) { // it has no code of its own
+			err = standby.ErrMoved
+		}
+		return nil, err
+	})
 }
 
-// Run sends the payload and waits for it.
+// Run sends the queued commands and waits for them.
 func (l *Lane) Run(ctx context.Context, b standby.Batch) error {
-	if err := l.wait(); err != nil {
-		return err
+	return cmp.Or(l.Start(ctx, b), l.Wait())
+}
+
+// Add queues commands of the current step.
+func (t *Target) Add(l *Lane, db int, commands ...[]string) {
+	for _, argv := range commands {
+		l.Add(writer.Command{Step: t.At.Step, DB: db, Argv: argv})
 	}
-	l.Start(ctx, b)
-	return l.wait()
 }
 
 // lacks reports whether a lane has not applied the current step.
@@ -150,10 +143,12 @@ func (t *Target) lacks(l *Lane) bool { return l.At.Compare(t.At) < 0 }
 // Advance sends what the lanes lack up to the current step.
 func (t *Target) Advance(ctx context.Context, lanes ...*Lane) error {
 	for _, l := range lanes {
-		if err := l.wait(); err != nil {
+		err := l.Wait()
+		if t.lacks(l) {
+			err = l.Start(ctx, t.Batch(l, t.At))
+		}
+		if err != nil {
 			return err
-		} else if t.lacks(l) {
-			l.Start(ctx, t.Batch(l, t.At))
 		}
 	}
 	return nil
@@ -171,12 +166,9 @@ func (t *Target) Barrier(ctx context.Context) (behind []*Lane, _ error) {
 func (t *Target) Queue(ctx context.Context, at slot.Slot, db int, argv []string) error {
 	l := t.owners[at]
 	if t.At.Step++; t.lacks(l) {
-		l.Payload.Add(t.At.Step, db, argv)
+		t.Add(l, db, argv)
 	}
-	switch {
-	case l.Payload.Bytes > session.WriteBatchBytes: // do not hold one large value for each shard
-		return l.Run(ctx, t.Batch(l, t.At))
-	case l.Payload.Bytes >= session.LoadBatchBytes || l.Payload.Commands >= BatchCommands:
+	if l.Full() {
 		return t.Advance(ctx, l)
 	}
 	return nil
@@ -193,9 +185,7 @@ func (t *Target) Derive(ctx context.Context, at slot.Slot, db int, build func() 
 	} else if err != nil {
 		return err
 	}
-	for _, argv := range commands {
-		l.Payload.Add(t.At.Step, db, argv)
-	}
+	t.Add(l, db, commands...)
 	return l.Run(ctx, t.Batch(l, t.At))
 }
 
@@ -210,9 +200,7 @@ func (t *Target) Read(ctx context.Context, at slot.Slot, db int, commands ...[]s
 	if !t.lacks(l) {
 		return nil, ErrLostOperands
 	}
-	for _, argv := range commands {
-		l.Payload.Add(t.At.Step, db, argv)
-	}
+	t.Add(l, db, commands...)
 	if err := l.Run(ctx, t.Batch(l, t.beforeStep())); err != nil {
 		return nil, err
 	}
@@ -237,13 +225,13 @@ func (t *Target) Broadcast(ctx context.Context, argv []string) error {
 		case i >= 0:
 			return ErrLostOperands
 		}
-		l.Payload.Add(t.At.Step, 0, argv)
+		t.Add(l, 0, argv)
 	}
 	return cmp.Or(err, t.Advance(ctx, behind...))
 }
 
 func (t *Target) Ask(ctx context.Context, commands ...[]string) ([]resp.Value, error) {
-	if err := t.Lanes[0].wait(); err != nil {
+	if err := t.Lanes[0].Wait(); err != nil {
 		return nil, err
 	}
 	return t.Lanes[0].Remote.Exchange(ctx, session.ReplyTimeout, commands...)

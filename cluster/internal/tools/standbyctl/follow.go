@@ -105,7 +105,7 @@ func (f *standbyFollower) run(ctx context.Context) error {
 
 // lasts reports whether the follower has been failing for problemAfter.
 func (f *standbyFollower) lasts(err error) bool {
-	if err == nil || err == standby.ErrMoved {
+	if err == nil || errors.Is(err, standby.ErrMoved) {
 		f.failingSince = time.Time{}
 		return false
 	} else if f.failingSince.IsZero() {
@@ -299,7 +299,7 @@ func (f *standbyFollower) load(ctx context.Context, s *session.Session, r *stand
 	f.events.Add(fmt.Sprintf("loading the base of %v: %d keys", f.base.point.Base.Tick, f.base.contents.Keys))
 	shown := time.Now()
 	err := r.loadBase(ctx, f.base.contents, func(done, total int64) {
-		if done%standbyclient.BatchCommands == 0 && time.Since(shown) > standbyclient.ListInterval {
+		if done%1024 == 0 && time.Since(shown) > standbyclient.ListInterval {
 			shown = time.Now()
 			f.events.Add(fmt.Sprintf("loading the base: %d%%", 100*done/max(total, 1)))
 		}

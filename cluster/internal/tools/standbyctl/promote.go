@@ -320,7 +320,7 @@ func (p *promoter) catchUp(ctx context.Context) error {
 		}
 		p.progress("applying the log", int(r.At.Seq), int(p.log.Last.Seq))
 		err = r.catchUp(ctx, p.log.Last.Seq)
-		if r.Close(); err != standby.ErrMoved || !session.Pause(ctx) {
+		if r.Close(); !errors.Is(err, standby.ErrMoved) || !session.Pause(ctx) {
 			return err
 		}
 	}

@@ -192,7 +192,7 @@ func (r *standbyReplay) setLibraries(ctx context.Context, l *standbyclient.Lane,
 	}
 	names := maps.Clone(have)
 	maps.Copy(names, want)
-	l.Payload.Add(r.At.Step, 0, []string{"FUNCTION", "FLUSH"})
+	r.Add(l, 0, []string{"FUNCTION", "FLUSH"})
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if have[name] != want[name] { // a shared library would return with the next restart
 			if err := l.Remote.Do(ctx, "SHAREDSTATE", "RELEASE", "LIBRARY", name); err != nil {
@@ -200,7 +200,7 @@ func (r *standbyReplay) setLibraries(ctx context.Context, l *standbyclient.Lane,
 			}
 		}
 		if want[name] != "" {
-			l.Payload.Add(r.At.Step, 0, []string{"FUNCTION", "LOAD", want[name]})
+			r.Add(l, 0, []string{"FUNCTION", "LOAD", want[name]})
 		}
 	}
 	return l.Run(ctx, r.Batch(l, l.At))
