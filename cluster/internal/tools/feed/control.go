@@ -12,6 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -30,14 +31,14 @@ func retry(ctx context.Context, c Cluster, attempt func(context.Context, *direct
 		if err == nil {
 			err = attempt(ctx, d, m)
 		}
-		if _, gap := errors.AsType[*GapError](err); err == nil || gap || follow.Refused(err) {
+		if _, gap := errors.AsType[*GapError](err); err == nil || gap || session.Rejected(err) {
 			return err
 		}
 		if ctx.Err() == nil || last == nil {
 			last = err
 		}
-		if err := sleep(ctx, retryInterval); err != nil {
-			return fmt.Errorf("%w: %w", err, last)
+		if !session.Sleep(ctx, retryInterval) {
+			return fmt.Errorf("%w: %w", ctx.Err(), last)
 		}
 	}
 }

@@ -43,11 +43,3 @@ const (
 	readTimeout   = time.Minute // a read also ends when its shard has another primary
 	retryInterval = 50 * time.Millisecond
 )
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err()
-}

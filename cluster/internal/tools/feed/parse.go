@@ -8,9 +8,9 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
@@ -21,47 +21,9 @@ var (
 	errMalformed = errors.New("the journal is malformed")
 )
 
-// keyTable has the index of the first key of each command for which that is not 1. It is 0 for a write that has no key at a
-// fixed index. The subcommands of one command agree.
-type keyTable map[string]int
-
-// newKeyTable reads the reply to COMMAND.
-func newKeyTable(commands resp.Value) keyTable {
-	const name, flags, keySpecs, subcommands = 0, 2, 8, 9
-	t := keyTable{}
-	for list := slices.Clone(commands.Elems); len(list) > 0; list = list[1:] {
-		c := list[0].Elems
-		if len(c) <= subcommands {
-			continue
-		}
-		list = append(list, c[subcommands].Elems...)
-		var index int64
-		if specs := c[keySpecs].Elems; len(specs) > 0 {
-			index = field(specs[0], "begin_search", "spec", "index").Int + field(specs[0], "find_keys", "spec", "firstkey").Int
-		}
-		if container, _, _ := strings.Cut(c[name].Text(), "|"); index != 1 && slices.Contains(c[flags].Texts(), "write") {
-			t[strings.ToUpper(container)] = int(index)
-		}
-	}
-	return t
-}
-
-// field returns a value in nested maps, or the zero Value.
-func field(v resp.Value, path ...string) resp.Value {
-	if len(path) == 0 {
-		return v
-	}
-	for i := 0; i+1 < len(v.Elems); i += 2 {
-		if v.Elems[i].Text() == path[0] {
-			return field(v.Elems[i+1], path[1:]...)
-		}
-	}
-	return resp.Value{}
-}
-
 // parser splits a journal into units. It keeps no copy of their commands, and parses those of a transaction twice instead.
 type parser struct {
-	keys    keyTable
+	keys    split.Table
 	effects func(*slot.Groups, func(*Effect) error) error // emit, bound once
 
 	unit    cut.Unit
@@ -74,7 +36,7 @@ type parser struct {
 	effect  Effect // the last command; its Kind is 0 if it changes no data
 }
 
-func (p *parser) init(keys keyTable) { *p = parser{keys: keys, effects: p.emit} }
+func (p *parser) init(keys split.Table) { *p = parser{keys: keys, effects: p.emit} }
 
 func (p *parser) begin(at cut.Cursor) {
 	p.unit, p.raw, p.firstDB, p.inMulti, p.effect.DB = cut.Unit{End: at}, nil, at.DB, false, at.DB
@@ -131,10 +93,7 @@ func (p *parser) command(buf []byte) (n int, err error) {
 	case "FUNCTION":
 		e.Kind = Library
 	default:
-		index, listed := p.keys[string(p.name)]
-		if !listed {
-			index = 1
-		}
+		index := p.keys.FirstKey(p.name)
 		if index <= 0 || index >= len(argv) {
 			return 0, fmt.Errorf("the keys of %.40q are unknown", p.name)
 		}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 )
 
 const (
@@ -33,7 +35,7 @@ type source struct {
 	// Immutable.
 	cluster Cluster
 	archive string
-	keys    keyTable
+	keys    split.Table
 	life    context.Context
 
 	workers    sync.WaitGroup
@@ -62,7 +64,7 @@ func Open(ctx context.Context, c Cluster, from Position) (*Reader, error) {
 	s, watched := &source{cluster: c, archive: from.Archive}, &directory{link: link{cluster: c}, archive: from.Archive}
 	err := retry(ctx, c, func(ctx context.Context, d *directory, m *members) error {
 		commands, err := d.to(m.entry, readTimeout)(ctx, "COMMAND")
-		s.keys, watched.known = newKeyTable(commands), d.known
+		s.keys, watched.known = split.NewTable(commands), d.known
 		s.lookup.Store(&lookup{members: m})
 		return err
 	})
@@ -79,7 +81,7 @@ func Open(ctx context.Context, c Cluster, from Position) (*Reader, error) {
 // watch polls, because nodes do not announce a change of the topology to clients.
 func (s *source) watch(d *directory) {
 	defer d.close()
-	for sleep(s.life, lookupInterval) == nil {
+	for session.Sleep(s.life, lookupInterval) {
 		m, err := d.lookup(s.life)
 		if err != nil {
 			m = s.lookup.Load().members

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
-	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -101,7 +101,7 @@ func (s *stream) fetch(ctx context.Context, at cut.Cursor) {
 
 // request repeats a read on the shard's current primary until it succeeds or cannot succeed.
 func (s *stream) request(ctx context.Context, l, replica *link, at cut.Cursor) (c chunk, err error) {
-	for seen := time.Now(); ctx.Err() == nil; _ = sleep(ctx, retryInterval) {
+	for seen := time.Now(); ctx.Err() == nil; session.Sleep(ctx, retryInterval) {
 		found := s.source.lookup.Load()
 		addr, exists := found.primaries[s.shard]
 		switch {
@@ -120,7 +120,7 @@ func (s *stream) request(ctx context.Context, l, replica *link, at cut.Cursor) (
 			}
 			cancel()
 		}
-		if _, gap := errors.AsType[*GapError](err); err == nil || gap || follow.Refused(err) {
+		if _, gap := errors.AsType[*GapError](err); err == nil || gap || session.Rejected(err) {
 			s.failure.Store(nil)
 			return c, err
 		}
@@ -149,7 +149,7 @@ func (s *stream) readFromReplicas(ctx context.Context, primary callFunc, l *link
 				return c, nil
 			}
 		}
-		if _, lacks := errors.AsType[*GapError](err); !lacks && !follow.Refused(err) {
+		if _, lacks := errors.AsType[*GapError](err); !lacks && !session.Rejected(err) {
 			failure = fmt.Errorf("%s; reading from a replica: %w", gap.Reason, err)
 		}
 	}
@@ -160,7 +160,7 @@ func (s *stream) readFromReplicas(ctx context.Context, primary callFunc, l *link
 func (s *stream) whilePrimary(ctx context.Context, addr string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	s.source.workers.Go(func() {
-		for sleep(ctx, lookupInterval) == nil {
+		for session.Sleep(ctx, lookupInterval) {
 			if s.source.lookup.Load().primaries[s.shard] != addr {
 				cancel()
 			}

@@ -4,13 +4,10 @@ package follow
 
 import (
 	"context"
-	"errors"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
@@ -38,12 +35,6 @@ type UnavailableError struct {
 }
 
 func (e *UnavailableError) Error() string { return "the shard is unavailable: " + e.Cause.Error() }
-
-// Refused reports whether err is an error reply that a new connection would get too.
-func Refused(err error) bool {
-	reply, ok := errors.AsType[resp.Error](err)
-	return ok && slices.Contains([]string{"ERR", "NOAUTH", "WRONGPASS", resp.NoPerm}, reply.Code())
-}
 
 // Run follows a shard from pos until ctx ends, the consumer gives up, or there is no progress for the length of patience. The zero
 // position starts with a snapshot. Run updates pos at each synchronization, and the consumer advances it in between, so commands

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -54,7 +55,7 @@ func (r *recorder) Consume(_ context.Context, batches <-chan []replay.Command) e
 }
 
 func (r *recorder) Disconnected(_ context.Context, cause error) (bool, error) {
-	if Refused(cause) {
+	if session.Rejected(cause) {
 		return false, cause
 	}
 	return false, nil

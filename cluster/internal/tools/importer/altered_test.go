@@ -27,7 +27,7 @@ func TestAlteredDocumentsOfASnapshotAreNamed(t *testing.T) {
 	}
 	require.Equal(t, []string{`key "b" in database 0 is not copied exactly: at "/0", 25000000000000000001 becomes 2.5e19`}, f.altered.describeAll())
 
-	rename, err := replay.Table{}.Translate(0, []string{"RENAME", "b", "c"})
+	rename, err := replay.Translate(nil, 0, []string{"RENAME", "b", "c"})
 	require.NoError(t, err)
 	require.Equal(t, []replay.Step{{Key: replay.Key{Name: "b"}}, {Key: replay.Key{Name: "c"}}}, f.withCopies(rename.Steps))
 	f.store(replay.Key{Name: "b"}, nil)

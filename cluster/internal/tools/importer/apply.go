@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
@@ -125,7 +126,7 @@ func (f *follower) translate(ctx context.Context, argv []string) (replay.Effect,
 	if f.followIndexes(argv) {
 		return replay.Effect{}, nil
 	}
-	effect, err := f.table.Translate(f.db, argv)
+	effect, err := replay.Translate(f.table, f.db, argv)
 	if err != nil {
 		return effect, session.Errorf("", "%s: %v", f.status.Addr, err)
 	}
@@ -133,7 +134,10 @@ func (f *follower) translate(ctx context.Context, argv []string) (replay.Effect,
 		return effect, nil
 	}
 	keys, err := f.source.primary.Call(ctx, session.ReplyTimeout, append([]string{"COMMAND", "GETKEYSANDFLAGS"}, argv...)...)
-	if effect.Steps = replay.WrittenKeys(f.db, keys); session.ErrorCode(err) == "ERR" || err == nil && len(effect.Steps) == 0 {
+	for _, key := range split.WrittenKeys(keys) {
+		effect.Steps = append(effect.Steps, replay.Step{Key: replay.Key{DB: f.db, Name: key}})
+	}
+	if session.ErrorCode(err) == "ERR" || err == nil && len(effect.Steps) == 0 {
 		if f.source.opts.SkipModuleKeys && f.isModuleCommand(ctx, argv[0]) {
 			return replay.Effect{}, nil
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 )
 
 const (
@@ -39,7 +40,7 @@ type follower struct {
 	source       *sourceShard
 	target       *targetWriter
 	status       ShardStatus
-	table        replay.Table
+	table        split.Table
 	pos          follow.Position // all commands up to here are applied or queued in target
 	db           int             // selected in the stream
 	syncStamp    string          // the source's snapshotStamp before the latest PSYNC

@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
@@ -43,7 +44,7 @@ func (f *follower) Disconnected(ctx context.Context, cause error) (progressed bo
 	if isFatal(cause) || isTargetLost(cause) {
 		return false, cause
 	}
-	if follow.Refused(cause) {
+	if session.Rejected(cause) {
 		return false, session.Errorf("", "the source %s refused a command: %v", f.status.Addr, cause)
 	}
 	if progressed = f.status.Phase != phaseConnecting; progressed {
@@ -71,7 +72,7 @@ func (f *follower) Connect(ctx context.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.table, f.modules = replay.NewTable(commands), replay.NewModules(server)
+	f.table, f.modules = split.NewTable(commands), replay.NewModules(server)
 	if f.syncStamp, err = f.source.snapshotStamp(ctx); err != nil {
 		return nil, err
 	}

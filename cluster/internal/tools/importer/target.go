@@ -36,8 +36,7 @@ func targetError(err error) error {
 	if err == nil || isFatal(err) {
 		return err
 	}
-	switch session.ErrorCode(err) {
-	case "ERR", "OOM", "MISCONF", "NOAUTH", "WRONGPASS", resp.NoPerm:
+	if code := session.ErrorCode(err); session.Rejected(err) || code == "OOM" || code == "MISCONF" {
 		return session.Errorf("", "the target refused a command: %v", err)
 	}
 	return targetLost{err}

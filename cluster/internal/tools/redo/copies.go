@@ -8,7 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -26,20 +27,22 @@ var slotTags = sync.OnceValue(func() *[slot.Count]int {
 // copyPrefix starts the names of temporary keys in a slot. No key group matches it, because their prefixes have no spaces.
 func copyPrefix(at slot.Slot) string { return fmt.Sprintf(" sextant-replay{%d}", slotTags()[at]) }
 
-// applyStore replays a command that writes one key and reads others, such as SUNIONSTORE.
-func (r *Replayer) applyStore(ctx context.Context, db int, argv []string) error {
-	if home, ok := r.specs.soleSlot(argv, r.groups); ok {
-		return r.target.Queue(ctx, home, db, argv)
+// compute replays a command that writes one key and reads others, such as SUNIONSTORE.
+func (r *Replayer) compute(ctx context.Context, db int, argv []string) error {
+	if keys := r.table.Keys(argv); len(keys) > 0 {
+		if home := r.groups.OfString(keys[0]); !slices.ContainsFunc(keys, func(key string) bool { return r.groups.OfString(key) != home }) {
+			return r.target.Queue(ctx, home, db, argv)
+		}
 	}
 	keys, err := r.ask(ctx, append([]string{"COMMAND", "GETKEYSANDFLAGS"}, argv...)...)
 	if err != nil {
 		return fmt.Errorf("finding the keys of %.100q: %w", argv[0], err)
 	}
-	written := replay.WrittenKeys(db, keys)
+	written := split.WrittenKeys(keys)
 	if len(written) == 0 {
-		return fmt.Errorf("%.100q writes no key", argv[0])
+		return resp.Errorf("ERR %.100q writes no key", argv[0])
 	}
-	destination := written[0].Key.Name
+	destination := written[0]
 	home, remote := r.groups.OfString(destination), map[string]int{}
 	for _, key := range keys.Elems {
 		if len(key.Elems) > 0 && r.groups.OfString(key.Elems[0].Text()) != home {
@@ -50,8 +53,8 @@ func (r *Replayer) applyStore(ctx context.Context, db int, argv []string) error 
 	if len(remote)+len(patterns) == 0 {
 		return r.target.Queue(ctx, home, db, argv)
 	}
-	if slices.ContainsFunc(written, func(s replay.Step) bool { return remote[s.Key.Name] > 0 }) {
-		return fmt.Errorf("%.100q writes keys in several slots", argv[0])
+	if slices.ContainsFunc(written, func(key string) bool { return remote[key] > 0 }) {
+		return resp.Errorf("ERR %.100q writes keys in several slots", argv[0])
 	}
 	operands, err := r.positions(ctx, argv, remote)
 	if err != nil {
@@ -106,7 +109,7 @@ func (r *Replayer) patternKeys(ctx context.Context, db int, argv []string, patte
 	if len(patterns) == 0 {
 		return nil, nil
 	}
-	elements, err := r.target.Read(ctx, r.groups.OfString(argv[1]), db, []string{"SORT_RO", argv[1], "BY", "nosort"})
+	elements, err := r.read(ctx, db, argv[1], []string{"SORT_RO", argv[1], "BY", "nosort"})
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +145,7 @@ func (r *Replayer) runOnCopies(ctx context.Context, db int, argv []string, desti
 		var cleanup [][]string
 		slices.Sort(keys)
 		for _, key := range slices.Compact(keys) {
-			state, err := r.target.Read(ctx, r.groups.OfString(key), db, []string{"DUMP", key}, []string{"PEXPIRETIME", key})
+			state, err := r.read(ctx, db, key, []string{"DUMP", key}, []string{"PEXPIRETIME", key})
 			if err != nil {
 				return nil, err
 			}

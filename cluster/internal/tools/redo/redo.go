@@ -5,11 +5,8 @@ package redo
 
 import (
 	"context"
-	"fmt"
-	"slices"
-	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -34,15 +31,14 @@ type Target interface {
 type Replayer struct {
 	target Target
 	groups *slot.Groups
-	table  replay.Table
-	specs  keySpecs
+	table  split.Table
 }
 
 // New returns a Replayer for a target with the given key groups.
 func New(ctx context.Context, target Target, groups *slot.Groups) (*Replayer, error) {
 	r := &Replayer{target: target, groups: groups}
 	commands, err := r.ask(ctx, "COMMAND")
-	r.table, r.specs = replay.NewTable(commands), newKeySpecs(commands)
+	r.table = split.NewTable(commands)
 	return r, err
 }
 
@@ -56,86 +52,52 @@ func (r *Replayer) ask(ctx context.Context, argv ...string) (resp.Value, error) 
 
 // Apply replays a command whose name is in upper case.
 func (r *Replayer) Apply(ctx context.Context, db int, argv []string) (err error) {
-	name, args := argv[0], argv[1:]
-	at := r.table[name]
-	if at == 0 && len(args) > 0 {
-		at = r.table[name+"|"+strings.ToUpper(args[0])]
-	}
-	if name == "RESTORE-ASKING" { // the target must not take it for its own migration
-		argv = append([]string{"RESTORE"}, args...)
-	}
-	if at > 0 && at < len(argv) {
-		return r.target.Queue(ctx, r.groups.OfString(argv[at]), db, argv)
-	}
-	queue := func(argv ...string) {
-		if err == nil {
-			err = r.target.Queue(ctx, r.groups.OfString(argv[1]), db, argv)
-		}
-	}
-	switch n := len(args); {
-	case name == "DEL" || name == "UNLINK":
-		for _, key := range args {
-			queue("UNLINK", key)
-		}
-	case (name == "MSET" || name == "MSETNX") && n%2 == 0: // a command without an effect is not in the log
-		for pair := range slices.Chunk(args, 2) {
-			queue("SET", pair[0], pair[1])
-		}
-	case name == "JSON.MSET" && n%3 == 0:
-		for _, part := range r.splitBySlot(name, args, 3) {
-			queue(part...)
-		}
-	case name == "SWAPDB":
+	if argv[0] == "SWAPDB" {
 		return r.target.Broadcast(ctx, argv)
-	case n < 2 || !slices.Contains(moves, name):
-		return r.applyStore(ctx, db, argv)
-	case r.groups.OfString(args[0]) == r.groups.OfString(args[1]):
-		queue(argv...)
-	case name == "SMOVE" && n == 3:
-		queue("SADD", args[1], args[2])
-		queue("SREM", args[0], args[2])
-	case name == "RPOPLPUSH":
-		return r.Apply(ctx, db, []string{"LMOVE", args[0], args[1], "RIGHT", "LEFT"})
-	case name == "LMOVE" && n == 4:
-		pop, index := listEnd(args[2])
-		push, _ := listEnd(args[3])
-		err = r.target.Derive(ctx, r.groups.OfString(args[1]), db, func() ([][]string, error) {
-			element, err := r.target.Read(ctx, r.groups.OfString(args[0]), db, []string{"LINDEX", args[0], index})
+	}
+	p := r.table.Plan(argv)
+	switch {
+	case p.Kind == split.ByKey:
+	case p.Kind == split.SetPaths:
+		p.Steps = r.mergeBySlot(p.Steps)
+	case p.Kind == split.Compute:
+		return r.compute(ctx, db, argv)
+	case r.groups.OfString(p.From) == r.groups.OfString(p.To):
+		p.Steps = []split.Step{{Key: p.From, Argv: argv}}
+	case p.Kind == split.MoveKey:
+		err = r.runOnCopies(ctx, db, argv, p.To, []int{1}, nil)
+	case p.Kind == split.MoveElement:
+		err = r.target.Derive(ctx, r.groups.OfString(p.To), db, func() ([][]string, error) {
+			element, err := r.read(ctx, db, p.From, p.Peek)
 			if err != nil {
 				return nil, err
 			} else if element[0].IsNull() {
-				return nil, fmt.Errorf("LMOVE: the target lacks the list %.100q", args[0])
+				return nil, resp.Errorf("ERR %s: the target lacks the list %.100q", argv[0], p.From)
 			}
-			return [][]string{{push + "PUSH", args[1], element[0].Text()}}, nil
+			return [][]string{{p.Push, p.To, element[0].Text()}}, nil
 		})
-		queue(pop+"POP", args[0])
-	default: // RENAME or RENAMENX
-		err = r.runOnCopies(ctx, db, argv, args[1], []int{1}, nil)
-		queue("UNLINK", args[0])
+	}
+	for i := 0; i < len(p.Steps) && err == nil; i++ {
+		err = r.target.Queue(ctx, r.groups.OfString(p.Steps[i].Key), db, p.Steps[i].Argv)
 	}
 	return err
 }
 
-// moves are the commands that write both their first and their second key.
-var moves = []string{"SMOVE", "LMOVE", "RPOPLPUSH", "RENAME", "RENAMENX"}
-
-// listEnd returns the first letter of the commands for the end of a list that LMOVE calls LEFT or RIGHT, and its index.
-func listEnd(word string) (letter, index string) {
-	if strings.EqualFold(word, "LEFT") {
-		return "L", "0"
-	}
-	return "R", "-1"
+// read runs commands in the slot of a key.
+func (r *Replayer) read(ctx context.Context, db int, key string, commands ...[]string) ([]resp.Value, error) {
+	return r.target.Read(ctx, r.groups.OfString(key), db, commands...)
 }
 
-// splitBySlot returns one command for each slot. args consists of groups of width words that start with a key.
-func (r *Replayer) splitBySlot(name string, args []string, width int) (parts [][]string) {
+// mergeBySlot joins the arguments of the steps in each slot.
+func (r *Replayer) mergeBySlot(steps []split.Step) (merged []split.Step) {
 	index := map[slot.Slot]int{}
-	for words := range slices.Chunk(args, width) {
-		at := r.groups.OfString(words[0])
-		if _, ok := index[at]; !ok {
-			index[at], parts = len(parts), append(parts, []string{name})
+	for _, s := range steps {
+		at := r.groups.OfString(s.Key)
+		if i, ok := index[at]; ok {
+			merged[i].Argv = append(merged[i].Argv, s.Argv[1:]...)
+		} else {
+			index[at], merged = len(merged), append(merged, s)
 		}
-		parts[index[at]] = append(parts[index[at]], words...)
 	}
-	return parts
+	return merged
 }

@@ -192,6 +192,19 @@ func LoginRejected(err error) bool {
 	return ErrorCode(err) == "WRONGPASS" || ErrorCode(err) == "NOAUTH"
 }
 
+// Rejected reports whether err is an error reply that a retry would get too, until an operator removes its cause. Any other
+// failure may pass: a redirection, a busy, full or read-only node, a cluster that is down, or a lost connection.
+func Rejected(err error) bool {
+	reply, _ := errors.AsType[resp.Error](err)
+	switch ErrorCode(err) {
+	case "ERR":
+		return reply != resp.ErrMaxClients && reply != resp.ErrMaxClientsBus
+	case resp.NoPerm, resp.ErrWrongType.Code():
+		return true
+	}
+	return LoginRejected(err)
+}
+
 // IsBusy reports whether the node rejected a command that it may accept shortly.
 func IsBusy(err error) bool { return IsLoading(err) || ErrorCode(err) == resp.ErrTryAgain.Code() }
 

@@ -9,21 +9,22 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/resp"
 )
 
 func TestMigrationRecordStopsImport(t *testing.T) {
-	_, err := Table{}.Translate(0, strings.Fields("REPLCONF GETACK * sextant-migration {}"))
+	_, err := Translate(nil, 0, strings.Fields("REPLCONF GETACK * sextant-migration {}"))
 	require.ErrorIs(t, err, ErrSlotsMoving)
 }
 
 func TestRoundedJSONIsCopied(t *testing.T) {
-	table := Table{"JSON.SET": 1, "JSON.NUMINCRBY": 1}
+	table := split.Table{"JSON.SET": {SoleKey: 1}, "JSON.NUMINCRBY": {SoleKey: 1}}
 	for line, copied := range map[string]bool{
 		"JSON.SET k $ [0.1] NX fpha FP16": true, "JSON.NUMINCRBY k $.a[0] 0.1": true,
 		"JSON.SET k FPHA 1": false, "JSON.NUMINCRBY k $[0].a 0.1": false, "JSON.NUMINCRBY k $['a'] 0.1": false,
 	} {
-		e, err := table.Translate(0, strings.Fields(line))
+		e, err := Translate(table, 0, strings.Fields(line))
 		require.NoError(t, err)
 		require.Len(t, e.Steps, 1)
 		require.Equal(t, copied, e.Steps[0].Argv == nil, line)
@@ -31,9 +32,9 @@ func TestRoundedJSONIsCopied(t *testing.T) {
 }
 
 func TestIrreproducibleSketchesAreCopied(t *testing.T) {
-	table := Table{"TOPK.ADD": 1, "TDIGEST.ADD": 1, "CMS.MERGE": 1, "CMS.INCRBY": 1}
+	table := split.Table{"TOPK.ADD": {SoleKey: 1}, "TDIGEST.ADD": {SoleKey: 1}, "CMS.MERGE": {SoleKey: 1}, "CMS.INCRBY": {SoleKey: 1}}
 	for line, copied := range map[string]bool{"TOPK.ADD k a": true, "TDIGEST.ADD k 1": true, "CMS.MERGE k 1 other": true, "CMS.INCRBY k a 1": false} {
-		e, err := table.Translate(0, strings.Fields(line))
+		e, err := Translate(table, 0, strings.Fields(line))
 		require.NoError(t, err)
 		require.Len(t, e.Steps, 1)
 		require.Equal(t, Key{0, "k"}, e.Steps[0].Key)
@@ -61,7 +62,7 @@ func FuzzStream(f *testing.F) {
 	for _, line := range []string{"mset a 1 b 0123456789", "LMOVE a b LEFT LEFT", "COPY a b DB 0", "HSETEX a FXX FIELDS 1 f v", "XGROUP CREATE"} {
 		f.Add(line)
 	}
-	table := Table{"HSETEX": 1, "XGROUP|CREATE": 2}
+	table := split.Table{"HSETEX": {SoleKey: 1}, "XGROUP|CREATE": {SoleKey: 2}}
 	f.Fuzz(func(t *testing.T, line string) {
 		one := resp.AppendCommandStrings(nil, strings.Split(line, " ")...)
 		var got []Command
@@ -72,7 +73,7 @@ func FuzzStream(f *testing.F) {
 		}))
 		require.Len(t, got, 2)
 		require.EqualValues(t, 7+2*len(one), got[1].End)
-		effect, _ := table.Translate(0, got[0].Argv)
+		effect, _ := Translate(table, 0, got[0].Argv)
 		for _, step := range effect.Steps {
 			if step.Argv != nil {
 				require.Contains(t, step.Argv, step.Key.Name)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -41,8 +42,8 @@ func (l lists) run(argv ...string) resp.Value {
 		delete(l, key)
 		l[argv[2]] = old
 	case name == "LMOVE":
-		element := l.run(listEnd(argv[3])+"POP", key)
-		l.run(listEnd(argv[4])+"PUSH", argv[2], element.Text())
+		element := l.run(argv[3][:1]+"POP", key)
+		l.run(argv[4][:1]+"PUSH", argv[2], element.Text())
 		return element
 	default:
 		at := map[string]int{"LPOP": 0, "RPOP": len(old) - 1}[name]
@@ -87,7 +88,7 @@ func (r *rig) write(t *testing.T, line string) {
 	if r.source.run(argv...).IsNull() {
 		return
 	}
-	effect, err := Table{"LPUSH": 1, "RPUSH": 1, "LPOP": 1}.Translate(0, argv)
+	effect, err := Translate(split.Table{"LPUSH": {SoleKey: 1}, "RPUSH": {SoleKey: 1}, "LPOP": {SoleKey: 1}}, 0, argv)
 	require.NoError(t, err)
 	r.offset++
 	for _, step := range effect.Steps {
