@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/redo"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/resp"
@@ -37,6 +38,14 @@ func (t logTarget) Broadcast(ctx context.Context, argv []string) error {
 		}
 	}
 	return t.Flush(ctx)
+}
+
+func (t logTarget) Read(ctx context.Context, at slot.Slot, db int, q redo.Query) ([]resp.Value, error) {
+	replies, err := t.Writer.Read(ctx, at, db, q.Commands()...)
+	if err != nil {
+		return nil, err
+	}
+	return replies[len(q.Before):][:len(q.Reads)], nil
 }
 
 func (t logTarget) Ask(ctx context.Context, commands ...[]string) ([]resp.Value, error) {

@@ -60,7 +60,23 @@ func (r *Replayer) compute(ctx context.Context, db int, argv []string) error {
 	if err != nil {
 		return err
 	}
-	return r.runOnCopies(ctx, db, argv, destination, operands, patterns)
+	if slices.Contains(selections, argv[0]) && len(keys.Elems) == 2 && len(operands) == 1 {
+		operand := argv[operands[0]]
+		to, err := r.positions(ctx, argv, map[string]int{destination: 1})
+		if err != nil {
+			return err
+		} else if len(to) == 1 && len(r.remotePatterns(argv, r.groups.OfString(operand))) == 0 {
+			return r.runSelection(ctx, db, argv, to[0], operand)
+		}
+	}
+	return r.target.Derive(ctx, home, db, func() ([][]string, error) {
+		if c, ok := parseCombination(argv); ok {
+			if commands, err := r.combine(ctx, db, destination, c); commands != nil || err != nil {
+				return commands, err
+			}
+		}
+		return r.onCopies(ctx, db, argv, destination, operands, patterns)
+	})
 }
 
 // positions returns where argv has the keys, given how often each occurs. If another argument, such as a weight, has the same
@@ -127,33 +143,31 @@ func (r *Replayer) patternKeys(ctx context.Context, db int, argv []string, patte
 	return keys, nil
 }
 
-// runOnCopies runs a command in the slot of its destination, on temporary copies of the operands and patterns at the given positions.
-func (r *Replayer) runOnCopies(ctx context.Context, db int, argv []string, destination string, operands, patterns []int) error {
-	home := r.groups.OfString(destination)
-	return r.target.Derive(ctx, home, db, func() (commands [][]string, _ error) {
-		keys, err := r.patternKeys(ctx, db, argv, patterns)
+// onCopies returns the writes that run a command in the slot of its destination, on temporary copies of the operands and patterns
+// at the given positions.
+func (r *Replayer) onCopies(ctx context.Context, db int, argv []string, destination string, operands, patterns []int) (commands [][]string, _ error) {
+	keys, err := r.patternKeys(ctx, db, argv, patterns)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range operands {
+		keys = append(keys, argv[i])
+	}
+	prefix, rewritten := copyPrefix(r.groups.OfString(destination)), slices.Clone(argv)
+	for _, i := range slices.Concat(operands, patterns) {
+		rewritten[i] = prefix + argv[i]
+	}
+	var cleanup [][]string
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		state, err := r.read(ctx, db, key, []string{"DUMP", key}, []string{"PEXPIRETIME", key})
 		if err != nil {
 			return nil, err
 		}
-		for _, i := range operands {
-			keys = append(keys, argv[i])
+		if expiry := strconv.FormatInt(max(state[1].Int, 0), 10); !state[0].IsNull() {
+			commands = append(commands, []string{"RESTORE", prefix + key, expiry, state[0].Text(), "REPLACE", "ABSTTL"})
+			cleanup = append(cleanup, []string{"UNLINK", prefix + key})
 		}
-		prefix, rewritten := copyPrefix(home), slices.Clone(argv)
-		for _, i := range slices.Concat(operands, patterns) {
-			rewritten[i] = prefix + argv[i]
-		}
-		var cleanup [][]string
-		slices.Sort(keys)
-		for _, key := range slices.Compact(keys) {
-			state, err := r.read(ctx, db, key, []string{"DUMP", key}, []string{"PEXPIRETIME", key})
-			if err != nil {
-				return nil, err
-			}
-			if expiry := strconv.FormatInt(max(state[1].Int, 0), 10); !state[0].IsNull() {
-				commands = append(commands, []string{"RESTORE", prefix + key, expiry, state[0].Text(), "REPLACE", "ABSTTL"})
-				cleanup = append(cleanup, []string{"UNLINK", prefix + key})
-			}
-		}
-		return append(append(commands, rewritten), cleanup...), nil
-	})
+	}
+	return append(append(commands, rewritten), cleanup...), nil
 }

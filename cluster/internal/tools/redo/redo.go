@@ -5,6 +5,7 @@ package redo
 
 import (
 	"context"
+	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/resp"
@@ -21,11 +22,18 @@ type Target interface {
 	Derive(ctx context.Context, at slot.Slot, db int, build func() ([][]string, error)) error
 	// Broadcast adds a write for every shard.
 	Broadcast(ctx context.Context, argv []string) error
-	// Read runs commands after the earlier writes to a slot. It sees expired keys, and fails on an error reply.
-	Read(ctx context.Context, at slot.Slot, db int, commands ...[]string) ([]resp.Value, error)
+	// Read runs a query after the earlier writes to a slot, and returns the replies to its reads. It sees expired keys, and fails
+	// on an error reply.
+	Read(ctx context.Context, at slot.Slot, db int, q Query) ([]resp.Value, error)
 	// Ask runs commands without keys on any node, and returns error replies as values.
 	Ask(ctx context.Context, commands ...[]string) ([]resp.Value, error)
 }
+
+// Query is a group of reads. The writes before them may create temporary keys, which the writes after them delete.
+type Query struct{ Before, Reads, After [][]string }
+
+// Commands returns all commands in order.
+func (q Query) Commands() [][]string { return slices.Concat(q.Before, q.Reads, q.After) }
 
 // Replayer applies commands to a Target. One goroutine owns it.
 type Replayer struct {
@@ -65,7 +73,9 @@ func (r *Replayer) Apply(ctx context.Context, db int, argv []string) (err error)
 	case r.groups.OfString(p.From) == r.groups.OfString(p.To):
 		p.Steps = []split.Step{{Key: p.From, Argv: argv}}
 	case p.Kind == split.MoveKey:
-		err = r.runOnCopies(ctx, db, argv, p.To, []int{1}, nil)
+		err = r.target.Derive(ctx, r.groups.OfString(p.To), db, func() ([][]string, error) {
+			return r.onCopies(ctx, db, argv, p.To, []int{1}, nil)
+		})
 	case p.Kind == split.MoveElement:
 		err = r.target.Derive(ctx, r.groups.OfString(p.To), db, func() ([][]string, error) {
 			element, err := r.read(ctx, db, p.From, p.Peek)
@@ -85,7 +95,7 @@ func (r *Replayer) Apply(ctx context.Context, db int, argv []string) (err error)
 
 // read runs commands in the slot of a key.
 func (r *Replayer) read(ctx context.Context, db int, key string, commands ...[]string) ([]resp.Value, error) {
-	return r.target.Read(ctx, r.groups.OfString(key), db, commands...)
+	return r.target.Read(ctx, r.groups.OfString(key), db, Query{Reads: commands})
 }
 
 // mergeBySlot joins the arguments of the steps in each slot.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/internal/tools/redo"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/resp"
@@ -195,17 +196,17 @@ func (t *Target) beforeStep() standby.Position {
 	return at
 }
 
-func (t *Target) Read(ctx context.Context, at slot.Slot, db int, commands ...[]string) (replies []resp.Value, _ error) {
+func (t *Target) Read(ctx context.Context, at slot.Slot, db int, q redo.Query) (replies []resp.Value, _ error) {
 	l := t.owners[at]
 	if !t.lacks(l) {
 		return nil, ErrLostOperands
 	}
-	t.Add(l, db, commands...)
+	t.Add(l, db, q.Commands()...)
 	if err := l.Run(ctx, t.Batch(l, t.beforeStep())); err != nil {
 		return nil, err
 	}
 	in := resp.NewReader(bytes.NewReader(l.replies), resp.ReadLimits{})
-	for range commands {
+	for range q.Reads { // a node does not return the replies to writes
 		reply, err := in.ReadValue()
 		if err != nil {
 			return nil, err
