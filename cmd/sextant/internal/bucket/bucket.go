@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
 const (
@@ -30,6 +32,9 @@ type Bucket struct {
 	name     string
 	core     *minio.Core
 	answered atomic.Bool
+
+	credentials *credentials.Credentials
+	encryption  encrypt.ServerSide // nil for the bucket's default
 }
 
 func (b *Bucket) key(path string) string {
@@ -40,6 +45,10 @@ func (b *Bucket) key(path string) string {
 // seconds, and do not cover the body of a response.
 func (b *Bucket) retry(ctx context.Context, op, path string, request func() error) error {
 	err := request()
+	if denied(err) { // the credentials file may have new keys
+		b.credentials.Expire()
+		err = request()
+	}
 	for since, backoff := time.Now(), minBackoff; err != nil; backoff = min(2*backoff, maxBackoff) {
 		reply, _ := errors.AsType[minio.ErrorResponse](err)
 		limit := connectTimeout
@@ -48,6 +57,8 @@ func (b *Bucket) retry(ctx context.Context, op, path string, request func() erro
 		}
 		if reply.Code == minio.NoSuchKey {
 			err = fs.ErrNotExist
+		} else if denied(err) {
+			err = deniedError{err}
 		}
 		if permanent(reply) || time.Since(since) > limit || ctx.Err() != nil {
 			return &fs.PathError{Op: op, Path: path, Err: err}
@@ -61,6 +72,17 @@ func (b *Bucket) retry(ctx context.Context, op, path string, request func() erro
 	b.answered.Store(true)
 	return nil
 }
+
+// denied reports whether the server has refused the credentials, or denied them the request.
+func denied(err error) bool {
+	reply, _ := errors.AsType[minio.ErrorResponse](err)
+	return reply.StatusCode == http.StatusForbidden && reply.Code != "RequestTimeTooSkewed" || reply.Code == "ExpiredToken"
+}
+
+// deniedError makes a reply match fs.ErrPermission.
+type deniedError struct{ error }
+
+func (e deniedError) Unwrap() []error { return []error{e.error, fs.ErrPermission} }
 
 func permanent(reply minio.ErrorResponse) bool {
 	switch status := reply.StatusCode; status {

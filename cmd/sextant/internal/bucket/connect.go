@@ -14,6 +14,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/sextantdb/sextant/resp/client"
@@ -46,8 +47,25 @@ func New(location string, instanceCredentials bool) (*Bucket, error) {
 	if o.Transport, err = newTransport(); err != nil {
 		return nil, err
 	}
-	core, err := minio.NewCore(endpoint.Host, o)
-	return &Bucket{name: name, core: core}, err
+	b := &Bucket{name: name, credentials: o.Creds}
+	if b.encryption, err = serverSideEncryption(os.Getenv("SEXTANT_S3_SSE"), os.Getenv("SEXTANT_S3_SSE_KMS_KEY_ID")); err != nil {
+		return nil, err
+	}
+	b.core, err = minio.NewCore(endpoint.Host, o)
+	return b, err
+}
+
+// serverSideEncryption returns the encryption that each upload requests. A key implies aws:kms.
+func serverSideEncryption(algorithm, key string) (encrypt.ServerSide, error) {
+	switch {
+	case algorithm == "aws:kms", algorithm == "" && key != "":
+		return encrypt.NewSSEKMS(key, nil)
+	case algorithm == "AES256" && key == "":
+		return encrypt.NewSSE(), nil
+	case algorithm == "":
+		return nil, nil
+	}
+	return nil, errors.New("SEXTANT_S3_SSE must be AES256 or aws:kms, and only aws:kms takes SEXTANT_S3_SSE_KMS_KEY_ID")
 }
 
 func findCredentials(instance bool) (*credentials.Credentials, error) {

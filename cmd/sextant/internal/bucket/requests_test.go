@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -94,4 +97,53 @@ func TestUploadsShareTheirBuffers(t *testing.T) {
 	uploads.Wait()
 	require.Zero(t, unsent.Load())
 	require.Eventually(t, func() bool { return len(bufferedParts) == 0 }, time.Minute, time.Millisecond)
+}
+
+func TestEveryUploadRequestsServerSideEncryption(t *testing.T) {
+	for _, c := range [][3]string{{"AES256", "", "AES256"}, {"aws:kms", "", "aws:kms"}, {"", "alias/backups", "aws:kms"}} {
+		t.Setenv("SEXTANT_S3_SSE", c[0])
+		t.Setenv("SEXTANT_S3_SSE_KMS_KEY_ID", c[1])
+		b := mockBucket(t, "us-east-1", func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			query, want := r.URL.Query(), [2]string{c[2], c[1]}
+			if query.Has("uploadId") { // S3 refuses the headers on a part
+				want = [2]string{}
+			}
+			switch {
+			case want != [2]string{r.Header.Get("X-Amz-Server-Side-Encryption"), r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id")}:
+				w.WriteHeader(http.StatusForbidden)
+			case query.Has("uploads"):
+				fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+			case r.Method == http.MethodPost:
+				fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>backups</Bucket></CompleteMultipartUploadResult>")
+			}
+		})
+		require.NoError(t, b.Put(t.Context(), "s3://backups/small", strings.NewReader("data")))
+		require.NoError(t, b.Put(t.Context(), "s3://backups/large", bytes.NewReader(make([]byte, partSize(1)))))
+		require.NoError(t, b.Create(t.Context(), "s3://backups/log", 4, func() io.Reader { return strings.NewReader("data") }))
+	}
+	t.Setenv("SEXTANT_S3_SSE", "AES256")
+	_, err := New("s3://backups", false)
+	require.ErrorContains(t, err, "only aws:kms")
+}
+
+func TestRotatedCredentialsAreReadAgain(t *testing.T) {
+	var valid atomic.Value
+	valid.Store("key")
+	b := mockBucket(t, "us-east-1", func(w http.ResponseWriter, r *http.Request) {
+		if !strings.Contains(r.Header.Get("Authorization"), fmt.Sprint("Credential=", valid.Load(), "/")) {
+			http.Error(w, "<Error><Code>InvalidAccessKeyId</Code></Error>", http.StatusForbidden)
+		}
+	})
+	put := func() error { return b.Put(t.Context(), "s3://backups/object", strings.NewReader("data")) }
+	require.NoError(t, put())
+	valid.Store("next")
+	require.ErrorIs(t, put(), fs.ErrPermission)
+
+	file := filepath.Join(t.TempDir(), "credentials")
+	require.NoError(t, os.WriteFile(file, []byte("[default]\naws_access_key_id=next\naws_secret_access_key=secret\n"), 0o600))
+	for name, value := range map[string]string{"AWS_SHARED_CREDENTIALS_FILE": file, "AWS_PROFILE": "", "AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""} {
+		t.Setenv(name, value)
+	}
+	require.NoError(t, put())
 }

@@ -73,7 +73,7 @@ func (b *Bucket) Put(ctx context.Context, path string, from io.Reader) error {
 	}
 	var id string
 	err = b.retry(ctx, "write", path, func() (err error) {
-		id, err = b.core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{})
+		id, err = b.core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{ServerSideEncryption: b.encryption})
 		return err
 	})
 	if err != nil {
@@ -99,13 +99,13 @@ func (b *Bucket) putObject(ctx context.Context, key string, data []byte) error {
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(abortTimeout, cancel) })
 	defer stop()
 	_, err := b.core.PutObject(request, b.name, key, bytes.NewReader(data), int64(len(data)), contentMD5(data), "",
-		minio.PutObjectOptions{DisableContentSha256: true})
+		minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: b.encryption})
 	return err
 }
 
 // Create uploads an object in one conditional request.
 func (b *Bucket) Create(ctx context.Context, path string, size int64, contents func() io.Reader) error {
-	sum, o := md5.New(), minio.PutObjectOptions{DisableContentSha256: true}
+	sum, o := md5.New(), minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: b.encryption}
 	if _, err := io.Copy(sum, contents()); err != nil {
 		return err
 	}
