@@ -52,11 +52,12 @@ func (f *archiveFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&f.follow, "follow", false, "keep running and archive every write, so that any time can be restored")
 	c.Flags().Var((*period)(&f.options.KeepFor), "keep-for", "with --follow, delete what is not needed to restore this far back, such as 7d")
 	c.Flags().Var((*period)(&f.options.BaseEvery), "base-every", "with --follow, the longest time between two full backups (default 1d)")
+	c.Flags().Var((*period)(&f.options.LogEvery), "log-every", "with --follow, store the writes this often, up to 30s; longer costs less and can lose more (default 1s)")
 	c.Flags().BoolVar(&f.options.NewBase, "new-base", false, "with --follow, take a full backup at once")
 }
 
 func (f *archiveFlags) check(c *cobra.Command) error {
-	refused, reason := []string{"keep-for", "base-every", "new-base"}, "needs"
+	refused, reason := []string{"keep-for", "base-every", "log-every", "new-base"}, "needs"
 	if f.follow {
 		refused, reason = []string{"keep", "timeout", "dry-run"}, "cannot be combined with"
 	}

@@ -204,6 +204,12 @@ func (l *login) readCertificates() error {
 			return admin.Errorf("Name the PEM files of a certificate and its key with --cert and --key.", "the certificate cannot be used: %v", err)
 		}
 		l.tls.Certificates = []tls.Certificate{pair}
+		l.tls.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			if renewed, err := tls.LoadX509KeyPair(l.cert, l.certKey); err == nil { // it fails between the updates of the two files
+				return &renewed, nil
+			}
+			return &pair, nil
+		}
 	}
 	return nil
 }

@@ -45,6 +45,10 @@ func TestRestrictedArchiverThroughRotationsAndASwitchover(t *testing.T) {
 	rotate("third")
 	require.NoError(t, os.WriteFile(file, []byte("third"), 0o600))
 	b.awaitCopy(a)
+	a.must("ACL SETUSER archiver -cluster|standby")
+	require.Contains(t, b.run(1, "promote", "--from", a.entry()), `"archiver" lacks +cluster|standby`)
+	require.Equal(t, "active", a.Nodes[0].Info("standby_role"))
+	a.must("ACL SETUSER archiver +cluster|standby")
 	b.run(0, "promote", "--from", a.entry())
 	b.must("SET grouped:2 v")
 }

@@ -56,6 +56,8 @@ type Header struct {
 	Tick       Tick   `json:"tick"`              // the log is complete up to and including this tick
 	Total      int64  `json:"total"`             // the stored bytes of all bodies so far
 	Flushed    int64  `json:"flushed,omitempty"` // the Seq of the latest object with a flush
+	// IntervalMs, if set, is the time between the archiver's objects. It exceeds the default of a second.
+	IntervalMs int64 `json:"interval_ms,omitempty"`
 	// Position is where the source's feed continues after Tick.
 	Position json.RawMessage `json:"position,omitempty"`
 
@@ -86,6 +88,14 @@ func (h *Header) Next(kind Kind) Header {
 		next.Start = next.Seq
 	}
 	return next
+}
+
+// MaxInterval bounds Header.Interval, so that the lag of a standby stays below the minute at which it is reported.
+const MaxInterval = 30 * time.Second
+
+// Interval returns the time after which the next object is due, if there are writes.
+func (h *Header) Interval() time.Duration {
+	return time.Duration(min(max(h.IntervalMs, 1000), MaxInterval.Milliseconds())) * time.Millisecond
 }
 
 // follows fails unless h may come after prev. A seal may follow a seal, because the successor can be lost before it resumes.

@@ -43,15 +43,19 @@ func (l Log) fetch(ctx context.Context, seq int64, budget *atomic.Int64) (o *Obj
 		}
 		o.reserved = size
 	}
+	return o, o.readBody(body)
+}
+
+func (o *Object) readBody(body io.Reader) error {
 	if o.Bytes <= spoolMemory {
 		o.body.memory = make([]byte, 0, o.Bytes)
 	}
 	sum := sha256.New()
 	n, err := io.Copy(io.MultiWriter(&o.body, sum), io.LimitReader(body, o.Bytes+1))
 	if err == nil && (n != o.Bytes || n > 0 && hex.EncodeToString(sum.Sum(nil)) != o.SHA256) {
-		err = damaged(seq, errors.New("its body does not match its size and checksum"))
+		err = damaged(o.Seq, errors.New("its body does not match its size and checksum"))
 	}
-	return o, err
+	return err
 }
 
 // fetchAll yields the result of fetch for each number from first to last.

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 )
@@ -17,6 +19,9 @@ const Latest Tick = math.MaxInt64
 
 // largeLogBytes is the least size of a log that deserves a warning about memory.
 const largeLogBytes = 16 << 20
+
+// maxCommandNames exceeds the number of commands that write.
+const maxCommandNames = 1024
 
 // Point is a time that can be restored: a base, and the verified part of the log that follows it.
 type Point struct {
@@ -28,11 +33,13 @@ type Point struct {
 	Warnings []string // about newer bases that cannot be used, and a large log
 
 	log       Log
+	cache     objectCache
 	state     *State     // the last one
 	groups    *KeyGroups // the last ones
 	indexes   []byte     // the last ones
 	databases map[int]bool
 	largest   int64
+	commands  map[string]bool // the names, up to maxCommandNames
 }
 
 // GapError reports that the log lacks the writes after a tick.
@@ -65,7 +72,8 @@ func (l Log) Locate(ctx context.Context, tick Tick, verify func(*Base) error, pr
 	case err == nil && tick > head.Tick:
 		return nil, fmt.Errorf("the log ends at %v", head.Tick)
 	}
-	p := &Point{Tick: tick, log: l, databases: map[int]bool{}}
+	p := &Point{Tick: tick, log: l, databases: map[int]bool{}, commands: map[string]bool{}}
+	p.cache.full = l.Storage == nil // local files need no copy
 	var failure error
 	var later string
 	slices.SortStableFunc(bases, func(a, b Base) int { return cmp.Or(cmp.Compare(b.Seq, a.Seq), cmp.Compare(b.Tick, a.Tick)) })
@@ -90,6 +98,7 @@ func (l Log) Locate(ctx context.Context, tick Tick, verify func(*Base) error, pr
 				}
 				return p, nil
 			}
+			p.Close()
 			failure = errors.Join(failure, err)
 			break
 		}
@@ -102,12 +111,17 @@ func (l Log) Locate(ctx context.Context, tick Tick, verify func(*Base) error, pr
 }
 
 func (p *Point) check(ctx context.Context, progress func(done, total Tick)) (err error) {
-	p.To, err = p.read(ctx, func(r *Record) error {
+	p.To, err = p.read(p.log.After(ctx, p.From, p.To.Seq), p.cache.add, func(r *Record) error {
 		progress(r.Tick-p.Base.Tick, p.Tick-p.Base.Tick)
 		p.Records++
 		p.state, p.groups, p.databases[r.DB] = cmp.Or(r.State, p.state), cmp.Or(r.KeyGroups, p.groups), true
 		if r.State != nil && r.State.Indexes != nil {
 			p.indexes = r.State.Indexes
+		}
+		if r.Flush != nil {
+			p.commands["FLUSHDB"], p.commands["SCAN"] = true, true
+		} else if r.Argv != nil && !p.commands[r.Argv[0]] && len(p.commands) < maxCommandNames {
+			p.commands[r.Argv[0]] = true
 		}
 		for _, word := range databaseArguments(r.Argv) {
 			if db, err := strconv.Atoi(word); err == nil {
@@ -123,6 +137,14 @@ func (p *Point) check(ctx context.Context, progress func(done, total Tick)) (err
 		err = fmt.Errorf("%w; the last restorable time before it is %v", err, max(p.To.Tick, p.Base.Tick))
 	}
 	return err
+}
+
+// Commands returns the names of the commands that a replay repeats, in lower case.
+func (p *Point) Commands() (names []string) {
+	for name := range p.commands {
+		names = append(names, strings.ToLower(name))
+	}
+	return names
 }
 
 // databaseArguments returns the words of a command in which a number is a database.
@@ -141,13 +163,13 @@ func databaseArguments(argv []string) []string {
 	return nil
 }
 
-// read returns the last object that it has read completely.
-func (p *Point) read(ctx context.Context, visit func(*Record) error) (Header, error) {
+// read calls done for each object that it has read completely, and returns the last one.
+func (p *Point) read(objects iter.Seq2[*Object, error], done func(*Object), visit func(*Record) error) (Header, error) {
 	at := p.From
 	if p.Tick == p.Base.Tick {
 		return at, nil
 	}
-	for o, err := range p.log.After(ctx, at, p.To.Seq) {
+	for o, err := range objects {
 		if err == nil && o.Kind == Start {
 			err = &GapError{at.Tick, o.Reason}
 		} else if err == nil {
@@ -161,6 +183,7 @@ func (p *Point) read(ctx context.Context, visit func(*Record) error) (Header, er
 		if err != nil {
 			return at, err
 		}
+		done(o)
 		if at = o.Header; at.Tick >= p.Tick {
 			return at, nil
 		}
@@ -168,9 +191,9 @@ func (p *Point) read(ctx context.Context, visit func(*Record) error) (Header, er
 	return at, fmt.Errorf("the log ends at %v", at.Tick)
 }
 
-// Each downloads the log again, and calls visit for the records between the base and the point.
+// Each calls visit for the records between the base and the point.
 func (p *Point) Each(ctx context.Context, visit func(*Record) error) error {
-	to, err := p.read(ctx, visit)
+	to, err := p.read(p.After(ctx, p.log, p.From, p.To.Seq), func(*Object) {}, visit)
 	if err == nil && to.Hash != p.To.Hash {
 		return errors.New("the log has changed since it was verified")
 	}

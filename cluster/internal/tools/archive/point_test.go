@@ -1,7 +1,10 @@
 package archive
 
 import (
+	"context"
+	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,4 +45,46 @@ func TestLatestAfterAClockWasSetBack(t *testing.T) {
 	p, err := l.Locate(t.Context(), Latest, anyBase, func(_, _ Tick) {})
 	require.NoError(t, err)
 	require.Equal(t, l.head.Seq, p.To.Seq)
+}
+
+// countingStorage counts the objects that are opened.
+type countingStorage struct {
+	localStorage
+	opened atomic.Int64
+}
+
+func (s *countingStorage) Open(ctx context.Context, path string) (io.ReadCloser, int64, error) {
+	s.opened.Add(1)
+	return s.localStorage.Open(ctx, path)
+}
+
+func TestAReplayDownloadsOnlyWhatThePointLacks(t *testing.T) {
+	l, storage := newTestLog(t, "bwwww"), new(countingStorage)
+	l.Storage = storage
+	p, err := l.Locate(t.Context(), Latest, anyBase, func(_, _ Tick) {})
+	require.NoError(t, err)
+	middle, err := l.Header(t.Context(), p.To.Seq-2)
+	require.NoError(t, err)
+	l.add(Writes, 1, nil)
+	replay := func() (downloads int64) {
+		storage.opened.Store(0)
+		records := int64(0)
+		require.NoError(t, p.Each(t.Context(), func(*Record) error { records++; return nil }))
+		require.Equal(t, p.Records, records)
+		return storage.opened.Load()
+	}
+	require.Zero(t, replay())
+
+	var seqs []int64
+	for o, err := range p.After(t.Context(), l.Log, middle, l.head.Seq) {
+		require.NoError(t, err)
+		seqs = append(seqs, o.Seq)
+	}
+	require.Equal(t, []int64{4, 5, 6}, seqs)
+	require.EqualValues(t, 1, storage.opened.Load())
+
+	p.cache.stored.memory[len(p.cache.stored.memory)-1]++
+	require.EqualValues(t, 1, replay(), "a damaged copy is downloaded again")
+	p.Close()
+	require.EqualValues(t, 4, replay())
 }

@@ -14,13 +14,14 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/resp"
 )
 
 const (
-	// The archiver writes an object every ObjectInterval, or every idleInterval if there are no writes.
+	// By default, the archiver writes an object every ObjectInterval, or every idleInterval if there are no writes.
 	ObjectInterval, idleInterval = time.Second, 10 * time.Second
-	// takeoverDelay is how long the log must not advance before a second archiver competes for it.
-	takeoverDelay = 2 * ObjectInterval
+	// takeoverObjects is how many objects must fail to appear before a second archiver competes for the log.
+	takeoverObjects = 2
 	// repeatEventsAfter keeps a lasting failure from filling the output.
 	repeatEventsAfter = time.Minute
 )
@@ -30,6 +31,7 @@ type ArchiveOptions struct {
 	backup.BackupOptions               // for the bases; Keep is ignored
 	KeepFor              time.Duration // how far back a restore must be able to go; 0 deletes nothing
 	BaseEvery            time.Duration // the longest time between two bases; 0 means a day
+	LogEvery             time.Duration // the time between two objects of the log, from 1 to 30 seconds; 0 means a second
 	NewBase              bool          // take a base at once
 	// Event, if set, gets a line for the operator. Calls do not overlap.
 	Event func(text string)
@@ -45,19 +47,23 @@ type archiver struct {
 	events *EventLog
 
 	// Owned by Archive.
-	id    string // for a new log
-	bases baseKeeper
-	gap   struct{ after, reason string } // the feed cannot continue the object with this hash
+	id         string // for a new log
+	bases      baseKeeper
+	rejections session.Rejections
+	gap        struct{ after, reason string } // the feed cannot continue the object with this hash
 }
 
 // Archive keeps a continuous backup of the cluster at addr in dir, until ctx ends. Once it has reached both, it retries after any
 // failure that may pass.
 func Archive(ctx context.Context, opts session.Options, addr, dir string, o ArchiveOptions) (err error) {
 	opts.Progress, o.BaseEvery = nil, cmp.Or(o.BaseEvery, 24*time.Hour)
+	if o.LogEvery = cmp.Or(o.LogEvery, ObjectInterval).Truncate(time.Millisecond); o.LogEvery < ObjectInterval || o.LogEvery > archive.MaxInterval {
+		return session.Errorf("", "--log-every must be between %v and %v", ObjectInterval, archive.MaxInterval)
+	}
 	a := &archiver{ArchiveOptions: o, source: &Source{Opts: opts, Entry: addr}, log: backup.OpenLog(&opts, dir), events: &EventLog{Report: o.Event}}
 	a.bases = baseKeeper{options: o, source: a.source, log: a.log, events: a.events}
 	defer a.bases.stop()
-	if err := a.source.Use(ctx, func(*session.Session, *session.Cluster) error { return nil }); err != nil {
+	if err := a.source.Use(ctx, func(_ *session.Session, c *session.Cluster) error { return checkPermissions(ctx, c) }); err != nil {
 		return err
 	}
 	if a.id, err = a.log.Claim(ctx); err != nil {
@@ -65,6 +71,7 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 	}
 	for ctx.Err() == nil {
 		err := a.attempt(ctx)
+		final := a.rejections.Final(err)
 		switch permanent, isPermanent := errors.AsType[session.PermanentError](err); {
 		case err == nil || ctx.Err() != nil:
 		case errors.Is(err, archive.ErrTaken):
@@ -73,6 +80,8 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 			return permanent.Reason()
 		case isPermanent:
 			return session.Errorf(archiveAdvice, "%v", err)
+		case final:
+			return session.Errorf(RejectionAdvice, "%v", err)
 		default:
 			a.events.Add("retrying: " + err.Error())
 			session.Sleep(ctx, ObjectInterval)
@@ -80,6 +89,17 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 	}
 	return nil
 }
+
+// checkPermissions leaves any other failure to the retries.
+func checkPermissions(ctx context.Context, c *session.Cluster) error {
+	if err := backup.CheckPermissions(ctx, c, "cluster|archive", "function|list"); session.ErrorCode(err) == resp.NoPerm {
+		return session.Errorf(session.PermissionAdvice, "%v", err)
+	}
+	return nil
+}
+
+// RejectionAdvice is the advice of a tool that has given up because of session.Rejections.
+const RejectionAdvice = "Remove the cause, then start the command again. It continues where it has stopped."
 
 const archiveAdvice = "An archive needs release 0.4.0 on every node, a user with +cluster|archive, and a location of its own. " +
 	"sextant cluster stop-archive ends the cluster's previous archive."
@@ -117,13 +137,14 @@ func (a *archiver) attempt(ctx context.Context) error {
 
 // standBy returns when no other archiver of this cluster advances the log.
 func (a *archiver) standBy(ctx context.Context) {
-	for seen := int64(0); ; session.Sleep(ctx, takeoverDelay) { // a bucket sends no notifications
+	for seen := int64(0); ; {
 		head, err := a.log.Head(ctx)
 		if err != nil || head.Seq == seen || head.Kind == archive.Seal || head.Cluster != a.source.ClusterID() {
 			return
 		}
 		seen, a.bases.rivalSeen = head.Seq, time.Now()
 		a.events.Add("another archiver is writing the log; standing by")
+		session.Sleep(ctx, takeoverObjects*head.Interval()) // a bucket sends no notifications
 	}
 }
 
@@ -155,12 +176,17 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 
 	ticker := time.NewTicker(ObjectInterval)
 	defer ticker.Stop()
-	for {
+	for through := stored.Tick; ; {
 		ended, previous := reading.Err() != nil, head.Seq
-		b, more := queue.take()
-		b.final = states.demotion.EpochAt(b.end.Tick)
-		awaited := a.bases.awaits(head.Tick) || b.end.Supersedes(stored) || b.final > head.Final
-		if b.end.Tick > stored.Tick && (b.body != nil || ended || awaited || time.Since(confirmed) >= idleInterval) {
+		urgent := func(end feed.Position) bool {
+			return ended || a.bases.awaits(head.Tick) || end.Supersedes(stored) || states.demotion.EpochAt(end.Tick) > head.Final ||
+				head.Interval() != a.LogEvery // the other tools learn the interval from the log
+		}
+		b, more := queue.take(func(end feed.Position) bool {
+			return urgent(end) || a.LogEvery == ObjectInterval || time.Since(confirmed) > a.LogEvery-ObjectInterval/2
+		})
+		b.final, through = states.demotion.EpochAt(b.end.Tick), max(through, b.end.Tick)
+		if b.end.Tick > stored.Tick && (b.body != nil || urgent(b.end) || time.Since(confirmed) >= max(idleInterval, a.LogEvery)) {
 			began := time.Now()
 			if head, err = a.store(ctx, head, b, confirmed); err != nil {
 				return err
@@ -168,7 +194,7 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 			stored, confirmed = b.end, began
 			a.bases.maintain(ctx, head)
 		}
-		if reader.Ack(stored, b.end.Tick); more {
+		if reader.Ack(stored, through); more {
 			continue
 		} else if ended {
 			return context.Cause(reading)
@@ -187,11 +213,14 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 	}
 }
 
-// store appends a batch, however long the storage is unavailable. head was the newest object at the time confirmed.
+// store appends a batch, however long the storage is unavailable, unless it denies access. head was the newest object at the time confirmed.
 func (a *archiver) store(ctx context.Context, head archive.Header, b tickBatch, confirmed time.Time) (h archive.Header, err error) {
 	defer b.body.Close()
 	next := head.Next(archive.Writes)
 	next.Tick, next.Final = archive.Tick(b.end.Tick), b.final
+	if a.LogEvery > ObjectInterval {
+		next.IntervalMs = a.LogEvery.Milliseconds()
+	}
 	if next.Position, err = json.Marshal(b.end); err != nil {
 		return h, err
 	}
@@ -199,14 +228,14 @@ func (a *archiver) store(ctx context.Context, head archive.Header, b tickBatch, 
 	defer slow.Stop()
 	for {
 		h, err = a.log.Append(ctx, &head, next, b.body)
-		if _, storage := errors.AsType[*fs.PathError](err); !storage || ctx.Err() != nil {
+		if _, storage := errors.AsType[*fs.PathError](err); a.rejections.Final(err) || !storage || ctx.Err() != nil {
 			break
 		}
 		a.events.Add("retrying: " + err.Error())
 		session.Sleep(ctx, ObjectInterval)
 	}
 	// After a long stall, the number may have been free because retention had deleted it. The wall clock includes a suspension.
-	if err == nil && time.Since(confirmed.Round(0)) > 2*idleInterval {
+	if err == nil && time.Since(confirmed.Round(0)) > idleInterval+max(idleInterval, a.LogEvery) {
 		var last int64
 		if last, err = a.log.Last(ctx); err == nil && last != h.Seq {
 			err = archive.ErrTaken

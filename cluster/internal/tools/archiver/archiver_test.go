@@ -18,17 +18,21 @@ func largeRecord(tick feed.Tick) archive.Record {
 	return archive.Record{Tick: archive.Tick(tick), Argv: []string{"SET", "k", strings.Repeat("x", objectBytes)}}
 }
 
+func always(feed.Position) bool { return true }
+
 func TestABatchHasOnlyCompleteTicks(t *testing.T) {
 	q := newTickQueue(archive.Log{}, feed.Position{})
 	defer q.close()
 	require.NoError(t, q.add(archive.Record{Tick: 1, Argv: []string{"DEL", "k"}}))
 	require.NoError(t, q.endTick(t.Context(), feed.Position{Tick: 1}))
 	require.NoError(t, q.add(largeRecord(2)))
-	b, _ := q.take()
+	b, _ := q.take(func(feed.Position) bool { return false })
+	assert.Zero(t, b, "the nodes must retain the writes that are held back")
+	b, _ = q.take(always)
 	assert.EqualValues(t, 1, b.end.Tick)
 	assert.EqualValues(t, 8, b.body.Len())
 	require.NoError(t, q.endTick(t.Context(), feed.Position{Tick: 2}))
-	b, _ = q.take()
+	b, _ = q.take(always)
 	assert.EqualValues(t, 2, b.end.Tick)
 	assert.Greater(t, b.body.Len(), int64(objectBytes))
 }
@@ -47,7 +51,7 @@ func TestTheQueueSpillsOrWaits(t *testing.T) {
 			synctest.Wait()
 			assert.Len(t, q.full, want)
 			for tick := feed.Tick(1); tick <= 3; tick++ {
-				b, _ := q.take()
+				b, _ := q.take(always)
 				assert.Equal(t, tick, b.end.Tick)
 				b.body.Close()
 				synctest.Wait()

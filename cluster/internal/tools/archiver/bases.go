@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"sync/atomic"
 	"time"
 
@@ -100,6 +101,9 @@ func (k *baseKeeper) startLog(ctx context.Context, head archive.Header, gap stri
 			return err
 		}
 		session.Sleep(ctx, min(k.backoff, idleInterval)) // the job has reported the error
+		if session.Rejected(err) || errors.Is(err, fs.ErrPermission) {
+			return err
+		}
 	}
 	return nil
 }

@@ -168,13 +168,15 @@ func (q *tickQueue) closeBatchLocked() (spilled bool) {
 	return spilled
 }
 
-// take removes the oldest batch, and reports whether the caller should take another without waiting.
-func (q *tickQueue) take() (b tickBatch, more bool) {
+// take removes the oldest batch, and reports whether the caller should take another without waiting. It returns the zero
+// batch if the oldest one has writes, can still grow, and is not due.
+func (q *tickQueue) take(due func(end feed.Position) bool) (b tickBatch, more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.full) == 0 {
-		b = q.open
-		q.open.body = nil
+		if q.open.body == nil || due(q.open.end) {
+			b, q.open.body = q.open, nil
+		}
 		return b, false
 	}
 	b, q.full = q.full[0], q.full[1:]

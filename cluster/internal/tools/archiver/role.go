@@ -39,7 +39,7 @@ func (a *archiver) admit(ctx context.Context, c *session.Cluster, head *archive.
 			}
 		}
 		session.Sleep(ctx, ObjectInterval/2) // a bucket sends no notifications
-		if err := end.Refresh(ctx); err != nil {
+		if err := end.Poll(ctx, ObjectInterval/2); err != nil {
 			return err
 		}
 	}

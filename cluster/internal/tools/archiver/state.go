@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -115,7 +116,9 @@ func (p *statePoller) read(ctx context.Context, c *session.Cluster) (state *arch
 		return nil, err
 	}
 	state = new(archive.State)
-	if state.Shared, err = backup.SharedItems(ctx, c); err != nil && !backup.Unavailable(err) { // each base warns of that
+	if state.Shared, err = backup.SharedItems(ctx, c); backup.Unavailable(err) { // each base warns of that
+		state.Shared = slices.Clone(cmp.Or(p.last, state).Shared)
+	} else if err != nil {
 		return nil, err
 	}
 	state.Shared = slices.DeleteFunc(state.Shared, func(item archive.Item) bool { return p.skipUsers && item.Kind == shared.User })

@@ -147,7 +147,20 @@ func PreviewBackup(ctx context.Context, opts session.Options, addr, dir string, 
 	return steps, nil
 }
 
+// CheckPermissions checks that the user may take a backup, and run more commands. It skips a cluster of Redis or Valkey, whose
+// older versions answer any PSYNC with a snapshot.
+func CheckPermissions(ctx context.Context, c *session.Cluster, more ...string) error {
+	if c.Status().Protocol == 0 {
+		return nil
+	}
+	_, rs := c.Primaries()
+	return session.CheckPermissions(ctx, rs, append(more, "client|pause", "replconf", "psync")...)
+}
+
 func Take(ctx context.Context, s *session.Session, c *session.Cluster, w *archive.Writer, o BackupOptions) (*archive.Contents, BackupInfo, error) {
+	if err := CheckPermissions(ctx, c); session.ErrorCode(err) == resp.NoPerm { // the snapshot waits for a node that is down
+		return nil, BackupInfo{}, err
+	}
 	snap, err := snapshotWithRetry(ctx, s, c, o)
 	if err != nil {
 		return nil, BackupInfo{}, err

@@ -77,7 +77,12 @@ func RefusesIndexes(err error) bool {
 }
 
 // planIndexes removes the definitions from contents if the cluster refuses them.
-func planIndexes[R any](ctx context.Context, p *session.Plan[R], c *session.Cluster, contents *archive.Contents) error {
+func planIndexes[R any](ctx context.Context, p *session.Plan[R], c *session.Cluster, contents *archive.Contents, flush bool) error {
+	if flush {
+		if _, err := DumpIndexes(ctx, c); Unavailable(err) {
+			p.Warnf("the cluster's search indexes are not dropped: %v", err)
+		}
+	}
 	n := contents.Indexes.Len()
 	if n == 0 {
 		return nil

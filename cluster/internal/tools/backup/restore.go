@@ -109,7 +109,7 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
 	}
 	plan.Stepf(">>> Load %d keys and %d function libraries from %s into the cluster of %s.", info.Keys, info.Libraries, path, addr)
-	if err := planIndexes(ctx, plan, c, contents); err != nil {
+	if err := planIndexes(ctx, plan, c, contents, o.Flush); err != nil {
 		return nil, err
 	}
 	if point != nil {
@@ -119,6 +119,7 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		plan.Stepf(">>> Restore %s.", describeItems(state.Items))
 	}
 	plan.Run = func(ctx context.Context) (Restored, error) {
+		defer point.Close()
 		defer c.HoldShape(ctx)()
 		c, err := s.Refresh(ctx, c, session.BusyTimeout) // the confirmation may have taken long
 		if err != nil {
@@ -224,6 +225,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	if keys, err = o.checkTarget(ctx, c, contents); err != nil {
 		return 0, nil, err
 	}
+	if err := o.checkPermissions(ctx, c, contents, keys); err != nil {
+		return 0, nil, err
+	}
 	if err := sizeForTarget(ctx, c, contents, keys > 0 && !o.Flush); err != nil {
 		return 0, nil, err
 	}
@@ -237,6 +241,35 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	}
 	warnings, err = check.Run(ctx, c)
 	return keys, warnings, err
+}
+
+// checkPermissions covers the commands that a restore sends after its first change. The cluster has keys now.
+func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster, contents *archive.Contents, keys int64) error {
+	if o.standby {
+		return nil // it sends batches instead
+	}
+	commands := []string{"restore", "wait"}
+	if o.Flush {
+		commands = append(commands, "flushall", "function|flush")
+	} else if keys > 0 && !o.NoUndo {
+		commands = append(commands, "del")
+	}
+	if len(contents.Libraries) > 0 {
+		commands = append(commands, "function|load")
+	}
+	if o.point != nil {
+		commands = append(append(commands, "unlink", "dump", "pexpiretime"), o.point.Commands()...)
+	}
+	if add, err := planKeyGroups(ctx, new(session.Plan[Restored]), c, contents.KeyGroups, keys > 0 && !o.Flush); err != nil {
+		return err
+	} else if len(add) > 0 {
+		commands = append(commands, "keygroup|add")
+	}
+	_, rs := c.Primaries()
+	if err := session.CheckPermissions(ctx, rs, commands...); err != nil {
+		return session.Errorf(session.PermissionAdvice, "%v", err)
+	}
+	return nil
 }
 
 // checkTarget checks the cluster's health, limits and contents.

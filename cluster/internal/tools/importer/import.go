@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,6 +26,12 @@ const (
 	importAttempts = 4
 	// cutoverAttempts bounds the write pauses that one request causes.
 	cutoverAttempts = 3
+)
+
+// The commands that an import needs only after it has emptied the target.
+var (
+	targetCommands = strings.Fields("flushall function|flush function|load client|setname restore unlink scan dump pexpiretime time wait")
+	sourceCommands = strings.Fields("replconf psync scan exists dump pexpiretime client|pause client|unpause")
 )
 
 // ImportOptions describe a live import.
@@ -137,6 +144,9 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 		return nil, session.Errorf("Nothing was changed. The source's credentials and TLS settings are the --from-* flags.", "the source cannot be imported: %v", err)
 	}
 	_, targets := im.target.Primaries()
+	if err := session.CheckPermissions(ctx, targets, targetCommands...); err != nil {
+		return nil, session.Errorf(session.PermissionAdvice, "the target cannot be used: %v", err)
+	}
 	for _, source := range im.sources {
 		if err := session.OnAll(targets, func(_ int, r *session.Remote) error { return r.CheckDatabases(ctx, source.databases...) }); err != nil {
 			return nil, session.Errorf("Nothing was changed.", "the source cannot be imported: %v", err)

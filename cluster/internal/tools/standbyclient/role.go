@@ -71,15 +71,32 @@ const ListInterval = 10 * time.Second
 // LogEnd tracks the newest object of a log. One goroutine owns it.
 type LogEnd struct {
 	archive.Log
-	Last   archive.Header
-	listed time.Time
+	Last           archive.Header
+	listed, probed time.Time
 }
 
 var ErrEmptyLog = errors.New("the location has no continuous archive yet")
 
+// pace stretches a period that suits one object a second.
+func (e *LogEnd) pace(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * e.Last.Interval().Seconds())
+}
+
+// Poll is Refresh for a caller that repeats it every period. It makes fewer requests if the archiver writes less often.
+func (e *LogEnd) Poll(ctx context.Context, period time.Duration) error {
+	if time.Since(e.probed) < e.pace(period)-period {
+		return nil
+	}
+	err := e.Refresh(ctx)
+	if err == nil {
+		e.probed = time.Now()
+	}
+	return err
+}
+
 func (e *LogEnd) Refresh(ctx context.Context) error {
 	const maxProbes = 4
-	for i := 0; i < maxProbes && time.Since(e.listed) < ListInterval; i++ {
+	for i := 0; i < maxProbes && time.Since(e.listed) < e.pace(ListInterval); i++ {
 		next, err := e.Header(ctx, e.Last.Seq+1)
 		if archive.IsMissing(err) {
 			return nil

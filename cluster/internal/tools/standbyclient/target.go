@@ -88,7 +88,9 @@ func Open(ctx context.Context, c *session.Cluster, role standby.Role) (*Target, 
 			t.At = l.At
 		}
 	}
-	t.Groups, err = c.KeyGroups(ctx)
+	if role.State == standby.Standby { // a drain routes no keys
+		t.Groups, err = c.KeyGroups(ctx)
+	}
 	return t, err
 }
 

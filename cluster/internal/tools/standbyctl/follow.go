@@ -17,6 +17,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/standbyclient"
+	"github.com/sextantdb/sextant/resp"
 )
 
 const (
@@ -42,6 +43,7 @@ type standbyFollower struct {
 	base         verifiedBase // while it is being loaded
 	refused      gapRefusal
 	failingSince time.Time
+	rejections   session.Rejections
 	reported     bool // the nodes show a problem
 }
 
@@ -51,6 +53,11 @@ type verifiedBase struct {
 	point    *archive.Point
 	contents *archive.Contents
 	err      error
+}
+
+func (b *verifiedBase) forget() {
+	b.point.Close()
+	*b = verifiedBase{}
 }
 
 func baseName(b *archive.Base) string { return path.Base(b.At.Path) }
@@ -65,7 +72,12 @@ func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o b
 	if _, err := backup.AwaitTarget(ctx, plan.Session, addr, o.Wait); err != nil {
 		return nil, err
 	}
-	if err := f.cluster.Use(ctx, func(_ *session.Session, c *session.Cluster) error { return f.readRole(ctx, c) }); err != nil {
+	if err := f.cluster.Use(ctx, func(_ *session.Session, c *session.Cluster) error {
+		if err := checkReplayPermissions(ctx, c); session.ErrorCode(err) == resp.NoPerm { // the follower waits for a node that is down
+			return err
+		}
+		return f.readRole(ctx, c)
+	}); err != nil {
 		return nil, session.Errorf(followAdvice, "%v", err)
 	}
 	if err := f.log.Refresh(ctx); err != nil && err != standbyclient.ErrEmptyLog {
@@ -89,10 +101,13 @@ func (f *standbyFollower) run(ctx context.Context) error {
 			f.report(ctx, c, err)
 			return err
 		})
+		final := f.rejections.Final(err)
 		switch permanent, ok := errors.AsType[session.PermanentError](err); {
 		case ok:
 			return permanent.Reason()
 		case err == nil || ctx.Err() != nil:
+		case final:
+			return session.Errorf(archiver.RejectionAdvice, "the standby cannot continue: %v", err)
 		case f.lasts(err):
 			f.events.Add("retrying: " + err.Error())
 			session.Sleep(ctx, surveyInterval)
@@ -142,12 +157,18 @@ func (f *standbyFollower) swapRole(ctx context.Context, c *session.Cluster, next
 
 // attempt does what the cluster's role requires. It returns nil after it has changed that role.
 func (f *standbyFollower) attempt(ctx context.Context, s *session.Session, c *session.Cluster) error {
-	for ; ; session.Sleep(ctx, surveyInterval) { // a bucket sends no notifications
+	// Only a follower that waits, in an unchanged role, may see an old end of the log.
+	for period := time.Duration(0); ; session.Sleep(ctx, surveyInterval) { // a bucket sends no notifications
+		before := f.role
 		if err := f.readRole(ctx, c); err != nil {
 			return err
-		} else if err := f.log.Refresh(ctx); err != nil {
+		} else if f.role != before || !f.role.Writable() {
+			period = 0
+		}
+		if err := f.log.Poll(ctx, period); err != nil {
 			return err
 		}
+		period = surveyInterval
 		switch l := f.log.Describe(); {
 		case f.role.Writable() && l.Owner == f.role.Cluster:
 			f.events.Add("this cluster is the active one; waiting")
@@ -212,6 +233,7 @@ func (f *standbyFollower) verify(ctx context.Context, s *session.Session, from i
 	b := &f.base
 	if b.newest != baseName(newest) || b.err != nil && time.Now().After(b.retryAt) {
 		f.events.Add("verifying the base and the log")
+		b.forget()
 		began := time.Now()
 		b.point, b.contents, _, b.err = backup.OpenPoint(ctx, s, f.log.Log, archive.Latest)
 		b.newest, b.retryAt = baseName(newest), time.Now().Add(min(10*time.Since(began), verifyAgainAfter))
@@ -305,7 +327,7 @@ func (f *standbyFollower) load(ctx context.Context, s *session.Session, r *stand
 		}
 	})
 	if errors.Is(err, fs.ErrNotExist) { // retention has deleted it
-		f.base = verifiedBase{}
+		f.base.forget()
 	}
 	return err
 }
@@ -316,12 +338,12 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 		f.events.Add(fmt.Sprintf("following %s from %v", f.log.Path, archive.TickBefore(time.UnixMilli(r.At.TimeMs))))
 	}
 	for checked := time.Now(); ; {
-		if err := r.catchUp(ctx, f.log.Last.Seq); err != nil {
+		if err := r.catchUp(ctx, f.base.point, f.log.Last.Seq); err != nil {
 			return err
 		} else if r.At.Seq > f.log.Last.Seq {
 			return standby.ErrMoved
 		}
-		if f.base = (verifiedBase{}); f.reported {
+		if f.base.forget(); f.reported {
 			f.events.Add("the standby has caught up")
 		}
 		f.report(ctx, r.cluster, nil)
@@ -332,7 +354,7 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 				return err
 			}
 		}
-		if err := f.log.Refresh(ctx); err != nil {
+		if err := f.log.Poll(ctx, tailInterval); err != nil {
 			return err
 		}
 	}

@@ -304,7 +304,7 @@ func (p *promoter) checkArchiver(ctx context.Context) error {
 	_, rs := p.source.cluster.Primaries()
 	return session.OnAll(rs, func(_ int, r *session.Remote) error {
 		info, err := r.Info(ctx, "INFO", "archive")
-		if lag := time.Duration(session.Vitals(info).Number(health.FieldArchiveLag)) * time.Millisecond; lag > switchoverLag && p.source.role.Writable() {
+		if lag := time.Duration(session.Vitals(info).Number(health.FieldArchiveLag)) * time.Millisecond; lag > switchoverLag+p.log.Last.Interval()-archiver.ObjectInterval && p.source.role.Writable() {
 			return session.Permanent(fmt.Errorf("the archive is %v behind; a switchover needs a running sextant cluster backup --follow", lag.Round(time.Second)))
 		}
 		return err
@@ -319,7 +319,7 @@ func (p *promoter) catchUp(ctx context.Context) error {
 			return err
 		}
 		p.progress("applying the log", int(r.At.Seq), int(p.log.Last.Seq))
-		err = r.catchUp(ctx, p.log.Last.Seq)
+		err = r.catchUp(ctx, nil, p.log.Last.Seq)
 		if r.Close(); !errors.Is(err, standby.ErrMoved) || !session.Pause(ctx) {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
@@ -15,6 +16,9 @@ const switchoverSkew = time.Second
 
 // checkTarget fails if the target could not continue the log promptly. After the seal, a promotion cannot be cancelled.
 func (p *promoter) checkTarget(ctx context.Context) error {
+	if err := checkReplayPermissions(ctx, p.target.cluster, "cluster|archive"); err != nil {
+		return err
+	}
 	_, rs := p.target.cluster.Primaries()
 	err := session.OnAll(rs, func(_ int, r *session.Remote) error {
 		if info, err := r.Info(ctx, "CLUSTER", "INFO"); err != nil {
@@ -27,6 +31,9 @@ func (p *promoter) checkTarget(ctx context.Context) error {
 	if err != nil || p.Force {
 		return err
 	}
+	if err := p.checkArchiverUsers(ctx); err != nil {
+		return err
+	}
 	source, err := latestClock(ctx, p.source.cluster) // first, so that a delay does not count as skew
 	if err != nil {
 		return err
@@ -36,6 +43,37 @@ func (p *promoter) checkTarget(ctx context.Context) error {
 		return err
 	}
 	return checkSkew(target, source, p.log.Last.Tick.End())
+}
+
+// checkArchiverUsers fails if a user that reads the feed of a primary may not drain it. Only a switchover needs that permission,
+// and the archiver would find out when the cluster is already read-only.
+func (p *promoter) checkArchiverUsers(ctx context.Context) error {
+	_, rs := p.source.cluster.Primaries()
+	err := session.OnAll(rs, func(_ int, r *session.Remote) error {
+		clients, err := r.Call(ctx, session.ReplyTimeout, "CLIENT", "LIST")
+		if err != nil {
+			return err
+		}
+		checked := map[string]bool{}
+		for line := range strings.Lines(clients.Text()) {
+			user := session.Attribute(line, "user")
+			if session.Attribute(line, "cmd") != "cluster|archive" || checked[user] {
+				continue
+			}
+			checked[user] = true
+			if verdict, err := r.Call(ctx, session.ReplyTimeout, "ACL", "DRYRUN", user, "CLUSTER", "STANDBY", "STATUS"); err != nil {
+				return err
+			} else if verdict.Text() != "OK" {
+				return session.Permanent(fmt.Errorf("NOPERM the archiver's user %q lacks +cluster|standby", user))
+			}
+		}
+		return nil
+	})
+	if session.Rejected(err) {
+		p.warn("the permissions of the archiver are not checked: " + err.Error())
+		return nil
+	}
+	return err
 }
 
 // latestClock returns the time of the primary that is furthest ahead, which determines the tick of a cut.

@@ -41,6 +41,12 @@ type standbyReplay struct {
 	previous archive.Header // of the object at.Seq, once it has been read
 }
 
+// checkReplayPermissions checks that the user may apply a log.
+func checkReplayPermissions(ctx context.Context, c *session.Cluster, more ...string) error {
+	_, rs := c.Primaries()
+	return session.CheckPermissions(ctx, rs, append(more, "cluster|standby", "flushall", "function|list", "command|getkeysandflags")...)
+}
+
 func openReplay(ctx context.Context, c *session.Cluster, role standby.Role, log archive.Log, o backup.RestoreOptions, warn func(string)) (*standbyReplay, error) {
 	t, err := standbyclient.Open(ctx, c, role)
 	o.ReplaceUsers = !o.SkipUsers // a revoked password must not return with a promotion
@@ -74,8 +80,8 @@ func (r *standbyReplay) loadBase(ctx context.Context, contents *archive.Contents
 	return cmp.Or(r.Advance(ctx, r.Lanes...), r.Wait())
 }
 
-// catchUp applies the log up to the object last.
-func (r *standbyReplay) catchUp(ctx context.Context, last int64) (err error) {
+// catchUp applies the log up to the object last. verified, if set, provides the objects that it has downloaded.
+func (r *standbyReplay) catchUp(ctx context.Context, verified *archive.Point, last int64) (err error) {
 	if r.At.Seq == 0 {
 		return standbyclient.ErrLoading
 	} else if r.previous.Seq != r.At.Seq {
@@ -85,7 +91,7 @@ func (r *standbyReplay) catchUp(ctx context.Context, last int64) (err error) {
 			return &archive.ObjectError{Seq: r.At.Seq, Defect: archive.Foreign, Cause: errors.New("the standby has applied another object with that number")}
 		}
 	}
-	for o, err := range r.log.After(ctx, r.previous, last) {
+	for o, err := range verified.After(ctx, r.log, r.previous, last) {
 		switch {
 		case err != nil:
 		case o.Kind == archive.Start:

@@ -79,7 +79,7 @@ func TestUploadsShareTheirBuffers(t *testing.T) {
 		case query.Has("partNumber"):
 			assert.LessOrEqual(t, unsent.Add(-n)+n, int64(maxBufferedParts*partSize(1)))
 			if strings.HasSuffix(r.URL.Path, "/0") && query.Get("partNumber") == "2" {
-				w.WriteHeader(http.StatusForbidden)
+				w.WriteHeader(http.StatusBadRequest)
 			}
 		case r.Method == http.MethodPost:
 			fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>backups</Bucket></CompleteMultipartUploadResult>")

@@ -127,7 +127,7 @@ func (s *Service) replay(c *command.Ctx, p *plan) (replies []byte, err error) {
 		}
 		c.Txn.SelectDB(call.DB)
 		if err = r.Replay(cmd, call.Argv, encoded); err != nil {
-			to, err = p.From, resp.Errorf("ERR %.100q failed: %v", call.Argv[:min(len(call.Argv), 2)], err)
+			to, err = p.From, resp.Errorf("%s %.100q failed: %v", failureCode(err), call.Argv[:min(len(call.Argv), 2)], err)
 			to.Step = max(to.Step, call.Step-1)
 			break
 		}
@@ -145,6 +145,17 @@ func (s *Service) replay(c *command.Ctx, p *plan) (replies []byte, err error) {
 		s.applying.replayer = nil
 	}
 	return replies, err
+}
+
+// failureCode returns ERR if a command would fail again, so that the follower gives up.
+func failureCode(err error) string {
+	switch reply, _ := errors.AsType[resp.Error](err); {
+	case reply == resp.ErrMixedReleases:
+		return resp.ErrTryAgain.Code()
+	case reply.Code() == resp.ErrOOM.Code(), reply.Code() == resp.ErrTryAgain.Code():
+		return reply.Code()
+	}
+	return "ERR"
 }
 
 func (s *Service) admit(b *standby.Batch) error {
