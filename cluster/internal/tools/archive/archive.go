@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"hash"
+	"hash/maphash"
 	"io"
 	"slices"
 	"strings"
@@ -31,6 +32,8 @@ type Archive struct {
 	at     Location
 	names  []string // in the directory
 	single bool     // one RDB file without an index
+	// digests identifies each file that has matched the manifest, at far less cost than SHA-256. The reader of the files owns it.
+	digests map[string]uint64
 }
 
 // Contents is what Verify found.
@@ -239,8 +242,16 @@ func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) e
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	m := a.newMeter(ctx)
-	in := io.NopCloser(io.TeeReader(f, m))
+	m, digest := a.newMeter(ctx), new(maphash.Hash)
+	digest.SetSeed(digestSeed)
+	known, verified := a.digests[want.Name]
+	stored := io.TeeReader(f, m)
+	if verified {
+		m.sum = digest
+	} else {
+		stored = io.TeeReader(stored, digest)
+	}
+	in := io.NopCloser(stored)
 	if a.at.Codec != nil {
 		if in, err = a.at.Codec.Decode(want.Name, in); err != nil {
 			return fmt.Errorf("%q: %w", want.Name, err)
@@ -250,11 +261,19 @@ func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) e
 	if err := consume(in); err != nil {
 		return err
 	}
-	if a.Format != 0 && m.file(want.Name) != want {
+	switch {
+	case verified && digest.Sum64() != known:
+		return fmt.Errorf("%q has changed since it was verified", want.Name)
+	case !verified && a.Format != 0 && m.file(want.Name) != want:
 		return fmt.Errorf("%q does not match the size and SHA-256 checksum in the manifest", want.Name)
+	case a.digests == nil:
+		a.digests = map[string]uint64{}
 	}
+	a.digests[want.Name] = digest.Sum64()
 	return nil
 }
+
+var digestSeed = maphash.MakeSeed()
 
 // meter counts and hashes the bytes of a file, and stops a copy when its context ends.
 type meter struct {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -108,4 +109,14 @@ func FuzzSharedFile(f *testing.F) {
 		_, err := readKeys(t, dir)
 		require.Equal(t, bytes.Equal(text, intact), err == nil)
 	})
+}
+
+func TestAChangeAfterTheVerificationIsDetected(t *testing.T) {
+	dir, _ := writeBackup(t)
+	a, err := Open(t.Context(), Location{Path: dir})
+	require.NoError(t, err)
+	c, err := a.Verify(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "shard-000.rdb"), []byte(strings.Replace(twoKeys, "b\x011", "b\x017", 1)), 0o600))
+	require.ErrorContains(t, c.EachKey(t.Context(), func(slot.Slot, *rdb.Record) error { return nil }), "has changed")
 }

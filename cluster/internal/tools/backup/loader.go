@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // Restorer turns the keys of a backup into RESTORE commands. One goroutine calls command; any may read keys.
@@ -27,13 +28,22 @@ func (r *Restorer) Command(rec *rdb.Record) []string {
 	if r.keys.Add(1); rec.ExpireAt != 0 && rec.ExpireAt <= time.Now().UnixMilli() {
 		r.expired++ // sent all the same: the node's clock decides, and an existing key must go
 	}
-	r.payload = rdb.AppendPayload(r.payload[:0], &rec.Value, rdb.WriterOptions{Compress: true})
+	r.payload = AppendPayload(r.payload[:0], rec)
 	if len(r.payload) <= writer.LargeBytes {
 		return RestoreCommand(rec, r.payload)
 	}
 	argv := RestoreCommand(rec, nil)
 	argv[payloadAt], r.payload = unsafe.String(&r.payload[0], len(r.payload)), nil // the command takes over the buffer
 	return argv
+}
+
+// compressFrom is the size from which a payload is compressed, so that it stays within the limits that the stored value met.
+// For smaller values, the CPU time on both sides matters more.
+const compressFrom = 64 << 10
+
+// AppendPayload appends the payload for RESTORE.
+func AppendPayload(dst []byte, rec *rdb.Record) []byte {
+	return rdb.AppendPayload(dst, &rec.Value, rdb.WriterOptions{Compress: (*value.Value)(&rec.Value).UncompressedBytes() >= compressFrom})
 }
 
 // sendPerKey sends one command for each key of a backup to the primary that owns it, unless command returns nil. It returns the

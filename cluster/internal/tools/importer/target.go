@@ -165,7 +165,7 @@ func (w *targetWriter) store(key replay.Key, rec *rdb.Record) {
 	if w.expiries != nil {
 		w.expiries.Note(rec)
 	}
-	w.payload = rdb.AppendPayload(w.payload[:0], &rec.Value, rdb.WriterOptions{Compress: true})
+	w.payload = backup.AppendPayload(w.payload[:0], rec)
 	w.queue(key, nil, backup.RestoreCommand(rec, w.payload))
 	if cap(w.payload) > writer.LargeBytes {
 		w.payload = nil
