@@ -118,7 +118,7 @@ func (a *archiver) attempt(ctx context.Context) error {
 	if err := a.source.Use(ctx, func(_ *session.Session, c *session.Cluster) error { return a.admit(ctx, c, &head) }); err != nil {
 		return err
 	}
-	if err := feed.Register(ctx, a.source.Feed(), head.Archive); session.Rejected(err) && !session.LoginRejected(err) { // Use judges logins
+	if err := feed.Register(ctx, a.source.Feed(), head.Archive); session.RejectedCommand(err) { // Use judges logins
 		return session.Permanent(err)
 	} else if err != nil {
 		return err

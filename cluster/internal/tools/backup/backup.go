@@ -220,7 +220,7 @@ func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Clust
 		if snap.close(ctx); !session.Expired(ctx) {
 			last = err
 		}
-		if session.Rejected(err) || errors.Is(err, standbyclient.ErrLoading) || !time.Now().Before(end) {
+		if session.RejectedCommand(err) || errors.Is(err, standbyclient.ErrLoading) || !time.Now().Before(end) {
 			return nil, cmp.Or(last, Interruption(ctx, err))
 		}
 		if o.base != nil && !session.Expired(ctx) {

@@ -261,6 +261,9 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 	if len(contents.Libraries) > 0 {
 		commands = append(commands, "function|load")
 	}
+	if !o.NoUndo && (o.Flush || len(contents.Libraries) > 0) { // a rollback must know the libraries
+		commands = append(commands, "function|list")
+	}
 	if o.point != nil {
 		commands = append(append(commands, "unlink", "dump", "pexpiretime"), o.point.Commands()...)
 	}

@@ -14,7 +14,7 @@ const probeKey = " sextant-probe"
 
 // inertCalls has a call without an effect for each command that a tool needs. A node checks the ACL before the arguments.
 var inertCalls = map[string][]string{
-	"client|pause": {"invalid"}, "cluster|archive": {"STATUS"}, "cluster|standby": {"STATUS"}, "del": {probeKey}, "flushall": {"invalid"},
+	"client|pause": {"invalid"}, "cluster|archive": {"STATUS"}, "cluster|standby": {"STATUS"}, "flushall": {"invalid"},
 	"function|flush": {"invalid"}, "function|list": {"invalid"}, "function|load": {""}, "keygroup|add": {" "}, "psync": {"?", "invalid"},
 	"replconf": {"rdb-filter-only", ""}, // makes a node refuse the next PSYNC without a warning in its log
 	"restore":  {probeKey, "0", ""}, "time": nil, "wait": {"invalid", "1"},

@@ -13,10 +13,10 @@ type Rejections struct {
 }
 
 // Final takes the result of each attempt. It reports whether the nodes or the storage have rejected all attempts for
-// permanentAfter. It ignores a rejected login, which concerns only one node, and which a new password file can repair.
+// permanentAfter.
 func (r *Rejections) Final(err error) bool {
 	_, storage := errors.AsType[*fs.PathError](err)
-	if rejected := Rejected(err) && !LoginRejected(err) || storage && errors.Is(err, fs.ErrPermission); !rejected {
+	if rejected := RejectedCommand(err) || storage && errors.Is(err, fs.ErrPermission); !rejected {
 		*r = Rejections{}
 		return false
 	} else if time.Since(r.last) > ReplyTimeout { // the attempt has worked for a while

@@ -205,6 +205,9 @@ func Rejected(err error) bool {
 	return LoginRejected(err)
 }
 
+// RejectedCommand is Rejected without a rejected login, which concerns one node, and which a new password file can repair.
+func RejectedCommand(err error) bool { return Rejected(err) && !LoginRejected(err) }
+
 // IsBusy reports whether the node rejected a command that it may accept shortly.
 func IsBusy(err error) bool { return IsLoading(err) || ErrorCode(err) == resp.ErrTryAgain.Code() }
 

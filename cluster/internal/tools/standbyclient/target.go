@@ -88,8 +88,8 @@ func Open(ctx context.Context, c *session.Cluster, role standby.Role) (*Target, 
 			t.At = l.At
 		}
 	}
-	if role.State == standby.Standby { // a drain routes no keys
-		t.Groups, err = c.KeyGroups(ctx)
+	if t.Groups, err = c.KeyGroups(ctx); role.State != standby.Standby && session.ErrorCode(err) == resp.NoPerm {
+		return t, nil // a drain routes no keys, and only release 0.4.0 compares its groups
 	}
 	return t, err
 }

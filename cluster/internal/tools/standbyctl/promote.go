@@ -182,7 +182,7 @@ func (p *promoter) run(ctx context.Context) error {
 
 func needsOperator(err error) bool {
 	return err == standbyclient.ErrLoading || err == standbyclient.ErrLostOperands || err == archive.ErrNewGap ||
-		session.Rejected(err) || session.ErrorCode(err) == "OOM" ||
+		session.RejectedCommand(err) || session.ErrorCode(err) == "OOM" ||
 		errors.As(err, new(session.PermanentError)) || errors.As(err, new(*archive.GapError)) || errors.As(err, new(*archive.ObjectError))
 }
 

@@ -93,7 +93,7 @@ func Translate(t split.Table, db int, argv []string) (e Effect, err error) {
 		recopy(args[0])
 	case name == "RESTORE" && n > 2 && args[2] != "" && args[2][0] == rdb.TypeModule2: // the import inspects such values
 		recopy(args[0])
-	case name == "RESTORE-ASKING" && n > 0: // its payload is not inspected
+	case name == "RESTORE-ASKING" && n > 0: // it may have such a value too
 		recopy(args[0])
 	default:
 		return effectOf(t.Plan(argv), db, argv), nil
