@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -30,8 +31,9 @@ const (
 
 // The commands that an import needs only after it has emptied the target.
 var (
-	targetCommands = strings.Fields("flushall function|flush function|load client|setname restore unlink scan dump pexpiretime time wait")
-	sourceCommands = strings.Fields("replconf psync scan exists dump pexpiretime client|pause client|unpause")
+	targetCommands  = strings.Fields("flushall function|flush function|load client|setname restore unlink scan dump pexpiretime time wait")
+	sourceCommands  = strings.Fields("replconf psync scan exists dump pexpiretime")
+	cutoverCommands = []string{"client|pause", "client|unpause"}
 )
 
 // ImportOptions describe a live import.
@@ -144,8 +146,9 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 		return nil, session.Errorf("Nothing was changed. The source's credentials and TLS settings are the --from-* flags.", "the source cannot be imported: %v", err)
 	}
 	_, targets := im.target.Primaries()
-	if err := session.CheckPermissions(ctx, targets, targetCommands...); err != nil {
-		return nil, session.Errorf(session.PermissionAdvice, "the target cannot be used: %v", err)
+	warnings, err := im.checkPermissions(ctx, targets)
+	if err != nil {
+		return nil, err
 	}
 	for _, source := range im.sources {
 		if err := session.OnAll(targets, func(_ int, r *session.Remote) error { return r.CheckDatabases(ctx, source.databases...) }); err != nil {
@@ -159,6 +162,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	if plan.Warnings, err = im.checkLoad(ctx); err != nil {
 		return nil, err
 	}
+	plan.Warnings = append(plan.Warnings, warnings...)
 	if existing > 0 {
 		if err := backup.PlanUndo(ctx, plan, im.target, &im.LoadOptions); err != nil {
 			return nil, err
@@ -173,6 +177,24 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	plan.Stepf(">>> Copy %d keys of %d shards from %s into the cluster of %s, and follow their writes.", keys, len(im.sources), from, addr)
 	plan.Stepf(">>> At the cutover, pause writes on the source and leave them paused for %v.", o.Hold)
 	return plan, nil
+}
+
+// checkPermissions only warns about the commands of a cutover that the operator requests, because they can be granted until then.
+func (im *importer) checkPermissions(ctx context.Context, targets []*session.Remote) (warnings []string, _ error) {
+	if err := session.CheckPermissions(ctx, targets, targetCommands...); err != nil {
+		return nil, session.Errorf(session.PermissionAdvice, "the target cannot be used: %v", err)
+	}
+	var sources []*session.Remote
+	for _, source := range im.sources {
+		sources = append(sources, source.primary)
+	}
+	err := session.CheckPermissions(ctx, sources, slices.Concat(sourceCommands, cutoverCommands)...)
+	if err == nil {
+		return nil, nil
+	} else if !im.AutoCutover && session.CheckPermissions(ctx, sources, sourceCommands...) == nil {
+		return []string{fmt.Sprintf("a cutover will fail: %v", err)}, nil
+	}
+	return nil, session.Errorf("Nothing was changed. The source's user is --from-user.", "the source cannot be imported: %v", err)
 }
 
 // checkTarget returns how many keys the target has, provided that the import may use it.

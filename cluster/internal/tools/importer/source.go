@@ -79,9 +79,6 @@ func surveySource(ctx context.Context, opts *session.Options, addr string) (shar
 		}
 		keys, primaries = keys+n, append(primaries, shard.primary)
 	}
-	if err := session.CheckPermissions(ctx, primaries, sourceCommands...); err != nil {
-		return nil, 0, err
-	}
 	_, err = mergeLibraries(ctx, primaries)
 	return shards, keys, err
 }
