@@ -255,8 +255,6 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 	commands := []string{"restore", "wait"}
 	if o.Flush {
 		commands = append(commands, "flushall", "function|flush")
-	} else if keys > 0 && !o.NoUndo {
-		commands = append(commands, "del")
 	}
 	if len(contents.Libraries) > 0 {
 		commands = append(commands, "function|load")
