@@ -12,6 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -109,16 +110,20 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
 	}
 	plan.Stepf(">>> Load %d keys and %d function libraries from %s into the cluster of %s.", info.Keys, info.Libraries, path, addr)
-	if err := planIndexes(ctx, plan, c, contents); err != nil {
+	if err := planIndexes(ctx, plan, c, contents, o.Flush); err != nil {
 		return nil, err
 	}
 	if point != nil {
 		plan.Stepf(">>> Replay %d changes from the log, up to %v.", point.Records, point.Tick)
+		if o.IgnoreCapacity {
+			plan.Warnf("nodes with an eviction policy get a slightly higher maxmemory until the restore ends, and may then evict keys")
+		}
 	}
 	if len(state.Items) > 0 {
 		plan.Stepf(">>> Restore %s.", describeItems(state.Items))
 	}
 	plan.Run = func(ctx context.Context) (Restored, error) {
+		defer point.Close()
 		c, err := s.Refresh(ctx, c, session.BusyTimeout) // the confirmation may have taken long
 		if err != nil {
 			return Restored{}, err
@@ -224,6 +229,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	if keys, err = o.checkTarget(ctx, c, contents); err != nil {
 		return 0, nil, err
 	}
+	if err := o.checkPermissions(ctx, c, contents, keys); err != nil {
+		return 0, nil, err
+	}
 	if err := sizeForTarget(ctx, c, contents, keys > 0 && !o.Flush); err != nil {
 		return 0, nil, err
 	}
@@ -237,6 +245,36 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	}
 	warnings, err = check.Run(ctx, c)
 	return keys, warnings, err
+}
+
+// checkPermissions covers the commands that a restore sends after its first change. The cluster has keys now.
+func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster, contents *archive.Contents, keys int64) error {
+	if o.standby {
+		return nil // it sends batches instead
+	}
+	commands := []string{"restore", "wait"}
+	if o.Flush {
+		commands = append(commands, "flushall", "function|flush")
+	}
+	if len(contents.Libraries) > 0 {
+		commands = append(commands, "function|load")
+	}
+	if !o.NoUndo && (o.Flush || len(contents.Libraries) > 0) { // a rollback must know the libraries
+		commands = append(commands, "function|list")
+	}
+	if o.point != nil {
+		commands = append(append(commands, "unlink", "dump", "pexpiretime"), o.point.Commands()...)
+	}
+	if add, err := planKeyGroups(ctx, new(session.Plan[Restored]), c, contents.KeyGroups, keys > 0 && !o.Flush); err != nil {
+		return err
+	} else if len(add) > 0 {
+		commands = append(commands, "keygroup|add")
+	}
+	_, rs := c.Primaries()
+	if err := session.CheckPermissions(ctx, rs, commands...); err != nil {
+		return session.Errorf(session.PermissionAdvice, "%v", err)
+	}
+	return nil
 }
 
 // checkTarget checks the cluster's health, limits and contents.
@@ -313,9 +351,8 @@ func restoreLibraries(ctx context.Context, c *session.Cluster, contents *archive
 	return nil
 }
 
-func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, contents *archive.Contents, groups []string, o RestoreOptions, l *Restorer) (Restored, error) {
-	began := time.Now()
-	_, rs := c.Primaries()
+func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, contents *archive.Contents, groups []string, o RestoreOptions, l *Restorer) (_ Restored, err error) {
+	began, w := time.Now(), writer.New(c)
 	if o.Flush {
 		if err := onPrimaries(ctx, c, "FLUSHALL", "SYNC"); err != nil {
 			return Restored{}, err
@@ -324,13 +361,14 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	if err := AddKeyGroups(ctx, c, groups); err != nil {
 		return Restored{}, err
 	}
-	before := make([]map[string]string, len(rs))
-	err := session.OnAll(rs, func(i int, r *session.Remote) (err error) {
-		if before[i], err = r.Info(ctx, "INFO"); err == nil && o.point != nil {
-			err = r.Do(ctx, "CLIENT", "IMPORT-STREAM") // the log may extend the life of a key that has expired in the base
-		}
-		return err
-	})
+	if o.point != nil && o.IgnoreCapacity {
+		lower := raiseMaxmemory(ctx, w.Remotes())
+		defer func() { err = errors.Join(err, lower()) }()
+	}
+	err = w.Mark(ctx)
+	if err == nil && o.point != nil {
+		err = onPrimaries(ctx, c, "CLIENT", "IMPORT-STREAM") // the log may extend the life of a key that has expired in the base
+	}
 	if err != nil {
 		return Restored{}, err
 	}
@@ -345,12 +383,15 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	if err != nil {
 		return Restored{}, err
 	}
-	s.ReportProgress("waiting for replicas", 0, len(rs))
+	s.ReportProgress("waiting for replicas", 0, len(w.Primaries))
 	var evicted, keys atomic.Int64
-	err = session.OnAll(rs, func(i int, r *session.Remote) error {
-		n, err := confirmRestore(ctx, r, before[i])
+	err = w.Each(func(_ int, p *writer.Primary) error {
+		if err := session.AwaitReplicas(ctx, p.Remote); err != nil {
+			return err
+		}
+		n, err := p.Check(ctx)
 		if evicted.Add(n); err == nil && o.point != nil {
-			n, err = r.TotalKeys(ctx)
+			n, err = p.Remote.TotalKeys(ctx)
 			keys.Add(n)
 		}
 		return err
@@ -363,22 +404,4 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		result.Keys, result.Expired, result.Time = keys.Load(), 0, o.point.Tick.End()
 	}
 	return result, err
-}
-
-// confirmRestore waits until a primary's healthy replicas have all that r has written, and returns how many keys it has evicted.
-// before is its INFO from the start.
-func confirmRestore(ctx context.Context, r *session.Remote, before session.Vitals) (evicted int64, err error) {
-	if err := session.AwaitReplicas(ctx, r); err != nil {
-		return 0, err
-	}
-	after, err := r.Info(ctx, "INFO")
-	switch evicted = session.Vitals(after).Number("evicted_keys") - before.Number("evicted_keys"); {
-	case err != nil:
-		return 0, err
-	case after["role"] != "master" || after["master_replid2"] != before["master_replid2"]:
-		return 0, errors.New("its shard failed over during the restore")
-	case evicted < 0:
-		return 0, errors.New("its statistics were reset during the restore, so its evictions are unknown")
-	}
-	return evicted, nil
 }

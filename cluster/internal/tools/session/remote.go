@@ -24,6 +24,8 @@ const (
 	QueryTimeout = 5 * time.Second
 	// ReplyTimeout bounds any other command. Those that wait for a quorum take longest.
 	ReplyTimeout = 20 * time.Second
+	// LoadTimeout allows for decoding the largest value that a node accepts.
+	LoadTimeout = 5 * time.Minute
 	// BusyTimeout bounds the retries at a node that replies LOADING or TRYAGAIN.
 	BusyTimeout = 30 * time.Second
 	// pipelineDepth is the number of commands sent before their replies are read.
@@ -129,8 +131,11 @@ func (r *Remote) Info(ctx context.Context, argv ...string) (map[string]string, e
 	if err != nil {
 		return nil, err
 	}
-	return health.ParseFields(v.Text()), nil
+	return ParseInfo(v), nil
 }
+
+// ParseInfo returns the fields of a reply to INFO or CLUSTER INFO.
+func ParseInfo(v resp.Value) Vitals { return health.ParseFields(v.Text()) }
 
 // Status runs CLUSTER INFO.
 func (r *Remote) Status(ctx context.Context) (manage.Status, error) {
@@ -186,6 +191,22 @@ func IsLoading(err error) bool { return ErrorCode(err) == resp.ErrLoading.Code()
 func LoginRejected(err error) bool {
 	return ErrorCode(err) == "WRONGPASS" || ErrorCode(err) == "NOAUTH"
 }
+
+// Rejected reports whether err is an error reply that a retry would get too, until an operator removes its cause. Any other
+// failure may pass: a redirection, a busy, full or read-only node, a cluster that is down, or a lost connection.
+func Rejected(err error) bool {
+	reply, _ := errors.AsType[resp.Error](err)
+	switch ErrorCode(err) {
+	case "ERR":
+		return reply != resp.ErrMaxClients && reply != resp.ErrMaxClientsBus
+	case resp.NoPerm, resp.ErrWrongType.Code():
+		return true
+	}
+	return LoginRejected(err)
+}
+
+// RejectedCommand is Rejected without a rejected login, which concerns one node, and which a new password file can repair.
+func RejectedCommand(err error) bool { return Rejected(err) && !LoginRejected(err) }
 
 // IsBusy reports whether the node rejected a command that it may accept shortly.
 func IsBusy(err error) bool { return IsLoading(err) || ErrorCode(err) == resp.ErrTryAgain.Code() }
