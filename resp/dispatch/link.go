@@ -20,6 +20,7 @@ type link struct {
 	checked    *acl.User            // the last version that passed
 	closed     chan struct{}        // immutable; closed with the connection
 
+	origin     string       // see LinkFromNode
 	user       *acl.Account // named by the last context that named an existing one
 	addr       []byte       // of the endpoint client
 	name       []byte       // of the endpoint client
@@ -75,8 +76,16 @@ func (d *Dispatcher) AcceptLink(c *command.Ctx, mayForward func(*acl.User) bool)
 	return true
 }
 
-// FD returns the descriptor of the connection, or -1. The endpoint sets the socket options of a link with it.
-func (f face) FD() int { return f.c.FD() }
+// LinkOrigin returns the id of the entry node that has opened a link, or "" if it has not given one. On the link's loop.
+func LinkOrigin(sc *server.Conn) string { return sc.Context.(*client).forwarding.link.origin }
+
+// DeclineLink declines the unanswered requests of a link, including a blocked one, and closes it. Any goroutine.
+func DeclineLink(sc *server.Conn) {
+	sc.Do(func() {
+		c := sc.Context.(*client)
+		c.w.d.closeLink(c)
+	})
+}
 
 // AcceptOwnLink turns a connection from this node itself into a link, which has all permissions. On the connection's loop.
 func (d *Dispatcher) AcceptOwnLink(sc *server.Conn) {
@@ -95,7 +104,7 @@ func (d *Dispatcher) startLink(c *client, login *acl.Account, mayForward func(*a
 	c.conn.SetProto(resp.RESP3) // invalidations must be distinguishable from replies in either protocol
 	d.Stats.Links.Add(1)
 	if d.linksClosing.Load() { // CloseLinks may not have seen isLink
-		c.conn.Do(func() { d.closeLink(c) })
+		DeclineLink(c.conn)
 	}
 }
 
@@ -188,6 +197,9 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 	if !ok {
 		c.conn.Close(server.ErrProtocol)
 		return
+	}
+	if string(addr) == LinkFromNode {
+		k.origin = string(name)
 	}
 	if x.Flags&LinkChained == 0 {
 		f.declined, k.batchStart, k.batchNs, k.confined = false, outputEnd(c.conn), 0, false
@@ -306,7 +318,7 @@ func (d *Dispatcher) CloseLinks(ctx context.Context) {
 	d.each(func(c *client) {
 		if c.isLink.Load() {
 			closed = append(closed, c.forwarding.link.closed)
-			c.conn.Do(func() { d.closeLink(c) })
+			DeclineLink(c.conn)
 		}
 	})
 	for _, done := range closed {

@@ -20,6 +20,9 @@ const (
 	// LinkParked is the first element of the push which says that the request is blocked. The others, if any, are a request
 	// that resumes it.
 	LinkParked = "parked"
+	// LinkFromNode is the Addr of a context whose Name is the id of the entry node. No client has this address, and releases before
+	// 0.5.0 ignore a context that no request follows.
+	LinkFromNode = "node"
 
 	// LinkMustWait declines a request that would have to wait, unless it has LinkMayWait.
 	LinkMustWait resp.Error = "TRYAGAIN the request would have to wait"

@@ -43,9 +43,8 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 	case !e.disp.AcceptLink(c, mayForward):
 		c.Fail("ERR This connection cannot forward requests")
 	default:
-		if socket, ok := c.Conn.(interface{ FD() int }); ok {
-			startHeartbeat(socket.FD(), e.deps.Settings().NodeTimeout)
-		}
+		_, socket, _ := e.disp.Client(c.Sess.ID)
+		e.loops[socket.Loop().Index()].accept(socket)
 		c.Out.Int(c.Sess.ID)
 	}
 }

@@ -128,6 +128,10 @@ func (k *link) Attached(c *server.Conn) {
 
 func (k *link) open() {
 	k.ready, k.peer.failure = true, ""
+	origin := dispatch.LinkContext{Flags: dispatch.LinkAsNode, Addr: dispatch.LinkFromNode, Name: k.peer.loop.view.Self.String()}
+	introduction := origin.Append(nil)
+	k.socket.Write(introduction)
+	k.login = append(k.login, introduction...)
 	write(k.socket, k.backlog)
 	k.backlog = nil
 }

@@ -58,6 +58,7 @@ type loop struct {
 
 	clients  map[*conn]struct{} // that have not been abandoned
 	trackers map[*conn]struct{} // clients with CLIENT TRACKING
+	inbound  inboundLinks
 	drain    drainState
 	ticking  bool
 
@@ -128,7 +129,7 @@ func (l *loop) tick() {
 	if l.argv, l.slots = nil, nil; l.scatters.len() > 0 {
 		l.scatters.pop()
 	}
-	if keep > 0 || len(l.trackers) > 0 || slices.ContainsFunc(l.byIndex, func(p *peer) bool { return len(p.links) > 0 }) {
+	if keep > 0 || len(l.trackers) > 0 || len(l.inbound.links) > 0 || slices.ContainsFunc(l.byIndex, func(p *peer) bool { return len(p.links) > 0 }) {
 		l.needTick()
 	}
 }
@@ -160,6 +161,7 @@ func (l *loop) maintain() {
 	for c := range l.trackers {
 		c.followTopology()
 	}
+	l.checkInbound()
 }
 
 // lost reports whether the replies of a node that is down are no longer worth waiting for. Giving up leaves the outcome of its
