@@ -3,6 +3,7 @@
 package oneserver
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -96,4 +97,23 @@ func TestWaitConfirmsWritesThroughHandovers(t *testing.T) {
 	reply, err := blocked.Receive()
 	require.NoError(t, err)
 	require.Equal(t, "1", proc.Text(reply))
+}
+
+func TestWaitConfirmsWritesAfterCommandsOnAReplicasEndpoint(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	entry := c.endpoints[c.ReplicaOf(c.Nodes[0])]
+	for _, commands := range [][]string{
+		{"FT.CREATE notes ON HASH PREFIX 1 note: SCHEMA body TEXT"},
+		{"ACL SETUSER app"},
+		{"SCRIPT FLUSH"},
+		{"MULTI", "MSET a 1 b 1", "ACL WHOAMI", "EXEC"},
+	} {
+		conn := entry.Dial()
+		for _, command := range commands {
+			require.NotRegexp(t, "^-", ask(t, conn, strings.Fields(command)))
+		}
+		require.Equal(t, "OK", ask(t, conn, "SET", "b", "v"))
+		require.Equal(t, "1", ask(t, conn, "WAIT", 1, 0), commands)
+	}
 }

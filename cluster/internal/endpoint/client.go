@@ -409,7 +409,8 @@ func (c *Client) send(r *request, a attempt) {
 			k = p.shared(laneCalls)
 		}
 	}
-	if r.call.conn = c.conn; c.conn != nil && !a.idempotent {
+	// A call that is addressed to a node changes no keys there, and the node may be a replica, so WAIT must not cover it.
+	if r.call.conn = c.conn; c.conn != nil && !a.idempotent && (a.link != nil || a.context.Flags&dispatch.LinkSlot != 0) {
 		r.writesTo = k.peer.node
 	}
 	if !k.shared {
