@@ -51,7 +51,8 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 			return s.setLocally(call, out)
 		case queued.Cmd.Flags&command.Write != 0 && !s.standby.Writable():
 			return resp.ErrStandby
-		case call.Flushes():
+		}
+		if awaitFormation(ctx, c); call.Flushes() {
 			if call.Elsewhere, err = gather.Libraries(ctx, c); err != nil {
 				return err
 			}
@@ -78,6 +79,13 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 	return nil
 }
 
+// awaitFormation delays an endpoint client's change while the cluster has no voters, for at most the retry time.
+func awaitFormation(ctx context.Context, c *endpoint.Client) {
+	for backoff := c.Backoff(); c.View().VoterVer == 0 && backoff.Wait(ctx) == nil; {
+		continue
+	}
+}
+
 // approve asks the other nodes before a client without a password changes their state. If this node has lost its password, the
 // client could otherwise create a user that they all accept. After such a loss it asks for every client, because an anonymous one may
 // have set the password that it logs in with.
@@ -99,7 +107,13 @@ func (s *sharedState) approval(c *command.Ctx) func(context.Context) resp.Error 
 	if u := c.Sess.User(); u != nil {
 		client = s.endpoint.ClientOf(u.Name, dispatch.LoginOf(u))
 	}
-	return func(ctx context.Context) resp.Error { return s.approve(ctx, client, cmd) }
+	waits := c.Sess.Endpoint()
+	return func(ctx context.Context) resp.Error {
+		if waits {
+			awaitFormation(ctx, client)
+		}
+		return s.approve(ctx, client, cmd)
+	}
 }
 
 // setLocally runs CONFIG SET on this node. An endpoint client is never local, because a load balancer may be.

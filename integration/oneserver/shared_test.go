@@ -208,3 +208,27 @@ func TestSharedStateOutlivesItsOnlyVoter(t *testing.T) {
 	c.at(1).Must("ACL", "SETUSER", "later")
 	require.Equal(t, "[before default later]", c.at(1).Do("ACL", "USERS"))
 }
+
+func TestChangesWaitUntilTheClusterHasFormed(t *testing.T) {
+	t.Parallel()
+	c := &cluster{proc.NewCluster(t, "--cluster-node-timeout", "2000", "--cluster-endpoint-retry-timeout", "600000"), map[*proc.Node]*proc.Node{}}
+	var conns []*client.Client
+	for _, change := range [][]string{
+		{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"},
+		{"FT.CREATE", "notes", "SCHEMA", "body", "TEXT"},
+		{"ACL", "SETUSER", "app"},
+	} {
+		n := c.newNode().Start()
+		conn := c.endpoints[n].Dial()
+		require.NoError(t, conn.Send(change...))
+		require.NoError(t, conn.Flush())
+		n.Await("delays the change", func() bool { return n.Number("endpoint_retries") > 0 })
+		conns = append(conns, conn)
+	}
+	c.Create(0)
+	for _, conn := range conns {
+		reply, err := conn.Receive()
+		require.NoError(t, err)
+		require.NoError(t, reply.Err())
+	}
+}
