@@ -3,9 +3,11 @@ package crossshard
 import (
 	"bytes"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
@@ -16,6 +18,7 @@ type admission struct {
 	mu     sync.Mutex
 	queue  txn.Queue
 	epochs map[string]uint64 // see txn.Network.Epoch
+	failed map[string]bool   // the nodes whose last Hold was lost or not served
 }
 
 func newTicket(v *topology.View, u *txn.Unit) *txn.Ticket {
@@ -92,6 +95,7 @@ func (a *admission) epoch(node string) uint64 {
 func (a *admission) noteHold(node string, got txn.Response) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	delete(a.failed, node)
 	switch got.Status {
 	case txn.OK:
 		if a.epochs == nil || len(a.epochs) > slot.Count { // most are of former primaries
@@ -100,5 +104,25 @@ func (a *admission) noteHold(node string, got txn.Response) {
 		a.epochs[node] = got.Epoch
 	case txn.Retry, txn.Lost:
 		delete(a.epochs, node)
+		if a.failed == nil || len(a.failed) > slot.Count {
+			a.failed = map[string]bool{}
+		}
+		a.failed[node] = true
 	}
+}
+
+// doubtful returns the other primaries that u needs and that may be unreachable.
+func (a *admission) doubtful(v *topology.View, u *txn.Unit) (nodes []bus.NodeID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
+		if n.Myself || n.SlotCount == 0 || n.Health == topology.Online && !a.failed[string(n.ID[:])] {
+			continue
+		}
+		if slices.ContainsFunc(u.Watched, n.Owns) || slices.ContainsFunc(u.Ops, func(op txn.Op) bool { return n.Owns(op.Slot) }) {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	return nodes
 }

@@ -239,8 +239,23 @@ type network struct {
 	local  func() // a call to this node, which runs after those to other nodes have been sent
 }
 
+// reaches probes the doubtful shards of u. An attempt would hold slots on the other shards while it waits for them.
+func (s *Service) reaches(v *topology.View, u *txn.Unit, timeout time.Duration) bool {
+	return !slices.ContainsFunc(s.admission.doubtful(v, u), func(node bus.NodeID) bool {
+		probe := &txn.Request{Kind: txn.Forget, ID: txn.ID{Origin: s.origin}} // no attempt has this id
+		ctx, cancel := context.WithTimeout(s.life, timeout)
+		defer cancel()
+		d := s.node.Send(ctx, node, stepCommand(probe))
+		status := d.response(probe).Status
+		return d.Refusal == "" && (status == txn.Retry || status == txn.Lost) // the attempt reports a refused login
+	})
+}
+
 func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, order txn.Order, t txn.Timeouts) (res txn.Result) {
 	v := s.node.View()
+	if !s.reaches(v, u, t.Hold) {
+		return txn.Result{Status: txn.Retry}
+	}
 	n := &network{s: s, client: ctx, Request: r, view: v, events: make(chan func(), min(len(v.Nodes), len(u.Ops)+len(u.Watched)))}
 	txn.Coordinate(txn.ID{Origin: s.origin, Seq: s.attempts.Add(1)}, u, order, n, t, func(r txn.Result) { res = r })
 	for n.view = nil; res.Status == 0; {
