@@ -17,6 +17,7 @@
 //   - transfer.go, transfer_job.go, transfer_files.go: the driver of atomic slot migration
 //   - units.go, units_client.go, check_units.go: cross-shard units (cluster/internal/endpoint/txn) and their invariants
 //   - shared.go: the shared state (cluster/internal/membership/shared) and its invariants
+//   - waits.go: the end of endpoint links (cluster/internal/endpoint/liveness)
 //   - net.go, disk.go, client.go: the environment
 //   - check.go, check_server.go: safety invariants
 //   - check_writes.go, check_election.go: which writes each copy holds, and which an election may give up
@@ -71,6 +72,7 @@
 //	       A change takes effect at most once, and a refused one never.
 //	31     A node that has caught up has each change that the voters it knows acknowledged before it started.
 //	32     After healing, all nodes have the same shared state, and a change succeeds.
+//	33     An owner ends the waits of a failed entry node within 2 T. After healing, no link ends.
 //
 // Machine.Check also runs after each step. 4, 10, 21, 26 and 27 do not cover a committed write that 20
 // lets an election give up. After quorum recovery, the invariants hold

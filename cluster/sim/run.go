@@ -59,6 +59,9 @@ func play(pl Plan, traced bool) *World {
 	if w.p.Units {
 		w.startUnits()
 	}
+	if w.p.waits {
+		w.startWaits()
+	}
 	if w.p.keyGroups {
 		w.startKeyGroups()
 	} else if w.p.sharedState {
@@ -77,6 +80,9 @@ func play(pl Plan, traced bool) *World {
 	}
 	if w.bad == nil && w.p.Units {
 		w.checkUnits()
+	}
+	if w.bad == nil && w.p.waits {
+		w.checkWaits()
 	}
 	if w.bad == nil && w.p.keyGroups {
 		w.checkKeyGroups()

@@ -88,6 +88,7 @@ type World struct {
 	snapshots snapshots
 	shared    sharedHistory
 	groups    groupsWorld
+	waits     []*wait
 	archiver  *archiver // nil unless Params.archive is set
 
 	history    history // of a run with units
@@ -154,6 +155,7 @@ type Counts struct {
 	ConvergedIn                                                                                         core.Mono
 
 	sharedChanges uint64 // acknowledged
+	endedWaits    uint64 // by either end
 	regroupings   uint64 // by any node
 	cuts          uint64 // of the archive
 }

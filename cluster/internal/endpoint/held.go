@@ -19,6 +19,5 @@ func (p *peer) heldLink(r *request) *link {
 		}
 		p.held = append(p.held, p.newLink(true))
 	}
-	p.held[i].idleFrom = p.loop.events.Mono
 	return p.held[i]
 }

@@ -42,7 +42,8 @@ type link struct {
 	tracking tracking // as set up on the node
 	watched  bool     // its session has watches
 	retired  bool     // it must not return to the pool
-	idleFrom int64    // when it entered the pool, on the loop's monotonic clock
+	pooled   bool     // it is in peer.idle
+	idleFrom int64    // its last use, on the loop's monotonic clock
 }
 
 // callState is the part of a request that a handler has sent. Owned by the loop.
@@ -56,8 +57,8 @@ type callState struct {
 }
 
 func (p *peer) newLink(shared bool) *link {
-	k := &link{peer: p, shared: shared}
 	l := p.loop
+	k := &link{peer: p, shared: shared, idleFrom: l.events.Mono}
 	p.links[k] = struct{}{}
 	l.e.Stats.Links.Add(1)
 	l.needTick()
@@ -232,6 +233,7 @@ func (k *link) Receive(in []byte) (used int) {
 		}
 		k.replied(res)
 	}
+	k.idleFrom = k.peer.loop.events.Mono
 	k.peer.loop.publishStats()
 	return used
 }
@@ -375,7 +377,7 @@ func (k *link) release() {
 	case k.sent.len() > 0 || k.tracking.on || k.retired || len(p.idle) >= maxIdleLinks:
 		k.close()
 	default:
-		k.idleFrom = p.loop.events.Mono
+		k.pooled, k.idleFrom = true, p.loop.events.Mono
 		p.idle = append(p.idle, k)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -17,7 +16,6 @@ const (
 	tickEvery    = 100 * time.Millisecond // while the loop has links
 	redialAfter  = 20 * time.Millisecond  // after a link could not be opened
 	maxIdleLinks = 256                    // in the pool of one loop and node
-	idleFor      = 30 * time.Second       // after which a pooled link is closed
 )
 
 // lane separates the shared links to one node, so that requests of one kind do not delay the others.
@@ -58,7 +56,8 @@ type loop struct {
 
 	clients  map[*conn]struct{} // that have not been abandoned
 	trackers map[*conn]struct{} // clients with CLIENT TRACKING
-	inbound  inboundLinks
+	inbound  []*server.Conn     // links from entry nodes; maxclients bounds them
+	probeAt  int64              // see probeEvery
 	drain    drainState
 	ticking  bool
 
@@ -129,68 +128,9 @@ func (l *loop) tick() {
 	if l.argv, l.slots = nil, nil; l.scatters.len() > 0 {
 		l.scatters.pop()
 	}
-	if keep > 0 || len(l.trackers) > 0 || len(l.inbound.links) > 0 || slices.ContainsFunc(l.byIndex, func(p *peer) bool { return len(p.links) > 0 }) {
+	if keep > 0 || len(l.trackers) > 0 || len(l.inbound) > 0 || slices.ContainsFunc(l.byIndex, func(p *peer) bool { return len(p.links) > 0 }) {
 		l.needTick()
 	}
-}
-
-// maintain closes the links that will not deliver replies or are not needed, and updates the clients that track keys.
-func (l *loop) maintain() {
-	l.refresh()
-	var doomed []*link
-	for id, p := range l.byID {
-		_, member := l.view.Find(id)
-		if !member {
-			delete(l.byID, id)
-		}
-		gone := !member || p.lost()
-		for k := range p.links {
-			if gone || k.loginOverdue() || k.silent() {
-				doomed = append(doomed, k)
-			}
-		}
-		for _, k := range slices.Concat(p.idle, p.held) {
-			if k.sent.len() == 0 && l.events.Mono-k.idleFrom > int64(idleFor) {
-				doomed = append(doomed, k)
-			}
-		}
-	}
-	for _, k := range doomed { // closing a link may open others
-		k.close()
-	}
-	for c := range l.trackers {
-		c.followTopology()
-	}
-	l.checkInbound()
-}
-
-// lost reports whether the replies of a node that is down are no longer worth waiting for. Giving up leaves the outcome of its
-// writes unknown. While it owns slots, it may only be slow. If it was heard from recently, it has stopped gracefully, and its last
-// replies are still in transit.
-func (p *peer) lost() bool {
-	now := p.loop.events.Mono
-	if p.node.Health == topology.Online {
-		p.downSince = 0
-		return false
-	}
-	if p.downSince == 0 || len(p.links) == 0 {
-		p.downSince = now
-	}
-	set := p.loop.e.deps.Settings()
-	silent := p.loop.events.NowMs-p.node.PongMs >= set.NodeTimeout.Milliseconds()
-	return p.node.SlotCount == 0 && silent || now-p.downSince > int64(set.RetryFor)
-}
-
-// silent reports whether the requests on a link no longer reach its node. A parked request has reached it.
-func (k *link) silent() bool {
-	if !k.ready || k.sent.len() == 0 || k.sent.len() == 1 && k.sent.at(0).call != nil && k.sent.at(0).call.parked {
-		return false
-	}
-	return peerIsSilent(k.socket.FD(), k.peer.loop.e.deps.Settings().NodeTimeout)
-}
-
-func (k *link) loginOverdue() bool {
-	return !k.ready && k.socket != nil && k.peer.loop.events.NowMs-k.socket.CreatedMs() > peers.DefaultTimeout.Milliseconds()
 }
 
 func (l *loop) publishStats() {
@@ -215,7 +155,7 @@ func (p *peer) acquire() *link {
 		return p.newLink(false)
 	}
 	k := p.idle[n-1]
-	p.idle = slices.Delete(p.idle, n-1, n)
+	p.idle, k.pooled = slices.Delete(p.idle, n-1, n), false
 	return k
 }
 
