@@ -261,6 +261,7 @@ const (
 	RowFeatures1                       // supports FeatureLevel1
 	RowEndpoint                        // listens on a cluster endpoint port
 	RowFeatures2                       // supports FeatureLevel2
+	RowFeatures3                       // with RowFeatures2, supports FeatureLevel3
 )
 
 // Row is what a node says of itself; only the node itself makes new versions of it. The

@@ -11,12 +11,16 @@ const (
 	FeatureLevel1
 	// FeatureLevel2 is the level of release 0.4.0, which orders copies by Position.
 	FeatureLevel2
+	// FeatureLevel3 is the level of release 0.5.0, which answers a Receipt and moves the keys of a new key group.
+	FeatureLevel3
 )
 
 // FeatureLevel returns the level that the row's node supports. A row carries it in flags, because earlier releases drop
 // unknown fields when they relay a row.
 func (r *Row) FeatureLevel() FeatureLevel {
 	switch {
+	case r.Flags&RowFeatures2 != 0 && r.Flags&RowFeatures3 != 0:
+		return FeatureLevel3
 	case r.Flags&RowFeatures2 != 0:
 		return FeatureLevel2
 	case r.Flags&RowFeatures1 != 0:

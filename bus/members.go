@@ -4,6 +4,7 @@ package bus
 const (
 	KindTicket Kind = 130 + iota
 	KindCensus
+	KindReceipt // FeatureLevel3
 )
 
 // Ticket announces one login to the receiver's client port, or answers that announcement.
@@ -32,8 +33,20 @@ type SubscriberCount struct {
 	Count   uint32
 }
 
-func (*Ticket) Kind() Kind { return KindTicket }
-func (*Census) Kind() Kind { return KindCensus }
+// Receipt follows the published messages for a node and says how many frames they had, or confirms that the node has handled them.
+type Receipt struct {
+	_struct bool `codec:",toarray"`
+	Reply   bool
+	Sent    uint64 // since the sender started, including dropped frames
+	// Confirmed is the Sent of the last reply, and AgeMs the age of the last frame. A reply leaves both 0.
+	Confirmed uint64
+	AgeMs     int64
+}
 
-func (*Ticket) sealed() {}
-func (*Census) sealed() {}
+func (*Receipt) Kind() Kind { return KindReceipt }
+func (*Ticket) Kind() Kind  { return KindTicket }
+func (*Census) Kind() Kind  { return KindCensus }
+
+func (*Receipt) sealed() {}
+func (*Ticket) sealed()  {}
+func (*Census) sealed()  {}

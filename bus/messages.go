@@ -680,6 +680,8 @@ func NewBody(k Kind) Body {
 		return new(Ticket)
 	case KindCensus:
 		return new(Census)
+	case KindReceipt:
+		return new(Receipt)
 	}
 	return nil
 }

@@ -253,7 +253,7 @@ func (r rules) featureFlags() bus.RowFlags {
 	if r.omits(RuleFeatures2) {
 		return 0
 	}
-	return bus.RowFeatures2
+	return bus.RowFeatures2 | bus.RowFeatures3
 }
 
 // compareVersions: requests and answers count only within one version of the voter configuration (R11).

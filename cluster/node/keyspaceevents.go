@@ -22,15 +22,15 @@ type keyspaceFanout struct {
 	congested atomic.Pointer[func(ready func())] // from the last event that filled a queue
 }
 
-func newKeyspaceFanout(a *clusterAgent, role *shardDriver, links keyspaceLinks, channels *channel.Registry) *keyspaceFanout {
+func newKeyspaceFanout(a *clusterAgent, role *shardDriver, links keyspaceLinks, flow countedFlow, channels *channel.Registry) *keyspaceFanout {
 	return &keyspaceFanout{agent: a, shard: role, Fanout: fanout.New(fanout.Options{
-		Links: links, Flow: links,
+		Links: links, Flow: flow,
 		Deliver: func(name, payload []byte, _ bool) { channels.PublishTo(channel.EndpointClients, nil, name, payload) },
 		Peers: func(_ bool, f func(bus.NodeID)) {
 			v := a.View()
 			for i := range v.Nodes {
-				if p := &v.Nodes[i]; p.Endpoint && i != v.Me && mayReceive(p) {
-					f(p.ID)
+				if p := &v.Nodes[i]; p.Endpoint && i != v.Me {
+					offer(p, flow.receipts, f)
 				}
 			}
 		},

@@ -7,7 +7,9 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/fanout"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/census"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/receipt"
 	"github.com/sextantdb/sextant/cluster/internal/membership/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -25,17 +27,20 @@ type relay struct {
 	fanout   *fanout.Fanout
 	keyspace *keyspaceFanout
 	census   *census.Census
+	receipts *receipt.Ledger
 	tickets  *identity.Tickets
 	shared   func(bus.NodeID, *bus.SharedPart) bool // the shared state uses the same connections
 	rerouted chan struct{}                          // capacity 1: slots may have another owner
 }
 
-func newRelay(a *clusterAgent, links pubLinks, role *shardDriver, shardSubscribers func([]byte, func(bus.NodeID)),
+func newRelay(a *clusterAgent, links pubLinks, role *shardDriver, entry *endpoint.Endpoint,
 	shared func(bus.NodeID, *bus.SharedPart) bool, tickets *identity.Tickets) *relay {
 	r := &relay{agent: a, links: links, shared: shared, tickets: tickets, rerouted: make(chan struct{}, 1)}
-	r.fanout = fanout.New(fanout.Options{Links: links, Flow: links, Peers: r.peers, ShardSubscribers: shardSubscribers, Deliver: r.deliver})
+	r.receipts = receipt.New(receiptLinks{links}, entry.DropSubscribers)
+	flow := countedFlow{links, r.receipts}
+	r.fanout = fanout.New(fanout.Options{Links: links, Flow: flow, Peers: r.peers, ShardSubscribers: entry.ShardSubscribers, Deliver: r.deliver})
 	r.channels = channel.New(r.fanout)
-	r.keyspace = newKeyspaceFanout(a, role, keyspaceLinks{links}, r.channels)
+	r.keyspace = newKeyspaceFanout(a, role, keyspaceLinks{links}, flow, r.channels)
 	r.census = census.New(censusLinks{links}, r.channels)
 	return r
 }
@@ -53,9 +58,18 @@ func (r *relay) deliver(name, payload []byte, sharded bool) {
 func (r *relay) peers(sharded bool, f func(bus.NodeID)) {
 	v := r.agent.View()
 	for i := range v.Nodes {
-		if p := &v.Nodes[i]; i != v.Me && mayReceive(p) && (!sharded || p.Shard == v.Shard) {
-			f(p.ID)
+		if p := &v.Nodes[i]; i != v.Me && (!sharded || p.Shard == v.Shard) {
+			offer(p, r.receipts, f)
 		}
+	}
+}
+
+// offer calls send for a node that may receive a message. Otherwise the node later learns that its endpoint has missed one.
+func offer(p *topology.Node, receipts *receipt.Ledger, send func(bus.NodeID)) {
+	if mayReceive(p) {
+		send(p.ID)
+	} else if p.Endpoint {
+		receipts.Skipped(p.ID)
 	}
 }
 
@@ -78,8 +92,17 @@ func (r *relay) receive(from link.Peer, m *bus.Msg) bool {
 	case *bus.Census:
 		r.census.Receive(from.ID, from.Serial, b)
 		return true
+	case *bus.Receipt:
+		r.receipts.Receive(from.ID, from.Serial, b)
+		return true
 	case *bus.Keyspace:
+		if b.Publish != nil {
+			r.receipts.Arrived(from.ID, from.Serial)
+		}
 		return r.keyspace.received(from.ID, from.Serial, b)
+	case *bus.Publish:
+		r.receipts.Arrived(from.ID, from.Serial)
+		return r.fanout.Received(from.ID, from.Serial, b)
 	default:
 		return r.fanout.Received(from.ID, from.Serial, b)
 	}
@@ -106,6 +129,7 @@ func (r *relay) run(disp *dispatch.Dispatcher, quit <-chan struct{}) {
 			tick.Reset(coalesce.Next(time.Second))
 			r.fanout.Tidy()
 			r.keyspace.Tidy()
+			r.receipts.Tick()
 			r.tickets.Review()
 			continue
 		case <-r.rerouted:
@@ -179,6 +203,29 @@ func (l pubLinks) Busy(id bus.NodeID, within time.Duration) bool {
 func (l pubLinks) Standing(id bus.NodeID) uint64 { return l.wire.net.Serial(id, link.ForPubSub) }
 func (l pubLinks) Break(serial uint64, id bus.NodeID) {
 	l.wire.net.Break(serial, id, link.ForPubSub)
+}
+
+// countedFlow is the fanout.Flow that records messages for their receipts.
+type countedFlow struct {
+	pubLinks
+	receipts *receipt.Ledger
+}
+
+func (f countedFlow) Queue(to bus.NodeID, frames [][]byte) (queued, full bool) {
+	return f.receipts.Queue(to, frames)
+}
+
+// receiptLinks implements receipt.Links.
+type receiptLinks struct{ pubLinks }
+
+func (l receiptLinks) SendInOrder(to bus.NodeID, m bus.Body) { l.SendControl(0, to, m) }
+
+func (l receiptLinks) Level(id bus.NodeID) (bus.FeatureLevel, bool) {
+	v := l.wire.agent.View()
+	if i, member := v.Find(id); member {
+		return v.Nodes[i].FeatureLevel, true
+	}
+	return 0, false
 }
 
 // censusLinks implements census.Links.

@@ -19,6 +19,7 @@
 //
 // # The endpoint group
 //
-// The subpackages own what spans shards: transactions, commands over all shards, scan cursors and subscriber counts.
+// The subpackages own what spans shards: transactions, commands over all shards, scan cursors, subscriber counts, receipts
+// for published messages, and the rules that end a link.
 // Of the groups in cluster/internal, this one may import only membership and shard. It must not import cluster/node.
 package endpoint

@@ -68,7 +68,8 @@ type Stats struct {
 	InDoubt   stat.Counter // clients closed because the outcome of a write was unknown
 	MultiSlot stat.Counter // units with keys in several slots, sent to the only shard
 
-	ReadConflicts stat.Counter // scatters whose replies were discarded
+	DroppedSubscribers stat.Counter // see DropSubscribers
+	ReadConflicts      stat.Counter // scatters whose replies were discarded
 }
 
 // Endpoint is the entry side of one node.
