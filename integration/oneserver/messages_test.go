@@ -4,6 +4,8 @@ package oneserver
 
 import (
 	"io"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -34,4 +36,33 @@ func TestSubscriberThatMissesMessagesIsDisconnected(t *testing.T) {
 	require.Equal(t, "1", paused.Info("endpoint_closed_subscribers"))
 	require.Equal(t, "PONG", ask(t, bystander, "PING"))
 	require.Equal(t, "[pong ]", ask(t, ordinary, "PING"))
+}
+
+// Large messages stay in transit for long enough that a small one from another node would overtake them.
+func TestMessagesOfOneClientArriveInOrder(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	subscriber := c.at(2).Dial()
+	ask(t, subscriber, "SUBSCRIBE", "changes")
+	const script = "redis.call('set', KEYS[1], 1) return redis.call('publish', 'changes', ARGV[1])"
+	var commands [][]string
+	const messages = 120
+	for i := range messages {
+		message, key := strconv.Itoa(i)+strings.Repeat(" ", i%2*100_000), []string{"a", "b", "c"}[i%3]
+		commands = append(commands, [][][]string{
+			{{"EVAL", script, "1", key, message}},
+			{{"PUBLISH", "changes", message}},
+			{{"MULTI"}, {"SET", key, "1"}, {"PUBLISH", "changes", message}, {"EXEC"}},
+			{{"EVAL", script, "2", key, "other", message}},
+			{{"WATCH", key}, {"MULTI"}, {"EVAL", script, "1", key, message}, {"EXEC"}},
+		}[i%5]...)
+	}
+	for _, reply := range c.at(0).Send(commands...) {
+		require.NoError(t, reply.Err())
+	}
+	for i := range messages {
+		m, err := subscriber.Receive()
+		require.NoError(t, err)
+		require.Equal(t, strconv.Itoa(i), strings.TrimSpace(m.Elems[2].Text()))
+	}
 }

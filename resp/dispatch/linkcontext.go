@@ -20,6 +20,8 @@ const (
 	// LinkParked is the first element of the push which says that the request is blocked. The others, if any, are a request
 	// that resumes it.
 	LinkParked = "parked"
+	// LinkPublished is the push which says that the running script has published a message. A script in a transaction sends none.
+	LinkPublished = "published"
 	// LinkFromNode is the Addr of a context whose Name is the id of the entry node. No client has this address, and releases before
 	// 0.5.0 ignore a context that no request follows.
 	LinkFromNode = "node"

@@ -79,6 +79,7 @@ type scriptRun struct {
 	firstKey   []byte     // decides the slot
 	unbound    bool       // it has declared no key, and has had no effect
 	repeatable bool       // the entry node can send it elsewhere
+	published  bool       // the entry node has been sent LinkPublished
 	resendTo   resp.Error // with anew, the reason for declining it
 }
 
@@ -204,6 +205,10 @@ func (s *scriptRunner) CallScript(c *command.Ctx, argv [][]byte, proto int) []by
 		if reply := s.unit.intercept(c.Sess.DB(), cmd, argv); reply != nil {
 			return reply
 		}
+	}
+	if s.repeatable && !s.published && cmd.Channels == command.PublishesTo && !cmd.HasKeys() {
+		s.published = true
+		s.cur.client.out.RawString(">1\r\n+" + LinkPublished + "\r\n") // the script's reply has not begun
 	}
 	out := c.Out
 	c.Out, c.InScript = &s.out, true

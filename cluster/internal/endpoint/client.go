@@ -250,6 +250,7 @@ type attempt struct {
 	idempotent bool
 	dedicated  bool
 	redirects  bool
+	publishes  bool // it may, and no push says so
 	awaitsKeys bool // it is a blocking command with keys
 	pinned     bool // it uses the client's own link to the node, which stays open afterwards
 	node       bus.NodeID
@@ -271,6 +272,7 @@ func (c *Client) prepare(call Call) attempt {
 		}
 		a.scripts = c.loop.e.scripts.needed(a.scripts, cmd, argv)
 		a.idempotent = a.idempotent && isRead(cmd)
+		a.publishes = a.publishes || publishingOf(cmd) == publishesAlways || publishingOf(cmd) == publishesIfReported && call.Multi != nil
 		a.dedicated = a.dedicated || call.Multi == nil && mayBlock(cmd, argv)
 		a.awaitsKeys = call.Multi == nil && cmd.Flags&command.Blocking != 0 && cmd.HasKeys()
 		if isWait(cmd) {
@@ -412,6 +414,9 @@ func (c *Client) send(r *request, a attempt) {
 	// A call that is addressed to a node changes no keys there, and the node may be a replica, so WAIT must not cover it.
 	if r.call.conn = c.conn; c.conn != nil && !a.idempotent && (a.link != nil || a.context.Flags&dispatch.LinkSlot != 0) {
 		r.writesTo = k.peer.node
+	}
+	if c.conn != nil && a.publishes {
+		c.conn.notePublish(k.peer.node.ID)
 	}
 	if !k.shared {
 		a.context.Flags |= dispatch.LinkMayWait

@@ -17,7 +17,7 @@ import (
 func Commands(e *Endpoint) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: -4, Reply: "int | OK",
-		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots]",
+		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots] [DELIVER]",
 		Flags: command.Admin | command.Loading | command.Stale | command.AllowBusy | command.NoScript | command.NoMulti,
 		Doc:   command.Doc{Summary: "Opens the internal connection over which an endpoint forwards requests. Only in Sextant.", Complexity: "O(1)"},
 		Dist:  dist.Spec{Traits: dist.Session},
@@ -38,6 +38,9 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 		c.Fail("TRYAGAIN Another node has this address")
 	case user == nil || !mayForward(user):
 		c.Fail("NOPERM Only masteruser, or a user with all permissions, may forward requests")
+	case len(c.Argv) == 5 && command.Is(c.Argv[4], "DELIVER"):
+		ticket := c.Park(command.Park{})
+		e.deps.AwaitDelivery(func() { ticket.Finish((*resp.Writer).OK) })
 	case len(c.Argv) > 4:
 		e.takeAnnouncement(c, c.Argv[4:])
 	case !e.disp.AcceptLink(c, mayForward):

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -45,6 +46,9 @@ type conn struct {
 	pins    []*link // see pin
 	watches []Watch
 	writes  Writes
+
+	publishedOn []bus.NodeID // see notePublish
+	deliveries  int          // unanswered requests of mayPublishOn
 
 	tracks           bool // it is in loop.trackers
 	missedBroadcasts bool // see followTopology
@@ -96,6 +100,8 @@ func (c *conn) request(argv [][]byte) {
 		c.takeOver(p.handler, cmd, argv)
 	case p.place == onEntry && cmd.Dist.Hook == dist.ShardSubscribe:
 		c.subscribeToShards(argv)
+	case p.place == onEntry && p.publishing != publishesNothing:
+		c.publishOnEntry(cmd, argv)
 	case p.place == onEntry:
 		c.runOnEntry(cmd, argv)
 	case p.place == inSession:
@@ -138,6 +144,14 @@ func (c *conn) runOnEntry(cmd *command.Command, argv [][]byte) {
 	}
 }
 
+// publishOnEntry is runOnEntry for a request that publishes.
+func (c *conn) publishOnEntry(cmd *command.Command, argv [][]byte) {
+	if self := c.loop.view.Self; c.awaitQueue() && c.awaitMessages(self) {
+		c.notePublish(self)
+		c.runOnEntry(cmd, argv)
+	}
+}
+
 // subscribeToShards runs SSUBSCRIBE once the other nodes send the messages here.
 func (c *conn) subscribeToShards(argv [][]byte) {
 	if !c.awaitQueue() {
@@ -159,7 +173,7 @@ func (c *conn) retryRequest() {
 
 // takeOver passes a command to a handler, after the earlier requests.
 func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
-	if !c.awaitQueue() {
+	if !c.awaitQueue() || publishingOf(cmd) != publishesNothing && !c.awaitMessages(bus.NodeID{}) {
 		return
 	}
 	u := &Unit{Commands: []Command{{Cmd: cmd, Argv: cloneArgv(argv), DB: c.sess.DB()}}}
@@ -195,7 +209,7 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		l.e.Stats.MultiSlot.Inc()
 	}
 	r := c.newRequest(cmd, s, keys)
-	r.read, r.scripts = p.read, l.e.scripts.needed(nil, cmd, argv)
+	r.read, r.publishing, r.scripts = p.read, p.publishing, l.e.scripts.needed(nil, cmd, argv)
 	if cmd.Inline != nil {
 		r.raw = resp.AppendCommand(r.raw, cmd.Inline(c.sess, argv)...)
 	} else if raw := l.events.Request; raw != nil {

@@ -53,6 +53,8 @@ type Deps struct {
 	LinkFailed func(node *topology.Node, err error)
 	// Absent reports whether commands over all nodes do without a node that is not marked as failed yet.
 	Absent func(bus.NodeID) bool
+	// AwaitDelivery calls ready when the messages that this node has published have reached the other nodes.
+	AwaitDelivery func(ready func())
 	// NodeUser returns masteruser.
 	NodeUser  func() string
 	Databases int

@@ -309,6 +309,12 @@ func (k *link) pushed(words []resp.Value) {
 			keys = append(keys, key.Str)
 		}
 		k.pinnedBy.invalidate(keys)
+	case len(words) == 1 && words[0].Text() == dispatch.LinkPublished && k.sent.len() > 0:
+		if r := k.sent.at(0); r.conn != nil {
+			r.conn.notePublish(k.peer.node.ID)
+		} else if r.call != nil && r.call.conn != nil {
+			r.call.conn.notePublish(k.peer.node.ID)
+		}
 	case len(words) > 0 && words[0].Text() == dispatch.LinkParked && k.sent.len() > 0 && k.sent.at(0).call != nil:
 		s := k.sent.at(0).call
 		if s.parked = true; len(words) > 1 {

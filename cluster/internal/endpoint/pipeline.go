@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -66,6 +67,8 @@ type request struct {
 	done   bool
 	reply  []byte   // if it is long, or done before an earlier request
 	rest   [][]byte // see result.rest
+
+	publishing publishing
 
 	slots   []slot.Slot // with LinkSpan: those of a transaction, or that of each key of a command
 	splits  bool        // a transaction across shards would split it by key
@@ -288,7 +291,7 @@ func (c *conn) sendQueued() bool {
 			break
 		}
 		if crosses {
-			if len(c.inFlight) == 0 {
+			if len(c.inFlight) == 0 && (r.publishing == publishesNothing || c.mayPublishOn(bus.NodeID{})) {
 				c.handOver(r)
 			}
 			break
@@ -303,8 +306,11 @@ func (c *conn) sendQueued() bool {
 		}
 		k := c.linkTo(p, r)
 		f := c.inFlightOn(k)
-		if !c.maySend(k, f) {
+		if !c.maySend(k, f) || r.publishing != publishesNothing && !c.mayPublishOn(p.node.ID) {
 			break
+		}
+		if r.publishing == publishesAlways {
+			c.notePublish(p.node.ID)
 		}
 		c.send(r, k, f)
 	}

@@ -25,6 +25,8 @@ type plan struct {
 	read     bool       // see isRead
 	inPlace  bool       // the entry node may run it without a link if it owns the slot
 	stateful bool       // it changes the connection, so it cannot be part of a forwarded transaction
+
+	publishing publishing
 }
 
 // debugProtocol is the plan of DEBUG PROTOCOL, whose reply may be a push that a link would not recognize as a reply.
@@ -39,7 +41,7 @@ func (e *Endpoint) planOf(cmd *command.Command, argv [][]byte) *plan {
 
 func (e *Endpoint) planFor(cmd *command.Command) plan {
 	d := &cmd.Dist
-	p := plan{handler: e.handlers[StrategyOf(cmd)], read: isRead(cmd), stateful: d.Has(dist.Local)}
+	p := plan{handler: e.handlers[StrategyOf(cmd)], read: isRead(cmd), stateful: d.Has(dist.Local), publishing: publishingOf(cmd)}
 	switch d.Place {
 	case dist.Entry, dist.OnlyShard:
 	case dist.Owner:

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
@@ -100,6 +101,9 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	}
 	switch {
 	case h != nil:
+	case !remote && u.mayPublish():
+		c.publishOnEntry(cmd, argv)
+		return
 	case !remote:
 		c.runOnEntry(cmd, argv)
 		return
@@ -112,7 +116,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 		c.forwardExec(cmd, u, read)
 		return
 	}
-	if !c.awaitQueue() {
+	if !c.awaitQueue() || u.mayPublish() && !c.awaitMessages(bus.NodeID{}) {
 		return
 	}
 	if slices.ContainsFunc(u.Watches, func(w Watch) bool { return w.Link.link.closed }) {
@@ -143,7 +147,9 @@ func (c *conn) forwardExec(cmd *command.Command, u *Unit, read bool) {
 	}
 	r.raw = append(r.raw, execRequest...)
 	r.flags |= dispatch.LinkMulti
-	r.queued, r.read = len(u.Commands), read
+	if r.queued, r.read = len(u.Commands), read; u.mayPublish() {
+		r.publishing = publishesAlways
+	}
 	c.sess.EndMulti()
 	c.enqueue(r)
 }

@@ -43,6 +43,8 @@ type Request struct {
 type Client interface {
 	// NoteWrite makes a later WAIT cover a node.
 	NoteWrite(bus.NodeID)
+	// NotePublish makes the client's later messages follow those from a node.
+	NotePublish(bus.NodeID)
 	// Owe says whether a graceful stop must wait for the reply of a blocking command. It fails once the node is stopping.
 	Owe(ctx context.Context, on bool) error
 	// SetBlocked says whether a blocking command waits for data.
@@ -341,6 +343,9 @@ func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done 
 	}
 	if len(r.Calls) > 0 {
 		n.Client.NoteWrite(bus.NodeID([]byte(node)))
+	}
+	if slices.ContainsFunc(n.Commands, func(c plan.Command) bool { return mayPublish(c.Cmd) }) && slices.ContainsFunc(r.Calls, n.s.mayPublish) {
+		n.Client.NotePublish(bus.NodeID([]byte(node)))
 	}
 	answered := func(got txn.Response) {
 		if r.Kind == txn.Hold {

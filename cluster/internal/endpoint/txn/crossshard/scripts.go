@@ -96,3 +96,12 @@ func (s *Service) runsScript(c txn.Call) bool {
 	kind, _, _ := s.classify(c)
 	return kind != 0
 }
+
+func mayPublish(cmd *command.Command) bool {
+	return cmd.Flags&(command.RunsScript|command.PubSub) != 0
+}
+
+func (s *Service) mayPublish(c txn.Call) bool {
+	cmd, refusal := s.disp.Table().Find(c.Argv)
+	return refusal == "" && mayPublish(cmd)
+}
