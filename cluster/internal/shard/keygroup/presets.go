@@ -9,15 +9,19 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// presets are groups for the default key names of libraries. The first word is the name.
+// presets are groups for the default key names of libraries. The first word is the name. A preset must never gain a prefix, because a node
+// that has it in its configuration would try to change the groups of an existing cluster.
 var presets = [][]string{
 	{"bee-queue", "bq:"},
 	{"bottleneck", "b_"},
 	{"bull", "bull:"},
 	{"cacheops", "as:", "asp:", "conj:", "q:", "schemes:"},
-	{"celery", "_kombu.", "celery", "unacked"},
+	{"celery", "_kombu.", "unacked"}, // the default queue has the group's name, and so its slot; that prefix would include the results
 	{"channels", "asgi"},
 	{"dramatiq", "dramatiq"},
+	{"laravel", "laravel-database-queues:", "laravel_database_queues:", "queues:"},
+	{"limits", "LIMITER", "LIMITS:"},
+	{"python-redis-lock", "lock-signal:", "lock:"},
 	{"resque", "resque:"},
 	{"rq", "rq:"},
 	{"rsmq", "rsmq:"},
