@@ -86,7 +86,7 @@ type scriptRun struct {
 // BeginScript implements command.Scripts: the reasons to refuse a run, in Redis' order.
 func (s *scriptRunner) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
 	gates := s.closedGates()
-	oom := gates&GateMemory != 0 && !s.cur.room
+	oom := gates&GateMemory != 0 && !s.cur.room || s.unit != nil && s.unit.full
 	r.NoCluster = r.NoCluster && !s.anyKeyAllowed()
 	if err := s.refuseRun(r, gates, oom); err != "" {
 		return err

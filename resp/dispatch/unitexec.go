@@ -58,6 +58,9 @@ func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows 
 	if grows {
 		flags |= command.DenyOOM
 	}
+	if w.scriptRunner.unit.full && flags&command.RunsScript != 0 {
+		flags &^= command.DenyOOM
+	}
 	s.SetAccount(account)
 	s.Select(db)
 	w.nowMs = nowMs

@@ -22,6 +22,7 @@ type unitCall struct {
 	stops   uint // the number of earlier such scripts since Begin
 
 	intercept func(db int, cmd *command.Command, argv [][]byte) []byte // see Sandbox
+	full      bool                                                     // see AssumeFull
 }
 
 // defaultUnitScriptLimit replaces a busy-reply-threshold of 0, because SCRIPT KILL cannot stop a script in an Executor.
@@ -75,6 +76,10 @@ func (x *Executor) Sandbox(account *acl.Account, intercept func(db int, cmd *com
 	x.client.sess.SetAccount(cmp.Or(account, nodeAccount))
 	x.w.scriptRunner.unit.intercept = intercept
 }
+
+// AssumeFull serves a script that runs on copies of keys from a full shard. On that shard, Admit then accepts it without free memory.
+// In the sandbox, it runs as it would above maxmemory.
+func (x *Executor) AssumeFull(on bool) { x.w.scriptRunner.unit.full = on }
 
 // TimedOut reports whether the last Call was a script that reached its time limit.
 func (x *Executor) TimedOut() bool { return x.w.scriptRunner.unit.stopped }

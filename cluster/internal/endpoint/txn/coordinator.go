@@ -32,6 +32,8 @@ type Unit struct {
 	// Watched, Grows, Operands and Checks are distributed to the shards' locks by slot; see Lock.
 	Watched, Grows   []slot.Slot
 	Operands, Checks []Op
+	// Full is that of every Lock.
+	Full bool
 	// Admit are the Checks of every shard.
 	Admit []Call
 	// Scripts go to every shard.
@@ -213,6 +215,7 @@ func (c *Coordinator) partOf(s slot.Slot) *part {
 	i := slices.IndexFunc(c.parts, func(p *part) bool { return p.Shard == owner.Shard })
 	if i < 0 {
 		lock := Lock{Checks: slices.Clip(c.unit.Admit), Scripts: c.unit.Scripts, User: c.unit.User, Login: c.unit.Login, Proto: c.unit.Proto}
+		lock.Full = c.unit.Full
 		lock.Slots = make([]slot.Slot, 0, min(len(c.unit.Ops), 64))
 		i, c.parts = len(c.parts), append(c.parts, &part{Owner: owner, lock: lock})
 	}

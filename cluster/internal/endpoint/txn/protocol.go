@@ -128,6 +128,8 @@ type Lock struct {
 	Checks []Call
 	// Grows makes the Checks fail on a shard that is out of memory.
 	Grows bool
+	// Full exempts a script among the Checks from that. It runs on copies, by the rules for a server that is out of memory.
+	Full bool
 	// Scripts are the scripts of EVALSHA calls that the entry node knows.
 	Scripts [][]byte
 	Limits  Limits

@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/plan"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -125,6 +126,10 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 	case txn.Changed:
 		return nullArray(r.Proto), nil
 	case txn.Failed:
+		if resp.Error(res.Err) == resp.ErrOOM && !r.Full && !r.Multi && r.Commands[0].Cmd.Flags&command.RunsScript != 0 {
+			r.Full, p.Unit.Full = true, true
+			return s.execute(ctx, r, p)
+		}
 		if r.Multi {
 			return nil, resp.ErrExecAbortBecause(resp.Error(res.Err))
 		}

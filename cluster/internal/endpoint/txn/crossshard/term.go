@@ -193,6 +193,8 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 		}
 	}
 	r.NowMs = time.Now().UnixMilli()
+	t.exec.AssumeFull(l.Full)
+	defer t.exec.AssumeFull(false)
 	for _, c := range l.Checks {
 		if err := t.exec.Admit(r.NowMs, l.User, c.DB, c.Argv, l.Grows); transient(err) || err == resp.ErrNoReplicas && t.s.node.Settings().Strict {
 			return txn.Response{Status: txn.Retry}, false

@@ -148,14 +148,17 @@ func (c *coder) request(r *txn.Request) {
 		number(c, limit, math.MaxInt64/2)
 	}
 	number(c, &l.Extension, math.MaxInt64)
-	if c.optional(l.Order != txn.InTurn || l.Groups != 0 || l.Login != 0) {
+	if c.optional(l.Order != txn.InTurn || l.Groups != 0 || l.Login != 0 || l.Full) {
 		number(c, &l.Order, uint64(txn.AtOnce))
 	}
-	if c.optional(l.Groups != 0 || l.Login != 0) {
+	if c.optional(l.Groups != 0 || l.Login != 0 || l.Full) {
 		number(c, &l.Groups, math.MaxUint64)
 	}
-	if c.optional(l.Login != 0) {
+	if c.optional(l.Login != 0 || l.Full) {
 		number(c, &l.Login, math.MaxUint8)
+	}
+	if c.optional(l.Full) {
+		c.flag(&l.Full)
 	}
 	if c.reading && (len(l.Slots) == 0 || l.Proto < 2) {
 		c.bad = true

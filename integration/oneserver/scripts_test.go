@@ -1,0 +1,25 @@
+//go:build integration
+
+package oneserver
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestFullShardRunsScriptsThatFreeMemory(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	entry := c.at(1)
+	entry.MustRetry("RPUSH", "b", "first", "second")
+	c.Nodes[0].Must("CONFIG", "SET", "maxmemory", 1)
+	run := func(script string) string { return entry.Do("EVAL", script, 2, "b", "a") }
+	const take = "return redis.call('rpush', KEYS[2], redis.call('lpop', KEYS[1]))"
+	require.Equal(t, "1", run(take))
+	require.Contains(t, run("return redis.call('rpush', KEYS[1], 'x')"), "OOM")
+	require.Contains(t, run("#!lua\n"+take), "OOM")
+	require.Equal(t, "[second]", entry.Do("LRANGE", "b", 0, -1))
+	require.Equal(t, "2", run("#!lua flags=allow-oom\nreturn redis.call('rpush', KEYS[1], 'x')"))
+	require.Equal(t, "2", run("return redis.call('del', KEYS[1], KEYS[2])"))
+}
