@@ -24,7 +24,7 @@ import (
 func (n *Node) families(p modeParts) [][]command.Command {
 	connections := n.connDeps(n.role)
 	connections.Users = memberUsers{connections.Users, p.tickets}
-	all := families(n.strOptions(), n.genericOptions(p), connections, n.adminDeps(p), n.repl, p.commands, n.collections(p), n.scriptDeps(), n.userDeps())
+	all := families(n.strOptions(), n.genericOptions(p), connections, n.adminDeps(p), n.repl, p.commands, n.collections(p), n.scriptDeps(p), n.userDeps())
 	return append(all, diagnosticCommands(&n.workload))
 }
 

@@ -41,8 +41,10 @@ func (n *Node) newScripts() *lua.Engine {
 	})
 }
 
-func (n *Node) scriptDeps() script.Deps {
-	return script.Deps{Engine: n.scripts, Narrow: n.cfg.Now().ClusterEnabled || n.loops == 1, OneLoop: n.loops == 1, Debug: n.debugScript}
+func (n *Node) scriptDeps(p modeParts) script.Deps {
+	return script.Deps{
+		Engine: n.scripts, Narrow: n.cfg.Now().ClusterEnabled || n.loops == 1, OneLoop: n.loops == 1, Debug: n.debugScript, Flushed: p.scriptsFlushed,
+	}
 }
 
 // debugScript gives a session a goroutine of its own, with the client's connection.

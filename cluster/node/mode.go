@@ -77,14 +77,15 @@ type modeParts struct {
 	others, endpointOthers pubsub.Others
 	keyspace               *keyspaceFanout
 
-	tickets     *identity.Tickets
-	metadata    shardMetadata
-	commands    clusterCommands
-	mover       *migrate.Cluster
-	singleShard func() bool
-	discardCopy func(c *command.Ctx, key []byte) bool
-	loadACL     func(file, text string) ([]acl.Change, error)
-	sharedLogin func() bool // whether the shared state defines the default user
+	tickets        *identity.Tickets
+	metadata       shardMetadata
+	commands       clusterCommands
+	mover          *migrate.Cluster
+	singleShard    func() bool
+	discardCopy    func(c *command.Ctx, key []byte) bool
+	loadACL        func(file, text string) ([]acl.Change, error)
+	scriptsFlushed func()
+	sharedLogin    func() bool // whether the shared state defines the default user
 
 	view     func() *topology.View
 	metrics  []metrics.Source

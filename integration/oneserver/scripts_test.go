@@ -23,3 +23,16 @@ func TestFullShardRunsScriptsThatFreeMemory(t *testing.T) {
 	require.Equal(t, "2", run("#!lua flags=allow-oom\nreturn redis.call('rpush', KEYS[1], 'x')"))
 	require.Equal(t, "2", run("return redis.call('del', KEYS[1], KEYS[2])"))
 }
+
+func TestScriptFlushReachesAllEntryNodes(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	const script, digest = "return 1", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
+	conn := c.at(1).Dial()
+	for _, unused := range []string{"c", "a"} {
+		require.Equal(t, "1", ask(t, conn, "EVAL", script, 1, "a"))
+		require.Equal(t, "1", ask(t, conn, "EVALSHA", digest, 1, "b"))
+		c.at(2).Must("SCRIPT", "FLUSH")
+		require.Regexp(t, "^-NOSCRIPT", ask(t, conn, "EVALSHA", digest, 1, unused))
+	}
+}

@@ -32,7 +32,7 @@ type link struct {
 	batch   *conn          // whose batch the last request belongs to
 	context dispatch.LinkContext
 
-	scripts map[scriptID]struct{} // that were loaded over it
+	scripts map[scriptID]uint64 // that were loaded over it, with script.flushes
 
 	scanner replyScanner
 	partial partialReply

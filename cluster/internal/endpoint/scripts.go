@@ -24,15 +24,17 @@ type scriptID [sha1.Size]byte
 
 // script is immutable, except for used.
 type script struct {
-	id   scriptID
-	body []byte
-	used bool // EVALSHA has named it since the last eviction; guarded by scriptCache.mu
+	id      scriptID
+	body    []byte
+	flushes uint64 // before it was added
+	used    bool   // EVALSHA has named it since the last eviction; guarded by scriptCache.mu
 }
 
 type scriptCache struct {
-	mu    sync.Mutex
-	byID  map[scriptID]*script
-	bytes int
+	mu      sync.Mutex
+	byID    map[scriptID]*script
+	bytes   int
+	flushes uint64
 }
 
 // observe learns from a command that the client may run, and returns the script that the command needs, or nil.
@@ -43,13 +45,20 @@ func (s *scriptCache) observe(cmd *command.Command, argv [][]byte) *script {
 	case dist.LoadsScript:
 		s.add(argv[2])
 	case dist.FlushesScripts:
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.byID, s.bytes = nil, 0
+		s.flush()
 	case dist.ByDigest:
 		return s.find(argv[1])
 	}
 	return nil
+}
+
+// FlushScripts forgets the scripts, because SCRIPT FLUSH has run on this node. Any goroutine.
+func (e *Endpoint) FlushScripts() { e.scripts.flush() }
+
+func (s *scriptCache) flush() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.byID, s.bytes, s.flushes = nil, 0, s.flushes+1
 }
 
 func (s *scriptCache) find(name []byte) *script {
@@ -91,7 +100,7 @@ func (s *scriptCache) add(body []byte) {
 	if s.byID == nil {
 		s.byID = map[scriptID]*script{}
 	}
-	s.byID[id] = &script{id: id, body: bytes.Clone(body)}
+	s.byID[id] = &script{id: id, body: bytes.Clone(body), flushes: s.flushes}
 	s.bytes += len(body)
 }
 
@@ -105,16 +114,16 @@ func (s *scriptCache) needed(scripts []*script, cmd *command.Command, argv [][]b
 	return scripts
 }
 
-// load sends the scripts that the link has not carried yet.
+// load sends the scripts that the link has not carried since the last flush.
 func (k *link) load(scripts []*script) {
 	for _, s := range scripts {
-		if _, loaded := k.scripts[s.id]; loaded {
+		if flushes, loaded := k.scripts[s.id]; loaded && flushes == s.flushes {
 			continue
 		}
 		if k.scripts == nil || len(k.scripts) >= maxScripts {
-			k.scripts = map[scriptID]struct{}{}
+			k.scripts = map[scriptID]uint64{}
 		}
-		k.scripts[s.id] = struct{}{}
+		k.scripts[s.id] = s.flushes
 		k.write(dispatch.AppendLinkScript(nil, s.body))
 	}
 }

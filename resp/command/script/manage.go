@@ -78,6 +78,9 @@ func (f *family) scriptFlush(c *command.Ctx) {
 		return
 	}
 	f.Engine.Flush()
+	if f.Flushed != nil {
+		f.Flushed()
+	}
 	c.Out.OK()
 }
 

@@ -37,6 +37,8 @@ type Deps struct {
 	OneLoop bool
 	// Debug takes the client's connection away and runs the session on a goroutine of its own. nil: nothing is debugged.
 	Debug func(c *command.Ctx, s DebugSession) error
+	// Flushed, if not nil, is called by SCRIPT FLUSH.
+	Flushed func()
 }
 
 type family struct{ Deps }
