@@ -79,7 +79,7 @@ deploy() {
 system() {
   local tests=.
   [ "$1" != 1 ] || tests=TestRandomRounds
-  debian_tool strace strace || return
+  debian_tool strace strace && debian_tool iproute2 ip && debian_tool nftables nft || return
   [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
   SEXTANT_SOAK=1 go test ./integration/system -count=1 -v -timeout 0 -run $tests -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -system.seeds="$1" -system.seed="$2"
 }

@@ -5,8 +5,6 @@ package oneserver
 import (
 	"fmt"
 	"net"
-	"os"
-	"regexp"
 	"strconv"
 	"syscall"
 	"testing"
@@ -16,17 +14,6 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
-
-// forgetConnections drops all packets of the open connections to a node's client port, as a restarted firewall does.
-func (c *cluster) forgetConnections(n *proc.Node) {
-	table, err := os.ReadFile("/proc/net/tcp")
-	require.NoError(c.T, err)
-	rules := ""
-	for _, m := range regexp.MustCompile(fmt.Sprintf(`:%04X \w+:(\w+) 01 `, n.Port)).FindAllSubmatch(table, -1) {
-		rules += fmt.Sprintf("tcp sport 0x%s tcp dport %d drop; tcp sport %[2]d tcp dport 0x%[1]s drop; ", m[1], n.Port)
-	}
-	c.MustRun("nft", "table ip firewall { chain in { type filter hook input priority 0; "+rules+"}; }")
-}
 
 // block sends commands on a new connection, and returns when the last one is blocked on owner.
 func block(t *testing.T, entry, owner *proc.Node, commands string) *resp.Reader {
@@ -52,7 +39,7 @@ func TestSilentLinksEndOnBothSides(t *testing.T) {
 	block(t, c.at(2), owner, "BLPOP b 0\r\n")
 	block(t, c.at(2), owner, "HELLO 3\r\nCLIENT TRACKING ON\r\nGET {b}cached\r\nBLPOP b 0\r\n")
 
-	c.forgetConnections(owner)
+	c.ForgetLinks(owner)
 	owner.Must("SET", "{b}cached", "new") // the invalidation is never acknowledged, which suspends keepalive on the second link
 	require.Equal(t, "value", entry.Do("GET", "{b}key"))
 	owner.AwaitInfo("blocked_clients", "0")

@@ -106,6 +106,7 @@ var scenarios = []struct {
 	{"primary fails once the link is up", setup{shape: withWitness, disk: snapshots}, failAfterACatchUp},
 	{"primary restarts beside a dead replica", setup{shape: sixNodes, disk: aofAlways}, restartBesideADeadReplica},
 	{"search through failovers and moves", setup{shape: sixNodes, disk: aofEverysec, timeout: 2 * time.Second}, searchThroughMoves},
+	{"entry node with blocked clients is lost", setup{shape: sixNodes, disk: aofEverysec, endpoint: true, proxied: true}, loseAnEntryNode},
 	{"all stop with snapshots", setup{shape: sixNodes, disk: snapshots}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
 	{"all stop with an AOF", setup{shape: sixNodes, disk: aofEverysec}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
 	{"all crash in a rewrite", setup{shape: sixNodes, disk: aofAlways, loops: 3}, func(w *world, a, _, _ *node) {
