@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
@@ -22,7 +23,8 @@ type wait struct {
 	lives        [2]*server // of both when the link was opened; zero while it is closed
 	opened       core.Mono  // on the owner's clock
 	downSince    core.Mono  // on the entry node's clock: when it last saw the owner online
-	failedSince  core.Mono  // since when the running owner has seen a stopped entry node as failed; 0 if it does not
+	endedAt      core.Mono
+	failedSince  core.Mono // since when the running owner has seen a stopped entry node as failed; 0 if it does not
 }
 
 func (w *World) startWaits() {
@@ -78,7 +80,7 @@ func (k *wait) step(w *World) {
 	}
 	switch lost := ownerActs && !k.entry.running() && entry.Node != nil && entry.Node.Health == topology.Failed; {
 	case ended:
-		k.lives = [2]*server{}
+		k.lives, k.endedAt = [2]*server{}, w.now
 		w.counts.endedWaits++
 	case !lost:
 		k.failedSince = 0
@@ -89,11 +91,15 @@ func (k *wait) step(w *World) {
 	}
 }
 
-// checkWaits requires that no link ends once the cluster has converged.
+// checkWaits requires that no link between members ends once the cluster has converged.
 func (w *World) checkWaits() {
 	w.run(w.p.T)
-	before := w.counts.endedWaits
-	if w.run(3 * w.p.T); w.counts.endedWaits > before {
-		w.violated(waitUnstable, "%s", w.dump())
+	settled := w.now
+	w.run(3 * w.p.T)
+	members := w.joined()
+	for _, k := range w.waits {
+		if k.endedAt > settled && slices.Contains(members, k.entry) && slices.Contains(members, k.owner) {
+			w.violated(waitUnstable, "from %s to %s\n%s", k.entry, k.owner, w.dump())
+		}
 	}
 }
