@@ -11,7 +11,7 @@ const (
 	FeatureLevel1
 	// FeatureLevel2 is the level of release 0.4.0, which orders copies by Position.
 	FeatureLevel2
-	// FeatureLevel3 is the level of release 0.5.0, which answers a Receipt and moves the keys of a new key group.
+	// FeatureLevel3 is the level of release 0.5.0, which answers a Receipt.
 	FeatureLevel3
 )
 

@@ -16,7 +16,7 @@ var presets = [][]string{
 	{"bottleneck", "b_"},
 	{"bull", "bull:"},
 	{"cacheops", "as:", "asp:", "conj:", "q:", "schemes:"},
-	{"celery", "_kombu.", "unacked"}, // the default queue has the group's name, and so its slot; that prefix would include the results
+	{"celery", "_kombu.", "celery", "unacked"},
 	{"channels", "asgi"},
 	{"dramatiq", "dramatiq"},
 	{"laravel", "laravel-database-queues:", "laravel_database_queues:", "queues:"},

@@ -10,7 +10,7 @@ import (
 
 func TestPresetsKeepALibrarysKeysTogether(t *testing.T) {
 	for name, keys := range map[string][]string{
-		"celery":            {"celery", "unacked", "unacked_index", "_kombu.binding.celery"},
+		"celery":            {"celery", "celery\x06\x163", "unacked", "unacked_index", "_kombu.binding.celery"},
 		"laravel":           {"queues:default", "laravel_database_queues:default:reserved", "laravel-database-queues:mail:notify"},
 		"limits":            {"LIMITS:*", "LIMITS:{LIMITER/user/5/1/minute}", "LIMITER/user/5/1/minute"},
 		"python-redis-lock": {"lock:report", "lock-signal:report"},
@@ -21,14 +21,4 @@ func TestPresetsKeepALibrarysKeysTogether(t *testing.T) {
 			require.Equal(t, slot.OfString(name), g.OfString(key), key)
 		}
 	}
-}
-
-func TestCeleryPresetSpreadsResultsAndLeavesAnOlderGroupAlone(t *testing.T) {
-	preset, err := Add(nil, []string{"celery"})
-	require.NoError(t, err)
-	_, grouped := preset.Match([]byte("celery-task-meta-1"))
-	require.False(t, grouped)
-	older, err := Add(nil, []string{"celery", "_kombu.", "celery", "unacked"})
-	require.NoError(t, err)
-	require.Empty(t, Missing(older, preset))
 }

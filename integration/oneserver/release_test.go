@@ -1,0 +1,28 @@
+//go:build integration
+
+package oneserver
+
+import (
+	"testing"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+func TestEndpointBesideAMemberOfLevel2(t *testing.T) {
+	t.Parallel()
+	c := &cluster{proc.NewCluster(t, "--cluster-node-timeout", "2000"), map[*proc.Node]*proc.Node{}}
+	for _, program := range []string{proc.Binary(), proc.Binary(), proc.ReleaseOf(t, "0.4.0")} {
+		c.Program = program
+		c.newNode().Start()
+	}
+	c.CreateWithRedisCLI(0) // our tool refuses a mix of releases
+	c.AwaitReady()
+	for i := range c.Nodes {
+		ask(t, c.at(i).Dial(), "SUBSCRIBE", "room")
+	}
+	for i := range c.Nodes {
+		for _, key := range []string{"a", "b", "c"} {
+			c.at(i).AwaitReply("3", "EVAL", "return redis.call('publish', 'room', 'x')", 1, key)
+		}
+	}
+}
