@@ -93,7 +93,7 @@ func (k *wait) step(w *World) {
 
 // checkWaits requires that no link between members ends once the cluster has converged.
 func (w *World) checkWaits() {
-	w.run(w.p.T)
+	w.run(5 * w.p.T) // a node that was stalled at the end of the faults may be marked as failed only now
 	settled := w.now
 	w.run(3 * w.p.T)
 	members := w.joined()
