@@ -44,6 +44,7 @@ func TestRestrictedArchiverThroughRotationsAndASwitchover(t *testing.T) {
 	archive("SEXTANT_PASSWORD_FILE=" + file)
 	rotate("third")
 	require.NoError(t, os.WriteFile(file, []byte("third"), 0o600))
+	a.must("SET grouped:1 rotated") // it arrives once the archiver has logged in again
 	b.awaitCopy(a)
 	a.must("ACL SETUSER archiver -cluster|standby")
 	require.Contains(t, b.run(1, "promote", "--from", a.entry()), `"archiver" lacks +cluster|standby`)

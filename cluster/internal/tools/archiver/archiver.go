@@ -143,6 +143,7 @@ func (a *archiver) standBy(ctx context.Context) {
 			return
 		}
 		seen, a.bases.rivalSeen = head.Seq, time.Now()
+		a.rejections.Progress()
 		a.events.Add("another archiver is writing the log; standing by")
 		session.Sleep(ctx, takeoverObjects*head.Interval()) // a bucket sends no notifications
 	}

@@ -6,22 +6,30 @@ import (
 	"time"
 )
 
+// deniedFor is how long the storage may deny access, as it does between the expiry of credentials and their renewal.
+const deniedFor = 5 * time.Minute
+
 // Rejections decides when a tool that keeps running gives up. A node that has just started can reject what it accepts a moment
 // later, so one rejection is not enough. The zero value is ready to use, and one goroutine owns it.
 type Rejections struct {
-	first, last time.Time // of the current series
+	since time.Time // of the current series; zero if there is none
 }
 
-// Final takes the result of each attempt. It reports whether the nodes or the storage have rejected all attempts for
-// permanentAfter.
+// Final takes the result of each attempt. It reports whether the nodes have rejected all attempts for permanentAfter, or the storage
+// for deniedFor. An attempt that returns only on an error must call Progress.
 func (r *Rejections) Final(err error) bool {
-	_, storage := errors.AsType[*fs.PathError](err)
-	if rejected := RejectedCommand(err) || storage && errors.Is(err, fs.ErrPermission); !rejected {
-		*r = Rejections{}
+	limit := permanentAfter
+	if _, storage := errors.AsType[*fs.PathError](err); storage && errors.Is(err, fs.ErrPermission) {
+		limit = deniedFor
+	} else if !RejectedCommand(err) {
+		r.Progress()
 		return false
-	} else if time.Since(r.last) > ReplyTimeout { // the attempt has worked for a while
-		r.first = time.Now()
 	}
-	r.last = time.Now()
-	return r.last.Sub(r.first) > permanentAfter
+	if r.since.IsZero() {
+		r.since = time.Now()
+	}
+	return time.Since(r.since) > limit
 }
+
+// Progress ends the current series.
+func (r *Rejections) Progress() { r.since = time.Time{} }

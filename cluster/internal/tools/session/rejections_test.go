@@ -1,6 +1,7 @@
 package session
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -25,8 +26,11 @@ func TestOnlyALastingRejectionIsFinal(t *testing.T) {
 			wrapped := fmt.Errorf("node: %w", err)
 			require.False(t, r.Final(wrapped), err)
 			time.Sleep(time.Hour)
+			r.Progress()
 			require.False(t, r.Final(wrapped), err)
-			time.Sleep(2 * permanentAfter)
+			time.Sleep(time.Minute)
+			require.Equal(t, final && !errors.Is(err, fs.ErrPermission), r.Final(wrapped), err)
+			time.Sleep(deniedFor)
 			require.Equal(t, final, r.Final(wrapped), err)
 			require.False(t, r.Final(nil) || r.Final(wrapped), err)
 		})

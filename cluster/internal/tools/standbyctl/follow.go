@@ -159,6 +159,9 @@ func (f *standbyFollower) swapRole(ctx context.Context, c *session.Cluster, next
 func (f *standbyFollower) attempt(ctx context.Context, s *session.Session, c *session.Cluster) error {
 	// Only a follower that waits, in an unchanged role, may see an old end of the log.
 	for period := time.Duration(0); ; session.Sleep(ctx, surveyInterval) { // a bucket sends no notifications
+		if period != 0 {
+			f.rejections.Progress()
+		}
 		before := f.role
 		if err := f.readRole(ctx, c); err != nil {
 			return err
@@ -347,6 +350,7 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 			f.events.Add("the standby has caught up")
 		}
 		f.report(ctx, r.cluster, nil)
+		f.rejections.Progress()
 		session.Sleep(ctx, tailInterval)
 		if time.Since(checked) > surveyInterval { // a restart can take a shard back while the log is idle
 			checked = time.Now()
