@@ -32,7 +32,8 @@ func TestToolsNameMissingPermissionsBeforeAnyChange(t *testing.T) {
 	b.Nodes[0].Must("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)")
 	restore := []string{"--time", "latest", "--flush", "--no-undo"}
 	refused(b, "~* +@all -wait -lpush -keygroup|add", "+keygroup|add +lpush +wait", "restore", restore...)
-	refused(b, "~app:* +@all", "~*", "restore", restore...)
+	b.must("ACL SETUSER limited reset on >secret ~app:* +@all")
+	require.Contains(t, b.run(1, "restore", append(restore, login...)...), "would refuse a command")
 	refused(b, "~* +@all -flushall", "+flushall", "restore", "--follow", "--flush")
 	require.Equal(t, "1", b.send("GET old")[0].Text())
 	require.Contains(t, b.Nodes[0].Do("FUNCTION", "LIST"), "one")

@@ -142,6 +142,12 @@ func (p *Point) check(ctx context.Context, progress func(done, total Tick)) (err
 // Commands returns the names of the commands that a replay repeats, in lower case.
 func (p *Point) Commands() (names []string) {
 	for name := range p.commands {
+		switch name {
+		case "DEL":
+			name = "UNLINK"
+		case "MSET", "MSETNX":
+			name = "SET"
+		}
 		names = append(names, strings.ToLower(name))
 	}
 	return names

@@ -12,7 +12,7 @@ import (
 const maxCacheBytes = 1 << 30
 
 // objectCache keeps the objects that a Point has verified, so that the replay need not download them again. It holds a prefix of
-// them as they are stored, and stops at maxCacheBytes or when its file cannot grow. One goroutine owns it.
+// them as they are stored, and stops at maxCacheBytes. It gives up its space if the disk is full. One goroutine owns it.
 type objectCache struct {
 	stored  spool // for each object, a line with its cachedHeader, and its body
 	objects int
@@ -32,9 +32,14 @@ func (c *objectCache) add(o *Object) {
 	if _, err = c.stored.Write(append(line, '\n')); err == nil {
 		_, err = io.Copy(&c.stored, o.body.reader())
 	}
-	if c.full = err != nil; !c.full {
-		c.objects++
+	if c.objects++; err != nil {
+		c.close()
 	}
+}
+
+func (c *objectCache) close() {
+	c.stored.close()
+	*c = objectCache{full: true}
 }
 
 // After is Log.After, but takes the objects from the cache while they continue prev. p may be nil.
@@ -76,7 +81,6 @@ func readCached(in *bufio.Reader, codec Codec) (*Object, error) {
 // Close frees the cache. The point stays usable, and may be nil.
 func (p *Point) Close() {
 	if p != nil {
-		p.cache.stored.close()
-		p.cache = objectCache{full: true}
+		p.cache.close()
 	}
 }

@@ -34,10 +34,16 @@ func raiseMaxmemory(ctx context.Context, rs []*session.Remote) (lower func() err
 		return session.OnAll(rs, func(i int, r *session.Remote) error {
 			if limits[i] == 0 {
 				return nil
-			} else if err := set(context.WithoutCancel(ctx), r, limits[i]); err != nil {
-				return fmt.Errorf("setting maxmemory back to %d: %w", limits[i], err)
 			}
-			return nil
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), session.BusyTimeout)
+			defer cancel()
+			for {
+				if err := set(ctx, r, limits[i]); err == nil {
+					return nil
+				} else if !session.Pause(ctx) {
+					return fmt.Errorf("setting maxmemory back to %d: %w", limits[i], err)
+				}
+			}
 		})
 	}
 }

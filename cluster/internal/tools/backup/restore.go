@@ -124,6 +124,9 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	}
 	plan.Run = func(ctx context.Context) (Restored, error) {
 		defer point.Close()
+		if existing > 0 && !o.NoUndo { // the undo copy needs the temporary space more
+			point.Close()
+		}
 		c, err := s.Refresh(ctx, c, session.BusyTimeout) // the confirmation may have taken long
 		if err != nil {
 			return Restored{}, err
@@ -258,9 +261,6 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 	}
 	if len(contents.Libraries) > 0 {
 		commands = append(commands, "function|load")
-	}
-	if !o.NoUndo && (o.Flush || len(contents.Libraries) > 0) { // a rollback must know the libraries
-		commands = append(commands, "function|list")
 	}
 	if o.point != nil {
 		commands = append(append(commands, "unlink", "dump", "pexpiretime"), o.point.Commands()...)

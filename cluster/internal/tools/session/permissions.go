@@ -43,8 +43,7 @@ func (r *Remote) missingRules(ctx context.Context, commands []string) (missing [
 		for i, v := range replies {
 			switch {
 			case ErrorCode(v.Err()) != resp.NoPerm:
-			case strings.Contains(v.Text(), "to access"):
-				missing = append(missing, "~*")
+			case strings.Contains(v.Text(), "to access"): // the user's key patterns may cover the data, but not the probe
 			case strings.Contains(v.Text(), "'psync"): // some of our commands need it too
 				missing = append(missing, "+psync")
 			default:
