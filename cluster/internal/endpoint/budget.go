@@ -150,7 +150,7 @@ func (t *task) postpone() bool {
 // received counts a large reply that a handler keeps until it returns.
 func (t *task) received(res result) {
 	c := t.client.conn
-	if n := int64(res.size()); n >= largeReply && c.task == t && c.repeatable(t.unit) {
+	if n := int64(res.size()); n >= largeReply && c.task == t && !c.turn.waiting && c.repeatable(t.unit) {
 		t.bytes += n
 		c.account(n)
 	}
