@@ -12,7 +12,9 @@ const deniedFor = 5 * time.Minute
 // Rejections decides when a tool that keeps running gives up. A node that has just started can reject what it accepts a moment
 // later, so one rejection is not enough. The zero value is ready to use, and one goroutine owns it.
 type Rejections struct {
-	since time.Time // of the current series; zero if there is none
+	// Of the current series. The limit is 0 if there is none.
+	since time.Time
+	limit time.Duration
 }
 
 // Final takes the result of each attempt. It reports whether the nodes have rejected all attempts for permanentAfter, or the storage
@@ -25,11 +27,11 @@ func (r *Rejections) Final(err error) bool {
 		r.Progress()
 		return false
 	}
-	if r.since.IsZero() {
-		r.since = time.Now()
+	if r.limit != limit {
+		r.since, r.limit = time.Now(), limit
 	}
 	return time.Since(r.since) > limit
 }
 
 // Progress ends the current series.
-func (r *Rejections) Progress() { r.since = time.Time{} }
+func (r *Rejections) Progress() { r.limit = 0 }

@@ -32,6 +32,7 @@ func TestOnlyALastingRejectionIsFinal(t *testing.T) {
 			require.Equal(t, final && !errors.Is(err, fs.ErrPermission), r.Final(wrapped), err)
 			time.Sleep(deniedFor)
 			require.Equal(t, final, r.Final(wrapped), err)
+			require.False(t, errors.Is(err, fs.ErrPermission) && r.Final(resp.ErrSyntax), "another kind begins a series")
 			require.False(t, r.Final(nil) || r.Final(wrapped), err)
 		})
 	}

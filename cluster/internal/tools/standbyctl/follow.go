@@ -44,7 +44,8 @@ type standbyFollower struct {
 	refused      gapRefusal
 	failingSince time.Time
 	rejections   session.Rejections
-	reported     bool // the nodes show a problem
+	replayed     int64 // the latest object that any attempt has sent
+	reported     bool  // the nodes show a problem
 }
 
 type verifiedBase struct {
@@ -341,7 +342,11 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 		f.events.Add(fmt.Sprintf("following %s from %v", f.log.Path, archive.TickBefore(time.UnixMilli(r.At.TimeMs))))
 	}
 	for checked := time.Now(); ; {
-		if err := r.catchUp(ctx, f.base.point, f.log.Last.Seq); err != nil {
+		err := r.catchUp(ctx, f.base.point, f.log.Last.Seq)
+		if err == nil || r.previous.Seq > f.replayed {
+			f.rejections.Progress()
+		}
+		if f.replayed = max(f.replayed, r.previous.Seq); err != nil {
 			return err
 		} else if r.At.Seq > f.log.Last.Seq {
 			return standby.ErrMoved
@@ -350,7 +355,6 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 			f.events.Add("the standby has caught up")
 		}
 		f.report(ctx, r.cluster, nil)
-		f.rejections.Progress()
 		session.Sleep(ctx, tailInterval)
 		if time.Since(checked) > surveyInterval { // a restart can take a shard back while the log is idle
 			checked = time.Now()
