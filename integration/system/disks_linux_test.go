@@ -112,8 +112,19 @@ type diskFile struct {
 	open    *os.File // keeps the inode from being reused
 }
 
-// readDisk skips files that a running node deletes meanwhile.
-func readDisk(dir string) (image diskImage) {
+// readDisk repeats its walk until two agree, because one can miss a file that a running node renames.
+func readDisk(dir string) diskImage {
+	for image := walkDisk(dir); ; {
+		again := walkDisk(dir)
+		image.close()
+		if slices.EqualFunc(image, again, func(a, b diskFile) bool { return a.path == b.path && a.inode == b.inode }) {
+			return again
+		}
+		image = again
+	}
+}
+
+func walkDisk(dir string) (image diskImage) {
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(path string, _ fs.DirEntry, _ error) error {
 		if f, err := os.Open(filepath.Join(dir, path)); err == nil {
 			var stat syscall.Stat_t

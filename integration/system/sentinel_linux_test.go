@@ -40,6 +40,15 @@ func playSentinelRounds(t *testing.T, s setup, r *rand.Rand) {
 	for range *rounds {
 		replicas := slices.DeleteFunc(slices.Clone(g.nodes), func(n *proc.Node) bool { return n == primary })
 		repair := g.impairReplica(r, primary, oneOf(r, replicas...))
+		if primary.Info("role") != "master" || g.primary() != primary {
+			// A stall of the machine has caused a failover, so the impaired node may have been the primary.
+			g.mu.Lock()
+			g.confirmed = nil
+			g.mu.Unlock()
+			repair()
+			primary = g.awaitHealth()
+			continue
+		}
 		time.Sleep(oneOf(r, 0, 50*time.Millisecond, 500*time.Millisecond))
 		g.replacePrimary(r, primary)
 		repair()
