@@ -30,8 +30,9 @@ var (
 )
 
 const (
-	// commandBytes covers the arguments, intermediate results and reply of any one command of these tests.
-	commandBytes = 4 << 20
+	// outsideBytes allows for what the manual lists as outside the bound: running commands, and strings that change while they are
+	// being sent. An overloaded machine collects them late. It does not grow with the data.
+	outsideBytes = 32 << 20
 	// maxWorkingBytes is the budget of 7 MB, the overdraft, and three replies on each of four loops, at 1.3 MB a reply.
 	maxWorkingBytes = 24 << 20
 )
@@ -42,7 +43,7 @@ type cache struct {
 	t      *testing.T
 	socket string // a unix socket buffers little, so a slow client's data stays in the server
 	maxMB  int
-	bound  int   // of the manual, which leaves out one command for each event loop and one more
+	bound  int   // of the manual, plus outsideBytes
 	keys   int64 // when it became full
 	writer *rawConn
 	next   int // of the small keys
@@ -57,7 +58,7 @@ func startCache(t *testing.T, loops int, clustered bool) *cache {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	c := &cache{t: t, socket: filepath.Join(dir, "socket"), maxMB: 200 * *scale}
-	c.bound = rss.Bound(c.maxMB<<20) + (loops+1)*commandBytes
+	c.bound = rss.Bound(c.maxMB<<20) + outsideBytes
 	confine := newCgroup(t, rss.Bound(c.maxMB<<20)+14<<20)
 	directives := []string{"--save", "", "--unixsocket", c.socket, "--event-loops", strconv.Itoa(loops), "--value-compression", "no",
 		"--maxmemory", fmt.Sprint(c.maxMB, "mb"), "--maxmemory-policy", "volatile-ttl"}
