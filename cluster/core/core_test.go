@@ -301,6 +301,21 @@ func TestWitnessVotes(t *testing.T) {
 	n.until(1500*Millisecond, "the replica leads", func() bool { return n.server(0) == n.nodes[1] })
 }
 
+// Without a set, a strict node would hold every reply that reads its keyspace, even that to DBSIZE.
+func TestRestartedWitnessCommitsAlone(t *testing.T) {
+	n := newNet(t, 2, Second)
+	n.cfg.Witness = true
+	witness := n.addNode()
+	n.create(1, 1)
+	witness.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: 7000, CPort: 17000})
+	n.until(20*Second, "three voters", func() bool { return len(witness.view.Voters) == 3 })
+	witness.kill()
+	witness.inSync = InSync{}
+	witness.start(true)
+	n.until(5*Second, "a set", func() bool { return witness.inSync.Tok != 0 })
+	require.Empty(t, witness.inSync.Members)
+}
+
 func BenchmarkStep(b *testing.B) {
 	n := newNet(b, 6, Second)
 	n.create(3, 1)

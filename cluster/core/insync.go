@@ -24,6 +24,8 @@ const maxInSync = 64
 type inSyncState struct {
 	checkAt Mono // next check for a change of the set
 
+	ledShard bus.ShardID // the last shard that this process has led
+
 	required InSync     // as last sent to the data side
 	joining  bus.Member // a replica that is required but not yet in the set
 	joinAt   Mono       // since when it is required or, if there is none, the earliest time for the next
@@ -185,9 +187,11 @@ func (l *leader) dataSideReports(bits uint64, x bus.Member) bool {
 
 // publishRequired tells the data side which replicas must acknowledge a write, if that has changed. The last
 // set stays in force after this node stops leading, because replies of its last epoch may still be waiting.
+// A primary whose shard has never had a record, such as a witness, commits alone.
 func (l *leader) publishRequired() {
-	formed, rec, proposed := l.chosen.formed(), l.chosen.myRec(), l.proposal.rec
-	if formed && !l.leads(rec) || !formed && l.chosen.isReplica() {
+	rec, proposed := l.chosen.myRec(), l.proposal.rec
+	recorded := l.chosen.formed() && (!rec.IsZero() || l.inSync.ledShard == l.shard())
+	if recorded && !l.leads(rec) || l.chosen.isReplica() {
 		return
 	}
 	var members []bus.Member
@@ -198,7 +202,8 @@ func (l *leader) publishRequired() {
 			}
 		}
 	}
-	if formed {
+	if recorded {
+		l.inSync.ledShard = l.shard()
 		require(l.rules.requiredMembers(rec, proposed)...)
 		require(l.inSync.joining)
 	}
