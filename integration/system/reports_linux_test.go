@@ -67,7 +67,7 @@ func (w *world) judgeReports() {
 	members := filter(w.nodes, func(n *node) bool { return !w.has(n, joining) })
 	responsive, asked := filter(members, (*node).responsive), time.Now()
 	ready := filter(responsive, (*node).ready)
-	if len(ready) == 0 && len(w.faults) == 1 && w.mustServe() && w.endpoint {
+	if len(ready) == 0 && len(w.faults) == 1 && w.faults[0].tolerated && w.endpoint {
 		w.fail("no node passes /readyz after a single fault, so a load balancer cannot reach the endpoint")
 	}
 	var s status
