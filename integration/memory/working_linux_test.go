@@ -23,15 +23,15 @@ import (
 // behaviours are the kinds of clients that take working memory. Each runs on a full cache.
 var behaviours = []struct {
 	name     string
-	endpoint bool // it also runs through the endpoint, where the budget covers neither pipelines nor reads beside a write
+	endpoint bool // it also runs through the endpoint
 	run      func(*cache)
 }{
 	{"every read", true, everyRead},
 	{"cursors", true, cursorReaders},
-	{"pipelines", false, func(c *cache) { c.crowd("LINDEX", many, bytes.Repeat(encode("LINDEX list 0"), 500**scale), 500**scale) }},
+	{"pipelines", true, func(c *cache) { c.crowd("LINDEX", many, bytes.Repeat(encode("LINDEX list 0"), 500**scale), 500**scale) }},
 	{"transactions", true, func(c *cache) { c.crowd("EXEC", many, encode("MULTI", "LRANGE list 0 -1", "EXEC"), 3) }},
 	{"large requests", false, func(c *cache) { c.crowd("EXISTS", many, encode("EXISTS "+strings.Repeat(filler, *scale)), 1) }},
-	{"readers of a changing value", false, func(c *cache) { c.crowd("GET", many, encode("SETRANGE string 0 x", "GET string"), 2) }},
+	{"readers of a changing value", true, func(c *cache) { c.crowd("GET", many, encode("SETRANGE string 0 x", "GET string"), 2) }},
 	{"readers on several shards", true, readersOfSeveralShards},
 	{"stalled clients", false, stalledClients},
 	{"stalled listeners", false, stalledListeners},

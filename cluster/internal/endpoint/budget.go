@@ -15,10 +15,13 @@ import (
 // largeReply is the size from which a reply may have to wait for the budget, as on the ordinary port.
 const largeReply = 64 << 10
 
+// discardedReply is the outcome of a read that runs again.
+var discardedReply = result{reason: errLinkLost, lost: true}
+
 // memoryTurn is a client's wait for working memory. Owned by the loop.
 type memoryTurn struct {
-	waiting  bool  // a reply has been discarded, and the client sends nothing until its turn
-	wanted   int64 // the size of the largest discarded reply
+	waiting  bool  // the client sends nothing until its turn
+	wanted   int64 // the expected size of its next reply
 	reserved int64 // counted in conn.bytes from its turn until the next reply
 }
 
@@ -51,10 +54,35 @@ func (k *link) discards(piece []byte, complete bool) bool {
 			if c := k.sent.at(0).client(); c.turn.waiting {
 				c.turn.wanted = max(c.turn.wanted, last.bytes)
 			}
-			k.complete(result{reason: errLinkLost, lost: true})
+			k.complete(discardedReply)
 		}
 	}
 	return last.discarded
+}
+
+// overflows reports whether a small reply to r must be discarded, because the client's earlier replies add up to a large one.
+func (r *request) overflows() bool {
+	if r.call != nil || r.conn.closed {
+		return false
+	}
+	kept := int64(r.conn.socket.Pending())
+	if r.part != nil && !r.part.scatter.second {
+		kept += r.part.scatter.bytes
+	}
+	return kept >= largeReply && r.postpone()
+}
+
+// delays reports whether r must not be sent yet. The reply to a write cannot be discarded, and neither can those to the reads before
+// it. A client with large replies therefore sends a write only in its turn.
+func (c *conn) delays(r *request) bool {
+	if r.read || c.replyMax <= largeReply || !c.lacksMemory() {
+		return false
+	}
+	if len(c.inFlight) == 0 {
+		c.turn.waiting, c.turn.wanted = true, int64(c.replyMax)
+		c.awaitTurn(c.advance)
+	}
+	return true
 }
 
 // client returns the client of a request. REQUIRES: the request is not that of a NodeClient.

@@ -286,6 +286,9 @@ func (c *conn) sendQueued() bool {
 			c.stall()
 			break
 		}
+		if c.delays(r) {
+			break
+		}
 		crosses := r.spread || len(r.slots) > 0 && !shareShard(l.view, r.slots)
 		if len(c.inFlight) == 0 && !r.spread && c.startRun(r, crosses) {
 			break
