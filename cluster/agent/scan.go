@@ -55,6 +55,9 @@ func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
 				return fail(resp.ErrSyntax)
 			}
 		case command.Is(option, "MATCH"):
+			if !c.CheckPatterns(arg) {
+				return o, false
+			}
 			o.pattern, o.filtered, o.matchSlot = glob.NewMatcher(arg), string(arg) != "*", patternSlot(c.Txn.Store().Groups(), arg)
 		case command.Is(option, "TYPE"):
 			if o.typ, o.typed = value.ParseType(arg); !o.typed {

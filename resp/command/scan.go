@@ -2,9 +2,11 @@ package command
 
 import (
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/glob"
 )
 
 // Cursor reads argv[i] as the cursor of a scan, as C's strtoul reads it, for cursors are sent
@@ -58,7 +60,9 @@ func (c *Ctx) scanWords(from int, noValuesWord string, noValues *bool) (count in
 			}
 		case i+1 < len(c.Argv) && Is(word, "MATCH"):
 			i++
-			if pattern = c.Argv[i]; len(pattern) == 1 && pattern[0] == '*' {
+			if pattern = c.Argv[i]; !c.CheckPatterns(pattern) {
+				return 0, nil, false
+			} else if len(pattern) == 1 && pattern[0] == '*' {
 				pattern = nil
 			} else if pattern == nil {
 				pattern = []byte{}
@@ -69,4 +73,13 @@ func (c *Ctx) scanWords(from int, noValuesWord string, noValues *bool) (count in
 		}
 	}
 	return int(min(n, math.MaxInt32)), pattern, true
+}
+
+// CheckPatterns reports whether the glob patterns can be matched in bounded time. If not, it answers the error.
+func (c *Ctx) CheckPatterns(patterns ...[]byte) bool {
+	if slices.ContainsFunc(patterns, glob.TooComplex) {
+		c.Fail("ERR the pattern is too complex: a part between two stars has more than 1024 bytes and is not a plain literal")
+		return false
+	}
+	return true
 }

@@ -15,80 +15,119 @@
 // bytes from 0x80 stand before the others in a range.
 package glob
 
+import (
+	"strings"
+	"unsafe"
+)
+
 // Text is what patterns and names are made of.
 type Text interface{ ~string | ~[]byte }
 
-// MaxSteps bounds the work of one match. A pattern of many stars can ask for the product of
-// both lengths; one that asks for more than this does not match. It is far above what any
-// pattern needs that was not made to waste time: a name of a megabyte takes a million.
-const MaxSteps = 1 << 24
+// The former limits of a match.
+//
+// Deprecated: Match has no limits. Refuse a pattern that is TooComplex.
+const (
+	MaxSteps = 1 << 24
+	MaxStars = 1000
+)
 
-// MaxStars is how many stars may stand between other elements: a pattern of more does not match, as in Redis since 7.2.6.
-const MaxStars = 1000
+// maxSearchedPart bounds the pattern bytes that a match reads for each byte of a name.
+const maxSearchedPart = 1 << 10
+
+// TooComplex reports whether a match can cost the product of both lengths. That takes a long part between two stars that is not
+// a plain literal. Commands refuse such a pattern.
+func TooComplex[P Text](pattern P) bool {
+	rest := asString(pattern)
+	if len(rest) <= maxSearchedPart {
+		return false
+	}
+	for first := true; ; first = false {
+		size, _, literal := measure(rest, len(rest))
+		if size == len(rest) {
+			return false
+		}
+		if !first && !literal && size > maxSearchedPart {
+			return true
+		}
+		rest = rest[size+1:]
+	}
+}
 
 // Match reports whether name matches pattern.
-func Match[P, N Text](pattern P, name N) bool { return match(pattern, name, false) }
+func Match[P, N Text](pattern P, name N) bool { return match(asString(pattern), asString(name), false) }
 
 // MatchFold is Match without regard to ASCII letter case.
-func MatchFold[P, N Text](pattern P, name N) bool { return match(pattern, name, true) }
+func MatchFold[P, N Text](pattern P, name N) bool {
+	return match(asString(pattern), asString(name), true)
+}
 
-// match walks pattern and name together. Each element but the star takes exactly one byte, so
-// on a mismatch it is enough to let the last star take one byte more: what an earlier star
-// could gain, the last one gains too. Neither recursion nor memory is needed.
-func match[P, N Text](pattern P, name N, fold bool) bool {
-	if len(name) == 0 {
-		return len(pattern) == 0
+// asString returns t without a copy. The header of a slice begins with that of a string.
+func asString[T Text](t T) string { return *(*string)(unsafe.Pointer(&t)) }
+
+// match divides the pattern into parts at its stars. Each element of a part takes one byte, so the first and the last part have
+// fixed places, and the earliest place is the best for each of the others.
+func match(pattern, name string, fold bool) bool {
+	if name == "" {
+		return pattern == ""
 	}
+	pattern, name, ok := cutPart(pattern, name, fold)
+	for ok && pattern != "" {
+		for pattern != "" && pattern[0] == '*' {
+			pattern = pattern[1:]
+		}
+		size, width, literal := measure(pattern, len(name))
+		switch {
+		case width > len(name):
+			return false
+		case size == len(pattern):
+			_, _, ok = cutPart(pattern, name[len(name)-width:], fold)
+			return ok
+		case literal && !fold:
+			_, name, ok = strings.Cut(name, pattern[:size])
+		default:
+			name, ok = search(pattern[:size], width, name, fold)
+		}
+		pattern = pattern[size:]
+	}
+	return ok && name == ""
+}
+
+// cutPart matches the first part of pattern against the start of name, and returns what follows in both.
+func cutPart(pattern, name string, fold bool) (restOfPattern, restOfName string, ok bool) {
 	p, n := 0, 0
-	star, from := -1, 0 // after the last star; where in name it stopped taking bytes
-	stars := 0
-	for steps := 0; n < len(name); steps++ {
-		if steps >= MaxSteps {
-			return false
+	for ; p < len(pattern) && pattern[p] != '*'; n++ {
+		if n == len(name) {
+			return "", "", false
 		}
-		if p < len(pattern) && pattern[p] == '*' {
-			if p != star {
-				stars++
-			}
-			p++
-			star, from = p, n
-			if p == len(pattern) {
-				return true
-			}
-			if stars > MaxStars {
-				return false
-			}
-			continue
+		if p, ok = element(pattern, p, name[n], fold); !ok {
+			return "", "", false
 		}
-		if p < len(pattern) {
-			next, ok := element(pattern, p, name[n], fold)
-			if ok {
-				p = next
-				n++
-				continue
-			}
-		}
-		if star < 0 {
-			return false
-		}
-		from++
-		if c := pattern[star]; !fold && c != '?' && c != '[' && c != '\\' && c != '*' {
-			// A literal follows the star, so the star takes every byte up to its next occurrence.
-			for ; from < len(name) && name[from] != c; from++ {
-				steps++
-			}
-		}
-		p, n = star, from
 	}
-	for p < len(pattern) && pattern[p] == '*' {
-		p++
+	return pattern[p:], name[n:], true
+}
+
+// measure returns the bytes and the elements of the first part of pattern. It stops after more than maxWidth elements.
+func measure(pattern string, maxWidth int) (size, width int, literal bool) {
+	for literal = true; size < len(pattern) && pattern[size] != '*' && width <= maxWidth; width++ {
+		literal = literal && !special(pattern[size])
+		size, _ = element(pattern, size, 0, false)
 	}
-	return p == len(pattern)
+	return size, width, literal
+}
+
+// search returns what follows the first occurrence of a part with width elements.
+func search(part string, width int, name string, fold bool) (rest string, ok bool) {
+	for ; len(name) >= width; name = name[1:] {
+		if _, rest, ok = cutPart(part, name, fold); ok {
+			return rest, true
+		}
+	}
+	return "", false
 }
 
 // element matches c against the one-byte element of pattern at p, and tells where the next
 // one begins.
-func element[P Text](pattern P, p int, c byte, fold bool) (next int, ok bool) {
+func element(pattern string, p int, c byte, fold bool) (next int, ok bool) {
 	switch pattern[p] {
 	case '?':
 		return p + 1, true
@@ -103,7 +142,7 @@ func element[P Text](pattern P, p int, c byte, fold bool) (next int, ok bool) {
 }
 
 // class matches c against the bracket whose inside begins at p.
-func class[P Text](pattern P, p int, c byte, fold bool) (next int, ok bool) {
+func class(pattern string, p int, c byte, fold bool) (next int, ok bool) {
 	not := p < len(pattern) && pattern[p] == '^'
 	if not {
 		p++

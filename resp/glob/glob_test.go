@@ -84,24 +84,18 @@ func TestAbusivePatternEnds(t *testing.T) {
 	pattern := strings.Repeat("a*", 20000) + "b"
 	name := strings.Repeat("a", 30000)
 	assert.False(t, Match(pattern, name))
-	// This one would match, after 75 million steps.
-	assert.False(t, Match("*"+strings.Repeat("a", 5000)+"b", strings.Repeat("a", 20000)+"b"))
+	assert.True(t, Match("*"+strings.Repeat("a", 5000)+"b", strings.Repeat("a", 20000)+"b"))
 	assert.True(t, Match("*"+strings.Repeat("b", 10), strings.Repeat("a", 1<<20)+strings.Repeat("b", 10)), "a long name is no abuse")
 }
 
-func TestStarsAreBounded(t *testing.T) {
-	name := strings.Repeat("a", 5000)
-	for _, c := range []struct {
-		pattern string
-		want    bool
-	}{
-		{strings.Repeat("*?", MaxStars), true},
-		{strings.Repeat("*?", MaxStars) + "*", true},
-		{strings.Repeat("*?", MaxStars+1), false},
-		{strings.Repeat("*", 3*MaxStars) + "a", true},
-	} {
-		assert.Equal(t, c.want, Match(c.pattern, name), "%.10s… of %d bytes", c.pattern, len(c.pattern))
+func TestLongPatternsAndNamesMatch(t *testing.T) {
+	name, literal := strings.Repeat("a", 1<<20)+"b", strings.Repeat("a", 1<<16)
+	for _, pattern := range []string{strings.Repeat("*?", 50000), "*" + literal + "b", "*" + literal + "b*", "*" + literal + "?", literal + "?*", "*" + literal[:20] + "[b]*"} {
+		assert.False(t, TooComplex(pattern), "%.10s… of %d bytes", pattern, len(pattern))
+		assert.True(t, Match(pattern, name), "%.10s… of %d bytes", pattern, len(pattern))
+		assert.False(t, Match(pattern+"c", name), "%.10s… of %d bytes", pattern, len(pattern))
 	}
+	assert.True(t, TooComplex("a*"+literal+"?*"))
 }
 
 func TestMatchDoesNotAllocate(t *testing.T) {

@@ -9,9 +9,6 @@ type Matcher struct {
 	open, ends       bool   // a star precedes the literal; no star follows it
 }
 
-// shortName keeps the fast path to names for which Match stays far below MaxSteps.
-const shortName = 1 << 10
-
 // NewMatcher returns a Matcher that refers to pattern.
 func NewMatcher(pattern []byte) Matcher {
 	literal, open := bytes.CutPrefix(pattern, []byte("*"))
@@ -27,7 +24,7 @@ func NewMatcher(pattern []byte) Matcher {
 // Match reports whether name matches the pattern.
 func (m *Matcher) Match(name []byte) bool {
 	switch {
-	case len(m.literal) == 0 || len(name) > shortName:
+	case len(m.literal) == 0:
 		return Match(m.pattern, name)
 	case m.open && m.ends:
 		return bytes.HasSuffix(name, m.literal)

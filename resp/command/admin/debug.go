@@ -263,6 +263,9 @@ func (f *family) debugReplyBuffer(c *command.Ctx, args [][]byte) {
 const defaultPeakResetMs = 5000
 
 func debugMatch(_ *family, c *command.Ctx, args [][]byte) {
+	if !c.CheckPatterns(args[0]) {
+		return
+	}
 	n := int64(0)
 	if glob.Match(args[0], args[1]) {
 		n = 1

@@ -108,7 +108,9 @@ func scan(c *command.Ctx) {
 				return
 			}
 		case command.Is(word, "MATCH"):
-			if pattern = c.Argv[i+1]; len(pattern) == 1 && pattern[0] == '*' {
+			if pattern = c.Argv[i+1]; !c.CheckPatterns(pattern) {
+				return
+			} else if len(pattern) == 1 && pattern[0] == '*' {
 				pattern = nil
 			} else if pattern == nil {
 				pattern = []byte{}

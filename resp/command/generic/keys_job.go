@@ -25,6 +25,9 @@ type keysJob struct {
 }
 
 func keys(c *command.Ctx) {
+	if !c.CheckPatterns(c.Argv[1]) {
+		return
+	}
 	if c.OnlySlots != nil {
 		keysInSlots(c)
 		return

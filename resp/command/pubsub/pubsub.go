@@ -174,6 +174,9 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 			c.Fail(resp.ErrDenyBlocking(c.Cmd.FullName()))
 			return
 		}
+		if k == channel.Pattern && !c.CheckPatterns(c.Argv[1:]...) {
+			return
+		}
 		s, names := f.Subscriber(c), c.Argv[1:]
 		growth := subscriptionGrowth(s, k, names)
 		if !c.MayKeep(growth) {
@@ -341,6 +344,9 @@ func (f *family) names(k channel.Kind) func(*command.Ctx) {
 		var pattern []byte
 		if len(c.Argv) == 3 {
 			pattern = c.Argv[2]
+		}
+		if !c.CheckPatterns(pattern) {
+			return
 		}
 		names := f.Channels().Matching(k, pattern)
 		c.Out.Array(len(names))

@@ -217,6 +217,9 @@ func (f *family) functionList(c *command.Ctx) {
 			return
 		}
 	}
+	if !c.CheckPatterns(pattern) {
+		return
+	}
 	mark, n := c.Out.Defer(), 0
 	for _, l := range f.Engine.Libraries().List() {
 		if filtered && !glob.Match(pattern, []byte(l.Name)) {
