@@ -18,7 +18,9 @@ func (t *Txn) FlushDB(db int) (n int64) {
 	t.s.generation.Add(1)
 	space := int(t.s.spaces[db].Load())
 	for _, l := range t.s.keyLists.all() {
-		l.flushed = l.flushed || l.space == space
+		if l.space == space {
+			l.flushed.Store(true)
+		}
 	}
 	t.eachStripe(func(st *stripe) {
 		t.touchWatchedOf(st, db, space)
@@ -71,6 +73,9 @@ func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 		tab := t.s.table(p, sl)
 		if tab == nil {
 			continue
+		}
+		for _, l := range t.s.keyLists.all() {
+			l.dropSlot(space, sl)
 		}
 		keys := int64(st.keysOf(tab))
 		n += keys

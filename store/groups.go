@@ -166,7 +166,7 @@ func (r *Regrouping) Finish(t *Txn) {
 	t.eachStripe(func(st *stripe) { st.regrouping = nil })
 	r.touchWatches()
 	for _, l := range r.s.keyLists.all() {
-		l.flushed = true
+		l.flushed.Store(true)
 	}
 	for _, keys := range r.keys {
 		for k := range keys {

@@ -8,7 +8,7 @@ import (
 )
 
 // KeyList visits, in steps, the keys that Txn.Keys would have visited when the list was created. Writers record the keys that appear or
-// disappear ahead of it, so it needs no lock between steps. The keys of a slot that DropSlot removes meanwhile may be missing.
+// disappear ahead of it, so it needs no lock between steps.
 type KeyList struct {
 	// Immutable.
 	s      *Store
@@ -21,7 +21,7 @@ type KeyList struct {
 	drained int // stripes whose vanished keys have been visited
 
 	stripes []listStripe // nil before Detach; each is guarded by its stripe
-	flushed bool         // written with all stripes held
+	flushed atomic.Bool
 	bytes   atomic.Int64 // of the changes
 }
 
@@ -67,8 +67,15 @@ func (l *KeyList) Close() {
 // Bytes is the memory of the recorded changes. It needs no lock.
 func (l *KeyList) Bytes() int64 { return l.bytes.Load() }
 
-// Flushed reports whether the database was flushed, which makes the list invalid. REQUIRES: a stripe is held.
-func (l *KeyList) Flushed() bool { return l.flushed }
+// Flushed reports whether keys have been removed or moved in bulk, which makes the list invalid.
+func (l *KeyList) Flushed() bool { return l.flushed.Load() }
+
+// dropSlot invalidates the list if it has yet to visit sl. REQUIRES: the slot's stripe is held.
+func (l *KeyList) dropSlot(space int, sl slot.Slot) {
+	if space == l.space && int(sl) >= l.stripes[l.s.Stripe(sl)].passed.slot && !hides(l.hidden, sl) {
+		l.flushed.Store(true)
+	}
+}
 
 // Step visits about count keys in the stripes that t holds. Unless it is done, it returns the stripe that it needs next.
 func (l *KeyList) Step(t *Txn, count int, fn func(key []byte)) (stripe int, done bool) {
