@@ -403,3 +403,14 @@ func TestHelloNamesTheZone(t *testing.T) {
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "availability-zone", "east"))
 	require.Contains(t, c.do("HELLO"), "availability_zone east]")
 }
+
+func TestReplicaConnectsToAPrimaryThatIsFullOfClients(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "maxclients", "1", "repl-diskless-sync-delay", "0")
+	c := s.dial()
+	require.Equal(t, "OK", c.do("SET", "k", "v"))
+	r := serve(t).dial()
+	require.Equal(t, "OK", r.do("REPLICAOF", "127.0.0.1", strconv.Itoa(s.port)))
+	eventually(t, func() bool { return r.do("GET", "k") == "v" }, "the replica has the key")
+	require.Equal(t, "-ERR max number of clients reached", s.dial().do("PING"))
+}

@@ -195,7 +195,7 @@ func (l *link) askSide(side net.Conn, in *bufio.Reader) (id string, offset int64
 		return err
 	}
 	o := l.e.opts.Load()
-	if err := l.introduce(send, in, o); err != nil {
+	if err := l.introduceExtra(send, in, o); err != nil {
 		return "", 0, "", err
 	}
 	words := []string{"REPLCONF", "capa", "eof", "capa", oursCapa, "version", rdb.ReadsValkey, "rdb-only", "1", "rdb-channel", "1", "listening-port", strconv.Itoa(o.announcedPort())}

@@ -108,7 +108,7 @@ func (l *link) primaryInfo() (string, error) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	in := bufio.NewReader(conn)
 	send := func(p []byte) error { _, err := conn.Write(p); return err }
-	if err := l.introduce(send, in, l.e.opts.Load()); err != nil {
+	if err := l.introduceExtra(send, in, l.e.opts.Load()); err != nil {
 		return "", err
 	}
 	reply, err := ask(send, in, "INFO", "replication")

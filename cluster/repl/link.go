@@ -72,6 +72,7 @@ type link struct {
 	stopped atomic.Bool
 	state   atomic.Int32
 	synced  atomic.Bool
+	crowded atomic.Bool  // the primary has refused a connection because of its clients; see greet
 	behind  atomic.Bool  // the last stream has not made this node current; see phase
 	loading atomic.Bool  // our data is incomplete
 	beside  atomic.Bool  // a full sync is being loaded, and our data is still there
@@ -289,10 +290,30 @@ func (l *link) attempt() error {
 	return l.stream(l.beginStream(from, rest))
 }
 
+// greet sends the first request of a connection. A primary that is full of clients still accepts one that begins with REPLCONF.
+func (l *link) greet(send func([]byte) error, in *bufio.Reader) (string, error) {
+	if l.crowded.Load() {
+		return ask(send, in, "REPLCONF")
+	}
+	reply, err := ask(send, in, "PING")
+	l.crowded.Store(hasAnyPrefix(reply, "-ERR max number of clients"))
+	return reply, err
+}
+
+// introduceExtra is introduce for a further connection to the primary.
+func (l *link) introduceExtra(send func([]byte) error, in *bufio.Reader, o *Options) error {
+	if l.crowded.Load() {
+		if _, err := l.greet(send, in); err != nil {
+			return err
+		}
+	}
+	return l.introduce(send, in, o)
+}
+
 // handshake says who we are and what we understand.
 func (l *link) handshake(in *bufio.Reader, o *Options) error {
 	e := l.e
-	reply, err := ask(l.send, in, "PING")
+	reply, err := l.greet(l.send, in)
 	if err != nil {
 		return err
 	}

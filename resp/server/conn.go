@@ -50,6 +50,7 @@ type Conn struct {
 
 	// Owned by the loop.
 	unauth      bool
+	admission   admission
 	unauthReply resp.Error // see DeferLogin
 	noIdle      bool
 	shared      bool   // see SetShared

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net"
 	"syscall"
 	"time"
 )
@@ -12,28 +13,22 @@ const FilesPerLoop = 6
 // retrying at once would spin.
 const acceptPause = 50 * time.Millisecond
 
-// inReserve reports whether a newly accepted descriptor is one of those kept free by Options.SpareFiles, and if so counts
-// the client as rejected. The kernel hands out the lowest free number, so keeping clients off the highest numbers keeps
-// those available, whatever else the process has opened.
-func (s *Server) inReserve(fd int, addr string) bool {
+// inReserve reports whether a new descriptor is one of those kept free by Options.SpareFiles. The kernel hands out the lowest free
+// number, so keeping clients off the highest numbers keeps those available, whatever else the process has opened.
+func (s *Server) inReserve(fd int) bool {
 	var limit syscall.Rlimit
 	if s.opts.SpareFiles == nil || syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
 		return false
 	}
-	if uint64(fd)+min(uint64(s.opts.SpareFiles()), limit.Cur/2) < limit.Cur {
-		return false
+	return uint64(fd)+min(uint64(s.opts.SpareFiles()), limit.Cur/2) >= limit.Cur
+}
+
+// descriptor returns the number of a socket, or 0 if it has none.
+func descriptor(nc net.Conn) (fd int) {
+	if socket, ok := nc.(syscall.Conn); ok {
+		if raw, err := socket.SyscallConn(); err == nil {
+			_ = raw.Control(func(n uintptr) { fd = int(n) })
+		}
 	}
-	s.countRejected(addr)
-	return true
-}
-
-func (s *Server) countRejected(addr string) {
-	s.Stats.Accepted.Inc()
-	s.Stats.Rejected.Inc()
-	s.opts.Events(ConnRejected{Addr: addr, Reason: s.settings.Load().MaxClientsText})
-}
-
-// rejection is the reply to a client for which there is no room.
-func (s *Server) rejection() []byte {
-	return []byte("-" + string(s.settings.Load().MaxClientsText) + "\r\n")
+	return fd
 }

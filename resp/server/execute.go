@@ -152,7 +152,9 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 		if l.srv.settings.Load().limitsReplies(c.Class()) {
 			c.beginReply()
 		}
-		l.srv.handler.Command(c, argv)
+		if !c.admission.unclaimed || c.claimsOverflow(argv) {
+			l.srv.handler.Command(c, argv)
+		}
 		if c.Out.Max != 0 {
 			c.endReply()
 		}

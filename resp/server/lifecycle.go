@@ -19,6 +19,7 @@ func (l *Loop) adopt(c *Conn) {
 		l.srv.mu.Unlock()
 		l.srv.opts.Events(ConnAccepted{ID: c.id, Addr: c.addr})
 		l.srv.handler.Opened(c)
+		l.watchOverflow(c)
 	}
 	l.markDirty(c)
 	if l.stopping {
@@ -84,7 +85,7 @@ func (l *Loop) closeConn(c *Conn, why error) {
 	if c.receiver != nil {
 		return
 	}
-	s.open.Add(-1)
+	s.release(c.admission)
 	s.Stats.Connected.Add(-1)
 	s.opts.Events(ConnClosed{ID: c.id, Addr: c.addr, Why: why})
 }

@@ -24,6 +24,10 @@ type Receiver interface {
 // r is never called.
 func (l *Loop) Attach(ctx context.Context, nc net.Conn, conf *tls.Config, r Receiver) error {
 	addr, local := peerName(nc.RemoteAddr(), nc.LocalAddr()), peerName(nc.LocalAddr(), nc.LocalAddr())
+	if l.srv.inReserve(descriptor(nc)) {
+		nc.Close()
+		return syscall.EMFILE
+	}
 	sock, err := l.socketOf(ctx, nc, conf)
 	if err != nil {
 		return err

@@ -511,13 +511,6 @@ func (l *Loop) accepted(ln *listener, fd int, peer netip.AddrPort) {
 			tuneTCP(fd, ln.keepAlive)
 		}
 	}
-	if s.inReserve(fd, addr) {
-		if !ln.tls {
-			_, _ = unix.Write(fd, s.rejection())
-		}
-		unix.Close(fd)
-		return
-	}
 	if ln.tls {
 		file := os.NewFile(uintptr(fd), "client")
 		nc, err := net.FileConn(file) // duplicates the descriptor
@@ -527,19 +520,21 @@ func (l *Loop) accepted(ln *listener, fd int, peer netip.AddrPort) {
 		}
 		return
 	}
-	if !s.admit(addr, func(text []byte) { _, _ = unix.Write(fd, text) }) {
+	how, ok := s.admit(addr, fd, ln.endpoint)
+	if !ok {
+		_, _ = unix.Write(fd, s.rejection())
 		unix.Close(fd)
 		return
 	}
 	to := s.nextLoop()
 	c := s.newConn(to, &fdSocket{num: fd, poll: to.poll}, addr, local, isUnix)
-	c.setEndpoint(ln.endpoint)
+	c.setAdmission(how)
 	if to == l {
 		l.adoptFD(c)
 		return
 	}
 	if !to.postOpen(func() { to.adoptFD(c) }) {
-		s.unadmit()
+		s.unadmit(how)
 		unix.Close(fd)
 	}
 }

@@ -79,14 +79,6 @@ func newAcceptor(nl net.Listener, _ int) (acceptor, error) { return acceptor{nl:
 
 func (a *acceptor) close() { a.nl.Close() }
 
-// descriptor returns the number of an accepted socket, or 0 if it is closed.
-func descriptor(nc net.Conn) (fd int) {
-	if raw, err := nc.(syscall.Conn).SyscallConn(); err == nil {
-		_ = raw.Control(func(n uintptr) { fd = int(n) })
-	}
-	return fd
-}
-
 func (l *Loop) serve(ln *listener) {
 	ln.start = func() { go l.accept(ln, ln.nl) }
 	ln.start()
@@ -104,13 +96,6 @@ func (l *Loop) accept(ln *listener, nl net.Listener) {
 			time.Sleep(acceptPause)
 			continue
 		}
-		if l.srv.inReserve(descriptor(nc), peerName(nc.RemoteAddr(), nc.LocalAddr())) {
-			if !ln.tls {
-				_, _ = nc.Write(l.srv.rejection())
-			}
-			nc.Close()
-			continue
-		}
 		if tc, ok := nc.(*net.TCPConn); ok {
 			idle := time.Duration(l.srv.settings.Load().TCPKeepAlive) * time.Second
 			tc.SetKeepAliveConfig(net.KeepAliveConfig{Enable: idle > 0, Idle: idle, Interval: idle / 3, Count: 3})
@@ -118,7 +103,7 @@ func (l *Loop) accept(ln *listener, nl net.Listener) {
 		if ln.tls {
 			l.srv.secure(nc, ln.name(), ln.endpoint)
 		} else {
-			l.srv.admitStream(nc, ln.endpoint)
+			l.srv.admitStream(nc, descriptor(nc), ln.endpoint)
 		}
 	}
 }

@@ -100,6 +100,7 @@ type Server struct {
 	turn atomic.Uint64 // round robin over loops
 	open atomic.Int64  // connections accepted and not closed
 
+	overflow  atomic.Int64  // connections with admission.overflow
 	refusals  atomic.Int64  // clients too many, in their TLS handshake; see secure
 	computing chan struct{} // held by who computes for a TLS handshake
 
@@ -441,9 +442,9 @@ func (s *Server) Release(off int64) {
 
 // Adopt serves a connection that somebody else accepted, for example at another kind of listener. The server owns nc from then on.
 // Any goroutine.
-func (s *Server) Adopt(nc net.Conn) error { return s.admitStream(nc, false) }
+func (s *Server) Adopt(nc net.Conn) error { return s.admitStream(nc, 0, false) }
 
-func (s *Server) admitStream(nc net.Conn, endpoint bool) error {
+func (s *Server) admitStream(nc net.Conn, fd int, endpoint bool) error {
 	s.mu.Lock()
 	stopped := s.mu.stopped
 	s.mu.Unlock()
@@ -451,20 +452,22 @@ func (s *Server) admitStream(nc net.Conn, endpoint bool) error {
 		nc.Close()
 		return ErrStopped
 	}
-	peer := peerName(nc.RemoteAddr(), nc.LocalAddr())
-	if !s.admit(peer, func(text []byte) { nc.SetWriteDeadline(time.Now().Add(time.Second)); _, _ = nc.Write(text) }) {
+	how, ok := s.admit(peerName(nc.RemoteAddr(), nc.LocalAddr()), fd, endpoint)
+	if !ok {
+		nc.SetWriteDeadline(time.Now().Add(time.Second))
+		_, _ = nc.Write(s.rejection())
 		nc.Close()
 		return s.settings.Load().MaxClientsText
 	}
-	return s.adoptStream(nc, endpoint)
+	return s.adoptStream(nc, how)
 }
 
 // adoptStream serves a connection that was admitted.
-func (s *Server) adoptStream(nc net.Conn, endpoint bool) error {
+func (s *Server) adoptStream(nc net.Conn, how admission) error {
 	sock := newStreamSocket(nc)
 	l := s.nextLoop()
 	c := s.newConn(l, sock, peerName(nc.RemoteAddr(), nc.LocalAddr()), peerName(nc.LocalAddr(), nc.LocalAddr()), nc.LocalAddr().Network() == "unix")
-	c.setEndpoint(endpoint)
+	c.setAdmission(how)
 	if tc, ok := nc.(*tls.Conn); ok {
 		c.setTLS(tc)
 	}
@@ -472,31 +475,11 @@ func (s *Server) adoptStream(nc net.Conn, endpoint bool) error {
 		l.adopt(c)
 		sock.start(func() { l.wakeFor(c) })
 	}) {
-		s.unadmit()
+		s.unadmit(how)
 		nc.Close()
 		return ErrStopped
 	}
 	return nil
-}
-
-// admit counts a new connection, or turns it away at maxclients.
-func (s *Server) admit(addr string, say func(text []byte)) bool {
-	set := s.settings.Load()
-	if n := s.open.Add(1); set.MaxClients > 0 && n > int64(set.MaxClients) {
-		s.open.Add(-1)
-		s.countRejected(addr)
-		say(s.rejection())
-		return false
-	}
-	s.Stats.Accepted.Inc()
-	s.Stats.Connected.Add(1)
-	return true
-}
-
-// unadmit forgets a connection that was admitted and never adopted.
-func (s *Server) unadmit() {
-	s.open.Add(-1)
-	s.Stats.Connected.Add(-1)
 }
 
 func (s *Server) nextLoop() *Loop { return s.loops[int(s.turn.Add(1)-1)%len(s.loops)] }

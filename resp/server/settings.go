@@ -39,7 +39,7 @@ type Options struct {
 	OneByOne bool
 
 	// SpareFiles returns how many descriptors clients must leave free, of which at most half the process's limit is
-	// honored; nil means none. It is called for each new connection.
+	// honored; nil means none. It is called for each new connection. It also lets a few replicas connect beyond MaxClients.
 	SpareFiles func() int
 
 	// Clock returns wall time in milliseconds and nanoseconds of CLOCK_BOOTTIME; nil means the system's.

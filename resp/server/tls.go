@@ -21,8 +21,8 @@ func atOnceHandshakes() int { return max(1, runtime.NumCPU()/2) }
 // client from the beginning.
 func (s *Server) secure(nc net.Conn, listener string, endpoint bool) {
 	addr := peerName(nc.RemoteAddr(), nc.LocalAddr())
-	var refusal []byte
-	if !s.admit(addr, func(text []byte) { refusal = text }) && s.refusals.Add(1) > maxRefusals {
+	how, ok := s.admit(addr, descriptor(nc), endpoint)
+	if !ok && (s.refusals.Add(1) > maxRefusals || s.inReserve(descriptor(nc))) {
 		s.refusals.Add(-1)
 		nc.Close()
 		return
@@ -33,9 +33,9 @@ func (s *Server) secure(nc net.Conn, listener string, endpoint bool) {
 		c := &carrier{Conn: &greeted{Conn: nc, computing: s.computing, left: handshakeTime}}
 		tc := tls.Server(c, s.opts.TLS)
 		err := tc.Handshake()
-		if refusal != nil {
+		if !ok {
 			if err == nil {
-				_, _ = tc.Write(refusal)
+				_, _ = tc.Write(s.rejection())
 			}
 			tc.Close()
 			s.refusals.Add(-1)
@@ -44,12 +44,12 @@ func (s *Server) secure(nc net.Conn, listener string, endpoint bool) {
 		if err != nil {
 			s.opts.Events(HandshakeFailed{Listener: listener, Addr: addr, Err: err})
 			nc.Close()
-			s.unadmit()
+			s.unadmit(how)
 			return
 		}
 		nc.SetDeadline(time.Time{})
 		c.Conn = nc
-		s.adoptTLS(tc, c, endpoint)
+		s.adoptTLS(tc, c, how)
 	}()
 }
 

@@ -136,14 +136,14 @@ func (c *carrier) deadline(set func() error) error {
 }
 
 // adoptTLS serves a connection that was admitted and whose handshake is done.
-func (s *Server) adoptTLS(tc *tls.Conn, under *carrier, endpoint bool) {
+func (s *Server) adoptTLS(tc *tls.Conn, under *carrier, how admission) {
 	raw := under.Conn
 	under.names = [2]net.Addr{raw.LocalAddr(), raw.RemoteAddr()}
 	peer, local := peerName(raw.RemoteAddr(), raw.LocalAddr()), peerName(raw.LocalAddr(), raw.LocalAddr())
 	fd, err := ownDescriptor(raw)
 	raw.Close()
 	if err != nil {
-		s.unadmit()
+		s.unadmit(how)
 		s.opts.Events(AcceptFailed{Listener: local, Err: err})
 		return
 	}
@@ -151,13 +151,13 @@ func (s *Server) adoptTLS(tc *tls.Conn, under *carrier, endpoint bool) {
 	sock := &tlsSocket{fdSocket: fdSocket{num: fd, poll: l.poll}, tc: tc, carrier: under, more: true}
 	under.Conn, under.sock = nil, &sock.fdSocket
 	c := s.newConn(l, sock, peer, local, false)
-	c.setEndpoint(endpoint)
+	c.setAdmission(how)
 	c.setTLS(tc)
 	if !l.postOpen(func() {
 		l.adoptFD(c)
 		l.wakeFor(c) // the first request may have come with the end of the handshake
 	}) {
-		s.unadmit()
+		s.unadmit(how)
 		unix.Close(fd)
 	}
 }

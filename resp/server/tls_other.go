@@ -10,4 +10,4 @@ import (
 // carrier is what is beneath a tls.Conn.
 type carrier struct{ net.Conn }
 
-func (s *Server) adoptTLS(tc *tls.Conn, _ *carrier, endpoint bool) { s.adoptStream(tc, endpoint) }
+func (s *Server) adoptTLS(tc *tls.Conn, _ *carrier, how admission) { s.adoptStream(tc, how) }
