@@ -35,6 +35,7 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/snapshot"
 	values "github.com/sextantdb/sextant/store/value"
@@ -89,7 +90,7 @@ type Node struct {
 	loadPatience time.Duration                   // loadingPatience, unless a test changes it before Start
 	departure    atomic.Pointer[shard.Departure] // set by a clean shutdown, stored by release
 	files        datadir.Dir
-	aofLock      datadir.AOFLock
+	aofLock      aof.Lock
 	commitMu     sync.Mutex // serializes commitFollows
 	libraries    libraries
 	scripts      *lua.Engine // immutable

@@ -9,12 +9,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/sextantdb/sextant/cluster/node"
 )
 
 func main() {
+	cobra.EnableCommandSorting = false // the help lists the common commands first
 	t := &terminal{in: os.Stdin, out: os.Stdout, err: os.Stderr, setTitle: node.SetProcessTitle,
 		asks: term.IsTerminal(int(os.Stdin.Fd())), draws: term.IsTerminal(int(os.Stderr.Fd()))}
 	os.Exit(profiled(func() int { return run(os.Args, t) }, os.Stderr))

@@ -97,13 +97,23 @@ func tools(t *terminal) *cobra.Command {
 			}
 			return c.Help()
 		}}
-	cluster.AddCommand(createCommand(t), checkCommand(t), fixCommand(t), addNodeCommand(t), delNodeCommand(t), reshardCommand(t), rebalanceCommand(t), scaleCommand(t), shapeCommand(t), upCommand(t))
-	cluster.AddCommand(backupCommand(t), verifyBackupCommand(t), restoreCommand(t), promoteCommand(t), stopArchiveCommand(t), importCommand(t))
-	cluster.AddCommand(statusCommand(t), failoverCommand(t), callCommand(t), rollingRestartCommand(t), prepareStopCommand(t))
-	root.AddCommand(cluster, clientCommand(t), versionCommand(t))
+	addGroup(cluster, "Start and inspect:", upCommand(t), createCommand(t), statusCommand(t), checkCommand(t))
+	addGroup(cluster, "Add and remove nodes:", scaleCommand(t), addNodeCommand(t), delNodeCommand(t), shapeCommand(t), rebalanceCommand(t), reshardCommand(t))
+	addGroup(cluster, "Maintain and repair:", rollingRestartCommand(t), failoverCommand(t), callCommand(t), fixCommand(t), prepareStopCommand(t))
+	addGroup(cluster, "Back up, restore and move data:", backupCommand(t), restoreCommand(t), verifyBackupCommand(t), importCommand(t), promoteCommand(t), stopArchiveCommand(t))
+	root.AddCommand(cluster, clientCommand(t), checkAOFCommand(t), versionCommand(t))
 	root.SetGlobalNormalizationFunc(canonicalFlag)
 	root.SetFlagErrorFunc(flagError)
 	return root
+}
+
+// addGroup adds commands that the help lists under one title.
+func addGroup(parent *cobra.Command, title string, commands ...*cobra.Command) {
+	parent.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, c := range commands {
+		c.GroupID = title
+	}
+	parent.AddCommand(commands...)
 }
 
 // login is how connections authenticate, and whether they are encrypted.

@@ -72,7 +72,7 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 		printLines(t.out, "", plan.Steps)
 	}
 	if len(plan.Steps) > 0 && !v.yes {
-		if err := confirm(t); err != nil {
+		if err := confirm(t, "Can I set the above configuration?"); err != nil {
 			return none, err
 		}
 	}
@@ -109,11 +109,11 @@ func printDryRun(t *terminal, asJSON bool, warnings, steps []string) error {
 	return errDryRun
 }
 
-func confirm(t *terminal) error {
+func confirm(t *terminal, question string) error {
 	if !t.asks {
 		return admin.Errorf("Review the plan, then add --yes to accept it.", "confirmation is required, but there is no terminal to ask on; nothing was changed")
 	}
-	fmt.Fprint(t.err, "Can I set the above configuration? (type 'yes' to accept): ")
+	fmt.Fprint(t.err, question+" (type 'yes' to accept): ")
 	line, _ := bufio.NewReader(t.in).ReadString('\n')
 	if strings.TrimSpace(line) != "yes" {
 		return admin.Errorf("", "the plan was not accepted; nothing was changed")

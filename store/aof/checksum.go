@@ -143,6 +143,8 @@ type verifier struct {
 	crc      uint32
 	verified int64 // file offset after the last valid checksum line, or of the last key line
 	gaps     []gap // of earlier runs
+
+	skipped func(offset int64) // see Reader.SkipChecksums
 }
 
 // gap is the end of a run that no checksum line covers: a torn write, or records that another server appended.
@@ -160,6 +162,8 @@ func (v *verifier) add(p []byte) {
 // line accounts for an annotation or a record header, with its line end, that starts at offset.
 func (v *verifier) line(raw []byte, offset int64) error {
 	switch end := offset + int64(len(raw)); {
+	case v.skipped != nil && bytes.HasPrefix(raw, []byte(keyPrefix)):
+		v.skipped(offset)
 	case bytes.HasPrefix(raw, []byte(keyPrefix)):
 		key := parseKey(bytes.TrimRight(raw, "\r\n"))
 		if key == 0 {
@@ -182,6 +186,9 @@ func (v *verifier) gapsUpTo(offset int64) []gap {
 	}
 	return append(v.gaps, gap{v.key, v.verified, offset})
 }
+
+// SkipChecksums makes r verify nothing, and report the offset of each key line instead. REQUIRES: r has not read yet.
+func (r *Reader) SkipChecksums(keyLine func(offset int64)) { r.sum.skipped = keyLine }
 
 // Verified returns an offset between records up to which the checksums that were read have matched.
 func (r *Reader) Verified() int64 { return r.sum.verified }

@@ -237,7 +237,7 @@ func TestEditedAndForeignRecordsLoad(t *testing.T) {
 
 	edited := bytes.Replace(d.Content(firstIncr), []byte(recordOf("SET", "b", "2")), nil, 1)
 	d.Put(firstIncr, edited)
-	require.ErrorContains(t, newWorld(t, d, checked).load(), "#CRCKEY")
+	require.ErrorContains(t, newWorld(t, d, checked).load(), "--accept-edits")
 	d.Put(firstIncr, regexp.MustCompile(`(?m)^#CRCKEY:.*\n`).ReplaceAll(edited, nil))
 	w = checkedWorld(t, d)
 	w.commit("d", "5")

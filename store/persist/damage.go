@@ -98,12 +98,7 @@ func (l *aofFile) stopError(b *aof.Batch) error {
 	if !errors.As(err, &mismatch) {
 		return l.unreadable(err)
 	}
-	later := ""
-	if !l.last {
-		later = " and all later files of the manifest to 0 bytes"
-	}
-	return damaged(fmt.Errorf("%w %s: %w. Make a backup of the AOF. Then truncate this file to %d bytes%s to drop the rest, "+
-		"or delete its #CRCKEY lines if you edited it on purpose", aof.ErrFormat, l.f.Name, mismatch, mismatch.From, later))
+	return damaged(fmt.Errorf("%w %s: %w; %s. If you edited the file on purpose, add --accept-edits", aof.ErrFormat, l.f.Name, mismatch, advice))
 }
 
 // refused is called when the record at offset, in batch b, cannot be executed. It reads on to the checksum

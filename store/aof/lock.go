@@ -1,4 +1,4 @@
-package datadir
+package aof
 
 import (
 	"errors"
@@ -9,15 +9,15 @@ import (
 	"syscall"
 )
 
-// AOFLock keeps a second server from loading, truncating or appending to this server's AOF. The zero value holds nothing.
-type AOFLock struct {
+// Lock keeps a second process from loading, truncating or appending to an AOF. The zero value holds nothing.
+type Lock struct {
 	mu   sync.Mutex
 	file *os.File // guarded by mu
 }
 
 // Acquire fails only if another server holds the lock. A full disk or a file system without locks must not prevent a start.
 // Servers with different file names may share a directory, as in Redis.
-func (l *AOFLock) Acquire(dir, dirName, fileName string) error {
+func (l *Lock) Acquire(dir, dirName, fileName string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.file != nil {
@@ -36,7 +36,7 @@ func (l *AOFLock) Acquire(dir, dirName, fileName string) error {
 }
 
 // Release does nothing if the lock is not held.
-func (l *AOFLock) Release() {
+func (l *Lock) Release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.file != nil {
