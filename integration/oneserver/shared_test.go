@@ -187,6 +187,19 @@ func TestSharedStateOverridesLocalState(t *testing.T) {
 	require.Equal(t, "7", samples())
 	require.Equal(t, "[[kind setting name hz version 4 deleted 0] [kind user name gone version 2 deleted 1]]", n.Do("SHAREDSTATE", "LIST"))
 
+	others := make([]string, 5000)
+	for i := range others {
+		others[i] = fmt.Sprint("other", i)
+	}
+	entry.Must("ACL", "DELUSER", others)
+	require.NotContains(t, n.Do("SHAREDSTATE", "LIST"), "gone")
+	for _, reload := range []func(){func() {}, func() { n.Must("ACL", "LOAD") }, n.Restart} {
+		reload()
+		require.Equal(t, "[both default local]", n.Do("ACL", "USERS"), "an old deletion still hides the user of the file")
+	}
+	require.Equal(t, "1", n.MustRetry("SHAREDSTATE", "RELEASE", "USER", "gone"))
+	require.Equal(t, "[both default gone local]", n.Do("ACL", "USERS"))
+
 	n.MustRetry("FUNCTION", "LOAD", library("own", 1))
 	entry.Must("FUNCTION", "FLUSH")
 	require.Equal(t, "[]", n.Do("FUNCTION", "LIST"))

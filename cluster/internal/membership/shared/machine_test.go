@@ -307,17 +307,29 @@ func TestLegacyVotersDoNotDelayCatchingUp(t *testing.T) {
 	require.Empty(t, m.Take().Send)
 }
 
-func TestOldTombstonesAreDropped(t *testing.T) {
+func TestDeletedUsersAreNeverForgotten(t *testing.T) {
 	d := State{}.Edit()
-	d.Set(User, "kept", "on")
-	for i := range maxTombstones + 1 {
+	const deletions = 3 * maxTombstones
+	for i := range deletions {
 		d.Version++
-		d.Delete(User, fmt.Sprintf("u%05d", i))
+		if d.Delete(User, strconv.Itoa(i)); i%500 == 0 {
+			d.compactTombstones()
+		}
 	}
-	d.dropOldTombstones()
-	require.Len(t, d.Of(User), maxTombstones+1)
-	_, ok := d.Get(User, "u00000")
-	require.False(t, ok)
+	d.compactTombstones()
+	require.LessOrEqual(t, len(d.Of(User)), maxTombstones)
+	for i := range deletions + 100 {
+		e, _ := d.Get(User, strconv.Itoa(i))
+		require.Equal(t, i < deletions, e.Deleted, i)
+	}
+	d.Set(User, "0", "on")
+	e, _ := d.Get(User, "0")
+	require.False(t, e.Deleted)
+	for _, name := range []string{"0", "1"} {
+		require.True(t, d.Release(User, name))
+		_, shared := d.Get(User, name)
+		require.False(t, shared)
+	}
 }
 
 func FuzzDecode(f *testing.F) {

@@ -194,10 +194,10 @@ func (m *Machine) edit(b *batch) {
 	for _, p := range b.proposals {
 		draft := b.state.Edit()
 		outcome := Outcome{Proposal: p, Reply: p.Edit(draft)}
-		draft.dropOldTombstones()
 		if size := draft.Bytes(); size > MaxBytes && size > b.state.Bytes() {
 			outcome = Outcome{Proposal: p, Err: ErrTooLarge}
 		} else if draft.changed {
+			draft.compactTombstones()
 			b.state = draft.State
 		}
 		b.outcomes = append(b.outcomes, outcome)

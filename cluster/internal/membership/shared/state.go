@@ -15,9 +15,6 @@ import (
 // MaxBytes bounds the names and values of a state, because each change rewrites the file on every node.
 const MaxBytes = 16 << 20
 
-// maxTombstones bounds the deleted entries that are remembered. The oldest are dropped first.
-const maxTombstones = 4096
-
 // Kind is the type of an entry.
 type Kind string
 
@@ -70,7 +67,7 @@ type Entry struct {
 	Value Text `json:"-"` // follows the JSON; see encode
 	// Deleted marks a tombstone, which hides a local user or library of the same name.
 	Deleted bool `json:"deleted,omitempty"`
-	// Version is the version of the state that last wrote the entry.
+	// Version is the version of the state that last wrote the entry, or 0 for a tombstone that is only a digest.
 	Version uint64 `json:"version"`
 }
 
@@ -93,10 +90,13 @@ func (s State) Get(kind Kind, name string) (Entry, bool) {
 	if i, ok := search(s.Entries, Key{kind, Text(name)}); ok {
 		return s.Entries[i], true
 	}
+	if kind == User && s.hasDigestOf(name) {
+		return Entry{Key: Key{kind, Text(name)}, Deleted: true}, true
+	}
 	return Entry{}, false
 }
 
-// Of returns the entries of one kind. The caller must not modify them.
+// Of returns the entries of one kind, without the tombstones that are only digests. The caller must not modify them.
 func (s State) Of(kind Kind) []Entry {
 	first, _ := search(s.Entries, Key{Kind: kind})
 	end, _ := search(s.Entries, Key{Kind: kind + "\x00"})
@@ -167,7 +167,7 @@ func (d *Draft) Release(kind Kind, name string) bool {
 	if ok {
 		d.Entries, d.changed = slices.Delete(d.Entries, i, i+1), true
 	}
-	return ok
+	return kind == User && d.releaseDigest(name) || ok
 }
 
 func (d *Draft) put(e Entry) {
@@ -177,20 +177,4 @@ func (d *Draft) put(e Entry) {
 	} else {
 		d.Entries = slices.Insert(d.Entries, i, e)
 	}
-}
-
-// dropOldTombstones enforces maxTombstones.
-func (d *Draft) dropOldTombstones() {
-	var versions []uint64
-	for _, e := range d.Entries {
-		if e.Deleted {
-			versions = append(versions, e.Version)
-		}
-	}
-	if len(versions) <= maxTombstones {
-		return
-	}
-	slices.Sort(versions)
-	oldest := versions[len(versions)-maxTombstones]
-	d.Entries = slices.DeleteFunc(d.Entries, func(e Entry) bool { return e.Deleted && e.Version < oldest })
 }

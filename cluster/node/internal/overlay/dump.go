@@ -14,7 +14,10 @@ import (
 // Dump returns the kind, name and value of each shared user and setting. A deleted user has an empty value. It omits the
 // settings that are credentials: they belong to one deployment, and the default user has the hash of requirepass.
 func (o *Overlay) Dump(s shared.State) (words []string) {
-	for _, e := range s.Entries {
+	o.users.Lock()
+	old := oldDeletions(s, o.users.local)
+	o.users.Unlock()
+	for _, e := range slices.Concat(s.Entries, old) {
 		if e.Kind == shared.User || e.Kind == shared.Setting && !o.cfg.Secret(string(e.Name)) {
 			words = append(words, string(e.Kind), string(e.Name), string(e.Value))
 		}

@@ -66,6 +66,7 @@ type Overlay struct {
 	users struct {
 		sync.Mutex
 		applied entries
+		state   shared.State      // of the last Apply
 		local   map[string]string // the rules of the users in the configuration or the ACL file
 	}
 	libraries struct {
@@ -91,7 +92,7 @@ func (o *Overlay) Attach(n Node) {
 func (o *Overlay) Forget() {
 	o.settings = entries{}
 	o.users.Lock()
-	o.users.applied = entries{}
+	o.users.applied, o.users.state = entries{}, shared.State{}
 	o.users.Unlock()
 	o.libraries.Lock()
 	o.libraries.applied = entries{}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
@@ -32,6 +33,16 @@ func (o *Overlay) scratchUsers() *acl.List {
 	return list
 }
 
+// oldDeletions returns the tombstones for local users that s has only as digests.
+func oldDeletions(s shared.State, local map[string]string) (tombstones []shared.Entry) {
+	for _, name := range slices.Sorted(maps.Keys(local)) {
+		if e, _ := s.Get(shared.User, name); e.Deleted && e.Version == 0 {
+			tombstones = append(tombstones, e)
+		}
+	}
+	return tombstones
+}
+
 // applyUsers also restores the shared default user if requirepass has just replaced its passwords.
 func (o *Overlay) applyUsers(s shared.State, passwordSet bool) (err error) {
 	u := &o.users
@@ -52,7 +63,8 @@ func (o *Overlay) applyUsers(s shared.State, passwordSet bool) (err error) {
 		o.node.Enforce(change)
 		return invalid == nil
 	}
-	changed, released := u.applied.diff(s.Of(shared.User))
+	u.state = s
+	changed, released := u.applied.diff(slices.Concat(s.Of(shared.User), oldDeletions(s, u.local)))
 	if e, ok := s.Get(shared.User, acl.DefaultName); ok && passwordSet {
 		changed = append(changed, e)
 	}
@@ -80,6 +92,9 @@ func (o *Overlay) LoadUsers(file, text string) ([]acl.Change, error) {
 	u.Lock()
 	defer u.Unlock()
 	local := rulesOf(parsed)
+	for _, e := range oldDeletions(u.state, local) {
+		u.applied[e.Name] = e
+	}
 	merged := maps.Clone(local)
 	for name, e := range u.applied {
 		if merged[string(name)] = string(e.Value); e.Deleted {
