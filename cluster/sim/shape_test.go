@@ -151,9 +151,6 @@ func replaceAMachine(t *testing.T, f *fleet) {
 	p.start(false)
 	require.True(t, w.until(100*core.Second, func() bool { return f.status[p.i].State == formation.Member }), w.dump())
 	w.run(5 * w.p.T)
-	plan := awaitShape(t, f)
-	_, member := p.view.Find(dead.id)
-	require.True(t, !member || slices.Contains(slices.Concat(plan.Replaced, plan.Retiring), dead.id.String()), "%+v\n%s", plan, w.dump())
 	declareShape(t, f, p, drawSpec(f))
 }
 

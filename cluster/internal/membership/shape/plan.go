@@ -85,7 +85,7 @@ type Plan struct {
 	Stopping, Needed bool
 	// Successor is the replica to which it should hand its shard, or nil.
 	Successor *topology.Node
-	// Replaced has the IDs of the failed members that retire first.
+	// Replaced has the IDs of the members that are down and retire first.
 	Replaced []string
 	// Retiring has the IDs of the nodes that retire under Spec.
 	Retiring []string

@@ -34,16 +34,24 @@ func (l *layout) stillRetiring() []string {
 	return retiring
 }
 
-// replaced returns the failed members without which both the cluster and their shard are complete. Any other failed member may only be
-// restarting.
+// replaced returns the members that are down and that the cluster does not need back. Any other failed member may only be restarting.
 func (l *layout) replaced() []*node {
-	if len(l.staying) < l.record.Nodes() {
-		return nil
-	}
 	return slices.DeleteFunc(slices.Clone(l.nodes), func(n *node) bool {
-		return n.Health != topology.Failed || n.SlotCount > 0 ||
-			slices.ContainsFunc(l.serving, func(g *group) bool { return g.primary.Shard == n.Shard && len(g.staying) < l.copies() })
+		if alive(n) || n.SlotCount > 0 {
+			return true
+		}
+		return !l.retiring(n) && (n.Health != topology.Failed || !l.completeWithout(n))
 	})
+}
+
+// completeWithout reports whether other nodes take the place of a failed member. A declaration fixes the number of nodes, so a further
+// node is a replacement even before it joins the member's shard. Without a declaration, it may be a spare.
+func (l *layout) completeWithout(n *node) bool {
+	if len(l.staying) < l.record.Nodes() {
+		return false
+	}
+	return l.record.Version > 0 && len(l.staying) >= len(l.serving)*l.copies() ||
+		!slices.ContainsFunc(l.serving, func(g *group) bool { return g.primary.Shard == n.Shard && len(g.staying) < l.copies() })
 }
 
 // Surplus returns the names of the nodes that retire under a new declaration. They are the nodes with the chosen IDs, then the

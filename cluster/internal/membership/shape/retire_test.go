@@ -46,3 +46,17 @@ func TestOperatorChoosesTheRetiringNodes(t *testing.T) {
 	_, err = p.Surplus(m.v, spec, "n0:1")
 	require.ErrorContains(t, err, "not the ID")
 }
+
+func TestDeadMemberRetiresBeforeItsReplacementSettles(t *testing.T) {
+	m := newModel(t, "ab bcb")
+	replacement := m.v.Nodes[4]
+	m.v.Nodes = m.v.Nodes[:4]
+	m.declare(Spec{2, 1, 0})
+	m.v.Nodes[1].Health, m.v.Nodes = topology.Failed, append(m.v.Nodes, replacement)
+	m.declare(Spec{1, 3, 0})
+	require.Equal(t, []string{"n1:1"}, m.plan().Record.Retiring, "the replacement is still in another shard")
+
+	m.v.Nodes[3].Health = topology.Failed
+	m.declare(Spec{2, 1, 0})
+	require.Equal(t, []string{"n1:1"}, m.plan().Record.Retiring, "another member is restarting")
+}
