@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -36,7 +37,7 @@ func RebalanceLoad(nodes []Node, o RebalanceOptions, loads *SlotLoads) ([]Move, 
 	var total, weights float64
 	for i := range nodes {
 		n := &nodes[i]
-		if weight, takesPart := o.weight(n); takesPart && !n.Replica() {
+		if weight, takesPart := slotplan.Weighting(o).Weight(n); takesPart && !n.Replica() {
 			s := &share{node: n, goal: float64(weight), excess: loads.Sum(&n.Slots)}
 			shares, total, weights = append(shares, s), total+s.excess, weights+s.goal
 		}
@@ -58,30 +59,7 @@ func RebalanceLoad(nodes []Node, o RebalanceOptions, loads *SlotLoads) ([]Move, 
 
 // Drain gives all slots of one primary to the other primaries that have slots, evening out their counts. No other slot moves.
 func Drain(nodes []Node, id string) []Move {
-	var shares []*share
-	var leaving *Node
-	for i := range nodes {
-		if n := &nodes[i]; n.ID == id {
-			leaving = n
-		} else if !n.Replica() && !n.Slots.Empty() {
-			shares = append(shares, &share{node: n, excess: float64(n.Slots.Len())})
-		}
-	}
-	if leaving == nil || len(shares) == 0 {
-		return nil
-	}
-	var targets []string
-	for range leaving.Slots.Len() {
-		to := slices.MinFunc(shares, byExcess)
-		targets = append(targets, to.node.ID)
-		to.excess++
-	}
-	slices.Sort(targets) // each gets consecutive slots
-	var moves []Move
-	for s := range leaving.Slots.All {
-		moves = append(moves, Move{s, id, targets[len(moves)]})
-	}
-	return moves
+	return movesOf(slotplan.Plan(slotplan.Without(nodes, id), slotplan.Weightless))
 }
 
 func byExcess(a, b *share) int { return cmp.Compare(a.excess, b.excess) }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"sort"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -74,15 +75,6 @@ type RebalanceOptions struct {
 	UseEmpty  bool               // give slots to primaries without any
 }
 
-// weight returns a primary's weight, and whether it takes part in the rebalancing. A witness only gives slots away.
-func (o RebalanceOptions) weight(n *Node) (w float32, takesPart bool) {
-	w, given := o.Weights[n.ID]
-	if !given && !n.Witness {
-		w = 1
-	}
-	return w, !n.Slots.Empty() || o.UseEmpty && !n.Witness
-}
-
 // Transfer is how many slots go from one primary to another.
 type Transfer struct {
 	From, To string
@@ -92,103 +84,19 @@ type Transfer struct {
 // Rebalance evens out the slots of primaries by weight. No transfers means that all are
 // within the threshold. Moves lists every slot in order.
 func Rebalance(nodes []Node, o RebalanceOptions) (transfers []Transfer, moves []Move, err error) {
-	type load struct {
-		node    *Node
-		weight  float32
-		balance int
+	shards, err := slotplan.ByWeight(nodes, slotplan.Weighting(o))
+	planned := slotplan.Plan(shards, slotplan.Weightless)
+	for _, t := range planned {
+		transfers = append(transfers, Transfer{t.From, t.To, t.Slots.Len()})
 	}
-	if o.Threshold == 0 {
-		o.Threshold = 2
-	}
-	known := map[string]bool{}
-	var loads []*load
-	weights := float32(0)
-	for i := range nodes {
-		n := &nodes[i]
-		if n.Replica() {
-			continue
-		}
-		known[n.ID] = true
-		w, takesPart := o.weight(n)
-		if math.IsNaN(float64(w)) || math.IsInf(float64(w), 0) {
-			return nil, nil, fmt.Errorf("the weight of %s is not a finite number", n.ID)
-		}
-		if w < 0 {
-			return nil, nil, fmt.Errorf("the weight of %s is negative", n.ID)
-		}
-		if n.Witness && w > 0 {
-			return nil, nil, fmt.Errorf("%s is a witness, which holds no data", n.Addr())
-		}
-		if !takesPart {
-			continue
-		}
-		weights += w
-		loads = append(loads, &load{node: n, weight: w})
-	}
-	for id := range o.Weights {
-		if !known[id] {
-			return nil, nil, fmt.Errorf("No such master node %s", id)
-		}
-	}
-	if weights == 0 {
-		return nil, nil, fmt.Errorf("at least one weight must be greater than 0")
-	}
-	over, sum := false, 0
-	for _, l := range loads {
-		have := l.node.Slots.Len()
-		want := int(slot.Count / weights * l.weight)
-		l.balance = have - want
-		sum += l.balance
-		if have > 0 {
-			over = over || math.Abs(100-100*float64(want)/float64(have)) > float64(o.Threshold)
-		} else {
-			over = over || want > 1
-		}
-	}
-	if !over {
-		return nil, nil, nil
-	}
-	// Rounding down leaves slots over: those who are to receive get them.
-	for sum > 0 {
-		for _, l := range loads {
-			if l.balance <= 0 && sum > 0 {
-				l.balance--
-				sum--
-			}
-		}
-	}
-	sort.SliceStable(loads, func(i, j int) bool { return loads[i].balance < loads[j].balance })
-	left := map[string]*slot.Set{}
-	for to, from := 0, len(loads)-1; to < from; {
-		dst, src := loads[to], loads[from]
-		if dst.balance > 0 || src.balance < 0 {
-			break // slots are unassigned, so there is no even share for all
-		}
-		n := min(abs(dst.balance), abs(src.balance))
-		if n > 0 {
-			transfers = append(transfers, Transfer{src.node.ID, dst.node.ID, n})
-			have := left[src.node.ID]
-			if have == nil {
-				copied := src.node.Slots
-				have = &copied
-				left[src.node.ID] = have
-			}
-			for range n {
-				s, _ := have.Next(0)
-				have.Remove(s)
-				moves = append(moves, Move{s, src.node.ID, dst.node.ID})
-			}
-		}
-		dst.balance += n
-		src.balance -= n
-		if dst.balance == 0 {
-			to++
-		}
-		if src.balance == 0 {
-			from--
-		}
-	}
-	return transfers, moves, nil
+	return transfers, movesOf(planned), err
 }
 
-func abs(n int) int { return max(n, -n) }
+func movesOf(transfers []slotplan.Transfer) (moves []Move) {
+	for _, t := range transfers {
+		for s := range t.Slots.All {
+			moves = append(moves, Move{s, t.From, t.To})
+		}
+	}
+	return moves
+}

@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -48,7 +47,7 @@ func running(f *fleet) []*proc {
 }
 
 func refused(plan *shape.Plan) bool {
-	return plan.State == shape.Waiting && strings.HasPrefix(plan.Record.Last.Error, shape.ErrNoRoom.Error())
+	return plan.State == shape.Waiting && plan.NoRoom
 }
 
 // awaitShape requires that the declared shape is reached or refused.

@@ -26,7 +26,7 @@ var pure = strings.Fields(`
 	bus cluster/agent/internal/redisconf cluster/core cluster/internal/endpoint/liveness cluster/internal/endpoint/txn cluster/internal/membership/capacity
 	cluster/internal/membership/formation cluster/internal/membership/health cluster/internal/membership/nodelist
 	cluster/internal/membership/outbox cluster/internal/membership/placement cluster/internal/membership/shape
-	cluster/internal/membership/shared cluster/internal/membership/tolerance cluster/internal/recovery/cut
+	cluster/internal/membership/shared cluster/internal/membership/slotplan cluster/internal/membership/tolerance cluster/internal/recovery/cut
 	cluster/internal/recovery/standby cluster/internal/shard cluster/internal/shard/commit cluster/internal/shard/keygroup
 	cluster/internal/shard/metadata cluster/internal/shard/progress
 	cluster/internal/shard/route cluster/internal/shard/slots cluster/internal/shard/slots/protocol

@@ -16,10 +16,10 @@ type Target struct {
 	Room  int64 // the bytes that it can take without eviction
 }
 
-// Pack chooses which slots of one shard go to each target, so that no target evicts. It meets the quotas as far as the slots fit.
-// If the shard must be emptied, it exceeds them where necessary. rest has the slots that stay. REQUIRES: there is a target.
-func Pack(slots slot.Set, size func(slot.Slot) int64, targets []Target, empties bool) (placed []slot.Set, rest slot.Set) {
-	p := packing{size: size, placed: make([]slot.Set, len(targets)), rest: slots}
+// Pack chooses count of one shard's slots and their targets, so that no target evicts. It meets the quotas in order, as far as the
+// slots fit. If the shard must be emptied, it exceeds them where necessary. REQUIRES: there is a target.
+func Pack(slots slot.Set, count int, size func(slot.Slot) int64, targets []Target) []slot.Set {
+	p, empties := packing{size: size, placed: make([]slot.Set, len(targets)), rest: slots, due: count}, count == slots.Len()
 	for _, t := range targets {
 		p.room = append(p.room, t.Room)
 	}
@@ -35,7 +35,7 @@ func Pack(slots slot.Set, size func(slot.Slot) int64, targets []Target, empties 
 			p.fill(i, slot.Count)
 		}
 	}
-	return p.placed, p.rest
+	return p.placed
 }
 
 // Bytes returns the size of slots.
@@ -52,6 +52,7 @@ type packing struct {
 	room   []int64
 	placed []slot.Set
 	rest   slot.Set
+	due    int   // the slots that are still to be placed
 	large  int64 // the size above which a slot is large
 }
 
@@ -63,6 +64,7 @@ func (p *packing) place(s slot.Slot, to int) bool {
 	p.room[to] -= p.size(s)
 	p.placed[to].Add(s)
 	p.rest.Remove(s)
+	p.due--
 	return true
 }
 
@@ -78,9 +80,9 @@ func (p *packing) placeLarge() {
 // fill assigns slots in ascending order until a target has limit slots or is full. It skips only large slots, which keeps
 // ranges together.
 func (p *packing) fill(to, limit int) {
-	missing := limit - p.placed[to].Len()
-	for _, s := range slices.Collect(p.rest.All) {
-		if missing > 0 && p.place(s, to) {
+	missing := min(limit-p.placed[to].Len(), p.due)
+	for s, more := p.rest.Next(0); more && missing > 0; s, more = p.rest.Next(int(s) + 1) {
+		if p.place(s, to) {
 			missing--
 		} else if p.size(s) <= p.large {
 			return

@@ -6,35 +6,40 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// ErrNoRoom means that a step would make a target evict keys. The tools look for its text in cluster_shape_problem.
+// ErrNoRoom means that a step would make a target evict keys.
 var ErrNoRoom = errors.New("the keys do not fit")
 
 // Destination is a shard to which a step may move slots.
 type Destination struct {
 	Primary *topology.Node
-	quota   int // the slots that it lacks for an equal share
+	goal    int // see slotplan.Shard
 }
 
 // Fit returns a copy of s with the Target and the Slots of one migration. size gives the bytes of the actor's slots, and room the
 // bytes that each of s.Destinations can take without eviction. A step that empties its shard fails unless all slots fit. Any other
 // step takes the slots that fit.
 func (s *Step) Fit(size func(slot.Slot) int64, room []int64) (*Step, error) {
-	targets := make([]capacity.Target, len(room))
+	shards := make([]slotplan.Shard, len(room))
 	for i, d := range s.Destinations {
-		targets[i] = capacity.Target{Quota: d.quota, Room: room[i]}
+		shards[i] = slotplan.Shard{ID: d.Primary.ID.String(), Slots: slot.SetOf(d.Primary.Ranges...), Goal: d.goal, Room: room[i]}
 	}
-	placed, rest := capacity.Pack(slot.SetOf(s.Actor.Ranges...), size, targets, s.empties)
+	rest := slot.SetOf(s.Actor.Ranges...)
+	transfers := slotplan.Plan(append(shards, slotplan.Shard{Slots: rest, Goal: s.goal}), size)
+	for i := range transfers {
+		rest.Subtract(&transfers[i].Slots)
+	}
 	if s.empties && !rest.Empty() {
 		return s, fmt.Errorf("%w: the other shards have no room for %.1f MB in %d slots", ErrNoRoom, float64(capacity.Bytes(&rest, size))/1e6, rest.Len())
 	}
-	for i, d := range s.Destinations {
-		if !placed[i].Empty() {
+	for _, d := range s.Destinations {
+		if len(transfers) > 0 && transfers[0].To == d.Primary.ID.String() {
 			fitted := *s
-			fitted.Target, fitted.Slots = d.Primary, slices.Collect(placed[i].All)
+			fitted.Target, fitted.Slots = d.Primary, slices.Collect(transfers[0].Slots.All)
 			return &fitted, nil
 		}
 	}

@@ -40,6 +40,7 @@ type Step struct {
 	// Copies is set if the actor joins or takes over the shard of this primary, which has slots. The actor then calls Admit.
 	Copies *topology.Node
 
+	goal    int  // the number of slots that the actor should keep
 	empties bool // all slots of the actor must fit
 	urgent  bool // it saves a shard whose copies are all stopping
 	patient bool // its cause may pass by itself, as during a rolling update
@@ -79,6 +80,8 @@ type Plan struct {
 	Next string
 	// Problem is how the cluster falls short of the target, or "".
 	Problem string
+	// NoRoom is true if the next step has been refused because it would evict keys.
+	NoRoom bool
 	// Drained is true if the retiring nodes may be stopped.
 	Drained bool
 	// Stopping is true if this node has announced a stop, and Needed if it must keep running for now.
@@ -142,6 +145,7 @@ func Next(v *topology.View, r Record, settings Settings) Plan {
 		p.State = Waiting
 	}
 	if r.Last.Error != "" && r.Last.Text == p.Next {
+		p.NoRoom = r.Last.NoRoom
 		if p.Problem != "" {
 			p.Problem += ", and "
 		}

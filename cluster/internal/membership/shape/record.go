@@ -77,6 +77,8 @@ type Record struct {
 type Attempt struct {
 	Text  string `json:"text,omitempty"`
 	Error string `json:"error,omitempty"`
+	// NoRoom is true if Error is an ErrNoRoom. It has no meaning without an Error.
+	NoRoom bool `json:"no_room,omitempty"`
 	// A view is older than the step if it has Node in the shard Left, or a slot map before MapVersion.
 	Node       string `json:"node,omitempty"`
 	Left       string `json:"left,omitempty"`
@@ -239,7 +241,7 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 			return nil
 		}
 		if failure != nil {
-			r.Last = Attempt{Text: s.Text, Error: fmt.Sprintf("%.300s", failure)}
+			r.Last = Attempt{Text: s.Text, Error: fmt.Sprintf("%.300s", failure), NoRoom: noRoom}
 		}
 		switch {
 		case s.Copies != nil:

@@ -3,7 +3,6 @@ package shape
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // This file has the rules that move replicas. They cannot oscillate: fill evens out the sizes of the shards, and separate, together
@@ -207,7 +206,7 @@ func (l *layout) regroup() *Step {
 		return &Step{Kind: EndRequest, Actor: &l.view.Nodes[l.view.Me], Text: "finish the requested change"}
 	case g == nil:
 		return nil
-	case !l.record.Requested && strings.HasPrefix(l.record.Last.Error, ErrNoRoom.Error()):
+	case !l.record.Requested && l.record.Last.Error != "" && l.record.Last.NoRoom:
 		return wait("a spare node, because the other shards have no room for a repair that moves slots")
 	case l.record.Spec != l.spec || !l.record.Requested || len(l.kept) < 2:
 		return wait("a spare node, or for sextant cluster scale, which moves slots to separate the copies")

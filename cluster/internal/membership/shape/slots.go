@@ -52,10 +52,10 @@ func (l *layout) balance() *Step {
 	if to.slots() > 0 && from.slots()-to.slots() <= slotTolerance {
 		return &Step{Kind: EndResharding, Actor: l.staying[0], Text: "finish resharding"}
 	}
-	quota := min(from.slots()-slot.Count/len(l.kept), share(l.kept)-to.slots())
+	goal := max(slot.Count/len(l.kept), from.slots()+to.slots()-share(l.kept))
 	return &Step{
-		Kind: Move, Actor: from.primary, Destinations: []Destination{{to.primary, quota}},
-		Text: fmt.Sprintf("move %d slots from %s to %s", quota, name(from.primary), name(to.primary)),
+		Kind: Move, Actor: from.primary, goal: goal, Destinations: []Destination{{to.primary, share(l.kept)}},
+		Text: fmt.Sprintf("move %d slots from %s to %s", from.slots()-goal, name(from.primary), name(to.primary)),
 	}
 }
 
@@ -68,7 +68,7 @@ func share(groups []*group) int { return (slot.Count + len(groups) - 1) / len(gr
 func empty(from *group, to []*group) *Step {
 	s := &Step{Kind: Move, Actor: from.primary, empties: true, Text: fmt.Sprintf("move %d slots from %s to other shards", from.slots(), name(from.primary))}
 	for _, g := range slices.SortedStableFunc(slices.Values(to), bySlots) {
-		s.Destinations = append(s.Destinations, Destination{g.primary, share(to) - g.slots()})
+		s.Destinations = append(s.Destinations, Destination{g.primary, max(share(to), g.slots())})
 	}
 	return s
 }

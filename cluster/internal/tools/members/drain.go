@@ -3,6 +3,7 @@ package members
 import (
 	"context"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
@@ -10,12 +11,12 @@ import (
 // planDrain plans to move all slots away from n and then remove it. The removal is planned afterwards, because a primary
 // without slots and its replicas may join another shard by themselves.
 func planDrain(ctx context.Context, opts session.Options, addr string, n *manage.Node, o MoveOptions) (*session.Plan[Removed], error) {
-	drain, err := planMoves(ctx, opts, addr, o, func(c *session.Cluster) ([]manage.Move, error) {
-		moves := manage.Drain(c.Nodes, n.ID)
-		if len(moves) == 0 {
+	drain, err := planMoves(ctx, opts, addr, o, func(c *session.Cluster) ([]manage.Transfers, error) {
+		batches := planSlots(ctx, c, slotplan.Without(c.Nodes, n.ID))
+		if len(batches) == 0 {
 			return nil, session.Errorf("Move them with sextant cluster reshard.", "no other primary has slots, so none is chosen for those of %s", n.Addr())
 		}
-		return fitMoves(ctx, c, moves), nil
+		return batches, nil
 	})
 	if err != nil {
 		return nil, err

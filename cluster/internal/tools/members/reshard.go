@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/slot"
@@ -47,7 +48,7 @@ type Moved struct {
 // PlanReshard plans to move count slots to the primary to. From lists the sources, or "all".
 // Nodes are named by address or id prefix.
 func PlanReshard(ctx context.Context, opts session.Options, addr string, from []string, to string, count int, o MoveOptions) (*session.Plan[Moved], error) {
-	return planMoves(ctx, opts, addr, o, func(c *session.Cluster) ([]manage.Move, error) {
+	return planMoves(ctx, opts, addr, o, func(c *session.Cluster) ([]manage.Transfers, error) {
 		nodes := c.Nodes
 		target, err := session.FindPrimary(ctx, nodes, to)
 		if err != nil {
@@ -76,7 +77,8 @@ func PlanReshard(ctx context.Context, opts session.Options, addr string, from []
 				sources = append(sources, n)
 			}
 		}
-		return manage.Reshard(sources, target.ID, count)
+		moves, err := manage.Reshard(sources, target.ID, count)
+		return manage.Group(moves, slot.Count), err
 	})
 }
 
@@ -86,7 +88,7 @@ func PlanRebalance(ctx context.Context, opts session.Options, addr string, goal 
 	if by != BySlots && by != ByMemory && by != ByOps {
 		return nil, session.Errorf("Use slots, memory or ops.", "cannot rebalance by %q", by)
 	}
-	return planMoves(ctx, opts, addr, o, func(c *session.Cluster) ([]manage.Move, error) {
+	return planMoves(ctx, opts, addr, o, func(c *session.Cluster) ([]manage.Transfers, error) {
 		nodes := c.Nodes
 		byID := map[string]float32{}
 		for name, weight := range goal.Weights {
@@ -100,21 +102,22 @@ func PlanRebalance(ctx context.Context, opts session.Options, addr string, goal 
 			byID[n.ID] = weight
 		}
 		goal.Weights = byID
-		_, moves, err := manage.Rebalance(nodes, goal)
+		shards, err := slotplan.ByWeight(nodes, slotplan.Weighting(goal))
 		if err != nil {
 			return nil, err
 		} else if by == BySlots {
-			return fitMoves(ctx, c, moves), nil
+			return planSlots(ctx, c, shards), nil
 		}
 		loads, err := measureLoads(ctx, c, by, cmp.Or(o.Sample, DefaultSample))
 		if err != nil {
 			return nil, err
 		}
-		return manage.RebalanceLoad(nodes, goal, loads)
+		moves, err := manage.RebalanceLoad(nodes, goal, loads)
+		return manage.Group(moves, slot.Count), err
 	})
 }
 
-func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOptions, choose func(*session.Cluster) ([]manage.Move, error)) (*session.Plan[Moved], error) {
+func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOptions, choose func(*session.Cluster) ([]manage.Transfers, error)) (*session.Plan[Moved], error) {
 	s := &session.Session{Options: opts}
 	defer s.Disconnect()
 	c, err := s.Inspect(ctx, addr, session.BusyTimeout)
@@ -124,15 +127,18 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 	if report := manage.Check(c.Seen); !report.OK() {
 		return nil, session.Errorf("Repair it first: sextant cluster check lists the problems.", "the cluster is not healthy: %s", report.Problems[0])
 	}
-	moves, err := choose(c)
+	batches, err := choose(c)
 	if advised, ok := errors.AsType[*session.Error](err); ok && advised.Advice != "" {
 		return nil, err
 	}
 	if err != nil {
 		return nil, session.Errorf(session.ListAdvice, "%v", err)
 	}
-	plan, batches := &session.Plan[Moved]{Session: s}, manage.Group(moves, slot.Count)
-	if !o.KeyByKey && len(moves) > 0 && c.Status().Protocol < 2 {
+	plan, slots := &session.Plan[Moved]{Session: s}, 0
+	for i := range batches {
+		slots += batches[i].Slots.Len()
+	}
+	if !o.KeyByKey && slots > 0 && c.Status().Protocol < 2 {
 		o.KeyByKey = true
 		plan.Warnf("slots move key by key, because not all nodes support Sextant's atomic slot migration")
 	}
@@ -144,7 +150,7 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 		return nil, err
 	}
 	plan.Warnings = append(plan.Warnings, check.warnings...)
-	if len(moves) > 0 {
+	if slots > 0 {
 		warnOfMultiSlotUnits(ctx, plan, c)
 	}
 	for i, b := range batches {
@@ -154,10 +160,10 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 		plan.Stepf("%s -> %s: slots %s", c.Remotes[b.From].Addr, c.Remotes[b.To].Addr, b.Slots.Brief())
 	}
 	plan.Run = func(ctx context.Context) (Moved, error) {
-		if len(moves) == 0 {
+		if slots == 0 {
 			return Moved{}, nil
 		}
-		m, start := newMover(s, c, o, len(moves)), time.Now()
+		m, start := newMover(s, c, o, slots), time.Now()
 		check, err := o.checkMoves(ctx, c, batches) // the confirmation may have taken long
 		if err != nil {
 			return Moved{}, err
@@ -169,7 +175,7 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 		result := Moved{m.slots, m.keys, time.Since(start).Seconds()}
 		return result, s.Settle(ctx, c, manage.Check)
 	}
-	if len(moves) > 0 {
+	if slots > 0 {
 		plan.HoldShape(ctx, c)
 	}
 	return plan, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/placement"
+	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/slot"
@@ -198,8 +199,8 @@ func (s *scaling) primaries(nodes []manage.Node) (map[string]bool, error) {
 	return ids, nil
 }
 
-// slotMoves spreads all slots evenly over the shards of the leaders.
-func (s *scaling) slotMoves(nodes []manage.Node) ([]manage.Move, error) {
+// slotGoals spreads all slots evenly over the shards of the leaders.
+func (s *scaling) slotGoals(nodes []manage.Node) ([]slotplan.Shard, error) {
 	primaries, err := s.primaries(nodes)
 	if err != nil {
 		return nil, err
@@ -213,8 +214,7 @@ func (s *scaling) slotMoves(nodes []manage.Node) ([]manage.Move, error) {
 			involved, weights[n.ID] = append(involved, n), 0
 		}
 	}
-	_, moves, err := manage.Rebalance(involved, manage.RebalanceOptions{Weights: weights, UseEmpty: true})
-	return moves, err
+	return slotplan.ByWeight(involved, slotplan.Weighting{Weights: weights, UseEmpty: true})
 }
 
 func (s *scaling) describe(ctx context.Context, plan *session.Plan[Scaled]) error {
@@ -228,14 +228,16 @@ func (s *scaling) describe(ctx context.Context, plan *session.Plan[Scaled]) erro
 	for _, id := range s.promote {
 		plan.Stepf("%s takes over from %s", addr(id), addr(shardPrimary(nodes, id)))
 	}
-	moves, err := s.slotMoves(nodes)
+	shards, err := s.slotGoals(nodes)
 	if err != nil {
 		return err
 	}
-	if len(s.detach) == 0 { // see below
-		moves = fitMoves(ctx, s.cluster, moves)
+	var batches []manage.Transfers
+	if len(s.detach) == 0 {
+		batches = planSlots(ctx, s.cluster, shards)
+	} else { // see below
+		batches = batchesOf(slotplan.Plan(shards, slotplan.Weightless))
 	}
-	batches := manage.Group(moves, slot.Count)
 	for _, b := range batches {
 		plan.Stepf("%s -> %s: %d slots", addr(b.From), addr(b.To), b.Slots.Len())
 	}
@@ -440,9 +442,9 @@ func (s *scaling) moveSlots(ctx context.Context) (Moved, error) {
 	if err := s.Settle(ctx, s.cluster, manage.Check); err != nil {
 		return Moved{}, err
 	}
-	plan, err := planMoves(ctx, s.Options, s.cluster.Entry.Addr, s.Move, func(c *session.Cluster) ([]manage.Move, error) {
-		moves, err := s.slotMoves(c.Nodes)
-		return fitMoves(ctx, c, moves), err
+	plan, err := planMoves(ctx, s.Options, s.cluster.Entry.Addr, s.Move, func(c *session.Cluster) ([]manage.Transfers, error) {
+		shards, err := s.slotGoals(c.Nodes)
+		return planSlots(ctx, c, shards), err
 	})
 	if err != nil {
 		return Moved{}, err

@@ -8,11 +8,9 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
@@ -73,9 +71,6 @@ func (st ShapeStatus) pending() string {
 	return st.State + ": " + st.NextStep
 }
 
-// lacksRoom reports whether the nodes have refused the next step because it would evict keys.
-func (st ShapeStatus) lacksRoom() bool { return strings.Contains(st.Problem, shape.ErrNoRoom.Error()) }
-
 // shapeEntry is a node that may restart at another address while a command waits.
 type shapeEntry struct {
 	*session.Session
@@ -122,14 +117,6 @@ func declare(ctx context.Context, r *session.Remote, replaces int64, s Shape, ra
 		action = "ADOPT"
 	}
 	return r.Do(ctx, append(shapeArgs(action, replaces, int64(s.Shards), int64(s.Replicas), int64(s.Spares), rate), retiring...)...)
-}
-
-func sleepFor(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return !session.Expired(ctx)
 }
 
 // noShape explains why a node reports no shape.
@@ -225,7 +212,7 @@ func (e *shapeEntry) awaitShape(ctx context.Context, o ShapeOptions) (none Shape
 		default:
 			err = e.noShape(info)
 		}
-		if e.ReportProgress("waiting: "+err.Error(), 0, 1); !sleepFor(ctx, time.Second) {
+		if e.ReportProgress("waiting: "+err.Error(), 0, 1); !session.Sleep(ctx, time.Second) {
 			return none, err
 		}
 	}
@@ -293,7 +280,7 @@ func checkShrink(ctx context.Context, c *session.Cluster, shards int) (err error
 func (e *shapeEntry) change(ctx context.Context, old ShapeStatus, o ShapeOptions) (ShapeStatus, error) {
 	for drained, reason := false, "declaring the shape"; ; {
 		info, _ := e.read(ctx)
-		switch st := shapeOf(info); {
+		switch st, noRoom := shapeOf(info), info["cluster_shape_no_room"] == "1"; {
 		case st.State == "":
 		case st.Version <= old.Version:
 			err := declare(ctx, e.remote, old.Version, o.Shape, o.Rate, o.Adopt, o.Retire...)
@@ -306,15 +293,15 @@ func (e *shapeEntry) change(ctx context.Context, old ShapeStatus, o ShapeOptions
 			return st, session.Errorf("", "this request is superseded by shape version %d", st.Version)
 		case o.Until == nil || o.Until(st):
 			return st, nil
-		case st.lacksRoom() && !st.Drained && old.Shape != o.Shape:
+		case noRoom && !st.Drained && old.Shape != o.Shape:
 			return ShapeStatus{}, session.Errorf(e.withdraw(ctx, old), "the surplus nodes cannot be drained; %s", st.pending())
-		case st.lacksRoom():
+		case noRoom:
 			return ShapeStatus{}, session.Errorf("Raise maxmemory, or declare more shards.", "the shape cannot be reached; %s", st.pending())
 		default:
 			drained, reason = st.Drained, st.pending()
 		}
 		switch e.ReportProgress(reason, 0, 1); {
-		case sleepFor(ctx, shapePoll):
+		case session.Sleep(ctx, shapePoll):
 		case drained || old.Shape == o.Shape:
 			return ShapeStatus{}, session.Errorf("The nodes continue; see sextant cluster status.", "the shape was not reached; %s", reason)
 		default:

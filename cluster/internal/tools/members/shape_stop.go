@@ -61,7 +61,7 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 		case needed != "":
 			announced, reason = true, shapeOf(info).pending()
 		}
-		if !sleepFor(ctx, shapePoll) {
+		if !session.Sleep(ctx, shapePoll) {
 			return true, session.Errorf("Keep the node running, or start it again with its directory.", "the shard of %s still needs it; %s", addr, reason)
 		}
 	}

@@ -49,6 +49,9 @@ func (r *Reconciler) Fields() (fields []topology.Field) {
 	add("replaced", strings.Join(p.Replaced, " "))
 	add("retiring", strings.Join(p.Retiring, " "))
 	add("drained", flag[p.Drained])
+	if p.NoRoom {
+		add("no_room", "1")
+	}
 	if p.Stopping {
 		add("needed", flag[p.Needed])
 		add("unfit", flag[p.Unfit])
