@@ -152,3 +152,27 @@ func TestFixClosesAndCovers(t *testing.T) {
 	assert.Contains(t, errs, "nothing can be fixed: "+b.Addr())
 	assert.Contains(t, errs, "Start "+b.Addr())
 }
+
+func TestAddNodeContinuesAnInterruptedRun(t *testing.T) {
+	t.Parallel()
+	c := proc.NewCluster(t, "--cluster-node-timeout", "5000", "--save", "")
+	nodes := c.StartNodes(3)
+	primary, replica, other := nodes[0], nodes[1], nodes[2]
+	primary.MustRetry("CLUSTER", "ADDSLOTSRANGE", 0, slot.Count-1)
+	primary.MustRetry("SET", "k", "v")
+	c.Join(other, primary)
+	c.Join(replica, primary)
+	c.Kill(replica) // between CLUSTER MEET and CLUSTER REPLICATE
+	c.Start(replica)
+	for range 2 {
+		must(t, "cluster", "add-node", replica.Addr(), primary.Addr(), "--yes", "--replica-of", primary.ID)
+		require.True(t, replica.Replicates(primary))
+		require.Equal(t, "1", replica.MustRetry("DBSIZE"))
+	}
+	must(t, "cluster", "add-node", other.Addr(), primary.Addr(), "--yes")
+	for _, args := range [][]string{{replica.Addr()}, {replica.Addr(), "--replica-of", other.ID}, {primary.Addr(), "--replica"}} {
+		code, _, errs := sextant("", append([]string{"cluster", "add-node", args[0], other.Addr(), "--yes"}, args[1:]...)...)
+		require.Equal(t, 1, code)
+		require.Contains(t, errs, "is already a node of this cluster")
+	}
+}

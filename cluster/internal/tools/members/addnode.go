@@ -16,7 +16,8 @@ type AddOptions struct {
 }
 
 // PlanAddNode plans to add the running, empty node at newAddr to the cluster of the node at addr.
-// The cluster need not be healthy, because adding a node is often part of a repair.
+// The cluster need not be healthy, because adding a node is often part of a repair. Repeating the call continues an
+// interrupted run.
 func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string, role AddOptions) (*session.Plan[session.Node], error) {
 	s := &session.Session{Options: opts}
 	defer s.Disconnect()
@@ -28,9 +29,10 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 	if err != nil {
 		return nil, err
 	}
+	earlier, resumes := earlierJoin(ctx, c, newcomer, role)
 	for i := range c.Nodes {
 		switch n := &c.Nodes[i]; {
-		case n.Host != newcomer.IP || n.Port != newcomer.Port:
+		case n.Host != newcomer.IP || n.Port != newcomer.Port, resumes && (n.ID == earlier.ID || n.Has("handshake")):
 		case c.Reachable(n.ID):
 			return nil, session.Errorf(session.ListAdvice, "%s is already a node of this cluster", newAddr)
 		default:
@@ -38,18 +40,21 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 				"%s is still the address of node %s", newAddr, n.ID)
 		}
 	}
-	rs := append([]*session.Remote{newcomer, c.Entry}, c.Live(session.Myself(c.Nodes).ID)...)
+	rs := append([]*session.Remote{newcomer, c.Entry}, c.Live(session.Myself(c.Nodes).ID, earlier.ID)...)
 	facts, reach := survey(ctx, s, rs)
-	for i := 1; i < len(facts); i++ {
-		facts[i].Member = true
+	for i := range facts {
+		facts[i].Member = i > 0 || resumes
 	}
-	if inUse := func(f manage.Fact) bool { return f.Known > 1 || f.Slots > 0 }; inUse(facts[0]) && facts[1].Err == "" && !inUse(facts[1]) {
+	if inUse := func(f manage.Fact) bool { return f.Known > 1 || f.Slots > 0 }; !resumes && inUse(facts[0]) && facts[1].Err == "" && !inUse(facts[1]) {
 		return nil, session.Errorf(fmt.Sprintf("Name the new node first: sextant cluster add-node %s %s", addr, newAddr),
 			"the arguments appear to be swapped: %s belongs to a cluster, and %s does not", newAddr, addr)
 	}
 	ignoreOlderDialers(ctx, rs, facts, reach)
 	if problems := manage.Preflight(facts, reach); len(problems) > 0 {
 		return nil, preflightError(problems)
+	}
+	if earlier.Replica() {
+		role.ReplicaOf = earlier.Primary
 	}
 	primary, err := role.choosePrimary(ctx, c.Placement(), newcomer.IP, facts[0].Zone)
 	if err != nil {
@@ -71,7 +76,11 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 	} else {
 		plan.WarnOfLibraries(ctx, c.Entry, newcomer)
 	}
-	plan.Stepf(">>> %s (%s) joins the cluster of %d nodes as %s.", newAddr, added.ID, len(c.Nodes), as)
+	members := len(c.Nodes)
+	if manage.Find(c.Nodes, added.ID) != nil {
+		members--
+	}
+	plan.Stepf(">>> %s (%s) joins the cluster of %d nodes as %s.", newAddr, added.ID, members, as)
 	plan.Run = func(ctx context.Context) (session.Node, error) {
 		if primary == nil && !added.Witness {
 			if err := session.CopyLibraries(ctx, c.Entry, newcomer); err != nil {
@@ -79,7 +88,7 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 			}
 		}
 		if err := join(ctx, s, rs, facts, primary); err != nil {
-			return session.Node{}, session.Errorf("The node may have joined: see sextant cluster check. sextant cluster del-node removes it again.", "%v", err)
+			return session.Node{}, session.Errorf("The node may have joined: see sextant cluster check. Run the command again to continue. sextant cluster del-node removes it again.", "%v", err)
 		}
 		return added, nil
 	}
@@ -138,10 +147,13 @@ func join(ctx context.Context, s *session.Session, rs []*session.Remote, facts [
 	if err := s.Await(ctx, "joining", rs, introduced(rs[1], facts[1].CPort), connectedTo(facts)); err != nil || primary == nil {
 		return err
 	}
-	if err := s.Run(ctx, rs[0], "CLUSTER", "REPLICATE", primary.ID); err != nil {
-		return err
+	assigned := seesReplicas(map[string]string{facts[0].ID: primary.ID})
+	if assigned(ctx, rs[0]) != nil {
+		if err := s.Run(ctx, rs[0], "CLUSTER", "REPLICATE", primary.ID); err != nil {
+			return err
+		}
 	}
-	if err := s.Await(ctx, "assigning the replica", rs, seesReplicas(map[string]string{facts[0].ID: primary.ID})); err != nil {
+	if err := s.Await(ctx, "assigning the replica", rs, assigned); err != nil {
 		return err
 	}
 	return s.Await(ctx, "synchronizing", rs[:1], synchronized)

@@ -1,0 +1,44 @@
+package members
+
+import (
+	"context"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// earlierJoin reports whether an interrupted run with the same role could have left the new node in its present state. If so, it
+// returns the node's own entry. Such a node has met the cluster, and has either no data and no role, or the requested role.
+func earlierJoin(ctx context.Context, c *session.Cluster, newcomer *session.Remote, role AddOptions) (none manage.Node, resumes bool) {
+	var known []manage.Node
+	var keys int64
+	err := newcomer.RetryWhileBusy(ctx, session.BusyTimeout, func() (err error) {
+		if known, err = newcomer.Nodes(ctx); err == nil {
+			keys, err = newcomer.TotalKeys(ctx)
+		}
+		return err
+	})
+	self := session.Myself(known)
+	member := manage.Find(c.Nodes, self.ID) != nil
+	foreign := func(n manage.Node) bool {
+		return n.ID != self.ID && !n.Has("handshake") && manage.Find(c.Nodes, n.ID) == nil
+	}
+	switch {
+	case err != nil, self.ID == session.Myself(c.Nodes).ID: // the preflight checks report the error
+	case !member && (len(known) == 1 || slices.ContainsFunc(known, foreign)):
+	case self.Replica():
+		resumes = member && role.Replica
+		if role.ReplicaOf != "" {
+			primary, err := session.FindPrimary(ctx, c.Nodes, role.ReplicaOf)
+			resumes = member && err == nil && primary.ID == self.Primary
+		}
+	default:
+		resumes = keys == 0 && self.Slots.Empty() && len(self.Importing) == 0 &&
+			!slices.ContainsFunc(c.Nodes, func(n manage.Node) bool { return n.Primary == self.ID })
+	}
+	if !resumes {
+		return none, false
+	}
+	return *self, true
+}
