@@ -114,6 +114,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.transfers = c.newTransfers(dialer)
 	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
 	c.shape = newReconciler(c.formation, c.shared, c.transfers, dialer)
+	c.formation.admit = c.shape.AdmitReplica
 	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.spawn)
 
 	var err error

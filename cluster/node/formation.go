@@ -32,6 +32,7 @@ type formationDriver struct {
 	store *store.Store
 	shard *shardDriver
 	tls   *tlsconf.Provider
+	admit func(ctx context.Context, primary *topology.Node) error // see formation.Input; set before run
 
 	published atomic.Pointer[formation.Status] // written by run
 }
@@ -101,7 +102,7 @@ func (f *formationDriver) run() {
 			now, view := agent.BootTime(), f.agent.View()
 			out := machine.Step(formation.Input{
 				Now: now, NodeTimeout: core.Mono(nodeTimeout(v)), Shape: shapeOf(v), View: view, Keys: f.store.TotalKeys(), Survey: survey,
-				Disposable: v.ClusterDisposableData,
+				Disposable: v.ClusterDisposableData, Admit: func(primary *topology.Node) error { return f.admit(ctx, primary) },
 			})
 			f.publish(out.Status)
 			if !surveying && (surveyedAt == 0 || now-surveyedAt >= out.SurveyEvery) {

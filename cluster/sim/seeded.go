@@ -82,7 +82,10 @@ func (f *fleet) step(p *proc, s *seeder, survey *formation.Survey) {
 	if s.life != p.life || p.view == nil || !p.data.answers() {
 		return
 	}
-	out := s.machine.Step(formation.Input{Now: p.local(), NodeTimeout: p.cfg.NodeTimeout, Shape: f.shape, View: p.view, Keys: p.data.keys, Survey: survey})
+	out := s.machine.Step(formation.Input{
+		Now: p.local(), NodeTimeout: p.cfg.NodeTimeout, Shape: f.shape, View: p.view, Keys: p.data.keys, Survey: survey,
+		Admit: func(*topology.Node) error { return nil }, // all nodes have the same limit
+	})
 	if out.Status != f.status[p.i] {
 		w.log("%s is %s: %s", p, out.Status.State, out.Status.Reason)
 	}

@@ -31,7 +31,7 @@ const (
 // Status is a state and its explanation.
 type Status struct {
 	State    State
-	Reason   string     // "" for a Member
+	Reason   string     // "" for a Member, unless it is too small to become a replica
 	Advice   string     // the operator's choices, if the node depends on one
 	Replaces bus.NodeID // the dead member whose place the node takes; zero if none
 	// Stray means that the node has keys, but knows of no voters. Other nodes must not meet it: its claims may conflict with those of
@@ -83,6 +83,8 @@ type Input struct {
 	View        *topology.View
 	Keys        int64
 	Survey      *Survey // nil unless one has ended since the last step
+	// Admit fails with shape.ErrNoRoom if the node would evict keys as the successor of a primary. Any other error is temporary.
+	Admit func(primary *topology.Node) error
 }
 
 // Output is the result of a step.
@@ -113,6 +115,7 @@ type Machine struct {
 	ready    bool // it has been a Member
 
 	surveyed Status // the conclusion from the last survey; zero if it left the status to the view
+	spare    Status // why the node has stayed an empty primary; zero once it has another role
 	seeds    int    // the size of that survey
 
 	present  stopwatch // since the unformed nodes last changed
@@ -185,6 +188,9 @@ func (m *Machine) Step(in Input) Output {
 		}
 		out.SurveyEvery = surveyToJoin + core.Mono(m.seeds)*surveyPerSeed
 	}
+	if out.Status.State == Member && m.spare.Reason != "" {
+		out.Status = m.spare
+	}
 	if state := out.Status.State; state == Member || state == Removed {
 		out.StepIn = surveyTrouble
 		if everyNode(v, alive) {
@@ -203,6 +209,9 @@ func (m *Machine) note(s *step) {
 	}
 	m.joined = true
 	hasRole := v.Role == topology.RoleReplica || s.me.SlotCount > 0
+	if hasRole {
+		m.spare = Status{}
+	}
 	m.placed = m.placed || v.Complete && (hasRole || s.me.Witness || s.Keys > 0)
 }
 

@@ -1,12 +1,14 @@
 package formation
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/membership/placement"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -103,7 +105,8 @@ func inheritedPrimary(v *topology.View, old []*topology.Node) *topology.Node {
 func (m *Machine) becomeReplica(s *step, old []*topology.Node) Status {
 	v := s.View
 	primary := inheritedPrimary(v, old)
-	if primary == nil {
+	extra := primary == nil
+	if extra {
 		// A shard without a live primary is about to need this node most: as its replica, or as its new primary.
 		for i := range v.Nodes {
 			if n := &v.Nodes[i]; n.SlotCount > 0 && !alive(n) {
@@ -125,8 +128,34 @@ func (m *Machine) becomeReplica(s *step, old []*topology.Node) Status {
 	if !alive(primary) {
 		return awaitPrimary(s, primary)
 	}
+	if err := s.admit(primary); err != nil {
+		return m.declineShard(primary, err, extra)
+	}
 	s.do(core.Admin{Kind: core.AdminReplicate, Node: primary.ID.String()})
 	return status(Joining, "becoming a replica of %s", describe(primary))
+}
+
+// admit keeps a shard from a node that is too small for it. A replica ignores maxmemory, and would evict keys after a failover.
+func (s *step) admit(primary *topology.Node) error {
+	if s.Disposable {
+		return nil
+	}
+	return s.Admit(primary)
+}
+
+// declineShard explains a failure of admit. An extra node becomes a spare, which a new shard can use. The successor of a member
+// waits instead, so that a rolling update stops before it replaces the shard's next copy.
+func (m *Machine) declineShard(primary *topology.Node, err error, extra bool) Status {
+	st := status(Joining, "this node has not become a replica of %s: %v", describe(primary), err)
+	switch {
+	case !errors.Is(err, shape.ErrNoRoom):
+	case extra:
+		st.Advice = "Raise its maxmemory and restart it, or use it for a new shard."
+		m.placed, m.spare = true, Status{State: Member, Reason: st.Reason, Advice: st.Advice}
+	default:
+		st.State, st.Advice = Waiting, "Raise its maxmemory. To accept evictions after a failover, send it CLUSTER REPLICATE "+primary.ID.String()+"."
+	}
+	return st
 }
 
 // awaitPrimary explains the wait for the shard of an unreachable primary.

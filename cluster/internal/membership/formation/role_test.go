@@ -1,13 +1,18 @@
 package formation
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 func TestForgetAwaited(t *testing.T) {
@@ -52,5 +57,36 @@ func TestForgetAwaited(t *testing.T) {
 			forgetAwaited(s)
 			require.Equal(t, c.forgets, len(s.commands) == 1 && s.commands[0].Node == old.ID.String())
 		})
+	}
+}
+
+func TestUndersizedNodeDoesNotBecomeAReplica(t *testing.T) {
+	for name, c := range map[string]struct {
+		refusal              error
+		replaces, disposable bool
+		state                State
+		replicates           bool
+	}{
+		"the shard fits":         {nil, true, false, Joining, true},
+		"its size is unknown":    {errors.New("timeout"), false, false, Joining, false},
+		"a successor waits":      {shape.ErrNoRoom, true, false, Waiting, false},
+		"an extra node is spare": {shape.ErrNoRoom, false, false, Member, false},
+		"the data is disposable": {shape.ErrNoRoom, true, true, Joining, true},
+	} {
+		v := &topology.View{Complete: true, HasQuorum: true, VotersSettled: true, VoterVer: 1, Assigned: slot.Count, Me: 1, Primary: -1, Nodes: []topology.Node{
+			{ID: bus.NodeID{1}, Shard: bus.ShardID{1}, Host: "a", Port: 1, Role: topology.RolePrimary, Linked: true, SlotCount: slot.Count},
+			{ID: bus.NodeID{2}, Shard: bus.ShardID{2}, Host: "b", Port: 1, Role: topology.RolePrimary, Linked: true, Myself: true},
+		}}
+		if c.replaces {
+			v.Nodes = append(v.Nodes, topology.Node{ID: bus.NodeID{3}, Shard: bus.ShardID{1}, Host: "b", Port: 1, Health: topology.Failed})
+		}
+		var m Machine
+		var out Output
+		for range 2 {
+			out = m.Step(Input{View: v, Disposable: c.disposable, Admit: func(*topology.Node) error { return c.refusal }})
+			require.Equal(t, c.replicates, slices.ContainsFunc(out.Commands, func(a core.Admin) bool { return a.Kind == core.AdminReplicate }), name)
+		}
+		require.Equal(t, c.state, out.Status.State, name)
+		require.NotEmpty(t, out.Status.Reason, name)
 	}
 }

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -70,6 +72,17 @@ func (r *Reconciler) admit(ctx context.Context, s *shape.Step) error {
 	}
 	report := health.ParseReport(info)
 	return s.Admit(capacity.Node{Max: local.MaxMemory}, capacity.Node{Max: report.MaxMemory, Used: report.UsedMemory}, max(expansion, 0))
+}
+
+// AdmitReplica applies admit to a new node that chooses its own primary. It passes if the node's user may not run INFO, because
+// formation does not require that permission.
+func (r *Reconciler) AdmitReplica(ctx context.Context, primary *topology.Node) error {
+	v := r.deps.View()
+	err := r.admit(ctx, &shape.Step{Actor: &v.Nodes[v.Me], Copies: primary})
+	if reply, _ := errors.AsType[resp.Error](err); reply.Code() == resp.NoPerm {
+		return nil
+	}
+	return err
 }
 
 // roomOf reserves the replication backlog, which the move fills. Without maxmemory, it counts 80% of the node's memory.
