@@ -2,10 +2,10 @@ package standby
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -83,8 +83,9 @@ func (p Progress) Adopt(cluster string, held, moved slot.Set, from Progress) Pro
 	return p
 }
 
-// ErrMoved refuses a batch whose slots are not where its sender has last seen them.
-var ErrMoved = errors.New("the slots have another owner or position")
+// ErrMoved refuses a batch whose slots are not where its sender has last seen them. It is also the node's reply, so its text
+// must not change.
+var ErrMoved error = resp.Error("TRYAGAIN the slots have another owner or position")
 
 // Admit checks a batch against a node's role and the slots that it may write. A batch that passes has not been applied before.
 func (p Progress) Admit(b *Batch, role Role, writable slot.Set) error {

@@ -10,7 +10,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/standbyclient"
-	"github.com/sextantdb/sextant/resp/client"
 )
 
 // Source reaches one cluster through any of its nodes. It is safe for concurrent use.
@@ -80,14 +79,7 @@ func loginRejected(ctx context.Context, s *session.Session, addrs []string) (rej
 }
 
 func (a *Source) Feed() feed.Cluster {
-	return feed.Cluster{Seeds: a.known.Load().addrs, Dial: func(ctx context.Context, addr string) (*client.Client, error) {
-		r, err := (&session.Session{Options: a.Opts}).Resolve(ctx, addr)
-		if err != nil {
-			return nil, err
-		}
-		err = r.Connect(ctx)
-		return r.Conn, err
-	}}
+	return feed.Cluster{Seeds: a.known.Load().addrs, Opts: &a.Opts}
 }
 
 // PlanStopArchive plans to end the continuous backup of a cluster, whose nodes then no longer retain their writes for it.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 )
 
 // ackInterval is how often the last acknowledgement is repeated, for new primaries.
@@ -27,8 +28,8 @@ type acker struct {
 	skewed atomic.Bool // the primaries have been told of a skew beyond cut.MaxSkew
 
 	// Owned by run.
-	links  map[string]*link // by shard
-	skewMs int64
+	remotes map[string]*session.Remote // by shard
+	skewMs  int64
 }
 
 func (a *acker) set(stored Position, through Tick) {
@@ -40,7 +41,7 @@ func (a *acker) set(stored Position, through Tick) {
 }
 
 func (a *acker) run() {
-	a.links = map[string]*link{}
+	a.remotes = map[string]*session.Remote{}
 	defer a.connect(nil)
 	for {
 		select {
@@ -55,17 +56,17 @@ func (a *acker) run() {
 	}
 }
 
-// connect keeps one link for each primary.
+// connect keeps one client for each primary.
 func (a *acker) connect(primaries map[string]string) {
-	for shard, l := range a.links {
+	for shard, r := range a.remotes {
 		if primaries[shard] == "" {
-			l.close()
-			delete(a.links, shard)
+			r.Disconnect()
+			delete(a.remotes, shard)
 		}
 	}
 	for shard, addr := range primaries {
-		if addr != "" && a.links[shard] == nil {
-			a.links[shard] = &link{cluster: a.source.cluster}
+		if addr != "" && a.remotes[shard] == nil {
+			a.remotes[shard] = a.source.cluster.remote()
 		}
 	}
 }
@@ -74,7 +75,7 @@ func (a *acker) send(last *ack) {
 	s := a.source
 	primaries, waiting := s.lookup.Load().primaries, s.describeWait()
 	a.connect(primaries)
-	shards := slices.Collect(maps.Keys(a.links))
+	shards := slices.Collect(maps.Keys(a.remotes))
 	clocks := make([]*clockRange, len(shards))
 	_ = parallel(len(shards), func(i int) error { // the next round repeats a failed request
 		at, sent := cmp.Or(last.stored.Shard(shards[i]), new(cut.Shard)), time.Now().UnixMilli()
@@ -82,7 +83,7 @@ func (a *acker) send(last *ack) {
 		if at.Retired != 0 {
 			vacantAt = int64(at.Layout.Version)
 		}
-		reply, err := a.links[shards[i]].to(primaries[shards[i]], queryTimeout)(s.life,
+		reply, err := caller(a.remotes[shards[i]], primaries[shards[i]], queryTimeout)(s.life,
 			"CLUSTER", "ARCHIVE", "ACK", s.archive, at.History, decimal(at.Offset), decimal(last.through), decimal(a.skewMs), decimal(vacantAt), waiting)
 		if err == nil {
 			clocks[i] = &clockRange{reply.Int - time.Now().UnixMilli(), reply.Int - sent}

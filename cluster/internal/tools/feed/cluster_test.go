@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
@@ -34,10 +35,7 @@ type follower struct {
 }
 
 func newFollower(t *testing.T, c *proc.Cluster) *follower {
-	dial := func(ctx context.Context, addr string) (*client.Client, error) {
-		return client.Dial(ctx, addr, client.Options{})
-	}
-	f := &follower{t: t, source: feed.Cluster{Seeds: c.Addrs(), Dial: dial}, balances: map[string]int{}}
+	f := &follower{t: t, source: feed.Cluster{Seeds: c.Addrs(), Opts: new(session.Options)}, balances: map[string]int{}}
 	require.NoError(t, feed.Register(t.Context(), f.source, "test"))
 	f.pos = f.finalCut()
 	return f

@@ -24,8 +24,8 @@ const controlTimeout = time.Minute
 func retry(ctx context.Context, c Cluster, attempt func(context.Context, *directory, *members) error) error {
 	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
-	d := &directory{link: link{cluster: c}}
-	defer d.close()
+	d := &directory{remote: c.remote(), seeds: c.Seeds}
+	defer d.remote.Disconnect()
 	for last := error(nil); ; {
 		m, err := d.lookup(ctx)
 		if err == nil {
@@ -64,7 +64,7 @@ func Unregister(ctx context.Context, c Cluster, id string) error {
 
 func change(ctx context.Context, c Cluster, action, id string) error {
 	return retry(ctx, c, func(ctx context.Context, d *directory, m *members) error {
-		_, err := d.to(m.entry, controlTimeout)(ctx, "CLUSTER", "ARCHIVE", action, id)
+		_, err := caller(d.remote, m.entry, controlTimeout)(ctx, "CLUSTER", "ARCHIVE", action, id)
 		return err
 	})
 }
@@ -124,9 +124,9 @@ func Confirm(ctx context.Context, c Cluster, pos Position) error {
 
 func confirm(ctx context.Context, c Cluster, m *members, pos Position) error {
 	return parallel(len(pos.Shards), func(i int) error {
-		s, l := pos.Shards[i], link{cluster: c}
-		defer l.close()
-		_, err := readChunk(ctx, l.to(m.primaries[s.ID], 2*queryTimeout), pos.Archive, s.ID, s.Cursor, 0)
+		s, r := pos.Shards[i], c.remote()
+		defer r.Disconnect()
+		_, err := readChunk(ctx, caller(r, m.primaries[s.ID], 2*queryTimeout), pos.Archive, s.ID, s.Cursor, 0)
 		return err
 	})
 }
@@ -136,9 +136,9 @@ func FinalCut(ctx context.Context, c Cluster) (pos Position, err error) {
 	err = retry(ctx, c, func(ctx context.Context, _ *directory, m *members) (err error) {
 		var primaries []Primary
 		for _, addr := range m.owners {
-			l := &link{cluster: c}
-			defer l.close()
-			primaries = append(primaries, Primary{Call: l.to(addr, queryTimeout)})
+			r := c.remote()
+			defer r.Disconnect()
+			primaries = append(primaries, Primary{Call: caller(r, addr, queryTimeout)})
 		}
 		if pos, err = Cut(ctx, primaries); err == nil {
 			err = confirm(ctx, c, m, pos)

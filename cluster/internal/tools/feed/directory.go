@@ -10,46 +10,25 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/client"
 )
 
 type callFunc = func(ctx context.Context, argv ...string) (resp.Value, error)
 
-// link is a connection that is opened on demand. One goroutine owns it.
-type link struct {
-	cluster Cluster
-	addr    string
-	conn    *client.Client
-}
-
-// to returns a function that sends commands to addr. It returns an error reply as an error.
-func (l *link) to(addr string, timeout time.Duration) callFunc {
+// caller returns a function that sends commands to addr through r. timeout includes the login.
+func caller(r *session.Remote, addr string, timeout time.Duration) callFunc {
 	return func(ctx context.Context, argv ...string) (v resp.Value, err error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		if l.conn == nil || l.addr != addr {
-			l.close()
-			if l.conn, err = l.cluster.Dial(ctx, addr); err != nil {
-				return v, fmt.Errorf("%s: %w", addr, err)
-			}
-			l.addr = addr
-			l.conn.SetIOTimeout(readTimeout)
+		if err = r.SetAddr(addr); err == nil {
+			v, err = r.Call(ctx, timeout, argv...)
 		}
-		if v, err = l.conn.DoContext(ctx, argv...); err != nil {
-			l.close()
-		} else if err = v.Err(); err == nil {
-			return v, nil
+		if err != nil {
+			return v, fmt.Errorf("%s: %w", addr, err)
 		}
-		return v, fmt.Errorf("%s: %w", addr, err)
-	}
-}
-
-func (l *link) close() {
-	if l.conn != nil {
-		_ = l.conn.Close()
-		l.conn = nil
+		return v, nil
 	}
 }
 
@@ -57,9 +36,6 @@ func (l *link) close() {
 func query[T cut.Status | cut.Shard](ctx context.Context, call callFunc, args ...string) (*T, error) {
 	v, err := call(ctx, append([]string{"CLUSTER", "ARCHIVE"}, args...)...)
 	if err != nil {
-		return nil, err
-	}
-	if err := v.Err(); err != nil {
 		return nil, err
 	}
 	result := new(T)
@@ -76,7 +52,8 @@ type members struct {
 
 // directory finds the primaries. One goroutine owns it.
 type directory struct {
-	link
+	remote  *session.Remote
+	seeds   []string
 	archive string   // if set, it ignores the nodes with another registration
 	known   []string // the members' addresses; the first has answered last
 }
@@ -86,7 +63,7 @@ var errUnregistered = errors.New("the cluster has no archive, or has registered 
 // lookup asks one node after the other, until one reaches a quorum.
 func (d *directory) lookup(ctx context.Context) (*members, error) {
 	failure := errors.New("no node address is known")
-	for _, addr := range slices.Concat(d.known, d.cluster.Seeds) {
+	for _, addr := range slices.Concat(d.known, d.seeds) {
 		m, err := d.ask(ctx, addr)
 		if err == nil {
 			return m, nil
@@ -99,7 +76,7 @@ func (d *directory) lookup(ctx context.Context) (*members, error) {
 }
 
 func (d *directory) ask(ctx context.Context, addr string) (*members, error) {
-	call := d.to(addr, queryTimeout)
+	call := caller(d.remote, addr, queryTimeout)
 	status, err := query[cut.Status](ctx, call, "STATUS")
 	switch {
 	case err != nil:

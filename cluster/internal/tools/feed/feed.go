@@ -4,11 +4,10 @@
 package feed
 
 import (
-	"context"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
-	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 )
 
 // See package cut.
@@ -34,9 +33,11 @@ func TickAt(t time.Time) Tick { return cut.TickAt(t) }
 // Cluster says how to reach the source.
 type Cluster struct {
 	Seeds []string // node ports
-	// Dial returns an authenticated connection. Several goroutines call it.
-	Dial func(ctx context.Context, addr string) (*client.Client, error)
+	Opts  *session.Options
 }
+
+// remote returns a client that has no address yet.
+func (c Cluster) remote() *session.Remote { return &session.Remote{Opts: c.Opts} }
 
 const (
 	queryTimeout  = 2 * time.Second

@@ -61,9 +61,9 @@ func Open(ctx context.Context, c Cluster, from Position) (*Reader, error) {
 	if err := from.Validate(); err != nil {
 		return nil, err
 	}
-	s, watched := &source{cluster: c, archive: from.Archive}, &directory{link: link{cluster: c}, archive: from.Archive}
+	s, watched := &source{cluster: c, archive: from.Archive}, &directory{remote: c.remote(), seeds: c.Seeds, archive: from.Archive}
 	err := retry(ctx, c, func(ctx context.Context, d *directory, m *members) error {
-		commands, err := d.to(m.entry, readTimeout)(ctx, "COMMAND")
+		commands, err := caller(d.remote, m.entry, readTimeout)(ctx, "COMMAND")
 		s.keys, watched.known = split.NewTable(commands), d.known
 		s.lookup.Store(&lookup{members: m})
 		return err
@@ -80,7 +80,7 @@ func Open(ctx context.Context, c Cluster, from Position) (*Reader, error) {
 
 // watch polls, because nodes do not announce a change of the topology to clients.
 func (s *source) watch(d *directory) {
-	defer d.close()
+	defer d.remote.Disconnect()
 	for session.Sleep(s.life, lookupInterval) {
 		m, err := d.lookup(s.life)
 		if err != nil {

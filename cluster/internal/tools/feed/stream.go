@@ -81,11 +81,11 @@ func (s *stream) close() {
 }
 
 func (s *stream) fetch(ctx context.Context, at cut.Cursor) {
-	l, replica := link{cluster: s.source.cluster}, link{cluster: s.source.cluster}
-	defer l.close()
-	defer replica.close()
+	primary, replica := s.source.cluster.remote(), s.source.cluster.remote()
+	defer primary.Disconnect()
+	defer replica.Disconnect()
 	for {
-		c, err := s.request(ctx, &l, &replica, at)
+		c, err := s.request(ctx, primary, replica, at)
 		c.err = err
 		select {
 		case s.chunks <- c:
@@ -100,7 +100,7 @@ func (s *stream) fetch(ctx context.Context, at cut.Cursor) {
 }
 
 // request repeats a read on the shard's current primary until it succeeds or cannot succeed.
-func (s *stream) request(ctx context.Context, l, replica *link, at cut.Cursor) (c chunk, err error) {
+func (s *stream) request(ctx context.Context, primary, replica *session.Remote, at cut.Cursor) (c chunk, err error) {
 	for seen := time.Now(); ctx.Err() == nil; session.Sleep(ctx, retryInterval) {
 		found := s.source.lookup.Load()
 		addr, exists := found.primaries[s.shard]
@@ -113,9 +113,9 @@ func (s *stream) request(ctx context.Context, l, replica *link, at cut.Cursor) (
 			err = errors.New("the shard has no primary")
 		default:
 			attempt, cancel := s.whilePrimary(ctx, addr)
-			c, err = readChunk(attempt, l.to(addr, readTimeout), s.source.archive, s.shard, at, s.source.chunkBytes.Load())
+			c, err = readChunk(attempt, caller(primary, addr, readTimeout), s.source.archive, s.shard, at, s.source.chunkBytes.Load())
 			if gap, ok := errors.AsType[*GapError](err); ok {
-				c, err = s.readFromReplicas(attempt, l.to(addr, readTimeout), replica, at, gap)
+				c, err = s.readFromReplicas(attempt, caller(primary, addr, readTimeout), replica, at, gap)
 				exists = false // bounds the wait for a replica that does not answer
 			}
 			cancel()
@@ -135,13 +135,13 @@ func (s *stream) request(ctx context.Context, l, replica *link, at cut.Cursor) (
 
 // readFromReplicas reads a range that the primary lacks, for example because it restarted before its promotion. The primary
 // confirms that the range is a committed part of its history. The error is gap unless another attempt may succeed.
-func (s *stream) readFromReplicas(ctx context.Context, primary callFunc, l *link, at cut.Cursor, gap *GapError) (chunk, error) {
+func (s *stream) readFromReplicas(ctx context.Context, primary callFunc, replica *session.Remote, at cut.Cursor, gap *GapError) (chunk, error) {
 	addrs, failure := slices.Clone(s.source.lookup.Load().replicas[s.shard]), error(gap)
-	if i := slices.Index(addrs, l.addr); i > 0 { // prefer the open connection
+	if i := slices.Index(addrs, replica.Addr); i > 0 { // prefer the open connection
 		addrs[0], addrs[i] = addrs[i], addrs[0]
 	}
 	for _, addr := range addrs {
-		c, err := requestChunk(ctx, l.to(addr, goneAfter), "RETAINED", s.source.archive, s.shard, at, s.source.chunkBytes.Load())
+		c, err := requestChunk(ctx, caller(replica, addr, goneAfter), "RETAINED", s.source.archive, s.shard, at, s.source.chunkBytes.Load())
 		if err == nil {
 			data, end := c.data, cut.Cursor{History: c.history, Offset: at.Offset + int64(len(c.data))}
 			if c, err = readChunk(ctx, primary, s.source.archive, s.shard, end, 0); err == nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -32,6 +32,7 @@ func journalOf(text string) (b []byte) {
 }
 
 func serveJournal(conn net.Conn, journal []byte) {
+	defer func() { _ = conn.Close() }()
 	for in := resp.NewReader(conn, resp.ReadLimits{}); ; {
 		request, err := in.ReadValue()
 		if err != nil {
@@ -44,15 +45,24 @@ func serveJournal(conn net.Conn, journal []byte) {
 	}
 }
 
+// listenWithJournal returns the address of a node that has this journal.
+func listenWithJournal(t *testing.T, journal []byte) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go serveJournal(conn, journal)
+		}
+	}()
+	return l.Addr().String()
+}
+
 func serveShards(t *testing.T, logs map[string][]byte, chunkBytes int64) (*journals, Position) {
-	s := &source{life: t.Context(), cluster: Cluster{Dial: func(_ context.Context, addr string) (*client.Client, error) {
-		near, far := net.Pipe()
-		go serveJournal(far, logs[addr])
-		return client.New(near, client.Options{}), nil
-	}}}
+	s := &source{life: t.Context(), cluster: Cluster{Opts: new(session.Options)}}
 	t.Cleanup(s.workers.Wait)
 	s.chunkBytes.Store(chunkBytes)
-	s.lookup.Store(&lookup{members: &members{primaries: map[string]string{"a": "a", "b": "b"}}})
+	s.lookup.Store(&lookup{members: &members{primaries: map[string]string{"a": listenWithJournal(t, logs["a"]), "b": listenWithJournal(t, logs["b"])}}})
 	j, all := &journals{source: s, ctx: t.Context(), streams: map[string]*stream{}}, &cut.Layout{Owned: cut.Slots{Set: slot.SetOf(slot.Range{Last: slot.Count - 1})}}
 	return j, Position{Shards: []*cut.Shard{{ID: "a", Layout: all}, {ID: "b", Layout: all}}}
 }
@@ -101,10 +111,10 @@ func TestAClockThatWasSetBackIsAGap(t *testing.T) {
 }
 
 func TestAReplicasJournalNeedsThePrimarysConfirmation(t *testing.T) {
-	j, _ := serveShards(t, map[string][]byte{"replica": journalOf("INCR k")}, 100)
-	j.source.lookup.Store(&lookup{members: &members{replicas: map[string][]string{"a": {"replica"}}}})
-	s, l, gap := &stream{source: j.source, shard: "a"}, &link{cluster: j.source.cluster}, new(GapError)
-	defer l.close()
+	j, _ := serveShards(t, nil, 100)
+	j.source.lookup.Store(&lookup{members: &members{replicas: map[string][]string{"a": {listenWithJournal(t, journalOf("INCR k"))}}}})
+	s, l, gap := &stream{source: j.source, shard: "a"}, j.source.cluster.remote(), new(GapError)
+	defer l.Disconnect()
 	for refusal, final := range map[resp.Error]bool{cut.GapCode + " forked": true, "TRYAGAIN uncommitted": false} {
 		_, err := s.readFromReplicas(t.Context(), func(_ context.Context, argv ...string) (resp.Value, error) {
 			require.Equal(t, []string{"h", "21"}, argv[4:6])

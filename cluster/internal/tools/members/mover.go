@@ -3,8 +3,8 @@ package members
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
@@ -115,11 +115,14 @@ func (m *mover) classify(ctx context.Context, b *manage.Transfers, err error) (o
 	return outcome, why
 }
 
+// errTargetInDoubt is how MIGRATE passes on the reply of its target.
+const errTargetInDoubt = "ERR Target instance replied with error: " + resp.ErrInDoubt
+
 // inDoubt reports whether a command may or may not have run: a connection broke, here or between the nodes, or a node could not
-// replicate the write. MIGRATE passes the target's error on inside its own.
+// replicate the write.
 func inDoubt(err error) bool {
 	code := session.ErrorCode(err)
-	return code == "" || code == "IOERR" || strings.Contains(err.Error(), string(resp.ErrInDoubt))
+	return code == "" || code == "IOERR" || errors.Is(err, resp.ErrInDoubt) || errors.Is(err, errTargetInDoubt)
 }
 
 // currentPrimary returns the primary of the shard that id belonged to, or nil if it has none. It
@@ -255,7 +258,7 @@ func (m *mover) assign(ctx context.Context, b *manage.Transfers) error {
 	remotes := m.cluster.Remotes
 	// The source receives the command, because it refuses if it still has keys in the slots.
 	err := remotes[b.From].Do(ctx, session.AppendRanges([]string{"CLUSTER", "MOVESLOTSRANGE", b.To}, b.Slots.Ranges()...)...)
-	if err == nil || !strings.Contains(strings.ToLower(err.Error()), "unknown subcommand") {
+	if !session.Unsupported(err) {
 		return err
 	}
 	commands := session.PerSlot(&b.Slots, "SETSLOT", "NODE", b.To)

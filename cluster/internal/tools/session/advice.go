@@ -1,11 +1,13 @@
 package session
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
-	"strings"
 	"syscall"
+
+	"github.com/sextantdb/sextant/resp"
 )
 
 // Advice returns the operator's next step after the first command on a node has failed.
@@ -25,16 +27,16 @@ func Advice(o *Options, err error) string {
 		return "Wait for the script to end, or stop it with SCRIPT KILL or FUNCTION KILL."
 	}
 	op, _ := errors.AsType[*net.OpError](err)
-	switch text := err.Error(); {
-	case strings.Contains(text, "cluster support disabled"):
+	switch {
+	case errors.Is(err, resp.ErrClusterDisabled):
 		return "Name a node that runs with cluster-enabled yes."
-	case strings.Contains(text, "max number of clients"):
+	case errors.Is(err, resp.ErrMaxClients), errors.Is(err, resp.ErrMaxClientsBus):
 		return "Close idle connections to the node, or raise maxclients."
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "Start the node, or correct the address."
 	case op != nil && op.Op == "dial":
 		return "Check the address, the network and any firewall."
-	case strings.Contains(text, "x509:"):
+	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return "The node's certificate is not trusted. Check its validity, and name its CA with --cacert."
 	case op != nil && op.Op == "remote error":
 		return "The node rejected the TLS handshake. Pass a client certificate that it trusts with --cert and --key."

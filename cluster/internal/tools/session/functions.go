@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/sextantdb/sextant/resp"
 )
@@ -13,7 +12,7 @@ import (
 // Libraries returns the code of a node's function libraries by name.
 func (r *Remote) Libraries(ctx context.Context) (map[string]string, error) {
 	list, err := r.Call(ctx, ReplyTimeout, "FUNCTION", "LIST", "WITHCODE")
-	if err != nil && !strings.HasPrefix(err.Error(), "ERR unknown command") { // Redis 6 has no functions
+	if err != nil && !Unsupported(err) { // Redis 6 has no functions
 		return nil, fmt.Errorf("%s: FUNCTION LIST: %w", r.Addr, err)
 	}
 	libraries := map[string]string{}

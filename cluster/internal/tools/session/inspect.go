@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/resp"
 )
 
 const (
@@ -46,7 +46,7 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 	c = &Cluster{Entry: old.Entry, Remotes: map[string]*Remote{}}
 	s.Each("querying nodes", []*Remote{c.Entry}, func(_ int, r *Remote) {
 		err = r.RetryWhileBusy(ctx, patience, func() (err error) {
-			if c.Nodes, err = r.Nodes(ctx); err != nil && strings.Contains(err.Error(), "cluster support disabled") {
+			if c.Nodes, err = r.Nodes(ctx); errors.Is(err, resp.ErrClusterDisabled) {
 				if err = r.LeaveEndpoint(ctx); err == nil {
 					c.Nodes, err = r.Nodes(ctx)
 				}

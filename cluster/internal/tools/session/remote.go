@@ -47,16 +47,26 @@ type Remote struct {
 // Endpoint is the resolved address.
 func (r *Remote) Endpoint() string { return net.JoinHostPort(r.IP, strconv.Itoa(r.Port)) }
 
+// SetAddr makes r the client of the node at addr. A host name is resolved at each connection.
+func (r *Remote) SetAddr(addr string) error {
+	host, port, err := splitAddr(addr)
+	if err == nil && addr != r.Addr {
+		r.Disconnect()
+		r.Addr, r.IP, r.Port = addr, host, port
+	}
+	return err
+}
+
 func (r *Remote) Connect(ctx context.Context) (err error) {
 	if r.Conn != nil {
 		return nil
 	}
 	opts := client.Options{Timeout: QueryTimeout, Username: r.Opts.User, Password: CurrentPassword(r.Opts), TLS: r.Opts.TLS}
 	r.Conn, err = client.Dial(ctx, r.Endpoint(), opts)
-	if ErrorCode(err) == "ERR" && strings.Contains(err.Error(), "unknown command") {
+	if Unsupported(err) {
 		return resp.Error("ERR the server does not support AUTH") // its reply quotes the password
 	}
-	if err != nil && strings.Contains(err.Error(), "without any password configured") {
+	if errors.Is(err, resp.ErrNoPassword) {
 		// A password from the environment may be meant for other servers.
 		opts.Username, opts.Password = "", ""
 		r.Conn, err = client.Dial(ctx, r.Endpoint(), opts)
@@ -183,6 +193,13 @@ func ErrorCode(err error) string {
 		return e.Code()
 	}
 	return ""
+}
+
+// Unsupported reports whether a server lacks a command or a subcommand. Redis has no code for that.
+func Unsupported(err error) bool {
+	reply, _ := errors.AsType[resp.Error](err)
+	text := strings.ToLower(string(reply))
+	return strings.HasPrefix(text, "err unknown command") || strings.HasPrefix(text, "err unknown subcommand")
 }
 
 func IsLoading(err error) bool { return ErrorCode(err) == resp.ErrLoading.Code() }

@@ -27,18 +27,25 @@ func (s *Session) NewRemote(ip string, port int) *Remote {
 	return r
 }
 
-// Resolve parses host:port and looks up the IP address, which CLUSTER MEET needs.
-func (s *Session) Resolve(ctx context.Context, addr string) (*Remote, error) {
+// splitAddr parses host:port.
+func splitAddr(addr string) (host string, port int, err error) {
 	const advice = "Name the node as host:port, or with a redis:// or rediss:// URL."
 	colon := strings.LastIndexByte(addr, ':') // like redis-cli, accept IPv6 without brackets
 	if colon < 1 {
-		return nil, Errorf(advice, "%q is not an address", addr)
+		return "", 0, Errorf(advice, "%q is not an address", addr)
 	}
-	port, err := strconv.Atoi(addr[colon+1:])
-	if err != nil || port < 1 || port > 65535 {
-		return nil, Errorf(advice, "%q has no valid port", addr)
+	if port, err = strconv.Atoi(addr[colon+1:]); err != nil || port < 1 || port > 65535 {
+		return "", 0, Errorf(advice, "%q has no valid port", addr)
 	}
-	host := strings.Trim(addr[:colon], "[]")
+	return strings.Trim(addr[:colon], "[]"), port, nil
+}
+
+// Resolve parses host:port and looks up the IP address, which CLUSTER MEET needs.
+func (s *Session) Resolve(ctx context.Context, addr string) (*Remote, error) {
+	host, port, err := splitAddr(addr)
+	if err != nil {
+		return nil, err
+	}
 	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
 	if err != nil || len(ips) == 0 {
 		return nil, Errorf("Correct the name, or use the IP address.", "the host name %q cannot be resolved", host)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
@@ -121,9 +120,7 @@ func (l *Lane) Start(ctx context.Context, b standby.Batch) error {
 		}
 		timeout := batchTimeout + time.Duration(l.payload.Bytes/batchRate)*time.Second
 		reply, err := r.Call(ctx, timeout, append([]string{"CLUSTER", "STANDBY", "APPLY", string(standby.Encode(b))}, l.payload.Take()...)...)
-		if l.replies = reply.Str; err != nil && strings.HasSuffix(err.Error(), standby.ErrMoved.Error()) { // it has no code of its own
-			err = standby.ErrMoved
-		}
+		l.replies = reply.Str
 		return nil, err
 	})
 }

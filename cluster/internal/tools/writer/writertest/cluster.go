@@ -173,7 +173,9 @@ func (c *Cluster) applyBatch(n *node, header, payload string) string {
 	commands, err := standby.ParsePayload([]byte(payload))
 	if err != nil || json.Unmarshal([]byte(header), &b) != nil {
 		return "-ERR malformed"
-	} else if err := n.progress.Admit(&b, Role, n.slots); err != nil {
+	} else if err := n.progress.Admit(&b, Role, n.slots); err == standby.ErrMoved {
+		return "-" + err.Error()
+	} else if err != nil {
 		return "-TRYAGAIN " + err.Error()
 	}
 	return c.write(n, func() {
