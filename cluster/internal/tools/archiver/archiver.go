@@ -93,7 +93,7 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 // checkPermissions leaves any other failure to the retries.
 func checkPermissions(ctx context.Context, c *session.Cluster) error {
 	if err := backup.CheckPermissions(ctx, c, "cluster|archive", "function|list"); session.ErrorCode(err) == resp.NoPerm {
-		return session.Errorf(session.PermissionAdvice, "%v", err)
+		return session.Errorf(session.PermissionAdvice(err), "%v", err)
 	}
 	return nil
 }

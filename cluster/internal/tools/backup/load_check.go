@@ -3,8 +3,6 @@ package backup
 import (
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
@@ -86,9 +84,6 @@ func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []str
 
 // checkDeletion checks a primary that has keys to lose.
 func (l *LoadCheck) checkDeletion(ctx context.Context, r *session.Remote, owned slot.Set) error {
-	if err := checkWritable(ctx, r, &owned, l.Flush); err != nil {
-		return session.Errorf("Nothing was changed.", "%s would refuse a command: %s", r.Addr, session.Explain(err))
-	}
 	covered := owned
 	covered.Subtract(&l.Unsaved)
 	lost := owned
@@ -102,32 +97,3 @@ func (l *LoadCheck) checkDeletion(ctx context.Context, r *session.Remote, owned 
 }
 
 const partialAdvice = "If the other slots are all that you need, add --allow-partial."
-
-// checkWritable fails if a primary would refuse the commands of a load from this user. Their arguments are invalid, so they
-// have no effect.
-func checkWritable(ctx context.Context, r *session.Remote, owned *slot.Set, flush bool) error {
-	if owned.Empty() {
-		return nil
-	}
-	groups, err := r.KeyGroups(ctx)
-	if err != nil {
-		return err
-	}
-	key := "0"
-	for i := 1; !owned.Has(groups.OfString(key)); i++ {
-		if key = strconv.Itoa(i); groups != nil {
-			key = " " + key // no prefix has a space
-		}
-	}
-	probes := [][]string{{"RESTORE", key, "0", "", "REPLACE"}, {"WAIT", "invalid", "1"}}
-	if flush {
-		probes = append(probes, []string{"FLUSHALL", "invalid"})
-	}
-	for _, argv := range probes {
-		err := r.Do(ctx, argv...)
-		if code := session.ErrorCode(err); err != nil && (code != "ERR" && code != "OOM" || strings.Contains(err.Error(), "unknown command")) {
-			return err
-		}
-	}
-	return nil
-}

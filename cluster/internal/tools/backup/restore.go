@@ -272,7 +272,7 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 	}
 	_, rs := c.Primaries()
 	if err := session.CheckPermissions(ctx, rs, commands...); err != nil {
-		return session.Errorf(session.PermissionAdvice, "%v", err)
+		return session.Errorf(session.PermissionAdvice(err), "%v", err)
 	}
 	return nil
 }

@@ -146,7 +146,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 		return nil, session.Errorf("Nothing was changed. The source's credentials and TLS settings are the --from-* flags.", "the source cannot be imported: %v", err)
 	}
 	_, targets := im.target.Primaries()
-	warnings, err := im.checkPermissions(ctx, targets)
+	warnings, err := im.checkSourcePermissions(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -177,11 +177,8 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	return plan, nil
 }
 
-// checkPermissions only warns about the commands of a cutover that the operator requests, because they can be granted until then.
-func (im *importer) checkPermissions(ctx context.Context, targets []*session.Remote) (warnings []string, _ error) {
-	if err := session.CheckPermissions(ctx, targets, targetCommands...); err != nil {
-		return nil, session.Errorf(session.PermissionAdvice, "the target cannot be used: %v", err)
-	}
+// checkSourcePermissions only warns about the commands of a cutover that the operator requests, because they can be granted until then.
+func (im *importer) checkSourcePermissions(ctx context.Context) (warnings []string, _ error) {
 	var sources []*session.Remote
 	for _, source := range im.sources {
 		sources = append(sources, source.primary)
@@ -223,6 +220,9 @@ func (im *importer) checkTarget(ctx context.Context) (keys int64, err error) {
 			return 0, session.Errorf("Nothing was changed. Add --flush to empty it first.", "the target is not empty: %s has %d keys and %d function libraries", r.Addr, size, len(replies[1].Elems))
 		}
 		keys += size
+	}
+	if err := session.CheckPermissions(ctx, rs, targetCommands...); err != nil {
+		return 0, session.Errorf(session.PermissionAdvice(err), "the target cannot be used: %v", err)
 	}
 	return keys, nil
 }

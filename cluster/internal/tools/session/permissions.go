@@ -1,9 +1,11 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/sextantdb/sextant/resp"
@@ -12,69 +14,116 @@ import (
 // probeKey is in no key group, and is not a key of an application.
 const probeKey = " sextant-probe"
 
-// inertCalls has a call without an effect for each command that a tool needs. A node checks the ACL before the arguments.
+// inertCalls has a call without an effect for each command that a tool needs. A node checks the ACL before the arguments. The key of
+// RESTORE depends on the node.
 var inertCalls = map[string][]string{
 	"client|pause": {"invalid"}, "cluster|archive": {"STATUS"}, "cluster|standby": {"STATUS"}, "flushall": {"invalid"},
 	"function|flush": {"invalid"}, "function|list": {"invalid"}, "function|load": {""}, "keygroup|add": {" "}, "psync": {"?", "invalid"},
 	"replconf": {"rdb-filter-only", ""}, // makes a node refuse the next PSYNC without a warning in its log
-	"restore":  {probeKey, "0", ""}, "time": nil, "wait": {"invalid", "1"},
+	"restore":  {"0", "", "REPLACE"}, "time": nil, "wait": {"invalid", "1"},
 	"command|getkeysandflags": {"DEL", probeKey},
 }
+
+// loadCommands are those that a load still needs after it has deleted or overwritten keys.
+var loadCommands = []string{"restore", "wait", "flushall"}
 
 // CheckPermissions fails with a NOPERM error that names the rules that the user lacks on one of the nodes. commands are names as
 // in an ACL rule, such as "client|pause". The check changes nothing. It covers a command without an entry in inertCalls only if
 // the user may run MULTI and COMMAND INFO.
+//
+// If commands include "restore", a node that has keys to lose must not refuse loadCommands for any other reason either, such as
+// the user's key patterns or a full disk.
 func CheckPermissions(ctx context.Context, rs []*Remote, commands ...string) error {
-	return OnAll(rs, func(_ int, r *Remote) error {
-		probe := r.Clone() // its connection ends within a transaction
-		defer probe.Disconnect()
-		missing, err := probe.missingRules(ctx, commands)
-		if err != nil || len(missing) == 0 {
-			return err
+	return OnAll(rs, func(_ int, r *Remote) (err error) {
+		p := &permissionProbe{Remote: r.Clone()} // its connection ends within a transaction
+		defer p.Disconnect()
+		if slices.Contains(commands, "restore") {
+			p.loadKey, err = p.keyAtRisk(ctx)
 		}
-		slices.Sort(missing)
-		return resp.Errorf("%s the user lacks %s", resp.NoPerm, strings.Join(slices.Compact(missing), " "))
+		if err == nil {
+			err = p.run(ctx, commands)
+		}
+		if err != nil || len(p.missing) == 0 {
+			return cmp.Or(err, p.refusal)
+		}
+		slices.Sort(p.missing)
+		return resp.Errorf("%s the user lacks %s", resp.NoPerm, strings.Join(slices.Compact(p.missing), " "))
 	})
 }
 
-func (r *Remote) missingRules(ctx context.Context, commands []string) (missing []string, _ error) {
-	try := func(names []string, calls [][]string) error {
-		replies, err := r.Exchange(ctx, ReplyTimeout, calls...)
-		for i, v := range replies {
-			switch {
-			case ErrorCode(v.Err()) != resp.NoPerm:
-			case strings.Contains(v.Text(), "to access"): // the user's key patterns may cover the data, but not the probe
-			case strings.Contains(v.Text(), "'psync"): // some of our commands need it too
-				missing = append(missing, "+psync")
-			default:
-				missing = append(missing, "+"+names[i])
-			}
-		}
-		return err
+// keyAtRisk returns a key in the node's slots, or "" if the node has no data to lose.
+func (r *Remote) keyAtRisk(ctx context.Context) (string, error) {
+	info, err := r.Info(ctx, "INFO", "keyspace")
+	if _, keys := Keyspace(info); keys == 0 {
+		return "", err
 	}
+	nodes, err := r.Nodes(ctx)
+	owned := Myself(nodes).Slots
+	if owned.Empty() {
+		return "", err
+	}
+	groups, err := r.KeyGroups(ctx)
+	key := "0"
+	for i := 1; !owned.Has(groups.OfString(key)); i++ {
+		if key = strconv.Itoa(i); groups != nil {
+			key = " " + key // no prefix has a space
+		}
+	}
+	return key, err
+}
+
+// permissionProbe is the check of one node. One goroutine owns it.
+type permissionProbe struct {
+	*Remote
+	loadKey string // if set, it replaces probeKey, and any refusal of loadCommands counts
+
+	missing []string // ACL rules
+	refusal error    // the first one that no missing rule explains
+}
+
+func (p *permissionProbe) try(ctx context.Context, names []string, calls [][]string) error {
+	replies, err := p.Exchange(ctx, ReplyTimeout, calls...)
+	for i, v := range replies {
+		switch code := ErrorCode(v.Err()); {
+		case code == resp.NoPerm && strings.Contains(v.Text(), "'psync"): // some of our commands need it too
+			p.missing = append(p.missing, "+psync")
+		case code == resp.NoPerm && !strings.Contains(v.Text(), "to access"): // key patterns may cover the data, but not the probe
+			p.missing = append(p.missing, "+"+names[i])
+		case code == "", code == "OOM", code == "ERR" && !Unsupported(v.Err()):
+		case p.loadKey != "" && p.refusal == nil && slices.Contains(loadCommands, names[i]):
+			p.refusal = fmt.Errorf("it would refuse a command: %s", Explain(v.Err()))
+		}
+	}
+	return err
+}
+
+func (p *permissionProbe) run(ctx context.Context, commands []string) error {
 	var names, others []string
 	var calls [][]string
 	for _, name := range commands {
 		if args, ok := inertCalls[name]; ok {
+			if name == "restore" {
+				args = append([]string{cmp.Or(p.loadKey, probeKey)}, args...)
+			}
 			names, calls = append(names, name), append(calls, append(strings.Split(name, "|"), args...))
 		} else {
 			others = append(others, name)
 		}
 	}
-	if err := try(names, calls); err != nil || len(others) == 0 {
-		return missing, err
+	if err := p.try(ctx, names, calls); err != nil || len(others) == 0 {
+		return err
 	}
-	table, err := r.Call(ctx, ReplyTimeout, append([]string{"COMMAND", "INFO"}, others...)...)
+	table, err := p.Call(ctx, ReplyTimeout, append([]string{"COMMAND", "INFO"}, others...)...)
 	if err == nil {
-		err = r.Do(ctx, "MULTI")
+		err = p.Do(ctx, "MULTI")
 	}
 	if ErrorCode(err) != "" {
-		return missing, nil
+		return nil
 	} else if err != nil {
-		return nil, fmt.Errorf("checking the permissions: %w", err)
+		return fmt.Errorf("checking the permissions: %w", err)
 	}
-	err = try(queuedCalls(table))
-	return missing, err
+	names, calls = queuedCalls(table)
+	return p.try(ctx, names, calls)
 }
 
 // queuedCalls returns a call with a valid arity for each command in a reply to COMMAND INFO. It omits any that could end a transaction.
@@ -96,5 +145,10 @@ func queuedCalls(table resp.Value) (names []string, calls [][]string) {
 	return names, calls
 }
 
-// PermissionAdvice is the advice for an error of CheckPermissions.
-const PermissionAdvice = "Nothing was changed. Add the rules with ACL SETUSER, or log in as another user with --user."
+// PermissionAdvice returns the advice for an error of CheckPermissions.
+func PermissionAdvice(err error) string {
+	if ErrorCode(err) != resp.NoPerm {
+		return "Nothing was changed."
+	}
+	return "Nothing was changed. Add the rules with ACL SETUSER, or log in as another user with --user."
+}
