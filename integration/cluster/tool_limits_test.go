@@ -44,9 +44,11 @@ func TestRestoreOfAFullCacheToATime(t *testing.T) {
 	limit -= 1 << 20 // as if the target had more overhead
 	g.configure(fmt.Sprint("CONFIG SET maxmemory ", limit))
 	g.configure("FLUSHALL SYNC")
+	g.configure("CONFIG RESETSTAT")
 	g.Tool("restore", g.Nodes[0].Addr(), g.dir, "--time", "latest", "--ignore-capacity", "--yes")
 	for _, n := range g.Nodes {
-		require.Equal(t, limit, n.Number("maxmemory"))
+		require.Empty(t, n.Info("cmdstat_config|set"), "a killed tool would leave the change behind")
+		n.Await("the eviction of the excess", func() bool { return n.Number("evicted_keys") > 0 })
 		require.NotEqual(t, "0", n.Do("DBSIZE"))
 	}
 }

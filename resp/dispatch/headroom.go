@@ -79,7 +79,7 @@ func (w *worker) Headroom(held, wanted int64) int64 {
 		return wanted
 	}
 	reserve := max(minReserve, limit/reserveShare)
-	spent := d.limits.used() - d.limits.allowance.Load() - limit // negative below maxmemory
+	spent := d.limits.used() - d.limits.allowance.Load() - d.limits.overdraft(&w.client.sess) - limit // negative below maxmemory
 	if spent <= 0 && wanted <= reserve/2-spent || d.canEvict() {
 		return wanted
 	}
@@ -110,7 +110,7 @@ func (w *worker) MayAllocate(bytes int64) bool {
 	if limit == 0 || bytes <= ordinaryGrowth || !w.client.policy.checked || !d.limits.evicts() {
 		return true
 	}
-	room := limit + d.limits.allowance.Load() - d.limits.other()
+	room := limit + d.limits.allowance.Load() + d.limits.overdraft(&w.client.sess) - d.limits.other()
 	switch {
 	case !d.canEvict():
 		room -= w.txn.UsedBytes()

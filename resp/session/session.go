@@ -79,8 +79,8 @@ type Session struct {
 	redirect atomic.Int64
 	subs     [3]atomic.Int32 // numbers of subscriptions: channels, patterns, shard channels
 
-	// ImportStream is set by CLIENT IMPORT-STREAM. Owner only.
-	ImportStream bool
+	// ImportStream is set by CLIENT IMPORT-STREAM, and ImportOverdraft by its option OVERDRAFT. Owner only.
+	ImportStream, ImportOverdraft bool
 
 	watchedB int64            // owner only; the watches' share of bytes
 	queue    []Queued         // owner only

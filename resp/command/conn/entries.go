@@ -104,7 +104,7 @@ func Commands(d Deps) []command.Command {
 					Doc:  command.Doc{Summary: "Lets the connection access expired keys while import-mode is on.", Complexity: "O(1)"},
 				},
 				{
-					Name: "IMPORT-STREAM", Since: "7.2.0", Arity: 2, Flags: admin, Reply: "OK", Run: f.importStream,
+					Name: "IMPORT-STREAM", Since: "7.2.0", Arity: -2, Flags: admin, Args: "[OVERDRAFT=OVERDRAFT]", Reply: "OK", Run: f.importStream,
 					Dist: dist.Spec{Place: dist.NodePort, Traits: dist.Session},
 					Doc:  command.Doc{Summary: "Applies the connection's commands as a replica would, and suspends expiry and eviction. Only in Sextant.", Complexity: "O(1)"},
 				},

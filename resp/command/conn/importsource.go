@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 )
@@ -18,6 +19,11 @@ func (f *family) importStream(c *command.Ctx) {
 		c.Fail("ERR Import streams are not supported")
 		return
 	}
+	if len(c.Argv) > 3 || len(c.Argv) == 3 && !command.Is(c.Argv[2], "OVERDRAFT") {
+		c.Fail(resp.ErrSyntax)
+		return
+	}
+	c.Sess.ImportOverdraft = len(c.Argv) == 3
 	f.BeginImportStream(c.Sess)
 	c.Out.OK()
 }

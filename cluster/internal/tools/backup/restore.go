@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -116,7 +115,7 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	if point != nil {
 		plan.Stepf(">>> Replay %d changes from the log, up to %v.", point.Records, point.Tick)
 		if o.IgnoreCapacity {
-			plan.Warnf("nodes with an eviction policy get a slightly higher maxmemory until the restore ends, and may then evict keys")
+			plan.Warnf("nodes with an eviction policy may slightly exceed maxmemory until the restore ends, and may then evict keys")
 		}
 	}
 	if len(state.Items) > 0 {
@@ -351,7 +350,7 @@ func restoreLibraries(ctx context.Context, c *session.Cluster, contents *archive
 	return nil
 }
 
-func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, contents *archive.Contents, groups []string, o RestoreOptions, l *Restorer) (_ Restored, err error) {
+func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, contents *archive.Contents, groups []string, o RestoreOptions, l *Restorer) (Restored, error) {
 	began, w := time.Now(), writer.New(c)
 	if o.Flush {
 		if err := onPrimaries(ctx, c, "FLUSHALL", "SYNC"); err != nil {
@@ -361,13 +360,9 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	if err := AddKeyGroups(ctx, c, groups); err != nil {
 		return Restored{}, err
 	}
-	if o.point != nil && o.IgnoreCapacity {
-		lower := raiseMaxmemory(ctx, w.Remotes())
-		defer func() { err = errors.Join(err, lower()) }()
-	}
-	err = w.Mark(ctx)
+	err := w.Mark(ctx)
 	if err == nil && o.point != nil {
-		err = onPrimaries(ctx, c, "CLIENT", "IMPORT-STREAM") // the log may extend the life of a key that has expired in the base
+		err = beginReplay(ctx, c, o.IgnoreCapacity) // the log may extend the life of a key that has expired in the base
 	}
 	if err != nil {
 		return Restored{}, err

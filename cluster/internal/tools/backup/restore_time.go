@@ -127,7 +127,21 @@ func checkReplayable(ctx context.Context, r *session.Remote) error {
 	return err
 }
 
-// replayLog applies the log to a cluster that has the base. REQUIRES: the connections of c have sent CLIENT IMPORT-STREAM.
+// beginReplay makes the connections of c import streams. A node cannot evict during a replay, because later writes would rebuild a
+// part of an evicted value, and the log of a full cache keeps it at its limit. With overdraft, the streams may therefore exceed it.
+func beginReplay(ctx context.Context, c *session.Cluster, overdraft bool) error {
+	_, rs := c.Primaries()
+	return session.OnAll(rs, func(_ int, r *session.Remote) error {
+		if overdraft {
+			if err := r.Do(ctx, "CLIENT", "IMPORT-STREAM", "OVERDRAFT"); session.ErrorCode(err) != "ERR" { // release 0.4.0 lacks the option
+				return err
+			}
+		}
+		return r.Do(ctx, "CLIENT", "IMPORT-STREAM")
+	})
+}
+
+// replayLog applies the log to a cluster that has the base. REQUIRES: beginReplay has succeeded.
 func replayLog(ctx context.Context, s *session.Session, c *session.Cluster, point *archive.Point) error {
 	groups, err := c.KeyGroups(ctx)
 	if err != nil {
