@@ -45,6 +45,9 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 		if effect.Flush || len(effect.Steps) > 0 {
 			f.status.Commands++
 		}
+		if f.unreplicated.Advance(c) {
+			f.changes.AddUnknown()
+		}
 		if f.pos.Offset = c.End; f.target.full() || f.replayer.Full() {
 			if err := f.flush(ctx); err != nil {
 				return err

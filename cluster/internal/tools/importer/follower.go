@@ -53,7 +53,7 @@ type follower struct {
 	differed     map[replay.Key]bool // keys that an earlier verification repaired
 	copyOnly     map[replay.Key]bool // keys on which commands are no longer replayed; see repair
 	changes      replay.Changes
-	failures     string // the source's latest replay.PartialFailures
+	unreplicated replay.Unreplicated
 	modules      *replay.Modules
 	replayer     *replay.Replayer
 	verification *verification // nil if none is running
@@ -148,7 +148,7 @@ func (f *follower) Consume(ctx context.Context, batches <-chan []replay.Command)
 			err = f.apply(ctx, batch)
 		case p.barrier = <-f.barriers:
 			if p.barrier.stamp, err = f.source.vectorStamp(ctx); err == nil {
-				p.barrier.offset, err = f.source.head(ctx)
+				p.barrier.offset, err = f.sampleHead(ctx)
 			}
 		case <-wake.C:
 		}
@@ -211,9 +211,6 @@ func (f *follower) passBarrier(ctx context.Context, p *pacing) error {
 	}
 	if v := f.verification; v != nil && v.recheck != nil && v.recheck.pauseDeadline.Load() != nil {
 		return nil
-	}
-	if err := f.noteFailures(ctx); err != nil {
-		return err
 	}
 	f.vectors.refresh(p.barrier.stamp, &f.exceptions)
 	if err := f.recopy(ctx); err != nil {

@@ -93,14 +93,21 @@ func (f *follower) noteChange(step replay.Step, offset int64) {
 	}
 }
 
-// noteFailures marks all keys as changed if a failed command may have modified one without being replicated.
-func (f *follower) noteFailures(ctx context.Context) error {
-	stats, err := f.source.primary.Info(ctx, "INFO", "commandstats")
-	if stamp := replay.PartialFailures(stats); err == nil && stamp != f.failures {
-		f.failures = stamp
+func (f *follower) readCounters(ctx context.Context) (map[string]string, error) {
+	return f.source.primary.Info(ctx, append([]string{"INFO"}, replay.UnreplicatedSections...)...)
+}
+
+// sampleHead returns the source's offset. When the stream reaches it, all keys count as changed if an earlier command may have
+// modified one without being replicated.
+func (f *follower) sampleHead(ctx context.Context) (int64, error) {
+	info, err := f.readCounters(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if f.unreplicated.Sample(info) {
 		f.changes.AddUnknown()
 	}
-	return err
+	return f.source.head(ctx)
 }
 
 // scheduleRecheck starts or abandons a pass. REQUIRES: nothing is queued for the target.
@@ -117,10 +124,7 @@ func (f *follower) scheduleRecheck(ctx context.Context) error {
 		return nil
 	}
 	if r.start < 0 {
-		if err := f.noteFailures(ctx); err != nil {
-			return err
-		}
-		head, err := f.source.head(ctx)
+		head, err := f.sampleHead(ctx)
 		if err != nil {
 			return err
 		}

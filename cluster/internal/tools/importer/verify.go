@@ -45,7 +45,8 @@ type expectation struct {
 
 // startScan starts a verification of all keys, or with r, of those in the overflow of f.changes.
 func (f *follower) startScan(ctx context.Context, r *recheck) error {
-	if err := f.noteFailures(ctx); err != nil { // this scan covers the failures so far
+	counters, err := f.readCounters(ctx)
+	if err != nil {
 		return err
 	}
 	source, err := keyTables(ctx, f.source.primary)
@@ -61,6 +62,9 @@ func (f *follower) startScan(ctx context.Context, r *recheck) error {
 		f.changes = replay.Changes{}
 	} else {
 		f.verification.only, f.changes.Overflow = f.changes.Overflow, nil
+	}
+	if r == nil || f.verification.only.HoldsAll() {
+		f.unreplicated.Reset(counters)
 	}
 	return nil
 }

@@ -30,6 +30,9 @@ func (f *KeyFilter) Lacks(key Key) bool {
 	return !f.all && *cell&mask == 0
 }
 
+// HoldsAll reports whether the filter stands for every key.
+func (f *KeyFilter) HoldsAll() bool { return f.all }
+
 // Merge adds the keys of other, which may be nil.
 func (f *KeyFilter) Merge(other *KeyFilter) {
 	if other != nil {

@@ -129,17 +129,3 @@ func (m *Modules) Doubts(name string, reply resp.Value) bool {
 	}
 	return false
 }
-
-// PartialFailures returns a text that changes when the source may have modified a key without replicating that. valkey-json keeps
-// the changes to the earlier matches of a path when a command fails. BITFIELD creates or extends its string even if all its writes
-// overflow, which does not count as a failure. stats is the source's INFO commandstats.
-func PartialFailures(stats map[string]string) (stamp string) {
-	stamp, _, _ = strings.Cut(stats["cmdstat_bitfield"], ",")
-	for _, name := range []string{"JSON.ARRINSERT", "JSON.NUMINCRBY", "JSON.NUMMULTBY", "JSON.MSET"} {
-		_, rest, _ := strings.Cut(stats["cmdstat_"+name]+stats["cmdstat_"+strings.ToLower(name)], "failed_calls=")
-		if count, _, _ := strings.Cut(rest, ","); count != "" && count != "0" {
-			stamp += name + count
-		}
-	}
-	return stamp
-}
