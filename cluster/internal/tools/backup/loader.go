@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"runtime"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -46,6 +47,10 @@ func AppendPayload(dst []byte, rec *rdb.Record) []byte {
 	return rdb.AppendPayload(dst, &rec.Value, rdb.WriterOptions{Compress: (*value.Value)(&rec.Value).UncompressedBytes() >= compressFrom})
 }
 
+// heapFloor is an unused allocation that makes garbage collections rarer. A load keeps only a few megabytes alive, and allocates
+// that much for every few thousand keys. A higher GOGC would also multiply the memory of large values.
+const heapFloor = 16 << 20
+
 // sendPerKey sends one command for each key of a backup to the primary that owns it, unless command returns nil. It returns the
 // sum of each primary's integer replies.
 func sendPerKey(ctx context.Context, c *session.Cluster, contents *archive.Contents, command func(*rdb.Record) []string) ([]int64, error) {
@@ -54,6 +59,7 @@ func sendPerKey(ctx context.Context, c *session.Cluster, contents *archive.Conte
 		return nil, err
 	}
 	w := writer.New(c)
+	defer runtime.KeepAlive(make([]byte, heapFloor))
 	sums, handlers := make([]int64, len(w.Primaries)), map[*writer.Primary]func(resp.Value) error{}
 	for i, p := range w.Primaries {
 		handlers[p] = func(v resp.Value) error {

@@ -40,8 +40,9 @@ type Remote struct {
 	Port int
 	Opts *Options
 
-	Conn *client.Client         // nil while disconnected
-	busy atomic.Pointer[string] // why RetryWhileBusy is waiting; read by the progress reporter
+	Conn   *client.Client         // nil while disconnected
+	socket *timedSocket           // of Conn
+	busy   atomic.Pointer[string] // why RetryWhileBusy is waiting; read by the progress reporter
 }
 
 // Endpoint is the resolved address.
@@ -71,6 +72,10 @@ func (r *Remote) Connect(ctx context.Context) (err error) {
 		opts.Username, opts.Password = "", ""
 		r.Conn, err = client.Dial(ctx, r.Endpoint(), opts)
 	}
+	if err == nil { // the client has read only the replies to its greeting
+		r.socket = &timedSocket{Conn: r.Conn.Conn()}
+		r.Conn = client.New(r.socket, opts)
+	}
 	return err
 }
 
@@ -90,7 +95,9 @@ func (r *Remote) Exchange(ctx context.Context, timeout time.Duration, commands .
 		return nil, err
 	}
 	conn := r.Conn
-	conn.SetIOTimeout(timeout)
+	conn.SetIOTimeout(0)
+	r.socket.timeout.Store(int64(timeout))
+	defer r.socket.timeout.Store(0)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	replies, err := conn.Pipeline(commands)
 	if !stop() {

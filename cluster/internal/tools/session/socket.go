@@ -1,0 +1,28 @@
+package session
+
+import (
+	"net"
+	"sync/atomic"
+	"time"
+)
+
+// timedSocket applies a timeout to each system call. The timeout of client.Client applies to each reply, even a buffered one, which
+// costs more than reading the replies of a long pipeline.
+type timedSocket struct {
+	net.Conn
+	timeout atomic.Int64 // in nanoseconds; 0 leaves the deadlines to the client
+}
+
+func (s *timedSocket) Read(p []byte) (int, error) {
+	if d := s.timeout.Load(); d > 0 {
+		_ = s.SetReadDeadline(time.Now().Add(time.Duration(d))) // the read fails too
+	}
+	return s.Conn.Read(p)
+}
+
+func (s *timedSocket) Write(p []byte) (int, error) {
+	if d := s.timeout.Load(); d > 0 {
+		_ = s.SetWriteDeadline(time.Now().Add(time.Duration(d))) // the write fails too
+	}
+	return s.Conn.Write(p)
+}
