@@ -38,6 +38,9 @@ func query[T cut.Status | cut.Shard](ctx context.Context, call callFunc, args ..
 	if err != nil {
 		return nil, err
 	}
+	if err := v.Err(); err != nil {
+		return nil, err
+	}
 	result := new(T)
 	return result, json.Unmarshal(v.Str, result)
 }
