@@ -176,3 +176,19 @@ func TestStoppingShardSkipsASpareThatIsTooSmall(t *testing.T) {
 	require.True(t, spare.View(spare).Slots.Empty())
 	require.Equal(t, "800", leaving.Do("DBSIZE"))
 }
+
+func TestUndersizedNodeJoinsAsASpare(t *testing.T) {
+	t.Parallel()
+	c := proc.NewCluster(t, "--save", "", "--cluster-shards", "1", "--cluster-replicas", "0")
+	primary := c.NewNode()
+	c.Start(primary)
+	primary.Must("CONFIG", "SET", "cluster-seeds", primary.Addr())
+	primary.Await("a cluster", func() bool { return primary.ClusterInfo("cluster_formation_state") == "member" })
+	primary.MustRetry("SETRANGE", "k", 32<<20, "v")
+	small, large := c.NewNode("--cluster-seeds", primary.Addr(), "--maxmemory", "24mb"), c.NewNode("--cluster-seeds", primary.Addr(), "--maxmemory", "96mb")
+	c.Start(small, large)
+	c.AwaitAll("membership", func(n *proc.Node) bool { return n.ClusterInfo("cluster_formation_state") == "member" })
+	require.True(t, large.Replicates(primary))
+	require.Equal(t, "master", small.Info("role"))
+	require.Contains(t, small.ClusterInfo("cluster_formation_reason"), "do not fit")
+}
