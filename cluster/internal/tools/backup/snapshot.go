@@ -20,8 +20,8 @@ import (
 // snapshot is one attempt to start a full sync on every shard at the same logical instant.
 //
 // Consistency does not rest on the write pause, which may expire or be lifted by another client. Once all syncs have started, every
-// primary must still be at the replication offset where its shard's started. Then all the snapshots were current at one moment.
-// No shard had a prepared cross-shard transaction at that moment, so none is half applied.
+// primary must still be at the replication offset where its shard's started, apart from a PING. Then all the snapshots were
+// current at one moment. No shard had a prepared cross-shard transaction then, so none is half applied.
 type snapshot struct {
 	cluster   *session.Cluster
 	primaries []*manage.Node
@@ -229,7 +229,7 @@ func (s *snapshot) prepare(ctx context.Context, i int) (err error) {
 	return err
 }
 
-// confirmPosition returns a primary's own line of CLUSTER NODES, provided that it still serves and is still at position.
+// confirmPosition returns a primary's own line of CLUSTER NODES, provided that it still serves and has not written since position.
 func confirmPosition(ctx context.Context, r *session.Remote, position follow.Position) (*manage.Node, error) {
 	nodes, err := r.Nodes(ctx)
 	if err != nil {
@@ -251,13 +251,23 @@ func confirmPosition(ctx context.Context, r *session.Remote, position follow.Pos
 		return nil, errors.New("it is no longer a primary")
 	case status.NotServing != "" && (!me.Slots.Empty() || len(me.Importing) > 0):
 		return nil, errors.New("it is not serving: " + status.NotServing)
-	case info["master_replid"] != position.History || info["master_repl_offset"] != strconv.FormatInt(position.Offset, 10):
+	case !unwrittenSince(position, info):
 		return nil, errors.New("its replication offset advanced during the pause")
 	case session.Vitals(shard).Number("cross_shard_prepared") > 0:
 		return nil, errPrepared
 	default:
 		return me, nil
 	}
+}
+
+// pingBytes is the length of a PING in the replication stream. Every write is longer.
+const pingBytes = int64(len("*1\r\n$4\r\nPING\r\n"))
+
+// unwrittenSince reports whether a primary with this INFO still has the data of position. A pause does not stop the periodic PING
+// to the replicas, and in a large cluster some shard is likely to send one during every attempt.
+func unwrittenSince(position follow.Position, info session.Vitals) bool {
+	offset, err := strconv.ParseInt(info["master_repl_offset"], 10, 64)
+	return err == nil && info["master_replid"] == position.History && (offset == position.Offset || offset == position.Offset+pingBytes)
 }
 
 // DescribeShards checks that primaries hold all data of the cluster with these members, each slot exactly once.
