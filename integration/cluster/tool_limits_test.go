@@ -25,6 +25,23 @@ func TestImportFindsWhatAnOverflowingBitfieldHasCreated(t *testing.T) {
 	})
 }
 
+func TestReplicatedBitfieldsNeedNoScanAtTheCutover(t *testing.T) {
+	forEachSource(t, func(t *testing.T, server string) {
+		from, to := startPeer(t, server), newGrid(t, 3)
+		to.formOurs(0)
+		mustLines(from, "MSET a 1 b 2 c 3", "BITFIELD counter INCRBY u32 0 1")
+		im := startImport(to, from.Addr())
+		im.await("Ready")
+		mustLines(from, "BITFIELD counter INCRBY u32 0 1", "BITFIELD counter INCRBY u32 0 1")
+		before := from.Info("cmdstat_scan")
+		im.Signal(syscall.SIGUSR1)
+		im.await("[OK]")
+		require.Equal(t, before, from.Info("cmdstat_scan"))
+		require.NotContains(t, im.Out.String(), "not all keys were verified")
+		require.Equal(t, contentsOf(t, from), contentsOf(t, to.Nodes...))
+	})
+}
+
 func TestRestoreOfAFullCacheToATime(t *testing.T) {
 	t.Parallel()
 	g := newArchivedGrid(t, 3)
