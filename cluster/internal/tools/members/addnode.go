@@ -45,7 +45,8 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 	for i := range facts {
 		facts[i].Member = i > 0 || resumes
 	}
-	if inUse := func(f manage.Fact) bool { return f.Known > 1 || f.Slots > 0 }; !resumes && inUse(facts[0]) && facts[1].Err == "" && !inUse(facts[1]) {
+	inUse := func(f manage.Fact) bool { return f.Known > 1 || f.Slots > 0 }
+	if !resumes && inUse(facts[0]) && facts[1].Err == "" && !inUse(facts[1]) {
 		return nil, session.Errorf(fmt.Sprintf("Name the new node first: sextant cluster add-node %s %s", addr, newAddr),
 			"the arguments appear to be swapped: %s belongs to a cluster, and %s does not", newAddr, addr)
 	}
@@ -88,7 +89,8 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 			}
 		}
 		if err := join(ctx, s, rs, facts, primary); err != nil {
-			return session.Node{}, session.Errorf("The node may have joined: see sextant cluster check. Run the command again to continue. sextant cluster del-node removes it again.", "%v", err)
+			return session.Node{}, session.Errorf("The node may have joined: see sextant cluster check. "+
+				"Run the command again to continue. sextant cluster del-node removes it again.", "%v", err)
 		}
 		return added, nil
 	}

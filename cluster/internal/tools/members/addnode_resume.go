@@ -12,20 +12,19 @@ import (
 // returns the node's own entry. Such a node has met the cluster, and has either no data and no role, or the requested role.
 func earlierJoin(ctx context.Context, c *session.Cluster, newcomer *session.Remote, role AddOptions) (none manage.Node, resumes bool) {
 	var known []manage.Node
-	var keys int64
 	err := newcomer.RetryWhileBusy(ctx, session.BusyTimeout, func() (err error) {
-		if known, err = newcomer.Nodes(ctx); err == nil {
-			keys, err = newcomer.TotalKeys(ctx)
-		}
+		known, err = newcomer.Nodes(ctx)
 		return err
 	})
 	self := session.Myself(known)
-	member := manage.Find(c.Nodes, self.ID) != nil
+	listed := manage.Find(c.Nodes, self.ID)
+	member := listed != nil
 	foreign := func(n manage.Node) bool {
 		return n.ID != self.ID && !n.Has("handshake") && manage.Find(c.Nodes, n.ID) == nil
 	}
 	switch {
 	case err != nil, self.ID == session.Myself(c.Nodes).ID: // the preflight checks report the error
+	case member && (listed.Host != newcomer.IP || listed.Port != newcomer.Port): // it may have a copy of the member's state file
 	case !member && (len(known) == 1 || slices.ContainsFunc(known, foreign)):
 	case self.Replica():
 		resumes = member && role.Replica
@@ -34,7 +33,8 @@ func earlierJoin(ctx context.Context, c *session.Cluster, newcomer *session.Remo
 			resumes = member && err == nil && primary.ID == self.Primary
 		}
 	default:
-		resumes = keys == 0 && self.Slots.Empty() && len(self.Importing) == 0 &&
+		keys, err := newcomer.TotalKeys(ctx)
+		resumes = err == nil && keys == 0 && self.Slots.Empty() && len(self.Importing) == 0 &&
 			!slices.ContainsFunc(c.Nodes, func(n manage.Node) bool { return n.Primary == self.ID })
 	}
 	if !resumes {
