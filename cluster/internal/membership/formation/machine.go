@@ -143,8 +143,9 @@ func (w *stopwatch) elapsed(now core.Mono, value int) core.Mono {
 // step is the input of one step and its commands so far.
 type step struct {
 	Input
-	me       *topology.Node
-	commands []core.Admin
+	me         *topology.Node
+	commands   []core.Admin
+	undersized bool // Admit has refused a shard, and is repeated less often
 }
 
 func (s *step) do(a core.Admin) { s.commands = append(s.commands, a) }
@@ -196,6 +197,9 @@ func (m *Machine) Step(in Input) Output {
 		if everyNode(v, alive) {
 			out.SurveyEvery = surveyIdle
 		}
+	}
+	if s.undersized {
+		out.StepIn = surveyTrouble
 	}
 	out.Commands = s.commands
 	return out

@@ -129,7 +129,7 @@ func (m *Machine) becomeReplica(s *step, old []*topology.Node) Status {
 		return awaitPrimary(s, primary)
 	}
 	if err := s.admit(primary); err != nil {
-		return m.declineShard(primary, err, extra)
+		return m.declineShard(s, primary, err, extra)
 	}
 	s.do(core.Admin{Kind: core.AdminReplicate, Node: primary.ID.String()})
 	return status(Joining, "becoming a replica of %s", describe(primary))
@@ -145,7 +145,7 @@ func (s *step) admit(primary *topology.Node) error {
 
 // declineShard explains a failure of admit. An extra node becomes a spare, which a new shard can use. The successor of a member
 // waits instead, so that a rolling update stops before it replaces the shard's next copy.
-func (m *Machine) declineShard(primary *topology.Node, err error, extra bool) Status {
+func (m *Machine) declineShard(s *step, primary *topology.Node, err error, extra bool) Status {
 	st := status(Joining, "this node has not become a replica of %s: %v", describe(primary), err)
 	switch {
 	case !errors.Is(err, shape.ErrNoRoom):
@@ -153,7 +153,8 @@ func (m *Machine) declineShard(primary *topology.Node, err error, extra bool) St
 		st.Advice = "Raise its maxmemory and restart it, or use it for a new shard."
 		m.placed, m.spare = true, Status{State: Member, Reason: st.Reason, Advice: st.Advice}
 	default:
-		st.State, st.Advice = Waiting, "Raise its maxmemory. To accept evictions after a failover, send it CLUSTER REPLICATE "+primary.ID.String()+"."
+		st = status(Waiting, "the shard of %s does not fit under this node's maxmemory", describe(primary)) // sizes would fill the log
+		st.Advice, s.undersized = "Raise its maxmemory. To accept evictions after a failover, send it CLUSTER REPLICATE "+primary.ID.String()+".", true
 	}
 	return st
 }
