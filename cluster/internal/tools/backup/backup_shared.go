@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -18,8 +17,7 @@ import (
 
 // Unavailable reports whether the server lacks a command or denies it to the user.
 func Unavailable(err error) bool {
-	reply, _ := errors.AsType[resp.Error](err)
-	return session.ErrorCode(err) == resp.NoPerm || strings.HasPrefix(string(reply), "ERR unknown ")
+	return session.ErrorCode(err) == resp.NoPerm || session.Unsupported(err)
 }
 
 // newestShared returns the primary that has the newest version of the shared state, or nil if the state has never changed.

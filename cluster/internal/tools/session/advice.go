@@ -2,6 +2,7 @@ package session
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -36,7 +37,7 @@ func Advice(o *Options, err error) string {
 		return "Start the node, or correct the address."
 	case op != nil && op.Op == "dial":
 		return "Check the address, the network and any firewall."
-	case errors.As(err, new(*tls.CertificateVerificationError)):
+	case untrusted(err):
 		return "The node's certificate is not trusted. Check its validity, and name its CA with --cacert."
 	case op != nil && op.Op == "remote error":
 		return "The node rejected the TLS handshake. Pass a client certificate that it trusts with --cert and --key."
@@ -46,6 +47,12 @@ func Advice(o *Options, err error) string {
 		return "If this is a TLS port, add --tls or use a rediss:// URL."
 	}
 	return "Check that this is the client port of a cluster node, and that the node is not hung."
+}
+
+// untrusted reports whether the node's certificate has failed verification. client.Trust returns the errors of package x509 unwrapped.
+func untrusted(err error) bool {
+	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(x509.UnknownAuthorityError)) ||
+		errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.SystemRootsError))
 }
 
 const ListAdvice = "sextant cluster status lists the nodes, their ids and their slots."
