@@ -156,12 +156,11 @@ func TestFixClosesAndCovers(t *testing.T) {
 func TestAddNodeContinuesAnInterruptedRun(t *testing.T) {
 	t.Parallel()
 	c := proc.NewCluster(t, "--cluster-node-timeout", "5000", "--save", "")
-	nodes := c.StartNodes(3)
-	primary, replica, other := nodes[0], nodes[1], nodes[2]
+	primary := c.StartNodes(1)[0]
 	primary.MustRetry("CLUSTER", "ADDSLOTSRANGE", 0, slot.Count-1)
 	primary.MustRetry("SET", "k", "v")
-	c.Join(other, primary)
-	c.Join(replica, primary)
+	other := c.Join(c.StartNodes(1)[0], primary)
+	replica := c.Join(c.StartNodes(1)[0], primary)
 	c.Kill(replica) // between CLUSTER MEET and CLUSTER REPLICATE
 	c.Start(replica)
 	for range 2 {
