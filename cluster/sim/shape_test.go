@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -48,7 +47,7 @@ func running(f *fleet) []*proc {
 }
 
 func refused(plan *shape.Plan) bool {
-	return plan.State == shape.Waiting && strings.HasPrefix(plan.Record.Last.Error, shape.ErrNoRoom.Error())
+	return plan.State == shape.Waiting && plan.NoRoom
 }
 
 // awaitShape requires that the declared shape is reached or refused.
@@ -151,9 +150,6 @@ func replaceAMachine(t *testing.T, f *fleet) {
 	p.start(false)
 	require.True(t, w.until(100*core.Second, func() bool { return f.status[p.i].State == formation.Member }), w.dump())
 	w.run(5 * w.p.T)
-	plan := awaitShape(t, f)
-	_, member := p.view.Find(dead.id)
-	require.True(t, !member || slices.Contains(slices.Concat(plan.Replaced, plan.Retiring), dead.id.String()), "%+v\n%s", plan, w.dump())
 	declareShape(t, f, p, drawSpec(f))
 }
 

@@ -25,6 +25,23 @@ func TestImportFindsWhatAnOverflowingBitfieldHasCreated(t *testing.T) {
 	})
 }
 
+func TestReplicatedBitfieldsNeedNoScanAtTheCutover(t *testing.T) {
+	forEachSource(t, func(t *testing.T, server string) {
+		from, to := startPeer(t, server), newGrid(t, 3)
+		to.formOurs(0)
+		mustLines(from, "MSET a 1 b 2 c 3", "BITFIELD counter INCRBY u32 0 1")
+		im := startImport(to, from.Addr())
+		im.await("Ready")
+		mustLines(from, "BITFIELD counter INCRBY u32 0 1", "BITFIELD counter INCRBY u32 0 1")
+		before := from.Info("cmdstat_scan")
+		im.Signal(syscall.SIGUSR1)
+		im.await("[OK]")
+		require.Equal(t, before, from.Info("cmdstat_scan"))
+		require.NotContains(t, im.Out.String(), "not all keys were verified")
+		require.Equal(t, contentsOf(t, from), contentsOf(t, to.Nodes...))
+	})
+}
+
 func TestRestoreOfAFullCacheToATime(t *testing.T) {
 	t.Parallel()
 	g := newArchivedGrid(t, 3)
@@ -44,9 +61,11 @@ func TestRestoreOfAFullCacheToATime(t *testing.T) {
 	limit -= 1 << 20 // as if the target had more overhead
 	g.configure(fmt.Sprint("CONFIG SET maxmemory ", limit))
 	g.configure("FLUSHALL SYNC")
+	g.configure("CONFIG RESETSTAT")
 	g.Tool("restore", g.Nodes[0].Addr(), g.dir, "--time", "latest", "--ignore-capacity", "--yes")
 	for _, n := range g.Nodes {
-		require.Equal(t, limit, n.Number("maxmemory"))
+		require.Empty(t, n.Info("cmdstat_config|set"), "a killed tool would leave the change behind")
+		n.Await("the eviction of the excess", func() bool { return n.Number("evicted_keys") > 0 })
 		require.NotEqual(t, "0", n.Do("DBSIZE"))
 	}
 }

@@ -40,12 +40,23 @@ type Remote struct {
 	Port int
 	Opts *Options
 
-	Conn *client.Client         // nil while disconnected
-	busy atomic.Pointer[string] // why RetryWhileBusy is waiting; read by the progress reporter
+	Conn   *client.Client         // nil while disconnected
+	socket *timedSocket           // of Conn
+	busy   atomic.Pointer[string] // why RetryWhileBusy is waiting; read by the progress reporter
 }
 
 // Endpoint is the resolved address.
 func (r *Remote) Endpoint() string { return net.JoinHostPort(r.IP, strconv.Itoa(r.Port)) }
+
+// SetAddr makes r the client of the node at addr. A host name is resolved at each connection.
+func (r *Remote) SetAddr(addr string) error {
+	host, port, err := splitAddr(addr)
+	if err == nil && addr != r.Addr {
+		r.Disconnect()
+		r.Addr, r.IP, r.Port = addr, host, port
+	}
+	return err
+}
 
 func (r *Remote) Connect(ctx context.Context) (err error) {
 	if r.Conn != nil {
@@ -53,13 +64,17 @@ func (r *Remote) Connect(ctx context.Context) (err error) {
 	}
 	opts := client.Options{Timeout: QueryTimeout, Username: r.Opts.User, Password: CurrentPassword(r.Opts), TLS: r.Opts.TLS}
 	r.Conn, err = client.Dial(ctx, r.Endpoint(), opts)
-	if ErrorCode(err) == "ERR" && strings.Contains(err.Error(), "unknown command") {
+	if Unsupported(err) {
 		return resp.Error("ERR the server does not support AUTH") // its reply quotes the password
 	}
-	if err != nil && strings.Contains(err.Error(), "without any password configured") {
+	if errors.Is(err, resp.ErrNoPassword) {
 		// A password from the environment may be meant for other servers.
 		opts.Username, opts.Password = "", ""
 		r.Conn, err = client.Dial(ctx, r.Endpoint(), opts)
+	}
+	if err == nil { // the client has read only the replies to its greeting
+		r.socket = &timedSocket{Conn: r.Conn.Conn()}
+		r.Conn = client.New(r.socket, opts)
 	}
 	return err
 }
@@ -80,7 +95,9 @@ func (r *Remote) Exchange(ctx context.Context, timeout time.Duration, commands .
 		return nil, err
 	}
 	conn := r.Conn
-	conn.SetIOTimeout(timeout)
+	conn.SetIOTimeout(0)
+	r.socket.timeout.Store(int64(timeout))
+	defer r.socket.timeout.Store(0)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	replies, err := conn.Pipeline(commands)
 	if !stop() {
@@ -183,6 +200,13 @@ func ErrorCode(err error) string {
 		return e.Code()
 	}
 	return ""
+}
+
+// Unsupported reports whether a server lacks a command or a subcommand. Redis has no code for that.
+func Unsupported(err error) bool {
+	reply, _ := errors.AsType[resp.Error](err)
+	text := strings.ToLower(string(reply))
+	return strings.HasPrefix(text, "err unknown command") || strings.HasPrefix(text, "err unknown subcommand")
 }
 
 func IsLoading(err error) bool { return ErrorCode(err) == resp.ErrLoading.Code() }
