@@ -31,7 +31,7 @@ const (
 	MaxStars = 1000
 )
 
-// maxSearchedPart bounds the pattern bytes that a match reads for each byte of a name.
+// maxSearchedPart bounds the parts for searchInParallel, which then takes at most 16 steps for each byte of a name.
 const maxSearchedPart = 1 << 10
 
 // TooComplex reports whether a match can cost the product of both lengths. That takes a long part between two stars that is not
@@ -117,7 +117,10 @@ func measure(pattern string, maxWidth int) (size, width int, literal bool) {
 
 // search returns what follows the first occurrence of a part with width elements.
 func search(part string, width int, name string, fold bool) (rest string, ok bool) {
-	for ; len(name) >= width; name = name[1:] {
+	for tried := 0; len(name) >= width; name, tried = name[1:], tried+1 {
+		if tried == byteValues && len(part) > shortPart && len(part) <= maxSearchedPart {
+			return searchInParallel(part, width, name, fold)
+		}
 		if _, rest, ok = cutPart(part, name, fold); ok {
 			return rest, true
 		}

@@ -90,12 +90,23 @@ func TestAbusivePatternEnds(t *testing.T) {
 
 func TestLongPatternsAndNamesMatch(t *testing.T) {
 	name, literal := strings.Repeat("a", 1<<20)+"b", strings.Repeat("a", 1<<16)
-	for _, pattern := range []string{strings.Repeat("*?", 50000), "*" + literal + "b", "*" + literal + "b*", "*" + literal + "?", literal + "?*", "*" + literal[:20] + "[b]*"} {
+	for _, pattern := range []string{strings.Repeat("*?", 50000), "*" + literal + "b", "*" + literal + "b*", "*" + literal + "?", literal + "?*", "*" + literal[:20] + "[b]*", "*" + literal[:1000] + "?b*"} {
 		assert.False(t, TooComplex(pattern), "%.10s… of %d bytes", pattern, len(pattern))
 		assert.True(t, Match(pattern, name), "%.10s… of %d bytes", pattern, len(pattern))
 		assert.False(t, Match(pattern+"c", name), "%.10s… of %d bytes", pattern, len(pattern))
 	}
 	assert.True(t, TooComplex("a*"+literal+"?*"))
+}
+
+func TestParallelSearchFindsTheFirstPlace(t *testing.T) {
+	for width := 60; width < 135; width++ {
+		part, found := "[ab]"+strings.Repeat("?", width-2)+"C", "b"+strings.Repeat("x", width-2)+"c"
+		rest, ok := searchInParallel(part, width, found[:width-1]+"x"+found+found, true)
+		assert.True(t, ok)
+		assert.Equal(t, found, rest)
+		_, ok = searchInParallel(part, width, found, false)
+		assert.False(t, ok)
+	}
 }
 
 func TestMatchDoesNotAllocate(t *testing.T) {
