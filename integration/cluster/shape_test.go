@@ -177,7 +177,7 @@ func TestStoppingShardSkipsASpareThatIsTooSmall(t *testing.T) {
 	require.Equal(t, "800", leaving.Do("DBSIZE"))
 }
 
-func TestUndersizedNodeJoinsAsASpare(t *testing.T) {
+func TestUndersizedNodeStaysEmptyAndUnready(t *testing.T) {
 	t.Parallel()
 	c := proc.NewCluster(t, "--save", "", "--cluster-shards", "1", "--cluster-replicas", "0")
 	primary := c.NewNode()
@@ -187,8 +187,9 @@ func TestUndersizedNodeJoinsAsASpare(t *testing.T) {
 	primary.MustRetry("SETRANGE", "k", 32<<20, "v")
 	small, large := c.NewNode("--cluster-seeds", primary.Addr(), "--maxmemory", "24mb"), c.NewNode("--cluster-seeds", primary.Addr(), "--maxmemory", "96mb")
 	c.Start(small, large)
-	c.AwaitAll("membership", func(n *proc.Node) bool { return n.ClusterInfo("cluster_formation_state") == "member" })
+	large.Await("membership", func() bool { return large.ClusterInfo("cluster_formation_state") == "member" })
+	small.Await("a refusal", func() bool { return strings.Contains(small.ClusterInfo("cluster_formation_reason"), "does not fit") })
 	require.True(t, large.Replicates(primary))
 	require.Equal(t, "master", small.Info("role"))
-	require.Contains(t, small.ClusterInfo("cluster_formation_reason"), "do not fit")
+	require.Equal(t, "waiting", small.ClusterInfo("cluster_formation_state"))
 }

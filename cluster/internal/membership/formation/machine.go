@@ -31,7 +31,7 @@ const (
 // Status is a state and its explanation.
 type Status struct {
 	State    State
-	Reason   string     // "" for a Member, unless it is too small to become a replica
+	Reason   string     // "" for a Member
 	Advice   string     // the operator's choices, if the node depends on one
 	Replaces bus.NodeID // the dead member whose place the node takes; zero if none
 	// Stray means that the node has keys, but knows of no voters. Other nodes must not meet it: its claims may conflict with those of
@@ -115,7 +115,6 @@ type Machine struct {
 	ready    bool // it has been a Member
 
 	surveyed Status // the conclusion from the last survey; zero if it left the status to the view
-	spare    Status // why the node has stayed an empty primary; zero once it has another role
 	seeds    int    // the size of that survey
 
 	present  stopwatch // since the unformed nodes last changed
@@ -143,9 +142,9 @@ func (w *stopwatch) elapsed(now core.Mono, value int) core.Mono {
 // step is the input of one step and its commands so far.
 type step struct {
 	Input
-	me         *topology.Node
-	commands   []core.Admin
-	undersized bool // Admit has refused a shard, and is repeated less often
+	me       *topology.Node
+	commands []core.Admin
+	declined bool // Admit has failed, and is repeated less often
 }
 
 func (s *step) do(a core.Admin) { s.commands = append(s.commands, a) }
@@ -189,16 +188,13 @@ func (m *Machine) Step(in Input) Output {
 		}
 		out.SurveyEvery = surveyToJoin + core.Mono(m.seeds)*surveyPerSeed
 	}
-	if out.Status.State == Member && m.spare.Reason != "" {
-		out.Status = m.spare
-	}
 	if state := out.Status.State; state == Member || state == Removed {
 		out.StepIn = surveyTrouble
 		if everyNode(v, alive) {
 			out.SurveyEvery = surveyIdle
 		}
 	}
-	if s.undersized {
+	if s.declined {
 		out.StepIn = surveyTrouble
 	}
 	out.Commands = s.commands
@@ -213,9 +209,6 @@ func (m *Machine) note(s *step) {
 	}
 	m.joined = true
 	hasRole := v.Role == topology.RoleReplica || s.me.SlotCount > 0
-	if hasRole {
-		m.spare = Status{}
-	}
 	m.placed = m.placed || v.Complete && (hasRole || s.me.Witness || s.Keys > 0)
 }
 

@@ -105,8 +105,7 @@ func inheritedPrimary(v *topology.View, old []*topology.Node) *topology.Node {
 func (m *Machine) becomeReplica(s *step, old []*topology.Node) Status {
 	v := s.View
 	primary := inheritedPrimary(v, old)
-	extra := primary == nil
-	if extra {
+	if primary == nil {
 		// A shard without a live primary is about to need this node most: as its replica, or as its new primary.
 		for i := range v.Nodes {
 			if n := &v.Nodes[i]; n.SlotCount > 0 && !alive(n) {
@@ -129,7 +128,7 @@ func (m *Machine) becomeReplica(s *step, old []*topology.Node) Status {
 		return awaitPrimary(s, primary)
 	}
 	if err := s.admit(primary); err != nil {
-		return m.declineShard(s, primary, err, extra)
+		return s.declineShard(primary, err)
 	}
 	s.do(core.Admin{Kind: core.AdminReplicate, Node: primary.ID.String()})
 	return status(Joining, "becoming a replica of %s", describe(primary))
@@ -143,19 +142,14 @@ func (s *step) admit(primary *topology.Node) error {
 	return s.Admit(primary)
 }
 
-// declineShard explains a failure of admit. An extra node becomes a spare, which a new shard can use. The successor of a member
-// waits instead, so that a rolling update stops before it replaces the shard's next copy.
-func (m *Machine) declineShard(s *step, primary *topology.Node, err error, extra bool) Status {
-	st := status(Joining, "this node has not become a replica of %s: %v", describe(primary), err)
-	switch {
-	case !errors.Is(err, shape.ErrNoRoom):
-	case extra:
-		st.Advice = "Raise its maxmemory and restart it, or use it for a new shard."
-		m.placed, m.spare = true, Status{State: Member, Reason: st.Reason, Advice: st.Advice}
-	default:
-		st = status(Waiting, "the shard of %s does not fit under this node's maxmemory", describe(primary)) // sizes would fill the log
-		st.Advice, s.undersized = "Raise its maxmemory. To accept evictions after a failover, send it CLUSTER REPLICATE "+primary.ID.String()+".", true
+// declineShard explains a failure of admit. The node does not become ready, so a rolling update stops before it replaces the
+// shard's next copy.
+func (s *step) declineShard(primary *topology.Node, err error) Status {
+	if s.declined = true; !errors.Is(err, shape.ErrNoRoom) {
+		return status(Joining, "this node has not become a replica of %s: %v", describe(primary), err)
 	}
+	st := status(Waiting, "the shard of %s does not fit under this node's maxmemory", describe(primary)) // sizes would fill the log
+	st.Advice = "Raise its maxmemory, or use it for a new shard. To accept evictions after a failover, send it CLUSTER REPLICATE " + primary.ID.String() + "."
 	return st
 }
 

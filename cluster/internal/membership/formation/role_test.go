@@ -70,7 +70,7 @@ func TestUndersizedNodeDoesNotBecomeAReplica(t *testing.T) {
 		"the shard fits":         {nil, true, false, Joining, true},
 		"its size is unknown":    {errors.New("timeout"), false, false, Joining, false},
 		"a successor waits":      {shape.ErrNoRoom, true, false, Waiting, false},
-		"an extra node is spare": {shape.ErrNoRoom, false, false, Member, false},
+		"an extra node waits":    {shape.ErrNoRoom, false, false, Waiting, false},
 		"the data is disposable": {shape.ErrNoRoom, true, true, Joining, true},
 	} {
 		v := &topology.View{Complete: true, HasQuorum: true, VotersSettled: true, VoterVer: 1, Assigned: slot.Count, Me: 1, Primary: -1, Nodes: []topology.Node{

@@ -74,12 +74,12 @@ func (r *Reconciler) admit(ctx context.Context, s *shape.Step) error {
 	return s.Admit(capacity.Node{Max: local.MaxMemory}, capacity.Node{Max: report.MaxMemory, Used: report.UsedMemory}, max(expansion, 0))
 }
 
-// AdmitReplica applies admit to a new node that chooses its own primary. It passes if the node's user may not run INFO, because
-// formation does not require that permission.
+// AdmitReplica applies admit to a new node that chooses its own primary. It passes if the primary refuses INFO, because formation
+// does not require that command.
 func (r *Reconciler) AdmitReplica(ctx context.Context, primary *topology.Node) error {
 	v := r.deps.View()
 	err := r.admit(ctx, &shape.Step{Actor: &v.Nodes[v.Me], Copies: primary})
-	if reply, _ := errors.AsType[resp.Error](err); reply.Code() == resp.NoPerm {
+	if reply, _ := errors.AsType[resp.Error](err); reply.Code() == resp.NoPerm || reply.Code() == "ERR" {
 		return nil
 	}
 	return err
