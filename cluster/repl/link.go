@@ -302,10 +302,8 @@ func (l *link) greet(send func([]byte) error, in *bufio.Reader) (string, error) 
 
 // introduceExtra is introduce for a further connection to the primary.
 func (l *link) introduceExtra(send func([]byte) error, in *bufio.Reader, o *Options) error {
-	if l.crowded.Load() {
-		if _, err := l.greet(send, in); err != nil {
-			return err
-		}
+	if _, err := l.greet(send, in); err != nil {
+		return err
 	}
 	return l.introduce(send, in, o)
 }
