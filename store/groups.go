@@ -16,6 +16,7 @@ type keyGroups struct {
 	epoch   atomic.Uint32
 
 	others atomic.Pointer[[]*slot.Groups] // see SetOtherGroups
+	moving atomic.Bool                    // see SetMovingKeys
 }
 
 // Groups returns the key groups. They do not change while a stripe is held, so a slot that was computed without one must be
@@ -50,6 +51,12 @@ func (s *Store) SetOtherGroups(others []*slot.Groups) {
 
 // HasOtherGroups reports whether any key can be Ambiguous.
 func (s *Store) HasOtherGroups() bool { return s.groups.others.Load() != nil }
+
+// SetMovingKeys says whether another store may have copies of the Ambiguous keys.
+func (s *Store) SetMovingKeys(moving bool) { s.groups.moving.Store(moving) }
+
+// MovingKeys returns the last argument of SetMovingKeys.
+func (s *Store) MovingKeys() bool { return s.groups.moving.Load() }
 
 // Ambiguous reports whether other nodes may compute another slot for key.
 func (s *Store) Ambiguous(key []byte) bool {
@@ -149,6 +156,21 @@ func (r *Regrouping) Scan(proceed func() bool) bool {
 		}
 	}
 	return true
+}
+
+// Each calls visit for the tracked keys that exist, with their stripe held. visit must not change the store.
+func (r *Regrouping) Each(visit func(db int, e Entry)) {
+	var t Txn
+	for stripe := range r.keys {
+		t.BeginStripe(r.s, 0, stripe)
+		for k := range r.keys[stripe] {
+			var p place
+			if r.s.findKey(&p, k.space, []byte(k.key)); p.b != nil {
+				visit(t.dbOf(k.space), Entry{p.b, &t, p.st})
+			}
+		}
+		t.End()
+	}
 }
 
 // Cancel ends the Regrouping without a change. It locks all stripes.

@@ -158,7 +158,7 @@ func (c *clusterMode) parts() modeParts {
 	return modeParts{
 		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace, r.census}, keyspace: r.keyspace,
 		tickets:  c.tickets,
-		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.feed, c.standby, c.search),
+		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.groups.MoveSection(), c.feed, c.standby, c.search),
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},
@@ -224,7 +224,7 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 	c.wire.register(links)
 	links.Int("cluster_login_tickets", "logins that members have announced to this node in the last ten seconds", stat.Gauge, c.tickets.Len)
 	c.endpoint.Register(r.Section("endpoint", "Endpoint", stat.Everything), &c.disp.Stats)
-	c.groups.Register(r.Section("key_groups", "Key_groups", stat.Everything))
+	c.groups.Register(r.Section("key_groups", "Key_groups", stat.Everything), cluster)
 	c.backup.register(r.Section("backup", "Backup", stat.Everything))
 	c.feed.Register(r.Section("archive", "Archive", stat.Everything))
 	c.standby.Register(r.Section("standby", "Standby", stat.Everything))

@@ -20,10 +20,14 @@ func (c *clusterMode) newKeyGroups() *registry.Service {
 		Change: func(ctx context.Context, edit func(*shared.Draft) []byte) shared.Outcome {
 			return c.shared.replica.Load().Change(ctx, edit)
 		},
-		Approval:  func(call *command.Ctx) func(context.Context) resp.Error { return c.shared.approval(call) },
-		Commit:    func(ctx context.Context) bool { return primary.Commit(ctx, false) },
-		Migrating: func() bool { return c.transfers.Busy() },
-		Loading:   c.shard.filling, Spawn: c.spawn,
+		Approval:     func(call *command.Ctx) func(context.Context) resp.Error { return c.shared.approval(call) },
+		Commit:       func(ctx context.Context) bool { return primary.Commit(ctx, false) },
+		Migrating:    func() bool { return c.transfers.Busy() },
+		Archived:     func() bool { _, registered := c.feed.Lag(); return registered },
+		Standby:      func() bool { return !c.standby.Writable() },
+		Mover:        func() registry.Mover { return c.transfers },
+		ScheduleSave: func() { c.files.ScheduleSave() },
+		Loading:      c.shard.filling, Spawn: c.spawn,
 		Installed: func(g *slot.Groups) {
 			c.ledger.SetGroups(g)
 			c.log.Info("The key groups are now [{groups}]", zap.String("groups", strings.Join(g.Lines(), ", ")))

@@ -15,7 +15,8 @@ import (
 )
 
 // This file runs the production machine of key groups on top of the shared state, if Params.keyGroups is set. Operators keep moving
-// one prefix between groups, while clients create and delete a key with that prefix. The key stays in the slot where it was created.
+// one prefix between groups, while clients create and delete a key with that prefix. The key stays in the slot where it was created,
+// unless a change moves it. Its copy takes two steps, as a large value does.
 
 const (
 	groupsStranded = "key stranded by a change of groups"
@@ -30,15 +31,24 @@ type groupsRule uint8
 const (
 	ruleFenceKeys groupsRule = iota + 1
 	ruleCountKeys
+	ruleFinishCopy
+	ruleSweepCopies
 )
 
 // groupsWorld is the data of all shards.
 type groupsWorld struct {
-	names    []string // of groups whose slots migrate
-	exists   bool
-	slot     slot.Slot
-	journals map[bus.ShardID]keygroup.State // committed, so every later primary has it
+	names  []string // of groups whose slots migrate
+	value  int      // of the key, or 0 if it does not exist
+	writes int
+
+	// These are committed, so every later primary has them.
+	copies   map[slot.Slot]int // in the shard that owns the slot
+	journals map[bus.ShardID]keygroup.State
+	moves    map[bus.ShardID]keygroup.Move
 }
+
+// partialCopy is the value of a key whose copy has only begun.
+const partialCopy = -1
 
 // groupsNode drives the machine for one life of a process, as package keygroup/registry does.
 type groupsNode struct {
@@ -47,11 +57,15 @@ type groupsNode struct {
 	installed *slot.Groups
 	accepted  shared.Ballot
 	proposal  *shared.Proposal // in progress
+	beginning uint64           // the step of which that proposal is the BeginCopy, or 0
+	copying   uint64           // the step whose keys this process may copy, or 0
 }
 
-func (n *groupsNode) submit(op keygroup.Op) {
+func (n *groupsNode) submit(op keygroup.Op) { n.propose(op, 0) }
+
+func (n *groupsNode) propose(op keygroup.Op, beginning uint64) {
 	p := &shared.Proposal{Edit: keygroup.Edit(n.machine.Known(), op)}
-	n.proposal = p
+	n.proposal, n.beginning = p, beginning
 	n.step(func() { n.m.Propose(p) })
 }
 
@@ -61,7 +75,9 @@ func (n *groupsNode) completed(o shared.Outcome) {
 	}
 	var result keygroup.Result
 	if n.proposal = nil; o.Err == nil && json.Unmarshal(o.Reply, &result) == nil {
-		n.machine.Completed(result)
+		if n.machine.Completed(result); result.Refusal == nil && result.Head.Seq == n.beginning {
+			n.copying = n.beginning
+		}
 	}
 }
 
@@ -75,7 +91,10 @@ func (n *groupsNode) learn() {
 	}
 	if p.isPrimary() {
 		n.machine.Learn(p.w.groups.journals[p.view.Shard])
+	} else {
+		n.copying = 0
 	}
+	n.machine.Recorded(p.w.groups.moves[p.view.Shard])
 }
 
 func (n *groupsNode) changing() bool {
@@ -89,7 +108,8 @@ func (n *groupsNode) act() {
 	case keygroup.Wait:
 	case keygroup.Idle:
 		if name := pick(w.shared.r, g.names...); w.phase == faulty && w.shared.r.pct(3) && keygroup.MayPropose(p.view) == nil {
-			n.submit(keygroup.Propose(p.view, func(*slot.Groups) (*slot.Groups, error) { return keygroup.Add(nil, []string{name, groupedKey}) }))
+			edit := func(*slot.Groups) (*slot.Groups, error) { return keygroup.Add(nil, []string{name, groupedKey}) }
+			n.submit(keygroup.Propose(p.view, edit, pick(w.shared.r, "", name)))
 		}
 	case keygroup.Install:
 		n.installed = n.machine.Stored().Groups
@@ -102,13 +122,61 @@ func (n *groupsNode) act() {
 		}
 		g.journals[p.view.Shard] = known
 		found := keygroup.Inspection{Migrating: w.p.Migrations && (len(n.srv.migrator.jobs) > 0 || p.data.inTransit())}
-		if g.exists && p.view.MyShardOwns(g.slot) && w.p.ablateGroups != ruleCountKeys {
+		if at := n.installed.OfString(groupedKey); g.copies[at] != 0 && p.view.MyShardOwns(at) && w.p.ablateGroups != ruleCountKeys {
 			found.Keys = 1
 		}
-		n.submit(keygroup.Vote(known.Seq, p.view.Shard.String(), known.Change.Judge(p.view, found)))
+		if refusal := known.Change.Judge(p.view, found); refusal != nil || known.Change.MoveTo == "" {
+			n.submit(keygroup.Vote(known.Seq, p.view.Shard.String(), refusal))
+		} else {
+			g.moves[p.view.Shard] = known.Move()
+			n.submit(keygroup.Offered(known.Seq, keygroup.Offer{Shard: p.view.Shard.String(), Keys: found.Keys}))
+		}
+	case keygroup.Copy:
+		n.copyKey(known)
+	case keygroup.Sweep:
+		n.sweep(known)
 	case keygroup.Abort:
 		n.submit(keygroup.Vote(known.Seq, "", keygroup.TimedOut()))
 	}
+}
+
+// copyKey takes one step of the target's copy.
+func (n *groupsNode) copyKey(known keygroup.State) {
+	p, w, g, move := n.p, n.p.w, &n.p.w.groups, known.Move()
+	from := move.From.OfString(groupedKey)
+	switch {
+	case n.copying != known.Seq:
+		n.propose(keygroup.BeginCopy(known.Seq), known.Seq)
+	case !p.serves():
+	case g.copies[from] != 0 && g.copies[move.Slot] == 0:
+		g.copies[move.Slot] = partialCopy
+	case w.shared.r.pct(10):
+		n.copying = 0
+		n.submit(keygroup.Vote(known.Seq, "", &keygroup.Refusal{Reason: "the source has failed"}))
+	case w.shared.r.pct(30):
+		if g.copies[from] != 0 && w.p.ablateGroups != ruleFinishCopy {
+			g.copies[move.Slot] = g.copies[from]
+			w.counts.movedKeys++
+		}
+		n.copying = 0
+		n.submit(keygroup.Copied(known.Seq))
+	}
+}
+
+// sweep deletes the shard's copy if the installed groups put the key in another slot.
+func (n *groupsNode) sweep(known keygroup.State) {
+	p, g := n.p, &n.p.w.groups
+	if !p.serves() {
+		return
+	}
+	move, _ := n.machine.Move()
+	for _, at := range []slot.Slot{move.From.OfString(groupedKey), move.Slot} {
+		if p.view.MyShardOwns(at) && at != n.installed.OfString(groupedKey) && p.w.p.ablateGroups != ruleSweepCopies {
+			delete(g.copies, at)
+		}
+	}
+	g.journals[p.view.Shard] = known
+	delete(g.moves, p.view.Shard)
 }
 
 // serve lets a client use the key, if the node would serve it.
@@ -120,14 +188,17 @@ func (n *groupsNode) serve() {
 		n.srv.routingTable().Route(&command.RouteQuery{Slot: at, Write: true}, 1).Kind != command.Local {
 		return
 	}
-	if g.exists && g.slot != at && w.check.era == 0 {
-		w.violated(groupsStranded, "%s looks in slot %d at step %d, but the key is in slot %d", p, at, n.machine.Known().Seq, g.slot)
+	if g.copies[at] != g.value && w.check.era == 0 {
+		w.violated(groupsStranded, "%s looks in slot %d at step %d for the value %d, but the copies are %v", p, at, n.machine.Known().Seq, g.value, g.copies)
 	}
-	g.exists, g.slot = w.shared.r.pct(30), at
+	if g.writes, g.value = g.writes+1, 0; w.shared.r.pct(50) {
+		g.value = g.writes
+	}
+	g.copies[at] = g.value
 }
 
 func (w *World) startKeyGroups() {
-	w.groups.journals = map[bus.ShardID]keygroup.State{}
+	w.groups.copies, w.groups.journals, w.groups.moves = map[slot.Slot]int{}, map[bus.ShardID]keygroup.State{}, map[bus.ShardID]keygroup.Move{}
 	for i := 0; len(w.groups.names) < w.p.Keys; i++ {
 		if name := strconv.Itoa(i); slot.OfString(name) == w.slotOf(len(w.groups.names)) {
 			w.groups.names = append(w.groups.names, name)

@@ -22,12 +22,13 @@ func keyGroupsPlan(seed uint64, off groupsRule) Plan {
 func TestKeyGroups(t *testing.T) {
 	n := seedCount(6, 2)
 	total := runSeeds(t, n, func(seed uint64) Plan { return keyGroupsPlan(seed, 0) })
-	t.Logf("%d seeds: %d regroupings, %d handoffs, %d elections", n, total.regroupings, total.Handoffs, total.Elections)
+	t.Logf("%d seeds: %d regroupings, %d moves, %d handoffs, %d elections", n, total.regroupings, total.movedKeys, total.Handoffs, total.Elections)
 	require.Greater(t, total.regroupings, uint64(n))
+	require.Positive(t, total.movedKeys)
 }
 
 func TestKeyGroupRulesAreNeeded(t *testing.T) {
-	for _, off := range []groupsRule{ruleFenceKeys, ruleCountKeys} {
+	for _, off := range []groupsRule{ruleFenceKeys, ruleCountKeys, ruleFinishCopy, ruleSweepCopies} {
 		var found *Violation
 		for seed := uint64(1); found == nil && seed < 60; seed += 2 {
 			found = Run(keyGroupsPlan(seed, off)).Violation

@@ -121,6 +121,7 @@ func (c *Counts) add(o *Counts) {
 	c.ColdStarts += o.ColdStarts
 	c.Waits += o.Waits
 	c.regroupings += o.regroupings
+	c.movedKeys += o.movedKeys
 	c.endedWaits += o.endedWaits
 	c.sharedChanges += o.sharedChanges
 	c.Fulls += o.Fulls

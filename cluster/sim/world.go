@@ -156,6 +156,7 @@ type Counts struct {
 
 	sharedChanges uint64 // acknowledged
 	endedWaits    uint64 // by either end
+	movedKeys     uint64 // copied for changes of the key groups
 	regroupings   uint64 // by any node
 	cuts          uint64 // of the archive
 }

@@ -34,7 +34,6 @@ func TestKeyGroupsOnSeveralShards(t *testing.T) {
 
 	require.Contains(t, a.do(`EVAL "return redis.call('get', 'bq:1')" 2 bq:wait bq:active`), "KEYGROUP ADD bee-queue bq:")
 	require.Contains(t, a.do(takeJob), "KEYGROUP ADD jobs jobs:")
-	require.Contains(t, a.do("KEYGROUP ADD jobs jobs:"), `"jobs:id" would change`)
 	blocked, watcher := f.dial(f.Nodes[2]), f.dial(f.Nodes[2])
 	blocked.send("BLPOP jobs:wait 0")
 	watcher.want("OK", "WATCH jobs:1")
@@ -54,7 +53,7 @@ func TestKeyGroupsOnSeveralShards(t *testing.T) {
 		b.want("2|4|4", script+"0 n"+tag, script+`1 "" n`+tag, "GET n"+tag)
 	}
 
-	// A write that races with a change either prevents it or arrives in the new slot.
+	// A write that races with a change either moves with it or arrives in the new slot.
 	for i := range 6 {
 		key := fmt.Sprint("race", i, ":k")
 		a.send(fmt.Sprintf("KEYGROUP ADD r%d race%d:", i, i))
@@ -62,7 +61,7 @@ func TestKeyGroupsOnSeveralShards(t *testing.T) {
 			b.want("(nil)", "GET "+key)
 		}
 		b.want("OK", []string{"SET ", "MSET {a} 1 {b} 2 "}[i%2]+key+" v")
-		require.Regexp(t, "^OK|would change", a.next())
+		require.Equal(t, "OK", a.next())
 		a.want("v|1", "GET "+key, "DEL "+key)
 	}
 
@@ -187,4 +186,17 @@ func TestRestoreChecksCapacityByTargetGroups(t *testing.T) {
 		n.Must("CONFIG", "SET", "repl-backlog-size", "1mb", "maxmemory", "20mb")
 	}
 	require.Contains(t, f.ToolFails("restore", f.Nodes[0].Addr(), backup, "--yes"), "If the estimate is wrong")
+}
+
+func TestKeysDoNotMoveUnderAnArchiveOrInAStandby(t *testing.T) {
+	t.Parallel()
+	a, b := newSites(t, 3)
+	a.follow()
+	b.startFollower()
+	a.must("MSET job:{a} 1 job:{b} 2 job:{c} 3")
+	b.awaitCopy(a)
+	require.Contains(t, a.Nodes[0].Do("KEYGROUP", "ADD", "b", "job:"), "continuous backup")
+	require.Contains(t, b.Nodes[0].Do("KEYGROUP", "ADD", "b", "job:"), "standby")
+	a.must("INCR job:{a}")
+	b.awaitCopy(a)
 }

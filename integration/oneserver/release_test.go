@@ -3,6 +3,7 @@
 package oneserver
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/sextantdb/sextant/integration/proc"
@@ -25,4 +26,7 @@ func TestEndpointBesideAMemberOfLevel2(t *testing.T) {
 			c.at(i).AwaitReply("3", "EVAL", "return redis.call('publish', 'room', 'x')", 1, key)
 		}
 	}
+	writeJobs(c.at(0))
+	c.Await("the refusal", func() bool { return strings.Contains(c.at(0).Do("KEYGROUP", "ADD", "b", "job:"), "needs release 0.5.0") })
+	requireJobs(t, c.at(2))
 }

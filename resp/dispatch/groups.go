@@ -13,6 +13,9 @@ import (
 
 const errRegrouping resp.Error = "TRYAGAIN The key group of this key is being changed"
 
+// errMovingKeys is not TRYAGAIN, which the endpoint would retry on this shard alone, after the keys have moved to one that it has flushed.
+const errMovingKeys resp.Error = "ERR Keys are moving to a key group. Repeat the command when KEYGROUP ADD has finished"
+
 // SlotOf returns the slot of an argument. Groups apply to keys, but not to shard channels or scan cursors.
 func SlotOf(g *slot.Groups, argv [][]byte, r command.KeyRef) slot.Slot {
 	if r.Access&command.NotKey != 0 {
@@ -71,15 +74,27 @@ func namesAmbiguousKey(s *store.Store, cmd *command.Command, argv [][]byte) bool
 	return slices.ContainsFunc(refs, func(r command.KeyRef) bool { return s.Ambiguous(argv[r.Index]) })
 }
 
-// fenced reports whether a command names a key that another shard may own under other key groups.
-func (w *worker) fenced(cmd *command.Command, argv [][]byte) bool {
-	return namesAmbiguousKey(w.d.store, cmd, argv) && !w.d.singleShard()
+// flushesMovingKeys reports whether a command could delete or swap keys that it does not name, while they have copies on another shard.
+func flushesMovingKeys(s *store.Store, cmd *command.Command) bool {
+	const flushes = command.Write | command.WholeDB
+	return s.MovingKeys() && s.HasOtherGroups() && cmd.Flags&flushes == flushes && cmd.Group != command.Scripting
 }
 
-// requestFenced is fenced for the running request, which may be a transaction.
-func (w *worker) requestFenced(c *client, cmd *command.Command) bool {
+// fenced reports whether a command may use a key that another shard may own under other key groups.
+func (w *worker) fenced(cmd *command.Command, argv [][]byte) bool {
+	return flushesMovingKeys(w.d.store, cmd) || namesAmbiguousKey(w.d.store, cmd, argv) && !w.d.singleShard()
+}
+
+// refuseFenced unlocks and answers the running request, which may be a transaction, if it is fenced.
+func (w *worker) refuseFenced(c *client, cmd *command.Command) bool {
 	for call := range w.d.callsOf(c, cmd, w.argv) {
 		if w.fenced(call.cmd, call.argv) {
+			err := errRegrouping
+			if flushesMovingKeys(w.d.store, call.cmd) {
+				err = errMovingKeys
+			}
+			w.txn.End()
+			w.redirect(c, cmd, err)
 			return true
 		}
 	}
@@ -92,7 +107,7 @@ func (x *Executor) Ambiguous(argv [][]byte) bool {
 		return false
 	}
 	cmd, refusal := x.w.finder.Find(argv)
-	return refusal == "" && (cmd.Flags&command.RunsScript != 0 || namesAmbiguousKey(x.w.d.store, cmd, argv))
+	return refusal == "" && (cmd.Flags&command.RunsScript != 0 || flushesMovingKeys(x.w.d.store, cmd) || namesAmbiguousKey(x.w.d.store, cmd, argv))
 }
 
 // CurrentWriters returns a function that reports whether the exclusive holds that exist now have ended.

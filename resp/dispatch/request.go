@@ -61,7 +61,9 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 
 	result := reroute
 	if !c.policy.routed || len(w.slots) == 0 {
-		result = w.lockUnrouted(c, cmd, flags)
+		if result = w.lockUnrouted(c, cmd, flags); result == proceed && c.policy.routed && w.d.store.MovingKeys() && w.refuseFenced(c, cmd) {
+			return answered
+		}
 	}
 	for result == reroute {
 		var r routing
@@ -187,9 +189,7 @@ func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags
 	if w.staleSlots(d.store) {
 		return w.unlock(rehash)
 	}
-	if d.store.HasOtherGroups() && w.requestFenced(c, cmd) {
-		w.txn.End()
-		w.redirect(c, cmd, errRegrouping)
+	if d.store.HasOtherGroups() && w.refuseFenced(c, cmd) {
 		return answered
 	}
 	t := d.barrier.throttles.Load() // before the version, because a migration unfreezes a slot after it has changed the routes

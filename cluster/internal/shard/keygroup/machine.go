@@ -15,7 +15,7 @@ const (
 	VoteTimeout = 2 * time.Minute
 	// publishDelay is how long a node leaves it to the author of a step to publish it.
 	publishDelay = 2 * time.Second
-	// maxMovedKeys bounds the pause in which the only shard moves keys between its slots.
+	// maxMovedKeys bounds the pause in which a node moves keys between its slots.
 	maxMovedKeys = 250_000
 )
 
@@ -25,6 +25,7 @@ type Machine struct {
 	inherited State // from the data files of another cluster
 	register  Register
 	authored  uint64 // the newest step that this node has learned from its own proposal
+	move      Move   // from the shard's metadata
 
 	// The steps at the last call of Next, and since when they have not changed.
 	steps [2]uint64
@@ -35,7 +36,7 @@ type Machine struct {
 func (m *Machine) SetCluster(id bus.ClusterID) {
 	if cluster := id.String(); cluster != m.known.Cluster {
 		old := m.Stored()
-		*m = Machine{known: State{Cluster: cluster}}
+		*m = Machine{known: State{Cluster: cluster}, move: m.move}
 		m.Learn(old)
 	}
 }
@@ -70,6 +71,14 @@ func (m *Machine) Completed(r Result) {
 // Emptied says that the node has no keys, so that the groups of another cluster no longer matter.
 func (m *Machine) Emptied() { m.inherited = State{} }
 
+// Recorded takes the shard's record of a move.
+func (m *Machine) Recorded(move Move) { m.move = move }
+
+// Move returns the shard's record of a move. One from the files of another cluster says nothing about this cluster's slots.
+func (m *Machine) Move() (Move, bool) {
+	return m.move, m.move.Seq > 0 && m.move.Cluster == m.known.Cluster
+}
+
 // Known returns the newest chosen state.
 func (m *Machine) Known() State { return m.known }
 
@@ -94,9 +103,11 @@ func (m *Machine) Others(installed *slot.Groups) []*slot.Groups {
 	return slices.DeleteFunc(others, installed.Equal)
 }
 
-// Changing reports whether keys may still change their slots. The node must not move slots or delete their keys meanwhile.
+// Changing reports whether keys may still change their slots, or a move may have left copies. The node must not move slots or
+// delete their keys meanwhile.
 func (m *Machine) Changing(installed *slot.Groups) bool {
-	return m.known.Change != nil || !installed.Equal(m.Stored().Groups)
+	_, moving := m.Move()
+	return moving || m.known.Change != nil || !installed.Equal(m.Stored().Groups)
 }
 
 // Action is what a node does next.
@@ -110,10 +121,12 @@ const (
 	Publish               // propose Edit without an Op
 	Inspect               // commit Known to the shard's journal, count the keys that would move, and Vote with the result of Judge
 	Abort                 // Vote with TimedOut
+	Copy                  // propose BeginCopy; if that succeeds, copy the offered keys and propose Copied
+	Sweep                 // delete the keys of Move that are in the slots of other shards, and then clear the record
 )
 
 // TimedOut ends a change after VoteTimeout.
-func TimedOut() *Refusal { return &Refusal{"a shard did not answer in time", true} }
+func TimedOut() *Refusal { return &Refusal{Reason: "a shard did not answer in time", Temporary: true} }
 
 // Next returns the most urgent action. installed are the groups of the store.
 func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Groups) Action {
@@ -122,6 +135,8 @@ func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Grou
 		m.steps, m.since = steps, now
 	}
 	unpublished := max(m.known.Seq, r.Head.Seq) > r.Chosen.Seq
+	move, moving := m.Move()
+	ended := moving && move.Seq < m.known.Seq // no later change can commit before this shard has swept
 	switch {
 	case !installed.Equal(m.Stored().Groups):
 		return Install
@@ -129,12 +144,20 @@ func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Grou
 		return Publish
 	case unpublished:
 		return Wait
-	case change == nil:
+	case ended && v.Serving:
+		return Sweep
+	case change == nil && !ended:
 		return Idle
-	case now-m.since >= VoteTimeout:
+	case change == nil:
+		return Wait
+	case now-m.since >= change.Timeout():
 		return Abort
-	case v.Serving && v.SlotVer >= change.MapVersion && slices.Contains(change.Shards, shard) && !slices.Contains(r.Ready, shard):
+	case !v.Serving || v.SlotVer < change.MapVersion || !slices.Contains(change.Shards, shard):
+		return Wait
+	case !slices.Contains(r.Ready, shard) && !r.hasOffer(shard):
 		return Inspect
+	case r.mayCopy(m.known.Seq) && v.MyShardOwns(slot.OfString(change.MoveTo)):
+		return Copy
 	}
 	return Wait
 }
@@ -144,19 +167,35 @@ type Inspection struct {
 	Migrating bool  // an atomic migration is running, or has left keys to delete
 	Keys      int64 // whose slot would change
 	Example   string
+
+	// These prevent only a move.
+	Stray    bool // such a key is in the slot of another shard
+	Archived bool // the archive would not order a source's last writes to a key before the target's first ones
+	Standby  bool // the keys would leave the position of their slot behind
 }
 
 // Judge returns why a shard refuses c, or nil.
 func (c *Change) Judge(v *topology.View, found Inspection) *Refusal {
 	switch {
 	case found.Migrating || v.SlotVer != c.MapVersion || len(v.OpenSlots) > 0 || v.Giving != nil:
-		return &Refusal{"slots are being moved", true}
+		return &Refusal{Reason: "slots are being moved", Temporary: true}
 	case !v.Supports(bus.FeatureLevel2):
-		return &Refusal{"a node runs a release before 0.4.0", true}
-	case len(c.Shards) > 1 && found.Keys > 0:
-		return &Refusal{Reason: fmt.Sprintf("existing keys such as %.100q would change their slot, which needs a single shard. Delete them first", found.Example)}
+		return &Refusal{Reason: "a node runs a release before 0.4.0", Temporary: true}
+	case c.MoveTo == "" && len(c.Shards) > 1 && found.Keys > 0:
+		return &Refusal{HasKeys: true, Reason: fmt.Sprintf("existing keys such as %.100q would change their slot. "+
+			"With several shards, only KEYGROUP ADD moves keys, and it needs release 0.5.0 on every node", found.Example)}
 	case found.Keys > maxMovedKeys:
-		return &Refusal{Reason: fmt.Sprintf("more than %d keys would change their slot. Add longer prefixes first, to move them in parts", maxMovedKeys)}
+		return tooManyKeys()
+	case c.MoveTo == "":
+	case !v.Supports(bus.FeatureLevel3):
+		return &Refusal{Reason: "existing keys would move between shards, which needs release 0.5.0 on every node"}
+	case found.Stray:
+		return &Refusal{Reason: "a shard has keys of the group in the slots of another shard. Run sextant cluster fix first"}
+	case found.Standby:
+		return &Refusal{Reason: "existing keys cannot move between the shards of a standby. Add the group after its promotion"}
+	case found.Archived:
+		return &Refusal{Reason: "existing keys cannot move between shards during a continuous backup. " +
+			"End it with sextant cluster stop-archive, and start it again after the group is added"}
 	}
 	return nil
 }

@@ -40,12 +40,15 @@ type Change struct {
 	Groups     *slot.Groups `json:"groups,omitempty"`
 	MapVersion uint64       `json:"map_version"`
 	Shards     []string     `json:"shards"`
+	// MoveTo is the name of the group to which existing keys move, or empty if the change must find none on several shards.
+	MoveTo string `json:"move_to,omitempty"`
 }
 
 // Refusal says why a change was not made.
 type Refusal struct {
 	Reason    string `json:"reason"`
 	Temporary bool   `json:"temporary,omitempty"`
+	HasKeys   bool   `json:"has_keys,omitempty"` // a change with MoveTo could succeed
 }
 
 func (r *Refusal) Error() string { return r.Reason }
@@ -55,6 +58,20 @@ type Register struct {
 	Head   State    `json:"head"`
 	Ready  []string `json:"ready,omitempty"` // the shards that have voted for Head.Change
 	Chosen State    `json:"chosen"`          // the Head that a completed proposal has returned
+
+	// Offers replace Ready if Head.Change has MoveTo, so that no vote of release 0.4.0 can commit a move.
+	Offers  []Offer `json:"offers,omitempty"`
+	Copying bool    `json:"copying,omitempty"` // see BeginCopy
+}
+
+// end ends the change of Head, and commits it unless there is a refusal.
+func (r *Register) end(refusal *Refusal) {
+	h := r.Head
+	if refusal == nil {
+		h.Groups, h.Committed = h.Change.Groups, true
+	}
+	h.Seq, h.Change, h.Refusal = h.Seq+1, nil, refusal
+	*r = Register{Head: h, Chosen: r.Chosen}
 }
 
 // RegisterOf reads the entry.
@@ -80,10 +97,11 @@ func InMetadata(record []byte) (State, error) {
 type Result struct {
 	Head    State
 	Refusal *Refusal
+	Offers  []Offer
 }
 
 // Encode returns the JSON form of v.
-func Encode[T State | Register | Result](v T) []byte {
+func Encode[T State | Register | Result | Move](v T) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic("keygroup: " + err.Error()) // no field can fail
@@ -104,7 +122,7 @@ func Edit(known State, op Op) func(*shared.Draft) []byte {
 				r.Chosen = known
 			}
 			if known.Seq > r.Head.Seq { // the shared state was lost, but the data files were not
-				r.Head, r.Ready = known, nil
+				r = Register{Head: known, Chosen: r.Chosen}
 			}
 			if op != nil {
 				err = op(&r)
@@ -117,7 +135,7 @@ func Edit(known State, op Op) func(*shared.Draft) []byte {
 		if err != nil && !ok {
 			refusal = &Refusal{Reason: err.Error()}
 		}
-		return Encode(Result{r.Head, refusal})
+		return Encode(Result{r.Head, refusal, r.Offers})
 	}
 }
 
@@ -125,24 +143,25 @@ func Edit(known State, op Op) func(*shared.Draft) []byte {
 func MayPropose(v *topology.View) error {
 	switch {
 	case v.VoterVer == 0 || v.State != topology.StateOK || v.Assigned < slot.Count:
-		return &Refusal{"the cluster does not serve all slots", true}
+		return &Refusal{Reason: "the cluster does not serve all slots", Temporary: true}
 	case !v.Supports(bus.FeatureLevel2):
-		return &Refusal{"key groups need release 0.4.0 or later on every node", true}
+		return &Refusal{Reason: "key groups need release 0.4.0 or later on every node", Temporary: true}
 	}
 	return nil
 }
 
-// Propose begins a change, unless edit leaves the groups as they are. REQUIRES: MayPropose(v) is nil.
-func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error)) Op {
+// Propose begins a change, unless edit leaves the groups as they are. If moveTo is not empty, existing keys move to the group of that
+// name. REQUIRES: MayPropose(v) is nil. With moveTo, v supports bus.FeatureLevel3, and edit moves keys only to that group.
+func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error), moveTo string) Op {
 	return func(r *Register) error {
 		if r.Head.Change != nil {
-			return &Refusal{"another change of the key groups is in progress", true}
+			return &Refusal{Reason: "another change of the key groups is in progress", Temporary: true}
 		}
 		next, err := edit(r.Head.Groups)
 		if err != nil || next.Equal(r.Head.Groups) {
 			return err
 		}
-		c := &Change{Groups: next, MapVersion: v.SlotVer}
+		c := &Change{Groups: next, MapVersion: v.SlotVer, MoveTo: moveTo}
 		for i := range v.Nodes {
 			if n := &v.Nodes[i]; n.SlotCount > 0 && !slices.Contains(c.Shards, n.Shard.String()) {
 				c.Shards = append(c.Shards, n.Shard.String())
@@ -154,10 +173,11 @@ func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error)) Op
 }
 
 // Vote records a shard's answer to the change of step seq. A refusal ends the change, and the last approval commits it.
+// A shard approves a move with Offered instead.
 func Vote(seq uint64, shard string, refusal *Refusal) Op {
 	return func(r *Register) error {
 		h := &r.Head
-		if h.Seq != seq || h.Change == nil {
+		if h.Seq != seq || h.Change == nil || refusal == nil && h.Change.MoveTo != "" {
 			return nil
 		}
 		if refusal == nil {
@@ -167,9 +187,8 @@ func Vote(seq uint64, shard string, refusal *Refusal) Op {
 			if slices.ContainsFunc(h.Change.Shards, func(s string) bool { return !slices.Contains(r.Ready, s) }) {
 				return nil
 			}
-			h.Groups, h.Committed = h.Change.Groups, true
 		}
-		h.Seq, h.Change, h.Refusal, r.Ready = seq+1, nil, refusal, nil
+		r.end(refusal)
 		return nil
 	}
 }

@@ -255,6 +255,8 @@ func confirmPosition(ctx context.Context, r *session.Remote, position follow.Pos
 		return nil, errors.New("its replication offset advanced during the pause")
 	case session.Vitals(shard).Number("cross_shard_prepared") > 0:
 		return nil, errPrepared
+	case session.Vitals(shard).Number("key_move_in_progress") > 0:
+		return nil, errors.New("keys are moving to a key group")
 	default:
 		return me, nil
 	}

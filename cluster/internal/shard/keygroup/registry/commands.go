@@ -3,6 +3,7 @@ package registry
 import (
 	"errors"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/resp"
@@ -65,22 +66,26 @@ func (s *Service) add(c *command.Ctx) {
 	for _, word := range c.Argv[2:] {
 		words = append(words, string(word))
 	}
-	s.changeAndReply(c, func(g *slot.Groups) (*slot.Groups, error) { return keygroup.Add(g, words) })
+	s.changeAndReply(c, func(g *slot.Groups) (*slot.Groups, error) { return keygroup.Add(g, words) }, words[0])
 }
 
 func (s *Service) del(c *command.Ctx) {
 	name := string(c.Argv[2])
-	s.changeAndReply(c, func(g *slot.Groups) (*slot.Groups, error) { return g.Without(name), nil })
+	s.changeAndReply(c, func(g *slot.Groups) (*slot.Groups, error) { return g.Without(name), nil }, "")
 }
 
-func (s *Service) changeAndReply(c *command.Ctx, edit func(*slot.Groups) (*slot.Groups, error)) {
+// changeAndReply first tries a change that moves no keys between shards, because that has fewer conditions.
+func (s *Service) changeAndReply(c *command.Ctx, edit func(*slot.Groups) (*slot.Groups, error), moveTo string) {
 	approve, ticket := s.deps.Approval(c), c.Park(command.Park{})
 	s.deps.Spawn(func() {
 		if refusal := approve(s.life); refusal != "" {
 			ticket.Finish(func(w *resp.Writer) { w.Error(refusal) })
 			return
 		}
-		err := s.change(edit)
+		err := s.change(edit, "")
+		if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && refusal.HasKeys && moveTo != "" && s.deps.View().Supports(bus.FeatureLevel3) {
+			err = s.change(edit, moveTo)
+		}
 		ticket.Finish(func(w *resp.Writer) {
 			if reply, ok := errors.AsType[resp.Error](err); ok {
 				w.Error(reply)

@@ -35,7 +35,12 @@ type Deps struct {
 	// Commit waits until the journal would survive a failover, and reports whether the node is still the primary.
 	Commit    func(context.Context) bool
 	Migrating func() bool // see keygroup.Inspection
-	Loading   func() bool
+	// Archived and Standby are those of keygroup.Inspection.
+	Archived, Standby func() bool
+	Mover             func() Mover
+	// ScheduleSave starts a background save soon, if the node has save points.
+	ScheduleSave func()
+	Loading      func() bool
 	// Installed reports new groups of the store, with all stripes held.
 	Installed func(*slot.Groups)
 	Spawn     func(func())
@@ -61,6 +66,7 @@ type Service struct {
 		machine keygroup.Machine
 		// reserving fences the keys of the configured groups in a new cluster, where one early key would prevent its group.
 		reserving bool
+		offer     offer
 		problem   string        // why the configured or inherited groups have not been added
 		changed   chan struct{} // closed and replaced by update
 	}
@@ -85,6 +91,11 @@ func (s *Service) update(f func(*keygroup.Machine)) {
 	m, installed := &s.mu.machine, s.deps.Store.Groups()
 	m.SetCluster(s.deps.View().Cluster)
 	f(m)
+	if s.mu.offer.seq != m.Known().Seq {
+		s.mu.offer = offer{}
+	}
+	_, moving := m.Move()
+	s.deps.Store.SetMovingKeys(moving)
 	others := m.Others(installed)
 	if s.mu.reserving {
 		if g, err := installed.WithLines(s.deps.Configured.Lines()); err == nil && !g.Equal(installed) {
@@ -167,42 +178,42 @@ func (s *Service) RefuseMove() resp.Error {
 	return ""
 }
 
-// submit applies op to the register, and returns the resulting state.
-func (s *Service) submit(op keygroup.Op) (keygroup.State, error) {
+// submit applies op to the register, and returns the result.
+func (s *Service) submit(op keygroup.Op) (keygroup.Result, error) {
 	outcome := s.deps.Change(s.life, keygroup.Edit(s.known(), op))
 	if errors.Is(outcome.Err, shared.ErrNoQuorum) || errors.Is(outcome.Err, shared.ErrTooLarge) {
-		return keygroup.State{}, outcome.Err
+		return keygroup.Result{}, outcome.Err
 	} else if outcome.Err != nil {
-		return keygroup.State{}, errInDoubt
+		return keygroup.Result{}, errInDoubt
 	}
 	var result keygroup.Result
 	if err := json.Unmarshal(outcome.Reply, &result); err != nil {
-		return keygroup.State{}, err
+		return keygroup.Result{}, err
 	}
 	s.update(func(m *keygroup.Machine) { m.Completed(result) })
 	if result.Refusal != nil {
-		return keygroup.State{}, result.Refusal
+		return keygroup.Result{}, result.Refusal
 	}
-	return result.Head, nil
+	return result, nil
 }
 
 const errInDoubt resp.Error = "INDOUBT The change may or may not take effect. Check KEYGROUP LIST"
 
-// change proposes an edit of the groups and waits for the outcome.
-func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error)) error {
+// change proposes an edit of the groups and waits for the outcome. moveTo is that of keygroup.Propose.
+func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error), moveTo string) error {
 	v := s.deps.View()
 	if err := keygroup.MayPropose(v); err != nil {
 		return err
 	}
-	proposed, err := s.submit(keygroup.Propose(v, edit))
+	result, err := s.submit(keygroup.Propose(v, edit, moveTo))
 	if err != nil {
 		return err
 	}
-	outcome := proposed.Seq // without a change, only wait until this node has installed the groups
-	if proposed.Change != nil {
-		outcome++
+	outcome, timeout := result.Head.Seq, keygroup.VoteTimeout // without a change, only wait until this node has installed the groups
+	if c := result.Head.Change; c != nil {
+		outcome, timeout = outcome+1, c.Timeout()
 	}
-	ctx, cancel := context.WithTimeout(s.life, 2*keygroup.VoteTimeout)
+	ctx, cancel := context.WithTimeout(s.life, 2*timeout)
 	defer cancel()
 	for {
 		m, changed := s.read()
@@ -252,7 +263,13 @@ func (s *Service) Findings() (found []health.Finding) {
 }
 
 // Register adds the INFO fields.
-func (s *Service) Register(section *stat.Section) {
+func (s *Service) Register(section, cluster *stat.Section) {
+	cluster.Int("key_move_in_progress", "1 while this shard takes part in a move of keys to a key group", stat.Gauge, func() int64 {
+		if _, moving := s.Move(); moving {
+			return 1
+		}
+		return 0
+	})
 	section.Int("key_groups", "key groups in effect on this node", stat.Gauge, func() int64 { return int64(len(s.deps.Store.Groups().Lines())) })
 	section.Int("key_groups_proposed", "groups that KEYGROUP PROPOSALS lists", stat.Gauge, func() int64 { return int64(len(s.Advisor.proposals(false))) })
 	section.Int("key_groups_changing", "1 while the key groups are being changed", stat.Gauge, func() int64 {

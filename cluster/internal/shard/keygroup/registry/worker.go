@@ -84,6 +84,7 @@ func (w *worker) run() {
 		w.mu.Lock()
 		v := w.deps.View()
 		action, known, changed := w.mu.machine.Next(time.Since(began), v, w.deps.Store.Groups()), w.mu.machine.Known(), w.mu.changed
+		move, _ := w.mu.machine.Move()
 		w.mu.Unlock()
 		if !v.Leading {
 			w.journaled = 0
@@ -104,8 +105,18 @@ func (w *worker) run() {
 		case keygroup.Publish:
 			_, _ = w.submit(nil)
 		case keygroup.Inspect:
-			if refusal, done := w.inspect(known); done {
+			if refusal, done := w.inspect(known); done && (refusal != nil || known.Change.MoveTo == "") {
 				_, _ = w.submit(keygroup.Vote(known.Seq, v.Shard.String(), refusal))
+			} else if done {
+				if answer := w.offerKeys(known); answer != nil {
+					_, _ = w.submit(answer)
+				}
+			}
+		case keygroup.Copy:
+			w.copyKeys(known)
+		case keygroup.Sweep:
+			if recorded {
+				w.sweep(move)
 			}
 		case keygroup.Abort:
 			_, _ = w.submit(keygroup.Vote(known.Seq, "", keygroup.TimedOut()))
@@ -127,9 +138,7 @@ func (w *worker) inspect(state keygroup.State) (refusal *keygroup.Refusal, done 
 	ctx, cancel := context.WithTimeout(w.life, keygroup.VoteTimeout)
 	defer cancel()
 	judge := func() bool {
-		found := keygroup.Inspection{Migrating: w.deps.Migrating()}
-		found.Keys, found.Example = w.regrouping.Found()
-		refusal = state.Change.Judge(w.deps.View(), found)
+		refusal = state.Change.Judge(w.deps.View(), w.inspection())
 		return refusal == nil && w.known().Seq == state.Seq && ctx.Err() == nil
 	}
 	if w.cancelScan(); !w.journal(state) {
@@ -143,6 +152,13 @@ func (w *worker) inspect(state keygroup.State) (refusal *keygroup.Refusal, done 
 	// The commit covers the fence, and the deletion of every key that the scan has not found.
 	done = ready && judge() && w.deps.Commit(ctx) && judge()
 	return refusal, done || refusal != nil
+}
+
+// inspection describes the shard. REQUIRES: a scan has begun.
+func (w *worker) inspection() keygroup.Inspection {
+	found := keygroup.Inspection{Migrating: w.deps.Migrating(), Archived: w.deps.Archived(), Standby: w.deps.Standby()}
+	found.Keys, found.Example = w.regrouping.Found()
+	return found
 }
 
 func (w *worker) scan(target *slot.Groups, proceed func() bool) bool {
@@ -195,7 +211,7 @@ func (s *Service) addMissing() {
 		if len(lines) == 0 {
 			return
 		}
-		err := s.change(func(g *slot.Groups) (*slot.Groups, error) { return g.WithLines(lines) })
+		err := s.change(func(g *slot.Groups) (*slot.Groups, error) { return g.WithLines(lines) }, "")
 		if attempts++; err == nil {
 			return
 		}

@@ -295,7 +295,11 @@ func (e *Engine) transferSlots(c *command.Ctx) {
 	role := strings.ToUpper(string(c.Argv[3]))
 	j, refusal := parseTransfer(e.cluster.View(), c, role)
 	if refusal == "" && forReplica(role) {
-		e.acceptPrimary(c, role, j.slots)
+		e.acceptRequest(c, "primary", func(l *link) error { return e.servePrimary(l, role, j.slots) })
+		return
+	}
+	if refusal == "" && role == roleKeys {
+		e.acceptRequest(c, peerNames[roleImport], e.serveKeys)
 		return
 	}
 	if refusal == "" {
@@ -323,8 +327,8 @@ func (e *Engine) transferSlots(c *command.Ctx) {
 
 func forReplica(role string) bool { return role == roleStore || role == roleLog }
 
-// acceptPrimary serves a request of this replica's primary on the command's connection.
-func (e *Engine) acceptPrimary(c *command.Ctx, role string, slots slot.Set) {
+// acceptRequest serves a request that is not a job on the command's connection.
+func (e *Engine) acceptRequest(c *command.Ctx, peer string, serve func(*link) error) {
 	if e.serving.Load() >= maxJobs {
 		c.Fail(errTooManyJobs)
 		return
@@ -337,8 +341,8 @@ func (e *Engine) acceptPrimary(c *command.Ctx, role string, slots slot.Set) {
 	e.serving.Add(1)
 	e.workers.Go(func() {
 		defer e.serving.Add(-1)
-		l := accept(e.life, "primary", d.Conn, d.Unread, d.Unsent)
-		e.hangUp(l, e.servePrimary(l, role, slots))
+		l := accept(e.life, peer, d.Conn, d.Unread, d.Unsent)
+		e.hangUp(l, serve(l))
 	})
 }
 

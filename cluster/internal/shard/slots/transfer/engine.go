@@ -1,6 +1,6 @@
 // Package transfer runs slot migration on one node. It performs the decisions of package slots for both migration methods, keeps
 // the migration ledger current, and performs the actions of package protocol for the jobs of atomic migration. The MIGRATE command
-// is in package migrate.
+// is in package migrate. The package also carries the keys that move to a key group.
 //
 // In a job, the source copies slots to the target, which keeps them hidden; it then freezes them and has the voters change their
 // owner. docs/internals/cluster-protocol.md specifies the protocol. Jobs exist only in memory. What must survive a failover or restart is
@@ -22,6 +22,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots"
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/migrate"
@@ -93,6 +94,10 @@ type Groups interface {
 	Changing() bool
 	// RefuseMove returns why no migration may begin, or "".
 	RefuseMove() resp.Error
+	// Move returns the shard's record of a move of keys, if it has one.
+	Move() (keygroup.Move, bool)
+	// Offered returns the keys that this process has offered in a step, and the generation of the store for which they are valid.
+	Offered(seq uint64) (keys []keygroup.Key, generation uint64, ok bool)
 }
 
 // Event reports the start or end of a job, the work of the cleaner, or a gap in its durability.
@@ -162,7 +167,7 @@ type Engine struct {
 	wake    chan struct{}        // capacity 1; the cleaner may have work
 	feed    atomic.Pointer[feed] // of the running export
 	log     exportLog
-	serving atomic.Int32 // requests of the primary to this replica
+	serving atomic.Int32 // requests of the primary to this replica, and of a target for keys
 	ticker  ticker
 
 	loadReported atomic.Bool // ClaimLoaded has returned
@@ -263,11 +268,16 @@ func (e *Engine) refresh() {
 	if all := t.Slots(); all != e.transit {
 		e.transit, e.exports.ChangedAt = all, time.Now()
 	}
-	if e.overdrawn && t.Incoming.Empty() {
+	_, moving := e.Groups.Move()
+	if e.overdrawn && t.Incoming.Empty() && !moving {
 		e.overdrawn = false
 		e.disp.SetAllowance(0)
 	}
-	e.Store.Hide(e.table.Hidden(t))
+	hidden := e.table.Hidden(t)
+	if moving {
+		hidden.Union(new(foreignSlots(e.table.Newest())))
+	}
+	e.Store.Hide(hidden)
 	e.freezeLocked()
 	e.wakeCleaner()
 }

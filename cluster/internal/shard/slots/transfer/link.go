@@ -25,10 +25,11 @@ const (
 	roleExport = "EXPORT"
 	roleStore  = "STORE" // a replica of the target stores the copy
 	roleLog    = "LOG"   // a replica of the source adds the slots to its export log
+	roleKeys   = "KEYS"  // a primary sends the keys that move to a key group
 )
 
 // peerNames are what errors call the node that has a role.
-var peerNames = map[string]string{roleImport: "target", roleExport: "source", roleStore: "replica", roleLog: "replica"}
+var peerNames = map[string]string{roleImport: "target", roleExport: "source", roleStore: "replica", roleLog: "replica", roleKeys: "source"}
 
 // peerError is the reason for which the other node ended the job.
 type peerError struct{ peer, reason string }

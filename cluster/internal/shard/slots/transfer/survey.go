@@ -24,7 +24,11 @@ const (
 // has answered or the agent is closed.
 func (e *Engine) ClaimLoaded() {
 	defer e.loadReported.Store(true)
+	_, moving := e.Groups.Move() // first, because the sweep may be running
 	held := e.withKeys(&allSlots)
+	if moving { // the sweep deletes the surplus copies, and the first survey then reports any other keys
+		held.Subtract(new(foreignSlots(e.cluster.View())))
+	}
 	if held.Empty() {
 		return
 	}
