@@ -31,6 +31,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/lua"
+	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -49,6 +50,7 @@ type clusterDeps struct {
 	shard   *shardDriver
 	markers *markers
 	files   transfer.Files
+	slowlog *observe.Slowlog
 
 	// The files, as they were before the load.
 	savedShared savedSharedState
@@ -123,7 +125,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.joinSearch()
 	gather.Register(c.endpoint, a.View, c.strict, c.search.DropAll)
 	c.shared.handle(c.endpoint)
-	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census}
+	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census, &c.groups.Advisor, d.log, d.slowlog}
 	c.endpoint.HandleCrossSlot(crossSlot.serve)
 	return c, nil
 }

@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/agent"
@@ -14,11 +18,14 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/plan"
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup/registry"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/lua"
+	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -131,6 +138,38 @@ type crossSlotHandler struct {
 	service *crossshard.Service
 	users   *acl.List
 	census  *census.Census
+	advisor *registry.Advisor
+	log     *Log
+	slowlog *observe.Slowlog
+}
+
+// costlyCopyBytes is the size from which the copies of a script take more time than the rest of its transaction.
+const costlyCopyBytes = 64 << 10
+
+// adviseGroup names the key group for a script that has copied large values, or has failed for their size. It returns the error for
+// the client.
+func (h crossSlotHandler) adviseGroup(r *plan.Request, took time.Duration, err error) error {
+	refusal, _ := errors.AsType[resp.Error](err)
+	tooLarge := strings.HasSuffix(string(refusal), string(plan.ErrTooLarge))
+	if !tooLarge && r.CopiedBytes < costlyCopyBytes {
+		return err
+	}
+	script, line := r.ScriptGroup()
+	if line == "" {
+		return err
+	}
+	first := h.advisor.NoteCostly(line)
+	if first {
+		h.log.Warn("A script across slots copies large values on every call. To run it in place, run KEYGROUP ADD {group}", zap.String("group", line))
+	}
+	if h.slowlog.Slow(took.Microseconds()) || first && h.slowlog.Slower() >= 0 {
+		argv := append(slices.Clip(script.Argv[:min(len(script.Argv), 8)]), []byte("(copies its keys; KEYGROUP ADD "+line+")"))
+		h.slowlog.Add(time.Now().Unix(), took.Microseconds(), argv, "", "")
+	}
+	if tooLarge {
+		return refusal + "." + resp.Error(keygroup.AdviceToAdd(line))
+	}
+	return err
 }
 
 func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
@@ -146,7 +185,9 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 			return delivery(w.Link.Do(ctx, stepCall(argv)))
 		}})
 	}
+	began := time.Now()
 	reply, err := h.service.Serve(ctx, r)
+	err = h.adviseGroup(&r.Request, time.Since(began), err)
 	out.Raw(reply)
 	c.Untracked(u)
 	return err

@@ -227,7 +227,7 @@ func (n *Node) clusterDeps(v *Values, savedShared savedSharedState) clusterDeps 
 	return clusterDeps{
 		env: env{cfg: n.cfg, log: n.log, spawn: n.goes, quit: n.quit},
 		tls: n.tls, acl: n.acl, pulse: &n.pulse, store: n.store, scripts: n.scripts, search: n.search,
-		repl: n.repl, commits: n.commits, shard: n.shard, markers: n.markers, files: newDataFiles(n),
+		repl: n.repl, commits: n.commits, shard: n.shard, markers: n.markers, files: newDataFiles(n), slowlog: n.slowlog,
 		savedShared: savedShared, recovery: n.boot.Recovery, dataPresent: n.files.HasData(),
 		newScripts: n.newScripts, enforceACL: func(change acl.Change) { n.enforce(nil, change) },
 		overheadBytes: n.besidesNow, stalledFor: n.stall.Duration, sampleReplication: n.sampleReplication,

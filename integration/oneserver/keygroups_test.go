@@ -180,3 +180,26 @@ func TestConfiguredKeyGroupMovesNoKeys(t *testing.T) {
 	require.Equal(t, "[]", n.Do("KEYGROUP", "LIST"))
 	requireJobs(t, c.at(1))
 }
+
+func TestCostlyScriptNamesItsGroup(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--cluster-cross-shard-max-size", "1mb", "--rdbcompression", "no")
+	entry, node := c.at(1), c.Nodes[1]
+	take := []string{"EVAL", "return redis.call('rpush', KEYS[2], #redis.call('lpop', KEYS[1]))", "2", "app_jobs:wait", "app_jobs:active"}
+	const advice = "KEYGROUP ADD app_jobs app_jobs:"
+	entry.MustRetry("RPUSH", "app_jobs:wait", "small")
+	require.Equal(t, "1", entry.Do(take))
+	require.NotContains(t, node.Do("INFO", "health"), advice)
+
+	entry.Must("RPUSH", "app_jobs:wait", strings.Repeat("x", 100<<10))
+	require.Equal(t, "2", entry.Do(take))
+	node.AwaitOutput(advice)
+	require.Contains(t, entry.Do("SLOWLOG", "GET", -1), advice)
+	require.Contains(t, c.Tool("status", node.Addr()), advice)
+
+	entry.Must("RPUSH", "app_jobs:wait", strings.Repeat("x", 2<<20))
+	require.Contains(t, entry.Do(take), advice)
+	entry.Must(strings.Fields(advice))
+	require.Equal(t, "3", entry.Do(take))
+	require.NotContains(t, node.Do("INFO", "health"), advice)
+}

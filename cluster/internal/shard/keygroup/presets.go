@@ -2,6 +2,7 @@ package keygroup
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,10 +73,7 @@ func presetOf(key []byte) (preset []string, prefixLen int) {
 
 // Join returns g with a group that has both keys, and that group's line. It fails if they belong to different groups already.
 func Join(g *slot.Groups, a, b []byte) (_ *slot.Groups, line string, ok bool) {
-	words := []string{strings.Trim(strings.NewReplacer("{", "", "}", "").Replace(string(Prefix(a))), ":./|_")}
-	if words[0] == "" {
-		words[0] = "keys"
-	}
+	words := []string{nameFor(Prefix(a))}
 	for _, key := range [][]byte{a, b} {
 		if _, grouped := g.Match(key); grouped {
 			continue
@@ -120,7 +118,44 @@ func Missing(g, wanted *slot.Groups) []string {
 // Advice returns a sentence for an error, which names the group that keeps two keys together, or "".
 func Advice(g *slot.Groups, a, b []byte) string {
 	if joined, line, ok := Join(g, a, b); ok && !joined.Equal(g) {
-		return " To keep these keys together, run KEYGROUP ADD " + line + " (or set cluster-key-group)."
+		return AdviceToAdd(line)
 	}
 	return ""
+}
+
+// AdviceToAdd returns the sentence of Advice for a group.
+func AdviceToAdd(line string) string {
+	return " To keep these keys together, run KEYGROUP ADD " + line + " (or set cluster-key-group)."
+}
+
+// maxAdvisedKeys bounds the work of ForKeys.
+const maxAdvisedKeys = 16
+
+// ForKeys returns the line of a group that would keep the declared keys of a script together, or "". It prefers their common start up
+// to a colon, because the first word of a key is often that of a whole application.
+func ForKeys(g *slot.Groups, keys [][]byte) (line string) {
+	keys = keys[:min(len(keys), maxAdvisedKeys)]
+	start := keys[0][:bytes.IndexByte(keys[0], ':')+1]
+	preset, _ := presetOf(keys[0])
+	if preset == nil && !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.HasPrefix(key, start) || lineOf(g, key) != "" }) {
+		if joined, err := g.With(nameFor(start), string(start)); err == nil {
+			return lineOf(joined, keys[0])
+		}
+	}
+	joined := g
+	for _, key := range keys[1:] {
+		var ok bool
+		if joined, line, ok = Join(joined, keys[0], key); !ok {
+			return ""
+		}
+	}
+	if joined.Equal(g) {
+		return ""
+	}
+	return line
+}
+
+// nameFor returns a name for the group of a prefix.
+func nameFor(prefix []byte) string {
+	return cmp.Or(strings.Trim(strings.NewReplacer("{", "", "}", "").Replace(string(prefix)), ":./|_"), "keys")
 }

@@ -123,6 +123,10 @@ func (cp *copies) evaluate(probed [][]byte) (writes []txn.Op, outcomes []outcome
 	if cp.timedOut {
 		return nil, nil, errScriptTime
 	}
+	cp.request.CopiedBytes = 0
+	for _, o := range cp.operands {
+		cp.request.CopiedBytes += int64(len(probed[o.probe]))
+	}
 	failed := cp.scratch.use(func(s *scratch) []byte {
 		before, failed := cp.load(s, probed)
 		if failed != nil {

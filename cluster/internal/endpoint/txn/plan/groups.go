@@ -28,3 +28,19 @@ func (cp *copies) groupAdvice(key []byte) resp.Error {
 	}
 	return ""
 }
+
+// ScriptGroup returns the first script across slots in r, and the line of a group that would let it run in place. The line is empty
+// if there is none.
+func (r *Request) ScriptGroup() (script Command, line string) {
+	for _, c := range r.Commands {
+		c.groups = r.Groups
+		if refs := keysOf(c); c.runsScript() && c.spans(refs) {
+			var keys [][]byte
+			for _, ref := range refs {
+				keys = append(keys, c.Argv[ref.Index])
+			}
+			return c, keygroup.ForKeys(r.Groups, keys)
+		}
+	}
+	return Command{}, ""
+}

@@ -61,6 +61,9 @@ type Request struct {
 	RunOnEntry func(index int) []byte
 	// Caller is required if a command runs a script.
 	Caller Caller
+
+	// CopiedBytes is the size of the values that the last attempt has copied to the entry node. The plan sets it.
+	CopiedBytes int64
 }
 
 // Plan is the way to run a Request.

@@ -3,13 +3,14 @@ package registry
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// maxAccesses bounds the remembered accesses of each kind, declared and undeclared.
+// maxAccesses bounds the remembered accesses of each kind, declared and undeclared, and the groups of NoteCostly.
 const maxAccesses = 32
 
 // access has the prefixes of two keys in different slots that one script has used.
@@ -23,6 +24,7 @@ type Advisor struct {
 	groups    func() *slot.Groups
 	seen      atomic.Pointer[[]access] // copied on write
 	dismissed atomic.Bool
+	costly    atomic.Pointer[[]string] // see NoteCostly; copied on write
 }
 
 // Observe implements dispatch.ScriptAdvisor.
@@ -45,6 +47,25 @@ func (a *Advisor) Advise(first, other []byte) string {
 	return keygroup.Advice(a.groups(), first, other)
 }
 
+// NoteCostly records the group for a script that copies large values, and reports whether it is new.
+func (a *Advisor) NoteCostly(line string) bool {
+	old, lines := a.costly.Load(), a.costlyGroups()
+	return !slices.Contains(lines, line) && len(lines) < maxAccesses && a.costly.CompareAndSwap(old, new(append(lines, line)))
+}
+
+// costlyGroups returns the groups of NoteCostly, except those whose keys have been grouped since.
+func (a *Advisor) costlyGroups() []string {
+	return slices.DeleteFunc(slices.Clone(*a.costly.Load()), func(line string) bool {
+		return !slices.ContainsFunc(strings.Fields(line)[1:], func(prefix string) bool { return !a.uses([]byte(prefix)) })
+	})
+}
+
+// uses reports whether some group has or refines a prefix.
+func (a *Advisor) uses(prefix []byte) bool {
+	text, _ := a.groups().MarshalText()
+	return bytes.Contains(text, append([]byte(" "), prefix...))
+}
+
 // proposals returns the groups that would keep the observed scripts in one slot. With onlyRequired, it leaves out the scripts that
 // declare all their keys.
 func (a *Advisor) proposals(onlyRequired bool) []string {
@@ -59,7 +80,5 @@ func (a *Advisor) proposals(onlyRequired bool) []string {
 
 // forgetGrouped drops the accesses under a prefix that some group uses or refines. Scripts that still span slots are observed again.
 func (a *Advisor) forgetGrouped() {
-	text, _ := a.groups().MarshalText()
-	used := func(prefix []byte) bool { return bytes.Contains(text, append([]byte(" "), prefix...)) }
-	a.seen.Store(new(slices.DeleteFunc(slices.Clone(*a.seen.Load()), func(s access) bool { return used(s.first) && used(s.other) })))
+	a.seen.Store(new(slices.DeleteFunc(slices.Clone(*a.seen.Load()), func(s access) bool { return a.uses(s.first) && a.uses(s.other) })))
 }

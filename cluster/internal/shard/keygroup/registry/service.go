@@ -76,6 +76,7 @@ type Service struct {
 func New(d Deps) *Service {
 	s := &Service{deps: d, Advisor: Advisor{groups: d.Store.Groups}}
 	s.Advisor.seen.Store(new([]access))
+	s.Advisor.costly.Store(new([]string))
 	s.life, s.stop = context.WithCancel(context.Background())
 	s.mu.changed = make(chan struct{})
 	return s
@@ -250,6 +251,13 @@ func (s *Service) Findings() (found []health.Finding) {
 			Code: "key-group-missing", Severity: health.Degraded,
 			Summary: "the cluster lacks the key groups of this node's configuration or data files: " + problem,
 			Advice:  "Remove the cause, then run KEYGROUP ADD " + strings.Join(missing, " and KEYGROUP ADD "),
+		})
+	}
+	if lines := s.Advisor.costlyGroups(); len(lines) > 0 {
+		found = append(found, health.Finding{
+			Code: "script-copies-values", Severity: health.Warning,
+			Summary: "scripts across slots copy large values on every call, and fail above cluster-cross-shard-max-size",
+			Advice:  "Run KEYGROUP ADD " + strings.Join(lines, " and KEYGROUP ADD "),
 		})
 	}
 	if s.known().Groups != nil && !s.deps.View().Supports(bus.FeatureLevel2) {
