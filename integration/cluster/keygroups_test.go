@@ -200,3 +200,18 @@ func TestKeysDoNotMoveUnderAnArchiveOrInAStandby(t *testing.T) {
 	a.must("INCR job:{a}")
 	b.awaitCopy(a)
 }
+
+func TestPatternScriptNamesItsGroup(t *testing.T) {
+	t.Parallel()
+	const purge = `EVAL "local n = 0 for _, k in ipairs(redis.call('keys', ARGV[1])) do n = n + redis.call('del', k) end return n" 0 site:posts:*`
+	const advice = "KEYGROUP ADD site site:"
+	one := newForwarding(t, 3, 2)
+	one.dial(one.Nodes[0]).want("0", purge)
+	require.Contains(t, one.Nodes[0].Do("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", one.Join(one.add(), one.Nodes[0]).ID), advice)
+
+	f := newForwarding(t, 3, 0)
+	c := f.dial(f.Nodes[0])
+	c.want("OK", "MSET site:posts:1 a site:posts:2 b site:posts:3 c")
+	require.Contains(t, c.do(purge), advice)
+	c.want("OK|3", advice, purge)
+}

@@ -216,7 +216,7 @@ func (s *scriptRunner) confineToSlot(cmd *command.Command, argv [][]byte) resp.E
 		return ""
 	}
 	if cmd.Flags&command.WholeDB != 0 && cmd.Categories()&command.CatKeyspace != 0 {
-		return errScriptKeyspace
+		return s.outsideKeyspace(cmd, argv)
 	}
 	return s.requireSlot(cmd, argv)
 }

@@ -97,14 +97,40 @@ func (s *scriptRunner) servesNow(at slot.Slot) bool {
 
 // outsideSlot returns the error for a call whose key is not in the script's slot.
 func (s *scriptRunner) outsideSlot(key []byte) resp.Error {
-	switch {
-	case s.advisor == nil || s.firstKey == nil:
-	case s.unit == nil && s.anyKeyAllowed():
-		s.advisor.Observe(s.firstKey, key, s.declares(key))
-	default:
-		return errScriptSlots + resp.Error(s.advisor.Advise(s.firstKey, key))
+	return errScriptSlots + s.advise(s.firstKey, key, s.declares(key))
+}
+
+// outsideKeyspace returns the error for a call that covers all slots. A group can confine KEYS or SCAN by the start of the pattern.
+func (s *scriptRunner) outsideKeyspace(cmd *command.Command, argv [][]byte) resp.Error {
+	if cmd.Pattern == nil {
+		return errScriptKeyspace
 	}
-	return errScriptSlots
+	start := cmd.Pattern(argv)
+	if i := bytes.IndexAny(start, `*?[\`); i >= 0 {
+		start = start[:i]
+	}
+	first := s.firstKey
+	if first == nil {
+		first = start
+	}
+	if len(start) > 0 {
+		if advice := s.advise(first, start, false); advice != "" {
+			return errScriptKeyspace + "." + advice
+		}
+	}
+	return errScriptKeyspace
+}
+
+// advise returns the advice for a script that is refused for using two keys. With one shard, it records the access instead.
+func (s *scriptRunner) advise(first, other []byte, declared bool) resp.Error {
+	switch {
+	case s.advisor == nil || first == nil:
+	case s.unit == nil && s.anyKeyAllowed():
+		s.advisor.Observe(first, other, declared)
+	default:
+		return resp.Error(s.advisor.Advise(first, other))
+	}
+	return ""
 }
 
 // maxSearchedKeys bounds the work for each call. A script with more declared keys is assumed to declare all that it uses.

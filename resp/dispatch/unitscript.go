@@ -131,7 +131,7 @@ func (s *scriptRunner) confineToUnit(cmd *command.Command, argv [][]byte) resp.E
 		return ""
 	}
 	if cmd.Flags&command.WholeDB != 0 {
-		return errScriptKeyspace
+		return s.outsideKeyspace(cmd, argv)
 	}
 	return s.requireSlot(cmd, argv)
 }

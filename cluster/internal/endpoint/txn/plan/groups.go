@@ -29,6 +29,14 @@ func (cp *copies) groupAdvice(key []byte) resp.Error {
 	return ""
 }
 
+// scriptAdvice names the group that would let a script run in place.
+func (cp *copies) scriptAdvice() resp.Error {
+	if _, line := cp.request.ScriptGroup(); line != "" {
+		return resp.Error("." + keygroup.AdviceToAdd(line))
+	}
+	return ""
+}
+
 // ScriptGroup returns the first script across slots in r, and the line of a group that would let it run in place. The line is empty
 // if there is none.
 func (r *Request) ScriptGroup() (script Command, line string) {

@@ -108,7 +108,8 @@ func (x *sandbox) beginScript(c Command) []byte {
 func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte {
 	c := Command{cmd, argv, db, x.request.Groups}
 	if !dispatch.Executable(cmd) || c.usesWholeSlot() {
-		x.fail(resp.Errorf("%s. A script across slots cannot make this call of '%s'. It had no effect", resp.ErrCrossSlot, cmd.LowerName()))
+		x.fail(resp.Errorf("%s. A script across slots cannot make this call of '%s'. It had no effect", resp.ErrCrossSlot, cmd.LowerName()) +
+			x.scriptAdvice())
 	}
 	at := x.firstSlot
 	x.eachKey(c, func(name keyName, ref command.KeyRef) {
