@@ -121,12 +121,26 @@ debian_python() {
   chmod +x "$usr/bin/$2"
 }
 
+# install_laravel provides laravel-php, a PHP that finds Laravel and Predis.
+install_laravel() {
+  local php=$tools/php-cli/root/usr laravel=$tools/php-laravel-framework/root/usr options extension
+  debian_tool php-laravel-framework laravel-framework && debian_tool php-predis predis && debian_tool php-cli laravel-php || return 1
+  options=(-n -d error_reporting=E_ERROR -d "include_path=$laravel/share/php:$tools/php-predis/root/usr/share/php:/usr/share/php")
+  for extension in ctype mbstring; do
+    options+=(-d "extension=$(find "$php/lib" "$laravel/lib" /usr/lib/php -name "$extension.so" -print -quit 2>/dev/null)")
+  done
+  # shellcheck disable=SC2016 # the wrapper expands PATH
+  printf '#!/bin/bash\nLD_LIBRARY_PATH+=:%q PATH=%q:$PATH exec %s "$@"\n' "$(printf '%s:' "$laravel"/lib/*-linux-gnu)" "$php/bin" \
+    "$(printf '%q ' php8.2 "${options[@]}")" >"$php/bin/laravel-php"
+  chmod +x "$php/bin/laravel-php"
+}
+
 # install_apps provides all applications of integration/apps.
 install_apps() {
   local python=$tools/python-apps ruby=$tools/ruby-sidekiq/root/usr queues
   npm_tool bull@4.16.5 bee-queue@2.0.0 node-resque@9.7.1 rsmq@0.12.4 bottleneck@2.19.5 && queues=$NODE_PATH && install_node_apps || return 1
   queues+=:$NODE_PATH
-  install_search_apps || return 1
+  install_search_apps && install_laravel || return 1
   NODE_PATH+=:$queues
   debian_python python3-channels-redis channels-python && debian_python python3-django-cacheops cacheops-python || return 1
   [ -x "$python/bin/python3" ] || conda_install "$python" celery=5.6 rq=2.4 django=6.0 redis-py=7.4 || return 1

@@ -25,6 +25,7 @@ import (
 var (
 	selected = flag.String("apps", "bullmq", "a regular expression for the applications to run")
 	shards   = flag.Int("apps.shards", 1, "the number of shards; with more than one, the test also reshards")
+	backlog  = flag.Int("apps.backlog", 100_000, "the number of jobs with which Laravel's queue starts")
 )
 
 func TestMain(m *testing.M) { proc.Main(m) }
@@ -45,7 +46,7 @@ const (
 
 type application struct {
 	name     string
-	preset   string // of the key group that it gets with several shards
+	preset   string // of the key group that it needs or benefits from with several shards
 	delivery delivery
 	// installed succeeds if the application's libraries are present.
 	installed, producer, worker []string
@@ -61,6 +62,8 @@ var applications = []application{
 		[]string{"python3", "django_app.py", "work"}},
 	{"dramatiq", "dramatiq", popped, []string{"python3", "-c", "import dramatiq"}, []string{"python3", "dramatiq_app.py"},
 		[]string{"python3", "-m", "dramatiq", "dramatiq_app", "--processes", "1"}},
+	{"laravel", "laravel", atLeastOnce, []string{"laravel-php", "-r", `require "Illuminate/autoload.php";`},
+		[]string{"laravel-php", "laravel_app.php", "produce"}, []string{"laravel-php", "laravel_app.php", "work"}},
 	debianApplication("channels", popped),
 	debianApplication("cacheops", broadcast),
 	nodeApplication("bullmq", "bull", atLeastOnce),
@@ -111,12 +114,14 @@ func testApplication(t *testing.T, app application) {
 			t.Skipf("%v: %v; scripts/soak.sh apps installs it", argv, err)
 		}
 	}
-	c := startCluster(t, *shards, app.preset)
-	r := &run{t: t, app: app, dir: t.TempDir()}
-	env := []string{"REDIS_URL=" + c.url, "RQ_REDIS_URL=" + c.url, "APP_DIR=" + r.dir, "PYTHONDONTWRITEBYTECODE=1"}
-	r.producer, r.worker = proc.Prepare(t, app.producer...), proc.Prepare(t, app.worker...)
-	r.producer.Env, r.worker.Env = env, env
-
+	c := startCluster(t, *shards)
+	if app.name == "laravel" {
+		drainBacklog(newRun(c, app), c)
+	} else if *shards > 1 && app.preset != "" {
+		startWithoutGroup(newRun(c, app), c)
+	}
+	c.endpoint.Must("FLUSHALL") // the next run numbers its jobs from the start
+	r := newRun(c, app)
 	r.producer.Start()
 	if app.delivery == broadcast {
 		r.worker.Start()
@@ -147,11 +152,19 @@ func testApplication(t *testing.T, app application) {
 
 // run is one application's processes.
 type run struct {
-	t                *testing.T
+	t                testing.TB
 	app              application
 	dir              string
 	producer, worker *proc.Process
 	restarts         int
+}
+
+func newRun(c *cluster, app application) *run {
+	r := &run{t: c.T, app: app, dir: c.T.TempDir()}
+	env := []string{"REDIS_URL=" + c.url, "RQ_REDIS_URL=" + c.url, "APP_DIR=" + r.dir, "PYTHONDONTWRITEBYTECODE=1"}
+	r.producer, r.worker = proc.Prepare(c.T, app.producer...), proc.Prepare(c.T, app.worker...)
+	r.producer.Env, r.worker.Env = env, env
+	return r
 }
 
 func (r *run) jobs(file string) []string {

@@ -33,23 +33,21 @@ listen sextant
 type cluster struct {
 	*proc.Cluster
 	url      string
-	replicas int // per shard
+	endpoint *proc.Node // HAProxy
+	replicas int        // per shard
 }
 
-func startCluster(t *testing.T, shards int, preset string) *cluster {
+func startCluster(t *testing.T, shards int) *cluster {
 	c := &cluster{replicas: 1, Cluster: proc.NewCluster(t, "--cluster-consistency", "strict", "--appendonly", "yes", "--cluster-node-timeout", "1000")}
 	if shards < 3 {
 		c.replicas = 2
 	}
-	addr := "127.0.0.1:" + strconv.Itoa(proc.FreePort(t))
+	balancerPort := proc.FreePort(t)
+	addr := "127.0.0.1:" + strconv.Itoa(balancerPort)
 	config := fmt.Sprintf(haproxyConfig, addr)
 	for i := range shards * (1 + c.replicas) {
 		port := strconv.Itoa(proc.FreePort(t))
-		directives := []string{"--cluster-endpoint-port", port}
-		if shards > 1 && preset != "" {
-			directives = append(directives, "--cluster-key-group", preset)
-		}
-		c.NewNode(directives...).Start()
+		c.NewNode("--cluster-endpoint-port", port).Start()
 		config += fmt.Sprintf("  server node%d 127.0.0.1:%s check inter 100ms rise 1\n", i, port)
 	}
 	c.Create(c.replicas)
@@ -60,7 +58,7 @@ func startCluster(t *testing.T, shards int, preset string) *cluster {
 	proc.Prepare(t, "haproxy", "-db", "-f", file).Serve(proc.Patience, func() bool {
 		return proc.Send(addr, client.Options{}, []string{"DBSIZE"})[0].Err() == nil
 	})
-	c.url = "redis://" + addr
+	c.url, c.endpoint = "redis://"+addr, proc.NewNodeAt(t, balancerPort)
 	return c
 }
 
