@@ -26,7 +26,12 @@ func TestEndpointBesideAMemberOfLevel2(t *testing.T) {
 			c.at(i).AwaitReply("3", "EVAL", "return redis.call('publish', 'room', 'x')", 1, key)
 		}
 	}
+	c.Await("the refusal", func() bool {
+		return strings.Contains(c.Nodes[0].Do("KEYGROUP", "ADD", "celery"), "needs release 0.5.0")
+	})
 	writeJobs(c.at(0))
-	c.Await("the refusal", func() bool { return strings.Contains(c.at(0).Do("KEYGROUP", "ADD", "b", "job:"), "needs release 0.5.0") })
+	c.Await("the refusal", func() bool {
+		return strings.Contains(c.at(0).Do("KEYGROUP", "ADD", "b", "job:"), "needs release 0.5.0")
+	})
 	requireJobs(t, c.at(2))
 }

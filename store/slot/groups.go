@@ -14,6 +14,9 @@ import (
 const (
 	maxPrefixes  = 256 // of all groups together
 	maxWordBytes = 128 // of a name or a prefix
+
+	// kombuSeparator precedes the priority in the names of Celery's queues. It is the only unprintable text that a prefix may have.
+	kombuSeparator = "\x06\x16"
 )
 
 // Groups puts all keys with certain prefixes in one slot: a key of the group NAME hashes as {NAME}, even if it has a hash tag. The
@@ -106,7 +109,7 @@ func (g *Groups) With(name string, prefixes ...string) (*Groups, error) {
 	names := map[string]string{}
 	maps.Copy(names, g.byPrefix())
 	for _, prefix := range prefixes {
-		if !validWord(prefix) {
+		if !validWord(strings.ReplaceAll(prefix, kombuSeparator, "..")) {
 			return nil, fmt.Errorf("a prefix must have 1 to %d bytes of printable text, without spaces", maxWordBytes)
 		}
 		if other, taken := names[prefix]; taken && other != name {

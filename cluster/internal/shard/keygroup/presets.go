@@ -5,19 +5,22 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// presets are groups for the default key names of libraries. The first word is the name. A preset must never gain a prefix, because a node
+// presets are groups for the default key names of libraries. The first word is the name. A preset must never gain keys, because a node
 // that has it in its configuration would try to change the groups of an existing cluster.
 var presets = [][]string{
 	{"bee-queue", "bq:"},
 	{"bottleneck", "b_"},
 	{"bull", "bull:"},
 	{"cacheops", "as:", "asp:", "conj:", "q:", "schemes:"},
-	{"celery", "_kombu.", "celery", "unacked"},
+	// The default queue is named like the group, so it has the group's slot without the prefix "celery", which results share.
+	{"celery", "_kombu.", "celery\x06\x16", "unacked"},
 	{"channels", "asgi"},
 	{"dramatiq", "dramatiq"},
 	{"laravel", "laravel-database-queues:", "laravel_database_queues:", "queues:"},
@@ -37,11 +40,33 @@ func Add(g *slot.Groups, words []string) (*slot.Groups, error) {
 	var names []string
 	for _, p := range presets {
 		if slices.Equal(p[:1], words) {
-			return Add(g, p)
+			return g.With(p[0], uncovered(g, p)...)
 		}
 		names = append(names, p[0])
 	}
 	return nil, fmt.Errorf("a key group needs a name and prefixes, or one of the presets %s", strings.Join(names, ", "))
+}
+
+// uncovered returns the prefixes of a group whose keys g does not put in that group yet. The first word is the name.
+func uncovered(g *slot.Groups, words []string) []string {
+	return slices.DeleteFunc(slices.Clone(words[1:]), func(prefix string) bool {
+		name, _, _ := strings.Cut(lineOf(g, []byte(prefix)), " ")
+		return name == words[0]
+	})
+}
+
+// printable reports whether release 0.4.0 can read text as a list of groups.
+func printable(text string) bool { return !strings.ContainsFunc(text, unicode.IsControl) }
+
+// Typed returns the line of a group as the arguments of KEYGROUP ADD in an interactive client.
+func Typed(line string) string {
+	words := strings.Fields(line)
+	for i, word := range words {
+		if !printable(word) {
+			words[i] = strconv.Quote(word)
+		}
+	}
+	return strings.Join(words, " ")
 }
 
 // Prefix returns the start of key that a group would use: a preset's prefix, or else the key up to its first separator or digit.
@@ -107,11 +132,10 @@ func lineOf(g *slot.Groups, key []byte) string {
 	return ""
 }
 
-// Missing returns the lines of wanted that g does not fully contain.
+// Missing returns the lines of wanted that have keys which g does not put in the same group.
 func Missing(g, wanted *slot.Groups) []string {
 	return slices.DeleteFunc(wanted.Lines(), func(line string) bool {
-		with, err := g.WithLines([]string{line})
-		return err == nil && with.Equal(g)
+		return len(uncovered(g, strings.Split(line, " "))) == 0
 	})
 }
 
@@ -125,7 +149,7 @@ func Advice(g *slot.Groups, a, b []byte) string {
 
 // AdviceToAdd returns the sentence of Advice for a group.
 func AdviceToAdd(line string) string {
-	return " To keep these keys together, run KEYGROUP ADD " + line + " (or set cluster-key-group)."
+	return " To keep these keys together, run KEYGROUP ADD " + Typed(line) + " (or set cluster-key-group)."
 }
 
 // maxAdvisedKeys bounds the work of ForKeys.

@@ -2,6 +2,7 @@ package keygroup
 
 import (
 	"bytes"
+	"encoding/json"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -36,4 +37,24 @@ func TestForKeys(t *testing.T) {
 	} {
 		require.Equal(t, want, ForKeys(mail, bytes.Fields([]byte(keys))), keys)
 	}
+}
+
+func TestCeleryPresetSpreadsResultsAndLeavesAnOlderGroupAlone(t *testing.T) {
+	preset, err := Add(nil, []string{"celery"})
+	require.NoError(t, err)
+	for _, key := range []string{"celery-task-meta-1", "celery-taskset-meta-1"} {
+		require.Equal(t, slot.OfString(key), preset.OfString(key))
+	}
+	var saved State
+	require.NoError(t, json.Unmarshal(Encode(State{Groups: preset}), &saved))
+	require.True(t, preset.Equal(saved.Groups))
+	require.Equal(t, `celery _kombu. "celery\x06\x16" unacked`, Typed(preset.Lines()[0]))
+
+	older, err := Add(nil, []string{"celery", "_kombu.", "celery", "unacked"})
+	require.NoError(t, err)
+	require.Empty(t, Missing(older, preset))
+	require.NotEmpty(t, Missing(preset, older))
+	again, err := Add(older, []string{"celery"})
+	require.NoError(t, err)
+	require.True(t, again.Equal(older))
 }

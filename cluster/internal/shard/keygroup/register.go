@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
@@ -160,6 +161,9 @@ func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error), mo
 		next, err := edit(r.Head.Groups)
 		if err != nil || next.Equal(r.Head.Groups) {
 			return err
+		}
+		if !printable(strings.Join(next.Lines(), " ")) && !v.Supports(bus.FeatureLevel3) {
+			return &Refusal{Reason: "the preset celery needs release 0.5.0 on every node", Temporary: true}
 		}
 		c := &Change{Groups: next, MapVersion: v.SlotVer, MoveTo: moveTo}
 		for i := range v.Nodes {

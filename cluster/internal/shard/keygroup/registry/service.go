@@ -247,6 +247,9 @@ func (s *Service) Findings() (found []health.Finding) {
 	problem := s.mu.problem
 	s.mu.Unlock()
 	if missing := s.missing(); problem != "" && len(missing) > 0 {
+		for i, line := range missing {
+			missing[i] = keygroup.Typed(line)
+		}
 		found = append(found, health.Finding{
 			Code: "key-group-missing", Severity: health.Degraded,
 			Summary: "the cluster lacks the key groups of this node's configuration or data files: " + problem,
