@@ -153,15 +153,20 @@ func (s *scanner) page(c *command.Ctx, current func() *routes, o *scanOptions, c
 	}
 }
 
-// collect appends the matching keys of one page that ends in slot last at the latest. next is the cursor of Txn.Scan.
+// collect appends the matching keys of one page that ends in slot last at the latest. next is the cursor of Txn.Scan. In a
+// slot with millions of keys, the page exceeds COUNT up to the next position that the endpoint's SCAN can return as a double.
 func (o *scanOptions) collect(t *store.Txn, keys [][]byte, from scancursor.Cursor, last slot.Slot) (_ [][]byte, next uint64) {
 	var slots slot.Set
 	slots.AddRange(slot.Range{First: from.Slot, Last: last})
-	next = t.Scan(from.Position*slot.Count+uint64(from.Slot), int(min(o.count, math.MaxInt32)), &slots, func(e store.Entry) {
+	visit := func(e store.Entry) {
 		if o.matches(e) {
 			keys = append(keys, e.Key())
 		}
-	})
+	}
+	next = t.Scan(from.Position*slot.Count+uint64(from.Slot), int(min(o.count, math.MaxInt32)), &slots, visit)
+	for !scancursor.FitsDouble(next / slot.Count) {
+		next = t.Scan(next, 1, &slots, visit)
+	}
 	return keys, next
 }
 

@@ -69,8 +69,12 @@ func Parse(word []byte) (c Cursor, ok bool) {
 	return c, err == nil && c.Slot == slot.OfString(tag)
 }
 
-// Number returns the numeric cursor. It fits a double while no slot has more than 65,536 keys. Bits beyond the 64th are the finest
-// of the position, so losing them only repeats keys.
+// FitsDouble reports whether the Number of a cursor at this position has at most 53 bits. A slot has 2^18 such positions, evenly
+// spaced.
+func FitsDouble(position uint64) bool { return position < 1<<(53-positionShift) }
+
+// Number returns the numeric cursor. Release 0.4.0 can stop at a position for which FitsDouble is false. Bits beyond the 64th
+// are the finest of the position, so losing them only repeats keys.
 func (c Cursor) Number() uint64 {
 	n := uint64(c.Slot)
 	if c.AtTarget {
