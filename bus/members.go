@@ -23,6 +23,9 @@ type Census struct {
 	Reply   bool
 	Reset   bool // drop the earlier counts
 	Counts  []SubscriberCount
+	// Omit and Drop are sets of topics (0.5.0). Omit has those whose counts are incomplete after an update, or in a reply those that
+	// are not needed. An update first deletes the counts of Drop.
+	Omit, Drop uint64
 }
 
 // SubscriberCount is the number of subscribers of a pattern, or of the channel with a hash.
@@ -31,6 +34,7 @@ type SubscriberCount struct {
 	Channel uint64 // 0 for a pattern
 	Pattern []byte
 	Count   uint32
+	Topic   uint8 // 0.5.0
 }
 
 // Receipt follows the published messages for a node and says how many frames they had, or confirms that the node has handled them.

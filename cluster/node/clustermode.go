@@ -104,7 +104,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.tickets = identity.New(identityHost{d.cfg, a, d.acl, pubLinks{c.wire}, d.enforceACL, d.savedShared.overlay})
 	dialer := memberDialer{d.cfg, d.tls, c.tickets}
 	c.shared = newSharedState(d.env, d.savedShared, a, pubLinks{c.wire}, d.shard.filling)
-	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward, func(ready func()) { c.relay.receipts.AwaitDelivery(ready) })
+	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward, func() *relay { return c.relay })
 	c.relay = newRelay(a, pubLinks{c.wire}, d.shard, c.endpoint, c.shared.receive, c.tickets)
 	c.crossShard = crossshard.New(&crossShardNode{cfg: d.cfg, agent: a, commits: d.commits, scripts: d.scripts, endpoint: c.endpoint}, d.store)
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.repl.Stream.Append(e) })

@@ -17,7 +17,7 @@ import (
 const minDrainTime = 2 * time.Second
 
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
-func newEndpoint(e env, a *clusterAgent, dialer memberDialer, mayForward func() bool, awaitDelivery func(ready func())) *endpoint.Endpoint {
+func newEndpoint(e env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay) *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
 		View:     func() *topology.View { return a.View() }, // the agent is not open yet
 		Settings: func() endpoint.Settings { return endpointSettings(e.cfg.Now()) },
@@ -31,10 +31,16 @@ func newEndpoint(e env, a *clusterAgent, dialer memberDialer, mayForward func() 
 			a.Ping(id)
 			return a.absent(id)
 		},
-		AwaitDelivery: awaitDelivery,
-		Groups:        a.groups,
-		NodeUser:      func() string { return e.cfg.Now().MasterUser },
-		Databases:     int(e.cfg.Now().Databases),
+		AwaitDelivery: func(ready func()) { relay().receipts.AwaitDelivery(ready) },
+		FetchCounts: func(ready func()) {
+			e.spawn(func() {
+				relay().census.Prepare(a.View().MyShardOwns)
+				ready()
+			})
+		},
+		Groups:    a.groups,
+		NodeUser:  func() string { return e.cfg.Now().MasterUser },
+		Databases: int(e.cfg.Now().Databases),
 		LinkFailed: func(node *topology.Node, err error) {
 			e.log.Warn("The endpoint cannot open a link to node {peer}: {error}", zap.Stringer("peer", node.ID), zap.Error(err))
 		},

@@ -231,6 +231,8 @@ func (l receiptLinks) Level(id bus.NodeID) (bus.FeatureLevel, bool) {
 // censusLinks implements census.Links.
 type censusLinks struct{ pubLinks }
 
+func (l censusLinks) NeedsAll() bool { return !l.wire.agent.View().Supports(bus.FeatureLevel3) }
+
 // Peers includes nodes without an endpoint, because they run the scripts and transactions of endpoint clients.
 func (l censusLinks) Peers() (ids []bus.NodeID) {
 	v := l.wire.agent.View()

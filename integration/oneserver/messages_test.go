@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestSubscriberThatMissesMessagesIsDisconnected(t *testing.T) {
@@ -65,4 +67,19 @@ func TestMessagesOfOneClientArriveInOrder(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, strconv.Itoa(i), strings.TrimSpace(m.Elems[2].Text()))
 	}
+}
+
+func TestFirstMessageCountsSubscribersThatWereNotReported(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	subscriber := c.at(2).Dial()
+	ask(t, subscriber, "SUBSCRIBE", "first")
+	ask(t, subscriber, "SUBSCRIBE", "room")
+	ask(t, subscriber, "SSUBSCRIBE", "{b}room")
+	c.AwaitAll("has no counts", func(n *proc.Node) bool { return n.Info("cluster_pubsub_remote_counts") == "0" })
+	require.Equal(t, "1", c.at(1).Do("PUBLISH", "room", "x"))
+	require.Equal(t, "0", c.Nodes[0].Info("cluster_pubsub_remote_counts"))
+	const script = "return {redis.call('publish', 'room', 'x'), redis.call('spublish', KEYS[1], 'x')}"
+	require.Equal(t, "[1 1]", c.at(1).Do("EVAL", script, 1, "{b}room"))
+	require.Equal(t, "[1 1]", c.at(1).Do("EVAL", script, 2, "{b}room", "{a}"))
 }

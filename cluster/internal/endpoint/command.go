@@ -17,7 +17,7 @@ import (
 func Commands(e *Endpoint) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: -4, Reply: "int | OK",
-		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots] [DELIVER]",
+		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots] [DELIVER] [COUNT]",
 		Flags: command.Admin | command.Loading | command.Stale | command.AllowBusy | command.NoScript | command.NoMulti,
 		Doc:   command.Doc{Summary: "Opens the internal connection over which an endpoint forwards requests. Only in Sextant.", Complexity: "O(1)"},
 		Dist:  dist.Spec{Traits: dist.Session},
@@ -41,6 +41,9 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 	case len(c.Argv) == 5 && command.Is(c.Argv[4], "DELIVER"):
 		ticket := c.Park(command.Park{})
 		e.deps.AwaitDelivery(func() { ticket.Finish((*resp.Writer).OK) })
+	case len(c.Argv) == 5 && command.Is(c.Argv[4], "COUNT"):
+		ticket := c.Park(command.Park{})
+		e.deps.FetchCounts(func() { ticket.Finish((*resp.Writer).OK) })
 	case len(c.Argv) > 4:
 		e.takeAnnouncement(c, c.Argv[4:])
 	case !e.disp.AcceptLink(c, mayForward):

@@ -90,6 +90,7 @@ func (c *conn) request(argv [][]byte) {
 	switch p := l.e.planOf(cmd, argv); {
 	case p.place == nowhere:
 		c.reject(cmd, argv, p.refusal)
+	case p.counting != countsNowhere && !c.awaitCounts(p.counting, c.sess.Any(session.Multi)):
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
 		silent, _ := c.entry.Accept(cmd)
 		if cmd.Inline != nil {

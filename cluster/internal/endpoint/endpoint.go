@@ -55,6 +55,8 @@ type Deps struct {
 	Absent func(bus.NodeID) bool
 	// AwaitDelivery calls ready when the messages that this node has published have reached the other nodes.
 	AwaitDelivery func(ready func())
+	// FetchCounts calls ready on another goroutine, when this node has the subscriber counts for the messages that it may publish.
+	FetchCounts func(ready func())
 	// NodeUser returns masteruser.
 	NodeUser  func() string
 	Databases int

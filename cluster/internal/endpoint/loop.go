@@ -60,6 +60,7 @@ type loop struct {
 	probeAt  int64              // see probeEvery
 	drain    drainState
 	ticking  bool
+	counts   [countsAnywhere + 1]countsFetch
 
 	free      []*request
 	refs      []command.KeyRef

@@ -27,6 +27,7 @@ type plan struct {
 	stateful bool       // it changes the connection, so it cannot be part of a forwarded transaction
 
 	publishing publishing
+	counting   counting
 }
 
 // debugProtocol is the plan of DEBUG PROTOCOL, whose reply may be a push that a link would not recognize as a reply.
@@ -41,7 +42,7 @@ func (e *Endpoint) planOf(cmd *command.Command, argv [][]byte) *plan {
 
 func (e *Endpoint) planFor(cmd *command.Command) plan {
 	d := &cmd.Dist
-	p := plan{handler: e.handlers[StrategyOf(cmd)], read: isRead(cmd), stateful: d.Has(dist.Local), publishing: publishingOf(cmd)}
+	p := plan{handler: e.handlers[StrategyOf(cmd)], read: isRead(cmd), stateful: d.Has(dist.Local), publishing: publishingOf(cmd), counting: countingOf(cmd)}
 	switch d.Place {
 	case dist.Entry, dist.OnlyShard:
 	case dist.Owner:

@@ -32,8 +32,9 @@ type subscription struct {
 type claim struct{ clients, count int }
 
 type ack struct {
-	from bus.NodeID
-	seq  uint64
+	from        bus.NodeID
+	serial, seq uint64 // seq is 0 in a request for topics
+	omit        topics
 }
 
 type waiter struct {
@@ -125,6 +126,24 @@ type peer struct {
 	sentAt   time.Time
 	knows    uint64 // the last round of which it has all changes
 	overdue  bool
+
+	omit    topics // that it does not need; release 0.4.0 needs all
+	drop    topics // omitted since the last update
+	filling topics // some of their counts are unsent since it began to need them
+	asked   bool   // it waits for an update, even without counts
+}
+
+// need takes the topics that the peer does without.
+func (s *sender) need(p *peer, omit topics) {
+	added := p.omit &^ omit
+	p.omit, p.drop, p.filling = omit, p.drop|omit&^p.omit, p.filling|added
+	if added != 0 && p.unsent != nil {
+		for _, sub := range s.subscriptions() {
+			if sub.in(added) {
+				p.unsent[sub] = struct{}{}
+			}
+		}
+	}
 }
 
 // sender is owned by Run.
@@ -139,16 +158,21 @@ type sender struct {
 func (c *Census) Run(quit <-chan struct{}) {
 	s, timer := sender{Census: c}, time.NewTimer(tick)
 	defer timer.Stop()
+	demand := time.NewTicker(demandLasts)
+	defer demand.Stop()
 	for idle := false; ; {
 		select {
 		case <-quit:
 			return
 		case <-timer.C:
 			period := tick
-			if idle = c.dropDisconnected() == 0 && s.peers == nil && c.local.Clients() == 0; idle {
+			if idle = c.reviewTables() == 0 && s.peers == nil && c.local.Clients() == 0; idle {
 				period = idleTick
 			}
 			timer.Reset(coalesce.Next(period))
+		case <-demand.C:
+			c.usedBefore.Store(c.used.Load())
+			c.used.Store(0)
 		case <-c.wake:
 			if idle {
 				idle = false
@@ -166,7 +190,12 @@ func (s *sender) step(now time.Time) {
 	s.inbox.Unlock()
 	s.round++
 	for _, a := range in.acks {
-		if p := s.peers[a.from]; p != nil && a.seq != 0 && p.inFlight == a.seq {
+		p := s.peers[a.from]
+		if p == nil || p.serial != a.serial {
+			continue
+		}
+		s.need(p, a.omit)
+		if p.asked = p.asked || a.seq == 0; a.seq != 0 && p.inFlight == a.seq {
 			if p.inFlight = 0; p.complete {
 				p.knows, p.overdue = a.seq, false
 			}
@@ -218,21 +247,25 @@ func (s *sender) send(id bus.NodeID, p *peer, changed []subscription, now time.T
 	}
 	m := bus.Census{Seq: s.round, Reset: p.unsent == nil}
 	if m.Reset {
-		p.unsent, changed = map[subscription]struct{}{}, s.subscriptions()
+		p.unsent, p.filling, changed = map[subscription]struct{}{}, allTopics, s.subscriptions()
 	}
 	for _, sub := range changed {
-		p.unsent[sub] = struct{}{}
+		if !sub.in(p.omit) {
+			p.unsent[sub] = struct{}{}
+		}
 	}
 	if p.inFlight != 0 {
 		return
-	} else if len(p.unsent) == 0 && !m.Reset {
+	} else if len(p.unsent) == 0 && !m.Reset && !p.asked && p.drop|p.filling == 0 {
 		p.knows = s.round
 		return
 	}
 	size := 0
 	for sub := range p.unsent {
-		if delete(p.unsent, sub); sub.kind != channel.Pattern {
-			m.Counts = append(m.Counts, bus.SubscriberCount{Channel: hashOf(sub.kind, []byte(sub.name)), Count: s.countOf(sub)})
+		if delete(p.unsent, sub); sub.in(p.omit) {
+			continue
+		} else if sub.kind != channel.Pattern {
+			m.Counts = append(m.Counts, bus.SubscriberCount{Channel: hashOf(sub.kind, []byte(sub.name)), Count: s.countOf(sub), Topic: sub.topic()})
 		} else if len(sub.name) <= updateBytes {
 			m.Counts, size = append(m.Counts, bus.SubscriberCount{Pattern: []byte(sub.name), Count: s.countOf(sub)}), size+len(sub.name)
 		}
@@ -241,7 +274,8 @@ func (s *sender) send(id bus.NodeID, p *peer, changed []subscription, now time.T
 		}
 	}
 	if p.inFlight, p.sentAt, p.complete = s.round, now, len(p.unsent) == 0; p.complete {
-		p.unsent = map[subscription]struct{}{} // a map never shrinks
+		p.unsent, p.filling = map[subscription]struct{}{}, 0 // a map never shrinks
 	}
+	m.Omit, m.Drop, p.drop, p.asked = p.omit|p.filling, p.drop, 0, false
 	s.links.SendControl(p.serial, id, &m)
 }

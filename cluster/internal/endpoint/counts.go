@@ -1,0 +1,99 @@
+package endpoint
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+)
+
+// A node gets the subscriber counts of the others only while it needs them, and a script cannot wait for them once it runs. So the
+// entry node has the counts fetched before it starts a request that may publish. Only that request's client waits.
+
+const (
+	// countsLast is how long a loop relies on a fetch. A node keeps the counts for five minutes.
+	countsLast = 4 * time.Minute
+	// renewCountsAfter is when a loop repeats a fetch in the background. After a new view, it does so after renewCountsGap.
+	renewCountsAfter, renewCountsGap = time.Minute, time.Second
+	// countsTimeout bounds the wait for a node that does not answer.
+	countsTimeout = 750 * time.Millisecond
+)
+
+// counting says which nodes may count the subscribers for a command.
+type counting uint8
+
+const (
+	countsNowhere counting = iota
+	countsOnEntry
+	countsAnywhere
+)
+
+func countingOf(cmd *command.Command) counting {
+	switch {
+	case cmd.Channels == command.PublishesTo && !cmd.HasKeys():
+		return countsOnEntry
+	case cmd.Channels == command.PublishesTo || cmd.Flags&command.RunsScript != 0:
+		return countsAnywhere
+	}
+	return countsNowhere
+}
+
+// countsFetch is a loop's last request for the counts. Owned by the loop.
+type countsFetch struct {
+	began      time.Time
+	validUntil time.Time
+	view       *topology.View
+	unanswered int
+	waiting    []*conn // at most one entry for each client
+}
+
+// awaitCounts reports whether the nodes that may run the current request have the counts. If not, the request is passed again later.
+func (c *conn) awaitCounts(where counting, inMulti bool) bool {
+	if inMulti {
+		where = countsAnywhere
+	}
+	l, now := c.loop, time.Now()
+	f := &l.counts[where]
+	if age := now.Sub(f.began); f.unanswered == 0 && (age >= renewCountsAfter || f.view != l.view && age >= renewCountsGap) {
+		l.fetchCounts(where, now)
+	}
+	if now.Before(f.validUntil) || f.unanswered == 0 {
+		return true
+	}
+	if c.awaitQueue() {
+		f.waiting = append(f.waiting, c)
+		c.postpone(-1, true)
+		c.setOwed(true)
+	}
+	return false
+}
+
+// fetchCounts ignores errors: release 0.4.0 always has the counts, and a node that does not answer cannot run the request either.
+func (l *loop) fetchCounts(where counting, now time.Time) {
+	f := &l.counts[where]
+	f.began, f.view = now, l.view
+	answered := func() {
+		if f.unanswered--; f.unanswered > 0 {
+			return
+		}
+		waiting := f.waiting
+		f.validUntil, f.waiting = now.Add(countsLast), nil
+		for _, c := range waiting {
+			c.retryRequest()
+		}
+	}
+	for i := range l.view.Nodes {
+		if n := &l.view.Nodes[i]; n.Myself || where == countsAnywhere && !n.Handshake && n.Health == topology.Online {
+			f.unanswered++
+			done := func() { l.events.Post(answered) }
+			if n.Myself {
+				l.e.deps.FetchCounts(done)
+				continue
+			}
+			argv := [][]byte{[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(dispatch.LinkVersion)), []byte(n.ID.String()), []byte("COUNT")}
+			l.e.Begin(n.ID, argv, countsTimeout, func(Reply, error) { done() })
+		}
+	}
+}
