@@ -155,7 +155,7 @@ func (c *Census) update(from bus.NodeID, serial uint64, m *bus.Census, unneeded 
 		close(c.remote.filled)
 		c.remote.filled = make(chan struct{})
 	}
-	if t.omitted, t.askedFor = omitted, t.askedFor&omitted; t.askedFor == 0 {
+	if t.omitted, t.askedFor = omitted, t.askedFor&omitted&^unneeded; t.askedFor == 0 {
 		t.asked = time.Time{}
 	}
 	return true
