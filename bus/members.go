@@ -45,6 +45,8 @@ type Receipt struct {
 	// Confirmed is the Sent of the last reply, and AgeMs the age of the last frame. A reply leaves both 0.
 	Confirmed uint64
 	AgeMs     int64
+	// Series is random, and changes when the sender starts to count from 0. A reply leaves it 0.
+	Series uint64
 }
 
 func (*Receipt) Kind() Kind { return KindReceipt }

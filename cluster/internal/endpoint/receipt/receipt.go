@@ -7,6 +7,7 @@ package receipt
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -47,6 +48,7 @@ type Ledger struct {
 // outbound counts the frames for one node. Invariant: confirmed <= asked <= sent.
 type outbound struct {
 	sent, asked, confirmed uint64
+	series                 uint64    // see bus.Receipt
 	last                   time.Time // of the last frame
 	overdue                bool
 	waiters                []waiter // each belongs to a client that waits
@@ -64,6 +66,7 @@ type inbound struct {
 	checked bool      // it has carried a receipt
 	sent    uint64    // of that receipt
 	frames  uint64    // since then
+	series  uint64    // of that receipt; before it, of the last receipt of an earlier connection, up to whose frames sent then counts
 }
 
 // New returns a Ledger. It calls missed when messages that were published before a time have not arrived.
@@ -92,7 +95,7 @@ func (l *Ledger) Skipped(to bus.NodeID) {
 func (l *Ledger) countLocked(to bus.NodeID, frames int, queued bool) {
 	o := l.out.nodes[to]
 	if o == nil {
-		o = new(outbound)
+		o = &outbound{series: rand.Uint64()}
 		l.out.nodes[to] = o
 	}
 	o.sent, o.last, o.overdue = o.sent+uint64(frames), time.Now(), o.overdue || !queued
@@ -104,7 +107,7 @@ func (l *Ledger) askLocked(to bus.NodeID, o *outbound) bool {
 		return false
 	}
 	o.asked = o.sent
-	l.links.SendInOrder(to, &bus.Receipt{Sent: o.sent, Confirmed: o.confirmed, AgeMs: time.Since(o.last).Milliseconds()})
+	l.links.SendInOrder(to, &bus.Receipt{Sent: o.sent, Confirmed: o.confirmed, AgeMs: time.Since(o.last).Milliseconds(), Series: o.series})
 	return true
 }
 
@@ -176,8 +179,13 @@ func (l *Ledger) inboundLocked(from bus.NodeID, serial uint64) *inbound {
 	in := l.in.nodes[from]
 	switch {
 	case in == nil || in.serial < serial:
-		in = &inbound{serial: serial, opened: time.Now()}
-		l.in.nodes[from] = in
+		next := &inbound{serial: serial, opened: time.Now()}
+		if in != nil {
+			if next.series, next.sent = in.series, in.sent; in.checked { // frames before a connection's first receipt may be of another series
+				next.sent += in.frames
+			}
+		}
+		in, l.in.nodes[from] = next, next
 	case in.serial > serial:
 		return nil
 	}
@@ -207,12 +215,15 @@ func (l *Ledger) Receive(from bus.NodeID, serial uint64, m *bus.Receipt) {
 	}
 	before := time.Now().Add(-time.Duration(m.AgeMs) * time.Millisecond)
 	if !in.checked {
-		if in.sent = m.Confirmed; in.opened.Before(before) { // a connection loses no frames while it lasts
+		if in.series != m.Series {
+			in.sent = 0
+		}
+		if in.sent = max(in.sent, m.Confirmed); in.opened.Before(before) { // a connection loses no frames while it lasts
 			before = in.opened
 		}
 	}
 	lost := in.sent+in.frames < m.Sent
-	in.checked, in.sent, in.frames = true, m.Sent, 0
+	in.checked, in.series, in.sent, in.frames = true, m.Series, m.Sent, 0
 	l.in.Unlock()
 	if lost {
 		l.missed(before)

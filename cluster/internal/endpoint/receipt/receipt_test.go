@@ -71,6 +71,16 @@ func TestReceiverLearnsOfEachLossOnce(t *testing.T) {
 			p.sender.Tick()
 			p.publish()
 		}, false},
+		"connection ends between a message and its receipt": {func(p *pair) {
+			p.publish()
+			p.deliver()
+			p.reconnect()
+		}, false},
+		"sender restarts and loses its first message": {func(p *pair) {
+			p.sender = New(p, nil)
+			p.publish()
+			p.reconnect()
+		}, true},
 		"node is unreachable": {func(p *pair) { p.sender.Skipped(bus.NodeID{}) }, true},
 		"connection ends with a message and a receipt": {func(p *pair) {
 			p.publish()
