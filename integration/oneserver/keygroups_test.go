@@ -169,6 +169,21 @@ func TestKeyMoveEndsWhenItsTargetFailsOver(t *testing.T) {
 	requireJobs(t, c.at(2))
 }
 
+func TestBackupWaitsForAKeyMove(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	writeJobs(c.at(0))
+	source := c.Nodes[1]
+	source.Must("CONFIG", "SET", "save", "3600 1000000")
+	source.Must("CONFIG", "SET", "rdb-key-save-delay", 1_000_000) // so the move stalls in this node's save
+	send(t, source, "KEYGROUP", "ADD", "b", "job:")
+	source.AwaitInfo("rdb_bgsave_in_progress", "1")
+	c.Await("a backup names the move", func() bool {
+		return strings.Contains(c.ToolFails("backup", source.Addr(), t.TempDir(), "--from-replicas", "--wait", "1ms"), "moving to a key group")
+	})
+	c.Kill(source)
+}
+
 func TestConfiguredKeyGroupMovesNoKeys(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0, "--appendonly", "yes")

@@ -169,9 +169,10 @@ type Inspection struct {
 	Example   string
 
 	// These prevent only a move.
-	Stray    bool // such a key is in the slot of another shard
-	Archived bool // the archive would not order a source's last writes to a key before the target's first ones
-	Standby  bool // the keys would leave the position of their slot behind
+	Stray     bool // such a key is in the slot of another shard
+	Inherited bool // the store has the groups of another cluster, so keys would also move to other slots
+	Archived  bool // the archive would not order a source's last writes to a key before the target's first ones
+	Standby   bool // the keys would leave the position of their slot behind
 }
 
 // Judge returns why a shard refuses c, or nil.
@@ -189,6 +190,8 @@ func (c *Change) Judge(v *topology.View, found Inspection) *Refusal {
 	case c.MoveTo == "":
 	case !v.Supports(bus.FeatureLevel3):
 		return &Refusal{Reason: "existing keys would move between shards, which needs release 0.5.0 on every node"}
+	case found.Inherited:
+		return &Refusal{Reason: "the cluster lacks the key groups of a node's data files. See sextant cluster status"}
 	case found.Stray:
 		return &Refusal{Reason: "a shard has keys of the group in the slots of another shard. Run sextant cluster fix first"}
 	case found.Standby:

@@ -111,7 +111,7 @@ func (w *worker) offerKeys(state keygroup.State) keygroup.Op {
 	ctx, cancel := w.during(state)
 	defer cancel()
 	move, v := state.Move(), w.deps.View()
-	shard, found := v.Shard.String(), keygroup.Inspection{}
+	shard, found := v.Shard.String(), keygroup.Inspection{Inherited: !w.deps.Store.Groups().Equal(move.From)}
 	w.regrouping.Each(func(_ int, e store.Entry) { found.Stray = found.Stray || !v.MyShardOwns(move.From.Of(e.Key())) })
 	if refusal := state.Change.Judge(v, found); refusal != nil { // before the record, which would have such a key deleted
 		return keygroup.Vote(state.Seq, shard, refusal)
