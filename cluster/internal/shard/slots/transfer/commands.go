@@ -62,7 +62,7 @@ func Commands(e *Engine) []command.Command {
 		entry("MIGRATESLOTS", -7, admin, "(job=SLOTSRANGE "+rangeArgs+" NODE node-id [RATE bytes-per-second:int] [NOEVICT])...", "OK",
 			"Starts moving slots atomically from this node to others.", "O(N), N slots", (*Engine).migrateSlots),
 		migration,
-		entry("TRANSFERSLOTS", -9, admin|command.NoScript|command.NoMulti, "version:int (role=IMPORT|EXPORT|STORE|LOG) job-id sender-id receiver-id "+rangeArgs, "OK",
+		entry("TRANSFERSLOTS", -9, admin|command.NoScript|command.NoMulti, "version:int (role=IMPORT|EXPORT|STORE|LOG|KEYS) job-id sender-id receiver-id "+rangeArgs, "OK",
 			"Opens the internal connection of an atomic slot migration. Only in Sextant.", "O(N), N slots", (*Engine).transferSlots),
 		trimSlots,
 	}
