@@ -28,10 +28,13 @@ func (r *run) followAdvice(c *cluster) bool {
 // startWithoutGroup runs an application until it works or an error names a key group, which must be its preset.
 func startWithoutGroup(r *run, c *cluster) {
 	r.producer.Start()
-	r.worker.Start()
 	const enough = 20
-	advised := false
+	advised, working := false, false
 	require.True(r.t, proc.Poll(proc.Patience, func() bool {
+		if !working && (r.app.delivery == broadcast || len(r.jobs("accepted")) > 0) { // RSMQ's worker exits without a queue
+			r.worker.Start()
+			working = true
+		}
 		advised = r.followAdvice(c)
 		return advised || len(r.jobs("done")) >= enough
 	}), "the application neither works nor names a key group")
