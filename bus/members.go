@@ -23,6 +23,9 @@ type Census struct {
 	Reply   bool
 	Reset   bool // drop the earlier counts
 	Counts  []SubscriberCount
+	// Omit and Drop are sets of topics (0.5.0). Omit has those whose counts are incomplete after an update, or in a reply those that
+	// are not needed. An update first deletes the counts of Drop.
+	Omit, Drop uint64
 }
 
 // SubscriberCount is the number of subscribers of a pattern, or of the channel with a hash.
@@ -31,6 +34,7 @@ type SubscriberCount struct {
 	Channel uint64 // 0 for a pattern
 	Pattern []byte
 	Count   uint32
+	Topic   uint8 // 0.5.0
 }
 
 // Receipt follows the published messages for a node and says how many frames they had, or confirms that the node has handled them.
@@ -41,6 +45,8 @@ type Receipt struct {
 	// Confirmed is the Sent of the last reply, and AgeMs the age of the last frame. A reply leaves both 0.
 	Confirmed uint64
 	AgeMs     int64
+	// Series is random, and changes when the sender starts to count from 0. A reply leaves it 0.
+	Series uint64
 }
 
 func (*Receipt) Kind() Kind { return KindReceipt }

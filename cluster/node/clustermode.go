@@ -31,6 +31,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/lua"
+	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -49,6 +50,7 @@ type clusterDeps struct {
 	shard   *shardDriver
 	markers *markers
 	files   transfer.Files
+	slowlog *observe.Slowlog
 
 	// The files, as they were before the load.
 	savedShared savedSharedState
@@ -102,7 +104,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.tickets = identity.New(identityHost{d.cfg, a, d.acl, pubLinks{c.wire}, d.enforceACL, d.savedShared.overlay})
 	dialer := memberDialer{d.cfg, d.tls, c.tickets}
 	c.shared = newSharedState(d.env, d.savedShared, a, pubLinks{c.wire}, d.shard.filling)
-	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward, func(ready func()) { c.relay.receipts.AwaitDelivery(ready) })
+	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward, func() *relay { return c.relay })
 	c.relay = newRelay(a, pubLinks{c.wire}, d.shard, c.endpoint, c.shared.receive, c.tickets)
 	c.crossShard = crossshard.New(&crossShardNode{cfg: d.cfg, agent: a, commits: d.commits, scripts: d.scripts, endpoint: c.endpoint}, d.store)
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.repl.Stream.Append(e) })
@@ -124,7 +126,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.joinSearch()
 	gather.Register(c.endpoint, a.View, c.strict, c.search.DropAll)
 	c.shared.handle(c.endpoint)
-	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census}
+	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census, &c.groups.Advisor, d.log, d.slowlog}
 	c.endpoint.HandleCrossSlot(crossSlot.serve)
 	return c, nil
 }
@@ -159,7 +161,7 @@ func (c *clusterMode) parts() modeParts {
 	return modeParts{
 		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace, r.census}, keyspace: r.keyspace,
 		tickets:  c.tickets,
-		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.feed, c.standby, c.search),
+		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.groups.MoveSection(), c.feed, c.standby, c.search),
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},
@@ -225,7 +227,7 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 	c.wire.register(links)
 	links.Int("cluster_login_tickets", "logins that members have announced to this node in the last ten seconds", stat.Gauge, c.tickets.Len)
 	c.endpoint.Register(r.Section("endpoint", "Endpoint", stat.Everything), &c.disp.Stats)
-	c.groups.Register(r.Section("key_groups", "Key_groups", stat.Everything))
+	c.groups.Register(r.Section("key_groups", "Key_groups", stat.Everything), cluster)
 	c.backup.register(r.Section("backup", "Backup", stat.Everything))
 	c.feed.Register(r.Section("archive", "Archive", stat.Everything))
 	c.standby.Register(r.Section("standby", "Standby", stat.Everything))

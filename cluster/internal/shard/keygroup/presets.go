@@ -2,21 +2,25 @@ package keygroup
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// presets are groups for the default key names of libraries. The first word is the name. A preset must never gain a prefix, because a node
+// presets are groups for the default key names of libraries. The first word is the name. A preset must never gain keys, because a node
 // that has it in its configuration would try to change the groups of an existing cluster.
 var presets = [][]string{
 	{"bee-queue", "bq:"},
 	{"bottleneck", "b_"},
 	{"bull", "bull:"},
 	{"cacheops", "as:", "asp:", "conj:", "q:", "schemes:"},
-	{"celery", "_kombu.", "celery", "unacked"},
+	// The default queue is named like the group, so it has the group's slot without the prefix "celery", which results share.
+	{"celery", "_kombu.", "celery\x06\x16", "unacked"},
 	{"channels", "asgi"},
 	{"dramatiq", "dramatiq"},
 	{"laravel", "laravel-database-queues:", "laravel_database_queues:", "queues:"},
@@ -36,11 +40,33 @@ func Add(g *slot.Groups, words []string) (*slot.Groups, error) {
 	var names []string
 	for _, p := range presets {
 		if slices.Equal(p[:1], words) {
-			return Add(g, p)
+			return g.With(p[0], uncovered(g, p)...)
 		}
 		names = append(names, p[0])
 	}
 	return nil, fmt.Errorf("a key group needs a name and prefixes, or one of the presets %s", strings.Join(names, ", "))
+}
+
+// uncovered returns the prefixes of a group whose keys g does not put in that group yet. The first word is the name.
+func uncovered(g *slot.Groups, words []string) []string {
+	return slices.DeleteFunc(slices.Clone(words[1:]), func(prefix string) bool {
+		name, _, _ := strings.Cut(lineOf(g, []byte(prefix)), " ")
+		return name == words[0]
+	})
+}
+
+// printable reports whether release 0.4.0 can read text as a list of groups.
+func printable(text string) bool { return !strings.ContainsFunc(text, unicode.IsControl) }
+
+// Typed returns the line of a group as the arguments of KEYGROUP ADD in an interactive client.
+func Typed(line string) string {
+	words := strings.Fields(line)
+	for i, word := range words {
+		if !printable(word) {
+			words[i] = strconv.Quote(word)
+		}
+	}
+	return strings.Join(words, " ")
 }
 
 // Prefix returns the start of key that a group would use: a preset's prefix, or else the key up to its first separator or digit.
@@ -72,10 +98,7 @@ func presetOf(key []byte) (preset []string, prefixLen int) {
 
 // Join returns g with a group that has both keys, and that group's line. It fails if they belong to different groups already.
 func Join(g *slot.Groups, a, b []byte) (_ *slot.Groups, line string, ok bool) {
-	words := []string{strings.Trim(strings.NewReplacer("{", "", "}", "").Replace(string(Prefix(a))), ":./|_")}
-	if words[0] == "" {
-		words[0] = "keys"
-	}
+	words := []string{nameFor(Prefix(a))}
 	for _, key := range [][]byte{a, b} {
 		if _, grouped := g.Match(key); grouped {
 			continue
@@ -109,18 +132,54 @@ func lineOf(g *slot.Groups, key []byte) string {
 	return ""
 }
 
-// Missing returns the lines of wanted that g does not fully contain.
+// Missing returns the lines of wanted that have keys which g does not put in the same group.
 func Missing(g, wanted *slot.Groups) []string {
 	return slices.DeleteFunc(wanted.Lines(), func(line string) bool {
-		with, err := g.WithLines([]string{line})
-		return err == nil && with.Equal(g)
+		return len(uncovered(g, strings.Split(line, " "))) == 0
 	})
 }
 
 // Advice returns a sentence for an error, which names the group that keeps two keys together, or "".
 func Advice(g *slot.Groups, a, b []byte) string {
 	if joined, line, ok := Join(g, a, b); ok && !joined.Equal(g) {
-		return " To keep these keys together, run KEYGROUP ADD " + line + " (or set cluster-key-group)."
+		return AdviceToAdd(line)
 	}
 	return ""
+}
+
+// AdviceToAdd returns the sentence of Advice for a group.
+func AdviceToAdd(line string) string {
+	return " To keep these keys together, run KEYGROUP ADD " + Typed(line) + " (or set cluster-key-group)."
+}
+
+// maxAdvisedKeys bounds the work of ForKeys.
+const maxAdvisedKeys = 16
+
+// ForKeys returns the line of a group that would keep the declared keys of a script together, or "". It prefers their common start up
+// to a colon, because the first word of a key is often that of a whole application.
+func ForKeys(g *slot.Groups, keys [][]byte) (line string) {
+	keys = keys[:min(len(keys), maxAdvisedKeys)]
+	start := keys[0][:bytes.IndexByte(keys[0], ':')+1]
+	preset, _ := presetOf(keys[0])
+	if preset == nil && !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.HasPrefix(key, start) || lineOf(g, key) != "" }) {
+		if joined, err := g.With(nameFor(start), string(start)); err == nil {
+			return lineOf(joined, keys[0])
+		}
+	}
+	joined := g
+	for _, key := range keys[1:] {
+		var ok bool
+		if joined, line, ok = Join(joined, keys[0], key); !ok {
+			return ""
+		}
+	}
+	if joined.Equal(g) {
+		return ""
+	}
+	return line
+}
+
+// nameFor returns a name for the group of a prefix.
+func nameFor(prefix []byte) string {
+	return cmp.Or(strings.Trim(strings.NewReplacer("{", "", "}", "").Replace(string(prefix)), ":./|_"), "keys")
 }

@@ -1,6 +1,8 @@
 package keygroup
 
 import (
+	"bytes"
+	"encoding/json"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,4 +23,38 @@ func TestPresetsKeepALibrarysKeysTogether(t *testing.T) {
 			require.Equal(t, slot.OfString(name), g.OfString(key), key)
 		}
 	}
+}
+
+func TestForKeys(t *testing.T) {
+	mail, err := Add(nil, []string{"mail", "in:"})
+	require.NoError(t, err)
+	for keys, want := range map[string]string{
+		"shop_queues:default shop_queues:default:notify": "shop_queues shop_queues:",
+		"queues:default queues:default:reserved":         "laravel laravel-database-queues: laravel_database_queues: queues:",
+		"jobs done:1 failed:1":                           "jobs done: failed: jobs",
+		"out:1 in:1":                                     "mail in: out:",
+		"1 2":                                            "",
+	} {
+		require.Equal(t, want, ForKeys(mail, bytes.Fields([]byte(keys))), keys)
+	}
+}
+
+func TestCeleryPresetSpreadsResultsAndLeavesAnOlderGroupAlone(t *testing.T) {
+	preset, err := Add(nil, []string{"celery"})
+	require.NoError(t, err)
+	for _, key := range []string{"celery-task-meta-1", "celery-taskset-meta-1"} {
+		require.Equal(t, slot.OfString(key), preset.OfString(key))
+	}
+	var saved State
+	require.NoError(t, json.Unmarshal(Encode(State{Groups: preset}), &saved))
+	require.True(t, preset.Equal(saved.Groups))
+	require.Equal(t, `celery _kombu. "celery\x06\x16" unacked`, Typed(preset.Lines()[0]))
+
+	older, err := Add(nil, []string{"celery", "_kombu.", "celery", "unacked"})
+	require.NoError(t, err)
+	require.Empty(t, Missing(older, preset))
+	require.NotEmpty(t, Missing(preset, older))
+	again, err := Add(older, []string{"celery"})
+	require.NoError(t, err)
+	require.True(t, again.Equal(older))
 }
