@@ -28,14 +28,22 @@ const (
 	errNoCursor resp.Error = "Cursor not found"
 )
 
-// cursor holds the remaining rows of an aggregation. The command that has removed it from cursors.open owns it.
+// cursor holds the rows of an aggregation that have been fetched and not read. The command that has removed it from cursors.open owns it.
 type cursor struct {
 	user, index string
 	answer      *ft.Answer
+	pager       *pager // nil once all rows have been fetched
 	page        int
 	idle        time.Duration
 	timer       *time.Timer
 	budget      budget
+}
+
+func (k *cursor) bytes() int64 {
+	if k.pager == nil {
+		return k.answer.Bytes()
+	}
+	return k.answer.Bytes() + k.pager.bytes()
 }
 
 type cursors struct {
@@ -95,19 +103,28 @@ func (c *call) userName() string {
 	return c.user.Name
 }
 
-func (c *call) openCursor(def *catalog.Index, r *ft.Request, answer *ft.Answer) error {
-	k := &cursor{
+func (c *call) newCursor(def *catalog.Index, r *ft.Request, answer *ft.Answer) *cursor {
+	return &cursor{
 		user: c.userName(), index: def.Name, answer: answer, budget: budget{s: c.s},
 		page: cmp.Or(r.CursorCount, defaultPage), idle: min(cmp.Or(r.CursorIdle, maxCursorIdle), maxCursorIdle),
 	}
-	if answer.Len() > k.page && c.s.cursors.count(nil) >= maxCursors {
+}
+
+// openCursor admits a cursor whose memory is not counted yet, and writes its first page.
+func (c *call) openCursor(k *cursor) error {
+	stays := k.answer.Len() > k.page || k.pager != nil
+	if stays && c.s.cursors.count(nil) >= maxCursors {
 		return resp.Errorf("ERR the number of cursors exceeds the limit of %d", maxCursors)
 	}
 	c.budget.release()
-	if answer.Len() > k.page && answer.Bytes() > c.s.deps.WorkingRoom() {
+	kept := k.bytes()
+	if k.pager != nil { // the first page leaves at once
+		kept -= k.answer.Bytes() * int64(min(k.page, k.answer.Len())) / int64(max(k.answer.Len(), 1))
+	}
+	if stays && kept > c.s.deps.WorkingRoom() {
 		return errQueryMemory
 	}
-	if err := k.budget.reserve(answer.Bytes()); err != nil {
+	if err := k.budget.reserve(k.bytes()); err != nil {
 		return err
 	}
 	id := 1 + rand.Int64N(1<<(serialBits-1))
@@ -118,15 +135,31 @@ func (c *call) openCursor(def *catalog.Index, r *ft.Request, answer *ft.Answer) 
 	return nil
 }
 
+// readCursor writes the next page. If it fails, the cursor stays open at the same position, unless it can never continue.
+func (c *call) readCursor(id int64, k *cursor, def *catalog.Index, reader *client) error {
+	if k.pager != nil && k.answer.Len() <= k.page {
+		if err := k.pager.resume(def, reader); err != nil {
+			k.budget.release()
+			return err
+		}
+		defer c.limit(k.pager.question.request.Timeout)()
+		if err := c.fetchPage(k); err != nil {
+			c.s.cursors.put(id, k)
+			return err
+		}
+	}
+	c.writePage(id, k)
+	return nil
+}
+
 func (c *call) writePage(id int64, k *cursor) {
-	before := k.answer.Bytes()
 	c.out.Array(2)
-	if k.answer.WriteNext(c.out, k.page); k.answer.Len() == 0 {
+	if k.answer.WriteNext(c.out, k.page); k.answer.Len() == 0 && k.pager == nil {
 		k.budget.release()
 		c.out.Int(0)
 		return
 	}
-	_ = k.budget.reserve(k.answer.Bytes() - before) // returning memory cannot fail
+	k.budget.set(k.bytes())
 	c.out.Int(c.s.cursors.put(id, k))
 }
 
@@ -136,7 +169,7 @@ func (c *call) cursor() error {
 	if err != nil {
 		return err
 	}
-	if err = c.useCursor(c.userName(), c.args); c.s.cluster == nil {
+	if err = c.useCursor(c.userName(), c.client(), c.args); c.s.cluster == nil {
 		return err
 	}
 	defer c.limit(0)()
@@ -154,7 +187,7 @@ func (c *call) cursor() error {
 }
 
 // useCursor runs "READ|DEL index id [COUNT n]" on this node.
-func (c *call) useCursor(user string, args [][]byte) error {
+func (c *call) useCursor(user string, reader *client, args [][]byte) error {
 	read, page, valid := command.Is(args[0], "READ"), int64(0), len(args) == 3
 	if len(args) == 5 && command.Is(args[3], "COUNT") {
 		page, valid = value.ParseInt(args[4])
@@ -172,7 +205,7 @@ func (c *call) useCursor(user string, args [][]byte) error {
 		return errNoCursor
 	case read:
 		k.page = cmp.Or(int(min(page, math.MaxInt32)), k.page)
-		c.writePage(id, k)
+		return c.readCursor(id, k, def, reader)
 	default:
 		k.budget.release()
 		c.out.OK()

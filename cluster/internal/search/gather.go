@@ -34,7 +34,9 @@ func retryable(err error) bool {
 
 // gather returns parts that cover each slot once, or an error. It asks again for the slots that no node has answered for.
 func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error) {
-	q.Digest, q.args = def.Digest, c.args
+	if q.Digest = def.Digest; q.args == nil {
+		q.args = c.args
+	}
 	left := slot.SetOf(slot.Range{Last: slot.Count - 1})
 	var obstacle error // why the last round was incomplete
 	for round := 0; ; round++ {
@@ -188,7 +190,9 @@ func (c *call) ask(node bus.NodeID, q question) (*part, error) {
 func (c *call) send(node bus.NodeID, q question) (endpoint.Reply, error) {
 	deadline, _ := c.ctx.Deadline()
 	q.TimeoutMs = max(time.Until(deadline).Milliseconds(), 0) + 1
-	q.Client = c.client()
+	if q.Client == nil {
+		q.Client = c.client()
+	}
 	header, err := json.Marshal(q)
 	if err != nil {
 		return nil, err

@@ -37,17 +37,18 @@ const (
 
 // question is an operation on one index. Its exported fields travel between nodes; see docs/internals/formats.md.
 type question struct {
-	Op        operation `json:"op"`
-	Digest    string    `json:"digest,omitempty"`
-	Aggregate bool      `json:"aggregate,omitempty"`
-	Stats     []byte    `json:"stats,omitempty"`
-	TimeoutMs int64     `json:"timeout_ms"`
-	Slots     slotList  `json:"slots,omitempty"`
-	Side      side      `json:"side,omitempty"`
-	Except    [][]byte  `json:"except,omitempty"`    // the keys that the source has answered for
-	User      []byte    `json:"user,omitempty"`      // of opCursor
-	MaxBytes  int64     `json:"max_bytes,omitempty"` // if positive, opKeys stops once the encoded keys reach it
-	Client    *client   `json:"client,omitempty"`    // nil from release 0.4.0
+	Op        operation  `json:"op"`
+	Digest    string     `json:"digest,omitempty"`
+	Aggregate bool       `json:"aggregate,omitempty"`
+	Stats     []byte     `json:"stats,omitempty"`
+	TimeoutMs int64      `json:"timeout_ms"`
+	Slots     slotList   `json:"slots,omitempty"`
+	Side      side       `json:"side,omitempty"`
+	Except    [][]byte   `json:"except,omitempty"`    // the keys that the source has answered for
+	User      []byte     `json:"user,omitempty"`      // of opCursor
+	MaxBytes  int64      `json:"max_bytes,omitempty"` // if positive, opKeys stops once the encoded keys reach it
+	Client    *client    `json:"client,omitempty"`    // nil from release 0.4.0
+	Window    *ft.Window `json:"window,omitempty"`    // of a cursor; release 0.4.0 ignores it
 
 	args    [][]byte    // of the client's command
 	request *ft.Request // parsed from args, or nil
@@ -178,10 +179,14 @@ func (c *call) evaluate(x *index, q *question, sc ft.Scope, p *part) (err error)
 	if err == nil && q.Stats != nil {
 		stats, err = ft.DecodeStats(q.Stats)
 	}
+	request := q.request
+	if err == nil && q.Op == opRun && q.Window != nil {
+		request, err = request.Within(*q.Window)
+	}
 	switch {
 	case err != nil:
 	case q.Op == opRun:
-		p.result, err = x.Run(q.request, sc, stats)
+		p.result, err = x.Run(request, sc, stats)
 	case q.Op == opStats:
 		if stats, err = x.Stats(q.request, sc); err == nil {
 			p.encoded = stats.Encode()

@@ -22,13 +22,14 @@ func (c *call) query(q question) error {
 	}
 	r := q.request
 	defer c.limit(r.Timeout)()
-	parts, err := c.gatherRanked(def, q)
-	results := make([]*ft.Result, len(parts))
-	for i := 0; i < len(parts) && err == nil; i++ {
-		if results[i] = parts[i].result; results[i] == nil {
-			results[i], err = r.DecodeResult(parts[i].encoded)
-		}
+	if r.Streams() {
+		return c.openStream(def, q)
 	}
+	parts, err := c.gatherRanked(def, q)
+	if err != nil {
+		return err
+	}
+	results, err := resultsOf(r, parts)
 	if err != nil {
 		return err
 	}
@@ -37,10 +38,20 @@ func (c *call) query(q question) error {
 	if err != nil {
 		return err
 	} else if r.Cursor {
-		return c.openCursor(def, r, answer)
+		return c.openCursor(c.newCursor(def, r, answer))
 	}
 	answer.Write(c.out)
 	return nil
+}
+
+func resultsOf(r *ft.Request, parts []*part) (results []*ft.Result, err error) {
+	results = make([]*ft.Result, len(parts))
+	for i := 0; i < len(parts) && err == nil; i++ {
+		if results[i] = parts[i].result; results[i] == nil {
+			results[i], err = r.DecodeResult(parts[i].encoded)
+		}
+	}
+	return results, err
 }
 
 // gatherRanked first sums the statistics that scores depend on, unless a single part covers all slots.
@@ -50,6 +61,16 @@ func (c *call) gatherRanked(def *catalog.Index, q question) ([]*part, error) {
 			return parts, err
 		}
 	}
+	stats, err := c.gatherStats(def, q)
+	if err != nil {
+		return nil, err
+	}
+	q.Stats = stats
+	return c.gather(def, q)
+}
+
+// gatherStats returns the encoded statistics of all shards for a query.
+func (c *call) gatherStats(def *catalog.Index, q question) ([]byte, error) {
 	parts, err := c.gather(def, question{Op: opStats, Aggregate: q.Aggregate})
 	if err != nil {
 		return nil, err
@@ -62,8 +83,7 @@ func (c *call) gatherRanked(def *catalog.Index, q question) ([]*part, error) {
 		}
 		sum.Add(stats)
 	}
-	q.Stats = sum.Encode()
-	return c.gather(def, q)
+	return sum.Encode(), nil
 }
 
 func (c *call) info() error {

@@ -129,6 +129,9 @@ func (b *budget) reserve(bytes int64) error {
 	return nil
 }
 
+// set counts memory that another budget has just released, so it cannot fail.
+func (b *budget) set(bytes int64) { b.s.queryBytes.Add(bytes - b.held.Swap(bytes)) }
+
 func (b *budget) release() { b.s.queryBytes.Add(-b.held.Swap(0)) }
 
 func (s *Service) building() (n int64) {

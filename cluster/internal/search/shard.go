@@ -144,7 +144,9 @@ func (c *call) shard() error {
 	if refusal := c.refuseClient(&q); refusal != "" {
 		return refusal
 	} else if q.Op == opCursor {
-		return c.useCursor(string(q.User), q.args)
+		// The read must end before the entry node stops waiting, or its page would be lost.
+		defer c.limit(time.Duration(q.TimeoutMs) * time.Millisecond / 10 * 9)()
+		return c.useCursor(string(q.User), q.Client, q.args)
 	}
 	defer c.limit(time.Duration(q.TimeoutMs) * time.Millisecond)()
 	slots, release := c.s.claim(&q)

@@ -96,7 +96,7 @@ func (e *execution) loadColumns(r *row, columns []int, src Source) {
 		}
 		size := valuesSize(r.values[i : i+1])
 		if room -= size; room < 0 {
-			e.fail(errResultSize)
+			e.fail(ErrResultSize)
 		}
 		if e.spend(size) != nil {
 			return

@@ -113,6 +113,7 @@ func pack(d *Definition, parts []*part) *segment {
 	s.terms.trim()
 	s.postings.trim()
 	s.table, s.bySlot = newTermTable(&s.terms), orderBySlot(s.docs)
+	s.byKey, s.trigrams = orderByKey(s, inputs), newTrigramTable(s, d.trigrams)
 	return s
 }
 

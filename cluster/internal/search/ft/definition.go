@@ -48,7 +48,7 @@ const (
 	unnormalized
 	noStem
 	noIndex
-	suffixTrie // a hint
+	suffixTrie
 	indexEmpty
 	indexMissing
 )
@@ -72,6 +72,7 @@ type Definition struct {
 	inputs    []locator      // what Extract copies: the fields, then what the options below need
 	weights   []float64      // of the text fields
 	fieldBits int            // enough for a textID
+	trigrams  []string       // see trigramSpaces
 
 	filterText                string
 	filter                    expr.Expression // its columns are the key and then the inputs
@@ -81,6 +82,7 @@ type Definition struct {
 	languageInput, scoreInput int
 	stopWords                 map[string]bool
 	customStopWords           bool
+	noFrequencies             bool
 }
 
 // ParseCreate parses the arguments of FT.CREATE, starting with the name of the index.
@@ -101,6 +103,7 @@ func ParseCreate(args [][]byte) (*Definition, error) {
 		d.Prefixes = []string{""}
 	}
 	d.fieldBits = bits.Len(uint(max(len(d.weights), 1) - 1))
+	d.trigrams, d.noFrequencies = d.trigramSpaces(), slices.Contains(d.hints, "NOFREQS")
 	d.languageInput, d.scoreInput = d.optionalInput(a, d.languageField), d.optionalInput(a, d.scoreField)
 	if d.filterText != "" {
 		a.fail(d.filter.Compile([]byte(d.filterText), func(name string) (int, error) {

@@ -84,7 +84,7 @@ func (c *collector) addToGroups(r *row, keys []int) {
 	}
 	for i := 0; i < len(items) && c.spend(16+len(c.key)) == nil; i++ {
 		if c.key = appendValue(c.key[:start], &items[i]); c.held+len(c.key) > MaxResultBytes {
-			c.fail(errResultSize)
+			c.fail(ErrResultSize)
 		}
 		c.addToGroups(r, keys[1:])
 	}

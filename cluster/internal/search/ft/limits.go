@@ -29,7 +29,8 @@ const (
 // ErrTimeout ends a query at its deadline.
 const ErrTimeout resp.Error = "Timeout limit was reached"
 
-var errResultSize = errLimit("the query's memory in bytes", MaxResultBytes)
+// ErrResultSize ends a query that needs more than MaxResultBytes.
+var ErrResultSize = errLimit("the query's memory in bytes", MaxResultBytes)
 
 // Unsupported refuses a feature of RediSearch by name.
 func Unsupported(name string) resp.Error { return resp.Errorf("ERR %.64s is not supported", name) }
@@ -92,8 +93,15 @@ func (m *meter) hold(n int) {
 	const step = 64 << 10
 	switch m.held += n; {
 	case m.held > MaxResultBytes:
-		m.fail(errResultSize)
-	case m.held > m.reserved+step && m.Reserve != nil && m.err == nil:
+		m.fail(ErrResultSize)
+	case m.held > m.reserved+step:
+		m.reserve()
+	}
+}
+
+// reserve passes the memory that hold has not reported yet to Scope.Reserve.
+func (m *meter) reserve() {
+	if m.held > m.reserved && m.Reserve != nil && m.err == nil {
 		m.fail(m.Reserve(int64(m.held - m.reserved)))
 		m.reserved = m.held
 	}

@@ -180,7 +180,7 @@ type expansion struct {
 }
 
 // expand returns the terms that a pattern matches. Statistics, matching and scoring all need them, and a pattern without a prefix
-// reads the whole dictionary, so the result is kept.
+// may read the whole dictionary, so the result is kept.
 func (e *execution) expand(n *node, v *view) []uint32 {
 	if e.expanded == nil {
 		e.expanded, e.expansions = map[string]bool{}, map[expansion][]uint32{}
@@ -189,7 +189,7 @@ func (e *execution) expand(n *node, v *view) []uint32 {
 	if known {
 		return terms
 	}
-	e.scanTerms(v, n.terms[0], n.accept, func(i int, term []byte) {
+	e.scanPattern(n, v, func(i int, term []byte) {
 		if terms = append(terms, uint32(i)); !e.expanded[string(term)] {
 			e.hold(mapEntryBytes + len(term))
 			if e.expanded[string(term)] = true; len(e.expanded) > MaxExpansions {
@@ -197,11 +197,36 @@ func (e *execution) expand(n *node, v *view) []uint32 {
 			}
 		}
 	})
-	if n.accept != nil && len(v.docs) > 1 { // the view of retest must not stay alive
+	if (n.accept != nil || n.edits > 0) && len(v.docs) > 1 { // the view of retest must not stay alive
 		e.expansions[expansion{n, v}] = terms
 		e.hold(mapEntryBytes + 4*cap(terms))
 	}
 	return terms
+}
+
+// scanPattern visits the terms of live documents that a pattern matches, by the cheapest method that the segment supports.
+func (e *execution) scanPattern(n *node, v *view, visit func(i int, term []byte)) {
+	prefix := n.terms[0]
+	offer := func(i int) {
+		if v.list(i).documents(v, 1) > 0 {
+			visit(i, v.terms.at(i))
+		}
+	}
+	switch candidates, narrowed := v.trigrams.candidates(n.literal); {
+	case n.edits > 0 && v.open == nil:
+		e.walkFuzzy(v, newLevenshtein(n.word, n.edits), offer)
+	case n.edits > 0:
+		e.scanTerms(v, prefix, newLevenshtein(n.word, n.edits).accepts, visit)
+	case narrowed:
+		for i := 0; i < len(candidates) && e.err == nil; i++ {
+			term := v.terms.at(int(candidates[i]))
+			if e.spend(16+len(term)) == nil && hasPrefix(term, prefix) && n.accept(term[len(prefix):]) {
+				offer(int(candidates[i]))
+			}
+		}
+	default:
+		e.scanTerms(v, prefix, n.accept, visit)
+	}
 }
 
 // keepNear removes the documents in which the children of n are too far apart or out of order.

@@ -8,14 +8,16 @@ import (
 
 // vectorQuery is a KNN clause or a VECTOR_RANGE.
 type vectorQuery struct {
-	field  *Field
-	exact  []float64
-	approx []float32
-	k      int     // unlimited for a range
-	radius float64 // infinite for KNN
-	effort int
-	scan   bool   // HYBRID_POLICY ADHOC_BF
-	alias  string // the name of the distance
+	field   *Field
+	exact   []float64
+	approx  []float32
+	k       int     // unlimited for a range
+	radius  float64 // infinite for KNN
+	effort  int
+	epsilon float64 // a range search also examines the candidates within this share beyond its radius
+	batch   int     // BATCH_SIZE: the least number of candidates in the first round
+	scan    bool    // HYBRID_POLICY ADHOC_BF
+	alias   string  // the name of the distance
 }
 
 const (
@@ -24,6 +26,8 @@ const (
 	spareCandidates = 8
 	// minEffort keeps recall high with the default EF_RUNTIME.
 	minEffort = 64
+	// maxBatch bounds BATCH_SIZE.
+	maxBatch = 1 << 16
 )
 
 // nearest visits documents in the order of their approximate distances, with each one loaded into e.doc, until the rest cannot be
@@ -35,8 +39,11 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 		s.passing += b.count()
 	}
 	limit := minEffort
+	beyond := 0.0
 	if q.k != unlimited {
-		limit = 2 * (q.k + spareCandidates)
+		limit = max(q.batch, 2*(q.k+spareCandidates))
+	} else if q.field.vector.graph && q.epsilon > 0 {
+		beyond = q.epsilon * q.radius
 	}
 	best := topList[float64]{limit: q.k, compare: func(a, b *float64) int { return cmp.Compare(*a, *b) }}
 	seen, bound, spare := map[string]bool{}, q.radius, 0
@@ -46,7 +53,7 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 		s.findCandidates(limit)
 		for _, c := range s.found.items {
 			sampled := spare >= spareCandidates || q.field.vector.graph && spare > 1 && len(seen) > spareCandidates
-			if sampled && c.distance-margin > bound || e.err != nil {
+			if sampled && c.distance-margin-beyond > bound || e.err != nil {
 				return
 			}
 			if seen[string(c.key)] {

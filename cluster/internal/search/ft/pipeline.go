@@ -17,7 +17,15 @@ type phase struct {
 	offset, count int
 	arranged      bool // by SORTBY or LIMIT, so that a further step starts another phase
 	counts        bool // the total in the reply is that of this phase, unless a later one also counts
+	after         *row // if set, the phase keeps only the rows that follow it; see Window
 }
+
+func (p *phase) filters() bool {
+	return slices.ContainsFunc(p.steps, func(s step) bool { return s.column < 0 })
+}
+
+// delivered reports whether a row belongs to an earlier window.
+func (p *phase) delivered(r *row) bool { return p.after != nil && p.compare(r, p.after) <= 0 }
 
 // step is an APPLY, or a FILTER if column is negative.
 type step struct {
@@ -61,27 +69,35 @@ func newCollector(m *meter, r *Request, p *phase) *collector {
 	return c
 }
 
-// add passes a row through the phase. Afterwards r.values is nil or free for reuse.
-func (c *collector) add(r *row) {
+// compute runs the steps on a row, and reports whether it passes the filters.
+func (c *collector) compute(r *row) bool {
 	computed := 0
 	for i := range c.steps {
 		v, err := c.steps[i].expression.Eval(r.values, &c.stack, c.spend)
 		if c.fail(err); err != nil {
-			return
+			return false
 		}
 		if at := c.steps[i].column; at >= 0 {
 			r.values[at] = v
 			if computed += valuesSize(r.values[at : at+1]); c.held+computed > MaxResultBytes {
-				c.fail(errResultSize)
+				c.fail(ErrResultSize)
 			}
 		} else if !v.IsTrue() {
-			return
+			return false
 		}
+	}
+	return true
+}
+
+// add passes a row through the phase. Afterwards r.values is nil or free for reuse.
+func (c *collector) add(r *row) {
+	if !c.compute(r) {
+		return
 	}
 	if c.total++; c.grouping != nil {
 		c.key = c.key[:0]
 		c.addToGroups(r, c.grouping.keys)
-	} else {
+	} else if !c.delivered(r) {
 		c.keep(r)
 	}
 }
@@ -151,18 +167,27 @@ func (r *Request) Merge(parts []*Result, sc Scope) (*Answer, error) {
 			a.total = c.total
 		}
 	}
-	for _, o := range a.outputs { // the reply repeats each name in every row
-		m.hold(len(o.name) * len(a.rows))
-	}
-	if m.err != nil {
+	if a.holdNames(m, len(a.rows)); m.err != nil {
 		return nil, m.err
 	}
 	for i := range a.rows {
-		if r.Cursor { // a cursor must not keep whole segments or messages alive
-			d := decoder{rest: appendValues(nil, a.rows[i].values)}
-			a.rows[i] = row{values: d.values()}
+		if r.Cursor {
+			a.rows[i] = a.rows[i].detached()
 		}
 		a.bytes += a.rows[i].size()
 	}
 	return a, nil
+}
+
+// holdNames counts the names that a reply repeats in every row.
+func (l *layout) holdNames(m *meter, rows int) {
+	for _, o := range l.outputs {
+		m.hold(len(o.name) * rows)
+	}
+}
+
+// detached copies the values of a row, because a cursor must not keep whole segments or messages alive.
+func (r *row) detached() row {
+	d := decoder{rest: appendValues(nil, r.values)}
+	return row{values: d.values()}
 }

@@ -38,6 +38,11 @@ type node struct {
 	accept func([]byte) bool // tests what follows the prefix of a pattern, or a key
 	text   bool              // the terms are words, which have positions and scores
 	fields []bool            // by textID; nil for all
+	tag    bool              // the terms are tags
+
+	literal string // a part of every term that a pattern matches, if those terms have trigrams
+	word    []rune // of a fuzzy term
+	edits   int    // positive for a fuzzy term
 
 	field     *Field
 	low, high float64 // inclusive
@@ -52,6 +57,16 @@ func (n *node) eachWord(visit func(*node)) {
 	}
 	for i := 0; n.kind != notNode && i < len(n.children); i++ {
 		n.children[i].eachWord(visit)
+	}
+}
+
+// eachLeaf visits the leaves of words and tags that are not negated. boosted says that the leaf is optional or has a weight.
+func (n *node) eachLeaf(boosted bool, visit func(leaf *node, boosted bool)) {
+	if boosted = boosted || n.kind == optionalNode || n.weight != 1; n.text || n.tag {
+		visit(n, boosted)
+	}
+	for i := 0; n.kind != notNode && i < len(n.children); i++ {
+		n.children[i].eachLeaf(boosted, visit)
 	}
 }
 
@@ -366,7 +381,11 @@ func (p *queryParser) setAttribute(n *node, name, setting string) {
 			q.effort = p.integer(1, MaxResults)
 		case q != nil && name == "HYBRID_POLICY":
 			q.scan = p.choice("BATCHES", "ADHOC_BF") == 1
-		case q != nil && (name == "EPSILON" || name == "BATCH_SIZE" || name == "SHARD_K_RATIO"): // hints
+		case q != nil && name == "EPSILON":
+			q.epsilon = p.float(0, math.MaxFloat64)
+		case q != nil && name == "BATCH_SIZE":
+			q.batch = int(min(p.float(0, math.MaxFloat64), maxBatch))
+		case q != nil && name == "SHARD_K_RATIO": // permits a less accurate answer
 			p.float(0, math.MaxFloat64)
 		default:
 			p.fail(fmt.Errorf("Invalid attribute %.64s", name))

@@ -135,7 +135,9 @@ func (p *queryParser) vectorQuery(f *Field) *vectorQuery {
 		p.fail(fmt.Errorf("Error parsing vector similarity query: query %w", err))
 		return &vectorQuery{}
 	}
-	return &vectorQuery{field: f, exact: decodeVector[float64](o, nil, blob), approx: decodeVector[float32](o, nil, blob), effort: o.searchEffort}
+	return &vectorQuery{
+		field: f, exact: decodeVector[float64](o, nil, blob), approx: decodeVector[float32](o, nil, blob), effort: o.searchEffort, epsilon: o.epsilon,
+	}
 }
 
 func (p *queryParser) knn() *vectorQuery {

@@ -44,7 +44,9 @@ func (p *queryParser) textOperand() *node {
 }
 
 func (p *queryParser) textLeaf(n node) *node {
-	n.text, n.fields = true, p.fields
+	if n.text, n.fields = true, p.fields; !slices.Contains(p.def.trigrams, wordTerm) {
+		n.literal = ""
+	}
 	return p.add(n)
 }
 
@@ -107,9 +109,7 @@ func (p *queryParser) fuzzy() *node {
 	for range edits {
 		p.expect("%")
 	}
-	return p.textLeaf(node{kind: patternNode, terms: []string{wordTerm}, accept: func(term []byte) bool {
-		return len(term) > 0 && withinEdits(word, term, edits)
-	}})
+	return p.textLeaf(node{kind: patternNode, terms: []string{wordTerm}, word: word, edits: edits})
 }
 
 func (p *queryParser) atWildcard() bool {
@@ -124,9 +124,8 @@ func (p *queryParser) wildcard(space string, normalize func(string) string) node
 	}
 	pattern = p.pattern(normalize(pattern))
 	fixed := strings.IndexAny(pattern+"*", `*?\`)
-	return node{kind: patternNode, terms: []string{space + pattern[:fixed]}, accept: func(rest []byte) bool {
-		return matchWildcard(pattern[fixed:], rest)
-	}}
+	accept := func(rest []byte) bool { return matchWildcard(pattern[fixed:], rest) }
+	return node{kind: patternNode, terms: []string{space + pattern[:fixed]}, accept: accept, literal: wildcardLiteral(pattern)}
 }
 
 // affix matches the terms that start with s, end with it or, if both are set, contain it.
@@ -134,17 +133,22 @@ func affix(space, s string, prefix, suffix bool) node {
 	if !suffix {
 		return node{kind: patternNode, terms: []string{space + s}}
 	}
-	test, part := bytes.HasSuffix, []byte(s)
+	test, part, literal := bytes.HasSuffix, []byte(s), s+endOfTerm
 	if prefix {
-		test = bytes.Contains
+		test, literal = bytes.Contains, s
 	}
-	return node{kind: patternNode, terms: []string{space}, accept: func(term []byte) bool { return test(term, part) }}
+	return node{kind: patternNode, terms: []string{space}, accept: func(term []byte) bool { return test(term, part) }, literal: literal}
 }
 
 func (p *queryParser) tags() *node {
 	var children []*node
 	for more := true; more; more = p.take("|") {
-		children = append(children, p.add(p.tag(cmp.Or(p.field, &Field{}))))
+		f := cmp.Or(p.field, &Field{})
+		n := p.tag(f)
+		if n.tag = true; !f.has(suffixTrie) {
+			n.literal = ""
+		}
+		children = append(children, p.add(n))
 	}
 	if p.expect("}"); !p.searchable(p.field, Tag) {
 		return p.add(node{})

@@ -17,9 +17,11 @@ type Request struct {
 
 	dialect int
 	root    *node
+	nodes   int // in the query
 	knn     *vectorQuery
 	ranges  []*vectorQuery
 	ranked  bool // the answer depends on BM25
+	tagged  bool // tags have scores too, because the query boosts one
 	columns []column
 	sources []int // the columns that are not computed
 	phases  []*phase
@@ -132,7 +134,18 @@ func (p *planner) finish() (*Request, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
+	r.nodes = p.nodes
+	r.pushDownLimits()
 	return r, nil
+}
+
+// pushDownLimits lets a phase drop the rows that the LIMIT of the next one would drop, as in SORTBY, APPLY and LIMIT.
+func (r *Request) pushDownLimits() {
+	for i := len(r.phases) - 1; i > 0; i-- {
+		if p, next := r.phases[i-1], r.phases[i]; p.grouping == nil && next.grouping == nil && !next.counts && slices.Equal(p.order, next.order) {
+			p.count = min(p.count, next.offset+next.count)
+		}
+	}
 }
 
 func (p *planner) last() *phase { return p.r.phases[len(p.r.phases)-1] }
@@ -179,8 +192,11 @@ func (p *planner) addDistance(q *vectorQuery) int {
 }
 
 func (p *planner) addScore() int {
-	p.r.root.eachWord(func(*node) { p.r.ranked = p.scorer != "DOCSCORE" })
-	if p.r.ranked && p.scorer == "TFIDF" {
+	words := false
+	p.r.root.eachLeaf(false, func(leaf *node, boosted bool) {
+		words, p.r.tagged = words || leaf.text, p.r.tagged || leaf.tag && boosted
+	})
+	if p.r.ranked = (words || p.r.tagged) && p.scorer != "DOCSCORE"; words && p.scorer == "TFIDF" {
 		p.fail(Unsupported("SCORER TFIDF") + "; use SCORER BM25STD")
 	}
 	return p.addColumn(column{kind: scoreColumn})

@@ -15,7 +15,7 @@ func TestNamesCountTowardTheResultSize(t *testing.T) {
 		s.hset(fmt.Sprint(i), "t", "x")
 	}
 	_, err := s.answer(s.scope(), argv("SEARCH * LIMIT 0 1000 RETURN 3 t AS", alias))
-	require.Equal(t, errResultSize, err)
+	require.Equal(t, ErrResultSize, err)
 }
 
 // FuzzSyntax uses its input as a query in both grammars, as an expression, and as a parameter, which must remain one term.

@@ -62,9 +62,20 @@ func (x *Index) Run(r *Request, sc Scope, stats *Stats) (*Result, error) {
 		first = &phase{count: unlimited}
 	}
 	var result *Result
-	if first.grouping == nil && len(first.steps) == 0 && first.count != unlimited {
+	limited := first.grouping == nil && first.count != unlimited
+	computed := func(k sortKey) bool { return r.columns[k.column].kind == computedColumn }
+	switch {
+	case limited && first.count > 0 && len(first.order) == 0 && (!first.filters() || first.after != nil): // later windows need no total
+		result = e.firstByKey(first)
+	case limited && !first.filters() && !slices.ContainsFunc(first.order, computed):
 		result = e.selectBest(first)
-	} else {
+		c := newCollector(&e.meter, r, first)
+		for i := 0; len(first.steps) > 0 && i < len(result.rows) && e.err == nil; i++ {
+			before := result.rows[i].size()
+			c.compute(&result.rows[i])
+			e.hold(result.rows[i].size() - before)
+		}
+	default:
 		c := e.collect(first, r.sources)
 		result = &Result{total: c.total, rows: c.partial()}
 	}
@@ -129,13 +140,14 @@ func (e *execution) outranked(c *collector, h *hit) bool {
 }
 
 // selectBest sorts by the sort keys alone, and loads the other columns only for the best rows. If concurrent writes have removed
-// or demoted too many of those, it starts again with more.
+// or demoted too many of those, it starts again with more. It does not run the steps of the phase.
 func (e *execution) selectBest(p *phase) *Result {
 	var keys []int
 	for _, k := range p.order {
 		keys = append(keys, k.column)
 	}
-	for wider := *p; ; wider.count = 2*wider.count + spareCandidates {
+	wider := *p
+	for wider.steps = nil; ; wider.count = 2*wider.count + spareCandidates {
 		c := e.collect(&wider, keys)
 		var worst row
 		complete := c.total == len(c.best.items) && e.request.knn == nil || !c.best.full() || p.count == 0
@@ -145,7 +157,7 @@ func (e *execution) selectBest(p *phase) *Result {
 		result, certain := &Result{total: c.total, rows: c.best.items[:0]}, 0
 		for i := range c.best.items {
 			r := &c.best.items[i]
-			if e.hold(-r.size()); !e.fill(r, e.request.sources) {
+			if e.hold(-r.size()); !e.fill(r, e.request.sources) || p.delivered(r) {
 				result.total--
 				continue
 			}

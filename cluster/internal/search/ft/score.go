@@ -39,7 +39,10 @@ func (e *execution) localStats() *Stats {
 	for i := range e.views {
 		v := &e.views[i]
 		s.docs, s.words = s.docs+v.count, s.words+v.length
-		e.request.root.eachWord(func(n *node) {
+		e.request.root.eachLeaf(false, func(n *node, _ bool) {
+			if !e.request.scores(n) {
+				return
+			}
 			e.eachTerm(n, v, func(term string, list postingList) {
 				if counted[term] == v {
 					return
@@ -50,6 +53,9 @@ func (e *execution) localStats() *Stats {
 	}
 	return s
 }
+
+// scores reports whether a node is a leaf that adds to the score.
+func (r *Request) scores(n *node) bool { return n.text || n.tag && r.tagged }
 
 // scoreSheet holds the scores of the matches in one segment.
 type scoreSheet struct {
@@ -102,7 +108,7 @@ func (e *execution) addScores(sheet *scoreSheet, n *node, v *view, within bitset
 	for _, child := range n.children {
 		e.addScores(sheet, child, v, within, weight)
 	}
-	if !n.text {
+	if !e.request.scores(n) {
 		return
 	}
 	// A leaf scores its best term. A sum would count a word twice, and its rounding would depend on the order of the terms.
@@ -121,7 +127,14 @@ func (e *execution) addScores(sheet *scoreSheet, n *node, v *view, within bitset
 					at += sort.SearchInts(sheet.docs[at:], doc)
 				}
 			}
-			frequency += e.index.def.weights[field]
+			switch d := e.index.def; {
+			case n.tag:
+				frequency = 1
+			case d.noFrequencies:
+				frequency = max(frequency, d.weights[field])
+			default:
+				frequency += d.weights[field]
+			}
 			saturation := float64(bm25K1 * (1 - bm25B + bm25B*float64(v.docs[doc].length)/average))
 			sheet.leaf[at] = max(sheet.leaf[at], idf*frequency*(bm25K1+1)/(frequency+saturation))
 		})

@@ -33,12 +33,14 @@ const (
 type segment struct {
 	docs     []docEntry
 	bySlot   []uint16 // the documents by ascending slot; nil unless the segment is packed
+	byKey    []uint16 // likewise, by ascending key
 	keys     blobs
 	numbers  []numberColumn
 	sortKeys []blobs // by field; a value follows a marker byte, so that it differs from a missing one
 
-	terms blobs     // sorted if the segment is packed
-	table termTable // of a packed segment
+	terms    blobs        // sorted if the segment is packed
+	table    termTable    // of a packed segment
+	trigrams trigramTable // likewise
 	// postings has the occurrences of each term of a packed segment, and open those of any other.
 	postings blobs
 	open     *openPostings
@@ -170,7 +172,7 @@ func newSegment(d *Definition) *segment {
 
 func (s *segment) size() int {
 	n := int(unsafe.Sizeof(*s)) + cap(s.docs)*int(unsafe.Sizeof(docEntry{})) + s.keys.size() + s.terms.size() + s.postings.size()
-	n += 4*cap(s.table.entries) + 2*cap(s.bySlot)
+	n += 4*cap(s.table.entries) + 2*cap(s.bySlot) + 2*cap(s.byKey) + s.trigrams.size()
 	for i := range s.numbers {
 		c := &s.numbers[i]
 		n += int(unsafe.Sizeof(*c)) + 2*cap(c.docs) + 8*cap(c.values) + 4*cap(c.order)

@@ -150,7 +150,7 @@ func (s *snapshot) scanTerms(v *view, prefix string, accept func([]byte) bool, v
 	}
 	for ; i < len(v.terms.ends); i++ {
 		term := v.terms.at(i)
-		prefixed := len(term) >= len(prefix) && string(term[:len(prefix)]) == prefix
+		prefixed := hasPrefix(term, prefix)
 		if s.spend(len(term)) != nil || !prefixed && v.open == nil {
 			return
 		}
@@ -158,6 +158,10 @@ func (s *snapshot) scanTerms(v *view, prefix string, accept func([]byte) bool, v
 			visit(i, term)
 		}
 	}
+}
+
+func hasPrefix(term []byte, prefix string) bool {
+	return len(term) >= len(prefix) && string(term[:len(prefix)]) == prefix
 }
 
 // list is lookup by the number of a term.

@@ -122,31 +122,6 @@ func (d *Definition) eachWord(text []byte, visit func(word []byte)) {
 	}
 }
 
-// withinEdits reports whether the Levenshtein distance of a and b is at most limit.
-func withinEdits(a []rune, b []byte, limit int) bool {
-	if n := utf8.RuneCount(b); n > len(a)+limit || n < len(a)-limit {
-		return false
-	}
-	costs := make([]int, 0, 32)
-	for i := range len(a) + 1 {
-		costs = append(costs, i)
-	}
-	for _, r := range string(b) {
-		diagonal := costs[0]
-		costs[0]++
-		for i := range a {
-			if a[i] != r {
-				diagonal++
-			}
-			diagonal, costs[i+1] = costs[i+1], min(diagonal, costs[i]+1, costs[i+1]+1)
-		}
-		if slices.Min(costs) > limit {
-			return false
-		}
-	}
-	return costs[len(a)] <= limit
-}
-
 // matchWildcard matches a pattern with *, ? and backslash escapes. Unlike in a glob, ? is a whole character and [ is literal.
 func matchWildcard(pattern string, s []byte) bool {
 	p, star, from := 0, -1, 0

@@ -39,6 +39,7 @@ type vectorOptions struct {
 	graph                        bool
 	component, dim, metric       int
 	m, buildEffort, searchEffort int
+	epsilon                      float64
 }
 
 func parseVectorOptions(a *arguments) vectorOptions {
@@ -61,7 +62,9 @@ func parseVectorOptions(a *arguments) vectorOptions {
 			o.buildEffort = a.integer(1, maxBuildEffort)
 		case "EF_RUNTIME":
 			o.searchEffort = a.integer(1, MaxResults)
-		case "INITIAL_CAP", "BLOCK_SIZE", "EPSILON":
+		case "EPSILON":
+			o.epsilon = a.float(0, math.MaxFloat64)
+		case "INITIAL_CAP", "BLOCK_SIZE": // memory is allocated as needed
 			a.float(0, math.MaxFloat64)
 		default:
 			a.unknown()
