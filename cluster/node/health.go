@@ -45,8 +45,8 @@ func (n *Node) notReady() string {
 		return "the replica has not synchronized with its primary yet"
 	} else if status.CatchingUp {
 		return "the replica has not caught up with its primary yet"
-	} else if status.Replica && n.search.Rebuilding() { // a rolling update would make it the primary next
-		return "the replica is rebuilding its search indexes"
+	} else if reason := n.search.NotReady(status.Replica); reason != "" {
+		return reason
 	}
 	return cmp.Or(n.mode.notReady(), n.notLive())
 }

@@ -391,6 +391,7 @@ func (n *Node) Start() error {
 		return err
 	}
 	v := n.cfg.Now()
+	n.search.Reserve()
 	loaded.Changes = n.store.Stats().Changes
 	n.shard.step(loaded)
 	n.performTasks() // starts replication, applies the role and admits clients

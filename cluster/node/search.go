@@ -19,11 +19,13 @@ import (
 func newSearch(n *Node) *search.Service {
 	return search.New(search.Deps{
 		Store: n.store, Spawn: n.goes,
-		Loading:     func() bool { return n.shard.State().Admission.Loading },
-		OutOfMemory: func() bool { return n.disp.OutOfMemory() },
-		MaxMemory:   func() int64 { return n.cfg.Now().MaxMemory },
-		WorkingRoom: func() int64 { return n.disp.Budget().Room() },
-		Writes:      func() search.Writes { return n.disp },
+		Loading:      func() bool { return n.shard.State().Admission.Loading },
+		OutOfMemory:  func() bool { return n.disp.OutOfMemory() },
+		MaxMemory:    func() int64 { return n.cfg.Now().MaxMemory },
+		Room:         func() int64 { return n.cfg.Now().MaxMemory - n.store.UsedBytes() - n.besidesNow() },
+		EvictsAnyKey: func() bool { return n.cfg.Now().MaxMemoryPolicy.AllKeys() },
+		WorkingRoom:  func() int64 { return n.disp.Budget().Room() },
+		Writes:       func() search.Writes { return n.disp },
 		Commit: func(ctx context.Context) error {
 			if !n.strict && !n.commits.Fsync() {
 				return nil
@@ -44,6 +46,11 @@ func newSearch(n *Node) *search.Service {
 			}
 		},
 		Skipped: func(err error) { n.log.Warn("Search definitions are skipped: {error}", zap.Error(err)) },
+		GraphDir: func() (string, bool) {
+			v := n.cfg.Now()
+			return v.Path(v.DBFilename + ".graphs"), len(v.Save) > 0 || v.AppendOnly || n.files.HasRDB()
+		},
+		GraphFailed: func(err error) { n.log.Warn("The cache of vector graphs is not used: {error}", zap.Error(err)) },
 	})
 }
 

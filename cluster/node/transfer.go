@@ -21,7 +21,7 @@ func (c *clusterMode) newTransfers(dialer memberDialer) *transfer.Engine {
 		Libraries:  func() [][]byte { return c.scripts.Libraries().Codes() },
 		HasLibrary: func(code []byte) bool { return c.scripts.Libraries().HasNameOf(code) },
 		Shard:      &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits},
-		Files:      c.files, Dial: dialer.dialMember, Memory: c.memoryForImport, IndexBytes: c.search.IndexBytes,
+		Files:      c.files, Dial: dialer.dialMember, Memory: c.memoryForImport, IndexBytes: c.search.DocumentBytes,
 		Units: c.crossShard, Groups: c.groups, Archive: c.feed, Standby: c.standby,
 		Froze: func(slots slot.Set) {
 			c.feed.Freeze(slots)
@@ -101,7 +101,7 @@ func (c *clusterMode) memoryForImport() capacity.Node {
 	}
 	used := c.store.UsedBytes()
 	evictable := float64(max(used-c.store.UnevictableBytes(v.MaxMemoryPolicy), 0)) * float64(visible) / float64(max(keys, 1))
-	evictable *= 1 + float64(c.search.IndexBytes(keys))/float64(max(used, 1))
+	evictable *= 1 + float64(c.search.IndexBytes())/float64(max(used, 1))
 	return capacity.Node{Max: v.MaxMemory, Used: used + c.overheadBytes(), Evictable: int64(evictable), Cache: v.MaxMemoryPolicy.AllKeys()}
 }
 

@@ -1,17 +1,19 @@
 package search
 
-import "slices"
+import "github.com/sextantdb/sextant/store"
 
-// Rebuilding reports whether an index is incomplete since a load. A new definition does not count, because all nodes build it at once.
-func (s *Service) Rebuilding() bool {
-	return slices.ContainsFunc(s.indexer.current.Load().all, func(x *index) bool { return x.rebuild && !x.isBuilt() })
-}
+// IndexBytes is the memory of this node's indexes.
+func (s *Service) IndexBytes() int64 { return s.indexer.memory.indexes.Load() }
 
-// IndexBytes estimates the memory that some of this node's keys take in its indexes, from the average of all its keys.
-func (s *Service) IndexBytes(keys int64) int64 {
-	var all int64
-	for db := range s.deps.Store.Databases() {
-		all += s.deps.Store.DBSize(db)
+// DocumentBytes estimates the memory that a key takes in the indexes, from the average document of each. REQUIRES: its stripe is held.
+func (s *Service) DocumentBytes(db int, e store.Entry) (bytes int64) {
+	for _, x := range s.indexer.current.Load().all {
+		if db != 0 || !accepts(x.def, e.Type()) || !x.def.Covers(e.Key()) {
+			continue
+		}
+		if included, _ := x.def.Includes(e.Key(), sourceOf(e, 0)); included {
+			bytes += x.queue.average.Load()
+		}
 	}
-	return int64(float64(s.indexer.memory.indexes.Load()) * float64(keys) / float64(max(all, keys, 1)))
+	return bytes
 }

@@ -30,6 +30,15 @@ type index struct {
 	scanned     atomic.Int32             // tables of the store
 	dropped     atomic.Pointer[slot.Set] // slots whose documents await deletion, or nil; written by the worker
 	purge       *purge                   // owned by the worker
+	staging     staging                  // owned by the worker
+
+	estimated bool         // guarded by indexer.reserving
+	tolerance atomic.Int64 // by how much its scan may exceed maxmemory
+
+	// Set by the worker.
+	complete     atomic.Bool // it has been built, and its vectors linked
+	awaitsGraphs atomic.Bool // the graph cache clears it
+	unsaved      atomic.Bool // see ft.Index.Unsaved
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -62,6 +71,10 @@ type indexer struct {
 	throttle  throttle
 	memory    memory
 	changed   chan struct{} // wakes the scan; capacity 1
+	graphsDue chan struct{} // wakes the graph cache; capacity 1
+	pool      pool
+
+	reserving sync.Mutex // serializes reserve
 
 	mu      sync.Mutex // serializes the writers of current
 	current atomic.Pointer[indexSet]
@@ -75,6 +88,7 @@ type indexer struct {
 
 func newIndexer(d Deps, stopped <-chan struct{}) *indexer {
 	n := &indexer{deps: d, stopped: stopped, changed: make(chan struct{}, 1), working: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
+	n.graphsDue, n.pool = make(chan struct{}, 1), newPool()
 	n.throttle.publish = func(b dispatch.Backlog) { d.Writes().SetBacklog(b) }
 	n.current.Store(&indexSet{})
 	return n
@@ -112,11 +126,13 @@ func (n *indexer) replaceLocked(c catalog.Catalog, empty bool) {
 	}
 	n.current.Store(next)
 	signal(n.changed)
+	signal(n.graphsDue)
 }
 
 func (n *indexer) newIndex(def *catalog.Index, rebuild bool) *index {
 	x := &index{Index: ft.NewIndex(def.Definition), def: def, rebuild: rebuild, built: make(chan struct{}), rounds: make(chan struct{}, maxRounds)}
 	x.queue = queue{def: def.Definition, throttle: &n.throttle, total: &n.memory, wake: make(chan struct{}, 1), closed: make(chan struct{})}
+	x.StartBuild(n.pool)
 	go n.work(x) // it does not use the store, so the node need not wait for it
 	return x
 }
@@ -196,6 +212,9 @@ func (n *indexer) Flushed(db int) {
 
 func (n *indexer) SlotDropped(s slot.Slot) {
 	for _, x := range n.current.Load().fed {
-		x.queue.push(task{run: func() { x.dropSlot(s) }})
+		x.queue.push(task{run: func() {
+			n.flush(x)
+			x.dropSlot(s)
+		}})
 	}
 }

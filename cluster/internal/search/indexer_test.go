@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,21 +25,26 @@ import (
 // rig is a standalone Service whose commands run in place. It scans in the background only after Start.
 type rig struct {
 	*Service
-	t      *testing.T
-	disp   *dispatch.Dispatcher
-	client *dispatch.Local
-	full   atomic.Bool
+	t           *testing.T
+	disp        *dispatch.Dispatcher
+	client      *dispatch.Local
+	full        atomic.Bool
+	limit       atomic.Int64 // maxmemory, which counts only the indexes
+	graphs      string
+	graphErrors atomic.Int64
 }
 
 func newRig(t *testing.T) *rig {
 	keys, err := store.New(store.Options{NoSlots: true})
 	require.NoError(t, err)
-	r, limits := &rig{t: t}, value.DefaultLimits()
+	r, limits := &rig{t: t, graphs: filepath.Join(t.TempDir(), "graphs")}, value.DefaultLimits()
 	var running sync.WaitGroup
 	r.Service = New(Deps{
 		Store: keys, Spawn: running.Go, OutOfMemory: r.full.Load, Writes: func() Writes { return r.disp },
 		WorkingRoom: func() int64 { return 1 << 40 },
-		Loading:     func() bool { return false }, MaxMemory: func() int64 { return 0 }, Commit: func(context.Context) error { return nil },
+		Loading:     func() bool { return false }, MaxMemory: r.limit.Load, Commit: func(context.Context) error { return nil },
+		Room: func() int64 { return r.limit.Load() - r.Bytes() }, EvictsAnyKey: func() bool { return false },
+		GraphDir: func() (string, bool) { return r.graphs, true }, GraphFailed: func(error) { r.graphErrors.Add(1) },
 	})
 	t.Cleanup(func() { r.Close(); running.Wait() })
 	table, err := command.New(nil, Commands(r.Service), hash.Commands(hash.Options{Limits: func() *value.Limits { return &limits }}))
@@ -56,7 +62,7 @@ func (r *rig) want(request, reply string) {
 // create makes an index of the field t, for the keys that begin with its name.
 func (r *rig) create(name string) *index {
 	r.want(fmt.Sprintf("FT.CREATE %s PREFIX 1 %[1]s SKIPINITIALSCAN SCHEMA t TEXT", name), "OK")
-	return r.indexer.current.Load().byDigest[r.catalog().Find(name).Digest]
+	return r.index(name)
 }
 
 func (r *rig) fill(prefix string, n int) {

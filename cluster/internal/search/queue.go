@@ -21,6 +21,7 @@ type task struct {
 	run func()
 
 	removed bool // the key is gone, so it may have been evicted
+	scanned bool // the document comes from a scan
 }
 
 // load sums tasks.
@@ -43,11 +44,15 @@ func (t *task) weight() int64 {
 }
 
 // indexSize leaves out the bytes that maintenance is about to free.
-type indexSize struct{ bytes, documents int64 }
+type indexSize struct {
+	bytes, documents int64
+	scanned          int64 // see staging
+	built            bool
+}
 
 // memory is the sum over all indexes.
 type memory struct {
-	indexes atomic.Int64
+	indexes atomic.Int64 // includes the reservations
 	queued  atomic.Int64 // leaves out deletions, because an eviction must not add to the memory in use
 }
 
@@ -60,12 +65,15 @@ type queue struct {
 	wake     chan struct{} // capacity 1
 	closed   chan struct{} // closed under mu
 
-	mu       sync.Mutex // guards the fields below
-	tasks    []task
-	load     // includes the tasks that the worker has taken and not finished
-	size     indexSize
-	counted  struct{ index, queued int64 } // its share of total
-	overflow *overflow                     // nil unless it is full
+	average atomic.Int64 // bytes of the index for each document; written under mu
+
+	mu          sync.Mutex // guards the fields below
+	tasks       []task
+	load        // includes the tasks that the worker has taken and not finished
+	size        indexSize
+	reservation reservation
+	counted     struct{ index, queued int64 } // its share of total
+	overflow    *overflow                     // nil unless it is full
 }
 
 func signal(c chan<- struct{}) {
@@ -81,7 +89,9 @@ func (q *queue) push(t task) int64 {
 	defer q.mu.Unlock()
 	if !isClosed(q.closed) {
 		q.tasks = append(q.tasks, t)
-		q.add(&t, 1)
+		if q.add(&t, 1); t.removed {
+			q.reservation.removed++
+		}
 		q.publishLocked()
 		signal(q.wake)
 	}
@@ -95,6 +105,12 @@ func (q *queue) publishLocked() {
 	if q.removals > 0 && q.size.documents > 0 {
 		index -= index / q.size.documents * min(q.removals, q.size.documents)
 	}
+	index += q.reservation.bytes(q.size)
+	if q.size.built || q.reservation.each == 0 {
+		q.average.Store(q.size.bytes / max(q.size.documents, 1))
+	} else {
+		q.average.Store(q.reservation.each)
+	}
 	q.total.indexes.Add(index - q.counted.index)
 	q.total.queued.Add(q.documentBytes - q.counted.queued)
 	q.counted.index, q.counted.queued = index, q.documentBytes
@@ -104,6 +120,22 @@ func (q *queue) publishLocked() {
 		q.throttle.end(q.overflow)
 		q.overflow = nil
 	}
+}
+
+func (q *queue) reserve(r reservation) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !isClosed(q.closed) {
+		r.documents += q.size.scanned - q.size.documents // the index may have some of them already
+		q.reservation = r
+		q.publishLocked()
+	}
+}
+
+func (q *queue) reserved() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.reservation.bytes(q.size)
 }
 
 // drain waits for the tasks that are queued now. The caller may hold stripes.
@@ -159,7 +191,7 @@ func (q *queue) close() {
 	defer q.mu.Unlock()
 	if !isClosed(q.closed) {
 		close(q.closed)
-		q.tasks, q.load, q.size = nil, load{}, indexSize{}
+		q.tasks, q.load, q.size, q.reservation = nil, load{}, indexSize{}, reservation{}
 		q.publishLocked()
 	}
 }

@@ -30,11 +30,19 @@ func (n *indexer) tables() int {
 
 func (n *indexer) isSmall() bool { return n.deps.Store.DBSize(0) <= smallDatabase }
 
+// progress is 1 only while queries run at their normal speed. Linking the vectors of an HNSW field is most of a build.
 func (n *indexer) progress(x *index) float64 {
-	if x.isBuilt() && x.predecessor.Load() == nil {
-		return 1
+	scanShare, built, linked := 1.0, x.isBuilt(), x.Linked()
+	if x.HasGraphs() {
+		scanShare = 0.2
 	}
-	return min(float64(x.scanned.Load())/float64(n.tables()), 0.99)
+	switch {
+	case !built:
+		return min(scanShare*float64(x.scanned.Load())/float64(n.tables()), 0.99)
+	case linked < 1 || x.predecessor.Load() != nil:
+		return min(scanShare+(1-scanShare)*linked, 0.99)
+	}
+	return 1
 }
 
 // scan feeds the existing keys to new indexes. It visits the tables in a cycle, which an index joins at any table.
@@ -54,6 +62,8 @@ func (n *indexer) scan(ctx context.Context) {
 				x.following.Store(true)
 			}
 			t.End()
+			n.reserve(ctx, pending)
+			signal(n.graphsDue) // a load may have ended
 		}
 		if len(pending) == 0 {
 			select {
@@ -87,7 +97,7 @@ func (n *indexer) scanTable(ctx context.Context, t *store.Txn, table slot.Slot, 
 		pos = t.WalkSlot(table, pos, scanStep, func(e store.Entry) { weight += n.offer(indexes, e) })
 		t.End()
 		n.offered = pace(ctx, indexes, n.offered+weight)
-		for weight > 0 && n.deps.OutOfMemory() && wanted() {
+		for weight > 0 && n.outOfMemory(indexes) && wanted() {
 			// An altered index may fit only without its predecessor.
 			if !slices.ContainsFunc(indexes, n.dropPredecessor) && sleep(ctx, scanPoll) {
 				n.stalled.Store(true)
@@ -114,7 +124,7 @@ func pace(ctx context.Context, indexes []*index, weight int64) int64 {
 func (n *indexer) offer(indexes []*index, e store.Entry) (weight int64) {
 	for _, x := range indexes {
 		if accepts(x.def, e.Type()) && x.def.Covers(e.Key()) {
-			weight += x.queue.push(n.put(x, e))
+			weight += x.queue.push(task{doc: n.put(x, e).doc, scanned: true})
 		}
 	}
 	return weight
@@ -122,10 +132,18 @@ func (n *indexer) offer(indexes []*index, e store.Entry) (weight int64) {
 
 func (n *indexer) markBuilt(x *index) {
 	x.queue.push(task{run: func() {
-		if !x.isBuilt() {
-			n.supersede(x)
-			close(x.built)
+		if x.isBuilt() {
+			return
 		}
+		n.flush(x)
+		if x.EndBuild(); x.rebuild && x.HasGraphs() {
+			x.awaitsGraphs.Store(true)
+			signal(n.graphsDue)
+		} else {
+			x.RestoreGraphs(nil)
+		}
+		n.supersede(x)
+		close(x.built)
 	}})
 }
 

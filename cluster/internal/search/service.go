@@ -36,6 +36,10 @@ type Deps struct {
 	// OutOfMemory reports whether maxmemory refuses writes.
 	OutOfMemory func() bool
 	MaxMemory   func() int64
+	// Room is what the node leaves of maxmemory. It may be negative.
+	Room func() int64
+	// EvictsAnyKey reports whether the eviction policy covers all keys.
+	EvictsAnyKey func() bool
 	// WorkingRoom is the unused part of the node's budget of working memory. It may be negative.
 	WorkingRoom func() int64
 	// Writes is not called before Start.
@@ -46,6 +50,9 @@ type Deps struct {
 	Finished func(argv [][]byte, client string, took time.Duration)
 	// Skipped reports the definitions of a data file that cannot be used.
 	Skipped func(error)
+	// GraphDir returns the directory of the graph cache, and whether a restart would load keys. GraphFailed reports an error of the cache.
+	GraphDir    func() (dir string, saves bool)
+	GraphFailed func(error)
 }
 
 // Writes is the part of the dispatcher that delays writes and runs those of the node itself.
@@ -84,6 +91,7 @@ func New(d Deps) *Service {
 // Start must precede the load of the data.
 func (s *Service) Start() {
 	s.deps.Spawn(func() { s.indexer.scan(s.ctx) })
+	s.deps.Spawn(s.keepGraphs)
 }
 
 // Close ends the goroutines and the running queries.
@@ -147,7 +155,7 @@ func (s *Service) building() (n int64) {
 func (s *Service) Register(section *stat.Section) {
 	section.Int("search_number_of_indexes", "search indexes", stat.Gauge, func() int64 { return int64(s.catalog().Len()) })
 	section.Int("search_indexes_building", "indexes that this node has not finished building", stat.Gauge, s.building)
-	section.Int("search_used_memory_indexes", "bytes of this node's indexes", stat.Gauge, s.indexer.memory.indexes.Load)
+	section.Int("search_used_memory_indexes", "bytes of this node's indexes, and those reserved for their builds", stat.Gauge, s.indexer.memory.indexes.Load)
 	section.Int("search_queue_bytes", "bytes of documents that wait to be indexed", stat.Gauge, s.indexer.memory.queued.Load)
 	section.Int("search_query_bytes", "bytes of running queries and open cursors", stat.Gauge, s.queryBytes.Load)
 	section.Int("search_cursors", "open cursors", stat.Gauge, func() int64 { return s.cursors.count(nil) })
@@ -168,7 +176,7 @@ func (s *Service) Findings() []health.Finding {
 	default:
 		return []health.Finding{{
 			Code: "search-index-building", Severity: health.Warning,
-			Summary: fmt.Sprintf("search indexes that are being built: %d", n), Advice: "Queries of a new index or field wait for the primaries. FT._STATUS shows the progress.",
+			Summary: fmt.Sprintf("search indexes that are being built: %d", n), Advice: "Queries of a new index or field wait for the primaries, and vector searches are slower. FT._STATUS shows the progress.",
 		}}
 	}
 }

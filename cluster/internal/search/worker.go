@@ -21,12 +21,13 @@ func (n *indexer) work(x *index) {
 		n.working <- struct{}{}
 		batch = x.queue.take(batch[:0])
 		for i := range batch {
-			batch[i].perform(x)
+			n.perform(x, batch[i])
 		}
 		x.queue.finish(batch, x.size())
 		more := x.maintain()
 		x.queue.finish(nil, x.size())
 		<-n.working
+		n.noteGraphs(x)
 		if x.isBuilt() && (!more || step%supersedeEvery == 0) {
 			n.supersede(x)
 		}
@@ -44,22 +45,40 @@ func (n *indexer) work(x *index) {
 
 func (x *index) size() indexSize {
 	used, reclaimable := x.Memory()
-	return indexSize{used - reclaimable, int64(x.Len())}
+	return indexSize{used - reclaimable + x.staging.weight, int64(x.Len()), x.staging.scanned, x.isBuilt()}
 }
 
-func (t *task) perform(x *index) {
+// noteGraphs publishes the state of the vectors after a step of the worker.
+func (n *indexer) noteGraphs(x *index) {
+	if x.isBuilt() && x.Linked() == 1 {
+		x.complete.Store(true)
+	}
+	if due := x.Unsaved(); x.unsaved.Swap(due) != due && due {
+		signal(n.graphsDue)
+	}
+}
+
+func (n *indexer) perform(x *index, t task) {
 	switch {
 	case t.run != nil:
 		t.run()
 	case t.doc == nil:
-		x.Delete(t.key)
+		if x.Delete(t.key); len(x.staging.tasks) > 0 { // a staged document may have the key
+			doc := new(ft.Document)
+			x.def.Extract(doc, t.key, 0, ft.Source{})
+			n.stage(x, task{doc: doc})
+		}
 	default:
 		if dropped := x.dropped.Load(); dropped != nil && dropped.Has(t.doc.Slot()) { // the slot has returned
 			x.endPurge()
 			x.DeleteSlots(dropped)
 			x.dropped.Store(nil)
 		}
-		x.Put(t.doc)
+		if x.isBuilt() {
+			x.Put(t.doc)
+		} else {
+			n.stage(x, t)
+		}
 	}
 }
 

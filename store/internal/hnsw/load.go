@@ -59,7 +59,12 @@ func (s *Set) appendValid(e *Element) {
 	} else {
 		r.setTrailer(e.Vector.Norm, 0) // Redis saves an arbitrary peak
 	}
-	for layer, links := range e.Links {
+	s.linkToEarlier(id, e.Links)
+}
+
+// linkToEarlier completes the addition of an element.
+func (s *Set) linkToEarlier(id ID, layers [][]ID) {
+	for layer, links := range layers {
 		for _, to := range links {
 			if to < id && s.Level(to) >= layer && !s.linked(id, to, layer) && max(len(s.Links(id, layer)), len(s.Links(to, layer))) < maxLinks {
 				s.link(id, to, layer)

@@ -56,7 +56,7 @@ func (s *vectorSearch) findCandidates(limit int) {
 	// A graph search compares about M/2 vectors for each one that it keeps, and keeps only those that pass the filter.
 	effort, each := max(limit, s.effort, minEffort), len(s.record)+512
 	compared := effort * v.graph.M / 2 * max(linked/s.passing, 1)
-	if s.approximate = !s.scan && 2*compared < linked; !s.approximate {
+	if s.approximate = !s.scan && v.state != restoringGraph && 2*compared < linked; !s.approximate {
 		compared = linked
 	}
 	if s.passing*(lookupCost+each) < (compared+unlinked)*each {

@@ -21,7 +21,7 @@ func (x *Index) Maintain() (more bool) {
 		return true
 	}
 	for _, v := range x.vectors {
-		more = v.maintain() || more
+		more = v.maintain(x.pool) || more
 	}
 	return more
 }
@@ -46,26 +46,35 @@ func (x *Index) compact() bool {
 			first, n, most = i, 1, gain
 		}
 	}
-	for i := 0; n == 0 && i+1 < len(closed); i++ {
-		if a, b := closed[i], closed[i+1]; a.count < 2*b.count && a.count+b.count <= packedDocs && a.bytes+b.bytes <= packedBytes {
+	for i := 0; n == 0 && !x.bulk && i+1 < len(closed); i++ {
+		if mergeable(closed[i], closed[i+1]) {
 			first, n = i, 2
 		}
 	}
 	if n == 0 {
 		return false
 	}
+	x.replace(first, n, pack(x.def, closed[first:first+n]))
+	return true
+}
+
+func mergeable(a, b *part) bool {
+	return a.count < 2*b.count && a.count+b.count <= packedDocs && a.bytes+b.bytes <= packedBytes
+}
+
+// replace puts the result of pack in the place of its n inputs.
+func (x *Index) replace(first, n int, packed *segment) {
 	var merged []*part
-	if p := newPart(pack(x.def, closed[first:first+n])); p.count > 0 {
+	if p := newPart(packed); p.count > 0 {
 		merged = append(merged, p)
 		x.account(p, 1)
 	}
-	for _, p := range closed[first : first+n] {
+	for _, p := range x.parts[first : first+n] {
 		x.account(p, -1)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.parts = slices.Replace(x.parts, first, first+n, merged...)
-	return true
 }
 
 // packInput is a segment that pack reads.

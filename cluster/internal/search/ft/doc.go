@@ -1,5 +1,5 @@
 // Package ft is the node-local part of search: index definitions, the indexes, queries and their replies. It starts no goroutines,
-// and knows neither the store nor the cluster.
+// but borrows those of a Pool, and knows neither the store nor the cluster.
 //
 // An Index is a list of segments in write order. Only the last one grows. A deletion clears a bit, and Maintain rewrites and merges
 // segments. A query reads a snapshot of the list, and takes locks only for short steps.

@@ -60,6 +60,7 @@ type Document struct {
 	key       []byte
 	slot      slot.Slot
 	exists    bool
+	added     bool // see Added
 	expiresAt int64
 	staleAt   int64 // when the first indexed hash field expires, or 0
 	// data holds the values in the form that a hash has them, each after its input in two bytes and its length in four.
@@ -240,3 +241,9 @@ func parsePoint(v []byte) (value.GeoPoint, bool) {
 
 // Slot returns the argument of Extract.
 func (doc *Document) Slot() slot.Slot { return doc.slot }
+
+// Len is the size of the key and the indexed values.
+func (doc *Document) Len() int { return len(doc.key) + len(doc.data) }
+
+// Added reports whether Put or PutAll has indexed the document under a key that had none.
+func (doc *Document) Added() bool { return doc.added }

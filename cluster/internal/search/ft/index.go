@@ -13,14 +13,15 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Index holds one node's documents of a Definition. One goroutine at a time, the writer, may call Put, Delete, DeleteSlots and
-// Maintain. The other methods are safe for concurrent use.
+// Index holds one node's documents of a Definition. One goroutine at a time, the writer, may call Put, PutAll, Delete,
+// DeleteSlots and Maintain. The other methods are safe for concurrent use.
 type Index struct {
 	// Immutable.
 	def      *Definition
 	seed     maphash.Seed
 	vectors  []*vectorIndex
 	openDocs int
+	pool     Pool // after StartBuild
 
 	// The writer changes these under mu, and reads them without it. No other lock is taken under mu.
 	mu                      sync.RWMutex
@@ -34,10 +35,12 @@ type Index struct {
 	keys                 keyTable
 	slotDocs             map[slot.Slot]uint32
 	untidy               bool // compact may have work
+	bulk                 bool // PutAll does the merges
 	partBytes, deadBytes int
 	unpackedBytes        int
 
 	used, reclaimable atomic.Int64
+	unlinkedShare     atomic.Uint64 // the bits of 1 - Linked
 }
 
 // view is a segment and those of its documents that count.
@@ -100,7 +103,7 @@ func (p *part) reclaimable() int {
 
 // NewIndex returns an empty index.
 func NewIndex(d *Definition) *Index {
-	x := &Index{def: d, seed: maphash.MakeSeed(), openDocs: openDocs, slotDocs: map[slot.Slot]uint32{}}
+	x := &Index{def: d, seed: maphash.MakeSeed(), openDocs: openDocs, pool: serial{}, slotDocs: map[slot.Slot]uint32{}}
 	for i := range d.Fields {
 		if f := &d.Fields[i]; f.Type == Vector {
 			x.vectors = append(x.vectors, newVectorIndex(f))
@@ -132,15 +135,18 @@ func (x *Index) account(p *part, sign int) {
 	}
 }
 
+// slotBytes is the memory of an entry of Index.slotDocs.
+const slotBytes = 18
+
 func (x *Index) publishMemory() {
-	const slotBytes = 18
 	used := int64(int(unsafe.Sizeof(*x)) + x.partBytes + x.keys.bytes + slotBytes*len(x.slotDocs))
 	reclaimable := int64(x.deadBytes)
 	for _, v := range x.vectors {
-		used, reclaimable = used+v.size(), reclaimable+v.reclaimable()
+		used, reclaimable = used+v.size()+v.pendingBytes(), reclaimable+v.reclaimable()
 	}
 	x.used.Store(used)
 	x.reclaimable.Store(reclaimable)
+	x.publishLinked()
 }
 
 func (x *Index) hash(b []byte) uint64 { return maphash.Bytes(x.seed, b) }
@@ -167,12 +173,7 @@ func (s *segment) lastVersion() uint64 { return s.docs[len(s.docs)-1].version }
 // Put replaces the document of a key. It deletes it if the key has another type, fails the filter or has an invalid value.
 func (x *Index) Put(doc *Document) {
 	if !x.def.admits(doc) {
-		if x.Delete(doc.key); doc.err != nil {
-			x.mu.Lock()
-			defer x.mu.Unlock()
-			x.failures++
-			x.lastError, x.lastErrorKey = doc.err.Error(), fmt.Sprintf("%.1024s", doc.key)
-		}
+		x.reject(doc)
 		return
 	}
 	x.catchUp()
@@ -186,27 +187,43 @@ func (x *Index) Put(doc *Document) {
 	}
 	// The vectors come first: a query recognizes a vector that is newer than its snapshot, but would miss an older one.
 	for _, v := range x.vectors {
-		v.put(doc, x.version+1)
+		v.record = v.encode(v.record[:0], &v.floats, doc)
+		v.put(doc.key, doc.slot, v.record, x.version+1)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if old != nil {
+	if doc.added = old == nil; old != nil {
 		x.removeLocked(old, id)
 	}
-	x.version++
+	x.registerLocked(doc, x.version+1)
 	p := x.parts[len(x.parts)-1]
 	x.account(p, -1)
 	p.add(x.def, doc, x.version, fingerprint)
 	p.include(len(p.docs) - 1)
 	p.bytes = p.size()
 	x.account(p, 1)
-	x.keys.add(x.hash(doc.key), x.version)
-	x.slotDocs[doc.slot]++
-	x.occupied.Add(doc.slot)
 	if len(p.docs) >= x.openDocs || p.bytes >= openBytes {
 		x.startSegmentLocked()
 	}
 	x.publishMemory()
+}
+
+// registerLocked records the newest document.
+func (x *Index) registerLocked(doc *Document, version uint64) {
+	x.version = version
+	x.keys.add(x.hash(doc.key), version)
+	x.slotDocs[doc.slot]++
+	x.occupied.Add(doc.slot)
+}
+
+// reject handles a document that the definition does not admit.
+func (x *Index) reject(doc *Document) {
+	if x.Delete(doc.key); doc.err != nil {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.failures++
+		x.lastError, x.lastErrorKey = doc.err.Error(), fmt.Sprintf("%.1024s", doc.key)
+	}
 }
 
 // Delete removes the document of a key, if there is one.
@@ -216,7 +233,7 @@ func (x *Index) Delete(key []byte) {
 		return
 	}
 	for _, v := range x.vectors {
-		v.put(&Document{key: key}, 0)
+		v.put(key, 0, nil, 0)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()

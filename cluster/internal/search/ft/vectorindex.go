@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/maphash"
+	"slices"
 	"sync"
 
 	"github.com/sextantdb/sextant/store/slot"
@@ -19,8 +20,9 @@ const quantizedDim = 128
 // slot, so a write that keeps the vector does not change the graph. A deleted element of the graph has version 0 until Maintain
 // removes it, because repairing the graph is too slow for expiry and eviction.
 type vectorIndex struct {
-	field *Field       // immutable
-	seed  maphash.Seed // immutable
+	field       *Field       // immutable
+	seed        maphash.Seed // immutable
+	recordBytes int          // immutable
 
 	// The writer changes the sets under mu, and reads them without it. No other lock is taken under mu.
 	mu       sync.RWMutex
@@ -30,8 +32,14 @@ type vectorIndex struct {
 	replaced *replacement  // the empty end of a list
 	deleted  int           // elements of the graph with version 0
 	turnCost int           // of the writer's last turn under mu; see vectorSearch.yield
+	state    graphState
 
-	removals []string // the names of the deleted elements, and of some that were written again; owned by the writer
+	// Owned by the writer.
+	removals    []string    // the names of the deleted elements, and of some that were written again
+	saved       *savedGraph // the elements that remain to be restored, or nil
+	unsaved     int         // elements linked or removed since the graph was saved
+	unusedNames uint64
+	behind      bool // see lagVectors
 
 	// The writer's scratch memory.
 	floats       []float32
@@ -44,11 +52,24 @@ type replacement struct {
 	next *replacement
 }
 
-func newVectorIndex(f *Field) *vectorIndex {
-	c := value.VectorConfig{Dim: f.vector.dim, M: max(f.vector.m, value.VectorMinM)}
-	if f.vector.graph && c.Dim >= quantizedDim {
+func (o *vectorOptions) config() value.VectorConfig {
+	c := value.VectorConfig{Dim: o.dim, M: max(o.m, value.VectorMinM)}
+	if o.graph && c.Dim >= quantizedDim {
 		c.Quantization = value.VectorInt8
 	}
+	return c
+}
+
+// linkBytes estimates how much a vector grows when it is linked.
+func (o *vectorOptions) linkBytes() int {
+	if !o.graph {
+		return 0
+	}
+	return 8 * o.config().M
+}
+
+func newVectorIndex(f *Field) *vectorIndex {
+	c := f.vector.config()
 	v := &vectorIndex{field: f, seed: maphash.MakeSeed(), graph: value.NewVectors(c), unlinked: value.NewVectors(c), replaced: new(replacement)}
 	for _, set := range [...]value.Vectors{v.graph, v.unlinked} {
 		switch f.vector.metric {
@@ -58,11 +79,21 @@ func newVectorIndex(f *Field) *vectorIndex {
 			set.UseInnerProduct()
 		}
 	}
+	v.recordBytes = len(v.graph.Encode(nil, make([]float32, c.Dim)))
 	return v
 }
 
 func (v *vectorIndex) size() int64 {
 	return v.graph.MemBytes() + v.unlinked.MemBytes() + int64(v.names.bytes)
+}
+
+// pendingBytes is the memory of the links that the unlinked vectors will get, and of the saved graph that is being restored.
+func (v *vectorIndex) pendingBytes() int64 {
+	n := v.backlog() * v.field.vector.linkBytes()
+	if v.saved != nil {
+		n = max(n, v.saved.size)
+	}
+	return int64(n)
 }
 
 func (v *vectorIndex) reclaimable() int64 {
@@ -74,9 +105,13 @@ const ordinalBytes, attributeBytes = 4, 10
 // find looks up a vector of a key, and leaves the element's name in name.
 func (v *vectorIndex) find(name *[]byte, key []byte, ordinal int) (value.Vectors, value.VectorID, bool) {
 	*name = binary.BigEndian.AppendUint32(append((*name)[:0], key...), uint32(ordinal))
-	for position := range v.names.versions(maphash.Bytes(v.seed, *name)) {
+	return v.findName(*name)
+}
+
+func (v *vectorIndex) findName(name []byte) (value.Vectors, value.VectorID, bool) {
+	for position := range v.names.versions(maphash.Bytes(v.seed, name)) {
 		set, id := [...]value.Vectors{v.unlinked, v.graph}[position>>32-1], value.VectorID(position)
-		if bytes.Equal(set.Name(id), *name) {
+		if bytes.Equal(set.Name(id), name) {
 			return set, id, true
 		}
 	}
@@ -93,51 +128,72 @@ func (v *vectorIndex) entry(set value.Vectors, id value.VectorID) (hash, positio
 
 func lastID(set value.Vectors) value.VectorID { return value.VectorID(set.Len() - 1) }
 
-// put replaces the vectors of a key.
-func (v *vectorIndex) put(doc *Document, version uint64) {
-	attributes := binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(make([]byte, 0, attributeBytes), version), doc.slot)
+// encode appends the records of a document's vectors. It changes only floats, so any goroutine may call it.
+func (v *vectorIndex) encode(records []byte, floats *[]float32, doc *Document) []byte {
+	for input, blob := range doc.values {
+		if input == v.field.id {
+			*floats = decodeVector(&v.field.vector, *floats, blob)
+			records = slices.Grow(records, v.recordBytes)
+			records = append(records, v.graph.Encode(records[len(records):], *floats)...)
+		}
+	}
+	return records
+}
+
+// put replaces the vectors of a key with a result of encode.
+func (v *vectorIndex) put(key []byte, at slot.Slot, records []byte, version uint64) {
+	attributes := binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(make([]byte, 0, attributeBytes), version), at)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.turnCost = 0
+	if v.turnCost = 0; v.state == savingGraph && v.backlog()+v.deleted > lagVectors+v.graph.Len()/16 {
+		v.state = liveGraph // a slow disk must not let the work accumulate
+	}
 	ordinal, changed := 0, false
-	for input, blob := range doc.values {
-		if input != v.field.id {
-			continue
-		}
-		v.floats = decodeVector(&v.field.vector, v.floats, blob)
-		v.record = v.graph.Encode(v.record, v.floats)
-		set, id, found := v.find(&v.name, doc.key, ordinal)
+	for record := range slices.Chunk(records, v.recordBytes) {
+		set, id, found := v.find(&v.name, key, ordinal)
 		if found && isDeleted(set, id) {
 			v.deleted--
 		}
-		if ordinal++; found && bytes.Equal(set.Record(id), v.record) {
+		switch ordinal++; {
+		case !found:
+		case bytes.Equal(set.Record(id), record):
 			set.SetAttributes(id, attributes)
 			continue
-		} else if found {
+		case set == v.graph && v.state != liveGraph:
+			v.names.remove(v.entry(set, id))
+			set.Rename(id, v.unusedName())
+			v.names.add(v.entry(set, id))
+			v.deleteLocked(id)
+		default:
 			v.removeLocked(set, id)
 		}
-		v.unlinked.AddRecord(v.name, v.record, attributes, 0)
+		v.unlinked.AddRecord(v.name, record, attributes, 0)
 		v.names.add(v.entry(v.unlinked, lastID(v.unlinked)))
 		changed = changed || found
 	}
 	if changed {
-		*v.replaced = replacement{bytes.Clone(doc.key), new(replacement)}
+		*v.replaced = replacement{bytes.Clone(key), new(replacement)}
 		v.replaced = v.replaced.next
 	}
-	for range min(ordinal, len(v.removals)) { // so that deleted elements cannot accumulate
+	for i := 0; i < ordinal && len(v.removals) > 0 && v.state == liveGraph; i++ { // so that deleted elements cannot accumulate
 		v.removeNextLocked()
 	}
 	for ; ; ordinal++ {
-		switch set, id, found := v.find(&v.name, doc.key, ordinal); {
+		switch set, id, found := v.find(&v.name, key, ordinal); {
 		case !found || isDeleted(set, id):
 			return
 		case set == v.unlinked:
 			v.removeLocked(set, id)
 		default:
-			set.SetAttributes(id, make([]byte, attributeBytes))
-			v.deleted, v.removals = v.deleted+1, append(v.removals, string(v.name))
+			v.deleteLocked(id)
 		}
 	}
+}
+
+// deleteLocked hides an element of the graph until its removal.
+func (v *vectorIndex) deleteLocked(id value.VectorID) {
+	v.graph.SetAttributes(id, make([]byte, attributeBytes))
+	v.deleted, v.removals = v.deleted+1, append(v.removals, string(v.graph.Name(id)))
 }
 
 func isDeleted(set value.Vectors, id value.VectorID) bool {
@@ -147,7 +203,7 @@ func isDeleted(set value.Vectors, id value.VectorID) bool {
 
 func (v *vectorIndex) removeLocked(set value.Vectors, id value.VectorID) {
 	if set == v.graph {
-		v.turnCost += int(set.PutCost(4 * set.M))
+		v.turnCost, v.unsaved = v.turnCost+int(set.PutCost(4*set.M)), v.unsaved+1
 	}
 	last := lastID(set) // it takes the place of id
 	if v.names.remove(v.entry(set, id)); id != last {
@@ -172,32 +228,4 @@ func (v *vectorIndex) removeNextLocked() {
 
 func decodeAttributes(b []byte) (version uint64, s slot.Slot) {
 	return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint16(b[8:])
-}
-
-// backlog is the number of vectors that are not in the graph yet.
-func (v *vectorIndex) backlog() int {
-	if !v.field.vector.graph {
-		return 0
-	}
-	return v.unlinked.Len()
-}
-
-// maintain removes deleted vectors from the graph and links new ones for about a millisecond. It reports whether more remain.
-func (v *vectorIndex) maintain() bool {
-	const stepCost = 8 << 20
-	if v.backlog()+len(v.removals) == 0 {
-		return false
-	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for v.turnCost = 0; v.turnCost < stepCost && len(v.removals) > 0; {
-		v.removeNextLocked()
-	}
-	for effort := v.field.vector.buildEffort; v.turnCost < stepCost && v.backlog() > 0; v.turnCost += int(v.graph.PutCost(effort)) {
-		id := lastID(v.unlinked)
-		v.graph.AddRecord(v.unlinked.Name(id), v.unlinked.Record(id), v.unlinked.Attributes(id), effort)
-		v.names.add(v.entry(v.graph, lastID(v.graph)))
-		v.removeLocked(v.unlinked, id)
-	}
-	return v.backlog()+len(v.removals) > 0
 }

@@ -38,3 +38,6 @@ func (c *Contents) SizeBy(ctx context.Context, groups *slot.Groups) error {
 		return nil
 	})
 }
+
+// SizedBy returns the key groups that SlotBytes assumes.
+func (c *Contents) SizedBy() *slot.Groups { return c.sizedBy }

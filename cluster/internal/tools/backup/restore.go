@@ -246,6 +246,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 			return sendPerKey(ctx, c, contents, func(rec *rdb.Record) []string { return []string{"MEMORY", "USAGE", string(rec.Key)} })
 		}
 	}
+	if err := check.countIndexes(ctx, c, contents); err != nil {
+		return 0, nil, err
+	}
 	warnings, err = check.Run(ctx, c)
 	return keys, warnings, err
 }

@@ -40,11 +40,15 @@ func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error
 	if err != nil {
 		return nil, err
 	}
+	kept, err := backup.KeptIndexes(ctx, im.target, im.Flush || !limited)
+	if err != nil {
+		return nil, err
+	}
 	for _, source := range im.sources {
 		if check.Unsaved.Subtract(&source.slots); !limited {
 			continue
 		}
-		err := source.estimate(ctx, groups, compresses, check.Sizes)
+		err := source.estimate(ctx, groups, compresses, source.newIndexEstimate(ctx, kept), check.Sizes)
 		if source.primary.Disconnect(); err != nil {
 			warnings = append(warnings, "the size of "+source.primary.Addr+" is not checked: "+session.Explain(err))
 		}
@@ -55,12 +59,13 @@ func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error
 
 // estimate adds the memory that the shard's keys need on the target to sizes. Measured keys count in their own slots. The rest of
 // the shard's memory is spread evenly over its slots. A sample of values converts the source's bytes to the target's.
-func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, compresses bool, sizes *manage.SlotLoads) error {
+func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, compresses bool, indexes indexEstimate, sizes *manage.SlotLoads) error {
 	info, err := s.primary.ReadInfo(ctx)
 	if err != nil {
 		return err
 	}
-	m := measurement{sample: map[replay.Key]int64{}, groups: groups, compresses: compresses, grouped: map[slot.Slot]float64{}}
+	m := measurement{sample: map[replay.Key]int64{}, groups: groups, compresses: compresses, grouped: map[slot.Slot]float64{}, indexes: indexes}
+	before := new(*sizes)
 	dbs, keys := session.Keyspace(info)
 	for _, db := range dbs {
 		if err := m.scan(ctx, s, db); err != nil {
@@ -81,10 +86,12 @@ func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, compres
 		measured := m.bytes.Sum(&s.slots)
 		byAverage := (measured - m.large) / float64(m.keys) * float64(keys-m.keys)
 		rest = max(byAverage, float64(info.Number("used_memory_dataset"))-measured-grouped) / float64(s.slots.Len())
+		indexes.foreignBytes = 0 // Redis includes them in used_memory_dataset
 	}
 	for at := range s.slots.All {
 		sizes[at] += ratio * (m.bytes[at] + rest)
 	}
+	spread(sizes, before, indexes.Bytes(float64(keys)/float64(max(len(m.sample), 1)), 1)+float64(indexes.foreignBytes))
 	return nil
 }
 
@@ -99,6 +106,7 @@ type measurement struct {
 	compresses bool                  // the target has value-compression on
 	groups     *slot.Groups          // of the target
 	grouped    map[slot.Slot]float64 // the bytes of their keys, which are not in bytes
+	indexes    indexEstimate
 }
 
 func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
@@ -137,6 +145,9 @@ func (m *measurement) ratio(ctx context.Context, s *sourceShard) (float64, error
 		n, err := s.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, _ int64) {
 			if rec != nil {
 				ours, theirs = ours+archive.Footprint(rec), theirs+m.sample[key]
+				if key.DB == 0 {
+					m.indexes.Add([]byte(key.Name), (*value.Value)(&rec.Value))
+				}
 				if m.compresses {
 					ours -= compression.Saving((*value.Value)(&rec.Value))
 				}

@@ -145,8 +145,8 @@ type Deps struct {
 	HasLibrary func(code []byte) bool
 	// Memory returns the node's account under maxmemory.
 	Memory func() capacity.Node
-	// IndexBytes estimates the memory of a number of keys in the search indexes.
-	IndexBytes func(keys int64) int64
+	// IndexBytes estimates the memory of a key in the search indexes. Its stripe is held.
+	IndexBytes func(db int, e store.Entry) int64
 }
 
 // Engine runs the migrations of one node. Any goroutine may call its methods.

@@ -183,7 +183,7 @@ func (x *exporter) measure(compresses bool) int64 {
 	})
 	x.job.keysTotal.Store(total.keys)
 	x.job.bytesTotal.Store(total.bytes)
-	return x.onTarget(total)
+	return total.onTarget()
 }
 
 func (x *exporter) sendLibraries() error {

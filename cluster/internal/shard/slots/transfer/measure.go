@@ -7,15 +7,16 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// slotSize is the memory of some keys. growth is how much more they need on a target, because of its value-compression.
+// slotSize is the memory of some keys. growth is how much more they need on a target, for its search indexes and because of its
+// value-compression.
 type slotSize struct{ keys, bytes, growth int64 }
 
-func (e *Engine) onTarget(s slotSize) int64 { return s.bytes + s.growth + e.IndexBytes(s.keys) }
+func (s slotSize) onTarget() int64 { return s.bytes + s.growth }
 
 // SlotBytes returns the memory that each of slots needs on a target that does or does not compress, indexed by slot.
 func (e *Engine) SlotBytes(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error) {
 	bytes := make([]int64, slot.Count)
-	e.measureSlots(ctx, slots, compresses, func(s slot.Slot, size slotSize) { bytes[s] = e.onTarget(size) })
+	e.measureSlots(ctx, slots, compresses, func(s slot.Slot, size slotSize) { bytes[s] = size.onTarget() })
 	return bytes, ctx.Err()
 }
 
@@ -26,7 +27,7 @@ func (e *Engine) measureSlots(ctx context.Context, slots *slot.Set, compresses b
 	var size slotSize
 	count := func(entry store.Entry) {
 		size.keys, size.bytes = size.keys+1, size.bytes+entry.MemoryUsage()
-		if compresses {
+		if size.growth += e.IndexBytes(t.DB(), entry); compresses {
 			size.growth -= estimator.FurtherSaving(entry)
 		} else {
 			size.growth += entry.SavedBytes()

@@ -1,0 +1,73 @@
+package search
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/resp"
+)
+
+// page returns the keys of a reply whose rows begin with one, and the id of its cursor.
+func (r *rig) page(request string) (keys []string, id int64) {
+	raw := r.client.Do(bytes.Fields([]byte(request)), time.Now().UnixMilli())
+	reply, err := resp.NewReader(bytes.NewReader(raw), resp.ReadLimits{}).ReadValue()
+	require.NoError(r.t, err)
+	require.NoError(r.t, reply.Err())
+	for _, row := range reply.Elems[0].Elems[1:] {
+		keys = append(keys, row.Elems[1].Text())
+	}
+	return keys, reply.Elems[1].Int
+}
+
+func TestCursorReadsMoreThanFitsInMemory(t *testing.T) {
+	r := newRig(t)
+	r.limit.Store(minQueryBytes)
+	r.create("a")
+	var want []string
+	for i := range 1500 {
+		want = append(want, fmt.Sprintf("a%04d", i))
+		r.want(fmt.Sprint("HSET ", want[i], " t oak n ", 9999-i, " pad ", strings.Repeat("x", 4000)), ":3")
+	}
+	for _, options := range []string{"WITHCURSOR COUNT 7", "WITHCURSOR COUNT 100000", "SORTBY 2 @n DESC WITHCURSOR"} {
+		keys, id := r.page("FT.AGGREGATE a * LOAD 3 @__key @n @pad " + options)
+		for id != 0 {
+			require.Positive(t, r.QueryBytes())
+			require.Less(t, r.QueryBytes(), int64(minQueryBytes/2))
+			var more []string
+			more, id = r.page(fmt.Sprint("FT.CURSOR READ a ", id))
+			keys = append(keys, more...)
+		}
+		require.True(t, slices.Equal(want, keys), "%s: %d rows", options, len(keys))
+		require.Zero(t, r.QueryBytes())
+	}
+}
+
+func TestCursorSurvivesAFailedReadAndAnAddedField(t *testing.T) {
+	r := newRig(t)
+	r.create("a")
+	r.fill("a", 9)
+	_, id := r.page("FT.AGGREGATE a * LOAD 1 @__key WITHCURSOR COUNT 2")
+	read := fmt.Sprint("FT.CURSOR READ a ", id)
+	keys, _ := r.page(read + " COUNT 1") // the last row that it had fetched
+	require.Equal(t, []string{"a2"}, keys)
+
+	r.queryBytes.Add(maxQueryBytes)
+	r.page(read)
+	r.want(read, "-OOM")
+	r.queryBytes.Add(-maxQueryBytes)
+	r.want("FT.ALTER a SCHEMA ADD n NUMERIC", "OK")
+	keys, _ = r.page(read + " COUNT 2")
+	require.Equal(t, []string{"a4", "a5"}, keys)
+
+	r.want("FT.DROPINDEX a", "OK")
+	r.want("FT.CREATE a SCHEMA m TAG", "OK")
+	r.want(read, string(errCursorRedefined))
+	r.want(read, string(errNoCursor))
+	require.Zero(t, r.QueryBytes())
+}

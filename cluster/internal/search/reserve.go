@@ -1,0 +1,117 @@
+package search
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// An index that is being built counts toward maxmemory with its estimated final size, so that writes cannot take its memory.
+
+// surveyKeys is about how many keys an estimate visits. It visits at least one step of each table.
+const surveyKeys = 1 << 16
+
+// reservation is the memory that the keys which a scan has not reached yet will take in an index.
+type reservation struct {
+	documents, each int64 // at the time of the estimate, and the bytes of each
+	removed         int64 // keys since then, which may have been evicted
+}
+
+func (r reservation) bytes(size indexSize) int64 {
+	if size.built {
+		return 0
+	}
+	return max(r.documents-r.removed-size.scanned, 0) * r.each
+}
+
+// Reserve counts the memory of the indexes that a load has left to be built. It must precede the first write of a client.
+func (s *Service) Reserve() { s.indexer.reserve(s.ctx, s.indexer.current.Load().all) }
+
+// reserve estimates each unbuilt index once. REQUIRES: no stripe is held.
+func (n *indexer) reserve(ctx context.Context, indexes []*index) {
+	n.reserving.Lock()
+	defer n.reserving.Unlock()
+	// An altered index takes the memory of its predecessor if it must.
+	indexes = slices.DeleteFunc(slices.Clone(indexes), func(x *index) bool { return x.estimated || x.isBuilt() || x.predecessor.Load() != nil })
+	// Eviction makes room as an index grows, whereas a high estimate would evict keys for nothing.
+	if len(indexes) == 0 || n.deps.MaxMemory() == 0 || n.deps.EvictsAnyKey() {
+		return
+	}
+	for i, s := range n.survey(ctx, indexes) {
+		x := indexes[i]
+		documents, bytes := s.Estimate(s.keys)
+		if x.estimated = true; x.rebuild || bytes <= n.deps.Room() {
+			// Writes may fill the rest of the memory, and a low estimate must not stop the build then.
+			x.tolerance.Store(bytes/8 + min(bytes, 4<<20) + 1<<20)
+		}
+		x.queue.reserve(reservation{documents: documents, each: bytes / max(documents, 1)})
+	}
+}
+
+// sample describes the keys of an index.
+type sample struct {
+	*ft.Estimator
+	keys float64
+
+	// Of the current table.
+	seen int
+	docs []*ft.Document
+}
+
+// survey visits the same share of each table. The keys of a table are in the order of their hashes, so that is a random sample.
+func (n *indexer) survey(ctx context.Context, indexes []*index) []sample {
+	samples := make([]sample, len(indexes))
+	for i, x := range indexes {
+		samples[i].Estimator = ft.NewEstimator(x.def.Definition, len(indexes))
+	}
+	var t store.Txn
+	var visited int
+	visit := func(e store.Entry) {
+		visited++
+		for i, x := range indexes {
+			if s := &samples[i]; accepts(x.def, e.Type()) && x.def.Covers(e.Key()) {
+				if s.seen++; !s.Full() {
+					s.docs = append(s.docs, n.put(x, e).doc)
+				}
+			}
+		}
+	}
+	all := n.deps.Store.DBSize(0)
+	for table := 0; all > 0 && table < n.tables() && ctx.Err() == nil; table++ {
+		keys := 0
+		visited = 0
+		for pos, more := uint64(0), true; more; more = pos != 0 && float64(visited) < math.Ceil(float64(keys)*surveyKeys/float64(all)) {
+			t.Begin(n.deps.Store, 0, slot.Slot(table))
+			keys = t.CountInSlot(slot.Slot(table))
+			pos = t.WalkSlot(slot.Slot(table), pos, scanStep, visit)
+			t.End()
+			for i := 0; visited > 0 && i < len(samples); i++ {
+				for _, doc := range samples[i].docs {
+					samples[i].Add(doc)
+				}
+				samples[i].docs = nil
+			}
+		}
+		for i := 0; visited > 0 && i < len(samples); i++ {
+			s := &samples[i]
+			s.keys, s.seen = s.keys+float64(s.seen)*float64(max(keys, visited))/float64(visited), 0
+		}
+	}
+	return samples
+}
+
+// outOfMemory reports whether a scan must wait. A node that refuses writes may still have the memory that is reserved for the scan.
+func (n *indexer) outOfMemory(indexes []*index) bool {
+	if !n.deps.OutOfMemory() {
+		return false
+	}
+	var credit int64
+	for _, x := range indexes {
+		credit += x.queue.reserved() + x.tolerance.Load()
+	}
+	return credit == 0 || n.deps.Room()+credit < 0
+}
