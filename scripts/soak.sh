@@ -12,6 +12,7 @@
 #   scripts/soak.sh compact [tests]             with value-compression and allkeys-adaptive
 #   scripts/soak.sh mutants [names]             e.g. scripts/soak.sh mutants early
 #   scripts/soak.sh budget [tests]              working memory on a full cache of 2 GB
+#   scripts/soak.sh search [percent]            a shard with 100,000 embeddings and 500,000 texts, or a part of that
 #   scripts/soak.sh arm64
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
@@ -107,6 +108,15 @@ budget() {
 
 if [ "${1:-}" = budget ]; then
   budget "${2:-.}"
+  exit
+fi
+
+# Takes a shard with search indexes through a restart, a full sync, a failover and a reshard, and prints the times. At 100 percent it
+# needs about 6 GB of memory and 3 GB of temporary disk space.
+search() { SEXTANT_SOAK=1 go test ./integration/search -count=1 -v -timeout 0 -run '^TestLifecycle$' -search.percent="$1"; }
+
+if [ "${1:-}" = search ]; then
+  search "${2:-100}"
   exit
 fi
 
@@ -221,6 +231,7 @@ go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 budget . || status=1
+search 100 || status=1
 compact . || status=1
 apps . 1 || status=1
 apps '^[^m]' 3 || status=1 # all but "manual"

@@ -10,24 +10,15 @@ import (
 
 // indexEstimate predicts the memory that a source shard's keys take in the target's search indexes.
 type indexEstimate struct {
-	*catalog.Footprint       // of the sampled keys
-	foreignBytes       int64 // the source's own figure, if it is not Sextant and so cannot list its definitions
+	*catalog.Footprint // of the sampled keys, in the indexes that the target keeps
+	needsSample        bool
+	// sourceBytes is the source's figure for its own indexes, whose definitions arrive only with its snapshot.
+	sourceBytes int64
 }
 
-// newIndexEstimate combines the indexes that the target keeps with those of the source.
 func (s *sourceShard) newIndexEstimate(ctx context.Context, kept catalog.Catalog) indexEstimate {
-	var foreignBytes int64
-	// A source without search has no such section, and the caller notices a lost connection.
-	fields, err := s.primary.Info(ctx, "INFO", "search")
-	if info := session.Vitals(fields); err == nil && info.Number("search_number_of_indexes") > 0 {
-		if reply, err := s.primary.Call(ctx, session.ReplyTimeout, "FT._DUMP"); err == nil {
-			own, _ := catalog.Decode(reply.Str) // the import skips the definitions that are not supported
-			kept = kept.With(own)
-		} else {
-			foreignBytes = info.Number("search_used_memory_indexes")
-		}
-	}
-	return indexEstimate{catalog.NewFootprint(kept), foreignBytes}
+	info, _ := s.primary.Info(ctx, "INFO", "search") // the next request reports a lost connection
+	return indexEstimate{catalog.NewFootprint(kept), kept.Len() > 0, session.Vitals(info).Number("search_used_memory_indexes")}
 }
 
 // spread adds bytes to the slots in proportion to how much each has grown since before.

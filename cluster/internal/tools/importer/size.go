@@ -17,7 +17,7 @@ import (
 )
 
 // The estimate of a source shard measures up to measuredKeys keys. It reads up to fetchKeys of them, of at most sampledBytes each
-// and about sampleBytes together. For a target that compresses, it reads up to trainingKeys, to learn dictionaries from them.
+// and about sampleBytes together. For a target that compresses or indexes them, it reads up to trainingKeys, to learn dictionaries.
 const (
 	measuredKeys = 20000
 	trainingKeys = 8192
@@ -86,12 +86,12 @@ func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, compres
 		measured := m.bytes.Sum(&s.slots)
 		byAverage := (measured - m.large) / float64(m.keys) * float64(keys-m.keys)
 		rest = max(byAverage, float64(info.Number("used_memory_dataset"))-measured-grouped) / float64(s.slots.Len())
-		indexes.foreignBytes = 0 // Redis includes them in used_memory_dataset
+		indexes.sourceBytes = 0 // Redis includes them in used_memory_dataset
 	}
 	for at := range s.slots.All {
 		sizes[at] += ratio * (m.bytes[at] + rest)
 	}
-	spread(sizes, before, indexes.Bytes(float64(keys)/float64(max(len(m.sample), 1)), 1)+float64(indexes.foreignBytes))
+	spread(sizes, before, indexes.Bytes(float64(keys)/float64(max(len(m.sample), 1)), 1)+float64(indexes.sourceBytes))
 	return nil
 }
 
@@ -128,7 +128,7 @@ func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
 			}
 			if sizes[i] > sampledBytes && !grouped {
 				m.large += float64(sizes[i])
-			} else if sizes[i] > 0 && (len(m.sample) < fetchKeys || m.compresses && len(m.sample) < trainingKeys) && m.sampled < sampleBytes {
+			} else if sizes[i] > 0 && (len(m.sample) < fetchKeys || (m.compresses || m.indexes.needsSample) && len(m.sample) < trainingKeys) && m.sampled < sampleBytes {
 				m.sample[key], m.sampled = sizes[i], m.sampled+sizes[i]
 			}
 		}
