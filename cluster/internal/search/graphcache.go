@@ -75,7 +75,7 @@ func pruneGraphs(dir string, set *indexSet) (err error) {
 // loadGraphs lets the worker link its vectors, with the help of the file if that is usable.
 func (s *Service) loadGraphs(x *index, path string) error {
 	used, _ := x.Memory()
-	content, err := readUpTo(path, used)
+	content, err := readUpTo(path, used/2)
 	var saved ft.SavedGraphs
 	if err == nil && content != nil {
 		saved, err = x.DecodeGraphs(content)

@@ -33,7 +33,7 @@ type index struct {
 	staging     staging                  // owned by the worker
 
 	estimated bool         // guarded by indexer.reserving
-	tolerance atomic.Int64 // by how much its scan may exceed maxmemory
+	promised  atomic.Int64 // its estimate, if it follows a load or has fit into maxmemory
 
 	// Set by the worker.
 	complete     atomic.Bool // it has been built, and its vectors linked

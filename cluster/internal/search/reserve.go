@@ -45,8 +45,7 @@ func (n *indexer) reserve(ctx context.Context, indexes []*index) {
 		x := indexes[i]
 		documents, bytes := s.Estimate(s.keys)
 		if x.estimated = true; x.rebuild || bytes <= n.deps.Room() {
-			// Writes may fill the rest of the memory, and a low estimate must not stop the build then.
-			x.tolerance.Store(bytes/8 + min(bytes, 4<<20) + 1<<20)
+			x.promised.Store(bytes)
 		}
 		x.queue.reserve(reservation{documents: documents, each: bytes / max(documents, 1)})
 	}
@@ -109,9 +108,12 @@ func (n *indexer) outOfMemory(indexes []*index) bool {
 	if !n.deps.OutOfMemory() {
 		return false
 	}
-	var credit int64
+	var credit, promised int64
 	for _, x := range indexes {
-		credit += x.queue.reserved() + x.tolerance.Load()
+		credit, promised = credit+x.queue.reserved(), promised+x.promised.Load()
+	}
+	if promised > 0 { // writes may fill the rest of the memory, and a low estimate must not stop the build then
+		credit += promised/8 + min(promised, 4<<20) + 1<<20
 	}
 	return credit == 0 || n.deps.Room()+credit < 0
 }

@@ -97,6 +97,9 @@ func (n *indexer) scanTable(ctx context.Context, t *store.Txn, table slot.Slot, 
 		pos = t.WalkSlot(table, pos, scanStep, func(e store.Entry) { weight += n.offer(indexes, e) })
 		t.End()
 		n.offered = pace(ctx, indexes, n.offered+weight)
+		if weight > 0 && n.outOfMemory(indexes) {
+			n.settle(ctx, indexes)
+		}
 		for weight > 0 && n.outOfMemory(indexes) && wanted() {
 			// An altered index may fit only without its predecessor.
 			if !slices.ContainsFunc(indexes, n.dropPredecessor) && sleep(ctx, scanPoll) {
@@ -136,7 +139,7 @@ func (n *indexer) markBuilt(x *index) {
 			return
 		}
 		n.flush(x)
-		if x.EndBuild(); x.rebuild && x.HasGraphs() {
+		if x.ResumeMerges(); x.rebuild && x.HasGraphs() {
 			x.awaitsGraphs.Store(true)
 			signal(n.graphsDue)
 		} else {

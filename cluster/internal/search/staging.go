@@ -1,6 +1,10 @@
 package search
 
-import "github.com/sextantdb/sextant/cluster/internal/search/ft"
+import (
+	"context"
+
+	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+)
 
 const (
 	// laneWeight is the weight of the tasks that one goroutine indexes in a round of a build.
@@ -52,4 +56,15 @@ func (n *indexer) flush(x *index) {
 		}
 	}
 	s.tasks, s.weight = nil, 0
+}
+
+// settle frees the memory that builds hold only for speed: it indexes their staged tasks, and lets their workers merge segments.
+func (n *indexer) settle(ctx context.Context, indexes []*index) {
+	for _, x := range indexes {
+		x.queue.push(task{run: func() {
+			n.flush(x)
+			x.ResumeMerges()
+		}})
+		_ = x.queue.drain(ctx) // the caller notices a retired index or the end of ctx
+	}
 }

@@ -68,7 +68,7 @@ func TestPutAllEqualsPut(t *testing.T) {
 			all.Put(doc)
 		}
 	}
-	all.EndBuild()
+	all.ResumeMerges()
 	for range 2 {
 		for _, query := range []string{"w1|x7 WITHSCORES", "'@n:[5 50]' SORTBY n", "'*=>[KNN 99 @v $q]'"} {
 			line := "SEARCH " + query + " LIMIT 0 999 DIALECT 2 PARAMS 2 q"

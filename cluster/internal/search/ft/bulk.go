@@ -32,8 +32,8 @@ func (x *Index) StartBuild(pool Pool) {
 	}
 }
 
-// EndBuild lets Maintain merge the segments that PutAll has left.
-func (x *Index) EndBuild() { x.bulk, x.untidy = false, true }
+// ResumeMerges lets Maintain merge the segments that PutAll has left.
+func (x *Index) ResumeMerges() { x.bulk, x.untidy = false, true }
 
 // lane is a part of the documents of PutAll, which one goroutine turns into segments.
 type lane struct {
@@ -44,7 +44,7 @@ type lane struct {
 }
 
 // PutAll has the effect of Put for each document in order. It builds and merges segments in up to the given number of lanes, each of
-// which needs memory for one open segment or one merge. REQUIRES: no query runs, and EndBuild follows the last call.
+// which needs memory for one open segment or one merge. REQUIRES: no query runs, and ResumeMerges follows the last call.
 func (x *Index) PutAll(docs []*Document, lanes int) {
 	x.bulk = true
 	x.catchUp()
@@ -77,7 +77,7 @@ func (x *Index) buildLane(l *lane) {
 				l.records = append(l.records, v.encode(nil, &floats, doc))
 			}
 		}
-		if n := len(open.docs); n >= x.openDocs || n > 0 && (i == len(l.docs)-1 || open.size() >= openBytes) {
+		if n := len(open.docs); n >= x.openDocs || n > 0 && (i == len(l.docs)-1 || open.size() >= 2*openBytes) {
 			l.segments, open = append(l.segments, pack(x.def, []*part{newPart(open)})), newSegment(x.def)
 		}
 	}

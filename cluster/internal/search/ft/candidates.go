@@ -43,10 +43,14 @@ type vectorSearch struct {
 	next         candidate
 }
 
-// findCandidates leaves the nearest candidates in s.found, sorted. It uses the cheapest of three methods.
+// findCandidates leaves the nearest candidates in s.found, sorted. It uses the cheapest of four methods.
 func (s *vectorSearch) findCandidates(limit int) {
 	v := s.vectors
 	s.found = topList[candidate]{limit: limit, compare: func(a, b *candidate) int { return cmp.Compare(a.distance, b.distance) }}
+	if s.k != unlimited && s.passing <= s.k+2 { // the search would load all of them in any case
+		s.listAllowed()
+		return
+	}
 	s.found.items, s.record = make([]candidate, 0, minEffort), v.graph.Encode(s.record, s.approx)
 	defer sort.Sort(&s.found)
 	v.mu.RLock()
@@ -75,6 +79,18 @@ func (s *vectorSearch) findCandidates(limit int) {
 	}
 	for end := v.replaced; replaced != end; replaced = replaced.next {
 		s.lookUp(replaced.key)
+	}
+}
+
+// listAllowed makes each allowed document a candidate, without an approximate distance.
+func (s *vectorSearch) listAllowed() {
+	s.found.items = make([]candidate, 0, s.passing)
+	s.hold(s.passing * int(unsafe.Sizeof(candidate{})))
+	for i, docs := range s.allowed {
+		for doc := range docs.all {
+			e := &s.views[i].docs[doc]
+			s.found.items = append(s.found.items, candidate{s.views[i].keys.at(doc), e.version, e.slot, math.Inf(-1)})
+		}
 	}
 }
 
