@@ -176,7 +176,8 @@ func (s *Service) Findings() []health.Finding {
 	default:
 		return []health.Finding{{
 			Code: "search-index-building", Severity: health.Warning,
-			Summary: fmt.Sprintf("search indexes that are being built: %d", n), Advice: "Queries of a new index or field wait for the primaries, and vector searches are slower. FT._STATUS shows the progress.",
+			Summary: fmt.Sprintf("search indexes that are being built: %d", n),
+			Advice:  "Queries of a new index or field wait for the primaries, and vector searches are slower. FT._STATUS shows the progress.",
 		}}
 	}
 }
