@@ -50,6 +50,7 @@ func TestRestoreAndImportCountTheIndex(t *testing.T) {
 	target := c.StartNodes(1)[0]
 	target.Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
 	c.AwaitHealthy(target)
+	target.AwaitReply("OK", "FT._RESTORE", "[]") // the shared state accepts changes
 	withoutIndex := target.Number("used_memory") + source.Number("used_memory_dataset")
 	needsRoomForTheIndex := func(tool ...string) {
 		target.Must("CONFIG", "SET", "maxmemory", withoutIndex+indexBytes/2)

@@ -24,7 +24,7 @@ func (n *indexer) work(x *index) {
 			n.perform(x, batch[i])
 		}
 		x.queue.finish(batch, x.size())
-		more := x.maintain()
+		more := x.maintain(len(batch) > 0)
 		x.queue.finish(nil, x.size())
 		<-n.working
 		n.noteGraphs(x)
@@ -113,10 +113,12 @@ func (x *index) endPurge() {
 	}
 }
 
-// maintain takes one step, and reports whether more work may remain.
-func (x *index) maintain() bool {
+// maintain takes one step, and reports whether more work may remain. The step is short while tasks keep arriving.
+func (x *index) maintain(busy bool) bool {
 	dropped := x.dropped.Load()
-	if dropped == nil {
+	if dropped == nil && busy {
+		return x.MaintainBriefly()
+	} else if dropped == nil {
 		return x.Maintain()
 	}
 	if x.purge == nil {
@@ -133,7 +135,7 @@ func (x *index) maintain() bool {
 		x.Delete(key)
 	}
 	if x.purge.steps++; x.purge.steps%purgeStepsPerMerge == 0 {
-		x.Maintain()
+		x.MaintainBriefly()
 	}
 	if x.purge.steps == maxPurgeSteps {
 		x.endPurge()

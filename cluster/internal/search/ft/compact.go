@@ -15,13 +15,18 @@ const (
 )
 
 // Maintain does one step of background work, and reports whether more may remain.
-func (x *Index) Maintain() (more bool) {
+func (x *Index) Maintain() (more bool) { return x.maintain(x.pool) }
+
+// MaintainBriefly is Maintain for a writer that has other work. It links only a few vectors, instead of a batch for each core.
+func (x *Index) MaintainBriefly() (more bool) { return x.maintain(serial{}) }
+
+func (x *Index) maintain(pool Pool) (more bool) {
 	defer x.publishMemory()
 	if x.untidy = x.untidy && x.compact(); x.untidy {
 		return true
 	}
 	for _, v := range x.vectors {
-		more = v.maintain(x.pool) || more
+		more = v.maintain(pool) || more
 	}
 	return more
 }

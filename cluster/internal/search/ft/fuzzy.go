@@ -90,6 +90,19 @@ func (a *levenshtein) accepts(term []byte) bool {
 	return accepted
 }
 
+// fuzzyPieces cuts a word into more pieces than there are edits, so that every match contains one. It returns nil if they would be too
+// short to be rare, or could stand for invalid UTF-8.
+func fuzzyPieces(word []rune, edits int) (pieces []string) {
+	n := edits + 1
+	if len(word) < 2*n || slices.Contains(word, utf8.RuneError) {
+		return nil
+	}
+	for i := range n {
+		pieces = append(pieces, string(word[i*len(word)/n:(i+1)*len(word)/n]))
+	}
+	return pieces
+}
+
 // successor returns a lower bound for the accepted terms after one that read has rejected at a character. It returns nil if invalid
 // UTF-8 leaves no such bound, because characters then do not sort like their bytes.
 func (a *levenshtein) successor(term []byte, end, depth int) []byte {

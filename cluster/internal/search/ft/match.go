@@ -2,6 +2,7 @@ package ft
 
 import (
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/sextantdb/sextant/store/value"
@@ -208,24 +209,36 @@ func (e *execution) expand(n *node, v *view) []uint32 {
 func (e *execution) scanPattern(n *node, v *view, visit func(i int, term []byte)) {
 	prefix := n.terms[0]
 	offer := func(i int) {
-		if v.list(i).documents(v, 1) > 0 {
+		if e.list(v, i).documents(v, 1) > 0 {
 			visit(i, v.terms.at(i))
 		}
 	}
-	switch candidates, narrowed := v.trigrams.candidates(n.literal); {
+	accept := n.accept
+	candidates, narrowed := v.trigrams.candidates(n.literal)
+	switch literal := strings.TrimSuffix(n.literal, endOfTerm); {
 	case n.edits > 0 && v.open == nil:
 		e.walkFuzzy(v, newLevenshtein(n.word, n.edits), offer)
+		return
 	case n.edits > 0:
-		e.scanTerms(v, prefix, newLevenshtein(n.word, n.edits).accepts, visit)
-	case narrowed:
-		for i := 0; i < len(candidates) && e.err == nil; i++ {
-			term := v.terms.at(int(candidates[i]))
-			if e.spend(16+len(term)) == nil && hasPrefix(term, prefix) && n.accept(term[len(prefix):]) {
-				offer(int(candidates[i]))
-			}
+		accept = newLevenshtein(n.word, n.edits).accepts
+		if pieces := fuzzyPieces(n.word, n.edits); pieces != nil {
+			candidates, narrowed = v.terms.containing(pieces...), true
 		}
-	default:
-		e.scanTerms(v, prefix, n.accept, visit)
+	case v.open != nil && len(literal) > 1:
+		candidates, narrowed = v.terms.containing(literal), true
+	}
+	if !narrowed {
+		e.scanTerms(v, prefix, accept, visit)
+		return
+	}
+	if v.open != nil {
+		e.untilClock -= len(v.terms.data) / 16
+	}
+	for i := 0; i < len(candidates) && e.err == nil; i++ {
+		term := v.terms.at(int(candidates[i]))
+		if e.spend(16+len(term)) == nil && hasPrefix(term, prefix) && accept(term[len(prefix):]) {
+			offer(int(candidates[i]))
+		}
 	}
 }
 

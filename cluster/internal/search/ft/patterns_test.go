@@ -47,7 +47,7 @@ func TestPatternsMatchLikeAScanOfAllWords(t *testing.T) {
 	}
 	s.settle()
 	for i := range 150 {
-		word, edits := randomWord(random, letters[:4+i%7], 1, 5), 1+i%3
+		word, edits := randomWord(random, letters[:4+i%7], 1, 7), 1+i%3
 		check := func(query string, matches func(string) bool) {
 			n := len(slices.DeleteFunc(slices.Clone(words), func(w string) bool { return !matches(w) }))
 			require.Equal(t, fmt.Sprint("[", n, "]"), s.ask(t, "SEARCH", query, "LIMIT", "0", "0", "DIALECT", "2"), "%q", query)

@@ -75,6 +75,23 @@ func (b *blobs) add(s []byte) {
 	b.ends = append(b.ends, uint32(len(b.data)))
 }
 
+// containing returns, in order, entries among which are all that contain one of some texts. It searches all entries at once.
+// REQUIRES: no text is empty.
+func (b *blobs) containing(texts ...string) (entries []uint32) {
+	for _, text := range texts {
+		for wanted, from := []byte(text), 0; ; {
+			at := bytes.Index(b.data[from:], wanted)
+			if at < 0 {
+				break
+			}
+			i, _ := slices.BinarySearch(b.ends, uint32(from+at+1))
+			entries, from = append(entries, uint32(i)), int(b.ends[i])
+		}
+	}
+	slices.Sort(entries)
+	return slices.Compact(entries)
+}
+
 func (b *blobs) size() int { return cap(b.data) + 4*cap(b.ends) }
 
 func (b *blobs) trim() { b.data, b.ends = trimmed(b.data), trimmed(b.ends) }

@@ -80,13 +80,26 @@ func (t *trigramTable) size() int { return 4 * (cap(t.starts) + cap(t.terms)) }
 
 // candidates returns terms among which are all that contain a literal. It reports false if the table cannot narrow them down.
 func (t *trigramTable) candidates(literal string) (terms []uint32, ok bool) {
-	for i := 0; t.starts != nil && i+2 < len(literal); i++ {
+	if t.starts == nil || len(literal) < 3 {
+		return nil, false
+	}
+	list := func(i int) []uint32 {
 		b := t.bucket(literal[i], literal[i+1], literal[i+2])
-		if list := t.terms[t.starts[b]:t.starts[b+1]]; !ok || len(list) < len(terms) {
-			terms, ok = list, true
+		return t.terms[t.starts[b]:t.starts[b+1]]
+	}
+	// Reading a term is a cache miss, so it pays to intersect two lists first. Those of the two ends overlap least.
+	first, last := list(0), list(len(literal)-3)
+	for len(first) > 0 && len(last) > 0 {
+		switch {
+		case first[0] < last[0]:
+			first = first[1:]
+		case first[0] > last[0]:
+			last = last[1:]
+		default:
+			terms, first, last = append(terms, first[0]), first[1:], last[1:]
 		}
 	}
-	return terms, ok
+	return terms, true
 }
 
 // wildcardLiteral returns the longest text that every match of a pattern contains.
