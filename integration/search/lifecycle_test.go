@@ -171,6 +171,7 @@ func (tr *traffic) awaitService() (longest time.Duration) {
 // cursor. It prints how long each step took until the keys were served and until the indexes were complete, and the longest time in
 // which the cluster answered no query.
 func TestLifecycle(t *testing.T) {
+	t.Parallel()
 	docs := newCorpus(int(*percent*1000), int(*percent*5000))
 	c := proc.NewCluster(t, "--save", "86400 1", "--cluster-node-timeout", "5000", "--repl-diskless-sync-delay", "0")
 	patience := proc.Patience + time.Duration(*percent)*20*time.Second
