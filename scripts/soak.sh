@@ -142,6 +142,7 @@ arm64() (
 
 # Plants each bug of scripts/mutants whose name matches $1 in a copy of the tree, and fails unless the tests that it names fail.
 mutants() (
+  install_peers || exit
   dir=$(mktemp -d) || exit
   trap 'rm -rf "$dir"' EXIT
   git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$dir" && cd "$dir" && git init -q || exit
