@@ -26,6 +26,7 @@ func (c *clusterMode) newKeyGroups() *registry.Service {
 		Archived:     func() bool { _, registered := c.feed.Lag(); return registered },
 		Standby:      func() bool { return !c.standby.Writable() },
 		Mover:        func() registry.Mover { return c.transfers },
+		IndexBytes:   c.search.DocumentBytes,
 		ScheduleSave: func() { c.files.ScheduleSave() },
 		Loading:      c.shard.filling, Spawn: c.spawn,
 		Installed: func(g *slot.Groups) {

@@ -48,7 +48,7 @@ func (m Move) Moves(key []byte) bool { return m.From.Of(key) != m.To.Of(key) }
 type Offer struct {
 	Shard      string `json:"shard"`
 	Keys       int64  `json:"keys,omitempty"`       // whose slot changes
-	Bytes      int64  `json:"bytes,omitempty"`      // their memory, without compression
+	Bytes      int64  `json:"bytes,omitempty"`      // their memory, without compression and with search indexes
 	Persistent bool   `json:"persistent,omitempty"` // the shard has data files, so the target must store the copies too
 }
 

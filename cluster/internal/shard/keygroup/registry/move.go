@@ -127,7 +127,7 @@ func (w *worker) offerKeys(state keygroup.State) keygroup.Op {
 	listed, answer := offer{seq: state.Seq, generation: w.deps.Store.Generation()}, keygroup.Offer{Shard: shard}
 	w.regrouping.Each(func(db int, e store.Entry) {
 		listed.keys = append(listed.keys, keygroup.Key{DB: db, Name: bytes.Clone(e.Key())})
-		answer.Keys, answer.Bytes = answer.Keys+1, answer.Bytes+e.MemoryUsage()+e.SavedBytes()
+		answer.Keys, answer.Bytes = answer.Keys+1, answer.Bytes+e.MemoryUsage()+e.SavedBytes()+w.deps.IndexBytes(db, e)
 	})
 	if !w.deps.Commit(ctx) {
 		return nil

@@ -38,6 +38,8 @@ type Deps struct {
 	// Archived and Standby are those of keygroup.Inspection.
 	Archived, Standby func() bool
 	Mover             func() Mover
+	// IndexBytes estimates the memory of a key in the search indexes. Its stripe is held.
+	IndexBytes func(db int, e store.Entry) int64
 	// ScheduleSave starts a background save soon, if the node has save points.
 	ScheduleSave func()
 	Loading      func() bool

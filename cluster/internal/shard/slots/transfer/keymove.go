@@ -108,7 +108,7 @@ func (m *importer) copyKeys(move keygroup.Move, offers []keygroup.Offer) error {
 	}
 	need, persistent := int64(0), m.Files.Persistent()
 	for _, o := range offers {
-		need, persistent = need+o.Bytes+m.IndexBytes(o.Keys), persistent || o.Persistent
+		need, persistent = need+o.Bytes, persistent || o.Persistent
 	}
 	if err := m.replayer.Refusal(); err != nil {
 		return err
