@@ -126,7 +126,7 @@ func (s *scanner) page(c *command.Ctx, current func() *routes, o *scanOptions, c
 		c.Fail(v.Err)
 		return
 	}
-	if data.Hidden(cursor.Slot) {
+	if data.Hidden(cursor.Slot) || data.HasOtherGroups() && ok && link.OverLink() { // the entry node may know the new groups already
 		c.Fail(resp.ErrTryAgain)
 		return
 	}

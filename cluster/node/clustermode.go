@@ -124,7 +124,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 		return nil, err
 	}
 	c.joinSearch()
-	gather.Register(c.endpoint, a.View, c.strict, c.search.DropAll)
+	gather.Register(c.endpoint, a.View, c.strict, c.search.DropAll, c.groups.Commits)
 	c.shared.handle(c.endpoint)
 	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census, &c.groups.Advisor, d.log, d.slowlog}
 	c.endpoint.HandleCrossSlot(crossSlot.serve)

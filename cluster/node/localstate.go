@@ -50,7 +50,8 @@ func (l *localState) run(c *command.Ctx) {
 }
 
 // visibleSlots writes the version of the slot map, the number of open slots, and the first and last slot of each owned range. It
-// leaves the ranges out while the store shows other slots than the view.
+// leaves the ranges out while the store shows other slots than the view. A change of the key groups moves keys too, so it counts as
+// an open slot, and then raises the version.
 func (l *localState) visibleSlots(out *resp.Writer) {
 	v := l.agent.View()
 	ranges := v.Nodes[v.Me].Ranges
@@ -62,9 +63,13 @@ func (l *localState) visibleSlots(out *resp.Writer) {
 	if l.agent.nextView.Load().SlotVer != v.SlotVer {
 		ranges = nil
 	}
+	open := len(v.OpenSlots)
+	if l.store.HasOtherGroups() {
+		open++
+	}
 	out.Array(2 + 2*len(ranges))
-	out.Int(int64(v.SlotVer))
-	out.Int(int64(len(v.OpenSlots)))
+	out.Int(int64(v.SlotVer) + int64(l.store.GroupsEpoch()))
+	out.Int(int64(open))
 	for _, r := range ranges {
 		out.Int(int64(r.First))
 		out.Int(int64(r.Last))

@@ -218,3 +218,34 @@ func TestCostlyScriptNamesItsGroup(t *testing.T) {
 	require.Equal(t, "3", entry.Do(take))
 	require.NotContains(t, node.Do("INFO", "health"), advice)
 }
+
+func TestScanFindsTheKeysThatMoveBehindItsCursor(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	entry, target := c.at(1), c.Nodes[0]
+	writeJobs(entry)
+	scan := func(n *proc.Node, cursor string, seen map[string]bool) string {
+		page := n.MustReply("SCAN", cursor, "COUNT", 100).Elems
+		for _, key := range page[1].Texts() {
+			seen[key] = true
+		}
+		return page[0].Text()
+	}
+	all, local := map[string]bool{}, map[string]bool{}
+	cursor, localCursor := "0", "0"
+	for len(all) < jobCount/2 {
+		cursor = scan(entry, cursor, all)
+	}
+	for range 3 { // passes the slot of the group
+		localCursor = scan(target, localCursor, local)
+	}
+	entry.Must("KEYGROUP", "ADD", "b", "job:")
+	awaitSwept(t, c.Nodes, jobCount)
+	for cursor != "0" {
+		cursor = scan(c.at(2), cursor, all)
+	}
+	for localCursor != "0" {
+		localCursor = scan(target, localCursor, local)
+	}
+	require.Equal(t, []int{jobCount, jobCount}, []int{len(all), len(local)})
+}

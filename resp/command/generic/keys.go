@@ -123,6 +123,15 @@ func scan(c *command.Ctx) {
 			return
 		}
 	}
+	stamp := groupsStamp(c.Txn.Store())
+	if stamp != 0 && cursor != 0 && cursor&^positionMask != stamp { // keys have moved between slots, so the scan starts over
+		c.Out.Array(2)
+		c.Out.BulkUint(stamp)
+		c.Out.Array(0)
+		return
+	} else if stamp != 0 {
+		cursor &= positionMask
+	}
 	found, dead := resp.NewWriter(c.Scratch[:0], resp.RESP2), names(nil)
 	matcher := glob.NewMatcher(pattern)
 	n := 0
@@ -145,6 +154,9 @@ func scan(c *command.Ctx) {
 	})
 	c.Txn.SetView(view)
 	dead.each(func(key []byte) { c.Txn.Exists(key) }) // the scan itself must not change anything
+	if cursor != 0 {
+		cursor |= stamp
+	}
 	c.Out.Array(2)
 	c.Out.BulkUint(cursor)
 	c.Out.Array(n)
@@ -152,6 +164,17 @@ func scan(c *command.Ctx) {
 	for piece := range slices.Chunk(c.Scratch, resp.ChunkBytes) {
 		c.Out.Raw(piece)
 	}
+}
+
+// positionMask is the part of a cursor that Txn.Scan returns.
+const positionMask = 1<<48 - 1
+
+// groupsStamp returns the high bits of a cursor, which change with the key groups. It is 0 if those have never changed.
+func groupsStamp(s *store.Store) uint64 {
+	if epoch := s.GroupsEpoch(); epoch != 0 {
+		return uint64(1+epoch%31) * (positionMask + 1)
+	}
+	return 0
 }
 
 func expired(c *command.Ctx, e store.Entry) bool {

@@ -22,14 +22,14 @@ const (
 
 // Register adds the handlers to an endpoint. strict says that a failover loses no acknowledged write. flushed follows a flush of
 // database 0.
-func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool, flushed func(context.Context) error) {
+func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool, flushed func(context.Context) error, groups GroupCommits) {
 	all := handlers{
 		{Place: dist.AnyShard, Merge: dist.Same}:              onAnyShard,
 		{Place: dist.AllSlots, Merge: dist.Same}:              afterFlush(flushed).flush,
 		{Place: dist.AllSlots, Merge: dist.Sum}:               dbSize,
-		{Place: dist.AllSlots, Merge: dist.Union}:             keys,
+		{Place: dist.AllSlots, Merge: dist.Union}:             groups.keys,
 		{Place: dist.AllSlots, Merge: dist.Random}:            randomKey,
-		{Place: dist.AllSlots, Merge: dist.Cursor}:            scan,
+		{Place: dist.AllSlots, Merge: dist.Cursor}:            groups.scan,
 		{Place: dist.Primaries, Merge: dist.Same}:             logReset,
 		{Place: dist.Primaries, Merge: dist.Sum}:              logLen,
 		{Place: dist.Primaries, Merge: dist.Newest}:           logGet,

@@ -21,7 +21,7 @@ func dbSize(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp
 }
 
 // keys falls back to a scan while slots move, because KEYS can take longer than the time between two moves.
-func keys(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+func (g GroupCommits) keys(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	call := u.Call()
 	call.Dedicated = true
 	replies, err := tryAllSlots(ctx, c, call, 0)
@@ -29,7 +29,7 @@ func keys(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 		return err
 	}
 	if replies == nil {
-		return keysByScan(ctx, c, u.Commands[0].Cmd, call.Argv[1], out)
+		return g.keysByScan(ctx, c, u.Commands[0].Cmd, call.Argv[1], out)
 	}
 	var all elements
 	for _, reply := range replies {
@@ -63,7 +63,8 @@ func (e *elements) write(out *resp.Writer) {
 	}
 }
 
-func keysByScan(ctx context.Context, c *endpoint.Client, cmd *command.Command, pattern []byte, out *resp.Writer) error {
+func (g GroupCommits) keysByScan(ctx context.Context, c *endpoint.Client, cmd *command.Command, pattern []byte, out *resp.Writer) error {
+	before, _ := g()
 	seen := map[string]bool{}
 	for cursor, done := (scancursor.Cursor{}), false; !done; {
 		var page endpoint.Reply
@@ -74,6 +75,11 @@ func keysByScan(ctx context.Context, c *endpoint.Client, cmd *command.Command, p
 		for _, key := range page.Value().Elems {
 			seen[string(key.Str)] = true
 		}
+	}
+	if changed, err := g.changedSince(ctx, c, before); err != nil {
+		return err
+	} else if changed {
+		return g.keysByScan(ctx, c, cmd, pattern, out)
 	}
 	writeSet(out, seen)
 	return nil

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/scancursor"
 	"github.com/sextantdb/sextant/resp"
@@ -49,12 +50,33 @@ func parseScan(argv [][]byte) (cursor uint64, count int64, matchless bool, err e
 	return cursor, count, matchless, nil
 }
 
+// GroupCommits returns the number of changes of the key groups, and whether another is in progress. A change can move keys to a
+// slot that a scan has passed, so the scan must start over.
+type GroupCommits func() (count uint64, changing bool)
+
+// changedSince waits for the outcome of a change in progress.
+func (g GroupCommits) changedSince(ctx context.Context, c *endpoint.Client, before uint64) (bool, error) {
+	for backoff := c.Backoff(); ; {
+		if count, changing := g(); !changing {
+			return count != before, nil
+		}
+		if backoff.Wait(ctx) != nil {
+			return false, resp.Error("TRYAGAIN The key groups are being changed")
+		}
+	}
+}
+
 // scan is CLUSTERSCAN with a numeric cursor. The cursor has all the state, so each call may come through another entry node.
-func scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+func (g GroupCommits) scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	argv := u.Commands[0].Argv
 	number, count, done, err := parseScan(argv)
 	if err != nil {
 		return err
+	}
+	commits, _ := g()
+	stamps := c.View().Supports(bus.FeatureLevel3) // release 0.4.0 takes the stamp for a part of the position
+	if stamps {
+		number = scancursor.Unstamp(number, commits)
 	}
 	var keys elements
 	for hops, cursor := 0, scancursor.FromNumber(number); !done; hops++ {
@@ -71,7 +93,16 @@ func scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 		}
 	}
 	if done {
-		number = 0
+		changed, err := g.changedSince(ctx, c, commits)
+		if err != nil {
+			return err
+		}
+		if number = 0; changed && stamps {
+			number = 1 // any cursor with the old stamp
+		}
+	}
+	if stamps && number != 0 {
+		number = scancursor.Stamp(number, commits)
 	}
 	out.Array(2)
 	out.BulkUint(number)

@@ -23,6 +23,8 @@ const (
 	originShift   = 15
 	shortOrigin   = 4
 	positionShift = originShift + 5*shortOrigin
+	stampShift    = 50 // see Stamp
+	stamps        = 1 << (53 - stampShift)
 	originDigits  = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 )
 
@@ -69,9 +71,20 @@ func Parse(word []byte) (c Cursor, ok bool) {
 	return c, err == nil && c.Slot == slot.OfString(tag)
 }
 
-// FitsDouble reports whether the Number of a cursor at this position has at most 53 bits. A slot has 2^18 such positions, evenly
-// spaced.
-func FitsDouble(position uint64) bool { return position < 1<<(53-positionShift) }
+// FitsDouble reports whether the Number of a cursor at this position has at most 53 bits, with its Stamp. A slot has 2^15 such
+// positions, evenly spaced.
+func FitsDouble(position uint64) bool { return position < 1<<(stampShift-positionShift) }
+
+// Stamp adds the low bits of a count of changes to a Number.
+func Stamp(number, changes uint64) uint64 { return number%(1<<stampShift) | changes%stamps<<stampShift }
+
+// Unstamp is the inverse of Stamp. It returns 0, which starts the scan again, if the count is another.
+func Unstamp(number, changes uint64) uint64 {
+	if number>>stampShift != changes%stamps {
+		return 0
+	}
+	return number % (1 << stampShift)
+}
 
 // Number returns the numeric cursor. Release 0.4.0 can stop at a position for which FitsDouble is false. Bits beyond the 64th
 // are the finest of the position, so losing them only repeats keys.

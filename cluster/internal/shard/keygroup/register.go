@@ -34,6 +34,8 @@ type State struct {
 	Refusal *Refusal     `json:"refusal,omitempty"` // of the change in the previous step
 	// Committed says that some change has succeeded, so that Groups overrides the groups of another cluster's data files.
 	Committed bool `json:"committed,omitempty"`
+	// Commits counts the successful changes. Release 0.4.0 resets it.
+	Commits uint64 `json:"commits,omitempty"`
 }
 
 // Change is a proposal, which needs the vote of every shard in one version of the slot map.
@@ -69,7 +71,7 @@ type Register struct {
 func (r *Register) end(refusal *Refusal) {
 	h := r.Head
 	if refusal == nil {
-		h.Groups, h.Committed = h.Change.Groups, true
+		h.Groups, h.Committed, h.Commits = h.Change.Groups, true, h.Commits+1
 	}
 	h.Seq, h.Change, h.Refusal = h.Seq+1, nil, refusal
 	*r = Register{Head: h, Chosen: r.Chosen}
@@ -171,7 +173,7 @@ func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error), mo
 				c.Shards = append(c.Shards, n.Shard.String())
 			}
 		}
-		r.Head = State{Cluster: v.Cluster.String(), Seq: r.Head.Seq + 1, Groups: r.Head.Groups, Committed: r.Head.Committed, Change: c}
+		r.Head = State{Cluster: v.Cluster.String(), Seq: r.Head.Seq + 1, Groups: r.Head.Groups, Committed: r.Head.Committed, Commits: r.Head.Commits, Change: c}
 		return nil
 	}
 }

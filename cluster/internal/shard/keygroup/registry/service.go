@@ -122,6 +122,12 @@ func (s *Service) known() keygroup.State {
 	return m.Known()
 }
 
+// Commits returns the number of successful changes, and whether another is in progress.
+func (s *Service) Commits() (count uint64, changing bool) {
+	known := s.known()
+	return known.Commits, known.Change != nil
+}
+
 // Wake reports a new view.
 func (s *Service) Wake() { s.update(func(*keygroup.Machine) {}) }
 
