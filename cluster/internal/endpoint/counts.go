@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -56,7 +57,11 @@ func (c *conn) awaitCounts(where counting, inMulti bool) bool {
 	}
 	l, now := c.loop, time.Now()
 	f := &l.counts[where]
-	if age := now.Sub(f.began); f.unanswered == 0 && (age >= renewCountsAfter || f.view != l.view && age >= renewCountsGap) {
+	stale := where == countsAnywhere && f.view != nil && f.view != l.view && hasNewPublishers(f.view, l.view)
+	if stale {
+		f.validUntil = time.Time{}
+	}
+	if age := now.Sub(f.began); f.unanswered == 0 && (stale || age >= renewCountsAfter || f.view != l.view && age >= renewCountsGap) {
 		l.fetchCounts(where, now)
 	}
 	if now.Before(f.validUntil) || f.unanswered == 0 {
@@ -68,6 +73,14 @@ func (c *conn) awaitCounts(where counting, inMulti bool) bool {
 		c.setOwed(true)
 	}
 	return false
+}
+
+// hasNewPublishers reports whether a node has gained slots or come online, and so may lack counts.
+func hasNewPublishers(old, now *topology.View) bool {
+	return old.SlotVer != now.SlotVer || slices.ContainsFunc(now.Nodes, func(n topology.Node) bool {
+		i, known := old.Find(n.ID)
+		return n.SlotCount > 0 && n.Health == topology.Online && (!known || old.Nodes[i].SlotCount == 0 || old.Nodes[i].Health != topology.Online)
+	})
 }
 
 // fetchCounts ignores errors: release 0.4.0 always has the counts, and a node that does not answer cannot run the request either.

@@ -37,9 +37,12 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 	if q.Digest = def.Digest; q.args == nil {
 		q.args = c.args
 	}
-	left := slot.SetOf(slot.Range{Last: slot.Count - 1})
+	var left slot.Set
 	var obstacle error // why the last round was incomplete
 	for round := 0; ; round++ {
+		if groups := c.s.deps.Store.Groups().Digest(); round == 0 || groups != *q.Groups { // keys may have moved to an answered slot
+			q.Groups, left, parts = &groups, slot.SetOf(slot.Range{Last: slot.Count - 1}), nil
+		}
 		if c.s.cluster == nil {
 			p := new(part)
 			if err = c.answer(&q, c.scope(), p); err == nil || c.txn != nil {

@@ -48,6 +48,7 @@ type question struct {
 	User      []byte     `json:"user,omitempty"`      // of opCursor
 	MaxBytes  int64      `json:"max_bytes,omitempty"` // if positive, opKeys stops once the encoded keys reach it
 	Client    *client    `json:"client,omitempty"`    // nil from release 0.4.0
+	Groups    *uint64    `json:"groups,omitempty"`    // the digest of the key groups; nil from release 0.4.0
 	Window    *ft.Window `json:"window,omitempty"`    // of a cursor; release 0.4.0 ignores it
 
 	args    [][]byte    // of the client's command

@@ -121,13 +121,21 @@ func (s *Service) claim(q *question) (slots *slot.Set, release func() bool) {
 	s.claims.mu.Lock()
 	defer s.claims.mu.Unlock()
 	c := &claim{s.served(*q.Slots.set(), q.Side), q.Side}
+	if s.otherGroups(q) {
+		c.slots = slot.Set{}
+	}
 	s.claims.open[c] = true
 	return &c.slots, func() bool {
 		s.claims.mu.Lock()
 		defer s.claims.mu.Unlock()
 		defer delete(s.claims.open, c)
-		return s.claims.open[c] && s.served(c.slots, c.side) == c.slots
+		return s.claims.open[c] && s.served(c.slots, c.side) == c.slots && (c.slots.Empty() || !s.otherGroups(q))
 	}
+}
+
+// otherGroups reports whether this node and the entry node are on different sides of a move of keys to a group.
+func (s *Service) otherGroups(q *question) bool {
+	return s.deps.Store.MovingKeys() && q.Groups != nil && *q.Groups != s.deps.Store.Groups().Digest()
 }
 
 // shard serves FT._SHARD, the request of an entry node.

@@ -72,8 +72,8 @@ func (r *Register) mayCopy(seq uint64) bool {
 	return r.moving(seq) && !slices.ContainsFunc(r.Head.Change.Shards, func(s string) bool { return !r.hasOffer(s) })
 }
 
-// Offered records a shard's approval of the move of step seq. REQUIRES: the shard has committed its Move, and stored it if it has
-// keys to give away.
+// Offered records a shard's approval of the move of step seq. REQUIRES: the shard has committed its Move, and stored it unless
+// it is the target.
 func Offered(seq uint64, o Offer) Op {
 	return func(r *Register) error {
 		if r.moving(seq) && !r.hasOffer(o.Shard) {

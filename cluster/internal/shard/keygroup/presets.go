@@ -55,14 +55,23 @@ func uncovered(g *slot.Groups, words []string) []string {
 	})
 }
 
-// printable reports whether release 0.4.0 can read text as a list of groups.
-func printable(text string) bool { return !strings.ContainsFunc(text, unicode.IsControl) }
+// Configured returns the line of a group as the arguments of cluster-key-group. It names a preset that release 0.4.0 could not read.
+func Configured(line string) []string {
+	words := strings.Fields(line)
+	if preset, err := Add(nil, words[:1]); err == nil && !Printable(line) && preset.Lines()[0] == line {
+		return words[:1]
+	}
+	return words
+}
+
+// Printable reports whether release 0.4.0 can read text as a list of groups.
+func Printable(text string) bool { return !strings.ContainsFunc(text, unicode.IsControl) }
 
 // Typed returns the line of a group as the arguments of KEYGROUP ADD in an interactive client.
 func Typed(line string) string {
 	words := strings.Fields(line)
 	for i, word := range words {
-		if !printable(word) {
+		if !Printable(word) {
 			words[i] = strconv.Quote(word)
 		}
 	}

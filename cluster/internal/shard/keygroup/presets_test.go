@@ -58,3 +58,10 @@ func TestCeleryPresetSpreadsResultsAndLeavesAnOlderGroupAlone(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, again.Equal(older))
 }
+
+func TestRewrittenConfigurationNamesTheCeleryPreset(t *testing.T) {
+	g, err := Add(nil, []string{"celery"})
+	require.NoError(t, err)
+	require.Equal(t, []string{"celery"}, Configured(g.Lines()[0]))
+	require.Equal(t, []string{"rq", "rq:"}, Configured("rq rq:"))
+}

@@ -164,7 +164,7 @@ func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error), mo
 		if err != nil || next.Equal(r.Head.Groups) {
 			return err
 		}
-		if !printable(strings.Join(next.Lines(), " ")) && !v.Supports(bus.FeatureLevel3) {
+		if !Printable(strings.Join(next.Lines(), " ")) && !v.Supports(bus.FeatureLevel3) {
 			return &Refusal{Reason: "the preset celery needs release 0.5.0 on every node", Temporary: true}
 		}
 		c := &Change{Groups: next, MapVersion: v.SlotVer, MoveTo: moveTo}

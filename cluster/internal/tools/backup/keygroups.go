@@ -31,10 +31,12 @@ func planKeyGroups[T any](ctx context.Context, p *session.Plan[T], c *session.Cl
 			p.Warnf("the key group %q is not restored: %v", line, conflict)
 		case session.Vitals(info).Number("cluster_feature_level") < 2:
 			p.Warnf("the key group %q is not restored: it needs release 0.4.0 or later on every node", line)
+		case !keygroup.Printable(line) && session.Vitals(info).Number("cluster_feature_level") < 3:
+			p.Warnf("the key group %q is not restored: it needs release 0.5.0 or later on every node", line)
 		case keepsKeys:
-			p.Warnf("the key group %q is not restored, because the cluster has keys. To keep it, first run KEYGROUP ADD %s", line, line)
+			p.Warnf("the key group %q is not restored, because the cluster has keys. To keep it, first run KEYGROUP ADD %s", line, keygroup.Typed(line))
 		default:
-			p.Stepf(">>> Add the key group %s.", line)
+			p.Stepf(">>> Add the key group %s.", keygroup.Typed(line))
 			add = append(add, line)
 		}
 	}

@@ -23,7 +23,7 @@ func keyGroupDirective() *directive {
 		},
 		lines: func(v *Values) (lines []string, force bool) {
 			for _, line := range v.ClusterKeyGroups.Lines() {
-				lines = append(lines, JoinArgs(strings.Fields(line)...))
+				lines = append(lines, JoinArgs(keygroup.Configured(line)...))
 			}
 			return lines, len(lines) > 0
 		},

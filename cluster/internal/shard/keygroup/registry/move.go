@@ -132,7 +132,7 @@ func (w *worker) offerKeys(state keygroup.State) keygroup.Op {
 	if !w.deps.Commit(ctx) {
 		return nil
 	}
-	if answer.Keys > 0 && !v.MyShardOwns(move.Slot) { // files without the record would bring the originals back
+	if !v.MyShardOwns(move.Slot) { // files without the record would bring the originals back, even deleted ones
 		var err error
 		if answer.Persistent, err = w.deps.Mover().StoreMove(ctx, move); err != nil {
 			return keygroup.Vote(state.Seq, shard, refusalOf(err))

@@ -3,8 +3,10 @@ package registry
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -211,8 +213,15 @@ func (s *Service) addMissing() {
 		if len(lines) == 0 {
 			return
 		}
+		readable := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !keygroup.Printable(line) })
+		partial := len(readable) > 0 && len(readable) < len(lines) && !v.Supports(bus.FeatureLevel3)
+		if partial { // these need not wait for the upgrade
+			lines = readable
+		}
 		err := s.change(func(g *slot.Groups) (*slot.Groups, error) { return g.WithLines(lines) }, "")
-		if attempts++; err == nil {
+		if attempts++; err == nil && partial {
+			continue
+		} else if err == nil {
 			return
 		}
 		refusal, refused := errors.AsType[*keygroup.Refusal](err)

@@ -80,7 +80,7 @@ func TestSourceWithLegacyTargetAndUnansweredProposals(t *testing.T) {
 func TestTargetWithLegacySourceFencesUntilShutdown(t *testing.T) {
 	s, shutdown := begunTarget(t), errors.New("shutdown")
 	s.receive(Frame{Kind: FrameSync}, StartStore, DelayLegacySource, Commit, Reply)
-	s.receive(Frame{Kind: FrameCommands, Payload: make([]byte, syncBytes)}, Apply, Commit, Reply)
+	s.receive(Frame{Kind: FrameCommands, Payload: make([]byte, SyncBytes)}, Apply, Commit, Reply)
 	s.receive(Frame{Kind: FrameReady, Number: 1}, AwaitMap, CheckWritable, SyncTail, CommitFrozen)
 	s.after(errTest, HangUp, AwaitDecision, Fence)
 	s.after(errTest, Backoff)

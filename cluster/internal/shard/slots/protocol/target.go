@@ -9,8 +9,8 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// syncBytes is how far an import runs ahead of the target's replicas.
-const syncBytes = 2 << 20
+// SyncBytes is how far an import runs ahead of the target's replicas.
+const SyncBytes = 2 << 20
 
 // target has the states of one attempt to import. It handles frames until the link ends; only the slot map tells whether the job
 // has succeeded.
@@ -100,7 +100,7 @@ func (t *target) apply(f Frame) Action {
 	if f.Kind == FrameCommands && len(f.Payload) > 0 {
 		t.unsynced, t.tail = t.unsynced+len(f.Payload), true
 	}
-	if t.unsynced < syncBytes {
+	if t.unsynced < SyncBytes {
 		return t.run(t.acknowledge, Action{Op: Apply, Frame: f})
 	}
 	t.unsynced = 0

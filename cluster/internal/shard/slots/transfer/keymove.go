@@ -145,7 +145,7 @@ func (m *importer) copyFrom(shard string, seq uint64) (err error) {
 	}
 	defer func() { m.hangUp(l, err) }()
 	err = l.send(protocol.Frame{Kind: protocol.FrameBegin, Number: seq})
-	for err == nil {
+	for uncommitted := 0; err == nil; {
 		var f protocol.Frame
 		switch f, err = l.receive(); {
 		case err != nil:
@@ -153,6 +153,9 @@ func (m *importer) copyFrom(shard string, seq uint64) (err error) {
 			return nil
 		case f.Kind == protocol.FrameCommands:
 			err = m.applyFrame(m.job.ctx, f)
+			if uncommitted += len(f.Payload); err == nil && uncommitted >= protocol.SyncBytes {
+				uncommitted, err = 0, m.performCommon(m.job.ctx, m.job, protocol.Action{Op: protocol.Commit})
+			}
 		default:
 			err = fmt.Errorf("unexpected frame %q from the source", f.Kind)
 		}
