@@ -13,19 +13,20 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
 func newSearch(n *Node) *search.Service {
 	return search.New(search.Deps{
 		Store: n.store, Spawn: n.goes,
-		Loading:      func() bool { return n.shard.State().Admission.Loading },
-		OutOfMemory:  func() bool { return n.disp.OutOfMemory() },
-		MaxMemory:    func() int64 { return n.cfg.Now().MaxMemory },
-		Room:         func() int64 { return n.cfg.Now().MaxMemory - n.store.UsedBytes() - n.besidesNow() },
-		EvictsAnyKey: func() bool { return n.cfg.Now().MaxMemoryPolicy.AllKeys() },
-		WorkingRoom:  func() int64 { return n.disp.Budget().Room() },
-		Writes:       func() search.Writes { return n.disp },
+		Loading:     func() bool { return n.shard.State().Admission.Loading },
+		OutOfMemory: func() bool { return n.disp.OutOfMemory() },
+		MaxMemory:   func() int64 { return n.cfg.Now().MaxMemory },
+		Room:        func() int64 { return n.cfg.Now().MaxMemory - n.store.UsedBytes() - n.besidesNow() },
+		Policy:      func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
+		WorkingRoom: func() int64 { return n.disp.Budget().Room() },
+		Writes:      func() search.Writes { return n.disp },
 		Commit: func(ctx context.Context) error {
 			if !n.strict && !n.commits.Fsync() {
 				return nil

@@ -153,3 +153,20 @@ func TestGraphCacheIsDisposable(t *testing.T) {
 	r.want("FT.DROPINDEX v", "OK")
 	r.await(func() bool { _, err := os.Stat(dir); return os.IsNotExist(err) })
 }
+
+func TestNewDefinitionReservesOnlyFreeMemory(t *testing.T) {
+	for _, c := range []struct {
+		policy   store.Policy
+		limit    int64
+		reserves bool
+	}{{store.NoEviction, 1 << 30, true}, {store.NoEviction, 1 << 10, false}, {store.VolatileLRU, 1 << 30, false}, {store.AllKeysLRU, 1 << 30, false}} {
+		r := newRig(t)
+		r.policy = c.policy
+		r.limit.Store(c.limit)
+		r.fill("a", 2000)
+		r.indexer.started.Store(true)
+		r.want("FT.CREATE a SCHEMA t TEXT", "OK")
+		r.Reserve()
+		require.Equal(t, c.reserves, r.index("a").queue.reserved() > 0, "%+v", c)
+	}
+}

@@ -30,6 +30,7 @@ type rig struct {
 	client      *dispatch.Local
 	full        atomic.Bool
 	limit       atomic.Int64 // maxmemory, which counts only the indexes
+	policy      store.Policy // immutable after Start
 	graphs      string
 	graphErrors atomic.Int64
 }
@@ -37,13 +38,13 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	keys, err := store.New(store.Options{NoSlots: true})
 	require.NoError(t, err)
-	r, limits := &rig{t: t, graphs: filepath.Join(t.TempDir(), "graphs")}, value.DefaultLimits()
+	r, limits := &rig{t: t, policy: store.NoEviction, graphs: filepath.Join(t.TempDir(), "graphs")}, value.DefaultLimits()
 	var running sync.WaitGroup
 	r.Service = New(Deps{
 		Store: keys, Spawn: running.Go, OutOfMemory: r.full.Load, Writes: func() Writes { return r.disp },
 		WorkingRoom: func() int64 { return 1 << 40 },
 		Loading:     func() bool { return false }, MaxMemory: r.limit.Load, Commit: func(context.Context) error { return nil },
-		Room: func() int64 { return r.limit.Load() - r.Bytes() }, EvictsAnyKey: func() bool { return false },
+		Room: func() int64 { return r.limit.Load() - r.Bytes() }, Policy: func() store.Policy { return r.policy },
 		GraphDir: func() (string, bool) { return r.graphs, true }, GraphFailed: func(error) { r.graphErrors.Add(1) },
 	})
 	t.Cleanup(func() { r.Close(); running.Wait() })

@@ -35,30 +35,33 @@ func (s *Service) Reserve() { s.indexer.reserve(s.ctx, s.indexer.current.Load().
 func (n *indexer) reserve(ctx context.Context, indexes []*index) {
 	n.reserving.Lock()
 	defer n.reserving.Unlock()
-	// An altered index takes the memory of its predecessor if it must.
-	indexes = slices.DeleteFunc(slices.Clone(indexes), func(x *index) bool { return x.estimated || x.isBuilt() || x.predecessor.Load() != nil })
-	// Eviction makes room as an index grows, whereas a high estimate would evict keys for nothing.
-	if len(indexes) == 0 || n.deps.MaxMemory() == 0 || n.deps.EvictsAnyKey() {
+	policy := n.deps.Policy()
+	if n.deps.MaxMemory() == 0 || policy.AllKeys() { // eviction makes room as an index grows
+		return
+	}
+	// An altered index takes the memory of its predecessor if it must. An estimate for a new definition must not cause evictions.
+	indexes = slices.DeleteFunc(slices.Clone(indexes), func(x *index) bool {
+		return x.estimated || x.isBuilt() || x.predecessor.Load() != nil || !x.rebuild && policy != store.NoEviction
+	})
+	if len(indexes) == 0 {
 		return
 	}
 	for i, s := range n.survey(ctx, indexes) {
 		x := indexes[i]
-		documents, bytes := s.Estimate(s.keys)
+		documents, bytes := s.Estimate(s.all)
 		if x.estimated = true; x.rebuild || bytes <= n.deps.Room() {
 			x.promised.Store(bytes)
+			x.queue.reserve(reservation{documents: documents, each: bytes / max(documents, 1)})
 		}
-		x.queue.reserve(reservation{documents: documents, each: bytes / max(documents, 1)})
 	}
 }
 
-// sample describes the keys of an index.
+// sample describes the keys of an index. The survey owns it.
 type sample struct {
 	*ft.Estimator
-	keys float64
-
-	// Of the current table.
-	seen int
-	docs []*ft.Document
+	all   ft.Volume     // extrapolated to all keys of the finished tables
+	table ft.Volume     // the visited keys of the current table
+	docs  []ft.Document // those of the current step; the next step reuses their memory
 }
 
 // survey visits the same share of each table. The keys of a table are in the order of their hashes, so that is a random sample.
@@ -73,9 +76,9 @@ func (n *indexer) survey(ctx context.Context, indexes []*index) []sample {
 		visited++
 		for i, x := range indexes {
 			if s := &samples[i]; accepts(x.def, e.Type()) && x.def.Covers(e.Key()) {
-				if s.seen++; !s.Full() {
-					s.docs = append(s.docs, n.put(x, e).doc)
-				}
+				last := len(s.docs)
+				s.docs = slices.Grow(s.docs, 1)[:last+1]
+				x.def.Extract(&s.docs[last], e.Key(), 0, sourceOf(e, 0))
 			}
 		}
 	}
@@ -89,15 +92,17 @@ func (n *indexer) survey(ctx context.Context, indexes []*index) []sample {
 			pos = t.WalkSlot(slot.Slot(table), pos, scanStep, visit)
 			t.End()
 			for i := 0; visited > 0 && i < len(samples); i++ {
-				for _, doc := range samples[i].docs {
-					samples[i].Add(doc)
+				s := &samples[i]
+				for k := range s.docs {
+					s.table.Add(s.Add(&s.docs[k]), 1)
 				}
-				samples[i].docs = nil
+				s.docs = s.docs[:0]
 			}
 		}
 		for i := 0; visited > 0 && i < len(samples); i++ {
 			s := &samples[i]
-			s.keys, s.seen = s.keys+float64(s.seen)*float64(max(keys, visited))/float64(visited), 0
+			s.all.Add(s.table, float64(max(keys, visited))/float64(visited))
+			s.table = ft.Volume{}
 		}
 	}
 	return samples

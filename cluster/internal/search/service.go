@@ -38,8 +38,8 @@ type Deps struct {
 	MaxMemory   func() int64
 	// Room is what the node leaves of maxmemory. It may be negative.
 	Room func() int64
-	// EvictsAnyKey reports whether the eviction policy covers all keys.
-	EvictsAnyKey func() bool
+	// Policy is maxmemory-policy.
+	Policy func() store.Policy
 	// WorkingRoom is the unused part of the node's budget of working memory. It may be negative.
 	WorkingRoom func() int64
 	// Writes is not called before Start.

@@ -9,13 +9,13 @@ import (
 type Footprint struct {
 	indexes    []*Index
 	estimators []*ft.Estimator
-	keys       []float64   // that each index covers
+	volumes    []ft.Volume // of each index
 	doc        ft.Document // scratch memory
 }
 
 // NewFootprint returns a Footprint without keys.
 func NewFootprint(c Catalog) *Footprint {
-	f := &Footprint{indexes: c.Indexes(), keys: make([]float64, c.Len())}
+	f := &Footprint{indexes: c.Indexes(), volumes: make([]ft.Volume, c.Len())}
 	for _, x := range f.indexes {
 		f.estimators = append(f.estimators, ft.NewEstimator(x.Definition, c.Len()))
 	}
@@ -37,8 +37,8 @@ func (f *Footprint) Add(key []byte, v *value.Value) (weight float64) {
 	for i, x := range f.indexes {
 		if x.JSON == (v.Type == value.JSON) && x.Covers(key) {
 			x.Extract(&f.doc, key, 0, src)
-			f.estimators[i].Add(&f.doc)
-			f.keys[i], weight = f.keys[i]+1, weight+float64(documentOverhead+f.doc.Len())
+			f.volumes[i].Add(f.estimators[i].Add(&f.doc), 1)
+			weight += float64(documentOverhead + f.doc.Len())
 		}
 	}
 	return weight
@@ -47,7 +47,9 @@ func (f *Footprint) Add(key []byte, v *value.Value) (weight float64) {
 // Bytes returns the memory of the indexes on all shards together, if each added key stands for scale keys.
 func (f *Footprint) Bytes(scale float64, shards int) (total float64) {
 	for i, e := range f.estimators {
-		_, bytes := e.Estimate(f.keys[i] * scale / float64(shards))
+		var shard ft.Volume
+		shard.Add(f.volumes[i], scale/float64(shards))
+		_, bytes := e.Estimate(shard)
 		total += float64(bytes) * float64(shards)
 	}
 	return total

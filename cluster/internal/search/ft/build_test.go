@@ -97,22 +97,28 @@ func TestEstimateIsNearTheSizeOfTheIndex(t *testing.T) {
 	}{
 		{"TEXT NOSTEM", 20000, func(int) string { return text(12, zipf.Uint64) }},
 		{"TEXT NOSTEM WITHSUFFIXTRIE", 8000, func(int) string { return text(30, func() uint64 { return random.Uint64N(9000) }) }},
+		{"TEXT NOSTEM NOFREQS", 30000, func(i int) string { // the first documents are much larger than the others
+			if i < openDocs {
+				return text(60, zipf.Uint64)
+			}
+			return text(3, zipf.Uint64)
+		}},
 		{"TAG SORTABLE", 20000, func(i int) string { return fmt.Sprint("unique-", i) }},
 		{"NUMERIC", 20000, func(i int) string { return []string{"1", "invalid"}[i%2] }},
 		{"VECTOR HNSW 8 EF_CONSTRUCTION 20 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2", 4096, func(int) string { return blobOf(random.Float64(), random.Float64()) }},
 		{"VECTOR FLAT 6 TYPE UINT8 DIM 300 DISTANCE_METRIC L2", 4096, func(int) string { return strings.Repeat("x", 300) }},
 	} {
 		s := newShard(t, "i SCHEMA f "+c.schema)
-		e := NewEstimator(s.def, 1)
+		e, all := NewEstimator(s.def, 1), Volume{}
 		for i := range c.docs {
 			doc := s.extract(fmt.Sprint("key:", i), s.hashOf(0, 0, "f", c.value(i)))
-			e.Add(doc)
+			all.Add(e.Add(doc), 1)
 			s.Put(doc)
 		}
 		s.startSegmentLocked()
 		s.settle()
 		used, _ := s.Memory()
-		docs, estimate := e.Estimate(float64(c.docs))
+		docs, estimate := e.Estimate(all)
 		assert.EqualValues(t, s.Len(), docs)
 		t.Logf("%s: %.2f", c.schema, float64(estimate)/float64(used))
 		assert.InDelta(t, 1.05, float64(estimate)/float64(used), 0.17, c.schema) // a build tolerates an eighth more
