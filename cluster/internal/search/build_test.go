@@ -170,3 +170,26 @@ func TestNewDefinitionReservesOnlyFreeMemory(t *testing.T) {
 		require.Equal(t, c.reserves, r.index("a").queue.reserved() > 0, "%+v", c)
 	}
 }
+
+func TestUpdatesDuringABuildUseItsReservation(t *testing.T) {
+	r := newRig(t)
+	r.limit.Store(1 << 30)
+	r.fill("a", 2000)
+	r.want("FT.CREATE a SCHEMA t TEXT", "OK")
+	x := r.index("a")
+	var txn store.Txn
+	txn.BeginAll(r.deps.Store, 0)
+	r.indexer.observe(&txn)
+	x.following.Store(true)
+	txn.End()
+	r.Reserve()
+	reserved := x.queue.reserved()
+	require.Positive(t, reserved)
+
+	r.fill("new", 500)
+	for i := range 1000 {
+		r.want(fmt.Sprint("HSET a", i, " t elm"), ":0")
+	}
+	r.indexer.settle(t.Context(), []*index{x})
+	r.await(func() bool { return x.queue.reserved() == reserved/2 })
+}

@@ -46,7 +46,8 @@ func (t *task) weight() int64 {
 // indexSize leaves out the bytes that maintenance is about to free.
 type indexSize struct {
 	bytes, documents int64
-	scanned          int64 // see staging
+	scanned, written int64 // see staging
+	keys             int64 // of the database; 0 once the index is built
 	built            bool
 }
 
@@ -127,6 +128,7 @@ func (q *queue) reserve(r reservation) {
 	defer q.mu.Unlock()
 	if !isClosed(q.closed) {
 		r.documents += q.size.scanned - q.size.documents // the index may have some of them already
+		r.written = q.size.written
 		q.reservation = r
 		q.publishLocked()
 	}

@@ -19,13 +19,18 @@ const surveyKeys = 1 << 16
 type reservation struct {
 	documents, each int64 // at the time of the estimate, and the bytes of each
 	removed         int64 // keys since then, which may have been evicted
+	keys, written   int64 // see indexSize; at the time of the estimate
 }
 
 func (r reservation) bytes(size indexSize) int64 {
 	if size.built {
 		return 0
 	}
-	return max(r.documents-r.removed-size.scanned, 0) * r.each
+	// A write that adds a document has either created its key, or updated one that the estimate includes. The store does not report
+	// which, but the growth of the database bounds the created keys.
+	created := max(size.keys-r.keys+r.removed, 0)
+	updated := max(size.written-r.written-created, 0)
+	return max(r.documents-r.removed-size.scanned-updated, 0) * r.each
 }
 
 // Reserve counts the memory of the indexes that a load has left to be built. It must precede the first write of a client.
@@ -51,7 +56,7 @@ func (n *indexer) reserve(ctx context.Context, indexes []*index) {
 		documents, bytes := s.Estimate(s.all)
 		if x.estimated = true; x.rebuild || bytes <= n.deps.Room() {
 			x.promised.Store(bytes)
-			x.queue.reserve(reservation{documents: documents, each: bytes / max(documents, 1)})
+			x.queue.reserve(reservation{documents: documents, each: bytes / max(documents, 1), keys: n.deps.Store.DBSize(0)})
 		}
 	}
 }

@@ -19,6 +19,7 @@ type staging struct {
 	tasks   []task // each has a document
 	weight  int64
 	scanned int64 // the documents that the scan has added to the index
+	written int64 // those that writes have added
 }
 
 func (n *indexer) lanes() int {
@@ -53,6 +54,8 @@ func (n *indexer) flush(x *index) {
 	for _, t := range s.tasks {
 		if t.scanned && t.doc.Added() {
 			s.scanned++
+		} else if t.doc.Added() {
+			s.written++
 		}
 	}
 	s.tasks, s.weight = nil, 0

@@ -23,9 +23,9 @@ func (n *indexer) work(x *index) {
 		for i := range batch {
 			n.perform(x, batch[i])
 		}
-		x.queue.finish(batch, x.size())
+		x.queue.finish(batch, n.sizeOf(x))
 		more := x.maintain(len(batch) > 0)
-		x.queue.finish(nil, x.size())
+		x.queue.finish(nil, n.sizeOf(x))
 		<-n.working
 		n.noteGraphs(x)
 		if x.isBuilt() && (!more || step%supersedeEvery == 0) {
@@ -43,9 +43,16 @@ func (n *indexer) work(x *index) {
 	}
 }
 
-func (x *index) size() indexSize {
+func (n *indexer) sizeOf(x *index) indexSize {
 	used, reclaimable := x.Memory()
-	return indexSize{used - reclaimable + x.staging.weight, int64(x.Len()), x.staging.scanned, x.isBuilt()}
+	size := indexSize{
+		bytes: used - reclaimable + x.staging.weight, documents: int64(x.Len()),
+		scanned: x.staging.scanned, written: x.staging.written, built: x.isBuilt(),
+	}
+	if !size.built {
+		size.keys = n.deps.Store.DBSize(0)
+	}
+	return size
 }
 
 // noteGraphs publishes the state of the vectors after a step of the worker.
