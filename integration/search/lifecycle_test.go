@@ -195,6 +195,11 @@ func TestLifecycle(t *testing.T) {
 			n.AwaitInfo("search_number_of_indexes", "2")
 			n.AwaitInfo("search_indexes_building", "0")
 		}
+		entry.Await("the links of written and moved vectors", func() bool {
+			info := entry.Reply("FT.INFO", "vectors")
+			at := slices.Index(info.Texts(), "indexing")
+			return at >= 0 && info.Elems[at+1].Int == 0
+		})
 	}
 	awaitIndexes(c.Nodes...)
 

@@ -47,9 +47,11 @@ func (n *indexer) dropPredecessor(x *index) bool {
 	return true
 }
 
-// supersede drops the predecessor of a complete index, unless vector searches would then have to scan many more vectors.
+// supersede drops the predecessor of a built index. While the graphs are being built, it waits until vector searches would not have to
+// scan many more vectors.
 func (n *indexer) supersede(x *index) {
-	if old := x.predecessor.Load(); old != nil && x.Info(ft.Scope{}).Unlinked <= old.Info(ft.Scope{}).Unlinked+smallDatabase {
+	old := x.predecessor.Load()
+	if old != nil && (x.complete.Load() || x.Info(ft.Scope{}).Unlinked <= old.Info(ft.Scope{}).Unlinked+smallDatabase) {
 		n.dropPredecessor(x)
 	}
 }

@@ -97,12 +97,12 @@ func TestProgressAndReadinessIncludeTheGraph(t *testing.T) {
 	require.Contains(t, r.NotReady(true), "rebuilding")
 	require.Contains(t, r.NotReady(false), "rebuilding")
 	r.Start()
-	r.await(x.complete.Load)
+	r.await(func() bool { return x.complete.Load() && x.Linked() == 1 })
 	r.want("FT.INFO v", "indexing\r\n:0\r")
 	require.Empty(t, r.NotReady(true)+r.NotReady(false))
 
 	// The worker links no vector during a task, so this is a bulk load that it cannot keep up with.
-	bulk := make(chan [2]string)
+	bulk := make(chan []any)
 	x.queue.push(task{run: func() {
 		for i := range 1100 {
 			txn.BeginAll(r.deps.Store, 0)
@@ -112,10 +112,10 @@ func TestProgressAndReadinessIncludeTheGraph(t *testing.T) {
 			txn.End()
 			x.Put(&doc)
 		}
-		bulk <- [2]string{r.NotReady(true), r.NotReady(false)}
+		bulk <- []any{r.NotReady(true), r.NotReady(false), r.building(), r.indexer.progress(x) < 1}
 	}})
-	require.Equal(t, [2]string{"the replica has not linked its new vectors yet", ""}, <-bulk)
-	r.await(func() bool { return r.building() == 0 && r.NotReady(true) == "" })
+	require.Equal(t, []any{"", "", int64(0), true}, <-bulk, "only FT.INFO reports the backlog")
+	r.await(func() bool { return r.indexer.progress(x) == 1 })
 }
 
 func TestGraphCacheIsDisposable(t *testing.T) {

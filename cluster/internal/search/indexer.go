@@ -36,7 +36,7 @@ type index struct {
 	promised  atomic.Int64 // its estimate, if it follows a load or has fit into maxmemory
 
 	// Set by the worker.
-	complete     atomic.Bool // it has been built, and its vectors linked
+	complete     atomic.Bool // it has been built, including its graphs; later writes do not clear it
 	awaitsGraphs atomic.Bool // the graph cache clears it
 	unsaved      atomic.Bool // see ft.Index.Unsaved
 }

@@ -147,6 +147,7 @@ func (n *indexer) markBuilt(x *index) {
 		}
 		n.supersede(x)
 		close(x.built)
+		n.noteGraphs(x)
 	}})
 }
 

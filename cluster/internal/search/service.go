@@ -142,9 +142,10 @@ func (b *budget) set(bytes int64) { b.s.queryBytes.Add(bytes - b.held.Swap(bytes
 
 func (b *budget) release() { b.s.queryBytes.Add(-b.held.Swap(0)) }
 
+// building counts the unfinished builds. Unlike FT.INFO, it ignores the vectors of later writes, which may never all be linked.
 func (s *Service) building() (n int64) {
 	for _, x := range s.indexer.current.Load().all {
-		if s.indexer.progress(x) < 1 {
+		if !x.complete.Load() || x.predecessor.Load() != nil {
 			n++
 		}
 	}

@@ -57,7 +57,7 @@ func (n *indexer) sizeOf(x *index) indexSize {
 
 // noteGraphs publishes the state of the vectors after a step of the worker.
 func (n *indexer) noteGraphs(x *index) {
-	if x.isBuilt() && x.Linked() == 1 {
+	if x.isBuilt() && !x.BuildsGraphs() {
 		x.complete.Store(true)
 	}
 	if due := x.Unsaved(); x.unsaved.Swap(due) != due && due {
@@ -124,6 +124,7 @@ func (x *index) endPurge() {
 func (x *index) maintain(busy bool) bool {
 	dropped := x.dropped.Load()
 	if dropped == nil && busy {
+		x.Compact()
 		return x.MaintainBriefly()
 	} else if dropped == nil {
 		return x.Maintain()
@@ -142,6 +143,7 @@ func (x *index) maintain(busy bool) bool {
 		x.Delete(key)
 	}
 	if x.purge.steps++; x.purge.steps%purgeStepsPerMerge == 0 {
+		x.Compact()
 		x.MaintainBriefly()
 	}
 	if x.purge.steps == maxPurgeSteps {

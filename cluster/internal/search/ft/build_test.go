@@ -236,6 +236,35 @@ func TestGraphIsLinkedInParallelAndRestored(t *testing.T) {
 	})
 }
 
+// countingPool counts the calls of Run.
+type countingPool struct {
+	goroutines
+	runs int // owned by the writer
+}
+
+func (p *countingPool) Run(n int, job func(int)) {
+	p.runs++
+	p.goroutines.Run(n, job)
+}
+
+func TestGraphBuildEndsUnderSteadyWrites(t *testing.T) {
+	const initial, perStep = 1200, 64
+	vectors := randomVectors(1, 20000)
+	s, pool := unlinkedShard(t, vectors[:initial]), &countingPool{goroutines: 4}
+	s.pool = pool
+	s.RestoreGraphs(nil)
+	for next := initial; s.BuildsGraphs(); s.MaintainBriefly() {
+		require.Less(t, next+perStep, len(vectors), "the build does not end")
+		for range perStep {
+			s.Put(s.extract(fmt.Sprint(next), s.hashOf(0, 0, "v", blobOf(vectors[next]...))))
+			next++
+		}
+	}
+	require.Positive(t, pool.runs)
+	require.GreaterOrEqual(t, s.vectors[0].graph.Len(), initial)
+	require.Less(t, s.Linked(), 1.0)
+}
+
 // FuzzSavedGraphs adds a valid checksum to its input.
 func FuzzSavedGraphs(f *testing.F) {
 	build := func(t testing.TB) *shard {

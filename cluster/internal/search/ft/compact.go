@@ -15,17 +15,26 @@ const (
 )
 
 // Maintain does one step of background work, and reports whether more may remain.
-func (x *Index) Maintain() (more bool) { return x.maintain(x.pool) }
+func (x *Index) Maintain() (more bool) { return x.Compact() || x.maintainVectors(false) }
 
-// MaintainBriefly is Maintain for a writer that has other work. It links only a few vectors, instead of a batch for each core.
-func (x *Index) MaintainBriefly() (more bool) { return x.maintain(serial{}) }
+// MaintainBriefly is Maintain for a writer that has other work. It does not compact, and uses the pool only for a field that is behind.
+func (x *Index) MaintainBriefly() (more bool) { return x.maintainVectors(true) || x.untidy }
 
-func (x *Index) maintain(pool Pool) (more bool) {
-	defer x.publishMemory()
+// Compact rewrites one segment or merges two. It reports false if there was nothing to do.
+func (x *Index) Compact() bool {
 	if x.untidy = x.untidy && x.compact(); x.untidy {
-		return true
+		x.publishMemory()
 	}
+	return x.untidy
+}
+
+func (x *Index) maintainVectors(busy bool) (more bool) {
+	defer x.publishMemory()
 	for _, v := range x.vectors {
+		pool := x.pool
+		if busy && !v.behind {
+			pool = serial{}
+		}
 		more = v.maintain(pool) || more
 	}
 	return more

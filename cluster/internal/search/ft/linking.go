@@ -2,6 +2,7 @@ package ft
 
 import (
 	"math"
+	"slices"
 
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -31,6 +32,14 @@ func (x *Index) HasGraphs() bool { return len(x.graphs()) > 0 }
 
 // Linked returns 1 if vector searches run at their normal speed. Otherwise it returns the share of the vectors that are in their graph.
 func (x *Index) Linked() float64 { return 1 - math.Float64frombits(x.unlinkedShare.Load()) }
+
+// BuildsGraphs reports whether a field that is behind has yet to link as many vectors as its build left unlinked. Unlike Linked, it
+// does not depend on later writes. Only the writer may call it.
+func (x *Index) BuildsGraphs() bool {
+	return slices.ContainsFunc(x.vectors, func(v *vectorIndex) bool {
+		return v.behind && (v.buildLinks > 0 || v.state == awaitingGraph || v.state == restoringGraph)
+	})
+}
 
 func (x *Index) publishLinked() {
 	share := 0.0
@@ -101,4 +110,5 @@ func (v *vectorIndex) linkBatch(pool Pool, n int) {
 func (v *vectorIndex) finishLinkLocked(id value.VectorID) {
 	v.names.add(v.entry(v.graph, lastID(v.graph)))
 	v.removeLocked(v.unlinked, id)
+	v.buildLinks = max(v.buildLinks-1, 0)
 }

@@ -197,6 +197,7 @@ func (x *Index) RestoreGraphs(saved SavedGraphs) {
 	for i, v := range x.graphs() {
 		v.mu.Lock()
 		if v.state == awaitingGraph {
+			v.buildLinks = v.backlog()
 			if v.state = liveGraph; saved != nil && saved[i] != nil {
 				v.state, v.saved = restoringGraph, saved[i]
 			}

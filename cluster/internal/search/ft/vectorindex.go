@@ -40,6 +40,7 @@ type vectorIndex struct {
 	unsaved     int         // elements linked or removed since the graph was saved
 	unusedNames uint64
 	behind      bool // see lagVectors
+	buildLinks  int  // the backlog at RestoreGraphs, less the vectors linked since then
 
 	// The writer's scratch memory.
 	floats       []float32

@@ -65,7 +65,7 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 		plan.Warnf("writes that %s has not received are lost", replica.Addr())
 	}
 	if o.Vitals[replica.ID].BuildsIndexes() {
-		plan.Warnf("search queries will wait until %s has built its indexes", replica.Addr())
+		plan.Warnf("search queries may wait or run slowly until %s has built its indexes", replica.Addr())
 	}
 	if mode == Takeover {
 		plan.Warnf("a takeover bypasses consensus: if %s is still running, the writes that it accepts are lost too", primary.Addr())

@@ -243,7 +243,7 @@ func (o *Observation) Assess() (health.Verdict, *manage.Report) {
 	return verdict, report
 }
 
-// BuildsIndexes reports whether the node, as a primary, would make queries wait.
+// BuildsIndexes reports whether the node, as a primary, would make queries wait or run slowly.
 func (v Vitals) BuildsIndexes() bool { return v.Number("search_indexes_building") > 0 }
 
 func (v Vitals) Snapshotting() bool {
