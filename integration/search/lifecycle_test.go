@@ -167,6 +167,13 @@ func (tr *traffic) awaitService() (longest time.Duration) {
 	return longest
 }
 
+// forgetGaps starts a new measurement of the longest time without answers.
+func (tr *traffic) forgetGaps() {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.longest, tr.answered = 0, time.Now()
+}
+
 // TestLifecycle takes a shard through a restart, a full sync, a failover and a reshard, with maxmemory, queries, writes and an open
 // cursor. It prints how long each step took until the keys were served and until the indexes were complete, and the longest time in
 // which the cluster answered no query.
@@ -238,6 +245,7 @@ func TestLifecycle(t *testing.T) {
 		reader.Go(func() { pace(reading, time.Second, func(*rand.Rand) { tr.readPage(entry, cursor) }) })
 		tr.awaitService()
 		prepare()
+		tr.forgetGaps()
 		began := time.Now()
 		nodes := run()
 		served := time.Since(began)

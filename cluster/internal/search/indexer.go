@@ -32,6 +32,8 @@ type index struct {
 	purge       *purge                   // owned by the worker
 	staging     staging                  // owned by the worker
 
+	sinceCompaction int64 // the weight of the tasks since the last compaction; owned by the worker
+
 	estimated bool         // guarded by indexer.reserving
 	promised  atomic.Int64 // its estimate, if it follows a load or has fit into maxmemory
 

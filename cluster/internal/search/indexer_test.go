@@ -208,3 +208,26 @@ func TestShortQueryPassesLongOnes(t *testing.T) {
 	}))
 	require.Empty(t, one.long)
 }
+
+func TestQueuedDeletionsPrecedeCompaction(t *testing.T) {
+	r := newRig(t)
+	x := r.create("a")
+	r.fill("a", 4200) // more than one segment
+	resume := r.stopWorker(x)
+	reclaimable := make(chan int64, 1)
+	x.queue.push(task{run: func() {
+		for x.Maintain() {
+			continue
+		}
+		x.sinceCompaction = 0
+	}})
+	for i := range 1200 {
+		r.want(fmt.Sprint("HDEL a", i, " t n m"), ":3")
+	}
+	x.queue.push(task{run: func() {
+		used, dead := x.Memory()
+		reclaimable <- 100 * dead / used
+	}})
+	resume()
+	require.Greater(t, <-reclaimable, int64(12), "percent of the index")
+}

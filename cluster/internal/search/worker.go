@@ -11,6 +11,10 @@ import (
 // batchTasks is how many documents the worker writes or purges between two steps of maintenance.
 const batchTasks = 64
 
+// compactionWeight is the weight of the tasks between two compactions of a busy worker. A query that waits for a full queue therefore
+// waits for about two.
+const compactionWeight = maxQueueWeight / 2
+
 // work is the only writer of an index. It never takes a stripe, so the holder of one may wait for it.
 func (n *indexer) work(x *index) {
 	const supersedeEvery = 64 // steps
@@ -22,6 +26,7 @@ func (n *indexer) work(x *index) {
 		batch = x.queue.take(batch[:0])
 		for i := range batch {
 			n.perform(x, batch[i])
+			x.sinceCompaction += batch[i].weight()
 		}
 		x.queue.finish(batch, n.sizeOf(x))
 		more := x.maintain(len(batch) > 0)
@@ -124,9 +129,13 @@ func (x *index) endPurge() {
 func (x *index) maintain(busy bool) bool {
 	dropped := x.dropped.Load()
 	if dropped == nil && busy {
-		x.Compact()
+		if x.sinceCompaction >= compactionWeight {
+			x.sinceCompaction = 0
+			x.Compact()
+		}
 		return x.MaintainBriefly()
 	} else if dropped == nil {
+		x.sinceCompaction = 0
 		return x.Maintain()
 	}
 	if x.purge == nil {

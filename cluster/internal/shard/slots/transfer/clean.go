@@ -139,12 +139,14 @@ func (c *cleaner) trim(term context.Context, obsolete *slot.Set) bool {
 }
 
 // deleteKeys repeats step on each slot until it deletes nothing, for about cleanSlice. It asks the slot table for permission in
-// each lock hold. progress is false if there are no slots or a step was refused.
+// each lock hold. It waits for the backlog of the search indexes like any writer, but only until the end of the slice, because frozen
+// slots may need the cleaner. progress is false if there are no slots or a step was refused.
 func (c *cleaner) deleteKeys(term context.Context, from *slot.Set, step func(*command.Ctx, slot.Slot) (int, error)) (emptied slot.Set, progress bool) {
-	deadline := time.Now().Add(cleanSlice)
+	slice, cancel := context.WithTimeout(c.life, cleanSlice)
+	defer cancel()
 	for s := range from.All {
 		for only, deleted := oneSlot(s), 1; deleted > 0; runtime.Gosched() {
-			if progress && time.Now().After(deadline) {
+			if c.disp.AwaitBacklog(slice.Done()); slice.Err() != nil {
 				return emptied, true
 			}
 			err := write(term, c.units, 0, &only, func(unit *command.Ctx) (err error) {
