@@ -71,3 +71,17 @@ func TestCursorSurvivesAFailedReadAndAnAddedField(t *testing.T) {
 	r.want(read, string(errNoCursor))
 	require.Zero(t, r.QueryBytes())
 }
+
+func TestSortedCursorOpensWithLittleWorkingMemory(t *testing.T) {
+	r := newRig(t)
+	r.create("a")
+	r.fill("a", 5000)
+	r.working.Store(32 << 10)
+	keys, id := r.page("FT.AGGREGATE a * LOAD 2 @__key @n SORTBY 2 @n ASC WITHCURSOR COUNT 10")
+	for id != 0 {
+		var more []string
+		more, id = r.page(fmt.Sprint("FT.CURSOR READ a ", id, " COUNT 500"))
+		keys = append(keys, more...)
+	}
+	require.Equal(t, 5000, len(keys))
+}

@@ -33,16 +33,18 @@ type rig struct {
 	policy      store.Policy // immutable after Start
 	graphs      string
 	graphErrors atomic.Int64
+	working     atomic.Int64 // the budget of working memory
 }
 
 func newRig(t *testing.T) *rig {
 	keys, err := store.New(store.Options{NoSlots: true})
 	require.NoError(t, err)
 	r, limits := &rig{t: t, policy: store.NoEviction, graphs: filepath.Join(t.TempDir(), "graphs")}, value.DefaultLimits()
+	r.working.Store(minQueryBytes)
 	var running sync.WaitGroup
 	r.Service = New(Deps{
 		Store: keys, Spawn: running.Go, OutOfMemory: r.full.Load, Writes: func() Writes { return r.disp },
-		WorkingRoom: func() int64 { return 1 << 40 },
+		WorkingRoom: func() int64 { return r.working.Load() - r.QueryBytes() },
 		Loading:     func() bool { return false }, MaxMemory: r.limit.Load, Commit: func(context.Context) error { return nil },
 		Room: func() int64 { return r.limit.Load() - r.Bytes() }, Policy: func() store.Policy { return r.policy },
 		GraphDir: func() (string, bool) { return r.graphs, true }, GraphFailed: func(error) { r.graphErrors.Add(1) },

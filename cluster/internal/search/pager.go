@@ -28,6 +28,9 @@ type pager struct {
 	def      *catalog.Index
 	question question // its statistics are those of the first window, so that scores keep their order
 	maxRows  int      // for each shard in the next window
+	// minRows is the least that a sorted window asks of each shard. A window costs a pass over all matches, so each doubles the
+	// last. The first covers only a page, because a new cursor must fit into the free working memory.
+	minRows int
 }
 
 // bytes estimates the memory of the pager without the rows. The parsed command holds further copies of the arguments.
@@ -110,12 +113,10 @@ func (c *call) fetchWindow(p *pager, wanted int) (rows int, err error) {
 		shards = max(c.s.cluster.View().Size, 1)
 	}
 	q := p.question
-	if q.request.Sorted() { // a window costs a pass over all matches, whatever its size
-		wanted = p.maxRows
-	} else if shards > 1 {
+	if shards > 1 {
 		wanted = (wanted+wanted/4)/shards + 8
 	}
-	w := p.stream.Next(wanted, p.maxRows)
+	w := p.stream.Next(max(wanted, p.minRows), p.maxRows)
 	q.Window = &w
 	parts, err := c.gather(p.def, q)
 	if err != nil {
@@ -132,6 +133,9 @@ func (c *call) fetchWindow(p *pager, wanted int) (rows int, err error) {
 	if n := int64(p.stream.Len()); n > 0 {
 		fitting := min(c.s.queryLimit()/windowShare, maxWindowBytes) * n / p.stream.Bytes() / int64(shards)
 		p.maxRows = max(min(2*p.maxRows, int(fitting)), 1)
+		if q.request.Sorted() {
+			p.minRows = 2 * w.Rows
+		}
 	}
 	return w.Rows, nil
 }
