@@ -225,6 +225,13 @@ func TestGraphIsLinkedInParallelAndRestored(t *testing.T) {
 			}
 		}
 	})
+	t.Run("repeated elements", func(t *testing.T) {
+		d := decoder{rest: file[len(graphMagic) : len(file)-crc32.Size]}
+		n := d.integer(len(file))
+		repeated := append(appendInt([]byte(graphMagic), 2*n), bytes.Repeat(d.rest, 2)...)
+		saved, err := unlinkedShard(t, vectors).DecodeGraphs(binary.LittleEndian.AppendUint32(repeated, crc32.Checksum(repeated, graphChecksum)))
+		require.True(t, saved == nil && err == nil)
+	})
 	t.Run("slow save", func(t *testing.T) {
 		s.FreezeGraphs()
 		for i, v := range randomVectors(4, 1000) {

@@ -167,18 +167,19 @@ func (x *Index) DecodeGraphs(b []byte) (SavedGraphs, error) {
 	g, usable := savedGraph{decoder: decoder{rest: b[len(graphMagic):end]}}, false
 	for _, v := range x.graphs() {
 		g.left = g.integer(min(len(g.rest), value.VectorMaxLen))
-		start, stale := &savedGraph{decoder: g.decoder, left: g.left}, 0
+		// A repeated element counts as stale, because it would be restored as a deleted one.
+		start, current := &savedGraph{decoder: g.decoder, left: g.left}, map[uint64]struct{}{}
 		for g.left > 0 && g.err == nil {
 			v.mu.RLock()
 			for i := 0; i < graphStep && g.left > 0; i++ {
 				g.next()
-				if _, found := v.findUnlinked(&g); !found {
-					stale++
+				if _, found := v.findUnlinked(&g); found {
+					current[xxh3.Hash(g.name)] = struct{}{}
 				}
 			}
 			v.mu.RUnlock()
 		}
-		if start.size = len(start.rest) - len(g.rest); start.left == 0 || stale*staleShare > start.left {
+		if start.size = len(start.rest) - len(g.rest); start.left == 0 || (start.left-len(current))*staleShare > start.left {
 			start = nil
 		}
 		saved, usable = append(saved, start), usable || start != nil
