@@ -97,9 +97,9 @@ func TestEstimateIsNearTheSizeOfTheIndex(t *testing.T) {
 	}{
 		{"TEXT NOSTEM", 20000, func(int) string { return text(12, zipf.Uint64) }},
 		{"TEXT NOSTEM WITHSUFFIXTRIE", 8000, func(int) string { return text(30, func() uint64 { return random.Uint64N(9000) }) }},
-		{"TEXT NOSTEM NOFREQS", 30000, func(i int) string { // the first documents are much larger than the others
-			if i < openDocs {
-				return text(60, zipf.Uint64)
+		{"TEXT", 30000, func(i int) string { // the first documents are much larger than the others
+			if i < 300 {
+				return text(1000, zipf.Uint64)
 			}
 			return text(3, zipf.Uint64)
 		}},
