@@ -97,12 +97,12 @@ func TestProgressAndReadinessIncludeTheGraph(t *testing.T) {
 	require.Contains(t, r.NotReady(true), "rebuilding")
 	require.Contains(t, r.NotReady(false), "rebuilding")
 	r.Start()
-	r.await(x.complete.Load)
+	r.await(func() bool { return x.complete.Load() && x.Linked() == 1 })
 	r.want("FT.INFO v", "indexing\r\n:0\r")
 	require.Empty(t, r.NotReady(true)+r.NotReady(false))
 
 	// The worker links no vector during a task, so this is a bulk load that it cannot keep up with.
-	bulk := make(chan [2]string)
+	bulk := make(chan []any)
 	x.queue.push(task{run: func() {
 		for i := range 1100 {
 			txn.BeginAll(r.deps.Store, 0)
@@ -112,10 +112,10 @@ func TestProgressAndReadinessIncludeTheGraph(t *testing.T) {
 			txn.End()
 			x.Put(&doc)
 		}
-		bulk <- [2]string{r.NotReady(true), r.NotReady(false)}
+		bulk <- []any{r.NotReady(true), r.NotReady(false), r.building(), r.indexer.progress(x) < 1}
 	}})
-	require.Equal(t, [2]string{"the replica has not linked its new vectors yet", ""}, <-bulk)
-	r.await(func() bool { return r.building() == 0 && r.NotReady(true) == "" })
+	require.Equal(t, []any{"", "", int64(0), true}, <-bulk, "only FT.INFO reports the backlog")
+	r.await(func() bool { return r.indexer.progress(x) == 1 })
 }
 
 func TestGraphCacheIsDisposable(t *testing.T) {
@@ -152,4 +152,44 @@ func TestGraphCacheIsDisposable(t *testing.T) {
 	r.await(func() bool { return r.graphErrors.Load() == 1 })
 	r.want("FT.DROPINDEX v", "OK")
 	r.await(func() bool { _, err := os.Stat(dir); return os.IsNotExist(err) })
+}
+
+func TestNewDefinitionReservesOnlyFreeMemory(t *testing.T) {
+	for _, c := range []struct {
+		policy   store.Policy
+		limit    int64
+		reserves bool
+	}{{store.NoEviction, 1 << 30, true}, {store.NoEviction, 1 << 10, false}, {store.VolatileLRU, 1 << 30, false}, {store.AllKeysLRU, 1 << 30, false}} {
+		r := newRig(t)
+		r.policy = c.policy
+		r.limit.Store(c.limit)
+		r.fill("a", 2000)
+		r.indexer.started.Store(true)
+		r.want("FT.CREATE a SCHEMA t TEXT", "OK")
+		r.Reserve()
+		require.Equal(t, c.reserves, r.index("a").queue.reserved() > 0, "%+v", c)
+	}
+}
+
+func TestUpdatesDuringABuildUseItsReservation(t *testing.T) {
+	r := newRig(t)
+	r.limit.Store(1 << 30)
+	r.fill("a", 2000)
+	r.want("FT.CREATE a SCHEMA t TEXT", "OK")
+	x := r.index("a")
+	var txn store.Txn
+	txn.BeginAll(r.deps.Store, 0)
+	r.indexer.observe(&txn)
+	x.following.Store(true)
+	txn.End()
+	r.Reserve()
+	reserved := x.queue.reserved()
+	require.Positive(t, reserved)
+
+	r.fill("new", 500)
+	for i := range 1000 {
+		r.want(fmt.Sprint("HSET a", i, " t elm"), ":0")
+	}
+	r.indexer.settle(t.Context(), []*index{x})
+	r.await(func() bool { return x.queue.reserved() == reserved/2 })
 }

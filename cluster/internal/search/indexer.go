@@ -32,11 +32,13 @@ type index struct {
 	purge       *purge                   // owned by the worker
 	staging     staging                  // owned by the worker
 
+	sinceCompaction int64 // the weight of the tasks since the last compaction; owned by the worker
+
 	estimated bool         // guarded by indexer.reserving
 	promised  atomic.Int64 // its estimate, if it follows a load or has fit into maxmemory
 
 	// Set by the worker.
-	complete     atomic.Bool // it has been built, and its vectors linked
+	complete     atomic.Bool // it has been built, including its graphs; later writes do not clear it
 	awaitsGraphs atomic.Bool // the graph cache clears it
 	unsaved      atomic.Bool // see ft.Index.Unsaved
 }

@@ -30,20 +30,23 @@ type rig struct {
 	client      *dispatch.Local
 	full        atomic.Bool
 	limit       atomic.Int64 // maxmemory, which counts only the indexes
+	policy      store.Policy // immutable after Start
 	graphs      string
 	graphErrors atomic.Int64
+	working     atomic.Int64 // the budget of working memory
 }
 
 func newRig(t *testing.T) *rig {
 	keys, err := store.New(store.Options{NoSlots: true})
 	require.NoError(t, err)
-	r, limits := &rig{t: t, graphs: filepath.Join(t.TempDir(), "graphs")}, value.DefaultLimits()
+	r, limits := &rig{t: t, policy: store.NoEviction, graphs: filepath.Join(t.TempDir(), "graphs")}, value.DefaultLimits()
+	r.working.Store(minQueryBytes)
 	var running sync.WaitGroup
 	r.Service = New(Deps{
 		Store: keys, Spawn: running.Go, OutOfMemory: r.full.Load, Writes: func() Writes { return r.disp },
-		WorkingRoom: func() int64 { return 1 << 40 },
+		WorkingRoom: func() int64 { return r.working.Load() - r.QueryBytes() },
 		Loading:     func() bool { return false }, MaxMemory: r.limit.Load, Commit: func(context.Context) error { return nil },
-		Room: func() int64 { return r.limit.Load() - r.Bytes() }, EvictsAnyKey: func() bool { return false },
+		Room: func() int64 { return r.limit.Load() - r.Bytes() }, Policy: func() store.Policy { return r.policy },
 		GraphDir: func() (string, bool) { return r.graphs, true }, GraphFailed: func(error) { r.graphErrors.Add(1) },
 	})
 	t.Cleanup(func() { r.Close(); running.Wait() })
@@ -206,4 +209,27 @@ func TestShortQueryPassesLongOnes(t *testing.T) {
 		return nil
 	}))
 	require.Empty(t, one.long)
+}
+
+func TestQueuedDeletionsPrecedeCompaction(t *testing.T) {
+	r := newRig(t)
+	x := r.create("a")
+	r.fill("a", 4200) // more than one segment
+	resume := r.stopWorker(x)
+	reclaimable := make(chan int64, 1)
+	x.queue.push(task{run: func() {
+		for x.Maintain() {
+			continue
+		}
+		x.sinceCompaction = 0
+	}})
+	for i := range 1200 {
+		r.want(fmt.Sprint("HDEL a", i, " t n m"), ":3")
+	}
+	x.queue.push(task{run: func() {
+		used, dead := x.Memory()
+		reclaimable <- 100 * dead / used
+	}})
+	resume()
+	require.Greater(t, <-reclaimable, int64(12), "percent of the index")
 }

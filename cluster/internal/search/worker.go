@@ -11,6 +11,10 @@ import (
 // batchTasks is how many documents the worker writes or purges between two steps of maintenance.
 const batchTasks = 64
 
+// compactionWeight is the weight of the tasks between two compactions of a busy worker. A query that waits for a full queue therefore
+// waits for about two.
+const compactionWeight = maxQueueWeight / 2
+
 // work is the only writer of an index. It never takes a stripe, so the holder of one may wait for it.
 func (n *indexer) work(x *index) {
 	const supersedeEvery = 64 // steps
@@ -22,10 +26,11 @@ func (n *indexer) work(x *index) {
 		batch = x.queue.take(batch[:0])
 		for i := range batch {
 			n.perform(x, batch[i])
+			x.sinceCompaction += batch[i].weight()
 		}
-		x.queue.finish(batch, x.size())
+		x.queue.finish(batch, n.sizeOf(x))
 		more := x.maintain(len(batch) > 0)
-		x.queue.finish(nil, x.size())
+		x.queue.finish(nil, n.sizeOf(x))
 		<-n.working
 		n.noteGraphs(x)
 		if x.isBuilt() && (!more || step%supersedeEvery == 0) {
@@ -43,14 +48,21 @@ func (n *indexer) work(x *index) {
 	}
 }
 
-func (x *index) size() indexSize {
+func (n *indexer) sizeOf(x *index) indexSize {
 	used, reclaimable := x.Memory()
-	return indexSize{used - reclaimable + x.staging.weight, int64(x.Len()), x.staging.scanned, x.isBuilt()}
+	size := indexSize{
+		bytes: used - reclaimable + x.staging.weight, documents: int64(x.Len()),
+		scanned: x.staging.scanned, written: x.staging.written, built: x.isBuilt(),
+	}
+	if !size.built {
+		size.keys = n.deps.Store.DBSize(0)
+	}
+	return size
 }
 
 // noteGraphs publishes the state of the vectors after a step of the worker.
 func (n *indexer) noteGraphs(x *index) {
-	if x.isBuilt() && x.Linked() == 1 {
+	if x.isBuilt() && !x.BuildsGraphs() {
 		x.complete.Store(true)
 	}
 	if due := x.Unsaved(); x.unsaved.Swap(due) != due && due {
@@ -117,8 +129,13 @@ func (x *index) endPurge() {
 func (x *index) maintain(busy bool) bool {
 	dropped := x.dropped.Load()
 	if dropped == nil && busy {
+		if x.sinceCompaction >= compactionWeight {
+			x.sinceCompaction = 0
+			x.Compact()
+		}
 		return x.MaintainBriefly()
 	} else if dropped == nil {
+		x.sinceCompaction = 0
 		return x.Maintain()
 	}
 	if x.purge == nil {
@@ -135,6 +152,7 @@ func (x *index) maintain(busy bool) bool {
 		x.Delete(key)
 	}
 	if x.purge.steps++; x.purge.steps%purgeStepsPerMerge == 0 {
+		x.Compact()
 		x.MaintainBriefly()
 	}
 	if x.purge.steps == maxPurgeSteps {

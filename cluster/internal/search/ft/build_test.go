@@ -97,22 +97,28 @@ func TestEstimateIsNearTheSizeOfTheIndex(t *testing.T) {
 	}{
 		{"TEXT NOSTEM", 20000, func(int) string { return text(12, zipf.Uint64) }},
 		{"TEXT NOSTEM WITHSUFFIXTRIE", 8000, func(int) string { return text(30, func() uint64 { return random.Uint64N(9000) }) }},
+		{"TEXT", 30000, func(i int) string { // the first documents are much larger than the others
+			if i < 300 {
+				return text(1000, zipf.Uint64)
+			}
+			return text(3, zipf.Uint64)
+		}},
 		{"TAG SORTABLE", 20000, func(i int) string { return fmt.Sprint("unique-", i) }},
 		{"NUMERIC", 20000, func(i int) string { return []string{"1", "invalid"}[i%2] }},
 		{"VECTOR HNSW 8 EF_CONSTRUCTION 20 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2", 4096, func(int) string { return blobOf(random.Float64(), random.Float64()) }},
 		{"VECTOR FLAT 6 TYPE UINT8 DIM 300 DISTANCE_METRIC L2", 4096, func(int) string { return strings.Repeat("x", 300) }},
 	} {
 		s := newShard(t, "i SCHEMA f "+c.schema)
-		e := NewEstimator(s.def, 1)
+		e, all := NewEstimator(s.def, 1), Volume{}
 		for i := range c.docs {
 			doc := s.extract(fmt.Sprint("key:", i), s.hashOf(0, 0, "f", c.value(i)))
-			e.Add(doc)
+			all.Add(e.Add(doc), 1)
 			s.Put(doc)
 		}
 		s.startSegmentLocked()
 		s.settle()
 		used, _ := s.Memory()
-		docs, estimate := e.Estimate(float64(c.docs))
+		docs, estimate := e.Estimate(all)
 		assert.EqualValues(t, s.Len(), docs)
 		t.Logf("%s: %.2f", c.schema, float64(estimate)/float64(used))
 		assert.InDelta(t, 1.05, float64(estimate)/float64(used), 0.17, c.schema) // a build tolerates an eighth more
@@ -219,6 +225,13 @@ func TestGraphIsLinkedInParallelAndRestored(t *testing.T) {
 			}
 		}
 	})
+	t.Run("repeated elements", func(t *testing.T) {
+		d := decoder{rest: file[len(graphMagic) : len(file)-crc32.Size]}
+		n := d.integer(len(file))
+		repeated := append(appendInt([]byte(graphMagic), 2*n), bytes.Repeat(d.rest, 2)...)
+		saved, err := unlinkedShard(t, vectors).DecodeGraphs(binary.LittleEndian.AppendUint32(repeated, crc32.Checksum(repeated, graphChecksum)))
+		require.True(t, saved == nil && err == nil)
+	})
 	t.Run("slow save", func(t *testing.T) {
 		s.FreezeGraphs()
 		for i, v := range randomVectors(4, 1000) {
@@ -228,6 +241,35 @@ func TestGraphIsLinkedInParallelAndRestored(t *testing.T) {
 		s.settle()
 		s.requireConnected(t)
 	})
+}
+
+// countingPool counts the calls of Run.
+type countingPool struct {
+	goroutines
+	runs int // owned by the writer
+}
+
+func (p *countingPool) Run(n int, job func(int)) {
+	p.runs++
+	p.goroutines.Run(n, job)
+}
+
+func TestGraphBuildEndsUnderSteadyWrites(t *testing.T) {
+	const initial, perStep = 1200, 64
+	vectors := randomVectors(1, 20000)
+	s, pool := unlinkedShard(t, vectors[:initial]), &countingPool{goroutines: 4}
+	s.pool = pool
+	s.RestoreGraphs(nil)
+	for next := initial; s.BuildsGraphs(); s.MaintainBriefly() {
+		require.Less(t, next+perStep, len(vectors), "the build does not end")
+		for range perStep {
+			s.Put(s.extract(fmt.Sprint(next), s.hashOf(0, 0, "v", blobOf(vectors[next]...))))
+			next++
+		}
+	}
+	require.Positive(t, pool.runs)
+	require.GreaterOrEqual(t, s.vectors[0].graph.Len(), initial)
+	require.Less(t, s.Linked(), 1.0)
 }
 
 // FuzzSavedGraphs adds a valid checksum to its input.
