@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares the endpoint of a three-shard cluster with nutcracker (twemproxy) in front of three Redis servers, and prints a Markdown
-# table; see docs/guide/endpoint.md. Needs what bench.sh needs.
+# table; see docs/reference/endpoint.md. Needs what bench.sh needs.
 #
 # Environment: SEXTANT (binary), REDIS (binary), ROUNDS, REQUESTS (per run without pipelining), KEYS, PORT (first of 20).
 # BASELINE names another Sextant binary, whose ordinary port is then compared too.

@@ -5,7 +5,7 @@ import (
 )
 
 // This file is the one account of the memory that a node holds beside its keys and values. used_memory and the maxmemory check
-// both derive from it. docs/guide/memory.md lists every structure that can grow, and a new one belongs in both places.
+// both derive from it. docs/reference/memory.md lists every structure that can grow, and a new one belongs in both places.
 
 // liveHeapBytes is the overhead on the Go heap that clients can increase quickly. Reading it takes no lock.
 func (n *Node) liveHeapBytes() int64 {

@@ -70,7 +70,7 @@ var callers = []caller{
 	{"only a certificate and no node key", "", "", true, true},
 }
 
-// admitsClient is the rule of docs/guide/security.md for the client port and the endpoint.
+// admitsClient is the rule of docs/reference/security.md for the client port and the endpoint.
 func (s settings) admitsClient(c caller, remote bool) bool {
 	switch {
 	case s.tls && !c.certificate:

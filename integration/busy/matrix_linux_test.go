@@ -3,7 +3,7 @@
 // Package busy_test runs each background job of a node under each kind of load.
 //
 // In every cell of this matrix the job must finish with the right data, no request may fail, no failover may happen, and the
-// anonymous memory of each node must stay within the bound in docs/guide/memory.md. By default the data and the limits are scaled down:
+// anonymous memory of each node must stay within the bound in docs/reference/memory.md. By default the data and the limits are scaled down:
 //
 //	go test -tags memory ./integration/busy -run Matrix/bgsave/flush -busy.seed 7
 //	go test -tags memory ./integration/busy -v -timeout 0 -busy.full

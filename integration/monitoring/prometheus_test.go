@@ -123,7 +123,7 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	for _, query := range dashboardQueries(t) {
 		p.await(query)
 	}
-	documented := readFile(t, "scripts/monitoring/alerts.yml") + readFile(t, "docs/guide/monitoring.md")
+	documented := readFile(t, "scripts/monitoring/alerts.yml") + readFile(t, "docs/reference/monitoring.md")
 	for _, name := range regexp.MustCompile(`sextant_\w+`).FindAllString(documented, -1) {
 		p.await(name + " or " + name + "_count")
 	}

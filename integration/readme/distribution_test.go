@@ -95,7 +95,7 @@ func namesOf(all []*command.Command, selects selector) string {
 func TestDistributionTablesAreCurrent(t *testing.T) {
 	all, cell := serverCommands(t), regexp.MustCompile(`(<!-- commands: ([a-z ]+) -->)[^|]*`)
 	unlisted := slices.Clone(all)
-	for _, page := range []string{"docs/guide/endpoint.md", "docs/guide/transactions.md"} {
+	for _, page := range []string{"docs/reference/endpoint.md", "docs/reference/transactions.md"} {
 		want := cell.ReplaceAllStringFunc(read(t, page), func(old string) string {
 			m := cell.FindStringSubmatch(old)
 			require.Contains(t, generatedCells, m[2])

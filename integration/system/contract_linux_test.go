@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// This file says which acknowledged writes docs/guide/consistency.md and docs/guide/transactions.md give up. Any other loss is a failure.
+// This file says which acknowledged writes docs/reference/consistency.md and docs/reference/transactions.md give up. Any other loss is a failure.
 
 // excuse returns why the i-th key of a write may be missing, or "".
 func (w *world) excuse(q *request, i int) string {

@@ -1,6 +1,6 @@
 // Package identity lets a member log in to another member's client port by its identity on the cluster bus, whatever the users and
 // passwords are. The member draws a one-time password, the ticket, announces its hash over the bus, and presents it in AUTH. The
-// package relies on the bus to authenticate the announcement; docs/guide/security.md gives the argument.
+// package relies on the bus to authenticate the announcement; docs/reference/security.md gives the argument.
 package identity
 
 import (

@@ -11,7 +11,7 @@ import (
 )
 
 func TestNodeSpecificDirectivesExistAndAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/guide/shared-state.md")
+	page, err := os.ReadFile("../../../../docs/reference/shared-state.md")
 	require.NoError(t, err)
 	for _, pattern := range nodeSpecific {
 		require.True(t, slices.ContainsFunc(directives(), func(d *directive) bool { return matchesDirective(pattern, d.name) }), pattern)
