@@ -50,10 +50,10 @@ func output(t *testing.T, stdin string, argv ...string) string {
 func TestCommandExamples(t *testing.T) {
 	proc.SkipIfShort(t, "starts a cluster")
 	port, endpoint := strconv.Itoa(proc.FreeRow(t, 6)), strconv.Itoa(proc.FreeRow(t, 6))
-	quickStart := captures(`(?m)^go run \./cmd/sextant ([^#\n]+)`, read(t, "README.md"))
+	quickStart := captures(`(?m)^(?:go run \./cmd/sextant|redis-cli) ([^#\n]+)`, read(t, "README.md"))
 	require.Len(t, quickStart, 2)
 	argv := func(line string) []string {
-		return append([]string{proc.Binary()}, strings.Fields(strings.ReplaceAll(line, "11000", endpoint))...)
+		return append([]string{proc.Binary()}, strings.Fields(strings.ReplaceAll(line, "7000", port))...)
 	}
 	up := proc.Prepare(t, append(argv(quickStart[0]), "--json", "--dir", t.TempDir(), "--port", port,
 		"--", "--cluster-endpoint-port", endpoint, "--http-port", "0")...)
@@ -62,7 +62,16 @@ func TestCommandExamples(t *testing.T) {
 		up.Signal(syscall.SIGINT)
 		assert.Zero(t, up.Code(proc.Patience))
 	}()
-	require.Equal(t, "OK\n", output(t, "", argv(quickStart[1])...))
+	require.Equal(t, "OK\n", output(t, "", argv("cli "+quickStart[1])...)) // the client has the flags of redis-cli
+
+	t.Run("Go program", func(t *testing.T) {
+		programs := codeBlocks(t, "docs/guide/clients.md", "go")
+		require.Len(t, programs, 1)
+		file := filepath.Join(t.TempDir(), "main.go")
+		program := strings.NewReplacer("7000", port, "7001", port, "7002", port, "11000", endpoint).Replace(programs[0])
+		require.NoError(t, os.WriteFile(file, []byte(program), 0o600))
+		assert.Equal(t, "hello\n1 2\n", output(t, "", "go", "run", file))
+	})
 
 	eachCodeBlock(t, "redis", func(t *testing.T, block string) { runSession(t, endpoint, block) })
 	eachCodeBlock(t, "redis node", func(t *testing.T, block string) { runSession(t, port, block) })

@@ -74,7 +74,11 @@ func TestLinksResolve(t *testing.T) {
 	const relativeLink = `\]\(([^):\s]+)\)`
 	pages, err := fs.Glob(repository, "docs/*/*.md")
 	require.NoError(t, err)
-	assert.Subset(t, captures(relativeLink, read(t, "README.md")), pages, "the README must link every page")
+	listed := captures(relativeLink, read(t, "README.md"))
+	for _, link := range captures(relativeLink, read(t, "docs/reference/README.md")) {
+		listed = append(listed, filepath.Join("docs/reference", link))
+	}
+	assert.Subset(t, listed, pages, "the README or the index of the reference must link every page")
 	for _, page := range append(pages, "README.md", "CHANGELOG.md", "CONTRIBUTING.md") {
 		for _, link := range captures(relativeLink, read(t, page)) {
 			file, anchor, _ := strings.Cut(link, "#")
@@ -85,6 +89,42 @@ func TestLinksResolve(t *testing.T) {
 			if text := read(t, target); anchor != "" {
 				assert.Contains(t, anchors(text), anchor, "%s links to %s", page, link)
 			}
+		}
+	}
+}
+
+// TestCitedPagesExist covers the paths in comments, messages, alert rules, the chart, scripts and all other files.
+func TestCitedPagesExist(t *testing.T) {
+	cited := 0
+	require.NoError(t, fs.WalkDir(repository, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && (name == ".git" || name == "dist") {
+			return fs.SkipDir
+		}
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		text := read(t, name)
+		if !strings.Contains(text, "docs/") {
+			return nil
+		}
+		for _, path := range captures(`\b(docs/(?:guide|reference|internals)/[\w-]+\.\w+(?:#[\w-]+)?)`, text) {
+			cited++
+			file, anchor, _ := strings.Cut(path, "#")
+			if assert.FileExists(t, "../../"+file, "cited in %s", name) && anchor != "" {
+				assert.Contains(t, anchors(read(t, file)), anchor, "%s cites %s", name, path)
+			}
+		}
+		return nil
+	}))
+	require.NotZero(t, cited)
+}
+
+func TestOnlyUpgradeAndFormatsNameReleases(t *testing.T) {
+	pages, err := fs.Glob(repository, "docs/*/*.md")
+	require.NoError(t, err)
+	for _, page := range append(pages, "README.md", "CONTRIBUTING.md") {
+		if page != "docs/guide/upgrade.md" && page != "docs/internals/formats.md" {
+			assert.Empty(t, captures(`[^\d.](0\.[1-9]\.0)\b`, read(t, page)), "%s names a release; use the upgrade page", page)
 		}
 	}
 }

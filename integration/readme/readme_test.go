@@ -15,13 +15,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-var update = flag.Bool("update", false, "write the table into docs/reference/commands.md")
-
-const (
-	path  = "../../docs/reference/commands.md"
-	begin = "<!-- commands: written by go test ./integration/readme -update -->\n"
-	end   = "<!-- end of commands -->\n"
-)
+var update = flag.Bool("update", false, "regenerate the tables in docs/reference")
 
 func table(t *testing.T) string {
 	known, groups := facts(t), map[string]int{}
@@ -72,16 +66,20 @@ func name(c *command.Command) string {
 	return c.Name + " (" + strings.Join(subs, ", ") + ")"
 }
 
-func TestReadmeTableIsCurrent(t *testing.T) {
-	b, err := os.ReadFile(path)
-	require.NoError(t, err)
-	readme := string(b)
-	i, j := strings.Index(readme, begin), strings.Index(readme, end)
-	require.True(t, i >= 0 && j > i, "the page has no place for the table")
-	want := readme[:i+len(begin)] + table(t) + readme[j:]
+// checkGenerated fails unless the page has the text between the markers of the section. With -update, it writes the text there.
+func checkGenerated(t *testing.T, page, section, text string) {
+	t.Helper()
+	begin, end := "<!-- "+section+": written by go test ./integration/readme -update -->\n", "<!-- end of "+section+" -->\n"
+	before, rest, _ := strings.Cut(read(t, page), begin)
+	current, after, found := strings.Cut(rest, end)
+	require.True(t, found, "%s has no markers for the %s", page, section)
 	if *update {
-		require.NoError(t, os.WriteFile(path, []byte(want), 0o644))
+		require.NoError(t, os.WriteFile("../../"+page, []byte(before+begin+text+end+after), 0o644))
 		return
 	}
-	assert.Equal(t, want, readme, "run: go test ./integration/readme -update")
+	assert.Equal(t, text, current, "%s is stale; run: go test ./integration/readme -update", page)
+}
+
+func TestReadmeTableIsCurrent(t *testing.T) {
+	checkGenerated(t, "docs/reference/commands.md", "commands", table(t))
 }

@@ -1,0 +1,141 @@
+package readme
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io"
+	"io/fs"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+func tableCell(text string) string {
+	return strings.NewReplacer("|", `\|`, "<", "&lt;").Replace(strings.Join(strings.Fields(text), " "))
+}
+
+// TestFlagsPageIsCurrent generates the page from the binary's help. The flags of "cluster check" are listed once.
+func TestFlagsPageIsCurrent(t *testing.T) {
+	help := func(command string) string {
+		return output(t, "", append(append([]string{proc.Binary()}, strings.Fields(command)...), "--help")...)
+	}
+	flagsOf := func(text string) (rows []string) {
+		for _, m := range regexp.MustCompile(`(?m)^ +((?:-\w, )?--\S+(?: \S+)?)  +(.+)`).FindAllStringSubmatch(text, -1) {
+			if !strings.HasSuffix(m[1], "--help") {
+				rows = append(rows, fmt.Sprintf("| `%s` | %s |\n", m[1], tableCell(m[2])))
+			}
+		}
+		return rows
+	}
+	const header = "| Flag | Meaning |\n|---|---|\n"
+	common := flagsOf(help("cluster check"))
+	require.NotEmpty(t, common)
+	page := "## Common flags\n\n" + header + strings.Join(common, "")
+	subcommands := captures(`(?m)^  ([a-z-]+)  +[A-Z]`, help("cluster"))
+	require.Contains(t, subcommands, "create")
+	for _, name := range subcommands {
+		text := help("cluster " + name)
+		description, _, _ := strings.Cut(text, "\nFlags:")
+		page += fmt.Sprintf("\n## cluster %s\n\n```text\n%s\n```\n", name, strings.TrimSpace(description))
+		if own := slices.DeleteFunc(flagsOf(text), func(row string) bool { return slices.Contains(common, row) }); len(own) > 0 {
+			page += "\n" + header + strings.Join(own, "")
+		}
+	}
+	for _, name := range []string{"server", "cli", "check-aof"} {
+		page += fmt.Sprintf("\n## %s\n\n```text\n%s\n```\n", name, strings.TrimSpace(help(name)))
+	}
+	checkGenerated(t, "docs/reference/flags.md", "flags", page)
+}
+
+// declaredMetrics returns the help of the metrics that the exporter names in its source. Many exist only in some roles.
+func declaredMetrics(t *testing.T) map[string]string {
+	files, err := fs.Glob(repository, "cluster/node/internal/metrics/*.go")
+	require.NoError(t, err)
+	help := map[string]string{}
+	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		file, err := parser.ParseFile(token.NewFileSet(), name, read(t, name), parser.SkipObjectResolution)
+		require.NoError(t, err)
+		for n := range ast.Preorder(file) {
+			call, ok := n.(*ast.CallExpr)
+			if !ok {
+				continue
+			}
+			var texts []string
+			for _, arg := range call.Args {
+				if literal, ok := arg.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+					text, err := strconv.Unquote(literal.Value)
+					require.NoError(t, err)
+					texts = append(texts, text)
+				}
+			}
+			if len(texts) >= 2 && strings.HasSuffix(texts[1], ".") {
+				help["sextant_"+texts[0]] = texts[1]
+			}
+		}
+	}
+	require.Contains(t, help, "sextant_health_state")
+	return help
+}
+
+// TestMetricsPageIsCurrent adds the metrics of a new cluster node, which include its INFO fields, to the declared ones.
+func TestMetricsPageIsCurrent(t *testing.T) {
+	proc.SkipIfShort(t, "starts a server")
+	port := strconv.Itoa(proc.FreePort(t))
+	proc.NewNode(t, "--cluster-enabled", "yes", "--http-port", port).Start()
+	var response *http.Response
+	proc.Await(t, "the metrics", func() bool {
+		var err error
+		response, err = http.Get("http://127.0.0.1:" + port + "/metrics")
+		return err == nil
+	})
+	defer response.Body.Close()
+	scrape, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+
+	help := declaredMetrics(t)
+	for _, m := range regexp.MustCompile(`(?m)^# HELP (sextant_\w+) (.*)`).FindAllStringSubmatch(string(scrape), -1) {
+		help[m[1]] = m[2]
+	}
+	table := "| Metric | Meaning |\n|---|---|\n"
+	for _, name := range slices.Sorted(maps.Keys(help)) {
+		table += fmt.Sprintf("| `%s` | %s |\n", name, tableCell(help[name]))
+	}
+	checkGenerated(t, "docs/reference/metrics.md", "metrics", table)
+}
+
+// valueRows describes each value of a mapping by its path, its default and its comments.
+func valueRows(t *testing.T, prefix string, mapping *yaml.Node) (rows string) {
+	for pair := range slices.Chunk(mapping.Content, 2) {
+		key, value := pair[0], pair[1]
+		comment := tableCell(regexp.MustCompile(`(?m)^#`).ReplaceAllString(key.HeadComment+"\n"+key.LineComment+"\n"+value.LineComment, ""))
+		if value.Kind == yaml.MappingNode && len(value.Content) > 0 {
+			if comment != "" {
+				rows += fmt.Sprintf("| `%s%s` | | %s |\n", prefix, key.Value, comment)
+			}
+			rows += valueRows(t, prefix+key.Value+".", value)
+			continue
+		}
+		value.LineComment = ""
+		text, err := yaml.Marshal(value)
+		require.NoError(t, err)
+		rows += fmt.Sprintf("| `%s%s` | `%s` | %s |\n", prefix, key.Value, tableCell(string(text)), comment)
+	}
+	return rows
+}
+
+func TestChartValuesPageIsCurrent(t *testing.T) {
+	var document yaml.Node
+	require.NoError(t, yaml.Unmarshal([]byte(read(t, "scripts/helm/sextant/values.yaml")), &document))
+	checkGenerated(t, "docs/reference/chart-values.md", "values", "| Value | Default | Meaning |\n|---|---|---|\n"+valueRows(t, "", document.Content[0]))
+}
