@@ -49,8 +49,8 @@ var (
 	stepSource = regexp.MustCompile("(?s)<!-- (test|await): (.*?) -->|```console\n(.*?)```")
 	readOnly   = regexp.MustCompile(`^(sextant cluster (status|check|verify-backup)|curl|tail|redis-cli .* (GET|INFO|NODES|DBSIZE))\b`)
 	// reportsState matches the commands whose output has IDs, sizes or times.
-	reportsState = regexp.MustCompile(`^(sextant|curl|tail|echo|date)\b|CLUSTER NODES`)
-	variable     = regexp.MustCompile(`\b[0-9a-f]{8,40}\b|\d[\d.,]*( ?([kKMG]i?)?B\b|[µm]?s\b|[kKM]\b)?`)
+	reportsState = regexp.MustCompile(`^(sextant|tail|echo)\b|CLUSTER NODES`)
+	variable     = regexp.MustCompile(`\b[0-9a-f]{8,40}\b|\d[\d.,]*( ?([kKMG]i?)?B\b|[µm]?s\b|[kKMG]\b|-dev)?`)
 )
 
 func parseSteps(page string) (steps []step) {
@@ -101,8 +101,8 @@ func newTerminal(t *testing.T, installed string) *terminal {
 	dir := t.TempDir()
 	standIns, err := filepath.Abs("testdata")
 	require.NoError(t, err)
-	require.NoError(t, os.Symlink(proc.Binary(), filepath.Join(dir, "sextant")))
-	require.NoError(t, os.Symlink(installed, filepath.Join(dir, "installed")))
+	require.NoError(t, os.Symlink(proc.Binary(), filepath.Join(dir, "build")))
+	require.NoError(t, os.Symlink(installed, filepath.Join(dir, "sextant")))
 	configure := captures("(?s)```sh\n(cat > /etc/sextant.*?)```", read(t, "docs/guide/setup.md"))
 	require.Len(t, configure, 1)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "configure"), []byte(configure[0]), 0o600))

@@ -64,7 +64,7 @@ func TestDependenciesAreExplained(t *testing.T) {
 
 func anchors(page string) (found []string) {
 	punctuation := regexp.MustCompile(`[^\w -]`)
-	for _, heading := range captures(`(?m)^#+ (.+)`, strings.ToLower(page)) {
+	for _, heading := range captures(`(?m)^#+ (.+)`, strings.ToLower(regexp.MustCompile("(?s)```.*?```").ReplaceAllString(page, ""))) {
 		found = append(found, strings.ReplaceAll(punctuation.ReplaceAllString(heading, ""), " ", "-"))
 	}
 	return found
@@ -119,12 +119,14 @@ func TestCitedPagesExist(t *testing.T) {
 	require.NotZero(t, cited)
 }
 
+// TestOnlyUpgradeAndFormatsNameReleases exempts the product's own text: command output and the help of metrics.
 func TestOnlyUpgradeAndFormatsNameReleases(t *testing.T) {
 	pages, err := fs.Glob(repository, "docs/*/*.md")
 	require.NoError(t, err)
 	for _, page := range append(pages, "README.md", "CONTRIBUTING.md") {
-		if page != "docs/guide/upgrade.md" && page != "docs/internals/formats.md" {
-			assert.Empty(t, captures(`[^\d.](0\.[1-9]\.0)\b`, read(t, page)), "%s names a release; use the upgrade page", page)
+		if page != "docs/guide/upgrade.md" && page != "docs/internals/formats.md" && page != "docs/reference/metrics.md" {
+			text := regexp.MustCompile("(?s)```console\n.*?```").ReplaceAllString(read(t, page), "")
+			assert.Empty(t, captures(`[^\d.](0\.[1-9]\.0)\b`, text), "%s names a release; use the upgrade page", page)
 		}
 	}
 }
