@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
@@ -42,8 +43,8 @@ func TestFlagsPageIsCurrent(t *testing.T) {
 	common := flagsOf(help("cluster check"))
 	require.NotEmpty(t, common)
 	page := "## Common flags\n\n" + header + strings.Join(common, "")
-	subcommands := captures(`(?m)^  ([a-z-]+)  +[A-Z]`, help("cluster"))
-	require.Contains(t, subcommands, "create")
+	subcommands := captures(`(?m)^  ([a-z-]+) +[A-Z]`, help("cluster"))
+	require.Subset(t, subcommands, []string{"create", "rolling-restart"})
 	for _, name := range subcommands {
 		text := help("cluster " + name)
 		description, _, _ := strings.Cut(text, "\nFlags:")
@@ -88,25 +89,51 @@ func declaredMetrics(t *testing.T) map[string]string {
 	return help
 }
 
-// TestMetricsPageIsCurrent adds the metrics of a new cluster node, which include its INFO fields, to the declared ones.
-func TestMetricsPageIsCurrent(t *testing.T) {
-	proc.SkipIfShort(t, "starts a server")
-	port := strconv.Itoa(proc.FreePort(t))
-	proc.NewNode(t, "--cluster-enabled", "yes", "--http-port", port).Start()
-	var response *http.Response
-	proc.Await(t, "the metrics", func() bool {
-		var err error
-		response, err = http.Get("http://127.0.0.1:" + port + "/metrics")
-		return err == nil
-	})
-	defer response.Body.Close()
-	scrape, err := io.ReadAll(response.Body)
-	require.NoError(t, err)
-
-	help := declaredMetrics(t)
-	for _, m := range regexp.MustCompile(`(?m)^# HELP (sextant_\w+) (.*)`).FindAllStringSubmatch(string(scrape), -1) {
-		help[m[1]] = m[2]
+func scrape(port string) string {
+	response, err := http.Get("http://127.0.0.1:" + port + "/metrics")
+	if err != nil {
+		return ""
 	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return ""
+	}
+	return string(body)
+}
+
+// TestMetricsPageIsCurrent adds the metrics that a node exports in each role, which include its INFO fields, to the declared ones.
+func TestMetricsPageIsCurrent(t *testing.T) {
+	proc.SkipIfShort(t, "starts servers")
+	help := declaredMetrics(t)
+	// start starts a node. The function that it returns waits for one metric, and then adds all of the node's metrics.
+	start := func(n *proc.Node) (collect func(awaited string)) {
+		port := strconv.Itoa(proc.FreePort(t))
+		n.Args = append(n.Args, "--http-port", port)
+		n.Start()
+		return func(awaited string) {
+			var text string
+			n.Await(awaited, func() bool { text = scrape(port); return strings.Contains(text, "\n"+awaited) })
+			for _, m := range regexp.MustCompile(`(?m)^# HELP (sextant_\w+) (.*)`).FindAllStringSubmatch(text, -1) {
+				help[m[1]] = m[2]
+			}
+		}
+	}
+	start(proc.NewNode(t, "--cluster-enabled", "yes"))("sextant_cluster_state_ok")
+
+	primary := proc.NewNode(t, "--appendonly", "yes", "--repl-diskless-sync-delay", "0")
+	collectPrimary := start(primary)
+	primary.Must("SET", "key", "value")
+	require.Contains(t, primary.Do("NOSUCHCOMMAND"), "unknown command")
+	start(proc.NewNode(t, "--replicaof", "127.0.0.1", strconv.Itoa(primary.Port)))("sextant_primary_link_up 1")
+	collectPrimary("sextant_replica_lag_bytes")
+
+	sentinel := proc.NewNode(t)
+	sentinel.WriteFile("sentinel.conf", fmt.Sprintf("sentinel monitor orders 127.0.0.1 %d 1\n", primary.Port))
+	sentinel.Args = []string{sentinel.Path("sentinel.conf"), "--sentinel"}
+	start(sentinel)("sextant_sentinel_primary_up")
+
+	assert.Subset(t, slices.Collect(maps.Keys(help)), captures("`(sextant_\\w+)`", read(t, "docs/guide/monitoring.md")))
 	table := "| Metric | Meaning |\n|---|---|\n"
 	for _, name := range slices.Sorted(maps.Keys(help)) {
 		table += fmt.Sprintf("| `%s` | %s |\n", name, tableCell(help[name]))
