@@ -32,6 +32,6 @@ func (r *Remote) LeaveEndpoint(ctx context.Context) error {
 	if err != nil {
 		host = "HOST"
 	}
-	return Errorf("Name a node's ordinary port, such as "+net.JoinHostPort(host, strconv.Itoa(port))+", from a machine that reaches every node.",
+	return Errorf("Name a node's client port, such as "+net.JoinHostPort(host, strconv.Itoa(port))+", from a machine that reaches every node.",
 		"%s is a cluster endpoint, but this command needs the nodes behind it", r.Addr)
 }
