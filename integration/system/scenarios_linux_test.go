@@ -80,6 +80,7 @@ var scenarios = []struct {
 		w.start(voter)
 		w.requireService(restartLimit)
 	}},
+	{"keys move to a group", setup{shape: sixNodes, disk: snapshots}, crashDuringAKeyMove},
 	{"replica syncs and dies", setup{shape: sixNodes, disk: snapshots, endpoint: true, timeout: 4 * time.Second}, func(w *world, _, b, _ *node) {
 		w.syncSlowly(b)
 		w.wait(0.7)

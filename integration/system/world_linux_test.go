@@ -46,7 +46,8 @@ type round struct {
 	faults   []*fault
 	censuses []*census
 	backups  []*backup
-	oldest   string // the release that some node ran when the round began, or ""
+	moved    []string // the keys that changeKeyGroups has written
+	oldest   string   // the release that some node ran when the round began, or ""
 }
 
 type node struct {
