@@ -75,7 +75,7 @@ func (c *aofCheck) repair(files *aofcheck.AOF, report aofcheck.Report) error {
 	if report.HasSkippedChecksums() {
 		fmt.Fprintln(c.t.out, "A repair removes the checksums. Run BGREWRITEAOF after the start to restore them.")
 	}
-	fmt.Fprintln(c.t.err, "[WARNING] The replicas of a primary may copy the repaired data. If a replica has more, promote it instead.")
+	fmt.Fprintln(c.t.err, "[WARNING] If another node of the shard has the data, start that node instead. A damaged cluster node then copies it.")
 	if !c.yes {
 		if err := confirm(c.t, "Repair the AOF?"); err != nil {
 			return err

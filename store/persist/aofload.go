@@ -43,7 +43,7 @@ var ErrNoAOF = errors.New("there is no append only file")
 var errNotLast = errors.New("Fatal error: the truncated file is not the last file")
 
 // advice is what to do about a file that is refused.
-const advice = "run sextant check-aof --fix <filename.manifest>, which keeps a copy"
+const advice = "if no other node has the data, run sextant check-aof --fix on the AOF's directory"
 
 // AOFLoadResult is what came out of a load.
 type AOFLoadResult struct {
@@ -369,7 +369,7 @@ func (l *aofFile) cut(offset int64, why error) error {
 		l.got.Truncated = true
 		return nil
 	}
-	err := fmt.Errorf("%w %s: at offset %d: %s. You can: 1) Run sextant check-aof --fix <filename.manifest>, which keeps a copy. "+
+	err := fmt.Errorf("%w %s: at offset %d: %s. You can: 1) Run sextant check-aof --fix on the AOF's directory, which keeps a copy. "+
 		"2) Alternatively you can set the 'aof-load-truncated' configuration option to yes and restart the server", aof.ErrTruncated, l.f.Name, offset, reasonOf(why))
 	if !l.last {
 		err = damaged(fmt.Errorf("%w. %w", errNotLast, err))

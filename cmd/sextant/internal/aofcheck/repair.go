@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/sextantdb/sextant/store/disk"
 )
@@ -54,6 +55,11 @@ func copyFile(from, to string) error {
 // Repair drops everything from the first damage on, and switches off the checksums that Check has skipped. The damaged file is
 // truncated after the later ones, so that an interrupted repair leaves no gap.
 func (a *AOF) Repair(report Report) error {
+	if len(report.Damaged()) > 0 && a.Manifest != "" {
+		if err := removeShutdownRecords(filepath.Dir(a.Dir)); err != nil {
+			return err
+		}
+	}
 	for _, f := range report {
 		if err := dropChecksums(a.path(f.Name), f.keyLines); err != nil {
 			return fmt.Errorf("%s: %w", f.Name, err)
@@ -68,6 +74,18 @@ func (a *AOF) Repair(report Report) error {
 		}
 	}
 	return nil
+}
+
+// removeShutdownRecords makes the next start of a cluster node count as one after a crash, so that its shard elects the best copy.
+// With its record, a primary would take the shorter files for a deliberate restore, and its replicas would discard their data.
+func removeShutdownRecords(dataDir string) error {
+	entries, err := os.ReadDir(dataDir)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".shutdown") && e.Type().IsRegular() {
+			err = errors.Join(err, os.Remove(filepath.Join(dataDir, e.Name())))
+		}
+	}
+	return errors.Join(err, disk.OS{}.SyncDir(dataDir))
 }
 
 func dropChecksums(path string, keyLines []int64) error {
