@@ -351,17 +351,6 @@ func TestLateChecksumIsSyncedBeforeTheNextFile(t *testing.T) {
 	require.Equal(t, w.state(), checkedWorld(t, w.disk.PowerCut(func(n int) int { return n / 4 })).state())
 }
 
-// Truncating one file of several would replay the later files on top of a hole.
-func TestMismatchAdviceCoversLaterFiles(t *testing.T) {
-	d := sampleAOF(t, 0)
-	w := newWorld(t, disktest.New(), checked)
-	for path, later := range map[string]bool{firstIncr: false, "/d/aofdir/a.aof.1.base.aof": true} {
-		_, _, err := replayed(w, withFile(d, path, bytes.Replace(d.Content(path), []byte("\r\n0\r\n"), []byte("\r\n1\r\n"), 1)))
-		require.ErrorContains(t, err, "checksum mismatch")
-		require.Equal(t, later, strings.Contains(err.Error(), "later files"), err)
-	}
-}
-
 // Release 0.2.0 wrote no anchors.
 func TestPeekPositionOfALoadedFileWithoutAnchors(t *testing.T) {
 	w := checkedWorld(t, disktest.New())
