@@ -32,7 +32,7 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 	earlier, resumes := earlierJoin(ctx, c, newcomer, role)
 	for i := range c.Nodes {
 		switch n := &c.Nodes[i]; {
-		case n.Host != newcomer.IP || n.Port != newcomer.Port, resumes && (n.ID == earlier.ID || n.Has("handshake")):
+		case n.Host != newcomer.IP || n.Port != newcomer.Port, n.Has("handshake"), resumes && n.ID == earlier.ID:
 		case c.Reachable(n.ID):
 			return nil, session.Errorf(session.ListAdvice, "%s is already a node of this cluster", newAddr)
 		default:
