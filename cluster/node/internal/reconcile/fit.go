@@ -79,7 +79,7 @@ func (r *Reconciler) admit(ctx context.Context, s *shape.Step) error {
 func (r *Reconciler) AdmitReplica(ctx context.Context, primary *topology.Node) error {
 	v := r.deps.View()
 	err := r.admit(ctx, &shape.Step{Actor: &v.Nodes[v.Me], Copies: primary})
-	if reply, _ := errors.AsType[resp.Error](err); reply.Code() == resp.NoPerm || reply.Code() == "ERR" {
+	if reply, ok := errors.AsType[resp.Error](err); ok && (reply.Code() == resp.NoPerm || reply.Code() == "ERR") {
 		return nil
 	}
 	return err
