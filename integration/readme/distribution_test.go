@@ -37,6 +37,16 @@ func TestEveryEntrySaysHowItIsDistributed(t *testing.T) {
 	}
 }
 
+// The console refuses a command that is neither read-only nor a report, unless writes are enabled.
+func TestListingSubcommandsAreReports(t *testing.T) {
+	listing := regexp.MustCompile(`(?i)\|(list|proposals|status|info)$`)
+	for _, c := range serverCommands(t) {
+		if listing.MatchString(c.FullName()) {
+			assert.True(t, c.Flags&command.ReadOnly != 0 || c.Dist.Has(dist.Reports), "%s needs dist.Reports", c.FullName())
+		}
+	}
+}
+
 type selector func(*command.Command) bool
 
 func placed(places ...dist.Place) selector {

@@ -16,12 +16,12 @@ import (
 func Commands(s *Service) []command.Command {
 	const reports, changes = command.NoScript | command.Loading | command.Stale, command.Admin | command.NoScript | command.NoMulti | command.Stale
 	const scan = "O(n) for n keys, in the background"
-	sub := func(name string, arity int, flags command.Flags, place dist.Place, args, reply, summary, complexity string, run func(*command.Ctx)) command.Command {
+	sub := func(name string, arity int, flags command.Flags, spec dist.Spec, args, reply, summary, complexity string, run func(*command.Ctx)) command.Command {
 		if s == nil {
 			run = func(c *command.Ctx) { c.Fail(resp.ErrClusterDisabled) }
 		}
 		return command.Command{
-			Name: name, Since: "7.2.0", Group: command.Server, Arity: arity, Flags: flags, Dist: dist.Spec{Place: place}, Args: args, Reply: reply,
+			Name: name, Since: "7.2.0", Group: command.Server, Arity: arity, Flags: flags, Dist: spec, Args: args, Reply: reply,
 			Doc: command.Doc{Summary: summary + " Only in Sextant.", Complexity: complexity}, Run: run,
 		}
 	}
@@ -40,13 +40,13 @@ func Commands(s *Service) []command.Command {
 						"DISMISS", "    Let this node give slots to a second shard without those groups.")
 				},
 			},
-			sub("ADD", -3, changes, dist.Entry, "name [prefix]...", "OK", "Keeps the keys with some prefixes in one slot.", scan, s.add),
-			sub("DEL", 3, changes, dist.Entry, "name", "OK", "Removes a key group.", scan, s.del),
-			sub("LIST", 2, reports, dist.Entry, "", "[bulk...]", "Lists the key groups.", "O(1)",
+			sub("ADD", -3, changes, dist.Spec{Place: dist.Entry}, "name [prefix]...", "OK", "Keeps the keys with some prefixes in one slot.", scan, s.add),
+			sub("DEL", 3, changes, dist.Spec{Place: dist.Entry}, "name", "OK", "Removes a key group.", scan, s.del),
+			sub("LIST", 2, reports, dist.Spec{Place: dist.Entry, Traits: dist.Reports}, "", "[bulk...]", "Lists the key groups.", "O(1)",
 				func(c *command.Ctx) { writeLines(c.Out, s.known().Groups.Lines()) }),
-			sub("PROPOSALS", 2, reports|command.Admin, dist.NodePort, "", "[bulk...]", "Lists the key groups that the scripts on this node need.", "O(1)",
+			sub("PROPOSALS", 2, reports|command.Admin, dist.Spec{Place: dist.NodePort, Traits: dist.Reports}, "", "[bulk...]", "Lists the key groups that the scripts on this node need.", "O(1)",
 				func(c *command.Ctx) { writeLines(c.Out, s.Advisor.proposals(false)) }),
-			sub("DISMISS", 2, changes, dist.NodePort, "", "OK", "Allows a second shard without the proposed key groups.", "O(1)", func(c *command.Ctx) {
+			sub("DISMISS", 2, changes, dist.Spec{Place: dist.NodePort}, "", "OK", "Allows a second shard without the proposed key groups.", "O(1)", func(c *command.Ctx) {
 				s.Advisor.dismissed.Store(true)
 				c.Out.OK()
 			}),
