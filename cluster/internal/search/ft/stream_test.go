@@ -37,7 +37,8 @@ func TestLimitBoundsTheLoadedDocuments(t *testing.T) {
 	}
 }
 
-// Each window divides the slots anew, among a shard, one that ignores windows as release 0.4.0 does, and both sides of a migration.
+// For each window, the test splits the slots into three new ranges. One shard applies the window, one ignores it as release 0.4.0
+// does, and the source and the target of a migration both answer for the third range.
 func TestStreamDeliversTheWholeAnswerWhileSlotsMove(t *testing.T) {
 	s, random := newCatalogue(t, 300), rand.New(rand.NewPCG(3, 4))
 	for _, command := range []string{
