@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/store"
 )
 
@@ -31,93 +33,42 @@ type Admission struct {
 	Standby bool
 }
 
-// The gate word also carries the clients' store.View and Admission.RoleVersion, so that they change with the gates.
-const (
-	viewShift             = 22
-	roleVersionShift      = 24
-	viewBits         Gate = 3 << viewShift
-	roleVersionBits  Gate = 0xff << roleVersionShift
-
-	loadGates      = GateLoading | GateAside
-	admissionGates = loadGates | GateReadOnly | GatePromoting | GateStale | GateReplicas | GateDisk | GateRedirect | GateMixedReleases |
-		gateStandby | viewBits | roleVersionBits
-)
+// admissionGates are the gates that SetAdmission controls.
+const admissionGates = gate.Loads | GateReadOnly | GatePromoting | GateStale | GateReplicas | GateDisk | GateRedirect | GateMixedReleases |
+	gate.Standby | gate.ViewBits | gate.RoleVersionBits
 
 // SetAdmission replaces the admission state in one atomic step. It does not wait for running commands, so the caller
 // may hold stripes. Calls must not overlap.
 func (d *Dispatcher) SetAdmission(a Admission) {
-	closed := Gate(a.RoleVersion) << roleVersionShift
+	closed := Gate(a.RoleVersion) << gate.RoleVersionShift
 	for _, g := range [...]struct {
 		gate Gate
 		on   bool
 	}{
-		{GateLoading, a.Loading}, {GateAside, a.LoadingAside}, {Gate(store.ViewReplica) << viewShift, a.Replica},
+		{GateLoading, a.Loading}, {GateAside, a.LoadingAside}, {Gate(store.ViewReplica) << gate.ViewShift, a.Replica},
 		{GateReadOnly, a.ReadOnly}, {GatePromoting, a.Promoting}, {GateStale, a.Stale}, {GateReplicas, a.FewReplicas},
-		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""}, {GateMixedReleases, a.MixedReleases}, {gateStandby, a.Standby},
+		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""}, {GateMixedReleases, a.MixedReleases}, {gate.Standby, a.Standby},
 	} {
 		if g.on {
 			closed |= g.gate
 		}
 	}
-	// A text is stored before its gate closes and is never cleared, because a request may have read the gate earlier.
 	if a.Misconf != "" {
-		d.misconf.Store(new(a.Misconf))
+		d.gates.SetMisconf(a.Misconf)
 	}
 	if a.Redirect != "" {
-		d.elsewhere.Store(new(resp.ErrRedirect(a.Redirect)))
+		d.gates.SetPrimary(a.Redirect)
 	}
 	d.ownExpiry.track(a.Replica && !a.ReadOnly)
-	d.barrier.swapGates(admissionGates, closed, allHolders, a.Holds, a.LoadPatience)
+	d.barrier.SwapGates(admissionGates, closed, barrier.AllHolders, a.Holds, a.LoadPatience)
 }
 
 // SetProtectedMode applies protected-mode.
-func (d *Dispatcher) SetProtectedMode(on bool) { d.gates.set(GateProtected, on) }
+func (d *Dispatcher) SetProtectedMode(on bool) { d.gates.Set(GateProtected, on) }
 
 // MixedReleases implements command.FeatureGate. The replication stream and the AOF are never refused.
 func (w *worker) MixedReleases() bool {
-	return Gate(w.d.gates.Load())&GateMixedReleases != 0 && !w.client.policy.anyFormat
-}
-
-// swapGates gives the gates in mask the values in closed, and the holders in holdMask those in holds, in one atomic step. It then
-// retries the commands that waited for the old state.
-func (b *barrier) swapGates(mask, closed Gate, holdMask, holds Holder, patience time.Duration) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	old, p := b.gates.closed(), &b.mu.pause
-	next := old&^mask | closed
-	holds |= p.node &^ holdMask
-	if holds &^= holdPromotion; next&GatePromoting != 0 {
-		holds |= holdPromotion
-	}
-	released := p.node&^holds != 0
-	p.node = holds
-	if mask |= GatePause; p.user != 0 || holds != 0 {
-		closed |= GatePause
-	}
-	loadDiffers, loadBegan := (old^next)&loadGates != 0, next&^old&loadGates != 0
-	if loadDiffers {
-		mask |= GateFresh
-	}
-	if loadBegan {
-		closed |= GateFresh
-	}
-	for !b.gates.CompareAndSwap(uint32(old), uint32(old&^mask|closed)) {
-		old = b.gates.closed() // the gates outside mask change without b.mu
-	}
-	if loadDiffers {
-		b.endPatienceLocked()
-	}
-	if loadBegan {
-		b.beginPatienceLocked(patience)
-	}
-	if released {
-		b.retryPausedLocked()
-	}
-}
-
-// view is how ordinary clients see expired keys.
-func (w *gateWord) view() store.View {
-	return store.View(w.closed() & viewBits >> viewShift)
+	return w.d.gates.Closed()&GateMixedReleases != 0 && !w.client.policy.anyFormat
 }
 
 // dependsOnRole reports whether a refusal may no longer apply when the current pause ends.

@@ -1,69 +1,52 @@
 package dispatch
 
 import (
-	"sync/atomic"
-
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
 // Gate is a state of the node that keeps some commands out. SetAdmission sets those that
 // depend on the role; while all are open admission costs one atomic load.
-type Gate uint32
+type Gate = gate.Set
 
 const (
-	// GateLoading: the data set is being loaded; only entries with Loading run. See load.go.
-	GateLoading Gate = 1 << iota
+	// GateLoading: the data set is being loaded; only entries with Loading run.
+	GateLoading = gate.Loading
 	// GateStale: this replica lost its primary and replica-serve-stale-data is no; only entries
 	// with Stale run.
-	GateStale
+	GateStale = gate.Stale
 	// GateReadOnly: a replica with replica-read-only; Write is refused.
-	GateReadOnly
+	GateReadOnly = gate.ReadOnly
 	// GateDisk: persistence fails; Write is refused, and Health. See Admission.Misconf.
-	GateDisk
+	GateDisk = gate.Disk
 	// GateReplicas: fewer good replicas than min-replicas-to-write; Write is refused.
-	GateReplicas
+	GateReplicas = gate.Replicas
 	// GateMemory: a maxmemory is set; see SetMemory.
-	GateMemory
+	GateMemory = gate.Memory
 	// GateProtected: protected mode is on: connections from elsewhere are turned away while the
 	// default user needs no password.
-	GateProtected
+	GateProtected = gate.Protected
 	// GatePause: CLIENT PAUSE or a manual failover is in force; see Pause.
-	GatePause
+	GatePause = gate.Pause
 	// GateBusy: a script runs over its time; only entries with AllowBusy run.
-	GateBusy
-	// GateAside: a full sync is being loaded beside the data; entries with NoAsyncLoading do not run. See load.go.
-	GateAside
+	GateBusy = gate.Busy
+	// GateAside: a full sync is being loaded beside the data; entries with NoAsyncLoading do not run.
+	GateAside = gate.Aside
 	// GateRedirect: a standalone replica, which sends clients that can go there to its primary.
-	GateRedirect
+	GateRedirect = gate.Redirect
 	// GateMoving: keys are being handed to another node, and writes to them wait; see HoldKeys.
-	GateMoving
-	// GateFresh: a load has just begun, and what it concerns waits; see load.go.
-	GateFresh
+	GateMoving = gate.Moving
+	// GateFresh: a load has just begun, and what it concerns waits.
+	GateFresh = gate.Fresh
 	// GateImport: import-mode is on, so eviction is suspended; see SetImportMode and importView.
-	GateImport
+	GateImport = gate.Import
 	// GatePromoting: this replica has been elected, so writes wait instead of being refused.
-	GatePromoting
+	GatePromoting = gate.Promoting
 	// GateMixedReleases: a member of the cluster runs an earlier release; NewFormat is refused.
-	GateMixedReleases
-	// gateStandby: the whole cluster is read-only. Write is refused, and keys neither expire nor are evicted.
-	gateStandby
+	GateMixedReleases = gate.MixedReleases
 )
-
-// gateWord is the set of closed gates, with viewBits and roleVersionBits. Any goroutine may use it.
-type gateWord struct{ atomic.Uint32 }
-
-func (w *gateWord) closed() Gate { return Gate(w.Load()) }
-
-// set closes (on) or opens a gate.
-func (w *gateWord) set(g Gate, on bool) {
-	if on {
-		w.Or(uint32(g))
-	} else {
-		w.And(^uint32(g))
-	}
-}
 
 // sentAway reports whether a client that can be redirected is to take this call to the primary.
 func (w *worker) sentAway(c *client, cmd *command.Command, flags command.Flags) bool {
@@ -122,7 +105,7 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 			return resp.ErrReplicaKeyspace
 		}
 	}
-	if g&^(GateProtected|GatePause|GateMoving|viewBits|roleVersionBits) == 0 {
+	if g&^(GateProtected|GatePause|GateMoving|gate.ViewBits|gate.RoleVersionBits) == 0 {
 		return ""
 	}
 	if g&GateMixedReleases != 0 && flags&command.NewFormat != 0 {
@@ -132,9 +115,9 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 		return "" // the state of this node's data does not concern an endpoint client
 	}
 	if g&GateRedirect != 0 && w.sentAway(c, cmd, flags) {
-		return *d.elsewhere.Load()
+		return d.gates.Redirection()
 	}
-	if g&gateStandby != 0 && flags&command.Write != 0 {
+	if g&gate.Standby != 0 && flags&command.Write != 0 {
 		return resp.ErrStandby
 	}
 	if g&GateMemory != 0 && g&(GatePause|GateBusy) == 0 {
@@ -146,14 +129,13 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 			return resp.ErrOOM
 		}
 	}
-	if g&GateDisk != 0 && (flags&command.Health != 0 || flags&command.Write != 0 && g&GateReadOnly == 0) {
-		return *d.misconf.Load()
+	if g&GateDisk != 0 && flags&command.Health != 0 {
+		return d.gates.Misconf()
 	}
-	if g&GateReplicas != 0 && flags&command.Write != 0 && g&GateReadOnly == 0 {
-		return resp.ErrNoReplicas
-	}
-	if g&GateReadOnly != 0 && flags&command.Write != 0 {
-		return resp.ErrReadOnly
+	if flags&command.Write != 0 {
+		if err := d.gates.RefuseWrite(g); err != "" {
+			return err
+		}
 	}
 	if g&GateStale != 0 && flags&command.Stale == 0 {
 		return resp.ErrMasterDown
@@ -170,3 +152,5 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 	}
 	return ""
 }
+
+func writes(flags command.Flags) bool { return flags&(command.Write|command.MayReplicate) != 0 }

@@ -8,6 +8,8 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/resp/tracking"
@@ -33,13 +35,13 @@ type client struct {
 	cache atomic.Pointer[tracking.Client]
 
 	// Owned by the client's loop.
-	forwarding *forwarding // nil on the ordinary port
-	ticket     *ticket     // parked
-	postponed  [][]byte    // the call that waits at the barrier
-	waitsFor   wakeup      // of that call; guarded by barrier.mu
-	asking     bool        // it came with ASKING
-	denied     bool        // protected mode applies while it has no user
-	cost       cost        // as last published
+	forwarding *forwarding    // nil on the ordinary port
+	ticket     *ticket        // parked
+	postponed  [][]byte       // the call that waits at the barrier
+	waiter     barrier.Waiter // of that call
+	asking     bool           // it came with ASKING
+	denied     bool           // protected mode applies while it has no user
+	cost       cost           // as last published
 
 	job      *job                // the command that it is suspended for
 	prepared command.Preparation // for the call that is being repeated
@@ -54,8 +56,8 @@ func (c *client) view(d *Dispatcher, gates Gate) store.View {
 	if c.policy.replays {
 		return store.ViewStream
 	}
-	v := d.gates.view()
-	if v == store.ViewPrimary && gates&(GatePause|gateStandby) != 0 {
+	v := d.gates.View()
+	if v == store.ViewPrimary && gates&(GatePause|gate.Standby) != 0 {
 		return store.ViewReplica
 	}
 	return v
@@ -88,7 +90,7 @@ func (f face) SetPubSub(on bool) {
 // Opened implements server.Handler.
 func (d *Dispatcher) Opened(sc *server.Conn) {
 	c := d.workers[sc.Loop().Index()].newClient(connectionPolicy, &sc.Out)
-	c.conn, c.face = sc, face{sc}
+	c.conn, c.face, c.waiter.Client = sc, face{sc}, barrierClient{c}
 	var f session.Flags
 	if sc.Unix() {
 		f |= session.Unix

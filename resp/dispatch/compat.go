@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/store"
 )
 
@@ -13,9 +14,9 @@ import (
 //
 // Deprecated: Use SetAdmission or SetProtectedMode.
 func (d *Dispatcher) SetGate(g Gate, on bool) {
-	d.gates.set(g, on)
+	d.gates.Set(g, on)
 	if g&(GateReadOnly|GatePromoting) != 0 {
-		d.gates.Add(1 << roleVersionShift)
+		d.gates.NextRoleVersion()
 	}
 }
 
@@ -23,22 +24,24 @@ func (d *Dispatcher) SetGate(g Gate, on bool) {
 //
 // Deprecated: Use SetAdmission.
 func (d *Dispatcher) SetMisconf(text resp.Error) {
-	d.misconf.Store(&text)
-	d.gates.set(GateDisk, text != "")
+	d.gates.SetMisconf(text)
+	d.gates.Set(GateDisk, text != "")
 }
 
 // SetRedirect closes GateRedirect with the primary's address, or opens it with "".
 //
 // Deprecated: Use SetAdmission.
 func (d *Dispatcher) SetRedirect(addr string) {
-	d.elsewhere.Store(new(resp.ErrRedirect(addr)))
-	d.gates.set(GateRedirect, addr != "")
+	d.gates.SetPrimary(addr)
+	d.gates.Set(GateRedirect, addr != "")
 }
 
 // SetView says whether clients see the keyspace as a primary's or a replica's.
 //
 // Deprecated: Use SetAdmission.
-func (d *Dispatcher) SetView(v store.View) { d.swapGate(viewBits, Gate(v)<<viewShift&viewBits, 0) }
+func (d *Dispatcher) SetView(v store.View) {
+	d.swapGate(gate.ViewBits, Gate(v)<<gate.ViewShift&gate.ViewBits, 0)
+}
 
 // SetLoading closes (on) or opens GateLoading or GateAside. Commands wait for patience before they are refused.
 //
@@ -52,7 +55,7 @@ func (d *Dispatcher) SetLoading(g Gate, on bool, patience time.Duration) {
 // Deprecated: Use SetAdmission.
 func (d *Dispatcher) SetPromoting(on bool) {
 	d.swapGate(GatePromoting, gateIf(GatePromoting, on), 0)
-	d.gates.Add(1 << roleVersionShift)
+	d.gates.NextRoleVersion()
 }
 
 // HoldWrites adds or removes one reason to hold writes. With on, it returns when no write is running.
@@ -63,14 +66,14 @@ func (d *Dispatcher) HoldWrites(who Holder, on bool, nowMs int64) {
 	if on {
 		holds = who
 	}
-	d.barrier.swapGates(0, 0, who, holds, 0)
+	d.barrier.SwapGates(0, 0, who, holds, 0)
 	if on {
 		d.Fence(nowMs)
 	}
 }
 
 func (d *Dispatcher) swapGate(mask, closed Gate, patience time.Duration) {
-	d.barrier.swapGates(mask, closed, 0, 0, patience)
+	d.barrier.SwapGates(mask, closed, 0, 0, patience)
 }
 
 func gateIf(g Gate, on bool) Gate {

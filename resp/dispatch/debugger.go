@@ -35,7 +35,7 @@ func (d *Dispatcher) NewDebugger(caller *session.Session, noWrites bool, clock f
 // Begin refuses a run, or makes ready for it, as BeginScript does.
 func (g *Debugger) Begin(r command.ScriptRules) resp.Error {
 	w := g.w
-	if err := w.scriptRunner.refuseRun(r, Gate(w.d.gates.Load()), false); err != "" {
+	if err := w.scriptRunner.refuseRun(r, w.d.gates.Closed(), false); err != "" {
 		return err
 	}
 	w.scriptRunner.scriptRun = scriptRun{rules: r, readOnly: r.ReadOnlyCall || !r.Compat && r.NoWrites, apart: true}
@@ -64,7 +64,7 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 	g.out.Max = w.scriptRunner.rules.MemoryLimit
 	for flags := cmd.FlagsOf(argv); g.out.Len() == 0 && !g.out.Full(); {
 		w.d.AwaitUnpaused(g.quit)
-		gates := Gate(w.d.gates.Load())
+		gates := w.d.gates.Closed()
 		if gates&(GatePause|GateLoading|GateBusy) != 0 { // a pause that is none of the clients'
 			g.out.Error(resp.ErrTryAgain)
 		} else if w.run(c, cmd, argv, flags, gates) == postponed {

@@ -4,7 +4,7 @@ import "github.com/sextantdb/sextant/resp"
 
 // handingOver reports whether a planned failover holds writes. Blocked clients keep waiting meanwhile,
 // because their slots have no serving primary until the successor is elected.
-func (d *Dispatcher) handingOver() bool { return d.barrier.holders()&HoldHandover != 0 }
+func (d *Dispatcher) handingOver() bool { return d.barrier.Holders()&HoldHandover != 0 }
 
 // Demoted ends the waits that a replica cannot serve. In a cluster, clients that wait for keys are
 // left to the router, which redirects them. All others get err and are disconnected.

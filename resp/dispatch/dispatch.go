@@ -6,10 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/fastclock"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/session"
@@ -92,12 +93,10 @@ type Dispatcher struct {
 
 	lazyExpire, lazyEvict func() bool
 
-	gates     gateWord
-	misconf   atomic.Pointer[resp.Error]
-	elsewhere atomic.Pointer[resp.Error] // what GateRedirect answers
-	commit    atomic.Pointer[Commit]     // nil: replies wait for nothing
-	rounds    atomic.Pointer[Commit]     // who is told when rounds end, or nil
-	notices   noticeSources
+	gates   gate.Word
+	commit  atomic.Pointer[Commit] // nil: replies wait for nothing
+	rounds  atomic.Pointer[Commit] // who is told when rounds end, or nil
+	notices noticeSources
 
 	connectionState atomic.Int64 // sum of cost.reserved
 
@@ -114,8 +113,7 @@ type Dispatcher struct {
 
 	linksClosing atomic.Bool // see CloseLinks
 
-	// These components are embedded for their exported methods.
-	barrier
+	barrier *barrier.Barrier
 	limits
 	scriptMonitor
 
@@ -164,7 +162,7 @@ func New(o Options) *Dispatcher {
 		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router, endpoint: o.Endpoint, retained: o.Unconfirmed,
 		sink: o.Sink, shipper: o.Shipper, observer: o.Observer, events: o.Events, clock: o.Clock,
 	}
-	d.barrier = barrier{gates: &d.gates, router: o.Router, markHeld: o.Store.SetHeld, groups: o.Store.Groups}
+	d.barrier = barrier.New(&d.gates, o.Store, func() uint64 { return o.Router.Version() })
 	if d.feed = o.Feed; d.feed == nil {
 		d.feed = new(observe.Feed)
 	}

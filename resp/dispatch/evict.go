@@ -3,6 +3,7 @@ package dispatch
 import (
 	"time"
 
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/tracking"
@@ -28,7 +29,7 @@ const (
 type evictor struct {
 	host     taskHost
 	store    *store.Store
-	gates    *gateWord
+	gates    *gate.Word
 	clock    func() int64
 	limits   *limits
 	recount  func() // Options.Recount
@@ -53,7 +54,7 @@ type evictor struct {
 
 func (e *evictor) tick() {
 	e.noteLevel()
-	e.couldEvict = e.maxMemory > 0 && e.limits.evicts() && e.gates.closed()&(GateLoading|GatePause|GateImport|gateStandby) == 0 &&
+	e.couldEvict = e.maxMemory > 0 && e.limits.evicts() && e.gates.Closed()&(GateLoading|GatePause|GateImport|gate.Standby) == 0 &&
 		e.store.Evictable(store.Policy(e.limits.policy.Load()))
 	if !e.store.AnyReclaimable() {
 		e.scriptWaitNs = 0
@@ -159,7 +160,7 @@ func (e *evictor) evictDownTo(limit int64) bool {
 			return false
 		case locked:
 			// Above the ceiling, wait for the script. Either gate stops writes, and the loop must then serve SCRIPT KILL or a failover.
-			if e.limits.used() <= ceiling || e.noSleep || e.gates.closed()&(GateBusy|GatePause) != 0 {
+			if e.limits.used() <= ceiling || e.noSleep || e.gates.Closed()&(GateBusy|GatePause) != 0 {
 				return true
 			}
 			began := e.clock()
@@ -169,7 +170,7 @@ func (e *evictor) evictDownTo(limit int64) bool {
 			continue
 		}
 		policy := store.Policy(e.limits.policy.Load())
-		suspended := e.gates.closed()&(GateImport|gateStandby) != 0
+		suspended := e.gates.Closed()&(GateImport|gate.Standby) != 0
 		if suspended || tries > 2*e.store.Stripes() || tries == 0 && !e.store.Evictable(policy) { // no search where there is nothing: each call would make it
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
 			if e.recount(); e.limits.used() <= limit {
@@ -240,7 +241,7 @@ func (e *evictor) due(int) bool {
 // step evicts for as long as one command may.
 func (e *evictor) step(int) housekeep.Result {
 	e.backlog = false
-	if e.gates.closed()&(GateMemory|GateLoading|GatePause) == GateMemory {
+	if e.gates.Closed()&(GateMemory|GateLoading|GatePause) == GateMemory {
 		e.makeRoom()
 	}
 	return progress(e.backlog && !e.listenersBehind(), false)

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"sync/atomic"
 
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/store"
@@ -12,7 +13,7 @@ import (
 type expirer struct {
 	host     taskHost
 	store    *store.Store
-	gates    *gateWord
+	gates    *gate.Word
 	enabled  *atomic.Bool // see SetActiveExpire
 	own      *ownExpiry
 	stats    *Stats
@@ -21,7 +22,7 @@ type expirer struct {
 
 func (e *expirer) due(stripe int) bool {
 	return e.store.NextExpire(stripe) < e.host.now() &&
-		e.gates.view() == store.ViewPrimary && e.enabled.Load() && e.gates.closed()&(GateLoading|GatePause|gateStandby) == 0
+		e.gates.View() == store.ViewPrimary && e.enabled.Load() && e.gates.Closed()&(GateLoading|GatePause|gate.Standby) == 0
 }
 
 // step removes some expired keys and hash fields, on a primary.

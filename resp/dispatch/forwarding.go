@@ -110,7 +110,7 @@ func (w *worker) serveOrDecline(c *client, argv [][]byte) {
 
 // singleShard reports whether all slots are routed alike, and no migration copies the effects of some of them.
 func (d *Dispatcher) singleShard() bool {
-	if h := d.barrier.throttles.Load(); h != nil && h.frozen != (slot.Set{}) {
+	if d.barrier.Throttles().FreezesAny() {
 		return false
 	}
 	return d.endpoint.SingleShard()

@@ -110,18 +110,6 @@ func (x *Executor) Ambiguous(argv [][]byte) bool {
 	return refusal == "" && (cmd.Flags&command.RunsScript != 0 || flushesMovingKeys(x.w.d.store, cmd) || namesAmbiguousKey(x.w.d.store, cmd, argv))
 }
 
-// CurrentWriters returns a function that reports whether the exclusive holds that exist now have ended.
-func (b *barrier) CurrentWriters() (ended func() bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	newest := b.mu.holds.seq
-	return func() bool {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return b.mu.holds.oldestExclusive() > newest
-	}
-}
-
 // Regroup finishes r on a node of any role, and calls installed before it unlocks. The blocked commands that name a moved key start
 // again, and clients that cache such keys get invalidations.
 func (u *Units) Regroup(nowMs int64, r *store.Regrouping, installed func()) {

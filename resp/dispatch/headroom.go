@@ -3,6 +3,7 @@ package dispatch
 import (
 	"time"
 
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/store"
 )
 
@@ -53,7 +54,7 @@ func (d *Dispatcher) stateGrowth() int64 {
 }
 
 func (d *Dispatcher) canEvict() bool {
-	return Gate(d.gates.Load())&(GateImport|gateStandby) == 0 && d.store.Evictable(store.Policy(d.limits.policy.Load()))
+	return d.gates.Closed()&(GateImport|gate.Standby) == 0 && d.store.Evictable(store.Policy(d.limits.policy.Load()))
 }
 
 // Full reports whether the node is above maxmemory and has no key to evict. Any goroutine.
@@ -122,5 +123,5 @@ func (w *worker) MayAllocate(bytes int64) bool {
 
 // OutOfMemory reports whether the running call was admitted although no room could be made.
 func (w *worker) OutOfMemory() bool {
-	return !w.room && w.client.policy.checked && Gate(w.d.gates.Load())&GateMemory != 0
+	return !w.room && w.client.policy.checked && w.d.gates.Closed()&GateMemory != 0
 }

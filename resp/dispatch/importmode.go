@@ -58,7 +58,7 @@ func (d *Dispatcher) changeImports(change func(*importState)) {
 	defer s.mu.Unlock()
 	change(s)
 	on := s.configured || s.streams > 0
-	d.gates.set(GateImport, on)
+	d.gates.Set(GateImport, on)
 	d.SetActiveExpire(!on)
 }
 

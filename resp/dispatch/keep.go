@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
@@ -192,7 +193,7 @@ func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
 	if !w.reach(w.d.store.Slot(key)) {
 		return false, true // a script has it; others may go
 	}
-	if Gate(w.d.gates.Load())&(GatePause|gateStandby) != 0 || !w.d.limits.evicts() {
+	if w.d.gates.Closed()&(GatePause|gate.Standby) != 0 || !w.d.limits.evicts() {
 		w.txn.End()
 		return false, false
 	}

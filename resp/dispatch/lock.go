@@ -62,7 +62,7 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 		}
 	}()
 	for wait := lockWaitLeast; !w.noScript(flags); wait = min(2*wait, lockWaitMost) {
-		if w.within || Gate(w.d.gates.Load())&GateBusy != 0 {
+		if w.within || w.d.gates.Closed()&GateBusy != 0 {
 			return false
 		}
 		if flags&command.WholeDB == 0 && same(w.request.argv, w.argv) {

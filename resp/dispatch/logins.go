@@ -74,7 +74,7 @@ func (d *Dispatcher) awaitLoginsLocked(c *client) bool {
 // loginImplicitly gives a new connection the user of its certificate, or the default user if that needs no password.
 func (d *Dispatcher) loginImplicitly(c *client) {
 	sc, def := c.conn, d.acl.Default()
-	if d.gates.Load()&uint32(GateProtected) != 0 && def.User().NoPass && !sc.Loopback() {
+	if d.gates.Closed()&GateProtected != 0 && def.User().NoPass && !sc.Loopback() {
 		c.deny(d.endpoint)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/budget"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
@@ -13,7 +14,7 @@ import (
 type limits struct {
 	// Immutable.
 	store  *store.Store
-	gates  *gateWord
+	gates  *gate.Word
 	clock  func() int64
 	other  func() int64 // Options.OtherBytes
 	overNs *stat.Counter
@@ -78,7 +79,7 @@ func (d *Dispatcher) SetMemory(m Memory) {
 	d.limits.samples.Store(int32(m.Samples))
 	d.limits.policy.Store(uint32(m.Policy))
 	d.limits.evictNs.Store(int64(m.EvictFor))
-	d.gates.set(GateMemory, m.MaxBytes > 0)
+	d.gates.Set(GateMemory, m.MaxBytes > 0)
 	if m.MaxBytes == 0 {
 		d.limits.setOver(false)
 	}
@@ -86,7 +87,7 @@ func (d *Dispatcher) SetMemory(m Memory) {
 
 // evicts reports whether this node enforces maxmemory. By default a replica leaves that to its primary.
 func (l *limits) evicts() bool {
-	return l.gates.view() == store.ViewPrimary || l.onReplica.Load() && l.gates.closed()&GateLoading == 0
+	return l.gates.View() == store.ViewPrimary || l.onReplica.Load() && l.gates.Closed()&GateLoading == 0
 }
 
 // SetAllowance lets the node exceed maxmemory by bytes before it evicts. Any goroutine.

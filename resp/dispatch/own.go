@@ -80,7 +80,7 @@ func (e *expirer) stepOwn(stripe int) housekeep.Result {
 		return housekeep.Locked
 	}
 	o, budget := e.own, expireStep
-	on := o.on.Load() && e.gates.closed()&(GateLoading|GatePause) == 0
+	on := o.on.Load() && e.gates.Closed()&(GateLoading|GatePause) == 0
 	for k := range o.keys[stripe] { // another order each time
 		if budget--; budget < 0 {
 			break

@@ -3,26 +3,27 @@ package dispatch
 import (
 	"bytes"
 
+	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
 // await reports whether the barrier delays a command, and then postpones it. A caller without mayWait must retry by itself.
-func (w *worker) await(c *client, argv [][]byte, p *probe) bool {
+func (w *worker) await(c *client, argv [][]byte, p *barrier.Probe) bool {
 	if !c.policy.mayWait {
-		return c.policy.checked && w.d.barrier.blocks(p)
+		return c.policy.checked && w.d.barrier.Blocks(p)
 	}
-	rule, delayed := w.d.barrier.check(p, c)
+	delay, delayed := w.d.barrier.Check(p, &c.waiter)
 	if !delayed {
 		return false
 	}
 	if c.forwarding != nil {
-		c.forwarding.held = rule.until == slotUnlocked
+		c.forwarding.held = delay.Held
 	}
 	// The retry may be posted already, but it runs on this goroutine.
 	c.postponed, c.asking = cloneArgv(argv), w.asking
 	c.updateCost()
 	c.conn.Pause()
-	if rule.backpressure || c.isLink.Load() { // the requests of a link's many clients must not reach the query buffer limit
+	if delay.Backpressure || c.isLink.Load() { // the requests of a link's many clients must not reach the query buffer limit
 		c.conn.LimitInput()
 	}
 	c.sess.Set(session.Blocked)
@@ -46,7 +47,7 @@ func (c *client) dropPostponed() {
 	}
 	c.postponed, c.parkedUntil, c.prepared = nil, 0, nil
 	c.w.d.Stats.Blocked.Add(-1)
-	c.w.d.barrier.dequeue(c)
+	c.w.d.barrier.Dequeue(&c.waiter)
 }
 
 // retry runs a postponed call. On the client's loop.
@@ -88,4 +89,32 @@ func (c *client) cancelWait() {
 	c.updateCost()
 	c.conn.UnlimitInput()
 	c.conn.Resume()
+}
+
+// barrierClient implements barrier.Client.
+type barrierClient struct{ *client }
+
+func (c barrierClient) Retry(ignoreHolds bool) {
+	if ignoreHolds {
+		c.conn.Do(c.retryScan)
+	} else {
+		c.conn.Do(c.retry)
+	}
+}
+
+func (c barrierClient) Post(f func())          { c.conn.Loop().Post(f) }
+func (c barrierClient) AfterPipeline(f func()) { afterPipeline(c.client, maxSentinelRounds, f) }
+
+// maxSentinelRounds bounds the event loop rounds for which paused clients wait for a Sentinel's pipeline.
+const maxSentinelRounds = 64
+
+// afterPipeline calls done on c's loop once c has executed its buffered requests, cannot execute them, or has had that many rounds.
+func afterPipeline(c *client, rounds int, done func()) {
+	c.conn.Loop().Post(func() {
+		if rounds == 0 || c.conn.Closing() || c.conn.Paused() || c.conn.Numbers().Qbuf == 0 {
+			done()
+			return
+		}
+		afterPipeline(c, rounds-1, done)
+	})
 }

@@ -57,12 +57,9 @@ func (r *Replayer) MakeRoom(nowMs int64) bool {
 
 // Refusal returns the error that clients get for writes because of a failing disk or too few replicas, or nil.
 func (r *Replayer) Refusal() error {
-	d := r.w.d
-	switch gates := Gate(d.gates.Load()); {
-	case gates&GateDisk != 0:
-		return *d.misconf.Load()
-	case gates&GateReplicas != 0:
-		return resp.ErrNoReplicas
+	gates := &r.w.d.gates
+	if err := gates.RefuseWrite(gates.Closed() & (GateDisk | GateReplicas)); err != "" {
+		return err
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func (w *worker) serve(c *client, argv [][]byte) outcome {
 	mark, caching := c.out.Len(), c.sess.Any(session.TrackCaching)
 	cmd, flags, result := w.parse(c, argv)
 	for result == proceed {
-		gates := w.d.gates.closed()
+		gates := w.d.gates.Closed()
 		if result = w.admit(c, cmd, argv, flags, gates); result == proceed {
 			result = w.run(c, cmd, argv, flags, gates)
 		}
@@ -75,10 +75,10 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		return result
 	}
 	// This check under the stripes guarantees that no command that a gate excludes runs after the gate's Fence.
-	if w.d.gates.closed() != gates && c.policy.checked {
+	if w.d.gates.Closed() != gates && c.policy.checked {
 		return w.unlock(restart)
 	}
-	if w.d.barrier.restrictsKeys(gates) && w.awaitKeys(c, cmd, flags, gates) {
+	if (gates&GateMoving != 0 || w.d.barrier.Throttles().OnKeys() != 0) && w.awaitKeys(c, cmd, flags, gates) {
 		return w.unlock(postponed)
 	}
 
@@ -163,12 +163,12 @@ func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags com
 		return r, proceed
 	}
 	unleased := r.Err == resp.ErrClusterDown || r.Err == resp.ErrLeaseExpired
-	switch t := w.d.barrier.throttles.Load(); {
+	switch t := w.d.barrier.Throttles(); {
 	case unleased && w.awaitPrimary(c, argv):
 		return r, postponed
 	case (unleased || r.Err == resp.ErrTryAgain) && w.d.router.Version() != r.version: // the barrier may be newer than the verdict
 		return w.route(c, cmd, argv, flags)
-	case t.handingOff(w.slots[0], r.Verdict):
+	case r.Err == resp.ErrTryAgain && t.Freezes(w.slots[0]): // the new owner has not learned of the handoff yet
 		w.awaitHandoff(c, argv, t, r.version)
 		return r, postponed
 	}
@@ -192,11 +192,11 @@ func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags
 	if d.store.HasOtherGroups() && w.refuseFenced(c, cmd) {
 		return answered
 	}
-	t := d.barrier.throttles.Load() // before the version, because a migration unfreezes a slot after it has changed the routes
+	t := d.barrier.Throttles() // before the version, because a migration unfreezes a slot after it has changed the routes
 	if d.router.Version() != r.version || c.forwarding != nil && w.crossesShards(c) {
 		return w.unlock(reroute)
 	}
-	if d.barrier.restrictsSlots(t) && w.awaitSlots(c, cmd, flags, t, r.version) {
+	if (t != nil || d.barrier.HasHolds()) && w.awaitSlots(c, cmd, flags, t, r.version) {
 		return w.unlock(postponed)
 	}
 	w.scriptRunner.admitted = w.scriptRunner.admitted[:0]
@@ -204,7 +204,7 @@ func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags
 		return proceed
 	}
 	w.txn.SelectDB(c.sess.DB())
-	w.txn.SetView(c.view(d, d.gates.closed()))
+	w.txn.SetView(c.view(d, d.gates.Closed()))
 	if err := w.openSlot(c, cmd, r.Verdict); err != "" {
 		w.noteNeed()
 		w.txn.End()
@@ -231,7 +231,7 @@ func (w *worker) lockUnrouted(c *client, cmd *command.Command, flags command.Fla
 	if w.staleSlots(w.d.store) {
 		return w.unlock(rehash)
 	}
-	if w.d.barrier.restrictsSlots(nil) && w.awaitSlots(c, cmd, flags, nil, 0) {
+	if w.d.barrier.HasHolds() && w.awaitSlots(c, cmd, flags, nil, 0) {
 		return w.unlock(postponed)
 	}
 	return proceed

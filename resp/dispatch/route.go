@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
@@ -43,7 +44,7 @@ func (w *worker) refuseOrRedirect(c *client, cmd *command.Command, argv [][]byte
 			}
 		}
 	}
-	if why == resp.ErrReadOnly && (Gate(w.d.gates.Load())^gates)&roleVersionBits != 0 {
+	if why == resp.ErrReadOnly && (w.d.gates.Closed()^gates)&gate.RoleVersionBits != 0 {
 		return restart
 	}
 	if why.Code() == resp.Redirect {

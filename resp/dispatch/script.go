@@ -1,12 +1,13 @@
 package dispatch
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -30,9 +31,8 @@ type scriptRunner struct {
 	store        *store.Store
 	router       Router    // nil outside cluster mode
 	endpoint     *Endpoint // likewise
-	gates        *gateWord
-	misconf      *atomic.Pointer[resp.Error]
-	barrier      *barrier
+	gates        *gate.Word
+	barrier      *barrier.Barrier
 	monitor      *scriptMonitor
 	observer     Observer
 	multiSlot    *stat.Counter
@@ -118,7 +118,7 @@ func (s *scriptRunner) closedGates() Gate {
 	if !s.cur.client.policy.gatedScripts {
 		return 0
 	}
-	return Gate(s.gates.Load())
+	return s.gates.Closed()
 }
 
 func (s *scriptRunner) refuseRun(r command.ScriptRules, gates Gate, oom bool) resp.Error {
@@ -135,20 +135,17 @@ func (s *scriptRunner) refuseRun(r command.ScriptRules, gates Gate, oom bool) re
 		return resp.ErrScriptStaleFlag
 	}
 	if !r.NoWrites {
-		if gates&gateStandby != 0 {
-			return resp.ErrStandby
-		}
-		if gates&GateReadOnly != 0 {
+		switch err := s.gates.RefuseWrite(gates); {
+		case err == resp.ErrStandby:
+			return err
+		case err == resp.ErrReadOnly:
 			return resp.ErrScriptReadOnly
-		}
-		if gates&GateDisk != 0 {
-			return scriptMisconf(*s.misconf.Load())
-		}
-		if r.ReadOnlyCall {
+		case gates&GateDisk != 0:
+			return scriptMisconf(err)
+		case r.ReadOnlyCall:
 			return resp.ErrScriptWriteRO
-		}
-		if gates&GateReplicas != 0 {
-			return resp.ErrNoReplicas
+		case err != "":
+			return err
 		}
 	}
 	if oom && !r.AllowOOM && !r.NoWrites {
@@ -263,15 +260,8 @@ func (s *scriptRunner) admitCall(c *command.Ctx, cmd *command.Command, malformed
 		return resp.ErrScriptWrite
 	}
 	if flags&command.Write != 0 && !s.dirty {
-		switch {
-		case gates&gateStandby != 0:
-			return resp.ErrStandby
-		case gates&GateReadOnly != 0:
-			return resp.ErrReadOnly
-		case gates&GateDisk != 0:
-			return *s.misconf.Load()
-		case gates&GateReplicas != 0:
-			return resp.ErrNoReplicas
+		if err := s.gates.RefuseWrite(gates); err != "" {
+			return err
 		}
 	}
 	if s.oom && !s.dirty && flags&command.DenyOOM != 0 {

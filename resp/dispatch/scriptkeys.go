@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -112,7 +113,7 @@ func (s *scriptRunner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]
 	if !s.stray(c, at) {
 		return resp.ErrScriptCrossSlot
 	}
-	if s.barrier.throttles.Load().freezes(at) { // a script cannot wait
+	if s.barrier.Throttles().Freezes(at) { // a script cannot wait
 		return resp.ErrScriptNotLocal
 	}
 	if s.router.Version() != version { // the slot may have moved before its stripe was taken
@@ -176,7 +177,7 @@ func (s *scriptRunner) stray(c *command.Ctx, at slot.Slot) bool {
 		return (s.severalLoops || s.monitor.running.Load() > 1) && now >= end // an Executor also runs scripts
 	}
 	for s.cur.txn.Extend(at, giveUp) {
-		if !s.barrier.movesKeyIn(func(other slot.Slot) bool { return s.store.Stripe(other) == s.store.Stripe(at) }) {
+		if !s.barrier.MovesKeyIn(func(other slot.Slot) bool { return s.store.Stripe(other) == s.store.Stripe(at) }) {
 			return true
 		}
 		s.cur.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe
@@ -237,15 +238,21 @@ const errScriptHeld resp.Error = "ERR Script attempted to access a slot that it 
 // meetsHold refuses a script's call on a held slot, because a script cannot wait. REQUIRES: the call's stripes are held.
 func (s *scriptRunner) meetsHold(cmd *command.Command, argv [][]byte, flags command.Flags) bool {
 	b := s.barrier
-	if b.holdCount.Load() == 0 || !s.cur.client.policy.checked {
+	if !b.HasHolds() || !s.cur.client.policy.checked {
 		return false
 	}
 	if flags&command.WholeDB != 0 && flags&command.Write != 0 {
-		return b.blocks(&probe{reasons: holdReasons, access: accessFlush})
+		return b.Blocks(&barrier.Probe{Reasons: barrier.HoldReasons, Access: barrier.AccessFlush})
 	}
 	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], false)
 	return slices.ContainsFunc(s.refs, func(r command.KeyRef) bool {
 		at := SlotOf(s.store.Groups(), argv, r)
-		return s.store.Held(at) && b.blocks(&probe{reasons: holdReasons, access: accessOf(flags), slots: []slot.Slot{at}})
+		return s.store.Held(at) && b.Blocks(&barrier.Probe{Reasons: barrier.HoldReasons, Access: barrier.AccessOf(flags), Slots: []slot.Slot{at}})
 	})
+}
+
+// movingKey is a declared key of a migrating slot.
+type movingKey struct {
+	db  int
+	key string
 }

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 )
 
 // scriptMonitor is the state that the scripts of all workers share: their settings, their number, and which of them are slow. Any
 // goroutine may use it.
 type scriptMonitor struct {
 	// Immutable.
-	gates  *gateWord // GateBusy changes under mu
+	gates  *gate.Word // GateBusy changes under mu
 	clock  func() int64
 	onSlow func(name string, ms int64) // may be nil
 
@@ -84,7 +85,7 @@ func (m *scriptMonitor) SetScriptsAllowAll(on bool) { m.allowAll.Store(on) }
 func (m *scriptMonitor) addSlow(s *slowScript) {
 	m.mu.Lock()
 	m.mu.slow = append(m.mu.slow, s)
-	m.gates.set(GateBusy, true)
+	m.gates.Set(GateBusy, true)
 	m.mu.Unlock()
 	if m.onSlow != nil {
 		m.onSlow(s.name, (m.clock()-s.start)/1e6)
@@ -96,7 +97,7 @@ func (m *scriptMonitor) removeSlow(s *slowScript) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.slow = slices.DeleteFunc(m.mu.slow, func(other *slowScript) bool { return other == s })
-	m.gates.set(GateBusy, len(m.mu.slow) > 0)
+	m.gates.Set(GateBusy, len(m.mu.slow) > 0)
 	close(s.ended)
 }
 
@@ -151,7 +152,7 @@ func (m *scriptMonitor) EndScripts() { m.stopping.Store(true) }
 
 // Busy returns the error that clients get while a script is slow, or "" if none is. Any goroutine.
 func (m *scriptMonitor) Busy() resp.Error {
-	if m.gates.closed()&GateBusy == 0 {
+	if m.gates.Closed()&GateBusy == 0 {
 		return ""
 	}
 	return m.busyError()

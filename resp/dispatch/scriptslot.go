@@ -90,7 +90,7 @@ func (s *scriptRunner) confinePattern(c *command.Ctx, pattern []byte) resp.Error
 
 // servesNow reports whether the script may use a slot without waiting. An open slot needs declared keys.
 func (s *scriptRunner) servesNow(at slot.Slot) bool {
-	delayed := int(at) != s.slot && (s.store.Held(at) || s.barrier.throttles.Load().on(at) != 0) // else the barrier has admitted it
+	delayed := int(at) != s.slot && (s.store.Held(at) || s.barrier.Throttles().On(at) != 0) // else the barrier has admitted it
 	return !delayed && !s.store.Ambiguous(s.firstKey) &&
 		s.router.Route(command.RouteQuery{Slot: at, Write: !s.readOnly, Mono: s.cur.mono}).Kind == command.Local
 }

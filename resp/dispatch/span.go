@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -15,9 +16,9 @@ import (
 // a command that also uses others. Under the stripes, a true result holds until they are unlocked.
 func (w *worker) ownsAll() bool {
 	d := w.d
-	t := d.barrier.throttles.Load()
+	t := d.barrier.Throttles()
 	return !slices.ContainsFunc(w.slots, func(s slot.Slot) bool {
-		return t.freezes(s) || d.endpoint.Copied != nil && d.endpoint.Copied(s) ||
+		return t.Freezes(s) || d.endpoint.Copied != nil && d.endpoint.Copied(s) ||
 			d.router.Route(command.RouteQuery{Slot: s, Write: true, Mono: w.mono}).Kind != command.Local
 	})
 }
@@ -67,8 +68,8 @@ func (w *worker) version() (sum uint32, ok bool) {
 	for _, s := range w.slots {
 		sum += w.txn.Version(s)
 	}
-	held := d.barrier.blocks(&probe{reasons: d.suspectedHolds(w.slots, 0), access: accessAny, slots: w.slots})
-	return sum + uint32(routes) + d.store.GroupsEpoch(), !held && !d.store.HasOtherGroups() && d.gates.closed()&GateLoading == 0 && w.ownsAll() && d.router.Version() == routes
+	held := d.barrier.Blocks(&barrier.Probe{Reasons: d.barrier.SuspectedHolds(w.slots, 0), Access: barrier.AccessAny, Slots: w.slots})
+	return sum + uint32(routes) + d.store.GroupsEpoch(), !held && !d.store.HasOtherGroups() && d.gates.Closed()&GateLoading == 0 && w.ownsAll() && d.router.Version() == routes
 }
 
 // exceedsVersioned reports whether a request uses a slot that the version request of its batch has left out. k may be nil.

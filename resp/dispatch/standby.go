@@ -9,13 +9,6 @@ func (u *Units) FailBlocked(err resp.Error, nowMs int64) {
 	}
 }
 
-// HasExclusiveHold reports whether a cross-shard unit holds a slot for writing.
-func (b *barrier) HasExclusiveHold() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.mu.holds.total[HoldExclusive] > 0
-}
-
 // Reply returns the reply to the last command, in RESP2. It is valid until the next one.
 func (r *Replayer) Reply() []byte { return r.out.Bytes() }
 

@@ -40,7 +40,7 @@ func (s *Sweeper) sweep(db int, sl slot.Slot, nowMs int64, foreign func() bool) 
 		w.txn.Begin(d.store, nowMs, sl)
 		w.txn.SelectDB(db)
 		w.txn.SetView(store.ViewStream)
-		if Gate(d.gates.Load())&(GatePause|GateLoading) != 0 || d.gates.view() != store.ViewPrimary || !foreign() {
+		if d.gates.Closed()&(GatePause|GateLoading) != 0 || d.gates.View() != store.ViewPrimary || !foreign() {
 			w.txn.End()
 			return deleted
 		}

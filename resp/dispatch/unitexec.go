@@ -64,7 +64,7 @@ func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows 
 	s.SetAccount(account)
 	s.Select(db)
 	w.nowMs = nowMs
-	return w.refusal(x.client, cmd, argv, flags, Gate(w.d.gates.Load()))
+	return w.refusal(x.client, cmd, argv, flags, w.d.gates.Closed())
 }
 
 // UnitFlags returns the flags of a command in a cross-shard unit. Those of a script do not depend on its code, which differs between
@@ -92,14 +92,14 @@ func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 // REQUIRES: Begin.
 func (x *Executor) Writable(despiteClients bool) bool {
 	d := x.w.d
-	gates := Gate(d.gates.Load())
-	if gates&GateLoading != 0 || d.gates.view() != store.ViewPrimary || x.Interrupted() {
+	gates := d.gates.Closed()
+	if gates&GateLoading != 0 || d.gates.View() != store.ViewPrimary || x.Interrupted() {
 		return false
 	}
 	if gates&GatePause == 0 {
 		return true
 	}
-	return despiteClients && d.barrier.holders() == 0
+	return despiteClients && d.barrier.Holders() == 0
 }
 
 // Txn returns the open transaction, for lookups that change nothing. REQUIRES: Begin.
@@ -120,7 +120,7 @@ func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, l
 		c.sess.SetProto(proto)
 		w.txn.SelectDB(db)
 		if w.txn.SetView(store.ViewPrimary); !write {
-			w.txn.SetView(c.view(w.d, Gate(w.d.gates.Load())))
+			w.txn.SetView(c.view(w.d, w.d.gates.Closed()))
 		}
 		w.ctx.Sess, w.ctx.Out, w.ctx.Conn, w.ctx.Nested, w.argv = &c.sess, &x.out, nil, 1, argv
 		if !writes(UnitFlags(cmd, argv)) {

@@ -20,7 +20,7 @@ func (u *Units) Run(nowMs int64, db int, slots *slot.Set, f func(*command.Ctx)) 
 	w, d := u.w, u.w.d
 	w.nowMs = nowMs
 	w.txn.BeginSet(d.store, nowMs, slots)
-	if Gate(d.gates.Load())&(GatePause|GateLoading) != 0 || d.gates.view() != store.ViewPrimary {
+	if d.gates.Closed()&(GatePause|GateLoading) != 0 || d.gates.View() != store.ViewPrimary {
 		w.txn.End()
 		return false
 	}

@@ -36,7 +36,7 @@ func (w *worker) conclude() {
 // REQUIRES: its stripes are held.
 func (w *worker) runWoken(t *ticket, out *resp.Writer) (refusal resp.Error, mustWait bool) {
 	d, ctx, c := w.d, &w.ctx, t.c
-	gates := d.gates.closed()
+	gates := d.gates.Closed()
 	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, out, c.face, 0
 	ctx.Effects.Clear()
 	ctx.Effects.Off = !d.sink.Active()

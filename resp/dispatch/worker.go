@@ -115,8 +115,8 @@ func newWorker(d *Dispatcher, index int) *worker {
 		host: w, cur: &w.callState, store: d.store, blocked: &d.blocked, stats: &d.Stats, observer: d.observer, clock: d.clock, wall: d.wall,
 	}
 	w.scriptRunner = scriptRunner{
-		host: w, cur: &w.callState, finder: &w.finder, store: d.store, router: d.router, gates: &d.gates, misconf: &d.misconf,
-		barrier: &d.barrier, monitor: &d.scriptMonitor, observer: d.observer, multiSlot: &d.Stats.MultiSlotScripts, clock: d.clock,
+		host: w, cur: &w.callState, finder: &w.finder, store: d.store, router: d.router, gates: &d.gates,
+		barrier: d.barrier, monitor: &d.scriptMonitor, observer: d.observer, multiSlot: &d.Stats.MultiSlotScripts, clock: d.clock,
 		endpoint: d.endpoint, severalLoops: len(d.workers) > 1,
 	}
 	if d.endpoint != nil {

@@ -1,4 +1,4 @@
-package dispatch
+package barrier
 
 import (
 	"slices"
@@ -37,7 +37,7 @@ type holdCounts [holdModes]int32
 
 func (n holdCounts) locked() bool { return n[HoldShared]+n[HoldExclusive] > 0 }
 
-// holdTable lists the holds. Guarded by barrier.mu.
+// holdTable lists the holds. Guarded by Barrier.mu.
 type holdTable struct {
 	all   map[*Hold]struct{}
 	seq   uint64 // of the newest hold
@@ -46,17 +46,17 @@ type holdTable struct {
 }
 
 // on returns the reasons that the holds of s give.
-func (t *holdTable) on(s slot.Slot) reasons {
+func (t *holdTable) on(s slot.Slot) Reasons {
 	if t.slots == nil {
 		return 0
 	}
 	n := t.slots[s]
-	return slotExclusive.when(n[HoldExclusive] > 0) | slotShared.when(n[HoldShared] > 0) | slotHeld.when(n != holdCounts{})
+	return slotExclusive.When(n[HoldExclusive] > 0) | slotShared.When(n[HoldShared] > 0) | slotHeld.When(n != holdCounts{})
 }
 
 // anySlot returns the reasons that apply to commands on the whole database.
-func (t *holdTable) anySlot() reasons {
-	return anySlotLocked.when(t.total.locked()) | anySlotExclusive.when(t.total[HoldExclusive] > 0)
+func (t *holdTable) anySlot() Reasons {
+	return anySlotLocked.When(t.total.locked()) | anySlotExclusive.When(t.total[HoldExclusive] > 0)
 }
 
 // oldestExclusive returns the sequence number of the oldest exclusive hold, or else that of the next hold.
@@ -71,7 +71,7 @@ func (t *holdTable) oldestExclusive() uint64 {
 }
 
 // OnHoldsPossible sets the function that is called when a refused Hold may succeed. It must not block.
-func (b *barrier) OnHoldsPossible(resume func()) {
+func (b *Barrier) OnHoldsPossible(resume func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.mu.holdsPossible = resume
@@ -79,7 +79,7 @@ func (b *barrier) OnHoldsPossible(resume func()) {
 
 // MayHold reports whether no client is waiting for one of slots. A released client counts until its command has run, so that a
 // stream of transactions cannot starve it.
-func (b *barrier) MayHold(slots []slot.Slot) bool {
+func (b *Barrier) MayHold(slots []slot.Slot) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.mu.queue.lists)+len(b.mu.retrying) == 0 {
@@ -91,7 +91,7 @@ func (b *barrier) MayHold(slots []slot.Slot) bool {
 }
 
 // Hold makes commands on slots wait until Release. It does not check for conflicts between holds. REQUIRES: the stripes are held.
-func (b *barrier) Hold(slots []slot.Slot, mode HoldMode) *Hold {
+func (b *Barrier) Hold(slots []slot.Slot, mode HoldMode) *Hold {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	t := &b.mu.holds
@@ -106,14 +106,14 @@ func (b *barrier) Hold(slots []slot.Slot, mode HoldMode) *Hold {
 }
 
 // Release ends h, unless it has ended, and retries the commands that waited for it.
-func (b *barrier) Release(h *Hold) {
+func (b *Barrier) Release(h *Hold) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.releaseLocked(h)
 }
 
 // ReleaseAll ends every hold.
-func (b *barrier) ReleaseAll() {
+func (b *Barrier) ReleaseAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for h := range b.mu.holds.all {
@@ -122,7 +122,7 @@ func (b *barrier) ReleaseAll() {
 }
 
 // HasHold reports whether s has a hold of any mode.
-func (b *barrier) HasHold(s slot.Slot) bool {
+func (b *Barrier) HasHold(s slot.Slot) bool {
 	if b.holdCount.Load() == 0 {
 		return false
 	}
@@ -133,29 +133,29 @@ func (b *barrier) HasHold(s slot.Slot) bool {
 
 // Delays reports whether a migration, a snapshot or a Backlog keeps a new hold off s. A MIGRATE in progress also keeps shared holds off,
 // because it deletes its keys without checking for holds. REQUIRES: the stripe is held.
-func (b *barrier) Delays(s slot.Slot, write bool) bool {
-	t, a := b.throttles.Load(), accessAny
+func (b *Barrier) Delays(s slot.Slot, write bool) bool {
+	t, a := b.throttles.Load(), AccessAny
 	if write {
-		a |= accessWrite | accessSnapshot
-		if t.onKeys()&backlogFull != 0 && t.backlog.Overdue() {
-			a |= accessBacklog
+		a |= accessWrite | AccessSnapshot
+		if t.OnKeys()&BacklogFull != 0 && t.backlog.Overdue() {
+			a |= AccessBacklog
 		}
 	}
-	return (t.on(s) | t.onKeys()).delay(a) || b.movesKeyIn(func(at slot.Slot) bool { return at == s })
+	return (t.On(s) | t.OnKeys()).Delay(a) || b.MovesKeyIn(func(at slot.Slot) bool { return at == s })
 }
 
 // countHoldLocked adds h to the counts (delta 1) or removes it (-1).
-func (b *barrier) countHoldLocked(h *Hold, delta int32) {
+func (b *Barrier) countHoldLocked(h *Hold, delta int32) {
 	t := &b.mu.holds
 	b.holdCount.Add(delta)
 	t.total[h.mode] += delta
 	for _, s := range h.slots {
 		t.slots[s][h.mode] += delta
-		b.markHeld(s, t.slots[s].locked())
+		b.store.SetHeld(s, t.slots[s].locked())
 	}
 }
 
-func (b *barrier) releaseLocked(h *Hold) {
+func (b *Barrier) releaseLocked(h *Hold) {
 	t, q := &b.mu.holds, &b.mu.queue
 	if _, held := t.all[h]; !held {
 		return
@@ -165,7 +165,7 @@ func (b *barrier) releaseLocked(h *Hold) {
 	if len(q.lists) == 0 {
 		return
 	}
-	var released []waiter
+	var released []entry
 	if !t.total.locked() {
 		released = q.take(wakeup{event: allUnlocked})
 	}
@@ -185,14 +185,14 @@ func (b *barrier) releaseLocked(h *Hold) {
 
 // retryReleasedLocked retries a command that waited for holds. New holds must not starve it: a scan ignores them, and any other
 // command keeps them out until it has run.
-func (b *barrier) retryReleasedLocked(w waiter) {
+func (b *Barrier) retryReleasedLocked(w entry) {
 	if w.event == olderHoldsEnded {
-		w.c.conn.Do(w.c.retryScan)
+		w.c.Client.Retry(true)
 		return
 	}
 	b.mu.retrying.add(w.wakeup, 1)
-	w.c.conn.Do(w.c.retry)
-	w.c.conn.Loop().Post(func() { // unlike Do, this also runs if the client has left
+	w.c.Client.Retry(false)
+	w.c.Client.Post(func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if b.mu.retrying.add(w.wakeup, -1); b.mu.retrying[w.wakeup] == 0 {
@@ -201,8 +201,27 @@ func (b *barrier) retryReleasedLocked(w waiter) {
 	})
 }
 
-func (b *barrier) notifyHoldsPossibleLocked() {
+func (b *Barrier) notifyHoldsPossibleLocked() {
 	if notify := b.mu.holdsPossible; notify != nil {
 		notify()
+	}
+}
+
+// HasExclusiveHold reports whether a cross-shard unit holds a slot for writing.
+func (b *Barrier) HasExclusiveHold() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.mu.holds.total[HoldExclusive] > 0
+}
+
+// CurrentWriters returns a function that reports whether the exclusive holds that exist now have ended.
+func (b *Barrier) CurrentWriters() (ended func() bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	newest := b.mu.holds.seq
+	return func() bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return b.mu.holds.oldestExclusive() > newest
 	}
 }

@@ -1,9 +1,9 @@
-package dispatch
+package barrier
 
 import (
 	"time"
 
-	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 )
 
 // PauseMode says which calls wait while clients are paused.
@@ -16,7 +16,7 @@ const (
 	PauseAll
 )
 
-// pause is the state of CLIENT PAUSE and of the node's own holds on writes. Guarded by barrier.mu.
+// pause is the state of CLIENT PAUSE and of the node's own holds on writes. Guarded by Barrier.mu.
 type pause struct {
 	user     PauseMode // CLIENT PAUSE
 	until    time.Time
@@ -26,12 +26,12 @@ type pause struct {
 	draining int // Sentinel connections that were released and that the other clients still wait for
 }
 
-func (p *pause) reasons() reasons {
-	return allPaused.when(p.user >= PauseAll) | writesPaused.when(p.user != 0 || p.node != 0) |
-		primaryChanging.when(p.node&(HoldHandover|holdPromotion|HoldMarker) != 0)
+func (p *pause) active() Reasons {
+	return allPaused.When(p.user >= PauseAll) | writesPaused.When(p.user != 0 || p.node != 0) |
+		PrimaryChanging.When(p.node&(HoldHandover|holdPromotion|HoldMarker) != 0)
 }
 
-// Holder is one who may hold writes back independently of the others.
+// Holder is a part of the node that holds writes back independently of the others.
 type Holder uint8
 
 const (
@@ -39,15 +39,16 @@ const (
 	HoldShutdown                     // the node is about to end
 	HoldFailover                     // FAILOVER waits for a replica to have everything
 	HoldFlush                        // CLUSTER RESET is about to delete the keys
-	holdPromotion                    // follows GatePromoting
+	holdPromotion                    // follows gate.Promoting
 	HoldMarker                       // a new primary has yet to append its marker
 
-	allHolders = ^Holder(0)
+	// AllHolders is the mask of every Holder.
+	AllHolders = ^Holder(0)
 )
 
 // Pause holds clients back for ms milliseconds (CLIENT PAUSE). A longer pause in force stays,
 // and so does a stricter mode.
-func (b *barrier) Pause(mode PauseMode, ms int64) {
+func (b *Barrier) Pause(mode PauseMode, ms int64) {
 	until := time.Now().Add(time.Duration(ms) * time.Millisecond)
 	b.mu.Lock()
 	p := &b.mu.pause
@@ -62,12 +63,12 @@ func (b *barrier) Pause(mode PauseMode, ms int64) {
 		p.timer.Stop()
 	}
 	p.timer = time.AfterFunc(time.Until(p.until), b.unpauseDue)
-	b.gates.set(GatePause, true)
+	b.gates.Set(gate.Pause, true)
 	b.mu.Unlock()
 }
 
 // unpauseDue is Unpause by a timer, which another Pause may have put off after it went off.
-func (b *barrier) unpauseDue() {
+func (b *Barrier) unpauseDue() {
 	b.mu.Lock()
 	if p := &b.mu.pause; p.user != 0 && !time.Now().Before(p.until) {
 		b.unpauseLocked()
@@ -76,13 +77,13 @@ func (b *barrier) unpauseDue() {
 }
 
 // Unpause ends what Pause began.
-func (b *barrier) Unpause() {
+func (b *Barrier) Unpause() {
 	b.mu.Lock()
 	b.unpauseLocked()
 	b.mu.Unlock()
 }
 
-func (b *barrier) unpauseLocked() {
+func (b *Barrier) unpauseLocked() {
 	p := &b.mu.pause
 	p.user, p.until = 0, time.Time{}
 	if p.over != nil {
@@ -93,15 +94,15 @@ func (b *barrier) unpauseLocked() {
 		p.timer.Stop()
 	}
 	if p.node == 0 {
-		b.gates.set(GatePause, false)
+		b.gates.Set(gate.Pause, false)
 	}
 	b.retryPausedLocked()
 }
 
 // AwaitUnpaused returns once no CLIENT PAUSE is in force, or when done is closed: a replica does
 // not apply what its primary sends during one.
-func (b *barrier) AwaitUnpaused(done <-chan struct{}) {
-	for b.gates.closed()&GatePause != 0 {
+func (b *Barrier) AwaitUnpaused(done <-chan struct{}) {
+	for b.gates.Closed()&gate.Pause != 0 {
 		b.mu.Lock()
 		over := b.mu.pause.over
 		b.mu.Unlock()
@@ -117,7 +118,7 @@ func (b *barrier) AwaitUnpaused(done <-chan struct{}) {
 }
 
 // Paused tells the mode in force and how many ms it lasts yet (for INFO).
-func (b *barrier) Paused() (PauseMode, int64) {
+func (b *Barrier) Paused() (PauseMode, int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p := &b.mu.pause
@@ -130,30 +131,23 @@ func (b *barrier) Paused() (PauseMode, int64) {
 	return p.user, time.Until(p.until).Milliseconds()
 }
 
-// holders returns the parts of the node that hold writes back.
-func (b *barrier) holders() Holder {
+// Holders returns the parts of the node that hold writes back.
+func (b *Barrier) Holders() Holder {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.mu.pause.node
 }
 
-// maxSentinelRounds bounds the event loop rounds for which paused clients wait for a Sentinel's pipeline.
-const maxSentinelRounds = 64
-
-func isSentinelHello(argv [][]byte) bool {
-	return len(argv) == 3 && string(argv[1]) == "__sentinel__:hello" && command.Is(argv[0], "PUBLISH")
-}
-
 // retryPausedLocked retries the calls that a pause has held. Sentinels go first, because a REPLICAOF may be pipelined behind
 // a hello, and a write that ran before it would be acknowledged and then lost. REQUIRES: b.mu.
-func (b *barrier) retryPausedLocked() {
+func (b *Barrier) retryPausedLocked() {
 	p := &b.mu.pause
 	sentinels := b.wakeLocked(pauseEnding)
 	if p.draining += len(sentinels); p.draining == 0 {
 		b.wakeLocked(pauseEnded)
 	}
 	for _, s := range sentinels {
-		afterPipeline(s.c, maxSentinelRounds, func() {
+		s.c.Client.AfterPipeline(func() {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			if p.draining--; p.draining == 0 {
@@ -163,13 +157,37 @@ func (b *barrier) retryPausedLocked() {
 	}
 }
 
-// afterPipeline calls done on c's loop once c has executed its buffered requests, cannot execute them, or has had that many rounds.
-func afterPipeline(c *client, rounds int, done func()) {
-	c.conn.Loop().Post(func() {
-		if rounds == 0 || c.conn.Closing() || c.conn.Paused() || c.conn.Numbers().Qbuf == 0 {
-			done()
-			return
-		}
-		afterPipeline(c, rounds-1, done)
-	})
+// SwapGates gives the gates in mask the values in closed, and the holders in holdMask those in holds, in one atomic step. It then
+// retries the commands that waited for the old state.
+func (b *Barrier) SwapGates(mask, closed gate.Set, holdMask, holds Holder, patience time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	old, p := b.gates.Closed(), &b.mu.pause
+	next := old&^mask | closed
+	holds |= p.node &^ holdMask
+	if holds &^= holdPromotion; next&gate.Promoting != 0 {
+		holds |= holdPromotion
+	}
+	released := p.node&^holds != 0
+	p.node = holds
+	if mask |= gate.Pause; p.user != 0 || holds != 0 {
+		closed |= gate.Pause
+	}
+	loadDiffers, loadBegan := (old^next)&gate.Loads != 0, next&^old&gate.Loads != 0
+	if loadDiffers {
+		mask |= gate.Fresh
+	}
+	if loadBegan {
+		closed |= gate.Fresh
+	}
+	b.gates.Replace(mask, closed) // the gates outside mask change without b.mu
+	if loadDiffers {
+		b.endPatienceLocked()
+	}
+	if loadBegan {
+		b.beginPatienceLocked(patience)
+	}
+	if released {
+		b.retryPausedLocked()
+	}
 }

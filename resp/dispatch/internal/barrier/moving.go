@@ -1,7 +1,8 @@
-package dispatch
+package barrier
 
 import (
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -15,11 +16,14 @@ type movingKey struct {
 	key string
 }
 
-// movingKeys are the keys that MIGRATE is sending. A key that it names twice counts twice. Guarded by barrier.mu.
-type movingKeys struct{ keys counts[movingKey] }
+// MovingKeys are the keys that MIGRATE is sending. A key that it names twice counts twice. Guarded by Barrier.mu.
+type MovingKeys struct{ keys counts[movingKey] }
 
-// namedBy reports whether a command in db names a moving key.
-func (m movingKeys) namedBy(db int, cmd *command.Command, argv [][]byte) bool {
+// Any reports whether there is a moving key.
+func (m MovingKeys) Any() bool { return len(m.keys) > 0 }
+
+// NamedBy reports whether a command in db names a moving key.
+func (m MovingKeys) NamedBy(db int, cmd *command.Command, argv [][]byte) bool {
 	refs, _ := cmd.KeysOf(argv, nil, false)
 	for _, r := range refs {
 		if m.keys[movingKey{db, string(argv[r.Index])}] > 0 {
@@ -29,8 +33,8 @@ func (m movingKeys) namedBy(db int, cmd *command.Command, argv [][]byte) bool {
 	return false
 }
 
-// inSlot reports whether the slot of a moving key matches.
-func (m movingKeys) inSlot(g *slot.Groups, match func(slot.Slot) bool) bool {
+// InSlot reports whether the slot of a moving key matches.
+func (m MovingKeys) InSlot(g *slot.Groups, match func(slot.Slot) bool) bool {
 	for k := range m.keys {
 		if match(g.OfString(k.key)) {
 			return true
@@ -40,34 +44,34 @@ func (m movingKeys) inSlot(g *slot.Groups, match func(slot.Slot) bool) bool {
 }
 
 // HoldKeys makes writes to keys of a database wait until LetKeysGo. REQUIRES: their stripes are held.
-func (b *barrier) HoldKeys(db int, keys [][]byte) {
+func (b *Barrier) HoldKeys(db int, keys [][]byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, k := range keys {
 		b.mu.moving.keys.add(movingKey{db, string(k)}, 1)
 	}
-	b.gates.set(GateMoving, true)
+	b.gates.Set(gate.Moving, true)
 }
 
 // LetKeysGo ends HoldKeys and retries the commands that waited. Any goroutine may call it.
-func (b *barrier) LetKeysGo(db int, keys [][]byte) {
+func (b *Barrier) LetKeysGo(db int, keys [][]byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, k := range keys {
 		b.mu.moving.keys.add(movingKey{db, string(k)}, -1)
 	}
 	if len(b.mu.moving.keys) == 0 {
-		b.gates.set(GateMoving, false)
+		b.gates.Set(gate.Moving, false)
 	}
 	b.wakeLocked(keysMoved)
 }
 
-// movesKeyIn reports whether the slot of a moving key matches. REQUIRES: the stripes of the matching slots are held.
-func (b *barrier) movesKeyIn(match func(slot.Slot) bool) bool {
-	if b.gates.closed()&GateMoving == 0 {
+// MovesKeyIn reports whether the slot of a moving key matches. REQUIRES: the stripes of the matching slots are held.
+func (b *Barrier) MovesKeyIn(match func(slot.Slot) bool) bool {
+	if b.gates.Closed()&gate.Moving == 0 {
 		return false
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.mu.moving.inSlot(b.groups(), match)
+	return b.mu.moving.InSlot(b.store.Groups(), match)
 }

@@ -1,4 +1,4 @@
-package dispatch
+package barrier
 
 import (
 	"testing"
@@ -10,34 +10,34 @@ import (
 )
 
 func TestWaitRules(t *testing.T) {
-	read, write := accessOf(command.ReadOnly), accessOf(command.Write)
-	commands := []access{
-		read, write, accessOf(command.MayReplicate), accessOf(command.NoAsyncLoading),
-		read | accessDrain, read | accessScan, write | accessFlush, write | accessSnapshot, write | accessBacklog,
+	read, write := AccessOf(command.ReadOnly), AccessOf(command.Write)
+	commands := []Access{
+		read, write, AccessOf(command.MayReplicate), AccessOf(command.NoAsyncLoading),
+		read | AccessDrain, read | AccessScan, write | AccessFlush, write | AccessSnapshot, write | AccessBacklog,
 	}
 	rows := []struct {
-		reason reasons
+		reason Reasons
 		waits  string // x for each of commands that waits
 		until  event
 	}{
-		{loadBeginning, "xxxxxxxxx", loadChanged},
-		{anyLoadBeginning, "...x.....", loadChanged},
+		{LoadBeginning, "xxxxxxxxx", loadChanged},
+		{AnyLoadBeginning, "...x.....", loadChanged},
 		{allPaused, "xxxxxxxxx", pauseEnded},
 		{writesPaused, ".xx...xxx", pauseEnded},
-		{primaryChanging, "xxxxxxxxx", pauseEnded},
-		{slotFrozen, "xxxxxxxxx", throttlesChanged},
+		{PrimaryChanging, "xxxxxxxxx", pauseEnded},
+		{SlotFrozen, "xxxxxxxxx", throttlesChanged},
 		{slotThrottled, ".xx...xxx", throttlesChanged},
 		{slotExclusive, "xxxxxxxxx", slotUnlocked},
 		{slotShared, ".xx...xxx", slotUnlocked},
 		{slotHeld, "....x....", slotUnlocked},
 		{anySlotLocked, "......x..", allUnlocked},
 		{anySlotExclusive, ".....x...", olderHoldsEnded},
-		{keyMoving, ".xx...xxx", keysMoved},
-		{snapshotFull, ".......x.", throttlesChanged},
-		{backlogFull, "........x", throttlesChanged},
+		{KeyMoving, ".xx...xxx", keysMoved},
+		{SnapshotFull, ".......x.", throttlesChanged},
+		{BacklogFull, "........x", throttlesChanged},
 	}
 	require.Len(t, waitRules, len(rows))
-	for active := range reasons(1) << len(rows) {
+	for active := range Reasons(1) << len(rows) {
 		for i, a := range commands {
 			var want waitRule
 			for _, row := range rows {
@@ -56,12 +56,12 @@ func TestWaitRules(t *testing.T) {
 func TestWaitQueueKeepsArrivalOrder(t *testing.T) {
 	var q waitQueue
 	paused, held := wakeup{event: pauseEnded}, wakeup{slotUnlocked, 7}
-	var all []waiter
+	var all []entry
 	for i, on := range []wakeup{paused, held, paused, held, held} {
-		all = append(all, waiter{new(client), on, uint64(i), uint64(i + 1)})
+		all = append(all, entry{new(Waiter), on, uint64(i), uint64(i + 1)})
 		q.push(all[i].c, on, all[i].lastHold)
 	}
-	require.Equal(t, []waiter{all[0], all[2]}, q.take(paused))
+	require.Equal(t, []entry{all[0], all[2]}, q.take(paused))
 	require.False(t, q.has(paused))
 	q.remove(all[0].c)
 	q.remove(all[3].c)
@@ -71,13 +71,13 @@ func TestWaitQueueKeepsArrivalOrder(t *testing.T) {
 }
 
 func TestUnfreezingDoesNotAdmitACommandWithAnOldRoute(t *testing.T) {
-	var b barrier
+	var b Barrier
 	var frozen slot.Set
 	frozen.Add(7)
 	b.FreezeSlots(&frozen)
-	p := probe{reasons: migrationReasons, access: accessAny, slots: []slot.Slot{7}, throttles: b.throttles.Load()}
+	p := Probe{Reasons: migrationReasons, Access: AccessAny, Slots: []slot.Slot{7}, Throttles: b.throttles.Load()}
 	b.FreezeSlots(new(slot.Set))
-	require.True(t, b.blocks(&p))
-	p.throttles = b.throttles.Load()
-	require.False(t, b.blocks(&p))
+	require.True(t, b.Blocks(&p))
+	p.Throttles = b.throttles.Load()
+	require.False(t, b.Blocks(&p))
 }

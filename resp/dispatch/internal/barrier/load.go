@@ -1,18 +1,22 @@
-package dispatch
+package barrier
 
-import "time"
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
+)
 
 // Redis does not read requests during a short load, so its clients never see LOADING for a small data set. To match that, commands
 // wait at the beginning of a load: at startup, in a full sync and in DEBUG RELOAD.
 
-// beginPatienceLocked opens GateFresh after patience, unless the load ends first.
-func (b *barrier) beginPatienceLocked(patience time.Duration) {
+// beginPatienceLocked opens gate.Fresh after patience, unless the load ends first.
+func (b *Barrier) beginPatienceLocked(patience time.Duration) {
 	var t *time.Timer
 	t = time.AfterFunc(patience, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if b.mu.patience == t {
-			b.gates.set(GateFresh, false)
+			b.gates.Set(gate.Fresh, false)
 			b.endPatienceLocked()
 		}
 	})
@@ -20,7 +24,7 @@ func (b *barrier) beginPatienceLocked(patience time.Duration) {
 }
 
 // endPatienceLocked retries the commands that wait for a load.
-func (b *barrier) endPatienceLocked() {
+func (b *Barrier) endPatienceLocked() {
 	if b.mu.patience == nil {
 		return
 	}

@@ -1,4 +1,4 @@
-package dispatch
+package barrier
 
 // Backlog is work that earlier writes have left to a store.Observer, and that has reached its bound. It is immutable and comparable.
 type Backlog interface {
@@ -12,12 +12,12 @@ type Backlog interface {
 
 // SetBacklog makes the writes that would add to a backlog wait, or lets them continue if it is nil. Other commands, expiry and
 // eviction go on, and so does a running script. The caller may hold stripes.
-func (b *barrier) SetBacklog(backlog Backlog) {
-	b.changeThrottles(func(t *throttles) { t.backlog = backlog })
+func (b *Barrier) SetBacklog(backlog Backlog) {
+	b.changeThrottles(func(t *Throttles) { t.backlog = backlog })
 }
 
 // AwaitBacklog paces a writer that has its own goroutine. REQUIRES: no stripe is held.
-func (b *barrier) AwaitBacklog(done <-chan struct{}) {
+func (b *Barrier) AwaitBacklog(done <-chan struct{}) {
 	if t := b.throttles.Load(); t != nil && t.backlog != nil {
 		t.backlog.Await(done)
 	}
