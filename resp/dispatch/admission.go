@@ -59,7 +59,7 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 	if a.Redirect != "" {
 		d.gates.SetPrimary(a.Redirect)
 	}
-	d.ownExpiry.track(a.Replica && !a.ReadOnly)
+	d.housekeeping.TrackOwnExpiry(a.Replica && !a.ReadOnly)
 	d.barrier.SwapGates(admissionGates, closed, barrier.AllHolders, a.Holds, a.LoadPatience)
 }
 

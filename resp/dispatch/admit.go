@@ -121,7 +121,7 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 		return resp.ErrStandby
 	}
 	if g&GateMemory != 0 && g&(GatePause|GateBusy) == 0 {
-		w.room = s.ImportOverdraft && d.limits.withinOverdraft(s) || w.evictor.makeRoom()
+		w.room = s.ImportOverdraft && d.limits.WithinOverdraft(s) || w.evictor.MakeRoom()
 		if c.conn != nil {
 			c.conn.TakePushes() // that keys were evicted comes before the reply
 		}

@@ -9,22 +9,6 @@ import (
 
 // This file applies the budget of working memory to commands.
 
-// Budget returns the budget of working memory, which the server shares.
-func (l *limits) Budget() *budget.Budget { return l.working }
-
-func (l *limits) newBudget(queries func() int64) *budget.Budget {
-	if queries == nil {
-		queries = func() int64 { return 0 }
-	}
-	enforced := func() int64 {
-		if !l.evicts() {
-			return 0
-		}
-		return l.maxMemory.Load()
-	}
-	return budget.New(budget.Inputs{MaxMemory: enforced, Used: l.used, Retained: l.store.RetainedBytes, Queries: queries})
-}
-
 // yieldToEviction puts a request back if it could add data while eviction is paused, and reports whether it did.
 func (w *worker) yieldToEviction(c *client, argv [][]byte, flags command.Flags) bool {
 	if flags&(command.DenyOOM|command.RunsScript) == 0 || w.within || !same(w.request.argv, argv) {

@@ -24,7 +24,7 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 		w.showMonitors("", argv)
 	}
 	mark := ctx.Out.Len()
-	if w.d.limits.working.Contended() {
+	if w.d.Budget().Contended() {
 		w.runContended(cmd)
 	} else {
 		cmd.Run(ctx)

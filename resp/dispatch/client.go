@@ -123,7 +123,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	if w.scriptRunner.on { // it runs over its time, and lets the loop serve others in between
 		w = w.innerWorker()
 	}
-	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
+	w.enterRound(l)
 	if w.turn != l.Turn {
 		w.turn, w.ended, w.turnEnd = l.Turn, 0, 0
 	}
@@ -158,8 +158,8 @@ func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 	if w.inner != nil {
 		w.inner.tally()
 	}
-	d.flushInvalidations(l)
-	w.keeper.unshipped = false
+	d.housekeeping.FlushInvalidations(l)
+	w.unshipped = false
 	d.shipper.Ship()
 	if p := d.rounds.Load(); p != nil && (*p).RoundEnded() {
 		l.Again()

@@ -86,4 +86,4 @@ func gateIf(g Gate, on bool) Gate {
 // TrackOwnExpiry makes a writable replica delete the keys whose expiry time its own clients have set.
 //
 // Deprecated: Use SetAdmission.
-func (d *Dispatcher) TrackOwnExpiry(on bool) { d.ownExpiry.track(on) }
+func (d *Dispatcher) TrackOwnExpiry(on bool) { d.housekeeping.TrackOwnExpiry(on) }

@@ -1,11 +1,16 @@
 package dispatch
 
 import (
+	"time"
+
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/maxmemory"
+	"github.com/sextantdb/sextant/resp/internal/budget"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The released names of the components under internal. The components document the details.
+// The released names of the components under internal. The components document the details. Any goroutine may call the methods.
 
 // PauseMode says which calls wait while clients are paused.
 type PauseMode = barrier.PauseMode
@@ -110,3 +115,42 @@ func (d *Dispatcher) HasExclusiveHold() bool { return d.barrier.HasExclusiveHold
 
 // CurrentWriters returns a function that reports whether the exclusive holds that exist now have ended.
 func (d *Dispatcher) CurrentWriters() (ended func() bool) { return d.barrier.CurrentWriters() }
+
+// Memory holds maxmemory and the related directives.
+type Memory = maxmemory.Settings
+
+// SetMemory puts m in force, here and in the store, whose access clocks follow the policy.
+func (d *Dispatcher) SetMemory(m Memory) {
+	d.tracking.SetMaxBytes((m.MaxBytes + 1) / 2) // tracked keys must not displace all data
+	d.limits.Set(m)
+}
+
+// SetAllowance lets the node exceed maxmemory by bytes before it evicts.
+func (d *Dispatcher) SetAllowance(bytes int64) { d.limits.SetAllowance(bytes) }
+
+// OverMemory returns the length of the current period above maxmemory, and of all such periods.
+func (d *Dispatcher) OverMemory() (current, total time.Duration) { return d.limits.OverMemory() }
+
+// Full reports whether the node is above maxmemory and has no key to evict.
+func (d *Dispatcher) Full() bool { return d.limits.Full() }
+
+// OutOfMemory reports whether clients' writes are failing for lack of memory.
+func (d *Dispatcher) OutOfMemory() bool { return d.limits.OutOfMemory() }
+
+// ReserveUsed is the growth of client state since the node became full, or 0 if it is not full.
+func (d *Dispatcher) ReserveUsed() int64 { return d.limits.ReserveUsed() }
+
+// Budget returns the budget of working memory, which the server shares.
+func (d *Dispatcher) Budget() *budget.Budget { return d.limits.Budget() }
+
+// SetExpireEffort puts active-expire-effort, 1 to 10, in force.
+func (d *Dispatcher) SetExpireEffort(n int64) { d.housekeeping.SetExpireEffort(n) }
+
+// SetActiveExpire switches the active removal of expired keys (DEBUG SET-ACTIVE-EXPIRE).
+func (d *Dispatcher) SetActiveExpire(on bool) { d.housekeeping.SetActiveExpire(on) }
+
+// DefragStatus describes background defragmentation.
+type DefragStatus = housekeeping.DefragStatus
+
+// Defrag returns the status of background defragmentation.
+func (d *Dispatcher) Defrag() DefragStatus { return d.housekeeping.Defrag() }

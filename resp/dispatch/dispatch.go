@@ -11,6 +11,8 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/maxmemory"
 	"github.com/sextantdb/sextant/resp/internal/fastclock"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/session"
@@ -83,7 +85,6 @@ type Dispatcher struct {
 	events   Broadcaster
 	clock    func() int64
 	wall     func() int64
-	recount  func()
 	pace     func()
 	fill     func() (more bool)
 	feed     *observe.Feed
@@ -93,18 +94,13 @@ type Dispatcher struct {
 
 	lazyExpire, lazyEvict func() bool
 
-	gates   gate.Word
-	commit  atomic.Pointer[Commit] // nil: replies wait for nothing
-	rounds  atomic.Pointer[Commit] // who is told when rounds end, or nil
-	notices noticeSources
+	gates  gate.Word
+	commit atomic.Pointer[Commit] // nil: replies wait for nothing
+	rounds atomic.Pointer[Commit] // who is told when rounds end, or nil
 
 	connectionState atomic.Int64 // sum of cost.reserved
 
-	ownExpiry ownExpiry
-	expire    atomic.Bool // active expiry on (DEBUG SET-ACTIVE-EXPIRE)
-	imports   importState
-
-	expireBudget atomic.Int64 // ns a tick of active expiry may take; see SetExpireEffort
+	imports importState
 
 	certUser func(*session.Session, *x509.Certificate) *acl.Account
 	denied   func(*session.Session, acl.Denial)
@@ -113,8 +109,9 @@ type Dispatcher struct {
 
 	linksClosing atomic.Bool // see CloseLinks
 
-	barrier *barrier.Barrier
-	limits
+	barrier      *barrier.Barrier
+	limits       *maxmemory.Limits
+	housekeeping *housekeeping.Shared
 	scriptMonitor
 
 	blocked blockedClients
@@ -127,8 +124,6 @@ type Dispatcher struct {
 		clients map[int64]*client
 		logins  logins
 	}
-
-	defrag defragTimer
 }
 
 // Stats are the numbers dispatch counts.
@@ -147,7 +142,7 @@ type Stats struct {
 	Watching     stat.Level // watching_clients
 	BlockedBytes stat.Level // mem_clients_blocked
 
-	OwnExpires stat.Level // slave_expires_tracked_keys: see own.go
+	OwnExpires stat.Level // slave_expires_tracked_keys
 
 	BlockingKeys        stat.Level // total_blocking_keys: keys that clients wait for
 	BlockingKeysOnNoKey stat.Level // total_blocking_keys_on_nokey: of them, keys whose end is waited for
@@ -193,48 +188,44 @@ func New(o Options) *Dispatcher {
 	if d.wall = o.NowMs; d.wall == nil {
 		d.wall = func() int64 { return time.Now().UnixMilli() }
 	}
-	if d.recount = o.Recount; d.recount == nil {
-		d.recount = func() {}
+	d.tracking = tracking.New(d.receiver)
+	d.workers = make([]*worker, max(o.Loops, 1))
+	d.limits = maxmemory.New(maxmemory.Inputs{
+		Store: o.Store, Gates: &d.gates, Clock: d.clock, Other: orZero(o.OtherBytes), Queries: orZero(o.QueryBytes), State: d.stateBytes,
+		OverNs: &d.Stats.OverNs,
+	})
+	if o.Recount == nil {
+		o.Recount = func() {}
 	}
-	d.ownExpiry = ownExpiry{store: o.Store, count: &d.Stats.OwnExpires, keys: make([]map[waitKey]struct{}, o.Store.Stripes())}
-	d.limits = limits{store: o.Store, gates: &d.gates, clock: d.clock, other: o.OtherBytes, overNs: &d.Stats.OverNs}
-	if o.OtherBytes == nil {
-		d.limits.other = func() int64 { return 0 }
-	}
-	d.limits.working = d.limits.newBudget(o.QueryBytes)
+	d.housekeeping = housekeeping.New(housekeeping.Inputs{
+		Store: o.Store, Gates: &d.gates, Limits: d.limits, Tracking: d.tracking, Loops: len(d.workers), Clock: d.clock, Recount: o.Recount,
+		Worked: d.observer.Worked, ExpireStopped: &d.Stats.ExpireStopped, ExpireNs: &d.Stats.ExpireNs, OwnExpires: &d.Stats.OwnExpires,
+	})
 	d.scriptMonitor = scriptMonitor{gates: &d.gates, clock: d.clock, onSlow: o.ScriptSlow}
 	d.certUser = o.CertUser
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}
 	}
 	d.lazyExpire, d.lazyEvict = o.LazyExpire, o.LazyEvict
-	d.expire.Store(true)
-	d.SetExpireEffort(1)
 	d.blocked = blockedClients{store: o.Store, stats: &d.Stats, stripes: make([]stripeWaiters, o.Store.Stripes())}
 	d.mu.clients = map[int64]*client{}
-	d.tracking = tracking.New(d.receiver)
-	d.workers = make([]*worker, max(o.Loops, 1))
 	for i := range d.workers {
-		d.workers[i] = newWorker(d, i)
+		w := newWorker(d, i, false)
+		d.workers[i], w.keeper = w, d.housekeeping.NewKeeper(i, w.evictor)
 	}
-	for _, w := range d.workers {
-		w.scheduleHousekeeping()
-	}
-	d.notices.evicting = make([]paddedCount, 1+len(d.workers))
 	d.workers[0].warmer.Hold = len(d.workers) == 1
 	return d
 }
 
-// Table is the command table requests are looked up in.
-func (d *Dispatcher) Table() *command.Table { return d.table }
-
-// SetExpireEffort puts active-expire-effort, 1 to 10, in force.
-func (d *Dispatcher) SetExpireEffort(n int64) {
-	d.expireBudget.Store(expireBudgetNs + (n-1)*expireEffortNs)
+func orZero(bytes func() int64) func() int64 {
+	if bytes == nil {
+		return func() int64 { return 0 }
+	}
+	return bytes
 }
 
-// SetActiveExpire switches the active removal of expired keys (DEBUG SET-ACTIVE-EXPIRE).
-func (d *Dispatcher) SetActiveExpire(on bool) { d.expire.Store(on) }
+// Table is the command table requests are looked up in.
+func (d *Dispatcher) Table() *command.Table { return d.table }
 
 // Commands is how many calls were run (total_commands_processed), appliers' left out.
 func (d *Dispatcher) Commands() (n int64) {

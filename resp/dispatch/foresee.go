@@ -28,7 +28,7 @@ func (d *Dispatcher) worthPrefetching() bool {
 // processor's cache, all of them at a time.
 func (d *Dispatcher) Foresee(l *server.Loop, next []server.Next) {
 	w := d.workers[l.Index()]
-	if !w.keeper.large {
+	if !w.prefetch.worthwhile {
 		return
 	}
 	w.prefetch.begin()
@@ -51,10 +51,11 @@ const hashedKeys = 16
 
 // prefetcher is a worker's state for the latest batch of requests.
 type prefetcher struct {
-	finder command.Finder
-	refs   []command.KeyRef
-	batch  uint64
-	keys   []store.KnownKey // of its multi-key commands
+	finder     command.Finder
+	refs       []command.KeyRef
+	batch      uint64
+	worthwhile bool             // see worthPrefetching
+	keys       []store.KnownKey // of its multi-key commands
 }
 
 func (p *prefetcher) begin() {

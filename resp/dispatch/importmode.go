@@ -35,23 +35,6 @@ func (d *Dispatcher) endImportStream(s *session.Session) {
 	}
 }
 
-// An overdraft is maxmemory divided by overdraftShare. minOverdraft covers the buffers of a load into a small node.
-const overdraftShare, minOverdraft = 16, 16 << 20
-
-// overdraft returns by how many bytes the writes of s may exceed maxmemory. The node evicts the excess after the last import stream
-// has closed, so there is no overdraft without an eviction policy.
-func (l *limits) overdraft(s *session.Session) int64 {
-	if !s.ImportOverdraft || store.Policy(l.policy.Load()) == store.NoEviction {
-		return 0
-	}
-	return max(l.maxMemory.Load()/overdraftShare, minOverdraft)
-}
-
-// withinOverdraft reports whether the node is below maxmemory plus the overdraft of s.
-func (l *limits) withinOverdraft(s *session.Session) bool {
-	return l.used() <= l.maxMemory.Load()+l.allowance.Load()+l.overdraft(s)
-}
-
 func (d *Dispatcher) changeImports(change func(*importState)) {
 	s := &d.imports
 	s.mu.Lock()

@@ -64,7 +64,7 @@ func (c *client) retry() {
 	c.sess.Clear(session.Blocked)
 	w.d.Stats.Blocked.Add(-1)
 	l := c.conn.Loop()
-	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
+	w.enterRound(l)
 	w.ended = 0
 	c.out.Proto = c.sess.Proto()
 	if w.serve(c, argv) != postponed {

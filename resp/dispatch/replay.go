@@ -52,7 +52,7 @@ func (r *Replayer) Replay(cmd *command.Command, argv [][]byte, encoded []byte) e
 // MakeRoom evicts keys as a client's write would, and reports whether the write would be admitted. REQUIRES: not within Run.
 func (r *Replayer) MakeRoom(nowMs int64) bool {
 	r.w.nowMs = nowMs
-	return r.w.evictor.makeRoom()
+	return r.w.evictor.MakeRoom()
 }
 
 // Refusal returns the error that clients get for writes because of a failing disk or too few replicas, or nil.

@@ -144,7 +144,7 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 		return w.refuseOrRedirect(c, cmd, argv, flags, refusal, gates)
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
 		return w.queue(c, cmd, argv)
-	case gates&GateMemory != 0 && w.d.limits.working.Paused() && w.yieldToEviction(c, argv, flags):
+	case gates&GateMemory != 0 && w.d.Budget().Paused() && w.yieldToEviction(c, argv, flags):
 		return yielded
 	}
 	return proceed
@@ -281,8 +281,8 @@ func (w *worker) journal(c *client, cmd *command.Command) {
 	} else if w.ran != nil {
 		w.ran()
 	}
-	if w.txn.TouchedKeys() > 0 && w.d.ownExpiry.on.Load() && !c.policy.replays {
-		w.d.ownExpiry.update(&w.txn)
+	if w.txn.TouchedKeys() > 0 && !c.policy.replays {
+		w.d.housekeeping.Wrote(&w.txn)
 	}
 	if w.d.commit.Load() != nil {
 		w.noteNeed()

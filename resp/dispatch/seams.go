@@ -89,7 +89,7 @@ func (d *Dispatcher) SetCommit(c Commit, repliesWait bool) {
 // publish appends what the open Txn has changed to the Sink, and returns the offset behind it.
 func (w *worker) publish(e *command.Effects) int64 {
 	offset := w.d.sink.Append(e)
-	w.keeper.unshipped = true
+	w.unshipped = true
 	if p := w.d.commit.Load(); p != nil {
 		w.txn.SetMark((*p).Need())
 	}

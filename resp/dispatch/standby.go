@@ -16,6 +16,6 @@ func (r *Replayer) Reply() []byte { return r.out.Bytes() }
 // exceeds the limit before it evicts, and the evictions arrive after the writes.
 func (r *Replayer) NearLimit() bool {
 	d := r.w.d
-	limit := d.limits.maxMemory.Load()
-	return d.limits.used()-d.limits.allowance.Load()-limit <= limit/16
+	limit := d.limits.Max()
+	return d.limits.Used()-d.limits.Allowance()-limit <= limit/16
 }

@@ -107,7 +107,7 @@ func WithoutScripts(c *command.Ctx, f func()) bool {
 	if len(w.slots) > 0 { // LinkSlot locks a stripe even for a command without keys
 		return false
 	}
-	if d.limits.since.Load() != 0 { // each Executor.Admit in f would evict until its time limit
+	if d.limits.Over() { // each Executor.Admit in f would evict until its time limit
 		return false
 	}
 	if m.begun.Load() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -53,11 +54,12 @@ type worker struct {
 
 	finder    command.Finder
 	done      tally
-	commands  atomic.Int64 // calls run; written by the owner, read by anyone
-	need      int64        // what the reply being given waits for; 0: nothing. See Commit
-	waits     atomic.Bool  // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
-	keeper    keeper
-	evictor   evictor
+	commands  atomic.Int64         // calls run; written by the owner, read by anyone
+	need      int64                // what the reply being given waits for; 0: nothing. See Commit
+	waits     atomic.Bool          // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
+	unshipped bool                 // it may have appended to the journal since BeforeWrite
+	keeper    *housekeeping.Keeper // nil except for the worker of a loop
+	evictor   *housekeeping.Evictor
 	waker     waker
 	warmer    store.Warmer
 	prefetch  prefetcher
@@ -103,14 +105,11 @@ type tally struct {
 
 var delWord, unlinkWord = []byte("DEL"), []byte("UNLINK")
 
-func newWorker(d *Dispatcher, index int) *worker {
-	w := &worker{d: d, callState: callState{index: index}, finder: command.NewFinder(d.table), jobs: newJobQueue()}
+func newWorker(d *Dispatcher, index int, within bool) *worker {
+	w := &worker{d: d, within: within, callState: callState{index: index}, finder: command.NewFinder(d.table), jobs: newJobQueue()}
 	w.prefetch.finder = command.NewFinder(d.table)
 	w.random.Seed(d.store.RandSeed(), uint64(index))
-	w.evictor = evictor{
-		host: w, store: d.store, gates: &d.gates, clock: d.clock, limits: &d.limits, recount: d.recount,
-		tracking: d.tracking, notices: &d.notices, observer: d.observer,
-	}
+	w.evictor = d.housekeeping.NewEvictor(keeperHost{w}, within)
 	w.waker = waker{
 		host: w, cur: &w.callState, store: d.store, blocked: &d.blocked, stats: &d.Stats, observer: d.observer, clock: d.clock, wall: d.wall,
 	}
@@ -128,7 +127,10 @@ func newWorker(d *Dispatcher, index int) *worker {
 }
 
 // newBackgroundWorker returns a worker for a goroutine that is not an event loop.
-func (d *Dispatcher) newBackgroundWorker() *worker { return newWorker(d, len(d.workers)) }
+func (d *Dispatcher) newBackgroundWorker() *worker { return newWorker(d, len(d.workers), false) }
+
+// enterRound gives the worker the loop and the time of the running round.
+func (w *worker) enterRound(l *server.Loop) { w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono }
 
 // LoopIndex lets scripts keep one interpreter per event loop.
 func (w *worker) LoopIndex() int { return w.index }
@@ -136,8 +138,7 @@ func (w *worker) LoopIndex() int { return w.index }
 // innerWorker is the worker that runs commands while a script of w does.
 func (w *worker) innerWorker() *worker {
 	if w.inner == nil {
-		w.inner = newWorker(w.d, w.index)
-		w.inner.within, w.inner.evictor.noSleep = true, true
+		w.inner = newWorker(w.d, w.index, true)
 	}
 	return w.inner
 }

@@ -1,4 +1,4 @@
-package dispatch
+package housekeeping
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ const (
 
 // tidier frees deleted data, compacts the arena and returns free memory to the system. It changes no key. Owned by one event loop.
 type tidier struct {
-	host   taskHost
+	host   Host
 	store  *store.Store
 	clock  func() int64
 	defrag *defragTimer
@@ -31,7 +31,7 @@ type tidier struct {
 
 // free frees some deleted data.
 func (t *tidier) free(stripe int) housekeep.Result {
-	txn := t.host.tryStripe(stripe)
+	txn := t.host.TryStripe(stripe)
 	if txn == nil {
 		return housekeep.Locked
 	}
@@ -65,7 +65,7 @@ func (t *tidier) compactionDue(stripe int) bool {
 
 // compact moves some blocks out of sparse slabs.
 func (t *tidier) compact(stripe int) housekeep.Result {
-	txn := t.host.tryStripe(stripe)
+	txn := t.host.TryStripe(stripe)
 	if txn == nil {
 		t.rest.worked = true
 		return housekeep.Locked
@@ -82,7 +82,7 @@ func (t *tidier) compact(stripe int) housekeep.Result {
 // compress compresses some existing values. It keeps pace with the holes that they leave, because compactionDue waits while the data
 // shrinks.
 func (t *tidier) compress(stripe int) housekeep.Result {
-	txn := t.host.tryStripe(stripe)
+	txn := t.host.TryStripe(stripe)
 	if txn == nil {
 		return housekeep.Locked
 	}
@@ -95,7 +95,7 @@ func (t *tidier) compress(stripe int) housekeep.Result {
 
 // convertClocks converts some access clocks. It is urgent, because eviction misjudges the remaining keys.
 func (t *tidier) convertClocks(stripe int) housekeep.Result {
-	txn := t.host.tryStripe(stripe)
+	txn := t.host.TryStripe(stripe)
 	if txn == nil {
 		return housekeep.Locked
 	}

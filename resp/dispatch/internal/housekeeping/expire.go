@@ -1,4 +1,4 @@
-package dispatch
+package housekeeping
 
 import (
 	"sync/atomic"
@@ -11,23 +11,20 @@ import (
 
 // expirer removes the expired keys that no command touches. Owned by one event loop.
 type expirer struct {
-	host     taskHost
-	store    *store.Store
-	gates    *gate.Word
-	enabled  *atomic.Bool // see SetActiveExpire
-	own      *ownExpiry
-	stats    *Stats
-	observer Observer
+	host    Host
+	in      *Inputs
+	enabled *atomic.Bool // see SetActiveExpire
+	own     *ownExpiry
 }
 
 func (e *expirer) due(stripe int) bool {
-	return e.store.NextExpire(stripe) < e.host.now() &&
-		e.gates.View() == store.ViewPrimary && e.enabled.Load() && e.gates.Closed()&(GateLoading|GatePause|gate.Standby) == 0
+	return e.in.Store.NextExpire(stripe) < e.host.Now() &&
+		e.in.Gates.View() == store.ViewPrimary && e.enabled.Load() && e.in.Gates.Closed()&(gate.Loading|gate.Pause|gate.Standby) == 0
 }
 
 // step removes some expired keys and hash fields, on a primary.
 func (e *expirer) step(stripe int) housekeep.Result {
-	txn := e.host.tryStripe(stripe)
+	txn := e.host.TryStripe(stripe)
 	if txn == nil {
 		return housekeep.Locked
 	}
@@ -36,14 +33,14 @@ func (e *expirer) step(stripe int) housekeep.Result {
 		return housekeep.Done
 	}
 	_, more := txn.ContinueExpiry(expireStep)
-	e.host.commitExpired()
-	return progress(more, e.store.NextExpire(stripe) < e.host.now()-expireLagMs)
+	e.host.CommitExpired()
+	return progress(more, e.in.Store.NextExpire(stripe) < e.host.Now()-expireLagMs)
 }
 
 func (e *expirer) count(ns int64, exhausted bool) {
 	if exhausted {
-		e.stats.ExpireStopped.Inc()
+		e.in.ExpireStopped.Inc()
 	}
-	e.stats.ExpireNs.Add(ns)
-	e.observer.Worked(observe.EventExpireCycle, ns)
+	e.in.ExpireNs.Add(ns)
+	e.in.Worked(observe.EventExpireCycle, ns)
 }

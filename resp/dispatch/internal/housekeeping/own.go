@@ -1,8 +1,9 @@
-package dispatch
+package housekeeping
 
 import (
 	"sync/atomic"
 
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
@@ -15,7 +16,12 @@ type ownExpiry struct {
 	count *stat.Level // of keys
 
 	on   atomic.Bool
-	keys []map[waitKey]struct{} // by stripe, and guarded by it
+	keys []map[ownKey]struct{} // by stripe, and guarded by it
+}
+
+type ownKey struct {
+	db  int
+	key string
 }
 
 // track starts or stops remembering keys. Any goroutine may call it, even under stripes, but an open Txn may miss its own writes.
@@ -39,9 +45,9 @@ func (o *ownExpiry) update(txn *store.Txn) {
 		}
 		stripe := o.store.Stripe(o.store.Slot(n.Key))
 		if txn.SelectDB(n.DB); hasExpiry(txn, n.Key) {
-			o.remember(stripe, waitKey{n.DB, string(n.Key)})
+			o.remember(stripe, ownKey{n.DB, string(n.Key)})
 		} else {
-			o.forget(stripe, waitKey{n.DB, string(n.Key)})
+			o.forget(stripe, ownKey{n.DB, string(n.Key)})
 		}
 	}
 	txn.SelectDB(db)
@@ -54,17 +60,17 @@ func hasExpiry(txn *store.Txn, key []byte) bool {
 	return ok && e.ExpireAt() != store.NoExpire
 }
 
-func (o *ownExpiry) remember(stripe int, k waitKey) {
+func (o *ownExpiry) remember(stripe int, k ownKey) {
 	if _, known := o.keys[stripe][k]; !known {
 		if o.keys[stripe] == nil {
-			o.keys[stripe] = map[waitKey]struct{}{}
+			o.keys[stripe] = map[ownKey]struct{}{}
 		}
 		o.keys[stripe][k] = struct{}{}
 		o.count.Add(1)
 	}
 }
 
-func (o *ownExpiry) forget(stripe int, k waitKey) {
+func (o *ownExpiry) forget(stripe int, k ownKey) {
 	if _, known := o.keys[stripe][k]; known {
 		delete(o.keys[stripe], k)
 		o.count.Add(-1)
@@ -75,12 +81,12 @@ func (e *expirer) ownDue(int) bool { return e.own.count.Load() > 0 && e.enabled.
 
 // stepOwn removes some remembered keys that have expired.
 func (e *expirer) stepOwn(stripe int) housekeep.Result {
-	txn := e.host.lockStripe(stripe)
+	txn := e.host.LockStripe(stripe)
 	if txn == nil {
 		return housekeep.Locked
 	}
 	o, budget := e.own, expireStep
-	on := o.on.Load() && e.gates.Closed()&(GateLoading|GatePause) == 0
+	on := o.on.Load() && e.in.Gates.Closed()&(gate.Loading|gate.Pause) == 0
 	for k := range o.keys[stripe] { // another order each time
 		if budget--; budget < 0 {
 			break
@@ -98,6 +104,6 @@ func (e *expirer) stepOwn(stripe int) housekeep.Result {
 			}
 		}
 	}
-	e.host.commitExpired()
+	e.host.CommitExpired()
 	return housekeep.Done
 }

@@ -1,4 +1,4 @@
-package dispatch
+package housekeeping
 
 import (
 	"time"
@@ -6,7 +6,6 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
-	"github.com/sextantdb/sextant/resp/tracking"
 	"github.com/sextantdb/sextant/store"
 )
 
@@ -20,22 +19,21 @@ const (
 	compactSteps = 16
 	compactBurst = 8 << 20 // the most evicted bytes that one call compacts for
 
+	// The backoff while a script holds deleted data.
+	lockWaitLeast = 10 * time.Microsecond
+	lockWaitMost  = time.Millisecond
+
 	// scriptWaitMaxNs bounds a worker's wait for a script that holds deleted data. It is the default busy-reply-threshold, so it
 	// matters where that is 0 or higher.
 	scriptWaitMaxNs = 5e9
 )
 
-// evictor enforces maxmemory for one worker, which owns it.
-type evictor struct {
-	host     taskHost
-	store    *store.Store
-	gates    *gate.Word
-	clock    func() int64
-	limits   *limits
-	recount  func() // Options.Recount
-	tracking *tracking.Table
-	notices  *noticeSources
-	observer Observer
+// Evictor enforces maxmemory for one worker, which owns it. Before a command, it evicts for a limited time and leaves the rest as a
+// backlog to the loop's Keeper. It never lets writes get more than a small overshoot ahead.
+type Evictor struct {
+	host    Host
+	in      *Inputs
+	notices *noticeSources
 
 	scheduled bool // housekeeping calls step
 	enforces  bool // it also evicts while no command does
@@ -43,7 +41,7 @@ type evictor struct {
 
 	candidates   store.Evictor
 	flow         noticeFlow
-	backlog      bool  // makeRoom has left work to housekeeping
+	backlog      bool  // MakeRoom has left work to housekeeping
 	couldEvict   bool  // at the last tick
 	level        int64 // see noteLevel
 	maxMemory    int64 // the limit at the last noteLevel
@@ -52,19 +50,24 @@ type evictor struct {
 	compacted    int   // the stripe that it worked on
 }
 
-func (e *evictor) tick() {
+// NewEvictor returns an Evictor. With noSleep it never waits for a script, because its worker has interrupted one.
+func (s *Shared) NewEvictor(host Host, noSleep bool) *Evictor {
+	return &Evictor{host: host, in: &s.in, notices: &s.notices, noSleep: noSleep}
+}
+
+func (e *Evictor) tick() {
 	e.noteLevel()
-	e.couldEvict = e.maxMemory > 0 && e.limits.evicts() && e.gates.Closed()&(GateLoading|GatePause|GateImport|gate.Standby) == 0 &&
-		e.store.Evictable(store.Policy(e.limits.policy.Load()))
-	if !e.store.AnyReclaimable() {
+	e.couldEvict = e.maxMemory > 0 && e.in.Limits.Evicts() && e.in.Gates.Closed()&(gate.Loading|gate.Pause|gate.Import|gate.Standby) == 0 &&
+		e.in.Store.Evictable(e.in.Limits.Policy())
+	if !e.in.Store.AnyReclaimable() {
 		e.scriptWaitNs = 0
 	}
 }
 
 // reclaim frees one step of deleted data and reports whether it did. If not, locked reports whether there is deleted data in a
 // stripe that a script may hold.
-func (e *evictor) reclaim() (freed, locked bool) {
-	s := e.store
+func (e *Evictor) reclaim() (freed, locked bool) {
+	s := e.in.Store
 	if !s.AnyReclaimable() {
 		return false, false
 	}
@@ -72,7 +75,7 @@ func (e *evictor) reclaim() (freed, locked bool) {
 		if !s.Reclaimable(stripe) {
 			continue
 		}
-		txn := e.host.lockStripe(stripe)
+		txn := e.host.LockStripe(stripe)
 		if txn == nil {
 			locked = true
 			continue
@@ -86,15 +89,15 @@ func (e *evictor) reclaim() (freed, locked bool) {
 	return false, locked
 }
 
-// makeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
+// MakeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
 // on. It reports false when nothing may go that would make room.
-func (e *evictor) makeRoom() bool {
-	limit := e.limits.maxMemory.Load()
+func (e *Evictor) MakeRoom() bool {
+	limit := e.in.Limits.Max()
 	if limit != 0 {
-		limit += e.limits.allowance.Load()
+		limit += e.in.Limits.Allowance()
 	}
-	if limit == 0 || e.limits.used() <= limit || !e.limits.evicts() {
-		e.limits.setOver(false)
+	if limit == 0 || e.in.Limits.Used() <= limit || !e.in.Limits.Evicts() {
+		e.in.Limits.SetOver(false)
 		return true
 	}
 	return e.evictDownTo(limit)
@@ -102,46 +105,46 @@ func (e *evictor) makeRoom() bool {
 
 // noteLevel records the memory in use, which commands must not raise while housekeeping evicts a backlog. Only a new limit,
 // or a time without eviction, adds to the backlog. Large writes would otherwise get further ahead with every tick.
-func (e *evictor) noteLevel() {
-	maxMemory, used := e.limits.maxMemory.Load(), e.limits.used()
+func (e *Evictor) noteLevel() {
+	maxMemory, used := e.in.Limits.Max(), e.in.Limits.Used()
 	if maxMemory == e.maxMemory && e.couldEvict {
-		used = min(used, max(e.level, maxMemory+e.limits.allowance.Load()))
+		used = min(used, max(e.level, maxMemory+e.in.Limits.Allowance()))
 	}
 	e.maxMemory, e.level = maxMemory, used
 }
 
 // listenersBehind reports whether the eviction of a backlog should wait for its notices to be sent.
-func (e *evictor) listenersBehind() bool {
-	l := e.host.eventLoop()
-	return l != nil && (e.limits.working.Paused() || e.flow.congested(l.Server().UnsentNoticeBytes(), l.Mono))
+func (e *Evictor) listenersBehind() bool {
+	l := e.host.EventLoop()
+	return l != nil && (e.in.Limits.Budget().Paused() || e.flow.congested(l.Server().UnsentNoticeBytes(), l.Mono))
 }
 
-// evictDownTo is makeRoom for a node above the limit.
-func (e *evictor) evictDownTo(limit int64) bool {
-	start, most := e.clock(), e.limits.evictNs.Load()
-	before := e.store.UsedBytes()
-	if e.maxMemory != e.limits.maxMemory.Load() {
+// evictDownTo is MakeRoom for a node above the limit.
+func (e *Evictor) evictDownTo(limit int64) bool {
+	start, most := e.in.Clock(), e.in.Limits.EvictNs()
+	before := e.in.Store.UsedBytes()
+	if e.maxMemory != e.in.Limits.Max() {
 		e.noteLevel() // all that exceeds a new limit is backlog
 	}
 	// The time limit spreads a backlog, as after CONFIG SET maxmemory, over many calls. It must not let writes outrun eviction.
 	ceiling := max(e.level, limit+max(overshootMin, limit/overshootShare))
-	canWait := func() bool { return e.limits.used() <= ceiling }
+	canWait := func() bool { return e.in.Limits.Used() <= ceiling }
 	// Once housekeeping has the backlog, a command evicts only what writes have added. A pipeline would otherwise take the time
 	// limit for each of its commands before the loop sends any output.
 	scheduled := e.backlog && e.scheduled
-	outOfTime := func() bool { return (scheduled || e.clock()-start > most) && canWait() }
-	evicting := e.notices.on(e.host.eventLoop())
+	outOfTime := func() bool { return (scheduled || e.in.Clock()-start > most) && canWait() }
+	evicting := e.notices.on(e.host.EventLoop())
 	evicting.Add(1)
 	defer func() {
 		evicting.Add(-1)
-		e.compactAfterEviction(before - e.store.UsedBytes())
+		e.compactAfterEviction(before - e.in.Store.UsedBytes())
 		e.noteLevel()
-		e.observer.Worked(observe.EventEvictionCycle, e.clock()-start)
-		e.limits.setOver(e.limits.used() > limit)
+		e.in.Worked(observe.EventEvictionCycle, e.in.Clock()-start)
+		e.in.Limits.SetOver(e.in.Limits.Used() > limit)
 	}()
 	backoff := lockWaitLeast
-	for tries, evicted := 0, 0; e.limits.used() > limit; {
-		if !e.limits.evicts() {
+	for tries, evicted := 0, 0; e.in.Limits.Used() > limit; {
+		if !e.in.Limits.Evicts() {
 			return true
 		}
 		// Deleted data, including the rest of a large evicted value, goes before live keys.
@@ -160,23 +163,23 @@ func (e *evictor) evictDownTo(limit int64) bool {
 			return false
 		case locked:
 			// Above the ceiling, wait for the script. Either gate stops writes, and the loop must then serve SCRIPT KILL or a failover.
-			if e.limits.used() <= ceiling || e.noSleep || e.gates.Closed()&(GateBusy|GatePause) != 0 {
+			if e.in.Limits.Used() <= ceiling || e.noSleep || e.in.Gates.Closed()&(gate.Busy|gate.Pause) != 0 {
 				return true
 			}
-			began := e.clock()
+			began := e.in.Clock()
 			time.Sleep(backoff) // a script does not signal its end
-			e.scriptWaitNs += e.clock() - began
+			e.scriptWaitNs += e.in.Clock() - began
 			backoff = min(2*backoff, lockWaitMost)
 			continue
 		}
-		policy := store.Policy(e.limits.policy.Load())
-		suspended := e.gates.Closed()&(GateImport|gate.Standby) != 0
-		if suspended || tries > 2*e.store.Stripes() || tries == 0 && !e.store.Evictable(policy) { // no search where there is nothing: each call would make it
+		policy := e.in.Limits.Policy()
+		suspended := e.in.Gates.Closed()&(gate.Import|gate.Standby) != 0
+		if suspended || tries > 2*e.in.Store.Stripes() || tries == 0 && !e.in.Store.Evictable(policy) { // no search where there is nothing: each call would make it
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
-			if e.recount(); e.limits.used() <= limit {
+			if e.in.Recount(); e.in.Limits.Used() <= limit {
 				return true
 			}
-			if !e.tracking.Shed(e.host.eventLoop()) { // clients can read tracked keys again, which is better than refusing a write
+			if !e.in.Tracking.Shed(e.host.EventLoop()) { // clients can read tracked keys again, which is better than refusing a write
 				return false
 			}
 			if e.backlog = outOfTime(); e.backlog {
@@ -191,8 +194,8 @@ func (e *evictor) evictDownTo(limit int64) bool {
 		if e.candidates.Wants(policy) {
 			tries++
 			// Wait for the stripe: it may hold the only evictable keys.
-			if txn := e.host.lockStripe(e.candidates.Next(e.store, policy)); txn != nil {
-				e.candidates.Sample(txn, int(e.limits.samples.Load()))
+			if txn := e.host.LockStripe(e.candidates.Next(e.in.Store, policy)); txn != nil {
+				e.candidates.Sample(txn, e.in.Limits.Samples())
 				txn.End()
 			}
 		}
@@ -200,12 +203,15 @@ func (e *evictor) evictDownTo(limit int64) bool {
 		if !ok {
 			continue
 		}
-		gone, allowed := e.host.evict(db, key)
+		gone, allowed := e.host.Evict(db, key)
 		if !allowed {
 			return true
 		}
 		if !gone {
 			continue
+		}
+		if e.in.Tracking.Prefixes() > 0 {
+			e.notices.gathered.Store(true)
 		}
 		tries = 0
 		if evicted++; evicted%16 == 0 && outOfTime() {
@@ -218,11 +224,11 @@ func (e *evictor) evictDownTo(limit int64) bool {
 
 // compactAfterEviction applies backpressure when housekeeping cannot keep up with fragmentation. Evicted keys leave holes
 // that only values of the same size can reuse, so the process would grow whenever the sizes in a workload change.
-func (e *evictor) compactAfterEviction(freed int64) {
-	s := e.store
+func (e *Evictor) compactAfterEviction(freed int64) {
+	s := e.in.Store
 	for e.evicted = min(e.evicted+max(freed, 0), compactBurst); e.evicted >= compactEvery; e.evicted -= compactEvery {
 		e.compacted = (e.compacted + 1) % s.Stripes()
-		txn := e.host.tryStripe(e.compacted)
+		txn := e.host.TryStripe(e.compacted)
 		if txn == nil {
 			continue
 		}
@@ -234,15 +240,15 @@ func (e *evictor) compactAfterEviction(freed int64) {
 }
 
 // due reports whether this loop has a backlog. The first loop also enforces maxmemory while no command does.
-func (e *evictor) due(int) bool {
-	return e.backlog || e.enforces && e.maxMemory > 0 && (e.limits.used() > e.maxMemory && e.limits.evicts() || e.limits.since.Load() != 0)
+func (e *Evictor) due(int) bool {
+	return e.backlog || e.enforces && e.maxMemory > 0 && (e.in.Limits.Used() > e.maxMemory && e.in.Limits.Evicts() || e.in.Limits.Over())
 }
 
 // step evicts for as long as one command may.
-func (e *evictor) step(int) housekeep.Result {
+func (e *Evictor) step(int) housekeep.Result {
 	e.backlog = false
-	if e.gates.Closed()&(GateMemory|GateLoading|GatePause) == GateMemory {
-		e.makeRoom()
+	if e.in.Gates.Closed()&(gate.Memory|gate.Loading|gate.Pause) == gate.Memory {
+		e.MakeRoom()
 	}
 	return progress(e.backlog && !e.listenersBehind(), false)
 }

@@ -1,4 +1,4 @@
-package dispatch
+package housekeeping
 
 import (
 	"cmp"
@@ -64,9 +64,9 @@ func (f *noticeFlow) enforceLimit(l *server.Loop, b *budget.Budget) {
 }
 
 // paused reports whether even eviction that makes room for a write must wait for the listeners.
-func (e *evictor) paused() bool {
-	l := e.host.eventLoop()
-	return l != nil && e.limits.working.ReviewNotices(l.Server().UnsentNoticeBytes(), e.clock)
+func (e *Evictor) paused() bool {
+	l := e.host.EventLoop()
+	return l != nil && e.in.Limits.Budget().ReviewNotices(l.Server().UnsentNoticeBytes(), e.in.Clock)
 }
 
 // noticeSources tells which pushes are notices. Any goroutine.
@@ -89,20 +89,15 @@ func (s *noticeSources) on(l *server.Loop) *paddedCount {
 	return &s.evicting[1+l.Index()]
 }
 
-// push sends a message to the client. from is the loop of the caller, or nil.
-func (c *client) push(from *server.Loop, m server.Message) {
-	if c.w.d.notices.on(from).Load() > 0 {
-		c.conn.PushNotice(from, m)
-	} else {
-		c.conn.PushMessage(from, m)
-	}
-}
+// Evicting reports whether an eviction is running on a loop, so that the messages which the loop pushes now are notices. nil stands
+// for all goroutines outside the loops.
+func (s *Shared) Evicting(l *server.Loop) bool { return s.notices.on(l).Load() > 0 }
 
-// flushInvalidations sends the pending broadcast invalidations.
-func (d *Dispatcher) flushInvalidations(l *server.Loop) {
-	if n := &d.notices; n.gathered.Load() && n.gathered.Swap(false) {
+// FlushInvalidations sends the pending broadcast invalidations.
+func (s *Shared) FlushInvalidations(l *server.Loop) {
+	if n := &s.notices; n.gathered.Load() && n.gathered.Swap(false) {
 		n.on(l).Add(1)
 		defer n.on(l).Add(-1)
 	}
-	d.tracking.Flush(l)
+	s.in.Tracking.Flush(l)
 }

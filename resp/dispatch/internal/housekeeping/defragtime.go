@@ -1,4 +1,4 @@
-package dispatch
+package housekeeping
 
 import (
 	"sync"
@@ -8,7 +8,7 @@ import (
 // defragIdle is the pause between block moves that ends a run of defragmentation.
 const defragIdle = time.Second
 
-// defragTimer measures runs of background defragmentation on the dispatcher's clock.
+// defragTimer measures runs of background defragmentation on Inputs.Clock.
 type defragTimer struct {
 	mu             sync.Mutex
 	lastNs         int64 // the latest move; 0 before the first
@@ -38,11 +38,11 @@ type DefragStatus struct {
 }
 
 // Defrag returns the status of background defragmentation.
-func (d *Dispatcher) Defrag() DefragStatus {
-	t := &d.defrag
+func (s *Shared) Defrag() DefragStatus {
+	t := &s.defrag
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.runningLocked(d.clock()) {
+	if !t.runningLocked(s.in.Clock()) {
 		return DefragStatus{Total: t.total}
 	}
 	return DefragStatus{Running: true, Current: t.current, Total: t.total}
