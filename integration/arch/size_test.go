@@ -14,6 +14,30 @@ const useAComponent = "add a component with its own inputs instead; see docs/int
 // names reports whether x is the named type or a pointer to it.
 func names(x ast.Expr, name string) bool { return strings.TrimPrefix(types.ExprString(x), "*") == name }
 
+// methods counts the methods of a type, including those that its embedded types promote.
+func methods(t *testing.T, pkg *source, name string) (n int) {
+	for _, f := range pkg.files {
+		for node := range ast.Preorder(f) {
+			if fn, ok := node.(*ast.FuncDecl); ok && fn.Recv != nil && names(fn.Recv.List[0].Type, name) {
+				n++
+			}
+			spec, ok := node.(*ast.TypeSpec)
+			if !ok || spec.Name.Name != name {
+				continue
+			}
+			if s, ok := spec.Type.(*ast.StructType); ok {
+				for _, field := range s.Fields.List {
+					if embedded := strings.TrimPrefix(types.ExprString(field.Type), "*"); field.Names == nil {
+						assert.NotContains(t, embedded, ".", "%s embeds a type of another package", name)
+						n += methods(t, pkg, embedded)
+					}
+				}
+			}
+		}
+	}
+	return n
+}
+
 // Lower a limit when its type shrinks.
 func TestCentralTypesGainNoMethods(t *testing.T) {
 	_, all := load(t)
@@ -21,20 +45,15 @@ func TestCentralTypesGainNoMethods(t *testing.T) {
 		dir, name string
 		limit     int
 	}{
-		{"cluster/node", "Node", 127},
-		{"cluster/node", "front", 31}, // embedded in Node
-		{"resp/dispatch", "Dispatcher", 96},
+		{"cluster/core", "Machine", 372},
+		{"cluster/node", "Node", 158},
+		{"cluster/repl", "Engine", 146},
+		{"resp/dispatch", "Dispatcher", 121},
+		{"resp/dispatch", "worker", 128},
 	} {
-		methods := 0
-		for _, f := range all[c.dir].files {
-			for _, d := range f.Decls {
-				if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv != nil && names(fn.Recv.List[0].Type, c.name) {
-					methods++
-				}
-			}
-		}
-		assert.NotZero(t, methods, "%s has no type %s", c.dir, c.name)
-		assert.LessOrEqual(t, methods, c.limit, "methods of %s: %s", c.name, useAComponent)
+		n := methods(t, all[c.dir], c.name)
+		assert.NotZero(t, n, "%s has no type %s", c.dir, c.name)
+		assert.LessOrEqual(t, n, c.limit, "methods of %s: %s", c.name, useAComponent)
 	}
 }
 

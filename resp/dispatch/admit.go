@@ -3,6 +3,7 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/session"
 )
@@ -76,8 +77,8 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 		}
 	}
 	if u == nil && flags&command.NoAuth == 0 {
-		if c.isLink.Load() {
-			return errUnknownUser
+		if c.hook().IsLink() {
+			return forwarding.ErrUnknownUser
 		}
 		// Whoever came when a password was needed may go on when none is needed any more.
 		def := d.acl.Default()
@@ -94,8 +95,8 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 			return err
 		}
 	}
-	if d.endpoint != nil && d.endpoint.withholdsDatabase(s.DB(), cmd, argv) {
-		return errSoleDatabase
+	if err := d.endpoint.refuseDatabase(s.DB(), cmd, argv); err != "" {
+		return err
 	}
 	if s.Any(session.Subscribed | session.Monitor | session.Replica) {
 		switch {
@@ -148,9 +149,7 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 		return resp.ErrLoading
 	}
 	if g&GateBusy != 0 && flags&command.AllowBusy == 0 {
-		return d.scriptMonitor.busyError()
+		return d.scripts.BusyError()
 	}
 	return ""
 }
-
-func writes(flags command.Flags) bool { return flags&(command.Write|command.MayReplicate) != 0 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/internal/budget"
 )
 
@@ -28,7 +29,7 @@ func onlyReads(cmd *command.Command) bool {
 func (w *worker) runContended(cmd *command.Command) {
 	ctx := &w.ctx
 	switch mark, mode := ctx.Out.Len(), w.waitMode(true); {
-	case cmd.Flags&command.Admin != 0 || w.waker.again != nil || mode == finishNow || !w.client.conn.LacksMemory():
+	case cmd.Flags&command.Admin != 0 || w.waker.Rerunning() || mode == finishNow || !w.client.conn.LacksMemory():
 		cmd.Run(ctx)
 	case onlyReads(cmd) && (ctx.Out.Max == 0 || ctx.Out.Max > mark+budget.Large):
 		w.tryRead(cmd, mode)
@@ -55,7 +56,7 @@ func (w *worker) tryRead(cmd *command.Command, mode waitMode) {
 	case c.job != nil:
 		c.job.body.Max = limit
 	case large:
-		discardReply(out, mark)
+		calls.DiscardReply(out, mark)
 		w.runAgain(mode, &job{needsMemory: true, noYield: w.noYield})
 	case out.Len() >= budget.Large:
 		c.conn.EndTurn() // the server decides whether the pipeline continues

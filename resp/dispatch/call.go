@@ -37,7 +37,7 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 	w.ended = w.d.clock()
 	if w.took = max(w.ended-start, 0); w.unfinished {
 		w.noteUnfinished()
-	} else if w.count(w.took); w.waker.again == nil && w.d.feed.Active() {
+	} else if w.count(w.took); !w.waker.Rerunning() && w.d.feed.Active() {
 		w.tellMonitors(cmd)
 	}
 	w.settle(dirty, base, events)
@@ -46,7 +46,7 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 // count tells the statistics of a call that took ns. A call that parked for keys counts when it
 // ends, with the time of all its runs.
 func (w *worker) count(ns int64) {
-	ns, done := w.waker.totalTime(ns)
+	ns, done := w.waker.TotalTime(ns)
 	if !done {
 		return
 	}
@@ -124,8 +124,10 @@ func (w *worker) settleExpired(base, events int) {
 // after does what must wait until the stripes are unlocked.
 func (w *worker) after() {
 	w.ctx.Unlocked()
-	if w.waker.parked != nil {
-		w.waker.startParked()
+	if t := w.waker.Parked(); t != nil {
+		if w.waker.StartParked(); t.ForData() {
+			clientOf(t.Client.Conn).hook().Parked(t.Cmd, t.Argv)
+		}
 	}
 }
 

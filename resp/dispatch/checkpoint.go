@@ -37,19 +37,19 @@ func (w *worker) awaitPrimary(c *client, argv [][]byte) bool {
 
 // awaitSlots is the checkpoint after locking. It precedes an ASK, which would let the client bypass a hold. t and version are
 // what the command was routed by; t is nil if it was not routed.
-func (w *worker) awaitSlots(c *client, cmd *command.Command, flags command.Flags, t *barrier.Throttles, version uint64) bool {
+func (w *worker) awaitSlots(c *client, cmd *command.Command, flags command.Flags, slots []slot.Slot, t *barrier.Throttles, version uint64) bool {
 	var suspected barrier.Reasons
 	if t != nil {
-		suspected = t.On(w.slots[0])
+		suspected = t.On(slots[0])
 	}
-	if suspected |= w.d.barrier.SuspectedHolds(w.slots, flags); suspected == 0 {
+	if suspected |= w.d.barrier.SuspectedHolds(slots, flags); suspected == 0 {
 		return false
 	}
 	a := barrier.AccessOf(flags)
 	if suspected&barrier.HoldReasons != 0 {
 		a |= w.keyspaceAccess(c, cmd)
 	}
-	return w.await(c, w.argv, &barrier.Probe{Reasons: suspected, Access: a, Slots: w.slots, Throttles: t, Version: version})
+	return w.await(c, w.argv, &barrier.Probe{Reasons: suspected, Access: a, Slots: slots, Throttles: t, Version: version})
 }
 
 // awaitHandoff replaces awaitSlots for a command that the router refuses during the handoff of its frozen slot.
@@ -60,7 +60,7 @@ func (w *worker) awaitHandoff(c *client, argv [][]byte, t *barrier.Throttles, ve
 // awaitKeys is the last checkpoint, for a command that is known to run on this node. REQUIRES: its stripes are held.
 func (w *worker) awaitKeys(c *client, cmd *command.Command, flags command.Flags, gates Gate) bool {
 	t := w.d.barrier.Throttles()
-	suspected := barrier.KeyMoving.When(gates&GateMoving != 0) | t.OnKeys().When(c.policy.mayWait)
+	suspected := barrier.KeyMoving.When(gates&GateMoving != 0) | t.OnKeys().When(w.mayPostpone(c))
 	if suspected == 0 {
 		return false
 	}
@@ -75,18 +75,7 @@ func (w *worker) awaitKeys(c *client, cmd *command.Command, flags command.Flags,
 	return w.await(c, w.argv, &barrier.Probe{Reasons: suspected, Access: a, UsesKey: usesKey})
 }
 
-// wakeMustWait reports whether the command of a blocked client must wait for a hold or a moving key, such as the destination of
-// BLMOVE. Only the client's own loop can postpone it. REQUIRES: its stripes are held.
-func (d *Dispatcher) wakeMustWait(t *ticket, gates Gate) bool {
-	return d.barrier.Blocks(&barrier.Probe{
-		Reasons: barrier.KeyMoving.When(gates&GateMoving != 0) | d.barrier.SuspectedHolds(t.slots, 0),
-		Access:  barrier.AccessOf(t.cmd.Flags),
-		Slots:   t.slots,
-		UsesKey: func(m barrier.MovingKeys) bool { return m.NamedBy(t.db, t.cmd, t.argv) },
-	})
-}
-
-// keyspaceAccess returns how a request uses keys that it does not name. The scriptRunner checks the calls of a script instead.
+// keyspaceAccess returns how a request uses keys that it does not name. Package scripts checks the calls of a script instead.
 func (w *worker) keyspaceAccess(c *client, cmd *command.Command) (a barrier.Access) {
 	for call := range w.d.callsOf(c, cmd, w.argv) {
 		f := call.cmd.FlagsOf(call.argv)

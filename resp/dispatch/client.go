@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"errors"
 	"sort"
 	"sync/atomic"
@@ -9,6 +10,8 @@ import (
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
@@ -16,7 +19,8 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// client is what stands behind one connection (or behind an Applier, which has none).
+// client is the source of a series of requests: a connection, or a part of the node such as an Applier. It is owned by the goroutine
+// of its worker. At most one of its requests is unanswered: postponed, blocked or running as a job.
 type client struct {
 	sess session.Session
 
@@ -27,21 +31,19 @@ type client struct {
 	out    *resp.Writer
 	policy policy
 
-	isLink  atomic.Bool // forwarding.link is set
-	waiting atomic.Bool // parked for data: set on the loop, cleared by whoever ends the ticket, read by anyone
+	blocked blocking.Client // has its own rules
 
 	// Made on the client's loop when it is first needed; read by anyone.
-	subs  atomic.Pointer[channel.Subscriber]
-	cache atomic.Pointer[tracking.Client]
+	subs       atomic.Pointer[channel.Subscriber]
+	cache      atomic.Pointer[tracking.Client]
+	forwarding atomic.Pointer[forwarding.Hook] // see hook
 
 	// Owned by the client's loop.
-	forwarding *forwarding    // nil on the ordinary port
-	ticket     *ticket        // parked
-	postponed  [][]byte       // the call that waits at the barrier
-	waiter     barrier.Waiter // of that call
-	asking     bool           // it came with ASKING
-	denied     bool           // protected mode applies while it has no user
-	cost       cost           // as last published
+	postponed [][]byte       // the call that waits at the barrier
+	waiter    barrier.Waiter // of that call
+	asking    bool           // it came with ASKING
+	denied    bool           // protected mode applies while it has no user
+	cost      cost           // as last published
 
 	job      *job                // the command that it is suspended for
 	prepared command.Preparation // for the call that is being repeated
@@ -49,6 +51,22 @@ type client struct {
 	parkedUntil  int64 // ticket.until of the postponed call, if it was parked before
 	scanReleased bool  // the running scan has waited for holds once, and ignores newer ones
 }
+
+func clientOf(sc *server.Conn) *client { return sc.Context.(*client) }
+
+// hook returns the state that the cluster endpoint adds to the client. It is nil for an ordinary client. Any goroutine.
+func (c *client) hook() *forwarding.Hook { return c.forwarding.Load() }
+
+// worker returns the worker for the client's next request. That is the inner one while a slow script lets the loop serve others.
+func (c *client) worker() *worker {
+	if c.w.scripts.Running() {
+		return c.w.innerWorker()
+	}
+	return c.w
+}
+
+// addr is the client's address. For a link it is that of the endpoint client.
+func (c *client) addr() string { return cmp.Or(c.hook().ClientAddr(), c.conn.Addr()) }
 
 // view is how the client sees expired keys. While clients are paused nothing may change, so
 // keys whose time has come are hidden as on a replica and stay.
@@ -91,6 +109,7 @@ func (f face) SetPubSub(on bool) {
 func (d *Dispatcher) Opened(sc *server.Conn) {
 	c := d.workers[sc.Loop().Index()].newClient(connectionPolicy, &sc.Out)
 	c.conn, c.face, c.waiter.Client = sc, face{sc}, barrierClient{c}
+	c.blocked = blocking.Client{Conn: sc, Sess: &c.sess, Owner: ticketOwner{c}}
 	var f session.Flags
 	if sc.Unix() {
 		f |= session.Unix
@@ -119,10 +138,7 @@ func (d *Dispatcher) Opened(sc *server.Conn) {
 func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	c := sc.Context.(*client)
 	l := sc.Loop()
-	w := c.w
-	if w.scriptRunner.on { // it runs over its time, and lets the loop serve others in between
-		w = w.innerWorker()
-	}
+	w := c.worker()
 	w.enterRound(l)
 	if w.turn != l.Turn {
 		w.turn, w.ended, w.turnEnd = l.Turn, 0, 0
@@ -130,9 +146,9 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	before := c.sess.Account()
 	c.out.Proto = c.sess.Proto()
 	w.noted, w.request.argv, w.request.encoded = l.Note, argv, l.Request
-	switch {
-	case c.forwarding != nil:
-		w.serveForwarding(c, argv)
+	switch h := c.hook(); {
+	case h != nil:
+		h.Serve(hookPath{c}, argv)
 	case before == nil && c.denied:
 		w.serveDenied(c, argv)
 	default:
@@ -144,7 +160,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 		sc.EndTurn()
 	}
 	if now := c.sess.Account(); before != now {
-		sc.SetUnauthenticated(now == nil && !c.isLink.Load())
+		sc.SetUnauthenticated(now == nil && !c.hook().IsLink())
 	}
 	if c.sessionChanged() {
 		c.updateCost()
@@ -172,15 +188,16 @@ func (d *Dispatcher) Closed(sc *server.Conn, why error) {
 	d.mu.Lock()
 	delete(d.mu.clients, c.sess.ID)
 	d.mu.Unlock()
-	if c.ticket != nil {
-		c.ticket.abandon()
+	if t := c.blocked.Ticket(); t != nil {
+		t.Abandon()
 	}
 	if c.job != nil {
 		c.job.cancel()
 	}
-	if c.forwarding != nil {
-		d.closeForwarding(c)
+	if c.hook().IsLink() {
+		d.Stats.Links.Add(-1)
 	}
+	c.hook().Closed()
 	c.dropPostponed()
 	c.w.discard(c)
 	d.EndMonitor(&c.sess)
@@ -225,7 +242,7 @@ func (d *Dispatcher) find(id int64) *client {
 // goroutine; of s and c only what is marked so may be used. The links of endpoints are left out.
 func (d *Dispatcher) Each(f func(s *session.Session, c *server.Conn) bool) {
 	more := true
-	d.each(func(c *client) { more = more && (c.isLink.Load() || f(&c.sess, c.conn)) })
+	d.each(func(c *client) { more = more && (c.hook().IsLink() || f(&c.sess, c.conn)) })
 }
 
 // Client returns the client with this ID. Any goroutine.

@@ -3,9 +3,13 @@ package dispatch
 import (
 	"time"
 
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/maxmemory"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/internal/budget"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -154,3 +158,34 @@ type DefragStatus = housekeeping.DefragStatus
 
 // Defrag returns the status of background defragmentation.
 func (d *Dispatcher) Defrag() DefragStatus { return d.housekeeping.Defrag() }
+
+// SlotOf returns the slot of an argument. Groups apply to keys, but not to shard channels or scan cursors.
+func SlotOf(g *slot.Groups, argv [][]byte, r command.KeyRef) slot.Slot {
+	return calls.SlotOf(g, argv, r)
+}
+
+// RoutingKeys reduces the keys of an endpoint client's command to those that decide where it runs.
+func RoutingKeys(g *slot.Groups, cmd *command.Command, argv [][]byte, refs []command.KeyRef) []command.KeyRef {
+	return calls.RoutingKeys(g, cmd, argv, refs)
+}
+
+// ScriptAdvisor proposes key groups for scripts that use several slots.
+type ScriptAdvisor = scripts.Advisor
+
+// ScriptAlive reports whether a script was seen running within the last quarter of a second, so that its loop is not stalled.
+func (d *Dispatcher) ScriptAlive() bool { return d.scripts.ScriptAlive() }
+
+// SetScriptLimit sets busy-reply-threshold. Zero or less means no limit.
+func (d *Dispatcher) SetScriptLimit(ms int64) { d.scripts.SetScriptLimit(ms) }
+
+// SetScriptsAllowAll lets scripts run commands with the NoScript flag (DEBUG SET-DISABLE-DENY-SCRIPTS).
+func (d *Dispatcher) SetScriptsAllowAll(on bool) { d.scripts.SetScriptsAllowAll(on) }
+
+// DropScripts ends all slow scripts, even those that have written. The node must end without saving.
+func (d *Dispatcher) DropScripts() { d.scripts.DropScripts() }
+
+// EndScripts interrupts every script from now on, however long it has run. The node must end without saving.
+func (d *Dispatcher) EndScripts() { d.scripts.EndScripts() }
+
+// Busy returns the error that clients get while a script is slow, or "" if none is.
+func (d *Dispatcher) Busy() resp.Error { return d.scripts.Busy() }

@@ -1,17 +1,8 @@
 package dispatch
 
 import (
-	"unsafe"
-
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/session"
-)
-
-// Memory estimates for blocked clients, in bytes.
-const (
-	wordBytes       = int64(unsafe.Sizeof([]byte{}) + unsafe.Sizeof(place{}) + 4) // a word of the call, which may be an awaited key
-	ticketBytes     = int64(unsafe.Sizeof(ticket{})) + 160                        // with its timer
-	queueBytes      = int64(unsafe.Sizeof(queue{})) + 24                          // with its place in stripeWaiters.queues and an awaited id
-	extraClassBytes = int64(unsafe.Sizeof(extraClass{})) + 192                    // with its place in stripeWaiters.classes and in a classHeap
 )
 
 // cost is what a client adds to the node's totals beside its connection. The totals are maintained as clients change, so that
@@ -34,21 +25,19 @@ func (c *client) sessionChanged() bool {
 // updateCost publishes the client's cost. On the client's loop.
 func (c *client) updateCost() {
 	now := cost{session: c.sess.Bytes(), watching: int64(min(c.sess.Watching(), 1)), noEvict: c.sess.Any(session.NoEvict)}
-	now.blocked = callBytes(c.postponed)
-	now.blocked += c.ticket.size() + c.job.size()
+	now.blocked = blocking.CallBytes(c.postponed)
+	now.blocked += c.blocked.Ticket().Bytes() + c.job.size()
 	if c.job != nil && c.job.steps != nil {
 		now.steps = c.job.steps.Bytes()
 	}
-	if c.forwarding != nil {
-		now.forwarded = c.forwarding.bytes
-	}
+	now.forwarded = c.hook().Bytes()
 	now.reserved = max(0, c.stateBytes()-connectionAllowance)
 	c.setCost(now)
 	state := now.session
 	if cache := c.cache.Load(); cache != nil {
 		state += cache.Bytes()
 	}
-	c.conn.SetStateCost(state + c.ticket.size())
+	c.conn.SetStateCost(state + c.blocked.Ticket().Bytes())
 	c.conn.SetCost(state+now.blocked+now.forwarded, now.noEvict)
 }
 
@@ -68,37 +57,12 @@ func (c *client) setCost(now cost) {
 
 // stateBytes is the memory that the client's commands have left behind. On the client's loop.
 func (c *client) stateBytes() int64 {
-	n := c.sess.Bytes() + c.ticket.size()
+	n := c.sess.Bytes() + c.blocked.Ticket().Bytes()
 	if s := c.subs.Load(); s != nil {
 		n += s.Bytes()
 	}
 	if cache := c.cache.Load(); cache != nil {
 		n += cache.Bytes()
-	}
-	return n
-}
-
-// size is the memory of a ticket, which may be nil.
-func (t *ticket) size() int64 {
-	if t == nil {
-		return 0
-	}
-	return ticketBytes + t.bytes + callBytes(t.argv)
-}
-
-// parkBytes is the size of the ticket of a call that is the first to wait for each of its keys.
-func parkBytes(argv, keys [][]byte) int64 {
-	n := ticketBytes + callBytes(argv)
-	for _, key := range keys {
-		n += queueBytes + int64(len(key))
-	}
-	return n
-}
-
-func callBytes(argv [][]byte) int64 {
-	n := wordBytes * int64(len(argv))
-	for _, word := range argv {
-		n += int64(len(word))
 	}
 	return n
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 )
 
 func (d *Dispatcher) selection(db int) command.Selection {
@@ -48,7 +49,10 @@ func (d *Dispatcher) callsOf(c *client, cmd *command.Command, argv [][]byte) ite
 
 const errSoleDatabase = resp.ErrDBIndexOutOfRange + ": a member of this shard has one database; see cluster-databases"
 
-// withholdsDatabase reports whether SoleDatabase refuses a call in database db. e may be nil.
-func (e *Endpoint) withholdsDatabase(db int, cmd *command.Command, argv [][]byte) bool {
-	return e != nil && e.SoleDatabase != nil && (db != 0 && writes(cmd.Flags) || cmd.NamesDatabase(argv)) && e.SoleDatabase()
+// refuseDatabase returns the error for a call in database db that SoleDatabase refuses, or "". e may be nil.
+func (e *Endpoint) refuseDatabase(db int, cmd *command.Command, argv [][]byte) resp.Error {
+	if e != nil && e.SoleDatabase != nil && (db != 0 && calls.Writes(cmd.Flags) || cmd.NamesDatabase(argv)) && e.SoleDatabase() {
+		return errSoleDatabase
+	}
+	return ""
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -12,12 +14,13 @@ import (
 // a unit of its own, so that nobody waits for the person at the keyboard: others may change keys between two calls. It is
 // owned by one goroutine.
 type Debugger struct {
-	w        *worker
-	c        *client
-	out      resp.Writer
-	noWrites bool
-	clock    func() (nowMs, mono int64)
-	quit     <-chan struct{}
+	w          *worker
+	c          *client
+	out        resp.Writer
+	noWrites   bool
+	replyLimit int // of the running script
+	clock      func() (nowMs, mono int64)
+	quit       <-chan struct{}
 }
 
 // NewDebugger returns a Debugger for the user, database and protocol of caller. noWrites: what the script writes is refused.
@@ -34,12 +37,8 @@ func (d *Dispatcher) NewDebugger(caller *session.Session, noWrites bool, clock f
 
 // Begin refuses a run, or makes ready for it, as BeginScript does.
 func (g *Debugger) Begin(r command.ScriptRules) resp.Error {
-	w := g.w
-	if err := w.scriptRunner.refuseRun(r, w.d.gates.Closed(), false); err != "" {
-		return err
-	}
-	w.scriptRunner.scriptRun = scriptRun{rules: r, readOnly: r.ReadOnlyCall || !r.Compat && r.NoWrites, apart: true}
-	return ""
+	g.replyLimit = r.MemoryLimit
+	return g.w.scripts.BeginStepping(r)
 }
 
 // Call runs one command and returns its reply, valid until the next call.
@@ -51,7 +50,7 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 	w.nowMs, w.mono = g.clock()
 	w.ended = 0
 	cmd, refusal := w.d.table.Find(argv)
-	err := w.scriptRunner.admitCall(&w.ctx, cmd, refusal != "", argv)
+	err := w.scripts.AdmitCall(&w.ctx, cmd, refusal != "", argv)
 	if err == "" && g.noWrites && cmd.FlagsOf(argv)&(command.Write|command.MayReplicate) != 0 {
 		err = resp.ErrDebugWrites
 	}
@@ -61,21 +60,21 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 		return g.out.Bytes()
 	}
 	w.ctx.InScript, w.ctx.Standing = true, command.StandingClock{}
-	g.out.Max = w.scriptRunner.rules.MemoryLimit
+	g.out.Max = g.replyLimit
 	for flags := cmd.FlagsOf(argv); g.out.Len() == 0 && !g.out.Full(); {
 		w.d.AwaitUnpaused(g.quit)
 		gates := w.d.gates.Closed()
 		if gates&(GatePause|GateLoading|GateBusy) != 0 { // a pause that is none of the clients'
 			g.out.Error(resp.ErrTryAgain)
 		} else if w.run(c, cmd, argv, flags, gates) == postponed {
-			time.Sleep(lockWaitMost) // the barrier can only wake connections
+			time.Sleep(calls.MaxBackoff) // the barrier can only wake connections
 		}
 	}
-	return scriptReply(&g.out)
+	return scripts.BoundedReply(&g.out)
 }
 
 // Allowed says whether the caller may run a command.
 func (g *Debugger) Allowed(argv [][]byte) (ok, known bool) { return g.w.ScriptAllowed(&g.w.ctx, argv) }
 
 // SetTargets says where what the script writes from now on goes.
-func (g *Debugger) SetTargets(to command.Targets) { g.w.scriptRunner.withheld = command.ToAll &^ to }
+func (g *Debugger) SetTargets(to command.Targets) { g.w.ScriptRepl(&g.w.ctx, to) }

@@ -14,12 +14,12 @@ func (d *Dispatcher) Demoted(err resp.Error, nowMs int64) {
 		return
 	}
 	d.each(func(c *client) {
-		if !c.waiting.Load() {
+		if !c.blocked.Waiting.Load() {
 			return
 		}
 		c.conn.Do(func() {
-			if t := c.ticket; t != nil && t.p.Data && !t.keyed() {
-				t.end(t.p.TimedOut, err, true)
+			if t := c.blocked.Ticket(); t != nil && t.ForData() && !t.Keyed() {
+				t.End(err, true)
 			}
 		})
 	})

@@ -10,9 +10,11 @@ import (
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/maxmemory"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/internal/fastclock"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/session"
@@ -70,7 +72,9 @@ type Options struct {
 	Endpoint *Endpoint
 }
 
-// Dispatcher is the server.Handler of a node.
+// Dispatcher is the server.Handler of a node. It owns the workers of the event loops, the list of clients, and the components that the
+// workers share. Any goroutine may call its methods unless they say otherwise. A command's writes are journaled before its stripes are
+// unlocked, so the journal has each key's writes in execution order.
 type Dispatcher struct {
 	// Immutable after New.
 	table    *command.Table
@@ -94,9 +98,16 @@ type Dispatcher struct {
 
 	lazyExpire, lazyEvict func() bool
 
-	gates  gate.Word
+	// The components are safe for concurrent use.
+	gates        gate.Word
+	barrier      *barrier.Barrier
+	limits       *maxmemory.Limits
+	housekeeping *housekeeping.Shared
+	scripts      *scripts.Monitor
+	blocked      *blocking.Index
+
 	commit atomic.Pointer[Commit] // nil: replies wait for nothing
-	rounds atomic.Pointer[Commit] // who is told when rounds end, or nil
+	rounds atomic.Pointer[Commit] // is told when rounds end, or nil
 
 	connectionState atomic.Int64 // sum of cost.reserved
 
@@ -108,13 +119,6 @@ type Dispatcher struct {
 	loginExempt atomic.Pointer[func(*acl.User) bool] // nil unless logins are suspended; written under mu
 
 	linksClosing atomic.Bool // see CloseLinks
-
-	barrier      *barrier.Barrier
-	limits       *maxmemory.Limits
-	housekeeping *housekeeping.Shared
-	scriptMonitor
-
-	blocked blockedClients
 
 	// Counters are exported for node to register.
 	Stats Stats
@@ -201,13 +205,15 @@ func New(o Options) *Dispatcher {
 		Store: o.Store, Gates: &d.gates, Limits: d.limits, Tracking: d.tracking, Loops: len(d.workers), Clock: d.clock, Recount: o.Recount,
 		Worked: d.observer.Worked, ExpireStopped: &d.Stats.ExpireStopped, ExpireNs: &d.Stats.ExpireNs, OwnExpires: &d.Stats.OwnExpires,
 	})
-	d.scriptMonitor = scriptMonitor{gates: &d.gates, clock: d.clock, onSlow: o.ScriptSlow}
+	d.scripts = scripts.NewMonitor(&d.gates, d.clock, o.ScriptSlow)
 	d.certUser = o.CertUser
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}
 	}
 	d.lazyExpire, d.lazyEvict = o.LazyExpire, o.LazyEvict
-	d.blocked = blockedClients{store: o.Store, stats: &d.Stats, stripes: make([]stripeWaiters, o.Store.Stripes())}
+	d.blocked = blocking.NewIndex(o.Store, blocking.Counters{
+		Clients: &d.Stats.Blocked, WithTimeout: &d.Stats.BlockedInTime, Keys: &d.Stats.BlockingKeys, KeysOnDelete: &d.Stats.BlockingKeysOnNoKey,
+	})
 	d.mu.clients = map[int64]*client{}
 	for i := range d.workers {
 		w := newWorker(d, i, false)

@@ -5,23 +5,27 @@
 //	route    find the slots of the keys, and redirect unless this node serves them (route.go)
 //	lock     lock the stripes of those slots (lock.go), then check the routes and the gates again
 //	execute  run the handler and send its keyspace events (call.go)
-//	journal  append the effects to the Sink, serve the clients that are blocked on the changed keys (wake.go), and unlock
+//	journal  append the effects to the Sink, serve the clients that are blocked on the changed keys, and unlock
 //	reply    apply CLIENT REPLY; the event loop sends the reply when the Commit allows it
 //
-// A caller's policy (policy.go) says which rules apply to it. The barrier (barrier.go) can postpone a request between the steps.
+// A caller's policy (policy.go) says which rules apply to it. A long command continues as a job between the requests of other clients
+// (job.go, jobqueue.go). An Applier, a Replayer, an Executor and Units send the node's own work through parts of the same path.
 //
-// Package dispatch also keeps the clients (client.go), parks them (park.go), wakes those that
-// wait for keys (wake.go), applies what a primary sends (applier.go) and does the housekeeping of the keyspace between
-// rounds (keep.go): expiry, eviction, defragmentation.
-// A long command continues as a job between the requests of other clients (job.go, jobqueue.go).
+// The components are packages under internal, which cannot import this one. Each is connected in one file:
 //
-// node composes it with the server below and with what it sees only as interfaces: Router,
-// Sink, Observer, Events. It must not know families, sockets' details, the cluster or the bus.
+//	gate          the states that keep commands out           admission.go
+//	barrier       commands that wait before they run          checkpoint.go
+//	scripts       the calls of a script, and slow scripts     scripthost.go
+//	blocking      clients that wait for keys                  wakehost.go
+//	maxmemory     the memory limit and its reserve            headroom.go
+//	housekeeping  expiry, eviction and compaction             keep.go
+//	forwarding    endpoint clients and links, behind one hook hook.go
+//
+// Package node composes the dispatcher with the server, and with what it sees only as interfaces: Router, Sink, Observer and Events.
+// The dispatcher must not know command families, the details of sockets, the cluster protocol or the bus.
 //
 // # Concurrency
 //
-// A worker (one per event loop, one per Applier) is owned by one goroutine. A client is
-// owned by its loop; while it is parked for keys its session may also be read, and its ticket
-// ended, by the worker that holds the stripes of those keys. docs/internals/architecture.md has the lock order.
-// The queues of parked clients have no lock of their own: a key's is guarded by its stripe.
+// A worker is owned by one goroutine. A client is owned by its loop. While it is blocked on keys, the worker that holds their stripes
+// may also read its session and end its ticket. docs/internals/architecture.md has the lock order.
 package dispatch

@@ -12,7 +12,7 @@ type ThrottlingBroadcaster interface {
 // not throttled.
 func (w *worker) throttleEvents() {
 	b, ok := w.d.events.(ThrottlingBroadcaster)
-	if !ok || w.request.argv == nil || w.waker.again != nil || w.client.w != w || w.client.conn == nil {
+	if !ok || w.request.argv == nil || w.waker.Rerunning() || w.client.w != w || w.client.conn == nil {
 		return
 	}
 	if await := b.Congested(); await != nil {

@@ -3,35 +3,23 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/resp/tracking"
 )
 
-// Forwarder handles the requests of one endpoint client. Its methods run on the client's loop.
-type Forwarder interface {
-	// Request handles one request. argv is valid until it returns.
-	Request(argv [][]byte)
-	// Unblock implements CLIENT UNBLOCK after Entry.SetBlocked.
-	Unblock(withError bool)
-	// Closed is the last call.
-	Closed()
-}
-
 // Entry is an endpoint client as its Forwarder sees it. Its methods must be called on the client's loop, and those that take a
 // request only inside Forwarder.Request.
 type Entry struct {
 	c       *client
-	w       *worker // of the running request
-	blocked int64   // its share of Stats.Blocked
+	blocked int64 // its share of Stats.Blocked
 }
 
 func (d *Dispatcher) openEntry(c *client) {
-	f := &forwarding{entry: Entry{c: c}}
-	c.forwarding = f
-	c.sess.SetEndpoint(true)
-	c.conn.CloseOnDoubt()
-	f.forwarder = d.endpoint.Open(&f.entry)
+	h := forwarding.NewEntry(c.conn, &c.sess)
+	c.forwarding.Store(h)
+	h.Open(d.endpoint.Open(&Entry{c: c}))
 }
 
 // Session returns the client's session.
@@ -41,29 +29,25 @@ func (e *Entry) Session() *session.Session { return &e.c.sess }
 func (e *Entry) Conn() *server.Conn { return e.c.conn }
 
 // Find looks up the command of a request and checks its arity.
-func (e *Entry) Find(argv [][]byte) (*command.Command, resp.Error) { return e.w.finder.Find(argv) }
+func (e *Entry) Find(argv [][]byte) (*command.Command, resp.Error) {
+	return e.c.worker().finder.Find(argv)
+}
 
 // Run executes a request on this node, as the ordinary port would.
-func (e *Entry) Run(argv [][]byte) { e.w.serve(e.c, argv) }
+func (e *Entry) Run(argv [][]byte) { e.c.worker().serve(e.c, argv) }
 
 // TryRun is Run if this node can execute the request at once. Otherwise it has no effect and returns false.
 func (e *Entry) TryRun(argv [][]byte) bool {
-	c, w := e.c, e.w
-	f, mark, skip := c.forwarding, c.out.Len(), c.sess.Any(session.ReplySkip)
-	f.declines, f.declined = true, false
-	w.serveOrDecline(c, argv)
-	f.declines = false
-	if f.declined {
-		discardReply(c.out, mark)
-		if w.need = 0; skip {
-			c.sess.Set(session.ReplySkip)
-		}
+	w := e.c.worker()
+	ran := e.c.hook().TryServe(hookPath{e.c}, argv)
+	if !ran {
+		w.need = 0
 	}
-	return !f.declined
+	return ran
 }
 
 // RepliesWait reports whether the replies of this node may be held for a commit, so that they must stay in the connection's output.
-func (e *Entry) RepliesWait() bool { return e.w.d.commit.Load() != nil }
+func (e *Entry) RepliesWait() bool { return e.c.w.d.commit.Load() != nil }
 
 // Accept starts a request that will not be passed to Run. It returns whether CLIENT REPLY suppresses the reply, and whether
 // CLIENT CACHING preceded the request.
@@ -85,7 +69,7 @@ func (e *Entry) Accept(cmd *command.Command) (silent, caching bool) {
 
 // Admit checks the client's authentication, permissions and mode. It ignores the state of this node's data.
 func (e *Entry) Admit(cmd *command.Command, argv [][]byte) resp.Error {
-	return e.w.refusal(e.c, cmd, argv, cmd.Flags, 0)
+	return e.c.worker().refusal(e.c, cmd, argv, cmd.Flags, 0)
 }
 
 // Reject writes and counts a refusal, which also fails an open transaction. cmd is nil for an unknown command.
@@ -94,15 +78,15 @@ func (e *Entry) Reject(cmd *command.Command, argv [][]byte, err resp.Error) {
 		e.c.conn.Close(ErrCrossProtocol)
 		return
 	}
-	e.w.reject(e.c, cmd, err)
+	e.c.worker().reject(e.c, cmd, err)
 }
 
 // Queue adds a command to the open transaction and writes QUEUED.
-func (e *Entry) Queue(cmd *command.Command, argv [][]byte) { e.w.queue(e.c, cmd, argv) }
+func (e *Entry) Queue(cmd *command.Command, argv [][]byte) { e.c.worker().queue(e.c, cmd, argv) }
 
 // SetCost reports the memory that the Forwarder holds for the client.
 func (e *Entry) SetCost(bytes int64) {
-	e.c.forwarding.bytes = bytes
+	e.c.hook().SetBytes(bytes)
 	e.c.updateCost()
 }
 
@@ -110,7 +94,7 @@ func (e *Entry) SetCost(bytes int64) {
 // for the client and already counts in blocked_clients.
 func (e *Entry) SetBlocked(on, counted bool) {
 	c := e.c
-	if c.waiting.Store(on); on {
+	if c.blocked.Waiting.Store(on); on {
 		c.sess.Set(session.Blocked)
 	} else {
 		c.sess.Clear(session.Blocked)

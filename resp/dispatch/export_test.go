@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 )
@@ -9,10 +10,10 @@ import (
 func (d *Dispatcher) SomeoneWaits() bool { return d.anyLoopWaits() }
 
 // Scripts is how many scripts run or are about to.
-func (d *Dispatcher) Scripts() int64 { return d.scriptMonitor.running.Load() }
+func (d *Dispatcher) Scripts() int64 { return d.scripts.Running() }
 
 // Owed is how many keys l's worker serves later because a script holds their stripes. On l.
-func (d *Dispatcher) Owed(l *server.Loop) int { return len(d.workers[l.Index()].waker.owed) }
+func (d *Dispatcher) Owed(l *server.Loop) int { return d.workers[l.Index()].waker.Owed() }
 
 // EffectsBytes is the memory that l's worker keeps for effects. On l.
 func (d *Dispatcher) EffectsBytes(l *server.Loop) int {
@@ -24,10 +25,9 @@ func (d *Dispatcher) ParkedTimeouts() (ms []int64) {
 	var x store.Txn
 	x.BeginAll(d.store, 0)
 	defer x.End()
-	for i := range d.blocked.stripes {
-		for _, t := range d.blocked.stripes[i].tickets(func(*ticket) bool { return true }) {
-			ms = append(ms, t.p.TimeoutMs)
-		}
-	}
+	d.blocked.Remove(func(t *blocking.Ticket) bool {
+		ms = append(ms, t.TimeoutMs())
+		return false
+	})
 	return ms
 }

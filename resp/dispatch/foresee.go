@@ -34,7 +34,7 @@ func (d *Dispatcher) Foresee(l *server.Loop, next []server.Next) {
 	w.prefetch.begin()
 	for i := range next {
 		c := next[i].Conn.Context.(*client)
-		if c.forwarding != nil && c.forwarding.link == nil && !d.singleShard() {
+		if c.isEntry() && !d.singleShard() {
 			continue // most keys of an endpoint client are on other nodes
 		}
 		next[i].Note = w.foresee(c.sess.DB(), next[i].Argv)
@@ -68,7 +68,7 @@ const (
 	spotted = 1 << 32 // the slot and the hash of the only key
 	listed  = 1 << 33 // a range of prefetcher.keys, and the batch
 
-	epochShift = 40 // the bits from here on have callState.groupsEpoch
+	epochShift = 40 // the bits from here on have worker.groupsEpoch
 )
 
 func (w *worker) noteEpoch() uint64 { return uint64(w.groupsEpoch) << epochShift }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -44,7 +46,7 @@ func (j *job) size() int64 {
 	if j == nil {
 		return 0
 	}
-	n := callBytes(j.argv) + int64(j.body.Len())
+	n := blocking.CallBytes(j.argv) + int64(j.body.Len())
 	if j.steps != nil {
 		n += j.steps.Bytes()
 	}
@@ -67,12 +69,12 @@ const (
 )
 
 func (w *worker) waitMode(repeatable bool) waitMode {
-	switch f := w.client.forwarding; {
+	switch h := w.client.hook(); {
 	case w.ctx.Nested > 0 || w.ctx.InScript || !w.client.policy.mayWait || w.within:
 		return finishNow
-	case f == nil || f.context.Flags&LinkMayWait != 0:
+	case h.MayWait():
 		return suspend
-	case f.declines && repeatable:
+	case h.Declines() && repeatable:
 		return decline
 	}
 	return finishNow
@@ -142,8 +144,8 @@ func (w *worker) runAgain(mode waitMode, j *job) {
 		w.suspend(j)
 		return
 	}
-	w.unfinished, w.client.forwarding.declined = true, true
-	writeDeclined(w.ctx.Out, LinkMustWait)
+	w.unfinished = true
+	w.client.hook().Decline(LinkMustWait)
 }
 
 func (w *worker) suspend(j *job) {
@@ -154,7 +156,7 @@ func (w *worker) suspend(j *job) {
 	case c.conn.KeepRequest():
 		j.argv, j.encoded = slices.Clone(w.argv), w.request.encoded
 	default:
-		j.argv = cloneArgv(w.argv)
+		j.argv = calls.CloneArgv(w.argv)
 	}
 	if w.asking {
 		j.flags |= session.AskingOnce
@@ -230,11 +232,11 @@ func (j *job) reply(doubt resp.Error) {
 	ctx.ReplyBytes = c.out.Len() - mark
 	w.count(j.ns)
 	w.txn.End()
-	if w.waker.parked != nil {
-		w.waker.parked.silent = silent
+	if t := w.waker.Parked(); t != nil {
+		t.Silent = silent
 	}
 	if w.after(); silent {
-		discardReply(c.out, mark)
+		calls.DiscardReply(c.out, mark)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -79,7 +80,7 @@ func (q *jobQueue) schedule(now bool) {
 	if l := q.runnable[0].c.conn.Loop(); now {
 		l.Post(q.run)
 	} else {
-		postLater(l.Post, q.run)
+		calls.RetryLater(l.Post, q.run)
 	}
 }
 
@@ -110,7 +111,7 @@ func (q *jobQueue) run() {
 
 // abandoned reports whether the client is presumed to have left. An entry node never half-closes a link.
 func (j *job) abandoned() bool {
-	return j.c.conn.InputEnded() && (j.c.isLink.Load() || j.CancelOnEOF && j.ns >= eofGraceNs)
+	return j.c.conn.InputEnded() && (j.c.hook().IsLink() || j.CancelOnEOF && j.ns >= eofGraceNs)
 }
 
 // giveUp frees the job's memory at once, so that the other jobs can continue.

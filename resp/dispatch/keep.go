@@ -43,7 +43,7 @@ func (w *worker) tick() {
 		w.oversized = nil
 	}
 	if d.router != nil && d.Stats.BlockingKeys.Load() != 0 && !d.handingOver() {
-		w.waker.redirect(len(d.workers))
+		w.waker.Redirect(w.index, len(d.workers))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -21,7 +22,7 @@ func (w *worker) lock(flags command.Flags) bool {
 			return true
 		}
 		w.txn.End() // a loop that is already blocked on a stripe must not wait for this script
-		time.Sleep(lockWaitLeast)
+		time.Sleep(calls.MinBackoff)
 	}
 	return false
 }
@@ -33,16 +34,16 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 		c.conn.Yield()
 		return yielded
 	}
-	w.reject(c, cmd, w.d.scriptMonitor.busyError())
+	w.reject(c, cmd, w.d.scripts.BusyError())
 	return answered
 }
 
-// scriptLockFlags adds WholeDB for a script that could not safely lock more stripes later; see scriptRunner.lockCall.
+// scriptLockFlags adds WholeDB for a script that could not safely lock more stripes later; see package scripts.
 func (w *worker) scriptLockFlags(c *client, flags command.Flags, gates Gate) command.Flags {
 	if c.policy.replays || w.d.router == nil && gates&GateMoving != 0 || len(w.d.workers) > 1 && w.mayUseAnyKey(c) {
 		flags |= command.WholeDB
 	}
-	w.scriptRunner.whole = flags&command.WholeDB != 0
+	w.scripts.SetWholeDB(flags&command.WholeDB != 0)
 	return flags
 }
 
@@ -58,10 +59,10 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 	starves := false
 	defer func() {
 		if starves {
-			w.d.scriptMonitor.starving.Add(-1)
+			w.d.scripts.AddStarving(-1)
 		}
 	}()
-	for wait := lockWaitLeast; !w.noScript(flags); wait = min(2*wait, lockWaitMost) {
+	for wait := calls.MinBackoff; !w.noScript(flags); wait = min(2*wait, calls.MaxBackoff) {
 		if w.within || w.d.gates.Closed()&GateBusy != 0 {
 			return false
 		}
@@ -69,9 +70,9 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 			w.mustYield, w.spunAt = true, w.mono
 			return false
 		}
-		if !starves && wait == lockWaitMost && flags&command.WholeDB != 0 {
+		if !starves && wait == calls.MaxBackoff && flags&command.WholeDB != 0 {
 			starves = true
-			w.d.scriptMonitor.starving.Add(1)
+			w.d.scripts.AddStarving(1)
 		}
 		time.Sleep(wait)
 		if w.tryLock(flags) {
@@ -84,10 +85,10 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 }
 
 // noScript reports whether no other worker runs a script. Then waits is set, and a script that comes now lets this worker
-// have its stripes before it begins: it counts in scriptMonitor.running before it locks, and looks at waits once it has.
+// have its stripes before it begins: it counts in scripts.Monitor.Running before it locks, and looks at waits once it has.
 func (w *worker) noScript(flags command.Flags) bool {
 	w.waits.Store(true)
-	others := w.d.scriptMonitor.running.Load()
+	others := w.d.scripts.Running()
 	if flags&command.RunsScript != 0 {
 		others--
 	}
@@ -121,17 +122,8 @@ func (w *worker) reach(slots ...slot.Slot) bool {
 	return true
 }
 
-// postLater has post run f on its loop in a while: a script holds what it needs.
-func postLater(post func(f func()), f func()) { time.AfterFunc(lockWaitMost, func() { post(f) }) }
-
 // lockSpins is how many stripe locks a worker tries before it sleeps.
 const lockSpins = 4096
-
-// Backoff between attempts on stripes that a script holds.
-const (
-	lockWaitLeast = 10 * time.Microsecond
-	lockWaitMost  = time.Millisecond
-)
 
 func (w *worker) begin(flags command.Flags) {
 	if flags&command.WholeDB != 0 {

@@ -48,7 +48,7 @@ func (w *worker) showMonitors(from string, argv [][]byte) {
 		switch {
 		case c.conn == nil:
 			from = "?:0" // what our primary or a file says
-		case c.isLink.Load():
+		case c.hook().IsLink():
 			from = c.addr()
 		case c.sess.Any(session.Unix):
 			from = "unix:" + strings.TrimSuffix(c.conn.LocalAddr(), ":0")

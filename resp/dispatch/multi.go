@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
@@ -13,7 +14,7 @@ import (
 // queue takes a command into the transaction. In a cluster it is routed first, so that the
 // client is redirected before EXEC.
 func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) outcome {
-	if c.policy.routed && c.forwarding == nil {
+	if c.policy.routed && c.hook() == nil {
 		if err := w.collect(c, cmd, argv); err == "" && len(w.slots) > 0 {
 			if _, result := w.route(c, cmd, argv, cmd.Flags); result != proceed {
 				return result
@@ -69,7 +70,7 @@ func (w *worker) giveBack(watches []session.Watch) bool {
 
 // giveBackLater is giveBack once the script has ended. w is the loop's worker.
 func (w *worker) giveBackLater(l *server.Loop, watches []session.Watch) {
-	postLater(l.Post, func() {
+	calls.RetryLater(l.Post, func() {
 		if !w.giveBack(watches) {
 			w.giveBackLater(l, watches)
 		}
@@ -92,7 +93,7 @@ func (w *worker) execFlags(c *client, f command.Flags) command.Flags {
 		f &= queued | ^(command.Stale | command.Loading)
 	}
 	if f&command.RunsScript != 0 && w.d.router == nil && len(w.d.workers) > 1 {
-		f |= command.WholeDB // a script inside a transaction cannot restart with more stripes; see stray
+		f |= command.WholeDB // a script inside a transaction cannot restart with more stripes
 	}
 	return f
 }

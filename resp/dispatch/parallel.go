@@ -50,7 +50,7 @@ type failure struct {
 func (a *Applier) ApplyParallel(stream []byte, failed func(argv [][]byte, err error)) int {
 	d := a.w.d
 	if len(d.workers) == 1 || len(stream) < parallelMinBytes || a.c.sess.Any(session.Multi) ||
-		d.feed.Active() || d.events.Wants() != 0 || d.scriptMonitor.running.Load() > 0 || d.store.NotesTouched() {
+		d.feed.Active() || d.events.Wants() != 0 || d.scripts.Running() > 0 || d.store.NotesTouched() {
 		return 0
 	}
 	if a.parallel == nil {

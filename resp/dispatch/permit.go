@@ -5,26 +5,37 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
 // permit checks a call of a user who may not do everything, before it runs or is queued.
 func (w *worker) permit(c *client, u *acl.User, cmd *command.Command, argv [][]byte) resp.Error {
-	in := w.d.selection(c.sess.NextDB())
-	why, word := cmd.PermissionIn(in, u, argv, &w.refs)
-	if why == acl.Allowed {
-		if next := in.After(cmd, argv); next != in && c.sess.Any(session.Multi) {
-			c.sess.QueueSelect(next.DB)
-		}
-		return ""
-	}
-	where := acl.TopLevel
+	in, where := w.d.selection(c.sess.NextDB()), acl.TopLevel
 	if c.sess.Any(session.Multi) {
 		where = acl.InMulti
 	}
-	w.denied(&c.sess, u, cmd, argv, why, word, where)
-	return denial(u, cmd, why)
+	if why := w.deny(&c.sess, u, in, cmd, argv, where); why != acl.Allowed {
+		return calls.Denial(u, cmd, why)
+	}
+	if next := in.After(cmd, argv); next != in && where == acl.InMulti {
+		c.sess.QueueSelect(next.DB)
+	}
+	return ""
+}
+
+// deny checks a request, a queued command or a script's call against the rules of u, and logs a refusal.
+func (w *worker) deny(s *session.Session, u *acl.User, in command.Selection, cmd *command.Command, argv [][]byte, where acl.Context) acl.Reason {
+	why, word := cmd.PermissionIn(in, u, argv, &w.refs)
+	if why != acl.Allowed {
+		object := cmd.LowerName()
+		if word > 0 {
+			object = string(argv[word])
+		}
+		w.d.denied(s, acl.Denial{Reason: why, Context: where, Object: object, User: u.Name})
+	}
+	return why
 }
 
 // permitted checks a call without logging a refusal.
@@ -44,12 +55,10 @@ func (w *worker) permitQueued(cmd *command.Command, argv [][]byte) resp.Error {
 	if u == nil || u.MayAll() {
 		return ""
 	}
-	why, word := cmd.PermissionIn(w.ctx.Selection(), u, argv, &w.refs)
-	if why == acl.Allowed {
-		return ""
+	if why := w.deny(sess, u, w.ctx.Selection(), cmd, argv, acl.InMulti); why != acl.Allowed {
+		return resp.ErrNoPermChanged(queuedReasons[why])
 	}
-	w.denied(sess, u, cmd, argv, why, word, acl.InMulti)
-	return resp.ErrNoPermChanged(queuedReasons[why])
+	return ""
 }
 
 var queuedReasons = map[acl.Reason]string{
@@ -57,37 +66,6 @@ var queuedReasons = map[acl.Reason]string{
 	acl.DeniedCommand:  "no permission to execute the command or subcommand",
 	acl.DeniedKey:      "no permission to touch the specified keys",
 	acl.DeniedChannel:  "no permission to access one of the channels used as arguments to the command",
-}
-
-// permitScript checks a call of a script by the rules of the script's caller.
-func (w *worker) permitScript(u *acl.User, cmd *command.Command, argv [][]byte) resp.Error {
-	why, word := cmd.PermissionIn(w.ctx.Selection(), u, argv, &w.refs)
-	if why == acl.Allowed {
-		return ""
-	}
-	w.denied(&w.client.sess, u, cmd, argv, why, word, acl.InScript)
-	return resp.ErrNoPermScript(denial(u, cmd, why))
-}
-
-// denial is the error of a refusal.
-func denial(u *acl.User, cmd *command.Command, why acl.Reason) resp.Error {
-	switch why {
-	case acl.DeniedDatabase:
-		return "NOPERM No permissions to access database"
-	case acl.DeniedKey:
-		return resp.ErrNoPermKey
-	case acl.DeniedChannel:
-		return resp.ErrNoPermChannel
-	}
-	return resp.ErrNoPermCommand(u.Name, cmd.LowerName())
-}
-
-func (w *worker) denied(s *session.Session, u *acl.User, cmd *command.Command, argv [][]byte, why acl.Reason, word int, where acl.Context) {
-	object := cmd.LowerName()
-	if word > 0 {
-		object = string(argv[word])
-	}
-	w.d.denied(s, acl.Denial{Reason: why, Context: where, Object: object, User: u.Name})
 }
 
 // Enforce ends what a change of an account takes from its clients: their connections if it was deleted,
@@ -105,7 +83,7 @@ func (d *Dispatcher) Enforce(c *command.Ctx, change acl.Change) {
 	}
 	d.each(func(other *client) {
 		switch {
-		case other.sess.Account() != change.Account || other.isLink.Load():
+		case other.sess.Account() != change.Account || other.hook().IsLink():
 		case change.New != nil:
 			if other.subs.Load() != nil {
 				other.conn.Do(func() { other.checkSubscriptions(change) })

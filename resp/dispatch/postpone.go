@@ -1,43 +1,34 @@
 package dispatch
 
 import (
-	"bytes"
-
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
-// await reports whether the barrier delays a command, and then postpones it. A caller without mayWait must retry by itself.
+// mayPostpone reports whether the running command can wait at the barrier. A woken one must first return to its client's loop.
+func (w *worker) mayPostpone(c *client) bool { return c.policy.mayWait && !w.waker.Rerunning() }
+
+// await reports whether the barrier delays a command, and then postpones it. Without mayPostpone, the caller must retry by itself.
 func (w *worker) await(c *client, argv [][]byte, p *barrier.Probe) bool {
-	if !c.policy.mayWait {
+	if !w.mayPostpone(c) {
 		return c.policy.checked && w.d.barrier.Blocks(p)
 	}
 	delay, delayed := w.d.barrier.Check(p, &c.waiter)
 	if !delayed {
 		return false
 	}
-	if c.forwarding != nil {
-		c.forwarding.held = delay.Held
-	}
+	c.hook().Postponed(delay.Held)
 	// The retry may be posted already, but it runs on this goroutine.
-	c.postponed, c.asking = cloneArgv(argv), w.asking
+	c.postponed, c.asking = calls.CloneArgv(argv), w.asking
 	c.updateCost()
 	c.conn.Pause()
-	if delay.Backpressure || c.isLink.Load() { // the requests of a link's many clients must not reach the query buffer limit
+	if delay.Backpressure || c.hook().IsLink() { // the requests of a link's many clients must not reach the query buffer limit
 		c.conn.LimitInput()
 	}
 	c.sess.Set(session.Blocked)
 	w.d.Stats.Blocked.Add(1)
 	return true
-}
-
-// cloneArgv copies a call into one buffer.
-func cloneArgv(argv [][]byte) [][]byte {
-	buf, own := bytes.Join(argv, nil), make([][]byte, len(argv))
-	for i, word := range argv {
-		own[i], buf = buf[:len(word):len(word)], buf[len(word):]
-	}
-	return own
 }
 
 // dropPostponed forgets the postponed command, if there is one. On the client's loop.

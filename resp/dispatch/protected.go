@@ -33,7 +33,7 @@ func (e *Endpoint) memberUser(c *client) string {
 }
 
 func (c *client) closeIfDenied() {
-	if c.sess.Account() == nil && !c.isLink.Load() {
+	if c.sess.Account() == nil && !c.hook().IsLink() {
 		c.out.Error(resp.ErrDenied)
 		c.conn.CloseAfterReply()
 	}

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -54,8 +55,8 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		return answered
 	}
 	if flags&command.RunsScript != 0 {
-		w.d.scriptMonitor.begin(!w.within)
-		defer w.d.scriptMonitor.end()
+		w.d.scripts.Begin(!w.within)
+		defer w.d.scripts.End()
 		flags = w.scriptLockFlags(c, flags, gates)
 	}
 
@@ -89,11 +90,10 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	w.journal(c, cmd)
 	w.conclude() // serves the blocked clients and unlocks
 	w.after()
-	if w.scriptRunner.anew {
-		w.scriptRunner.anew = false
+	if resendTo, abandoned := w.scripts.Abandoned(); abandoned {
 		c.out.Truncate(mark)
-		if w.resendTo != "" {
-			w.reject(c, cmd, w.resendTo)
+		if resendTo != "" {
+			w.reject(c, cmd, resendTo)
 			return answered
 		}
 		return restartLockingAll
@@ -186,26 +186,26 @@ func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags
 		return w.lockFailed(c, cmd)
 	}
 	d := w.d
-	if w.staleSlots(d.store) {
+	if w.staleSlots() {
 		return w.unlock(rehash)
 	}
 	if d.store.HasOtherGroups() && w.refuseFenced(c, cmd) {
 		return answered
 	}
 	t := d.barrier.Throttles() // before the version, because a migration unfreezes a slot after it has changed the routes
-	if d.router.Version() != r.version || c.forwarding != nil && w.crossesShards(c) {
+	if d.router.Version() != r.version || w.crossesShards(c) {
 		return w.unlock(reroute)
 	}
-	if (t != nil || d.barrier.HasHolds()) && w.awaitSlots(c, cmd, flags, t, r.version) {
+	if (t != nil || d.barrier.HasHolds()) && w.awaitSlots(c, cmd, flags, w.slots, t, r.version) {
 		return w.unlock(postponed)
 	}
-	w.scriptRunner.admitted = w.scriptRunner.admitted[:0]
+	w.scripts.ForgetKeys()
 	if r.Kind == command.Local {
 		return proceed
 	}
 	w.txn.SelectDB(c.sess.DB())
 	w.txn.SetView(c.view(d, d.gates.Closed()))
-	if err := w.openSlot(c, cmd, r.Verdict); err != "" {
+	if err := w.confirmRoute(c, cmd, r.Verdict); err != "" {
 		w.noteNeed()
 		w.txn.End()
 		w.redirect(c, cmd, err)
@@ -228,10 +228,10 @@ func (w *worker) lockUnrouted(c *client, cmd *command.Command, flags command.Fla
 	if !locked {
 		return w.lockFailed(c, cmd)
 	}
-	if w.staleSlots(w.d.store) {
+	if w.staleSlots() {
 		return w.unlock(rehash)
 	}
-	if w.d.barrier.HasHolds() && w.awaitSlots(c, cmd, flags, nil, 0) {
+	if w.d.barrier.HasHolds() && w.awaitSlots(c, cmd, flags, w.slots, nil, 0) {
 		return w.unlock(postponed)
 	}
 	return proceed
@@ -243,22 +243,27 @@ func (w *worker) unlock(result outcome) outcome {
 	return result
 }
 
+// enterClient points the open Txn and the handlers' context at a client.
+func (w *worker) enterClient(c *client, out *resp.Writer, db int, gates Gate) {
+	w.txn.SelectDB(db)
+	w.txn.SetView(c.view(w.d, gates))
+	w.ctx.Sess, w.ctx.Out, w.ctx.Conn, w.ctx.Nested = &c.sess, out, c.face, 0
+}
+
 // execute runs the handler. REQUIRES: the stripes are held.
 func (w *worker) execute(c *client, cmd *command.Command, flags command.Flags, gates Gate) outcome {
 	ctx := &w.ctx
-	w.txn.SelectDB(c.sess.DB())
-	w.txn.SetView(c.view(w.d, gates))
+	w.enterClient(c, c.out, c.sess.DB(), gates)
 	if gates&GateImport != 0 {
 		w.txn.SetView(importView(w.txn.View(), &c.sess, flags))
 	}
-	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, c.out, c.face, 0
 	if !c.policy.mayPark {
 		ctx.Nested = 1
 	}
 	ctx.Effects.Clear()
 	// A script without keys holds no stripe yet, so the sink can become active before it writes.
 	ctx.Effects.Off = !c.policy.journaled || !w.d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
-	ctx.Effects.Withhold = w.scriptRunner.withheld // 0 except in a Debugger
+	ctx.Effects.Withhold = w.scripts.Withheld() // 0 except in a Debugger
 	if flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly {
 		w.txn.ExpectReads()
 	}
@@ -308,14 +313,8 @@ func (w *worker) finishReply(c *client, result outcome, mark int, caching bool) 
 	}
 	if s.Any(session.ReplySkipping | session.ReplyOff) {
 		s.Clear(session.ReplySkipping)
-		discardReply(c.out, mark)
+		calls.DiscardReply(c.out, mark)
 	}
-}
-
-// discardReply removes the reply that starts at mark. A discarded reply does not count toward the output limit.
-func discardReply(out *resp.Writer, mark int) {
-	out.SetOverflowed(false)
-	out.Truncate(mark)
 }
 
 // reject refuses a call before it runs. A transaction that a call is refused in is lost.
@@ -334,7 +333,7 @@ func (w *worker) reject(c *client, cmd *command.Command, err resp.Error) {
 
 // refuse counts err and answers text.
 func (w *worker) refuse(c *client, cmd *command.Command, err, text resp.Error) {
-	if c.forwarding != nil && c.forwarding.decline(c.out, err) {
+	if c.hook().Decline(err) {
 		return
 	}
 	w.d.observer.Rejected(w.index, cmd, err)

@@ -5,29 +5,31 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // ask returns the verdict on the collected slots.
 func (w *worker) ask(c *client, cmdFlags, flags command.Flags) command.Verdict {
-	if c.forwarding != nil && w.crossesShards(c) {
+	if w.crossesShards(c) {
 		return command.Verdict{Kind: command.Refuse, Err: resp.ErrCrossSlot}
 	}
-	return w.d.router.Route(command.RouteQuery{
-		Slot:     w.slots[0],
-		Write:    flags&command.Write != 0,
-		Channels: w.channels,
-		ReadOnly: c.sess.Any(session.ReadOnly),
-		Asking:   w.asking || cmdFlags&(command.Asking|command.HandsOver) != 0,
-		Several:  len(w.refs) > 1,
-		TLS:      c.sess.Any(session.TLS),
-		IPv6:     c.sess.Any(session.IPv6),
-		NodeIDs:  c.forwarding != nil,
-		Mono:     w.mono,
-	})
+	q := w.query(c, w.slots[0], flags&command.Write != 0, len(w.refs) > 1)
+	q.Channels, q.Asking = w.channels, q.Asking || cmdFlags&(command.Asking|command.HandsOver) != 0
+	return w.d.router.Route(q)
+}
+
+// query describes to the router a command of c, or a call of its script.
+func (w *worker) query(c *client, at slot.Slot, write, several bool) command.RouteQuery {
+	s := &c.sess
+	return command.RouteQuery{
+		Slot: at, Write: write, Several: several, ReadOnly: s.Any(session.ReadOnly), Asking: w.asking,
+		TLS: s.Any(session.TLS), IPv6: s.Any(session.IPv6), NodeIDs: c.hook() != nil, Mono: w.mono,
+	}
 }
 
 // refuseOrRedirect answers a request that admission has refused. A redirection takes precedence, because it helps a cluster client
@@ -59,7 +61,7 @@ func (w *worker) refuseOrRedirect(c *client, cmd *command.Command, argv [][]byte
 // EXEC without EXECABORT, as clients expect.
 func (w *worker) redirect(c *client, cmd *command.Command, err resp.Error) {
 	if cmd.Flags&command.Queued != 0 {
-		if c.sess.EndMulti(); !c.isLink.Load() { // the entry node may run the transaction in another way
+		if c.sess.EndMulti(); !c.hook().IsLink() { // the entry node may run the transaction in another way
 			w.unwatch(c)
 		}
 		w.refuse(c, cmd, err, err)
@@ -73,10 +75,13 @@ func (w *worker) hasKey(v command.Verdict, key []byte) bool {
 	return w.txn.Exists(key) || v.Kind == command.Migrating && w.d.retained != nil && w.d.retained(w.txn.DB(), key)
 }
 
-// openSlot decides about a call on a slot in classic migration by which of its keys are here.
-// REQUIRES: stripes held.
-func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) resp.Error {
-	if cmd.Flags&command.HandsOver != 0 {
+// confirmRoute returns the redirection for the running request, or "". In a slot that migrates key by key, that depends on which of
+// its keys are here. REQUIRES: its stripes are held.
+func (w *worker) confirmRoute(c *client, cmd *command.Command, v command.Verdict) resp.Error {
+	if v.Kind == command.Refuse {
+		return v.Err
+	}
+	if v.Kind == command.Local || cmd.Flags&command.HandsOver != 0 {
 		return ""
 	}
 	view := w.txn.View()
@@ -94,7 +99,7 @@ func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) re
 		w.txn.SelectDB(db)
 		refs, _ := cmd.KeysOf(argv, nil, false)
 		if c.sess.Endpoint() {
-			refs = RoutingKeys(w.d.store.Groups(), cmd, argv, refs)
+			refs = calls.RoutingKeys(w.d.store.Groups(), cmd, argv, refs)
 		}
 		for _, r := range refs {
 			key := argv[r.Index]
@@ -105,7 +110,7 @@ func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) re
 			if w.hasKey(v, key) {
 				here++
 				if v.Kind == command.Migrating && cmd.Flags&command.RunsScript != 0 {
-					w.scriptRunner.admitted = append(w.scriptRunner.admitted, movingKey{db, string(key)})
+					w.scripts.AdmitKey(db, key)
 				}
 			} else {
 				missing++
@@ -143,10 +148,7 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 	if cmd.Flags&command.Unlocked != 0 {
 		return ""
 	}
-	one := c.policy.routed
-	if c.forwarding != nil && c.sess.Endpoint() {
-		one = false // route decides whether the unit may span slots
-	}
+	one := c.policy.routed && !c.hook().ForClient() // route decides whether the request of an endpoint client may span slots
 	if cmd.Flags&command.Queued != 0 {
 		for _, q := range c.sess.Queue() {
 			if err := w.add(c, q.Cmd.(*command.Command), q.Argv, one, true); err != "" {
@@ -159,8 +161,8 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 	if cmd.Flags&(command.Queued|command.Watched) != 0 {
 		w.slots = watchedSlots(w.slots, &c.sess)
 	}
-	if f := c.forwarding; f != nil && len(w.slots) == 0 && (f.context.Flags&LinkSlot != 0 || cmd.Flags&command.RunsScript != 0 && c.sess.Endpoint()) {
-		w.slots = append(w.slots, f.context.Slot)
+	if at, ok := c.hook().DefaultSlot(cmd); ok && len(w.slots) == 0 {
+		w.slots = append(w.slots, at)
 	}
 	return ""
 }
@@ -171,9 +173,9 @@ func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued
 	if !cmd.HasKeys() {
 		return ""
 	}
-	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one || c.isLink.Load())
+	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one || c.hook().IsLink())
 	if c.sess.Endpoint() {
-		w.refs = RoutingKeys(w.d.store.Groups(), cmd, argv, w.refs)
+		w.refs = calls.RoutingKeys(w.d.store.Groups(), cmd, argv, w.refs)
 	}
 	if len(w.known) == 0 && !queued && cmd.Flags&command.RunsScript == 0 {
 		w.hashKeys(argv)
@@ -182,7 +184,7 @@ func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued
 		w.channels = w.channels || r.Access&command.NotKey != 0 && cmd.Flags&command.ReadOnly == 0 // not a scan cursor
 		sl := w.slotOf(i, argv[r.Index])
 		if r.Access&command.NotKey != 0 {
-			sl = SlotOf(nil, argv, r)
+			sl = calls.SlotOf(nil, argv, r)
 		}
 		if len(w.slots) > 0 {
 			if w.slots[len(w.slots)-1] == sl {

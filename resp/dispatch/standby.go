@@ -4,9 +4,7 @@ import "github.com/sextantdb/sextant/resp"
 
 // FailBlocked answers the clients that wait for keys with err. REQUIRES: not within Run.
 func (u *Units) FailBlocked(err resp.Error, nowMs int64) {
-	for _, t := range u.w.d.blocked.removeAll(nowMs) {
-		t.wake(func(w *resp.Writer) { t.unblocked(w, err, false) })
-	}
+	u.w.d.blocked.FailAll(nowMs, err, false)
 }
 
 // Reply returns the reply to the last command, in RESP2. It is valid until the next one.

@@ -10,16 +10,14 @@ func (d *Dispatcher) Changed(nowMs int64) {
 	}
 	w := d.newBackgroundWorker()
 	w.nowMs = nowMs
-	w.waker.serveAll()
+	w.waker.ServeAll(nowMs)
 	w.tellStale()
 }
 
 // UnblockAll answers err to every client that waits for data and closes it, because the node's role has changed. No client that
 // parked before the call is served after it returns.
 func (d *Dispatcher) UnblockAll(err resp.Error, nowMs int64) {
-	for _, t := range d.blocked.removeAll(nowMs) {
-		t.wake(func(w *resp.Writer) { t.unblocked(w, err, true) })
-	}
+	d.blocked.FailAll(nowMs, err, true)
 	d.each(func(c *client) { d.unblock(c, err, true) })
 }
 
@@ -28,21 +26,27 @@ func (d *Dispatcher) UnblockAll(err resp.Error, nowMs int64) {
 // answer is sure only about the moment of asking.
 func (d *Dispatcher) Unblock(id int64, err resp.Error) bool {
 	c := d.find(id)
-	if c != nil && c.isEntry() && c.waiting.Load() {
-		c.conn.Do(func() { c.forwarding.forwarder.Unblock(err != "") })
+	if c != nil && c.isEntry() && c.blocked.Waiting.Load() {
+		c.conn.Do(func() { c.hook().Unblock(err != "") })
 		return true
 	}
 	return c != nil && d.unblock(c, err, false)
 }
 
 func (d *Dispatcher) unblock(c *client, err resp.Error, closing bool) bool {
-	if !c.waiting.Load() {
+	if !c.blocked.Waiting.Load() {
 		return false
 	}
 	c.conn.Do(func() {
-		if t := c.ticket; t != nil && (t.p.Data || t.keyed()) {
-			t.end(t.p.TimedOut, err, closing)
+		if t := c.blocked.Ticket(); t != nil && t.ForData() {
+			t.End(err, closing)
 		}
 	})
 	return true
+}
+
+// Listen calls changed whenever a write leaves one of keys in existence, until stop is called. changed runs under the key's stripe
+// and must not block. Neither Listen nor stop may be called on an event loop.
+func (d *Dispatcher) Listen(db int, keys [][]byte, changed func()) (stop func()) {
+	return d.blocked.Listen(db, keys, changed)
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -21,7 +24,8 @@ type Executor struct {
 	spare  []byte // unused memory for short replies
 
 	admitted *acl.User // as the last Admit found it
-	scripts  bool      // the stripes were locked by BeginScripts
+	script   scripts.Transaction
+	scripts  bool // the stripes were locked by BeginScripts
 }
 
 // maxPackedReply is the length up to which replies share an allocation.
@@ -33,7 +37,7 @@ func (d *Dispatcher) NewExecutor() *Executor {
 	x.client = d.newInternalClient(executorPolicy, &x.out)
 	x.w = x.client.w
 	x.client.sess.Init(0, d.acl.Default(), session.Internal)
-	x.w.scriptRunner.unit = new(unitCall)
+	x.w.scripts.ServeTransactions(&x.script)
 	return x
 }
 
@@ -50,7 +54,7 @@ func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows 
 	case refusal != "":
 		return refusal
 	case x.admitted == nil:
-		return "NOPERM The user does not exist on the node that owns the key"
+		return forwarding.ErrUnknownUser
 	case db >= w.d.store.Databases():
 		return resp.ErrDBIndexOutOfRange
 	}
@@ -58,7 +62,7 @@ func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows 
 	if grows {
 		flags |= command.DenyOOM
 	}
-	if w.scriptRunner.unit.full && flags&command.RunsScript != 0 {
+	if x.script.Full && flags&command.RunsScript != 0 {
 		flags &^= command.DenyOOM
 	}
 	s.SetAccount(account)
@@ -73,7 +77,7 @@ func UnitFlags(cmd *command.Command, argv [][]byte) command.Flags {
 	switch {
 	case cmd.Flags&command.RunsScript == 0:
 		return cmd.FlagsOf(argv)
-	case writes(cmd.Flags):
+	case calls.Writes(cmd.Flags):
 		return cmd.Flags | command.Write | command.DenyOOM
 	}
 	return cmd.Flags
@@ -82,7 +86,7 @@ func UnitFlags(cmd *command.Command, argv [][]byte) command.Flags {
 // Begin locks the stripes of slots. The commands until End run at nowMs.
 func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 	w := x.w
-	w.nowMs, w.ended, w.room, w.scriptRunner.unit.stops = nowMs, 0, true, 0
+	w.nowMs, w.ended, w.room, x.script.Stops = nowMs, 0, true, 0
 	w.txn.Begin(w.d.store, nowMs, slots...)
 	w.ctx.Effects.Clear()
 	w.ctx.Effects.Off, w.ctx.Effects.Apart = !w.d.sink.Active(), false
@@ -111,7 +115,7 @@ func (x *Executor) Txn() *store.Txn { return &x.w.txn }
 // FCALL. REQUIRES: Begin, or for a script BeginScripts and SetCaller.
 func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, limit int) []byte {
 	w, c := x.w, x.client
-	w.scriptRunner.unit.code, w.scriptRunner.unit.stopped, w.ended = code, false, 0
+	x.script.Code, x.script.Stopped, w.ended = code, false, 0
 	x.out.Proto, x.out.Max = proto, 0
 	if cmd, refusal := x.find(db, argv, write); refusal != "" {
 		x.out.Error(refusal)
@@ -123,13 +127,13 @@ func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, l
 			w.txn.SetView(c.view(w.d, w.d.gates.Closed()))
 		}
 		w.ctx.Sess, w.ctx.Out, w.ctx.Conn, w.ctx.Nested, w.argv = &c.sess, &x.out, nil, 1, argv
-		if !writes(UnitFlags(cmd, argv)) {
+		if !calls.Writes(UnitFlags(cmd, argv)) {
 			x.out.Max = limit
 		}
 		w.call(cmd, argv)
 	}
-	if w.scriptRunner.unit.stopped {
-		w.scriptRunner.unit.stops++
+	if x.script.Stopped {
+		x.script.Stops++
 	}
 	var reply []byte
 	if !x.out.Full() {
@@ -142,7 +146,7 @@ func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, l
 			reply, x.spare = append(x.spare[:0:n], x.out.Bytes()...), x.spare[n:]
 		}
 	}
-	if discardReply(&x.out, 0); x.out.Cap() > keptReply {
+	if calls.DiscardReply(&x.out, 0); x.out.Cap() > calls.KeptReply {
 		x.out.Swap(nil)
 	}
 	return reply
@@ -155,7 +159,7 @@ func (x *Executor) find(db int, argv [][]byte, write bool) (*command.Command, re
 	if refusal != "" {
 		return nil, refusal
 	}
-	if flags := UnitFlags(cmd, argv); !Executable(cmd) || flags&command.RunsScript != 0 && !x.scripts || !write && writes(flags) || db >= w.d.store.Databases() {
+	if flags := UnitFlags(cmd, argv); !Executable(cmd) || flags&command.RunsScript != 0 && !x.scripts || !write && calls.Writes(flags) || db >= w.d.store.Databases() {
 		return nil, resp.ErrCrossSlot
 	}
 	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], false)
@@ -194,13 +198,27 @@ func (x *Executor) End() {
 	w.conclude()
 	if x.scripts {
 		x.scripts = false
-		w.d.scriptMonitor.end()
+		w.d.scripts.End()
 	}
 	w.ctx.Unlocked()
 	w.tally()
-	w.argv, w.ctx.Argv, w.scriptRunner.unit.code = nil, nil, nil
+	w.argv, w.ctx.Argv, x.script.Code = nil, nil, nil
 	w.ctx.Effects.Shrink()
 }
 
 // Ship sends the journal to the replicas. Any goroutine may call it.
 func (x *Executor) Ship() { x.w.d.shipper.Ship() }
+
+// AdmitLogin returns the error of RemoteUser for the client of a unit.
+func (x *Executor) AdmitLogin(user string, entry Login) resp.Error {
+	_, err := RemoteUser(x.w.d.acl, user, entry)
+	return err
+}
+
+// RoutesVersion returns a number that grows whenever a slot may have another owner.
+func (x *Executor) RoutesVersion() uint64 {
+	if router := x.w.d.router; router != nil {
+		return router.Version()
+	}
+	return 0
+}

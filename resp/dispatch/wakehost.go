@@ -1,25 +1,34 @@
 package dispatch
 
 import (
+	"bytes"
+
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// wakeHost is the part of the request path that a waker uses.
-type wakeHost interface {
-	MayKeep(bytes int64) bool
-	reach(slots ...slot.Slot) bool
-	verdict(t *ticket) command.Verdict
-	runWoken(t *ticket, out *resp.Writer) (refusal resp.Error, mustWait bool)
-	publish(e *command.Effects) int64
-	tellStale()
-	holdWoken(c *client)
-	countUnserved(t *ticket, err resp.Error)
-}
+// This file connects package blocking to the request path.
 
 // Park implements command.Host.
-func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket { return w.waker.park(c, p) }
+func (w *worker) Park(ctx *command.Ctx, p command.Park) command.Ticket {
+	c := w.client
+	switch {
+	case w.waker.Rerunning():
+		return w.waker.ParkAgain()
+	case !c.policy.mayWait:
+		p.TimedOut(ctx.Out)
+		return timedOut{}
+	case len(p.Keys) > 0 && !w.MayKeep(blocking.ParkBytes(ctx.Argv, p.Keys)):
+		ctx.Fail(command.ErrClientState)
+		return timedOut{}
+	}
+	c.hook().Parking(&p)
+	return w.waker.Park(ctx, p, blocking.Origin{Client: &c.blocked, Slots: w.slots, Asking: w.asking, Deadline: c.parkedUntil})
+}
 
 // conclude ends a request whose effects are journaled. It serves the clients that wait for the changed keys, and unlocks.
 func (w *worker) conclude() {
@@ -28,69 +37,137 @@ func (w *worker) conclude() {
 		return
 	}
 	w.noteStale(nil) // changes made outside a command
-	w.waker.serveTouched()
+	w.waker.ServeTouched()
 	w.tellStale()
 }
 
-// runWoken admits, routes and executes the command of a blocked client, unless it is refused or the barrier delays it.
-// REQUIRES: its stripes are held.
-func (w *worker) runWoken(t *ticket, out *resp.Writer) (refusal resp.Error, mustWait bool) {
-	d, ctx, c := w.d, &w.ctx, t.c
-	gates := d.gates.Closed()
-	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, out, c.face, 0
-	ctx.Effects.Clear()
-	ctx.Effects.Off = !d.sink.Active()
-	w.txn.SelectDB(t.db)
-	w.txn.SetView(c.view(d, gates))
-	refusal = w.refusal(c, t.cmd, t.argv, t.cmd.Flags, gates&^GateMemory) // the write that woke it has made room already
-	if refusal == "" {
-		refusal = w.routeWoken(t)
+// wakeHost implements blocking.Host.
+type wakeHost struct{ *worker }
+
+func (w wakeHost) Lock(slots ...slot.Slot) bool {
+	if w.loop != nil {
+		return w.reach(slots...)
 	}
-	if refusal != "" {
-		return refusal, false
-	}
-	if d.wakeMustWait(t, gates) {
-		return "", true
-	}
-	w.call(t.cmd, t.argv)
-	return "", false
+	w.txn.Begin(w.d.store, w.nowMs, slots...)
+	return true
 }
 
-// routeWoken returns the redirection for a woken command, or "". REQUIRES: its stripes are held.
-func (w *worker) routeWoken(t *ticket) resp.Error {
-	if w.d.router == nil {
-		return ""
+func (w wakeHost) Unlock() {
+	if w.txn.Open() {
+		w.txn.End()
 	}
-	if w.d.store.HasOtherGroups() && w.fenced(t.cmd, t.argv) { // BLMOVE could create such a key
-		return errRegrouping
-	}
-	switch v := w.verdict(t); v.Kind {
-	case command.Refuse:
-		return v.Err
-	case command.Local:
-		return ""
-	default:
-		return w.openSlot(t.c, t.cmd, v)
-	}
+	w.tracked = 0
 }
 
-// verdict routes the command of a blocked client.
-func (w *worker) verdict(t *ticket) command.Verdict {
-	w.asking = t.asking
-	if w.collect(t.c, t.cmd, t.argv) != "" || len(w.slots) == 0 {
+func (w wakeHost) Advance() {
+	w.nowMs = max(w.nowMs, w.d.wall())
+	w.txn.Advance(w.nowMs)
+}
+
+func (w wakeHost) Later(f func()) {
+	l := w.loop
+	calls.RetryLater(l.Post, func() {
+		w.enterRound(l)
+		w.ended = 0
+		f()
+		w.tellStale()
+	})
+}
+
+func (w wakeHost) Route(t *blocking.Ticket) command.Verdict {
+	c := clientOf(t.Client.Conn)
+	w.asking = t.Asking
+	if w.collect(c, t.Cmd, t.Argv) != "" || len(w.slots) == 0 {
 		return command.Verdict{}
 	}
-	return w.ask(t.c, t.cmd.Flags, t.cmd.Flags)
+	return w.ask(c, t.Cmd.Flags, t.Cmd.Flags)
 }
 
-func (w *worker) holdWoken(c *client) { w.d.hold(c) }
+// Run takes the steps of worker.serve, except that the stripes are held already and only the client's own loop can postpone it.
+func (w wakeHost) Run(t *blocking.Ticket, out *resp.Writer) bool {
+	client, argv, asking := w.client, w.argv, w.asking
+	defer func() { w.client, w.argv, w.asking = client, argv, asking }() // eviction wakes clients in the middle of a request
+	c, cmd, gates := clientOf(t.Client.Conn), t.Cmd, w.d.gates.Closed()
+	w.client, w.argv, w.asking = c, t.Argv, t.Asking
+	w.enterClient(c, out, t.DB, gates)
+	w.ctx.Effects.Clear()
+	w.ctx.Effects.Off = !w.d.sink.Active()
+	err := w.refusal(c, cmd, t.Argv, cmd.Flags, gates&^GateMemory) // the write that woke it has made room already
+	if err == "" && c.policy.routed {
+		if err = w.fenceError(cmd, t.Argv); err == "" { // BLMOVE could create such a key
+			err = w.confirmRoute(c, cmd, w.Route(t))
+		}
+	}
+	switch {
+	case err != "":
+		w.Refuse(t, out, err)
+	case w.awaitSlots(c, cmd, cmd.Flags, t.Slots, nil, 0) || w.awaitKeys(c, cmd, cmd.Flags, gates):
+		return false
+	default:
+		w.call(cmd, t.Argv)
+	}
+	return true
+}
 
-// countUnserved records a command that stopped waiting for keys because of its timeout or err.
-func (w *worker) countUnserved(t *ticket, err resp.Error) {
+func (w wakeHost) Journal() int64 {
+	e := &w.ctx.Effects
+	if e.Empty() {
+		return 0
+	}
+	e.Apart = false
+	return w.publish(e)
+}
+
+func (w wakeHost) Refuse(t *blocking.Ticket, out *resp.Writer, err resp.Error) {
+	if !clientOf(t.Client.Conn).hook().DeclineBlocked(out, err) {
+		w.d.observer.Rejected(w.index, t.Cmd, err)
+		out.Error(err)
+	}
+}
+
+func (w wakeHost) Unserved(t *blocking.Ticket, ns int64, err resp.Error) {
 	ctx := &w.ctx
-	ctx.Reset(t.cmd, t.argv)
-	ctx.Sess, ctx.Conn, ctx.Err = &t.c.sess, t.c.face, err
+	ctx.Reset(t.Cmd, t.Argv)
+	ctx.Sess, ctx.Conn, ctx.Err = t.Client.Sess, face{t.Client.Conn}, err
 	w.commands.Add(1)
-	w.d.observer.Called(w.index, ctx, t.ns)
-	w.d.observer.Ran(w.index, t.cmd, 1, t.ns)
+	w.d.observer.Called(w.index, ctx, ns)
+	w.d.observer.Ran(w.index, t.Cmd, 1, ns)
+}
+
+// ticketOwner implements blocking.Owner.
+type ticketOwner struct{ *client }
+
+func (c ticketOwner) TicketChanged() { c.updateCost() }
+
+func (c ticketOwner) Answer(t *blocking.Ticket, reply func(w *resp.Writer)) {
+	out, d := c.out, c.w.d
+	out.Proto = c.sess.Proto()
+	mark := out.Len()
+	reply(out)
+	if t.ForData() && !t.Keyed() && c.hook().DeclineInterrupted(mark) { // a demotion has ended a WAIT, which the new primary can answer
+		return
+	}
+	if c.sessionChanged() { // a subscription that waited for the other nodes
+		c.updateCost()
+	}
+	if n := out.Len() - mark; !t.Keyed() && n > 0 && n < resp.ChunkBytes && out.From(mark)[0] == '-' { // From would copy a long reply
+		d.observer.Failed(c.w.index, t.Cmd, resp.Error(bytes.TrimSpace(out.From(mark+1))))
+	}
+	if t.Silent {
+		calls.DiscardReply(out, mark)
+	}
+	if t.ForData() || t.Cmd.Flags&command.Write != 0 {
+		d.hold(c.client)
+	}
+	c.conn.Resume()
+}
+
+func (c ticketOwner) Restart(t *blocking.Ticket, deadline int64) {
+	c.postponed, c.asking, c.parkedUntil = t.Argv, t.Asking, deadline
+	if t.Silent {
+		c.sess.Set(session.ReplySkip)
+	}
+	c.sess.Set(session.Blocked)
+	c.w.d.Stats.Blocked.Add(1)
+	c.retry()
 }

@@ -6,20 +6,40 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// worker is what one goroutine needs to walk requests one after the other. It is reused for
-// all of them, so that a request allocates nothing.
+// worker runs requests one at a time. Each event loop has one, and so has each other goroutine that runs commands, such as an Applier.
+// It is reused, so that a request allocates nothing. Between two requests it holds no stripe.
 type worker struct {
-	d *Dispatcher
+	// Immutable.
+	d       *Dispatcher
+	index   int // of the loop; len(Dispatcher.workers) for background workers
+	scripts *scripts.Runner
+	waker   *blocking.Waker
+	evictor *housekeeping.Evictor
+	keeper  *housekeeping.Keeper // nil except for the worker of a loop
 
 	// Owned by the worker's goroutine.
-	callState
-	scriptRunner // embedded, because handlers look for command.Scripts in their Host
+	loop   *server.Loop // nil for background workers
+	nowMs  int64        // Unix time of this round
+	mono   int64        // CLOCK_BOOTTIME of this round, ns
+	ctx    command.Ctx
+	txn    store.Txn
+	slots  []slot.Slot // of the request's keys
+	client *client
+	argv   [][]byte // of the request
+	asking bool     // the client sent ASKING just before
+	room   bool     // the node was within maxmemory when the request was admitted
+	ended  int64    // when the previous call of this turn ended, on Dispatcher.clock; 0 if there was none
+
+	tracked     int    // touched notes of txn that noteStale has read; 0 while it is closed
+	groupsEpoch uint32 // of the store, at the last staleSlots
 
 	refs     []command.KeyRef
 	sole     int             // index of the call's one key, if it can have no other
@@ -54,13 +74,10 @@ type worker struct {
 
 	finder    command.Finder
 	done      tally
-	commands  atomic.Int64         // calls run; written by the owner, read by anyone
-	need      int64                // what the reply being given waits for; 0: nothing. See Commit
-	waits     atomic.Bool          // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
-	unshipped bool                 // it may have appended to the journal since BeforeWrite
-	keeper    *housekeeping.Keeper // nil except for the worker of a loop
-	evictor   *housekeeping.Evictor
-	waker     waker
+	commands  atomic.Int64 // calls run; written by the owner, read by anyone
+	need      int64        // what the reply being given waits for; 0: nothing. See Commit
+	waits     atomic.Bool  // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
+	unshipped bool         // it may have appended to the journal since BeforeWrite
 	warmer    store.Warmer
 	prefetch  prefetcher
 	mustYield bool             // set by awaitLock for lockFailed
@@ -68,27 +85,6 @@ type worker struct {
 	known     []store.KnownKey // the leading keys of the call, from foresee or in hashed
 	hashed    [hashedKeys]store.KnownKey
 	random    rand.PCG // chooses the stripe of RANDOMKEY
-}
-
-// callState describes the command that a worker is running. The worker shares it with its scriptRunner and its waker.
-type callState struct {
-	index int // of the loop; len(Dispatcher.workers) for background workers. Immutable
-
-	// Owned by the worker's goroutine.
-	loop    *server.Loop // nil for background workers
-	nowMs   int64        // Unix time of this round
-	mono    int64        // CLOCK_BOOTTIME of this round, ns
-	ctx     command.Ctx
-	txn     store.Txn
-	slots   []slot.Slot // of the request's keys
-	client  *client
-	argv    [][]byte // of the request
-	asking  bool     // the client sent ASKING just before
-	room    bool     // the node was within maxmemory when the request was admitted
-	ended   int64    // when the previous call of this turn ended, on Dispatcher.clock; 0 if there was none
-	tracked int      // touched notes of txn that noteStale has read; 0 while it is closed
-
-	groupsEpoch uint32 // of the store, at the last staleSlots
 }
 
 // request is the words of a call and, unless nil, the bytes that the stream would have for them. See server.Loop.Request.
@@ -106,21 +102,12 @@ type tally struct {
 var delWord, unlinkWord = []byte("DEL"), []byte("UNLINK")
 
 func newWorker(d *Dispatcher, index int, within bool) *worker {
-	w := &worker{d: d, within: within, callState: callState{index: index}, finder: command.NewFinder(d.table), jobs: newJobQueue()}
+	w := &worker{d: d, within: within, index: index, finder: command.NewFinder(d.table), jobs: newJobQueue()}
 	w.prefetch.finder = command.NewFinder(d.table)
 	w.random.Seed(d.store.RandSeed(), uint64(index))
 	w.evictor = d.housekeeping.NewEvictor(keeperHost{w}, within)
-	w.waker = waker{
-		host: w, cur: &w.callState, store: d.store, blocked: &d.blocked, stats: &d.Stats, observer: d.observer, clock: d.clock, wall: d.wall,
-	}
-	w.scriptRunner = scriptRunner{
-		host: w, cur: &w.callState, finder: &w.finder, store: d.store, router: d.router, gates: &d.gates,
-		barrier: d.barrier, monitor: &d.scriptMonitor, observer: d.observer, multiSlot: &d.Stats.MultiSlotScripts, clock: d.clock,
-		endpoint: d.endpoint, severalLoops: len(d.workers) > 1,
-	}
-	if d.endpoint != nil {
-		w.advisor, w.resends = d.endpoint.Advisor, d.endpoint.ResendsScripts
-	}
+	w.waker = d.blocked.NewWaker(wakeHost{w}, &w.txn, d.clock)
+	w.scripts = d.newScriptRunner(w)
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
 	return w

@@ -12,33 +12,13 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// presets are groups for the default key names of libraries. The first word is the name. A preset must never gain keys, because a node
-// that has it in its configuration would try to change the groups of an existing cluster.
-var presets = [][]string{
-	{"bee-queue", "bq:"},
-	{"bottleneck", "b_"},
-	{"bull", "bull:"},
-	{"cacheops", "as:", "asp:", "conj:", "q:", "schemes:"},
-	// The default queue is named like the group, so it has the group's slot without the prefix "celery", which results share.
-	{"celery", "_kombu.", "celery\x06\x16", "unacked"},
-	{"channels", "asgi"},
-	{"dramatiq", "dramatiq"},
-	{"laravel", "laravel-database-queues:", "laravel_database_queues:", "queues:"},
-	{"limits", "LIMITER", "LIMITS:"},
-	{"python-redis-lock", "lock-signal:", "lock:"},
-	{"resque", "resque:"},
-	{"rq", "rq:"},
-	{"rsmq", "rsmq:"},
-	{"sidekiq", "queue:", "queues"},
-}
-
 // Add returns g with the group that words define: a name and prefixes, or the name of a preset.
 func Add(g *slot.Groups, words []string) (*slot.Groups, error) {
 	if len(words) > 1 {
 		return g.With(words[0], words[1:]...)
 	}
 	var names []string
-	for _, p := range presets {
+	for p := range slot.Presets {
 		if slices.Equal(p[:1], words) {
 			return g.With(p[0], uncovered(g, p)...)
 		}
@@ -95,7 +75,7 @@ func Prefix(key []byte) []byte {
 }
 
 func presetOf(key []byte) (preset []string, prefixLen int) {
-	for _, p := range presets {
+	for p := range slot.Presets {
 		for _, prefix := range p[1:] {
 			if len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix {
 				return p, len(prefix)

@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 )
 
 // Reasons is a set of conditions that can delay a command. Of several, the lowest bit decides what the command waits for.
@@ -49,7 +50,7 @@ const (
 // AccessOf returns the properties that follow from a command's flags alone.
 func AccessOf(flags command.Flags) Access {
 	a := AccessAny
-	if flags&(command.Write|command.MayReplicate) != 0 {
+	if calls.Writes(flags) {
 		a |= accessWrite
 	}
 	if flags&command.NoAsyncLoading != 0 {

@@ -3,6 +3,7 @@ package housekeeping
 import (
 	"time"
 
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
@@ -18,10 +19,6 @@ const (
 	compactEvery = 32 << 10
 	compactSteps = 16
 	compactBurst = 8 << 20 // the most evicted bytes that one call compacts for
-
-	// The backoff while a script holds deleted data.
-	lockWaitLeast = 10 * time.Microsecond
-	lockWaitMost  = time.Millisecond
 
 	// scriptWaitMaxNs bounds a worker's wait for a script that holds deleted data. It is the default busy-reply-threshold, so it
 	// matters where that is 0 or higher.
@@ -142,7 +139,7 @@ func (e *Evictor) evictDownTo(limit int64) bool {
 		e.in.Worked(observe.EventEvictionCycle, e.in.Clock()-start)
 		e.in.Limits.SetOver(e.in.Limits.Used() > limit)
 	}()
-	backoff := lockWaitLeast
+	backoff := calls.MinBackoff
 	for tries, evicted := 0, 0; e.in.Limits.Used() > limit; {
 		if !e.in.Limits.Evicts() {
 			return true
@@ -169,7 +166,7 @@ func (e *Evictor) evictDownTo(limit int64) bool {
 			began := e.in.Clock()
 			time.Sleep(backoff) // a script does not signal its end
 			e.scriptWaitNs += e.in.Clock() - began
-			backoff = min(2*backoff, lockWaitMost)
+			backoff = min(2*backoff, calls.MaxBackoff)
 			continue
 		}
 		policy := e.in.Limits.Policy()

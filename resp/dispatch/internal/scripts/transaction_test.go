@@ -1,4 +1,4 @@
-package dispatch
+package scripts
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestUnitScriptIsStoppedWithoutThreshold(t *testing.T) {
-	var u unitCall
+	var u Transaction
 	require.Empty(t, u.interrupt(int64(time.Second), 0))
 	require.Equal(t, unitScriptTimeout, u.interrupt(int64(time.Minute), 0))
 }

@@ -1,4 +1,4 @@
-package dispatch
+package blocking
 
 import (
 	"slices"
@@ -11,11 +11,7 @@ type listener struct{ changed func() }
 
 // Listen calls changed whenever a write leaves one of keys in existence, until stop is called. changed runs under the key's stripe
 // and must not block. Neither Listen nor stop may be called on an event loop.
-func (d *Dispatcher) Listen(db int, keys [][]byte, changed func()) (stop func()) {
-	return d.blocked.listen(db, keys, changed)
-}
-
-func (b *blockedClients) listen(db int, keys [][]byte, changed func()) (stop func()) {
+func (b *Index) Listen(db int, keys [][]byte, changed func()) (stop func()) {
 	me, groups := &listener{changed}, b.store.Groups() // stop must visit the same stripes
 	edit := func(noting int, change func([]*listener) []*listener) {
 		var t store.Txn
@@ -42,7 +38,7 @@ func (b *blockedClients) listen(db int, keys [][]byte, changed func()) (stop fun
 }
 
 // notifyListeners reports a changed key. REQUIRES: its stripe is held, and the unit has ended.
-func (w *waker) notifyListeners(l *stripeWaiters, db int, key []byte) {
+func (w *Waker) notifyListeners(l *stripeWaiters, db int, key []byte) {
 	all := l.listeners[waitKey{db, string(key)}]
 	if len(all) == 0 {
 		return

@@ -1,4 +1,4 @@
-package dispatch
+package scripts
 
 import (
 	"slices"
@@ -7,14 +7,15 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 )
 
-// scriptMonitor is the state that the scripts of all workers share: their settings, their number, and which of them are slow. Any
-// goroutine may use it.
-type scriptMonitor struct {
+// Monitor is the state that the scripts of all workers share: their settings, their number, and which of them are slow. The dispatcher
+// has one, and any goroutine may use it. gate.Busy is closed exactly while a script is slow.
+type Monitor struct {
 	// Immutable.
-	gates  *gate.Word // GateBusy changes under mu
+	gates  *gate.Word // gate.Busy changes under mu
 	clock  func() int64
 	onSlow func(name string, ms int64) // may be nil
 
@@ -24,8 +25,8 @@ type scriptMonitor struct {
 	starving atomic.Int64 // commands that need all stripes and have long waited for scripts
 	lastSeen atomic.Int64 // when a script was last seen running
 
-	begun     atomic.Bool  // a script has begun since the last WithoutScripts
-	quietFrom atomic.Int64 // when WithoutScripts may succeed again
+	begun     atomic.Bool  // a script has begun since the last call of Quiet
+	quietFrom atomic.Int64 // when Quiet becomes true again
 
 	mu struct {
 		sync.Mutex
@@ -33,14 +34,19 @@ type scriptMonitor struct {
 	}
 
 	_       [64]byte     // every script writes the next field
-	running atomic.Int64 // commands between begin and end
+	running atomic.Int64 // commands between Begin and End
 	_       [64]byte
 }
 
-// begin counts a script before it locks its stripes; see noScript. With maySleep, it first lets starving commands run, because
+// NewMonitor returns a Monitor without a time limit. clock returns nanoseconds. onSlow, which may be nil, is told of each slow script.
+func NewMonitor(gates *gate.Word, clock func() int64, onSlow func(name string, ms int64)) *Monitor {
+	return &Monitor{gates: gates, clock: clock, onSlow: onSlow}
+}
+
+// Begin counts a script before it locks its stripes. With maySleep, it first lets starving commands run, because
 // overlapping scripts never leave all stripes free at once. Those commands give up when a script becomes slow.
-func (m *scriptMonitor) begin(maySleep bool) {
-	for wait := lockWaitLeast; maySleep && m.starving.Load() > 0; wait = min(2*wait, lockWaitMost) {
+func (m *Monitor) Begin(maySleep bool) {
+	for wait := calls.MinBackoff; maySleep && m.starving.Load() > 0; wait = min(2*wait, calls.MaxBackoff) {
 		time.Sleep(wait) // a command does not signal that it has its stripes
 	}
 	if !m.begun.Load() {
@@ -49,16 +55,35 @@ func (m *scriptMonitor) begin(maySleep bool) {
 	m.running.Add(1)
 }
 
-func (m *scriptMonitor) end() { m.running.Add(-1) }
+// End undoes Begin.
+func (m *Monitor) End() { m.running.Add(-1) }
+
+// Running returns the number of scripts between Begin and End.
+func (m *Monitor) Running() int64 { return m.running.Load() }
+
+// AddStarving changes the number of commands that need all stripes and have long waited for scripts.
+func (m *Monitor) AddStarving(n int64) { m.starving.Add(n) }
+
+// Quiet reports whether no script has begun for about a second. mono is the time in nanoseconds.
+func (m *Monitor) Quiet(mono int64) bool {
+	if m.begun.Load() {
+		m.begun.Store(false)
+		m.quietFrom.Store(mono + int64(time.Second))
+	}
+	return mono >= m.quietFrom.Load()
+}
+
+// Stopping reports whether EndScripts has been called.
+func (m *Monitor) Stopping() bool { return m.stopping.Load() }
 
 // slowScript is the shared state of a script that has exceeded busy-reply-threshold.
 type slowScript struct {
 	// Immutable.
 	name     string
 	eval     bool
-	replayed bool // see policy.replays
+	replayed bool // see Caller.Replayed
 	argv     [][]byte
-	start    int64         // Dispatcher.clock
+	start    int64         // Monitor.clock
 	worker   int           // its index
 	ended    chan struct{} // closed once the script no longer holds the busy gate
 
@@ -70,22 +95,22 @@ type slowScript struct {
 
 // ScriptAlive reports whether a script was seen running within the last quarter of a second, so that its loop is not stalled.
 // Any goroutine.
-func (m *scriptMonitor) ScriptAlive() bool {
+func (m *Monitor) ScriptAlive() bool {
 	return m.running.Load() > 0 && m.clock()-m.lastSeen.Load() < int64(time.Second/4)
 }
 
 // SetScriptLimit sets busy-reply-threshold: how long a script may run before other clients get BUSY.
 // Zero or less means no limit.
-func (m *scriptMonitor) SetScriptLimit(ms int64) { m.limitNs.Store(ms * 1e6) }
+func (m *Monitor) SetScriptLimit(ms int64) { m.limitNs.Store(ms * 1e6) }
 
 // SetScriptsAllowAll lets scripts run commands with the NoScript flag (DEBUG SET-DISABLE-DENY-SCRIPTS).
-func (m *scriptMonitor) SetScriptsAllowAll(on bool) { m.allowAll.Store(on) }
+func (m *Monitor) SetScriptsAllowAll(on bool) { m.allowAll.Store(on) }
 
-// addSlow registers a script that has exceeded the time limit, and closes GateBusy.
-func (m *scriptMonitor) addSlow(s *slowScript) {
+// addSlow registers a script that has exceeded the time limit, and closes gate.Busy.
+func (m *Monitor) addSlow(s *slowScript) {
 	m.mu.Lock()
 	m.mu.slow = append(m.mu.slow, s)
-	m.gates.Set(GateBusy, true)
+	m.gates.Set(gate.Busy, true)
 	m.mu.Unlock()
 	if m.onSlow != nil {
 		m.onSlow(s.name, (m.clock()-s.start)/1e6)
@@ -93,16 +118,16 @@ func (m *scriptMonitor) addSlow(s *slowScript) {
 }
 
 // removeSlow undoes addSlow when the script ends.
-func (m *scriptMonitor) removeSlow(s *slowScript) {
+func (m *Monitor) removeSlow(s *slowScript) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.slow = slices.DeleteFunc(m.mu.slow, func(other *slowScript) bool { return other == s })
-	m.gates.Set(GateBusy, len(m.mu.slow) > 0)
+	m.gates.Set(gate.Busy, len(m.mu.slow) > 0)
 	close(s.ended)
 }
 
 // oldestSlow returns the first of the slow scripts, or nil.
-func (m *scriptMonitor) oldestSlow() *slowScript {
+func (m *Monitor) oldestSlow() *slowScript {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.mu.slow) == 0 {
@@ -112,7 +137,7 @@ func (m *scriptMonitor) oldestSlow() *slowScript {
 }
 
 // killableScript returns the script that SCRIPT KILL (eval) or FUNCTION KILL stops.
-func (m *scriptMonitor) killableScript(eval bool) (*slowScript, resp.Error) {
+func (m *Monitor) killableScript(eval bool) (*slowScript, resp.Error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.mu.slow) == 0 {
@@ -139,7 +164,7 @@ func (m *scriptMonitor) killableScript(eval bool) (*slowScript, resp.Error) {
 }
 
 // DropScripts ends all slow scripts, even those that have written. The node must end without saving.
-func (m *scriptMonitor) DropScripts() {
+func (m *Monitor) DropScripts() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range m.mu.slow {
@@ -148,18 +173,18 @@ func (m *scriptMonitor) DropScripts() {
 }
 
 // EndScripts interrupts every script from now on, however long it has run. The node must end without saving.
-func (m *scriptMonitor) EndScripts() { m.stopping.Store(true) }
+func (m *Monitor) EndScripts() { m.stopping.Store(true) }
 
 // Busy returns the error that clients get while a script is slow, or "" if none is. Any goroutine.
-func (m *scriptMonitor) Busy() resp.Error {
-	if m.gates.Closed()&GateBusy == 0 {
+func (m *Monitor) Busy() resp.Error {
+	if m.gates.Closed()&gate.Busy == 0 {
 		return ""
 	}
-	return m.busyError()
+	return m.BusyError()
 }
 
-// busyError returns the BUSY error for the oldest slow script.
-func (m *scriptMonitor) busyError() resp.Error {
+// BusyError returns the BUSY error for the oldest slow script.
+func (m *Monitor) BusyError() resp.Error {
 	if s := m.oldestSlow(); s != nil && !s.eval {
 		return resp.ErrBusyFunction
 	}

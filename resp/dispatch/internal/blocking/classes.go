@@ -1,4 +1,4 @@
-package dispatch
+package blocking
 
 import (
 	"cmp"
@@ -23,8 +23,8 @@ type waitClass struct {
 	missing, asking, readOnly bool
 }
 
-func classOf(t *ticket, q *queue, after value.StreamID) waitClass {
-	return waitClass{q, after, t.cmd, t.p.Group, t.p.MinIdle, t.p.MinLength, t.p.Type, t.p.Missing, t.asking, t.readOnly}
+func classOf(t *Ticket, q *queue, after value.StreamID) waitClass {
+	return waitClass{q, after, t.Cmd, t.p.Group, t.p.MinIdle, t.p.MinLength, t.p.Type, t.p.Missing, t.Asking, t.readOnly}
 }
 
 // classQueue holds the tickets of one class as a ring of places.
@@ -51,7 +51,7 @@ func (c *classQueue) after() value.StreamID {
 
 // place is a ticket's position in the queue of one key.
 type place struct {
-	t          *ticket
+	t          *Ticket
 	class      *classQueue
 	prev, next *place
 }

@@ -1,8 +1,9 @@
-package dispatch
+package forwarding
 
 import (
 	"encoding/binary"
 	"strconv"
+	"strings"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
@@ -127,4 +128,45 @@ func (x *LinkContext) parse(b []byte) (addr, name, user []byte, ok bool) {
 	x.Flags, x.Login, x.Slot = flags&^(3<<loginShift), Login(flags>>loginShift&3), le.Uint16(b[3:])
 	x.DB, x.Queued, x.ElapsedMs = int(int32(le.Uint32(b[5:]))), int(int32(le.Uint32(b[9:]))), int64(le.Uint64(b[13:]))
 	return b[contextHeader:addrEnd], b[addrEnd:nameEnd], b[nameEnd:], x.Slot < slot.Count && x.DB >= 0 && x.Queued >= 0 && x.ElapsedMs >= 0
+}
+
+// linkVersionWord starts the request of AppendVersionRequest.
+const linkVersionWord = "\x02"
+
+// AppendVersionRequest encodes a request for the version of slots. Two equal integer replies on one link prove that the node served
+// the slots at both times, that no transaction was about to write them, and that their keys did not change in between. The rest
+// of the batch may use only these slots.
+func AppendVersionRequest(dst []byte, slots []slot.Slot) []byte {
+	list := make([]byte, 0, 256)
+	for _, s := range slots {
+		list = binary.LittleEndian.AppendUint16(list, s)
+	}
+	return resp.AppendCommand(dst, []byte(linkVersionWord), list)
+}
+
+const linkScriptSlot = "TRYAGAIN the script uses slot "
+
+// ScriptSlotError declines a script that must be sent to the owner of a slot.
+func ScriptSlotError(s slot.Slot) resp.Error {
+	return resp.Error(linkScriptSlot + strconv.Itoa(int(s)))
+}
+
+// LinkScriptSlot is the inverse of ScriptSlotError.
+func LinkScriptSlot(reason resp.Error) (slot.Slot, bool) {
+	digits, ok := strings.CutPrefix(string(reason), linkScriptSlot)
+	s, valid := slot.Parse([]byte(digits))
+	return s, ok && valid
+}
+
+// retryable reports whether a refusal says that another node, or this node a little later, may run the request.
+func retryable(err resp.Error) bool {
+	switch err.Code() {
+	case "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "CROSSSLOT", "LOADING", "READONLY", "MASTERDOWN", "NOREPLICAS":
+		return err != resp.ErrStandby
+	}
+	return false
+}
+
+func writeDeclined(out *resp.Writer, reason resp.Error) {
+	out.RawString(string(LinkDeclined) + string(reason) + "\r\n")
 }

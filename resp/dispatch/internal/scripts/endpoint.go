@@ -1,31 +1,22 @@
-package dispatch
+package scripts
 
 import (
 	"bytes"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
 // An endpoint client's script that declares no key gets its slot from the first key that it uses. If this node cannot serve that
 // slot at once, it abandons the run, which has had no effect, and the entry node sends the script to the slot's owner.
 
-const linkScriptSlot = "TRYAGAIN the script uses slot "
-
-// LinkScriptSlot returns the slot to which a declined script must be sent, if reason names one.
-func LinkScriptSlot(reason resp.Error) (slot.Slot, bool) {
-	digits, ok := strings.CutPrefix(string(reason), linkScriptSlot)
-	s, valid := slot.Parse([]byte(digits))
-	return s, ok && valid
-}
-
-// ScriptAdvisor proposes key groups for scripts that use several slots. first is the key that decided a script's slot, and other is
+// Advisor proposes key groups for scripts that use several slots. first is the key that decided a script's slot, and other is
 // a key in another slot. Any goroutine may call the methods.
-type ScriptAdvisor interface {
+type Advisor interface {
 	// Observe records an access that works because there is only one shard. declared says whether the script declared other.
 	Observe(first, other []byte, declared bool)
 	// Advise returns a sentence to append to an error, or "".
@@ -33,9 +24,9 @@ type ScriptAdvisor interface {
 }
 
 // findFirstKey notes the key that has routed an endpoint client's script.
-func (s *scriptRunner) findFirstKey(c *command.Ctx) {
+func (s *Runner) findFirstKey(c *command.Ctx) {
 	s.declared, _ = c.Cmd.KeysOf(c.Argv, s.declared[:0], false)
-	s.refs = RoutingKeys(s.store.Groups(), c.Cmd, c.Argv, append(s.refs[:0], s.declared...))
+	s.refs = calls.RoutingKeys(s.in.Store.Groups(), c.Cmd, c.Argv, append(s.refs[:0], s.declared...))
 	s.scriptArgv, s.firstKey, s.unbound = c.Argv, nil, len(s.refs) == 0
 	if !s.unbound {
 		s.firstKey = c.Argv[s.refs[0].Index]
@@ -43,22 +34,22 @@ func (s *scriptRunner) findFirstKey(c *command.Ctx) {
 }
 
 // bind gives an unbound script the slot of a call's first key, if the call has one.
-func (s *scriptRunner) bind(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
+func (s *Runner) bind(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
 	if s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true); len(s.refs) == 0 {
-		s.unbound = !writes(flags) // after PUBLISH, it cannot run again
+		s.unbound = !calls.Writes(flags) // after PUBLISH, it cannot run again
 		return ""
 	}
-	return s.bindTo(c, argv[s.refs[0].Index], SlotOf(s.store.Groups(), argv, s.refs[0]))
+	return s.bindTo(c, argv[s.refs[0].Index], calls.SlotOf(s.in.Store.Groups(), argv, s.refs[0]))
 }
 
-func (s *scriptRunner) bindTo(c *command.Ctx, key []byte, at slot.Slot) resp.Error {
+func (s *Runner) bindTo(c *command.Ctx, key []byte, at slot.Slot) resp.Error {
 	s.unbound, s.firstKey = false, bytes.Clone(key)
 	switch {
 	case s.anyKeyAllowed() && s.stray(c, at) && s.anyKeyAllowed():
-	case !s.repeatable || s.resends == nil || !s.resends():
+	case !s.repeatable || s.in.Resends == nil || !s.in.Resends():
 		return ""
 	case !s.servesNow(at) || !s.stray(c, at) || !s.servesNow(at): // the last check is under the stripe
-		s.anew, s.resendTo = true, resp.Error(linkScriptSlot+strconv.Itoa(int(at)))
+		s.abandoned, s.resendTo = true, forwarding.ScriptSlotError(at)
 		return resp.ErrScriptNotLocal
 	}
 	s.slot = int(at)
@@ -67,41 +58,41 @@ func (s *scriptRunner) bindTo(c *command.Ctx, key []byte, at slot.Slot) resp.Err
 
 // confinePattern sets c.OnlySlots if only keys of an endpoint script's own slot can match pattern. Such a call of KEYS or SCAN
 // needs no other shard or stripe.
-func (s *scriptRunner) confinePattern(c *command.Ctx, pattern []byte) resp.Error {
-	if len(pattern) == 0 || s.scriptArgv == nil || s.unit != nil && s.unit.intercept != nil {
+func (s *Runner) confinePattern(c *command.Ctx, pattern []byte) resp.Error {
+	if len(pattern) == 0 || s.scriptArgv == nil || s.unit != nil && s.unit.Intercept != nil {
 		return ""
 	}
-	groups := s.store.Groups()
+	groups := s.in.Store.Groups()
 	at, ok := groups.OfPattern(pattern)
 	if ok && s.unbound && s.unit == nil {
 		if err := s.bindTo(c, pattern, at); err != "" {
 			return err
 		}
 	}
-	if !ok || int(at) != s.slot || !s.cur.txn.Holds(at) || groups != s.store.Groups() {
+	if !ok || int(at) != s.slot || !s.txn.Holds(at) || groups != s.in.Store.Groups() {
 		return ""
 	}
 	// An open slot has keys on two shards. A transaction's hold keeps its slots closed.
-	if s.unit != nil || s.router.Route(command.RouteQuery{Slot: at, ReadOnly: true, Mono: s.cur.mono}).Kind == command.Local {
+	if s.unit != nil || s.host.Serves(command.RouteQuery{Slot: at, ReadOnly: true}) {
 		c.OnlySlots = new(slot.SetOf(slot.Range{First: at, Last: at}))
 	}
 	return ""
 }
 
 // servesNow reports whether the script may use a slot without waiting. An open slot needs declared keys.
-func (s *scriptRunner) servesNow(at slot.Slot) bool {
-	delayed := int(at) != s.slot && (s.store.Held(at) || s.barrier.Throttles().On(at) != 0) // else the barrier has admitted it
-	return !delayed && !s.store.Ambiguous(s.firstKey) &&
-		s.router.Route(command.RouteQuery{Slot: at, Write: !s.readOnly, Mono: s.cur.mono}).Kind == command.Local
+func (s *Runner) servesNow(at slot.Slot) bool {
+	delayed := int(at) != s.slot && (s.in.Store.Held(at) || s.in.Barrier.Throttles().On(at) != 0) // else the barrier has admitted it
+	return !delayed && !s.in.Store.Ambiguous(s.firstKey) &&
+		s.host.Serves(command.RouteQuery{Slot: at, Write: !s.readOnly})
 }
 
 // outsideSlot returns the error for a call whose key is not in the script's slot.
-func (s *scriptRunner) outsideSlot(key []byte) resp.Error {
+func (s *Runner) outsideSlot(key []byte) resp.Error {
 	return errScriptSlots + s.advise(s.firstKey, key, s.declares(key))
 }
 
 // outsideKeyspace returns the error for a call that covers all slots. A group can confine KEYS or SCAN by the start of the pattern.
-func (s *scriptRunner) outsideKeyspace(cmd *command.Command, argv [][]byte) resp.Error {
+func (s *Runner) outsideKeyspace(cmd *command.Command, argv [][]byte) resp.Error {
 	if cmd.Pattern == nil {
 		return errScriptKeyspace
 	}
@@ -122,13 +113,13 @@ func (s *scriptRunner) outsideKeyspace(cmd *command.Command, argv [][]byte) resp
 }
 
 // advise returns the advice for a script that is refused for using two keys. With one shard, it records the access instead.
-func (s *scriptRunner) advise(first, other []byte, declared bool) resp.Error {
+func (s *Runner) advise(first, other []byte, declared bool) resp.Error {
 	switch {
-	case s.advisor == nil || first == nil:
+	case s.in.Advisor == nil || first == nil:
 	case s.unit == nil && s.anyKeyAllowed():
-		s.advisor.Observe(first, other, declared)
+		s.in.Advisor.Observe(first, other, declared)
 	default:
-		return resp.Error(s.advisor.Advise(first, other))
+		return resp.Error(s.in.Advisor.Advise(first, other))
 	}
 	return ""
 }
@@ -136,7 +127,7 @@ func (s *scriptRunner) advise(first, other []byte, declared bool) resp.Error {
 // maxSearchedKeys bounds the work for each call. A script with more declared keys is assumed to declare all that it uses.
 const maxSearchedKeys = 64
 
-func (s *scriptRunner) declares(key []byte) bool {
+func (s *Runner) declares(key []byte) bool {
 	return len(s.declared) > maxSearchedKeys ||
 		slices.ContainsFunc(s.declared, func(r command.KeyRef) bool { return bytes.Equal(s.scriptArgv[r.Index], key) })
 }

@@ -1,4 +1,4 @@
-package dispatch
+package forwarding
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 )
 
 // Login says how a node lets clients log in as a user. A higher value admits more clients. An entry node sends it with the name of
@@ -20,7 +21,8 @@ const (
 )
 
 const (
-	errUnknownUser  resp.Error = "NOPERM The user does not exist on the node that owns the key"
+	// ErrUnknownUser refuses a client whose user exists only on its entry node.
+	ErrUnknownUser  resp.Error = "NOPERM The user does not exist on the node that owns the key"
 	errDisabledUser resp.Error = "NOPERM The user is disabled on the node that owns the key"
 	errOwnerNoAuth  resp.Error = "NOAUTH The node that owns the key requires a password for this user"
 )
@@ -43,7 +45,7 @@ func (l Login) Open() bool { return l == loginOpen }
 func refuseRemote(u *acl.User, entry Login) resp.Error {
 	switch {
 	case u == nil:
-		return errUnknownUser
+		return ErrUnknownUser
 	case entry <= LoginOf(u):
 		return ""
 	case !u.Enabled:
@@ -61,30 +63,24 @@ func RemoteUser(users *acl.List, name string, entry Login) (*acl.User, resp.Erro
 	return u, refuseRemote(u, entry)
 }
 
-// AdmitLogin returns the error of RemoteUser for the client of a unit.
-func (x *Executor) AdmitLogin(user string, entry Login) resp.Error {
-	_, err := RemoteUser(x.w.d.acl, user, entry)
-	return err
-}
-
 // refuseOnBehalf checks the client for which a link runs requests with all permissions. tail is the command's name, a space and the
 // user's name; see LinkContext.Command.
-func refuseOnBehalf(d *Dispatcher, x *LinkContext, tail []byte) resp.Error {
+func refuseOnBehalf(node Node, x *LinkContext, tail []byte) resp.Error {
 	name, user, _ := bytes.Cut(tail, []byte(" "))
-	u, err := RemoteUser(d.acl, string(user), x.Login)
+	u, err := RemoteUser(node.ACL, string(user), x.Login)
 	if err != "" || u.MayAll() {
 		return err
 	}
 	argv := bytes.Split(name, []byte("|"))
-	cmd, _ := d.table.FindJournaled(argv)
+	cmd, _ := node.Table.FindJournaled(argv)
 	if cmd == nil {
 		return resp.ErrNoPermCommand(u.Name, string(name))
 	}
 	for len(argv) < max(cmd.Arity, -cmd.Arity) {
 		argv = append(argv, nil)
 	}
-	if why, _ := cmd.PermissionIn(d.selection(x.DB), u, argv, new([]command.KeyRef)); why != acl.Allowed {
-		return denial(u, cmd, why)
+	if why, _ := cmd.PermissionIn(command.Selection{DB: x.DB, Databases: node.Store.Databases()}, u, argv, new([]command.KeyRef)); why != acl.Allowed {
+		return calls.Denial(u, cmd, why)
 	}
 	return ""
 }

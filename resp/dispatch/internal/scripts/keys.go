@@ -1,4 +1,4 @@
-package dispatch
+package scripts
 
 import (
 	"slices"
@@ -7,17 +7,17 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
-	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// anyKeyAllowed reports whether the script may span slots. The first test saves other clients an indirect call.
-func (s *scriptRunner) anyKeyAllowed() bool {
-	return s.cur.client.sess.Endpoint() && s.host.mayUseAnyKey(s.cur.client)
+// anyKeyAllowed reports whether the script may span slots.
+func (s *Runner) anyKeyAllowed() bool {
+	return s.caller.Endpoint && s.host.SingleShard()
 }
 
 // lockCall takes the stripes a call of a script needs and the script did not come with.
-func (s *scriptRunner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
+func (s *Runner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
 	if s.unbound {
 		if err := s.bind(c, cmd, argv, flags); err != "" {
 			return err
@@ -26,9 +26,9 @@ func (s *scriptRunner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]b
 	anyKey := s.anyKeyAllowed()
 	if anyKey && s.confineToSlot(cmd, argv) != "" && !s.spread {
 		s.spread = true
-		s.multiSlot.Inc()
+		s.in.MultiSlot.Inc()
 	}
-	if s.cur.client.policy.routed && !anyKey {
+	if s.caller.Routed && !anyKey {
 		if err := s.confineToSlot(cmd, argv); err != "" {
 			return err
 		}
@@ -37,37 +37,37 @@ func (s *scriptRunner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]b
 		}
 	} else if !s.whole && cmd.HasKeys() {
 		if k := cmd.SoleKey(); k > 0 && k < len(argv) {
-			if at := s.hashKey(argv[k]); !s.cur.txn.Holds(at) && !s.stray(c, at) {
+			if at := s.hashKey(argv[k]); !s.txn.Holds(at) && !s.stray(c, at) {
 				return resp.ErrScriptCrossSlot
 			}
 		} else {
 			s.refs, _ = cmd.KeysOf(argv, s.refs[:0], false)
 			for _, r := range s.refs {
-				if !s.stray(c, SlotOf(s.store.Groups(), argv, r)) {
+				if !s.stray(c, calls.SlotOf(s.in.Store.Groups(), argv, r)) {
 					return resp.ErrScriptCrossSlot
 				}
 			}
 		}
 	}
 	if !s.whole && flags&command.WholeDB != 0 {
-		for stripe := range s.store.Stripes() {
+		for stripe := range s.in.Store.Stripes() {
 			if !s.stray(c, slot.Slot(stripe)) {
 				return resp.ErrScriptCrossSlot
 			}
 		}
 	}
-	if anyKey && !s.anyKeyAllowed() || s.cur.staleSlots(s.store) { // a migration or a regrouping came before the stripes were taken
-		s.cur.txn.Forget()
+	if anyKey && !s.anyKeyAllowed() || s.host.GroupsChanged() { // a migration or a regrouping came before the stripes were taken
+		s.txn.Forget()
 		return s.lockCall(c, cmd, argv, flags)
 	}
-	if s.store.HasOtherGroups() && s.cur.client.policy.routed && s.host.fenced(cmd, argv) {
-		return errRegrouping
+	if s.caller.Routed && s.in.Store.HasOtherGroups() {
+		return s.host.Fence(cmd, argv)
 	}
 	return ""
 }
 
 // routeCall lets a script touch only keys that are here and whose stripe it holds, or can have.
-func (s *scriptRunner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
+func (s *Runner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
 	if !cmd.HasKeys() {
 		return ""
 	}
@@ -77,17 +77,17 @@ func (s *scriptRunner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]
 	}
 	at := s.hashKey(argv[s.refs[0].Index])
 	if s.refs[0].Access&command.NotKey != 0 {
-		at = SlotOf(nil, argv, s.refs[0])
+		at = calls.SlotOf(nil, argv, s.refs[0])
 	}
 	for _, r := range s.refs[1:] {
-		if SlotOf(s.store.Groups(), argv, r) != at {
+		if calls.SlotOf(s.in.Store.Groups(), argv, r) != at {
 			return resp.ErrScriptKeysApart(cmd.LowerName())
 		}
 	}
-	crosses := dbCall{c.Selection(), cmd, argv}.crossesDatabases()
-	if int(at) == s.slot && (crosses || s.cur.txn.DB() != s.db) {
+	_, crosses := c.Selection().Destination(cmd, argv)
+	if int(at) == s.slot && (crosses || s.txn.DB() != s.db) {
 		// Routing looked for the script's keys only in the database where it began.
-		v := s.router.Route(command.RouteQuery{Slot: at, Asking: s.cur.asking, Mono: s.cur.mono})
+		v := s.host.Route(at, false, false)
 		if (v.Kind == command.Migrating || v.Kind == command.Importing) && (crosses || !s.keysHere(v, argv)) {
 			return scriptRoute(resp.ErrTryAgain, cmd)
 		}
@@ -99,24 +99,21 @@ func (s *scriptRunner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]
 		}
 		return ""
 	}
-	version := s.router.Version()
-	v := s.router.Route(command.RouteQuery{
-		Slot: at, Write: flags&(command.Write|command.MayReplicate) != 0, ReadOnly: c.Sess.Any(session.ReadOnly),
-		Asking: s.cur.asking, Several: len(s.refs) > 1, Mono: s.cur.mono,
-	})
+	version := s.in.RoutesVersion()
+	v := s.host.Route(at, calls.Writes(flags), len(s.refs) > 1)
 	if v.Kind == command.Refuse {
 		return scriptRoute(v.Err, cmd)
 	}
-	if !s.rules.Compat && !s.rules.AnyCrossSlot && !s.cur.txn.Holds(at) {
+	if !s.rules.Compat && !s.rules.AnyCrossSlot && !s.txn.Holds(at) {
 		return resp.ErrScriptCrossSlot
 	}
 	if !s.stray(c, at) {
 		return resp.ErrScriptCrossSlot
 	}
-	if s.barrier.Throttles().Freezes(at) { // a script cannot wait
+	if s.in.Barrier.Throttles().Freezes(at) { // a script cannot wait
 		return resp.ErrScriptNotLocal
 	}
-	if s.router.Version() != version { // the slot may have moved before its stripe was taken
+	if s.in.RoutesVersion() != version { // the slot may have moved before its stripe was taken
 		return s.routeCall(c, cmd, argv, flags)
 	}
 	if v.Kind != command.Local && (crosses || !s.keysHere(v, argv)) {
@@ -133,9 +130,9 @@ func (s *scriptRunner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]
 
 // keysHere reports whether all keys of a script's call in an open slot are on this node. An undeclared key that is missing
 // may have been migrated, and must not be created a second time. REQUIRES: the stripe is held, s.refs are the call's.
-func (s *scriptRunner) keysHere(v command.Verdict, argv [][]byte) bool {
+func (s *Runner) keysHere(v command.Verdict, argv [][]byte) bool {
 	for _, r := range s.refs {
-		if key := argv[r.Index]; r.Access&command.NotKey == 0 && !s.host.hasKey(v, key) && !slices.Contains(s.admitted, movingKey{s.cur.txn.DB(), string(key)}) {
+		if key := argv[r.Index]; r.Access&command.NotKey == 0 && !s.host.HasKey(v, key) && !slices.Contains(s.admitted, movingKey{s.txn.DB(), string(key)}) {
 			return false
 		}
 	}
@@ -143,9 +140,9 @@ func (s *scriptRunner) keysHere(v command.Verdict, argv [][]byte) bool {
 }
 
 // hashKey returns the slot of a key in a script's call, and saves the Txn from hashing that key again.
-func (s *scriptRunner) hashKey(key []byte) slot.Slot {
-	spot := s.store.SpotOf(key)
-	s.cur.txn.Know(key, spot)
+func (s *Runner) hashKey(key []byte) slot.Slot {
+	spot := s.in.Store.SpotOf(key)
+	s.txn.Know(key, spot)
 	return spot.Slot
 }
 
@@ -162,31 +159,31 @@ const (
 // scripts that write come with less than all) two could lock each other out: one that has waited too long and has not written is
 // run again with all stripes, one that has gets an error. From its next run on such a script comes with all (EndScript), so
 // that this happens once.
-func (s *scriptRunner) stray(c *command.Ctx, at slot.Slot) bool {
-	if s.cur.txn.Holds(at) {
+func (s *Runner) stray(c *command.Ctx, at slot.Slot) bool {
+	if s.txn.Holds(at) {
 		return true
 	}
-	s.strayed = s.severalLoops
-	end := s.clock() + int64(strayWait)
+	s.strayed = s.in.Loops > 1
+	end := s.in.Monitor.clock() + int64(strayWait)
 	if s.dirty || c.Nested > 0 {
-		end = s.clock() + int64(strayWaitWrote)
+		end = s.in.Monitor.clock() + int64(strayWaitWrote)
 	}
 	giveUp := func() bool {
-		now := s.clock()
-		s.monitor.lastSeen.Store(now)
-		return (s.severalLoops || s.monitor.running.Load() > 1) && now >= end // an Executor also runs scripts
+		now := s.in.Monitor.clock()
+		s.in.Monitor.lastSeen.Store(now)
+		return (s.in.Loops > 1 || s.in.Monitor.running.Load() > 1) && now >= end // a cross-shard transaction also runs scripts
 	}
-	for s.cur.txn.Extend(at, giveUp) {
-		if !s.barrier.MovesKeyIn(func(other slot.Slot) bool { return s.store.Stripe(other) == s.store.Stripe(at) }) {
+	for s.txn.Extend(at, giveUp) {
+		if !s.in.Barrier.MovesKeyIn(func(other slot.Slot) bool { return s.in.Store.Stripe(other) == s.in.Store.Stripe(at) }) {
 			return true
 		}
-		s.cur.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe
+		s.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe
 		if giveUp() {
 			break
 		}
-		time.Sleep(lockWaitMost)
+		time.Sleep(calls.MaxBackoff)
 	}
-	s.anew = !s.dirty && c.Nested == 0
+	s.abandoned = !s.dirty && c.Nested == 0
 	return false
 }
 
@@ -212,8 +209,8 @@ const (
 
 // confineToSlot keeps an endpoint client's script within its slot. Whether another slot is on this node depends on the slot map,
 // so allowing it would let a reshard break the application.
-func (s *scriptRunner) confineToSlot(cmd *command.Command, argv [][]byte) resp.Error {
-	if !s.cur.client.sess.Endpoint() {
+func (s *Runner) confineToSlot(cmd *command.Command, argv [][]byte) resp.Error {
+	if !s.caller.Endpoint {
 		return ""
 	}
 	if cmd.Flags&command.WholeDB != 0 && cmd.Categories()&command.CatKeyspace != 0 {
@@ -223,10 +220,10 @@ func (s *scriptRunner) confineToSlot(cmd *command.Command, argv [][]byte) resp.E
 }
 
 // requireSlot refuses a script's call that has a key outside the slot of the declared keys.
-func (s *scriptRunner) requireSlot(cmd *command.Command, argv [][]byte) resp.Error {
+func (s *Runner) requireSlot(cmd *command.Command, argv [][]byte) resp.Error {
 	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true)
 	for _, r := range s.refs {
-		if int(SlotOf(s.store.Groups(), argv, r)) != s.slot {
+		if int(calls.SlotOf(s.in.Store.Groups(), argv, r)) != s.slot {
 			return s.outsideSlot(argv[r.Index])
 		}
 	}
@@ -236,9 +233,9 @@ func (s *scriptRunner) requireSlot(cmd *command.Command, argv [][]byte) resp.Err
 const errScriptHeld resp.Error = "ERR Script attempted to access a slot that it did not declare and that a cross-shard transaction holds"
 
 // meetsHold refuses a script's call on a held slot, because a script cannot wait. REQUIRES: the call's stripes are held.
-func (s *scriptRunner) meetsHold(cmd *command.Command, argv [][]byte, flags command.Flags) bool {
-	b := s.barrier
-	if !b.HasHolds() || !s.cur.client.policy.checked {
+func (s *Runner) meetsHold(cmd *command.Command, argv [][]byte, flags command.Flags) bool {
+	b := s.in.Barrier
+	if !b.HasHolds() || !s.caller.Checked {
 		return false
 	}
 	if flags&command.WholeDB != 0 && flags&command.Write != 0 {
@@ -246,8 +243,8 @@ func (s *scriptRunner) meetsHold(cmd *command.Command, argv [][]byte, flags comm
 	}
 	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], false)
 	return slices.ContainsFunc(s.refs, func(r command.KeyRef) bool {
-		at := SlotOf(s.store.Groups(), argv, r)
-		return s.store.Held(at) && b.Blocks(&barrier.Probe{Reasons: barrier.HoldReasons, Access: barrier.AccessOf(flags), Slots: []slot.Slot{at}})
+		at := calls.SlotOf(s.in.Store.Groups(), argv, r)
+		return s.in.Store.Held(at) && b.Blocks(&barrier.Probe{Reasons: barrier.HoldReasons, Access: barrier.AccessOf(flags), Slots: []slot.Slot{at}})
 	})
 }
 
