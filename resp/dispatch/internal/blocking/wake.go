@@ -285,8 +285,7 @@ func (w *Waker) only(s slot.Slot) []slot.Slot {
 	return w.oneSlot[:]
 }
 
-// relock lets go of the stripes held and locks others. It reports false, and has locked nothing, when a script holds some of
-// them and this is a loop's worker: its loop would serve nobody until the script ends.
+// relock unlocks the held stripes and locks others; see Host.Lock.
 func (w *Waker) relock(slots ...slot.Slot) bool {
 	w.host.Unlock()
 	w.seen = 0

@@ -36,7 +36,7 @@ func (l *Limits) ReserveUsed() int64 {
 
 // stateGrowth is the change of client state since the node became full. REQUIRES: the node is above maxmemory.
 func (l *Limits) stateGrowth() int64 {
-	l.SetOver(true) // makeRoom does not run while clients are paused
+	l.SetOver(true) // eviction does not run while clients are paused
 	since, now := l.since.Load(), l.in.State()
 	b := l.baseline.Load()
 	if b != nil && b.since == since {
