@@ -97,9 +97,9 @@ func (m *Machine) onAdmin(a *Admin) {
 	case AdminMoveSlots:
 		m.moveSlots(a)
 	case AdminHandOff:
-		m.handOff(a)
+		m.prop.handOff(a)
 	case AdminFenceSlots:
-		m.fenceSlots(a)
+		m.prop.fenceSlots(a)
 	case AdminPrepareImport:
 		m.prepareImport(a)
 	case AdminBumpEpoch:
@@ -354,16 +354,16 @@ func (m *Machine) setSlotNode(a *Admin, p, owner *peer) {
 		}
 		op := slotOp{tok: a.Tok, set: one, to: p.row.Shard}
 		if owner == m.me {
-			if why := m.mayGive(); why != "" {
+			if why := m.prop.mayGive(); why != "" {
 				m.reply(a.Tok, why)
 				return
 			}
 			op.counted, op.giver = one, m.me.row.Shard
 		}
 		if p == m.me {
-			m.wantSlots(op)
+			m.prop.wantSlots(op)
 		} else {
-			m.expectSlots(op)
+			m.prop.expectSlots(op)
 		}
 		return
 	}
@@ -417,14 +417,14 @@ func (m *Machine) moveSlots(a *Admin) {
 	case !op.counted.Empty() && a.SlotKeys > 0:
 		err = "ERR Can't assign hashslots to a different node while I still hold keys for them."
 	case !op.counted.Empty():
-		err = m.mayGive()
+		err = m.prop.mayGive()
 	}
 	if err != "" {
 		m.reply(a.Tok, err)
 		return
 	}
 	op.to = p.row.Shard
-	m.wantSlots(op)
+	m.prop.wantSlots(op)
 }
 
 // ---- epochs ----
@@ -531,11 +531,12 @@ func (m *Machine) reset(a *Admin) string {
 	m.leader.endHandover("reset")
 	m.leader.clear(0)
 	m.listeningSince, m.data.foreign = m.now, foreignCopy{}
-	m.change, m.prop, m.form = changer{}, slotProp{round: m.prop.round}, former{}
+	m.change, m.form = changer{}, former{}
+	m.prop.clear()
 	m.chosenState = chosenState{env: &m.env, slots: mapOf(0, nil)}
 	m.forgotten, m.rejoin, m.sawTable = nil, nil, false
 	m.meets, m.news.items, m.marks.open, m.marks.left = nil, nil, nil, slot.Set{}
-	m.given, m.giving = nil, nil
+	m.redirects.clear()
 	m.cluster, m.joining = bus.ClusterID(m.rng.next()|1), false
 	row := bus.Row{ID: m.self, IP: m.me.row.IP, Ver: m.me.row.Ver, Shard: m.rng.id(), Epoch: m.me.row.Epoch}
 	if a.Hard {

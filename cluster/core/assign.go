@@ -20,6 +20,20 @@ import (
 // asideFor is how long a slot stays aside: what a neighbour's next ping takes in Redis.
 const asideFor = Second
 
+// slotAssigner validates ADDSLOTS and DELSLOTS, and turns DELSLOTS into changes for the proposer. Machine owns it, and handles
+// the cases that change this node's claims or begin an era.
+//
+// A slot that is aside keeps its owner. It only lets ADDSLOTS on this node take the slot until asideEnd.
+type slotAssigner struct {
+	*env
+	owners *slotOwners
+	prop   *slotProposer
+	out    *output
+
+	aside    slot.Set // slots that DELSLOTS has named
+	asideEnd Mono
+}
+
 func (m *Machine) adminSlots(a *Admin) {
 	if a.Kind == AdminFlushSlots {
 		if a.Keys > 0 {
@@ -32,11 +46,11 @@ func (m *Machine) adminSlots(a *Admin) {
 		}
 		if shard := m.me.row.Shard; m.formed() {
 			mine := m.slots.of(shard)
-			if why := m.mayGive(); why != "" && !mine.Empty() {
+			if why := m.prop.mayGive(); why != "" && !mine.Empty() {
 				m.reply(a.Tok, why)
 				return
 			}
-			m.wantSlots(slotOp{tok: a.Tok, set: mine, from: shard, counted: mine, giver: shard})
+			m.prop.wantSlots(slotOp{tok: a.Tok, set: mine, from: shard, counted: mine, giver: shard})
 			return
 		}
 	}
@@ -48,31 +62,52 @@ func (m *Machine) adminSlots(a *Admin) {
 		}
 		return
 	}
-	if m.now >= m.asideEnd {
-		m.aside = slot.Set{}
-	}
 	del := a.Kind != AdminAddSlots
 	var abandoned []bus.ShardID
 	if !del {
 		abandoned = m.abandonedShards()
 	}
-	var set, owned slot.Set
+	set, owned, ok := m.assigner.admit(a, abandoned)
+	if !ok {
+		return
+	}
+	switch {
+	case !m.formed():
+		m.claimSlots(a, del, &set, !owned.Empty())
+	case del:
+		m.assigner.unassign(a, set)
+	default:
+		if !owned.Empty() && m.quorumLost() { // redis-cli --cluster fix takes the slots of unreachable primaries
+			m.beginEra("CLUSTER ADDSLOTS")
+		}
+		m.prop.keep(&set)
+		m.prop.wantSlots(slotOp{tok: a.Tok, set: set, to: m.me.row.Shard, free: true, taken: owned, abandoned: abandoned})
+	}
+}
+
+// admit validates the slots of a command, and replies if it refuses them. owned are the slots of set that have an owner
+// other than the abandoned shards. The slots that ADDSLOTS takes are no longer aside.
+func (as *slotAssigner) admit(a *Admin, abandoned []bus.ShardID) (set, owned slot.Set, ok bool) {
+	if as.now >= as.asideEnd {
+		as.aside = slot.Set{}
+	}
+	del := a.Kind != AdminAddSlots
 	for _, s := range a.Slots {
 		if s >= slot.Count {
-			m.reply(a.Tok, "ERR Invalid or out of range slot")
-			return
+			as.out.reply(a.Tok, "ERR Invalid or out of range slot")
+			return set, owned, false
 		}
-		has := m.assigned(s, abandoned)
+		has := as.owners.assigned(s, abandoned)
 		switch {
 		case del && !has:
-			m.reply(a.Tok, fmt.Sprintf("ERR Slot %d is already unassigned", s))
-			return
-		case !del && has && !m.aside.Has(s):
-			m.reply(a.Tok, fmt.Sprintf("ERR Slot %d is already busy", s))
-			return
+			as.out.reply(a.Tok, fmt.Sprintf("ERR Slot %d is already unassigned", s))
+			return set, owned, false
+		case !del && has && !as.aside.Has(s):
+			as.out.reply(a.Tok, fmt.Sprintf("ERR Slot %d is already busy", s))
+			return set, owned, false
 		case set.Has(s):
-			m.reply(a.Tok, fmt.Sprintf("ERR Slot %d specified multiple times", s))
-			return
+			as.out.reply(a.Tok, fmt.Sprintf("ERR Slot %d specified multiple times", s))
+			return set, owned, false
 		}
 		set.Add(s)
 		if has {
@@ -80,26 +115,15 @@ func (m *Machine) adminSlots(a *Admin) {
 		}
 	}
 	if !del {
-		m.aside.Subtract(&set)
+		as.aside.Subtract(&set)
 	}
-	switch {
-	case !m.formed():
-		m.claimSlots(a, del, &set, !owned.Empty())
-	case del:
-		m.unassign(a, set)
-	default:
-		if !owned.Empty() && m.quorumLost() { // redis-cli --cluster fix takes the slots of unreachable primaries
-			m.beginEra("CLUSTER ADDSLOTS")
-		}
-		m.prop.keep(&set)
-		m.wantSlots(slotOp{tok: a.Tok, set: set, to: m.me.row.Shard, free: true, taken: owned, abandoned: abandoned})
-	}
+	return set, owned, true
 }
 
 // claimSlots is adminSlots before there are voters: this node's row says what it claims. fromOthers: some of set has an owner.
 func (m *Machine) claimSlots(a *Admin, del bool, set *slot.Set, fromOthers bool) {
 	if del {
-		m.putAside(set) // others may claim it, and their rows are theirs
+		m.assigner.putAside(set) // others may claim it, and their rows are theirs
 	}
 	mine, _ := bus.SetOf(m.me.row.Slots)
 	switch {
@@ -118,54 +142,54 @@ func (m *Machine) claimSlots(a *Admin, del bool, set *slot.Set, fromOthers bool)
 	m.reply(a.Tok, "")
 }
 
-func (m *Machine) putAside(set *slot.Set) {
-	m.aside.Union(set)
-	m.asideEnd = m.now + asideFor
+func (as *slotAssigner) putAside(set *slot.Set) {
+	as.aside.Union(set)
+	as.asideEnd = as.now + asideFor
 }
 
 // unassign is DELSLOTS once there are voters.
 // REQUIRES: all slots of set are assigned.
-func (m *Machine) unassign(a *Admin, set slot.Set) {
-	m.owners.refresh()
+func (as *slotAssigner) unassign(a *Admin, set slot.Set) {
+	as.owners.refresh()
 	var mine, lost slot.Set // lost have an owner that does not serve them
 	for n, ok := set.Next(0); ok; n, ok = set.Next(int(n) + 1) {
-		switch p := m.owners.of(n); {
+		switch p := as.owners.of(n); {
 		case p == nil || p.failed:
 			lost.Add(n)
-		case p.row.Shard == m.me.row.Shard:
+		case p.row.Shard == as.me.row.Shard:
 			mine.Add(n)
 		}
 	}
 	others := set
 	others.Subtract(&mine)
 	others.Subtract(&lost)
-	m.putAside(&others)
+	as.putAside(&others)
 	var ops []slotOp
 	if !lost.Empty() {
 		ops = append(ops, slotOp{set: lost})
 	}
 	if !mine.Empty() { // if they still are: another node may have taken them without its being known here
-		ops = append(ops, slotOp{set: mine, from: m.me.row.Shard})
+		ops = append(ops, slotOp{set: mine, from: as.me.row.Shard})
 	}
 	switch {
 	case len(ops) == 0:
-		m.reply(a.Tok, "")
+		as.out.reply(a.Tok, "")
 	case a.Grouped:
-		m.putAside(&set)
+		as.putAside(&set)
 		for _, op := range ops {
-			m.expectSlots(op)
+			as.prop.expectSlots(op)
 		}
-		m.reply(a.Tok, "")
+		as.out.reply(a.Tok, "")
 	default:
 		ops[len(ops)-1].tok = a.Tok
 		for _, op := range ops {
-			m.wantSlots(op)
+			as.prop.wantSlots(op)
 		}
 	}
 }
 
 // keep has the slots of set not be unassigned that a transaction has put aside.
-func (sp *slotProp) keep(set *slot.Set) {
+func (sp *slotProposer) keep(set *slot.Set) {
 	for i := range sp.told {
 		if op := &sp.told[i]; op.to.IsZero() {
 			op.set.Subtract(set)

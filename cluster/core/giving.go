@@ -25,8 +25,26 @@ import (
 // still be found by a later one; so the slot is held until some map is decided without it. That takes a
 // majority, and who hears none of the voters does not serve for long anyway.
 
-// giving are slots that one shard has got from mine.
-type giving struct {
+// redirector decides which slots get ASK or TRYAGAIN while they leave this node's shard: from the request to reassign them
+// until their new primary knows the map. Machine owns it, tells it of each new map, and sends the pings that it asks for.
+//
+// Its state is volatile and only delays MOVED. given has one entry per target shard, which ends after giveFor at the latest.
+type redirector struct {
+	*env
+	members *membership     // read only
+	chosen  *chosenState    // read only
+	marks   *migrationMarks // read only
+	prop    *slotProposer   // read only
+	out     *output
+
+	given []movedSlots
+	shown *topology.Giving // for the view; immutable, and nil if no slot is affected
+}
+
+func (r *redirector) clear() { r.given, r.shown = nil, nil }
+
+// movedSlots are the slots that one shard has received from this node's shard.
+type movedSlots struct {
 	to    bus.ShardID
 	ver   uint64 // of the map that gave the last of them
 	until Mono   // from then on MOVED is said in any case
@@ -36,50 +54,49 @@ type giving struct {
 
 // giveFor bounds how long a new owner is waited for. It hears of the map at the next ping at the latest,
 // if it hears anything; in a partial mesh it may have nothing to say to this node.
-func (m *Machine) giveFor() Mono { return 4 * m.pingEvery() }
+func (r *redirector) giveFor() Mono { return 4 * r.pingEvery() }
 
-// handOn follows from a map that was learned: what my shard has lost is being given, and whoever has
-// lost something to my shard is told that it is known here. It reports whether my shard has lost any.
+// handOn follows a new map. It records the slots that this node's shard has lost, and reports whether there are any. sources are
+// the primaries that have lost slots to this one, and wait to hear that it knows the map.
 // REQUIRES: the marks of open slots are those of the old map.
-func (m *Machine) handOn(old *slotMap) (lost bool) {
-	mine := m.me.row.Shard
+func (r *redirector) handOn(old *slotMap) (lost bool, sources []*peer) {
+	mine := r.me.row.Shard
 	var givers []bus.ShardID
-	for _, sp := range m.slots.diff(old) {
+	for _, sp := range r.chosen.slots.diff(old) {
 		for i := 0; i+1 < len(sp.Slots); i += 2 {
 			for n := int(sp.Slots[i]); n <= int(sp.Slots[i+1]); n++ {
 				from, owned := old.at(slot.Slot(n))
 				lost = lost || owned && from == mine
 				switch {
 				case !owned || sp.Shard.IsZero():
-				case from == mine && !m.isReplica():
-					m.give(slot.Slot(n), sp.Shard)
+				case from == mine && !r.chosen.isReplica():
+					r.give(slot.Slot(n), sp.Shard)
 				case sp.Shard == mine && !slices.Contains(givers, from):
 					givers = append(givers, from)
 				}
 			}
 		}
 	}
-	m.tickGiving()
-	if m.isReplica() {
-		return lost
+	if r.chosen.isReplica() {
+		return lost, nil
 	}
 	for _, s := range givers {
-		if p := m.members.primaryOf(s); p != nil && p != m.me {
-			m.send(p.row.ID, &bus.Ping{Reply: true, Stat: m.stat()})
+		if p := r.members.primaryOf(s); p != nil && p != r.me {
+			sources = append(sources, p)
 		}
 	}
-	return lost
+	return lost, sources
 }
 
-func (m *Machine) give(n slot.Slot, to bus.ShardID) {
-	i := slices.IndexFunc(m.given, func(g giving) bool { return g.to == to })
+func (r *redirector) give(n slot.Slot, to bus.ShardID) {
+	i := slices.IndexFunc(r.given, func(g movedSlots) bool { return g.to == to })
 	if i < 0 {
-		i = len(m.given)
-		m.given = append(m.given, giving{to: to})
+		i = len(r.given)
+		r.given = append(r.given, movedSlots{to: to})
 	}
-	g := &m.given[i]
-	g.ver, g.until, g.askAt = m.slots.ver, m.now+m.giveFor(), m.now+m.retryEvery()
-	if m.migrating(n, to) {
+	g := &r.given[i]
+	g.ver, g.until, g.askAt = r.chosen.slots.ver, r.now+r.giveFor(), r.now+r.retryEvery()
+	if r.migrating(n, to) {
 		g.Ask.Add(n)
 	} else {
 		g.Hold.Add(n)
@@ -87,33 +104,33 @@ func (m *Machine) give(n slot.Slot, to bus.ShardID) {
 }
 
 // migrating reports whether n is marked as migrating to a node of shard to.
-func (m *Machine) migrating(n slot.Slot, to bus.ShardID) bool {
-	i, marked := m.marks.find(n)
-	if !marked || m.marks.open[i].Importing {
+func (r *redirector) migrating(n slot.Slot, to bus.ShardID) bool {
+	i, marked := r.marks.find(n)
+	if !marked || r.marks.open[i].Importing {
 		return false
 	}
-	p := m.members.find(m.marks.open[i].Peer)
+	p := r.members.find(r.marks.open[i].Peer)
 	return p != nil && p.row.Shard == to
 }
 
 // isGiven reports whether nothing is left to be said about g: its new primary knows, there is none,
 // or the time is up.
-func (m *Machine) isGiven(g *giving) bool {
-	p := m.members.primaryOf(g.to)
-	return p == nil || p == m.me || p.slotVer >= g.ver || g.until <= m.now
+func (r *redirector) isGiven(g *movedSlots) bool {
+	p := r.members.primaryOf(g.to)
+	return p == nil || p == r.me || p.slotVer >= g.ver || g.until <= r.now
 }
 
-// tickGiving ends what has come to its end, and asks whoever has not been heard of.
-func (m *Machine) tickGiving() {
-	var kept []giving
-	for i := range m.given {
-		g := &m.given[i]
-		if m.isGiven(g) {
+// tick drops the finished entries, and returns the new primaries that are due for a ping.
+func (r *redirector) tick() (ping []*peer) {
+	var kept []movedSlots
+	for i := range r.given {
+		g := &r.given[i]
+		if r.isGiven(g) {
 			continue
 		}
 		for _, set := range []*slot.Set{&g.Ask, &g.Hold} {
 			for n, ok := set.Next(0); ok; n, ok = set.Next(int(n) + 1) {
-				if to, owned := m.slots.at(n); !owned || to != g.to { // it has moved on
+				if to, owned := r.chosen.slots.at(n); !owned || to != g.to { // it has moved on
 					set.Remove(n)
 				}
 			}
@@ -121,19 +138,19 @@ func (m *Machine) tickGiving() {
 		if g.Ask.Empty() && g.Hold.Empty() {
 			continue
 		}
-		if m.now >= g.askAt {
-			g.askAt = m.now + m.retryEvery()
-			m.ping(m.members.primaryOf(g.to)) // its header says that there is news, and so does the answer's
+		if r.now >= g.askAt {
+			g.askAt = r.now + r.retryEvery()
+			ping = append(ping, r.members.primaryOf(g.to)) // its header says that there is news, and so does the answer's
 		}
 		kept = append(kept, *g)
 	}
-	m.given = kept
+	r.given = kept
+	return ping
 }
 
 // leavers yields the slots of each change by which slots without keys leave the shard of this node: those the voters are to
 // decide, and those they still may.
-func (m *Machine) leavers(yield func(*slot.Set) bool) {
-	sp := &m.prop
+func (sp *slotProposer) leavers(yield func(*slot.Set) bool) {
 	for _, ops := range [][]slotOp{sp.ops, sp.queue, sp.told} {
 		for i := range ops {
 			if set := &ops[i].counted; !set.Empty() && !yield(set) {
@@ -145,11 +162,11 @@ func (m *Machine) leavers(yield func(*slot.Set) bool) {
 
 // leaving adds the slots that this node has asked to be given away, and that are not marked as migrating:
 // whoever asks for an absent key of those is sent on already.
-func (m *Machine) leaving(hold *slot.Set) {
-	for set := range m.leavers {
+func (r *redirector) leaving(hold *slot.Set) {
+	for set := range r.prop.leavers {
 		for n, ok := set.Next(0); ok; n, ok = set.Next(int(n) + 1) {
-			k, marked := m.marks.find(n)
-			if to, _ := m.slots.at(n); to == m.me.row.Shard && !(marked && !m.marks.open[k].Importing) {
+			k, marked := r.marks.find(n)
+			if to, _ := r.chosen.slots.at(n); to == r.me.row.Shard && !(marked && !r.marks.open[k].Importing) {
 				hold.Add(n)
 			}
 		}
@@ -158,8 +175,8 @@ func (m *Machine) leaving(hold *slot.Set) {
 
 // givesAway reports whether there are leavers. An heir would know nothing of their being held, and what he is told in them
 // would go with them.
-func (m *Machine) givesAway() bool {
-	for range m.leavers {
+func (sp *slotProposer) givesAway() bool {
+	for range sp.leavers {
 		return true
 	}
 	return false
@@ -171,12 +188,14 @@ const handingOver = "a planned failover is in progress"
 const deposedErr = "TRYAGAIN This primary lost its lease before the slots were reassigned"
 
 // deposed: another node may have become the primary, and have keys in slots that are empty here.
-func (m *Machine) deposed() bool { return m.isReplica() || m.leader.leaseRefusal() != "" }
+func (sp *slotProposer) deposed() bool {
+	return sp.chosen.isReplica() || sp.leader.leaseRefusal() != ""
+}
 
 // mayGive says why this primary must not begin to give slots away: another node may be the primary, or soon be.
-func (m *Machine) mayGive() string {
-	why := m.leader.leaseRefusal()
-	if m.leader.handingOver() {
+func (sp *slotProposer) mayGive() string {
+	why := sp.leader.leaseRefusal()
+	if sp.leader.handingOver() {
 		why = handingOver
 	}
 	if why != "" {
@@ -186,22 +205,22 @@ func (m *Machine) mayGive() string {
 }
 
 // showGiving has the View tell what is being given.
-func (m *Machine) showGiving() {
-	if sp := &m.prop; m.giving == nil && len(m.given)+len(sp.ops)+len(sp.queue)+len(sp.told) == 0 {
+func (r *redirector) showGiving() {
+	if sp := r.prop; r.shown == nil && len(r.given)+len(sp.ops)+len(sp.queue)+len(sp.told) == 0 {
 		return
 	}
 	shown := new(topology.Giving)
-	for i := range m.given {
-		shown.Ask.Union(&m.given[i].Ask)
-		shown.Hold.Union(&m.given[i].Hold)
+	for i := range r.given {
+		shown.Ask.Union(&r.given[i].Ask)
+		shown.Hold.Union(&r.given[i].Hold)
 	}
-	if !m.isReplica() {
-		m.leaving(&shown.Hold)
+	if !r.chosen.isReplica() {
+		r.leaving(&shown.Hold)
 	}
 	if shown.Ask.Empty() && shown.Hold.Empty() {
 		shown = nil
 	}
-	if (shown == nil) != (m.giving == nil) || shown != nil && *shown != *m.giving {
-		m.giving, m.viewDirty = shown, true
+	if (shown == nil) != (r.shown == nil) || shown != nil && *shown != *r.shown {
+		r.shown, r.out.viewDirty = shown, true
 	}
 }

@@ -137,7 +137,7 @@ func TestGivingEnds(t *testing.T) {
 	from.ok(Admin{Kind: AdminMoveSlots, Node: to.id.String(), Slots: slotsOf(7, 7)})
 	require.True(t, from.view.Giving.Has(7))
 	took := n.until(10*Second, "MOVED all the same", func() bool { return from.view.Giving == nil })
-	assert.InDelta(t, float64(from.m.giveFor()/Millisecond), float64(took/Millisecond), 200)
+	assert.InDelta(t, float64(from.m.redirects.giveFor()/Millisecond), float64(took/Millisecond), 200)
 
 	n.isolate(1, false)
 	n.until(10*Second, "one map", func() bool { return n.agree(3, 3) })
@@ -294,11 +294,11 @@ func TestWhoHasToBeElectedAnewGivesNothing(t *testing.T) {
 	n := newNet(t, 6, 2*Second)
 	n.create(3, 1)
 	m := n.nodes[0].m
-	require.False(t, m.deposed())
-	require.Empty(t, m.mayGive())
+	require.False(t, m.prop.deposed())
+	require.Empty(t, m.prop.mayGive())
 	m.leader.fence = m.rec(m.me.row.Shard).Epoch + 1
-	require.True(t, m.deposed())
-	require.NotEmpty(t, m.mayGive())
+	require.True(t, m.prop.deposed())
+	require.NotEmpty(t, m.prop.mayGive())
 }
 
 // And when it is a voter itself, nobody finds later what it alone has accepted.

@@ -106,8 +106,8 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 	p.ver = msg.VoterVer
 	if msg.SlotVer > p.slotVer && !early(msg.Kind()) {
 		p.slotVer = msg.SlotVer
-		if len(m.given) > 0 {
-			m.tickGiving()
+		if len(m.redirects.given) > 0 {
+			m.pingAll(m.redirects.tick())
 		}
 	}
 	if addr != "" && addr != p.seenIP {
@@ -357,7 +357,7 @@ func (m *Machine) learnVoters(ver uint64, config voterConfig) {
 		m.change.setAt = m.now
 	}
 	m.leader.votersChanged()
-	m.prop.newVersion(m.now)
+	m.prop.newVersion()
 	m.form.lock, m.form.mine, m.form.promised = nil, nil, bus.Ballot{}
 	m.save("form")
 	m.save("ask")

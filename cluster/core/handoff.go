@@ -9,24 +9,24 @@ import "github.com/sextantdb/sextant/bus"
 
 const errHandoffLost = "TRYAGAIN The slot map changed before the handoff"
 
-func (m *Machine) handOff(a *Admin) {
-	why := m.mayGive()
-	if !m.formed() || a.MapVersion == 0 {
+func (sp *slotProposer) handOff(a *Admin) {
+	why := sp.mayGive()
+	if !sp.chosen.formed() || a.MapVersion == 0 {
 		why = formingErr
 	}
 	if why != "" {
-		m.reply(a.Tok, why)
+		sp.out.reply(a.Tok, why)
 		return
 	}
-	m.wantSlots(slotOp{tok: a.Tok, set: setOfSlots(a.Slots), from: m.me.row.Shard, to: a.Shard, ifVersion: a.MapVersion})
+	sp.wantSlots(slotOp{tok: a.Tok, set: setOfSlots(a.Slots), from: sp.me.row.Shard, to: a.Shard, ifVersion: a.MapVersion})
 }
 
-func (m *Machine) fenceSlots(a *Admin) {
-	if !m.formed() || !m.rules.fencesSlots() { // without voters there has been no handoff
-		m.reply(a.Tok, "")
+func (sp *slotProposer) fenceSlots(a *Admin) {
+	if !sp.chosen.formed() || !sp.rules.fencesSlots() { // without voters there has been no handoff
+		sp.out.reply(a.Tok, "")
 		return
 	}
-	m.wantSlots(slotOp{tok: a.Tok, to: m.me.row.Shard, fence: true})
+	sp.wantSlots(slotOp{tok: a.Tok, to: sp.me.row.Shard, fence: true})
 }
 
 // prepareImport gives a shard without slots its first record, so that it has an in-sync set and a lease before the handoff.
@@ -44,12 +44,12 @@ func (op *slotOp) mayHandOff(s *slotMap) bool {
 
 // requireMap keeps a new primary from serving by an older slot map than its voters know. Its predecessor may have handed slots off
 // and deleted their keys, and the replication stream can be ahead of the bus.
-func (m *Machine) requireMap(msg *bus.Msg) {
+func (sp *slotProposer) requireMap(msg *bus.Msg) {
 	ver := msg.SlotVer
 	if ack, ok := msg.Body.(*bus.LeaseAck); ok {
 		ver = max(ver, ack.SlotVer)
 	}
-	if !m.leader.lease.held && m.slots.ver > 0 && ver > max(m.slots.ver, m.prop.required) {
-		m.prop.required, m.viewDirty = ver, true
+	if !sp.leader.lease.held && sp.chosen.slots.ver > 0 && ver > max(sp.chosen.slots.ver, sp.required) {
+		sp.required, sp.out.viewDirty = ver, true
 	}
 }

@@ -133,7 +133,7 @@ func (m *Machine) standDown(life, inc uint64) {
 	m.refuse("older-life", olderReason)
 	m.save("self")
 	m.leader.endHandover("another process uses this node's ID")
-	m.prop.newVersion(m.now)
+	m.prop.newVersion()
 	m.reply(m.change.wantTok, "ERR "+olderReason)
 	m.reply(m.form.tok, "ERR "+olderReason)
 	m.change.want, m.change.wantTok, m.form.want, m.form.tok = nil, 0, nil, 0
@@ -249,7 +249,8 @@ func (m *Machine) disown(inc uint64) {
 	m.listeningSince = m.now
 	m.leader.clear(m.leader.fence)
 	m.leader.votersChanged()
-	m.change, m.prop = changer{}, slotProp{round: m.prop.round}
+	m.change = changer{}
+	m.prop.clear()
 	m.form.mine = nil
 	m.changed(func(*bus.Row) {})
 	m.saveAll = true

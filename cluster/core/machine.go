@@ -24,6 +24,9 @@
 //	reporter         report.go      answers to surveys
 //	surveyor         survey.go      the reports by which a candidate chooses a copy (choice.go)
 //	leader           lead.go        elections, the lease, the in-sync set and handovers of this node's shard
+//	slotProposer     slotmap.go     this node's proposals for the slot map
+//	slotAssigner     assign.go      the slots that DELSLOTS has put aside for ADDSLOTS
+//	redirector       giving.go      ASK and TRYAGAIN for the slots that are leaving this node's shard
 //
 // Machine itself runs the protocols that span components: joining and gossip (table.go, gossip.go), duplicate
 // processes (life.go, probation.go), slot changes (claims.go, slotmap.go, assign.go, giving.go), forming and
@@ -77,6 +80,10 @@ type Machine struct {
 	reporter reporter
 	leader   leader
 
+	prop      slotProposer
+	assigner  slotAssigner
+	redirects redirector
+
 	// Joining and gossip.
 	meets      []meet
 	joining    bool        // this node has taken the ID of a cluster that has voters; volatile
@@ -94,13 +101,7 @@ type Machine struct {
 	emptied   bool         // this process has become a replica by losing its last slot
 	forgotten []bus.NodeID // voters with slots that an operator has removed; durable
 
-	// Slot changes.
-	prop      slotProp
-	aside     slot.Set // slots that DELSLOTS has put aside until asideEnd; see assign.go
-	asideEnd  Mono
-	given     []giving         // slots just given to other shards, one entry per shard
-	giving    *topology.Giving // the same as the View shows them
-	slotsLost uint64           // counts the slot maps by which this node's shard has lost slots
+	slotsLost uint64 // counts the slot maps by which this node's shard has lost slots
 
 	// Before there are voters: a slot that this replica's primary hadBy owned when it last owned any.
 	hadSlot slot.Slot
@@ -337,7 +338,7 @@ func (m *Machine) settle() {
 			break
 		}
 		if m.now >= m.prop.due() {
-			m.tickSlotProp()
+			m.prop.tick()
 		}
 		m.leadStep()
 		m.restoreStep()
@@ -375,7 +376,7 @@ func (m *Machine) tick() {
 	if m.dormant() {
 		m.tickOlder()
 		m.tickSearch()
-		m.tickSlotProp()
+		m.prop.tick()
 		m.leader.expireOrder()
 		return
 	}
@@ -388,9 +389,9 @@ func (m *Machine) tick() {
 	m.tickLinks()
 	m.detector.tick(m.voter.startedAt)
 	m.tickClaims()
-	m.readMap()
-	m.tickSlotProp()
-	m.tickGiving()
+	m.prop.readMap()
+	m.prop.tick()
+	m.pingAll(m.redirects.tick())
 	m.tickForm()
 	m.tickEra()
 	m.tickForgotten()
@@ -506,16 +507,16 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 		m.onVoterRequest(p, msg)
 	case *bus.LeaseAck, *bus.VoteAck, *bus.VoteWait, *bus.AcceptAck, *bus.Nack:
 		if m.sameVersion(msg) {
-			m.requireMap(msg)
+			m.prop.requireMap(msg)
 			m.onVoterAnswer(p, msg)
 		}
 	case *bus.SlotTurn:
 		if m.sameVersion(msg) {
-			m.onSlotTurn(p, b)
+			m.prop.onSlotTurn(p, b)
 		}
 	case *bus.SlotPromise:
 		if m.sameVersion(msg) {
-			m.onSlotPromise(p, b)
+			m.prop.onSlotPromise(p, b)
 		}
 	case *bus.SlotAccepted:
 		if m.sameVersion(msg) {
@@ -590,7 +591,7 @@ func (m *Machine) finish() Effects {
 		m.peersDirt = false
 		m.effects.Peers = m.peerList()
 	}
-	m.showGiving()
+	m.redirects.showGiving()
 	if m.viewDirty {
 		m.publish()
 	}

@@ -110,11 +110,11 @@ func (m *Machine) sawWholeTable() {
 func (m *Machine) knowsTopology() bool { return m.formed() && m.slots.ver > 0 && m.tableComplete() }
 
 // assigned reports whether s belongs to a shard other than the abandoned ones.
-func (m *Machine) assigned(s slot.Slot, abandoned []bus.ShardID) bool {
-	if !m.formed() {
-		return m.owners.of(s) != nil
+func (o *slotOwners) assigned(s slot.Slot, abandoned []bus.ShardID) bool {
+	if !o.chosen.formed() {
+		return o.of(s) != nil
 	}
-	shard, ok := m.slots.at(s)
+	shard, ok := o.chosen.slots.at(s)
 	return ok && !has(abandoned, shard)
 }
 
@@ -126,7 +126,7 @@ func (m *Machine) claimsUnassigned(row *bus.Row) bool {
 		return false
 	}
 	abandoned := m.abandonedShards()
-	return !slices.ContainsFunc(slotList(&claims), func(s slot.Slot) bool { return m.assigned(s, abandoned) })
+	return !slices.ContainsFunc(slotList(&claims), func(s slot.Slot) bool { return m.owners.assigned(s, abandoned) })
 }
 
 // tickRejoin asks the voters for the slots with which this node was admitted.

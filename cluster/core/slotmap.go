@@ -278,8 +278,24 @@ const (
 	slotAccepting
 )
 
-// slotProp is this node's attempt to change the map.
-type slotProp struct {
+// slotProposer is the Paxos proposer for the slot map. It queues this node's slot changes, proposes them in batches, and
+// replies to the commands that asked for them. Machine owns it, and stores the maps that it gets chosen.
+//
+// At most one attempt runs at a time, and each pending change is in exactly one of ops, queue and told. Under one ballot, the
+// proposer proposes version v+1 only after v is chosen.
+type slotProposer struct {
+	*env
+	members *membership  // read only
+	chosen  *chosenState // read only
+	voter   *voter       // read only, except for slotMapResolved
+	leader  *leader      // read only; slots leave the shard only under its lease
+	out     *output
+
+	proposerState
+}
+
+// proposerState is volatile.
+type proposerState struct {
 	phase    slotPhase
 	ballot   bus.Ballot
 	held     bool // next was decided under ballot, and no greater one is known
@@ -313,42 +329,46 @@ const (
 	slotOpWindow = 5 * Second
 )
 
-func (sp *slotProp) newVersion(now Mono) {
+// clear drops all state but the round, so that this process never reuses a ballot.
+func (sp *slotProposer) clear() { sp.proposerState = proposerState{round: sp.round} }
+
+// newVersion returns the running attempt to the queue, because answers count only within one voter configuration (R11).
+func (sp *slotProposer) newVersion() {
 	sp.held = false
 	if sp.phase != slotIdle {
 		sp.queue = append(append([]slotOp(nil), sp.ops...), sp.queue...)
 		sp.ops, sp.phase = nil, slotIdle
-		sp.retryAt = now
+		sp.retryAt = sp.now
 	}
 }
 
 // wantSlots queues a change of the map.
-func (m *Machine) wantSlots(op slotOp) {
-	if len(m.prop.queue) >= maxSlotOps {
-		m.reply(op.tok, "ERR too many slot changes are in progress")
+func (sp *slotProposer) wantSlots(op slotOp) {
+	if len(sp.queue) >= maxSlotOps {
+		sp.out.reply(op.tok, "ERR too many slot changes are in progress")
 		return
 	}
-	window := max(slotOpWindow, 2*m.t())
-	op.until = m.now + window
+	window := max(slotOpWindow, 2*sp.t())
+	op.until = sp.now + window
 	if op.tok != 0 && !op.fence { // a fence is repeated until it succeeds, so it keeps the whole backoff
-		m.prop.retryAt = min(m.prop.retryAt, m.now+window/2) // a backoff from a slow period can outlast the command
+		sp.retryAt = min(sp.retryAt, sp.now+window/2) // a backoff from a slow period can outlast the command
 	}
-	m.prop.queue = append(m.prop.queue, op)
-	m.tickSlotProp()
+	sp.queue = append(sp.queue, op)
+	sp.tick()
 }
 
 // expectSlots is wantSlots for a change that another node has probably made already.
-func (m *Machine) expectSlots(op slotOp) {
-	if len(m.prop.told) >= maxSlotOps {
-		m.reply(op.tok, "ERR too many slot changes are in progress")
+func (sp *slotProposer) expectSlots(op slotOp) {
+	if len(sp.told) >= maxSlotOps {
+		sp.out.reply(op.tok, "ERR too many slot changes are in progress")
 		return
 	}
-	op.after = m.now + m.retryEvery()
-	m.prop.told = append(m.prop.told, op)
+	op.after = sp.now + sp.retryEvery()
+	sp.told = append(sp.told, op)
 }
 
 // due is when a waiting change may be tried again, or a question for the ballot is given up.
-func (sp *slotProp) due() Mono {
+func (sp *slotProposer) due() Mono {
 	if sp.phase == slotIdle && len(sp.queue) > 0 || sp.phase == slotAsking {
 		return sp.retryAt
 	}
@@ -356,42 +376,41 @@ func (sp *slotProp) due() Mono {
 }
 
 // tickTold answers what the news has brought, and proposes what it has not.
-func (m *Machine) tickTold() {
-	if len(m.prop.told) == 0 {
+func (sp *slotProposer) tickTold() {
+	if len(sp.told) == 0 {
 		return
 	}
-	told := m.prop.told
-	m.prop.told = nil
+	told := sp.told
+	sp.told = nil
 	for _, op := range told {
 		switch {
-		case op.done(&m.slots):
-			m.reply(op.tok, "")
-		case op.after <= m.now:
-			m.wantSlots(op)
+		case op.done(&sp.chosen.slots):
+			sp.out.reply(op.tok, "")
+		case op.after <= sp.now:
+			sp.wantSlots(op)
 		default:
-			m.prop.told = append(m.prop.told, op)
+			sp.told = append(sp.told, op)
 		}
 	}
 }
 
-func (m *Machine) tickSlotProp() {
-	sp := &m.prop
-	if !m.formed() {
+func (sp *slotProposer) tick() {
+	if !sp.chosen.formed() {
 		return
 	}
-	m.tickTold()
+	sp.tickTold()
 	kept := sp.queue[:0]
 	for _, op := range sp.queue {
 		why := ""
 		switch {
 		case op.void:
-		case op.until <= m.now:
+		case op.until <= sp.now:
 			why = "ERR the slot map could not be changed: no majority of the voters answered"
-		case !op.counted.Empty() && m.deposed():
+		case !op.counted.Empty() && sp.deposed():
 			why = deposedErr
 		}
 		if why != "" {
-			m.reply(op.tok, why)
+			sp.out.reply(op.tok, why)
 			op.tok, op.void = 0, true
 		}
 		if op.void && (!op.offered || op.counted.Empty()) {
@@ -400,123 +419,118 @@ func (m *Machine) tickSlotProp() {
 		kept = append(kept, op)
 	}
 	sp.queue = kept
-	if m.dormant() {
+	if sp.dormant() {
 		return
 	}
 	switch {
-	case sp.phase == slotIdle && len(sp.queue) > 0 && m.now >= sp.retryAt:
-		holder := m.members.find(sp.by)
+	case sp.phase == slotIdle && len(sp.queue) > 0 && sp.now >= sp.retryAt:
+		holder := sp.members.find(sp.by)
 		switch {
-		case m.holdsBallot():
-			m.proposeNext()
+		case sp.holdsBallot():
+			sp.proposeNext()
 		case holder != nil && holder.linked && !holder.suspect && !holder.failed:
 			// In a transaction all is to be decided within T/5 (agent): on a busy machine there must be time left for two rounds.
-			sp.phase, sp.retryAt, sp.tok = slotAsking, m.now+clamp(m.t()/50, 10*Millisecond, 100*Millisecond), m.rng.next()
-			m.send(sp.by, &bus.SlotTurn{Ask: true, Tok: sp.tok})
+			sp.phase, sp.retryAt, sp.tok = slotAsking, sp.now+clamp(sp.t()/50, 10*Millisecond, 100*Millisecond), sp.rng.next()
+			sp.out.send(sp.by, &bus.SlotTurn{Ask: true, Tok: sp.tok})
 		default:
-			m.prepareMap()
+			sp.prepareMap()
 		}
 	case sp.phase == slotAsking:
-		if m.now >= sp.retryAt {
-			m.prepareMap()
+		if sp.now >= sp.retryAt {
+			sp.prepareMap()
 		}
-	case sp.phase == slotAccepting && m.deposed() && sp.gives():
-		m.slotRetry("this node has lost its lease") // in the queue they become void
-	case sp.phase != slotIdle && m.now-sp.begun > backoff(m.t(), sp.timeouts):
-		sp.timeouts += b2i(m.members.quorumResponsive())
-		m.slotRetry("a quorum of voters did not reply")
-	case sp.phase != slotIdle && m.now-sp.at >= m.retryEvery():
-		sp.at = m.now
-		for i, v := range m.voters {
+	case sp.phase == slotAccepting && sp.deposed() && sp.gives():
+		sp.slotRetry("this node has lost its lease") // in the queue they become void
+	case sp.phase != slotIdle && sp.now-sp.begun > backoff(sp.t(), sp.timeouts):
+		sp.timeouts += b2i(sp.members.quorumResponsive())
+		sp.slotRetry("a quorum of voters did not reply")
+	case sp.phase != slotIdle && sp.now-sp.at >= sp.retryEvery():
+		sp.at = sp.now
+		for i, v := range sp.chosen.voters {
 			if sp.phase == slotPreparing && sp.promises[i] == nil {
-				m.send(v, &bus.SlotPrepare{Ballot: sp.ballot})
+				sp.out.send(v, &bus.SlotPrepare{Ballot: sp.ballot})
 			} else if sp.phase == slotAccepting && !sp.accepted[i] {
-				m.send(v, &bus.SlotAccept{Ballot: sp.ballot, Ver: sp.next.ver, Spans: sp.next.spans()})
+				sp.out.send(v, &bus.SlotAccept{Ballot: sp.ballot, Ver: sp.next.ver, Spans: sp.next.spans()})
 			}
 		}
 	}
 }
 
 // holdsBallot: this node may propose the version behind the newest without a prepare.
-func (m *Machine) holdsBallot() bool {
-	return m.prop.held && m.prop.next.ver >= m.slots.ver
+func (sp *slotProposer) holdsBallot() bool {
+	return sp.held && sp.next.ver >= sp.chosen.slots.ver
 }
 
 // proposeNext has the queue decided under the ballot that is held.
-func (m *Machine) proposeNext() {
-	sp := &m.prop
-	sp.ops, sp.queue, sp.begun = sp.queue, nil, m.now
-	m.proposeMap(sp.next)
+func (sp *slotProposer) proposeNext() {
+	sp.ops, sp.queue, sp.begun = sp.queue, nil, sp.now
+	sp.proposeMap(sp.next)
 }
 
 // prepareMap begins an attempt under a ballot of its own. A ballot is never used in two lives: nobody remembers what was
 // said under it.
-func (m *Machine) prepareMap() {
-	sp := &m.prop
+func (sp *slotProposer) prepareMap() {
 	sp.ops, sp.queue = sp.queue, nil
-	sp.held, sp.by, sp.retryAt = false, bus.NodeID{}, m.now
-	sp.round = m.nextRound(max(sp.round, m.voter.slots.Promised.Round))
-	sp.ballot = bus.Ballot{Round: sp.round, By: m.self}
-	sp.phase, sp.at, sp.begun = slotPreparing, m.now, m.now
-	sp.promises = make([]*bus.SlotPromise, len(m.voters))
-	m.toVoters(&bus.SlotPrepare{Ballot: sp.ballot})
+	sp.held, sp.by, sp.retryAt = false, bus.NodeID{}, sp.now
+	sp.round = sp.nextRound(max(sp.round, sp.voter.slots.Promised.Round))
+	sp.ballot = bus.Ballot{Round: sp.round, By: sp.self}
+	sp.phase, sp.at, sp.begun = slotPreparing, sp.now, sp.now
+	sp.promises = make([]*bus.SlotPromise, len(sp.chosen.voters))
+	sp.out.toVoters(&bus.SlotPrepare{Ballot: sp.ballot})
 }
 
 // onSlotTurn hands the ballot on, at once or after the attempt under way, or takes it.
-func (m *Machine) onSlotTurn(p *peer, b *bus.SlotTurn) {
-	sp := &m.prop
+func (sp *slotProposer) onSlotTurn(p *peer, b *bus.SlotTurn) {
 	switch {
 	case b.Ask && !sp.asker.IsZero() && sp.asker != p.row.ID: // somebody else is next
-		m.send(p.row.ID, &bus.SlotTurn{Tok: b.Tok})
+		sp.out.send(p.row.ID, &bus.SlotTurn{Tok: b.Tok})
 	case b.Ask:
 		sp.asker, sp.askerTok = p.row.ID, b.Tok
 		if sp.phase < slotPreparing {
-			m.handBallot()
+			sp.handBallot()
 		}
 	case sp.phase != slotAsking || b.Tok != sp.tok:
-	case b.Ballot.Round == 0 || b.Ver != m.slots.ver:
-		m.prepareMap()
+	case b.Ballot.Round == 0 || b.Ver != sp.chosen.slots.ver:
+		sp.prepareMap()
 	default:
-		sp.phase, sp.held, sp.ballot, sp.next, sp.retryAt = slotIdle, true, b.Ballot, m.slots, m.now
+		sp.phase, sp.held, sp.ballot, sp.next, sp.retryAt = slotIdle, true, b.Ballot, sp.chosen.slots, sp.now
 		if len(sp.queue) > 0 {
-			m.proposeNext()
+			sp.proposeNext()
 		}
 	}
 }
 
 // handBallot answers who asked for the ballot.
 // REQUIRES: nothing is proposed under it that is not decided.
-func (m *Machine) handBallot() {
-	sp := &m.prop
+func (sp *slotProposer) handBallot() {
 	if sp.asker.IsZero() {
 		return
 	}
 	turn := &bus.SlotTurn{Tok: sp.askerTok}
-	if m.holdsBallot() {
+	if sp.holdsBallot() {
 		turn.Ballot, turn.Ver = sp.ballot, sp.next.ver
 		sp.held, sp.by = false, sp.asker
 	}
-	m.send(sp.asker, turn)
+	sp.out.send(sp.asker, turn)
 	sp.asker = bus.NodeID{}
 }
 
-func (m *Machine) slotRetry(why string) {
-	sp := &m.prop
-	m.refuse("slot-map", fmt.Sprintf("round %d: %s", sp.ballot.Round, why))
+func (sp *slotProposer) slotRetry(why string) {
+	sp.out.refuse("slot-map", fmt.Sprintf("round %d: %s", sp.ballot.Round, why))
 	sp.queue = append(append([]slotOp(nil), sp.ops...), sp.queue...)
 	sp.ops, sp.phase, sp.held, sp.by = nil, slotIdle, false, bus.NodeID{}
-	m.handBallot()
+	sp.handBallot()
 	sp.tries = min(sp.tries+1, maxSlotTries)
-	pause := min(Millisecond<<(2*sp.tries), 2*m.retryEvery())
-	if took := m.now - sp.begun; sp.tries == maxSlotTries && took < backoff(m.t(), sp.timeouts) {
+	pause := min(Millisecond<<(2*sp.tries), 2*sp.retryEvery())
+	if took := sp.now - sp.begun; sp.tries == maxSlotTries && took < backoff(sp.t(), sp.timeouts) {
 		// On a slow network or disk, proposers keep preempting each other unless they wait for several attempts' time.
-		pause = max(pause, min(16*took, backoff(2*m.t(), sp.timeouts)))
+		pause = max(pause, min(16*took, backoff(2*sp.t(), sp.timeouts)))
 	}
-	sp.retryAt = m.now + m.rng.upTo(pause)
+	sp.retryAt = sp.now + sp.rng.upTo(pause)
 }
 
 // gives: this attempt gives slots away that had no keys here.
-func (sp *slotProp) gives() bool {
+func (sp *slotProposer) gives() bool {
 	for i := range sp.ops {
 		if op := &sp.ops[i]; !op.void && !op.counted.Empty() {
 			return true
@@ -525,15 +539,14 @@ func (sp *slotProp) gives() bool {
 	return false
 }
 
-func (m *Machine) onSlotPromise(p *peer, b *bus.SlotPromise) {
-	sp := &m.prop
-	i := m.voterIndex(p.row.ID)
+func (sp *slotProposer) onSlotPromise(p *peer, b *bus.SlotPromise) {
+	i := sp.chosen.voterIndex(p.row.ID)
 	if sp.phase != slotPreparing || i < 0 || b.Ballot != sp.ballot {
 		return
 	}
 	if !b.OK {
 		sp.round = max(sp.round, b.Reg.Promised.Round)
-		m.slotRetry("superseded by a higher ballot")
+		sp.slotRetry("superseded by a higher ballot")
 		return
 	}
 	sp.promises[i] = b
@@ -546,19 +559,18 @@ func (m *Machine) onSlotPromise(p *peer, b *bus.SlotPromise) {
 			base = pr
 		}
 	}
-	if !m.isQuorum(func(i int) bool { return sp.promises[i] != nil }) {
+	if !sp.chosen.isQuorum(func(i int) bool { return sp.promises[i] != nil }) {
 		return
 	}
-	m.proposeMap(mapOf(base.Reg.Ver, base.Reg.Spans))
+	sp.proposeMap(mapOf(base.Reg.Ver, base.Reg.Spans))
 }
 
 // proposeMap has the voters accept what the operations make of a decided map.
-func (m *Machine) proposeMap(before slotMap) {
-	sp := &m.prop
+func (sp *slotProposer) proposeMap(before slotMap) {
 	sp.next = before
 	for k := range sp.ops {
-		if op := &sp.ops[k]; !op.counted.Empty() && m.deposed() { // since the prepare
-			m.reply(op.tok, deposedErr)
+		if op := &sp.ops[k]; !op.counted.Empty() && sp.deposed() { // since the prepare
+			sp.out.reply(op.tok, deposedErr)
 			op.tok, op.void = 0, true
 		}
 		sp.ops[k].run(&sp.next)
@@ -567,48 +579,96 @@ func (m *Machine) proposeMap(before slotMap) {
 	if len(sp.next.diff(&before)) > 0 || slices.ContainsFunc(sp.ops, func(op slotOp) bool { return op.fence }) {
 		sp.next.ver++
 	}
-	sp.phase, sp.at = slotAccepting, m.now
-	sp.accepted = make([]bool, len(m.voters))
-	m.toVoters(&bus.SlotAccept{Ballot: sp.ballot, Ver: sp.next.ver, Spans: sp.next.spans()})
+	sp.phase, sp.at = slotAccepting, sp.now
+	sp.accepted = make([]bool, len(sp.chosen.voters))
+	sp.out.toVoters(&bus.SlotAccept{Ballot: sp.ballot, Ver: sp.next.ver, Spans: sp.next.spans()})
 }
 
-func (m *Machine) onSlotAccepted(p *peer, b *bus.SlotAccepted) {
-	sp := &m.prop
-	if b.Ballot.By == p.row.ID && p != m.me && b.Ballot != sp.ballot { // not an answer: p tells that it was decided
-		if b.Ballot == m.voter.slots.Accepted {
-			sp.settled = max(sp.settled, m.voter.slotsAt)
+// onSlotAccepted counts an acceptance. Once a quorum has accepted, it returns the chosen map and the changes in it. The caller
+// must then store the map and call complete.
+func (sp *slotProposer) onSlotAccepted(p *peer, b *bus.SlotAccepted) (chosen *slotMap, ops []slotOp) {
+	if b.Ballot.By == p.row.ID && p != sp.me && b.Ballot != sp.ballot { // not an answer: p tells that it was decided
+		if b.Ballot == sp.voter.slots.Accepted {
+			sp.settled = max(sp.settled, sp.voter.slotsAt)
 		}
-		return
+		return nil, nil
 	}
-	i := m.voterIndex(p.row.ID)
+	i := sp.chosen.voterIndex(p.row.ID)
 	if sp.phase != slotAccepting || i < 0 || b.Ballot != sp.ballot || b.Ver != sp.next.ver {
-		return
+		return nil, nil
 	}
 	if !b.OK {
-		m.slotRetry("superseded by a higher ballot")
-		return
+		sp.slotRetry("superseded by a higher ballot")
+		return nil, nil
 	}
 	sp.accepted[i] = true
-	if !m.isQuorum(func(i int) bool { return sp.accepted[i] }) {
-		return
+	if !sp.chosen.isQuorum(func(i int) bool { return sp.accepted[i] }) {
+		return nil, nil
 	}
-	ops := sp.ops
+	ops = sp.ops
 	sp.settled = sp.begun
 	sp.ops, sp.phase, sp.held, sp.tries, sp.timeouts = nil, slotIdle, true, 0, 0
-	m.voter.slotMapResolved()
-	if sp.next.ver == m.slots.ver {
-		for _, v := range m.voters { // there is no news to tell, but nobody else need look for any
-			if v != m.self {
-				m.send(v, &bus.SlotAccepted{Ballot: sp.ballot, Ver: sp.next.ver, OK: true})
+	sp.voter.slotMapResolved()
+	if sp.next.ver == sp.chosen.slots.ver {
+		for _, v := range sp.chosen.voters { // there is no news to tell, but nobody else need look for any
+			if v != sp.self {
+				sp.out.send(v, &bus.SlotAccepted{Ballot: sp.ballot, Ver: sp.next.ver, OK: true})
 			}
 		}
 	}
-	m.tellSlots(&sp.next)
+	return &sp.next, ops
+}
+
+// complete replies to the changes of a chosen map, and starts the next attempt.
+func (sp *slotProposer) complete(ops []slotOp) {
 	for _, op := range ops {
-		m.reply(op.tok, op.err)
+		sp.out.reply(op.tok, op.err)
 	}
-	m.handBallot()
-	m.tickSlotProp()
+	sp.handBallot()
+	sp.tick()
+}
+
+// voterGone: another voter is not heard, and may have accepted a map that nobody else has: with a primary that is cut
+// off and gives slots away it is so. It would be found when that voter is back, and slots would go with what the successor was told in
+// them. Once a map has been decided without it, under a greater ballot, its own is dead. No successor serves before T.
+//
+// One voter does it for all, and tells them: each attempt costs every voter two fsyncs, at the time when it is about to be asked
+// for its vote. The others take their turn if they do not hear of it.
+func (sp *slotProposer) voterGone() bool {
+	i := sp.chosen.voterIndex(sp.self)
+	if i < 0 {
+		return false
+	}
+	for _, v := range sp.chosen.voters {
+		p := sp.members.find(v)
+		if p == nil || p == sp.me {
+			continue
+		}
+		heard, wait := max(p.heardAt, p.addedAt), sp.t()/2+Mono(i)*sp.t()/Mono(max(20, 3*len(sp.chosen.voters)))
+		if sp.voter.slotPrepareAt > heard { // another is at it, or was: on a slow disk it takes its time
+			wait = min(wait+sp.t()/4, sp.t()*9/10)
+		}
+		if sp.members.silent(p) > wait && sp.settled <= heard {
+			return true
+		}
+	}
+	return false
+}
+
+// readMap has the register decided anew, without a change of its own.
+func (sp *slotProposer) readMap() {
+	if (sp.voter.slotMapInDoubt() || sp.voter.slotMapAbandoned() || sp.voterGone()) && sp.phase == slotIdle && len(sp.queue) == 0 && sp.now >= sp.retryAt {
+		sp.by = bus.NodeID{} // who holds the ballot may be what is the matter
+		sp.wantSlots(slotOp{to: sp.me.row.Shard})
+	}
+}
+
+// mapAnnounced records that p has sent a newer map, and so may hold its ballot.
+func (sp *slotProposer) mapAnnounced(p *peer) {
+	sp.by = bus.NodeID{}
+	if sp.members.fullMesh { // else p may only be passing it on
+		sp.by = p.row.ID
+	}
 }
 
 // tellSlots takes a map decided here and tells everyone the difference.
@@ -624,41 +684,6 @@ func (m *Machine) tellSlots(next *slotMap) {
 	m.learnSlots(*next)
 	for _, p := range m.members.neighbors {
 		m.send(p.row.ID, b)
-	}
-}
-
-// voterGone: another voter is not heard, and may have accepted a map that nobody else has: with a primary that is cut
-// off and gives slots away it is so. It would be found when that voter is back, and slots would go with what the successor was told in
-// them. Once a map has been decided without it, under a greater ballot, its own is dead. No successor serves before T.
-//
-// One voter does it for all, and tells them: each attempt costs every voter two fsyncs, at the time when it is about to be asked
-// for its vote. The others take their turn if they do not hear of it.
-func (m *Machine) voterGone() bool {
-	i := m.voterIndex(m.self)
-	if i < 0 {
-		return false
-	}
-	for _, v := range m.voters {
-		p := m.members.find(v)
-		if p == nil || p == m.me {
-			continue
-		}
-		heard, wait := max(p.heardAt, p.addedAt), m.t()/2+Mono(i)*m.t()/Mono(max(20, 3*len(m.voters)))
-		if m.voter.slotPrepareAt > heard { // another is at it, or was: on a slow disk it takes its time
-			wait = min(wait+m.t()/4, m.t()*9/10)
-		}
-		if m.members.silent(p) > wait && m.prop.settled <= heard {
-			return true
-		}
-	}
-	return false
-}
-
-// readMap has the register decided anew, without a change of its own.
-func (m *Machine) readMap() {
-	if (m.voter.slotMapInDoubt() || m.voter.slotMapAbandoned() || m.voterGone()) && m.prop.phase == slotIdle && len(m.prop.queue) == 0 && m.now >= m.prop.retryAt {
-		m.prop.by = bus.NodeID{} // who holds the ballot may be what is the matter
-		m.wantSlots(slotOp{to: m.me.row.Shard})
 	}
 }
 
@@ -686,10 +711,7 @@ func (m *Machine) onSlotMap(p *peer, b *bus.SlotMap) {
 		next.ver = b.Ver
 		next.apply(b.Spans)
 	}
-	m.prop.by = bus.NodeID{}
-	if m.members.fullMesh { // else p may only be passing it on
-		m.prop.by = p.row.ID
-	}
+	m.prop.mapAnnounced(p)
 	m.learnSlots(next)
 	if !m.members.fullMesh {
 		for _, q := range m.members.neighbors {
@@ -707,14 +729,19 @@ func (m *Machine) learnSlots(next slotMap) {
 	m.slots = next
 	m.owners.stale, m.viewDirty = true, true
 	m.event(EvSlotMap, bus.NodeID{}, 0, "now at version %d", next.ver)
-	if m.handOn(&old) {
+	lost, sources := m.redirects.handOn(&old)
+	m.pingAll(m.redirects.tick())
+	for _, p := range sources {
+		m.send(p.row.ID, &bus.Ping{Reply: true, Stat: m.stat()})
+	}
+	if lost {
 		m.slotsLost++
 		m.saveSoon("slots") // started anew, it must not take them for its own
 	} else if m.slotsDue == 0 {
 		m.slotsDue = m.now + m.tickEvery()
 	}
 	m.marks.slotMapChanged()
-	m.tickTold()
+	m.prop.tickTold()
 	if _, owns := m.slots.first(m.me.row.Shard); owned && !owns {
 		m.drained(had)
 	}

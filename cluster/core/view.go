@@ -27,7 +27,7 @@ func (m *Machine) publish() {
 	for _, o := range v.OpenSlots {
 		v.Opened.Add(o.Slot)
 	}
-	v.Giving = m.giving
+	v.Giving = m.redirects.shown
 	v.Nodes = make([]topology.Node, 0, len(m.members.nodes)+len(m.meets))
 	v.FeatureLevel = m.me.row.FeatureLevel()
 	for i, p := range m.members.nodes {

@@ -26,6 +26,9 @@ func newMachine(cfg Config, now Mono) *Machine {
 		survey: surveyor{env: e, members: members, chosen: chosen, copies: &m.copies, out: out},
 		notice: waitNotice{env: e, members: members, out: out}}
 	m.reporter = reporter{env: e, members: members, voter: &m.voter, out: out}
+	m.prop = slotProposer{env: e, members: members, chosen: chosen, voter: &m.voter, leader: &m.leader, out: out}
+	m.assigner = slotAssigner{env: e, owners: &m.owners, prop: &m.prop, out: out}
+	m.redirects = redirector{env: e, members: members, chosen: chosen, marks: &m.marks, prop: &m.prop, out: out}
 	return m
 }
 
@@ -164,7 +167,7 @@ func (m *Machine) primaryStep(rec *bus.Rec) {
 }
 
 func (m *Machine) onHandover(p *peer, b *bus.Handover) {
-	if m.leader.onHandover(p, b, slotActivity{forming: m.form.lock != nil, giving: m.givesAway()}) {
+	if m.leader.onHandover(p, b, slotActivity{forming: m.form.lock != nil, giving: m.prop.givesAway()}) {
 		m.takeClaims(p, bus.VoteHandover)
 	}
 }
@@ -240,5 +243,19 @@ func (m *Machine) followWithoutRecord() {
 		m.firstSlots()
 	default: // the primary was forgotten and had no slots
 		m.follow(func(r *bus.Row) { r.Shard, r.Primary = m.rng.id(), bus.NodeID{} })
+	}
+}
+
+func (m *Machine) pingAll(peers []*peer) {
+	for _, p := range peers {
+		m.ping(p)
+	}
+}
+
+// onSlotAccepted passes an acceptance to the proposer. A chosen map is stored before the commands get their replies.
+func (m *Machine) onSlotAccepted(p *peer, b *bus.SlotAccepted) {
+	if chosen, ops := m.prop.onSlotAccepted(p, b); chosen != nil {
+		m.tellSlots(chosen)
+		m.prop.complete(ops)
 	}
 }
