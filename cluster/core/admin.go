@@ -62,7 +62,8 @@ func (m *Machine) onAdmin(a *Admin) {
 	case AdminForget, AdminReset, AdminLeave:
 		m.depart(a)
 	case AdminStay:
-		m.stay()
+		m.departures.stay()
+		m.setLeaving(false)
 		m.reply(a.Tok, "")
 	case AdminStopped:
 		m.follow(func(r *bus.Row) { r.Unchanged, r.Exit = uint64(a.Epoch), m.leader.exitNotice(a) })
@@ -78,7 +79,7 @@ func (m *Machine) onAdmin(a *Admin) {
 	case AdminClaim:
 		m.reply(a.Tok, m.setClaims(a))
 	case AdminFound:
-		m.permitFounding(a.Voters)
+		m.form.permitFounding(a.Voters)
 		m.reply(a.Tok, "")
 	case AdminSearch:
 		m.search(a.IP, a.CPort)
@@ -531,7 +532,8 @@ func (m *Machine) reset(a *Admin) string {
 	m.leader.endHandover("reset")
 	m.leader.clear(0)
 	m.listeningSince, m.data.foreign = m.now, foreignCopy{}
-	m.change, m.form = changer{}, former{}
+	m.change.clear()
+	m.form.clear()
 	m.prop.clear()
 	m.chosenState = chosenState{env: &m.env, slots: mapOf(0, nil)}
 	m.forgotten, m.rejoin, m.sawTable = nil, nil, false
@@ -579,10 +581,10 @@ func (m *Machine) adminVoters(a *Admin) {
 }
 
 func (m *Machine) orderVoters(set []bus.NodeID, tok uint64) {
-	until := m.now + max(10*Second, 4*m.t())
+	request := voterRequest{set, tok, m.now + max(10*Second, 4*m.t())}
 	if !m.formed() {
-		m.form.want, m.form.tok, m.form.until = set, tok, until
+		m.form.request = request
 		return
 	}
-	m.change.want, m.change.wantTok, m.change.until = set, tok, until
+	m.change.request = request
 }

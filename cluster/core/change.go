@@ -25,7 +25,37 @@ const (
 	changeInstalling
 )
 
+// changer coordinates changes of the voter configuration, and asks for the INSTALL of a version that this node has missed.
+// This file has the protocol, and policy.go decides when to start it. Machine owns it, and stores the version that becomes active.
+//
+// It coordinates at most one change at a time. Except for a new era (era.go), it sends INSTALL only after a quorum of the old
+// voters has accepted the next configuration and no quorum of them can grant another lease. Its state is volatile: the voters
+// save what another coordinator needs to complete the change.
 type changer struct {
+	*env
+	members *membership  // read only
+	chosen  *chosenState // read only
+	voter   *voter
+	plan    *voterPlanner
+	out     *output
+
+	changeState
+}
+
+// voterRequest is a CLUSTER VOTERS command that waits for its reply.
+type voterRequest struct {
+	want  []bus.NodeID // nil if there is no request; empty selects the automatic policy
+	tok   uint64
+	until Mono
+}
+
+// answer ends the request with an error, or with OK if err is empty.
+func (r *voterRequest) answer(out *output, err string) {
+	out.reply(r.tok, err)
+	*r = voterRequest{}
+}
+
+type changeState struct {
 	phase     changePhase
 	ver       uint64 // the version being replaced
 	old       voterConfig
@@ -44,14 +74,22 @@ type changer struct {
 	retryAt   Mono
 	dueSince  Mono // since when the policy wants a change
 	setAt     Mono // when the version I know became known to me
-	want      []bus.NodeID
-	wantTok   uint64
-	until     Mono
+	request   voterRequest
 	before    voterConfig // the voters of the version I knew before
-	planStamp uint64      // Machine.planStamp at setAt
+	planStamp uint64      // voterPlanner.planStamp at setAt
 	askedAt   Mono
 	asked     int
 	timeouts  int // attempts in a row that no quorum answered in time
+}
+
+func (c *changer) clear() { c.changeState = changeState{} }
+
+// votersChanged follows the activation of a version that replaces previous. first is true if the cluster had no voters.
+func (c *changer) votersChanged(previous voterConfig, first bool) {
+	c.before, c.asked, c.planStamp, c.dueSince = previous, 0, c.plan.planStamp(), 0
+	if !first {
+		c.setAt = c.now
+	}
 }
 
 func without(ids []bus.NodeID, id bus.NodeID) (out []bus.NodeID) {
@@ -71,10 +109,10 @@ func with(ids []bus.NodeID, id bus.NodeID) []bus.NodeID {
 
 // forgetful is a voter that may not vote, because it has forgotten what it promised. With the next
 // version of the set it starts anew from what the others remember (R11).
-func (m *Machine) forgetful() (id bus.NodeID) {
-	for _, v := range m.voters {
-		p := m.members.find(v)
-		if p != nil && (p == m.me && m.voter.resigned() || p != m.me && p.stat.Flags&bus.StatForgot != 0 && m.members.silent(p) < m.t()/2) {
+func (c *changer) forgetful() (id bus.NodeID) {
+	for _, v := range c.chosen.voters {
+		p := c.members.find(v)
+		if p != nil && (p == c.me && c.voter.resigned() || p != c.me && p.stat.Flags&bus.StatForgot != 0 && c.members.silent(p) < c.t()/2) {
 			return v
 		}
 	}
@@ -82,30 +120,28 @@ func (m *Machine) forgetful() (id bus.NodeID) {
 }
 
 // deciding reports whether this node is coordinating a change that it cannot install yet.
-func (c *changer) deciding() bool { return c.phase != changeIdle && c.phase != changeInstalling }
+func (c *changeState) deciding() bool { return c.phase != changeIdle && c.phase != changeInstalling }
 
 // installPending reports whether this node has had a version chosen that no quorum has installed yet.
 // known is the newest version that this node knows to be active.
-func (c *changer) installPending(known uint64) bool {
+func (c *changeState) installPending(known uint64) bool {
 	return c.phase == changeInstalling && known <= c.ver+1 && !c.next.quorumOf(func(id bus.NodeID) bool { return has(c.done, id) })
 }
 
-func (m *Machine) beginChange(ver uint64, old, next voterConfig, why string) {
-	c := &m.change
-	c.round = m.nextRound(max(c.round, m.voter.promised.Round))
+func (c *changer) beginChange(ver uint64, old, next voterConfig, why string) {
+	c.round = c.nextRound(max(c.round, c.voter.promised.Round))
 	c.phase, c.ver, c.old, c.next = changeFreezing, ver, old, next
-	c.ballot, c.adopted = bus.Ballot{Round: c.round, By: m.self}, bus.Ballot{}
+	c.ballot, c.adopted = bus.Ballot{Round: c.round, By: c.self}, bus.Ballot{}
 	c.frozen, c.accepted, c.done = make([]*voterState, len(old.voters)), make([]bool, len(old.voters)), nil
-	c.final, c.begun = make([]*voterState, len(old.voters)), m.now
-	m.event(EvVoterSet, bus.NodeID{}, 0, "changing version %d (%s); proposed votes: %s", c.ver, why, next.describe())
-	m.sendChange()
+	c.final, c.begun = make([]*voterState, len(old.voters)), c.now
+	c.out.event(EvVoterSet, bus.NodeID{}, 0, "changing version %d (%s); proposed votes: %s", c.ver, why, next.describe())
+	c.sendChange()
 }
 
-func (m *Machine) endChange(why string) {
-	c := &m.change
+func (c *changer) endChange(why string) {
 	if why != "" {
-		m.refuse("voter-change", fmt.Sprintf("version %d: %s", c.ver, why))
-		c.retryAt = m.now + m.retryEvery() + m.rng.upTo(m.retryEvery())
+		c.out.refuse("voter-change", fmt.Sprintf("version %d: %s", c.ver, why))
+		c.retryAt = c.now + c.retryEvery() + c.rng.upTo(c.retryEvery())
 	} else {
 		c.timeouts = 0
 	}
@@ -113,42 +149,39 @@ func (m *Machine) endChange(why string) {
 }
 
 // changeOvertaken reports whether another coordinator has completed the change.
-func (m *Machine) changeOvertaken() bool {
-	c := &m.change
-	needsInstall := m.voter.ver == c.ver && has(m.voters, m.self)
-	return m.voterVer > c.ver+1 || m.voterVer > c.ver && c.deciding() && !needsInstall
+func (c *changer) changeOvertaken() bool {
+	needsInstall := c.voter.ver == c.ver && has(c.chosen.voters, c.self)
+	return c.chosen.voterVer > c.ver+1 || c.chosen.voterVer > c.ver && c.deciding() && !needsInstall
 }
 
-func (m *Machine) continueChange() {
-	c := &m.change
-	if m.changeOvertaken() {
-		m.endChange("") // somebody else did it
+func (c *changer) continueChange() {
+	if c.changeOvertaken() {
+		c.endChange("") // somebody else did it
 		return
 	}
-	if m.now-c.begun > backoff(max(m.t(), Second), c.timeouts) {
+	if c.now-c.begun > backoff(max(c.t(), Second), c.timeouts) {
 		if c.phase == changeInstalling {
-			m.endChange("") // decided; whoever is missing asks for it
+			c.endChange("") // decided; whoever is missing asks for it
 		} else {
 			c.timeouts++
-			m.endChange("a quorum of voters did not reply")
+			c.endChange("a quorum of voters did not reply")
 		}
 		return
 	}
-	m.endLeases()
-	if m.now-c.at >= m.retryEvery() {
-		m.sendChange()
+	c.endLeases()
+	if c.now-c.at >= c.retryEvery() {
+		c.sendChange()
 	}
 }
 
 // sendChange sends the current phase's request to the nodes that have not answered it.
-func (m *Machine) sendChange() {
-	c := &m.change
-	c.at = m.now
+func (c *changer) sendChange() {
+	c.at = c.now
 	if c.phase == changeInstalling {
-		install := c.merged.installMsg(m.now)
+		install := c.merged.installMsg(c.now)
 		for _, id := range c.targets() {
 			if !has(c.done, id) {
-				m.sendUrgent(id, install, m.voterVer, c.chosenBy)
+				c.out.sendUrgent(id, install, c.chosen.voterVer, c.chosenBy)
 			}
 		}
 		return
@@ -157,11 +190,11 @@ func (m *Machine) sendChange() {
 	for i, v := range c.old.voters {
 		switch {
 		case c.phase == changeFreezing && c.frozen[i] == nil:
-			m.sendUrgent(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot, Scope: bus.FreezeRegisters}, m.voterVer, 0)
+			c.out.sendUrgent(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot, Scope: bus.FreezeRegisters}, c.chosen.voterVer, 0)
 		case c.phase == changeAccepting && !c.accepted[i]:
-			m.send(v, &bus.SetAccept{Ver: c.ver, Ballot: c.ballot, Next: next, Weighted: weighted})
+			c.out.send(v, &bus.SetAccept{Ver: c.ver, Ballot: c.ballot, Next: next, Weighted: weighted})
 		case c.phase == changeEndingLeases && c.final[i] == nil:
-			m.sendUrgent(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot, Scope: bus.FreezeLeases}, m.voterVer, c.chosenBy)
+			c.out.sendUrgent(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot, Scope: bus.FreezeLeases}, c.chosen.voterVer, c.chosenBy)
 		}
 	}
 }
@@ -188,8 +221,7 @@ func indexOf(ids []bus.NodeID, id bus.NodeID) int {
 
 // ---- at the one who changes it ----
 
-func (m *Machine) onFrozen(p *peer, b *bus.Frozen) {
-	c := &m.change
+func (c *changer) onFrozen(p *peer, b *bus.Frozen) {
 	i := indexOf(c.old.voters, p.row.ID)
 	if !c.deciding() || i < 0 || b.Ver != c.ver || b.Ballot != c.ballot {
 		return
@@ -197,30 +229,29 @@ func (m *Machine) onFrozen(p *peer, b *bus.Frozen) {
 	if !b.OK {
 		if c.phase == changeFreezing {
 			c.round = max(c.round, b.Promised.Round)
-			m.endChange("superseded by a higher ballot")
+			c.endChange("superseded by a higher ballot")
 		}
 		return
 	}
 	f := new(voterState)
 	f.merge(b.Regs, &b.Slots)
-	f.importLeases(b.Leases, m.now, m.t())
-	if m.rules.leasesFinal(b) {
+	f.importLeases(b.Leases, c.now, c.t())
+	if c.rules.leasesFinal(b) {
 		c.final[i] = f
 	}
 	if c.phase != changeFreezing {
-		m.endLeases()
+		c.endLeases()
 		return
 	}
 	c.frozen[i] = f
 	if next := configOf(b.Next, b.Weighted); len(next.voters) > 0 && c.adopted.Less(b.Accepted) {
 		c.next, c.adopted = next, b.Accepted
 	}
-	m.proposeConfig()
+	c.proposeConfig()
 }
 
 // proposeConfig starts the accept phase once a quorum is frozen.
-func (m *Machine) proposeConfig() {
-	c := &m.change
+func (c *changer) proposeConfig() {
 	if !c.old.isQuorum(func(i int) bool { return c.frozen[i] != nil }) {
 		return
 	}
@@ -230,99 +261,98 @@ func (m *Machine) proposeConfig() {
 			c.merged.merge(f.durableRegisters(), &f.slots)
 		}
 	}
-	c.phase, c.begun = changeAccepting, m.now
-	m.sendChange()
+	c.phase, c.begun = changeAccepting, c.now
+	c.sendChange()
 }
 
 // endLeases ends the renewals of the old voters once the next version is durably chosen, and starts
 // the installation when no quorum of them can grant another lease.
-func (m *Machine) endLeases() {
-	c := &m.change
-	if c.phase == changeAccepting && c.old.isQuorum(func(i int) bool { return c.accepted[i] }) && m.durable(c.chosenBy) {
-		c.phase, c.begun = changeEndingLeases, m.now
-		m.sendChange()
+func (c *changer) endLeases() {
+	if c.phase == changeAccepting && c.old.isQuorum(func(i int) bool { return c.accepted[i] }) && c.out.durable(c.chosenBy) {
+		c.phase, c.begun = changeEndingLeases, c.now
+		c.sendChange()
 	}
 	if c.phase != changeEndingLeases || !c.old.blocks(func(i int) bool { return c.final[i] != nil }) {
 		return
 	}
 	next := &voterState{ver: c.merged.ver, config: c.merged.config}
 	next.merge(c.merged.durableRegisters(), &c.merged.slots)
-	next.mergeLeases(c.old, c.final, m.now)
-	quarantined := slices.ContainsFunc(next.regs, func(r shardRegister) bool { return r.quarantineUntil > m.now })
+	next.mergeLeases(c.old, c.final, c.now)
+	quarantined := slices.ContainsFunc(next.regs, func(r shardRegister) bool { return r.quarantineUntil > c.now })
 	for i, id := range c.old.voters {
-		if quarantined && c.final[i] == nil && m.members.responsive(id) && m.now-c.begun < m.tickEvery()/2 {
+		if quarantined && c.final[i] == nil && c.members.responsive(id) && c.now-c.begun < c.tickEvery()/2 {
 			return // another answer may lift the quarantine
 		}
 	}
-	c.merged, c.phase, c.begun = next, changeInstalling, m.now
-	m.sendChange()
+	c.merged, c.phase, c.begun = next, changeInstalling, c.now
+	c.sendChange()
 }
 
-func (m *Machine) onSetAccepted(p *peer, b *bus.SetAccepted) {
-	c := &m.change
+func (c *changer) onSetAccepted(p *peer, b *bus.SetAccepted) {
 	i := indexOf(c.old.voters, p.row.ID)
 	if c.phase != changeAccepting || i < 0 || b.Ver != c.ver || b.Ballot != c.ballot {
 		return
 	}
 	c.accepted[i] = true
-	if p == m.me {
-		c.chosenBy = m.nextSave()
+	if p == c.me {
+		c.chosenBy = c.out.nextSave()
 	}
-	m.endLeases()
+	c.endLeases()
 }
 
-func (m *Machine) onInstalled(p *peer, b *bus.Installed) {
-	c := &m.change
+// onInstalled counts a confirmation of INSTALL. Once a quorum of the new voters has confirmed, it returns their version and
+// configuration, which the caller must store. Otherwise ver is 0.
+func (c *changer) onInstalled(p *peer, b *bus.Installed) (ver uint64, config voterConfig) {
 	if c.phase == changeInstalling && b.Ver == c.ver+1 {
 		if !has(c.done, p.row.ID) {
 			c.done = append(c.done, p.row.ID)
 		}
-		if !m.change.installPending(m.voterVer) {
-			m.learnVoters(c.ver+1, c.next)
+		if !c.installPending(c.chosen.voterVer) {
+			ver, config = c.ver+1, c.next
 		}
 		if !slices.ContainsFunc(c.targets(), func(id bus.NodeID) bool { return !has(c.done, id) }) {
-			m.endChange("")
+			c.endChange("")
 		}
-		return
+		return ver, config
 	}
-	m.voter.resendInstall(p, b.Ver)
+	c.voter.resendInstall(p, b.Ver)
+	return 0, voterConfig{}
 }
 
 // askInstall: I am a member of a version that I was never given.
-func (m *Machine) askInstall() {
-	c := &m.change
-	if m.voter.ver >= m.voterVer || !has(m.voters, m.self) || m.now-c.askedAt < m.retryEvery()*2 || m.change.phase == changeInstalling {
+func (c *changer) askInstall() {
+	if c.voter.ver >= c.chosen.voterVer || !has(c.chosen.voters, c.self) || c.now-c.askedAt < c.retryEvery()*2 || c.phase == changeInstalling {
 		return
 	}
-	c.askedAt = m.now
+	c.askedAt = c.now
 	c.asked++
 	// The other members may have missed it as well, and a set of one has none. Those who were voters
 	// before have it too: they made it, and installed it to know that they are out. Whoever has not
 	// been told who they were asks everyone in turn.
-	ids := without(m.voters, m.self)
+	ids := without(c.chosen.voters, c.self)
 	for _, id := range c.before.voters {
-		if id != m.self && !has(ids, id) {
+		if id != c.self && !has(ids, id) {
 			ids = append(ids, id)
 		}
 	}
-	if live := slices.DeleteFunc(slices.Clone(ids), func(id bus.NodeID) bool { return !m.members.responsive(id) }); len(live) > 0 {
+	if live := slices.DeleteFunc(slices.Clone(ids), func(id bus.NodeID) bool { return !c.members.responsive(id) }); len(live) > 0 {
 		ids = live
 	}
 	if k := c.asked % (len(ids) + 1); k < len(ids) {
-		m.sendVer(ids[k], &bus.Installed{Ver: m.voter.ver}, m.voter.ver)
-	} else if p := m.members.nodes[c.asked/(len(ids)+1)%len(m.members.nodes)]; p != m.me {
-		m.sendVer(p.row.ID, &bus.Installed{Ver: m.voter.ver}, m.voter.ver)
+		c.out.sendVer(ids[k], &bus.Installed{Ver: c.voter.ver}, c.voter.ver)
+	} else if p := c.members.nodes[c.asked/(len(ids)+1)%len(c.members.nodes)]; p != c.me {
+		c.out.sendVer(p.row.ID, &bus.Installed{Ver: c.voter.ver}, c.voter.ver)
 	}
 }
 
 // rebuildVoter lets a member of the active version that cannot obtain its state rebuild it.
-func (m *Machine) rebuildVoter() {
-	if m.voter.ver < m.voterVer && has(m.voters, m.self) && (m.voter.resigned() || m.change.asked > m.askRound()) {
-		m.voter.rebuild()
+func (c *changer) rebuildVoter() {
+	if c.voter.ver < c.chosen.voterVer && has(c.chosen.voters, c.self) && (c.voter.resigned() || c.asked > c.askRound()) {
+		c.voter.rebuild()
 	}
 }
 
 // askRound is after how many questions of askInstall everyone has been asked.
-func (m *Machine) askRound() int {
-	return (len(m.voters) + len(m.change.before.voters) + 1) * len(m.members.nodes)
+func (c *changer) askRound() int {
+	return (len(c.chosen.voters) + len(c.before.voters) + 1) * len(c.members.nodes)
 }

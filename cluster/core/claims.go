@@ -50,7 +50,7 @@ func (m *Machine) yield() {
 	left := mine.Empty()
 	m.changed(func(r *bus.Row) {
 		r.Slots = bus.Pairs(mine.Ranges())
-		if left && m.cfg.ReplicaMigration && !m.awaitsFounding() { // S29
+		if left && m.cfg.ReplicaMigration && !m.form.awaitsFounding() { // S29
 			r.Primary, r.Shard = taker.row.ID, taker.row.Shard
 		}
 	})

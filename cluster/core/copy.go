@@ -123,7 +123,7 @@ type nodeStatus struct {
 	data   *localData
 	saves  *saveQueue
 	voter  *voterState
-	change *changer
+	change *changeState
 }
 
 func (n nodeStatus) stat() bus.Stat {

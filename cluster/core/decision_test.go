@@ -518,7 +518,7 @@ func TestALifeThatEndedMakesRoom(t *testing.T) {
 	require.True(t, first.m.sameConfig(voter.m.voterConfig) && has(first.m.voters, first.id))
 	n.until(10*Second, "all is well", func() bool {
 		for _, x := range n.nodes {
-			if x.view.State != topology.StateOK || x.m.members.find(first.id).suspect || x.m.forgetful() != (bus.NodeID{}) {
+			if x.view.State != topology.StateOK || x.m.members.find(first.id).suspect || x.m.change.forgetful() != (bus.NodeID{}) {
 				return false
 			}
 		}

@@ -44,31 +44,34 @@ func (m *Machine) tickEra() {
 }
 
 // beginEra replaces the voters by the reachable nodes. order names the operator's command.
-func (m *Machine) beginEra(order string) {
-	set := []bus.NodeID{m.self}
-	for _, p := range m.members.neighbors {
-		if len(set) < maxVoters && m.members.inReach(p.row.ID) && p.ver == m.voterVer {
+func (m *Machine) beginEra(order string) { m.install(m.change.announceEra(order)) }
+
+// announceEra sends the first INSTALL of a new era to the neighbors. The caller must install it on this node.
+func (c *changer) announceEra(order string) *bus.Install {
+	set := []bus.NodeID{c.self}
+	for _, p := range c.members.neighbors {
+		if len(set) < maxVoters && c.members.inReach(p.row.ID) && p.ver == c.chosen.voterVer {
 			set = append(set, p.row.ID)
 		}
 	}
-	config := m.configFor(set[:len(set)-1+len(set)%2]) // an odd number; the policy adjusts it afterwards
-	m.event(EvEra, bus.NodeID{}, 0, "%s is proceeding WITHOUT A MAJORITY OF THE VOTERS (missing: %s); new voters: %s. "+
+	config := c.plan.configFor(set[:len(set)-1+len(set)%2]) // an odd number; the policy adjusts it afterwards
+	c.out.event(EvEra, bus.NodeID{}, 0, "%s is proceeding WITHOUT A MAJORITY OF THE VOTERS (missing: %s); new voters: %s. "+
 		"If the missing voters are partitioned rather than down, both sides now accept writes, and theirs will be lost when they reconnect",
-		order, shorts(m.members.missingVoters()), shorts(config.voters))
+		order, shorts(c.members.missingVoters()), shorts(config.voters))
 
-	ver := (max(m.voterVer, m.slots.ver)>>eraCount+1)<<eraCount | m.rng.next()>>(64-eraCount+eraDrawn)<<eraDrawn
-	first := bus.Ballot{Round: 1, By: m.self}
-	b := &bus.Install{Ver: ver, Decided: true, Cluster: m.cluster,
-		Slots: bus.SlotReg{Promised: first, Accepted: first, Ver: ver, Spans: m.slots.spans()}}
+	ver := (max(c.chosen.voterVer, c.chosen.slots.ver)>>eraCount+1)<<eraCount | c.rng.next()>>(64-eraCount+eraDrawn)<<eraDrawn
+	first := bus.Ballot{Round: 1, By: c.self}
+	b := &bus.Install{Ver: ver, Decided: true, Cluster: c.cluster,
+		Slots: bus.SlotReg{Promised: first, Accepted: first, Ver: ver, Spans: c.chosen.slots.spans()}}
 	b.Set, b.Weighted = config.wireForm()
-	for _, r := range m.recs {
+	for _, r := range c.chosen.recs {
 		r.VoterVer = ver
 		b.Regs = append(b.Regs, bus.Register{Shard: r.Shard, Promised: r.Epoch, Rec: r})
 	}
-	for _, p := range m.members.neighbors { // before the news of the voters, so that these come with their records and their map
-		m.send(p.row.ID, b)
+	for _, p := range c.members.neighbors { // before the news of the voters, so that these come with their records and their map
+		c.out.send(p.row.ID, b)
 	}
-	m.install(b)
+	return b
 }
 
 // enterEra forgets what was decided and promised in the last one.

@@ -92,7 +92,7 @@ func (m *Machine) stateNow() (topology.State, string) {
 	if m.dormant() {
 		return topology.StateFail, m.dormantReason()
 	}
-	if m.awaitsFounding() {
+	if m.form.awaitsFounding() {
 		return topology.StateFail, "the cluster has not formed yet"
 	}
 	if why := m.quorumRefusal(); why != "" {

@@ -36,20 +36,34 @@ import (
 
 const maxVoters = 7
 
-// former is a node's part in formations.
+// former chooses the first voter configuration. It is the proposer on the founder, and an acceptor on each node that the founder
+// asks. Machine owns it, installs the proposal that all of those nodes have accepted, and sends the pings that it asks for.
+//
+// A promise or a lock is saved before its acknowledgement leaves. The former makes at most one attempt at a time, and neither
+// proposes nor accepts once the cluster has voters.
 type former struct {
-	lock     *bus.Form    // accepted proposal, durable
-	promised bus.Ballot   // no lesser one is listened to, durable
-	lockAt   Mono         // when it was accepted, in this life; 0 for one that may have been installed before
-	askedAt  Mono         // when its founder was last asked whether it still goes on
-	mine     *attempt     // my own proposal, volatile
-	hash     uint64       // table hash the agreement is about
-	since    Mono         // since when all agree, 0 = they do not
-	ballot   uint64       // greatest round that I have used or met
-	founds   bool         // I am the founder
-	want     []bus.NodeID // voters an operator named
-	tok      uint64
-	until    Mono
+	*env
+	members *membership  // read only
+	chosen  *chosenState // read only
+	owners  *slotOwners
+	data    *localData // read only
+	out     *output
+
+	formerState
+}
+
+// formerState is volatile, except for lock and promised.
+type formerState struct {
+	lock     *bus.Form  // accepted proposal, durable
+	promised bus.Ballot // no lesser one is listened to, durable
+	lockAt   Mono       // when it was accepted, in this life; 0 for one that may have been installed before
+	askedAt  Mono       // when its founder was last asked whether it still goes on
+	mine     *attempt   // my own proposal, volatile
+	hash     uint64     // table hash the agreement is about
+	since    Mono       // since when all agree, 0 = they do not
+	ballot   uint64     // greatest round that I have used or met
+	founds   bool       // I am the founder
+	request  voterRequest
 	permit   permit
 }
 
@@ -102,8 +116,8 @@ func mustKeep(peers []bus.NodeID, locks []*bus.Form) *bus.Form {
 }
 
 // tellsOfLock: body says that what I am locked to has been installed. So it belongs to my cluster, whatever id that has taken meanwhile.
-func (m *Machine) tellsOfLock(body bus.Body) bool {
-	l := m.form.lock
+func (f *former) tellsOfLock(body bus.Body) bool {
+	l := f.lock
 	if l == nil {
 		return false
 	}
@@ -126,30 +140,30 @@ func slotsIn(b *bus.Form, shard bus.ShardID) []uint16 {
 	return nil
 }
 
-// formRefusal says why no voter set forms yet, "" when it may.
-func (m *Machine) formRefusal() string {
-	if m.founder() != m.me {
+// formRefusal says why no voter set forms yet, "" when it may. meeting is true while a CLUSTER MEET is in progress.
+func (f *former) formRefusal(meeting bool) string {
+	if f.founder() != f.me {
 		return "not the owner of slot 0"
 	}
-	for s, o := range m.owners.table {
-		if int(o) >= len(m.members.nodes) {
+	for s, o := range f.owners.table {
+		if int(o) >= len(f.members.nodes) {
 			return fmt.Sprintf("slot %d has no owner", s)
 		}
 	}
-	owners, here := m.owners.claimants(), 0
+	owners, here := f.owners.claimants(), 0
 	epochs := map[uint64]bool{} // membership only
 	for _, p := range owners {
 		id := p.row.ID.Short()
-		if !m.missing(p) {
+		if !f.missing(p) {
 			here++
 		}
 		switch {
 		case len(owners) > 1 && epochs[claimEpoch(p)]:
 			return fmt.Sprintf("epoch %d is claimed twice", p.row.Epoch)
-		case p == m.me, m.missing(p):
-		case p.heardAt == 0 || p.suspect || p.failed || m.members.silent(p) > m.t()/2+m.pingEvery():
+		case p == f.me, f.missing(p):
+		case p.heardAt == 0 || p.suspect || p.failed || f.members.silent(p) > f.t()/2+f.pingEvery():
 			return id + " has not responded"
-		case p.table != m.members.hash:
+		case p.table != f.members.hash:
 			return id + " has a different node table"
 		case p.ver > 0:
 			return id + " is in a formed cluster"
@@ -159,98 +173,94 @@ func (m *Machine) formRefusal() string {
 	if here < len(owners)/2+1 {
 		return fmt.Sprintf("%d of %d slot owners are reachable", here, len(owners))
 	}
-	if len(m.meets) > 0 {
+	if meeting {
 		return "a CLUSTER MEET is in progress"
 	}
 	return ""
 }
 
 // founder is the owner of the first slot that has one which is not missing.
-func (m *Machine) founder() *peer {
-	m.owners.refresh()
-	for _, o := range m.owners.table {
-		if int(o) < len(m.members.nodes) && !m.missing(m.members.nodes[o]) {
-			return m.members.nodes[o]
+func (f *former) founder() *peer {
+	f.owners.refresh()
+	for _, o := range f.owners.table {
+		if int(o) < len(f.members.nodes) && !f.missing(f.members.nodes[o]) {
+			return f.members.nodes[o]
 		}
 	}
 	return nil
 }
 
 // missing: p is failed and has been silent for so long that it no longer serves. A seeded cluster has no data yet, and waits for p.
-func (m *Machine) missing(p *peer) bool {
-	return p != m.me && !m.awaitsFounding() && p.failed && m.members.silent(p) > m.t()+m.t()/2
+func (f *former) missing(p *peer) bool {
+	return p != f.me && !f.awaitsFounding() && p.failed && f.members.silent(p) > f.t()+f.t()/2
 }
 
-func (m *Machine) tickForm() {
-	f := &m.form
-	if m.formed() {
-		m.askInstall()
-		return
+// tick starts or continues an attempt, and returns the slot owners that are due for a ping.
+// REQUIRES: the cluster has no voters.
+func (f *former) tick(meeting bool) (ping []*peer) {
+	if founds := f.founder() == f.me; founds != f.founds {
+		f.founds, f.out.peersDirt = founds, true
 	}
-	if founds := m.founder() == m.me; founds != f.founds {
-		f.founds, m.peersDirt = founds, true
-	}
-	if f.lock != nil && m.now-f.askedAt >= m.t() { // its founder may have given it up without my hearing so
-		f.askedAt = m.now
-		m.send(f.lock.Founder, &bus.FormAck{Founder: f.lock.Founder, Ballot: f.lock.Ballot})
+	if f.lock != nil && f.now-f.askedAt >= f.t() { // its founder may have given it up without my hearing so
+		f.askedAt = f.now
+		f.out.send(f.lock.Founder, &bus.FormAck{Founder: f.lock.Founder, Ballot: f.lock.Ballot})
 	}
 	if f.mine != nil {
-		m.tickAttempt()
-		return
+		f.tickAttempt()
+		return nil
 	}
-	if !m.cfg.AutoVoters && f.want == nil && f.lock == nil || len(m.me.row.Slots) == 0 || !m.mayFound() {
-		return
+	if !f.cfg.AutoVoters && f.request.want == nil && f.lock == nil || len(f.me.row.Slots) == 0 || !f.mayFound() {
+		return nil
 	}
-	if f.want != nil && m.now > f.until {
-		m.reply(f.tok, "ERR no voter set: "+m.formRefusal())
-		f.want, f.tok = nil, 0
-		return
+	if f.request.want != nil && f.now > f.request.until {
+		f.request.answer(f.out, "ERR no voter set: "+f.formRefusal(meeting))
+		return nil
 	}
-	if why := m.formRefusal(); why != "" {
+	if why := f.formRefusal(meeting); why != "" {
 		f.since = 0
-		m.hastenForm()
-		return
+		return f.hastenForm()
 	}
-	if f.since == 0 || f.hash != m.members.hash {
-		f.since, f.hash = m.now, m.members.hash
+	if f.since == 0 || f.hash != f.members.hash {
+		f.since, f.hash = f.now, f.members.hash
 	}
-	if f.want == nil && m.now-f.since < clamp(m.t()/20, 50*Millisecond, 250*Millisecond) {
-		return
+	if f.request.want == nil && f.now-f.since < clamp(f.t()/20, 50*Millisecond, 250*Millisecond) {
+		return nil
 	}
-	m.propose()
+	f.propose()
+	return nil
 }
 
-// hastenForm asks the owners whose tables are not known to be the founder's: until there are voters a dead primary's replica
+// hastenForm returns the owners whose tables are not known to be the founder's: until there are voters a dead primary's replica
 // waits longer, and the next pings may be a second away.
-func (m *Machine) hastenForm() {
-	if !m.form.founds {
-		return
+func (f *former) hastenForm() (ping []*peer) {
+	if !f.founds {
+		return nil
 	}
-	for _, p := range m.owners.claimants() {
-		if p != m.me && p.linked && p.table != m.members.hash && m.now-p.sentAt >= m.retryEvery() {
-			m.ping(p)
+	for _, p := range f.owners.claimants() {
+		if p != f.me && p.linked && p.table != f.members.hash && f.now-p.sentAt >= f.retryEvery() {
+			ping = append(ping, p)
 		}
 	}
+	return ping
 }
 
 // propose begins an attempt.
-func (m *Machine) propose() {
-	f := &m.form
-	f.ballot = m.nextRound(max(f.ballot, f.promised.Round))
-	b := m.compose()
+func (f *former) propose() {
+	f.ballot = f.nextRound(max(f.ballot, f.promised.Round))
+	b := f.compose()
 	n := len(b.Peers)
-	f.mine = &attempt{ask: &bus.Form{Step: bus.FormAsk, Founder: m.self, Ballot: b.Ballot}, form: b,
-		acks: make([]bool, n), locks: make([]*bus.Form, n), begun: m.now}
-	m.tellAttempt()
+	f.mine = &attempt{ask: &bus.Form{Step: bus.FormAsk, Founder: f.self, Ballot: b.Ballot}, form: b,
+		acks: make([]bool, n), locks: make([]*bus.Form, n), begun: f.now}
+	f.tellAttempt()
 }
 
 // compose makes a proposal anew, of what the owners claim.
-func (m *Machine) compose() *bus.Form {
-	owners := m.owners.claimants()
-	b := &bus.Form{Step: bus.FormPropose, Founder: m.self, Ballot: m.form.ballot, Set: m.form.want}
-	b.Made, b.Cluster = ballotOf(b), m.cluster
-	if b.Set == nil && !m.cfg.AutoVoters {
-		b.Set = m.form.lock.Set // whom an operator named at its founder
+func (f *former) compose() *bus.Form {
+	owners := f.owners.claimants()
+	b := &bus.Form{Step: bus.FormPropose, Founder: f.self, Ballot: f.ballot, Set: f.request.want}
+	b.Made, b.Cluster = ballotOf(b), f.cluster
+	if b.Set == nil && !f.cfg.AutoVoters {
+		b.Set = f.lock.Set // whom an operator named at its founder
 	}
 	if b.Set == nil {
 		n := min(len(owners), maxVoters)
@@ -258,7 +268,7 @@ func (m *Machine) compose() *bus.Form {
 			n-- // an even set needs as many answers as the next odd one
 		}
 		sort.SliceStable(owners, func(i, j int) bool {
-			if a, b := m.missing(owners[i]), m.missing(owners[j]); a != b {
+			if a, b := f.missing(owners[i]), f.missing(owners[j]); a != b {
 				return b
 			}
 			return owners[i].row.ID.Less(owners[j].row.ID)
@@ -268,17 +278,17 @@ func (m *Machine) compose() *bus.Form {
 		}
 		sortIDs(b.Set)
 	}
-	b.Slots = bus.SlotReg{Promised: bus.Ballot{Round: 1, By: m.self}, Accepted: bus.Ballot{Round: 1, By: m.self}, Ver: 1}
-	m.owners.refresh()
+	b.Slots = bus.SlotReg{Promised: bus.Ballot{Round: 1, By: f.self}, Accepted: bus.Ballot{Round: 1, By: f.self}, Ver: 1}
+	f.owners.refresh()
 	for _, p := range owners {
-		k, _ := m.members.index(p.row.ID)
+		k, _ := f.members.index(p.row.ID)
 		var pairs []uint16
-		for s := 0; s < len(m.owners.table); s++ {
-			if int(m.owners.table[s]) != k {
+		for s := 0; s < len(f.owners.table); s++ {
+			if int(f.owners.table[s]) != k {
 				continue
 			}
 			first := s
-			for s+1 < len(m.owners.table) && int(m.owners.table[s+1]) == k {
+			for s+1 < len(f.owners.table) && int(f.owners.table[s+1]) == k {
 				s++
 			}
 			pairs = append(pairs, uint16(first), uint16(s))
@@ -287,17 +297,17 @@ func (m *Machine) compose() *bus.Form {
 		who := bus.NewMember(p.row.ID, p.row.Inc)
 		epoch := claimEpoch(p)
 		b.Regs = append(b.Regs, bus.Register{Shard: p.row.Shard, Promised: epoch,
-			Rec: bus.Rec{Shard: p.row.Shard, Epoch: epoch, Primary: who, ISR: m.firstSet(p, who), VoterVer: 1}})
-		if !m.missing(p) {
+			Rec: bus.Rec{Shard: p.row.Shard, Epoch: epoch, Primary: who, ISR: f.firstSet(p, who), VoterVer: 1}})
+		if !f.missing(p) {
 			b.Peers = append(b.Peers, p.row.ID)
 		}
 	}
 	for _, id := range b.Set {
-		if q := m.members.find(id); !has(b.Peers, id) && (q == nil || !m.missing(q)) {
+		if q := f.members.find(id); !has(b.Peers, id) && (q == nil || !f.missing(q)) {
 			b.Peers = append(b.Peers, id)
 		}
 	}
-	b.Peers = append(b.Peers, m.rules.seedsToAsk(m.form.permit.seeds)...)
+	b.Peers = append(b.Peers, f.rules.seedsToAsk(f.permit.seeds)...)
 	sortIDs(b.Peers)
 	b.Peers = slices.Compact(b.Peers)
 	return b
@@ -307,19 +317,19 @@ func (m *Machine) compose() *bus.Form {
 // primary's history whole: connected with it, or, when it is gone, with all that it was last
 // heard to have. (Those the founder has not heard of yet are added by the primary. In strict mode it adds them all: until now clients
 // were told what no replica had yet.)
-func (m *Machine) firstSet(p *peer, who bus.Member) []bus.Member {
-	primary, gone := &p.stat, m.missing(p)
-	if p == m.me {
-		mine := m.stat()
+func (f *former) firstSet(p *peer, who bus.Member) []bus.Member {
+	primary, gone := &p.stat, f.missing(p)
+	if p == f.me {
+		mine := f.data.stat()
 		primary = &mine
 	}
 	set := []bus.Member{who}
-	if m.cfg.Strict && !gone {
+	if f.cfg.Strict && !gone {
 		return set
 	}
-	for _, q := range m.members.nodes {
+	for _, q := range f.members.nodes {
 		s := &q.stat
-		if q == m.me || q.row.Primary != p.row.ID || q.row.Shard != p.row.Shard || q.statAt == 0 || s.Shard != p.row.Shard ||
+		if q == f.me || q.row.Primary != p.row.ID || q.row.Shard != p.row.Shard || q.statAt == 0 || s.Shard != p.row.Shard ||
 			s.Flags&bus.StatSynced == 0 || s.Flags&bus.StatLoading != 0 || s.ReplID != primary.ReplID || s.ReplID.IsZero() {
 			continue
 		}
@@ -331,55 +341,55 @@ func (m *Machine) firstSet(p *peer, who bus.Member) []bus.Member {
 	return set
 }
 
-func (m *Machine) tickAttempt() {
-	a := m.form.mine
-	if m.now-a.begun > m.t() {
-		m.abandon("not every slot owner answered")
+func (f *former) tickAttempt() {
+	a := f.mine
+	if f.now-a.begun > f.t() {
+		f.abandon("not every slot owner answered")
 		return
 	}
-	if m.now-a.at >= m.retryEvery() {
-		m.tellAttempt()
+	if f.now-a.at >= f.retryEvery() {
+		f.tellAttempt()
 	}
 }
 
 // tellAttempt tells those who have not answered.
-func (m *Machine) tellAttempt() {
-	a := m.form.mine
-	a.at = m.now
+func (f *former) tellAttempt() {
+	a := f.mine
+	a.at = f.now
 	for i, id := range a.form.Peers {
 		if !a.acks[i] {
-			m.send(id, a.says())
+			f.out.send(id, a.says())
 		}
 	}
 }
 
-func (m *Machine) abandon(why string) {
-	a := m.form.mine
-	m.form.mine, m.form.since = nil, 0
-	m.refuse("formation", why)
+func (f *former) abandon(why string) {
+	a := f.mine
+	f.mine, f.since = nil, 0
+	f.out.refuse("formation", why)
 	if a.ask != nil {
 		return // nobody is locked to it
 	}
 	for _, id := range a.form.Peers {
-		m.send(id, &bus.Form{Step: bus.FormAbort, Founder: m.self, Ballot: a.form.Ballot})
+		f.out.send(id, &bus.Form{Step: bus.FormAbort, Founder: f.self, Ballot: a.form.Ballot})
 	}
 }
 
 // mayLock decides whether I can agree to a proposal that was made anew.
-func (m *Machine) mayLock(b *bus.Form) string {
-	mine, _ := bus.SetOf(m.me.row.Slots)
+func (f *former) mayLock(b *bus.Form) string {
+	mine, _ := bus.SetOf(f.me.row.Slots)
 	for _, sp := range b.Slots.Spans {
 		set, ok := bus.SetOf(sp.Slots)
 		if !ok {
 			return "malformed slots"
 		}
-		if sp.Shard == m.me.row.Shard && m.me.row.Primary.IsZero() {
+		if sp.Shard == f.me.row.Shard && f.me.row.Primary.IsZero() {
 			if set != mine {
 				return "the proposal assigns different slots to this node"
 			}
 			mine = set
 			for _, r := range b.Regs {
-				if r.Shard == sp.Shard && (r.Rec.Primary != m.member() || r.Rec.Epoch != claimEpoch(m.me)) {
+				if r.Shard == sp.Shard && (r.Rec.Primary != f.member() || r.Rec.Epoch != claimEpoch(f.me)) {
 					return "the proposal has a different epoch or incarnation for this node"
 				}
 			}
@@ -392,125 +402,143 @@ func (m *Machine) mayLock(b *bus.Form) string {
 	return ""
 }
 
-func (m *Machine) onForm(p *peer, b *bus.Form) {
-	f := &m.form
+func (f *former) onForm(p *peer, b *bus.Form) {
 	if b.Founder != p.row.ID {
 		return // a founder speaks for itself
 	}
 	if b.Step == bus.FormAbort {
 		if f.lock != nil && f.lock.Founder == b.Founder && f.lock.Ballot <= b.Ballot && !kept(f.lock) {
 			f.lock = nil
-			m.save("form")
+			f.out.save("form")
 		}
 		return
 	}
 	ack := &bus.FormAck{Founder: b.Founder, Ballot: b.Ballot, Step: b.Step}
 	switch {
-	case m.formed():
+	case f.chosen.formed():
 		ack.Refuse = "a voter set exists"
 	case ballotOf(b).Less(f.promised):
 		ack.Refuse, ack.Promised = "already promised to "+f.promised.By.Short(), f.promised.Round
 	case b.Step == bus.FormAsk:
-		m.listen(b)
+		f.listen(b)
 		ack.Lock = f.lock
 	default:
-		m.listen(b)
-		ack.Refuse = m.lockTo(b)
+		f.listen(b)
+		ack.Refuse = f.lockTo(b)
 	}
-	m.send(p.row.ID, ack)
+	f.out.send(p.row.ID, ack)
 }
 
 // listen promises to listen to no ballot below b's.
-func (m *Machine) listen(b *bus.Form) {
-	if m.form.promised != ballotOf(b) {
-		m.form.promised = ballotOf(b)
-		m.save("ask")
+func (f *former) listen(b *bus.Form) {
+	if f.promised != ballotOf(b) {
+		f.promised = ballotOf(b)
+		f.out.save("ask")
 	}
 }
 
 // lockTo locks me to a proposal, or says why not.
-func (m *Machine) lockTo(b *bus.Form) (why string) {
-	f := &m.form
+func (f *former) lockTo(b *bus.Form) (why string) {
 	if f.lock != nil && ballotOf(f.lock) == ballotOf(b) {
 		return "" // a repeat
 	}
-	f.lock, f.lockAt, f.askedAt = b, m.now, m.now
+	f.lock, f.lockAt, f.askedAt = b, f.now, f.now
 	if kept(b) {
 		f.lockAt = 0
-	} else if why = m.mayLock(b); why != "" {
+	} else if why = f.mayLock(b); why != "" {
 		f.lock = nil // what was before is over as well
 	}
-	m.save("form")
+	f.out.save("form")
 	return why
 }
 
-func (m *Machine) onFormAck(p *peer, b *bus.FormAck) {
-	f := &m.form
+// onFormAck counts an answer. It returns the proposal once all of its peers have accepted it, and the caller must install it.
+func (f *former) onFormAck(p *peer, b *bus.FormAck) (accepted *bus.Form) {
 	a := f.mine
-	if b.Founder != m.self || m.formed() {
-		return
+	if b.Founder != f.self || f.chosen.formed() {
+		return nil
 	}
 	f.ballot = max(f.ballot, b.Promised)
 	if a == nil || b.Ballot != a.form.Ballot {
 		// An attempt that was given up, or ended with an earlier life of mine: I shall not complete it, and
 		// whoever missed its end must not stay locked to it.
 		if b.Step == bus.FormPropose && b.Refuse == "" {
-			m.send(p.row.ID, &bus.Form{Step: bus.FormAbort, Founder: m.self, Ballot: b.Ballot})
+			f.out.send(p.row.ID, &bus.Form{Step: bus.FormAbort, Founder: f.self, Ballot: b.Ballot})
 		}
-		return
+		return nil
 	}
 	i := indexOf(a.form.Peers, p.row.ID)
 	if i < 0 || b.Step != a.says().Step {
-		return // a late answer
+		return nil // a late answer
 	}
 	if b.Refuse != "" {
-		m.abandon(p.row.ID.Short() + ": " + b.Refuse)
-		return
+		f.abandon(p.row.ID.Short() + ": " + b.Refuse)
+		return nil
 	}
 	a.acks[i] = true
 	if a.ask != nil {
 		a.locks[i] = b.Lock
 	}
 	if slices.Contains(a.acks, false) {
-		return
+		return nil
 	}
 	if a.ask != nil {
-		m.proposeAsked()
-		return
+		f.proposeAsked()
+		return nil
 	}
-	in := decided(a.form)
-	m.install(in)
-	for _, id := range a.form.Peers {
-		if id != m.self {
-			m.send(id, in)
-		}
-	}
+	return a.form
 }
 
 // proposeAsked goes on when all have said what they are locked to.
-func (m *Machine) proposeAsked() {
-	a := m.form.mine
+func (f *former) proposeAsked() {
+	a := f.mine
 	what := "proposing"
-	if old := m.rules.proposalToKeep(a.form.Peers, a.locks); old != nil {
+	if old := f.rules.proposalToKeep(a.form.Peers, a.locks); old != nil {
 		again := *old
 		again.Founder, again.Ballot, again.Peers = a.form.Founder, a.form.Ballot, a.form.Peers
 		a.form = &again
 		what = "completing the proposal of " + old.Founder.Short() + ":"
 	}
 	a.ask, a.acks = nil, make([]bool, len(a.acks))
-	m.event(EvFormation, m.self, 0, "%s the first voter set (%d voters) to %d slot owners", what, len(a.form.Set), len(a.form.Peers))
-	m.tellAttempt()
+	f.out.event(EvFormation, f.self, 0, "%s the first voter set (%d voters) to %d slot owners", what, len(a.form.Set), len(a.form.Peers))
+	f.tellAttempt()
 }
 
-// startFormed moves a node from claims to registers. Its slots are in the map now. The voters may be others than
-// an operator has asked this node for: then it is the first change of the set.
-func (m *Machine) startFormed() {
-	m.changed(func(r *bus.Row) { r.Slots, r.Flags = nil, r.Flags|bus.RowFormed })
-	if f := &m.form; f.want != nil {
-		m.change.want, m.change.wantTok, m.change.until = f.want, f.tok, f.until
-		f.want, f.tok = nil, 0
+// votersChanged ends the formation, because a voter configuration is active.
+func (f *former) votersChanged() {
+	f.lock, f.mine, f.promised = nil, nil, bus.Ballot{}
+	f.out.save("form")
+	f.out.save("ask")
+}
+
+// takeRequest removes and returns the operator's request.
+func (f *former) takeRequest() (r voterRequest) {
+	r, f.request = f.request, voterRequest{}
+	return r
+}
+
+// nodeRemoved releases the lock if id is its founder. By forgetting a node, the operator declares that it will not return.
+func (f *former) nodeRemoved(id bus.NodeID) {
+	if f.lock != nil && f.lock.Founder == id {
+		f.lock = nil
+		f.out.save("form")
 	}
 }
+
+// restore loads a promise or a lock from the state file.
+func (f *former) restore(b *bus.Form) {
+	if f.promised.Less(ballotOf(b)) {
+		f.promised = ballotOf(b)
+	}
+	if b.Step == bus.FormPropose {
+		f.lock = b
+	}
+}
+
+// dropAttempt forgets this node's attempt without telling its peers.
+func (f *former) dropAttempt() { f.mine = nil }
+
+func (f *former) clear() { f.formerState = formerState{} }
 
 func sortIDs(ids []bus.NodeID) {
 	sort.Slice(ids, func(i, j int) bool { return ids[i].Less(ids[j]) })

@@ -28,7 +28,7 @@ import (
 // redirector decides which slots get ASK or TRYAGAIN while they leave this node's shard: from the request to reassign them
 // until their new primary knows the map. Machine owns it, tells it of each new map, and sends the pings that it asks for.
 //
-// Its state is volatile and only delays MOVED. given has one entry per target shard, which ends after giveFor at the latest.
+// Its state is volatile. given has one entry per target shard, which expires giveFor after the last slot moved there.
 type redirector struct {
 	*env
 	members *membership     // read only

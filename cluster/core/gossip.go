@@ -323,7 +323,7 @@ func (m *Machine) onVoterSet(p *peer, b *bus.VoterSet) {
 	}
 	if !m.formed() {
 		m.formedBy = b.Made
-		if m.tellsOfLock(b) {
+		if m.form.tellsOfLock(b) {
 			m.install(decided(m.form.lock)) // its founder may not live to tell me more
 			return
 		}
@@ -348,19 +348,13 @@ func (m *Machine) learnVoters(ver uint64, config voterConfig) {
 	if config.weighted() && !m.weighted() && (m.me.row.Zone != "" || m.me.row.Client != nil) {
 		m.follow(func(*bus.Row) {}) // protocol 1 nodes have relayed the row without these fields
 	}
-	m.change.before, m.change.asked, m.change.planStamp = m.voterConfig, 0, m.planStamp()
+	m.change.votersChanged(m.voterConfig, first)
 	m.voterConfig = config
 	m.event(EvVoterSet, bus.NodeID{}, 0, "version %d is active (protocol %d), votes: %s", ver, config.protocol(), config.describe())
 	m.save("voters")
-	m.change.dueSince = 0
-	if !first {
-		m.change.setAt = m.now
-	}
 	m.leader.votersChanged()
 	m.prop.newVersion()
-	m.form.lock, m.form.mine, m.form.promised = nil, nil, bus.Ballot{}
-	m.save("form")
-	m.save("ask")
+	m.form.votersChanged()
 	if first {
 		m.startFormed()
 	}

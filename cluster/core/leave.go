@@ -23,6 +23,28 @@ const (
 	minSharedWindow = 2 * Second
 )
 
+// departures delays a shutdown, reset or removal until the cluster no longer depends on the departing node. It also offers this
+// primary's shard to its replicas, on shutdown or after a disk error. Machine owns it, and carries out each command that is ready.
+//
+// Commands become ready in arrival order, and only the oldest makes progress. Every wait has a deadline. The state is volatile.
+type departures struct {
+	*env
+	members *membership  // read only
+	chosen  *chosenState // read only
+	data    *localData   // read only
+	copies  *copyJudge   // read only
+	leader  *leader      // read only
+	change  *changeState // read only
+	plan    *voterPlanner
+	out     *output
+
+	queue departureQueue
+	offer offer // restoreStep also paces its handover requests by nextAt
+}
+
+// departureQueue holds the waiting departures, oldest first.
+type departureQueue []departure
+
 type departureStep uint8
 
 const (
@@ -46,124 +68,107 @@ type offer struct {
 	turn   int // rotates over the replicas when one does not take it up
 }
 
-func (m *Machine) setLeaving(on bool) {
-	if on != m.me.leaving() {
-		m.follow(func(r *bus.Row) { r.Flags, r.Unchanged = r.Flags^bus.RowLeaving, 0 })
+// add queues a command.
+func (ds *departures) add(a *Admin) {
+	d := departure{cmd: *a, step: settling, began: ds.now, until: ds.now + voteHandoverWindow}
+	if a.Kind == AdminLeave && a.Handover {
+		d.step, d.until, ds.offer.nextAt = handingShard, ds.now+handoverWindow, ds.now+leaveNotice
 	}
-}
-
-func (m *Machine) depart(a *Admin) {
-	d := departure{cmd: *a, step: settling, began: m.now, until: m.now + voteHandoverWindow}
-	switch {
-	case a.Kind == AdminLeave:
-		m.setLeaving(true)
-		m.leader.withdrawHandover()
-		if a.Handover {
-			d.step, d.until, m.offer.nextAt = handingShard, m.now+handoverWindow, m.now+leaveNotice
-		}
-	case a.Kind == AdminReset && has(m.voters, m.self) && m.resetRefusal(a) == "":
-		m.setLeaving(true)
-	}
-	m.departures = append(m.departures, d)
+	ds.queue = append(ds.queue, d)
 }
 
 // mustGiveUpVote reports whether this node is leaving for good, or would leave the other voters without a quorum.
-func (m *Machine) mustGiveUpVote() bool {
-	remains := func(id bus.NodeID) bool { return id != m.self && m.members.responsive(id) }
+func (pl *voterPlanner) mustGiveUpVote() bool {
+	remains := func(id bus.NodeID) bool { return id != pl.self && pl.members.responsive(id) }
 	reset := func(d departure) bool { return d.cmd.Kind == AdminReset }
-	return m.me.leaving() && (!m.quorumOf(remains) || slices.ContainsFunc(m.departures, reset))
+	return pl.me.leaving() && (!pl.chosen.quorumOf(remains) || slices.ContainsFunc(*pl.departures, reset))
 }
 
 // stay cancels AdminLeave.
-func (m *Machine) stay() {
-	m.departures = slices.DeleteFunc(m.departures, func(d departure) bool {
+func (ds *departures) stay() {
+	ds.queue = slices.DeleteFunc(ds.queue, func(d departure) bool {
 		if d.cmd.Kind == AdminLeave {
-			m.reply(d.cmd.Tok, "ERR the shutdown was cancelled")
+			ds.out.reply(d.cmd.Tok, "ERR the shutdown was cancelled")
 		}
 		return d.cmd.Kind == AdminLeave
 	})
-	m.setLeaving(false)
 }
 
-// departureStep advances the oldest waiting departures.
-func (m *Machine) departureStep() {
-	for len(m.departures) > 0 && m.advance(&m.departures[0]) {
-		m.departures = m.departures[1:]
+// ready returns the oldest departure if it has finished waiting, or nil. The caller must carry it out, and call confirm or finish.
+func (ds *departures) ready() *departure {
+	if len(ds.queue) == 0 || !ds.advance(&ds.queue[0]) {
+		return nil
 	}
+	return &ds.queue[0]
 }
 
-// advance reports whether d is finished.
-func (m *Machine) advance(d *departure) bool {
-	patient := func() bool { return m.now < d.until && !d.cmd.Grouped && !m.dormant() && m.members.quorumResponsive() }
+// confirm makes the oldest departure wait again, for the voter change that follows the removal of a node.
+func (ds *departures) confirm() {
+	ds.queue[0].step, ds.queue[0].until = confirming, ds.now+voteHandoverWindow
+}
+
+// finish replies to the oldest departure and drops it.
+func (ds *departures) finish(refusal string) {
+	ds.out.reply(ds.queue[0].cmd.Tok, refusal)
+	ds.queue = ds.queue[1:]
+}
+
+// advance reports whether d has finished waiting.
+func (ds *departures) advance(d *departure) bool {
+	patient := func() bool {
+		return ds.now < d.until && !d.cmd.Grouped && !ds.dormant() && ds.members.quorumResponsive()
+	}
 	if d.step == handingShard {
-		if patient() && m.handShard(d) {
+		if patient() && ds.handShard(d) {
 			return false
 		}
-		m.explainKeptShard()
-		d.step, d.until = settling, m.now+voteHandoverWindow
+		ds.explainKeptShard()
+		d.step, d.until = settling, ds.now+voteHandoverWindow
 	}
-	if patient() && (!m.votersSettled() || m.change.deciding() || m.change.installPending(m.voterVer) || m.repliesWaitForMe()) {
+	if patient() && (!ds.plan.votersSettled() || ds.change.deciding() || ds.change.installPending(ds.chosen.voterVer) || ds.repliesWaitForMe()) {
 		return false
 	}
-	if d.step == settling && m.awaitsSharedState(d) {
-		return false
-	}
-	refusal := ""
-	switch {
-	case d.cmd.Kind == AdminReset:
-		if m.me.statAt > d.began { // the driver blocks writes only if it counted no keys
-			d.cmd.Keys = max(d.cmd.Keys, m.data.report.Keys)
-		}
-		if refusal = m.reset(&d.cmd); refusal != "" {
-			m.setLeaving(false)
-		}
-	case d.cmd.Kind == AdminForget && d.step == settling:
-		if refusal = m.forget(&d.cmd); refusal == "" {
-			d.step, d.until = confirming, m.now+voteHandoverWindow
-			return m.advance(d)
-		}
-	}
-	m.reply(d.cmd.Tok, refusal)
-	return true
+	return d.step != settling || !ds.awaitsSharedState(d)
 }
 
 // awaitsSharedState reports whether d waits for the shared state, which needs the former voters until it has followed a voter change.
-func (m *Machine) awaitsSharedState(d *departure) bool {
-	pending := m.data.report.SharedPending
-	if pending == 0 || m.voterVer < pending || d.cmd.Grouped || m.dormant() || !m.members.quorumResponsive() {
+func (ds *departures) awaitsSharedState(d *departure) bool {
+	pending := ds.data.report.SharedPending
+	if pending == 0 || ds.chosen.voterVer < pending || d.cmd.Grouped || ds.dormant() || !ds.members.quorumResponsive() {
 		return false
 	}
 	limit := d.began + sharedWindow
 	if d.cmd.Kind == AdminLeave {
 		limit = max(d.began+d.cmd.CatchUp, d.until+minSharedWindow)
 	}
-	if m.now >= limit {
-		m.event(EvSharedTimeout, m.self, m.epoch, "changes to it may fail until the former voters return or are forgotten")
+	if ds.now >= limit {
+		ds.out.event(EvSharedTimeout, ds.self, ds.epoch, "changes to it may fail until the former voters return or are forgotten")
 	}
-	return m.now < limit
+	return ds.now < limit
 }
 
 // repliesWaitForMe reports whether a primary that keeps serving still requires this
 // leaving node's acknowledgements.
-func (m *Machine) repliesWaitForMe() bool {
-	rec := m.rec(m.me.row.Shard)
-	return m.leader.commitsAwaitSet() && m.me.leaving() && rec.Has(m.member()) && m.members.responsive(rec.Primary.ID) && !m.members.find(rec.Primary.ID).leaving()
+func (ds *departures) repliesWaitForMe() bool {
+	rec := ds.chosen.rec(ds.me.row.Shard)
+	return ds.leader.commitsAwaitSet() && ds.me.leaving() && rec.Has(ds.member()) &&
+		ds.members.responsive(rec.Primary.ID) && !ds.members.find(rec.Primary.ID).leaving()
 }
 
 // handShard reports whether a handover is running or may still begin. The time in which a replica catches up, at most
 // Admin.CatchUp, does not count against the handover's own limit.
-func (m *Machine) handShard(d *departure) bool {
-	if m.leader.inHandover() {
+func (ds *departures) handShard(d *departure) bool {
+	if ds.leader.inHandover() {
 		return true
 	}
-	offered, rec := m.offerHandover(), m.myRec()
-	if m.now-d.began >= d.cmd.CatchUp || !m.mayHandOver(rec) {
+	offered, rec := ds.offerHandover(), ds.chosen.myRec()
+	if ds.now-d.began >= d.cmd.CatchUp || !ds.mayHandOver(rec) {
 		return offered
 	}
 	var awaited *peer
 	var reason string
-	for _, p := range m.shardPeers() {
-		if why, passes := m.successorObstacle(p, rec); why == "" {
+	for _, p := range ds.shardPeers() {
+		if why, passes := ds.successorObstacle(p, rec); why == "" {
 			return true
 		} else if passes {
 			awaited, reason = p, why
@@ -172,68 +177,68 @@ func (m *Machine) handShard(d *departure) bool {
 	if awaited == nil {
 		return false
 	}
-	if d.until = m.now + handoverWindow; d.awaited != awaited.row.ID {
+	if d.until = ds.now + handoverWindow; d.awaited != awaited.row.ID {
 		d.awaited = awaited.row.ID
-		m.event(EvHandover, d.awaited, rec.Epoch, "waiting up to shutdown-timeout, because %s", reason)
+		ds.out.event(EvHandover, d.awaited, rec.Epoch, "waiting up to shutdown-timeout, because %s", reason)
 	}
 	return true
 }
 
 // mayHandOver reports whether this node leads its shard, and holds the lease or is requesting it.
-func (m *Machine) mayHandOver(rec *bus.Rec) bool {
-	return m.leader.leads(rec) && (m.leader.lease.held || !m.data.report.Loading && !m.data.stuck())
+func (ds *departures) mayHandOver(rec *bus.Rec) bool {
+	return ds.leader.leads(rec) && (ds.leader.lease.held || !ds.data.report.Loading && !ds.data.stuck())
 }
 
 // explainKeptShard logs for each replica why it has not replaced this stopping primary.
-func (m *Machine) explainKeptShard() {
-	rec := m.myRec()
-	if rec.Primary.ID != m.self {
+func (ds *departures) explainKeptShard() {
+	rec := ds.chosen.myRec()
+	if rec.Primary.ID != ds.self {
 		return
 	}
-	for _, p := range m.shardPeers() {
-		why, passes := m.successorObstacle(p, rec)
+	for _, p := range ds.shardPeers() {
+		why, passes := ds.successorObstacle(p, rec)
 		switch {
 		case why != "" && !passes:
-		case !m.members.quorumResponsive():
+		case !ds.members.quorumResponsive():
 			why = "no quorum of voters is reachable"
-		case m.leader.inHandover(), m.leader.leads(rec) && m.leader.lease.held:
+		case ds.leader.inHandover(), ds.leader.leads(rec) && ds.leader.lease.held:
 			why = cmp.Or(why, "the replica has not taken over in time")
 		default:
 			why = "this primary holds no lease"
 		}
-		m.event(EvHandover, p.row.ID, rec.Epoch, "given up, because %s", why)
+		ds.out.event(EvHandover, p.row.ID, rec.Epoch, "given up, because %s", why)
 	}
 }
 
 // shardPeers lists the other nodes of this node's shard.
-func (m *Machine) shardPeers() []*peer {
-	return slices.DeleteFunc(slices.Clone(m.members.nodes), func(p *peer) bool { return p == m.me || p.row.Shard != m.shard() })
+func (ds *departures) shardPeers() []*peer {
+	return slices.DeleteFunc(slices.Clone(ds.members.nodes), func(p *peer) bool { return p == ds.me || p.row.Shard != ds.shard() })
 }
 
 // replicaPrecedesBus reports whether more replicas are attached to this primary than the bus reaches. After a restart, the replication
 // link can open first.
-func (m *Machine) replicaPrecedesBus() bool {
+func (ds *departures) replicaPrecedesBus() bool {
 	reached := 0
-	for _, p := range m.shardPeers() {
-		reached += b2i(m.members.responsive(p.row.ID))
+	for _, p := range ds.shardPeers() {
+		reached += b2i(ds.members.responsive(p.row.ID))
 	}
-	return m.data.report.Attached > reached
+	return ds.data.report.Attached > reached
 }
 
 // notJoinedYet is the one obstacle that does not prevent an offer, because the replica repeats its request until it has joined.
 const notJoinedYet = "the replica is not in the in-sync set yet"
 
 // successorObstacle returns why the replica p cannot take over now, or "". passes is true if the obstacle may end by itself.
-func (m *Machine) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
+func (ds *departures) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
 	justConnected := p.linked && !p.suspect && (p.statAt <= p.closedAt || p.row.Life < p.boot)
-	switch data := m.copies.copyOf(p); {
+	switch data := ds.copies.copyOf(p); {
 	case p.row.Flags&bus.RowNoFailover != 0:
 		return "the replica has cluster-replica-no-failover set", false
 	case p.row.Flags&bus.RowProtocol2 == 0:
 		return "the replica runs release 0.1.0", false
-	case !justConnected && !m.members.responsive(p.row.ID):
-		return "the replica is unreachable", m.replicaPrecedesBus()
-	case justConnected, !m.members.reportsCopy(p, rec.Shard):
+	case !justConnected && !ds.members.responsive(p.row.ID):
+		return "the replica is unreachable", ds.replicaPrecedesBus()
+	case justConnected, !ds.members.reportsCopy(p, rec.Shard):
 		return "the replica has not reported its state yet", true
 	case p.leaving():
 		return "the replica is shutting down", false
@@ -245,20 +250,20 @@ func (m *Machine) successorObstacle(p *peer, rec *bus.Rec) (why string, passes b
 		return "the replica is stalled", true
 	case !data.is(bus.StatLinkUp), data.is(bus.StatStale | bus.StatDamaged):
 		return "the replica has not synchronized yet", true
-	case !rec.Has(m.members.incarnationOf(p)):
+	case !rec.Has(ds.members.incarnationOf(p)):
 		return notJoinedYet, true
 	}
 	return "", false
 }
 
 // successors lists the replicas that could take this primary's shard, most advanced first.
-func (m *Machine) successors() (out []*peer) {
-	rec := m.rec(m.me.row.Shard)
-	if !m.leader.leads(rec) || !m.leader.lease.held {
+func (ds *departures) successors() (out []*peer) {
+	rec := ds.chosen.rec(ds.me.row.Shard)
+	if !ds.leader.leads(rec) || !ds.leader.lease.held {
 		return nil
 	}
-	for _, p := range m.shardPeers() {
-		if why, _ := m.successorObstacle(p, rec); why == "" || why == notJoinedYet {
+	for _, p := range ds.shardPeers() {
+		if why, _ := ds.successorObstacle(p, rec); why == "" || why == notJoinedYet {
 			out = append(out, p)
 		}
 	}
@@ -267,18 +272,18 @@ func (m *Machine) successors() (out []*peer) {
 }
 
 // offerHandover invites a replica to take the shard. It reports whether there is one to invite.
-func (m *Machine) offerHandover() bool {
-	all := m.successors()
-	if len(all) > 0 && m.now >= m.offer.nextAt {
-		m.send(all[m.offer.turn%len(all)].row.ID, &bus.Handover{Step: bus.HandoverOffer, Shard: m.me.row.Shard})
-		m.offer = offer{nextAt: m.now + m.retryEvery(), turn: m.offer.turn + 1}
+func (ds *departures) offerHandover() bool {
+	all := ds.successors()
+	if len(all) > 0 && ds.now >= ds.offer.nextAt {
+		ds.out.send(all[ds.offer.turn%len(all)].row.ID, &bus.Handover{Step: bus.HandoverOffer, Shard: ds.me.row.Shard})
+		ds.offer = offer{nextAt: ds.now + ds.retryEvery(), turn: ds.offer.turn + 1}
 	}
 	return len(all) > 0
 }
 
 // tickPersistence hands the shard over while this primary refuses writes because of its disk.
-func (m *Machine) tickPersistence() {
-	if m.data.report.CannotPersist && !m.leader.inHandover() {
-		m.offerHandover()
+func (ds *departures) tickPersistence() {
+	if ds.data.report.CannotPersist && !ds.leader.inHandover() {
+		ds.offerHandover()
 	}
 }

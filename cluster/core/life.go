@@ -134,9 +134,8 @@ func (m *Machine) standDown(life, inc uint64) {
 	m.save("self")
 	m.leader.endHandover("another process uses this node's ID")
 	m.prop.newVersion()
-	m.reply(m.change.wantTok, "ERR "+olderReason)
-	m.reply(m.form.tok, "ERR "+olderReason)
-	m.change.want, m.change.wantTok, m.form.want, m.form.tok = nil, 0, nil, 0
+	m.change.request.answer(&m.output, "ERR "+olderReason)
+	m.form.request.answer(&m.output, "ERR "+olderReason)
 	m.rest()
 	m.viewDirty, m.owners.stale = true, true
 }
@@ -249,9 +248,9 @@ func (m *Machine) disown(inc uint64) {
 	m.listeningSince = m.now
 	m.leader.clear(m.leader.fence)
 	m.leader.votersChanged()
-	m.change = changer{}
+	m.change.clear()
 	m.prop.clear()
-	m.form.mine = nil
+	m.form.dropAttempt()
 	m.changed(func(*bus.Row) {})
 	m.saveAll = true
 }

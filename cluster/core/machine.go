@@ -27,11 +27,14 @@
 //	slotProposer     slotmap.go     this node's proposals for the slot map
 //	slotAssigner     assign.go      the slots that DELSLOTS has put aside for ADDSLOTS
 //	redirector       giving.go      ASK and TRYAGAIN for the slots that are leaving this node's shard
+//	former           form.go        the choice of the first voters
+//	voterPlanner     policy.go      the voter configuration that the topology calls for
+//	changer          change.go      changes of the voter configuration
+//	departures       leave.go       the waits before a shutdown, reset or removal, and offers of the shard
 //
 // Machine itself runs the protocols that span components: joining and gossip (table.go, gossip.go), duplicate
-// processes (life.go, probation.go), slot changes (claims.go, slotmap.go, assign.go, giving.go), forming and
-// changing the voters (form.go, seeded.go, change.go, policy.go, era.go), departures (leave.go), admin
-// commands (admin.go), views (view.go) and the state file (persist.go, saves.go).
+// processes (life.go, probation.go), slot claims before there are voters (claims.go), recovery from a lost quorum
+// (recover.go, era.go), admin commands (admin.go), views (view.go) and the state file (persist.go, saves.go).
 //
 // # Two regimes
 //
@@ -84,6 +87,11 @@ type Machine struct {
 	assigner  slotAssigner
 	redirects redirector
 
+	form       former
+	plan       voterPlanner
+	change     changer
+	departures departures
+
 	// Joining and gossip.
 	meets      []meet
 	joining    bool        // this node has taken the ID of a cluster that has voters; volatile
@@ -94,10 +102,7 @@ type Machine struct {
 	comparedAt Mono        // when an exchange of tables was last begun
 	received   [bus.Kinds]uint64
 
-	// Forming and changing the voters.
-	form      former
-	change    changer
-	plan      voterPlan
+	// Lost slots and lost voters.
 	emptied   bool         // this process has become a replica by losing its last slot
 	forgotten []bus.NodeID // voters with slots that an operator has removed; durable
 
@@ -113,10 +118,8 @@ type Machine struct {
 	orphanAt Mono // next check
 
 	// Admin commands that wait.
-	offer      offer
-	departures []departure // oldest first
-	waiting    []waiting   // oldest first
-	forming    []deferred  // see whenFormed
+	waiting []waiting  // oldest first
+	forming []deferred // see whenFormed
 
 	// The state file.
 	codec         *bus.Codec
@@ -283,7 +286,7 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 	case InPersisted:
 		m.savedTok = max(m.savedTok, in.Tok)
 		m.saves.persisted(in.Tok)
-		m.endLeases()
+		m.change.endLeases()
 	case InPing:
 		if p := m.members.find(in.From); p != nil && p.pinging && m.now-p.sentAt >= m.tickEvery() {
 			m.ping(p)
@@ -304,7 +307,7 @@ func (m *Machine) reconfig(c Config) {
 	c.Seed, c.Ablate, c.Omit, c.Site, c.AsyncSaves = m.cfg.Seed, m.cfg.Ablate, m.cfg.Omit, m.cfg.Site, m.cfg.AsyncSaves
 	old := m.cfg
 	m.cfg = c.withDefaults()
-	m.plan.valid = false
+	m.plan.invalidate()
 	if m.t() < old.NodeTimeout {
 		m.wokenAt, m.tickAt = m.now, m.now
 		m.voter.timeoutLowered()
@@ -343,7 +346,7 @@ func (m *Machine) settle() {
 		m.leadStep()
 		m.restoreStep()
 		if m.viewDirty {
-			m.considerChange()
+			m.change.considerChange()
 		}
 		if len(m.selfBox) == 0 {
 			break
@@ -397,8 +400,8 @@ func (m *Machine) tick() {
 	m.tickForgotten()
 	m.tickRejoin()
 	m.tickSearch()
-	m.tickPersistence()
-	m.tickChange()
+	m.departures.tickPersistence()
+	m.change.tick()
 	m.leader.tickHandover()
 	m.tickOrphans()
 	m.tickForming()
@@ -497,7 +500,7 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 	case *bus.Probe:
 		m.onProbe(p, b)
 	case *bus.Form:
-		m.onForm(p, b)
+		m.form.onForm(p, b)
 	case *bus.FormAck:
 		m.onFormAck(p, b)
 	case *bus.Handover:
@@ -523,11 +526,13 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 			m.onSlotAccepted(p, b)
 		}
 	case *bus.Frozen:
-		m.onFrozen(p, b)
+		m.change.onFrozen(p, b)
 	case *bus.SetAccepted:
-		m.onSetAccepted(p, b)
+		m.change.onSetAccepted(p, b)
 	case *bus.Installed:
-		m.onInstalled(p, b)
+		if ver, config := m.change.onInstalled(p, b); ver != 0 {
+			m.learnVoters(ver, config)
+		}
 	}
 }
 

@@ -400,11 +400,6 @@ func (m *Machine) restoreBody(body bus.Body) {
 	case *bus.Accept:
 		m.leader.proposal.rec = &b.Rec
 	case *bus.Form:
-		if m.form.promised.Less(ballotOf(b)) {
-			m.form.promised = ballotOf(b)
-		}
-		if b.Step == bus.FormPropose {
-			m.form.lock = b
-		}
+		m.form.restore(b)
 	}
 }

@@ -14,6 +14,23 @@ import (
 // absentVoteTimeouts is for how many node timeouts an absent node remains the third voter of a single shard.
 const absentVoteTimeouts = 10
 
+// voterPlanner computes the voter configuration that the topology calls for. Machine owns it, and changer acts on its result.
+//
+// It sends and saves nothing. Its only state is a cache, which it rebuilds when slotOwners changes or after invalidate.
+type voterPlanner struct {
+	*env
+	members    *membership  // read only
+	chosen     *chosenState // read only
+	owners     *slotOwners
+	voter      *voterState     // read only
+	departures *departureQueue // read only
+
+	cache voterPlan
+}
+
+// invalidate follows a change of the node's settings or of the installed voter configuration.
+func (pl *voterPlanner) invalidate() { pl.cache.valid = false }
+
 // voterPlan caches plannedVoters until the topology changes.
 type voterPlan struct {
 	valid  bool
@@ -23,16 +40,16 @@ type voterPlan struct {
 }
 
 // protocolSupported is the highest cluster protocol that every known node supports.
-func (m *Machine) protocolSupported() int {
-	if slices.ContainsFunc(m.members.nodes, func(p *peer) bool { return p.row.Flags&bus.RowProtocol2 == 0 }) {
+func (pl *voterPlanner) protocolSupported() int {
+	if slices.ContainsFunc(pl.members.nodes, func(p *peer) bool { return p.row.Flags&bus.RowProtocol2 == 0 }) {
 		return bus.Protocol1
 	}
 	return bus.Protocol2
 }
 
 // configFor gives each of ids one vote, in the protocol that all nodes support.
-func (m *Machine) configFor(ids []bus.NodeID) voterConfig {
-	if m.protocolSupported() == bus.Protocol1 {
+func (pl *voterPlanner) configFor(ids []bus.NodeID) voterConfig {
+	if pl.protocolSupported() == bus.Protocol1 {
 		return configOf(ids[:min(len(ids), maxVoters)], nil)
 	}
 	return equalWeights(ids[:min(len(ids), maxWeightedVoters)])
@@ -40,16 +57,16 @@ func (m *Machine) configFor(ids []bus.NodeID) voterConfig {
 
 // votingShards lists the shards that own slots and the witnesses, without nodes that are leaving.
 // A primary votes for as long as it owns slots.
-func (m *Machine) votingShards() (shards []votingShard, witnesses []nominee) {
+func (pl *voterPlanner) votingShards() (shards []votingShard, witnesses []nominee) {
 	nominate := func(p *peer) nominee {
-		return nominee{id: p.row.ID, zone: p.row.Zone, host: cmp.Or(p.row.IP, p.seenIP), failed: p.failed, incumbent: has(m.voters, p.row.ID)}
+		return nominee{id: p.row.ID, zone: p.row.Zone, host: cmp.Or(p.row.IP, p.seenIP), failed: p.failed, incumbent: has(pl.chosen.voters, p.row.ID)}
 	}
 	index := map[bus.ShardID]int{}
-	for _, shard := range m.slots.owners() {
-		p := m.members.primaryOf(shard)
+	for _, shard := range pl.chosen.slots.owners() {
+		p := pl.members.primaryOf(shard)
 		// The register may show a promotion that gossip has not delivered yet.
-		if r := m.voter.findRegister(shard); r != nil && r.Rec.Newer(m.rec(shard)) {
-			p = m.members.find(r.Rec.Primary.ID)
+		if r := pl.voter.findRegister(shard); r != nil && r.Rec.Newer(pl.chosen.rec(shard)) {
+			p = pl.members.find(r.Rec.Primary.ID)
 		}
 		if p != nil && p.row.Shard == shard {
 			index[shard] = len(shards)
@@ -57,7 +74,7 @@ func (m *Machine) votingShards() (shards []votingShard, witnesses []nominee) {
 			shards[len(shards)-1].primary.primary = true
 		}
 	}
-	for _, p := range m.members.nodes {
+	for _, p := range pl.members.nodes {
 		switch i, member := index[p.row.Shard]; {
 		case p.leaving():
 		case member && shards[i].primary.id != p.row.ID:
@@ -94,28 +111,28 @@ func primariesOf(shards []votingShard) (ids []bus.NodeID) {
 }
 
 // plannedVoters is the configuration that the current topology calls for.
-func (m *Machine) plannedVoters() voterConfig {
-	if !m.plan.valid || m.owners.stale || m.plan.owners != m.owners.generation || m.plan.absent != nil && !m.expectedBack(m.plan.absent) {
-		m.owners.refresh()
-		m.plan = voterPlan{valid: true, owners: m.owners.generation}
-		m.plan.config, m.plan.absent = m.computePlan()
+func (pl *voterPlanner) plannedVoters() voterConfig {
+	if !pl.cache.valid || pl.owners.stale || pl.cache.owners != pl.owners.generation || pl.cache.absent != nil && !pl.expectedBack(pl.cache.absent) {
+		pl.owners.refresh()
+		pl.cache = voterPlan{valid: true, owners: pl.owners.generation}
+		pl.cache.config, pl.cache.absent = pl.computePlan()
 	}
-	return m.plan.config
+	return pl.cache.config
 }
 
-func (m *Machine) computePlan() (c voterConfig, absent *peer) {
-	shards, witnesses := m.votingShards()
-	lost := func(id bus.NodeID) bool { p := m.members.find(id); return p == nil || p.failed || p.leaving() }
-	mixed := m.protocolSupported() == bus.Protocol1
+func (pl *voterPlanner) computePlan() (c voterConfig, absent *peer) {
+	shards, witnesses := pl.votingShards()
+	lost := func(id bus.NodeID) bool { p := pl.members.find(id); return p == nil || p.failed || p.leaving() }
+	mixed := pl.protocolSupported() == bus.Protocol1
 	switch {
-	case len(shards) == 0, m.slots.ver == 0, mixed && !m.weighted():
-		return m.voterConfig, nil
+	case len(shards) == 0, pl.chosen.slots.ver == 0, mixed && !pl.chosen.weighted():
+		return pl.chosen.voterConfig, nil
 	case mixed: // a protocol 1 node has joined
-		return m.configFor(primariesOf(shards)), nil
-	case !m.cfg.AutoVoters, m.pinned && !slices.ContainsFunc(m.voters, lost):
-		return m.voterConfig, nil
+		return pl.configFor(primariesOf(shards)), nil
+	case !pl.cfg.AutoVoters, pl.chosen.pinned && !slices.ContainsFunc(pl.chosen.voters, lost):
+		return pl.chosen.voterConfig, nil
 	case len(shards) == 1 && countLive(shards[0].replicas)+countLive(witnesses) == 1:
-		if absent = m.absentVoter(m.members.find(shards[0].primary.id)); absent != nil {
+		if absent = pl.absentVoter(pl.members.find(shards[0].primary.id)); absent != nil {
 			witnesses = append(witnesses, nominee{id: absent.row.ID})
 		}
 	}
@@ -126,10 +143,10 @@ func (m *Machine) computePlan() (c voterConfig, absent *peer) {
 // The primary would otherwise vote alone, and if it then failed, the other two nodes would have no quorum.
 //
 // An absent node never regains a vote. Coordinators whose timers or releases differ therefore cannot undo each other's changes.
-func (m *Machine) absentVoter(primary *peer) *peer {
-	for _, id := range m.voters {
-		p := m.members.find(id)
-		if p != nil && p != primary && (p.failed || p.leaving()) && m.expectedBack(p) &&
+func (pl *voterPlanner) absentVoter(primary *peer) *peer {
+	for _, id := range pl.chosen.voters {
+		p := pl.members.find(id)
+		if p != nil && p != primary && (p.failed || p.leaving()) && pl.expectedBack(p) &&
 			(p.row.Shard == primary.row.Shard || p.row.Flags&bus.RowWitness != 0) {
 			return p
 		}
@@ -137,25 +154,25 @@ func (m *Machine) absentVoter(primary *peer) *peer {
 	return nil
 }
 
-func (m *Machine) expectedBack(p *peer) bool {
-	return m.members.silent(p) < absentVoteTimeouts*m.t() && (p != m.me || !m.mustGiveUpVote())
+func (pl *voterPlanner) expectedBack(p *peer) bool {
+	return pl.members.silent(p) < absentVoteTimeouts*pl.t() && (p != pl.me || !pl.mustGiveUpVote())
 }
 
 // votersSettled reports whether the configuration in force matches the topology.
-func (m *Machine) votersSettled() bool {
-	return m.formed() && m.plannedVoters().sameConfig(m.voterConfig)
+func (pl *voterPlanner) votersSettled() bool {
+	return pl.chosen.formed() && pl.plannedVoters().sameConfig(pl.chosen.voterConfig)
 }
 
 // orderedVoters is the configuration that CLUSTER VOTERS asks for. Naming the primaries, as
 // cluster creation does, or naming no node selects the automatic policy.
-func (m *Machine) orderedVoters(ids []bus.NodeID) voterConfig {
-	shards, _ := m.votingShards()
+func (pl *voterPlanner) orderedVoters(ids []bus.NodeID) voterConfig {
+	shards, _ := pl.votingShards()
 	primaries := primariesOf(shards)
-	automatic := m.cfg.AutoVoters && len(ids) == min(len(primaries), maxVoters) &&
+	automatic := pl.cfg.AutoVoters && len(ids) == min(len(primaries), maxVoters) &&
 		!slices.ContainsFunc(ids, func(id bus.NodeID) bool { return !has(primaries, id) })
-	c := m.configFor(ids)
+	c := pl.configFor(ids)
 	if len(ids) == 0 || automatic && c.weighted() {
-		c = m.voterConfig
+		c = pl.chosen.voterConfig
 		c.pinned = false
 		return c
 	}
@@ -163,99 +180,95 @@ func (m *Machine) orderedVoters(ids []bus.NodeID) voterConfig {
 	return c
 }
 
-// coordinatorRank is the number of responsive voters of c that precede this node.
-func (m *Machine) coordinatorRank(c voterConfig) (rank Mono) {
-	for _, id := range c.voters {
-		rank += Mono(b2i(id.Less(m.self) && m.members.responsive(id)))
+// coordinatorRank is the number of responsive voters of config that precede this node.
+func (c *changer) coordinatorRank(config voterConfig) (rank Mono) {
+	for _, id := range config.voters {
+		rank += Mono(b2i(id.Less(c.self) && c.members.responsive(id)))
 	}
 	return rank
 }
 
-func (m *Machine) tickChange() {
-	c := &m.change
-	if !m.formed() {
+func (c *changer) tick() {
+	if !c.chosen.formed() {
 		return
 	}
-	m.voter.boundResignation()
-	m.rebuildVoter()
-	if c.want != nil && m.now > c.until {
-		m.reply(c.wantTok, "ERR the voter set could not be changed in time")
-		c.want, c.wantTok = nil, 0
+	c.voter.boundResignation()
+	c.rebuildVoter()
+	if c.request.want != nil && c.now > c.request.until {
+		c.request.answer(c.out, "ERR the voter set could not be changed in time")
 	}
 	if c.phase != changeIdle {
-		m.continueChange()
+		c.continueChange()
 	}
-	m.considerChange()
+	c.considerChange()
 }
 
 // considerChange starts a change if one is due and it is this node's turn. The first responsive
 // voter acts at once; the others act later, in case the first cannot.
-func (m *Machine) considerChange() {
-	c, v := &m.change, &m.voter
-	if !m.formed() || c.deciding() || m.change.installPending(m.voterVer) || m.now < c.retryAt {
+func (c *changer) considerChange() {
+	v := c.voter
+	if !c.chosen.formed() || c.deciding() || c.installPending(c.chosen.voterVer) || c.now < c.retryAt {
 		return
 	}
 	// A frozen voter needs the change completed. So does one that has heard of the next version
 	// but finds no node that has installed it.
-	if v.frozen && (v.ver == m.voterVer || v.ver+1 == m.voterVer && has(m.voters, m.self)) {
-		patience := backoff(clamp(m.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
-		if m.now-v.frozenAt > patience+m.coordinatorRank(v.config)*patience/2 && v.config.quorumOf(m.members.responsive) {
-			next := m.plannedVoters() // otherwise another change would follow, and might stall too
-			if !next.quorumOf(m.members.mayAnswer) {
+	if v.frozen && (v.ver == c.chosen.voterVer || v.ver+1 == c.chosen.voterVer && has(c.chosen.voters, c.self)) {
+		patience := backoff(clamp(c.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
+		if c.now-v.frozenAt > patience+c.coordinatorRank(v.config)*patience/2 && v.config.quorumOf(c.members.responsive) {
+			next := c.plan.plannedVoters() // otherwise another change would follow, and might stall too
+			if !next.quorumOf(c.members.mayAnswer) {
 				next = v.config
 			}
-			m.beginChange(v.ver, v.config, next, "completing a stalled change")
+			c.beginChange(v.ver, v.config, next, "completing a stalled change")
 		}
 		return
 	}
-	next, why, delay := m.dueChange()
+	next, why, delay := c.dueChange()
 	if why == "" {
 		c.dueSince = 0
 		return
 	}
 	if c.dueSince == 0 {
-		c.dueSince = m.now
+		c.dueSince = c.now
 	}
-	if m.now-c.dueSince >= delay && m.members.quorumResponsive() && next.quorumOf(m.members.mayAnswer) {
+	if c.now-c.dueSince >= delay && c.members.quorumResponsive() && next.quorumOf(c.members.mayAnswer) {
 		c.dueSince = 0
-		m.beginChange(m.voterVer, m.voterConfig, next, why)
+		c.beginChange(c.chosen.voterVer, c.chosen.voterConfig, next, why)
 	}
 }
 
 // dueChange returns the next configuration, the reason for it ("" if none is due), and how long
 // this node lets it stay due before acting.
-func (m *Machine) dueChange() (next voterConfig, why string, delay Mono) {
-	c := &m.change
-	if c.want != nil && m.slots.ver > 0 {
-		if next = m.orderedVoters(c.want); !next.sameConfig(m.voterConfig) {
+func (c *changer) dueChange() (next voterConfig, why string, delay Mono) {
+	if c.request.want != nil && c.chosen.slots.ver > 0 {
+		if next = c.plan.orderedVoters(c.request.want); !next.sameConfig(c.chosen.voterConfig) {
 			return next, "requested by an operator", 0
 		}
-		m.reply(c.wantTok, "")
-		c.want, c.wantTok = nil, 0
+		c.request.answer(c.out, "")
 	}
-	if !has(m.voters, m.self) || m.voter.ver != m.voterVer {
+	if !has(c.chosen.voters, c.self) || c.voter.ver != c.chosen.voterVer {
 		return next, "", 0
 	}
-	rank := m.coordinatorRank(m.voterConfig)
-	if next = m.plannedVoters(); !next.sameConfig(m.voterConfig) {
-		delay = rank * 2 * m.retryEvery()
-		if len(next.voters) == 1 && m.mustGiveUpVote() {
+	rank := c.coordinatorRank(c.chosen.voterConfig)
+	if next = c.plan.plannedVoters(); !next.sameConfig(c.chosen.voterConfig) {
+		delay = rank * 2 * c.retryEvery()
+		if len(next.voters) == 1 && c.plan.mustGiveUpVote() {
 			delay = 0 // the other voters expect this node back, and would not act
 		}
-		if next.sameConfig(c.before) && c.planStamp == m.planStamp() {
-			delay += m.t() // another node has just replaced it: let gossip reconcile the two views
+		if next.sameConfig(c.before) && c.planStamp == c.plan.planStamp() {
+			delay += c.t() // another node has just replaced it: let gossip reconcile the two views
 		}
 		return next, "roles or members changed", delay
 	}
-	if id := m.forgetful(); !id.IsZero() && m.now-c.setAt > m.t() {
-		return next, id.Short() + " lost its voter state", rank * m.t()
+	if id := c.forgetful(); !id.IsZero() && c.now-c.setAt > c.t() {
+		return next, id.Short() + " lost its voter state", rank * c.t()
 	}
-	if !m.weighted() && m.cfg.AutoVoters && rank == 0 && (c.setAt == 0 || m.now-c.setAt >= 2*m.t()) {
-		ids, why := m.autoVoters()
-		return configOf(ids, nil), why, clamp(m.t()/2, 100*Millisecond, 2*Second)
+	if !c.chosen.weighted() && c.cfg.AutoVoters && rank == 0 && (c.setAt == 0 || c.now-c.setAt >= 2*c.t()) {
+		ids, why := c.plan.autoVoters()
+		return configOf(ids, nil), why, clamp(c.t()/2, 100*Millisecond, 2*Second)
 	}
 	return next, "", 0
 }
 
 // planStamp changes whenever a node row, a shard record or the slot map does.
-func (m *Machine) planStamp() uint64 { return m.members.hash ^ mix(m.slots.ver) }
+func (pl *voterPlanner) planStamp() uint64 { return pl.members.hash ^ mix(pl.chosen.slots.ver) }

@@ -7,16 +7,16 @@ import "github.com/sextantdb/sextant/bus"
 //
 // It keeps an odd number of voters: up to seven primaries, topped up to three with witnesses and
 // replicas. A voter keeps its vote whatever its role, until it has been down for five node timeouts.
-func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
+func (pl *voterPlanner) autoVoters() (next []bus.NodeID, why string) {
 	var spare [3]bus.NodeID // best addition per class: primary, witness, replica
 	primaries, able := 0, 0
-	for _, p := range m.members.nodes {
+	for _, p := range pl.members.nodes {
 		if p.row.Ver == 0 {
 			continue
 		}
 		class := 2
-		leader := m.members.primaryOf(p.row.Shard)
-		if leader == p && m.ownsSlots(p.row.Shard) {
+		leader := pl.members.primaryOf(p.row.Shard)
+		if leader == p && pl.chosen.ownsSlots(p.row.Shard) {
 			class = 0
 			primaries++
 		} else if p.row.Flags&bus.RowWitness != 0 {
@@ -25,10 +25,10 @@ func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
 			continue // an empty primary: neither data nor a declared witness
 		}
 		able++
-		up := p == m.me || !p.suspect && !p.failed && p.heardAt > 0 && m.members.silent(p) < m.t()/2
+		up := p == pl.me || !p.suspect && !p.failed && p.heardAt > 0 && pl.members.silent(p) < pl.t()/2
 		// A recently suspected node is not a safe replacement: its last messages may predate its death.
-		up = up && (p.suspectAt == 0 || m.now-p.suspectAt > 2*m.t())
-		if up && spare[class].IsZero() && !has(m.voters, p.row.ID) {
+		up = up && (p.suspectAt == 0 || pl.now-p.suspectAt > 2*pl.t())
+		if up && spare[class].IsZero() && !has(pl.chosen.voters, p.row.ID) {
 			spare[class] = p.row.ID
 		}
 	}
@@ -42,17 +42,17 @@ func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
 	target = max(target, 1)
 	var gone, surplus bus.NodeID
 	needless := -1 // of surplus
-	for _, v := range m.voters {
-		p := m.members.find(v)
-		if p == nil || p != m.me && (p.failed || p.suspect) && m.members.silent(p) > max(5*m.t(), 5*Second) {
+	for _, v := range pl.chosen.voters {
+		p := pl.members.find(v)
+		if p == nil || p != pl.me && (p.failed || p.suspect) && pl.members.silent(p) > max(5*pl.t(), 5*Second) {
 			gone = v
 		}
 		// Remove unreachable voters first, or two of three could become one of two.
 		rank := 0
 		switch {
-		case !m.members.inReach(v):
+		case !pl.members.inReach(v):
 			rank = 2
-		case m.primaryOfNode(p) != p || !m.ownsSlots(p.row.Shard):
+		case pl.primaryOfNode(p) != p || !pl.chosen.ownsSlots(p.row.Shard):
 			rank = 1
 		}
 		if rank >= max(needless, 1) || surplus.IsZero() {
@@ -65,22 +65,22 @@ func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
 			add = spare[i]
 		}
 	}
-	switch n := len(m.voters); {
+	switch n := len(pl.chosen.voters); {
 	case n > target && !gone.IsZero():
-		return without(m.voters, gone), "a voter left the cluster"
+		return without(pl.chosen.voters, gone), "a voter left the cluster"
 	case n > target:
-		return without(m.voters, surplus), "too many voters"
+		return without(pl.chosen.voters, surplus), "too many voters"
 	case !gone.IsZero() && !add.IsZero():
-		return with(without(m.voters, gone), add), "a voter left the cluster"
+		return with(without(pl.chosen.voters, gone), add), "a voter left the cluster"
 	case n < target && !add.IsZero():
-		return with(m.voters, add), "too few voters"
+		return with(pl.chosen.voters, add), "too few voters"
 	}
 	return nil, ""
 }
 
-func (m *Machine) primaryOfNode(p *peer) *peer {
+func (pl *voterPlanner) primaryOfNode(p *peer) *peer {
 	if p == nil {
 		return nil
 	}
-	return m.members.primaryOf(p.row.Shard)
+	return pl.members.primaryOf(p.row.Shard)
 }

@@ -41,7 +41,7 @@ func (m *Machine) tickForgotten() {
 	if len(m.forgotten) == 0 || !m.quorumLost() {
 		return
 	}
-	shards, _ := m.votingShards()
+	shards, _ := m.plan.votingShards()
 	alive := slices.DeleteFunc(primariesOf(shards), func(id bus.NodeID) bool { return !m.members.mayAnswer(id) })
 	if 2*len(alive) > len(shards) && alive[0] == m.self {
 		m.beginEra("CLUSTER FORGET")

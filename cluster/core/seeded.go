@@ -33,16 +33,18 @@ const (
 
 // awaitsFounding reports whether this node does not serve its claims yet. A node with keys is exempt, because it may belong to a
 // cluster that an operator has built or converted.
-func (m *Machine) awaitsFounding() bool { return m.cfg.Seeded && !m.formed() && m.data.report.Empty }
+func (f *former) awaitsFounding() bool {
+	return f.cfg.Seeded && !f.chosen.formed() && f.data.report.Empty
+}
 
 // mayFound reports whether this node may propose the first voter set.
-func (m *Machine) mayFound() bool {
-	return !m.cfg.Seeded || m.form.want != nil || m.now < m.form.permit.until
+func (f *former) mayFound() bool {
+	return !f.cfg.Seeded || f.request.want != nil || f.now < f.permit.until
 }
 
 // setClaims is AdminClaim. The node serves no claim yet, so a lock on a proposal need not freeze them.
 func (m *Machine) setClaims(a *Admin) (refusal string) {
-	if !m.awaitsFounding() || m.joining || m.isReplica() {
+	if !m.form.awaitsFounding() || m.joining || m.isReplica() {
 		return "ERR this node is not waiting for a cluster to form"
 	}
 	claims := setOfSlots(a.Slots)
@@ -52,8 +54,8 @@ func (m *Machine) setClaims(a *Admin) (refusal string) {
 }
 
 // permitFounding is AdminFound.
-func (m *Machine) permitFounding(seeds []bus.NodeID) {
-	m.form.permit = permit{seeds, m.now + max(m.t(), minPermit)}
+func (f *former) permitFounding(seeds []bus.NodeID) {
+	f.permit = permit{seeds, f.now + max(f.t(), minPermit)}
 }
 
 // search is AdminSearch.

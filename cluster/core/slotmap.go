@@ -657,7 +657,8 @@ func (sp *slotProposer) voterGone() bool {
 
 // readMap has the register decided anew, without a change of its own.
 func (sp *slotProposer) readMap() {
-	if (sp.voter.slotMapInDoubt() || sp.voter.slotMapAbandoned() || sp.voterGone()) && sp.phase == slotIdle && len(sp.queue) == 0 && sp.now >= sp.retryAt {
+	if (sp.voter.slotMapInDoubt() || sp.voter.slotMapAbandoned() || sp.voterGone()) &&
+		sp.phase == slotIdle && len(sp.queue) == 0 && sp.now >= sp.retryAt {
 		sp.by = bus.NodeID{} // who holds the ballot may be what is the matter
 		sp.wantSlots(slotOp{to: sp.me.row.Shard})
 	}

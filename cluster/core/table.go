@@ -142,10 +142,7 @@ func (m *Machine) remove(id bus.NodeID, left Mono) {
 	m.members.remove(p)
 	m.save("node." + id.String())
 	m.event(EvNodeRemoved, id, 0, "%d nodes known", len(m.members.nodes))
-	if m.form.lock != nil && m.form.lock.Founder == id {
-		m.form.lock = nil // the operator's word: this founder will not come back
-		m.save("form")
-	}
+	m.form.nodeRemoved(id)
 	m.owners.stale, m.viewDirty, m.roleDirt, m.peersDirt = true, true, true, true
 }
 
@@ -369,7 +366,7 @@ func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
 // raced, and one of us has not yet adopted the surviving id. A slot owner on which a formed
 // cluster counts without its having heard so is shown the map, and finds its claims in it.
 func (m *Machine) joinCluster(p *peer, msg *bus.Msg) bool {
-	if m.tellsOfLock(msg.Body) {
+	if m.form.tellsOfLock(msg.Body) {
 		m.takeID(msg.Cluster, "the accepted voter set was installed with that ID")
 		return true
 	}

@@ -18,7 +18,7 @@ func (m *Machine) publish() {
 		CurrentEpoch: m.epoch, VoterVer: m.voterVer, Voters: m.voters, SlotVer: m.slots.ver,
 		Rec: *m.rec(m.me.row.Shard), Sent: m.sent, Received: m.received}
 	v.Refusals = append(v.Refusals, m.refusals...)
-	v.Protocol, v.MissingVoters, v.VotersSettled = m.protocol(), m.members.missingVoters(), m.votersSettled()
+	v.Protocol, v.MissingVoters, v.VotersSettled = m.protocol(), m.members.missingVoters(), m.plan.votersSettled()
 	v.HasQuorum = m.owners.electorate().quorumOf(m.members.available)
 	for i := range m.voters {
 		v.VoterWeights = append(v.VoterWeights, m.weight(i))

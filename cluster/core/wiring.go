@@ -22,13 +22,18 @@ func newMachine(cfg Config, now Mono) *Machine {
 	m.copies = copyJudge{env: e, members: members, chosen: chosen, data: &m.data, leases: &m.voter.voterState}
 	m.voter = voter{env: e, members: members, chosen: chosen, copies: &m.copies, hints: &m.leader.hints, out: out}
 	m.leader = leader{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, marks: &m.marks, out: out,
-		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change},
+		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change.changeState},
 		survey: surveyor{env: e, members: members, chosen: chosen, copies: &m.copies, out: out},
 		notice: waitNotice{env: e, members: members, out: out}}
 	m.reporter = reporter{env: e, members: members, voter: &m.voter, out: out}
 	m.prop = slotProposer{env: e, members: members, chosen: chosen, voter: &m.voter, leader: &m.leader, out: out}
 	m.assigner = slotAssigner{env: e, owners: &m.owners, prop: &m.prop, out: out}
 	m.redirects = redirector{env: e, members: members, chosen: chosen, marks: &m.marks, prop: &m.prop, out: out}
+	m.form = former{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, out: out}
+	m.plan = voterPlanner{env: e, members: members, chosen: chosen, owners: &m.owners, voter: &m.voter.voterState, departures: &m.departures.queue}
+	m.change = changer{env: e, members: members, chosen: chosen, voter: &m.voter, plan: &m.plan, out: out}
+	m.departures = departures{env: e, members: members, chosen: chosen, data: &m.data, copies: &m.copies, leader: &m.leader,
+		change: &m.change.changeState, plan: &m.plan, out: out}
 	return m
 }
 
@@ -64,7 +69,7 @@ func (m *Machine) install(b *bus.Install) {
 		}
 	}
 	m.learnVoters(b.Ver, config)
-	m.plan.valid = false
+	m.plan.invalidate()
 	for _, msg := range m.voter.takePostponed() {
 		if p := m.members.find(msg.From); p != nil && msg.Boot >= p.newest() {
 			m.onVoterRequest(p, msg)
@@ -257,5 +262,77 @@ func (m *Machine) onSlotAccepted(p *peer, b *bus.SlotAccepted) {
 	if chosen, ops := m.prop.onSlotAccepted(p, b); chosen != nil {
 		m.tellSlots(chosen)
 		m.prop.complete(ops)
+	}
+}
+
+func (m *Machine) setLeaving(on bool) {
+	if on != m.me.leaving() {
+		m.follow(func(r *bus.Row) { r.Flags, r.Unchanged = r.Flags^bus.RowLeaving, 0 })
+	}
+}
+
+// depart starts an AdminLeave, AdminReset or AdminForget.
+func (m *Machine) depart(a *Admin) {
+	switch {
+	case a.Kind == AdminLeave:
+		m.setLeaving(true)
+		m.leader.withdrawHandover()
+	case a.Kind == AdminReset && has(m.voters, m.self) && m.resetRefusal(a) == "":
+		m.setLeaving(true)
+	}
+	m.departures.add(a)
+}
+
+// departureStep carries out the oldest departures that have finished waiting.
+func (m *Machine) departureStep() {
+	for d := m.departures.ready(); d != nil; d = m.departures.ready() {
+		refusal := ""
+		switch {
+		case d.cmd.Kind == AdminReset:
+			if m.me.statAt > d.began { // the driver blocks writes only if it counted no keys
+				d.cmd.Keys = max(d.cmd.Keys, m.data.report.Keys)
+			}
+			if refusal = m.reset(&d.cmd); refusal != "" {
+				m.setLeaving(false)
+			}
+		case d.cmd.Kind == AdminForget && d.step == settling:
+			if refusal = m.forget(&d.cmd); refusal == "" {
+				m.departures.confirm()
+				continue
+			}
+		}
+		m.departures.finish(refusal)
+	}
+}
+
+func (m *Machine) tickForm() {
+	if m.formed() {
+		m.change.askInstall()
+	} else {
+		m.pingAll(m.form.tick(len(m.meets) > 0))
+	}
+}
+
+// onFormAck passes an answer to the former. The founder installs the first voters before it tells the other nodes.
+func (m *Machine) onFormAck(p *peer, b *bus.FormAck) {
+	accepted := m.form.onFormAck(p, b)
+	if accepted == nil {
+		return
+	}
+	in := decided(accepted)
+	m.install(in)
+	for _, id := range accepted.Peers {
+		if id != m.self {
+			m.send(id, in)
+		}
+	}
+}
+
+// startFormed moves a node from claims to registers. Its slots are in the map now. The voters may be others than
+// an operator has asked this node for: then it is the first change of the set.
+func (m *Machine) startFormed() {
+	m.changed(func(r *bus.Row) { r.Slots, r.Flags = nil, r.Flags|bus.RowFormed })
+	if request := m.form.takeRequest(); request.want != nil {
+		m.change.request = request
 	}
 }
