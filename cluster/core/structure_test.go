@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -37,19 +38,68 @@ func TestComponentsCannotReachTheMachine(t *testing.T) {
 	}
 	walk(machine, "Machine")
 	require.True(t, seen[reflect.TypeFor[shardRegister]()], "the walk reaches the components' state")
+	for _, typ := range []reflect.Type{
+		reflect.TypeFor[slotProposer](), reflect.TypeFor[slotAssigner](), reflect.TypeFor[redirector](), reflect.TypeFor[former](),
+		reflect.TypeFor[voterPlanner](), reflect.TypeFor[changer](), reflect.TypeFor[departures](),
+	} {
+		require.True(t, seen[typ], "the walk reaches %s", typ)
+	}
+}
+
+// An embedded component would add its methods and fields to Machine.
+func TestMachineEmbedsNoComponent(t *testing.T) {
+	var embedded []string
+	for field := range reflect.TypeFor[Machine]().Fields() {
+		if field.Anonymous {
+			embedded = append(embedded, field.Name)
+		}
+	}
+	require.Equal(t, []string{"env", "chosenState", "output"}, embedded)
+}
+
+// A component must not receive Machine as an argument or find it in a variable.
+func TestOnlyMethodsAndConstructorsNameTheMachine(t *testing.T) {
+	var users []string
+	for _, file := range parseSources(t) {
+		for _, decl := range file.Decls {
+			name := "a declaration"
+			if fn, ok := decl.(*ast.FuncDecl); ok {
+				if fn.Recv != nil && types.ExprString(fn.Recv.List[0].Type) == "*Machine" {
+					continue
+				}
+				name = fn.Name.Name
+			} else if gen := decl.(*ast.GenDecl); gen.Tok == token.TYPE {
+				name = "type " + gen.Specs[0].(*ast.TypeSpec).Name.Name
+			}
+			for node := range ast.Preorder(decl) {
+				if id, ok := node.(*ast.Ident); ok && id.Name == "Machine" {
+					users = append(users, name)
+					break
+				}
+			}
+		}
+	}
+	require.ElementsMatch(t, []string{"type Machine", "New", "newMachine"}, users)
+}
+
+// parseSources returns the package's files by name, without the tests.
+func parseSources(t *testing.T) map[string]*ast.File {
+	names, err := filepath.Glob("*.go")
+	require.NoError(t, err)
+	files := map[string]*ast.File{}
+	for _, name := range names {
+		if !strings.HasSuffix(name, "_test.go") {
+			files[name], err = parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+			require.NoError(t, err)
+		}
+	}
+	return files
 }
 
 func TestEachSwitchIsReadOnceInRules(t *testing.T) {
-	names, err := filepath.Glob("*.go")
-	require.NoError(t, err)
 	isSwitch := regexp.MustCompile(`^(Ablate|Rule)[A-Z]`)
 	readIn := map[string][]string{}
-	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
-		require.NoError(t, err)
+	for name, file := range parseSources(t) {
 		for _, decl := range file.Decls {
 			if fn, ok := decl.(*ast.FuncDecl); ok {
 				ast.Inspect(fn, func(n ast.Node) bool {
