@@ -24,11 +24,17 @@
 //	reporter         report.go      answers to surveys
 //	surveyor         survey.go      the reports by which a candidate chooses a copy (choice.go)
 //	leader           lead.go        elections, the lease, the in-sync set and handovers of this node's shard
+//	slotProposer     slotmap.go     this node's proposals for the slot map
+//	slotAssigner     assign.go      the slots that DELSLOTS has put aside for ADDSLOTS
+//	redirector       giving.go      ASK and TRYAGAIN for the slots that are leaving this node's shard
+//	former           form.go        the choice of the first voters
+//	voterPlanner     policy.go      the voter configuration that the topology calls for
+//	changer          change.go      changes of the voter configuration
+//	departures       leave.go       the waits before a shutdown, reset or removal, and offers of the shard
 //
 // Machine itself runs the protocols that span components: joining and gossip (table.go, gossip.go), duplicate
-// processes (life.go, probation.go), slot changes (claims.go, slotmap.go, assign.go, giving.go), forming and
-// changing the voters (form.go, seeded.go, change.go, policy.go, era.go), departures (leave.go), admin
-// commands (admin.go), views (view.go) and the state file (persist.go, saves.go).
+// processes (life.go, probation.go), slot claims before there are voters (claims.go), recovery from a lost quorum
+// (recover.go, era.go), admin commands (admin.go), views (view.go) and the state file (persist.go, saves.go).
 //
 // # Two regimes
 //
@@ -77,6 +83,15 @@ type Machine struct {
 	reporter reporter
 	leader   leader
 
+	prop      slotProposer
+	assigner  slotAssigner
+	redirects redirector
+
+	form       former
+	plan       voterPlanner
+	change     changer
+	departures departures
+
 	// Joining and gossip.
 	meets      []meet
 	joining    bool        // this node has taken the ID of a cluster that has voters; volatile
@@ -87,20 +102,11 @@ type Machine struct {
 	comparedAt Mono        // when an exchange of tables was last begun
 	received   [bus.Kinds]uint64
 
-	// Forming and changing the voters.
-	form      former
-	change    changer
-	plan      voterPlan
+	// Lost slots and lost voters.
 	emptied   bool         // this process has become a replica by losing its last slot
 	forgotten []bus.NodeID // voters with slots that an operator has removed; durable
 
-	// Slot changes.
-	prop      slotProp
-	aside     slot.Set // slots that DELSLOTS has put aside until asideEnd; see assign.go
-	asideEnd  Mono
-	given     []giving         // slots just given to other shards, one entry per shard
-	giving    *topology.Giving // the same as the View shows them
-	slotsLost uint64           // counts the slot maps by which this node's shard has lost slots
+	slotsLost uint64 // counts the slot maps by which this node's shard has lost slots
 
 	// Before there are voters: a slot that this replica's primary hadBy owned when it last owned any.
 	hadSlot slot.Slot
@@ -112,10 +118,8 @@ type Machine struct {
 	orphanAt Mono // next check
 
 	// Admin commands that wait.
-	offer      offer
-	departures []departure // oldest first
-	waiting    []waiting   // oldest first
-	forming    []deferred  // see whenFormed
+	waiting []waiting  // oldest first
+	forming []deferred // see whenFormed
 
 	// The state file.
 	codec         *bus.Codec
@@ -282,7 +286,7 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 	case InPersisted:
 		m.savedTok = max(m.savedTok, in.Tok)
 		m.saves.persisted(in.Tok)
-		m.endLeases()
+		m.change.endLeases()
 	case InPing:
 		if p := m.members.find(in.From); p != nil && p.pinging && m.now-p.sentAt >= m.tickEvery() {
 			m.ping(p)
@@ -303,7 +307,7 @@ func (m *Machine) reconfig(c Config) {
 	c.Seed, c.Ablate, c.Omit, c.Site, c.AsyncSaves = m.cfg.Seed, m.cfg.Ablate, m.cfg.Omit, m.cfg.Site, m.cfg.AsyncSaves
 	old := m.cfg
 	m.cfg = c.withDefaults()
-	m.plan.valid = false
+	m.plan.invalidate()
 	if m.t() < old.NodeTimeout {
 		m.wokenAt, m.tickAt = m.now, m.now
 		m.voter.timeoutLowered()
@@ -337,12 +341,12 @@ func (m *Machine) settle() {
 			break
 		}
 		if m.now >= m.prop.due() {
-			m.tickSlotProp()
+			m.prop.tick()
 		}
 		m.leadStep()
 		m.restoreStep()
 		if m.viewDirty {
-			m.considerChange()
+			m.change.considerChange()
 		}
 		if len(m.selfBox) == 0 {
 			break
@@ -375,7 +379,7 @@ func (m *Machine) tick() {
 	if m.dormant() {
 		m.tickOlder()
 		m.tickSearch()
-		m.tickSlotProp()
+		m.prop.tick()
 		m.leader.expireOrder()
 		return
 	}
@@ -388,16 +392,16 @@ func (m *Machine) tick() {
 	m.tickLinks()
 	m.detector.tick(m.voter.startedAt)
 	m.tickClaims()
-	m.readMap()
-	m.tickSlotProp()
-	m.tickGiving()
+	m.prop.readMap()
+	m.prop.tick()
+	m.pingAll(m.redirects.tick())
 	m.tickForm()
 	m.tickEra()
 	m.tickForgotten()
 	m.tickRejoin()
 	m.tickSearch()
-	m.tickPersistence()
-	m.tickChange()
+	m.departures.tickPersistence()
+	m.change.tick()
 	m.leader.tickHandover()
 	m.tickOrphans()
 	m.tickForming()
@@ -496,7 +500,7 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 	case *bus.Probe:
 		m.onProbe(p, b)
 	case *bus.Form:
-		m.onForm(p, b)
+		m.form.onForm(p, b)
 	case *bus.FormAck:
 		m.onFormAck(p, b)
 	case *bus.Handover:
@@ -506,27 +510,29 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 		m.onVoterRequest(p, msg)
 	case *bus.LeaseAck, *bus.VoteAck, *bus.VoteWait, *bus.AcceptAck, *bus.Nack:
 		if m.sameVersion(msg) {
-			m.requireMap(msg)
+			m.prop.requireMap(msg)
 			m.onVoterAnswer(p, msg)
 		}
 	case *bus.SlotTurn:
 		if m.sameVersion(msg) {
-			m.onSlotTurn(p, b)
+			m.prop.onSlotTurn(p, b)
 		}
 	case *bus.SlotPromise:
 		if m.sameVersion(msg) {
-			m.onSlotPromise(p, b)
+			m.prop.onSlotPromise(p, b)
 		}
 	case *bus.SlotAccepted:
 		if m.sameVersion(msg) {
 			m.onSlotAccepted(p, b)
 		}
 	case *bus.Frozen:
-		m.onFrozen(p, b)
+		m.change.onFrozen(p, b)
 	case *bus.SetAccepted:
-		m.onSetAccepted(p, b)
+		m.change.onSetAccepted(p, b)
 	case *bus.Installed:
-		m.onInstalled(p, b)
+		if ver, config := m.change.onInstalled(p, b); ver != 0 {
+			m.learnVoters(ver, config)
+		}
 	}
 }
 
@@ -590,7 +596,7 @@ func (m *Machine) finish() Effects {
 		m.peersDirt = false
 		m.effects.Peers = m.peerList()
 	}
-	m.showGiving()
+	m.redirects.showGiving()
 	if m.viewDirty {
 		m.publish()
 	}

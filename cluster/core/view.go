@@ -18,7 +18,7 @@ func (m *Machine) publish() {
 		CurrentEpoch: m.epoch, VoterVer: m.voterVer, Voters: m.voters, SlotVer: m.slots.ver,
 		Rec: *m.rec(m.me.row.Shard), Sent: m.sent, Received: m.received}
 	v.Refusals = append(v.Refusals, m.refusals...)
-	v.Protocol, v.MissingVoters, v.VotersSettled = m.protocol(), m.members.missingVoters(), m.votersSettled()
+	v.Protocol, v.MissingVoters, v.VotersSettled = m.protocol(), m.members.missingVoters(), m.plan.votersSettled()
 	v.HasQuorum = m.owners.electorate().quorumOf(m.members.available)
 	for i := range m.voters {
 		v.VoterWeights = append(v.VoterWeights, m.weight(i))
@@ -27,7 +27,7 @@ func (m *Machine) publish() {
 	for _, o := range v.OpenSlots {
 		v.Opened.Add(o.Slot)
 	}
-	v.Giving = m.giving
+	v.Giving = m.redirects.shown
 	v.Nodes = make([]topology.Node, 0, len(m.members.nodes)+len(m.meets))
 	v.FeatureLevel = m.me.row.FeatureLevel()
 	for i, p := range m.members.nodes {
