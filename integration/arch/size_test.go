@@ -45,7 +45,7 @@ func TestCentralTypesGainNoMethods(t *testing.T) {
 		dir, name string
 		limit     int
 	}{
-		{"cluster/core", "Machine", 372},
+		{"cluster/core", "Machine", 278},
 		{"cluster/node", "Node", 158},
 		{"cluster/repl", "Engine", 146},
 		{"resp/dispatch", "Dispatcher", 121},

@@ -31,8 +31,9 @@ func (w *world) slowDisks(delay time.Duration, nodes ...*node) {
 	undo = proc.SlowDisks(delay, processes(nodes)...)
 }
 
-// fileLimit stands in for a full disk. It is above the size of nodes.conf, for which a node reserves space.
-const fileLimit = 256 << 10
+// reservedBytes is the space that a node keeps behind nodes.conf. A limit on the size of files stands in for a full disk, and must
+// leave that space.
+const reservedBytes = 256 << 10
 
 // fillDisk keeps a node from writing its data files, and has it try.
 func (w *world) fillDisk(n *node) {
@@ -53,6 +54,9 @@ func (w *world) fillDisk(n *node) {
 	}
 	w.log(fmt.Sprint(n, ": ", fullDisk))
 	n.MustRetry("CONFIG", "SET", "replica-ignore-disk-write-errors", "yes") // or a replica with an AOF exits, as in Redis
+	state, err := os.Stat(n.Path("nodes.conf"))
+	require.NoError(w.t, err)
+	fileLimit := uint64(state.Size()) + reservedBytes
 	limit(fileLimit)
 	if primary := w.primaryOf(w.lanes[max(n.shard, 0)]); primary != nil {
 		incompressible := make([]byte, fileLimit)
