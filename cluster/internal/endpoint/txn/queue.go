@@ -13,7 +13,7 @@ const writerDepth, readerDepth = 2, 64
 // Queue is an entry node's admission control. Units wait here in order of arrival, where waiting has no cost and no time limit, so
 // the shards' queues stay short under overload. Safety does not depend on it. It is not safe for concurrent use.
 type Queue struct {
-	bySlot   map[slot.Slot][]*Ticket
+	bySlot   *[slot.Count][]*Ticket
 	admitted lockTable
 	waiting  int
 }
@@ -45,7 +45,7 @@ func (q *Queue) Waiting() int { return q.waiting }
 // Enter adds t, and may admit it at once.
 func (q *Queue) Enter(t *Ticket) {
 	if q.bySlot == nil {
-		q.bySlot = map[slot.Slot][]*Ticket{}
+		q.bySlot = new([slot.Count][]*Ticket)
 	}
 	q.waiting++
 	q.link(t)
@@ -98,7 +98,7 @@ func (q *Queue) unlink(t *Ticket) {
 	for _, s := range t.First {
 		line := q.bySlot[s]
 		if len(line) == 1 {
-			delete(q.bySlot, s)
+			q.bySlot[s] = nil
 			continue
 		}
 		i := slices.Index(line, t)

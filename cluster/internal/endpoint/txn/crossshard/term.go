@@ -210,7 +210,7 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	if r.Status, r.Err = t.available(l); r.Status != txn.OK {
 		return r, false
 	}
-	if t.changed(t.watches[id], l.Watched) {
+	if len(l.Watched) > 0 && t.changed(t.watches[id], l.Watched) { // its large frame would grow the stack of every request
 		return txn.Response{Status: txn.Changed}, false
 	}
 	if r.OperandBytes = t.measure(l.Operands); r.OperandBytes > l.Limits.OperandBytes {
@@ -259,9 +259,6 @@ func (t *term) available(l *txn.Lock) (_ txn.Status, why string) {
 
 // changed reports whether a watch on one of slots has fired or is missing. REQUIRES: their stripes are held.
 func (t *term) changed(watches []watch, slots []slot.Slot) bool {
-	if len(slots) == 0 {
-		return false
-	}
 	var wanted, intact slot.Set
 	for _, s := range slots {
 		wanted.Add(s)
