@@ -12,10 +12,9 @@ import (
 // from whoever has it: DELSLOTS, ADDSLOTS, BUMPEPOCH in one transaction; the others that have keys of it
 // get a DELSLOTS as well, so that they no longer take themselves for the owner.
 //
-// Here the map is everybody's, and done to the letter each of these would leave the slot without an owner for a moment, and with
-// it the cluster without its state ok. So DELSLOTS of a slot that another shard serves only puts it aside at
-// this node: for a second ADDSLOTS may take it, by one change of the map. In a transaction a node's own slots
-// are put aside likewise, and given up only if the transaction does not take them back.
+// Here all nodes share one map, so a literal DELSLOTS would leave the slot without an owner, and the cluster down for a moment.
+// DELSLOTS of another shard's slot therefore keeps the owner, and only puts the slot aside on this node: for one second, ADDSLOTS may
+// take it in one change of the map. A transaction puts the node's own slots aside too, and gives them up unless it adds them again.
 
 // asideFor is how long a slot stays aside: what a neighbour's next ping takes in Redis.
 const asideFor = Second

@@ -55,6 +55,7 @@ func (r *voterRequest) answer(out *output, err string) {
 	*r = voterRequest{}
 }
 
+// changeState holds the progress and the timers of the change that this node coordinates. It is not saved.
 type changeState struct {
 	phase     changePhase
 	ver       uint64 // the version being replaced

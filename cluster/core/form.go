@@ -8,25 +8,25 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// How a MEET-built cluster gets its first voter set. The owner of slot 0 is the founder; while that one is missing it is the next
-// owner in the order of slots. When it sees every slot owned, no two owners with one epoch, every owner in reach and all owners'
-// tables equal to its own for a while, it asks every owner what it is locked to, and proposes {voters, records, slot map}. An
-// owner that finds its own claims in the proposal locks itself to it (durably: its claims stand still from then on) and
-// acknowledges. When every owner has, the founder installs version 1, durably before it tells anyone. One refusal ends the attempt.
+// A cluster built with MEET gets its first voters from the founder: the owner of slot 0, or the next owner in slot order while that
+// one is missing. The founder waits until every slot is owned, no two owners share an epoch, and all owners are reachable and have had
+// its node table for a while. It then asks each owner for its lock, and proposes {voters, records, slot map}. An owner that finds its
+// own claims in the proposal locks itself to it: it saves the proposal, freezes its claims and acknowledges. When every owner has, the
+// founder installs version 1, and saves it before it tells the others. One refusal ends the attempt.
 //
-// A founder may stop at any moment, for good or not, and another one goes on. Two different first sets are never installed:
+// A founder may stop at any moment, and another one then continues. Two different first sets are never installed:
 //
-//   - Every attempt has its own ballot. Whoever answers a founder's question listens to no lesser ballot any more, durably.
-//   - A set is installed when all who were asked, a majority of the owners, are locked to it. Two majorities share an owner: the
-//     next founder hears of the lock from it, or has its answer from before it was locked, and then it never will be.
-//   - Of the locks that he hears of, the next founder goes on with the one of the greatest ballot, as it is (kept). He makes a
-//     proposal anew only when nothing can have been installed: nobody is locked, or the last proposal was made anew itself, and
-//     one who had to agree to it has not. Whoever made it had made sure of all before it.
-//   - So an owner may drop its lock for a proposal made anew, or when the founder who made it calls it off. One that was
-//     kept may have been installed before: nobody can call it off, and who claims other slots by now obeys it all the same.
+//   - Every attempt has its own ballot. An owner that answers a founder durably promises to ignore lower ballots.
+//   - A set is installed when all asked owners, a majority, are locked to it. Two majorities share an owner. The next founder either
+//     learns the lock from it, or has its promise from before the lock, which it then never takes.
+//   - The next founder proposes the lock with the greatest ballot unchanged (a kept proposal). It makes a new proposal only when none
+//     can have been installed: no owner is locked, or the last proposal was new and one of its peers has not accepted it. The author
+//     of that proposal had ruled out all earlier ones.
+//   - An owner may therefore drop its lock for a new proposal, or when the author cancels it. A kept proposal may have been installed,
+//     so it cannot be cancelled, and an owner obeys it even if its claims have changed.
 //
-// The news that a set was installed names the proposal. Whoever is locked to that installs it as well: nobody else may have the
-// records and the map. Only where no majority is left FORGET of the founder lifts the lock, by the operator's word.
+// The announcement of an installed set names the proposal. An owner that is locked to it installs it too, because no other node may have
+// the records and the map. If no majority is left, only CLUSTER FORGET of the founder releases the lock.
 //
 // An owner that died before there were voters would never be failed over. So a minority of owners may be missing, when a
 // majority of the owners calls them failed and they have been silent long enough to have stopped serving by themselves
@@ -67,7 +67,7 @@ type formerState struct {
 	permit   permit
 }
 
-// attempt is a founder's. First it asks, then it proposes.
+// attempt is one round of the founder. It collects the owners' locks, and then sends a proposal.
 type attempt struct {
 	ask   *bus.Form // nil when all have answered
 	form  *bus.Form

@@ -16,7 +16,7 @@ import (
 // serves while it imports the slot, and as its owner too. A slot that was not marked as
 // migrating is not being imported either: for that its clients are told to try again.
 //
-// Nobody serves by this what he would not serve anyway, so it needs no decision and no disk.
+// These replies change no ownership, so they need no quorum and are not saved.
 //
 // A slot that was not marked is held before that too. It may be given away if it has no keys, and between
 // the count of them and the decision of the voters a client could write one, which would go with the slot. So

@@ -11,21 +11,16 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The slot map is one register at the voters, changed by rounds of prepare and accept with
-// no leader: whoever wants a change reads the highest accepted map from a majority, applies
-// its change, and has a majority accept the result under its ballot. A decided version is
-// unique: any later ballot starts from it.
+// The slot map is one Paxos register at the voters, without a leader. A proposer reads the highest accepted map from a quorum,
+// applies its change, and has a quorum accept the result under its ballot. A chosen version is unique: any later ballot starts from it.
 //
-// Who has had a version decided keeps its ballot and proposes the next version under it
-// without another prepare, until somebody else's greater ballot is met: resharding moves
-// slots one at a time, and each would cost a second fsync at every voter. Under one ballot
-// version v+1 is proposed only when v is decided, so maps are ordered by (ballot, version),
-// and a voter never goes back in that order.
+// After a successful round the proposer keeps its ballot, and skips the prepare phase until it meets a greater ballot. Resharding moves
+// slots one at a time, and each would otherwise cost a second fsync at every voter. Under one ballot, version v+1 is proposed only
+// after v is chosen, so maps are ordered by (ballot, version), and a voter never goes back in that order.
 //
-// The right to do so can be handed on: whoever has a change asks the node that made the last one, which goes on without it.
-// (redis-cli --cluster fix gives thousands of slots each to a node drawn anew.) It is in one place at a time: it is handed on between
-// two attempts only, in answer to one question, and who restarts or does not hear the answer has lost it. Then, as
-// after any refusal, a greater ballot is prepared.
+// A node with a change asks the last proposer for that ballot, because redis-cli --cluster fix assigns thousands of slots, each on a
+// random node. One node at a time has the ballot: the holder transfers it only between two attempts, in reply to one request. A restart
+// or a lost reply loses it. The node then prepares a greater ballot, as after any refusal.
 
 // So a change costs one fsync at the voters, which run at the same time, and one round trip; what is
 // queued meanwhile shares the next one. Redis answers SETSLOT without any fsync. Ours cannot: a voter
@@ -36,7 +31,7 @@ func olderMap(a, b *bus.SlotReg) bool {
 	return a.Accepted.Less(b.Accepted) || a.Accepted == b.Accepted && a.Ver < b.Ver
 }
 
-// slotMap is a decided map.
+// slotMap is one version of the assignment of slots to shards.
 type slotMap struct {
 	ver    uint64
 	shards []bus.ShardID // sorted
@@ -187,7 +182,7 @@ func (s *slotMap) diff(old *slotMap) (out []bus.SlotSpan) {
 	return out
 }
 
-// slotOp is a wanted change.
+// slotOp is a pending request to assign or unassign slots.
 type slotOp struct {
 	tok       uint64 // admin reply, 0 = none
 	set       slot.Set
@@ -294,7 +289,7 @@ type slotProposer struct {
 	proposerState
 }
 
-// proposerState is volatile.
+// proposerState holds the running attempt and the queued changes. It is not saved.
 type proposerState struct {
 	phase    slotPhase
 	ballot   bus.Ballot
@@ -776,6 +771,7 @@ func (m *Machine) drained(had slot.Slot) {
 	}
 }
 
+// delayedDrain postpones the move of an emptied shard to another primary until its writes are archived.
 type delayedDrain struct {
 	shard bus.ShardID
 	had   slot.Slot

@@ -24,7 +24,7 @@ const (
 	PauseAll    = barrier.PauseAll    // all commands wait
 )
 
-// Holder is a part of the node that holds writes back independently of the others.
+// Holder is a set of reasons for which the node pauses all writes. It is unrelated to Hold.
 type Holder = barrier.Holder
 
 const (

@@ -63,7 +63,7 @@ func drift(all []Member) (findings []Finding) {
 		if len(groups) > 1 {
 			values := describe(groups, func(_ int, value string) string { return strconv.Quote(value) })
 			findings = append(findings, SettingsDiffer.Findingf("", "%s differs %s: %s", name, scope, values).
-				advise("Give the nodes the same %s, with CONFIG SET and in their configuration files.", name))
+				advise("Give the nodes the same %s in their configuration files. Apply it with CONFIG SET, or with a restart if CONFIG SET refuses it.", name))
 		}
 	}
 	for _, name := range ComparedSettings {

@@ -65,7 +65,7 @@ type Waiter struct {
 	waitsFor wakeup // guarded by Barrier.mu
 }
 
-// Probe describes a command to the barrier.
+// Probe is the input of Check: the conditions to test, and the command's access and slots.
 type Probe struct {
 	Reasons Reasons // those to check
 	Access  Access

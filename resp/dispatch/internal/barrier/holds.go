@@ -22,7 +22,7 @@ const (
 	holdModes
 )
 
-// Hold is a unit's claim on slots.
+// Hold is a cross-shard transaction's lock on slots. Conflicting commands wait until Release.
 type Hold struct {
 	slots []slot.Slot
 	mode  HoldMode

@@ -31,7 +31,7 @@ func (p *pause) active() Reasons {
 		PrimaryChanging.When(p.node&(HoldHandover|holdPromotion|HoldMarker) != 0)
 }
 
-// Holder is a part of the node that holds writes back independently of the others.
+// Holder is a set of reasons for which the node pauses all writes. It is unrelated to Hold.
 type Holder uint8
 
 const (

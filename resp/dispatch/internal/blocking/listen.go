@@ -6,7 +6,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// listener is the owner's side of a blocking command across shards. Unlike a parked client it takes nothing.
+// listener reports the writes to a key of this node to a blocking command across shards. It consumes no data.
 type listener struct{ changed func() }
 
 // Listen calls changed whenever a write leaves one of keys in existence, until stop is called. changed runs under the key's stripe

@@ -13,7 +13,7 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Owner is the request path's side of a Client. Its methods are called on the client's event loop.
+// Owner is the interface through which this package calls the dispatcher for one connection, on that connection's event loop.
 type Owner interface {
 	// TicketChanged reports a new result of Client.Ticket.
 	TicketChanged()
@@ -47,7 +47,8 @@ type Origin struct {
 	Deadline int64 // see Owner.Restart; otherwise 0
 }
 
-// Ticket is one wait of a client. It ends exactly once. A ticket with keys ends under their stripes, and any other by a change of state.
+// Ticket represents one blocked command, and ends exactly once. A wait for keys ends under their stripes. Any other wait ends for the
+// goroutine that swaps the field state.
 type Ticket struct {
 	// Immutable once the stripes of the call that parked are unlocked.
 	Client *Client

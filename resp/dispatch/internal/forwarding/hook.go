@@ -24,7 +24,7 @@ type Forwarder interface {
 	Closed()
 }
 
-// Path is the request path for the connection of a Hook.
+// Path is the interface through which a Hook runs the requests of its connection in the dispatcher.
 type Path interface {
 	// Serve runs a request, and reports whether the barrier has postponed it.
 	Serve(argv [][]byte) (postponed bool)
@@ -43,7 +43,7 @@ type Path interface {
 }
 
 // Hook is the state of an endpoint client or of a link. It is owned by the connection's event loop, unless a method says otherwise.
-// A declined request has had no effect, so the entry node may send it again.
+// A node declines a request that it cannot run now. That reply proves that the request had no effect, so the entry node may resend it.
 //
 // An ordinary client has the nil Hook. The methods from IsLink on accept that, and then leave the request path unchanged.
 type Hook struct {

@@ -9,10 +9,10 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// Set is a set of closed gates, with ViewBits and RoleVersionBits.
+// Set is a bit mask of gates, with ViewBits and RoleVersionBits. A gate whose bit is set is closed, and restricts commands.
 type Set uint32
 
-// Package dispatch exports and describes all gates except Standby.
+// resp/dispatch/admit.go exports and describes all gates except Standby.
 const (
 	Loading Set = 1 << iota
 	Stale

@@ -20,14 +20,14 @@ const (
 	noticeGraceNs = 1e9
 )
 
-// noticeFlow is the flow control of one loop's eviction. Owned by the loop.
+// noticeFlow pauses one loop's eviction while the listeners fall behind on its notices. Owned by the loop.
 type noticeFlow struct {
 	stalled int64 // unsent bytes that eviction no longer waits for
 	pause   overrun
 	excess  overrun
 }
 
-// overrun times a condition.
+// overrun detects that a condition has been true continuously for a given time.
 type overrun struct {
 	active  bool
 	sinceNs int64
@@ -69,7 +69,7 @@ func (e *Evictor) paused() bool {
 	return l != nil && e.in.Limits.Budget().ReviewNotices(l.Server().UnsentNoticeBytes(), e.in.Clock)
 }
 
-// noticeSources tells which pushes are notices. Any goroutine.
+// noticeSources tracks the running evictions, to identify the push messages that they cause. Any goroutine.
 type noticeSources struct {
 	// evicting counts the running evictions by loop. Its first element stands for all goroutines outside the loops.
 	evicting []paddedCount

@@ -9,7 +9,7 @@ import (
 
 // Transaction is the state for the scripts of cross-shard transactions on one worker, which owns it. Such a script may run long after
 // its transaction was accepted, and on another node, so it gets the code and the permissions of that time. It need not be
-// deterministic: its effects are journaled together with the end of the intent, and no client sees its result before they are committed.
+// deterministic: its effects are journaled together with the end of the transaction, and no client sees its result before they are committed.
 type Transaction struct {
 	Code    []byte // of the running command: the script of EVALSHA or the library of FCALL
 	Stopped bool   // the running command is a script that has reached its time limit
