@@ -44,6 +44,16 @@ func (m *slotMove) reshardArgs(from, to *proc.Node, flags ...string) []string {
 	return append([]string{"reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", "1", "--yes"}, flags...)
 }
 
+func TestScriptOnAReplicaDoesNotReadAKeyThatMayHaveMigrated(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 1, "--cluster-databases", "2")
+	m.open()
+	replica := m.ReplicaOf(m.source)
+	replica.Await("redirects a missing key", func() bool { return strings.HasPrefix(session(replica, "READONLY; GET @absent"), "-ASK") })
+	replica.Await("has the key", func() bool { return session(replica, "READONLY; GET @moved") == "old" })
+	require.Contains(t, session(replica, "READONLY; EVAL_RO redis.call('SELECT',1)return(redis.call('GET',KEYS[1])) 1 @moved"), "rehashing")
+}
+
 func TestDatabasesSurviveMigrationAndRestore(t *testing.T) {
 	t.Parallel()
 	m := newSlotMove(t, 0, "--cluster-databases", "4", "--appendonly", "yes")

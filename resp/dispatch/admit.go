@@ -112,7 +112,7 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 	if g&GateMixedReleases != 0 && flags&command.NewFormat != 0 {
 		return resp.ErrMixedReleases
 	}
-	if cmd.Group == command.Connection && s.Endpoint() {
+	if cmd.Group == command.Connection && c.hook().ForClient() {
 		return "" // the state of this node's data does not concern an endpoint client
 	}
 	if g&GateRedirect != 0 && w.sentAway(c, cmd, flags) {

@@ -27,7 +27,7 @@ func (d *Dispatcher) Subscriber(c *command.Ctx) *channel.Subscriber {
 		return s
 	}
 	var watcher channel.Watcher
-	if cl.sess.Endpoint() {
+	if cl.hook().ForClient() {
 		watcher = d.endpoint.Subscriptions
 	}
 	s := d.channels.NewWatchedSubscriber(cl, watcher)
@@ -63,7 +63,7 @@ func (d *Dispatcher) DropShardChannels(lost func(slot.Slot) bool) {
 			continue
 		}
 		d.channels.EachSubscriber(channel.Shard, name, func(s *channel.Subscriber) {
-			if c := s.Receiver().(*client); !c.isEntry() { // an endpoint client hears from all shards
+			if c := s.Receiver().(*client); !c.hook().IsEntry() { // an endpoint client hears from all shards
 				c.conn.Do(func() { c.dropShardChannel(s, name) })
 			}
 		})

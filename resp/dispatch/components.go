@@ -72,7 +72,8 @@ func (d *Dispatcher) ThrottleSlots(slots *slot.Set) { d.barrier.ThrottleSlots(sl
 // Rerouted retries the commands that wait for a slot.
 func (d *Dispatcher) Rerouted() { d.barrier.Rerouted() }
 
-// ThrottleWrites makes the writes that would add to the memory of the running snapshot wait, or lets them continue.
+// ThrottleWrites makes the writes that would add to the memory of the running snapshot wait, or lets them continue. The caller
+// may hold stripes.
 func (d *Dispatcher) ThrottleWrites(on bool) { d.barrier.ThrottleWrites(on) }
 
 // Frozen reports whether s is among the slots of FreezeSlots.
@@ -81,7 +82,7 @@ func (d *Dispatcher) Frozen(s slot.Slot) bool { return d.barrier.Frozen(s) }
 // FrozenSlots returns the argument of FreezeSlots.
 func (d *Dispatcher) FrozenSlots() (slots slot.Set) { return d.barrier.FrozenSlots() }
 
-// SetBacklog makes the writes that would add to a backlog wait, or lets them continue if it is nil.
+// SetBacklog makes the writes that would add to a backlog wait, or lets them continue if it is nil. The caller may hold stripes.
 func (d *Dispatcher) SetBacklog(backlog Backlog) { d.barrier.SetBacklog(backlog) }
 
 // AwaitBacklog paces a writer that has its own goroutine. REQUIRES: no stripe is held.
@@ -93,7 +94,7 @@ func (d *Dispatcher) HoldKeys(db int, keys [][]byte) { d.barrier.HoldKeys(db, ke
 // LetKeysGo ends HoldKeys and retries the commands that waited.
 func (d *Dispatcher) LetKeysGo(db int, keys [][]byte) { d.barrier.LetKeysGo(db, keys) }
 
-// OnHoldsPossible sets the function that is called when a refused Hold may succeed.
+// OnHoldsPossible sets the function that is called when a refused Hold may succeed. It must not block.
 func (d *Dispatcher) OnHoldsPossible(resume func()) { d.barrier.OnHoldsPossible(resume) }
 
 // MayHold reports whether no client is waiting for one of slots.

@@ -24,5 +24,5 @@ func (w *worker) throttleEvents() {
 
 // hears reports whether a message for an audience is delivered to the client.
 func (c *client) hears(a channel.Audience) bool {
-	return a == channel.Everyone || (a == channel.EndpointClients) == c.sess.Endpoint()
+	return a == channel.Everyone || (a == channel.EndpointClients) == c.hook().ForClient()
 }

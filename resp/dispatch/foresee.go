@@ -34,7 +34,7 @@ func (d *Dispatcher) Foresee(l *server.Loop, next []server.Next) {
 	w.prefetch.begin()
 	for i := range next {
 		c := next[i].Conn.Context.(*client)
-		if c.isEntry() && !d.singleShard() {
+		if c.hook().IsEntry() && !d.singleShard() {
 			continue // most keys of an endpoint client are on other nodes
 		}
 		next[i].Note = w.foresee(c.sess.DB(), next[i].Argv)

@@ -35,8 +35,6 @@ type Endpoint struct {
 	ResendsScripts func() bool
 }
 
-func (c *client) isEntry() bool { return c.conn != nil && c.conn.Endpoint() }
-
 // OverLink reports whether the running command came from an endpoint's link, whose redirections name node ids.
 func (w *worker) OverLink() bool { return w.client.hook().IsLink() }
 
@@ -49,7 +47,7 @@ func (d *Dispatcher) singleShard() bool {
 }
 
 // mayUseAnyKey reports whether c's unit may span slots. Under the unit's stripes, a true result holds until they are unlocked.
-func (w *worker) mayUseAnyKey(c *client) bool { return c.sess.Endpoint() && w.d.singleShard() }
+func (w *worker) mayUseAnyKey(c *client) bool { return c.hook().ForClient() && w.d.singleShard() }
 
 // crossesShards reports whether the collected slots of an endpoint client's request differ although they must not.
 func (w *worker) crossesShards(c *client) bool {

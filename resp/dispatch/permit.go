@@ -16,7 +16,7 @@ func (w *worker) permit(c *client, u *acl.User, cmd *command.Command, argv [][]b
 	if c.sess.Any(session.Multi) {
 		where = acl.InMulti
 	}
-	if why := w.deny(&c.sess, u, in, cmd, argv, where); why != acl.Allowed {
+	if why := w.checkACL(&c.sess, u, in, cmd, argv, where); why != acl.Allowed {
 		return calls.Denial(u, cmd, why)
 	}
 	if next := in.After(cmd, argv); next != in && where == acl.InMulti {
@@ -25,8 +25,8 @@ func (w *worker) permit(c *client, u *acl.User, cmd *command.Command, argv [][]b
 	return ""
 }
 
-// deny checks a request, a queued command or a script's call against the rules of u, and logs a refusal.
-func (w *worker) deny(s *session.Session, u *acl.User, in command.Selection, cmd *command.Command, argv [][]byte, where acl.Context) acl.Reason {
+// checkACL checks a request, a queued command or a script's call against the rules of u, and logs a refusal.
+func (w *worker) checkACL(s *session.Session, u *acl.User, in command.Selection, cmd *command.Command, argv [][]byte, where acl.Context) acl.Reason {
 	why, word := cmd.PermissionIn(in, u, argv, &w.refs)
 	if why != acl.Allowed {
 		object := cmd.LowerName()
@@ -55,7 +55,7 @@ func (w *worker) permitQueued(cmd *command.Command, argv [][]byte) resp.Error {
 	if u == nil || u.MayAll() {
 		return ""
 	}
-	if why := w.deny(sess, u, w.ctx.Selection(), cmd, argv, acl.InMulti); why != acl.Allowed {
+	if why := w.checkACL(sess, u, w.ctx.Selection(), cmd, argv, acl.InMulti); why != acl.Allowed {
 		return resp.ErrNoPermChanged(queuedReasons[why])
 	}
 	return ""

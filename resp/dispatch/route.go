@@ -98,7 +98,7 @@ func (w *worker) confirmRoute(c *client, cmd *command.Command, v command.Verdict
 		db, cmd, argv := call.in.DB, call.cmd, call.argv
 		w.txn.SelectDB(db)
 		refs, _ := cmd.KeysOf(argv, nil, false)
-		if c.sess.Endpoint() {
+		if c.hook().ForClient() {
 			refs = calls.RoutingKeys(w.d.store.Groups(), cmd, argv, refs)
 		}
 		for _, r := range refs {
@@ -174,7 +174,7 @@ func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued
 		return ""
 	}
 	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one || c.hook().IsLink())
-	if c.sess.Endpoint() {
+	if c.hook().ForClient() {
 		w.refs = calls.RoutingKeys(w.d.store.Groups(), cmd, argv, w.refs)
 	}
 	if len(w.known) == 0 && !queued && cmd.Flags&command.RunsScript == 0 {

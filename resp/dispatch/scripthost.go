@@ -57,7 +57,7 @@ type scriptHost struct{ *worker }
 func (w scriptHost) Caller() scripts.Caller {
 	c, p := w.client, w.client.policy
 	caller := scripts.Caller{
-		Checked: p.checked, Gated: p.gatedScripts, Routed: p.routed, Replayed: p.replays, Endpoint: c.sess.Endpoint(),
+		Checked: p.checked, Gated: p.gatedScripts, Routed: p.routed, Replayed: p.replays, Endpoint: c.hook().ForClient(),
 		Forwarded: c.hook().IsLink(), Room: w.room, Slot: -1, StartNs: w.ended,
 	}
 	if p.routed && len(w.slots) > 0 {
@@ -72,7 +72,7 @@ func (w scriptHost) Permit(cmd *command.Command, argv [][]byte) resp.Error {
 		return ""
 	}
 	if u := c.sess.User(); u != nil && !u.MayAll() {
-		if why := w.deny(&c.sess, u, w.ctx.Selection(), cmd, argv, acl.InScript); why != acl.Allowed {
+		if why := w.checkACL(&c.sess, u, w.ctx.Selection(), cmd, argv, acl.InScript); why != acl.Allowed {
 			return resp.ErrNoPermScript(calls.Denial(u, cmd, why))
 		}
 	}
@@ -88,6 +88,13 @@ func (w scriptHost) Serves(q command.RouteQuery) bool {
 	return w.d.router.Route(q).Kind == command.Local
 }
 
+func (w scriptHost) Regrouping(cmd *command.Command, argv [][]byte) resp.Error {
+	if w.fenceError(cmd, argv) != "" {
+		return errRegrouping
+	}
+	return ""
+}
+
 func (w scriptHost) Execute(c *command.Ctx, cmd *command.Command, argv [][]byte) {
 	w.ended = 0 // the time since the last call is the script's own
 	w.Call(c, cmd, argv)
@@ -101,11 +108,8 @@ func (w scriptHost) Interlude() {
 }
 
 func (w scriptHost) HasKey(v command.Verdict, key []byte) bool { return w.hasKey(v, key) }
-func (w scriptHost) Fence(cmd *command.Command, argv [][]byte) resp.Error {
-	return w.fenceError(cmd, argv)
-}
-func (w scriptHost) GroupsChanged() bool { return w.staleSlots() }
-func (w scriptHost) SingleShard() bool   { return w.d.singleShard() }
+func (w scriptHost) GroupsChanged() bool                       { return w.staleSlots() }
+func (w scriptHost) SingleShard() bool                         { return w.d.singleShard() }
 func (w scriptHost) Refused(cmd *command.Command, err resp.Error) {
 	w.d.observer.Rejected(w.index, cmd, err)
 }

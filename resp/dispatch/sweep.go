@@ -26,7 +26,7 @@ func (d *Dispatcher) NewSweeper() *Sweeper {
 
 // Slot deletes every key of sl and sends the deletions to the stream, as long as foreign, asked
 // under the slot's lock, says that the slot is another shard's, and this node is a primary whose
-// calls.Writes are not held. It returns how many keys went.
+// writes are not held. It returns how many keys went.
 func (s *Sweeper) Slot(sl slot.Slot, nowMs int64, foreign func() bool) (deleted int) {
 	for db := range s.w.d.store.Databases() {
 		deleted += s.sweep(db, sl, nowMs, foreign)

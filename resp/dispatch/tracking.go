@@ -19,7 +19,7 @@ func (d *Dispatcher) Tracking() *tracking.Table { return d.tracking }
 
 // Tracks, Subscribed, Broken and Invalidate implement tracking.Receiver.
 func (c *client) Tracks() tracking.State {
-	if c.isEntry() {
+	if c.hook().IsEntry() {
 		return tracking.State{} // its invalidations come from the primaries; see Entry.Invalidate
 	}
 	s := &c.sess

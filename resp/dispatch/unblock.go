@@ -26,7 +26,7 @@ func (d *Dispatcher) UnblockAll(err resp.Error, nowMs int64) {
 // answer is sure only about the moment of asking.
 func (d *Dispatcher) Unblock(id int64, err resp.Error) bool {
 	c := d.find(id)
-	if c != nil && c.isEntry() && c.blocked.Waiting.Load() {
+	if c != nil && c.hook().IsEntry() && c.blocked.Waiting.Load() {
 		c.conn.Do(func() { c.hook().Unblock(err != "") })
 		return true
 	}

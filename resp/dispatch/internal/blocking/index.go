@@ -127,7 +127,7 @@ func (b *Index) remove(t *Ticket) {
 	t.uncount()
 }
 
-// Remove ends the tickets that match, and returns them. The caller must Restart each. REQUIRES: all stripes are held.
+// Remove ends the tickets that match, and returns them. The caller must answer or restart each. REQUIRES: all stripes are held.
 func (b *Index) Remove(match func(*Ticket) bool) (removed []*Ticket) {
 	for i := range b.stripes {
 		for _, t := range b.stripes[i].tickets(func(*Ticket) bool { return true }) {

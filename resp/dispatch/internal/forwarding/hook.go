@@ -45,9 +45,10 @@ type Path interface {
 // Hook is the state of an endpoint client or of a link. It is owned by the connection's event loop, unless a method says otherwise.
 // A node declines a request that it cannot run now. That reply proves that the request had no effect, so the entry node may resend it.
 //
-// An ordinary client has the nil Hook. The methods from IsLink on accept that, and then leave the request path unchanged.
+// An ordinary client has the nil Hook, which leaves the request path unchanged. Only Open, Serve, TryServe, Unblock, SetBytes, Origin,
+// Done, DeclineRest and Published need a Hook that is not nil.
 type Hook struct {
-	// Immutable.
+	// Immutable from the first request on.
 	conn      *server.Conn
 	sess      *session.Session
 	forwarder Forwarder    // nil for a link
@@ -130,7 +131,10 @@ func (h *Hook) Published() { h.conn.Out.RawString(">1\r\n+" + LinkPublished + "\
 // IsLink reports whether the connection carries the requests of many clients of an entry node. Any goroutine.
 func (h *Hook) IsLink() bool { return h != nil && h.link != nil }
 
-// ForClient reports whether the next request is that of an endpoint client, and not of a node.
+// IsEntry reports whether the connection is that of an endpoint client. Any goroutine.
+func (h *Hook) IsEntry() bool { return h != nil && h.link == nil }
+
+// ForClient reports whether the next request is that of an endpoint client, and not of a node. Any goroutine.
 func (h *Hook) ForClient() bool { return h != nil && h.sess.Endpoint() }
 
 // Closed ends the Hook of a connection that has been closed.

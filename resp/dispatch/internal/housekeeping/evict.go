@@ -26,7 +26,8 @@ const (
 )
 
 // Evictor enforces maxmemory for one worker, which owns it. Before a command, it evicts for a limited time and leaves the rest as a
-// backlog to the loop's Keeper. It never lets writes get more than a small overshoot ahead.
+// backlog to the loop's Keeper. A write that is more than a small overshoot ahead of eviction waits for it, unless a
+// script or a pause keeps eviction from making progress.
 type Evictor struct {
 	host    Host
 	in      *Inputs

@@ -61,7 +61,7 @@ func (s *Runner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]byte, f
 		return s.lockCall(c, cmd, argv, flags)
 	}
 	if s.caller.Routed && s.in.Store.HasOtherGroups() {
-		return s.host.Fence(cmd, argv)
+		return s.host.Regrouping(cmd, argv)
 	}
 	return ""
 }
@@ -132,7 +132,7 @@ func (s *Runner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]byte, 
 // may have been migrated, and must not be created a second time. REQUIRES: the stripe is held, s.refs are the call's.
 func (s *Runner) keysHere(v command.Verdict, argv [][]byte) bool {
 	for _, r := range s.refs {
-		if key := argv[r.Index]; r.Access&command.NotKey == 0 && !s.host.HasKey(v, key) && !slices.Contains(s.admitted, movingKey{s.txn.DB(), string(key)}) {
+		if key := argv[r.Index]; r.Access&command.NotKey == 0 && !s.host.HasKey(v, key) && !slices.Contains(s.admitted, declaredKey{s.txn.DB(), string(key)}) {
 			return false
 		}
 	}
@@ -248,8 +248,8 @@ func (s *Runner) meetsHold(cmd *command.Command, argv [][]byte, flags command.Fl
 	})
 }
 
-// movingKey is a declared key of a migrating slot.
-type movingKey struct {
+// declaredKey is a declared key of a migrating slot.
+type declaredKey struct {
 	db  int
 	key string
 }

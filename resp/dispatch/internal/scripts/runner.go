@@ -25,12 +25,12 @@ type Host interface {
 	Permit(cmd *command.Command, argv [][]byte) resp.Error
 	// Route returns the verdict that the client would get for a command on a slot.
 	Route(at slot.Slot, write, several bool) command.Verdict
-	// Serves reports whether this node serves a slot that is not migrating key by key, whatever the client's session says.
+	// Serves reports whether the verdict on q is Local. Unlike Route, it ignores the client's ASKING and READONLY.
 	Serves(q command.RouteQuery) bool
 	// HasKey reports whether a key of an open slot is on this node. REQUIRES: its stripe is held.
 	HasKey(v command.Verdict, key []byte) bool
-	// Fence returns the error for a call whose keys are changing their group, or "".
-	Fence(cmd *command.Command, argv [][]byte) resp.Error
+	// Regrouping returns the error for a call whose keys are changing their group, or "".
+	Regrouping(cmd *command.Command, argv [][]byte) resp.Error
 	// GroupsChanged reports whether the key groups have changed since the slots were last computed.
 	GroupsChanged() bool
 	// SingleShard reports whether all slots are routed alike. A true result holds while the caller keeps its stripes.
@@ -86,9 +86,9 @@ type Runner struct {
 	finder *command.Finder // likewise
 
 	// The request path sets these before the script begins.
-	whole    bool         // see SetWholeDB
-	admitted []movingKey  // see AdmitKey
-	unit     *Transaction // see ServeTransactions
+	whole    bool          // see SetWholeDB
+	admitted []declaredKey // see AdmitKey
+	unit     *Transaction  // see ServeTransactions
 
 	scriptRun
 	caller   Caller
@@ -106,7 +106,7 @@ func (s *Runner) SetWholeDB(held bool) { s.whole = held }
 
 // AdmitKey notes a declared key of the next script that exists in a migrating slot. The script may delete it and create it again.
 func (s *Runner) AdmitKey(db int, key []byte) {
-	s.admitted = append(s.admitted, movingKey{db, string(key)})
+	s.admitted = append(s.admitted, declaredKey{db, string(key)})
 }
 
 // ForgetKeys undoes AdmitKey.
