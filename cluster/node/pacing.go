@@ -74,7 +74,7 @@ func (n *Node) usage(budget int64) memlimit.Usage {
 	k := n.store.Stats()
 	return memlimit.Usage{
 		Budget: budget, Dataset: k.UsedBytes, Overhead: n.besides.Load() + n.liveHeapBytes(),
-		Headers: k.HeapBytes, Arena: k.MappedBytes - k.FreeBytes,
+		Headers: k.HeapBytes, Arena: k.MappedBytes - k.FreeBytes, Dirty: k.DirtyBytes,
 	}
 }
 

@@ -23,8 +23,10 @@ type Limits struct {
 // Footprint is the resident size that a node may reach with the given maxmemory: the bound on anonymous memory, and
 // 14 MB of the executable.
 func Footprint(maxMemory int64) int64 {
-	return maxMemory + min(maxMemory/100*15+34<<20, Unlimited-maxMemory)
+	return maxMemory + min(maxMemory/100*15+20<<20+executableBytes, Unlimited-maxMemory)
 }
+
+const executableBytes = 14 << 20
 
 // controller names the files of one version of the cgroup memory controller.
 type controller struct{ limit, usage, inactiveFile, anonymous, shared string }

@@ -54,6 +54,16 @@ func TestGCPercent(t *testing.T) {
 	require.Equal(t, 10, gcPercent(u, 400*mb, u.tight(700*mb)), "holes have taken the reserve")
 }
 
+func TestRuntimeLimitLeavesTheArenaItsShareOfTheBound(t *testing.T) {
+	const mb = 1 << 20
+	full := Usage{Budget: 2000 * mb, Dataset: 1950 * mb, Arena: 2040 * mb, Dirty: 10 * mb}
+	require.EqualValues(t, 230*mb, full.runtimeLimit(130*mb))
+	require.EqualValues(t, 300*mb, full.runtimeLimit(240*mb), "the collector must not run continuously")
+	require.EqualValues(t, Unlimited, full.runtimeLimit(500*mb), "a large script")
+	require.Greater(t, Usage{Budget: 2000 * mb}.runtimeLimit(130*mb), int64(2000*mb), "an empty node")
+	require.EqualValues(t, Unlimited, Usage{Budget: Unlimited}.runtimeLimit(mb))
+}
+
 func TestCollectionIsForcedAfterDeletesAndBursts(t *testing.T) {
 	const mb = 1 << 20
 	full := Usage{Dataset: 400 * mb, Arena: 200 * mb}

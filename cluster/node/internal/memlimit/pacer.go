@@ -16,6 +16,7 @@ const (
 	leastHeadroom = 4 << 20  // garbage that is always allowed
 	quietSteps    = 10       // the process is quiet after this many steps in a row
 	quietBytes    = 64 << 10 // that each allocated less than this
+	marginShare   = 50       // of the budget, for what the arena adds between two steps
 	restFactor    = 2        // after a forced collection the pacer rests this many times as long as it took
 )
 
@@ -26,6 +27,7 @@ type Usage struct {
 	Overhead int64 // the rest of the Go heap that counts towards maxmemory
 	Headers  int64 // of collections, on the Go heap; Dataset reserves half as much again for garbage
 	Arena    int64 // arena pages in use
+	Dirty    int64 // free arena pages that are still resident
 }
 
 // headroom is the garbage that the bound has room for.
@@ -55,9 +57,11 @@ func (p Peaks) Overrun(u Usage) bool {
 // Pacer limits the garbage on the Go heap to a share of the budget, and returns the heap's free memory to the system after
 // deletes. It changes process-wide settings, so a process has at most one. It is owned by one goroutine.
 //
-// It sets GOGC and not a memory limit, because a heap that outgrows a memory limit makes the collector run continuously.
+// GOGC sets the pace. The runtime's memory limit takes over only near the bound, because a heap that outgrows that limit makes the
+// collector run continuously.
 type Pacer struct {
 	percent   int
+	limit     int64
 	restUntil time.Time
 
 	allocated int64 // the runtime's cumulative count at the last step
@@ -73,14 +77,20 @@ func (p *Pacer) Step(u Usage) {
 	samples := [...]metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"},
 		{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
 	}
 	metrics.Read(samples[:])
 	live, allocated := int64(samples[0].Value.Uint64()), int64(samples[1].Value.Uint64())
-	tight := u.tight(int64(samples[2].Value.Uint64() - samples[3].Value.Uint64()))
+	resident := int64(samples[2].Value.Uint64() - samples[3].Value.Uint64())
+	tight, needed := u.tight(resident), live+resident-int64(samples[4].Value.Uint64()+samples[5].Value.Uint64())
 	// SetGCPercent stops the world, so small changes are skipped.
 	if want := gcPercent(u, live, tight); max(want-p.percent, p.percent-want) > want/8 && os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(want)
 		p.percent = want
+	}
+	if want := u.runtimeLimit(needed); max(want-p.limit, p.limit-want) > want/32 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(want)
+		p.limit = want
 	}
 	due := p.observe(u, live, allocated) || tight && p.garbage > minHeadroom
 	if start := time.Now(); due && start.After(p.restUntil) || p.Peaks().Overrun(u) {
@@ -108,6 +118,21 @@ func gcPercent(u Usage, live int64, tight bool) int {
 		return 100
 	}
 	return int(headroom * 100 / live)
+}
+
+// runtimeLimit is the memory limit that keeps the garbage and the free spans of the Go heap within the bound. GOGC alone does not:
+// large buffers leave free spans that the runtime returns slowly, and a burst allocates beyond the collector's goal. needed is what the
+// runtime holds without both.
+func (u Usage) runtimeLimit(needed int64) int64 {
+	budget := max(u.Budget, u.Dataset)
+	if budget >= Unlimited/2 {
+		return Unlimited
+	}
+	room := Footprint(budget) - executableBytes - u.Arena - u.Dirty - budget/marginShare
+	if needed > 2*room { // the bound does not cover this memory, so collecting more often would only cost CPU
+		return Unlimited
+	}
+	return max(room, needed+max(u.headroom()/2, leastHeadroom, needed/4))
 }
 
 // observe records one step and reports whether a forced collection would return enough memory. The collector is driven by
