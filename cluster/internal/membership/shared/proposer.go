@@ -176,6 +176,11 @@ func (m *Machine) prepare(b *batch) {
 			return // see fetchNewer
 		}
 	}
+	if first := firstRound(m.view.VoterVersion); b.ballot.Round < first && m.mayMissChanges(b.granted) {
+		b.highest = Ballot{Round: first}
+		b.enter("")
+		return
+	}
 	m.edit(b)
 	b.state.Voters = voters
 	b.base, b.whole, b.delta = m.register.Accepted, new(b.state), b.state.delta(m.register.State.Version)
@@ -185,12 +190,11 @@ func (m *Machine) prepare(b *batch) {
 // edit applies the proposals to the register's state, unless that descends from an earlier round of this batch.
 func (m *Machine) edit(b *batch) {
 	b.state = m.register.State
-	self := b.ballot.Node
-	if outcomes, ok := b.edits[b.state.Proposers[self]]; ok {
+	if outcomes, ok := b.edits[b.state.Proposers[b.ballot.Node]]; ok {
 		b.outcomes = outcomes
 		return
 	}
-	b.outcomes = nil
+	b.outcomes, b.state.Proposers = nil, m.proposersWith(b.ballot) // first, because the edits read the branch
 	for _, p := range b.proposals {
 		draft := b.state.Edit()
 		outcome := Outcome{Proposal: p, Reply: p.Edit(draft)}
@@ -203,17 +207,21 @@ func (m *Machine) edit(b *batch) {
 		b.outcomes = append(b.outcomes, outcome)
 	}
 	b.edits[b.ballot.Round] = b.outcomes
+}
+
+// proposersWith returns State.Proposers for a change under a ballot.
+func (m *Machine) proposersWith(ballot Ballot) map[string]uint64 {
 	members := map[string]bool{}
 	for _, p := range m.view.Members {
 		members[p.ID.String()] = true
 	}
 	proposers := map[string]uint64{}
-	maps.Copy(proposers, b.state.Proposers)
+	maps.Copy(proposers, m.register.State.Proposers)
 	if len(proposers) > 2*len(members) {
 		maps.DeleteFunc(proposers, func(id string, _ uint64) bool { return !members[id] })
 	}
-	proposers[self] = b.ballot.Round
-	b.state.Proposers = proposers
+	proposers[ballot.Node] = ballot.Round
+	return proposers
 }
 
 func (m *Machine) accept(b *batch) {

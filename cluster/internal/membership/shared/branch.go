@@ -1,0 +1,50 @@
+package shared
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/core"
+)
+
+// A proposer whose quorum may have missed a change begins a new branch of the register's history. The branch is the upper part of a
+// ballot's round, so every later ballot inherits it, also those of earlier releases. A node that returns with the lost state has a
+// lower ballot, and cannot undo the changes of the new branch.
+
+const (
+	// BranchShift is the number of bits of a round that count within its branch. An overflow only begins another branch.
+	BranchShift = 28
+	// versionFieldBits is the width of the two lower fields of a voter version: its changes, and the random part of its era.
+	versionFieldBits = 24
+)
+
+// Branch returns the branch of the state's last proposal, or 0. An earlier branch may have acknowledged changes that the state lacks.
+func (s State) Branch() (branch uint64) {
+	for _, round := range s.Proposers {
+		branch = max(branch, round>>BranchShift)
+	}
+	return branch
+}
+
+// firstRound returns the round at which the branch of a voter version begins. Each loss follows a change of the voters, so the number
+// of eras and of changes orders the branches.
+func firstRound(voterVersion uint64) uint64 {
+	eras, changes := core.Era(voterVersion)>>versionFieldBits, voterVersion&(1<<versionFieldBits-1)
+	return (eras<<versionFieldBits | changes) << BranchShift
+}
+
+// mayMissChanges reports whether a quorum that has none of the members that satisfy in may have chosen a later state.
+func (m *Machine) mayMissChanges(in func(Member) bool) bool {
+	configs := m.recordedVoters()
+	return len(configs) == 0 || slices.ContainsFunc(configs, func(c Config) bool {
+		margin := 0
+		for _, weight := range c.Weights {
+			margin -= weight
+		}
+		for _, p := range m.view.Members {
+			if in(p) {
+				margin += 2 * c.Weights[p.ID.String()]
+			}
+		}
+		return margin <= 0
+	})
+}
