@@ -40,6 +40,8 @@ type groupsWorld struct {
 	names  []string // of groups whose slots migrate
 	value  int      // of the key, or 0 if it does not exist
 	writes int
+	// lasting makes clients keep the key, and check it after a quorum recovery too. REQUIRES: the nodes of an earlier era are down.
+	lasting bool
 
 	// These are committed, so every later primary has them.
 	copies   map[slot.Slot]int // in the shard that owns the slot
@@ -59,12 +61,13 @@ type groupsNode struct {
 	proposal  *shared.Proposal // in progress
 	beginning uint64           // the step of which that proposal is the BeginCopy, or 0
 	copying   uint64           // the step whose keys this process may copy, or 0
+	skipped   time.Duration    // added to the clock, so that a test need not simulate a timeout
 }
 
 func (n *groupsNode) submit(op keygroup.Op) { n.propose(op, 0) }
 
 func (n *groupsNode) propose(op keygroup.Op, beginning uint64) {
-	p := &shared.Proposal{Edit: keygroup.Edit(n.machine.Known(), op)}
+	p := &shared.Proposal{Edit: n.machine.Edit(n.p.view, op)}
 	n.proposal, n.beginning = p, beginning
 	n.step(func() { n.m.Propose(p) })
 }
@@ -90,7 +93,9 @@ func (n *groupsNode) learn() {
 		n.machine.Accepted(r)
 	}
 	if p.isPrimary() {
-		n.machine.Learn(p.w.groups.journals[p.view.Shard])
+		if n.machine.Learn(p.w.groups.journals[p.view.Shard]); p.serves() {
+			p.w.groups.journals[p.view.Shard] = n.machine.Known()
+		}
 	} else {
 		n.copying = 0
 	}
@@ -104,7 +109,7 @@ func (n *groupsNode) changing() bool {
 
 func (n *groupsNode) act() {
 	p, w, g := n.p, n.p.w, &n.p.w.groups
-	switch known := n.machine.Known(); n.machine.Next(time.Duration(p.local()), p.view, n.installed) {
+	switch known := n.machine.Known(); n.machine.Next(time.Duration(p.local())+n.skipped, p.view, n.installed) {
 	case keygroup.Wait:
 	case keygroup.Idle:
 		if name := pick(w.shared.r, g.names...); w.phase == faulty && w.shared.r.pct(3) && keygroup.MayPropose(p.view) == nil {
@@ -120,9 +125,9 @@ func (n *groupsNode) act() {
 		if !p.serves() {
 			return
 		}
-		g.journals[p.view.Shard] = known
 		found := keygroup.Inspection{Migrating: w.p.Migrations && (len(n.srv.migrator.jobs) > 0 || p.data.inTransit())}
-		if at := n.installed.OfString(groupedKey); g.copies[at] != 0 && p.view.MyShardOwns(at) && w.p.ablateGroups != ruleCountKeys {
+		at := n.installed.OfString(groupedKey)
+		if g.copies[at] != 0 && p.view.MyShardOwns(at) && known.Change.Groups.OfString(groupedKey) != at && w.p.ablateGroups != ruleCountKeys {
 			found.Keys = 1
 		}
 		if refusal := known.Change.Judge(p.view, found); refusal != nil || known.Change.MoveTo == "" {
@@ -134,7 +139,7 @@ func (n *groupsNode) act() {
 	case keygroup.Copy:
 		n.copyKey(known)
 	case keygroup.Sweep:
-		n.sweep(known)
+		n.sweep()
 	case keygroup.Abort:
 		n.submit(keygroup.Vote(known.Seq, "", keygroup.TimedOut()))
 	}
@@ -164,7 +169,7 @@ func (n *groupsNode) copyKey(known keygroup.State) {
 }
 
 // sweep deletes the shard's copy if the installed groups put the key in another slot.
-func (n *groupsNode) sweep(known keygroup.State) {
+func (n *groupsNode) sweep() {
 	p, g := n.p, &n.p.w.groups
 	if !p.serves() {
 		return
@@ -175,7 +180,6 @@ func (n *groupsNode) sweep(known keygroup.State) {
 			delete(g.copies, at)
 		}
 	}
-	g.journals[p.view.Shard] = known
 	delete(g.moves, p.view.Shard)
 }
 
@@ -188,23 +192,30 @@ func (n *groupsNode) serve() {
 		n.srv.routingTable().Route(&command.RouteQuery{Slot: at, Write: true}, 1).Kind != command.Local {
 		return
 	}
-	if g.copies[at] != g.value && w.check.era == 0 {
+	if g.copies[at] != g.value && (w.check.era == 0 || g.lasting) {
 		w.violated(groupsStranded, "%s looks in slot %d at step %d for the value %d, but the copies are %v", p, at, n.machine.Known().Seq, g.value, g.copies)
 	}
-	if g.writes, g.value = g.writes+1, 0; w.shared.r.pct(50) {
+	if g.writes, g.value = g.writes+1, 0; w.shared.r.pct(50) || g.lasting {
 		g.value = g.writes
 	}
 	g.copies[at] = g.value
 }
 
+func newGroupsWorld() groupsWorld {
+	return groupsWorld{copies: map[slot.Slot]int{}, journals: map[bus.ShardID]keygroup.State{}, moves: map[bus.ShardID]keygroup.Move{}}
+}
+
 func (w *World) startKeyGroups() {
-	w.groups.copies, w.groups.journals, w.groups.moves = map[slot.Slot]int{}, map[bus.ShardID]keygroup.State{}, map[bus.ShardID]keygroup.Move{}
+	w.groups = newGroupsWorld()
 	for i := 0; len(w.groups.names) < w.p.Keys; i++ {
 		if name := strconv.Itoa(i); slot.OfString(name) == w.slotOf(len(w.groups.names)) {
 			w.groups.names = append(w.groups.names, name)
 		}
 	}
+	first := &w.procs[0].srv.shared.groups
+	first.submit(nil)
 	w.runKeyGroups()
+	w.until(20*w.p.T, func() bool { return first.machine.Known().Seq > 0 }) // the shards confirm the new register before the first fault
 }
 
 func (w *World) runKeyGroups() {

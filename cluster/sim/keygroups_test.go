@@ -27,10 +27,11 @@ func TestKeyGroups(t *testing.T) {
 	require.Positive(t, total.movedKeys)
 }
 
+// Each search starts at a seed that is known to fail.
 func TestKeyGroupRulesAreNeeded(t *testing.T) {
-	for _, off := range []groupsRule{ruleFenceKeys, ruleCountKeys, ruleFinishCopy, ruleSweepCopies} {
+	for off, first := range map[groupsRule]uint64{ruleFenceKeys: 1, ruleCountKeys: 1, ruleFinishCopy: 1, ruleSweepCopies: 21} {
 		var found *Violation
-		for seed := uint64(1); found == nil && seed < 60; seed += 2 {
+		for seed := first; found == nil && seed < first+60; seed += 2 {
 			found = Run(keyGroupsPlan(seed, off)).Violation
 		}
 		require.NotNil(t, found, "rule %d", off)

@@ -170,7 +170,7 @@ func TestKeyGroupIsJournaledBeforeItsKeys(t *testing.T) {
 		return owner.Send([]string{"CLIENT", "UNPAUSE"}, []string{"SET", "{a}", "first"})[1].Err() == nil
 	})
 	owner.Stop()
-	require.Regexp(t, `(?s)"seq":2,.*first`, owner.ReadFile("appendonlydir/appendonly.aof.1.incr.aof"))
+	require.Regexp(t, `(?s)"committed":true.*first`, owner.ReadFile("appendonlydir/appendonly.aof.1.incr.aof"))
 }
 
 func TestRestoreChecksCapacityByTargetGroups(t *testing.T) {

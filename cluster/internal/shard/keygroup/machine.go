@@ -110,6 +110,9 @@ func (m *Machine) Changing(installed *slot.Groups) bool {
 	return moving || m.known.Change != nil || !installed.Equal(m.Stored().Groups)
 }
 
+// Unconfirmed reports whether the node's copy of the register refuses each Op with ErrUnconfirmed.
+func (m *Machine) Unconfirmed(v *topology.View) bool { return m.register.unconfirmed(v) }
+
 // Action is what a node does next.
 type Action uint8
 
@@ -140,7 +143,7 @@ func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Grou
 	switch {
 	case !installed.Equal(m.Stored().Groups):
 		return Install
-	case unpublished && (m.authored > r.Chosen.Seq || now-m.since >= publishDelay):
+	case r.mayConfirm(v), unpublished && (m.authored > r.Chosen.Seq || now-m.since >= publishDelay):
 		return Publish
 	case unpublished:
 		return Wait
@@ -148,7 +151,7 @@ func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Grou
 		return Sweep
 	case change == nil && !ended:
 		return Idle
-	case change == nil:
+	case change == nil, r.unconfirmed(v):
 		return Wait
 	case now-m.since >= change.Timeout():
 		return Abort

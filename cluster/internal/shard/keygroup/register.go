@@ -65,6 +65,10 @@ type Register struct {
 	// Offers replace Ready if Head.Change has MoveTo, so that no vote of release 0.4.0 can commit a move.
 	Offers  []Offer `json:"offers,omitempty"`
 	Copying bool    `json:"copying,omitempty"` // see BeginCopy
+
+	// Confirmed has the IDs of the primaries that have confirmed Head in that branch of the shared state; see confirm.go.
+	Branch    uint64   `json:"branch,omitempty"`
+	Confirmed []string `json:"confirmed,omitempty"`
 }
 
 // end ends the change of Head, and commits it unless there is a refusal.
@@ -74,7 +78,7 @@ func (r *Register) end(refusal *Refusal) {
 		h.Groups, h.Committed, h.Commits = h.Change.Groups, true, h.Commits+1
 	}
 	h.Seq, h.Change, h.Refusal = h.Seq+1, nil, refusal
-	*r = Register{Head: h, Chosen: r.Chosen}
+	*r = Register{Head: h, Chosen: r.Chosen, Branch: r.Branch}
 }
 
 // RegisterOf reads the entry.
@@ -83,6 +87,7 @@ func RegisterOf(s shared.State) (r Register, err error) {
 		if err := json.Unmarshal([]byte(e.Value), &r); err != nil {
 			return Register{}, fmt.Errorf("invalid key groups: %w", err)
 		}
+		r.enter(s.Branch())
 	}
 	return r, nil
 }
@@ -115,8 +120,10 @@ func Encode[T State | Register | Result | Move](v T) []byte {
 // Op changes the register, or returns an error and leaves it alone.
 type Op func(*Register) error
 
-// Edit returns a proposal for the shared state that publishes known and then applies op, which may be nil.
-func Edit(known State, op Op) func(*shared.Draft) []byte {
+// Edit returns a proposal for the shared state that publishes Known, confirms the register if that is due, and then applies op, which
+// may be nil. The proposal does not refer to m.
+func (m *Machine) Edit(v *topology.View, op Op) func(*shared.Draft) []byte {
+	known, branch := m.known, m.register.Branch
 	return func(d *shared.Draft) []byte {
 		r, err := RegisterOf(d.State)
 		if err == nil {
@@ -127,7 +134,12 @@ func Edit(known State, op Op) func(*shared.Draft) []byte {
 			if known.Seq > r.Head.Seq { // the shared state was lost, but the data files were not
 				r = Register{Head: known, Chosen: r.Chosen}
 			}
-			if op != nil {
+			if r.enter(d.Branch()); branch == r.Branch && r.mayConfirm(v) { // in an earlier branch, the node could still learn a later step
+				r.confirm(v)
+			}
+			if op != nil && r.unconfirmed(v) {
+				err = new(ErrUnconfirmed)
+			} else if op != nil {
 				err = op(&r)
 			}
 			if after := string(Encode(r)); after != before {

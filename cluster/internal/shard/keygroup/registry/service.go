@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
@@ -189,7 +190,9 @@ func (s *Service) RefuseMove() resp.Error {
 
 // submit applies op to the register, and returns the result.
 func (s *Service) submit(op keygroup.Op) (keygroup.Result, error) {
-	outcome := s.deps.Change(s.life, keygroup.Edit(s.known(), op))
+	v := s.deps.View()
+	m, _ := s.read() // after the view, so that a primary confirms all that it has applied as a replica
+	outcome := s.deps.Change(s.life, m.Edit(v, op))
 	if errors.Is(outcome.Err, shared.ErrNoQuorum) || errors.Is(outcome.Err, shared.ErrTooLarge) {
 		return keygroup.Result{}, outcome.Err
 	} else if outcome.Err != nil {
@@ -215,6 +218,10 @@ func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error), moveTo s
 		return err
 	}
 	result, err := s.submit(keygroup.Propose(v, edit, moveTo))
+	if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && *refusal == keygroup.ErrUnconfirmed &&
+		s.await(keygroup.VoteTimeout, func(m *keygroup.Machine) bool { return !m.Unconfirmed(s.deps.View()) }) {
+		return s.change(edit, moveTo)
+	}
 	if err != nil {
 		return err
 	}
@@ -222,23 +229,35 @@ func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error), moveTo s
 	if c := result.Head.Change; c != nil {
 		outcome, timeout = outcome+1, c.Timeout()
 	}
-	ctx, cancel := context.WithTimeout(s.life, 2*timeout)
+	var now keygroup.State
+	if !s.await(2*timeout, func(m *keygroup.Machine) bool {
+		now = m.Known()
+		return now.Seq >= outcome && s.deps.Store.Groups().Equal(m.Stored().Groups)
+	}) {
+		return errInDoubt
+	}
+	_, _ = s.submit(nil) // waits for the reachable nodes; the outcome stands if it fails
+	if again, err := edit(now.Groups); err == nil && again.Equal(now.Groups) {
+		return nil
+	} else if now.Seq == outcome && now.Refusal != nil {
+		return now.Refusal
+	}
+	return errInDoubt
+}
+
+// await reports whether a copy of the machine satisfies done before the timeout.
+func (s *Service) await(timeout time.Duration, done func(*keygroup.Machine) bool) bool {
+	ctx, cancel := context.WithTimeout(s.life, timeout)
 	defer cancel()
 	for {
 		m, changed := s.read()
-		if now := m.Known(); now.Seq >= outcome && s.deps.Store.Groups().Equal(m.Stored().Groups) {
-			_, _ = s.submit(nil) // waits for the reachable nodes; the outcome stands if it fails
-			if again, err := edit(now.Groups); err == nil && again.Equal(now.Groups) {
-				return nil
-			} else if now.Seq == outcome && now.Refusal != nil {
-				return now.Refusal
-			}
-			return errInDoubt
+		if done(m) {
+			return true
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return errInDoubt
+			return false
 		}
 	}
 }

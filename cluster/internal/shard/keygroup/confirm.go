@@ -1,0 +1,60 @@
+package keygroup
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// In a new branch of the shared state, the register may lack steps that a shard has acted on. It then takes no step until the primary
+// of every shard has confirmed it, with an Edit that restores the newest step of the shard's journal. The last confirmation makes the
+// first step of the branch. Its number exceeds those of all earlier branches, so it replaces the lost steps that only replicas know.
+
+// ErrUnconfirmed refuses an Op until every shard has confirmed the register.
+var ErrUnconfirmed = Refusal{Reason: "a shard has not confirmed its key groups yet", Temporary: true}
+
+func (r *Register) enter(branch uint64) {
+	if r.Branch != branch {
+		r.Branch, r.Confirmed = branch, nil
+	}
+}
+
+func (r *Register) firstStep() uint64 { return r.Branch << shared.BranchShift }
+
+// unconfirmed reports whether the register waits for confirmations. Release 0.4.0 neither sends them nor waits for them.
+func (r *Register) unconfirmed(v *topology.View) bool {
+	return r.Head.Seq < r.firstStep() && !slices.ContainsFunc(v.Nodes, func(n topology.Node) bool { return n.FeatureLevel == bus.FeatureLevel2 })
+}
+
+// awaits reports whether the register needs the confirmation of n. The slots of a replica whose primary was forgotten look unassigned
+// until its promotion.
+func (r *Register) awaits(v *topology.View, n *topology.Node) bool {
+	if n.Role == topology.RoleReplica {
+		_, hasPrimary := v.Find(n.Primary)
+		return !hasPrimary && v.Assigned < slot.Count
+	}
+	return n.SlotCount > 0 && !slices.Contains(r.Confirmed, n.ID.String())
+}
+
+func (r *Register) awaitsAny(v *topology.View) bool {
+	return slices.ContainsFunc(v.Nodes, func(n topology.Node) bool { return r.awaits(v, &n) })
+}
+
+// mayConfirm reports whether confirm would change the register.
+func (r *Register) mayConfirm(v *topology.View) bool {
+	return v.Serving && r.unconfirmed(v) && (r.awaits(v, &v.Nodes[v.Me]) || !r.awaitsAny(v))
+}
+
+// confirm records the confirmation of the view's node. The last one ends a pending change, because no shard has an outcome for it.
+func (r *Register) confirm(v *topology.View) {
+	if r.Confirmed = append(r.Confirmed, v.Self.String()); r.awaitsAny(v) {
+		return
+	}
+	if r.Head.Change != nil {
+		r.end(&Refusal{Reason: "the voters were replaced during the change", Temporary: true})
+	}
+	r.Head.Cluster, r.Head.Seq, r.Confirmed = v.Cluster.String(), r.firstStep(), nil
+}

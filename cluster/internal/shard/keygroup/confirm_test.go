@@ -1,0 +1,52 @@
+package keygroup
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Two primaries confirm a register with a pending change, which the first then tries to abort.
+func TestRegisterAwaitsEveryShardInANewBranch(t *testing.T) {
+	for name, c := range map[string]struct {
+		third      topology.Node
+		unassigned int
+		staleCopy  bool // the second primary has not seen the branch
+		waits      bool
+	}{
+		"an empty primary":             {},
+		"a third shard":                {third: topology.Node{SlotCount: 1}, waits: true},
+		"a shard that was forgotten":   {unassigned: 1},
+		"a replica of such a shard":    {third: topology.Node{Role: topology.RoleReplica}, unassigned: 1, waits: true},
+		"a replica without a shard":    {third: topology.Node{Role: topology.RoleReplica}},
+		"a member of release 0.4.0":    {third: topology.Node{SlotCount: 1, FeatureLevel: bus.FeatureLevel2}},
+		"an edit of an earlier branch": {staleCopy: true, waits: true},
+	} {
+		c.third.ID = bus.NodeID{3}
+		nodes := []topology.Node{{ID: bus.NodeID{1}, SlotCount: 1}, {ID: bus.NodeID{2}, SlotCount: 1}, c.third}
+		pending := State{Cluster: bus.ClusterID(0).String(), Seq: 1, Change: &Change{}}
+		d := shared.State{Proposers: map[string]uint64{"a": 2 << shared.BranchShift}}.Edit()
+		d.Set(entryKind, entryName, string(Encode(Register{Head: pending, Chosen: pending, Branch: 1, Confirmed: []string{c.third.ID.String()}})))
+		edit := func(me int, op Op) (result Result) {
+			var m Machine
+			m.SetCluster(bus.ClusterID(0))
+			if r, _ := RegisterOf(d.State); me == 0 || !c.staleCopy {
+				m.Accepted(r)
+			}
+			v := &topology.View{Nodes: nodes, Me: me, Self: nodes[me].ID, Serving: true, Assigned: slot.Count - c.unassigned}
+			require.NoError(t, json.Unmarshal(m.Edit(v, op)(d), &result))
+			return result
+		}
+		edit(0, nil)
+		edit(1, nil)
+		result := edit(0, Vote(1, "", TimedOut()))
+		require.Equal(t, c.waits, result.Head.Change != nil, name)
+		require.Equal(t, c.waits, result.Refusal != nil && *result.Refusal == ErrUnconfirmed, name)
+	}
+}
