@@ -115,6 +115,12 @@ func InForce(cluster string, accepted, journaled Role) Role {
 	return role
 }
 
+// Outdated reports whether a copy of the shared state lacks a journaled role. That state may have lost the role, and a shard without
+// data would then accept writes. The node must restore it with a Swap.
+func Outdated(cluster string, accepted, journaled Role) bool {
+	return InForce(cluster, accepted, journaled).Epoch > InForce(cluster, accepted, Role{}).Epoch
+}
+
 const (
 	entryKind shared.Kind = "standby"
 	entryName string      = "role"
@@ -132,21 +138,23 @@ func Read(s shared.State) (r Role, err error) {
 var ErrRoleChanged = errors.New("the cluster's role has changed")
 
 // Swap returns an edit that stores next if that directly follows the current role. The edit replies with the resulting role, so
-// with a next of epoch 0 it is a linearizable read.
+// with a next of epoch 0 it is a linearizable read. It also restores a journaled role that the shared state has lost.
 func Swap(cluster string, journaled, next Role) func(*shared.Draft) []byte {
 	return func(d *shared.Draft) []byte {
 		stored, _ := Read(d.State) // the nodes report a damaged entry
 		now := InForce(cluster, stored, journaled)
-		if next.Cluster != cluster || next.Epoch != now.Epoch+1 || !slices.Contains([]State{Active, Demoted, Fenced, Standby, Detached}, next.State) {
+		if next.Cluster == cluster && next.Epoch == now.Epoch+1 && slices.Contains([]State{Active, Demoted, Fenced, Standby, Detached}, next.State) {
+			now = next
+		} else if !Outdated(cluster, stored, journaled) {
 			return Encode(now)
 		}
-		d.Set(entryKind, entryName, string(Encode(next)))
-		if next.State == Standby || next.State == Detached { // in one change, so that it cannot undo a later promotion's registration
+		d.Set(entryKind, entryName, string(Encode(now)))
+		if now.State == Standby || now.State == Detached { // in one change, so that it cannot undo a later promotion's registration
 			for _, e := range slices.Clone(d.Of(shared.Archive)) {
 				d.Delete(e.Kind, string(e.Name))
 			}
 		}
-		return Encode(next)
+		return Encode(now)
 	}
 }
 

@@ -25,8 +25,12 @@ import (
 	"github.com/sextantdb/sextant/store/stat"
 )
 
-// problemLife is how long a follower's report counts as current.
-const problemLife = time.Minute
+const (
+	// problemLife is how long a follower's report counts as current.
+	problemLife = time.Minute
+	// restoreEvery paces the attempts to restore a role that the shared state has lost.
+	restoreEvery = time.Second
+)
 
 // Deps is what the service needs of its node. Every field is required.
 type Deps struct {
@@ -72,6 +76,7 @@ type Service struct {
 		progress       standby.Progress // a primary changes it only while it holds all stripes
 		problem        string
 		problemAt      time.Time
+		restoring      bool // restoreRole is running
 	}
 }
 
@@ -101,6 +106,29 @@ func (s *Service) update(change func()) {
 	}
 	if old.Writable() && !role.Writable() && s.deps.Serving() {
 		s.deps.Spawn(func() { s.disp.NewUnits().FailBlocked(resp.ErrStandby, time.Now().UnixMilli()) })
+	}
+	if !s.mu.restoring && standby.Outdated(s.cluster(), s.mu.accepted, s.mu.progress.Role) {
+		s.mu.restoring = true
+		s.deps.Spawn(s.restoreRole)
+	}
+}
+
+// restoreRole proposes the journaled role until the node's copy of the shared state has it.
+func (s *Service) restoreRole() {
+	for s.life.Err() == nil {
+		s.mu.Lock()
+		journaled := s.mu.progress.Role
+		outdated := standby.Outdated(s.cluster(), s.mu.accepted, journaled)
+		s.mu.restoring = outdated
+		s.mu.Unlock()
+		if !outdated {
+			return
+		}
+		s.deps.Change(s.life, standby.Swap(s.cluster(), journaled, standby.Role{})) // the next round sees the result
+		select {
+		case <-time.After(restoreEvery):
+		case <-s.life.Done():
+		}
 	}
 }
 
