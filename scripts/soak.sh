@@ -220,6 +220,7 @@ go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperatio
 go test ./cluster/sim -count=1 -timeout 0 || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState|TestKeyGroups|TestArchiveCuts' \
   -sim.seed="$seed" -sim.seeds=500 || status=1
+go test ./cluster/sim -count=1 -timeout 0 -run TestLostSharedChange -sim.seed="$seed" -sim.seeds=100 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=20 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run 'Test(Import|Archive)OfRandomWrites' -import.seed="$seed" -import.seeds=20 -import.rounds=20 || status=1

@@ -17,6 +17,7 @@
 //   - transfer.go, transfer_job.go, transfer_files.go: the driver of atomic slot migration
 //   - units.go, units_client.go, check_units.go: cross-shard units (cluster/internal/endpoint/txn) and their invariants
 //   - shared.go: the shared state (cluster/internal/membership/shared) and its invariants
+//   - loss_test.go, losskinds_test.go: each way to lose a change of the shared state, with each kind of state
 //   - waits.go: the end of endpoint links (cluster/internal/endpoint/liveness)
 //   - net.go, disk.go, client.go: the environment
 //   - check.go, check_server.go: safety invariants

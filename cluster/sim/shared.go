@@ -32,6 +32,10 @@ type sharedHistory struct {
 	log     string            // the longest acknowledged log
 	chosen  map[uint64]string // by voter version: the longest log that it has acknowledged
 	refused []string
+
+	// Faults that tests inject to lose a change. The world's goroutine owns them.
+	holders    map[*proc]bool // these nodes exchange no shared state with the others
+	rolledBack *proc          // behaves like release 0.3.0
 }
 
 func sharedLog(s shared.State) string {
@@ -66,7 +70,10 @@ func newSharedReplica(s *server) *sharedReplica {
 }
 
 // ignoresVoters reports whether the node behaves like release 0.3.0, which neither records nor forwards voter configurations.
-func (r *sharedReplica) ignoresVoters() bool { return r.p.i < r.p.w.p.sharedLegacy }
+func (p *proc) ignoresVoters() bool { return p.i < p.w.p.sharedLegacy || p == p.w.shared.rolledBack }
+
+// separated reports whether the shared state's messages between two nodes are dropped.
+func (h *sharedHistory) separated(p, q *proc) bool { return h.holders[p] != h.holders[q] }
 
 // wake schedules a step, unless an earlier one is due.
 func (r *sharedReplica) wake(d core.Mono) {
@@ -89,13 +96,13 @@ func (r *sharedReplica) step(inputs ...func()) {
 		return
 	}
 	if r.view != p.view {
-		r.view, r.members = p.view, shared.MembershipOf(p.view, time.Duration(p.cfg.NodeTimeout), func(bus.NodeID) bool { return false })
+		r.view, r.members = p.view, shared.MembershipOf(p.view, time.Duration(p.cfg.NodeTimeout), func(id bus.NodeID) bool { return w.shared.separated(p, w.ids[id]) })
 		for i, member := range r.members.Members {
-			if q := w.ids[member.ID]; q != nil && q.i < w.p.sharedLegacy {
+			if q := w.ids[member.ID]; q != nil && q.ignoresVoters() {
 				r.members.Members[i].NoHandover = true
 			}
 		}
-		if r.ignoresVoters() {
+		if p.ignoresVoters() {
 			r.members.VoterVersion = 0
 		}
 	}
@@ -147,13 +154,13 @@ func (r *sharedReplica) send(out shared.Envelope) {
 	w, from, cluster := r.p.w, r.view.Self, r.view.Cluster
 	to, delay := w.byID(out.To), core.Mono(0)
 	if to != r.p {
-		if to == nil || !to.up || !w.net.passes(r.p, to) || w.phase == faulty && w.shared.r.pct(w.p.LossPct) {
+		if to == nil || !to.up || !w.net.passes(r.p, to) || w.shared.separated(r.p, to) || w.phase == faulty && w.shared.r.pct(w.p.LossPct) {
 			return
 		}
 		delay = w.net.delay(r.p, to)
 	}
 	peer := to.srv.shared
-	if out.State != nil && peer.ignoresVoters() {
+	if out.State != nil && to.ignoresVoters() {
 		out.State = new(*out.State)
 		out.State.Voters = nil
 	}

@@ -1,5 +1,3 @@
-//go:build integration
-
 package sim
 
 import (
@@ -7,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"testing"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
@@ -40,7 +35,8 @@ type region struct {
 	role     standby.Role        // as its tools have read it
 	drained  map[bus.ShardID]standby.Role
 	busy     core.Mono
-	forced   int64 // its last generation that was sealed by force
+	forced   int64            // its last generation that was sealed by force
+	avoids   func(*proc) bool // the nodes that its tools do not use, or nil
 }
 
 type promoteTool struct {
@@ -88,10 +84,21 @@ func (g *region) writes() (generation int64) {
 	return generation
 }
 
+// restoreRole proposes the journaled role of a primary whose shared state lacks it, as package applier does.
+func (g *region) restoreRole() {
+	for _, p := range g.procs {
+		stored, _ := standby.Read(p.disk.shared.State)
+		if r := p.srv.shared; p.data.answers() && p.view != nil && !r.m.Busy() && len(r.inputs) == 0 && standby.Outdated(g.home.String(), stored, g.journaled(p)) {
+			change := &shared.Proposal{Edit: standby.Swap(g.home.String(), g.journaled(p), standby.Role{})}
+			r.step(func() { r.m.Propose(change) })
+		}
+	}
+}
+
 // swap sends CLUSTER STANDBY ROLE to some node, and keeps its sender busy until the reply or a timeout.
 func (s *twoRegions) swap(g *region, next standby.Role, result *standby.Role, busy *core.Mono) {
 	p := pick(s.r, g.procs...)
-	if !p.data.answers() || p.view == nil {
+	if !p.data.answers() || p.view == nil || g.avoids != nil && g.avoids(p) {
 		return
 	}
 	r, change := p.srv.shared, &shared.Proposal{Edit: func(d *shared.Draft) []byte {
@@ -192,27 +199,38 @@ func (s *twoRegions) strike(g *region) {
 	}
 }
 
-// advance requires that only a generation that was sealed by force overlaps a later one.
 func (s *twoRegions) advance() error {
 	for _, g := range s.regions {
 		if g.run(20 * ms); g.bad != nil {
 			return g.bad
 		}
+		g.restoreRole()
 		s.runFollowers(g)
 	}
+	return s.checkWriters()
+}
+
+// checkWriters requires that only a generation that was sealed by force overlaps a later one.
+func (s *twoRegions) checkWriters() error {
 	if a, b := s.regions[0], s.regions[1]; min(a.writes()-a.forced, b.writes()-b.forced) > 0 {
 		return fmt.Errorf("%w: generations %d and %d", errTwoWritable, a.writes(), b.writes())
 	}
 	return nil
 }
 
-func playPromotions(seed uint64, off fencingRule, killed map[standby.Op]int) (generations int64, elections uint64, err error) {
+// sharedCluster forms a cluster without clients that runs the shared state.
+func sharedCluster(seed uint64, shards, replicas int, fullCoverage bool) *World {
+	pl := OperatorPlan(seed).with(func(p *Params) { p.sharedState, p.Encode, p.FullCoverage = true, false, fullCoverage })
+	pl.Primaries, pl.Replicas, pl.Clients = shards, replicas, 0
+	return beginOperations(pl, false).w
+}
+
+// newRegions makes the second cluster a standby of the first.
+func newRegions(seed uint64, off fencingRule, killed map[standby.Op]int, worlds ...*World) *twoRegions {
 	s := &twoRegions{r: stream(seed, forShared+1), off: off, killed: killed}
-	for i := range s.regions {
-		pl := OperatorPlan(2*seed + uint64(i)).with(func(p *Params) { p.sharedState, p.Encode = true, false })
-		pl.Primaries, pl.Replicas, pl.Clients = 3-2*i, 1+i, 0
+	for i, w := range worlds {
 		s.regions[i] = &region{
-			World: beginOperations(pl, false).w, accepted: map[*proc]standby.Role{}, stalled: map[*proc]core.Mono{},
+			World: w, accepted: map[*proc]standby.Role{}, stalled: map[*proc]core.Mono{},
 			journals: map[bus.ShardID]standby.Role{}, drained: map[bus.ShardID]standby.Role{},
 		}
 		s.regions[i].operated = false
@@ -221,6 +239,12 @@ func playPromotions(seed uint64, off fencingRule, killed map[standby.Op]int) (ge
 	s.log = standby.Log{Archive: "a", Generation: 1, Owner: a.home.String()}
 	s.swap(b, standby.Role{Cluster: b.home.String()}.Load(s.log, "base", standby.Position{}), &b.role, &b.busy)
 	b.run(b.p.T)
+	return s
+}
+
+func playPromotions(seed uint64, off fencingRule, killed map[standby.Op]int) (generations int64, elections uint64, err error) {
+	s := newRegions(seed, off, killed, sharedCluster(2*seed, 3, 1, true), sharedCluster(2*seed+1, 1, 2, true))
+	a, b := s.regions[0], s.regions[1]
 	for end := a.now + 40*core.Second; a.now < end && err == nil; err = s.advance() {
 		if s.r.pct(2) {
 			s.strike(pick(s.r, a, b))
@@ -250,32 +274,4 @@ func playPromotions(seed uint64, off fencingRule, killed map[standby.Op]int) (ge
 		err = fmt.Errorf("not converged: %+v, %+v, %+v", s.log, a.role, b.role)
 	}
 	return s.log.Generation, a.counts.Elections + b.counts.Elections, err
-}
-
-func TestPromotions(t *testing.T) {
-	n, killed := seedCount(8, 8), map[standby.Op]int{}
-	var generations, elections int
-	for seed := range uint64(n) {
-		g, e, err := playPromotions(*simSeed+seed, 0, killed)
-		require.NoError(t, err, "seed %d", *simSeed+seed)
-		generations, elections = generations+int(g), elections+int(e)
-	}
-	t.Logf("%d generations, %d elections; tools killed after each step: %v", generations, elections, killed)
-	require.Greater(t, min(generations, elections), 5*n)
-	for op := standby.Prepare; op <= standby.Activate; op++ {
-		require.Positive(t, killed[op], "step %d", op)
-	}
-}
-
-// Each search starts at a seed that is known to fail.
-func TestPromotionsNeedEachRule(t *testing.T) {
-	for rule, seed := range map[fencingRule]uint64{ruleJournalRole: 2, ruleAwaitDrain: 3, ruleCompareRole: 11} {
-		for end := seed + 200; ; seed++ {
-			require.Less(t, seed, end, "no seed needs rule %d", rule)
-			if _, _, err := playPromotions(seed, rule, map[standby.Op]int{}); errors.Is(err, errTwoWritable) {
-				t.Logf("rule %d, seed %d: %v", rule, seed, err)
-				break
-			}
-		}
-	}
 }
