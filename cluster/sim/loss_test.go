@@ -20,6 +20,7 @@ type lossCause string
 
 const (
 	noConfiguration lossCause = "no configuration"
+	emptyState      lossCause = "empty state" // the other form of noConfiguration; the survivors' state is provisional
 	forgottenVoter  lossCause = "forgotten voter"
 	offlineOldVoter lossCause = "offline voter of level 1"
 	newEra          lossCause = "new era"
@@ -46,9 +47,7 @@ func newLoss(t *testing.T, w *World, cause lossCause) *lossRun {
 	w.operated, w.phase = false, healed
 	l.voter = w.replicasOf(pick(l.r, w.primaries()...))[0]
 	l.pin(l.voter)
-	if cause != noConfiguration {
-		l.change(l.voter, func(d *shared.Draft) { d.Set(shared.Setting, "earlier", "1") })
-	}
+	l.change(l.voter, func(d *shared.Draft) { d.Set(shared.Setting, "earlier", "1") })
 	return l
 }
 
@@ -98,7 +97,7 @@ func (l *lossRun) changeOften(p *proc, often bool, edit func(*shared.Draft)) {
 func (l *lossRun) setHolders(holders map[*proc]bool) {
 	l.w.shared.holders = holders
 	for _, p := range l.running() {
-		p.srv.shared.view = nil // derives the membership again
+		p.srv.shared.view = new(*p.view) // another pointer makes it derive the membership again
 	}
 }
 
@@ -140,14 +139,10 @@ func (l *lossRun) fail(kind shared.Kind, away *proc) {
 	}
 	l.successor = pick(l.r, survivors...)
 	for _, p := range survivors {
-		if l.cause != noConfiguration {
-			require.Len(l.t, p.disk.shared.State.Voters, 1)
-		} else if p.disk.shared.State.Voters != nil { // as after a rollback to release 0.3.0
-			p.crash(keepAll, 0, false)
-			p.disk.shared.State.Voters = nil
-			p.start(true)
-			l.await("the restart", func() bool { return p.data.synced && p.view != nil && p.view.Nodes[p.view.Me].InSync })
-		}
+		require.Len(l.t, p.disk.shared.State.Voters, 1)
+	}
+	if l.cause == noConfiguration || l.cause == emptyState {
+		l.dropVoters(slices.DeleteFunc(l.running(), func(p *proc) bool { return w.shared.holders[p] }))
 	}
 	if l.cause != newEra {
 		l.pin(l.successor)
@@ -156,7 +151,7 @@ func (l *lossRun) fail(kind shared.Kind, away *proc) {
 		p.crash(keepAll, 0, false)
 	}
 	switch l.cause {
-	case noConfiguration:
+	case noConfiguration, emptyState:
 	case forgottenVoter:
 		l.remove(l.voter)
 	case offlineOldVoter:
@@ -167,12 +162,29 @@ func (l *lossRun) fail(kind shared.Kind, away *proc) {
 	}
 }
 
+// dropVoters restarts nodes as after a rollback to release 0.3.0, or without their file.
+func (l *lossRun) dropVoters(nodes []*proc) {
+	for _, p := range nodes {
+		p.crash(keepAll, 0, false)
+		if p.disk.shared.State.Voters = nil; l.cause == emptyState {
+			p.disk.shared = shared.Register{}
+		}
+	}
+	for _, p := range nodes {
+		p.start(true)
+	}
+	l.await("the restart", func() bool {
+		return !slices.ContainsFunc(nodes, func(p *proc) bool { return !p.data.synced || p.view == nil || !p.view.Nodes[p.view.Me].InSync })
+	})
+}
+
 // requireLost requires that the survivors choose a state that does not descend from the holders' last one.
 func (l *lossRun) requireLost() {
 	l.t.Helper()
 	var found bool
 	l.changeOften(l.successor, l.w.plan.Seed%2 == 0, func(d *shared.Draft) { _, found = d.Get(shared.Setting, witness) })
 	require.False(l.t, found, "the change was not lost")
+	require.Equal(l.t, l.cause == emptyState, l.successor.disk.shared.State.Provisional)
 	require.Equal(l.t, l.cause == newEra, l.w.check.era != 0)
 }
 
@@ -207,7 +219,7 @@ func (l *lossRun) reunite() {
 
 // TestLostSharedChange is the matrix of the causes of a loss and the kinds of state.
 func TestLostSharedChange(t *testing.T) {
-	for _, cause := range []lossCause{noConfiguration, forgottenVoter, offlineOldVoter, newEra} {
+	for _, cause := range []lossCause{noConfiguration, emptyState, forgottenVoter, offlineOldVoter, newEra} {
 		for _, s := range lossScenarios {
 			for seed := *simSeed; seed < *simSeed+uint64(seedCount(10, 1)); seed++ {
 				t.Run(fmt.Sprintf("%s/%s/%d", cause, s.name, seed), func(t *testing.T) { s.run(t, seed, cause) })

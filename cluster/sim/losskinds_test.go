@@ -79,11 +79,9 @@ func (c groupsLoss) run(t *testing.T, seed uint64, cause lossCause) {
 	if g.names, g.lasting = []string{group}, true; c.move || c.reuse {
 		g.writes, g.value, g.copies[home] = 1, 1, 1
 	}
-	if cause != noConfiguration { // the shards confirm the register, so that both sides number their steps from there
-		l.voter.srv.shared.groups.submit(nil)
-		l.await("the register", func() bool { return l.voter.srv.shared.groups.proposal == nil })
-		l.turn(slices.Repeat(shards, 2)...)
-	}
+	l.voter.srv.shared.groups.submit(nil) // the shards confirm the register, so that both sides number their steps from there
+	l.await("the register", func() bool { return l.voter.srv.shared.groups.proposal == nil })
+	l.turn(slices.Repeat(shards, 2)...)
 	if c.move {
 		moveTo = group
 	} else if c.reuse {
@@ -245,8 +243,16 @@ func loseCancellation(t *testing.T, seed uint64, cause lossCause) {
 	s.fail("standby", nil)
 	s.requireLost()
 	s.awaitFailovers()
-	s.switchOver()
-	s.reunite()
+	if cause == emptyState { // the holders' state will return, so the demotion must wait for them
+		tries := 0
+		s.promote(1, func(*promoteTool) bool { s.following, tries = true, tries+1; return tries > 1000 })
+		require.Zero(t, s.regions[1].writes())
+		s.reunite()
+		s.switchOver()
+	} else {
+		s.switchOver()
+		s.reunite()
+	}
 	s.requireOneWriter()
 }
 
@@ -273,6 +279,7 @@ func loseDeclaration(t *testing.T, seed uint64, cause lossCause) {
 	l.reunite()
 
 	plan := awaitShape(t, f)
+	require.Equal(t, cause != emptyState, plan.Record.Spec == earlier)
 	require.Nil(t, f.w.bad)
 	require.Empty(t, f.w.unwell())
 	require.Zero(t, f.w.counts.LostWrites)
@@ -307,9 +314,12 @@ func loseDefinition(t *testing.T, seed uint64, cause lossCause) {
 	create(l.successor, "books SCHEMA year NUMERIC")
 	acknowledged := digest(l.successor)
 	require.NotEqual(t, digest(l.voter), acknowledged)
+	if cause == emptyState { // a provisional state yields
+		acknowledged = digest(l.voter)
+	}
 	l.reunite()
 	for _, p := range l.running() {
 		require.Equal(t, digest(l.successor), digest(p), "%s has another definition", p)
-		require.Equal(t, acknowledged, digest(p), "the lost definition has replaced a later one")
+		require.Equal(t, acknowledged, digest(p), "the wrong definition has won")
 	}
 }

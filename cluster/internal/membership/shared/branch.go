@@ -9,6 +9,9 @@ import (
 // A proposer whose quorum may have missed a change begins a new branch of the register's history. The branch is the upper part of a
 // ballot's round, so every later ballot inherits it, also those of earlier releases. A node that returns with the lost state has a
 // lower ballot, and cannot undo the changes of the new branch.
+//
+// An empty register must not win that way: its node may have lost its file, and a silent member may have all users and settings. A
+// state that begins empty is therefore provisional, and stays in branch 0, until every member has answered one proposal.
 
 const (
 	// BranchShift is the number of bits of a round that count within its branch. An overflow only begins another branch.
@@ -32,10 +35,17 @@ func firstRound(voterVersion uint64) uint64 {
 	return (eras<<versionFieldBits | changes) << BranchShift
 }
 
-// mayMissChanges reports whether a quorum that has none of the members that satisfy in may have chosen a later state.
+// provisional reports whether a state that is made from the register's is provisional, given the members that have replied.
+func (m *Machine) provisional(replied func(Member) bool) bool {
+	return (m.register.Accepted == Ballot{} || m.register.State.Provisional) &&
+		slices.ContainsFunc(m.view.Members, func(p Member) bool { return !p.Legacy && !replied(p) })
+}
+
+// mayMissChanges reports whether the members that satisfy in lack a strict majority of some recorded configuration, or the register
+// has no reliable record.
 func (m *Machine) mayMissChanges(in func(Member) bool) bool {
 	configs := m.recordedVoters()
-	return len(configs) == 0 || slices.ContainsFunc(configs, func(c Config) bool {
+	return len(configs) == 0 || m.register.State.Provisional || slices.ContainsFunc(configs, func(c Config) bool {
 		margin := 0
 		for _, weight := range c.Weights {
 			margin -= weight

@@ -259,7 +259,7 @@ func TestLostFormerVotersBlockChanges(t *testing.T) {
 	for remedy, apply := range map[string]func(*simulation){
 		"restart": func(s *simulation) { s.start(1) },
 		"forget":  func(s *simulation) { s.nodes = s.nodes[:1] },
-		"new era": func(s *simulation) { s.voters = 1 << 62 },
+		"new era": func(s *simulation) { s.voters = 1 << 48 },
 	} {
 		s := replacedVoters(t)
 		s.nodes[1].m, s.nodes[2].m = nil, nil
@@ -272,6 +272,43 @@ func TestLostFormerVotersBlockChanges(t *testing.T) {
 		s.run(time.Second, func() {})
 		require.Equal(t, []string{"1", "3"}, s.acked, remedy)
 	}
+}
+
+func TestNodeThatLostItsFileDoesNotEraseTheState(t *testing.T) {
+	s := newSimulation(t, 1, 1, 0)
+	for range 5 {
+		s.propose(0)
+		s.run(time.Second, func() {})
+	}
+	s.voters++
+	s.run(3*time.Second, func() {})
+	want := logOf(s.nodes[1].m.Register().State)
+	s.nodes[1].m, s.nodes[0].disk, s.acked = nil, Register{}.Encode(), nil
+	s.start(0)
+	s.propose(0)
+	s.run(time.Second, func() {})
+	require.True(t, s.nodes[0].m.Register().State.Provisional)
+	s.acked = nil
+	s.start(1)
+	s.run(3*time.Second, func() {})
+	require.Len(t, want, 5)
+	for _, n := range s.nodes {
+		require.Equal(t, want, logOf(n.m.Register().State))
+	}
+}
+
+func TestProvisionalStateBeginsABranchOnceAllMembersAnswer(t *testing.T) {
+	s := newSimulation(t, 1, 1, 0)
+	s.nodes[1].m = nil
+	for _, provisional := range []bool{true, false} {
+		s.propose(0)
+		s.run(time.Second, func() {})
+		state := s.nodes[0].m.Register().State
+		require.Equal(t, provisional, state.Provisional)
+		require.Equal(t, provisional, state.Branch() == 0)
+		s.start(1)
+	}
+	require.Equal(t, []string{"1", "2"}, logOf(s.nodes[0].m.Register().State))
 }
 
 func TestRecordingVotersDoesNotOvertakeALegacyProposer(t *testing.T) {

@@ -176,20 +176,22 @@ func (m *Machine) prepare(b *batch) {
 			return // see fetchNewer
 		}
 	}
-	if first := firstRound(m.view.VoterVersion); b.ballot.Round < first && m.mayMissChanges(b.granted) {
+	provisional := m.provisional(b.granted)
+	if first := firstRound(m.view.VoterVersion); b.ballot.Round < first && !provisional && m.mayMissChanges(b.granted) {
 		b.highest = Ballot{Round: first}
 		b.enter("")
 		return
 	}
-	m.edit(b)
+	m.edit(b, provisional)
 	b.state.Voters = voters
 	b.base, b.whole, b.delta = m.register.Accepted, new(b.state), b.state.delta(m.register.State.Version)
 	b.enter(Accept)
 }
 
 // edit applies the proposals to the register's state, unless that descends from an earlier round of this batch.
-func (m *Machine) edit(b *batch) {
+func (m *Machine) edit(b *batch, provisional bool) {
 	b.state = m.register.State
+	b.state.Provisional = provisional
 	if outcomes, ok := b.edits[b.state.Proposers[b.ballot.Node]]; ok {
 		b.outcomes = outcomes
 		return

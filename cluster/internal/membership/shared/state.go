@@ -79,6 +79,8 @@ type State struct {
 	Proposers map[string]uint64 `json:"proposers,omitempty"`
 	// Voters are the configurations whose quorums decide, oldest first; see voters.go. Release 0.3.0 drops them.
 	Voters []Config `json:"voters,omitempty"`
+	// Provisional marks a state that began empty while a member was silent, and that such a member may replace; see branch.go.
+	Provisional bool `json:"provisional,omitempty"`
 }
 
 func search(entries []Entry, k Key) (int, bool) {

@@ -137,13 +137,17 @@ func Read(s shared.State) (r Role, err error) {
 // ErrRoleChanged refuses a request that was made for another role.
 var ErrRoleChanged = errors.New("the cluster's role has changed")
 
+// MustWait reports whether next is a demotion in a provisional state. A returning member could undo it after the switchover.
+func MustWait(s shared.State, next Role) bool { return s.Provisional && next.State == Demoted }
+
 // Swap returns an edit that stores next if that directly follows the current role. The edit replies with the resulting role, so
 // with a next of epoch 0 it is a linearizable read. It also restores a journaled role that the shared state has lost.
 func Swap(cluster string, journaled, next Role) func(*shared.Draft) []byte {
 	return func(d *shared.Draft) []byte {
 		stored, _ := Read(d.State) // the nodes report a damaged entry
 		now := InForce(cluster, stored, journaled)
-		if next.Cluster == cluster && next.Epoch == now.Epoch+1 && slices.Contains([]State{Active, Demoted, Fenced, Standby, Detached}, next.State) {
+		follows := next.Cluster == cluster && next.Epoch == now.Epoch+1
+		if follows && slices.Contains([]State{Active, Demoted, Fenced, Standby, Detached}, next.State) && !MustWait(d.State, next) {
 			now = next
 		} else if !Outdated(cluster, stored, journaled) {
 			return Encode(now)

@@ -16,17 +16,22 @@ import (
 // ErrUnconfirmed refuses an Op until every shard has confirmed the register.
 var ErrUnconfirmed = Refusal{Reason: "a shard has not confirmed its key groups yet", Temporary: true}
 
+// enter drops the confirmations of another branch.
 func (r *Register) enter(branch uint64) {
 	if r.Branch != branch {
 		r.Branch, r.Confirmed = branch, nil
 	}
 }
 
+// firstStep is the number of the step that the last confirmation makes.
 func (r *Register) firstStep() uint64 { return r.Branch << shared.BranchShift }
 
-// unconfirmed reports whether the register waits for confirmations. Release 0.4.0 neither sends them nor waits for them.
+// unconfirmed reports whether the register waits for confirmations. Releases 0.3.0 and 0.4.0 neither send them nor wait for them.
 func (r *Register) unconfirmed(v *topology.View) bool {
-	return r.Head.Seq < r.firstStep() && !slices.ContainsFunc(v.Nodes, func(n topology.Node) bool { return n.FeatureLevel == bus.FeatureLevel2 })
+	earlier := func(n topology.Node) bool {
+		return n.FeatureLevel == bus.FeatureLevel1 || n.FeatureLevel == bus.FeatureLevel2
+	}
+	return r.Head.Seq < r.firstStep() && !slices.ContainsFunc(v.Nodes, earlier)
 }
 
 // awaits reports whether the register needs the confirmation of n. The slots of a replica whose primary was forgotten look unassigned
@@ -43,9 +48,9 @@ func (r *Register) awaitsAny(v *topology.View) bool {
 	return slices.ContainsFunc(v.Nodes, func(n topology.Node) bool { return r.awaits(v, &n) })
 }
 
-// mayConfirm reports whether confirm would change the register.
+// mayConfirm reports whether confirm would change the register. A joining node may not know all shards yet.
 func (r *Register) mayConfirm(v *topology.View) bool {
-	return v.Serving && r.unconfirmed(v) && (r.awaits(v, &v.Nodes[v.Me]) || !r.awaitsAny(v))
+	return v.Complete && v.Serving && r.unconfirmed(v) && (r.awaits(v, &v.Nodes[v.Me]) || !r.awaitsAny(v))
 }
 
 // confirm records the confirmation of the view's node. The last one ends a pending change, because no shard has an outcome for it.

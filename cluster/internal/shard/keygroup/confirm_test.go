@@ -18,6 +18,7 @@ func TestRegisterAwaitsEveryShardInANewBranch(t *testing.T) {
 		third      topology.Node
 		unassigned int
 		staleCopy  bool // the second primary has not seen the branch
+		joining    bool // it lacks a part of the view
 		waits      bool
 	}{
 		"an empty primary":             {},
@@ -26,6 +27,8 @@ func TestRegisterAwaitsEveryShardInANewBranch(t *testing.T) {
 		"a replica of such a shard":    {third: topology.Node{Role: topology.RoleReplica}, unassigned: 1, waits: true},
 		"a replica without a shard":    {third: topology.Node{Role: topology.RoleReplica}},
 		"a member of release 0.4.0":    {third: topology.Node{SlotCount: 1, FeatureLevel: bus.FeatureLevel2}},
+		"an incomplete view":           {joining: true, waits: true},
+		"a member of release 0.3.0":    {third: topology.Node{SlotCount: 1, FeatureLevel: bus.FeatureLevel1}},
 		"an edit of an earlier branch": {staleCopy: true, waits: true},
 	} {
 		c.third.ID = bus.NodeID{3}
@@ -39,7 +42,7 @@ func TestRegisterAwaitsEveryShardInANewBranch(t *testing.T) {
 			if r, _ := RegisterOf(d.State); me == 0 || !c.staleCopy {
 				m.Accepted(r)
 			}
-			v := &topology.View{Nodes: nodes, Me: me, Self: nodes[me].ID, Serving: true, Assigned: slot.Count - c.unassigned}
+			v := &topology.View{Nodes: nodes, Me: me, Self: nodes[me].ID, Serving: true, Complete: me == 0 || !c.joining, Assigned: slot.Count - c.unassigned}
 			require.NoError(t, json.Unmarshal(m.Edit(v, op)(d), &result))
 			return result
 		}

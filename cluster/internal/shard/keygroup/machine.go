@@ -110,6 +110,18 @@ func (m *Machine) Changing(installed *slot.Groups) bool {
 	return moving || m.known.Change != nil || !installed.Equal(m.Stored().Groups)
 }
 
+func isDown(n topology.Node) bool { return n.Health != topology.Online }
+
+// Awaited returns the nodes whose confirmation keeps a pending change from ending.
+func (m *Machine) Awaited(v *topology.View) (ids []string) {
+	for i := range v.Nodes {
+		if n := &v.Nodes[i]; m.known.Change != nil && m.register.unconfirmed(v) && m.register.awaits(v, n) {
+			ids = append(ids, n.ID.String())
+		}
+	}
+	return ids
+}
+
 // Unconfirmed reports whether the node's copy of the register refuses each Op with ErrUnconfirmed.
 func (m *Machine) Unconfirmed(v *topology.View) bool { return m.register.unconfirmed(v) }
 
@@ -143,6 +155,8 @@ func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Grou
 	switch {
 	case !installed.Equal(m.Stored().Groups):
 		return Install
+	case m.known.Seq > r.Head.Seq && r.Branch == 0 && slices.ContainsFunc(v.Nodes, isDown): // a provisional state would refuse it
+		return Wait
 	case r.mayConfirm(v), unpublished && (m.authored > r.Chosen.Seq || now-m.since >= publishDelay):
 		return Publish
 	case unpublished:

@@ -66,7 +66,7 @@ type Register struct {
 	Offers  []Offer `json:"offers,omitempty"`
 	Copying bool    `json:"copying,omitempty"` // see BeginCopy
 
-	// Confirmed has the IDs of the primaries that have confirmed Head in that branch of the shared state; see confirm.go.
+	// Branch is that of the shared state, and Confirmed has the IDs of the primaries that have confirmed Head in it; see confirm.go.
 	Branch    uint64   `json:"branch,omitempty"`
 	Confirmed []string `json:"confirmed,omitempty"`
 }
@@ -126,6 +126,9 @@ func (m *Machine) Edit(v *topology.View, op Op) func(*shared.Draft) []byte {
 	known, branch := m.known, m.register.Branch
 	return func(d *shared.Draft) []byte {
 		r, err := RegisterOf(d.State)
+		if err == nil && d.Provisional && known.Seq > r.Head.Seq { // the member that has the register may also have a later step
+			err = new(ErrUnconfirmed)
+		}
 		if err == nil {
 			before := string(Encode(r))
 			if known.Seq > r.Chosen.Seq {
@@ -134,7 +137,7 @@ func (m *Machine) Edit(v *topology.View, op Op) func(*shared.Draft) []byte {
 			if known.Seq > r.Head.Seq { // the shared state was lost, but the data files were not
 				r = Register{Head: known, Chosen: r.Chosen}
 			}
-			if r.enter(d.Branch()); branch == r.Branch && r.mayConfirm(v) { // in an earlier branch, the node could still learn a later step
+			if r.enter(d.Branch()); branch == r.Branch && r.mayConfirm(v) { // known counts only if it was read in this branch
 				r.confirm(v)
 			}
 			if op != nil && r.unconfirmed(v) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
@@ -104,7 +105,15 @@ func (s *Service) swap(next standby.Role) ([]byte, error) {
 	case len(v.OpenSlots) > 0 && role.Writable() && !next.Writable() && next.State != standby.Fenced:
 		return nil, errors.New("a slot is being moved key by key")
 	}
-	outcome := s.deps.Change(s.life, standby.Swap(s.cluster(), p.Role, next))
+	var waits atomic.Bool
+	swap := standby.Swap(s.cluster(), p.Role, next)
+	outcome := s.deps.Change(s.life, func(d *shared.Draft) []byte {
+		waits.Store(standby.MustWait(d.State, next))
+		return swap(d)
+	})
+	if waits.Load() {
+		return nil, resp.Error("ERR A node that may have a newer shared state does not answer. Start or forget it before the switchover")
+	}
 	return outcome.Reply, outcome.Err
 }
 

@@ -220,7 +220,7 @@ func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error), moveTo s
 	result, err := s.submit(keygroup.Propose(v, edit, moveTo))
 	if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && *refusal == keygroup.ErrUnconfirmed &&
 		s.await(keygroup.VoteTimeout, func(m *keygroup.Machine) bool { return !m.Unconfirmed(s.deps.View()) }) {
-		return s.change(edit, moveTo)
+		result, err = s.submit(keygroup.Propose(s.deps.View(), edit, moveTo))
 	}
 	if err != nil {
 		return err
@@ -239,7 +239,7 @@ func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error), moveTo s
 	_, _ = s.submit(nil) // waits for the reachable nodes; the outcome stands if it fails
 	if again, err := edit(now.Groups); err == nil && again.Equal(now.Groups) {
 		return nil
-	} else if now.Seq == outcome && now.Refusal != nil {
+	} else if (now.Seq == outcome || now.Seq%(1<<shared.BranchShift) == 0) && now.Refusal != nil { // a confirmation skips numbers
 		return now.Refusal
 	}
 	return errInDoubt
@@ -281,6 +281,14 @@ func (s *Service) Findings() (found []health.Finding) {
 			Code: "key-group-missing", Severity: health.Degraded,
 			Summary: "the cluster lacks the key groups of this node's configuration or data files: " + problem,
 			Advice:  "Remove the cause, then run KEYGROUP ADD " + strings.Join(missing, " and KEYGROUP ADD "),
+		})
+	}
+	if m, _ := s.read(); len(m.Awaited(s.deps.View())) > 0 {
+		found = append(found, health.Finding{
+			Code: "key-group-unconfirmed", Severity: health.Degraded, ClusterWide: true,
+			Summary: "a change of the key groups may have been lost, so its keys are unavailable until these nodes answer: " +
+				strings.Join(m.Awaited(s.deps.View()), " "),
+			Advice: "Start them, or remove them with sextant cluster fix.",
 		})
 	}
 	if lines := s.Advisor.costlyGroups(); len(lines) > 0 {
