@@ -35,10 +35,23 @@ func firstRound(voterVersion uint64) uint64 {
 	return (eras<<versionFieldBits | changes) << BranchShift
 }
 
-// provisional reports whether a state that is made from the register's is provisional, given the members that have replied.
-func (m *Machine) provisional(replied func(Member) bool) bool {
-	return (m.register.Accepted == Ballot{} || m.register.State.Provisional) &&
-		slices.ContainsFunc(m.view.Members, func(p Member) bool { return !p.Legacy && !replied(p) })
+// unproven reports whether the register is empty or provisional.
+func (m *Machine) unproven() bool {
+	return m.register.Accepted == Ballot{} || m.register.State.Provisional
+}
+
+// provisional reports whether a state that is made from the register's is provisional, given the members that have answered.
+func (m *Machine) provisional(answered func(Member) bool) bool {
+	return m.unproven() && (!m.view.Complete || slices.ContainsFunc(m.view.Members, func(p Member) bool { return !p.Legacy && !answered(p) }))
+}
+
+// mayEndProvisional reports whether every member has announced the register's provisional state, so that none has another. A proposal
+// that a member misses makes this false again, so the rounds do not grow while that member is silent.
+func (m *Machine) mayEndProvisional() bool {
+	return m.register.State.Provisional &&
+		!m.provisional(func(p Member) bool {
+			return p.ID == m.view.Self || p.Online && m.heard[p.ID].Accepted == m.register.Accepted
+		})
 }
 
 // mayMissChanges reports whether the members that satisfy in lack a strict majority of some recorded configuration, or the register

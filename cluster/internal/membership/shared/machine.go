@@ -205,6 +205,9 @@ func (m *Machine) Receive(from bus.NodeID, msg Message) {
 	}
 	if msg.Reply {
 		m.answered[from] = true
+		if m.unproven() && m.register.Accepted.less(msg.Accepted) { // this node must not outbid a state before it has fetched it
+			msg.Promised = Ballot{}
+		}
 		if m.batch != nil {
 			m.batch.note(from, msg)
 		}

@@ -297,18 +297,29 @@ func TestNodeThatLostItsFileDoesNotEraseTheState(t *testing.T) {
 	}
 }
 
+func TestEmptyRegisterDoesNotOutbidAStateThatItCouldNotFetch(t *testing.T) {
+	s := newSimulation(t, 1, 1, 0)
+	s.nodes[1].m = nil
+	s.propose(0)
+	m, held := s.nodes[0].m, Ballot{Round: 1 << BranchShift}
+	m.Receive(s.nodes[1].id, Message{Op: Prepare, Reply: true, Nonce: m.nonce, Ballot: m.batch.ballot, Promised: held, Accepted: held})
+	s.run(4*time.Second, func() {})
+	require.Equal(t, []string{"1"}, s.acked)
+	require.True(t, m.Register().Accepted.less(held))
+}
+
 func TestProvisionalStateBeginsABranchOnceAllMembersAnswer(t *testing.T) {
 	s := newSimulation(t, 1, 1, 0)
 	s.nodes[1].m = nil
+	s.propose(0)
 	for _, provisional := range []bool{true, false} {
-		s.propose(0)
-		s.run(time.Second, func() {})
+		s.run(4*time.Second, func() {})
 		state := s.nodes[0].m.Register().State
 		require.Equal(t, provisional, state.Provisional)
 		require.Equal(t, provisional, state.Branch() == 0)
 		s.start(1)
 	}
-	require.Equal(t, []string{"1", "2"}, logOf(s.nodes[0].m.Register().State))
+	require.Equal(t, []string{"1"}, logOf(s.nodes[0].m.Register().State))
 }
 
 func TestRecordingVotersDoesNotOvertakeALegacyProposer(t *testing.T) {

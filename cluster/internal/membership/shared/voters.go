@@ -95,12 +95,12 @@ func (m *Machine) votersOutdated() bool {
 	return (s.Version > 0 || len(s.Voters) > 0) && (len(s.Voters) > 1 || latestVersion(s.Voters) < m.view.VoterVersion)
 }
 
-// followVoters queues a proposal that changes only the configurations, so that replaced voters are not needed for long. The voters
-// take turns, in the order of Members, to avoid competing ballots. A former voter has the first turn too, because it may be waiting
-// to leave, and voters of release 0.3.0 do not use theirs.
+// followVoters queues a proposal that changes only the configurations, so that replaced voters are not needed for long. It also ends a
+// provisional state. The voters take turns, in the order of Members, to avoid competing ballots. A former voter has the first turn
+// too, because it may be waiting to leave, and voters of release 0.3.0 do not use theirs.
 func (m *Machine) followVoters() {
 	s := &m.register.State
-	if !m.votersOutdated() {
+	if !m.votersOutdated() && !m.mayEndProvisional() {
 		m.turnsFrom, m.rivals = 0, 0
 		return
 	}

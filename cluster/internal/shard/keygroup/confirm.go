@@ -34,6 +34,9 @@ func (r *Register) unconfirmed(v *topology.View) bool {
 	return r.Head.Seq < r.firstStep() && !slices.ContainsFunc(v.Nodes, earlier)
 }
 
+// awaitsRealState reports whether a provisional register lacks a step. The silent member that has it may also have a later one.
+func (r *Register) awaitsRealState(known State) bool { return r.provisional && known.Seq > r.Head.Seq }
+
 // awaits reports whether the register needs the confirmation of n. The slots of a replica whose primary was forgotten look unassigned
 // until its promotion.
 func (r *Register) awaits(v *topology.View, n *topology.Node) bool {
@@ -58,8 +61,8 @@ func (r *Register) confirm(v *topology.View) {
 	if r.Confirmed = append(r.Confirmed, v.Self.String()); r.awaitsAny(v) {
 		return
 	}
-	if r.Head.Change != nil {
-		r.end(&Refusal{Reason: "the voters were replaced during the change", Temporary: true})
+	if r.Head.Refusal = nil; r.Head.Change != nil {
+		r.end(&Refusal{Reason: "the shared state was recovered during the change", Temporary: true})
 	}
 	r.Head.Cluster, r.Head.Seq, r.Confirmed = v.Cluster.String(), r.firstStep(), nil
 }

@@ -53,3 +53,17 @@ func TestRegisterAwaitsEveryShardInANewBranch(t *testing.T) {
 		require.Equal(t, c.waits, result.Refusal != nil && *result.Refusal == ErrUnconfirmed, name)
 	}
 }
+
+func TestProvisionalStateGetsNoProposalForAStepThatItLacks(t *testing.T) {
+	v := &topology.View{Nodes: []topology.Node{{SlotCount: 1}}, Serving: true, Complete: true}
+	for provisional, want := range map[bool]Action{true: Wait, false: Publish} {
+		var m Machine
+		m.SetCluster(bus.ClusterID(0))
+		m.Learn(State{Cluster: bus.ClusterID(0).String(), Seq: 3})
+		r, err := RegisterOf(shared.State{Provisional: provisional})
+		require.NoError(t, err)
+		m.Accepted(r)
+		m.Next(0, v, nil)
+		require.Equal(t, want, m.Next(publishDelay, v, nil))
+	}
+}

@@ -110,12 +110,11 @@ func (m *Machine) Changing(installed *slot.Groups) bool {
 	return moving || m.known.Change != nil || !installed.Equal(m.Stored().Groups)
 }
 
-func isDown(n topology.Node) bool { return n.Health != topology.Online }
-
-// Awaited returns the nodes whose confirmation keeps a pending change from ending.
+// Awaited returns the nodes whose answer keeps a pending change from ending.
 func (m *Machine) Awaited(v *topology.View) (ids []string) {
 	for i := range v.Nodes {
-		if n := &v.Nodes[i]; m.known.Change != nil && m.register.unconfirmed(v) && m.register.awaits(v, n) {
+		r, n := &m.register, &v.Nodes[i]
+		if m.known.Change != nil && (r.unconfirmed(v) && r.awaits(v, n) || r.awaitsRealState(m.known) && n.Health != topology.Online) {
 			ids = append(ids, n.ID.String())
 		}
 	}
@@ -155,7 +154,7 @@ func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Grou
 	switch {
 	case !installed.Equal(m.Stored().Groups):
 		return Install
-	case m.known.Seq > r.Head.Seq && r.Branch == 0 && slices.ContainsFunc(v.Nodes, isDown): // a provisional state would refuse it
+	case r.awaitsRealState(m.known): // each proposal would raise the round towards that of the real state
 		return Wait
 	case r.mayConfirm(v), unpublished && (m.authored > r.Chosen.Seq || now-m.since >= publishDelay):
 		return Publish

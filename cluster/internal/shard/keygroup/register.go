@@ -69,6 +69,8 @@ type Register struct {
 	// Branch is that of the shared state, and Confirmed has the IDs of the primaries that have confirmed Head in it; see confirm.go.
 	Branch    uint64   `json:"branch,omitempty"`
 	Confirmed []string `json:"confirmed,omitempty"`
+
+	provisional bool // as the shared state is
 }
 
 // end ends the change of Head, and commits it unless there is a refusal.
@@ -89,6 +91,7 @@ func RegisterOf(s shared.State) (r Register, err error) {
 		}
 		r.enter(s.Branch())
 	}
+	r.provisional = s.Provisional
 	return r, nil
 }
 
@@ -126,7 +129,7 @@ func (m *Machine) Edit(v *topology.View, op Op) func(*shared.Draft) []byte {
 	known, branch := m.known, m.register.Branch
 	return func(d *shared.Draft) []byte {
 		r, err := RegisterOf(d.State)
-		if err == nil && d.Provisional && known.Seq > r.Head.Seq { // the member that has the register may also have a later step
+		if err == nil && r.awaitsRealState(known) {
 			err = new(ErrUnconfirmed)
 		}
 		if err == nil {

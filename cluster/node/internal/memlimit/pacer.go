@@ -88,7 +88,7 @@ func (p *Pacer) Step(u Usage) {
 		debug.SetGCPercent(want)
 		p.percent = want
 	}
-	if want := u.runtimeLimit(needed); max(want-p.limit, p.limit-want) > want/32 && os.Getenv("GOMEMLIMIT") == "" {
+	if want := u.runtimeLimit(needed); max(want-p.limit, p.limit-want) > want/32 && os.Getenv("GOGC")+os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(want)
 		p.limit = want
 	}
