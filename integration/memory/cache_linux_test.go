@@ -59,7 +59,7 @@ func startCache(t *testing.T, loops int, clustered bool) *cache {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	c := &cache{t: t, socket: filepath.Join(dir, "socket"), maxMB: 200 * *scale}
 	c.bound = rss.Bound(c.maxMB<<20) + outsideBytes
-	confine := newCgroup(t, rss.Bound(c.maxMB<<20)+14<<20)
+	confine := newCgroup(t, c.bound+14<<20)
 	directives := []string{"--save", "", "--unixsocket", c.socket, "--event-loops", strconv.Itoa(loops), "--value-compression", "no",
 		"--maxmemory", fmt.Sprint(c.maxMB, "mb"), "--maxmemory-policy", "volatile-ttl"}
 	if clustered {

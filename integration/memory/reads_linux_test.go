@@ -134,15 +134,16 @@ func everyRead(c *cache) {
 	}
 }
 
-// cursorReaders open cursors until the budget refuses one, and then read them.
+// cursorReaders search for all rows. Then they open cursors until the budget refuses one, and then read them.
 func cursorReaders(c *cache) {
 	c.clients.Must("FT.CREATE", "rows", "PREFIX", 1, "row:", "SCHEMA", "n", "NUMERIC")
 	defer c.clients.Must("FT.DROPINDEX", "rows", "DD")
 	writer := c.dialClient()
-	for i := range 128 * *scale {
+	for i := range 256 * *scale {
 		writer.buffer(fmt.Sprint("HSET row:", i, " n ", i, " text ", filler[:4000]))
 	}
 	writer.do()
+	c.crowd("FT.SEARCH", 2*many, encode("FT.SEARCH rows * LIMIT 0 10000"), 1)
 	var reads [][]byte
 	for len(reads) < 2*many {
 		reply := c.clients.Send(strings.Fields("FT.AGGREGATE rows * LOAD 2 n text WITHCURSOR COUNT 1"))[0]

@@ -43,7 +43,7 @@ func (k *link) discards(piece []byte, complete bool) bool {
 		a.push = piece[0] == byte(resp.KindPush)
 	}
 	if a.bytes += int64(len(piece)); !a.judged && a.bytes+k.scanner.skip >= largeReply {
-		if a.judged, a.discarded = true, k.ready && !a.push && k.sent.len() > 0 && k.sent.at(0).postpone(); a.discarded {
+		if a.judged, a.discarded = true, k.ready && !a.push && k.sent.len() > 0 && k.sent.at(0).refuses(a.bytes+k.scanner.skip); a.discarded {
 			k.partial = partialReply{}
 			k.socket.SetCost(0, true)
 		}
@@ -51,7 +51,7 @@ func (k *link) discards(piece []byte, complete bool) bool {
 	last := *a
 	if complete {
 		if *a = (arrival{}); last.discarded {
-			if c := k.sent.at(0).client(); c.turn.waiting {
+			if c := k.sent.at(0).client(); c != nil && c.turn.waiting {
 				c.turn.wanted = max(c.turn.wanted, last.bytes)
 			}
 			k.complete(discardedReply)
@@ -85,12 +85,20 @@ func (c *conn) delays(r *request) bool {
 	return true
 }
 
-// client returns the client of a request. REQUIRES: the request is not that of a NodeClient.
+// client returns the client of a request, or nil for that of a NodeClient.
 func (r *request) client() *conn {
 	if r.call != nil {
-		return r.call.task.client.conn
+		return r.call.conn
 	}
 	return r.conn
+}
+
+// refuses reports whether the large reply to r must be discarded.
+func (r *request) refuses(bytes int64) bool {
+	if r.call != nil && r.call.admit != nil {
+		return !r.call.admit(bytes)
+	}
+	return r.postpone()
 }
 
 // lacksMemory reports whether the client must not get a large reply now.

@@ -54,6 +54,9 @@ type Call struct {
 	Redirects bool
 	// Elapsed is the time that earlier attempts have taken. It is subtracted from the timeout of a blocking command.
 	Elapsed time.Duration
+	// Admit, if set, decides whether a large reply may arrive. It gets the size so far as it is known, runs on an event loop and must
+	// not block. If it refuses, the reply is discarded and the call fails with ErrOutcomeUnknown.
+	Admit func(bytes int64) bool
 	// DB and Proto override the client's, unless they are nil and 0.
 	DB    *int
 	Proto int
@@ -247,6 +250,7 @@ type attempt struct {
 	context    dispatch.LinkContext
 	raw        []byte
 	scripts    []*script
+	admit      func(bytes int64) bool
 	idempotent bool
 	dedicated  bool
 	redirects  bool
@@ -258,7 +262,7 @@ type attempt struct {
 }
 
 func (c *Client) prepare(call Call) attempt {
-	a := attempt{context: c.context, dedicated: call.Dedicated, redirects: call.Redirects, idempotent: true, pinned: c.tracking && !call.AsNode}
+	a := attempt{context: c.context, admit: call.Admit, dedicated: call.Dedicated, redirects: call.Redirects, idempotent: true, pinned: c.tracking && !call.AsNode}
 	commands := call.Multi
 	if commands == nil {
 		commands = [][][]byte{call.Argv}
@@ -379,7 +383,7 @@ func (c *Client) try(ctx context.Context, a attempt) (result, error) {
 		return result{}, err
 	}
 	done := make(chan result, 1)
-	r := &request{raw: a.raw, scripts: a.scripts, call: &callState{task: c.task, done: func(res result) { done <- res }}}
+	r := &request{raw: a.raw, scripts: a.scripts, call: &callState{task: c.task, admit: a.admit, done: func(res result) { done <- res }}}
 	l := c.loop
 	l.events.Post(func() { c.send(r, a) })
 	select {

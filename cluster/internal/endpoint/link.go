@@ -50,8 +50,9 @@ type link struct {
 type callState struct {
 	conn    *conn
 	task    *task
-	done    func(result) // must not block; nil if the result is of no interest
-	release bool         // the link returns to the pool afterwards
+	admit   func(bytes int64) bool // see Call.Admit
+	done    func(result)           // must not block; nil if the result is of no interest
+	release bool                   // the link returns to the pool afterwards
 	parked  bool
 	resume  []byte
 }

@@ -178,7 +178,7 @@ func (c *call) cursor() error {
 	for i := 0; i < len(nodes) && errors.Is(err, errNoCursor); i++ {
 		if n := &nodes[i]; !n.Myself && nodeTag(n.ID) == id>>serialBits {
 			var reply []byte
-			if reply, err = c.send(n.ID, question{Op: opCursor, User: []byte(c.userName()), args: c.args}); err == nil {
+			if reply, err = c.send(n.ID, question{Op: opCursor, User: []byte(c.userName()), args: c.args}, nil); err == nil {
 				c.out.Raw(reply)
 			}
 		}

@@ -177,8 +177,9 @@ func primaryOf(v *topology.View, id bus.NodeID) bus.NodeID {
 }
 
 func (c *call) ask(node bus.NodeID, q question) (*part, error) {
-	reply, err := c.send(node, q)
-	if err != nil {
+	arrival := arrival{budget: &c.budget}
+	reply, err := c.send(node, q, arrival.admit)
+	if err = cmp.Or(arrival.end(int64(len(reply))), err); err != nil {
 		return nil, err
 	}
 	p, fields := &part{node: node.String()}, reply.Value().Elems
@@ -186,11 +187,11 @@ func (c *call) ask(node bus.NodeID, q question) (*part, error) {
 		return nil, errMalformed
 	}
 	p.encoded = fields[1].Str
-	return p, c.budget.reserve(int64(len(reply)))
+	return p, nil
 }
 
 // send makes one attempt. It also uses a link to reach this node, so that every shard's dispatcher admits the request.
-func (c *call) send(node bus.NodeID, q question) (endpoint.Reply, error) {
+func (c *call) send(node bus.NodeID, q question, admit func(bytes int64) bool) (endpoint.Reply, error) {
 	deadline, _ := c.ctx.Deadline()
 	q.TimeoutMs = max(time.Until(deadline).Milliseconds(), 0) + 1
 	if q.Client == nil {
@@ -201,7 +202,8 @@ func (c *call) send(node bus.NodeID, q question) (endpoint.Reply, error) {
 		return nil, err
 	}
 	argv := append([][]byte{[]byte(shardCommand), header}, q.args...)
-	reply, err := c.s.cluster.Endpoint.NodeClient().ToNode(c.ctx, node, endpoint.Call{Argv: argv, AsNode: true, Dedicated: true, Proto: c.out.Proto})
+	request := endpoint.Call{Argv: argv, AsNode: true, Dedicated: true, Proto: c.out.Proto, Admit: admit}
+	reply, err := c.s.cluster.Endpoint.NodeClient().ToNode(c.ctx, node, request)
 	if refusal := endpoint.Refusal(err); refusal != "" {
 		return nil, refusal
 	} else if err != nil {

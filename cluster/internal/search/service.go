@@ -107,41 +107,6 @@ func (s *Service) Bytes() int64 {
 // QueryBytes is the working memory of queries and cursors. It takes no lock.
 func (s *Service) QueryBytes() int64 { return s.queryBytes.Load() }
 
-// budget is the memory of one query or cursor.
-type budget struct {
-	s    *Service
-	held atomic.Int64
-}
-
-// queryLimit bounds the sum of all budgets.
-func (s *Service) queryLimit() int64 {
-	if maxMemory := s.deps.MaxMemory(); maxMemory > 0 {
-		return min(max(maxMemory/queryShare, minQueryBytes), maxQueryBytes)
-	}
-	return maxQueryBytes
-}
-
-// smallQueryBytes is what a query may hold even if the node has no working memory left.
-const smallQueryBytes = 256 << 10
-
-// reserve lets a query exceed the node's working memory only while all other uses are within it.
-func (b *budget) reserve(bytes int64) error {
-	if held := b.held.Load(); bytes > 0 && held+bytes > smallQueryBytes && b.s.deps.WorkingRoom() < -held {
-		return errQueryMemory
-	}
-	if b.s.queryBytes.Add(bytes) > b.s.queryLimit() && bytes > 0 {
-		b.s.queryBytes.Add(-bytes)
-		return errQueryMemory
-	}
-	b.held.Add(bytes)
-	return nil
-}
-
-// set counts memory that another budget has just released, so it cannot fail.
-func (b *budget) set(bytes int64) { b.s.queryBytes.Add(bytes - b.held.Swap(bytes)) }
-
-func (b *budget) release() { b.s.queryBytes.Add(-b.held.Swap(0)) }
-
 // building counts the unfinished builds. Unlike FT.INFO, it ignores the vectors of later writes, which may never all be linked.
 func (s *Service) building() (n int64) {
 	for _, x := range s.indexer.current.Load().all {
