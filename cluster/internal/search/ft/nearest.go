@@ -31,8 +31,8 @@ const (
 )
 
 // nearest visits documents in the order of their approximate distances, with each one loaded into e.doc, until the rest cannot be
-// among the results. visit reports whether the document matches.
-func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candidate, distance float64) bool) {
+// among the results. visit gets no view in the hit if the document has changed, and reports whether the document matches.
+func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(candidate, hit) bool) {
 	s := vectorSearch{execution: e, vectorQuery: q, allowed: allowed}
 	s.vectors = e.index.vectors[slices.IndexFunc(e.index.vectors, func(v *vectorIndex) bool { return v.field.id == q.field.id })]
 	for _, b := range allowed {
@@ -63,7 +63,7 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 			if e.hold(2 * (mapEntryBytes + len(c.key))); !e.load(c.key, c.slot, nil) {
 				continue
 			}
-			_, unchanged := e.unchanged(c.version)
+			h, unchanged := e.unchanged(c.version)
 			if !unchanged && !e.index.def.admits(&e.doc) {
 				continue
 			}
@@ -74,7 +74,7 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 			if unchanged && (best.full() || d > bound) {
 				spare++
 			}
-			if ok && d <= bound && visit(c, d) {
+			if h.distance = d; ok && d <= bound && visit(c, h) {
 				if best.offer(&d); best.full() && best.items[0] < bound {
 					bound, improvedAt = best.items[0], spare
 				}
@@ -87,14 +87,17 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 	}
 }
 
-// unchanged returns the document of a version, and whether e.doc equals it.
+// unchanged returns the document of a version if e.doc equals it.
 func (e *execution) unchanged(version uint64) (hit, bool) {
 	i, doc, found := e.locate(version)
 	if !found {
 		return hit{}, false
 	}
 	h := hit{view: &e.views[i], doc: doc}
-	return h, h.entry().fingerprint == e.index.hash(e.doc.data)
+	if h.entry().fingerprint != e.index.hash(e.doc.data) {
+		return hit{}, false
+	}
+	return h, true
 }
 
 // distanceTo returns the distance of the nearest vector of e.doc, if it has any. REQUIRES: the document is valid.
@@ -121,8 +124,8 @@ func (e *execution) findRange(q *vectorQuery) *rangeMatches {
 	for i := range e.views {
 		allowed[i], m.docs[&e.views[i]] = e.views[i].live, nil
 	}
-	e.nearest(q, allowed, func(c candidate, d float64) bool {
-		m.distances[string(c.key)] = d
+	e.nearest(q, allowed, func(c candidate, h hit) bool {
+		m.distances[string(c.key)] = h.distance
 		if i, doc, found := e.locate(c.version); found && m.docs != nil {
 			m.docs[&e.views[i]] = append(m.docs[&e.views[i]], doc)
 		} else {
@@ -154,10 +157,10 @@ func (e *execution) eachNeighbor(visit func(hit)) {
 			defer allowed[i].release()
 		}
 	}
-	e.nearest(e.request.knn, allowed, func(c candidate, d float64) bool {
-		h, ok := e.unchanged(c.version)
+	e.nearest(e.request.knn, allowed, func(_ candidate, h hit) bool {
+		ok := h.view != nil
 		if ok {
-			h.distance, h.score = d, e.scoreOne(h)
+			h.score = e.scoreOne(h)
 		} else {
 			h, ok = e.retest()
 		}

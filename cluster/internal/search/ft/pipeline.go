@@ -65,6 +65,8 @@ func newCollector(m *meter, r *Request, p *phase) *collector {
 	c := &collector{meter: m, phase: p, width: len(r.columns), best: topList[row]{limit: p.offset + p.count, compare: p.compare}}
 	if p.grouping != nil {
 		c.groups = map[string][]accumulator{}
+	} else {
+		c.best.items = make([]row, 0, min(c.best.limit, 16))
 	}
 	return c
 }

@@ -92,7 +92,6 @@ func (x *Index) Run(r *Request, sc Scope, stats *Stats) (*Result, error) {
 // collect passes the matches through a phase, with the given columns filled.
 func (e *execution) collect(p *phase, columns []int) *collector {
 	c := newCollector(&e.meter, e.request, p)
-	c.best.items = slices.Grow(c.best.items, min(c.best.limit, 16))
 	var r row
 	visit := func(h hit) {
 		if r.hit = h; e.outranked(c, &h) {
