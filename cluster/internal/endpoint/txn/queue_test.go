@@ -38,7 +38,8 @@ func TestQueueAdmitsInOrderOfArrival(t *testing.T) {
 			ahead[b]++
 		}
 	}
-	require.Zero(t, q.Waiting()+len(q.bySlot))
+	require.Zero(t, q.Waiting())
+	require.Equal(t, make([][]*Ticket, 8), q.bySlot[:8])
 	require.True(t, q.admitted == lockTable{})
 }
 
