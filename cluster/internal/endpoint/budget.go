@@ -31,6 +31,7 @@ type arrival struct {
 	push      bool
 	judged    bool // it is large, and discarded is final
 	discarded bool
+	admitted  int64 // the bytes that Call.Admit has counted
 }
 
 // discards is called with each piece of a reply, and reports whether it has consumed the piece.
@@ -42,8 +43,8 @@ func (k *link) discards(piece []byte, complete bool) bool {
 		}
 		a.push = piece[0] == byte(resp.KindPush)
 	}
-	if a.bytes += int64(len(piece)); !a.judged && a.bytes+k.scanner.skip >= largeReply {
-		if a.judged, a.discarded = true, k.ready && !a.push && k.sent.len() > 0 && k.sent.at(0).refuses(a.bytes+k.scanner.skip); a.discarded {
+	if a.bytes += int64(len(piece)); !a.judged && a.bytes+k.scanner.skip >= max(largeReply, a.admitted+1) {
+		if k.judge(a.bytes + k.scanner.skip); a.discarded {
 			k.partial = partialReply{}
 			k.socket.SetCost(0, true)
 		}
@@ -58,6 +59,22 @@ func (k *link) discards(piece []byte, complete bool) bool {
 		}
 	}
 	return last.discarded
+}
+
+// judge decides whether to discard the arriving reply, which has at least the given size.
+func (k *link) judge(size int64) {
+	a := &k.arrival
+	if a.judged = true; !k.ready || a.push || k.sent.len() == 0 {
+		return
+	}
+	switch r := k.sent.at(0); {
+	case r.call == nil || r.call.admit == nil:
+		a.discarded = r.postpone()
+	case r.call.admit(size):
+		a.judged, a.admitted = false, size
+	default:
+		a.discarded = true
+	}
 }
 
 // overflows reports whether a small reply to r must be discarded, because the client's earlier replies add up to a large one.
@@ -91,14 +108,6 @@ func (r *request) client() *conn {
 		return r.call.conn
 	}
 	return r.conn
-}
-
-// refuses reports whether the large reply to r must be discarded.
-func (r *request) refuses(bytes int64) bool {
-	if r.call != nil && r.call.admit != nil {
-		return !r.call.admit(bytes)
-	}
-	return r.postpone()
 }
 
 // lacksMemory reports whether the client must not get a large reply now.

@@ -54,8 +54,8 @@ type Call struct {
 	Redirects bool
 	// Elapsed is the time that earlier attempts have taken. It is subtracted from the timeout of a blocking command.
 	Elapsed time.Duration
-	// Admit, if set, decides whether a large reply may arrive. It gets the size so far as it is known, runs on an event loop and must
-	// not block. If it refuses, the reply is discarded and the call fails with ErrOutcomeUnknown.
+	// Admit, if set, decides whether a large reply may arrive. The link calls it on an event loop whenever its lower bound of the
+	// size grows, so it must not block. If it refuses, the reply is discarded and the call fails with ErrOutcomeUnknown.
 	Admit func(bytes int64) bool
 	// DB and Proto override the client's, unless they are nil and 0.
 	DB    *int

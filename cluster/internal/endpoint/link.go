@@ -223,7 +223,7 @@ func (k *link) Receive(in []byte) (used int) {
 		}
 		if !complete {
 			k.partial.add(reply, k.scanner.skip)
-			k.socket.SetCost(k.partial.bytes, true)
+			k.socket.SetCost(max(k.partial.bytes-k.arrival.admitted, 0), true)
 			break
 		}
 		res := result{reply: reply}
