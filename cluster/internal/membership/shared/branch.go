@@ -10,8 +10,8 @@ import (
 // ballot's round, so every later ballot inherits it, also those of earlier releases. A node that returns with the lost state has a
 // lower ballot, and cannot undo the changes of the new branch.
 //
-// An empty register must not win that way: its node may have lost its file, and a silent member may have all users and settings. A
-// state that begins empty is therefore provisional, and stays in branch 0, until every member has answered one proposal.
+// A node with an empty register must not begin a branch: it may have lost its file, and a silent member may have all users and
+// settings. A state that begins empty is therefore provisional, and begins no branch, until every member has answered one proposal.
 
 const (
 	// BranchShift is the number of bits of a round that count within its branch. An overflow only begins another branch.
@@ -40,13 +40,19 @@ func (m *Machine) unproven() bool {
 	return m.register.Accepted == Ballot{} || m.register.State.Provisional
 }
 
+// wouldOutbid reports whether the node must ignore the ballots in msg until it has fetched the sender's state. Its next proposal could
+// otherwise replace that state with an empty one.
+func (m *Machine) wouldOutbid(msg Message) bool {
+	return m.unproven() && m.register.Accepted.less(msg.Accepted)
+}
+
 // provisional reports whether a state that is made from the register's is provisional, given the members that have answered.
 func (m *Machine) provisional(answered func(Member) bool) bool {
 	return m.unproven() && (!m.view.Complete || slices.ContainsFunc(m.view.Members, func(p Member) bool { return !p.Legacy && !answered(p) }))
 }
 
-// mayEndProvisional reports whether every member has announced the register's provisional state, so that none has another. A proposal
-// that a member misses makes this false again, so the rounds do not grow while that member is silent.
+// mayEndProvisional reports whether every member has announced the register's provisional state, so that none holds a different one.
+// A proposal that a member misses makes this false again, so the rounds do not grow while that member is silent.
 func (m *Machine) mayEndProvisional() bool {
 	return m.register.State.Provisional &&
 		!m.provisional(func(p Member) bool {

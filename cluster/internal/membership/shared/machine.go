@@ -205,7 +205,7 @@ func (m *Machine) Receive(from bus.NodeID, msg Message) {
 	}
 	if msg.Reply {
 		m.answered[from] = true
-		if m.unproven() && m.register.Accepted.less(msg.Accepted) { // this node must not outbid a state before it has fetched it
+		if m.wouldOutbid(msg) {
 			msg.Promised = Ballot{}
 		}
 		if m.batch != nil {
@@ -225,8 +225,10 @@ func (m *Machine) answer(from bus.NodeID, request Message) {
 			reply.State = new(r.State)
 		}
 	case Prepare:
-		reply.OK = !request.Ballot.less(r.Promised)
-		m.promise(request.Ballot)
+		if !m.wouldOutbid(request) { // the proposer repeats its request
+			reply.OK = !request.Ballot.less(r.Promised)
+			m.promise(request.Ballot)
+		}
 	case Accept:
 		switch {
 		case request.Ballot.less(r.Promised) || request.State == nil:

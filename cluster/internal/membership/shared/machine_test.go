@@ -308,6 +308,17 @@ func TestEmptyRegisterDoesNotOutbidAStateThatItCouldNotFetch(t *testing.T) {
 	require.True(t, m.Register().Accepted.less(held))
 }
 
+func TestEmptyRegisterDoesNotPromiseAProposerWhoseStateItLacks(t *testing.T) {
+	s := newSimulation(t, 1, 1, 0)
+	s.nodes[1].m = nil
+	m, held := s.nodes[0].m, Ballot{Round: 1 << BranchShift}
+	m.Receive(s.nodes[1].id, Message{Op: Prepare, Ballot: Ballot{Round: held.Round + 1}, Accepted: held})
+	s.propose(0)
+	s.run(4*time.Second, func() {})
+	require.Equal(t, []string{"1"}, s.acked)
+	require.True(t, m.Register().Accepted.less(held))
+}
+
 func TestProvisionalStateBeginsABranchOnceAllMembersAnswer(t *testing.T) {
 	s := newSimulation(t, 1, 1, 0)
 	s.nodes[1].m = nil

@@ -23,8 +23,14 @@ func (r *Register) enter(branch uint64) {
 	}
 }
 
-// firstStep is the number of the step that the last confirmation makes.
-func (r *Register) firstStep() uint64 { return r.Branch << shared.BranchShift }
+// firstStep is the number of the step that the last confirmation makes. A provisional register needs confirmations in branch 0 too.
+// Otherwise a new node could take steps until their number exceeds that of the shards' groups.
+func (r *Register) firstStep() uint64 {
+	if r.provisional && r.exists {
+		return max(r.Branch<<shared.BranchShift, 1)
+	}
+	return r.Branch << shared.BranchShift
+}
 
 // unconfirmed reports whether the register waits for confirmations. Releases 0.3.0 and 0.4.0 neither send them nor wait for them.
 func (r *Register) unconfirmed(v *topology.View) bool {
@@ -34,8 +40,10 @@ func (r *Register) unconfirmed(v *topology.View) bool {
 	return r.Head.Seq < r.firstStep() && !slices.ContainsFunc(v.Nodes, earlier)
 }
 
-// awaitsRealState reports whether a provisional register lacks a step. The silent member that has it may also have a later one.
-func (r *Register) awaitsRealState(known State) bool { return r.provisional && known.Seq > r.Head.Seq }
+// awaitsEarlierState reports whether a provisional register lacks a step. The silent member that has it may also have a later one.
+func (r *Register) awaitsEarlierState(known State) bool {
+	return r.provisional && known.Seq > r.Head.Seq
+}
 
 // awaits reports whether the register needs the confirmation of n. The slots of a replica whose primary was forgotten look unassigned
 // until its promotion.
@@ -61,8 +69,9 @@ func (r *Register) confirm(v *topology.View) {
 	if r.Confirmed = append(r.Confirmed, v.Self.String()); r.awaitsAny(v) {
 		return
 	}
+	first := r.firstStep()
 	if r.Head.Refusal = nil; r.Head.Change != nil {
 		r.end(&Refusal{Reason: "the shared state was recovered during the change", Temporary: true})
 	}
-	r.Head.Cluster, r.Head.Seq, r.Confirmed = v.Cluster.String(), r.firstStep(), nil
+	r.Head.Cluster, r.Head.Seq, r.Confirmed = v.Cluster.String(), first, nil
 }

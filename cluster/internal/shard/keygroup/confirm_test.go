@@ -67,3 +67,29 @@ func TestProvisionalStateGetsNoProposalForAStepThatItLacks(t *testing.T) {
 		require.Equal(t, want, m.Next(publishDelay, v, nil))
 	}
 }
+
+// A node without slots proposes a change after the only primary has had its turn to confirm the register.
+func TestProvisionalStateTakesNoStepBeforeTheShardsConfirmIt(t *testing.T) {
+	nodes := []topology.Node{{ID: bus.NodeID{1}, SlotCount: 1}, {ID: bus.NodeID{2}}}
+	for shardSeq, want := range map[uint64]bool{0: true, 2: false} {
+		var machines [2]Machine
+		machines[0].SetCluster(bus.ClusterID(0))
+		machines[0].Learn(State{Cluster: bus.ClusterID(0).String(), Seq: shardSeq})
+		machines[1].SetCluster(bus.ClusterID(0))
+		d, ran := shared.State{Provisional: true}.Edit(), false
+		edit := func(me int, op Op) {
+			machines[me].Edit(&topology.View{Nodes: nodes, Me: me, Self: nodes[me].ID, Serving: me == 0, Complete: true, Assigned: slot.Count}, op)(d)
+		}
+		op := func(*Register) error { ran = true; return nil }
+		edit(1, op)
+		require.False(t, ran)
+		r, err := RegisterOf(d.State)
+		require.NoError(t, err)
+		machines[0].Accepted(r)
+		if v := (&topology.View{Nodes: nodes, Self: nodes[0].ID, Serving: true, Complete: true}); machines[0].Next(0, v, nil) == Publish {
+			edit(0, nil)
+		}
+		edit(1, op)
+		require.Equal(t, want, ran, "the shard is at step %d", shardSeq)
+	}
+}

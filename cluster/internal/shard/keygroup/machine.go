@@ -114,7 +114,7 @@ func (m *Machine) Changing(installed *slot.Groups) bool {
 func (m *Machine) Awaited(v *topology.View) (ids []string) {
 	for i := range v.Nodes {
 		r, n := &m.register, &v.Nodes[i]
-		if m.known.Change != nil && (r.unconfirmed(v) && r.awaits(v, n) || r.awaitsRealState(m.known) && n.Health != topology.Online) {
+		if m.known.Change != nil && (r.unconfirmed(v) && r.awaits(v, n) || r.awaitsEarlierState(m.known) && n.Health != topology.Online) {
 			ids = append(ids, n.ID.String())
 		}
 	}
@@ -154,7 +154,7 @@ func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Grou
 	switch {
 	case !installed.Equal(m.Stored().Groups):
 		return Install
-	case r.awaitsRealState(m.known): // each proposal would raise the round towards that of the real state
+	case r.awaitsEarlierState(m.known): // each proposal would raise the round towards that of the earlier state
 		return Wait
 	case r.mayConfirm(v), unpublished && (m.authored > r.Chosen.Seq || now-m.since >= publishDelay):
 		return Publish

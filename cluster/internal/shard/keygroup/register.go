@@ -70,7 +70,8 @@ type Register struct {
 	Branch    uint64   `json:"branch,omitempty"`
 	Confirmed []string `json:"confirmed,omitempty"`
 
-	provisional bool // as the shared state is
+	provisional bool // copied from shared.State.Provisional
+	exists      bool // the shared state has the entry; until then the shards confirm nothing
 }
 
 // end ends the change of Head, and commits it unless there is a refusal.
@@ -90,6 +91,7 @@ func RegisterOf(s shared.State) (r Register, err error) {
 			return Register{}, fmt.Errorf("invalid key groups: %w", err)
 		}
 		r.enter(s.Branch())
+		r.exists = true
 	}
 	r.provisional = s.Provisional
 	return r, nil
@@ -129,11 +131,14 @@ func (m *Machine) Edit(v *topology.View, op Op) func(*shared.Draft) []byte {
 	known, branch := m.known, m.register.Branch
 	return func(d *shared.Draft) []byte {
 		r, err := RegisterOf(d.State)
-		if err == nil && r.awaitsRealState(known) {
+		if err == nil && r.awaitsEarlierState(known) {
 			err = new(ErrUnconfirmed)
 		}
 		if err == nil {
 			before := string(Encode(r))
+			if r.provisional && !r.exists {
+				before, r.exists = "", true
+			}
 			if known.Seq > r.Chosen.Seq {
 				r.Chosen = known
 			}
