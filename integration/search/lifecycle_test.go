@@ -10,6 +10,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -276,7 +277,11 @@ func TestLifecycle(t *testing.T) {
 		awaitIndexes(first)
 		c.AwaitHealthy(entry)
 	}, func() []*proc.Node {
-		c.Tool("reshard", entry.Addr(), "--from", second.ID, "--to", target.ID, "--slots", fmt.Sprint(shardSlots/2), "--yes")
+		limit, cancel := context.WithTimeout(ctx, patience) // c.Tool allows too little time for the full size
+		defer cancel()
+		out, err := exec.CommandContext(limit, proc.Binary(), "cluster", "reshard", entry.Addr(),
+			"--from", second.ID, "--to", target.ID, "--slots", fmt.Sprint(shardSlots/2), "--yes").CombinedOutput()
+		require.NoError(t, err, "%s", out)
 		return []*proc.Node{target, second}
 	})
 
