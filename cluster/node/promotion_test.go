@@ -70,7 +70,8 @@ func TestDispatcherAgreesWithTheControllersVerdict(t *testing.T) {
 			require.Regexp(t, "LOADING|MASTERDOWN|NOREPLICAS|MISCONF", c.read(), "%+v", a)
 		case shard.Wait:
 			eventually(t, func() bool { return s.disp.Stats.Blocked.Load() == 1 }, "the write waits under %+v", a)
-			s.disp.SetAdmission(dispatchAdmission(shard.Admission{}, 0))
+			// Like the controller, the test changes RoleVersion when a promotion ends.
+			s.disp.SetAdmission(dispatchAdmission(shard.Admission{RoleVersion: 1}, 0))
 			require.Equal(t, "OK", c.read(), "%+v", a)
 		}
 	}

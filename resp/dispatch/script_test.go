@@ -1,6 +1,7 @@
 package dispatch_test
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -12,11 +13,11 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// A worker that has begun to wait for stripes before it could see that a script comes has them before the script: else its
-// loop would serve nobody until the script ends.
+// A worker that already waits for stripes gets them before a script does, or yields if it sees the script in time. Otherwise its
+// loop would serve no client until the script ends.
 func TestScriptBeginsBehindThoseWhoWaitAlready(t *testing.T) {
 	r := newRig(t, nil, nil)
-	reader, runner := r.dial(), r.dial() // on two loops
+	reader, runner, neighbor := r.dial(), r.dial(), r.dial() // reader and neighbor on one loop, runner on the other
 	low, high := "a", "b"
 	if mask := slot.Slot(r.s.Stripes() - 1); slot.OfString(low)&mask > slot.OfString(high)&mask {
 		low, high = high, low
@@ -30,16 +31,18 @@ func TestScriptBeginsBehindThoseWhoWaitAlready(t *testing.T) {
 	var end chan func()
 	select {
 	case end = <-r.stall:
-		t.Error("the script runs while a worker waits")
-	case <-time.After(50 * time.Millisecond): // it would not be here; the wait only helps to catch it
+	case <-time.After(50 * time.Millisecond): // gives a script that ignores the waiting worker time to begin
 	}
 	held.End()
 	if end == nil {
-		reader.want("*2", "$-1", "$-1")
 		end = <-r.stall
 	}
-	end <- func() {}
+	release := sync.OnceFunc(func() { end <- func() {} })
+	defer release()
+	neighbor.send("GET " + low).want("$-1")
+	release()
 	runner.want("+OK")
+	reader.want("*2", "$-1", "$-1")
 }
 
 // While a script runs nobody on another loop waits for its stripes without end: giving back watches, and ending a parked
