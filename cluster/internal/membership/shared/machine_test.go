@@ -319,6 +319,22 @@ func TestEmptyRegisterDoesNotPromiseAProposerWhoseStateItLacks(t *testing.T) {
 	require.True(t, m.Register().Accepted.less(held))
 }
 
+// A member with a slow or full disk takes each state, but never promises in time.
+func TestProvisionalStateEndsWithoutAMembersPromise(t *testing.T) {
+	s := newSimulation(t, 1, 1, 0)
+	dropPromises := func() {
+		s.flight = slices.DeleteFunc(s.flight, func(p packet) bool {
+			msg, err := decodeMessage(p.data)
+			require.NoError(t, err)
+			return p.from == 1 && msg.Op == Prepare && msg.Reply
+		})
+	}
+	s.propose(0)
+	s.run(10*time.Second, dropPromises)
+	require.Equal(t, []string{"1"}, s.acked)
+	require.False(t, s.nodes[0].m.Register().State.Provisional)
+}
+
 func TestProvisionalStateBeginsABranchOnceAllMembersAnswer(t *testing.T) {
 	s := newSimulation(t, 1, 1, 0)
 	s.nodes[1].m = nil
