@@ -60,7 +60,7 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 		if refusal := s.approve(ctx, c, queued.Cmd); refusal != "" {
 			return refusal
 		}
-		calls[i] = call
+		calls[i] = s.overlay.Begin(call)
 	}
 	reply, refusal := s.change(ctx, func(d *shared.Draft) []byte {
 		reply := resp.NewWriter(nil, c.Proto())

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/script"
 	"github.com/sextantdb/sextant/resp/command/users"
+	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 )
@@ -22,6 +23,15 @@ type Call struct {
 	Argv [][]byte
 	// Elsewhere lists the libraries of all shards, if the call Flushes.
 	Elsewhere []string
+
+	local *lua.Libraries // set by Begin
+}
+
+// Begin returns the call that Edit takes. It records the node's libraries, because the node also applies an attempt that loses to a
+// competing change, and the next attempt must not find the call's own effect.
+func (o *Overlay) Begin(c Call) Call {
+	c.local = o.node.Scripts.Libraries()
+	return c
 }
 
 // Flushes reports whether the call deletes the libraries that it does not name.
@@ -50,7 +60,7 @@ func (o *Overlay) IsLocal(c Call) bool {
 }
 
 // Edit writes the effect of a call to a draft, and its reply to out. It does not change the node. An item without an entry starts
-// from its value on this node.
+// from its value on this node. REQUIRES: c comes from Begin.
 func (o *Overlay) Edit(d *shared.Draft, c Call, out *resp.Writer) {
 	switch name := c.Cmd.FullName(); name {
 	case "CONFIG|SET":
@@ -165,7 +175,7 @@ func (o *Overlay) editSettings(d *shared.Draft, params []admin.Param) resp.Error
 
 func (o *Overlay) editLibraries(d *shared.Draft, c Call, out *resp.Writer) {
 	engine := o.node.NewScripts()
-	for _, l := range o.node.Scripts.Libraries().List() {
+	for _, l := range c.local.List() {
 		if _, isShared := d.Get(shared.Library, l.Name); !isShared {
 			_, _ = engine.Load([]byte(l.Code), true) // it has loaded before; without it, only a name conflict goes unnoticed
 		}
