@@ -46,19 +46,18 @@ func (m *Machine) wouldOutbid(msg Message) bool {
 	return m.unproven() && m.register.Accepted.less(msg.Accepted)
 }
 
-// provisional reports whether a state that is made from the register's is provisional, given the members that have answered. A member
-// that has announced the register's provisional state holds no other one, so it need not answer: its disk may be slow or full.
+// provisional reports whether a state that is made from the register's is provisional, given the members that have answered.
 func (m *Machine) provisional(answered func(Member) bool) bool {
-	return m.unproven() && (!m.view.Complete || slices.ContainsFunc(m.view.Members, func(p Member) bool {
-		announced := m.register.State.Provisional && p.Online && m.heard[p.ID].Accepted == m.register.Accepted
-		return !p.Legacy && !announced && !answered(p)
-	}))
+	return m.unproven() && (!m.view.Complete || slices.ContainsFunc(m.view.Members, func(p Member) bool { return !p.Legacy && !answered(p) }))
 }
 
-// mayEndProvisional reports whether the next proposal would end the provisional state. A proposal that a member misses makes this false
-// again, so the rounds do not grow while that member is silent.
+// mayEndProvisional reports whether every member has announced the register's provisional state, so that none holds a different one.
+// A proposal that a member misses makes this false again, so the rounds do not grow while that member is silent.
 func (m *Machine) mayEndProvisional() bool {
-	return m.register.State.Provisional && !m.provisional(func(p Member) bool { return p.ID == m.view.Self })
+	return m.register.State.Provisional &&
+		!m.provisional(func(p Member) bool {
+			return p.ID == m.view.Self || p.Online && m.heard[p.ID].Accepted == m.register.Accepted
+		})
 }
 
 // mayMissChanges reports whether the members that satisfy in lack a strict majority of some recorded configuration, or the register

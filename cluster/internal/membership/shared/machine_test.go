@@ -28,6 +28,8 @@ type simulation struct {
 	acked   []string // changes that were acknowledged
 	refused []string // changes that were reported as not applied
 	refusal error    // of the last such change
+
+	promises func(*packet, *Message) // if set, alters the promises of node 1
 }
 
 type simNode struct {
@@ -108,7 +110,12 @@ func (s *simulation) perform(i int) {
 		for sent := false; !sent || s.rng.Float64() < s.loss; sent = true {
 			delay := time.Duration(s.rng.ExpFloat64() * (0.002 + s.loss/4) * float64(time.Second))
 			if s.rng.Float64() >= s.loss {
-				s.flight = append(s.flight, packet{i, int(out.To[0]), s.now + delay, encode(out.Message, out.State)})
+				p := packet{from: i, to: int(out.To[0]), at: s.now + delay}
+				if s.promises != nil && i == 1 && out.Op == Prepare && out.Reply {
+					s.promises(&p, &out.Message)
+				}
+				p.data = encode(out.Message, out.State)
+				s.flight = append(s.flight, p)
 			}
 		}
 	}
@@ -319,20 +326,21 @@ func TestEmptyRegisterDoesNotPromiseAProposerWhoseStateItLacks(t *testing.T) {
 	require.True(t, m.Register().Accepted.less(held))
 }
 
-// A member with a slow or full disk takes each state, but never promises in time.
-func TestProvisionalStateEndsWithoutAMembersPromise(t *testing.T) {
-	s := newSimulation(t, 1, 1, 0)
-	dropPromises := func() {
-		s.flight = slices.DeleteFunc(s.flight, func(p packet) bool {
-			msg, err := decodeMessage(p.data)
-			require.NoError(t, err)
-			return p.from == 1 && msg.Op == Prepare && msg.Reply
-		})
+func TestProvisionalStateEndsBesideAMemberWithABadDisk(t *testing.T) {
+	for disk, answer := range map[string]func(*packet, *Message){
+		"full": func(_ *packet, promise *Message) { promise.OK = false },
+		"slow": func(p *packet, _ *Message) { p.at += stragglerWait * 3 / 2 },
+	} {
+		s := newSimulation(t, 1, 1, 0)
+		s.nodes[1].m = nil
+		s.propose(0)
+		s.run(time.Second, func() {})
+		require.True(t, s.nodes[0].m.Register().State.Provisional)
+		s.promises = answer
+		s.start(1)
+		s.run(10*time.Second, func() {})
+		require.False(t, s.nodes[0].m.Register().State.Provisional, disk)
 	}
-	s.propose(0)
-	s.run(10*time.Second, dropPromises)
-	require.Equal(t, []string{"1"}, s.acked)
-	require.False(t, s.nodes[0].m.Register().State.Provisional)
 }
 
 func TestProvisionalStateBeginsABranchOnceAllMembersAnswer(t *testing.T) {

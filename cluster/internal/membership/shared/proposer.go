@@ -165,7 +165,7 @@ func (m *Machine) prepare(b *batch) {
 	if b.quorumAt == 0 {
 		b.quorumAt = m.now
 	}
-	if !m.view.allPresent(b.replied) && m.now < b.quorumAt+stragglerWait {
+	if m.awaitsStragglers(b) {
 		return
 	}
 	for _, reply := range b.replies {
@@ -176,7 +176,7 @@ func (m *Machine) prepare(b *batch) {
 			return // see fetchNewer
 		}
 	}
-	provisional := m.provisional(b.granted)
+	provisional := m.provisional(b.replied)
 	if first := firstRound(m.view.VoterVersion); b.ballot.Round < first && !provisional && m.mayMissChanges(b.granted) {
 		b.highest = Ballot{Round: first}
 		b.enter("")
@@ -186,6 +186,15 @@ func (m *Machine) prepare(b *batch) {
 	b.state.Voters = voters
 	b.base, b.whole, b.delta = m.register.Accepted, new(b.state), b.state.delta(m.register.State.Version)
 	b.enter(Accept)
+}
+
+// awaitsStragglers reports whether a Prepare that has its quorum waits for more replies. A proposal that is to end a provisional state
+// needs all of them, and would otherwise be repeated for as long as a member has a slow disk.
+func (m *Machine) awaitsStragglers(b *batch) bool {
+	if b.proposals[0].internal && m.mayEndProvisional() {
+		return m.provisional(b.replied) && m.now < b.quorumAt+m.view.NodeTimeout
+	}
+	return !m.view.allPresent(b.replied) && m.now < b.quorumAt+stragglerWait
 }
 
 // edit applies the proposals to the register's state, unless that descends from an earlier round of this batch.

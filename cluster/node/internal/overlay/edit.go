@@ -24,14 +24,30 @@ type Call struct {
 	// Elsewhere lists the libraries of all shards, if the call Flushes.
 	Elsewhere []string
 
-	local *lua.Libraries // set by Begin
+	// Set by Begin.
+	libraries *lua.Libraries
+	users     map[string]string // the rules of those that the call names
 }
 
-// Begin returns the call that Edit takes. It records the node's libraries, because the node also applies an attempt that loses to a
-// competing change, and the next attempt must not find the call's own effect.
+// Begin returns the call that Edit takes. It records the node's libraries and users, because the node also applies an attempt that
+// loses to a competing change, and the next attempt must not find the call's own effect.
 func (o *Overlay) Begin(c Call) Call {
-	c.local = o.node.Scripts.Libraries()
+	c.libraries, c.users = o.node.Scripts.Libraries(), map[string]string{}
+	for _, name := range c.userNames() {
+		c.users[string(name)] = o.rulesHere(string(name))
+	}
 	return c
+}
+
+// userNames returns the users that the call changes by name.
+func (c Call) userNames() [][]byte {
+	switch c.Cmd.FullName() {
+	case "ACL|SETUSER":
+		return c.Argv[2:3]
+	case "ACL|DELUSER":
+		return c.Argv[2:]
+	}
+	return nil
 }
 
 // Flushes reports whether the call deletes the libraries that it does not name.
@@ -69,10 +85,8 @@ func (o *Overlay) Edit(d *shared.Draft, c Call, out *resp.Writer) {
 		} else {
 			out.OK()
 		}
-	case "ACL|SETUSER":
-		o.editUsers(d, c, c.Argv[2:3], out)
-	case "ACL|DELUSER":
-		o.editUsers(d, c, c.Argv[2:], out)
+	case "ACL|SETUSER", "ACL|DELUSER":
+		o.editUsers(d, c, out)
 	default:
 		o.editLibraries(d, c, out)
 	}
@@ -95,13 +109,21 @@ func runOn(family []command.Command, c Call, out *resp.Writer) bool {
 	panic("overlay: no handler for " + c.Cmd.FullName())
 }
 
-// copyUser defines a user in list as the draft or else this node has it.
-func (o *Overlay) copyUser(d *shared.Draft, list *acl.List, name string) {
-	e, isShared := d.Get(shared.User, name)
-	if account := o.node.Users.Get(name); !isShared && account != nil {
+// rulesHere returns the rules of a user on this node, or "" if there is no such user.
+func (o *Overlay) rulesHere(name string) string {
+	if account := o.node.Users.Get(name); account != nil {
 		if u := account.User(); u != nil {
-			e.Value = shared.Text(u.Text())
+			return u.Text()
 		}
+	}
+	return ""
+}
+
+// copyUser defines a user in list as the draft has it, or else by its local rules.
+func copyUser(d *shared.Draft, list *acl.List, name, local string) {
+	e, isShared := d.Get(shared.User, name)
+	if !isShared {
+		e.Value = shared.Text(local)
 	}
 	if e.Value == "" {
 		return
@@ -111,10 +133,10 @@ func (o *Overlay) copyUser(d *shared.Draft, list *acl.List, name string) {
 	}
 }
 
-func (o *Overlay) editUsers(d *shared.Draft, c Call, names [][]byte, out *resp.Writer) {
-	list, mark := o.scratchUsers(), out.Len()
+func (o *Overlay) editUsers(d *shared.Draft, c Call, out *resp.Writer) {
+	names, list, mark := c.userNames(), o.scratchUsers(), out.Len()
 	for _, name := range names {
-		o.copyUser(d, list, string(name))
+		copyUser(d, list, string(name), c.users[string(name)])
 	}
 	if !runOn(users.Commands(users.Deps{Users: list, Enforce: func(*command.Ctx, acl.Change) {}}), c, out) {
 		return
@@ -166,7 +188,7 @@ func (o *Overlay) editSettings(d *shared.Draft, params []admin.Param) resp.Error
 	}
 	if slices.Contains(names, requirePass) {
 		list := o.scratchUsers()
-		o.copyUser(d, list, acl.DefaultName)
+		copyUser(d, list, acl.DefaultName, o.rulesHere(acl.DefaultName))
 		list.RequirePass(scratch.Now().RequirePass)
 		d.Set(shared.User, acl.DefaultName, list.Default().User().Text())
 	}
@@ -175,7 +197,7 @@ func (o *Overlay) editSettings(d *shared.Draft, params []admin.Param) resp.Error
 
 func (o *Overlay) editLibraries(d *shared.Draft, c Call, out *resp.Writer) {
 	engine := o.node.NewScripts()
-	for _, l := range c.local.List() {
+	for _, l := range c.libraries.List() {
 		if _, isShared := d.Get(shared.Library, l.Name); !isShared {
 			_, _ = engine.Load([]byte(l.Code), true) // it has loaded before; without it, only a name conflict goes unnoticed
 		}

@@ -7,22 +7,33 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/script"
+	"github.com/sextantdb/sextant/resp/command/users"
 	"github.com/sextantdb/sextant/resp/lua"
 )
 
-// The node applies the first attempt of each call, and then a competing state that lacks it.
+// The node applies the first attempt of each call, and then edits a competing state that lacks it.
 func TestRepeatedAttemptDoesNotSeeItsOwnEffect(t *testing.T) {
 	newScripts := func() *lua.Engine { return lua.New(lua.Options{}) }
-	o := &Overlay{node: Node{Scripts: newScripts(), NewScripts: newScripts, Exclusive: func(f func()) { f() }}}
-	o.Forget()
-	table, err := command.New(nil, script.Commands(script.Deps{Engine: o.node.Scripts}))
+	table, err := command.New(nil, script.Commands(script.Deps{}), users.Commands(users.Deps{}))
 	require.NoError(t, err)
+	cfg, err := config.Load(nil, t.TempDir(), nil)
+	require.NoError(t, err)
+	o := New(cfg, shared.State{})
+	o.Attach(Node{
+		Table: table, Users: acl.NewList(), Enforce: func(acl.Change) {}, Scripts: newScripts(), NewScripts: newScripts,
+		Exclusive: func(f func()) { f() }, Loading: func() bool { return false },
+	})
 	for _, step := range []struct{ words, reply string }{
 		{"FUNCTION|LOAD|#!lua name=lib\nredis.register_function('f', function() end)", "$3\r\nlib\r\n"},
 		{"FUNCTION|DELETE|lib", "+OK\r\n"},
+		{"ACL|SETUSER|app|>secret", "+OK\r\n"},
+		{"ACL|SETUSER|app|<secret", "+OK\r\n"},
+		{"ACL|DELUSER|app", ":1\r\n"},
 	} {
 		argv := bytes.Split([]byte(step.words), []byte("|"))
 		cmd, refusal := table.Find(argv)
@@ -31,10 +42,8 @@ func TestRepeatedAttemptDoesNotSeeItsOwnEffect(t *testing.T) {
 		for range 2 {
 			d, out := shared.State{}.Edit(), resp.NewWriter(nil, resp.RESP2)
 			o.Edit(d, call, out)
-			require.Equal(t, step.reply, string(out.Bytes()))
-			require.Len(t, d.Of(shared.Library), 1)
-			require.NoError(t, o.applyLibraries(d.State))
-			require.NoError(t, o.applyLibraries(shared.State{}))
+			require.Equal(t, step.reply, string(out.Bytes()), step.words)
+			require.NoError(t, o.Apply(d.State))
 		}
 	}
 }
