@@ -151,8 +151,8 @@ func (r *Replica) leaveLocked() {
 	if r.updateHoldLocked(); r.hold != nil {
 		r.hold.Detach()
 		r.e.absent.add(absentReplica{
-			node: r.member.Node, hosts: []string{r.address()}, port: r.port, last: r.progress, sent: r.sent.Load(),
-			since: r.e.deps.Now(), hold: r.hold, recalled: r.recalled,
+			node: r.member.Node, hosts: []string{r.address()}, port: r.port, last: r.progress,
+			sent: max(r.sent.Load(), r.offered.Load()), since: r.e.deps.Now(), hold: r.hold, recalled: r.recalled,
 		})
 		r.hold = nil
 	}

@@ -85,6 +85,9 @@ type Replica struct {
 	sent  atomic.Int64 // the cursor's place; written by who has the baton, read by anyone
 	stuck atomic.Bool  // the connection took no more when it was tried, or cannot be tried, or other things come first
 
+	// offered is the end of the last write that has begun. The replica can receive those bytes before sent counts them.
+	offered atomic.Int64
+
 	// Guarded by e.mu.
 	state     replicaState
 	member    Member // who it says it is, in strict mode

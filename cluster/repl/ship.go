@@ -107,6 +107,7 @@ func (r *Replica) shipSome(end int64) bool {
 		if r.wire == nil {
 			return false
 		}
+		r.offer(p)
 		n, err := r.wire.TryWrite(p)
 		r.shipped(n)
 		if err != nil || n < len(p) {
@@ -115,6 +116,9 @@ func (r *Replica) shipSome(end int64) bool {
 	}
 	return true
 }
+
+// offer precedes a write of the next bytes of the stream.
+func (r *Replica) offer(p []byte) { r.offered.Store(r.sent.Load() + int64(len(p))) }
 
 // shipped books n bytes of the stream as sent.
 func (r *Replica) shipped(n int) {
@@ -169,7 +173,9 @@ func (r *Replica) sendUpTo(end int64, buf *[]byte) bool {
 		if p == nil {
 			return true
 		}
-		n, err := r.write(p[:min(int64(len(p)), end-r.sent.Load())])
+		p = p[:min(int64(len(p)), end-r.sent.Load())]
+		r.offer(p)
+		n, err := r.write(p)
 		r.shipped(n)
 		if err != nil {
 			return false

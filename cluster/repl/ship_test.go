@@ -207,3 +207,25 @@ func TestALoopShipsNoMoreThanThereWas(t *testing.T) {
 	r.goOn <- struct{}{} // its goroutine has the baton now, and sends the rest
 	require.Eventually(t, func() bool { return r.sent.Load() == all }, time.Minute, time.Millisecond)
 }
+
+// The connection ends after the replica has received bytes of a write that has not returned.
+func TestReplicaIsRecognizedByBytesOfAnUnfinishedWrite(t *testing.T) {
+	e, _ := shippingEngine(t, withTail)
+	ours, theirs := net.Pipe()
+	h, end := e.Stream.History()
+	c, _, err := e.Stream.Resume(h.ID, end)
+	require.NoError(t, err)
+	had := e.Stream.Offset() + 1
+	r := e.admit(ours, nil, nil, handshake{port: 1}, false, c, "")
+	e.Stream.Append(effects(0, []string{"SET", "k", "v"}))
+	e.Ship()
+	_, err = theirs.Read(make([]byte, 1))
+	require.NoError(t, err)
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.dropLocked(r)
+	require.Len(t, e.absent.list, 1)
+	e.absent.welcome([]*Replica{{handshake: handshake{port: 2, had: &had}, arrived: wallMs()}})
+	require.Empty(t, e.absent.list)
+}
