@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
@@ -60,9 +61,15 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 		if refusal := s.approve(ctx, c, queued.Cmd); refusal != "" {
 			return refusal
 		}
-		calls[i] = s.overlay.Begin(call)
+		calls[i] = call
 	}
+	begin := sync.OnceFunc(func() { // in the first attempt, because the node's items can change while the proposal is queued
+		for i := range calls {
+			calls[i] = s.overlay.Begin(calls[i])
+		}
+	})
 	reply, refusal := s.change(ctx, func(d *shared.Draft) []byte {
+		begin()
 		reply := resp.NewWriter(nil, c.Proto())
 		if u.Multi {
 			reply.Array(len(calls))

@@ -189,9 +189,9 @@ func (m *Machine) prepare(b *batch) {
 }
 
 // awaitsStragglers reports whether a Prepare that has its quorum waits for more replies. A proposal that is to end a provisional state
-// needs all of them, and would otherwise be repeated for as long as a member has a slow disk.
+// needs all of them, and would otherwise be repeated for as long as a member has a slow disk. It does not delay a queued change.
 func (m *Machine) awaitsStragglers(b *batch) bool {
-	if b.proposals[0].internal && m.mayEndProvisional() {
+	if b.proposals[0].internal && len(m.queue) == 0 && m.mayEndProvisional() {
 		return m.provisional(b.replied) && m.now < b.quorumAt+m.view.NodeTimeout
 	}
 	return !m.view.allPresent(b.replied) && m.now < b.quorumAt+stragglerWait
