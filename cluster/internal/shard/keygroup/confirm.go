@@ -45,6 +45,12 @@ func (r *Register) awaitsEarlierState(known State) bool {
 	return r.provisional && known.Seq > r.Head.Seq
 }
 
+// mayAbort reports whether the view's node may end a change that has timed out. The shards do not vote in a provisional register that
+// lacks their steps, so a node without their journal could abort one change after another until its step number replaced theirs.
+func (r *Register) mayAbort(v *topology.View) bool {
+	return !r.provisional || v.Nodes[v.Me].SlotCount > 0
+}
+
 // awaits reports whether the register needs the confirmation of n. The slots of a replica whose primary was forgotten look unassigned
 // until its promotion.
 func (r *Register) awaits(v *topology.View, n *topology.Node) bool {

@@ -93,3 +93,16 @@ func TestProvisionalStateTakesNoStepBeforeTheShardsConfirmIt(t *testing.T) {
 		require.Equal(t, want, ran, "the shard is at step %d", shardSeq)
 	}
 }
+
+func TestOnlyAShardAbortsAChangeInAProvisionalState(t *testing.T) {
+	nodes := []topology.Node{{ID: bus.NodeID{1}, SlotCount: 1}, {ID: bus.NodeID{2}}}
+	pending := State{Cluster: bus.ClusterID(0).String(), Seq: 2, Change: &Change{}}
+	for me, want := range []Action{Abort, Wait} {
+		var m Machine
+		m.SetCluster(bus.ClusterID(0))
+		m.Accepted(Register{Head: pending, Chosen: pending, provisional: true, exists: true})
+		v := &topology.View{Nodes: nodes, Me: me, Self: nodes[me].ID, Serving: true, Complete: true}
+		m.Next(0, v, nil)
+		require.Equal(t, want, m.Next(VoteTimeout, v, nil))
+	}
+}

@@ -166,7 +166,7 @@ func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Grou
 		return Idle
 	case change == nil, r.unconfirmed(v):
 		return Wait
-	case now-m.since >= change.Timeout():
+	case now-m.since >= change.Timeout() && r.mayAbort(v):
 		return Abort
 	case !v.Serving || v.SlotVer < change.MapVersion || !slices.Contains(change.Shards, shard):
 		return Wait
