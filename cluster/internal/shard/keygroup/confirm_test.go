@@ -104,5 +104,9 @@ func TestOnlyAShardAbortsAChangeInAProvisionalState(t *testing.T) {
 		v := &topology.View{Nodes: nodes, Me: me, Self: nodes[me].ID, Serving: true, Complete: true}
 		m.Next(0, v, nil)
 		require.Equal(t, want, m.Next(VoteTimeout, v, nil))
+
+		m.Accepted(Register{Head: pending, Chosen: pending, exists: true})
+		require.Equal(t, Wait, m.Next(VoteTimeout, v, nil), "the timeout begins again with the end of the provisional state")
+		require.Equal(t, Abort, m.Next(2*VoteTimeout, v, nil))
 	}
 }

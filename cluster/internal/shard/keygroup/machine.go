@@ -27,9 +27,11 @@ type Machine struct {
 	authored  uint64 // the newest step that this node has learned from its own proposal
 	move      Move   // from the shard's metadata
 
-	// The steps at the last call of Next, and since when they have not changed.
-	steps [2]uint64
-	since time.Duration
+	// The steps at the last call of Next, and since when they have not changed. The end of a provisional state counts as a change, so
+	// that the shards can restore their steps before a timeout.
+	steps       [2]uint64
+	provisional bool
+	since       time.Duration
 }
 
 // SetCluster names the node's cluster. It precedes every other input.
@@ -145,8 +147,8 @@ func TimedOut() *Refusal { return &Refusal{Reason: "a shard did not answer in ti
 // Next returns the most urgent action. installed are the groups of the store.
 func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Groups) Action {
 	r, change, shard := &m.register, m.known.Change, v.Shard.String()
-	if steps := [2]uint64{m.known.Seq, r.Head.Seq}; steps != m.steps {
-		m.steps, m.since = steps, now
+	if steps := [2]uint64{m.known.Seq, r.Head.Seq}; steps != m.steps || r.provisional != m.provisional {
+		m.steps, m.provisional, m.since = steps, r.provisional, now
 	}
 	unpublished := max(m.known.Seq, r.Head.Seq) > r.Chosen.Seq
 	move, moving := m.Move()
