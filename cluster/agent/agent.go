@@ -433,9 +433,8 @@ func (a *Agent) loop() {
 		a.drain()
 		now := a.opt.Clock()
 		if sample || now >= a.sampleAt {
-			local := a.opt.Local()
 			a.sampleAt = nextBeat(now)
-			a.step(core.Input{Kind: core.InLocal, Local: &local})
+			a.sample()
 		} else if now >= a.wake {
 			a.step(core.Input{Kind: core.InTick})
 		}
@@ -448,6 +447,9 @@ func (a *Agent) loop() {
 		}
 	}
 }
+
+// sample gives the machine the data side's current report.
+func (a *Agent) sample() { a.step(core.Input{Kind: core.InLocal, Local: new(a.opt.Local())}) }
 
 // nextBeat is when the next sample is due: at the same instant as the machine's tick, whose times are multiples too.
 func nextBeat(now core.Mono) core.Mono { return now - now%sampleEvery + sampleEvery }
@@ -538,6 +540,9 @@ func (a *Agent) feedAdmin(call adminCall) {
 		a.letGo(call.withheld)
 		call.done(core.AdminReply{Err: string(errBusy)})
 	default:
+		if k := call.admin.Kind; k == core.AdminLeave || k == core.AdminReset || k == core.AdminForget {
+			a.sample() // a departure must wait for a shared state that was first written since the last beat
+		}
 		a.tok++
 		call.tok.Store(a.tok)
 		call.admin.Tok = a.tok

@@ -54,3 +54,19 @@ func TestPulseDrivesTheLoop(t *testing.T) {
 	}
 	require.Empty(t, reports)
 }
+
+// The clock stands still, so no beat brings the report.
+func TestDepartureIsDecidedOnACurrentReport(t *testing.T) {
+	reports := make(chan struct{}, 16)
+	a, err := Open(Options{Dir: t.TempDir(), File: "nodes.conf", Core: gridConfig(0), Clock: func() core.Mono { return 7 * core.Second },
+		Local: func() core.Local { reports <- struct{}{}; return core.Local{Empty: true} },
+		Role:  func(core.RoleChange) {}, Pause: func(core.Pause) {}, Events: func([]core.Event) {}})
+	require.NoError(t, err)
+	defer a.Close()
+	<-reports // Open's
+	a.Start(silence{})
+	<-reports // the first turn's
+	_, answered := a.DoWait(core.Admin{Kind: core.AdminLeave}, time.Minute)
+	require.True(t, answered)
+	require.Len(t, reports, 1)
+}
