@@ -16,6 +16,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
+// meetPatience is the node timeout of a node whose MEET must be repeated. A node abandons a MEET after its node timeout.
+var meetPatience = strconv.FormatInt(patience.Milliseconds(), 10)
+
 // form starts primaries nodes with all slots shared out and as many replicas, all in this
 // process, and waits until they agree.
 func form(t *testing.T, primaries int, directives ...string) []*testNode {
@@ -100,7 +103,7 @@ func TestBusSecret(t *testing.T) {
 				}, "%s is set", key)
 			}
 			told := strings.Count(all[0].out.String(), " failed: handshake rejected")
-			stranger := serve(t, "cluster-enabled", "yes", "cluster-node-timeout", "2000", "cluster-bus-secret", x.stranger)
+			stranger := serve(t, "cluster-enabled", "yes", "cluster-node-timeout", meetPatience, "cluster-bus-secret", x.stranger)
 			c, in := stranger.dial(), all[0].dial()
 			require.Equal(t, "OK", c.do("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(all[0].port)))
 			count := func(c *client, name string) int { n, _ := strconv.Atoi(c.info(name)); return n }
@@ -200,7 +203,7 @@ func TestDebugOfTheBus(t *testing.T) {
 	alone := serve(t).dial()
 	require.Equal(t, "-ERR Debug option only available for cluster mode enabled setup!", alone.do("DEBUG", "CLUSTERLINK", "KILL", "ALL", "x"))
 	require.Equal(t, "OK", alone.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "1"))
-	a, b := serve(t, "cluster-enabled", "yes"), serve(t, "cluster-enabled", "yes")
+	a, b := serve(t, "cluster-enabled", "yes"), serve(t, "cluster-enabled", "yes", "cluster-node-timeout", meetPatience)
 	ac, bc := a.dial(), b.dial()
 	require.Equal(t, "-ERR value is not an integer or out of range", ac.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "nosuch"))
 	require.Equal(t, "OK", ac.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "2"))
