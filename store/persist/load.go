@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,8 +90,9 @@ var ErrNotEmpty = errors.New("the store to load into is not empty")
 // away from the data (-LOADING), then nobody ever sees half of a file: either the load ends well
 // or the store is empty again.
 type Loader struct {
-	o      LoaderOptions
-	valkey atomic.Bool // see AdoptedValkey
+	o         LoaderOptions
+	inserters int         // immutable; see startInserters
+	valkey    atomic.Bool // see AdoptedValkey
 
 	mu       sync.Mutex
 	progress LoadProgress // guarded by mu
@@ -122,7 +124,11 @@ func NewLoader(o LoaderOptions) *Loader {
 	if o.GuardLoad == nil {
 		o.GuardLoad = func() func(int64) error { return func(int64) error { return nil } }
 	}
-	return &Loader{o: o}
+	l := &Loader{o: o}
+	if processors > 1 {
+		l.inserters = processors
+	}
+	return l
 }
 
 // Progress may be called by any goroutine.
@@ -206,7 +212,9 @@ func (l *Loader) Stream(ctx context.Context, src io.Reader, size int64, o LoadOp
 			Pool: l.o.Store.ObjectPool(),
 		})),
 	}
+	ld.keys = startInserters(l.o.Store, ld.nowMs, &o, l.inserters)
 	err = ld.run(ctx)
+	err = cmp.Or(ld.keys.stop(), err) // a repeated key precedes what has stopped the reader
 	ld.r.Release()
 	ld.got.Bytes, ld.got.Empty = ld.r.Offset(), ld.r.EmptySkipped()
 	if err != nil && !o.Merge {
@@ -251,6 +259,7 @@ type load struct {
 	*Loader
 	o        LoadOptions
 	r        *rdb.Reader
+	keys     *inserters
 	nowMs    int64
 	got      Loaded
 	usedMem  int64
@@ -259,17 +268,21 @@ type load struct {
 }
 
 func (l *load) run(ctx context.Context) error {
-	var rec rdb.Record
-	var t store.Txn
+	var rec placedRecord
 	for {
-		if err := l.r.Next(&rec); err != nil {
+		if err := l.r.Next(&rec.Record); err != nil {
 			return err
+		}
+		// Other records can depend on the earlier keys, or change the key groups and with them the stripe of a key.
+		keysOnly := rec.Kind == rdb.KindKey || rec.Kind == rdb.KindSize || rec.Kind == rdb.KindSlotSize
+		if !keysOnly || l.keys.failed.Load() {
+			if err := l.keys.wait(); err != nil {
+				return err
+			}
 		}
 		switch rec.Kind {
 		case rdb.KindKey:
-			if err := l.key(&t, &rec); err != nil {
-				return err
-			}
+			l.key(&rec)
 			if err := l.o.Pace.Wait(ctx); err != nil {
 				return err
 			}
@@ -317,30 +330,23 @@ func (l *load) report() {
 	}
 }
 
-// key puts one key into the store. It locks one stripe for it: reading from src, which may
-// block, happens outside.
-func (l *load) key(t *store.Txn, rec *rdb.Record) error {
+// key passes a key on to the inserters, unless it is not wanted.
+func (l *load) key(rec *placedRecord) {
 	if !l.o.KeepExpired && rec.ExpireAt != 0 && rec.ExpireAt < l.nowMs {
 		l.got.Expired++
 		if l.o.Expired != nil {
 			l.o.Expired(rec.DB, rec.Key)
 		}
-		return nil
+		return
 	}
-	if l.o.Drop != nil && l.o.Drop(l.Loader.o.Store.Slot(rec.Key)) {
+	rec.groups = l.Loader.o.Store.Groups()
+	rec.spot = l.Loader.o.Store.SpotOf(rec.Key)
+	if l.o.Drop != nil && l.o.Drop(rec.spot.Slot) {
 		l.got.Foreign++
-		return nil
+		return
 	}
-	t.BeginKey(l.Loader.o.Store, l.nowMs, rec.Key)
-	t.SetView(store.ViewStream)
-	t.SelectDB(rec.DB)
-	existed := rec.Insert(t, l.o.Policy.LFU())
-	t.End()
-	if existed && !l.o.Merge {
-		return damaged(fmt.Errorf("RDB has duplicated key '%s' in DB %d (RDB offset %d)", rec.Key, rec.DB, rec.Offset))
-	}
+	l.keys.add(rec)
 	l.got.Keys++
-	return nil
 }
 
 // aux takes a field that says something about the file.

@@ -124,9 +124,8 @@ type Snapshot struct {
 	readers []*Stream // scratch of pass
 	errand  *errand   // in which the reader walks; may be nil
 	walk    struct {
-		slot  int           // the next; slot.Count at the end
-		pos   store.WalkPos // in it
-		batch *Batch        // being filled; may be nil
+		lanes lanes
+		batch *Batch // being filled; may be nil
 
 		drained bool // the last step emitted a backlog of deleted entries
 	}
@@ -293,7 +292,7 @@ func (sp *Snapshot) next() (*Batch, error) {
 		if b := sp.takeReady(); b != nil {
 			return sp.counted(b), nil
 		}
-		if w.slot == slot.Count {
+		if w.lanes.finished() {
 			break
 		}
 		if w.batch == nil {
@@ -305,12 +304,12 @@ func (sp *Snapshot) next() (*Batch, error) {
 			sp.step(sl, &pos)
 		} else if sp.level() == throttled && sp.collect() {
 			continue
-		} else if sp.step(slot.Slot(w.slot), &w.pos) {
+		} else if sp.step(w.lanes.next()) {
 			sp.slotsDone.Add(1)
-			w.slot, w.pos = w.slot+1, store.WalkPos{}
+			w.lanes.slotDone()
 		}
 		sp.errand.rest()
-		if w.slot == slot.Count {
+		if w.lanes.finished() {
 			sp.collect()
 		}
 		if b := w.batch; b.bytes()+b.pinned >= walkBatchBytes-holdBytes {
@@ -328,8 +327,8 @@ func (sp *Snapshot) next() (*Batch, error) {
 	return nil, io.EOF
 }
 
-// backlog returns where deleted entries wait that should go before the rest of the walk. The walk frees only those of the stripe
-// that it is in, and stays in one stripe for long if a slot is large or the store has no slots. So even without memory pressure,
+// backlog returns where deleted entries wait that should go before the rest of the walk. The walk frees only those of the stripes
+// that it is in, and stays in them for long if a slot is large or the store has no slots. So even without memory pressure,
 // a backlog above backlogBytes gets every other step.
 func (sp *Snapshot) backlog() (slot.Slot, bool) {
 	if sp.level() == relaxed && (sp.walk.drained || sp.sn.Retained().Entries <= backlogBytes) {

@@ -37,6 +37,9 @@ func (s *Stage) Grown(c Collection) {
 	}
 }
 
+// Staged reports whether a Stage holds the collection. Only the goroutine of that Stage may call it.
+func (o *Owner) Staged() bool { return o.staged }
+
 // Clear empties the stage. It frees the collection unless the store has attached it meanwhile.
 func (s *Stage) Clear() {
 	if s.held == nil {
