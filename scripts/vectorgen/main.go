@@ -151,29 +151,55 @@ func returnSum(y reg.Register) {
 	finish()
 }
 
-// countAVX2 looks up the bit count of each nibble in a table.
+// countAVX2 processes 512 bytes per iteration. Carry-save adders reduce their sixteen vectors to one (Harley and Seal's method), and a
+// table gives the bit count of each of its nibbles.
 func countAVX2() {
+	const levels = 4
 	p := kernel("countAVX2", " int", "b")
 	table, nibble := constant("nibbleBits", 0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4), splat(0x0f0f0f0f)
-	total, zero := YMM(), YMM()
-	VPXOR(total, total, total)
-	VPXOR(zero, zero, zero)
-	loop(p, []uint32{blockBytes}, func() {
-		counts := YMM()
-		VMOVDQA(zero, counts)
-		for at := 0; at < blockBytes; at += 32 {
-			low, high := YMM(), YMM()
-			VMOVDQU(Mem{Base: p[0], Disp: at}, low)
-			VPSRLW(U8(4), low, high)
-			for _, half := range []reg.VecVirtual{low, high} {
-				VPAND(nibble, half, half)
-				VPSHUFB(half, table, half)
-				VPADDB(half, counts, counts)
-			}
+	cleared := func() reg.VecVirtual {
+		y := YMM()
+		VPXOR(y, y, y)
+		return y
+	}
+	total, zero := cleared(), cleared()
+	var digits [levels]reg.VecVirtual // a bit of digits[i] counts 2^i
+	for i := range digits {
+		digits[i] = cleared()
+	}
+	// carry adds 2^level vectors, from offset at, to the digits, and returns the bits that count 2^level.
+	var carry func(level, at int) reg.VecVirtual
+	carry = func(level, at int) reg.VecVirtual {
+		if level == 0 {
+			y := YMM()
+			VMOVDQU(Mem{Base: p[0], Disp: at}, y)
+			return y
 		}
-		VPSADBW(zero, counts, counts)
-		VPADDQ(counts, total, total)
-	})
+		a, b := carry(level-1, at), carry(level-1, at+32<<(level-1))
+		digit, differ := digits[level-1], YMM()
+		VPXOR(a, b, differ)
+		VPAND(a, b, a)
+		VPAND(differ, digit, b)
+		VPXOR(differ, digit, digit)
+		VPOR(a, b, a)
+		return a
+	}
+	addCount := func(low reg.VecVirtual) {
+		high := YMM()
+		VPSRLW(U8(4), low, high)
+		for _, half := range []reg.VecVirtual{low, high} {
+			VPAND(nibble, half, half)
+			VPSHUFB(half, table, half)
+		}
+		VPADDB(high, low, low)
+		VPSADBW(zero, low, low)
+		VPADDQ(low, total, total)
+	}
+	loop(p, []uint32{32 << levels}, func() { addCount(carry(levels, 0)) })
+	for i := levels - 1; i >= 0; i-- {
+		VPADDQ(total, total, total)
+		addCount(digits[i])
+	}
 	returnSum(total)
 }
 

@@ -66,14 +66,18 @@ func foldFast(op Op, dst []byte, operands [][]byte) (done int) {
 }
 
 func countFast(b []byte) (count, done int) {
-	for hasAVX2 && len(b)-done >= blockBytes {
-		n := min((len(b)-done)/blockBytes, maxBlocks)
+	step := 4 * blockBytes // of countAVX2
+	if hasAVX512 {
+		step = blockBytes
+	}
+	for hasAVX2 && len(b)-done >= step {
+		n := min(len(b)-done, maxBlocks*blockBytes) / step
 		if hasAVX512 {
 			count += countAVX512(&b[done], n)
 		} else {
 			count += countAVX2(&b[done], n)
 		}
-		done += n * blockBytes
+		done += n * step
 	}
 	return count, done
 }

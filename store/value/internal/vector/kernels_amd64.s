@@ -367,47 +367,151 @@ TEXT ·countAVX2(SB), NOSPLIT, $0-24
 	VPBROADCASTD   X1, Y1
 	VPXOR          Y2, Y2, Y2
 	VPXOR          Y3, Y3, Y3
+	VPXOR          Y4, Y4, Y4
+	VPXOR          Y5, Y5, Y5
+	VPXOR          Y6, Y6, Y6
+	VPXOR          Y7, Y7, Y7
 	MOVQ           n+8(FP), CX
 
 loop:
-	VMOVDQA      Y3, Y4
-	VMOVDQU      (AX), Y5
-	VPSRLW       $0x04, Y5, Y6
-	VPAND        Y1, Y5, Y5
-	VPSHUFB      Y5, Y0, Y5
-	VPADDB       Y5, Y4, Y4
-	VPAND        Y1, Y6, Y6
-	VPSHUFB      Y6, Y0, Y6
-	VPADDB       Y6, Y4, Y4
-	VMOVDQU      32(AX), Y5
-	VPSRLW       $0x04, Y5, Y6
-	VPAND        Y1, Y5, Y5
-	VPSHUFB      Y5, Y0, Y5
-	VPADDB       Y5, Y4, Y4
-	VPAND        Y1, Y6, Y6
-	VPSHUFB      Y6, Y0, Y6
-	VPADDB       Y6, Y4, Y4
-	VMOVDQU      64(AX), Y5
-	VPSRLW       $0x04, Y5, Y6
-	VPAND        Y1, Y5, Y5
-	VPSHUFB      Y5, Y0, Y5
-	VPADDB       Y5, Y4, Y4
-	VPAND        Y1, Y6, Y6
-	VPSHUFB      Y6, Y0, Y6
-	VPADDB       Y6, Y4, Y4
-	VMOVDQU      96(AX), Y5
-	VPSRLW       $0x04, Y5, Y6
-	VPAND        Y1, Y5, Y5
-	VPSHUFB      Y5, Y0, Y5
-	VPADDB       Y5, Y4, Y4
-	VPAND        Y1, Y6, Y6
-	VPSHUFB      Y6, Y0, Y6
-	VPADDB       Y6, Y4, Y4
-	VPSADBW      Y3, Y4, Y4
-	VPADDQ       Y4, Y2, Y2
-	ADDQ         $0x00000080, AX
+	VMOVDQU      (AX), Y8
+	VMOVDQU      32(AX), Y9
+	VPXOR        Y8, Y9, Y10
+	VPAND        Y8, Y9, Y8
+	VPAND        Y10, Y4, Y9
+	VPXOR        Y10, Y4, Y4
+	VPOR         Y8, Y9, Y8
+	VMOVDQU      64(AX), Y9
+	VMOVDQU      96(AX), Y10
+	VPXOR        Y9, Y10, Y11
+	VPAND        Y9, Y10, Y9
+	VPAND        Y11, Y4, Y10
+	VPXOR        Y11, Y4, Y4
+	VPOR         Y9, Y10, Y9
+	VPXOR        Y8, Y9, Y10
+	VPAND        Y8, Y9, Y8
+	VPAND        Y10, Y5, Y9
+	VPXOR        Y10, Y5, Y5
+	VPOR         Y8, Y9, Y8
+	VMOVDQU      128(AX), Y9
+	VMOVDQU      160(AX), Y10
+	VPXOR        Y9, Y10, Y11
+	VPAND        Y9, Y10, Y9
+	VPAND        Y11, Y4, Y10
+	VPXOR        Y11, Y4, Y4
+	VPOR         Y9, Y10, Y9
+	VMOVDQU      192(AX), Y10
+	VMOVDQU      224(AX), Y11
+	VPXOR        Y10, Y11, Y12
+	VPAND        Y10, Y11, Y10
+	VPAND        Y12, Y4, Y11
+	VPXOR        Y12, Y4, Y4
+	VPOR         Y10, Y11, Y10
+	VPXOR        Y9, Y10, Y11
+	VPAND        Y9, Y10, Y9
+	VPAND        Y11, Y5, Y10
+	VPXOR        Y11, Y5, Y5
+	VPOR         Y9, Y10, Y9
+	VPXOR        Y8, Y9, Y10
+	VPAND        Y8, Y9, Y8
+	VPAND        Y10, Y6, Y9
+	VPXOR        Y10, Y6, Y6
+	VPOR         Y8, Y9, Y8
+	VMOVDQU      256(AX), Y9
+	VMOVDQU      288(AX), Y10
+	VPXOR        Y9, Y10, Y11
+	VPAND        Y9, Y10, Y9
+	VPAND        Y11, Y4, Y10
+	VPXOR        Y11, Y4, Y4
+	VPOR         Y9, Y10, Y9
+	VMOVDQU      320(AX), Y10
+	VMOVDQU      352(AX), Y11
+	VPXOR        Y10, Y11, Y12
+	VPAND        Y10, Y11, Y10
+	VPAND        Y12, Y4, Y11
+	VPXOR        Y12, Y4, Y4
+	VPOR         Y10, Y11, Y10
+	VPXOR        Y9, Y10, Y11
+	VPAND        Y9, Y10, Y9
+	VPAND        Y11, Y5, Y10
+	VPXOR        Y11, Y5, Y5
+	VPOR         Y9, Y10, Y9
+	VMOVDQU      384(AX), Y10
+	VMOVDQU      416(AX), Y11
+	VPXOR        Y10, Y11, Y12
+	VPAND        Y10, Y11, Y10
+	VPAND        Y12, Y4, Y11
+	VPXOR        Y12, Y4, Y4
+	VPOR         Y10, Y11, Y10
+	VMOVDQU      448(AX), Y11
+	VMOVDQU      480(AX), Y12
+	VPXOR        Y11, Y12, Y13
+	VPAND        Y11, Y12, Y11
+	VPAND        Y13, Y4, Y12
+	VPXOR        Y13, Y4, Y4
+	VPOR         Y11, Y12, Y11
+	VPXOR        Y10, Y11, Y12
+	VPAND        Y10, Y11, Y10
+	VPAND        Y12, Y5, Y11
+	VPXOR        Y12, Y5, Y5
+	VPOR         Y10, Y11, Y10
+	VPXOR        Y9, Y10, Y11
+	VPAND        Y9, Y10, Y9
+	VPAND        Y11, Y6, Y10
+	VPXOR        Y11, Y6, Y6
+	VPOR         Y9, Y10, Y9
+	VPXOR        Y8, Y9, Y10
+	VPAND        Y8, Y9, Y8
+	VPAND        Y10, Y7, Y9
+	VPXOR        Y10, Y7, Y7
+	VPOR         Y8, Y9, Y8
+	VPSRLW       $0x04, Y8, Y9
+	VPAND        Y1, Y8, Y8
+	VPSHUFB      Y8, Y0, Y8
+	VPAND        Y1, Y9, Y9
+	VPSHUFB      Y9, Y0, Y9
+	VPADDB       Y9, Y8, Y8
+	VPSADBW      Y3, Y8, Y8
+	VPADDQ       Y8, Y2, Y2
+	ADDQ         $0x00000200, AX
 	DECQ         CX
 	JNZ          loop
+	VPADDQ       Y2, Y2, Y2
+	VPSRLW       $0x04, Y7, Y8
+	VPAND        Y1, Y7, Y7
+	VPSHUFB      Y7, Y0, Y7
+	VPAND        Y1, Y8, Y8
+	VPSHUFB      Y8, Y0, Y8
+	VPADDB       Y8, Y7, Y7
+	VPSADBW      Y3, Y7, Y7
+	VPADDQ       Y7, Y2, Y2
+	VPADDQ       Y2, Y2, Y2
+	VPSRLW       $0x04, Y6, Y7
+	VPAND        Y1, Y6, Y6
+	VPSHUFB      Y6, Y0, Y6
+	VPAND        Y1, Y7, Y7
+	VPSHUFB      Y7, Y0, Y7
+	VPADDB       Y7, Y6, Y6
+	VPSADBW      Y3, Y6, Y6
+	VPADDQ       Y6, Y2, Y2
+	VPADDQ       Y2, Y2, Y2
+	VPSRLW       $0x04, Y5, Y6
+	VPAND        Y1, Y5, Y5
+	VPSHUFB      Y5, Y0, Y5
+	VPAND        Y1, Y6, Y6
+	VPSHUFB      Y6, Y0, Y6
+	VPADDB       Y6, Y5, Y5
+	VPSADBW      Y3, Y5, Y5
+	VPADDQ       Y5, Y2, Y2
+	VPADDQ       Y2, Y2, Y2
+	VPSRLW       $0x04, Y4, Y5
+	VPAND        Y1, Y4, Y4
+	VPSHUFB      Y4, Y0, Y4
+	VPAND        Y1, Y5, Y5
+	VPSHUFB      Y5, Y0, Y5
+	VPADDB       Y5, Y4, Y4
+	VPSADBW      Y3, Y4, Y4
+	VPADDQ       Y4, Y2, Y2
 	VEXTRACTI128 $0x01, Y2, X0
 	VPADDQ       X0, X2, X2
 	VPSHUFD      $0x4e, X2, X0
