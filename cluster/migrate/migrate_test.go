@@ -107,6 +107,19 @@ func (s *target) told() (calls []string, conns int) {
 
 func (s *target) port() string { _, p, _ := net.SplitHostPort(s.Addr().String()); return p }
 
+// connect gives m an idle connection for each side of a bench, so that a short MIGRATE timeout does not apply to a dial.
+func (s *target) connect(t *testing.T, m *Mover) {
+	var both []*conn
+	for range 2 {
+		c, err := m.take(s.Addr().String(), time.Minute)
+		require.NoError(t, err)
+		both = append(both, c)
+	}
+	for _, c := range both {
+		m.keep(c)
+	}
+}
+
 // bench runs MIGRATE as scripts and transactions do, within the call.
 func bench(t *testing.T, clustered bool) (*commandtest.Client, *Mover) {
 	no := func() bool { return false }
@@ -129,48 +142,49 @@ func TestWhatTheTargetIsToldAndWhatStays(t *testing.T) {
 	for _, c := range []struct {
 		name, call string // HERE is the target's host and port
 		clustered  bool
+		connected  bool // the timeout is too short for a dial
 		answer     func([]string) string
 		told       string // ";" between calls
 		reply      string
 		stays      string // of a b c
 	}{
-		{name: "a key", call: "MIGRATE HERE a 0 1000", told: "RESTORE a 0 PAYLOAD", reply: "OK", stays: "b c"},
-		{name: "a key that expires", call: "MIGRATE HERE c 0 1000", told: "RESTORE c TTL PAYLOAD", reply: "OK", stays: "a b"},
-		{name: "another database", call: "MIGRATE HERE a 3 1000", told: "SELECT 3; RESTORE a 0 PAYLOAD", reply: "OK", stays: "b c"},
-		{name: "COPY", call: "MIGRATE HERE a 0 1000 COPY", told: "RESTORE a 0 PAYLOAD", reply: "OK", stays: "a b c"},
-		{name: "REPLACE", call: "MIGRATE HERE a 0 1000 replace", told: "RESTORE a 0 PAYLOAD REPLACE", reply: "OK", stays: "b c"},
-		{name: "COPY and REPLACE", call: "MIGRATE HERE a 0 1000 COPY REPLACE", told: "RESTORE a 0 PAYLOAD REPLACE", reply: "OK", stays: "a b c"},
-		{name: "AUTH", call: "MIGRATE HERE a 0 1000 AUTH secret", told: "AUTH secret; RESTORE a 0 PAYLOAD", reply: "OK", stays: "b c"},
-		{name: "AUTH2", call: "MIGRATE HERE a 2 1000 AUTH2 alice secret", told: "AUTH alice secret; SELECT 2; RESTORE a 0 PAYLOAD", reply: "OK", stays: "b c"},
-		{name: "KEYS", call: "MIGRATE HERE '' 0 1000 KEYS a none c", told: "RESTORE a 0 PAYLOAD; RESTORE c TTL PAYLOAD", reply: "OK", stays: "b"},
-		{name: "all options", call: "MIGRATE HERE '' 1 1000 COPY REPLACE AUTH secret KEYS a b", told: "AUTH secret; SELECT 1; RESTORE a 0 PAYLOAD REPLACE; RESTORE b 0 PAYLOAD REPLACE", reply: "OK", stays: "a b c"},
-		{name: "in a cluster", clustered: true, call: "MIGRATE HERE a 0 1000", told: "RESTORE-ASKING a 0 PAYLOAD", reply: "OK", stays: "b c"},
-		{name: "no key", call: "MIGRATE HERE none 0 1000", reply: "NOKEY", stays: "a b c"},
-		{name: "no keys", call: "MIGRATE HERE '' 0 1000 KEYS x y", reply: "NOKEY", stays: "a b c"},
+		{name: "a key", call: "MIGRATE HERE a 0 60000", told: "RESTORE a 0 PAYLOAD", reply: "OK", stays: "b c"},
+		{name: "a key that expires", call: "MIGRATE HERE c 0 60000", told: "RESTORE c TTL PAYLOAD", reply: "OK", stays: "a b"},
+		{name: "another database", call: "MIGRATE HERE a 3 60000", told: "SELECT 3; RESTORE a 0 PAYLOAD", reply: "OK", stays: "b c"},
+		{name: "COPY", call: "MIGRATE HERE a 0 60000 COPY", told: "RESTORE a 0 PAYLOAD", reply: "OK", stays: "a b c"},
+		{name: "REPLACE", call: "MIGRATE HERE a 0 60000 replace", told: "RESTORE a 0 PAYLOAD REPLACE", reply: "OK", stays: "b c"},
+		{name: "COPY and REPLACE", call: "MIGRATE HERE a 0 60000 COPY REPLACE", told: "RESTORE a 0 PAYLOAD REPLACE", reply: "OK", stays: "a b c"},
+		{name: "AUTH", call: "MIGRATE HERE a 0 60000 AUTH secret", told: "AUTH secret; RESTORE a 0 PAYLOAD", reply: "OK", stays: "b c"},
+		{name: "AUTH2", call: "MIGRATE HERE a 2 60000 AUTH2 alice secret", told: "AUTH alice secret; SELECT 2; RESTORE a 0 PAYLOAD", reply: "OK", stays: "b c"},
+		{name: "KEYS", call: "MIGRATE HERE '' 0 60000 KEYS a none c", told: "RESTORE a 0 PAYLOAD; RESTORE c TTL PAYLOAD", reply: "OK", stays: "b"},
+		{name: "all options", call: "MIGRATE HERE '' 1 60000 COPY REPLACE AUTH secret KEYS a b", told: "AUTH secret; SELECT 1; RESTORE a 0 PAYLOAD REPLACE; RESTORE b 0 PAYLOAD REPLACE", reply: "OK", stays: "a b c"},
+		{name: "in a cluster", clustered: true, call: "MIGRATE HERE a 0 60000", told: "RESTORE-ASKING a 0 PAYLOAD", reply: "OK", stays: "b c"},
+		{name: "no key", call: "MIGRATE HERE none 0 60000", reply: "NOKEY", stays: "a b c"},
+		{name: "no keys", call: "MIGRATE HERE '' 0 60000 KEYS x y", reply: "NOKEY", stays: "a b c"},
 		{name: "a default time limit", call: "MIGRATE HERE a 0 0", told: "RESTORE a 0 PAYLOAD", reply: "OK", stays: "b c"},
 
-		{name: "the key is there", call: "MIGRATE HERE a 0 1000", answer: refuse("RESTORE", "-BUSYKEY Target key name already exists."),
+		{name: "the key is there", call: "MIGRATE HERE a 0 60000", answer: refuse("RESTORE", "-BUSYKEY Target key name already exists."),
 			told: "RESTORE a 0 PAYLOAD", reply: "-ERR Target instance replied with error: BUSYKEY Target key name already exists.", stays: "a b c"},
-		{name: "one of the keys is there", call: "MIGRATE HERE '' 0 1000 KEYS a b c", answer: refuse("b", "-BUSYKEY x"),
+		{name: "one of the keys is there", call: "MIGRATE HERE '' 0 60000 KEYS a b c", answer: refuse("b", "-BUSYKEY x"),
 			told: "RESTORE a 0 PAYLOAD; RESTORE b 0 PAYLOAD; RESTORE c TTL PAYLOAD", reply: "-ERR Target instance replied with error: BUSYKEY x", stays: "b"},
-		{name: "the password is wrong", call: "MIGRATE HERE a 0 1000 AUTH secret", answer: refuse("AUTH", "-WRONGPASS no"),
+		{name: "the password is wrong", call: "MIGRATE HERE a 0 60000 AUTH secret", answer: refuse("AUTH", "-WRONGPASS no"),
 			told: "AUTH secret; RESTORE a 0 PAYLOAD", reply: "-ERR Target instance replied with error: WRONGPASS no", stays: "a b c"},
-		{name: "no such database", call: "MIGRATE HERE a 99 1000", answer: refuse("SELECT", "-ERR DB index is out of range"),
+		{name: "no such database", call: "MIGRATE HERE a 99 60000", answer: refuse("SELECT", "-ERR DB index is out of range"),
 			told: "SELECT 99; RESTORE a 0 PAYLOAD", reply: "-ERR Target instance replied with error: ERR DB index is out of range", stays: "a b c"},
-		{name: "the target hangs up", call: "MIGRATE HERE a 0 1000", answer: func([]string) string { return "close" },
+		{name: "the target hangs up", call: "MIGRATE HERE a 0 60000", answer: func([]string) string { return "close" },
 			told: "RESTORE a 0 PAYLOAD; RESTORE a 0 PAYLOAD", reply: "-IOERR error or timeout reading to target instance", stays: "a b c"},
-		{name: "the target is silent", call: "MIGRATE HERE a 0 50", answer: func([]string) string { return "" },
+		{name: "the target is silent", connected: true, call: "MIGRATE HERE a 0 50", answer: func([]string) string { return "" },
 			told: "RESTORE a 0 PAYLOAD", reply: "-IOERR error or timeout reading to target instance", stays: "a b c"},
-		{name: "the target hangs up between keys", call: "MIGRATE HERE '' 0 1000 KEYS a b c", answer: refuse("b", "close"),
+		{name: "the target hangs up between keys", call: "MIGRATE HERE '' 0 60000 KEYS a b c", answer: refuse("b", "close"),
 			told: "RESTORE a 0 PAYLOAD; RESTORE b 0 PAYLOAD", reply: "-IOERR error or timeout reading to target instance", stays: "b c"},
 
-		{name: "a key and KEYS", call: "MIGRATE HERE a 0 1000 KEYS b", reply: "-ERR When using MIGRATE KEYS option, the key argument must be set to the empty string", stays: "a b c"},
-		{name: "an unknown option", call: "MIGRATE HERE a 0 1000 FAST", reply: "-ERR syntax error", stays: "a b c"},
-		{name: "AUTH without a password", call: "MIGRATE HERE a 0 1000 AUTH", reply: "-ERR syntax error", stays: "a b c"},
-		{name: "AUTH2 without a password", call: "MIGRATE HERE a 0 1000 AUTH2 alice", reply: "-ERR syntax error", stays: "a b c"},
+		{name: "a key and KEYS", call: "MIGRATE HERE a 0 60000 KEYS b", reply: "-ERR When using MIGRATE KEYS option, the key argument must be set to the empty string", stays: "a b c"},
+		{name: "an unknown option", call: "MIGRATE HERE a 0 60000 FAST", reply: "-ERR syntax error", stays: "a b c"},
+		{name: "AUTH without a password", call: "MIGRATE HERE a 0 60000 AUTH", reply: "-ERR syntax error", stays: "a b c"},
+		{name: "AUTH2 without a password", call: "MIGRATE HERE a 0 60000 AUTH2 alice", reply: "-ERR syntax error", stays: "a b c"},
 		{name: "no number of ms", call: "MIGRATE HERE a 0 soon", reply: "-ERR value is not an integer or out of range", stays: "a b c"},
-		{name: "no number of a database", call: "MIGRATE HERE a x 1000", reply: "-ERR value is not an integer or out of range", stays: "a b c"},
-		{name: "nobody listens", call: "MIGRATE 127.0.0.1 1 a 0 1000", reply: "-IOERR error or timeout writing to target instance", stays: "a b c"},
+		{name: "no number of a database", call: "MIGRATE HERE a x 60000", reply: "-ERR value is not an integer or out of range", stays: "a b c"},
+		{name: "nobody listens", call: "MIGRATE 127.0.0.1 1 a 0 60000", reply: "-IOERR error or timeout writing to target instance", stays: "a b c"},
 		{name: "no such host", call: "MIGRATE no.such.host.invalid 1 a 0 1000", reply: "-IOERR error or timeout connecting to the client", stays: "a b c"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -178,7 +192,10 @@ func TestWhatTheTargetIsToldAndWhatStays(t *testing.T) {
 			if c.answer != nil {
 				s.answer = c.answer
 			}
-			client, _ := bench(t, c.clustered)
+			client, m := bench(t, c.clustered)
+			if c.connected {
+				s.connect(t, m)
+			}
 			client.Do("MSET", "a", "1", "b", "2")
 			client.Do("SET", "c", "3", "PX", "100000")
 			argv, ok := resp.SplitArgs([]byte(strings.ReplaceAll(c.call, "HERE", "127.0.0.1 "+s.port())), nil)
@@ -190,8 +207,14 @@ func TestWhatTheTargetIsToldAndWhatStays(t *testing.T) {
 			done := client.Do(words...)
 			reply, _, _ := strings.Cut(done.String(), "\n")
 			require.Equal(t, c.reply, reply)
+			want := bothSides(c.told, reply)
+			require.Eventually(t, func() bool { // MIGRATE can time out before the target has read the request
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				return len(s.calls) >= len(want)
+			}, time.Minute, time.Millisecond, "the target receives %q", want)
 			calls, _ := s.told()
-			require.Equal(t, bothSides(c.told, reply), calls)
+			require.Equal(t, want, calls)
 			var stays, gone []string
 			for _, key := range []string{"a", "b", "c"} {
 				if client.Do("EXISTS", key).Reply.Int == 1 {
@@ -239,15 +262,15 @@ func TestConnectionsAreKept(t *testing.T) {
 		reply, _, _ := strings.Cut(done.String(), "\n")
 		return reply
 	}
-	require.Equal(t, "OK", migrate("0", "1000"))
-	require.Equal(t, "OK", migrate("0", "1000"))
+	require.Equal(t, "OK", migrate("0", "60000"))
+	require.Equal(t, "OK", migrate("0", "60000"))
 	_, conns := s.told()
 	require.Equal(t, 1, conns, "one connection serves all")
 	require.Equal(t, 1, m.Idle())
 
 	// A kept connection that the target closed meanwhile is no error.
 	s.hangUp()
-	require.Equal(t, "OK", migrate("0", "1000"))
+	require.Equal(t, "OK", migrate("0", "60000"))
 	calls, conns := s.told()
 	require.Equal(t, 1, conns)
 	require.Equal(t, []string{"RESTORE k 0 PAYLOAD", "RESTORE k 0 PAYLOAD"}, calls, "said once to each side's")
@@ -256,15 +279,17 @@ func TestConnectionsAreKept(t *testing.T) {
 	s.mu.Lock()
 	s.answer = func([]string) string { return "" }
 	s.mu.Unlock()
+	s.connect(t, m)
 	require.Equal(t, "-IOERR error or timeout reading to target instance", migrate("0", "50"))
 	require.Zero(t, m.Idle())
 	s.mu.Lock()
 	s.answer = func([]string) string { return "+OK" }
 	s.mu.Unlock()
-	require.Equal(t, "OK", migrate("0", "1000", "REPLACE"))
+	beforeLastUse := time.Now()
+	require.Equal(t, "OK", migrate("0", "60000", "REPLACE"))
 
 	// They end when nobody needs them.
-	m.dropIdle(time.Now().Add(idleFor - time.Second))
+	m.dropIdle(beforeLastUse.Add(idleFor - time.Second))
 	require.Equal(t, 1, m.Idle())
 	m.dropIdle(time.Now().Add(idleFor + time.Second))
 	require.Zero(t, m.Idle())
@@ -275,7 +300,7 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 	_, m := bench(t, false)
 	var all []*conn
 	for range maxIdle + 5 {
-		c, err := m.take(s.Addr().String(), time.Second)
+		c, err := m.take(s.Addr().String(), time.Minute)
 		require.NoError(t, err)
 		all = append(all, c)
 	}

@@ -97,6 +97,9 @@ func TestAPrimaryThatGoesIsTold(t *testing.T) {
 	events := make(chan string, 100)
 	w, wrong := New(options(events, "monitor m 127.0.0.1 "+strconv.Itoa(port)+" 1", "down-after-milliseconds m 300", "notification-script m "+script))
 	require.Nil(t, wrong)
+	w.look(func(m *sentinel.Machine, _ sentinel.Millis) { // by default, a stall of 2 s suspends failure detection for 30 s
+		require.Empty(t, m.SetTimes([]string{"tilt-trigger", "60000"}))
+	})
 	require.NoError(t, w.Start())
 	defer w.Stop()
 	await(t, events, "+monitor")

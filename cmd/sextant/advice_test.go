@@ -22,7 +22,7 @@ func TestMistakesGetSafeAdvice(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3, "--cluster-node-timeout", "2000")
 	f.create(0)
-	require.True(t, f.acceptsAllWrites())
+	f.Await("all shards accept writes", f.acceptsAllWrites)
 	members, entry := f.Nodes[:3:3], f.entry()
 
 	out := fails(t, append([]string{"cluster", "create", "--yes"}, f.Addrs()...)...)

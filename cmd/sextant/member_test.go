@@ -109,7 +109,7 @@ func TestFixClosesAndCovers(t *testing.T) {
 	// A move that was broken off with one key over there; the target's mark only; a slot that nobody has.
 	b.MustRetry("CLUSTER", "SETSLOT", "100", "IMPORTING", a.ID)
 	a.MustRetry("CLUSTER", "SETSLOT", "100", "MIGRATING", b.ID)
-	a.MustRetry("MIGRATE", "127.0.0.1", b.Port, keys[100][0], "0", "1000")
+	a.MustRetry("MIGRATE", "127.0.0.1", b.Port, keys[100][0], "0", proc.Patience.Milliseconds())
 	b.MustRetry("CLUSTER", "SETSLOT", "200", "IMPORTING", a.ID)
 	a.MustRetry("CLUSTER", "SETSLOT", "300", "MIGRATING", c.ID)
 	c.MustRetry("CLUSTER", "DELSLOTS", "16000")

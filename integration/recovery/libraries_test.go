@@ -30,7 +30,7 @@ func checkLibrariesAfterRestart(t *testing.T, added string, load func(c *proc.Cl
 	share("LOAD", library("changed", "good"))
 	share("LOAD", library("deleted", "good"))
 	dir := t.TempDir()
-	c.Tool("backup", n.Addr(), dir)
+	backUp(c, n, dir)
 	share("LOAD", "REPLACE", library("changed", "bad"))
 	share("DELETE", "deleted")
 	share("LOAD", library("added", "bad"))

@@ -13,7 +13,7 @@ func TestRestoreOnceKeepsLaterWrites(t *testing.T) {
 	c, n := singleShard(t, "--appendonly", "yes")
 	n.MustRetry("SET", "k", "old")
 	dir := t.TempDir()
-	c.Tool("backup", n.Addr(), dir)
+	backUp(c, n, dir)
 	n.Must("SET", "k", "before")
 
 	// Neither a refused restore nor a dry run is recorded.

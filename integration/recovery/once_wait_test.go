@@ -16,7 +16,7 @@ func TestRestoreOnceWaitsForTheClusterToForm(t *testing.T) {
 	c, source := singleShard(t)
 	source.MustRetry("SET", "k", "v")
 	dir := t.TempDir()
-	c.Tool("backup", source.Addr(), dir)
+	backUp(c, source, dir)
 
 	target := proc.NewCluster(t).NewNode().Start()
 	target.Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)

@@ -9,6 +9,13 @@ import (
 
 func TestMain(m *testing.M) { proc.Main(m) }
 
+// backUp runs a backup that has to succeed. With the default --max-pause, a stall fails an attempt, and the tool waits
+// twenty times as long as the stall before the next one.
+func backUp(c *proc.Cluster, n *proc.Node, dir string, flags ...string) {
+	c.T.Helper()
+	c.Tool(proc.Words("backup", n.Addr(), dir, "--max-pause", "10s", flags)...)
+}
+
 // singleShard starts a cluster of one node.
 func singleShard(t *testing.T, directives ...string) (*proc.Cluster, *proc.Node) {
 	c := proc.NewCluster(t)

@@ -143,7 +143,7 @@ func TestBackupRestoresIntoAnotherCluster(t *testing.T) {
 	source := newCluster(t, steadyTimeout).create()
 	read, want := source.write()
 	dir := filepath.Join(t.TempDir(), "backup")
-	source.Tool("backup", source.Nodes[0].Addr(), dir)
+	source.Tool("backup", source.Nodes[0].Addr(), dir, "--max-pause", "10s")
 	source.Tool("verify-backup", dir)
 	source.Kill(source.Nodes...)
 

@@ -676,8 +676,8 @@ func TestReplyModes(t *testing.T) {
 func TestNothingExpiresDuringAPause(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c := r.dial()
-	c.send("SET k v PX 1").want("+OK")
 	r.d.SetActiveExpire(false)
+	c.send("SET k v PX 1").want("+OK")
 	r.d.Pause(dispatch.PauseWrites, 60_000)
 	require.Eventually(t, func() bool {
 		c.send("EXISTS k").read(4)

@@ -55,9 +55,9 @@ func TestLoopsGoOnWhileAScriptHoldsStripes(t *testing.T) {
 	}
 	parked := map[bool]*dialed{true: r.dial(), false: r.dial()}
 	for _, w := range parked {
-		w.send("BLPOP k 0.1") // ends meanwhile
+		// The reply to WELL is sent after the turn in which BLPOP blocks. BLPOP times out while the script runs.
+		w.send("WELL", "BLPOP k 0.1").want("+YES")
 	}
-	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 2 }, time.Minute, time.Millisecond)
 	for _, w := range []*dialed{a, b, c, d} {
 		w.send("GET other").want("$-1")
 	}

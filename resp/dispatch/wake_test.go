@@ -185,8 +185,7 @@ func TestReplyOfAWokenCallMayBeUnwanted(t *testing.T) {
 	c.send("REPLY skip").waits(r, "BLPOP k 0")
 	p.send("RPUSH k x").want(":1")
 	c.send("GET none").want("$-1")
-	c.send("REPLY off").waits(r, "BLPOP k 0.01")
-	c.send("REPLY on").want("+OK")
+	c.send("REPLY off", "BLPOP k 0.01", "REPLY on").want("+OK")
 }
 
 // What admission and routing say at the time of waking counts.

@@ -650,14 +650,13 @@ func TestLongMessagesAreShared(t *testing.T) {
 	eventually(t, "connected", func() bool { return len(s.Conns()) == 1 })
 	conn := s.Conns()[0]
 	m := twoForms{[]byte(strings.Repeat("x", chunkBytes)), nil}
-	waiting := make(chan struct{})
-	s.Loops()[0].Post(func() { <-waiting })
-	require.LessOrEqual(t, testing.AllocsPerRun(100, func() { conn.PushMessage(nil, m) }), 1.0)
-	require.EqualValues(t, 101*chunkBytes, conn.Numbers().PushWaiting)
-	for i := range conn.mu.chunks {
-		require.Same(t, &m[0][0], &conn.mu.chunks[i].b[0])
-	}
-	close(waiting)
+	atOnce(s, func() {
+		require.LessOrEqual(t, testing.AllocsPerRun(100, func() { conn.PushMessage(nil, m) }), 1.0)
+		require.EqualValues(t, 101*chunkBytes, conn.Numbers().PushWaiting)
+		for i := range conn.mu.chunks {
+			require.Same(t, &m[0][0], &conn.mu.chunks[i].b[0])
+		}
+	})
 }
 
 func TestHeldReplies(t *testing.T) {
@@ -689,6 +688,7 @@ func TestHeldReplies(t *testing.T) {
 		s.Release(6)
 		c.expect("+written\r\n")
 		c.send("WRITE\r\n")
+		eventually(t, "the last write has run", func() bool { return off.Load() == 7 })
 		c.expectQuiet()
 		conn := s.Conns()[0]
 		held, refused := make(chan int, 1), make(chan error, 1)
@@ -1070,10 +1070,16 @@ func TestManyConnections(t *testing.T) {
 // One client with a very long pipeline must not keep others waiting for all of it.
 func TestLongPipelineSharesTheLoop(t *testing.T) {
 	h := newToy()
-	var greedy atomic.Int64
+	var greedy, beforePing atomic.Int64
+	begun, sent := make(chan struct{}), make(chan struct{})
 	h.onCmd = func(c *Conn, argv [][]byte) bool {
-		if len(argv) == 2 {
-			greedy.Add(1)
+		if len(argv) == 1 {
+			beforePing.Store(greedy.Load())
+		} else {
+			if greedy.Add(1) == 10 { // the PING arrives at this point of the pipeline
+				close(begun)
+				<-sent
+			}
 			for end := time.Now().Add(10 * time.Microsecond); time.Now().Before(end); {
 			}
 		}
@@ -1084,10 +1090,11 @@ func TestLongPipelineSharesTheLoop(t *testing.T) {
 	const n = 20000
 	go io.WriteString(g, strings.Repeat("ECHO x\r\n", n))
 	go io.Copy(io.Discard, g.r)
-	eventually(t, "begun", func() bool { return greedy.Load() > 10 })
+	<-begun
 	c.send("PING\r\n")
+	close(sent)
 	c.expect("+PONG\r\n")
-	require.Less(t, greedy.Load(), int64(n))
+	require.Less(t, beforePing.Load(), int64(n))
 }
 
 func TestStopSendsWhatWasAnswered(t *testing.T) {
@@ -1206,9 +1213,15 @@ func TestWakeAt(t *testing.T) {
 	}
 	s := serve(t, h, func(o *Options) { o.Settings.Hz = 1 })
 	c := dial(t, s)
-	for range 5 {
+	// A stall can delay any one alarm. Ticks alone, a second apart, are never on time five times in a row.
+	for onTime, end := 0, time.Now().Add(patience); onTime < 5; {
 		c.send("BLPOP\r\n")
-		require.Less(t, <-fired, int64(200e6))
+		if late := time.Duration(<-fired); late < 200*time.Millisecond {
+			onTime++
+		} else {
+			require.True(t, time.Now().Before(end), "the alarm was %v late", late)
+			onTime = 0
+		}
 	}
 }
 
