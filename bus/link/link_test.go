@@ -139,6 +139,14 @@ func soon(t testing.TB, what string, ok func() bool) {
 	require.Eventually(t, ok, time.Minute, 2*time.Millisecond, what)
 }
 
+// toldOnce waits for an acceptor's only event for a reason. Each connection has its own goroutine, so later refusals can be
+// counted before the first is reported.
+func toldOnce(t testing.TB, n *testNode, reason Reason) {
+	t.Helper()
+	soon(t, "the refusal is reported", func() bool { return n.told(reason) > 0 })
+	require.Equal(t, 1, n.told(reason))
+}
+
 func linked(t testing.TB, a, b *testNode) {
 	t.Helper()
 	soon(t, "link up", func() bool {
@@ -305,7 +313,7 @@ func TestDialIsPinnedToTheNode(t *testing.T) {
 	require.Empty(t, a.Links())
 	require.Empty(t, b.Links())
 	require.Equal(t, 1, a.told(NotExpected), "told once, however often it happens")
-	require.Equal(t, 1, b.told(NotExpected))
+	toldOnce(t, b, NotExpected)
 
 	a.SetPeers([]Target{{ID: a.id, Addrs: []string{a.addr}}, {Addrs: []string{a.addr}}})
 	soon(t, "does not talk to itself", func() bool { return a.Stats.Rejects[Myself].Load() > 0 })
@@ -343,7 +351,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	open := start(t, 4, func(o *Options) { o.Auth = AuthNone })
 	open.SetPeers([]Target{b.target()})
 	soon(t, "no authentication", func() bool { return b.Stats.Rejects[WrongAuth].Load() > 2 && open.Stats.Rejects[WrongAuth].Load() > 2 })
-	require.Equal(t, 1, b.told(WrongAuth))
+	toldOnce(t, b, WrongAuth)
 	require.Equal(t, Unauthenticated, open.events[0].Kind)
 	require.Empty(t, b.Links())
 	require.Empty(t, b.history())
@@ -488,7 +496,7 @@ func TestWrongVersionIsAnsweredAndTold(t *testing.T) {
 		require.Equal(t, io.EOF, err)
 	}
 	soon(t, "counted", func() bool { return b.Stats.Rejects[WrongVersion].Load() == 3 })
-	require.Equal(t, 1, b.told(WrongVersion))
+	toldOnce(t, b, WrongVersion)
 }
 
 func TestRubbishAndSilence(t *testing.T) {
@@ -529,7 +537,7 @@ func TestHalfOpenPeerIsGivenUp(t *testing.T) {
 	b := start(t, 2, quick)
 	nc, _ := shake(t, b, 9)
 	defer nc.Close()
-	soon(t, "up", func() bool { return len(b.history()) == 1 })
+	soon(t, "up", func() bool { return len(b.history()) >= 1 }) // it can be down already
 	soon(t, "down", func() bool { return len(b.history()) == 2 })
 
 	// A living one with nothing to say stays for longer than that, unless the machine is too busy for its heartbeats.
@@ -708,8 +716,7 @@ func TestIdentityChange(t *testing.T) {
 	linked(t, a, b)
 	a.Identify(Identity{ID: nodeID(5), Cluster: 8})
 	soon(t, "found again under the new name", func() bool { _, up := b.peer(nodeID(5)); return up })
-	_, old := b.peer(nodeID(1))
-	require.False(t, old)
+	soon(t, "the link under the old name is down", func() bool { _, up := b.peer(nodeID(1)); return !up })
 }
 
 func TestTooManyLinks(t *testing.T) {

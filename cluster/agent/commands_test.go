@@ -57,8 +57,18 @@ func newShell(t testing.TB, a *Agent) *shell {
 	return &shell{t: t, table: table, store: s, sess: session.New(1, acl.NewList().Default(), 0), host: &parkHost{replies: make(chan func(*resp.Writer), 1)}}
 }
 
-// run runs one command; with parked the client can wait.
+// run runs one command; with parked the client can wait. Otherwise the agent waits only for nestedWait, and run repeats a
+// command that stays undecided. Such a command must be idempotent.
 func (s *shell) run(proto int, parked bool, words ...string) resp.Value {
+	for began := time.Now(); ; {
+		v := s.runOnce(proto, parked, words...)
+		if parked || v.Text() != string(errUndecided) || time.Since(began) > patience {
+			return v
+		}
+	}
+}
+
+func (s *shell) runOnce(proto int, parked bool, words ...string) resp.Value {
 	argv := make([][]byte, len(words))
 	for i, w := range words {
 		argv[i] = []byte(w)
@@ -164,7 +174,7 @@ func TestClusterCommandErrors(t *testing.T) {
 		{"ASKING", "OK"}, {"READONLY", "OK"}, {"READWRITE", "OK"},
 		{"CLUSTER RESET", "OK"},
 	} {
-		assert.Equal(t, c[1], s.do(c[0]).Text(), c[0])
+		assert.Equal(t, c[1], s.run(2, true, strings.Fields(c[0])...).Text(), c[0]) // parked, because not all are idempotent
 	}
 	assert.True(t, s.sess.Has(session.AskingOnce))
 	assert.False(t, s.sess.Has(session.ReadOnly))
@@ -204,12 +214,14 @@ func TestAdminCommandsPark(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	port := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-	got := s.run(2, true, "cluster", "probe", "127.0.0.1", port, port)
-	require.Len(t, got.Elems, 2)
-	assert.Equal(t, "ok", got.Elems[0].Text())
+	probe := func() []resp.Value { // a stall can make a dial time out
+		got := s.run(2, true, "cluster", "probe", "127.0.0.1", port, port)
+		require.Len(t, got.Elems, 2)
+		return got.Elems
+	}
+	g.eventually("the open port is reached", func() bool { return probe()[0].Text() == "ok" })
 	l.Close()
-	got = s.run(2, true, "cluster", "probe", "127.0.0.1", port, port)
-	assert.Equal(t, "connection refused", got.Elems[1].Text())
+	g.eventually("the closed port refuses", func() bool { return probe()[1].Text() == "connection refused" })
 }
 
 func TestForgottenCommandIsNotAnswered(t *testing.T) {

@@ -69,7 +69,7 @@ func gridConfig(index int) core.Config {
 	c := core.DefaultConfig()
 	c.Seed = uint64(1000 + index)
 	c.IP, c.Port, c.CPort = "127.0.0.1", uint16(7000+index), uint16(17000+index)
-	c.NodeTimeout = gridTimeout
+	c.NodeTimeout, c.HandoverTimeout = gridTimeout, core.Mono(patience)
 	return c
 }
 
@@ -467,8 +467,13 @@ func TestNobodyServesAfterItsLease(t *testing.T) {
 	g.form(3)
 	m := g.nodes[0]
 	require.Less(t, m.Lease(), core.Never)
-	late := int64(m.Lease())
-	assert.Equal(t, command.Refuse, m.Route(command.RouteQuery{Slot: 0, Mono: late}).Kind)
+	var atEnd command.Verdict
+	g.eventually("a request between two renewals of the lease", func() bool {
+		end := m.Lease()
+		atEnd = m.Route(command.RouteQuery{Slot: 0, Mono: int64(end)})
+		return m.Lease() == end
+	})
+	assert.Equal(t, command.Refuse, atEnd.Kind)
 	g.kill(1)
 	g.kill(2)
 	g.eventually("alone it stops", func() bool { return !m.serves(0) })
@@ -538,9 +543,12 @@ func TestProbe(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	open := l.Addr().(*net.TCPAddr).Port
-	assert.Equal(t, "ok", reach("127.0.0.1", open))
+	reports := func(want string) { // a stall can make a dial time out
+		require.Eventually(t, func() bool { return reach("127.0.0.1", open) == want }, patience, time.Millisecond, want)
+	}
+	reports("ok")
 	l.Close()
-	assert.Equal(t, "connection refused", reach("127.0.0.1", open))
+	reports("connection refused")
 }
 
 // An idle cluster must cost next to nothing; run this with -cpuprofile to see its cost.

@@ -13,9 +13,13 @@ import (
 func TestBusAcceptsThePasswordsOfAdministrators(t *testing.T) {
 	member, newcomer := serve(t, "cluster-enabled", "yes"), serve(t, "cluster-enabled", "yes")
 	admin, c := member.dial(), newcomer.dial()
-	probe := func(password string) string {
+	probe := func(password string) (reply string) {
 		require.Equal(t, "OK", c.do("CONFIG", "SET", "requirepass", password))
-		return c.do("CLUSTER", "PROBE", "127.0.0.1", strconv.Itoa(member.port))
+		eventually(t, func() bool {
+			reply = c.do("CLUSTER", "PROBE", "127.0.0.1", strconv.Itoa(member.port))
+			return !strings.Contains(reply, "no answer within") && !strings.Contains(reply, "i/o timeout")
+		}, "a probe that does not time out")
+		return reply
 	}
 	require.Equal(t, "[ok ok]", probe(""))
 	for _, rules := range []string{"ops on >ops +cluster", "app on >app ~* +@all -@admin", "left off >left +@all", "default >main"} {

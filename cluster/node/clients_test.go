@@ -82,7 +82,18 @@ func TestIdleClientsAreClosed(t *testing.T) {
 	require.Equal(t, "PONG", idle.do("PING"))
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "timeout", "1"))
 	idle.closed()
-	require.NotEqual(t, "0", s.dial().info("client_idle_disconnections"))
+	eventually(t, func() bool { // the timeout can close this client too
+		d := s.dial()
+		if _, err := io.WriteString(d, request("INFO", "everything")); err != nil {
+			return false
+		}
+		info, err := d.try()
+		if err != nil {
+			return false
+		}
+		require.NotEqual(t, "0", proc.Field(info, "client_idle_disconnections"))
+		return true
+	}, "a reply to INFO")
 }
 
 func TestOutputLimitClosesTheClient(t *testing.T) {

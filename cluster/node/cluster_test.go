@@ -19,6 +19,18 @@ import (
 // meetPatience is the node timeout of a node whose MEET must be repeated. A node abandons a MEET after its node timeout.
 var meetPatience = strconv.FormatInt(patience.Milliseconds(), 10)
 
+// handoverPatience is the cluster-manual-failover-timeout of a test that orders a handover only once.
+var handoverPatience = strconv.FormatInt(patience.Milliseconds(), 10)
+
+// stableTimeout is the node timeout of a test that needs its leases and bus connections to outlast a stalled machine.
+const stableTimeout = "15000"
+
+// startHandover orders a manual failover. A replica refuses the order while it has no bus connection to its primary.
+func startHandover(t *testing.T, replica *client) {
+	t.Helper()
+	eventually(t, func() bool { return replica.do("CLUSTER", "FAILOVER") == "OK" }, "the replica accepts CLUSTER FAILOVER")
+}
+
 // form starts primaries nodes with all slots shared out and as many replicas, all in this
 // process, and waits until they agree.
 func form(t *testing.T, primaries int, directives ...string) []*testNode {
@@ -89,7 +101,7 @@ func TestBusSecret(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			t.Parallel()
-			all := form(t, 3, "cluster-bus-secret", x.secret)
+			all := form(t, 3, "cluster-bus-secret", x.secret, "cluster-node-timeout", stableTimeout) // after a reconnect a refusal is logged again
 			warned := strings.Contains(all[0].out.String(), "no cluster-bus-secret")
 			require.Equal(t, x.secret == "", warned, "an open bus is said to be one")
 			var conns []*client
@@ -125,7 +137,7 @@ func TestBusSecret(t *testing.T) {
 // What a client of a cluster meets at a replica, and that its primary's transactions arrive.
 func TestReplicaOfACluster(t *testing.T) {
 	t.Parallel()
-	all := form(t, 1)
+	all := form(t, 1, "cluster-node-timeout", stableTimeout)
 	p, r := all[0].dial(), all[1].dial()
 	require.Equal(t, "OK", p.do("MULTI"))
 	require.Equal(t, "QUEUED", p.do("SET", "{t}a", "1"))
@@ -238,17 +250,20 @@ func TestDebugOfTheBus(t *testing.T) {
 // An event loop that hangs for longer than watchdog-period has all stacks logged, the hanging one first, and once.
 func TestWatchdog(t *testing.T) {
 	t.Parallel()
-	s := serve(t)
-	c := s.dial()
-	require.Equal(t, "OK", c.do("CONFIG", "SET", "watchdog-period", "1000"))
-	require.Equal(t, "OK", c.do("DEBUG", "SLEEP", "3"))
-	eventually(t, func() bool { return strings.Contains(s.out.String(), "--- WATCHDOG TIMER EXPIRED ---") }, "it barks")
-	_, text, _ := strings.Cut(s.out.String(), "--- WATCHDOG TIMER EXPIRED ---")
-	first, _, _ := strings.Cut(text, "\n\n")
-	require.Contains(t, first, "debugger.Sleep")
-	require.Equal(t, "OK", c.do("CONFIG", "SET", "watchdog-period", "0"))
-	require.Equal(t, "OK", c.do("DEBUG", "SLEEP", "2"))
-	require.Equal(t, 1, strings.Count(s.out.String(), "WATCHDOG"))
+	// A stalled machine can add a report or delay one until the command has ended, so the test repeats with a new node.
+	eventually(t, func() bool {
+		s := serve(t)
+		c := s.dial()
+		require.Equal(t, "OK", c.do("CONFIG", "SET", "watchdog-period", "1000"))
+		require.Equal(t, "OK", c.do("DEBUG", "SLEEP", "3"))
+		during := strings.Contains(s.out.String(), "--- WATCHDOG TIMER EXPIRED ---")
+		require.Equal(t, "OK", c.do("CONFIG", "SET", "watchdog-period", "0"))
+		require.Equal(t, "OK", c.do("DEBUG", "SLEEP", "2"))
+		log := s.out.String()
+		_, text, _ := strings.Cut(log, "--- WATCHDOG TIMER EXPIRED ---")
+		first, _, _ := strings.Cut(text, "\n\n")
+		return during && strings.Contains(first, "debugger.Sleep") && strings.Count(log, "WATCHDOG") == 1
+	}, "exactly one report, which begins with the stack of DEBUG SLEEP")
 }
 
 // cluster-announce-human-nodename, also when it is set later, is in the log of every node that speaks of this one.

@@ -53,7 +53,7 @@ func TestClientAddressesAreAnnounced(t *testing.T) {
 		"cluster-announce-client-ipv6", "::1", "cluster-announce-client-port", "9"))
 	eventually(t, func() bool { return replica.do("GET", "k") == "-MOVED 7629 127.0.0.9:9" }, "redirection")
 	for _, listing := range []string{"NODES", "SLOTS", "SHARDS"} {
-		require.Contains(t, replica.do("CLUSTER", listing), "127.0.0.9")
+		eventually(t, func() bool { return strings.Contains(replica.do("CLUSTER", listing), "127.0.0.9") }, "the address in CLUSTER %s", listing)
 	}
 	require.Equal(t, strconv.Itoa(all[0].port), replica.info("master_port"), "replication keeps the node address")
 

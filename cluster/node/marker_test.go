@@ -43,7 +43,7 @@ func TestMarkerIsReplicatedAndStored(t *testing.T) {
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			t.Parallel()
-			all := form(t, 1, args...)
+			all := form(t, 1, append(args, "cluster-manual-failover-timeout", handoverPatience)...)
 			primary, replica := all[0], all[1]
 			first := replica.awaitMarker(primary)
 			primary.repl.ChangeID()
@@ -55,7 +55,7 @@ func TestMarkerIsReplicatedAndStored(t *testing.T) {
 			require.Equal(t, strconv.FormatUint(first.Marker.Epoch, 10), c.info("repl_marker_epoch"), "a client cannot set it")
 
 			changes := replica.store.Stats().Changes
-			require.Equal(t, "OK", c.do("CLUSTER", "FAILOVER"))
+			startHandover(t, c)
 			second := primary.awaitMarker(replica)
 			require.Positive(t, second.Marker.Compare(first.Marker))
 			replica.awaitStored(second)
@@ -66,12 +66,13 @@ func TestMarkerIsReplicatedAndStored(t *testing.T) {
 
 func TestSaveAfterPromotionGivesWayToClients(t *testing.T) {
 	t.Parallel()
-	all := form(t, 1, "save", "3600 1")
+	all := form(t, 1, "save", "3600 1", "cluster-manual-failover-timeout", handoverPatience)
 	replica, c := all[1], all[1].dial()
 	replica.awaitMarker(all[0])
-	require.Equal(t, "OK", all[0].dial().do("SET", "k", "v"))
+	old := all[0].dial()
+	eventually(t, func() bool { return old.do("SET", "k", "v") == "OK" }, "the primary serves")
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "rdb-key-save-delay", "1000000000"))
-	require.Equal(t, "OK", c.do("CLUSTER", "FAILOVER"))
+	startHandover(t, c)
 	marker := replica.awaitMarker(replica)
 	eventually(t, func() bool { return replica.saver.Info().BgsaveInProgress }, "the save")
 	require.True(t, replica.cluster().localReport().Unsaved)

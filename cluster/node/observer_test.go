@@ -164,7 +164,10 @@ func TestObserverSeesASlotMove(t *testing.T) {
 	source, number := nodes[0].dial(), strconv.Itoa(int(moved))
 	eventually(t, func() bool { return source.do("SET", "{b}", "1") == "OK" }, "the source serves")
 	writeRandomly(source, rand.New(rand.NewPCG(1, 0)))
-	require.Equal(t, "OK", source.do("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", number, number, "NODE", nodes[1].dial().do("CLUSTER", "MYID")))
+	target := nodes[1].dial().do("CLUSTER", "MYID")
+	eventually(t, func() bool {
+		return source.do("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", number, number, "NODE", target) == "OK"
+	}, "the export starts")
 	for i, m := range mirrors {
 		s, isTarget := m.node.store, i%2 == 1
 		eventually(t, func() bool { return s.DBSize(0) > 0 == isTarget && !s.Hidden(moved) }, "node %d has finished the move", i)

@@ -202,13 +202,17 @@ func laggard(t *testing.T, dial func() *client) *client {
 	require.Equal(t, "OK", r.do("REPLCONF", "listening-port", "1"))
 	require.Equal(t, "OK", r.do("REPLCONF", "capa", "eof", "capa", "psync2"))
 	r.send("PSYNC", "?", "-1")
-	require.Contains(t, r.read(), "FULLRESYNC")
-	line, err := r.r.ReadString('\n')
-	for err == nil && line == "\n" {
-		line, err = r.r.ReadString('\n')
+	nextLine := func() (line string) {
+		for line == "" { // the primary sends a newline each second while the replica waits
+			text, err := r.r.ReadString('\n')
+			require.NoError(t, err)
+			line = strings.TrimSpace(text)
+		}
+		return line
 	}
-	require.NoError(t, err)
-	mark := strings.TrimPrefix(strings.TrimSpace(line), "$EOF:")
+	require.NoError(t, r.SetReadDeadline(time.Now().Add(patience)))
+	require.Contains(t, nextLine(), "FULLRESYNC")
+	mark := strings.TrimPrefix(nextLine(), "$EOF:")
 	require.Len(t, mark, 40)
 	var all []byte
 	for !strings.HasSuffix(string(all), mark) {

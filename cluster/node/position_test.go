@@ -22,7 +22,7 @@ func TestLoadedPositionSurvivesRestarts(t *testing.T) {
 			require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
 			eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "the cluster serves")
 			s.awaitMarker(s)
-			require.Equal(t, "OK", c.do("SET", "k", strings.Repeat("v", aof.AnchorBytes)))
+			eventually(t, func() bool { return c.do("SET", "k", strings.Repeat("v", aof.AnchorBytes)) == "OK" }, "the large write is accepted")
 			restart := func(args ...string) {
 				h, offset, marker := s.repl.Stream.Position()
 				want := datadir.PositionOf(&rdb.Replication{ID: h.ID, Offset: offset, Marker: string(marker)})

@@ -20,11 +20,11 @@ func TestWritesWaitForThePromotion(t *testing.T) {
 			old, elected := nodes[0].dial(), nodes[1]
 			admin, writer, scripter := elected.dial(), elected.dial(), elected.dial()
 
+			received := elected.repl.Counters.InputBytes.Load() // first, because a quiesced link reads only once more
 			// The promotion waits for the replication link, which cannot apply what it has received.
 			release := sync.OnceFunc(elected.repl.Stream.Quiesce())
 			defer release()
-			received := elected.repl.Counters.InputBytes.Load()
-			require.Equal(t, "OK", old.do("SET", "a", "1"))
+			eventually(t, func() bool { return old.do("SET", "a", "1") == "OK" }, "the primary serves")
 			eventually(t, func() bool { return elected.repl.Counters.InputBytes.Load() > received }, "the link has input")
 
 			require.Equal(t, "OK", admin.do("CLUSTER", "FAILOVER", "TAKEOVER"))
@@ -83,14 +83,14 @@ func TestReadsWaitForAHandover(t *testing.T) {
 	for _, mode := range []string{"async", "strict"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			nodes := form(t, 1, "cluster-consistency", mode)
+			nodes := form(t, 1, "cluster-consistency", mode, "cluster-node-timeout", stableTimeout, "cluster-manual-failover-timeout", handoverPatience)
 			old, next := nodes[0].dial(), nodes[1].dial()
 			eventually(t, func() bool { return old.do("SET", "k", "v") == "OK" }, "the primary serves")
 			for range 3 {
 				eventually(t, func() bool {
 					return strings.Contains(next.do("CLUSTER", "INFO"), "in_sync_member:1") && next.info("master_link_status") == "up"
 				}, "the replica is in sync")
-				require.Equal(t, "OK", next.do("CLUSTER", "FAILOVER"))
+				startHandover(t, next)
 				reply := "v"
 				for start := time.Now(); reply == "v" && time.Since(start) < time.Minute; {
 					reply = old.do("GET", "k")

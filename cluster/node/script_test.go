@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
-	"github.com/sextantdb/sextant/store/arena"
 )
 
 const (
@@ -100,17 +99,18 @@ func TestSlowFunctionIsKilled(t *testing.T) {
 func TestSlowScriptThatWroteCannotBeKilled(t *testing.T) {
 	s := scriptNode(t)
 	runner := s.dial()
-	// It ends by itself when its time is up: nothing else could end it and leave the node alive.
-	rounds := "40000000"
-	if arena.Checked { // the race detector makes the interpreter many times slower
-		rounds = "8000000"
-	}
+	t.Cleanup(s.disp.EndScripts)
+	// The script runs until the subscriber sends RESET, which a busy node accepts.
+	subscriber := s.dial()
+	require.Equal(t, "[subscribe hold 1]", subscriber.do("SUBSCRIBE", "hold"))
 	others := slow(t, s, busyScript, runner, "EVAL", `redis.call('SET', KEYS[1], 'v')
-		local n = 0
-		for i = 1, tonumber(ARGV[1]) do n = n + i end
-		return 'whole'`, "1", "key", rounds)
+		while redis.call('PUBSUB', 'NUMSUB', 'hold')[2] > 0 do
+			for i = 1, 1e4 do end
+		end
+		return 'whole'`, "1", "key")
 	assert.True(t, strings.HasPrefix(others[0].do("SCRIPT", "KILL"), "-UNKILLABLE "))
 	assert.True(t, strings.HasPrefix(others[1].do("SCRIPT", "KILL"), "-UNKILLABLE "))
+	require.Equal(t, "RESET", subscriber.do("RESET"))
 	assert.Equal(t, "whole", runner.read())
 	assert.Equal(t, "v", others[0].do("GET", "key"))
 }

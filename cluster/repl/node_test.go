@@ -615,10 +615,11 @@ func (c *client) do(words ...string) any {
 	return c.reply()
 }
 
+// line returns the next line, without the newlines that a primary sends to a replica that waits for a full sync.
 func (c *client) line() string {
 	for {
 		if i := strings.Index(string(c.buf), "\r\n"); i >= 0 {
-			s := string(c.buf[:i])
+			s := strings.TrimLeft(string(c.buf[:i]), "\n")
 			c.buf = c.buf[i+2:]
 			return s
 		}
