@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/value"
@@ -140,7 +141,9 @@ func (t StoreTarget) Begin(how LoadHow) (Dataset, error) {
 	if how != LoadInPlace && !t.Store.HasShadow() {
 		return nil, errors.New("the store has no staging keyspace to load into")
 	}
-	d := &storeDataset{t: t, how: how}
+	d := &storeDataset{t: t, how: how, keys: persist.NewInserters(t.Store, persist.InsertOptions{
+		Now: t.Now, LFU: t.Policy != nil && t.Policy().LFU(), Shadow: how != LoadInPlace,
+	})}
 	if t.Pace != nil {
 		d.pace = t.Pace()
 	}
@@ -157,6 +160,7 @@ type storeDataset struct {
 	t    StoreTarget
 	how  LoadHow
 	pace func() // nil: none
+	keys *persist.Inserters
 	txn  store.Txn
 	libs [][]byte
 
@@ -194,7 +198,20 @@ func (d *storeDataset) reclaim() {
 }
 
 // Put implements Dataset.
-func (d *storeDataset) Put(rec *rdb.Record) error {
+func (d *storeDataset) Put(rec *rdb.Record) error { return cmp.Or(d.queue(rec), d.keys.Wait()) }
+
+// fill calls read with a function that is like ds.Put, but may store the keys in parallel. It returns when they are stored.
+func fill(ds Dataset, read func(put func(*rdb.Record) error) error) error {
+	d, ok := ds.(*storeDataset)
+	if !ok {
+		return read(ds.Put)
+	}
+	err := read(d.queue)
+	return cmp.Or(d.keys.Wait(), err) // a repeated key precedes what has stopped the reader
+}
+
+// queue is Put, except that a key may be stored later.
+func (d *storeDataset) queue(rec *rdb.Record) error {
 	switch rec.Kind {
 	case rdb.KindFunction:
 		if d.t.Libraries == nil {
@@ -212,22 +229,10 @@ func (d *storeDataset) Put(rec *rdb.Record) error {
 	if d.pace != nil {
 		defer d.pace()
 	}
-	t := &d.txn
-	t.BeginKey(d.t.Store, d.t.Now(), rec.Key)
-	defer t.End()
-	t.SetView(store.ViewStream) // keys whose time has come stay until the primary deletes them
-	if d.how == LoadInPlace {
-		t.SelectDB(rec.DB)
-	} else {
-		t.SelectShadow(rec.DB)
-	}
 	if d.t.Policy == nil {
 		rec.Usage = rdb.UsageNone
 	}
-	if rec.Insert(t, rec.Usage != rdb.UsageNone && d.t.Policy().LFU()) {
-		return fmt.Errorf("RDB has duplicated key '%s' in DB %d", rec.Key, rec.DB)
-	}
-	return nil
+	return d.keys.Add(rec)
 }
 
 // Install implements Dataset.

@@ -233,7 +233,11 @@ func (l *link) load(in incoming, how LoadHow) error {
 		}
 		return fmt.Errorf("Failed trying to load the MASTER synchronization DB: %w", err)
 	}
-	got, err := l.parse(ctx, in.src, in.finish, ds.Put)
+	var got rdbSummary
+	err = fill(ds, func(put func(*rdb.Record) error) (err error) {
+		got, err = l.parse(ctx, in.src, in.finish, put)
+		return err
+	})
 	var base string
 	if err == nil && in.base != nil {
 		base = in.base.await(ctx, got)

@@ -25,29 +25,38 @@ const (
 	keysPerLock = 64
 )
 
-// inserters stores the keys of one load on several goroutines, while the load's goroutine decodes. That goroutine calls all methods.
-//
-// One inserter gets all keys of a stripe, in the order of the file. The result is therefore that of a serial load, also if a key repeats.
-type inserters struct {
-	all    []*inserter
-	direct keyWriter // for the keys that join no batch
-	failed atomic.Bool
+// InsertOptions say how Inserters store keys.
+type InsertOptions struct {
+	Now    func() int64 // Unix time in milliseconds; any goroutine may call it
+	LFU    bool         // see rdb.Record.Insert
+	Merge  bool         // a key may replace an existing one
+	Shadow bool         // the keys go to the shadow databases
 }
 
-// inserter is one goroutine with its batches.
+// Inserters stores the keys of one load on several goroutines, while the load's goroutine decodes. That goroutine calls all methods.
+//
+// One inserter gets all keys of a stripe, in the order of the file. The result is therefore that of a serial load, also if a key repeats.
+type Inserters struct {
+	store   *store.Store
+	all     []*inserter     // a single one stores each key at once, on the load's goroutine
+	current [1]placedRecord // scratch of Add
+	failed  atomic.Bool
+}
+
+// inserter is one goroutine with its batches. The load's goroutine owns the fields, except writer while a batch is pending.
 type inserter struct {
-	filling *keyBatch // owned by the load's goroutine; may be nil
-	full    chan *keyBatch
+	filling *keyBatch      // may be nil
+	full    chan *keyBatch // nil while the goroutine is not running
 	empty   chan *keyBatch
 	pending sync.WaitGroup // counts the batches that are sent and not yet stored
-	writer  keyWriter      // owned by the inserter's goroutine while a batch is pending
+	writer  keyWriter
 }
 
 // placedRecord is a key's record with its place in the store.
 type placedRecord struct {
 	rdb.Record
 	spot   store.Spot
-	groups *slot.Groups // those that gave spot
+	groups *slot.Groups // the key groups used to compute spot
 }
 
 // keyBatch is a copy of some records. It owns their objects.
@@ -57,74 +66,71 @@ type keyBatch struct {
 	bytes   int
 }
 
-// startInserters starts count goroutines. With none, the load's goroutine stores each key itself. The caller must call stop.
-func startInserters(s *store.Store, nowMs int64, o *LoadOptions, count int) *inserters {
-	in := new(inserters)
-	in.direct = keyWriter{store: s, nowMs: nowMs, lfu: o.Policy.LFU(), merge: o.Merge, failed: &in.failed}
+// NewInserters returns one inserter for each processor. The caller must call Wait after the last Add.
+func NewInserters(s *store.Store, o InsertOptions) *Inserters { return newInserters(s, o, processors) }
+
+func newInserters(s *store.Store, o InsertOptions, count int) *Inserters {
+	in := &Inserters{store: s}
 	for range min(count, maxInserters) {
-		w := &inserter{full: make(chan *keyBatch, insertBatches), empty: make(chan *keyBatch, insertBatches), writer: in.direct}
+		w := &inserter{empty: make(chan *keyBatch, insertBatches), writer: keyWriter{store: s, InsertOptions: o, failed: &in.failed}}
 		for range insertBatches {
 			w.empty <- new(keyBatch)
 		}
 		in.all = append(in.all, w)
-		go w.run()
 	}
 	return in
 }
 
-// add stores a record now or later. rec need not stay valid.
-func (in *inserters) add(rec *placedRecord) {
-	var w *inserter
-	if len(in.all) > 0 {
-		w = in.all[in.direct.store.Stripe(rec.spot.Slot)%len(in.all)]
-		if size, ok := batchedSize(rec); ok {
-			w.add(rec, size)
-			return
-		}
-		w.send()
-		w.pending.Wait() // for an earlier record of the same key
+// Add stores a record of rdb.KindKey now or later, so rec need not stay valid. It returns Wait's error once that is known.
+func (in *Inserters) Add(rec *rdb.Record) error {
+	placed := &in.current[0]
+	placed.Record, placed.groups = *rec, in.store.Groups()
+	placed.spot = in.store.SpotOf(rec.Key)
+	w := in.all[in.store.Stripe(placed.spot.Slot)%len(in.all)]
+	if size := batchedSize(rec); size <= maxBatchedBytes && len(in.all) > 1 {
+		w.add(placed, size)
+	} else {
+		w.finish() // for an earlier record of the same key
+		w.writer.write(in.current[:])
 	}
-	in.direct.write(unsafe.Slice(rec, 1))
+	if in.failed.Load() {
+		return in.Wait()
+	}
+	return nil
 }
 
-// batchedSize returns the memory that rec takes in a batch, and whether it may join one. The reader frees a staged collection at its
-// next call unless the store has it by then.
-func batchedSize(rec *placedRecord) (size int, ok bool) {
-	size = int(unsafe.Sizeof(*rec)) + len(rec.Key) + len(rec.Value.Payload)
+// batchedSize returns the memory that rec takes in a batch. A staged collection never fits, because the reader frees it at its next call
+// unless the store has it by then.
+func batchedSize(rec *rdb.Record) int {
+	size := int(unsafe.Sizeof(placedRecord{})) + len(rec.Key) + len(rec.Value.Payload)
 	if o := rec.Value.Object; o != nil {
 		if blocks := value.Blocks(o); blocks != nil && blocks.Owner().Staged() {
-			return 0, false
+			return maxBatchedBytes + 1
 		}
 		size += int(o.MemBytes())
 	}
-	return size, size <= maxBatchedBytes
+	return size
 }
 
-// wait returns when every added record is stored. Its error names the first key of the file that was repeated.
-func (in *inserters) wait() error {
+// Wait returns when every added record is stored, and ends the goroutines until Add needs them again. Its error names the first record
+// since the last Wait whose key existed.
+func (in *Inserters) Wait() error {
+	var first *rdb.Record
 	for _, w := range in.all {
-		w.send()
-	}
-	first := in.direct.repeated
-	for _, w := range in.all {
-		w.pending.Wait()
+		if w.finish(); w.full != nil {
+			close(w.full)
+			w.full = nil
+		}
 		if r := w.writer.repeated; r != nil && (first == nil || r.Offset < first.Offset) {
 			first = r
 		}
+		w.writer.repeated = nil
 	}
+	in.failed.Store(false)
 	if first == nil {
 		return nil
 	}
 	return damaged(fmt.Errorf("RDB has duplicated key '%s' in DB %d (RDB offset %d)", first.Key, first.DB, first.Offset))
-}
-
-// stop is wait, and then ends the goroutines.
-func (in *inserters) stop() error {
-	err := in.wait()
-	for _, w := range in.all {
-		close(w.full)
-	}
-	return err
 }
 
 func (w *inserter) add(rec *placedRecord, size int) {
@@ -137,8 +143,30 @@ func (w *inserter) add(rec *placedRecord, size int) {
 	b.records = append(b.records, *rec)
 	kept := &b.records[len(b.records)-1]
 	kept.Key, kept.Value.Payload = b.keep(rec.Key), b.keep(rec.Value.Payload)
-	if b.bytes += size; b.bytes >= insertBatchBytes {
-		w.send()
+	if b.bytes += size; b.bytes < insertBatchBytes {
+		return
+	}
+	if w.full == nil {
+		w.full = make(chan *keyBatch, insertBatches)
+		go w.run(w.full)
+	}
+	w.pending.Add(1)
+	w.full <- b
+	w.filling = nil
+}
+
+func (w *inserter) run(full <-chan *keyBatch) {
+	for b := range full {
+		b.moveTo(&w.writer)
+		w.empty <- b
+		w.pending.Done()
+	}
+}
+
+// finish waits for the sent batches, and stores the partial one on the load's goroutine.
+func (w *inserter) finish() {
+	if w.pending.Wait(); w.filling != nil {
+		w.filling.moveTo(&w.writer)
 	}
 }
 
@@ -148,33 +176,20 @@ func (b *keyBatch) keep(text []byte) []byte {
 	return slices.Clip(b.text[from:])
 }
 
-func (w *inserter) send() {
-	if w.filling != nil {
-		w.pending.Add(1)
-		w.full <- w.filling
-		w.filling = nil
+func (b *keyBatch) moveTo(k *keyWriter) {
+	for records := range slices.Chunk(b.records, keysPerLock) {
+		k.write(records)
 	}
+	clear(b.records)
+	b.records, b.text, b.bytes = b.records[:0], b.text[:0], 0
 }
 
-func (w *inserter) run() {
-	for b := range w.full {
-		for records := range slices.Chunk(b.records, keysPerLock) {
-			w.writer.write(records)
-		}
-		clear(b.records)
-		b.records, b.text, b.bytes = b.records[:0], b.text[:0], 0
-		w.empty <- b
-		w.pending.Done()
-	}
-}
-
-// keyWriter stores records on one goroutine.
+// keyWriter stores records on one goroutine at a time.
 type keyWriter struct {
 	// Immutable.
-	store      *store.Store
-	nowMs      int64
-	lfu, merge bool
-	failed     *atomic.Bool // set with repeated
+	InsertOptions
+	store  *store.Store
+	failed *atomic.Bool // set with repeated
 
 	txn      store.Txn
 	repeated *rdb.Record // the first record whose key existed, without its value
@@ -182,21 +197,25 @@ type keyWriter struct {
 
 // write stores records. Neighbours of one stripe share a transaction.
 func (k *keyWriter) write(records []placedRecord) {
-	t := &k.txn
+	t, now := &k.txn, k.Now()
 	for i := range records {
 		rec := &records[i]
 		if t.Open() && (rec.groups != k.store.Groups() || !t.Holds(rec.spot.Slot)) {
 			t.End()
 		}
 		if !t.Open() {
-			t.BeginKey(k.store, k.nowMs, rec.Key)
-			t.SetView(store.ViewStream)
+			t.BeginKey(k.store, now, rec.Key)
+			t.SetView(store.ViewStream) // an expired key stays until the primary deletes it
 		}
 		if rec.groups == k.store.Groups() {
 			t.Know(rec.Key, rec.spot)
 		}
-		t.SelectDB(rec.DB)
-		if rec.Insert(t, k.lfu) && !k.merge && k.repeated == nil {
+		if k.Shadow {
+			t.SelectShadow(rec.DB)
+		} else {
+			t.SelectDB(rec.DB)
+		}
+		if rec.Insert(t, k.LFU) && !k.Merge && k.repeated == nil {
 			k.repeated = &rdb.Record{Key: slices.Clone(rec.Key), DB: rec.DB, Offset: rec.Offset}
 			k.failed.Store(true)
 		}

@@ -105,10 +105,10 @@ func TestAParallelLoadEqualsASerialOne(t *testing.T) {
 			"cut":              {whole[:r.IntN(len(whole))], false, "unexpected end"},
 			"flipped":          {flipped, false, "RDB"},
 		} {
-			serial := loadWith(t, 0, c.file, LoadOptions{Merge: c.merge})
+			serial := loadWith(t, 1, c.file, LoadOptions{Merge: c.merge})
 			require.Contains(t, serial.err, c.err, "seed %d, %s", seed, name)
 			require.Equal(t, c.err == "<nil>", len(serial.keys) > 0, "seed %d, %s", seed, name)
-			require.Equal(t, serial, loadWith(t, 1+r.IntN(maxInserters), c.file, LoadOptions{Merge: c.merge}), "seed %d, %s", seed, name)
+			require.Equal(t, serial, loadWith(t, 2+r.IntN(maxInserters-1), c.file, LoadOptions{Merge: c.merge}), "seed %d, %s", seed, name)
 		}
 	}
 }

@@ -91,7 +91,7 @@ var ErrNotEmpty = errors.New("the store to load into is not empty")
 // or the store is empty again.
 type Loader struct {
 	o         LoaderOptions
-	inserters int         // immutable; see startInserters
+	inserters int         // immutable; see newInserters
 	valkey    atomic.Bool // see AdoptedValkey
 
 	mu       sync.Mutex
@@ -124,11 +124,7 @@ func NewLoader(o LoaderOptions) *Loader {
 	if o.GuardLoad == nil {
 		o.GuardLoad = func() func(int64) error { return func(int64) error { return nil } }
 	}
-	l := &Loader{o: o}
-	if processors > 1 {
-		l.inserters = processors
-	}
-	return l
+	return &Loader{o: o, inserters: processors}
 }
 
 // Progress may be called by any goroutine.
@@ -212,9 +208,9 @@ func (l *Loader) Stream(ctx context.Context, src io.Reader, size int64, o LoadOp
 			Pool: l.o.Store.ObjectPool(),
 		})),
 	}
-	ld.keys = startInserters(l.o.Store, ld.nowMs, &o, l.inserters)
+	ld.keys = newInserters(l.o.Store, InsertOptions{Now: now.UnixMilli, LFU: o.Policy.LFU(), Merge: o.Merge}, l.inserters)
 	err = ld.run(ctx)
-	err = cmp.Or(ld.keys.stop(), err) // a repeated key precedes what has stopped the reader
+	err = cmp.Or(ld.keys.Wait(), err) // a repeated key precedes what has stopped the reader
 	ld.r.Release()
 	ld.got.Bytes, ld.got.Empty = ld.r.Offset(), ld.r.EmptySkipped()
 	if err != nil && !o.Merge {
@@ -224,7 +220,9 @@ func (l *Loader) Stream(ctx context.Context, src io.Reader, size int64, o LoadOp
 	if !l.outer {
 		l.progress = LoadProgress{}
 	}
-	l.last = ld.got
+	if err == nil { // after an error the counts depend on how far the reader was ahead
+		l.last = ld.got
+	}
 	l.mu.Unlock()
 	if err != nil {
 		return Loaded{}, nil, markCorrupt(err)
@@ -259,7 +257,7 @@ type load struct {
 	*Loader
 	o        LoadOptions
 	r        *rdb.Reader
-	keys     *inserters
+	keys     *Inserters
 	nowMs    int64
 	got      Loaded
 	usedMem  int64
@@ -268,21 +266,22 @@ type load struct {
 }
 
 func (l *load) run(ctx context.Context) error {
-	var rec placedRecord
+	var rec rdb.Record
 	for {
-		if err := l.r.Next(&rec.Record); err != nil {
+		if err := l.r.Next(&rec); err != nil {
 			return err
 		}
 		// Other records can depend on the earlier keys, or change the key groups and with them the stripe of a key.
-		keysOnly := rec.Kind == rdb.KindKey || rec.Kind == rdb.KindSize || rec.Kind == rdb.KindSlotSize
-		if !keysOnly || l.keys.failed.Load() {
-			if err := l.keys.wait(); err != nil {
+		if rec.Kind != rdb.KindKey && rec.Kind != rdb.KindSize && rec.Kind != rdb.KindSlotSize {
+			if err := l.keys.Wait(); err != nil {
 				return err
 			}
 		}
 		switch rec.Kind {
 		case rdb.KindKey:
-			l.key(&rec)
+			if err := l.key(&rec); err != nil {
+				return err
+			}
 			if err := l.o.Pace.Wait(ctx); err != nil {
 				return err
 			}
@@ -331,22 +330,20 @@ func (l *load) report() {
 }
 
 // key passes a key on to the inserters, unless it is not wanted.
-func (l *load) key(rec *placedRecord) {
+func (l *load) key(rec *rdb.Record) error {
 	if !l.o.KeepExpired && rec.ExpireAt != 0 && rec.ExpireAt < l.nowMs {
 		l.got.Expired++
 		if l.o.Expired != nil {
 			l.o.Expired(rec.DB, rec.Key)
 		}
-		return
+		return nil
 	}
-	rec.groups = l.Loader.o.Store.Groups()
-	rec.spot = l.Loader.o.Store.SpotOf(rec.Key)
-	if l.o.Drop != nil && l.o.Drop(rec.spot.Slot) {
+	if l.o.Drop != nil && l.o.Drop(l.Loader.o.Store.Slot(rec.Key)) {
 		l.got.Foreign++
-		return
+		return nil
 	}
-	l.keys.add(rec)
 	l.got.Keys++
+	return l.keys.Add(rec)
 }
 
 // aux takes a field that says something about the file.

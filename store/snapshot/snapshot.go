@@ -8,7 +8,7 @@
 //
 // Source.Begin locks all stripes for a moment: the cut. There the caller's function runs, which
 // notes the replication offset that belongs to the data. Then readers join (Stream), and one
-// goroutine of the caller's choice calls Run, which walks slot by slot; the readers take
+// goroutine of the caller's choice calls Run, which walks a few slots at a time; the readers take
 // batches with Next, each in a goroutine of its own. Run must be called for every Snapshot
 // that Begin returned, also to abandon one (Abort, then Run). Read does all that for one reader.
 //
