@@ -156,6 +156,17 @@ func (m *model) checkDeletions() {
 	}
 }
 
+// checkIdle verifies that the cleaner misses nothing if it sleeps while the table is idle.
+func (m *model) checkIdle() {
+	if !m.Idle(m.in) {
+		return
+	}
+	probe := m.Table
+	_, due := probe.Survey(m.in)
+	_, changed := probe.Freeze(m.in)
+	require.True(m.t, !due && !changed && probe.Plan(m.in) == Plan{} && probe == m.Table)
+}
+
 func TestRandomHistoriesDeleteOnlyStaleKeys(t *testing.T) {
 	deleted := map[State]int{}
 	for seed := range uint64(100) {
@@ -164,6 +175,7 @@ func TestRandomHistoriesDeleteOnlyStaleKeys(t *testing.T) {
 			for range 400 {
 				[]func(){m.disturb, m.disturb, m.disturb, m.survey, m.survey, m.clean}[m.rand.IntN(6)]()
 				m.checkDeletions()
+				m.checkIdle()
 			}
 
 			m.publish()

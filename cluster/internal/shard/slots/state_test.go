@@ -164,6 +164,15 @@ func TestSurveyRepeatsUntilConfirmed(t *testing.T) {
 	require.False(t, due)
 }
 
+func TestATableIsIdleAfterItsSurvey(t *testing.T) {
+	n := run(owner(self))
+	require.False(t, n.Idle(n.in))
+	survey(n)
+	require.True(t, n.Idle(n.in))
+	role(false)(n)
+	require.True(t, n.Idle(n.in), "a replica surveys nothing")
+}
+
 func TestHiddenAndFrozenSlots(t *testing.T) {
 	freeze := func(n *node) { n.Freeze(n.in) }
 	released := func(n *node) { *n.in.Transit = topology.Transit{MapVersion: 2} }

@@ -90,8 +90,10 @@ type ticker struct {
 
 // Tick does the periodic work. One goroutine calls it, several times a second.
 func (e *Engine) Tick() {
-	e.surveyDue.Store(true) // not for each view: slots that move one by one would keep the cleaner locking every stripe
-	e.wakeCleaner()
+	if !e.cleanerIdle() { // waking the cleaner would be a tenth of an idle node's CPU time
+		e.surveyDue.Store(true) // not for each view: slots that move one by one would keep the cleaner locking every stripe
+		e.wakeCleaner()
+	}
 	e.storeWhenIdle()
 	e.maintainUnconfirmed()
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard/slots"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -41,15 +42,26 @@ func (e *Engine) ClaimLoaded() {
 	e.Listen(Event{Kind: ClaimFailed, Err: errors.New(reply.Err)})
 }
 
+func (e *Engine) surveyInputLocked() slots.Input {
+	in := e.inputLocked()
+	in.Primary = in.Primary && e.Shard.Leading() // before a flush, the keys belong to the previous role
+	return in
+}
+
+// cleanerIdle reports whether the cleaner would find nothing to do.
+func (e *Engine) cleanerIdle() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.table.Idle(e.surveyInputLocked())
+}
+
 // survey looks for keys in the slots of other shards, and reports them to the cluster machine.
 func (e *Engine) survey() {
 	if !e.loadReported.Load() || e.Groups.Changing() {
 		return
 	}
 	e.mu.Lock()
-	in := e.inputLocked()
-	in.Primary = in.Primary && e.Shard.Leading() // before a flush, the keys belong to the previous role
-	survey, due := e.table.Survey(in)
+	survey, due := e.table.Survey(e.surveyInputLocked())
 	e.mu.Unlock()
 	if !due {
 		return
