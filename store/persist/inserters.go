@@ -16,11 +16,12 @@ import (
 const (
 	// maxInserters is more than one decoding goroutine can keep busy.
 	maxInserters = 16
-	// A batch is sent when it holds insertBatchBytes, and an inserter has insertBatches of them. A key that exceeds maxBatchedBytes with
-	// its value joins no batch. With their spare capacity, the batches of a load take less than 512 KB per inserter.
+	// A batch is sent when it holds insertBatchBytes. A key that exceeds maxBatchedBytes with its value joins no batch.
 	insertBatchBytes = 48 << 10
-	maxBatchedBytes  = 16 << 10
-	insertBatches    = 3
+	maxBatchedBytes  = 128 << 10
+	// insertBatches is divided among the inserters. It bounds the keys on their way to 8.5 MB, and to 2.5 MB if values are small.
+	// Shorter queues run empty while a sleeping thread wakes up.
+	insertBatches = 3 * maxInserters
 	// keysPerLock bounds how long an inserter keeps a stripe from the clients that read the old data during a full sync.
 	keysPerLock = 64
 )
@@ -62,7 +63,7 @@ type placedRecord struct {
 // keyBatch is a copy of some records. It owns their objects.
 type keyBatch struct {
 	records []placedRecord
-	text    []byte // the keys and payloads of records; it never grows
+	text    []byte // the keys and payloads of records; when it grows, the earlier records keep the old array
 	bytes   int
 }
 
@@ -71,9 +72,10 @@ func NewInserters(s *store.Store, o InsertOptions) *Inserters { return newInsert
 
 func newInserters(s *store.Store, o InsertOptions, count int) *Inserters {
 	in := &Inserters{store: s}
-	for range min(count, maxInserters) {
-		w := &inserter{empty: make(chan *keyBatch, insertBatches), writer: keyWriter{store: s, InsertOptions: o, failed: &in.failed}}
-		for range insertBatches {
+	count = min(count, maxInserters)
+	for range count {
+		w := &inserter{empty: make(chan *keyBatch, insertBatches/count), writer: keyWriter{store: s, InsertOptions: o, failed: &in.failed}}
+		for range cap(w.empty) {
 			w.empty <- new(keyBatch)
 		}
 		in.all = append(in.all, w)
@@ -135,9 +137,7 @@ func (in *Inserters) Wait() error {
 
 func (w *inserter) add(rec *placedRecord, size int) {
 	if w.filling == nil {
-		if w.filling = <-w.empty; w.filling.text == nil {
-			w.filling.text = make([]byte, 0, insertBatchBytes+maxBatchedBytes)
-		}
+		w.filling = <-w.empty
 	}
 	b := w.filling
 	b.records = append(b.records, *rec)
@@ -147,7 +147,7 @@ func (w *inserter) add(rec *placedRecord, size int) {
 		return
 	}
 	if w.full == nil {
-		w.full = make(chan *keyBatch, insertBatches)
+		w.full = make(chan *keyBatch, cap(w.empty))
 		go w.run(w.full)
 	}
 	w.pending.Add(1)

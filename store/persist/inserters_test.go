@@ -33,7 +33,7 @@ func seededFile(t *testing.T, r *rand.Rand, keys, repeats int) []byte {
 		w.Select(number%2, 0, 0)
 		elements := 1 + r.IntN(4)
 		if r.IntN(20) == 0 {
-			elements = []int{100, 200, 3000}[r.IntN(3)]
+			elements = []int{100, 200, 1800, 3500}[r.IntN(4)]
 		}
 		element := strings.Repeat(fmt.Sprint(r.IntN(1000)), 30)
 		v := rdb.Value{Type: value.String, Encoding: value.Raw, Payload: []byte(strings.Repeat(element, elements))}
@@ -137,5 +137,5 @@ func TestTheReaderStaysCloseToTheInserters(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, keys, b.store.DBSize(0))
 	require.Positive(t, most)
-	require.LessOrEqual(t, most*valueBytes, int64(inserters*insertBatches*(insertBatchBytes+maxBatchedBytes)))
+	require.LessOrEqual(t, most*valueBytes, int64(insertBatches*insertBatchBytes))
 }
