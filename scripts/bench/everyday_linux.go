@@ -15,6 +15,15 @@ var literals = map[string]string{
 		"redis.call('ZADD', KEYS[1], now, now..':'..ARGV[1]) return redis.call('PEXPIRE', KEYS[1], 1000)",
 	"$coroutine": "local next, sum = coroutine.wrap(function() for i = 1, 100 do coroutine.yield(i) end end), 0 " +
 		"for i = 1, 100 do sum = sum + next() end return sum",
+	"$bucket": "local rate, size, now = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3]) " +
+		"local state = redis.call('HMGET', KEYS[1], 'tokens', 'time') " +
+		"local tokens = math.min(size, (tonumber(state[1]) or size) + math.max(0, now - (tonumber(state[2]) or now)) * rate) " +
+		"local allowed = tokens >= 1 if allowed then tokens = tokens - 1 end " +
+		"redis.call('HSET', KEYS[1], 'tokens', tokens, 'time', now) redis.call('EXPIRE', KEYS[1], 9999) return allowed and 1 or 0",
+	"$loop": "local t, sum = {}, 0 for i = 1, 100 do t[i] = i * 2 end for _, v in ipairs(t) do sum = sum + v end return sum",
+	"$customer": `{"id":48213,"name":"Example Customer","email":"customer@example.com","active":true,"balance":1234.56,` +
+		`"address":{"street":"1 Example Street","city":"Springfield","zip":"12345"},"tags":["retail","priority","newsletter"],` +
+		`"orders":[{"id":1001,"total":25.5,"items":3},{"id":1002,"total":99.99,"items":1},{"id":1003,"total":7.25,"items":2}]}`,
 	"$text": "local parts = {} for i = 1, 50 do parts[i] = string.format('%d:%s', i, ARGV[1]) end " +
 		"return #table.concat(parts, ','):gsub('%d+', '#')",
 }
@@ -30,6 +39,8 @@ func everyday() []workload {
 		{kind: "Cache", name: "SET 64 B, evicting LFU", unit: "SET k$s $v", pipeline: 16, config: cache("allkeys-lfu"), warm: 600_000},
 		{kind: "Cache", name: "SET with a 200 ms TTL", unit: "SET k$s $v PX 200", pipeline: 16, warm: 200_000},
 		{kind: "Cache", name: "SET 16 KB", unit: "SET k$k $v", keys: 2000, valueBytes: 16 << 10, warm: 6000},
+		{kind: "Cache", name: "SET 120 KB", unit: "SET k$k $v", keys: 300, valueBytes: 120 << 10, warm: 900},
+		{kind: "Cache", name: "GET 16 KB", unit: "GET {t}s$k", keys: 2000, valueBytes: 16 << 10, fill: "each(2000, function(i) call('SET', '{t}s'..i, v) end)"},
 		{kind: "Cache", name: "GET 512 KB", unit: "GET {t}s$k", keys: 100, valueBytes: 512 << 10, fill: "each(100, function(i) call('SET', '{t}s'..i, v) end)"},
 		{kind: "Scripts", name: "cjson", unit: "EVAL $cjson 1 {t} $document"},
 		{kind: "Scripts", name: "rate limiter", unit: "EVAL $limiter 1 {t}r$k $s", keys: 5000, pipeline: 16},

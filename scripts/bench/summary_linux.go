@@ -9,47 +9,6 @@ import (
 	"strings"
 )
 
-// costs are one server's CPU microseconds per unit, for each round.
-type costs struct {
-	server string
-	micros []float64
-}
-
-// result is the measurement of a workload. The first server is the one being compared.
-type result struct {
-	kind, name string
-	costs      []costs
-}
-
-func median(values []float64) float64 {
-	sorted := slices.Sorted(slices.Values(values))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
-}
-
-// ratio is the lead over the better peer. The lead over a peer is the median over the rounds of its cost divided by ours.
-func (r result) ratio() float64 {
-	least := math.Inf(1)
-	for _, peer := range r.costs[1:] {
-		leads := slices.Clone(peer.micros)
-		for i, ours := range r.costs[0].micros {
-			leads[i] /= ours
-		}
-		least = min(least, median(leads))
-	}
-	return least
-}
-
-func (r result) line() string {
-	line := fmt.Sprintf("%-12s %-36s", r.kind, r.name)
-	if len(r.costs) > 1 {
-		line += fmt.Sprintf(" %6.2f", r.ratio())
-	}
-	for _, c := range r.costs {
-		line += fmt.Sprintf("  %s %.2f µs", c.server, median(c.micros))
-	}
-	return line
-}
-
 // group is the results of one kind, from the lowest ratio to the highest.
 type group struct {
 	kind    string
@@ -70,22 +29,33 @@ func newGroup(kind string, results []result) group {
 	return group{kind, slices.SortedFunc(slices.Values(results), func(a, b result) int { return cmp.Compare(a.ratio(), b.ratio()) })}
 }
 
-func (g group) mean() float64 {
-	sum := 0.0
-	for _, r := range g.results {
-		sum += math.Log(r.ratio())
+func (g group) median() float64 {
+	ratios := make([]float64, len(g.results))
+	for i, r := range g.results {
+		ratios[i] = r.ratio()
 	}
-	return math.Exp(sum / float64(len(g.results)))
+	return median(ratios)
 }
 
-// table summarizes the results in Markdown.
-func table(results []result) string {
+// summary returns a Markdown table with a row for each kind, for the workloads in and outside the PGO profile, and for all.
+func summary(results []result) string {
+	var held, trained []result
+	for _, r := range results {
+		if r.heldOut {
+			held = append(held, r)
+		} else {
+			trained = append(trained, r)
+		}
+	}
 	var b strings.Builder
-	b.WriteString("| Kind | Workloads | Below 1.0 | Geometric mean | Lowest | Highest |\n|---|--:|--:|--:|---|---|\n")
-	for _, g := range append(groups(results), newGroup("**All**", results)) {
+	b.WriteString("\n| Kind | Workloads | Below 1.0 | Median | Lowest | Highest |\n|---|--:|--:|--:|---|---|\n")
+	for _, g := range append(groups(results), newGroup("All", results), newGroup("In the PGO profile", trained), newGroup("**Held out**", held)) {
+		if len(g.results) == 0 {
+			continue
+		}
 		behind := len(slices.DeleteFunc(slices.Clone(g.results), func(r result) bool { return r.ratio() >= 1 }))
 		low, high := g.results[0], g.results[len(g.results)-1]
-		fmt.Fprintf(&b, "| %s | %d | %d | %.2f | %.2f %s | %.2f %s |\n", g.kind, len(g.results), behind, g.mean(), low.ratio(), low.name, high.ratio(), high.name)
+		fmt.Fprintf(&b, "| %s | %d | %d | %.2f | %.2f %s | %.2f %s |\n", g.kind, len(g.results), behind, g.median(), low.ratio(), low.name, high.ratio(), high.name)
 	}
 	return b.String()
 }

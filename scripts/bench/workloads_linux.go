@@ -2,12 +2,13 @@ package main
 
 import (
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"time"
 )
 
-// workload is a unit of requests that is repeated on prepared data. All keys have the tag {t}, except those that a unit creates.
+// workload is a unit of requests that is repeated on prepared data. The keys that fill creates have the tag {t}.
 type workload struct {
 	kind, name string
 	// unit holds requests, separated by "; ". A unit leaves the data about as large as it found it. It may use:
@@ -15,11 +16,12 @@ type workload struct {
 	//	$n     size
 	//	$v     a string of valueBytes
 	//	$dump  the DUMP of {t}a
-	//	$i     at the end of a word, a random number below size
-	//	$k     at the end of a word, a random number below keys
-	//	$s     at the end of a word, the number of the unit
+	//	$i     a random number below size
+	//	$k     a random number below keys
+	//	$r     twelve digits of another random number below keys, at each use
+	//	$s     the number of the unit
 	//
-	// and the words in literals.
+	// and the words in literals. A word has at most one number.
 	unit string
 	// fill is Lua that makes the data. It has the variables n (size) and v, and the functions call and each.
 	fill                   string
@@ -39,6 +41,24 @@ func (w workload) fillScript() string {
 		"local function each(count, f) for i = 0, count - 1 do f(i) end end %s", w.size, w.valueBytes, w.fill)
 }
 
+// heldOut reports whether the workload is in the third that the PGO profile omits.
+func (w workload) heldOut() bool {
+	return slices.ContainsFunc(strings.Split(w.unit, "; "), func(request string) bool { return isHeldOut(strings.Fields(request)[0]) })
+}
+
+// isHeldOut reports whether the profile has no call of a command. The choice depends only on the name, so new workloads do not change it.
+func isHeldOut(command string) bool {
+	return !slices.Contains(alwaysTrained, command) && crc32.ChecksumIEEE([]byte(command))%100 < heldOutPercent
+}
+
+// heldOutPercent is above a third, to make up for alwaysTrained.
+const heldOutPercent = 36
+
+// alwaysTrained are the commands that the other suites, the scripts and the preparation of data also send.
+var alwaysTrained = strings.Fields(`CLUSTER DBSIZE DEL DUMP EVAL EXPIRE GEOADD GET HMGET HSET HSETEX INCR INFO MGET MSET PEXPIRE PFADD
+	RPUSH SADD SET SETBIT TIME XADD XGROUP XREADGROUP ZADD ZCARD ZREMRANGEBYSCORE`)
+
+// workloads returns those of the suite broad.
 func workloads() (all []workload) {
 	for _, f := range families {
 		all = append(all, f.workloads()...)

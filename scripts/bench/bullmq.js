@@ -1,4 +1,4 @@
-// Load generator for bench.sh: adds jobs to a BullMQ queue and processes them. Usage: node bench-bullmq.js PORT JOBS
+// Adds jobs to a BullMQ queue and processes them. Usage: node bullmq.js PORT JOBS
 const { Queue, Worker } = require('bullmq');
 
 async function run(port, jobs) {
@@ -15,7 +15,6 @@ async function run(port, jobs) {
   };
   await Promise.all([finished, ...Array.from({ length: 50 }, produce)]);
   await Promise.all([worker.close(), queue.close()]);
-  console.log(`${jobs} requests completed`);
 }
 
 run(Number(process.argv[2]), Number(process.argv[3]));

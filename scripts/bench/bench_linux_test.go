@@ -1,0 +1,116 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/node"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func TestEveryDataCommandHasAWorkload(t *testing.T) {
+	measured := map[string]bool{
+		// These need another server or database, or are for debugging and replication.
+		"migrate": true, "move": true, "restore-asking": true, "pfdebug": true, "pfselftest": true, "xcfgset": true, "xidmprecord": true,
+	}
+	for _, w := range workloads() {
+		for request := range strings.SplitSeq(w.unit, "; ") {
+			measured[strings.ToLower(strings.Fields(request)[0])] = true
+		}
+	}
+	commands, err := node.DocTable()
+	require.NoError(t, err)
+	const data = command.CatString | command.CatBitmap | command.CatHash | command.CatList | command.CatSet | command.CatSortedSet |
+		command.CatHyperLogLog | command.CatGeo | command.CatStream | command.CatKeyspace
+	for _, c := range commands.All() {
+		if c.Since == "8.10.0" { // neither peer has these commands, so there is no ratio to measure
+			continue
+		}
+		name, _, _ := strings.Cut(strings.ToLower(c.FullName()), "|")
+		assert.True(t, c.ACL&data == 0 || len(c.Keys) == 0 || measured[name], "%s needs a unit in commands_linux.go", name)
+	}
+}
+
+func TestAThirdOfTheWorkloadsIsHeldOut(t *testing.T) {
+	all := workloads()
+	held := slices.DeleteFunc(slices.Clone(all), func(w workload) bool { return !w.heldOut() })
+	assert.InDelta(t, 1.0/3, float64(len(held))/float64(len(all)), 0.03)
+
+	training := bench{train: true, only: regexp.MustCompile("")}
+	assert.False(t, slices.ContainsFunc(held, training.selects))
+
+	scripts := slices.Collect(maps.Values(literals))
+	for _, w := range all {
+		scripts = append(scripts, w.fill)
+	}
+	calls := regexp.MustCompile(`call\('(\w+)'`).FindAllStringSubmatch(strings.Join(scripts, " "), -1)
+	require.NotEmpty(t, calls)
+	for _, call := range calls {
+		assert.False(t, isHeldOut(call[1]), "a script calls %s", call[1])
+	}
+}
+
+func TestReportComparesWithTheBetterPeer(t *testing.T) {
+	row := func(kind, name string, ours, peer, other float64) result {
+		return result{kind: kind, name: name, heldOut: kind == "Sets", series: []series{
+			{column{name: "ours"}, []float64{ours, ours, 99}},
+			{column{name: "peer"}, []float64{peer, peer, peer}},
+			{column{name: "peer", threaded: true}, []float64{other, other, other}},
+		}}
+	}
+	results := []result{row("Lists", "fast", 1, 8, 9), row("Sets", "level", 3, 3, 3), row("Lists", "<slow>", 2, 5, 1)}
+	require.Contains(t, summary(results), "| Lists | 2 | 1 | 4.25 | 0.50 <slow> | 8.00 fast |\n| Sets | 1 | 0 | 1.00 |")
+	require.Contains(t, summary(results), "| All | 3 | 1 | 1.00 |")
+	require.Contains(t, summary(results), "| **Held out** | 1 | 0 | 1.00 |")
+	require.Contains(t, svg(results), "<title>&lt;slow&gt;: 0.50</title>")
+	require.NotContains(t, svg(results), "%!")
+
+	rate := row("", "rate", 600, 200, 300)
+	rate.isRate = true
+	require.Equal(t, "\n| Title | ours | peer | Ratio |\n|---|--:|--:|--:|\n| fast | 1.00 | 8.00 | 8.00 |\n| rate | 600 | 300† | 2.00 |\n",
+		table("Title", results[0], rate))
+}
+
+func TestAPreloadCountsThroughTheKeys(t *testing.T) {
+	l := newLoad(workload{unit: "MSET a:$r $v b[$r] $s; GET $n", keys: 3, size: 7, valueBytes: 2}, subject{})
+	l.numbers.ordered = true
+	var want []byte
+	for _, argv := range []string{"MSET a:000000000000 vv b[000000000001] 1", "GET 7", "MSET a:000000000002 vv b[000000000000] 2", "GET 7"} {
+		want = resp.AppendCommandStrings(want, strings.Fields(argv)...)
+	}
+	require.Equal(t, string(want), string(l.template.appendUnit(l.template.appendUnit(nil, &l.numbers), &l.numbers)))
+}
+
+func TestArrivalsGoToTheShardOfTheirKey(t *testing.T) {
+	for number := range 2000 {
+		a, at := newArrival("GET", number, 3), int(slot.OfString(fmt.Sprintf("session:%08d", number)))
+		require.True(t, firstSlot(a.shard, 3) <= at && at < firstSlot(a.shard+1, 3), "slot %d", at)
+	}
+	require.InDelta(t, 5000, len(plan(3, 5000, false, 1)), 250)
+	require.Empty(t, plan(3, 0, false, 1))
+}
+
+func TestPackageRecords(t *testing.T) {
+	require.Equal(t, []string{`{"Package":"a","Tag":"x::y, <z>"}`, `{"Package":"\"b\""}`},
+		packageRecords("Package: a\nTag: x::y,\n <z>\n\nPackage: \"b\"\n\n"))
+}
+
+func TestTheManualHasASectionForEachSuite(t *testing.T) {
+	page, err := os.ReadFile("../../docs/reference/performance.md")
+	require.NoError(t, err)
+	for suite := range suites {
+		replaced, err := replaceSection(string(page), suite, "new\n")
+		require.NoError(t, err)
+		require.Contains(t, replaced, "<!-- "+suite+" -->\nnew\n<!-- end of "+suite+" -->")
+	}
+}

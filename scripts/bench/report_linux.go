@@ -1,0 +1,132 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// column names a server in a table.
+type column struct {
+	name     string
+	threaded bool // it shares the table's column with the same peer without I/O threads
+}
+
+// series is one server's figure in each round.
+type series struct {
+	column
+	values []float64
+}
+
+// result is one row of a table. Its first series is the one being compared.
+type result struct {
+	kind, name string
+	series     []series
+	isRate     bool // higher is better
+	heldOut    bool
+}
+
+// add records the figure of a round.
+func (r *result) add(c column, value float64) {
+	i := slices.IndexFunc(r.series, func(s series) bool { return s.column == c })
+	if i < 0 {
+		i, r.series = len(r.series), append(r.series, series{column: c})
+	}
+	r.series[i].values = append(r.series[i].values, value)
+}
+
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
+func percentile(values []float64, percent float64) float64 {
+	return slices.Sorted(slices.Values(values))[int(float64(len(values)-1)*percent/100)]
+}
+
+// lead is above 1 if the figure a is better than b.
+func (r result) lead(a, b float64) float64 {
+	if r.isRate {
+		return a / b
+	}
+	return b / a
+}
+
+// ratio is the lead over the best peer. The lead over a peer is the median of the leads in each round, which cancels slow changes
+// in the host's speed.
+func (r result) ratio() float64 {
+	least := math.Inf(1)
+	for _, peer := range r.series[1:] {
+		leads := make([]float64, len(peer.values))
+		for i, ours := range r.series[0].values {
+			leads[i] = r.lead(ours, peer.values[i])
+		}
+		least = min(least, median(leads))
+	}
+	return least
+}
+
+// cell returns the figure of a server, with a dagger if it was better with I/O threads.
+func (r result) cell(name string) string {
+	text, best := "", 0.0
+	for _, s := range r.series {
+		if value := median(s.values); s.name == name && (text == "" || r.lead(value, best) > 1) {
+			text, best = fmt.Sprintf("%.2f", value), value
+			if value >= 200 {
+				text = fmt.Sprintf("%.0f", value)
+			}
+			if s.threaded {
+				text += "†"
+			}
+		}
+	}
+	return text
+}
+
+// row returns the Markdown of a result.
+func (r result) row(names []string) string {
+	row := "| " + r.name + " |"
+	for _, name := range names {
+		row += " " + r.cell(name) + " |"
+	}
+	if len(r.series) < 2 {
+		return row + " |"
+	}
+	return row + fmt.Sprintf(" %.2f |", r.ratio())
+}
+
+func namesOf(results ...result) (names []string) {
+	for _, r := range results {
+		for _, s := range r.series {
+			if !slices.Contains(names, s.name) {
+				names = append(names, s.name)
+			}
+		}
+	}
+	return names
+}
+
+// table returns a Markdown table after a blank line, or nothing without results.
+func table(title string, results ...result) string {
+	if len(results) == 0 {
+		return ""
+	}
+	names := namesOf(results...)
+	text := fmt.Sprintf("\n| %s | %s | Ratio |\n|---|%s\n", title, strings.Join(names, " | "), strings.Repeat("--:|", len(names)+1))
+	for _, r := range results {
+		text += r.row(names) + "\n"
+	}
+	return text
+}
+
+// replaceSection replaces the text between the two marker comments of a suite.
+func replaceSection(page, suite, text string) (string, error) {
+	begin, end := "<!-- "+suite+" -->\n", "<!-- end of "+suite+" -->"
+	before, rest, _ := strings.Cut(page, begin)
+	_, after, found := strings.Cut(rest, end)
+	if !found {
+		return "", fmt.Errorf("the manual has no section for the suite %s", suite)
+	}
+	return before + begin + text + end + after, nil
+}
