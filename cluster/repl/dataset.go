@@ -88,7 +88,7 @@ func withSpill(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, req Sa
 // where that is said.
 type StoreTarget struct {
 	Store *store.Store
-	Now   func() int64
+	Now   func() int64 // any goroutine may call it
 	// Room reports whether there is memory for that many bytes more. nil: there always is.
 	Room func(bytes int64) bool
 	// Policy says which access clocks of the file are used. nil: none.
@@ -207,7 +207,7 @@ func fill(ds Dataset, read func(put func(*rdb.Record) error) error) error {
 		return read(ds.Put)
 	}
 	err := read(d.queue)
-	return cmp.Or(d.keys.Wait(), err) // a repeated key precedes what has stopped the reader
+	return cmp.Or(d.keys.Wait(), err) // a duplicate key is earlier in the file than the reader's error
 }
 
 // queue is Put, except that a key may be stored later.

@@ -19,8 +19,8 @@ const (
 	// A batch is sent when it holds insertBatchBytes. A key that exceeds maxBatchedBytes with its value joins no batch.
 	insertBatchBytes = 48 << 10
 	maxBatchedBytes  = 128 << 10
-	// insertBatches is divided among the inserters. It bounds the keys on their way to 8.5 MB, and to 2.5 MB if values are small.
-	// Shorter queues run empty while a sleeping thread wakes up.
+	// insertBatches is divided among the inserters. It bounds the queued keys to 8.5 MB, and to 2.5 MB if values are small. Spare
+	// capacity can double that. Shorter queues run empty while a sleeping thread wakes up.
 	insertBatches = 3 * maxInserters
 	// keysPerLock bounds how long an inserter keeps a stripe from the clients that read the old data during a full sync.
 	keysPerLock = 64

@@ -210,7 +210,7 @@ func (l *Loader) Stream(ctx context.Context, src io.Reader, size int64, o LoadOp
 	}
 	ld.keys = newInserters(l.o.Store, InsertOptions{Now: now.UnixMilli, LFU: o.Policy.LFU(), Merge: o.Merge}, l.inserters)
 	err = ld.run(ctx)
-	err = cmp.Or(ld.keys.Wait(), err) // a repeated key precedes what has stopped the reader
+	err = cmp.Or(ld.keys.Wait(), err) // a duplicate key is earlier in the file than the reader's error
 	ld.r.Release()
 	ld.got.Bytes, ld.got.Empty = ld.r.Offset(), ld.r.EmptySkipped()
 	if err != nil && !o.Merge {

@@ -68,12 +68,12 @@ func (t *Table) Survey(in Input) (_ Survey, due bool) {
 // Idle reports whether Survey, Freeze and Plan would all have nothing to do.
 func (t *Table) Idle(in Input) bool {
 	w := &t.sweep
-	surveyed := w.surveyed == in.View.Owner
+	noSurveyWork := w.surveyed == in.View.Owner
 	if !in.Primary || !in.View.Leading {
-		surveyed = w.surveying == nil
+		noSurveyWork = w.surveying == nil
 	}
 	transit := in.Transit.Slots()
-	return surveyed && transit.Empty() && w.stray.Empty() && t.logged.Empty() && t.frozen.Empty()
+	return noSurveyWork && transit.Empty() && w.stray.Empty() && t.logged.Empty() && t.frozen.Empty()
 }
 
 // surveySlot handles a slot of another shard.
