@@ -98,7 +98,6 @@ type sample struct {
 type limit func(sample) bool
 
 func lasting(d time.Duration) limit { return func(s sample) bool { return s.elapsed >= d } }
-func sending(units int) limit       { return func(s sample) bool { return s.units >= units } }
 
 // run sends pipelines until a pass over the clients reaches the limit, and then waits for the remaining replies.
 func (l *load) run(enough limit) (s sample, err error) {
