@@ -184,7 +184,7 @@ func TestWhatTheTargetIsToldAndWhatStays(t *testing.T) {
 		{name: "AUTH2 without a password", call: "MIGRATE HERE a 0 60000 AUTH2 alice", reply: "-ERR syntax error", stays: "a b c"},
 		{name: "no number of ms", call: "MIGRATE HERE a 0 soon", reply: "-ERR value is not an integer or out of range", stays: "a b c"},
 		{name: "no number of a database", call: "MIGRATE HERE a x 60000", reply: "-ERR value is not an integer or out of range", stays: "a b c"},
-		{name: "nobody listens", call: "MIGRATE 127.0.0.1 1 a 0 60000", reply: "-IOERR error or timeout writing to target instance", stays: "a b c"},
+		{name: "the port is closed", call: "MIGRATE 127.0.0.1 1 a 0 60000", reply: "-IOERR error or timeout writing to target instance", stays: "a b c"},
 		{name: "no such host", call: "MIGRATE no.such.host.invalid 1 a 0 1000", reply: "-IOERR error or timeout connecting to the client", stays: "a b c"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

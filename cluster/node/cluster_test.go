@@ -16,11 +16,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// meetPatience is the node timeout of a node whose MEET must be repeated. A node abandons a MEET after its node timeout.
-var meetPatience = strconv.FormatInt(patience.Milliseconds(), 10)
-
-// handoverPatience is the cluster-manual-failover-timeout of a test that orders a handover only once.
-var handoverPatience = strconv.FormatInt(patience.Milliseconds(), 10)
+// patienceMs is patience as the value of a directive. As the node timeout it keeps a node from abandoning a MEET, and as
+// cluster-manual-failover-timeout a handover.
+var patienceMs = strconv.FormatInt(patience.Milliseconds(), 10)
 
 // stableTimeout is the node timeout of a test that needs its leases and bus connections to outlast a stalled machine.
 const stableTimeout = "15000"
@@ -115,7 +113,7 @@ func TestBusSecret(t *testing.T) {
 				}, "%s is set", key)
 			}
 			told := strings.Count(all[0].out.String(), " failed: handshake rejected")
-			stranger := serve(t, "cluster-enabled", "yes", "cluster-node-timeout", meetPatience, "cluster-bus-secret", x.stranger)
+			stranger := serve(t, "cluster-enabled", "yes", "cluster-node-timeout", patienceMs, "cluster-bus-secret", x.stranger)
 			c, in := stranger.dial(), all[0].dial()
 			require.Equal(t, "OK", c.do("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(all[0].port)))
 			count := func(c *client, name string) int { n, _ := strconv.Atoi(c.info(name)); return n }
@@ -215,7 +213,7 @@ func TestDebugOfTheBus(t *testing.T) {
 	alone := serve(t).dial()
 	require.Equal(t, "-ERR Debug option only available for cluster mode enabled setup!", alone.do("DEBUG", "CLUSTERLINK", "KILL", "ALL", "x"))
 	require.Equal(t, "OK", alone.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "1"))
-	a, b := serve(t, "cluster-enabled", "yes"), serve(t, "cluster-enabled", "yes", "cluster-node-timeout", meetPatience)
+	a, b := serve(t, "cluster-enabled", "yes"), serve(t, "cluster-enabled", "yes", "cluster-node-timeout", patienceMs)
 	ac, bc := a.dial(), b.dial()
 	require.Equal(t, "-ERR value is not an integer or out of range", ac.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "nosuch"))
 	require.Equal(t, "OK", ac.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "2"))

@@ -43,7 +43,7 @@ func TestMarkerIsReplicatedAndStored(t *testing.T) {
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			t.Parallel()
-			all := form(t, 1, append(args, "cluster-manual-failover-timeout", handoverPatience)...)
+			all := form(t, 1, append(args, "cluster-manual-failover-timeout", patienceMs)...)
 			primary, replica := all[0], all[1]
 			first := replica.awaitMarker(primary)
 			primary.repl.ChangeID()
@@ -66,7 +66,7 @@ func TestMarkerIsReplicatedAndStored(t *testing.T) {
 
 func TestSaveAfterPromotionGivesWayToClients(t *testing.T) {
 	t.Parallel()
-	all := form(t, 1, "save", "3600 1", "cluster-manual-failover-timeout", handoverPatience)
+	all := form(t, 1, "save", "3600 1", "cluster-manual-failover-timeout", patienceMs)
 	replica, c := all[1], all[1].dial()
 	replica.awaitMarker(all[0])
 	old := all[0].dial()

@@ -83,7 +83,7 @@ func TestReadsWaitForAHandover(t *testing.T) {
 	for _, mode := range []string{"async", "strict"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			nodes := form(t, 1, "cluster-consistency", mode, "cluster-node-timeout", stableTimeout, "cluster-manual-failover-timeout", handoverPatience)
+			nodes := form(t, 1, "cluster-consistency", mode, "cluster-node-timeout", stableTimeout, "cluster-manual-failover-timeout", patienceMs)
 			old, next := nodes[0].dial(), nodes[1].dial()
 			eventually(t, func() bool { return old.do("SET", "k", "v") == "OK" }, "the primary serves")
 			for range 3 {
