@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,9 +36,10 @@ func TestAParallelLoadEqualsASerialOneForEveryType(t *testing.T) {
 	require.Equal(t, want, states(withFile("8", file).Start(), all))
 
 	refusal := func(processors, content string) string {
-		n := withFile(processors, content).Launch()
-		require.NotZero(t, n.ExitCode())
-		return regexp.MustCompile(`dump\.rdb: .*`).FindString(strings.ReplaceAll(n.Out.String(), n.Dir, ""))
+		n := withFile(processors, content)
+		n.Err = new(proc.Output) // log lines may come before or after the final error
+		require.NotZero(t, n.Launch().ExitCode())
+		return regexp.MustCompile(`dump\.rdb: .*`).FindString(n.Err.String())
 	}
 	for range 4 {
 		at := r.IntN(len(file))
