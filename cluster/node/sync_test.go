@@ -509,6 +509,7 @@ func TestStopsAtOnce(t *testing.T) {
 		r.Signal(syscall.SIGCONT)
 		require.Equal(t, "OK", c.read())
 		eventually(t, func() bool { return c.info("master_link_status") == "up" }, "in sync")
+		eventually(t, func() bool { return asked() >= before+2 }, "the second request is logged")
 		require.Equal(t, "OK", c.do("REPLICAOF", "NO", "ONE"))
 	}
 }

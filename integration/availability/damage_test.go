@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -72,7 +73,8 @@ func TestDamagedNodeRecoversFromTheOtherCopy(t *testing.T) {
 				n.Launch()
 				c.AwaitReplicating(n, step.healthy)
 				c.requireServing()
-				assert.Regexp(t, "damaged.*"+filepath.Base(name), n.ReadFile("log"))
+				warning := regexp.MustCompile("damaged.*" + filepath.Base(name))
+				n.Await("the log names the damaged file", func() bool { return warning.MatchString(n.ReadFile("log")) })
 				assert.Equal(t, content, n.ReadFile("dump.rdb.replaced/"+name))
 
 				// The node has written healthy files.

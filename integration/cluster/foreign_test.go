@@ -92,7 +92,7 @@ func TestModuleKeysAreSkippedOnRequest(t *testing.T) {
 	mustLines(from, "SET more 1")
 	mustLines(loaded, "REPLICAOF 127.0.0.1 "+strconv.Itoa(from.Port))
 	loaded.Await("syncs", func() bool { return loaded.Do("DBSIZE") == "2" })
-	require.Contains(t, loaded.Out.String(), "Skipping the keys of module type 'opaque-ty'")
+	loaded.AwaitOutput("Skipping the keys of module type 'opaque-ty'")
 	loaded.Kill()
 
 	require.Contains(t, to.ToolFails("import", door, "--from", from.Addr(), "--yes", "--flush"), "--skip-module-keys")

@@ -61,5 +61,5 @@ func TestHungDataPath(t *testing.T) {
 	victim.Await("taken for alive again", func() bool {
 		return !strings.Contains(lineOf(heir.Do("CLUSTER", "NODES"), victim.Addr()), "fail")
 	})
-	assert.Contains(t, victim.Out.String(), "Command processing has been stalled")
+	victim.AwaitOutput("Command processing has been stalled")
 }

@@ -105,7 +105,9 @@ func TestMajorityLost(t *testing.T) {
 		assert.Equal(t, "OK", heirs[i].Do("SET", k, "w"))
 	}
 	assert.Equal(t, "OK", g.Nodes[0].Do("SET", ownedKey(t, g.Nodes[0]), "w"), "and so are those of the primary that was left")
-	assert.Contains(t, heirs[0].Out.String()+heirs[1].Out.String(), "WITHOUT A MAJORITY OF THE VOTERS")
+	heirs[0].Await("a new primary logs the quorum recovery", func() bool {
+		return strings.Contains(heirs[0].Out.String()+heirs[1].Out.String(), "WITHOUT A MAJORITY OF THE VOTERS")
+	})
 
 	for i, n := range lost {
 		n.Start()
