@@ -236,7 +236,7 @@ func TestDiskThatFailsRefusesWrites(t *testing.T) {
 	e.fail(errors.New("broken"))
 	u.dial().send("SET", "k", "1")
 	require.Equal(t, 1, <-u.Over())
-	require.Contains(t, u.out.String(), "Can't recover from AOF write error when the AOF fsync policy is 'always'. Exiting...")
+	u.awaitLog("Can't recover from AOF write error when the AOF fsync policy is 'always'. Exiting...")
 }
 
 // A replica with an append only file begins it anew after a full sync, and starts from it.

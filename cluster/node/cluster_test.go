@@ -202,9 +202,9 @@ func TestManualFailoverUnderWrites(t *testing.T) {
 	// The logs say so in Redis' words too.
 	heir := all[1].dial().do("CLUSTER", "MYID")
 	for _, line := range []string{"Cluster state changed: ok", "Starting a failover election for epoch ", "Failover election won: I'm the new master. Epoch "} {
-		require.Contains(t, all[1].out.String(), line)
+		all[1].awaitLog(line)
 	}
-	require.Contains(t, all[0].out.String(), "Configuration change detected. Reconfiguring myself as a replica of "+heir)
+	all[0].awaitLog("Configuration change detected. Reconfiguring myself as a replica of " + heir)
 }
 
 // DEBUG makes a node deaf to kinds of messages, by Redis' numbers or our names, and breaks its links: they come back.

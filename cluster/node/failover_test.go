@@ -95,7 +95,7 @@ func TestFailoverThatComesToNothing(t *testing.T) {
 	require.Equal(t, "OK", c.do(to...))
 	w.send("SET", "k", "4")
 	eventually(t, func() bool { return c.info("master_failover_state") == "no-failover" }, "the target refuses")
-	eventually(t, func() bool { return strings.Contains(p.out.String(), "Failover target rejected psync request") }, "the refusal is logged")
+	p.awaitLog("Failover target rejected psync request")
 	eventually(t, func() bool { return c.info("role") == "master" }, "it is a primary again")
 	require.Contains(t, []string{"OK", "-READONLY You can't write against a read only replica."}, w.read())
 	require.Equal(t, "OK", c.do("SET", "k", "5"))

@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -58,7 +57,7 @@ func TestClusterNodeStartsOnAFullDisk(t *testing.T) {
 		require.NoError(t, os.Symlink("/dev/full", filepath.Join(s.dir, name)))
 	}
 	s = s.again(options...)
-	require.Contains(t, s.out.String(), "The disk is full")
+	s.awaitLog("The disk is full")
 	c = s.dial()
 	eventually(t, func() bool { return c.do("GET", "k") == "v" }, "the node serves reads")
 	eventually(t, func() bool { return c.do("SET", "k", "w") == "OK" }, "the next probe finds space")
@@ -81,7 +80,7 @@ func TestKeptGenerationYieldsToLiveData(t *testing.T) {
 				require.DirExists(t, kept)
 				c.do(step)
 			}
-			eventually(t, func() bool { return strings.Contains(s.out.String(), "Deleted "+kept) }, "the space is released")
+			s.awaitLog("Deleted " + kept)
 			require.NoDirExists(t, kept)
 			eventually(t, func() bool { return c.do("SAVE") == "OK" && c.do("SET", "k", "v") == "OK" }, "writes are accepted")
 		})

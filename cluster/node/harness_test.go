@@ -58,6 +58,12 @@ type testNode struct {
 	out  *proc.Output
 }
 
+// awaitLog waits until the node has logged text. A log line can follow the change that it reports.
+func (s *testNode) awaitLog(text string) {
+	s.t.Helper()
+	eventually(s.t, func() bool { return strings.Contains(s.out.String(), text) }, "%q in the log", text)
+}
+
 // serve starts a node with directives as on a command line, e.g. "save", "1 1".
 func serve(t testing.TB, directives ...string) *testNode {
 	s := build(t, t.TempDir(), proc.FreePort(t), directives...)

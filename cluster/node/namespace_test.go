@@ -51,5 +51,5 @@ func TestListeningSomewhereElse(t *testing.T) {
 	require.Equal(t, "-ERR CONFIG SET failed (possibly related to argument 'port') - Unable to listen on this port. Check server logs.",
 		c.do("CONFIG", "SET", "port", strconv.Itoa(taken.port)))
 	require.Equal(t, "PONG", s.dial().do("PING"))
-	require.Contains(t, s.out.String(), "Failed listening on port")
+	s.awaitLog("Failed listening on port")
 }

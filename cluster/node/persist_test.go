@@ -45,7 +45,7 @@ func TestSavePointsFire(t *testing.T) {
 	}
 	eventually(t, func() bool { return c.info("rdb_changes_since_last_save") == "0" }, "a save")
 	require.FileExists(t, filepath.Join(s.dir, "dump.rdb"))
-	require.Contains(t, s.out.String(), "10 changes in 1 seconds. Saving...")
+	s.awaitLog("10 changes in 1 seconds. Saving...")
 }
 
 // From the answer to BGSAVE on until the file is there INFO says that a save is in progress.
@@ -234,7 +234,7 @@ func TestShutdownWaitsAndAborts(t *testing.T) {
 	a, b, c, w := s.dial(), s.dial(), s.dial(), s.dial()
 	require.Equal(t, "OK", c.do("SET", "k", "1"))
 	a.send("SHUTDOWN")
-	eventually(t, func() bool { return strings.Contains(s.out.String(), "Waiting for replicas before shutting down") }, "it waits")
+	s.awaitLog("Waiting for replicas before shutting down")
 	b.send("SHUTDOWN", "NOSAVE")
 	w.send("SET", "k", "2")
 	eventually(t, func() bool { return c.info("blocked_clients") == "3" }, "all of them wait")
@@ -244,7 +244,7 @@ func TestShutdownWaitsAndAborts(t *testing.T) {
 	require.Equal(t, "-ERR Errors trying to SHUTDOWN. Check logs.", b.read())
 	require.Equal(t, "OK", w.read())
 	require.Equal(t, "-ERR No shutdown in progress.", c.do("SHUTDOWN", "ABORT"))
-	require.Contains(t, s.out.String(), "Shutdown manually aborted.")
+	s.awaitLog("Shutdown manually aborted.")
 	a.send("SHUTDOWN", "NOW")
 	require.Equal(t, 0, <-s.Over())
 }

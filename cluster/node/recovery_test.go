@@ -119,7 +119,7 @@ func TestFullSyncKeepsDivergedFiles(t *testing.T) {
 			a.awaitCopy(b)
 			require.Equal(t, "(nil)", ac.do("GET", "lost"))
 			kept := keptDir(a.cfg.Now())
-			require.Contains(t, a.out.String(), kept)
+			a.awaitLog(kept)
 
 			// A replica that only lags, here across a change of the primary's ID, keeps nothing.
 			require.Equal(t, "OK", ac.do("SAVE"))

@@ -124,7 +124,7 @@ func TestStoppedReplicaIsDisconnectedWhenTheSyncCannotSpill(t *testing.T) {
 	replica.send("SYNC")
 	eventually(t, func() bool { return c.info("current_save_keys_total") != "0" }, "the cut")
 	startOverwriting(t, c, "b")()
-	require.Contains(t, s.out.String(), "it has stopped reading its full sync")
+	s.awaitLog("it has stopped reading its full sync")
 	require.Equal(t, "0", c.info("connected_slaves"))
 	require.Equal(t, "ok", c.info("rdb_last_bgsave_status"))
 }

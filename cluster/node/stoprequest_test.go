@@ -49,7 +49,7 @@ func TestForceOverridesAWaitingShutdown(t *testing.T) {
 	c := s.dial()
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "appendonly", "yes"))
 	c.send("SHUTDOWN")
-	eventually(t, func() bool { return strings.Contains(s.out.String(), "Waiting for the initial AOF") }, "the shutdown waits")
+	s.awaitLog("Waiting for the initial AOF")
 	s.dial().send("SHUTDOWN", "FORCE")
 	eventually(t, func() bool { return len(s.Over()) > 0 }, "the node exits")
 	require.Zero(t, <-s.Over())

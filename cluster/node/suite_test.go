@@ -327,8 +327,8 @@ func TestAnOrderlyEndTellsWhomItWaitsFor(t *testing.T) {
 	}, "waits up to shutdown-timeout")
 	lazy.send("REPLCONF", "ACK", w.info("master_repl_offset"))
 	require.Equal(t, 0, <-p.Over())
-	require.Contains(t, p.out.String(), "Waiting for replicas before shutting down.")
-	require.Contains(t, p.out.String(), "2 of 2 replicas are in sync when shutting down.")
+	p.awaitLog("Waiting for replicas before shutting down.")
+	p.awaitLog("2 of 2 replicas are in sync when shutting down.")
 }
 
 // DEBUG OBJECT tells about what is there, also on a replica that waits for its primary to delete it.

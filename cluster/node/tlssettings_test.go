@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,7 +50,7 @@ func TestTLSCertificateNamesTheUser(t *testing.T) {
 	require.Regexp(t, "reason tls-cert .* username unknown", c.do("ACL", "LOG", "1"))
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "tls-auth-clients", "no"))
 	require.Contains(t, s.whoami(ca.Config("app")), "NOAUTH")
-	require.Contains(t, s.out.String(), "tls-auth-clients-user has no effect")
+	s.awaitLog("tls-auth-clients-user has no effect")
 }
 
 func TestTLSAutoReload(t *testing.T) {
@@ -59,7 +58,7 @@ func TestTLSAutoReload(t *testing.T) {
 	old, next := tlstest.New(t), tlstest.New(t)
 	s, f := serveTLS(t, old, "tls-auto-reload-interval", "1", "tls-auth-clients", "no")
 	require.NoError(t, os.Truncate(f.Key, 10))
-	eventually(t, func() bool { return strings.Contains(s.out.String(), "TLS reload failed") }, "a warning")
+	s.awaitLog("TLS reload failed")
 	require.Equal(t, "default", s.whoami(old.Config("c")))
 	next.Files(filepath.Dir(f.Key), "node")
 	eventually(t, func() bool { return s.whoami(next.Config("c")) == "default" }, "the new certificate")
@@ -82,7 +81,7 @@ func TestTLSRestrictionsHoldOrWarn(t *testing.T) {
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "tls-protocols", "TLSv1.1 TLSv1.3", "tls-prefer-server-ciphers", "yes"))
 	require.Equal(t, "refused", offer(tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384))
 	for _, warning := range []string{"unsupported terms: DHE", "tls-ciphersuites is set but", "tls-prefer-server-ciphers is set but"} {
-		require.Contains(t, s.out.String(), warning)
+		s.awaitLog(warning)
 	}
 }
 
