@@ -17,9 +17,8 @@ type Manager struct {
 
 	starting sync.WaitGroup // the goroutine of a pending BGSAVE
 
-	mu        sync.Mutex // guards the fields below; taken before Saver.mu and AOF.mu
-	pending   bool       // a BGSAVE was accepted but has no snapshot yet
-	cancelled bool       // it must be abandoned once it has one
+	mu      sync.Mutex // guards pending; taken before Saver.mu and AOF.mu
+	pending bool       // a BGSAVE was accepted but has no snapshot yet
 }
 
 // NewManager builds the components from shared options and reads the AOF manifest. The journal
@@ -57,14 +56,12 @@ func (m *Manager) BGSave(schedule bool) (scheduled bool, err error) {
 		return false, ErrInProgress
 	}
 	m.pending = true
+	ctx := m.Saver.accept()
 	m.starting.Go(func() {
-		_, _ = m.Saver.Background(true) // failures are reported by events and INFO
+		_, _ = m.Saver.background(ctx, true) // failures are reported by events and INFO
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if m.cancelled {
-			m.Saver.Abandon()
-		}
-		m.pending, m.cancelled = false, false
+		m.pending = false
 		m.Saver.o.Ended() // the save may have ended before pending was cleared
 	})
 	return false, nil
@@ -85,7 +82,6 @@ func (m *Manager) Save(ctx context.Context) error {
 func (m *Manager) CancelBGSave() (running, scheduled bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.cancelled = m.pending
 	if m.Saver.Abandon() || m.pending {
 		return true, false
 	}

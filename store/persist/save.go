@@ -104,6 +104,8 @@ type Saver struct {
 	job       *job // nil: none
 	closed    bool
 	savedAsOf time.Time
+
+	cancelAccepted context.CancelCauseFunc // of the last call to accept, or nil
 }
 
 // job is one save from before its cut to its end.
@@ -182,8 +184,21 @@ func (p *Saver) Save(ctx context.Context) error {
 // the Saver. With schedule, a save that a rewrite of the append-only file is in the way of is
 // done after it, and scheduled is true. REQUIRES: the caller has no Txn open.
 func (p *Saver) Background(schedule bool) (scheduled bool, err error) {
-	err = p.start(context.Background(), &job{background: true})
-	if schedule && errors.Is(err, ErrOtherChild) {
+	return p.background(context.Background(), schedule)
+}
+
+// accept returns the context for a background save that another goroutine will start. Abandon cancels it.
+func (p *Saver) accept() context.Context {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cancelAccepted = cancel
+	return ctx
+}
+
+func (p *Saver) background(ctx context.Context, schedule bool) (scheduled bool, err error) {
+	err = p.start(ctx, &job{background: true})
+	if schedule && errors.Is(err, ErrOtherChild) && ctx.Err() == nil {
 		p.Schedule()
 		return true, nil
 	}
@@ -270,6 +285,9 @@ func (p *Saver) Close() {
 func (p *Saver) Abandon() bool {
 	p.mu.Lock()
 	j := p.job
+	if p.cancelAccepted != nil {
+		p.cancelAccepted(errCancelled)
+	}
 	p.mu.Unlock()
 	if j == nil || !j.background {
 		return false
