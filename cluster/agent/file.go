@@ -276,6 +276,8 @@ func (s *stateFile) close() {
 		os.Remove(s.path)
 	}
 	_ = s.sync() // nobody is left to be told; what had to be durable is
+	// A child process may still have the descriptor.
+	_ = syscall.Flock(int(s.f.Fd()), syscall.LOCK_UN)
 	s.f.Close()
 	s.f = nil
 }

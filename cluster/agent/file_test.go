@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -176,6 +177,9 @@ func TestTwoNodesCannotShareAFile(t *testing.T) {
 	require.NoError(t, s.save(&core.Save{All: true, Records: []topology.Record{{Key: "self", Value: "me 2"}}}))
 	_, _, err = openState(path, false)
 	require.True(t, errors.As(err, &used))
+	inherited, err := syscall.Dup(int(s.f.Fd())) // as in a child process between fork and exec
+	require.NoError(t, err)
+	defer syscall.Close(inherited)
 	s.close()
 	_, _, err = reopen(path, false)
 	require.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
@@ -116,9 +117,19 @@ func (w *wire) listen(v *Values) error {
 			w.net.Close()
 			return fmt.Errorf("Failed listening on port %s (cluster bus, %s), aborting: %w", port, addr, err)
 		}
-		w.listeners = append(w.listeners, l)
+		w.listeners = append(w.listeners, busListener{l.(*net.TCPListener)})
 	}
 	return nil
+}
+
+// busListener frees its port when it is closed, even if a child process still has the descriptor.
+type busListener struct{ *net.TCPListener }
+
+func (l busListener) Close() error {
+	if raw, err := l.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
+	}
+	return l.TCPListener.Close()
 }
 
 // serve begins to accept and to dial. The agent is ready for what comes.

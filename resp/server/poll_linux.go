@@ -387,6 +387,7 @@ func ownDescriptor(socket any) (fd int, err error) {
 
 // close ends a listener that no loop watches.
 func (a *acceptor) close() {
+	_ = a.mute() // a child process may still have the descriptor
 	unix.Close(a.lfd)
 	if a.unixPath != "" {
 		os.Remove(a.unixPath)
