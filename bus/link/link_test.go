@@ -600,6 +600,7 @@ func TestBudgets(t *testing.T) {
 	a := node(1, func(o *Options) {
 		o.Budget = [numChannels]int{64 << 10, 128 << 10, 256 << 10}
 		o.Dial = m.Dialer("host1")
+		o.Heartbeat = time.Hour // a heartbeat would block the writer before it takes the second frame
 	})
 	a.SetPeers([]Target{b.target()})
 	linked(t, a, b)

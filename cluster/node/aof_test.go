@@ -439,6 +439,8 @@ func TestWritableReplicasFileKeepsTheOrderOfAKey(t *testing.T) {
 
 	const rounds, each = 40, 200
 	var both sync.WaitGroup
+	turn, ended := make(chan struct{}), make(chan struct{})
+	end := sync.OnceFunc(func() { close(ended) })
 	for _, w := range []struct {
 		c    *client
 		what string
@@ -446,7 +448,13 @@ func TestWritableReplicasFileKeepsTheOrderOfAKey(t *testing.T) {
 		both.Add(1)
 		go func() {
 			defer both.Done()
+			defer end()
 			for i := range rounds {
+				select { // both writers start each round together
+				case turn <- struct{}{}:
+				case <-turn:
+				case <-ended:
+				}
 				var text strings.Builder
 				for j := range each {
 					if j%5 == 0 {

@@ -101,6 +101,7 @@ func TestCancelledSave(t *testing.T) {
 		require.Equal(t, "ok", c.info("rdb_last_bgsave_status"))
 	}
 	require.Equal(t, "Background append only file rewriting started", c.do("BGREWRITEAOF"))
+	eventually(t, func() bool { return s.source.Current() != nil }, "the rewrite has its snapshot")
 	require.Equal(t, "Background saving scheduled", c.do("BGSAVE", "SCHEDULE"))
 	require.Equal(t, "Scheduled background saving cancelled", c.do("BGSAVE", "CANCEL"))
 	require.Equal(t, nothing, c.do("BGSAVE", "CANCEL"))
@@ -119,6 +120,7 @@ func TestFailingSavesStopWrites(t *testing.T) {
 	eventually(t, func() bool { return c.info("rdb_last_bgsave_status") == "err" }, "it fails")
 	eventually(t, func() bool { return strings.HasPrefix(c.do("SET", "k", "v"), "-MISCONF") }, "writes are refused")
 	require.Equal(t, "(nil)", c.do("GET", "none"))
+	eventually(t, func() bool { return c.info("rdb_bgsave_in_progress") == "0" }, "the failed save has ended")
 	require.NoError(t, os.RemoveAll(filepath.Join(s.dir, "dump.rdb")))
 	require.Equal(t, "Background saving started", c.do("BGSAVE"))
 	eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "writes go on")
@@ -238,6 +240,11 @@ func TestShutdownWaitsAndAborts(t *testing.T) {
 	b.send("SHUTDOWN", "NOSAVE")
 	w.send("SET", "k", "2")
 	eventually(t, func() bool { return c.info("blocked_clients") == "3" }, "all of them wait")
+	eventually(t, func() bool {
+		s.ending.mu.Lock()
+		defer s.ending.mu.Unlock()
+		return len(s.ending.requests) == 2
+	}, "both shutdown requests are registered")
 	require.Equal(t, "1", c.do("GET", "k"))
 	require.Equal(t, "OK", c.do("SHUTDOWN", "ABORT"))
 	require.Equal(t, "-ERR Errors trying to SHUTDOWN. Check logs.", a.read())

@@ -227,6 +227,7 @@ func TestLoadingKeysSlowly(t *testing.T) {
 	c.send("DEBUG", "RELOAD")
 	d := s.dial()
 	eventually(t, func() bool { return d.info("loading") == "1" }, "loads")
+	s.refreshGates() // waits until the dispatcher has the state that INFO shows
 	require.Contains(t, d.do("GET", "a"), "-LOADING")
 	require.Contains(t, d.do("CONFIG", "SET", "repl-diskless-load", "swapdb"), "-LOADING")
 	require.Equal(t, "OK", d.do("CONFIG", "SET", "key-load-delay", "0"), "from the next key on")

@@ -74,7 +74,8 @@ func TestOldDataIsReadUntilTheNewIsComplete(t *testing.T) {
 			} else {
 				follow(t, c, p.port)
 			}
-			eventually(t, func() bool { return c.info("async_loading") == "1" }, "it loads beside")
+			eventually(t, func() bool { return c.info("async_loading") == "1" && r.shard.filling() }, "it loads beside")
+			r.refreshGates() // waits until the dispatcher has the state that INFO shows
 			require.Equal(t, "0", c.info("loading"))
 			require.Equal(t, "data", c.do("GET", "old"))
 			require.Equal(t, "1", c.do("DBSIZE"))
@@ -106,6 +107,7 @@ func TestOldDataSurvivesAPrimaryThatDies(t *testing.T) {
 	follow(t, c, p.port)
 	eventually(t, func() bool { return c.info("loading") == "1" }, "it loads")
 	require.Equal(t, "0", c.info("async_loading"))
+	r.refreshGates()
 	require.Equal(t, "-LOADING Redis is loading the dataset in memory", c.do("GET", "old"))
 	p.Stop()
 	eventually(t, func() bool { return c.do("REPLICAOF", "NO", "ONE") == "OK" }, "the load fails")
@@ -375,7 +377,7 @@ func TestSnapshotOutlivesItsReplicas(t *testing.T) {
 		require.Equal(t, "OK", pc.do("CONFIG", "SET", "rdb-key-save-delay", "1000000"))
 		c := serve(t).dial()
 		follow(t, c, p.port)
-		eventually(t, func() bool { return pc.info("rdb_bgsave_in_progress") == "1" }, "it saves")
+		eventually(t, func() bool { return p.repl.Saving() && pc.info("rdb_bgsave_in_progress") == "1" }, "it saves")
 		require.Equal(t, "OK", c.do("REPLICAOF", "NO", "ONE"))
 		eventually(t, func() bool { return pc.info("connected_slaves") == "0" }, "nobody waits")
 		if points == "" {
@@ -403,6 +405,7 @@ func TestFlushBeforeLoad(t *testing.T) {
 	eventually(t, func() bool { return c.info("loading") == "1" }, "it loads")
 	p.Stop()
 	eventually(t, func() bool { return c.info("loading") == "0" }, "it fails")
+	r.refreshGates()
 	require.Equal(t, "0", c.do("DBSIZE"))
 }
 

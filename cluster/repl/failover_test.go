@@ -110,7 +110,9 @@ func TestFailoverSteps(t *testing.T) {
 // deadline does not, and neither does a hand-over of a cluster. Acknowledgements wanted meanwhile are asked for afterwards.
 func TestPingsWhileWritesAreHeld(t *testing.T) {
 	slow := func(o *Options) { o.PingPeriod = time.Hour }
-	p, r := newNode(t, slow), newNode(t, slow)
+	p, r := freshNode(t, slow), newNode(t, slow)
+	p.e.deps.Pulse = make(chan time.Time) // only the test runs cron
+	p.start()
 	follow(t, r, p.port)
 	up(t, r)
 	pinged := func() bool {
