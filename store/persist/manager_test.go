@@ -30,6 +30,7 @@ func TestAbandonCancelsABGSaveThatHasNotStarted(t *testing.T) {
 	b.saver.Wait()
 	require.Equal(t, "old", string(b.fs.Content("/data/dump.rdb")))
 	require.False(t, b.saver.Failed())
+	require.Empty(t, b.said(), "it never starts, so it cannot block another save")
 
 	_, err = m.BGSave(false)
 	require.NoError(t, err)

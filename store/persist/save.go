@@ -360,6 +360,8 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 	switch {
 	case p.closed:
 		refused = ErrClosed
+	case background && ctx.Err() != nil: // a cancelled BGSAVE must not block the save after FLUSHALL
+		refused = context.Cause(ctx)
 	case p.job != nil, j.checkpoint && p.checkpoints.suspended > 0:
 		refused = ErrInProgress
 	default:
