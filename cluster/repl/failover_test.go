@@ -115,6 +115,7 @@ func TestPingsWhileWritesAreHeld(t *testing.T) {
 	p.start()
 	follow(t, r, p.port)
 	up(t, r)
+	require.Eventually(t, func() bool { return p.e.online.Load() != nil }, time.Minute, time.Millisecond, "the primary lists the replica")
 	pinged := func() bool {
 		before := p.e.Stream.Offset()
 		p.e.mu.Lock()
