@@ -63,6 +63,9 @@ type indexSet struct {
 	byDigest map[string]*index
 }
 
+// initialSet is current until the node gets its first index.
+var initialSet = &indexSet{}
+
 // indexer derives the indexes from database 0. As the store's observer and in its scan, it copies a key's fields and queues them
 // under the key's stripe, so an index's worker sees each key's versions in order.
 type indexer struct {
@@ -92,7 +95,7 @@ func newIndexer(d Deps, stopped <-chan struct{}) *indexer {
 	n := &indexer{deps: d, stopped: stopped, changed: make(chan struct{}, 1), working: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
 	n.graphsDue, n.pool = make(chan struct{}, 1), newPool()
 	n.throttle.publish = func(b dispatch.Backlog) { d.Writes().SetBacklog(b) }
-	n.current.Store(&indexSet{})
+	n.current.Store(initialSet)
 	return n
 }
 

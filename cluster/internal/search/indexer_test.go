@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -232,4 +233,20 @@ func TestQueuedDeletionsPrecedeCompaction(t *testing.T) {
 	}})
 	resume()
 	require.Greater(t, <-reclaimable, int64(12), "percent of the index")
+}
+
+// A scan that waits for a script's stripe keeps the stripes before it, and so delays writes to unrelated keys.
+func TestStartWithoutIndexesLocksNoStripe(t *testing.T) {
+	r := newRig(t)
+	stale := filepath.Join(r.graphs, strings.Repeat("0", 32))
+	require.NoError(t, os.Mkdir(r.graphs, 0o700))
+	require.NoError(t, os.WriteFile(stale, nil, 0o600))
+	var script store.Txn
+	script.BeginStripe(r.deps.Store, 0, 1)
+	defer script.End()
+	r.Start()
+	r.await(func() bool { // the scan wakes the graph cache after its first pass
+		_, err := os.Stat(stale)
+		return os.IsNotExist(err)
+	})
 }

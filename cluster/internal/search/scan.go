@@ -55,13 +55,7 @@ func (n *indexer) scan(ctx context.Context) {
 			set, pending = nil, nil // the load needs the memory of the indexes that it has replaced
 		}
 		if n.started.Store(true); set != n.current.Load() {
-			t.BeginAll(n.deps.Store, 0)
-			set = n.observe(&t)
-			pending = slices.DeleteFunc(slices.Clone(set.all), (*index).isBuilt)
-			for _, x := range pending {
-				x.following.Store(true)
-			}
-			t.End()
+			set, pending = n.follow(&t)
 			n.reserve(ctx, pending)
 			signal(n.graphsDue) // a load may have ended
 		}
@@ -80,6 +74,21 @@ func (n *indexer) scan(ctx context.Context) {
 			})
 		}
 	}
+}
+
+// follow makes the store report changes to the current indexes. It returns them, and those that need a scan.
+func (n *indexer) follow(t *store.Txn) (set *indexSet, pending []*index) {
+	if n.current.Load() == initialSet { // waiting for all stripes behind a script would delay unrelated writes
+		return initialSet, nil
+	}
+	t.BeginAll(n.deps.Store, 0)
+	defer t.End()
+	set = n.observe(t)
+	pending = slices.DeleteFunc(slices.Clone(set.all), (*index).isBuilt)
+	for _, x := range pending {
+		x.following.Store(true)
+	}
+	return set, pending
 }
 
 // scanTable reports false if the node stops or all the indexes have been retired.
