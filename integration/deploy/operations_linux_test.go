@@ -30,6 +30,7 @@ func TestOperationsOnKubernetes(t *testing.T) {
 	if soak.Enabled() {
 		proc.ReleaseOf(t, "0.3.0") // the builds may need the network
 		proc.ReleaseOf(t, "0.4.0")
+		proc.ReleaseOf(t, "0.5.0")
 	}
 	if !isolated(t, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm") {
 		return
@@ -46,7 +47,8 @@ func TestOperationsOnKubernetes(t *testing.T) {
 		{"secrets", 2, 1, (*release).changeSecrets},
 		{"old-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.3.0", "persistence.enabled=true") }},
 		{"old-chart-memory", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.3.0", "persistence.enabled=false") }},
-		{"last-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.4.0", "persistence.enabled=true") }},
+		{"older-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.4.0", "persistence.enabled=true") }},
+		{"last-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.5.0", "persistence.enabled=true") }},
 		{"grow-volumes", 2, 1, (*release).growVolumes},
 		{"generated-password", 1, 0, (*release).keepGeneratedPassword},
 		{"rollback", 3, 1, (*release).undoScaleOut},

@@ -152,7 +152,7 @@ func drawSetup(r *rand.Rand) setup {
 		partialCoverage: r.IntN(2) == 0,
 		passwords:       r.IntN(2) == 0,
 		proxied:         r.IntN(2) == 0,
-		release:         oneOf(r, "0.3.0", "0.4.0", "0.4.0", "", "", "", "", ""),
+		release:         oneOf(r, "0.3.0", "0.4.0", "0.5.0", "", "", "", "", ""),
 		load:            oneOf(r, "", "", "on-empty-db", "swapdb", "flush-before-load"),
 		syncFromDisk:    r.IntN(4) == 0,
 	}
