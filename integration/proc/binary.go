@@ -1,19 +1,27 @@
 package proc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 )
 
 // buildDir holds the binary that Binary builds. Main sets it before the tests start.
 var buildDir string
 
-// Main runs the tests of a package that calls Binary, and exits. Call it from TestMain.
+// loopsVariable sets the event loops of the nodes that have no event-loops directive.
+const loopsVariable = "SEXTANT_EVENT_LOOPS"
+
+// Main runs the tests of a package that starts nodes, and exits. Call it from TestMain. Unless SEXTANT_EVENT_LOOPS is set, the nodes
+// get three event loops on any machine, because most users run several.
 func Main(m *testing.M) { runMain(m, func() {}) }
 
 // MainWithSextant is Main, and stores the result of Binary in binary first.
@@ -22,6 +30,9 @@ func Main(m *testing.M) { runMain(m, func() {}) }
 func MainWithSextant(m *testing.M, binary *string) { runMain(m, func() { *binary = Binary() }) }
 
 func runMain(m *testing.M, setup func()) {
+	if err := os.Setenv(loopsVariable, cmp.Or(os.Getenv(loopsVariable), "3")); err != nil {
+		panic(err)
+	}
 	var err error
 	if buildDir, err = os.MkdirTemp("", "sextant-test-"); err != nil {
 		panic(err)
@@ -37,11 +48,16 @@ func runMain(m *testing.M, setup func()) {
 func Binary() string { return binary() }
 
 var binary = sync.OnceValue(func() string {
+	dependOnSource()
 	if path := os.Getenv("SEXTANT_TEST_BINARY"); path != "" {
 		return path
 	}
 	if buildDir == "" {
 		panic("proc.Binary needs proc.Main in TestMain")
+	}
+	// With a cold build cache, packages that build at the same time would each compile the whole server.
+	if root, err := moduleRoot(); err == nil {
+		defer lockDir(root)()
 	}
 	path := filepath.Join(buildDir, "sextant")
 	// Profile-guided optimization would compile every package a second time.
@@ -50,6 +66,36 @@ var binary = sync.OnceValue(func() string {
 		panic(fmt.Sprintf("building the server: %v\n%s", err, out))
 	}
 	return path
+})
+
+// lockDir takes an exclusive lock on a directory, if the file system supports that.
+func lockDir(path string) (unlock func()) {
+	dir, err := os.Open(path)
+	if err != nil {
+		return func() {}
+	}
+	_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX)
+	return func() { _ = dir.Close() }
+}
+
+// dependOnSource lists every directory of the module. Go's result cache records what a test opens, but not what its child processes
+// read, and would otherwise keep a result after the server has changed.
+func dependOnSource() {
+	root, err := moduleRoot()
+	if err != nil || root == "." {
+		return // the test binary runs outside the go command
+	}
+	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && path != root && strings.HasPrefix(entry.Name(), ".") {
+			return fs.SkipDir
+		}
+		return nil
+	})
+}
+
+var moduleRoot = sync.OnceValues(func() (string, error) {
+	gomod, err := exec.Command("go", "env", "GOMOD").Output()
+	return filepath.Dir(string(gomod)), err
 })
 
 // Run runs a program to its end and returns both of its outputs. It kills the program after Patience.

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var scriptsDir = sync.OnceValues(func() (string, error) {
-	gomod, err := exec.Command("go", "env", "GOMOD").Output()
-	return filepath.Join(filepath.Dir(string(gomod)), "scripts"), err
-})
+func scriptsDir() (string, error) {
+	root, err := moduleRoot()
+	return filepath.Join(root, "scripts"), err
+}
 
 // building keeps parallel tests from compiling the same release at once.
 var building sync.Mutex
