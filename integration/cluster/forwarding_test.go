@@ -37,7 +37,7 @@ type forwarding struct {
 
 func newForwarding(t *testing.T, nodes, replicas int, directives ...string) *forwarding {
 	f := &forwarding{t: t, ports: map[*proc.Node]string{}}
-	f.Cluster = proc.NewCluster(t, append([]string{"--cluster-node-timeout", "2000", "--save", "", "--cluster-databases", "2"}, directives...)...)
+	f.Cluster = proc.NewCluster(t, append([]string{"--save", "", "--cluster-databases", "2"}, directives...)...)
 	for range nodes {
 		f.add()
 	}
@@ -423,7 +423,7 @@ func (w *orderedWriters) end() {
 
 func TestEndpointHidesTopologyChanges(t *testing.T) {
 	t.Parallel()
-	f := newForwarding(t, 6, 1, "--cluster-consistency", "strict")
+	f := newForwarding(t, 6, 1, "--cluster-node-timeout", "2000", "--cluster-consistency", "strict")
 	first, second, third := f.Nodes[0], f.Nodes[1], f.Nodes[2]
 	heir, entry := f.ReplicaOf(third), f.ReplicaOf(second)
 	second.Must("CONFIG", "SET", "cluster-endpoint-parallel", "yes")
@@ -479,7 +479,7 @@ func TestEndpointHidesTopologyChanges(t *testing.T) {
 
 func TestEndpointOfOneShard(t *testing.T) {
 	t.Parallel()
-	f := newForwarding(t, 3, 2, "--cluster-consistency", "strict")
+	f := newForwarding(t, 3, 2, "--cluster-node-timeout", "2000", "--cluster-consistency", "strict")
 	primary, entry := f.Nodes[0], f.Nodes[2]
 	entry.Must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
 	for _, n := range []*proc.Node{primary, entry} {
@@ -528,7 +528,7 @@ func TestEndpointOfOneShard(t *testing.T) {
 // The link to the primary is slower than the cluster bus, so the entry node learns of the stop before the link's last replies.
 func TestEndpointDelaysThroughGracefulStop(t *testing.T) {
 	t.Parallel()
-	f := newForwarding(t, 3, 2)
+	f := newForwarding(t, 3, 2, "--cluster-node-timeout", "2000")
 	primary, entry := f.Nodes[0], f.Nodes[2]
 	entry.Must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
 	road := proc.NewRoad(t, primary.Addr())

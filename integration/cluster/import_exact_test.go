@@ -12,14 +12,34 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/share"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
 
-func TestCutoverVerifiesKeysThatChangedSinceReady(t *testing.T) {
+func TestExactImports(t *testing.T) {
 	t.Parallel()
-	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
+	to := newGrid(t, 3)
 	to.formOurs(0)
+	run := func(name string, test func(*testing.T, *grid)) {
+		share.Run(t, to.Cluster, name, func(t *testing.T) {
+			t.Cleanup(to.awaitNoImport)
+			test(t, to)
+		})
+	}
+	run("CutoverVerifiesKeysThatChangedSinceReady", testCutoverVerifiesKeysThatChangedSinceReady)
+	run("RecheckScansOnlyForUnrecordedChanges", testRecheckScansOnlyForUnrecordedChanges)
+	run("ImportCopiesBusyKeysWhoseCommandsDiffer", testImportCopiesBusyKeysWhoseCommandsDiffer)
+	run("ImportFindsChangesOfFailedCommands", testImportFindsChangesOfFailedCommands)
+	run("ImportReplaysCommonModuleCommands", testImportReplaysCommonModuleCommands)
+}
+
+func (g *grid) awaitNoImport() {
+	proc.AwaitEach(g.Nodes, "disconnected", func(p *proc.Node) bool { return !strings.Contains(p.Do("CLIENT", "LIST"), "sextant-import") })
+}
+
+func testCutoverVerifiesKeysThatChangedSinceReady(t *testing.T, to *grid) {
+	from := startPeer(t, proc.Redis(t))
 	mustLines(from, "MSET small 1 moved 1 idle 1", "SETRANGE large 2000000 x")
 	im := startImport(to, from.Addr())
 	im.await("Ready")
@@ -32,7 +52,7 @@ func TestCutoverVerifiesKeysThatChangedSinceReady(t *testing.T) {
 
 	mustLines(from, "CLIENT UNPAUSE")
 	require.Zero(t, im.Code(proc.Patience))
-	proc.AwaitEach(to.Nodes, "disconnected", func(p *proc.Node) bool { return !strings.Contains(p.Do("CLIENT", "LIST"), "sextant-import") })
+	to.awaitNoImport()
 	im = startImport(to, from.Addr(), "--flush", "--no-undo", "--max-recheck", "1ns")
 	im.await("Ready")
 	to.redisCLI(0, "INCR small\n")
@@ -42,10 +62,8 @@ func TestCutoverVerifiesKeysThatChangedSinceReady(t *testing.T) {
 	require.True(t, fmt.Sprint(contentsOf(t, from)) == fmt.Sprint(contentsOf(t, to.Nodes...)), "the pause repairs the small key")
 }
 
-func TestRecheckScansOnlyForUnrecordedChanges(t *testing.T) {
-	t.Parallel()
-	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
-	to.formOurs(0)
+func testRecheckScansOnlyForUnrecordedChanges(t *testing.T, to *grid) {
+	from := startPeer(t, proc.Redis(t))
 	mustLines(from, "MSET early 1 late 1 idle 1")
 	im := startImport(to, from.Addr())
 	im.await("Ready")
@@ -65,20 +83,16 @@ func TestRecheckScansOnlyForUnrecordedChanges(t *testing.T) {
 	require.NotContains(t, im.Out.String(), "not all keys were verified")
 }
 
-func TestImportCopiesBusyKeysWhoseCommandsDiffer(t *testing.T) {
-	t.Parallel()
-	from, to := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson")), newGrid(t, 3)
-	to.formOurs(0)
+func testImportCopiesBusyKeysWhoseCommandsDiffer(t *testing.T, to *grid) {
+	from := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson"))
 	writeSeeded(t, dial(from), "%d", 1, []string{`JSON.SET doc $.a {"b":1}`})() // the module ignores the path
 	im := startImport(to, from.Addr(), "--cutover")
 	im.await(`key "doc" differs`, "[OK]")
 	require.Equal(t, map[string]string{"doc": `{"b":1} expires -1`}, contentsOf(t, to.Nodes...))
 }
 
-func TestImportFindsChangesOfFailedCommands(t *testing.T) {
-	t.Parallel()
-	from, to := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson")), newGrid(t, 3)
-	to.formOurs(0)
+func testImportFindsChangesOfFailedCommands(t *testing.T, to *grid) {
+	from := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson"))
 	mustLines(from, "JSON.SET doc $ 1")
 	im := startImport(to, from.Addr())
 	im.await("Ready")
@@ -88,10 +102,8 @@ func TestImportFindsChangesOfFailedCommands(t *testing.T) {
 	require.Equal(t, map[string]string{"doc": "2 expires -1"}, contentsOf(t, to.Nodes...))
 }
 
-func TestImportReplaysCommonModuleCommands(t *testing.T) {
-	t.Parallel()
-	from, to := startPeer(t, proc.Binary()), newGrid(t, 3)
-	to.formOurs(0)
+func testImportReplaysCommonModuleCommands(t *testing.T, to *grid) {
+	from := startPeer(t, proc.Binary())
 	mustLines(from, `JSON.SET j $ {"n":1,"a":[]}`, "BF.ADD bf a", "CF.ADD cf a")
 	im := startImport(to, disguise(t, from))
 	im.await("Ready")

@@ -79,7 +79,7 @@ func TestKeyGroupsOnSeveralShards(t *testing.T) {
 
 func TestKeyGroupsBeforeSecondShard(t *testing.T) {
 	t.Parallel()
-	f := newForwarding(t, 3, 2, "--appendonly", "yes")
+	f := newForwarding(t, 3, 2, "--cluster-node-timeout", "2000", "--appendonly", "yes")
 	primary, replica, away := f.Nodes[0], f.Nodes[1], f.Nodes[2]
 	second, c := f.Join(f.add(), primary), f.dial(replica)
 	c.want("1", takeJob)
@@ -153,7 +153,7 @@ func TestScriptListsKeysOfItsSlot(t *testing.T) {
 
 func TestKeyGroupIsJournaledBeforeItsKeys(t *testing.T) {
 	t.Parallel()
-	f := newForwarding(t, 3, 0, "--appendonly", "yes")
+	f := newForwarding(t, 3, 0, "--cluster-node-timeout", "2000", "--appendonly", "yes")
 	owner, late, c := f.Nodes[0], f.Nodes[1], f.dial(f.Nodes[2])
 	late.Must("CLIENT", "PAUSE", 600_000, "WRITE") // a paused primary cannot journal, and so cannot vote
 	c.send("KEYGROUP ADD b {a}")

@@ -7,10 +7,26 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/sextantdb/sextant/integration/internal/share"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestMain(m *testing.M) { proc.Main(m) }
+
+// TestWithoutFaults runs the tests that can share a cluster.
+func TestWithoutFaults(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	run := func(name string, test func(*testing.T, *cluster)) {
+		share.Run(t, c.Cluster, name, func(t *testing.T) { test(t, c) }, c.at(0), c.at(1), c.at(2))
+	}
+	run("FirstMessageCountsSubscribersThatWereNotReported", testFirstMessageCountsSubscribersThatWereNotReported)
+	run("MessagesOfOneClientArriveInOrder", testMessagesOfOneClientArriveInOrder)
+	run("LongCommandsThroughTheEndpoint", testLongCommandsThroughTheEndpoint)
+	run("ScriptFlushReachesAllEntryNodes", testScriptFlushReachesAllEntryNodes)
+	run("ConcurrentChangesAreAllKept", testConcurrentChangesAreAllKept)
+	run("FullShardRunsScriptsThatFreeMemory", testFullShardRunsScriptsThatFreeMemory)
+}
 
 type cluster struct {
 	*proc.Cluster
@@ -19,7 +35,7 @@ type cluster struct {
 
 // startCluster creates three shards. Nodes 0 to 2 are their primaries.
 func startCluster(t *testing.T, replicas int, directives ...string) *cluster {
-	c := &cluster{proc.NewCluster(t, append([]string{"--cluster-node-timeout", "2000", "--save", ""}, directives...)...), map[*proc.Node]*proc.Node{}}
+	c := &cluster{proc.NewCluster(t, append([]string{"--save", ""}, directives...)...), map[*proc.Node]*proc.Node{}}
 	for range 3 * (1 + replicas) {
 		c.newNode().Start()
 	}

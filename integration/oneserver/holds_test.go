@@ -15,7 +15,7 @@ import (
 
 func TestNoHoldsWhileAShardIsUnreachable(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--cluster-require-full-coverage", "no", "--cluster-endpoint-retry-timeout", "600000")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--cluster-require-full-coverage", "no", "--cluster-endpoint-retry-timeout", "600000")
 	// An attempt holds the shards in the order of their ids.
 	shards := slices.SortedFunc(slices.Values(c.Nodes), func(a, b *proc.Node) int {
 		return cmp.Compare(a.Do("CLUSTER", "MYSHARDID"), b.Do("CLUSTER", "MYSHARDID"))

@@ -122,7 +122,7 @@ func stallMove(t *testing.T, c *cluster) (paused *proc.Node) {
 
 func TestKeyMoveHidesItsCopiesAndSurvivesCrashes(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--save", "3600 1000000", "--cluster-endpoint-retry-timeout", "600000")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--save", "3600 1000000", "--cluster-endpoint-retry-timeout", "600000")
 	target := c.Nodes[0]
 	writeJobs(c.at(0))
 	own := target.Do("DBSIZE")
@@ -151,7 +151,7 @@ func TestKeyMoveHidesItsCopiesAndSurvivesCrashes(t *testing.T) {
 
 func TestKeyMoveEndsWhenItsTargetFailsOver(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, "--cluster-endpoint-retry-timeout", "600000")
+	c := startCluster(t, 1, "--cluster-node-timeout", "2000", "--cluster-endpoint-retry-timeout", "600000")
 	writeJobs(c.at(0))
 	successor := c.Nodes[3+slices.IndexFunc(c.Nodes[3:], func(n *proc.Node) bool {
 		return n.Do("CLUSTER", "MYSHARDID") == c.Nodes[0].Do("CLUSTER", "MYSHARDID")
@@ -171,7 +171,7 @@ func TestKeyMoveEndsWhenItsTargetFailsOver(t *testing.T) {
 
 func TestBackupWaitsForAKeyMove(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1)
+	c := startCluster(t, 1, "--cluster-node-timeout", "2000")
 	writeJobs(c.at(0))
 	source := c.Nodes[1]
 	source.Must("CONFIG", "SET", "save", "3600 1000000")
@@ -186,7 +186,7 @@ func TestBackupWaitsForAKeyMove(t *testing.T) {
 
 func TestConfiguredKeyGroupMovesNoKeys(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--appendonly", "yes")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--appendonly", "yes")
 	writeJobs(c.at(1))
 	n := c.Nodes[0]
 	n.Directives = append(n.Directives, "--cluster-key-group", "b", "job:")

@@ -35,7 +35,7 @@ func fill(t *testing.T, endpoint *proc.Node) (keys []string) {
 
 func TestCommandsCoverAllShards(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, "--cluster-databases", "2")
+	c := startCluster(t, 1, "--cluster-node-timeout", "2000", "--cluster-databases", "2")
 	entry := c.at(4)
 	require.Equal(t, "[0 []]", entry.Do("SCAN", 0))
 	require.Equal(t, "(nil)", entry.Do("RANDOMKEY"))
@@ -151,7 +151,7 @@ func countPrefix(keys map[string]bool, prefix string) (n int) {
 
 func TestCommandsFailWithoutAShard(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--cluster-require-full-coverage", "no")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--cluster-require-full-coverage", "no")
 	entry := c.at(0)
 	entry.Must("SET", "{06S}", "v")
 	entry.Must("CONFIG", "SET", "cluster-endpoint-retry-timeout", 100)

@@ -13,9 +13,7 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-func TestLongCommandsThroughTheEndpoint(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 0)
+func testLongCommandsThroughTheEndpoint(t *testing.T, c *cluster) {
 	owner := c.Nodes[0]
 	owner.Must("EVAL", `local attributes = '{"list":[' .. string.rep('1,', 1000) .. '1],"n":1}'
 		for i = 1, 1000 do redis.call('VADD', KEYS[1], 'VALUES', 2, i, 500, i, 'EF', 8, 'SETATTR', attributes) end

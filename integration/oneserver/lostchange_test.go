@@ -20,7 +20,7 @@ const sharedFile = "nodes.conf.shared"
 // Only one source has the commit of a move, and has deleted its originals. The other shards recover the quorum without it.
 func TestKeyMoveSurvivesTheLossOfItsCommit(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--appendonly", "yes", "--appendfsync", "always")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--appendonly", "yes", "--appendfsync", "always")
 	target, informed, survivors := c.Nodes[0], c.Nodes[2], c.Nodes[:2]
 	informed.MustRetry("CLUSTER", "VOTERS", informed.ID)
 	proc.AwaitEach(c.Nodes, "has one voter", func(n *proc.Node) bool { return n.Do("CLUSTER", "VOTERS") == "["+informed.ID+"]" })
@@ -66,7 +66,7 @@ func TestKeyMoveSurvivesTheLossOfItsCommit(t *testing.T) {
 // One shard has journaled a demotion, and all copies of the shared state lack it.
 func TestLostDemotionIsRestoredFromAJournal(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--appendonly", "yes")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--appendonly", "yes")
 	drained := c.Nodes[0]
 	role := fmt.Sprintf(`{"cluster":%q,"epoch":1,"state":"demoted"}`, drained.ClusterInfo("cluster_id"))
 	require.Equal(t, role, drained.MustRetry("CLUSTER", "STANDBY", "ROLE", role))

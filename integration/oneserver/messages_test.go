@@ -16,7 +16,7 @@ import (
 
 func TestSubscriberThatMissesMessagesIsDisconnected(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--cluster-require-full-coverage", "no")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--cluster-require-full-coverage", "no")
 	publisher, paused := c.Nodes[0], c.Nodes[2]
 	subscriber, ordinary, bystander := c.at(2).Dial(), paused.Dial(), c.at(2).Dial()
 	ask(t, subscriber, "SUBSCRIBE", "changes")
@@ -41,9 +41,7 @@ func TestSubscriberThatMissesMessagesIsDisconnected(t *testing.T) {
 }
 
 // Large messages stay in transit for long enough that a small one from another node would overtake them.
-func TestMessagesOfOneClientArriveInOrder(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 0)
+func testMessagesOfOneClientArriveInOrder(t *testing.T, c *cluster) {
 	subscriber := c.at(2).Dial()
 	ask(t, subscriber, "SUBSCRIBE", "changes")
 	const script = "redis.call('set', KEYS[1], 1) return redis.call('publish', 'changes', ARGV[1])"
@@ -69,9 +67,7 @@ func TestMessagesOfOneClientArriveInOrder(t *testing.T) {
 	}
 }
 
-func TestFirstMessageCountsSubscribersThatWereNotReported(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 0)
+func testFirstMessageCountsSubscribersThatWereNotReported(t *testing.T, c *cluster) {
 	subscriber := c.at(2).Dial()
 	ask(t, subscriber, "SUBSCRIBE", "first")
 	ask(t, subscriber, "SUBSCRIBE", "room")

@@ -11,7 +11,7 @@ import (
 
 func TestEndpointBesideAMemberOfLevel2(t *testing.T) {
 	t.Parallel()
-	c := &cluster{proc.NewCluster(t, "--cluster-node-timeout", "2000"), map[*proc.Node]*proc.Node{}}
+	c := &cluster{proc.NewCluster(t), map[*proc.Node]*proc.Node{}}
 	for _, program := range []string{proc.Binary(), proc.Binary(), proc.ReleaseOf(t, "0.4.0")} {
 		c.Program = program
 		c.newNode().Start()

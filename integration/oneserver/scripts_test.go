@@ -8,12 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFullShardRunsScriptsThatFreeMemory(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 0)
+func testFullShardRunsScriptsThatFreeMemory(t *testing.T, c *cluster) {
 	entry := c.at(1)
 	entry.MustRetry("RPUSH", "b", "first", "second")
 	c.Nodes[0].Must("CONFIG", "SET", "maxmemory", 1)
+	defer c.Nodes[0].Must("CONFIG", "SET", "maxmemory", 0)
 	run := func(script string) string { return entry.Do("EVAL", script, 2, "b", "a") }
 	const take = "return redis.call('rpush', KEYS[2], redis.call('lpop', KEYS[1]))"
 	require.Equal(t, "1", run(take))
@@ -24,9 +23,7 @@ func TestFullShardRunsScriptsThatFreeMemory(t *testing.T) {
 	require.Equal(t, "2", run("return redis.call('del', KEYS[1], KEYS[2])"))
 }
 
-func TestScriptFlushReachesAllEntryNodes(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 0)
+func testScriptFlushReachesAllEntryNodes(t *testing.T, c *cluster) {
 	const script, digest = "return 1", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
 	conn := c.at(1).Dial()
 	for _, unused := range []string{"c", "a"} {

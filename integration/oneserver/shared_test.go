@@ -31,7 +31,7 @@ func firstLogin(n *proc.Node, port *proc.Node, user, password string) (reply str
 
 func TestSharedStateReachesEveryNode(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--appendonly", "yes")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--appendonly", "yes")
 	down := c.Nodes[2]
 	requireState := func(n *proc.Node) {
 		t.Helper()
@@ -118,7 +118,7 @@ func TestJoiningNodeDoesNotForwardForEarlyLogins(t *testing.T) {
 
 func TestChangesContinueAfterTheOnlyVoterLeaves(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1)
+	c := startCluster(t, 1, "--cluster-node-timeout", "2000")
 	require.Contains(t, c.at(0).Do("ACL", "SETUSER", "app", "bad"), "Syntax error") // records the voters in an empty state
 	for i, leave := range []func(*proc.Node){
 		func(n *proc.Node) { n.Must("CLUSTER", "RESET", "HARD") },
@@ -131,9 +131,7 @@ func TestChangesContinueAfterTheOnlyVoterLeaves(t *testing.T) {
 	}
 }
 
-func TestConcurrentChangesAreAllKept(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 0)
+func testConcurrentChangesAreAllKept(t *testing.T, c *cluster) {
 	var wg sync.WaitGroup
 	for i := range 6 {
 		wg.Go(func() {
@@ -212,7 +210,7 @@ func TestSharedStateOverridesLocalState(t *testing.T) {
 
 func TestSharedStateOutlivesItsOnlyVoter(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1)
+	c := startCluster(t, 1, "--cluster-node-timeout", "2000")
 	voter := c.ReplicaOf(c.Nodes[0])
 	c.Nodes[0].Must("CLUSTER", "VOTERS", voter.ID)
 	c.AwaitAll("the pinned voter", func(n *proc.Node) bool { return n.Do("CLUSTER", "VOTERS") == "["+voter.ID+"]" })
@@ -224,7 +222,7 @@ func TestSharedStateOutlivesItsOnlyVoter(t *testing.T) {
 
 func TestChangesWaitUntilTheClusterHasFormed(t *testing.T) {
 	t.Parallel()
-	c := &cluster{proc.NewCluster(t, "--cluster-node-timeout", "2000", "--cluster-endpoint-retry-timeout", "600000"), map[*proc.Node]*proc.Node{}}
+	c := &cluster{proc.NewCluster(t, "--cluster-endpoint-retry-timeout", "600000"), map[*proc.Node]*proc.Node{}}
 	var conns []*client.Client
 	for _, change := range [][]string{
 		{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"},

@@ -33,7 +33,7 @@ func TestSilentLinksEndOnBothSides(t *testing.T) {
 	if !proc.Isolated(t) {
 		return
 	}
-	c := startCluster(t, 0)
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000")
 	owner, entry := c.Nodes[0], c.at(1)
 	entry.AwaitReply("OK", "SET", "{b}key", "value")
 	block(t, c.at(2), owner, "BLPOP b 0\r\n")
@@ -50,7 +50,7 @@ func TestSilentLinksEndOnBothSides(t *testing.T) {
 // The kernel of a frozen node still answers TCP probes, so only the cluster can detect the fault.
 func TestOwnerEndsTheWaitsOfAFailedEntryNode(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--cluster-require-full-coverage", "no")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--cluster-require-full-coverage", "no")
 	owner, entry := c.Nodes[0], c.Nodes[2]
 	worker := block(t, c.at(2), owner, "BLPOP b 0\r\n")
 

@@ -24,7 +24,7 @@ func ask(t *testing.T, conn *client.Client, args ...any) string {
 
 func TestWaitDoesNotConfirmWritesThatAFailoverLost(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, "--appendonly", "yes")
+	c := startCluster(t, 1, "--cluster-node-timeout", "2000", "--appendonly", "yes")
 	primary, entry := c.Nodes[0], c.at(1)
 	replica := c.ReplicaOf(primary)
 	confirmed, unwaited, timedOut := entry.Dial(), entry.Dial(), entry.Dial()
@@ -62,7 +62,7 @@ func TestWaitDoesNotConfirmWritesThatAFailoverLost(t *testing.T) {
 
 func TestWaitDoesNotConfirmWritesThatARestartLost(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000")
 	primary, conn := c.Nodes[0], c.at(1).Dial()
 	require.Equal(t, "OK", ask(t, conn, "SET", "{06S}lost", "v"))
 	c.Kill(primary)
