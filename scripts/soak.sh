@@ -16,7 +16,7 @@
 #   scripts/soak.sh arm64
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
-# Then the integration tests run with three event loops per server, and the comparisons with Redis and
+# Then the integration tests run with one event loop per server, and the comparisons with Redis and
 # Valkey through the endpoint of a replica. The whole-system test and the matrix of background jobs and loads follow, then
 # every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file, the arm64
 # smoke test and the install tests run last.
@@ -228,7 +228,7 @@ go list ./... | grep -Ev '/integration/|/cluster/(core|sim)$' | CGO_ENABLED=1 xa
 go test ./cluster/node -count=1 -run TestKillNine || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 go test ./integration/{cluster,oneserver} -count=1 -p 1 -run 'TestFailoverUnderLoad|TestUnfitReplicasDelayNoCommand' || status=1
-env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
+env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=1 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1

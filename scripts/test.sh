@@ -5,9 +5,9 @@
 #   scripts/test.sh [TIER...]   by default all of them, in this order:
 #
 #   static       formatting and vet
-#   go           go test ./..., with only Go, a shell and coreutils on PATH
+#   go           go test -pgo=off ./..., with only Go, a shell and coreutils on PATH
 #   integration  the tests with that build tag: peers, browser, bucket, earlier releases, long process tests and simulations
-#   checks       the race detector, the checking allocator, other builds and the linters
+#   checks       the race detector, the checking allocator, one event loop, other builds and the linters
 #   memory       the tests with that build tag: memory bounds
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -56,8 +56,9 @@ skip_is_listed() {
   return 1
 }
 
-# tests NAME ARGUMENTS... is a step that runs go test. The result cache is off, because it does not see the servers that tests start.
-tests() { step "$1" report go test -json -count=1 -vet=off -timeout 30m "${@:2}"; }
+# tests NAME ARGUMENTS... is a step that runs go test. Go repeats a cached result if neither the package nor the files and variables
+# that its tests read have changed. Tests of the server's binary always run, because SEXTANT_TEST_BINARY has a new value.
+tests() { step "$1" report go test -json -vet=off -timeout 30m "${@:2}"; }
 
 # test_files [FLAG...] lists the test files that go test would compile.
 test_files() {
@@ -65,14 +66,37 @@ test_files() {
   go list "$@" -f '{{$d := .Dir}}{{range .TestGoFiles}}{{$d}}/{{println .}}{{end}}{{range .XTestGoFiles}}{{$d}}/{{println .}}{{end}}' ./... | sort
 }
 
-# tagged TAG ARGUMENTS... is a step that runs only the tests that a build tag adds.
-tagged() {
-  local files packages
+# tagged_tests TAG prints "KIND PACKAGE TEST" for each test that a build tag adds. KIND is "timed" for a test that needs punctual nodes:
+# it sets a node timeout below five seconds, or its package is about failure detection. Otherwise it is "patient".
+tagged_tests() {
   test_files >"$work/untagged"
-  test_files -tags "$1" | comm -13 "$work/untagged" - | grep . >"$work/tagged"
-  mapfile -t files <"$work/tagged"
-  mapfile -t packages < <(dirname "${files[@]}" | sort -u)
-  tests "$1" -tags "$@" -run "^($(sed -n 's/^func \(\(Test\|Fuzz\)[^(]*\)(.*/\1/p' "${files[@]}" | sort -u | paste -sd'|'))\$" "${packages[@]}"
+  # shellcheck disable=SC2016 # an awk program
+  test_files -tags "$1" | comm -13 "$work/untagged" - | grep . | xargs -d '\n' awk -v root="$PWD" -v module="$module" '
+    /^func (Test|Fuzz)/ && !/^func TestMain\(/ {
+      test = $2; sub(/\(.*/, "", test)
+      package = module substr(FILENAME, length(root) + 1); sub(/\/[^\/]*$/, "", package)
+      kind = package ~ /integration\/(apps|availability|system)$/ ? "timed" : "patient"
+    }
+    test && /node-timeout[", ]+[1-4]?[0-9][0-9][0-9][^0-9]|nodeTimeoutMs/ { kind = "timed" }
+    test && /^}|^func .*}$/ { print kind, package, test; test = "" }'
+}
+
+# listed NAME ARGUMENTS... is a step that runs the tests on its input, which has the form of tagged_tests. It does not use the result
+# cache, which cannot see the files that other programs read.
+listed() {
+  local packages
+  cat >"$work/listed"
+  mapfile -t packages < <(cut -d' ' -f2 "$work/listed" | sort -u)
+  tests "$@" -count=1 -run "^($(cut -d' ' -f3 "$work/listed" | sort -u | paste -sd'|'))\$" "${packages[@]}"
+}
+
+# find_instrumented lists the packages of the steps race and invariants in $work/concurrent and $work/sequential. The race detector is
+# for the packages that start goroutines, in their code or their tests. The keyspace and its indexes are too slow under it, and get it
+# in scripts/soak.sh.
+find_instrumented() {
+  git grep -lE --untracked '^\s*go [a-z]|\.(Go|AfterFunc)\(' -- '*.go' ':!integration' ':(glob,exclude)store/*.go' ':!store/value' \
+    ':!cluster/internal/search/ft' | xargs dirname | sed "s|^|$module/|" | sort -u >"$work/concurrent"
+  go list ./store/... ./resp/command/... ./cluster/internal/search/... | grep -vxFf "$work/concurrent" >"$work/sequential"
 }
 
 # build_server builds the server for the process tests as scripts/package.sh does, with profile-guided optimization.
@@ -87,7 +111,7 @@ tier_go() {
   local program
   mkdir -p "$work/path"
   for program in go sh cat echo env mkdir rm sleep touch true; do ln -sf "$(type -P $program)" "$work/path"; done
-  step go report env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -count=1 -pgo=auto ./...
+  step go report env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -pgo=off ./...
 }
 
 tier_integration() {
@@ -104,7 +128,11 @@ tier_integration() {
   [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
   scripts/release-binary.sh >/dev/null
   build_server
-  tagged integration -p 2 -parallel 4
+  find_instrumented
+  sed 's/.*/ & /' "$work/concurrent" "$work/sequential" >"$work/instrumented" # the tier checks runs their tagged tests
+  tagged_tests integration | grep -vFf "$work/instrumented" >"$work/tagged"
+  listed integration -tags integration -p 2 -parallel 4 < <(grep '^patient ' "$work/tagged")
+  listed failures -tags integration -p 1 -parallel 4 < <(grep '^timed ' "$work/tagged")
 }
 
 tier_checks() {
@@ -113,25 +141,23 @@ tier_checks() {
   debian_tool openssl openssl
   debian_tool iproute2 ip
   build_server
-  # The race detector is for the packages that start goroutines, in their code or their tests. The keyspace and its indexes are
-  # too slow under it, and get it in scripts/soak.sh.
-  git grep -lE --untracked '^\s*go [a-z]|\.(Go|AfterFunc)\(' -- '*.go' ':!integration' ':(glob,exclude)store/*.go' ':!store/value' \
-    ':!cluster/internal/search/ft' | xargs dirname | sed "s|^|$module/|" | sort -u >"$work/concurrent"
-  go list ./store/... ./resp/command/... ./cluster/internal/search/... | grep -vxFf "$work/concurrent" >"$work/sequential"
+  find_instrumented
   mapfile -t concurrent <"$work/concurrent"
   mapfile -t sequential <"$work/sequential"
   # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
   CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 tests race -race -gcflags=./cluster/core=-race=false -tags integration -p 3 -parallel 3 "${concurrent[@]}"
   # The race detector also turns on these checks.
   tests invariants -tags arenacheck,invariants,integration -skip Allocat -p 3 "${sequential[@]}"
-  SEXTANT_EVENT_LOOPS=3 tests loops -run '^TestKillNine' ./cluster/node
+  SEXTANT_EVENT_LOOPS=1 tests one-loop ./integration/smoke
+  SEXTANT_EVENT_LOOPS=1 tests one-loop-node -count=1 -tags integration -run '^Test(KillNine|EndpointForwardsCommands)' ./cluster/node ./integration/cluster
   tests portable -tags portable ./resp/server ./resp/dispatch
   step linters scripts/check.sh lint shell js api cross
 }
 
 tier_memory() {
   build_server
-  tagged memory -p 1 -parallel 4
+  tagged_tests memory >"$work/tagged"
+  listed memory -tags memory -p 1 -parallel 4 <"$work/tagged"
 }
 
 [ $# -gt 0 ] || set -- static go integration checks memory

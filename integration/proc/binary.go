@@ -78,9 +78,10 @@ func lockDir(path string) (unlock func()) {
 	return func() { _ = dir.Close() }
 }
 
-// dependOnSource lists every directory of the module. Go's result cache records what a test opens, but not what its child processes
-// read, and would otherwise keep a result after the server has changed.
+// dependOnSource reads loopsVariable and every directory of the module. Go's result cache records what a test reads, but not what its
+// child processes read, and would otherwise keep a result after the server has changed.
 func dependOnSource() {
+	_ = os.Getenv(loopsVariable)
 	root, err := moduleRoot()
 	if err != nil || root == "." {
 		return // the test binary runs outside the go command
