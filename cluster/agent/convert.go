@@ -1,13 +1,13 @@
 package agent
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/sextantdb/sextant/cluster/agent/internal/redisconf"
+	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 // originalSuffix names the copy of a converted nodes.conf.
@@ -31,16 +31,8 @@ func decodeState(path string, file []byte, dataPresent bool) (*topology.Loaded, 
 
 // writeDurably replaces path by a rename, because it may be a link to the file that is being copied.
 func writeDurably(path string, content []byte) error {
-	f, err := os.Create(path + ".new")
-	if err != nil {
+	return atomicfile.Write(atomicfile.Target{FS: disk.OS{}, Path: path, Temp: path + ".new"}, os.Create, func(f *os.File) error {
+		_, err := f.Write(content)
 		return err
-	}
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
+	})
 }

@@ -11,10 +11,10 @@ import (
 func TestBaseIsNotCopiedFromAnOverwrittenFile(t *testing.T) {
 	dir := t.TempDir()
 	o := &Options{RDBPath: filepath.Join(dir, "dump.rdb"), TempDir: dir}
-	received, err := createRDB(o, "sync-from", true)
+	received, err := createRDB(osDisk{}, o, "sync-from", true)
 	require.NoError(t, err)
 	defer received.Close()
-	_, err = received.WriteString("the received data")
+	_, err = received.Write([]byte("the received data"))
 	require.NoError(t, err)
 	verified, err := received.Stat()
 	require.NoError(t, err)

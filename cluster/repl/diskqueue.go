@@ -131,11 +131,11 @@ func (q *diskQueue) clear() {
 
 // createQueueFile opens a file without a name in the data directory.
 func (e *Engine) createQueueFile(purpose string) (queueFile, error) {
-	f, err := createRDB(e.opts.Load(), purpose, false)
+	f, err := createRDB(e.disk, e.opts.Load(), purpose, false)
 	if err != nil {
 		return nil, err
 	}
-	return f.File, nil
+	return f.syncFile, nil
 }
 
 // diskReserve is the space that queues always leave free, or a tenth of a smaller disk.

@@ -44,6 +44,7 @@ type Engine struct {
 	wall    func() int64    // immutable: the caller's Deps.Now
 	disp    Dispatcher      // immutable after Start
 	storage Storage         // immutable
+	disk    syncDisk        // immutable after Start
 	commits *commit.Tracker // immutable
 	tail    *tail           // immutable
 	opts    atomic.Pointer[Options]
@@ -146,7 +147,7 @@ func New(d Deps, o Options) (*Engine, error) {
 	d.Now = func() int64 { return origin + time.Since(began).Milliseconds() }
 	e := &Engine{
 		deps: d, wall: wall, quit: make(chan struct{}), kick: make(chan struct{}, 1),
-		handshakes: map[int64]*handshake{},
+		handshakes: map[int64]*handshake{}, disk: osDisk{},
 	}
 	e.life, e.endLife = context.WithCancel(context.Background())
 	e.disp, e.storage = callbacks{&e.deps}, d.Storage

@@ -13,26 +13,27 @@ import (
 // Options.RDBPath says so it becomes the node's own RDB file once it is whole; else it never has a name, and is gone
 // with the last who has it open.
 type rdbFile struct {
-	*os.File
-	out  io.Writer // File, synced in steps if it is to stay
+	syncFile
+	disk syncDisk
+	out  io.Writer // syncFile, synced in steps if it is to stay
 	temp string    // its name while it has only this one; "" when it has none, or its final one
 }
 
 // freeTempName returns the temporary name for a purpose, and removes any file that an earlier process with our ID left there.
-func freeTempName(o *Options, purpose string) string {
+func freeTempName(d syncDisk, o *Options, purpose string) string {
 	name := filepath.Join(o.TempDir, fmt.Sprintf("temp-%s-%d.rdb", purpose, os.Getpid()))
-	_ = os.Remove(name)
+	_ = d.Remove(name)
 	return name
 }
 
 // createRDB opens an empty one for writing and reading. There may be one of each purpose at a time.
-func createRDB(o *Options, purpose string, keep bool) (*rdbFile, error) {
-	name := freeTempName(o, purpose)
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+func createRDB(d syncDisk, o *Options, purpose string, keep bool) (*rdbFile, error) {
+	name := freeTempName(d, o, purpose)
+	f, err := d.createNew(name)
 	if err != nil {
 		return nil, err
 	}
-	out := &rdbFile{File: f, out: disk.Paced(f, keep && o.IncrementalSync), temp: name}
+	out := &rdbFile{syncFile: f, disk: d, out: disk.Paced(f, keep && o.IncrementalSync), temp: name}
 	if !keep {
 		if err := out.unname(); err != nil {
 			_ = f.Close()
@@ -52,12 +53,12 @@ func (f *rdbFile) unname() error {
 	}
 	name := f.temp
 	f.temp = ""
-	return os.Remove(name)
+	return f.disk.Remove(name)
 }
 
 // rename gives it its final name. What it holds must be on disk by then.
 func (f *rdbFile) rename(path string) error {
-	if err := os.Rename(f.temp, path); err != nil {
+	if err := f.disk.Rename(f.temp, path); err != nil {
 		return err
 	}
 	f.temp = ""
@@ -65,4 +66,4 @@ func (f *rdbFile) rename(path string) error {
 }
 
 // syncName makes the name durable.
-func syncName(path string) error { return disk.OS{}.SyncDir(filepath.Dir(path)) }
+func syncName(d disk.FS, path string) error { return d.SyncDir(filepath.Dir(path)) }

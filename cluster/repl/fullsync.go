@@ -263,7 +263,7 @@ func (e *Engine) runSync(parent context.Context) error {
 			g.keep = o.RDBPath
 		}
 		g.wanted = g.keep != "" && o.SavePoints
-		f, err := createRDB(o, "sync-to", g.keep != "")
+		f, err := createRDB(e.disk, o, "sync-to", g.keep != "")
 		if err != nil {
 			e.syncFailures.note("%v", err)
 			e.warn(EvFullSync, "BGSAVE for replication failed: %v", err)
@@ -299,7 +299,7 @@ func (e *Engine) runSync(parent context.Context) error {
 	}
 	g.finish(err)
 	if err == nil && g.keep != "" {
-		if err := syncName(g.keep); err != nil {
+		if err := syncName(e.disk, g.keep); err != nil {
 			e.warn(EvFullSync, "Cannot fsync the directory of %s; the file may not survive a power failure: %v", g.keep, err)
 		}
 	}

@@ -28,7 +28,7 @@ func TestHugeValueGoesInChunks(t *testing.T) {
 // A file that has no name need never reach the disk.
 func TestOnlyFilesThatStayAreSyncedInSteps(t *testing.T) {
 	for _, c := range []struct{ directive, keep, want bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
-		f, err := createRDB(&Options{TempDir: t.TempDir(), IncrementalSync: c.directive}, "test", c.keep)
+		f, err := createRDB(osDisk{}, &Options{TempDir: t.TempDir(), IncrementalSync: c.directive}, "test", c.keep)
 		require.NoError(t, err)
 		_, plain := f.out.(*os.File)
 		require.Equal(t, c.want, !plain, "%+v", c)

@@ -324,7 +324,7 @@ const expansion = 4
 // data when there is some and memory allows, else in its place.
 func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	o := l.e.opts.Load()
-	f, err := createRDB(o, "sync-from", o.RDBPath != "")
+	f, err := createRDB(l.e.disk, o, "sync-from", o.RDBPath != "")
 	if err != nil {
 		return fmt.Errorf("Opening the temp file needed for MASTER <-> REPLICA synchronization: %w", err)
 	}
@@ -343,9 +343,10 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 		return fmt.Errorf("Write error or short write writing to the DB dump file needed for MASTER <-> REPLICA synchronization: %w", err)
 	}
 	l.preserveFiles(id, offset)
-	in := incoming{src: f, finish: func([]byte) error { return nil }, at: rdb.Replication{ID: id, Offset: offset}, received: true}
-	if old := tempLink(o, "sync-old", o.RDBPath); old != "" {
-		defer removeLink(old)
+	content := io.NewSectionReader(f, 0, got.length)
+	in := incoming{src: content, finish: func([]byte) error { return nil }, at: rdb.Replication{ID: id, Offset: offset}, received: true}
+	if old := tempLink(l.e.disk, o, "sync-old", o.RDBPath); old != "" {
+		defer removeLink(l.e.disk, old)
 		in.rejected = func() { l.restoreFile(f, old, o.RDBPath) }
 	}
 	verified, err := f.Stat() // other programs can open the file once it has its name
@@ -359,9 +360,6 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	if files := l.e.deps.Files; files != nil && files.WantsBase() && got.at.ID == id && got.at.Offset == offset {
 		in.base = l.e.startBaseCopy(o, f, verified)
 		defer in.base.close()
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return err
 	}
 	bytes := got.usedMemory
 	if bytes == 0 {
@@ -396,7 +394,7 @@ func (l *link) keepFile(f *rdbFile, path string) error {
 	if err != nil {
 		return fmt.Errorf("Failed trying to rename the temp DB into %s in MASTER <-> REPLICA synchronization: %w", filepath.Base(path), err)
 	}
-	if err := syncName(path); err != nil {
+	if err := syncName(l.e.disk, path); err != nil {
 		return fmt.Errorf("Failed trying to sync DB directory %s in MASTER <-> REPLICA synchronization: %w", filepath.Dir(path), err)
 	}
 	return nil

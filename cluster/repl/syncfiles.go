@@ -43,9 +43,9 @@ func (e *Engine) FileAhead() bool {
 }
 
 // tempLink returns a temporary hard link to path, or "" if there is no such file or it cannot be linked.
-func tempLink(o *Options, purpose, path string) string {
-	name := freeTempName(o, purpose)
-	if os.Link(path, name) != nil {
+func tempLink(d syncDisk, o *Options, purpose, path string) string {
+	name := freeTempName(d, o, purpose)
+	if d.link(path, name) != nil {
 		return ""
 	}
 	return name
@@ -69,7 +69,7 @@ type baseTee struct {
 }
 
 func (e *Engine) startBaseTee(at rdb.Replication) *baseTee {
-	file, err := createRDB(e.opts.Load(), "sync-base", true)
+	file, err := createRDB(e.disk, e.opts.Load(), "sync-base", true)
 	return &baseTee{e: e, at: at, file: file, err: err}
 }
 
@@ -100,12 +100,13 @@ func (t *baseTee) await(_ context.Context, loaded rdbSummary) string {
 func (t *baseTee) close() {
 	if t.file != nil {
 		_ = t.file.Close() // await has synced a file that is used
-		removeLink(t.file.temp)
+		removeLink(t.e.disk, t.file.temp)
 	}
 }
 
 // baseCopy is a run of copyForBase beside the load.
 type baseCopy struct {
+	disk   syncDisk           // immutable
 	cancel context.CancelFunc // immutable
 	done   chan struct{}      // immutable
 	name   string             // owned by the copying goroutine until done is closed; "" after a failure
@@ -114,7 +115,7 @@ type baseCopy struct {
 // startBaseCopy starts a copy that outlives the link, as a load in place does. The caller must close it before it closes received.
 func (e *Engine) startBaseCopy(o *Options, received *rdbFile, was os.FileInfo) *baseCopy {
 	ctx, cancel := context.WithCancel(e.life)
-	c := &baseCopy{cancel: cancel, done: make(chan struct{})}
+	c := &baseCopy{disk: e.disk, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(c.done)
 		var err error
@@ -137,14 +138,14 @@ func (c *baseCopy) await(ctx context.Context, _ rdbSummary) string {
 func (c *baseCopy) close() {
 	c.cancel()
 	<-c.done
-	removeLink(c.name)
+	removeLink(c.disk, c.name)
 }
 
 // copyForBase returns the name of a synced copy of the received file. A hard link would not do: backup jobs overwrite the RDB file
 // in place, and the AOF's commands would then be replayed on other data. For the same reason, the copy fails unless the file is still
 // as was describes it.
 func copyForBase(ctx context.Context, o *Options, received *rdbFile, was os.FileInfo) (name string, _ error) {
-	base, err := createRDB(o, "sync-base", true)
+	base, err := createRDB(received.disk, o, "sync-base", true)
 	if err != nil {
 		return "", err
 	}
@@ -174,9 +175,9 @@ func checkUnchanged(f *rdbFile, was os.FileInfo) error {
 }
 
 // removeLink removes the result of tempLink or copyForBase, unless it has been renamed.
-func removeLink(name string) {
+func removeLink(d syncDisk, name string) {
 	if name != "" {
-		_ = os.Remove(name)
+		_ = d.Remove(name)
 	}
 }
 
@@ -187,13 +188,13 @@ func (l *link) restoreFile(rejected *rdbFile, old, path string) {
 		if err != nil {
 			return err
 		}
-		if current, err := os.Stat(path); err != nil || !os.SameFile(received, current) {
+		if current, err := l.e.disk.stat(path); err != nil || !os.SameFile(received, current) {
 			return err
 		}
-		return os.Rename(old, path)
+		return l.e.disk.Rename(old, path)
 	})
 	if err == nil {
-		err = syncName(path)
+		err = syncName(l.e.disk, path)
 	}
 	if err != nil {
 		l.e.warn(EvLoad, "Cannot restore the previous RDB file: %v", err)

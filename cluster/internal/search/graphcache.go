@@ -12,7 +12,9 @@ import (
 	"path/filepath"
 	"regexp"
 
+	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 // The graph cache keeps the links of each index's HNSW fields in a file, because finding them again takes many times as long as
@@ -121,12 +123,7 @@ func saveGraphs(ctx context.Context, x *index, path string) error {
 		return err
 	}
 	defer x.queue.push(task{run: x.ThawGraphs})
-	err := writeGraphs(ctx, x, path+".temp")
-	if err == nil {
-		err = os.Rename(path+".temp", path)
-	}
-	if err != nil {
-		_ = os.Remove(path + ".temp") // it may not exist
+	if err := writeGraphs(ctx, x, path); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
 	return nil
@@ -137,11 +134,11 @@ func writeGraphs(ctx context.Context, x *index, path string) error {
 	if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, func() { _ = file.Close() })() // a shutdown does not wait for the rest
-	w := bufio.NewWriterSize(file, 64<<10)
-	return cmp.Or(x.WriteGraphs(w), w.Flush(), file.Close())
+	target := atomicfile.Target{FS: disk.OS{}, Path: path, Temp: path + ".temp", Unsynced: true}
+	_ = os.Remove(target.Temp) // a crash may have left it
+	return atomicfile.Write(target, atomicfile.CreatePrivate, func(file *os.File) error {
+		defer context.AfterFunc(ctx, func() { _ = file.Close() })() // a shutdown does not wait for the rest
+		w := bufio.NewWriterSize(file, 64<<10)
+		return cmp.Or(x.WriteGraphs(w), w.Flush())
+	})
 }

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -10,6 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 // Storage holds the files of backups. Its methods are safe for concurrent use, and report its own failures as *fs.PathError.
@@ -81,58 +85,74 @@ func (l Location) checkFiles(ctx context.Context, limit int) error {
 	return err
 }
 
-type localStorage struct{}
-
-func (localStorage) Put(_ context.Context, path string, from io.Reader) error {
-	return writeFile(path, path+".tmp", from, os.Rename)
+// localDisk is the file system on which a localStorage writes.
+type localDisk interface {
+	disk.FS
+	// renameNew is Rename, but fails with fs.ErrExist if the new name exists.
+	renameNew(from, to string) error
 }
 
-func (localStorage) Create(_ context.Context, path string, _ int64, contents func() io.Reader) error {
-	return writeFile(path, path+".tmp-"+rand.Text(), contents(), func(temporary, path string) error {
-		if err := os.Link(temporary, path); err != nil {
-			return &fs.PathError{Op: "link", Path: path, Err: errors.Unwrap(err)}
-		}
-		return os.Remove(temporary)
+// privateDisk is the real localDisk. Only their owner may use the files and directories that it creates.
+type privateDisk struct{ disk.OS }
+
+func (privateDisk) Create(path string) (disk.File, error) {
+	f, err := atomicfile.CreatePrivate(path)
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+func (privateDisk) Mkdir(dir string) error { return os.MkdirAll(dir, 0o700) }
+
+func (privateDisk) renameNew(from, to string) error {
+	if err := os.Link(from, to); err != nil {
+		return &fs.PathError{Op: "link", Path: to, Err: errors.Unwrap(err)}
+	}
+	return os.Remove(from)
+}
+
+// noReplace is a localDisk whose Rename replaces no file.
+type noReplace struct{ localDisk }
+
+func (d noReplace) Rename(from, to string) error { return d.renameNew(from, to) }
+
+type localStorage struct {
+	disk localDisk // nil selects privateDisk
+}
+
+func (s localStorage) writesTo() localDisk { return cmp.Or[localDisk](s.disk, privateDisk{}) }
+
+func (s localStorage) Put(_ context.Context, path string, from io.Reader) error {
+	return writeFile(s.writesTo(), path, path+".tmp", from)
+}
+
+func (s localStorage) Create(_ context.Context, path string, _ int64, contents func() io.Reader) error {
+	return writeFile(noReplace{s.writesTo()}, path, path+".tmp-"+rand.Text(), contents())
+}
+
+func writeFile(on disk.FS, path, temp string, from io.Reader) error {
+	if err := makeDir(on, filepath.Dir(path)); err != nil {
+		return err
+	}
+	return atomicfile.Write(atomicfile.Target{FS: on, Path: path, Temp: temp}, on.Create, func(f disk.File) error {
+		_, err := io.Copy(f, from)
+		return err
 	})
 }
 
-// writeFile writes a temporary file, and has publish give it its name.
-func writeFile(path, temporary string, from io.Reader, publish func(temporary, path string) error) error {
-	if err := makeDir(filepath.Dir(path)); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	if _, err = io.Copy(f, from); err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = publish(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-		return err
-	}
-	return syncDir(filepath.Dir(path))
-}
-
-func makeDir(path string) error {
-	if _, err := os.Stat(path); err == nil {
+// makeDir creates a directory and its missing parents, and syncs the name of each.
+func makeDir(on disk.FS, dir string) error {
+	parent := filepath.Dir(dir)
+	if _, err := on.Size(dir); err == nil || parent == dir {
 		return nil
 	}
-	err := os.MkdirAll(path, 0o700)
-	_ = syncDir(filepath.Dir(path)) // the parent may be unreadable
-	return err
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
+	if err := makeDir(on, parent); err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	err := on.Mkdir(dir)
+	_ = on.SyncDir(parent) // the parent may be unreadable
+	return err
 }
 
 // Open refuses pipes and devices, which could block and cannot be read twice.

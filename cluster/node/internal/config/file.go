@@ -2,52 +2,29 @@ package config
 
 import (
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strings"
+
+	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 // ReplaceFile replaces a file atomically and durably, preserving its mode. A new file gets mode 0600
 // because it may contain passwords.
-func ReplaceFile(path, text string) (err error) {
+func ReplaceFile(path, text string) error {
 	mode := os.FileMode(0o600)
 	if info, err := os.Stat(path); err == nil {
 		mode = info.Mode().Perm()
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name()) // what matters is the first error
+	target := atomicfile.Target{FS: disk.OS{}, Path: path, Temp: fmt.Sprintf("%s.%d", path, rand.Uint32())}
+	return atomicfile.Write(target, atomicfile.CreatePrivate, func(f *os.File) error {
+		if _, err := f.WriteString(text); err != nil {
+			return err
 		}
-	}()
-	_, err = f.WriteString(text)
-	if err == nil {
-		err = f.Chmod(mode)
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	err = dir.Sync()
-	if closed := dir.Close(); err == nil {
-		err = closed
-	}
-	return err
+		return f.Chmod(mode)
+	})
 }
 
 // Strerror strips the operation and path from err and capitalizes it, like strerror(3).

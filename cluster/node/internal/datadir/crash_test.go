@@ -268,7 +268,7 @@ func (s *server) primarySnapshot() []byte {
 }
 
 // syncFromFile is fullSync through a received file, which becomes the RDB file and the AOF's base. It repeats the file operations
-// of loadFile in cluster/repl, which does not use a disk.FS.
+// of loadFile in cluster/repl, whose own tests cut the power between them.
 func (s *server) syncFromFile() {
 	s.save()
 	v := s.settings()

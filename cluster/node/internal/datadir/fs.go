@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
 	"github.com/sextantdb/sextant/store/disk"
 )
 
@@ -52,7 +53,7 @@ func (osTree) Link(from, to string) error {
 }
 
 func (osTree) CreatePrivate(path, target string) (disk.File, error) {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := atomicfile.CreatePrivate(path)
 	if err != nil {
 		return nil, err
 	}
@@ -96,14 +97,13 @@ func (f fileSystem) readFile(path string) ([]byte, error) {
 // createFunc creates an empty file, and chooses its permissions.
 type createFunc func(path string) (disk.File, error)
 
-func writeFile(create createFunc, path string, content []byte, fsync bool) error {
-	file, err := create(path)
+// writeUnsynced writes a file in place, so a crash may leave only a part of it.
+func (f fileSystem) writeUnsynced(path string, content []byte) error {
+	file, err := f.Create(path)
 	if err != nil {
 		return err
 	}
-	if _, err = file.Write(content); err == nil && fsync {
-		err = file.Sync()
-	}
+	_, err = file.Write(content)
 	return cmp.Or(err, file.Close())
 }
 
@@ -112,23 +112,21 @@ func (f fileSystem) replaceDurably(path, text string) error { return f.replace(f
 
 // replacePrivately is replaceDurably with the permissions of CreatePrivate instead of those of a data file.
 func (f fileSystem) replacePrivately(path, text string) error {
-	return f.replace(func(temp string) (disk.File, error) { return f.CreatePrivate(temp, path) }, path, text)
+	return f.replace(func(temp string) (disk.File, error) {
+		_ = f.Remove(temp) // it exists only if the cleanup after an earlier failure has failed too
+		return f.CreatePrivate(temp, path)
+	}, path, text)
 }
 
 func (f fileSystem) replace(create createFunc, path, text string) error {
 	if text == "" {
 		return f.removeDurably(path)
 	}
-	temp := fmt.Sprintf("%s.temp-%d", path, os.Getpid())
-	err := writeFile(create, temp, []byte(text), true)
-	if err == nil {
-		err = f.Rename(temp, path)
-	}
-	if err != nil {
-		_ = f.Remove(temp)
+	target := atomicfile.Target{FS: f.FS, Path: path, Temp: fmt.Sprintf("%s.temp-%d", path, os.Getpid())}
+	return atomicfile.Write(target, create, func(file disk.File) error {
+		_, err := io.WriteString(file, text)
 		return err
-	}
-	return f.SyncDir(filepath.Dir(path))
+	})
 }
 
 // removeDurably removes a file, if it exists, and syncs its directory.

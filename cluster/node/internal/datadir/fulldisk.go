@@ -39,7 +39,7 @@ func (d *Dir) probeSpace(v Settings) error {
 	}
 	path := filepath.Join(dir, "temp-"+v.AppendFilename+".probe")
 	defer func() { _ = d.fs.Remove(path) }()
-	if err := writeFile(d.fs.Create, path, make([]byte, probeBytes), false); IsFull(err) {
+	if err := d.fs.writeUnsynced(path, make([]byte, probeBytes)); IsFull(err) {
 		return err
 	}
 	return nil

@@ -32,7 +32,7 @@ func (d *Dir) SaveResumePoint(at rdb.Replication) {
 		text, err = json.Marshal(resumePoint{at.ID, at.Offset, at.StreamDB, files, at.Marker})
 	}
 	if err == nil {
-		err = writeFile(d.fs.Create, resumePointPath(v), append(text, '\n'), false) // a torn file does not parse
+		err = d.fs.writeUnsynced(resumePointPath(v), append(text, '\n')) // a torn file does not parse
 	}
 	if err != nil {
 		d.log.Warn("Cannot record the replication position, so the restart will need a full sync: {error}", zap.Error(err))
