@@ -2,6 +2,7 @@ package proc
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -22,12 +23,14 @@ type Network struct {
 
 	mu       sync.Mutex
 	healed   *sync.Cond
-	isolated map[string]bool // guarded by mu: has an entry for the host of every node
+	isolated map[string]bool          // guarded by mu: has an entry for the host of every node
+	latency  map[string]time.Duration // guarded by mu: by the replica's host; see DelayReplication
 }
 
 // NewNetwork returns a network without nodes. It ends with the test.
 func NewNetwork(t testing.TB) *Network {
 	w := &Network{t: t, prefix: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(254), rand.IntN(255)), isolated: map[string]bool{}}
+	w.latency = map[string]time.Duration{}
 	w.healed = sync.NewCond(&w.mu)
 	t.Cleanup(w.Heal)
 	return w
@@ -98,7 +101,7 @@ func (w *Network) forward(in net.Conn, host string, port int) {
 	}
 	defer out.Close()
 	done := make(chan struct{}, 2)
-	pipe := func(to, from net.Conn) {
+	pipe := func(to io.Writer, from io.Reader) {
 		defer func() { done <- struct{}{} }()
 		buffer := make([]byte, 32<<10)
 		for {
@@ -112,8 +115,9 @@ func (w *Network) forward(in net.Conn, host string, port int) {
 			}
 		}
 	}
-	go pipe(out, in)
-	go pipe(in, out)
+	link := &replicationLink{primary: out, latency: func() time.Duration { return w.latencyOf(source) }}
+	go pipe(link, in)
+	go pipe(in, link)
 	<-done
 }
 

@@ -27,6 +27,7 @@ const (
 	joining     faultKind = "joining"
 	slowLoad    faultKind = "slow load"
 	brokenLink  faultKind = "broken link"
+	slowLink    faultKind = "slow link"
 	silentLinks faultKind = "silent links"
 	handingOver faultKind = "handover"
 )

@@ -42,6 +42,8 @@ var operations = []operation{
 	{2, nil, runLongCommands},
 	{7, nil, outage},
 	{6, func(s setup) bool { return s.proxied }, partition},
+	{4, setup.canSlowLinks, onNode(isReplica, func(w *world, r *rand.Rand, n *node) { w.slowLinks(w.drawLatency(r), n) }, slowLink)},
+	{12, setup.canSlowLinks, failAheadOfReplicas},
 	{3, func(s setup) bool { return s.disk != noFiles }, save},
 	{4, func(s setup) bool { return s.shards > 1 }, reshard},
 	{2, nil, takeBackup},
@@ -171,13 +173,18 @@ func reshard(w *world, r *rand.Rand) func() {
 	if source != nil && source.shard == 0 {
 		shard = 1 + r.IntN(w.shards-1)
 	}
+	w.moveLane(l, source, shard)
+	return nothing
+}
+
+// moveLane starts to move a lane from source, which may be nil, to a shard.
+func (w *world) moveLane(l *lane, source *node, shard int) {
 	if target := w.primaryOf(w.lanes[shard]); source != nil && target != nil {
 		l.shards = append(l.shards, shard)
 		affect(w.movableLanes()...)
 		w.log(fmt.Sprint("move ", l.tag, " to ", target))
 		w.command(source, proc.Words("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", l.slot(), l.slot(), "NODE", target.ID)...)
 	}
-	return nothing
 }
 
 type backup struct {

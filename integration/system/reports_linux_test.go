@@ -125,6 +125,9 @@ func (w *world) overdueWrite(c *census, replica *node, asked time.Time) *request
 	if !h.replica || h.memory == nil || replica.shard < 0 {
 		return nil
 	}
+	if !w.strict && w.hadSlowLink(replica, asked) { // it stays in the in-sync set until it delays a commit or is no longer valid
+		return nil
+	}
 	for _, primary := range filter(w.groups[replica.shard], func(n *node) bool { return c.of[n].serving && !w.disturbed(n) }) {
 		for _, q := range w.traffic.history() {
 			if q.outcome == acknowledged && q.lanes[0] == w.lanes[replica.shard] && h.memory.count(q) < c.of[primary].memory.count(q) &&

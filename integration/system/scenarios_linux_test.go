@@ -108,6 +108,7 @@ var scenarios = []struct {
 	{"primary restarts beside a dead replica", setup{shape: sixNodes, disk: aofAlways}, restartBesideADeadReplica},
 	{"search through failovers and moves", setup{shape: sixNodes, disk: aofEverysec, timeout: 2 * time.Second}, searchThroughMoves},
 	{"entry node with blocked clients is lost", setup{shape: sixNodes, disk: aofEverysec, endpoint: true, proxied: true}, loseAnEntryNode},
+	{"target of a move crashes ahead of its replica", setup{shape: sixNodes, disk: noFiles, endpoint: true, proxied: true, latency: 10 * time.Millisecond}, crashTheTargetOfAMove},
 	{"all stop with snapshots", setup{shape: sixNodes, disk: snapshots}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
 	{"all stop with an AOF", setup{shape: sixNodes, disk: aofEverysec}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
 	{"all crash in a rewrite", setup{shape: sixNodes, disk: aofAlways, loops: 3}, func(w *world, a, _, _ *node) {

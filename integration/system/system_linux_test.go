@@ -138,6 +138,7 @@ type setup struct {
 	load            string // repl-diskless-load, if not the default
 	syncFromDisk    bool
 	proxied         bool          // allows partitions, but a dead node's address then accepts connections
+	latency         time.Duration // of all replication links; needs proxied
 	release         string        // the release that the cluster starts with, if not the binary under test
 	timeout         time.Duration // the node timeout; 0 is one second, or two for nine nodes
 }
@@ -157,5 +158,8 @@ func drawSetup(r *rand.Rand) setup {
 		syncFromDisk:    r.IntN(4) == 0,
 	}
 	s.compact = s.release == "" && s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
+	if s.proxied {
+		s.latency = oneOf(r, 0, 2*time.Millisecond, 10*time.Millisecond, 30*time.Millisecond)
+	}
 	return s
 }

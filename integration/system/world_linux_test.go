@@ -200,6 +200,7 @@ func (w *world) addNode(directives ...string) *node {
 	n.announced = n.Addr()
 	if w.proxied {
 		n.announced = w.network.Attach(n.Node)
+		w.network.DelayReplication(n.Node, w.latency)
 	}
 	n.entry = n.Addr()
 	if w.endpoint {
