@@ -146,19 +146,25 @@ mutants() (
   dir=$(mktemp -d) || exit
   trap 'rm -rf "$dir"' EXIT
   git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$dir" && cd "$dir" && git init -q || exit
-  unset SEXTANT_TEST_BINARY SEXTANT_SOAK
+  unset SEXTANT_SOAK
+  GOFLAGS+=" -ldflags=-w" # links faster
+  go build -o correct-server ./cmd/sextant || exit
+  run_tests() { SEXTANT_TEST_BINARY=$dir/$1 go test -count=1 -vet=off -failfast "${tests[@]}" >output 2>&1; }
   failed=0
+  declare -A passes # the tests that have passed without a bug
   for patch in scripts/mutants/*.patch; do
     name=$(basename "$patch" .patch)
     [[ $name =~ $1 ]] || continue
     read -ra tests < <(sed -n 's/^Tests: //p' "$patch")
-    go test -count=1 -vet=off -failfast "${tests[@]}" >output 2>&1 || { echo "$name: the tests fail without the bug"; tail output; exit 1; }
-    git apply "$patch" || exit
-    # A process test would also fail if the server did not compile.
-    go build "./$(dirname "$(sed -n 's|^+++ b/||p' "$patch")")" || exit
-    go test -count=1 -vet=off -failfast "${tests[@]}" >output 2>&1 || true
+    [ -n "${passes[${tests[*]}]:-}" ] || run_tests correct-server || { echo "$name: the tests fail without the bug"; tail output; exit 1; }
+    passes[${tests[*]}]=1
+    git apply "$patch" && rm -f mutant-server || exit
+    # Only tests that call proc.Main run the server.
+    if grep -qs 'proc\.Main' "${tests[0]}"/*_test.go; then go build -o mutant-server ./cmd/sextant || exit; fi
+    run_tests mutant-server || true
     if caught=$(grep -m1 -e '^--- FAIL' output); then
       echo "$name: caught by ${caught#*: }"
+      grep -m2 -E '^\s+(Error|Messages):' output | cut -c1-160 || true
     else
       echo "$name: SURVIVED"
       tail output
