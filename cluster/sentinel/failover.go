@@ -106,7 +106,21 @@ func (m *Machine) awaitElection(p *primary) {
 	m.tellOf(&p.node, Warning, "+failover-state-select-slave", "")
 }
 
+// awaitsInfo reports whether the choice must wait for a replica that has last reported well before the primary went down. The
+// Sentinel has asked it again, and without the answer would reject it or compare an old offset.
+func (m *Machine) awaitsInfo(p *primary) bool {
+	if !p.down || m.now-p.stepSince >= min(3*m.times.Ping, p.failoverTimeout) {
+		return false
+	}
+	return slices.ContainsFunc(sorted(p.replicas), func(r *replica) bool {
+		return !r.down && r.link.connected(ofReplica) && r.said.priority != 0 && r.infoAt < p.downSince-m.infoEvery(&r.node)
+	})
+}
+
 func (m *Machine) choose(p *primary) {
+	if m.awaitsInfo(p) {
+		return
+	}
 	r := m.best(p)
 	if r == nil {
 		for _, r := range sorted(p.replicas) {

@@ -31,6 +31,8 @@ type world struct {
 	voted map[string]string // "<Sentinel> <epoch>" → for whom
 	wrong []string          // what must never be: a second vote or leader
 
+	latency Millis // of each message, in addition to 1 to 3 ms
+
 	// forgetful: files are not written. Tests see with it that what is wrong is noticed.
 	forgetful bool
 }
@@ -364,7 +366,7 @@ func (p *pipe) end(why string) {
 // arrive runs f at the other end, behind what was sent before.
 func (p *pipe) arrive(way int, f func()) {
 	w := p.from.w
-	p.ready[way] = max(p.ready[way], w.now+1+Millis(w.rand.Int64N(3)))
+	p.ready[way] = max(p.ready[way], w.now+w.latency+1+Millis(w.rand.Int64N(3)))
 	w.after(p.ready[way]-w.now, func() {
 		if !p.over && !p.blocked() { // else TCP goes on trying; here it is lost until the connection is given up
 			f()
