@@ -89,6 +89,14 @@ func (l *link) shownState() linkState {
 	return state
 }
 
+// hasDataUpTo records that the replica has the primary's writes up to a Unix time in milliseconds. The link's downtime is then the
+// age of the data, by which Sentinel judges a replica.
+func (l *link) hasDataUpTo(ms int64) {
+	l.e.mu.Lock()
+	defer l.e.mu.Unlock()
+	l.e.downSince = max(l.e.downSince, ms)
+}
+
 func (l *link) becomeCurrent() {
 	l.e.mu.Lock()
 	defer l.e.mu.Unlock()
@@ -120,16 +128,8 @@ func (r *roundReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// roundApplied makes the link's downtime the age of the data, by which Sentinel judges a replica.
-func (r *roundReader) roundApplied() {
-	e := r.l.e
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.downSince = max(e.downSince, r.announcedAt)
-}
-
 func (r *roundReader) nextRound() error {
-	r.roundApplied()
+	r.l.hasDataUpTo(r.announcedAt)
 	line, err := readLine(r.in)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"io"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -118,4 +119,15 @@ func TestAppliedRoundShortensTheDowntime(t *testing.T) {
 	_, err := io.ReadAll(l.beginStream(strings.NewReader("=1\r\na=2\r\nb"), nil))
 	require.NoError(t, err)
 	require.Greater(t, l.e.downSince, int64(1))
+}
+
+func TestLoadedSnapshotShortensTheDowntime(t *testing.T) {
+	const emptySnapshot, unfinishedRound = "$18\r\nREDIS0010\xff\x00\x00\x00\x00\x00\x00\x00\x00", "=100\r\n"
+	r := freshNode(t)
+	r.e.downSince = 1
+	follow(t, r.start(), newFakePrimary(t, emptySnapshot+unfinishedRound))
+	r.logged("Connection with master lost")
+	seconds, err := strconv.Atoi(r.field("master_link_down_since_seconds"))
+	require.NoError(t, err)
+	require.Less(t, seconds, 3600)
 }

@@ -158,17 +158,15 @@ func (l *link) run(prev <-chan struct{}) {
 		err := l.attempt()
 		was := linkState(l.state.Load())
 		wasUp := was == linkConnected
+		if wasUp && !l.behind.Load() && !l.stopped.Load() {
+			l.hasDataUpTo(e.deps.Now()) // before INFO shows the link as down
+		}
 		l.set(linkConnect)
 		if l.stopped.Load() {
 			return
 		}
 		if wasUp {
 			l.failure.Store(nil)
-			e.mu.Lock()
-			if !l.behind.Load() {
-				e.downSince = e.deps.Now()
-			}
-			e.mu.Unlock()
 			e.emit(EvLinkDown, "Connection with master lost.")
 			e.emit(EvLinkDown, "Caching the disconnected master state.")
 			wait = retryFirst
@@ -514,6 +512,7 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 	if err != nil {
 		return nil, nil, fmt.Errorf("Master did not reply to PSYNC, will try later: %w", err)
 	}
+	answeredAt := e.deps.Now()
 	switch {
 	case word == "+FULLRESYNC":
 		newID, text, _ := strings.Cut(args, " ")
@@ -522,10 +521,14 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 			return nil, nil, errors.New("Master replied with wrong +FULLRESYNC syntax.")
 		}
 		e.emit(EvLink, "Full resync from master: %s:%d", newID, newOffset)
-		rest, err = l.fullSync(in, newID, newOffset)
+		if rest, err = l.fullSync(in, newID, newOffset); err == nil {
+			l.hasDataUpTo(answeredAt)
+		}
 		return conn, rest, err
 	case word == "+"+dualSyncReply:
-		from, err = l.dualSync(in, conn)
+		if from, err = l.dualSync(in, conn); err == nil {
+			l.hasDataUpTo(answeredAt)
+		}
 		return from, nil, err
 	case word == "+CONTINUE" && valid:
 		e.emit(EvLink, "Successful partial resynchronization with master.")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -708,6 +709,9 @@ func newFakePrimary(t *testing.T, payload string) (port int) {
 					}
 					buf = buf[k:]
 					answer := "+OK\r\n"
+					if slices.ContainsFunc(args, func(arg []byte) bool { return string(arg) == roundsCapa }) {
+						answer = "+" + roundsReply + "\r\n"
+					}
 					if string(args[0]) == "PSYNC" {
 						answer = "+FULLRESYNC " + strings.Repeat("a", 40) + " 100\r\n\n\n" + payload
 						open = false
