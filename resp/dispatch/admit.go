@@ -5,6 +5,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -122,11 +123,13 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 		return resp.ErrStandby
 	}
 	if g&GateMemory != 0 && g&(GatePause|GateBusy) == 0 {
-		w.room = s.ImportOverdraft && d.limits.WithinOverdraft(s) || w.evictor.MakeRoom()
+		if w.room = housekeeping.Fits; !s.ImportOverdraft || !d.limits.WithinOverdraft(s) {
+			w.room = w.evictor.MakeRoom()
+		}
 		if c.conn != nil {
 			c.conn.TakePushes() // that keys were evicted comes before the reply
 		}
-		if !w.room && (flags&command.DenyOOM != 0 || s.Any(session.Multi) && cmd.Flags&command.InMulti == 0) { // a queue takes room too
+		if w.room == housekeeping.Full && (flags&command.DenyOOM != 0 || s.Any(session.Multi) && cmd.Flags&command.InMulti == 0) { // a queue takes room too
 			return resp.ErrOOM
 		}
 	}

@@ -5,18 +5,25 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/internal/budget"
 )
 
 // This file applies the budget of working memory to commands.
 
-// yieldToEviction puts a request back if it could add data while eviction is paused, and reports whether it did.
-func (w *worker) yieldToEviction(c *client, argv [][]byte, flags command.Flags) bool {
-	if flags&(command.DenyOOM|command.RunsScript) == 0 || w.within || !same(w.request.argv, argv) {
-		return false
+// awaitEviction delays a request that could add data while eviction is paused or its keys are held. A request that has already waited
+// elsewhere, or that has no event loop, proceeds.
+func (w *worker) awaitEviction(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, gates Gate) outcome {
+	grows := flags&command.DenyOOM != 0 || flags&command.RunsScript != 0 && calls.Writes(flags)
+	switch {
+	case !grows || gates&(GatePause|GateBusy) != 0 || w.within || !same(w.request.argv, argv):
+		return proceed
+	case w.room == housekeeping.Held && c.hook().Declines(): // the request that releases the keys may follow on the same link
+		w.reject(c, cmd, LinkMustWait)
+		return answered
 	}
 	c.conn.Yield()
-	return true
+	return yielded
 }
 
 // onlyReads reports whether a call can be dropped or repeated. Scripts and search cursors have state of their own.

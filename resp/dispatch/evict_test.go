@@ -2,15 +2,12 @@ package dispatch_test
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -129,21 +126,45 @@ func TestDeletedDataInAScriptsStripeIsFreedBeforeKeysAreEvicted(t *testing.T) {
 	}
 }
 
-// With busy-reply-threshold 0, a script never closes GateBusy.
-func TestEvictionStopsWaitingForAnEndlessScript(t *testing.T) {
-	start := time.Now()
-	r := newRigWithClock(t, nil, nil, func() int64 { return 200 * int64(time.Since(start)) })
-	writer, runner := r.dial(), r.dial() // on two loops
-	writer.send("SET live 1").want("+OK")
-	release := stallOnDeletedData(r, runner, 4<<20)
-	defer release()
-	// A tick raises the ceiling to the memory in use, which admits one more write.
-	for reply := ""; !strings.HasPrefix(reply, "-"); reply = writer.last {
-		writer.send("SET b" + strconv.Itoa(int(r.s.TotalKeys())) + "{live} 1").read(len("+OK\r\n"))
+func TestWriteWaitsForEvictableKeysThatOthersHold(t *testing.T) {
+	held := slot.OfString("v0")
+	for name, hold := range map[string]func(*rig, *dialed) (release func()){
+		"script": func(r *rig, runner *dialed) func() {
+			runner.send("RUNSTALL v0")
+			end := <-r.stall
+			return func() { end <- func() {} }
+		},
+		"transaction": func(r *rig, _ *dialed) func() {
+			h := r.d.Hold([]slot.Slot{held}, dispatch.HoldShared)
+			return func() { r.d.Release(h) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, nil, nil)
+			writer, runner, reader := r.dial(), r.dial(), r.dial() // the runner has its own loop
+			storeStrings(r.s, "v", 1, 8<<20, time.Now().Add(time.Hour).UnixMilli())
+			r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() + 1000, Policy: store.VolatileLRU, Samples: 5})
+			r.awaitTicks(2)
+			release := sync.OnceFunc(hold(r, runner))
+			defer release()
+			writer.send("SETRANGE a 60000 x").want(":60001")
+			writer.send("SET b 1").want("+OK") // a small excess is tolerated
+
+			storeKey(r.s, "c", 2<<20)
+			writer.send("SET d 1")
+			for range 3 { // each takes a round of the writer's loop
+				reader.send("EXISTS d").want(":0")
+			}
+			release()
+			writer.want("+OK")
+			reader.send("EXISTS v0").want(":0")
+		})
 	}
-	writer.want(("-" + string(resp.ErrOOM))[len(writer.last):])
-	writer.send("SET c 1", "GET live").want("-"+string(resp.ErrOOM), "$1", "1")
-	release()
-	runner.want("+OK")
-	writer.send("SET c 1", "EXISTS live").want("+OK", ":1")
+}
+
+func storeKey(s *store.Store, key string, size int) {
+	var x store.Txn
+	x.Begin(s, 0, slot.OfString(key))
+	defer x.End()
+	x.SetString([]byte(key), make([]byte, size), store.NoExpire)
 }

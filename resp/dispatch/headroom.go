@@ -1,5 +1,7 @@
 package dispatch
 
+import "github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
+
 // This file applies the limits of package maxmemory to the running command.
 
 // connectionAllowance is the state that a connection may hold without the reserve. maxclients bounds the total.
@@ -32,5 +34,5 @@ func (w *worker) MayAllocate(bytes int64) bool {
 
 // OutOfMemory reports whether the running call was admitted although no room could be made.
 func (w *worker) OutOfMemory() bool {
-	return !w.room && w.client.policy.checked && w.d.gates.Closed()&GateMemory != 0
+	return w.room == housekeeping.Full && w.client.policy.checked && w.d.gates.Closed()&GateMemory != 0
 }

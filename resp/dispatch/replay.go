@@ -3,6 +3,7 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 )
@@ -52,7 +53,7 @@ func (r *Replayer) Replay(cmd *command.Command, argv [][]byte, encoded []byte) e
 // MakeRoom evicts keys as a client's write would, and reports whether the write would be admitted. REQUIRES: not within Run.
 func (r *Replayer) MakeRoom(nowMs int64) bool {
 	r.w.nowMs = nowMs
-	return r.w.evictor.MakeRoom()
+	return r.w.evictor.MakeRoom() == housekeeping.Fits
 }
 
 // Refusal returns the error that clients get for writes because of a failing disk or too few replicas, or nil.

@@ -4,6 +4,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -14,7 +15,7 @@ const (
 	proceed           outcome = iota // continue with the next step
 	answered                         // the request has its reply, or has left a ticket or a job that will give it
 	postponed                        // the barrier delays it
-	yielded                          // a script holds its stripes or eviction is paused, so the event loop repeats it in the next round
+	yielded                          // a script holds its stripes or eviction has to wait, so the event loop repeats it in the next round
 	reroute                          // the routes changed before it had its stripes
 	restart                          // it has had no effect, and starts again at admission
 	restartLockingAll                // the same for a script that needs all stripes
@@ -144,8 +145,8 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 		return w.refuseOrRedirect(c, cmd, argv, flags, refusal, gates)
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
 		return w.queue(c, cmd, argv)
-	case gates&GateMemory != 0 && w.d.Budget().Paused() && w.yieldToEviction(c, argv, flags):
-		return yielded
+	case gates&GateMemory != 0 && (w.room == housekeeping.Held || w.d.Budget().Paused()):
+		return w.awaitEviction(c, cmd, argv, flags, gates)
 	}
 	return proceed
 }

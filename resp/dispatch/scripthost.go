@@ -5,6 +5,7 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -58,7 +59,7 @@ func (w scriptHost) Caller() scripts.Caller {
 	c, p := w.client, w.client.policy
 	caller := scripts.Caller{
 		Checked: p.checked, Gated: p.gatedScripts, Routed: p.routed, Replayed: p.replays, Endpoint: c.hook().ForClient(),
-		Forwarded: c.hook().IsLink(), Room: w.room, Slot: -1, StartNs: w.ended,
+		Forwarded: c.hook().IsLink(), Room: w.room != housekeeping.Full, Slot: -1, StartNs: w.ended,
 	}
 	if p.routed && len(w.slots) > 0 {
 		caller.Slot = int(w.slots[0])

@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
@@ -67,8 +68,12 @@ func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows 
 	}
 	s.SetAccount(account)
 	s.Select(db)
-	w.nowMs = nowMs
-	return w.refusal(x.client, cmd, argv, flags, w.d.gates.Closed())
+	w.nowMs, w.room = nowMs, housekeeping.Fits
+	refusal = w.refusal(x.client, cmd, argv, flags, w.d.gates.Closed())
+	if refusal == "" && w.room == housekeeping.Held && flags&command.DenyOOM != 0 {
+		return resp.ErrTryAgain // the unit may hold the evictable keys itself, so it must release them instead of waiting
+	}
+	return refusal
 }
 
 // UnitFlags returns the flags of a command in a cross-shard unit. Those of a script do not depend on its code, which differs between
@@ -86,7 +91,7 @@ func UnitFlags(cmd *command.Command, argv [][]byte) command.Flags {
 // Begin locks the stripes of slots. The commands until End run at nowMs.
 func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 	w := x.w
-	w.nowMs, w.ended, w.room, x.script.Stops = nowMs, 0, true, 0
+	w.nowMs, w.ended, w.room, x.script.Stops = nowMs, 0, housekeeping.Fits, 0
 	w.txn.Begin(w.d.store, nowMs, slots...)
 	w.ctx.Effects.Clear()
 	w.ctx.Effects.Off, w.ctx.Effects.Apart = !w.d.sink.Active(), false

@@ -35,8 +35,9 @@ type worker struct {
 	client *client
 	argv   [][]byte // of the request
 	asking bool     // the client sent ASKING just before
-	room   bool     // the node was within maxmemory when the request was admitted
 	ended  int64    // when the previous call of this turn ended, on Dispatcher.clock; 0 if there was none
+
+	room housekeeping.Room // when the request was admitted
 
 	tracked     int    // touched notes of txn that noteStale has read; 0 while it is closed
 	groupsEpoch uint32 // of the store, at the last staleSlots
@@ -105,7 +106,7 @@ func newWorker(d *Dispatcher, index int, within bool) *worker {
 	w := &worker{d: d, within: within, index: index, finder: command.NewFinder(d.table), jobs: newJobQueue()}
 	w.prefetch.finder = command.NewFinder(d.table)
 	w.random.Seed(d.store.RandSeed(), uint64(index))
-	w.evictor = d.housekeeping.NewEvictor(keeperHost{w}, within)
+	w.evictor = d.housekeeping.NewEvictor(keeperHost{w})
 	w.waker = d.blocked.NewWaker(wakeHost{w}, &w.txn, d.clock)
 	w.scripts = d.newScriptRunner(w)
 	w.ctx.Host = w

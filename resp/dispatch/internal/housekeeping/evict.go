@@ -1,9 +1,6 @@
 package housekeeping
 
 import (
-	"time"
-
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
@@ -19,15 +16,23 @@ const (
 	compactEvery = 32 << 10
 	compactSteps = 16
 	compactBurst = 8 << 20 // the most evicted bytes that one call compacts for
+)
 
-	// scriptWaitMaxNs bounds a worker's wait for a script that holds deleted data. It is the default busy-reply-threshold, so it
-	// matters where that is 0 or higher.
-	scriptWaitMaxNs = 5e9
+// Room is the result of MakeRoom.
+type Room uint8
+
+const (
+	// Fits admits writes.
+	Fits Room = iota
+	// Held delays writes: a script, a transaction or a slot move holds all the keys and deleted data that could be freed.
+	Held
+	// Full refuses writes: the policy allows nothing to be evicted.
+	Full
 )
 
 // Evictor enforces maxmemory for one worker, which owns it. Before a command, it evicts for a limited time and leaves the rest as a
 // backlog to the loop's Keeper. A write that is more than a small overshoot ahead of eviction waits for it, unless a
-// script or a pause keeps eviction from making progress.
+// pause keeps eviction from making progress.
 type Evictor struct {
 	host    Host
 	in      *Inputs
@@ -35,31 +40,26 @@ type Evictor struct {
 
 	scheduled bool // housekeeping calls step
 	enforces  bool // it also evicts while no command does
-	noSleep   bool // its worker has interrupted a script, which cannot end meanwhile
 
-	candidates   store.Evictor
-	flow         noticeFlow
-	backlog      bool  // MakeRoom has left work to housekeeping
-	couldEvict   bool  // at the last tick
-	level        int64 // see noteLevel
-	maxMemory    int64 // the limit at the last noteLevel
-	scriptWaitNs int64 // how long eviction has waited for a script without freeing anything
-	evicted      int64 // bytes evicted since compactAfterEviction last worked
-	compacted    int   // the stripe that it worked on
+	candidates store.Evictor
+	flow       noticeFlow
+	backlog    bool  // MakeRoom has left work to housekeeping
+	couldEvict bool  // at the last tick
+	level      int64 // see noteLevel
+	maxMemory  int64 // the limit at the last noteLevel
+	evicted    int64 // bytes evicted since compactAfterEviction last worked
+	compacted  int   // the stripe that it worked on
 }
 
-// NewEvictor returns an Evictor. With noSleep it never waits for a script, because its worker has interrupted one.
-func (s *Shared) NewEvictor(host Host, noSleep bool) *Evictor {
-	return &Evictor{host: host, in: &s.in, notices: &s.notices, noSleep: noSleep}
+// NewEvictor returns an Evictor.
+func (s *Shared) NewEvictor(host Host) *Evictor {
+	return &Evictor{host: host, in: &s.in, notices: &s.notices}
 }
 
 func (e *Evictor) tick() {
 	e.noteLevel()
 	e.couldEvict = e.maxMemory > 0 && e.in.Limits.Evicts() && e.in.Gates.Closed()&(gate.Loading|gate.Pause|gate.Import|gate.Standby) == 0 &&
 		e.in.Store.Evictable(e.in.Limits.Policy())
-	if !e.in.Store.AnyReclaimable() {
-		e.scriptWaitNs = 0
-	}
 }
 
 // reclaim frees one step of deleted data and reports whether it did. If not, locked reports whether there is deleted data in a
@@ -88,15 +88,15 @@ func (e *Evictor) reclaim() (freed, locked bool) {
 }
 
 // MakeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
-// on. It reports false when nothing may go that would make room.
-func (e *Evictor) MakeRoom() bool {
+// on.
+func (e *Evictor) MakeRoom() Room {
 	limit := e.in.Limits.Max()
 	if limit != 0 {
 		limit += e.in.Limits.Allowance()
 	}
 	if limit == 0 || e.in.Limits.Used() <= limit || !e.in.Limits.Evicts() {
 		e.in.Limits.SetOver(false)
-		return true
+		return Fits
 	}
 	return e.evictDownTo(limit)
 }
@@ -118,7 +118,7 @@ func (e *Evictor) listenersBehind() bool {
 }
 
 // evictDownTo is MakeRoom for a node above the limit.
-func (e *Evictor) evictDownTo(limit int64) bool {
+func (e *Evictor) evictDownTo(limit int64) Room {
 	start, most := e.in.Clock(), e.in.Limits.EvictNs()
 	before := e.in.Store.UsedBytes()
 	if e.maxMemory != e.in.Limits.Max() {
@@ -140,54 +140,49 @@ func (e *Evictor) evictDownTo(limit int64) bool {
 		e.in.Worked(observe.EventEvictionCycle, e.in.Clock()-start)
 		e.in.Limits.SetOver(e.in.Limits.Used() > limit)
 	}()
-	backoff := calls.MinBackoff
+	held := func() Room {
+		if canWait() {
+			return Fits
+		}
+		return Held
+	}
 	for tries, evicted := 0, 0; e.in.Limits.Used() > limit; {
 		if !e.in.Limits.Evicts() {
-			return true
+			return Fits
 		}
 		// Deleted data, including the rest of a large evicted value, goes before live keys.
-		freed, locked := e.reclaim()
-		if !locked {
-			e.scriptWaitNs = 0
-		}
-		switch {
+		switch freed, locked := e.reclaim(); {
 		case freed:
 			if e.backlog = outOfTime(); e.backlog {
-				return true
+				return Fits
 			}
 			tries = 0
 			continue
-		case locked && e.scriptWaitNs >= scriptWaitMaxNs: // refuse writes, so that the loop can serve other commands
-			return false
 		case locked:
-			// Above the ceiling, wait for the script. Either gate stops writes, and the loop must then serve SCRIPT KILL or a failover.
-			if e.in.Limits.Used() <= ceiling || e.noSleep || e.in.Gates.Closed()&(gate.Busy|gate.Pause) != 0 {
-				return true
-			}
-			began := e.in.Clock()
-			time.Sleep(backoff) // a script does not signal its end
-			e.scriptWaitNs += e.in.Clock() - began
-			backoff = min(2*backoff, calls.MaxBackoff)
-			continue
+			return held()
 		}
 		policy := e.in.Limits.Policy()
 		suspended := e.in.Gates.Closed()&(gate.Import|gate.Standby) != 0
-		if suspended || tries > 2*e.in.Store.Stripes() || tries == 0 && !e.in.Store.Evictable(policy) { // no search where there is nothing: each call would make it
+		searched := tries > 2*e.in.Store.Stripes()
+		if suspended || (tries == 0 || searched) && !e.in.Store.Evictable(policy) { // no search where there is nothing: each call would make it
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
 			if e.in.Recount(); e.in.Limits.Used() <= limit {
-				return true
+				return Fits
 			}
 			if !e.in.Tracking.Shed(e.host.EventLoop()) { // clients can read tracked keys again, which is better than refusing a write
-				return false
+				return Full
 			}
 			if e.backlog = outOfTime(); e.backlog {
-				return true
+				return Fits
 			}
 			continue
 		}
+		if searched {
+			return held()
+		}
 		if e.paused() || (scheduled || e.listenersBehind()) && canWait() {
 			e.backlog = true
-			return true
+			return Fits
 		}
 		if e.candidates.Wants(policy) {
 			tries++
@@ -203,7 +198,7 @@ func (e *Evictor) evictDownTo(limit int64) bool {
 		}
 		gone, allowed := e.host.Evict(db, key)
 		if !allowed {
-			return true
+			return Fits
 		}
 		if !gone {
 			continue
@@ -214,10 +209,10 @@ func (e *Evictor) evictDownTo(limit int64) bool {
 		tries = 0
 		if evicted++; evicted%16 == 0 && outOfTime() {
 			e.backlog = true
-			return true
+			return Fits
 		}
 	}
-	return true
+	return Fits
 }
 
 // compactAfterEviction applies backpressure when housekeeping cannot keep up with fragmentation. Evicted keys leave holes

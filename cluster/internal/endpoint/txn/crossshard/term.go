@@ -178,9 +178,9 @@ func (t *term) Serves(s slot.Slot) bool {
 	return v.Kind != command.Refuse && !t.s.disp.Frozen(s) && t.s.node.Leased()
 }
 
-// transient reports whether a refusal ends with a failover or a load.
+// transient reports whether a refusal ends with a failover, a load or the release of evictable keys.
 func transient(err resp.Error) bool {
-	return err != "" && err != resp.ErrStandby && slices.Contains([]string{"READONLY", "LOADING", "MASTERDOWN"}, err.Code())
+	return err != "" && err != resp.ErrStandby && slices.Contains([]string{"READONLY", "LOADING", "MASTERDOWN", "TRYAGAIN"}, err.Code())
 }
 
 func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
