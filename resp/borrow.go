@@ -40,6 +40,16 @@ func (w *Writer) BulkBorrowed(b []byte, loan Loan) {
 	w.buf = append(w.buf, '\r', '\n')
 }
 
+// BorrowedFrom returns how many of the bytes written since Len was mark are borrowed.
+func (w *Writer) BorrowedFrom(mark int) (n int) {
+	for i, end := len(w.full)-1, w.fullLen; end > mark; i-- {
+		if end -= len(w.full[i].Bytes); w.full[i].Loan != nil {
+			n += len(w.full[i].Bytes)
+		}
+	}
+	return n
+}
+
 // TakePieces removes and returns the completed pieces at the start of the output. Short output has none.
 func (w *Writer) TakePieces() []Piece {
 	full := w.full

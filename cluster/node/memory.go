@@ -99,6 +99,7 @@ func (n *Node) memoryNow() (m info.Memory) {
 	m.Clients, m.Replicas = n.clientBytes()
 	overhead := m.Parts.Total() + n.liveHeapBytes() + n.store.ExcessSlackBytes() // what replicas wait for is in the backlog's blocks
 	m.UncountedWorking = n.disp.Budget().Uncounted(n.cfg.Now().MaxMemory)
+	overhead += n.disp.Budget().Retained()
 	m.Used = k.UsedBytes + overhead
 	m.Peak = n.peak.see(m.Used)
 	m.RSS = process.ResidentBytes()

@@ -28,6 +28,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store/slot"
@@ -202,6 +203,9 @@ func (st *stripe) deliver(to Audience, from any, kind string, channel, payload [
 }
 
 func (e *members) push(from any, m *Message) int {
+	if e.count() > 1 {
+		m.topic = uintptr(unsafe.Pointer(e))
+	}
 	e.each(func(s *Subscriber) { s.to.Push(from, m) })
 	return e.count()
 }

@@ -19,10 +19,14 @@ type Message struct {
 	kind      string // message, smessage or pmessage
 	pattern   string // of a pmessage
 	patterned bool
+	topic     uintptr // see Topic
 	channel   []byte
 	payload   []byte
 	forms     [2][]byte // in RESP2 and RESP3, when somebody has asked
 }
+
+// Topic identifies the channel or the pattern if it has several subscribers, who can then share its messages. Otherwise it is 0.
+func (m *Message) Topic() uintptr { return m.topic }
 
 // Form is the message as a client that speaks proto reads it. Every call for one protocol returns
 // the same bytes, which are never changed.

@@ -7,6 +7,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/internal/budget"
+	"github.com/sextantdb/sextant/resp/session"
 )
 
 // This file applies the budget of working memory to commands.
@@ -26,46 +27,53 @@ func (w *worker) awaitEviction(c *client, cmd *command.Command, argv [][]byte, f
 	return yielded
 }
 
-// onlyReads reports whether a call can be dropped or repeated. Scripts and search cursors have state of their own.
+// onlyReads reports whether a call can be dropped. Scripts and search cursors have state of their own.
 func onlyReads(cmd *command.Command) bool {
 	return cmd.Flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly && cmd.Group != command.Search
 }
 
-// runContended runs a handler while clients compete for working memory. The size of a reply is not known in advance. A read finds
-// it out by trying. Any other command waits if one of its calls has had a large reply during this shortage.
-func (w *worker) runContended(cmd *command.Command) {
-	ctx := &w.ctx
-	switch mark, mode := ctx.Out.Len(), w.waitMode(true); {
-	case cmd.Flags&command.Admin != 0 || w.waker.Rerunning() || mode == finishNow || !w.client.conn.LacksMemory():
-		cmd.Run(ctx)
-	case onlyReads(cmd) && (ctx.Out.Max == 0 || ctx.Out.Max > mark+budget.Large):
-		w.tryRead(cmd, mode)
-	case mode == decline: // the endpoint would send it over a link, which does not wait either
-		cmd.Run(ctx)
-	case slices.Contains(w.oversized, cmd):
-		w.suspend(&job{needsMemory: true})
-	default:
-		if cmd.Run(ctx); ctx.Out.Len()-mark >= budget.Large && cmd.Flags&command.Blocking == 0 { // consumers free memory
-			w.oversized = append(w.oversized, cmd)
-		}
+// mayRunAgain reports whether a call has no effect but its reply, and a later run is as good as this one.
+func mayRunAgain(cmd *command.Command, s *session.Session) bool {
+	reads := func(cmd *command.Command) bool { return cmd.Flags&command.ReadOnly != 0 && cmd.Group != command.Search }
+	if cmd.Flags&command.Queued == 0 {
+		return reads(cmd)
 	}
+	return s.Any(session.Multi) && !s.Any(session.DirtyCAS|session.DirtyExec) && s.Watching() == 0 &&
+		!slices.ContainsFunc(s.Queue(), func(q session.Queued) bool { return !reads(q.Cmd.(*command.Command)) })
 }
 
-// tryRead runs a read with a small output limit. If it reaches that limit, it waits for the budget and runs again.
-func (w *worker) tryRead(cmd *command.Command, mode waitMode) {
+// runContended runs a handler while clients compete for working memory. The size of a reply is not known in advance, so a read runs
+// with an output limit. If its reply has to wait, it is discarded, and the read runs again in the client's turn. Any other command runs.
+func (w *worker) runContended(cmd *command.Command) {
 	ctx, c := &w.ctx, w.client
-	out, mark := ctx.Out, ctx.Out.Len()
-	limit := out.Max
-	out.Max = mark + budget.Large
+	out, mark, mode := ctx.Out, ctx.Out.Len(), w.waitMode(true)
+	if mode == finishNow || w.waker.Rerunning() || !mayRunAgain(cmd, &c.sess) || !c.conn.LacksMemory() {
+		cmd.Run(ctx)
+		return
+	}
+	limit, queue := out.Max, c.sess.Queue()
+	if limit == 0 || limit > mark+budget.Large {
+		out.Max = mark + budget.Large
+	}
 	cmd.Run(ctx)
-	large := out.Full()
+	size := int64(out.Len() - mark - out.BorrowedFrom(mark))
+	if out.Full() && out.Max != limit {
+		size = budget.Large
+	}
 	switch out.Max = limit; {
 	case c.job != nil:
 		c.job.body.Max = limit
-	case large:
+	case w.unfinished:
+	case size == budget.Large || c.conn.LacksMemoryFor(size):
 		calls.DiscardReply(out, mark)
+		if mode == suspend { // EXEC has ended its transaction
+			for _, q := range queue {
+				c.sess.Set(session.Multi)
+				c.sess.Enqueue(q.Cmd, q.Argv)
+			}
+		}
 		w.runAgain(mode, &job{needsMemory: true, noYield: w.noYield})
-	case out.Len() >= budget.Large:
+	case out.Len() >= budget.Small:
 		c.conn.EndTurn() // the server decides whether the pipeline continues
 	}
 }
@@ -76,5 +84,5 @@ func (j *job) overBudget() bool {
 	if j.next == command.JobUnlocked { // it reads a clone
 		kept = d.store.RetiredBytes() - j.retired
 	}
-	return j.repeatable() && (!d.Budget().JobsMayYield(kept) || j.body.Len() >= budget.Large && j.c.conn.LacksMemory())
+	return j.repeatable() && (!d.Budget().JobsMayYield(kept) || j.c.conn.LacksMemoryFor(int64(j.body.Len())))
 }

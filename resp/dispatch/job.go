@@ -210,7 +210,9 @@ func (j *job) finish() {
 		c.w.repeated, c.w.noYield = request{}, false
 		return
 	}
-	j.reply(doubt)
+	if j.reply(doubt); !j.repeatable() {
+		c.conn.KeepReply()
+	}
 	c.updateCost()
 }
 

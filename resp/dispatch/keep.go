@@ -39,9 +39,6 @@ func (w *worker) tick() {
 	w.spare.Shrink()
 	w.prefetch.begin() // its keys keep input buffers alive
 	w.trimScratch()
-	if !d.Budget().Contended() {
-		w.oversized = nil
-	}
 	if d.router != nil && d.Stats.BlockingKeys.Load() != 0 && !d.handingOver() {
 		w.waker.Redirect(w.index, len(d.workers))
 	}

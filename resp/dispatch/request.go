@@ -88,7 +88,9 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	if result = w.execute(c, cmd, flags, gates); result != proceed {
 		return result
 	}
-	w.journal(c, cmd)
+	if w.journal(c, cmd); calls.Writes(flags) && c.conn != nil {
+		c.conn.KeepReply()
+	}
 	w.conclude() // serves the blocked clients and unlocks
 	w.after()
 	if resendTo, abandoned := w.scripts.Abandoned(); abandoned {

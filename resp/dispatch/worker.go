@@ -71,8 +71,6 @@ type worker struct {
 	noYield    bool        // job.noYield of that job
 	unfinished bool        // the running call continues as a job, or is to be repeated
 
-	oversized []*command.Command // see runContended
-
 	finder    command.Finder
 	done      tally
 	commands  atomic.Int64 // calls run; written by the owner, read by anyone

@@ -6,8 +6,10 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/internal/budget"
 )
 
 // Why a connection was closed, besides errors of its socket and io.EOF, or cannot be handed over (ErrHeld).
@@ -96,28 +98,30 @@ type Conn struct {
 	// mu guards what other goroutines leave for the loop.
 	mu struct {
 		sync.Mutex
-		chunks  []chunk // pushed before what is in pushed
-		pushed  []byte
-		bytes   int  // len of all of chunks and of pushed
-		proto   int  // the protocol that Messages are pushed in
-		dropped bool // no more pushes are taken
+		chunks   []chunk // pushed before what is in pushed
+		pushed   []byte
+		bytes    int  // len of all of chunks and of pushed
+		inBlocks int  // the part of bytes that refers to shared messages
+		proto    int  // the protocol that Messages are pushed in
+		dropped  bool // no more pushes are taken
 	}
-	class     atomic.Uint32         // Class; written by the loop
-	counted   atomic.Int64          // its share of Server.clientBytes
-	notices   atomic.Int64          // its share of Server.notices; written under mu
-	extra     atomic.Int64          // SetCost; written by the loop
-	keep      atomic.Bool           // SetCost; written by the loop
-	hasPush   atomic.Bool           // mu.bytes is not 0; written under mu
-	posted    atomic.Int32          // functions given to Do that did not run yet, plus one while suspended
-	asyncWhy  atomic.Pointer[error] // set once, by CloseAsync or Close
-	lastMs    atomic.Int64          // last time the client sent something; written by the loop
-	inBytes   atomic.Int64          // written by the loop at the end of a turn
-	inCap     atomic.Int64
-	pushCap   atomic.Int64 // capacity that mu.pushed keeps between pushes
-	tlsInput  atomic.Int64 // estimated size of the input buffer of crypto/tls
-	outBytes  atomic.Int64 // unsent reply bytes after the last write
-	outChunks atomic.Int64 // in queue
-	outMem    atomic.Int64 // memory of queue and Out
+	class      atomic.Uint32         // Class; written by the loop
+	counted    atomic.Int64          // its share of Server.clientBytes
+	notices    atomic.Int64          // its share of Server.notices; written under mu
+	ownNotices atomic.Int64          // its unsent notices, even if it is not closable; written under mu
+	extra      atomic.Int64          // SetCost; written by the loop
+	keep       atomic.Bool           // SetCost; written by the loop
+	hasPush    atomic.Bool           // mu.bytes is not 0; written under mu
+	posted     atomic.Int32          // functions given to Do that did not run yet, plus one while suspended
+	asyncWhy   atomic.Pointer[error] // set once, by CloseAsync or Close
+	lastMs     atomic.Int64          // last time the client sent something; written by the loop
+	inBytes    atomic.Int64          // written by the loop at the end of a turn
+	inCap      atomic.Int64
+	pushCap    atomic.Int64 // capacity that mu.pushed keeps between pushes
+	tlsInput   atomic.Int64 // estimated size of the input buffer of crypto/tls
+	outBytes   atomic.Int64 // unsent reply bytes after the last write
+	outChunks  atomic.Int64 // in queue
+	outMem     atomic.Int64 // memory of queue and Out
 
 	unsentPushes atomic.Int64 // at most this much of the output is pushes; written by the loop
 }
@@ -195,6 +199,16 @@ func (c *Conn) pushedBytes() int64 {
 	return int64(c.mu.bytes)
 }
 
+// copiedPushBytes is the part of pushedBytes that c shares with no other connection.
+func (c *Conn) copiedPushBytes() int64 {
+	if !c.hasPush.Load() {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return int64(c.mu.bytes - c.mu.inBlocks)
+}
+
 // Acts from any goroutine.
 
 // Push appends bytes that are RESP already to the connection's output, behind the replies of all commands that have
@@ -206,7 +220,7 @@ func (c *Conn) Push(b []byte) bool { return c.PushFrom(nil, b) }
 // the push goes out in this very round.
 func (c *Conn) PushFrom(from *Loop, b []byte) bool {
 	c.mu.Lock()
-	return c.pushLocked(from, b, false)
+	return c.pushLocked(from, b, budget.Topic{})
 }
 
 // Message is something to be pushed that reads differently in RESP2 and RESP3. Form returns the same bytes whenever it is
@@ -224,23 +238,44 @@ func (c *Conn) PushMessage(from *Loop, m Message) bool {
 		c.mu.Unlock()
 		return true
 	}
-	return c.pushLocked(from, b, true)
+	return c.pushLocked(from, b, c.topicLocked(m, b, budget.Push))
 }
 
-// pushLocked queues b and unlocks mu. shared says that b is never changed, so a long b need not be copied.
-func (c *Conn) pushLocked(from *Loop, b []byte, shared bool) bool {
+// topical is a Message of a series that several connections receive. Topic identifies the series, or is 0 if there is none.
+type topical interface{ Topic() uintptr }
+
+// topicLocked returns the topic under which c shares the form b of m with other listeners, or the zero Topic if c gets a copy. A copy of
+// a short message is cheaper, so only a listener that is behind shares it. REQUIRES: mu.
+func (c *Conn) topicLocked(m Message, b []byte, kind budget.Kind) budget.Topic {
+	if len(b) >= chunkBytes {
+		return budget.Topic{ID: uintptr(unsafe.Pointer(&b[0])), Kind: kind}
+	}
+	if int64(c.mu.bytes)+c.outBytes.Load() >= chunkBytes && len(b) > 0 && c.loop.srv.budget.Limited() && c.closable() {
+		if t, ok := m.(topical); ok {
+			return budget.Topic{ID: t.Topic(), Proto: c.mu.proto, Kind: kind}
+		}
+	}
+	return budget.Topic{}
+}
+
+// pushLocked queues b and unlocks mu. With a topic, b must never change.
+func (c *Conn) pushLocked(from *Loop, b []byte, topic budget.Topic) bool {
 	s := c.loop.srv
 	if c.mu.dropped {
 		c.mu.Unlock()
 		s.Stats.PushDropped.Inc()
 		return false
 	}
-	shared = shared && len(b) >= chunkBytes
+	shared := topic.ID != 0
 	if len(c.mu.pushed) > 0 && (shared || len(c.mu.pushed)+len(b) > max(chunkBytes, cap(c.mu.pushed))) {
 		c.mu.chunks, c.mu.pushed = append(c.mu.chunks, chunk{b: c.mu.pushed, kind: chunkPush}), nil
 	}
 	if shared {
-		c.mu.chunks = append(c.mu.chunks, chunk{b: b, kind: chunkShared})
+		inBlock, block := s.budget.Share(topic, b)
+		if next := (chunk{inBlock, chunkMessages, block}); !joinLast(c.mu.chunks, next) {
+			c.mu.chunks = append(c.mu.chunks, next)
+		}
+		c.mu.inBlocks += len(b)
 	} else {
 		if need := len(c.mu.pushed) + len(b); need > cap(c.mu.pushed) {
 			c.mu.pushed = s.pushPool.grow(c.mu.pushed, need)
@@ -278,7 +313,12 @@ func (c *Conn) pushLocked(from *Loop, b []byte, shared bool) bool {
 // dropPushesLocked forgets what was pushed and takes no more. REQUIRES: mu.
 func (c *Conn) dropPushesLocked() {
 	c.mu.dropped = true
-	c.mu.chunks, c.mu.pushed, c.mu.bytes = nil, nil, 0
+	for _, ch := range c.mu.chunks {
+		if ch.kind == chunkMessages {
+			ch.loan.Return()
+		}
+	}
+	c.mu.chunks, c.mu.pushed, c.mu.bytes, c.mu.inBlocks = nil, nil, 0, 0
 }
 
 // Do runs f on the connection's loop, soon, unless the connection is closed before. f may write to c.Out. Pushes that are

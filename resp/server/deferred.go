@@ -48,7 +48,7 @@ func (c *Conn) WriteShared(b []byte) {
 		c.takePushes()
 	}
 	c.toQueue()
-	c.enqueue(chunk{b: b, kind: chunkShared})
+	c.enqueue(c.sharedChunk(b))
 	c.loop.acquireOutput(c)
 	c.loop.markDirty(c)
 }

@@ -112,7 +112,7 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 		if c.mustDrain(len(buf)) {
 			c.draining = true
 		} else if used = l.turn(c, buf, known); used > 0 && c.uploading {
-			c.uploading, c.lagSinceMs = false, 0
+			c.uploading, c.progressMs = false, 0
 		}
 	}
 	own := len(c.in) > 0 && len(buf) > 0 && &c.in[0] == &buf[0]

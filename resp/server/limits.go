@@ -157,7 +157,7 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 	if c.Pending() > 0 && !l.checkOutput(c, set) {
 		return
 	}
-	l.checkLag(c)
+	l.checkStall(c)
 	if c.lingers && c.Pending() == 0 && l.NowMs-c.lastMs.Load() > lingerMs {
 		c.Close(c.afterReply)
 		return

@@ -42,6 +42,7 @@ type Loop struct {
 	ahead      ahead         // first requests of the connections in group
 	deep       ahead         // later requests of the running connection's pipeline
 	argv       [][]byte
+	recent     recentReplies
 	bufferPools
 	ticked      bool  // the timer has fired since the last housekeeping
 	scanAt      int   // index in all of the next timeout check
@@ -184,6 +185,7 @@ func (l *Loop) round() {
 		l.trimPools()
 		l.forgetRequests()
 		l.checkTimeouts()
+		l.closeStalled()
 	}
 	l.closeScheduled()
 	l.srv.budget.Admit()

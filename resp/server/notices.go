@@ -3,6 +3,8 @@ package server
 import (
 	"cmp"
 	"slices"
+
+	"github.com/sextantdb/sextant/resp/internal/budget"
 )
 
 // A notice is a push that the eviction of a key causes. One command can cause any number of them, so they are counted as they are
@@ -16,33 +18,39 @@ func (c *Conn) PushNotice(from *Loop, m Message) bool {
 		c.mu.Unlock()
 		return true
 	}
-	if !c.mu.dropped && c.closable() {
+	if c.ownNotices.Add(int64(len(b))); !c.mu.dropped && c.closable() {
 		c.notices.Add(int64(len(b)))
 		c.loop.srv.notices.Add(int64(len(b)))
 	}
-	return c.pushLocked(from, b, true)
+	return c.pushLocked(from, b, c.topicLocked(m, b, budget.Notice))
 }
 
-// closable reports whether c may be closed for want of memory. If not, its pushes are ordinary output, so that they cannot pause
-// the node. Any goroutine.
-func (c *Conn) closable() bool { return !c.keep.Load() && !c.Shared() && c.Class() != ClassReplica }
+// closable reports whether c may be closed for want of memory. If not, its notices cannot pause the node. Any goroutine.
+func (c *Conn) closable() bool {
+	return !c.keep.Load() && !c.keepsReply.Load() && !c.Shared() && c.Class() != ClassReplica
+}
 
 // settleNotices lowers c's count to its queued pushes plus pending bytes of output. Any goroutine.
 func (c *Conn) settleNotices(pending int) {
-	if c.notices.Load() == 0 {
+	if c.ownNotices.Load() == 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var unsent int64
 	if !c.mu.dropped {
-		unsent = min(c.notices.Load(), int64(pending+c.mu.bytes))
+		unsent = min(c.ownNotices.Load(), int64(pending+c.mu.bytes))
 	}
+	c.ownNotices.Store(unsent)
+	unsent = min(unsent, c.notices.Load())
 	c.loop.srv.notices.Add(unsent - c.notices.Swap(unsent))
 }
 
-// settlePushes lowers unsentPushes to the size of the output. A partly sent chunk still takes all its memory.
+// settlePushes lowers unsentPushes to the size of the output, in which a partly sent chunk counts whole. It also updates keepsReply.
 func (c *Conn) settlePushes() {
+	if keeps := c.wantsWrite && c.hasKeptReply(); keeps != c.keepsReply.Load() {
+		c.keepsReply.Store(keeps)
+	}
 	if n := c.unsentPushes.Load(); n > 0 {
 		c.unsentPushes.Store(min(n, int64(c.Pending()+c.queueOff)))
 	}
@@ -59,26 +67,29 @@ func (s *Server) ClientNoticeBytes() int64 { return min(s.notices.Load(), s.Clie
 // ShedNotices closes the connections with the most unsent notices or other pushes until the rest fit in limit, or in the hard
 // output limit of one subscriber if that is higher. Any goroutine.
 func (s *Server) ShedNotices(limit int64) {
-	type holder struct {
-		c     *Conn
-		bytes int64
-	}
 	limit = max(limit, s.settings.Load().Output[ClassPubSub].Hard)
-	var holders []holder
-	var total int64
+	var listeners []victim
+	var total, left int64
 	for _, c := range s.Conns() {
-		if n := max(c.notices.Load(), c.unsentPushes.Load()); n > 0 && !c.Doomed() {
-			holders, total = append(holders, holder{c, n}), total+n
+		if n := max(c.notices.Load(), c.unsentPushes.Load()+c.pushedBytes()); n > 0 && c.closable() {
+			if total += n; !c.Doomed() {
+				listeners, left = append(listeners, victim{c, n}), left+n
+			}
 		}
 	}
-	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(b.bytes, a.bytes) })
-	for _, h := range holders {
-		if total <= limit {
+	// total counts a shared message for each of its listeners, so the limit must grow by the same factor.
+	scaled := float64(limit)
+	if once := s.budget.Pushed(); once > 0 && once < total {
+		scaled *= float64(total) / float64(once)
+	}
+	slices.SortFunc(listeners, func(a, b victim) int { return cmp.Compare(b.bytes, a.bytes) })
+	for _, v := range listeners {
+		if float64(left) <= scaled {
 			return
 		}
-		total -= h.bytes
+		left -= v.bytes
 		s.Stats.Evicted.Inc()
-		s.opts.Events(LimitHit{ID: h.c.id, Addr: h.c.addr, Class: h.c.Class(), Why: ErrEvicted, Bytes: h.bytes, Limit: limit})
-		h.c.CloseAsync(ErrEvicted)
+		s.opts.Events(LimitHit{ID: v.c.id, Addr: v.c.addr, Class: v.c.Class(), Why: ErrEvicted, Bytes: v.bytes, Limit: limit})
+		v.c.CloseAsync(ErrEvicted)
 	}
 }

@@ -55,9 +55,6 @@ func (l *Loop) flush(c *Conn) {
 	pending := c.Pending()
 	if pending == 0 {
 		l.releaseOutput(c)
-		if !c.uploading {
-			c.lagSinceMs = 0
-		}
 		if c.afterReply != nil && !c.lingers {
 			c.Close(c.afterReply)
 		}
@@ -133,9 +130,7 @@ func (l *Loop) consume(c *Conn, n int) {
 		if c.queueOff += sent; c.queueOff < len(first.b) {
 			return
 		}
-		if c.queueCap -= cap(first.b); first.kind == chunkBorrowed {
-			c.lent -= cap(first.b)
-		}
+		c.countChunk(first, -1)
 		l.releaseChunk(first)
 		c.queue[0] = chunk{}
 		if c.queue, c.queueOff = c.queue[1:], 0; len(c.queue) == 0 {
@@ -212,20 +207,21 @@ func (c *Conn) duePushes() bool { return c.hasPush.Load() && c.posted.Load() == 
 func (c *Conn) takePushes() {
 	c.loop.acquireOutput(c)
 	c.mu.Lock()
-	closable := c.closable()
-	if closable && c.Pending()+c.mu.bytes > idleBuffers {
+	if c.Pending()+c.mu.bytes > idleBuffers {
 		c.unsentPushes.Add(int64(c.mu.bytes))
 	}
 	if len(c.mu.chunks) > 0 {
 		c.toQueue()
 		c.loop.acquireOutput(c)
 		for _, next := range c.mu.chunks {
-			if next.kind == chunkShared && closable {
-				next.kind, next.loan = chunkBorrowed, c.loop.srv.budget.Share(next.b)
+			if joinLast(c.queue, next) {
+				c.queueBytes += len(next.b)
+				c.countChunk(next, 1)
+			} else {
+				c.enqueue(next)
 			}
-			c.enqueue(next)
 		}
-		c.mu.chunks = nil
+		c.mu.chunks, c.mu.inBlocks = nil, 0
 	}
 	limit := c.Out.Max
 	c.Out.Max = 0 // pushes were checked against the limit when they were queued

@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/internal/budget"
 )
 
 // chunk is a piece of output in a connection's queue. It is never empty.
 type chunk struct {
 	b    []byte
 	kind chunkKind
-	loan resp.Loan // of a chunkBorrowed
+	loan resp.Loan // of a chunkBorrowed or chunkMessages
 }
 
 // chunkKind says where a chunk's memory goes once it is sent.
@@ -19,8 +20,9 @@ type chunkKind uint8
 const (
 	chunkOutput   chunkKind = iota // to the loop's buffer pools
 	chunkPush                      // to the server's pushPool
-	chunkShared                    // nowhere: other connections may still send the same message
+	chunkShared                    // nowhere: its owner may still use it
 	chunkBorrowed                  // back to its lender
+	chunkMessages                  // back to its budget.Block
 )
 
 func replyChunk(p resp.Piece) chunk {
@@ -37,7 +39,7 @@ func (l *Loop) releaseChunk(ch chunk) {
 		l.recycle(ch.b)
 	case chunkPush:
 		l.srv.pushPool.put(ch.b)
-	case chunkBorrowed:
+	case chunkBorrowed, chunkMessages:
 		ch.loan.Return()
 	case chunkShared:
 	}
@@ -70,16 +72,36 @@ func (c *Conn) queueFull() {
 func (c *Conn) enqueue(ch chunk) {
 	c.queue = append(c.queue, ch)
 	c.queueBytes += len(ch.b)
-	c.queueCap += cap(ch.b)
-	if ch.kind == chunkBorrowed {
-		c.lent += cap(ch.b)
+	c.countChunk(ch, 1)
+}
+
+// countChunk adds the memory of a chunk to the sums of the queue (sign 1) or removes it (-1).
+func (c *Conn) countChunk(ch chunk, sign int) {
+	n := sign * cap(ch.b)
+	if c.queueCap += n; ch.kind == chunkBorrowed {
+		c.lent += n
+	} else if ch.kind == chunkMessages {
+		c.inBlocks += n
 	}
+}
+
+// joinLast extends the last of chunks by next if both are consecutive messages of one block, and reports whether it did.
+func joinLast(chunks []chunk, next chunk) bool {
+	block, ok := next.loan.(*budget.Block)
+	if !ok || len(chunks) == 0 || chunks[len(chunks)-1].loan != next.loan {
+		return false
+	}
+	last := &chunks[len(chunks)-1]
+	joined, ok := block.Join(last.b, next.b)
+	if ok {
+		last.b = joined
+	}
+	return ok
 }
 
 // endLoans replaces the borrowed chunks with copies.
 func (l *Loop) endLoans(c *Conn) {
-	c.lent = 0
-	first := slices.IndexFunc(c.queue, func(ch chunk) bool { return ch.kind == chunkBorrowed })
+	first := slices.IndexFunc(c.queue, func(ch chunk) bool { return ch.loan != nil })
 	if first < 0 {
 		return
 	}
@@ -87,8 +109,8 @@ func (l *Loop) endLoans(c *Conn) {
 	c.queue = c.queue[:first]
 	for _, ch := range rest {
 		c.queueBytes -= len(ch.b)
-		c.queueCap -= cap(ch.b)
-		if ch.kind != chunkBorrowed {
+		c.countChunk(ch, -1)
+		if ch.loan == nil {
 			c.enqueue(ch)
 			continue
 		}

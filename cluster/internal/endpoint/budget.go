@@ -29,7 +29,6 @@ type memoryTurn struct {
 type arrival struct {
 	bytes     int64
 	push      bool
-	judged    bool // it is large, and discarded is final
 	discarded bool
 	admitted  int64 // the bytes that Call.Admit has counted
 }
@@ -43,7 +42,7 @@ func (k *link) discards(piece []byte, complete bool) bool {
 		}
 		a.push = piece[0] == byte(resp.KindPush)
 	}
-	if a.bytes += int64(len(piece)); !a.judged && a.bytes+k.scanner.skip >= max(largeReply, a.admitted+1) {
+	if a.bytes += int64(len(piece)); !a.discarded && a.bytes+k.scanner.skip >= max(largeReply, a.admitted+1) {
 		if k.judge(a.bytes + k.scanner.skip); a.discarded {
 			k.partial = partialReply{}
 			k.socket.SetCost(0, true)
@@ -64,42 +63,28 @@ func (k *link) discards(piece []byte, complete bool) bool {
 // judge decides whether to discard the arriving reply, which has at least the given size.
 func (k *link) judge(size int64) {
 	a := &k.arrival
-	if a.judged = true; !k.ready || a.push || k.sent.len() == 0 {
+	if !k.ready || a.push || k.sent.len() == 0 {
 		return
 	}
 	switch r := k.sent.at(0); {
 	case r.call == nil || r.call.admit == nil:
-		a.discarded = r.postpone()
+		a.discarded = r.postpone(size)
 	case r.call.admit(size):
-		a.judged, a.admitted = false, size
+		a.admitted = size
 	default:
 		a.discarded = true
 	}
 }
 
-// overflows reports whether a small reply to r must be discarded, because the client's earlier replies add up to a large one.
-func (r *request) overflows() bool {
-	if r.call != nil || r.conn.closed {
-		return false
-	}
-	kept := int64(r.conn.socket.Pending())
-	if r.part != nil && !r.part.scatter.second {
-		kept += r.part.scatter.bytes
-	}
-	return kept >= largeReply && r.postpone()
+// overflows reports whether a whole reply to r must be discarded. The client's earlier replies may add up to a large one.
+func (r *request) overflows(size int) bool {
+	return r.call == nil && !r.conn.closed && r.postpone(int64(size))
 }
 
-// delays reports whether r must not be sent yet. The reply to a write cannot be discarded, and neither can those to the reads before
-// it. A client with large replies therefore sends a write only in its turn.
+// delays reports whether r must not be sent yet. The replies to the reads before a write cannot be discarded, because the repeated reads
+// would see the write. During a shortage, a client with large replies therefore sends a write only after they have arrived.
 func (c *conn) delays(r *request) bool {
-	if r.read || c.replyMax <= largeReply || !c.lacksMemory() {
-		return false
-	}
-	if len(c.inFlight) == 0 {
-		c.turn.waiting, c.turn.wanted = true, int64(c.replyMax)
-		c.awaitTurn(c.advance)
-	}
-	return true
+	return !r.read && len(c.inFlight) > 0 && c.replyMax > largeReply && c.socket.LacksMemory()
 }
 
 // client returns the client of a request, or nil for that of a NodeClient.
@@ -110,20 +95,26 @@ func (r *request) client() *conn {
 	return r.conn
 }
 
-// lacksMemory reports whether the client must not get a large reply now.
-func (c *conn) lacksMemory() bool {
-	return c.closed || c.turn.waiting || c.turn.reserved == 0 && c.socket.LacksMemory()
+// lacksMemory reports whether the client must not get a reply of size bytes now.
+func (c *conn) lacksMemory(size int64) bool {
+	return c.closed || c.turn.waiting || c.turn.reserved == 0 && c.socket.LacksMemoryFor(size)
 }
 
-// postpone reports whether the large reply to r must be discarded, and then arranges that r runs again.
-func (r *request) postpone() bool {
+// postpone reports whether a reply of size bytes must be discarded, and then arranges that r runs again.
+func (r *request) postpone(size int64) bool {
 	switch {
 	case r.call != nil:
-		return r.call.task != nil && r.call.task.postpone()
-	case r.part != nil && !r.part.scatter.run[0].read, r.part == nil && !r.read, !r.conn.lacksMemory():
+		return r.call.task != nil && r.call.task.postpone(r.call.task.bytes+size)
+	case r.part != nil && !r.part.scatter.run[0].read, r.part == nil && !r.read:
 		return false
 	}
 	c := r.conn
+	if size += int64(c.socket.Pending()); r.part != nil && !r.part.scatter.second {
+		size += r.part.scatter.bytes
+	}
+	if size < largeReply || !c.lacksMemory(size) {
+		return false
+	}
 	for i := range c.queue.len() {
 		if other := c.queue.at(i); other.link != nil && !other.read {
 			return false // the repeated read would see this later write
@@ -177,14 +168,14 @@ func (c *conn) repeatable(u *Unit) bool {
 }
 
 // postpone is request.postpone for a handler, which it cancels.
-func (t *task) postpone() bool {
+func (t *task) postpone(size int64) bool {
 	c := t.client.conn
 	switch {
 	case !c.repeatable(t.unit):
 		return false
 	case c.task != t: // it has been cancelled
 		return true
-	case !c.lacksMemory():
+	case !c.lacksMemory(size):
 		return false
 	}
 	c.turn.waiting = true
@@ -203,7 +194,7 @@ func (t *task) received(res result) {
 
 // restarts reports whether the result of a handler is discarded. It then runs again in the client's turn.
 func (c *conn) restarts(t *task, reply []byte, again func()) bool {
-	if !c.turn.waiting && (len(reply) < largeReply || !t.postpone()) {
+	if !c.turn.waiting && (len(reply) < largeReply || !t.postpone(int64(len(reply)))) {
 		c.endTurn()
 		return false
 	}
@@ -215,4 +206,11 @@ func (c *conn) restarts(t *task, reply []byte, again func()) bool {
 		c.task.request = t.request
 	})
 	return true
+}
+
+// keepReplyOf protects the reply to u from the budget if u may write.
+func (c *conn) keepReplyOf(u *Unit) {
+	if slices.ContainsFunc(u.Commands, func(x Command) bool { return x.Cmd.Flags&(command.Write|command.MayReplicate) != 0 }) {
+		c.socket.KeepReply()
+	}
 }

@@ -143,6 +143,7 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 		w.Link.client = t.client
 	}
 	c.account(t.bytes)
+	c.keepReplyOf(u)
 	// A command that may block for ever must notice a disconnect, however much input follows it.
 	t.blocks = !u.Multi && u.Commands[0].Cmd.Flags&command.Blocking != 0
 	c.pause(!t.blocks)
@@ -188,6 +189,7 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	} else if !t.silent {
 		write(c.socket, reply)
 	}
+	c.keepReplyOf(t.unit)
 	if t.client.closing {
 		c.hangUp()
 		return

@@ -256,7 +256,7 @@ func (k *link) replied(res result) {
 	case reply[0] == dispatch.LinkOverflow:
 		k.retired = true // what was too long may be the push of a request that is still blocked
 		k.complete(result{reason: resp.Error(reply[1 : len(reply)-2]), lost: true})
-	case k.sent.len() > 0 && k.sent.at(0).overflows():
+	case k.sent.len() > 0 && k.sent.at(0).overflows(res.size()):
 		k.complete(discardedReply)
 	default:
 		k.complete(res)

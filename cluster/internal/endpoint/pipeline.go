@@ -251,6 +251,9 @@ func (c *conn) advance() {
 				write(c.socket, piece)
 				c.account(-int64(len(piece)))
 			}
+			if !r.read {
+				c.socket.KeepReply()
+			}
 			c.unsent = max(c.unsent-1, 0)
 			c.account(-requestBytes - int64(len(r.raw)+len(r.reply)))
 			c.loop.recycle(r)
@@ -359,6 +362,7 @@ func (c *conn) send(r *request, k *link, f *flight) {
 	}
 	if !r.read {
 		r.writesTo = k.peer.node
+		c.socket.KeepReply()
 	}
 	if f != nil {
 		f.n++

@@ -1,5 +1,10 @@
-// Package budget owns the limit on a node's working memory: requests, replies, pushes, jobs and the old values that they keep. It
-// decides how much of that memory may evict keys, and which client waits at the limit. It knows neither sockets nor commands.
+// Package budget owns the limit on a node's working memory: requests, replies, pushes, jobs and the old values that they keep. It knows
+// neither sockets nor commands. It applies four rules, in this order:
+//
+//  1. Clients share what they can (messages.go).
+//  2. Working memory counts toward maxmemory, up to a quarter of it (Counted).
+//  3. Beyond that, clients with Large transfers wait (overdraft.go).
+//  4. If they wait in vain, clients that do not read are disconnected (Overdue and PushLimit).
 package budget
 
 import (
@@ -8,12 +13,14 @@ import (
 )
 
 const (
-	// Large is the size from which a request or a reply may have to wait for the budget.
-	Large = 64 << 10
+	// Small is the size below which a request or a reply never waits.
+	Small = 64 << 10
+	// Large is the size from which a request or a reply waits whenever the budget is exhausted.
+	Large = 1 << 20
 
-	evictingShare = 64 // of maxmemory: the working memory for which keys are evicted
-	marginShare   = 64 // of maxmemory: the working memory that may exceed it
-	minMargin     = 4 << 20
+	countedShare = 4  // of maxmemory: the working memory that counts toward it
+	marginShare  = 64 // of maxmemory: the unit of the working memory that may exceed it
+	minMargin    = 4 << 20
 )
 
 // Inputs report the rest of the node's memory, in bytes. They take no lock.
@@ -29,13 +36,16 @@ type Usage struct {
 	State   int64 // the connection and what its commands have registered; waiting does not reduce it, so it counts like data
 	Working int64
 	Pushed  int64 // the part of Working that other clients' commands have caused
-	Lent    int64 // unsent output that refers to stored values or shared messages
+	Notices int64 // the part of Working that eviction has caused
+	Lent    int64 // unsent output that refers to stored values
 }
 
 // Account is a connection's entry in a Budget. Owned by the connection's loop.
 type Account struct {
 	usage         Usage
 	working, lent atomic.Int64 // of usage, for other loops
+	excused       bool         // see MustWait
+	excess        int64        // its share of Budget.excess
 }
 
 // Budget is safe for concurrent use. The zero value has no limit.
@@ -46,9 +56,10 @@ type Budget struct {
 	backpressure
 	_ [64]byte // every request reads the fields above, and they rarely change
 
-	state, working, pushed, lent atomic.Int64 // sums of Usage; working and pushed include messages
-	jobs                         atomic.Int64 // see AddJobBytes
-	messages                     messages
+	state, working, pushed, notices, lent atomic.Int64 // sums of Usage, and of the shared messages
+	excess                                atomic.Int64 // the working memory of the excused accounts
+	jobs                                  atomic.Int64 // see AddJobBytes
+	messages                              messages
 }
 
 // New returns a budget that follows in.MaxMemory.
@@ -56,16 +67,22 @@ func New(in Inputs) *Budget { return &Budget{in: in} }
 
 // Charge replaces the usage of a.
 func (b *Budget) Charge(a *Account, u Usage) {
-	if u == a.usage {
+	if u == a.usage && !a.excused {
 		return
 	}
 	add(&b.state, u.State-a.usage.State)
 	add(&b.working, u.Working-a.usage.Working)
 	add(&b.pushed, u.Pushed-a.usage.Pushed)
+	add(&b.notices, u.Notices-a.usage.Notices)
 	add(&b.lent, u.Lent-a.usage.Lent)
 	a.usage = u
 	a.working.Store(u.Working)
 	a.lent.Store(u.Lent)
+	if a.excused {
+		own := u.Working - u.Pushed
+		add(&b.excess, min(own, Large)-a.excess)
+		a.excess, a.excused = min(own, Large), own > 0
+	}
 }
 
 func add(sum *atomic.Int64, n int64) {
@@ -74,25 +91,21 @@ func add(sum *atomic.Int64, n int64) {
 	}
 }
 
-// ClientBytes is the memory of all connections. What several of them share counts once.
+// ClientBytes is the memory of all connections, without Retained. What several of them share counts once.
 func (b *Budget) ClientBytes() int64 { return b.state.Load() + b.working.Load() }
 
-// Counted is the part of ClientBytes and Inputs.Queries that counts toward maxMemory.
-func (b *Budget) Counted(maxMemory int64) int64 { return b.state.Load() + b.evicting(maxMemory) }
+// Retained is the memory of the changed or deleted values that replies still refer to.
+func (b *Budget) Retained() int64 { return b.retained(b.lent.Load()) }
 
-func (b *Budget) evicting(maxMemory int64) int64 {
-	return min(b.working.Load()+b.in.Queries(), maxMemory/evictingShare)
-}
-
-// Uncounted is the rest, or 0 without a maxMemory.
-func (b *Budget) Uncounted(maxMemory int64) int64 {
-	if maxMemory == 0 {
+// retained counts at most the lent bytes, because the store does not know for whom it retains a value.
+func (b *Budget) retained(lent int64) int64 {
+	if lent <= 0 {
 		return 0
 	}
-	return max(0, b.working.Load()+b.in.Queries()-maxMemory/evictingShare)
+	return min(lent, b.in.Retained())
 }
 
-// Used is the working memory in use. The store does not know for whom it retains a value, so at most the lent bytes count.
+// Used is the working memory in use.
 func (b *Budget) Used() int64 { return b.usedWithout(nil) }
 
 // usedWithout leaves out a, which may be nil.
@@ -101,18 +114,46 @@ func (b *Budget) usedWithout(a *Account) int64 {
 	if a != nil {
 		working, lent = working-a.working.Load(), lent-a.lent.Load()
 	}
-	return max(0, working+b.in.Queries()+min(lent, b.in.Retained()))
+	return max(0, working+b.in.Queries()+b.retained(lent))
 }
 
-// Limit is the size of the budget. It includes the part of maxmemory that data leaves free.
+// Counted is the memory of connections and queries that counts toward maxMemory.
+func (b *Budget) Counted(maxMemory int64) int64 { return b.state.Load() + b.evicting(maxMemory) }
+
+// evicting leaves out what would feed back: eviction adds notices, and adds to the changes that jobs log. spare bounds both.
+func (b *Budget) evicting(maxMemory int64) int64 {
+	return min(max(0, b.Used()-b.notices.Load()-b.jobs.Load()), maxMemory/countedShare)
+}
+
+// Uncounted is the rest of Used, or 0 without a maxMemory.
+func (b *Budget) Uncounted(maxMemory int64) int64 {
+	if maxMemory == 0 {
+		return 0
+	}
+	return max(0, b.Used()-b.evicting(maxMemory))
+}
+
+// Limit is the size of the budget: what data leaves free of maxmemory, but at least the share that may evict data.
 func (b *Budget) Limit() int64 {
 	maxMemory := b.maxMemory()
 	if maxMemory == 0 {
 		return math.MaxInt64
 	}
-	free := min(maxMemory, math.MaxInt64/2) - (b.in.Used() - b.evicting(maxMemory))
-	return max(free, maxMemory/evictingShare) + max(minMargin, maxMemory/marginShare)
+	return max(b.free(maxMemory)+b.evicting(maxMemory), maxMemory/countedShare, minMargin)
 }
+
+// spare is the limit on the working memory that evicts nothing.
+func (b *Budget) spare() int64 {
+	maxMemory := b.maxMemory()
+	if maxMemory == 0 {
+		return math.MaxInt64
+	}
+	return max(b.free(maxMemory), maxMemory/marginShare) + b.margin()
+}
+
+func (b *Budget) free(maxMemory int64) int64 { return min(maxMemory, math.MaxInt64/2) - b.in.Used() }
+
+func (b *Budget) margin() int64 { return max(minMargin, b.maxMemory()/marginShare) }
 
 func (b *Budget) maxMemory() int64 {
 	if b.in.MaxMemory == nil {
@@ -121,27 +162,37 @@ func (b *Budget) maxMemory() int64 {
 	return b.in.MaxMemory()
 }
 
+// Limited reports whether there is a limit.
+func (b *Budget) Limited() bool { return b.maxMemory() != 0 }
+
 // Exceeded reports whether working memory is above the limit.
 func (b *Budget) Exceeded() bool { return b.exceededWithout(nil) }
 
 func (b *Budget) exceededWithout(a *Account) bool {
-	if b.maxMemory() == 0 {
+	if !b.Limited() {
 		return false
 	}
 	used := b.usedWithout(a)
 	return used > minMargin && used > b.Limit()
 }
 
-// Room is what the clients without the overdraft leave of the limit. It is negative if the budget is Exhausted.
-func (b *Budget) Room() int64 { return b.Limit() - b.usedWithout(b.holder.Load()) }
+// Room is what the clients without the overdraft leave of the limit. If it is negative, the budget is Exhausted, and the caller counts as
+// waiting for it.
+func (b *Budget) Room() int64 {
+	room := b.Limit() - b.usedWithout(b.holder.Load())
+	if room < 0 {
+		b.refused.Store(true)
+	}
+	return room
+}
 
-// Frees reports whether closing a connection may free a Large amount of working memory.
-func (b *Budget) Frees(a *Account) bool {
-	return a.usage.Working+min(a.usage.Lent, b.in.Retained()) >= Large
+// Holding is the working memory that closing a connection may free, apart from pushes.
+func (b *Budget) Holding(a *Account) int64 {
+	return a.usage.Working - a.usage.Pushed + b.retained(a.usage.Lent)
 }
 
 // AddJobBytes changes the part of the working memory that jobs need only because they yield, such as a log of changes.
 func (b *Budget) AddJobBytes(n int64) { add(&b.jobs, n) }
 
-// JobsMayYield reports whether that memory, and the old values that a job keeps in the store, are within half of the limit.
-func (b *Budget) JobsMayYield(kept int64) bool { return b.jobs.Load()+kept <= b.Limit()/2 }
+// JobsMayYield reports whether that memory, and the old values that a job keeps in the store, are within half of the spare memory.
+func (b *Budget) JobsMayYield(kept int64) bool { return b.jobs.Load()+kept <= b.spare()/2 }

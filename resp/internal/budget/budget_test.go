@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,7 +10,8 @@ import (
 const (
 	mb        = 1 << 20
 	maxMemory = 640 * mb
-	fullLimit = 20 * mb
+	share     = maxMemory / 4
+	margin    = 10 * mb
 )
 
 type node struct {
@@ -28,62 +30,136 @@ func fullNode() *node {
 
 func (n *node) reply(a *Account, bytes int64) {
 	n.Charge(a, Usage{Working: bytes})
-	n.SetLarge(a, bytes > 0)
+	n.SetActive(a, bytes > 0)
 }
 
-func TestWorkingMemoryEvictsAFixedShare(t *testing.T) {
-	n := fullNode()
-	n.Charge(new(Account), Usage{State: mb, Working: 500 * mb})
-	require.EqualValues(t, 11*mb, n.Counted(maxMemory))
-	require.EqualValues(t, 490*mb, n.Uncounted(maxMemory))
-	require.EqualValues(t, fullLimit, n.Limit())
+// exhaust gives the overdraft to one client, and the whole budget to another.
+func (n *node) exhaust() (holder, other *Account) {
+	holder, other = new(Account), new(Account)
+	n.reply(holder, 2*share)
+	n.reply(other, 2*share)
+	return holder, other
+}
+
+func TestWorkingMemoryCountsUpToAQuarter(t *testing.T) {
+	n, a := fullNode(), new(Account)
+	n.Charge(a, Usage{State: mb, Working: 100 * mb})
+	require.EqualValues(t, 101*mb, n.Counted(maxMemory))
+	require.False(t, n.Exceeded())
+	n.Charge(a, Usage{State: mb, Working: 500 * mb})
+	require.EqualValues(t, mb+share, n.Counted(maxMemory))
+	require.EqualValues(t, 500*mb-share, n.Uncounted(maxMemory))
+	require.EqualValues(t, share, n.Limit())
 	require.True(t, n.Exceeded())
 	n.data = 100 * mb
 	require.False(t, n.Exceeded(), "free memory is part of the budget")
 }
 
+func TestNoticesAndChangeLogsEvictNothing(t *testing.T) {
+	n := fullNode()
+	n.Charge(new(Account), Usage{Working: 30 * mb, Pushed: 30 * mb, Notices: 30 * mb})
+	n.Share(Topic{ID: 1, Kind: Notice}, make([]byte, mb))
+	n.Charge(new(Account), Usage{Working: margin})
+	n.AddJobBytes(margin)
+	require.Zero(t, n.Counted(maxMemory))
+	require.True(t, n.JobsMayYield(0))
+	require.False(t, n.JobsMayYield(1))
+}
+
 func TestLentValuesCountOnceTheyAreReplaced(t *testing.T) {
 	n, reader := fullNode(), new(Account)
-	n.Charge(reader, Usage{Lent: 100 * mb})
-	require.False(t, n.Exceeded() || n.Frees(reader))
-	n.retained = 100 * mb
-	require.True(t, n.Exceeded() && n.Frees(reader))
-	n.SetLarge(reader, true)
-	require.False(t, n.MustWait(new(Account)), "one reader delays no other client")
+	n.Charge(reader, Usage{Lent: 2 * share})
+	require.Zero(t, n.Used()+n.Holding(reader))
+	n.retained = 2 * share
+	require.EqualValues(t, share, n.Counted(maxMemory))
+	require.EqualValues(t, 2*share, n.Holding(reader))
+	n.SetActive(reader, true)
+	require.False(t, n.MustWait(new(Account), Large), "one reader delays no other client")
 	n.Charge(reader, Usage{})
 	require.False(t, n.Exceeded(), "a snapshot has its own limit")
 }
 
 func TestClientsTakeTheOverdraftInTurn(t *testing.T) {
 	n := fullNode()
-	var first, second, gone, third, fourth Account
-	n.reply(&first, 100*mb)
-	require.False(t, n.MustWait(&second), "one client delays no other")
-	n.reply(&second, 100*mb)
-
+	first, second := n.exhaust()
+	var gone, third, fourth Account
 	var woken []*Account
 	for _, a := range []*Account{&gone, &third, &fourth} {
-		require.True(t, n.MustWait(a))
-		n.Wait(a, func() { woken = append(woken, a) })
+		require.True(t, n.MustWait(a, Large))
+		n.Wait(a, Large, 0, func() { woken = append(woken, a) })
 	}
 	n.Forget(&gone)
 	n.Admit()
 	require.Empty(t, woken)
 
-	n.reply(&first, 0)
-	require.True(t, n.MustWait(&first), "it must not overtake the queue")
+	n.reply(first, 0)
+	require.True(t, n.MustWait(first, Large), "it must not overtake the queue")
 	n.Admit()
 	n.reply(&third, 0) // the end of a round before it resumes
 	n.Admit()
 	require.Len(t, woken, 1)
-	require.False(t, n.MustWait(&third))
-	n.reply(&third, 100*mb)
+	require.False(t, n.MustWait(&third, Large))
+	n.reply(&third, 2*share)
 	n.Resumed()
 
-	n.reply(&second, 0)
+	n.reply(second, 0)
 	n.Admit()
 	require.Same(t, &fourth, woken[1])
-	require.False(t, n.MustWait(&fourth))
+	require.False(t, n.MustWait(&fourth, Large))
+}
+
+func TestSmallerTransfersWaitOnlyForEachOther(t *testing.T) {
+	n := fullNode()
+	n.exhaust()
+	n.Wait(new(Account), Large, 0, func() { t.Error("the large transfer is admitted") })
+	crowd := make([]Account, 2*margin/mb)
+	for i := range crowd {
+		require.False(t, n.MustWait(&crowd[i], mb/2))
+		n.reply(&crowd[i], mb/2)
+	}
+	page, woken := new(Account), false
+	require.False(t, n.MustWait(page, Small-1))
+	require.True(t, n.MustWait(page, Small), "the crowd has used up the margin")
+	n.Wait(page, Small, 0, func() { woken = true })
+	n.Admit()
+	require.False(t, woken)
+	n.reply(&crowd[0], 0)
+	n.Admit()
+	require.True(t, woken)
+}
+
+func TestDisconnectionIsDueOnlyAfterOthersHaveWaited(t *testing.T) {
+	n, waiter := fullNode(), new(Account)
+	_, other := n.exhaust()
+	require.False(t, n.Overdue(60_000), "no client needs the memory")
+	n.Wait(waiter, Large, 60_000, func() {})
+	require.False(t, n.Overdue(60_999))
+	require.True(t, n.Overdue(61_000))
+	n.Forget(waiter)
+
+	for nowMs := int64(70_000); nowMs <= 71_000; nowMs += 100 {
+		require.Negative(t, n.Room())
+		require.Equal(t, nowMs == 71_000, n.Overdue(nowMs), "a query at %d", nowMs)
+	}
+	require.False(t, n.Overdue(72_000), "the query has ended")
+
+	n.Wait(waiter, Large, 0, func() {})
+	n.reply(other, share)
+	require.False(t, n.Overdue(80_000), "the budget has room")
+}
+
+func TestPushLimit(t *testing.T) {
+	const allowance = 32 * mb
+	for name, test := range map[string]struct{ replies, pushed, notices, want int64 }{
+		"pushes may take the budget":     {pushed: 200 * mb, want: share},
+		"or what replies leave of it":    {replies: 100 * mb, pushed: 200 * mb, want: share - 100*mb},
+		"but always the allowance":       {replies: 2 * share, pushed: 200 * mb, want: allowance},
+		"notices get only the allowance": {pushed: 100 * mb, notices: 100 * mb, want: allowance},
+	} {
+		n := fullNode()
+		n.Charge(new(Account), Usage{Working: test.replies + test.pushed, Pushed: test.pushed, Notices: test.notices})
+		require.Equal(t, test.want, n.PushLimit(allowance), name)
+	}
 }
 
 func TestEvictionWaitsOnlyForListenersThatRead(t *testing.T) {
@@ -101,11 +177,35 @@ func TestEvictionWaitsOnlyForListenersThatRead(t *testing.T) {
 	}
 }
 
-func TestSharedMessageCountsOnce(t *testing.T) {
-	n, message := fullNode(), make([]byte, mb)
-	for _, m := range []Message{n.Share(message), n.Share(message)} {
-		require.EqualValues(t, mb, n.Used())
-		m.Return()
+func TestListenersShareMessagesOfAnySize(t *testing.T) {
+	type run struct {
+		bytes []byte
+		block *Block
 	}
-	require.Zero(t, n.Used())
+	for _, size := range []int{1, 100, maxBlock / 8, maxBlock/8 + 1, mb} {
+		n, listeners := fullNode(), make([][]run, 3)
+		var sent []byte
+		for i := 0; len(sent) < max(4*maxBlock, 3*size); i++ {
+			message := bytes.Repeat([]byte{byte(i)}, size)
+			sent = append(sent, message...)
+			for l, runs := range listeners {
+				next, block := n.Share(Topic{ID: 1}, message)
+				if last := len(runs) - 1; last < 0 || runs[last].block != block {
+					listeners[l] = append(runs, run{next, block})
+				} else if joined, ok := block.Join(runs[last].bytes, next); ok {
+					runs[last].bytes = joined
+				}
+			}
+		}
+		require.InDelta(t, len(sent), n.Pushed(), maxBlock, size)
+		for _, runs := range listeners {
+			var received []byte
+			for _, r := range runs {
+				received = append(received, r.bytes...)
+				r.block.Return()
+			}
+			require.True(t, bytes.Equal(sent, received), size)
+		}
+		require.Zero(t, n.Used()+int64(len(n.messages.open)), size)
+	}
 }

@@ -6,19 +6,31 @@ import (
 	"sync/atomic"
 )
 
+const (
+	// patienceMs is how long others must have been waiting before a client is disconnected for them.
+	patienceMs = 1000
+	// refusalMs is how long a caller of Room counts as waiting.
+	refusalMs = patienceMs / 2
+)
+
 // overdraft lets one client at a time exceed the limit. A request or a reply of any size can therefore finish, and one slow client
 // delays no other.
 type overdraft struct {
 	holder  atomic.Pointer[Account]
 	waking  atomic.Pointer[Account] // the client that Admit has woken, until Resumed; set under mu
 	waiting atomic.Int64            // len(queue), plus one for waking
+	refused atomic.Bool             // Room has been negative since the last call of Overdue
 
-	mu    sync.Mutex
-	queue []waiter // guarded by mu; oldest first, and at most two for each connection
+	mu            sync.Mutex
+	queue         []waiter // guarded by mu, like the fields below; oldest first, and at most two for each connection
+	refusedFromMs int64    // the start of the last series of refusals
+	refusedToMs   int64    // its end
 }
 
 type waiter struct {
 	account *Account
+	size    int64
+	sinceMs int64
 	wake    func()
 }
 
@@ -28,15 +40,25 @@ func (b *Budget) Contended() bool { return b.holder.Load() != nil || b.waiting.L
 // Exhausted reports whether the clients without the overdraft exceed the limit.
 func (b *Budget) Exhausted() bool { return b.exceededWithout(b.holder.Load()) }
 
-// MustWait reports whether a must Wait before it allocates a Large amount.
-func (b *Budget) MustWait(a *Account) bool { return b.Contended() && !b.Holds(a) && b.Exhausted() }
+// MustWait reports whether a must Wait before it allocates size bytes. A transfer below Large is excused from waiting, until the
+// excused clients together exceed the limit by a margin. On the account's loop.
+func (b *Budget) MustWait(a *Account, size int64) bool {
+	if size < Small || !b.Contended() || b.Holds(a) || !b.Exhausted() {
+		return false
+	}
+	wait := !b.excuses(size)
+	a.excused = a.excused || !wait
+	return wait
+}
+
+func (b *Budget) excuses(size int64) bool { return size < Large && b.excess.Load() < b.margin() }
 
 // Holds reports whether a has the overdraft.
 func (b *Budget) Holds(a *Account) bool { return b.holder.Load() == a }
 
-// SetLarge says whether a has a Large request or reply in progress, and takes or returns the overdraft accordingly.
-func (b *Budget) SetLarge(a *Account, large bool) {
-	if large && b.Exceeded() {
+// SetActive says whether a has a request or a reply in progress that is not Small, and takes or returns the overdraft accordingly.
+func (b *Budget) SetActive(a *Account, active bool) {
+	if active && b.Exceeded() {
 		if !b.Contended() {
 			b.holder.CompareAndSwap(nil, a)
 		}
@@ -45,11 +67,11 @@ func (b *Budget) SetLarge(a *Account, large bool) {
 	}
 }
 
-// Wait queues a client. Admit calls wake, which must not block and must lead to a call of Resumed.
-func (b *Budget) Wait(a *Account, wake func()) {
+// Wait queues a client that needs size bytes. Admit calls wake, which must not block and must lead to a call of Resumed.
+func (b *Budget) Wait(a *Account, size, nowMs int64, wake func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.queue = append(b.queue, waiter{a, wake})
+	b.queue = append(b.queue, waiter{a, size, nowMs, wake})
 	b.waiting.Add(1)
 }
 
@@ -65,22 +87,45 @@ func (b *Budget) Forget(a *Account) {
 // Waiting is the number of clients that wait.
 func (b *Budget) Waiting() int64 { return b.waiting.Load() }
 
-// Admit wakes the first client if the overdraft is free or the budget has room. It wakes one at a time, because the size of a reply
-// is not known in advance.
+// Admit wakes the first client that need not wait any longer. It wakes one at a time, because the size of a reply is not known in advance.
 func (b *Budget) Admit() {
 	if b.waiting.Load() == 0 {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.queue) == 0 || b.waking.Load() != nil || b.holder.Load() != nil && b.MustWait(b.queue[0].account) {
+	if len(b.queue) == 0 || b.waking.Load() != nil {
 		return
 	}
-	first := b.queue[0]
-	b.queue[0], b.queue = waiter{}, b.queue[1:]
-	b.waking.Store(first.account)
-	b.holder.CompareAndSwap(nil, first.account)
-	first.wake()
+	at := 0
+	if holder := b.holder.Load(); holder != nil && b.Exhausted() {
+		if at = slices.IndexFunc(b.queue, func(w waiter) bool { return w.account == holder || b.excuses(w.size) }); at < 0 {
+			return
+		}
+	}
+	next := b.queue[at]
+	b.queue = slices.Delete(b.queue, at, at+1)
+	b.waking.Store(next.account)
+	b.holder.CompareAndSwap(nil, next.account)
+	next.wake()
+}
+
+// Overdue reports whether the budget is exhausted, and a client or a query has waited for it so long that a stalled client must go.
+// Call it several times a second.
+func (b *Budget) Overdue(nowMs int64) bool {
+	if !b.Exhausted() {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.refused.Swap(false) {
+		if nowMs-b.refusedToMs > refusalMs {
+			b.refusedFromMs = nowMs
+		}
+		b.refusedToMs = nowMs
+	}
+	return len(b.queue) > 0 && nowMs-b.queue[0].sinceMs >= patienceMs ||
+		nowMs-b.refusedToMs <= refusalMs && b.refusedToMs-b.refusedFromMs >= patienceMs
 }
 
 // Resumed reports that the woken client has been charged for what it waited for.

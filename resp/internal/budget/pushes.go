@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 )
@@ -29,7 +30,17 @@ func (b *Budget) Paused() bool { return b.paused.Load() }
 // Pushed is the memory of all unsent pushes.
 func (b *Budget) Pushed() int64 { return b.pushed.Load() }
 
-// ReviewNotices starts a pause when the unsent notices exceed half of the limit, and ends it. It returns Paused.
+// PushLimit is what Pushed must be reduced to by disconnecting listeners. Pushes cannot wait, so they get what the other uses leave of
+// the budget, but at least allowance. Notices evict nothing, so they get only the spare memory.
+func (b *Budget) PushLimit(allowance int64) int64 {
+	if !b.Limited() {
+		return math.MaxInt64
+	}
+	pushed := b.Pushed()
+	return max(allowance, pushed+min(b.Limit()-b.usedWithout(b.holder.Load()), b.spare()-min(b.notices.Load(), pushed)))
+}
+
+// ReviewNotices starts a pause when the unsent notices exceed half of the spare memory, and ends it. It returns Paused.
 func (b *Budget) ReviewNotices(unsent int64, clock func() int64) bool {
 	if fresh := unsent - b.stalled.Load(); !b.Paused() && fresh >= 0 && fresh <= minMargin/2 {
 		return false
@@ -45,7 +56,7 @@ func (b *Budget) ReviewNotices(unsent int64, clock func() int64) bool {
 	switch fresh := unsent - b.stalled.Load(); {
 	case !b.Paused():
 		p.sinceNs, p.progressNs, p.first, p.least = nowNs, nowNs, unsent, unsent
-		b.paused.Store(unsent > b.Limit()/2 && fresh > max(minMargin/2, b.Limit()/16))
+		b.paused.Store(unsent > b.spare()/2 && fresh > max(minMargin/2, b.spare()/16))
 	case unsent <= p.first-resumeBytes:
 		b.paused.Store(false)
 	case nowNs-p.progressNs >= idleNs || nowNs-p.sinceNs >= pauseNs:
@@ -53,43 +64,4 @@ func (b *Budget) ReviewNotices(unsent int64, clock func() int64) bool {
 		b.paused.Store(false)
 	}
 	return b.Paused()
-}
-
-// messages counts the connections that have yet to send each long message.
-type messages struct {
-	mu      sync.Mutex
-	readers map[*byte]int // guarded by mu; by the message's first byte
-}
-
-// Message is one connection's reference to a message that several may share. It implements resp.Loan.
-type Message struct {
-	budget *Budget
-	bytes  []byte
-}
-
-// Share charges for a message until all its references are returned.
-func (b *Budget) Share(message []byte) Message {
-	m := Message{b, message}
-	m.count(1)
-	return m
-}
-
-// Return ends the reference.
-func (m Message) Return() { m.count(-1) }
-
-func (m Message) count(change int) {
-	all, id := &m.budget.messages, &m.bytes[0]
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.readers == nil {
-		all.readers = map[*byte]int{}
-	}
-	before := all.readers[id]
-	if all.readers[id] += change; before+change == 0 {
-		delete(all.readers, id)
-	} else if before > 0 {
-		return
-	}
-	m.budget.working.Add(int64(change * len(m.bytes)))
-	m.budget.pushed.Add(int64(change * len(m.bytes)))
 }

@@ -86,7 +86,7 @@ func (s *Shared) NewKeeper(loop int, evictor *Evictor) *Keeper {
 func (k *Keeper) ReviewListeners(l *server.Loop) {
 	working := k.shared.in.Limits.Budget()
 	working.ReviewNotices(l.Server().UnsentNoticeBytes(), k.shared.in.Clock)
-	k.evictor.flow.enforceLimit(l, working)
+	limitPushes(l.Server(), working)
 }
 
 // Pending reports whether Run has work before the next tick.

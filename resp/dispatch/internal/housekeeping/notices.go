@@ -2,7 +2,6 @@ package housekeeping
 
 import (
 	"cmp"
-	"math"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp/internal/budget"
@@ -16,15 +15,13 @@ const (
 	noticePatienceNs = 200e6
 	noticePollNs     = 1e6 // the listeners' loops do not signal their progress
 
-	minPushLimit  = 32 << 20 // for subscribers without a hard output limit
-	noticeGraceNs = 1e9
+	minPushLimit = 32 << 20 // for subscribers without a hard output limit
 )
 
 // noticeFlow pauses one loop's eviction while the listeners fall behind on its notices. Owned by the loop.
 type noticeFlow struct {
 	stalled int64 // unsent bytes that eviction no longer waits for
 	pause   overrun
-	excess  overrun
 }
 
 // overrun detects that a condition has been true continuously for a given time.
@@ -51,15 +48,13 @@ func (f *noticeFlow) congested(unsent, nowNs int64) bool {
 	return f.pause.active
 }
 
-// enforceLimit disconnects the listeners that are too far behind. The count of notices includes a shared one for each listener, so it
-// must stay above the limit for a while.
-func (f *noticeFlow) enforceLimit(l *server.Loop, b *budget.Budget) {
-	notices, limit := l.Server().UnsentNoticeBytes(), int64(math.MaxInt64)
-	if max(notices, b.Pushed()) > noticeWindow {
-		limit = max(b.Limit(), cmp.Or(l.Server().Settings().Output[server.ClassPubSub].Hard, minPushLimit))
+// limitPushes disconnects the listeners that are too far behind.
+func limitPushes(s *server.Server, b *budget.Budget) {
+	if b.Pushed() <= noticeWindow {
+		return
 	}
-	if f.excess.lasted(notices > limit, l.Mono, noticeGraceNs) || b.Pushed() > limit {
-		l.Server().ShedNotices(limit)
+	if limit := b.PushLimit(cmp.Or(s.Settings().Output[server.ClassPubSub].Hard, minPushLimit)); b.Pushed() > limit {
+		s.ShedNotices(limit)
 	}
 }
 
