@@ -72,7 +72,7 @@ func (w *worker) runContended(cmd *command.Command) {
 				c.sess.Enqueue(q.Cmd, q.Argv)
 			}
 		}
-		w.runAgain(mode, &job{needsMemory: true, noYield: w.noYield})
+		w.runAgain(mode, &job{needsMemory: size, noYield: w.noYield})
 	case out.Len() >= budget.Small:
 		c.conn.EndTurn() // the server decides whether the pipeline continues
 	}

@@ -34,7 +34,7 @@ type job struct {
 	ns    int64 // spent so far
 
 	retired     int64 // Store.RetiredBytes when it was detached
-	needsMemory bool  // it waits for the budget instead of the jobQueue
+	needsMemory int64 // the bytes for which it waits for the budget instead of the jobQueue
 	noYield     bool  // the command keeps its locks when it runs again; see overBudget
 
 	preparation command.Preparation
@@ -171,8 +171,8 @@ func (w *worker) suspend(j *job) {
 	c.conn.Suspend()
 	c.updateCost()
 	w.d.Stats.Jobs.Add(1)
-	if j.needsMemory {
-		c.conn.AwaitMemory(j.finish)
+	if j.needsMemory > 0 {
+		c.conn.AwaitMemoryFor(j.needsMemory, j.finish)
 	} else {
 		w.jobs.add(j)
 	}

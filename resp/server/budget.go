@@ -31,8 +31,7 @@ type budgeted struct {
 	stateCost   int64 // see SetStateCost
 	lent        int   // the part of queueCap that refers to stored values
 	inBlocks    int   // the part of queueCap that refers to shared messages
-	waits       int   // calls of AwaitMemory that have not ended
-	wanted      int64 // the size that LacksMemoryFor has last refused
+	waits       int   // calls of AwaitMemoryFor that have not ended
 	keptUntil   int64 // the stream position behind the replies that KeepReply protects
 	progress    int64 // the bytes that the transfer had reached at progressMs
 	progressMs  int64 // see checkStall; 0 without a transfer
@@ -120,27 +119,29 @@ func (c *Conn) chargeNow() {
 	c.charge(c.memory(int64(buffers) + max(c.copiedPushBytes(), c.pushCap.Load())))
 }
 
-// LacksMemory reports whether the client must AwaitMemory before it gets a buffer of a megabyte or more. On the loop.
+// LacksMemory reports whether the client must wait before it gets a buffer of a megabyte or more. On the loop.
 func (c *Conn) LacksMemory() bool { return c.LacksMemoryFor(budget.Large) }
 
-// LacksMemoryFor reports whether the client must AwaitMemory before it gets a buffer of size bytes. On the loop.
+// LacksMemoryFor reports whether the client must wait before it gets a buffer of size bytes. On the loop.
 func (c *Conn) LacksMemoryFor(size int64) bool {
-	lacks := !c.shared && c.loop.srv.budget.MustWait(&c.charges, size)
-	if lacks {
-		c.wanted = size
-	}
-	return lacks
+	return !c.shared && c.loop.srv.budget.MustWait(&c.charges, size)
 }
 
-// AwaitMemory is Do, but f runs when it is the client's turn to use working memory. On the loop.
-func (c *Conn) AwaitMemory(f func()) {
+// AwaitMemory is AwaitMemoryFor a megabyte or more.
+//
+// Deprecated: Use AwaitMemoryFor, so that a smaller transfer does not wait behind larger ones.
+func (c *Conn) AwaitMemory(f func()) { c.AwaitMemoryFor(budget.Large, f) }
+
+// AwaitMemoryFor is Do, but f runs when it is the client's turn to use size bytes of working memory. On the loop.
+func (c *Conn) AwaitMemoryFor(size int64, f func()) {
 	b := c.loop.srv.budget
 	c.waits++
 	c.loop.markDirty(c) // the end of the round counts what the client has given up
-	b.Wait(&c.charges, c.wanted, c.loop.NowMs, func() {
+	b.Wait(&c.charges, size, c.loop.NowMs, func() {
 		c.loop.Post(func() {
 			c.waits--
 			c.progressMs = 0
+			b.Resuming(&c.charges)
 			c.DoNow(f)
 			b.Resumed()
 			c.chargeNow() // returns the overdraft if f did not need it
@@ -158,7 +159,7 @@ func (l *Loop) reserveInput(c *Conn) bool {
 	}
 	c.awaitsInput = true
 	c.watchReadable(false)
-	c.AwaitMemory(func() {
+	c.AwaitMemoryFor(int64(size), func() {
 		c.awaitsInput, c.uploading = false, len(c.in) > 0
 		c.lastMs.Store(l.NowMs)
 		c.resumeReading()

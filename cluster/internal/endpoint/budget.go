@@ -108,7 +108,7 @@ func (r *request) postpone(size int64) bool {
 	case r.part != nil && !r.part.scatter.run[0].read, r.part == nil && !r.read:
 		return false
 	}
-	c := r.conn
+	c, own := r.conn, size
 	if size += int64(c.socket.Pending()); r.part != nil && !r.part.scatter.second {
 		size += r.part.scatter.bytes
 	}
@@ -120,7 +120,7 @@ func (r *request) postpone(size int64) bool {
 			return false // the repeated read would see this later write
 		}
 	}
-	c.turn.waiting = true
+	c.turn.waiting, c.turn.wanted = true, max(c.turn.wanted, own)
 	return true
 }
 
@@ -142,11 +142,12 @@ func (s *scatter) awaitTurn() {
 }
 
 func (c *conn) awaitTurn(resume func()) {
-	c.socket.AwaitMemory(func() {
+	size := max(c.turn.wanted, largeReply)
+	c.socket.AwaitMemoryFor(size, func() {
 		if c.closed {
 			return
 		}
-		c.turn = memoryTurn{reserved: max(c.turn.wanted, largeReply)}
+		c.turn = memoryTurn{reserved: size}
 		c.account(c.turn.reserved)
 		c.loop.refresh()
 		resume()
@@ -178,7 +179,7 @@ func (t *task) postpone(size int64) bool {
 	case !c.lacksMemory(size):
 		return false
 	}
-	c.turn.waiting = true
+	c.turn.waiting, c.turn.wanted = true, max(c.turn.wanted, size)
 	t.cancel()
 	return true
 }

@@ -126,6 +126,9 @@ func TestSmallerTransfersWaitOnlyForEachOther(t *testing.T) {
 	n.reply(&crowd[0], 0)
 	n.Admit()
 	require.True(t, woken)
+	n.Resuming(page)
+	n.reply(page, mb/2)
+	require.True(t, n.MustWait(new(Account), Small), "the admitted client has joined the crowd")
 }
 
 func TestDisconnectionIsDueOnlyAfterOthersHaveWaited(t *testing.T) {

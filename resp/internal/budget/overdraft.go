@@ -67,7 +67,7 @@ func (b *Budget) SetActive(a *Account, active bool) {
 	}
 }
 
-// Wait queues a client that needs size bytes. Admit calls wake, which must not block and must lead to a call of Resumed.
+// Wait queues a client that needs size bytes. Admit calls wake, which must not block and must lead to calls of Resuming and Resumed.
 func (b *Budget) Wait(a *Account, size, nowMs int64, wake func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -127,6 +127,9 @@ func (b *Budget) Overdue(nowMs int64) bool {
 	return len(b.queue) > 0 && nowMs-b.queue[0].sinceMs >= patienceMs ||
 		nowMs-b.refusedToMs <= refusalMs && b.refusedToMs-b.refusedFromMs >= patienceMs
 }
+
+// Resuming reports that the woken client is about to allocate. On the account's loop.
+func (b *Budget) Resuming(a *Account) { a.excused = a.excused || !b.Holds(a) && b.Exhausted() }
 
 // Resumed reports that the woken client has been charged for what it waited for.
 func (b *Budget) Resumed() {

@@ -48,6 +48,7 @@ type Evictor struct {
 	level      int64 // see noteLevel
 	maxMemory  int64 // the limit at the last noteLevel
 	evicted    int64 // bytes evicted since compactAfterEviction last worked
+	unreleased int64 // bytes evicted since releaseAfterEviction last worked
 	compacted  int   // the stripe that it worked on
 }
 
@@ -135,7 +136,9 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 	evicting.Add(1)
 	defer func() {
 		evicting.Add(-1)
-		e.compactAfterEviction(before - e.in.Store.UsedBytes())
+		freed := max(before-e.in.Store.UsedBytes(), 0)
+		e.compactAfterEviction(freed)
+		e.releaseAfterEviction(freed)
 		e.noteLevel()
 		e.in.Worked(observe.EventEvictionCycle, e.in.Clock()-start)
 		e.in.Limits.SetOver(e.in.Limits.Used() > limit)
@@ -219,7 +222,7 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 // that only values of the same size can reuse, so the process would grow whenever the sizes in a workload change.
 func (e *Evictor) compactAfterEviction(freed int64) {
 	s := e.in.Store
-	for e.evicted = min(e.evicted+max(freed, 0), compactBurst); e.evicted >= compactEvery; e.evicted -= compactEvery {
+	for e.evicted = min(e.evicted+freed, compactBurst); e.evicted >= compactEvery; e.evicted -= compactEvery {
 		e.compacted = (e.compacted + 1) % s.Stripes()
 		txn := e.host.TryStripe(e.compacted)
 		if txn == nil {
@@ -229,6 +232,19 @@ func (e *Evictor) compactAfterEviction(freed int64) {
 			_, more = txn.Defrag(defragStep)
 		}
 		txn.End()
+	}
+}
+
+// releaseAfterEviction returns the pages of evicted keys to the system if working memory has taken their place. That is on the Go heap,
+// so it cannot reuse them, and it can grow faster than housekeeping returns them.
+func (e *Evictor) releaseAfterEviction(freed int64) {
+	if e.unreleased += freed; e.unreleased < releaseStep {
+		return
+	}
+	if e.unreleased = 0; e.in.Limits.Budget().Used() > releaseMin {
+		if excess := e.in.Store.Stats().DirtyBytes - releaseStep; excess > 0 {
+			e.in.Store.ReleaseFree(min(excess, max(2*freed, releaseMin)))
+		}
 	}
 }
 
