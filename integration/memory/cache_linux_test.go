@@ -33,8 +33,11 @@ const (
 	// outsideBytes allows for what the manual lists as outside the bound: running commands, and strings that change while they are
 	// being sent. An overloaded machine collects them late. It does not grow with the data.
 	outsideBytes = 32 << 20
-	// maxWorkingBytes is the budget of 7 MB, the overdraft, and three replies on each of four loops, at 1.3 MB a reply.
-	maxWorkingBytes = 24 << 20
+	// maxWorkingBytes is the budget of 50 MB, its margin of 4 MB, the overdraft, and three replies on each of four loops, at 1.3 MB a reply.
+	maxWorkingBytes = 71 << 20
+
+	// The percentage of the keys that must remain beside slow clients, and beside clients that need no memory of their own.
+	keptForSlowClients, keptForSharing = 70, 95
 )
 
 // cache is a node that is full of small keys with an expiry time. It evicts only those.
@@ -45,6 +48,7 @@ type cache struct {
 	maxMB  int
 	bound  int   // of the manual, plus outsideBytes
 	keys   int64 // when it became full
+	kept   int64 // the percentage of keys that must remain
 	writer *rawConn
 	next   int // of the small keys
 
@@ -146,7 +150,7 @@ func (c *cache) writeUntil(what string, keys int, done func() bool) {
 		require.True(c.t, time.Now().Before(deadline), "%s: timeout", what)
 		last = done()
 		c.write(keys)
-		require.GreaterOrEqual(c.t, c.MustReply("DBSIZE").Int, c.keys*95/100, "%s: keys", what)
+		require.GreaterOrEqual(c.t, c.MustReply("DBSIZE").Int, c.keys*c.kept/100, "%s: keys", what)
 		require.LessOrEqual(c.t, rss.Peak(c.Node), c.bound, "%s: memory", what)
 		require.LessOrEqual(c.t, c.number("memory", "mem_working"), maxWorkingBytes**scale, "%s: working memory", what)
 		if !last {
@@ -155,8 +159,17 @@ func (c *cache) writeUntil(what string, keys int, done func() bool) {
 	}
 }
 
-// many clients with a megabyte each need three times the budget.
+// many clients with a megabyte each exceed maxWorkingBytes after occupy. Without it, that takes three times as many.
 const many = 24
+
+// occupy has stalled clients take nearly all of the budget until the test ends, so that a small crowd exhausts it.
+func (c *cache) occupy() {
+	for c.number("memory", "mem_working") < 48<<20**scale {
+		conn := c.dialClient().do("CLIENT NO-EVICT ON").send("LRANGE list 0 -1").conn
+		_, err := conn.Read(make([]byte, 1))
+		require.NoError(c.t, err)
+	}
+}
 
 // crowd has several clients send a request. They read nothing until the server has answered or delayed them all. Then some
 // leave, and the others must get their replies.

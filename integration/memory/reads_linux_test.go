@@ -45,7 +45,7 @@ func (c *cache) addFixtures() {
 	writer.do("CMS.INITBYDIM cms 100 5", "TDIGEST.CREATE tdigest", "TOPK.RESERVE topk 10", "JSON.SET json $ []",
 		"XGROUP CREATE stream 1 0 MKSTREAM", "GEOADD geo 1 1 1", "FT.CREATE 1 PREFIX 1 hash SCHEMA 1 TAG")
 	for i := range 256 * *scale {
-		element := strings.NewReplacer("#", fmt.Sprint(i), "@", filler[:4000])
+		element := strings.NewReplacer("#", fmt.Sprint(i), "@", filler[:4200])
 		for _, add := range fixtures {
 			writer.buffer(element.Replace(add))
 		}
@@ -87,6 +87,7 @@ func arguments(grammar []command.Arg, key string, value func() string) (words []
 // everyRead has a crowd call each read-only command of the table, with the largest reply that it can find. Through the endpoint,
 // only the soak goes on with the commands of a route after one has had a large reply.
 func everyRead(c *cache) {
+	c.occupy()
 	table, err := server.DocTable()
 	require.NoError(c.t, err)
 	loaded := map[string]string{"EVALSHA_RO": c.clients.Must("SCRIPT", "LOAD", readScript) + " 1 list"}

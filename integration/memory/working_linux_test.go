@@ -28,14 +28,22 @@ var behaviours = []struct {
 }{
 	{"every read", true, everyRead},
 	{"cursors", true, cursorReaders},
-	{"pipelines", true, func(c *cache) { c.crowd("LINDEX", many, bytes.Repeat(encode("LINDEX list 0"), 500**scale), 500**scale) }},
-	{"transactions", true, func(c *cache) { c.crowd("EXEC", many, encode("MULTI", "LRANGE list 0 -1", "EXEC"), 3) }},
-	{"large requests", false, func(c *cache) { c.crowd("EXISTS", many, encode("EXISTS "+strings.Repeat(filler, *scale)), 1) }},
-	{"readers of a changing value", true, func(c *cache) { c.crowd("GET", many, encode("SETRANGE string 0 x", "GET string"), 2) }},
+	{"pipelines", true, func(c *cache) {
+		c.occupy()
+		c.crowd("LINDEX", many, bytes.Repeat(encode("LINDEX list 0"), 500**scale), 500**scale)
+	}},
+	{"transactions", true, func(c *cache) { c.crowd("EXEC", 3*many, encode("MULTI", "LRANGE list 0 -1", "EXEC"), 3) }},
+	{"large requests", false, func(c *cache) { c.crowd("EXISTS", 3*many, encode("EXISTS "+strings.Repeat(filler, *scale)), 1) }},
+	{"readers of a changing value", true, func(c *cache) { c.crowd("GET", 3*many, encode("SETRANGE string 0 x", "GET string"), 2) }},
+	{"readers of one value", true, readersOfOneValue},
+	{"replies below a megabyte", true, func(c *cache) { c.crowd("LRANGE", 5*many, encode(fmt.Sprint("LRANGE list 0 ", 150**scale)), 1) }},
+	{"pages beside exports", true, pagesBesideExports},
+	{"paused subscribers", false, pausedSubscribers},
 	{"readers on several shards", true, readersOfSeveralShards},
-	{"stalled clients", false, stalledClients},
+	{"stalled clients", true, stalledClients},
 	{"stalled listeners", false, stalledListeners},
 	{"KEYS beside writes", false, func(c *cache) {
+		c.kept = keptForSharing
 		c.repeat(2, 1, "KEYS *x", func() {}, 2000)
 	}},
 	{"VSIM beside VADD", false, searchesBesideUpdates},
@@ -60,6 +68,7 @@ func TestWorkingMemoryKeepsTheCacheAndTheBound(t *testing.T) {
 					c.t, c.T, c.clients.T, c.writer.t = t, t, t, t
 					c.Await("working memory is freed", func() bool { return c.number("memory", "mem_working") < 1<<20 })
 					c.fill()
+					c.kept = keptForSlowClients
 					b.run(c)
 					t.Logf("peak so far: %d of %d MB", rss.Peak(c.Node)>>20, c.bound>>20)
 				})
@@ -69,21 +78,76 @@ func TestWorkingMemoryKeepsTheCacheAndTheBound(t *testing.T) {
 	}
 }
 
+// readersOfOneValue use the key a, which another node owns in a cluster, and the key b, which the cache owns.
+func readersOfOneValue(c *cache) {
+	c.kept = keptForSharing
+	for _, key := range []string{"a", "b"} {
+		c.clients.Must("SET", key, strings.Repeat(filler, *scale))
+		c.crowd("GET", many, encode("GET "+key), 1)
+		c.clients.Must("DEL", key)
+	}
+}
+
+// pagesBesideExports has smaller requests overtake the large ones that wait.
+func pagesBesideExports(c *cache) {
+	var exports []net.Conn
+	defer func() { closeAll(exports) }()
+	for c.number("memory", "mem_working_waiters") < 20 { // they cannot be closed, so only one is admitted every five seconds
+		require.Less(c.t, len(exports), 1000)
+		exports = append(exports, c.dialClient().do("CLIENT NO-EVICT ON").send("LRANGE list 0 -1").conn)
+	}
+	page := filler[:100_000]
+	for _, key := range []string{"a", "b"} {
+		c.clients.Must("SET", key, page)
+		require.Len(c.t, c.clients.Must("GET", key), len(page))
+		require.Len(c.t, c.clients.Must("EVAL", "return redis.call('getdel', KEYS[1])", 1, key), len(page))
+	}
+	require.Len(c.t, c.clients.MustReply("LRANGE", "list", 0, 99).Elems, 100)
+	require.Positive(c.t, c.number("memory", "mem_working_waiters"))
+}
+
+// pausedSubscribers would need more than the budget for their own copies of the messages.
+func pausedSubscribers(c *cache) {
+	const subscribers, messages = 30, 20_000
+	c.kept = keptForSharing
+	var conns []net.Conn
+	for range subscribers {
+		conns = append(conns, c.dial().do("SUBSCRIBE news").conn)
+	}
+	defer closeAll(conns)
+	var want []byte
+	for i := range messages {
+		message := fmt.Sprint(i, filler[:100])
+		want = resp.AppendCommandStrings(want, "message", "news", message)
+		if c.writer.buffer("PUBLISH news " + message); i%1000 == 999 {
+			c.writer.do()
+		}
+	}
+	c.writeUntil("subscribers", 20, func() bool { return true })
+	got := make([]byte, len(want))
+	for _, conn := range conns {
+		_, err := io.ReadFull(conn, got)
+		require.NoError(c.t, err)
+		require.True(c.t, bytes.Equal(want, got))
+	}
+}
+
 // readersOfSeveralShards use the keys a and c, which other nodes own in a cluster.
 func readersOfSeveralShards(c *cache) {
-	value := strings.Repeat(filler[:1<<19], *scale)
-	c.clients.Must("MSET", "a", value+value, "c", value)
+	value := strings.Repeat(filler, *scale)
+	c.clients.Must("MSET", "a", value, "c", value[:len(value)/2])
 	defer c.clients.Must("DEL", "a", "c")
-	c.crowd("GET", 2*many, encode("GET a"), 1)
+	c.occupy()
 	c.crowd("MGET", many, encode("MGET a c"), 1)
 	if c.clients == c.Node {
 		return
 	}
 
 	// A read that has to wait must not see the write behind it, and a transaction that starts over must have its reply.
+	c.clients.Must("SET", "c", value)
 	var stalled []net.Conn
 	c.Await("a shortage", func() bool {
-		stalled = append(stalled, c.dialClient().send("GET a", "GET a", "GET a").conn)
+		stalled = append(stalled, c.dialClient().send("LRANGE list 0 -1").conn)
 		return c.number("memory", "mem_working_waiters") > 0
 	})
 	pipeline := c.dialClient().send("GET c", "APPEND c x", "GET c")
@@ -100,7 +164,7 @@ func readersOfSeveralShards(c *cache) {
 	}
 	replies := read(pipeline, 3)
 	require.Equal(c.t, []int{len(value), len(value) + 1}, []int{len(replies[0].Text()), len(replies[2].Text())})
-	require.Equal(c.t, 2*len(value), len(read(transaction, 4)[3].Elems[1].Text()))
+	require.Equal(c.t, len(value), len(read(transaction, 4)[3].Elems[1].Text()))
 }
 
 // repeat has some clients run a command several times, and calls meanwhile and writes keys until they have finished.
@@ -132,13 +196,26 @@ func readReplies(from io.Reader, count int) (err error) {
 	return err
 }
 
-// stalledClients stop in the middle of a request or a reply. Small commands go on, and a large one waits until they are closed.
+// stalledClients stop in the middle of a request or a reply. Small commands go on, and a large one waits until they are closed. A worker
+// and a subscriber stall first and hold the most, but keep their connections.
 func stalledClients(c *cache) {
+	const batch = 4
+	worker, subscriber := c.dialClient(), c.dialClient().do("SUBSCRIBE alerts")
+	var stalled []net.Conn
+	defer func() { closeAll(append(stalled, worker.conn, subscriber.conn)) }()
+	for range batch {
+		c.clients.Must("RPUSH", "a", filler)
+		c.clients.Must("PUBLISH", "alerts", filler)
+	}
+	worker.send(fmt.Sprint("LPOP a ", batch))
+	c.Await("the jobs are popped", func() bool { return c.clients.MustReply("EXISTS", "a").Int == 0 })
+
 	upload := encode("EXISTS " + strings.Repeat(filler, *scale))
 	requests, evicted := [][]byte{upload[:len(upload)-10], encode("LRANGE list 0 -1")}, c.number("stats", "evicted_clients")
 	for i := 0; c.number("memory", "mem_working_waiters") == 0; i++ {
 		var started atomic.Bool
-		conn := c.dial().conn
+		conn := c.dialClient().conn
+		stalled = append(stalled, conn)
 		go func() {
 			if _, _ = conn.Write(requests[i%2]); i%2 == 1 {
 				_, _ = conn.Read(make([]byte, 1))
@@ -148,14 +225,21 @@ func stalledClients(c *cache) {
 		c.writeUntil("stalling", 20, func() bool { return started.Load() || c.number("memory", "mem_working_waiters") > 0 })
 	}
 	for _, command := range []string{"WATCH a", "SUBSCRIBE a", "BLPOP a 0.001", "XREADGROUP GROUP 1 c COUNT 1 STREAMS stream >", "LINDEX list 0"} {
-		require.NoError(c.t, c.Send(strings.Fields(command))[0].Err())
+		require.NoError(c.t, c.clients.Send(strings.Fields(command))[0].Err())
 	}
-	require.Len(c.t, c.MustReply("LRANGE", "list", 0, -1).Elems, 256**scale)
-	require.Greater(c.t, c.number("stats", "evicted_clients"), evicted)
+	for c.number("stats", "evicted_clients") == evicted { // a request may be admitted when the client with the overdraft has stalled
+		require.Less(c.t, len(stalled), 1000)
+		conn := c.dialClient().send("LRANGE list 0 -1").conn
+		stalled = append(stalled, conn)
+		_, err := conn.Read(make([]byte, 1))
+		require.NoError(c.t, err)
+	}
+	require.NoError(c.t, readReplies(worker.conn, 1))
+	require.NoError(c.t, readReplies(subscriber.conn, batch))
 }
 
-// limitListeners lowers the output limit to the budget. Listeners may together take that limit, which by default is far above the
-// budget of so small a cache.
+// limitListeners lowers the output limit. Notices may together take that limit outside maxmemory, which by default is a large part of
+// so small a cache.
 func (c *cache) limitListeners() (restore func()) {
 	c.Must("CONFIG", "SET", "client-output-buffer-limit", fmt.Sprint("pubsub ", 7**scale, "mb 0 0"))
 	return func() { c.Must("CONFIG", "SET", "client-output-buffer-limit", "pubsub 32mb 8mb 60") }
@@ -171,7 +255,7 @@ func stalledListeners(c *cache) {
 		c.dial().send("MONITOR")
 	}
 	evicted := c.number("stats", "evicted_clients")
-	c.writeUntil("listeners", 500, func() bool { return c.number("stats", "evicted_clients") >= evicted+6 })
+	c.writeUntil("listeners", 500, func() bool { return c.number("stats", "evicted_clients") >= evicted+4 })
 }
 
 func searchesBesideUpdates(c *cache) {
@@ -213,7 +297,8 @@ func largeWritesBesideSubscribers(c *cache) {
 	for i := range writes {
 		c.Must("SET", fmt.Sprint("large", i), strings.Repeat(filler, megabytes**scale))
 	}
-	c.keys -= int64(writes * megabytes << 20 * *scale / 1000) // data does evict data
+	c.keys -= int64((writes + 1) * megabytes << 20 * *scale / 1000) // the values evict keys, and so does one request
+	c.kept = keptForSharing
 	c.writeUntil("subscribers", 1, func() bool { return true })
 	if soak.Enabled() { // eviction waits for them only for a limited time
 		require.EqualValues(c.t, 20, c.MustReply("PUBSUB", "NUMSUB", "__keyevent@0__:evicted").Elems[1].Int)

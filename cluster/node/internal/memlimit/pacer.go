@@ -128,7 +128,7 @@ func (u Usage) runtimeLimit(needed int64) int64 {
 	if budget >= Unlimited/2 {
 		return Unlimited
 	}
-	room := Footprint(budget) - executableBytes - u.Arena - u.Dirty - budget/marginShare
+	room := Footprint(budget) - executableBytes - u.Arena - u.Dirty - budget/marginShare - min(u.Overhead, budget/4)/4 // clients can replace their buffers between two steps
 	if needed > 2*room { // the bound does not cover this memory, so collecting more often would only cost CPU
 		return Unlimited
 	}
