@@ -12,6 +12,7 @@
 #   scripts/soak.sh compact [tests]             with value-compression and allkeys-adaptive
 #   scripts/soak.sh mutants [names]             e.g. scripts/soak.sh mutants early
 #   scripts/soak.sh budget [tests]              working memory on a full cache of 2 GB
+#   scripts/soak.sh parity [seeds] [first seed] e.g. scripts/soak.sh parity 100 1
 #   scripts/soak.sh search [percent]            a shard with 100,000 embeddings and 500,000 texts, or a part of that
 #   scripts/soak.sh arm64
 #
@@ -117,6 +118,18 @@ search() { SEXTANT_SOAK=1 go test ./integration/search -count=1 -v -timeout 0 -r
 
 if [ "${1:-}" = search ]; then
   search "${2:-100}"
+  exit
+fi
+
+# Runs $1 mixes of clients against Redis, and a fifth as many against the last release, from seed $2. The clients mostly sleep.
+parity() {
+  install_peers || return
+  go test ./integration/parity -count=1 -timeout 0 -parallel "${SOAK_PARALLEL:-$((4 * $(nproc)))}" \
+    -parity.seeds="$1" -parity.release-seeds=$((($1 + 4) / 5)) -parity.seed="$2"
+}
+
+if [ "${1:-}" = parity ]; then
+  parity "${2:-100}" "${3:-$(date +%s)000}"
   exit
 fi
 
@@ -233,6 +246,7 @@ go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 budget . || status=1
+parity 100 "$seed" || status=1
 search 100 || status=1
 compact . || status=1
 apps . 1 || status=1
