@@ -21,6 +21,10 @@ const (
 	countedShare = 4  // of maxmemory: the working memory that counts toward it
 	marginShare  = 64 // of maxmemory: the unit of the working memory that may exceed it
 	minMargin    = 4 << 20
+
+	// The memory bound has room for minOverhang plus maxmemory/overhangShare of working memory that no eviction makes up for.
+	overhangShare = 20
+	minOverhang   = 16 << 20
 )
 
 // Inputs report the rest of the node's memory, in bytes. They take no lock.
@@ -133,13 +137,17 @@ func (b *Budget) Uncounted(maxMemory int64) int64 {
 	return max(0, b.Used()-b.evicting(maxMemory))
 }
 
-// Limit is the size of the budget: what data leaves free of maxmemory, but at least the share that may evict data.
-func (b *Budget) Limit() int64 {
+// Limit is the size of the budget: what data leaves free of maxmemory, but at least the share that may evict data. It stays within an
+// overhang of what is free, so a node that cannot evict keeps its memory bound.
+func (b *Budget) Limit() int64 { return b.limit(minOverhang + b.maxMemory()/overhangShare) }
+
+func (b *Budget) limit(overhang int64) int64 {
 	maxMemory := b.maxMemory()
 	if maxMemory == 0 {
 		return math.MaxInt64
 	}
-	return max(b.free(maxMemory)+b.evicting(maxMemory), maxMemory/countedShare, minMargin)
+	left := max(0, b.free(maxMemory)+b.evicting(maxMemory))
+	return max(left, min(maxMemory/countedShare, left+overhang), minMargin)
 }
 
 // spare is the limit on the working memory that evicts nothing.

@@ -17,15 +17,23 @@ const (
 type node struct {
 	*Budget
 	data, retained int64
+	noEviction     bool
 }
 
 func fullNode() *node {
 	n := &node{data: maxMemory}
 	n.Budget = New(Inputs{
-		MaxMemory: func() int64 { return maxMemory }, Used: func() int64 { return n.data + n.Counted(maxMemory) },
+		MaxMemory: func() int64 { return maxMemory }, Used: n.used,
 		Retained: func() int64 { return n.retained }, Queries: func() int64 { return 0 },
 	})
 	return n
+}
+
+func (n *node) used() int64 {
+	if n.noEviction {
+		return n.data + n.Counted(maxMemory)
+	}
+	return min(n.data+n.Counted(maxMemory), maxMemory)
 }
 
 func (n *node) reply(a *Account, bytes int64) {
@@ -53,6 +61,16 @@ func TestWorkingMemoryCountsUpToAQuarter(t *testing.T) {
 	require.True(t, n.Exceeded())
 	n.data = 100 * mb
 	require.False(t, n.Exceeded(), "free memory is part of the budget")
+}
+
+func TestNodeThatCannotEvictKeepsItsBound(t *testing.T) {
+	n := fullNode()
+	n.noEviction = true
+	n.Charge(new(Account), Usage{Working: 100 * mb, Pushed: 100 * mb})
+	require.EqualValues(t, 48*mb, n.Limit())
+	require.EqualValues(t, share, n.PushLimit(0), "a listener cannot ask for its messages again")
+	n.data -= 120 * mb
+	require.EqualValues(t, share, n.Limit())
 }
 
 func TestNoticesAndChangeLogsEvictNothing(t *testing.T) {

@@ -31,13 +31,14 @@ func (b *Budget) Paused() bool { return b.paused.Load() }
 func (b *Budget) Pushed() int64 { return b.pushed.Load() }
 
 // PushLimit is what Pushed must be reduced to by disconnecting listeners. Pushes cannot wait, so they get what the other uses leave of
-// the budget, but at least allowance. Notices evict nothing, so they get only the spare memory.
+// the whole share, even on a node that cannot evict, but at least allowance.
+// Notices evict nothing, so they get only the spare memory.
 func (b *Budget) PushLimit(allowance int64) int64 {
 	if !b.Limited() {
 		return math.MaxInt64
 	}
-	pushed := b.Pushed()
-	return max(allowance, pushed+min(b.Limit()-b.usedWithout(b.holder.Load()), b.spare()-min(b.notices.Load(), pushed)))
+	pushed, whole := b.Pushed(), b.limit(b.maxMemory()/countedShare)
+	return max(allowance, pushed+min(whole-b.usedWithout(b.holder.Load()), b.spare()-min(b.notices.Load(), pushed)))
 }
 
 // ReviewNotices starts a pause when the unsent notices exceed half of the spare memory, and ends it. It returns Paused.
