@@ -5,13 +5,28 @@ import (
 	"sync/atomic"
 )
 
+const (
+	// smallQueryBytes is what a query may hold even if the node has no working memory left.
+	smallQueryBytes = 256 << 10
+	// smallQueryReserve is what small queries together may hold beyond queryLimit.
+	smallQueryReserve = 4 << 20
+)
+
+// queryMemory sums the budgets of a node.
+type queryMemory struct {
+	total             atomic.Int64
+	priority, cursors atomic.Int64 // parts of total
+}
+
 // budget is the memory of one query or cursor.
 type budget struct {
 	s    *Service
 	held atomic.Int64
+	// part is the part of queryMemory that includes held, or nil. The owner changes it only while no other goroutine reserves.
+	part *atomic.Int64
 }
 
-// queryLimit bounds the sum of all budgets.
+// queryLimit bounds one query, the sum of all cursors, and the sum of the budgets that grow without priority.
 func (s *Service) queryLimit() int64 {
 	if maxMemory := s.deps.MaxMemory(); maxMemory > 0 {
 		return min(max(maxMemory/queryShare, minQueryBytes), maxQueryBytes)
@@ -19,26 +34,43 @@ func (s *Service) queryLimit() int64 {
 	return maxQueryBytes
 }
 
-// smallQueryBytes is what a query may hold even if the node has no working memory left.
-const smallQueryBytes = 256 << 10
+// reserve never blocks. It returns errQueryMemory if the query could never fit, and errContended if it does not fit beside others.
+func (b *budget) reserve(bytes int64) (err error) {
+	b.add(bytes)
+	memory, held, limit := &b.s.memory, b.held.Load(), b.s.queryLimit()
+	switch total := memory.total.Load(); {
+	case bytes <= 0:
+	case held > limit:
+		err = errQueryMemory
+	case b.part == &memory.priority:
+	case held <= smallQueryBytes:
+		if total-memory.priority.Load() > limit+smallQueryReserve {
+			err = errContended
+		}
+	case total > limit || b.s.deps.WorkingRoom() < -held:
+		err = errContended
+	}
+	if err != nil {
+		b.add(-bytes)
+	}
+	return err
+}
 
-// reserve lets a query exceed the node's working memory only while all other uses are within it.
-func (b *budget) reserve(bytes int64) error {
-	if held := b.held.Load(); bytes > 0 && held+bytes > smallQueryBytes && b.s.deps.WorkingRoom() < -held {
-		return errQueryMemory
-	}
-	if b.s.queryBytes.Add(bytes) > b.s.queryLimit() && bytes > 0 {
-		b.s.queryBytes.Add(-bytes)
-		return errQueryMemory
-	}
+func (b *budget) add(bytes int64) {
 	b.held.Add(bytes)
-	return nil
+	b.count(bytes)
 }
 
 // set counts memory that another budget has just released, so it cannot fail.
-func (b *budget) set(bytes int64) { b.s.queryBytes.Add(bytes - b.held.Swap(bytes)) }
+func (b *budget) set(bytes int64) { b.count(bytes - b.held.Swap(bytes)) }
 
-func (b *budget) release() { b.s.queryBytes.Add(-b.held.Swap(0)) }
+func (b *budget) release() { b.set(0) }
+
+func (b *budget) count(bytes int64) {
+	if b.s.memory.total.Add(bytes); b.part != nil {
+		b.part.Add(bytes)
+	}
+}
 
 // arrival reserves memory for a shard's reply before the node receives it. Otherwise many queries could receive large replies at
 // once, and be refused only afterwards.

@@ -106,8 +106,7 @@ func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
 // holdReply counts a large reply until its event loop takes it. The loop drops it without a signal if the client has just left.
 func (c *call) holdReply() {
 	if n := int64(c.out.Len()); n > smallQueryBytes {
-		c.s.queryBytes.Add(n)
-		c.budget.held.Add(n)
+		c.budget.add(n)
 		time.AfterFunc(time.Second, c.budget.release)
 	}
 }

@@ -105,7 +105,7 @@ func (c *call) userName() string {
 
 func (c *call) newCursor(def *catalog.Index, r *ft.Request, answer *ft.Answer) *cursor {
 	return &cursor{
-		user: c.userName(), index: def.Name, answer: answer, budget: budget{s: c.s},
+		user: c.userName(), index: def.Name, answer: answer, budget: budget{s: c.s, part: &c.s.memory.cursors},
 		page: cmp.Or(r.CursorCount, defaultPage), idle: min(cmp.Or(r.CursorIdle, maxCursorIdle), maxCursorIdle),
 	}
 }
@@ -121,10 +121,11 @@ func (c *call) openCursor(k *cursor) error {
 	if k.pager != nil { // the first page leaves at once
 		kept -= k.answer.Bytes() * int64(min(k.page, k.answer.Len())) / int64(max(k.answer.Len(), 1))
 	}
-	if stays && kept > c.s.deps.WorkingRoom() {
-		return errQueryMemory
+	err := c.admitResult(kept)
+	if err == nil && stays {
+		err = c.admitCursor(k)
 	}
-	if err := k.budget.reserve(k.bytes()); err != nil {
+	if err != nil {
 		return err
 	}
 	id := 1 + rand.Int64N(1<<(serialBits-1))
@@ -143,7 +144,14 @@ func (c *call) readCursor(id int64, k *cursor, def *catalog.Index, reader *clien
 			return err
 		}
 		defer c.limit(k.pager.question.request.Timeout)()
-		if err := c.fetchPage(k); err != nil {
+		var err error
+		if k.answer.Len() == 0 && k.pager.question.request.Sorted() { // it keeps a hash for each delivered row
+			err = c.awaitGrowth(k)
+		}
+		if err == nil {
+			err = c.fetchPage(k)
+		}
+		if err != nil {
 			c.s.cursors.put(id, k)
 			return err
 		}

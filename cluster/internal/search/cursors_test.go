@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,10 +58,13 @@ func TestCursorSurvivesAFailedReadAndAnAddedField(t *testing.T) {
 	keys, _ := r.page(read + " COUNT 1") // the last row that it had fetched
 	require.Equal(t, []string{"a2"}, keys)
 
-	r.queryBytes.Add(maxQueryBytes)
 	r.page(read)
-	r.want(read, "-OOM")
-	r.queryBytes.Add(-maxQueryBytes)
+	resume := r.stopWorker(r.index("a"))
+	r.want("HSET a0 t elm", ":0")
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.Error(t, (<-r.start(ctx, read, (*call).cursor)).Err())
+	resume()
 	r.want("FT.ALTER a SCHEMA ADD n NUMERIC", "OK")
 	keys, _ = r.page(read + " COUNT 2")
 	require.Equal(t, []string{"a4", "a5"}, keys)
@@ -84,4 +88,24 @@ func TestSortedCursorOpensWithLittleWorkingMemory(t *testing.T) {
 		keys = append(keys, more...)
 	}
 	require.Equal(t, 5000, len(keys))
+}
+
+func TestSortedCursorDeliversAnUpdatedDocumentOnce(t *testing.T) {
+	r := newRig(t)
+	r.want("FT.CREATE a SCHEMA n NUMERIC SORTABLE", "OK")
+	var want []string
+	for i := range 1000 {
+		want = append(want, fmt.Sprint("a", i))
+		r.want(fmt.Sprint("HSET ", want[i], " n ", i), ":1")
+	}
+	var got []string
+	keys, id := r.page("FT.AGGREGATE a * LOAD 1 @__key SORTBY 2 @n ASC MAX 5000 WITHCURSOR COUNT 30")
+	for got = keys; id != 0; got = append(got, keys...) {
+		for _, key := range keys {
+			r.want(fmt.Sprint("HSET ", key, " n ", 1000+len(got)), ":0")
+		}
+		keys, id = r.page(fmt.Sprint("FT.CURSOR READ a ", id))
+	}
+	require.True(t, slices.Equal(want, got), "%d rows", len(got))
+	require.Zero(t, r.QueryBytes())
 }

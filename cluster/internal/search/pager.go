@@ -21,15 +21,15 @@ const (
 	errCursorRedefined resp.Error = "ERR The index has changed since the cursor was opened"
 )
 
-// pager fetches the rows of a cursor from the shards, one window at a time. It holds the command and a position, so its size does
-// not depend on the number of matches. The owner of the cursor owns it.
+// pager fetches the rows of a cursor from the shards, one window at a time. It holds the command and the position of its
+// ft.Stream. The owner of the cursor owns it.
 type pager struct {
 	stream   *ft.Stream
 	def      *catalog.Index
 	question question // its statistics are those of the first window, so that scores keep their order
 	maxRows  int      // for each shard in the next window
 	// minRows is the least that a sorted window asks of each shard. A window costs a pass over all matches, so each doubles the
-	// last. The first covers only a page, because a new cursor must fit into the free working memory.
+	// last. The first covers only a page, so that a new cursor is small.
 	minRows int
 }
 
@@ -89,9 +89,17 @@ func (c *call) fetchPage(k *cursor) error {
 		if held >= c.s.queryLimit()/pageShare || held >= smallQueryBytes && c.s.deps.WorkingRoom() < 0 {
 			break
 		}
-		rows, err := c.fetchWindow(k.pager, k.page+1-k.answer.Len())
+		var rows int
+		fetch := func() (err error) {
+			rows, err = c.fetchWindow(k.pager, k.page+1-k.answer.Len())
+			return err
+		}
+		err := fetch()
+		if errors.Is(err, errContended) && rows == 1 && k.answer.Len() == 0 {
+			err = c.withPriority(c.s.queries, fetch)
+		}
 		c.budget.release()
-		switch short := errors.Is(err, errQueryMemory) || errors.Is(err, ft.ErrResultSize); {
+		switch short := errors.Is(err, errContended) || errors.Is(err, errQueryMemory) || errors.Is(err, ft.ErrResultSize); {
 		case short && rows > 1:
 			k.pager.maxRows = max(rows/8, 1)
 		case short && k.answer.Len() > 0:

@@ -20,8 +20,12 @@ func (c *call) query(q question) error {
 	if err != nil {
 		return err
 	}
+	defer c.limit(q.request.Timeout)()
+	return c.withMemory(c.s.queries, func() error { return c.attemptQuery(def, q) })
+}
+
+func (c *call) attemptQuery(def *catalog.Index, q question) error {
 	r := q.request
-	defer c.limit(r.Timeout)()
 	if r.Streams() {
 		return c.openStream(def, q)
 	}
@@ -40,8 +44,10 @@ func (c *call) query(q question) error {
 	} else if r.Cursor {
 		return c.openCursor(c.newCursor(def, r, answer))
 	}
-	answer.Write(c.out)
-	return nil
+	if err = c.admitResult(answer.Bytes()); err == nil {
+		answer.Write(c.out)
+	}
+	return err
 }
 
 func resultsOf(r *ft.Request, parts []*part) (results []*ft.Result, err error) {
@@ -86,13 +92,24 @@ func (c *call) gatherStats(def *catalog.Index, q question) ([]byte, error) {
 	return sum.Encode(), nil
 }
 
+// gatherWithMemory is gather for a command that has no TIMEOUT and merges no rows.
+func (c *call) gatherWithMemory(def *catalog.Index, q question) (parts []*part, err error) {
+	defer c.limit(0)()
+	err = c.withMemory(c.s.queries, func() (err error) {
+		if parts, err = c.gather(def, q); err == nil && q.Op == opTags { // the reply is as large as the parts
+			err = c.admitResult(c.budget.held.Load())
+		}
+		return err
+	})
+	return parts, err
+}
+
 func (c *call) info() error {
 	def, err := c.find(c.args[0], catalog.ErrUnknownIndex)
 	if err != nil {
 		return err
 	}
-	defer c.limit(0)()
-	parts, err := c.gather(def, question{Op: opInfo})
+	parts, err := c.gatherWithMemory(def, question{Op: opInfo})
 	if err != nil {
 		return err
 	}
@@ -112,8 +129,7 @@ func (c *call) info() error {
 
 // names gathers tags or keys, sorted and distinct. It reports whether a shard has more keys than it listed.
 func (c *call) names(def *catalog.Index, q question) (names [][]byte, more bool, err error) {
-	defer c.limit(0)()
-	parts, err := c.gather(def, q)
+	parts, err := c.gatherWithMemory(def, q)
 	for _, p := range parts {
 		names, more = append(names, p.Names...), more || p.More
 	}

@@ -19,7 +19,7 @@ const (
 	defaultTimeout = 30 * time.Second
 	maxTimeout     = 10 * time.Minute
 
-	// Queries and cursors together may hold 1/queryShare of maxmemory, within these bounds.
+	// queryLimit is 1/queryShare of maxmemory, within these bounds.
 	queryShare    = 8
 	minQueryBytes = 4 << 20
 	maxQueryBytes = 1 << 30
@@ -66,22 +66,24 @@ type Writes interface {
 // Service is safe for concurrent use.
 type Service struct {
 	// Immutable after Start.
-	deps    Deps
-	cluster *Cluster // nil on a standalone server
-	ctx     context.Context
-	stop    context.CancelFunc
-	indexer *indexer
-	turns   turns
+	deps                Deps
+	cluster             *Cluster // nil on a standalone server
+	ctx                 context.Context
+	stop                context.CancelFunc
+	indexer             *indexer
+	turns               turns
+	queries, subqueries priority
 
-	cursors    cursors
-	claims     claims
-	queryBytes atomic.Int64
-	retries    stat.Counter
+	cursors cursors
+	claims  claims
+	memory  queryMemory
+	waiters atomic.Int64 // queries that wait for memory
+	retries stat.Counter
 }
 
 // New returns a Service without indexes.
 func New(d Deps) *Service {
-	s := &Service{deps: d, turns: newTurns()}
+	s := &Service{deps: d, turns: newTurns(), queries: make(priority, 1), subqueries: make(priority, 1)}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.indexer = newIndexer(d, s.ctx.Done())
 	s.cursors.open, s.claims.open = map[int64]*cursor{}, map[*claim]bool{}
@@ -105,7 +107,10 @@ func (s *Service) Bytes() int64 {
 }
 
 // QueryBytes is the working memory of queries and cursors. It takes no lock.
-func (s *Service) QueryBytes() int64 { return s.queryBytes.Load() }
+func (s *Service) QueryBytes() int64 { return s.memory.total.Load() }
+
+// Waiters is the number of queries that wait for memory. It takes no lock.
+func (s *Service) Waiters() int64 { return s.waiters.Load() }
 
 // building counts the unfinished builds. Unlike FT.INFO, it ignores the vectors of later writes, which may never all be linked.
 func (s *Service) building() (n int64) {
@@ -123,7 +128,7 @@ func (s *Service) Register(section *stat.Section) {
 	section.Int("search_indexes_building", "indexes that this node has not finished building", stat.Gauge, s.building)
 	section.Int("search_used_memory_indexes", "bytes of this node's indexes, and those reserved for their builds", stat.Gauge, s.indexer.memory.indexes.Load)
 	section.Int("search_queue_bytes", "bytes of documents that wait to be indexed", stat.Gauge, s.indexer.memory.queued.Load)
-	section.Int("search_query_bytes", "bytes of running queries and open cursors", stat.Gauge, s.queryBytes.Load)
+	section.Int("search_query_bytes", "bytes of running queries and open cursors", stat.Gauge, s.QueryBytes)
 	section.Int("search_cursors", "open cursors", stat.Gauge, func() int64 { return s.cursors.count(nil) })
 	section.Counted("search_write_waits", "times that a full indexing queue made writes wait", &s.indexer.throttle.overflows)
 	section.Counted("search_retries", "rounds that queries repeated because a shard was unavailable or slots moved", &s.retries)

@@ -158,8 +158,11 @@ func (c *call) shard() error {
 	}
 	defer c.limit(time.Duration(q.TimeoutMs) * time.Millisecond)()
 	slots, release := c.s.claim(&q)
-	p := part{Slots: listOf(slots), Open: map[string]slotList{}}
-	err := c.answerSlots(&q, slots, &p)
+	var p part
+	err := c.withMemory(c.s.subqueries, func() error {
+		p = part{Slots: listOf(slots), Open: map[string]slotList{}}
+		return c.answerSlots(&q, slots, &p)
+	})
 	if !release() {
 		return errSlotsMoved
 	} else if err != nil {

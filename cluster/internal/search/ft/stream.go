@@ -1,6 +1,7 @@
 package ft
 
 import (
+	"hash/maphash"
 	"slices"
 	"unsafe"
 
@@ -42,13 +43,16 @@ func (r *Request) Within(w Window) (*Request, error) {
 }
 
 // Stream produces the answer of a request in batches. Between them it keeps a position in the order of the rows, and the shards keep
-// nothing, so slots may move and primaries may change. It is not safe for concurrent use.
+// nothing, so slots may move and primaries may change. It delivers a document at most once. It is not safe for concurrent use.
 type Stream struct {
 	*Answer // the rows that have been fetched and not written
 	request *Request
 	after   []byte // see Window
-	limits  []limit
-	done    bool
+	// seen has the sorted hashes of the keys of all rows so far, if an update can move a document behind the position.
+	seen   []uint64
+	seed   maphash.Seed
+	limits []limit
+	done   bool
 }
 
 // limit is the rest of a phase's LIMIT.
@@ -56,7 +60,7 @@ type limit struct{ offset, count int }
 
 // NewStream returns a stream without rows. REQUIRES: r.Streams().
 func NewStream(r *Request) *Stream {
-	s := &Stream{Answer: &Answer{layout: r.layout}, request: r}
+	s := &Stream{Answer: &Answer{layout: r.layout}, request: r, seed: maphash.MakeSeed()}
 	for _, p := range r.phases {
 		s.limits = append(s.limits, limit{p.offset, p.count})
 	}
@@ -67,7 +71,7 @@ func NewStream(r *Request) *Stream {
 func (s *Stream) Done() bool { return s.done }
 
 // PositionBytes is the memory of the stream apart from its rows.
-func (s *Stream) PositionBytes() int64 { return int64(cap(s.after) + 16*len(s.limits)) }
+func (s *Stream) PositionBytes() int64 { return int64(cap(s.after) + 8*cap(s.seen) + 16*len(s.limits)) }
 
 // Replan continues with the same command, parsed for a definition with more fields. It reports false if the order may differ.
 func (s *Stream) Replan(r *Request) bool {
@@ -103,6 +107,7 @@ func (s *Stream) Add(w Window, parts []*Result, sc Scope) error {
 		}
 		after = appendValues(appendBytes(nil, horizon.key), position)
 	}
+	rows, hashes := s.unseen(rows)
 	for i, p := range s.request.phases {
 		c, l := newCollector(m, r, p), &limits[i]
 		for k := 0; i > 0 && k < len(rows) && m.spend(64) == nil; k++ { // the shards have run the first phase, and no later one filters
@@ -123,12 +128,45 @@ func (s *Stream) Add(w Window, parts []*Result, sc Scope) error {
 		s.total = total
 	}
 	s.after, s.limits, s.done = after, limits, done
+	s.remember(hashes)
 	s.rows = slices.Grow(s.rows, len(rows))
 	for i := range rows {
 		s.rows = append(s.rows, rows[i].detached())
 		s.bytes += s.rows[len(s.rows)-1].size()
 	}
 	return nil
+}
+
+// unseen drops the rows whose documents were in an earlier window, and returns the hashes of the others. Without a sort, the order is
+// that of the keys, and no document can come again.
+func (s *Stream) unseen(rows []row) (_ []row, hashes []uint64) {
+	if !s.request.Sorted() {
+		return rows, nil
+	}
+	rows = slices.DeleteFunc(rows, func(r row) bool {
+		hash := maphash.Bytes(s.seed, r.key)
+		_, seen := slices.BinarySearch(s.seen, hash)
+		if !seen {
+			hashes = append(hashes, hash)
+		}
+		return seen
+	})
+	return rows, hashes
+}
+
+// remember merges hashes into s.seen, from the end and in place.
+func (s *Stream) remember(hashes []uint64) {
+	slices.Sort(hashes)
+	old := len(s.seen)
+	s.seen = append(s.seen, hashes...)
+	for at := len(s.seen) - 1; len(hashes) > 0; at-- {
+		if last := hashes[len(hashes)-1]; old > 0 && s.seen[old-1] > last {
+			old--
+			s.seen[at] = s.seen[old]
+		} else {
+			s.seen[at], hashes = last, hashes[:len(hashes)-1]
+		}
+	}
 }
 
 // mergeWindow returns the rows up to the horizon, in order. The horizon is the earliest row after which a shard may have left rows
