@@ -164,7 +164,7 @@ func (c *clusterMode) parts() modeParts {
 		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.groups.MoveSection(), c.feed, c.standby, c.search),
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
-			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},
+			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels, groups: c.groups.Digest},
 			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape, feed: c.feed, standby: c.standby,
 		},
 		scriptsFlushed: c.endpoint.FlushScripts,

@@ -3,12 +3,14 @@ package node
 import (
 	"strconv"
 
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/gather"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // localState describes this node to an entry node.
@@ -17,6 +19,7 @@ type localState struct {
 	store    *store.Store
 	stream   *journal.Stream
 	channels *channel.Registry
+	groups   func() (digest uint64, ok bool)
 }
 
 // localStateCommand returns CLUSTER LOCALSTATE, from which an entry node merges the replies that cover the whole cluster. l is nil
@@ -25,8 +28,14 @@ func localStateCommand(l *localState) command.Command {
 	return command.Command{
 		Container: "CLUSTER", Name: "LOCALSTATE", Since: "7.2.0", Group: command.Cluster, Arity: 3, Flags: command.Admin | command.Loading | command.Stale,
 		Dist: dist.Spec{Traits: dist.Reports},
-		Args: "(part=SLOTS|PATTERNS|HISTORY)", Reply: "[int...] | [bulk...]", Run: l.run,
-		Doc: command.Doc{Summary: "Returns this node's visible slots, subscribed patterns or replication history to the cluster endpoint. Only in Sextant.", Complexity: "O(N), N slots or patterns"},
+		Args: "(part=SLOTS|PATTERNS|HISTORY|MOVING)", Reply: "[int...] | [bulk...]", Run: l.run,
+		Refine: func(argv [][]byte, flags command.Flags) command.Flags {
+			if len(argv) == 3 && command.Is(argv[2], "MOVING") {
+				flags |= command.WholeDB
+			}
+			return flags
+		},
+		Doc: command.Doc{Summary: "Returns this node's visible slots, moving keys, subscribed patterns or replication history to the cluster endpoint. Only in Sextant.", Complexity: "O(N), N slots, keys or patterns"},
 	}
 }
 
@@ -44,6 +53,8 @@ func (l *localState) run(c *command.Ctx) {
 		}
 	case command.Is(c.Argv[2], "HISTORY"):
 		l.writeHistory(c.Out)
+	case command.Is(c.Argv[2], "MOVING"):
+		l.writeMoving(c)
 	default:
 		c.Fail(resp.ErrSyntax)
 	}
@@ -74,6 +85,28 @@ func (l *localState) visibleSlots(out *resp.Writer) {
 		out.Int(int64(r.First))
 		out.Int(int64(r.Last))
 	}
+}
+
+// writeMoving writes what an entry node needs to count a moving key once.
+func (l *localState) writeMoving(c *command.Ctx) {
+	var open slot.Set
+	for _, o := range l.agent.View().OpenSlots {
+		if !l.store.Hidden(o.Slot) {
+			open.Add(o.Slot)
+		}
+	}
+	keys, refusal := gather.ListMovingKeys(c.Txn, l.store.Databases(), &open)
+	if refusal != "" {
+		c.Fail(refusal)
+		return
+	}
+	c.Out.Array(2)
+	if digest, ok := l.groups(); ok {
+		c.Out.BulkUint(digest)
+	} else {
+		c.Out.BulkString("")
+	}
+	c.Out.Bulk(keys)
 }
 
 // writeHistory writes the shard's epoch, the id and end offset of the current and of the previous replication stream, and

@@ -62,6 +62,7 @@ func (c *clusterMode) joinSearch() {
 		Frozen:   func() slot.Set { return c.disp.FrozenSlots() },
 		RetryFor: func() time.Duration { return endpointSettings(c.cfg.Now()).RetryFor },
 		Users:    c.acl,
+		Groups:   c.groups.Digest,
 		Approval: c.shared.approval,
 		Find:     func(argv [][]byte) (*command.Command, resp.Error) { return c.table.FindJournaled(argv) },
 		Refusal: func(s slot.Slot) resp.Error {

@@ -40,8 +40,9 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 	var left slot.Set
 	var obstacle error // why the last round was incomplete
 	for round := 0; ; round++ {
-		if groups := c.s.deps.Store.Groups().Digest(); round == 0 || groups != *q.Groups { // keys may have moved to an answered slot
-			q.Groups, left, parts = &groups, slot.SetOf(slot.Range{Last: slot.Count - 1}), nil
+		// After a change of the groups, keys may have moved to an answered slot.
+		if groups := c.s.groups(); round == 0 || groups != nil && (q.Groups == nil || *groups != *q.Groups) {
+			q.Groups, left, parts = groups, slot.SetOf(slot.Range{Last: slot.Count - 1}), nil
 		}
 		if c.s.cluster == nil {
 			p := new(part)

@@ -28,6 +28,8 @@ type Cluster struct {
 	Refusal func(slot.Slot) resp.Error
 	// Frozen returns the slots that an atomic migration is handing off.
 	Frozen func() slot.Set
+	// Groups returns the digest of the node's key groups. It reports false if they are not the cluster's.
+	Groups func() (digest uint64, ok bool)
 	// Unconfirmed returns the keys of which a migration's target may have a stale copy.
 	Unconfirmed func(db int, s slot.Slot) [][]byte
 	Change      func(context.Context, func(*shared.Draft) []byte) ([]byte, resp.Error)
@@ -133,9 +135,21 @@ func (s *Service) claim(q *question) (slots *slot.Set, release func() bool) {
 	}
 }
 
-// otherGroups reports whether this node and the entry node are on different sides of a move of keys to a group.
+// otherGroups reports whether this node and the entry node are on different sides of a change of the key groups. Shards switch at
+// different moments, so answers from both sides could have a moved key twice or not at all.
 func (s *Service) otherGroups(q *question) bool {
-	return s.deps.Store.MovingKeys() && q.Groups != nil && *q.Groups != s.deps.Store.Groups().Digest()
+	own := s.groups()
+	return own != nil && q.Groups != nil && *own != *q.Groups
+}
+
+// groups returns the digest of the cluster's key groups as this node has installed them, or nil.
+func (s *Service) groups() *uint64 {
+	if s.cluster != nil {
+		if digest, ok := s.cluster.Groups(); ok {
+			return &digest
+		}
+	}
+	return nil
 }
 
 // shard serves FT._SHARD, the request of an entry node.

@@ -150,7 +150,7 @@ type coverage struct {
 	replies string
 	// exact says that each slot is visible on exactly one shard.
 	exact bool
-	// open says that a slot is being migrated key by key.
+	// open says that a slot is being migrated key by key, or that the key groups are changing.
 	open bool
 }
 
@@ -188,44 +188,65 @@ func coverageOf(ctx context.Context, c *endpoint.Client, shards []endpoint.Shard
 //
 // passesIfOpen is how often the call runs while a slot is migrated key by key. A key can then be missed by both shards, but not in two
 // passes. The replies of all passes are returned.
-func overAllSlots(ctx context.Context, c *endpoint.Client, call endpoint.Call, passesIfOpen int) ([]endpoint.Reply, error) {
+func overAllSlots(ctx context.Context, c *endpoint.Client, call endpoint.Call, passesIfOpen int) (replies []endpoint.Reply, err error) {
+	err = untilSettled(ctx, c, func() (settled bool, err error) {
+		replies, err = tryAllSlots(ctx, c, call, passesIfOpen)
+		return replies != nil, err
+	})
+	return replies, err
+}
+
+// untilSettled repeats an attempt until it fails or reports that nothing has moved meanwhile.
+func untilSettled(ctx context.Context, c *endpoint.Client, attempt func() (settled bool, _ error)) error {
 	for backoff := c.Backoff(); ; {
-		if replies, err := tryAllSlots(ctx, c, call, passesIfOpen); err != nil || replies != nil {
-			return replies, err
+		if settled, err := attempt(); err != nil || settled {
+			return err
 		}
 		if err := backoff.Wait(ctx); ctx.Err() != nil {
-			return nil, err
+			return err
 		} else if err != nil {
-			return nil, errSlotsMoving
+			return errSlotsMoving
 		}
 	}
 }
 
 // tryAllSlots returns no replies if slots have moved.
 func tryAllSlots(ctx context.Context, c *endpoint.Client, call endpoint.Call, passesIfOpen int) (replies []endpoint.Reply, err error) {
-	shards, err := c.Shards()
-	if err != nil {
-		return nil, err
-	}
-	before, err := coverageOf(ctx, c, shards)
-	if err != nil || !before.exact {
-		return nil, err
-	}
-	passes := 1
-	if before.open {
-		passes = passesIfOpen
-	}
-	for range passes {
-		pass, err := toShards(ctx, c, shards, call)
-		if err != nil {
-			return nil, err
+	settled, err := withCoverage(ctx, c, func(shards []endpoint.Shard, open bool) error {
+		passes := 1
+		if open {
+			passes = passesIfOpen
 		}
-		replies = append(replies, pass...)
-	}
-	if after, err := coverageOf(ctx, c, shards); err != nil || after != before {
+		for range passes {
+			pass, err := toShards(ctx, c, shards, call)
+			if err != nil {
+				return err
+			}
+			replies = append(replies, pass...)
+		}
+		return nil
+	})
+	if !settled {
 		return nil, err
 	}
 	return replies, nil
+}
+
+// withCoverage calls run if the shards cover each slot once, and reports whether their coverage was still the same afterwards.
+func withCoverage(ctx context.Context, c *endpoint.Client, run func(shards []endpoint.Shard, open bool) error) (settled bool, _ error) {
+	shards, err := c.Shards()
+	if err != nil {
+		return false, err
+	}
+	before, err := coverageOf(ctx, c, shards)
+	if err != nil || !before.exact {
+		return false, err
+	}
+	if err = run(shards, before.open); err != nil {
+		return false, err
+	}
+	after, err := coverageOf(ctx, c, shards)
+	return err == nil && after == before, err
 }
 
 // isDown reports whether the cluster does without a node. Without a quorum, this node may be the one that is cut off.

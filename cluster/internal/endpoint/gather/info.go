@@ -40,8 +40,8 @@ func info(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 		ctx, cancel = context.WithTimeout(ctx, keyspaceWait)
 		defer cancel()
 	}
-	replies, err := overAllSlots(ctx, c, endpoint.Call{Argv: [][]byte{call.Argv[0], []byte("keyspace")}, Idempotent: true}, 1)
-	rows := sumKeyspace(replies)
+	counts, err := countKeys(ctx, c, u.Commands[0].Cmd, [][]byte{call.Argv[0], []byte("keyspace")})
+	rows := sumKeyspace(counts)
 	if err != nil && named {
 		return err
 	} else if refusal, ok := errors.AsType[resp.Error](err); ok {
@@ -56,14 +56,14 @@ func info(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	return nil
 }
 
-func sumKeyspace(replies []endpoint.Reply) string {
+func sumKeyspace(counts census) string {
 	type total struct {
 		keys, expires int64
 		ttls          float64
 	}
 	totals := map[int]total{}
-	for _, reply := range replies {
-		for line := range strings.Lines(string(reply.Value().Str)) {
+	for _, reply := range counts.replies {
+		for line := range strings.Lines(string(reply.Str)) {
 			var db int
 			var keys, expires, ttl int64
 			if _, err := fmt.Sscanf(line, keyspaceRow, &db, &keys, &expires, &ttl); err == nil && keys > 0 {
@@ -72,10 +72,15 @@ func sumKeyspace(replies []endpoint.Reply) string {
 			}
 		}
 	}
+	for db, moving := range counts.correction {
+		if _, listed := totals[db]; !listed && moving.keys > 0 {
+			totals[db] = total{}
+		}
+	}
 	var rows strings.Builder
 	for _, db := range slices.Sorted(maps.Keys(totals)) {
-		t := totals[db]
-		fmt.Fprintf(&rows, keyspaceRow+"\r\n", db, t.keys, t.expires, int64(t.ttls/float64(max(t.expires, 1))))
+		t, moving := totals[db], counts.correction[db]
+		fmt.Fprintf(&rows, keyspaceRow+"\r\n", db, t.keys+moving.keys, t.expires+moving.expires, int64(t.ttls/float64(max(t.expires, 1))))
 	}
 	return rows.String()
 }

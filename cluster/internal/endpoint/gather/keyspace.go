@@ -15,8 +15,12 @@ import (
 )
 
 func dbSize(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
-	replies, err := overAllSlots(ctx, c, u.Call(), 1)
-	out.Int(sum(replies))
+	counts, err := countKeys(ctx, c, u.Commands[0].Cmd, u.Commands[0].Argv)
+	keys := counts.correction[c.DB()].keys
+	for _, reply := range counts.replies {
+		keys += reply.Int
+	}
+	out.Int(keys)
 	return err
 }
 

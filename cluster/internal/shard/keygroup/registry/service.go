@@ -129,6 +129,14 @@ func (s *Service) Commits() (count uint64, changing bool) {
 	return known.Commits, known.Change != nil
 }
 
+// Digest identifies the groups of the store. It reports false while they come from the data files of another cluster: nodes may
+// then differ for good, but no key moves between shards.
+func (s *Service) Digest() (digest uint64, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.deps.Store.Groups().Digest(), s.mu.machine.Inherited() == nil
+}
+
 // Wake reports a new view.
 func (s *Service) Wake() { s.update(func(*keygroup.Machine) {}) }
 
