@@ -39,7 +39,7 @@ type Host interface {
 	EventLoop() *server.Loop
 	// TryStripe locks a stripe, or returns nil if it is locked.
 	TryStripe(stripe int) *store.Txn
-	// LockStripe waits for a stripe, or returns nil if a script may hold it.
+	// LockStripe waits for a stripe, or returns nil if a script may hold it and the worker is that of an event loop.
 	LockStripe(stripe int) *store.Txn
 	// CommitExpired journals and announces the deletion of what the open Txn found expired, and unlocks.
 	CommitExpired()
@@ -86,7 +86,7 @@ func (s *Shared) NewKeeper(loop int, evictor *Evictor) *Keeper {
 func (k *Keeper) ReviewListeners(l *server.Loop) {
 	working := k.shared.in.Limits.Budget()
 	working.ReviewNotices(l.Server().UnsentNoticeBytes(), k.shared.in.Clock)
-	k.evictor.flow.enforceLimit(l, working)
+	limitPushes(l.Server(), working)
 }
 
 // Pending reports whether Run has work before the next tick.
