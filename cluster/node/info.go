@@ -21,6 +21,7 @@ func (n *Node) registerInfo() {
 		Scripts: n.scripts, Mover: n.mover, Modules: n.table.Modules(),
 
 		Memory:             n.memoryNow,
+		MemoryWaiters:      func() int64 { return n.disp.Budget().Waiting() + n.search.Waiters() },
 		ResetPeak:          func() { n.peak.n.Store(0) },
 		GoHeap:             goHeap,
 		DefragMoves:        n.moved,

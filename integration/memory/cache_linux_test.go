@@ -207,8 +207,8 @@ func (c *cache) crowdOn(dial func() *rawConn, what string, requests [][]byte, re
 	close(read)
 	c.writeUntil(what, 20, func() bool { return len(results) == staying })
 	for range staying {
-		// A search is refused instead of delayed. On an overloaded machine, this test itself can be the stalled client.
-		if err := <-results; err != nil && !strings.HasPrefix(err.Error(), "OOM The running search queries") {
+		// On an overloaded machine, this test itself can be the stalled client.
+		if err := <-results; err != nil {
 			evicted++
 			require.GreaterOrEqual(c.t, c.number("stats", "evicted_clients"), evicted, "%s: %v", what, err)
 		}

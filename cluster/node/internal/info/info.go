@@ -51,7 +51,7 @@ type Node struct {
 	Memory                           func() Memory
 	ResetPeak                        func()
 	GoHeap, DefragMoves, WatchedKeys func() int64
-	DefragKeyMoves                   func() int64
+	DefragKeyMoves, MemoryWaiters    func() int64
 	StalePercent                     func() float64
 	BusConnections, BusMemory        func() int64
 	ShutdownDeadlineMs               func() int64 // Unix time; 0 unless a shutdown is waiting for replicas

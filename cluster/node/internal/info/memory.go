@@ -79,7 +79,7 @@ func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[stor
 		return max(0, m.Parts.Backlog-n.Config.Now().ReplBacklogSize) + m.UncountedWorking
 	})
 	s.Int("mem_working", "bytes of requests, replies and other working memory", stat.Gauge, n.Dispatcher.Budget().Used)
-	s.Int("mem_working_waiters", "clients that wait for working memory", stat.Gauge, n.Dispatcher.Budget().Waiting)
+	s.Int("mem_working_waiters", "clients that wait for working memory", stat.Gauge, n.MemoryWaiters)
 	now.Int("mem_replication_backlog", "", stat.Gauge, func(m Memory) int64 { return m.Parts.Backlog })
 	now.Int("mem_total_replication_buffers", "", stat.Gauge, func(m Memory) int64 { return m.Parts.Backlog })
 	now.Int("mem_clients_slaves", "", stat.Gauge, func(m Memory) int64 { return m.Replicas })
