@@ -66,7 +66,7 @@ func TestWorkingMemoryCountsUpToAQuarter(t *testing.T) {
 func TestNodeThatCannotEvictKeepsItsBound(t *testing.T) {
 	n := fullNode()
 	n.noEviction = true
-	n.Charge(new(Account), Usage{Working: 100 * mb, Pushed: 100 * mb})
+	n.Charge(new(Account), Usage{Working: 200 * mb, Pushed: 200 * mb})
 	require.EqualValues(t, 48*mb, n.Limit())
 	require.EqualValues(t, share, n.PushLimit(0), "a listener cannot ask for its messages again")
 	n.data -= 120 * mb
@@ -172,10 +172,11 @@ func TestDisconnectionIsDueOnlyAfterOthersHaveWaited(t *testing.T) {
 func TestPushLimit(t *testing.T) {
 	const allowance = 32 * mb
 	for name, test := range map[string]struct{ replies, pushed, notices, want int64 }{
-		"pushes may take the budget":     {pushed: 200 * mb, want: share},
-		"or what replies leave of it":    {replies: 100 * mb, pushed: 200 * mb, want: share - 100*mb},
-		"but always the allowance":       {replies: 2 * share, pushed: 200 * mb, want: allowance},
-		"notices get only the allowance": {pushed: 100 * mb, notices: 100 * mb, want: allowance},
+		"pushes may take the budget":      {pushed: 200 * mb, want: share},
+		"or what replies leave of it":     {replies: 100 * mb, pushed: 200 * mb, want: share - 100*mb},
+		"but always the allowance":        {replies: 2 * share, pushed: 200 * mb, want: allowance},
+		"a few notices do not lower that": {pushed: 150 * mb, notices: 30 * mb, want: 152 * mb},
+		"notices get only the allowance":  {pushed: 100 * mb, notices: 100 * mb, want: allowance},
 	} {
 		n := fullNode()
 		n.Charge(new(Account), Usage{Working: test.replies + test.pushed, Pushed: test.pushed, Notices: test.notices})

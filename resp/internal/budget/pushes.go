@@ -30,15 +30,15 @@ func (b *Budget) Paused() bool { return b.paused.Load() }
 // Pushed is the memory of all unsent pushes.
 func (b *Budget) Pushed() int64 { return b.pushed.Load() }
 
-// PushLimit is what Pushed must be reduced to by disconnecting listeners. Pushes cannot wait, so they get what the other uses leave of
-// the whole share, even on a node that cannot evict, but at least allowance.
-// Notices evict nothing, so they get only the spare memory.
+// PushLimit is what Pushed must be reduced to, if it is higher, by disconnecting listeners. Pushes cannot wait, so they get what the
+// other uses leave of the whole share, even on a node that cannot evict. Notices evict nothing, so they get only the spare memory.
+// Both get at least allowance.
 func (b *Budget) PushLimit(allowance int64) int64 {
 	if !b.Limited() {
 		return math.MaxInt64
 	}
 	pushed, whole := b.Pushed(), b.limit(b.maxMemory()/countedShare)
-	return max(allowance, pushed+min(whole-b.usedWithout(b.holder.Load()), b.spare()-min(b.notices.Load(), pushed)))
+	return max(allowance, pushed+min(whole-b.usedWithout(b.holder.Load()), max(b.spare(), allowance)-b.notices.Load()))
 }
 
 // ReviewNotices starts a pause when the unsent notices exceed half of the spare memory, and ends it. It returns Paused.
