@@ -52,6 +52,8 @@ type cache struct {
 	writer *rawConn
 	next   int // of the small keys
 
+	exports int // calls of export
+
 	// In a cluster, the clients under test use the endpoint, and the small keys have a hash tag.
 	clients *proc.Node
 	tag     string
@@ -162,10 +164,16 @@ func (c *cache) writeUntil(what string, keys int, done func() bool) {
 // many clients with a megabyte each exceed maxWorkingBytes after occupy. Without it, that takes three times as many.
 const many = 24
 
+// export returns a read of more than a megabyte. Each has another length, so that the endpoint cannot share the replies.
+func (c *cache) export() string {
+	c.exports++
+	return fmt.Sprint("GETRANGE string ", c.exports%10_000, " -1")
+}
+
 // occupy has stalled clients take nearly all of the budget until the test ends, so that a small crowd exhausts it.
 func (c *cache) occupy() {
 	for c.number("memory", "mem_working") < 48<<20**scale {
-		conn := c.dialClient().do("CLIENT NO-EVICT ON").send("LRANGE list 0 -1").conn
+		conn := c.dialClient().do("CLIENT NO-EVICT ON").send(c.export()).conn
 		_, err := conn.Read(make([]byte, 1))
 		require.NoError(c.t, err)
 	}

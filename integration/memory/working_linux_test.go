@@ -94,7 +94,7 @@ func pagesBesideExports(c *cache) {
 	defer func() { closeAll(exports) }()
 	for c.number("memory", "mem_working_waiters") < 20 { // they cannot be closed, so only one is admitted every five seconds
 		require.Less(c.t, len(exports), 1000)
-		exports = append(exports, c.dialClient().do("CLIENT NO-EVICT ON").send("LRANGE list 0 -1").conn)
+		exports = append(exports, c.dialClient().do("CLIENT NO-EVICT ON").send(c.export()).conn)
 	}
 	page := filler[:100_000]
 	for _, key := range []string{"a", "b"} {
@@ -147,7 +147,7 @@ func readersOfSeveralShards(c *cache) {
 	c.clients.Must("SET", "c", value)
 	var stalled []net.Conn
 	c.Await("a shortage", func() bool {
-		stalled = append(stalled, c.dialClient().send("LRANGE list 0 -1").conn)
+		stalled = append(stalled, c.dialClient().send(c.export()).conn)
 		return c.number("memory", "mem_working_waiters") > 0
 	})
 	pipeline := c.dialClient().send("GET c", "APPEND c x", "GET c")
@@ -211,9 +211,10 @@ func stalledClients(c *cache) {
 	c.Await("the jobs are popped", func() bool { return c.clients.MustReply("EXISTS", "a").Int == 0 })
 
 	upload := encode("EXISTS " + strings.Repeat(filler, *scale))
-	requests, evicted := [][]byte{upload[:len(upload)-10], encode("LRANGE list 0 -1")}, c.number("stats", "evicted_clients")
+	evicted := c.number("stats", "evicted_clients")
 	for i := 0; c.number("memory", "mem_working_waiters") == 0; i++ {
 		var started atomic.Bool
+		requests := [][]byte{upload[:len(upload)-10], encode(c.export())}
 		conn := c.dialClient().conn
 		stalled = append(stalled, conn)
 		go func() {
@@ -229,7 +230,7 @@ func stalledClients(c *cache) {
 	}
 	for c.number("stats", "evicted_clients") == evicted { // a request may be admitted when the client with the overdraft has stalled
 		require.Less(c.t, len(stalled), 1000)
-		conn := c.dialClient().send("LRANGE list 0 -1").conn
+		conn := c.dialClient().send(c.export()).conn
 		stalled = append(stalled, conn)
 		_, err := conn.Read(make([]byte, 1))
 		require.NoError(c.t, err)
