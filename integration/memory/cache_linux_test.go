@@ -109,13 +109,17 @@ func (c *cache) dial() *rawConn {
 	return &rawConn{t: c.t, conn: conn}
 }
 
-// dialClient returns a connection of a client under test. Small segments keep the kernel from buffering a megabyte for the endpoint.
+// dialClient returns a connection of a client under test. Small segments and a small window keep the kernel from buffering a
+// megabyte for the endpoint.
 func (c *cache) dialClient() *rawConn {
 	if c.clients == c.Node {
 		return c.dial()
 	}
 	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
-		return raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 4000) })
+		return raw.Control(func(fd uintptr) {
+			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 1460)
+			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 16<<10)
+		})
 	}}
 	conn, err := dialer.Dial("tcp", c.clients.Addr())
 	require.NoError(c.t, err)
