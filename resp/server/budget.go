@@ -104,6 +104,11 @@ func (c *Conn) sharedChunk(reply []byte) chunk {
 
 // chargeIfLarge counts large buffers before the round ends, because the next client's turn depends on them.
 func (c *Conn) chargeIfLarge() {
+	if c.waits > 0 && !c.busy() { // Out still refers to the buffers of a discarded reply, and a round can discard many
+		if c.queueFull(); c.Pending() == 0 {
+			c.loop.releaseOutput(c)
+		}
+	}
 	if c.Out.Len()+cap(c.in) >= budget.Small {
 		c.queueFull()
 		c.chargeNow()
