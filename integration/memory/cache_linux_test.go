@@ -33,8 +33,11 @@ const (
 	// outsideBytes allows for what the manual lists as outside the bound: running commands, and strings that change while they are
 	// being sent. An overloaded machine collects them late. It does not grow with the data.
 	outsideBytes = 32 << 20
-	// maxWorkingBytes is the budget of 7 MB, the overdraft, and three replies on each of four loops, at 1.3 MB a reply.
-	maxWorkingBytes = 24 << 20
+	// maxWorkingBytes is the budget of 50 MB, its margin of 4 MB, the overdraft, and three replies on each of four loops, at 1.3 MB a reply.
+	maxWorkingBytes = 71 << 20
+
+	// The percentage of the keys that must remain beside slow clients, and beside clients that need no memory of their own.
+	keptForSlowClients, keptForSharing = 70, 95
 )
 
 // cache is a node that is full of small keys with an expiry time. It evicts only those.
@@ -45,8 +48,11 @@ type cache struct {
 	maxMB  int
 	bound  int   // of the manual, plus outsideBytes
 	keys   int64 // when it became full
+	kept   int64 // the percentage of keys that must remain
 	writer *rawConn
 	next   int // of the small keys
+
+	exports int // calls of export
 
 	// In a cluster, the clients under test use the endpoint, and the small keys have a hash tag.
 	clients *proc.Node
@@ -103,13 +109,17 @@ func (c *cache) dial() *rawConn {
 	return &rawConn{t: c.t, conn: conn}
 }
 
-// dialClient returns a connection of a client under test. Small segments keep the kernel from buffering a megabyte for the endpoint.
+// dialClient returns a connection of a client under test. Small segments and a small window keep the kernel from buffering a
+// megabyte for the endpoint.
 func (c *cache) dialClient() *rawConn {
 	if c.clients == c.Node {
 		return c.dial()
 	}
 	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
-		return raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 4000) })
+		return raw.Control(func(fd uintptr) {
+			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 1460)
+			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 16<<10)
+		})
 	}}
 	conn, err := dialer.Dial("tcp", c.clients.Addr())
 	require.NoError(c.t, err)
@@ -146,7 +156,7 @@ func (c *cache) writeUntil(what string, keys int, done func() bool) {
 		require.True(c.t, time.Now().Before(deadline), "%s: timeout", what)
 		last = done()
 		c.write(keys)
-		require.GreaterOrEqual(c.t, c.MustReply("DBSIZE").Int, c.keys*95/100, "%s: keys", what)
+		require.GreaterOrEqual(c.t, c.MustReply("DBSIZE").Int, c.keys*c.kept/100, "%s: keys", what)
 		require.LessOrEqual(c.t, rss.Peak(c.Node), c.bound, "%s: memory", what)
 		require.LessOrEqual(c.t, c.number("memory", "mem_working"), maxWorkingBytes**scale, "%s: working memory", what)
 		if !last {
@@ -155,8 +165,23 @@ func (c *cache) writeUntil(what string, keys int, done func() bool) {
 	}
 }
 
-// many clients with a megabyte each need three times the budget.
+// many clients with a megabyte each exceed maxWorkingBytes after occupy. Without it, that takes three times as many.
 const many = 24
+
+// export returns a read of more than a megabyte. Each has another length, so that the endpoint cannot share the replies.
+func (c *cache) export() string {
+	c.exports++
+	return fmt.Sprint("GETRANGE string ", c.exports%10_000, " -1")
+}
+
+// occupy has stalled clients take nearly all of the budget until the test ends, so that a small crowd exhausts it.
+func (c *cache) occupy() {
+	for c.number("memory", "mem_working") < 48<<20**scale {
+		conn := c.dialClient().do("CLIENT NO-EVICT ON").send(c.export()).conn
+		_, err := conn.Read(make([]byte, 1))
+		require.NoError(c.t, err)
+	}
+}
 
 // crowd has several clients send a request. They read nothing until the server has answered or delayed them all. Then some
 // leave, and the others must get their replies.
@@ -194,8 +219,8 @@ func (c *cache) crowdOn(dial func() *rawConn, what string, requests [][]byte, re
 	close(read)
 	c.writeUntil(what, 20, func() bool { return len(results) == staying })
 	for range staying {
-		// A search is refused instead of delayed. On an overloaded machine, this test itself can be the stalled client.
-		if err := <-results; err != nil && !strings.HasPrefix(err.Error(), "OOM The running search queries") {
+		// On an overloaded machine, this test itself can be the stalled client.
+		if err := <-results; err != nil {
 			evicted++
 			require.GreaterOrEqual(c.t, c.number("stats", "evicted_clients"), evicted, "%s: %v", what, err)
 		}
