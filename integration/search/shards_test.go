@@ -126,7 +126,7 @@ func TestCountsWhileSlotsMove(t *testing.T) {
 
 		migrate(1, "{b}session", "COPY") // on both shards, as in the middle of MIGRATE
 		require.Equal(t, "1", endpoints[2].DoIn(1, "DBSIZE"))
-		require.Regexp(t, "^keys=1,expires=1,", endpoints[2].Info("db1"))
+		require.Regexp(t, "^keys=1,expires=1,", proc.Field(endpoints[2].Must("INFO", "keyspace"), "db1"))
 		migrate(1, "{b}session", "REPLACE")
 
 		for _, key := range source.MustReply("CLUSTER", "GETKEYSINSLOT", open, orders).Texts() {
