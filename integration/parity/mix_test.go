@@ -52,7 +52,7 @@ func (a *actor) String() string { return fmt.Sprintf("%s (%v)", a.name, a.host) 
 // workload adds an application to a mix. Its keys and channels begin with id.
 type workload func(m *mix, id string)
 
-// drawMix draws the node, a cache on a fast host, some of the common workloads, and at least one of extra, if there are any.
+// drawMix draws the node, two caches on fast hosts, some of the common workloads, and at least one of extra, if there are any.
 func drawMix(seed uint64, extra []workload) *mix {
 	m := &mix{rand: rand.New(rand.NewPCG(seed, uint64(len(extra))))}
 	m.full = m.rand.IntN(4) > 0
@@ -69,7 +69,7 @@ func drawMix(seed uint64, extra []workload) *mix {
 		m.shards = pick(m, 0, 3, 3)
 	}
 
-	m.actors = append(m.actors, cacheClient("web", host{}, pick(m, 2*kb, 100*kb)))
+	m.actors = append(m.actors, cacheClient("sessions", host{}, 2*kb), cacheClient("web", host{}, 100*kb))
 	for i := range 3 + m.rand.IntN(4) {
 		from := commonWorkloads
 		if i < len(extra) {
@@ -88,8 +88,9 @@ func (m *mix) String() string {
 func pick[T any](m *mix, choices ...T) T { return choices[m.rand.IntN(len(choices))] }
 
 func (m *mix) drawHost() host {
-	return pick(m, host{}, host{bytesPerSecond: pick(m, 2*mb, 3*mb)},
-		host{pauseAt: time.Duration(m.rand.IntN(1500)) * time.Millisecond, pause: pick(m, 3*time.Second, 7*time.Second, 8*time.Second)})
+	slow := host{bytesPerSecond: pick(m, mb, 2*mb)}
+	pausing := host{pauseAt: pick(m, 0, time.Duration(m.rand.IntN(1500))*time.Millisecond), pause: pick(m, 3*time.Second, 7*time.Second, 8*time.Second)}
+	return pick(m, host{}, slow, slow, pausing, pausing)
 }
 
 // reserve reports whether size more bytes without an expiry fit, and counts them if so.

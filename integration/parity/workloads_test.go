@@ -14,7 +14,7 @@ import (
 
 // commonWorkloads run on Redis too. A workload that appears twice is drawn twice as often.
 var commonWorkloads = []workload{
-	caches, uploads, queue, queue, scripts, scripts, transactions, pipelines, exports, exports, subscribers, subscribers, tracking,
+	caches, uploads, queue, queue, scripts, scripts, transactions, pipelines, exports, exports, exports, subscribers, subscribers, tracking,
 }
 
 const tick = 50 * time.Millisecond
@@ -166,7 +166,7 @@ func pipelines(m *mix, id string) {
 // exports read a large collection with one command.
 func exports(m *mix, id string) {
 	const size = 4 * kb
-	key, count := id+":orders", pick(m, 2*mb, 6*mb, 10*mb)/size
+	key, count := id+":orders", pick(m, 2*mb, 8*mb, 10*mb)/size
 	if !m.reserve(count * size) {
 		return
 	}
@@ -179,7 +179,7 @@ func exports(m *mix, id string) {
 	} else {
 		m.addList(key, count, size)
 	}
-	for i := range 1 + m.rand.IntN(3) {
+	for i := range 2 + m.rand.IntN(2) {
 		m.actors = append(m.actors, &actor{name: fmt.Sprintf("%s export %d, %s of %d MB", id, i, read[0], count*size/mb), host: m.drawHost(),
 			holds: count * size, repeatable: true, run: func(s *session) {
 				for range s.every(2 * time.Second) {
