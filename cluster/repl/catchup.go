@@ -97,6 +97,16 @@ func (l *link) hasDataUpTo(ms int64) {
 	l.e.downSince = max(l.e.downSince, ms)
 }
 
+// loadedSnapshotOf shortens the downtime to the age of a loaded snapshot. A replica that was never up keeps reporting none: after a
+// long first sync, Sentinel would otherwise reject it, and prefer a replica that has no data.
+func (l *link) loadedSnapshotOf(ms int64) {
+	l.e.mu.Lock()
+	defer l.e.mu.Unlock()
+	if l.e.downSince != 0 {
+		l.e.downSince = max(l.e.downSince, ms)
+	}
+}
+
 func (l *link) becomeCurrent() {
 	l.e.mu.Lock()
 	defer l.e.mu.Unlock()

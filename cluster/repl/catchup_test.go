@@ -121,13 +121,17 @@ func TestAppliedRoundShortensTheDowntime(t *testing.T) {
 	require.Greater(t, l.e.downSince, int64(1))
 }
 
-func TestLoadedSnapshotShortensTheDowntime(t *testing.T) {
+func TestLoadedSnapshotOnlyShortensTheDowntime(t *testing.T) {
 	const emptySnapshot, unfinishedRound = "$18\r\nREDIS0010\xff\x00\x00\x00\x00\x00\x00\x00\x00", "=100\r\n"
-	r := freshNode(t)
-	r.e.downSince = 1
-	follow(t, r.start(), newFakePrimary(t, emptySnapshot+unfinishedRound))
-	r.logged("Connection with master lost")
-	seconds, err := strconv.Atoi(r.field("master_link_down_since_seconds"))
-	require.NoError(t, err)
-	require.Less(t, seconds, 3600)
+	downtimeAfterSync := func(downSince int64) int {
+		r := freshNode(t)
+		r.e.downSince = downSince
+		follow(t, r.start(), newFakePrimary(t, emptySnapshot+unfinishedRound))
+		r.logged("Connection with master lost")
+		seconds, err := strconv.Atoi(r.field("master_link_down_since_seconds"))
+		require.NoError(t, err)
+		return seconds
+	}
+	require.Less(t, downtimeAfterSync(1), 3600)
+	require.Equal(t, -1, downtimeAfterSync(0), "the link was never up")
 }

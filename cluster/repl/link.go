@@ -522,12 +522,12 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 		}
 		e.emit(EvLink, "Full resync from master: %s:%d", newID, newOffset)
 		if rest, err = l.fullSync(in, newID, newOffset); err == nil {
-			l.hasDataUpTo(answeredAt)
+			l.loadedSnapshotOf(answeredAt)
 		}
 		return conn, rest, err
 	case word == "+"+dualSyncReply:
 		if from, err = l.dualSync(in, conn); err == nil {
-			l.hasDataUpTo(answeredAt)
+			l.loadedSnapshotOf(answeredAt)
 		}
 		return from, nil, err
 	case word == "+CONTINUE" && valid:
