@@ -78,6 +78,7 @@ tagged_tests() {
       kind = package ~ /integration\/(apps|availability|system)$/ ? "timed" : "patient"
     }
     test && /node-timeout[", ]+[1-4]?[0-9][0-9][0-9][^0-9]|nodeTimeoutMs/ { kind = "timed" }
+    test && /[ \t(](failover|newUndecidedShards|startEndpoints)\(t[,)]/ { kind = "timed" } # helpers that set one
     test && /^}|^func .*}$/ { print kind, package, test; test = "" }'
 }
 

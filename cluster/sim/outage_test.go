@@ -58,7 +58,7 @@ func TestOutagesNeedOrderedCopies(t *testing.T) {
 	}
 }
 
-func TestColdStartWithOutdatedVoter(t *testing.T) {
+func TestSimulatedColdStartWithOutdatedVoter(t *testing.T) {
 	eachKept(t, "testdata/cold-start-with-outdated-voter.plan", func(_ string, kept Plan) {
 		runSeeds(t, seedCount(200, 24), func(variant uint64) Plan {
 			pl, r := kept.with(func(p *Params) { p.Strict = variant%2 == 0 }), stream(variant, forFaults)
