@@ -67,12 +67,13 @@ type census struct {
 	correction map[int]keyCount
 }
 
-// countKeys runs argv on all shards for a client's command cmd.
-func countKeys(ctx context.Context, c *endpoint.Client, cmd *command.Command, argv [][]byte) (result census, _ error) {
+// countKeys runs argv on all shards for a client's command cmd. Without exact, it does not list the moving keys, which delays the
+// shards' other clients, and may count some twice.
+func countKeys(ctx context.Context, c *endpoint.Client, cmd *command.Command, argv [][]byte, exact bool) (result census, _ error) {
 	err := untilSettled(ctx, c, func() (bool, error) {
 		agreed := true
 		settled, err := withCoverage(ctx, c, func(shards []endpoint.Shard, open bool) (err error) {
-			if open {
+			if open && exact {
 				// A node before release 0.6.0 cannot list its moving keys.
 				if result, agreed, err = countMoving(ctx, c, shards, cmd, argv); !errors.Is(err, resp.ErrSyntax) {
 					return err

@@ -40,7 +40,7 @@ func info(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 		ctx, cancel = context.WithTimeout(ctx, keyspaceWait)
 		defer cancel()
 	}
-	counts, err := countKeys(ctx, c, u.Commands[0].Cmd, [][]byte{call.Argv[0], []byte("keyspace")})
+	counts, err := countKeys(ctx, c, u.Commands[0].Cmd, [][]byte{call.Argv[0], []byte("keyspace")}, named) // clients send a plain INFO as they connect
 	rows := sumKeyspace(counts)
 	if err != nil && named {
 		return err

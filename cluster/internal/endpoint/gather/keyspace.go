@@ -15,7 +15,7 @@ import (
 )
 
 func dbSize(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
-	counts, err := countKeys(ctx, c, u.Commands[0].Cmd, u.Commands[0].Argv)
+	counts, err := countKeys(ctx, c, u.Commands[0].Cmd, u.Commands[0].Argv, true)
 	keys := counts.correction[c.DB()].keys
 	for _, reply := range counts.replies {
 		keys += reply.Int
