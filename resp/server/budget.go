@@ -209,6 +209,9 @@ func (l *Loop) checkStall(c *Conn) {
 	case c.progressMs == 0 || progress != c.progress:
 		c.progress, c.progressMs = progress, l.NowMs
 	}
+	if b.Waiting() > 0 && c.hasKeptReply() && !c.uploading { // its reply is outside the bound, and may take any time to read
+		b.SetActive(&c.charges, false)
+	}
 	var holding int64
 	if c.progressMs != 0 && l.NowMs-c.progressMs >= stalledMs && b.Exhausted() {
 		if b.Waiting() > 0 {
