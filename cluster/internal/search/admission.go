@@ -102,14 +102,14 @@ func (c *call) admitCursor(k *cursor) error {
 	return shortage(func() bool { return open.Load()+bytes <= c.s.queryLimit() })
 }
 
-// awaitGrowth waits until the cursors are within their limit, so that k may grow.
+// awaitGrowth waits until k may grow: the cursors are within their limit, or k is the one that may exceed it.
 func (c *call) awaitGrowth(k *cursor) error {
-	fits := func() bool { return c.s.memory.cursors.Load() <= c.s.queryLimit() }
-	switch {
-	case fits():
-		return nil
-	case k.bytes() > c.s.queryLimit():
-		return errQueryMemory
+	memory := &c.s.memory
+	mayGrow := func() bool {
+		return memory.cursors.Load() <= c.s.queryLimit() || memory.growing.Load() == &k.budget || memory.growing.CompareAndSwap(nil, &k.budget)
 	}
-	return c.await(fits)
+	if mayGrow() {
+		return nil
+	}
+	return c.await(mayGrow)
 }

@@ -113,3 +113,24 @@ func TestNewCursorWaitsForOpenCursors(t *testing.T) {
 	require.NoError(t, (<-next).Err())
 	require.LessOrEqual(t, r.QueryBytes(), int64(minQueryBytes))
 }
+
+func TestSortedCursorsAtTheLimitGrowOneAfterTheOther(t *testing.T) {
+	r := newShop(t)
+	var open [2]*cursor
+	for i := range open {
+		open[i] = &cursor{budget: budget{s: r.Service, part: &r.memory.cursors}}
+		open[i].budget.set(minQueryBytes * 3 / 4)
+	}
+	grow := func(k *cursor) <-chan resp.Value {
+		return r.start(t.Context(), "FT.CURSOR READ", func(c *call) error { return c.awaitGrowth(k) })
+	}
+	require.NoError(t, (<-grow(open[0])).Err())
+	second := grow(open[1])
+	r.awaitWaiters(1)
+	require.NoError(t, (<-grow(open[0])).Err())
+	require.Empty(t, second)
+
+	open[1].budget.set(2 * minQueryBytes) // so that only the end of the first lets it continue
+	open[0].budget.release()
+	require.NoError(t, (<-second).Err())
+}

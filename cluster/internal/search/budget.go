@@ -16,6 +16,9 @@ const (
 type queryMemory struct {
 	total             atomic.Int64
 	priority, cursors atomic.Int64 // parts of total
+	// growing is the budget of the one cursor that may grow while the cursors exceed their limit, until it is released. Sorted cursors
+	// would otherwise wait for each other.
+	growing atomic.Pointer[budget]
 }
 
 // budget is the memory of one query or cursor.
@@ -64,7 +67,11 @@ func (b *budget) add(bytes int64) {
 // set counts memory that another budget has just released, so it cannot fail.
 func (b *budget) set(bytes int64) { b.count(bytes - b.held.Swap(bytes)) }
 
-func (b *budget) release() { b.set(0) }
+func (b *budget) release() {
+	if b.set(0); b.s.memory.growing.Load() == b {
+		b.s.memory.growing.Store(nil)
+	}
+}
 
 func (b *budget) count(bytes int64) {
 	if b.s.memory.total.Add(bytes); b.part != nil {

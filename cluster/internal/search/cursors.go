@@ -146,6 +146,10 @@ func (c *call) readCursor(id int64, k *cursor, def *catalog.Index, reader *clien
 		defer c.limit(k.pager.question.request.Timeout)()
 		var err error
 		if k.answer.Len() == 0 && k.pager.question.request.Sorted() { // it keeps a hash for each delivered row
+			if k.bytes() > c.s.queryLimit() {
+				k.budget.release()
+				return errQueryMemory
+			}
 			err = c.awaitGrowth(k)
 		}
 		if err == nil {
