@@ -103,7 +103,7 @@ func (m *slotMove) fillSlot(s slot.Slot, n, size int) {
 	require.Equal(m.T, "1", m.source.Do("EVAL", fill, 1, tagOf(s), n, size))
 }
 
-// newMoveIntoCache returns a move whose target is a nearly full cache of about 20 MB, so its allowance is about 1 MB.
+// newMoveIntoCache returns a move whose target is a nearly full cache with 20 MB of keys, so its allowance is 1 to 1.5 MB.
 func newMoveIntoCache(t *testing.T) *slotMove {
 	m := newSlotMove(t, 0, "--save", "", "--repl-backlog-size", "64kb")
 	m.fillShard(m.target, "t", 2000)
@@ -150,8 +150,9 @@ func TestPlainCommandsMoveLargeJobsIntoACache(t *testing.T) {
 func TestToolHalvesAJobThatItUnderestimated(t *testing.T) {
 	t.Parallel()
 	m := newMoveIntoCache(t)
+	allowance := m.target.Number("maxmemory") / 20
 	for s := range slot.Slot(4) {
-		m.fillSlot(s, 4, 100000)
+		m.fillSlot(s, 4, allowance/10) // two slots fit into the allowance, and four do not
 	}
 	m.fillSlot(100, 5000, 1)
 	m.source.Must("ACL", "SETUSER", "default", "-cluster|slot-stats") // the tool estimates from the average key size
