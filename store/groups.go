@@ -181,7 +181,7 @@ func (r *Regrouping) Cancel() {
 	t.eachStripe(func(st *stripe) { st.regrouping = nil })
 }
 
-// Finish moves the keys to their new slots and installs the groups. REQUIRES: BeginAll; Scan has returned true.
+// Finish moves the keys to their new slots, installs the groups and notifies the observer. REQUIRES: BeginAll; Scan has returned true.
 func (r *Regrouping) Finish(t *Txn) {
 	t.requireAll()
 	t.rearranging()
@@ -198,6 +198,7 @@ func (r *Regrouping) Finish(t *Txn) {
 	r.s.groups.current.Store(r.to)
 	r.s.groups.epoch.Add(1)
 	r.s.generation.Add(1)
+	t.ReportKeys()
 }
 
 // moveToSlot moves an entry, if it exists, without copying a large value or an object.

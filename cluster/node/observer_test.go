@@ -9,7 +9,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store"
@@ -176,4 +178,33 @@ func TestObserverSeesASlotMove(t *testing.T) {
 			m.update(func() { require.True(t, m.wasHidden.Has(moved) && m.hidden.Empty()) })
 		}
 	}
+}
+
+// pausingObserver calls pause before it passes on a changed key.
+type pausingObserver struct {
+	*mirror
+	pause func()
+}
+
+func (o pausingObserver) KeyChanged(db int, e store.Entry) {
+	o.pause()
+	o.mirror.KeyChanged(db, e)
+}
+
+// A search trusts the slots of its documents if the shard has the digest of the entry node.
+func TestDigestOfNewGroupsFollowsTheObserver(t *testing.T) {
+	t.Parallel()
+	n := form(t, 1)[0]
+	c := n.dial()
+	eventually(t, func() bool { return c.do("SET", "shop:1", "v") == "OK" }, "the node serves")
+	digests := make(chan uint64, 1)
+	n.store.Observe(pausingObserver{mirrorOf(n), func() {
+		go func() {
+			digest, _ := n.cluster().groups.Digest()
+			digests <- digest
+		}()
+		assert.Never(t, func() bool { return len(digests) > 0 }, 100*time.Millisecond, time.Millisecond)
+	}})
+	eventually(t, func() bool { return c.do("KEYGROUP", "ADD", "shop", "shop:") == "OK" }, "the group is added")
+	require.Equal(t, n.store.Groups().Digest(), <-digests)
 }

@@ -70,6 +70,7 @@ type Service struct {
 		// reserving fences the keys of the configured groups in a new cluster, where one early key would prevent its group.
 		reserving bool
 		offer     offer
+		announced *slot.Groups  // the store's groups, once its observer knows the keys that they have moved
 		problem   string        // why the configured or inherited groups have not been added
 		changed   chan struct{} // closed and replaced by update
 	}
@@ -81,7 +82,7 @@ func New(d Deps) *Service {
 	s.Advisor.seen.Store(new([]access))
 	s.Advisor.costly.Store(new([]string))
 	s.life, s.stop = context.WithCancel(context.Background())
-	s.mu.changed = make(chan struct{})
+	s.mu.changed, s.mu.announced = make(chan struct{}), d.Store.Groups()
 	return s
 }
 
@@ -131,10 +132,19 @@ func (s *Service) Commits() (count uint64, changing bool) {
 
 // Digest identifies the groups of the store. It reports false while they come from the data files of another cluster: nodes may
 // then differ for good, but no key moves between shards.
+//
+// It waits for the end of a switch, so that a search never sees new groups with the old slots of its documents. The switch holds all
+// stripes, so a caller that holds one never waits.
 func (s *Service) Digest() (digest uint64, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.deps.Store.Groups().Digest(), s.mu.machine.Inherited() == nil
+	for s.mu.announced != s.deps.Store.Groups() {
+		changed := s.mu.changed
+		s.mu.Unlock()
+		<-changed
+		s.mu.Lock()
+	}
+	return s.mu.announced.Digest(), s.mu.machine.Inherited() == nil
 }
 
 // Wake reports a new view.

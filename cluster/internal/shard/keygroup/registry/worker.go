@@ -188,7 +188,7 @@ func (w *worker) install() {
 	}
 	w.units.Regroup(time.Now().UnixMilli(), w.regrouping, func() {
 		w.deps.Installed(target)
-		w.Wake()
+		w.update(func(*keygroup.Machine) { w.mu.announced = w.deps.Store.Groups() })
 	})
 	w.regrouping = nil
 	w.Advisor.forgetGrouped()
