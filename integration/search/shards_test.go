@@ -148,6 +148,7 @@ func TestCountAsksForARetryWhileALargeSlotIsOpen(t *testing.T) {
 	target.MustRetry("CLUSTER", "SETSLOT", open, "IMPORTING", source.ID)
 	source.MustRetry("CLUSTER", "SETSLOT", open, "MIGRATING", target.ID)
 	require.Regexp(t, "^-TRYAGAIN", endpoints[0].Do("DBSIZE"))
+	require.Regexp(t, "^keys=100001,", proc.Field(endpoints[0].Must("INFO"), "db0"), "a plain INFO does not list the moving keys")
 	source.Must("DEL", "{b}1")
 	require.Equal(t, "100000", endpoints[0].Do("DBSIZE"))
 }

@@ -128,8 +128,9 @@ func (u Usage) runtimeLimit(needed int64) int64 {
 	if budget >= Unlimited/2 {
 		return Unlimited
 	}
-	room := Footprint(budget) - executableBytes - u.Arena - u.Dirty - budget/marginShare - min(u.Overhead, budget/4)/4 // clients can replace their buffers between two steps
-	if needed > 2*room {                                                                                               // the bound does not cover this memory, so collecting more often would only cost CPU
+	turnover := min(u.Overhead, budget/4) / 4 // clients can replace their buffers between two steps
+	room := Footprint(budget) - executableBytes - u.Arena - u.Dirty - budget/marginShare - turnover
+	if needed > 2*room { // the bound does not cover this memory, so collecting more often would only cost CPU
 		return Unlimited
 	}
 	return max(room, needed+max(u.headroom()/2, leastHeadroom, needed/4))
