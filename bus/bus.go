@@ -19,11 +19,11 @@
 // # Sizes of frames, in bytes (measured by TestFrameSizes, which fails when this table is wrong)
 //
 //	message                                     bytes
-//	ping, no news                                 171
-//	ping, 6 node rows                             843
-//	lease request                                 172
-//	vote request                                  189
-//	accept, record of 3 members                   273
+//	ping, no news                                 179
+//	ping, 6 node rows                             851
+//	lease request                                 180
+//	vote request                                  197
+//	accept, record of 3 members                   281
 //	node row alone                                112
 //	table hashes (64 buckets)                     633
 //	publish, 16-byte channel, 64-byte payload     141
@@ -362,6 +362,12 @@ type Stat struct {
 	// Marker is the last marker that the copy has applied. It is zero, and Foreign is true, if that marker is another shard's.
 	Marker  Marker
 	Foreign bool
+	// Recent is true if the copy is whole, and was replicating or serving within cluster-replica-validity-factor.
+	Recent bool
+	// Cache is true if an async primary has neither save points nor an AOF. A successor must then reach only Needed, which follows
+	// the shard's last move of slots or key groups, and the end of any file that the primary has.
+	Cache  bool
+	Needed Position
 }
 
 // Position returns where the copy ends.

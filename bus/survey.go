@@ -26,6 +26,9 @@ type Report struct {
 	SlotsMoved bool
 	// Absences lists the shard's failed nodes that fell silent before that renewal.
 	Absences []Absence
+	// Cache and Needed repeat the Stat with which the primary of Rec last renewed its lease.
+	Cache  bool
+	Needed Position
 }
 
 // Absence says for how long a primary served without a node.

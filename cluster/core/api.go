@@ -247,6 +247,12 @@ type Local struct {
 	UnmarkedFiles bool
 	// Attached counts the live replication connections that may come from nodes of the shard, including those in a full sync.
 	Attached int
+	// Cache is true if the node has neither save points nor an AOF. FilesEnd is where a file ends that it has nevertheless, as
+	// from SAVE or a full sync.
+	Cache    bool
+	FilesEnd bus.Position
+	// Moving is true if slots or key groups are being moved, or the key groups have changed since the previous report.
+	Moving bool
 }
 
 // Effects is what must happen now, in field order.
@@ -489,7 +495,7 @@ const (
 	EvEra     // the voters are replaced without a majority of them
 	EvMixed   // another node is in strict mode and this one is not, or the other way round
 	EvRestore // replaced data files are, or are not, served
-	EvForfeit // this node's copy no longer counts as complete
+	EvForfeit // this node's copy no longer counts as complete, or an election gives up that of a primary without files
 	// EvSharedTimeout reports that a departure has stopped waiting for the shared state.
 	EvSharedTimeout
 )

@@ -39,6 +39,7 @@ type rankedCopy struct {
 	restored bool // an operator has replaced its files
 	intact   bool // it has lost nothing that its node acknowledged
 	binding  bool // it is what an async primary saved at a clean stop, so the winner must reach it
+	recent   bool // see bus.Stat.Recent
 
 	mayReturn bool // the node is silent, but not yet for surveyor.patience
 	hadTurn   bool // the node has been free to win for surveyor.turn
@@ -71,6 +72,9 @@ type shardCopies struct {
 	anyAge bool
 	// overdue is true once the primary of rec has been out of service for T.
 	overdue bool
+	// cache and needed are what the primary of rec last told the voters; see bus.Stat.Cache.
+	cache  bool
+	needed bus.Position
 }
 
 func (s *shardCopies) find(id bus.NodeID) *rankedCopy {
@@ -92,7 +96,7 @@ func (s *shardCopies) awaited(c *rankedCopy) *rankedCopy {
 		return first
 	}
 	for _, o := range s.copies {
-		if o.mayReturn || c.empty && !o.empty && o.compare(c) > 0 {
+		if o.mayReturn && !s.givesUp(c, o) || c.empty && !o.empty && o.compare(c) > 0 {
 			return o
 		}
 	}
@@ -102,6 +106,16 @@ func (s *shardCopies) awaited(c *rankedCopy) *rankedCopy {
 // complete reports whether c is intact or reaches an intact copy.
 func (s *shardCopies) complete(c *rankedCopy) bool {
 	return c.intact || s.fenced && slices.ContainsFunc(s.copies, func(o *rankedCopy) bool { return o.intact && c.reaches(o) })
+}
+
+// givesUp reports whether o is a failed primary without files, which the candidate c need not wait for. Waiting would save
+// nothing, unless that node is only cut off.
+func (s *shardCopies) givesUp(c, o *rankedCopy) bool {
+	failed := o.evidence == unknown || o.exit != nil && !o.exit.Saved
+	if s.strict || !s.cache || o.member.ID != s.rec.Primary.ID || !failed || c.position.Compare(s.needed) < 0 {
+		return false
+	}
+	return c.recent || slices.ContainsFunc(s.copies, func(r *rankedCopy) bool { return r.recent && c.reaches(r) })
 }
 
 // missing is the safety condition, and depends on no timeout. It returns a copy that may hold writes which c lacks and the
@@ -136,7 +150,7 @@ func (s *shardCopies) missing(c *rankedCopy) *rankedCopy {
 	var lacked *rankedCopy
 	for _, id := range needed {
 		switch o := s.find(id); {
-		case o == nil || c.reaches(o):
+		case o == nil || c.reaches(o) || s.givesUp(c, o):
 		case o.evidence != reported:
 			return o
 		case lacked == nil || o.compare(lacked) > 0:

@@ -25,6 +25,12 @@ func positionAt(epoch uint64, offset int64) bus.Position {
 
 func (c *rankedCopy) silence() { *c = rankedCopy{member: c.member, empty: true} }
 
+// failCache silences a primary that has no files.
+func (s *shardCopies) failCache(recent *rankedCopy) {
+	s.copies[0].silence()
+	s.cache, s.needed, recent.recent = true, positionAt(5, 100), true
+}
+
 func (s *shardCopies) winners() (all []*rankedCopy) {
 	for _, c := range s.copies {
 		if c.prospect == ready && s.awaited(c) == nil {
@@ -53,6 +59,30 @@ func TestChoosingACopy(t *testing.T) {
 		"validity factor 0 gives up a primary": func(s shard) *rankedCopy { s.anyAge = true; s.primary.silence(); return s.member },
 		"a node that just fell silent delays":  func(s shard) *rankedCopy { s.outsider.silence(); s.outsider.mayReturn = true; return nil },
 		"a relayed position proves nothing":    func(s shard) *rankedCopy { s.primary.evidence, s.primary.prospect = indirect, later; return nil },
+		"a failed cache is given up at once": func(s shard) *rankedCopy {
+			s.failCache(s.member)
+			s.primary.mayReturn = true
+			return s.member
+		},
+		"a cache that has shut down is given up": func(s shard) *rankedCopy {
+			s.failCache(s.member)
+			s.primary.evidence, s.primary.intact, s.primary.position, s.primary.exit = reported, true, positionAt(5, 200), &bus.Exit{}
+			return s.member
+		},
+		"a cache's higher copy goes first": func(s shard) *rankedCopy {
+			s.failCache(s.member)
+			s.outsider.position.Offset++
+			return s.outsider
+		},
+		"a cache's old copies wait":                func(s shard) *rankedCopy { s.failCache(s.primary); s.primary.recent = false; return nil },
+		"a cache's copy must follow its last move": func(s shard) *rankedCopy { s.failCache(s.member); s.needed.Offset++; return nil },
+		"strict mode awaits a cache":               func(s shard) *rankedCopy { s.failCache(s.member); s.strict = true; return nil },
+		"a cache's keeper is awaited": func(s shard) *rankedCopy {
+			s.failCache(s.member)
+			s.rec.Epoch, s.rec.Keepers = 6, []bus.NodeID{s.outsider.member.ID}
+			s.outsider.silence()
+			return nil
+		},
 		"a restored primary wins with less": func(s shard) *rankedCopy {
 			s.primary.restored, s.primary.position = true, positionAt(1, 1)
 			return s.primary

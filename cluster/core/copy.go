@@ -24,6 +24,8 @@ type copyStatus struct {
 	tooOld   bool   // the age of the copy kept this node from standing at the last check
 	resumed  bool   // see bus.StatResumed
 	ledIn    uint64 // Boot.LedIn
+	lastFed  lastFed
+	move     lastMove
 }
 
 // foreignCopy describes the data that this node held when it last changed shards.
@@ -48,6 +50,8 @@ func (d *localData) validUntil() Mono { return max(d.fedAt, d.listeningSince) + 
 // leaveShard marks the current data as another shard's.
 func (d *localData) leaveShard() {
 	d.synced, d.resumed, d.ledIn, d.restoredFrom = false, false, 0, 0
+	d.lastFed = lastFed{}
+	d.move.begin(d.now)
 	if !d.foreign.held {
 		d.foreign = foreignCopy{held: true, history: d.report.ReplID}
 	}
@@ -90,6 +94,7 @@ func (d *localData) update(report Local, leased bool) {
 	}
 	d.synced = (d.synced || now.LinkUp || leased) && !d.rules.copyBeingReplaced(&now)
 	d.resumed = d.resumed && !now.LinkUp
+	d.trackCache(leased)
 }
 
 // stat describes the copy. It lacks the flags that nodeStatus and leader add.
@@ -104,7 +109,7 @@ func (d *localData) stat() bus.Stat {
 	if l.Marker.Shard == s.Shard {
 		s.Marker = l.Marker.Marker
 	}
-	s.Foreign = s.Marker != l.Marker.Marker
+	s.Foreign, s.Recent = s.Marker != l.Marker.Marker, d.recent(s.Position())
 	if l.Damaged {
 		s.Lost = l.Lost
 	}

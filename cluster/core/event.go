@@ -128,6 +128,16 @@ func electionWithheldEvent(self bus.NodeID, epoch uint64) Event {
 		Text: "not starting an election, because the primary may hold newer data. Restart the primary, or run CLUSTER FAILOVER FORCE here to accept the loss"}
 }
 
+// cacheGivenUpEvent says what a failover to the copy at own may lose. floor is zero if the voters do not know it.
+func cacheGivenUpEvent(base *bus.Rec, own, floor bus.Position) Event {
+	text := fmt.Sprintf("not waiting for the failed primary %s, because it has no data files. The writes after this node's copy (%s) may be lost",
+		base.Primary.ID.Short(), own)
+	if floor.Compare(own) > 0 {
+		text += fmt.Sprintf("; the primary had reached %s", floor)
+	}
+	return Event{Kind: EvForfeit, Node: base.Primary.ID, Epoch: base.Epoch, Text: text}
+}
+
 func voteGrantedEvent(req *bus.VoteReq) Event {
 	return Event{Kind: EvVoteGranted, Node: req.Cand.ID, Epoch: req.Epoch, Reason: req.Reason, Offset: req.Stat.Offset,
 		Text: fmt.Sprintf("shard %s, candidate offset %d, reason: %s", req.Shard.Short(), req.Stat.Offset, describeReason(req.Reason))}

@@ -68,6 +68,9 @@ func (l *leader) confirm(rec *bus.Rec) {
 	if own := all.find(l.self); all.awaited(own) == nil {
 		next := l.successorOf(base)
 		next.ISR, next.Forced = all.nextSet(own), base.Forced || !own.intact || !l.rules.eligible(base, own.member)
+		if primary := all.find(base.Primary.ID); primary != nil && !all.complete(own) && all.givesUp(own, primary) {
+			l.out.emit(cacheGivenUpEvent(base, own.position, all.floor))
+		}
 		l.proposeSelf(rec, base, next)
 	}
 }

@@ -80,6 +80,9 @@ type leaderResult struct {
 func (l *leader) stat() bus.Stat {
 	s := l.status.stat()
 	s.Flags |= flagIf(l.unleased(), bus.StatUnleased)
+	if !l.chosen.isReplica() {
+		s.Cache, s.Needed = l.data.asCache()
+	}
 	return s
 }
 

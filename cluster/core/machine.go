@@ -559,7 +559,8 @@ func (m *Machine) onLocal(l *Local) {
 	} else if (was.Flags^m.me.stat.Flags)&bus.StatStuck != 0 && !l.Starting {
 		m.stuckChanged()
 	}
-	if was.ReplID != m.me.stat.ReplID || was.Marker != m.me.stat.Marker || (was.Flags^m.me.stat.Flags)&bus.StatEmpty != 0 {
+	if was.ReplID != m.me.stat.ReplID || was.Marker != m.me.stat.Marker || was.Cache != m.me.stat.Cache || was.Needed != m.me.stat.Needed ||
+		(was.Flags^m.me.stat.Flags)&bus.StatEmpty != 0 {
 		m.leader.renewNow() // the voters measure my replicas by what my lease says
 	}
 	if was.Flags != m.me.stat.Flags || was.ReplID != m.me.stat.ReplID {

@@ -16,6 +16,7 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 	all := &shardCopies{rules: s.rules, rec: rec, strict: s.cfg.Strict, fenced: s.fenced(rec), overdue: true}
 	last, leaseOver := s.lastRenewal(rec, since), s.leaseOver()
 	all.floor = last.floor
+	all.cache, all.needed = s.cacheClaim(rec, since)
 	var stats []bus.Stat
 	for _, p := range s.members.nodes {
 		if p.row.Shard != s.shard() {
@@ -83,7 +84,7 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 		return c
 	}
 	c.position, c.empty, c.restored = known.Stat.Position(), data.is(bus.StatEmpty), primary && data.is(bus.StatRestored)
-	c.prospect = s.prospectOf(p, known, rec)
+	c.prospect, c.recent = s.prospectOf(p, known, rec), known.Stat.Recent
 	c.damaged, c.servable = data.is(bus.StatDamaged), !data.is(bus.StatDamaged|bus.StatLoading|bus.StatStuck) && !p.leaving()
 	switch {
 	case data.is(bus.StatLoading) && !s.rules.positionKnown(data), s.rules.protectsDamagedCopy(data) && known.Stat.Lost == 0 && !async:

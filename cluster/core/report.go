@@ -49,6 +49,9 @@ func (r *reporter) answer(to bus.NodeID, survey bus.Survey, stat bus.Stat) {
 		renewedAt = reg.floorAt
 		report.Empty = reg.leaseStat.Flags&bus.StatEmpty != 0
 		report.SlotsMoved = reg.slotsMovedAt != 0 && reg.floorAt-reg.slotsMovedAt < r.t()/4
+		if reg.holder == reg.Rec.Primary.ID && reg.leaseEpoch >= reg.Rec.Epoch {
+			report.Cache, report.Needed = reg.leaseStat.Cache, reg.leaseStat.Needed
+		}
 	}
 	ping := &bus.Ping{Reply: true, Stat: stat, Report: report}
 	for _, p := range r.members.nodes {

@@ -723,6 +723,9 @@ func (m *Machine) learnSlots(next slotMap) {
 	had, owned := m.slots.first(m.me.row.Shard)
 	old := m.slots
 	m.slots = next
+	if old.of(m.shard()) != next.of(m.shard()) {
+		m.data.move.begin(m.now)
+	}
 	m.owners.stale, m.viewDirty = true, true
 	m.event(EvSlotMap, bus.NodeID{}, 0, "now at version %d", next.ver)
 	lost, sources := m.redirects.handOn(&old)

@@ -81,6 +81,12 @@ func (c *clusterMode) localReport() core.Local {
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || c.repl.Flushed(),
 		}
 		l.UnmarkedFiles, l.Attached = c.markers.unmarkedFiles(), st.Attached
+		if l.Cache = isCache(c.cfg.Now()); l.Cache {
+			l.FilesEnd = c.markers.cacheFilesEnd(l.Marker)
+		}
+		groups, transit := c.store.GroupsEpoch(), c.ledger.Transit().Slots()
+		l.Moving = groups != c.reportedGroups || c.store.HasOtherGroups() || c.store.MovingKeys() || !transit.Empty()
+		c.reportedGroups = groups
 		l.ReplID, _ = bus.ParseNodeID(st.ID)
 		l.ReplID2, _ = bus.ParseNodeID(st.ID2)
 		l.InSync, l.Caught, l.Late = c.repl.InSync()

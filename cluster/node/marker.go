@@ -33,15 +33,16 @@ type markers struct {
 	syncTo atomic.Int64 // the offset up to which the AOF must be durable
 	parsed atomic.Pointer[parsedMarker]
 
-	peeking     sync.Mutex  // held while filesChanged reads the files; taken before the AOF's locks
-	wasUnmarked atomic.Bool // describes the files at the start or at the last filesChanged; written by New, then under peeking
+	peeking sync.Mutex // held while filesChanged reads the files; taken before the AOF's locks
+	// filesEnd is where the files ended at the start or at the last filesChanged, or nil. Written by New, then under peeking.
+	filesEnd atomic.Pointer[shard.Position]
 }
 
 // append performs shard.TaskMark.
 func (m *markers) append(marker bus.ShardMarker, save shard.Urgency) {
 	v := m.config()
 	release := m.repl.Quiesce() // no snapshot begins between the request and the marker
-	if m.wasUnmarked.Load() && !v.AppendOnly && len(v.Save) == 0 && save != shard.SaveFirst {
+	if isUnmarked(m.filesEnd.Load()) && isCache(v) && save != shard.SaveFirst {
 		m.files.Saver.ForceCheckpoint() // the record names its keepers until this file is replaced
 	}
 	if save == shard.SaveLater {
@@ -104,14 +105,26 @@ func (m *markers) filesChanged() {
 	go func() { // not spawn, because a rewrite can end while the node closes
 		m.peeking.Lock()
 		defer m.peeking.Unlock()
-		m.wasUnmarked.Store(isUnmarked(datadir.PositionOf(m.dir.End())))
+		m.filesEnd.Store(datadir.PositionOf(m.dir.End()))
 	}()
 }
 
 // unmarkedFiles returns core.Local.UnmarkedFiles. An AOF that has its base stores each marker at once.
 func (m *markers) unmarkedFiles() bool {
 	durable, on := m.files.AOF.Fsynced()
-	return m.wasUnmarked.Load() && (!on || durable < 0)
+	return isUnmarked(m.filesEnd.Load()) && (!on || durable < 0)
+}
+
+// isCache reports whether a node has neither save points nor an AOF.
+func isCache(v *Values) bool { return len(v.Save) == 0 && !v.AppendOnly }
+
+// cacheFilesEnd returns core.Local.FilesEnd for a node whose last marker is current.
+func (m *markers) cacheFilesEnd(current bus.ShardMarker) bus.Position {
+	at := m.filesEnd.Load()
+	if at == nil || at.Marker.Shard != current.Shard {
+		return bus.Position{}
+	}
+	return bus.Position{Marker: at.Marker.Marker, Offset: at.Offset}
 }
 
 // unsaved returns core.Local.Unsaved. Read the marker first.

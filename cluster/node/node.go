@@ -173,7 +173,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.commits = n.repl.Commits()
 	n.buildPersistence()
 	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
-	n.markers.wasUnmarked.Store(isUnmarked(n.boot.Files))
+	n.markers.filesEnd.Store(n.boot.Files)
 	n.shard = newShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
 	n.search = newSearch(n)

@@ -80,7 +80,7 @@ func (l loss) objection() string {
 			role = "saved it at a clean stop"
 		case unreplicated && l.couldWin(q):
 			role = "could win instead"
-		case unreplicated:
+		case unreplicated, primary && l.givesUpCache(q):
 		case l.needed(q):
 			role = "must be awaited"
 		case !l.silent(q):
@@ -91,6 +91,16 @@ func (l loss) objection() string {
 		}
 	}
 	return ""
+}
+
+// givesUpCache reports whether the winner may take over from the async primary q, because q keeps no files and cannot serve.
+func (l loss) givesUpCache(q *proc) bool {
+	p, winner := &l.w.p, l.winner
+	recent := func(r *proc) bool {
+		return r.insp.Shard == l.base.Shard && r != q && l.w.now-max(r.fedAt, r.grew) <= p.MaxDataAge+2*p.T
+	}
+	return !p.Strict && q.isCache() && !l.couldWin(q) && winner.data.marker.Shard == l.base.Shard &&
+		(p.MaxDataAge == 0 || !l.w.operated || slices.ContainsFunc(l.w.procs, recent))
 }
 
 // survives reports whether q has the write in a usable copy, and the operator has not given q up.

@@ -131,6 +131,9 @@ func (p *proc) exit(save bool) {
 	}
 }
 
+// isCache reports whether p tells the voters that it keeps no files.
+func (p *proc) isCache() bool { return p.w.p.persistence == memoryOnly && !p.legacy() }
+
 // legacy reports whether p runs release 0.3.0, which neither writes nor reads markers.
 func (p *proc) legacy() bool { return p.cfg.Omit&core.RuleFeatures2 != 0 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
@@ -284,6 +285,10 @@ func (s *server) report() core.Local {
 	l := core.Local{
 		ReplID: d.replid, ReplID2: d.replid2, Second: d.second, Offset: d.offset - d.unmarked, Keys: d.keys,
 		Loading: d.loading, Synced: d.synced, Floor: s.commits.Floor(d.lastWrite), Marker: d.marker, Unsaved: s.unsaved(),
+		Cache: s.p.isCache(), Moving: d.inTransit(),
+	}
+	if files := s.p.files.snapshot; l.Cache && files.marker.Shard == d.marker.Shard {
+		l.FilesEnd = bus.Position{Marker: files.marker.Marker, Offset: files.offset - files.unmarked}
 	}
 	if d.link != nil {
 		l.LinkUp, l.FullSync = d.link.up, !d.link.up

@@ -5,7 +5,7 @@ import "github.com/sextantdb/sextant/bus"
 // frameSize estimates an encoded frame without encoding it; TestSizeEstimate holds it
 // against bus.Codec. Most of a frame is ids of 20 bytes (22 encoded).
 func frameSize(m *bus.Msg) int {
-	const head, id, stat = 53, 22, 98
+	const head, id, stat = 53, 22, 106
 	row := func(r *bus.Row) int { return 76 + len(r.IP) + len(r.Host) + len(r.Name) + 3*len(r.Slots) }
 	rec := func(r *bus.Rec) int { return 58 + 26*len(r.ISR) }
 	spans := func(ss []bus.SlotSpan) (n int) {
