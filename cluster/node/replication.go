@@ -189,6 +189,7 @@ func replOptions(v *Values) repl.Options {
 	o.Tail = repl.TailOptions{
 		Lagging:  v.ReplTail && o.HardLimit == usual.HardLimit && o.SoftLimit == usual.SoftLimit && o.SoftTime == usual.SoftTime,
 		Absent:   v.ReplTail && (o.BacklogBytes == usual.BacklogBytes && (o.SavePoints || v.AppendOnly) || v.ReplTailSize > 0),
+		Brief:    v.ReplTail && o.BacklogBytes == usual.BacklogBytes,
 		MaxBytes: v.ReplTailSize,
 		Persists: o.SavePoints || v.AppendOnly || !o.DisklessSync,
 	}

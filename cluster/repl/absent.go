@@ -60,9 +60,12 @@ type absentReplicas struct {
 }
 
 // add takes over a.hold, which may be nil.
-func (s *absentReplicas) add(a absentReplica) {
+func (s *absentReplicas) add(a absentReplica, o TailOptions) {
 	if a.hold == nil {
 		return
+	}
+	if !o.Absent && !a.recalled {
+		a.hold.KeepInMemory()
 	}
 	if len(s.list) == maxAbsent {
 		s.list[0].hold.Release()
@@ -107,6 +110,9 @@ func (s *absentReplicas) review(shard []string, o *Options, dataBytes, now int64
 		case a.recalled && err == nil && now-a.since <= o.Timeout.Milliseconds():
 			return false
 		case !o.Tail.Absent:
+			if o.Tail.Brief && err == nil && now-a.since <= o.Timeout.Milliseconds() && a.hold.Bytes() <= briefTailLimit {
+				return false
+			}
 		case a.node == "" && a.port == 0 && now-a.since > o.Timeout.Milliseconds(): // there may be no replica
 		case err != nil:
 			why = err.Error()
@@ -136,7 +142,7 @@ func (s *absentReplicas) clear() {
 // announce no port. REQUIRES: e.mu.
 func (r *Replica) updateHoldLocked() {
 	tail := r.e.opts.Load().Tail
-	wanted := (tail.Absent || tail.Lagging && (!r.gone || r.recalled)) && r.state.fed() && r.port != 0 && !r.prePsync && !r.progress.Diverged && !r.noResume
+	wanted := (tail.awaitsAbsent() || tail.Lagging && (!r.gone || r.recalled)) && r.state.fed() && r.port != 0 && !r.prePsync && !r.progress.Diverged && !r.noResume
 	if r.hold != nil && (!wanted || r.hold.Err() != nil) {
 		r.hold.Release()
 		r.hold = nil
@@ -153,7 +159,7 @@ func (r *Replica) leaveLocked() {
 		r.e.absent.add(absentReplica{
 			node: r.member.Node, hosts: []string{r.address()}, port: r.port, last: r.progress,
 			sent: max(r.sent.Load(), r.offered.Load()), since: r.e.deps.Now(), hold: r.hold, recalled: r.recalled,
-		})
+		}, r.e.opts.Load().Tail)
 		r.hold = nil
 	}
 }
@@ -161,12 +167,13 @@ func (r *Replica) leaveLocked() {
 // expectReplicasLocked keeps the stream for the nodes that shared this node's history before it became a primary: the rest of its
 // shard, or outside a cluster the primary of former. former is nil after a restart. REQUIRES: e.mu.
 func (e *Engine) expectReplicasLocked(former *link) {
-	if h, _ := e.Stream.History(); h.ID2 == NoID || !e.opts.Load().Tail.Absent {
+	tail := e.opts.Load().Tail
+	if h, _ := e.Stream.History(); h.ID2 == NoID || !tail.awaitsAbsent() {
 		return
 	}
 	expect := func(a absentReplica) {
 		a.since, a.hold = e.deps.Now(), e.Stream.HoldBacklog()
-		e.absent.add(a)
+		e.absent.add(a, tail)
 	}
 	switch {
 	case e.deps.ClusterMode:

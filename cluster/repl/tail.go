@@ -13,6 +13,7 @@ import (
 type TailOptions struct {
 	Lagging  bool  // keep it for connected replicas that lag, instead of using memory
 	Absent   bool  // keep it for disconnected replicas, up to Options.BacklogTTL
+	Brief    bool  // without Absent, keep a little of it in memory for disconnected replicas, up to Options.Timeout
 	MaxBytes int64 // repl-tail-size; 0 derives it from the size of the data
 	Persists bool  // the node writes snapshots, so the tail leaves room for one
 }
@@ -23,9 +24,14 @@ const (
 	minTailLimit   = 4 << 30
 	// memoryTailLimit is the default on tmpfs, where the files take memory.
 	memoryTailLimit = 64 << 20
+	// briefTailLimit is what TailOptions.Brief keeps. A connected replica that lags may take as much memory.
+	briefTailLimit = 32 << 20
 	// tailRetry is the time without writes after a disk error.
 	tailRetry = 5 * time.Second
 )
+
+// awaitsAbsent reports whether any of the stream is kept for disconnected replicas.
+func (o TailOptions) awaitsAbsent() bool { return o.Absent || o.Brief }
 
 var errTailSize = errors.New("the tail has reached repl-tail-size")
 

@@ -198,3 +198,28 @@ func TestTailEndsWhenAFullSyncIsCheaper(t *testing.T) {
 	}
 	p.logged("a full sync is cheaper")
 }
+
+func TestBriefTailStaysInMemory(t *testing.T) {
+	p, r := newNode(t, func(o *Options) { o.Tail = TailOptions{Lagging: true, Brief: true} }), newNode(t)
+	road, c := proc.NewRoad(t, p.addr()), dial(t, p.addr())
+	follow(t, r, road.Port())
+	for _, missed := range []struct {
+		megabytes int
+		fullSyncs string
+	}{{8, "1"}, {briefTailLimit>>20 + 1, "2"}} {
+		up(t, r)
+		same(t, p, r)
+		proc.Await(t, "the replica is online", func() bool { return strings.Contains(p.field("slave0"), "online") })
+		road.Close()
+		proc.Await(t, "the replica is gone", func() bool { return p.field("connected_slaves") == "0" })
+		writeMegabytes(c, missed.megabytes)
+		if missed.fullSyncs == "2" {
+			proc.Await(t, "the stream is freed", func() bool { return p.e.Stream.HeldBytes() < 3<<20 })
+		}
+		road.Open()
+		up(t, r)
+		same(t, p, r)
+		require.Equal(t, missed.fullSyncs, p.field("sync_full"))
+	}
+	require.Zero(t, p.e.tail.written.Load())
+}

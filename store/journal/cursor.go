@@ -27,6 +27,7 @@ type Cursor struct {
 	closed   bool
 	absent   bool  // it is the position of a detached Hold
 	polling  bool  // that hold is from HoldUntilAck
+	inMemory bool  // see Hold.KeepInMemory
 	lost     error // see Err
 }
 

@@ -73,6 +73,14 @@ func (h *Hold) Detach() {
 	}
 }
 
+// KeepInMemory stops a detached hold from causing writes to the tail. The caller must release it before it grows too large.
+func (h *Hold) KeepInMemory() {
+	h.at.s.lock()
+	defer h.at.s.unlock()
+	h.at.inMemory = true
+	h.limit += h.at.s.size // counted now includes the backlog
+}
+
 // Release ends the hold. It may be called more than once.
 func (h *Hold) Release() {
 	s := h.at.s

@@ -144,7 +144,7 @@ func (c *Cursor) Buffered() (bytes, counted int64) {
 
 func (c *Cursor) inTail() bool    { return !c.ended && c.pos < c.b.start }
 func (c *Cursor) buffered() int64 { return max(c.s.offset-max(c.pos, c.b.start), 0) }
-func (c *Cursor) offloads() bool  { return c.absent || c.s.disk.connected }
+func (c *Cursor) offloads() bool  { return !c.inMemory && (c.absent || c.s.disk.connected) }
 
 func (c *Cursor) counted() int64 {
 	if !c.offloads() {

@@ -591,7 +591,7 @@ func directives() []*directive {
 			"Seconds without replicas after which the backlog is freed; 0 disables this. A cluster node never frees it. Also how long any node keeps the tail for a disconnected replica."),
 		flag("repl-tail", "", true, mutable,
 			func(v *Values) *bool { return &v.ReplTail },
-			"Keep the replication stream on disk for replicas that lag or are disconnected, so that they need no full sync. Without save points or an AOF, disconnected replicas need repl-tail-size too."),
+			"Keep the replication stream on disk for replicas that lag or are disconnected, so that they need no full sync. Without save points or an AOF, disconnected replicas get only 32 MB of memory unless repl-tail-size is set."),
 		integer("repl-tail-size", "", memory, 0, math.MaxInt64, 0, mutable,
 			func(v *Values) *int64 { return &v.ReplTailSize },
 			"Disk space for the replication tail; 0 is eight times the data, and 4gb at least. Free space also limits it."),
