@@ -252,3 +252,33 @@ func TestScriptDelaysOnlyTheClientsOfItsStripe(t *testing.T) {
 	eventually(t, func() bool { return other.do("GET", "{a}left") == "x y" }, "the write of the closed connection runs")
 	require.Equal(t, "2", other.do("GET", "{a}n"))
 }
+
+func TestRoleChangeBesideAnEndlessScriptAnswersBusy(t *testing.T) {
+	t.Parallel()
+	for name, requests := range map[string]func(replid string) [][]string{
+		"REPLICAOF":      func(string) [][]string { return [][]string{{"REPLICAOF", "NO", "ONE"}} },
+		"in EXEC":        func(string) [][]string { return [][]string{{"MULTI"}, {"REPLICAOF", "NO", "ONE"}, {"EXEC"}} },
+		"PSYNC FAILOVER": func(replid string) [][]string { return [][]string{{"PSYNC", replid, "1", "FAILOVER"}} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := serve(t, "event-loops", "2", "busy-reply-threshold", "500")
+			script := s.dial()
+			script.do("REPLICAOF", "127.0.0.1", strconv.Itoa(proc.FreePort(t)))
+			c := s.dial()
+			all := requests(c.info("master_replid"))
+			for _, words := range all[:len(all)-1] {
+				c.do(words...)
+			}
+			t.Cleanup(s.disp.EndScripts)
+			script.send("EVAL_RO", "while true do end", "1", "k")
+			eventually(t, s.disp.ScriptAlive, "the script runs")
+			require.Contains(t, c.do(all[len(all)-1]...), "BUSY")
+			require.Equal(t, "OK", c.do("SCRIPT", "KILL"))
+			script.read()
+			require.Equal(t, "slave", script.info("role"))
+			require.Equal(t, "OK", script.do("REPLICAOF", "NO", "ONE"))
+			require.Equal(t, "1", script.do("EVAL", "return 1", "0"), "scripts run again")
+		})
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/persist"
@@ -84,6 +85,8 @@ func (replDispatcher) Detach(c *command.Ctx) (net.Conn, []byte, []byte, error) {
 	}
 	return d.Conn, d.Unread, d.Unsent, nil
 }
+
+func (replDispatcher) ExcludeScripts(c *command.Ctx) resp.Error { return dispatch.ExcludeScripts(c) }
 
 func (d replDispatcher) CommandName(argv [][]byte) string {
 	if cmd, _ := d.n.table.Find(argv); cmd != nil {

@@ -165,6 +165,9 @@ func (e *Engine) psync(c *command.Ctx) {
 				c.Fail(errFailoverReplID)
 				return
 			}
+			if !excludeScripts(e.disp, c) {
+				return
+			}
 			e.Promote(laterThan(c))
 			e.emit(EvRole, "MASTER MODE enabled (failover request from '%s')", clientOf(c))
 		}
@@ -444,9 +447,29 @@ func laterThan(c *command.Ctx) func(func()) {
 	return nil
 }
 
+// scriptExcluder is an optional interface of Dispatcher. A change of role needs every stripe, and an event loop must not wait for
+// them behind a script.
+type scriptExcluder interface {
+	ExcludeScripts(c *command.Ctx) resp.Error
+}
+
+// excludeScripts reports whether the handler of c may change the role. If not, it has answered BUSY.
+func excludeScripts(d Dispatcher, c *command.Ctx) bool {
+	if x, ok := d.(scriptExcluder); ok {
+		if busy := x.ExcludeScripts(c); busy != "" {
+			c.Fail(busy)
+			return false
+		}
+	}
+	return true
+}
+
 func (e *Engine) replicaof(c *command.Ctx) {
 	if e.deps.ClusterMode {
 		c.Fail(resp.ErrReplicaofInCluster)
+		return
+	}
+	if !excludeScripts(e.disp, c) {
 		return
 	}
 	if e.failingOver() {

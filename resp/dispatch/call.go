@@ -124,6 +124,9 @@ func (w *worker) settleExpired(base, events int) {
 // after does what must wait until the stripes are unlocked.
 func (w *worker) after() {
 	w.ctx.Unlocked()
+	if w.waits.Load() { // see ExcludeScripts
+		w.waits.Store(false)
+	}
 	if t := w.waker.Parked(); t != nil {
 		if w.waker.StartParked(); t.ForData() {
 			clientOf(t.Client.Conn).hook().Parked(t.Cmd, t.Argv)

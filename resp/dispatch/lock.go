@@ -3,6 +3,7 @@ package dispatch
 import (
 	"time"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/store/slot"
@@ -152,4 +153,29 @@ func (w *worker) tellSpot() {
 	} else {
 		w.txn.KnowAll(w.known)
 	}
+}
+
+// ExcludeScripts lets the handler of c, and what it gives to AfterUnlock, wait for all stripes on the event loop. It waits for the
+// running scripts to end, and keeps new ones from starting until the request has finished. It returns BUSY if a script has exceeded
+// busy-reply-threshold. REQUIRES: the node is not in cluster mode, so a script on another loop holds every stripe.
+func ExcludeScripts(c *command.Ctx) resp.Error {
+	w, ok := c.Host.(*worker)
+	if !ok {
+		return ""
+	}
+	for stripe := range w.d.store.Stripes() {
+		if w.txn.HoldsStripe(stripe) { // in EXEC; any other script is still waiting for this stripe
+			w.waits.Store(true)
+			return ""
+		}
+	}
+	w.d.scripts.AddStarving(1)
+	defer w.d.scripts.AddStarving(-1)
+	for wait := calls.MinBackoff; !w.noScript(0); wait = min(2*wait, calls.MaxBackoff) {
+		if w.within || w.d.gates.Closed()&GateBusy != 0 {
+			return w.d.scripts.BusyError()
+		}
+		time.Sleep(wait) // a script does not signal its end
+	}
+	return ""
 }
