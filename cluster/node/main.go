@@ -20,7 +20,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
 )
 
 // Main runs a server with the arguments of redis-server and returns its exit code.
@@ -188,11 +190,35 @@ func explain(err error, log *Log, stderr io.Writer) {
 	}
 }
 
-// stopServer sends what was answered and closes the connections, for at most a second.
-func (n *Node) stopServer() {
+// stopServer sends what was answered and closes the connections, for at most a second. The callers of SHUTDOWN stay connected
+// until dismiss, because they may then start a new server, which needs this one's ports and file locks. d may be nil.
+func stopServer(s *server.Server, d *dispatch.Dispatcher) (dismiss func()) {
+	var conns []*server.Conn
+	if d != nil {
+		d.Each(func(sess *session.Session, c *server.Conn) bool {
+			if sess.LastCommand() == "shutdown" {
+				conns = append(conns, c)
+			}
+			return true
+		})
+	}
+	callers := make([]*server.Detached, len(conns))
+	for i, c := range conns {
+		c.Loop().Post(func() { callers[i], _ = c.Detach() }) // it fails if the client has left
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = n.srv.Stop(ctx) // what is unsent after a second stays unsent
+	_ = s.Stop(ctx) // what is unsent after a second stays unsent
+	return func() {
+		deadline := time.Now().Add(time.Second)
+		for _, c := range callers {
+			if c != nil {
+				_ = c.Conn.SetWriteDeadline(deadline)
+				_, _ = c.Conn.Write(c.Unsent)
+				_ = c.Conn.Close()
+			}
+		}
+	}
 }
 
 // banner is printed at start. Tools look for " PID: " in it.

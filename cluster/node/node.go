@@ -529,7 +529,7 @@ func (n *Node) release() {
 	}
 	if n.srv != nil {
 		n.mode.drain(n.ending.drain, time.Duration(n.ending.patience.Load()))
-		n.stopServer()
+		defer stopServer(n.srv, n.disp)()
 	}
 	if n.search != nil {
 		n.search.Close()

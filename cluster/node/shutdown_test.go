@@ -1,10 +1,16 @@
 package node
 
 import (
+	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/aof"
 )
 
 func TestShutdownWaitsForTheInitialAOF(t *testing.T) {
@@ -40,4 +46,28 @@ func TestOffsetDoesNotGoBackAfterACleanShutdown(t *testing.T) {
 	c.send("SHUTDOWN")
 	require.Zero(t, p.ExitCode())
 	require.Greater(t, offset(launch(t, dir, args...).dial()), written)
+}
+
+// The subscriber reads nothing, so the server waits for it before it releases its files.
+func TestServerCanStartOnceShutdownHasClosedItsCaller(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	p := launch(t, dir, "--cluster-enabled", "yes", "--appendonly", "yes")
+	subscriber, c := p.dial(), p.dial()
+	subscriber.do("SUBSCRIBE", "events")
+	for range 12 {
+		c.do("PUBLISH", "events", strings.Repeat("x", 600<<10))
+	}
+	c.send("PING")
+	c.send("SHUTDOWN")
+	require.Equal(t, "PONG", c.read())
+	c.closed()
+	var lock aof.Lock
+	require.NoError(t, lock.Acquire(dir, "appendonlydir", "appendonly.aof"))
+	lock.Release()
+	state, err := os.Open(filepath.Join(dir, "nodes.conf"))
+	require.NoError(t, err)
+	require.NoError(t, syscall.Flock(int(state.Fd()), syscall.LOCK_EX|syscall.LOCK_NB))
+	require.NoError(t, state.Close())
+	require.Zero(t, p.ExitCode())
 }
