@@ -22,7 +22,8 @@ func prepareStopCommand(t *terminal) *cobra.Command {
 			"after a failure, while the node redirects its clients. Run this before stopping a node whose address\n" +
 			"disappears with it, such as a container: a client that has not been redirected waits for a timeout.\n\n" +
 			"With cluster-seeds, if all copies of the shard are stopping, wait until other nodes have its data. If the\n" +
-			"data does not fit there without eviction, move nothing and fail.",
+			"data does not fit there without eviction, move nothing and fail. A cache without data files drops\n" +
+			"the evictable keys that do not fit instead.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := l.complete(t); err != nil {
@@ -36,6 +37,9 @@ func prepareStopCommand(t *terminal) *cobra.Command {
 			case err != nil:
 				return err
 			case announced:
+				if shape, err := admin.ReadShape(ctx, opts, args[0], nil); err == nil && shape.DroppedKeys > 0 {
+					fmt.Fprintf(t.out, "[WARNING] The shard dropped %d keys that did not fit into the other shards.\n", shape.DroppedKeys)
+				}
 				fmt.Fprintf(t.out, "[OK] %s is ready to stop.\n", args[0])
 				return nil
 			}

@@ -117,7 +117,7 @@ func TestDisposableShardReturnsEmpty(t *testing.T) {
 
 func TestStoppingShardThatDoesNotFitStaysInPlace(t *testing.T) {
 	t.Parallel()
-	g := seededGrid(t, 2, 0, "--maxmemory-policy", "allkeys-lru")
+	g := seededGrid(t, 2, 0, "--maxmemory-policy", "volatile-lru") // no key has a TTL
 	g.Start(g.Nodes...)
 	awaitFormation("member", g.Nodes...)
 	g.writeKeys("k", 400, 50_000)
@@ -135,6 +135,31 @@ func TestStoppingShardThatDoesNotFitStaysInPlace(t *testing.T) {
 	other.Must("CONFIG", "SET", "maxmemory", 0)
 	g.Tool(stop...)
 	other.AwaitReply("400", "DBSIZE")
+}
+
+func TestStoppingCacheDropsTheKeysThatDoNotFit(t *testing.T) {
+	t.Parallel()
+	g := seededGrid(t, 2, 0, "--maxmemory-policy", "allkeys-lru")
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	g.writeKeys("k", 400, 50_000)
+	stopping, other := g.Nodes[0], g.Nodes[1]
+	before, err := strconv.Atoi(other.Do("DBSIZE"))
+	require.NoError(t, err)
+	other.Must("CONFIG", "SET", "maxmemory", other.Number("used_memory")+6<<20) // room for about half of the other shard
+	stop := []string{"prepare-stop", stopping.Addr(), "--drain", "--linger", "0", "--timeout", proc.Patience.String()}
+	stopping.Must("CONFIG", "SET", "save", "3600 1")
+	require.Regexp(t, "(?s)do not fit.*has data files", g.ToolFails(stop...))
+
+	stopping.Must("CLUSTER", "SHAPE", "LEAVING", 0)
+	stopping.Must("CONFIG", "SET", "save", "")
+	out := g.Tool(stop...)
+	other.Await("all slots", func() bool { return other.View(other).Slots.Len() == 16384 })
+	after, err := strconv.Atoi(other.Do("DBSIZE"))
+	require.NoError(t, err)
+	require.Greater(t, after, before, "the keys that fit have moved")
+	require.Contains(t, out, "dropped "+strconv.Itoa(400-after)+" keys")
+	require.Equal(t, "0", other.Info("evicted_keys"))
 }
 
 func TestShapeDeclaredDuringAnImportWaitsForIt(t *testing.T) {
@@ -160,7 +185,7 @@ func TestShapeDeclaredDuringAnImportWaitsForIt(t *testing.T) {
 
 func TestStoppingShardSkipsASpareThatIsTooSmall(t *testing.T) {
 	t.Parallel()
-	g := seededGrid(t, 2, 0, "--maxmemory-policy", "allkeys-lru", "--repl-backlog-size", "64kb")
+	g := seededGrid(t, 2, 0, "--maxmemory-policy", "volatile-lru", "--repl-backlog-size", "64kb") // no key has a TTL
 	g.Start(g.Nodes...)
 	awaitFormation("member", g.Nodes...)
 	leaving := g.Nodes[1]

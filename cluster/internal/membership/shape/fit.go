@@ -24,15 +24,7 @@ type Destination struct {
 // bytes that each of s.Destinations can take without eviction. A step that empties its shard fails unless all slots fit. Any other
 // step takes the slots that fit.
 func (s *Step) Fit(size func(slot.Slot) int64, room []int64) (*Step, error) {
-	shards := make([]slotplan.Shard, len(room))
-	for i, d := range s.Destinations {
-		shards[i] = slotplan.Shard{ID: d.Primary.ID.String(), Slots: slot.SetOf(d.Primary.Ranges...), Goal: d.goal, Room: room[i]}
-	}
-	rest := slot.SetOf(s.Actor.Ranges...)
-	transfers := slotplan.Plan(append(shards, slotplan.Shard{Slots: rest, Goal: s.goal}), size)
-	for i := range transfers {
-		rest.Subtract(&transfers[i].Slots)
-	}
+	transfers, rest := s.pack(size, room)
 	if s.empties && !rest.Empty() {
 		return s, fmt.Errorf("%w: the other shards have no room for %.1f MB in %d slots", ErrNoRoom, float64(capacity.Bytes(&rest, size))/1e6, rest.Len())
 	}
@@ -44,6 +36,57 @@ func (s *Step) Fit(size func(slot.Slot) int64, room []int64) (*Step, error) {
 		}
 	}
 	return s, fmt.Errorf("%w: the target is full, so the shards keep unequal numbers of slots", ErrNoRoom)
+}
+
+// pack plans the transfers of the actor's slots, and returns the slots that stay.
+func (s *Step) pack(size func(slot.Slot) int64, room []int64) (transfers []slotplan.Transfer, rest slot.Set) {
+	shards := make([]slotplan.Shard, len(room))
+	for i, d := range s.Destinations {
+		shards[i] = slotplan.Shard{ID: d.Primary.ID.String(), Slots: slot.SetOf(d.Primary.Ranges...), Goal: d.goal, Room: room[i]}
+	}
+	rest = slot.SetOf(s.Actor.Ranges...)
+	transfers = slotplan.Plan(append(shards, slotplan.Shard{Slots: rest, Goal: s.goal}), size)
+	for i := range transfers {
+		rest.Subtract(&transfers[i].Slots)
+	}
+	return transfers, rest
+}
+
+// Evacuates reports whether s moves the slots of a shard whose copies are all stopping.
+func (s *Step) Evacuates() bool { return s.urgent && s.empties }
+
+// FitCache is Fit for an evacuation that does not fit, if no copy of the shard has files. The keys would be lost in any case, and
+// the other shards would stop serving without the slots. So the slots that do not fit keep only the keys that the eviction policy
+// must not evict, whose bytes pinned gives. It fails, before any key is dropped, if even those do not fit.
+func (s *Step) FitCache(size, pinned func(slot.Slot) int64, room []int64) (*Step, error) {
+	var shed slot.Set
+	remaining := func(x slot.Slot) int64 {
+		if shed.Has(x) {
+			return pinned(x)
+		}
+		return size(x)
+	}
+	whole := slot.SetOf(s.Actor.Ranges...)
+	for _, rest := s.pack(remaining, room); !rest.Empty() && !whole.Empty(); _, rest = s.pack(remaining, room) {
+		if !rest.Intersects(&whole) { // the pinned keys need room that whole slots have taken
+			others := slices.Collect(whole.All)
+			for _, x := range others[len(others)*7/8:] {
+				rest.Add(x)
+			}
+		}
+		shed.Union(&rest)
+		whole.Subtract(&rest)
+	}
+	fitted, err := s.Fit(remaining, room)
+	if err != nil {
+		return s, err
+	}
+	for _, x := range fitted.Slots {
+		if shed.Has(x) {
+			fitted.Shed.Add(x)
+		}
+	}
+	return fitted, nil
 }
 
 // Admit fails if the actor, which has the memory own, would evict keys as the primary of s.Copies' shard. That node has the memory

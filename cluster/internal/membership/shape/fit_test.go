@@ -39,6 +39,41 @@ func TestStoppingShardMovesOnlyIfAllOfItFits(t *testing.T) {
 	require.False(t, m.run().Needed)
 }
 
+func TestStoppingCacheShedsOnlyWhatDoesNotFit(t *testing.T) {
+	const slotBytes = 100
+	for name, test := range map[string]struct {
+		room, pinned     int64
+		minKept, maxKept int // whole slots in the first of two moves
+		refused          bool
+	}{
+		"full targets":         {room: -5},
+		"some room":            {room: 1000 * slotBytes, minKept: 1000, maxKept: 1000},
+		"pinned keys that fit": {room: 1000 * slotBytes, pinned: 10, minKept: 500, maxKept: 1000},
+		"too many pinned keys": {room: 1000 * slotBytes, pinned: 40, refused: true},
+	} {
+		m := filled(t, "ab bc ca", 100)
+		m.stop(5, 4)
+		step := m.plan().step
+		require.True(t, step.Evacuates(), name)
+		s, err := step.FitCache(func(slot.Slot) int64 { return slotBytes }, func(slot.Slot) int64 { return test.pinned }, []int64{test.room, test.room})
+		if test.refused {
+			require.ErrorIs(t, err, ErrNoRoom, name)
+			require.True(t, s.Shed.Empty(), name)
+			continue
+		}
+		require.NoError(t, err, name)
+		kept := len(s.Slots) - s.Shed.Len()
+		require.NotEmpty(t, s.Slots, name)
+		require.True(t, test.minKept <= kept && kept <= test.maxKept, "%s: %d slots keep their keys", name, kept)
+		require.LessOrEqual(t, int64(kept)*slotBytes+int64(s.Shed.Len())*test.pinned, max(test.room, 0), name)
+
+		m.edit(s.CountDropped(m.v, 7))
+		require.Equal(t, map[string]int64{m.v.Nodes[4].ID.String(): 7, m.v.Nodes[5].ID.String(): 7}, m.plan().Record.Dropped, name)
+		m.edit(Announce(m.v, Activity{}))
+		require.Len(t, m.plan().Record.Dropped, 1, name)
+	}
+}
+
 func TestUndersizedNodeGetsNoShard(t *testing.T) {
 	withSmall := func(shards string, percent int64, small int) *model {
 		m := filled(t, shards, percent)

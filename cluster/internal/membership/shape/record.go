@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
@@ -63,6 +64,8 @@ type Record struct {
 	Unfit    []string `json:"unfit,omitempty"`    // IDs of the stopping shards that do not fit into the others
 	// Undersized has "node ID/shard ID" for each node that has lacked the memory for a shard, since the last declaration or stop.
 	Undersized []string `json:"undersized,omitempty"`
+	// Dropped counts, for each stopping node, the keys that its shard has dropped because they did not fit.
+	Dropped map[string]int64 `json:"dropped,omitempty"`
 	// FailedEvacuations counts the consecutive steps that could not move the slots of a stopping shard.
 	FailedEvacuations int `json:"failed_evacuations,omitempty"`
 
@@ -191,6 +194,7 @@ func Announce(v *topology.View, a Activity) Edit {
 			r.Holder, r.Manual = "", false
 		}
 		r.Stopping = slices.DeleteFunc(r.Stopping, func(id string) bool { return id == self || find(v, id) == nil })
+		maps.DeleteFunc(r.Dropped, func(id string, _ int64) bool { return id == self && !a.Stopping || find(v, id) == nil })
 		if len(r.Stopping) == 0 {
 			r.FailedEvacuations = 0
 		}
@@ -220,6 +224,21 @@ func (s *Step) Claim() Edit {
 			r.Resharding, r.WasSharded = true, r.WasSharded || s.Actor.SlotCount < slot.Count
 			if r.Version == 0 { // an evacuated shard returns with its nodes
 				r.Version, r.Spec = 1, s.spec
+			}
+		}
+		return nil
+	}
+}
+
+// CountDropped records that the actor of s has dropped keys. v is its view.
+func (s *Step) CountDropped(v *topology.View, keys int64) Edit {
+	return func(r *Record) error {
+		if r.Dropped == nil {
+			r.Dropped = map[string]int64{}
+		}
+		for _, id := range r.Stopping {
+			if n := find(v, id); n != nil && n.Shard == s.Actor.Shard {
+				r.Dropped[id] += keys
 			}
 		}
 		return nil

@@ -36,6 +36,8 @@ type ShapeStatus struct {
 	NextStep string `json:"next_step,omitempty"`
 	Problem  string `json:"problem,omitempty"`
 	Drained  bool   `json:"drained"` // the nodes beyond the shape may be stopped
+	// DroppedKeys counts the keys that the shard of the queried node, which is stopping, has dropped because they did not fit.
+	DroppedKeys int64 `json:"dropped_keys,omitempty"`
 }
 
 // ShapeOptions are the request of PlanShape.
@@ -60,7 +62,7 @@ func shapeOf(v session.Vitals) ShapeStatus {
 	n := func(field string) int64 { return v.Number("cluster_shape_" + field) }
 	return ShapeStatus{
 		Version: n("version"), Shape: Shape{int(n("shards")), int(n("replicas")), int(n("spares"))}, Rate: n("rate"), Drained: n("drained") == 1,
-		State: v["cluster_shape_state"], NextStep: v["cluster_shape_next_step"], Problem: v["cluster_shape_problem"],
+		State: v["cluster_shape_state"], NextStep: v["cluster_shape_next_step"], Problem: v["cluster_shape_problem"], DroppedKeys: n("dropped_keys"),
 	}
 }
 

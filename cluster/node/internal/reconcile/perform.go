@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
@@ -23,6 +24,9 @@ func (r *Reconciler) perform(ctx context.Context, s *shape.Step) error {
 	case shape.Promote:
 		return r.awaitPromotion(ctx)
 	case shape.Move:
+		if err := r.shed(ctx, s); err != nil {
+			return err
+		}
 		var job slot.Set
 		for _, x := range s.Slots {
 			job.Add(x)
@@ -30,6 +34,19 @@ func (r *Reconciler) perform(ctx context.Context, s *shape.Step) error {
 		return r.deps.Export(ctx, s.Target.ID, job, s.Rate)
 	}
 	return nil
+}
+
+// shed drops the keys that s leaves behind. It records their number before the move, whose end releases prepare-stop.
+func (r *Reconciler) shed(ctx context.Context, s *shape.Step) error {
+	if s.Shed.Empty() {
+		return nil
+	}
+	dropped, err := r.deps.Shed(ctx, &s.Shed, r.deps.Local().Policy)
+	if dropped > 0 {
+		r.deps.Listen(Event{Step: fmt.Sprintf("drop %d keys that do not fit into the other shards", dropped)})
+		_ = r.change(context.Background(), s.CountDropped(r.deps.View(), dropped)) // the log has the number too
+	}
+	return err
 }
 
 // awaitPromotion polls, because the cluster machine does not report the end of a handover.

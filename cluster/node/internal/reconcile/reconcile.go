@@ -18,6 +18,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -35,6 +36,8 @@ type Local struct {
 	NodeTimeout time.Duration
 	MaxMemory   int64
 	Compresses  bool // value-compression
+	Cache       bool // it has neither save points nor an AOF
+	Policy      store.Policy
 }
 
 // Event reports the start of a step or, with Err, its failure.
@@ -59,6 +62,10 @@ type Deps struct {
 	Dial   func(context.Context, *topology.Node) (*client.Client, error)
 	// SlotBytes returns the memory that slots need on a target, indexed by slot.
 	SlotBytes func(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error)
+	// PinnedBytes is SlotBytes for the keys that the policy must not evict.
+	PinnedBytes func(ctx context.Context, slots *slot.Set, compresses bool, policy store.Policy) ([]int64, error)
+	// Shed evicts the other keys of slots, and returns their number.
+	Shed func(ctx context.Context, slots *slot.Set, policy store.Policy) (int64, error)
 }
 
 // Reconciler is safe for concurrent use.

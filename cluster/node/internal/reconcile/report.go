@@ -56,6 +56,9 @@ func (r *Reconciler) Fields() (fields []topology.Field) {
 		add("needed", flag[p.Needed])
 		add("unfit", flag[p.Unfit])
 	}
+	if keys := p.Record.Dropped[r.deps.View().Self.String()]; keys > 0 {
+		add("dropped_keys", strconv.FormatInt(keys, 10))
+	}
 	if p.Successor != nil {
 		add("successor", p.Successor.ID.String())
 	}

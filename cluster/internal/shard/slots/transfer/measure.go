@@ -22,10 +22,18 @@ func (e *Engine) SlotBytes(ctx context.Context, slots *slot.Set, compresses bool
 
 // measureSlots walks the keys in short steps, until ctx ends.
 func (e *Engine) measureSlots(ctx context.Context, slots *slot.Set, compresses bool, measured func(slot.Slot, slotSize)) {
+	e.measureKeys(ctx, slots, compresses, func(store.Entry) bool { return true }, measured)
+}
+
+// measureKeys is measureSlots for the keys that match.
+func (e *Engine) measureKeys(ctx context.Context, slots *slot.Set, compresses bool, match func(store.Entry) bool, measured func(slot.Slot, slotSize)) {
 	var t store.Txn
 	var estimator store.CompressionEstimator
 	var size slotSize
 	count := func(entry store.Entry) {
+		if !match(entry) {
+			return
+		}
 		size.keys, size.bytes = size.keys+1, size.bytes+entry.MemoryUsage()
 		if size.growth += e.IndexBytes(t.DB(), entry); compresses {
 			size.growth -= estimator.FurtherSaving(entry)
