@@ -34,7 +34,7 @@ func (a absentReplica) name() string {
 	return cmp.Or(a.node, "<unknown>")
 }
 
-// is reports whether r is a connection of this replica. REQUIRES: Engine.mu.
+// is reports whether r is a connection of this replica. REQUIRES: primarySide.mu.
 func (a absentReplica) is(r *Replica) bool {
 	switch {
 	case r.rdbOnly:
@@ -48,12 +48,12 @@ func (a absentReplica) is(r *Replica) bool {
 }
 
 // mayHaveMovedTo reports whether r can be this replica at a new address. Outside a cluster only its position identifies a replica.
-// REQUIRES: Engine.mu.
+// REQUIRES: primarySide.mu.
 func (a absentReplica) mayHaveMovedTo(r *Replica) bool {
 	return a.node == "" && a.last.HeardAt != 0 && r.arrived >= a.last.HeardAt && r.port != 0 && r.had != nil && *r.had <= a.sent
 }
 
-// absentReplicas decides how long the journal keeps the stream for disconnected replicas. Guarded by Engine.mu.
+// absentReplicas decides how long the journal keeps the stream for disconnected replicas. Guarded by primarySide.mu.
 type absentReplicas struct {
 	listen Listener
 	list   []absentReplica
@@ -142,7 +142,7 @@ func (s *absentReplicas) clear() {
 // announce no port. REQUIRES: e.mu.
 func (r *Replica) updateHoldLocked() {
 	tail := r.e.opts.Load().Tail
-	wanted := (tail.awaitsAbsent() || tail.Lagging && (!r.gone || r.recalled)) && r.state.fed() && r.port != 0 && !r.prePsync && !r.progress.Diverged && !r.noResume
+	wanted := (tail.awaitsAbsent() || tail.Lagging && (!r.gone || r.recalled)) && r.progress.Fed() && r.port != 0 && !r.prePsync && !r.progress.Diverged && !r.noResume
 	if r.hold != nil && (!wanted || r.hold.Err() != nil) {
 		r.hold.Release()
 		r.hold = nil
@@ -165,8 +165,8 @@ func (r *Replica) leaveLocked() {
 }
 
 // expectReplicasLocked keeps the stream for the nodes that shared this node's history before it became a primary: the rest of its
-// shard, or outside a cluster the primary of former. former is nil after a restart. REQUIRES: e.mu.
-func (e *Engine) expectReplicasLocked(former *link) {
+// shard, or outside a cluster the primary of former. former is zero after a restart. REQUIRES: e.mu.
+func (e *primarySide) expectReplicasLocked(former upstream) {
 	tail := e.opts.Load().Tail
 	if h, _ := e.Stream.History(); h.ID2 == NoID || !tail.awaitsAbsent() {
 		return
@@ -180,15 +180,15 @@ func (e *Engine) expectReplicasLocked(former *link) {
 		for _, node := range e.deps.shardPeers() {
 			expect(absentReplica{node: node})
 		}
-	case former == nil:
+	case former.hosts == nil:
 		expect(absentReplica{})
 	default:
-		expect(absentReplica{hosts: []string{former.host, *cmp.Or(former.remoteIP.Load(), &former.host)}, port: former.port})
+		expect(absentReplica{hosts: former.hosts, port: former.port})
 	}
 }
 
 // reviewHoldsLocked applies the options and the time to all holds. REQUIRES: e.mu.
-func (e *Engine) reviewHoldsLocked() {
+func (e *primarySide) reviewHoldsLocked() {
 	for _, r := range e.replicas {
 		r.updateHoldLocked()
 	}

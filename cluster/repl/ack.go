@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -55,7 +56,7 @@ func (l *link) ackSync() {
 // removes a member that shows no progress.
 func (l *link) ackProgress() {
 	d := &l.e.deps
-	if linkState(l.state.Load()) != linkConnected {
+	if l.status().Step != progress.Streaming {
 		return
 	}
 	if l.fsynced() != l.acks.synced.Load() || d.Self != nil && d.Strict == nil && l.e.Stream.Offset() != l.acks.applied.Load() {

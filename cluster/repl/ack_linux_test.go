@@ -28,7 +28,7 @@ func unreadLink(t *testing.T, timeout time.Duration) (*link, net.Conn) {
 	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close(); primary.Close() })
 	require.NoError(t, primary.SetReadDeadline(time.Now().Add(time.Minute)))
-	l := newLink(n.e, "127.0.0.1", n.port)
+	l := newLink(n.e.asReplica, "127.0.0.1", n.port)
 	l.attach(conn)
 	return l, primary
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 )
 
 type syncedStorage struct {
@@ -17,8 +19,8 @@ func TestFsyncIsAcknowledgedAtOnceOnlyIfRequested(t *testing.T) {
 	var disk syncedStorage
 	n := nodeWith(t, func(n *testNode, d *Deps) { disk.testStorage, d.Storage = &n.storage, &disk })
 	defer n.l.Close()
-	l := newLink(n.e, "127.0.0.1", n.port)
-	l.set(linkConnected)
+	l := newLink(n.e.asReplica, "127.0.0.1", n.port)
+	l.update((*progress.Link).Stream)
 	acknowledges := func(event func(), synced int64) bool {
 		disk.offset = synced
 		event()
@@ -48,5 +50,5 @@ func TestDurableStrictReplicaAcknowledgesOnlySyncedWrites(t *testing.T) {
 	})
 	defer n.l.Close()
 	require.EqualValues(t, 30, n.e.Stream.AppendRaw(make([]byte, 30), nil, 0))
-	require.Contains(t, string(newLink(n.e, "", 0).appendAck(nil)), "\nACK\r\n$2\r\n10\r\n")
+	require.Contains(t, string(newLink(n.e.asReplica, "", 0).appendAck(nil)), "\nACK\r\n$2\r\n10\r\n")
 }

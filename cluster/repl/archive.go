@@ -3,7 +3,7 @@ package repl
 // ReadFull fills p from a cursor that belongs to no replica. It reports false if the journal does not have those bytes.
 func (e *Engine) ReadFull(c *Cursor, p []byte) bool {
 	for buf := []byte(nil); len(p) > 0; {
-		next, ok := e.tail.next(c, &buf)
+		next, ok := e.asPrimary.tail.next(c, &buf)
 		if !ok || len(next) == 0 {
 			return false
 		}

@@ -41,7 +41,7 @@ func applySets(t testing.TB, to Applier) func() {
 	require.NoError(t, err)
 	e.Attach(testDispatcher{}, to)
 	e.Stream.Reset(History{ID: NoID, ID2: NoID, Second: -1}, 0, true)
-	l := newLink(e, "", 0)
+	l := newLink(e.asReplica, "", 0)
 	var buf []byte
 	for i := range setsInMemory {
 		buf = resp.AppendCommandStrings(buf, "SET", fmt.Sprintf("key:%012d", i*7919%100000), string(make([]byte, 64)))

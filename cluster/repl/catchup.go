@@ -55,7 +55,7 @@ func (r *Replica) announceRound(length int64) bool {
 
 // recallLocked disconnects a replica that is no longer current, so that it resumes from the tail in rounds. While writes are paused
 // for a handover or a shutdown, it is about to catch up instead. REQUIRES: e.mu.
-func (e *Engine) recallLocked(r *Replica, o *Options, now int64) bool {
+func (e *primarySide) recallLocked(r *Replica, o *Options, now int64) bool {
 	unsent := e.Stream.Offset() - r.sent.Load()
 	if !r.progress.FellBehind(unsent, o.hardLimit(), now) || !r.rounds || r.hold == nil || e.paused.Load() || e.commits.Awaits(commit.CaughtUp) {
 		return false
@@ -65,53 +65,6 @@ func (e *Engine) recallLocked(r *Replica, o *Options, now int64) bool {
 	e.warn(EvReplicaDropped, "Disconnecting replica %s, which is %d bytes behind. It can resume from the replication tail.", r.name(), unsent)
 	e.dropLocked(r)
 	return true
-}
-
-// phase returns what this node is to its primary.
-func (l *link) phase() progress.Phase {
-	switch state := linkState(l.state.Load()); {
-	case state < linkTransfer:
-		return progress.Absent
-	case state == linkTransfer:
-		return progress.Syncing
-	case l.behind.Load():
-		return progress.CatchingUp
-	}
-	return progress.Current
-}
-
-// shownState is the state for INFO and ROLE. Tools promote a replica whose link is up, so catching up is a part of the sync.
-func (l *link) shownState() linkState {
-	state := linkState(l.state.Load())
-	if state == linkConnected && l.phase() != progress.Current {
-		return linkTransfer
-	}
-	return state
-}
-
-// hasDataUpTo records that the replica has the primary's writes up to a Unix time in milliseconds. The link's downtime is then the
-// age of the data, by which Sentinel judges a replica.
-func (l *link) hasDataUpTo(ms int64) {
-	l.e.mu.Lock()
-	defer l.e.mu.Unlock()
-	l.e.downSince = max(l.e.downSince, ms)
-}
-
-// loadedSnapshotOf shortens the downtime to the age of a loaded snapshot. A replica that was never up keeps reporting none: after a
-// long first sync, Sentinel would otherwise reject it, and prefer a replica that has no data.
-func (l *link) loadedSnapshotOf(ms int64) {
-	l.e.mu.Lock()
-	defer l.e.mu.Unlock()
-	if l.e.downSince != 0 {
-		l.e.downSince = max(l.e.downSince, ms)
-	}
-}
-
-func (l *link) becomeCurrent() {
-	l.e.mu.Lock()
-	defer l.e.mu.Unlock()
-	l.e.downSince = 0
-	l.behind.Store(false)
 }
 
 // roundReader removes the announcements from the stream. The link applies all that it has read before it reads again, so it is
@@ -124,7 +77,7 @@ type roundReader struct {
 }
 
 func (r *roundReader) Read(p []byte) (int, error) {
-	if r.left == 0 && r.l.behind.Load() {
+	if r.left == 0 && r.l.status().Behind() {
 		if err := r.nextRound(); err != nil {
 			return 0, err
 		}
@@ -139,7 +92,7 @@ func (r *roundReader) Read(p []byte) (int, error) {
 }
 
 func (r *roundReader) nextRound() error {
-	r.l.hasDataUpTo(r.announcedAt)
+	r.l.update(func(s *progress.Link) { s.HasWritesUpTo(r.announcedAt) })
 	line, err := readLine(r.in)
 	if err != nil {
 		return err
@@ -151,7 +104,7 @@ func (r *roundReader) nextRound() error {
 	r.announcedAt = r.l.e.deps.Now()
 	r.l.size.Add(r.left)
 	if r.left == 0 {
-		r.l.becomeCurrent()
+		r.l.update((*progress.Link).CaughtUp)
 		r.l.askAck()
 		r.l.e.emit(EvLinkUp, "MASTER <-> REPLICA sync: Caught up with the primary")
 	}
@@ -162,10 +115,10 @@ func (r *roundReader) nextRound() error {
 func (l *link) beginStream(conn io.Reader, rest []byte) io.Reader {
 	conn = io.MultiReader(bytes.NewReader(rest), conn)
 	if !l.rounds {
-		l.becomeCurrent()
+		l.update((*progress.Link).CaughtUp)
 		return conn
 	}
-	l.behind.Store(true)
+	l.update((*progress.Link).BeginRounds)
 	l.size.Store(0)
 	l.read.Store(0)
 	return &roundReader{l: l, in: bufio.NewReader(conn)}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -94,7 +95,7 @@ func TestReplicaThatFallsBehindCatchesUpAgain(t *testing.T) {
 }
 
 func TestRoundsAreRemovedFromTheStream(t *testing.T) {
-	l := newLink(newNode(t).e, "", 0)
+	l := newLink(newNode(t).e.asReplica, "", 0)
 	l.rounds = true
 	for wire, want := range map[string]struct {
 		stream string
@@ -109,24 +110,25 @@ func TestRoundsAreRemovedFromTheStream(t *testing.T) {
 		got, err := io.ReadAll(l.beginStream(iotest.OneByteReader(strings.NewReader(wire[2:])), []byte(wire[:2])))
 		require.Equal(t, want.err, err, wire)
 		require.Equal(t, want.stream, string(got))
-		require.Equal(t, want.behind, l.behind.Load(), wire)
+		require.Equal(t, want.behind, l.status().Behind(), wire)
 	}
 }
 
 func TestAppliedRoundShortensTheDowntime(t *testing.T) {
-	l := newLink(newNode(t).e, "", 0)
-	l.rounds, l.e.downSince = true, 1
+	l := newLinkIn(newNode(t).e.asReplica, "", 0, progress.Link{DataAsOf: 1})
+	l.rounds = true
 	_, err := io.ReadAll(l.beginStream(strings.NewReader("=1\r\na=2\r\nb"), nil))
 	require.NoError(t, err)
-	require.Greater(t, l.e.downSince, int64(1))
+	require.Greater(t, l.status().DataAsOf, int64(1))
 }
 
 func TestLoadedSnapshotOnlyShortensTheDowntime(t *testing.T) {
 	const emptySnapshot, unfinishedRound = "$18\r\nREDIS0010\xff\x00\x00\x00\x00\x00\x00\x00\x00", "=100\r\n"
 	downtimeAfterSync := func(downSince int64) int {
 		r := freshNode(t)
-		r.e.downSince = downSince
-		follow(t, r.start(), newFakePrimary(t, emptySnapshot+unfinishedRound))
+		r.e.Follow("127.0.0.1", newFakePrimary(t, emptySnapshot+unfinishedRound), nil)
+		r.e.asReplica.currentLink().update(func(s *progress.Link) { s.DataAsOf = downSince })
+		r.start()
 		r.logged("Connection with master lost")
 		seconds, err := strconv.Atoi(r.field("master_link_down_since_seconds"))
 		require.NoError(t, err)

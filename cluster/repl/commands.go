@@ -98,7 +98,7 @@ func (e *Engine) Commands() []command.Command {
 }
 
 // shakeOf is the handshake of a client, made if it is new. REQUIRES: e.mu.
-func (e *Engine) shakeOf(id int64) *handshake {
+func (e *primarySide) shakeOf(id int64) *handshake {
 	if h := e.handshakes[id]; h != nil {
 		return h
 	}
@@ -114,14 +114,16 @@ func (e *Engine) shakeOf(id int64) *handshake {
 }
 
 // Forget drops what a client said with REPLCONF; the node may call it when one disconnects.
-func (e *Engine) Forget(sessionID int64) {
+func (e *Engine) Forget(sessionID int64) { e.asPrimary.forget(sessionID) }
+
+func (e *primarySide) forget(sessionID int64) {
 	e.mu.Lock()
 	e.takeShake(sessionID)
 	e.mu.Unlock()
 }
 
 // takeShake removes and returns a client's handshake. REQUIRES: e.mu.
-func (e *Engine) takeShake(id int64) (h handshake) {
+func (e *primarySide) takeShake(id int64) (h handshake) {
 	if p := e.handshakes[id]; p != nil {
 		h = *p
 		delete(e.handshakes, id)
@@ -149,31 +151,40 @@ func (e *Engine) psync(c *command.Ctx) {
 	if c.Sess.Any(session.Replica | session.Monitor) {
 		return
 	}
+	if len(c.Argv) > 3 && equalFold(string(c.Argv[3]), "failover") {
+		id := string(c.Argv[1])
+		e.emit(EvRole, "Failover request received for replid %s.", id)
+		h, _ := e.Stream.History()
+		switch {
+		case !e.replica.Load():
+			c.Fail(errFailoverToPrimary)
+			return
+		case e.deps.ClusterMode || !equalFold(id, h.ID):
+			c.Fail(errFailoverReplID)
+			return
+		}
+		if !excludeScripts(e.disp, c) {
+			return
+		}
+		e.Promote(laterThan(c))
+		e.emit(EvRole, "MASTER MODE enabled (failover request from '%s')", clientOf(c))
+	}
+	switch {
+	case e.handover.running():
+		c.Fail(resp.ErrNoMasterLinkFailing)
+	case !e.asReplica.maySync():
+		c.Fail(resp.ErrNoMasterLink)
+	default:
+		e.asPrimary.sync(c)
+	}
+}
+
+// sync serves a PSYNC or SYNC that the node's role permits.
+func (e *primarySide) sync(c *command.Ctx) {
 	partial := len(c.Argv) > 1
 	var id string
 	var asked int64
-	if partial {
-		id = string(c.Argv[1])
-		if len(c.Argv) > 3 && equalFold(string(c.Argv[3]), "failover") {
-			e.emit(EvRole, "Failover request received for replid %s.", id)
-			h, _ := e.Stream.History()
-			switch {
-			case !e.replica.Load():
-				c.Fail(errFailoverToPrimary)
-				return
-			case e.deps.ClusterMode || !equalFold(id, h.ID):
-				c.Fail(errFailoverReplID)
-				return
-			}
-			if !excludeScripts(e.disp, c) {
-				return
-			}
-			e.Promote(laterThan(c))
-			e.emit(EvRole, "MASTER MODE enabled (failover request from '%s')", clientOf(c))
-		}
-	}
 	e.mu.Lock()
-	ready := !e.replica.Load() || e.link != nil && e.link.phase() == progress.Current && !e.awaitsRepair()
 	h := handshake{}
 	if p := e.handshakes[c.Sess.ID]; p != nil {
 		h = *p
@@ -184,18 +195,12 @@ func (e *Engine) psync(c *command.Ctx) {
 		}
 	}
 	e.mu.Unlock()
-	switch {
-	case e.failingOver():
-		c.Fail(resp.ErrNoMasterLinkFailing)
-		return
-	case !ready:
-		c.Fail(resp.ErrNoMasterLink)
-		return
-	case (h.skipData || h.skipFunc || h.side) && !h.eof:
+	if (h.skipData || h.skipFunc || h.side) && !h.eof {
 		c.Fail(errFilterNeedsEOF)
 		return
 	}
 	if partial {
+		id = string(c.Argv[1])
 		n, err := strconv.ParseInt(string(c.Argv[2]), 10, 64)
 		if err != nil {
 			e.warn(EvReplicaAsks, "Replica %s asks for synchronization but with a wrong offset", clientOf(c))
@@ -266,7 +271,7 @@ func (e *Engine) psync(c *command.Ctx) {
 }
 
 // tellWait says what a replica that is to be sent everything waits for.
-func (e *Engine) tellWait() {
+func (e *primarySide) tellWait() {
 	e.mu.Lock()
 	g := e.syncing
 	e.mu.Unlock()
@@ -282,7 +287,7 @@ func (e *Engine) tellWait() {
 
 // tryPartial returns a cursor at what a replica asks for, if its history is ours and the bytes are still here, and the
 // history's id of now.
-func (e *Engine) tryPartial(name, id string, asked int64) (cursor *Cursor, now string) {
+func (e *primarySide) tryPartial(name, id string, asked int64) (cursor *Cursor, now string) {
 	if id != "" && id[0] == '?' {
 		e.emit(EvPartialRefused, "Full resync requested by replica %s", name)
 		return nil, ""
@@ -329,10 +334,7 @@ func (e *Engine) replconf(c *command.Ctx) {
 		case equalFold(option, "ack"):
 			return // only a replica's own connection may say this; it is answered with silence
 		case equalFold(option, "getack"):
-			e.mu.Lock()
-			l := e.link
-			e.mu.Unlock()
-			if l != nil {
+			if l := e.asReplica.currentLink(); l != nil {
 				l.askAck()
 			}
 			return
@@ -343,23 +345,33 @@ func (e *Engine) replconf(c *command.Ctx) {
 			}
 			continue
 		}
-		e.mu.Lock()
-		h := e.shakeOf(c.Sess.ID)
-		err := h.set(option, value)
-		if equalFold(option, "capa") && string(value) == roundsCapa {
-			h.rounds, reply = true, roundsReply
-		}
-		if h.sideID != 0 && e.sideLocked(h.sideID) == nil {
-			err = resp.Errorf("ERR Unrecognized RDB client id %d", h.sideID)
-			h.sideID = 0
-		}
-		e.mu.Unlock()
-		if err != "" {
+		if err := e.asPrimary.setOption(c.Sess.ID, option, value); err != "" {
 			c.Fail(err)
 			return
 		}
+		if announcesRounds(option, value) {
+			reply = roundsReply
+		}
 	}
 	c.Out.Simple(reply)
+}
+
+func announcesRounds(option string, value []byte) bool {
+	return equalFold(option, "capa") && string(value) == roundsCapa
+}
+
+// setOption adds one option of REPLCONF to a client's handshake.
+func (e *primarySide) setOption(sessionID int64, option string, value []byte) resp.Error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	h := e.shakeOf(sessionID)
+	err := h.set(option, value)
+	h.rounds = h.rounds || announcesRounds(option, value)
+	if h.sideID != 0 && e.sideLocked(h.sideID) == nil {
+		err = resp.Errorf("ERR Unrecognized RDB client id %d", h.sideID)
+		h.sideID = 0
+	}
+	return err
 }
 
 // oursCapa is what a Sextant says as a replica, so that it gets its primary's own form of RDB.
@@ -472,7 +484,7 @@ func (e *Engine) replicaof(c *command.Ctx) {
 	if !excludeScripts(e.disp, c) {
 		return
 	}
-	if e.failingOver() {
+	if e.handover.running() {
 		c.Fail(resp.ErrReplicaofFailing)
 		return
 	}
@@ -481,7 +493,7 @@ func (e *Engine) replicaof(c *command.Ctx) {
 	if equalFold(host, "no") && equalFold(string(c.Argv[2]), "one") {
 		if later != nil {
 			before := c.Txn.Dirty()
-			later(func() { e.wroteBehind(c.Txn.Dirty() != before) }) // before the promotion
+			later(func() { e.asReplica.wroteBehind(c.Txn.Dirty() != before) }) // before the promotion
 		}
 		if e.Promote(later) {
 			e.emit(EvRole, "MASTER MODE enabled (user request from '%s')", clientOf(c))
@@ -507,27 +519,17 @@ func (e *Engine) replicaof(c *command.Ctx) {
 	c.Out.OK()
 }
 
-// wroteBehind notes whether EXEC wrote between REPLICAOF NO ONE and its end, as a primary to its client and still as a
-// replica to our replicas.
-func (e *Engine) wroteBehind(wrote bool) {
-	e.mu.Lock()
-	e.promise.wrote = wrote && e.promise.made && e.promise.link == nil
-	e.mu.Unlock()
-}
-
 func (e *Engine) role(c *command.Ctx) {
 	out := c.Out
 	offset := e.Stream.Offset()
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if l := e.toldLinkLocked(); l != nil && !c.Sess.Endpoint() {
+	if l := e.asReplica.toldLink(); l != nil && !c.Sess.Endpoint() {
 		out.Array(5)
 		out.BulkString("slave")
 		out.BulkString(l.host)
 		out.Int(int64(l.port))
-		state := l.shownState()
-		out.BulkString(state.role())
-		if state != linkConnected {
+		state := l.status().Shown()
+		out.BulkString(state.String())
+		if state != progress.Streaming {
 			offset = -1
 		}
 		out.Int(offset)
@@ -538,15 +540,15 @@ func (e *Engine) role(c *command.Ctx) {
 	out.Int(offset)
 	m := out.Defer()
 	n := 0
-	for _, r := range e.replicas {
-		if r.state != replicaOnline {
+	for _, r := range e.asPrimary.standings() {
+		if !r.online {
 			continue
 		}
 		n++
 		out.Array(3)
-		out.BulkString(r.address())
+		out.BulkString(r.host)
 		out.BulkString(strconv.Itoa(r.port))
-		out.BulkInt(r.progress.Applied)
+		out.BulkInt(r.acked)
 	}
 	out.EndArray(m, n)
 }
@@ -566,7 +568,7 @@ func timeoutOf(b []byte) (int64, resp.Error) {
 }
 
 func (e *Engine) waitCommand(c *command.Ctx) {
-	if e.toldReplica() {
+	if e.asReplica.toldLink() != nil {
 		c.Fail(resp.ErrWaitOnReplica)
 		return
 	}
@@ -603,7 +605,7 @@ func (e *Engine) waitaofCommand(c *command.Ctx) {
 		c.Fail(bad)
 		return
 	}
-	if e.toldReplica() {
+	if e.asReplica.toldLink() != nil {
 		c.Fail(resp.ErrWaitAOFOnReplica)
 		return
 	}

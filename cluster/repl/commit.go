@@ -28,7 +28,7 @@ type InSyncObserver interface {
 func (e *Engine) Commits() *commit.Tracker { return e.commits }
 
 // commitHost implements commit.Host.
-type commitHost struct{ e *Engine }
+type commitHost struct{ e *primarySide }
 
 func (h commitHost) Disk() commit.Disk {
 	d := commit.Disk{Written: math.MaxInt64}
@@ -69,7 +69,7 @@ func (h commitHost) Flush(level commit.Level) {
 }
 
 // lead tells the tracker that this node has become a primary. REQUIRES: all stripes.
-func (e *Engine) lead() {
+func (e *env) lead() {
 	switch s := e.deps.Strict; {
 	case s == nil:
 		e.commits.Lead(nil)
@@ -84,10 +84,10 @@ func (e *Engine) lead() {
 }
 
 // trackedLocked reports whether waits consider r. They ignore the snapshot of a tool, which announces no port. REQUIRES: e.mu.
-func (r *Replica) trackedLocked() bool { return !r.gone && (r.state == replicaOnline || r.port != 0) }
+func (r *Replica) trackedLocked() bool { return !r.gone && (r.progress.Online() || r.port != 0) }
 
 // trackLocked reports a replica's progress to the tracker. REQUIRES: e.mu.
-func (e *Engine) trackLocked(r *Replica) {
+func (e *primarySide) trackLocked(r *Replica) {
 	if r.trackedLocked() {
 		e.commits.SetReplica(commit.Replica{
 			ID: r.id, Member: commit.Member(r.member), Applied: r.progress.Applied, Synced: r.progress.Durable, Syncing: !r.progress.Has(0),
@@ -98,10 +98,7 @@ func (e *Engine) trackLocked(r *Replica) {
 // AOFSynced announces that the result of Storage.Fsynced has changed.
 func (e *Engine) AOFSynced() {
 	e.commits.Refresh()
-	e.mu.Lock()
-	l := e.link
-	e.mu.Unlock()
-	if l != nil {
+	if l := e.asReplica.currentLink(); l != nil {
 		l.ackSync()
 	}
 }

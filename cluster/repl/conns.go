@@ -18,9 +18,7 @@ type Conn struct {
 // ID is 0 and comes first. f must not call the Engine.
 func (e *Engine) EachConn(f func(*Conn)) {
 	jump := e.wall() - e.deps.Now()
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if l := e.link; l != nil {
+	if l := e.asReplica.currentLink(); l != nil {
 		l.connMu.Lock()
 		conn := l.conn
 		l.connMu.Unlock()
@@ -31,6 +29,13 @@ func (e *Engine) EachConn(f func(*Conn)) {
 			})
 		}
 	}
+	e.asPrimary.eachConn(jump, f)
+}
+
+// eachConn is EachConn for the replicas. jump converts their times to the wall clock.
+func (e *primarySide) eachConn(jump int64, f func(*Conn)) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	for _, r := range e.replicas {
 		if r.sess == nil {
 			continue
@@ -49,9 +54,7 @@ func (e *Engine) EachConn(f func(*Conn)) {
 // DropConn ends the replication connection with this ID (CLIENT KILL). The other end may come
 // back, and the link to our primary does. It reports whether there was one.
 func (e *Engine) DropConn(id int64) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if l := e.link; l != nil && l.sess.ID == id {
+	if l := e.asReplica.currentLink(); l != nil && l.sess.ID == id {
 		l.connMu.Lock()
 		defer l.connMu.Unlock()
 		if l.conn == nil {
@@ -60,6 +63,12 @@ func (e *Engine) DropConn(id int64) bool {
 		_ = l.conn.Close() // a deadline would not do: the reader sets its own before each read
 		return true
 	}
+	return e.asPrimary.dropConn(id)
+}
+
+func (e *primarySide) dropConn(id int64) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	for _, r := range e.replicas {
 		if r.sess != nil && r.sess.ID == id {
 			e.abortLocked(r, "the connection was closed by CLIENT KILL")

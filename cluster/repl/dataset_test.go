@@ -190,7 +190,7 @@ func TestSaveFromIsACut(t *testing.T) {
 	}()
 	ds, err := StoreTarget{Store: target, Now: wallMs}.Begin(LoadInPlace)
 	require.NoError(t, err)
-	l := newLink(n.e, "", 0)
+	l := newLink(n.e.asReplica, "", 0)
 	summary, err := l.parse(t.Context(), read, func([]byte) error { return nil }, ds.Put)
 	require.NoError(t, err)
 	require.NoError(t, <-done)

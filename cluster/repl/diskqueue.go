@@ -130,7 +130,7 @@ func (q *diskQueue) clear() {
 }
 
 // createQueueFile opens a file without a name in the data directory.
-func (e *Engine) createQueueFile(purpose string) (queueFile, error) {
+func (e *primarySide) createQueueFile(purpose string) (queueFile, error) {
 	f, err := createRDB(e.disk, e.opts.Load(), purpose, false)
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ type divergence struct {
 }
 
 // verifiedOffset limits an offset that was read before the call to what this node is known to have applied correctly.
-func (e *Engine) verifiedOffset(offset int64) int64 {
+func (e *replicaSide) verifiedOffset(offset int64) int64 {
 	if d := e.diverged.Load(); d != nil {
 		return min(offset, d.offset)
 	}
@@ -29,7 +29,7 @@ func (e *Engine) verifiedOffset(offset int64) int64 {
 
 // awaitsRepair reports whether this replica has diverged and will replace its data. A writable replica does not ask for that
 // while its link is up: the failure may come from its own clients' writes, which a full sync would discard.
-func (e *Engine) awaitsRepair() bool { return e.diverged.Load() != nil && e.opts.Load().ReadOnly }
+func (e *replicaSide) awaitsRepair() bool { return e.diverged.Load() != nil && e.opts.Load().ReadOnly }
 
 // applyFailed records a failed command. REQUIRES: BeginApply.
 func (l *link) applyFailed(args [][]byte, err error) {

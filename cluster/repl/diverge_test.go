@@ -21,9 +21,7 @@ func diverge(t *testing.T, p, r *testNode) (c *client, before int64) {
 }
 
 func postponeRepair(r *testNode, untilMs int64) {
-	r.e.mu.Lock()
-	defer r.e.mu.Unlock()
-	r.e.link.repair.dueMs.Store(untilMs)
+	r.e.asReplica.currentLink().repair.dueMs.Store(untilMs)
 }
 
 func TestDivergedReplicaDoesNotCountUntilAFullSync(t *testing.T) {
@@ -41,7 +39,7 @@ func TestDivergedReplicaDoesNotCountUntilAFullSync(t *testing.T) {
 	require.Equal(t, "0", r.field("slave_priority"), "Sentinel must not promote it")
 	require.Nil(t, r.e.Position(), "a restart must not continue from its data")
 
-	r.e.link.hangUp()
+	r.e.asReplica.currentLink().hangUp()
 	require.Eventually(t, func() bool { return p.field("sync_partial_ok") == "1" }, time.Minute, time.Millisecond)
 	require.EqualValues(t, 0, c.do("WAIT", "1", "200"), "a partial sync repairs nothing")
 

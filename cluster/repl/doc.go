@@ -7,9 +7,9 @@
 //
 // # Reading order
 //
-// store/journal (the stream), deps.go, engine.go (roles, history, periodic work), replica.go, ship.go and
-// fullsync.go (the primary's side; both sides touch sockets through bus/wire), link.go and load.go (the replica's side), dual.go (a
-// full sync by two connections, both sides), failover.go, commit.go (the link to the commit tracker), wait.go, insync.go (strict mode), commands.go, info.go, dataset.go (how store and store/snapshot become Save and Target).
+// store/journal (the stream), deps.go, engine.go (changes of role), primaryside.go, replica.go, ship.go and
+// fullsync.go (the primary's side; both sides touch sockets through bus/wire), replicaside.go, link.go and load.go (the replica's side), dual.go (a
+// full sync by two connections, both sides), failover.go, handover.go, commit.go (the link to the commit tracker), wait.go, insync.go (strict mode), commands.go, info.go, dataset.go (how store and store/snapshot become Save and Target).
 //
 // # Offsets
 //
@@ -21,8 +21,8 @@
 // # Locks
 //
 // In this order, each only while holding nothing to its right: Engine.roleMu → the journal's apply lock →
-// stripes of the store → Engine.mu → the commit tracker → Stream.mu. Command handlers may hold stripes (inside
-// EXEC), so they take Engine.mu and Stream.mu only; what needs more waits until the stripes are
+// stripes of the store → replicaSide.mu → primarySide.mu → the commit tracker → Stream.mu. Command handlers may hold stripes (inside
+// EXEC), so they take only the locks after those; what needs more waits until the stripes are
 // free (Ctx.AfterUnlock). Nothing is written to a socket under any of them.
 //
 // # Bounds

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus/wire"
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -34,13 +35,13 @@ const dualSyncReply = "DUALCHANNELSYNC"
 const sideGrace = time.Minute
 
 // SetSideGrace replaces sideGrace (DEBUG DELAY-RDB-CLIENT-FREE-SECONDS).
-func (e *Engine) SetSideGrace(d time.Duration) { e.sideGrace.Store(int64(d)) }
+func (e *Engine) SetSideGrace(d time.Duration) { e.asPrimary.sideGrace.Store(int64(d)) }
 
 // PauseSyncs makes the process stop when a snapshot for replicas has begun here, and before we ask for the stream behind one (DEBUG
 // PAUSE-AFTER-FORK): what is open between two connections can then be looked at, and disturbed.
 func (e *Engine) PauseSyncs(on bool) { e.pauseSyncs.Store(on) }
 
-func (e *Engine) pausePoint() {
+func (e *env) pausePoint() {
 	if e.pauseSyncs.Load() && e.deps.Pause != nil {
 		e.deps.Pause()
 	}
@@ -55,7 +56,7 @@ func (h *handshake) split(o *Options) bool {
 }
 
 // sideLocked is the side channel of this session as long as it keeps a place, else nil. REQUIRES: e.mu.
-func (e *Engine) sideLocked(session int64) *Replica {
+func (e *primarySide) sideLocked(session int64) *Replica {
 	for _, r := range e.replicas {
 		if r.side && r.sess.ID == session && r.cursor != nil {
 			return r
@@ -65,7 +66,7 @@ func (e *Engine) sideLocked(session int64) *Replica {
 }
 
 // joinLocked hands the place of the side channel that r has named over to r, which has a cursor of its own. REQUIRES: e.mu.
-func (e *Engine) joinLocked(r *Replica) {
+func (e *primarySide) joinLocked(r *Replica) {
 	if r.sideID == 0 {
 		return
 	}
@@ -73,7 +74,8 @@ func (e *Engine) joinLocked(r *Replica) {
 	if s == nil {
 		return // r goes on from the backlog, and nothing is known of its RDB
 	}
-	r.state, r.other, s.other = replicaFed, s, r
+	r.progress.JoinSideChannel()
+	r.other, s.other = s, r
 	s.cursor.Close()
 	s.cursor = nil
 	close(s.joined)
@@ -81,7 +83,7 @@ func (e *Engine) joinLocked(r *Replica) {
 }
 
 // waitingPlacesLocked is how many side channels keep a place. REQUIRES: e.mu.
-func (e *Engine) waitingPlacesLocked() (n int) {
+func (e *primarySide) waitingPlacesLocked() (n int) {
 	for _, r := range e.replicas {
 		if r.side && r.cursor != nil {
 			n++
@@ -94,7 +96,7 @@ func (e *Engine) waitingPlacesLocked() (n int) {
 func (r *Replica) sendsLast() {
 	if r.side {
 		r.e.mu.Lock()
-		r.state = replicaSent
+		r.progress.SideChannelDone()
 		r.e.mu.Unlock()
 	}
 }
@@ -103,7 +105,7 @@ func (r *Replica) sendsLast() {
 func (r *Replica) stays() bool {
 	r.e.mu.Lock()
 	defer r.e.mu.Unlock()
-	return r.state == replicaSent
+	return r.progress.Stage == progress.SideChannelSent
 }
 
 // keepPlace is what a side channel does that has sent all.

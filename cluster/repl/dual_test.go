@@ -31,9 +31,9 @@ func held(t *testing.T, opts ...nodeOption) (p *testNode, release func()) {
 func splits(t *testing.T, p *testNode) (side, main int64) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		p.e.mu.Lock()
-		defer p.e.mu.Unlock()
-		for _, r := range p.e.replicas {
+		p.e.asPrimary.mu.Lock()
+		defer p.e.asPrimary.mu.Unlock()
+		for _, r := range p.e.asPrimary.replicas {
 			if r.side && r.other != nil {
 				side, main = r.sess.ID, r.other.sess.ID
 				return true

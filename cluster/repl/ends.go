@@ -4,7 +4,9 @@ import "fmt"
 
 // Behind is how many replicas have not acknowledged the whole stream yet. An orderly end waits
 // for them.
-func (e *Engine) Behind() (n int) {
+func (e *Engine) Behind() (n int) { return e.asPrimary.behind() }
+
+func (e *primarySide) behind() (n int) {
 	end := e.Stream.Offset()
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -22,51 +24,32 @@ func (e *Engine) ChangeID() {
 	e.storage.Exclusive(func() {
 		e.Stream.ReplaceHistory(History{ID: e.newID(), ID2: NoID, Second: -1}, e.replica.Load())
 	})
-	e.dropAll("the replication ID was changed by DEBUG CHANGE-REPL-ID")
+	e.asPrimary.dropAll("the replication ID was changed by DEBUG CHANGE-REPL-ID")
 }
 
 // Freeze holds the replication offset still for a final save, until thaw is called. A replica stops
 // its link. A primary sends no PING or GETACK, which would put its replicas ahead of the saved file
 // and force a full sync after the restart.
 func (e *Engine) Freeze() (thaw func()) {
-	e.frozen.Add(1)
-	resumeLink := e.suspendLink()
+	e.asPrimary.frozen.Add(1)
+	e.roleMu.Lock()
+	defer e.roleMu.Unlock()
+	suspended := e.asReplica.suspend()
 	return func() {
-		resumeLink()
-		e.frozen.Add(-1)
+		if suspended != nil {
+			e.roleMu.Lock()
+			e.asReplica.reconnect(suspended)
+			e.roleMu.Unlock()
+		}
+		e.asPrimary.frozen.Add(-1)
 		e.Stream.Signal() // a GETACK may be due
 	}
 }
 
-// suspendLink stops the link to the primary, so that nothing more is applied or acknowledged.
-// resume reconnects unless the role has changed.
-func (e *Engine) suspendLink() (resume func()) {
-	e.roleMu.Lock()
-	defer e.roleMu.Unlock()
-	e.mu.Lock()
-	l, started := e.link, e.started
-	e.mu.Unlock()
-	if l == nil || !started {
-		return func() {}
-	}
-	l.stop()
-	<-l.done
-	return func() {
-		e.roleMu.Lock()
-		defer e.roleMu.Unlock()
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		if e.link != l || e.closed {
-			return
-		}
-		next := newLink(e, l.host, l.port)
-		e.link = next
-		e.goes(func() { next.run(nil) })
-	}
-}
-
 // TellLagging emits, at an orderly end, which replicas have not got everything and how many have.
-func (e *Engine) TellLagging() {
+func (e *Engine) TellLagging() { e.asPrimary.tellLagging() }
+
+func (e *primarySide) tellLagging() {
 	end := e.Stream.Offset()
 	now := e.deps.Now()
 	e.mu.Lock()
@@ -81,12 +64,8 @@ func (e *Engine) TellLagging() {
 			inSync++
 			continue
 		}
-		lag := int64(0)
-		if r.state == replicaOnline {
-			lag = max(now-r.progress.HeardAt, 0) / 1000
-		}
 		lines = append(lines, fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=%s.",
-			r.name(), end-r.progress.Applied, lag, replicaStateNames[r.state]))
+			r.name(), end-r.progress.Applied, r.progress.LagSeconds(now), r.progress.Stage))
 	}
 	e.mu.Unlock()
 	for _, line := range lines {

@@ -51,10 +51,10 @@ func (k EventKind) String() string {
 // block and must not call the Engine.
 type Listener func(Event)
 
-func (e *Engine) emit(k EventKind, format string, args ...any) {
+func (e *env) emit(k EventKind, format string, args ...any) {
 	e.deps.Listen(Event{Kind: k, Text: fmt.Sprintf(format, args...)})
 }
 
-func (e *Engine) warn(k EventKind, format string, args ...any) {
+func (e *env) warn(k EventKind, format string, args ...any) {
 	e.deps.Listen(Event{Kind: k, Warning: true, Text: fmt.Sprintf(format, args...)})
 }

@@ -143,11 +143,13 @@ func (f *failover) next(now, offset int64, replicas []standing) (step failoverSt
 	return failoverStay, "", 0
 }
 
-// standingsLocked are the replicas as a FAILOVER sees them. REQUIRES: e.mu.
-func (e *Engine) standingsLocked() []standing {
+// standings describes the connected replicas.
+func (e *primarySide) standings() []standing {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	all := make([]standing, 0, len(e.replicas))
 	for _, r := range e.replicas {
-		all = append(all, standing{r.address(), r.port, r.state == replicaOnline, r.progress.Applied})
+		all = append(all, standing{r.address(), r.port, r.progress.Online(), r.progress.Applied})
 	}
 	return all
 }
@@ -158,7 +160,7 @@ func (e *Engine) failoverCommand(c *command.Ctx) {
 		return
 	}
 	if len(c.Argv) == 2 && is(c.Argv[1], "ABORT") {
-		if !e.abortFailover("Failover manually aborted") {
+		if !e.handover.abort("Failover manually aborted") {
 			c.Fail(resp.ErrFailoverNone)
 			return
 		}
@@ -178,149 +180,70 @@ func (e *Engine) failoverCommand(c *command.Ctx) {
 
 // startFailover begins f, or says why not.
 func (e *Engine) startFailover(f failover) resp.Error {
-	e.mu.Lock()
-	err := f.refuse(e.standingsLocked())
-	switch {
-	case e.failover.state != noFailover:
-		err = resp.ErrFailoverRuns
-	case e.replica.Load():
-		err = resp.ErrFailoverOnReplica
-	}
+	turn, err := e.handover.begin(f, e.asPrimary.standings())
 	if err != "" {
-		e.mu.Unlock()
 		return err
 	}
-	e.failover = f
-	e.failoverTurn++
-	turn := e.failoverTurn
-	e.mu.Unlock()
-	if f.host != "" {
-		e.emit(EvRole, "FAILOVER requested to %s:%d.", f.host, f.port)
-	} else {
-		e.emit(EvRole, "FAILOVER requested to any replica.")
-	}
-	e.later(func() {
-		e.roleMu.Lock()
-		defer e.roleMu.Unlock()
-		if !e.failoverIs(turn) {
-			return
-		}
+	e.duringFailover(turn, func() {
 		e.PauseFeed(true)
 		e.disp.HoldWrites(true)
-		e.mu.Lock()
-		e.failover.held = e.failoverTurn == turn && e.failover.state == failoverWaits
-		e.mu.Unlock()
+		e.handover.writesHeld(turn)
 	})
 	return ""
 }
 
-// later runs f on a goroutine of its own, unless the Engine is closed.
-func (e *Engine) later(f func()) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if !e.closed {
-		e.goes(f)
+// duringFailover runs f on a new goroutine under roleMu, unless the Engine is closed or that FAILOVER has ended.
+func (e *Engine) duringFailover(turn uint64, f func()) {
+	e.closing.Lock()
+	defer e.closing.Unlock()
+	if e.closed {
+		return
 	}
-}
-
-// failoverIs reports whether the FAILOVER under way is that one.
-func (e *Engine) failoverIs(turn uint64) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.failoverTurn == turn && e.failover.state != noFailover
-}
-
-// failingOver reports whether a FAILOVER is under way.
-func (e *Engine) failingOver() bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.failover.state != noFailover
+	e.goes(func() {
+		e.roleMu.Lock()
+		defer e.roleMu.Unlock()
+		if now, latest := e.handover.current(); latest == turn && now.state != noFailover {
+			f()
+		}
+	})
 }
 
 // stepFailover does what the FAILOVER under way asks for at now. By runCron.
 func (e *Engine) stepFailover(now int64) {
-	offset := e.Stream.Offset()
-	e.mu.Lock()
-	if e.failover.state != failoverWaits {
-		e.mu.Unlock()
+	f, turn := e.handover.current() // first, so that the offset is final if the writes are held
+	if f.state != failoverWaits {
 		return
 	}
-	step, host, port := e.failover.next(now, offset, e.standingsLocked())
-	if step == failoverGo || step == failoverForce {
-		e.failover.state, e.failover.host, e.failover.port = failoverInProgress, host, port
+	switch step, host, port := f.next(now, e.Stream.Offset(), e.asPrimary.standings()); {
+	case step == failoverEnd:
+		e.handover.abort("Replica never caught up before timeout")
+	case step != failoverStay && e.handover.proceed(turn, host, port, step == failoverForce):
+		e.duringFailover(turn, func() { e.followLocked(host, port) })
 	}
-	turn := e.failoverTurn
-	e.mu.Unlock()
-	switch step {
-	case failoverStay:
-		return
-	case failoverEnd:
-		e.abortFailover("Replica never caught up before timeout")
-		return
-	case failoverForce:
-		e.emit(EvRole, "FAILOVER to %s:%d time out exceeded, failing over.", host, port)
-	case failoverGo:
-		e.emit(EvRole, "Failover target %s:%d is synced, failing over.", host, port)
-	}
-	e.later(func() {
-		e.roleMu.Lock()
-		defer e.roleMu.Unlock()
-		if e.failoverIs(turn) {
-			e.followLocked(host, port)
-		}
-	})
 }
 
-// abortFailover ends the FAILOVER under way without effect: who follows the target already is a primary again. It
-// reports false when none is under way. It does not wait.
-func (e *Engine) abortFailover(why string) bool {
-	e.mu.Lock()
-	f := e.failover
-	e.failover = failover{}
-	e.mu.Unlock()
-	if f.state == noFailover {
-		return false
-	}
-	if f.host != "" {
-		e.emit(EvRole, "FAILOVER to %s:%d aborted: %s", f.host, f.port, why)
-	} else {
-		e.emit(EvRole, "FAILOVER to any replica aborted: %s", why)
-	}
-	e.later(func() {
+// runFailoverEnds cleans up after each FAILOVER. A node that had begun to follow the target of an aborted one is a primary again.
+func (e *Engine) runFailoverEnds() {
+	for {
+		select {
+		case <-e.handover.ended:
+		case <-e.quit:
+			return
+		}
 		e.roleMu.Lock()
-		defer e.roleMu.Unlock()
-		if f.state == failoverInProgress {
+		if e.handover.takeRevert() {
 			e.promoteLocked()
 		}
 		e.letWritesGoLocked()
-	})
-	return true
+		e.roleMu.Unlock()
+	}
 }
 
 // letWritesGoLocked ends the hold of a FAILOVER that has ended. REQUIRES: roleMu.
 func (e *Engine) letWritesGoLocked() {
-	if e.failingOver() {
+	if e.handover.running() {
 		return // another has begun
 	}
 	e.PauseFeed(false)
 	e.disp.HoldWrites(false)
-}
-
-// handsOver reports whether l is the link over which the FAILOVER under way is to be told to its target.
-func (e *Engine) handsOver(l *link) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.link == l && e.failover.state == failoverInProgress
-}
-
-// handedOver ends the FAILOVER under way: its target is the primary.
-func (e *Engine) handedOver() {
-	e.mu.Lock()
-	e.failover = failover{}
-	e.mu.Unlock()
-	e.later(func() {
-		e.roleMu.Lock()
-		defer e.roleMu.Unlock()
-		e.letWritesGoLocked()
-	})
 }

@@ -115,19 +115,19 @@ func TestPingsWhileWritesAreHeld(t *testing.T) {
 	p.start()
 	follow(t, r, p.port)
 	up(t, r)
-	require.Eventually(t, func() bool { return p.e.online.Load() != nil }, time.Minute, time.Millisecond, "the primary lists the replica")
+	require.Eventually(t, func() bool { return p.e.asPrimary.online.Load() != nil }, time.Minute, time.Millisecond, "the primary lists the replica")
 	pinged := func() bool {
 		before := p.e.Stream.Offset()
-		p.e.mu.Lock()
-		p.e.lastPing = time.Now().Add(-2 * time.Hour).UnixMilli()
-		p.e.mu.Unlock()
+		p.e.asPrimary.mu.Lock()
+		p.e.asPrimary.lastPing = time.Now().Add(-2 * time.Hour).UnixMilli()
+		p.e.asPrimary.mu.Unlock()
 		p.e.cron(time.Now().UnixMilli())
 		return p.e.Stream.Offset()-before == int64(len(pingBytes))
 	}
 	set := func(f failover) {
-		p.e.mu.Lock()
-		p.e.failover = f
-		p.e.mu.Unlock()
+		p.e.handover.mu.Lock()
+		p.e.handover.failover = f
+		p.e.handover.mu.Unlock()
 	}
 	require.True(t, pinged())
 	thaw := p.e.Freeze()
@@ -145,7 +145,7 @@ func TestPingsWhileWritesAreHeld(t *testing.T) {
 	set(failover{})
 
 	before := p.e.Stream.Offset()
-	p.e.getackWanted.Store(true)
+	p.e.asPrimary.getackWanted.Store(true)
 	p.e.Stream.Signal()
 	p.e.PauseFeed(false)
 	require.Eventually(t, func() bool { return p.e.Stream.Offset() == before+int64(len(getackBytes)) }, time.Minute, time.Millisecond)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -108,7 +109,7 @@ func (t *transfer) sendFile(r *Replica, timed func([]byte) error, newline <-chan
 	defer sp.release()
 	f := sp.f
 	r.e.mu.Lock()
-	r.state = replicaSendBulk
+	r.progress.SendFile()
 	r.e.mu.Unlock()
 	info, err := f.Stat()
 	if err != nil {
@@ -151,7 +152,7 @@ func (c *chunk) release() {
 	}
 }
 
-func (e *Engine) kickSyncs() {
+func (e *primarySide) kickSyncs() {
 	select {
 	case e.kick <- struct{}{}:
 	default:
@@ -159,7 +160,7 @@ func (e *Engine) kickSyncs() {
 }
 
 // runSyncs starts full syncs when replicas wait for one.
-func (e *Engine) runSyncs() {
+func (e *primarySide) runSyncs() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
@@ -185,7 +186,9 @@ func (e *Engine) runSyncs() {
 }
 
 // Saving reports whether a snapshot for replicas is under way.
-func (e *Engine) Saving() bool {
+func (e *Engine) Saving() bool { return e.asPrimary.saving() }
+
+func (e *primarySide) saving() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.syncing != nil
@@ -193,7 +196,7 @@ func (e *Engine) Saving() bool {
 
 // syncDue decides whether a snapshot should begin now. The first replica's arrival starts the
 // delay in which others may join; it does not hold when files are made anyway, enough wait or a shutdown waits.
-func (e *Engine) syncDue(retryAt int64) bool {
+func (e *primarySide) syncDue(retryAt int64) bool {
 	o := e.opts.Load()
 	now := e.deps.Now()
 	if now < retryAt {
@@ -201,12 +204,12 @@ func (e *Engine) syncDue(retryAt int64) bool {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.closed || !e.servableLocked() {
+	if e.closed || !e.servable() {
 		return false
 	}
 	waiting, oldest, file := 0, now, false
 	for _, r := range e.replicas {
-		if r.state == replicaWaitStart {
+		if r.progress.Stage == progress.AwaitsSnapshot {
 			waiting++
 			oldest = min(oldest, r.arrived)
 			file = file || !r.streamed(o)
@@ -216,13 +219,13 @@ func (e *Engine) syncDue(retryAt int64) bool {
 		o.DisklessSyncMaxReplicas > 0 && waiting >= o.DisklessSyncMaxReplicas)
 }
 
-// servableLocked: our data is a whole copy of something. REQUIRES: e.mu.
-func (e *Engine) servableLocked() bool { return !e.replica.Load() || e.valid }
+// servable reports whether the data is a whole copy of some history.
+func (e *primarySide) servable() bool { return !e.replica.Load() || e.valid.Load() }
 
 // group is the replicas that share one snapshot. It is the snapshot's io.Writer. The goroutine
 // of runSync owns it, and lends it to the sender of the snapshot's spill.
 type group struct {
-	e         *Engine
+	e         *primarySide
 	replicas  []*Replica
 	transfers []*transfer
 	file      *spool // nil when no replica needs one
@@ -235,7 +238,7 @@ type group struct {
 
 // runSync makes one snapshot and sends it to all replicas that wait at its cut and want the
 // same parts of it.
-func (e *Engine) runSync(parent context.Context) error {
+func (e *primarySide) runSync(parent context.Context) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	o := e.opts.Load()
@@ -245,7 +248,7 @@ func (e *Engine) runSync(parent context.Context) error {
 	var want handshake
 	needFile, found := false, false
 	for _, r := range e.replicas {
-		if r.state == replicaWaitStart {
+		if r.progress.Stage == progress.AwaitsSnapshot {
 			if !found {
 				want, found = r.handshake, true
 			}
@@ -280,7 +283,7 @@ func (e *Engine) runSync(parent context.Context) error {
 	began := e.deps.Now()
 	err := e.storage.Save(ctx, g, SaveRequest{
 		SkipData: want.skipData, SkipFunctions: want.skipFunc, Valkey: want.dialect(),
-		Quiesce: e.Quiesce,
+		Quiesce: e.Stream.Quiesce,
 		Cut:     func() rdb.Replication { return g.cut(want) },
 		Whole:   g.whole,
 		Rename:  g.rename(),
@@ -327,11 +330,11 @@ func (e *Engine) runSync(parent context.Context) error {
 }
 
 // dropWaiting turns away those whose snapshot cannot begin; they come again.
-func (e *Engine) dropWaiting() {
+func (e *primarySide) dropWaiting() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for i := 0; i < len(e.replicas); i++ {
-		if r := e.replicas[i]; r.state == replicaWaitStart {
+		if r := e.replicas[i]; r.progress.Stage == progress.AwaitsSnapshot {
 			e.dropLocked(r)
 			i--
 		}
@@ -349,7 +352,7 @@ func (g *group) cut(want handshake) rdb.Replication {
 	e.ensureBacklog()
 	var cursors []**Cursor
 	for _, r := range e.replicas {
-		if !e.servableLocked() || r.state != replicaWaitStart || r.skipData != want.skipData || r.skipFunc != want.skipFunc || r.dialect() != want.dialect() {
+		if !e.servable() || r.progress.Stage != progress.AwaitsSnapshot || r.skipData != want.skipData || r.skipFunc != want.skipFunc || r.dialect() != want.dialect() {
 			continue
 		}
 		if !r.streamed(o) && g.file == nil {
@@ -377,7 +380,7 @@ func (g *group) cut(want handshake) rdb.Replication {
 		} else {
 			t.file = make(chan *spool, 1)
 		}
-		r.state = replicaWaitEnd
+		r.progress.BeginSnapshot()
 		g.transfers = append(g.transfers, t)
 		r.begin <- t
 	}

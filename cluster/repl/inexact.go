@@ -81,7 +81,7 @@ func (l *link) noteCommand(args [][]byte) {
 
 // noteResume is called for a partial sync. If the link starts with one, it has not seen the existing keys, so it scans them.
 func (l *link) noteResume() {
-	if l.e.deps.ClusterMode || l.e.deps.ScanTypes == nil || l.synced.Load() {
+	if l.e.deps.ClusterMode || l.e.deps.ScanTypes == nil || l.status().HasCopy() {
 		return
 	}
 	l.inexact.pending.Add(1)

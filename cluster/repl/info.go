@@ -11,34 +11,18 @@ import (
 // Register adds the fields of INFO replication to s, in Redis' order.
 func (e *Engine) Register(s *stat.Section) {
 	s.Text("role", "master or slave", func() string {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		if e.toldReplicaLocked() {
+		if e.asReplica.toldLink() != nil {
 			return "slave"
 		}
 		return "master"
 	})
-	s.Rows("the link to the primary", e.linkRows)
-	s.Int("connected_slaves", "replicas connected", stat.Gauge, func() int64 {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		return int64(len(e.replicas))
-	})
-	s.Rows("the replicas", e.replicaRows)
-	s.Labelled("replica_lag_bytes", "bytes of the stream that each replica has yet to acknowledge", stat.Gauge, "replica", func(emit func(string, float64)) {
-		end := e.Stream.Offset()
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		for _, r := range e.replicas {
-			if r.state == replicaOnline {
-				emit(r.name(), float64(end-r.progress.Applied))
-			}
-		}
-	})
+	s.Rows("the link to the primary", e.asReplica.linkRows)
+	s.Int("connected_slaves", "replicas connected", stat.Gauge, func() int64 { return int64(e.asPrimary.connected()) })
+	s.Rows("the replicas", e.asPrimary.replicaRows)
+	s.Labelled("replica_lag_bytes", "bytes of the stream that each replica has yet to acknowledge", stat.Gauge, "replica", e.asPrimary.lagBytes)
 	s.Text("master_failover_state", "state of a FAILOVER command", func() string {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		return failoverStateNames[e.failover.state]
+		f, _ := e.handover.current()
+		return failoverStateNames[f.state]
 	})
 	history := func(pick func(History) string) func() string {
 		return func() string {
@@ -53,7 +37,7 @@ func (e *Engine) Register(s *stat.Section) {
 		h, _ := e.Stream.History()
 		return h.Second
 	})
-	s.Rows("the position of data that was loaded from an append only file without resuming replication", e.ancestorRows)
+	s.Rows("the position of data that was loaded from an append only file without resuming replication", e.asReplica.ancestorRows)
 	backlog := func(pick func(active bool, size, first, length int64) int64) func() int64 {
 		return func() int64 { return pick(e.Stream.Backlog()) }
 	}
@@ -81,6 +65,10 @@ func (e *Engine) RegisterExtra(s *stat.Section) {
 	s.Counted("repl_link_attempts", "connections tried to the primary", &e.Counters.LinkAttempts)
 	s.Counted("repl_apply_errors", "commands of the primary that failed here", &e.Counters.ApplyErrors)
 	s.Counted("repl_handshakes_evicted", "unfinished handshakes forgotten", &e.Counters.HandshakesEvicted)
+	e.asPrimary.register(s)
+}
+
+func (e *primarySide) register(s *stat.Section) {
 	e.syncFailures.register(s)
 	s.Int("repl_buffer_bytes", "memory of the stream's blocks", stat.Gauge, e.Stream.HeldBytes)
 	e.tail.register(s)
@@ -91,11 +79,19 @@ func (e *Engine) RegisterExtra(s *stat.Section) {
 	})
 }
 
-func (e *Engine) linkRows(emit func(name, value string)) {
+func (e *primarySide) lagBytes(emit func(string, float64)) {
+	end := e.Stream.Offset()
 	e.mu.Lock()
-	l := e.toldLinkLocked()
-	down := e.downSince
-	e.mu.Unlock()
+	defer e.mu.Unlock()
+	for _, r := range e.replicas {
+		if r.progress.Online() {
+			emit(r.name(), float64(end-r.progress.Applied))
+		}
+	}
+}
+
+func (e *replicaSide) linkRows(emit func(name, value string)) {
+	l := e.toldLink()
 	if l == nil {
 		return
 	}
@@ -109,9 +105,10 @@ func (e *Engine) linkRows(emit func(name, value string)) {
 			emit(name, "0")
 		}
 	}
-	state := l.shownState()
+	link := l.status()
+	state := link.Shown()
 	status, ago := "down", int64(-1)
-	if state == linkConnected {
+	if state == progress.Streaming {
 		status = "up"
 		ago = (now - l.lastIO.Load()) / 1000
 	}
@@ -120,7 +117,7 @@ func (e *Engine) linkRows(emit func(name, value string)) {
 	num("master_port", int64(l.port))
 	emit("master_link_status", status)
 	num("master_last_io_seconds_ago", ago)
-	flag("master_sync_in_progress", state == linkTransfer)
+	flag("master_sync_in_progress", state == progress.Transferring)
 	num("slave_read_repl_offset", off+e.unapplied.Load())
 	num("slave_repl_offset", e.verifiedOffset(off))
 	if s := l.stash.Load(); s != nil || o.DualChannel {
@@ -128,7 +125,7 @@ func (e *Engine) linkRows(emit func(name, value string)) {
 		num("replicas_repl_buffer_size", size)
 		num("replicas_repl_buffer_peak", peak)
 	}
-	if state == linkTransfer {
+	if state == progress.Transferring {
 		size, read := l.size.Load(), l.read.Load()
 		perc := 0.0
 		if size > 0 {
@@ -140,12 +137,8 @@ func (e *Engine) linkRows(emit func(name, value string)) {
 		emit("master_sync_perc", fmt.Sprintf("%.2f", perc))
 		num("master_sync_last_io_seconds_ago", (now-l.lastIO.Load())/1000)
 	}
-	if state != linkConnected {
-		since := int64(-1)
-		if down != 0 {
-			since = (now - down) / 1000
-		}
-		num("master_link_down_since_seconds", since)
+	if state != progress.Streaming {
+		num("master_link_down_since_seconds", link.DownSeconds(now))
 	}
 	diverged := e.diverged.Load()
 	if diverged == nil {
@@ -164,7 +157,7 @@ func (e *Engine) linkRows(emit func(name, value string)) {
 	}
 }
 
-func (e *Engine) replicaRows(emit func(name, value string)) {
+func (e *primarySide) replicaRows(emit func(name, value string)) {
 	o := e.opts.Load()
 	now := e.deps.Now()
 	e.mu.Lock()
@@ -173,22 +166,14 @@ func (e *Engine) replicaRows(emit func(name, value string)) {
 		emit("min_slaves_good_slaves", strconv.Itoa(e.goodLocked(o)))
 	}
 	for i, r := range e.replicas {
-		lag := int64(0)
-		if r.state == replicaOnline {
-			lag = max(now-r.progress.HeardAt, 0) / 1000
-		}
-		state := r.state
-		if r.progress.Phase == progress.CatchingUp && e.Stream.Offset()-r.sent.Load() > max(o.BacklogBytes, progress.Slack) {
-			state = replicaSendBulk // tools take online to mean that the sync is over
-		}
 		kind := "" // Redis has one
 		if r.side {
 			kind = ",type=rdb-channel"
-		} else if r.state == replicaFed {
+		} else if r.progress.Stage == progress.StreamBesideLoad {
 			kind = ",type=main-channel"
 		}
 		emit("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d%s",
-			r.address(), r.port, replicaStateNames[state], r.progress.Applied, lag, kind))
+			r.address(), r.port, r.progress.Shown(e.Stream.Offset()-r.sent.Load(), o.BacklogBytes), r.progress.Applied, r.progress.LagSeconds(now), kind))
 	}
 	if places := e.waitingPlacesLocked(); o.DualChannel || places > 0 {
 		emit("replicas_waiting_psync", strconv.Itoa(places))

@@ -18,28 +18,13 @@ import (
 	"github.com/sextantdb/sextant/bus/wire"
 	"github.com/sextantdb/sextant/cluster/internal/membership/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
-
-// linkState is how far the link to our primary is.
-type linkState int32
-
-const (
-	linkConnect    linkState = iota // about to connect, or waiting to try again
-	linkConnecting                  // the connection is being made
-	linkHandshake                   // connected, talking
-	linkTransfer                    // receiving a full sync
-	linkConnected                   // receiving the stream
-)
-
-var linkRoles = [...]string{"connect", "connecting", "handshake", "sync", "connected"}
-
-// role is the state in ROLE's words.
-func (s linkState) role() string { return linkRoles[s] }
 
 const (
 	retryFirst = 100 * time.Millisecond
@@ -60,7 +45,7 @@ type link struct {
 	remoteIP atomic.Pointer[string] // of the last connection
 
 	// Immutable.
-	e       *Engine
+	e       *replicaSide
 	host    string
 	port    int
 	ctx     context.Context
@@ -70,14 +55,10 @@ type link struct {
 
 	// Any goroutine.
 	stopped atomic.Bool
-	state   atomic.Int32
-	synced  atomic.Bool
-	crowded atomic.Bool  // the primary has refused a connection because of its clients; see greet
-	behind  atomic.Bool  // the last stream has not made this node current; see phase
-	loading atomic.Bool  // our data is incomplete
-	beside  atomic.Bool  // a full sync is being loaded, and our data is still there
-	lastIO  atomic.Int64 // Unix ms of the last byte
-	size    atomic.Int64 // of the RDB being received; 0 when it ends with a mark
+	state   atomic.Pointer[progress.Link] // written by update
+	crowded atomic.Bool                   // the primary has refused a connection because of its clients; see greet
+	lastIO  atomic.Int64                  // Unix ms of the last byte
+	size    atomic.Int64                  // of the RDB being received; 0 when it ends with a mark
 	read    atomic.Int64
 	stash   atomic.Pointer[stash]  // what is kept of the stream while a data set is loaded; nil: nothing
 	failure atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
@@ -116,10 +97,15 @@ type link struct {
 	repair      repairBackoff
 }
 
-func newLink(e *Engine, host string, port int) *link {
+// newLink returns a node's first link, which reports that it is connecting even before it runs.
+func newLink(e *replicaSide, host string, port int) *link {
+	return newLinkIn(e, host, port, progress.Link{Step: progress.Connecting})
+}
+
+func newLinkIn(e *replicaSide, host string, port int, state progress.Link) *link {
 	l := &link{e: e, host: host, port: port, done: make(chan struct{}), ackSoon: make(chan struct{}, 1)}
 	l.sess = session.New(0, nil, session.Primary)
-	l.set(linkConnecting) // as soon as it runs
+	l.state.Store(&state)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -141,7 +127,15 @@ func (l *link) hangUp() {
 	}
 }
 
-func (l *link) set(s linkState) { l.state.Store(int32(s)) }
+// status may be called from any goroutine.
+func (l *link) status() progress.Link { return *l.state.Load() }
+
+// update publishes a transition. Only the goroutine of run calls it.
+func (l *link) update(change func(*progress.Link)) {
+	s := l.status()
+	change(&s)
+	l.state.Store(&s)
+}
 
 // run keeps the link up until stop. prev, if not nil, is the end of the link before this one.
 func (l *link) run(prev <-chan struct{}) {
@@ -156,12 +150,9 @@ func (l *link) run(prev <-chan struct{}) {
 		e.emit(EvLink, "%s to MASTER %s:%d", verb, l.host, l.port)
 		e.Counters.LinkAttempts.Inc()
 		err := l.attempt()
-		was := linkState(l.state.Load())
-		wasUp := was == linkConnected
-		if wasUp && !l.behind.Load() && !l.stopped.Load() {
-			l.hasDataUpTo(e.deps.Now()) // before INFO shows the link as down
-		}
-		l.set(linkConnect)
+		was := l.status().Step
+		wasUp := was == progress.Streaming
+		l.update(func(s *progress.Link) { s.Disconnect(e.deps.Now()) })
 		if l.stopped.Load() {
 			return
 		}
@@ -178,7 +169,7 @@ func (l *link) run(prev <-chan struct{}) {
 		why, _, _ := strings.Cut(err.Error(), ", with args") // an unknown AUTH command is quoted with its password
 		l.failure.Store(&why)
 		if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
-			if was == linkTransfer {
+			if was == progress.Transferring {
 				e.warn(EvLinkError, "Timeout receiving bulk data from MASTER... If the problem persists try to set the 'repl-timeout' parameter in redis.conf to a larger value.")
 			} else {
 				e.warn(EvLinkError, "%v", errConnectTimeout)
@@ -186,7 +177,7 @@ func (l *link) run(prev <-chan struct{}) {
 		}
 		e.warn(EvLinkError, "%v", err)
 		pause := wait
-		if was == linkTransfer && e.diverged.Load() != nil && !l.repair.requested { // the primary offers nothing but a full sync
+		if was == progress.Transferring && e.diverged.Load() != nil && !l.repair.requested { // the primary offers nothing but a full sync
 			pause = max(pause, l.repair.remaining(e.deps.Now()))
 		}
 		t := time.NewTimer(pause)
@@ -243,7 +234,7 @@ func (c *timedConn) Read(p []byte) (n int, err error) {
 func (l *link) attempt() error {
 	e := l.e
 	o := e.opts.Load()
-	l.set(linkConnecting)
+	l.update((*progress.Link).Connect)
 	l.lastIO.Store(e.deps.Now())
 	l.since.Store(l.lastIO.Load())
 	ctx, cancel := context.WithTimeout(l.ctx, o.Timeout)
@@ -275,7 +266,7 @@ func (l *link) attempt() error {
 		return l.ctx.Err()
 	}
 	e.emit(EvLink, "MASTER <-> REPLICA sync started")
-	l.set(linkHandshake)
+	l.update((*progress.Link).Greet)
 	in := bufio.NewReaderSize(conn, 64<<10)
 	if err := l.handshake(in, o); err != nil {
 		return err
@@ -476,9 +467,7 @@ func replyLine(in *bufio.Reader) (string, error) {
 func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []byte, err error) {
 	e := l.e
 	h, offset := e.Stream.History()
-	e.mu.Lock()
-	valid := e.valid
-	e.mu.Unlock()
+	valid := e.valid.Load()
 	id, asked := "?", int64(-1)
 	if l.repair.requested = l.repairDue(); l.repair.requested {
 		valid = false
@@ -490,13 +479,13 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 		e.emit(EvLink, "Partial resynchronization not possible (no cached master)")
 	}
 	words := []string{"PSYNC", id, strconv.FormatInt(asked, 10)}
-	handsOver := e.handsOver(l)
+	handsOver := e.currentLink() == l && e.handover.inProgress()
 	if handsOver {
 		words = append(words, "FAILOVER")
 	}
 	if err := l.send(resp.AppendCommandStrings(nil, words...)); err != nil {
 		if handsOver {
-			e.abortFailover("Write error to failover target")
+			e.handover.abort("Write error to failover target")
 		}
 		return nil, nil, fmt.Errorf("Unable to send PSYNC to master: %w", err)
 	}
@@ -504,15 +493,16 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 	word, args, _ := strings.Cut(reply, " ")
 	if handsOver {
 		if word == "+FULLRESYNC" || word == "+CONTINUE" || word == "+"+dualSyncReply {
-			e.handedOver()
+			e.handover.succeed()
 		} else {
-			e.abortFailover("Failover target rejected psync request")
+			e.handover.abort("Failover target rejected psync request")
 		}
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("Master did not reply to PSYNC, will try later: %w", err)
 	}
 	answeredAt := e.deps.Now()
+	loaded := func(s *progress.Link) { s.SnapshotLoaded(answeredAt) }
 	switch {
 	case word == "+FULLRESYNC":
 		newID, text, _ := strings.Cut(args, " ")
@@ -522,12 +512,12 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 		}
 		e.emit(EvLink, "Full resync from master: %s:%d", newID, newOffset)
 		if rest, err = l.fullSync(in, newID, newOffset); err == nil {
-			l.loadedSnapshotOf(answeredAt)
+			l.update(loaded)
 		}
 		return conn, rest, err
 	case word == "+"+dualSyncReply:
 		if from, err = l.dualSync(in, conn); err == nil {
-			l.loadedSnapshotOf(answeredAt)
+			l.update(loaded)
 		}
 		return from, nil, err
 	case word == "+CONTINUE" && valid:
@@ -535,7 +525,7 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 		newID := strings.TrimSpace(args)
 		if len(newID) == len(NoID) && newID != h.ID {
 			e.emit(EvLink, "Master replication ID changed to %s", newID)
-			e.dropAll("the replication ID changed")
+			e.downstream.dropAll("the replication ID changed")
 			e.storage.Exclusive(func() { e.Stream.ForkHistory(newID, true) })
 		}
 		e.Stream.EnableBacklog("")
@@ -574,15 +564,15 @@ func (l *link) runAcks(announced *Options, ended <-chan struct{}) {
 			return
 		}
 		var err error
-		switch linkState(l.state.Load()) {
-		case linkConnected:
+		switch l.status().Step {
+		case progress.Streaming:
 			// A primary learns the replica's address only in a handshake. A full sync is allowed to finish first.
 			if !asked && (l.e.awaitsRepair() && l.repairDue() || !l.e.opts.Load().sameAddress(announced)) {
 				l.hangUp()
 				return
 			}
 			err = l.sendAck()
-		case linkTransfer:
+		case progress.Transferring:
 			if !asked {
 				err = l.send([]byte{'\n'})
 			}
@@ -601,11 +591,10 @@ const ackBytes = 512 << 10
 func (l *link) stream(conn io.Reader) error {
 	e := l.e
 	e.reopenMarker()
-	l.synced.Store(true)
 	l.said.Store(nil)
 	l.acks.requested.Store(e.Stream.Offset())
 	l.acks.synced.Store(-1)
-	l.set(linkConnected)
+	l.update((*progress.Link).Stream)
 	l.askAck()
 
 	buf := make([]byte, readBytes)
@@ -713,7 +702,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 			p.Reset()
 			l.wasParallel = true
 			e.Stream.EndApply()
-			e.Ship()
+			e.downstream.Ship()
 			return next + n, next + n, true, nil
 		}
 	}
@@ -742,7 +731,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 		if bad != "" || n > 0 && len(args) > 0 && buf[next] != '*' {
 			e.Stream.EndApply()
 			e.mu.Lock()
-			e.valid = false
+			e.valid.Store(false)
 			e.mu.Unlock()
 			if bad == "" {
 				bad = "inline protocol in the stream"
@@ -782,7 +771,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 		l.append(buf[kept:unit])
 	}
 	e.Stream.EndApply()
-	e.Ship()
+	e.downstream.Ship()
 	if askAck {
 		l.answerGetack()
 	}

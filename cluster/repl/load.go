@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -77,7 +78,7 @@ func (l *link) fullSync(in *bufio.Reader, id string, offset int64) (rest []byte,
 	}
 	l.size.Store(size)
 	l.read.Store(0)
-	l.set(linkTransfer)
+	l.update((*progress.Link).Transfer)
 
 	t := e.deps.Target
 	mode := e.opts.Load().DisklessLoad
@@ -195,24 +196,19 @@ func (l *link) load(in incoming, how LoadHow) error {
 		}
 	}
 	// Elections wait for a loading copy but not for a blank one, so this precedes DiscardPosition.
-	if how == LoadAside {
-		l.beside.Store(true)
-		defer l.beside.Store(false)
-	} else {
-		l.loading.Store(true)
-		defer l.loading.Store(false)
-	}
+	l.update(func(s *progress.Link) { s.BeginLoad(how == LoadAside) })
+	defer l.update((*progress.Link).EndLoad)
 	if inPlace {
 		if in.received {
 			ctx = e.life // this may be the shard's last copy, so a role change waits for it
 		}
-		e.dropAll("this node is loading a full sync from its own primary") // their snapshot would keep the old data in memory
+		e.downstream.dropAll("this node is loading a full sync from its own primary") // their snapshot would keep the old data in memory
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Flushing old data")
-		e.DiscardPosition()
+		e.discardPosition()
 		if !e.deps.Target.Empty() {
 			e.flushed.Store(true)
 		}
-		l.synced.Store(false)
+		l.update((*progress.Link).DropCopy)
 	}
 	ds, err := e.deps.Target.Begin(how)
 	if err != nil {
@@ -264,11 +260,12 @@ func (l *link) load(in incoming, how LoadHow) error {
 	}
 	installed := false
 	install := func(cut func()) error {
-		release := e.Quiesce()
+		release := e.Stream.Quiesce()
 		err := ds.Install(func() {
 			e.Stream.ResetMarked(History{ID: in.at.ID, ID2: NoID, Second: -1}, in.at.Offset, e.parseMarker(got.at.Marker), true)
 			e.mu.Lock()
-			e.valid, e.reverted = true, false
+			e.valid.Store(true)
+			e.reverted = false
 			e.diverged.Store(nil)
 			e.flushed.Store(false)
 			e.received.Store(nil)
@@ -304,7 +301,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 // replaced prepares for the stream that follows a full sync, in which db is selected.
 func (l *link) replaced(db int) error {
 	e := l.e
-	e.dropAll("this node completed a full sync from its own primary")
+	e.downstream.dropAll("this node completed a full sync from its own primary")
 	l.resetApplier(db)
 	if s := e.deps.Strict; s != nil {
 		e.awaitsBase.Store(s.Durable())

@@ -15,7 +15,9 @@ func (e *Engine) AppendMarker(name string) int64 {
 }
 
 // DiscardPosition stops the node from reporting, saving or resuming the position of its data. Call it before deleting that data.
-func (e *Engine) DiscardPosition() {
+func (e *Engine) DiscardPosition() { e.asReplica.discardPosition() }
+
+func (e *replicaSide) discardPosition() {
 	e.abandonHistory()
 	if e.deps.ClusterMode {
 		e.Stream.SetMarker(journal.Discarded)
@@ -23,15 +25,16 @@ func (e *Engine) DiscardPosition() {
 }
 
 // abandonHistory makes the next sync a full one. The data keeps its rank in elections.
-func (e *Engine) abandonHistory() {
+func (e *replicaSide) abandonHistory() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.valid, e.loaded, e.resumed = false, nil, nil
+	e.valid.Store(false)
+	e.loaded, e.resumed = nil, nil
 	e.ancestor.Store(nil)
 }
 
 // parseMarker reads a marker from a file or from the primary. A standalone node keeps none, because it never appends its own.
-func (e *Engine) parseMarker(text string) journal.Marker {
+func (e *env) parseMarker(text string) journal.Marker {
 	if !e.deps.ClusterMode {
 		return ""
 	}
@@ -52,7 +55,7 @@ func (l *link) relayMarker(before, command []byte, args [][]byte) {
 }
 
 // reopenMarker lets the offset count again, once a primary has confirmed that the data is a prefix of its own.
-func (e *Engine) reopenMarker() {
+func (e *replicaSide) reopenMarker() {
 	if _, _, m := e.Stream.Position(); e.diverged.Load() == nil {
 		e.Stream.SetMarker(journal.Marker(m.Name()))
 	}

@@ -33,14 +33,14 @@ const memberOption = "sextant-member"
 // Expect says who our primary must be from the next connection on; the zero Member: anybody.
 func (e *Engine) Expect(m Member) {
 	if m == (Member{}) {
-		e.member.Store(nil)
+		e.asReplica.member.Store(nil)
 		return
 	}
-	e.member.Store(&m)
+	e.asReplica.member.Store(&m)
 }
 
 // vouch answers memberOption.
-func (e *Engine) vouch(value string) resp.Error {
+func (e *env) vouch(value string) resp.Error {
 	m, ok := parseMember(value)
 	if !ok {
 		return resp.ErrSyntax
@@ -54,8 +54,10 @@ func (e *Engine) vouch(value string) resp.Error {
 	return ""
 }
 
-// attachedLocked returns Status.Attached. A member names itself only after its full sync. REQUIRES: e.mu.
-func (e *Engine) attachedLocked() (n int) {
+// attached returns Status.Attached. A member names itself only after its full sync.
+func (e *primarySide) attached() (n int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	for _, r := range e.replicas {
 		alive := e.deps.Now()-r.progress.HeardAt <= 2*ackPeriod.Milliseconds()
 		if r.ours && r.port != 0 && !r.side && (r.progress.Phase == progress.Syncing || alive && r.member.Node != "") {

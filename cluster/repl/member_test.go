@@ -22,7 +22,7 @@ func TestMemberOnTheWire(t *testing.T) {
 
 func TestVouch(t *testing.T) {
 	me := Member{Node: strings.Repeat("01", 20), Incarnation: 3}
-	e := &Engine{}
+	e := &env{}
 	assert.Equal(t, resp.ErrClusterDisabled, e.vouch(me.String()))
 	e.deps.Leads = func(m Member) string {
 		if m != me {

@@ -9,14 +9,16 @@ import (
 // Position returns the replication position to store in a snapshot, or nil if there is none. On a replica
 // it is also nil during a batch, when the data is ahead of the offset; Quiesce prevents that.
 // REQUIRES: all stripes.
-func (e *Engine) Position() *rdb.Replication { return e.position(false) }
+func (e *Engine) Position() *rdb.Replication { return e.asReplica.position(false, false) }
 
 // ResumePosition returns the position from which the current data may resume replication after a restart,
 // or nil. Unlike Position, it never vouches for a position that was only given to ResumeOffset.
 // REQUIRES: as Position.
-func (e *Engine) ResumePosition() *rdb.Replication { return e.position(true) }
+func (e *Engine) ResumePosition() *rdb.Replication {
+	return e.asReplica.position(true, e.asPrimary.connected() > 0)
+}
 
-func (e *Engine) position(exact bool) *rdb.Replication {
+func (e *replicaSide) position(exact, hasReplicas bool) *rdb.Replication {
 	replica := e.replica.Load()
 	if replica {
 		release, ok := e.Stream.TryQuiesce()
@@ -33,12 +35,12 @@ func (e *Engine) position(exact bool) *rdb.Replication {
 	l := e.loaded
 	unchanged := l != nil && l.id == h.ID && l.offset == off
 	switch {
-	case unchanged && exact && len(e.replicas) > 0: // the replicas know the new ID
+	case unchanged && exact && hasReplicas: // the replicas know the new ID
 	case unchanged && exact && !l.exact:
 		return nil
 	case unchanged && (exact || e.deps.ClusterMode):
 		return new(l.at)
-	case replica && !e.valid, e.diverged.Load() != nil, !replica && !backlog:
+	case replica && !e.valid.Load(), e.diverged.Load() != nil, !replica && !backlog:
 		return nil
 	}
 	return &rdb.Replication{StreamDB: db, ID: h.ID, Offset: off, Marker: string(marker)}
@@ -52,31 +54,48 @@ func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 	if len(r.ID) != len(NoID) || r.Offset < 0 || r.StreamDB < 0 {
 		return errors.New("the file has an invalid replication ID, offset or database")
 	}
+	e.asReplica.resume(r, asReplica)
+	if !asReplica {
+		e.asPrimary.restartBacklogTTL()
+	}
+	return nil
+}
+
+func (e *replicaSide) resume(r rdb.Replication, asReplica bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if asReplica {
-		e.valid = true
+		e.valid.Store(true)
 		e.commits.Follow()
 		e.Stream.ResetMarked(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, e.parseMarker(r.Marker), true)
 		e.Stream.Relay(r.StreamDB)
 		e.replica.Store(true) // a relaying journal drops local writes, so only Promote may let them in
-		return nil
+		return
 	}
 	h, _ := e.Stream.History()
 	e.Stream.ResetMarked(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, e.parseMarker(r.Marker), false)
 	e.resumed, e.loaded = &r, &loadedPosition{at: r, id: h.ID, offset: r.Offset, exact: true}
-	e.lonely = e.deps.Now()
-	return nil
 }
 
 // ResumeOffset continues counting from the position of data loaded from an append-only file. Unlike Resume,
 // it permits no partial sync, because operators edit and repair these files. Call it before Start.
-func (e *Engine) ResumeOffset(r rdb.Replication) {
+func (e *Engine) ResumeOffset(r rdb.Replication) { e.asReplica.resumeOffset(r) }
+
+func (e *replicaSide) resumeOffset(r rdb.Replication) {
 	h, _ := e.Stream.History()
 	e.Stream.ResetMarked(h, r.Offset, e.parseMarker(r.Marker), false)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.loaded = &loadedPosition{at: r, id: h.ID, offset: r.Offset}
+}
+
+// skipLoaded keeps the loaded position valid across bytes of the stream that change no data.
+func (e *replicaSide) skipLoaded(bytes int64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.loaded != nil {
+		e.loaded.offset += bytes
+	}
 }
 
 // loadedPosition is the position of the data loaded at startup. While the journal is still at id and

@@ -84,7 +84,7 @@ func receiveSnapshot(t *testing.T, n *testNode) []byte {
 	require.NoError(t, out.End())
 
 	wire := strings.NewReader(fmt.Sprintf("$EOF:%s\r\n%s%s", mark, snapshot.Bytes(), mark))
-	_, err := newLink(n.start().e, "", 0).fullSync(bufio.NewReader(wire), at.ID, at.Offset)
+	_, err := newLink(n.start().e.asReplica, "", 0).fullSync(bufio.NewReader(wire), at.ID, at.Offset)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"0/k": "v"}, n.dump())
 	return snapshot.Bytes()

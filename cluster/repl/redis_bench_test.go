@@ -23,12 +23,12 @@ func BenchmarkReplica(b *testing.B) {
 				r.e.Follow("127.0.0.1", p.port, nil)
 			}
 			acked := func() int64 {
-				p.e.mu.Lock()
-				defer p.e.mu.Unlock()
-				if len(p.e.replicas) == 0 || p.e.replicas[0].state != replicaOnline {
+				p.e.asPrimary.mu.Lock()
+				defer p.e.asPrimary.mu.Unlock()
+				if len(p.e.asPrimary.replicas) == 0 || !p.e.asPrimary.replicas[0].progress.Online() {
 					return -1
 				}
-				return p.e.replicas[0].progress.Applied
+				return p.e.asPrimary.replicas[0].progress.Applied
 			}
 			for acked() < 0 {
 				time.Sleep(time.Millisecond)

@@ -554,11 +554,11 @@ func TestReplconf(t *testing.T) {
 	}
 	require.Equal(t, []any{"master", int64(0), []any{}}, c.do("ROLE"))
 	for i := range maxHandshakes + 10 {
-		p.e.mu.Lock()
-		p.e.shakeOf(int64(1000 + i))
-		p.e.mu.Unlock()
+		p.e.asPrimary.mu.Lock()
+		p.e.asPrimary.shakeOf(int64(1000 + i))
+		p.e.asPrimary.mu.Unlock()
 	}
-	require.Len(t, p.e.handshakes, maxHandshakes)
+	require.Len(t, p.e.asPrimary.handshakes, maxHandshakes)
 	require.Positive(t, p.e.Counters.HandshakesEvicted.Load())
 
 	r := newNode(t)

@@ -14,23 +14,6 @@ import (
 	"github.com/sextantdb/sextant/store/journal"
 )
 
-// replicaState is what a connection is being sent, in INFO's words. Replica.progress says what the replica has.
-type replicaState uint8
-
-const (
-	replicaWaitStart replicaState = iota // waits for a snapshot to begin
-	replicaWaitEnd                       // its snapshot runs; a streamed one is being sent
-	replicaSendBulk                      // a file is being sent
-	replicaSent                          // a side channel: has sent all, and may keep its place; see dual.go
-	replicaFed                           // is sent the stream, and keeps it until what its side channel sends is loaded
-	replicaOnline
-)
-
-var replicaStateNames = [...]string{"wait_bgsave", "wait_bgsave", "send_bulk", "rdb_transmitted", "bg_transfer", "online"}
-
-// fed reports whether a replica in this state is sent the stream.
-func (s replicaState) fed() bool { return s >= replicaFed }
-
 // handshake is what a client says with REPLCONF before PSYNC.
 type handshake struct {
 	databases int    // 0 if not announced
@@ -58,7 +41,7 @@ const maxHandshakes = 1024
 type Replica struct {
 	// Immutable.
 	id       int64
-	e        *Engine
+	e        *primarySide
 	conn     net.Conn
 	wire     *wire.Conn // conn's; nil when it has none
 	remoteIP string
@@ -89,7 +72,6 @@ type Replica struct {
 	offered atomic.Int64
 
 	// Guarded by e.mu.
-	state     replicaState
 	member    Member // who it says it is, in strict mode
 	gone      bool
 	progress  progress.State
@@ -136,7 +118,7 @@ func beneath(conn net.Conn) net.Conn {
 
 // admit takes a connection over. start is what it is sent first; with a cursor it is online at
 // once, else it waits for a full sync.
-func (e *Engine) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsync bool, c *Cursor, start string) *Replica {
+func (e *primarySide) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsync bool, c *Cursor, start string) *Replica {
 	now := e.deps.Now()
 	r := &Replica{
 		e: e, conn: conn, handshake: h, prePsync: prePsync, unsent: append(append([]byte(nil), unsent...), start...),
@@ -149,7 +131,7 @@ func (e *Engine) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsy
 	r.baton.take()
 	r.stuck.Store(c == nil)
 	if c != nil {
-		r.state = replicaOnline
+		r.progress.Transferred(now)
 		r.sent.Store(c.Pos())
 	}
 	e.mu.Lock()
@@ -162,7 +144,7 @@ func (e *Engine) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsy
 		return r
 	}
 	e.joinLocked(r)
-	if r.state == replicaOnline {
+	if r.progress.Online() {
 		r.progress.Loaded(e.Stream.Offset())
 	}
 	e.nextID++
@@ -187,7 +169,7 @@ func (e *Engine) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsy
 }
 
 // dropLocked ends a replica. REQUIRES: e.mu.
-func (e *Engine) dropLocked(r *Replica) {
+func (e *primarySide) dropLocked(r *Replica) {
 	if r.gone {
 		return
 	}
@@ -208,10 +190,10 @@ func (e *Engine) dropLocked(r *Replica) {
 	e.refreshGoodLocked()
 	close(r.done)
 	r.conn.Close()
-	if !r.state.fed() && r.cursor != nil {
+	if !r.progress.Fed() && r.cursor != nil {
 		r.cursor.Close() // nobody uses it yet, and run may wait for its transfer long
 	}
-	if o := r.other; o != nil && r.state != replicaSent {
+	if o := r.other; o != nil && r.progress.Stage != progress.SideChannelSent {
 		e.dropLocked(o) // half a sync is none
 	}
 	if g := e.syncing; g != nil && g.useless() {
@@ -220,7 +202,7 @@ func (e *Engine) dropLocked(r *Replica) {
 }
 
 // lost is dropLocked for an end that came from outside.
-func (e *Engine) lost(r *Replica) {
+func (e *primarySide) lost(r *Replica) {
 	e.mu.Lock()
 	told := r.gone || e.dropIfTailLostLocked(r)
 	e.dropLocked(r)
@@ -235,7 +217,7 @@ func (e *Engine) lost(r *Replica) {
 }
 
 // dropAll ends all replicas: they have to ask again.
-func (e *Engine) dropAll(why string) {
+func (e *primarySide) dropAll(why string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for len(e.replicas) > 0 {
@@ -327,9 +309,9 @@ func (r *Replica) said(args [][]byte) bool {
 	if r.hold != nil {
 		r.hold.Ack(r.progress.Applied)
 	}
-	loaded := r.state == replicaFed
+	loaded := r.progress.Stage == progress.StreamBesideLoad
 	if loaded {
-		r.state = replicaOnline
+		r.progress.Transferred(e.deps.Now())
 		r.progress.Loaded(e.Stream.Offset())
 	}
 	e.refreshGoodLocked()
@@ -413,8 +395,7 @@ func (r *Replica) fullSync() bool {
 		return false
 	}
 	e.mu.Lock()
-	r.state = replicaOnline
-	r.progress.Heard(e.deps.Now())
+	r.progress.Transferred(e.deps.Now())
 	r.sent.Store(r.cursor.Pos())
 	r.updateHoldLocked()
 	e.trackLocked(r)

@@ -51,7 +51,9 @@ func (b *baton) drop() bool {
 
 // Ship sends replicas what the stream has for them. Event loops call it before they send replies; so does everyone else who
 // appends. It waits only for another sender's non-blocking write: what a full socket does not take is left to the replica's goroutine.
-func (e *Engine) Ship() {
+func (e *Engine) Ship() { e.asPrimary.Ship() }
+
+func (e *primarySide) Ship() {
 	list := e.online.Load()
 	if list == nil {
 		return
@@ -193,10 +195,10 @@ func (r *Replica) lagsLocked(hard int64) bool {
 }
 
 // relistLocked tells Ship who is online. REQUIRES: e.mu.
-func (e *Engine) relistLocked() {
+func (e *primarySide) relistLocked() {
 	var list []*Replica
 	for _, r := range e.replicas {
-		if r.state.fed() {
+		if r.progress.Fed() {
 			list = append(list, r)
 		}
 	}

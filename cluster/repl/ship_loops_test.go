@@ -14,7 +14,7 @@ import (
 func TestShipReturnsOnlyAfterTheCallersWritesAreSent(t *testing.T) {
 	e, theirs := shippingEngine(t)
 	go func() { _, _ = io.Copy(io.Discard, theirs) }()
-	r := e.replicas[0]
+	r := e.asPrimary.replicas[0]
 	require.Eventually(t, func() bool { return r.baton.state.Load() == batonFree }, time.Minute, time.Millisecond)
 	var loops sync.WaitGroup
 	for range 4 {

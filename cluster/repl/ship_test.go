@@ -50,7 +50,7 @@ func admitOnline(t *testing.T, e *Engine, ours net.Conn) *Replica {
 	h, end := e.Stream.History()
 	c, _, why := e.Stream.Resume(h.ID, end)
 	require.Empty(t, why)
-	return e.admit(ours, nil, nil, handshake{}, false, c, "")
+	return e.asPrimary.admit(ours, nil, nil, handshake{}, false, c, "")
 }
 
 // Several loops append and ship at the same time, to a replica that does not read at first: its socket fills, its
@@ -127,7 +127,7 @@ func TestOnlyWhoDoesNotReadLags(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Zero(t, e.Counters.OutputLimit.Load())
-	for i := 0; e.online.Load() != nil; i++ {
+	for i := 0; e.asPrimary.online.Load() != nil; i++ {
 		require.Less(t, i, 1000, "nobody has read 256 MB")
 		write()
 	}
@@ -167,7 +167,7 @@ func TestAReplicaMayEndWhileItIsSentTo(t *testing.T) {
 			}()
 		}
 		go io.CopyN(io.Discard, theirs, 50_000)
-		e.dropAll("")
+		e.asPrimary.dropAll("")
 		running.Wait()
 		require.Eventually(t, func() bool {
 			return e.Stream.Cursors() == 0
@@ -190,7 +190,7 @@ func TestBeneathTLS(t *testing.T) {
 func TestALoopShipsNoMoreThanThereWas(t *testing.T) {
 	e, theirs := shippingEngine(t)
 	go io.Copy(io.Discard, theirs)
-	r := e.replicas[0]
+	r := e.asPrimary.replicas[0]
 	append1 := func() int64 {
 		return e.Stream.Append(effects(0, []string{"SET", "k", string(make([]byte, 2*(256<<10)))}))
 	}
@@ -216,16 +216,16 @@ func TestReplicaIsRecognizedByBytesOfAnUnfinishedWrite(t *testing.T) {
 	c, _, err := e.Stream.Resume(h.ID, end)
 	require.NoError(t, err)
 	had := e.Stream.Offset() + 1
-	r := e.admit(ours, nil, nil, handshake{port: 1}, false, c, "")
+	r := e.asPrimary.admit(ours, nil, nil, handshake{port: 1}, false, c, "")
 	e.Stream.Append(effects(0, []string{"SET", "k", "v"}))
 	e.Ship()
 	_, err = theirs.Read(make([]byte, 1))
 	require.NoError(t, err)
 
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.dropLocked(r)
-	require.Len(t, e.absent.list, 1)
-	e.absent.welcome([]*Replica{{handshake: handshake{port: 2, had: &had}, arrived: wallMs()}})
-	require.Empty(t, e.absent.list)
+	e.asPrimary.mu.Lock()
+	defer e.asPrimary.mu.Unlock()
+	e.asPrimary.dropLocked(r)
+	require.Len(t, e.asPrimary.absent.list, 1)
+	e.asPrimary.absent.welcome([]*Replica{{handshake: handshake{port: 2, had: &had}, arrived: wallMs()}})
+	require.Empty(t, e.asPrimary.absent.list)
 }

@@ -25,7 +25,7 @@ var (
 
 // barrier appends a no-op for replicas to acknowledge to a new primary, and returns its total.
 // REQUIRES: all stripes.
-func (e *Engine) barrier() int64 {
+func (e *env) barrier() int64 {
 	e.Stream.EnableBacklog("")
 	e.Stream.AppendControl(pingBytes)
 	return e.Stream.Need()

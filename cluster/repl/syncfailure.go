@@ -32,8 +32,8 @@ func (f *syncFailures) register(s *stat.Section) {
 }
 
 // abortLocked drops a replica, and records why if it is in a full sync. REQUIRES: e.mu.
-func (e *Engine) abortLocked(r *Replica, why string) {
-	if !r.gone && !r.state.fed() {
+func (e *primarySide) abortLocked(r *Replica, why string) {
+	if !r.gone && !r.progress.Fed() {
 		e.syncFailures.note("%s", why)
 	}
 	e.dropLocked(r)

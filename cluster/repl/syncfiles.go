@@ -30,7 +30,7 @@ type receivedFile struct {
 	offset   int64
 }
 
-func (e *Engine) receivedAt(path string) receivedFile {
+func (e *replicaSide) receivedAt(path string) receivedFile {
 	h, offset := e.Stream.History()
 	return receivedFile{path, h.ID, offset}
 }
@@ -38,8 +38,8 @@ func (e *Engine) receivedAt(path string) receivedFile {
 // FileAhead reports whether a full sync has stored an RDB file that supersedes the data in memory, so that no automatic save may
 // replace it. That ends when the file is installed or rejected, or when a promotion or a partial sync continues the data in memory.
 func (e *Engine) FileAhead() bool {
-	f := e.received.Load()
-	return f != nil && e.IsReplica() && *f == e.receivedAt(e.opts.Load().RDBPath)
+	f := e.asReplica.received.Load()
+	return f != nil && e.IsReplica() && *f == e.asReplica.receivedAt(e.opts.Load().RDBPath)
 }
 
 // tempLink returns a temporary hard link to path, or "" if there is no such file or it cannot be linked.
@@ -62,13 +62,13 @@ type pendingBase interface {
 // baseTee copies a snapshot that is loaded from the socket. Under appendfsync always a rewrite would come too late, because the
 // node can be promoted and acknowledge writes before it ends. Owned by the link's goroutine.
 type baseTee struct {
-	e    *Engine
+	e    *replicaSide
 	at   rdb.Replication // as the primary announced it
 	file *rdbFile        // nil if it could not be created
 	err  error
 }
 
-func (e *Engine) startBaseTee(at rdb.Replication) *baseTee {
+func (e *replicaSide) startBaseTee(at rdb.Replication) *baseTee {
 	file, err := createRDB(e.disk, e.opts.Load(), "sync-base", true)
 	return &baseTee{e: e, at: at, file: file, err: err}
 }
@@ -113,7 +113,7 @@ type baseCopy struct {
 }
 
 // startBaseCopy starts a copy that outlives the link, as a load in place does. The caller must close it before it closes received.
-func (e *Engine) startBaseCopy(o *Options, received *rdbFile, was os.FileInfo) *baseCopy {
+func (e *replicaSide) startBaseCopy(o *Options, received *rdbFile, was os.FileInfo) *baseCopy {
 	ctx, cancel := context.WithCancel(e.life)
 	c := &baseCopy{disk: e.disk, cancel: cancel, done: make(chan struct{})}
 	go func() {
@@ -202,7 +202,7 @@ func (l *link) restoreFile(rejected *rdbFile, old, path string) {
 }
 
 // abandonInPlace discards a failed load that has replaced the old data, and reloads the data files if possible.
-func (e *Engine) abandonInPlace(ds Dataset) {
+func (e *replicaSide) abandonInPlace(ds Dataset) {
 	if !e.flushed.Load() || e.life.Err() != nil || e.deps.Files == nil || !e.deps.Files.CanReload() {
 		ds.Discard()
 		return
@@ -214,9 +214,9 @@ func (e *Engine) abandonInPlace(ds Dataset) {
 }
 
 // reloaded gives reloaded data its rank. Like ResumeOffset, it permits no partial sync.
-func (e *Engine) reloaded(at rdb.Replication) {
+func (e *replicaSide) reloaded(at rdb.Replication) {
 	id := e.newID()
-	defer e.Quiesce()()
+	defer e.Stream.Quiesce()()
 	e.storage.Exclusive(func() {
 		e.Stream.ResetMarked(History{ID: id, ID2: NoID, Second: -1}, at.Offset, e.parseMarker(at.Marker).ClosedAt(at.Offset), true)
 		e.mu.Lock()

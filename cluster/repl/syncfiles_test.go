@@ -28,7 +28,7 @@ func TestRejectedFileRestoresThePreviousOne(t *testing.T) {
 		}}
 		n.start()
 		wire := strings.NewReader(fmt.Sprintf("$%d\r\n%s", len(duplicateKey), duplicateKey))
-		_, err := newLink(n.e, "", 0).fullSync(bufio.NewReader(wire), NoID, 0)
+		_, err := newLink(n.e.asReplica, "", 0).fullSync(bufio.NewReader(wire), NoID, 0)
 		require.ErrorContains(t, err, "duplicated key")
 		got, err := os.ReadFile(path)
 		require.NoError(t, err)
@@ -46,7 +46,7 @@ func TestLinkStoppedDuringDiscardKeepsTheData(t *testing.T) {
 	defer n.l.Close()
 	defer n.e.Close()
 	useStore(n, s)
-	l := newLink(n.e, "", 0)
+	l := newLink(n.e.asReplica, "", 0)
 	n.e.deps.Strict = &Strict{Discard: func() error { l.stop(); return nil }}
 	require.ErrorIs(t, l.load(incoming{src: strings.NewReader(""), received: true}, LoadInPlace), context.Canceled)
 	require.Len(t, storeDump(s, 1), 1)

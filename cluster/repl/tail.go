@@ -76,7 +76,7 @@ type tail struct {
 	loggedAt map[string]time.Time // by format
 }
 
-func (e *Engine) newTail() *tail {
+func (e *primarySide) newTail() *tail {
 	return &tail{
 		stream: e.Stream, listen: e.deps.Listen, loggedAt: map[string]time.Time{},
 		queue: diskQueue{create: func() (queueFile, error) { return e.createQueueFile("sync-tail") }},

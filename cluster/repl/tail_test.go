@@ -29,7 +29,7 @@ func (n *testNode) awaitTail(inUse bool) {
 	n.t.Helper()
 	require.Eventually(n.t, func() bool {
 		_, _, due := n.e.Stream.TrimTail()
-		return !due && n.e.tail.queue.size() > 0 == inUse
+		return !due && n.e.asPrimary.tail.queue.size() > 0 == inUse
 	}, time.Minute, time.Millisecond)
 }
 
@@ -66,14 +66,14 @@ func TestDisconnectedReplicaResumesFromTheTail(t *testing.T) {
 				opts = append(opts, test.option)
 			}
 			p, r := freshNode(t, opts...), newNode(t)
-			if create := p.e.tail.queue.create; test.write != nil {
-				p.e.tail.queue.create = func() (queueFile, error) {
+			if create := p.e.asPrimary.tail.queue.create; test.write != nil {
+				p.e.asPrimary.tail.queue.create = func() (queueFile, error) {
 					f, err := create()
 					return faultyFile{f, test.write}, err
 				}
 			}
 			if test.disk != nil {
-				p.e.tail.budget = func(used int64) (tailBudget, error) { return TailOptions{}.budget(test.disk(used), used, 0), nil }
+				p.e.asPrimary.tail.budget = func(used int64) (tailBudget, error) { return TailOptions{}.budget(test.disk(used), used, 0), nil }
 			}
 			road, c := proc.NewRoad(t, p.start().addr()), dial(t, p.addr())
 			follow(t, r, road.Port())
@@ -160,10 +160,10 @@ func TestAbsentReplicaIsRecognizedAtANewAddress(t *testing.T) {
 	p, moved, away := newNode(t, withTail), newNode(t), newNode(t)
 	awaitAbsent := func(count int) {
 		proc.Await(t, fmt.Sprint(count, " absent replicas"), func() bool {
-			p.e.mu.Lock()
-			defer p.e.mu.Unlock()
-			p.e.reviewHoldsLocked()
-			return len(p.e.absent.list) == count
+			p.e.asPrimary.mu.Lock()
+			defer p.e.asPrimary.mu.Unlock()
+			p.e.asPrimary.reviewHoldsLocked()
+			return len(p.e.asPrimary.absent.list) == count
 		})
 	}
 	roads := map[*testNode]*proc.Road{}
@@ -221,5 +221,5 @@ func TestBriefTailStaysInMemory(t *testing.T) {
 		same(t, p, r)
 		require.Equal(t, missed.fullSyncs, p.field("sync_full"))
 	}
-	require.Zero(t, p.e.tail.written.Load())
+	require.Zero(t, p.e.asPrimary.tail.written.Load())
 }

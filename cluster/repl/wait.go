@@ -40,7 +40,7 @@ func (e *Engine) wait(c *command.Ctx, level commit.Level, replicas int, timeoutM
 	}
 	e.commits.Watch(w)
 	// The next Ship sends one GETACK for all clients that have begun to wait.
-	e.getackWanted.Store(true)
+	e.asPrimary.getackWanted.Store(true)
 	if !e.deps.Shipped {
 		e.Stream.Signal()
 	}

@@ -46,8 +46,8 @@ func TestCentralTypesGainNoMethods(t *testing.T) {
 		limit     int
 	}{
 		{"cluster/core", "Machine", 278},
-		{"cluster/node", "Node", 158},
-		{"cluster/repl", "Engine", 146},
+		{"cluster/node", "Node", 157},
+		{"cluster/repl", "Engine", 87},
 		{"resp/dispatch", "Dispatcher", 121},
 		{"resp/dispatch", "worker", 128},
 	} {

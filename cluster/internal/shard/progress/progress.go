@@ -1,6 +1,7 @@
 // Package progress decides what a replica is: absent, syncing, catching up or current, and how far it has applied and synced the
-// stream. It has no lock, clock or I/O. The primary keeps a State for each connection and tells the replica when it is current, so
-// both ends report the same Phase. The package does not choose the in-sync set, which needs a quorum.
+// stream. It has no lock, clock or I/O. The primary keeps a State for each connection, and the replica keeps a Link. The primary
+// tells the replica when it is current, so both ends report the same Phase.
+// The package does not choose the in-sync set, which needs a quorum.
 package progress
 
 // Phase is how close a replica is to its primary. A connection only moves to later phases, and ends in Absent.
@@ -14,6 +15,24 @@ const (
 	Current                 // has every write from before it began to catch up, and has come within Slack of the end
 )
 
+// Stage is what a primary sends on a connection.
+type Stage uint8
+
+// The stages.
+const (
+	AwaitsSnapshot   Stage = iota // nothing, until a snapshot begins
+	Snapshotting                  // the snapshot while it is made, unless it goes to a file first
+	SendingFile                   // that file
+	SideChannelSent               // nothing more: the side channel of a dual-channel sync has sent its snapshot
+	StreamBesideLoad              // the stream, which the replica keeps until it has loaded the side channel's snapshot
+	StreamOnly                    // the stream
+)
+
+// String returns the word for INFO.
+func (s Stage) String() string {
+	return [...]string{"wait_bgsave", "wait_bgsave", "send_bulk", "rdb_transmitted", "bg_transfer", "online"}[s]
+}
+
 const (
 	// Slack is the unsent stream with which a replica becomes current. A larger backlog raises it.
 	Slack = 1 << 20
@@ -26,6 +45,7 @@ const (
 // State is a primary's knowledge of one replica. Only its methods change it. Times are milliseconds of a monotonic clock.
 type State struct {
 	Phase    Phase
+	Stage    Stage
 	Applied  int64 // the acknowledged offset
 	Durable  int64 // the offset that the replica's files would bring back
 	HeardAt  int64
@@ -41,6 +61,43 @@ func Connect(now int64) State { return State{Phase: Syncing, HeardAt: now, close
 
 // Disconnect ends the connection. The offsets remain.
 func (s *State) Disconnect() { s.Phase = Absent }
+
+// BeginSnapshot records the cut of the replica's snapshot.
+func (s *State) BeginSnapshot() { s.Stage = Snapshotting }
+
+// SendFile records that the snapshot's file is complete.
+func (s *State) SendFile() { s.Stage = SendingFile }
+
+// SideChannelDone records that a side channel has sent its snapshot.
+func (s *State) SideChannelDone() { s.Stage = SideChannelSent }
+
+// JoinSideChannel records that the connection streams while another one carries the snapshot.
+func (s *State) JoinSideChannel() { s.Stage = StreamBesideLoad }
+
+// Transferred records that the replica needs only the stream from now on.
+func (s *State) Transferred(now int64) { s.Stage, s.HeardAt = StreamOnly, now }
+
+// Fed reports whether the replica is sent the stream.
+func (s *State) Fed() bool { return s.Stage >= StreamBesideLoad }
+
+// Online reports whether the replica has been sent all that precedes the stream.
+func (s *State) Online() bool { return s.Stage == StreamOnly }
+
+// Shown returns the stage for INFO. Tools take online to mean that the sync is over, so a replica that is far behind is not.
+func (s *State) Shown(unsent, backlog int64) Stage {
+	if s.Phase == CatchingUp && unsent > max(backlog, Slack) {
+		return SendingFile
+	}
+	return s.Stage
+}
+
+// LagSeconds returns for how long an online replica has been silent.
+func (s *State) LagSeconds(now int64) int64 {
+	if !s.Online() {
+		return 0
+	}
+	return max(now-s.HeardAt, 0) / 1000
+}
 
 // Heard records a sign of life.
 func (s *State) Heard(now int64) { s.HeardAt = now }

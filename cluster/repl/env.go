@@ -1,0 +1,104 @@
+package repl
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+)
+
+// env is what the Engine and both of its sides share: the node's services, the journal and the lifetime. It has no lock.
+type env struct {
+	Stream   *Stream   // immutable
+	Counters *Counters // immutable
+
+	deps    Deps            // immutable after Start. Now is monotonic: the wall clock at New, plus the time since
+	wall    func() int64    // immutable: the caller's Deps.Now
+	disp    Dispatcher      // immutable after Start
+	storage Storage         // immutable
+	disk    syncDisk        // immutable after Start
+	commits *commit.Tracker // immutable
+	opts    atomic.Pointer[Options]
+
+	// replica is true while the journal relays. Resume sets it. Afterwards it changes under Engine.roleMu and all stripes.
+	replica atomic.Bool
+	// valid is true if a replica's data is at the stream's history and offset. Written under replicaSide.mu.
+	valid      atomic.Bool
+	pauseSyncs atomic.Bool // see PauseSyncs
+
+	quit    chan struct{} // closed by Close
+	running sync.WaitGroup
+
+	// life ends at Close. It bounds the loads that outlast their link.
+	life    context.Context
+	endLife context.CancelFunc
+}
+
+func (e *env) goes(f func()) {
+	e.running.Add(1)
+	go func() {
+		defer e.running.Done()
+		f()
+	}()
+}
+
+func (e *env) randomHex() (string, error) {
+	var b [20]byte
+	if _, err := io.ReadFull(e.deps.Rand, b[:]); err != nil {
+		return "", fmt.Errorf("generating a replication ID: %w", err)
+	}
+	return hex.EncodeToString(b[:]), nil
+}
+
+// newID is randomHex where there is no way to go on without one.
+func (e *env) newID() string {
+	id, err := e.randomHex()
+	if err != nil {
+		panic(err)
+	}
+	return id
+}
+
+// ensureBacklog begins to keep what replicas will need. A primary that kept nothing so far
+// counted nothing either, so its history begins now, under a new id.
+func (e *env) ensureBacklog() {
+	if active, _, _, _ := e.Stream.Backlog(); active {
+		return
+	}
+	id := ""
+	if !e.replica.Load() {
+		id = e.newID()
+	}
+	if e.Stream.EnableBacklog(id) {
+		h, _ := e.Stream.History()
+		e.emit(EvBacklog, "Replication backlog created, my new replication IDs are '%s' and '%s'", h.ID, h.ID2)
+	}
+}
+
+func (e *env) dial(ctx context.Context, host string, port int) (net.Conn, error) {
+	o := e.opts.Load()
+	addr := net.JoinHostPort(host, strconv.Itoa(port))
+	if e.deps.Dial != nil {
+		return e.deps.Dial(ctx, addr, o.BindSource)
+	}
+	primary := peers.Endpoint{Addr: addr}
+	if net.ParseIP(o.BindSource) != nil { // replication ignores a source that is not an IP address
+		primary.SourceAddr = o.BindSource
+	}
+	if e.deps.TLS != nil {
+		primary.TLS = e.deps.TLS()
+	}
+	conn, err := primary.Connect(ctx)
+	if handshake, failed := errors.AsType[*peers.HandshakeError](err); failed {
+		return nil, fmt.Errorf("TLS handshake: %w", handshake.Err)
+	}
+	return conn, err
+}

@@ -1,0 +1,260 @@
+package repl
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+)
+
+// primarySide serves the stream to this node's replicas, which a replica can have too. It knows neither the Engine nor the link.
+type primarySide struct {
+	*env
+	tail         *tail // immutable
+	syncFailures syncFailures
+	kick         chan struct{} // capacity 1: runSyncs has something to look at
+
+	paused       atomic.Bool                // PauseFeed
+	frozen       atomic.Int32               // Freeze calls that have not been thawed
+	getackWanted atomic.Bool                // for Ship: a client waits for acknowledgements
+	sideGrace    atomic.Int64               // ns; see SetSideGrace
+	good         atomic.Int32               // goodLocked; written under mu
+	online       atomic.Pointer[[]*Replica] // those that Ship serves; nil: none. Written under mu
+
+	mu sync.Mutex
+	// Guarded by mu.
+	closed     bool
+	replicas   []*Replica
+	absent     absentReplicas
+	nextID     int64
+	lonely     int64 // Unix ms since when there is no replica
+	handshakes map[int64]*handshake
+	shakeOrder []int64
+	lastPing   int64
+	syncing    *group // the snapshot under way, once it has replicas
+}
+
+func newPrimarySide(shared *env) *primarySide {
+	now := shared.deps.Now()
+	e := &primarySide{env: shared, kick: make(chan struct{}, 1), handshakes: map[int64]*handshake{}, lonely: now, lastPing: now}
+	e.sideGrace.Store(int64(sideGrace))
+	e.tail, e.absent.listen = e.newTail(), shared.deps.Listen
+	return e
+}
+
+func (e *primarySide) start() {
+	if !e.replica.Load() {
+		e.mu.Lock()
+		e.expectReplicasLocked(upstream{})
+		e.mu.Unlock()
+	}
+	e.goes(e.runPump)
+	e.goes(e.runSyncs)
+	e.goes(func() { e.tail.run(e.quit) })
+}
+
+// close disconnects the replicas and admits no more.
+func (e *primarySide) close() {
+	e.mu.Lock()
+	e.closed = true
+	e.mu.Unlock()
+	e.dropAll("")
+}
+
+// configure applies new Options.
+func (e *primarySide) configure() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.reviewHoldsLocked()
+	e.refreshGoodLocked()
+}
+
+// promote makes this node a primary. The lock keeps a replica from being admitted before the commit tracker leads.
+// REQUIRES: all stripes.
+func (e *primarySide) promote(former upstream) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.lonely = e.deps.Now()
+	e.replica.Store(false)
+	e.expectReplicasLocked(former)
+	e.lead()
+}
+
+// demote stops keeping the stream for replicas that disconnect, because they move to the new primary.
+func (e *primarySide) demote() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.absent.clear()
+	for _, r := range e.replicas {
+		r.noResume = true
+	}
+}
+
+// restartBacklogTTL keeps the backlog for another repl-backlog-ttl.
+func (e *primarySide) restartBacklogTTL() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.lonely = e.deps.Now()
+}
+
+func (e *primarySide) connected() int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.replicas)
+}
+
+func (e *primarySide) pauseFeed(on bool) {
+	e.paused.Store(on)
+	if !on && e.getackWanted.Load() {
+		e.Stream.Signal()
+	}
+}
+
+func (e *primarySide) goodReplicas(o *Options) int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.goodLocked(o)
+}
+
+// cron does the periodic work. pingWhilePaused is failover.pings.
+func (e *primarySide) cron(now int64, pingWhilePaused bool) {
+	o := e.opts.Load()
+	isReplica := e.replica.Load()
+	ping, freed, waits := false, false, false
+	e.mu.Lock()
+	for i := 0; i < len(e.replicas); i++ {
+		r := e.replicas[i]
+		waits = waits || r.progress.Stage == progress.AwaitsSnapshot
+		if e.expireLocked(r, o, now) {
+			i--
+		}
+	}
+	e.refreshGoodLocked()
+	e.reviewHoldsLocked()
+	if now-e.lastPing >= o.PingPeriod.Milliseconds() {
+		e.lastPing = now // with or without replicas, as Redis does: none is sent because one came
+		ping = len(e.replicas) > 0 && !isReplica && e.frozen.Load() == 0 && (!e.paused.Load() || pingWhilePaused)
+	}
+	if len(e.replicas) > 0 {
+		e.lonely = now
+	} else if !isReplica && o.BacklogTTL > 0 && e.deps.Strict == nil && !e.deps.ClusterMode && now-e.lonely > o.BacklogTTL.Milliseconds() {
+		if active, _, _, _ := e.Stream.Backlog(); active {
+			freed = e.Stream.DropBacklog(e.newID())
+		}
+	}
+	e.mu.Unlock()
+	if ping {
+		e.Stream.AppendControl(pingBytes)
+	}
+	e.Ship() // for an event loop that has appended and does not reach the end of its round
+	e.Stream.PollTail()
+	if freed {
+		e.emit(EvBacklog, "Replication backlog freed after %d seconds without connected replicas.", int(o.BacklogTTL.Seconds()))
+	}
+	if waits {
+		e.kickSyncs()
+	}
+}
+
+func (e *primarySide) goodLocked(o *Options) (n int) {
+	oldest := e.deps.Now() - o.MinReplicasMaxLag.Milliseconds()
+	for _, r := range e.replicas {
+		if r.progress.Good(oldest) {
+			n++
+		}
+	}
+	return n
+}
+
+func (e *primarySide) refreshGoodLocked() { e.good.Store(int32(e.goodLocked(e.opts.Load()))) }
+
+// runPump ends receivers that the stream outran, and ships what nobody else does.
+func (e *primarySide) runPump() {
+	for {
+		select {
+		case <-e.Stream.Signals():
+		case <-e.quit:
+			return
+		}
+		e.Ship()
+		for _, c := range e.Stream.TakeOverruns() {
+			if r := e.readerOf(c); r != nil {
+				e.dropIfLagging(r)
+			}
+		}
+	}
+}
+
+// readerOf is the replica whose place in the stream c is, nil when it is gone.
+func (e *primarySide) readerOf(c *Cursor) *Replica {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, r := range e.replicas {
+		if r.cursor == c {
+			return r
+		}
+	}
+	return nil
+}
+
+// dropIfLagging drops r if its lag is beyond the limit now.
+func (e *primarySide) dropIfLagging(r *Replica) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !r.gone && r.cursor != nil && r.lagsLocked(e.opts.Load().hardLimit()) {
+		e.dropLaggingLocked(r)
+	}
+}
+
+// dropLaggingLocked drops r for its lag. REQUIRES: e.mu.
+func (e *primarySide) dropLaggingLocked(r *Replica) {
+	e.Counters.ReplicasDropped.Inc()
+	e.Counters.OutputLimit.Inc()
+	r.noResume = true
+	e.warn(EvReplicaDropped, "Client %s scheduled to be closed ASAP for overcoming of output buffer limits.", r.name())
+	e.abortLocked(r, "the receiver exceeded client-output-buffer-limit")
+}
+
+// dropIfTailLostLocked drops r if it needed a tail that is gone. REQUIRES: e.mu.
+func (e *primarySide) dropIfTailLostLocked(r *Replica) bool {
+	if r.gone || r.cursor == nil || r.cursor.Err() == nil {
+		return false
+	}
+	e.Counters.ReplicasDropped.Inc()
+	e.warn(EvReplicaDropped, "Disconnecting replica %s: %v", r.name(), r.cursor.Err())
+	e.abortLocked(r, r.cursor.Err().Error())
+	return true
+}
+
+// expireLocked drops r if it was silent or lagged too long.
+func (e *primarySide) expireLocked(r *Replica, o *Options, now int64) bool {
+	if r.progress.Online() && !r.prePsync && now-r.progress.HeardAt > o.Timeout.Milliseconds() {
+		e.Counters.ReplicasDropped.Inc()
+		e.warn(EvReplicaDropped, "Disconnecting timedout replica (streaming sync): %s", r.name())
+		e.dropLocked(r)
+		return true
+	}
+	if since := r.sendingSince.Load(); since != 0 && now-since > o.Timeout.Milliseconds() {
+		e.Counters.ReplicasDropped.Inc()
+		e.warn(EvReplicaDropped, "Disconnecting timedout replica (full sync): %s", r.name())
+		e.abortLocked(r, "the receiver read nothing within repl-timeout")
+		return true
+	}
+	if r.cursor == nil {
+		return false
+	}
+	if e.dropIfTailLostLocked(r) || e.recallLocked(r, o, now) {
+		return true
+	}
+	_, lag := r.cursor.Buffered()
+	if o.SoftLimit == 0 || lag <= o.SoftLimit {
+		r.softSince = 0
+	} else if r.softSince == 0 {
+		r.softSince = now
+	}
+	if r.lagsLocked(o.hardLimit()) || r.softSince != 0 && now-r.softSince > o.SoftTime.Milliseconds() {
+		e.dropLaggingLocked(r)
+		return true
+	}
+	return false
+}

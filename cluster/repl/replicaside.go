@@ -1,0 +1,242 @@
+package repl
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// downstream is what a replica does to its own replicas.
+type downstream interface {
+	Ship()
+	dropAll(why string)
+}
+
+// replicaSide keeps the link to this node's primary, and knows where the data stands in that primary's history. It cannot reach
+// the Engine, so it never changes the role.
+type replicaSide struct {
+	*env
+	downstream downstream // immutable
+	handover   *handover  // immutable
+
+	member    atomic.Pointer[Member]          // who the primary must be; nil: any node
+	ancestor  atomic.Pointer[rdb.Replication] // see SetAncestor; nil after a full sync
+	unapplied atomic.Int64                    // bytes of the primary's stream read while a pause keeps them from being applied
+	diverged  atomic.Pointer[divergence]      // nil unless a command of the primary has failed; see diverge.go
+	flushed   atomic.Bool                     // see Flushed
+	received  atomic.Pointer[receivedFile]    // see FileAhead
+
+	// awaitsBase is true from a full sync of a durable strict replica until its AOF has a base. The link's goroutine sets it, and
+	// appendAck clears it.
+	awaitsBase atomic.Bool
+
+	mu sync.Mutex
+	// Guarded by mu.
+	started, closed bool
+	link            *link // nil on a primary, and between Resume and the first Follow
+	promise         promise
+	resumed         *rdb.Replication // what Resume was told as a primary; nil once the node has followed another
+	loaded          *loadedPosition  // nil if unknown
+	reverted        bool             // see Status.Reverted
+}
+
+// promise is a REPLICAOF inside EXEC, which takes effect when the stripes are free. Commands already report the new role, because
+// the rest of the transaction may ask for it, and EXEC is atomic for all other clients.
+type promise struct {
+	made  bool
+	wrote bool  // the transaction wrote after NO ONE, which the replicas are not sent
+	link  *link // stands for the link to come, and never runs; nil for NO ONE
+}
+
+// upstream is the address of a former primary. The zero value stands for none.
+type upstream struct {
+	hosts []string
+	port  int
+}
+
+// currentLink returns nil if there is no link.
+func (e *replicaSide) currentLink() *link {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.link
+}
+
+// toldLink returns the link that commands report, or nil if they report a primary.
+func (e *replicaSide) toldLink() *link {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch {
+	case e.promise.made:
+		return e.promise.link
+	case e.link == nil && e.replica.Load():
+		return newLinkIn(e, "", 0, progress.Link{}) // resumed as a replica; the primary is not known yet
+	}
+	return e.link
+}
+
+// successorLocked returns a link that is to replace the current one. REQUIRES: e.mu.
+func (e *replicaSide) successorLocked(host string, port int) *link {
+	if e.link == nil {
+		return newLink(e, host, port)
+	}
+	return newLinkIn(e, host, port, e.link.status().Successor(e.deps.Now()))
+}
+
+func (e *replicaSide) promiseToFollow(host string, port int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.promise = promise{made: true, link: e.successorLocked(host, port)}
+}
+
+func (e *replicaSide) promiseToLead() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.promise = promise{made: true}
+}
+
+// wroteBehind notes whether EXEC wrote between REPLICAOF NO ONE and its end. The node was then a primary to its client, but still
+// a replica to its own replicas.
+func (e *replicaSide) wroteBehind(wrote bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.promise.wrote = wrote && e.promise.made && e.promise.link == nil
+}
+
+func (e *replicaSide) start() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.started = true
+	if l := e.link; l != nil {
+		e.goes(func() { l.run(nil) })
+	}
+}
+
+// close stops the link and permits no other.
+func (e *replicaSide) close() {
+	e.mu.Lock()
+	e.closed = true
+	l := e.link
+	e.mu.Unlock()
+	if l != nil {
+		l.stop()
+	}
+}
+
+// beginFollow ends the promise and stops the link without waiting for it. It returns whether there was one, and what Resume was
+// told. REQUIRES: Engine.roleMu.
+func (e *replicaSide) beginFollow() (linked, started bool, resumed *rdb.Replication) {
+	e.mu.Lock()
+	old, started, resumed := e.link, e.started, e.resumed
+	e.resumed, e.promise = nil, promise{}
+	e.mu.Unlock()
+	if old != nil {
+		old.stop()
+	}
+	return old != nil, started, resumed
+}
+
+// follow replaces the link, which beginFollow has stopped. It reports false after close. REQUIRES: Engine.roleMu.
+func (e *replicaSide) follow(host string, port int) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.closed {
+		return false
+	}
+	old, l := e.link, e.successorLocked(host, port)
+	e.link = l
+	switch {
+	case !e.started:
+	case old == nil:
+		// A former primary's data is at the end of its stream. A new primary that was its replica confirms that by knowing the ID.
+		e.valid.Store(true)
+		e.goes(func() { l.run(nil) })
+	default:
+		e.goes(func() { l.run(old.done) })
+	}
+	return true
+}
+
+// beginPromotion ends the promise, and returns once nothing more of the primary's stream is applied. wrote is promise.wrote.
+// REQUIRES: Engine.roleMu.
+func (e *replicaSide) beginPromotion() (wrote bool) {
+	e.mu.Lock()
+	wrote, l, started := e.promise.wrote, e.link, e.started
+	e.promise = promise{}
+	e.mu.Unlock()
+	if l != nil {
+		l.stop()
+		if started {
+			<-l.done
+		}
+	}
+	return wrote
+}
+
+// endPromotion forgets the link, and calls lead before any reader can see that. REQUIRES: Engine.roleMu and all stripes.
+func (e *replicaSide) endPromotion(lead func(former upstream)) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	var former upstream
+	if l := e.link; l != nil {
+		former = upstream{[]string{l.host, *cmp.Or(l.remoteIP.Load(), &l.host)}, l.port}
+	}
+	e.link, e.reverted = nil, false
+	lead(former)
+	e.valid.Store(false)
+	e.flushed.Store(false)
+}
+
+// suspend stops the link, so that nothing more is applied or acknowledged. It returns that link, or nil if none was running.
+// REQUIRES: Engine.roleMu.
+func (e *replicaSide) suspend() *link {
+	e.mu.Lock()
+	l, started := e.link, e.started
+	e.mu.Unlock()
+	if l == nil || !started {
+		return nil
+	}
+	l.stop()
+	<-l.done
+	return l
+}
+
+// reconnect undoes suspend, unless the role has changed since. REQUIRES: Engine.roleMu.
+func (e *replicaSide) reconnect(suspended *link) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.link == suspended && !e.closed {
+		next := e.successorLocked(suspended.host, suspended.port)
+		e.link = next
+		e.goes(func() { next.run(nil) })
+	}
+}
+
+// isCurrent reports whether the node has a link and has caught up with its primary.
+func (e *replicaSide) isCurrent() bool {
+	l := e.currentLink()
+	return l != nil && l.status().Phase() == progress.Current
+}
+
+// maySync reports whether the node can serve a new replica: it is a primary, or a current replica that keeps its data.
+func (e *replicaSide) maySync() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return !e.replica.Load() || e.link != nil && e.link.status().Phase() == progress.Current && !e.awaitsRepair()
+}
+
+// describe fills in the position and the link.
+func (e *replicaSide) describe(st *Status) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	st.History, st.Offset, st.Marker = e.Stream.Position() // before the link, so that a discarded position comes with Loading
+	st.Offset, st.Diverged, st.Reverted = e.verifiedOffset(st.Offset), e.diverged.Load() != nil, e.reverted
+	if e.link != nil {
+		s := e.link.status()
+		st.LinkUp, st.Syncing, st.CatchingUp = s.Phase() >= progress.CatchingUp, s.Phase() == progress.Syncing, s.Behind()
+		st.Loading, st.Beside = s.Load == progress.LoadBlocking, s.Load == progress.LoadBeside
+		st.Synced = s.HasCopy() && !st.Diverged
+	}
+}
