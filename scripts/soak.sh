@@ -13,6 +13,7 @@
 #   scripts/soak.sh mutants [names]             e.g. scripts/soak.sh mutants early
 #   scripts/soak.sh budget [tests]              working memory on a full cache of 2 GB
 #   scripts/soak.sh parity [seeds] [first seed] e.g. scripts/soak.sh parity 100 1
+#   scripts/soak.sh valkey [seeds] [first seed] the same faults on caches of Sextant and of Valkey
 #   scripts/soak.sh search [percent]            a shard with 100,000 embeddings and 500,000 texts, or a part of that
 #   scripts/soak.sh arm64
 #
@@ -130,6 +131,18 @@ parity() {
 
 if [ "${1:-}" = parity ]; then
   parity "${2:-100}" "${3:-$(date +%s)000}"
+  exit
+fi
+
+# Plays $1 seeds of faults on Sextant and on Valkey, from seed $2.
+valkey() {
+  install_peers || return
+  go test ./integration/availability -count=1 -v -timeout 0 -run '^TestCacheFailsOverWheneverValkeyDoes$' \
+    -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -valkey.seeds="$1" -valkey.seed="$2"
+}
+
+if [ "${1:-}" = valkey ]; then
+  valkey "${2:-50}" "${3:-$(date +%s)000}"
   exit
 fi
 
@@ -253,6 +266,7 @@ go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || st
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 budget . || status=1
 parity 100 "$seed" || status=1
+valkey 50 "$seed" || status=1
 search 100 || status=1
 compact . || status=1
 apps . 1 || status=1
