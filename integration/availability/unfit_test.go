@@ -82,6 +82,7 @@ func TestReplicaReloadsItsFilesAfterAnUnfinishedSync(t *testing.T) {
 			t.Parallel()
 			c, primaries, replicas := sixNodes(t, shortTimeout, "--save", "", "--repl-diskless-load", "flush-before-load", "--repl-backlog-size", "16kb")
 			primary, replica := primaries[0], replicas[0]
+			primary.MustRetry("CONFIG", "SET", "save", "3600 1") // a shard does not wait for a primary without files
 			replica.MustRetry("CONFIG", "SET", "appendonly", appendonly)
 			c.fillShard(c.tags[0])
 			replica.AwaitCaughtUp(primary)

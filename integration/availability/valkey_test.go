@@ -208,6 +208,9 @@ func (s *cacheShard) settle() (primary *proc.Node) {
 	}
 	if s.cluster != nil && s.program == proc.Binary() {
 		s.cluster.AwaitReady()
+		proc.AwaitEach(s.nodes, "the primary's marker", func(n *proc.Node) bool { return n.Number("repl_marker_epoch") > 0 })
+		// The first assignment of slots counts as a move until the next renewal of the lease, which no command shows.
+		time.Sleep(cacheTimeoutMs / 2 * time.Millisecond)
 	}
 	return primary
 }
@@ -272,6 +275,9 @@ func (s *cacheShard) play(round cacheRound) bool {
 		s.disturb(replicas[i], primary, fault, round.SlowSnapshots)
 	}
 	primary.Do("SET", "{b}last", 1)
+	for _, n := range replicas {
+		s.t.Logf("when %s %s, %s has %s keys and is %s", primary.Addr(), round.Primary, n.Addr(), n.Do("DBSIZE"), n.Do("ROLE"))
+	}
 	switch round.Primary {
 	case primaryKilled:
 		primary.Kill()

@@ -63,6 +63,7 @@ func TestReplicaIsReadyWithoutALinkOnlyDuringAFailover(t *testing.T) {
 func TestEveryViewNamesTheNodeThatAShardWaitsFor(t *testing.T) {
 	t.Parallel()
 	nodes, primary, replica := startEndpoints(t)
+	primary.Must("CONFIG", "SET", "save", "3600 1") // a shard does not wait for a primary without files
 	lockOut(primary, replica)
 	port, err := strconv.Atoi(primary.MustReply("CONFIG", "GET", "cluster-endpoint-port").Elems[1].Text())
 	require.NoError(t, err)

@@ -49,12 +49,13 @@ func (w *world) unreplicated(c *census, group []*node, q *request, key string) b
 }
 
 // mayLack reports whether an async replica without a write is still recent enough to replace its primary. Any replica may lack the
-// writes of one lease. A member of the in-sync set may also lack those since its first fault, for the validity time.
+// writes of one lease. A member of the in-sync set may also lack those since its first fault, for the validity time. So may
+// any replica of a primary without files, which the shard does not wait for.
 func (w *world) mayLack(c *census, replica, primary *node, q *request) bool {
 	if w.oldest == "0.3.0" {
 		return true
 	}
-	if q.crossesShards() { // its steps were committed
+	if q.crossesShards() && !w.givesUpPrimary(c, replica, primary) { // its steps were committed
 		return false
 	}
 	last := q.done
@@ -64,10 +65,16 @@ func (w *world) mayLack(c *census, replica, primary *node, q *request) bool {
 		}
 	}
 	since := last
-	if i := slices.IndexFunc(w.faults, func(f *fault) bool { return f.node == replica }); i >= 0 && c.mayBeMember(replica, primary, w.groups[replica.shard]) {
+	if i := slices.IndexFunc(w.faults, func(f *fault) bool { return f.node == replica }); i >= 0 && (w.disk == noFiles || c.mayBeMember(replica, primary, w.groups[replica.shard])) {
 		since = earliest(last, w.faults[i].from)
 	}
 	return w.stalls.elapsed(q.done, since) <= w.timeout && w.stalls.elapsed(q.done, last) <= 2*w.validity()
+}
+
+// givesUpPrimary reports whether an async replica that may lack committed writes can replace a primary, because that has no files.
+func (w *world) givesUpPrimary(c *census, replica, primary *node) bool {
+	impaired := slices.ContainsFunc(w.faults, func(f *fault) bool { return f.node == replica && f.from.Before(c.at) })
+	return !w.strict && w.disk == noFiles && canReplace(c.of[replica], c.of[primary]) && (impaired || !c.complete(w.groups[replica.shard]))
 }
 
 // validity is the default time for which an async replica that does not replicate stays in the in-sync set.
@@ -154,6 +161,7 @@ func earliest(a, b time.Time) time.Time {
 
 // mayTear reports whether a shard of a transaction across slots can have lost committed writes: a node crashed, no member of the
 // in-sync set is known to have kept running, and the files that the shard restarted from did not have to hold the transaction.
+// Or the shard gave up a primary without files.
 func (w *world) mayTear(q *request) bool {
 	if q.lanes[0] == q.lanes[1] || w.disk == aofAlways {
 		return false
@@ -166,6 +174,12 @@ func (w *world) mayTear(q *request) bool {
 				survived := slices.ContainsFunc(group, func(n *node) bool { return !w.disturbed(n) && (c.of[n].serving || c.complete(group)) })
 				if crashed && !survived && q.sent.Before(c.at) && (q.outcome != acknowledged || w.givenUp(c, group, q, q.keys[i]) != "") {
 					return true
+				}
+				for _, primary := range group {
+					lacks := func(n *node) bool { return w.givesUpPrimary(c, n, primary) && !c.of[n].kept(q.keys[i]) }
+					if q.sent.Before(c.at) && slices.ContainsFunc(except(group, primary), lacks) {
+						return true
+					}
 				}
 			}
 		}
