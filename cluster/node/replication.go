@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/persist"
@@ -84,6 +85,8 @@ func (replDispatcher) Detach(c *command.Ctx) (net.Conn, []byte, []byte, error) {
 	}
 	return d.Conn, d.Unread, d.Unsent, nil
 }
+
+func (replDispatcher) ExcludeScripts(c *command.Ctx) resp.Error { return dispatch.ExcludeScripts(c) }
 
 func (d replDispatcher) CommandName(argv [][]byte) string {
 	if cmd, _ := d.n.table.Find(argv); cmd != nil {
@@ -189,6 +192,7 @@ func replOptions(v *Values) repl.Options {
 	o.Tail = repl.TailOptions{
 		Lagging:  v.ReplTail && o.HardLimit == usual.HardLimit && o.SoftLimit == usual.SoftLimit && o.SoftTime == usual.SoftTime,
 		Absent:   v.ReplTail && (o.BacklogBytes == usual.BacklogBytes && (o.SavePoints || v.AppendOnly) || v.ReplTailSize > 0),
+		Brief:    v.ReplTail && o.BacklogBytes == usual.BacklogBytes,
 		MaxBytes: v.ReplTailSize,
 		Persists: o.SavePoints || v.AppendOnly || !o.DisklessSync,
 	}
