@@ -19,6 +19,8 @@ const cgroupInterval = 10 * time.Second
 
 func systemLimits() memlimit.Limits { return memlimit.Read(os.DirFS("/")) }
 
+func systemThrottle() int64 { return memlimit.Throttle(os.DirFS("/")) }
+
 func systemHeadroom() (bytes int64, limit string) { return memlimit.Headroom(os.DirFS("/")) }
 
 // roomFor reports whether the host and the cgroup have memory for bytes more and a quarter on top.
@@ -44,16 +46,19 @@ func (p *pacing) guardLoad(s *store.Store) func(bytes int64) error {
 func (n *Node) paceCollector(step <-chan time.Time) {
 	var (
 		pacer   memlimit.Pacer
-		checked [2]int64 // the last maxmemory and cgroup limit that were compared
+		checked [3]int64 // the last maxmemory, cgroup limit and memory.high that were compared
 	)
 	process.UnmapStartupPages()
 	reread, wake := time.Tick(cgroupInterval), make(chan struct{}, 1)
-	for limit := systemLimits().Cgroup; ; {
+	for limit, high := systemLimits().Cgroup, systemThrottle(); ; {
 		maxMemory := n.cfg.Now().MaxMemory
-		if now := [2]int64{maxMemory, limit}; now != checked {
+		if now := [3]int64{maxMemory, limit, high}; now != checked {
 			checked = now
 			n.pacing.cgroup.Store(limit)
 			n.checkCgroupLimit(maxMemory, limit)
+			if warning := memlimit.ThrottleWarning(maxMemory, limit, high); warning != "" {
+				n.log.Warning("%s", warning)
+			}
 		}
 		pacer.Step(n.usage(min(cmp.Or(maxMemory, limit), limit)))
 		if last := n.pacing.step.Swap(&pacerStep{pacer.Peaks(), wake, make(chan struct{})}); last != nil {
@@ -63,7 +68,7 @@ func (n *Node) paceCollector(step <-chan time.Time) {
 		case <-n.quit:
 			return
 		case <-reread:
-			limit = systemLimits().Cgroup
+			limit, high = systemLimits().Cgroup, systemThrottle()
 		case <-step:
 		case <-wake:
 		}

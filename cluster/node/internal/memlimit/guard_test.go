@@ -45,21 +45,30 @@ func TestHeadroom(t *testing.T) {
 	const meminfo, swapping = "proc/meminfo", "MemAvailable: 8 kB\nSwapFree: 1 kB\n"
 	v1 := files{"proc/self/cgroup": "4:memory:/\n", "proc/self/mountinfo": "31 25 0:27 / /cg rw - cgroup cgroup rw,memory",
 		"cg/memory.limit_in_bytes": "1000", "cg/memory.stat": "total_rss_huge 7\ntotal_rss 200\ntotal_shmem 100\ntotal_active_file 700"}
+	task := files{"proc/self/cgroup": "4:memory:/ecs/task/c\n", "proc/self/mountinfo": "31 25 0:27 /ecs/task/c /cg ro - cgroup cgroup rw,memory",
+		"cg/memory.limit_in_bytes": "9223372036854771712\n", "cg/memory.memsw.limit_in_bytes": "9223372036854771712\n",
+		"cg/memory.stat": "hierarchical_memory_limit 1000\nhierarchical_memsw_limit 1050\ntotal_rss 200\n"}
 	v2 := files{"proc/self/cgroup": "0::/a\n", "proc/self/mountinfo": "30 25 0:26 / /cg rw - cgroup2 cgroup2 rw",
 		"cg/a/memory.max": "max", "cg/memory.max": "1000", "cg/memory.stat": "anon_thp 7\nanon 200\nshmem 100\nactive_file 700"}
 	for name, c := range map[string]struct {
 		cgroup, more files
 		want         int64
 	}{
-		"no proc":              {nil, files{}, Unlimited},
-		"machine":              {nil, files{meminfo: swapping}, 9 << 10},
-		"ZFS":                  {nil, files{meminfo: swapping, "proc/spl/kstat/zfs/arcstats": "c_max   4    9\nsize    4    1024\n"}, 10 << 10},
-		"full machine":         {v2, files{meminfo: "MemAvailable: 0 kB"}, 0},
-		"v1":                   {v1, files{}, 700},
-		"v1 with limited swap": {v1, files{meminfo: swapping, "cg/memory.memsw.limit_in_bytes": "1050"}, 750},
-		"v2":                   {v2, files{}, 700},
-		"v2 with swap":         {v2, files{meminfo: swapping}, 1724},
-		"v2 that may not swap": {v2, files{meminfo: swapping, "cg/a/memory.swap.max": "0"}, 700},
+		"no proc":                    {nil, files{}, Unlimited},
+		"machine":                    {nil, files{meminfo: swapping}, 9 << 10},
+		"ZFS":                        {nil, files{meminfo: swapping, "proc/spl/kstat/zfs/arcstats": "c_max   4    9\nsize    4    1024\n"}, 10 << 10},
+		"full machine":               {v2, files{meminfo: "MemAvailable: 0 kB"}, 0},
+		"v1":                         {v1, files{}, 700},
+		"v1 with limited swap":       {v1, files{meminfo: swapping, "cg/memory.memsw.limit_in_bytes": "1050"}, 750},
+		"v1 with swappiness 0":       {v1, files{meminfo: swapping, "cg/memory.swappiness": "0\n", "proc/sys/vm/swappiness": "60\n"}, 700},
+		"v1 with its own swappiness": {v1, files{meminfo: swapping, "cg/memory.swappiness": "60\n", "proc/sys/vm/swappiness": "0\n"}, 1724},
+		"v2 with swappiness 0":       {v2, files{meminfo: swapping, "proc/sys/vm/swappiness": "0\n"}, 700},
+		"machine with swappiness 0":  {nil, files{meminfo: swapping, "proc/sys/vm/swappiness": "0\n"}, 9 << 10},
+		"v1 in a limited task":       {task, files{meminfo: swapping}, 850},
+		"v2 above memory.high":       {v2, files{"cg/a/memory.high": "10\n"}, 700},
+		"v2":                         {v2, files{}, 700},
+		"v2 with swap":               {v2, files{meminfo: swapping}, 1724},
+		"v2 that may not swap":       {v2, files{meminfo: swapping, "cg/a/memory.swap.max": "0"}, 700},
 	} {
 		root := fstest.MapFS{}
 		maps.Copy(c.more, c.cgroup)

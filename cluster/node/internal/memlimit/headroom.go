@@ -7,7 +7,7 @@ import (
 )
 
 // Headroom returns how much the process can allocate before the kernel has to kill it, and describes the limit. Unlike
-// Limits.Available, it includes all caches and the swap space. root is the root file system.
+// Limits.Available, it includes all caches and the usable swap space. root is the root file system.
 func Headroom(root fs.FS) (bytes int64, limit string) {
 	swapKB, _ := number(root, "/proc/meminfo", "SwapFree:")
 	bytes, limit = Unlimited, "the machine"
@@ -16,12 +16,15 @@ func Headroom(root fs.FS) (bytes int64, limit string) {
 	}
 	c, dirs := cgroupDirs(root)
 	swap := swapKB << 10
+	if len(dirs) > 0 && c.neverSwaps(root, dirs[0]) {
+		swap = 0
+	}
 	for _, dir := range dirs {
 		swap = min(swap, c.freeSwap(root, dir))
 	}
 	for _, dir := range dirs {
-		total, ok := number(root, path.Join(dir, c.limit), "")
-		if !ok || total > Unlimited/2 {
+		total := c.memoryLimit(root, dir)
+		if total == Unlimited {
 			continue
 		}
 		anonymous, _ := number(root, path.Join(dir, "memory.stat"), c.anonymous)
@@ -44,19 +47,28 @@ func zfsCache(root fs.FS) (bytes int64) {
 	return bytes
 }
 
+// neverSwaps reports whether the swappiness of the process's cgroup is 0. At a cgroup's limit the kernel then kills the process
+// instead of swapping. It still swaps when the whole machine runs out of memory.
+func (c controller) neverSwaps(root fs.FS, dir string) bool {
+	file := "/proc/sys/vm/swappiness"
+	if c == cgroupV1 {
+		file = path.Join(dir, "memory.swappiness")
+	}
+	swappiness, ok := number(root, file, "")
+	return ok && swappiness == 0
+}
+
 // freeSwap returns how much more one cgroup may swap out.
 func (c controller) freeSwap(root fs.FS, dir string) int64 {
-	read := func(file, prefix string, absent int64) int64 {
-		if n, ok := number(root, path.Join(dir, file), prefix); ok {
-			return n
-		}
-		return absent
-	}
 	if c == cgroupV2 {
-		return max(0, read("memory.swap.max", "", Unlimited)-read("memory.swap.current", "", 0))
+		used, _ := number(root, path.Join(dir, "memory.swap.current"), "")
+		return max(0, limitIn(root, path.Join(dir, "memory.swap.max"), "")-used)
 	}
-	if both := read("memory.memsw.limit_in_bytes", "", Unlimited); both <= Unlimited/2 {
-		return max(0, both-read(c.limit, "", 0)-read("memory.stat", "total_swap ", 0))
+	stat := path.Join(dir, "memory.stat")
+	both := min(limitIn(root, path.Join(dir, "memory.memsw.limit_in_bytes"), ""), limitIn(root, stat, "hierarchical_memsw_limit "))
+	if both == Unlimited {
+		return Unlimited
 	}
-	return Unlimited
+	used, _ := number(root, stat, "total_swap ")
+	return max(0, both-min(both, c.memoryLimit(root, dir))-used)
 }

@@ -3,6 +3,7 @@
 package memlimit
 
 import (
+	"fmt"
 	"io/fs"
 	"math"
 	"path"
@@ -44,8 +45,8 @@ func Read(root fs.FS) Limits {
 	}
 	c, dirs := cgroupDirs(root)
 	for _, dir := range dirs {
-		limit, ok := number(root, path.Join(dir, c.limit), "")
-		if !ok || limit > Unlimited/2 { // without a limit, v2 says "max" and v1 nearly 2^63
+		limit := c.memoryLimit(root, dir)
+		if limit == Unlimited {
 			continue
 		}
 		usage, _ := number(root, path.Join(dir, c.usage), "")
@@ -53,6 +54,40 @@ func Read(root fs.FS) Limits {
 		l.Cgroup, l.Available = min(l.Cgroup, limit), min(l.Available, max(0, limit-max(0, usage-cache)))
 	}
 	return l
+}
+
+// Throttle returns the lowest memory.high of the process's cgroup and its ancestors, or Unlimited. Above it, the kernel slows the
+// process down but does not kill it.
+func Throttle(root fs.FS) int64 {
+	high := int64(Unlimited)
+	_, dirs := cgroupDirs(root)
+	for _, dir := range dirs {
+		high = min(high, limitIn(root, path.Join(dir, "memory.high"), ""))
+	}
+	return high
+}
+
+// ThrottleWarning returns a warning if a node can reach high, the result of Throttle, before its other limits. Otherwise it returns "".
+func ThrottleWarning(maxMemory, cgroup, high int64) string {
+	if high >= cgroup || maxMemory > 0 && Footprint(maxMemory) <= high {
+		return ""
+	}
+	return fmt.Sprintf("WARNING: the kernel throttles the process above %d MB, the cgroup's memory.high (MemoryHigh in systemd), "+
+		"which slows loads and clients. Set maxmemory well below that, or raise memory.high", high>>20)
+}
+
+// memoryLimit returns the limit of one cgroup. Only in v1 does that include ancestors that a container cannot see, such as an
+// ECS task. The usage of their other children is unknown.
+func (c controller) memoryLimit(root fs.FS, dir string) int64 {
+	return min(limitIn(root, path.Join(dir, c.limit), ""), limitIn(root, path.Join(dir, "memory.stat"), "hierarchical_memory_limit "))
+}
+
+// limitIn is number for a limit. Without a limit, v2 says "max" and v1 nearly 2^63.
+func limitIn(root fs.FS, name, prefix string) int64 {
+	if n, ok := number(root, name, prefix); ok && n <= Unlimited/2 {
+		return n
+	}
+	return Unlimited
 }
 
 // cgroupDirs returns the directories of the process's memory cgroup and of its visible ancestors.

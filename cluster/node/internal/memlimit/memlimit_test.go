@@ -31,6 +31,9 @@ func TestRead(t *testing.T) {
 		"v1 without a limit": {files{groups: "4:memory:/\n", mounts: "31 25 0:27 / /m rw - cgroup cgroup rw,memory",
 			"m/memory.limit_in_bytes": "9223372036854771712\n",
 		}, Limits{Unlimited, Unlimited}},
+		"v1 container in a limited task": {files{groups: "4:memory:/ecs/task/c\n", mounts: "31 25 0:27 /ecs/task/c /m ro - cgroup cgroup rw,memory",
+			"m/memory.limit_in_bytes": "9223372036854771712\n", "m/memory.usage_in_bytes": "300\n", "m/memory.stat": "hierarchical_memory_limit 1000\n",
+		}, Limits{1000, 700}},
 		"malformed": {files{groups: "0:\n::\n", mounts: "a - b\n - \n" + v2, "cg/memory.max": ""}, Limits{Unlimited, Unlimited}},
 	} {
 		root := fstest.MapFS{}
@@ -39,6 +42,23 @@ func TestRead(t *testing.T) {
 		}
 		require.Equal(t, c.want, Read(root), name)
 	}
+}
+
+func TestMemoryHighOnlyWarns(t *testing.T) {
+	const mb = 1 << 20
+	root := fstest.MapFS{
+		"proc/self/cgroup":    {Data: []byte("0::/a/b\n")},
+		"proc/self/mountinfo": {Data: []byte("30 25 0:26 / /cg rw - cgroup2 cgroup2 rw\n")},
+		"cg/a/b/memory.high":  {Data: []byte("max\n")},
+		"cg/a/memory.high":    {Data: []byte("209715200\n")},
+	}
+	high := Throttle(root)
+	require.Equal(t, Limits{Unlimited, Unlimited}, Read(root))
+	require.Contains(t, ThrottleWarning(0, Unlimited, high), "above 200 MB")
+	require.Contains(t, ThrottleWarning(190*mb, 400*mb, high), "above 200 MB")
+	require.Empty(t, ThrottleWarning(100*mb, Unlimited, high))
+	require.Empty(t, ThrottleWarning(0, 100*mb, high))
+	require.Empty(t, ThrottleWarning(0, Unlimited, Throttle(fstest.MapFS{})))
 }
 
 func TestGCPercent(t *testing.T) {
