@@ -30,7 +30,7 @@ const (
 // Bucket implements admin.Storage for paths of the form s3://bucket/key.
 type Bucket struct {
 	name     string
-	core     *minio.Core
+	client   atomic.Pointer[regionalClient]
 	answered atomic.Bool
 
 	credentials *credentials.Credentials
@@ -43,7 +43,8 @@ func (b *Bucket) key(path string) string {
 
 // retry repeats an idempotent request after network errors, throttling and server errors. The library's own retries end within
 // seconds, and do not cover the body of a response.
-func (b *Bucket) retry(ctx context.Context, op, path string, request func() error) error {
+func (b *Bucket) retry(ctx context.Context, op, path string, send func() error) error {
+	request := func() error { return b.inRegion(send) }
 	err := request()
 	if denied(err) { // the credentials file may have new keys
 		b.credentials.Expire()
@@ -84,6 +85,12 @@ type deniedError struct{ error }
 
 func (e deniedError) Unwrap() []error { return []error{e.error, fs.ErrPermission} }
 
+// transientCodes are worth a retry although their status blames the client. Some S3-compatible servers throttle with status 400.
+var transientCodes = []string{
+	"RequestTimeout", "IncompleteBody", "BadDigest", "ConditionalRequestConflict",
+	"Throttling", "ThrottlingException", "RequestLimitExceeded", "RequestThrottled", "SlowDown", "SlowDownRead", "SlowDownWrite",
+}
+
 func permanent(reply minio.ErrorResponse) bool {
 	switch status := reply.StatusCode; status {
 	case http.StatusRequestTimeout, http.StatusTooManyRequests:
@@ -91,7 +98,7 @@ func permanent(reply minio.ErrorResponse) bool {
 	case http.StatusNotImplemented, http.StatusInsufficientStorage:
 		return true
 	default:
-		return status >= 300 && status < 500 && !slices.Contains([]string{"RequestTimeout", "IncompleteBody", "BadDigest", "ConditionalRequestConflict"}, reply.Code)
+		return status >= 300 && status < 500 && !slices.Contains(transientCodes, reply.Code)
 	}
 }
 
@@ -100,7 +107,7 @@ func (b *Bucket) List(ctx context.Context, dir string) (names []string, err erro
 	prefix := b.key(strings.TrimRight(dir, "/") + "/")
 	err = b.retry(ctx, "list", dir, func() error {
 		names = nil
-		for object := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
+		for object := range b.client.Load().ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
 			if object.Err != nil {
 				return object.Err
 			}
@@ -117,14 +124,16 @@ func (b *Bucket) List(ctx context.Context, dir string) (names []string, err erro
 // Delete removes an object. If path ends with a slash, it removes all objects and unfinished uploads with that prefix.
 func (b *Bucket) Delete(ctx context.Context, path string) error {
 	if !strings.HasSuffix(path, "/") {
-		err := b.retry(ctx, "delete", path, func() error { return b.core.RemoveObject(ctx, b.name, b.key(path), minio.RemoveObjectOptions{}) })
+		err := b.retry(ctx, "delete", path, func() error {
+			return b.client.Load().RemoveObject(ctx, b.name, b.key(path), minio.RemoveObjectOptions{})
+		})
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return err
 	}
+	names, err := b.List(ctx, path) // first, because it finds the region
 	b.abortUploads(ctx, b.key(path))
-	names, err := b.List(ctx, path)
 	for _, name := range names {
 		if err == nil {
 			err = b.Delete(ctx, path+name)
@@ -181,7 +190,7 @@ func (d *download) request() error {
 	if err != nil {
 		return err
 	}
-	body, info, header, err := d.bucket.core.GetObject(d.ctx, d.bucket.name, d.bucket.key(d.path), o)
+	body, info, header, err := d.bucket.client.Load().GetObject(d.ctx, d.bucket.name, d.bucket.key(d.path), o)
 	if err != nil {
 		return err
 	}

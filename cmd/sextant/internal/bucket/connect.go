@@ -37,7 +37,7 @@ func New(location string, instanceCredentials bool) (*Bucket, error) {
 	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
 		return nil, errors.New("AWS_ENDPOINT_URL must have the form https://host[:port] or http://host[:port]")
 	}
-	o := &minio.Options{
+	o := minio.Options{
 		Secure: endpoint.Scheme == "https", Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 		MaxRetries: 2, // the second attempt follows a redirection to the bucket's region; Bucket.retry makes any others
 	}
@@ -51,7 +51,8 @@ func New(location string, instanceCredentials bool) (*Bucket, error) {
 	if b.encryption, err = serverSideEncryption(os.Getenv("SEXTANT_S3_SSE"), os.Getenv("SEXTANT_S3_SSE_KMS_KEY_ID")); err != nil {
 		return nil, err
 	}
-	b.core, err = minio.NewCore(endpoint.Host, o)
+	first, err := newRegionalClient(endpoint.Host, o)
+	b.client.Store(first)
 	return b, err
 }
 

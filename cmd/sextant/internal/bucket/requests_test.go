@@ -61,6 +61,47 @@ func TestRegionIsFoundWithoutGetBucketLocation(t *testing.T) {
 	require.NoError(t, b.Put(t.Context(), "s3://backups/object", strings.NewReader("data")))
 }
 
+func TestBucketOutsideTheConfiguredRegion(t *testing.T) {
+	for status, body := range map[int]string{
+		http.StatusBadRequest:       "<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region></Error>",
+		http.StatusMovedPermanently: "<Error><Code>PermanentRedirect</Code></Error>",
+	} {
+		var misdirected atomic.Int32
+		b := mockBucket(t, "us-east-2", func(w http.ResponseWriter, r *http.Request) {
+			if strings.Contains(r.Header.Get("Authorization"), "/eu-west-1/") {
+				return
+			}
+			misdirected.Add(1)
+			if status == http.StatusMovedPermanently {
+				w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
+			}
+			http.Error(w, body, status)
+		})
+		require.NoError(t, b.Put(t.Context(), "s3://backups/object", strings.NewReader("data")))
+		require.NoError(t, b.Put(t.Context(), "s3://backups/other", strings.NewReader("data")))
+		require.EqualValues(t, 1, misdirected.Load(), "later requests use the right region")
+	}
+}
+
+func TestEndlessRegionChangesFail(t *testing.T) {
+	var requests atomic.Int32
+	b := mockBucket(t, "us-east-2", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, fmt.Sprintf("<Error><Code>InvalidRegion</Code><Region>r-%d</Region></Error>", requests.Add(1)), http.StatusBadRequest)
+	})
+	require.Error(t, b.Put(t.Context(), "s3://backups/object", strings.NewReader("data")))
+	require.EqualValues(t, 2, requests.Load())
+}
+
+func TestThrottlingWithStatus400IsRetried(t *testing.T) {
+	var requests atomic.Int32
+	b := mockBucket(t, "us-east-1", func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) <= 2 { // the library's own attempts
+			http.Error(w, "<Error><Code>ThrottlingException</Code></Error>", http.StatusBadRequest)
+		}
+	})
+	require.NoError(t, b.Put(t.Context(), "s3://backups/object", strings.NewReader("data")))
+}
+
 // countingReader adds the bytes that it delivers to a total.
 type countingReader struct{ total *atomic.Int64 }
 

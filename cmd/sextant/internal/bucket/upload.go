@@ -73,7 +73,7 @@ func (b *Bucket) Put(ctx context.Context, path string, from io.Reader) error {
 	}
 	var id string
 	err = b.retry(ctx, "write", path, func() (err error) {
-		id, err = b.core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{ServerSideEncryption: b.encryption})
+		id, err = b.client.Load().NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{ServerSideEncryption: b.encryption})
 		return err
 	})
 	if err != nil {
@@ -83,7 +83,7 @@ func (b *Bucket) Put(ctx context.Context, path string, from io.Reader) error {
 	if err = b.putParts(ctx, path, id, first, from); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 		defer cancel()
-		_ = b.retry(ctx, "abort", path, func() error { return b.core.AbortMultipartUpload(ctx, b.name, key, id) })
+		_ = b.retry(ctx, "abort", path, func() error { return b.client.Load().AbortMultipartUpload(ctx, b.name, key, id) })
 	}
 	return err
 }
@@ -98,7 +98,7 @@ func (b *Bucket) putObject(ctx context.Context, key string, data []byte) error {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(abortTimeout, cancel) })
 	defer stop()
-	_, err := b.core.PutObject(request, b.name, key, bytes.NewReader(data), int64(len(data)), contentMD5(data), "",
+	_, err := b.client.Load().PutObject(request, b.name, key, bytes.NewReader(data), int64(len(data)), contentMD5(data), "",
 		minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: b.encryption})
 	return err
 }
@@ -111,7 +111,7 @@ func (b *Bucket) Create(ctx context.Context, path string, size int64, contents f
 	}
 	o.SetMatchETagExcept("*")
 	err := b.retry(ctx, "write", path, func() error {
-		_, err := b.core.PutObject(ctx, b.name, b.key(path), contents(), size, base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", o)
+		_, err := b.client.Load().PutObject(ctx, b.name, b.key(path), contents(), size, base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", o)
 		return err
 	})
 	if reply, _ := errors.AsType[minio.ErrorResponse](err); reply.StatusCode == http.StatusPreconditionFailed {
@@ -132,7 +132,7 @@ func (b *Bucket) putParts(ctx context.Context, path, id string, current *bytes.B
 		go func() {
 			defer releasePart(sending)
 			sent <- b.retry(ctx, "write", path, func() (err error) {
-				part, err = b.core.PutObjectPart(ctx, b.name, key, id, number, bytes.NewReader(data), int64(len(data)),
+				part, err = b.client.Load().PutObjectPart(ctx, b.name, key, id, number, bytes.NewReader(data), int64(len(data)),
 					minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true})
 				return err
 			})
@@ -149,9 +149,9 @@ func (b *Bucket) putParts(ctx context.Context, path, id string, current *bytes.B
 	}
 	releasePart(current)
 	return b.retry(ctx, "write", path, func() error {
-		_, err := b.core.CompleteMultipartUpload(ctx, b.name, key, id, parts, minio.PutObjectOptions{})
+		_, err := b.client.Load().CompleteMultipartUpload(ctx, b.name, key, id, parts, minio.PutObjectOptions{})
 		if minio.ToErrorResponse(err).Code == minio.NoSuchUpload { // an attempt whose response was lost may have succeeded
-			if info, err := b.core.StatObject(ctx, b.name, key, minio.StatObjectOptions{}); err != nil || info.Size == size {
+			if info, err := b.client.Load().StatObject(ctx, b.name, key, minio.StatObjectOptions{}); err != nil || info.Size == size {
 				return err
 			}
 		}
@@ -162,9 +162,9 @@ func (b *Bucket) putParts(ctx context.Context, path, id string, current *bytes.B
 // abortUploads frees the parts that a killed process has left under prefix, if the credentials allow it. It lists the uploads of
 // the whole bucket, because MinIO does not list them by prefix.
 func (b *Bucket) abortUploads(ctx context.Context, prefix string) {
-	for upload := range b.core.ListIncompleteUploads(ctx, b.name, "", true) {
+	for upload := range b.client.Load().ListIncompleteUploads(ctx, b.name, "", true) {
 		if upload.Err == nil && strings.HasPrefix(upload.Key, prefix) {
-			_ = b.core.AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
+			_ = b.client.Load().AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
 		}
 	}
 }

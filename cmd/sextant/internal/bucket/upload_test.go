@@ -37,9 +37,10 @@ func TestCancelledPutWaitsForItsResponse(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	core, err := minio.NewCore(server.Listener.Addr().String(), &minio.Options{Creds: credentials.NewStaticV4("key", "secret", ""), Region: "us-east-1"})
+	core, err := newRegionalClient(server.Listener.Addr().String(), minio.Options{Creds: credentials.NewStaticV4("key", "secret", ""), Region: "us-east-1"})
 	require.NoError(t, err)
-	b := &Bucket{name: "backups", core: core}
+	b := &Bucket{name: "backups"}
+	b.client.Store(core)
 	require.NoError(t, b.Put(ctx, "s3://backups/first", strings.NewReader("data")))
 	require.ErrorIs(t, b.Put(ctx, "s3://backups/second", strings.NewReader("data")), context.Canceled)
 }
