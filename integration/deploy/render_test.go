@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,13 +68,19 @@ func offlineHelm(t *testing.T, args ...string) (string, error) {
 }
 
 type manifest struct {
-	Kind      string
-	Metadata  struct{ Name string }
+	Kind     string
+	Metadata struct {
+		Name   string
+		Labels map[string]string
+	}
 	Data      map[string]string
 	Immutable bool
 	Type      string
 	Spec      struct {
 		Groups   []alertGroup
+		Selector struct {
+			MatchLabels map[string]string `yaml:"matchLabels"`
+		}
 		Template struct {
 			Metadata struct{ Annotations map[string]string }
 		}
@@ -114,6 +121,37 @@ func TestOnlyAPasswordGeneratedOfflineIsImmutable(t *testing.T) {
 	assert.True(t, render(t, "--set=auth.password=")["Secret/db-sextant"].Immutable)
 	assert.False(t, render(t)["Secret/db-sextant"].Immutable)
 	assert.NotEqual(t, render(t)["Secret/db-sextant"].Type, render(t, "--set=auth.password=")["Secret/db-sextant"].Type)
+}
+
+// The manual tells Argo CD to ignore only the Secret's data.
+func TestRenderingsDifferOnlyInTheGeneratedPassword(t *testing.T) {
+	withoutPassword := func() string {
+		text, err := offlineHelm(t, "template", "db", chart, "--set", allFeatures, "--set=auth.password=")
+		require.NoError(t, err)
+		password := regexp.MustCompile(`\ndata:\n  "password": ".+"\n`)
+		require.Len(t, password.FindAllString(text, -1), 1)
+		return password.ReplaceAllString(text, "\n")
+	}
+	first := withoutPassword()
+	assert.Equal(t, first, withoutPassword())
+}
+
+func TestServiceMonitorSurvivesAnOverwrittenInstanceLabel(t *testing.T) {
+	objects := render(t, "--set", allFeatures, "--set=fullnameOverride=cache")
+	selector := objects["ServiceMonitor/cache"].Spec.Selector.MatchLabels
+	maps.Copy(objects, render(t, "--set", allFeatures, "--set=fullnameOverride=queue"))
+	var selected []string
+	for name, object := range objects {
+		if object.Kind != "Service" {
+			continue
+		}
+		object.Metadata.Labels["app.kubernetes.io/instance"] = "application" // as Argo CD 2 does
+		merged := maps.Clone(object.Metadata.Labels)
+		if maps.Copy(merged, selector); maps.Equal(merged, object.Metadata.Labels) {
+			selected = append(selected, name)
+		}
+	}
+	assert.Equal(t, []string{"Service/cache-headless"}, selected)
 }
 
 func TestFullnameOverrideReplacesTheReleaseName(t *testing.T) {

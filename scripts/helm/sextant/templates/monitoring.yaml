@@ -9,7 +9,8 @@ metadata:
 spec:
   selector:
     matchLabels:
-      {{- include "sextant.releaseLabels" . | nindent 6 }}
+      {{- /* Argo CD 2 overwrites the Service's label app.kubernetes.io/instance with the name of the Application. */}}
+      sextant/cluster: {{ include "sextant.name" . | quote }}
       app.kubernetes.io/component: discovery
   endpoints:
     - port: http

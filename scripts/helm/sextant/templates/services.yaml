@@ -6,6 +6,7 @@ metadata:
   labels:
     {{- include "sextant.labels" . | nindent 4 }}
     app.kubernetes.io/component: discovery
+    sextant/cluster: {{ include "sextant.name" . | quote }}
 spec:
   clusterIP: None
   {{- /* The nodes find each other through this name before they are ready. */}}
