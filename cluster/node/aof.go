@@ -117,10 +117,16 @@ func (n *Node) startAOF(v *Values) error {
 	return nil
 }
 
+func (n *Node) lockAOF(v *Values) error {
+	return n.aofLock.AcquireOrWarn(v.Dir, v.AppendDirname, v.AppendFilename, func(why error) {
+		n.log.Warning("The append only file is not locked against a second server: %v. If another user owns the lock file, delete it and restart", why)
+	})
+}
+
 // switchAOF is CONFIG SET appendonly.
 func (n *Node) switchAOF(v *Values) error {
 	if v.AppendOnly {
-		if err := n.aofLock.Acquire(v.Dir, v.AppendDirname, v.AppendFilename); err != nil {
+		if err := n.lockAOF(v); err != nil {
 			return err
 		}
 	}

@@ -139,7 +139,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		}
 	}()
 	if v.AppendOnly {
-		if err := n.aofLock.Acquire(v.Dir, v.AppendDirname, v.AppendFilename); err != nil {
+		if err := n.lockAOF(v); err != nil {
 			return nil, err
 		}
 	}

@@ -37,7 +37,9 @@ func (c *aofCheck) check(path string) error {
 	if err != nil {
 		return admin.Errorf("", "%v", err)
 	}
-	unlock, err := files.Lock()
+	unlock, err := files.Lock(func(why error) {
+		fmt.Fprintf(c.t.err, "[WARNING] Cannot lock the AOF, so a server may be using it: %v\n", why)
+	})
 	if err != nil {
 		return admin.Errorf("Stop the server, or check a copy of the directory.", "%v", err)
 	}
@@ -80,6 +82,9 @@ func (c *aofCheck) repair(files *aofcheck.AOF, report aofcheck.Report) error {
 		if err := confirm(c.t, "Repair the AOF?"); err != nil {
 			return err
 		}
+	}
+	if err := files.CheckNoWriter(); err != nil {
+		return admin.Errorf("Stop the server, and run the command again.", "%v; nothing was changed", err)
 	}
 	copied, err := files.Copy()
 	if err != nil {

@@ -18,21 +18,44 @@ type Lock struct {
 // Acquire fails only if another server holds the lock. A full disk or a file system without locks must not prevent a start.
 // Servers with different file names may share a directory, as in Redis.
 func (l *Lock) Acquire(dir, dirName, fileName string) error {
+	return l.AcquireOrWarn(dir, dirName, fileName, func(error) {})
+}
+
+// AcquireOrWarn is Acquire, and passes the reason to warn if it succeeds without the lock.
+func (l *Lock) AcquireOrWarn(dir, dirName, fileName string, warn func(error)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.file != nil {
 		return nil
 	}
-	f, err := os.OpenFile(filepath.Join(dir, "."+dirName+"."+fileName+".lock"), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil
-	}
-	if errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+	f, err := openLockFile(filepath.Join(dir, "."+dirName+"."+fileName+".lock"), filepath.Join(dir, dirName))
+	if err == nil {
+		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+			l.file = f
+			return nil
+		}
 		_ = f.Close()
+		err = &os.PathError{Op: "flock", Path: f.Name(), Err: err}
+	}
+	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return fmt.Errorf("another server uses the append only file in %s; give each server its own dir", filepath.Join(dir, dirName))
 	}
-	l.file = f
+	warn(err)
 	return nil
+}
+
+// openLockFile gives a file that it creates to the owner of the AOF's directory. The server could not open a file that root's
+// check-aof had created.
+func openLockFile(path, aofDir string) (*os.File, error) {
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, os.ErrExist) {
+		return os.OpenFile(path, os.O_RDWR, 0)
+	}
+	var owner syscall.Stat_t
+	if err == nil && syscall.Stat(aofDir, &owner) == nil {
+		_ = f.Chown(int(owner.Uid), int(owner.Gid)) // only root may; the lock works for this process either way
+	}
+	return f, err
 }
 
 // Release does nothing if the lock is not held.

@@ -88,16 +88,27 @@ func openManifest(dir, name string) (*AOF, error) {
 	return a, nil
 }
 
-// Lock fails while a server uses the AOF, and keeps one from starting until unlock is called.
-func (a *AOF) Lock() (unlock func(), err error) {
+// Lock fails while a server uses the AOF, and keeps one from starting until unlock is called. If it cannot take the lock for
+// another reason, it calls warn and succeeds.
+func (a *AOF) Lock(warn func(error)) (unlock func(), err error) {
 	if a.Manifest == "" { // a server moves such a file into a directory before it writes
 		return func() {}, nil
 	}
 	lock := new(aof.Lock)
-	if lock.Acquire(filepath.Dir(a.Dir), filepath.Base(a.Dir), strings.TrimSuffix(a.Manifest, manifestSuffix)) != nil {
+	if lock.AcquireOrWarn(filepath.Dir(a.Dir), filepath.Base(a.Dir), strings.TrimSuffix(a.Manifest, manifestSuffix), warn) != nil {
 		return nil, fmt.Errorf("a running server uses %s", a.Dir)
 	}
 	return lock.Release, nil
+}
+
+// CheckNoWriter fails if a process has one of the files open for writing. It finds servers that take no lock, such as Redis.
+func (a *AOF) CheckNoWriter() error {
+	for _, name := range a.Files {
+		if hasWriter(a.path(name)) {
+			return fmt.Errorf("a running process has %s open for writing", a.path(name))
+		}
+	}
+	return nil
 }
 
 func (a *AOF) path(name string) string { return filepath.Join(a.Dir, name) }
