@@ -1,6 +1,7 @@
 package node
 
 import (
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -54,6 +55,7 @@ func (n *Node) strOptions() str.Options {
 }
 
 func (n *Node) genericOptions(p modeParts) generic.Options {
+	var firstWarning sync.Once // a migration sends one payload for each key
 	return generic.Options{
 		Cluster:       n.cfg.Now().ClusterEnabled && n.cfg.Now().Databases == 1,
 		LFU:           func() bool { return n.cfg.Now().MaxMemoryPolicy.LFU() },
@@ -63,6 +65,8 @@ func (n *Node) genericOptions(p modeParts) generic.Options {
 		LazyServerDel: func() bool { return n.cfg.Now().LazyfreeLazyServerDel },
 		Limits:        n.limits,
 		SkipChecksum:  n.noChecksum.Load,
+		AcceptNewer:   n.acceptsNewerRDB,
+		Warn:          func(warning string) { firstWarning.Do(func() { n.log.Warning("RESTORE: %s", warning) }) },
 		Busy:          n.stall.LongWork,
 		ValkeyDialect: n.valkeyDialect,
 		DiscardCopy:   p.discardCopy,
@@ -90,7 +94,7 @@ func (n *Node) adminDeps(p modeParts) admin.Deps {
 		NowMicros:  func() int64 { return time.Now().UnixMicro() },
 		Loading:    n.shard.filling,
 		AllowDebug: v.EnableDebugCommand, AllowModule: v.EnableModuleCommand, ClusterMode: v.ClusterEnabled,
-		Version: CompatVersion, SingleShard: p.singleShard, EndpointInfo: endpoint.StandaloneInfo,
+		Version: v.ReportedRedisVersion, SingleShard: p.singleShard, EndpointInfo: endpoint.StandaloneInfo,
 		LazyFlush: func() bool { return n.cfg.Now().LazyfreeLazyUserFlush },
 	}
 }

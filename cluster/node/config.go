@@ -6,7 +6,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 )
 
-// CompatVersion is the Redis version that a node reports to clients.
+// CompatVersion is the Redis version of the data files and of replication. Clients see the directive reported-redis-version.
 const CompatVersion = config.CompatVersion
 
 // Load parses redis-server style arguments: "[/path/to/redis.conf] [--directive value ...] [-]".

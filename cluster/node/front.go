@@ -95,7 +95,7 @@ func (f *front) connDeps(role func() string) conn.Deps {
 		ImportMode:        func() bool { return f.cfg.Now().ImportMode },
 		Table:             func() *command.Table { return f.table },
 		BeginImportStream: func(s *session.Session) { f.disp.BeginImportStream(s) },
-		Node:              conn.Node{Version: CompatVersion, Mode: f.modeName, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
+		Node:              conn.Node{Version: v.ReportedRedisVersion, Mode: f.modeName, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
 	}
 }
 

@@ -28,7 +28,7 @@ func (n *Node) newScripts() *lua.Engine {
 			[]func(string, ...any){n.log.Debug, n.log.Verbose, n.log.Notice, n.log.Warning}[level]("%s", text)
 		},
 		Seconds: func() float64 { return time.Since(start).Seconds() },
-		Version: CompatVersion,
+		Version: n.cfg.Now().ReportedRedisVersion,
 		LoadInterrupt: func() func() string {
 			began := time.Now()
 			return func() string {

@@ -119,12 +119,12 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 	v := cfg.Now()
 	log.Notice("oO0OoO0OoO0Oo Sextant is starting oO0OoO0OoO0Oo")
 	log.Info("Sextant version={version}, speaks Redis={redis_version}, bits={bits}, pid={process_id}, just started",
-		zap.String("version", config.Version), zap.String("redis_version", CompatVersion), zap.Int("bits", strconv.IntSize), zap.Int("process_id", os.Getpid()))
+		zap.String("version", config.Version), zap.String("redis_version", v.ReportedRedisVersion), zap.Int("bits", strconv.IntSize), zap.Int("process_id", os.Getpid()))
 	for _, w := range cfg.Warnings {
 		log.Warning("%s", w)
 	}
 	if v.LogFormat == config.LogLegacy && (v.AlwaysShowLogo || log.IsTerminal() && !v.SyslogEnabled) {
-		log.Raw(banner(config.Version, cfg.Mode(), int(v.Port), os.Getpid()))
+		log.Raw(banner(config.Version, v.ReportedRedisVersion, cfg.Mode(), int(v.Port), os.Getpid()))
 	} else {
 		log.Info("Running mode={mode}, port={port}.", zap.String("mode", cfg.Mode()), zap.Int64("port", v.Port))
 	}
@@ -196,7 +196,7 @@ func (n *Node) stopServer() {
 }
 
 // banner is printed at start. Tools look for " PID: " in it.
-func banner(version, mode string, port, pid int) string {
+func banner(version, redisVersion, mode string, port, pid int) string {
 	return fmt.Sprintf(`
        N
        |          Sextant %s, speaks Redis %s
@@ -204,5 +204,5 @@ func banner(version, mode string, port, pid int) string {
       /|\         Port: %d
      / S \        PID: %d
 
-`, version, CompatVersion, mode, port, pid)
+`, version, redisVersion, mode, port, pid)
 }

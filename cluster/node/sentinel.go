@@ -154,7 +154,7 @@ func (s *Sentinel) families() [][]command.Command {
 		}),
 		admin.Commands(admin.Deps{
 			Table: func() *command.Table { return s.table }, Stats: &s.stats, Shutdown: end{s.over},
-			Commands: func() *observe.Commands { return s.commands }, Version: CompatVersion,
+			Commands: func() *observe.Commands { return s.commands }, Version: s.cfg.Now().ReportedRedisVersion,
 		}),
 		new(repl.Engine).Commands(),
 		s.watcher.Commands(),

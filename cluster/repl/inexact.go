@@ -87,7 +87,7 @@ func (l *link) noteResume() {
 	l.inexact.pending.Add(1)
 	l.inexact.scan.Go(func() {
 		defer l.inexact.pending.Add(-1)
-		if hello, err := l.hello(); err != nil || !isSextant(hello) {
+		if sextant, _ := l.primaryIsSextant(); !sextant {
 			l.e.deps.ScanTypes(l.ctx, l.noteType)
 		}
 	})
@@ -96,50 +96,54 @@ func (l *link) noteResume() {
 // warnIfInexact warns of inexactTypes[i] unless the primary is known to be Sextant. It ends with the link at the latest.
 func (l *link) warnIfInexact(i int) {
 	t, warned := &inexactTypes[i], &l.inexact.types[i].warned
-	hello, err := l.hello()
+	sextant, err := l.primaryIsSextant()
 	switch {
 	case l.ctx.Err() != nil:
 	case err != nil:
 		l.e.warn(EvLink, "Cannot identify the primary: %v. Unless it is Sextant, keys of type %s may differ: %s.", err, t.typ, t.reason)
-	case !isSextant(hello):
+	case !sextant:
 		l.e.warn(EvLink, "Keys of type %s may differ from the primary's: %s. Use sextant cluster import for an exact copy.", t.typ, t.reason)
 	}
-	warned.Store(!isSextant(hello))
+	warned.Store(!sextant)
 	l.inexact.pending.Add(-1)
-	for ; err != nil; hello, err = l.hello() {
+	for ; err != nil; sextant, err = l.primaryIsSextant() {
 		select {
 		case <-l.ctx.Done():
 			return
 		case <-time.After(identifyRetry):
 		}
 	}
-	warned.Store(!isSextant(hello))
+	warned.Store(!sextant)
 }
 
-// isSextant recognizes Sextant's reply to HELLO, which claims a version of Redis that had no vector sets.
-func isSextant(hello resp.Value) bool {
-	return fieldOf(hello, "version").Text() == rdb.ClaimedVersion && slices.ContainsFunc(fieldOf(hello, "modules").Elems, func(module resp.Value) bool {
-		return fieldOf(module, "name").Text() == "vectorset"
-	})
-}
-
-// hello returns the primary's reply to HELLO, which every user may run, from a connection of its own.
-func (l *link) hello() (resp.Value, error) {
+// primaryIsSextant asks the primary on a separate connection, with commands that a replication user may run. The version in HELLO
+// is configurable, so the sign is the reply to a capability that only Sextant knows. Releases before 0.5.0 lack that capability.
+// They report a version of Redis that had no vector sets.
+func (l *link) primaryIsSextant() (bool, error) {
 	o := l.e.opts.Load()
 	ctx, cancel := context.WithTimeout(l.ctx, o.Timeout)
 	defer cancel()
 	conn, err := l.e.dial(ctx, l.host, l.port)
 	if err != nil {
-		return resp.Value{}, err
+		return false, err
 	}
 	defer conn.Close()
 	c := respclient.New(conn, respclient.Options{})
 	if login := l.credentials(o); login.Password != "" {
 		if err := peers.Login(ctx, c, login); err != nil {
-			return resp.Value{}, err
+			return false, err
 		}
 	}
-	return c.DoContext(ctx, "HELLO", "2")
+	hello, err := c.DoContext(ctx, "HELLO", "2")
+	isVectorSet := func(module resp.Value) bool { return fieldOf(module, "name").Text() == "vectorset" }
+	if err != nil || !slices.ContainsFunc(fieldOf(hello, "modules").Elems, isVectorSet) {
+		return false, err
+	}
+	if fieldOf(hello, "version").Text() == rdb.ClaimedVersion {
+		return true, nil
+	}
+	reply, err := c.DoContext(ctx, "REPLCONF", "capa", roundsCapa)
+	return err == nil && reply.Text() == roundsReply, err
 }
 
 // fieldOf returns a value from an array of names and values.

@@ -31,6 +31,7 @@ func TestExactImports(t *testing.T) {
 	run("RecheckScansOnlyForUnrecordedChanges", testRecheckScansOnlyForUnrecordedChanges)
 	run("ImportCopiesBusyKeysWhoseCommandsDiffer", testImportCopiesBusyKeysWhoseCommandsDiffer)
 	run("ImportFindsChangesOfFailedCommands", testImportFindsChangesOfFailedCommands)
+	run("ImportReadsANewerVersion", testImportReadsANewerVersion)
 	run("ImportReplaysCommonModuleCommands", testImportReplaysCommonModuleCommands)
 }
 
@@ -119,10 +120,11 @@ func TestReplicaWarnsOfInexactTypes(t *testing.T) {
 		replica.AwaitInfo("master_link_status", "up")
 		return replica
 	}
-	ours := startPeer(t, proc.Binary())
-	mustLines(ours, "VADD v VALUES 2 1 0 e", "JSON.SET j $ 1")
-	exact := follow(ours)
+	ours := startPeer(t, proc.Binary(), "--reported-redis-version", "8.8.0")
+	mustLines(ours, "VADD v VALUES 2 1 0 e", "JSON.SET j $ 1", "ACL SETUSER replica on >secret +ping +psync +replconf")
+	exact := follow(ours, "--masteruser", "replica", "--masterauth", "secret")
 	ours.Await("is identified", func() bool { return strings.Contains(ours.Do("INFO", "commandstats"), "cmdstat_hello:calls=2") })
+	exact.AwaitInfo("slave_inexact_types", "")
 
 	redis := startPeer(t, proc.PinnedRedis(t))
 	mustLines(redis, "ACL SETUSER replica on >secret +ping +psync +replconf")

@@ -60,6 +60,9 @@ func failsCRC64(src aof.Source) bool {
 	if body < 1 {
 		return false
 	}
+	if head, err := src.Read(0, 3); err != nil || string(head) == "VCS" { // a file that Valkey compressed does not end in its CRC
+		return false
+	}
 	tail, err := src.Read(body-1, 1+sumBytes)
 	if err != nil || tail[0] != opEOF { // old versions have no checksum
 		return false

@@ -20,6 +20,14 @@ func (e SkippedModuleData) String() string {
 	return fmt.Sprintf("Skipping the auxiliary RDB data of module type '%s': that module is not supported", e.Module)
 }
 
+// readerWarning is a call of rdb.ReaderOptions.Warn.
+type readerWarning struct {
+	warning
+	text string
+}
+
+func (e readerWarning) String() string { return "Loading RDB data: " + e.text }
+
 // maxAlteredReports bounds the altered keys that one load names.
 const maxAlteredReports = 10_000
 
@@ -39,7 +47,7 @@ func (e alteredKey) String() string {
 	return text
 }
 
-// ModuleOptions returns o with the handling of module data and the memory check for one load.
+// ModuleOptions returns o with the handling of module data and newer versions, and the memory check for one load.
 func (l *Loader) ModuleOptions(o rdb.ReaderOptions) rdb.ReaderOptions {
 	const maxReports = 100
 	reported := map[SkippedModuleData]bool{}
@@ -50,6 +58,8 @@ func (l *Loader) ModuleOptions(o rdb.ReaderOptions) rdb.ReaderOptions {
 			l.o.Listener(e)
 		}
 	}
+	o.AcceptNewer = l.o.AcceptNewer != nil && l.o.AcceptNewer()
+	o.Warn = func(text string) { l.o.Listener(readerWarning{text: text}) }
 	o.Reserve = l.o.GuardLoad()
 	o.HideKeys = l.o.HideUserData != nil && l.o.HideUserData()
 	altered := 0

@@ -34,6 +34,8 @@ type LoaderOptions struct {
 	Listener Listener // nil: nobody listens
 	// SkipModuleKeys, if set, reports whether to leave out the keys of module types instead of failing.
 	SkipModuleKeys func() bool
+	// AcceptNewer, if set, reports whether to try an RDB version that is newer than those known.
+	AcceptNewer func() bool
 	// HideUserData, if set, reports whether to keep altered and unreadable keys out of events and errors.
 	HideUserData func() bool
 	// GuardLoad, if set, returns the memory check for one file or stream. See rdb.ReaderOptions.Reserve.

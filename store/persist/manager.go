@@ -27,8 +27,11 @@ func NewManager(o Options, j *journal.Stream, settings func() AOFSettings, obser
 	o.Quiesce = j.Quiesce
 	saver := NewSaver(o)
 	return &Manager{
-		Saver:  saver,
-		Loader: NewLoader(LoaderOptions{Store: o.Store, FS: o.FS, Now: o.Now, Listener: o.Listener, SkipModuleKeys: o.SkipModuleKeys, HideUserData: o.HideUserData, GuardLoad: o.GuardLoad}),
+		Saver: saver,
+		Loader: NewLoader(LoaderOptions{
+			Store: o.Store, FS: o.FS, Now: o.Now, Listener: o.Listener,
+			AcceptNewer: o.AcceptNewer, SkipModuleKeys: o.SkipModuleKeys, HideUserData: o.HideUserData, GuardLoad: o.GuardLoad,
+		}),
 		AOF: NewAOF(AOFOptions{
 			Store: o.Store, Source: o.Source, Journal: j, Observer: observer, Settings: settings,
 			FS: o.FS, Now: o.Now, PID: o.PID, Listener: o.Listener, Libraries: o.Libraries, UsedMemory: o.UsedMemory,

@@ -100,7 +100,7 @@ func peekRDB(fsys disk.FS, path string) (*rdb.Replication, error) {
 		return nil, err
 	}
 	defer f.Close()
-	r := rdb.NewReader(f, rdb.ReaderOptions{Databases: 1 << 30})
+	r := rdb.NewReader(f, rdb.ReaderOptions{Databases: 1 << 30, AcceptNewer: true}) // the load checks the version
 	var fields replFields
 	for rec := (rdb.Record{Kind: rdb.KindAux}); rec.Kind == rdb.KindAux && fields.position() == nil; {
 		if err := r.Next(&rec); err != nil {

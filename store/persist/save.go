@@ -55,7 +55,8 @@ type Options struct {
 	UsedMemory func() int64
 	// ValkeyDialect reports whether the files must stay readable by Valkey instead of Redis. May be nil.
 	ValkeyDialect func() bool
-	// SkipModuleKeys, HideUserData and GuardLoad are passed to the Manager's Loader. May be nil.
+	// AcceptNewer, SkipModuleKeys, HideUserData and GuardLoad are passed to the Manager's Loader. May be nil.
+	AcceptNewer    func() bool
 	SkipModuleKeys func() bool
 	HideUserData   func() bool
 	GuardLoad      func() (reserve func(bytes int64) error)

@@ -62,31 +62,19 @@ var codecFor = func() (t [256]uint8) {
 }()
 
 // read reads one value. at is the offset of its type byte.
-func (d *Decoder) read(rdbType byte, at int64, v *Value) error {
-	switch {
-	case rdbType >= valkeyTypes: // nobody writes such a number
-		return d.Corrupt(at, "Unknown RDB encoding type %d", rdbType)
-	case d.valkey && rdbType >= firstOwnOfDialect && rdbType < firstInBothDialects:
-		rdbType += valkeyTypes
-	}
-	if rdbType == TypeModule2 {
+func (d *Decoder) read(typeByte byte, at int64, v *Value) error {
+	switch rdbType, known := d.version.typeOf(typeByte); {
+	case !known:
+		return d.version.refuseUnknown(typeByte, at)
+	case rdbType == TypeModule2:
 		return d.readModule(at, v)
-	}
-	i := codecFor[rdbType]
-	if i == 0 {
-		return d.noCodec(rdbType, at)
-	}
-	return codecs[i-1].read(d, rdbType, v)
-}
-
-func (d *Decoder) noCodec(rdbType byte, at int64) error {
-	switch {
 	case rdbType == TypeModulePreGA:
 		return &UnsupportedError{Offset: at, Reason: "Pre-release module format not supported"}
-	case typeName(rdbType) != unknownType:
+	case codecFor[rdbType] == 0:
 		return &UnsupportedError{Offset: at, Reason: "values of the type " + typeName(rdbType) + " are not supported"}
+	default:
+		return codecs[codecFor[rdbType]-1].read(d, rdbType, v)
 	}
-	return d.Corrupt(at, "Unknown RDB encoding type %d", rdbType)
 }
 
 // writerOf returns the codec of a type. A type without one cannot be in the keyspace.

@@ -58,7 +58,7 @@ type Decoder struct {
 	build   []byte // compact collections put together from their elements
 	element []byte // the first of two strings that belong together
 	limits  value.Limits
-	valkey  bool // what came is of Valkey 9 or later
+	version fileVersion // zero before the head of a file is read
 	stage   pool.Stage
 	json    *value.JSONBuilder // nil until the first document
 	audit   *value.JSONAudit   // of the current value; nil if the caller cannot report changes
@@ -180,6 +180,13 @@ func (d *Decoder) take(n int) ([]byte, error) {
 	p := d.window[d.pos : d.pos+n : d.pos+n]
 	d.pos += n
 	return p, nil
+}
+
+// peek is take without consuming the bytes.
+func (d *Decoder) peek(n int) ([]byte, error) {
+	p, err := d.take(n)
+	d.pos -= len(p)
+	return p, err
 }
 
 // Raw reads n bytes. They are valid until the next call.

@@ -7,7 +7,8 @@
 //
 // Files are written as version 10, which Redis 7.0 and everything after it loads, but for hashes
 // with fields that expire: only Redis 7.4 and later know such, and their two types stand in the
-// file only where a hash has such a field. Versions 1 to 15 are read, which is up to Redis 8.10, and Valkey 9's 80 and 81; keys of
+// file only where a hash has such a field. Versions 1 to 17 are read, which is up to Redis 8.12, and Valkey 9's 80 and 81, also
+// if Valkey has compressed the whole file. ReaderOptions.AcceptNewer admits later versions. Keys of
 // modules are refused by name or skipped, and their auxiliary records are skipped.
 // A Valkey from 9.0 on, as a replica, gets version 80: it has a form of its own
 // for hashes with fields that expire.

@@ -235,10 +235,10 @@ func TestRefusals(t *testing.T) {
 	for name, c := range map[string]struct{ file, reason string }{
 		"not RDB":                   {"*1\r\n$4\r\nPING\r\n", "Wrong signature"},
 		"version 0":                 {"REDIS0000\xff", "Can't handle RDB format version 0"},
-		"version 16":                {"REDIS0016\xff", "Can't handle RDB format version 16"},
+		"version 18":                {"REDIS0018\xff", "Can't handle RDB format version 18"},
 		"before Valkey had its own": {"VALKEY011\xff", "Can't handle RDB format version 11"},
 		"a later Valkey":            {"VALKEY082\xff", "Can't handle RDB format version 82"},
-		"compressed by Valkey":      {"VCS\x01\x01\x00\x01\x04\x22", "set rdbcompression no"},
+		"compressed by Valkey":      {"VCS\x01\x09\x00\x01\x04\x22", "set rdbcompression no"},
 		"path hash":                 {"VALKEY081\x17\x01k\x01", `path-hash are not supported (RDB offset 9), in key "k" of database 0`},
 		"slots on their way":        {"VALKEY080\xf3\x01k", "finish or cancel the migration, then save again (RDB offset 9)"},
 		"a type of nobody":          {"VALKEY080\x96\x01k\x01", "Unknown RDB encoding type 150"},
@@ -291,7 +291,7 @@ func TestDumpPayload(t *testing.T) {
 	}
 	_, err := ParsePayload(footed("\x00\x01x", 12), ReaderOptions{})
 	require.NoError(t, err)
-	for _, version := range []byte{16, 79, 82} {
+	for _, version := range []byte{18, 79, 82} {
 		_, err = ParsePayload(footed("\x00\x01x", version), ReaderOptions{})
 		require.ErrorIs(t, err, ErrPayloadFooter)
 	}
@@ -318,7 +318,7 @@ func FuzzReader(f *testing.F) {
 				if err != nil || rec.Kind == KindEnd {
 					break
 				}
-				if n++; n > len(file) {
+				if n++; n > len(file) && r.inflate == nil {
 					t.Fatal("more items than bytes")
 				}
 				if rec.DB < 0 || rec.DB > 15 {

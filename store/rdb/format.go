@@ -12,13 +12,16 @@ const (
 	// Deprecated: Later versions are read too.
 	MaxVersion = 14
 
-	// The newest versions that are read: those of Redis 8.10 and Valkey 9.2.
-	newestRedis  = 15
+	// The newest versions that are known: those of Redis 8.12 and Valkey 9.2.
+	newestRedis  = 17
 	newestValkey = 81
 
 	// optionalChecksumSince is the Redis version from which a payload may have 0 instead of a checksum. Redis replicates HIMPORT
 	// as RESTORE of such a payload.
 	optionalChecksumSince = 15
+
+	// noEvictSince is the first Redis version that can have opNoEvict.
+	noEvictSince = 16
 
 	// compressedMagic begins a file that Valkey 9.2 has compressed as a whole.
 	compressedMagic = "VCS"
@@ -40,6 +43,7 @@ const (
 
 // Opcodes stand where a type byte could, and say something about the file or the next key.
 const (
+	opNoEvict      = 241 // of Redis 8.12: the next key is exempt from eviction. It has no operand.
 	opHashTemplate = 242 // of Redis 8.10
 	opKeyMeta      = 243 // of Redis 8.6: what modules keep about the next key. Of Valkey 9: slots that were being moved to this node
 	opSlotInfo     = 244 // of Redis 7.4 and Valkey 8: slot, keys in it, keys in it that expire
@@ -97,18 +101,25 @@ const (
 	typeTemplateArray    = 31
 	typeTemplateArrayRef = 32
 
+	// The types of Redis 8.12, which are refused.
+	typeBitmap        = 33
+	typeSetListpackEx = 34
+	typeSetTimed      = 35
+	typeGCRA          = 36
+
 	// What Valkey means by a number from 22 on, Redis does not: in here valkeyTypes is added.
 	valkeyTypes       = 128
 	TypeHashValkey    = valkeyTypes + 22
 	typePathHash      = valkeyTypes + 23
 	firstOwnOfDialect = 22
-	// Valkey has no form for the types from here on, so Sextant writes Redis's in either dialect.
+	// Valkey has no form for the types from here on, so Sextant writes Redis's in either dialect. It does so only under
+	// valkeyVersion: in a later version, these numbers are Valkey's.
 	firstInBothDialects = TypeStreamListpacks5
 )
 
 // Begins reports whether a file that begins with head is an RDB file.
 func Begins(head []byte) bool {
-	return bytes.HasPrefix(head, []byte(magic)) || bytes.HasPrefix(head, []byte(valkeyMagic))
+	return bytes.HasPrefix(head, []byte(magic)) || bytes.HasPrefix(head, []byte(valkeyMagic)) || bytes.HasPrefix(head, []byte(compressedMagic))
 }
 
 // typeNames has the names of the types as redis-check-rdb prints them.
@@ -123,7 +134,8 @@ var typeNames = [...]string{
 	TypeHashTimedOld: "hash-hashtable-md-pre-release", TypeHashListpackOld: "hash-listpack-md-pre-release",
 	TypeHashTimed: "hash-hashtable-md", TypeHashListpackEx: "hash-listpack-md",
 	TypeStreamListpacks4: "stream-v4", TypeStreamListpacks5: "stream-v5", TypeArray: "array", TypeHashValkey: "hash-volatile-items",
-	typePathHash: "path-hash",
+	typePathHash: "path-hash", typeBitmap: "roaring-bitmap", typeSetListpackEx: "set-listpack-with-member-expiry",
+	typeSetTimed: "set-hashtable-with-member-expiry", typeGCRA: "gcra",
 }
 
 const unknownType = "unknown"

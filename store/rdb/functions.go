@@ -22,7 +22,7 @@ func AppendFunctions(dst []byte, codes [][]byte, o WriterOptions) []byte {
 
 // ParseFunctions reads such a payload (FUNCTION RESTORE).
 func ParseFunctions(payload []byte, o ReaderOptions) (codes [][]byte, err error) {
-	body, _, err := checkFooter(payload, o.SkipChecksum)
+	body, _, err := checkFooter(payload, &o)
 	if err != nil {
 		return nil, err
 	}

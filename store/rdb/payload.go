@@ -67,7 +67,7 @@ func (Dumper) AppendHeader(dst []byte, v *value.Value) []byte {
 }
 
 // ParsePayload reads a DUMP payload, as RESTORE gets it. The value's bytes may alias payload.
-// The error is ErrPayloadFooter, or wraps ErrPayloadData with the reason.
+// The error matches ErrPayloadFooter, or wraps ErrPayloadData with the reason.
 func ParsePayload(payload []byte, o ReaderOptions) (v Value, err error) {
 	parsed, err := new(PayloadParser).Parse(payload, o)
 	if err != nil {
@@ -112,13 +112,13 @@ func (p *PayloadParser) Release() {
 
 // Parse is ParsePayload. The caller must call Release before the next Parse.
 func (p *PayloadParser) Parse(payload []byte, o ReaderOptions) (*Value, error) {
-	body, version, err := checkFooter(payload, o.SkipChecksum)
+	body, version, err := checkFooter(payload, &o)
 	if err != nil {
 		return nil, err
 	}
 	d := &p.decoder
 	d.window, d.end, d.noCRC = body, len(body), true
-	d.valkey = version >= valkeyVersion
+	d.version = version
 	d.limits, d.canceled = o.limits(), o.Canceled
 	rdbType, err := d.Byte()
 	if err == nil {
@@ -148,7 +148,7 @@ func PayloadModule(payload []byte) string {
 
 // Later reports whether a payload, which ParsePayload has read, is of a version that not everybody reads who reads ours.
 func Later(payload []byte) bool {
-	return binary.LittleEndian.Uint16(payload[len(payload)-payloadFooter:]) > Version
+	return payloadVersion(payload).number > Version
 }
 
 // Relabel returns a copy of a payload, which ParsePayload has read, with our version in its footer. It returns nil if the
@@ -169,18 +169,18 @@ func appendFooterOf(version uint16, buf []byte, from int) []byte {
 }
 
 // checkFooter verifies a payload's end and returns what is before it, and its version.
-func checkFooter(payload []byte, skipChecksum bool) (body []byte, version uint16, err error) {
+func checkFooter(payload []byte, o *ReaderOptions) (body []byte, version fileVersion, err error) {
 	if len(payload) < payloadFooter {
-		return nil, 0, ErrPayloadFooter
+		return nil, version, ErrPayloadFooter
 	}
-	body = payload[:len(payload)-payloadFooter]
-	if version = binary.LittleEndian.Uint16(payload[len(body):]); version > newestRedis && (version < valkeyVersion || version > newestValkey) {
-		return nil, 0, ErrPayloadFooter
-	}
+	body, version = payload[:len(payload)-payloadFooter], payloadVersion(payload)
 	sum := binary.LittleEndian.Uint64(payload[len(body)+2:])
-	omitted := sum == 0 && version >= optionalChecksumSince && version < valkeyVersion
-	if !skipChecksum && !omitted && sum != CRC64(0, payload[:len(body)+2]) {
-		return nil, 0, ErrPayloadFooter
+	omitted := sum == 0 && version.number >= optionalChecksumSince && !version.valkey
+	if !o.SkipChecksum && !omitted && sum != CRC64(0, payload[:len(body)+2]) {
+		return nil, version, ErrPayloadFooter
+	}
+	if err := version.admit(o, int64(len(body))); err != nil {
+		return nil, version, fmt.Errorf("%w: %w", ErrPayloadFooter, err)
 	}
 	return body, version, nil
 }

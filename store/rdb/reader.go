@@ -26,7 +26,8 @@ const (
 // call of Next.
 type Record struct {
 	Kind   Kind
-	Offset int64 // of the item in the file
+	Offset int64 // of the item in the file, after decompression
+	Size   int64 // of a key with its attributes and value, after decompression
 	DB     int
 	Attributes
 
@@ -45,6 +46,11 @@ type Record struct {
 type ReaderOptions struct {
 	// Databases is how many there may be; a key in another one is refused.
 	Databases int
+	// AcceptNewer admits a file or payload whose version is newer than those known. Reading then fails at the first unknown type
+	// or opcode.
+	AcceptNewer bool
+	// Warn, when set, is called once for an input with such a version, and once for a file whose keys lose a flag.
+	Warn func(warning string)
 	// SkipChecksum reads past a missing or wrong checksum (rdbchecksum no).
 	SkipChecksum bool
 	// Limits say which collections stay compact; the zero value stands for Redis' defaults.
@@ -67,6 +73,12 @@ type ReaderOptions struct {
 	Canceled func() bool
 	// Reserve, when set, is called before a Reader reads, expands or returns about that many bytes. Next returns its error.
 	Reserve func(bytes int64) error
+}
+
+func (o *ReaderOptions) warn(warning string) {
+	if o.Warn != nil {
+		o.Warn(warning)
+	}
 }
 
 func (o *ReaderOptions) limits() value.Limits {
@@ -94,9 +106,12 @@ func (e *UnsupportedError) Error() string {
 type Reader struct {
 	d       *Decoder
 	o       ReaderOptions
-	version int // 0 before the head is read
+	source  *Decoder      // d, or the Decoder of the compressed input
+	inflate *decompressor // nil unless the input is compressed
 	db      int
 	key     []byte
+
+	warnedNoEvict bool
 
 	// emptySkipped counts keys that were left out because their value had no element.
 	emptySkipped int64
@@ -109,6 +124,7 @@ type Reader struct {
 // NewReader returns a Reader of src. It reads ahead: see Rest.
 func NewReader(src io.Reader, o ReaderOptions) *Reader {
 	r := &Reader{d: newStreamDecoder(src), o: o}
+	r.source = r.d
 	r.d.noCRC = o.SkipChecksum
 	r.d.limits = o.limits()
 	r.d.reserver = o.Reserve
@@ -121,10 +137,10 @@ func NewReader(src io.Reader, o ReaderOptions) *Reader {
 func (r *Reader) Release() { r.d.stage.Clear() }
 
 // Version is the version of the file, 0 before the first Next.
-func (r *Reader) Version() int { return r.version }
+func (r *Reader) Version() int { return r.d.version.number }
 
-// Offset is the number of bytes used so far.
-func (r *Reader) Offset() int64 { return r.d.Offset() }
+// Offset is the number of bytes of the source used so far.
+func (r *Reader) Offset() int64 { return r.source.Offset() }
 
 // Unchecked reports, at the end, that no checksum has confirmed the file.
 func (r *Reader) Unchecked() bool { return r.unchecked }
@@ -134,12 +150,12 @@ func (r *Reader) EmptySkipped() int64 { return r.emptySkipped }
 
 // Rest returns what was read from the source but lies behind the end of the file. It aliases
 // the Reader's buffer.
-func (r *Reader) Rest() []byte { return r.d.window[r.d.pos:r.d.end] }
+func (r *Reader) Rest() []byte { return r.source.window[r.source.pos:r.source.end] }
 
 // Next reads the next item into rec. After KindEnd, or after an error, it must not be called
 // again. An error is a CorruptError, a refusal (UnsupportedError) or the source's own.
 func (r *Reader) Next(rec *Record) error {
-	if r.version == 0 {
+	if r.Version() == 0 {
 		if err := r.head(); err != nil {
 			return err
 		}
@@ -220,8 +236,16 @@ func (r *Reader) Next(rec *Record) error {
 				return err
 			}
 			rec.Offset = d.Offset()
+		case opNoEvict:
+			if d.version.valkey || d.version.number < noEvictSince {
+				return d.version.refuseUnknown(op, at)
+			}
+			if !r.warnedNoEvict {
+				r.warnedNoEvict = true
+				r.o.warn("keys lose the NO-EVICT flag of BLESS, and can be evicted like any other key")
+			}
 		case opHashTemplate:
-			if d.valkey {
+			if d.version.valkey {
 				return &UnsupportedError{Offset: at, Reason: "the inline commands of Valkey's forkless sync are not supported"}
 			}
 			if err := d.defineTemplate(at); err != nil {
@@ -229,7 +253,7 @@ func (r *Reader) Next(rec *Record) error {
 			}
 			rec.Offset = d.Offset()
 		case opKeyMeta:
-			if d.valkey { // those slots have some of their keys, and the rest comes to nobody who reads this
+			if d.version.valkey { // those slots have some of their keys, and the rest comes to nobody who reads this
 				return &UnsupportedError{Offset: at, Reason: "the file was saved during a Valkey slot migration: finish or cancel the migration, then save again"}
 			}
 			return &UnsupportedError{Offset: at, Reason: "key metadata from modules is not supported"}
@@ -238,10 +262,7 @@ func (r *Reader) Next(rec *Record) error {
 			return r.end()
 		default:
 			rec.Kind, rec.DB = KindKey, r.db
-			if err := r.readKey(rec); err != nil {
-				return err
-			}
-			err = r.readValue(op, at, rec)
+			err = r.readEntry(op, at, rec)
 			if refused, ok := errors.AsType[*UnsupportedError](err); ok && refused.module != "" && r.o.SkipModuleKeys {
 				if err := r.skipModule(ModuleData{Module: refused.module, Key: rec.Key, IsKey: true}); err != nil {
 					return err
@@ -264,8 +285,18 @@ func (r *Reader) Next(rec *Record) error {
 	}
 }
 
-// readValue reads the value of rec.Key. An error names the key.
-func (r *Reader) readValue(rdbType byte, at int64, rec *Record) error {
+// readEntry reads a key and its value. An error in the value names the key.
+func (r *Reader) readEntry(rdbType byte, at int64, rec *Record) error {
+	_, known := r.d.version.typeOf(rdbType)
+	if !known && r.d.version.newer() { // it may be an opcode, which no key follows
+		return r.d.version.refuseUnknown(rdbType, at)
+	}
+	if err := r.readKey(rec); err != nil {
+		if !known {
+			return r.d.version.refuseUnknown(rdbType, at)
+		}
+		return err
+	}
 	if err := r.d.read(rdbType, at, &rec.Value); err != nil {
 		if r.o.HideKeys {
 			return err
@@ -279,20 +310,34 @@ func (r *Reader) readValue(rdbType byte, at int64, rec *Record) error {
 			r.o.Altered(rec)
 		}
 	}
+	rec.Size = r.d.Offset() - rec.Offset
+	return nil
+}
+
+// decompress makes the Reader decode what the envelope at its position contains.
+func (r *Reader) decompress() (err error) {
+	d := r.d
+	r.source = &Decoder{src: d.src, srcErr: d.srcErr, window: d.window, end: d.end, noCRC: true}
+	if r.inflate, err = newDecompressor(r.source); err != nil {
+		return err
+	}
+	d.src, d.srcErr, d.window, d.end = r.inflate, nil, make([]byte, windowBytes), 0
 	return nil
 }
 
 func (r *Reader) head() error {
+	if p, _ := r.d.peek(headBytes); bytes.HasPrefix(p, []byte(compressedMagic)) { // take repeats an error
+		if err := r.decompress(); err != nil {
+			return err
+		}
+	}
 	p, err := r.d.take(headBytes)
 	if err != nil {
 		return err
 	}
-	name, oldest, newest := magic, 1, newestRedis
+	name, oldest := magic, 1
 	if bytes.HasPrefix(p, []byte(valkeyMagic)) {
-		name, oldest, newest = valkeyMagic, valkeyVersion, newestValkey
-		r.d.valkey = true
-	} else if bytes.HasPrefix(p, []byte(compressedMagic)) {
-		return &UnsupportedError{Reason: "Valkey's LZ4 and Zstandard file compression is not supported: set rdbcompression no, then save again"}
+		name, oldest = valkeyMagic, valkeyVersion
 	} else if !bytes.HasPrefix(p, []byte(magic)) {
 		return r.d.Corrupt(0, "Wrong signature trying to load DB from file")
 	}
@@ -303,10 +348,14 @@ func (r *Reader) head() error {
 		}
 		version = version*10 + int(c-'0')
 	}
-	if version < oldest || version > newest {
+	if version < oldest {
 		return &UnsupportedError{Offset: int64(len(name)), Reason: fmt.Sprintf("Can't handle RDB format version %d", version)}
 	}
-	r.version = version
+	v := fileVersion{version, name == valkeyMagic}
+	if err := v.admit(&r.o, int64(len(name))); err != nil {
+		return err
+	}
+	r.d.version = v
 	return nil
 }
 
@@ -333,7 +382,15 @@ func (r *Reader) sizes(rec *Record) (err error) {
 }
 
 func (r *Reader) end() error {
-	if r.version < checksumSince {
+	if err := r.checkCRC(); err != nil || r.inflate == nil {
+		return err
+	}
+	r.unchecked = r.unchecked && !r.inflate.frame.hasChecksum()
+	return r.inflate.finish(r.d)
+}
+
+func (r *Reader) checkCRC() error {
+	if r.Version() < checksumSince {
 		r.unchecked = true
 		return nil
 	}

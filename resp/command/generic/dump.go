@@ -114,7 +114,10 @@ type decodedPayload struct {
 }
 
 func (f family) decode(parser *rdb.PayloadParser, payload []byte, canceled func() bool) decodedPayload {
-	v, err := parser.Parse(payload, rdb.ReaderOptions{Limits: f.limits(), SkipChecksum: f.SkipChecksum != nil && f.SkipChecksum(), Canceled: canceled})
+	v, err := parser.Parse(payload, rdb.ReaderOptions{
+		Limits: f.limits(), SkipChecksum: f.SkipChecksum != nil && f.SkipChecksum(), Canceled: canceled,
+		AcceptNewer: f.AcceptNewer != nil && f.AcceptNewer(), Warn: f.Warn,
+	})
 	if err != nil {
 		return decodedPayload{err: err}
 	}
@@ -182,7 +185,7 @@ func (f family) restoreValue(c *command.Ctx) {
 	}
 	switch {
 	case errors.Is(err, rdb.ErrPayloadFooter):
-		c.Fail(resp.ErrDumpPayload)
+		c.Fail(resp.Errorf("ERR %v", err))
 		return
 	case err != nil:
 		if f.Refused != nil {

@@ -33,6 +33,9 @@ type Options struct {
 	// SkipChecksum says that RESTORE takes payloads with a wrong checksum (DEBUG
 	// SET-SKIP-CHECKSUM-VALIDATION); nil: never.
 	SkipChecksum func() bool
+	// AcceptNewer reports whether RESTORE tries a payload of a newer RDB version, and Warn receives the warning. Both may be nil.
+	AcceptNewer func() bool
+	Warn        func(warning string)
 	// Limits say which collections stay compact when RESTORE makes them; nil stands for Redis'
 	// defaults.
 	Limits func() *value.Limits

@@ -2,6 +2,7 @@ package script
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -183,7 +184,7 @@ func (f *family) functionRestore(c *command.Ctx) {
 	if policy == lua.RestoreAppend && c.Obeys() {
 		policy = lua.RestoreReplace
 	}
-	codes, err := rdb.ParseFunctions(c.Argv[2], rdb.ReaderOptions{})
+	codes, err := rdb.ParseFunctions(c.Argv[2], rdb.ReaderOptions{AcceptNewer: c.Obeys()}) // the sync or the load has checked the version
 	if errors.Is(err, rdb.ErrPayloadFooter) {
 		c.Fail(errPayload)
 		return
@@ -196,7 +197,11 @@ func (f *family) functionRestore(c *command.Ctx) {
 		c.Fail(err)
 		return
 	}
-	c.Propagate()
+	argv := slices.Clone(c.Argv)
+	if rdb.Later(argv[2]) { // a replica may be older than the payload's source
+		argv[2] = rdb.AppendFunctions(nil, codes, rdb.WriterOptions{})
+	}
+	c.PropagateAs(argv...)
 	c.Out.OK()
 }
 

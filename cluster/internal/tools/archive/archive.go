@@ -48,6 +48,8 @@ type Contents struct {
 	KeyGroups *slot.Groups // the newest in any file
 	Conflicts []string     // libraries whose code differs between shards; the first shard's is kept
 	Unchecked []string     // files that have no checksum at all
+	// Warnings has the distinct warnings of the files' readers, such as one for a newer RDB version.
+	Warnings []string
 	// Indexes has the search indexes of all files, and SkippedIndexes names those that cannot be restored.
 	Indexes        catalog.Catalog
 	SkippedIndexes error
@@ -107,7 +109,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 	now, groupsSeq := time.Now().UnixMilli(), uint64(0)
 	for _, s := range a.Shards {
 		found, importing := shardContents{slots: s.Slots.set(), ledger: migrate.NewLedger(nil, nil)}, s.Importing.set()
-		err := a.scan(ctx, &s, CountModules(c.Modules), func(r *rdb.Reader, rec *rdb.Record) (err error) {
+		err := a.scan(ctx, &s, rdb.ReaderOptions{SkippedModule: CountModules(c.Modules), Warn: c.addWarning}, func(r *rdb.Reader, rec *rdb.Record) (err error) {
 			switch {
 			case rec.Kind == rdb.KindKey:
 				at := found.slotOf(rec.Key)
@@ -124,7 +126,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				c.Altered.add(rec)
 				c.occupied.Add(at)
 				c.addSize(at, rec, now)
-				c.Largest = max(c.Largest, r.Offset()-rec.Offset)
+				c.Largest = max(c.Largest, rec.Size)
 			case rec.Kind == rdb.KindFunction:
 				c.addLibrary(string(rec.Text))
 			case rec.Kind == rdb.KindAux && string(rec.Key) == rdb.AuxMigration:
@@ -164,6 +166,12 @@ func CountModules(modules map[string]int64) func(rdb.ModuleData) {
 	}
 }
 
+func (c *Contents) addWarning(warning string) {
+	if !slices.Contains(c.Warnings, warning) {
+		c.Warnings = append(c.Warnings, warning)
+	}
+}
+
 func (c *Contents) addLibrary(code string) {
 	shebang, _, _ := strings.Cut(code, "\n")
 	_, name, _ := strings.Cut(shebang, "=") // name is the only attribute that a library can have
@@ -188,7 +196,7 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 				slots = s.Importing.set()
 				slots.Subtract(&c.shards[i].slots)
 			}
-			err := c.archive.scan(ctx, &s, nil, func(_ *rdb.Reader, rec *rdb.Record) error {
+			err := c.archive.scan(ctx, &s, rdb.ReaderOptions{}, func(_ *rdb.Reader, rec *rdb.Record) error {
 				at := c.shards[i].slotOf(rec.Key)
 				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) {
 					return nil
@@ -214,9 +222,10 @@ func (c *Contents) staleCopy(at slot.Slot, db int, key []byte) bool {
 }
 
 // scan reads one file to its end and checks its checksums.
-func (a *Archive) scan(ctx context.Context, s *Shard, skipped func(rdb.ModuleData), visit func(*rdb.Reader, *rdb.Record) error) error {
+func (a *Archive) scan(ctx context.Context, s *Shard, o rdb.ReaderOptions, visit func(*rdb.Reader, *rdb.Record) error) error {
+	o.Databases, o.SkipModuleKeys, o.AcceptNewer = store.MaxDatabases, a.SkipModuleKeys, true
 	return a.read(ctx, File{s.File, s.Bytes, s.SHA256}, func(in io.Reader) error {
-		r := rdb.NewReader(in, rdb.ReaderOptions{Databases: store.MaxDatabases, SkipModuleKeys: a.SkipModuleKeys, SkippedModule: skipped})
+		r := rdb.NewReader(in, o)
 		for rec := new(rdb.Record); rec.Kind != rdb.KindEnd; {
 			if err := r.Next(rec); err != nil {
 				return fmt.Errorf("%q: %w", s.File, err)

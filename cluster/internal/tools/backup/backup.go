@@ -319,6 +319,7 @@ func describeBackup(a *archive.Archive, c *archive.Contents) BackupInfo {
 	} else if unsaved := c.Unsaved(); !unsaved.Empty() {
 		warn("the file appears to hold one shard of a cluster: it has no keys in slots " + unsaved.Brief())
 	}
+	info.Warnings = append(info.Warnings, c.Warnings...)
 	info.Warnings = append(info.Warnings, DescribeSkipped(c.Modules)...)
 	info.Warnings = append(info.Warnings, c.Altered.Warnings()...)
 	if c.SkippedIndexes != nil {

@@ -95,7 +95,7 @@ type Imported struct {
 	Shards      []ShardStatus `json:"shards"`
 	Altered     []string      `json:"altered,omitempty"`         // one line for each key that is not copied exactly
 	Unverified  []string      `json:"unverified_keys,omitempty"` // one line for each key that ShardStatus.Unverified counts
-	Skipped     []string      `json:"skipped,omitempty"`         // the search indexes and module data that are not copied
+	Skipped     []string      `json:"skipped,omitempty"`         // the search indexes, module data and flags that are not copied, and a newer RDB version
 }
 
 // An import treats an error in one of three ways. An *Error ends it. A targetLost starts it over, because the target may lack

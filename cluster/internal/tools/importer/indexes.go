@@ -45,7 +45,13 @@ func (f *follower) setIndexes(next catalog.Catalog, skipped error) {
 
 // noteSkipped warns now, and again in the result.
 func (f *follower) noteSkipped(warning string) {
-	if f.eventf("warning: %s", warning); len(f.skipped) < catalog.MaxIndexes && !slices.Contains(f.skipped, warning) {
+	f.eventf("warning: %s", warning)
+	f.keepWarning(warning)
+}
+
+// keepWarning adds a line to the result, which has it once for all shards.
+func (f *follower) keepWarning(warning string) {
+	if len(f.skipped) < catalog.MaxIndexes && !slices.Contains(f.skipped, warning) {
 		f.skipped = append(f.skipped, warning)
 	}
 }

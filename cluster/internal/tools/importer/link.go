@@ -105,7 +105,10 @@ func (f *follower) Reset(ctx context.Context, at follow.Position) error {
 func (f *follower) Load(ctx context.Context, body io.Reader) error {
 	modules := map[string]int64{}
 	rec, hasIndexes := new(rdb.Record), false
-	file := rdb.NewReader(body, rdb.ReaderOptions{Databases: math.MaxInt32, SkipModuleKeys: f.source.opts.SkipModuleKeys, SkippedModule: archive.CountModules(modules)})
+	file := rdb.NewReader(body, rdb.ReaderOptions{
+		Databases: math.MaxInt32, SkipModuleKeys: f.source.opts.SkipModuleKeys, SkippedModule: archive.CountModules(modules),
+		AcceptNewer: true, Warn: f.keepWarning,
+	})
 	for rec.Kind != rdb.KindEnd {
 		err := file.Next(rec)
 		if _, ok := errors.AsType[*rdb.UnsupportedError](err); ok {

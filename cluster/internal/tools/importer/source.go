@@ -258,7 +258,7 @@ func decodeKey(key string, dump, expiry resp.Value) (*rdb.Record, error) {
 	if dump.IsNull() || expiry.Int == -2 {
 		return nil, nil
 	}
-	rec, err := rdb.ParseRecord(dump.Str, rdb.ReaderOptions{})
+	rec, err := rdb.ParseRecord(dump.Str, rdb.ReaderOptions{AcceptNewer: true}) // the snapshot has given the warning
 	if err != nil {
 		return nil, fmt.Errorf("key %.100q holds unsupported data: %w", key, err)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/sextantdb/sextant/store/disk"
 )
 
-// CompatVersion is the Redis version that a node reports to clients.
+// CompatVersion is the Redis version of the data files and of replication. Clients see Values.ReportedRedisVersion.
 const CompatVersion = "7.2.4"
 
 // Version is the Sextant release. Between releases it is the next one, with the suffix -dev.

@@ -64,7 +64,7 @@ func notInTheirs(name string) bool {
 	return strings.HasPrefix(name, "cluster-strict-") || slices.Contains([]string{
 		"aof-checksums", "cluster-consistency", "cluster-voters", "cluster-witness", "cluster-max-clock-drift-ppm",
 		"cluster-bus-auth", "cluster-bus-secret", "script-memory-limit", "snapshot-memory-limit", "value-compression", "io-uring", "event-loops", "huge-pages",
-		"rdb-dialect", "rdb-skip-module-keys", "repl-tail", "repl-tail-size",
+		"rdb-dialect", "rdb-skip-module-keys", "rdb-version-check", "repl-tail", "repl-tail-size",
 	}, name)
 }
 

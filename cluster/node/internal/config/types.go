@@ -92,6 +92,16 @@ const (
 
 var rdbDialectNames = []named[RDBDialect]{{"auto", DialectAuto}, {"redis", DialectRedis}, {"valkey", DialectValkey}}
 
+// VersionCheck says how a node treats an RDB version that is newer than it knows.
+type VersionCheck uint8
+
+const (
+	VersionStrict VersionCheck = iota
+	VersionRelaxed
+)
+
+var versionCheckNames = []named[VersionCheck]{{"strict", VersionStrict}, {"relaxed", VersionRelaxed}}
+
 // TLSAuthClients says whether clients must show a certificate.
 type TLSAuthClients uint8
 

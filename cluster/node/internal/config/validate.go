@@ -16,6 +16,15 @@ func validDBFilename(s string) error {
 	return nil
 }
 
+// validRedisVersion requires parts that fit the bytes of Lua's REDIS_VERSION_NUM. Tools such as import refuse a server before 7.0.
+func validRedisVersion(s string) error {
+	var major, minor, patch uint8
+	if _, err := fmt.Sscanf(s, "%d.%d.%d", &major, &minor, &patch); err != nil || major < 7 || s != fmt.Sprintf("%d.%d.%d", major, minor, patch) {
+		return errors.New("argument must be a version such as 7.4.0, and at least 7.0.0")
+	}
+	return nil
+}
+
 func validAppendFilename(s string) error {
 	if s == "" {
 		return errors.New("appendfilename can't be empty")

@@ -16,6 +16,7 @@ type Values struct {
 	UnixSocket              string
 	UnixSocketGroup         string
 	UnixSocketPerm          int64
+	ReportedRedisVersion    string
 	TCPBacklog              int64
 	TCPKeepalive            int64
 	Timeout                 int64
@@ -178,6 +179,7 @@ type Values struct {
 	RDBChecksum                       bool
 	RDBDialect                        RDBDialect
 	RDBSkipModuleKeys                 bool
+	RDBVersionCheck                   VersionCheck
 	RDBDelSyncFiles                   bool
 	SnapshotMemoryLimit               int64
 	RDBSaveIncrementalFsync           bool

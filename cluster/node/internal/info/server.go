@@ -19,7 +19,7 @@ import (
 )
 
 func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
-	s.Constant("redis_version", config.CompatVersion)
+	s.Constant("redis_version", f.Config.Now().ReportedRedisVersion)
 	s.Constant("server_name", "sextant")
 	s.Constant("sextant_version", config.Version)
 	s.Constant("redis_git_sha1", "00000000")

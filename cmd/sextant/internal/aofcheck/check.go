@@ -97,7 +97,7 @@ func (f *File) check(path string, base *basePosition, skipChecksums bool) error 
 
 // readSnapshot returns the offset behind the snapshot.
 func (f *File) readSnapshot(in io.Reader, base *basePosition) (int64, error) {
-	r := rdb.NewReader(in, rdb.ReaderOptions{Databases: math.MaxInt32, SkipModuleKeys: true})
+	r := rdb.NewReader(in, rdb.ReaderOptions{Databases: math.MaxInt32, SkipModuleKeys: true, AcceptNewer: true})
 	for rec := new(rdb.Record); rec.Kind != rdb.KindEnd; {
 		switch err := r.Next(rec); {
 		case err != nil:

@@ -18,7 +18,7 @@ type Modules struct {
 
 // NewModules returns the Modules of the server with this INFO.
 func NewModules(info map[string]string) *Modules {
-	return &Modules{valkey: info["valkey_version"] != "", redis88: strings.HasPrefix(info["redis_version"], "8.8.")}
+	return &Modules{valkey: info["valkey_version"] != "", redis88: info["server_name"] != "sextant" && strings.HasPrefix(info["redis_version"], "8.8.")}
 }
 
 // Adapt replaces each module command, such as JSON.DEL, with one that has the same effect, or else with a copy of its key.

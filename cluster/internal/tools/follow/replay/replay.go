@@ -93,6 +93,8 @@ func Translate(t split.Table, db int, argv []string) (e Effect, err error) {
 		recopy(args[0])
 	case name == "RESTORE" && n > 2 && args[2] != "" && args[2][0] == rdb.TypeModule2: // the import inspects such values
 		recopy(args[0])
+	case name == "RESTORE" && n > 2 && rdb.Newer(args[2]): // the target would refuse the version
+		recopy(args[0])
 	case name == "RESTORE-ASKING" && n > 0: // it may have such a value too
 		recopy(args[0])
 	default:

@@ -18,6 +18,14 @@ func TestMigrationRecordStopsImport(t *testing.T) {
 	require.ErrorIs(t, err, ErrSlotsMoving)
 }
 
+func TestRestoreOfANewerVersionIsCopied(t *testing.T) {
+	for version, copied := range map[string]bool{"\x0c": false, "\x17": true, "\x50": false, "\x5a": true} {
+		e, err := Translate(split.Table{"RESTORE": {SoleKey: 1}}, 0, []string{"RESTORE", "k", "0", "\x00\x01v" + version + "\x00checksum"})
+		require.NoError(t, err)
+		require.Equal(t, copied, e.Steps[0].Argv == nil, "%q", version)
+	}
+}
+
 func TestRoundedJSONIsCopied(t *testing.T) {
 	table := split.Table{"JSON.SET": {SoleKey: 1}, "JSON.NUMINCRBY": {SoleKey: 1}}
 	for line, copied := range map[string]bool{
