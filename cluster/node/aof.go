@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/persist"
 )
 
@@ -117,16 +118,16 @@ func (n *Node) startAOF(v *Values) error {
 	return nil
 }
 
-func (n *Node) lockAOF(v *Values) error {
-	return n.aofLock.AcquireOrWarn(v.Dir, v.AppendDirname, v.AppendFilename, func(why error) {
-		n.log.Warning("The append only file is not locked against a second server: %v. If another user owns the lock file, delete it and restart", why)
+func lockAOF(lock *aof.Lock, v *Values, log *Log) error {
+	return lock.AcquireOrWarn(v.Dir, v.AppendDirname, v.AppendFilename, func(why error) {
+		log.Warning("The append only file is not locked against a second server: %v. If another user owns the lock file, delete it and restart", why)
 	})
 }
 
 // switchAOF is CONFIG SET appendonly.
 func (n *Node) switchAOF(v *Values) error {
 	if v.AppendOnly {
-		if err := n.lockAOF(v); err != nil {
+		if err := lockAOF(&n.aofLock, v, n.log); err != nil {
 			return err
 		}
 	}

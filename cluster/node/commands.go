@@ -65,7 +65,7 @@ func (n *Node) genericOptions(p modeParts) generic.Options {
 		LazyServerDel: func() bool { return n.cfg.Now().LazyfreeLazyServerDel },
 		Limits:        n.limits,
 		SkipChecksum:  n.noChecksum.Load,
-		AcceptNewer:   n.acceptsNewerRDB,
+		AcceptNewer:   acceptsNewerRDB(n.cfg),
 		Warn:          func(warning string) { firstWarning.Do(func() { n.log.Warning("RESTORE: %s", warning) }) },
 		Busy:          n.stall.LongWork,
 		ValkeyDialect: n.valkeyDialect,

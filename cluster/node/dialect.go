@@ -12,7 +12,9 @@ func (n *Node) valkeyDialect() bool {
 	return dialect == config.DialectValkey || dialect == config.DialectAuto && n.loader.AdoptedValkey()
 }
 
-func (n *Node) acceptsNewerRDB() bool { return n.cfg.Now().RDBVersionCheck == config.VersionRelaxed }
+func acceptsNewerRDB(cfg *Config) func() bool {
+	return func() bool { return cfg.Now().RDBVersionCheck == config.VersionRelaxed }
+}
 
 // moduleTarget treats the module data in a full sync like that in a file.
 type moduleTarget struct {

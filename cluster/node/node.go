@@ -139,7 +139,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		}
 	}()
 	if v.AppendOnly {
-		if err := n.lockAOF(v); err != nil {
+		if err := lockAOF(&n.aofLock, v, n.log); err != nil {
 			return nil, err
 		}
 	}

@@ -30,7 +30,7 @@ func (n *Node) buildPersistence() {
 
 		GuardLoad:      func() func(int64) error { return n.pacing.guardLoad(n.store) },
 		ValkeyDialect:  n.valkeyDialect,
-		AcceptNewer:    n.acceptsNewerRDB,
+		AcceptNewer:    acceptsNewerRDB(n.cfg),
 		SkipModuleKeys: func() bool { return n.cfg.Now().RDBSkipModuleKeys },
 		HideUserData:   func() bool { return n.cfg.Now().HideUserDataFromLog },
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})

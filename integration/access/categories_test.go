@@ -38,7 +38,7 @@ var deliberate = []struct{ difference, reason, commands string }{
 	{"+denyoom", "An attribute takes memory.", "vsetattr"},
 	{"+movablekeys", "The sources are keys too, so key permissions and slot checks cover them.", "cms.merge tdigest.merge"},
 	{"-readonly -@read", "It is a container, and its subcommands have both.", "json.debug"},
-	{"-blocking -@blocking", "As in Redis 7.2, whose version the server reports. A user with -@blocking can still wait for durability.", "wait waitaof"},
+	{"-blocking -@blocking", "As in Redis 7.2. A user with -@blocking can still wait for durability.", "wait waitaof"},
 	{"+noscript", "As in Redis 7.2.", "waitaof"},
 	{"-denyoom", "As in Redis 7.2. A full server still accepts subscribers.", "psubscribe ssubscribe subscribe"},
 	{"-loading", "As in Redis 7.2.",
