@@ -19,6 +19,8 @@ type Plan[R any] struct {
 	Warnings []string
 	// Steps describe the change. There are none if there is nothing to do.
 	Steps []string
+	// Question asks for confirmation, and states the main effect. It is empty if the steps have no such summary.
+	Question string
 
 	apply func(context.Context) (R, error)
 }
@@ -31,5 +33,5 @@ func exportPlan[R any](p *session.Plan[R], err error) (*Plan[R], error) {
 	if p == nil {
 		return nil, err
 	}
-	return &Plan[R]{Warnings: p.Warnings, Steps: p.Steps, apply: p.Apply}, err
+	return &Plan[R]{Warnings: p.Warnings, Steps: p.Steps, Question: p.Question, apply: p.Apply}, err
 }

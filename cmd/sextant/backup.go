@@ -3,15 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"os"
-	"os/signal"
-	"syscall"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 const backupTimeout = 24 * time.Hour
@@ -47,7 +47,8 @@ func backupCommand(t *terminal) *cobra.Command {
 				return err
 			}
 			opts.SkipModuleKeys = v.skipModuleKeys
-			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // to remove partial files
+			surviveClosedOutput()
+			ctx, stop := untilInterrupted(context.Background()) // to remove partial files
 			defer stop()
 			if continuous.follow {
 				limitGarbage()
@@ -148,7 +149,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 		Short: "Load a backup into a cluster with any number of shards",
 		Long: "Load a backup into a running cluster with any number of shards. The path is a directory written by\n" +
 			"sextant cluster backup or redis-cli --cluster backup, or one RDB file. The whole backup is verified\n" +
-			"before anything is written. The cluster must be empty, unless --flush or --replace is given.\n\n" +
+			"before anything is written. The cluster must be empty, unless --flush, --replace or --lost-slots is given.\n\n" +
 			"With --follow, make the cluster a read-only standby of a continuous archive, and keep running." + bucketHelp,
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -192,6 +193,16 @@ func restoreCommand(t *terminal) *cobra.Command {
 	storage.add(c)
 	c.Flags().BoolVar(&o.Flush, "flush", false, "delete all keys and function libraries first")
 	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite keys that are in the backup and keep all others")
+	c.Flags().Func("lost-slots", "restore only the missing keys of these slot `ranges`, such as 0-99,5000-5460, and overwrite nothing", func(text string) error {
+		for part := range strings.SplitSeq(text, ",") {
+			r, ok := slot.ParseRange(part)
+			if !ok {
+				return errors.New("expected slot ranges such as 0-99,5000-5460")
+			}
+			o.LostSlots.AddRange(r)
+		}
+		return nil
+	})
 	exclusiveFlags(c, "flush", "replace")
 	c.Flags().BoolVar(&o.SkipUsers, "skip-users", false, "do not restore the shared users")
 	c.Flags().BoolVar(&o.ReplaceUsers, "replace-users", false, "also overwrite or delete the users that differ from the backup; this can restore revoked passwords")

@@ -234,8 +234,19 @@ func (l *login) tlsFlags() (flags string) {
 	}
 	for _, f := range [][2]string{{"--cacert", l.ca}, {"--cacertdir", l.caDir}, {"--sni", l.sni}, {"--cert", l.cert}, {"--key", l.certKey}} {
 		if f[1] != "" {
-			flags += " " + f[0] + " " + f[1]
+			flags += " " + f[0] + " " + shellWord(f[1])
 		}
 	}
 	return flags
+}
+
+// loginFlags are the flags with which another command logs in as l does, each with a space in front. They never include the password.
+func (l *login) loginFlags() (flags string) {
+	if l.user != "" {
+		flags = " --user " + shellWord(l.user)
+	}
+	if l.pass != "" && l.passFile == "" && l.pass != os.Getenv("REDISCLI_AUTH") {
+		flags += " --askpass"
+	}
+	return flags + l.tlsFlags()
 }

@@ -1,16 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,7 +23,7 @@ type verb struct {
 	planOnStdout bool
 	// unprompted applies the plan without showing it.
 	unprompted bool
-	// interruptible turns the first SIGINT or SIGTERM into a failure of the plan, so that it can roll back.
+	// interruptible turns the first SIGINT, SIGTERM or SIGHUP into a failure of the plan, so that it can roll back.
 	interruptible  bool
 	skipModuleKeys bool
 }
@@ -43,6 +38,7 @@ func (v *verb) flags(c *cobra.Command, timeout time.Duration) {
 
 // execute makes a plan, shows it, asks for confirmation and applies it.
 func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.Options) (*admin.Plan[R], error)) (none R, err error) {
+	surviveClosedOutput()
 	bar := &progress{t: t}
 	defer bar.clear()
 	opts, err := v.options(t, bar)
@@ -50,6 +46,11 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 		return none, err
 	}
 	opts.SkipModuleKeys = v.skipModuleKeys
+	opts.UndoSaved = func(entry, dir string) {
+		bar.clear()
+		fmt.Fprintf(t.err, ">>> If this command is killed, load the previous data with: sextant cluster restore %s %s --flush --no-undo%s\n",
+			shellWord(entry), shellWord(dir), v.loginFlags())
+	}
 	deadline := time.Now().Add(v.timeout)
 	planning, cancel := context.WithDeadline(context.Background(), deadline)
 	defer cancel()
@@ -72,17 +73,16 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 		printLines(t.out, "", plan.Steps)
 	}
 	if len(plan.Steps) > 0 && !v.yes {
-		if err := confirm(t, "Can I set the above configuration?"); err != nil {
+		if err := confirm(t, cmp.Or(plan.Question, "Carry out these steps?")); err != nil {
 			return none, err
 		}
 	}
 	applying, cancel := context.WithTimeout(context.Background(), remaining)
 	defer cancel()
 	if v.interruptible {
-		var stop context.CancelFunc
-		applying, stop = signal.NotifyContext(applying, os.Interrupt, syscall.SIGTERM)
+		var stop func()
+		applying, stop = untilInterrupted(applying)
 		defer stop()
-		context.AfterFunc(applying, stop) // a second signal ends the process
 	}
 	return plan.Apply(applying)
 }
@@ -107,18 +107,6 @@ func printDryRun(t *terminal, asJSON bool, warnings, steps []string) error {
 	}
 	fmt.Fprintln(t.out, "Dry run: nothing was changed.")
 	return errDryRun
-}
-
-func confirm(t *terminal, question string) error {
-	if !t.asks {
-		return admin.Errorf("Review the plan, then add --yes to accept it.", "confirmation is required, but there is no terminal to ask on; nothing was changed")
-	}
-	fmt.Fprint(t.err, question+" (type 'yes' to accept): ")
-	line, _ := bufio.NewReader(t.in).ReadString('\n')
-	if strings.TrimSpace(line) != "yes" {
-		return admin.Errorf("", "the plan was not accepted; nothing was changed")
-	}
-	return nil
 }
 
 func printLines(w io.Writer, prefix string, lines []string) {

@@ -64,6 +64,8 @@ type Contents struct {
 	shards   []shardContents
 	occupied slot.Set     // the slots that have keys
 	sizedBy  *slot.Groups // the groups of SlotBytes
+	// selected, if set, limits the keys to restore; see KeysOf.
+	selected func(key []byte) bool
 
 	compression store.CompressionEstimator
 }
@@ -176,9 +178,9 @@ func (c *Contents) addLibrary(code string) {
 }
 
 // EachKey calls visit for the keys to restore. If a key is visited twice, the later value is the right one: keys in transit come
-// first, because the slot's owner serves a key for as long as it has it.
+// first, because the slot's owner serves a key for as long as it has it. KeysOf reverses that order.
 func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Record) error) error {
-	for _, inTransit := range []bool{true, false} {
+	for _, inTransit := range []bool{c.selected == nil, c.selected != nil} {
 		for i, s := range c.archive.Shards {
 			slots := c.shards[i].slots
 			if inTransit {
@@ -190,7 +192,7 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 			}
 			err := c.archive.scan(ctx, &s, nil, func(_ *rdb.Reader, rec *rdb.Record) error {
 				at := c.shards[i].slotOf(rec.Key)
-				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) {
+				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) || c.selected != nil && !c.selected(rec.Key) {
 					return nil
 				}
 				return visit(at, rec)
@@ -201,6 +203,22 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 		}
 	}
 	return nil
+}
+
+// KeysOf returns only the keys that have one of slots in a cluster with these key groups, for a load that overwrites nothing. If
+// its EachKey visits a key twice, the earlier value is therefore the right one. It reads the files again.
+func (c *Contents) KeysOf(ctx context.Context, slots slot.Set, groups *slot.Groups) (*Contents, error) {
+	part := &Contents{
+		archive: c.archive, shards: c.shards, occupied: c.occupied, Largest: c.Largest, Databases: map[int]bool{}, KeyGroups: groups, sizedBy: groups,
+		selected: func(key []byte) bool { return slots.Has(groups.Of(key)) },
+	}
+	now := time.Now().UnixMilli()
+	return part, part.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
+		part.Keys++
+		part.Databases[rec.DB] = true
+		part.addSize(groups.Of(rec.Key), rec, now)
+		return nil
+	})
 }
 
 // staleCopy reports whether the owner of a slot had sent key without confirmation, and may have deleted it since.

@@ -95,6 +95,7 @@ func PlanStopArchive(ctx context.Context, opts session.Options, addr string) (*s
 	if id != "" {
 		plan.Warnf("stop the archiver first, or it will start the archive again")
 		plan.Stepf(">>> End the archive %s. Its files stay, but continuing it needs a new base, and any standby needs a new copy.", id)
+		plan.Askf("End the archive, so that no later time can be restored?")
 	}
 	plan.Run = func(ctx context.Context) (bool, error) {
 		if id == "" {

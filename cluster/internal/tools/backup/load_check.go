@@ -72,7 +72,7 @@ func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []str
 			memory.Used -= overwritten[i]
 		}
 		if need > memory.Free() {
-			err := session.Shortage(r.Addr, need, memory.Free(), "Raise maxmemory or add shards. If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."+replicaAdvice+l.advice)
+			err := session.Shortage(r.Addr, need, memory.Free(), "Raise maxmemory or add shards; the backup of a full cluster needs a little more than that cluster had. If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."+replicaAdvice+l.advice)
 			if !l.IgnoreCapacity {
 				return nil, err
 			}

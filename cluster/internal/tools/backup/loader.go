@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,11 @@ func (r *Restorer) Command(rec *rdb.Record) []string {
 	return argv
 }
 
+// commandIfMissing is Command for a key that must not replace an existing one.
+func (r *Restorer) commandIfMissing(rec *rdb.Record) []string {
+	return slices.Delete(r.Command(rec), replaceAt, replaceAt+1)
+}
+
 // compressFrom is the size from which a payload is compressed, so that it stays within the limits that the stored value met.
 // For smaller values, the CPU time on both sides matters more.
 const compressFrom = 64 << 10
@@ -52,7 +58,7 @@ func AppendPayload(dst []byte, rec *rdb.Record) []byte {
 const heapFloor = 16 << 20
 
 // sendPerKey sends one command for each key of a backup to the primary that owns it, unless command returns nil. It returns the
-// sum of each primary's integer replies.
+// sum of each primary's integer replies, in which a key that RESTORE has left unchanged counts as 1.
 func sendPerKey(ctx context.Context, c *session.Cluster, contents *archive.Contents, command func(*rdb.Record) []string) ([]int64, error) {
 	groups, err := c.KeyGroups(ctx)
 	if err != nil {
@@ -63,9 +69,11 @@ func sendPerKey(ctx context.Context, c *session.Cluster, contents *archive.Conte
 	sums, handlers := make([]int64, len(w.Primaries)), map[*writer.Primary]func(resp.Value) error{}
 	for i, p := range w.Primaries {
 		handlers[p] = func(v resp.Value) error {
-			if sums[i] += v.Int; v.Err() == nil || session.ErrorCode(v.Err()) == resp.ErrBusyKey.Code() { // without REPLACE, the existing key stays
+			if session.ErrorCode(v.Err()) == resp.ErrBusyKey.Code() { // without REPLACE, the existing key stays
+				sums[i]++
 				return nil
 			}
+			sums[i] += v.Int
 			return v.Err()
 		}
 	}

@@ -14,12 +14,15 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // RestoreOptions allow a restore into a cluster that is not empty.
 type RestoreOptions struct {
 	Replace bool // overwrite the keys and libraries that the backup has, and keep the others
 	Flush   bool // delete all keys and libraries first
+	// LostSlots, if not empty, limits the restore to the keys of these slots that the cluster lacks. It overwrites nothing.
+	LostSlots slot.Set
 	LoadOptions
 	Wait time.Duration // how long to wait for the cluster to be reachable and healthy; 0 means not at all
 	// Once records the finished restore in the cluster, and skips the restore if the cluster has such a record.
@@ -56,6 +59,9 @@ type Restored struct {
 
 // PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
 func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o RestoreOptions) (*session.Plan[Restored], error) {
+	if err := o.checkRefill(); err != nil {
+		return nil, err
+	}
 	s := &session.Session{Options: opts}
 	defer s.Disconnect()
 	waitEnd := time.Now().Add(o.Wait)
@@ -76,6 +82,12 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	s.Disconnect() // idle connections may have timed out during the verification
 	if c, err = s.Refresh(ctx, c, session.BusyTimeout); err != nil {
 		return nil, err
+	}
+	if o.refills() {
+		if contents, err = o.lostKeys(ctx, s, c, contents); err != nil {
+			return nil, err
+		}
+		info.Keys, info.Libraries, o.NoUndo = contents.Keys, 0, true // a rollback would revert the clients' writes
 	}
 	existing, warnings, err := PreflightRestore(ctx, o, c, contents)
 	if err != nil {
@@ -98,9 +110,12 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	}
 	if o.Flush {
 		plan.Stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
+	} else if o.refills() {
+		plan.Stepf(">>> Keep all existing keys, and restore only slots %s.", o.LostSlots.Brief())
 	} else if existing > 0 {
-		plan.Warnf("the cluster has %d keys; those that are also in the backup will be overwritten", existing)
+		plan.Warnf("the cluster has %d keys; those that are also in the backup will be overwritten. To restore only a lost shard, use --lost-slots", existing)
 	}
+	plan.Question = o.question(existing, info.Keys, info.Time)
 	groups, err := planKeyGroups(ctx, plan, c, contents.KeyGroups, existing > 0 && !o.Flush)
 	if err != nil {
 		return nil, err
@@ -161,6 +176,25 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	return plan, nil
 }
 
+// question asks to confirm a restore of the data of a time, which may be zero, into a cluster with existing keys.
+func (o RestoreOptions) question(existing, keys int64, taken time.Time) string {
+	backup := "the backup"
+	if o.point != nil {
+		backup = "the archive as of " + o.point.Tick.String()
+	} else if !taken.IsZero() {
+		backup += " of " + taken.Format(time.RFC3339)
+	}
+	switch {
+	case o.refills():
+		return "Add up to " + session.Counted(keys, "missing key") + " from " + backup + "?"
+	case o.Flush:
+		return "Delete " + session.Counted(existing, "key") + " and restore " + backup + "?"
+	case existing > 0:
+		return "Overwrite up to " + session.Counted(min(existing, keys), "key") + " and restore " + backup + "?"
+	}
+	return "Restore " + backup + "?"
+}
+
 // AwaitTarget polls until the cluster is healthy. After wait, it returns the last result, even if that is an unhealthy cluster.
 func AwaitTarget(ctx context.Context, s *session.Session, addr string, wait time.Duration) (*session.Cluster, error) {
 	for end := time.Now().Add(wait); ; {
@@ -204,6 +238,8 @@ func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Clust
 	switch {
 	case err != nil && u != nil:
 		return Restored{}, session.Errorf(u.RollBack(ctx, done), "%v", Interruption(ctx, err))
+	case err != nil && o.refills():
+		return Restored{}, session.Errorf("No key was overwritten. Remove the cause, then repeat the command to restore the rest.", "%v", Interruption(ctx, err))
 	case err != nil:
 		return Restored{}, session.Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command with --replace or --flush.",
 			"%v", Interruption(ctx, err))
@@ -216,7 +252,7 @@ func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Clust
 // checkEvictions decides whether a restore stands although the nodes evicted keys, as they do for the backup of a full cache.
 // A cluster that had keys before gives them up only for at least nine tenths of the backup.
 func (o RestoreOptions) checkEvictions(r Restored, existing int64) error {
-	switch acceptable := existing == 0 || o.Flush && r.Keys >= 9*r.Evicted; {
+	switch acceptable := existing == 0 || o.refills() || o.Flush && r.Keys >= 9*r.Evicted; {
 	case r.Evicted > 0 && o.point != nil: // later writes would rebuild a part of an evicted value
 	case r.Evicted == 0 || acceptable && o.IgnoreCapacity:
 		return nil
@@ -240,7 +276,7 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	check := LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}
 	check.savings = (*manage.SlotLoads)(&contents.SlotSavings)
 	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
-	if o.Replace && keys > 0 {
+	if (o.Replace || o.refills()) && keys > 0 {
 		check.overwritten = func(ctx context.Context, c *session.Cluster) ([]int64, error) {
 			return sendPerKey(ctx, c, contents, func(rec *rdb.Record) []string { return []string{"MEMORY", "USAGE", string(rec.Key)} })
 		}
@@ -284,7 +320,8 @@ func (o RestoreOptions) checkTarget(ctx context.Context, c *session.Cluster, con
 	if report := manage.Check(c.Seen); !report.OK() {
 		return 0, session.Errorf("Nothing was changed. sextant cluster check lists the problems.", "the cluster is not healthy: %s", report.Problems[0])
 	}
-	notEmpty := "Nothing was changed. Add --flush to empty the cluster first, or --replace to overwrite only what the backup has."
+	notEmpty := "Nothing was changed. Add --flush to empty the cluster first, --replace to overwrite only what the backup has, " +
+		"or --lost-slots to restore a lost shard."
 	if o.point != nil {
 		notEmpty = "Nothing was changed. Add --flush to empty the cluster first."
 	}
@@ -322,7 +359,7 @@ func (o RestoreOptions) checkTarget(ctx context.Context, c *session.Cluster, con
 			}
 		}
 	}
-	if keys > 0 && !o.Flush && !o.Replace {
+	if keys > 0 && !o.Flush && !o.Replace && !o.refills() {
 		return 0, session.Errorf(notEmpty, "the cluster is not empty: it has %d keys", keys)
 	}
 	return keys, nil
@@ -371,8 +408,15 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		return Restored{}, err
 	}
 	report := func() { s.ReportProgress("restoring keys", int(l.keys.Load()), int(contents.Keys+contents.InTransit)) }
+	command, kept := l.Command, int64(0)
+	if o.refills() {
+		command = l.commandIfMissing
+	}
 	err = session.Reporting(report, func() error {
-		_, err := sendPerKey(ctx, c, contents, l.Command)
+		existing, err := sendPerKey(ctx, c, contents, command)
+		for _, n := range existing {
+			kept += n
+		}
 		return err
 	})
 	if err == nil && o.point != nil {
@@ -395,7 +439,7 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		return err
 	})
 	result := Restored{
-		Keys: max(l.keys.Load()-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(),
+		Keys: max(l.keys.Load()-kept-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(),
 		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(),
 	}
 	if o.point != nil {

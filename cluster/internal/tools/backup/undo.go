@@ -8,7 +8,6 @@ import (
 	"hash/maphash"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
@@ -140,6 +139,9 @@ func SaveUndo(ctx context.Context, s *session.Session, c *session.Cluster, o Loa
 		u.Discard()
 		return nil, session.Errorf(undoAdvice, "the cluster's current data cannot be saved: %v", err)
 	}
+	if s.UndoSaved != nil {
+		s.UndoSaved(c.Entry.Addr, u.Dir)
+	}
 	return u, nil
 }
 
@@ -238,7 +240,7 @@ func (u *Undo) revertKeys(ctx context.Context, c *session.Cluster, done Change) 
 		case deleted[id(rec)]:
 			return r.Command(rec)
 		case evicted:
-			return slices.Delete(r.Command(rec), replaceAt, replaceAt+1)
+			return r.commandIfMissing(rec)
 		}
 		return nil
 	})

@@ -82,6 +82,7 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 		members--
 	}
 	plan.Stepf(">>> %s (%s) joins the cluster of %d nodes as %s.", newAddr, added.ID, members, as)
+	plan.Askf("Add %s to the cluster as %s?", newAddr, as)
 	plan.Run = func(ctx context.Context) (session.Node, error) {
 		if primary == nil && !added.Witness {
 			if err := session.CopyLibraries(ctx, c.Entry, newcomer); err != nil {

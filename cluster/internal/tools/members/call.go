@@ -70,6 +70,7 @@ func PlanCall(ctx context.Context, opts session.Options, addr string, sel Select
 			plan.Warnf("%s is unreachable and is skipped", n.Addr())
 		}
 	}
+	plan.Askf("Run %s on %s?", name, session.Counted(len(rs), "node"))
 	plan.Run = func(ctx context.Context) ([]Reply, error) {
 		s.Each("running "+name, rs, func(i int, r *session.Remote) {
 			switch v, err := r.Call(ctx, 0, argv...); {

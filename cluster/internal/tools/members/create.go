@@ -31,6 +31,7 @@ func PlanCreate(ctx context.Context, opts session.Options, addrs []string, repli
 		}
 		return listMembers(ctx, rs[0], c.facts)
 	}}
+	plan.Askf("Can I set the above configuration?") // as redis-cli asks, for scripts that expect it
 	c.describe(plan)
 	return plan, nil
 }

@@ -46,11 +46,13 @@ func PlanDelNode(ctx context.Context, opts session.Options, addr, name string, o
 	if o.Drain && !n.Slots.Empty() && c.Reachable(n.ID) {
 		return planDrain(ctx, opts, addr, n, o.Move)
 	}
+	plan.Askf("Remove %s from the cluster?", n.Addr())
 	if !n.Slots.Empty() {
 		if err := o.mayDropSlots(c, n); err != nil {
 			return nil, err
 		}
-		plan.Warnf("the keys of slots %s are lost. Afterwards, restore them from a backup or assign the slots with sextant cluster fix", n.Slots.Brief())
+		plan.Warnf("the keys of slots %s are lost. Afterwards, assign the slots with sextant cluster fix. %s", n.Slots.Brief(), restoreAdvice(&n.Slots))
+		plan.Askf("Remove %s, and give up the keys of its %s?", n.Addr(), session.Counted(n.Slots.Len(), "slot"))
 		n.Slots = slot.Set{}
 	}
 	removal, err := manage.Remove(nodes, n.ID)

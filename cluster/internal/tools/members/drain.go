@@ -23,6 +23,7 @@ func planDrain(ctx context.Context, opts session.Options, addr string, n *manage
 	}
 	plan := &session.Plan[Removed]{Session: drain.Session, Warnings: drain.Warnings, Steps: drain.Steps}
 	plan.Stepf("%s (%s) leaves the cluster and is reset; its replicas follow other primaries", n.Addr(), n.ID)
+	plan.Askf("Move %s away from %s, then remove and reset it?", session.Counted(n.Slots.Len(), "slot"), n.Addr())
 	plan.Run = func(ctx context.Context) (Removed, error) {
 		moved, err := drain.Apply(ctx)
 		if err != nil {

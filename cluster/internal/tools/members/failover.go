@@ -71,6 +71,7 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 		plan.Warnf("a takeover bypasses consensus: if %s is still running, the writes that it accepts are lost too", primary.Addr())
 	}
 	plan.Stepf("%s (%s) replaces %s as the primary of slots %s", replica.Addr(), replica.ID, primary.Addr(), cmp.Or(primary.Slots.Brief(), "(none)"))
+	plan.Askf("Promote %s in place of %s?", replica.Addr(), primary.Addr())
 	plan.Run = func(ctx context.Context) (Promoted, error) {
 		if err := promote(ctx, s, o, replica, mode); err != nil {
 			return Promoted{}, session.Errorf("See sextant cluster status and the log of "+replica.Addr()+".", "%v", err)

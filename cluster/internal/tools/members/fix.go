@@ -71,6 +71,7 @@ func planRepairs(ctx context.Context, s *session.Session, c *session.Cluster, o 
 	for _, problem := range stuck {
 		plan.Warnf("cannot be fixed: %s", problem)
 	}
+	plan.Askf("Make %s?", session.Counted(len(repairs), "repair"))
 	plan.Run = func(ctx context.Context) (Fixed, error) {
 		start := time.Now()
 		for i := range repairs {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // defaultNodeTimeout is assumed if a node does not reveal its cluster-node-timeout.
@@ -44,6 +45,11 @@ func awaitFailureDetection(ctx context.Context, s *session.Session, c *session.C
 	})
 }
 
+// restoreAdvice lists all of the lost slots, because the cluster keeps no record of them.
+func restoreAdvice(lost *slot.Set) string {
+	return "To refill them from a backup, run: sextant cluster restore ENTRY BACKUP --lost-slots " + strings.ReplaceAll(lost.String(), " ", ",")
+}
+
 func planRecovery(s *session.Session, c *session.Cluster, r *manage.Recovery, o MoveOptions) *session.Plan[Fixed] {
 	plan := &session.Plan[Fixed]{Session: s}
 	if c.Status().Isolated {
@@ -54,8 +60,8 @@ func planRecovery(s *session.Session, c *session.Cluster, r *manage.Recovery, o 
 	plan.Warnf("If they are only cut off from this network, recovery creates two clusters that both accept writes. If they can be started, start them instead.")
 	plan.Warnf("Writes that did not reach a surviving node are lost. Do not start the removed nodes again with their old nodes.conf.")
 	if !r.LostSlots.Empty() {
-		plan.Warnf("No copy of slots %s survives: ALL THEIR KEYS ARE LOST. To restore them from a backup instead, stop here, "+
-			"send CLUSTER VOTERS RECOVER, and use sextant cluster del-node --drop-slots.", r.LostSlots.Brief())
+		plan.Warnf("No running node has slots %s: THEY COME BACK EMPTY. If a disk of their shard survives, stop here and start its node. %s",
+			r.LostSlots.Brief(), restoreAdvice(&r.LostSlots))
 	}
 	plan.Stepf("%s: form a new quorum from the %d of %d nodes that are reachable", c.Entry.Addr, len(c.Live()), len(c.Nodes))
 	for _, n := range r.Failovers {
@@ -67,6 +73,7 @@ func planRecovery(s *session.Session, c *session.Cluster, r *manage.Recovery, o 
 	if !r.LostSlots.Empty() {
 		plan.Stepf("assign slots %s, empty, to the surviving primaries", r.LostSlots.Brief())
 	}
+	plan.Askf("Remove %s for good, and give up the data that only they have?", session.Counted(len(r.Gone), "node"))
 	plan.Run = func(ctx context.Context) (Fixed, error) {
 		start := time.Now()
 		if err := recoverQuorum(ctx, s, c, r); err != nil {

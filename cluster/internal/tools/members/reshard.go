@@ -159,6 +159,7 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 		}
 		plan.Stepf("%s -> %s: slots %s", c.Remotes[b.From].Addr, c.Remotes[b.To].Addr, b.Slots.Brief())
 	}
+	plan.Askf("Move %s and their keys?", session.Counted(slots, "slot"))
 	plan.Run = func(ctx context.Context) (Moved, error) {
 		if slots == 0 {
 			return Moved{}, nil

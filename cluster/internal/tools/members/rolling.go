@@ -92,6 +92,7 @@ func PlanRollingRestart(ctx context.Context, opts session.Options, addr string, 
 			plan.Stepf("%s: restart", n.Addr())
 		}
 	}
+	plan.Askf("Restart %s, one at a time?", session.Counted(len(nodes), "node"))
 	plan.Run = func(ctx context.Context) ([]Restarted, error) { return r.restartAll(ctx, nodes) }
 	return plan, nil
 }

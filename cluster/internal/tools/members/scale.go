@@ -64,6 +64,7 @@ func PlanScale(ctx context.Context, opts session.Options, addr string, o ScaleOp
 	}
 	s.decide()
 	plan := &session.Plan[Scaled]{Session: s.Session, Run: s.apply}
+	plan.Askf("Change the shards and replicas as listed, and move the keys?")
 	if s.shape.State != "" {
 		plan.Run = s.applyAndDeclare
 		if s.shape.Problem != "" {

@@ -172,6 +172,7 @@ func PlanShape(ctx context.Context, opts session.Options, addr string, o ShapeOp
 	if o.Retire, err = planRetirement(ctx, c, o, plan); err != nil {
 		return nil, err
 	}
+	plan.Askf("Let the nodes move slots and replicas to reach this shape?")
 	plan.Run = func(ctx context.Context) (ShapeStatus, error) { return e.change(ctx, old, o) }
 	return plan, nil
 }

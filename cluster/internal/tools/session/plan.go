@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
+	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 )
@@ -17,6 +18,9 @@ type Options struct {
 	PasswordFile string
 	// Progress, if set, is called on the caller's goroutine while a phase runs. Calls may repeat.
 	Progress func(phase string, done, total int)
+	// UndoSaved, if set, is called on the caller's goroutine before a restore or an import changes the cluster of the node at entry.
+	// dir holds a backup of its data, which remains if the process is killed.
+	UndoSaved func(entry, dir string)
 	// SkipModuleKeys leaves out the keys of module types in a backup or in the source of an import, instead of failing.
 	SkipModuleKeys bool
 	// Storage and Codec apply to the path of a backup. If nil, backups are plain files on the local file system.
@@ -40,6 +44,8 @@ type Plan[R any] struct {
 	Warnings []string
 	// Steps describe the change. There are none if there is nothing to do.
 	Steps []string
+	// Question asks for confirmation, and states the main effect. It is empty if the steps have no such summary.
+	Question string
 
 	Session *Session
 	Run     func(context.Context) (R, error)
@@ -57,6 +63,21 @@ func (p *Plan[R]) Stepf(format string, args ...any) {
 
 func (p *Plan[R]) Warnf(format string, args ...any) {
 	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}
+
+// Askf sets the Question.
+func (p *Plan[R]) Askf(format string, args ...any) { p.Question = fmt.Sprintf(format, args...) }
+
+// Counted returns a number and its noun for a question, such as "1,000 keys".
+func Counted[N int | int64](n N, noun string) string {
+	digits := strconv.FormatInt(int64(n), 10)
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	if n != 1 {
+		noun += "s"
+	}
+	return digits + " " + noun
 }
 
 // Node describes a cluster member in a result.

@@ -85,8 +85,10 @@ func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o b
 		return nil, session.Errorf("For a bucket, check the AWS_* variables.", "the archive cannot be read: %v", err)
 	}
 	if l := f.log.Describe(); l.Archive == "" || f.role.Archive != l.Archive && l.Owner != f.role.Cluster {
+		plan.Askf("Make the cluster of %s a read-only standby?", addr)
 		if o.Flush {
 			plan.Stepf(">>> Delete all keys in the cluster of %s, without an undo copy.", addr)
+			plan.Askf("Delete all keys in the cluster of %s, and make it a read-only standby?", addr)
 		}
 		plan.Stepf(">>> Make the cluster of %s a read-only standby of %s.", addr, dir)
 	}

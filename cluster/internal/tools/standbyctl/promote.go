@@ -118,12 +118,15 @@ func PlanPromote(ctx context.Context, opts session.Options, addr, dir string, o 
 	case step.Op == standby.Done:
 	case step.Op != standby.Prepare:
 		plan.Stepf(">>> End an interrupted promotion, and let the cluster of %s accept writes.", addr)
+		plan.Askf("Finish promoting the cluster of %s?", addr)
 	case o.Force:
 		plan.Warnf("the archive ends at %v, %v ago; the cluster will lack later writes", p.log.Last.Tick, time.Since(p.log.Last.Tick.End()).Round(time.Second))
 		plan.Stepf(">>> Seal the archive against cluster %s, and let the cluster of %s accept writes.", p.log.Describe().Owner, addr)
+		plan.Askf("Promote the cluster of %s, and give up the writes after %v?", addr, p.log.Last.Tick)
 	default:
 		plan.Stepf(">>> Make the cluster of %s read-only, and archive its last writes.", o.From)
 		plan.Stepf(">>> Apply them to the cluster of %s, and let it accept writes.", addr)
+		plan.Askf("Stop the writes on the cluster of %s, and promote the cluster of %s?", o.From, addr)
 	}
 	plan.Run = func(ctx context.Context) (Promotion, error) {
 		defer p.disconnect()
