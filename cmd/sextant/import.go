@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
@@ -20,6 +18,7 @@ func importCommand(t *terminal) *cobra.Command {
 	var v verb
 	var source login
 	var from string
+	var strict bool
 	var o admin.ImportOptions
 	c := &cobra.Command{
 		Use:   "import ENTRY --from host:port",
@@ -54,7 +53,7 @@ func importCommand(t *terminal) *cobra.Command {
 				return admin.PlanImport(ctx, opts, args[0], from, o)
 			})
 			if err == nil {
-				printImported(t, done, v.json)
+				return printImported(t, done, v.json, strict)
 			}
 			return err
 		},
@@ -74,6 +73,7 @@ func importCommand(t *terminal) *cobra.Command {
 	f.BoolVar(&source.anyone, "from-insecure", false, "like --insecure, for the source")
 	f.BoolVar(&o.Flush, "flush", false, "delete the target's keys and function libraries first")
 	f.BoolVar(&o.NoVerify, "no-verify", false, "compare the data only on SIGUSR2")
+	f.BoolVar(&strict, "strict", false, "exit with status 3 after a cutover that leaves altered or unverified keys")
 	f.BoolVar(&o.AutoCutover, "cutover", false, "cut over as soon as all shards are ready")
 	f.DurationVar(&o.MaxPause, "max-pause", admin.DefaultCutoverPause, "abandon a cutover that takes longer, and resume writes")
 	f.DurationVar(&o.Hold, "hold", admin.DefaultHold, "how long writes on the source stay paused after the cutover")
@@ -101,64 +101,4 @@ func requestsBy(ctx context.Context, sig os.Signal) <-chan struct{} {
 		}
 	}()
 	return requests
-}
-
-// importReporter prints events, and the shards whose status has changed, on standard error.
-func importReporter(t *terminal, asJSON bool) func(admin.ImportStatus) {
-	var last admin.ImportStatus
-	return func(status admin.ImportStatus) {
-		switch {
-		case asJSON:
-			printJSON(&terminal{out: t.err}, status)
-		case status.Event != "":
-			fmt.Fprintln(t.err, ">>> "+status.Event)
-		default:
-			for _, s := range status.Shards {
-				lag := "unknown"
-				if s.LagBytes >= 0 {
-					lag = fmt.Sprintf("%d bytes", s.LagBytes)
-				}
-				if !slices.Contains(last.Shards, s) {
-					fmt.Fprintf(t.err, "  %-21s %-11s lag %s, %d copied, %d commands, %d recopied, %d verified, %d repaired, %d rechecked\n",
-						s.Addr, s.Phase, lag, s.Copied, s.Commands, s.Recopied, s.Verified, s.Repaired, s.Rechecked)
-				}
-			}
-			if status.Ready && !last.Ready && !status.CutoverRequested {
-				fmt.Fprintf(t.err, ">>> Ready. To cut over: kill -USR1 %d\n", os.Getpid())
-			}
-			last = status
-		}
-	}
-}
-
-// maxUnverifiedLines bounds the keys that the text output names.
-const maxUnverifiedLines = 100
-
-// printImported prints the result before the unverified keys, because writes are paused until the operator acts on it.
-func printImported(t *terminal, done admin.Imported, asJSON bool) {
-	printLines(t.err, "[WARNING] ", slices.Concat(done.Altered, done.Skipped))
-	if asJSON {
-		printJSON(t, struct {
-			OK bool `json:"ok"`
-			admin.Imported
-		}{true, done})
-		return
-	}
-	for _, s := range done.Shards {
-		if s.Unverified > 0 {
-			fmt.Fprintf(t.err, ">>> %s: the latest writes to %d keys were applied but not verified\n", s.Addr, s.Unverified)
-		} else if s.Unverified < 0 {
-			fmt.Fprintf(t.err, ">>> %s: all replicated writes were applied, but not all keys were verified\n", s.Addr)
-		}
-	}
-	fmt.Fprintf(t.out, "[OK] The target is complete; the cutover took %.1f ms. Switch the applications now.\n", done.PauseMs)
-	fmt.Fprintf(t.out, "Writes on the source stay paused until %s, or until CLIENT UNPAUSE on:\n", done.PausedUntil.Format(time.RFC3339))
-	for _, s := range done.Shards {
-		fmt.Fprintln(t.out, "  "+s.Addr)
-	}
-	shown := min(len(done.Unverified), maxUnverifiedLines)
-	printLines(t.err, ">>> ", done.Unverified[:shown])
-	if more := len(done.Unverified) - shown; more > 0 {
-		fmt.Fprintf(t.err, ">>> %d more keys were not verified\n", more)
-	}
 }

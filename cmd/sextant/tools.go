@@ -35,6 +35,8 @@ func runTools(args []string, t *terminal) int {
 	}
 	if errors.Is(err, errReported) {
 		return 1
+	} else if errors.Is(err, errInexact) {
+		return inexactStatus
 	}
 	var f *admin.Error
 	if !errors.As(err, &f) {

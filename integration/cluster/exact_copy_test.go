@@ -113,11 +113,12 @@ func TestImportFromAnotherJSONModule(t *testing.T) {
 	mustLines(from, `JSON.SET cart $ {"pen":1}`, "JSON.SET early $ [25000000000000000001]", "JSON.SET latin $ \"Ren\xe9\"")
 	require.Contains(t, to.ToolFails("import", to.Nodes[0].Addr(), "--from", from.Addr(), "--yes", "--max-altered", "1"), "Raise --max-altered")
 
-	im := startImport(to, from.Addr())
+	im := startImport(to, from.Addr(), "--strict")
 	im.await(`key "early"`, "1 verified", "Ready")
 	mustLines(from, "JSON.DEL cart $.pen", "JSON.SET late $ [1234567890123456.78]", "RENAME early renamed")
 	im.Signal(syscall.SIGUSR1)
-	im.await(`[WARNING] key "late"`, `[WARNING] key "latin"`, `[WARNING] key "renamed"`, "[OK]")
+	im.await(`[WARNING] key "late"`, `[WARNING] key "latin"`, `[WARNING] key "renamed"`, "[ERR]", "3 keys altered")
+	require.Equal(t, 3, im.Code(proc.Patience))
 	require.Equal(t, 3, strings.Count(im.Out.String(), "[WARNING] key"))
 	require.Contains(t, to.redisCLI(0, "JSON.GET cart\n"), "{}")
 }

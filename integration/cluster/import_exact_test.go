@@ -58,7 +58,7 @@ func testCutoverVerifiesKeysThatChangedSinceReady(t *testing.T, to *grid) {
 	to.redisCLI(0, "INCR small\n")
 	mustLines(from, "INCR small", "APPEND large z")
 	im.Signal(syscall.SIGUSR1)
-	im.await("1 keys were applied but not verified", "[OK]", `key "large" in database 0 was not verified`)
+	im.await("1 keys were applied but not verified", `key "large" in database 0 was not verified`, "[OK]", "1 key not verified")
 	require.True(t, fmt.Sprint(contentsOf(t, from)) == fmt.Sprint(contentsOf(t, to.Nodes...)), "the pause repairs the small key")
 }
 

@@ -96,6 +96,8 @@ type Imported struct {
 	Altered     []string      `json:"altered,omitempty"`         // one line for each key that is not copied exactly
 	Unverified  []string      `json:"unverified_keys,omitempty"` // one line for each key that ShardStatus.Unverified counts
 	Skipped     []string      `json:"skipped,omitempty"`         // the search indexes and module data that are not copied
+	// Exact reports that no key was altered, and that all keys were verified after their last write.
+	Exact bool `json:"exact"`
 }
 
 // An import treats an error in one of three ways. An *Error ends it. A targetLost starts it over, because the target may lack
@@ -143,7 +145,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	}
 	var keys int64
 	if im.sources, keys, err = surveySource(ctx, &im.Source, from); err != nil {
-		return nil, session.Errorf("Nothing was changed. The source's credentials and TLS settings are the --from-* flags.", "the source cannot be imported: %v", err)
+		return nil, session.Errorf(strings.TrimSpace("Nothing was changed. "+sourceAdvice(err)), "the source cannot be imported: %v", err)
 	}
 	_, targets := im.target.Primaries()
 	warnings, err := im.checkSourcePermissions(ctx)
@@ -160,6 +162,9 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 		return nil, err
 	}
 	plan.Warnings = append(plan.Warnings, warnings...)
+	if warning := im.sources[0].sentinelWarning(ctx); warning != "" {
+		plan.Warnf("%s", warning)
+	}
 	if existing > 0 {
 		if err := backup.PlanUndo(ctx, plan, im.target, &im.LoadOptions); err != nil {
 			return nil, err
@@ -251,6 +256,7 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 			result.Unverified = append(result.Unverified, f.describeUnverified()...)
 		}
 		result.Skipped = im.describeOmissions()
+		result.Exact = len(result.Altered) == 0 && !slices.ContainsFunc(result.Shards, func(s ShardStatus) bool { return s.Unverified != 0 })
 		return result, nil
 	}
 	advice := "There was no cutover: keep using the source. To start again, repeat the command with --flush."

@@ -45,7 +45,9 @@ func surveySource(ctx context.Context, opts *session.Options, addr string) (shar
 	}
 	info, err := entry.Info(ctx, "INFO")
 	if err != nil {
-		return nil, 0, fmt.Errorf("%s: %s", addr, session.Explain(err))
+		return nil, 0, session.Errorf(connectAdvice(err), "%s: %s", addr, session.Explain(err))
+	} else if info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel" {
+		return nil, 0, session.Errorf("Name its primary with --from; SENTINEL MASTERS lists it.", "%s is a Sentinel", addr)
 	}
 	if info["cluster_enabled"] != "1" {
 		shards = []*sourceShard{{opts: opts, primary: entry, slots: slot.SetOf(slot.Range{Last: slot.Count - 1})}}
@@ -83,17 +85,38 @@ func surveySource(ctx context.Context, opts *session.Options, addr string) (shar
 	return shards, keys, err
 }
 
+// connectAdvice returns the next step after the first command on the source has failed.
+func connectAdvice(err error) string {
+	if session.LoginRejected(err) {
+		return "Set the source's password in SEXTANT_FROM_AUTH, or use --from-askpass. Its user is --from-user."
+	}
+	return "Check the address. The source's credentials and TLS settings are the --from-* flags."
+}
+
+// sourceAdvice returns the next step after surveySource has failed, or "".
+func sourceAdvice(err error) string {
+	if e, ok := errors.AsType[*session.Error](err); ok {
+		return e.Advice
+	} else if session.ErrorCode(err) == resp.NoPerm {
+		return "Grant the command to the source's user, or name another with --from-user."
+	}
+	return ""
+}
+
 func (s *sourceShard) preflight(ctx context.Context) (keys int64, err error) {
 	info, err := s.primary.Info(ctx, "INFO")
 	if err != nil {
 		return 0, err
 	}
 	if info["server_name"] == "sextant" {
-		return 0, errors.New("it is a Sextant node; use backup and restore")
+		return 0, session.Errorf("Copy it with sextant cluster backup and restore.", "it is a Sextant node")
 	}
 	major, _, _ := strings.Cut(info["redis_version"], ".")
 	if n, _ := strconv.Atoi(major); n < 7 {
 		return 0, fmt.Errorf("it runs Redis %s, and a live import needs 7.0 or later", info["redis_version"])
+	}
+	if info["role"] != "master" {
+		return 0, session.Errorf("Name the primary with --from.", "it is a replica of %s", follow.PrimaryOf(info))
 	}
 	s.databases, keys = session.Keyspace(info)
 	_, err = s.head(ctx)
