@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"slices"
 	"time"
 )
 
@@ -28,6 +30,8 @@ type Base struct {
 	Bytes int64
 	// Err is set if the manifest is unusable. It is fs.ErrNotExist while the base is incomplete.
 	Err error
+	// Damage is set if a file does not match its checksum. Prune finds that, and a caller may set it from an earlier call.
+	Damage error
 
 	files []File
 }
@@ -41,6 +45,21 @@ func (b *Base) checkSizes(ctx context.Context) error {
 		}
 		if _ = f.Close(); size != want.Bytes {
 			return fmt.Errorf("%q does not match the size in the manifest", want.Name)
+		}
+	}
+	return nil
+}
+
+// checkSums reads every file as it is stored, so it needs no key.
+func (b *Base) checkSums(ctx context.Context) error {
+	stored := &Archive{Manifest: Manifest{Format: plainFormat}, at: Location{Path: b.At.Path, Storage: b.At.Storage}}
+	for _, want := range b.files {
+		err := stored.read(ctx, want, func(in io.Reader) error {
+			_, err := io.Copy(io.Discard, in)
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -128,7 +147,7 @@ func (l Log) Attach(ctx context.Context, b *Base, last int64) (Header, error) {
 // Current returns the newest intact base from which the log leads to head, or nil. It counts a base that the log has yet to reach.
 func (l Log) Current(ctx context.Context, bases []Base, head *Header) (*Base, error) {
 	for i := range bases {
-		if b := &bases[i]; b.Err == nil && b.Seq >= head.Start {
+		if b := &bases[i]; b.Err == nil && b.Damage == nil && b.Seq >= head.Start {
 			at, err := l.Attach(ctx, b, head.Seq)
 			if err == nil || err == ErrNotReached && at.Seq >= head.Seq {
 				err = b.checkSizes(ctx)
@@ -145,7 +164,7 @@ func (l Log) Current(ctx context.Context, bases []Base, head *Header) (*Base, er
 }
 
 // Prune deletes what is not needed to restore the times from horizon on: the bases and the objects before the newest base that
-// is at least that old and has all its files. It keeps foreign bases, and those with a damaged manifest.
+// is at least that old and intact. It keeps foreign bases, and those with a damaged manifest.
 func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) error {
 	var oldest *Base // that is kept
 	floor, superseded := last, false
@@ -156,17 +175,14 @@ func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) 
 		case b.Incomplete() && (oldest != nil || superseded && time.Since(b.Began) > abandonedAfter):
 			err = deleteBackup(ctx, b.At)
 		case b.Err != nil:
-		case oldest != nil && b.Tick <= oldest.Tick && b.Seq <= oldest.Seq:
-			var h Header
-			if h, err = l.Header(ctx, b.Seq); h.Hash == b.Hash || IsMissing(err) {
+		case oldest != nil && b.precedes(oldest):
+			var own bool
+			if own, err = l.owns(ctx, b); own {
 				err = deleteBackup(ctx, b.At)
 			}
 		default:
 			if floor, superseded = min(floor, b.Seq), true; b.Tick <= horizon && oldest == nil {
-				if _, err = l.Attach(ctx, b, last); err == nil {
-					err = b.checkSizes(ctx)
-				}
-				if err == nil {
+				if err = l.checkSuccessor(ctx, b, bases[i+1:], last); err == nil {
 					oldest = b
 				}
 			}
@@ -179,6 +195,40 @@ func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) 
 		return nil
 	}
 	return l.deleteBefore(ctx, floor)
+}
+
+func (b *Base) precedes(other *Base) bool { return b.Tick <= other.Tick && b.Seq <= other.Seq }
+
+// owns reports whether a base belongs to this log, or to a part of it that is deleted.
+func (l Log) owns(ctx context.Context, b *Base) (bool, error) {
+	h, err := l.Header(ctx, b.Seq)
+	return h.Hash == b.Hash || IsMissing(err), err
+}
+
+// checkSuccessor fails unless b can replace the older bases. It reads b's files only if it would replace one, which happens once.
+func (l Log) checkSuccessor(ctx context.Context, b *Base, older []Base, last int64) error {
+	if b.Damage != nil {
+		return b.Damage
+	} else if _, err := l.Attach(ctx, b, last); err != nil {
+		return err
+	} else if err := b.checkSizes(ctx); err != nil {
+		return err
+	}
+	replaced := func(old Base) bool {
+		if old.Err != nil || !old.precedes(b) {
+			return false
+		}
+		own, err := l.owns(ctx, &old)
+		return own || storageFailed(err)
+	}
+	if !slices.ContainsFunc(older, replaced) {
+		return nil
+	}
+	err := b.checkSums(ctx)
+	if !storageFailed(err) {
+		b.Damage = err
+	}
+	return err
 }
 
 func (l Log) deleteBefore(ctx context.Context, floor int64) error {

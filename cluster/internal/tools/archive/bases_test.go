@@ -1,20 +1,22 @@
 package archive
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestABaseWithoutItsFilesReplacesNoOther(t *testing.T) {
-	for contents, want := range map[string]Tick{"": 105, "who": 105, "whole": 115} {
+func TestADamagedBaseReplacesNoOther(t *testing.T) {
+	for contents, want := range map[string]Tick{"": 105, "who": 105, "whale": 105, "whole": 115} {
 		l := newTestLog(t, "bwbw")
 		at := l.NewBase(Tick(115).End())
 		m, err := readManifest(t.Context(), at)
 		require.NoError(t, err)
-		m.Shards, m.Unassigned = []Shard{{File: "a.rdb", Slots: allSlots, Bytes: 5}}, Ranges{}
+		m.Shards, m.Unassigned = []Shard{{File: "a.rdb", Slots: allSlots, Bytes: 5, SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("whole")))}}, Ranges{}
 		text, err := json.Marshal(m)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(at.join(manifestName), text, 0o600))
@@ -30,4 +32,12 @@ func TestABaseWithoutItsFilesReplacesNoOther(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, current.Tick, contents)
 	}
+}
+
+func TestANewFileSystemCountsAsEmpty(t *testing.T) {
+	at := Location{Path: t.TempDir()}
+	require.NoError(t, os.Mkdir(at.join("lost+found"), 0o700))
+	_, err := Create(t.Context(), at)
+	require.NoError(t, err)
+	require.Error(t, at.CheckEmpty(t.Context()))
 }

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
@@ -79,6 +80,7 @@ func (l Location) CheckEmpty(ctx context.Context) error { return l.checkFiles(ct
 
 func (l Location) checkFiles(ctx context.Context, limit int) error {
 	names, err := l.list(ctx)
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found/" }) // a new file system has it
 	if len(names) > limit {
 		return fmt.Errorf("%s is not empty", l.Path)
 	}
@@ -128,7 +130,12 @@ func (s localStorage) Put(_ context.Context, path string, from io.Reader) error 
 }
 
 func (s localStorage) Create(_ context.Context, path string, _ int64, contents func() io.Reader) error {
-	return writeFile(noReplace{s.writesTo()}, path, path+".tmp-"+rand.Text(), contents())
+	temp := path + ".tmp-" + rand.Text()
+	err := writeFile(noReplace{s.writesTo()}, path, temp, contents())
+	if failure, ok := errors.AsType[*fs.PathError](err); ok && failure.Path == temp { // so that a repeated failure has the same text
+		return &fs.PathError{Op: failure.Op, Path: path, Err: failure.Err}
+	}
+	return err
 }
 
 func writeFile(on disk.FS, path, temp string, from io.Reader) error {

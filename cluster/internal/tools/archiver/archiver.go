@@ -61,12 +61,18 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 		return session.Errorf("", "--log-every must be between %v and %v", ObjectInterval, archive.MaxInterval)
 	}
 	a := &archiver{ArchiveOptions: o, source: &Source{Opts: opts, Entry: addr}, log: backup.OpenLog(&opts, dir), events: &EventLog{Report: o.Event}}
-	a.bases = baseKeeper{options: o, source: a.source, log: a.log, events: a.events}
+	a.bases = baseKeeper{options: o, source: a.source, log: a.log, events: a.events, keepFor: o.KeepFor}
 	defer a.bases.stop()
 	if err := a.source.Use(ctx, func(_ *session.Session, c *session.Cluster) error { return checkPermissions(ctx, c) }); err != nil {
 		return err
 	}
-	if a.id, err = a.log.Claim(ctx); err != nil {
+	if a.id, err = a.log.Claim(ctx); lacksSpace(err) {
+		full := a.bases.makeRoom(ctx, err)
+		if a.id, err = a.log.Claim(ctx); lacksSpace(err) {
+			return session.Errorf("", "the archive cannot be written: %v", full)
+		}
+	}
+	if err != nil {
 		return session.Errorf(backup.DirectoryAdvice, "the archive cannot be written: %v", err)
 	}
 	for ctx.Err() == nil {
@@ -83,11 +89,16 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 		case final:
 			return session.Errorf(RejectionAdvice, "%v", err)
 		default:
-			a.events.Add("retrying: " + err.Error())
+			a.retrying(ctx, err)
 			session.Sleep(ctx, ObjectInterval)
 		}
 	}
 	return nil
+}
+
+// retrying handles a failure that may pass.
+func (a *archiver) retrying(ctx context.Context, err error) {
+	a.events.Add("retrying: " + a.bases.makeRoom(ctx, err).Error())
 }
 
 // checkPermissions leaves any other failure to the retries.
@@ -232,7 +243,7 @@ func (a *archiver) store(ctx context.Context, head archive.Header, b tickBatch, 
 		if _, storage := errors.AsType[*fs.PathError](err); a.rejections.Final(err) || !storage || ctx.Err() != nil {
 			break
 		}
-		a.events.Add("retrying: " + err.Error())
+		a.retrying(ctx, err)
 		session.Sleep(ctx, ObjectInterval)
 	}
 	// After a long stall, the number may have been free because retention had deleted it. The wall clock includes a suspension.

@@ -27,15 +27,17 @@ const (
 // baseKeeper takes the bases of a log and applies its retention, in one background job at a time.
 type baseKeeper struct {
 	// Safe for concurrent use.
-	source *Source
-	log    archive.Log
-	events *EventLog
-	newest atomic.Int64 // the tick of the last base that it has begun
+	source  *Source
+	log     archive.Log
+	events  *EventLog
+	keepFor time.Duration // immutable
+	newest  atomic.Int64  // the tick of the last base that it has begun
 
 	// Owned by the job while one runs, and otherwise by the archiver.
 	options ArchiveOptions
-	next    time.Time     // of the next job
-	backoff time.Duration // after a failure, because each attempt costs the nodes a snapshot
+	damaged map[string]error // the bases that have failed their checksums, by path, so that each is read once
+	next    time.Time        // of the next job
+	backoff time.Duration    // after a failure, because each attempt costs the nodes a snapshot
 
 	// Owned by the archiver.
 	rivalSeen time.Time
@@ -59,7 +61,7 @@ func (k *baseKeeper) launch(ctx context.Context, job func(context.Context) error
 	k.done = make(chan error, 1)
 	go func() {
 		err := job(ctx)
-		delay := min(maintenanceInterval, k.options.BaseEvery/4, cmp.Or(k.options.KeepFor/4, maintenanceInterval))
+		delay := min(maintenanceInterval, k.options.BaseEvery/4, cmp.Or(k.keepFor/4, maintenanceInterval))
 		if err == nil || ctx.Err() != nil || errors.Is(err, archive.ErrTaken) {
 			k.backoff = 0
 		} else {
@@ -101,7 +103,7 @@ func (k *baseKeeper) startLog(ctx context.Context, head archive.Header, gap stri
 			return err
 		}
 		session.Sleep(ctx, min(k.backoff, idleInterval)) // the job has reported the error
-		if session.Rejected(err) || errors.Is(err, fs.ErrPermission) {
+		if session.Rejected(err) || errors.Is(err, fs.ErrPermission) || lacksSpace(err) {
 			return err
 		}
 	}
@@ -120,7 +122,7 @@ func (k *baseKeeper) maintain(ctx context.Context, head archive.Header) {
 		if err != nil {
 			return fmt.Errorf("listing the bases: %w", err)
 		}
-		var pruneErr error
+		pruneErr := k.prune(ctx, bases, &head) // first, to make room for the base
 		base, err := k.log.Current(ctx, bases, &head)
 		switch due := k.options.NewBase || baseDue(base, &head, k.options.BaseEvery); {
 		case err != nil || !due:
@@ -129,11 +131,6 @@ func (k *baseKeeper) maintain(ctx context.Context, head archive.Header) {
 		default:
 			err = k.takeBase(ctx, func(feed.Position) (archive.Header, error) { return head, nil })
 		}
-		if k.options.KeepFor > 0 { // also after a failure, whose cause may be a full disk
-			if pruneErr = k.log.Prune(ctx, bases, retentionHorizon(head.Tick, time.Now(), k.options.KeepFor), head.Seq); pruneErr != nil {
-				pruneErr = fmt.Errorf("deleting old files: %w", pruneErr)
-			}
-		}
 		return cmp.Or(err, pruneErr)
 	})
 }
@@ -141,11 +138,6 @@ func (k *baseKeeper) maintain(ctx context.Context, head archive.Header) {
 // baseDue reports whether the log that ends with head needs a newer base than current, which may be nil.
 func baseDue(current *archive.Base, head *archive.Header, every time.Duration) bool {
 	return current == nil || head.Tick.End().Sub(current.Tick.End()) >= every || head.Total-current.Total > max(current.Bytes, minLogPerBase)
-}
-
-// retentionHorizon goes by the earlier of two clocks, so that one wrong clock cannot delete the archive's history.
-func retentionHorizon(head archive.Tick, now time.Time, keepFor time.Duration) archive.Tick {
-	return archive.TickBefore(min(head, archive.TickBefore(now)).End().Add(-keepFor))
 }
 
 // takeBase stores a base. Once its cut is committed, anchor returns an object that was written no later than the cut.

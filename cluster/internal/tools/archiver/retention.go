@@ -1,0 +1,65 @@
+package archiver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+)
+
+// retentionHorizon goes by the earlier of two clocks, so that one wrong clock cannot delete the archive's history.
+func retentionHorizon(head archive.Tick, now time.Time, keepFor time.Duration) archive.Tick {
+	return archive.TickBefore(min(head, archive.TickBefore(now)).End().Add(-keepFor))
+}
+
+// prune applies the retention to the log that ends with head, and marks the damaged ones among bases.
+func (k *baseKeeper) prune(ctx context.Context, bases []archive.Base, head *archive.Header) error {
+	if k.keepFor == 0 {
+		return nil
+	}
+	for i := range bases {
+		bases[i].Damage = k.damaged[bases[i].At.Path]
+	}
+	err := k.log.Prune(ctx, bases, retentionHorizon(head.Tick, time.Now(), k.keepFor), head.Seq)
+	known := k.damaged
+	k.damaged = map[string]error{}
+	for i := range bases {
+		if b := &bases[i]; b.Damage != nil {
+			if k.damaged[b.At.Path] = b.Damage; known[b.At.Path] == nil {
+				k.events.Add(fmt.Sprintf("warning: the base %s is damaged, so the one before it is kept: %v", b.At.Path, b.Damage))
+			}
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("deleting old files: %w", err)
+	}
+	return nil
+}
+
+func lacksSpace(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// makeRoom applies the retention at once if a write has failed for lack of space, and then adds the operator's options to the
+// failure. It ends a base in progress, and leaves the archive of another cluster alone.
+func (k *baseKeeper) makeRoom(ctx context.Context, failure error) error {
+	if !lacksSpace(failure) {
+		return failure
+	}
+	head, err := k.log.Head(ctx)
+	if k.keepFor == 0 || err != nil || head.Cluster != k.source.ClusterID() {
+		return fmt.Errorf("%w; add space, or limit the archive with --keep-for", failure)
+	}
+	k.stop()
+	bases, err := k.log.Bases(ctx)
+	if err == nil {
+		err = k.prune(ctx, bases, &head)
+	}
+	if err != nil {
+		k.events.Add(err.Error())
+	}
+	return fmt.Errorf("%w; if this repeats, add space or start the archiver with a shorter --keep-for", failure)
+}
