@@ -96,22 +96,40 @@ func (r *Report) adviseOnMembers(seen []Seen, view *Seen) {
 			}
 			continue
 		}
+		if advice := loadingAdvice(seen, n); advice != "" {
+			r.advise("%s", advice)
+			continue
+		}
 		if waiter := waitingBeside(seen, view.Nodes, n); waiter != nil { // removing n or promoting just any replica could lose data
 			r.advise("Start %s. %s is %s.", n.Addr(), waiter.Addr, waiter.Status.Wait)
 			continue
 		}
 		remedy := fmt.Sprintf("run: sextant cluster del-node %s %s", view.Addr, n.ID)
-		switch replicas := SurvivingReplicas(seen, view.Nodes, n.ID); {
-		case n.Slots.Empty():
+		primary := cmp.Or(Find(view.Nodes, n.Primary), n)
+		switch replicas := SurvivingReplicas(seen, view.Nodes, primary.ID); {
+		case primary.Slots.Empty(), n != primary && (Reachable(seen, primary.ID) || len(replicas) > 0):
 		case len(replicas) > 0:
 			remedy = "and no replica is elected, send CLUSTER FAILOVER TAKEOVER to " + replicas[0].Addr()
 		case view.Status.Protocol == 1:
 			remedy = "restore its data directory from a backup."
 		default:
-			remedy = "its keys are lost; " + remedy + " --drop-slots"
+			r.advise("Start %s: no running node serves slots %s, and its files may hold their keys. "+
+				"Only if no disk of that shard survives, see \"Recover a lost shard\" in the manual.", n.Addr(), primary.Slots.Brief())
+			continue
 		}
 		r.advise("Start %s. If it is gone for good, %s", n.Addr(), remedy)
 	}
+}
+
+// loadingAdvice returns the next step for a node that runs but has no data to serve yet, or "".
+func loadingAdvice(seen []Seen, n *Node) string {
+	switch i := slices.IndexFunc(seen, func(s Seen) bool { return s.Want == n.ID }); {
+	case i < 0 || !seen[i].Status.Loading:
+		return ""
+	case seen[i].Status.Damaged:
+		return n.Addr() + " has damaged data files. " + health.RepairAdvice
+	}
+	return "Wait until " + n.Addr() + " has loaded its data. If INFO persistence shows no progress, read its log."
 }
 
 // waitingBeside returns a node that waits for n or else for another node of n's shard, or nil.

@@ -38,7 +38,7 @@ func TestDiagnose(t *testing.T) {
 		{"bc", "cluster_protocol=2 cluster_quorum=lost cluster_voters=a,b,c", "missing voters: b:1 (b), c:1 (c)", "sextant cluster fix a:1"},
 		{"r", "", "r:1 is unreachable", "del-node a:1 r"},
 		{"b", "", "b:1 is unreachable", "TAKEOVER to r:1"},
-		{"c", "cluster_protocol=2", "c:1 is unreachable", "del-node a:1 c --drop-slots"},
+		{"c", "cluster_protocol=2", "c:1 is unreachable", "Start c:1: no running node serves slots 200-16383"},
 		{"c", "", "c:1 is unreachable", "from a backup"},
 	} {
 		info := map[string]string{"cluster_voter_set_version": "1"}
@@ -57,6 +57,20 @@ func TestDiagnose(t *testing.T) {
 	assert.True(t, Diagnose(seen).OK(), "a replica serves no writes")
 	seen[1].Status.PersistError = "MISCONF"
 	assert.Equal(t, []string{"b:1 refuses writes: MISCONF"}, Diagnose(seen).Problems)
+}
+
+func TestNoAdviceGivesUpDataThatFilesMayHold(t *testing.T) {
+	for want, status := range map[string]Status{
+		"Start b:1": {}, "Wait until b:1": {Loading: true}, "check-aof": {Loading: true, Damaged: true},
+	} {
+		seen := viewsWithout(t, "br", Status{Protocol: 2})
+		seen[1].Status = status
+		advice := Diagnose(seen).Advice
+		require.Len(t, advice, 2)
+		assert.Contains(t, advice[0], want)
+		assert.Contains(t, advice[1], "Start r:1")
+		assert.NotRegexp(t, "del-node|drop-slots", fmt.Sprint(advice))
+	}
 }
 
 func TestRecoverOnlyWhenAllSurvivorsAgree(t *testing.T) {

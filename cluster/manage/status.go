@@ -28,8 +28,10 @@ type Status struct {
 	// Isolated is true if the node has received no bus message since it started. It then cannot tell members that are gone from
 	// members that have new addresses.
 	Isolated bool
-	Witness  bool
-	Seeded   bool // it has cluster-seeds, so it joins a cluster and replaces a member by itself
+	// Loading is true if the node runs, but answers LOADING. With Damaged, it could not load its files, and waits for a copy.
+	Loading, Damaged bool
+	Witness          bool
+	Seeded           bool // it has cluster-seeds, so it joins a cluster and replaces a member by itself
 }
 
 // ParseStatus reads the fields of CLUSTER INFO.

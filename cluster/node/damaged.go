@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/store/persist"
 )
@@ -56,4 +57,14 @@ func (n *Node) resumePersistence() {
 		n.log.Warn("The append only file cannot be restarted: {error}. Exiting.", zap.Error(err))
 		n.finish(1)
 	}
+}
+
+// damageFindings tells a node that waits for a copy from one that is loading. Clients get LOADING from both.
+func damageFindings(state *shard.State) []health.Finding {
+	if !state.Damaged {
+		return nil
+	}
+	f := health.DataDamaged.Findingf("", "its data files are damaged")
+	f.Advice = health.RepairAdvice
+	return []health.Finding{f}
 }

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/console"
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
@@ -212,6 +213,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n.loadACL = parts.loadACL // only for ACL LOAD: attach has applied the shared users to the first load
 	n.reportFindings(append(parts.findings, n.search.Findings)...)
+	n.reportFindings(func() []health.Finding { return damageFindings(n.shard.State()) })
 	n.registerInfo()
 	n.bindConfig()
 	if err := n.openConsole(v, parts); err != nil {

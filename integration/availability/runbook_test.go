@@ -43,7 +43,7 @@ func TestLostShardRejoinsFromItsRDB(t *testing.T) {
 	dead.MustRetry("SAVE")
 	c.Kill(dead)
 	c.AwaitSuspected(dead)
-	assert.Contains(t, c.ToolFails("fix", entry.Addr(), "--yes"), "--drop-slots", "with a quorum, fix discards no shard")
+	assert.Contains(t, c.ToolFails("fix", entry.Addr(), "--yes"), "Recover a lost shard", "with a quorum, fix discards no shard")
 	assert.Contains(t, c.ToolFails("del-node", entry.Addr(), dead.ID, "--yes"), "--drop-slots")
 	c.Tool("del-node", entry.Addr(), dead.ID, "--yes", "--drop-slots")
 

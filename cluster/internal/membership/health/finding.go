@@ -106,6 +106,13 @@ var (
 // ShapeDegraded is published by the members of a self-forming cluster that lacks replicas or shards, or could separate copies better.
 var ShapeDegraded = Kind{"shape-degraded", Degraded}
 
+// DataDamaged is published by a node that could not load its files, and waits for a copy from its shard.
+var DataDamaged = Kind{"data-damaged", Degraded}
+
+// RepairAdvice is the next step for a node that publishes DataDamaged.
+const RepairAdvice = "It waits for a copy from its shard. If no other node has one, stop it, run sextant check-aof on its append-only " +
+	"directory, repair that with --fix, and start it again. Its log names the damaged file."
+
 // Kinds lists the kinds that the rules produce.
 var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
@@ -121,13 +122,26 @@ func (o DelOptions) mayDropSlots(c *session.Cluster, n *manage.Node) error {
 	case c.Status().Protocol == 1:
 		return session.Errorf("Start the node. Dropping its slots requires cluster protocol 2.", "%s is unreachable and has slots %s", n.Addr(), n.Slots.Brief())
 	case !o.DropSlots:
-		return session.Errorf("Start the node. If it is gone for good, add --drop-slots.",
-			"%s is unreachable and holds the only copy of slots %s", n.Addr(), n.Slots.Brief())
+		return session.Errorf(dropSlotsAdvice(c, n), "%s is unreachable, and no running node serves its slots %s", n.Addr(), n.Slots.Brief())
 	case !manage.Gone(c.Seen, n.ID):
 		return session.Errorf("If it has just failed, try again after cluster-node-timeout.",
 			"%s is unreachable from here, but the other nodes do not report it as failed", n.Addr())
 	}
 	return nil
+}
+
+// dropSlotsAdvice names the nodes whose files may hold the keys of a primary. It offers to drop the slots only if none of them runs.
+func dropSlotsAdvice(c *session.Cluster, primary *manage.Node) string {
+	var holders []string
+	for i := range c.Seen {
+		if seen := &c.Seen[i]; seen.Want == primary.ID || manage.Find(c.Nodes, seen.Want).Primary == primary.ID {
+			if seen.Status.Loading {
+				return seen.Addr + " is running, but " + seen.Err + ". sextant cluster check gives the next step."
+			}
+			holders = append(holders, seen.Addr)
+		}
+	}
+	return "Start " + cmp.Or(strings.Join(holders, " or "), "the node") + ". sextant check-aof repairs damaged files. Only if no disk of the shard survives, add --drop-slots."
 }
 
 // remove reassigns a node's replicas as in primaryOf, makes the others forget it, and resets it.

@@ -8,11 +8,15 @@ import (
 	"net"
 	"syscall"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/resp"
 )
 
 // Advice returns the operator's next step after the first command on a node has failed.
 func Advice(o *Options, err error) string {
+	if errors.Is(err, errDamaged) {
+		return health.RepairAdvice + " Name another node to see the cluster."
+	}
 	switch ErrorCode(err) {
 	case "NOAUTH":
 		return "The node requires a password. Set REDISCLI_AUTH, or use --askpass or -a."

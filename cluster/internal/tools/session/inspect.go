@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -51,7 +52,7 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 					c.Nodes, err = r.Nodes(ctx)
 				}
 			}
-			return err
+			return r.detectDamage(ctx, err)
 		})
 	})
 	if _, advised := errors.AsType[*Error](err); advised {
@@ -78,8 +79,9 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 	}
 	s.Each("querying nodes", rs, func(i int, r *Remote) {
 		seen := &c.Seen[i]
-		if err := r.RetryWhileBusy(ctx, patience, func() error { return r.readView(ctx, seen) }); err != nil {
+		if err := r.RetryWhileBusy(ctx, patience, func() error { return r.detectDamage(ctx, r.readView(ctx, seen)) }); err != nil {
 			seen.Nodes, seen.Err = nil, Explain(err)
+			seen.Status.Loading, seen.Status.Damaged = IsLoading(err), errors.Is(err, errDamaged)
 		} else if info, err := r.Info(ctx, "INFO", "server"); err == nil {
 			n := manage.Find(c.Nodes, seen.Want)
 			n.Zone, n.Witness = info["availability_zone"], seen.Status.Witness
@@ -89,6 +91,21 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 		}
 	})
 	return c, nil
+}
+
+// errDamaged is the LOADING of a node that has failed to load its files. It may pass, because the node can copy its shard.
+var errDamaged = fmt.Errorf("damaged data files: %w", resp.ErrLoading)
+
+// detectDamage returns err, or errDamaged if that is its cause. Older releases do not report the damage.
+func (r *Remote) detectDamage(ctx context.Context, err error) error {
+	if !IsLoading(err) {
+		return err
+	}
+	info, _ := r.Info(ctx, "INFO", "health")
+	if slices.ContainsFunc(health.ParseReport(info).Published, func(f health.Finding) bool { return f.Kind() == health.DataDamaged }) {
+		return errDamaged
+	}
+	return err
 }
 
 func (r *Remote) readView(ctx context.Context, seen *manage.Seen) (err error) {

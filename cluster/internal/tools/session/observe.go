@@ -232,7 +232,9 @@ func (o *Observation) Assess() (health.Verdict, *manage.Report) {
 	c.Observed = slices.DeleteFunc(views.Findings, func(f health.Finding) bool { return slices.Contains(health.Kinds, f.Kind()) })
 	for i := range o.Nodes {
 		// The cause may be the caller's network, in which case the cluster is healthier than its status.
-		if n := &o.Nodes[i]; o.Vitals[n.ID] == nil && n.Linked && !n.Has("fail") && !n.Has("fail?") && !n.Has("handshake") {
+		n := &o.Nodes[i]
+		loading := slices.ContainsFunc(o.Seen, func(s manage.Seen) bool { return s.Want == n.ID && s.Status.Loading })
+		if o.Vitals[n.ID] == nil && !loading && n.Linked && !n.Has("fail") && !n.Has("fail?") && !n.Has("handshake") {
 			c.Observed = append(c.Observed, health.ObserverLimited.Findingf(n.ID,
 				"%s counts as down, but is still connected to the cluster bus; if this persists, check access to its client port from this machine", n.Addr()))
 		}

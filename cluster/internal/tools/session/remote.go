@@ -239,6 +239,8 @@ func IsBusy(err error) bool { return IsLoading(err) || ErrorCode(err) == resp.Er
 func Explain(err error) string {
 	var netErr net.Error
 	switch {
+	case errors.Is(err, errDamaged):
+		return "its data files are damaged"
 	case IsLoading(err):
 		return "it is still loading its data set"
 	case IsBusy(err):
