@@ -84,7 +84,7 @@ func Assess(c Cluster) Verdict {
 			findings = append(findings, f)
 		}
 	}
-	findings = slices.Concat(c.Observed, findings, drift(c.Members), v.Archive.findings(), v.Standby.findings())
+	findings = slices.Concat(c.Observed, findings, drift(c.Members), v.Archive.findings(), v.Standby.findings(), standbySettings(c.Members))
 	if outage := v.Tolerance.Outage; outage != "" {
 		findings = append(findings, SlotsUnavailable.Findingf("", "slots are unavailable: %s", outage))
 	}

@@ -87,6 +87,7 @@ var (
 	SettingsDiffer      = Kind{"settings-differ", Warning}
 	ArchiveLag          = Kind{"archive-lag", Warning}
 	StandbyLag          = Kind{"standby-lag", Warning}
+	StandbySettings     = Kind{"standby-settings-differ", Warning}
 	ClusterDemoted      = Kind{"cluster-demoted", Warning}
 	ClockSkew           = Kind{"clock-skew", Warning}
 	UsersDiffer         = Kind{"users-differ", Warning}
@@ -118,7 +119,7 @@ var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
-	ArchiveLag, ClockSkew, StandbyLag, ClusterDemoted,
+	ArchiveLag, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

@@ -64,6 +64,8 @@ type Report struct {
 	Archive   Archive
 	Standby   *Standby // nil if the cluster accepts writes
 	Published []Finding
+
+	StandbySettings string // the names of the settings that differ from the active cluster's shared ones
 }
 
 // Certificate is a TLS certificate in use.
@@ -100,6 +102,7 @@ func ParseReport(f map[string]string) *Report {
 	}
 	if number(FieldStandbyReadOnly) == 1 {
 		r.Standby = &Standby{f[FieldStandbyRole], number(FieldStandbyLag), number(FieldStandbyLoading) == 1, f[FieldStandbyProblem]}
+		r.StandbySettings = f[FieldStandbySettings]
 	}
 	if _, reported := f[FieldLinkError]; reported && r.LinkError == "" && r.NeverUp { // the primary may be waiting out repl-diskless-sync-delay
 		r.Syncing = true

@@ -13,6 +13,7 @@ const (
 	FieldStandbyLoading  = "standby_loading"
 	FieldStandbyProblem  = "standby_problem"
 	FieldStandbyPosition = "standby_position"
+	FieldStandbySettings = "standby_settings_differ"
 )
 
 // StandbyPositionFormat is the format of FieldStandbyPosition.
@@ -58,4 +59,19 @@ func (s *Standby) findings() []Finding {
 		f.Summary += ": " + s.Problem
 	}
 	return []Finding{f}
+}
+
+// StandbySettingsAdvice is the next step if a standby's settings differ from the shared ones of the active cluster.
+const StandbySettingsAdvice = "Unless the difference is intended, change the settings with CONFIG SET on the standby's endpoint. " +
+	"Start the follower with --settings to apply later changes."
+
+// standbySettings returns the finding of a standby whose follower has reported differing settings.
+func standbySettings(members []Member) []Finding {
+	for i := range members {
+		if names := members[i].report().StandbySettings; names != "" {
+			f := StandbySettings.Findingf("", "the standby and the active cluster differ in these shared settings: %s", names)
+			return []Finding{f.advise("%s", StandbySettingsAdvice)}
+		}
+	}
+	return nil
 }

@@ -56,6 +56,7 @@ type Header struct {
 	Tick       Tick   `json:"tick"`              // the log is complete up to and including this tick
 	Total      int64  `json:"total"`             // the stored bytes of all bodies so far
 	Flushed    int64  `json:"flushed,omitempty"` // the Seq of the latest object with a flush
+	Stated     int64  `json:"stated,omitempty"`  // the Seq of the latest object with a State
 	// IntervalMs, if set, is the time between the archiver's objects. It exceeds the default of a second.
 	IntervalMs int64 `json:"interval_ms,omitempty"`
 	// Position is where the source's feed continues after Tick.
@@ -79,7 +80,7 @@ type Header struct {
 func (h *Header) Next(kind Kind) Header {
 	next := Header{
 		Archive: h.Archive, Seq: h.Seq + 1, Prev: h.Hash, Kind: kind, Generation: max(h.Generation, 1), Cluster: h.Cluster,
-		Start: h.Start, Tick: h.Tick, Total: h.Total, Flushed: h.Flushed, Position: h.Position,
+		Start: h.Start, Tick: h.Tick, Total: h.Total, Flushed: h.Flushed, Stated: h.Stated, Position: h.Position,
 	}
 	if h.Kind == Seal {
 		next.Generation, next.Cluster, next.Position = h.Generation+1, h.Successor, nil

@@ -58,6 +58,7 @@ type Body struct {
 	records  recordWriter
 	encoding string
 	flushes  bool
+	states   bool
 	finish   func() error // ends the encoding; until then, the encoder's goroutine owns stored and sum
 	stored   spool
 	sum      hash.Hash
@@ -84,7 +85,7 @@ func (l Log) NewBody() *Body {
 
 // Add appends a record. Its tick must not be lower than that of the previous one.
 func (b *Body) Add(r *Record) error {
-	b.flushes = b.flushes || r.Flush != nil
+	b.flushes, b.states = b.flushes || r.Flush != nil, b.states || r.State != nil
 	return b.records.write(r)
 }
 
@@ -127,6 +128,9 @@ func (l Log) Append(ctx context.Context, prev *Header, h Header, body *Body) (He
 		}
 		if stored = &body.stored; body.flushes {
 			h.Flushed = h.Seq
+		}
+		if body.states {
+			h.Stated = h.Seq
 		}
 		h.Encoding, h.Bytes, h.SHA256, h.Total = body.encoding, stored.size, hex.EncodeToString(body.sum.Sum(nil)), prev.Total+stored.size
 	}

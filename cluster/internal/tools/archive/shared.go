@@ -47,3 +47,36 @@ func (a *Archive) readShared(ctx context.Context) (items []Item, err error) {
 	})
 	return items, err
 }
+
+// SharedAt returns the source's shared users and settings as of head. It uses the newest base if retention has deleted the object
+// with the latest State, or if an older release has written the log without naming that object.
+func (l Log) SharedAt(ctx context.Context, head *Header) (items []Item, _ error) {
+	if head.Stated > 0 {
+		for o, err := range l.fetchAll(ctx, head.Stated, head.Stated) {
+			if IsMissing(err) {
+				break
+			} else if err == nil {
+				err = o.Each(func(r *Record) error {
+					if r.State != nil {
+						items = r.State.Shared
+					}
+					return nil
+				})
+			}
+			return items, err
+		}
+	}
+	bases, err := l.Bases(ctx)
+	if err != nil {
+		return nil, err
+	}
+	newest, err := l.Current(ctx, bases, head)
+	if newest == nil {
+		return nil, err
+	}
+	a := &Archive{at: newest.At}
+	if a.Manifest, err = readManifest(ctx, newest.At); err != nil {
+		return nil, err
+	}
+	return a.readShared(ctx)
+}

@@ -42,6 +42,7 @@ type standbyFollower struct {
 	saved        standby.Role // the last one whose diverged data it has saved
 	base         verifiedBase // while it is being loaded
 	refused      gapRefusal
+	settings     settingsWatch
 	failingSince time.Time
 	rejections   session.Rejections
 	replayed     int64 // the latest object that any attempt has sent
@@ -357,6 +358,7 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 			f.events.Add("the standby has caught up")
 		}
 		f.report(ctx, r.cluster, nil)
+		f.compareSettings(ctx, r.cluster)
 		session.Sleep(ctx, tailInterval)
 		if time.Since(checked) > surveyInterval { // a restart can take a shard back while the log is idle
 			checked = time.Now()

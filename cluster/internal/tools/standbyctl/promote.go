@@ -128,6 +128,9 @@ func PlanPromote(ctx context.Context, opts session.Options, addr, dir string, o 
 		plan.Stepf(">>> Apply them to the cluster of %s, and let it accept writes.", addr)
 		plan.Askf("Stop the writes on the cluster of %s, and promote the cluster of %s?", o.From, addr)
 	}
+	if len(plan.Steps) > 0 {
+		plan.Warnings = append(plan.Warnings, p.settingsWarnings(ctx)...)
+	}
 	plan.Run = func(ctx context.Context) (Promotion, error) {
 		defer p.disconnect()
 		if err := p.run(ctx); err != nil {

@@ -23,7 +23,7 @@ func Commands(s *Service) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "STANDBY", Since: "7.2.0", Group: command.Cluster, Arity: -3,
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Stale,
-		Args:  "(action=STATUS|ROLE|APPLY|INDEXES|REPORT) [argument]...", Reply: "OK | bulk",
+		Args:  "(action=STATUS|ROLE|APPLY|INDEXES|REPORT|SETTINGS) [argument]...", Reply: "OK | bulk",
 		Doc: command.Doc{
 			Summary:    "Changes the cluster's role and applies an archive. Used by sextant cluster restore and promote. Only in Sextant.",
 			Complexity: "That of the commands to apply",
@@ -48,8 +48,10 @@ func (s *Service) serve(c *command.Ctx) {
 		role, p := s.state()
 		c.Out.Bulk(standby.Encode(p.Of(role, slots)))
 	case action == "REPORT" && len(args) == 1:
-		text := strings.Join(strings.Fields(string(args[0][:min(len(args[0]), maxProblemBytes)])), " ")
-		s.update(func() { s.mu.problem, s.mu.problemAt = text, time.Now() })
+		s.update(func() { s.mu.problem, s.mu.problemAt = infoText(args[0]), time.Now() })
+		c.Out.OK()
+	case action == "SETTINGS" && len(args) == 1:
+		s.update(func() { s.mu.settings, s.mu.settingsAt = infoText(args[0]), time.Now() })
 		c.Out.OK()
 	case action == "ROLE" && len(args) == 1 && json.Unmarshal(args[0], &next) == nil:
 		s.afterApproval(c, func() ([]byte, error) { return s.swap(next) })
@@ -65,6 +67,11 @@ func (s *Service) serve(c *command.Ctx) {
 	default:
 		c.Fail(resp.ErrSyntax)
 	}
+}
+
+// infoText makes a follower's text fit into one line of INFO.
+func infoText(text []byte) string {
+	return strings.Join(strings.Fields(string(text[:min(len(text), maxProblemBytes)])), " ")
 }
 
 // background runs work that blocks, and replies with its result. An error without a code may pass.

@@ -76,6 +76,8 @@ type Service struct {
 		progress       standby.Progress // a primary changes it only while it holds all stripes
 		problem        string
 		problemAt      time.Time
+		settings       string // the names of those that differ from the active cluster's
+		settingsAt     time.Time
 		restoring      bool // restoreRole is running
 	}
 }
@@ -279,6 +281,15 @@ func (s *Service) report() health.Standby {
 	return r
 }
 
+func (s *Service) differingSettings() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.role.Writable() || time.Since(s.mu.settingsAt) >= problemLife {
+		return ""
+	}
+	return s.mu.settings
+}
+
 // position returns the value of health.FieldStandbyPosition. It is empty unless this node can advance a slot of a standby.
 func (s *Service) position() string {
 	if s.Writable() {
@@ -311,5 +322,6 @@ func (s *Service) Register(section *stat.Section) {
 	flag(health.FieldStandbyLoading, "1 while that primary lacks a part of the base", func() bool { return s.report().Loading })
 	section.Text(health.FieldStandbyProblem, "why the follower cannot continue", func() string { return s.report().Problem })
 	section.Text(health.FieldStandbyPosition, "on a primary of a standby cluster, its oldest position and the number of slots there", s.position)
+	section.Text(health.FieldStandbySettings, "the settings that differ from the shared ones of the active cluster", s.differingSettings)
 	section.Counted("standby_applied_commands", "commands from the archive that this node has applied as a primary", &s.applied)
 }
