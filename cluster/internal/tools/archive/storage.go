@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
 	"github.com/sextantdb/sextant/store/disk"
@@ -77,6 +78,19 @@ func (l Location) list(ctx context.Context) ([]string, error) {
 
 // CheckEmpty fails unless the location is an empty directory or does not exist.
 func (l Location) CheckEmpty(ctx context.Context) error { return l.checkFiles(ctx, 0) }
+
+// CheckWritable fails if this process could not create a local directory. A bucket cannot be tested without a write.
+func (l Location) CheckWritable() error {
+	const writeAndSearch = 0o3
+	for dir := l.Path; l.Storage == nil; dir = filepath.Dir(dir) {
+		if err := syscall.Access(dir, writeAndSearch); err == nil {
+			break
+		} else if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+			return &fs.PathError{Op: "write to", Path: dir, Err: err}
+		}
+	}
+	return nil
+}
 
 func (l Location) checkFiles(ctx context.Context, limit int) error {
 	names, err := l.list(ctx)

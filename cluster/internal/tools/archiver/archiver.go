@@ -14,7 +14,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
-	"github.com/sextantdb/sextant/resp"
 )
 
 const (
@@ -103,7 +102,7 @@ func (a *archiver) retrying(ctx context.Context, err error) {
 
 // checkPermissions leaves any other failure to the retries.
 func checkPermissions(ctx context.Context, c *session.Cluster) error {
-	if err := backup.CheckPermissions(ctx, c, "cluster|archive", "function|list"); session.ErrorCode(err) == resp.NoPerm {
+	if err := backup.CheckPermissions(ctx, c, "cluster|archive", "function|list"); backup.Unavailable(err) {
 		return session.Errorf(session.PermissionAdvice(err), "%v", err)
 	}
 	return nil

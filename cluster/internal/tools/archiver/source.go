@@ -88,8 +88,10 @@ func PlanStopArchive(ctx context.Context, opts session.Options, addr string) (*s
 	source, plan := &Source{Opts: opts, Entry: addr}, &session.Plan[bool]{Session: new(session.Session)}
 	var info session.Vitals
 	err := source.Use(ctx, func(_ *session.Session, c *session.Cluster) (err error) {
-		info, err = c.Entry.Info(ctx, "INFO", "archive")
-		return err
+		if info, err = c.Entry.Info(ctx, "INFO", "archive"); info["archive_id"] == "" {
+			return err
+		}
+		return session.RequireCommands(ctx, []*session.Remote{c.Entry}, "cluster|archive")
 	})
 	id := info["archive_id"]
 	if id != "" {

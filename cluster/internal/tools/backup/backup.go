@@ -130,6 +130,12 @@ func PreviewBackup(ctx context.Context, opts session.Options, addr, dir string, 
 	if err := at.CheckEmpty(ctx); err != nil {
 		return nil, session.Errorf(DirectoryAdvice, "%v", err)
 	}
+	if err := at.CheckWritable(); err != nil {
+		return nil, session.Errorf(DirectoryAdvice, "%v", err)
+	}
+	if err := CheckPermissions(ctx, c); Unavailable(err) {
+		return nil, session.Errorf(session.PermissionAdvice(err), "%v", err)
+	}
 	steps = []string{fmt.Sprintf("pause writes for at most %v", cmp.Or(o.MaxPause, DefaultMaxPause))}
 	for i := range c.Nodes {
 		switch n := &c.Nodes[i]; {
@@ -158,7 +164,7 @@ func CheckPermissions(ctx context.Context, c *session.Cluster, more ...string) e
 }
 
 func Take(ctx context.Context, s *session.Session, c *session.Cluster, w *archive.Writer, o BackupOptions) (*archive.Contents, BackupInfo, error) {
-	if err := CheckPermissions(ctx, c); session.ErrorCode(err) == resp.NoPerm { // the snapshot waits for a node that is down
+	if err := CheckPermissions(ctx, c); Unavailable(err) { // the snapshot waits for a node that is down
 		return nil, BackupInfo{}, err
 	}
 	snap, err := snapshotWithRetry(ctx, s, c, o)

@@ -295,7 +295,10 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 	}
 	commands := []string{"restore", "wait"}
 	if o.Flush {
-		commands = append(commands, "flushall", "function|flush")
+		commands = append(commands, "function|flush")
+	}
+	if o.Flush && keys > 0 {
+		commands = append(commands, "flushall")
 	}
 	if len(contents.Libraries) > 0 {
 		commands = append(commands, "function|load")
@@ -393,7 +396,7 @@ func restoreLibraries(ctx context.Context, c *session.Cluster, contents *archive
 func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, contents *archive.Contents, groups []string, o RestoreOptions, l *Restorer) (Restored, error) {
 	began, w := time.Now(), writer.New(c)
 	if o.Flush {
-		if err := onPrimaries(ctx, c, "FLUSHALL", "SYNC"); err != nil {
+		if err := deleteAllKeys(ctx, c); err != nil {
 			return Restored{}, err
 		}
 	}

@@ -1,12 +1,16 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -32,6 +36,29 @@ func CheckOwner(ctx context.Context, r *session.Remote, slots *slot.Set) error {
 		return errors.New("it reports that the cluster is down")
 	}
 	return err
+}
+
+// DeleteKeys empties a primary that has keys. mode is SYNC or ASYNC. If FLUSHALL is denied or renamed, it deletes each key.
+func DeleteKeys(ctx context.Context, r *session.Remote, mode string) error {
+	info, err := r.Info(ctx, "INFO", "keyspace")
+	if _, keys := session.Keyspace(info); keys == 0 {
+		return err
+	}
+	if _, err = r.Call(ctx, session.LoadTimeout, "FLUSHALL", mode); Unavailable(err) {
+		w := new(writer.Writer)
+		w.Add(r, new(slot.Set), session.LoadTimeout)
+		err = w.Primaries[0].Delete(ctx, archive.AllDatabases, func(string) bool { return true })
+		err = cmp.Or(err, w.Flush(ctx), w.Wait())
+	}
+	if err != nil {
+		return fmt.Errorf("deleting the keys: %w", err)
+	}
+	return nil
+}
+
+func deleteAllKeys(ctx context.Context, c *session.Cluster) error {
+	_, rs := c.Primaries()
+	return session.OnAll(rs, func(_ int, r *session.Remote) error { return DeleteKeys(ctx, r, "SYNC") })
 }
 
 // ImportClients returns the ids of an import's connections in a reply to CLIENT LIST.

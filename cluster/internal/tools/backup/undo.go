@@ -99,6 +99,9 @@ func PlanUndo[R any](ctx context.Context, p *session.Plan[R], c *session.Cluster
 		p.Warnf("a failure cannot be rolled back, because this user cannot take a backup: %v", err)
 		return nil
 	}
+	if err := CheckPermissions(ctx, c); Unavailable(err) {
+		return session.Errorf("Nothing was changed. Allow the commands of a backup, or add --no-undo.", "the cluster's current data cannot be saved: %v", err)
+	}
 	dir, err := o.undoDir()
 	if err != nil {
 		return session.Errorf(undoAdvice, "the cluster's current data cannot be saved: %v", err)
@@ -210,7 +213,7 @@ func (u *Undo) revert(ctx context.Context, done Change) error {
 func (u *Undo) revertAll(ctx context.Context, c *session.Cluster) error {
 	_, rs := c.Primaries()
 	_ = session.OnAll(rs, func(_ int, r *session.Remote) error { return CloseImportClients(ctx, r) }) // the user of a restore may not be allowed to
-	err := onPrimaries(ctx, c, "FLUSHALL", "SYNC")
+	err := deleteAllKeys(ctx, c)
 	if err == nil && u.saved != nil {
 		_, err = sendPerKey(ctx, c, u.saved, new(Restorer).Command)
 	}

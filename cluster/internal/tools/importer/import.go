@@ -31,7 +31,7 @@ const (
 
 // The commands that an import needs only after it has emptied the target.
 var (
-	targetCommands  = strings.Fields("flushall function|flush function|load client|setname restore unlink scan dump pexpiretime time wait")
+	targetCommands  = strings.Fields("function|flush function|load client|setname restore unlink scan dump pexpiretime time wait")
 	sourceCommands  = strings.Fields("replconf psync scan exists dump pexpiretime")
 	cutoverCommands = []string{"client|pause", "client|unpause"}
 )

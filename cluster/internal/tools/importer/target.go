@@ -26,7 +26,14 @@ const (
 func resetTarget(ctx context.Context, r *session.Remote) error {
 	err := backup.CloseImportClients(ctx, r)
 	if err == nil {
-		_, err = r.Pipeline(ctx, [][]string{{"FLUSHALL", "ASYNC"}, {"FUNCTION", "FLUSH"}})
+		err = backup.DeleteKeys(ctx, r, "ASYNC")
+	}
+	var libraries map[string]string
+	if err == nil {
+		libraries, err = r.Libraries(ctx)
+	}
+	if len(libraries) > 0 {
+		err = r.Do(ctx, "FUNCTION", "FLUSH")
 	}
 	return targetError(err)
 }

@@ -62,6 +62,13 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 		return nil, err
 	}
 
+	commands := []string{"cluster|meet"}
+	if primary != nil {
+		commands = append(commands, "cluster|replicate")
+	}
+	if err := session.RequireCommands(ctx, rs[:1], commands...); err != nil {
+		return nil, err
+	}
 	plan := &session.Plan[session.Node]{Session: s}
 	if err := checkRole(plan, facts, primary); err != nil {
 		return nil, err

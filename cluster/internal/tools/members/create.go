@@ -67,7 +67,11 @@ func newCreation(ctx context.Context, s *session.Session, rs []*session.Remote, 
 	if len(problems) > 0 {
 		return nil, preflightError(problems)
 	}
-	return c, nil
+	commands := []string{"cluster|meet", "cluster|addslotsrange"}
+	if len(layout.Replicas) > 0 {
+		commands = append(commands, "cluster|replicate")
+	}
+	return c, session.RequireCommands(ctx, rs, commands...)
 }
 
 // describe writes the layout in the format of redis-cli --cluster create.

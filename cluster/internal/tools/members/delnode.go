@@ -70,6 +70,9 @@ func PlanDelNode(ctx context.Context, opts session.Options, addr, name string, o
 		}
 	}
 
+	if err := checkRemovalCommands(ctx, c, n.ID); err != nil {
+		return nil, err
+	}
 	warnOfUnreachable(plan, c, n.ID)
 	primaryOf := map[string]string{}
 	for _, r := range removal.Orphans {
@@ -86,6 +89,13 @@ func PlanDelNode(ctx context.Context, opts session.Options, addr, name string, o
 	plan.Stepf("%s (%s) leaves the cluster of %d nodes%s", n.Addr(), n.ID, len(nodes), reset)
 	plan.Run = func(ctx context.Context) (Removed, error) { return result, remove(ctx, s, c, n.ID, primaryOf) }
 	return plan, nil
+}
+
+func checkRemovalCommands(ctx context.Context, c *session.Cluster, id string) error {
+	if err := session.RequireCommands(ctx, c.Live(id), "cluster|forget"); err != nil || !c.Reachable(id) {
+		return err
+	}
+	return session.RequireCommands(ctx, []*session.Remote{c.Remotes[id]}, "cluster|reset")
 }
 
 // checkUnused fails for a primary that has slots or keys, or may get them from a running migration.

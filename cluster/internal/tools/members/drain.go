@@ -16,7 +16,7 @@ func planDrain(ctx context.Context, opts session.Options, addr string, n *manage
 		if len(batches) == 0 {
 			return nil, session.Errorf("Move them with sextant cluster reshard.", "no other primary has slots, so none is chosen for those of %s", n.Addr())
 		}
-		return batches, nil
+		return batches, checkRemovalCommands(ctx, c, n.ID)
 	})
 	if err != nil {
 		return nil, err

@@ -60,6 +60,9 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 	if err := checkFailover(o, replica, primary, mode); err != nil {
 		return nil, err
 	}
+	if err := session.RequireCommands(ctx, []*session.Remote{o.Remotes[replica.ID]}, "cluster|failover"); err != nil {
+		return nil, err
+	}
 	plan := &session.Plan[Promoted]{Session: s}
 	if mode != Handover {
 		plan.Warnf("writes that %s has not received are lost", replica.Addr())

@@ -58,6 +58,34 @@ func (o MoveOptions) checkMoves(ctx context.Context, c *session.Cluster, batches
 	return check, nil
 }
 
+// checkMoveCommands fails unless each source allows an atomic migration, or the key-by-key move that replaces it.
+func (o MoveOptions) checkMoveCommands(ctx context.Context, c *session.Cluster, batches []manage.Transfers) error {
+	checked := map[string]bool{}
+	for i := range batches {
+		from := batches[i].From
+		if checked[from] {
+			continue
+		}
+		checked[from] = true
+		source := []*session.Remote{c.Remotes[from]}
+		if !o.KeyByKey {
+			if err := session.RequireCommands(ctx, source, "cluster|migrateslots", "cluster|getslotmigrations"); err == nil {
+				continue
+			} else if o.Rate > 0 {
+				return err
+			}
+		}
+		commands := []string{"cluster|setslot"}
+		if keys, _ := source[0].TotalKeys(ctx); keys > 0 { // the move reports a failure
+			commands = append(commands, "cluster|getkeysinslot", "migrate")
+		}
+		if err := session.RequireCommands(ctx, source, commands...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkSlotDatabases fails if slots have keys in a database that the target lacks.
 func checkSlotDatabases(ctx context.Context, from, to *session.Remote, slots *slot.Set) error {
 	if err := session.CheckDatabasesFit(ctx, from, to); session.ErrorCode(err) != "ERR" {

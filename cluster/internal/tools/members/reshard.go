@@ -145,6 +145,9 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 	if o.KeyByKey && o.Rate > 0 {
 		return nil, session.Errorf("Leave out --rate.", "a key-by-key move has no rate limit")
 	}
+	if err := o.checkMoveCommands(ctx, c, batches); err != nil {
+		return nil, err
+	}
 	check, err := o.checkMoves(ctx, c, batches)
 	if err != nil {
 		return nil, err

@@ -87,6 +87,9 @@ func PlanRollingRestart(ctx context.Context, opts session.Options, addr string, 
 			plan.Warnf("%s keeps its keys only if it stops cleanly and starts with its current persistence settings", n.Addr())
 		}
 		if r.standIn(n) != nil {
+			if err := session.RequireCommands(ctx, []*session.Remote{r.now.Remotes[n.ID]}, "cluster|failover"); err != nil {
+				return nil, err
+			}
 			plan.Stepf("%s: hand over to a replica, restart, and take the shard back", n.Addr())
 		} else {
 			plan.Stepf("%s: restart", n.Addr())

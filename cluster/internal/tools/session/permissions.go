@@ -29,7 +29,7 @@ var loadCommands = []string{"restore", "wait", "flushall"}
 
 // CheckPermissions fails with a NOPERM error that names the rules that the user lacks on one of the nodes. commands are names as
 // in an ACL rule, such as "client|pause". The check changes nothing. It covers a command without an entry in inertCalls only if
-// the user may run MULTI and COMMAND INFO.
+// the user may run MULTI and COMMAND INFO. If a node has renamed or disabled a command, the error is Unsupported.
 //
 // If commands include "restore", a node that has keys to lose must not refuse loadCommands for any other reason either, such as
 // the user's key patterns or a full disk.
@@ -89,6 +89,8 @@ func (p *permissionProbe) try(ctx context.Context, names []string, calls [][]str
 			p.missing = append(p.missing, "+psync")
 		case code == resp.NoPerm && !strings.Contains(v.Text(), "to access"): // key patterns may cover the data, but not the probe
 			p.missing = append(p.missing, "+"+names[i])
+		case code == "ERR" && strings.HasPrefix(v.Text(), "ERR unknown command") && p.refusal == nil:
+			p.refusal = resp.Errorf("ERR unknown command %s: the node lacks it, or rename-command hides it", strings.ToUpper(calls[i][0]))
 		case code == "", code == "OOM", code == "ERR" && !Unsupported(v.Err()):
 		case p.loadKey != "" && p.refusal == nil && slices.Contains(loadCommands, names[i]):
 			p.refusal = fmt.Errorf("it would refuse a command: %s", Explain(v.Err()))
@@ -122,15 +124,17 @@ func (p *permissionProbe) run(ctx context.Context, commands []string) error {
 	} else if err != nil {
 		return fmt.Errorf("checking the permissions: %w", err)
 	}
-	names, calls = queuedCalls(table)
+	names, calls = queuedCalls(others, table)
 	return p.try(ctx, names, calls)
 }
 
-// queuedCalls returns a call with a valid arity for each command in a reply to COMMAND INFO. It omits any that could end a transaction.
-func queuedCalls(table resp.Value) (names []string, calls [][]string) {
+// queuedCalls returns a call with a valid arity for each command in the reply to COMMAND INFO for asked. It omits any that could end a
+// transaction. A command that the reply lacks has no arguments.
+func queuedCalls(asked []string, table resp.Value) (names []string, calls [][]string) {
 	const name, arity, flags = 0, 1, 2
-	for _, c := range table.Elems {
+	for i, c := range table.Elems[:min(len(table.Elems), len(asked))] {
 		if len(c.Elems) <= flags {
+			names, calls = append(names, asked[i]), append(calls, strings.Split(asked[i], "|"))
 			continue
 		}
 		argv, has := strings.Split(c.Elems[name].Text(), "|"), c.Elems[flags].Texts()
@@ -147,8 +151,19 @@ func queuedCalls(table resp.Value) (names []string, calls [][]string) {
 
 // PermissionAdvice returns the advice for an error of CheckPermissions.
 func PermissionAdvice(err error) string {
-	if ErrorCode(err) != resp.NoPerm {
+	if Unsupported(err) {
+		return "Nothing was changed. Remove the rename-command line, and restrict the command with an ACL instead."
+	} else if ErrorCode(err) != resp.NoPerm {
 		return "Nothing was changed."
 	}
 	return "Nothing was changed. Add the rules with ACL SETUSER, or log in as another user with --user."
+}
+
+// RequireCommands is CheckPermissions for a plan. It fails only if a command is denied or unknown, and leaves other failures to
+// the plan's steps, which may wait for the node.
+func RequireCommands(ctx context.Context, rs []*Remote, commands ...string) error {
+	if err := CheckPermissions(ctx, rs, commands...); ErrorCode(err) == resp.NoPerm || Unsupported(err) {
+		return Errorf(PermissionAdvice(err), "%v", err)
+	}
+	return nil
 }

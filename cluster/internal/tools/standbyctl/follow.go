@@ -17,7 +17,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/standbyclient"
-	"github.com/sextantdb/sextant/resp"
 )
 
 const (
@@ -75,7 +74,7 @@ func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o b
 		return nil, err
 	}
 	if err := f.cluster.Use(ctx, func(_ *session.Session, c *session.Cluster) error {
-		if err := checkReplayPermissions(ctx, c); session.ErrorCode(err) == resp.NoPerm { // the follower waits for a node that is down
+		if err := checkReplayPermissions(ctx, c); backup.Unavailable(err) { // the follower waits for a node that is down
 			return err
 		}
 		return f.readRole(ctx, c)
@@ -92,9 +91,37 @@ func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o b
 			plan.Askf("Delete all keys in the cluster of %s, and make it a read-only standby?", addr)
 		}
 		plan.Stepf(">>> Make the cluster of %s a read-only standby of %s.", addr, dir)
+		if l.Archive == "" || !f.role.Writable() {
+			return plan, nil
+		}
+		err := f.cluster.Use(ctx, func(s *session.Session, c *session.Cluster) error { return f.checkEnrolment(ctx, s, c) })
+		if permanent, ok := errors.AsType[session.PermanentError](err); ok {
+			return nil, permanent.Reason()
+		} else if err != nil {
+			plan.Warnf("the follower cannot load a base yet, and will retry: %v", err)
+		}
 	}
 	return plan, nil
 }
+
+// checkEnrolment makes the checks of enrol without changing the cluster. A later load uses the base that it has verified.
+func (f *standbyFollower) checkEnrolment(ctx context.Context, s *session.Session, c *session.Cluster) error {
+	if info, err := c.Entry.Info(ctx, "INFO", "archive"); err != nil || info[health.FieldArchiveID] == f.log.Last.Archive {
+		return err
+	} else if info[health.FieldArchiveID] != "" {
+		return errOtherArchive
+	}
+	if err := f.verify(ctx, s, 0); err != nil {
+		return err
+	}
+	keys, _, err := backup.PreflightRestore(ctx, backup.ForStandby(f.options), c, f.base.contents)
+	if err != nil {
+		return err
+	}
+	return f.checkEmpty(keys)
+}
+
+var errOtherArchive = session.Permanent(session.Errorf("Check the location, or run sextant cluster stop-archive first.", "the cluster is the source of another archive"))
 
 const followAdvice = "A standby needs release 0.4.0 on every node, and a user with +cluster|standby +psync +flushall."
 
@@ -208,7 +235,7 @@ func (f *standbyFollower) enrol(ctx context.Context, s *session.Session, c *sess
 	case id == l.Archive || f.role.Archive == l.Archive && f.role.State == standby.Active:
 		return errors.New("the cluster's role has changed, or is newer than the archive")
 	case id != "":
-		return session.Permanent(session.Errorf("Check the location, or run sextant cluster stop-archive first.", "the cluster is the source of another archive"))
+		return errOtherArchive
 	}
 	return f.replaceData(ctx, s, c, 0)
 }

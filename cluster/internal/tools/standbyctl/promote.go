@@ -112,7 +112,13 @@ func PlanPromote(ctx context.Context, opts session.Options, addr, dir string, o 
 	} else if err := p.connect(ctx); err != nil {
 		return nil, session.Errorf("Nothing was changed. If the active cluster is lost, use --force. If the archive is lost, see --detach.", "%v", err)
 	}
-	switch step := p.next(); {
+	step := p.next()
+	if step.Op == standby.Prepare {
+		if err := p.preflight(ctx); needsOperator(err) { // run retries after any other failure
+			return nil, session.Errorf("Nothing was changed. "+promoteAdvice, "%v", err)
+		}
+	}
+	switch {
 	case step.Op == standby.Refuse:
 		return nil, session.Errorf("Nothing was changed.", "%s", step.Reason)
 	case step.Op == standby.Done:

@@ -1,6 +1,7 @@
 package standbyctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,18 @@ import (
 
 // switchoverSkew is how far the standby's clocks may be behind in a switchover. Writes stop for that much longer.
 const switchoverSkew = time.Second
+
+// preflight makes those checks of prepare that change nothing.
+func (p *promoter) preflight(ctx context.Context) error {
+	if err := p.checkTarget(ctx); err != nil {
+		return err
+	} else if err := p.log.CheckWritable(); err != nil {
+		return session.Permanent(fmt.Errorf("the archive cannot be written: %w", err))
+	} else if p.Force {
+		return nil
+	}
+	return cmp.Or(p.checkKey(ctx), p.checkArchiver(ctx))
+}
 
 // checkTarget fails if the target could not continue the log promptly. After the seal, a promotion cannot be cancelled.
 func (p *promoter) checkTarget(ctx context.Context) error {

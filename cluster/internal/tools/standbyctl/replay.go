@@ -44,7 +44,11 @@ type standbyReplay struct {
 // checkReplayPermissions checks that the user may apply a log.
 func checkReplayPermissions(ctx context.Context, c *session.Cluster, more ...string) error {
 	_, rs := c.Primaries()
-	return session.CheckPermissions(ctx, rs, append(more, "cluster|standby", "flushall", "function|list", "command|getkeysandflags")...)
+	if err := session.CheckPermissions(ctx, rs, append(more, "cluster|standby", "function|list", "command|getkeysandflags", "flushall")...); !session.Unsupported(err) {
+		return err
+	}
+	// A batch needs the permission for FLUSHALL, but not the command.
+	return session.CheckPermissions(ctx, rs, append(more, "cluster|standby", "function|list", "command|getkeysandflags")...)
 }
 
 func openReplay(ctx context.Context, c *session.Cluster, role standby.Role, log archive.Log, o backup.RestoreOptions, warn func(string)) (*standbyReplay, error) {
