@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -74,6 +77,21 @@ func limitGarbage() {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(192 << 20)
 	}
+}
+
+// membersFile returns the admin.Options.MembersFile of a command that keeps running, or "" if the user has no directory for it.
+// systemd sets STATE_DIRECTORY.
+func membersFile(entry, location string) string {
+	dir, _, _ := strings.Cut(os.Getenv("STATE_DIRECTORY"), ":")
+	if dir == "" {
+		home, err := os.UserHomeDir()
+		if err != nil && os.Getenv("XDG_STATE_HOME") == "" {
+			return ""
+		}
+		dir = filepath.Join(cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(home, ".local", "state")), "sextant")
+	}
+	sum := sha256.Sum256([]byte(entry + " " + location))
+	return filepath.Join(dir, fmt.Sprintf("members-%x", sum[:8]))
 }
 
 // printEvents returns a function that prints the lines of a command that keeps running.

@@ -52,6 +52,7 @@ func backupCommand(t *terminal) *cobra.Command {
 			defer stop()
 			if continuous.follow {
 				limitGarbage()
+				opts.MembersFile = membersFile(args[0], dir)
 				continuous.options.BackupOptions, continuous.options.Event = o, printEvents(t, v.json)
 				return admin.Archive(ctx, opts, args[0], dir, continuous.options)
 			}

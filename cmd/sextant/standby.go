@@ -23,6 +23,7 @@ func followArchive(t *terminal, v *verb, storage *storageFlags, args []string, o
 		if err := storage.apply(&opts, args[1]); err != nil {
 			return nil, err
 		}
+		opts.MembersFile = membersFile(args[0], args[1])
 		return admin.PlanFollow(ctx, opts, args[0], args[1], o, printEvents(t, v.json))
 	})
 	return err

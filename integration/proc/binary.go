@@ -37,6 +37,9 @@ func runMain(m *testing.M, setup func()) {
 	if buildDir, err = os.MkdirTemp("", "sextant-test-"); err != nil {
 		panic(err)
 	}
+	if err := os.Setenv("STATE_DIRECTORY", buildDir); err != nil { // keeps the tools' files out of the home directory
+		panic(err)
+	}
 	setup()
 	code := m.Run()
 	_ = os.RemoveAll(buildDir)

@@ -10,6 +10,7 @@ const (
 	FieldArchiveID      = "archive_id"
 	FieldArchiveLag     = "archive_lag_ms"
 	FieldArchiveWaiting = "archive_waiting_for"
+	FieldArchiveProblem = "archive_problem"
 	FieldClockSkew      = "archive_clock_skew_ms"
 )
 
@@ -56,4 +57,15 @@ func (a *Archive) findings() (found []Finding) {
 			advise("Compare TIME on the primaries, and synchronize their clocks."))
 	}
 	return found
+}
+
+// archiverFailure returns the finding of an archiver that keeps failing, which may not have registered an archive yet.
+func archiverFailure(members []Member) []Finding {
+	for i := range members {
+		if problem := members[i].report().ArchiveProblem; problem != "" {
+			return []Finding{ArchiverFailing.Findingf("", "the archiver keeps failing: %s", problem).
+				advise("Read the output of sextant cluster backup --follow, or run journalctl -u sextant-archive.")}
+		}
+	}
+	return nil
 }

@@ -86,6 +86,7 @@ var (
 	PersistenceFailing  = Kind{"persistence-failing", Warning}
 	SettingsDiffer      = Kind{"settings-differ", Warning}
 	ArchiveLag          = Kind{"archive-lag", Warning}
+	ArchiverFailing     = Kind{"archiver-failing", Warning}
 	StandbyLag          = Kind{"standby-lag", Warning}
 	StandbySettings     = Kind{"standby-settings-differ", Warning}
 	ClusterDemoted      = Kind{"cluster-demoted", Warning}
@@ -119,7 +120,7 @@ var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
-	ArchiveLag, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted,
+	ArchiveLag, ArchiverFailing, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

@@ -65,6 +65,7 @@ type Report struct {
 	Standby   *Standby // nil if the cluster accepts writes
 	Published []Finding
 
+	ArchiveProblem  string // why an archiver keeps failing
 	StandbySettings string // the names of the settings that differ from the active cluster's shared ones
 }
 
@@ -99,6 +100,8 @@ func ParseReport(f map[string]string) *Report {
 		MemoryLimit: cmp.Or(number(FieldMemoryLimit), number("total_system_memory")),
 		Settings:    map[string]string{}, UsersDigest: f[FieldUsers], Wait: f["cluster_election_wait"],
 		Archive: Archive{f[FieldArchiveID], number(FieldArchiveLag), number(FieldClockSkew), f[FieldArchiveWaiting]},
+
+		ArchiveProblem: f[FieldArchiveProblem],
 	}
 	if number(FieldStandbyReadOnly) == 1 {
 		r.Standby = &Standby{f[FieldStandbyRole], number(FieldStandbyLag), number(FieldStandbyLoading) == 1, f[FieldStandbyProblem]}

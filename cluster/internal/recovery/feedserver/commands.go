@@ -21,7 +21,7 @@ func Commands(s *Service) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "ARCHIVE", Since: "7.2.0", Group: command.Cluster, Arity: -3,
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Stale,
-		Args:  "(action=STATUS|REGISTER|UNREGISTER|READ|RETAINED|CUT|ACK) [argument]...", Reply: "OK | int | bulk | [bulk, int, int, bulk]",
+		Args:  "(action=STATUS|REGISTER|UNREGISTER|READ|RETAINED|CUT|ACK|REPORT) [argument]...", Reply: "OK | int | bulk | [bulk, int, int, bulk]",
 		Doc: command.Doc{Summary: "Registers an archive and serves its feed. Used by sextant cluster backup. Only in Sextant.", Complexity: "O(n) for n bytes to send"},
 		Run: s.serve,
 	}}
@@ -59,6 +59,9 @@ func (s *Service) serve(c *command.Ctx) {
 		refusal = s.serveCut(c, args)
 	case action == "ACK" && len(args) == 7:
 		refusal = s.serveAck(c, args)
+	case action == "REPORT" && len(args) == 1:
+		s.reportFailure(args[0])
+		c.Out.OK()
 	default:
 		refusal = resp.ErrSyntax
 	}

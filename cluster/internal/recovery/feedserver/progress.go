@@ -74,6 +74,7 @@ func (s *Service) Register(section *stat.Section) {
 		return lag.Milliseconds()
 	})
 	section.Text(health.FieldArchiveWaiting, "the shard for which the archiver waits", func() string { return s.progress().waiting })
+	section.Text(health.FieldArchiveProblem, "why an archiver keeps failing", s.lastingFailure)
 	section.Int(health.FieldClockSkew, "least difference between the primaries' clocks, as the archiver measures it", stat.Gauge, func() int64 { return s.progress().skewMs })
 	section.Int("archive_retained_bytes", "journal that this node keeps for the archive", stat.Gauge, s.retainedBytes)
 	section.Counted("archive_sent_bytes", "journal sent to archivers", &s.sentBytes)

@@ -80,6 +80,7 @@ type Service struct {
 		term    uint64
 		stamper cut.Stamper
 		layout  *cut.Layout // of stamped
+		failure failureSeries
 		retention
 		progress
 		drain

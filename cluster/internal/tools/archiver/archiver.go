@@ -41,9 +41,10 @@ type ArchiveOptions struct {
 type archiver struct {
 	// Safe for concurrent use.
 	ArchiveOptions
-	source *Source
-	log    archive.Log
-	events *EventLog
+	source   *Source
+	log      archive.Log
+	events   *EventLog
+	failures *failureReporter
 
 	// Owned by Archive.
 	id         string // for a new log
@@ -60,11 +61,26 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 		return session.Errorf("", "--log-every must be between %v and %v", ObjectInterval, archive.MaxInterval)
 	}
 	a := &archiver{ArchiveOptions: o, source: &Source{Opts: opts, Entry: addr}, log: backup.OpenLog(&opts, dir), events: &EventLog{Report: o.Event}}
-	a.bases = baseKeeper{options: o, source: a.source, log: a.log, events: a.events, keepFor: o.KeepFor}
+	a.failures = &failureReporter{source: a.source}
+	a.bases = baseKeeper{options: o, source: a.source, log: a.log, events: a.events, failures: a.failures, keepFor: o.KeepFor}
 	defer a.bases.stop()
+	a.source.Recall(ctx, a.events)
 	if err := a.source.Use(ctx, func(_ *session.Session, c *session.Cluster) error { return checkPermissions(ctx, c) }); err != nil {
 		return err
 	}
+	var reporter sync.WaitGroup
+	reporting, stop := context.WithCancel(ctx)
+	reporter.Go(func() { a.failures.run(reporting) })
+	err = a.run(ctx)
+	stop()
+	if reporter.Wait(); err != nil {
+		a.failures.send(ctx, err.Error())
+	}
+	return err
+}
+
+// run returns nil when ctx ends.
+func (a *archiver) run(ctx context.Context) (err error) {
 	if a.id, err = a.log.Claim(ctx); lacksSpace(err) {
 		full := a.bases.makeRoom(ctx, err)
 		if a.id, err = a.log.Claim(ctx); lacksSpace(err) {
@@ -97,7 +113,9 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 
 // retrying handles a failure that may pass.
 func (a *archiver) retrying(ctx context.Context, err error) {
-	a.events.Add("retrying: " + a.bases.makeRoom(ctx, err).Error())
+	err = a.bases.makeRoom(ctx, err)
+	a.events.Add("retrying: " + err.Error())
+	a.failures.note(err, ObjectInterval)
 }
 
 // checkPermissions leaves any other failure to the retries.

@@ -24,14 +24,17 @@ const (
 	rivalTimeout = time.Minute
 )
 
+var errRivalBase = errors.New("waiting for the base of another archiver")
+
 // baseKeeper takes the bases of a log and applies its retention, in one background job at a time.
 type baseKeeper struct {
 	// Safe for concurrent use.
-	source  *Source
-	log     archive.Log
-	events  *EventLog
-	keepFor time.Duration // immutable
-	newest  atomic.Int64  // the tick of the last base that it has begun
+	source   *Source
+	log      archive.Log
+	events   *EventLog
+	failures *failureReporter
+	keepFor  time.Duration // immutable
+	newest   atomic.Int64  // the tick of the last base that it has begun
 
 	// Owned by the job while one runs, and otherwise by the archiver.
 	options ArchiveOptions
@@ -67,6 +70,9 @@ func (k *baseKeeper) launch(ctx context.Context, job func(context.Context) error
 		} else {
 			k.backoff = min(max(2*k.backoff, ObjectInterval), maintenanceInterval)
 			k.events.Add(err.Error())
+			if !errors.Is(err, errRivalBase) {
+				k.failures.note(err, k.backoff)
+			}
 		}
 		if err != nil {
 			delay = k.backoff
@@ -127,7 +133,7 @@ func (k *baseKeeper) maintain(ctx context.Context, head archive.Header) {
 		switch due := k.options.NewBase || baseDue(base, &head, k.options.BaseEvery); {
 		case err != nil || !due:
 		case rival && len(bases) > 0 && bases[0].Incomplete():
-			err = errors.New("waiting for the base of another archiver")
+			err = errRivalBase
 		default:
 			err = k.takeBase(ctx, func(feed.Position) (archive.Header, error) { return head, nil })
 		}

@@ -28,6 +28,7 @@ func (a *archiver) admit(ctx context.Context, c *session.Cluster, head *archive.
 			return nil
 		case l.Owner == id || readOnly:
 			a.bases.stop()
+			a.source.KeepMembersCurrent(ctx)
 			a.events.Add("this cluster is not the active one; waiting")
 		case info[health.FieldArchiveID] != l.Archive:
 			return session.Permanent(fmt.Errorf("%s is the archive of cluster %s, not of cluster %s", a.log.Path, l.Owner, id))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
 	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
@@ -17,11 +18,6 @@ type Source struct {
 	Opts  session.Options
 	Entry string
 	known atomic.Pointer[sourceMembers] // nil until use has reached the cluster
-}
-
-type sourceMembers struct {
-	cluster string
-	addrs   []string
 }
 
 func (a *Source) ClusterID() string { return a.known.Load().cluster }
@@ -46,14 +42,14 @@ func (a *Source) Use(ctx context.Context, f func(*session.Session, *session.Clus
 		case known.cluster != "" && c.Status().QuorumLost:
 			err = fmt.Errorf("%s has no quorum", addr)
 		default:
-			now := &sourceMembers{id, []string{c.Entry.Endpoint()}}
+			now := &sourceMembers{id, []string{c.Entry.Endpoint()}, time.Now()}
 			for _, seen := range c.Seen {
 				if r := c.Remotes[seen.Want]; r != c.Entry {
 					now.addrs = append(now.addrs, r.Endpoint())
 				}
 			}
 			now.addrs = append(now.addrs, a.Entry) // its name may outlive all addresses
-			a.known.Store(now)
+			a.remember(now, c.Nodes)
 			return f(s, c)
 		}
 	}

@@ -16,6 +16,9 @@ type Options struct {
 	TLS            *tls.Config // nil: plain TCP
 	// PasswordFile, if set, is read at each login, so that a running command follows a rotation. Password applies if that fails.
 	PasswordFile string
+	// MembersFile, if set, is where an archiver or a follower keeps the addresses of its cluster, so that it can start again after
+	// its entry node has been replaced.
+	MembersFile string
 	// Progress, if set, is called on the caller's goroutine while a phase runs. Calls may repeat.
 	Progress func(phase string, done, total int)
 	// UndoSaved, if set, is called on the caller's goroutine before a restore or an import changes the cluster of the node at entry.

@@ -70,7 +70,7 @@ func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o b
 	f := &standbyFollower{options: o, cluster: &archiver.Source{Opts: opts, Entry: addr}, log: standbyclient.LogEnd{Log: backup.OpenLog(&opts, dir)}, events: &archiver.EventLog{Report: event}}
 	plan := &session.Plan[struct{}]{Session: &session.Session{Options: opts}, Run: func(ctx context.Context) (struct{}, error) { return struct{}{}, f.run(ctx) }}
 	defer plan.Session.Disconnect()
-	if _, err := backup.AwaitTarget(ctx, plan.Session, addr, o.Wait); err != nil {
+	if _, err := backup.AwaitTarget(ctx, plan.Session, f.cluster.Recall(ctx, f.events), o.Wait); err != nil {
 		return nil, err
 	}
 	if err := f.cluster.Use(ctx, func(_ *session.Session, c *session.Cluster) error {
@@ -216,6 +216,7 @@ func (f *standbyFollower) attempt(ctx context.Context, s *session.Session, c *se
 			f.events.Add("this cluster is demoted; waiting for sextant cluster promote")
 		}
 		f.report(ctx, c, nil)
+		f.cluster.KeepMembersCurrent(ctx)
 	}
 }
 
@@ -386,6 +387,7 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 		}
 		f.report(ctx, r.cluster, nil)
 		f.compareSettings(ctx, r.cluster)
+		f.cluster.KeepMembersCurrent(ctx)
 		session.Sleep(ctx, tailInterval)
 		if time.Since(checked) > surveyInterval { // a restart can take a shard back while the log is idle
 			checked = time.Now()
