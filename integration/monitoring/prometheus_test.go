@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -120,6 +121,7 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	p.await("sum(sextant_db_keys) == 2 and sum(sextant_is_primary) == 3 and sum(sextant_cluster_owned_slots) == 16384")
 	p.await(`min(sextant_cluster_quorum_margin) > 0 and min(sextant_cluster_survives_failure{domain="node"}) == 1`)
 	owner() // a rate needs a change between two scrapes
+	nodes[0].Must("MARKBACKUP", time.Now().Unix())
 	for _, query := range dashboardQueries(t) {
 		p.await(query)
 	}
@@ -132,7 +134,9 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 
 	full := nodes[owner()]
 	full.Must("CONFIG", "SET", "maxmemory", "1", "notify-keyspace-events", "Kg")
-	full.Must("MARKBACKUP", 1)
+	for _, n := range nodes {
+		n.Must("MARKBACKUP", 1)
+	}
 	monitored.Kill()
 	p.awaitAlerts("WritesRefused", "SettingsDiffer", "BackupTooOld", "SentinelPrimaryDown", "SentinelCannotFailOver")
 	full.Must("CONFIG", "SET", "maxmemory", "0")

@@ -6,6 +6,7 @@ import {recorded, refreshHistory, sampleSeconds} from './history.js';
 import {model, watch} from './model.js';
 
 const height = 130;
+const timeLabelWidth = 64; // a label at the right edge overhangs the plot by half of this
 const ranges = {'5 min': 300, '15 min': 900, '1 hour': 3600};
 let range = '1 hour';
 const binarySteps = Array.from({length: 50}, (_, i) => 2 ** i);
@@ -27,7 +28,7 @@ function chart(title, source, figure, format, signal, ceiling) {
   }
 
   const options = () => ({
-    width: host.clientWidth, height, padding: [8, 26, 0, 0], legend: {show: false}, cursor: {y: false, drag: {x: false}},
+    width: host.clientWidth, height, padding: [8, timeLabelWidth / 2, 0, 0], legend: {show: false}, cursor: {y: false, drag: {x: false}},
     scales: {
       x: {range: (_, first, last) => [Math.min(first, last - 30), last]},
       y: {range: (_, __, top) => [0, ceiling ?? Math.max(top * 1.15, 4)]},
@@ -67,9 +68,12 @@ export function charts(signal) {
   const within = points => points.filter(p => p.time > points.at(-1).time - ranges[range]);
   const fromNodes = () => within(recorded.points), fromPage = () => within(model.history);
   poll(() => Math.max(1000 * sampleSeconds, 500 * model.overview.nodes.length), () => refreshHistory(signal), signal); // at most two nodes a second
+  const legend = h('div.row.legend');
+  watch(() => fill(legend, model.shards.map(s => h('small', swatch(s.color), s.name))), signal);
   return h('div.stack.viewer',
     h('div.row.spread', h('small', 'The nodes keep an hour of history. This page collects latency and lag while it is open.'),
       tabs(Object.keys(ranges), range, name => { range = name; })),
+    legend,
     h('div.charts',
       chart('Operations per second', fromNodes, 'ops', fmt.compact, signal),
       chart('Hit ratio', fromNodes, 'hitRatio', fmt.percent, signal, 100),

@@ -161,9 +161,14 @@ func (m *mover) reportJob(j exportJob, slots int) {
 	if j.text("state") == "replicating" {
 		text += ", waiting for the target to store them"
 	} else if eta := j.int("eta_ms"); eta >= 0 {
-		text += fmt.Sprintf(", ETA %v", (time.Duration(eta) * time.Millisecond).Round(time.Second))
+		text += fmt.Sprintf(", ETA %v", overallETA(time.Since(m.began), time.Duration(eta)*time.Millisecond, m.slots+slots, m.total).Round(time.Second))
 	}
 	m.ReportProgress(text, m.slots+int(int64(slots-1)*done/max(total, 1)), m.total)
+}
+
+// overallETA estimates the time until total slots have moved, if moved slots are done after the current job's remaining time.
+func overallETA(elapsed, job time.Duration, moved, total int) time.Duration {
+	return job + (elapsed+job)/time.Duration(max(moved, 1))*time.Duration(max(total-moved, 0))
 }
 
 // trimmed holds when a node has deleted the keys of the slots that it gave away, or is busy with another migration.

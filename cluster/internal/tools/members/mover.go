@@ -30,6 +30,7 @@ type mover struct {
 	cluster   *session.Cluster // as it was when the plan was made
 	primaries []string         // ids, at that time
 	total     int              // slots to move
+	began     time.Time
 
 	successors  map[string]string // from a planned primary to the current one, after a failover
 	slots, keys int               // moved so far
@@ -38,7 +39,7 @@ type mover struct {
 
 func newMover(s *session.Session, c *session.Cluster, o MoveOptions, total int) *mover {
 	o.KeyTimeout, o.Pipeline = cmp.Or(o.KeyTimeout, DefaultKeyTimeout), cmp.Or(o.Pipeline, DefaultPipeline)
-	m := &mover{Session: s, MoveOptions: o, cluster: c, total: total, successors: map[string]string{}}
+	m := &mover{Session: s, MoveOptions: o, cluster: c, total: total, began: time.Now(), successors: map[string]string{}}
 	for i := range c.Nodes {
 		if n := &c.Nodes[i]; !n.Replica() && c.Reachable(n.ID) {
 			m.primaries = append(m.primaries, n.ID)

@@ -92,9 +92,11 @@ func (f *standbyFollower) saveDiverged(ctx context.Context, s *session.Session, 
 		w.Discard(ctx)
 		return false, err
 	}
-	f.events.Add(fmt.Sprintf("saved a backup of this cluster, and %d writes that the archive lacks, in %s", count, at.Path))
-	if listing != nil {
-		f.warn("only that backup has the remaining writes: " + listing.Error())
+	if listing == nil {
+		f.events.Add(fmt.Sprintf("saved a backup of this cluster, and %d writes that the archive lacks, in %s", count, at.Path))
+	} else {
+		f.events.Add(fmt.Sprintf("saved a backup of this cluster in %s; the number of writes that the archive lacks is unknown", at.Path))
+		f.warn("only that backup has all of those writes: " + listing.Error())
 	}
 	return true, nil
 }
