@@ -5,6 +5,7 @@
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
 #   scripts/soak.sh system [seeds] [first seed] e.g. scripts/soak.sh system 200 1
 #   scripts/soak.sh archive [seeds] [first seed] [MB]  e.g. scripts/soak.sh archive 1 1 2048
+#   scripts/soak.sh standby [rounds]            starts a standby and backs it up, beside two busy loops per CPU
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 1
@@ -143,6 +144,15 @@ archive() {
     -system.seed="$2" -archive.mb="$3" -archive.rounds=$rounds -archive.restores=$restores -archive.outage=1m
 }
 
+standby() {
+  go test ./integration/cluster -count="$1" -v -timeout 0 -run '^TestANewStandbyIsBackedUpWithoutAStall$' -standby.busy=$((2 * $(nproc)))
+}
+
+if [ "${1:-}" = standby ]; then
+  standby "${2:-100}"
+  exit
+fi
+
 # Compares the arm64 binary, under emulation, with the native one.
 arm64() (
   debian_tool qemu-user qemu-aarch64 && dir=$(mktemp -d) || exit
@@ -260,6 +270,7 @@ apps '^[^m]' 3 || status=1 # all but "manual"
 system 200 "$seed" || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestPromotions$' -sim.seed="$seed" -sim.seeds=1000 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run 'TestStandby|TestSwitchover' -import.seed="$seed" -standby.rounds=20 || status=1
+standby 100 || status=1
 archive 10 "$seed" 1 || status=1
 archive 1 "$seed" 2048 || status=1
 matrix "" "$seed" || status=1

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -105,6 +106,8 @@ func TestDamagedFilesStayUntouchedWithoutAnotherCopy(t *testing.T) {
 		// The other copy is down, so the node waits for it. A shutdown does not save the empty data set.
 		primary.Launch()
 		c.requireRefusing(primary, c.tags[0])
+		primary.Await("it reports the damage", func() bool { return strings.Contains(primary.Do("INFO", "health"), "data-damaged") })
+		assert.Contains(t, c.ToolFails("check", alone.Addr()), primary.Addr()+" has damaged data files")
 		c.Stop(primary)
 		require.Equal(t, content, primary.ReadFile(name))
 		primary.Launch()

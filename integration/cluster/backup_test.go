@@ -157,3 +157,15 @@ func TestRestoreFromRedisAndValkey(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreOfLostSlotsKeepsLiveData(t *testing.T) {
+	t.Parallel()
+	g, dir := newArchivedGrid(t, 3), t.TempDir()
+	g.must("MSET {b}lost old {b}rewritten old {a}updated old {a}deleted old") // {b} is in slot 3300
+	g.Tool("backup", g.Nodes[0].Addr(), dir, "--max-pause", "10s")
+	g.must("DEL {b}lost {a}deleted;MSET {b}rewritten new {a}updated new")
+	require.Contains(t, g.Tool("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "7,3000-3400", "--yes"), "[OK] 1 keys")
+	require.Equal(t, []string{"old", "new", "new", ""}, g.send("MGET {b}lost {b}rewritten {a}updated {a}deleted")[0].Texts())
+	require.Contains(t, g.ToolFails("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "7", "--dry-run"), "no keys in slots 7")
+	require.Contains(t, g.ToolFails("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "3300", "--flush", "--yes"), "cannot be combined")
+}

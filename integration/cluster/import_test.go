@@ -328,3 +328,20 @@ func TestImportPausesTheSourceOnlyAfterACompleteCutover(t *testing.T) {
 	mustLines(from, "CLIENT UNPAUSE")
 	require.Equal(t, "OK", <-late)
 }
+
+func TestImportNamesSentinelAndWhatIsWrongWithItsSource(t *testing.T) {
+	t.Parallel()
+	to, from := newGrid(t, 3), startPeer(t, proc.Redis(t))
+	to.formOurs(0)
+	dryRun := []string{"import", to.Nodes[0].Addr(), "--dry-run", "--from", from.Addr()}
+	subscriber := from.Dial()
+	for channel, warns := range []bool{false, true} {
+		_, err := subscriber.Do("SUBSCRIBE", []string{"news", "__sentinel__:hello"}[channel])
+		require.NoError(t, err)
+		require.Equal(t, warns, strings.Contains(to.Tool(dryRun...), "replica-priority 0"))
+	}
+	from.Must("REPLICAOF", "127.0.0.1", proc.FreePort(t))
+	require.Contains(t, to.ToolFails(dryRun...), "Name the primary")
+	from.Must("CONFIG", "SET", "requirepass", "secret")
+	require.Contains(t, to.ToolFails(dryRun...), "SEXTANT_FROM_AUTH")
+}

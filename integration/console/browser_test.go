@@ -220,4 +220,5 @@ func TestBrowserEditing(t *testing.T) {
 
 	b.click("nav a", "Overview")
 	b.see(".card:has(.chart canvas)", "Hit ratio")
+	b.see(".legend .swatch", "")
 }

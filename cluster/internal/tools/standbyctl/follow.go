@@ -111,6 +111,8 @@ func (f *standbyFollower) checkEnrolment(ctx context.Context, s *session.Session
 	} else if info[health.FieldArchiveID] != "" {
 		return errOtherArchive
 	}
+	defer func(events *archiver.EventLog) { f.events = events }(f.events)
+	f.events = new(archiver.EventLog) // a plan prints nothing
 	if err := f.verify(ctx, s, 0); err != nil {
 		return err
 	}

@@ -1,0 +1,95 @@
+//go:build integration
+
+package cluster
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+var busyLoops = flag.Int("standby.busy", 0, "the busy loops that run beside TestANewStandbyIsBackedUpWithoutAStall")
+
+// Each wait fails after proc.Patience. Repeat the test with -count.
+func TestANewStandbyIsBackedUpWithoutAStall(t *testing.T) {
+	t.Parallel()
+	for range *busyLoops {
+		proc.Prepare(t, "sh", "-c", "while :; do :; done").Start()
+	}
+	a, b := newSites(t, 3)
+	stop := repeatUntilStopped(t, 10*time.Millisecond, func() { a.send("INCR a;INCR b;INCR c") })
+	began := time.Now()
+	a.follow()
+	b.startFollower()
+	following := time.Now()
+	for range 3 {
+		t.Log(b.Tool("backup", b.entry(), t.TempDir(), "--max-pause", "10s"))
+	}
+	t.Logf("following after %v, backed up three times after another %v", following.Sub(began).Round(time.Millisecond), time.Since(following).Round(time.Millisecond))
+	stop()
+	b.awaitCopy(a)
+}
+
+func TestStatusAndPromoteNameDifferingSettings(t *testing.T) {
+	t.Parallel()
+	a, b := newSites(t, 1)
+	a.follow()
+	b.startFollower()
+	a.must("CONFIG SET maxmemory-policy allkeys-lru") // after the base
+	b.awaitFollower("on the standby", 1)
+	b.awaitCopy(a)
+	b.follower.Kill()
+	for _, n := range b.Nodes {
+		n.Must("CLUSTER", "STANDBY", "SETTINGS", "")
+	}
+	b.startFollower()
+	b.Await("status names the setting", func() bool { return strings.Contains(b.Tool("status", b.entry()), "shared settings: maxmemory-policy") })
+
+	const warning = `setting "maxmemory-policy" is "noeviction" on the standby, and "allkeys-lru" on the active cluster`
+	require.Contains(t, b.run(0, "promote", "--force", "--dry-run"), warning)
+	b.must("CONFIG SET timeout 900")
+	require.Regexp(t, `(?s)`+warning+`.*setting "timeout"`, b.run(0, "promote", "--from", a.entry()))
+}
+
+func TestToolsStartAgainWithoutTheirEntryNode(t *testing.T) {
+	t.Parallel()
+	a, b := newSites(t, 1)
+	spare := b.Replicate(b.Join(b.NewNode().Start(), b.Nodes[0]), b.Nodes[0])
+	start := func(verb string, entry *proc.Node, awaited string) *proc.Process {
+		p := proc.Prepare(t, proc.Binary(), "cluster", verb, entry.Addr(), a.dir, "--follow", "--yes")
+		p.Start()
+		proc.Await(t, awaited, func() bool { return p.HasEnded() || strings.Contains(p.Out.String(), awaited) })
+		require.True(t, p.Running(), "%s", p.Out)
+		return p
+	}
+	a.follow()
+	start("restore", spare, "following").Kill()
+	a.archiver.Kill()
+	start("backup", a.Nodes[2], "archiving").Kill()
+
+	a.Nodes[2].MustRetry("CLUSTER", "RESET", "HARD") // like a new machine at the old address
+	spare.Kill()
+	start("backup", a.Nodes[2], "archiving")
+	start("restore", spare, "following")
+	a.must("SET later 1")
+	b.Await("the write arrives", func() bool { return b.send("GET later")[0].Text() == "1" })
+}
+
+func TestCheckWarnsOfAnArchiverThatCannotStart(t *testing.T) {
+	t.Parallel()
+	g := newArchivedGrid(t, 3)
+	file := filepath.Join(g.dir, "file")
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
+	repeatUntilStopped(t, time.Second, func() { // as systemd does
+		_, _ = proc.Run(proc.Binary(), "cluster", "backup", g.Nodes[0].Addr(), file, "--follow")
+	})
+	g.Await("the nodes show the failure", func() bool { return g.Nodes[0].Info("archive_problem") != "" })
+	require.Contains(t, g.Tool("check", g.Nodes[0].Addr()), "the archiver keeps failing: the archive cannot be written")
+}
