@@ -207,6 +207,15 @@ func Take(ctx context.Context, s *session.Session, c *session.Cluster, w *archiv
 // pauseBackoff times the length of a failed attempt's pause passes before the next attempt, so that retries cannot starve writers.
 const pauseBackoff = 20
 
+// retryDelay returns the wait after an attempt that has paused writes and failed. A standby between two cuts has no writers to
+// protect, and on a busy machine the full backoff would last minutes.
+func retryDelay(pause time.Duration, err error) time.Duration {
+	if !errors.Is(err, standbyclient.ErrNoCut) {
+		pause *= pauseBackoff
+	}
+	return max(4*session.PollInterval, pause)
+}
+
 func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Cluster, o BackupOptions) (*snapshot, error) {
 	var last error // of the latest attempt that ctx did not interrupt
 	cancelFrom, cancelsLeft := time.Now().Add(min(savePatience, o.Wait/2)), cancelAttempts
@@ -239,7 +248,7 @@ func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Clust
 				return nil, Interruption(ctx, err)
 			}
 			return nil, fmt.Errorf("%w while waiting for a snapshot: %w", Interruption(ctx, err), last)
-		case <-time.After(max(4*session.PollInterval, pauseBackoff*snap.pause)):
+		case <-time.After(retryDelay(snap.pause, err)):
 		}
 		if next, err := s.RefreshFromAny(ctx, c); err == nil {
 			c = next

@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -51,4 +53,9 @@ func TestReportedPositionsMustCoverAllSlots(t *testing.T) {
 	require.ErrorIs(t, err, standbyclient.ErrNoCut)
 	_, _, err = parsePositions([]session.Vitals{half, {}})
 	require.ErrorIs(t, err, errNoPositionField)
+}
+
+func TestASlowAttemptDoesNotStallTheBackupOfAStandby(t *testing.T) {
+	require.Equal(t, 3*time.Second, retryDelay(3*time.Second, standbyclient.ErrNoCut))
+	require.Equal(t, time.Minute, retryDelay(3*time.Second, errors.New("its replication offset advanced")))
 }
