@@ -12,7 +12,7 @@ import (
 
 // followArchive runs restore --follow until a signal ends it.
 func followArchive(t *terminal, v *verb, storage *storageFlags, args []string, o admin.RestoreOptions) error {
-	for _, name := range []string{"time", "replace", "timeout", "allow-partial", "undo-dir", "no-undo", "once"} {
+	for _, name := range []string{"time", "replace", "lost-slots", "timeout", "allow-partial", "undo-dir", "no-undo", "once"} {
 		if storage.command.Flags().Changed(name) {
 			return fmt.Errorf("--%s cannot be combined with --follow", name)
 		}
@@ -23,6 +23,7 @@ func followArchive(t *terminal, v *verb, storage *storageFlags, args []string, o
 		if err := storage.apply(&opts, args[1]); err != nil {
 			return nil, err
 		}
+		opts.MembersFile = membersFile(args[0], args[1])
 		return admin.PlanFollow(ctx, opts, args[0], args[1], o, printEvents(t, v.json))
 	})
 	return err

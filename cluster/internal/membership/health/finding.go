@@ -86,7 +86,9 @@ var (
 	PersistenceFailing  = Kind{"persistence-failing", Warning}
 	SettingsDiffer      = Kind{"settings-differ", Warning}
 	ArchiveLag          = Kind{"archive-lag", Warning}
+	ArchiverFailing     = Kind{"archiver-failing", Warning}
 	StandbyLag          = Kind{"standby-lag", Warning}
+	StandbySettings     = Kind{"standby-settings-differ", Warning}
 	ClusterDemoted      = Kind{"cluster-demoted", Warning}
 	ClockSkew           = Kind{"clock-skew", Warning}
 	UsersDiffer         = Kind{"users-differ", Warning}
@@ -106,12 +108,19 @@ var (
 // ShapeDegraded is published by the members of a self-forming cluster that lacks replicas or shards, or could separate copies better.
 var ShapeDegraded = Kind{"shape-degraded", Degraded}
 
+// DataDamaged is published by a node that could not load its files, and waits for a copy from its shard.
+var DataDamaged = Kind{"data-damaged", Degraded}
+
+// RepairAdvice is the next step for a node that publishes DataDamaged.
+const RepairAdvice = "It waits for a copy from its shard. If no other node has one, stop it, run sextant check-aof on its append-only " +
+	"directory, repair that with --fix, and start it again. Its log names the damaged file."
+
 // Kinds lists the kinds that the rules produce.
 var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
-	ArchiveLag, ClockSkew, StandbyLag, ClusterDemoted,
+	ArchiveLag, ArchiverFailing, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

@@ -64,6 +64,9 @@ type Report struct {
 	Archive   Archive
 	Standby   *Standby // nil if the cluster accepts writes
 	Published []Finding
+
+	ArchiveProblem  string // why an archiver keeps failing
+	StandbySettings string // the names of the settings that differ from the active cluster's shared ones
 }
 
 // Certificate is a TLS certificate in use.
@@ -97,9 +100,12 @@ func ParseReport(f map[string]string) *Report {
 		MemoryLimit: cmp.Or(number(FieldMemoryLimit), number("total_system_memory")),
 		Settings:    map[string]string{}, UsersDigest: f[FieldUsers], Wait: f["cluster_election_wait"],
 		Archive: Archive{f[FieldArchiveID], number(FieldArchiveLag), number(FieldClockSkew), f[FieldArchiveWaiting]},
+
+		ArchiveProblem: f[FieldArchiveProblem],
 	}
 	if number(FieldStandbyReadOnly) == 1 {
 		r.Standby = &Standby{f[FieldStandbyRole], number(FieldStandbyLag), number(FieldStandbyLoading) == 1, f[FieldStandbyProblem]}
+		r.StandbySettings = f[FieldStandbySettings]
 	}
 	if _, reported := f[FieldLinkError]; reported && r.LinkError == "" && r.NeverUp { // the primary may be waiting out repl-diskless-sync-delay
 		r.Syncing = true

@@ -10,7 +10,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
 	"github.com/sextantdb/sextant/store/disk"
@@ -77,8 +79,22 @@ func (l Location) list(ctx context.Context) ([]string, error) {
 // CheckEmpty fails unless the location is an empty directory or does not exist.
 func (l Location) CheckEmpty(ctx context.Context) error { return l.checkFiles(ctx, 0) }
 
+// CheckWritable fails if this process could not create a local directory. A bucket cannot be tested without a write.
+func (l Location) CheckWritable() error {
+	const writeAndSearch = 0o3
+	for dir := l.Path; l.Storage == nil; dir = filepath.Dir(dir) {
+		if err := syscall.Access(dir, writeAndSearch); err == nil {
+			break
+		} else if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+			return &fs.PathError{Op: "write to", Path: dir, Err: err}
+		}
+	}
+	return nil
+}
+
 func (l Location) checkFiles(ctx context.Context, limit int) error {
 	names, err := l.list(ctx)
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found/" }) // a new file system has it
 	if len(names) > limit {
 		return fmt.Errorf("%s is not empty", l.Path)
 	}
@@ -128,7 +144,12 @@ func (s localStorage) Put(_ context.Context, path string, from io.Reader) error 
 }
 
 func (s localStorage) Create(_ context.Context, path string, _ int64, contents func() io.Reader) error {
-	return writeFile(noReplace{s.writesTo()}, path, path+".tmp-"+rand.Text(), contents())
+	temp := path + ".tmp-" + rand.Text()
+	err := writeFile(noReplace{s.writesTo()}, path, temp, contents())
+	if failure, ok := errors.AsType[*fs.PathError](err); ok && failure.Path == temp { // so that a repeated failure has the same text
+		return &fs.PathError{Op: failure.Op, Path: path, Err: failure.Err}
+	}
+	return err
 }
 
 func writeFile(on disk.FS, path, temp string, from io.Reader) error {

@@ -14,7 +14,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
-	"github.com/sextantdb/sextant/resp"
 )
 
 const (
@@ -42,9 +41,10 @@ type ArchiveOptions struct {
 type archiver struct {
 	// Safe for concurrent use.
 	ArchiveOptions
-	source *Source
-	log    archive.Log
-	events *EventLog
+	source   *Source
+	log      archive.Log
+	events   *EventLog
+	failures *failureReporter
 
 	// Owned by Archive.
 	id         string // for a new log
@@ -61,12 +61,33 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 		return session.Errorf("", "--log-every must be between %v and %v", ObjectInterval, archive.MaxInterval)
 	}
 	a := &archiver{ArchiveOptions: o, source: &Source{Opts: opts, Entry: addr}, log: backup.OpenLog(&opts, dir), events: &EventLog{Report: o.Event}}
-	a.bases = baseKeeper{options: o, source: a.source, log: a.log, events: a.events}
+	a.failures = &failureReporter{source: a.source}
+	a.bases = baseKeeper{options: o, source: a.source, log: a.log, events: a.events, failures: a.failures, keepFor: o.KeepFor}
 	defer a.bases.stop()
+	a.source.Recall(ctx, a.events)
 	if err := a.source.Use(ctx, func(_ *session.Session, c *session.Cluster) error { return checkPermissions(ctx, c) }); err != nil {
 		return err
 	}
-	if a.id, err = a.log.Claim(ctx); err != nil {
+	var reporter sync.WaitGroup
+	reporting, stop := context.WithCancel(ctx)
+	reporter.Go(func() { a.failures.run(reporting) })
+	err = a.run(ctx)
+	stop()
+	if reporter.Wait(); err != nil {
+		a.failures.send(ctx, err.Error())
+	}
+	return err
+}
+
+// run returns nil when ctx ends.
+func (a *archiver) run(ctx context.Context) (err error) {
+	if a.id, err = a.log.Claim(ctx); lacksSpace(err) {
+		full := a.bases.makeRoom(ctx, err)
+		if a.id, err = a.log.Claim(ctx); lacksSpace(err) {
+			return session.Errorf("", "the archive cannot be written: %v", full)
+		}
+	}
+	if err != nil {
 		return session.Errorf(backup.DirectoryAdvice, "the archive cannot be written: %v", err)
 	}
 	for ctx.Err() == nil {
@@ -83,16 +104,23 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 		case final:
 			return session.Errorf(RejectionAdvice, "%v", err)
 		default:
-			a.events.Add("retrying: " + err.Error())
+			a.retrying(ctx, err)
 			session.Sleep(ctx, ObjectInterval)
 		}
 	}
 	return nil
 }
 
+// retrying handles a failure that may pass.
+func (a *archiver) retrying(ctx context.Context, err error) {
+	err = a.bases.makeRoom(ctx, err)
+	a.events.Add("retrying: " + err.Error())
+	a.failures.note(err, ObjectInterval)
+}
+
 // checkPermissions leaves any other failure to the retries.
 func checkPermissions(ctx context.Context, c *session.Cluster) error {
-	if err := backup.CheckPermissions(ctx, c, "cluster|archive", "function|list"); session.ErrorCode(err) == resp.NoPerm {
+	if err := backup.CheckPermissions(ctx, c, "cluster|archive", "function|list"); backup.Unavailable(err) {
 		return session.Errorf(session.PermissionAdvice(err), "%v", err)
 	}
 	return nil
@@ -232,7 +260,7 @@ func (a *archiver) store(ctx context.Context, head archive.Header, b tickBatch, 
 		if _, storage := errors.AsType[*fs.PathError](err); a.rejections.Final(err) || !storage || ctx.Err() != nil {
 			break
 		}
-		a.events.Add("retrying: " + err.Error())
+		a.retrying(ctx, err)
 		session.Sleep(ctx, ObjectInterval)
 	}
 	// After a long stall, the number may have been free because retention had deleted it. The wall clock includes a suspension.

@@ -130,6 +130,12 @@ func PreviewBackup(ctx context.Context, opts session.Options, addr, dir string, 
 	if err := at.CheckEmpty(ctx); err != nil {
 		return nil, session.Errorf(DirectoryAdvice, "%v", err)
 	}
+	if err := at.CheckWritable(); err != nil {
+		return nil, session.Errorf(DirectoryAdvice, "%v", err)
+	}
+	if err := CheckPermissions(ctx, c); Unavailable(err) {
+		return nil, session.Errorf(session.PermissionAdvice(err), "%v", err)
+	}
 	steps = []string{fmt.Sprintf("pause writes for at most %v", cmp.Or(o.MaxPause, DefaultMaxPause))}
 	for i := range c.Nodes {
 		switch n := &c.Nodes[i]; {
@@ -158,7 +164,7 @@ func CheckPermissions(ctx context.Context, c *session.Cluster, more ...string) e
 }
 
 func Take(ctx context.Context, s *session.Session, c *session.Cluster, w *archive.Writer, o BackupOptions) (*archive.Contents, BackupInfo, error) {
-	if err := CheckPermissions(ctx, c); session.ErrorCode(err) == resp.NoPerm { // the snapshot waits for a node that is down
+	if err := CheckPermissions(ctx, c); Unavailable(err) { // the snapshot waits for a node that is down
 		return nil, BackupInfo{}, err
 	}
 	snap, err := snapshotWithRetry(ctx, s, c, o)
@@ -201,6 +207,15 @@ func Take(ctx context.Context, s *session.Session, c *session.Cluster, w *archiv
 // pauseBackoff times the length of a failed attempt's pause passes before the next attempt, so that retries cannot starve writers.
 const pauseBackoff = 20
 
+// retryDelay returns the wait after an attempt that has paused writes and failed. A standby between two cuts has no writers to
+// protect, and on a busy machine the full backoff would last minutes.
+func retryDelay(pause time.Duration, err error) time.Duration {
+	if !errors.Is(err, standbyclient.ErrNoCut) {
+		pause *= pauseBackoff
+	}
+	return max(4*session.PollInterval, pause)
+}
+
 func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Cluster, o BackupOptions) (*snapshot, error) {
 	var last error // of the latest attempt that ctx did not interrupt
 	cancelFrom, cancelsLeft := time.Now().Add(min(savePatience, o.Wait/2)), cancelAttempts
@@ -233,7 +248,7 @@ func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Clust
 				return nil, Interruption(ctx, err)
 			}
 			return nil, fmt.Errorf("%w while waiting for a snapshot: %w", Interruption(ctx, err), last)
-		case <-time.After(max(4*session.PollInterval, pauseBackoff*snap.pause)):
+		case <-time.After(retryDelay(snap.pause, err)):
 		}
 		if next, err := s.RefreshFromAny(ctx, c); err == nil {
 			c = next

@@ -62,6 +62,13 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 		return nil, err
 	}
 
+	commands := []string{"cluster|meet"}
+	if primary != nil {
+		commands = append(commands, "cluster|replicate")
+	}
+	if err := session.RequireCommands(ctx, rs[:1], commands...); err != nil {
+		return nil, err
+	}
 	plan := &session.Plan[session.Node]{Session: s}
 	if err := checkRole(plan, facts, primary); err != nil {
 		return nil, err
@@ -82,6 +89,7 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 		members--
 	}
 	plan.Stepf(">>> %s (%s) joins the cluster of %d nodes as %s.", newAddr, added.ID, members, as)
+	plan.Askf("Add %s to the cluster as %s?", newAddr, as)
 	plan.Run = func(ctx context.Context) (session.Node, error) {
 		if primary == nil && !added.Witness {
 			if err := session.CopyLibraries(ctx, c.Entry, newcomer); err != nil {

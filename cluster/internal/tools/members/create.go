@@ -31,6 +31,7 @@ func PlanCreate(ctx context.Context, opts session.Options, addrs []string, repli
 		}
 		return listMembers(ctx, rs[0], c.facts)
 	}}
+	plan.Askf("Can I set the above configuration?") // as redis-cli asks, for scripts that expect it
 	c.describe(plan)
 	return plan, nil
 }
@@ -66,7 +67,11 @@ func newCreation(ctx context.Context, s *session.Session, rs []*session.Remote, 
 	if len(problems) > 0 {
 		return nil, preflightError(problems)
 	}
-	return c, nil
+	commands := []string{"cluster|meet", "cluster|addslotsrange"}
+	if len(layout.Replicas) > 0 {
+		commands = append(commands, "cluster|replicate")
+	}
+	return c, session.RequireCommands(ctx, rs, commands...)
 }
 
 // describe writes the layout in the format of redis-cli --cluster create.

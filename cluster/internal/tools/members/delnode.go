@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
@@ -46,11 +47,13 @@ func PlanDelNode(ctx context.Context, opts session.Options, addr, name string, o
 	if o.Drain && !n.Slots.Empty() && c.Reachable(n.ID) {
 		return planDrain(ctx, opts, addr, n, o.Move)
 	}
+	plan.Askf("Remove %s from the cluster?", n.Addr())
 	if !n.Slots.Empty() {
 		if err := o.mayDropSlots(c, n); err != nil {
 			return nil, err
 		}
-		plan.Warnf("the keys of slots %s are lost. Afterwards, restore them from a backup or assign the slots with sextant cluster fix", n.Slots.Brief())
+		plan.Warnf("the keys of slots %s are lost. Afterwards, assign the slots with sextant cluster fix. %s", n.Slots.Brief(), restoreAdvice(&n.Slots))
+		plan.Askf("Remove %s, and give up the keys of its %s?", n.Addr(), session.Counted(n.Slots.Len(), "slot"))
 		n.Slots = slot.Set{}
 	}
 	removal, err := manage.Remove(nodes, n.ID)
@@ -67,6 +70,9 @@ func PlanDelNode(ctx context.Context, opts session.Options, addr, name string, o
 		}
 	}
 
+	if err := checkRemovalCommands(ctx, c, n.ID); err != nil {
+		return nil, err
+	}
 	warnOfUnreachable(plan, c, n.ID)
 	primaryOf := map[string]string{}
 	for _, r := range removal.Orphans {
@@ -83,6 +89,13 @@ func PlanDelNode(ctx context.Context, opts session.Options, addr, name string, o
 	plan.Stepf("%s (%s) leaves the cluster of %d nodes%s", n.Addr(), n.ID, len(nodes), reset)
 	plan.Run = func(ctx context.Context) (Removed, error) { return result, remove(ctx, s, c, n.ID, primaryOf) }
 	return plan, nil
+}
+
+func checkRemovalCommands(ctx context.Context, c *session.Cluster, id string) error {
+	if err := session.RequireCommands(ctx, c.Live(id), "cluster|forget"); err != nil || !c.Reachable(id) {
+		return err
+	}
+	return session.RequireCommands(ctx, []*session.Remote{c.Remotes[id]}, "cluster|reset")
 }
 
 // checkUnused fails for a primary that has slots or keys, or may get them from a running migration.
@@ -119,13 +132,26 @@ func (o DelOptions) mayDropSlots(c *session.Cluster, n *manage.Node) error {
 	case c.Status().Protocol == 1:
 		return session.Errorf("Start the node. Dropping its slots requires cluster protocol 2.", "%s is unreachable and has slots %s", n.Addr(), n.Slots.Brief())
 	case !o.DropSlots:
-		return session.Errorf("Start the node. If it is gone for good, add --drop-slots.",
-			"%s is unreachable and holds the only copy of slots %s", n.Addr(), n.Slots.Brief())
+		return session.Errorf(dropSlotsAdvice(c, n), "%s is unreachable, and no running node serves its slots %s", n.Addr(), n.Slots.Brief())
 	case !manage.Gone(c.Seen, n.ID):
 		return session.Errorf("If it has just failed, try again after cluster-node-timeout.",
 			"%s is unreachable from here, but the other nodes do not report it as failed", n.Addr())
 	}
 	return nil
+}
+
+// dropSlotsAdvice names the nodes whose files may hold the keys of a primary. It offers to drop the slots only if none of them runs.
+func dropSlotsAdvice(c *session.Cluster, primary *manage.Node) string {
+	var holders []string
+	for i := range c.Seen {
+		if seen := &c.Seen[i]; seen.Want == primary.ID || manage.Find(c.Nodes, seen.Want).Primary == primary.ID {
+			if seen.Status.Loading {
+				return seen.Addr + " is running, but " + seen.Err + ". sextant cluster check gives the next step."
+			}
+			holders = append(holders, seen.Addr)
+		}
+	}
+	return "Start " + cmp.Or(strings.Join(holders, " or "), "the node") + ". sextant check-aof repairs damaged files. Only if no disk of the shard survives, add --drop-slots."
 }
 
 // remove reassigns a node's replicas as in primaryOf, makes the others forget it, and resets it.

@@ -16,13 +16,14 @@ func planDrain(ctx context.Context, opts session.Options, addr string, n *manage
 		if len(batches) == 0 {
 			return nil, session.Errorf("Move them with sextant cluster reshard.", "no other primary has slots, so none is chosen for those of %s", n.Addr())
 		}
-		return batches, nil
+		return batches, checkRemovalCommands(ctx, c, n.ID)
 	})
 	if err != nil {
 		return nil, err
 	}
 	plan := &session.Plan[Removed]{Session: drain.Session, Warnings: drain.Warnings, Steps: drain.Steps}
 	plan.Stepf("%s (%s) leaves the cluster and is reset; its replicas follow other primaries", n.Addr(), n.ID)
+	plan.Askf("Move %s away from %s, then remove and reset it?", session.Counted(n.Slots.Len(), "slot"), n.Addr())
 	plan.Run = func(ctx context.Context) (Removed, error) {
 		moved, err := drain.Apply(ctx)
 		if err != nil {

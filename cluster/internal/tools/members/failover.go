@@ -60,6 +60,9 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 	if err := checkFailover(o, replica, primary, mode); err != nil {
 		return nil, err
 	}
+	if err := session.RequireCommands(ctx, []*session.Remote{o.Remotes[replica.ID]}, "cluster|failover"); err != nil {
+		return nil, err
+	}
 	plan := &session.Plan[Promoted]{Session: s}
 	if mode != Handover {
 		plan.Warnf("writes that %s has not received are lost", replica.Addr())
@@ -71,6 +74,7 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 		plan.Warnf("a takeover bypasses consensus: if %s is still running, the writes that it accepts are lost too", primary.Addr())
 	}
 	plan.Stepf("%s (%s) replaces %s as the primary of slots %s", replica.Addr(), replica.ID, primary.Addr(), cmp.Or(primary.Slots.Brief(), "(none)"))
+	plan.Askf("Promote %s in place of %s?", replica.Addr(), primary.Addr())
 	plan.Run = func(ctx context.Context) (Promoted, error) {
 		if err := promote(ctx, s, o, replica, mode); err != nil {
 			return Promoted{}, session.Errorf("See sextant cluster status and the log of "+replica.Addr()+".", "%v", err)

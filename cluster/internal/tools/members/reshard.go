@@ -145,6 +145,9 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 	if o.KeyByKey && o.Rate > 0 {
 		return nil, session.Errorf("Leave out --rate.", "a key-by-key move has no rate limit")
 	}
+	if err := o.checkMoveCommands(ctx, c, batches); err != nil {
+		return nil, err
+	}
 	check, err := o.checkMoves(ctx, c, batches)
 	if err != nil {
 		return nil, err
@@ -159,6 +162,7 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 		}
 		plan.Stepf("%s -> %s: slots %s", c.Remotes[b.From].Addr, c.Remotes[b.To].Addr, b.Slots.Brief())
 	}
+	plan.Askf("Move %s and their keys?", session.Counted(slots, "slot"))
 	plan.Run = func(ctx context.Context) (Moved, error) {
 		if slots == 0 {
 			return Moved{}, nil

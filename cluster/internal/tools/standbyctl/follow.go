@@ -17,7 +17,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/standbyclient"
-	"github.com/sextantdb/sextant/resp"
 )
 
 const (
@@ -42,6 +41,7 @@ type standbyFollower struct {
 	saved        standby.Role // the last one whose diverged data it has saved
 	base         verifiedBase // while it is being loaded
 	refused      gapRefusal
+	settings     settingsWatch
 	failingSince time.Time
 	rejections   session.Rejections
 	replayed     int64 // the latest object that any attempt has sent
@@ -70,11 +70,11 @@ func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o b
 	f := &standbyFollower{options: o, cluster: &archiver.Source{Opts: opts, Entry: addr}, log: standbyclient.LogEnd{Log: backup.OpenLog(&opts, dir)}, events: &archiver.EventLog{Report: event}}
 	plan := &session.Plan[struct{}]{Session: &session.Session{Options: opts}, Run: func(ctx context.Context) (struct{}, error) { return struct{}{}, f.run(ctx) }}
 	defer plan.Session.Disconnect()
-	if _, err := backup.AwaitTarget(ctx, plan.Session, addr, o.Wait); err != nil {
+	if _, err := backup.AwaitTarget(ctx, plan.Session, f.cluster.Recall(ctx, f.events), o.Wait); err != nil {
 		return nil, err
 	}
 	if err := f.cluster.Use(ctx, func(_ *session.Session, c *session.Cluster) error {
-		if err := checkReplayPermissions(ctx, c); session.ErrorCode(err) == resp.NoPerm { // the follower waits for a node that is down
+		if err := checkReplayPermissions(ctx, c); backup.Unavailable(err) { // the follower waits for a node that is down
 			return err
 		}
 		return f.readRole(ctx, c)
@@ -85,13 +85,45 @@ func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o b
 		return nil, session.Errorf("For a bucket, check the AWS_* variables.", "the archive cannot be read: %v", err)
 	}
 	if l := f.log.Describe(); l.Archive == "" || f.role.Archive != l.Archive && l.Owner != f.role.Cluster {
+		plan.Askf("Make the cluster of %s a read-only standby?", addr)
 		if o.Flush {
 			plan.Stepf(">>> Delete all keys in the cluster of %s, without an undo copy.", addr)
+			plan.Askf("Delete all keys in the cluster of %s, and make it a read-only standby?", addr)
 		}
 		plan.Stepf(">>> Make the cluster of %s a read-only standby of %s.", addr, dir)
+		if l.Archive == "" || !f.role.Writable() {
+			return plan, nil
+		}
+		err := f.cluster.Use(ctx, func(s *session.Session, c *session.Cluster) error { return f.checkEnrolment(ctx, s, c) })
+		if permanent, ok := errors.AsType[session.PermanentError](err); ok {
+			return nil, permanent.Reason()
+		} else if err != nil {
+			plan.Warnf("the follower cannot load a base yet, and will retry: %v", err)
+		}
 	}
 	return plan, nil
 }
+
+// checkEnrolment makes the checks of enrol without changing the cluster. A later load uses the base that it has verified.
+func (f *standbyFollower) checkEnrolment(ctx context.Context, s *session.Session, c *session.Cluster) error {
+	if info, err := c.Entry.Info(ctx, "INFO", "archive"); err != nil || info[health.FieldArchiveID] == f.log.Last.Archive {
+		return err
+	} else if info[health.FieldArchiveID] != "" {
+		return errOtherArchive
+	}
+	defer func(events *archiver.EventLog) { f.events = events }(f.events)
+	f.events = new(archiver.EventLog) // a plan prints nothing
+	if err := f.verify(ctx, s, 0); err != nil {
+		return err
+	}
+	keys, _, err := backup.PreflightRestore(ctx, backup.ForStandby(f.options), c, f.base.contents)
+	if err != nil {
+		return err
+	}
+	return f.checkEmpty(keys)
+}
+
+var errOtherArchive = session.Permanent(session.Errorf("Check the location, or run sextant cluster stop-archive first.", "the cluster is the source of another archive"))
 
 const followAdvice = "A standby needs release 0.4.0 on every node, and a user with +cluster|standby +psync +flushall."
 
@@ -186,6 +218,7 @@ func (f *standbyFollower) attempt(ctx context.Context, s *session.Session, c *se
 			f.events.Add("this cluster is demoted; waiting for sextant cluster promote")
 		}
 		f.report(ctx, c, nil)
+		f.cluster.KeepMembersCurrent(ctx)
 	}
 }
 
@@ -205,7 +238,7 @@ func (f *standbyFollower) enrol(ctx context.Context, s *session.Session, c *sess
 	case id == l.Archive || f.role.Archive == l.Archive && f.role.State == standby.Active:
 		return errors.New("the cluster's role has changed, or is newer than the archive")
 	case id != "":
-		return session.Permanent(session.Errorf("Check the location, or run sextant cluster stop-archive first.", "the cluster is the source of another archive"))
+		return errOtherArchive
 	}
 	return f.replaceData(ctx, s, c, 0)
 }
@@ -355,6 +388,8 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 			f.events.Add("the standby has caught up")
 		}
 		f.report(ctx, r.cluster, nil)
+		f.compareSettings(ctx, r.cluster)
+		f.cluster.KeepMembersCurrent(ctx)
 		session.Sleep(ctx, tailInterval)
 		if time.Since(checked) > surveyInterval { // a restart can take a shard back while the log is idle
 			checked = time.Now()

@@ -112,18 +112,30 @@ func PlanPromote(ctx context.Context, opts session.Options, addr, dir string, o 
 	} else if err := p.connect(ctx); err != nil {
 		return nil, session.Errorf("Nothing was changed. If the active cluster is lost, use --force. If the archive is lost, see --detach.", "%v", err)
 	}
-	switch step := p.next(); {
+	step := p.next()
+	if step.Op == standby.Prepare {
+		if err := p.preflight(ctx); needsOperator(err) { // run retries after any other failure
+			return nil, session.Errorf("Nothing was changed. "+promoteAdvice, "%v", err)
+		}
+	}
+	switch {
 	case step.Op == standby.Refuse:
 		return nil, session.Errorf("Nothing was changed.", "%s", step.Reason)
 	case step.Op == standby.Done:
 	case step.Op != standby.Prepare:
 		plan.Stepf(">>> End an interrupted promotion, and let the cluster of %s accept writes.", addr)
+		plan.Askf("Finish promoting the cluster of %s?", addr)
 	case o.Force:
 		plan.Warnf("the archive ends at %v, %v ago; the cluster will lack later writes", p.log.Last.Tick, time.Since(p.log.Last.Tick.End()).Round(time.Second))
 		plan.Stepf(">>> Seal the archive against cluster %s, and let the cluster of %s accept writes.", p.log.Describe().Owner, addr)
+		plan.Askf("Promote the cluster of %s, and give up the writes after %v?", addr, p.log.Last.Tick)
 	default:
 		plan.Stepf(">>> Make the cluster of %s read-only, and archive its last writes.", o.From)
 		plan.Stepf(">>> Apply them to the cluster of %s, and let it accept writes.", addr)
+		plan.Askf("Stop the writes on the cluster of %s, and promote the cluster of %s?", o.From, addr)
+	}
+	if len(plan.Steps) > 0 {
+		plan.Warnings = append(plan.Warnings, p.settingsWarnings(ctx)...)
 	}
 	plan.Run = func(ctx context.Context) (Promotion, error) {
 		defer p.disconnect()
