@@ -52,7 +52,7 @@ var differences = []struct {
 	ours, theirs *regexp.Regexp
 	why          string
 }{
-	{regexp.MustCompile(`^HELLO `), regexp.MustCompile(`7\.2`), regexp.MustCompile(`7\.`), "the version; ids of connections"},
+	{regexp.MustCompile(`^HELLO `), regexp.MustCompile(`7\.4`), regexp.MustCompile(`7\.`), "the version; ids of connections"},
 	{regexp.MustCompile(`^WAIT 0 0$`), regexp.MustCompile(`^:[12]\r`), regexp.MustCompile(`^:0\r`), "the shard behind the endpoint has replicas"},
 	{regexp.MustCompile(`^HSCAN .*NOVALUES|^ZSCAN .*NOSCORES`), regexp.MustCompile(``), regexp.MustCompile(`syntax error`), "of 7.4 and Valkey 8.1"},
 	{regexp.MustCompile(`^BITCOUNT \S+ \S+$`), regexp.MustCompile(``), regexp.MustCompile(`syntax error`), "a start without an end, of Valkey 8"},
