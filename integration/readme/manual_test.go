@@ -124,9 +124,9 @@ func TestOnlyUpgradeAndFormatsNameReleases(t *testing.T) {
 	pages, err := fs.Glob(repository, "docs/*/*.md")
 	require.NoError(t, err)
 	for _, page := range append(pages, "README.md", "CONTRIBUTING.md") {
-		if page != "docs/guide/upgrade.md" && page != "docs/internals/formats.md" && page != "docs/reference/metrics.md" {
+		if !strings.Contains(page, "/upgrade") && page != "docs/internals/formats.md" && page != "docs/reference/metrics.md" {
 			text := regexp.MustCompile("(?s)```console\n.*?```").ReplaceAllString(read(t, page), "")
-			assert.Empty(t, captures(`[^\d.](0\.[1-9]\.0)\b`, text), "%s names a release; use the upgrade page", page)
+			assert.Empty(t, captures(`[^\d.](0\.[1-9]\.0)\b`, text), "%s names a release; use the upgrade notes", page)
 		}
 	}
 }
