@@ -171,6 +171,9 @@ func restoreCommand(t *terminal) *cobra.Command {
 			if done.Evicted > 0 {
 				fmt.Fprintf(t.err, "[WARNING] the nodes evicted %d keys to stay under maxmemory\n", done.Evicted)
 			}
+			if err == nil && !o.LostSlots.Empty() && done.Keys == 0 {
+				fmt.Fprintln(t.err, "[WARNING] no key was added; check that the backup is from before the loss")
+			}
 			switch {
 			case err != nil:
 			case v.json:

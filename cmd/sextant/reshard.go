@@ -56,6 +56,7 @@ func (v *moveVerb) moveOptions() admin.MoveOptions {
 
 // run executes a reshard or rebalance and prints the result.
 func (v *moveVerb) run(t *terminal, plan func(context.Context, admin.Options) (*admin.Plan[admin.Moved], error)) error {
+	v.interruptible = true
 	moved, err := execute(t, &v.verb, plan)
 	if err != nil {
 		return err

@@ -88,6 +88,9 @@ func Backup(ctx context.Context, opts session.Options, addr, dir string, o Backu
 	_, info, err := Take(ctx, s, c, w, o)
 	if err != nil {
 		w.Discard(ctx)
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return info, session.Errorf("No backup was written. Repeat the command.", "%v", err)
+		}
 		return info, session.Errorf("No backup was written. "+backupAdvice(err), "%v", err)
 	}
 	info.Path, info.Warnings = at.Path, append(info.Warnings, MarkBackup(ctx, c, info.Time)...)
@@ -116,7 +119,8 @@ func backupAdvice(err error) string {
 	return "See sextant cluster check and the logs of the nodes."
 }
 
-const DirectoryAdvice = "Name a new or empty directory that you can write to. For a bucket, check the AWS_* variables."
+const DirectoryAdvice = "Name a new or empty directory that you can write to; a killed backup leaves files that you can delete. " +
+	"For a bucket, check the AWS_* variables."
 
 // PreviewBackup describes what Backup would do, without pausing writes or creating a file.
 func PreviewBackup(ctx context.Context, opts session.Options, addr, dir string, o BackupOptions) (steps []string, err error) {

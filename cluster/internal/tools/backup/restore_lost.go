@@ -7,6 +7,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 )
 
+const lostSlotsArchiveAdvice = "Restore the last time before the loss into a spare cluster, back that cluster up, and name the backup. " +
+	"Later times and bases lack the lost keys. " + timesAdvice
+
 // refills reports whether the restore only adds the missing keys of LostSlots.
 func (o RestoreOptions) refills() bool { return !o.LostSlots.Empty() }
 
@@ -15,8 +18,7 @@ func (o RestoreOptions) checkRefill() error {
 	switch {
 	case !o.refills():
 	case o.Latest || !o.Time.IsZero():
-		return session.Errorf("Restore that time into a spare cluster, back that cluster up, and name the backup. Or name one base of the archive.",
-			"--lost-slots cannot be combined with --time")
+		return session.Errorf(lostSlotsArchiveAdvice, "--lost-slots cannot be combined with --time")
 	case o.Flush || o.Replace || o.ReplaceUsers || o.Settings || o.Once:
 		return session.Errorf("", "--lost-slots cannot be combined with --flush, --replace, --replace-users, --settings or --once")
 	}

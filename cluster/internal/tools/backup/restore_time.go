@@ -86,7 +86,11 @@ func openSource(ctx context.Context, s *session.Session, path string, o RestoreO
 		tick = archive.Latest
 	} else if o.Time.IsZero() {
 		if log.Exists(ctx) {
-			return nil, nil, BackupInfo{}, session.Errorf("Add --time with a time or with latest. "+timesAdvice, "%s is a continuous archive", path)
+			advice := "Add --time with a time or with latest. " + timesAdvice
+			if o.refills() {
+				advice = lostSlotsArchiveAdvice
+			}
+			return nil, nil, BackupInfo{}, session.Errorf(advice, "%s is a continuous archive", path)
 		}
 		contents, info, err := openBackup(ctx, s, path, o.AllowPartial)
 		return nil, contents, info, err
