@@ -117,7 +117,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.shared.groups, c.shared.feed, c.shared.standby, c.shared.tickets = c.groups, c.feed, c.standby, c.tickets
 	c.transfers = c.newTransfers(dialer)
 	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
-	c.shape = newReconciler(c.formation, c.shared, c.transfers, dialer)
+	c.shape = newReconciler(c.formation, c.markers, c.shared, c.transfers, dialer)
 	c.formation.admit = c.shape.AdmitReplica
 	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.spawn)
 

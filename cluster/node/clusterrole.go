@@ -81,7 +81,7 @@ func (c *clusterMode) localReport() core.Local {
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || c.repl.Flushed(),
 		}
 		l.UnmarkedFiles, l.Attached = c.markers.unmarkedFiles(), st.Attached
-		if l.Cache = isCache(c.cfg.Now()); l.Cache {
+		if l.Cache = c.markers.runsAsCache(); l.Cache {
 			l.FilesEnd = c.markers.cacheFilesEnd(l.Marker)
 		}
 		groups, transit := c.store.GroupsEpoch(), c.ledger.Transit().Slots()

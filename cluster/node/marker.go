@@ -36,6 +36,7 @@ type markers struct {
 	peeking sync.Mutex // held while filesChanged reads the files; taken before the AOF's locks
 	// filesEnd is where the files ended at the start or at the last filesChanged, or nil. Written by New, then under peeking.
 	filesEnd atomic.Pointer[shard.Position]
+	hadAOF   atomic.Bool // set when the AOF is switched on; a restart may load it even after CONFIG SET appendonly no
 }
 
 // append performs shard.TaskMark.
@@ -117,6 +118,12 @@ func (m *markers) unmarkedFiles() bool {
 
 // isCache reports whether a node has neither save points nor an AOF.
 func isCache(v *Values) bool { return len(v.Save) == 0 && !v.AppendOnly }
+
+// runsAsCache reports whether the node has no save points, and this process has never had an AOF.
+func (m *markers) runsAsCache() bool { return isCache(m.config()) && !m.hadAOF.Load() }
+
+// fileless reports whether the node runs as a cache, and has not been told to save either.
+func (m *markers) fileless() bool { return m.runsAsCache() && m.files.Saver.Info().Saves == 0 }
 
 // cacheFilesEnd returns core.Local.FilesEnd for a node whose last marker is current.
 func (m *markers) cacheFilesEnd(current bus.ShardMarker) bus.Position {

@@ -175,6 +175,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.buildPersistence()
 	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
 	n.markers.filesEnd.Store(n.boot.Files)
+	n.markers.hadAOF.Store(v.AppendOnly)
 	n.shard = newShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
 	n.search = newSearch(n)

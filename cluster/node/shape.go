@@ -12,10 +12,10 @@ import (
 )
 
 // newReconciler builds the component that keeps the cluster's shape after f has formed it.
-func newReconciler(f *formationDriver, shared *sharedState, transfers *transfer.Engine, dialer memberDialer) *reconcile.Reconciler {
+func newReconciler(f *formationDriver, markers *markers, shared *sharedState, transfers *transfer.Engine, dialer memberDialer) *reconcile.Reconciler {
 	return reconcile.New(reconcile.Deps{
 		Spawn: f.spawn, Shared: shared.replica.Load, Submit: f.submit, Export: transfers.Export, Dial: dialer.dialMember,
-		SlotBytes: transfers.SlotBytes, PinnedBytes: transfers.PinnedBytes, Shed: transfers.Shed, Approval: shared.approval,
+		SlotBytes: transfers.SlotBytes, PinnedBytes: transfers.PinnedBytes, Shed: transfers.Shed, Fileless: markers.fileless, Approval: shared.approval,
 		View: func() *topology.View { return f.agent.View() }, // the agent is opened later
 		Listen: func(e reconcile.Event) {
 			if step := zap.String("step", e.Step); e.Err != nil {
@@ -28,7 +28,7 @@ func newReconciler(f *formationDriver, shared *sharedState, transfers *transfer.
 			v, state := f.cfg.Now(), f.status().State
 			return reconcile.Local{
 				Seeded: seeded(v), NodeTimeout: nodeTimeout(v), MaxMemory: v.MaxMemory, Compresses: v.ValueCompression,
-				Cache: isCache(v), Policy: v.MaxMemoryPolicy,
+				Policy:   v.MaxMemoryPolicy,
 				Settings: shape.Settings{Replicas: int(v.ClusterReplicas), ReplicaMigration: v.ClusterAllowReplicaMigration},
 				Placed:   (state == formation.Member || state == formation.Syncing) && f.shard.State().Phase != shard.Stopping,
 			}

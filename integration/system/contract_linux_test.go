@@ -176,7 +176,10 @@ func (w *world) mayTear(q *request) bool {
 					return true
 				}
 				for _, primary := range group {
-					lacks := func(n *node) bool { return w.givesUpPrimary(c, n, primary) && !c.of[n].kept(q.keys[i]) }
+					lacks := func(n *node) bool {
+						return w.givesUpPrimary(c, n, primary) && c.of[primary].mayHaveHeld(q, q.keys[i]) &&
+							!c.of[n].kept(q.keys[i]) && w.mayLack(c, n, primary, q)
+					}
 					if q.sent.Before(c.at) && slices.ContainsFunc(except(group, primary), lacks) {
 						return true
 					}

@@ -74,6 +74,21 @@ func TestStoppingCacheShedsOnlyWhatDoesNotFit(t *testing.T) {
 	}
 }
 
+func TestShardHasNoFilesOnlyIfEveryNodeSaysSo(t *testing.T) {
+	m := filled(t, "ab bc ca", 100)
+	announce := func(i int, a Activity) bool {
+		v := *m.v
+		v.Self = v.Nodes[i].ID
+		m.edit(Announce(&v, a))
+		return m.plan().Record.HasNoFiles(m.v, v.Nodes[i].Shard)
+	}
+	fileless := Activity{Stopping: true, Fileless: true}
+	require.False(t, announce(4, fileless), "the replica has not announced a stop")
+	require.False(t, announce(5, Activity{Stopping: true}), "the replica has files")
+	require.True(t, announce(5, fileless))
+	require.False(t, announce(5, Activity{}), "the replica has restarted")
+}
+
 func TestUndersizedNodeGetsNoShard(t *testing.T) {
 	withSmall := func(shards string, percent int64, small int) *model {
 		m := filled(t, shards, percent)

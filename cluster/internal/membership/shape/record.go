@@ -64,6 +64,8 @@ type Record struct {
 	Unfit    []string `json:"unfit,omitempty"`    // IDs of the stopping shards that do not fit into the others
 	// Undersized has "node ID/shard ID" for each node that has lacked the memory for a shard, since the last declaration or stop.
 	Undersized []string `json:"undersized,omitempty"`
+	// Fileless has those of Stopping that keep no data files. It outlasts their processes, which may end before their shard has moved.
+	Fileless []string `json:"fileless,omitempty"`
 	// Dropped counts, for each stopping node, the keys that its shard has dropped because they did not fit.
 	Dropped map[string]int64 `json:"dropped,omitempty"`
 	// FailedEvacuations counts the consecutive steps that could not move the slots of a stopping shard.
@@ -175,7 +177,7 @@ func Hold(self bus.NodeID, version uint64) Edit {
 }
 
 // Activity is what a process is doing. The record repeats it for the other nodes.
-type Activity struct{ Stopping, Holding, Stepping bool }
+type Activity struct{ Stopping, Holding, Stepping, Fileless bool }
 
 func (r *Record) staleLock(self string, a Activity) bool {
 	return r.Holder == self && (r.Manual && !a.Holding || !r.Manual && !a.Stepping)
@@ -183,7 +185,14 @@ func (r *Record) staleLock(self string, a Activity) bool {
 
 // Shows reports whether the record agrees with a node's activity.
 func (r *Record) Shows(self bus.NodeID, a Activity) bool {
-	return !r.staleLock(self.String(), a) && slices.Contains(r.Stopping, self.String()) == a.Stopping
+	return !r.staleLock(self.String(), a) && slices.Contains(r.Stopping, self.String()) == a.Stopping &&
+		slices.Contains(r.Fileless, self.String()) == (a.Stopping && a.Fileless)
+}
+
+// HasNoFiles reports whether every node of a shard has announced a stop without data files. Any other node may have files, even if
+// it is down.
+func (r *Record) HasNoFiles(v *topology.View, shard bus.ShardID) bool {
+	return !slices.ContainsFunc(v.Nodes, func(n topology.Node) bool { return n.Shard == shard && !slices.Contains(r.Fileless, n.ID.String()) })
 }
 
 // Announce makes the record agree with this node's activity. It thereby removes what an earlier process has left.
@@ -194,6 +203,10 @@ func Announce(v *topology.View, a Activity) Edit {
 			r.Holder, r.Manual = "", false
 		}
 		r.Stopping = slices.DeleteFunc(r.Stopping, func(id string) bool { return id == self || find(v, id) == nil })
+		r.Fileless = slices.DeleteFunc(r.Fileless, func(id string) bool { return !slices.Contains(r.Stopping, id) })
+		if a.Stopping && a.Fileless {
+			r.Fileless = append(r.Fileless, self)
+		}
 		maps.DeleteFunc(r.Dropped, func(id string, _ int64) bool { return id == self && !a.Stopping || find(v, id) == nil })
 		if len(r.Stopping) == 0 {
 			r.FailedEvacuations = 0

@@ -60,35 +60,15 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 	if refusal == nil || !s.Evacuates() {
 		return fitted, refusal
 	}
-	if cache, err := r.isCache(ctx, v); !cache {
-		return s, cmp.Or(err, refusal)
+	local, p := r.deps.Local(), r.plan()
+	if p == nil || !r.deps.Fileless() || local.Policy == store.NoEviction || !p.Record.HasNoFiles(v, s.Actor.Shard) {
+		return s, refusal
 	}
-	pinned, err := r.deps.PinnedBytes(ctx, &owned, compresses, r.deps.Local().Policy)
+	pinned, err := r.deps.PinnedBytes(ctx, &owned, compresses, local.Policy)
 	if err != nil {
 		return s, err
 	}
 	return s.FitCache(size, func(x slot.Slot) int64 { return pinned[x] }, room)
-}
-
-// isCache reports whether this node evicts keys, and no running copy of its shard has save points or an AOF.
-func (r *Reconciler) isCache(ctx context.Context, v *topology.View) (bool, error) {
-	if local := r.deps.Local(); !local.Cache || local.Policy == store.NoEviction {
-		return false, nil
-	}
-	for i := range v.Nodes {
-		n := &v.Nodes[i]
-		if n.Myself || n.Shard != v.Nodes[v.Me].Shard || n.Health != topology.Online || !n.Linked {
-			continue
-		}
-		info, err := r.readInfo(ctx, n)
-		if err != nil {
-			return false, fmt.Errorf("reading the settings of node %s: %w", n.ID.Short(), err)
-		}
-		if save, reported := info["save"]; !reported || save != "" || info["appendonly"] != "no" {
-			return false, nil
-		}
-	}
-	return true, nil
 }
 
 // admit fails if the step gives this node a shard that exceeds its maxmemory. A replica ignores that limit until it is promoted.

@@ -36,7 +36,6 @@ type Local struct {
 	NodeTimeout time.Duration
 	MaxMemory   int64
 	Compresses  bool // value-compression
-	Cache       bool // it has neither save points nor an AOF
 	Policy      store.Policy
 }
 
@@ -64,6 +63,8 @@ type Deps struct {
 	SlotBytes func(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error)
 	// PinnedBytes is SlotBytes for the keys that the policy must not evict.
 	PinnedBytes func(ctx context.Context, slots *slot.Set, compresses bool, policy store.Policy) ([]int64, error)
+	// Fileless reports whether the node has no save points, and has written neither an AOF nor a snapshot.
+	Fileless func() bool
 	// Shed evicts the other keys of slots, and returns their number.
 	Shed func(ctx context.Context, slots *slot.Set, policy store.Policy) (int64, error)
 }
@@ -117,7 +118,9 @@ func (r *Reconciler) plan() *shape.Plan {
 
 func (r *Reconciler) activity() shape.Activity {
 	now := r.now()
-	return shape.Activity{Stopping: now < r.stoppingUntil.Load(), Holding: now < r.holdingUntil.Load(), Stepping: r.stepping.Load()}
+	a := shape.Activity{Stopping: now < r.stoppingUntil.Load(), Holding: now < r.holdingUntil.Load(), Stepping: r.stepping.Load()}
+	a.Fileless = a.Stopping && r.deps.Fileless()
+	return a
 }
 
 // announce is a shape.Edit. It reads the activity when it is applied, so that it cannot undo a later announcement.

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestNodeThatHasWrittenFilesIsNotFileless(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "save", "", "appendonly", "yes")
+	require.Equal(t, "OK", n.dial().do("CONFIG", "SET", "appendonly", "no"))
+	require.False(t, n.markers.runsAsCache(), "a restart loads the AOF")
+
+	n = serve(t, "save", "")
+	c := n.dial()
+	require.True(t, n.markers.fileless())
+	require.Equal(t, "OK", c.do("SAVE"))
+	require.False(t, n.markers.fileless())
+	require.True(t, n.markers.runsAsCache(), "an election compares the position of the file")
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "appendonly", "yes"))
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "appendonly", "no"))
+	require.False(t, n.markers.runsAsCache())
+}
