@@ -167,7 +167,8 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 		policy := e.in.Limits.Policy()
 		suspended := e.in.Gates.Closed()&(gate.Import|gate.Standby) != 0
 		searched := tries > 2*e.in.Store.Stripes()
-		futile := searched && e.in.Limits.Used()-e.in.Store.UsedBytes() > limit // the held keys could not make room either
+		// Waiting for held keys is futile if they could not make room either.
+		futile := searched && e.in.Limits.Used()-e.in.Store.UsedBytes() > limit
 		if suspended || futile || (tries == 0 || searched) && !e.in.Store.Evictable(policy) { // no search where there is nothing: each call would make it
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
 			if e.in.Recount(); e.in.Limits.Used() <= limit {
