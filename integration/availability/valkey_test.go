@@ -248,7 +248,8 @@ func (s *cacheShard) disturb(replica, primary *proc.Node, fault replicaFault, sl
 		size := 1
 		if fault == breakForBurst {
 			size = 2 << 20
-		} else if fault == breakForSync { // a write beyond each backlog and tail would take longer than a failover
+		}
+		if fault == breakForSync { // a write beyond each backlog and tail would take longer than a failover
 			primary.Do("DEBUG", "CHANGE-REPL-ID")
 		}
 		primary.Do("SET", "{b}missed", strings.Repeat("v", size))
