@@ -94,7 +94,7 @@ func TestFixRecoversALostQuorum(t *testing.T) {
 
 			out := c.ToolFails("fix", entry.Addr())
 			assert.Regexp(t, `(?s)gone for good.*form a new quorum.*nothing was changed`, out)
-			assert.Equal(t, len(surviving) < 3, strings.Contains(out, "KEYS ARE LOST"), out)
+			assert.Equal(t, len(surviving) < 3, strings.Contains(out, "THEY COME BACK EMPTY"), out)
 			out = c.ToolFails("check", entry.Addr())
 			assert.Regexp(t, "lost its quorum; missing voters: .*"+dead[0].ID, out)
 			assert.Contains(t, out, "sextant cluster fix")
