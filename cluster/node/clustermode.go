@@ -95,7 +95,7 @@ type clusterMode struct {
 	failovers stat.Counter // promotions of this node within its shard
 	inDoubt   atomic.Int64 // held replies that were replaced with an error
 
-	reportedGroups uint32 // the store's GroupsEpoch at the last localReport; owned by the agent's loop
+	reportedGroups atomic.Uint32 // the store's GroupsEpoch at the last localReport
 }
 
 // newClusterMode builds the components and opens the cluster state file. It starts no goroutine.

@@ -85,8 +85,7 @@ func (c *clusterMode) localReport() core.Local {
 			l.FilesEnd = c.markers.cacheFilesEnd(l.Marker)
 		}
 		groups, transit := c.store.GroupsEpoch(), c.ledger.Transit().Slots()
-		l.Moving = groups != c.reportedGroups || c.store.HasOtherGroups() || c.store.MovingKeys() || !transit.Empty()
-		c.reportedGroups = groups
+		l.Moving = groups != c.reportedGroups.Swap(groups) || c.store.HasOtherGroups() || c.store.MovingKeys() || !transit.Empty()
 		l.ReplID, _ = bus.ParseNodeID(st.ID)
 		l.ReplID2, _ = bus.ParseNodeID(st.ID2)
 		l.InSync, l.Caught, l.Late = c.repl.InSync()

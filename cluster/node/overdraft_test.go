@@ -15,7 +15,8 @@ import (
 func TestLargeWriteDoesNotWaitForSlowReadersOfWriteReplies(t *testing.T) {
 	t.Parallel()
 	const replyBytes, chunkBytes = 20 << 20, 64 << 10
-	n := serve(t, "maxmemory", "64mb", "maxmemory-policy", "allkeys-lru")
+	// In this process, the heap of the other tests would count toward maxmemory.
+	n := launch(t, t.TempDir(), "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru")
 	c := n.dial()
 	for i := range 700 {
 		require.Equal(t, "OK", c.do("SET", strconv.Itoa(i), strings.Repeat("v", 100_000)))
