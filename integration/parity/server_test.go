@@ -24,6 +24,7 @@ type server struct {
 	addr     string
 	nodes    []*proc.Node
 	sessions []*session // one for each actor of the mix
+	redis    bool
 }
 
 func directives(m *mix, policy string) []string {
@@ -33,7 +34,7 @@ func directives(m *mix, policy string) []string {
 func startRedis(t *testing.T, program string, m *mix) *server {
 	policy := strings.Replace(m.policy, "adaptive", "lru", 1)
 	n := proc.NewNodeOf(t, program, directives(m, policy)...).Start()
-	return load(t, &server{mix: m, addr: n.Addr(), nodes: []*proc.Node{n}})
+	return load(t, &server{mix: m, addr: n.Addr(), nodes: []*proc.Node{n}, redis: true})
 }
 
 func startSextant(t *testing.T, program string, m *mix) *server {
@@ -65,7 +66,10 @@ func load(t *testing.T, s *server) *server {
 		s.fill(t)
 	}
 	for commands := range slices.Chunk(s.mix.data, 500) {
-		for _, reply := range proc.Send(s.addr, client.Options{}, commands...) {
+		for i, reply := range proc.Send(s.addr, client.Options{}, commands...) {
+			if s.redis && strings.HasPrefix(proc.Text(reply), "-OOM") { // a full Redis rarely refuses a write although it can evict
+				reply = proc.Send(s.addr, client.Options{}, commands[i])[0]
+			}
 			require.NoError(t, reply.Err(), "loading %s", s.nodes[0].Program)
 		}
 	}
