@@ -196,7 +196,7 @@ func (t *Txn) eachHeld(f func(*stripe)) {
 
 // Extend takes the stripe of one more slot into the open Txn, out of order. It waits for it until giveUp says so, and then
 // reports false. Two that do so at once can lock each other out: giveUp must see to that. Of all others nobody keeps
-// stripes while he waits for more, as long as somebody extends; see lock.
+// stripes while he waits for more, as long as somebody extends; see lock. With a nil giveUp it blocks until it has the stripe.
 func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 	if t.Holds(sl) {
 		return true
@@ -206,6 +206,10 @@ func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 		t.s.extending.Add(1)
 		defer t.s.extending.Add(-1)
 		for !mu.TryLock() {
+			if giveUp == nil {
+				mu.Lock()
+				break
+			}
 			if giveUp() {
 				return false
 			}

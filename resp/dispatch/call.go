@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -124,8 +125,8 @@ func (w *worker) settleExpired(base, events int) {
 // after does what must wait until the stripes are unlocked.
 func (w *worker) after() {
 	w.ctx.Unlocked()
-	if w.waits.Load() { // see ExcludeScripts
-		w.waits.Store(false)
+	if w.token.blocking { // see ExcludeScripts
+		w.endBlocking()
 	}
 	if t := w.waker.Parked(); t != nil {
 		if w.waker.StartParked(); t.ForData() {
@@ -141,6 +142,9 @@ func (w *worker) Call(c *command.Ctx, cmd *command.Command, argv [][]byte) {
 			w.refuse(w.client, cmd, err, err)
 			return
 		}
+	}
+	if w.token.held == scripts.Exclusive && (cmd.Channels == command.PublishesTo || w.d.events.Wants() != 0) {
+		w.d.scripts.SetExposed(true)
 	}
 	outer, outerArgv, quiet, err := c.Cmd, c.Argv, c.Quiet(), c.Err
 	c.Nested++

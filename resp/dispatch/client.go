@@ -45,6 +45,8 @@ type client struct {
 	denied    bool           // protected mode applies while it has no user
 	cost      cost           // as last published
 
+	lockWaited bool // its request has yielded to a script, and counts in Stats.LockWaits
+
 	job      *job                // the command that it is suspended for
 	prepared command.Preparation // for the call that is being repeated
 
@@ -170,6 +172,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 // BeforeWrite implements server.Handler.
 func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 	w := d.workers[l.Index()]
+	w.passToken()
 	w.tally()
 	if w.inner != nil {
 		w.inner.tally()

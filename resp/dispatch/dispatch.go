@@ -142,6 +142,8 @@ type Stats struct {
 	Links            stat.Level   // connections over which endpoints forward to this node
 	MultiSlotScripts stat.Counter // scripts of endpoint clients that need one shard to own all slots
 
+	LockWaits stat.Counter // lock_waits
+
 	Jobs         stat.Level // long_command_clients
 	Watching     stat.Level // watching_clients
 	BlockedBytes stat.Level // mem_clients_blocked

@@ -2,12 +2,23 @@ package dispatch
 
 import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 )
 
 // SomeoneWaits reports whether a loop's worker waits for stripes.
-func (d *Dispatcher) SomeoneWaits() bool { return d.anyLoopWaits() }
+func (d *Dispatcher) SomeoneWaits() bool {
+	t, script := &d.scripts.Token, &scripts.Waiter{Mode: scripts.Shared}
+	if t.Take(script) {
+		t.Release(scripts.Shared)
+		return false
+	}
+	return true
+}
+
+// ScriptsQueue reports whether a worker is in the queue of the script token.
+func (d *Dispatcher) ScriptsQueue() bool { return d.scripts.Token.Queued() }
 
 // Scripts is how many scripts run or are about to.
 func (d *Dispatcher) Scripts() int64 { return d.scripts.Running() }

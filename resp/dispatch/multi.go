@@ -92,8 +92,5 @@ func (w *worker) execFlags(c *client, f command.Flags) command.Flags {
 		f |= queued & (command.Write | command.DenyOOM | command.MayReplicate | command.WholeDB | command.RunsScript | command.NewFormat)
 		f &= queued | ^(command.Stale | command.Loading)
 	}
-	if f&command.RunsScript != 0 && w.d.router == nil && len(w.d.workers) > 1 {
-		f |= command.WholeDB // a script inside a transaction cannot restart with more stripes
-	}
 	return f
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -18,7 +19,7 @@ const (
 	yielded                          // a script holds its stripes or eviction has to wait, so the event loop repeats it in the next round
 	reroute                          // the routes changed before it had its stripes
 	restart                          // it has had no effect, and starts again at admission
-	restartLockingAll                // the same for a script that needs all stripes
+	restartLockingAll                // the same for a script that needs stripes beyond those of its keys
 	rehash                           // the same after a change of the key groups
 )
 
@@ -55,10 +56,14 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		w.redirect(c, cmd, err)
 		return answered
 	}
-	if flags&command.RunsScript != 0 {
-		w.d.scripts.Begin(!w.within)
-		defer w.d.scripts.End()
-		flags = w.scriptLockFlags(c, flags, gates)
+	if flags&(command.RunsScript|command.Queued) != 0 {
+		var mode scripts.Mode
+		if mode, flags = w.planScript(c, flags, gates); mode != 0 {
+			if !w.takeToken(mode) {
+				return w.lockFailed(c, cmd)
+			}
+			defer w.releaseToken()
+		}
 	}
 
 	result := reroute
@@ -76,6 +81,7 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	if result != proceed {
 		return result
 	}
+	c.lockWaited = false
 	// This check under the stripes guarantees that no command that a gate excludes runs after the gate's Fence.
 	if w.d.gates.Closed() != gates && c.policy.checked {
 		return w.unlock(restart)

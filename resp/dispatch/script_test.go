@@ -27,7 +27,7 @@ func TestScriptBeginsBehindThoseWhoWaitAlready(t *testing.T) {
 	reader.send("MGET " + low + " " + high) // waits for the stripe of low, and does not hold that of high yet
 	require.Eventually(t, r.d.SomeoneWaits, time.Minute, time.Millisecond)
 	runner.send("RUNSTALL " + high)
-	require.Eventually(t, func() bool { return r.d.Scripts() == 1 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return r.d.ScriptsQueue() || r.d.Scripts() == 1 }, time.Minute, time.Millisecond)
 	var end chan func()
 	select {
 	case end = <-r.stall:

@@ -203,7 +203,7 @@ func (x *Executor) End() {
 	w.conclude()
 	if x.scripts {
 		x.scripts = false
-		w.d.scripts.End()
+		w.releaseToken()
 	}
 	w.ctx.Unlocked()
 	w.tally()

@@ -3,12 +3,11 @@ package dispatch
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -47,13 +46,11 @@ func (x *Executor) TimedOut() bool { return x.script.Stopped }
 
 // BeginScripts is Begin for commands that include a script. Event loops then serve other clients instead of waiting for the stripes.
 func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
-	d := x.w.d
 	x.scripts = true
-	d.scripts.Begin(true)
-	for x.Begin(nowMs, slots); d.anyLoopWaits(); x.Begin(nowMs, slots) {
-		x.w.txn.End()
-		time.Sleep(calls.MinBackoff) // the loop does not signal that it has its stripes
-	}
+	x.w.d.scripts.NoteScript()
+	x.w.pollToken(scripts.Shared, func() bool { return false })
+	x.w.token.held = scripts.Shared
+	x.Begin(nowMs, slots)
 }
 
 // WithoutScripts runs f on the event loop of c and delays new scripts meanwhile, so that f may wait for stripes. It returns false
@@ -71,10 +68,10 @@ func WithoutScripts(c *command.Ctx, f func()) bool {
 	if d.limits.Over() { // each Executor.Admit in f would evict until its time limit
 		return false
 	}
-	if !d.scripts.Quiet(w.mono) || !w.noScript(0) {
+	if !d.scripts.Quiet(w.mono) || !w.beginBlocking() {
 		return false
 	}
-	defer w.waits.Store(false)
+	defer w.endBlocking()
 	f()
 	return true
 }

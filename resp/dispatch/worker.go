@@ -75,13 +75,14 @@ type worker struct {
 	done      tally
 	commands  atomic.Int64 // calls run; written by the owner, read by anyone
 	need      int64        // what the reply being given waits for; 0: nothing. See Commit
-	waits     atomic.Bool  // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
 	unshipped bool         // it may have appended to the journal since BeforeWrite
 	warmer    store.Warmer
 	prefetch  prefetcher
-	mustYield bool             // set by awaitLock for lockFailed
-	spunAt    int64            // mono of the last round in which spinning for a stripe failed
-	known     []store.KnownKey // the leading keys of the call, from foresee or in hashed
+	token     tokenState
+	wakeLoop  atomic.Pointer[server.Loop] // loop, for those who wake it; written by the owner
+	retry     lockRetry                   // set by a failed lock for lockFailed
+	spunAt    int64                       // mono of the last round in which spinning for a stripe failed
+	known     []store.KnownKey            // the leading keys of the call, from foresee or in hashed
 	hashed    [hashedKeys]store.KnownKey
 	random    rand.PCG // chooses the stripe of RANDOMKEY
 }
@@ -107,6 +108,7 @@ func newWorker(d *Dispatcher, index int, within bool) *worker {
 	w.evictor = d.housekeeping.NewEvictor(keeperHost{w})
 	w.waker = d.blocked.NewWaker(wakeHost{w}, &w.txn, d.clock)
 	w.scripts = d.newScriptRunner(w)
+	w.token = newTokenState(w)
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
 	return w

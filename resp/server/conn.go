@@ -65,10 +65,11 @@ type Conn struct {
 	afterReply  error  // set: close for this reason once everything is sent; no more input is executed
 	gone        bool   // Closed was called, or is being called
 	detached    bool
-	inTurn      bool   // commands of this connection are being executed further up the stack
-	inDo        bool   // so is a function given to Do: a call that was set aside may be run again there
-	yielded     bool   // the running command called Yield
-	dirty       bool   // in loop.dirty
+	inTurn      bool // commands of this connection are being executed further up the stack
+	inDo        bool // so is a function given to Do: a call that was set aside may be run again there
+	yielded     bool // the running command called Yield
+	dirty       bool // in loop.dirty
+	yield       yieldState
 	ready       bool   // in loop.ready: input waits that may hold whole requests
 	holding     bool   // in loop.holding
 	heldBack    bool   // paused because of too many holds

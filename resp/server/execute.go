@@ -160,10 +160,8 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 		}
 		l.Request = nil
 		if c.yielded {
-			if c.yielded, used = false, start; c.paused == 0 {
-				l.yields = true
-				l.makeReady(c)
-			}
+			c.yielded, used = false, start
+			l.queueYielded(c)
 			break
 		}
 		l.commands++
@@ -211,6 +209,7 @@ func (l *Loop) makeReady(c *Conn) {
 
 // serveReady gives a turn to the connections that have buffered input.
 func (l *Loop) serveReady() {
+	l.yields.polling, l.yields.awaitingWake = 0, 0
 	if len(l.ready) == 0 {
 		return
 	}
@@ -221,10 +220,9 @@ func (l *Loop) serveReady() {
 			l.ready = append(l.ready, c) // see Interlude
 			continue
 		}
-		c.ready = false
-		if c.Closing() || c.paused > 0 {
-			continue
+		if c.ready, c.yield.retrying = false, false; !c.Closing() && c.paused == 0 {
+			l.processInput(c, c.in, 0, nil)
 		}
-		l.processInput(c, c.in, 0, nil)
+		c.unmute()
 	}
 }

@@ -20,6 +20,7 @@ type pendingRead struct {
 // readable reads from c at most once per round, so that requests are answered before a following EOF is seen. executeGroup
 // runs the requests.
 func (l *Loop) readable(c *Conn) {
+	c.muteIfRetrying()
 	if c.gone || c.closeWhy != nil || c.ready || c.throttled || c.awaitsInput || c.halfClose || c.readIn == l.rounds || c.busy() {
 		return // buffered input runs first, and the poller reports the socket again; for busy, see Interlude
 	}
@@ -98,7 +99,8 @@ func (l *Loop) serveStream(c *Conn, s inward) {
 // requeueIfReadable schedules c again if its socket has buffered input. It does so once per round: each mailbox entry
 // schedules its own successor, so duplicates would accumulate while c is not read.
 func (l *Loop) requeueIfReadable(c *Conn, s inward) {
-	if readable, _ := s.state(); readable && c.closeWhy == nil && !c.gone && !c.throttled && !c.awaitsInput && !c.halfClose && c.requeuedIn != l.rounds {
+	if readable, _ := s.state(); readable && c.closeWhy == nil && !c.gone && !c.throttled && !c.awaitsInput && !c.halfClose && !c.yield.muted &&
+		c.requeuedIn != l.rounds {
 		c.requeuedIn = l.rounds
 		l.wakeFor(c)
 	}

@@ -49,7 +49,7 @@ type Loop struct {
 	roundBegan  int64 // in Mono
 	alarm       int64 // pending alarm in Mono, or 0
 	again       bool  // see Again
-	yields      bool  // a request has yielded in this round
+	yields      yieldCounts
 	stopping    bool
 	mailSpare   mail // swapped with the mailbox's lists
 	mailPending bool // Interlude left mail in the mailbox
@@ -151,7 +151,7 @@ func (l *Loop) run() {
 // hasWork reports whether the loop needs another round even without an event. The poller may have consumed the event of a
 // wake that came after takeWake.
 func (l *Loop) hasWork() bool {
-	return len(l.ready) > 0 || len(l.toClose) > 0 || l.mailPending || l.again || l.poll.woken.Load()
+	return len(l.ready) > l.yields.resting || len(l.toClose) > 0 || l.mailPending || l.again || l.poll.woken.Load()
 }
 
 func (l *Loop) round() {

@@ -16,7 +16,7 @@ func (c *Conn) Unthrottle() {
 }
 
 func (c *Conn) resumeReading() {
-	if c.throttled || c.awaitsInput || c.halfClose {
+	if c.throttled || c.awaitsInput || c.halfClose || c.yield.muted {
 		return
 	}
 	c.watchReadable(true)

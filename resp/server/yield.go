@@ -2,8 +2,25 @@ package server
 
 import "time"
 
-// yieldRest is how long a loop sleeps after a round in which every request yielded.
-const yieldRest = 20 * time.Microsecond
+// A loop that has only yielded requests waits in the poller. The time doubles between these bounds while none of them can run.
+const (
+	minYieldRest = int64(20 * time.Microsecond)
+	maxYieldRest = int64(time.Millisecond)
+)
+
+// yieldState is the state of a connection whose next request cannot run yet. Owned by the loop.
+type yieldState struct {
+	expectsWake bool // the running request has called YieldUntilWoken
+	retrying    bool // it is in Loop.ready because its request has yielded
+	muted       bool // the poller ignores its input, which would end every wait
+}
+
+// yieldCounts describes the yielded requests in Loop.ready. Owned by the loop.
+type yieldCounts struct {
+	polling, awaitingWake int   // since serveReady began
+	resting               int   // those that do not call for another round
+	rest                  int64 // the last wait in ns, or 0 if a request has run since
+}
 
 // Yield puts the running request back into the connection's input and ends its turn. The next round passes the request to the
 // handler again. Unlike Pause, it stops reading, so the request still runs if the client disconnects.
@@ -14,10 +31,55 @@ func (c *Conn) Yield() {
 	c.lastMs.Store(c.loop.NowMs) // a client that waits for its reply is not idle
 }
 
-// restAfterYields keeps the loop from spinning while it has only requests that cannot run yet.
-func (l *Loop) restAfterYields(executed int64) {
-	if l.yields && executed == 0 {
-		time.Sleep(yieldRest)
+// YieldUntilWoken is Yield for a handler that calls Post when the request may be able to run. Without that call, the loop retries it
+// after a millisecond.
+func (c *Conn) YieldUntilWoken() {
+	c.Yield()
+	c.yield.expectsWake = true
+}
+
+// queueYielded schedules the retry of a request that has yielded.
+func (l *Loop) queueYielded(c *Conn) {
+	expectsWake := c.yield.expectsWake
+	if c.yield.expectsWake = false; c.paused > 0 || c.ready {
+		return
 	}
-	l.yields = false
+	if expectsWake {
+		l.yields.awaitingWake++
+	} else {
+		l.yields.polling++
+	}
+	c.yield.retrying = true
+	l.makeReady(c)
+}
+
+// muteIfRetrying stops the reports of input that the loop will not read before the yielded request has run.
+func (c *Conn) muteIfRetrying() {
+	if c.yield.retrying && !c.yield.muted {
+		c.yield.muted = true
+		c.watchReadable(false)
+	}
+}
+
+// unmute undoes muteIfRetrying unless the request has yielded again.
+func (c *Conn) unmute() {
+	if c.yield.muted && !c.yield.retrying {
+		c.yield.muted = false
+		c.resumeReading()
+	}
+}
+
+// restAfterYields lets the loop wait for events while it has only requests that cannot run yet.
+func (l *Loop) restAfterYields(executed int64) {
+	y := &l.yields
+	y.resting = y.awaitingWake
+	if y.polling > 0 && executed == 0 {
+		y.resting += y.polling
+		y.rest = min(max(2*y.rest, minYieldRest), maxYieldRest)
+		l.WakeAt(l.Mono + y.rest)
+		return
+	}
+	if y.rest = 0; y.awaitingWake > 0 {
+		l.WakeAt(l.Mono + maxYieldRest)
+	}
 }

@@ -4,13 +4,12 @@
 //
 // # Locks
 //
-// A script holds the stripes of the keys it declares; one that declares none, or allow-cross-slot-keys, holds all. It may touch
-// keys it did not declare: alone any, in a cluster (without shebang line) any of its node. It takes their stripes when it does
-// so, and comes with all from its next run on. What lies on other nodes is refused with Redis' texts.
+// A script holds the stripes of the keys it declares. It may touch other keys: on a standalone node any, and in a cluster
+// (without a shebang line) any of its node. It takes their stripes when it does so. Keys on other nodes are refused with Redis' texts.
 //
-// Alone with several loops this holds for runs that cannot write. Two that stray can lock each other out; one that has not
-// written is then run again with all stripes, but what one has written cannot be taken back, and Redis knows no error to give
-// it. So runs that may write hold all stripes from the first there, and so do all inside EXEC, which cannot be run again.
+// A script that declares no key, has allow-cross-slot-keys, or has touched other slots before gets the WholeDB flag. The dispatcher
+// then runs no other script beside it. It does the same for each writing script that may use any key, because two such scripts
+// could deadlock after they have written.
 //
 // # Concurrency
 //
@@ -30,8 +29,7 @@ import (
 // Deps are what the family fronts and reads.
 type Deps struct {
 	Engine *lua.Engine
-	// Narrow says that scripts that write too come with the stripes of the keys they declare: in a cluster, and where there
-	// is one loop.
+	// Narrow says that scripts that write too come with the stripes of the keys they declare.
 	Narrow bool
 	// OneLoop says that the node has a single event loop.
 	OneLoop bool

@@ -155,36 +155,43 @@ const (
 // stray takes the stripe of a slot that is not among those of the keys the script declared: alone a script may touch any key,
 // and in a cluster one without shebang line any of this node.
 //
-// With one loop no other script can want what this one has, and what it waits for comes. With several (where only in a cluster
-// scripts that write come with less than all) two could lock each other out: one that has waited too long and has not written is
-// run again with all stripes, one that has gets an error. From its next run on such a script comes with all (EndScript), so
-// that this happens once.
+// An Exclusive script waits as long as it takes, because no other script can want its stripes. Two Shared ones can deadlock. One
+// that has waited too long and has not written is repeated as Exclusive; one that has written, which only a cluster allows, gets an
+// error. Its later runs are Exclusive from the start (see EndScript), so this happens once.
 func (s *Runner) stray(c *command.Ctx, at slot.Slot) bool {
 	if s.txn.Holds(at) {
 		return true
 	}
-	s.strayed = s.in.Loops > 1
-	end := s.in.Monitor.clock() + int64(strayWait)
-	if s.dirty || c.Nested > 0 {
-		end = s.in.Monitor.clock() + int64(strayWaitWrote)
-	}
-	giveUp := func() bool {
-		now := s.in.Monitor.clock()
-		s.in.Monitor.lastSeen.Store(now)
-		return (s.in.Loops > 1 || s.in.Monitor.running.Load() > 1) && now >= end // a cross-shard transaction also runs scripts
+	var giveUp func() bool
+	if !s.alone {
+		s.strayed = s.in.Loops > 1
+		end := s.in.Monitor.clock() + int64(strayWait)
+		if s.dirty || c.Nested > 0 {
+			end = s.in.Monitor.clock() + int64(strayWaitWrote)
+		}
+		giveUp = func() bool {
+			return s.seenAlive() >= end && (s.in.Loops > 1 || s.in.Monitor.Running() > 1) // a cross-shard transaction also runs scripts
+		}
 	}
 	for s.txn.Extend(at, giveUp) {
 		if !s.in.Barrier.MovesKeyIn(func(other slot.Slot) bool { return s.in.Store.Stripe(other) == s.in.Store.Stripe(at) }) {
 			return true
 		}
 		s.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe
-		if giveUp() {
+		if s.seenAlive(); giveUp != nil && giveUp() {
 			break
 		}
 		time.Sleep(calls.MaxBackoff)
 	}
 	s.abandoned = !s.dirty && c.Nested == 0
 	return false
+}
+
+// seenAlive tells the Monitor that the script's loop is not stalled, and returns the time.
+func (s *Runner) seenAlive() int64 {
+	now := s.in.Monitor.clock()
+	s.in.Monitor.lastSeen.Store(now)
+	return now
 }
 
 // scriptRoute says to a script what a client is told by a redirection.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 )
 
@@ -22,7 +21,7 @@ type Monitor struct {
 	limitNs  atomic.Int64 // see SetScriptLimit
 	allowAll atomic.Bool  // see SetScriptsAllowAll
 	stopping atomic.Bool  // see EndScripts
-	starving atomic.Int64 // commands that need all stripes and have long waited for scripts
+	exposed  atomic.Bool  // see Exposed; written by the Exclusive holder of Token
 	lastSeen atomic.Int64 // when a script was last seen running
 
 	begun     atomic.Bool  // a script has begun since the last call of Quiet
@@ -33,9 +32,7 @@ type Monitor struct {
 		slow []*slowScript // oldest first
 	}
 
-	_       [64]byte     // every script writes the next field
-	running atomic.Int64 // commands between Begin and End
-	_       [64]byte
+	Token Token
 }
 
 // NewMonitor returns a Monitor without a time limit. clock returns nanoseconds. onSlow, which may be nil, is told of each slow script.
@@ -43,26 +40,26 @@ func NewMonitor(gates *gate.Word, clock func() int64, onSlow func(name string, m
 	return &Monitor{gates: gates, clock: clock, onSlow: onSlow}
 }
 
-// Begin counts a script before it locks its stripes. With maySleep, it first lets starving commands run, because
-// overlapping scripts never leave all stripes free at once. Those commands give up when a script becomes slow.
-func (m *Monitor) Begin(maySleep bool) {
-	for wait := calls.MinBackoff; maySleep && m.starving.Load() > 0; wait = min(2*wait, calls.MaxBackoff) {
-		time.Sleep(wait) // a command does not signal that it has its stripes
-	}
+// NoteScript records for Quiet that a script begins.
+func (m *Monitor) NoteScript() {
 	if !m.begun.Load() {
 		m.begun.Store(true)
 	}
-	m.running.Add(1)
 }
 
-// End undoes Begin.
-func (m *Monitor) End() { m.running.Add(-1) }
+// Running returns the number of scripts that hold the Token.
+func (m *Monitor) Running() int64 { return m.Token.Scripts() }
 
-// Running returns the number of scripts between Begin and End.
-func (m *Monitor) Running() int64 { return m.running.Load() }
+// Exposed reports whether a client may have received a message from a script that is still running and may lock more stripes. Other
+// requests must then wait for its end, or the client could read a key that the script has yet to write.
+func (m *Monitor) Exposed() bool { return m.exposed.Load() }
 
-// AddStarving changes the number of commands that need all stripes and have long waited for scripts.
-func (m *Monitor) AddStarving(n int64) { m.starving.Add(n) }
+// SetExposed changes Exposed. REQUIRES: the caller holds the Token as Exclusive.
+func (m *Monitor) SetExposed(on bool) {
+	if m.exposed.Load() != on {
+		m.exposed.Store(on)
+	}
+}
 
 // Quiet reports whether no script has begun for about a second. mono is the time in nanoseconds.
 func (m *Monitor) Quiet(mono int64) bool {
@@ -96,7 +93,7 @@ type slowScript struct {
 // ScriptAlive reports whether a script was seen running within the last quarter of a second, so that its loop is not stalled.
 // Any goroutine.
 func (m *Monitor) ScriptAlive() bool {
-	return m.running.Load() > 0 && m.clock()-m.lastSeen.Load() < int64(time.Second/4)
+	return m.Running() > 0 && m.clock()-m.lastSeen.Load() < int64(time.Second/4)
 }
 
 // SetScriptLimit sets busy-reply-threshold: how long a script may run before other clients get BUSY.

@@ -86,7 +86,8 @@ type Runner struct {
 	finder *command.Finder // likewise
 
 	// The request path sets these before the script begins.
-	whole    bool          // see SetWholeDB
+	whole    bool          // see SetLocks
+	alone    bool          // likewise
 	admitted []declaredKey // see AdmitKey
 	unit     *Transaction  // see ServeTransactions
 
@@ -101,8 +102,8 @@ func NewRunner(in Inputs, host Host, worker int, txn *store.Txn, finder *command
 	return &Runner{in: in, host: host, worker: worker, txn: txn, finder: finder}
 }
 
-// SetWholeDB says whether the next script begins with all stripes.
-func (s *Runner) SetWholeDB(held bool) { s.whole = held }
+// SetLocks says how the next script holds the Token, and whether it begins with all stripes.
+func (s *Runner) SetLocks(mode Mode, whole bool) { s.alone, s.whole = mode == Exclusive, whole }
 
 // AdmitKey notes a declared key of the next script that exists in a migrating slot. The script may delete it and create it again.
 func (s *Runner) AdmitKey(db int, key []byte) {
@@ -121,8 +122,8 @@ func (s *Runner) Running() bool { return s.on }
 // Withheld returns the targets that redis.set_repl has switched off.
 func (s *Runner) Withheld() command.Targets { return s.withheld }
 
-// Abandoned reports, once, that the last run has stopped without an effect. If resendTo is empty, the caller must repeat it with all
-// stripes. Otherwise that is the error with which the entry node sends it elsewhere.
+// Abandoned reports, once, that the last run has stopped without an effect. If resendTo is empty, the caller must repeat it as
+// Exclusive. Otherwise that is the error with which the entry node sends it elsewhere.
 func (s *Runner) Abandoned() (resendTo resp.Error, abandoned bool) {
 	if !s.abandoned {
 		return "", false
@@ -421,8 +422,7 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 		c.Effects.Clear()
 		return "Script killed because the node is closing."
 	}
-	now := s.in.Monitor.clock()
-	s.in.Monitor.lastSeen.Store(now)
+	now := s.seenAlive()
 	if s.unit != nil {
 		return s.unit.interrupt(now-s.start, s.in.Monitor.limitNs.Load())
 	}

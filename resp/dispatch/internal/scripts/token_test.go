@@ -1,0 +1,88 @@
+package scripts
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestTokenModesThatRunTogether(t *testing.T) {
+	modes := []Mode{Shared, Blocking, Exclusive}
+	for _, first := range modes {
+		for _, second := range modes {
+			var token Token
+			require.True(t, token.Take(&Waiter{Mode: first}))
+			require.Equal(t, first != Blocking, token.Scripts() == 1)
+			require.Equal(t, first == second && first != Exclusive, token.Take(&Waiter{Mode: second}), "%d, then %d", first, second)
+		}
+	}
+}
+
+func TestOnlyASoleHolderUpgrades(t *testing.T) {
+	var token Token
+	script := &Waiter{Mode: Shared}
+	require.True(t, token.Take(script))
+	require.True(t, token.Upgrade())
+	require.False(t, token.Take(script))
+	token.Downgrade()
+	require.True(t, token.Take(script))
+	require.False(t, token.Upgrade())
+}
+
+// countingWaiter returns a Waiter and the number of its wakes.
+func countingWaiter(mode Mode) (*Waiter, *int) {
+	wakes := new(int)
+	return &Waiter{Mode: mode, Wake: func() { *wakes++ }}, wakes
+}
+
+func TestPassWakesOneExclusiveWaiterOnce(t *testing.T) {
+	var token Token
+	first, firstWakes := countingWaiter(Exclusive)
+	second, secondWakes := countingWaiter(Exclusive)
+	require.True(t, token.Take(&Waiter{Mode: Exclusive}))
+	token.Join(first, 0)
+	token.Join(second, 0)
+	require.Zero(t, *firstWakes)
+	token.Release(Exclusive)
+	token.Pass(1)
+	token.Pass(2)
+	require.Equal(t, []int{1, 0}, []int{*firstWakes, *secondWakes})
+
+	token.Leave(first, 3) // its client has disconnected
+	require.Equal(t, 1, *secondWakes)
+	token.Leave(second, 4)
+	require.False(t, token.Queued())
+}
+
+func TestOverlappingScriptsCannotStarveAWaiter(t *testing.T) {
+	for _, mode := range []Mode{Exclusive, Blocking} {
+		var token Token
+		script := &Waiter{Mode: Shared}
+		waiter, wakes := countingWaiter(mode)
+		require.True(t, token.Take(script))
+		token.Join(waiter, 0)
+		require.True(t, token.Take(script), "a later script overtakes at first")
+		token.Join(waiter, patience+1)
+		require.False(t, token.Take(script))
+		token.Release(Shared)
+		token.Release(Shared)
+		token.Pass(patience + 2)
+		require.Equal(t, 1, *wakes)
+		require.True(t, token.Take(waiter))
+		token.Release(mode)
+		token.Leave(waiter, patience+3)
+		require.True(t, token.Take(script))
+	}
+}
+
+func TestAWaiterInALongCommandLosesItsReservation(t *testing.T) {
+	var token Token
+	stuck, _ := countingWaiter(Exclusive)
+	other, wakes := countingWaiter(Exclusive)
+	token.Join(stuck, 0)
+	token.Join(stuck, patience+1)
+	require.False(t, token.Take(other))
+	token.Join(other, patience+2+absence)
+	require.Equal(t, 1, *wakes)
+	require.True(t, token.Take(other))
+}
