@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -46,6 +47,13 @@ func BenchmarkLoops(b *testing.B) {
 			b.Run("apply", func(b *testing.B) { compareLoops(b, one.applier(b), several.applier(b), sets) })
 			require.Equal(b, "0", several.dial().info("total_error_replies"))
 		})
+		b.Run(fmt.Sprint("replica/loops=", loops), func(b *testing.B) {
+			compareLoops(b, withDiscardingReplica(b, benchNode(b, 1, sets)).feedLoops, withDiscardingReplica(b, benchNode(b, loops, sets)).feedLoops, sets)
+		})
+		b.Run(fmt.Sprint("evicting/loops=", loops), func(b *testing.B) {
+			one, several := benchNode(b, 1, sets), benchNode(b, loops, sets)
+			compareLoops(b, evicting(b, one).feedLoops, evicting(b, several).feedLoops, sets)
+		})
 	}
 	require.Equal(b, "0", one.dial().info("total_error_replies")) // last, because feedLoops uses every open connection
 }
@@ -64,6 +72,42 @@ func benchNode(b *testing.B, loops int, fill []byte) *testNode {
 	c.do("CONFIG", "RESETSTAT")
 	s.feedLoops(fill, len(fill)/benchKeys)
 	return s
+}
+
+// withDiscardingReplica attaches a replica that only reads the stream, so that it takes little CPU from the loops.
+func withDiscardingReplica(b *testing.B, s *testNode) *testNode {
+	c := s.dial()
+	c.send("PSYNC", "?", "-1")
+	require.NoError(b, c.SetDeadline(time.Time{}))
+	go func() { _, _ = io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{c.Conn}, make([]byte, 1<<20)) }() // ends with the connection
+	probe := s.dial()
+	defer s.hangUp(probe)
+	eventually(b, func() bool { return strings.Contains(probe.info("slave0"), "state=online") }, "the replica is online")
+	return s
+}
+
+// evicting lowers maxmemory until half of the keys have been evicted.
+func evicting(b *testing.B, s *testNode) *testNode {
+	c := s.dial()
+	defer s.hangUp(c)
+	used, err := strconv.ParseInt(c.info("used_memory"), 10, 64)
+	require.NoError(b, err)
+	require.Equal(b, "OK", c.do("CONFIG", "SET", "maxmemory", strconv.FormatInt(used-s.store.UsedBytes()/2, 10)))
+	eventually(b, func() bool { return s.store.DBSize(0) < benchKeys*3/4 }, "the node evicts")
+	return s
+}
+
+// hangUp closes an extra connection, which feedLoops would otherwise use.
+func (s *testNode) hangUp(c *client) {
+	require.NoError(s.t, c.Close())
+	eventually(s.t, func() bool {
+		open := 0
+		s.disp.Each(func(*session.Session, *server.Conn) bool {
+			open++
+			return true
+		})
+		return open == s.loops
+	}, "each loop has one connection")
 }
 
 // feeder runs all requests of stream, each of which has size bytes.
