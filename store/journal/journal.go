@@ -98,6 +98,9 @@ func (s *Stream) Tapped() bool {
 
 // Offset returns the offset of the end of the journal.
 func (s *Stream) Offset() int64 {
+	if offset, ok := s.window.peek(&s.window.end); ok {
+		return offset
+	}
 	offset, locked := s.pin()
 	defer s.unpin(locked)
 	return offset
@@ -105,6 +108,9 @@ func (s *Stream) Offset() int64 {
 
 // Total returns the total at the end of the journal. It advances only while a tap is open.
 func (s *Stream) Total() int64 {
+	if total, ok := s.window.peek(&s.window.totalEnd); ok {
+		return total
+	}
 	offset, locked := s.pin()
 	defer s.unpin(locked)
 	if s.taps > 0 {

@@ -15,9 +15,11 @@ type window struct {
 	_     [64]byte
 	state atomic.Uint64 // windowOpen, the database, the number of writers and the free bytes of buf
 
-	// Written under Stream.mu while the window is closed; read between enter and leave.
-	buf []byte
-	end int64 // offset of the end of buf
+	// Written under Stream.mu while the window is closed; read between enter and leave, or by peek.
+	buf      []byte
+	openings atomic.Uint64 // changes before end and totalEnd do
+	end      atomic.Int64  // offset of the end of buf
+	totalEnd atomic.Int64  // the same as a total, or -1 without a tap
 	_   [64]byte
 }
 
@@ -51,6 +53,14 @@ func (w *window) enter(n, db int) (free int, ok bool) {
 
 func (w *window) leave() { w.state.Add(^uint64(windowWriter - 1)) }
 
+// peek returns one of end and totalEnd, less the free bytes. It writes nothing, so rounds that only read share no written cache line.
+// It fails if the window is closed.
+func (w *window) peek(end *atomic.Int64) (at int64, ok bool) {
+	opening := w.openings.Load()
+	state, at := w.state.Load(), end.Load()
+	return at - int64(state&windowFree), state&windowOpen != 0 && at >= 0 && w.openings.Load() == opening
+}
+
 // append is Stream.Append for a unit that fits, needs no SELECT and goes to all readers.
 func (w *window) append(e *Effects) (offset int64, ok bool) {
 	if e.Partly {
@@ -76,7 +86,7 @@ func (w *window) append(e *Effects) (offset int64, ok bool) {
 		copy(dst[last.End:], execBytes)
 	}
 	copy(dst, e.Buf[:last.End])
-	offset = w.end - int64(free)
+	offset = w.end.Load() - int64(free)
 	w.leave()
 	return offset, true
 }
@@ -96,7 +106,7 @@ func (s *Stream) lock() {
 			runtime.Gosched()
 		}
 	}
-	s.tail.buf, s.offset, w.buf = w.buf[:len(w.buf)-free], w.end-int64(free), nil
+	s.tail.buf, s.offset, w.buf = w.buf[:len(w.buf)-free], w.end.Load()-int64(free), nil
 	if s.taps > 0 {
 		s.total = s.offset + s.shift
 	}
@@ -106,7 +116,15 @@ func (s *Stream) lock() {
 func (s *Stream) unlock() {
 	if t := s.tail; t != nil && s.active.Load() && !s.relaying && s.db >= 0 && s.db == s.tapDB && !s.mustSignal() {
 		w, free := &s.window, cap(t.buf)-len(t.buf)
-		w.buf, w.end = t.buf[:cap(t.buf)], s.offset+int64(free)
+		end, totalEnd := s.offset+int64(free), int64(-1)
+		if s.taps > 0 {
+			totalEnd = end + s.shift
+		}
+		if w.buf = t.buf[:cap(t.buf)]; w.end.Load() != end || w.totalEnd.Load() != totalEnd {
+			w.openings.Add(1)
+			w.end.Store(end)
+			w.totalEnd.Store(totalEnd)
+		}
 		w.state.Store(windowOpen | uint64(s.db)<<windowDBShift | uint64(free))
 	}
 	s.mu.Unlock()
@@ -115,7 +133,7 @@ func (s *Stream) unlock() {
 // pin returns the end offset and keeps lock from returning until unpin. Appends may continue meanwhile.
 func (s *Stream) pin() (offset int64, locked bool) {
 	if free, ok := s.window.enter(0, anyDB); ok {
-		return s.window.end - int64(free), false
+		return s.window.end.Load() - int64(free), false
 	}
 	s.lock()
 	return s.offset, true
