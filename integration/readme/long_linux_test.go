@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -76,7 +77,7 @@ func TestLongClientPrograms(t *testing.T) {
 	}
 }
 
-// TestLongReshardingPage runs the commands of docs/reference/resharding.md in order.
+// TestLongReshardingPage runs the commands of docs/reference/shape.md#move-slots in order.
 func TestLongReshardingPage(t *testing.T) {
 	c, endpoint := startLongExample(t, 2)
 	output(t, "MSET a 1 b 2 c 3\n", proc.Binary(), "cli", "-p", endpoint)
@@ -84,7 +85,10 @@ func TestLongReshardingPage(t *testing.T) {
 	for i, n := range c.Nodes {
 		names = append(names, fmt.Sprintf("10.0.0.%d:6379", i+1), n.Addr())
 	}
-	script := strings.NewReplacer(names...).Replace(strings.Join(codeBlocks(t, "docs/reference/resharding.md", "sh"), ""))
+	blocks := slices.DeleteFunc(codeBlocks(t, "docs/reference/shape.md", "sh"), func(block string) bool {
+		return strings.Contains(block, "sextant cluster shape") // needs cluster-seeds
+	})
+	script := strings.NewReplacer(names...).Replace(strings.Join(blocks, ""))
 	require.NotContains(t, script, "10.0.", "an address has no test node")
 	commands := captures(`(?m)^sextant cluster ([^#\n]+)`, script)
 	require.NotEmpty(t, commands)
