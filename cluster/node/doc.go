@@ -37,5 +37,5 @@
 // Any goroutine may step the shard controller or read its state (Node.shard), and one worker performs
 // its blocking tasks. The journal changes its mode with all stripes locked (Node.exclusive). Command
 // handlers hold stripes, so work that blocks or opens a transaction runs on a goroutine (Node.goes),
-// which Stop waits for. docs/internals/architecture.md has the lock order.
+// which Stop waits for. docs/internals/locks.md has the lock order.
 package node

@@ -59,7 +59,7 @@ func TestCitedLabelsAreDefined(t *testing.T) {
 func TestDependenciesAreExplained(t *testing.T) {
 	modules := captures(`(?m)^\t(?:github.com/)?(\S+?)(?:/v\d+)? v\S+$`, read(t, "go.mod"))
 	require.NotEmpty(t, modules)
-	assert.Subset(t, captures("`([^`\\n]+)`", read(t, "docs/internals/architecture.md")), modules)
+	assert.Subset(t, captures("`([^`\\n]+)`", read(t, "docs/internals/dependencies.md")), modules)
 }
 
 func anchors(page string) (found []string) {
