@@ -52,3 +52,34 @@ func TestFailoverOfACacheDuringAFullSync(t *testing.T) {
 		})
 	}
 }
+
+// The replica falls behind while clients write, and the primary then hangs with its data. Only the checker judges the election.
+func TestCacheIsNotGivenUpForACopyBeforeItsSnapshotOrMove(t *testing.T) {
+	for name, meanwhile := range map[string]func(operator, *proc){
+		"neither":  nil,
+		"snapshot": func(_ operator, primary *proc) { primary.saveNow() },
+		"move": func(o operator, primary *proc) {
+			o.call(primary, core.Admin{Kind: core.AdminDelSlots, Slots: []slot.Slot{1}})
+			o.call(o.w.procs[1], core.Admin{Kind: core.AdminAddSlots, Slots: []slot.Slot{1}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := sixNodes(t, func(p *Params) { p.Strict, p.persistence, p.MaxDataAge = false, memoryOnly, 20*p.T })
+			w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
+			replica.data.slowSync = 100 * w.p.T
+			replica.data.unlink()
+			w.run(3 * w.p.T)
+			if meanwhile != nil {
+				meanwhile(o, primary)
+			}
+			w.run(3 * w.p.T)
+			require.NotNil(t, firstOwed(replica.data.lacks(primary.data.last)))
+			primary.paused = w.now + 100*w.p.T
+			w.run(5 * w.p.T)
+			require.Nil(t, w.bad)
+			if meanwhile == nil {
+				require.True(t, replica.serves())
+			}
+		})
+	}
+}

@@ -42,6 +42,7 @@ type checker struct {
 
 	handoffs map[int]handoff           // by key
 	lostAt   map[bus.ShardID]core.Mono // when a shard last gave up a committed write
+	moved    map[bus.ShardID]slotMove
 
 	rounds map[round]*ballotBox // votes that candidates have been given
 
@@ -94,7 +95,7 @@ func (c *checker) init(w *World) {
 	c.owner, c.slotBy = make([]bus.ShardID, w.p.Keys), make([]slotServed, w.p.Keys)
 	c.last, c.sure = map[bus.ShardID]*write{}, make([]uint64, w.p.Keys)
 	c.moves = make([]int, w.p.Keys)
-	c.handoffs, c.lostAt = map[int]handoff{}, map[bus.ShardID]core.Mono{}
+	c.handoffs, c.lostAt, c.moved = map[int]handoff{}, map[bus.ShardID]core.Mono{}, map[bus.ShardID]slotMove{}
 }
 
 // stepped looks at one step before anything of it is performed.
@@ -499,7 +500,11 @@ func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
 	c.topMap[k.cluster] = v.Ver
 	c.shards = nil
 	for i := range v.Spans {
-		c.shards = append(c.shards, v.Spans[i].Shard)
+		span := &v.Spans[i]
+		c.shards = append(c.shards, span.Shard)
+		if !slices.Equal(span.Slots, c.moved[span.Shard].slots) {
+			c.moved[span.Shard] = slotMove{c.w.now, slices.Clone(span.Slots)}
+		}
 	}
 	maps.DeleteFunc(c.last, func(s bus.ShardID, _ *write) bool { return !slices.Contains(c.shards, s) })
 	for key := range c.owner {

@@ -17,6 +17,12 @@ type candidacy struct {
 	judged bool
 }
 
+// slotMove is the last change of a shard's slots.
+type slotMove struct {
+	at    core.Mono
+	slots []uint16 // since then
+}
+
 // loss is an election whose winner lacks a write.
 type loss struct {
 	*checker
@@ -94,10 +100,15 @@ func (l loss) objection() string {
 }
 
 // givesUpCache reports whether the winner may take over from the async primary q, because q keeps no files and cannot serve.
+// The write must be newer than the shard's last move of slots, and absent from any snapshot that q has had time to announce.
 func (l loss) givesUpCache(q *proc) bool {
 	p, winner := &l.w.p, l.winner
 	recent := func(r *proc) bool {
 		return r.insp.Shard == l.base.Shard && r != q && l.w.now-max(r.fedAt, r.grew) <= p.MaxDataAge+2*p.T
+	}
+	announced := q.servedAt > q.files.cut+q.cfg.NodeTimeout+sampleEvery // it has served under a lease that it requested after the save
+	if announced && q.files.snapshot.holds(l.write) || l.write.at < l.moved[l.base.Shard].at {
+		return false
 	}
 	return !p.Strict && q.isCache() && !l.couldWin(q) && winner.data.marker.Shard == l.base.Shard &&
 		(p.MaxDataAge == 0 || !l.w.operated || slices.ContainsFunc(l.w.procs, recent))
