@@ -162,6 +162,40 @@ func TestStoppingCacheDropsTheKeysThatDoNotFit(t *testing.T) {
 	require.Equal(t, "0", other.Info("evicted_keys"))
 }
 
+func TestStoppingCacheWithFilesDropsNoKeys(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		replicas int
+		prepare  func(g *grid, primary *proc.Node)
+		advice   string
+	}{
+		"after SAVE": {0, func(_ *grid, primary *proc.Node) { primary.Must("SAVE") }, "has saved a snapshot"},
+		"beside a stopped replica's AOF": {1, func(g *grid, primary *proc.Node) {
+			replica := g.ReplicaOf(primary)
+			replica.Must("CONFIG", "SET", "appendonly", "yes")
+			replica.Must("CLUSTER", "SHAPE", "LEAVING", 600)
+			g.Kill(replica)
+		}, "has no data files"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := seededGrid(t, 2, test.replicas, "--maxmemory-policy", "allkeys-lru", "--cluster-allow-replica-migration", "no")
+			g.Start(g.Nodes...)
+			awaitFormation("member", g.Nodes...)
+			g.writeKeys("k", 400, 50_000)
+			g.AwaitReady()
+			stopping, other := g.primaries()[0], g.primaries()[1]
+			keys := stopping.Do("DBSIZE")
+			other.Must("CONFIG", "SET", "maxmemory", other.Number("used_memory")+6<<20) // room for about half of the other shard
+			test.prepare(g, stopping)
+			out := g.ToolFails("prepare-stop", stopping.Addr(), "--drain", "--linger", "0", "--timeout", proc.Patience.String())
+			require.Regexp(t, "(?s)do not fit.*"+test.advice, out)
+			require.Equal(t, keys, stopping.Do("DBSIZE"))
+			require.Equal(t, 8192, stopping.View(stopping).Slots.Len())
+		})
+	}
+}
+
 func TestShapeDeclaredDuringAnImportWaitsForIt(t *testing.T) {
 	t.Parallel()
 	source := startPeer(t, proc.Redis(t))

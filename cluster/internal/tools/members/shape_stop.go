@@ -82,9 +82,12 @@ func (e *shapeEntry) checkLogin(ctx context.Context, id string) error {
 
 // describeFiles says whether the node keeps its keys through a restart.
 func (e *shapeEntry) describeFiles(ctx context.Context) string {
+	info, _ := e.remote.Info(ctx, "INFO", "persistence")
 	switch aof := e.remote.Setting(ctx, "appendonly"); {
 	case aof == "yes" || e.remote.Setting(ctx, "save") != "":
 		return "The node has data files: its keys return if it restarts with its directory. Do not delete that."
+	case session.Vitals(info).Number("rdb_saves") > 0:
+		return "The node has saved a snapshot: only the keys in it return if it restarts with its directory. Run SAVE again, and do not delete that."
 	case aof == "no":
 		return "The node has no data files: its keys are lost if it stops. Add a spare node, or raise maxmemory on the other shards."
 	}

@@ -61,7 +61,7 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 		return fitted, refusal
 	}
 	local, p := r.deps.Local(), r.plan()
-	if p == nil || !r.deps.Fileless() || local.Policy == store.NoEviction || !p.Record.HasNoFiles(v, s.Actor.Shard) {
+	if p == nil || local.Policy == store.NoEviction || !p.Record.HasNoFiles(v, s.Actor.Shard) {
 		return s, refusal
 	}
 	pinned, err := r.deps.PinnedBytes(ctx, &owned, compresses, local.Policy)
