@@ -52,7 +52,7 @@ func collectTolerance(s sink, r tolerance.Report) {
 	s.gauge("cluster_quorum_margin", "Reachable votes minus the votes needed; negative without a quorum.", float64(r.Quorum.Margin))
 	for domain, verdicts := range map[string][]tolerance.Verdict{"node": r.Nodes, "host": r.Hosts, "zone": r.Zones} {
 		if len(verdicts) > 0 {
-			s.flag("cluster_survives_failure", "Whether every slot would be served after the loss of any one node, host or zone.",
+			s.flag("cluster_survives_failure", "Whether an in-sync copy would serve every slot after the loss of any one node, host or zone.",
 				tolerance.AllOK(verdicts), "domain", domain)
 		}
 	}
