@@ -122,6 +122,46 @@ func TestFailedLoadLeavesTheClusterAsItWas(t *testing.T) {
 	require.Contains(t, g.ToolFails("restore", door, dir, "--flush", "--dry-run"), "NOPERM")
 }
 
+func TestFullClusterTakesItsOwnBackup(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{100, 200_000} {
+		t.Run(strconv.Itoa(size), func(t *testing.T) {
+			t.Parallel()
+			g, own, larger := newGrid(t, 3, "--repl-backlog-size", "64kb", "--save", ""), t.TempDir(), t.TempDir()
+			g.formOurs(0)
+			full, value, keys := g.Nodes[0], strings.Repeat("v", size), 0
+			fill := func(limit int, backup string) {
+				full.Must("CONFIG", "SET", "maxmemory", limit)
+				for refused := false; !refused; {
+					var writes [][]string
+					for i := range 1 + 2000/size {
+						writes = append(writes, []string{"SET", "{b}" + strconv.Itoa(keys+i), value})
+					}
+					keys += len(writes)
+					refused = full.Send(writes...)[0].Err() != nil
+				}
+				g.Tool("backup", full.Addr(), backup, "--max-pause", "10s")
+			}
+			restore := []string{"restore", full.Addr(), "--flush", "--yes", "--undo-dir", t.TempDir()}
+			fill(26<<20, larger)
+			full.Must("FLUSHALL", "SYNC")
+			fill(20<<20, own)
+			before := full.Do("DBSIZE")
+
+			require.Contains(t, g.Tool(append(restore, own)...), "[OK] "+before+" keys")
+			require.Equal(t, before, full.Do("DBSIZE"))
+			require.Contains(t, g.ToolFails(append(restore, larger)...), "Nothing was changed")
+			require.Contains(t, g.ToolFails(append(restore, larger, "--ignore-capacity")...), "was rolled back")
+			require.Equal(t, before, full.Do("DBSIZE"))
+
+			full.Must("CONFIG", "SET", "maxmemory", 20<<20-512<<10)
+			require.Contains(t, g.Tool(append(restore, own, "--dry-run")...), "may refuse writes")
+			full.Must("ACL", "SETUSER", "default", "-eval")
+			require.Contains(t, g.ToolFails(append(restore, own)...), "Nothing was changed")
+		})
+	}
+}
+
 func TestBackupFromReplicas(t *testing.T) {
 	t.Parallel()
 	g, dir := newGrid(t, 6), t.TempDir()

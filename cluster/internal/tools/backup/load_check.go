@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/resp"
@@ -31,6 +32,8 @@ type LoadCheck struct {
 	advice  string // added to the advice for a memory shortage
 	// overwritten, if set, returns for each primary the memory of the keys that the load replaces.
 	overwritten func(context.Context, *session.Cluster) ([]int64, error)
+	// overdrawing is the backup if its load uses an overdraft.
+	overdrawing *archive.Contents
 }
 
 func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []string, err error) {
@@ -59,6 +62,10 @@ func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []str
 			memory.Used -= info.DataBytes()
 		}
 		if need == 0 || need <= memory.Free() {
+			continue
+		}
+		if l.overdrawing != nil && need <= memory.Free()+overdraftRoom(ctx, r, info, l.overdrawing) {
+			warnings = append(warnings, fmt.Sprintf("the keys fill the maxmemory of %s, so it may refuse writes after the restore", r.Addr))
 			continue
 		}
 		if l.overwritten != nil && overwritten == nil {

@@ -60,6 +60,11 @@ const heapFloor = 16 << 20
 // sendPerKey sends one command for each key of a backup to the primary that owns it, unless command returns nil. It returns the
 // sum of each primary's integer replies, in which a key that RESTORE has left unchanged counts as 1.
 func sendPerKey(ctx context.Context, c *session.Cluster, contents *archive.Contents, command func(*rdb.Record) []string) ([]int64, error) {
+	return sendWithOverdraft(ctx, c, contents, command, nil)
+}
+
+// sendWithOverdraft is sendPerKey. Unless over is nil, the commands must be RESTORE with REPLACE.
+func sendWithOverdraft(ctx context.Context, c *session.Cluster, contents *archive.Contents, command func(*rdb.Record) []string, over *overdraft) ([]int64, error) {
 	groups, err := c.KeyGroups(ctx)
 	if err != nil {
 		return nil, err
@@ -82,10 +87,20 @@ func sendPerKey(ctx context.Context, c *session.Cluster, contents *archive.Conte
 		if argv == nil {
 			return nil
 		}
-		return w.Write(ctx, at, writer.Command{DB: rec.DB, Argv: argv, Handle: handlers[w.Owner(at)]})
+		next := writer.Command{DB: rec.DB, Argv: argv, Handle: handlers[w.Owner(at)]}
+		if over != nil {
+			next = over.guard(w.Owner(at), at, archive.Footprint(rec), next)
+		}
+		if err := w.Write(ctx, at, next); err != nil {
+			return err
+		}
+		return over.retry(ctx, w)
 	})
 	if err == nil {
 		err = w.Flush(ctx)
+	}
+	if err == nil && over != nil { // the last batches may have been refused
+		err = cmp.Or(over.retry(ctx, w), w.Flush(ctx))
 	}
 	return sums, cmp.Or(err, w.Wait())
 }

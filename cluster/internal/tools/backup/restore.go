@@ -276,6 +276,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	check := LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}
 	check.savings = (*manage.SlotLoads)(&contents.SlotSavings)
 	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
+	if o.overdraws() && check.nextMax == 0 {
+		check.overdrawing = contents
+	}
 	if (o.Replace || o.refills()) && keys > 0 {
 		check.overwritten = func(ctx context.Context, c *session.Cluster) ([]int64, error) {
 			return sendPerKey(ctx, c, contents, func(rec *rdb.Record) []string { return []string{"MEMORY", "USAGE", string(rec.Key)} })
@@ -287,6 +290,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	warnings, err = check.Run(ctx, c)
 	return keys, warnings, err
 }
+
+// overdraws reports whether the restore uses an overdraft. The log of an archive and the batches of a standby cannot.
+func (o RestoreOptions) overdraws() bool { return o.Flush && o.point == nil && !o.standby }
 
 // checkPermissions covers the commands that a restore sends after its first change. The cluster has keys now.
 func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster, contents *archive.Contents, keys int64) error {
@@ -415,8 +421,12 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	if o.refills() {
 		command = l.commandIfMissing
 	}
+	var over *overdraft
+	if o.overdraws() {
+		over = newOverdraft(ctx, c, contents)
+	}
 	err = session.Reporting(report, func() error {
-		existing, err := sendPerKey(ctx, c, contents, command)
+		existing, err := sendWithOverdraft(ctx, c, contents, command, over)
 		for _, n := range existing {
 			kept += n
 		}

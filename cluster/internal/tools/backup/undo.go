@@ -215,7 +215,7 @@ func (u *Undo) revertAll(ctx context.Context, c *session.Cluster) error {
 	_ = session.OnAll(rs, func(_ int, r *session.Remote) error { return CloseImportClients(ctx, r) }) // the user of a restore may not be allowed to
 	err := deleteAllKeys(ctx, c)
 	if err == nil && u.saved != nil {
-		_, err = sendPerKey(ctx, c, u.saved, new(Restorer).Command)
+		_, err = sendWithOverdraft(ctx, c, u.saved, new(Restorer).Command, newOverdraft(ctx, c, u.saved))
 	}
 	return err
 }
