@@ -53,8 +53,8 @@ func importState(status admin.ImportStatus) string {
 		return "Cutting over."
 	case status.CutoverRequested:
 		return "Not ready yet. The cutover begins when all shards are."
-	case status.Ready && status.Sentinel:
-		return fmt.Sprintf("Ready. Under Sentinel, first set replica-priority 0 on the source's replicas. To cut over: kill -USR1 %d", os.Getpid())
+	case status.Ready && status.Advice != "":
+		return fmt.Sprintf("Ready. %s. To cut over: kill -USR1 %d", status.Advice, os.Getpid())
 	case status.Ready:
 		return fmt.Sprintf("Ready. To cut over: kill -USR1 %d", os.Getpid())
 	}

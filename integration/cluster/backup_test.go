@@ -168,4 +168,15 @@ func TestRestoreOfLostSlotsKeepsLiveData(t *testing.T) {
 	require.Equal(t, []string{"old", "new", "new", ""}, g.send("MGET {b}lost {b}rewritten {a}updated {a}deleted")[0].Texts())
 	require.Contains(t, g.ToolFails("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "7", "--dry-run"), "no keys in slots 7")
 	require.Contains(t, g.ToolFails("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "3300", "--flush", "--yes"), "cannot be combined")
+
+	refill := []string{"restore", g.Nodes[0].Addr(), "--lost-slots", "3300", "--yes"}
+	require.Contains(t, g.Tool(append(refill, dir)...), "no key was added")
+	g.must("DEL {b}lost")
+	require.NotContains(t, g.Tool(append(refill, dir)...), "no key was added")
+
+	g.follow()
+	g.awaitArchived()
+	for _, from := range [][]string{{g.dir}, {g.dir, "--time", "latest"}} {
+		require.Contains(t, g.ToolFails(append(refill, from...)...), "Restore the last time before the loss")
+	}
 }

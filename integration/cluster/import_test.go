@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -339,6 +340,11 @@ func TestImportNamesSentinelAndWhatIsWrongWithItsSource(t *testing.T) {
 		_, err := subscriber.Do("SUBSCRIBE", []string{"news", "__sentinel__:hello"}[channel])
 		require.NoError(t, err)
 		require.Equal(t, warns, strings.Contains(to.Tool(dryRun...), "replica-priority 0"))
+		im := startImport(to, from.Addr())
+		im.await("Ready", "To cut over")
+		require.Equal(t, warns, regexp.MustCompile("Ready.*replica-priority 0.*To cut over").MatchString(im.Out.String()))
+		im.Signal(syscall.SIGTERM)
+		im.Code(proc.Patience)
 	}
 	from.Must("REPLICAOF", "127.0.0.1", proc.FreePort(t))
 	require.Contains(t, to.ToolFails(dryRun...), "Name the primary")

@@ -65,3 +65,24 @@ func TestAnInterruptedToolLeavesThePreviousData(t *testing.T) {
 	require.NoError(t, tool.Wait())
 	require.Equal(t, contentsOf(t, source), contentsOf(t, g.Nodes...))
 }
+
+func TestAnInterruptedMoveSaysWhereTheSlotsAre(t *testing.T) {
+	t.Parallel()
+	for _, verb := range []string{"reshard", "rebalance"} {
+		t.Run(verb, func(t *testing.T) {
+			t.Parallel()
+			m := newSlotMove(t, 0, "--save", "")
+			m.fillSlot(0, 3000, 10_000) // takes 30 seconds to move
+			args := m.reshard(1)
+			if verb == "rebalance" {
+				args = []string{verb, m.source.Addr(), "--weight", m.source.ID + "=0"}
+			}
+			tool := proc.Prepare(t, proc.Words(proc.Binary(), "cluster", args, "--rate", "1", "--yes")...)
+			tool.Start()
+			m.source.AwaitInfo("slot_migrations_active", "1")
+			tool.Signal(syscall.SIGINT)
+			require.Equal(t, 1, tool.Code(proc.Patience))
+			require.Contains(t, tool.Out.String(), "Every slot is whole on one shard")
+		})
+	}
+}

@@ -62,7 +62,8 @@ type ImportStatus struct {
 	Shards []ShardStatus `json:"shards,omitempty"`
 
 	CutoverRequested bool `json:"cutover_requested,omitempty"`
-	Sentinel         bool `json:"sentinel,omitempty"` // Sentinel may monitor the source, and would promote a replica during the cutover
+	// Advice is a step that the operator must take before the cutover, or "".
+	Advice string `json:"advice,omitempty"`
 }
 
 // ShardStatus is the progress of one source shard.
@@ -123,7 +124,7 @@ type importer struct {
 	sources   []*sourceShard
 	indexes   copiedIndexes
 	followers []*follower
-	sentinel  bool // see ImportStatus; immutable after PlanImport
+	advice    string // see ImportStatus; immutable after PlanImport
 }
 
 // PlanImport plans to copy the Redis or Valkey server at from, or its whole cluster, into the cluster of the node at addr, and to
@@ -166,7 +167,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	plan.Warnings = append(plan.Warnings, warnings...)
 	if warning := im.sources[0].sentinelWarning(ctx); warning != "" {
 		plan.Warnf("%s", warning)
-		im.sentinel = true
+		im.advice = sentinelAdvice
 	}
 	if existing > 0 {
 		if err := backup.PlanUndo(ctx, plan, im.target, &im.LoadOptions); err != nil {
@@ -401,7 +402,7 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 }
 
 func (im *importer) status() ImportStatus {
-	status := ImportStatus{Ready: true, Sentinel: im.sentinel}
+	status := ImportStatus{Ready: true, Advice: im.advice}
 	for _, f := range im.followers {
 		r := f.recheck.Load()
 		verifying := f.verifyRequested.Load() || r != nil && !r.settled.Load()

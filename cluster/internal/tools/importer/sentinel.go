@@ -10,7 +10,9 @@ import (
 const sentinelChannel = "__sentinel__:hello"
 
 const sentinelRisk = ". Sentinel takes the pause of the cutover for a failure and promotes a replica, whose writes the target would miss. " +
-	"At least ten seconds before the cutover, run CONFIG SET replica-priority 0 on every replica of the source"
+	sentinelAdvice
+
+const sentinelAdvice = "Under Sentinel, run CONFIG SET replica-priority 0 on every replica of the source at least ten seconds before the cutover"
 
 // sentinelWarning returns "" unless Sentinel may monitor the shard.
 func (s *sourceShard) sentinelWarning(ctx context.Context) string {
