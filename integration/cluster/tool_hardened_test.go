@@ -103,6 +103,34 @@ func TestDryRunsCheckWhatTheRealRunNeeds(t *testing.T) {
 	require.Contains(t, b.run(1, "promote", "--force", "--dry-run", "--user", "promoter", "--pass", "secret"), "lacks +cluster|archive")
 }
 
+func TestDryRunsOfScaleShapeAndCallCheckTheirCommands(t *testing.T) {
+	t.Parallel()
+	g := seededGrid(t, 2, 1)
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	entry := g.Nodes[0]
+	g.Tool("shape", entry.Addr(), "--shards", "2", "--replicas", "1", "--yes")
+	g.AwaitReady()
+	without := func(rule, verb string, args ...string) []string {
+		g.configure("ACL SETUSER limited reset on >secret ~* +@all -" + rule)
+		return append([]string{verb, entry.Addr(), "--dry-run", "--user", "limited", "--pass", "secret"}, args...)
+	}
+	for _, test := range [][]string{
+		{"cluster|shape", "shape", "--shards", "3", "--replicas", "0"},
+		{"cluster|shape", "scale", "--shards", "3"},
+		{"cluster|replicate", "scale", "--shards", "3"},
+		{"cluster|migrateslots", "scale", "--shards", "3", "--rate", "1"},
+		{"cluster|forget", "scale", "--shards", "1", "--replicas", "1"},
+		{"cluster|reset", "scale", "--shards", "1", "--replicas", "1"},
+	} {
+		require.Contains(t, g.ToolFails(without(test[0], test[1], test[2:]...)...), "lacks +"+test[0])
+	}
+	require.Contains(t, g.Tool(without("config|set", "call", "CONFIG", "SET", "timeout", "77")...), "will refuse CONFIG: the user lacks")
+	require.Contains(t, g.Tool(without("config|set", "call", "NOSUCH")...), "will refuse NOSUCH: the node lacks")
+	require.NotContains(t, g.Tool(without("get", "call", "CONFIG", "SET", "timeout", "77")...), "will refuse")
+	require.Equal(t, "[timeout 0]", entry.Do("CONFIG", "GET", "timeout"))
+}
+
 func backupOf(s *site) (dir string) {
 	dir = s.T.TempDir()
 	s.Tool("backup", s.entry(), dir, "--max-pause", "10s")

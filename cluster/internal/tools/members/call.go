@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/resp"
 )
 
 // Selection narrows a command to some members. The zero value selects all.
@@ -70,6 +71,13 @@ func PlanCall(ctx context.Context, opts session.Options, addr string, sel Select
 			plan.Warnf("%s is unreachable and is skipped", n.Addr())
 		}
 	}
+	refusals := make([]string, len(rs))
+	s.Each("checking "+name, rs, func(i int, r *session.Remote) { refusals[i] = refusalOf(ctx, r, argv) })
+	for i, why := range refusals {
+		if why != "" { // not an error, because the result has a reply for each node
+			plan.Warnf("%s will refuse %s: %s", rs[i].Addr, name, why)
+		}
+	}
 	plan.Askf("Run %s on %s?", name, session.Counted(len(rs), "node"))
 	plan.Run = func(ctx context.Context) ([]Reply, error) {
 		s.Each("running "+name, rs, func(i int, r *session.Remote) {
@@ -87,6 +95,23 @@ func PlanCall(ctx context.Context, opts session.Options, addr string, sel Select
 		return replies, nil
 	}
 	return plan, nil
+}
+
+// refusalOf returns why a node would refuse a command, or "". It queues the command in a transaction that it abandons. It does not
+// quote the reply, which may repeat the arguments.
+func refusalOf(ctx context.Context, r *session.Remote, argv []string) string {
+	probe := r.Clone()
+	defer probe.Disconnect()
+	if probe.Do(ctx, "MULTI") != nil {
+		return ""
+	}
+	switch _, err := probe.Call(ctx, session.QueryTimeout, argv...); {
+	case session.ErrorCode(err) == resp.NoPerm:
+		return "the user lacks the permission"
+	case session.Unsupported(err):
+		return "the node lacks the command, or rename-command hides it"
+	}
+	return ""
 }
 
 func whyUnreachable(c *session.Cluster, id string) string {

@@ -256,10 +256,41 @@ func (s *scaling) describe(ctx context.Context, plan *session.Plan[Scaled]) erro
 	if bare := s.Shards - len(s.leaderOf); bare > 0 && s.Replicas != 0 && len(plan.Steps) > 0 {
 		plan.Warnf("%d of the %d shards will have no replica", bare, s.Shards)
 	}
+	if err := s.checkCommands(ctx, nodes, batches); err != nil {
+		return err
+	}
 	// A replica's memory says nothing about the empty primary that it becomes. Such targets are checked before the move.
 	check, err := s.Move.checkMoves(ctx, s.cluster, slices.DeleteFunc(batches, func(b manage.Transfers) bool { return slices.Contains(s.detach, b.To) }))
 	plan.Warnings = append(plan.Warnings, check.warnings...)
 	return err
+}
+
+// checkCommands fails if a node refuses a command that the plan sends it. In nodes, the new shards have started.
+func (s *scaling) checkCommands(ctx context.Context, nodes []manage.Node, batches []manage.Transfers) error {
+	for _, n := range s.nodes {
+		var commands []string
+		if leader, stays := s.leaderOf[n.ID]; slices.Contains(s.detach, n.ID) || stays && n.Primary != shardPrimary(nodes, leader) {
+			commands = append(commands, "cluster|replicate")
+		}
+		if slices.Contains(s.promote, n.ID) {
+			commands = append(commands, "cluster|failover")
+		}
+		if n.ID == s.leaders[0] && s.shape.Version > 0 { // see applyAndDeclare
+			commands = append(commands, "cluster|shape")
+		}
+		if slices.Contains(s.leaving, n.ID) {
+			commands = append(commands, "cluster|reset")
+		} else if len(s.leaving) > 0 {
+			commands = append(commands, "cluster|forget")
+		}
+		if len(commands) == 0 {
+			continue
+		}
+		if err := session.RequireCommands(ctx, []*session.Remote{s.cluster.Remotes[n.ID]}, commands...); err != nil {
+			return err
+		}
+	}
+	return s.Move.checkMoveCommands(ctx, s.cluster, batches)
 }
 
 // apply gives new shards their replicas before their slots, and leaves a draining shard its replicas until it has no slots.

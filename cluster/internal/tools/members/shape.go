@@ -164,6 +164,9 @@ func PlanShape(ctx context.Context, opts session.Options, addr string, o ShapeOp
 	if err != nil {
 		return nil, err
 	}
+	if err := session.RequireCommands(ctx, []*session.Remote{e.remote}, "cluster|shape"); err != nil {
+		return nil, err
+	}
 	if err := checkShrink(ctx, c, o.Shards); err != nil {
 		return nil, err
 	}

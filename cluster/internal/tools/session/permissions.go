@@ -21,7 +21,7 @@ var inertCalls = map[string][]string{
 	"function|flush": {"invalid"}, "function|list": {"invalid"}, "function|load": {""}, "keygroup|add": {" "}, "psync": {"?", "invalid"},
 	"replconf": {"rdb-filter-only", ""}, // makes a node refuse the next PSYNC without a warning in its log
 	"restore":  {"0", "", "REPLACE"}, "time": nil, "wait": {"invalid", "1"},
-	"command|getkeysandflags": {"DEL", probeKey},
+	"command|getkeysandflags": {"DEL", probeKey}, "cluster|shape": {"invalid"},
 }
 
 // loadCommands are those that a load still needs after it has deleted or overwritten keys.
