@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/internal/refusal"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
@@ -140,16 +141,16 @@ func (k *link) open() {
 
 func (k *link) loginReplied(reply Reply) {
 	k.logins--
-	var refusal resp.Error
-	switch failed := errors.As(reply.Err(), &refusal); {
-	case failed && k.logins > 0 && refusal.Code() == "ERR":
+	var reason resp.Error
+	switch failed := errors.As(reply.Err(), &reason); {
+	case failed && k.logins > 0 && reason.Code() == "ERR":
 		// The node has no password. If it needs one after all, the next reply says so.
-	case failed && (slices.Contains([]string{"TRYAGAIN", "LOADING", "BUSY"}, refusal.Code()) || refusal == resp.ErrMaxClientsBus):
-		k.refused("CLUSTERDOWN", refusal)
-	case failed && k.retry && refusal.Code() != "ERR":
-		k.refused("CLUSTERDOWN", refusal)
+	case failed && (refusal.Login.Has(reason.Code()) || reason == resp.ErrMaxClientsBus):
+		k.refused("CLUSTERDOWN", reason)
+	case failed && k.retry && reason.Code() != "ERR":
+		k.refused("CLUSTERDOWN", reason)
 	case failed:
-		k.refused("ERR", refusal)
+		k.refused("ERR", reason)
 	case k.logins == 0:
 		k.remote = reply.Value().Int
 		k.open()

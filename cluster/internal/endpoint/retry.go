@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/internal/refusal"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
@@ -65,8 +66,7 @@ func (e *Endpoint) mayRetry(reason resp.Error) bool {
 
 // finalError turns the last reason into an error that does not ask a standalone client to go elsewhere.
 func finalError(reason resp.Error) resp.Error {
-	switch code := reason.Code(); code {
-	case "MOVED", "ASK", "TRYAGAIN", "READONLY":
+	if refusal.Routing.Has(reason.Code()) {
 		return "CLUSTERDOWN No node was able to serve the key within cluster-endpoint-retry-timeout"
 	}
 	return reason

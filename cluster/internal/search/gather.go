@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/internal/refusal"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -24,12 +25,8 @@ const (
 )
 
 func retryable(err error) bool {
-	refusal, _ := errors.AsType[resp.Error](err)
-	switch refusal.Code() {
-	case "TRYAGAIN", "LOADING", "CLUSTERDOWN", "MOVED", "ASK":
-		return true
-	}
-	return false
+	reply, _ := errors.AsType[resp.Error](err)
+	return refusal.Query.Has(reply.Code())
 }
 
 // gather returns parts that cover each slot once, or an error. It asks again for the slots that no node has answered for.

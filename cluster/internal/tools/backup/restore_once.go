@@ -7,7 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
-	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/internal/refusal"
 )
 
 // sendRestoreRecord checks or stores the record of RestoreOptions.Once. The mode is CHECK or APPLY. A quorum of the voters answers,
@@ -25,7 +25,7 @@ func retryRestoreRecord(ctx context.Context, s *session.Session, c *session.Clus
 	for end := time.Now().Add(wait); ; {
 		exists, err = sendRestoreRecord(ctx, c, mode)
 		code := session.ErrorCode(err) // empty for a lost connection
-		temporary := code == "" || code == "CLUSTERDOWN" || code == resp.ErrInDoubt.Code() || session.IsBusy(err)
+		temporary := code == "" || refusal.Record.Has(code)
 		if err == nil || !temporary || !time.Now().Before(end) || !session.Sleep(ctx, 4*session.PollInterval) {
 			return exists, err
 		}

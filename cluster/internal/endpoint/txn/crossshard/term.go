@@ -12,6 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/plan"
+	"github.com/sextantdb/sextant/internal/refusal"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -180,7 +181,7 @@ func (t *term) Serves(s slot.Slot) bool {
 
 // transient reports whether a refusal ends with a failover, a load or the release of evictable keys.
 func transient(err resp.Error) bool {
-	return err != "" && err != resp.ErrStandby && slices.Contains([]string{"READONLY", "LOADING", "MASTERDOWN", "TRYAGAIN"}, err.Code())
+	return err != resp.ErrStandby && refusal.Step.Has(err.Code())
 }
 
 func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
