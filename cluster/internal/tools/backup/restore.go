@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -186,11 +187,11 @@ func (o RestoreOptions) question(existing, keys int64, taken time.Time) string {
 	}
 	switch {
 	case o.refills():
-		return "Add up to " + session.Counted(keys, "missing key") + " from " + backup + "?"
+		return "Add up to " + plural.Count(keys, "missing key") + " from " + backup + "?"
 	case o.Flush:
-		return "Delete " + session.Counted(existing, "key") + " and restore " + backup + "?"
+		return "Delete " + plural.Count(existing, "key") + " and restore " + backup + "?"
 	case existing > 0:
-		return "Overwrite up to " + session.Counted(min(existing, keys), "key") + " and restore " + backup + "?"
+		return "Overwrite up to " + plural.Count(min(existing, keys), "key") + " and restore " + backup + "?"
 	}
 	return "Restore " + backup + "?"
 }

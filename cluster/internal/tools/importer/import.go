@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 )
 
 const (
@@ -177,10 +178,10 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	if err := backup.CheckSharedLibraries(ctx, plan, im.target); err != nil {
 		return nil, err
 	}
-	plan.Askf("Import %s from %s?", session.Counted(keys, "key"), from)
+	plan.Askf("Import %s from %s?", plural.Count(keys, "key"), from)
 	if o.Flush {
 		plan.Stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
-		plan.Askf("Delete %s and import %s from %s?", session.Counted(existing, "key"), session.Counted(keys, "key"), from)
+		plan.Askf("Delete %s and import %s from %s?", plural.Count(existing, "key"), plural.Count(keys, "key"), from)
 	}
 	plan.Stepf(">>> Copy %d keys of %d shards from %s into the cluster of %s, and follow their writes.", keys, len(im.sources), from, addr)
 	plan.Stepf(">>> At the cutover, pause writes on the source and leave them paused for %v.", o.Hold)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -78,7 +79,7 @@ func PlanCall(ctx context.Context, opts session.Options, addr string, sel Select
 			plan.Warnf("%s will refuse %s: %s", rs[i].Addr, name, why)
 		}
 	}
-	plan.Askf("Run %s on %s?", name, session.Counted(len(rs), "node"))
+	plan.Askf("Run %s on %s?", name, plural.Count(len(rs), "node"))
 	plan.Run = func(ctx context.Context) ([]Reply, error) {
 		s.Each("running "+name, rs, func(i int, r *session.Remote) {
 			switch v, err := r.Call(ctx, 0, argv...); {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -53,7 +54,7 @@ func PlanDelNode(ctx context.Context, opts session.Options, addr, name string, o
 			return nil, err
 		}
 		plan.Warnf("the keys of slots %s are lost. Afterwards, assign the slots with sextant cluster fix. %s", n.Slots.Brief(), restoreAdvice(&n.Slots))
-		plan.Askf("Remove %s, and give up the keys of its %s?", n.Addr(), session.Counted(n.Slots.Len(), "slot"))
+		plan.Askf("Remove %s, and give up the keys of its %s?", n.Addr(), plural.Count(n.Slots.Len(), "slot"))
 		n.Slots = slot.Set{}
 	}
 	removal, err := manage.Remove(nodes, n.ID)

@@ -6,6 +6,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // planDrain plans to move all slots away from n and then remove it. The removal is planned afterwards, because a primary
@@ -23,7 +24,7 @@ func planDrain(ctx context.Context, opts session.Options, addr string, n *manage
 	}
 	plan := &session.Plan[Removed]{Session: drain.Session, Warnings: drain.Warnings, Steps: drain.Steps}
 	plan.Stepf("%s (%s) leaves the cluster and is reset; its replicas follow other primaries", n.Addr(), n.ID)
-	plan.Askf("Move %s away from %s, then remove and reset it?", session.Counted(n.Slots.Len(), "slot"), n.Addr())
+	plan.Askf("Move %s away from %s, then remove and reset it?", plural.Count(n.Slots.Len(), "slot"), n.Addr())
 	plan.Run = func(ctx context.Context) (Removed, error) {
 		moved, err := drain.Apply(ctx)
 		if err != nil {

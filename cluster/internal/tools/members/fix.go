@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -71,7 +72,7 @@ func planRepairs(ctx context.Context, s *session.Session, c *session.Cluster, o 
 	for _, problem := range stuck {
 		plan.Warnf("cannot be fixed: %s", problem)
 	}
-	plan.Askf("Make %s?", session.Counted(len(repairs), "repair"))
+	plan.Askf("Make %s?", plural.Count(len(repairs), "repair"))
 	plan.Run = func(ctx context.Context) (Fixed, error) {
 		start := time.Now()
 		for i := range repairs {

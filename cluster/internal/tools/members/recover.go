@@ -10,6 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -73,7 +74,7 @@ func planRecovery(s *session.Session, c *session.Cluster, r *manage.Recovery, o 
 	if !r.LostSlots.Empty() {
 		plan.Stepf("assign slots %s, empty, to the surviving primaries", r.LostSlots.Brief())
 	}
-	plan.Askf("Remove %s for good, and give up the data that only they have?", session.Counted(len(r.Gone), "node"))
+	plan.Askf("Remove %s for good, and give up the data that only they have?", plural.Count(len(r.Gone), "node"))
 	plan.Run = func(ctx context.Context) (Fixed, error) {
 		start := time.Now()
 		if err := recoverQuorum(ctx, s, c, r); err != nil {

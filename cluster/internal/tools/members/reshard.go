@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -162,7 +163,7 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 		}
 		plan.Stepf("%s -> %s: slots %s", c.Remotes[b.From].Addr, c.Remotes[b.To].Addr, b.Slots.Brief())
 	}
-	plan.Askf("Move %s and their keys?", session.Counted(slots, "slot"))
+	plan.Askf("Move %s and their keys?", plural.Count(slots, "slot"))
 	plan.Run = func(ctx context.Context) (Moved, error) {
 		if slots == 0 {
 			return Moved{}, nil

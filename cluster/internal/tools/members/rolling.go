@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // DefaultRestartWait is the default of RestartOptions.Wait.
@@ -95,7 +96,7 @@ func PlanRollingRestart(ctx context.Context, opts session.Options, addr string, 
 			plan.Stepf("%s: restart", n.Addr())
 		}
 	}
-	plan.Askf("Restart %s, one at a time?", session.Counted(len(nodes), "node"))
+	plan.Askf("Restart %s, one at a time?", plural.Count(len(nodes), "node"))
 	plan.Run = func(ctx context.Context) ([]Restarted, error) { return r.restartAll(ctx, nodes) }
 	return plan, nil
 }

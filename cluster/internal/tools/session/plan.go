@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
-	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 )
@@ -70,18 +69,6 @@ func (p *Plan[R]) Warnf(format string, args ...any) {
 
 // Askf sets the Question.
 func (p *Plan[R]) Askf(format string, args ...any) { p.Question = fmt.Sprintf(format, args...) }
-
-// Counted returns a number and its noun for a question, such as "1,000 keys".
-func Counted[N int | int64](n N, noun string) string {
-	digits := strconv.FormatInt(int64(n), 10)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	if n != 1 {
-		noun += "s"
-	}
-	return digits + " " + noun
-}
 
 // Node describes a cluster member in a result.
 type Node struct {
