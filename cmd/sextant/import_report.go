@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // importReporter prints events, and the shards whose status has changed, on standard error. A line with the state of the whole
@@ -116,15 +115,15 @@ func printUnverified(t *terminal, done admin.Imported) {
 func importCaveats(done admin.Imported) string {
 	var caveats []string
 	if len(done.Altered) > 0 {
-		caveats = append(caveats, plural.Count(len(done.Altered), "key")+" altered")
+		caveats = append(caveats, counted(len(done.Altered), "key")+" altered")
 	}
 	if slices.ContainsFunc(done.Shards, func(s admin.ShardStatus) bool { return s.Unverified < 0 }) {
 		caveats = append(caveats, "an unknown number of keys not verified")
 	} else if len(done.Unverified) > 0 {
-		caveats = append(caveats, plural.Count(len(done.Unverified), "key")+" not verified")
+		caveats = append(caveats, counted(len(done.Unverified), "key")+" not verified")
 	}
 	if len(done.Skipped) > 0 {
-		caveats = append(caveats, plural.Count(len(done.Skipped), "warning")+" about skipped data or a newer format")
+		caveats = append(caveats, counted(len(done.Skipped), "warning")+" about skipped data or a newer format")
 	}
 	if caveats == nil {
 		return ""

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
-	"github.com/sextantdb/sextant/internal/refusal"
+	"github.com/sextantdb/sextant/cluster/internal/membership/refusal"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/refusal"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
-	"github.com/sextantdb/sextant/internal/refusal"
 )
 
 // sendRestoreRecord checks or stores the record of RestoreOptions.Once. The mode is CHECK or APPLY. A quorum of the voters answers,

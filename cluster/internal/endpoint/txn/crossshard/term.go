@@ -12,7 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/plan"
-	"github.com/sextantdb/sextant/internal/refusal"
+	"github.com/sextantdb/sextant/cluster/internal/membership/refusal"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
