@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
@@ -62,7 +63,8 @@ type ImportStatus struct {
 	Shards []ShardStatus `json:"shards,omitempty"`
 
 	CutoverRequested bool `json:"cutover_requested,omitempty"`
-	Sentinel         bool `json:"sentinel,omitempty"` // Sentinel may monitor the source, and would promote a replica during the cutover
+	// Advice is a step that the operator must take before the cutover, or "".
+	Advice string `json:"advice,omitempty"`
 }
 
 // ShardStatus is the progress of one source shard.
@@ -123,7 +125,7 @@ type importer struct {
 	sources   []*sourceShard
 	indexes   copiedIndexes
 	followers []*follower
-	sentinel  bool // see ImportStatus; immutable after PlanImport
+	advice    string // see ImportStatus; immutable after PlanImport
 }
 
 // PlanImport plans to copy the Redis or Valkey server at from, or its whole cluster, into the cluster of the node at addr, and to
@@ -166,7 +168,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	plan.Warnings = append(plan.Warnings, warnings...)
 	if warning := im.sources[0].sentinelWarning(ctx); warning != "" {
 		plan.Warnf("%s", warning)
-		im.sentinel = true
+		im.advice = sentinelAdvice
 	}
 	if existing > 0 {
 		if err := backup.PlanUndo(ctx, plan, im.target, &im.LoadOptions); err != nil {
@@ -176,10 +178,10 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	if err := backup.CheckSharedLibraries(ctx, plan, im.target); err != nil {
 		return nil, err
 	}
-	plan.Askf("Import %s from %s?", session.Counted(keys, "key"), from)
+	plan.Askf("Import %s from %s?", plural.Count(keys, "key"), from)
 	if o.Flush {
 		plan.Stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
-		plan.Askf("Delete %s and import %s from %s?", session.Counted(existing, "key"), session.Counted(keys, "key"), from)
+		plan.Askf("Delete %s and import %s from %s?", plural.Count(existing, "key"), plural.Count(keys, "key"), from)
 	}
 	plan.Stepf(">>> Copy %d keys of %d shards from %s into the cluster of %s, and follow their writes.", keys, len(im.sources), from, addr)
 	plan.Stepf(">>> At the cutover, pause writes on the source and leave them paused for %v.", o.Hold)
@@ -401,7 +403,7 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 }
 
 func (im *importer) status() ImportStatus {
-	status := ImportStatus{Ready: true, Sentinel: im.sentinel}
+	status := ImportStatus{Ready: true, Advice: im.advice}
 	for _, f := range im.followers {
 		r := f.recheck.Load()
 		verifying := f.verifyRequested.Load() || r != nil && !r.settled.Load()
