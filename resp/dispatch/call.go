@@ -125,9 +125,7 @@ func (w *worker) settleExpired(base, events int) {
 // after does what must wait until the stripes are unlocked.
 func (w *worker) after() {
 	w.ctx.Unlocked()
-	if w.token.blocking { // see ExcludeScripts
-		w.endBlocking()
-	}
+	w.token.Unblock() // see ExcludeScripts
 	if t := w.waker.Parked(); t != nil {
 		if w.waker.StartParked(); t.ForData() {
 			clientOf(t.Client.Conn).hook().Parked(t.Cmd, t.Argv)
@@ -143,8 +141,8 @@ func (w *worker) Call(c *command.Ctx, cmd *command.Command, argv [][]byte) {
 			return
 		}
 	}
-	if w.token.held == scripts.Exclusive && (cmd.Channels == command.PublishesTo || w.d.events.Wants() != 0) {
-		w.d.scripts.SetExposed(true)
+	if w.token.Held() == scripts.Exclusive && (cmd.Channels == command.PublishesTo || w.d.events.Wants() != 0) {
+		w.token.Expose()
 	}
 	outer, outerArgv, quiet, err := c.Cmd, c.Argv, c.Quiet(), c.Err
 	c.Nested++

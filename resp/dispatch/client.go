@@ -172,7 +172,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 // BeforeWrite implements server.Handler.
 func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 	w := d.workers[l.Index()]
-	w.passToken()
+	w.token.EndRound()
 	w.tally()
 	if w.inner != nil {
 		w.inner.tally()

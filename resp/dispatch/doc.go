@@ -27,5 +27,5 @@
 // # Concurrency
 //
 // A worker is owned by one goroutine. A client is owned by its loop. While it is blocked on keys, the worker that holds their stripes
-// may also read its session and end its ticket. docs/internals/architecture.md has the lock order.
+// may also read its session and end its ticket. docs/internals/locks.md has the lock order.
 package dispatch

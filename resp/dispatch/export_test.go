@@ -9,16 +9,16 @@ import (
 
 // SomeoneWaits reports whether a loop's worker waits for stripes.
 func (d *Dispatcher) SomeoneWaits() bool {
-	t, script := &d.scripts.Token, &scripts.Waiter{Mode: scripts.Shared}
-	if t.Take(script) {
-		t.Release(scripts.Shared)
-		return false
+	h := scripts.NewHolder(d.scripts, func() bool { return true }, nil)
+	free, _ := h.Take(scripts.Shared, false)
+	if free {
+		h.Release()
 	}
-	return true
+	return !free
 }
 
 // ScriptsQueue reports whether a worker is in the queue of the script token.
-func (d *Dispatcher) ScriptsQueue() bool { return d.scripts.Token.Queued() }
+func (d *Dispatcher) ScriptsQueue() bool { return d.scripts.Queued() }
 
 // Scripts is how many scripts run or are about to.
 func (d *Dispatcher) Scripts() int64 { return d.scripts.Running() }

@@ -26,8 +26,14 @@ const lockSpins = 4096
 func (w *worker) lock(flags command.Flags) bool {
 	switch {
 	case w.tryLock(flags):
-	case w.client.policy.replays || w.token.held == scripts.Exclusive: // the first is not on a loop, and the second meets no script
+	case w.client.policy.replays || w.token.Alone(): // the first is not on a loop, and the second meets no script
 		w.begin(flags)
+	case flags&command.WholeDB != 0: // it queues, because overlapping scripts never leave all stripes free at once
+		if !w.takeToken(scripts.Blocking) {
+			return false
+		}
+		w.begin(flags)
+		w.token.Unblock()
 	default:
 		return w.awaitLock(flags)
 	}
@@ -53,28 +59,19 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 	return yielded
 }
 
-// mustAnswerBusy reports whether the request may not wait for a script.
-func (w *worker) mustAnswerBusy() bool { return w.within || w.d.gates.Closed()&GateBusy != 0 }
-
-// mayYield reports whether the loop can pass the request again. It cannot for one that was postponed earlier.
-func (w *worker) mayYield() bool { return same(w.request.argv, w.argv) }
-
 // awaitLock handles contention. The worker blocks on the stripes only while no other script runs.
 func (w *worker) awaitLock(flags command.Flags) bool {
-	if flags&command.WholeDB != 0 {
-		return w.awaitAllStripes(flags)
-	}
 	// Most stripes are free again within a microsecond, which is less than a round or a sleep costs.
 	for tries := 0; tries < lockSpins && w.spunAt != w.mono; tries += len(w.slots) {
 		if w.tryLock(flags) {
 			return true
 		}
 	}
-	for wait := calls.MinBackoff; !w.blockWithoutScripts(flags); wait = min(2*wait, calls.MaxBackoff) {
-		if w.mustAnswerBusy() {
+	for wait := calls.MinBackoff; !w.token.WhileAlone(func() { w.begin(flags) }); wait = min(2*wait, calls.MaxBackoff) {
+		if w.token.MustAnswerBusy() {
 			return false
 		}
-		if w.mayYield() {
+		if same(w.request.argv, w.argv) { // the loop cannot repeat a request that was postponed earlier
 			w.retry, w.spunAt = retrySoon, w.mono
 			return false
 		}
@@ -87,48 +84,10 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 	return true
 }
 
-// awaitAllStripes queues for the script token, because overlapping scripts never leave all stripes free at once.
-func (w *worker) awaitAllStripes(flags command.Flags) bool {
-	if !w.awaitToken(scripts.Blocking) {
-		return false
-	}
-	w.begin(flags)
-	w.d.scripts.Token.Release(scripts.Blocking)
-	return true
-}
-
-// blockWithoutScripts waits for the stripes unless another worker runs a script. No script starts meanwhile.
-func (w *worker) blockWithoutScripts(flags command.Flags) bool {
-	if w.token.held == scripts.Shared {
-		if !w.d.scripts.Token.Upgrade() {
-			return false
-		}
-		defer w.d.scripts.Token.Downgrade()
-	} else {
-		if !w.tryToken(scripts.Blocking) {
-			return false
-		}
-		defer w.d.scripts.Token.Release(scripts.Blocking)
-	}
-	w.begin(flags)
-	return true
-}
-
 // reach begins the Txn over slots, for work outside of calls. It reports false, and has locked nothing, when a script runs
 // that holds some of them.
 func (w *worker) reach(slots ...slot.Slot) bool {
-	if w.txn.TryBegin(w.d.store, w.nowMs, slots...) {
-		return true
-	}
-	switch {
-	case w.token.held == scripts.Exclusive: // its own script has ended, and no other can run
-	case w.tryToken(scripts.Blocking):
-		defer w.d.scripts.Token.Release(scripts.Blocking)
-	default:
-		return false
-	}
-	w.txn.Begin(w.d.store, w.nowMs, slots...)
-	return true
+	return w.txn.TryBegin(w.d.store, w.nowMs, slots...) || w.token.WhileAlone(func() { w.txn.Begin(w.d.store, w.nowMs, slots...) })
 }
 
 func (w *worker) begin(flags command.Flags) {
@@ -141,7 +100,7 @@ func (w *worker) begin(flags command.Flags) {
 }
 
 func (w *worker) tryLock(flags command.Flags) bool {
-	if w.d.scripts.Exposed() && w.token.held == 0 && (len(w.slots) > 0 || flags&command.WholeDB != 0) {
+	if w.token.OtherExposed() && (len(w.slots) > 0 || flags&command.WholeDB != 0) {
 		return false
 	}
 	if flags&command.WholeDB != 0 {

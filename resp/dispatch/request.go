@@ -62,7 +62,7 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 			if !w.takeToken(mode) {
 				return w.lockFailed(c, cmd)
 			}
-			defer w.releaseToken()
+			defer w.token.Release()
 		}
 	}
 

@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"slices"
-	"time"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -12,41 +11,16 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file connects a worker to the script token. A script takes the token before its stripes, and releases it after them.
+// This file connects a worker to the script token.
 
-// tokenState is a worker's use of the script token. Owned by the worker's goroutine.
-type tokenState struct {
-	held     scripts.Mode // by the running request, or 0
-	blocking bool         // between beginBlocking and endBlocking
-	waiting  bool         // one of places has failed or queued set
-	places   [3]tokenPlace
-}
-
-// tokenPlace is the worker's place in the queue for one mode.
-type tokenPlace struct {
-	waiter *scripts.Waiter
-	failed bool // a request has yielded in this round
-	queued bool // passToken has put it in the queue
-}
-
-func newTokenState(w *worker) (s tokenState) {
+func newTokenHolder(w *worker) scripts.Holder {
+	busy := func() bool { return w.within || w.d.gates.Closed()&GateBusy != 0 }
 	wake := func() {
 		if l := w.wakeLoop.Load(); l != nil {
 			l.Post(func() {})
 		}
 	}
-	for i, mode := range [...]scripts.Mode{scripts.Exclusive, scripts.Shared, scripts.Blocking} {
-		s.places[i].waiter = &scripts.Waiter{Mode: mode, Wake: wake}
-	}
-	return s
-}
-
-func (s *tokenState) place(mode scripts.Mode) *tokenPlace {
-	i := 0
-	for s.places[i].waiter.Mode != mode {
-		i++
-	}
-	return &s.places[i]
+	return scripts.NewHolder(w.d.scripts, busy, wake)
 }
 
 // planScript decides how a script or an EXEC holds the token, or returns 0 if it needs none. The flags that it returns have WholeDB
@@ -54,7 +28,7 @@ func (s *tokenState) place(mode scripts.Mode) *tokenPlace {
 func (w *worker) planScript(c *client, flags command.Flags, gates Gate) (scripts.Mode, command.Flags) {
 	standalone, exec := w.d.router == nil, flags&command.Queued != 0
 	if flags&command.RunsScript == 0 {
-		if standalone && len(w.d.workers) > 1 && slices.ContainsFunc(c.sess.Queue(), isAdmin) {
+		if standalone && slices.ContainsFunc(c.sess.Queue(), isAdmin) {
 			return scripts.Exclusive, flags // ExcludeScripts cannot wait for a script that may want the stripes of EXEC
 		}
 		return 0, flags
@@ -84,93 +58,15 @@ func isAdmin(q session.Queued) bool { return q.Cmd.(*command.Command).Flags&comm
 // takeToken takes the token for the running request. If it returns false, the caller must call lockFailed.
 func (w *worker) takeToken(mode scripts.Mode) bool {
 	if w.client.policy.replays {
-		w.d.scripts.Token.Force()
-		mode = scripts.Shared
-	} else if !w.awaitToken(mode) {
-		return false
-	}
-	w.token.held = mode
-	return true
-}
-
-// releaseToken undoes takeToken.
-func (w *worker) releaseToken() {
-	if w.token.held == scripts.Exclusive {
-		w.d.scripts.SetExposed(false)
-	}
-	w.d.scripts.Token.Release(w.token.held)
-	w.token.held = 0
-}
-
-func (w *worker) tryToken(mode scripts.Mode) bool {
-	return w.d.scripts.Token.Take(w.token.place(mode).waiter)
-}
-
-// awaitToken takes the token, or prepares lockFailed and returns false.
-func (w *worker) awaitToken(mode scripts.Mode) bool {
-	switch {
-	case w.tryToken(mode):
-		return true
-	case w.mustAnswerBusy():
-		return false
-	case w.mayYield():
-		w.token.place(mode).failed, w.token.waiting, w.retry = true, true, retryWhenWoken
-		return false
-	}
-	return w.pollToken(mode, w.mustAnswerBusy)
-}
-
-// pollToken takes the token for a caller that cannot yield. It returns false once giveUp does.
-func (w *worker) pollToken(mode scripts.Mode, giveUp func() bool) bool {
-	if w.tryToken(mode) {
+		w.token.TakeInBackground(true)
 		return true
 	}
-	t, waiter := &w.d.scripts.Token, w.token.place(mode).waiter
-	defer func() { t.Leave(waiter, w.d.clock()) }()
-	for wait := calls.MinBackoff; !giveUp(); wait = min(2*wait, calls.MaxBackoff) {
-		t.Join(waiter, w.d.clock())
-		time.Sleep(wait) // only a loop in its poller can be woken
-		if t.Take(waiter) {
-			return true
-		}
+	ok, queued := w.token.Take(mode, same(w.request.argv, w.argv))
+	if queued {
+		w.wakeLoop.Store(w.loop)
+		w.retry = retryWhenWoken
 	}
-	return false
-}
-
-// passToken ends a round. The loop stays in the queue while its requests yield, and the next waiter is woken.
-func (w *worker) passToken() {
-	t := &w.d.scripts.Token
-	if !w.token.waiting {
-		if t.Queued() {
-			t.Pass(w.d.clock())
-		}
-		return
-	}
-	w.wakeLoop.Store(w.loop)
-	w.token.waiting = false
-	for i := range w.token.places {
-		switch p := &w.token.places[i]; {
-		case p.failed:
-			p.failed, p.queued, w.token.waiting = false, true, true
-			t.Join(p.waiter, w.d.clock())
-		case p.queued:
-			p.queued = false
-			t.Leave(p.waiter, w.d.clock())
-		}
-	}
-}
-
-// beginBlocking reports whether no script runs. Then none starts until endBlocking, so the loop may block on stripes.
-func (w *worker) beginBlocking() bool {
-	w.token.blocking = w.token.blocking || w.tryToken(scripts.Blocking)
-	return w.token.blocking
-}
-
-func (w *worker) endBlocking() {
-	if w.token.blocking {
-		w.token.blocking = false
-		w.d.scripts.Token.Release(scripts.Blocking)
-	}
+	return ok
 }
 
 // ExcludeScripts lets the handler of c, and what it gives to AfterUnlock, wait for all stripes on the event loop. It waits for the
@@ -178,10 +74,10 @@ func (w *worker) endBlocking() {
 // busy-reply-threshold. REQUIRES: the node is not in cluster mode, and the command has the Admin flag.
 func ExcludeScripts(c *command.Ctx) resp.Error {
 	w, ok := c.Host.(*worker)
-	if !ok || w.token.held != 0 || w.token.blocking {
+	if !ok || w.token.Alone() {
 		return ""
 	}
-	if w.token.blocking = w.pollToken(scripts.Blocking, w.mustAnswerBusy); !w.token.blocking {
+	if ok, _ := w.token.Take(scripts.Blocking, false); !ok {
 		return w.d.scripts.BusyError()
 	}
 	return ""

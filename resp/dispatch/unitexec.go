@@ -203,7 +203,7 @@ func (x *Executor) End() {
 	w.conclude()
 	if x.scripts {
 		x.scripts = false
-		w.releaseToken()
+		w.token.Release()
 	}
 	w.ctx.Unlocked()
 	w.tally()

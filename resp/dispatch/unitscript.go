@@ -7,7 +7,6 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -48,8 +47,7 @@ func (x *Executor) TimedOut() bool { return x.script.Stopped }
 func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 	x.scripts = true
 	x.w.d.scripts.NoteScript()
-	x.w.pollToken(scripts.Shared, func() bool { return false })
-	x.w.token.held = scripts.Shared
+	x.w.token.TakeInBackground(false)
 	x.Begin(nowMs, slots)
 }
 
@@ -68,10 +66,10 @@ func WithoutScripts(c *command.Ctx, f func()) bool {
 	if d.limits.Over() { // each Executor.Admit in f would evict until its time limit
 		return false
 	}
-	if !d.scripts.Quiet(w.mono) || !w.beginBlocking() {
+	if !d.scripts.Quiet(w.mono) || !w.token.Block() {
 		return false
 	}
-	defer w.endBlocking()
+	defer w.token.Unblock()
 	f()
 	return true
 }

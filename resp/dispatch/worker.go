@@ -78,7 +78,7 @@ type worker struct {
 	unshipped bool         // it may have appended to the journal since BeforeWrite
 	warmer    store.Warmer
 	prefetch  prefetcher
-	token     tokenState
+	token     scripts.Holder
 	wakeLoop  atomic.Pointer[server.Loop] // loop, for those who wake it; written by the owner
 	retry     lockRetry                   // set by a failed lock for lockFailed
 	spunAt    int64                       // mono of the last round in which spinning for a stripe failed
@@ -108,7 +108,7 @@ func newWorker(d *Dispatcher, index int, within bool) *worker {
 	w.evictor = d.housekeeping.NewEvictor(keeperHost{w})
 	w.waker = d.blocked.NewWaker(wakeHost{w}, &w.txn, d.clock)
 	w.scripts = d.newScriptRunner(w)
-	w.token = newTokenState(w)
+	w.token = newTokenHolder(w)
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
 	return w

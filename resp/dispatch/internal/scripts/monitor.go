@@ -21,7 +21,7 @@ type Monitor struct {
 	limitNs  atomic.Int64 // see SetScriptLimit
 	allowAll atomic.Bool  // see SetScriptsAllowAll
 	stopping atomic.Bool  // see EndScripts
-	exposed  atomic.Bool  // see Exposed; written by the Exclusive holder of Token
+	exposed  atomic.Bool  // see Holder.Expose; written by the Exclusive holder of token
 	lastSeen atomic.Int64 // when a script was last seen running
 
 	begun     atomic.Bool  // a script has begun since the last call of Quiet
@@ -32,7 +32,7 @@ type Monitor struct {
 		slow []*slowScript // oldest first
 	}
 
-	Token Token
+	token Token
 }
 
 // NewMonitor returns a Monitor without a time limit. clock returns nanoseconds. onSlow, which may be nil, is told of each slow script.
@@ -48,18 +48,10 @@ func (m *Monitor) NoteScript() {
 }
 
 // Running returns the number of scripts that hold the Token.
-func (m *Monitor) Running() int64 { return m.Token.Scripts() }
+func (m *Monitor) Running() int64 { return m.token.Scripts() }
 
-// Exposed reports whether a client may have received a message from a script that is still running and may lock more stripes. Other
-// requests must then wait for its end, or the client could read a key that the script has yet to write.
-func (m *Monitor) Exposed() bool { return m.exposed.Load() }
-
-// SetExposed changes Exposed. REQUIRES: the caller holds the Token as Exclusive.
-func (m *Monitor) SetExposed(on bool) {
-	if m.exposed.Load() != on {
-		m.exposed.Store(on)
-	}
-}
+// Queued reports whether a worker waits for the Token.
+func (m *Monitor) Queued() bool { return m.token.Queued() }
 
 // Quiet reports whether no script has begun for about a second. mono is the time in nanoseconds.
 func (m *Monitor) Quiet(mono int64) bool {

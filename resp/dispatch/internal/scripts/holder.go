@@ -1,0 +1,172 @@
+package scripts
+
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+)
+
+// Holder is one worker's use of the Token. A script takes the Token before its stripes, and releases it after them.
+// The worker's goroutine owns the Holder.
+type Holder struct {
+	// Immutable.
+	monitor *Monitor
+	busy    func() bool // reports whether a request must get BUSY instead of waiting
+
+	held     Mode // by the running request, or 0
+	blocking bool // between Block and Unblock
+	waiting  bool // a place has failed or queued set
+	places   [3]place
+}
+
+// place is the worker's place in the queue for one Mode.
+type place struct {
+	waiter *Waiter
+	failed bool // a request has yielded in this round
+	queued bool // EndRound has put it in the queue
+}
+
+// NewHolder returns a Holder. Any goroutine may call wake, which must start a round of the worker's loop.
+func NewHolder(m *Monitor, busy func() bool, wake func()) Holder {
+	h := Holder{monitor: m, busy: busy}
+	for i, mode := range [...]Mode{Exclusive, Shared, Blocking} {
+		h.places[i].waiter = &Waiter{Mode: mode, Wake: wake}
+	}
+	return h
+}
+
+func (h *Holder) place(mode Mode) *place {
+	i := 0
+	for h.places[i].waiter.Mode != mode {
+		i++
+	}
+	return &h.places[i]
+}
+
+func (h *Holder) try(mode Mode) bool { return h.monitor.token.Take(h.place(mode).waiter) }
+
+// Held returns the Mode of the running request, or 0.
+func (h *Holder) Held() Mode { return h.held }
+
+// MustAnswerBusy reports whether the request may not wait for a script.
+func (h *Holder) MustAnswerBusy() bool { return h.busy() }
+
+// Take takes the Token for the running request, or for Block. If it fails with queued, the request must yield until the loop is woken.
+// If it fails without, the request must get BUSY.
+func (h *Holder) Take(mode Mode, mayYield bool) (ok, queued bool) {
+	switch {
+	case h.try(mode):
+	case h.busy():
+		return false, false
+	case mayYield:
+		h.place(mode).failed, h.waiting = true, true
+		return false, true
+	case !h.poll(mode, h.busy):
+		return false, false
+	}
+	if mode == Blocking {
+		h.blocking = true
+	} else {
+		h.held = mode
+	}
+	return true, false
+}
+
+// TakeInBackground takes the Token as Shared for a worker without a loop. A replayed script does not wait for it, because the loops
+// may be waiting for the replay to stop.
+func (h *Holder) TakeInBackground(replayed bool) {
+	if replayed {
+		h.monitor.token.Force()
+	} else if !h.try(Shared) {
+		h.poll(Shared, func() bool { return false })
+	}
+	h.held = Shared
+}
+
+// poll takes the Token for a caller that cannot yield. It returns false once giveUp does.
+func (h *Holder) poll(mode Mode, giveUp func() bool) bool {
+	t, waiter := &h.monitor.token, h.place(mode).waiter
+	defer func() { t.Leave(waiter, h.monitor.clock()) }()
+	for wait := calls.MinBackoff; !giveUp(); wait = min(2*wait, calls.MaxBackoff) {
+		t.Join(waiter, h.monitor.clock())
+		time.Sleep(wait) // only a loop in its poller can be woken
+		if t.Take(waiter) {
+			return true
+		}
+	}
+	return false
+}
+
+// Release gives back what the running request holds.
+func (h *Holder) Release() {
+	if h.held == Exclusive && h.monitor.exposed.Load() {
+		h.monitor.exposed.Store(false)
+	}
+	h.monitor.token.Release(h.held)
+	h.held = 0
+}
+
+// Expose records that a client may receive a message from the running script, which may still lock more stripes. Other requests then
+// wait for its end. Otherwise that client could read a key that the script has yet to write. REQUIRES: Held is Exclusive.
+func (h *Holder) Expose() {
+	if !h.monitor.exposed.Load() {
+		h.monitor.exposed.Store(true)
+	}
+}
+
+// OtherExposed reports whether another worker's script has called Expose.
+func (h *Holder) OtherExposed() bool { return h.monitor.exposed.Load() && h.held == 0 }
+
+// Block reports whether no script runs. Then none starts until Unblock, so the loop may block on stripes. REQUIRES: Held is 0.
+func (h *Holder) Block() bool {
+	h.blocking = h.blocking || h.try(Blocking)
+	return h.blocking
+}
+
+// Unblock undoes Block, if that is in effect.
+func (h *Holder) Unblock() {
+	if h.blocking {
+		h.blocking = false
+		h.monitor.token.Release(Blocking)
+	}
+}
+
+// Alone reports whether the worker already keeps all other scripts from running.
+func (h *Holder) Alone() bool { return h.blocking || h.held == Exclusive }
+
+// WhileAlone calls wait, and keeps other scripts from starting meanwhile. It returns false instead if one is running.
+func (h *Holder) WhileAlone(wait func()) bool {
+	switch t := &h.monitor.token; {
+	case h.Alone():
+	case h.held == Shared && t.Upgrade():
+		defer t.Downgrade()
+	case h.held == 0 && h.Block():
+		defer h.Unblock()
+	default:
+		return false
+	}
+	wait()
+	return true
+}
+
+// EndRound keeps the loop in the queue while its requests yield, and wakes the next waiter.
+func (h *Holder) EndRound() {
+	t := &h.monitor.token
+	if !h.waiting {
+		if t.Queued() {
+			t.Pass(h.monitor.clock())
+		}
+		return
+	}
+	h.waiting = false
+	for i := range h.places {
+		switch p := &h.places[i]; {
+		case p.failed:
+			p.failed, p.queued, h.waiting = false, true, true
+			t.Join(p.waiter, h.monitor.clock())
+		case p.queued:
+			p.queued = false
+			t.Leave(p.waiter, h.monitor.clock())
+		}
+	}
+}
