@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -56,7 +57,6 @@ func TestAScriptLocksOnlyTheStripesThatItUses(t *testing.T) {
 				}
 				runner.send(call...)
 				eventually(t, func() bool { return lockedStripes(s.store) == c.stripes }, "the script holds %d stripes", c.stripes)
-				require.Equal(t, "OK", other.do("SET", "c", "1"))
 				require.Equal(t, "[subscribe release 1]", other.do("SUBSCRIBE", "release"))
 				require.Contains(t, runner.read(), "7")
 				require.Equal(t, "[unsubscribe release 0]", other.do("UNSUBSCRIBE", "release"))
@@ -75,25 +75,46 @@ func TestALoopServesOthersWhileARequestWaitsForAScript(t *testing.T) {
 			waiter.send(request...)
 			eventually(t, func() bool { return s.disp.Stats.LockWaits.Load() > 0 }, "the request waits")
 			waiter.send("PING")
-			require.Equal(t, "OK", neighbor.do("SET", "c", "1"))
+			require.Equal(t, "PONG", neighbor.do("PING"))
 			require.Equal(t, "[subscribe release 1]", neighbor.do("SUBSCRIBE", "release"))
 			require.Equal(t, []string{"OK", "OK", "PONG"}, []string{runner.read(), waiter.read(), waiter.read()})
 		})
 	}
 }
 
+func TestAScriptSeesOneTimeOnUndeclaredKeys(t *testing.T) {
+	s := serve(t, "event-loops", "4", "busy-reply-threshold", "0")
+	runner, reader, releaser := s.dial(), s.dial(), s.dial()
+	runner.send("EVAL", "redis.call('SET', KEYS[1], 1)"+untilReleased+"return redis.call('PTTL', 'lock')", "1", "a")
+	eventually(t, s.disp.ScriptAlive, "it runs")
+	began := nowMs()
+	eventually(t, func() bool { return nowMs() > began+1 }, "the clock passes that of the script")
+	reader.send("SET", "lock", "1", "PX", "5000")
+	eventually(t, func() bool { return s.disp.Stats.LockWaits.Load() > 0 }, "the write waits")
+	releaser.do("SUBSCRIBE", "release")
+	require.Equal(t, []string{"-2", "OK"}, []string{runner.read(), reader.read()})
+}
+
 func TestASubscriberDoesNotSeeHalfAScript(t *testing.T) {
 	for channel, body := range map[string]string{"news": "redis.call('PUBLISH', 'news', 'x')", "__keyevent@0__:set": "redis.call('SET', KEYS[1], 'x')"} {
 		t.Run(channel, func(t *testing.T) {
 			s := serve(t, "event-loops", "4", "busy-reply-threshold", "0", "notify-keyspace-events", "E$")
-			runner, subscriber, reader, releaser := s.dial(), s.dial(), s.dial(), s.dial()
+			runner, subscriber, releaser := s.dial(), s.dial(), s.dial()
 			subscriber.do("SUBSCRIBE", channel)
+			before := nowMs()
 			runner.send("EVAL", body+untilReleased+"return redis.call('SET', 'b', 'new')", "1", "a")
 			require.Contains(t, subscriber.read(), "message")
-			reader.send("GET", "b")
-			eventually(t, func() bool { return s.disp.Stats.LockWaits.Load() > 0 }, "the reader waits")
+			read := make(chan string)
+			go func() { // with a clock that is not past the script's
+				read <- string(s.disp.NewLocal(0, 0).Do([][]byte{[]byte("GET"), []byte("b")}, before))
+			}()
+			select {
+			case reply := <-read:
+				require.Fail(t, "the read did not wait", reply)
+			case <-time.After(50 * time.Millisecond):
+			}
 			releaser.do("SUBSCRIBE", "release")
-			require.Equal(t, []string{"OK", "new"}, []string{runner.read(), reader.read()})
+			require.Equal(t, []string{"OK", "$3\r\nnew\r\n"}, []string{runner.read(), <-read})
 		})
 	}
 }

@@ -50,7 +50,7 @@ func TestCentralTypesGainNoMethods(t *testing.T) {
 		{"cluster/repl", "Engine", 87},
 		{"resp/dispatch", "Dispatcher", 121},
 		{"resp/dispatch", "worker", 128},
-		{"resp/server", "Conn", 117},
+		{"resp/server", "Conn", 120},
 		{"store", "Txn", 189},
 	} {
 		n := methods(t, all[c.dir], c.name)

@@ -141,8 +141,8 @@ func (w *worker) Call(c *command.Ctx, cmd *command.Command, argv [][]byte) {
 			return
 		}
 	}
-	if w.token.Held() == scripts.Exclusive && (cmd.Channels == command.PublishesTo || w.d.events.Wants() != 0) {
-		w.token.Expose()
+	if w.token.Held() == scripts.Exclusive && (cmd.Channels == command.PublishesTo || w.d.events.Wants() != 0 || w.d.feed.Active()) {
+		w.token.AdmitNone()
 	}
 	outer, outerArgv, quiet, err := c.Cmd, c.Argv, c.Quiet(), c.Err
 	c.Nested++

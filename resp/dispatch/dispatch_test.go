@@ -147,8 +147,8 @@ func extra(r *rig, tickets chan command.Ticket) []command.Command {
 		}},
 		{Name: "RUN", Since: "1", Group: command.Scripting, Arity: 2, Args: "key", Reply: "OK", Flags: command.MayReplicate | command.RunsScript,
 			Keys: []command.KeySpec{command.At(1, command.RW)}, Doc: doc, Run: func(c *command.Ctx) { c.Out.OK() }},
-		{Name: "RUNSTALL", Since: "1", Group: command.Scripting, Arity: 2, Args: "key", Reply: "OK", Flags: command.MayReplicate | command.RunsScript,
-			Keys: []command.KeySpec{command.At(1, command.RW)}, Doc: doc, Run: func(c *command.Ctx) {
+		{Name: "RUNSTALL", Since: "1", Group: command.Scripting, Arity: 2, Args: "key", Reply: "OK", Flags: command.ReadOnly | command.RunsScript,
+			Keys: []command.KeySpec{command.At(1, command.RO)}, Doc: doc, Run: func(c *command.Ctx) {
 				end := make(chan func())
 				r.stall <- end
 				(<-end)()

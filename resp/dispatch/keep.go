@@ -51,7 +51,7 @@ func (w keeperHost) Now() int64              { return w.nowMs }
 func (w keeperHost) EventLoop() *server.Loop { return w.loop }
 
 func (w keeperHost) TryStripe(stripe int) *store.Txn {
-	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
+	if w.token.Excluded(w.nowMs) || !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
 		return nil
 	}
 	return &w.txn

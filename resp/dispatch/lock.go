@@ -85,8 +85,11 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 }
 
 // reach begins the Txn over slots, for work outside of calls. It reports false, and has locked nothing, when a script runs
-// that holds some of them.
+// that holds or excludes some of them.
 func (w *worker) reach(slots ...slot.Slot) bool {
+	if w.token.Excluded(w.nowMs) {
+		return false
+	}
 	return w.txn.TryBegin(w.d.store, w.nowMs, slots...) || w.token.WhileAlone(func() { w.txn.Begin(w.d.store, w.nowMs, slots...) })
 }
 
@@ -100,7 +103,7 @@ func (w *worker) begin(flags command.Flags) {
 }
 
 func (w *worker) tryLock(flags command.Flags) bool {
-	if w.token.OtherExposed() && (len(w.slots) > 0 || flags&command.WholeDB != 0) {
+	if w.token.Excluded(w.nowMs) && (len(w.slots) > 0 || flags&command.WholeDB != 0) {
 		return false
 	}
 	if flags&command.WholeDB != 0 {

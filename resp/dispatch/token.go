@@ -65,6 +65,8 @@ func (w *worker) takeToken(mode scripts.Mode) bool {
 	if queued {
 		w.wakeLoop.Store(w.loop)
 		w.retry = retryWhenWoken
+	} else if ok && mode == scripts.Exclusive {
+		w.token.AdmitUntil(w.nowMs)
 	}
 	return ok
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 )
 
 // Holder is one worker's use of the Token. A script takes the Token before its stripes, and releases it after them.
@@ -99,23 +100,28 @@ func (h *Holder) poll(mode Mode, giveUp func() bool) bool {
 
 // Release gives back what the running request holds.
 func (h *Holder) Release() {
-	if h.held == Exclusive && h.monitor.exposed.Load() {
-		h.monitor.exposed.Store(false)
+	if h.held == Exclusive {
+		h.monitor.exclusiveMs.Store(0)
 	}
 	h.monitor.token.Release(h.held)
 	h.held = 0
 }
 
-// Expose records that a client may receive a message from the running script, which may still lock more stripes. Other requests then
-// wait for its end. Otherwise that client could read a key that the script has yet to write. REQUIRES: Held is Exclusive.
-func (h *Holder) Expose() {
-	if !h.monitor.exposed.Load() {
-		h.monitor.exposed.Store(true)
-	}
-}
+// AdmitUntil lets other workers use the stripes that the running script has not locked, while their clock is not past nowMs.
+// REQUIRES: Held is Exclusive.
+func (h *Holder) AdmitUntil(nowMs int64) { h.monitor.exclusiveMs.Store(nowMs) }
 
-// OtherExposed reports whether another worker's script has called Expose.
-func (h *Holder) OtherExposed() bool { return h.monitor.exposed.Load() && h.held == 0 }
+// AdmitNone is for a script whose progress a client may see, for example in a message. That client must not read a key that the script
+// has yet to write. REQUIRES: Held is Exclusive.
+func (h *Holder) AdmitNone() { h.AdmitUntil(-1) }
+
+// Excluded reports whether another worker's Exclusive script keeps this one from all stripes. Work that runs beside the script counts
+// as done before it, so it must not have a later time: a script's clock stands still, and decides which keys have expired. During
+// CLIENT PAUSE, a read must not see a key change.
+func (h *Holder) Excluded(nowMs int64) bool {
+	until := h.monitor.exclusiveMs.Load()
+	return until != 0 && h.held == 0 && (nowMs > until || h.monitor.gates.Closed()&gate.Pause != 0)
+}
 
 // Block reports whether no script runs. Then none starts until Unblock, so the loop may block on stripes. REQUIRES: Held is 0.
 func (h *Holder) Block() bool {

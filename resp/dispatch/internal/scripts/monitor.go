@@ -21,7 +21,6 @@ type Monitor struct {
 	limitNs  atomic.Int64 // see SetScriptLimit
 	allowAll atomic.Bool  // see SetScriptsAllowAll
 	stopping atomic.Bool  // see EndScripts
-	exposed  atomic.Bool  // see Holder.Expose; written by the Exclusive holder of token
 	lastSeen atomic.Int64 // when a script was last seen running
 
 	begun     atomic.Bool  // a script has begun since the last call of Quiet
@@ -33,6 +32,9 @@ type Monitor struct {
 	}
 
 	token Token
+
+	exclusiveMs atomic.Int64 // see Holder.AdmitUntil, or 0; written by the Exclusive holder of token
+	_           [64]byte
 }
 
 // NewMonitor returns a Monitor without a time limit. clock returns nanoseconds. onSlow, which may be nil, is told of each slow script.
