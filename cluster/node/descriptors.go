@@ -14,7 +14,7 @@ const (
 
 // reservedFiles returns the number of descriptors that maxclients must leave to the node.
 func reservedFiles(v *Values) int64 {
-	return int64(process.BaseFiles + loopCount(v)*server.FilesPerLoop + socketFiles(v, plannedPeers))
+	return int64(process.BaseFiles + loopCount(v)*filesPerLoop(v) + socketFiles(v, plannedPeers))
 }
 
 // spareFiles returns the number of descriptors that the node may still need.
@@ -35,4 +35,12 @@ func socketFiles(v *Values, peers int) (files int) {
 		files += consoleFiles
 	}
 	return files
+}
+
+// filesPerLoop includes the descriptor that server.Options.Adaptive takes.
+func filesPerLoop(v *Values) int {
+	if exactLoops(v) == 0 && loopCount(v) > 1 {
+		return server.FilesPerLoop + 1
+	}
+	return server.FilesPerLoop
 }

@@ -9,11 +9,26 @@ import (
 // processors is how many this process may use.
 var processors = runtime.GOMAXPROCS(0)
 
-const maxLoops = 128
+const (
+	maxLoops        = 128
+	maxDefaultLoops = 32 // each loop costs memory and descriptors even while it is idle
+)
 
-// loopCount returns the number of event loops: event-loops, else io-threads above 1, else SEXTANT_EVENT_LOOPS, else half the
-// processors.
+// loopCount returns the number of event loops. The default leaves a quarter of the processors to the kernel's network work, the
+// collector and snapshots.
 func loopCount(v *Values) int {
+	if n := exactLoops(v); n > 0 {
+		return n
+	}
+	if processors < 4 {
+		return 1
+	}
+	return min(processors*3/4, maxDefaultLoops)
+}
+
+// exactLoops returns event-loops, else io-threads above 1, else SEXTANT_EVENT_LOOPS. It returns 0 if the number of active loops
+// follows the load.
+func exactLoops(v *Values) int {
 	if v.EventLoops > 0 {
 		return int(v.EventLoops)
 	}
@@ -23,7 +38,7 @@ func loopCount(v *Values) int {
 	if n, err := strconv.Atoi(os.Getenv("SEXTANT_EVENT_LOOPS")); err == nil && n > 0 {
 		return min(n, maxLoops)
 	}
-	return max(processors/2, 1)
+	return 0
 }
 
 // stripeShare is the part of maxmemory that justifies one stripe beyond the first 64.

@@ -204,7 +204,7 @@ func stopServer(s *server.Server, d *dispatch.Dispatcher) (dismiss func()) {
 	}
 	callers := make([]*server.Detached, len(conns))
 	for i, c := range conns {
-		c.Loop().Post(func() { callers[i], _ = c.Detach() }) // it fails if the client has left
+		c.Post(func() { callers[i], _ = c.Detach() }) // it fails if the client has left
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

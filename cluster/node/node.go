@@ -302,7 +302,7 @@ func (f *front) serverOptions(v *Values) server.Options {
 	return server.Options{
 		Bind: v.Bind, Port: tcpPort(v), TLSPort: tlsPort(v), TLS: f.tls.Clients(),
 		UnixSocket: v.UnixSocket, UnixGroup: v.UnixSocketGroup, UnixPerm: fs.FileMode(v.UnixSocketPerm),
-		Loops: f.loops, Brisk: f.cfg.Alone, OneByOne: !v.IOUring, Events: f.serverEvent, Settings: serverSettings(v),
+		Loops: f.loops, Adaptive: exactLoops(v) == 0, Brisk: f.cfg.Alone, OneByOne: !v.IOUring, Events: f.serverEvent, Settings: serverSettings(v),
 	}
 }
 

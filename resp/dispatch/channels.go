@@ -84,7 +84,7 @@ func (c *client) dropShardChannel(s *channel.Subscriber, name string) {
 
 // push sends a message to the client. from is the loop of the caller, or nil.
 func (c *client) push(from *server.Loop, m server.Message) {
-	if c.w.d.housekeeping.Evicting(from) {
+	if c.d.housekeeping.Evicting(from) {
 		c.conn.PushNotice(from, m)
 	} else {
 		c.conn.PushMessage(from, m)

@@ -27,7 +27,7 @@ type client struct {
 	// Immutable after construction.
 	conn   *server.Conn // nil for an Applier
 	face   command.Conn // conn as handlers see it; nil for an Applier
-	w      *worker
+	d      *Dispatcher
 	out    *resp.Writer
 	policy policy
 
@@ -39,6 +39,7 @@ type client struct {
 	forwarding atomic.Pointer[forwarding.Hook] // see hook
 
 	// Owned by the client's loop.
+	w         *worker        // of that loop
 	postponed [][]byte       // the call that waits at the barrier
 	waiter    barrier.Waiter // of that call
 	asking    bool           // it came with ASKING
@@ -166,6 +167,16 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 		c.updateCost()
 	}
 }
+
+// Movable reports whether a connection may change loops between two requests. The clients and links of the endpoint may not, because
+// they share the state of their loop.
+func (d *Dispatcher) Movable(sc *server.Conn) bool {
+	c := clientOf(sc)
+	return c.hook() == nil && c.postponed == nil && c.job == nil && c.blocked.Ticket() == nil
+}
+
+// Moved gives a connection the worker of its new loop.
+func (d *Dispatcher) Moved(sc *server.Conn) { clientOf(sc).w = d.workers[sc.Loop().Index()] }
 
 // BeforeWrite implements server.Handler.
 func (d *Dispatcher) BeforeWrite(l *server.Loop) {

@@ -37,7 +37,7 @@ var (
 // newClient returns a client that w serves. The caller must initialize its session.
 func (w *worker) newClient(p policy, out *resp.Writer) *client {
 	p.routed = p.routed && w.d.router != nil
-	return &client{policy: p, w: w, out: out}
+	return &client{policy: p, d: w.d, w: w, out: out}
 }
 
 // newInternalClient returns a client without a connection, and with a worker of its own.

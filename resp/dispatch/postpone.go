@@ -93,7 +93,7 @@ func (c barrierClient) Retry(ignoreHolds bool) {
 	}
 }
 
-func (c barrierClient) Post(f func())          { c.conn.Loop().Post(f) }
+func (c barrierClient) Post(f func())          { c.conn.Post(f) }
 func (c barrierClient) AfterPipeline(f func()) { afterPipeline(c.client, maxSentinelRounds, f) }
 
 // maxSentinelRounds bounds the event loop rounds for which paused clients wait for a Sentinel's pipeline.
@@ -101,7 +101,7 @@ const maxSentinelRounds = 64
 
 // afterPipeline calls done on c's loop once c has executed its buffered requests, cannot execute them, or has had that many rounds.
 func afterPipeline(c *client, rounds int, done func()) {
-	c.conn.Loop().Post(func() {
+	c.conn.Post(func() {
 		if rounds == 0 || c.conn.Closing() || c.conn.Paused() || c.conn.Numbers().Qbuf == 0 {
 			done()
 			return

@@ -244,8 +244,9 @@ func (l *Loop) closeStalled() {
 		switch c := v.c; {
 		case !b.Overdue(l.NowMs):
 			return
-		case c.loop != l:
-			c.loop.Post(c.loop.closeStalled)
+		case !l.claim(c):
+			other := c.Loop()
+			other.Post(other.closeStalled)
 			return
 		default:
 			if l.checkStall(c); c.stalledBytes.Load() > 0 && !c.Doomed() {

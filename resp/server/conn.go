@@ -27,7 +27,7 @@ var (
 	ErrHeld           = errors.New("earlier replies on this connection are held back")
 )
 
-// Conn is one client connection. It lives on one loop from Opened to Closed.
+// Conn is one client connection. It lives on one loop at a time, and changes loops only with Options.Adaptive.
 //
 // "On the loop" below means: inside a Handler call about this loop, or inside a function given to Do or Loop.Post.
 type Conn struct {
@@ -38,7 +38,7 @@ type Conn struct {
 	Out resp.Writer
 
 	// Immutable after construction.
-	loop      *Loop
+	srv       *Server
 	id        uint64
 	addr      string
 	localAddr string
@@ -50,7 +50,12 @@ type Conn struct {
 	createdMs int64
 	sock      socket
 
-	// Owned by the loop.
+	home atomic.Pointer[Loop] // its loop, for any goroutine; written under mu
+	at   int                  // index in home.all; guarded by that set
+
+	// Owned by the loop, while it has claimed the connection.
+	loop        *Loop
+	countedIn   uint64 // the last loopShare.interval that counted it as a client
 	unauth      bool
 	admission   admission
 	unauthReply resp.Error // see DeferLogin
@@ -72,7 +77,6 @@ type Conn struct {
 	ready       bool   // in loop.ready: input waits that may hold whole requests
 	holding     bool   // in loop.holding
 	heldBack    bool   // paused because of too many holds
-	at          int    // index in loop.all
 	wantsWrite  bool   // waiting for the socket to take more
 	readIn      uint64 // Loop.rounds when it was last read from
 	requeuedIn  uint64 // round of the last requeueIfReadable that scheduled it
@@ -104,6 +108,7 @@ type Conn struct {
 		inBlocks int  // the part of bytes that refers to shared messages
 		proto    int  // the protocol that Messages are pushed in
 		dropped  bool // no more pushes are taken
+		tenure   tenure
 	}
 	class      atomic.Uint32         // Class; written by the loop
 	counted    atomic.Int64          // its share of Server.clientBytes
@@ -112,7 +117,7 @@ type Conn struct {
 	extra      atomic.Int64          // SetCost; written by the loop
 	keep       atomic.Bool           // SetCost; written by the loop
 	hasPush    atomic.Bool           // mu.bytes is not 0; written under mu
-	posted     atomic.Int32          // functions given to Do that did not run yet, plus one while suspended
+	posted     atomic.Int32          // functions given to Do or Post that did not run yet, plus one while suspended
 	asyncWhy   atomic.Pointer[error] // set once, by CloseAsync or Close
 	lastMs     atomic.Int64          // last time the client sent something; written by the loop
 	inBytes    atomic.Int64          // written by the loop at the end of a turn
@@ -152,8 +157,8 @@ func (c *Conn) FD() int { return c.sock.fd() }
 // CreatedMs returns when the connection was accepted.
 func (c *Conn) CreatedMs() int64 { return c.createdMs }
 
-// Loop returns the loop the connection lives on.
-func (c *Conn) Loop() *Loop { return c.loop }
+// Loop returns the loop the connection lives on. It can change between requests, so use Post or Do to reach the connection there.
+func (c *Conn) Loop() *Loop { return c.home.Load() }
 
 // Numbers is what CLIENT LIST tells about a connection's buffers.
 type Numbers struct {
@@ -250,7 +255,7 @@ func (c *Conn) topicLocked(m Message, b []byte, kind budget.Kind) budget.Topic {
 	if len(b) >= chunkBytes {
 		return budget.Topic{ID: uintptr(unsafe.Pointer(&b[0])), Kind: kind}
 	}
-	if int64(c.mu.bytes)+c.outBytes.Load() >= chunkBytes && len(b) > 0 && c.loop.srv.budget.Limited() && c.closable() {
+	if int64(c.mu.bytes)+c.outBytes.Load() >= chunkBytes && len(b) > 0 && c.srv.budget.Limited() && c.closable() {
 		if t, ok := m.(topical); ok {
 			return budget.Topic{ID: t.Topic(), Proto: c.mu.proto, Kind: kind}
 		}
@@ -260,7 +265,7 @@ func (c *Conn) topicLocked(m Message, b []byte, kind budget.Kind) budget.Topic {
 
 // pushLocked queues b and unlocks mu. With a topic, b must never change.
 func (c *Conn) pushLocked(from *Loop, b []byte, topic budget.Topic) bool {
-	s := c.loop.srv
+	s := c.srv
 	if c.mu.dropped {
 		c.mu.Unlock()
 		s.Stats.PushDropped.Inc()
@@ -302,10 +307,10 @@ func (c *Conn) pushLocked(from *Loop, b []byte, topic budget.Topic) bool {
 		}
 		c.CloseAsync(ErrOutputLimit)
 		return false
-	case from == c.loop:
+	case from == c.Loop() && from.claim(c):
 		from.markDirty(c)
 	case first:
-		c.loop.wakeFor(c)
+		c.Loop().wakeFor(c)
 	}
 	return true
 }
@@ -323,15 +328,23 @@ func (c *Conn) dropPushesLocked() {
 
 // Do runs f on the connection's loop, soon, unless the connection is closed before. f may write to c.Out. Pushes that are
 // made from now on come behind what f writes.
-func (c *Conn) Do(f func()) {
+func (c *Conn) Do(f func()) { c.Post(func() { c.DoNow(f) }) }
+
+// Post is Loop.Post on the connection's loop, where the connection stays until f has run. f also runs if it has been closed.
+func (c *Conn) Post(f func()) {
+	c.mu.Lock()
 	c.posted.Add(1)
-	c.loop.Post(func() {
+	l := c.Loop()
+	c.mu.Unlock()
+	l.Post(func() {
+		l.claim(c)
 		c.posted.Add(-1)
-		c.DoNow(f)
+		f()
+		l.markDirty(c)
 	})
 }
 
-// DoNow is Do without the delay. REQUIRES: called inside a function given to Loop.Post.
+// DoNow is Do without the delay. REQUIRES: called inside a function given to Post, or to Loop.Post while the connection is paused.
 func (c *Conn) DoNow(f func()) {
 	if c.gone {
 		return
@@ -349,7 +362,7 @@ func (c *Conn) DoNow(f func()) {
 // CloseAsync closes the connection, with what is unsent, at the end of its loop's present round. The first reason counts.
 func (c *Conn) CloseAsync(why error) {
 	if c.asyncWhy.CompareAndSwap(nil, &why) {
-		c.loop.wakeFor(c)
+		c.Loop().wakeFor(c)
 	}
 }
 
@@ -440,7 +453,7 @@ func (c *Conn) Pending() int { return c.queueBytes + c.Out.Len() - c.outSent }
 // called with an offset ≥ off. Replies of earlier commands are not kept back. off may not be less than in earlier calls
 // for this connection. Call it after the reply is written or before, but inside Command or a function given to Do.
 func (c *Conn) HoldUntil(off int64) {
-	if off <= c.loop.srv.released.Load() {
+	if off <= c.srv.released.Load() {
 		return
 	}
 	if n := len(c.holds); n > 0 && c.holds[n-1].off >= off {

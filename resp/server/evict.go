@@ -61,8 +61,8 @@ func (c *Conn) account(n int64) {
 		n = 0
 	}
 	if c.counted.Load() != n {
-		c.loop.srv.clientBytes.Add(n - c.counted.Swap(n))
-		c.loop.srv.ranking.noteCost(n)
+		c.srv.clientBytes.Add(n - c.counted.Swap(n))
+		c.srv.ranking.noteCost(n)
 	}
 }
 

@@ -40,6 +40,7 @@ func (l *Loop) Interlude() {
 	rbuf, rused, group, argv, first, deep, readySpare := l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readySpare
 	l.poll.setAside()
 	l.rounds++
+	l.inInterlude = true
 	l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readySpare = in.rbuf, 0, in.group[:0], in.argv, in.ahead, in.deep, in.ready[:0]
 	nowMs, turn := l.NowMs, l.Turn
 	l.NowMs, l.Mono = l.srv.opts.Clock()
@@ -57,6 +58,7 @@ func (l *Loop) Interlude() {
 	in.group, in.argv, in.ahead, in.deep, in.ready = l.group, l.argv, l.ahead, l.deep, l.readySpare
 	l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readySpare = rbuf, rused, group, argv, first, deep, readySpare
 	l.NowMs, l.Turn = nowMs, turn
+	l.inInterlude = false
 	l.poll.takeUp()
 }
 
@@ -73,7 +75,7 @@ func (l *Loop) takeConns() {
 	}
 	var busy []*Conn
 	for _, c := range conns {
-		if c.gone {
+		if !l.claim(c) || c.gone {
 			continue
 		}
 		if why := c.asyncWhy.Load(); why != nil {

@@ -4,8 +4,7 @@ import "slices"
 
 // adopt registers c with the loop and the handler.
 func (l *Loop) adopt(c *Conn) {
-	c.at = len(l.all)
-	l.all = append(l.all, c)
+	l.all.add(c)
 	c.Out.Chunk = l.chunkFunc
 	if c.Out.Borrow = true; !c.plain() {
 		c.Out.BorrowFrom = chunkBytes // these sockets send the framing and the value separately
@@ -54,11 +53,7 @@ func (l *Loop) closeConn(c *Conn, why error) {
 	if !c.detached {
 		c.sock.forget()
 	}
-	last := len(l.all) - 1
-	l.all[c.at] = l.all[last]
-	l.all[c.at].at = c.at
-	l.all[last] = nil
-	l.all = l.all[:last]
+	l.all.remove(c)
 	s := l.srv
 	s.mu.Lock()
 	delete(s.mu.conns, c.id)

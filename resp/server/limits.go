@@ -27,7 +27,7 @@ func (l *Loop) checkInput(c *Conn, unexecuted int) (over bool) {
 
 // ReplyLimit returns the amount of unsent output at which the connection is closed, or 0 if there is no limit. Any goroutine.
 func (c *Conn) ReplyLimit() int {
-	limit, _ := c.replyLimit(c.loop.srv.settings.Load())
+	limit, _ := c.replyLimit(c.srv.settings.Load())
 	return int(limit)
 }
 
@@ -133,9 +133,10 @@ func hardLimitBytes(limit int64) int64 {
 // a second, or more often if there are few.
 func (l *Loop) checkTimeouts() {
 	set := l.srv.settings.Load()
-	n := min(len(l.all), max(idleScan, len(l.all)/set.Hz))
+	total := l.all.len()
+	n := min(total, max(idleScan, total/set.Hz))
 	for range max(n, 1) {
-		if l.scanAt >= len(l.all) {
+		if l.scanAt >= total {
 			l.scanAt = 0
 			l.inputPeak.nextPass()
 			l.outputPeak.nextPass()
@@ -143,10 +144,13 @@ func (l *Loop) checkTimeouts() {
 		if n == 0 {
 			return
 		}
-		c := l.all[l.scanAt]
+		c := l.all.at(l.scanAt)
 		l.scanAt++
-		l.observeBuffers(c)
-		l.checkConnTimeouts(c, set)
+		if c != nil && l.claim(c) {
+			l.observeBuffers(c)
+			l.checkConnTimeouts(c, set)
+			l.release(c)
+		}
 	}
 }
 

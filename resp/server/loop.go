@@ -28,9 +28,16 @@ type Loop struct {
 	foreseer  Foreseer      // the handler, if it implements Foreseer
 	chunkFunc func() []byte // newChunk, bound once for every connection's Out.Chunk
 
+	all   connSet
+	share loopShare
+	watch stallWatch
+
+	// running is held during a round. Its holder counts as the loop's goroutine; see tickInPlace.
+	running sync.Mutex
+	tickDue atomic.Bool // see requestTick
+
 	// Owned by the loop's goroutine.
 	rounds     uint64        // rounds and interludes so far
-	all        []*Conn       // every connection of this loop; all[i].at == i
 	ready      []*Conn       // connections with buffered input that wait for a turn
 	readySpare []*Conn       // swapped with ready
 	dirty      []*Conn       // connections that may have output
@@ -54,6 +61,7 @@ type Loop struct {
 	mailSpare   mail // swapped with the mailbox's lists
 	mailPending bool // Interlude left mail in the mailbox
 	inner       *interlude
+	inInterlude bool
 
 	// Counts since the last flushStats. Owned by the loop's goroutine.
 	netIn    int64
@@ -103,13 +111,6 @@ func (l *Loop) Server() *Server { return l.srv }
 // Settings.Hz ticks per second. Any goroutine.
 func (l *Loop) Ticked() int64 { return l.lastTick.Load() }
 
-// Each calls f for every connection of the loop. f must not open connections. On the loop only.
-func (l *Loop) Each(f func(*Conn)) {
-	for _, c := range l.all {
-		f(c)
-	}
-}
-
 // WakeAt schedules a round, and thus Housekeeping, for no later than mono. Only the earliest time is kept, so Housekeeping
 // must request later times again. On the loop only.
 func (l *Loop) WakeAt(mono int64) {
@@ -131,7 +132,9 @@ func (l *Loop) Again() { l.again = true }
 
 func (l *Loop) run() {
 	defer l.srv.running.Done()
-	for !l.stopping || len(l.all) > 0 {
+	l.running.Lock()
+	defer l.running.Unlock()
+	for !l.stopping || l.all.len() > 0 {
 		l.round()
 	}
 	// Drain late mail, so that connections posted during shutdown are adopted and closed.
@@ -155,12 +158,13 @@ func (l *Loop) hasWork() bool {
 }
 
 func (l *Loop) round() {
-	l.poll.wait(!l.hasWork())
+	block := !l.hasWork()
+	l.running.Unlock()
+	l.poll.wait(block)
+	l.running.Lock()
 	l.again = false
-	l.rounds++
-	began := time.Now()
-	l.NowMs, l.Mono = l.srv.opts.Clock()
-	l.roundBegan = l.Mono
+	began := l.beginRound()
+	armed := l.watch.arm(l.Mono)
 	if l.alarm != 0 && l.alarm <= l.Mono {
 		l.alarm = 0
 	}
@@ -168,8 +172,30 @@ func (l *Loop) round() {
 		l.mailPending = false
 		l.drainMailbox()
 	}
+	if l.tickDue.Load() && l.tickDue.Swap(false) {
+		l.ticked = true
+	}
 	l.poll.serve()
 	l.serveReady()
+	idleTick := l.ticked && l.commands == 0
+	if l.finishRound(began); armed && idleTick {
+		l.watch.disarm() // no round may follow that would postpone the alarm
+	}
+}
+
+func (l *Loop) beginRound() time.Time {
+	l.rounds++
+	began := time.Now()
+	l.NowMs, l.Mono = l.srv.opts.Clock()
+	l.roundBegan = l.Mono
+	if l.srv.balancer != nil {
+		l.watch.began.Store(l.Mono)
+	}
+	return began
+}
+
+// finishRound does what follows the requests of a round: writes, closings and housekeeping.
+func (l *Loop) finishRound(began time.Time) {
 	if len(l.holding) > 0 {
 		l.hasHolds.Store(false)
 	}
@@ -184,6 +210,7 @@ func (l *Loop) round() {
 		l.srv.ranking.expire()
 		l.trimPools()
 		l.forgetRequests()
+		l.poll.sweep()
 		l.checkTimeouts()
 		l.closeStalled()
 	}
@@ -203,6 +230,13 @@ func (l *Loop) round() {
 	took := int64(time.Since(began))
 	l.srv.Stats.RoundNs.Add(took)
 	l.srv.Stats.LongestRoundNs.Max(took)
+	if b := l.srv.balancer; b != nil {
+		l.share.busyNs.Add(took)
+		if tick && l == b.order[0] {
+			b.tick(l.roundBegan)
+		}
+		l.watch.began.Store(0)
+	}
 	l.restAfterYields(executed)
 }
 
@@ -245,15 +279,13 @@ func (l *Loop) flushStats() {
 // stopGracefully closes each connection once its output is sent. The loop ends with the last one.
 func (l *Loop) stopGracefully() {
 	l.stopping = true
-	for _, c := range l.all {
+	l.Each(func(c *Conn) {
 		c.lingers = false
 		c.closeAfterReply(ErrStopped)
-	}
+	})
 }
 
 func (l *Loop) stopNow() {
 	l.stopping = true
-	for _, c := range l.all {
-		c.Close(ErrStopped)
-	}
+	l.Each(func(c *Conn) { c.Close(ErrStopped) })
 }

@@ -55,7 +55,7 @@ func (l *Loop) drainMailbox() {
 	}
 	for i, c := range l.mailSpare.conns {
 		l.mailSpare.conns[i] = nil
-		if c.gone {
+		if !l.claim(c) || c.gone {
 			continue
 		}
 		if why := c.asyncWhy.Load(); why != nil {

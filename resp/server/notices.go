@@ -20,7 +20,7 @@ func (c *Conn) PushNotice(from *Loop, m Message) bool {
 	}
 	if c.ownNotices.Add(int64(len(b))); !c.mu.dropped && c.closable() {
 		c.notices.Add(int64(len(b)))
-		c.loop.srv.notices.Add(int64(len(b)))
+		c.srv.notices.Add(int64(len(b)))
 	}
 	return c.pushLocked(from, b, c.topicLocked(m, b, budget.Notice))
 }
@@ -43,7 +43,7 @@ func (c *Conn) settleNotices(pending int) {
 	}
 	c.ownNotices.Store(unsent)
 	unsent = min(unsent, c.notices.Load())
-	c.loop.srv.notices.Add(unsent - c.notices.Swap(unsent))
+	c.srv.notices.Add(unsent - c.notices.Swap(unsent))
 }
 
 // settlePushes lowers unsentPushes to the size of the output, in which a partly sent chunk counts whole. It also updates keepsReply.

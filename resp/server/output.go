@@ -37,6 +37,7 @@ func (l *Loop) flushDirty() {
 		l.settle(c)
 		l.observeBuffers(c)
 		l.noteProgress()
+		l.release(c)
 	}
 	l.dirty = append(l.dirty[:0], waiting...)
 }

@@ -47,7 +47,8 @@ type poller struct {
 
 	together *together // nil without io_uring
 
-	woken atomic.Bool // the eventfd was written and the loop has not looked since
+	woken     atomic.Bool // the eventfd was written and the loop has not looked since
+	abandoned atomic.Bool // table has entries for sweep
 
 	closing struct {
 		sync.Mutex // held while evfd or tmfd is used by another goroutine
@@ -164,6 +165,9 @@ func (p *poller) serve() {
 			w.ln.acceptSome(p.loop)
 			continue
 		}
+		if ev.Events == 0 || !p.loop.claim(w.conn) { // receive clears the events that it has served
+			continue
+		}
 		if ev.Events&unix.EPOLLOUT != 0 {
 			p.loop.writable(w.conn)
 		}
@@ -223,6 +227,9 @@ func (p *poller) close() {
 		}
 	}
 	p.epoll.close()
+	if alarm := p.loop.watch.alarm; alarm != nil {
+		alarm.close()
+	}
 	if p.together != nil {
 		p.together.ring.Close()
 	}

@@ -17,7 +17,8 @@
 //  4. Handler.BeforeWrite, then one write for each connection with output, then burials (Handler.Closed)
 //  5. Handler.Housekeeping
 //
-// A connection stays on its loop, so nothing about it needs a lock but the queue that other goroutines push to.
+// One loop at a time owns a connection, so nothing about it needs a lock but the queue that other goroutines push to. With
+// Options.Adaptive, connections change loops between requests; see move.go, balancer.go and rescue.go.
 // Request arguments are sub-slices of the loop's one read buffer; only an incomplete rest is copied to the connection. Output
 // buffers are lent for the round. So a command allocates nothing here, and an idle connection holds no buffer.
 //
@@ -86,10 +87,11 @@ type Server struct {
 	Stats Stats
 
 	// Immutable after construction.
-	handler Handler
-	opts    Options
-	loops   []*Loop
-	budget  *budget.Budget
+	handler  Handler
+	opts     Options
+	loops    []*Loop
+	budget   *budget.Budget
+	balancer *balancer // nil if connections stay on their loops
 
 	settings atomic.Pointer[Settings]
 	released atomic.Int64 // see Release
@@ -160,6 +162,14 @@ func New(opts Options, h Handler) (*Server, error) {
 			return nil, fmt.Errorf("event loop: %w", err)
 		}
 		s.loops = append(s.loops, l)
+	}
+	if s.balancer = newBalancer(s); s.balancer != nil {
+		if err := s.balancer.open(); err != nil {
+			for _, l := range s.loops {
+				l.poll.close()
+			}
+			return nil, fmt.Errorf("event loop: %w", err)
+		}
 	}
 	return s, nil
 }
@@ -321,6 +331,10 @@ func (s *Server) Start() {
 	for _, l := range s.loops {
 		s.running.Add(1)
 		go l.run()
+		if s.balancer != nil {
+			s.running.Add(1)
+			go s.balancer.guard(l)
+		}
 	}
 }
 
@@ -355,6 +369,9 @@ func (s *Server) Stop(ctx context.Context) error {
 		}
 		return nil
 	}
+	if s.balancer != nil {
+		s.balancer.stop()
+	}
 	for _, l := range s.loops {
 		l.Post(l.stopGracefully)
 	}
@@ -387,7 +404,9 @@ func (s *Server) Apply(set Settings) error {
 	}
 	if old.Hz != set.Hz {
 		for _, l := range s.loops {
-			l.poll.setHz(set.Hz)
+			if l.share.rank == 0 { // all loops without a balancer, and otherwise the leader
+				l.poll.setHz(set.Hz)
+			}
 		}
 	}
 	return nil
@@ -482,11 +501,21 @@ func (s *Server) adoptStream(nc net.Conn, how admission) error {
 	return nil
 }
 
-func (s *Server) nextLoop() *Loop { return s.loops[int(s.turn.Add(1)-1)%len(s.loops)] }
+// nextLoop returns the loop for a new connection. Inactive loops take their turn, because the connection may never be able to move.
+func (s *Server) nextLoop() (l *Loop) {
+	_, now := s.opts.Clock()
+	for range s.loops {
+		if l = s.loops[int(s.turn.Add(1)-1)%len(s.loops)]; !l.stalled(now) {
+			break
+		}
+	}
+	return l
+}
 
 func (s *Server) newConn(l *Loop, sock socket, addr, localAddr string, unix bool) *Conn {
 	now, _ := s.opts.Clock()
-	c := &Conn{loop: l, sock: sock, id: s.nextID.Add(1), addr: addr, localAddr: localAddr, unix: unix, createdMs: now}
+	c := &Conn{srv: s, loop: l, sock: sock, id: s.nextID.Add(1), addr: addr, localAddr: localAddr, unix: unix, createdMs: now}
+	c.home.Store(l)
 	c.Out.Proto = resp.RESP2
 	c.lastMs.Store(now)
 	return c

@@ -32,6 +32,9 @@ type Options struct {
 
 	// Loops is the number of event loops; 0 means one up to three cores and half the cores above.
 	Loops int
+	// Adaptive gathers the connections on as few loops as the load needs. It has an effect on Linux, with the handler of package
+	// dispatch, and takes one more descriptor per loop.
+	Adaptive bool
 	// Brisk lets each loop keep its processor of Go's scheduler while it waits for a moment: no round costs a change of
 	// goroutines then. GOMAXPROCS must have one for each loop on top of what everybody else is to have.
 	Brisk bool
@@ -157,5 +160,6 @@ type Stats struct {
 	BadProtocol    stat.Counter // closed after a protocol error
 	AcceptFails    stat.Counter // failed accepts
 	PushDropped    stat.Counter // pushes to connections that were closing
+	Moved          stat.Counter // moves of a connection to another loop
 	Connected      stat.Level   // open connections
 }

@@ -40,7 +40,7 @@ func (p *poller) receive() {
 			continue
 		}
 		w := &p.table[ev.Fd]
-		if w.gen != ev.Pad || w.conn == nil || !w.conn.readsPlainly() {
+		if w.gen != ev.Pad || w.conn == nil || !l.claim(w.conn) || !w.conn.readsPlainly() {
 			continue
 		}
 		t.ring.Recv(int(ev.Fd), t.slot(len(t.conns)))

@@ -65,7 +65,8 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 		}
 		return ""
 	})
-	s.Int("event_loops", "event loops serving clients", stat.Gauge, func() int64 { return int64(f.Loops) })
+	s.Int("event_loops", "event loops, including idle ones", stat.Gauge, func() int64 { return int64(f.Loops) })
+	s.Int("event_loops_active", "event loops that the load keeps active", stat.Gauge, func() int64 { return int64(f.Server.ActiveLoops()) })
 	s.Constant("io_threads_active", strconv.FormatInt(boolInt(f.Loops > 1), 10))
 	s.Text("availability_zone", "", func() string { return f.Config.Now().AvailabilityZone })
 	s.Rows("", func(emit func(a, b string)) {

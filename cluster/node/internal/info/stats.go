@@ -102,6 +102,7 @@ func (f *Frontend) registerConnections(s *stat.Section, lag ...*stat.Counter) {
 	s.Counted("total_reads_processed", "reads from client sockets", &net.Reads)
 	s.Counted("total_writes_processed", "writes to client sockets", &net.Writes)
 	s.Counted("io_uring_requests", "socket reads and writes batched through io_uring", &net.Together)
+	s.Counted("event_loop_moves", "moves of a connection to another event loop", &net.Moved)
 	threaded := boolInt(f.Loops > 1)
 	s.Int("io_threaded_reads_processed", "socket reads, if there are several event loops", stat.Count, func() int64 { return threaded * net.Reads.Load() })
 	s.Int("io_threaded_writes_processed", "socket writes, if there are several event loops", stat.Count, func() int64 { return threaded * net.Writes.Load() })

@@ -1,0 +1,185 @@
+package server
+
+import (
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/resp/internal/balance"
+)
+
+// This file makes the number of active loops follow the load; see Options.Adaptive.
+
+// shuffleVariable names an environment variable for tests. If it is set, connections move after every request, also without
+// Options.Adaptive.
+const shuffleVariable = "SEXTANT_TEST_MOVE_CONNECTIONS"
+
+// minInterval is the shortest time between two plans. Plans are made at ticks.
+const minInterval = 90 * time.Millisecond
+
+// balancer measures the loops and carries out the plans of a balance.Planner.
+type balancer struct {
+	// Immutable after construction.
+	srv     *Server
+	handler mover
+	shuffle bool
+	// order lists the loops as they are activated. Loop 0 is last, so that it can accept clients during a long command. The first is
+	// the leader: it makes the plans, and has the only tick timer.
+	order []*Loop
+
+	// Owned by the leader.
+	planner   balance.Planner
+	sample    balance.Sample
+	sampledAt int64 // in Mono
+	cpu       time.Duration
+
+	plan    atomic.Pointer[balance.Plan] // a new one for each interval
+	serving atomic.Int64                 // see Server.ActiveLoops
+
+	moving  sync.RWMutex // held for reading during a move
+	stopped bool         // guarded by moving
+}
+
+// loopShare is a loop's part in balancing.
+type loopShare struct {
+	rank int // in balancer.order; immutable
+
+	// Added to by the loop, and reset by the leader.
+	busyNs, clients atomic.Int64
+
+	// Owned by the loop.
+	plan     *balance.Plan // the last one that it has seen
+	interval uint64        // how many it has seen
+	credit   float64       // clients that it has yet to pass on
+	turn     int           // round robin over the active loops
+}
+
+// newBalancer returns nil if connections stay on their loops.
+func newBalancer(s *Server) *balancer {
+	handler, ok := s.handler.(mover)
+	shuffle := os.Getenv(shuffleVariable) != ""
+	if !ok || !socketsMove || len(s.loops) == 1 || !s.opts.Adaptive && !shuffle {
+		return nil
+	}
+	b := &balancer{srv: s, handler: handler, shuffle: shuffle, sampledAt: s.loops[0].Mono, cpu: processCPU()}
+	for rank := range s.loops {
+		l := s.loops[len(s.loops)-1-rank]
+		l.share.rank, b.order = rank, append(b.order, l)
+	}
+	b.sample.Loops = make([]balance.Load, len(s.loops))
+	b.plan.Store(&balance.Plan{Active: 1})
+	b.serving.Store(1)
+	return b
+}
+
+// open gives each loop a stall alarm, and leaves only the leader's tick timer running.
+func (b *balancer) open() (err error) {
+	for _, l := range b.order {
+		if l.watch.alarm, err = newStallAlarm(); err != nil {
+			return err
+		}
+		if l != b.order[0] {
+			l.poll.stopTicks()
+		}
+	}
+	return nil
+}
+
+// ActiveLoops returns the number of loops that the load needs, plus any other loops that have just served requests. Without
+// Options.Adaptive it is the number of loops. Any goroutine.
+func (s *Server) ActiveLoops() int {
+	if s.balancer == nil {
+		return len(s.loops)
+	}
+	return int(s.balancer.serving.Load())
+}
+
+// destination counts c as a client of l, which has just served it. It returns the loop that c should move to, or nil.
+func (b *balancer) destination(l *Loop, c *Conn) *Loop {
+	sh, plan := &l.share, b.plan.Load()
+	if sh.plan != plan {
+		sh.plan, sh.interval, sh.credit = plan, sh.interval+1, 0.5
+	}
+	first := c.countedIn != sh.interval
+	if first {
+		c.countedIn = sh.interval
+		sh.clients.Add(1)
+	}
+	var to *Loop
+	switch {
+	case b.shuffle:
+		to = b.order[(sh.rank+1)%len(b.order)]
+	case sh.rank >= plan.Active:
+		sh.turn++
+		to = b.order[sh.turn%plan.Active]
+	case sh.rank == plan.From && first:
+		// The busiest clients come first, so taking clients at even steps separates them.
+		if sh.credit += plan.Share; sh.credit >= 1 {
+			sh.credit--
+			to = b.order[plan.To]
+		}
+	}
+	if to == nil || to.stalled(l.Mono) {
+		return nil
+	}
+	return to
+}
+
+// tick makes a plan if one is due, and passes the leader's tick on to the other loops. On the leader.
+func (b *balancer) tick(now int64) {
+	if elapsed := time.Duration(now - b.sampledAt); elapsed >= minInterval {
+		b.sampledAt = now
+		b.replan(elapsed)
+	}
+	active := b.plan.Load().Active
+	for _, l := range b.order[1:] {
+		if l.share.rank < active || !l.tickInPlace() {
+			l.requestTick()
+		}
+	}
+}
+
+func (b *balancer) replan(elapsed time.Duration) {
+	cpu := processCPU()
+	b.sample.Elapsed, b.sample.CPU, b.cpu = elapsed, float64(cpu-b.cpu)/float64(elapsed), cpu
+	for i, l := range b.order {
+		b.sample.Loops[i] = balance.Load{Busy: min(float64(l.share.busyNs.Swap(0))/float64(elapsed), 1), Clients: int(l.share.clients.Swap(0))}
+	}
+	plan := b.planner.Step(b.sample)
+	b.plan.Store(&plan)
+	serving := plan.Active
+	for _, load := range b.sample.Loops[plan.Active:] {
+		serving += min(load.Clients, 1)
+	}
+	b.serving.Store(int64(serving))
+}
+
+// tickInPlace runs a tick of a waiting loop on the caller's goroutine, which is much cheaper than waking the loop. It wakes the loop
+// only if the tick leaves work. It reports false if the loop is not waiting.
+func (l *Loop) tickInPlace() bool {
+	if !l.running.TryLock() {
+		return false
+	}
+	defer l.running.Unlock()
+	if !l.stopping {
+		l.ticked = true
+		if l.finishRound(l.beginRound()); l.hasWork() {
+			l.poll.wake()
+		}
+	}
+	return true
+}
+
+// requestTick makes the loop's next round a tick. Any goroutine.
+func (l *Loop) requestTick() {
+	l.tickDue.Store(true)
+	l.poll.wake()
+}
+
+// stop ends all moves, so that each loop can close its connections.
+func (b *balancer) stop() {
+	b.moving.Lock()
+	defer b.moving.Unlock()
+	b.stopped = true
+}

@@ -1,0 +1,79 @@
+package server
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// This file takes the waiting clients away from a loop whose round takes long, so that gathering them does not make them wait for
+// another client's command.
+
+// stallNs is the length from which a round counts as stalled. It is noticed within twice that time.
+const stallNs = int64(10 * time.Millisecond)
+
+// stallWatch notices the stalls of one loop. The loop keeps postponing an alarm, so nothing wakes up while its rounds are short.
+type stallWatch struct {
+	alarm   *stallAlarm  // immutable; nil without a balancer
+	armedAt int64        // in Mono; owned by the loop
+	began   atomic.Int64 // the start of the running round in Mono, or 0; written by the loop
+}
+
+// stalled reports whether the loop's running round has taken too long. Any goroutine.
+func (l *Loop) stalled(now int64) bool {
+	began := l.watch.began.Load()
+	return began != 0 && now-began >= stallNs
+}
+
+// arm makes sure that the alarm rings if the round that begins now stalls. It reports whether it has set the alarm.
+func (w *stallWatch) arm(now int64) bool {
+	if w.alarm == nil || now-w.armedAt < stallNs {
+		return false
+	}
+	w.armedAt = now
+	w.alarm.set(time.Duration(2 * stallNs))
+	return true
+}
+
+func (w *stallWatch) disarm() {
+	w.armedAt = 0
+	w.alarm.set(0)
+}
+
+// guard rescues the clients of l whenever it stalls, until the loop ends.
+func (b *balancer) guard(l *Loop) {
+	defer b.srv.running.Done()
+	for l.watch.alarm.wait() {
+		for b.rescue(l) {
+			time.Sleep(time.Duration(stallNs)) // the end of a round sends no signal
+		}
+	}
+}
+
+// rescue moves the released connections of l to other loops if l is stalled, and reports whether it is. For the leader, it also
+// keeps the other loops ticking.
+func (b *balancer) rescue(l *Loop) bool {
+	_, now := b.srv.opts.Clock()
+	if !l.stalled(now) && !b.shuffle {
+		return false
+	}
+	var targets []*Loop
+	tick := int64(time.Second) / int64(b.srv.settings.Load().Hz)
+	active := b.plan.Load().Active
+	for _, other := range b.order {
+		if other == l || other.stalled(now) {
+			continue
+		}
+		if len(targets) < active {
+			targets = append(targets, other)
+		}
+		if l == b.order[0] && now-other.Ticked() > tick+stallNs {
+			other.requestTick()
+		}
+	}
+	if len(targets) > 0 {
+		for i, c := range l.all.snapshot() {
+			b.move(c, l, targets[i%len(targets)])
+		}
+	}
+	return l.stalled(now)
+}
