@@ -2,6 +2,7 @@ package dispatch_test
 
 import (
 	"fmt"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -29,6 +30,9 @@ func (r *rig) awaitBlocked(n int64) {
 
 // dialFirstLoop returns a client of loop 0. Commands on different loops have no order.
 func (r *rig) dialFirstLoop() *dialed {
+	if os.Getenv("SEXTANT_TEST_MOVE_CONNECTIONS") != "" {
+		r.t.Skip("the clients do not stay on one loop")
+	}
 	for {
 		c, loop := r.dial(), -1
 		c.send("WELL").want("+YES")

@@ -164,6 +164,9 @@ func (t *Ticket) start() {
 
 // startOver implements command.Park.RetryMs.
 func (t *Ticket) startOver() {
+	if t.answered() {
+		return
+	}
 	if won, later := t.claim(); won {
 		t.restartNow()
 	} else if later {
@@ -189,6 +192,9 @@ func (t *Ticket) TimeoutMs() int64 { return t.p.TimeoutMs }
 
 // Keyed reports whether the command waits for keys.
 func (t *Ticket) Keyed() bool { return t.seq != 0 }
+
+// answered reports whether the client has left the ticket. It may have changed loops since, so a late call must not use t.w.
+func (t *Ticket) answered() bool { return t.Client.ticket != t }
 
 // claim ends the ticket unless it has ended. later asks for a retry, because a script holds the stripes.
 func (t *Ticket) claim() (won, later bool) {
@@ -216,13 +222,12 @@ func (t *Ticket) claim() (won, later bool) {
 // End answers the client as if its timeout had expired, or with err unless that is empty. With closing, an error also disconnects
 // the client. It does nothing if the ticket has ended.
 func (t *Ticket) End(err resp.Error, closing bool) {
+	if t.answered() {
+		return
+	}
 	won, later := t.claim()
 	if later {
-		calls.RetryLater(t.Client.Conn.Do, func() {
-			if t.Client.ticket == t {
-				t.End(err, closing)
-			}
-		})
+		calls.RetryLater(t.Client.Conn.Do, func() { t.End(err, closing) })
 	}
 	if won {
 		t.wakeNow(func(w *resp.Writer) {
