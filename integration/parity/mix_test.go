@@ -26,7 +26,8 @@ type mix struct {
 	maxmemory int // of each node; 0 is unlimited
 	policy    string
 	loops     int
-	shards    int // behind the endpoint; 0 is a standalone server
+	moving    bool // connections change loops after every request
+	shards    int  // behind the endpoint; 0 is a standalone server
 
 	data     [][]string // commands that run before the clients connect
 	stored   int        // bytes without an expiry
@@ -77,12 +78,13 @@ func drawMix(seed uint64, extra []workload) *mix {
 		}
 		pick(m, from...)(m, fmt.Sprint("app", i))
 	}
+	m.moving = pick(m, false, true) && m.loops > 1
 	return m
 }
 
 func (m *mix) String() string {
-	return fmt.Sprintf("full %v, maxmemory %d MB, %s, %d event loops, %d shards behind the endpoint, overcommitted %v",
-		m.full, m.maxmemory/mb, m.policy, m.loops, m.shards, m.overcommitted())
+	return fmt.Sprintf("full %v, maxmemory %d MB, %s, %d event loops, moving %v, %d shards behind the endpoint, overcommitted %v",
+		m.full, m.maxmemory/mb, m.policy, m.loops, m.moving, m.shards, m.overcommitted())
 }
 
 func pick[T any](m *mix, choices ...T) T { return choices[m.rand.IntN(len(choices))] }

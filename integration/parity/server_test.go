@@ -39,12 +39,17 @@ func startRedis(t *testing.T, program string, m *mix) *server {
 
 func startSextant(t *testing.T, program string, m *mix) *server {
 	common := proc.Words(directives(m, m.policy), "--event-loops", m.loops)
+	var env []string
+	if m.moving {
+		env = []string{proc.MoveConnections}
+	}
 	if m.shards == 0 {
-		n := proc.NewNodeOf(t, program, common...).Start()
-		return load(t, &server{mix: m, addr: n.Addr(), nodes: []*proc.Node{n}})
+		n := proc.NewNodeOf(t, program, common...)
+		n.Env = env
+		return load(t, &server{mix: m, addr: n.Start().Addr(), nodes: []*proc.Node{n}})
 	}
 	c := proc.NewCluster(t, proc.Words(common, "--cluster-node-timeout", proc.Patience.Milliseconds())...)
-	c.Program = program
+	c.Program, c.Env = program, env
 	ports := proc.FreePorts(t, m.shards)
 	for _, port := range ports {
 		c.NewNode("--cluster-endpoint-port", strconv.Itoa(port)).Start()

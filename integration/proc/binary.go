@@ -20,6 +20,11 @@ var buildDir string
 // loopsVariable sets the event loops of the nodes that have no event-loops directive.
 const loopsVariable = "SEXTANT_EVENT_LOOPS"
 
+// MoveConnections is an entry for Process.Env. A node with several event loops then moves each connection after every request.
+const MoveConnections = moveVariable + "=1"
+
+const moveVariable = "SEXTANT_TEST_MOVE_CONNECTIONS"
+
 // Main runs the tests of a package that starts nodes, and exits. Call it from TestMain. Unless SEXTANT_EVENT_LOOPS is set, the nodes
 // get three event loops on any machine, because most users run several.
 func Main(m *testing.M) { runMain(m, func() {}) }
@@ -81,10 +86,10 @@ func lockDir(path string) (unlock func()) {
 	return func() { _ = dir.Close() }
 }
 
-// dependOnSource reads loopsVariable and every directory of the module. Go's result cache records what a test reads, but not what its
+// dependOnSource reads the server's variables and every directory of the module. Go's result cache records what a test reads, but not what its
 // child processes read, and would otherwise keep a result after the server has changed.
 func dependOnSource() {
-	_ = os.Getenv(loopsVariable)
+	_, _ = os.Getenv(loopsVariable), os.Getenv(moveVariable)
 	root, err := moduleRoot()
 	if err != nil || root == "." {
 		return // the test binary runs outside the go command

@@ -23,6 +23,8 @@ type Cluster struct {
 	Nodes []*Node
 	// Directives apply to all nodes, from their next start.
 	Directives []string
+	// Env is the Process.Env of new nodes.
+	Env []string
 
 	// The settings for new nodes. Each gets a subdirectory of Dir.
 	Program string
@@ -44,7 +46,7 @@ func (c *Cluster) NewNode(directives ...string) *Node {
 	dir, err := os.MkdirTemp(c.Dir, strconv.Itoa(port)+"-")
 	require.NoError(c.T, err)
 	n := newNode(c.T, c.Program, dir, port, directives)
-	n.Client, n.cluster = c.Client, c
+	n.Client, n.Env, n.cluster = c.Client, slices.Clone(c.Env), c
 	c.Nodes = append(c.Nodes, n)
 	return n
 }

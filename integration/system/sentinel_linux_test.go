@@ -66,6 +66,7 @@ func newSentinelGroup(t *testing.T, s setup) *sentinelGroup {
 	g := &sentinelGroup{t: t}
 	for i := range 3 {
 		n := proc.NewNode(t, s.dataDirectives()...)
+		n.Env = s.env()
 		n.Args = []string{n.Path("node.conf")} // Sentinel stores each node's role there
 		n.WriteFile("node.conf", "")
 		if n.Start(); i > 0 {

@@ -131,6 +131,7 @@ type setup struct {
 	disk            persistence
 	strict          bool
 	loops           int  // 0 leaves the choice to the server
+	moving          bool // connections change loops after every request
 	endpoint        bool // the clients use the endpoint instead of the ordinary port
 	partialCoverage bool
 	passwords       bool
@@ -158,6 +159,7 @@ func drawSetup(r *rand.Rand) setup {
 		syncFromDisk:    r.IntN(4) == 0,
 	}
 	s.compact = s.release == "" && s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
+	s.moving = s.loops > 1 && s.proxied == s.passwords
 	if s.proxied {
 		s.latency = oneOf(r, 0, 2*time.Millisecond, 10*time.Millisecond, 30*time.Millisecond)
 	}

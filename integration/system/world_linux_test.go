@@ -97,6 +97,7 @@ func newWorld(t *testing.T, s setup) *world {
 	}
 	s.timeout = cmp.Or(s.timeout, time.Second)
 	w := &world{setup: s, t: t, cluster: proc.NewCluster(t, s.directives()...)}
+	w.cluster.Env = s.env()
 	proc.RequireStrace(t)
 	if s.release != "" {
 		w.cluster.Program = proc.ReleaseOf(t, s.release)
@@ -384,4 +385,12 @@ func (w *world) report() {
 	}
 	require.NoError(t, os.WriteFile(w.path("requests"), []byte(requests.String()), 0o644))
 	require.NoError(t, os.WriteFile(w.path("timeline"), []byte(timeline), 0o644))
+}
+
+// env returns the additional environment of the data nodes.
+func (s setup) env() []string {
+	if s.moving {
+		return []string{proc.MoveConnections}
+	}
+	return nil
 }

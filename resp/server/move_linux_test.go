@@ -1,0 +1,170 @@
+//go:build !portable
+
+package server
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/resp/internal/balance"
+)
+
+const testLoops = 4
+
+func adaptive(o *Options) { o.Loops, o.Adaptive = testLoops, true }
+
+// locator returns a handler with the commands WHERE, which returns the loop, PIN, and HANG, which runs until resume is closed.
+func locator(t *testing.T) (h *toy, hanging, resume chan struct{}) {
+	t.Setenv(shuffleVariable, "")
+	h, hanging, resume = newToy(), make(chan struct{}), make(chan struct{})
+	h.onCmd = func(c *Conn, argv [][]byte) bool {
+		switch string(argv[0]) {
+		case "PIN":
+			c.Context = "pinned"
+		case "HANG":
+			close(hanging)
+			<-resume
+		case "WHERE":
+		default:
+			return false
+		}
+		c.Out.Int(int64(c.Loop().Index()))
+		return true
+	}
+	return h, hanging, resume
+}
+
+func (c *client) loopOf(command string) int {
+	c.t.Helper()
+	c.send(request(command))
+	line, err := c.r.ReadString('\n')
+	require.NoError(c.t, err)
+	index, err := strconv.Atoi(strings.Trim(line, ":\r\n"))
+	require.NoError(c.t, err)
+	return index
+}
+
+// gathered connects two clients for each loop, and returns when all are on the leader.
+func gathered(t *testing.T, s *Server) (clients []*client) {
+	for range 2 * testLoops {
+		clients = append(clients, dial(t, s))
+	}
+	eventually(t, "all clients on one loop", func() bool {
+		together := true
+		for _, c := range clients {
+			together = c.loopOf("WHERE") == testLoops-1 && together
+		}
+		return together && s.ActiveLoops() == 1
+	})
+	return clients
+}
+
+func TestClientsGatherUnlessTheyHaveState(t *testing.T) {
+	h, _, _ := locator(t)
+	s := serve(t, h, adaptive)
+	pinned := dial(t, s)
+	home := pinned.loopOf("PIN")
+	gathered(t, s)
+	for range 10 {
+		require.Equal(t, home, pinned.loopOf("WHERE"))
+	}
+}
+
+func TestAnExactNumberOfLoopsMovesNothing(t *testing.T) {
+	h, _, _ := locator(t)
+	s := serve(t, h, func(o *Options) { o.Loops = testLoops })
+	for i := range testLoops {
+		c := dial(t, s)
+		require.Equal(t, []int{i, i}, []int{c.loopOf("WHERE"), c.loopOf("WHERE")})
+	}
+	require.Equal(t, testLoops, s.ActiveLoops())
+}
+
+func TestAPlanSeparatesTwoClients(t *testing.T) {
+	h, _, _ := locator(t)
+	s := serve(t, h, adaptive)
+	clients := gathered(t, s)
+	eventually(t, "two loops", func() bool {
+		s.balancer.plan.Store(&balance.Plan{Active: 2, Share: 0.5, To: 1})
+		clients[0].loopOf("WHERE")
+		clients[1].loopOf("WHERE")
+		return clients[0].loopOf("WHERE") != clients[1].loopOf("WHERE")
+	})
+}
+
+func TestALongCommandHoldsUpOnlyItsClient(t *testing.T) {
+	h, hanging, resume := locator(t)
+	s := serve(t, h, adaptive)
+	clients := gathered(t, s)
+	defer close(resume)
+	clients[0].send(request("HANG"))
+	<-hanging
+	for _, c := range clients[1:] {
+		c.loopOf("WHERE")
+	}
+	hung := s.Conn(1).Loop()
+	eventually(t, "the stall", func() bool {
+		_, now := systemClock()
+		return hung.stalled(now)
+	})
+	if hung.Index() != 0 { // otherwise a stall of the machine has moved the client to the loop that accepts
+		for range 2 * testLoops {
+			dial(t, s).loopOf("WHERE")
+		}
+	}
+	for _, l := range s.loops {
+		before := l.Ticked()
+		eventually(t, "a tick", func() bool { return l == hung || l.Ticked() > before })
+	}
+}
+
+func TestIdleLoopsTick(t *testing.T) {
+	h, _, _ := locator(t)
+	s := serve(t, h, adaptive)
+	for range 2 {
+		before := s.Progressed()
+		eventually(t, "a tick of every loop", func() bool { return s.Progressed() > before })
+	}
+}
+
+// Each client gets its replies, its pushes and the output of its Do functions once and in order.
+func TestMovesKeepTheOrder(t *testing.T) {
+	everySocket(t, func(t *testing.T, serve func(Handler, func(*Options)) *Server, dial func(*Server) *client) {
+		t.Setenv(shuffleVariable, "1")
+		h := newToy()
+		s := serve(h, func(o *Options) { o.Loops = testLoops })
+		const clients, rounds = 4, 300
+		var wg sync.WaitGroup
+		var movable atomic.Bool
+		for id := range uint64(clients) {
+			c := dial(s)
+			c.send(request("PING"))
+			c.expect("+PONG\r\n")
+			conn := s.Conn(id + 1)
+			movable.Store(conn.descriptorSocket() != nil)
+			wg.Go(func() {
+				for i := range rounds {
+					text := fmt.Sprintf("%04d", i)
+					echo := request("ECHO", text)
+					c.send(echo + echo[:i%len(echo)]) // a partial request moves too
+					c.expect("$4\r\n" + text + "\r\n")
+					conn.Do(func() { conn.Out.Simple("do" + text) })
+					conn.Push([]byte("+push" + text + "\r\n"))
+					c.expect("+do" + text + "\r\n+push" + text + "\r\n")
+					c.send(echo[i%len(echo):])
+					c.expect("$4\r\n" + text + "\r\n")
+				}
+				conn.CloseAsync(ErrClosedByServer)
+				c.expectEnd()
+			})
+		}
+		wg.Wait()
+		require.Equal(t, movable.Load(), s.Stats.Moved.Load() > 0)
+	})
+}
