@@ -21,7 +21,9 @@ func (b *bench) paced() string {
 		return all[len(all)-1]
 	}
 	oneLoop := cluster(b.programs[0].with("--event-loops", "1"))
-	fourLoops := cluster(b.programs[0].with("--event-loops", "4"))
+	largerProgram := b.programs[0]
+	largerProgram.env = []string{"GOMAXPROCS=8"}
+	larger := cluster(largerProgram)
 	strictProgram := b.programs[0].with("--event-loops", "1", "--cluster-consistency", "strict")
 	if b.train { // many containers forbid io_uring
 		strictProgram = strictProgram.with("--io-uring", "no")
@@ -67,13 +69,13 @@ func (b *bench) paced() string {
 			s.await("aof_rewrite_in_progress:0", "INFO", "persistence")
 		}
 	}
-	row("Idle", 0, false, "", subject{})
-	row("1,000 requests/s", 1000, false, "1,000, four event loops", fourLoops)
+	row("Idle", 0, false, "Idle, default loops of 8 CPUs", larger)
+	row("1,000 requests/s", 1000, false, "1,000, default loops of 8 CPUs", larger)
 	row("5,000 requests/s", 5000, false, "", subject{})
 	row("20,000 requests/s", 20_000, false, "", subject{})
 	row("5,000 with WAIT", 5000, true, "5,000 in strict mode (peers: WAIT)", strict)
 	persist("everysec")
-	row("5,000 with an AOF", 5000, false, "5,000 with an AOF, four event loops", fourLoops)
+	row("5,000 with an AOF", 5000, false, "5,000 with an AOF, default loops of 8 CPUs", larger)
 	persist("always")
 	row("1,000 with appendfsync always", 1000, false, "", subject{})
 	return method(rounds) + table("CPU of all six nodes, ms/s", rows...)

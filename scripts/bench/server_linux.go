@@ -27,7 +27,8 @@ const patience = 2 * time.Minute
 type program struct {
 	name, path string
 	flags      []string
-	threaded   bool // a peer with I/O threads
+	env        []string // in addition to the benchmark's own
+	threaded   bool     // a peer with I/O threads
 }
 
 func peer(path string) program {
@@ -79,8 +80,9 @@ func (b *bench) spawn(s *server, args ...string) {
 	defer output.Close()
 	process, exited := exec.Command(s.path, args...), make(chan struct{})
 	process.Stdout, process.Stderr, process.SysProcAttr = output, output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	process.Env = append(os.Environ(), s.env...)
 	if b.launches++; b.train {
-		process.Env = append(os.Environ(), fmt.Sprintf("SEXTANT_CPUPROFILE=%s/%d.prof", b.dir, b.launches))
+		process.Env = append(process.Env, fmt.Sprintf("SEXTANT_CPUPROFILE=%s/%d.prof", b.dir, b.launches))
 	}
 	check(process.Start())
 	go func() {
