@@ -22,7 +22,7 @@ config:
   maxmemory-clients: 5%
 
 # With exactly these values, a Pod requests 256Mi, so that the cluster fits a laptop. With any others, the memory request
-# defaults to the limit.
+# defaults to the limit. No CPU limit is needed: a node activates only the event loops that its load needs.
 resources:
   requests:
     cpu: 100m

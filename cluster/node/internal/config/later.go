@@ -28,7 +28,7 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"hash-rdb-load-min-template-entries", "0", "hashes do not share field names"},
 	{"hash-rdb-load-template-disassembly-threshold", "0", "hashes do not share field names"},
 	{"hash-seed", "", "seeds are chosen at the start"},
-	{"io-threads-always-active", "no", "all event loops are always active"},
+	{"io-threads-always-active", "no", "set event-loops to keep all event loops active"},
 	{"key-memory-histograms", "no", "INFO keysizes counts elements"},
 	{"lazyexpire-nested-arbitrary-keys", "yes", "lazy expiry is not configurable"},
 	{"lookahead", "16", "pipelined requests are always prefetched"},
