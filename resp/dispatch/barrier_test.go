@@ -30,9 +30,7 @@ func (r *rig) awaitBlocked(n int64) {
 
 // dialFirstLoop returns a client of loop 0. Commands on different loops have no order.
 func (r *rig) dialFirstLoop() *dialed {
-	if os.Getenv("SEXTANT_TEST_MOVE_CONNECTIONS") != "" {
-		r.t.Skip("the clients do not stay on one loop")
-	}
+	r.needFixedLoops()
 	for {
 		c, loop := r.dial(), -1
 		c.send("WELL").want("+YES")
@@ -42,6 +40,13 @@ func (r *rig) dialFirstLoop() *dialed {
 		if loop == 0 {
 			return c
 		}
+	}
+}
+
+// needFixedLoops is for tests of the order among the clients of one loop.
+func (r *rig) needFixedLoops() {
+	if os.Getenv("SEXTANT_TEST_MOVE_CONNECTIONS") != "" {
+		r.t.Skip("the clients do not stay on one loop")
 	}
 }
 

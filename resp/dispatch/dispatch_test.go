@@ -553,6 +553,7 @@ func TestPauseHoldsWhatIsToBeQueued(t *testing.T) {
 // and finds the key gone.
 func TestKeysUnderWay(t *testing.T) {
 	r := newRig(t, nil, nil)
+	r.needFixedLoops()
 	a, b, c := r.dial(), r.dial(), r.dial()
 	a.send("SET k v", "SET other v").want("+OK", "+OK")
 	var txn store.Txn

@@ -55,7 +55,7 @@ func (t *toy) Closed(c *Conn, why error) {
 }
 
 func (t *toy) Movable(c *Conn) bool { return c.Context == nil }
-func (t *toy) Moved(*Conn)           {}
+func (t *toy) Moved(*Conn)          {}
 
 func (t *toy) BeforeWrite(l *Loop) {
 	if t.onWrite != nil {
