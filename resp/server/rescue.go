@@ -8,8 +8,14 @@ import (
 // This file takes the waiting clients away from a loop whose round takes long, so that gathering them does not make them wait for
 // another client's command.
 
-// stallNs is the length from which a round counts as stalled. It is noticed within twice that time.
-const stallNs = int64(10 * time.Millisecond)
+const (
+	// stallNs is the length from which a round counts as stalled. It is noticed within twice that time.
+	stallNs = int64(10 * time.Millisecond)
+	// A stalled loop may only be waiting for a CPU, and then another loop would wait too. Its clients therefore move once the process
+	// has used stallCPU during the stall, or else after sleepingNs.
+	stallCPU   = time.Millisecond
+	sleepingNs = int64(100 * time.Millisecond)
+)
 
 // stallWatch notices the stalls of one loop. The loop keeps postponing an alarm, so nothing wakes up while its rounds are short.
 type stallWatch struct {
@@ -43,19 +49,28 @@ func (w *stallWatch) disarm() {
 func (b *balancer) guard(l *Loop) {
 	defer b.srv.running.Done()
 	for l.watch.alarm.wait() {
-		for b.rescue(l) {
-			time.Sleep(time.Duration(stallNs)) // the end of a round sends no signal
+		if b.shuffle {
+			b.rescue(l)
+		}
+		began := l.watch.began.Load()
+		if _, now := b.srv.opts.Clock(); !l.stalled(now) {
+			continue
+		}
+		for cpu, pause := processCPU(), 2*stallCPU; ; pause = time.Duration(stallNs) {
+			time.Sleep(pause) // the end of a round sends no signal
+			if l.watch.began.Load() != began {
+				break
+			}
+			if _, now := b.srv.opts.Clock(); now-began >= sleepingNs || processCPU()-cpu >= stallCPU {
+				b.rescue(l)
+			}
 		}
 	}
 }
 
-// rescue moves the released connections of l to other loops if l is stalled, and reports whether it is. For the leader, it also
-// keeps the other loops ticking.
-func (b *balancer) rescue(l *Loop) bool {
+// rescue moves the released connections of l to other loops. If l is the leader, it also keeps the other loops ticking.
+func (b *balancer) rescue(l *Loop) {
 	_, now := b.srv.opts.Clock()
-	if !l.stalled(now) && !b.shuffle {
-		return false
-	}
 	var targets []*Loop
 	tick := int64(time.Second) / int64(b.srv.settings.Load().Hz)
 	active := b.plan.Load().Active
@@ -75,5 +90,4 @@ func (b *balancer) rescue(l *Loop) bool {
 			b.move(c, l, targets[i%len(targets)])
 		}
 	}
-	return l.stalled(now)
 }
