@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// An entry with flagCompressed holds a Raw string in the format of package dictionary, and one reference to its dictionary. Entry and
+// An entry with flagCompressed holds its payload in the format of package dictionary, and one reference to its dictionary. Entry and
 // Image return the original bytes, so no other package sees that format.
 
 // SetCompression sets value-compression. Turning it on also has Recompress visit the existing values. Turning it off leaves them
@@ -25,11 +25,12 @@ func (s *Store) Compresses() bool { return s.codec.Enabled() }
 
 // CompressionStats describes the compressed values.
 type CompressionStats struct {
-	Values       int64
+	Values       int64 // each node of a list or stream counts
 	SavedBytes   int64 // original minus compressed length
 	Dictionaries int64
 	Bytes        int64 // of dictionaries and the learner; not part of UsedBytes
 	Scanning     bool  // Recompress has work
+	Backlog      int64 // keys that wait for CompressIdle
 }
 
 // CompressionStats needs no Txn.
@@ -39,34 +40,37 @@ func (s *Store) CompressionStats() CompressionStats {
 	for i := 0; i < len(s.stripes) && !x.Scanning && s.recompressions.Load() > 0; i++ {
 		x.Scanning = s.RecompressDue(i)
 	}
+	for i := range s.stripes {
+		x.Backlog += s.stripes[i].backlog.length.Load()
+	}
 	return x
 }
 
 // accessedInParts reports whether text looks like a HyperLogLog or a sparse bitmap, whose commands use a few bytes at a time. It goes
-// by the content, because files and full syncs do not carry flagEdited. REQUIRES: len(text) >= dictionary.MinLen.
+// by the content, because files and full syncs do not carry flagEdited.
 func accessedInParts(text []byte) bool {
 	const head = 6 // text that is padded with zeros has none here
-	return bytes.HasPrefix(text, []byte("HYLL")) || bytes.IndexByte(text[:head], 0) >= 0 && bytes.Count(text, []byte{0}) > len(text)*2/3
+	return bytes.HasPrefix(text, []byte("HYLL")) || bytes.IndexByte(text[:min(head, len(text))], 0) >= 0 && bytes.Count(text, []byte{0}) > len(text)*2/3
 }
 
 // compress is Codec.Compress, except that it skips values that are accessedInParts.
 func compress(c *dictionary.Codec, buf *dictionary.Buffer, key, text []byte) []byte {
-	if len(text) < dictionary.MinLen || len(text) > dictionary.MaxLen || accessedInParts(text) {
+	if !c.Accepts(len(text)) || accessedInParts(text) {
 		return nil
 	}
 	return c.Compress(buf, key, text)
 }
 
 // setCompressed stores a result of compress.
-func (t *Txn) setCompressed(key, data []byte, at int64) bool {
+func (t *Txn) setCompressed(key []byte, typ value.Type, enc value.Encoding, data []byte, at int64) bool {
 	var p place
-	existed := t.putBytes(&p, key, value.String, value.Raw, data, at)
+	existed := t.putBytes(&p, key, typ, enc, data, at)
 	*at8(p.b, 1) |= flagCompressed
 	t.changed(&p, key)
 	return existed
 }
 
-// decompress returns the string of a compressed entry, valid until the next Begin. It leaves a full buffer to the garbage collector,
+// decompress returns the payload of a compressed entry, valid until the next Begin. It leaves a full buffer to the garbage collector,
 // so a transaction that reads many values holds only those that its caller keeps.
 func (t *Txn) decompress(st *stripe, b block) []byte {
 	data := st.payload(b)
@@ -98,24 +102,31 @@ func (st *stripe) originalLen(b block) int {
 
 // SavedBytes returns by how much value-compression has shortened the value. If it is not 0, each read makes a copy.
 func (e Entry) SavedBytes() int64 {
+	if nodes := e.st.segmented(e.b); nodes != nil {
+		return nodes.SavedBytes()
+	}
 	if entryFlags(e.b)&flagCompressed == 0 {
 		return 0
 	}
 	data := e.st.payload(e.b)
-	return int64(dictionary.Len(data) - len(data))
+	saved := int64(dictionary.Len(data) - len(data))
+	if entryEnc(e.b) == value.PackedTable {
+		saved += flattenedBytes
+	}
+	return saved
 }
 
-// recode replaces the payload at p with another form of the same string. That is not a change of the key, so a snapshot needs no
+// recode replaces the value at p with another form of the same content. That is not a change of the key, so a snapshot needs no
 // pre-image. flag is flagCompressed or 0.
-func (p *place) recode(payload []byte, flag uint8) {
+func (p *place) recode(enc value.Encoding, payload []byte, flag uint8) {
 	p.st.freeValue(p.b)
 	if n := len(payload); n <= inlineMax {
-		copy(p.reshape(value.Raw, flag, n, n), payload)
+		copy(p.reshape(enc, flag, n, n), payload)
 		return
 	}
 	h := p.st.values.alloc(len(payload))
 	copy(p.st.values.bytes(h), payload)
-	inline := p.reshape(value.Raw, flag|flagOutline, 16, 16)
+	inline := p.reshape(enc, flag|flagOutline, 16, 16)
 	binary.LittleEndian.PutUint64(inline, h)
 	binary.LittleEndian.PutUint64(inline[8:], uint64(len(payload)))
 }
@@ -125,7 +136,7 @@ type recompression struct {
 	request     int64 // Store.recompressions when the pass began; 0 between passes
 	cursor      stripeCursor
 	activations int64 // Store.activations when the latest pass began
-	plain       bool  // the pass also tries plain strings
+	plain       bool  // the pass also tries plain values
 }
 
 // ReviewDictionaries replaces an outdated dictionary, and requests a pass of Recompress if old ones are kept for only a few values.
@@ -143,7 +154,7 @@ func (s *Store) RecompressDue(stripe int) bool {
 }
 
 // Recompress visits about budget keys of a stripe, which must be held. It moves values off wasteful dictionaries, and compresses plain
-// strings in the first pass after SetCompression. It reports whether the pass has more to do.
+// values in the first pass after SetCompression. It reports whether the pass has more to do.
 func (t *Txn) Recompress(stripe, budget int) (more bool) {
 	t.rearranging()
 	s, st := t.s, &t.s.stripes[stripe]
@@ -163,7 +174,10 @@ func (t *Txn) Recompress(stripe, budget int) (more bool) {
 
 // recompressEntry returns the number of bytes that it has processed. It may move b, but no other entry.
 func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
-	if entryType(b) != value.String || entryEnc(b) != value.Raw || entryFlags(b)&flagEdited != 0 {
+	if isCollection(b) && entryFlags(b)&flagCompressed == 0 {
+		return t.scanCollection(st, space, b)
+	}
+	if !isCollection(b) && (entryEnc(b) == value.Int || entryFlags(b)&flagEdited != 0) {
 		return 0
 	}
 	var payload []byte
@@ -182,7 +196,23 @@ func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
 	if payload != nil {
 		var p place
 		t.s.findKey(&p, space, entryKey(b))
-		p.recode(payload, flag)
+		p.recode(entryEnc(b), payload, flag)
 	}
 	return len(text)
+}
+
+// scanCollection is recompressEntry for a collection without flagCompressed. The backlog compresses nodes, because it can pause
+// within a value.
+func (t *Txn) scanCollection(st *stripe, space int, b block) int {
+	n, ok := st.plainBytes(b)
+	if !ok || n == 0 || !st.recompression.plain || entryFlags(b)&flagRecent != 0 {
+		return 0
+	}
+	if st.segmented(b) != nil {
+		t.enqueue(st, b, space, n)
+		return n
+	}
+	var p place
+	t.s.findKey(&p, space, entryKey(b))
+	return t.compressCollection(&p)
 }

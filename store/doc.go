@@ -10,7 +10,8 @@
 // key as seen in a Txn, and its block), part.go, table.go and directory.go (the keys of a stripe and of one slot),
 // read.go, write.go,
 // then one file per subject: walk.go, random.go, expire.go, evict.go, watch.go, flush.go, snapshot.go,
-// retain.go, retired.go, shadow.go, values.go, objects.go, defrag.go, compact.go, repack.go, compress.go, adaptive.go.
+// retain.go, retired.go, shadow.go, values.go, objects.go, defrag.go, compact.go, repack.go, compress.go,
+// compress_collections.go, backlog.go, adaptive.go.
 // check.go says what always holds. model_test.go is the specification by a map.
 //
 // # Locks
@@ -36,7 +37,7 @@
 // has come, ActiveExpire; for each stripe in turn, Reclaim and Defrag, each with a small
 // budget in a Txn of its own; and ReleaseFree. Without the last two memory that has been
 // freed is used again but not given back.
-// With compression, it also calls ReviewDictionaries, and Recompress where that is due.
+// With compression, it also calls ReviewDictionaries, and Recompress and CompressIdle where they are due.
 //
 // # Memory
 //

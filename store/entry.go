@@ -32,6 +32,8 @@ const (
 	flagCompressed // see compress.go
 	flagEdited     // the string has been edited in place, so it is not compressed
 
+	flagRecent = flagEdited // the same bit in a collection; see backlog.go
+
 	entryHeader = 8
 
 	// inlineMax is the longest payload kept within the entry. Longer ones would need the larger slabs, and each stripe would
@@ -248,6 +250,9 @@ func (e Entry) Len() int {
 	}
 	if e.Type() == value.String {
 		return e.StrLen()
+	}
+	if entryFlags(e.b)&flagCompressed != 0 {
+		return value.CompactLen(e.Type(), entryEnc(e.b), e.t.decompressOnce(e.st, e.b))
 	}
 	return value.CompactLen(e.Type(), entryEnc(e.b), e.Payload())
 }

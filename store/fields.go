@@ -107,6 +107,7 @@ func (t *Txn) dropFields(p *place, key []byte) int {
 		db := t.db
 		t.SelectDB(n.DB)
 		t.putBytes(p, n.Key, value.Hash, enc, payload, KeepTTL)
+		t.noteWrite(p)
 		t.SelectDB(db)
 		t.dropping = false
 	}

@@ -226,6 +226,7 @@ func (t *Txn) moveToSlot(space int, key []byte, to slot.Slot) {
 	t.s.find(&q, space, Spot{to, t.s.hash(key)}, key)
 	t.s.insert(&q, ref, expireAt)
 	t.s.noteFields(&q)
+	t.noteMoved(&q)
 	if t.s.observer.Load() != nil {
 		t.noteTouched(t.dbOf(space), key, false)
 	}

@@ -376,6 +376,8 @@ func (z *sim) step() {
 		if z.compressing {
 			z.s.SetCompression(z.r.IntN(4) > 0)
 			x.Recompress(z.r.IntN(z.s.Stripes()), z.r.IntN(300))
+			z.s.SetCompressionLimit(int64(z.r.IntN(2)))
+			x.CompressIdle(z.r.IntN(z.s.Stripes()), z.r.IntN(300))
 		}
 	case op < 92:
 		all()
@@ -591,6 +593,10 @@ func TestStoreIsTheModel(t *testing.T) {
 			z.x.FlushAll()
 			require.Equal(t, int64(len(z.shadow)), z.x.FlushShadow())
 			require.Zero(t, z.x.Reclaim(1<<40))
+			z.x.Advance(z.now + 1000)
+			for stripe := range z.s.Stripes() {
+				z.x.CompressIdle(stripe, 1<<20)
+			}
 			m := z.x.MemStats()
 			require.Zero(t, m.Entries.Blocks+m.Values.Blocks+m.Tables.Blocks+m.Objects+m.Garbage)
 			require.Zero(t, m.Watched)

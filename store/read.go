@@ -57,6 +57,9 @@ func (t *Txn) Lookup(key []byte, f Flags) (Entry, bool) {
 	}
 	if f&NoTouch == 0 {
 		setEntryClock(p.b, t.touchedClock(p.st, entryClock(p.b)))
+		if t.s.codec.Enabled() {
+			t.noteRead(p)
+		}
 	}
 	return Entry{p.b, t, p.st}, true
 }

@@ -100,6 +100,7 @@ type Store struct {
 
 	recompressions atomic.Int64 // how often a pass of Recompress has been requested
 	activations    atomic.Int64 // those of the requests that SetCompression made
+	shortFrom      atomic.Int64 // UsedBytes from which memory is short, or 0; see SetCompressionLimit
 
 	conversion atomic.Pointer[clockConversion] // the latest one, or nil
 }
@@ -168,6 +169,7 @@ type stripe struct {
 	codec         *dictionary.Codec // the store's; immutable
 	recompression recompression
 	recompressed  atomic.Int64 // the request of the last complete pass
+	backlog       backlog
 
 	_ [64]byte // keep neighbours' locks off this one's cache line
 }
@@ -202,7 +204,7 @@ func New(o Options) (*Store, error) {
 	}
 	s.hints = make([]tableHint, s.slotMask+1)
 	s.pool = pool.New(s.arena)
-	s.codec, s.density = dictionary.New(), density.New(s.TotalKeys)
+	s.codec, s.density = s.pool.Codec, density.New(s.TotalKeys)
 	numbers := o.Databases
 	if o.Shadow {
 		numbers *= 2

@@ -69,8 +69,9 @@ type Txn struct {
 	scratch                []KeyNote // what Expired and Touched return
 	reported               int       // leading notes of touched already reported to the Observer
 
-	decompressed []byte // the strings that this transaction has read; see decompress
+	decompressed []byte // the values that this transaction has read; see decompress
 	compressed   dictionary.Buffer
+	flattened    []byte      // scratch of wholeText
 	accesses     density.Log // kept from one use to the next
 }
 
@@ -382,6 +383,9 @@ func (t *Txn) holdsAny() bool { return t.only != nil || t.held != [len(t.held)]u
 
 // account publishes what the transaction has changed in memory and key counts.
 func (t *Txn) account() {
+	if t.s.codec.Enabled() && !t.borrowed {
+		t.relieve()
+	}
 	t.settle()
 	if t.only != nil {
 		t.publish(t.only)

@@ -66,6 +66,9 @@ func (t *Txn) put(p *place, key []byte, sh *shape) (payload []byte, existed bool
 		sh.expire = old
 	}
 	t.retyped = entryType(p.b) != sh.typ
+	if !t.retyped && sh.typ != value.String {
+		sh.flags |= entryFlags(p.b) & flagRecent
+	}
 	st.freeValue(p.b)
 	oldSize, newSize := entrySize(p.b), sh.size(len(key))
 	clock := t.rewrittenClock(entryClock(p.b))
@@ -172,9 +175,9 @@ func (t *Txn) SetString(key, val []byte, at int64) bool {
 	if enc == value.Int {
 		return t.SetInt(key, n, at)
 	}
-	if enc == value.Raw && t.s.codec.Enabled() {
+	if t.s.codec.Enabled() {
 		if data := compress(t.s.codec, &t.compressed, key, val); data != nil {
-			return t.setCompressed(key, data, at)
+			return t.setCompressed(key, value.String, enc, data, at)
 		}
 	}
 	return t.SetPayload(key, value.String, enc, val, at)
@@ -204,8 +207,17 @@ func (t *Txn) EditInt(e Entry, key []byte, n int64) {
 // SetPayload makes key hold a payload of the given type and encoding (as Entry.Payload
 // returns it): text that must not become an integer, or a compact collection.
 func (t *Txn) SetPayload(key []byte, typ value.Type, enc value.Encoding, payload []byte, at int64) bool {
+	short := typ != value.String && t.s.codec.Enabled() && t.s.memoryShort()
+	if short {
+		if existed, stored := t.storeCompressed(key, &value.Value{Type: typ, Encoding: enc, Payload: payload}, at); stored {
+			return existed
+		}
+	}
 	var p place
 	existed := t.putBytes(&p, key, typ, enc, payload, at)
+	if !short {
+		t.noteWrite(&p)
+	}
 	t.changed(&p, key)
 	return existed
 }
@@ -221,6 +233,11 @@ func (t *Txn) SetObject(key []byte, o value.Object, at int64) bool {
 // SetValue makes key hold v and reports whether the key existed. It copies a payload and takes ownership of an Object.
 // A string of text gets the encoding that SET would give it.
 func (t *Txn) SetValue(key []byte, v *value.Value, at int64) bool {
+	if v.Type != value.String && t.s.codec.Enabled() && !t.Exists(key) { // loads take this path, and their plain data might not fit
+		if existed, stored := t.storeCompressed(key, v, at); stored {
+			return existed
+		}
+	}
 	switch {
 	case v.Object != nil:
 		return t.SetObject(key, v.Object, at)
@@ -235,6 +252,7 @@ func (t *Txn) putObject(p *place, key []byte, o value.Object, at int64) bool {
 	payload, existed := t.put(p, key, &sh)
 	binary.LittleEndian.PutUint32(payload, p.st.putObject(o))
 	t.s.noteFields(p)
+	t.noteWrite(p)
 	return existed
 }
 
@@ -294,6 +312,7 @@ func (t *Txn) Amend(key []byte) (value.Object, bool) {
 func (t *Txn) amend(p *place) value.Object {
 	t.mutated = true
 	t.changing(p)
+	t.noteWrite(p)
 	off, _ := inlineAt(p.b)
 	h := get32(p.b, off)
 	if e := (edit{p.st, h}); len(t.edits) == 0 || t.edits[len(t.edits)-1] != e {
@@ -376,7 +395,7 @@ func (t *Txn) editString(key []byte, n int) (text []byte, old int) {
 // them for writing. What is new has arbitrary content. Blocks that move get room to grow.
 func (t *Txn) stretch(p *place, n int) []byte {
 	if entryFlags(p.b)&flagCompressed != 0 {
-		p.recode(t.decompressOnce(p.st, p.b), 0)
+		p.recode(value.Raw, t.decompressOnce(p.st, p.b), 0)
 	}
 	*at8(p.b, 1) |= flagEdited
 	b, st := p.b, p.st
@@ -525,6 +544,7 @@ func (t *Txn) transfer(p *place, src []byte, dstDB int, dst []byte) {
 	}
 	setEntryClock(q.b, clock)
 	t.s.noteFields(&q)
+	t.noteMoved(&q)
 	t.changed(&q, dst)
 	t.SelectDB(from)
 
@@ -553,6 +573,7 @@ func (t *Txn) Copy(src, dst []byte, dstDB int) bool {
 			*at8(q.b, 1) |= flagCompressed
 			st.codec.Retain(st.payload(b))
 		}
+		t.noteWrite(&q)
 	}
 	t.changed(&q, dst)
 	t.SelectDB(from)

@@ -35,6 +35,8 @@ type descriptor struct {
 	operations
 	// redisType is the object type that Redis mixes into DEBUG DIGEST.
 	redisType uint32
+	// compressible says that value-compression applies to the payloads of the type.
+	compressible bool
 }
 
 // operations is an interface so that a type that omits one does not compile.
@@ -144,6 +146,9 @@ func (v *Value) MemBytes() int64 {
 func (v *Value) UncompressedBytes() int64 {
 	if l, ok := v.Object.(*LargeList); ok {
 		return l.l.UncompressedBytes()
+	}
+	if s, ok := v.Object.(*StreamLog); ok {
+		return s.MemBytes() + s.SavedBytes()
 	}
 	return v.MemBytes()
 }

@@ -372,6 +372,7 @@ func (e *HashEdit) SetKeeping(field, val []byte) bool {
 
 // SetAt is SetKeeping for the result of Lookup(field).
 func (e *HashEdit) SetAt(p HashPlace, field, val []byte) bool {
+	wasPackedTable := e.packedTable
 	if e.t == nil {
 		e.packedTable = e.packedTable || max(len(field), len(val)) > e.limits.HashValue
 		if size := len(field) + len(val); len(e.p)+size > packMax || e.packedTable && !e.limits.fitsPackedTable(1, size) {
@@ -388,7 +389,8 @@ func (e *HashEdit) SetAt(p HashPlace, field, val []byte) bool {
 	}
 	if at := p.at; at >= 0 {
 		if !e.gone(e.timeAt(at)) {
-			if e.p = e.p.Replace(e.p.Next(at), val); e.overfullPackedTable() {
+			// A result of Flatten may have more fields than the limits allow. It need not be converted until it gains one.
+			if e.p = e.p.Replace(e.p.Next(at), val); (!wasPackedTable || len(e.p) > packedTableBytes) && e.overfullPackedTable() {
 				e.convert()
 			}
 			return false

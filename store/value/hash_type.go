@@ -7,8 +7,9 @@ var hashDescriptor = descriptor{
 		Name: "hash", SizesField: "hashes_items",
 		View: View{Length: "HLEN", Unit: "field", Read: "HSCAN", Paging: ByCursor, Columns: []string{"Field", "Value"}},
 	},
-	operations: hashType{},
-	redisType:  4,
+	operations:   hashType{},
+	redisType:    4,
+	compressible: true,
 }
 
 type hashType struct{ tableMemory }

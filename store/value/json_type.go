@@ -18,8 +18,9 @@ var jsonDescriptor = descriptor{
 			Columns: []string{"Index", "Path", "Value"},
 		},
 	},
-	operations: jsonType{},
-	redisType:  redisModuleType,
+	operations:   jsonType{},
+	redisType:    redisModuleType,
+	compressible: true,
 }
 
 type jsonType struct{}

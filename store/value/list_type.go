@@ -10,8 +10,9 @@ var listDescriptor = descriptor{
 		Name: "list", SizesField: "lists_items",
 		View: View{Length: "LLEN", Unit: "element", Read: "LRANGE", Paging: ByRank, Columns: []string{"Index", "Element"}},
 	},
-	operations: listType{},
-	redisType:  1,
+	operations:   listType{},
+	redisType:    1,
+	compressible: true,
 }
 
 type listType struct{}

@@ -5,8 +5,9 @@ var setDescriptor = descriptor{
 		Name: "set", SizesField: "sets_items",
 		View: View{Length: "SCARD", Unit: "member", Read: "SSCAN", Paging: ByCursor, Columns: []string{"Member"}},
 	},
-	operations: setType{},
-	redisType:  2,
+	operations:   setType{},
+	redisType:    2,
+	compressible: true,
 }
 
 type setType struct{ tableMemory }

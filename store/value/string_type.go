@@ -13,8 +13,9 @@ var stringDescriptor = descriptor{
 		Name: "string", SizesField: "strings_sizes",
 		View: View{Length: "STRLEN", Unit: "byte", Read: "GETRANGE", Paging: ByOffset, Columns: []string{"Value"}},
 	},
-	operations: stringType{},
-	redisType:  0,
+	operations:   stringType{},
+	redisType:    0,
+	compressible: true,
 }
 
 // stringType has no Object: the store holds and compacts the payload itself.

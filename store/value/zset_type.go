@@ -13,8 +13,9 @@ var zsetDescriptor = descriptor{
 			Columns: []string{"Rank", "Member", "Score"},
 		},
 	},
-	operations: zsetType{},
-	redisType:  3,
+	operations:   zsetType{},
+	redisType:    3,
+	compressible: true,
 }
 
 type zsetType struct{}

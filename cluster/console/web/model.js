@@ -97,6 +97,7 @@ export function figures(nodes) {
     ops: sum(all.map(s => s.ops)),
     latency: percentile(all.flatMap(s => s.buckets), 0.99),
     memory: sum(primaries.map(s => s.memory)),
+    saved: sum(primaries.map(s => s.compression_saved ?? 0)),
     limit: primaries.every(s => s.max_memory) ? sum(primaries.map(s => s.max_memory)) : null,
     keys: sum(primaries.map(s => s.keyCount)),
     clients: sum(all.map(s => s.clients)),

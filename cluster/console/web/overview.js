@@ -23,7 +23,8 @@ function tiles() {
     archive && tile('Archive lag', `${(archive.lag_ms / 1000).toFixed(1)} s`, `clock skew ${archive.clock_skew_ms} ms`),
     standby && tile('Standby lag', `${(standby.lag_ms / 1000).toFixed(1)} s`, standby.loading ? 'loading a base' : `${standby.role}, read-only`),
     tile('Keys', fmt.count(total.keys), scope),
-    tile('Memory', fmt.bytes(total.memory), total.limit ? `of ${fmt.bytes(total.limit)} ${scope}` : scope),
+    tile('Memory', fmt.bytes(total.memory), (total.limit ? `of ${fmt.bytes(total.limit)} ${scope}` : scope) +
+      (total.saved > 0 ? `; compression saves ${fmt.bytes(total.saved)}` : '')),
     tile('Clients', fmt.count(total.clients), mayQuery() ? `on ${fmt.plural(model.stats.size, 'node')}` : scope),
   ];
 }

@@ -244,8 +244,11 @@ func (f *family) memoryEntry() command.Command {
 		command.Command{
 			Name: "DOCTOR", Since: "4.0.0", Arity: 2, Reply: "bulk", Tips: shardsSpecial,
 			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports | dist.Text},
-			Run:  func(c *command.Ctx) { s := f.Memory.Stats(); c.Out.Verbatim("txt", s.doctor()) },
-			Doc:  doc("Returns a readable report on memory.", "O(1)"),
+			Run: func(c *command.Ctx) {
+				s := f.Memory.Stats()
+				c.Out.Verbatim("txt", s.doctor()+compressionAdvice(c.Txn.Store()))
+			},
+			Doc: doc("Returns a readable report on memory.", "O(1)"),
 		},
 		help("4.0.0", 0,
 			"DOCTOR",

@@ -85,6 +85,9 @@ func Scripts(t *testing.T, pattern string, setup func(Settings) [][]command.Comm
 			}
 			require.Equal(t, string(src), got)
 		})
+		if !*rewrite {
+			t.Run(strings.TrimSuffix(filepath.Base(file), ".txt")+" compressed", func(t *testing.T) { runCompressed(t, file, setup) })
+		}
 	}
 	t.Run("every entry succeeds once", func(t *testing.T) {
 		for _, c := range setup(Settings{})[0] {

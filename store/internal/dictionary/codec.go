@@ -20,7 +20,7 @@ import (
 
 const (
 	// MinLen and MaxLen bound the values that are compressed. Every read decodes the whole value.
-	MinLen = 64
+	MinLen = 20
 	MaxLen = 64 << 10
 
 	maxDictionaries = 128
@@ -83,6 +83,10 @@ func (d *dictionary) encode(buf *Buffer, text []byte) []byte {
 
 // Codec is safe for concurrent use.
 type Codec struct {
+	// Always makes the codec compress values that are short or do not shrink, and the store compress after every write. It is for tests,
+	// which set it before the first value or build with the tag compressall.
+	Always bool
+
 	enabled atomic.Bool
 	plain   *dictionary // ID 0; immutable
 	byID    [maxDictionaries]atomic.Pointer[dictionary]
@@ -96,7 +100,7 @@ type Codec struct {
 
 // New returns a Codec that is disabled.
 func New() *Codec {
-	c := &Codec{plain: newDictionary()}
+	c := &Codec{Always: compressAll, plain: newDictionary()}
 	c.byID[0].Store(c.plain)
 	c.learner.current.Store(c.plain)
 	return c
@@ -120,6 +124,9 @@ type Buffer struct {
 	recent           *recentTable
 }
 
+// Accepts reports whether Compress tries values of n bytes.
+func (c *Codec) Accepts(n int) bool { return n <= MaxLen && (n >= MinLen || c.Always && n > 0) }
+
 // worthwhile reports whether a saving justifies decoding on every read.
 func worthwhile(compressed, original int) bool { return compressed <= original-original/8 }
 
@@ -132,7 +139,7 @@ func (c *Codec) Compress(buf *Buffer, key, text []byte) []byte {
 func (c *Codec) Recompress(buf *Buffer, text []byte) []byte { return c.compress(buf, nil, text, false) }
 
 func (c *Codec) compress(buf *Buffer, key, text []byte, learn bool) []byte {
-	if len(text) < MinLen || len(text) > MaxLen || !c.Enabled() {
+	if !c.Accepts(len(text)) || !c.Enabled() {
 		return nil
 	}
 	sampled, failures := rand.Uint32()%sampleEvery == 0, &c.failures[bits.Len(uint(len(text)))]
@@ -149,7 +156,7 @@ func (c *Codec) compress(buf *Buffer, key, text []byte, learn bool) []byte {
 		c.release(d)
 		return c.Recompress(buf, text)
 	}
-	if worthwhile(len(data), len(text)) {
+	if worthwhile(len(data), len(text)) || c.Always {
 		// This will be the only copy of the value, and checking it costs much less than encoding it.
 		buf.decoded = slices.Grow(buf.decoded[:0], len(text))[:len(text)]
 		if c.Decompress(buf.decoded, data); bytes.Equal(buf.decoded, text) {
@@ -186,6 +193,13 @@ func (c *Codec) Decompress(dst, data []byte) {
 	} else if text, err := s2.Decode(dst, block); err != nil || len(text) != len(dst) {
 		panic("dictionary: a compressed value is corrupt")
 	}
+}
+
+// Decode returns the original bytes, in dst if that has the capacity.
+func (c *Codec) Decode(dst, data []byte) []byte {
+	dst = slices.Grow(dst[:0], Len(data))[:Len(data)]
+	c.Decompress(dst, data)
+	return dst
 }
 
 // Retain records a further copy of a compressed value, which needs its own Release.

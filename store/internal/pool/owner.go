@@ -15,11 +15,12 @@ type Block struct {
 const (
 	headerBytes = int(unsafe.Sizeof(Block{}))
 
-	genBits    = 26
-	lenBits    = 35
-	flagTagged = 1 << 61
-	flagPooled = 1 << 62
-	flagLive   = 1 << 63
+	genBits        = 25
+	lenBits        = 35
+	flagCompressed = 1 << 60
+	flagTagged     = 1 << 61
+	flagPooled     = 1 << 62
+	flagLive       = 1 << 63
 )
 
 // Len is the length of the content.
@@ -140,6 +141,9 @@ func (o *Owner) copyOf(b *Block) *Block {
 	to := o.Store(b.Bytes())
 	if b.word&flagTagged != 0 {
 		o.Tag(to)
+	}
+	if b.word&flagCompressed != 0 {
+		o.retainCompressed(to)
 	}
 	return to
 }

@@ -24,12 +24,15 @@ import (
 	"unsafe"
 
 	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/internal/dictionary"
 )
 
 // Pool is the source of blocks for one store. It is safe for concurrent use.
 type Pool struct {
 	// Poison makes the pool overwrite freed blocks, so that tests notice a use after free. Set it before the first allocation.
 	Poison bool
+	// Codec compresses the values of the store. Immutable.
+	Codec *dictionary.Codec
 
 	arena  *arena.Arena
 	heap   *arena.Shared
@@ -77,7 +80,7 @@ type pin struct {
 
 // New makes a pool that allocates from a and takes over closing it.
 func New(a *arena.Arena) *Pool {
-	return &Pool{arena: a, heap: a.NewShared(), leases: map[*Owner]*lease{}}
+	return &Pool{Codec: dictionary.New(), arena: a, heap: a.NewShared(), leases: map[*Owner]*lease{}}
 }
 
 // Close closes the arena as soon as no clone borrows from it.
@@ -109,6 +112,9 @@ func (p *Pool) free(b *Block) {
 	n := b.Len()
 	if b.word&flagTagged != 0 {
 		p.tagged.Add(-b.Size())
+	}
+	if b.word&flagCompressed != 0 {
+		p.Codec.Release(b.Bytes())
 	}
 	b.kill(p.Poison)
 	p.heap.Free(unsafe.Pointer(b), headerBytes+n)

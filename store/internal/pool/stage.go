@@ -1,6 +1,10 @@
 package pool
 
-import "math"
+import (
+	"math"
+
+	"github.com/sextantdb/sextant/store/internal/dictionary"
+)
 
 const (
 	// stageBytes is the size at which a Stage takes a collection, and its growth between two steps of compaction.
@@ -18,6 +22,7 @@ type Stage struct {
 	stepped int64 // the size of held at the last step
 	cursor  uint64
 	visitor Visitor
+	buffer  dictionary.Buffer
 }
 
 // Grown tells the stage that c has grown. It may move c's blocks. REQUIRES: the stage is empty or holds c.
@@ -34,6 +39,10 @@ func (s *Stage) Grown(c Collection) {
 	} else if s.Pool.Recoverable() > max(2<<20, o.bytes/32) { // housekeeping compacts only what has a key
 		s.visitor.Budget = stageBudget
 		s.cursor = s.visitor.Compact(c, s.cursor)
+	}
+	if nodes, ok := c.(Segmented); ok && s.Pool.Codec.Enabled() { // the plain collection might not fit
+		nodes.CompressNodes(&s.buffer, math.MaxInt)
+		s.stepped = o.bytes
 	}
 }
 

@@ -17,6 +17,7 @@ type nodeStats struct {
 	Commands   int64            `json:"commands"`
 	Memory     int64            `json:"memory"`
 	MaxMemory  int64            `json:"max_memory"`
+	Saved      int64            `json:"compression_saved,omitempty"`
 	Clients    int64            `json:"clients"`
 	Keys       map[string]int64 `json:"keys"` // by database
 	Offset     int64            `json:"offset"`
@@ -51,6 +52,7 @@ func parseInfo(text string) nodeStats {
 	stats := nodeStats{
 		RunID: f["run_id"], Micros: number(f["server_time_usec"]), Version: f["sextant_version"],
 		Commands: number(f["total_commands_processed"]), Memory: number(f["used_memory"]), MaxMemory: number(f["maxmemory"]),
+		Saved:   number(f["compression_saved_bytes"]),
 		Clients: max(number(f["connected_clients"])-1, 0), // without this connection
 		Offset:  number(f["master_repl_offset"]), Keys: map[string]int64{}, Replicas: map[string]int64{},
 	}

@@ -308,7 +308,7 @@ func directives() []*directive {
 			"Idle minutes for each decrement of a key's LFU counter; 0 disables the decay."),
 		flag("value-compression", "", false, mutable,
 			func(v *Values) *bool { return &v.ValueCompression },
-			"Compress strings of 64 bytes to 64 KB in memory, with learned dictionaries. Turning it off leaves existing values compressed."),
+			"Compress strings, small collections, JSON documents, lists and streams in memory, with learned dictionaries. Turning it off leaves existing values compressed."),
 		flag("import-mode", "", false, mutable,
 			func(v *Values) *bool { return &v.ImportMode },
 			"Suspend expiry and eviction while an external tool copies data to this primary."),

@@ -105,8 +105,9 @@ func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[stor
 	keyspace.Int("lazyfreed_objects", "flushed keys and very large deleted values that were freed in the background", stat.Count, func(k store.Stats) int64 { return k.LazyFreed })
 	s.Int("compression_enabled", "value-compression is on", stat.Gauge, func() int64 { return boolInt(n.Store.Compresses()) })
 	compression := stat.Sampled(s, n.Store.CompressionStats)
-	compression.Int("compression_values", "strings that are stored compressed", stat.Gauge, func(c store.CompressionStats) int64 { return c.Values })
-	compression.Int("compression_saved_bytes", "bytes by which compression has shortened strings", stat.Gauge, func(c store.CompressionStats) int64 { return c.SavedBytes })
+	compression.Int("compression_values", "values, and nodes of lists and streams, that are stored compressed", stat.Gauge, func(c store.CompressionStats) int64 { return c.Values })
+	compression.Int("compression_saved_bytes", "bytes by which compression has shortened values", stat.Gauge, func(c store.CompressionStats) int64 { return c.SavedBytes })
 	compression.Int("compression_dictionaries", "compression dictionaries in use", stat.Gauge, func(c store.CompressionStats) int64 { return c.Dictionaries })
-	compression.Int("compression_scan_in_progress", "existing strings are being compressed", stat.Gauge, func(c store.CompressionStats) int64 { return boolInt(c.Scanning) })
+	compression.Int("compression_backlog_keys", "recently used collections that wait for compression", stat.Gauge, func(c store.CompressionStats) int64 { return c.Backlog })
+	compression.Int("compression_scan_in_progress", "existing values are being compressed", stat.Gauge, func(c store.CompressionStats) int64 { return boolInt(c.Scanning) })
 }

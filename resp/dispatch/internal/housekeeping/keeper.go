@@ -77,6 +77,7 @@ func (s *Shared) NewKeeper(loop int, evictor *Evictor) *Keeper {
 		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: s.in.Store.ReclaimDue, Step: k.tidier.free},
 		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: k.tidier.compactionDue, Step: k.tidier.compact},
 		&housekeep.Task{Parts: stripes, BudgetNs: func() int64 { return compressBudgetNs }, Due: s.in.Store.RecompressDue, Step: k.tidier.compress},
+		&housekeep.Task{Parts: stripes, BudgetNs: func() int64 { return compressBudgetNs }, Due: s.in.Store.CompressIdleDue, Step: k.tidier.compressIdle},
 		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: s.in.Store.ConvertClocksDue, Step: k.tidier.convertClocks},
 		k.eviction)
 	return k
@@ -104,6 +105,7 @@ func (k *Keeper) Tick(l *server.Loop) {
 		in.Tracking.Trim(l)
 		in.Store.ReviewPool()
 		in.Store.ReviewDictionaries()
+		in.Limits.ReviewCompression()
 		k.tidier.planRelease(l.Mono, in.Limits.Max())
 	}
 	k.scheduler.Tick()

@@ -82,6 +82,15 @@ func (t *tidier) compact(stripe int) housekeep.Result {
 // compress compresses some existing values. It keeps pace with the holes that they leave, because compactionDue waits while the data
 // shrinks.
 func (t *tidier) compress(stripe int) housekeep.Result {
+	return t.shrink(stripe, func(txn *store.Txn) (more, urgent bool) { return txn.Recompress(stripe, compressStep), false })
+}
+
+// compressIdle is compress for the collections that commands have left plain.
+func (t *tidier) compressIdle(stripe int) housekeep.Result {
+	return t.shrink(stripe, func(txn *store.Txn) (more, urgent bool) { return txn.CompressIdle(stripe, compressStep) })
+}
+
+func (t *tidier) shrink(stripe int, step func(*store.Txn) (more, urgent bool)) housekeep.Result {
 	txn := t.host.TryStripe(stripe)
 	if txn == nil {
 		return housekeep.Locked
@@ -90,7 +99,7 @@ func (t *tidier) compress(stripe int) housekeep.Result {
 	if txn.Fragmented(t.store.UsedBytes()) {
 		txn.Defrag(defragStep)
 	}
-	return progress(txn.Recompress(stripe, compressStep), false)
+	return progress(step(txn))
 }
 
 // convertClocks converts some access clocks. It is urgent, because eviction misjudges the remaining keys.

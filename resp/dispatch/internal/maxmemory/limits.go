@@ -121,6 +121,7 @@ func (l *Limits) Set(m Settings) {
 	l.in.Store.SetEviction(m.Policy, m.LFULogFactor, m.LFUDecay)
 	l.in.Store.SetCompression(m.Compression)
 	l.maxMemory.Store(m.MaxBytes)
+	l.ReviewCompression()
 	l.onReplica.Store(m.OnReplica)
 	l.samples.Store(int32(m.Samples))
 	l.policy.Store(uint32(m.Policy))
@@ -129,6 +130,15 @@ func (l *Limits) Set(m Settings) {
 	if m.MaxBytes == 0 {
 		l.SetOver(false)
 	}
+}
+
+// ReviewCompression tells a store that compresses how much of maxmemory is left for its data.
+func (l *Limits) ReviewCompression() {
+	var room int64
+	if limit := l.Max(); limit > 0 && l.in.Store.Compresses() {
+		room = max(limit-l.in.Other(), 1)
+	}
+	l.in.Store.SetCompressionLimit(room)
 }
 
 // Evicts reports whether this node enforces maxmemory. By default a replica leaves that to its primary.

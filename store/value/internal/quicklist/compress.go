@@ -40,6 +40,9 @@ func (nd *node) readable() *node {
 
 // decompress returns the content of a compressed node, in dst if that has the capacity.
 func (nd *node) decompress(dst []byte) []byte {
+	if nd.codec != nil {
+		return nd.codec.Decode(dst, nd.mem)
+	}
 	raw, err := snappy.Decode(dst, nd.mem)
 	if err != nil {
 		panic("quicklist: a compressed node is damaged: " + err.Error())
@@ -54,6 +57,7 @@ func (l *List) expand(k int) *node {
 	l.saved -= nd.saved()
 	l.owner.Free(pool.Of(nd.mem))
 	l.row.set(k, raw)
+	l.row.markPending(k, k+1)
 	return raw
 }
 

@@ -11,6 +11,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/sextantdb/sextant/store/internal/dictionary"
 	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/value/internal/listpack"
 )
@@ -59,6 +60,8 @@ type node struct {
 
 	incompressible bool   // compression has failed since the last change
 	rawBytes       uint32 // if not 0, mem is compressed and this is the length of its content; see compress.go
+
+	codec *dictionary.Codec // of a compressed node; nil for Snappy
 }
 
 func (nd *node) pack() listpack.Pack { return nd.mem[nd.lo:] }
@@ -102,7 +105,7 @@ func (l *List) Bytes() int64 {
 func (l *List) Clone() *List {
 	c := *l
 	c.owner = l.owner.Clone()
-	c.row = row{slices.Clone(l.row.nodes()), 0, l.row.len()}
+	c.row = row{slices.Clone(l.row.nodes()), 0, l.row.len(), l.row.pending}
 	return &c
 }
 
@@ -635,6 +638,8 @@ func (it *Iter) enter(k int) bool {
 type row struct {
 	all    []*node // all[lo:hi] are the nodes, the rest is nil
 	lo, hi int
+	// pending has only inner nodes, and includes all that are pending; see pool.Segmented.
+	pending nodeRange
 }
 
 func (r *row) len() int            { return r.hi - r.lo }
@@ -655,6 +660,7 @@ func (r *row) insert(k int, nd *node) {
 		copy(r.nodes()[k+1:], r.nodes()[k:])
 	}
 	r.set(k, nd)
+	r.inserted(k)
 }
 
 // remove takes the nodes from to to-1 out.
@@ -668,6 +674,7 @@ func (r *row) remove(from, to int) {
 		clear(r.nodes()[r.len()-gone:])
 		r.hi -= gone
 	}
+	r.removed(from, to)
 	if len(r.all) > 64 && r.len() < len(r.all)/8 {
 		r.center()
 	}

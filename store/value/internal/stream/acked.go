@@ -58,7 +58,7 @@ func (s *Stream) TrimAcked(t *Trim) []ID {
 	}
 	for a := s.scan; ; {
 		nd := s.nextToScan()
-		if nd == nil || !sel.add(nd) {
+		if nd == nil || !sel.add(s.readable(nd)) {
 			break
 		}
 		for a.acked.n > 0 && a.acked.first().Compare(sel.seen) <= 0 {

@@ -24,6 +24,7 @@ type node struct {
 	head       int32 // position of the first entry
 	fields     int32 // k
 	trimmed    int32 // bytes from head on that are known to hold only deleted entries
+	rawBytes   int32 // above 0: pack is compressed, and had this length; 0: not tried; or incompressible
 }
 
 const (
@@ -335,7 +336,8 @@ func (s *Stream) Range(lo, hi ID, back bool) (it Iter) {
 // find is the first Next of a forward range of one id. It searches the node backwards if the id is near its end.
 func (it *Iter) find() bool {
 	if it.s.nodes.ok(it.place) {
-		it.back = it.s.nodes.at(it.place).nearEnd(it.lo)
+		nd := it.s.nodes.at(it.place)
+		it.back = !nd.compressed() && nd.nearEnd(it.lo)
 	}
 	return it.Next()
 }
@@ -359,7 +361,7 @@ func (it *Iter) Next() bool {
 			if !it.s.nodes.ok(it.place) {
 				return false
 			}
-			it.nd = it.s.nodes.at(it.place)
+			it.nd = it.s.readable(it.s.nodes.at(it.place))
 			it.at = it.nd.start()
 			if it.back {
 				it.at = it.nd.pack.End()

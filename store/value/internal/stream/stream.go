@@ -74,6 +74,10 @@ type Stream struct {
 	// groupsShared: the array of groups belongs to a clone too.
 	groupsShared bool
 
+	// These fit into the padding after groupsShared; see compress.go.
+	pendingPage uint16 // no earlier page has a pending node, or the last node
+	tried       int32  // nodes whose rawBytes is not 0
+
 	dedup *Dedup // nil until a producer uses it
 
 	scan *ackScan // nil until TrimAcked runs, and when it must start over
@@ -109,11 +113,17 @@ func (s *Stream) Clone() *Stream {
 
 func (s *Stream) shared(nd *node) bool { return s.owner.Shared(pool.Of(nd.pack)) }
 
-// EachNode visits the nodes in order: the id that the others in it count from, and the listpack.
+// EachNode visits the nodes in order: the id that the others in it count from, and the listpack, which fn must not keep.
 func (s *Stream) EachNode(fn func(id ID, pack []byte)) {
+	var buf []byte
 	for _, p := range s.nodes.pages {
 		for _, nd := range p.items {
-			fn(nd.id, nd.pack)
+			if !nd.compressed() {
+				fn(nd.id, nd.pack)
+				continue
+			}
+			buf = s.owner.Codec().Decode(buf, nd.pack)
+			fn(nd.id, buf)
 		}
 	}
 }
@@ -122,7 +132,7 @@ func (s *Stream) EachNode(fn func(id ID, pack []byte)) {
 // left out. pack is copied. It reports false, and adds nothing, if the node's ids do
 // not lie above those before. It does not change Last, Added and MaxDeleted.
 func (s *Stream) AddNode(id ID, pack []byte, c NodeCheck) bool {
-	if s.nodes.n > 0 && c.FirstID.Compare(s.tail().lastID()) <= 0 {
+	if s.nodes.n > 0 && c.FirstID.Compare(s.readable(s.tail()).lastID()) <= 0 {
 		return false
 	}
 	if c.Live == 0 {
@@ -180,7 +190,7 @@ func (s *Stream) FirstKept() ID {
 	if s.nodes.n == 0 {
 		return MaxID
 	}
-	nd := s.nodes.first()
+	nd := s.readable(s.nodes.first())
 	return nd.read(int(nd.head)).id
 }
 
@@ -193,7 +203,7 @@ func (s *Stream) edge(last bool) ID {
 
 // own makes the node that stands at a place of the index one that may be changed.
 func (s *Stream) own(at place) *node {
-	nd := s.nodes.at(at)
+	nd := s.expanded(at)
 	if !s.shared(nd) {
 		return nd
 	}
@@ -218,6 +228,9 @@ func (s *Stream) Append(id ID, fields [][]byte, l *Limits) {
 	room := 0 // for a new node: what the one before took, if that is full
 	if s.nodes.n > 0 {
 		nd := s.tail()
+		if nd.compressed() { // the nodes after it were deleted
+			nd = s.expand(s.nodes.lastPlace())
+		}
 		if !nd.full(total, l) {
 			nd = s.own(s.nodes.lastPlace())
 			if need := entryBytes(fields, total); cap(nd.pack)-len(nd.pack) < need {
@@ -295,7 +308,9 @@ func (s *Stream) drop(at place) {
 	s.n -= int(nd.live)
 	s.mem -= nodeBytes
 	s.owner.Free(pool.Of(nd.pack))
+	pages := len(s.nodes.pages)
 	s.nodes.remove(s.gen, at, s.onHeap())
+	s.dropped(nd, pages)
 }
 
 func (s *Stream) refirst() {
@@ -324,6 +339,9 @@ func (s *Stream) Trim(t *Trim) (taken int64) {
 		if !t.ByID && uint64(s.n) <= t.MaxLen || t.Limit > 0 && taken+int64(nd.live) > t.Limit {
 			break
 		}
+		if t.ByID {
+			nd = s.expanded(place{}) // every further trim would decode it again
+		}
 		if t.ByID && nd.lastID().Compare(t.MinID) < 0 || !t.ByID && uint64(s.n-int(nd.live)) >= t.MaxLen {
 			taken += int64(nd.live)
 			s.drop(place{})
@@ -345,7 +363,7 @@ func (s *Stream) Oldest(t *Trim, spared func(ID) bool) (ids []ID) {
 	sel := selection{trim: *t, left: s.n, last: MaxID, spared: spared}
 	for _, p := range s.nodes.pages {
 		for _, nd := range p.items {
-			if !sel.add(nd) {
+			if !sel.add(s.readable(nd)) {
 				return sel.ids
 			}
 		}
@@ -355,7 +373,7 @@ func (s *Stream) Oldest(t *Trim, spared func(ID) bool) (ids []ID) {
 
 // trimWithin is Trim for the first node, which does not go as a whole.
 func (s *Stream) trimWithin(t *Trim) (taken int64) {
-	nd := s.nodes.first()
+	nd := s.expanded(place{})
 	owned, at := false, nd.start()
 	for at != nd.pack.End() {
 		e := nd.read(at)

@@ -1,0 +1,247 @@
+package store
+
+import (
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// A write leaves a collection plain and queues its key in the stripe's backlog, which CompressIdle works off. This is the CLOCK
+// algorithm with flagRecent as the reference bit:
+//
+//   - Setting the flag queues the key, so a key with the flag is always queued.
+//   - After backlogDelayMs, the first visit clears the flag and queues the key again. It also compresses the nodes of a list or stream.
+//   - After another delay, the second visit compresses the value, unless the flag is set again.
+//
+// Writers work off the backlog themselves when it exceeds its bound or memory is short; see relieve.
+const (
+	backlogDelayMs = 1000
+
+	// A stripe's backlog is bounded by backlogMinBytes, or by a backlogShare of the stripe's data if that is more.
+	backlogMinBytes, backlogShare = 2 << 20, 16
+	// queuedKeyBytes is the memory of a queuedKey, with the slack of its slice.
+	queuedKeyBytes = 48
+	// pendingNodeBytes is what a pending node of a list or stream counts in the backlog.
+	pendingNodeBytes = 8 << 10
+	// maxPendingNodes bounds the pending nodes of one list or stream.
+	maxPendingNodes = 1024
+	// Memory is short when less than a shortShare of the limit is free.
+	shortShare = 8
+	// A transaction compresses twice what it has queued plus minReliefBytes, but at most maxReliefBytes.
+	minReliefBytes, maxReliefBytes = 2 << 10, 16 << 20
+
+	// One lookup in readSampling counts as a use of the value.
+	readSampling = 32
+	// maxHotKeys bounds backlog.hot.
+	maxHotKeys = 256
+)
+
+// queuedKey identifies a key without a copy of its name. If two keys have the same hash, one may stay plain.
+type queuedKey struct {
+	hash   uint64
+	at     int64 // when it was queued, in ms
+	bytes  int32 // its part of backlog.bytes
+	space  uint16
+	slot   slot.Slot
+	second bool // the next visit is the second
+}
+
+// backlog is guarded by the stripe's lock.
+type backlog struct {
+	keys   []queuedKey  // oldest first
+	bytes  int64        // of their plain values when they were queued, and of keys itself
+	added  int64        // bytes that the open transaction has queued by writing
+	hot    []queuedKey  // compressed values that are read often; each is also in keys
+	length atomic.Int64 // len(keys); read from anywhere
+}
+
+func (st *stripe) pushBacklog(k queuedKey) {
+	q := &st.backlog
+	q.keys, q.bytes = append(q.keys, k), q.bytes+int64(k.bytes)
+	q.length.Add(1)
+	st.goBytes += queuedKeyBytes
+}
+
+func (st *stripe) popBacklog() {
+	q := &st.backlog
+	q.keys, q.bytes = q.keys[1:], q.bytes-int64(q.keys[0].bytes)
+	if q.length.Add(-1) == 0 {
+		q.keys, q.hot = nil, nil
+	}
+	st.goBytes -= queuedKeyBytes
+}
+
+// SetCompressionLimit tells the store how many bytes its data may take, or 0 for any number. Near that limit, writes compress
+// collections at once. It needs no Txn.
+func (s *Store) SetCompressionLimit(bytes int64) {
+	if from := bytes - bytes/shortShare; from != s.shortFrom.Load() {
+		s.shortFrom.Store(from)
+	}
+}
+
+func (s *Store) memoryShort() bool {
+	from := s.shortFrom.Load()
+	return from != 0 && s.UsedBytes() >= from || s.codec.Always
+}
+
+// pressed reports whether the stripe's backlog must shrink.
+func (s *Store) pressed(st *stripe) bool {
+	return st.backlog.bytes > max(backlogMinBytes, st.used.Load()/backlogShare) || s.memoryShort()
+}
+
+// noteWrite queues the entry at p, whose value a command has stored or is about to edit. It uses only p.st, p.b and p.space.
+func (t *Txn) noteWrite(p *place) {
+	if t.s.codec.Enabled() && entryFlags(p.b)&(flagRecent|flagCompressed) == 0 {
+		if n, ok := p.st.plainBytes(p.b); ok {
+			p.st.backlog.added += t.enqueue(p.st, p.b, p.space, n)
+		}
+	}
+}
+
+// noteRead keeps a value plain while it is read often. It has a compressed one expanded if two sampled lookups fall into one delay,
+// which a scan does not cause. It changes neither the place nor the payload of the entry.
+func (t *Txn) noteRead(p *place) {
+	st, flags := p.st, entryFlags(p.b)
+	if flags&(flagRecent|flagCompressed) == flagRecent || !isCollection(p.b) || st.random(readSampling) != 0 || t.s.pressed(st) {
+		return
+	}
+	switch n, ok := st.plainBytes(p.b); {
+	case !ok || st.segmented(p.b) != nil:
+	case flags&flagRecent == 0:
+		t.enqueue(st, p.b, p.space, n)
+	case len(st.backlog.hot) < maxHotKeys:
+		st.backlog.hot = append(st.backlog.hot, queuedKey{hash: p.hash, space: uint16(p.space), slot: p.slot})
+	}
+}
+
+// enqueue returns what it has added to backlog.bytes.
+func (t *Txn) enqueue(st *stripe, b block, space, plainBytes int) int64 {
+	*at8(b, 1) |= flagRecent
+	spot, n := t.s.SpotOf(entryKey(b)), queuedKeyBytes+min(plainBytes, maxReliefBytes)
+	st.pushBacklog(queuedKey{hash: spot.Hash, at: t.now, bytes: int32(n), space: uint16(space), slot: spot.Slot})
+	return int64(n)
+}
+
+// noteMoved queues an entry that has got another key or stripe.
+func (t *Txn) noteMoved(p *place) {
+	if isCollection(p.b) {
+		*at8(p.b, 1) &^= flagRecent
+		t.noteWrite(p)
+	}
+}
+
+// findQueued reports whether the key still exists and holds a collection.
+func (s *Store) findQueued(p *place, k queuedKey) bool {
+	st := &s.stripes[k.slot&s.stripeMask]
+	tab := s.table(st.parts[k.space].Load(), k.slot&s.slotMask)
+	if tab == nil {
+		return false
+	}
+	_, r := st.segmentOf(tab, k.hash)
+	g := st.seg(r)
+	tag, words := tagOf(k.hash, g.depth), g.all()
+	for i := search(words, tag); i < len(words) && words[i]>>48 == tag; i++ {
+		if b := st.entryAt(words[i]); s.hash(entryKey(b)) == k.hash {
+			s.find(p, int(k.space), Spot{k.slot, k.hash}, entryKey(b))
+			return isCollection(b)
+		}
+	}
+	return false
+}
+
+// CompressIdleDue reports whether CompressIdle may have work in a stripe. It needs no Txn.
+func (s *Store) CompressIdleDue(stripe int) bool { return s.stripes[stripe].backlog.length.Load() > 0 }
+
+// CompressIdle compresses about budget kilobytes of the idle collections of a stripe, which must be held, and expands those that are
+// read often. It reports whether more work is due, and whether that work is urgent because memory is short.
+func (t *Txn) CompressIdle(stripe, budget int) (more, urgent bool) {
+	t.rearranging()
+	t.settle()
+	st := &t.s.stripes[stripe]
+	q, left := &st.backlog, budget<<10
+	for n := len(q.hot); n > 0 && left > 0; n-- {
+		left -= t.expandHot(st, q.hot[n-1])
+		q.hot = q.hot[:n-1]
+	}
+	for len(q.keys) > 0 {
+		pressed, age := t.s.pressed(st), t.now-q.keys[0].at
+		if !pressed && age >= 0 && age < backlogDelayMs { // the clock may have been set back
+			break
+		}
+		if left <= 0 {
+			return true, t.s.memoryShort()
+		}
+		left -= t.visitOldest(st, left, pressed)
+	}
+	return len(q.hot) > 0, false
+}
+
+// visitBytes is the work that a visit counts for finding its key.
+const visitBytes = 128
+
+// expandHot returns the work done in bytes.
+func (t *Txn) expandHot(st *stripe, k queuedKey) (work int) {
+	var p place
+	if t.s.pressed(st) || !t.s.findQueued(&p, k) || entryFlags(p.b)&flagCompressed == 0 {
+		return visitBytes
+	}
+	text := t.decompressOnce(st, p.b)
+	if p.recode(entryEnc(p.b), text, 0); entryFlags(p.b)&flagRecent == 0 {
+		t.enqueue(st, p.b, p.space, len(text))
+	}
+	return visitBytes + len(text)
+}
+
+// visitOldest handles the first key of the backlog, and returns the work done in bytes. With force, the value need not be idle.
+func (t *Txn) visitOldest(st *stripe, budget int, force bool) (work int) {
+	var p place
+	k := st.backlog.keys[0]
+	if !t.s.findQueued(&p, k) || k.second && entryFlags(p.b)&flagRecent != 0 {
+		st.popBacklog()
+		return visitBytes
+	}
+	*at8(p.b, 1) &^= flagRecent
+	switch nodes := st.segmented(p.b); {
+	case !t.s.codec.Enabled() || entryFlags(p.b)&flagCompressed != 0:
+	case nodes != nil && (force || !st.cloned(p.b)): // a clone would keep the plain nodes as well
+		if work = t.compressNodes(st, objectHandle(p.b), budget); nodes.PendingNodes() > 0 {
+			return visitBytes + work
+		}
+	case nodes == nil && (force || k.second):
+		work = t.compressCollection(&p)
+	default:
+		k.at, k.second = t.now, true
+		st.pushBacklog(k)
+	}
+	st.popBacklog()
+	return visitBytes + work
+}
+
+// relieve is the backpressure on writers: it compresses more than the transaction has left plain, if a backlog must shrink.
+// REQUIRES: the transaction is ending, and has not settled its edits.
+func (t *Txn) relieve() {
+	for _, e := range t.edits {
+		blocks := e.st.pooled(e.st.objects[e.handle])
+		nodes := segmented(blocks)
+		if nodes == nil {
+			continue
+		}
+		if n := nodes.PendingNodes(); n > maxPendingNodes || n > 0 && t.s.memoryShort() {
+			grown := max(blocks.Owner().Bytes()-e.st.objectSizes[e.handle].blocks, 0)
+			t.compressNodes(e.st, e.handle, reliefBudget(grown+pendingNodeBytes))
+		}
+	}
+	t.settle()
+	t.eachStripe(func(st *stripe) {
+		q := &st.backlog
+		if q.added == 0 {
+			return
+		}
+		for left := reliefBudget(q.added); left > 0 && len(q.keys) > 0 && t.s.pressed(st); {
+			left -= t.visitOldest(st, left, true)
+		}
+		q.added = 0
+	})
+}
+
+func reliefBudget(added int64) int { return int(min(2*added+minReliefBytes, maxReliefBytes)) }

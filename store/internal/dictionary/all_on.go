@@ -1,0 +1,5 @@
+//go:build compressall
+
+package dictionary
+
+const compressAll = true

@@ -1,0 +1,53 @@
+package pool
+
+import "github.com/sextantdb/sextant/store/internal/dictionary"
+
+// A block with flagCompressed holds a result of Pool.Codec and one reference to its dictionary. The reference ends when the block
+// is freed, so a clone can decode the block for as long as it can read it.
+
+// Segmented is a collection that consists of nodes, and compresses them one by one. The nodes at its ends stay plain, because most
+// commands use them. An inner node is pending from its creation or expansion until CompressNodes has tried it.
+type Segmented interface {
+	// PendingNodes returns an upper bound for the number of pending nodes, in constant time.
+	PendingNodes() int
+	// EachPendingNode visits the content of the pending nodes.
+	EachPendingNode(fn func(text []byte))
+	// CompressNodes tries pending nodes of about budget bytes, and returns the work done in bytes. REQUIRES: the owner is attached.
+	CompressNodes(buf *dictionary.Buffer, budget int) (work int)
+	// SavedBytes returns by how much CompressNodes has shortened the current nodes.
+	SavedBytes() int64
+}
+
+// NodeVisitBytes is the work that CompressNodes counts for looking at a node.
+const NodeVisitBytes = 8
+
+// Codec returns the codec of the compressed blocks. REQUIRES: o is attached, or is a clone of an attached owner.
+func (o *Owner) Codec() *dictionary.Codec {
+	if o.pool != nil {
+		return o.pool.Codec
+	}
+	return o.pin.lease.pool.Codec
+}
+
+// Compress returns the content of a new block with the compressed form of text, or nil if text should stay as it is. The block has
+// no spare room and must not be written. REQUIRES: o is attached.
+func (o *Owner) Compress(buf *dictionary.Buffer, text []byte) []byte {
+	// A node has no key. A part of its content tells it from other nodes instead.
+	middle := text[len(text)/2:]
+	data := o.pool.Codec.Compress(buf, middle[:min(len(middle), 256)], text)
+	if data == nil {
+		return nil
+	}
+	b := o.Store(data)
+	b.word |= flagCompressed
+	return b.Bytes()
+}
+
+// retainCompressed makes to, a copy of a compressed block, a further user of the dictionary.
+func (o *Owner) retainCompressed(to *Block) {
+	if o.pin != nil && o.pin.lease.pool != o.pool {
+		panic("pool: a compressed block is copied out of its pool")
+	}
+	to.word |= flagCompressed
+	o.pool.Codec.Retain(to.Bytes())
+}

@@ -1,0 +1,86 @@
+package quicklist
+
+import (
+	"github.com/sextantdb/sextant/store/internal/dictionary"
+	"github.com/sextantdb/sextant/store/internal/pool"
+)
+
+// nodeRange is the nodes from to to-1 of a row.
+type nodeRange struct{ from, to int }
+
+// markPending extends r.pending to the inner nodes among from to to-1.
+func (r *row) markPending(from, to int) {
+	switch from, to = max(from, 1), min(to, r.len()-1); {
+	case from >= to:
+	case r.pending.from >= r.pending.to:
+		r.pending = nodeRange{from, to}
+	default:
+		r.pending = nodeRange{min(r.pending.from, from), max(r.pending.to, to)}
+	}
+}
+
+// inserted updates r.pending for a new node k. Its neighbor may have been at an end.
+func (r *row) inserted(k int) {
+	if k <= r.pending.from {
+		r.pending.from++
+	}
+	if k < r.pending.to {
+		r.pending.to++
+	}
+	r.markPending(k-1, k+2)
+}
+
+// removed updates r.pending after the nodes from to to-1 have been removed.
+func (r *row) removed(from, to int) {
+	shift := func(k int) int { return max(min(k, from), k-(to-from)) }
+	r.pending = nodeRange{max(shift(r.pending.from), 1), min(shift(r.pending.to), r.len()-1)}
+}
+
+func (nd *node) pending() bool { return nd.rawBytes == 0 && !nd.incompressible }
+
+// PendingNodes implements pool.Segmented. A list with a depth compresses its nodes by itself.
+func (l *List) PendingNodes() int {
+	if l.depth != 0 {
+		return 0
+	}
+	return max(l.row.pending.to-l.row.pending.from, 0)
+}
+
+// EachPendingNode implements pool.Segmented.
+func (l *List) EachPendingNode(fn func(text []byte)) {
+	for i := range l.PendingNodes() {
+		if nd := l.row.at(l.row.pending.from + i); nd.pending() {
+			fn(nd.pack())
+		}
+	}
+}
+
+// CompressNodes implements pool.Segmented.
+func (l *List) CompressNodes(buf *dictionary.Buffer, budget int) (work int) {
+	for ; l.PendingNodes() > 0 && work < budget; l.row.pending.from++ {
+		k := l.row.pending.from
+		if work += pool.NodeVisitBytes; !l.row.at(k).pending() {
+			continue
+		}
+		nd := *l.row.at(k) // a clone may have the node
+		text := nd.pack()
+		work += min(len(text), dictionary.MaxLen)
+		if data := l.owner.Compress(buf, text); data != nil {
+			l.owner.Free(pool.Of(nd.mem))
+			nd.mem, nd.lo, nd.rawBytes, nd.codec = data, 0, uint32(len(text)), l.owner.Codec()
+			l.saved += nd.saved()
+		} else {
+			nd.incompressible = true
+		}
+		l.row.set(k, &nd)
+	}
+	return work
+}
+
+// SavedBytes implements pool.Segmented. What a depth saves does not count, because it does not depend on value-compression.
+func (l *List) SavedBytes() int64 {
+	if l.depth != 0 {
+		return 0
+	}
+	return l.saved
+}

@@ -1,0 +1,120 @@
+package stream
+
+import (
+	"math"
+
+	"github.com/sextantdb/sextant/store/internal/dictionary"
+	"github.com/sextantdb/sextant/store/internal/pool"
+)
+
+// incompressible is node.rawBytes of a plain node that CompressNodes has tried.
+const incompressible = -1
+
+func (nd *node) compressed() bool { return nd.rawBytes > 0 }
+
+// readable returns nd or, if it is compressed, a temporary plain copy. Reading never changes a stream.
+func (s *Stream) readable(nd *node) *node {
+	if !nd.compressed() {
+		return nd
+	}
+	return s.plainCopy(nd, nil)
+}
+
+// plainCopy decompresses nd, into dst if that has the capacity.
+func (s *Stream) plainCopy(nd *node, dst []byte) *node {
+	c := *nd
+	c.pack, c.rawBytes = s.owner.Codec().Decode(dst, nd.pack), 0
+	return &c
+}
+
+// expanded returns the node at a place, after replacing it with a plain one if it is compressed.
+func (s *Stream) expanded(at place) *node {
+	if nd := s.nodes.at(at); !nd.compressed() {
+		return nd
+	}
+	return s.expand(at)
+}
+
+func (s *Stream) expand(at place) *node {
+	old := s.nodes.at(at)
+	nd := s.plainCopy(old, s.owner.Make(int(old.rawBytes)))
+	s.owner.Free(pool.Of(old.pack))
+	s.nodes.set(s.gen, at, nd, s.onHeap())
+	if s.tried--; at != (place{}) {
+		s.pendingPage = uint16(min(int(s.pendingPage), at.page))
+	}
+	return nd
+}
+
+// SavedBytes implements pool.Segmented. It looks at each node of a stream that has been compressed.
+func (s *Stream) SavedBytes() (n int64) {
+	for at := (place{}); s.tried > 0 && s.nodes.ok(at); at = s.nodes.next(at) {
+		if nd := s.nodes.at(at); nd.compressed() {
+			n += int64(int(nd.rawBytes) - len(nd.pack))
+		}
+	}
+	return n
+}
+
+// PendingNodes implements pool.Segmented. The result is exact.
+func (s *Stream) PendingNodes() int {
+	if s.nodes.n <= 2 {
+		return 0
+	}
+	n := s.nodes.n - int(s.tried)
+	for _, end := range [...]*node{s.nodes.first(), s.tail()} {
+		if end.rawBytes == 0 {
+			n--
+		}
+	}
+	return n
+}
+
+// pendingPlaces visits the places of the pending nodes. The caller may replace the node that it is given.
+func (s *Stream) pendingPlaces(yield func(place) bool) {
+	for at, left := (place{page: int(s.pendingPage)}), s.PendingNodes(); left > 0; at = s.nodes.next(at) {
+		if at == (place{}) || s.nodes.at(at).rawBytes != 0 {
+			continue
+		}
+		if left--; !yield(at) {
+			return
+		}
+	}
+}
+
+// EachPendingNode implements pool.Segmented.
+func (s *Stream) EachPendingNode(fn func(text []byte)) {
+	for at := range s.pendingPlaces {
+		fn(s.nodes.at(at).pack)
+	}
+}
+
+// CompressNodes implements pool.Segmented.
+func (s *Stream) CompressNodes(buf *dictionary.Buffer, budget int) (work int) {
+	for at := range s.pendingPlaces {
+		if s.pendingPage = uint16(min(at.page, math.MaxUint16)); work >= budget {
+			return work
+		}
+		text := s.nodes.at(at).pack
+		work += pool.NodeVisitBytes + min(len(text), dictionary.MaxLen)
+		if data := s.owner.Compress(buf, text); data != nil {
+			s.owner.Free(pool.Of(text))
+			s.replace(at, data).rawBytes = int32(len(text))
+		} else {
+			s.replace(at, text).rawBytes = incompressible
+		}
+		s.tried++
+	}
+	s.pendingPage = uint16(min(max(len(s.nodes.pages)-1, 0), math.MaxUint16))
+	return work
+}
+
+// dropped updates the state of compression after nd has left the index, which had the given number of pages.
+func (s *Stream) dropped(nd *node, pages int) {
+	if nd.rawBytes != 0 {
+		s.tried--
+	}
+	if len(s.nodes.pages) < pages && s.pendingPage > 0 {
+		s.pendingPage--
+	}
+}
