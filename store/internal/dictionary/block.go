@@ -2,6 +2,7 @@ package dictionary
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"math/bits"
 	"sync/atomic"
 )
@@ -13,6 +14,8 @@ import (
 //  3. The literal. The block ends here if the value is complete.
 //  4. The rest of the copy's length in the same way. It does not count the minimum for the source.
 //  5. The address of the copy.
+//
+// A distance of 0 in the value stands for hexadecimal digits, which follow it in binary. Their length counts pairs beyond minHexDigits.
 const (
 	fromValue = iota // a uvarint: the distance back in the value
 	fromNear         // one byte: the distance from the end of the previous copy from the dictionary
@@ -54,6 +57,7 @@ func (c *content) encode(dst, text []byte, buf *Buffer) []byte {
 		if m.from-written >= gramBytes {
 			buf.literals = append(buf.literals, span{written, m.from})
 		}
+		dst, written = appendHexRuns(dst, text, span{written, m.from})
 		token, literal := len(dst), text[written:m.from]
 		dst = append(appendRest(append(dst, byte(min(len(literal), lengthEscape)<<5)), len(literal)), literal...)
 		if m.from == len(text) {
@@ -144,6 +148,11 @@ func (c *content) decode(dst, block []byte) {
 		at := int(block[i])
 		switch token & 3 {
 		case fromValue:
+			if at == 0 {
+				n += minHexDigits / 2
+				done, i = done+hex.Encode(dst[done:], block[i+1:i+1+n]), i+1+n
+				continue
+			}
 			at, i = uvarint(block, i)
 			for from, end := done-at, done+n+minValueCopy; done < end; { // a copy can overlap its source
 				n = min(end-done, done-from)

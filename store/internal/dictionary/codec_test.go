@@ -20,6 +20,7 @@ func requireRoundTrip(t *testing.T, encoder, decoder *content, buf *Buffer, text
 // FuzzCodec trains a codec on variations of the input.
 func FuzzCodec(f *testing.F) {
 	f.Add([]byte(`{"user":"someone","roles":["reader","writer"],"locale":"en-GB","active":true}`), uint16(0))
+	f.Add([]byte("sha:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08 id:0123456789aBCDEF012345678"), uint16(0))
 	f.Add([]byte("abc"), uint16(MaxLen-6))
 	f.Fuzz(func(t *testing.T, base []byte, padding uint16) {
 		c, buf := New(), new(Buffer)

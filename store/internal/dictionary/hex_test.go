@@ -1,0 +1,44 @@
+package dictionary
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestHexadecimalDigitsTakeHalfAByte(t *testing.T) {
+	r, buf := rand.New(rand.NewPCG(3, 4)), new(Buffer)
+	c := new(content).with([]byte("nothing that the values have"))
+	for n := range 300 {
+		digits := make([]byte, n)
+		for i := range digits {
+			digits[i] = "0123456789abcdef"[r.IntN(16)]
+		}
+		for _, around := range []string{"", "/", ":@`gAF\xb0\xe1"} {
+			text := slices.Concat([]byte(around), digits, []byte(around), []byte("z")[:1-min(n, 1)])
+			requireRoundTrip(t, c, c, buf, text)
+			if n >= 32 && n <= 64 {
+				require.Less(t, len(c.encode(nil, text, buf)), len(text)-n/4, "%s", text)
+			}
+		}
+	}
+}
+
+// FuzzAlways round-trips any bytes through a dictionary that has other bytes, as the tests that compress every value do.
+func FuzzAlways(f *testing.F) {
+	f.Add([]byte("first_name\x0b\x85Alice\x06"), []byte("\x8afirst_name\x0b00112233445566778899"))
+	f.Add([]byte("12345678"), []byte("x"))
+	f.Fuzz(func(t *testing.T, learned, text []byte) {
+		if len(text) == 0 || len(text) > MaxLen || len(learned) < gramBytes || len(learned) > MaxLen {
+			return
+		}
+		c, buf := new(content).with(learned), new(Buffer)
+		requireRoundTrip(t, c, c, buf, text)
+		codec := New()
+		codec.Always = true
+		codec.SetEnabled(true)
+		require.Equal(t, text, codec.Decode(nil, codec.Compress(buf, nil, text)))
+	})
+}
