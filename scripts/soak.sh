@@ -89,9 +89,14 @@ system() {
 }
 
 # Runs the differential, conformance and memory-bound tests whose name matches $1 with value-compression and allkeys-adaptive.
+# The generated comparison with Redis also runs on a server that compresses every value after every command.
 compact() {
-  local failed=0
+  local failed=0 dir
   install_peers || return
+  dir=$(mktemp -d)
+  go build -pgo=off -tags compressall -o "$dir/sextant" ./cmd/sextant &&
+    SEXTANT_TEST_COMPACT=1 SEXTANT_TEST_BINARY=$dir/sextant go test ./integration/compat -count=1 -timeout 0 -run 'CommandScripts|Sequences' || failed=1
+  rm -r "$dir"
   SEXTANT_TEST_COMPACT=1 go test ./integration/{compat,datatypes} -count=1 -p 1 -timeout 0 -run "$1" || failed=1
   SEXTANT_TEST_COMPACT=1 SEXTANT_SOAK=1 go test ./integration/memory -count=1 -v -timeout 0 -run "$1" || failed=1
   return $failed

@@ -50,7 +50,7 @@ type queuedKey struct {
 type backlog struct {
 	keys   []queuedKey  // oldest first
 	bytes  int64        // of their plain values when they were queued, and of keys itself
-	added  int64        // bytes that the open transaction has queued by writing
+	added  int64        // bytes that the open transaction has left plain
 	hot    []queuedKey  // compressed values that are read often; each is also in keys
 	length atomic.Int64 // len(keys); read from anywhere
 }
@@ -226,8 +226,9 @@ func (t *Txn) relieve() {
 		if nodes == nil {
 			continue
 		}
+		grown := max(blocks.Owner().Bytes()-e.st.objectSizes[e.handle].blocks, 0)
+		e.st.backlog.added += grown
 		if n := nodes.PendingNodes(); n > maxPendingNodes || n > 0 && t.s.memoryShort() {
-			grown := max(blocks.Owner().Bytes()-e.st.objectSizes[e.handle].blocks, 0)
 			t.compressNodes(e.st, e.handle, reliefBudget(grown+pendingNodeBytes))
 		}
 	}

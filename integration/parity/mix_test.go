@@ -22,11 +22,12 @@ const (
 type mix struct {
 	rand *rand.Rand // only for drawing
 
-	full      bool
-	maxmemory int // of each node; 0 is unlimited
-	policy    string
-	loops     int
-	shards    int // behind the endpoint; 0 is a standalone server
+	full       bool
+	maxmemory  int // of each node; 0 is unlimited
+	policy     string
+	loops      int
+	shards     int  // behind the endpoint; 0 is a standalone server
+	compresses bool // value-compression on Sextant
 
 	data     [][]string // commands that run before the clients connect
 	stored   int        // bytes without an expiry
@@ -55,6 +56,7 @@ type workload func(m *mix, id string)
 // drawMix draws the node, two caches on fast hosts, some of the common workloads, and at least one of extra, if there are any.
 func drawMix(seed uint64, extra []workload) *mix {
 	m := &mix{rand: rand.New(rand.NewPCG(seed, uint64(len(extra))))}
+	m.compresses = seed%2 == 1 // without a draw that would change the others
 	m.full = m.rand.IntN(4) > 0
 	m.maxmemory = pick(m, 0, 256*mb)
 	if m.full {
@@ -81,8 +83,8 @@ func drawMix(seed uint64, extra []workload) *mix {
 }
 
 func (m *mix) String() string {
-	return fmt.Sprintf("full %v, maxmemory %d MB, %s, %d event loops, %d shards behind the endpoint, overcommitted %v",
-		m.full, m.maxmemory/mb, m.policy, m.loops, m.shards, m.overcommitted())
+	return fmt.Sprintf("full %v, maxmemory %d MB, %s, %d event loops, %d shards behind the endpoint, overcommitted %v, compression %v",
+		m.full, m.maxmemory/mb, m.policy, m.loops, m.shards, m.overcommitted(), m.compresses)
 }
 
 func pick[T any](m *mix, choices ...T) T { return choices[m.rand.IntN(len(choices))] }

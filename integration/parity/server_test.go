@@ -3,6 +3,7 @@
 package parity
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net"
 	"slices"
@@ -39,6 +40,9 @@ func startRedis(t *testing.T, program string, m *mix) *server {
 
 func startSextant(t *testing.T, program string, m *mix) *server {
 	common := proc.Words(directives(m, m.policy), "--event-loops", m.loops)
+	if m.compresses {
+		common = append(common, "--value-compression", "yes")
+	}
 	if m.shards == 0 {
 		n := proc.NewNodeOf(t, program, common...).Start()
 		return load(t, &server{mix: m, addr: n.Addr(), nodes: []*proc.Node{n}})
@@ -90,6 +94,13 @@ func load(t *testing.T, s *server) *server {
 	return s
 }
 
+// noise returns bytes that value-compression cannot shorten.
+func noise(size int) string {
+	text := make([]byte, size)
+	_, _ = rand.Read(text) // it never fails
+	return string(text)
+}
+
 // fill writes to each node until it evicts or refuses a key. In a cluster, a node takes only the hash tags that it owns.
 func (s *server) fill(t *testing.T) {
 	for _, n := range s.nodes {
@@ -102,7 +113,7 @@ func (s *server) fill(t *testing.T) {
 		for round, full := 0, false; !full; round++ {
 			var writes [][]string
 			for i := range 256 {
-				writes = append(writes, []string{"SET", fmt.Sprint("old:", tags[i%len(tags)], round, ":", i), payload(8000), "EX", "3600"})
+				writes = append(writes, []string{"SET", fmt.Sprint("old:", tags[i%len(tags)], round, ":", i), noise(8000), "EX", "3600"})
 			}
 			for _, reply := range n.Send(writes...) {
 				if err := reply.Err(); err != nil {
