@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/store/slot"
@@ -23,8 +24,6 @@ const (
 	queuedKeyBytes = 48
 	// pendingNodeBytes is what a pending node of a list or stream counts in the backlog.
 	pendingNodeBytes = 8 << 10
-	// maxPendingNodes bounds the pending nodes of one list or stream.
-	maxPendingNodes = 1024
 	// Memory is short when less than a shortShare of the limit is free.
 	shortShare = 8
 	// A transaction compresses twice what it has queued plus minReliefBytes, but at most maxReliefBytes.
@@ -120,6 +119,18 @@ func (t *Txn) enqueue(st *stripe, b block, space, plainBytes int) int64 {
 	spot, n := t.s.SpotOf(entryKey(b)), queuedKeyBytes+min(plainBytes, maxReliefBytes)
 	st.pushBacklog(queuedKey{hash: spot.Hash, at: t.now, bytes: int32(n), space: uint16(space), slot: spot.Slot})
 	return int64(n)
+}
+
+// noteGrowth counts the nodes that a list or stream has gained or lost since it was last measured. It charges them to the newest
+// key, which leaves the backlog no earlier than the value's own.
+func (st *stripe) noteGrowth(handle uint32) {
+	q, blocks := &st.backlog, st.pooled(st.objects[handle])
+	if len(q.keys) == 0 || segmented(blocks) == nil {
+		return
+	}
+	grown, newest := blocks.Owner().Bytes()-st.objectSizes[handle].blocks, &q.keys[len(q.keys)-1]
+	bytes := min(max(int64(newest.bytes)+grown, queuedKeyBytes), math.MaxInt32)
+	q.bytes, q.added, newest.bytes = q.bytes+bytes-int64(newest.bytes), q.added+max(grown, 0), int32(bytes)
 }
 
 // noteMoved queues an entry that has got another key or stripe.
@@ -218,31 +229,16 @@ func (t *Txn) visitOldest(st *stripe, budget int, force bool) (work int) {
 }
 
 // relieve is the backpressure on writers: it compresses more than the transaction has left plain, if a backlog must shrink.
-// REQUIRES: the transaction is ending, and has not settled its edits.
+// REQUIRES: the transaction is ending.
 func (t *Txn) relieve() {
-	for _, e := range t.edits {
-		blocks := e.st.pooled(e.st.objects[e.handle])
-		nodes := segmented(blocks)
-		if nodes == nil {
-			continue
-		}
-		grown := max(blocks.Owner().Bytes()-e.st.objectSizes[e.handle].blocks, 0)
-		e.st.backlog.added += grown
-		if n := nodes.PendingNodes(); n > maxPendingNodes || n > 0 && t.s.memoryShort() {
-			t.compressNodes(e.st, e.handle, reliefBudget(grown+pendingNodeBytes))
-		}
-	}
-	t.settle()
 	t.eachStripe(func(st *stripe) {
 		q := &st.backlog
 		if q.added == 0 {
 			return
 		}
-		for left := reliefBudget(q.added); left > 0 && len(q.keys) > 0 && t.s.pressed(st); {
+		for left := int(min(2*q.added+minReliefBytes, maxReliefBytes)); left > 0 && len(q.keys) > 0 && t.s.pressed(st); {
 			left -= t.visitOldest(st, left, true)
 		}
 		q.added = 0
 	})
 }
-
-func reliefBudget(added int64) int { return int(min(2*added+minReliefBytes, maxReliefBytes)) }

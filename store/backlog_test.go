@@ -182,6 +182,24 @@ func TestWritersKeepTheBacklogWithinItsBound(t *testing.T) {
 	}
 }
 
+// A slot move asks for HeldBytes before it ends each transaction.
+func TestAGrowingListStaysWithinTheLimit(t *testing.T) {
+	r, key := newRecords(t, 0), []byte("list")
+	const limit = 1 << 20
+	r.SetCompressionLimit(limit)
+	withAll(r.Store, func(x *Txn) { x.SetObject(key, value.NewLargeList(), NoExpire) })
+	for batch := range 200 {
+		withAll(r.Store, func(x *Txn) {
+			o, _ := x.Edit(key)
+			for i := range 100 {
+				o.(*value.LargeList).Push([]byte(element(100*batch+i, 150)), value.UsualLimits())
+			}
+			require.Positive(t, x.HeldBytes())
+		})
+		require.Less(t, r.UsedBytes(), int64(limit))
+	}
+}
+
 func TestRenamedAndCopiedCollectionsAreCompressed(t *testing.T) {
 	eachHashForm(t, func(t *testing.T, r *records) {
 		const n = 500

@@ -383,10 +383,10 @@ func (t *Txn) holdsAny() bool { return t.only != nil || t.held != [len(t.held)]u
 
 // account publishes what the transaction has changed in memory and key counts.
 func (t *Txn) account() {
+	t.settle()
 	if t.s.codec.Enabled() && !t.borrowed {
 		t.relieve()
 	}
-	t.settle()
 	if t.only != nil {
 		t.publish(t.only)
 	} else {
@@ -433,6 +433,9 @@ func (t *Txn) count(st *stripe) {
 // settle counts what edited objects have become.
 func (t *Txn) settle() {
 	for _, e := range t.edits {
+		if t.s.codec.Enabled() {
+			e.st.noteGrowth(e.handle)
+		}
 		e.st.measure(e.handle)
 	}
 	clear(t.edits)
