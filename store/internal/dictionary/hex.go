@@ -33,7 +33,7 @@ func nextHex(text []byte, within span) span {
 func appendHexRuns(dst, text []byte, within span) (block []byte, rest int) {
 	for run := nextHex(text, within); run.to != 0; run = nextHex(text, within) {
 		literal, n := text[within.from:run.from], (run.to-run.from-minHexDigits)/2
-		dst = append(dst, byte(min(len(literal), lengthEscape)<<5|min(n, lengthEscape)<<2|fromValue))
+		dst = append(dst, byte(min(len(literal), lengthEscape)<<5|min(n, lengthEscape)<<2)) // the source is fromValue
 		dst = append(appendRest(append(appendRest(dst, len(literal)), literal...), n), 0)
 		dst, _ = hex.AppendDecode(dst, text[run.from:run.to]) // they are digits
 		within.from = run.to
