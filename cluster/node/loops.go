@@ -15,13 +15,13 @@ const (
 )
 
 // loopCount returns the number of event loops. The default leaves a quarter of the processors to the kernel's network work, the
-// collector and snapshots.
+// collector and snapshots. It leaves half where connections cannot move, because every loop then has clients even at light load.
 func loopCount(v *Values) int {
 	if n := exactLoops(v); n > 0 {
 		return n
 	}
-	if processors < 4 {
-		return 1
+	if processors < 4 || runtime.GOOS != "linux" || v.ClusterEndpointPort != 0 || v.ClusterEndpointTLSPort != 0 {
+		return min(max(processors/2, 1), maxDefaultLoops)
 	}
 	return min(processors*3/4, maxDefaultLoops)
 }

@@ -57,7 +57,7 @@ func directives() []*directive {
 			"Sockets are not marked for packet filters."),
 		integer("io-threads", "", number, 1, 128, 1, fixed,
 			func(v *Values) *int64 { return &v.IOThreads },
-			"Exact number of event loops. With 1, the active loops follow the load: one up to three CPUs, otherwise up to three quarters of the CPUs, and at most 32."),
+			"Exact number of event loops. With 1, the active loops follow the load: one up to three CPUs, otherwise up to three quarters of the CPUs (half with an endpoint), and at most 32."),
 		integer("event-loops", "", number, 0, 128, 0, fixed|unlisted,
 			func(v *Values) *int64 { return &v.EventLoops },
 			"Exact number of event loops. 0 follows io-threads."),
