@@ -78,21 +78,24 @@ func (s *Store) SetCompressionLimit(bytes int64) {
 	}
 }
 
-func (s *Store) memoryShort() bool {
+// memoryShort counts what the open transaction t has left plain, which UsedBytes lacks until its end.
+func (s *Store) memoryShort(t *Txn) bool {
 	from := s.shortFrom.Load()
-	return from != 0 && s.UsedBytes() >= from || s.codec.Always
+	return from != 0 && s.UsedBytes()+t.leftPlain >= from || s.codec.Always
 }
 
 // pressed reports whether the stripe's backlog must shrink.
-func (s *Store) pressed(st *stripe) bool {
-	return st.backlog.bytes > max(backlogMinBytes, st.used.Load()/backlogShare) || s.memoryShort()
+func (s *Store) pressed(t *Txn, st *stripe) bool {
+	return st.backlog.bytes > max(backlogMinBytes, st.used.Load()/backlogShare) || s.memoryShort(t)
 }
 
 // noteWrite queues the entry at p, whose value a command has stored or is about to edit. It uses only p.st, p.b and p.space.
 func (t *Txn) noteWrite(p *place) {
 	if t.s.codec.Enabled() && entryFlags(p.b)&(flagRecent|flagCompressed) == 0 {
 		if n, ok := p.st.plainBytes(p.b); ok {
-			p.st.backlog.added += t.enqueue(p.st, p.b, p.space, n)
+			added := t.enqueue(p.st, p.b, p.space, n)
+			p.st.backlog.added += added
+			t.leftPlain += added
 		}
 	}
 }
@@ -101,7 +104,7 @@ func (t *Txn) noteWrite(p *place) {
 // which a scan does not cause. It changes neither the place nor the payload of the entry.
 func (t *Txn) noteRead(p *place) {
 	st, flags := p.st, entryFlags(p.b)
-	if flags&(flagRecent|flagCompressed) == flagRecent || !isCollection(p.b) || st.random(readSampling) != 0 || t.s.pressed(st) {
+	if flags&(flagRecent|flagCompressed) == flagRecent || !isCollection(p.b) || st.random(readSampling) != 0 || t.s.pressed(t, st) {
 		return
 	}
 	switch n, ok := st.plainBytes(p.b); {
@@ -175,12 +178,12 @@ func (t *Txn) CompressIdle(stripe, budget int) (more, urgent bool) {
 		q.hot = q.hot[:n-1]
 	}
 	for len(q.keys) > 0 {
-		pressed, age := t.s.pressed(st), t.now-q.keys[0].at
+		pressed, age := t.s.pressed(t, st), t.now-q.keys[0].at
 		if !pressed && age >= 0 && age < backlogDelayMs { // the clock may have been set back
 			break
 		}
 		if left <= 0 {
-			return true, t.s.memoryShort()
+			return true, t.s.memoryShort(t)
 		}
 		left -= t.visitOldest(st, left, pressed)
 	}
@@ -193,7 +196,7 @@ const visitBytes = 128
 // expandHot returns the work done in bytes.
 func (t *Txn) expandHot(st *stripe, k queuedKey) (work int) {
 	var p place
-	if t.s.pressed(st) || !t.s.findQueued(&p, k) || entryFlags(p.b)&flagCompressed == 0 {
+	if t.s.pressed(t, st) || !t.s.findQueued(&p, k) || entryFlags(p.b)&flagCompressed == 0 {
 		return visitBytes
 	}
 	text := t.decompressOnce(st, p.b)
@@ -236,7 +239,7 @@ func (t *Txn) relieve() {
 		if q.added == 0 {
 			return
 		}
-		for left := int(min(2*q.added+minReliefBytes, maxReliefBytes)); left > 0 && len(q.keys) > 0 && t.s.pressed(st); {
+		for left := int(min(2*q.added+minReliefBytes, maxReliefBytes)); left > 0 && len(q.keys) > 0 && t.s.pressed(t, st); {
 			left -= t.visitOldest(st, left, true)
 		}
 		q.added = 0

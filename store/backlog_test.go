@@ -41,7 +41,11 @@ func (r *records) with(id int, fn func(x *Txn, key []byte)) {
 
 // write sets the first fields of a record as HSET does.
 func (r *records) write(id, fields, version int) {
-	r.with(id, func(x *Txn, key []byte) {
+	r.with(id, recordWriter(id, fields, version))
+}
+
+func recordWriter(id, fields, version int) func(x *Txn, key []byte) {
+	return func(x *Txn, key []byte) {
 		v := value.Value{Encoding: value.Listpack}
 		if e, ok := x.Lookup(key, 0); ok {
 			if v = e.Value(); v.Object != nil {
@@ -57,7 +61,7 @@ func (r *records) write(id, fields, version int) {
 		} else if payload != nil {
 			x.SetPayload(key, value.Hash, enc, payload, KeepTTL)
 		}
-	})
+	}
 }
 
 func (r *records) fill(n int) {
@@ -169,6 +173,24 @@ func TestUpdatesNearTheLimitStayWithinIt(t *testing.T) {
 				require.LessOrEqual(t, r.UsedBytes(), limit)
 			}
 		}
+		r.read(n/2, 5)
+	})
+}
+
+func TestAScriptThatUpdatesEveryRecordEndsWithinTheLimit(t *testing.T) {
+	eachHashForm(t, func(t *testing.T, r *records) {
+		const n = 3000
+		r.fill(n)
+		r.pass(2100)
+		limit := r.UsedBytes() * 5 / 4
+		r.SetCompressionLimit(limit)
+		var x Txn
+		x.BeginAll(r.Store, r.now)
+		for id := range n {
+			recordWriter(id, 1, 5)(&x, recordKey(id))
+		}
+		x.End()
+		require.LessOrEqual(t, r.UsedBytes(), limit)
 		r.read(n/2, 5)
 	})
 }

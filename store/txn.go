@@ -71,6 +71,7 @@ type Txn struct {
 
 	decompressed []byte // the values that this transaction has read; see decompress
 	compressed   dictionary.Buffer
+	leftPlain    int64       // bytes of the collections that it has queued for compression
 	flattened    []byte      // scratch of wholeText
 	accesses     density.Log // kept from one use to the next
 }
@@ -261,7 +262,7 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	t.Forget()
 	t.upcoming, t.nextKnown = nil, 0
 	t.notes, t.touched, t.reported = t.notes[:0], t.touched[:0], 0
-	t.fieldNotes, t.decompressed = nil, t.decompressed[:0]
+	t.fieldNotes, t.decompressed, t.leftPlain = nil, t.decompressed[:0], 0
 	t.noteBytes, t.touchedKeys = t.noteBytes[:0], t.touchedKeys[:0]
 	if cap(t.notes)+cap(t.touched) > maxNotesKept || cap(t.noteBytes)+cap(t.touchedKeys) > maxNotesKept*16 {
 		t.notes, t.touched, t.noteBytes, t.touchedKeys, t.scratch = nil, nil, nil, nil, nil

@@ -207,7 +207,7 @@ func (t *Txn) EditInt(e Entry, key []byte, n int64) {
 // SetPayload makes key hold a payload of the given type and encoding (as Entry.Payload
 // returns it): text that must not become an integer, or a compact collection.
 func (t *Txn) SetPayload(key []byte, typ value.Type, enc value.Encoding, payload []byte, at int64) bool {
-	short := typ != value.String && t.s.codec.Enabled() && t.s.memoryShort()
+	short := typ != value.String && t.s.codec.Enabled() && t.s.memoryShort(t)
 	if short {
 		if existed, stored := t.storeCompressed(key, &value.Value{Type: typ, Encoding: enc, Payload: payload}, at); stored {
 			return existed
