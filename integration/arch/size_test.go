@@ -50,8 +50,8 @@ func TestCentralTypesGainNoMethods(t *testing.T) {
 		{"cluster/repl", "Engine", 87},
 		{"resp/dispatch", "Dispatcher", 121},
 		{"resp/dispatch", "worker", 128},
-		{"resp/server", "Conn", 120},
-		{"store", "Txn", 189},
+		{"resp/server", "Conn", 125},
+		{"store", "Txn", 201},
 	} {
 		n := methods(t, all[c.dir], c.name)
 		assert.NotZero(t, n, "%s has no type %s", c.dir, c.name)

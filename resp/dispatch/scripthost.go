@@ -14,7 +14,8 @@ import (
 
 var _ command.Scripts = (*worker)(nil)
 
-func (d *Dispatcher) newScriptRunner(w *worker) *scripts.Runner {
+func newScriptRunner(w *worker) *scripts.Runner {
+	d := w.d
 	in := scripts.Inputs{
 		Store: d.store, Gates: &d.gates, Barrier: d.barrier, Monitor: d.scripts, Loops: len(d.workers), MultiSlot: &d.Stats.MultiSlotScripts,
 	}

@@ -107,7 +107,7 @@ func newWorker(d *Dispatcher, index int, within bool) *worker {
 	w.random.Seed(d.store.RandSeed(), uint64(index))
 	w.evictor = d.housekeeping.NewEvictor(keeperHost{w})
 	w.waker = d.blocked.NewWaker(wakeHost{w}, &w.txn, d.clock)
-	w.scripts = d.newScriptRunner(w)
+	w.scripts = newScriptRunner(w)
 	w.token = newTokenHolder(w)
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
