@@ -18,6 +18,10 @@ const shuffleVariable = "SEXTANT_TEST_MOVE_CONNECTIONS"
 // minInterval is the shortest time between two plans. Plans are made at ticks.
 const minInterval = 90 * time.Millisecond
 
+// pausedScatterMs is how long a connection is not gathered after it was paused, as by a blocking command. A paused connection cannot
+// leave a loop that runs a long command, so such connections must not share one.
+const pausedScatterMs = 5 * 60 * 1000
+
 // balancer measures the loops and carries out the plans of a balance.Planner.
 type balancer struct {
 	// Immutable after construction.
@@ -34,8 +38,9 @@ type balancer struct {
 	sampledAt int64 // in Mono
 	cpu       time.Duration
 
-	plan    atomic.Pointer[balance.Plan] // a new one for each interval
-	serving atomic.Int64                 // see Server.ActiveLoops
+	plan        atomic.Pointer[balance.Plan] // a new one for each interval
+	longCommand atomic.Bool                  // set by a guard, and cleared by the leader
+	serving     atomic.Int64                 // see Server.ActiveLoops
 
 	moving  sync.RWMutex // held for reading during a move
 	stopped bool         // guarded by moving
@@ -53,6 +58,13 @@ type loopShare struct {
 	interval uint64        // how many it has seen
 	credit   float64       // clients that it has yet to pass on
 	turn     int           // round robin over the active loops
+}
+
+// connShare is a connection's part in balancing. Owned by its loop.
+type connShare struct {
+	served               bool   // it has got output since it was last released
+	countedIn, plannedIn uint64 // the last loopShare.interval in which count and destination saw it
+	pausedMs             int64  // see pausedScatterMs
 }
 
 // newBalancer returns nil if connections stay on their loops.
@@ -95,21 +107,29 @@ func (s *Server) ActiveLoops() int {
 	return int(s.balancer.serving.Load())
 }
 
-// destination counts c as a client of l, which has just served it. It returns the loop that c should move to, or nil.
-func (b *balancer) destination(l *Loop, c *Conn) *Loop {
-	sh, plan := &l.share, b.plan.Load()
-	if sh.plan != plan {
+// count records that l has served c.
+func (b *balancer) count(l *Loop, c *Conn) {
+	sh := &l.share
+	if plan := b.plan.Load(); sh.plan != plan {
 		sh.plan, sh.interval, sh.credit = plan, sh.interval+1, 0.5
 	}
-	first := c.countedIn != sh.interval
-	if first {
-		c.countedIn = sh.interval
+	if c.share.countedIn != sh.interval {
+		c.share.countedIn = sh.interval
 		sh.clients.Add(1)
 	}
+}
+
+// destination returns the loop that c should move to, or nil. REQUIRES: count.
+func (b *balancer) destination(l *Loop, c *Conn) *Loop {
+	sh, plan := &l.share, l.share.plan
+	first := c.share.plannedIn != sh.interval
+	c.share.plannedIn = sh.interval
 	var to *Loop
 	switch {
 	case b.shuffle:
 		to = b.order[(sh.rank+1)%len(b.order)]
+	case plan.Scatter || l.NowMs < c.share.pausedMs+pausedScatterMs:
+		to = b.order[c.id%uint64(len(b.order))]
 	case sh.rank >= plan.Active:
 		sh.turn++
 		to = b.order[sh.turn%plan.Active]
@@ -120,7 +140,7 @@ func (b *balancer) destination(l *Loop, c *Conn) *Loop {
 			to = b.order[plan.To]
 		}
 	}
-	if to == nil || to.stalled(l.Mono) {
+	if to == nil || to == l || to.stalled(l.Mono) {
 		return nil
 	}
 	return to
@@ -146,6 +166,7 @@ func (b *balancer) replan(elapsed time.Duration) {
 	for i, l := range b.order {
 		b.sample.Loops[i] = balance.Load{Busy: min(float64(l.share.busyNs.Swap(0))/float64(elapsed), 1), Clients: int(l.share.clients.Swap(0))}
 	}
+	b.sample.LongCommand = b.longCommand.Swap(false)
 	plan := b.planner.Step(b.sample)
 	b.plan.Store(&plan)
 	serving := plan.Active

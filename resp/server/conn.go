@@ -55,7 +55,7 @@ type Conn struct {
 
 	// Owned by the loop, while it has claimed the connection.
 	loop        *Loop
-	countedIn   uint64 // the last loopShare.interval that counted it as a client
+	share       connShare
 	unauth      bool
 	admission   admission
 	unauthReply resp.Error // see DeferLogin
@@ -415,7 +415,7 @@ func (c *Conn) Closing() bool { return c.gone || c.closeWhy != nil || c.afterRep
 
 // Pause stops executing the client's requests after the running one. Input is still read and kept, up to the query buffer
 // limit. Pauses nest.
-func (c *Conn) Pause() { c.paused++ }
+func (c *Conn) Pause() { c.paused, c.share.pausedMs = c.paused+1, c.loop.NowMs }
 
 // Resume undoes one Pause. Kept requests are executed in a later turn, not inside Resume.
 func (c *Conn) Resume() {

@@ -35,7 +35,8 @@ func (l *Loop) claim(c *Conn) bool {
 	}
 	c.mu.Unlock()
 	if here && was == arriving {
-		c.loop, c.Out.Chunk, c.readIn, c.requeuedIn, c.countedIn = l, l.chunkFunc, 0, 0, l.share.interval
+		c.loop, c.Out.Chunk, c.readIn, c.requeuedIn = l, l.chunkFunc, 0, 0
+		c.share.countedIn, c.share.plannedIn = l.share.interval, l.share.interval
 		l.srv.balancer.handler.Moved(c)
 		if err := l.poll.attach(c); err != nil {
 			c.Close(err)
@@ -50,12 +51,15 @@ func (l *Loop) release(c *Conn) {
 	if b == nil || l.stopping || l.inInterlude {
 		return
 	}
-	var to *Loop
-	if c.readIn == l.rounds {
-		to = b.destination(l, c)
+	if c.share.served {
+		b.count(l, c)
 	}
 	if !c.atRest() || !b.handler.Movable(c) {
 		return
+	}
+	var to *Loop
+	if c.share.served {
+		c.share.served, to = false, b.destination(l, c)
 	}
 	c.mu.Lock()
 	c.mu.tenure = released

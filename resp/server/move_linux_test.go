@@ -19,7 +19,7 @@ const testLoops = 4
 
 func adaptive(o *Options) { o.Loops, o.Adaptive = testLoops, true }
 
-// locator returns a handler with the commands WHERE, which returns the loop, PIN, and HANG, which runs until resume is closed.
+// locator returns a handler with the commands WHERE, which returns the loop, PIN, BLOCK, and HANG, which runs until resume is closed.
 func locator(t *testing.T) (h *toy, hanging, resume chan struct{}) {
 	t.Setenv(shuffleVariable, "")
 	h, hanging, resume = newToy(), make(chan struct{}), make(chan struct{})
@@ -30,6 +30,9 @@ func locator(t *testing.T) (h *toy, hanging, resume chan struct{}) {
 		case "HANG":
 			close(hanging)
 			<-resume
+		case "BLOCK":
+			c.Pause()
+			c.Resume()
 		case "WHERE":
 		default:
 			return false
@@ -74,6 +77,33 @@ func TestClientsGatherUnlessTheyHaveState(t *testing.T) {
 	for range 10 {
 		require.Equal(t, home, pinned.loopOf("WHERE"))
 	}
+}
+
+func TestClientsThatBlockUseAllLoops(t *testing.T) {
+	h, _, _ := locator(t)
+	used := map[int]bool{}
+	for _, c := range gathered(t, serve(t, h, adaptive)) {
+		c.loopOf("BLOCK")
+		c.loopOf("WHERE") // this one may have arrived before the move
+		used[c.loopOf("WHERE")] = true
+	}
+	require.Len(t, used, testLoops)
+}
+
+func TestAClientThatOnlyReceivesPushesMoves(t *testing.T) {
+	h, _, _ := locator(t)
+	s := serve(t, h, adaptive)
+	gathered(t, s)
+	conns := s.balancer.order[0].all.snapshot()
+	s.balancer.longCommand.Store(true)
+	eventually(t, "the subscribers are on all loops", func() bool {
+		used := map[*Loop]bool{}
+		for _, c := range conns {
+			c.Push([]byte("+news\r\n"))
+			used[c.Loop()] = true
+		}
+		return len(used) == testLoops
+	})
 }
 
 func TestAnExactNumberOfLoopsMovesNothing(t *testing.T) {

@@ -61,8 +61,13 @@ func (b *balancer) guard(l *Loop) {
 			if l.watch.began.Load() != began {
 				break
 			}
-			if _, now := b.srv.opts.Clock(); now-began >= sleepingNs || processCPU()-cpu >= stallCPU {
+			_, now := b.srv.opts.Clock()
+			used, sleeps := processCPU()-cpu, now-began >= sleepingNs
+			if sleeps || used >= stallCPU {
 				b.rescue(l)
+			}
+			if sleeps || used >= time.Duration(stallNs) {
+				b.longCommand.Store(true)
 			}
 		}
 	}

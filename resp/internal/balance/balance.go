@@ -12,6 +12,7 @@ const (
 	usefulCPU   = 0.3 // the CPU that the last loop must add on a starved machine
 	gatherAfter = 300 * time.Millisecond
 	starvedWait = 3 * time.Second // without a further loop, after one was deactivated for lack of CPU
+	scatterFor  = 5 * time.Minute // after a long command, because the next one would delay every client of its loop
 )
 
 // Load is what one loop did during an interval.
@@ -25,11 +26,15 @@ type Sample struct {
 	Elapsed time.Duration
 	CPU     float64 // the CPUs that the process used
 	Loops   []Load  // of all loops, in the order in which they are activated
+
+	LongCommand bool // a loop has been busy with one round for long
 }
 
 // Plan holds for the next interval.
 type Plan struct {
 	Active int // the number of leading loops that keep their clients
+	// Scatter divides the connections evenly among all loops, whatever their load.
+	Scatter bool
 	// Loop From passes this share of its clients to loop To. It is 0 if no loop does.
 	Share    float64
 	From, To int
@@ -40,10 +45,17 @@ type Planner struct {
 	extra   int           // active loops beyond the first
 	surplus time.Duration // for how long one loop fewer would have been enough
 	wait    time.Duration // until another loop may be activated
+	scatter time.Duration // until clients gather again
 }
 
 // Step returns the plan for the interval after s.
 func (p *Planner) Step(s Sample) Plan {
+	if p.scatter = max(p.scatter-s.Elapsed, 0); s.LongCommand {
+		p.scatter, p.extra = scatterFor, len(s.Loops)-1
+	}
+	if p.scatter > 0 {
+		return Plan{Active: len(s.Loops), Scatter: true}
+	}
 	var busy float64
 	for _, l := range s.Loops {
 		busy += l.Busy

@@ -50,6 +50,22 @@ func TestStep(t *testing.T) {
 }
 
 // With one CPU, one loop looks saturated and two look starved.
+func TestClientsStayApartAfterALongCommand(t *testing.T) {
+	var p Planner
+	quiet := sample(0.1, Load{Busy: 0.1, Clients: 5})
+	long := quiet
+	long.LongCommand = true
+	scattered := Plan{Active: len(quiet.Loops), Scatter: true}
+	require.Equal(t, scattered, p.Step(long))
+	for range scatterFor/quiet.Elapsed - 1 {
+		require.Equal(t, scattered, p.Step(quiet))
+	}
+	for range 10 * time.Second / quiet.Elapsed {
+		p.Step(quiet)
+	}
+	require.Equal(t, Plan{Active: 1}, p.Step(quiet))
+}
+
 func TestAStarvedMachineRarelyTriesAnotherLoop(t *testing.T) {
 	var p Planner
 	const steps = 1000
