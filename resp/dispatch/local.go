@@ -29,6 +29,7 @@ func (l *Local) Do(argv [][]byte, nowMs int64) []byte {
 	l.out.Proto = c.sess.Proto()
 	w.nowMs, w.ended = nowMs, 0
 	w.serve(c, argv)
+	w.token.EndRound()
 	w.tally()
 	return l.out.Bytes()
 }

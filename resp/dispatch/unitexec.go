@@ -204,6 +204,7 @@ func (x *Executor) End() {
 	if x.scripts {
 		x.scripts = false
 		w.token.Release()
+		w.token.EndRound()
 	}
 	w.ctx.Unlocked()
 	w.tally()

@@ -8,6 +8,9 @@ const (
 	maxYieldRest = int64(time.Millisecond)
 )
 
+// missedWakeRest is how long a loop waits for a wake. Each retry wakes a thread, which may preempt the loop that it waits for.
+const missedWakeRest = int64(10 * time.Millisecond)
+
 // yieldState is the state of a connection whose next request cannot run yet. Owned by the loop.
 type yieldState struct {
 	expectsWake bool // the running request has called YieldUntilWoken
@@ -32,7 +35,7 @@ func (c *Conn) Yield() {
 }
 
 // YieldUntilWoken is Yield for a handler that calls Post when the request may be able to run. Without that call, the loop retries it
-// after a millisecond.
+// after 10 ms.
 func (c *Conn) YieldUntilWoken() {
 	c.Yield()
 	c.yield.expectsWake = true
@@ -80,6 +83,6 @@ func (l *Loop) restAfterYields(executed int64) {
 		return
 	}
 	if y.rest = 0; y.awaitingWake > 0 {
-		l.WakeAt(l.Mono + maxYieldRest)
+		l.WakeAt(l.Mono + missedWakeRest)
 	}
 }

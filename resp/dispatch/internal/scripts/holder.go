@@ -155,7 +155,7 @@ func (h *Holder) WhileAlone(wait func()) bool {
 	return true
 }
 
-// EndRound keeps the loop in the queue while its requests yield, and wakes the next waiter.
+// EndRound keeps the loop in the queue while its requests yield, and wakes the next waiter. A worker without a loop calls it after a request.
 func (h *Holder) EndRound() {
 	t := &h.monitor.token
 	if !h.waiting {

@@ -30,8 +30,8 @@ func (m Mode) admits(state int64) bool {
 const (
 	// patience is how long a Waiter lets later requests overtake it. Overtaking keeps the Token in use while the Waiter wakes up.
 	patience = int64(5 * time.Millisecond)
-	// absence is the time without a retry after which a Waiter is passed over, because its loop is running a long command.
-	absence = int64(10 * time.Millisecond)
+	// absence is the time after which a woken Waiter that has not retried is passed over, because its loop is running a long command.
+	absence = int64(5 * time.Millisecond)
 )
 
 // Token decides which scripts may run together. Nobody blocks on it: a worker that cannot take it joins a queue and retries.
@@ -57,7 +57,7 @@ type Waiter struct {
 	Wake func() // asks the worker to retry, and must not block
 
 	// Guarded by Token.mu.
-	since, retried int64
+	since, wokenAt int64
 	woken          bool
 }
 
@@ -103,7 +103,7 @@ func (t *Token) Join(w *Waiter, now int64) {
 		t.mu.queue, w.since = append(t.mu.queue, w), now
 		t.queued.Store(true)
 	}
-	w.retried, w.woken = now, false
+	w.woken = false
 	t.advance(now)
 }
 
@@ -125,7 +125,7 @@ func (t *Token) Pass(now int64) {
 
 // advance reserves the Token for the first Waiter if that is due, and wakes it and those that can run with it. REQUIRES: mu is held.
 func (t *Token) advance(now int64) {
-	present := func(w *Waiter) bool { return now-w.retried <= absence }
+	present := func(w *Waiter) bool { return !w.woken || now-w.wokenAt <= absence }
 	at := slices.IndexFunc(t.mu.queue, present)
 	var reserved *Waiter
 	if at >= 0 && now-t.mu.queue[at].since > patience {
@@ -140,7 +140,7 @@ func (t *Token) advance(now int64) {
 	first := t.mu.queue[at]
 	for _, w := range t.mu.queue[at:] {
 		if !w.woken && (w == first || w.Mode.admits(int64(first.Mode))) {
-			w.woken = true
+			w.woken, w.wokenAt = true, now
 			w.Wake()
 		}
 	}
