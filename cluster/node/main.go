@@ -70,6 +70,8 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if os.Getenv("GOMAXPROCS") == "" {
 		cfg.Alone = true
 		procs += loopCount(v)
+	} else if exactLoops(v) == 0 && procs >= 4 {
+		cfg.Alone = true // the default loops leave a quarter of the processors, and only the active ones keep theirs
 	}
 	runtime.GOMAXPROCS(max(procs, 2))
 	return run(cfg, log, title, given.Bytes(), stderr)
