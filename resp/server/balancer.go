@@ -152,9 +152,8 @@ func (b *balancer) tick(now int64) {
 		b.sampledAt = now
 		b.replan(elapsed)
 	}
-	active := b.plan.Load().Active
 	for _, l := range b.order[1:] {
-		if l.share.rank < active || !l.tickInPlace() {
+		if b.sample.Loops[l.share.rank].Clients > 0 || !l.tickInPlace() {
 			l.requestTick()
 		}
 	}

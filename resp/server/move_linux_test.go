@@ -152,6 +152,7 @@ func TestALongCommandHoldsUpOnlyItsClient(t *testing.T) {
 		before := l.Ticked()
 		eventually(t, "a tick", func() bool { return l == hung || l.Ticked() > before })
 	}
+	eventually(t, "the guard reports a long command", func() bool { return s.balancer.longCommand.Load() || s.balancer.plan.Load().Scatter })
 }
 
 func TestIdleLoopsTick(t *testing.T) {

@@ -56,21 +56,37 @@ func (b *balancer) guard(l *Loop) {
 		if _, now := b.srv.opts.Clock(); !l.stalled(now) {
 			continue
 		}
+		var stuck progressWatch
 		for cpu, pause := processCPU(), 2*stallCPU; ; pause = time.Duration(stallNs) {
+			if stuck.inLongCommand(l) {
+				b.longCommand.Store(true)
+			}
 			time.Sleep(pause) // the end of a round sends no signal
 			if l.watch.began.Load() != began {
 				break
 			}
-			_, now := b.srv.opts.Clock()
-			used, sleeps := processCPU()-cpu, now-began >= sleepingNs
-			if sleeps || used >= stallCPU {
+			if _, now := b.srv.opts.Clock(); now-began >= sleepingNs || processCPU()-cpu >= stallCPU {
 				b.rescue(l)
-			}
-			if sleeps || used >= time.Duration(stallNs) {
-				b.longCommand.Store(true)
 			}
 		}
 	}
+}
+
+// progressWatch tells one long command from a round of many short ones.
+type progressWatch struct {
+	answer int64         // Loop.lastAnswer at the last look
+	since  int64         // when that was first seen, in Mono
+	cpu    time.Duration // of the process at that time
+}
+
+// inLongCommand reports whether l has completed nothing since an earlier call, for longer than a wait for a CPU explains.
+func (w *progressWatch) inLongCommand(l *Loop) bool {
+	_, now := l.srv.opts.Clock()
+	if answer := l.lastAnswer.Load(); w.since == 0 || answer != w.answer {
+		*w = progressWatch{answer: answer, since: now, cpu: processCPU()}
+	}
+	l.probed.Store(true)
+	return now-w.since >= sleepingNs || processCPU()-w.cpu >= time.Duration(stallNs)
 }
 
 // rescue moves the released connections of l to other loops. If l is the leader, it also keeps the other loops ticking.

@@ -27,7 +27,7 @@ type Sample struct {
 	CPU     float64 // the CPUs that the process used
 	Loops   []Load  // of all loops, in the order in which they are activated
 
-	LongCommand bool // a loop has been busy with one round for long
+	LongCommand bool // one command has kept a loop busy for long
 }
 
 // Plan holds for the next interval.
