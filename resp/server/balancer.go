@@ -62,7 +62,7 @@ type loopShare struct {
 
 // connShare is a connection's part in balancing. Owned by its loop.
 type connShare struct {
-	served               bool   // it has got output since it was last released
+	served, uncounted    bool   // it has got output since destination, and since count, last saw it
 	countedIn, plannedIn uint64 // the last loopShare.interval in which count and destination saw it
 	pausedMs             int64  // see pausedScatterMs
 }
@@ -107,21 +107,27 @@ func (s *Server) ActiveLoops() int {
 	return int(s.balancer.serving.Load())
 }
 
-// count records that l has served c.
-func (b *balancer) count(l *Loop, c *Conn) {
+// planFor returns the current plan. A new one starts the next interval of l.
+func (b *balancer) planFor(l *Loop) *balance.Plan {
 	sh := &l.share
 	if plan := b.plan.Load(); sh.plan != plan {
 		sh.plan, sh.interval, sh.credit = plan, sh.interval+1, 0.5
 	}
-	if c.share.countedIn != sh.interval {
+	return sh.plan
+}
+
+// count records that l has served c.
+func (b *balancer) count(l *Loop, c *Conn) {
+	b.planFor(l)
+	if sh := &l.share; c.share.countedIn != sh.interval {
 		c.share.countedIn = sh.interval
 		sh.clients.Add(1)
 	}
 }
 
-// destination returns the loop that c should move to, or nil. REQUIRES: count.
+// destination returns the loop that c should move to, or nil.
 func (b *balancer) destination(l *Loop, c *Conn) *Loop {
-	sh, plan := &l.share, l.share.plan
+	sh, plan := &l.share, b.planFor(l)
 	first := c.share.plannedIn != sh.interval
 	c.share.plannedIn = sh.interval
 	var to *Loop

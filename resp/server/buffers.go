@@ -39,7 +39,7 @@ type bufferPools struct {
 
 // acquireOutput gives c an output buffer: a large one if its last output was large.
 func (l *Loop) acquireOutput(c *Conn) {
-	c.share.served = true
+	c.share.served, c.share.uncounted = true, true
 	if c.Out.Cap() > 0 {
 		return
 	}

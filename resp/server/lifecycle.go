@@ -10,7 +10,7 @@ func (l *Loop) adopt(c *Conn) {
 		c.Out.BorrowFrom = chunkBytes // these sockets send the framing and the value separately
 	}
 	l.acquireOutput(c)
-	c.share.served = false // its first request may tie it to this loop
+	c.share = connShare{} // its first request may tie it to this loop
 	if c.receiver != nil {
 		c.receiver.Attached(c)
 	} else {

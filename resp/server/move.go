@@ -51,7 +51,8 @@ func (l *Loop) release(c *Conn) {
 	if b == nil || l.stopping || l.inInterlude {
 		return
 	}
-	if c.share.served {
+	if c.share.uncounted {
+		c.share.uncounted = false
 		b.count(l, c)
 	}
 	if !c.atRest() || !b.handler.Movable(c) {

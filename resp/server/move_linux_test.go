@@ -17,7 +17,8 @@ import (
 
 const testLoops = 4
 
-func adaptive(o *Options) { o.Loops, o.Adaptive = testLoops, true }
+// adaptive turns Brisk off, which needs a processor for each loop.
+func adaptive(o *Options) { o.Loops, o.Adaptive, o.Brisk = testLoops, true, false }
 
 // locator returns a handler with the commands WHERE, which returns the loop, PIN, BLOCK, and HANG, which runs until resume is closed.
 func locator(t *testing.T) (h *toy, hanging, resume chan struct{}) {
@@ -59,6 +60,7 @@ func gathered(t *testing.T, s *Server) (clients []*client) {
 		clients = append(clients, dial(t, s))
 	}
 	eventually(t, "all clients on one loop", func() bool {
+		s.balancer.order[0].Post(func() { s.balancer.planner = balance.Planner{} }) // a pause of the machine looks like a long command
 		together := true
 		for _, c := range clients {
 			together = c.loopOf("WHERE") == testLoops-1 && together
@@ -169,7 +171,7 @@ func TestMovesKeepTheOrder(t *testing.T) {
 	everySocket(t, func(t *testing.T, serve func(Handler, func(*Options)) *Server, dial func(*Server) *client) {
 		t.Setenv(shuffleVariable, "1")
 		h := newToy()
-		s := serve(h, func(o *Options) { o.Loops = testLoops })
+		s := serve(h, func(o *Options) { o.Loops, o.Brisk = testLoops, false })
 		const clients, rounds = 4, 300
 		var wg sync.WaitGroup
 		var movable atomic.Bool
