@@ -79,7 +79,9 @@ func withDiscardingReplica(b *testing.B, s *testNode) *testNode {
 	c := s.dial()
 	c.send("PSYNC", "?", "-1")
 	require.NoError(b, c.SetDeadline(time.Time{}))
-	go func() { _, _ = io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{c.Conn}, make([]byte, 1<<20)) }() // ends with the connection
+	go func() {
+		_, _ = io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{c.Conn}, make([]byte, 1<<20))
+	}() // ends with the connection
 	probe := s.dial()
 	defer s.hangUp(probe)
 	eventually(b, func() bool { return strings.Contains(probe.info("slave0"), "state=online") }, "the replica is online")

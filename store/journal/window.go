@@ -20,7 +20,7 @@ type window struct {
 	openings atomic.Uint64 // changes before end and totalEnd do
 	end      atomic.Int64  // offset of the end of buf
 	totalEnd atomic.Int64  // the same as a total, or -1 without a tap
-	_   [64]byte
+	_        [64]byte
 }
 
 // Fields of window.state. It includes the selected database, so one compare-and-swap validates every precondition.
