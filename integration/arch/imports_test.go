@@ -86,8 +86,8 @@ func TestPurePackagesDoNoIO(t *testing.T) {
 	assert.Subset(t, dirs(all), pure)
 	// These have locks or allocate memory, and are otherwise data structures.
 	inMemory := []string{
-		"store", "store/arena", "store/internal/hnsw", "store/internal/pool", "store/internal/sketch", "store/journal", "store/rdb",
-		"resp/acl", "resp/session",
+		"store", "store/arena", "store/internal/dictionary", "store/internal/hnsw", "store/internal/pool", "store/internal/sketch",
+		"store/journal", "store/rdb", "resp/acl", "resp/session",
 	}
 	forbid(t, "its package is pure", func(file, imported string) bool {
 		impure := banned[imported] != "" || all[imported] != nil && !slices.Contains(pure, imported) && !slices.Contains(inMemory, imported)
