@@ -34,6 +34,7 @@ var since72 = []string{
 var own = map[string]string{
 	"sextant_version": "the version that is not Redis'", "go_version": "in place of gcc_version", "event_loops": "of our network", "mem_go_heap": "of our memory",
 	"compression_enabled": "of our memory", "compression_values": "of our memory", "compression_saved_bytes": "of our memory",
+	"compression_backlog_keys": "of our memory", "event_loops_active": "of our network", "event_loop_moves": "of our network", "lock_waits": "of our locks",
 	"compression_dictionaries": "of our memory", "compression_scan_in_progress": "of our memory", "mem_compression": "of our memory",
 	"mem_eviction_history": "of our memory",
 	"mem_clients_blocked":  "of our memory", "mem_tracking_table": "of our memory", "mem_stream_pending": "of our memory",
