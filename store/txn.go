@@ -198,7 +198,8 @@ func (t *Txn) eachHeld(f func(*stripe)) {
 
 // Extend takes the stripe of one more slot into the open Txn, out of order. It waits for it until giveUp says so, and then
 // reports false. Two that do so at once can lock each other out: giveUp must see to that. Of all others nobody keeps
-// stripes while he waits for more, as long as somebody extends; see lock. With a nil giveUp it blocks until it has the stripe.
+// stripes while he waits for more, as long as somebody extends; see lock.
+// With a nil giveUp, Extend blocks until it has the stripe.
 func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 	if t.Holds(sl) {
 		return true

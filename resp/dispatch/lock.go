@@ -14,7 +14,7 @@ type lockRetry uint8
 
 const (
 	answerBusy     lockRetry = iota
-	retrySoon                // it needs a stripe, whose release nobody signals
+	retrySoon                // it needs a stripe, whose release is not signaled
 	retryWhenWoken           // its loop is in the queue of the script token
 )
 

@@ -34,7 +34,7 @@ const (
 	absence = int64(5 * time.Millisecond)
 )
 
-// Token decides which scripts may run together. Nobody blocks on it: a worker that cannot take it joins a queue and retries.
+// Token decides which scripts may run together. Taking it never blocks: a worker that fails joins a queue and retries.
 // Any goroutine may use it. Times are in nanoseconds.
 type Token struct {
 	reserved atomic.Pointer[Waiter] // has run out of patience; written under mu
@@ -74,10 +74,10 @@ func (t *Token) Take(w *Waiter) bool {
 	return false
 }
 
-// Force takes the Token as Shared whoever else holds it, for a replayed script. It must lock all stripes before it starts.
+// Force takes the Token as Shared regardless of other holders, for a replayed script. It must lock all stripes before it starts.
 func (t *Token) Force() { t.state.Add(int64(Shared)) }
 
-// Release gives the Token back. It wakes nobody, so that a pipeline of scripts keeps it; see Pass.
+// Release gives the Token back. It wakes no Waiter, so that a pipeline of scripts keeps it; see Pass.
 func (t *Token) Release(m Mode) { t.state.Add(-int64(m)) }
 
 // Upgrade changes the caller's Shared into Exclusive, if it is the only holder.
