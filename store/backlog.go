@@ -7,8 +7,8 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// A write leaves a collection plain and queues its key in the stripe's backlog, which CompressIdle works off. This is the CLOCK
-// algorithm with flagRecent as the reference bit:
+// A write leaves a collection, or a string in frequent use, plain and queues its key in the stripe's backlog, which CompressIdle works
+// off. This is the CLOCK algorithm with flagRecent as the reference bit:
 //
 //   - Setting the flag queues the key, so a key with the flag is always queued.
 //   - After backlogDelayMs, the first visit clears the flag and queues the key again. It also compresses the nodes of a list or stream.
@@ -71,7 +71,7 @@ func (st *stripe) popBacklog() {
 }
 
 // SetCompressionLimit tells the store how many bytes its data may take, or 0 for any number. Near that limit, writes compress
-// collections at once. It needs no Txn.
+// values at once. It needs no Txn.
 func (s *Store) SetCompressionLimit(bytes int64) {
 	if from := bytes - bytes/shortShare; from != s.shortFrom.Load() {
 		s.shortFrom.Store(from)
@@ -104,7 +104,7 @@ func (t *Txn) noteWrite(p *place) {
 // which a scan does not cause. It changes neither the place nor the payload of the entry.
 func (t *Txn) noteRead(p *place) {
 	st, flags := p.st, entryFlags(p.b)
-	if flags&(flagRecent|flagCompressed) == flagRecent || !isCollection(p.b) || st.random(readSampling) != 0 || t.s.pressed(t, st) {
+	if flags&(flagRecent|flagCompressed) == flagRecent || st.random(readSampling) != 0 || t.s.pressed(t, st) {
 		return
 	}
 	switch n, ok := st.plainBytes(p.b); {
@@ -138,13 +138,11 @@ func (st *stripe) noteGrowth(handle uint32) {
 
 // noteMoved queues an entry that has got another key or stripe.
 func (t *Txn) noteMoved(p *place) {
-	if isCollection(p.b) {
-		*at8(p.b, 1) &^= flagRecent
-		t.noteWrite(p)
-	}
+	*at8(p.b, 1) &^= flagRecent
+	t.noteWrite(p)
 }
 
-// findQueued reports whether the key still exists and holds a collection.
+// findQueued reports whether the key still exists.
 func (s *Store) findQueued(p *place, k queuedKey) bool {
 	st := &s.stripes[k.slot&s.stripeMask]
 	tab := s.table(st.parts[k.space].Load(), k.slot&s.slotMask)
@@ -157,7 +155,7 @@ func (s *Store) findQueued(p *place, k queuedKey) bool {
 	for i := search(words, tag); i < len(words) && words[i]>>48 == tag; i++ {
 		if b := st.entryAt(words[i]); s.hash(entryKey(b)) == k.hash {
 			s.find(p, int(k.space), Spot{k.slot, k.hash}, entryKey(b))
-			return isCollection(b)
+			return true
 		}
 	}
 	return false
@@ -166,7 +164,7 @@ func (s *Store) findQueued(p *place, k queuedKey) bool {
 // CompressIdleDue reports whether CompressIdle may have work in a stripe. It needs no Txn.
 func (s *Store) CompressIdleDue(stripe int) bool { return s.stripes[stripe].backlog.length.Load() > 0 }
 
-// CompressIdle compresses about budget kilobytes of the idle collections of a stripe, which must be held, and expands those that are
+// CompressIdle compresses about budget kilobytes of the idle values of a stripe, which must be held, and expands those that are
 // read often. It reports whether more work is due, and whether that work is urgent because memory is short.
 func (t *Txn) CompressIdle(stripe, budget int) (more, urgent bool) {
 	t.rearranging()
@@ -216,13 +214,13 @@ func (t *Txn) visitOldest(st *stripe, budget int, force bool) (work int) {
 	}
 	*at8(p.b, 1) &^= flagRecent
 	switch nodes := st.segmented(p.b); {
-	case !t.s.codec.Enabled() || entryFlags(p.b)&flagCompressed != 0:
+	case !t.s.codec.Enabled() || entryFlags(p.b)&flagCompressed != 0 || edited(p.b):
 	case nodes != nil && (force || !st.cloned(p.b)): // a clone would keep the plain nodes as well
 		if work = t.compressNodes(st, objectHandle(p.b), budget); nodes.PendingNodes() > 0 {
 			return visitBytes + work
 		}
 	case nodes == nil && (force || k.second):
-		work = t.compressCollection(&p)
+		work = t.compressWhole(&p)
 	default:
 		k.at, k.second = t.now, true
 		st.pushBacklog(k)

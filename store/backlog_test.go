@@ -161,6 +161,96 @@ func TestFrequentReadsExpandAValueButAScanDoesNot(t *testing.T) {
 	})
 }
 
+func TestStringsInFrequentUseStayPlain(t *testing.T) {
+	const n, written, read, appended = 1000, 0, 1, 2
+	r := newRecords(t, 0)
+	text := func(id, version int) []byte { return fmt.Appendf(nil, "%200d", id+version) }
+	set := func(id, version int) {
+		r.with(id, func(x *Txn, key []byte) { x.SetString(key, text(id, version), NoExpire) })
+	}
+	compressed := func(id int, want []byte) (is bool) {
+		r.with(id, func(x *Txn, key []byte) {
+			e, _ := x.Lookup(key, 0)
+			require.Equal(t, want, e.Bytes(nil))
+			is = e.SavedBytes() > 0
+		})
+		return is
+	}
+	for version := range 2 {
+		for id := range n {
+			set(id, version)
+			require.True(t, compressed(id, text(id, version)), "a pass over all keys expands none")
+		}
+	}
+	r.pass(2100)
+	for round := range 40 {
+		for range 500 {
+			set(written, round)
+			compressed(read, text(read, 1))
+			compressed(appended, text(appended, 1))
+		}
+		r.pass(100)
+		require.EqualValues(t, n-3, r.CompressionStats().Values)
+	}
+	r.with(appended, func(x *Txn, key []byte) { x.Append(key, []byte("!")) })
+	r.pass(2100)
+	require.True(t, compressed(written, text(written, 39)))
+	require.True(t, compressed(read, text(read, 1)))
+	require.False(t, compressed(appended, append(text(appended, 1), '!')))
+}
+
+func TestHashesWithFieldTimesAreCompressedAndExpire(t *testing.T) {
+	eachHashForm(t, func(t *testing.T, r *records) {
+		const n = 3000
+		r.fill(n)
+		r.fields -= 2 // the last two expire
+		expire := func(id, field int, at int64) {
+			r.with(id, func(x *Txn, key []byte) {
+				e, _ := x.Lookup(key, 0)
+				v := e.Value()
+				if v.Object != nil {
+					x.EditEntry(e, key)
+				}
+				edit := value.EditHash(v.Encoding, v.Payload, v.Object, 0, nil, value.UsualLimits())
+				name, _ := recordField(id, field, 0)
+				edit.SetExpiry(name, at)
+				if enc, payload, _ := edit.Result(); payload != nil {
+					x.SetPayload(key, value.Hash, enc, payload, KeepTTL)
+				}
+				x.NoteFieldExpiry(key)
+			})
+		}
+		start := r.now
+		for id := range n / 2 { // still plain
+			expire(id, r.fields, start+6000)
+		}
+		r.pass(2100)
+		require.EqualValues(t, n, r.CompressionStats().Values)
+		limit := r.UsedBytes() * 5 / 4
+		r.SetCompressionLimit(limit)
+		for id := range n {
+			expire(id, r.fields, start+6000)
+			expire(id, r.fields+1, start+5000)
+			require.LessOrEqual(t, r.UsedBytes(), limit)
+		}
+		r.pass(2100)
+		withAll(r.Store, func(x *Txn) {
+			require.True(t, x.Copy(recordKey(0), []byte("copy"), 0) && x.Rename([]byte("copy"), recordKey(0)))
+		})
+		for _, left := range []int{1, 0} {
+			r.pass(1000)
+			for id := range n {
+				r.with(id, func(x *Txn, key []byte) {
+					e, _ := x.Lookup(key, 0)
+					require.Equal(t, r.fields+left, e.Len())
+					require.Len(t, x.ExpiredFields(), 1)
+				})
+				require.LessOrEqual(t, r.UsedBytes(), limit)
+			}
+		}
+	})
+}
+
 func TestUpdatesNearTheLimitStayWithinIt(t *testing.T) {
 	eachHashForm(t, func(t *testing.T, r *records) {
 		const n = 3000

@@ -30,7 +30,7 @@ func (s *Store) checkLocked(st *stripe) {
 			values++
 			must(int(get64(b, off+8)) <= len(st.values.bytes(get64(b, off))), "the value of %q exceeds its block", key)
 		}
-		must(entryFlags(b)&flagCompressed == 0 || value.Compressible(entryType(b), entryEnc(b)) && (isCollection(b) || entryFlags(b)&flagEdited == 0),
+		must(entryFlags(b)&flagCompressed == 0 || value.Compressible(entryType(b), entryEnc(b)) && !edited(b),
 			"key %q must not be compressed", key)
 		entries++
 		asked += int64(entrySize(b))

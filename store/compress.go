@@ -9,7 +9,26 @@ import (
 )
 
 // An entry with flagCompressed holds its payload in the format of package dictionary, and one reference to its dictionary. Entry and
-// Image return the original bytes, so no other package sees that format.
+// Image return the original bytes, so no other package sees that format. If the encoding has field times, the first of them follows,
+// because every lookup needs it.
+const fieldExpiryBytes = 8
+
+// withFieldExpiry returns the payload for data, which is the compressed form of text.
+func withFieldExpiry(data []byte, enc value.Encoding, text []byte) []byte {
+	if !enc.HasFieldTimes() {
+		return data
+	}
+	return binary.LittleEndian.AppendUint64(data, uint64(value.NextFieldExpiry(value.Hash, enc, text, nil)))
+}
+
+// compressedData returns the part of the payload that belongs to the codec. REQUIRES: b has flagCompressed.
+func (st *stripe) compressedData(b block) []byte {
+	data := st.payload(b)
+	if entryEnc(b).HasFieldTimes() {
+		return data[:len(data)-fieldExpiryBytes]
+	}
+	return data
+}
 
 // SetCompression sets value-compression. Turning it on also has Recompress visit the existing values. Turning it off leaves them
 // compressed, because they might not fit otherwise. It needs no Txn.
@@ -47,25 +66,39 @@ func (s *Store) CompressionStats() CompressionStats {
 }
 
 // accessedInParts reports whether text looks like a HyperLogLog or a sparse bitmap, whose commands use a few bytes at a time. It goes
-// by the content, because files and full syncs do not carry flagEdited.
+// by the content, because files and full syncs do not record that a string is edited.
 func accessedInParts(text []byte) bool {
 	const head = 6 // text that is padded with zeros has none here
 	return bytes.HasPrefix(text, []byte("HYLL")) || bytes.IndexByte(text[:min(head, len(text))], 0) >= 0 && bytes.Count(text, []byte{0}) > len(text)*2/3
 }
 
-// compress is Codec.Compress, except that it skips values that are accessedInParts.
-func compress(c *dictionary.Codec, buf *dictionary.Buffer, key, text []byte) []byte {
-	if !c.Accepts(len(text)) || accessedInParts(text) {
-		return nil
+// storeString stores a string as SetString does with compression on. It compresses the string at once, which is cheaper than the
+// backlog, unless the key is in frequent use. It reports false if the string must be stored as it is.
+func (t *Txn) storeString(key []byte, enc value.Encoding, text []byte, at int64) (existed, stored bool) {
+	codec := t.s.codec
+	if !codec.Accepts(len(text)) || accessedInParts(text) {
+		return false, false
 	}
-	return c.Compress(buf, key, text)
+	if codec.Promising(len(text)) && !t.s.memoryShort(t) {
+		if e, ok := t.Lookup(key, NoTouch|NoStats); ok && e.Type() == value.String {
+			if _, ok := e.st.plainBytes(e.b); ok && entryFlags(e.b)&flagCompressed == 0 {
+				var p place
+				t.putBytes(&p, key, value.String, enc, text, at)
+				t.noteWrite(&p)
+				t.changed(&p, key)
+				return true, true
+			}
+			t.noteRead(&t.found)
+		}
+	}
+	data := codec.Compress(&t.compressed, key, text)
+	return data != nil && t.setCompressed(key, value.String, enc, data, at), data != nil
 }
 
-// setCompressed stores a result of compress.
+// setCompressed stores a compressed payload.
 func (t *Txn) setCompressed(key []byte, typ value.Type, enc value.Encoding, data []byte, at int64) bool {
 	var p place
-	existed := t.putBytes(&p, key, typ, enc, data, at)
-	*at8(p.b, 1) |= flagCompressed
+	existed := t.putPayload(&p, key, &shape{typ: typ, enc: enc, flags: flagCompressed, expire: at}, data)
 	t.changed(&p, key)
 	return existed
 }
@@ -73,7 +106,7 @@ func (t *Txn) setCompressed(key []byte, typ value.Type, enc value.Encoding, data
 // decompress returns the payload of a compressed entry, valid until the next Begin. It leaves a full buffer to the garbage collector,
 // so a transaction that reads many values holds only those that its caller keeps.
 func (t *Txn) decompress(st *stripe, b block) []byte {
-	data := st.payload(b)
+	data := st.compressedData(b)
 	from, n := len(t.decompressed), dictionary.Len(data)
 	if room := cap(t.decompressed); from+n > room {
 		t.decompressed, from = make([]byte, 0, max(n, min(2*room, dictionary.MaxLen))), 0
@@ -110,7 +143,7 @@ func (e Entry) SavedBytes() int64 {
 	}
 	data := e.st.payload(e.b)
 	saved := int64(dictionary.Len(data) - len(data))
-	if entryEnc(e.b) == value.PackedTable {
+	if entryEnc(e.b).Reported() == value.Hashtable {
 		saved += flattenedBytes
 	}
 	return saved
@@ -174,36 +207,26 @@ func (t *Txn) Recompress(stripe, budget int) (more bool) {
 
 // recompressEntry returns the number of bytes that it has processed. It may move b, but no other entry.
 func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
-	if isCollection(b) && entryFlags(b)&flagCompressed == 0 {
-		return t.scanCollection(st, space, b)
+	if entryFlags(b)&flagCompressed == 0 {
+		return t.scanPlain(st, space, b)
 	}
-	if !isCollection(b) && (entryEnc(b) == value.Int || entryFlags(b)&flagEdited != 0) {
+	if !st.codec.Draining(st.payload(b)) {
 		return 0
 	}
-	var payload []byte
-	text, flag := st.payload(b), uint8(flagCompressed)
-	switch compressed := entryFlags(b)&flagCompressed != 0; {
-	case compressed && st.codec.Draining(text):
-		text = t.decompressOnce(st, b)
-		if payload = st.codec.Recompress(&t.compressed, text); payload == nil {
-			payload, flag = text, 0
-		}
-	case !compressed && st.recompression.plain:
-		payload = compress(st.codec, &t.compressed, entryKey(b), text)
-	default:
-		return 0
-	}
-	if payload != nil {
-		var p place
-		t.s.findKey(&p, space, entryKey(b))
-		p.recode(entryEnc(b), payload, flag)
+	var p place
+	t.s.findKey(&p, space, entryKey(b))
+	enc, text := entryEnc(b), t.decompressOnce(st, b)
+	if data := st.codec.Recompress(&t.compressed, text); data != nil {
+		p.recode(enc, withFieldExpiry(data, enc, text), flagCompressed)
+	} else {
+		p.recode(enc, text, 0)
 	}
 	return len(text)
 }
 
-// scanCollection is recompressEntry for a collection without flagCompressed. The backlog compresses nodes, because it can pause
+// scanPlain is recompressEntry for a value without flagCompressed. The backlog compresses nodes, because it can pause
 // within a value.
-func (t *Txn) scanCollection(st *stripe, space int, b block) int {
+func (t *Txn) scanPlain(st *stripe, space int, b block) int {
 	n, ok := st.plainBytes(b)
 	if !ok || n == 0 || !st.recompression.plain || entryFlags(b)&flagRecent != 0 {
 		return 0
@@ -214,5 +237,5 @@ func (t *Txn) scanCollection(st *stripe, space int, b block) int {
 	}
 	var p place
 	t.s.findKey(&p, space, entryKey(b))
-	return t.compressCollection(&p)
+	return t.compressWhole(&p)
 }

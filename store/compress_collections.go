@@ -12,9 +12,6 @@ import (
 // flattenedBytes is about how much more a small table takes than its flattened payload.
 const flattenedBytes = 300
 
-// isCollection reports whether flagRecent applies to b instead of flagEdited.
-func isCollection(b block) bool { return entryType(b) != value.String }
-
 // objectHandle REQUIRES: b has flagObject.
 func objectHandle(b block) uint32 {
 	off, _ := inlineAt(b)
@@ -40,15 +37,12 @@ func (st *stripe) cloned(b block) bool {
 	return !st.pooled(st.objects[objectHandle(b)]).Owner().Movable()
 }
 
-// plainBytes returns about how many bytes of b are left to compress, or would be if b were expanded. It reports false unless b is a
-// collection that can be compressed. A list or stream always qualifies, because the current command may add nodes.
+// plainBytes returns about how many bytes of b are left to compress, or would be if b were expanded. It reports false if b cannot be
+// compressed. A list or stream always qualifies, because the current command may add nodes.
 func (st *stripe) plainBytes(b block) (n int, ok bool) {
-	if !isCollection(b) {
-		return 0, false
-	}
 	if entryFlags(b)&flagObject == 0 {
 		n = st.originalLen(b)
-		return n, value.Compressible(entryType(b), entryEnc(b)) && st.codec.Accepts(n)
+		return n, value.Compressible(entryType(b), entryEnc(b)) && st.codec.Accepts(n) && !edited(b)
 	}
 	if nodes := st.segmented(b); nodes != nil {
 		return nodes.PendingNodes() * pendingNodeBytes, true
@@ -63,12 +57,13 @@ func (st *stripe) plainBytes(b block) (n int, ok bool) {
 // It flattens a table into scratch.
 func wholeText(scratch *[]byte, v *value.Value) (value.Encoding, []byte) {
 	switch {
+	case v.Type == value.String && accessedInParts(v.Payload):
 	case v.Object == nil && value.Compressible(v.Type, v.Encoding):
 		return v.Encoding, v.Payload
 	case v.Object != nil && value.Flattens(v.Object):
-		var ok bool
-		if *scratch, ok = value.Flatten(*scratch, v.Object); ok {
-			return value.PackedTable, *scratch
+		enc, text, ok := value.Flatten(*scratch, v.Object)
+		if *scratch = text; ok {
+			return enc, text
 		}
 	}
 	return 0, nil
@@ -81,15 +76,15 @@ func (t *Txn) storeCompressed(key []byte, v *value.Value, at int64) (existed, st
 	if data == nil {
 		return false, false
 	}
-	return t.setCompressed(key, v.Type, enc, data, at), true
+	return t.setCompressed(key, v.Type, enc, withFieldExpiry(data, enc, text), at), true
 }
 
-// compressCollection compresses the plain collection at p as a whole, if it can. It returns the work done in bytes.
-func (t *Txn) compressCollection(p *place) (work int) {
+// compressWhole compresses the plain value at p as a whole, if it can. It returns the work done in bytes.
+func (t *Txn) compressWhole(p *place) (work int) {
 	v := Entry{p.b, t, p.st}.Value()
 	enc, text := wholeText(&t.flattened, &v)
 	if data := t.s.codec.Compress(&t.compressed, entryKey(p.b), text); data != nil {
-		p.recode(enc, data, flagCompressed)
+		p.recode(enc, withFieldExpiry(data, enc, text), flagCompressed)
 	}
 	return min(len(text), dictionary.MaxLen)
 }

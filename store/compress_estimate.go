@@ -40,9 +40,6 @@ func (e *CompressionEstimator) Saving(v *value.Value) int64 {
 		return int64(float64(allBytes) * float64(saved) / float64(max(seenBytes, 1)))
 	}
 	_, text := wholeText(&e.flattened, v)
-	if v.Type == value.String && accessedInParts(text) {
-		return 0
-	}
 	saved := e.textSaving(text)
 	if saved == 0 {
 		return 0
@@ -75,7 +72,7 @@ func (e *CompressionEstimator) textSaving(text []byte) int64 {
 
 // FurtherSaving is Saving for a stored value. It is 0 for a compressed one, and for an edited string, which its next edit would expand.
 func (e *CompressionEstimator) FurtherSaving(entry Entry) int64 {
-	if f := entryFlags(entry.b); f&flagCompressed != 0 || f&flagEdited != 0 && !isCollection(entry.b) {
+	if entryFlags(entry.b)&flagCompressed != 0 || edited(entry.b) {
 		return 0
 	}
 	v := entry.Value()

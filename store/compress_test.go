@@ -171,7 +171,13 @@ func TestCompressionWithConcurrentWriters(t *testing.T) {
 		})
 	}
 	writers.Wait()
-	all(s, t0, func(x *store.Txn) { x.FlushAll(); x.ReclaimNow() })
+	all(s, t0+10_000, func(x *store.Txn) {
+		x.FlushAll()
+		x.ReclaimNow()
+		for stripe := range s.Stripes() {
+			x.CompressIdle(stripe, 1<<10)
+		}
+	})
 	recompress(s)
 	require.Zero(t, s.CompressionStats())
 }

@@ -16,7 +16,7 @@ import (
 //	1      flags
 //	2..4   LRU/LFU clock, 24 bits
 //	5      length of the key, if it is below 256 (flagLongKey)
-//	6..7   length of the inline payload
+//	6..7   length of the inline payload, 15 bits, and editedBit
 //	[8]    expiry time in ms, if flagExpire
 //	[4]    length of the key, if flagLongKey
 //	key
@@ -30,9 +30,10 @@ const (
 	flagMark       // see Store.mark
 	flagCutExpiry  // the expiry time has changed since the cut; see stripe.cutExpiry
 	flagCompressed // see compress.go
-	flagEdited     // the string has been edited in place, so it is not compressed
+	flagRecent     // see backlog.go
 
-	flagRecent = flagEdited // the same bit in a collection; see backlog.go
+	// editedBit marks a string that has been edited in place. It is not compressed, because its next edit would expand it.
+	editedBit = 1 << 15
 
 	entryHeader = 8
 
@@ -97,8 +98,11 @@ func entryExpire(b block) int64 {
 // inlineAt is the payload as it lies in the entry: where it begins, and its length.
 func inlineAt(b block) (off, n int) {
 	off, n = keyAt(b)
-	return off + n, int(get16(b, 6))
+	return off + n, int(get16(b, 6) &^ editedBit)
 }
+
+func edited(b block) bool { return get16(b, 6)&editedBit != 0 }
+func markEdited(b block)  { put16(b, 6, get16(b, 6)|editedBit) }
 
 // entrySize is how many bytes of its block the entry uses.
 func entrySize(b block) int {
@@ -110,7 +114,7 @@ func entrySize(b block) int {
 type shape struct {
 	typ    value.Type
 	enc    value.Encoding
-	flags  uint8 // flagObject, flagOutline
+	flags  uint8 // flagObject, flagOutline, flagCompressed, flagRecent
 	expire int64
 	inline int // length of the inline payload
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"encoding/binary"
 
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/value"
@@ -41,7 +42,11 @@ func (st *stripe) fieldExpiry(b block) int64 {
 	if !entryEnc(b).HasFieldTimes() {
 		return never
 	}
-	return value.NextFieldExpiry(value.Hash, value.ListpackEx, st.payload(b), nil)
+	payload := st.payload(b)
+	if entryFlags(b)&flagCompressed != 0 {
+		return int64(binary.LittleEndian.Uint64(payload[len(payload)-fieldExpiryBytes:]))
+	}
+	return value.NextFieldExpiry(value.Hash, value.ListpackEx, payload, nil)
 }
 
 // fieldsBound is a time before which no field of a hash in g expires.
@@ -90,7 +95,11 @@ func (t *Txn) dropFields(p *place, key []byte) int {
 	if entryFlags(p.b)&flagObject != 0 {
 		o = p.st.objects[get32(p.b, off)]
 	}
-	e := value.EditHash(entryEnc(p.b), p.st.payload(p.b), o, 0, t.fieldScratch, value.UsualLimits())
+	payload := p.st.payload(p.b)
+	if entryFlags(p.b)&flagCompressed != 0 {
+		payload = t.decompressOnce(p.st, p.b)
+	}
+	e := value.EditHash(entryEnc(p.b), payload, o, 0, t.fieldScratch, value.UsualLimits())
 	e.RemoveDue(t.now, fieldStep, note)
 	if o == nil {
 		t.fieldScratch = e.Scratch()

@@ -66,7 +66,7 @@ func (t *Txn) put(p *place, key []byte, sh *shape) (payload []byte, existed bool
 		sh.expire = old
 	}
 	t.retyped = entryType(p.b) != sh.typ
-	if !t.retyped && sh.typ != value.String {
+	if !t.retyped {
 		sh.flags |= entryFlags(p.b) & flagRecent
 	}
 	st.freeValue(p.b)
@@ -111,7 +111,7 @@ func (st *stripe) freeValue(b block) value.Object {
 		return st.dropObject(get32(b, off))
 	}
 	if f&flagCompressed != 0 {
-		st.codec.Release(st.payload(b))
+		st.codec.Release(st.compressedData(b))
 	}
 	if f&flagOutline != 0 {
 		st.values.free(get64(b, off))
@@ -146,22 +146,26 @@ func (t *Txn) discardUnseen(p *place) {
 
 // putBytes stores a payload, inline or beside the entry.
 func (t *Txn) putBytes(p *place, key []byte, typ value.Type, enc value.Encoding, val []byte, at int64) bool {
-	sh := shape{typ: typ, enc: enc, expire: at, inline: len(val)}
-	if len(val) <= inlineMax {
-		payload, existed := t.put(p, key, &sh)
+	return t.putPayload(p, key, &shape{typ: typ, enc: enc, expire: at}, val)
+}
+
+// putPayload is putBytes for a shape that may have flagCompressed. It completes the shape.
+func (t *Txn) putPayload(p *place, key []byte, sh *shape, val []byte) bool {
+	if sh.inline = len(val); len(val) <= inlineMax {
+		payload, existed := t.put(p, key, sh)
 		copy(payload, val)
-		if enc.HasFieldTimes() {
+		if sh.enc.HasFieldTimes() {
 			t.s.noteFields(p)
 		}
 		return existed
 	}
-	sh.flags, sh.inline = flagOutline, 16
-	payload, existed := t.put(p, key, &sh)
+	sh.flags, sh.inline = sh.flags|flagOutline, 16
+	payload, existed := t.put(p, key, sh)
 	r := p.st.values.alloc(len(val))
 	copy(p.st.values.bytes(r), val)
 	binary.LittleEndian.PutUint64(payload, r)
 	binary.LittleEndian.PutUint64(payload[8:], uint64(len(val)))
-	if enc.HasFieldTimes() {
+	if sh.enc.HasFieldTimes() {
 		t.s.noteFields(p)
 	}
 	return existed
@@ -176,8 +180,8 @@ func (t *Txn) SetString(key, val []byte, at int64) bool {
 		return t.SetInt(key, n, at)
 	}
 	if t.s.codec.Enabled() {
-		if data := compress(t.s.codec, &t.compressed, key, val); data != nil {
-			return t.setCompressed(key, value.String, enc, data, at)
+		if existed, stored := t.storeString(key, enc, val, at); stored {
+			return existed
 		}
 	}
 	return t.SetPayload(key, value.String, enc, val, at)
@@ -215,7 +219,7 @@ func (t *Txn) SetPayload(key []byte, typ value.Type, enc value.Encoding, payload
 	}
 	var p place
 	existed := t.putBytes(&p, key, typ, enc, payload, at)
-	if !short {
+	if !short && typ != value.String {
 		t.noteWrite(&p)
 	}
 	t.changed(&p, key)
@@ -397,7 +401,7 @@ func (t *Txn) stretch(p *place, n int) []byte {
 	if entryFlags(p.b)&flagCompressed != 0 {
 		p.recode(value.Raw, t.decompressOnce(p.st, p.b), 0)
 	}
-	*at8(p.b, 1) |= flagEdited
+	markEdited(p.b)
 	b, st := p.b, p.st
 	off, inline := inlineAt(b)
 	if entryFlags(b)&flagOutline != 0 {
@@ -463,7 +467,7 @@ func (p *place) reshape(enc value.Encoding, flag uint8, n, roomy int) []byte {
 	}
 	*at8(b, 0) = *at8(b, 0)&0xf0 | uint8(enc)
 	*at8(b, 1) = entryFlags(b)&^(flagObject|flagOutline|flagCompressed) | flag
-	put16(b, 6, uint16(n))
+	put16(b, 6, get16(b, 6)&editedBit|uint16(n))
 	return span(b, off, n)
 }
 
@@ -513,7 +517,7 @@ func (t *Txn) Move(key []byte, dstDB int) bool {
 func (t *Txn) transfer(p *place, src []byte, dstDB int, dst []byte) {
 	t.changing(p) // an object is cloned for the snapshot: it lives on under dst
 	from, b, st := t.db, p.b, p.st
-	sh := shape{typ: entryType(b), enc: entryEnc(b), flags: entryFlags(b) & (flagObject | flagOutline | flagCompressed | flagEdited), expire: entryExpire(b)}
+	sh := shape{typ: entryType(b), enc: entryEnc(b), flags: entryFlags(b) & (flagObject | flagOutline | flagCompressed), expire: entryExpire(b)}
 	clock := entryClock(b)
 	off, inline := inlineAt(b)
 	sh.inline = inline
@@ -542,7 +546,9 @@ func (t *Txn) transfer(p *place, src []byte, dstDB int, dst []byte) {
 	default:
 		copy(payload, span(b, off, inline))
 	}
-	setEntryClock(q.b, clock)
+	if setEntryClock(q.b, clock); edited(b) {
+		markEdited(q.b)
+	}
 	t.s.noteFields(&q)
 	t.noteMoved(&q)
 	t.changed(&q, dst)
@@ -568,10 +574,9 @@ func (t *Txn) Copy(src, dst []byte, dstDB int) bool {
 	if o := (Entry{b, t, st}).Object(); o != nil {
 		t.putObject(&q, dst, o.Clone(), entryExpire(b))
 	} else {
-		t.putBytes(&q, dst, entryType(b), entryEnc(b), st.payload(b), entryExpire(b))
-		if entryFlags(b)&flagCompressed != 0 {
-			*at8(q.b, 1) |= flagCompressed
-			st.codec.Retain(st.payload(b))
+		sh := shape{typ: entryType(b), enc: entryEnc(b), flags: entryFlags(b) & flagCompressed, expire: entryExpire(b)}
+		if t.putPayload(&q, dst, &sh, st.payload(b)); sh.flags&flagCompressed != 0 {
+			st.codec.Retain(st.compressedData(b))
 		}
 		t.noteWrite(&q)
 	}

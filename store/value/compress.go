@@ -5,27 +5,34 @@ import "github.com/sextantdb/sextant/store/value/internal/listpack"
 // flatEntries bounds the members or fields of a table that Flatten converts, because a lookup in the result is linear.
 const flatEntries = 64
 
-// Compressible reports whether a store may compress a payload as a whole. The other types hold numbers that do not compress, and
-// every lookup of a hash with field times reads those times.
+// Compressible reports whether a store may compress a payload as a whole. The other types hold numbers that do not compress.
 func Compressible(t Type, enc Encoding) bool {
-	return t.descriptor().compressible && enc != Int && enc != Intset && !enc.HasFieldTimes()
+	return t.descriptor().compressible && enc != Int && enc != Intset
 }
 
 // Flattens reports whether o is a hash or set that is small enough to try Flatten.
 func Flattens(o Object) bool {
 	t, ok := o.(*table)
-	return ok && t.n <= flatEntries && t.MemBytes() <= 4*packedTableBytes && t.firstTime() == 0
+	return ok && t.n <= flatEntries && t.MemBytes() <= 4*packedTableBytes
 }
 
-// Flatten returns the content of o as a payload with the encoding PackedTable, in dst if that has the capacity. It reports false if
-// the payload is too large. REQUIRES: Flattens(o).
-func Flatten(dst []byte, o Object) (payload []byte, ok bool) {
-	t, p := o.(*table), listpack.New(dst[:0])
+// Flatten returns the content of o as a payload, in dst if that has the capacity. It reports false if the payload is too large.
+// REQUIRES: Flattens(o).
+func Flatten(dst []byte, o Object) (enc Encoding, payload []byte, ok bool) {
+	t := o.(*table)
+	e := HashEdit{HashView: HashView{p: listpack.New(dst[:0])}}
+	if t.firstTime() != 0 {
+		t.eachTimed(func(field, val []byte, at int64) bool {
+			e.insert(field, val, at)
+			return true
+		})
+		return PackedTableEx, e.p, len(e.p) <= packedTableBytes
+	}
 	t.each(func(key, val []byte) bool {
-		if p = p.Append(key); t.hasValues() {
-			p = p.Append(val)
+		if e.p = e.p.Append(key); t.hasValues() {
+			e.p = e.p.Append(val)
 		}
 		return true
 	})
-	return p, len(p) <= packedTableBytes
+	return PackedTable, e.p, len(e.p) <= packedTableBytes
 }

@@ -127,6 +127,9 @@ type Buffer struct {
 // Accepts reports whether Compress tries values of n bytes.
 func (c *Codec) Accepts(n int) bool { return n <= MaxLen && (n >= MinLen || c.Always && n > 0) }
 
+// Promising reports whether values of about n bytes have shrunk lately.
+func (c *Codec) Promising(n int) bool { return c.failures[bits.Len(uint(n))].Load() < maxFailures }
+
 // worthwhile reports whether a saving justifies decoding on every read.
 func worthwhile(compressed, original int) bool { return compressed <= original-original/8 }
 
@@ -143,7 +146,7 @@ func (c *Codec) compress(buf *Buffer, key, text []byte, learn bool) []byte {
 		return nil
 	}
 	sampled, failures := rand.Uint32()%sampleEvery == 0, &c.failures[bits.Len(uint(len(text)))]
-	if !sampled && failures.Load() >= maxFailures {
+	if !sampled && !c.Promising(len(text)) {
 		return nil
 	}
 	d := c.learner.current.Load()
