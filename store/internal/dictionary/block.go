@@ -2,7 +2,6 @@ package dictionary
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"math/bits"
 	"sync/atomic"
 )
@@ -10,21 +9,20 @@ import (
 // A block is the length of the value as a uvarint, followed by LZ77 sequences. A sequence has these parts:
 //
 //  1. A token: three bits each for the length of the literal and of the copy, and two bits for the source of the copy.
-//  2. The rest of the literal's length as a uvarint, if its bits are lengthEscape.
-//  3. The literal. The block ends here if the value is complete.
-//  4. The rest of the copy's length in the same way. It does not count the minimum for the source.
-//  5. The address of the copy.
+//  2. The literal, packed as described in literal.go if its bits are lengthEscape. The block ends here if the value is complete.
+//  3. The rest of the copy's length as a uvarint, if its bits are lengthEscape. It counts from valueCopyBase or gramBytes.
+//  4. The address of the copy.
 //
-// A distance of 0 in the value stands for hexadecimal digits, which follow it in binary. Their length counts pairs beyond minHexDigits.
+// A token without bits for a copy ends its sequence after the literal.
 const (
 	fromValue = iota // a uvarint: the distance back in the value
 	fromNear         // one byte: the distance from the end of the previous copy from the dictionary
 	fromLow          // two bytes: a position in the dictionary
 	fromHigh         // three bytes: a position in the dictionary
 
-	lengthEscape = 7
-	minValueCopy = 4 // a copy from the dictionary has at least gramBytes
-	recentBits   = 12
+	lengthEscape  = 7
+	valueCopyBase = 3 // a copy within the value is longer; one from the dictionary has at least gramBytes
+	recentBits    = 12
 )
 
 // recentTable has positions in the value that is being encoded, below a tag of 16 bits. It is never cleared, because every
@@ -58,15 +56,14 @@ func (c *content) encode(dst, text []byte, buf *Buffer) []byte {
 			buf.literals = append(buf.literals, span{written, m.from})
 		}
 		dst, written = appendHexRuns(dst, text, span{written, m.from})
-		token, literal := len(dst), text[written:m.from]
-		dst = append(appendRest(append(dst, byte(min(len(literal), lengthEscape)<<5)), len(literal)), literal...)
-		if m.from == len(text) {
+		token := len(dst)
+		if dst = appendLiteral(dst, text[written:m.from]); m.from == len(text) {
 			return dst
 		}
 		source, n := fromValue, m.to-m.from-gramBytes
 		switch at := m.from + m.shift; {
 		case !m.inDictionary:
-			n = m.to - m.from - minValueCopy
+			n = m.to - m.from - valueCopyBase
 			dst = binary.AppendUvarint(appendRest(dst, n), uint64(-m.shift))
 		case uint(at-near) < 1<<8:
 			source, dst = fromNear, append(appendRest(dst, n), byte(at-near))
@@ -134,12 +131,16 @@ func (c *content) decode(dst, block []byte) {
 		token := int(block[i])
 		n := token >> 5
 		if i++; n == lengthEscape {
-			n, i = uvarint(block, i)
-			n += lengthEscape
+			n, i = decodeLongLiteral(dst[done:], block, i)
+		} else {
+			copyAhead(dst[done:], block[i:], n)
+			i += n
 		}
-		copyAhead(dst[done:], block[i:], n)
-		if done, i = done+n, i+n; done == len(dst) {
+		if done += n; done == len(dst) {
 			return
+		}
+		if token&31 == 0 {
+			continue
 		}
 		if n = token >> 2 & 7; n == lengthEscape {
 			n, i = uvarint(block, i)
@@ -148,13 +149,8 @@ func (c *content) decode(dst, block []byte) {
 		at := int(block[i])
 		switch token & 3 {
 		case fromValue:
-			if at == 0 {
-				n += minHexDigits / 2
-				done, i = done+hex.Encode(dst[done:], block[i+1:i+1+n]), i+1+n
-				continue
-			}
 			at, i = uvarint(block, i)
-			for from, end := done-at, done+n+minValueCopy; done < end; { // a copy can overlap its source
+			for from, end := done-at, done+n+valueCopyBase; done < end; { // a copy can overlap its source
 				n = min(end-done, done-from)
 				copyAhead(dst[done:], dst[from:], n)
 				done += n

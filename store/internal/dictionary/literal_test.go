@@ -26,6 +26,25 @@ func TestHexadecimalDigitsTakeHalfAByte(t *testing.T) {
 	}
 }
 
+func TestLiteralsTakeTheBitsOfTheirAlphabet(t *testing.T) {
+	r, buf := rand.New(rand.NewPCG(5, 6)), new(Buffer)
+	c := new(content).with([]byte("nothing that the values have"))
+	for alphabet, symbols := range alphabets {
+		require.Len(t, slices.Compact(slices.Sorted(slices.Values([]byte(symbols)))), 1<<symbolBits(alphabet))
+		for n := 1; n < 300; n++ {
+			text := make([]byte, n)
+			for i := range text {
+				text[i] = symbols[r.IntN(len(symbols))]
+			}
+			if n >= lengthEscape {
+				require.LessOrEqual(t, len(appendLiteral(nil, text)), 4+(n*symbolBits(alphabet)+7)/8, "%s", text)
+			}
+			requireRoundTrip(t, c, c, buf, text)
+			requireRoundTrip(t, c, c, buf, slices.Concat(text, c.text, text[:n/2], []byte{0}))
+		}
+	}
+}
+
 // FuzzAlways round-trips any bytes through a dictionary that has other bytes, as the tests that compress every value do.
 func FuzzAlways(f *testing.F) {
 	f.Add([]byte("first_name\x0b\x85Alice\x06"), []byte("\x8afirst_name\x0b00112233445566778899"))
