@@ -101,8 +101,9 @@ func TestArrivalsGoToTheShardOfTheirKey(t *testing.T) {
 }
 
 func TestPackageRecords(t *testing.T) {
-	require.Equal(t, []string{`{"Package":"a","Tag":"x::y, <z>"}`, `{"Package":"\"b\""}`},
-		packageRecords("Package: a\nTag: x::y,\n <z>\n\nPackage: \"b\"\n\n"))
+	records := packageRecords("Package: a\nTag: x::y,\n <z>\n\nPackage: \"b\"\n\n")
+	require.Equal(t, []record{{"Package", "a", "Tag", "x::y, <z>"}, {"Package", `"b"`}}, records)
+	require.Equal(t, `{"Package":"a","Tag":"x::y, <z>"} {"Package":"\"b\""}`, records[0].json()+" "+records[1].json())
 }
 
 func TestTheManualHasASectionForEachSuite(t *testing.T) {

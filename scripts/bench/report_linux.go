@@ -25,6 +25,7 @@ type result struct {
 	series     []series
 	isRate     bool // higher is better
 	heldOut    bool
+	firstPeer  int // if above 1, the ratio ignores the series between the first and this one
 }
 
 // add records the figure of a round.
@@ -57,7 +58,7 @@ func (r result) lead(a, b float64) float64 {
 // in the host's speed.
 func (r result) ratio() float64 {
 	least := math.Inf(1)
-	for _, peer := range r.series[1:] {
+	for _, peer := range r.series[max(r.firstPeer, 1):] {
 		leads := make([]float64, len(peer.values))
 		for i, ours := range r.series[0].values {
 			leads[i] = r.lead(ours, peer.values[i])
