@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -49,6 +50,13 @@ func writePages(n *proc.Node) {
 	}
 }
 
+// runTool runs a subcommand of sextant cluster, which must succeed.
+func runTool(t *testing.T, patience time.Duration, args ...string) {
+	p := proc.Prepare(t, append([]string{proc.Binary(), "cluster"}, args...)...)
+	p.Start()
+	require.Zero(t, p.Code(patience), args[0])
+}
+
 func TestCopiesOfCompressedDataAreNoLarger(t *testing.T) {
 	c := proc.NewCluster(t, "--value-compression", "yes", "--save", "", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0",
 		"--cluster-node-timeout", "60000")
@@ -57,11 +65,6 @@ func TestCopiesOfCompressedDataAreNoLarger(t *testing.T) {
 	first, second := nodes[0], nodes[1]
 	const patience = 10 * proc.Patience // the soak moves a gigabyte in each step
 	first.Patience, second.Patience = patience, patience
-	tool := func(args ...string) {
-		p := proc.Prepare(t, append([]string{proc.Binary(), "cluster"}, args...)...)
-		p.Start()
-		require.Zero(t, p.Code(patience), args[0])
-	}
 	writePages(first)
 	size := func(n *proc.Node) int { return n.Number("used_memory_dataset") + n.Number("mem_compression") }
 	original, digest := size(first), first.Must("DEBUG", "DIGEST")
@@ -78,13 +81,13 @@ func TestCopiesOfCompressedDataAreNoLarger(t *testing.T) {
 	check("restart", first)
 
 	backup := filepath.Join(t.TempDir(), "backup")
-	tool("backup", first.Addr(), backup)
+	runTool(t, patience, "backup", first.Addr(), backup)
 	first.Must("FLUSHALL", "SYNC")
 	first.AwaitInfo("compression_dictionaries", "0")
-	tool("restore", first.Addr(), backup, "--yes")
+	runTool(t, patience, "restore", first.Addr(), backup, "--yes")
 	check("restore", first)
 
-	tool("reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
+	runTool(t, patience, "reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
 	check("slot move", second)
 
 	replica := c.Join(c.NewNode().Start(), second)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -71,7 +72,11 @@ func TestMixedRecordsFitInEveryCopy(t *testing.T) {
 	second.Must("CONFIG", "SET", "maxmemory", first.Number("maxmemory")+moveBufferBytes)
 
 	writeAll(func(id int) [][]string {
-		return [][]string{{"HINCRBY", fmt.Sprint("{06S}hash:", id), "visits", "1"}, {"JSON.NUMINCRBY", fmt.Sprint("{06S}json:", id), "$.cart_items", "1"}}
+		return [][]string{
+			{"HINCRBY", fmt.Sprint("{06S}hash:", id), "visits", "1"},
+			{"HEXPIRE", fmt.Sprint("{06S}hash:", id), "86400", "FIELDS", "1", "visits"},
+			{"JSON.NUMINCRBY", fmt.Sprint("{06S}json:", id), "$.cart_items", "1"},
+		}
 	})
 	digest := first.Must("DEBUG", "DIGEST")
 	check := func(event string, n *proc.Node) {
@@ -86,9 +91,12 @@ func TestMixedRecordsFitInEveryCopy(t *testing.T) {
 	c.AwaitReady()
 	check("restart", first)
 
-	reshard := proc.Prepare(t, proc.Binary(), "cluster", "reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
-	reshard.Start()
-	require.Zero(t, reshard.Code(patience))
+	backup := filepath.Join(t.TempDir(), "backup")
+	runTool(t, patience, "backup", first.Addr(), backup)
+	runTool(t, patience, "restore", first.Addr(), backup, "--yes", "--flush", "--no-undo")
+	check("restore", first)
+
+	runTool(t, patience, "reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
 	check("slot move", second)
 
 	replica := c.Join(c.NewNode("--maxmemory", limit).Start(), second)

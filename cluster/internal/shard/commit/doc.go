@@ -16,5 +16,5 @@
 //
 // # Lock order
 //
-// The store's stripes, then repl.Engine.mu, then Tracker.mu, then the journal's mutex.
+// The store's stripes, then repl's primarySide.mu, then Tracker.mu, then the journal's mutex.
 package commit

@@ -6,7 +6,6 @@ import (
 
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 // slotOf returns the slot in which the shard had a key. After a failover, a replica can receive a key of a new group before it
@@ -22,7 +21,7 @@ func (s *shardContents) slotOf(key []byte) slot.Slot {
 func (c *Contents) addSize(at slot.Slot, rec *rdb.Record, nowMs int64) {
 	if rec.ExpireAt == 0 || rec.ExpireAt > nowMs {
 		c.SlotBytes[at] = max(c.SlotBytes[at], slotFootprint) + float64(Footprint(rec))
-		c.SlotSavings[at] += float64(c.compression.Saving((*value.Value)(&rec.Value)))
+		c.SlotSavings[at] += float64(Saving(&c.compression, rec))
 	}
 }
 

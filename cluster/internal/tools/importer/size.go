@@ -149,7 +149,7 @@ func (m *measurement) ratio(ctx context.Context, s *sourceShard) (float64, error
 					m.indexes.Add([]byte(key.Name), (*value.Value)(&rec.Value))
 				}
 				if m.compresses {
-					ours -= compression.Saving((*value.Value)(&rec.Value))
+					ours -= archive.Saving(&compression, rec)
 				}
 			}
 		})
