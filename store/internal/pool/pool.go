@@ -48,6 +48,8 @@ type Pool struct {
 	leases map[*Owner]*lease // guarded by mu; the newest, by the original's Owner
 	closed bool              // guarded by mu
 	active int               // guarded by mu; leases whose blocks have not all been freed yet, and one for all loans
+
+	decoded decodedCache
 }
 
 // lease keeps the blocks that one clone of a collection, and the clones of that clone, may still read. A retired block is on the newest
@@ -114,6 +116,7 @@ func (p *Pool) free(b *Block) {
 		p.tagged.Add(-b.Size())
 	}
 	if b.word&flagCompressed != 0 {
+		p.decoded.remove(b)
 		p.Codec.Release(b.Bytes())
 	}
 	b.kill(p.Poison)

@@ -31,11 +31,19 @@ func (nd *node) saved() int64 { return int64(nd.size() - len(nd.pack())) }
 func (l *List) UncompressedBytes() int64 { return l.Bytes() + l.saved }
 
 // readable returns nd or, if it is compressed, a temporary uncompressed copy. Reading never changes a list.
-func (nd *node) readable() *node {
+func (l *List) readable(nd *node) *node {
 	if nd.rawBytes == 0 {
 		return nd
 	}
-	return &node{mem: nd.decompress(nil), n: nd.n, plain: nd.plain}
+	return &node{mem: l.decoded(nd), n: nd.n, plain: nd.plain}
+}
+
+// decoded returns the content of a compressed node, which the caller must not change.
+func (l *List) decoded(nd *node) []byte {
+	if nd.codec != nil {
+		return l.owner.Decoded(nd.mem)
+	}
+	return nd.decompress(nil)
 }
 
 // decompress returns the content of a compressed node, in dst if that has the capacity.

@@ -16,7 +16,7 @@ func (l *List) Matches(s []byte, count int, back bool, fn func(i int) bool) {
 			nd = l.row.at(l.row.len() - 1 - k)
 			first = l.n - passed - int(nd.n)
 		}
-		if nd = nd.readable(); nd.plain {
+		if nd = l.readable(nd); nd.plain {
 			if bytes.Equal(nd.pack(), s) && !fn(first) {
 				return
 			}

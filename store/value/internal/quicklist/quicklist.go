@@ -311,7 +311,7 @@ func (l *List) seek(i int) (k, off int) {
 // At is element number i. REQUIRES: 0 <= i < Len.
 func (l *List) At(i int) listpack.Value {
 	k, off := l.seek(i)
-	return l.row.at(k).readable().value(off)
+	return l.readable(l.row.at(k)).value(off)
 }
 
 func (nd *node) value(off int) listpack.Value {
@@ -428,7 +428,7 @@ func (l *List) Remove(s []byte, max int, back bool) (removed int) {
 		k = l.row.len() - 1
 	}
 	for k >= 0 && k < l.row.len() && left() {
-		nd := l.row.at(k).readable()
+		nd := l.readable(l.row.at(k))
 		before := removed
 		size := int(nd.n)
 		pack := nd.pack()
@@ -486,7 +486,7 @@ func (l *List) Sole() (listpack.Pack, bool) {
 	if l.row.len() != 1 || l.row.at(0).plain {
 		return nil, false
 	}
-	return l.row.at(0).readable().pack(), true
+	return l.readable(l.row.at(0)).pack(), true
 }
 
 // Index is the number of the first element equal to s among the count from number i on or, with back, from number i to the
@@ -497,7 +497,7 @@ func (l *List) Index(i, count int, s []byte, back bool) int {
 	if back {
 		least := max(i-count+1, 0)
 		for ; ; off = int(l.row.at(k).n) - 1 {
-			if at := l.row.at(k).readable().index(off, s, true); at >= 0 {
+			if at := l.readable(l.row.at(k)).index(off, s, true); at >= 0 {
 				if first+at < least {
 					return -1
 				}
@@ -512,7 +512,7 @@ func (l *List) Index(i, count int, s []byte, back bool) int {
 	end := min(l.n, i+count)
 	for first < end {
 		nd := l.row.at(k)
-		if at := nd.readable().index(off, s, false); at >= 0 {
+		if at := l.readable(nd).index(off, s, false); at >= 0 {
 			if first+at >= end {
 				return -1
 			}
@@ -565,7 +565,7 @@ type Iter struct {
 // From returns an Iter that stands at element number i. REQUIRES: 0 <= i < Len.
 func (l *List) From(i int, back bool) Iter {
 	k, off := l.seek(i)
-	it := Iter{l: l, k: k, nd: l.row.at(k).readable(), back: back}
+	it := Iter{l: l, k: k, nd: l.readable(l.row.at(k)), back: back}
 	if !it.nd.plain {
 		it.at = it.nd.pack().Seek(off)
 	}
@@ -594,7 +594,7 @@ func (it *Iter) Step() bool {
 		if it.k--; it.k < 0 {
 			return false
 		}
-		if it.nd = it.l.row.at(it.k).readable(); !it.nd.plain {
+		if it.nd = it.l.readable(it.l.row.at(it.k)); !it.nd.plain {
 			it.at = it.nd.pack().Prev(it.nd.pack().End())
 		}
 		return true
@@ -628,7 +628,7 @@ func (it *Iter) enter(k int) bool {
 	if it.k = k; k >= it.l.row.len() {
 		return false
 	}
-	if it.nd = it.l.row.at(k).readable(); !it.nd.plain {
+	if it.nd = it.l.readable(it.l.row.at(k)); !it.nd.plain {
 		it.at = it.nd.pack().First()
 	}
 	return true

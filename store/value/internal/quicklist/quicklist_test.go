@@ -56,13 +56,13 @@ func check(t *testing.T, l *List, want []string) {
 		require.Positive(t, nd.n)
 		checkCompression(t, l, k)
 		if !nd.plain {
-			count, err := listpack.Check(nd.readable().pack())
+			count, err := listpack.Check(l.readable(nd).pack())
 			require.NoError(t, err)
 			require.EqualValues(t, nd.n, count)
 		}
 		n += int(nd.n)
 		size += pool.Of(nd.mem).Size()
-		saved += int64(len(nd.readable().pack()) - len(nd.pack()))
+		saved += int64(len(l.readable(nd).pack()) - len(nd.pack()))
 	}
 	require.Equal(t, l.n, n)
 	require.Equal(t, size, l.owner.Bytes(), "memory count")

@@ -17,13 +17,20 @@ func (s *Stream) readable(nd *node) *node {
 	if !nd.compressed() {
 		return nd
 	}
-	return s.plainCopy(nd, nil)
+	return nd.plainCopy(s.owner.Decoded(nd.pack))
 }
 
-// plainCopy decompresses nd, into dst if that has the capacity.
-func (s *Stream) plainCopy(nd *node, dst []byte) *node {
+// load sets it.nd from it.place. Unlike readable, it does not allocate.
+func (it *Iter) load() {
+	if it.nd = *it.s.nodes.at(it.place); it.nd.compressed() {
+		it.nd.pack, it.nd.rawBytes = it.s.owner.Decoded(it.nd.pack), 0
+	}
+}
+
+// plainCopy returns a copy of the compressed nd whose listpack is text.
+func (nd *node) plainCopy(text []byte) *node {
 	c := *nd
-	c.pack, c.rawBytes = s.owner.Codec().Decode(dst, nd.pack), 0
+	c.pack, c.rawBytes = text, 0
 	return &c
 }
 
@@ -37,7 +44,7 @@ func (s *Stream) expanded(at place) *node {
 
 func (s *Stream) expand(at place) *node {
 	old := s.nodes.at(at)
-	nd := s.plainCopy(old, s.owner.Make(int(old.rawBytes)))
+	nd := old.plainCopy(s.owner.Codec().Decode(s.owner.Make(int(old.rawBytes)), old.pack))
 	s.owner.Free(pool.Of(old.pack))
 	s.nodes.set(s.gen, at, nd, s.onHeap())
 	if s.tried--; at != (place{}) {

@@ -301,7 +301,7 @@ type Iter struct {
 
 	s      *Stream
 	place  place // of nd in the index
-	nd     *node // nil: the next one begins at place
+	nd     node  // a plain copy; if its pack is nil, the next one begins at place
 	at     int   // in nd: where the next entry begins or, backwards, ends
 	from   int   // where the entry begins
 	name   int   // position of the next field's name, and of its value
@@ -336,8 +336,10 @@ func (s *Stream) Range(lo, hi ID, back bool) (it Iter) {
 // find is the first Next of a forward range of one id. It searches the node backwards if the id is near its end.
 func (it *Iter) find() bool {
 	if it.s.nodes.ok(it.place) {
-		nd := it.s.nodes.at(it.place)
-		it.back = !nd.compressed() && nd.nearEnd(it.lo)
+		it.load()
+		if it.at, it.back = it.nd.start(), it.nd.nearEnd(it.lo); it.back {
+			it.at = it.nd.pack.End()
+		}
 	}
 	return it.Next()
 }
@@ -357,11 +359,11 @@ func (nd *node) nearEnd(id ID) bool {
 // Next goes to the next entry, at first to the first, and reports whether there is one.
 func (it *Iter) Next() bool {
 	for {
-		if it.nd == nil {
+		if it.nd.pack == nil {
 			if !it.s.nodes.ok(it.place) {
 				return false
 			}
-			it.nd = it.s.readable(it.s.nodes.at(it.place))
+			it.load()
 			it.at = it.nd.start()
 			if it.back {
 				it.at = it.nd.pack.End()
@@ -370,14 +372,14 @@ func (it *Iter) Next() bool {
 		var e entry
 		if it.back {
 			if it.from = it.nd.before(it.at); it.from < 0 {
-				it.place, it.nd = it.s.nodes.prev(it.place), nil
+				it.place, it.nd.pack = it.s.nodes.prev(it.place), nil
 				continue
 			}
 			e = it.nd.read(it.from)
 			it.at = it.from
 		} else {
 			if it.from = it.at; it.from == it.nd.pack.End() {
-				it.place, it.nd = it.s.nodes.next(it.place), nil
+				it.place, it.nd.pack = it.s.nodes.next(it.place), nil
 				continue
 			}
 			e = it.nd.read(it.from)
@@ -385,14 +387,14 @@ func (it *Iter) Next() bool {
 		}
 		switch c := e.id.Compare(it.lo); {
 		case c < 0 && it.back:
-			it.place.page, it.nd = -1, nil
+			it.place.page, it.nd.pack = -1, nil
 			return false
 		case c < 0:
 			continue
 		}
 		switch c := e.id.Compare(it.hi); {
 		case c > 0 && !it.back:
-			it.place.page, it.nd = -1, nil
+			it.place.page, it.nd.pack = -1, nil
 			return false
 		case c > 0:
 			continue
