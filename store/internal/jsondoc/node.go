@@ -3,7 +3,7 @@
 //
 // A value is a tag byte followed by its content. A string or container of up to maxInline bytes holds its content inline, and
 // an edit copies it. A larger one is a handle to a directory of chunks in the blocks of its Doc, and an edit copies one chunk.
-// A document without large values is therefore one byte string. This layout is never persisted.
+// A document without large values is therefore one byte string, and so is a result of Doc.Flatten. This layout is never persisted.
 package jsondoc
 
 import (

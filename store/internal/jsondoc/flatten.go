@@ -1,0 +1,39 @@
+package jsondoc
+
+import "encoding/binary"
+
+// maxFlatBytes bounds the memory of a document that is flattened, because a read of a compressed payload decodes all of it. It must
+// fit the 16-bit length of an inline container.
+const maxFlatBytes = 16 << 10
+
+// Flattens reports whether the document is small enough to try Flatten.
+func (d *Doc) Flattens() bool { return d.MemBytes() <= maxFlatBytes }
+
+// Flatten returns the document as an argument for the function Packed, in dst if that has the capacity. Its inline values may exceed
+// maxInline; an edit moves those on its path back to chunks. Flatten reports false if a large container has more than chunkEntries
+// entries, because a lookup in it would become slower. REQUIRES: d.Flattens().
+func (d *Doc) Flatten(dst []byte) (payload []byte, ok bool) { return appendFlat(dst[:0], d.Root()) }
+
+func appendFlat(dst []byte, v Node) (_ []byte, ok bool) {
+	switch {
+	case v.selfContained():
+		return append(dst, v.b...), true
+	case v.Kind() == String:
+		return appendInlineText(dst, v.Text()), true
+	case v.isLarge() && v.Len() > chunkEntries:
+		return dst, false
+	}
+	start := len(dst)
+	dst = appendEmpty(dst, v.Kind())
+	for it := v.Entries(0); it.Next(); {
+		if it.object {
+			dst = appendInlineText(dst, it.Name)
+		}
+		if dst, ok = appendFlat(dst, it.Value); !ok {
+			return dst, false
+		}
+	}
+	binary.LittleEndian.PutUint16(dst[start+1:], uint16(len(dst)-start-headerBytes))
+	binary.LittleEndian.PutUint16(dst[start+3:], uint16(v.Len()))
+	return dst, true
+}
