@@ -28,5 +28,6 @@ func TestReadsOfACompressedNodeDecodeItOnce(t *testing.T) {
 		got, it := l.At(middle).Str, l.From(middle, false)
 		require.Equal(t, want, string(got))
 		require.Same(t, &got[0], &it.Here().Str[0])
+		require.Zero(t, testing.AllocsPerRun(10, func() { it = l.From(middle, false) }))
 	}
 }

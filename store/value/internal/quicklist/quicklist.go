@@ -555,52 +555,59 @@ func (l *List) EachNode(fn func(b []byte, plain bool)) {
 
 // Iter walks the elements, either way. It is valid until the List changes.
 type Iter struct {
-	l    *List
-	k    int
-	nd   *node // node k, readable
-	at   int   // in the listpack
-	back bool
+	l     *List
+	k     int
+	pack  listpack.Pack // the uncompressed content of node k
+	at    int           // in the listpack
+	back  bool
+	plain bool // of node k
 }
 
 // From returns an Iter that stands at element number i. REQUIRES: 0 <= i < Len.
-func (l *List) From(i int, back bool) Iter {
+func (l *List) From(i int, back bool) (it Iter) {
 	k, off := l.seek(i)
-	it := Iter{l: l, k: k, nd: l.readable(l.row.at(k)), back: back}
-	if !it.nd.plain {
-		it.at = it.nd.pack().Seek(off)
+	it.l, it.k, it.back = l, k, back
+	if it.load(); !it.plain {
+		it.at = it.pack.Seek(off)
 	}
 	return it
 }
 
+// load sets pack and plain from node k. Unlike readable, it does not allocate.
+func (it *Iter) load() {
+	nd := it.l.row.at(it.k)
+	if it.pack, it.plain = nd.pack(), nd.plain; nd.rawBytes != 0 {
+		it.pack = it.l.decoded(nd)
+	}
+}
+
 // Here is the element that the Iter stands at.
 func (it *Iter) Here() listpack.Value {
-	nd := it.nd
-	if nd.plain {
-		return listpack.Value{Str: nd.pack()}
+	if it.plain {
+		return listpack.Value{Str: it.pack}
 	}
-	return nd.pack().Get(it.at)
+	return it.pack.Get(it.at)
 }
 
 // Step goes to the next element. It reports false, and the Iter is of no more use, when there is
 // none.
 func (it *Iter) Step() bool {
-	nd := it.nd
 	if it.back {
-		if !nd.plain {
-			if it.at = nd.pack().Prev(it.at); it.at >= 0 {
+		if !it.plain {
+			if it.at = it.pack.Prev(it.at); it.at >= 0 {
 				return true
 			}
 		}
 		if it.k--; it.k < 0 {
 			return false
 		}
-		if it.nd = it.l.readable(it.l.row.at(it.k)); !it.nd.plain {
-			it.at = it.nd.pack().Prev(it.nd.pack().End())
+		if it.load(); !it.plain {
+			it.at = it.pack.Prev(it.pack.End())
 		}
 		return true
 	}
-	if !nd.plain {
-		if it.at = nd.pack().Next(it.at); it.at != nd.pack().End() {
+	if !it.plain {
+		if it.at = it.pack.Next(it.at); it.at != it.pack.End() {
 			return true
 		}
 	}
@@ -611,13 +618,12 @@ func (it *Iter) Step() bool {
 // one kept as a number and the end of the node. It returns how many they are and whether the Iter stands at another element,
 // the next; else it is of no more use. REQUIRES: the Iter goes forwards.
 func (it *Iter) Strings(dst [][]byte) (n int, more bool) {
-	nd := it.nd
-	if nd.plain {
-		dst[0] = nd.pack()
+	if it.plain {
+		dst[0] = it.pack
 		return 1, it.Step()
 	}
-	n, it.at = nd.pack().Strings(it.at, dst)
-	if it.at != nd.pack().End() {
+	n, it.at = it.pack.Strings(it.at, dst)
+	if it.at != it.pack.End() {
 		return n, true
 	}
 	return n, it.enter(it.k + 1)
@@ -628,8 +634,8 @@ func (it *Iter) enter(k int) bool {
 	if it.k = k; k >= it.l.row.len() {
 		return false
 	}
-	if it.nd = it.l.readable(it.l.row.at(k)); !it.nd.plain {
-		it.at = it.nd.pack().First()
+	if it.load(); !it.plain {
+		it.at = it.pack.First()
 	}
 	return true
 }
