@@ -6,8 +6,8 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// A collection is compressed in one of three ways. A payload is compressed like a string. A small hash table is first flattened to
-// a payload. A list or stream keeps its Object, and compresses its nodes. backlog.go decides when.
+// A collection is compressed in one of three ways. A payload is compressed like a string. A small hash table or JSON tree is first
+// flattened to a payload. A list or stream keeps its Object, and compresses its nodes. backlog.go decides when.
 
 // flattenedBytes is about how much more a small table takes than its flattened payload.
 const flattenedBytes = 300
@@ -54,7 +54,7 @@ func (st *stripe) plainBytes(b block) (n int, ok bool) {
 }
 
 // wholeText returns the bytes that compression replaces in v, and their encoding. It returns nil if v is not compressed as a whole.
-// It flattens a table into scratch.
+// It flattens an Object into scratch.
 func wholeText(scratch *[]byte, v *value.Value) (value.Encoding, []byte) {
 	switch {
 	case v.Type == value.String && accessedInParts(v.Payload):

@@ -10,8 +10,11 @@ func Compressible(t Type, enc Encoding) bool {
 	return t.descriptor().compressible && enc != Int && enc != Intset
 }
 
-// Flattens reports whether o is a hash or set that is small enough to try Flatten.
+// Flattens reports whether o is a hash, set or JSON document that is small enough to try Flatten.
 func Flattens(o Object) bool {
+	if j, ok := o.(*LargeJSON); ok {
+		return j.Doc.Flattens()
+	}
 	t, ok := o.(*table)
 	return ok && t.n <= flatEntries && t.MemBytes() <= 4*packedTableBytes
 }
@@ -19,6 +22,10 @@ func Flattens(o Object) bool {
 // Flatten returns the content of o as a payload, in dst if that has the capacity. It reports false if the payload is too large.
 // REQUIRES: Flattens(o).
 func Flatten(dst []byte, o Object) (enc Encoding, payload []byte, ok bool) {
+	if j, isJSON := o.(*LargeJSON); isJSON {
+		payload, ok = j.Doc.Flatten(dst)
+		return j.Encoding(), payload, ok
+	}
 	t := o.(*table)
 	e := HashEdit{HashView: HashView{p: listpack.New(dst[:0])}}
 	if t.firstTime() != 0 {
