@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -150,4 +151,27 @@ func TestNewSharedSettingsWaitForTheUpgrade(t *testing.T) {
 	c.Await("the new settings are shared", func() bool {
 		return s.do("CONFIG SET value-compression yes maxmemory-policy allkeys-adaptive") == "OK"
 	})
+}
+
+// The values that wait for compression are in other stripes than the large writes, and housekeeping is too slow to make room.
+func TestWaitingValuesAreCompressedBeforeEviction(t *testing.T) {
+	t.Parallel()
+	const hashes, largeValues = 3000, 12
+	noise := make([]byte, 1<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	for _, policy := range []string{"noeviction", "allkeys-lru"} {
+		n := proc.NewNode(t, "--value-compression", "yes", "--maxmemory-policy", policy, "--hz", "1").Start()
+		n.Must("CONFIG", "SET", "maxmemory", n.Number("used_memory")+20<<20)
+		var writes [][]string
+		for id := range hashes {
+			writes = append(writes, []string{"HSET", fmt.Sprint(id), "text", strings.Repeat(proc.Document(id), 8)})
+		}
+		for i := range largeValues {
+			writes = append(writes, []string{"SET", fmt.Sprint("large", i), string(noise)})
+		}
+		for _, reply := range n.Send(writes...) {
+			require.NoError(t, reply.Err())
+		}
+		require.Equal(t, fmt.Sprint(hashes+largeValues), n.Must("DBSIZE"))
+	}
 }

@@ -88,6 +88,24 @@ func (e *Evictor) reclaim() (freed, locked bool) {
 	return false, locked
 }
 
+// compress compresses one step of the values that commands have left plain, and reports whether it did.
+func (e *Evictor) compress() bool {
+	s := e.in.Store
+	for stripe := range s.Stripes() {
+		if !s.CompressIdleDue(stripe) {
+			continue
+		}
+		if txn := e.host.LockStripe(stripe); txn != nil {
+			_, urgent := txn.CompressIdle(stripe, compressStep)
+			txn.End()
+			if urgent || !s.CompressIdleDue(stripe) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // MakeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
 // on.
 func (e *Evictor) MakeRoom() Room {
@@ -148,6 +166,12 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 			return Fits
 		}
 		return Held
+	}
+	// Values that wait for compression give up their memory before any key is evicted or any write is refused.
+	for e.in.Store.Compresses() && e.in.Limits.Used() > limit && e.compress() {
+		if e.backlog = outOfTime(); e.backlog {
+			return Fits
+		}
 	}
 	for tries, evicted := 0, 0; e.in.Limits.Used() > limit; {
 		if !e.in.Limits.Evicts() {
