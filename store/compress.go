@@ -73,7 +73,7 @@ func accessedInParts(text []byte) bool {
 }
 
 // storeString stores a string as SetString does with compression on. It compresses the string at once, which is cheaper than the
-// backlog, unless the key is in frequent use. It reports false if the string must be stored as it is.
+// backlog, unless it replaces a plain one, as for a key in frequent use. If stored is false, the caller must store the string as it is.
 func (t *Txn) storeString(key []byte, enc value.Encoding, text []byte, at int64) (existed, stored bool) {
 	codec := t.s.codec
 	if !codec.Accepts(len(text)) || accessedInParts(text) {

@@ -14,7 +14,7 @@ func TestJSONTreeIsCompressedWhenCreatedOrIdle(t *testing.T) {
 	r := newRecords(t, 0)
 	for version, compressedAtOnce := range []bool{true, false} {
 		var b value.JSONBuilder
-		doc, err := b.Parse(fmt.Appendf(nil, `{"version":%d,"text":%q}`, version, strings.Repeat("a long text ", 500)), value.JSONFloat64)
+		doc, err := b.Parse(fmt.Appendf(nil, `{"version":%d,"text":%q}`, version, strings.Repeat("a long text ", 300)), value.JSONFloat64)
 		require.NoError(t, err)
 		hash, v := doc.Hash(), value.JSONValue(b.Document())
 		require.NotNil(t, v.Object)

@@ -2,17 +2,20 @@ package jsondoc
 
 import "encoding/binary"
 
-// maxFlatBytes bounds the memory of a document that is flattened, because a read of a compressed payload decodes all of it. It must
-// fit the 16-bit length of an inline container.
-const maxFlatBytes = 16 << 10
+// maxFlatBytes bounds a result of Flatten, because a read of a compressed payload decodes all of it, and an edit may encode all of it.
+// The bound is on the result and not on the tree, whose size depends on its edits, so that a copy is flattened like the original.
+const maxFlatBytes = 4 << 10
 
 // Flattens reports whether the document is small enough to try Flatten.
-func (d *Doc) Flattens() bool { return d.MemBytes() <= maxFlatBytes }
+func (d *Doc) Flattens() bool { return d.MemBytes() <= 4*maxFlatBytes }
 
-// Flatten returns the document as an argument for the function Packed, in dst if that has the capacity. Its inline values may exceed
-// maxInline; an edit moves those on its path back to chunks. Flatten reports false if a large container has more than chunkEntries
-// entries, because a lookup in it would become slower. REQUIRES: d.Flattens().
-func (d *Doc) Flatten(dst []byte) (payload []byte, ok bool) { return appendFlat(dst[:0], d.Root()) }
+// Flatten returns the document as a payload, in dst if that has the capacity. Its inline values may exceed maxInline; an edit moves
+// those on its path back to chunks. Flatten reports false if the payload is too large, or if a large container has more than
+// chunkEntries entries, because a lookup in it would become slower. REQUIRES: d.Flattens().
+func (d *Doc) Flatten(dst []byte) (payload []byte, ok bool) {
+	payload, ok = appendFlat(dst[:0], d.Root())
+	return payload, ok && len(payload) <= maxFlatBytes
+}
 
 func appendFlat(dst []byte, v Node) (_ []byte, ok bool) {
 	switch {
@@ -29,7 +32,7 @@ func appendFlat(dst []byte, v Node) (_ []byte, ok bool) {
 		if it.object {
 			dst = appendInlineText(dst, it.Name)
 		}
-		if dst, ok = appendFlat(dst, it.Value); !ok {
+		if dst, ok = appendFlat(dst, it.Value); !ok || len(dst) > maxFlatBytes {
 			return dst, false
 		}
 	}

@@ -18,7 +18,7 @@ func TestFlattenedDocumentsMatchModel(t *testing.T) {
 			if payload, ok := e.Doc.Flatten(nil); ok && r.IntN(2) == 0 {
 				flat, tree := Packed(payload), e.Doc.Root()
 				require.True(t, flat.Equal(tree) && flat.Hash() == tree.Hash() && textOf(flat) == textOf(tree), "seed %d", seed)
-				if e.Doc.Load(payload); len(payload) > chunkBytes {
+				if e.Doc.Load(payload); len(payload) > maxInline {
 					oversized++
 				}
 			}
@@ -32,7 +32,7 @@ func TestFlattenedDocumentsMatchModel(t *testing.T) {
 }
 
 func TestEditMovesAFlattenedDocumentBackToChunks(t *testing.T) {
-	payload, ok := mustParse(t, `[1,"`+strings.Repeat("a", 3*maxInline)+`"]`).Flatten(nil)
+	payload, ok := mustParse(t, `[1,"`+strings.Repeat("a", maxInline+1)+`"]`).Flatten(nil)
 	require.True(t, ok)
 	e := Editor{Doc: new(Doc)}
 	e.Doc.Load(payload)
@@ -41,9 +41,10 @@ func TestEditMovesAFlattenedDocumentBackToChunks(t *testing.T) {
 }
 
 func TestFlattenRefusesWhatWouldSlowDownReads(t *testing.T) {
-	require.False(t, mustParse(t, `"`+strings.Repeat("a", maxFlatBytes)+`"`).Flattens())
-	long := mustParse(t, `{"a":[`+strings.Repeat("1,", 2*maxInline)+`1]}`)
-	require.True(t, long.Flattens())
-	_, ok := long.Flatten(nil)
-	require.False(t, ok)
+	for _, text := range []string{`"` + strings.Repeat("a", maxFlatBytes) + `"`, `{"a":[` + strings.Repeat("true,", maxInline) + `1]}`} {
+		doc := mustParse(t, text)
+		require.True(t, doc.Flattens())
+		_, ok := doc.Flatten(nil)
+		require.False(t, ok)
+	}
 }

@@ -30,7 +30,7 @@ func (nd *node) saved() int64 { return int64(nd.size() - len(nd.pack())) }
 // UncompressedBytes is what Bytes would be without compression.
 func (l *List) UncompressedBytes() int64 { return l.Bytes() + l.saved }
 
-// readable returns nd or, if it is compressed, a temporary uncompressed copy. Reading never changes a list.
+// readable returns nd or, if it is compressed, an uncompressed copy whose bytes must not be changed. Reading never changes a list.
 func (l *List) readable(nd *node) *node {
 	if nd.rawBytes == 0 {
 		return nd

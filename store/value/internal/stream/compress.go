@@ -12,7 +12,7 @@ const incompressible = -1
 
 func (nd *node) compressed() bool { return nd.rawBytes > 0 }
 
-// readable returns nd or, if it is compressed, a temporary plain copy. Reading never changes a stream.
+// readable returns nd or, if it is compressed, a plain copy whose bytes must not be changed. Reading never changes a stream.
 func (s *Stream) readable(nd *node) *node {
 	if !nd.compressed() {
 		return nd
