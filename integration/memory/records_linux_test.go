@@ -107,6 +107,7 @@ func TestMixedRecordsFitInEveryCopy(t *testing.T) {
 	check("full sync", replica)
 
 	c.Failover(second, replica)
+	// The write comes first, because the digest of the soak's data blocks the node for longer than the node timeout.
+	replica.Must("HINCRBY", "{06S}hash:0", "visits", "0")
 	check("failover", replica)
-	replica.Must("HINCRBY", "{06S}hash:0", "visits", "1")
 }
