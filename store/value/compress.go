@@ -33,7 +33,8 @@ func Flatten(dst []byte, o Object) (enc Encoding, payload []byte, ok bool) {
 			e.insert(field, val, at)
 			return true
 		})
-		return PackedTableEx, e.p, len(e.p) <= packedTableBytes
+		const timeBytes = 10 // the times do not count, so that a hash still flattens after it has got them
+		return PackedTableEx, e.p, len(e.p) <= packedTableBytes+t.n*timeBytes
 	}
 	t.each(func(key, val []byte) bool {
 		if e.p = e.p.Append(key); t.hasValues() {
