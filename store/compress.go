@@ -83,7 +83,7 @@ func (t *Txn) storeString(key []byte, enc value.Encoding, text []byte, at int64)
 		if e, ok := t.Lookup(key, NoTouch|NoStats); ok && e.Type() == value.String {
 			if _, ok := e.st.plainBytes(e.b); ok && entryFlags(e.b)&flagCompressed == 0 {
 				var p place
-				t.putBytes(&p, key, value.String, enc, text, at)
+				t.putBytes(&p, key, value.String, enc, 0, text, at)
 				t.noteWrite(&p)
 				t.changed(&p, key)
 				return true, true
@@ -91,16 +91,7 @@ func (t *Txn) storeString(key []byte, enc value.Encoding, text []byte, at int64)
 			t.noteRead(&t.found)
 		}
 	}
-	data := codec.Compress(&t.compressed, key, text)
-	return data != nil && t.setCompressed(key, value.String, enc, data, at), data != nil
-}
-
-// setCompressed stores a compressed payload.
-func (t *Txn) setCompressed(key []byte, typ value.Type, enc value.Encoding, data []byte, at int64) bool {
-	var p place
-	existed := t.putPayload(&p, key, &shape{typ: typ, enc: enc, flags: flagCompressed, expire: at}, data)
-	t.changed(&p, key)
-	return existed
+	return t.storeCompressed(key, &value.Value{Type: value.String, Encoding: enc, Payload: text}, at)
 }
 
 // decompress returns the payload of a compressed entry, valid until the next Begin. It leaves a full buffer to the garbage collector,

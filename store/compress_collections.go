@@ -69,14 +69,17 @@ func wholeText(scratch *[]byte, v *value.Value) (value.Encoding, []byte) {
 	return 0, nil
 }
 
-// storeCompressed stores the collection v under key, and reports false instead if v does not compress as a whole.
+// storeCompressed stores v under key, and reports false instead if v does not compress as a whole.
 func (t *Txn) storeCompressed(key []byte, v *value.Value, at int64) (existed, stored bool) {
 	enc, text := wholeText(&t.flattened, v)
 	data := t.s.codec.Compress(&t.compressed, key, text)
 	if data == nil {
 		return false, false
 	}
-	return t.setCompressed(key, v.Type, enc, withFieldExpiry(data, enc, text), at), true
+	var p place
+	existed = t.putBytes(&p, key, v.Type, enc, flagCompressed, withFieldExpiry(data, enc, text), at)
+	t.changed(&p, key)
+	return existed, true
 }
 
 // compressWhole compresses the plain value at p as a whole, if it can. It returns the work done in bytes.

@@ -115,7 +115,7 @@ func (t *Txn) dropFields(p *place, key []byte) int {
 		enc, payload, _ := e.Result()
 		db := t.db
 		t.SelectDB(n.DB)
-		t.putBytes(p, n.Key, value.Hash, enc, payload, KeepTTL)
+		t.putBytes(p, n.Key, value.Hash, enc, 0, payload, KeepTTL)
 		t.noteWrite(p)
 		t.SelectDB(db)
 		t.dropping = false

@@ -144,28 +144,24 @@ func (t *Txn) discardUnseen(p *place) {
 	p.b = nil
 }
 
-// putBytes stores a payload, inline or beside the entry.
-func (t *Txn) putBytes(p *place, key []byte, typ value.Type, enc value.Encoding, val []byte, at int64) bool {
-	return t.putPayload(p, key, &shape{typ: typ, enc: enc, expire: at}, val)
-}
-
-// putPayload is putBytes for a shape that may have flagCompressed. It completes the shape.
-func (t *Txn) putPayload(p *place, key []byte, sh *shape, val []byte) bool {
-	if sh.inline = len(val); len(val) <= inlineMax {
-		payload, existed := t.put(p, key, sh)
+// putBytes stores a payload, inline or beside the entry. flag is flagCompressed or 0.
+func (t *Txn) putBytes(p *place, key []byte, typ value.Type, enc value.Encoding, flag uint8, val []byte, at int64) bool {
+	sh := shape{typ: typ, enc: enc, flags: flag, expire: at, inline: len(val)}
+	if len(val) <= inlineMax {
+		payload, existed := t.put(p, key, &sh)
 		copy(payload, val)
-		if sh.enc.HasFieldTimes() {
+		if enc.HasFieldTimes() {
 			t.s.noteFields(p)
 		}
 		return existed
 	}
-	sh.flags, sh.inline = sh.flags|flagOutline, 16
-	payload, existed := t.put(p, key, sh)
+	sh.flags, sh.inline = flag|flagOutline, 16
+	payload, existed := t.put(p, key, &sh)
 	r := p.st.values.alloc(len(val))
 	copy(p.st.values.bytes(r), val)
 	binary.LittleEndian.PutUint64(payload, r)
 	binary.LittleEndian.PutUint64(payload[8:], uint64(len(val)))
-	if sh.enc.HasFieldTimes() {
+	if enc.HasFieldTimes() {
 		t.s.noteFields(p)
 	}
 	return existed
@@ -218,7 +214,7 @@ func (t *Txn) SetPayload(key []byte, typ value.Type, enc value.Encoding, payload
 		}
 	}
 	var p place
-	existed := t.putBytes(&p, key, typ, enc, payload, at)
+	existed := t.putBytes(&p, key, typ, enc, 0, payload, at)
 	if !short && typ != value.String {
 		t.noteWrite(&p)
 	}
@@ -388,7 +384,7 @@ func (t *Txn) editString(key []byte, n int) (text []byte, old int) {
 		t.changing(&p)
 		old = Entry{p.b, t, p.st}.StrLen()
 	} else {
-		t.putBytes(&p, key, value.String, value.Raw, nil, NoExpire)
+		t.putBytes(&p, key, value.String, value.Raw, 0, nil, NoExpire)
 	}
 	text = t.stretch(&p, max(n, old))
 	t.changed(&p, key)
@@ -574,8 +570,8 @@ func (t *Txn) Copy(src, dst []byte, dstDB int) bool {
 	if o := (Entry{b, t, st}).Object(); o != nil {
 		t.putObject(&q, dst, o.Clone(), entryExpire(b))
 	} else {
-		sh := shape{typ: entryType(b), enc: entryEnc(b), flags: entryFlags(b) & flagCompressed, expire: entryExpire(b)}
-		if t.putPayload(&q, dst, &sh, st.payload(b)); sh.flags&flagCompressed != 0 {
+		compressed := entryFlags(b) & flagCompressed
+		if t.putBytes(&q, dst, entryType(b), entryEnc(b), compressed, st.payload(b), entryExpire(b)); compressed != 0 {
 			st.codec.Retain(st.compressedData(b))
 		}
 		t.noteWrite(&q)
