@@ -197,8 +197,8 @@ func (t *Txn) eachHeld(f func(*stripe)) {
 }
 
 // Extend takes the stripe of one more slot into the open Txn, out of order. It waits for it until giveUp says so, and then
-// reports false. Two that do so at once can lock each other out: giveUp must see to that. Of all others nobody keeps
-// stripes while he waits for more, as long as somebody extends; see lock.
+// reports false. Two transactions that extend at once can deadlock, which giveUp must prevent. While one extends, no other
+// transaction holds stripes while it waits for more; see lock.
 // With a nil giveUp, Extend blocks until it has the stripe.
 func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 	if t.Holds(sl) {
