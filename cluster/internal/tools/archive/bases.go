@@ -68,6 +68,16 @@ func (b *Base) checkSums(ctx context.Context) error {
 // Incomplete reports whether the base is being written, or was abandoned.
 func (b *Base) Incomplete() bool { return errors.Is(b.Err, fs.ErrNotExist) }
 
+// deleted reports whether the base has lost its manifest since it was listed. Retention deletes the manifest before the base's
+// other files, and before the objects that it needs.
+func (b *Base) deleted(ctx context.Context) bool {
+	if b.Incomplete() {
+		return false
+	}
+	_, err := readManifest(ctx, b.At)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
 // NewBase returns the location for a base that begins now.
 func (l Log) NewBase(now time.Time) Location { return l.Sub(baseDir).Sub(now.UTC().Format(DatedName)) }
 

@@ -10,19 +10,23 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// addShard adds a file with the text "whole" to the manifest of a base. It stores contents in that file, unless they are empty.
+func addShard(t *testing.T, at Location, contents string) {
+	m, err := readManifest(t.Context(), at)
+	require.NoError(t, err)
+	m.Shards, m.Unassigned = []Shard{{File: "a.rdb", Slots: allSlots, Bytes: 5, SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("whole")))}}, Ranges{}
+	text, err := json.Marshal(m)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(at.join(manifestName), text, 0o600))
+	if contents != "" {
+		require.NoError(t, os.WriteFile(at.join("a.rdb"), []byte(contents), 0o600))
+	}
+}
+
 func TestADamagedBaseReplacesNoOther(t *testing.T) {
 	for contents, want := range map[string]Tick{"": 105, "who": 105, "whale": 105, "whole": 115} {
 		l := newTestLog(t, "bwbw")
-		at := l.NewBase(Tick(115).End())
-		m, err := readManifest(t.Context(), at)
-		require.NoError(t, err)
-		m.Shards, m.Unassigned = []Shard{{File: "a.rdb", Slots: allSlots, Bytes: 5, SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("whole")))}}, Ranges{}
-		text, err := json.Marshal(m)
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(at.join(manifestName), text, 0o600))
-		if contents != "" {
-			require.NoError(t, os.WriteFile(at.join("a.rdb"), []byte(contents), 0o600))
-		}
+		addShard(t, l.NewBase(Tick(115).End()), contents)
 		bases, err := l.Bases(t.Context())
 		require.NoError(t, err)
 		require.NoError(t, l.Prune(t.Context(), bases, l.head.Tick, l.head.Seq))

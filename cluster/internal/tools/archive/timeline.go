@@ -44,11 +44,21 @@ type FlushTime struct {
 }
 
 // Verify checks every base with verify, and every object that follows the oldest base. It fails only if it cannot read them.
+// If a check fails and retention has deleted a base meanwhile, Verify starts again.
 func (l Log) Verify(ctx context.Context, verify func(*Base) error, progress func(done, total int64)) (*Timeline, error) {
-	bases, err := l.Bases(ctx)
-	if err != nil {
-		return nil, err
+	for {
+		bases, err := l.Bases(ctx)
+		if err != nil {
+			return nil, err
+		}
+		t, err := l.verifyOnce(ctx, slices.Clone(bases), verify, progress)
+		if err == nil && len(t.Problems) == 0 || !slices.ContainsFunc(bases, func(b Base) bool { return b.deleted(ctx) }) {
+			return t, err
+		}
 	}
+}
+
+func (l Log) verifyOnce(ctx context.Context, bases []Base, verify func(*Base) error, progress func(done, total int64)) (*Timeline, error) {
 	last, err := l.Last(ctx)
 	if err != nil {
 		return nil, err
@@ -83,12 +93,6 @@ func (l Log) Verify(ctx context.Context, verify func(*Base) error, progress func
 	}
 	if err := l.verifyObjects(ctx, t, first, last, progress); err != nil {
 		return nil, err
-	}
-	if len(t.Problems) > 0 && len(bases) > 0 {
-		oldest := &bases[len(bases)-1]
-		if _, oldest.Err = readManifest(ctx, oldest.At); oldest.Incomplete() { // retention has deleted it meanwhile
-			return l.Verify(ctx, verify, progress)
-		}
 	}
 	return t, nil
 }
