@@ -32,7 +32,26 @@ report() {
   gotestsum --format pkgname-and-test-fails --format-icons text --format-hide-empty-pkg --hide-summary skipped,output \
     --jsonfile "$work/events" --raw-command -- "$@" || status=1
   check_skips || status=1
+  failure_reasons >>"$work/reasons"
   return $status
+}
+
+# tests_that ACTION prints "PACKAGE TEST" for each test of the last step that ended with that action.
+tests_that() { sed -n 's/.*"Action":"'"$1"'","Package":"\([^"]*\)","Test":"\(.*\)","Elapsed".*/\1 \2/p' "$work/events"; }
+
+# output_of PACKAGE TEST prints what a test of the last step has printed.
+output_of() {
+  grep -F "\"Package\":\"$1\",\"Test\":\"$2\",\"Output\"" "$work/events" |
+    sed 's/.*"Output":"//; s/\(\\n\)\{0,1\}"}$//; s/\\t/ /g' || true
+}
+
+# failure_reasons prints what each failed test has printed last, without the logs of its processes, which would bury the assertion.
+failure_reasons() {
+  local package test
+  while read -r package test; do
+    echo "${package#"$module"/} $test:"
+    output_of "$package" "$test" | sed '/^=== /d; /^ *--- FAIL/d; / the end of what .* printed:$/,$d' | tail -15 | cut -c1-400
+  done < <(tests_that fail)
 }
 
 # check_skips fails if a skipped test has no line in scripts/skips.txt for the running step.
@@ -41,9 +60,9 @@ check_skips() {
   while read -r package test; do
     skip_is_listed "${package#"$module"/} $test" && continue
     echo "UNLISTED SKIP: $package $test"
-    grep -F "\"Package\":\"$package\",\"Test\":\"$test\",\"Output\"" "$work/events" | tail -2 | sed 's/.*"Output"://'
+    output_of "$package" "$test" | tail -2
     status=1
-  done < <(sed -n 's/.*"Action":"skip","Package":"\([^"]*\)","Test":"\(.*\)","Elapsed".*/\1 \2/p' "$work/events")
+  done < <(tests_that skip)
   return $status
 }
 
@@ -171,4 +190,5 @@ for tier; do
 done
 echo "== summary after $SECONDS s"
 cat "$work/times"
+[ ! -s "$work/reasons" ] || head -200 "$work/reasons"
 [ -z "$failed" ] || { echo "FAILED:$failed"; exit 1; }
