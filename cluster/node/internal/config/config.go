@@ -47,7 +47,7 @@ type Config struct {
 	Warnings []string
 	// Disk holds the data files; nil selects the OS file system. Immutable once a node uses it.
 	Disk disk.FS
-	// Alone means that the node owns the process, with GOMAXPROCS set for its event loops. Immutable like Disk.
+	// Alone means that the node owns the process, and GOMAXPROCS exceeds its event loops. Immutable like Disk.
 	Alone bool
 	// Embedded means that the node shares the process with a host program. Immutable like Disk.
 	Embedded bool
