@@ -210,6 +210,10 @@ func TestStrictLastCopyIsGone(t *testing.T) {
 	proc.Throughout(4*time.Second, func() {
 		require.True(t, refused(replica.Do("GET", key)))
 	})
+	g.Await("failover --force advises a takeover", func() bool {
+		out, _ := proc.Run(proc.Binary(), "cluster", "failover", replica.Addr(), "--force", "--dry-run")
+		return strings.Contains(out, "use --takeover")
+	})
 	require.Equal(t, "OK", replica.Do("CLUSTER", "FAILOVER", "TAKEOVER"))
 	replica.Await("what is left is served", func() bool { // the last write may have waited in its socket
 		got := replica.Do("GET", key)

@@ -67,6 +67,9 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 	if mode != Handover {
 		plan.Warnf("writes that %s has not received are lost", replica.Addr())
 	}
+	if mode == Force && !o.InSync(replica) && o.Vitals[replica.ID]["cluster-consistency"] == "strict" {
+		plan.Warnf("%s is not in sync, so strict mode will not elect it; if %s cannot return, use --takeover", replica.Addr(), primary.Addr())
+	}
 	if o.Vitals[replica.ID].BuildsIndexes() {
 		plan.Warnf("search queries may wait or run slowly until %s has built its indexes", replica.Addr())
 	}
