@@ -32,7 +32,13 @@ func newTestLog(t testing.TB, script string) *testLog {
 	id, err := l.Claim(t.Context())
 	require.NoError(t, err)
 	l.head = Header{Archive: id, Cluster: "a"}
-	for _, step := range "g" + script {
+	l.play("g" + script)
+	return l
+}
+
+func (l *testLog) play(script string) {
+	t := l.t
+	for _, step := range script {
 		switch step {
 		case 'g':
 			l.add(Start, 100, nil)
@@ -45,6 +51,7 @@ func newTestLog(t testing.TB, script string) *testLog {
 			}
 			l.add(Writes, 10, body)
 		case 'p':
+			var err error
 			l.head, err = l.Seal(t.Context(), l.head.Generation, "b", true, l.head.Seq)
 			require.NoError(t, err)
 			l.add(Resume, 0, nil)
@@ -56,7 +63,12 @@ func newTestLog(t testing.TB, script string) *testLog {
 			require.NoError(t, err)
 		}
 	}
-	return l
+}
+
+func (l *testLog) prune(horizon Tick) {
+	bases, err := l.Bases(l.t.Context())
+	require.NoError(l.t, err)
+	require.NoError(l.t, l.Prune(l.t.Context(), bases, horizon, l.head.Seq))
 }
 
 func (l *testLog) add(kind Kind, ticks Tick, body *Body) {
@@ -164,9 +176,7 @@ func TestStrayFilesAreReported(t *testing.T) {
 func TestPruneKeepsTheHorizonRestorable(t *testing.T) {
 	for horizon, want := range map[Tick]string{104: "105-130 235-240", 114: "105-130 235-240", 115: "115-130 235-240", 200: "115-130 235-240", 999: "235-240"} {
 		l := newTestLog(t, "bwbwwbgbw")
-		bases, err := l.Bases(t.Context())
-		require.NoError(t, err)
-		require.NoError(t, l.Prune(t.Context(), bases, horizon, l.head.Seq))
+		l.prune(horizon)
 		windows, timeline := l.windows()
 		assert.Equal(t, want, windows)
 		assert.Empty(t, timeline.Problems)

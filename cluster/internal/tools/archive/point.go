@@ -202,6 +202,8 @@ func (p *Point) Each(ctx context.Context, visit func(*Record) error) error {
 	to, err := p.read(p.After(ctx, p.log, p.From, p.To.Seq), func(*Object) {}, visit)
 	if err == nil && to.Hash != p.To.Hash {
 		return errors.New("the log has changed since it was verified")
+	} else if IsMissing(err) && p.Base.deleted(ctx) {
+		return fmt.Errorf("%w, because the archiver's --keep-for has ended for this time; choose a later one", err)
 	}
 	return err
 }

@@ -11,6 +11,9 @@ import (
 // maxListed bounds the flushes and the problems that a Timeline names.
 const maxListed = 1000
 
+// maxVerifications bounds the attempts of Verify.
+const maxVerifications = 3
+
 // Timeline is the result of verifying a whole log.
 type Timeline struct {
 	Restorable []Window    `json:"restorable"`
@@ -44,18 +47,19 @@ type FlushTime struct {
 }
 
 // Verify checks every base with verify, and every object that follows the oldest base. It fails only if it cannot read them.
-// If a check fails and retention has deleted a base meanwhile, Verify starts again.
+// It skips what retention deletes meanwhile, and starts again only if that leaves no time to restore.
 func (l Log) Verify(ctx context.Context, verify func(*Base) error, progress func(done, total int64)) (*Timeline, error) {
-	for {
+	for range maxVerifications {
 		bases, err := l.Bases(ctx)
 		if err != nil {
 			return nil, err
 		}
 		t, err := l.verifyOnce(ctx, slices.Clone(bases), verify, progress)
-		if err == nil && len(t.Problems) == 0 || !slices.ContainsFunc(bases, func(b Base) bool { return b.deleted(ctx) }) {
+		if err != nil || len(t.Restorable) > 0 || !slices.ContainsFunc(bases, func(b Base) bool { return b.deleted(ctx) }) {
 			return t, err
 		}
 	}
+	return nil, errors.New("retention deletes the bases before they are verified; start the archiver with a longer --keep-for")
 }
 
 func (l Log) verifyOnce(ctx context.Context, bases []Base, verify func(*Base) error, progress func(done, total int64)) (*Timeline, error) {
@@ -76,11 +80,13 @@ func (l Log) verifyOnce(ctx context.Context, bases []Base, verify func(*Base) er
 	for i := range bases {
 		b := &bases[i]
 		from, err := l.Attach(ctx, b, last)
-		if b.Err == nil && err != errForeignBase {
-			first = min(first, b.Seq)
-		}
 		if err == nil {
 			err = verify(b)
+		}
+		if err != nil && b.deleted(ctx) {
+			continue
+		} else if b.Err == nil && err != errForeignBase {
+			first = min(first, b.Seq)
 		}
 		switch {
 		case storageFailed(err):
@@ -91,14 +97,24 @@ func (l Log) verifyOnce(ctx context.Context, bases []Base, verify func(*Base) er
 			t.problem(fmt.Sprintf("base %s: %v", b.At.Path, err))
 		}
 	}
-	if err := l.verifyObjects(ctx, t, first, last, progress); err != nil {
+	if err := l.verifyObjects(ctx, t, bases, first, last, progress); err != nil {
 		return nil, err
 	}
 	return t, nil
 }
 
 // verifyObjects goes by the listings, so that a stray object with a high number costs no request for each number before it.
-func (l Log) verifyObjects(ctx context.Context, t *Timeline, first, last int64, progress func(done, total int64)) error {
+func (l Log) verifyObjects(ctx context.Context, t *Timeline, bases []Base, first, last int64, progress func(done, total int64)) error {
+	missing := func(from, to int64) {
+		switch {
+		case !slices.ContainsFunc(bases, func(b Base) bool { return b.Err == nil && b.Seq <= to && !b.deleted(ctx) }):
+			t.Restorable, t.open, t.prev = t.Restorable[:0], false, Header{} // retention has deleted all that precedes
+		case from == to:
+			t.problem((&ObjectError{from, Missing, nil}).Error())
+		default:
+			t.problem(fmt.Sprintf("%s to %s are missing", objectName(from), objectName(to)))
+		}
+	}
 	dirs, err := l.numbers(ctx, logDir)
 	next := first
 	for _, dir := range dirs {
@@ -111,17 +127,17 @@ func (l Log) verifyObjects(ctx context.Context, t *Timeline, first, last int64, 
 			for run < len(seqs) && seqs[run] == seqs[0]+int64(run) {
 				run++
 			}
-			if seqs[0] == next+1 {
-				t.problem((&ObjectError{next, Missing, nil}).Error())
-			} else if seqs[0] > next {
-				t.problem(fmt.Sprintf("%s to %s are missing", objectName(next), objectName(seqs[0]-1)))
+			if seqs[0] > next {
+				missing(next, seqs[0]-1)
 			}
 			for o, err := range l.fetchAll(ctx, seqs[0], seqs[run-1]) {
 				if err == nil {
 					err = t.add(o)
 					progress(o.Seq-first+1, last-first+1)
 				}
-				if _, defect := errors.AsType[*ObjectError](err); defect {
+				if defect, ok := errors.AsType[*ObjectError](err); ok && defect.Defect == Missing {
+					missing(defect.Seq, defect.Seq)
+				} else if ok {
 					t.problem(err.Error())
 				} else if err != nil {
 					return err

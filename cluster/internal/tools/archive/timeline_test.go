@@ -78,3 +78,47 @@ func TestVerifyDoesNotReportRetentionAsDamage(t *testing.T) {
 		}
 	}
 }
+
+// Each base takes so long to verify that retention deletes another one.
+func TestVerifyChecksEachBaseOnceBesideRetention(t *testing.T) {
+	l := newTestLog(t, "bwbwbwbwbwbwbwbw")
+	horizon, verified := Tick(105), map[Tick]bool{}
+	timeline, err := l.Verify(t.Context(), func(b *Base) error {
+		require.False(t, verified[b.Tick])
+		verified[b.Tick], horizon = true, horizon+10
+		l.prune(horizon)
+		_, err := readManifest(t.Context(), b.At)
+		return err
+	}, func(_, _ int64) {})
+	require.NoError(t, err)
+	assert.Empty(t, timeline.Problems)
+	assert.Equal(t, []Window{{Tick(145).End(), l.head.Tick.End()}}, timeline.Restorable)
+}
+
+func TestVerifyStartsAgainIfRetentionReplacesAllBases(t *testing.T) {
+	for replacements := range maxVerifications + 1 {
+		l, left := newTestLog(t, "bw"), replacements
+		timeline, err := l.Verify(t.Context(), func(*Base) error {
+			if left--; left >= 0 {
+				l.play("wbw")
+				l.prune(l.head.Tick)
+			}
+			return nil
+		}, func(_, _ int64) {})
+		if replacements == maxVerifications {
+			require.ErrorContains(t, err, "longer --keep-for")
+			return
+		}
+		require.NoError(t, err)
+		assert.Empty(t, timeline.Problems)
+		assert.Equal(t, []Window{{(l.head.Tick - 5).End(), l.head.Tick.End()}}, timeline.Restorable)
+	}
+}
+
+func TestAReplayNamesRetention(t *testing.T) {
+	l := newTestLog(t, "bwwbw")
+	p, err := l.Locate(t.Context(), 110, anyBase, func(_, _ Tick) {})
+	require.NoError(t, err)
+	l.prune(l.head.Tick)
+	assert.ErrorContains(t, p.Each(t.Context(), func(*Record) error { return nil }), "--keep-for has ended")
+}

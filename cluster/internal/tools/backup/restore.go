@@ -242,7 +242,11 @@ func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Clust
 	case err != nil && o.refills():
 		return Restored{}, session.Errorf("No key was overwritten. Remove the cause, then repeat the command to restore the rest.", "%v", Interruption(ctx, err))
 	case err != nil:
-		return Restored{}, session.Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command with --replace or --flush.",
+		flags := "--replace or --flush"
+		if o.point != nil {
+			flags = "--flush"
+		}
+		return Restored{}, session.Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command with "+flags+".",
 			"%v", Interruption(ctx, err))
 	case u != nil:
 		u.Discard()

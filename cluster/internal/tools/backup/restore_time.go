@@ -58,7 +58,7 @@ func verifyLog(ctx context.Context, s *session.Session, log archive.Log) (Backup
 	var info BackupInfo
 	timeline, err := log.Verify(ctx, func(b *archive.Base) error {
 		a, contents, err := verifyBase(ctx, s, b)
-		if err == nil && info.Time.IsZero() {
+		if err == nil && a.Time.After(info.Time) {
 			info = describeBackup(a, contents)
 		}
 		return err
