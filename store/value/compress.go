@@ -29,12 +29,13 @@ func Flatten(dst []byte, o Object) (enc Encoding, payload []byte, ok bool) {
 	t := o.(*table)
 	e := HashEdit{HashView: HashView{p: listpack.New(dst[:0])}}
 	if t.firstTime() != 0 {
+		size := len(e.p) // without the times, so that gaining or losing them does not change the result
 		t.eachTimed(func(field, val []byte, at int64) bool {
 			e.insert(field, val, at)
+			size += listpack.EntryBytes(field) + listpack.EntryBytes(val)
 			return true
 		})
-		const timeBytes = 10 // the times do not count, so that a hash still flattens after it has got them
-		return PackedTableEx, e.p, len(e.p) <= packedTableBytes+t.n*timeBytes
+		return PackedTableEx, e.p, size <= packedTableBytes
 	}
 	t.each(func(key, val []byte) bool {
 		if e.p = e.p.Append(key); t.hasValues() {
