@@ -210,9 +210,9 @@ func TestStrictLastCopyIsGone(t *testing.T) {
 	proc.Throughout(4*time.Second, func() {
 		require.True(t, refused(replica.Do("GET", key)))
 	})
-	g.Await("failover --force advises a takeover", func() bool {
+	g.Await("failover --force says why the replica waits", func() bool {
 		out, _ := proc.Run(proc.Binary(), "cluster", "failover", replica.Addr(), "--force", "--dry-run")
-		return strings.Contains(out, "use --takeover")
+		return strings.Contains(out, "may hold newer data") && strings.Contains(out, "TAKEOVER on "+replica.ID[:8])
 	})
 	require.Equal(t, "OK", replica.Do("CLUSTER", "FAILOVER", "TAKEOVER"))
 	replica.Await("what is left is served", func() bool { // the last write may have waited in its socket

@@ -67,8 +67,8 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 	if mode != Handover {
 		plan.Warnf("writes that %s has not received are lost", replica.Addr())
 	}
-	if warning := staleReplicaWarning(o, replica, mode); warning != "" {
-		plan.Warnf("%s", warning)
+	if wait := manage.ParseStatus(o.Vitals[replica.ID]).Wait; wait != "" { // it names the best copy, and the way to promote it
+		plan.Warnf("%s is not being elected, and is %s", replica.Addr(), wait)
 	}
 	if o.Vitals[replica.ID].BuildsIndexes() {
 		plan.Warnf("search queries may wait or run slowly until %s has built its indexes", replica.Addr())
@@ -85,23 +85,6 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 		return Promoted{replica.ID, replica.Addr(), primary.Addr()}, nil
 	}
 	return plan, nil
-}
-
-// staleReplicaWarning returns the alternative to forcing the promotion of a replica outside the in-sync set, or "".
-func staleReplicaWarning(o *session.Observation, replica *manage.Node, mode FailoverMode) string {
-	vitals := o.Vitals[replica.ID]
-	if mode == Handover || vitals["in_sync_member"] != "0" {
-		return ""
-	}
-	for i := range o.Nodes {
-		if n := &o.Nodes[i]; n.Primary == replica.Primary && o.Vitals[n.ID]["in_sync_member"] == "1" {
-			return fmt.Sprintf("%s is not in sync, and would overwrite the newer data of %s; promote that replica instead", replica.Addr(), n.Addr())
-		}
-	}
-	if mode == Force && vitals["cluster-consistency"] == "strict" {
-		return replica.Addr() + " is not in sync, so strict mode will not elect it; use --takeover only if all other nodes of its shard are lost"
-	}
-	return ""
 }
 
 // AwaitSuccessor waits while the best replica of the primary at addr is catching up. It returns nil at once if waiting
