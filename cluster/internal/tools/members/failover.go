@@ -68,7 +68,7 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 		plan.Warnf("writes that %s has not received are lost", replica.Addr())
 	}
 	if wait := manage.ParseStatus(o.Vitals[replica.ID]).Wait; wait != "" { // it names the best copy, and the way to promote it
-		plan.Warnf("%s is not being elected, and is %s", replica.Addr(), wait)
+		plan.Warnf("%s is not elected automatically, so try --force before any takeover; it is %s", replica.Addr(), wait)
 	}
 	if o.Vitals[replica.ID].BuildsIndexes() {
 		plan.Warnf("search queries may wait or run slowly until %s has built its indexes", replica.Addr())
