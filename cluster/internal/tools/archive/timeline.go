@@ -54,7 +54,7 @@ func (l Log) Verify(ctx context.Context, verify func(*Base) error, progress func
 		if err != nil {
 			return nil, err
 		}
-		t, err := l.verifyOnce(ctx, slices.Clone(bases), verify, progress)
+		t, err := l.verifyOnce(ctx, bases, verify, progress)
 		if err != nil || len(t.Restorable) > 0 || !slices.ContainsFunc(bases, func(b Base) bool { return b.deleted(ctx) }) {
 			return t, err
 		}
@@ -71,14 +71,12 @@ func (l Log) verifyOnce(ctx context.Context, bases []Base, verify func(*Base) er
 		Restorable: []Window{}, Flushes: []FlushTime{}, Gaps: []string{}, Promotions: []string{}, Problems: []string{}, attached: map[int64]Tick{},
 	}
 	first := last
-	bases = slices.DeleteFunc(bases, func(b Base) bool {
-		if b.Incomplete() {
-			t.Incomplete = append(t.Incomplete, b.At.Path)
-		}
-		return b.Incomplete()
-	})
 	for i := range bases {
 		b := &bases[i]
+		if b.Incomplete() {
+			t.Incomplete = append(t.Incomplete, b.At.Path)
+			continue
+		}
 		from, err := l.Attach(ctx, b, last)
 		if err == nil {
 			err = verify(b)
