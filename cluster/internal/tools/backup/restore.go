@@ -165,16 +165,24 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		}
 		// Last, so that a rollback has nothing to undo here, and restored users never see partial data.
 		if err := replaceSharedLibraries(ctx, c, contents.Libraries, o.Flush); err != nil {
-			return result, session.Errorf(repeat+" with --replace or --flush.", "the keys are restored, but replacing the shared function libraries failed: %v", err)
+			return result, session.Errorf(repeat+o.repeatWith("--replace or --flush"), "the keys are restored, but replacing the shared function libraries failed: %v", err)
 		}
 		if err := applyShared(ctx, s, c, o, contents.Shared, state); err != nil {
-			return result, session.Errorf(repeat+" with --replace.", "the keys are restored, but restoring the users and settings failed: %v", err)
+			return result, session.Errorf(repeat+o.repeatWith("--replace"), "the keys are restored, but restoring the users and settings failed: %v", err)
 		}
 		result.Users, result.Settings = countItems(state.Items)
 		return result, recordErr
 	}
 	plan.HoldShape(ctx, c)
 	return plan, nil
+}
+
+// repeatWith ends the advice to repeat a restore with flags. A restore to a time refuses --replace, so it needs --flush.
+func (o RestoreOptions) repeatWith(flags string) string {
+	if o.point != nil {
+		flags = "--flush"
+	}
+	return " with " + flags + "."
 }
 
 // question asks to confirm a restore of the data of a time, which may be zero, into a cluster with existing keys.
@@ -242,11 +250,7 @@ func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Clust
 	case err != nil && o.refills():
 		return Restored{}, session.Errorf("No key was overwritten. Remove the cause, then repeat the command to restore the rest.", "%v", Interruption(ctx, err))
 	case err != nil:
-		flags := "--replace or --flush"
-		if o.point != nil {
-			flags = "--flush"
-		}
-		return Restored{}, session.Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command with "+flags+".",
+		return Restored{}, session.Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command"+o.repeatWith("--replace or --flush"),
 			"%v", Interruption(ctx, err))
 	case u != nil:
 		u.Discard()
