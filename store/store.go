@@ -3,7 +3,6 @@ package store
 import (
 	"fmt"
 	"math"
-	"sync"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/store/arena"
@@ -109,7 +108,7 @@ type Store struct {
 // which are written under it and read from anywhere.
 type stripe struct {
 	// What nearly every command writes is kept together, so that one cache line moves between event loops.
-	mu                          sync.Mutex
+	mu                          stripeLock
 	hits, misses, changes, used atomic.Int64
 	mark                        int64     // see Txn.SetMark
 	counted                     int64     // keys of database 0 at the last End

@@ -49,9 +49,9 @@ type Txn struct {
 	found   place
 	located bool
 
-	borrowed bool // see Borrow
-	reading  bool // see ExpectReads
-	mutated  bool // memory or key counts may have changed since Begin
+	locker  stripeLocker
+	reading bool // see ExpectReads
+	mutated bool // memory or key counts may have changed since Begin
 
 	hits, misses, dirty int64
 
@@ -143,7 +143,7 @@ func (t *Txn) TryBegin(s *Store, nowMs int64, slots ...slot.Slot) bool {
 		n := slots[0] & s.stripeMask
 		t.hold(n)
 		t.only = &s.stripes[n]
-		t.open = t.borrowed || t.only.mu.TryLock()
+		t.open = t.locker.try(t.only)
 		t.touch = s.noting.Load() != 0
 		return t.open
 	}
@@ -205,12 +205,12 @@ func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 		return true
 	}
 	n := sl & t.s.stripeMask
-	if mu := &t.s.stripes[n].mu; !mu.TryLock() {
+	if st := &t.s.stripes[n]; !t.locker.try(st) {
 		t.s.extending.Add(1)
 		defer t.s.extending.Add(-1)
-		for !mu.TryLock() {
+		for !t.locker.poll(t.s, st) {
 			if giveUp == nil {
-				mu.Lock()
+				t.locker.acquire(t.s, st)
 				break
 			}
 			if giveUp() {
@@ -228,7 +228,7 @@ func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 func (t *Txn) Retract(sl slot.Slot) {
 	n := sl & t.s.stripeMask
 	t.held[n>>6] &^= 1 << (n & 63)
-	t.s.stripes[n].mu.Unlock()
+	t.locker.release(&t.s.stripes[n])
 }
 
 func (t *Txn) tryLock() bool {
@@ -236,7 +236,7 @@ func (t *Txn) tryLock() bool {
 	for i, w := range t.held {
 		for ; w != 0; w &= w - 1 {
 			st := &t.s.stripes[i<<6+bits.TrailingZeros64(w)]
-			if !t.borrowed && !st.mu.TryLock() {
+			if !t.locker.try(st) {
 				t.unlockFirst(n)
 				t.open = false
 				return false
@@ -297,9 +297,9 @@ func (t *Txn) tryLockFrom() bool {
 			at := i<<6 + bits.TrailingZeros64(w)
 			st := &t.s.stripes[at]
 			if n == 0 {
-				st.mu.Lock() // who has none may wait for it
+				t.locker.acquire(t.s, st) // who has none may wait for it
 			}
-			for tries := 0; n > 0 && !st.mu.TryLock(); tries++ {
+			for tries := 0; n > 0 && !t.locker.poll(t.s, st); tries++ {
 				if t.s.extending.Load() > 0 {
 					t.unlockFirst(n)
 					return false
@@ -324,7 +324,7 @@ func (t *Txn) tryLockFrom() bool {
 func (t *Txn) unlockFirst(n int) {
 	t.eachStripe(func(st *stripe) {
 		if n > 0 {
-			st.mu.Unlock()
+			t.locker.release(st)
 		}
 		n--
 	})
@@ -362,9 +362,8 @@ func (t *Txn) End() {
 		t.account()
 	}
 	if st := t.only; st != nil {
-		if t.count(st); !t.borrowed {
-			t.unlock(st)
-		}
+		t.count(st)
+		t.unlock(st)
 	} else {
 		first := true
 		t.eachStripe(func(st *stripe) {
@@ -372,9 +371,7 @@ func (t *Txn) End() {
 				t.count(st)
 				first = false
 			}
-			if !t.borrowed {
-				t.unlock(st)
-			}
+			t.unlock(st)
 		})
 	}
 	t.hits, t.misses = 0, 0
@@ -390,7 +387,7 @@ func (t *Txn) holdsAny() bool { return t.only != nil || t.held != [len(t.held)]u
 // account publishes what the transaction has changed in memory and key counts.
 func (t *Txn) account() {
 	t.settle()
-	if t.s.codec.Enabled() && !t.borrowed {
+	if t.s.codec.Enabled() && !t.locker.borrowed {
 		t.relieve()
 	}
 	if t.only != nil {
@@ -398,14 +395,14 @@ func (t *Txn) account() {
 	} else {
 		t.eachStripe(t.publish)
 	}
-	if !t.borrowed {
+	if !t.locker.borrowed {
 		t.updateTotals()
 	}
 }
 
 func (t *Txn) unlock(st *stripe) {
 	t.checkStripe(st)
-	st.mu.Unlock()
+	t.locker.release(st)
 }
 
 // publish makes the stripe's memory count readable without its lock.

@@ -6,9 +6,9 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Borrow makes TryBegin and End leave the locks alone from now on. REQUIRES: whenever t is open, another transaction holds its
+// Borrow makes t neither lock, unlock nor wait from now on. REQUIRES: whenever t is open, another transaction holds its
 // stripes and no other goroutine uses them. The store's totals are updated when that transaction ends.
-func (t *Txn) Borrow() { t.borrowed = true }
+func (t *Txn) Borrow() { t.locker.borrowed = true }
 
 // NotesTouched reports whether the transaction keeps Touched notes.
 func (t *Txn) NotesTouched() bool { return t.touch }
@@ -31,7 +31,7 @@ func (t *Txn) tryExtend(sl slot.Slot) bool {
 	if t.HoldsStripe(int(n)) {
 		return true
 	}
-	if !t.s.stripes[n].mu.TryLock() {
+	if !t.locker.try(&t.s.stripes[n]) {
 		return false
 	}
 	t.hold(n)

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -180,6 +181,36 @@ func TestParallelApplyEqualsSerialApply(t *testing.T) {
 		results = append(results, c.do("DEBUG", "DIGEST")+" "+c.do("DBSIZE"))
 	}
 	require.Equal(t, results[0], results[1])
+}
+
+// The goroutines of a batch borrow its stripes. A client that takes the script token meanwhile must not make them wait for those.
+func TestParallelApplyBesideTheScriptToken(t *testing.T) {
+	t.Parallel()
+	batch := []byte(strings.Repeat(request("INCR", "a")+request("INCR", "b"), 5000))
+	for name, takeToken := range map[string][][]string{
+		"script":      {{"EVAL", "return redis.call('get', KEYS[1])", "1", "a"}},
+		"transaction": {{"MULTI"}, {"CONFIG", "GET", "hz"}, {"EXEC"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := serve(t, "event-loops", "3")
+			c, a := s.dial(), s.disp.NewApplier(session.Primary)
+			done := make(chan struct{}, 1)
+			go func() {
+				for left := 20; left > 0; runtime.Gosched() {
+					if a.ApplyParallel(batch, func(_ [][]byte, err error) { assert.NoError(t, err) }) > 0 {
+						left--
+					}
+				}
+				done <- struct{}{}
+			}()
+			for len(done) == 0 {
+				for _, argv := range takeToken {
+					c.do(argv...)
+				}
+			}
+			require.Equal(t, "[100000 100000]", c.do("MGET", "a", "b"))
+		})
+	}
 }
 
 func TestReplicaWithSeveralLoopsCatchesUp(t *testing.T) {
