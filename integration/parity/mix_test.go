@@ -25,7 +25,7 @@ type mix struct {
 	full       bool
 	maxmemory  int // of each node; 0 is unlimited
 	policy     string
-	loops      int
+	loops      int  // 0 for proc.DefaultLoops
 	moving     bool // connections change loops after every request
 	shards     int  // behind the endpoint; 0 is a standalone server
 	compresses bool // value-compression on Sextant
@@ -66,7 +66,9 @@ func drawMix(seed uint64, extra []workload) *mix {
 	m.policy = pick(m, "noeviction",
 		pick(m, "allkeys-lru", "allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-adaptive"),
 		pick(m, "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"))
-	m.loops = pick(m, 1, 2, 3)
+	if m.loops = pick(m, 1, 2, 3); seed%4 < 2 {
+		m.loops = 0
+	}
 	m.shards = pick(m, 0, 0, 1, 3)
 	if len(extra) > 0 {
 		m.shards = pick(m, 0, 3, 3)
@@ -85,7 +87,7 @@ func drawMix(seed uint64, extra []workload) *mix {
 }
 
 func (m *mix) String() string {
-	return fmt.Sprintf("full %v, maxmemory %d MB, %s, %d event loops, moving %v, %d shards behind the endpoint, overcommitted %v, compression %v",
+	return fmt.Sprintf("full %v, maxmemory %d MB, %s, event-loops %d, moving %v, %d shards behind the endpoint, overcommitted %v, compression %v",
 		m.full, m.maxmemory/mb, m.policy, m.loops, m.moving, m.shards, m.overcommitted(), m.compresses)
 }
 

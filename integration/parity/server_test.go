@@ -39,8 +39,10 @@ func startRedis(t *testing.T, program string, m *mix) *server {
 }
 
 func startSextant(t *testing.T, program string, m *mix) *server {
-	common := proc.Words(directives(m, m.policy), "--event-loops", m.loops)
-	var env []string
+	common, env := directives(m, m.policy), proc.DefaultLoops()
+	if m.loops > 0 {
+		common, env = proc.Words(common, "--event-loops", m.loops), nil
+	}
 	if m.moving {
 		env = []string{proc.MoveConnections}
 	}

@@ -20,6 +20,10 @@ var buildDir string
 // loopsVariable sets the event loops of the nodes that have no event-loops directive.
 const loopsVariable = "SEXTANT_EVENT_LOOPS"
 
+// DefaultLoops returns entries for Process.Env. A node without an event-loops directive then has the defaults of a machine with eight
+// CPUs, where the number of active loops follows the load.
+func DefaultLoops() []string { return []string{"GOMAXPROCS=8", loopsVariable + "="} }
+
 // MoveConnections is an entry for Process.Env. A node with several event loops then moves each connection after every request.
 const MoveConnections = moveVariable + "=1"
 

@@ -36,7 +36,7 @@ func TestRandomRounds(t *testing.T) {
 			t.Parallel()
 			t.Logf("to repeat: scripts/soak.sh system 1 %d", seed)
 			r := rand.New(rand.NewPCG(seed, 0))
-			s := drawSetup(r)
+			s := drawSetup(r, seed)
 			if s.shape == withSentinel {
 				playSentinelRounds(t, s, r)
 				return
@@ -130,7 +130,8 @@ type setup struct {
 	shape
 	disk            persistence
 	strict          bool
-	loops           int  // 0 leaves the choice to the server
+	loops           int  // 0 sets no directive
+	defaultLoops    bool // see proc.DefaultLoops
 	moving          bool // connections change loops after every request
 	endpoint        bool // the clients use the endpoint instead of the ordinary port
 	partialCoverage bool
@@ -144,7 +145,7 @@ type setup struct {
 	timeout         time.Duration // the node timeout; 0 is one second, or two for nine nodes
 }
 
-func drawSetup(r *rand.Rand) setup {
+func drawSetup(r *rand.Rand, seed uint64) setup {
 	s := setup{
 		shape:           oneOf(r, sixNodes, sixNodes, sixNodes, sixNodes, selfForming, oneShard, oneShard, oneShard, withWitness, nineNodes, noReplicas, withSentinel),
 		disk:            oneOf(r, snapshots, snapshots, snapshots, snapshots, snapshots, aofEverysec, aofEverysec, aofAlways, noFiles),
@@ -154,11 +155,14 @@ func drawSetup(r *rand.Rand) setup {
 		partialCoverage: r.IntN(2) == 0,
 		passwords:       r.IntN(2) == 0,
 		proxied:         r.IntN(2) == 0,
-		release:         oneOf(r, "0.3.0", "0.4.0", "0.5.0", "", "", "", "", ""),
+		release:         oneOf(r, "0.3.0", "0.4.0", "0.5.0", "0.6.0", "", "", "", ""),
 		load:            oneOf(r, "", "", "on-empty-db", "swapdb", "flush-before-load"),
 		syncFromDisk:    r.IntN(4) == 0,
 	}
 	s.compact = s.release == "" && s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
+	if seed%2 == 0 {
+		s.loops, s.defaultLoops = 0, true
+	}
 	s.moving = s.loops > 1 && s.proxied == s.passwords
 	if s.proxied {
 		s.latency = oneOf(r, 0, 2*time.Millisecond, 10*time.Millisecond, 30*time.Millisecond)

@@ -389,6 +389,9 @@ func (w *world) report() {
 
 // env returns the additional environment of the data nodes.
 func (s setup) env() []string {
+	if s.defaultLoops {
+		return proc.DefaultLoops()
+	}
 	if s.moving {
 		return []string{proc.MoveConnections}
 	}

@@ -22,7 +22,7 @@ import (
 const CompatVersion = "7.2.4"
 
 // Version is the Sextant release. Between releases it is the next one, with the suffix -dev.
-const Version = "0.6.0-dev"
+const Version = "0.7.0-dev"
 
 // Config holds a node's current settings. Its methods are safe for concurrent use, except OnChange, which
 // must be called before the node starts. Changes are serialized, and hooks run on the caller's goroutine.
