@@ -84,3 +84,16 @@ func TestStoppedPrimaryGetsNoStaleDemotion(t *testing.T) {
 	w.run(1000)
 	require.Zero(t, primary.follows)
 }
+
+func TestRefusedCorrectionIsRepeatedAtThePaceOfInfo(t *testing.T) {
+	for follows, infoPeriod := range map[int]Millis{0: 1000, 6003: 10000} {
+		w, primary, replica, _ := watchedPair(t)
+		w.server(6003, 0)
+		replica.follows, replica.refuses = follows, true
+		w.until(300000, "the first correction", func() bool { return replica.aborted > 0 })
+		w.run(2 * infoPeriod)
+		require.LessOrEqual(t, replica.aborted, 9, "three attempts by each of three Sentinels")
+		replica.refuses = false
+		w.until(infoPeriod+200, "the correction", func() bool { return replica.follows == primary.port })
+	}
+}

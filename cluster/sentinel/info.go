@@ -191,8 +191,19 @@ func (m *Machine) foundPrimary(r *replica) {
 	}
 	// It may be that another Sentinel promotes it just now, and has not had the time to say so.
 	patience := 4 * m.times.Publish
-	if m.sane(p) && !r.troubledWithin(m.now, patience) && m.now-r.roleSince > patience && m.follow(&r.node, p.addr) {
-		m.tellOf(&r.node, Notice, "+convert-to-slave", "")
+	if m.sane(p) && !r.troubledWithin(m.now, patience) && m.now-r.roleSince > patience {
+		m.correct(r, "+convert-to-slave")
+	}
+}
+
+// minCorrectionInterval keeps the INFO that follows a refused correction from causing the next one at once.
+const minCorrectionInterval Millis = 500
+
+// correct makes a misconfigured replica follow its primary.
+func (m *Machine) correct(r *replica, event string) {
+	if m.now-r.correctedAt >= minCorrectionInterval && m.follow(&r.node, r.of.addr) {
+		r.correctedAt = m.now
+		m.tellOf(&r.node, Notice, event, "")
 	}
 }
 
@@ -201,8 +212,8 @@ func (m *Machine) foundReplica(r *replica) {
 	p := r.of
 	if !m.is(p.addr, r.said.follows.host, r.said.follows.port) {
 		patience := p.failoverTimeout
-		if m.sane(p) && !r.troubledWithin(m.now, patience) && m.now-r.followsSince > patience && m.follow(&r.node, p.addr) {
-			m.tellOf(&r.node, Notice, "+fix-slave-config", "")
+		if m.sane(p) && !r.troubledWithin(m.now, patience) && m.now-r.followsSince > patience {
+			m.correct(r, "+fix-slave-config")
 		}
 	}
 	if r.turn == turnSent && p.promoted != nil && m.is(p.promoted.addr, r.said.follows.host, r.said.follows.port) {

@@ -160,6 +160,7 @@ type node struct {
 	roleSince Millis
 	// followsSince is when a replica began to follow whom it follows now.
 	followsSince Millis
+	correctedAt  Millis // see Machine.correct
 }
 
 // primary is a primary that was given a name, with all that belongs to it.

@@ -72,7 +72,9 @@ type host struct {
 	follows  int // port; 0: it is a primary
 	offset   int
 	priority int
-	paused   bool           // CLIENT PAUSE WRITE, without an end
+	paused   bool // CLIENT PAUSE WRITE, without an end
+	refuses  bool // it aborts every transaction
+	aborted  int
 	hears    map[*pipe]bool // connections that subscribed
 
 	// A Sentinel.
@@ -444,6 +446,10 @@ func (h *host) answer(p *pipe, argv []string) resp.Value {
 	case "MULTI":
 		p.multi = []string{""}
 	case "EXEC":
+		if h.refuses {
+			h.aborted++
+			p.multi = nil
+		}
 		for _, call := range p.multi {
 			if rest, is := strings.CutPrefix(call, "SLAVEOF "); is {
 				words := strings.Fields(rest)
