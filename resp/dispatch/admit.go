@@ -129,7 +129,7 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 		if c.conn != nil {
 			c.conn.TakePushes() // that keys were evicted comes before the reply
 		}
-		if w.room == housekeeping.Full && (flags&command.DenyOOM != 0 || s.Any(session.Multi) && cmd.Flags&command.InMulti == 0) { // a queue takes room too
+		if w.room == housekeeping.Full && flags&command.DenyOOM != 0 {
 			return resp.ErrOOM
 		}
 	}

@@ -422,7 +422,8 @@ func TestMaxmemory(t *testing.T) {
 	c := r.dial()
 	c.send("SET a " + strings.Repeat("x", 3000)).want("+OK")
 	r.d.SetMemory(dispatch.Memory{MaxBytes: 1, Samples: 5})
-	c.send("MULTI", "GET b", "DISCARD").want("+OK", "-"+string(resp.ErrOOM), "+OK")
+	c.send("MULTI", "GET b", "DEL b", "EXEC").want("+OK", "+QUEUED", "+QUEUED", "*2", "$-1", ":0")
+	c.send("MULTI", "SET b 1", "DISCARD").want("+OK", "-"+string(resp.ErrOOM), "+OK")
 	c.send("SET b 1", "GET b", "DEL a").want("-"+string(resp.ErrOOM), "$-1", ":1")
 	r.d.SetMemory(dispatch.Memory{})
 	for i := range 200 {

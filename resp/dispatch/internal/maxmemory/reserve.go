@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// Clients need blocking commands, WATCH, subscriptions, consumer groups and ACL changes to drain or repair a full node, so
+// Clients need blocking commands, MULTI, WATCH, subscriptions, consumer groups and ACL changes to drain or repair a full node, so
 // these commands are admitted although they add state. All such state shares one reserve above maxmemory. Any holder may use the
 // first half. The second half is kept for holders that stay within a small share, so that a greedy client cannot starve the rest.
 //
