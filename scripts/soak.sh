@@ -14,6 +14,7 @@
 #   scripts/soak.sh mutants [names]             e.g. scripts/soak.sh mutants early
 #   scripts/soak.sh budget [tests]              working memory on a full cache of 2 GB
 #   scripts/soak.sh parity [seeds] [first seed] e.g. scripts/soak.sh parity 100 1
+#   scripts/soak.sh stress [seeds] [first seed] [race]  every kind of work at once; "race" uses the race detector for all seeds
 #   scripts/soak.sh valkey [seeds] [first seed] the same faults on caches of Sextant and of Valkey
 #   scripts/soak.sh search [percent]            a shard with 100,000 embeddings and 500,000 texts, or a part of that
 #   scripts/soak.sh arm64
@@ -137,6 +138,26 @@ parity() {
 
 if [ "${1:-}" = parity ]; then
   parity "${2:-100}" "${3:-$(date +%s)000}"
+  exit
+fi
+
+# Runs $1 seeds of the stress test from seed $2. The servers run under the race detector in the last tenth, or in all if $3 is "race".
+stress() (
+  raced=$(($1 / 10)) failed=0
+  [ "$3" != race ] || raced=$1
+  [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
+  seeds() { go test ./integration/stress -count=1 -v -timeout 0 -run '^TestEverythingAtOnce$' -stress.seeds="$1" -stress.seed="$2" "${@:3}"; }
+  [ "$raced" = "$1" ] || seeds $(($1 - raced)) "$2" || failed=1
+  [ "$raced" != 0 ] || exit $failed
+  dir=$(mktemp -d) || exit
+  trap 'rm -rf "$dir"' EXIT
+  CGO_ENABLED=1 go build -race -o "$dir/sextant" ./cmd/sextant || exit
+  SEXTANT_TEST_BINARY=$dir/sextant seeds "$raced" $(($2 + $1 - raced)) -stress.round=4s -stress.patience=3m || failed=1
+  exit $failed
+)
+
+if [ "${1:-}" = stress ]; then
+  stress "${2:-200}" "${3:-$(date +%s)000}" "${4:-}"
   exit
 fi
 
@@ -281,6 +302,7 @@ go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || st
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 budget . || status=1
 parity 100 "$seed" || status=1
+stress 200 "$seed" "" || status=1
 valkey 50 "$seed" || status=1
 search 100 || status=1
 compact . || status=1

@@ -86,7 +86,8 @@ test_files() {
 }
 
 # tagged_tests TAG prints "KIND PACKAGE TEST" for each test that a build tag adds. KIND is "timed" for a test that needs punctual nodes:
-# it sets a node timeout below five seconds, or its package is about failure detection. Otherwise it is "patient".
+# it sets a node timeout below five seconds, or its package is about failure detection or saturates the machine.
+# Otherwise it is "patient".
 tagged_tests() {
   test_files >"$work/untagged"
   # shellcheck disable=SC2016 # an awk program
@@ -94,7 +95,7 @@ tagged_tests() {
     /^func (Test|Fuzz)/ && !/^func TestMain\(/ {
       test = $2; sub(/\(.*/, "", test)
       package = module substr(FILENAME, length(root) + 1); sub(/\/[^\/]*$/, "", package)
-      kind = package ~ /integration\/(apps|availability|system)$/ ? "timed" : "patient"
+      kind = package ~ /integration\/(apps|availability|stress|system)$/ ? "timed" : "patient"
     }
     test && /node-timeout[", ]+[1-4]?[0-9][0-9][0-9][^0-9]|nodeTimeoutMs/ { kind = "timed" }
     test && /[ \t(](failover|newUndecidedShards|startEndpoints)\(t[,)]/ { kind = "timed" } # helpers that set one

@@ -1,0 +1,35 @@
+//go:build integration
+
+package stress
+
+import (
+	"context"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// Sentinel promotes a replica with a transaction that takes the script token, while that replica applies batches in parallel.
+func TestTwelveSentinelFailoversUnderPipelinedWrites(t *testing.T) {
+	r := newRun(t, setup{sentinel: true}, rand.New(rand.NewPCG(1, 0)))
+	r.sentinels[0].Must("SENTINEL", "SET", "main", "failover-timeout", proc.Forever.Milliseconds())
+	ended, end := context.WithCancel(r.ctx)
+	defer end()
+	o := &round{run: r, ended: ended}
+	for _, n := range r.nodes {
+		o.repeat(n.Addr(), time.Millisecond, o.saturate)
+	}
+	primary, replica := r.nodes[0], r.nodes[1]
+	for range 12 {
+		r.sentinels[0].AwaitReply("OK", "SENTINEL", "FAILOVER", "main") // refused until Sentinel has a usable replica
+		primary, replica = replica, primary
+		replica.Await("the demotion", func() bool { return replica.Replicates(primary) })
+	}
+	end()
+	o.clients.Wait()
+	require.NoError(t, r.finish())
+}

@@ -1,0 +1,160 @@
+//go:build integration
+
+// Package stress runs every kind of work at once on every node of a deployment, replicas included, while the replication stream is
+// saturated and an operator works. It does not know the right replies. It finds crashes, races, hangs and copies that differ.
+//
+// A seed fixes the deployment and the work of each round, but not the timing.
+package stress
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+var (
+	firstSeed       = flag.Uint64("stress.seed", 1, "the first seed")
+	seedCount       = flag.Uint64("stress.seeds", 6, "the number of seeds")
+	roundTime       = flag.Duration("stress.round", 1200*time.Millisecond, "the least duration of the load in each round")
+	patience        = flag.Duration("stress.patience", proc.Patience, "the longest wait for a reply or a state")
+	checkStarvation = flag.Bool("stress.starvation", false, "fail if one kind of client starves while another is served")
+)
+
+func TestMain(m *testing.M) { proc.Main(m) }
+
+// The seeds run in turn, because each saturates the machine.
+func TestEverythingAtOnce(t *testing.T) {
+	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			r := newRun(t, drawSetup(seed, random), random)
+			for _, m := range drawRounds(random) {
+				r.play(m)
+			}
+			if err := r.finish(); err != nil {
+				failure := err.Error()
+				t.Log(r.goroutines())
+				t.Fatalf("seed %d: %v\n%+v\nThe logs are in %s. To repeat: scripts/soak.sh stress 1 %d", seed, failure, r.setup, r.keepLogs(), seed)
+			}
+		})
+	}
+}
+
+// mix lists the kinds of work in one round.
+type mix []kind
+
+func (m mix) has(k kind) bool { return slices.Contains(m, k) }
+
+func (m mix) without(kinds ...kind) mix { return slices.DeleteFunc(slices.Clone(m), mix(kinds).has) }
+
+// drawRounds returns changing mixes, because one kind of work can hide the fault of another.
+func drawRounds(random *rand.Rand) []mix {
+	all, dealt := allKinds(), make([]mix, 3)
+	for i, at := range random.Perm(len(all)) {
+		dealt[i%len(dealt)] = append(dealt[i%len(dealt)], all[at])
+	}
+	// No full sync repairs a copy here, and no observer of changes makes a replica apply its stream serially.
+	undisturbed := all.ordinary().without(blocking, searching, kind(command.Connection))
+	// The hot key leaves little time for other work.
+	contended := append(slices.Clone(pick(random, dealt...)), hotKey)
+	return slices.Concat([]mix{undisturbed}, dealt, []mix{contended, all})
+}
+
+// run is one seed. Any goroutine may call fail, which keeps the first failure and ends all work.
+type run struct {
+	*deployment
+	t                          *testing.T
+	random                     *rand.Rand    // owned by the test's goroutine
+	replyTimeout, stateTimeout time.Duration // changed only between rounds
+	ctx                        context.Context
+	fail                       context.CancelCauseFunc
+
+	stopping atomic.Bool // the processes are expected to exit
+	tally    tally
+}
+
+func newRun(t *testing.T, s setup, random *rand.Rand) *run {
+	t.Logf("%+v", s)
+	r := &run{deployment: deploy(t, s), t: t, random: random, replyTimeout: *patience, stateTimeout: *patience}
+	r.ctx, r.fail = context.WithCancelCause(t.Context())
+	for _, n := range r.processes() {
+		go r.watchExit(n)
+	}
+	r.compareCopies()
+	return r
+}
+
+func (r *run) failed() bool { return r.ctx.Err() != nil }
+
+// round owns the clients of one mix.
+type round struct {
+	*run
+	mix     mix
+	ended   context.Context
+	clients sync.WaitGroup
+}
+
+// play runs a round, and then compares the copies.
+func (r *run) play(m mix) {
+	if r.failed() {
+		return
+	}
+	began := time.Now()
+	ended, end := context.WithCancel(r.ctx)
+	o := &round{run: r, mix: m, ended: ended}
+	o.prepare()
+	r.tally.take()
+	o.startClients()
+	o.startOperator()
+	o.sleep(*roundTime / 2) // the probes must meet a load that is under way
+	probes := o.startProbes()
+	o.sleep(*roundTime / 2)
+	if *checkStarvation {
+		o.awaitProbes(probes)
+	}
+	end()
+	o.clients.Wait()
+	loaded, replies := time.Since(began), r.tally.take()
+	r.compareCopies()
+	r.checkLogs()
+	r.t.Logf("%.1f s of load, %.1f s of checks, replies %v to %v", loaded.Seconds(), (time.Since(began) - loaded).Seconds(), replies, m)
+}
+
+func (o *round) sleep(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-o.ended.Done():
+	}
+}
+
+// repeat starts a client that calls step until the round ends, with random pauses up to the given one.
+func (o *round) repeat(addr string, pause time.Duration, step func(*session)) {
+	s := o.newSession(addr)
+	o.clients.Go(func() {
+		defer s.close()
+		for o.ended.Err() == nil {
+			step(s)
+			o.sleep(time.Duration(s.random.Int64N(int64(pause))))
+		}
+	})
+}
+
+// finish makes the last checks, stops the processes and returns the first failure.
+func (r *run) finish() error {
+	r.checkService()
+	r.compareCopies()
+	r.terminate()
+	r.checkLogs()
+	return context.Cause(r.ctx)
+}
+
+func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
