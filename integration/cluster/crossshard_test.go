@@ -312,6 +312,11 @@ func TestCrossShardCommands(t *testing.T) {
 		require.Regexp(t, "^-EXECABORT.*OOM", s.do("MULTI;SET a 1;SET b 1;SET c 1;EXEC"))
 		require.Equal(t, "0", s.do("EXISTS a b c"))
 	})
+	run("a full entry node queues a transaction for a shard with room", func(t *testing.T, s dialogue) {
+		configure(t, c.Nodes[0], "maxmemory", "1")
+		require.Regexp(t, "^-OOM", s.do("SET b 1"))
+		require.Equal(t, "[OK]", s.do("MULTI;SET a "+strings.Repeat("v", 3<<20)+";EXEC"))
+	})
 	run("the owner checks the client's own command", func(t *testing.T, s dialogue) {
 		for _, n := range c.Nodes {
 			n.Must("ACL", "SETUSER", "mover", "on", "nopass", "~*", "+lmove", "+rename")

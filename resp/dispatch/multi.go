@@ -3,9 +3,7 @@ package dispatch
 import (
 	"slices"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
@@ -27,10 +25,6 @@ func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) outcome {
 		}
 	}
 	if !c.sess.Any(session.DirtyExec | session.DirtyCAS) { // else EXEC will not run it
-		if w.client = c; w.OutOfMemory() && !w.MayKeep(blocking.CallBytes(argv)) {
-			w.reject(c, cmd, resp.ErrOOM)
-			return answered
-		}
 		c.sess.Enqueue(cmd, argv)
 	}
 	if c.conn != nil && c.sess.QueueBytes() > int64(c.conn.Loop().Server().Settings().QueryBuffer) {

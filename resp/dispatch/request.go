@@ -3,6 +3,7 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
@@ -152,6 +153,9 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 	case refusal != "":
 		return w.refuseOrRedirect(c, cmd, argv, flags, refusal, gates)
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
+		if w.client = c; w.OutOfMemory() && !w.MayKeep(blocking.CallBytes(argv)) {
+			return w.refuseOrRedirect(c, cmd, argv, flags, resp.ErrOOM, gates)
+		}
 		return w.queue(c, cmd, argv)
 	case gates&GateMemory != 0 && (w.room == housekeeping.Held || w.d.Budget().Paused()):
 		return w.awaitEviction(c, cmd, argv, flags, gates)
