@@ -187,6 +187,8 @@ func (s saver) LoadAOF(done func(resp.Error)) {
 // reloadAOF is DEBUG LOADAOF. The node ends when the file cannot be loaded, as Redis does: there is nothing to
 // go on with.
 func (n *Node) reloadAOF() resp.Error {
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
 	thaw := n.repl.Freeze()
 	defer thaw()
 	n.setLoading(shard.LoadReload, true)
@@ -194,6 +196,7 @@ func (n *Node) reloadAOF() resp.Error {
 	n.disp.Fence(nowMs())
 	err := n.aof.Flush(false)
 	if err == nil {
+		defer n.repl.Quiesce()() // no snapshot may begin with a part of the data
 		n.empty()
 		_, err = n.loadAOF(context.Background())
 	}

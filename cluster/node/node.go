@@ -93,6 +93,7 @@ type Node struct {
 	files        datadir.Dir
 	aofLock      aof.Lock
 	commitMu     sync.Mutex // serializes commitFollows
+	reloadMu     sync.Mutex // serializes DEBUG RELOAD and DEBUG LOADAOF
 	libraries    libraries
 	scripts      *lua.Engine // immutable
 	ending       ending

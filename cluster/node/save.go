@@ -117,6 +117,8 @@ func (s saver) Reload(o admin.ReloadOptions, done func(resp.Error)) {
 
 // reload is DEBUG RELOAD.
 func (n *Node) reload(o admin.ReloadOptions) resp.Error {
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
 	v := n.cfg.Now()
 	defer func() { n.disp.Changed(nowMs()) }() // once clients are let in again
 	// First nothing may change any more: what came behind the save would be lost.
@@ -136,6 +138,7 @@ func (n *Node) reload(o admin.ReloadOptions) resp.Error {
 			return saveError(err)
 		}
 	}
+	defer n.repl.Quiesce()() // no snapshot may begin with a part of the data
 	if !o.NoFlush {
 		n.empty()
 	}

@@ -36,11 +36,9 @@ func (e *Engine) Freeze() (thaw func()) {
 	defer e.roleMu.Unlock()
 	suspended := e.asReplica.suspend()
 	return func() {
-		if suspended != nil {
-			e.roleMu.Lock()
-			e.asReplica.reconnect(suspended)
-			e.roleMu.Unlock()
-		}
+		e.roleMu.Lock()
+		e.asReplica.reconnect(suspended)
+		e.roleMu.Unlock()
 		e.asPrimary.frozen.Add(-1)
 		e.Stream.Signal() // a GETACK may be due
 	}

@@ -145,6 +145,7 @@ func (l *link) run(prev <-chan struct{}) {
 		<-prev
 	}
 	e := l.e
+	e.awaitUnsuspended(l.ctx.Done())
 	wait := retryFirst
 	for verb := "Connecting"; !l.stopped.Load(); verb = "Reconnecting" {
 		e.emit(EvLink, "%s to MASTER %s:%d", verb, l.host, l.port)

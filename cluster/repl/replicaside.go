@@ -41,6 +41,8 @@ type replicaSide struct {
 	resumed         *rdb.Replication // what Resume was told as a primary; nil once the node has followed another
 	loaded          *loadedPosition  // nil if unknown
 	reverted        bool             // see Status.Reverted
+	suspensions     int              // calls of suspend that reconnect has not undone
+	unsuspended     chan struct{}    // closed when suspensions returns to 0; nil before the first
 }
 
 // promise is a REPLICAOF inside EXEC, which takes effect when the stripes are free. Commands already report the new role, because
@@ -189,10 +191,13 @@ func (e *replicaSide) endPromotion(lead func(former upstream)) {
 	e.flushed.Store(false)
 }
 
-// suspend stops the link, so that nothing more is applied or acknowledged. It returns that link, or nil if none was running.
-// REQUIRES: Engine.roleMu.
+// suspend stops the link, so that nothing more is applied or acknowledged. The link of a later change of role does not connect
+// either. It returns the stopped link, or nil if none was running. REQUIRES: Engine.roleMu.
 func (e *replicaSide) suspend() *link {
 	e.mu.Lock()
+	if e.suspensions++; e.suspensions == 1 {
+		e.unsuspended = make(chan struct{})
+	}
 	l, started := e.link, e.started
 	e.mu.Unlock()
 	if l == nil || !started {
@@ -203,14 +208,30 @@ func (e *replicaSide) suspend() *link {
 	return l
 }
 
-// reconnect undoes suspend, unless the role has changed since. REQUIRES: Engine.roleMu.
+// reconnect undoes suspend. It replaces the stopped link, unless the role has changed since. REQUIRES: Engine.roleMu.
 func (e *replicaSide) reconnect(suspended *link) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.link == suspended && !e.closed {
+	if e.suspensions--; e.suspensions == 0 {
+		close(e.unsuspended)
+	}
+	if suspended != nil && e.link == suspended && !e.closed {
 		next := e.successorLocked(suspended.host, suspended.port)
 		e.link = next
 		e.goes(func() { next.run(nil) })
+	}
+}
+
+// awaitUnsuspended returns when a link may connect, or when stopped is closed.
+func (e *replicaSide) awaitUnsuspended(stopped <-chan struct{}) {
+	e.mu.Lock()
+	unsuspended := e.unsuspended
+	e.mu.Unlock()
+	if unsuspended != nil {
+		select {
+		case <-unsuspended:
+		case <-stopped:
+		}
 	}
 }
 
