@@ -23,7 +23,7 @@ const (
 	searching      = kind(command.Search)
 	sentinel       = kind(command.Sentinel)
 
-	// The operator's work.
+	// The operator's work. Failovers and moves take several steps, so operator_test.go spells out their calls.
 	chores    kind = "chores"
 	resets    kind = "resets" // chores that can make differing copies equal
 	failovers kind = "failovers"

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/sextantdb/sextant/integration/proc"
@@ -41,49 +40,6 @@ func (r *run) checkLogs() {
 			r.fail(&nodeError{n.Addr(), "logged " + line})
 		}
 	}
-}
-
-// compareCopies waits until each shard has a replica with the data of its primary. Keys may still expire or move meanwhile.
-func (r *run) compareCopies() {
-	s := r.newSession("")
-	defer s.close()
-	for _, pair := range r.pairs {
-		var primary, replica *proc.Node
-		replicates := func() error {
-			primary, replica = s.roles(pair)
-			if proc.Field(s.moveTo(replica).do("INFO replication"), "master_link_status") == "up" && s.moveTo(primary).isPrimary() {
-				return nil
-			}
-			if r.shards == 0 && !r.sentinel && s.moveTo(primary).isPrimary() == s.moveTo(replica).isPrimary() { // a failover by hand was interrupted
-				s.moveTo(primary).do("REPLICAOF NO ONE")
-				s.moveTo(replica).do(fmt.Sprint("REPLICAOF ", primary.Host, " ", primary.Port))
-			}
-			return &nodeError{replica.Addr(), "does not replicate " + primary.Addr()}
-		}
-		r.await(func() error {
-			if err := replicates(); err != nil {
-				return err
-			}
-			want, got := s.moveTo(primary).digest(), s.moveTo(replica).digest()
-			if want != got || strings.HasPrefix(want, "-") {
-				return &divergence{primary, replica}
-			}
-			return nil
-		})
-	}
-}
-
-// digest returns the digest of the node's data. As in Redis, PFCOUNT caches its result in the value, also on a replica, so digest
-// first fills those caches.
-func (s *session) digest() string {
-	var calls [][]string
-	for db := range 2 {
-		calls = append(calls, proc.Words("SELECT", db))
-		for i := range 2 * tags {
-			calls = append(calls, []string{"ASKING"}, []string{"PFCOUNT", fmt.Sprintf("hyperloglog{%d}%d", i/2, i%2)})
-		}
-	}
-	return proc.Text(s.last(append(calls, []string{"DEBUG", "DIGEST"})))
 }
 
 // checkService requires that every slot with keys takes a write, on its owner and through each endpoint.

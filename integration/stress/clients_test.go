@@ -3,6 +3,8 @@
 package stress
 
 import (
+	"bufio"
+	"bytes"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
 )
 
 // prepare gives the nodes the state that the round needs. It removes the index and the notifications of earlier rounds, because either
@@ -114,7 +117,8 @@ func (s *session) request(kinds mix) {
 	}
 }
 
-// listen lets messages pile up for a moment, and then reads up to the reply to RESET.
+// listen lets messages pile up for a moment, and then reads up to the reply to RESET. It reads lines, because CLIENT REPLY inside
+// MULTI leaves the array of EXEC incomplete.
 func (o *round) listen(s *session) {
 	defer s.close()
 	s.nextRequest()
@@ -123,11 +127,14 @@ func (o *round) listen(s *session) {
 		return
 	}
 	o.sleep(50 * time.Millisecond)
-	s.post(s.pipeline("RESET; RESET")) // CLIENT REPLY SKIP can hide one reply
-	for s.conn != nil {
-		if reply, err := s.conn.Receive(); err != nil {
+	if !s.post(s.pipeline("RESET; RESET")) { // CLIENT REPLY SKIP can hide one reply
+		return
+	}
+	s.conn.Conn().SetReadDeadline(time.Now().Add(o.replyTimeout))
+	for lines := bufio.NewReader(s.conn.Conn()); s.conn != nil; {
+		if line, err := lines.ReadString('\n'); err != nil {
 			s.broke(err, append(calls, []string{"RESET"}))
-		} else if reply.Text() == "RESET" {
+		} else if line == "+RESET\r\n" {
 			return
 		}
 	}
@@ -147,8 +154,30 @@ func (o *round) saturate(s *session) {
 		calls = append(calls, s.pipeline("SET bulk{<tag>}<n> <text>|SET bulk{<tag>}<n> <text> PX <n>|DEL bulk{<tag>}<n>"+
 			"|INCR counter{<tag>}<n>|HINCRBY hash{<tag>}<bit> n 1|ZINCRBY sorted_set{<tag>}<bit> 1 <n>")...)
 	}
-	s.send(slices.Repeat(calls, 6))
+	replies := s.send(slices.Repeat(calls, 6))
+	for _, reply := range replies {
+		if string(reply.Str) == "OK" {
+			o.stored.Add(1)
+		}
+	}
+	if slices.ContainsFunc(replies, isOOM) { // a node that cannot evict must keep replicating
+		for _, tag := range owned {
+			s.do(fmt.Sprintf("DEL filler{%d}%d", tag, s.random.IntN(32)))
+		}
+	}
 }
+
+// awaitWrites keeps the load running until it has stored some keys, so that a round on a busy machine does not pass idly.
+func (o *round) awaitWrites() {
+	o.await(func() error {
+		if stored := o.stored.Load(); stored < 1000 {
+			return fmt.Errorf("the primaries have accepted only %d pipelined writes", stored)
+		}
+		return nil
+	})
+}
+
+func isOOM(reply resp.Value) bool { return bytes.HasPrefix(reply.Str, []byte("OOM ")) }
 
 func (o *round) readHotKey(s *session) {
 	owned := append(s.ownedTags(), 0)

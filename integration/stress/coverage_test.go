@@ -3,6 +3,7 @@
 package stress
 
 import (
+	_ "embed"
 	"maps"
 	"math/rand/v2"
 	"regexp"
@@ -25,13 +26,26 @@ func TestListsNameOnlyExistingCommands(t *testing.T) {
 	}
 }
 
+//go:embed operator_test.go
+var operatorSource string
+
+// No client draws these kinds from the catalog, so listing a command there does not cover it.
+func TestOperatorNamesEachCommandOfItsTasks(t *testing.T) {
+	source := strings.ReplaceAll(operatorSource, "|", " ")
+	for _, cmd := range slices.Concat(catalog()[failovers], catalog()[moves]) {
+		assert.True(t, strings.Contains(source, strings.ReplaceAll(cmd.FullName(), "|", " ")), cmd.FullName())
+	}
+}
+
 var addressArgument = regexp.MustCompile(`(?i)\b(host|hostname|ip|port|addr|address|url)\b`)
 
 // The grammar alone could yield an address that does not belong to the test.
 func TestCommandsWithAnAddressHaveAForm(t *testing.T) {
-	for name, cmd := range table() {
-		if _, ok := forms[name]; !ok && listedUnder(exclusions, cmd) == "" {
-			assert.NotRegexp(t, addressArgument, cmd.Args, "%s needs an entry in forms", name)
+	for _, k := range allKinds().without(failovers, moves) {
+		for _, cmd := range catalog()[k] {
+			if _, ok := forms[cmd.FullName()]; !ok {
+				assert.NotRegexp(t, addressArgument, cmd.Args, "%s needs an entry in forms", cmd.FullName())
+			}
 		}
 	}
 }

@@ -94,7 +94,8 @@ func (d *deployment) start(n *proc.Node) *proc.Node {
 	}
 	if d.endpoint {
 		port := strconv.Itoa(proc.FreePort(n.T))
-		config = append(config, "cluster-endpoint-port "+port)
+		// A transaction waits for a slot that moveKeys has left open, by default for as long as the test waits for a reply.
+		config = append(config, "cluster-endpoint-port "+port, "cluster-endpoint-retry-timeout 3000")
 		d.endpoints = append(d.endpoints, net.JoinHostPort(n.Host, port))
 	}
 	n.WriteFile("users.acl", "")

@@ -72,16 +72,14 @@ func (o *round) moveSlot(s *session) {
 	if len(owned) < 2 { // each shard keeps some work
 		return
 	}
-	s.tag = pick(s.random, owned...)
-	switch s.random.IntN(4) {
-	case 0:
-		s.do("CLUSTER MIGRATESLOTS SLOTSRANGE <slot> <slot> NODE " + target.ID)
-	case 1:
-		s.moveTo(target).do("CLUSTER MIGRATION IMPORT <slot> <slot>")
-	case 2:
+	if s.tag, s.scattered = pick(s.random, owned...), false; s.oneIn(3) {
 		s.moveKeys(source, target)
-	default:
-		s.do("KEYGROUP ADD jobs job:|KEYGROUP DEL jobs")
+		return
+	}
+	call := s.pipeline("CLUSTER MIGRATESLOTS SLOTSRANGE <slot> <slot> NODE " + target.ID + "|CLUSTER MIGRATION IMPORT <slot> <slot>" +
+		"|KEYGROUP ADD jobs job:|KEYGROUP DEL jobs")
+	for _, n := range []*proc.Node{source, target, pick(s.random, o.nodes...)} { // a node with the wrong role refuses
+		s.moveTo(n).chore(slices.Clone(call))
 	}
 }
 

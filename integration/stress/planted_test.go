@@ -23,6 +23,13 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 			replica.Must("INCR", "counter{1}1")
 			r.compareCopies()
 		},
+		"answers [PEXPIRETIME string{1}1]": func(r *run, primary, replica *proc.Node) {
+			primary.Must("SET", "string{1}1", "v", "EX", 5000)
+			replica.AwaitCaughtUp(primary)
+			replica.Must("CONFIG", "SET", "replica-read-only", "no")
+			replica.Must("EXPIRE", "string{1}1", 9000)
+			r.compareCopies()
+		},
 		"logged == CRITICAL ==": func(r *run, primary, replica *proc.Node) {
 			primary.Must("DEBUG", "REPLICATE", "LSET", "absent", 0, 0)
 			replica.AwaitOutput("no such key")

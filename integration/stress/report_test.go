@@ -5,11 +5,9 @@ package stress
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -55,35 +53,6 @@ func (t *tally) take() (counts map[string]int) {
 type nodeError struct{ addr, problem string }
 
 func (e *nodeError) Error() string { return e.addr + " " + e.problem }
-
-// divergence is a replica whose digest differs from its primary's.
-type divergence struct{ primary, replica *proc.Node }
-
-// Error asks the nodes which keys differ, so they must still be running.
-func (d *divergence) Error() string {
-	want, got := digests(d.primary), digests(d.replica)
-	differing := maps.Clone(want)
-	maps.Copy(differing, got)
-	maps.DeleteFunc(differing, func(key, _ string) bool { return want[key] == got[key] })
-	keys := slices.Sorted(maps.Keys(differing))
-	return fmt.Sprintf("%s differs from its primary %s in %d keys, such as %q; they have %d and %d keys at the offsets %s and %s",
-		d.replica.Addr(), d.primary.Addr(), len(keys), keys[:min(10, len(keys))], len(got), len(want),
-		d.replica.Info("slave_repl_offset"), d.primary.Info("master_repl_offset"))
-}
-
-func digests(n *proc.Node) map[string]string {
-	byKey := map[string]string{}
-	for db := range 2 {
-		selected := proc.Words("SELECT", db)
-		replies := n.Send(selected, []string{"KEYS", "*"})
-		if keys := replies[1].Texts(); replies[0].Err() == nil {
-			for i, digest := range n.Send(selected, proc.Words("DEBUG", "DIGEST-VALUE", keys))[1].Texts() {
-				byKey[fmt.Sprint(db, ":", keys[i])] = digest
-			}
-		}
-	}
-	return byKey
-}
 
 var (
 	dumpStart = regexp.MustCompile(`(?m)^(SIG[A-Z]+: |panic: |fatal error: |WARNING: DATA RACE)`)

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -24,12 +22,19 @@ func TestTwelveSentinelFailoversUnderPipelinedWrites(t *testing.T) {
 		o.repeat(n.Addr(), time.Millisecond, o.saturate)
 	}
 	primary, replica := r.nodes[0], r.nodes[1]
+	operator := r.newSession(r.sentinels[0].Addr())
+	defer operator.close()
 	for range 12 {
-		r.sentinels[0].AwaitReply("OK", "SENTINEL", "FAILOVER", "main") // refused until Sentinel has a usable replica
+		r.await(func() error { return operator.last(operator.pipeline("SENTINEL FAILOVER main")).Err() }) // it needs a usable replica
 		primary, replica = replica, primary
-		replica.Await("the demotion", func() bool { return replica.Replicates(primary) })
+		r.await(func() error {
+			if !replica.Replicates(primary) {
+				return &nodeError{replica.Addr(), "does not replicate its successor"}
+			}
+			return nil
+		})
 	}
 	end()
 	o.clients.Wait()
-	require.NoError(t, r.finish())
+	r.finish(t.Name())
 }

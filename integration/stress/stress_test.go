@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	firstSeed       = flag.Uint64("stress.seed", 1, "the first seed")
+	firstSeed       = flag.Uint64("stress.seed", 21, "the first seed; the default seeds draw every option of a deployment")
 	seedCount       = flag.Uint64("stress.seeds", 6, "the number of seeds")
 	roundTime       = flag.Duration("stress.round", 1200*time.Millisecond, "the least duration of the load in each round")
 	patience        = flag.Duration("stress.patience", proc.Patience, "the longest wait for a reply or a state")
@@ -40,11 +40,7 @@ func TestEverythingAtOnce(t *testing.T) {
 			for _, m := range drawRounds(random) {
 				r.play(m)
 			}
-			if err := r.finish(); err != nil {
-				failure := err.Error()
-				t.Log(r.goroutines())
-				t.Fatalf("seed %d: %v\n%+v\nThe logs are in %s. To repeat: scripts/soak.sh stress 1 %d", seed, failure, r.setup, r.keepLogs(), seed)
-			}
+			r.finish(fmt.Sprintf("seed %d (scripts/soak.sh stress 1 %[1]d)", seed))
 		})
 	}
 }
@@ -101,6 +97,7 @@ type round struct {
 	mix     mix
 	ended   context.Context
 	clients sync.WaitGroup
+	stored  atomic.Int64 // by saturate
 }
 
 // play runs a round, and then compares the copies.
@@ -118,6 +115,9 @@ func (r *run) play(m mix) {
 	o.sleep(*roundTime / 2) // the probes must meet a load that is under way
 	probes := o.startProbes()
 	o.sleep(*roundTime / 2)
+	if slices.Equal(m, m.ordinary()) {
+		o.awaitWrites()
+	}
 	if *checkStarvation {
 		o.awaitProbes(probes)
 	}
@@ -148,13 +148,17 @@ func (o *round) repeat(addr string, pause time.Duration, step func(*session)) {
 	})
 }
 
-// finish makes the last checks, stops the processes and returns the first failure.
-func (r *run) finish() error {
+// finish makes the last checks, stops the processes and reports the first failure.
+func (r *run) finish(name string) {
 	r.checkService()
 	r.compareCopies()
 	r.terminate()
 	r.checkLogs()
-	return context.Cause(r.ctx)
+	if r.failed() {
+		failure := context.Cause(r.ctx).Error() // while the nodes still run
+		r.t.Log(r.goroutines())
+		r.t.Fatalf("%s: %s\n%+v\nThe logs are in %s", name, failure, r.setup, r.keepLogs())
+	}
 }
 
 func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }

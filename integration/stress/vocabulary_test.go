@@ -66,12 +66,10 @@ var forms = map[string]string{
 	"MARKBACKUP":          "<now>",
 	"MIGRATE":             "<host> <port> <key> 0 <timeout> COPY REPLACE",
 	"PFDEBUG":             "ENCODING <key>|TODENSE <key>|GETREG <key>",
-	"REPLICAOF":           "NO ONE|<host> <port>",
 	"SENTINEL|CONFIG":     "GET *",
 	"SENTINEL|DEBUG":      "",
 	"SENTINEL|SET":        "main parallel-syncs <n>",
 	"SHAREDSTATE|RELEASE": "USER guest|SETTING hz|LIBRARY stress",
-	"SLAVEOF":             "NO ONE|<host> <port>",
 	"VADD":                "<key> VALUES 2 <n> <n> <string>|<key> VALUES 2 <n> <n> <n> CAS SETATTR <attributes>",
 	"VSIM":                "<key> VALUES 2 <n> <n> WITHSCORES|<key> ELE <string> FILTER .n>9",
 
