@@ -168,3 +168,17 @@ func storeKey(s *store.Store, key string, size int) {
 	defer x.End()
 	x.SetString([]byte(key), make([]byte, size), store.NoExpire)
 }
+
+// The rest of an AOF would rebuild a part of an evicted key, and a reload would restore a key that the replicas have deleted.
+func TestCommandsEvictNothingDuringALoad(t *testing.T) {
+	r := newRig(t, nil, nil)
+	c := r.dial()
+	storeStrings(r.s, "k", 1000, 1000, store.NoExpire)
+	r.d.SetAdmission(dispatch.Admission{Loading: true})
+	r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() / 2, Policy: store.AllKeysRandom, Samples: 5, EvictFor: time.Minute})
+	c.send("MULTI", "DISCARD").want("+OK", "+OK")
+	require.EqualValues(t, 1000, r.s.TotalKeys())
+	r.d.SetAdmission(dispatch.Admission{})
+	c.send("SET a 1").want("+OK")
+	require.Less(t, int(r.s.TotalKeys()), 1000)
+}

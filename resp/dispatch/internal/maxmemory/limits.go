@@ -141,9 +141,9 @@ func (l *Limits) ReviewCompression() {
 	l.in.Store.SetCompressionLimit(room)
 }
 
-// Evicts reports whether this node enforces maxmemory. By default a replica leaves that to its primary.
+// Evicts reports whether this node enforces maxmemory. No node does while it loads, and by default a replica leaves that to its primary.
 func (l *Limits) Evicts() bool {
-	return l.in.Gates.View() == store.ViewPrimary || l.onReplica.Load() && l.in.Gates.Closed()&gate.Loading == 0
+	return (l.in.Gates.View() == store.ViewPrimary || l.onReplica.Load()) && l.in.Gates.Closed()&gate.Loading == 0
 }
 
 // SetAllowance lets the node exceed maxmemory by bytes before it evicts. Any goroutine.
