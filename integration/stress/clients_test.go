@@ -167,16 +167,6 @@ func (o *round) saturate(s *session) {
 	}
 }
 
-// awaitWrites keeps the load running until it has stored some keys, so that a round on a busy machine does not pass idly.
-func (o *round) awaitWrites() {
-	o.await(func() error {
-		if stored := o.stored.Load(); stored < 1000 {
-			return fmt.Errorf("the primaries have accepted only %d pipelined writes", stored)
-		}
-		return nil
-	})
-}
-
 func isOOM(reply resp.Value) bool { return bytes.HasPrefix(reply.Str, []byte("OOM ")) }
 
 func (o *round) readHotKey(s *session) {

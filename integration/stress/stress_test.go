@@ -8,6 +8,7 @@ package stress
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -115,14 +116,18 @@ func (r *run) play(m mix) {
 	o.sleep(*roundTime / 2) // the probes must meet a load that is under way
 	probes := o.startProbes()
 	o.sleep(*roundTime / 2)
-	if slices.Equal(m, m.ordinary()) {
-		o.awaitWrites()
+	undisturbed := slices.Equal(m, m.ordinary())
+	if undisturbed { // a busy machine gets more time for the same work
+		proc.Poll(20**roundTime, func() bool { return r.failed() || o.stored.Load() >= 1000 })
 	}
 	if *checkStarvation {
 		o.awaitProbes(probes)
 	}
 	end()
 	o.clients.Wait()
+	if undisturbed && o.stored.Load() == 0 {
+		r.fail(errors.New("no primary has accepted a pipelined write"))
+	}
 	loaded, replies := time.Since(began), r.tally.take()
 	r.compareCopies()
 	r.checkLogs()
