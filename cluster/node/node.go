@@ -266,7 +266,6 @@ func (n *Node) buildDispatch(v *Values, remote *keyspaceFanout) {
 		ScriptSlow: func(name string, ms int64) {
 			n.log.Warn("Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: {script}.",
 				zap.Int64("elapsed_ms", ms), zap.String("script", name))
-			go shutdown{n}.dropScripts() // the script holds stripes
 		},
 	}
 	n.mode.extendDispatch(&o)

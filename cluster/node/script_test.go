@@ -148,15 +148,6 @@ func TestShutdownEndsASlowScriptThatWrote(t *testing.T) {
 	assert.Equal(t, 0, p.ExitCode())
 }
 
-func TestShutdownEndsAScriptThatBecomesSlowLater(t *testing.T) {
-	p := launch(t, t.TempDir(), "--save", "", "--io-threads", "2", "--busy-reply-threshold", "1000")
-	runner, other := p.dial(), p.dial()
-	runner.send("EVAL", "redis.log(redis.LOG_WARNING, 'the script runs') "+endless, "1", "key")
-	p.AwaitOutput("the script runs")
-	other.send("SHUTDOWN", "NOSAVE")
-	assert.Equal(t, 0, p.ExitCode())
-}
-
 func TestTransactionsAndSlowScripts(t *testing.T) {
 	const aborted = "-EXECABORT Transaction discarded because of previous errors."
 	for _, c := range []struct {

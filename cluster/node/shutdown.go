@@ -30,9 +30,6 @@ var (
 	errInitialAOF      = errors.New("Writing initial AOF, can't exit.")
 )
 
-// requestedByUser is the reason of a SHUTDOWN command. A signal lets scripts finish.
-const requestedByUser = "User requested shutdown..."
-
 // ending is an orderly end under way.
 type ending struct {
 	deadlineMs atomic.Int64 // Unix time until which replicas are waited for; 0: none are
@@ -61,19 +58,10 @@ type shutdownRequest struct {
 func (r shutdownRequest) skipsAOF() bool { return r.options.Now || r.options.Force }
 
 func (s shutdown) Begin(o admin.ShutdownOptions, failed func(resp.Error)) {
-	s.n.beginShutdown(requestedByUser, o, failed)
-	s.dropScripts()
-}
-
-// dropScripts ends the slow scripts if a SHUTDOWN NOSAVE is waiting. It is also called when a script becomes slow, because another
-// event loop can accept that command earlier.
-func (s shutdown) dropScripts() {
-	e := &s.n.ending
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if slices.ContainsFunc(e.requests, func(r shutdownRequest) bool { return r.why == requestedByUser && r.options.Save == admin.SaveNever }) {
+	if o.Save == admin.SaveNever {
 		s.n.disp.DropScripts()
 	}
+	s.n.beginShutdown("User requested shutdown...", o, failed)
 }
 
 func (s shutdown) Abort() bool {
