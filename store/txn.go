@@ -208,7 +208,7 @@ func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 	if st := &t.s.stripes[n]; !t.locker.try(st) {
 		t.s.extending.Add(1)
 		defer t.s.extending.Add(-1)
-		for !t.locker.poll(t.s, st) {
+		for !t.locker.try(st) {
 			if giveUp == nil {
 				t.locker.acquire(t.s, st)
 				break
@@ -216,6 +216,7 @@ func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 			if giveUp() {
 				return false
 			}
+			t.s.requireMayWait(st)
 			time.Sleep(lockPoll)
 		}
 	}
