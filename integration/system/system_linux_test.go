@@ -160,7 +160,7 @@ func drawSetup(r *rand.Rand, seed uint64) setup {
 		syncFromDisk:    r.IntN(4) == 0,
 	}
 	s.compact = s.release == "" && s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
-	if seed%4 < 2 { // independent of the search index
+	if seed%4 < 2 {                                                 // independent of the search index
 		s.loops, s.defaultLoops = 0, true
 	}
 	s.moving = s.loops > 1 && s.proxied == s.passwords
