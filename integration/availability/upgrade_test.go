@@ -58,7 +58,7 @@ func testRollingUpgradeUnderLoad(t *testing.T, version string) {
 			t.Parallel()
 			c, primaries, replicas := releaseCluster(t, version, "--appendonly", "yes", "--cluster-consistency", mode)
 			restartReplica := func(i int, program string) {
-				c.Stop(replicas[i])
+				c.stopAnyRelease(replicas[i])
 				replicas[i].Program = program
 				c.rejoin(replicas[i], primaries[i])
 			}
@@ -97,6 +97,19 @@ func testRollingUpgradeUnderLoad(t *testing.T, version string) {
 			crashPrimary()
 		})
 	}
+}
+
+// stopAnyRelease is Stop, but repeats the signal for release 0.1.0, which refuses it during the AOF rewrite after a full sync.
+func (c *cluster) stopAnyRelease(n *proc.Node) {
+	c.T.Helper()
+	if n.Program != proc.Release(c.T) {
+		c.Stop(n)
+		return
+	}
+	n.Await("the exit", func() bool {
+		n.Signal(syscall.SIGTERM)
+		return n.HasEnded()
+	})
 }
 
 // rejoin starts a stopped node of any release, and waits until it could replace its primary.
