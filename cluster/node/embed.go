@@ -89,10 +89,13 @@ func (in *Instance) run(kill <-chan struct{}) error {
 
 // interrupt ends running scripts and any graceful shutdown. Both use the store, which Stop frees.
 func (n *Node) interrupt() {
+	n.isolateData(errEnding)
 	n.disp.EndScripts()
 	n.saver.Close()
 	for n.ending.underWay() {
-		shutdown{n}.Abort()
+		n.ending.mu.Lock()
+		n.ending.abortLocked()
+		n.ending.mu.Unlock()
 		select {
 		case code := <-n.Over():
 			if code == 0 {

@@ -95,7 +95,7 @@ func dispatchAdmission(a shard.Admission, loadPatience time.Duration) dispatch.A
 	}
 	for reason, holder := range map[shard.HoldReason]dispatch.Holder{
 		shard.HoldHandover: dispatch.HoldHandover, shard.HoldShutdown: dispatch.HoldShutdown, shard.HoldFailover: dispatch.HoldFailover,
-		shard.HoldFlush: dispatch.HoldFlush, shard.HoldMarker: dispatch.HoldMarker,
+		shard.HoldFlush: dispatch.HoldFlush, shard.HoldMarker: dispatch.HoldMarker, shard.HoldPartial: dispatch.HoldShutdown,
 	} {
 		if a.Holds&reason != 0 {
 			d.Holds |= holder

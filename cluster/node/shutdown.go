@@ -46,6 +46,7 @@ type ending struct {
 	waiting  bool               // it waits for replicas, so it can still be aborted
 	skipAOF  context.CancelFunc // ends the attempt's wait for the initial AOF
 	requests []shutdownRequest  // unanswered; the attempt uses the options of the first
+	dropped  bool               // a script was dropped halfway, so the node cannot serve again
 }
 
 // shutdownRequest is one call of beginShutdown.
@@ -53,15 +54,16 @@ type shutdownRequest struct {
 	why     string
 	options admin.ShutdownOptions
 	failed  func(resp.Error)
+	aborted bool
 }
+
+// requestedByUser is the reason of a SHUTDOWN command.
+const requestedByUser = "User requested shutdown..."
 
 func (r shutdownRequest) skipsAOF() bool { return r.options.Now || r.options.Force }
 
 func (s shutdown) Begin(o admin.ShutdownOptions, failed func(resp.Error)) {
-	if o.Save == admin.SaveNever {
-		s.n.disp.DropScripts()
-	}
-	s.n.beginShutdown("User requested shutdown...", o, failed)
+	s.n.beginShutdown(requestedByUser, o, failed)
 }
 
 func (s shutdown) Abort() bool {
@@ -69,16 +71,27 @@ func (s shutdown) Abort() bool {
 	return e.signalled.withdrawIf(func(pending bool) bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
+		if e.dropped {
+			return false
+		}
 		if e.abort == nil && pending {
 			s.n.log.Warning("%s", errShutdownAborted)
 			return true
 		}
-		if e.abort == nil || !e.waiting {
-			return false
-		}
-		e.abort()
-		return true
+		return e.abortLocked()
 	})
+}
+
+// abortLocked ends the attempt for the present requests, unless it is too late. A later request gets a new attempt. REQUIRES: mu.
+func (e *ending) abortLocked() bool {
+	if e.abort == nil || !e.waiting {
+		return false
+	}
+	e.abort()
+	for i := range e.requests {
+		e.requests[i].aborted = true
+	}
+	return true
 }
 
 // underWay reports whether an orderly end has begun.
@@ -102,7 +115,7 @@ func (n *Node) beginShutdown(why string, o admin.ShutdownOptions, failed func(re
 	e := &n.ending
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.requests = append(e.requests, shutdownRequest{why, o, failed})
+	e.requests = append(e.requests, shutdownRequest{why: why, options: o, failed: failed})
 	n.serveShutdownsLocked()
 }
 
@@ -139,7 +152,7 @@ func (n *Node) attemptShutdownLocked(first shutdownRequest) {
 		e.mu.Lock()
 		var refused, rest []shutdownRequest
 		for _, r := range e.requests {
-			if ctx.Err() != nil || r.options == first.options {
+			if r.aborted || ctx.Err() == nil && r.options == first.options {
 				refused = append(refused, r)
 			} else {
 				rest = append(rest, r)

@@ -135,6 +135,9 @@ func (w *worker) after() {
 
 // Call implements command.Host: one command of a transaction or a script.
 func (w *worker) Call(c *command.Ctx, cmd *command.Command, argv [][]byte) {
+	if !c.InScript && w.scripts.Dropped() != "" { // the rest of that script's transaction
+		return
+	}
 	if !c.InScript && w.client.policy.checked { // a script's calls are admitted one by one
 		if err := w.permitQueued(cmd, argv); err != "" {
 			w.refuse(w.client, cmd, err, err)

@@ -56,6 +56,9 @@ type Options struct {
 	QueryBytes func() int64
 	// ScriptSlow is told of a script that runs over its time. nil: nobody is.
 	ScriptSlow func(name string, ms int64)
+	// DropScript, if set, is polled by such a script under its stripes, and reports whether it must end for a shutdown. If it ends after
+	// a write, clients get BUSY from then on, and the node must neither journal nor copy its data again.
+	DropScript func(wrote bool) bool
 	// Denied is told of every call that ACL rules refuse, on the client's loop. nil: nobody is.
 	Denied func(s *session.Session, d acl.Denial)
 	// CertUser, if set, returns the user that a new client's certificate authenticates, or nil.
@@ -207,7 +210,7 @@ func New(o Options) *Dispatcher {
 		Store: o.Store, Gates: &d.gates, Limits: d.limits, Tracking: d.tracking, Loops: len(d.workers), Clock: d.clock, Recount: o.Recount,
 		Worked: d.observer.Worked, ExpireStopped: &d.Stats.ExpireStopped, ExpireNs: &d.Stats.ExpireNs, OwnExpires: &d.Stats.OwnExpires,
 	})
-	d.scripts = scripts.NewMonitor(&d.gates, d.clock, o.ScriptSlow)
+	d.scripts = scripts.NewMonitor(&d.gates, d.clock, scripts.Hooks{Slow: o.ScriptSlow, Drop: o.DropScript})
 	d.certUser = o.CertUser
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}

@@ -95,6 +95,12 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	if result = w.execute(c, cmd, flags, gates); result != proceed {
 		return result
 	}
+	if err := w.scripts.Dropped(); err != "" {
+		w.scripts.ForgetDropped()
+		w.ctx.Effects.Clear()
+		calls.DiscardReply(c.out, mark)
+		c.out.Error(err)
+	}
 	if w.journal(c, cmd); calls.Writes(flags) && c.conn != nil {
 		c.conn.KeepReply()
 	}

@@ -407,7 +407,10 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 		cancel(nil)
 		p.o.Ended()
 		var busy *snapshot.BusyError
-		if errors.As(err, &busy) && busy.Purpose == snapshot.ForRewrite {
+		if !errors.As(err, &busy) {
+			return err
+		}
+		if busy.Purpose == snapshot.ForRewrite {
 			return ErrOtherChild
 		}
 		return ErrInProgress

@@ -49,6 +49,7 @@ type Source struct {
 	store    *store.Store
 	throttle throttle
 	spilled  atomic.Int64
+	refusal  atomic.Pointer[error] // see Refuse
 
 	mu      sync.Mutex
 	busy    bool          // guarded by mu: from before the cut until the end of Run
@@ -67,7 +68,7 @@ func NewSource(s *store.Store) *Source {
 }
 
 // Begin makes the cut. atCut, which may be nil, runs with all stripes held; it must not change
-// the store. REQUIRES: the caller has no Txn open. The error is a *BusyError.
+// the store. REQUIRES: the caller has no Txn open. The error is a *BusyError, or the one given to Refuse.
 func (c *Source) Begin(p Purpose, nowMs int64, o Options, atCut func(*store.Txn)) (*Snapshot, error) {
 	if o.MaxPreImageBytes <= 0 {
 		o.MaxPreImageBytes = PreImageBound(c.store.UsedBytes())
@@ -88,6 +89,11 @@ func (c *Source) Begin(p Purpose, nowMs int64, o Options, atCut func(*store.Txn)
 	var t store.Txn
 	began := time.Now()
 	t.BeginAll(c.store, nowMs)
+	if err := c.refusal.Load(); err != nil {
+		t.End()
+		c.ended()
+		return nil, *err
+	}
 	sp.sn = t.Cut(sink{sp})
 	for db := range sp.databases {
 		sp.keysTotal += sp.sn.Keys(db)
@@ -108,6 +114,9 @@ func (c *Source) Begin(p Purpose, nowMs int64, o Options, atCut func(*store.Txn)
 	}
 	return sp, nil
 }
+
+// Refuse makes every later cut fail with err, also one that already waits for the stripes. A snapshot that has its cut continues.
+func (c *Source) Refuse(err error) { c.refusal.Store(&err) }
 
 func (c *Source) ended() {
 	c.mu.Lock()

@@ -99,6 +99,7 @@ const (
 	HoldFailover                        // set by Hold for FAILOVER
 	HoldFlush                           // set by a Role with Flush, which would delete the write
 	HoldMarker                          // set until the term's first TaskMark is done
+	HoldPartial                         // set by Hold for good, because the data has a part of a script's writes
 )
 
 // Verdict is what happens to a client's write.

@@ -11,12 +11,12 @@ import (
 )
 
 // Monitor is the state that the scripts of all workers share: their settings, their number, and which of them are slow. The dispatcher
-// has one, and any goroutine may use it. gate.Busy is closed exactly while a script is slow.
+// has one, and any goroutine may use it. gate.Busy is closed while a script is slow, and for good once one was dropped halfway.
 type Monitor struct {
 	// Immutable.
-	gates  *gate.Word // gate.Busy changes under mu
-	clock  func() int64
-	onSlow func(name string, ms int64) // may be nil
+	gates *gate.Word // gate.Busy changes under mu
+	clock func() int64
+	hooks Hooks
 
 	limitNs  atomic.Int64 // see SetScriptLimit
 	allowAll atomic.Bool  // see SetScriptsAllowAll
@@ -28,7 +28,8 @@ type Monitor struct {
 
 	mu struct {
 		sync.Mutex
-		slow []*slowScript // oldest first
+		slow    []*slowScript // oldest first
+		partial bool          // the store has a part of a dropped script's writes
 	}
 
 	token Token
@@ -37,9 +38,15 @@ type Monitor struct {
 	_           [64]byte
 }
 
-// NewMonitor returns a Monitor without a time limit. clock returns nanoseconds. onSlow, which may be nil, is told of each slow script.
-func NewMonitor(gates *gate.Word, clock func() int64, onSlow func(name string, ms int64)) *Monitor {
-	return &Monitor{gates: gates, clock: clock, onSlow: onSlow}
+// Hooks are called by a slow script, which holds its stripes. Each may be nil.
+type Hooks struct {
+	Slow func(name string, ms int64) // it has just become slow
+	Drop func(wrote bool) bool       // reports whether it must end
+}
+
+// NewMonitor returns a Monitor without a time limit. clock returns nanoseconds.
+func NewMonitor(gates *gate.Word, clock func() int64, hooks Hooks) *Monitor {
+	return &Monitor{gates: gates, clock: clock, hooks: hooks}
 }
 
 // NoteScript records for Quiet that a script begins.
@@ -64,7 +71,7 @@ func (m *Monitor) Quiet(mono int64) bool {
 	return mono >= m.quietFrom.Load()
 }
 
-// Stopping reports whether EndScripts has been called.
+// Stopping reports whether all scripts are interrupted, because the node ends without saving.
 func (m *Monitor) Stopping() bool { return m.stopping.Load() }
 
 // slowScript is the shared state of a script that has exceeded busy-reply-threshold.
@@ -81,7 +88,6 @@ type slowScript struct {
 	// Any goroutine.
 	wrote  atomic.Bool
 	killed atomic.Bool
-	die    atomic.Bool // the node is stopping, so it ends even if it has written
 }
 
 // ScriptAlive reports whether a script was seen running within the last quarter of a second, so that its loop is not stalled.
@@ -103,8 +109,8 @@ func (m *Monitor) addSlow(s *slowScript) {
 	m.mu.slow = append(m.mu.slow, s)
 	m.gates.Set(gate.Busy, true)
 	m.mu.Unlock()
-	if m.onSlow != nil {
-		m.onSlow(s.name, (m.clock()-s.start)/1e6)
+	if m.hooks.Slow != nil {
+		m.hooks.Slow(s.name, (m.clock()-s.start)/1e6)
 	}
 }
 
@@ -113,7 +119,7 @@ func (m *Monitor) removeSlow(s *slowScript) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.slow = slices.DeleteFunc(m.mu.slow, func(other *slowScript) bool { return other == s })
-	m.gates.Set(gate.Busy, len(m.mu.slow) > 0)
+	m.gates.Set(gate.Busy, len(m.mu.slow) > 0 || m.mu.partial)
 	close(s.ended)
 }
 
@@ -132,6 +138,9 @@ func (m *Monitor) killableScript(eval bool) (*slowScript, resp.Error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.mu.slow) == 0 {
+		if m.mu.partial {
+			return nil, resp.ErrUnkillable
+		}
 		return nil, resp.ErrNotBusy
 	}
 	s := m.mu.slow[0]
@@ -154,13 +163,13 @@ func (m *Monitor) killableScript(eval bool) (*slowScript, resp.Error) {
 	return s, ""
 }
 
-// DropScripts ends all slow scripts, even those that have written. The node must end without saving.
-func (m *Monitor) DropScripts() {
+// notePartialWrites keeps clients and other scripts from the writes of a dropped script, which must still hold its stripes.
+func (m *Monitor) notePartialWrites() {
+	m.EndScripts()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, s := range m.mu.slow {
-		s.die.Store(true)
-	}
+	m.mu.partial = true
+	m.gates.Set(gate.Busy, true)
 }
 
 // EndScripts interrupts every script from now on, however long it has run. The node must end without saving.

@@ -10,7 +10,7 @@ import (
 )
 
 func TestBusyLastsUntilTheLastSlowScriptEnds(t *testing.T) {
-	m := NewMonitor(new(gate.Word), func() int64 { return 0 }, nil)
+	m := NewMonitor(new(gate.Word), func() int64 { return 0 }, Hooks{})
 	function, eval := &slowScript{ended: make(chan struct{})}, &slowScript{eval: true, ended: make(chan struct{})}
 	m.addSlow(function)
 	m.addSlow(eval)

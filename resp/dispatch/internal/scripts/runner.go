@@ -92,6 +92,7 @@ type Runner struct {
 	unit     *Transaction  // see ServeTransactions
 
 	scriptRun
+	dropped  resp.Error // see Dropped
 	caller   Caller
 	refs     []command.KeyRef // of the call being admitted
 	declared []command.KeyRef // in scriptArgv
@@ -419,8 +420,7 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 		return "the script is run again with all stripes"
 	}
 	if s.in.Monitor.stopping.Load() {
-		c.Effects.Clear()
-		return "Script killed because the node is closing."
+		return s.drop("Script killed because the node is closing.")
 	}
 	now := s.seenAlive()
 	if s.unit != nil {
@@ -441,10 +441,9 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 	if now-s.served >= interludeEvery {
 		s.served = now
 		s.host.Interlude()
-	}
-	if s.slow.die.Load() {
-		c.Effects.Clear() // the node ends without saving: nothing of it shall remain anywhere
-		return "Script killed by SHUTDOWN NOSAVE."
+		if drop := s.in.Monitor.hooks.Drop; drop != nil && drop(s.mustFinish()) {
+			return s.drop("Script killed by SHUTDOWN NOSAVE.")
+		}
 	}
 	if s.slow.killed.Load() {
 		if s.slow.eval {
@@ -454,6 +453,25 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 	}
 	return ""
 }
+
+// mustFinish reports whether the data is inconsistent if the running script stops now.
+func (s *Runner) mustFinish() bool { return s.dirty || s.caller.Replayed }
+
+// drop returns the reason with which the running script ends because the node does.
+func (s *Runner) drop(reason string) string {
+	if s.mustFinish() {
+		s.in.Monitor.notePartialWrites()
+		s.dropped = resp.Error("ERR " + reason)
+	}
+	return reason
+}
+
+// Dropped returns the reply to a request whose script was dropped halfway, or "". Such a request must run no further command,
+// and journal nothing.
+func (s *Runner) Dropped() resp.Error { return s.dropped }
+
+// ForgetDropped ends that request.
+func (s *Runner) ForgetDropped() { s.dropped = "" }
 
 // killWait bounds the wait for a killed script, which cannot stop in the middle of a command.
 const killWait = time.Second
