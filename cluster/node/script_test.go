@@ -411,3 +411,27 @@ func TestNumbersInCalls(t *testing.T) {
 		assert.Equal(t, want, c.do("EVAL", "return redis.call('ECHO', "+number+")", "0"), number)
 	}
 }
+
+// The script is inside one long call when SCRIPT KILL arrives on another event loop, and writes before it next looks for a kill.
+func TestKilledScriptDoesNotBeginToWrite(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "event-loops", "4", "busy-reply-threshold", "5")
+	t.Cleanup(s.disp.EndScripts)
+	subscriber, runner, killer := s.dial(), s.dial(), s.dial()
+	require.Equal(t, "OK", killer.do("DEBUG", "SET-DISABLE-DENY-SCRIPTS", "1"))
+	subscriber.do("SUBSCRIBE", "hold")
+	runner.send("EVAL", `while redis.call('PUBSUB', 'NUMSUB', 'hold')[2] > 0 do for i = 1, 1e4 do end end
+		redis.log(redis.LOG_WARNING, 'the long call begins')
+		redis.call('DEBUG', 'SLEEP', 0.5)
+		redis.pcall('SET', KEYS[1], 'half')
+		`+endless, "1", "k")
+	awaitBusy(t, killer)
+	subscriber.do("RESET")
+	s.awaitLog("the long call begins")
+	if reply := killer.do("SCRIPT", "KILL"); reply != "OK" {
+		require.Contains(t, reply, "-UNKILLABLE", "on a busy machine, the write can come first")
+		return
+	}
+	require.Contains(t, runner.read(), "Script killed by user with SCRIPT KILL")
+	require.Equal(t, "(nil)", runner.do("GET", "k"))
+}

@@ -85,9 +85,27 @@ type slowScript struct {
 	worker   int           // its index
 	ended    chan struct{} // closed once the script no longer holds the busy gate
 
-	// Any goroutine.
-	wrote  atomic.Bool
-	killed atomic.Bool
+	state atomic.Int32 // any goroutine; it leaves unwritten at most once, so a kill and the first write exclude each other
+}
+
+// The states of a slowScript.
+const (
+	unwritten int32 = iota
+	written
+	killed
+)
+
+// become changes the state to written or killed, and reports false if it is the other one already.
+func (s *slowScript) become(state int32) bool {
+	return s.state.CompareAndSwap(unwritten, state) || s.state.Load() == state
+}
+
+// killReason is the error with which a killed script ends.
+func (s *slowScript) killReason() string {
+	if s.eval {
+		return "Script killed by user with SCRIPT KILL..."
+	}
+	return "Script killed by user with FUNCTION KILL."
 }
 
 // ScriptAlive reports whether a script was seen running within the last quarter of a second, so that its loop is not stalled.
@@ -153,7 +171,7 @@ func (m *Monitor) killableScript(eval bool) (*slowScript, resp.Error) {
 	switch {
 	case s.replayed:
 		return nil, resp.ErrUnkillableMaster
-	case s.wrote.Load():
+	case s.state.Load() == written:
 		return nil, resp.ErrUnkillable
 	case eval && !s.eval:
 		return nil, resp.ErrBusyFunction

@@ -372,10 +372,10 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 		}
 	}
 	if flags&command.Write != 0 {
-		s.dirty = true
-		if s.slow != nil {
-			s.slow.wrote.Store(true)
+		if s.slow != nil && !s.slow.become(written) {
+			return resp.Error("ERR " + s.slow.killReason())
 		}
+		s.dirty = true
 	}
 	return ""
 }
@@ -435,7 +435,9 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 			name: s.rules.Name, eval: s.rules.Eval, replayed: s.caller.Replayed, argv: calls.CloneArgv(c.Argv), start: s.start,
 			worker: s.worker, ended: make(chan struct{}),
 		}
-		s.slow.wrote.Store(s.dirty)
+		if s.dirty {
+			s.slow.state.Store(written)
+		}
 		s.in.Monitor.addSlow(s.slow)
 	}
 	if now-s.served >= interludeEvery {
@@ -445,11 +447,8 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 			return s.drop("Script killed by SHUTDOWN NOSAVE.")
 		}
 	}
-	if s.slow.killed.Load() {
-		if s.slow.eval {
-			return "Script killed by user with SCRIPT KILL..."
-		}
-		return "Script killed by user with FUNCTION KILL."
+	if s.slow.state.Load() == killed {
+		return s.slow.killReason()
 	}
 	return ""
 }
@@ -483,7 +482,11 @@ func (s *Runner) KillScript(eval bool) resp.Error {
 	if err != "" {
 		return err
 	}
-	if first := !slow.killed.Swap(true); first && slow.worker != s.worker {
+	first := slow.state.Load() == unwritten
+	if !slow.become(killed) {
+		return resp.ErrUnkillable
+	}
+	if first && slow.worker != s.worker {
 		select {
 		case <-slow.ended:
 		case <-time.After(killWait):
