@@ -100,26 +100,37 @@ func TestDroppedScriptReachesNoClientOrReplica(t *testing.T) {
 	}
 }
 
-// A failed shutdown leaves the node running without the write pause of that shutdown.
-func TestNodeKeepsADroppedScriptToItselfAfterAFailedShutdown(t *testing.T) {
+// In both cases the node runs on without the write pause of a shutdown.
+func TestDroppedScriptExpiresNoKey(t *testing.T) {
 	t.Parallel()
-	s := primary(t, 1, "busy-reply-threshold", "5", "shutdown-timeout", "0")
-	runner, operator, replica := s.dial(), s.dial(), serve(t).dial()
-	follow(t, replica, s.port)
-	linked(t, replica)
-	runner.do("SET", "{k}old", "whole")
-	require.Equal(t, "OK", runner.do("CONFIG", "SET", "rdb-key-save-delay", "60000000", "appendonly", "yes"))
-	eventually(t, func() bool { return replica.do("GET", "{k}old") == "whole" }, "the replica has the key")
-	runner.send(evalHalf...)
-	awaitBusy(t, operator)
+	for name, drop := range map[string]func(*testing.T, *testNode, *client){
+		"after a failed shutdown": func(t *testing.T, _ *testNode, operator *client) {
+			require.Equal(t, "-ERR Errors trying to SHUTDOWN. Check logs.", operator.do("SHUTDOWN", "NOSAVE"))
+		},
+		"while an embedded node closes": func(_ *testing.T, s *testNode, _ *client) { s.interrupt() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := primary(t, 1, "busy-reply-threshold", "5", "shutdown-timeout", "0")
+			runner, operator, replica := s.dial(), s.dial(), serve(t).dial()
+			follow(t, replica, s.port)
+			linked(t, replica)
+			runner.do("SET", "{k}old", "whole")
+			require.Equal(t, "OK", runner.do("CONFIG", "SET", "rdb-key-save-delay", "60000000", "appendonly", "yes"))
+			eventually(t, func() bool { return replica.do("GET", "{k}old") == "whole" }, "the replica has the key")
+			runner.send(evalHalf...)
+			awaitBusy(t, operator)
 
-	require.Equal(t, "-ERR Errors trying to SHUTDOWN. Check logs.", operator.do("SHUTDOWN", "NOSAVE"))
-	proc.Throughout(overlapTime, func() {
-		require.Equal(t, busyScript, operator.do("GET", "{k}new"))
-		require.Equal(t, "whole", replica.do("GET", "{k}old"), "the key does not expire")
-	})
-	operator.send("SHUTDOWN", "NOSAVE", "FORCE")
-	requireExit(t, s)
+			drop(t, s, operator)
+			require.Contains(t, runner.read(), "-ERR Script killed")
+			proc.Throughout(overlapTime, func() {
+				require.Equal(t, busyScript, operator.do("GET", "{k}new"))
+				require.Equal(t, "whole", replica.do("GET", "{k}old"))
+			})
+			operator.send("SHUTDOWN", "NOSAVE", "FORCE")
+			requireExit(t, s)
+		})
+	}
 }
 
 func TestPrimaryHandsOverWithoutItsDroppedScript(t *testing.T) {
