@@ -179,6 +179,20 @@ func TestShutdownDropsAScriptThatBecomesSlowLater(t *testing.T) {
 	requireExit(t, s)
 }
 
+func TestDroppedScriptReachesNoScriptThatWaitsForItsKey(t *testing.T) {
+	t.Parallel()
+	s := form(t, 1, "event-loops", "4", "busy-reply-threshold", "0")[0]
+	runner, operator, _ := startHeldScript(t, s)
+	other := s.dial()
+	other.send("EVAL", "redis.call('SET', KEYS[1], 1) redis.log(redis.LOG_WARNING, 'the other script') return redis.call('GET', 'k')", "1", "own")
+	s.awaitLog("the other script")
+	operator.send("SHUTDOWN", "NOSAVE")
+	s.disp.SetScriptLimit(1)
+	require.Contains(t, runner.read(), "-ERR Script killed")
+	require.Contains(t, other.read(), "-ERR")
+	requireExit(t, s)
+}
+
 func TestScriptFinishesBesideOtherShutdowns(t *testing.T) {
 	t.Parallel()
 	finish := func(t *testing.T, s *testNode, runner *client, release func()) {

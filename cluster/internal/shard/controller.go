@@ -96,7 +96,7 @@ func (c *Controller) derive() State {
 		Damaged: c.loads&LoadDamaged != 0, Restoring: c.copy.restoring, Unmarked: c.journal.term != 0 && c.view.unmarked(),
 	}
 	switch a := s.Admission; {
-	case c.shutdown.stopping || c.holds&HoldPartial != 0:
+	case c.shutdown.stopping:
 		s.Phase = Stopping
 	case a.Loading:
 		s.Phase = Loading

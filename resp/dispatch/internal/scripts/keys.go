@@ -174,6 +174,11 @@ func (s *Runner) stray(c *command.Ctx, at slot.Slot) bool {
 		}
 	}
 	for s.txn.Extend(at, giveUp) {
+		if s.in.Monitor.Stopping() { // a dropped script may have written there
+			s.txn.Retract(at)
+			s.drop(closingReason)
+			return false
+		}
 		if !s.in.Barrier.MovesKeyIn(func(other slot.Slot) bool { return s.in.Store.Stripe(other) == s.in.Store.Stripe(at) }) {
 			return true
 		}

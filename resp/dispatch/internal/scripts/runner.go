@@ -420,7 +420,7 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 		return "the script is run again with all stripes"
 	}
 	if s.in.Monitor.stopping.Load() {
-		return s.drop("Script killed because the node is closing.")
+		return s.drop(closingReason)
 	}
 	now := s.seenAlive()
 	if s.unit != nil {
@@ -443,7 +443,7 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 	if now-s.served >= interludeEvery {
 		s.served = now
 		s.host.Interlude()
-		if drop := s.in.Monitor.hooks.Drop; drop != nil && drop(s.mustFinish()) {
+		if drop := s.in.Monitor.hooks.Drop; drop != nil && drop(s.dirty) {
 			return s.drop("Script killed by SHUTDOWN NOSAVE.")
 		}
 	}
@@ -453,12 +453,11 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 	return ""
 }
 
-// mustFinish reports whether the data is inconsistent if the running script stops now.
-func (s *Runner) mustFinish() bool { return s.dirty || s.caller.Replayed }
+const closingReason = "Script killed because the node is closing."
 
 // drop returns the reason with which the running script ends because the node does.
 func (s *Runner) drop(reason string) string {
-	if s.mustFinish() {
+	if s.dirty {
 		s.in.Monitor.notePartialWrites()
 		s.dropped = resp.Error("ERR " + reason)
 	}
