@@ -14,26 +14,28 @@ import (
 var errPartialScript = errors.New("the data has a part of a script that SHUTDOWN NOSAVE has stopped")
 
 // dropScript implements dispatch.Options.DropScript.
-func (n *Node) dropScript(wrote bool) bool {
+func (n *Node) dropScript(halfway bool) bool {
 	view := n.mode.view()
+	onlyCopy := halfway && view != nil && ownsSlots(view) && n.repl.Status().Attached == 0
 	e := &n.ending
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !slices.ContainsFunc(e.requests, func(r shutdownRequest) bool { return r.dropsScripts(wrote && view != nil && ownsSlots(view)) }) {
+	if !slices.ContainsFunc(e.requests, func(r shutdownRequest) bool { return r.dropsScripts(onlyCopy) }) {
 		return false
 	}
-	if wrote && !e.dropped {
+	if halfway && !e.dropped {
 		e.dropped = true
 		n.isolateData(errPartialScript)
-		n.log.Warning("SHUTDOWN NOSAVE has stopped a script that has written. The node discards those writes, and answers BUSY until it exits.")
+		n.log.Warning("SHUTDOWN NOSAVE has stopped a script halfway. The node discards its writes, and refuses to read, write or save keys. " +
+			"If this shutdown fails, use SHUTDOWN NOSAVE FORCE.")
 	}
 	return true
 }
 
-// dropsScripts reports whether r ends a slow script. A signal lets it finish. So does SAFE if slots could be left without a server.
-func (r shutdownRequest) dropsScripts(endangersSlots bool) bool {
+// dropsScripts reports whether r ends a slow script. A signal lets it finish, and so does SAFE if that would spoil a shard's only copy.
+func (r shutdownRequest) dropsScripts(onlyCopy bool) bool {
 	o := r.options
-	return r.why == requestedByUser && !r.aborted && o.Save == admin.SaveNever && (!endangersSlots || !o.Safe || o.Force)
+	return r.why == requestedByUser && !r.aborted && o.Save == admin.SaveNever && (!onlyCopy || !o.Safe || o.Force)
 }
 
 // isolateData ends expiry, eviction and slot moves for good, and makes every later snapshot fail with reason.

@@ -88,6 +88,7 @@ func TestDroppedScriptReachesNoClientOrReplica(t *testing.T) {
 			require.Equal(t, droppedReply, runner.read())
 			require.Equal(t, busyScript, blocked.read())
 			require.Equal(t, busyScript, reader.do("GET", "{k}new"))
+			require.Equal(t, busyScript, reader.do("KEYS", "*"))
 			require.Equal(t, "RESET", subscriber.do("RESET"), "no message comes first")
 			require.Contains(t, reader.do("SCRIPT", "KILL"), "-UNKILLABLE")
 			require.Equal(t, "-ERR No shutdown in progress.", reader.do("SHUTDOWN", "ABORT"))
@@ -135,17 +136,56 @@ func TestDroppedScriptExpiresNoKey(t *testing.T) {
 
 func TestPrimaryHandsOverWithoutItsDroppedScript(t *testing.T) {
 	t.Parallel()
-	all := form(t, 1, "busy-reply-threshold", "5")
-	runner, operator, replica := all[0].dial(), all[0].dial(), all[1].dial()
-	eventually(t, func() bool { return runner.do("SET", "{k}old", "whole") == "OK" }, "the shard serves")
-	eventually(t, func() bool { return strings.Contains(replica.do("CLUSTER", "INFO"), "in_sync_member:1") }, "the replica is in sync")
+	for _, options := range []string{"NOSAVE", "NOSAVE SAFE"} {
+		t.Run(options, func(t *testing.T) {
+			t.Parallel()
+			all := form(t, 1, "busy-reply-threshold", "5")
+			runner, operator, replica := all[0].dial(), all[0].dial(), all[1].dial()
+			eventually(t, func() bool { return runner.do("SET", "{k}old", "whole") == "OK" }, "the shard serves")
+			eventually(t, func() bool { return strings.Contains(replica.do("CLUSTER", "INFO"), "in_sync_member:1") }, "the replica is in sync")
+			runner.send(evalHalf...)
+			awaitBusy(t, operator)
+			operator.send(strings.Fields("SHUTDOWN " + options)...)
+			requireExit(t, all[0])
+			require.NotContains(t, all[0].out.String(), "No replica has taken over")
+			eventually(t, func() bool { return replica.do("SET", "k", "v") == "OK" }, "the replica serves")
+			require.Equal(t, "[(nil) whole]", replica.do("MGET", "{k}new", "{k}old"))
+		})
+	}
+}
+
+func TestReplicaCatchesUpAfterADroppedScript(t *testing.T) {
+	t.Parallel()
+	s, r := primary(t, 1, "busy-reply-threshold", "5", "shutdown-timeout", "1000"), serve(t)
+	runner, operator, replica := s.dial(), s.dial(), r.dial()
+	follow(t, replica, s.port)
+	linked(t, replica)
+	laggard(t, s.dial) // keeps the shutdown waiting
+	reconnect := r.repl.Freeze()
+	runner.do("SET", "{k}old", "whole")
 	runner.send(evalHalf...)
 	awaitBusy(t, operator)
 	operator.send("SHUTDOWN", "NOSAVE")
-	requireExit(t, all[0])
-	require.NotContains(t, all[0].out.String(), "No replica has taken over")
-	eventually(t, func() bool { return replica.do("SET", "k", "v") == "OK" }, "the replica serves")
-	require.Equal(t, "[(nil) whole]", replica.do("MGET", "{k}new", "{k}old"))
+	require.Equal(t, droppedReply, runner.read())
+	reconnect()
+	eventually(t, func() bool { return replica.do("MGET", "{k}new", "{k}old") == "[(nil) whole]" }, "the replica has the last write")
+}
+
+func TestDroppedScriptTakesItsTransactionAlong(t *testing.T) {
+	t.Parallel()
+	s := primary(t, 1, "busy-reply-threshold", "5")
+	runner, operator, replica := s.dial(), s.dial(), serve(t).dial()
+	follow(t, replica, s.port)
+	linked(t, replica)
+	runner.do("MULTI")
+	runner.do("INCR", "debit")
+	runner.do("EVAL", endless+" redis.call('INCR', KEYS[1])", "1", "credit")
+	runner.send("EXEC")
+	awaitBusy(t, operator)
+	operator.send("SHUTDOWN", "NOSAVE")
+	require.Equal(t, droppedReply, runner.read())
+	requireExit(t, s)
+	require.Equal(t, "(nil)", replica.do("GET", "debit"))
 }
 
 // heldScript writes, and then runs until the subscriber of "hold" has left.
@@ -236,10 +276,12 @@ func TestScriptFinishesBesideOtherShutdowns(t *testing.T) {
 	})
 	t.Run("an unsafe one", func(t *testing.T) {
 		t.Parallel()
-		s := form(t, 1, "event-loops", "4", "busy-reply-threshold", "0", "shutdown-timeout", "1")[0]
+		s := serve(t, "cluster-enabled", "yes", "event-loops", "4", "busy-reply-threshold", "0")
+		require.Equal(t, "OK", s.dial().do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
 		runner, operator, release := startHeldScript(t, s)
-		operator.send("SHUTDOWN", "NOSAVE", "SAFE")
-		s.awaitLog(requestedByUser)
+		s.disp.SetScriptLimit(1)
+		awaitBusy(t, operator)
+		require.Contains(t, operator.do("SHUTDOWN", "NOSAVE", "SAFE"), "Errors trying to SHUTDOWN")
 		finish(t, s, runner, release)
 	})
 }

@@ -151,8 +151,14 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 	if g&GateAside != 0 && flags&command.NoAsyncLoading != 0 {
 		return resp.ErrLoading
 	}
-	if g&GateBusy != 0 && flags&command.AllowBusy == 0 {
+	// After a dropped script, replicas and the archiver must still be able to fetch the journal.
+	if g&GateBusy != 0 && flags&command.AllowBusy == 0 && (!d.scripts.Partial() || usesData(cmd, flags)) {
 		return d.scripts.BusyError()
 	}
 	return ""
+}
+
+// usesData reports whether a call can read or change keys.
+func usesData(cmd *command.Command, flags command.Flags) bool {
+	return cmd.HasKeys() || flags&(command.ReadOnly|command.Write|command.WholeDB|command.RunsScript|command.Queued) != 0
 }

@@ -56,9 +56,10 @@ type Options struct {
 	QueryBytes func() int64
 	// ScriptSlow is told of a script that runs over its time. nil: nobody is.
 	ScriptSlow func(name string, ms int64)
-	// DropScript, if set, is polled by such a script under its stripes, and reports whether it must end for a shutdown. If it ends after
-	// a write, clients get BUSY from then on, and the node must neither journal nor copy its data again.
-	DropScript func(wrote bool) bool
+	// DropScript, if set, is polled by such a script under its stripes, and reports whether it must end for a shutdown. With halfway,
+	// the script has written or is part of a transaction. If it then ends, commands on keys get BUSY for good, and the node must
+	// neither change nor copy its data again.
+	DropScript func(halfway bool) bool
 	// Denied is told of every call that ACL rules refuse, on the client's loop. nil: nobody is.
 	Denied func(s *session.Session, d acl.Denial)
 	// CertUser, if set, returns the user that a new client's certificate authenticates, or nil.

@@ -61,6 +61,7 @@ type Writes interface {
 	AwaitBacklog(done <-chan struct{})
 	Delays(s slot.Slot, write bool) bool
 	NewUnits() *dispatch.Units
+	Busy() resp.Error
 }
 
 // Service is safe for concurrent use.

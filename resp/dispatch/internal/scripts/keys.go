@@ -166,7 +166,7 @@ func (s *Runner) stray(c *command.Ctx, at slot.Slot) bool {
 	if !s.alone {
 		s.strayed = s.in.Loops > 1
 		end := s.in.Monitor.clock() + int64(strayWait)
-		if s.dirty || c.Nested > 0 {
+		if !s.mayStop(c) {
 			end = s.in.Monitor.clock() + int64(strayWaitWrote)
 		}
 		giveUp = func() bool {
@@ -174,9 +174,9 @@ func (s *Runner) stray(c *command.Ctx, at slot.Slot) bool {
 		}
 	}
 	for s.txn.Extend(at, giveUp) {
-		if s.in.Monitor.Stopping() { // a dropped script may have written there
+		if s.in.Monitor.Partial() { // a dropped script may have written there
 			s.txn.Retract(at)
-			s.drop(closingReason)
+			s.drop(c, closingReason)
 			return false
 		}
 		if !s.in.Barrier.MovesKeyIn(func(other slot.Slot) bool { return s.in.Store.Stripe(other) == s.in.Store.Stripe(at) }) {
@@ -188,7 +188,7 @@ func (s *Runner) stray(c *command.Ctx, at slot.Slot) bool {
 		}
 		time.Sleep(calls.MaxBackoff)
 	}
-	s.abandoned = !s.dirty && c.Nested == 0
+	s.abandoned = s.mayStop(c)
 	return false
 }
 

@@ -21,6 +21,7 @@ type Monitor struct {
 	limitNs  atomic.Int64 // see SetScriptLimit
 	allowAll atomic.Bool  // see SetScriptsAllowAll
 	stopping atomic.Bool  // see EndScripts
+	partial  atomic.Bool  // see Partial; written under mu
 	lastSeen atomic.Int64 // when a script was last seen running
 
 	begun     atomic.Bool  // a script has begun since the last call of Quiet
@@ -28,8 +29,7 @@ type Monitor struct {
 
 	mu struct {
 		sync.Mutex
-		slow    []*slowScript // oldest first
-		partial bool          // the store has a part of a dropped script's writes
+		slow []*slowScript // oldest first
 	}
 
 	token Token
@@ -41,7 +41,7 @@ type Monitor struct {
 // Hooks are called by a slow script, which holds its stripes. Each may be nil.
 type Hooks struct {
 	Slow func(name string, ms int64) // it has just become slow
-	Drop func(wrote bool) bool       // reports whether it must end
+	Drop func(halfway bool) bool     // reports whether it must end
 }
 
 // NewMonitor returns a Monitor without a time limit. clock returns nanoseconds.
@@ -71,7 +71,10 @@ func (m *Monitor) Quiet(mono int64) bool {
 	return mono >= m.quietFrom.Load()
 }
 
-// Stopping reports whether all scripts are interrupted, because the node ends without saving.
+// Partial reports whether the store has a part of a dropped script's writes.
+func (m *Monitor) Partial() bool { return m.partial.Load() }
+
+// Stopping reports whether EndScripts has been called.
 func (m *Monitor) Stopping() bool { return m.stopping.Load() }
 
 // slowScript is the shared state of a script that has exceeded busy-reply-threshold.
@@ -137,7 +140,7 @@ func (m *Monitor) removeSlow(s *slowScript) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.slow = slices.DeleteFunc(m.mu.slow, func(other *slowScript) bool { return other == s })
-	m.gates.Set(gate.Busy, len(m.mu.slow) > 0 || m.mu.partial)
+	m.gates.Set(gate.Busy, len(m.mu.slow) > 0 || m.Partial())
 	close(s.ended)
 }
 
@@ -156,7 +159,7 @@ func (m *Monitor) killableScript(eval bool) (*slowScript, resp.Error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.mu.slow) == 0 {
-		if m.mu.partial {
+		if m.Partial() {
 			return nil, resp.ErrUnkillable
 		}
 		return nil, resp.ErrNotBusy
@@ -183,10 +186,9 @@ func (m *Monitor) killableScript(eval bool) (*slowScript, resp.Error) {
 
 // notePartialWrites keeps clients and other scripts from the writes of a dropped script, which must still hold its stripes.
 func (m *Monitor) notePartialWrites() {
-	m.EndScripts()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.mu.partial = true
+	m.partial.Store(true)
 	m.gates.Set(gate.Busy, true)
 }
 

@@ -420,7 +420,7 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 		return "the script is run again with all stripes"
 	}
 	if s.in.Monitor.stopping.Load() {
-		return s.drop(closingReason)
+		return s.drop(c, closingReason)
 	}
 	now := s.seenAlive()
 	if s.unit != nil {
@@ -443,8 +443,8 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 	if now-s.served >= interludeEvery {
 		s.served = now
 		s.host.Interlude()
-		if drop := s.in.Monitor.hooks.Drop; drop != nil && drop(s.dirty) {
-			return s.drop("Script killed by SHUTDOWN NOSAVE.")
+		if drop := s.in.Monitor.hooks.Drop; drop != nil && drop(!s.mayStop(c)) {
+			return s.drop(c, "Script killed by SHUTDOWN NOSAVE.")
 		}
 	}
 	if s.slow.state.Load() == killed {
@@ -455,9 +455,12 @@ func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 
 const closingReason = "Script killed because the node is closing."
 
+// mayStop reports whether the running script can end without leaving half of itself or of a transaction.
+func (s *Runner) mayStop(c *command.Ctx) bool { return !s.dirty && c.Nested == 0 }
+
 // drop returns the reason with which the running script ends because the node does.
-func (s *Runner) drop(reason string) string {
-	if s.dirty {
+func (s *Runner) drop(c *command.Ctx, reason string) string {
+	if !s.mayStop(c) {
 		s.in.Monitor.notePartialWrites()
 		s.dropped = resp.Error("ERR " + reason)
 	}

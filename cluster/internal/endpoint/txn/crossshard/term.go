@@ -235,7 +235,7 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 
 // available reports whether the slots may be held now, and for some refusals why not. REQUIRES: their stripes are held.
 func (t *term) available(l *txn.Lock) (_ txn.Status, why string) {
-	if t.ctx.Err() != nil {
+	if t.ctx.Err() != nil || t.s.disp.Busy() != "" { // a script may have been dropped halfway since Admit
 		return txn.Retry, ""
 	}
 	if l.Groups != t.s.store.Groups().Digest() || slices.ContainsFunc(l.Checks, func(c txn.Call) bool { return t.exec.Ambiguous(c.Argv) }) {
