@@ -15,9 +15,12 @@ var errPartialScript = errors.New("the data has a part of a script that SHUTDOWN
 
 // dropScript implements dispatch.Options.DropScript.
 func (n *Node) dropScript(halfway bool) bool {
+	e := &n.ending
+	if !e.underWay() {
+		return false
+	}
 	view := n.mode.view()
 	onlyCopy := halfway && view != nil && ownsSlots(view) && n.repl.Status().Attached == 0
-	e := &n.ending
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !slices.ContainsFunc(e.requests, func(r shutdownRequest) bool { return r.dropsScripts(onlyCopy) }) {
