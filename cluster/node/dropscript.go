@@ -46,3 +46,6 @@ func (n *Node) isolateData(reason error) {
 	n.source.Refuse(reason)
 	n.shard.step(shard.Hold{Reason: shard.HoldPartial, On: true})
 }
+
+// partial reports whether isolateData has been called.
+func (n *Node) partial() bool { return n.shard.State().Admission.Holds&shard.HoldPartial != 0 }

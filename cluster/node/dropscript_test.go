@@ -88,7 +88,9 @@ func TestDroppedScriptReachesNoClientOrReplica(t *testing.T) {
 			require.Equal(t, droppedReply, runner.read())
 			require.Equal(t, busyScript, blocked.read())
 			require.Equal(t, busyScript, reader.do("GET", "{k}new"))
-			require.Equal(t, busyScript, reader.do("KEYS", "*"))
+			for _, request := range []string{"KEYS *", "FUNCTION DUMP", "PUBLISH done 1"} {
+				require.Equal(t, busyScript, reader.do(strings.Fields(request)...), request)
+			}
 			require.Equal(t, "RESET", subscriber.do("RESET"), "no message comes first")
 			require.Contains(t, reader.do("SCRIPT", "KILL"), "-UNKILLABLE")
 			require.Equal(t, "-ERR No shutdown in progress.", reader.do("SHUTDOWN", "ABORT"))
@@ -152,6 +154,26 @@ func TestPrimaryHandsOverWithoutItsDroppedScript(t *testing.T) {
 			require.Equal(t, "[(nil) whole]", replica.do("MGET", "{k}new", "{k}old"))
 		})
 	}
+}
+
+func TestNodeWithADroppedScriptIsNotElectedAgain(t *testing.T) {
+	t.Parallel()
+	all := form(t, 1, "busy-reply-threshold", "5", "shutdown-timeout", "1")
+	runner, operator, successor := all[0].dial(), all[0].dial(), all[1].dial()
+	eventually(t, func() bool { return runner.do("SET", "{k}old", "whole") == "OK" }, "the shard serves")
+	eventually(t, func() bool { return strings.Contains(successor.do("CLUSTER", "INFO"), "in_sync_member:1") }, "the replica is in sync")
+	require.Equal(t, "OK", runner.do("CONFIG", "SET", "rdb-key-save-delay", "60000000", "appendonly", "yes")) // makes the shutdown fail
+	runner.send(evalHalf...)
+	awaitBusy(t, operator)
+	require.Contains(t, operator.do("SHUTDOWN", "NOSAVE"), "Errors trying to SHUTDOWN")
+	eventually(t, func() bool { return successor.do("SET", "k", "v") == "OK" }, "the successor serves")
+
+	proc.Throughout(5*overlapTime, func() {
+		operator.do("CLUSTER", "FAILOVER")
+		require.Equal(t, "master", successor.info("role"))
+	})
+	operator.send("SHUTDOWN", "NOSAVE", "FORCE")
+	requireExit(t, all[0])
 }
 
 func TestReplicaCatchesUpAfterADroppedScript(t *testing.T) {

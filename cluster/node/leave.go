@@ -73,8 +73,12 @@ func (n *Node) finishLeaving(final bus.Position, saved bool) {
 	}
 }
 
-// cancelShutdown resumes service after a shutdown has failed or was aborted.
+// cancelShutdown resumes service after a shutdown has failed or was aborted. A node that cannot serve again keeps leaving, so that
+// it is not elected.
 func (n *Node) cancelShutdown() {
+	if n.partial() {
+		return
+	}
 	if stay := n.shard.step(shard.Stay{}).Admin; stay != nil {
 		_ = n.mode.submit(*stay) // fails only if the agent hangs
 	}

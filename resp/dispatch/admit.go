@@ -158,7 +158,8 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 	return ""
 }
 
-// usesData reports whether a call can read or change keys.
+// usesData reports whether a call can read or change keys or functions, or add to the journal.
 func usesData(cmd *command.Command, flags command.Flags) bool {
-	return cmd.HasKeys() || flags&(command.ReadOnly|command.Write|command.WholeDB|command.RunsScript|command.Queued) != 0
+	return cmd.HasKeys() || cmd.Group == command.Scripting ||
+		flags&(command.ReadOnly|command.Write|command.MayReplicate|command.WholeDB|command.Queued) != 0
 }

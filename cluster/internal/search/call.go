@@ -131,6 +131,9 @@ func (c *call) finish(run func(*call) error) resp.Error {
 		c.budget.release()
 		err = run(c)
 	}
+	if err == nil && c.cmd.Flags&command.ReadOnly != 0 && c.s.deps.Partial() { // it may have waited for that script's stripes
+		err = resp.ErrBusyScript
+	}
 	if err == nil {
 		return ""
 	}

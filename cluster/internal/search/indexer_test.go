@@ -44,7 +44,7 @@ func newRig(t *testing.T) *rig {
 	r.working.Store(minQueryBytes)
 	var running sync.WaitGroup
 	r.Service = New(Deps{
-		Store: keys, Spawn: running.Go, OutOfMemory: r.full.Load, Writes: func() Writes { return r.disp },
+		Store: keys, Spawn: running.Go, OutOfMemory: r.full.Load, Partial: func() bool { return false }, Writes: func() Writes { return r.disp },
 		WorkingRoom: func() int64 { return r.working.Load() - r.QueryBytes() },
 		Loading:     func() bool { return false }, MaxMemory: r.limit.Load, Commit: func(context.Context) error { return nil },
 		Room: func() int64 { return r.limit.Load() - r.Bytes() }, Policy: func() store.Policy { return r.policy },

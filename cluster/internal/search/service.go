@@ -33,6 +33,8 @@ type Deps struct {
 	Spawn func(func())
 	// Loading reports whether a load is filling the served databases.
 	Loading func() bool
+	// Partial reports whether the store has a part of a dropped script's writes.
+	Partial func() bool
 	// OutOfMemory reports whether maxmemory refuses writes.
 	OutOfMemory func() bool
 	MaxMemory   func() int64
@@ -61,7 +63,6 @@ type Writes interface {
 	AwaitBacklog(done <-chan struct{})
 	Delays(s slot.Slot, write bool) bool
 	NewUnits() *dispatch.Units
-	Busy() resp.Error
 }
 
 // Service is safe for concurrent use.

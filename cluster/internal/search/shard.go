@@ -181,8 +181,6 @@ func (c *call) shard() error {
 		return errSlotsMoved
 	} else if err != nil {
 		return err
-	} else if busy := c.s.deps.Writes().Busy(); busy != "" { // a script may have been dropped halfway since admission
-		return busy
 	}
 	if open := c.s.cluster.View().OpenSlots; q.Side == owner && len(open) > 0 {
 		asked := q.Slots.set()
