@@ -5,7 +5,10 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command/admin"
+	"github.com/sextantdb/sextant/store/snapshot"
 )
 
 // This file lets SHUTDOWN NOSAVE end a slow script. Its writes stay in memory until the node exits, so they must not reach a client,
@@ -13,14 +16,24 @@ import (
 
 var errPartialScript = errors.New("the data has a part of a script that SHUTDOWN NOSAVE has stopped")
 
-// dropScript implements dispatch.Options.DropScript.
-func (n *Node) dropScript(halfway bool) bool {
-	e := &n.ending
+// scriptDropper decides whether a slow script ends for a shutdown. It is immutable.
+type scriptDropper struct {
+	ending *ending
+	source *snapshot.Source
+	shard  *shardDriver
+	repl   *repl.Engine
+	view   func() *topology.View // returns nil outside cluster mode
+	log    *Log
+}
+
+// drop implements dispatch.Options.DropScript.
+func (d scriptDropper) drop(halfway bool) bool {
+	e := d.ending
 	if !e.underWay() {
 		return false
 	}
-	view := n.mode.view()
-	onlyCopy := halfway && view != nil && ownsSlots(view) && n.repl.Status().Attached == 0
+	view := d.view()
+	onlyCopy := halfway && view != nil && ownsSlots(view) && d.repl.Status().Attached == 0
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !slices.ContainsFunc(e.requests, func(r shutdownRequest) bool { return r.dropsScripts(onlyCopy) }) {
@@ -28,8 +41,8 @@ func (n *Node) dropScript(halfway bool) bool {
 	}
 	if halfway && !e.dropped {
 		e.dropped = true
-		n.isolateData(errPartialScript)
-		n.log.Warning("SHUTDOWN NOSAVE has stopped a script halfway. The node discards its writes, and refuses to read, write or save keys. " +
+		isolateData(d.source, d.shard, errPartialScript)
+		d.log.Warning("SHUTDOWN NOSAVE has stopped a script halfway. The node discards its writes, and refuses to read, write or save keys. " +
 			"If this shutdown fails, use SHUTDOWN NOSAVE FORCE.")
 	}
 	return true
@@ -42,10 +55,10 @@ func (r shutdownRequest) dropsScripts(onlyCopy bool) bool {
 }
 
 // isolateData ends expiry, eviction and slot moves for good, and makes every later snapshot fail with reason.
-func (n *Node) isolateData(reason error) {
-	n.source.Refuse(reason)
-	n.shard.step(shard.Hold{Reason: shard.HoldPartial, On: true})
+func isolateData(source *snapshot.Source, role *shardDriver, reason error) {
+	source.Refuse(reason)
+	role.step(shard.Hold{Reason: shard.HoldPartial, On: true})
 }
 
 // partial reports whether isolateData has been called.
-func (n *Node) partial() bool { return n.shard.State().Admission.Holds&shard.HoldPartial != 0 }
+func (d *shardDriver) partial() bool { return d.State().Admission.Holds&shard.HoldPartial != 0 }

@@ -89,7 +89,7 @@ func (in *Instance) run(kill <-chan struct{}) error {
 
 // interrupt ends running scripts and any graceful shutdown. Both use the store, which Stop frees.
 func (n *Node) interrupt() {
-	n.isolateData(errEnding)
+	isolateData(n.source, n.shard, errEnding)
 	n.disp.EndScripts()
 	n.saver.Close()
 	for n.ending.underWay() {

@@ -76,7 +76,7 @@ func (n *Node) finishLeaving(final bus.Position, saved bool) {
 // cancelShutdown resumes service after a shutdown has failed or was aborted. A node that cannot serve again keeps leaving, so that
 // it is not elected.
 func (n *Node) cancelShutdown() {
-	if n.partial() {
+	if n.shard.partial() {
 		return
 	}
 	if stay := n.shard.step(shard.Stay{}).Admin; stay != nil {

@@ -262,7 +262,8 @@ func (n *Node) buildDispatch(v *Values, remote *keyspaceFanout) {
 		LazyExpire: func() bool { return n.cfg.Now().LazyfreeLazyExpire },
 		LazyEvict:  func() bool { return n.cfg.Now().LazyfreeLazyEviction },
 		OtherBytes: n.besidesNow, Recount: n.recountBesides, Channels: n.channels, Events: &events{n.cfg, n.channels, remote}, Denied: n.denied, Fill: n.source.Gaps.Fill,
-		CertUser: n.certUser, Pace: n.awaitCollector, DropScript: n.dropScript,
+		CertUser: n.certUser, Pace: n.awaitCollector,
+		DropScript: scriptDropper{ending: &n.ending, source: n.source, shard: n.shard, repl: n.repl, view: n.mode.view, log: n.log}.drop,
 		ScriptSlow: func(name string, ms int64) {
 			n.log.Warn("Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: {script}.",
 				zap.Int64("elapsed_ms", ms), zap.String("script", name))
