@@ -43,7 +43,7 @@ func (d scriptDropper) drop(halfway bool) bool {
 		e.dropped = true
 		isolateData(d.source, d.shard, errPartialScript)
 		d.log.Warning("SHUTDOWN NOSAVE has stopped a script halfway. The node discards its writes, and refuses to read, write or save keys. " +
-			"If this shutdown fails, use SHUTDOWN NOSAVE FORCE.")
+			"If this shutdown fails, repeat it. FORCE exits even if data is lost.")
 	}
 	return true
 }
