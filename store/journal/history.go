@@ -63,21 +63,22 @@ func (s *Stream) ReplaceHistory(h History, relaying bool) {
 	s.backlog = true
 	s.from = s.offset
 	s.reselect()
-	var kept []*Cursor
-	for _, c := range s.cursors {
-		if !c.replica {
-			kept = append(kept, c)
-			continue
-		}
-		c.ended = true // it keeps its block until it is closed: it may be being read
-	}
-	s.cursors = kept
+	s.endReplicaCursors()
 	s.forgetTail()
 	s.trim()
 	s.updateActive()
 }
 
-// ForkHistory continues under a new ID. The old one stays valid up to here as ID2.
+// endReplicaCursors keeps replicas from receiving the bytes of a new history under the ID that they were given. It also
+// reaches a replica whose PSYNC is still running. REQUIRES: mu.
+func (s *Stream) endReplicaCursors() {
+	s.cursors = slices.DeleteFunc(s.cursors, func(c *Cursor) bool {
+		c.ended = c.ended || c.replica // it keeps its block until it is closed, because it may be being read
+		return c.replica
+	})
+}
+
+// ForkHistory continues under a new ID. The old one stays valid up to here as ID2. It ends the cursors of replicas; taps continue.
 func (s *Stream) ForkHistory(id string, relaying bool) {
 	s.lock()
 	defer s.unlock()
@@ -85,6 +86,7 @@ func (s *Stream) ForkHistory(id string, relaying bool) {
 	s.setHistory(History{ID: id, ID2: s.history.ID, Second: s.offset + 1})
 	s.reselect()
 	s.setRelaying(relaying)
+	s.endReplicaCursors()
 	s.updateActive()
 }
 

@@ -1,0 +1,44 @@
+package repl
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+// detachHook is a dispatcher that calls before after a PSYNC has been accepted, and before its replica is registered.
+type detachHook struct {
+	testDispatcher
+	before func()
+}
+
+func (d detachHook) Detach(c *command.Ctx) (net.Conn, []byte, []byte, error) {
+	d.before()
+	return d.testDispatcher.Detach(c)
+}
+
+// After a handover, the old primary often sends PSYNC while its successor is still being promoted. If it kept its own
+// replication ID for the successor's writes, it could never reach the barrier of the next handover.
+func TestPartialSyncDuringAPromotionLearnsTheNewID(t *testing.T) {
+	old := newNode(t, quiet)
+	successor := nodeWith(t, func(*testNode, *Deps) {}, quiet)
+	successor.e.Attach(detachHook{before: func() { successor.e.Promote(nil) }}, successor.apply)
+	successor.start()
+	follow(t, successor, old.port)
+	up(t, successor)
+	dial(t, old.addr()).do("SET", "before", "1")
+	same(t, old, successor)
+
+	follow(t, old, successor.port)
+	up(t, old)
+	require.False(t, successor.e.IsReplica())
+	dial(t, successor.addr()).do("SET", "after", "1")
+	require.Eventually(t, func() bool { return old.e.Status().Offset == successor.e.Status().Offset }, time.Minute, time.Millisecond)
+	require.Equal(t, successor.e.Status().ID, old.e.Status().ID)
+	same(t, successor, old)
+	require.Equal(t, "0", successor.field("sync_full"))
+}
