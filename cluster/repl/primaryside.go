@@ -215,8 +215,8 @@ func (e *primarySide) dropLaggingLocked(r *Replica) {
 	e.abortLocked(r, "the receiver exceeded client-output-buffer-limit")
 }
 
-// dropIfTailLostLocked drops r if it needed a tail that is gone. REQUIRES: e.mu.
-func (e *primarySide) dropIfTailLostLocked(r *Replica) bool {
+// dropIfCursorLostLocked drops r if its tail is gone or the replication ID has changed. REQUIRES: e.mu.
+func (e *primarySide) dropIfCursorLostLocked(r *Replica) bool {
 	if r.gone || r.cursor == nil || r.cursor.Err() == nil {
 		return false
 	}
@@ -243,7 +243,7 @@ func (e *primarySide) expireLocked(r *Replica, o *Options, now int64) bool {
 	if r.cursor == nil {
 		return false
 	}
-	if e.dropIfTailLostLocked(r) || e.recallLocked(r, o, now) {
+	if e.dropIfCursorLostLocked(r) || e.recallLocked(r, o, now) {
 		return true
 	}
 	_, lag := r.cursor.Buffered()

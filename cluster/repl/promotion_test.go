@@ -34,11 +34,10 @@ func TestPartialSyncDuringAPromotionLearnsTheNewID(t *testing.T) {
 	same(t, old, successor)
 
 	follow(t, old, successor.port)
-	up(t, old)
-	require.False(t, successor.e.IsReplica())
+	require.Eventually(t, func() bool {
+		return !successor.e.IsReplica() && old.e.Status().ID == successor.e.Status().ID
+	}, 20*time.Second, time.Millisecond, "the old primary learns the new ID, even before a write")
 	dial(t, successor.addr()).do("SET", "after", "1")
-	require.Eventually(t, func() bool { return old.e.Status().Offset == successor.e.Status().Offset }, time.Minute, time.Millisecond)
-	require.Equal(t, successor.e.Status().ID, old.e.Status().ID)
 	same(t, successor, old)
 	require.Equal(t, "0", successor.field("sync_full"))
 }

@@ -204,7 +204,7 @@ func (e *primarySide) dropLocked(r *Replica) {
 // lost is dropLocked for an end that came from outside.
 func (e *primarySide) lost(r *Replica) {
 	e.mu.Lock()
-	told := r.gone || e.dropIfTailLostLocked(r)
+	told := r.gone || e.dropIfCursorLostLocked(r)
 	e.dropLocked(r)
 	e.mu.Unlock()
 	switch {

@@ -73,7 +73,9 @@ func (s *Stream) ReplaceHistory(h History, relaying bool) {
 // reaches a replica whose PSYNC is still running. REQUIRES: mu.
 func (s *Stream) endReplicaCursors() {
 	s.cursors = slices.DeleteFunc(s.cursors, func(c *Cursor) bool {
-		c.ended = c.ended || c.replica // it keeps its block until it is closed, because it may be being read
+		if c.replica && !c.ended { // it keeps its block until it is closed, because it may be being read
+			c.ended, c.lost = true, errHistoryChanged
+		}
 		return c.replica
 	})
 }

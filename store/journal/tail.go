@@ -123,7 +123,7 @@ func (c *Cursor) InTail() (pos int64, ok bool) {
 	return c.pos, c.inTail()
 }
 
-// Err returns the cause if DropTail has ended the cursor.
+// Err returns the cause if DropTail or a new replication ID has ended the cursor.
 func (c *Cursor) Err() error {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
