@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"os"
 	"strings"
 	"syscall"
@@ -8,7 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/command/admin"
 )
 
 // halfScript never ends. Its writes must not outlive the node: a new key, and the expiry of one that existed.
@@ -167,11 +171,13 @@ func TestNodeWithADroppedScriptIsNotElectedAgain(t *testing.T) {
 	awaitBusy(t, operator)
 	require.Contains(t, operator.do("SHUTDOWN", "NOSAVE"), "Errors trying to SHUTDOWN")
 	eventually(t, func() bool { return successor.do("SET", "k", "v") == "OK" }, "the successor serves")
+	eventually(t, func() bool { return operator.info("master_link_status") == "up" }, "the node follows its successor")
 
-	proc.Throughout(5*overlapTime, func() {
-		operator.do("CLUSTER", "FAILOVER")
-		require.Equal(t, "master", successor.info("role"))
-	})
+	for _, request := range []string{"CLUSTER FAILOVER", "CLUSTER FAILOVER FORCE", "CLUSTER FAILOVER TAKEOVER"} {
+		require.Equal(t, busyScript, operator.do(strings.Fields(request)...), request)
+	}
+	require.Contains(t, successor.do("SHUTDOWN", "NOSAVE", "SAFE"), "Errors trying to SHUTDOWN", "no replica can take over")
+	require.Equal(t, "master", successor.info("role"))
 	operator.send("SHUTDOWN", "NOSAVE", "FORCE")
 	requireExit(t, all[0])
 }
@@ -255,6 +261,24 @@ func TestDroppedScriptReachesNoScriptThatWaitsForItsKey(t *testing.T) {
 	requireExit(t, s)
 }
 
+// unableToLeave fails a shutdown. When the node withdraws its departure, it sends on staying and waits until that is closed.
+type unableToLeave struct {
+	mode
+	staying chan struct{}
+}
+
+func (unableToLeave) leave(context.Context, admin.ShutdownOptions) error {
+	return shard.ErrUnsafeShutdown
+}
+
+func (m unableToLeave) submit(a core.Admin) error {
+	if a.Kind == core.AdminStay {
+		m.staying <- struct{}{}
+		<-m.staying
+	}
+	return m.mode.submit(a)
+}
+
 func TestScriptFinishesBesideOtherShutdowns(t *testing.T) {
 	t.Parallel()
 	finish := func(t *testing.T, s *testNode, runner *client, release func()) {
@@ -275,6 +299,19 @@ func TestScriptFinishesBesideOtherShutdowns(t *testing.T) {
 		finish(t, s, runner, release)
 		require.Contains(t, operator.read(), "Errors trying to SHUTDOWN")
 		require.Equal(t, "whole", operator.do("GET", "k"))
+	})
+	t.Run("a failed one", func(t *testing.T) {
+		t.Parallel()
+		s := build(t, t.TempDir(), proc.FreePort(t), "cluster-enabled", "yes", "event-loops", "4", "busy-reply-threshold", "0")
+		staying := make(chan struct{})
+		s.mode = unableToLeave{mode: s.mode, staying: staying}
+		require.NoError(t, s.Start())
+		require.Equal(t, "OK", s.dial().do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
+		runner, operator, release := startHeldScript(t, s)
+		operator.send("SHUTDOWN", "NOSAVE")
+		<-staying
+		defer close(staying)
+		finish(t, s, runner, release)
 	})
 	t.Run("a signal", func(t *testing.T) {
 		t.Parallel()

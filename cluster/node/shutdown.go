@@ -94,6 +94,17 @@ func (e *ending) abortLocked() bool {
 	return true
 }
 
+// giveUp aborts the requests that have the options of a failed attempt, unless that attempt was itself aborted.
+func (e *ending) giveUp(ctx context.Context, failed admin.ShutdownOptions) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for i, r := range e.requests {
+		if ctx.Err() == nil && r.options == failed {
+			e.requests[i].aborted = true
+		}
+	}
+}
+
 // underWay reports whether an orderly end has begun.
 func (e *ending) underWay() bool {
 	e.mu.Lock()
@@ -148,11 +159,12 @@ func (n *Node) attemptShutdownLocked(first shutdownRequest) {
 		if !errors.Is(err, errShutdownAborted) {
 			n.log.Warning("Errors trying to shut down the server. Check the logs for more information.")
 		}
+		e.giveUp(ctx, first.options) // first, so that no script is dropped once the node has decided to stay
 		n.cancelShutdown()
 		e.mu.Lock()
 		var refused, rest []shutdownRequest
 		for _, r := range e.requests {
-			if r.aborted || ctx.Err() == nil && r.options == first.options {
+			if r.aborted {
 				refused = append(refused, r)
 			} else {
 				rest = append(rest, r)

@@ -158,8 +158,8 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 	return ""
 }
 
-// usesData reports whether a call can read or change keys or functions, or add to the journal.
+// usesData reports whether a call can read or change keys or functions, add to the journal, or make this node serve its shard.
 func usesData(cmd *command.Command, flags command.Flags) bool {
-	return cmd.HasKeys() || cmd.Group == command.Scripting ||
+	return cmd.HasKeys() || cmd.Group == command.Scripting || cmd.FullName() == "CLUSTER|FAILOVER" ||
 		flags&(command.ReadOnly|command.Write|command.MayReplicate|command.WholeDB|command.Queued) != 0
 }
