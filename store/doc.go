@@ -16,11 +16,11 @@
 //
 // # Locks
 //
-// A stripe is slot & (stripes-1). Its one mutex guards that slot in every database, the
+// A stripe is slot & (stripes-1). Its one lock guards that slot in every database, the
 // stripe's arena heap, its object handles and its watches. A Txn locks the stripes it was
-// begun with in ascending order and holds them until End; no other lock is taken before a
+// begun with, all or none (internal/lockqueue), and holds them until End; no other lock is taken before a
 // stripe's lock. Under it come only the locks inside the pool and the arena, and then what
-// the caller's own order says: stripes ascending → sink mutex → client push queue. What the
+// the caller's own order says: stripes → sink mutex → client push queue. What the
 // caller keeps by key (dispatch: the queues of clients that wait for it) may be guarded by the
 // key's stripe, Store.Stripe.
 // Store-wide state that changes rarely (which space a database number means, the running
@@ -34,7 +34,7 @@
 // # Housekeeping
 //
 // The owner of the store (dispatch) calls, now and then: for each stripe whose NextExpire
-// has come, ActiveExpire; for each stripe in turn, Reclaim and Defrag, each with a small
+// has come, ContinueExpiry; for each stripe in turn, Reclaim and Defrag, each with a small
 // budget in a Txn of its own; and ReleaseFree. Without the last two memory that has been
 // freed is used again but not given back.
 // With compression, it also calls ReviewDictionaries, and Recompress and CompressIdle where they are due.

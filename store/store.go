@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/density"
 	"github.com/sextantdb/sextant/store/internal/dictionary"
+	"github.com/sextantdb/sextant/store/internal/lockqueue"
 	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
@@ -82,7 +83,7 @@ type Store struct {
 
 	eviction atomic.Uint64 // packed Policy, lfu-log-factor, lfu-decay-time: see SetEviction
 
-	extending atomic.Int32 // Txns that wait in Extend
+	lockQueue *lockqueue.Queue // of the stripes; immutable
 
 	noting atomic.Int64 // who asks for Touched notes: see NoteTouched
 
@@ -104,7 +105,7 @@ type Store struct {
 	conversion atomic.Pointer[clockConversion] // the latest one, or nil
 }
 
-// stripe is the unit of locking. Its mutex guards all that is in it, but for the atomics,
+// stripe is the unit of locking. Its lock guards all that is in it, but for the atomics,
 // which are written under it and read from anywhere.
 type stripe struct {
 	// What nearly every command writes is kept together, so that one cache line moves between event loops.
@@ -217,8 +218,11 @@ func New(o Options) (*Store, error) {
 	for i := range s.spaces {
 		s.spaces[i].Store(int32(i))
 	}
+	locks := make([]*lockqueue.Lock, len(s.stripes))
+	s.lockQueue = lockqueue.New(locks)
 	for i := range s.stripes {
 		st := &s.stripes[i]
+		locks[i] = &st.mu.Lock
 		st.entries, st.tables = *s.arena.NewHeap(), *s.arena.NewHeap()
 		if o.PoolObjects {
 			st.pool = s.pool

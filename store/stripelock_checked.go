@@ -3,36 +3,32 @@
 package store
 
 import (
-	"sync"
 	"sync/atomic"
 
 	"github.com/petermattis/goid"
+
+	"github.com/sextantdb/sextant/store/internal/lockqueue"
 )
 
-// stripeLock is a mutex that records the goroutines that use it.
+// stripeLock is a lock that records the goroutines that use it.
 type stripeLock struct {
-	mu sync.Mutex
-	// The IDs of the goroutine that locked mu, and of the last one that has borrowed the stripe since. Both are 0 while mu is free.
+	lockqueue.Lock
+	// The IDs of the goroutine that holds it, and of the last one that has borrowed the stripe since. Both are 0 while it is free.
 	holder, borrower atomic.Int64
 }
 
-func (l *stripeLock) Lock() {
-	l.mu.Lock()
-	l.holder.Store(goid.Get())
-}
-
-func (l *stripeLock) TryLock() bool {
-	if !l.mu.TryLock() {
+func (l *stripeLock) TryLock(priority bool) bool {
+	if !l.Lock.TryLock(priority) {
 		return false
 	}
 	l.holder.Store(goid.Get())
 	return true
 }
 
-func (l *stripeLock) Unlock() {
+func (l *stripeLock) Unlock() bool {
 	l.holder.Store(0)
 	l.borrower.Store(0)
-	l.mu.Unlock()
+	return l.Lock.Unlock()
 }
 
 // lend records the calling goroutine as the borrower.

@@ -2,9 +2,9 @@
 
 package store
 
-import "sync"
+import "github.com/sextantdb/sextant/store/internal/lockqueue"
 
-type stripeLock struct{ sync.Mutex }
+type stripeLock struct{ lockqueue.Lock }
 
 func (*stripeLock) lend()             {}
 func (*Store) requireMayWait(*stripe) {}

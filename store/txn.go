@@ -2,11 +2,10 @@ package store
 
 import (
 	"math/bits"
-	"runtime"
-	"time"
 
 	"github.com/sextantdb/sextant/store/internal/density"
 	"github.com/sextantdb/sextant/store/internal/dictionary"
+	"github.com/sextantdb/sextant/store/internal/lockqueue"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -36,8 +35,8 @@ type Txn struct {
 	open  bool
 	touch bool // somebody asks for Touched notes
 
-	held [MaxStripes / 64]uint64 // bit = stripe is held
-	only *stripe                 // the one stripe held, or nil when there are several
+	held lockqueue.Set // bit = stripe is held
+	only *stripe       // the one stripe held, or nil when there are several
 
 	known     *byte // where the key lies whose spot is knownSpot; see Know
 	knownLen  int
@@ -143,14 +142,14 @@ func (t *Txn) TryBegin(s *Store, nowMs int64, slots ...slot.Slot) bool {
 		n := slots[0] & s.stripeMask
 		t.hold(n)
 		t.only = &s.stripes[n]
-		t.open = t.locker.try(t.only)
+		t.open = t.locker.try(t.only, false)
 		t.touch = s.noting.Load() != 0
 		return t.open
 	}
 	for _, sl := range slots {
 		t.hold(sl & s.stripeMask)
 	}
-	return t.tryLock()
+	return t.tryLock(0, false) == noStripe
 }
 
 // TryBeginAll is BeginAll that does not wait.
@@ -159,14 +158,14 @@ func (t *Txn) TryBeginAll(s *Store, nowMs int64) bool {
 	for i := range s.stripes {
 		t.hold(uint16(i))
 	}
-	return t.tryLock()
+	return t.tryLock(0, false) == noStripe
 }
 
 // TryBeginStripe is BeginStripe that does not wait.
 func (t *Txn) TryBeginStripe(s *Store, nowMs int64, stripe int) bool {
 	t.reset(s, nowMs)
 	t.hold(uint16(stripe))
-	return t.tryLock()
+	return t.tryLock(0, false) == noStripe
 }
 
 // SetMark leaves a number at the stripes held, for whoever holds one of them later. dispatch notes there how far the stream was
@@ -197,28 +196,18 @@ func (t *Txn) eachHeld(f func(*stripe)) {
 }
 
 // Extend takes the stripe of one more slot into the open Txn, out of order. It waits for it until giveUp says so, and then
-// reports false. Two transactions that extend at once can deadlock, which giveUp must prevent. While one extends, no other
-// transaction holds stripes while it waits for more; see lock.
+// reports false. Two transactions that extend at once can deadlock, which giveUp must prevent. No other transaction holds
+// stripes while it waits for more.
 // With a nil giveUp, Extend blocks until it has the stripe.
 func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 	if t.Holds(sl) {
 		return true
 	}
 	n := sl & t.s.stripeMask
-	if st := &t.s.stripes[n]; !t.locker.try(st) {
-		t.s.extending.Add(1)
-		defer t.s.extending.Add(-1)
-		for !t.locker.try(st) {
-			if giveUp == nil {
-				t.locker.acquire(t.s, st)
-				break
-			}
-			if giveUp() {
-				return false
-			}
-			t.s.requireMayWait(st)
-			time.Sleep(lockPoll)
-		}
+	r := lockqueue.Request{Urgent: true, Holding: true}
+	r.Want.Add(int(n))
+	if r.Blocker = t.locker.tryAll(t.s, &r.Want, lockSpins, true); r.Blocker != noStripe && !t.locker.await(t.s, r, giveUp) {
+		return false
 	}
 	t.hold(n)
 	t.only = nil
@@ -229,28 +218,28 @@ func (t *Txn) Extend(sl slot.Slot, giveUp func() bool) bool {
 func (t *Txn) Retract(sl slot.Slot) {
 	n := sl & t.s.stripeMask
 	t.held[n>>6] &^= 1 << (n & 63)
-	t.locker.release(&t.s.stripes[n])
+	t.locker.release(t.s, &t.s.stripes[n])
 }
 
-func (t *Txn) tryLock() bool {
-	n := 0
-	for i, w := range t.held {
-		for ; w != 0; w &= w - 1 {
-			st := &t.s.stripes[i<<6+bits.TrailingZeros64(w)]
-			if !t.locker.try(st) {
-				t.unlockFirst(n)
-				t.open = false
-				return false
-			}
-			t.only = st
-			n++
+// tryLock takes all stripes of held, or none and returns the one that stopped it; see stripeLocker.tryAll.
+func (t *Txn) tryLock(spins int, priority bool) (blocker int) {
+	blocker = t.locker.tryAll(t.s, &t.held, spins, priority)
+	if t.open = blocker == noStripe; t.open {
+		t.noteLocked()
+	}
+	return blocker
+}
+
+// noteLocked completes a Begin that has taken the stripes of held.
+func (t *Txn) noteLocked() {
+	t.open, t.only, t.touch = true, nil, t.s.noting.Load() != 0
+	for i := range t.held.All() {
+		if t.only != nil {
+			t.only = nil
+			break
 		}
+		t.only = &t.s.stripes[i]
 	}
-	if n != 1 {
-		t.only = nil
-	}
-	t.touch = t.s.noting.Load() != 0
-	return true
 }
 
 func (t *Txn) reset(s *Store, nowMs int64) {
@@ -274,61 +263,13 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 
 func (t *Txn) hold(stripe uint16) { t.held[stripe>>6] |= 1 << (stripe & 63) }
 
-// lock takes the stripes held says, in ascending order. Who waits for one keeps those he has, but not while another extends
-// his own: that one may want them.
+// lock takes the stripes of held. It holds none of them while it waits.
 func (t *Txn) lock() {
-	for !t.tryLockFrom() {
-		time.Sleep(lockPoll)
+	if blocker := t.tryLock(lockSpins, false); blocker != noStripe {
+		// All stripes are rarely free at once by chance, so a wait for them is not overtaken.
+		t.locker.await(t.s, lockqueue.Request{Want: t.held, Blocker: blocker, Urgent: t.HoldsAll()}, nil)
+		t.noteLocked()
 	}
-	t.touch = t.s.noting.Load() != 0
-}
-
-// lockPoll is how long one rests who waits for a stripe and must look after others meanwhile.
-const lockPoll = 10 * time.Microsecond
-
-// spins is how often a stripe is tried before lock rests: most are held for a microsecond.
-const spins = 64
-
-// tryLockFrom reports false when it had to give back what it had.
-func (t *Txn) tryLockFrom() bool {
-	n := 0
-	t.only = nil
-	for i, w := range t.held {
-		for ; w != 0; w &= w - 1 {
-			at := i<<6 + bits.TrailingZeros64(w)
-			st := &t.s.stripes[at]
-			if n == 0 {
-				t.locker.acquire(t.s, st) // who has none may wait for it
-			}
-			for tries := 0; n > 0 && !t.locker.poll(t.s, st); tries++ {
-				if t.s.extending.Load() > 0 {
-					t.unlockFirst(n)
-					return false
-				}
-				if tries < spins {
-					runtime.Gosched()
-				} else {
-					time.Sleep(lockPoll)
-				}
-			}
-			t.only = st
-			n++
-		}
-	}
-	if n != 1 {
-		t.only = nil
-	}
-	return true
-}
-
-// unlockFirst unlocks the first n stripes of held.
-func (t *Txn) unlockFirst(n int) {
-	t.eachStripe(func(st *stripe) {
-		if n > 0 {
-			t.locker.release(st)
-		}
-		n--
-	})
 }
 
 // HoldsStripe reports whether the stripe of that number is held.
@@ -403,7 +344,7 @@ func (t *Txn) account() {
 
 func (t *Txn) unlock(st *stripe) {
 	t.checkStripe(st)
-	t.locker.release(st)
+	t.locker.release(t.s, st)
 }
 
 // publish makes the stripe's memory count readable without its lock.

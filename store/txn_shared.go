@@ -31,7 +31,7 @@ func (t *Txn) tryExtend(sl slot.Slot) bool {
 	if t.HoldsStripe(int(n)) {
 		return true
 	}
-	if !t.locker.try(&t.s.stripes[n]) {
+	if !t.locker.try(&t.s.stripes[n], false) {
 		return false
 	}
 	t.hold(n)

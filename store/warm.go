@@ -114,7 +114,7 @@ func (w *Warmer) Run(s *Store) {
 			}
 			prefetchSegment(&w.lines, seg, tagOf(it.Hash, depth), uint64(d.keys)>>depth)
 		}
-		w.leave(it)
+		w.leave(s, it)
 		w.lines.Flush() // per key: some processors drop most of a burst of hundreds of prefetches
 	}
 	for i := range items {
@@ -126,7 +126,7 @@ func (w *Warmer) Run(s *Store) {
 		s.hints[it.Slot&s.slotMask].update(it.st, tab)
 		b := uintptr(it.entry(tab))
 		large = large || it.st.values.stats.Blocks*largeShare > it.st.entries.Blocks()
-		w.leave(it)
+		w.leave(s, it)
 		if b != 0 {
 			w.lines.Add(b)
 			w.lines.Add(b + 64)
@@ -148,12 +148,12 @@ func (w *Warmer) Run(s *Store) {
 					o.Warm(w.calls[it.from:it.to])
 				}
 			}
-			w.leave(it)
+			w.leave(s, it)
 		}
 	}
 	for i, bit := range w.held {
 		for ; bit != 0; bit &= bit - 1 {
-			s.stripes[i<<6+bits.TrailingZeros64(bit)].mu.Unlock()
+			stripeLocker{}.release(s, &s.stripes[i<<6+bits.TrailingZeros64(bit)])
 		}
 	}
 	w.held = [MaxStripes / 64]uint64{}
@@ -181,7 +181,7 @@ func (w *Warmer) prefetchValues(s *Store, items []warm) {
 					}
 				}
 			}
-			w.leave(it)
+			w.leave(s, it)
 		}
 		w.lines.Flush()
 	}
@@ -208,7 +208,7 @@ func (w *Warmer) enter(s *Store, it *warm) *table {
 	n := it.Slot & s.stripeMask
 	held, bit := &w.held[n>>6], uint64(1)<<(n&63)
 	if *held&bit == 0 && !w.Borrowed {
-		if !it.st.mu.TryLock() {
+		if !it.st.mu.TryLock(false) {
 			return nil
 		}
 		if w.Hold {
@@ -218,13 +218,13 @@ func (w *Warmer) enter(s *Store, it *warm) *table {
 	if tab := s.table(it.st.parts[it.space].Load(), it.Slot&s.slotMask); tab != nil {
 		return tab
 	}
-	w.leave(it)
+	w.leave(s, it)
 	return nil
 }
 
 // leave ends enter.
-func (w *Warmer) leave(it *warm) {
+func (w *Warmer) leave(s *Store, it *warm) {
 	if !w.Hold && !w.Borrowed {
-		it.st.mu.Unlock()
+		stripeLocker{}.release(s, it.st)
 	}
 }

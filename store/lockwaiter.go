@@ -1,0 +1,84 @@
+package store
+
+import (
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/store/internal/lockqueue"
+)
+
+// LockWaiter waits for stripes on behalf of an event loop, which must not block. The loop repeats its failed attempts in each round.
+// One of them has a place in the queue of the stripes, and keeps it until it succeeds or is not repeated. Then the attempt with the
+// lowest ID follows, so none starves if IDs ascend. One goroutine owns the LockWaiter.
+type LockWaiter struct {
+	s      *Store
+	waiter lockqueue.Waiter
+	woken  atomic.Bool // busy is out of date; any goroutine sets it
+
+	queuedID uint64        // of the attempt that has the place, or 0
+	busy     lockqueue.Set // the stripes that have stopped an attempt in the previous round, so spinning is futile
+
+	// These describe the current round.
+	next lockqueue.Request // of the attempt that will have the place; Others has all stripes that have stopped an attempt
+	kept bool              // see Keep
+}
+
+// NewLockWaiter returns a LockWaiter. It calls wake, from any goroutine, when an attempt may succeed. wake must not block.
+func (s *Store) NewLockWaiter(wake func()) *LockWaiter {
+	w := &LockWaiter{s: s}
+	w.waiter.Wake = func() {
+		w.woken.Store(true)
+		wake()
+	}
+	return w
+}
+
+// Retry continues a TryBegin, TryBeginAll or TryBeginStripe of t that has just failed, for some microseconds at most. It reports
+// whether t has begun. id identifies the attempt across rounds, and is not 0.
+func (w *LockWaiter) Retry(t *Txn, id uint64) bool {
+	if w.woken.Swap(false) {
+		w.busy = lockqueue.Set{}
+	}
+	queued := id == w.queuedID
+	priority := queued && w.waiter.HasPriority()
+	blocker := t.tryLock(0, priority)
+	if blocker != noStripe && (priority || !w.busy.Has(blocker) && !w.next.Others.Has(blocker)) {
+		blocker = t.tryLock(lockSpins, priority)
+	}
+	if blocker == noStripe {
+		if queued {
+			w.leave()
+		}
+		return true
+	}
+	n := &w.next
+	if n.Others.Add(blocker); n.ID == 0 || queued || id < n.ID && n.ID != w.queuedID {
+		n.ID, n.Want, n.Blocker = id, t.held, blocker
+	}
+	return false
+}
+
+// Keep counts as a repetition of an attempt that has failed for another reason in this round.
+func (w *LockWaiter) Keep(id uint64) { w.kept = w.kept || id == w.queuedID }
+
+// EndRound queues the attempts that have failed since its last call.
+func (w *LockWaiter) EndRound() {
+	if w.queuedID == 0 && w.next.ID == 0 {
+		w.busy = lockqueue.Set{}
+		return
+	}
+	switch {
+	case w.kept && w.queuedID != 0 && w.next.ID != w.queuedID:
+		w.s.lockQueue.Watch(&w.waiter, w.next.Others)
+	case w.next.ID != 0:
+		w.queuedID = w.next.ID
+		w.s.lockQueue.Join(&w.waiter, w.next)
+	default:
+		w.leave()
+	}
+	w.busy, w.next, w.kept = w.next.Others, lockqueue.Request{}, false
+}
+
+func (w *LockWaiter) leave() {
+	w.queuedID = 0
+	w.s.lockQueue.Leave(&w.waiter)
+}
