@@ -82,7 +82,7 @@ func (l *link) sendAck() error {
 // appendAck builds an acknowledgement. REQUIRES: out.
 func (l *link) appendAck(buf []byte) []byte {
 	var off, fack [20]byte
-	awaitsBase := l.e.awaitsBase.Load() // first, so that f is from after that full sync
+	awaitsBase := l.e.data.get().awaitsBase // first, so that f is from after that full sync
 	offset, f := l.e.Stream.Offset(), l.fsynced()
 	l.acks.applied.Store(offset)
 	l.acks.synced.Store(f)
@@ -90,7 +90,7 @@ func (l *link) appendAck(buf []byte) []byte {
 	offset, f = l.e.verifiedOffset(offset), l.e.verifiedOffset(f)
 	durable := l.e.deps.Strict != nil && l.e.deps.Strict.Durable()
 	if awaitsBase && (on || !durable) {
-		l.e.awaitsBase.Store(false)
+		l.e.data.awaitBase(false)
 	}
 	// A replica whose AOF was enabled at run time keeps acknowledging from memory, so that the in-sync set keeps its members.
 	if durable && (on || awaitsBase) {
@@ -108,7 +108,7 @@ func (l *link) appendAck(buf []byte) []byte {
 	if on {
 		args[n], args[n+1], n = []byte("FACK"), strconv.AppendInt(fack[:0], f, 10), n+2
 	}
-	if l.e.diverged.Load() != nil {
+	if l.e.data.get().diverged != nil {
 		args[n], args[n+1], n = []byte(divergedOption), []byte("1"), n+2
 	}
 	return resp.AppendCommand(buf, args[:n]...)

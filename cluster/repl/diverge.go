@@ -21,7 +21,7 @@ type divergence struct {
 
 // verifiedOffset limits an offset that was read before the call to what this node is known to have applied correctly.
 func (e *replicaSide) verifiedOffset(offset int64) int64 {
-	if d := e.diverged.Load(); d != nil {
+	if d := e.data.get().diverged; d != nil {
 		return min(offset, d.offset)
 	}
 	return offset
@@ -29,13 +29,15 @@ func (e *replicaSide) verifiedOffset(offset int64) int64 {
 
 // awaitsRepair reports whether this replica has diverged and will replace its data. A writable replica does not ask for that
 // while its link is up: the failure may come from its own clients' writes, which a full sync would discard.
-func (e *replicaSide) awaitsRepair() bool { return e.diverged.Load() != nil && e.opts.Load().ReadOnly }
+func (e *replicaSide) awaitsRepair() bool {
+	return e.data.get().diverged != nil && e.opts.Load().ReadOnly
+}
 
 // applyFailed records a failed command. REQUIRES: BeginApply.
 func (l *link) applyFailed(args [][]byte, err error) {
 	e := l.e
 	name := e.disp.CommandName(args)
-	first := e.diverged.CompareAndSwap(nil, &divergence{offset: l.batchStart, command: name})
+	first := e.data.diverge(divergence{offset: l.batchStart, command: name})
 	e.Counters.ApplyErrors.Inc()
 	e.warn(EvApplyError, "== CRITICAL == This replica is sending an error to its master: '%v' after processing the command '%s'", err, name)
 	if first {
@@ -73,5 +75,5 @@ func (b *repairBackoff) attempted(began, ended int64) {
 
 // repairDue reports whether the next connection asks for a full sync.
 func (l *link) repairDue() bool {
-	return l.e.diverged.Load() != nil && l.repair.remaining(l.e.deps.Now()) == 0
+	return l.e.data.get().diverged != nil && l.repair.remaining(l.e.deps.Now()) == 0
 }

@@ -7,8 +7,8 @@
 //
 // # Reading order
 //
-// store/journal (the stream), deps.go, engine.go (changes of role), primaryside.go, replica.go, ship.go and
-// fullsync.go (the primary's side; both sides touch sockets through bus/wire), replicaside.go, link.go and load.go (the replica's side), dual.go (a
+// store/journal (the stream), deps.go, engine.go and role.go (changes of role), primaryside.go, replica.go, ship.go and
+// fullsync.go (the primary's side; both sides touch sockets through bus/wire), replicaside.go, replicadata.go, link.go and load.go (the replica's side), dual.go (a
 // full sync by two connections, both sides), failover.go, handover.go, commit.go (the link to the commit tracker), wait.go, insync.go (strict mode), commands.go, info.go, dataset.go (how store and store/snapshot become Save and Target).
 //
 // # Offsets

@@ -35,6 +35,7 @@ type Engine struct {
 	asReplica *replicaSide
 	handover  *handover
 
+	roleState role
 	// roleMu orders changes of role.
 	roleMu sync.Mutex
 
@@ -50,6 +51,7 @@ func New(d Deps, o Options) (*Engine, error) {
 	wall, origin, began := d.Now, d.Now(), time.Now()
 	d.Now = func() int64 { return origin + time.Since(began).Milliseconds() }
 	e := &Engine{env: &env{deps: d, wall: wall, quit: make(chan struct{}), disk: osDisk{}}}
+	e.roleState.env, e.replica = e.env, roleView{&e.roleState.replica}
 	e.life, e.endLife = context.WithCancel(context.Background())
 	e.disp, e.storage = callbacks{&e.deps}, d.Storage
 	if e.storage == nil {
@@ -84,7 +86,7 @@ func (e *Engine) Start() {
 		e.storage.Exclusive(func() {
 			before := e.Stream.Offset()
 			e.lead()
-			e.asReplica.skipLoaded(e.Stream.Offset() - before) // the barrier changes no data
+			e.data.skip(e.Stream.Offset() - before) // the barrier changes no data
 		})
 	} else if e.deps.ClusterMode && !e.replica.Load() {
 		e.storage.Exclusive(e.lead) // a replica is in sync only once it has the loaded data
@@ -255,9 +257,7 @@ func (e *Engine) followLocked(host string, port int) {
 				streamDB = resumed.StreamDB
 				rebranded = true
 			}
-			e.commits.Follow()
-			e.Stream.Relay(streamDB)
-			e.replica.Store(true)
+			e.roleState.becomeReplica(streamDB)
 		})
 		if rebranded {
 			e.asPrimary.dropAll("the replication history was replaced by that of the loaded RDB file")
@@ -286,7 +286,7 @@ func (e *Engine) promoteLocked() {
 	id := e.newID()
 	e.storage.Exclusive(func() {
 		e.asPrimary.dropAll("") // before the first byte of the new history: they must ask for its name
-		diverged := e.asReplica.diverged.Swap(nil) != nil
+		diverged := e.data.beginPromotion()
 		if _, offset, marker := e.Stream.Position(); marker == journal.Discarded {
 			// Neither a replica nor the AOF may continue from the data that is gone.
 			e.Stream.ResetMarked(History{ID: id, ID2: NoID, Second: -1}, offset, marker, false)
@@ -295,7 +295,7 @@ func (e *Engine) promoteLocked() {
 		} else {
 			e.Stream.ForkHistory(id, false)
 		}
-		e.asReplica.endPromotion(e.asPrimary.promote)
+		e.asReplica.endPromotion(func(former upstream) { e.asPrimary.promote(former, e.roleState.becomePrimary) })
 	})
 	e.deps.follows("", 0)
 	h, _ := e.Stream.History()

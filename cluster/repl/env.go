@@ -28,10 +28,8 @@ type env struct {
 	commits *commit.Tracker // immutable
 	opts    atomic.Pointer[Options]
 
-	// replica is true while the journal relays. Resume sets it. Afterwards it changes under Engine.roleMu and all stripes.
-	replica atomic.Bool
-	// valid is true if a replica's data is at the stream's history and offset. Written under replicaSide.mu.
-	valid      atomic.Bool
+	replica    roleView    // immutable
+	data       dataState   // only replicaSide and the Engine change it
 	pauseSyncs atomic.Bool // see PauseSyncs
 
 	quit    chan struct{} // closed by Close

@@ -220,7 +220,7 @@ func (e *primarySide) syncDue(retryAt int64) bool {
 }
 
 // servable reports whether the data is a whole copy of some history.
-func (e *primarySide) servable() bool { return !e.replica.Load() || e.valid.Load() }
+func (e *primarySide) servable() bool { return !e.replica.Load() || e.data.get().valid }
 
 // group is the replicas that share one snapshot. It is the snapshot's io.Writer. The goroutine
 // of runSync owns it, and lends it to the sender of the snapshot's spill.

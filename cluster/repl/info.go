@@ -140,7 +140,7 @@ func (e *replicaSide) linkRows(emit func(name, value string)) {
 	if state != progress.Streaming {
 		num("master_link_down_since_seconds", link.DownSeconds(now))
 	}
-	diverged := e.diverged.Load()
+	diverged := e.data.get().diverged
 	if diverged == nil {
 		num("slave_priority", int64(o.Priority))
 	} else {

@@ -25,7 +25,7 @@ type FileKeeper interface {
 
 // Flushed reports whether a full sync has removed the data from memory, and no complete sync, reload or
 // promotion has followed. The data files are then the node's only copy, and must not be overwritten from memory.
-func (e *Engine) Flushed() bool { return e.asReplica.flushed.Load() }
+func (e *Engine) Flushed() bool { return e.data.get().flushed }
 
 // lineage maps each replication ID that a node's data descends from to the offset up to which the node has it.
 type lineage map[string]int64
@@ -82,7 +82,7 @@ func (l *link) preserveFiles(id string, offset int64) {
 // dataPosition returns the position of a replica's data, or nil if it has none.
 func (e *replicaSide) dataPosition() *rdb.Replication {
 	h, offset := e.Stream.History()
-	if !e.valid.Load() {
+	if !e.data.get().valid {
 		return nil
 	}
 	return &rdb.Replication{ID: h.ID, Offset: offset}
@@ -133,10 +133,10 @@ func (l *link) syncFailed(err error) {
 
 // SetAncestor records the position of data that was loaded without resuming its history. INFO reports it,
 // so that a replica can tell whether a full sync from this node loses any of its writes.
-func (e *Engine) SetAncestor(at *rdb.Replication) { e.asReplica.ancestor.Store(at) }
+func (e *Engine) SetAncestor(at *rdb.Replication) { e.data.descendsFrom(at) }
 
 func (e *replicaSide) ancestorRows(emit func(name, value string)) {
-	if at := e.ancestor.Load(); at != nil {
+	if at := e.data.get().ancestor; at != nil {
 		emit("loaded_replid", at.ID)
 		emit("loaded_repl_offset", strconv.FormatInt(at.Offset, 10))
 	}

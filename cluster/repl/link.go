@@ -178,7 +178,7 @@ func (l *link) run(prev <-chan struct{}) {
 		}
 		e.warn(EvLinkError, "%v", err)
 		pause := wait
-		if was == progress.Transferring && e.diverged.Load() != nil && !l.repair.requested { // the primary offers nothing but a full sync
+		if was == progress.Transferring && e.data.get().diverged != nil && !l.repair.requested { // the primary offers nothing but a full sync
 			pause = max(pause, l.repair.remaining(e.deps.Now()))
 		}
 		t := time.NewTimer(pause)
@@ -468,7 +468,7 @@ func replyLine(in *bufio.Reader) (string, error) {
 func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []byte, err error) {
 	e := l.e
 	h, offset := e.Stream.History()
-	valid := e.valid.Load()
+	valid := e.data.get().valid
 	id, asked := "?", int64(-1)
 	if l.repair.requested = l.repairDue(); l.repair.requested {
 		valid = false
@@ -732,7 +732,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 		if bad != "" || n > 0 && len(args) > 0 && buf[next] != '*' {
 			e.Stream.EndApply()
 			e.mu.Lock()
-			e.valid.Store(false)
+			e.data.breakStream()
 			e.mu.Unlock()
 			if bad == "" {
 				bad = "inline protocol in the stream"

@@ -54,7 +54,7 @@ type Dataset interface {
 // fullSync receives a whole copy, makes it our data, and returns what was read behind it.
 func (l *link) fullSync(in *bufio.Reader, id string, offset int64) (rest []byte, err error) {
 	e := l.e
-	if began := e.deps.Now(); e.diverged.Load() != nil {
+	if began := e.deps.Now(); e.data.get().diverged != nil {
 		defer func() { l.repair.attempted(began, e.deps.Now()) }()
 	}
 	line, err := replyLine(in)
@@ -206,7 +206,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Flushing old data")
 		e.discardPosition()
 		if !e.deps.Target.Empty() {
-			e.flushed.Store(true)
+			e.data.flush()
 		}
 		l.update((*progress.Link).DropCopy)
 	}
@@ -217,7 +217,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 	e.emit(EvLoad, "MASTER <-> REPLICA sync: Loading DB in memory")
 	abandon := func(err error) error {
 		if in.received && !errors.Is(err, context.Canceled) {
-			e.received.Store(nil)
+			e.data.rejectFile()
 			if in.rejected != nil {
 				in.rejected()
 			}
@@ -264,12 +264,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 		err := ds.Install(func() {
 			e.Stream.ResetMarked(History{ID: in.at.ID, ID2: NoID, Second: -1}, in.at.Offset, e.parseMarker(got.at.Marker), true)
 			e.mu.Lock()
-			e.valid.Store(true)
-			e.reverted = false
-			e.diverged.Store(nil)
-			e.flushed.Store(false)
-			e.received.Store(nil)
-			e.ancestor.Store(nil)
+			e.data.install()
 			e.Stream.Relay(got.at.StreamDB)
 			e.mu.Unlock()
 			cut()
@@ -304,7 +299,7 @@ func (l *link) replaced(db int) error {
 	e.downstream.dropAll("this node completed a full sync from its own primary")
 	l.resetApplier(db)
 	if s := e.deps.Strict; s != nil {
-		e.awaitsBase.Store(s.Durable())
+		e.data.awaitBase(s.Durable())
 		if err := s.Replaced(); err != nil {
 			e.abandonHistory() // or the next connection would go on from here
 			return err
@@ -385,7 +380,7 @@ func (l *link) keepFile(f *rdbFile, path string) error {
 		if err := f.rename(path); err != nil {
 			return err
 		}
-		l.e.received.Store(&received)
+		l.e.data.receiveFile(received)
 		return nil
 	})
 	if err != nil {

@@ -28,9 +28,7 @@ func (e *replicaSide) discardPosition() {
 func (e *replicaSide) abandonHistory() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.valid.Store(false)
-	e.loaded, e.resumed = nil, nil
-	e.ancestor.Store(nil)
+	e.data.abandonHistory()
 }
 
 // parseMarker reads a marker from a file or from the primary. A standalone node keeps none, because it never appends its own.
@@ -43,7 +41,7 @@ func (e *env) parseMarker(text string) journal.Marker {
 
 // takesMarker reports whether a command of the stream is a marker that applies to this node's data.
 func (l *link) takesMarker(args [][]byte) bool {
-	return rdb.MarkerOf(args) != nil && l.e.deps.ClusterMode && !l.inMulti && l.e.diverged.Load() == nil
+	return rdb.MarkerOf(args) != nil && l.e.deps.ClusterMode && !l.inMulti && l.e.data.get().diverged == nil
 }
 
 // relayMarker appends the units that were applied before a marker, and then its command. REQUIRES: BeginApply.
@@ -56,7 +54,7 @@ func (l *link) relayMarker(before, command []byte, args [][]byte) {
 
 // reopenMarker lets the offset count again, once a primary has confirmed that the data is a prefix of its own.
 func (e *replicaSide) reopenMarker() {
-	if _, _, m := e.Stream.Position(); e.diverged.Load() == nil {
+	if _, _, m := e.Stream.Position(); e.data.get().diverged == nil {
 		e.Stream.SetMarker(journal.Marker(m.Name()))
 	}
 }

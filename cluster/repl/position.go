@@ -32,7 +32,8 @@ func (e *replicaSide) position(exact, hasReplicas bool) *rdb.Replication {
 	backlog, _, _, _ := e.Stream.Backlog()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	l := e.loaded
+	data := e.data.get()
+	l := data.loaded
 	unchanged := l != nil && l.id == h.ID && l.offset == off
 	switch {
 	case unchanged && exact && hasReplicas: // the replicas know the new ID
@@ -40,7 +41,7 @@ func (e *replicaSide) position(exact, hasReplicas bool) *rdb.Replication {
 		return nil
 	case unchanged && (exact || e.deps.ClusterMode):
 		return new(l.at)
-	case replica && !e.valid.Load(), e.diverged.Load() != nil, !replica && !backlog:
+	case replica && !data.valid, data.diverged != nil, !replica && !backlog:
 		return nil
 	}
 	return &rdb.Replication{StreamDB: db, ID: h.ID, Offset: off, Marker: string(marker)}
@@ -54,48 +55,25 @@ func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 	if len(r.ID) != len(NoID) || r.Offset < 0 || r.StreamDB < 0 {
 		return errors.New("the file has an invalid replication ID, offset or database")
 	}
-	e.asReplica.resume(r, asReplica)
-	if !asReplica {
-		e.asPrimary.restartBacklogTTL()
-	}
-	return nil
-}
-
-func (e *replicaSide) resume(r rdb.Replication, asReplica bool) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
 	if asReplica {
-		e.valid.Store(true)
-		e.commits.Follow()
+		e.data.matchJournal()
 		e.Stream.ResetMarked(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, e.parseMarker(r.Marker), true)
-		e.Stream.Relay(r.StreamDB)
-		e.replica.Store(true) // a relaying journal drops local writes, so only Promote may let them in
-		return
+		e.roleState.becomeReplica(r.StreamDB)
+		return nil
 	}
 	h, _ := e.Stream.History()
 	e.Stream.ResetMarked(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, e.parseMarker(r.Marker), false)
-	e.resumed, e.loaded = &r, &loadedPosition{at: r, id: h.ID, offset: r.Offset, exact: true}
+	e.data.loadedAt(loadedPosition{at: r, id: h.ID, offset: r.Offset, exact: true})
+	e.asPrimary.restartBacklogTTL()
+	return nil
 }
 
 // ResumeOffset continues counting from the position of data loaded from an append-only file. Unlike Resume,
 // it permits no partial sync, because operators edit and repair these files. Call it before Start.
-func (e *Engine) ResumeOffset(r rdb.Replication) { e.asReplica.resumeOffset(r) }
-
-func (e *replicaSide) resumeOffset(r rdb.Replication) {
+func (e *Engine) ResumeOffset(r rdb.Replication) {
 	h, _ := e.Stream.History()
 	e.Stream.ResetMarked(h, r.Offset, e.parseMarker(r.Marker), false)
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.loaded = &loadedPosition{at: r, id: h.ID, offset: r.Offset}
-}
-
-// skipLoaded keeps the loaded position valid across bytes of the stream that change no data.
-func (e *replicaSide) skipLoaded(bytes int64) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.loaded != nil {
-		e.loaded.offset += bytes
-	}
+	e.data.loadedAt(loadedPosition{at: r, id: h.ID, offset: r.Offset})
 }
 
 // loadedPosition is the position of the data loaded at startup. While the journal is still at id and

@@ -71,11 +71,11 @@ func (e *primarySide) configure() {
 
 // promote makes this node a primary. The lock keeps a replica from being admitted before the commit tracker leads.
 // REQUIRES: all stripes.
-func (e *primarySide) promote(former upstream) {
+func (e *primarySide) promote(former upstream, changeRole func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.lonely = e.deps.Now()
-	e.replica.Store(false)
+	changeRole()
 	e.expectReplicasLocked(former)
 	e.lead()
 }

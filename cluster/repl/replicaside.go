@@ -22,27 +22,16 @@ type replicaSide struct {
 	downstream downstream // immutable
 	handover   *handover  // immutable
 
-	member    atomic.Pointer[Member]          // who the primary must be; nil: any node
-	ancestor  atomic.Pointer[rdb.Replication] // see SetAncestor; nil after a full sync
-	unapplied atomic.Int64                    // bytes of the primary's stream read while a pause keeps them from being applied
-	diverged  atomic.Pointer[divergence]      // nil unless a command of the primary has failed; see diverge.go
-	flushed   atomic.Bool                     // see Flushed
-	received  atomic.Pointer[receivedFile]    // see FileAhead
-
-	// awaitsBase is true from a full sync of a durable strict replica until its AOF has a base. The link's goroutine sets it, and
-	// appendAck clears it.
-	awaitsBase atomic.Bool
+	member    atomic.Pointer[Member] // who the primary must be; nil: any node
+	unapplied atomic.Int64           // bytes of the primary's stream read while a pause keeps them from being applied
 
 	mu sync.Mutex
 	// Guarded by mu.
 	started, closed bool
 	link            *link // nil on a primary, and between Resume and the first Follow
 	promise         promise
-	resumed         *rdb.Replication // what Resume was told as a primary; nil once the node has followed another
-	loaded          *loadedPosition  // nil if unknown
-	reverted        bool             // see Status.Reverted
-	suspensions     int              // calls of suspend that reconnect has not undone
-	unsuspended     chan struct{}    // closed when suspensions returns to 0; nil before the first
+	suspensions     int           // calls of suspend that reconnect has not undone
+	unsuspended     chan struct{} // closed when suspensions returns to 0; nil before the first
 }
 
 // promise is a REPLICAOF inside EXEC, which takes effect when the stripes are free. Commands already report the new role, because
@@ -131,8 +120,8 @@ func (e *replicaSide) close() {
 // told. REQUIRES: Engine.roleMu.
 func (e *replicaSide) beginFollow() (linked, started bool, resumed *rdb.Replication) {
 	e.mu.Lock()
-	old, started, resumed := e.link, e.started, e.resumed
-	e.resumed, e.promise = nil, promise{}
+	old, started, resumed := e.link, e.started, e.data.beginFollow()
+	e.promise = promise{}
 	e.mu.Unlock()
 	if old != nil {
 		old.stop()
@@ -153,7 +142,7 @@ func (e *replicaSide) follow(host string, port int) bool {
 	case !e.started:
 	case old == nil:
 		// A former primary's data is at the end of its stream. A new primary that was its replica confirms that by knowing the ID.
-		e.valid.Store(true)
+		e.data.matchJournal()
 		e.goes(func() { l.run(nil) })
 	default:
 		e.goes(func() { l.run(old.done) })
@@ -185,10 +174,9 @@ func (e *replicaSide) endPromotion(lead func(former upstream)) {
 	if l := e.link; l != nil {
 		former = upstream{[]string{l.host, *cmp.Or(l.remoteIP.Load(), &l.host)}, l.port}
 	}
-	e.link, e.reverted = nil, false
+	e.link = nil
 	lead(former)
-	e.valid.Store(false)
-	e.flushed.Store(false)
+	e.data.endPromotion()
 }
 
 // suspend stops the link, so that nothing more is applied or acknowledged. The link of a later change of role does not connect
@@ -253,7 +241,7 @@ func (e *replicaSide) describe(st *Status) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	st.History, st.Offset, st.Marker = e.Stream.Position() // before the link, so that a discarded position comes with Loading
-	st.Offset, st.Diverged, st.Reverted = e.verifiedOffset(st.Offset), e.diverged.Load() != nil, e.reverted
+	st.Offset, st.Diverged, st.Reverted = e.verifiedOffset(st.Offset), e.data.get().diverged != nil, e.data.get().reverted
 	if e.link != nil {
 		s := e.link.status()
 		st.LinkUp, st.Syncing, st.CatchingUp = s.Phase() >= progress.CatchingUp, s.Phase() == progress.Syncing, s.Behind()

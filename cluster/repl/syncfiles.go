@@ -38,7 +38,7 @@ func (e *replicaSide) receivedAt(path string) receivedFile {
 // FileAhead reports whether a full sync has stored an RDB file that supersedes the data in memory, so that no automatic save may
 // replace it. That ends when the file is installed or rejected, or when a promotion or a partial sync continues the data in memory.
 func (e *Engine) FileAhead() bool {
-	f := e.asReplica.received.Load()
+	f := e.data.get().received
 	return f != nil && e.IsReplica() && *f == e.asReplica.receivedAt(e.opts.Load().RDBPath)
 }
 
@@ -203,7 +203,7 @@ func (l *link) restoreFile(rejected *rdbFile, old, path string) {
 
 // abandonInPlace discards a failed load that has replaced the old data, and reloads the data files if possible.
 func (e *replicaSide) abandonInPlace(ds Dataset) {
-	if !e.flushed.Load() || e.life.Err() != nil || e.deps.Files == nil || !e.deps.Files.CanReload() {
+	if !e.data.get().flushed || e.life.Err() != nil || e.deps.Files == nil || !e.deps.Files.CanReload() {
 		ds.Discard()
 		return
 	}
@@ -221,9 +221,6 @@ func (e *replicaSide) reloaded(at rdb.Replication) {
 		e.Stream.ResetMarked(History{ID: id, ID2: NoID, Second: -1}, at.Offset, e.parseMarker(at.Marker).ClosedAt(at.Offset), true)
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		e.loaded = &loadedPosition{at: at, id: id, offset: at.Offset}
-		e.ancestor.Store(&at)
-		e.reverted = true
-		e.flushed.Store(false)
+		e.data.revert(loadedPosition{at: at, id: id, offset: at.Offset})
 	})
 }

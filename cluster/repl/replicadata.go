@@ -1,0 +1,125 @@
+package repl
+
+import (
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// replicaData says how the data in memory relates to the journal, to the primary's data and to the files. Only its transitions change it.
+// The values that it points to are immutable.
+type replicaData struct {
+	valid      bool             // a replica's data is at the journal's history and offset
+	diverged   *divergence      // nil unless a command of the primary has failed; see diverge.go
+	flushed    bool             // see Engine.Flushed
+	reverted   bool             // see Status.Reverted
+	awaitsBase bool             // a durable strict replica has had a full sync, and its AOF has no base yet
+	received   *receivedFile    // see Engine.FileAhead
+	ancestor   *rdb.Replication // see Engine.SetAncestor
+	loaded     *loadedPosition  // nil if unknown
+	resumed    *rdb.Replication // what Engine.Resume was given as a primary; nil once the node follows another
+}
+
+// dataState holds a node's replicaData. Any goroutine may use it.
+type dataState struct{ current atomic.Pointer[replicaData] }
+
+func (s *dataState) get() replicaData {
+	if d := s.current.Load(); d != nil {
+		return *d
+	}
+	return replicaData{}
+}
+
+// apply performs a transition atomically, and returns the state before it.
+func (s *dataState) apply(transition func(*replicaData)) (before replicaData) {
+	for {
+		old, next := s.current.Load(), new(replicaData)
+		if old != nil {
+			*next = *old
+		}
+		before = *next
+		if transition(next); s.current.CompareAndSwap(old, next) {
+			return before
+		}
+	}
+}
+
+// The transitions of a start.
+
+// loadedAt records the position of data that was loaded from files.
+func (s *dataState) loadedAt(p loadedPosition) {
+	s.apply(func(d *replicaData) {
+		if d.loaded = &p; p.exact {
+			d.resumed = &p.at
+		}
+	})
+}
+
+// skip keeps the loaded position valid across bytes of the journal that change no data.
+func (s *dataState) skip(bytes int64) {
+	s.apply(func(d *replicaData) {
+		if d.loaded != nil {
+			d.loaded = new(*d.loaded)
+			d.loaded.offset += bytes
+		}
+	})
+}
+
+func (s *dataState) descendsFrom(at *rdb.Replication) {
+	s.apply(func(d *replicaData) { d.ancestor = at })
+}
+
+// The transitions of a change of role.
+
+// beginFollow returns what Engine.Resume was given as a primary, and forgets it.
+func (s *dataState) beginFollow() (resumed *rdb.Replication) {
+	return s.apply(func(d *replicaData) { d.resumed = nil }).resumed
+}
+
+// matchJournal lets the replica ask for a partial sync.
+func (s *dataState) matchJournal() { s.apply(func(d *replicaData) { d.valid = true }) }
+
+// beginPromotion makes the data authoritative, and reports whether it had diverged.
+func (s *dataState) beginPromotion() (diverged bool) {
+	return s.apply(func(d *replicaData) { d.diverged = nil }).diverged != nil
+}
+
+func (s *dataState) endPromotion() {
+	s.apply(func(d *replicaData) { d.valid, d.flushed, d.reverted = false, false, false })
+}
+
+// The transitions of the stream.
+
+// diverge reports whether this is the first command that has failed.
+func (s *dataState) diverge(at divergence) (first bool) {
+	return s.get().diverged == nil && s.apply(func(d *replicaData) {
+		if d.diverged == nil {
+			d.diverged = &at
+		}
+	}).diverged == nil
+}
+
+// breakStream makes the next sync a full one. The data keeps what is known of its origin.
+func (s *dataState) breakStream() { s.apply(func(d *replicaData) { d.valid = false }) }
+
+// abandonHistory is breakStream that also forgets where the data came from.
+func (s *dataState) abandonHistory() {
+	s.apply(func(d *replicaData) { d.valid, d.loaded, d.resumed, d.ancestor = false, nil, nil, nil })
+}
+
+// The transitions of a full sync.
+
+func (s *dataState) receiveFile(f receivedFile) { s.apply(func(d *replicaData) { d.received = &f }) }
+func (s *dataState) rejectFile()                { s.apply(func(d *replicaData) { d.received = nil }) }
+func (s *dataState) flush()                     { s.apply(func(d *replicaData) { d.flushed = true }) }
+func (s *dataState) awaitBase(on bool)          { s.apply(func(d *replicaData) { d.awaitsBase = on }) }
+
+// install replaces the data by the primary's.
+func (s *dataState) install() {
+	s.apply(func(d *replicaData) { *d = replicaData{valid: true, awaitsBase: d.awaitsBase} })
+}
+
+// revert replaces the data that a failed sync has flushed by that of the files.
+func (s *dataState) revert(p loadedPosition) {
+	s.apply(func(d *replicaData) { d.loaded, d.ancestor, d.reverted, d.flushed = &p, &p.at, true, false })
+}
