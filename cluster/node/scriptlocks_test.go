@@ -155,3 +155,20 @@ func TestScriptsWithUndeclaredKeysAreAtomicOnManyLoops(t *testing.T) {
 		}
 	}
 }
+
+func TestABlockedClientIsServedBeforeOthersSeeAScriptsPush(t *testing.T) {
+	s := serve(t, "event-loops", "4", "busy-reply-threshold", "0")
+	blocked, runner, releaser := s.dial(), s.dial(), s.dial()
+	blocked.send("BRPOPLPUSH", "jobs", "active", "0")
+	eventually(t, func() bool { return s.disp.Stats.Blocked.Load() == 1 }, "the client blocks")
+	var destination store.Txn // stands for a slow command
+	destination.Begin(s.store, nowMs(), s.store.Slot([]byte("active")))
+	runner.send("EVAL", "redis.call('LPUSH', KEYS[1], 'job')"+untilReleased+"return 1", "1", "jobs")
+	eventually(t, s.disp.ScriptAlive, "it runs")
+	length := make(chan string)
+	go func() { length <- string(s.disp.NewLocal(0, 0).Do([][]byte{[]byte("LLEN"), []byte("jobs")}, nowMs())) }()
+	eventually(t, func() bool { return s.disp.Stats.LockWaits.Load() > 0 }, "the reader waits")
+	releaser.do("SUBSCRIBE", "release")
+	time.AfterFunc(100*time.Millisecond, destination.End) // the delay only helps to catch an early read
+	require.Equal(t, []string{":0\r\n", "1", "job"}, []string{<-length, runner.read(), blocked.read()})
+}

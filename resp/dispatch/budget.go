@@ -12,8 +12,8 @@ import (
 
 // This file applies the budget of working memory to commands.
 
-// awaitEviction delays a request that could add data while eviction is paused or its keys are held. A request that has already waited
-// elsewhere, or that has no event loop, proceeds.
+// awaitEviction delays a request that could add data while eviction is paused or its keys are held. A request that its event loop
+// cannot repeat proceeds.
 func (w *worker) awaitEviction(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, gates Gate) outcome {
 	grows := flags&command.DenyOOM != 0 || flags&command.RunsScript != 0 && calls.Writes(flags)
 	switch {
@@ -22,6 +22,9 @@ func (w *worker) awaitEviction(c *client, cmd *command.Command, argv [][]byte, f
 	case w.room == housekeeping.Held && c.hook().Declines(): // the request that releases the keys may follow on the same link
 		w.reject(c, cmd, LinkMustWait)
 		return answered
+	case w.request.resumed:
+		w.loop.WakeAt(w.mono + int64(calls.MaxBackoff))
+		return c.retryLater(w.keep(c, argv), cmd)
 	}
 	c.conn.Yield()
 	return yielded
@@ -72,7 +75,7 @@ func (w *worker) runContended(cmd *command.Command) {
 				c.sess.Enqueue(q.Cmd, q.Argv)
 			}
 		}
-		w.runAgain(mode, &job{needsMemory: size, noYield: w.noYield})
+		w.runAgain(mode, &job{needsMemory: size})
 	case out.Len() >= budget.Small:
 		c.conn.EndTurn() // the server decides whether the pipeline continues
 	}

@@ -81,8 +81,6 @@ func (w *worker) settle(dirty int64, base, events int) {
 	if changed && !ctx.Quiet() && ctx.Cmd.Flags&(command.Write|command.MayReplicate) != 0 {
 		if r := &w.request; r.encoded != nil && same(r.argv, ctx.Argv) { // not a nested call, nor that of a client who was woken
 			ctx.Effects.AppendBorrowed(w.client.sess.DB(), r.encoded)
-		} else if r = &w.repeated; r.encoded != nil && same(r.argv, ctx.Argv) {
-			ctx.Effects.AppendBorrowed(w.client.sess.DB(), r.encoded)
 		} else {
 			ctx.Effects.Append(w.client.sess.DB(), ctx.Argv...)
 		}
@@ -125,7 +123,7 @@ func (w *worker) settleExpired(base, events int) {
 // after does what must wait until the stripes are unlocked.
 func (w *worker) after() {
 	w.ctx.Unlocked()
-	w.token.Unblock() // see ExcludeScripts
+	w.token.AllowScripts() // see ExcludeScripts
 	if t := w.waker.Parked(); t != nil {
 		if w.waker.StartParked(); t.ForData() {
 			clientOf(t.Client.Conn).hook().Parked(t.Cmd, t.Argv)

@@ -82,7 +82,7 @@ func (w *worker) keyspaceAccess(c *client, cmd *command.Command) (a barrier.Acce
 		if f&command.WholeDB == 0 || call.cmd.Group == command.Scripting {
 			continue
 		}
-		if f&command.ReadOnly != 0 && !c.scanReleased {
+		if f&command.ReadOnly != 0 && !w.request.ignoreHolds {
 			a |= barrier.AccessScan
 		}
 		if f&command.Write != 0 {

@@ -20,7 +20,7 @@ import (
 )
 
 // client is the source of a series of requests: a connection, or a part of the node such as an Applier. It is owned by the goroutine
-// of its worker. At most one of its requests is unanswered: postponed, blocked or running as a job.
+// of its worker. At most one of its requests is unanswered: pending, blocked or running as a job.
 type client struct {
 	sess session.Session
 
@@ -39,20 +39,16 @@ type client struct {
 	forwarding atomic.Pointer[forwarding.Hook] // see hook
 
 	// Owned by the client's loop.
-	w         *worker        // of that loop
-	postponed [][]byte       // the call that waits at the barrier
-	waiter    barrier.Waiter // of that call
-	asking    bool           // it came with ASKING
-	denied    bool           // protected mode applies while it has no user
-	cost      cost           // as last published
+	w      *worker // of that loop
+	denied bool    // protected mode applies while it has no user
+	cost   cost    // as last published
 
-	lockWaited bool // its request has yielded to a script, and counts in Stats.LockWaits
-
-	job      *job                // the command that it is suspended for
-	prepared command.Preparation // for the call that is being repeated
-
-	parkedUntil  int64 // ticket.until of the postponed call, if it was parked before
-	scanReleased bool  // the running scan has waited for holds once, and ignores newer ones
+	pending  pending // valid unless waitsFor is notWaiting
+	waitsFor waitReason
+	waiter   barrier.Waiter // of pending
+	job      *job           // the command that it is suspended for
+	arrival  uint64         // orders its request among those of the loop that have failed to lock; otherwise 0
+	retries  int            // its functions in lockWaits, which keep it on this loop
 }
 
 func clientOf(sc *server.Conn) *client { return sc.Context.(*client) }
@@ -157,7 +153,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	default:
 		w.serve(c, argv)
 	}
-	w.noted, w.request = server.Note{}, request{}
+	w.noted, w.request.request = server.Note{}, request{}
 	w.holdReply(c)
 	if w.ended > w.turnEnd {
 		sc.EndTurn()
@@ -174,7 +170,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 // they share the state of their loop.
 func (d *Dispatcher) Movable(sc *server.Conn) bool {
 	c := clientOf(sc)
-	return c.hook() == nil && c.postponed == nil && c.job == nil && c.blocked.Ticket() == nil
+	return c.hook() == nil && c.waitsFor == notWaiting && c.retries == 0 && c.job == nil && c.blocked.Ticket() == nil
 }
 
 // Moved gives a connection the worker of its new loop.
@@ -183,9 +179,14 @@ func (d *Dispatcher) Moved(sc *server.Conn) { clientOf(sc).w = d.workers[sc.Loop
 // BeforeWrite implements server.Handler.
 func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 	w := d.workers[l.Index()]
-	w.token.EndRound()
+	if len(w.waits.retries) > 0 && !w.scripts.Running() { // not in an interlude
+		w.enterRound(l)
+		w.waits.runRetries(l)
+	}
+	w.endRound()
 	w.tally()
 	if w.inner != nil {
+		w.inner.endRound()
 		w.inner.tally()
 	}
 	d.housekeeping.FlushInvalidations(l)
@@ -212,7 +213,7 @@ func (d *Dispatcher) Closed(sc *server.Conn, why error) {
 		d.Stats.Links.Add(-1)
 	}
 	c.hook().Closed()
-	c.dropPostponed()
+	c.cancelWait()
 	c.w.discard(c)
 	d.EndMonitor(&c.sess)
 	d.endImportStream(&c.sess)

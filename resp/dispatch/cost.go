@@ -25,7 +25,7 @@ func (c *client) sessionChanged() bool {
 // updateCost publishes the client's cost. On the client's loop.
 func (c *client) updateCost() {
 	now := cost{session: c.sess.Bytes(), watching: int64(min(c.sess.Watching(), 1)), noEvict: c.sess.Any(session.NoEvict)}
-	now.blocked = blocking.CallBytes(c.postponed)
+	now.blocked = blocking.CallBytes(c.pending.argv)
 	now.blocked += c.blocked.Ticket().Bytes() + c.job.size()
 	if c.job != nil && c.job.steps != nil {
 		now.steps = c.job.steps.Bytes()

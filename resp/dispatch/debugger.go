@@ -1,11 +1,8 @@
 package dispatch
 
 import (
-	"time"
-
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/session"
 )
@@ -66,10 +63,13 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 		gates := w.d.gates.Closed()
 		if gates&(GatePause|GateLoading|GateBusy) != 0 { // a pause that is none of the clients'
 			g.out.Error(resp.ErrTryAgain)
-		} else if w.run(c, cmd, argv, flags, gates) == postponed {
-			time.Sleep(calls.MaxBackoff) // the barrier can only wake connections
+		} else if result := w.run(c, cmd, argv, flags, gates); result == postponed || result == yielded {
+			w.endRound()
+			w.waits.sleep() // the barrier can only wake connections
 		}
 	}
+	c.arrival = 0
+	w.endRound()
 	return scripts.BoundedReply(&g.out)
 }
 

@@ -97,9 +97,10 @@ type rig struct {
 
 	weighed atomic.Int64 // how often memory beside the keys was asked for
 
-	long  longJobs
-	gone  atomic.Int64     // tickets whose Gone was called
-	stall chan chan func() // one per STALL: what is received ends it
+	long   longJobs
+	probed chan bool        // see waitingCommands
+	gone   atomic.Int64     // tickets whose Gone was called
+	stall  chan chan func() // one per STALL: what is received ends it
 }
 
 // extra are commands that only these tests need.
@@ -177,7 +178,7 @@ func newRig(t *testing.T, router dispatch.Router, tickets chan command.Ticket) *
 }
 
 func newRigWithClock(t *testing.T, router dispatch.Router, tickets chan command.Ticket, clock func() int64) *rig {
-	r := &rig{t: t, acl: acl.NewList(), tape: new(tape), stall: make(chan chan func(), 4)}
+	r := &rig{t: t, acl: acl.NewList(), tape: new(tape), stall: make(chan chan func(), 4), probed: make(chan bool, 4)}
 	var err error
 	r.s, err = store.New(store.Options{PoolObjects: true, Databases: 16, RandSeed: 1})
 	require.NoError(t, err)
@@ -185,7 +186,7 @@ func newRigWithClock(t *testing.T, router dispatch.Router, tickets chan command.
 	limits := value.UsualLimits
 	table, err := command.New(nil, str.Commands(str.Options{MaxBulk: func() int64 { return 512 << 20 }, LazyExpire: no}),
 		generic.Commands(generic.Options{LFU: no, Compress: no, LazyExpire: no, LazyServerDel: no}), txn.Commands(),
-		lists.Commands(lists.Options{Limits: limits}), lists.Blocking(lists.Options{Limits: limits}), zset.Commands(zset.Options{Limits: limits}), zset.Blocking(zset.Options{Limits: limits}), stream.Commands(stream.Options{Limits: limits}), extra(r, tickets))
+		lists.Commands(lists.Options{Limits: limits}), lists.Blocking(lists.Options{Limits: limits}), zset.Commands(zset.Options{Limits: limits}), zset.Blocking(zset.Options{Limits: limits}), stream.Commands(stream.Options{Limits: limits}), extra(r, tickets), waitingCommands(r))
 	require.NoError(t, err)
 	r.d = dispatch.New(dispatch.Options{Table: table, Store: r.s, ACL: r.acl, Sink: r.tape, Shipper: r.tape, Router: router, Loops: 2,
 		Clock: clock, OtherBytes: func() int64 { r.weighed.Add(1); return 0 }})

@@ -32,8 +32,9 @@ func TestEvictionWaitsForTheStripeOfTheOnlyVolatileKey(t *testing.T) {
 	var busy store.Txn
 	busy.Begin(r.s, 0, slot.OfString("v0"))
 	r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() - 1, Policy: store.VolatileLRU, Samples: 5})
-	time.AfterFunc(50*time.Millisecond, busy.End)
-	c.send("SET a 1", "EXISTS v0").want("+OK", ":0")
+	c.send("SET a 1").want("+OK") // a small excess is tolerated, instead of an OOM error
+	busy.End()
+	c.send("SET a 2", "EXISTS v0").want("+OK", ":0")
 }
 
 func TestExpiredKeysCountAsEvictionProgress(t *testing.T) {

@@ -2,23 +2,9 @@ package dispatch
 
 import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 )
-
-// SomeoneWaits reports whether a loop's worker waits for stripes.
-func (d *Dispatcher) SomeoneWaits() bool {
-	h := scripts.NewHolder(d.scripts, func() bool { return true }, nil)
-	free, _ := h.Take(scripts.Shared, false)
-	if free {
-		h.Release()
-	}
-	return !free
-}
-
-// ScriptsQueue reports whether a worker is in the queue of the script token.
-func (d *Dispatcher) ScriptsQueue() bool { return d.scripts.Queued() }
 
 // Scripts is how many scripts run or are about to.
 func (d *Dispatcher) Scripts() int64 { return d.scripts.Running() }

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
+	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -75,9 +76,14 @@ type hookPath struct{ c *client }
 
 func (p hookPath) Serve(argv [][]byte) bool { return p.c.worker().serve(p.c, argv) == postponed }
 func (p hookPath) Took() int64              { return p.c.worker().took }
-func (p hookPath) CancelWait()              { p.c.cancelWait() }
 func (p hookPath) Discard()                 { p.c.worker().discard(p.c) }
 func (p hookPath) Unwatch()                 { p.c.worker().unwatch(p.c) }
+
+func (p hookPath) CancelWait() {
+	p.c.cancelWait()
+	p.c.sess.Clear(session.AskingOnce)
+	p.c.updateCost()
+}
 
 func (p hookPath) AdmitQueued(argv [][]byte) (*command.Command, resp.Error) {
 	w := p.c.worker()

@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"slices"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp"
@@ -25,8 +24,7 @@ type job struct {
 	command.JobOptions
 	c   *client
 	cmd *command.Command
-	request
-	flags session.Flags // those that applied to this call only
+	pending
 
 	steps command.Job
 	next  int // the last result of steps.Step
@@ -35,7 +33,6 @@ type job struct {
 
 	retired     int64 // Store.RetiredBytes when it was detached
 	needsMemory int64 // the bytes for which it waits for the budget instead of the jobQueue
-	noYield     bool  // the command keeps its locks when it runs again; see overBudget
 
 	preparation command.Preparation
 	canceled    atomic.Bool // also read by the preparation
@@ -91,7 +88,7 @@ func (w *worker) RunJob(steps command.Job, o command.JobOptions) {
 	for next := steps.Step(&w.txn, body); next != command.JobDone && !body.Full(); next = steps.Step(&w.txn, body) {
 		switch {
 		case mode == finishNow || w.d.clock() < deadline:
-		case ctx.Cmd.Flags&command.Write == 0 && (w.noYield || !w.d.Budget().JobsMayYield(0)):
+		case ctx.Cmd.Flags&command.Write == 0 && (w.request.noYield || !w.d.Budget().JobsMayYield(0)):
 			mode = finishNow
 		case mode == decline || !w.jobs.hasRoom(ctx.Cmd, o.Limit):
 			steps.Close()
@@ -114,8 +111,8 @@ func (w *worker) RunJob(steps command.Job, o command.JobOptions) {
 // Prepare implements command.Ctx.Prepare.
 func (w *worker) Prepare(p command.Preparation) bool {
 	// An Applier repeats the command after prepareUnlocked. A Replayer runs it once, under its caller's locks.
-	if c := w.client; c.policy.preparesInline && w.ctx.Nested == 1 {
-		c.prepared, w.unfinished = p, true
+	if w.client.policy.preparesInline && w.ctx.Nested == 1 {
+		w.request.prepared, w.unfinished = p, true
 		return true
 	}
 	mode := w.waitMode(true)
@@ -127,15 +124,15 @@ func (w *worker) Prepare(p command.Preparation) bool {
 
 // Prepared implements command.Ctx.Prepared.
 func (w *worker) Prepared() command.Preparation {
-	p := w.client.prepared
-	w.client.prepared = nil
+	p := w.request.prepared
+	w.request.prepared = nil
 	return p
 }
 
 // prepareUnlocked runs the preparation of an Applier, which has its own goroutine and only needs to release the stripes.
 func (w *worker) prepareUnlocked() {
 	w.txn.End()
-	w.client.prepared.Prepare(w.argv, func() bool { return false })
+	w.request.prepared.Prepare(w.argv, func() bool { return false })
 }
 
 // runAgain ends a call that has had no effect. It is repeated after j, or by the entry node.
@@ -150,23 +147,7 @@ func (w *worker) runAgain(mode waitMode, j *job) {
 
 func (w *worker) suspend(j *job) {
 	c := w.client
-	j.c, j.cmd, j.argv = c, w.ctx.Cmd, w.argv
-	switch {
-	case !same(w.request.argv, w.argv): // a retried call has its own copy
-	case c.conn.KeepRequest():
-		j.argv, j.encoded = slices.Clone(w.argv), w.request.encoded
-	default:
-		j.argv = calls.CloneArgv(w.argv)
-	}
-	if w.asking {
-		j.flags |= session.AskingOnce
-	}
-	if c.sess.Any(session.ReplySkipping | session.ReplyOff) {
-		j.flags |= session.ReplySkip
-	}
-	if c.sess.Any(session.TrackCaching) {
-		j.flags |= session.TrackCaching
-	}
+	j.c, j.cmd, j.pending = c, w.ctx.Cmd, w.keep(c, w.argv)
 	c.job, w.unfinished = j, true
 	c.conn.Suspend()
 	c.updateCost()
@@ -200,14 +181,8 @@ func (j *job) finish() {
 		return
 	}
 	if j.next == command.JobRestart || j.steps == nil {
-		c.sess.Set(j.flags)
-		c.prepared = j.preparation
-		c.postponed, c.asking = j.argv, false
-		c.conn.Pause()
-		c.w.d.Stats.Blocked.Add(1)
-		c.w.repeated, c.w.noYield = j.request, j.noYield
-		c.retry()
-		c.w.repeated, c.w.noYield = request{}, false
+		j.prepared = j.preparation
+		c.resume(j.pending)
 		return
 	}
 	if j.reply(doubt); !j.repeatable() {
@@ -219,7 +194,7 @@ func (j *job) finish() {
 // reply ends the command. The commit that the reply depends on has held back the connection's output since the handler returned.
 func (j *job) reply(doubt resp.Error) {
 	c, w := j.c, j.c.w
-	ctx, mark, silent := &w.ctx, c.out.Len(), j.flags&session.ReplySkip != 0
+	ctx, mark, silent := &w.ctx, c.out.Len(), j.flags&session.ReplySkip != 0 || c.sess.Any(session.ReplyOff)
 	w.client, w.argv = c, j.argv
 	w.txn.Begin(w.d.store, c.conn.Loop().NowMs)
 	w.txn.SelectDB(c.sess.DB())

@@ -6,7 +6,6 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -71,16 +70,16 @@ func (q *jobQueue) end(j *job) {
 	})
 }
 
-// schedule calls run in the next round, or after a delay if scripts hold the stripes that the jobs need.
+// schedule calls run in the next round, or once the stripes that the jobs need may be free.
 func (q *jobQueue) schedule(now bool) {
 	if q.posted || len(q.runnable) == 0 {
 		return
 	}
 	q.posted = true
-	if l := q.runnable[0].c.conn.Loop(); now {
-		l.Post(q.run)
+	if c := q.runnable[0].c; now {
+		c.conn.Loop().Post(q.run)
 	} else {
-		calls.RetryLater(l.Post, q.run)
+		c.w.waits.later(c.conn.Loop(), q.run)
 	}
 }
 

@@ -58,19 +58,10 @@ func (w keeperHost) TryStripe(stripe int) *store.Txn {
 }
 
 func (w keeperHost) LockStripe(stripe int) *store.Txn {
-	if !w.lockSlot(slot.Slot(stripe)) { // slot n lies in stripe n
+	if !w.reach(slot.Slot(stripe)) { // slot n lies in stripe n
 		return nil
 	}
 	return &w.txn
-}
-
-// lockSlot is reach, but a background worker waits for a script, because it has no other clients to serve.
-func (w keeperHost) lockSlot(s slot.Slot) bool {
-	if w.loop != nil {
-		return w.reach(s)
-	}
-	w.txn.Begin(w.d.store, w.nowMs, s)
-	return true
 }
 
 func (w keeperHost) CommitExpired() {
@@ -90,8 +81,8 @@ func (w keeperHost) CommitExpired() {
 
 func (w keeperHost) Evict(db int, key []byte) (gone, allowed bool) {
 	e := &w.ctx.Effects
-	if !w.lockSlot(w.d.store.Slot(key)) {
-		return false, true // a script has it; others may go
+	if !w.reach(w.d.store.Slot(key)) {
+		return false, true // its stripe is locked; others may go
 	}
 	if w.d.gates.Closed()&(GatePause|gate.Standby) != 0 || !w.d.limits.Evicts() {
 		w.txn.End()

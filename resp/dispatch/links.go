@@ -96,6 +96,6 @@ func (d *Dispatcher) closeLink(c *client) {
 		calls.RetryLater(c.conn.Do, func() { d.closeLink(c) })
 		return
 	}
-	c.dropPostponed()
+	c.cancelWait()
 	c.hook().DeclineRest()
 }

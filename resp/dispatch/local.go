@@ -29,7 +29,7 @@ func (l *Local) Do(argv [][]byte, nowMs int64) []byte {
 	l.out.Proto = c.sess.Proto()
 	w.nowMs, w.ended = nowMs, 0
 	w.serve(c, argv)
-	w.token.EndRound()
+	w.endRound()
 	w.tally()
 	return l.out.Bytes()
 }
@@ -40,7 +40,7 @@ func (l *Local) Session() *session.Session { return &l.client.sess }
 // Host returns the host that the client's command handlers see.
 func (l *Local) Host() command.Host { return l.client.w }
 
-// Close discards the client's open transaction and its watches. No script may be running.
+// Close discards the client's open transaction and its watches.
 func (l *Local) Close() { l.client.w.discard(l.client) }
 
 // timedOut is the ticket of a Local client.

@@ -1,126 +1,108 @@
 package dispatch
 
 import (
-	"time"
+	"cmp"
+	"io"
 
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// lockRetry says what becomes of a request that a script keeps from running.
-type lockRetry uint8
-
-const (
-	answerBusy     lockRetry = iota
-	retrySoon                // it needs a stripe, whose release is not signaled
-	retryWhenWoken           // its loop is in the queue of the script token
-)
-
-// lockSpins is how many stripe locks a worker tries before it waits.
-const lockSpins = 4096
-
-// lock begins the Txn over the stripes that the call needs. If a script holds one, it may return false with nothing locked. The
-// caller must then call lockFailed.
+// lock begins the Txn over the stripes that the call needs. It returns false, with nothing locked, if that would take more than some
+// microseconds. The caller must then call lockFailed.
 func (w *worker) lock(flags command.Flags) bool {
+	c, whole := w.client, flags&command.WholeDB != 0
+	switch excludable := whole || len(w.slots) > 0; {
+	case c.policy.replays && whole: // it is not on a loop
+		w.txn.BeginAll(w.d.store, w.nowMs)
+	case c.policy.replays:
+		w.txn.Begin(w.d.store, w.nowMs, w.slots...)
+	case excludable && w.token.Excluded(w.nowMs) && !w.token.AwaitAdmission(w.nowMs, c.arrival == 0):
+		return false
+	case whole && w.txn.TryBeginAll(w.d.store, w.nowMs):
+	case !whole && w.txn.TryBegin(w.d.store, w.nowMs, w.slots...):
+	case !w.waits.requests.Retry(&w.txn, cmp.Or(c.arrival, w.waits.arrivals+1)) || !w.stillAdmitted():
+		return false
+	}
+	// Save the Txn from hashing the call's keys again.
 	switch {
-	case w.tryLock(flags):
-	case w.client.policy.replays || w.token.Alone(): // the first is not on a loop, and the second meets no script
-		w.begin(flags)
-	case flags&command.WholeDB != 0: // it queues, because overlapping scripts never leave all stripes free at once
-		if !w.takeToken(scripts.Blocking) {
-			return false
-		}
-		w.begin(flags)
-		w.token.Unblock()
+	case whole:
+	case w.sole > 0:
+		w.txn.Know(w.argv[w.sole], w.spot)
 	default:
-		return w.awaitLock(flags)
+		w.txn.KnowAll(w.known)
 	}
 	return true
 }
 
-// lockFailed queues the call on its loop, or answers BUSY.
+// reach is lock for work outside of calls. After a failure, the caller may repeat it through lockWaits.later. A worker
+// without a loop has no other clients to serve, so it blocks instead.
+func (w *worker) reach(slots ...slot.Slot) bool {
+	if w.loop == nil {
+		w.txn.Begin(w.d.store, w.nowMs, slots...)
+		return true
+	}
+	if w.token.Excluded(w.nowMs) && !w.token.AwaitAdmission(w.nowMs, false) {
+		return false
+	}
+	return w.txn.TryBegin(w.d.store, w.nowMs, slots...) ||
+		w.waits.others.Retry(&w.txn, uint64(w.d.store.Stripe(slots[0]))+1) && w.stillAdmitted()
+}
+
+// stillAdmitted unlocks if a script has begun to exclude the worker while it was spinning for its stripes.
+func (w *worker) stillAdmitted() bool {
+	if w.token.Excluded(w.nowMs) && !w.token.AwaitAdmission(w.nowMs, false) {
+		w.txn.End()
+		return false
+	}
+	return true
+}
+
+// lockFailed keeps a request that lacks its stripes or the script token, or answers BUSY.
 func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
-	retry := w.retry
-	if w.retry = answerBusy; retry == answerBusy {
+	if w.within || w.d.gates.Closed()&GateBusy != 0 {
 		w.reject(c, cmd, w.d.scripts.BusyError())
 		return answered
 	}
-	if !c.lockWaited {
-		c.lockWaited = true
+	if c.arrival == 0 {
+		w.waits.arrivals++
+		c.arrival = w.waits.arrivals
 		w.d.Stats.LockWaits.Inc()
 	}
-	if retry == retryWhenWoken {
+	w.waits.requests.Keep(c.arrival)
+	switch {
+	case c.conn == nil:
+		return yielded
+	case w.inBuffer(w.argv):
 		c.conn.YieldUntilWoken()
-	} else {
-		c.conn.Yield()
+		return yielded
+	case w.request.resumed:
+		w.waits.keepAhead(w.slots)
+	case c.hook().Declines(): // the entry node sends it over a link
+		w.reject(c, cmd, LinkMustWait)
+		return answered
 	}
-	return yielded
+	return c.retryLater(w.keep(c, w.argv), cmd)
 }
 
-// awaitLock handles contention. The worker blocks on the stripes only while no other script runs.
-func (w *worker) awaitLock(flags command.Flags) bool {
-	// Most stripes are free again within a microsecond, which is less than a round or a sleep costs.
-	for tries := 0; tries < lockSpins && w.spunAt != w.mono; tries += len(w.slots) {
-		if w.tryLock(flags) {
-			return true
+// retryLater repeats a request that is no longer in the client's input.
+func (c *client) retryLater(p pending, cmd *command.Command) outcome {
+	c.wait(p, forRetry)
+	c.later(func() {
+		switch {
+		case c.waitsFor != forRetry || c.conn.Closing() || c.conn.Doomed():
+		case cmd.Flags&command.Blocking != 0 && c.conn.InputEnded(): // it would take data that another client can still receive
+			c.conn.Close(io.EOF)
+		default:
+			c.resume(c.pending)
 		}
-	}
-	for wait := calls.MinBackoff; !w.token.WhileAlone(func() { w.begin(flags) }); wait = min(2*wait, calls.MaxBackoff) {
-		if w.token.MustAnswerBusy() {
-			return false
-		}
-		if same(w.request.argv, w.argv) { // the loop cannot repeat a request that was postponed earlier
-			w.retry, w.spunAt = retrySoon, w.mono
-			return false
-		}
-		time.Sleep(wait)
-		if w.tryLock(flags) {
-			return true
-		}
-	}
-	w.d.Stats.LockWaits.Inc()
-	return true
+	})
+	return postponed
 }
 
-// reach begins the Txn over slots, for work outside of calls. It reports false, and has locked nothing, when a script runs
-// that holds or excludes some of them.
-func (w *worker) reach(slots ...slot.Slot) bool {
-	if w.token.Excluded(w.nowMs) {
-		return false
-	}
-	return w.txn.TryBegin(w.d.store, w.nowMs, slots...) || w.token.WhileAlone(func() { w.txn.Begin(w.d.store, w.nowMs, slots...) })
-}
-
-func (w *worker) begin(flags command.Flags) {
-	if flags&command.WholeDB != 0 {
-		w.txn.BeginAll(w.d.store, w.nowMs)
-		return
-	}
-	w.txn.Begin(w.d.store, w.nowMs, w.slots...)
-	w.tellSpot()
-}
-
-func (w *worker) tryLock(flags command.Flags) bool {
-	if w.token.Excluded(w.nowMs) && (len(w.slots) > 0 || flags&command.WholeDB != 0) {
-		return false
-	}
-	if flags&command.WholeDB != 0 {
-		return w.txn.TryBeginAll(w.d.store, w.nowMs)
-	}
-	if !w.txn.TryBegin(w.d.store, w.nowMs, w.slots...) {
-		return false
-	}
-	w.tellSpot()
-	return true
-}
-
-// tellSpot saves the Txn that has just begun from hashing the call's keys again.
-func (w *worker) tellSpot() {
-	if w.sole > 0 {
-		w.txn.Know(w.argv[w.sole], w.spot)
-	} else {
-		w.txn.KnowAll(w.known)
-	}
+// endRound queues the worker for what it has failed to lock, and passes the script token on.
+func (w *worker) endRound() {
+	w.token.EndRound()
+	w.waits.requests.EndRound()
+	w.waits.others.EndRound()
 }

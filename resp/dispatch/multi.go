@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
@@ -52,7 +51,7 @@ func (w *worker) unwatch(c *client) {
 	c.sess.DropWatches()
 }
 
-// giveBack ends watches in the store. It reports false when a script holds their stripes.
+// giveBack ends watches in the store. It reports false when their stripes are locked.
 func (w *worker) giveBack(watches []session.Watch) bool {
 	w.slots = w.slots[:0]
 	for _, watch := range watches {
@@ -68,9 +67,9 @@ func (w *worker) giveBack(watches []session.Watch) bool {
 	return true
 }
 
-// giveBackLater is giveBack once the script has ended. w is the loop's worker.
+// giveBackLater is giveBack once the stripes are free. w is the loop's worker.
 func (w *worker) giveBackLater(l *server.Loop, watches []session.Watch) {
-	calls.RetryLater(l.Post, func() {
+	w.waits.later(l, func() {
 		if !w.giveBack(watches) {
 			w.giveBackLater(l, watches)
 		}

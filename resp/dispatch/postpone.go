@@ -1,10 +1,124 @@
 package dispatch
 
 import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/session"
 )
+
+// This file has the record of a waiting request, and the only function that runs one again.
+
+// pending is a request that has had no effect so far, with all that its next run needs.
+type pending struct {
+	request
+	flags       session.Flags       // those that apply to this request only: ASKING, CLIENT REPLY SKIP and CLIENT CACHING
+	deadline    int64               // of a blocking command that has waited for keys before; see blocking.Origin
+	prepared    command.Preparation // see command.Ctx.Prepared
+	noYield     bool                // it keeps its locks instead of becoming a job; see overBudget
+	ignoreHolds bool                // it is a scan that has waited for holds once
+	resumed     bool                // resume is running it, so it owns its arguments
+}
+
+// waitReason says what client.pending waits for. A job and a blocked command have their own copy of the request.
+type waitReason uint8
+
+const (
+	notWaiting waitReason = iota
+	atBarrier             // the client counts as blocked, and its request is dropped if it disconnects
+	forRetry              // of lockWaits; the request runs even if the client disconnects
+)
+
+// inBuffer reports whether the running request is still in the client's input, where the event loop can read it again.
+func (w *worker) inBuffer(argv [][]byte) bool {
+	return !w.request.resumed && same(w.request.argv, argv)
+}
+
+// keep returns the record of the running request.
+func (w *worker) keep(c *client, argv [][]byte) pending {
+	p := w.request
+	switch {
+	case p.resumed:
+	case w.inBuffer(argv) && c.hook().MayWait() && c.conn.KeepRequest():
+		p.argv = slices.Clone(argv)
+	default:
+		p.request = request{argv: calls.CloneArgv(argv)}
+	}
+	p.flags = requestFlags(w.asking, c.sess.Any(session.ReplySkipping))
+	if c.sess.Any(session.TrackCaching) {
+		p.flags |= session.TrackCaching
+	}
+	return p
+}
+
+func requestFlags(asking, silent bool) (flags session.Flags) {
+	if asking {
+		flags |= session.AskingOnce
+	}
+	if silent {
+		flags |= session.ReplySkip
+	}
+	return flags
+}
+
+// wait stops the client's later requests until endWait. On the client's loop, like the next two.
+func (c *client) wait(p pending, why waitReason) {
+	if why == forRetry && c.waitsFor == forRetry { // a pause in the suspension would start another round
+		return
+	}
+	c.endWait()
+	c.pending, c.waitsFor = p, why
+	c.updateCost()
+	if why == forRetry {
+		c.conn.Suspend()
+		return
+	}
+	c.conn.Pause()
+	c.sess.Set(session.Blocked)
+	c.d.Stats.Blocked.Add(1)
+}
+
+// endWait undoes wait, if that is in effect.
+func (c *client) endWait() {
+	why := c.waitsFor
+	c.pending, c.waitsFor = pending{}, notWaiting
+	switch why {
+	case notWaiting:
+	case forRetry:
+		_ = c.conn.Unsuspend() // the request has had no effect that could be in doubt
+	case atBarrier:
+		c.sess.Clear(session.Blocked)
+		c.d.Stats.Blocked.Add(-1)
+		c.conn.UnlimitInput()
+		c.conn.Resume()
+	}
+}
+
+// resume runs a request again, which may wait once more. REQUIRES: called inside a function given to the connection's Do.
+func (c *client) resume(p pending) {
+	w := c.w
+	w.enterRound(c.conn.Loop())
+	c.sess.Set(p.flags)
+	c.out.Proto = c.sess.Proto()
+	p.resumed = true
+	w.request, w.ended = p, 0
+	if w.serve(c, p.argv) != postponed {
+		c.endWait()
+	}
+	w.request = pending{}
+	w.holdReply(c)
+	c.updateCost()
+}
+
+// cancelWait drops the waiting request, if there is one.
+func (c *client) cancelWait() {
+	if c.waitsFor == atBarrier {
+		c.d.barrier.Dequeue(&c.waiter)
+	}
+	c.endWait()
+}
 
 // mayPostpone reports whether the running command can wait at the barrier. A woken one must first return to its client's loop.
 func (w *worker) mayPostpone(c *client) bool { return c.policy.mayWait && !w.waker.Rerunning() }
@@ -19,78 +133,23 @@ func (w *worker) await(c *client, argv [][]byte, p *barrier.Probe) bool {
 		return false
 	}
 	c.hook().Postponed(delay.Held)
-	// The retry may be posted already, but it runs on this goroutine.
-	c.postponed, c.asking = calls.CloneArgv(argv), w.asking
-	c.updateCost()
-	c.conn.Pause()
+	c.wait(w.keep(c, argv), atBarrier)           // the retry may be posted already, but it runs on this goroutine
 	if delay.Backpressure || c.hook().IsLink() { // the requests of a link's many clients must not reach the query buffer limit
 		c.conn.LimitInput()
 	}
-	c.sess.Set(session.Blocked)
-	w.d.Stats.Blocked.Add(1)
 	return true
-}
-
-// dropPostponed forgets the postponed command, if there is one. On the client's loop.
-func (c *client) dropPostponed() {
-	if c.postponed == nil {
-		return
-	}
-	c.postponed, c.parkedUntil, c.prepared = nil, 0, nil
-	c.w.d.Stats.Blocked.Add(-1)
-	c.w.d.barrier.Dequeue(&c.waiter)
-}
-
-// retry runs a postponed call. On the client's loop.
-func (c *client) retry() {
-	w, argv := c.w, c.postponed
-	if argv == nil {
-		return
-	}
-	c.postponed = nil
-	c.conn.UnlimitInput()
-	if c.asking {
-		c.sess.Set(session.AskingOnce)
-	}
-	c.sess.Clear(session.Blocked)
-	w.d.Stats.Blocked.Add(-1)
-	l := c.conn.Loop()
-	w.enterRound(l)
-	w.ended = 0
-	c.out.Proto = c.sess.Proto()
-	if w.serve(c, argv) != postponed {
-		c.parkedUntil, c.prepared = 0, nil
-	}
-	w.holdReply(c)
-	c.updateCost()
-	c.conn.Resume()
-}
-
-// retryScan is retry for a scan whose holds have ended.
-func (c *client) retryScan() {
-	c.scanReleased = true
-	c.retry()
-	c.scanReleased = false
-}
-
-// cancelWait undoes await. On the client's loop.
-func (c *client) cancelWait() {
-	c.dropPostponed()
-	c.sess.Clear(session.Blocked | session.AskingOnce)
-	c.updateCost()
-	c.conn.UnlimitInput()
-	c.conn.Resume()
 }
 
 // barrierClient implements barrier.Client.
 type barrierClient struct{ *client }
 
 func (c barrierClient) Retry(ignoreHolds bool) {
-	if ignoreHolds {
-		c.conn.Do(c.retryScan)
-	} else {
-		c.conn.Do(c.retry)
-	}
+	c.conn.Do(func() {
+		if c.waitsFor == atBarrier {
+			c.pending.ignoreHolds = ignoreHolds
+			c.resume(c.pending)
+		}
+	})
 }
 
 func (c barrierClient) Post(f func())          { c.conn.Post(f) }

@@ -14,14 +14,14 @@ import (
 type outcome uint8
 
 const (
-	proceed           outcome = iota // continue with the next step
-	answered                         // the request has its reply, or has left a ticket or a job that will give it
-	postponed                        // the barrier delays it
-	yielded                          // a script holds its stripes or eviction has to wait, so the event loop repeats it in the next round
-	reroute                          // the routes changed before it had its stripes
-	restart                          // it has had no effect, and starts again at admission
-	restartLockingAll                // the same for a script that needs stripes beyond those of its keys
-	rehash                           // the same after a change of the key groups
+	proceed          outcome = iota // continue with the next step
+	answered                        // the request has its reply, or has left a ticket or a job that will give it
+	postponed                       // it waits as client.pending
+	yielded                         // it waits in the client's input, so the event loop passes it again in the next round
+	reroute                         // the routes changed before it had its stripes
+	restart                         // it has had no effect, and starts again at admission
+	restartExclusive                // the same for a script that has failed to get the stripe of an undeclared key; see planScript
+	rehash                          // the same after a change of the key groups
 )
 
 // serve takes one request through the whole path: parse, admit, route, lock, execute, journal, reply.
@@ -34,15 +34,24 @@ func (w *worker) serve(c *client, argv [][]byte) outcome {
 			result = w.run(c, cmd, argv, flags, gates)
 		}
 		switch result {
+		case yielded:
+			if c.conn == nil {
+				w.endRound()
+				w.waits.sleep()
+				result = proceed
+			}
 		case restart:
 			result = proceed
-		case restartLockingAll:
+		case restartExclusive:
 			result, flags = proceed, flags|command.WholeDB
 		case rehash: // the patterns of SORT may now leave its slot
 			if result, flags = proceed, flags|cmd.FlagsOf(argv); flags&command.Queued != 0 {
 				flags = w.execFlags(c, flags)
 			}
 		}
+	}
+	if result == answered {
+		c.arrival = 0
 	}
 	if w.asking || caching || c.sess.Any(session.ReplySkipping|session.ReplyOff) {
 		w.finishReply(c, result, mark, caching)
@@ -56,6 +65,9 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	if err := w.collect(c, cmd, argv); err != "" {
 		w.redirect(c, cmd, err)
 		return answered
+	}
+	if w.request.resumed && w.waits.isBehind(w.slots) {
+		return w.lockFailed(c, cmd)
 	}
 	if flags&(command.RunsScript|command.Queued) != 0 {
 		var mode scripts.Mode
@@ -82,7 +94,6 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	if result != proceed {
 		return result
 	}
-	c.lockWaited = false
 	// This check under the stripes guarantees that no command that a gate excludes runs after the gate's Fence.
 	if w.d.gates.Closed() != gates && c.policy.checked {
 		return w.unlock(restart)
@@ -91,6 +102,9 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		return w.unlock(postponed)
 	}
 
+	if w.request.resumed { // the handler may wait in its own way
+		c.endWait()
+	}
 	mark := c.out.Len()
 	if result = w.execute(c, cmd, flags, gates); result != proceed {
 		return result
@@ -112,7 +126,7 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 			w.reject(c, cmd, resendTo)
 			return answered
 		}
-		return restartLockingAll
+		return restartExclusive
 	}
 	return answered
 }

@@ -1,7 +1,6 @@
 package dispatch_test
 
 import (
-	"sync"
 	"testing"
 	"time"
 
@@ -12,38 +11,6 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
-
-// A worker that already waits for stripes gets them before a script does, or yields if it sees the script in time. Otherwise its
-// loop would serve no client until the script ends.
-func TestScriptBeginsBehindThoseWhoWaitAlready(t *testing.T) {
-	r := newRig(t, nil, nil)
-	reader, runner, neighbor := r.dial(), r.dial(), r.dial() // reader and neighbor on one loop, runner on the other
-	low, high := "a", "b"
-	if mask := slot.Slot(r.s.Stripes() - 1); slot.OfString(low)&mask > slot.OfString(high)&mask {
-		low, high = high, low
-	}
-	var held store.Txn
-	held.Begin(r.s, time.Now().UnixMilli(), slot.OfString(low))
-	reader.send("MGET " + low + " " + high) // waits for the stripe of low, and does not hold that of high yet
-	require.Eventually(t, r.d.SomeoneWaits, time.Minute, time.Millisecond)
-	runner.send("RUNSTALL " + high)
-	require.Eventually(t, func() bool { return r.d.ScriptsQueue() || r.d.Scripts() == 1 }, time.Minute, time.Millisecond)
-	var end chan func()
-	select {
-	case end = <-r.stall:
-	case <-time.After(50 * time.Millisecond): // gives a script that ignores the waiting worker time to begin
-	}
-	held.End()
-	if end == nil {
-		end = <-r.stall
-	}
-	release := sync.OnceFunc(func() { end <- func() {} })
-	defer release()
-	neighbor.send("GET " + low).want("$-1")
-	release()
-	runner.want("+OK")
-	reader.want("*2", "$-1", "$-1")
-}
 
 // While a script runs nobody on another loop waits for its stripes without end: giving back watches, and ending a parked
 // call, is tried again later.

@@ -34,7 +34,7 @@ func (w *worker) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
 	return w.scripts.BeginScript(c, r)
 }
 
-func (w *worker) EndScript(c *command.Ctx) (strayed bool) {
+func (w *worker) EndScript(c *command.Ctx) (usedUndeclared bool) {
 	w.ended = 0
 	return w.scripts.EndScript(c)
 }

@@ -13,18 +13,8 @@ import (
 
 // This file connects a worker to the script token.
 
-func newTokenHolder(w *worker) scripts.Holder {
-	busy := func() bool { return w.within || w.d.gates.Closed()&GateBusy != 0 }
-	wake := func() {
-		if l := w.wakeLoop.Load(); l != nil {
-			l.Post(func() {})
-		}
-	}
-	return scripts.NewHolder(w.d.scripts, busy, wake)
-}
-
-// planScript decides how a script or an EXEC holds the token, or returns 0 if it needs none. The flags that it returns have WholeDB
-// only if the request must begin with all stripes.
+// planScript decides how a script or an EXEC holds the token, or returns 0 if it needs none. In the flags that it takes,
+// WholeDB says that the script may use any key. In those that it returns, it says that the request must begin with all stripes.
 func (w *worker) planScript(c *client, flags command.Flags, gates Gate) (scripts.Mode, command.Flags) {
 	standalone, exec := w.d.router == nil, flags&command.Queued != 0
 	if flags&command.RunsScript == 0 {
@@ -61,11 +51,8 @@ func (w *worker) takeToken(mode scripts.Mode) bool {
 		w.token.TakeInBackground(true)
 		return true
 	}
-	ok, queued := w.token.Take(mode, same(w.request.argv, w.argv))
-	if queued {
-		w.wakeLoop.Store(w.loop)
-		w.retry = retryWhenWoken
-	} else if ok && mode == scripts.Exclusive {
+	ok := w.token.Take(mode)
+	if ok && mode == scripts.Exclusive {
 		w.token.AdmitUntil(w.nowMs)
 	}
 	return ok
@@ -76,10 +63,10 @@ func (w *worker) takeToken(mode scripts.Mode) bool {
 // busy-reply-threshold. REQUIRES: the node is not in cluster mode, and the command has the Admin flag.
 func ExcludeScripts(c *command.Ctx) resp.Error {
 	w, ok := c.Host.(*worker)
-	if !ok || w.token.Alone() {
+	if !ok || w.token.Held() == scripts.Exclusive {
 		return ""
 	}
-	if ok, _ := w.token.Take(scripts.Blocking, false); !ok {
+	if !w.token.AwaitNoScripts(func() bool { return w.within || w.d.gates.Closed()&GateBusy != 0 }) {
 		return w.d.scripts.BusyError()
 	}
 	return ""

@@ -43,7 +43,7 @@ func (x *Executor) AssumeFull(on bool) { x.script.Full = on }
 // TimedOut reports whether the last Call was a script that reached its time limit.
 func (x *Executor) TimedOut() bool { return x.script.Stopped }
 
-// BeginScripts is Begin for commands that include a script. Event loops then serve other clients instead of waiting for the stripes.
+// BeginScripts is Begin for commands that include a script.
 func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 	x.scripts = true
 	x.w.d.scripts.NoteScript()
@@ -66,10 +66,10 @@ func WithoutScripts(c *command.Ctx, f func()) bool {
 	if d.limits.Over() { // each Executor.Admit in f would evict until its time limit
 		return false
 	}
-	if !d.scripts.Quiet(w.mono) || !w.token.Block() {
+	if !d.scripts.Quiet(w.mono) || !w.token.TryNoScripts() {
 		return false
 	}
-	defer w.token.Unblock()
+	defer w.token.AllowScripts()
 	f()
 	return true
 }

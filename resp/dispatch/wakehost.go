@@ -2,12 +2,13 @@ package dispatch
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
-	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -27,7 +28,7 @@ func (w *worker) Park(ctx *command.Ctx, p command.Park) command.Ticket {
 		return timedOut{}
 	}
 	c.hook().Parking(&p)
-	return w.waker.Park(ctx, p, blocking.Origin{Client: &c.blocked, Slots: w.slots, Asking: w.asking, Deadline: c.parkedUntil})
+	return w.waker.Park(ctx, p, blocking.Origin{Client: &c.blocked, Slots: w.slots, Asking: w.asking, Deadline: w.request.deadline})
 }
 
 // conclude ends a request whose effects are journaled. It serves the clients that wait for the changed keys, and unlocks.
@@ -44,12 +45,21 @@ func (w *worker) conclude() {
 // wakeHost implements blocking.Host.
 type wakeHost struct{ *worker }
 
-func (w wakeHost) Lock(slots ...slot.Slot) bool {
-	if w.loop != nil {
-		return w.reach(slots...)
+func (w wakeHost) Lock(slots ...slot.Slot) bool { return w.reach(slots...) }
+
+// extendNs bounds the wait of Extend, which could deadlock with another.
+const extendNs = 1e6
+
+func (w wakeHost) Extend(slots []slot.Slot) bool {
+	if w.token.Excluded(w.nowMs) {
+		return false
 	}
-	w.txn.Begin(w.d.store, w.nowMs, slots...)
-	return true
+	var giveUp func() bool
+	if w.token.Held() != scripts.Exclusive { // the others give up, and no script can hold the stripe for long
+		end := w.d.clock() + extendNs
+		giveUp = func() bool { return w.d.clock() >= end }
+	}
+	return !slices.ContainsFunc(slots, func(s slot.Slot) bool { return !w.txn.Extend(s, giveUp) })
 }
 
 func (w wakeHost) Unlock() {
@@ -65,9 +75,9 @@ func (w wakeHost) Advance() {
 }
 
 func (w wakeHost) Later(f func()) {
-	l := w.loop
-	calls.RetryLater(l.Post, func() {
-		w.enterRound(l)
+	owner := w.d.workers[w.index] // an inner worker has no rounds
+	owner.waits.later(w.loop, func() {
+		w.enterRound(w.loop)
 		w.ended = 0
 		f()
 		w.tellStale()
@@ -165,11 +175,8 @@ func (c ticketOwner) Answer(t *blocking.Ticket, reply func(w *resp.Writer)) {
 }
 
 func (c ticketOwner) Restart(t *blocking.Ticket, deadline int64) {
-	c.postponed, c.asking, c.parkedUntil = t.Argv, t.Asking, deadline
-	if t.Silent {
-		c.sess.Set(session.ReplySkip)
-	}
-	c.sess.Set(session.Blocked)
-	c.w.d.Stats.Blocked.Add(1)
-	c.retry()
+	c.conn.Resume()
+	c.resume(pending{request: request{argv: t.Argv}, flags: requestFlags(t.Asking, t.Silent), deadline: deadline})
 }
+
+func (c ticketOwner) Later(f func()) { c.later(f) }

@@ -22,6 +22,7 @@ type worker struct {
 	index   int // of the loop; len(Dispatcher.workers) for background workers
 	scripts *scripts.Runner
 	waker   *blocking.Waker
+	waits   *lockWaits
 	evictor *housekeeping.Evictor
 	keeper  *housekeeping.Keeper // nil except for the worker of a loop
 
@@ -46,7 +47,7 @@ type worker struct {
 	sole     int             // index of the call's one key, if it can have no other
 	spot     store.Spot      // where that belongs; slots[0] is its slot
 	noted    server.Note     // what foresee has noted of the call that begins; see collect
-	request  request         // what the client has sent, while that is served
+	request  pending         // what the client has sent, while that is served; a first run has only its arguments
 	channels bool            // slots are, at least in part, those of shard channels
 	spare    command.Effects // scratch of settle
 	events   []keyEvent
@@ -67,8 +68,6 @@ type worker struct {
 
 	jobs       jobQueue
 	jobBody    resp.Writer // of the job that runs under its command's locks
-	repeated   request     // of the job whose command is running again
-	noYield    bool        // job.noYield of that job
 	unfinished bool        // the running call continues as a job, or is to be repeated
 
 	finder    command.Finder
@@ -79,10 +78,7 @@ type worker struct {
 	warmer    store.Warmer
 	prefetch  prefetcher
 	token     scripts.Holder
-	wakeLoop  atomic.Pointer[server.Loop] // loop, for those who wake it; written by the owner
-	retry     lockRetry                   // set by a failed lock for lockFailed
-	spunAt    int64                       // mono of the last round in which spinning for a stripe failed
-	known     []store.KnownKey            // the leading keys of the call, from foresee or in hashed
+	known     []store.KnownKey // the leading keys of the call, from foresee or in hashed
 	hashed    [hashedKeys]store.KnownKey
 	random    rand.PCG // chooses the stripe of RANDOMKEY
 }
@@ -108,7 +104,8 @@ func newWorker(d *Dispatcher, index int, within bool) *worker {
 	w.evictor = d.housekeeping.NewEvictor(keeperHost{w})
 	w.waker = d.blocked.NewWaker(wakeHost{w}, &w.txn, d.clock)
 	w.scripts = newScriptRunner(w)
-	w.token = newTokenHolder(w)
+	w.waits = newLockWaits(d.store)
+	w.token = scripts.NewHolder(d.scripts, w.waits.wake)
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
 	return w
@@ -118,7 +115,12 @@ func newWorker(d *Dispatcher, index int, within bool) *worker {
 func (d *Dispatcher) newBackgroundWorker() *worker { return newWorker(d, len(d.workers), false) }
 
 // enterRound gives the worker the loop and the time of the running round.
-func (w *worker) enterRound(l *server.Loop) { w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono }
+func (w *worker) enterRound(l *server.Loop) {
+	if w.nowMs, w.mono = l.NowMs, l.Mono; w.loop != l {
+		w.loop = l
+		w.waits.loop.Store(l)
+	}
+}
 
 // LoopIndex lets scripts keep one interpreter per event loop.
 func (w *worker) LoopIndex() int { return w.index }

@@ -29,7 +29,9 @@ import (
 // Deps are what the family fronts and reads.
 type Deps struct {
 	Engine *lua.Engine
-	// Narrow says that scripts that write too come with the stripes of the keys they declare.
+	// Narrow is ignored: every script comes with the stripes of the keys that it declares.
+	//
+	// Deprecated: leave it unset.
 	Narrow bool
 	// OneLoop says that the node has a single event loop.
 	OneLoop bool
@@ -213,7 +215,7 @@ func Commands(d Deps) []command.Command {
 // refine is what a script's own flags make of its command's. Keys it does not name may be touched, so that it locks
 // everything unless its slot is known.
 func (f *family) refine(argv [][]byte, cmd command.Flags, s lua.Flags) command.Flags {
-	if !f.narrow(cmd, s) || numKeys(argv) <= 0 || s&lua.AllowCrossSlot != 0 {
+	if numKeys(argv) <= 0 || s&lua.AllowCrossSlot != 0 {
 		cmd |= command.WholeDB
 	}
 	if s&lua.Compat != 0 {
@@ -232,11 +234,6 @@ func (f *family) refine(argv [][]byte, cmd command.Flags, s lua.Flags) command.F
 	return cmd
 }
 
-// narrow reports whether a run comes with the stripes of its keys only.
-func (f *family) narrow(cmd command.Flags, s lua.Flags) bool {
-	return f.Narrow || cmd&command.ReadOnly != 0 || s&lua.NoWrites != 0
-}
-
 func numKeys(argv [][]byte) int64 {
 	if len(argv) < 3 {
 		return 0
@@ -253,7 +250,7 @@ func (f *family) evalFlags(argv [][]byte, cmd command.Flags) command.Flags {
 	if !ok {
 		flags = lua.Compat
 	}
-	if f.narrow(cmd, flags) && flags&lua.Compat != 0 && f.Engine.AnyStrays() && len(argv) > 1 {
+	if flags&lua.Compat != 0 && f.Engine != nil && f.Engine.AnyStrays() && len(argv) > 1 {
 		flags |= f.strays(f.Engine.Find([]byte(lua.Digest(argv[1]))))
 	}
 	return f.refine(argv, cmd, flags)

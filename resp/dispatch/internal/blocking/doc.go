@@ -21,7 +21,7 @@
 // begins its Txn after the ticket was counted in Store.NoteTouched, so the Txn records the changed keys, and noteReady finds their
 // queues before the stripes are unlocked.
 //
-// If the worker holds all stripes of the first ticket, as it always does in a cluster, it serves the ticket before it unlocks.
-// Otherwise it must unlock and lock them in ascending order, and another command may take the new data first. The blocked command
-// then finds nothing and keeps its place. If a script holds the stripes, the Waker serves the queue in a later round.
+// The worker serves a ticket before it unlocks, and first adds the ticket's other stripes to its Txn. After an exclusive script it waits
+// for them. Otherwise it gives up after a millisecond, unlocks, and serves the queue when it has them all. Another command may then take
+// the new data first, so that the blocked command finds nothing and keeps its place. The keys of a cluster's command share a stripe.
 package blocking

@@ -21,6 +21,8 @@ type Owner interface {
 	Answer(t *Ticket, reply func(w *resp.Writer))
 	// Restart runs the command of a ticket that has ended as a new request. It must pass deadline in the next Origin.
 	Restart(t *Ticket, deadline int64)
+	// Later is Host.Later for a function that needs the connection, like server.Conn.Do.
+	Later(f func())
 }
 
 // Client is the blocking state of one connection.
@@ -170,7 +172,7 @@ func (t *Ticket) startOver() {
 	if won, later := t.claim(); won {
 		t.restartNow()
 	} else if later {
-		calls.RetryLater(t.Client.Conn.Do, t.startOver)
+		t.Client.Owner.Later(t.startOver)
 	}
 }
 
@@ -196,7 +198,7 @@ func (t *Ticket) Keyed() bool { return t.seq != 0 }
 // answered reports whether the client has left the ticket. It may have changed loops since, so a late call must not use t.w.
 func (t *Ticket) answered() bool { return t.Client.ticket != t }
 
-// claim ends the ticket unless it has ended. later asks for a retry, because a script holds the stripes.
+// claim ends the ticket unless it has ended. later asks for a retry, because the stripes are locked.
 func (t *Ticket) claim() (won, later bool) {
 	if t.Keyed() {
 		if !t.w.host.Lock(t.Slots...) {
@@ -227,7 +229,7 @@ func (t *Ticket) End(err resp.Error, closing bool) {
 	}
 	won, later := t.claim()
 	if later {
-		calls.RetryLater(t.Client.Conn.Do, func() { t.End(err, closing) })
+		t.Client.Owner.Later(func() { t.End(err, closing) })
 	}
 	if won {
 		t.wakeNow(func(w *resp.Writer) {
@@ -273,7 +275,7 @@ func (t *Ticket) restartNow() {
 }
 
 // Withdraw ends a wait for data without a reply. It returns false if the command has run and waits for its result, if the reply is on
-// its way, or if a script holds the stripes.
+// its way, or if the stripes are locked.
 func (t *Ticket) Withdraw() (won bool) {
 	if t.ForData() {
 		if won, _ = t.claim(); won {
@@ -291,7 +293,7 @@ func (t *Ticket) Abandon() {
 
 func (t *Ticket) forsake() {
 	if _, later := t.claim(); later {
-		calls.RetryLater(t.Client.Conn.Loop().Post, t.forsake)
+		t.w.host.Later(t.forsake)
 	}
 }
 

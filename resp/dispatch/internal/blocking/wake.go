@@ -21,13 +21,15 @@ type readyKey struct {
 
 // Host is the worker that owns a Waker. Its methods are called on that worker's goroutine.
 type Host interface {
-	// Lock begins the Txn over slots. On an event loop, it returns false instead of waiting for a script.
+	// Lock begins the Txn over slots. On an event loop, it returns false instead of waiting.
 	Lock(slots ...slot.Slot) bool
+	// Extend adds the stripes of slots to the open Txn. It may return false instead of waiting.
+	Extend(slots []slot.Slot) bool
 	// Unlock ends the Txn if it is open.
 	Unlock()
 	// Advance moves the time of the open Txn to the present.
 	Advance()
-	// Later calls f between two requests, after a backoff.
+	// Later calls f between two requests, once a Lock that has failed may succeed.
 	Later(f func())
 	// Route returns the verdict on a blocked command.
 	Route(t *Ticket) command.Verdict
@@ -53,15 +55,16 @@ type Waker struct {
 	clock   func() int64 // in nanoseconds
 
 	// Owned by the worker's goroutine.
-	parked  *Ticket      // of the running command, until StartParked
-	oneSlot [1]slot.Slot // see only
-	ready   []readyKey
-	owed    []readyKey  // a script held their stripes; at most one for each queue
-	seen    int         // touched notes of the Txn looked at
-	again   *Ticket     // whose call is being run again
-	stays   bool        // it parked again
-	reply   resp.Writer // of that call
-	answers []answer    // to be sent once the stripes are unlocked
+	parked   *Ticket      // of the running command, until StartParked
+	oneSlot  [1]slot.Slot // see only
+	ready    []readyKey
+	owed     []readyKey  // their stripes were locked; at most one for each queue
+	seen     int         // touched notes of the Txn looked at
+	unlocked bool        // the Txn that made the keys ready has ended
+	again    *Ticket     // whose call is being run again
+	stays    bool        // it parked again
+	reply    resp.Writer // of that call
+	answers  []answer    // to be sent once the stripes are unlocked
 }
 
 // answer is a reply on its way to a client that was parked.
@@ -81,7 +84,7 @@ func (b *Index) NewWaker(host Host, txn *store.Txn, clock func() int64) *Waker {
 // Rerunning reports whether the running command is that of a blocked client.
 func (w *Waker) Rerunning() bool { return w.again != nil }
 
-// Owed returns the number of ready keys that wait for a script to unlock their stripes.
+// Owed returns the number of ready keys that wait for their stripes.
 func (w *Waker) Owed() int { return len(w.owed) }
 
 // Trim frees the memory that an unusually large request has left.
@@ -92,7 +95,7 @@ func (w *Waker) Trim() {
 
 // ServeTouched serves the clients that wait for the keys that the open Txn has changed, and unlocks.
 func (w *Waker) ServeTouched() {
-	w.ready, w.seen = w.ready[:0], 0
+	w.ready, w.seen, w.unlocked = w.ready[:0], 0, false
 	w.noteReady()
 	w.serveReady()
 }
@@ -136,7 +139,7 @@ func (w *Waker) owe(r readyKey) {
 	w.owed = append(w.owed, r)
 }
 
-// serveOwed is serveReady for the keys whose stripes a script held.
+// serveOwed is serveReady for the keys whose stripes were locked.
 func (w *Waker) serveOwed() {
 	w.ready, w.owed = append(w.ready[:0], w.owed...), w.owed[:0]
 	w.serveReady()
@@ -230,7 +233,7 @@ func (w *Waker) serveQueue(r readyKey) bool {
 		case t.seq > last:
 			return true
 		case !w.serves(r, t): // nor the rest of its class
-		case !w.txn.Holds(t.Slots...):
+		case !w.txn.Holds(t.Slots...) && (w.unlocked || !w.host.Extend(t.Slots)):
 			if !w.relock(t.Slots...) {
 				return false
 			}
@@ -288,7 +291,7 @@ func (w *Waker) only(s slot.Slot) []slot.Slot {
 // relock unlocks the held stripes and locks others; see Host.Lock.
 func (w *Waker) relock(slots ...slot.Slot) bool {
 	w.host.Unlock()
-	w.seen = 0
+	w.seen, w.unlocked = 0, true
 	return w.host.Lock(slots...)
 }
 

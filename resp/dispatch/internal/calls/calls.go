@@ -69,7 +69,7 @@ func DiscardReply(out *resp.Writer, mark int) {
 // KeptReply is how much memory for replies a worker keeps between calls.
 const KeptReply = 64 << 10
 
-// A script does not signal when it unlocks its stripes, so other work polls for them with this backoff.
+// The backoff of work that polls, because nothing signals what it waits for.
 const (
 	MinBackoff = 10 * time.Microsecond
 	MaxBackoff = time.Millisecond

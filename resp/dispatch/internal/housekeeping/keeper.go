@@ -39,7 +39,7 @@ type Host interface {
 	EventLoop() *server.Loop
 	// TryStripe locks a stripe, or returns nil if it is locked.
 	TryStripe(stripe int) *store.Txn
-	// LockStripe waits for a stripe, or returns nil if a script may hold it and the worker is that of an event loop.
+	// LockStripe waits for a stripe. On an event loop, it returns nil if that takes more than some microseconds.
 	LockStripe(stripe int) *store.Txn
 	// CommitExpired journals and announces the deletion of what the open Txn found expired, and unlocks.
 	CommitExpired()

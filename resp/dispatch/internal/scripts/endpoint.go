@@ -45,10 +45,10 @@ func (s *Runner) bind(c *command.Ctx, cmd *command.Command, argv [][]byte, flags
 func (s *Runner) bindTo(c *command.Ctx, key []byte, at slot.Slot) resp.Error {
 	s.unbound, s.firstKey = false, bytes.Clone(key)
 	switch {
-	case s.anyKeyAllowed() && s.stray(c, at) && s.anyKeyAllowed():
+	case s.anyKeyAllowed() && s.lockUndeclared(c, at) && s.anyKeyAllowed():
 	case !s.repeatable || s.in.Resends == nil || !s.in.Resends():
 		return ""
-	case !s.servesNow(at) || !s.stray(c, at) || !s.servesNow(at): // the last check is under the stripe
+	case !s.servesNow(at) || !s.lockUndeclared(c, at) || !s.servesNow(at): // the last check is under the stripe
 		s.abandoned, s.resendTo = true, forwarding.ScriptSlotError(at)
 		return resp.ErrScriptNotLocal
 	}

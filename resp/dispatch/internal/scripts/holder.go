@@ -12,12 +12,11 @@ import (
 type Holder struct {
 	// Immutable.
 	monitor *Monitor
-	busy    func() bool // reports whether a request must get BUSY instead of waiting
 
-	held     Mode // by the running request, or 0
-	blocking bool // between Block and Unblock
-	waiting  bool // a place has failed or queued set
-	places   [3]place
+	held      Mode // by the running request, or 0
+	noScripts bool // it holds the Token as NoScripts
+	waiting   bool // a place has failed or queued set
+	places    [3]place
 }
 
 // place is the worker's place in the queue for one Mode.
@@ -28,9 +27,9 @@ type place struct {
 }
 
 // NewHolder returns a Holder. Any goroutine may call wake, which must start a round of the worker's loop.
-func NewHolder(m *Monitor, busy func() bool, wake func()) Holder {
-	h := Holder{monitor: m, busy: busy}
-	for i, mode := range [...]Mode{Exclusive, Shared, Blocking} {
+func NewHolder(m *Monitor, wake func()) Holder {
+	h := Holder{monitor: m}
+	for i, mode := range [...]Mode{Exclusive, Shared, NoScripts} {
 		h.places[i].waiter = &Waiter{Mode: mode, Wake: wake}
 	}
 	return h
@@ -49,29 +48,17 @@ func (h *Holder) try(mode Mode) bool { return h.monitor.token.Take(h.place(mode)
 // Held returns the Mode of the running request, or 0.
 func (h *Holder) Held() Mode { return h.held }
 
-// MustAnswerBusy reports whether the request may not wait for a script.
-func (h *Holder) MustAnswerBusy() bool { return h.busy() }
-
-// Take takes the Token for the running request, or for Block. If it fails with queued, the request must yield until the loop is woken.
-// If it fails without, the request must get BUSY.
-func (h *Holder) Take(mode Mode, mayYield bool) (ok, queued bool) {
-	switch {
-	case h.try(mode):
-	case h.busy():
-		return false, false
-	case mayYield:
-		h.place(mode).failed, h.waiting = true, true
-		return false, true
-	case !h.poll(mode, h.busy):
-		return false, false
+// Take takes the Token for the running request. If it fails, the worker must repeat the request when it is woken.
+func (h *Holder) Take(mode Mode) bool {
+	if !h.try(mode) {
+		h.waitFor(mode)
+		return false
 	}
-	if mode == Blocking {
-		h.blocking = true
-	} else {
-		h.held = mode
-	}
-	return true, false
+	h.held = mode
+	return true
 }
+
+func (h *Holder) waitFor(mode Mode) { h.place(mode).failed, h.waiting = true, true }
 
 // TakeInBackground takes the Token as Shared for a worker without a loop. A replayed script does not wait for it, because the loops
 // may be waiting for the replay to stop.
@@ -123,36 +110,39 @@ func (h *Holder) Excluded(nowMs int64) bool {
 	return until != 0 && h.held == 0 && (nowMs > until || h.monitor.gates.Closed()&gate.Pause != 0)
 }
 
-// Block reports whether no script runs. Then none starts until Unblock, so the loop may block on stripes. REQUIRES: Held is 0.
-func (h *Holder) Block() bool {
-	h.blocking = h.blocking || h.try(Blocking)
-	return h.blocking
+// admissionSpins is how often AwaitAdmission looks. Most scripts end sooner than a thread wakes up.
+const admissionSpins = 1 << 14
+
+// AwaitAdmission reports whether Excluded has ended. With spin, it waits some microseconds, unless that has failed in this round.
+// After a failure the worker is woken between two scripts.
+func (h *Holder) AwaitAdmission(nowMs int64, spin bool) bool {
+	for i := 0; spin && i < admissionSpins && !h.place(NoScripts).failed; i++ {
+		if !h.Excluded(nowMs) {
+			return true
+		}
+	}
+	h.waitFor(NoScripts)
+	return false
 }
 
-// Unblock undoes Block, if that is in effect.
-func (h *Holder) Unblock() {
-	if h.blocking {
-		h.blocking = false
-		h.monitor.token.Release(Blocking)
-	}
+// TryNoScripts reports whether no script runs. Then none starts until AllowScripts. REQUIRES: Held is 0.
+func (h *Holder) TryNoScripts() bool {
+	h.noScripts = h.noScripts || h.try(NoScripts)
+	return h.noScripts
 }
 
-// Alone reports whether the worker already keeps all other scripts from running.
-func (h *Holder) Alone() bool { return h.blocking || h.held == Exclusive }
+// AwaitNoScripts is TryNoScripts that blocks until giveUp returns true.
+func (h *Holder) AwaitNoScripts(giveUp func() bool) bool {
+	h.noScripts = h.TryNoScripts() || h.poll(NoScripts, giveUp)
+	return h.noScripts
+}
 
-// WhileAlone calls wait, and keeps other scripts from starting meanwhile. It returns false instead if one is running.
-func (h *Holder) WhileAlone(wait func()) bool {
-	switch t := &h.monitor.token; {
-	case h.Alone():
-	case h.held == Shared && t.Upgrade():
-		defer t.Downgrade()
-	case h.held == 0 && h.Block():
-		defer h.Unblock()
-	default:
-		return false
+// AllowScripts undoes TryNoScripts, if that is in effect.
+func (h *Holder) AllowScripts() {
+	if h.noScripts {
+		h.noScripts = false
+		h.monitor.token.Release(NoScripts)
 	}
-	wait()
-	return true
 }
 
 // EndRound keeps the loop in the queue while its requests yield, and wakes the next waiter. A worker without a loop calls it after a request.

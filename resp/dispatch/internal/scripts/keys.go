@@ -24,8 +24,8 @@ func (s *Runner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]byte, f
 		}
 	}
 	anyKey := s.anyKeyAllowed()
-	if anyKey && s.confineToSlot(cmd, argv) != "" && !s.spread {
-		s.spread = true
+	if anyKey && s.confineToSlot(cmd, argv) != "" && !s.multiSlot {
+		s.multiSlot = true
 		s.in.MultiSlot.Inc()
 	}
 	if s.caller.Routed && !anyKey {
@@ -35,23 +35,23 @@ func (s *Runner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]byte, f
 		if err := s.routeCall(c, cmd, argv, flags); err != "" {
 			return err
 		}
-	} else if !s.whole && cmd.HasKeys() {
+	} else if !s.allStripes && cmd.HasKeys() {
 		if k := cmd.SoleKey(); k > 0 && k < len(argv) {
-			if at := s.hashKey(argv[k]); !s.txn.Holds(at) && !s.stray(c, at) {
+			if at := s.hashKey(argv[k]); !s.txn.Holds(at) && !s.lockUndeclared(c, at) {
 				return resp.ErrScriptCrossSlot
 			}
 		} else {
 			s.refs, _ = cmd.KeysOf(argv, s.refs[:0], false)
 			for _, r := range s.refs {
-				if !s.stray(c, calls.SlotOf(s.in.Store.Groups(), argv, r)) {
+				if !s.lockUndeclared(c, calls.SlotOf(s.in.Store.Groups(), argv, r)) {
 					return resp.ErrScriptCrossSlot
 				}
 			}
 		}
 	}
-	if !s.whole && flags&command.WholeDB != 0 {
+	if !s.allStripes && flags&command.WholeDB != 0 {
 		for stripe := range s.in.Store.Stripes() {
-			if !s.stray(c, slot.Slot(stripe)) {
+			if !s.lockUndeclared(c, slot.Slot(stripe)) {
 				return resp.ErrScriptCrossSlot
 			}
 		}
@@ -107,7 +107,7 @@ func (s *Runner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]byte, 
 	if !s.rules.Compat && !s.rules.AnyCrossSlot && !s.txn.Holds(at) {
 		return resp.ErrScriptCrossSlot
 	}
-	if !s.stray(c, at) {
+	if !s.lockUndeclared(c, at) {
 		return resp.ErrScriptCrossSlot
 	}
 	if s.in.Barrier.Throttles().Freezes(at) { // a script cannot wait
@@ -148,26 +148,26 @@ func (s *Runner) hashKey(key []byte) slot.Slot {
 
 // How long a script waits for a stripe it did not come with, where several scripts may do so.
 const (
-	strayWait      = 10 * time.Millisecond
-	strayWaitWrote = time.Second // of one that cannot be run again
+	undeclaredWait           = 10 * time.Millisecond
+	undeclaredWaitAfterWrite = time.Second // of one that cannot be run again
 )
 
-// stray takes the stripe of a slot that is not among those of the keys the script declared: alone a script may touch any key,
-// and in a cluster one without shebang line any of this node.
+// lockUndeclared takes the stripe of a slot that is not among those of the keys the script declared. On a standalone node a script may
+// touch any key, and in a cluster one without shebang line any of this node.
 //
 // An Exclusive script waits as long as it takes, because no other script can want its stripes. Two Shared ones can deadlock. One
 // that has waited too long and has not written is repeated as Exclusive; one that has written, which only a cluster allows, gets an
 // error. Its later runs are Exclusive from the start (see EndScript), so this happens once.
-func (s *Runner) stray(c *command.Ctx, at slot.Slot) bool {
+func (s *Runner) lockUndeclared(c *command.Ctx, at slot.Slot) bool {
 	if s.txn.Holds(at) {
 		return true
 	}
 	var giveUp func() bool
-	if !s.alone {
-		s.strayed = s.in.Loops > 1
-		end := s.in.Monitor.clock() + int64(strayWait)
+	if !s.exclusive {
+		s.usedUndeclared = s.in.Loops > 1
+		end := s.in.Monitor.clock() + int64(undeclaredWait)
 		if !s.mayStop(c) {
-			end = s.in.Monitor.clock() + int64(strayWaitWrote)
+			end = s.in.Monitor.clock() + int64(undeclaredWaitAfterWrite)
 		}
 		giveUp = func() bool {
 			return s.seenAlive() >= end && (s.in.Loops > 1 || s.in.Monitor.Running() > 1) // a cross-shard transaction also runs scripts

@@ -59,9 +59,6 @@ func (m *Monitor) NoteScript() {
 // Running returns the number of scripts that hold the Token.
 func (m *Monitor) Running() int64 { return m.token.Scripts() }
 
-// Queued reports whether a worker waits for the Token.
-func (m *Monitor) Queued() bool { return m.token.Queued() }
-
 // Quiet reports whether no script has begun for about a second. mono is the time in nanoseconds.
 func (m *Monitor) Quiet(mono int64) bool {
 	if m.begun.Load() {

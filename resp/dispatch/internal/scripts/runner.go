@@ -86,10 +86,10 @@ type Runner struct {
 	finder *command.Finder // likewise
 
 	// The request path sets these before the script begins.
-	whole    bool          // see SetLocks
-	alone    bool          // likewise
-	admitted []declaredKey // see AdmitKey
-	unit     *Transaction  // see ServeTransactions
+	allStripes bool          // see SetLocks
+	exclusive  bool          // likewise
+	admitted   []declaredKey // see AdmitKey
+	unit       *Transaction  // see ServeTransactions
 
 	scriptRun
 	dropped  resp.Error // see Dropped
@@ -104,7 +104,9 @@ func NewRunner(in Inputs, host Host, worker int, txn *store.Txn, finder *command
 }
 
 // SetLocks says how the next script holds the Token, and whether it begins with all stripes.
-func (s *Runner) SetLocks(mode Mode, whole bool) { s.alone, s.whole = mode == Exclusive, whole }
+func (s *Runner) SetLocks(mode Mode, allStripes bool) {
+	s.exclusive, s.allStripes = mode == Exclusive, allStripes
+}
 
 // AdmitKey notes a declared key of the next script that exists in a migrating slot. The script may delete it and create it again.
 func (s *Runner) AdmitKey(db int, key []byte) {
@@ -141,23 +143,23 @@ func (s *Runner) Trim() {
 
 // scriptRun is the state of one run of a script.
 type scriptRun struct {
-	on        bool
-	rules     command.ScriptRules
-	readOnly  bool            // no writes may come
-	dirty     bool            // a write command was called: what is refused later would leave half
-	oom       bool            // above maxmemory when it began
-	withheld  command.Targets // by redis.set_repl
-	db        int             // the caller's
-	slot      int             // of the keys so far in cluster mode; -1: none yet
-	spread    bool            // it counts in Inputs.MultiSlot
-	strayed   bool            // it touched a slot whose stripe it did not hold
-	apart     bool            // each of its calls is a unit of its own; see BeginStepping
-	abandoned bool            // see Abandoned
-	dataPeak  int64           // see effectsOverLimit
-	start     int64
-	served    int64       // when the loop last served others
-	slow      *slowScript // set from busy-reply-threshold on
-	out       resp.Writer
+	on             bool
+	rules          command.ScriptRules
+	readOnly       bool            // no writes may come
+	dirty          bool            // a write command was called: what is refused later would leave half
+	oom            bool            // above maxmemory when it began
+	withheld       command.Targets // by redis.set_repl
+	db             int             // the caller's
+	slot           int             // of the keys so far in cluster mode; -1: none yet
+	multiSlot      bool            // it counts in Inputs.MultiSlot
+	usedUndeclared bool            // it touched a slot whose stripe it did not hold
+	stepping       bool            // each of its calls is a unit of its own; see BeginStepping
+	abandoned      bool            // see Abandoned
+	dataPeak       int64           // see effectsOverLimit
+	start          int64
+	served         int64       // when the loop last served others
+	slow           *slowScript // set from busy-reply-threshold on
+	out            resp.Writer
 
 	// For an endpoint client; see endpoint.go.
 	scriptArgv [][]byte
@@ -203,7 +205,7 @@ func (s *Runner) BeginStepping(r command.ScriptRules) resp.Error {
 	if err := s.refuseRun(r, s.closedGates(), false); err != "" {
 		return err
 	}
-	s.scriptRun = scriptRun{rules: r, readOnly: r.ReadOnlyCall || !r.Compat && r.NoWrites, apart: true}
+	s.scriptRun = scriptRun{rules: r, readOnly: r.ReadOnlyCall || !r.Compat && r.NoWrites, stepping: true}
 	return ""
 }
 
@@ -258,7 +260,7 @@ func scriptMisconf(err resp.Error) resp.Error {
 }
 
 // EndScript implements command.Scripts.
-func (s *Runner) EndScript(c *command.Ctx) (strayed bool) {
+func (s *Runner) EndScript(c *command.Ctx) (usedUndeclared bool) {
 	if s.slow != nil {
 		s.in.Monitor.removeSlow(s.slow)
 	}
@@ -270,7 +272,7 @@ func (s *Runner) EndScript(c *command.Ctx) (strayed bool) {
 		s.out.Swap(nil)
 	}
 	s.out.Truncate(0)
-	return s.strayed
+	return s.usedUndeclared
 }
 
 // CallScript implements command.Scripts.
@@ -363,7 +365,7 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 		if err := s.confineToUnit(cmd, argv); err != "" {
 			return err
 		}
-	} else if !s.apart {
+	} else if !s.stepping {
 		if err := s.lockCall(c, cmd, argv, flags); err != "" {
 			return err
 		}
@@ -417,7 +419,7 @@ const interludeEvery = int64(time.Millisecond)
 // ScriptInterrupt implements command.Scripts.
 func (s *Runner) ScriptInterrupt(c *command.Ctx) string {
 	if s.abandoned {
-		return "the script is run again with all stripes"
+		return "the script is run again without other scripts"
 	}
 	if s.in.Monitor.stopping.Load() {
 		return s.drop(c, closingReason)

@@ -13,8 +13,8 @@ type Mode int64
 const (
 	// Shared is for a script that can be repeated, or refused, if it cannot get the stripe of an undeclared key.
 	Shared Mode = 1
-	// Blocking is for a loop that blocks on stripes. No script runs meanwhile, so the wait ends without SCRIPT KILL.
-	Blocking Mode = 1 << 20
+	// NoScripts keeps scripts from running, for a handler that blocks its loop on stripes. Its wait then ends without SCRIPT KILL.
+	NoScripts Mode = 1 << 20
 	// Exclusive is for a script that must get every stripe that it asks for. No other script runs, so it cannot deadlock.
 	Exclusive Mode = 1 << 40
 )
@@ -24,20 +24,21 @@ func (m Mode) admits(state int64) bool {
 	if m == Exclusive {
 		return state == 0
 	}
-	return state&^int64(m*(Blocking-1)) == 0
+	own := int64(m * (NoScripts - 1)) // the 20 bits that count the holders of m
+	return state&^own == 0
 }
 
 const (
-	// patience is how long a Waiter lets later requests overtake it. Overtaking keeps the Token in use while the Waiter wakes up.
-	patience = int64(5 * time.Millisecond)
-	// absence is the time after which a woken Waiter that has not retried is passed over, because its loop is running a long command.
-	absence = int64(5 * time.Millisecond)
+	// overtakeWindow is how long a Waiter lets later requests overtake it. Overtaking keeps the Token in use while the Waiter wakes up.
+	overtakeWindow = int64(5 * time.Millisecond)
+	// wakeTimeout is the time after which a woken Waiter that has not retried is passed over, because its loop is running a long command.
+	wakeTimeout = int64(5 * time.Millisecond)
 )
 
 // Token decides which scripts may run together. Taking it never blocks: a worker that fails joins a queue and retries.
 // Any goroutine may use it. Times are in nanoseconds.
 type Token struct {
-	reserved atomic.Pointer[Waiter] // has run out of patience; written under mu
+	reserved atomic.Pointer[Waiter] // has waited for overtakeWindow; written under mu
 	queued   atomic.Bool            // mu.queue is not empty; written under mu
 
 	mu struct {
@@ -63,7 +64,7 @@ type Waiter struct {
 
 // Take reports whether the caller now holds the Token in w.Mode.
 func (t *Token) Take(w *Waiter) bool {
-	if r := t.reserved.Load(); r != nil && r != w && w.Mode != Blocking && !w.Mode.admits(int64(r.Mode)) {
+	if r := t.reserved.Load(); r != nil && r != w && !w.Mode.admits(int64(r.Mode)) {
 		return false
 	}
 	for state := t.state.Load(); w.Mode.admits(state); state = t.state.Load() {
@@ -80,16 +81,10 @@ func (t *Token) Force() { t.state.Add(int64(Shared)) }
 // Release gives the Token back. It wakes no Waiter, so that a pipeline of scripts keeps it; see Pass.
 func (t *Token) Release(m Mode) { t.state.Add(-int64(m)) }
 
-// Upgrade changes the caller's Shared into Exclusive, if it is the only holder.
-func (t *Token) Upgrade() bool { return t.state.CompareAndSwap(int64(Shared), int64(Exclusive)) }
-
-// Downgrade undoes Upgrade.
-func (t *Token) Downgrade() { t.state.Add(int64(Shared - Exclusive)) }
-
 // Scripts returns the number of holders that may run a script.
 func (t *Token) Scripts() int64 {
 	state := t.state.Load()
-	return state%int64(Blocking) + state/int64(Exclusive)
+	return state%int64(NoScripts) + state/int64(Exclusive)
 }
 
 // Queued reports whether any worker waits.
@@ -125,10 +120,10 @@ func (t *Token) Pass(now int64) {
 
 // advance reserves the Token for the first Waiter if that is due, and wakes it and those that can run with it. REQUIRES: mu is held.
 func (t *Token) advance(now int64) {
-	present := func(w *Waiter) bool { return !w.woken || now-w.wokenAt <= absence }
+	present := func(w *Waiter) bool { return !w.woken || now-w.wokenAt <= wakeTimeout }
 	at := slices.IndexFunc(t.mu.queue, present)
 	var reserved *Waiter
-	if at >= 0 && now-t.mu.queue[at].since > patience {
+	if at >= 0 && now-t.mu.queue[at].since > overtakeWindow {
 		reserved = t.mu.queue[at]
 	}
 	if t.reserved.Load() != reserved {

@@ -7,26 +7,15 @@ import (
 )
 
 func TestTokenModesThatRunTogether(t *testing.T) {
-	modes := []Mode{Shared, Blocking, Exclusive}
+	modes := []Mode{Shared, NoScripts, Exclusive}
 	for _, first := range modes {
 		for _, second := range modes {
 			var token Token
 			require.True(t, token.Take(&Waiter{Mode: first}))
-			require.Equal(t, first != Blocking, token.Scripts() == 1)
+			require.Equal(t, first != NoScripts, token.Scripts() == 1)
 			require.Equal(t, first == second && first != Exclusive, token.Take(&Waiter{Mode: second}), "%d, then %d", first, second)
 		}
 	}
-}
-
-func TestOnlyASoleHolderUpgrades(t *testing.T) {
-	var token Token
-	script := &Waiter{Mode: Shared}
-	require.True(t, token.Take(script))
-	require.True(t, token.Upgrade())
-	require.False(t, token.Take(script))
-	token.Downgrade()
-	require.True(t, token.Take(script))
-	require.False(t, token.Upgrade())
 }
 
 // countingWaiter returns a Waiter and the number of its wakes.
@@ -55,22 +44,22 @@ func TestPassWakesOneExclusiveWaiterOnce(t *testing.T) {
 }
 
 func TestOverlappingScriptsCannotStarveAWaiter(t *testing.T) {
-	for _, mode := range []Mode{Exclusive, Blocking} {
+	for _, mode := range []Mode{Exclusive, NoScripts} {
 		var token Token
 		script := &Waiter{Mode: Shared}
 		waiter, wakes := countingWaiter(mode)
 		require.True(t, token.Take(script))
 		token.Join(waiter, 0)
 		require.True(t, token.Take(script), "a later script overtakes at first")
-		token.Join(waiter, patience+1)
+		token.Join(waiter, overtakeWindow+1)
 		require.False(t, token.Take(script))
 		token.Release(Shared)
 		token.Release(Shared)
-		token.Pass(patience + 2)
+		token.Pass(overtakeWindow + 2)
 		require.Equal(t, 1, *wakes)
 		require.True(t, token.Take(waiter))
 		token.Release(mode)
-		token.Leave(waiter, patience+3)
+		token.Leave(waiter, overtakeWindow+3)
 		require.True(t, token.Take(script))
 	}
 }
@@ -80,9 +69,9 @@ func TestAWaiterInALongCommandLosesItsReservation(t *testing.T) {
 	stuck, _ := countingWaiter(Exclusive)
 	other, wakes := countingWaiter(Exclusive)
 	token.Join(stuck, 0)
-	token.Join(stuck, patience+1)
+	token.Join(stuck, overtakeWindow+1)
 	require.False(t, token.Take(other))
-	token.Join(other, patience+2+absence)
+	token.Join(other, overtakeWindow+2+wakeTimeout)
 	require.Equal(t, 1, *wakes)
 	require.True(t, token.Take(other))
 }
