@@ -41,7 +41,7 @@ func (w *LockWaiter) Retry(t *Txn, id uint64) bool {
 	queued := id == w.queuedID
 	priority := queued && w.waiter.HasPriority()
 	blocker := t.tryLock(0, priority)
-	if blocker != noStripe && (priority || !w.busy.Has(blocker) && !w.next.Others.Has(blocker)) {
+	if blocker != noStripe && w.next.ID == 0 && !w.busy.Has(blocker) { // a round wastes one spin at most
 		blocker = t.tryLock(lockSpins, priority)
 	}
 	if blocker == noStripe {

@@ -53,6 +53,7 @@ type Waiter struct {
 	request     Request
 	queued      bool
 	woken       bool          // for its Blocker, since the last Join
+	overtaken   bool          // it has failed after a wake. A waiter that has only met a long holder needs no reservation.
 	due         time.Duration // when it may no longer be overtaken
 	expires     time.Duration // the end of its reservation, or 0
 	reservation time.Duration // the length of its next one
@@ -77,7 +78,9 @@ func (q *Queue) Join(w *Waiter, r Request) {
 		if w.due = now; !r.Urgent {
 			w.due += overtakeWindow
 		}
-		w.queued, w.reservation = true, firstReservation
+		w.queued, w.overtaken, w.reservation = true, r.Urgent, firstReservation
+	} else if w.woken {
+		w.overtaken = true
 	}
 	w.request, w.woken = r, false
 	q.advanceLocked(now)
@@ -151,7 +154,7 @@ func (q *Queue) reserveLocked(now time.Duration) {
 			w.reserveUntil(0)
 			w.reservation *= 2
 		}
-		if w.expires == 0 && !w.woken && now >= w.due && !q.locks[r.Blocker].held() && !all.overlaps(&r.Want) {
+		if w.expires == 0 && !w.woken && w.overtaken && now >= w.due && !q.locks[r.Blocker].held() && !all.overlaps(&r.Want) {
 			w.reserveUntil(now + w.reservation)
 		}
 		if w.expires != 0 {
