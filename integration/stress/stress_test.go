@@ -23,11 +23,10 @@ import (
 )
 
 var (
-	firstSeed       = flag.Uint64("stress.seed", 21, "the first seed; the default seeds draw every option of a deployment")
-	seedCount       = flag.Uint64("stress.seeds", 6, "the number of seeds")
-	roundTime       = flag.Duration("stress.round", 1200*time.Millisecond, "the least duration of the load in each round")
-	patience        = flag.Duration("stress.patience", proc.Patience, "the longest wait for a reply or a state")
-	checkStarvation = flag.Bool("stress.starvation", false, "fail if one kind of client starves while another is served")
+	firstSeed = flag.Uint64("stress.seed", 21, "the first seed; the default seeds draw every option of a deployment")
+	seedCount = flag.Uint64("stress.seeds", 6, "the number of seeds")
+	roundTime = flag.Duration("stress.round", 1200*time.Millisecond, "the least duration of the load in each round")
+	patience  = flag.Duration("stress.patience", proc.Patience, "the longest wait for a reply or a state")
 )
 
 func TestMain(m *testing.M) { proc.Main(m) }
@@ -120,9 +119,7 @@ func (r *run) play(m mix) {
 	if undisturbed { // a busy machine gets more time for the same work
 		proc.Poll(20**roundTime, func() bool { return r.failed() || o.stored.Load() >= 1000 })
 	}
-	if *checkStarvation {
-		o.awaitProbes(probes)
-	}
+	o.awaitProbes(probes)
 	end()
 	o.clients.Wait()
 	if undisturbed && o.stored.Load() == 0 {
