@@ -63,6 +63,7 @@ type Console struct {
 	http    http.Server
 	from    Sources
 	history timeline.Log
+	api     api.Handler
 }
 
 const (
@@ -95,7 +96,8 @@ func Start(addr string, from Sources, fail func(error)) (*Console, error) {
 	mux.HandleFunc("GET /readyz", health(from.Ready))
 	root := http.NewServeMux()
 	root.Handle("/", limit(mux))
-	root.Handle("/api/", limit(api.New(from.Backend, from.View, &c.history)))
+	c.api = api.New(from.Backend, from.View, &c.history)
+	root.Handle("/api/", limit(c.api))
 	c.http = http.Server{
 		Handler: root, ReadHeaderTimeout: patience, ReadTimeout: patience, WriteTimeout: patience, IdleTimeout: time.Minute,
 		MaxHeaderBytes: 16 << 10, ConnState: new(connLimit).track, ErrorLog: log.New(errorLog{}, "", 0),
@@ -120,6 +122,7 @@ func (errorLog) Write(line []byte) (int, error) {
 
 // Close ends all requests.
 func (c *Console) Close() {
+	defer c.api.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if c.http.Shutdown(ctx) != nil {

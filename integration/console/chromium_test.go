@@ -139,9 +139,17 @@ func (b *browser) onPage(title string, step func()) {
 func (b *browser) see(selector, text string)   { b.t.Helper(); b.with(selector, text, "") }
 func (b *browser) click(selector, text string) { b.t.Helper(); b.with(selector, text, "el.click()") }
 
-// screenshot saves the page if SEXTANT_SCREENSHOTS names a directory.
+// screenshot saves the page, also in a narrow window, if SEXTANT_SCREENSHOTS names a directory.
 func (b *browser) screenshot(name string) {
-	if dir := os.Getenv("SEXTANT_SCREENSHOTS"); dir != "" {
+	dir := os.Getenv("SEXTANT_SCREENSHOTS")
+	if dir == "" {
+		return
+	}
+	save := func(name string) {
 		require.NoError(b.t, os.WriteFile(filepath.Join(dir, name+".png"), b.call("Page.captureScreenshot", "{}").Data, 0o644))
 	}
+	save(name)
+	b.call("Emulation.setDeviceMetricsOverride", `{"width":480,"height":1400,"deviceScaleFactor":1,"mobile":false}`)
+	save(name + "-narrow")
+	b.call("Emulation.clearDeviceMetricsOverride", "{}")
 }

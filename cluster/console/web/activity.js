@@ -6,14 +6,14 @@ import * as fmt from './format.js';
 const maxRows = 500;
 
 // listPage is a table that the user can sort, filter and refresh.
-function listPage({title, route, pick, total, columns, sortBy, whenEmpty}, signal) {
+function listPage({title, route, pick, total, columns, sortBy, whenEmpty, loaded}, signal) {
   const body = h('div.stack', empty('Loading…')), summary = h('small');
   const filter = h('input', {type: 'search', placeholder: 'Filter', ariaLabel: 'Filter', oninput: render});
   let results = [], order = columns.find(c => c.title === sortBy), direction = -1;
 
   function render() {
     const rows = rowsOf(results, pick)
-      .filter(row => Object.values(row).join(' ').toLowerCase().includes(filter.value.toLowerCase()))
+      .filter(row => Object.values({...row, key: ''}).join(' ').toLowerCase().includes(filter.value.toLowerCase()))
       .sort((a, b) => direction * ((order.value(a) > order.value(b)) - (order.value(a) < order.value(b))))
       .slice(0, maxRows);
     const sortable = columns.map(c => {
@@ -29,6 +29,7 @@ function listPage({title, route, pick, total, columns, sortBy, whenEmpty}, signa
 
   const load = () => attempt(body, async () => {
     results = await call(route, {}, signal);
+    loaded?.(rowsOf(results, pick));
     render();
   });
   load();
@@ -66,11 +67,13 @@ export const clientsPage = signal => listPage({
   ],
 }, signal);
 
-export const indexesPage = signal => listPage({
+// indexList calls open for the index that the user selects, and suggest for the first one.
+export const indexList = (signal, open, suggest) => listPage({
+  loaded: rows => rows.length && suggest(rows[0]),
   title: 'Search indexes', route: 'indexes', pick: data => data, total: data => data.length, sortBy: 'Memory',
   whenEmpty: 'There is no search index that this user may read.',
   columns: [
-    {title: 'Index', value: r => r.name, format: code},
+    {title: 'Index', value: r => r.name, format: (name, r) => h('button.link', {title: 'Query', onclick: () => open(r)}, code(name))},
     {title: 'Node', value: r => r.node},
     {title: 'Documents', value: r => r.documents, format: fmt.count, number: true},
     {title: 'Memory', value: r => r.bytes, format: fmt.bytes, number: true},

@@ -1,6 +1,8 @@
 // Requests to the node. The session token lives in sessionStorage, which is private to the origin and the tab.
 const timeoutMs = 6000;
-const writeRoutes = ['edit', 'editgroup', 'command'];
+const writeRoutes = ['edit', 'editgroup', 'command', 'publish', 'purge'];
+
+const unanswered = message => Object.assign(new Error(message), {unanswered: true});
 
 export async function call(route, body = {}, signal) {
   let response, text;
@@ -8,16 +10,17 @@ export async function call(route, body = {}, signal) {
     response = await fetch(`api/${route}`, {
       method: 'POST',
       body: JSON.stringify(body),
+      keepalive: body.stop === true, // outlives a tab that is closing
       headers: {'Content-Type': 'application/json', 'Sextant-Session': sessionStorage.token ?? ''},
       signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), signal].filter(Boolean)),
     });
     text = await response.text();
   } catch {
     signal?.throwIfAborted();
-    throw new Error('The node that serves this page is not responding. Other nodes with an http-port show the same cluster.' +
+    throw unanswered('The node that serves this page is not responding. Other nodes with an http-port show the same cluster.' +
       (writeRoutes.includes(route) ? ' The command may have run.' : ''));
   }
-  if (response.headers.get('Content-Type') !== 'application/json') throw new Error(`HTTP ${response.status} ${response.statusText}`);
+  if (response.headers.get('Content-Type') !== 'application/json') throw unanswered(`HTTP ${response.status} ${response.statusText}`);
   const reply = JSON.parse(text);
   if (!response.ok) throw new Error(reply.error);
   return reply;

@@ -3,7 +3,7 @@ import {poll} from './api.js';
 import {card, fill, h, swatch, tabs} from './dom.js';
 import * as fmt from './format.js';
 import {recorded, refreshHistory, sampleSeconds} from './history.js';
-import {model, watch} from './model.js';
+import {max, model, watch} from './model.js';
 
 const height = 130;
 const timeLabelWidth = 64; // a label at the right edge overhangs the plot by half of this
@@ -13,6 +13,9 @@ const binarySteps = Array.from({length: 50}, (_, i) => 2 ** i);
 
 // isolated returns the samples that no line reaches.
 const isolated = ({data}, series) => data[series].flatMap((v, i, all) => (v != null && all[i - 1] == null && all[i + 1] == null ? [i] : []));
+
+// The figure beside a title is that of the highest line for these, because it does not add up.
+const highest = ['latency', 'lag'];
 
 // chart plots one figure of the points that source returns. ceiling fixes the top of the scale.
 function chart(title, source, figure, format, signal, ceiling) {
@@ -44,7 +47,8 @@ function chart(title, source, figure, format, signal, ceiling) {
   function draw() {
     const points = source();
     if (!host.clientWidth || !points.length) return;
-    current.textContent = format(points.at(-1).total[figure]);
+    const last = points.at(-1);
+    current.textContent = format(highest.includes(figure) ? max([...last.shards.values()].map(s => s[figure])) : last.total[figure]);
     const data = [points.map(p => p.time), ...model.shards.map(s => points.map(p => p.shards.get(s.id)?.[figure] ?? null))];
     const layout = `${host.clientWidth} ${model.shards.length}`;
     if (layout === plotted) return plot.setData(data);
@@ -61,7 +65,7 @@ function chart(title, source, figure, format, signal, ceiling) {
     plot?.destroy();
   });
   watch(draw, signal);
-  return card(title, current, host);
+  return card(title, h('span', h('small', !model.overview.cluster ? 'now ' : highest.includes(figure) ? 'highest ' : 'overall '), current), host);
 }
 
 export function charts(signal) {

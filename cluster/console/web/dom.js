@@ -41,6 +41,9 @@ export const meter = share => h('span.meter', h('i', {style: {width: `${100 * (s
 export const select = (ariaLabel, options, onchange) =>
   h('select', {ariaLabel, onchange}, options.map(([value, label]) => h('option', {value}, label)));
 
+export const depthSelect = onchange =>
+  select('Length of a prefix', [[1, '1 level (a:*)'], [2, '2 levels (a:b:*)'], [3, '3 levels (a:b:c:*)']], onchange);
+
 // A column is {title, value(row), format(value, row), number}.
 const cell = (tag, column, content) => h(column.number ? `${tag}.number` : tag, content);
 export const tableRow = (columns, row) =>
@@ -102,4 +105,5 @@ export function dialog(title, body, ...actions) {
     h('form.card.tall', {onsubmit}, h('h2', title), body, message, h('div.row.end', cancel, buttons)));
   document.querySelector('main').append(el);
   el.showModal();
+  return el;
 }

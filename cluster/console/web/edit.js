@@ -2,6 +2,7 @@
 import {call} from './api.js';
 import {fromBase64, fromEscaped, toBase64, toEscaped} from './bytes.js';
 import {dialog, field, fill, h, notice, select} from './dom.js';
+import {typeName} from './format.js';
 import {model} from './model.js';
 import {editor, viewer} from './viewer.js';
 
@@ -36,7 +37,7 @@ function elementInputs(type) {
 export function createKey(db, done) {
   let read;
   const [nameField, name] = nameInput('Name'), [ttlField, ttl] = ttlInput(), inputs = h('div.stack');
-  const type = select('Type of the new key', model.overview.types.filter(t => model.overview.editors[t]).map(t => [t, t]), () => {
+  const type = select('Type of the new key', model.overview.types.filter(t => model.overview.editors[t]).map(t => [t, typeName(t)]), () => {
     const [fields, reader] = elementInputs(type.value);
     fill(inputs, fields);
     read = reader;
@@ -51,7 +52,7 @@ export function createKey(db, done) {
 
 export function addElement(target, done) {
   const [fields, read] = elementInputs(target.type);
-  dialog(`Add to the ${target.type}`, fields, {label: 'Add', run: () => edit(target, 'add', read()).then(done)});
+  dialog(`Add to the ${typeName(target.type)}`, fields, {label: 'Add', run: () => edit(target, 'add', read()).then(done)});
 }
 
 export function changeTTL(target, page, done) {
@@ -60,7 +61,7 @@ export function changeTTL(target, page, done) {
 }
 
 export const deleteKey = (target, page, done) =>
-  dialog('Delete this key?', [h('pre', page.name), h('p.muted', `The ${page.type} in database ${target.db} cannot be restored.`)],
+  dialog('Delete this key?', [h('pre', page.name), h('p.muted', `The ${typeName(page.type)} in database ${target.db} cannot be restored.`)],
     {label: 'Delete', danger: true, run: () => edit(target, 'delete').then(done)});
 
 // openElement loads an element in full, so that the editor never starts from an abbreviated cell. id is null for a string.

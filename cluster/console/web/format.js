@@ -22,5 +22,13 @@ export const dateTime = ms => `${new Date(ms).toLocaleDateString('en-US', {month
 export const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1);
 
-const palette = ['#3b6ff0', '#12a5bd', '#a05ce8', '#64748b', '#d662c4', '#6cb2f5', '#5b4bc4', '#9c8468'];
+const typeNames = new Map(Object.entries({
+  zset: 'sorted set', vectorset: 'vector set', 'ReJSON-RL': 'JSON', 'MBbloom--': 'Bloom filter', MBbloomCF: 'cuckoo filter',
+  'CMSk-TYPE': 'count-min sketch', 'TDIS-TYPE': 't-digest', 'TopK-TYPE': 'top-k',
+}));
+// typeName turns a reply to TYPE into a plain name.
+export const typeName = type => typeNames.get(type) ?? type;
+
+// Neighbours differ in both hue and lightness. None is red, which marks unassigned slots.
+const palette = ['#2563eb', '#ee8a12', '#0fa37f', '#c93cc0', '#56b9ec', '#8a5a34', '#7d8797', '#a8b312'];
 export const shardColor = i => palette[i % palette.length];

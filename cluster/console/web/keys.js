@@ -4,42 +4,52 @@ import {attempt, badge, card, empty, failures, fill, h, meter, pager, select, ta
 import {createKey} from './edit.js';
 import * as fmt from './format.js';
 import {max, model, sum} from './model.js';
+import {deleteMatching} from './purge.js';
 import {keyTree} from './tree.js';
 import {valuePanel} from './value.js';
 
 const topKeys = 100;
-const scanPauseMs = 50; // between batches, to leave the nodes time for other clients
+export const scanPauseMs = 50; // between batches, to leave the nodes time for other clients
 const treeStepKeys = 5000, treeStepRequests = 20; // a step repeats its request while matches are rare
 
 let layout = 'List'; // of the key browser; it lasts while the user visits other pages
+let nextQuery; // see browse
 
-const typeColumn = {title: 'Type', value: k => badge('plain', k.type || 'moving')};
-const memoryColumn = {title: 'Memory', value: k => k.memory, format: fmt.bytes, number: true};
+export const typeColumn = {title: 'Type', value: k => badge('plain', fmt.typeName(k.type) || 'moving')};
+export const ttlColumn = {title: 'TTL', value: k => k.ttl, format: fmt.ttl, number: true};
+export const memoryColumn = {title: 'Memory', value: k => k.memory, format: fmt.bytes, number: true};
 const nodeColumn = {title: 'Node', value: k => k.node};
 
 // cursorsAfter returns null when every node has finished or failed.
-function cursorsAfter(results) {
+export function cursorsAfter(results) {
   const open = results.filter(r => r.data && r.data.cursor !== '0');
   return open.length ? Object.fromEntries(open.map(r => [r.id, r.data.cursor])) : null;
 }
 
-// searchForm calls submit with {match, type, db}.
-function searchForm(action, submit, extra) {
-  const match = h('input.grow', {type: 'search', name: 'match', placeholder: 'Pattern, such as user:*', ariaLabel: 'Pattern'});
-  const type = select('Type', [['', 'All types'], ...model.overview.types.map(t => [t, t])]);
-  const db = h('input', {type: 'number', min: 0, max: 9999, value: 0});
+// browse opens the Keys page with a query.
+export function browse(query) {
+  [nextQuery, location.hash] = [query, 'keys'];
+}
+
+// searchForm calls submit with a query, {match, type, db}. Its method read returns the query that it shows.
+export function searchForm(action, submit, extra, initial = {}) {
+  const match = h('input.grow', {type: 'search', name: 'match', placeholder: 'Pattern, such as user:*', ariaLabel: 'Pattern', value: initial.match ?? ''});
+  const type = select('Type', [['', 'All types'], ...model.overview.types.map(t => [t, fmt.typeName(t)])]);
+  const db = h('input', {type: 'number', min: 0, max: 9999, value: initial.db ?? 0}), read = () => ({match: match.value, type: type.value, db: +db.value});
   const onsubmit = event => {
     event.preventDefault();
-    submit({match: match.value, type: type.value, db: +db.value});
+    submit(read());
   };
-  return h('form.row', {onsubmit}, match, type, h('label.row', 'DB', db), h('button.primary', action), extra);
+  type.value = initial.type ?? '';
+  return h('form.row', {onsubmit, read}, match, type, h('label.row', 'DB', db), h('button.primary', action), extra);
 }
 
 export function keysPage(signal) {
-  let query = {db: 0}, tree, redrawTree;
+  let query = nextQuery ?? {db: 0}, tree, redrawTree;
+  nextQuery = null;
   const body = h('div.stack.tall'), restart = latestOnly(signal);
   const [panel, keyColumn, open] = valuePanel(signal, () => query.db, key => tree?.remove(key) && redrawTree());
-  const columns = [keyColumn, typeColumn, {title: 'TTL', value: k => k.ttl, format: fmt.ttl, number: true}, memoryColumn];
+  const columns = [keyColumn, typeColumn, ttlColumn, memoryColumn];
 
   // A position has the nodes' cursors, and the failures that made the scan incomplete so far.
   const showList = trail => attempt(body, async () => {
@@ -95,7 +105,7 @@ export function keysPage(signal) {
     open(key);
   }
 
-  const form = searchForm('Search', search);
+  const form = searchForm('Search', search, null, query);
   const separator = h('input.separator', {value: ':', maxLength: 8, onchange: () => search()}), separatorField = h('label.row', 'Separator', separator);
   const layouts = tabs(['List', 'Tree'], layout, name => {
     layout = name;
@@ -103,7 +113,8 @@ export function keysPage(signal) {
   });
   search();
   return h('div.split', card('Keys', h('div.row', separatorField, layouts,
-    model.overview.writes ? h('button', {onclick: () => createKey(query.db, created)}, 'New key') : h('small', 'read-only')), form, body), panel);
+    !model.overview.writes ? h('small', 'read-only') : [h('button', {onclick: () => createKey(query.db, created)}, 'New key'),
+      h('button', {onclick: () => deleteMatching(form.read(), () => search())}, 'Delete by pattern…')]), form, body), panel);
 }
 
 export function bigKeysPage(signal) {

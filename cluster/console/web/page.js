@@ -1,12 +1,16 @@
 // The entry point: navigation, the header and the login form.
-import {clientsPage, indexesPage, slowlogPage} from './activity.js';
+import {clientsPage, slowlogPage} from './activity.js';
 import {call, poll} from './api.js';
 import {commandPage} from './command.js';
 import {attempt, badge, fill, h, notice, patch} from './dom.js';
 import {sentence} from './format.js';
 import {bigKeysPage, hotKeysPage, keysPage} from './keys.js';
+import {memoryPage} from './memory.js';
 import {mayQuery, model, refreshOverview, refreshStats, watch} from './model.js';
 import {overviewPage} from './overview.js';
+import {profilerPage} from './profiler.js';
+import {pubsubPage} from './pubsub.js';
+import {indexesPage} from './search.js';
 import {slotsPage} from './slots.js';
 import {timelinePage} from './timeline.js';
 
@@ -20,6 +24,9 @@ const pages = [
   {id: 'timeline', title: 'Timeline', render: timelinePage, allowed: always, clusterOnly: true},
   {id: 'keys', title: 'Keys', render: keysPage, allowed: loggedIn},
   {id: 'command', title: 'Command line', render: commandPage, allowed: loggedIn},
+  {id: 'profiler', title: 'Profiler', render: profilerPage, allowed: loggedIn},
+  {id: 'pubsub', title: 'Pub/Sub', render: pubsubPage, allowed: loggedIn},
+  {id: 'memory', title: 'Memory', render: memoryPage, allowed: loggedIn},
   {id: 'hotkeys', title: 'Hot keys', render: hotKeysPage, allowed: loggedIn},
   {id: 'bigkeys', title: 'Big keys', render: bigKeysPage, allowed: loggedIn},
   {id: 'indexes', title: 'Indexes', render: indexesPage, allowed: loggedIn},

@@ -8,10 +8,10 @@ const rowsPerStep = 200;
 const maxLabelBytes = 256;
 
 const collator = new Intl.Collator('en', {numeric: true});
-const display = name => toEscaped(fromByteString(name.slice(0, maxLabelBytes))) + (name.length > maxLabelBytes ? '…' : '');
+export const displayName = name => toEscaped(fromByteString(name.slice(0, maxLabelBytes))) + (name.length > maxLabelBytes ? '…' : '');
 
 // patternOf matches the keys under a prefix. A byte that a text input cannot hold becomes a wildcard.
-function patternOf(prefix) {
+export function patternOf(prefix) {
   const quoted = prefix.replace(/[\\*?[\]]/g, '\\$&').replace(/[^ -~\x80-\xff]/g, '?');
   return `${toText(fromByteString(quoted)) ?? quoted.replace(/[\x80-\xff]/g, '?')}*`;
 }
@@ -23,7 +23,7 @@ export function keyTree(separatorText, link, narrow) {
 
   function folder(prefix, start, keys) {
     const list = h('div'), details = h('details', {open: expanded.has(prefix)},
-      h('summary', h('code', display(prefix.slice(start))), h('small.grow', fmt.plural(keys.length, 'key')),
+      h('summary', h('code', displayName(prefix.slice(start))), h('small.grow', fmt.plural(keys.length, 'key')),
         h('button.link', {title: 'Scan only this prefix', onclick: () => narrow(patternOf(prefix))}, 'Scan')), list);
     details.ontoggle = () => {
       expanded[details.open ? 'add' : 'delete'](prefix);
@@ -44,7 +44,7 @@ export function keyTree(separatorText, link, narrow) {
     const prefixes = [...folders.keys()].sort((a, b) => folders.get(b).length - folders.get(a).length || collator.compare(a, b));
     const entries = [...prefixes, ...leaves.sort(collator.compare)], list = h('ul.tree');
     const row = (name, i) => (i < prefixes.length ? folder(name, start, folders.get(name))
-      : h('li.leaf', link({key: btoa(name), name: display(name.slice(start) || name)})));
+      : h('li.leaf', link({key: btoa(name), name: displayName(name.slice(start) || name)})));
     const append = from => {
       const to = from + rowsPerStep, more = h('li.leaf', h('button.link', {onclick() {
         more.remove();

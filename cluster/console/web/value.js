@@ -5,12 +5,15 @@ import {attempt, badge, card, dialog, empty, fill, h, notice, pager, table} from
 import {addElement, changeTTL, deleteKey, openElement} from './edit.js';
 import * as fmt from './format.js';
 import {groupsCard} from './groups.js';
+import {jsonTree} from './jsontree.js';
 import {model} from './model.js';
 import {viewer} from './viewer.js';
 
 const maxCellBytes = 2 << 10; // maxTextBytes on the server; an abbreviated cell is longer, because of its suffix
 
 const label = key => h('code', key.name || h('i', '(empty name)'));
+
+const fieldExpiry = ms => (ms === -1 ? h('small', 'none') : badge('info', ms < 0 ? 'expired' : `in ${fmt.ttl(ms)}`, ms > 0 ? fmt.dateTime(Date.now() + ms) : ''));
 
 function inspectCell(title, cell) {
   const data = fromEscaped(cell);
@@ -26,6 +29,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
   const show = (address, trail, state = {}) => attempt(panel, async () => {
     const running = restart(), page = await call('value', {...address, cursor: trail.at(-1)}, running);
     const target = {...address, type: page.type}, {writes, editors} = model.overview, form = editors[page.type];
+    const json = fmt.typeName(page.type) === 'JSON';
     const message = h('div', {role: 'alert'}), refresh = () => show(address, trail, state);
     const button = (text, work) => h('button', {onclick: () => attempt(message, work)}, text);
     const facts = [
@@ -40,7 +44,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
     }
     async function loadAll() {
       const whole = form && await call('element', target, running);
-      if (!whole || whole.truncated) throw new Error('This value is too large for the JSON view.');
+      if (!whole || whole.truncated) throw new Error('This view needs the whole value, which may have at most 512 KiB.');
       return fromBase64(whole.value);
     }
     function openRow(row, column) {
@@ -52,8 +56,12 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
       if (page.text) {
         return viewer(fromEscaped(page.rows[0][0]), {offset: +trail.at(-1) || 0, state, loadAll: (trail.length > 1 || page.next) && loadAll});
       }
-      return table(page.columns.map((title, i) => ({title, value: row =>
-        h('button.cell', {title: 'Open', onclick: () => attempt(message, () => openRow(row, i))}, h('code', row[i]))})), page.rows ?? [], 'This page is empty.');
+      if (json) return jsonTree(target, state, refresh, running);
+      const columns = page.columns.map((title, i) => ({title, value: row =>
+        h('button.cell', {title: 'Open', onclick: () => attempt(message, () => openRow(row, i))}, h('code', row[i]))}));
+      if (page.field_ttls) columns.push({title: 'Field expiry', value: row => fieldExpiry(page.field_ttls[page.rows.indexOf(row)])});
+      return [page.field_ttl_error && notice('warn', `The expiry of the fields is unknown: ${page.field_ttl_error}`),
+        table(columns, page.rows ?? [], 'This page is empty.')];
     }
 
     fill(panel, card(label(page), h('div.row',
@@ -61,8 +69,8 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
         form && (page.text ? button('Edit', () => openElement(target, null, refresh)) : button('Add', () => addElement(target, refresh))),
         button('TTL', () => changeTTL(target, page, refresh)), button('Delete', () => deleteKey(target, page, deleted)),
       ], button('Refresh', refresh)),
-    h('div.row', badge('info', page.type), h('small', facts.filter(Boolean).join(' · '))),
-    message, content(), pager(trail, page.next, next => show(address, next, state))),
+    h('div.row', badge('info', fmt.typeName(page.type)), h('small', facts.filter(Boolean).join(' · '))),
+    message, content(), !json && pager(trail, page.next, next => show(address, next, state))),
     page.type === 'stream' && groupsCard(address, running));
     panel.firstChild.scrollIntoView({block: 'nearest'});
   });

@@ -1,4 +1,5 @@
-// The text, JSON and hex views of a value, and its editor.
+// The text, JSON, hex and decoded views of a value, and its editor.
+import {call} from './api.js';
 import * as bytes from './bytes.js';
 import {attempt, fill, h, notice, tabs} from './dom.js';
 
@@ -12,10 +13,19 @@ function jsonView(tokens) {
     (shown[i + 1] === ': ' ? h('span.name', token) : token[0] === '"' ? h('span.string', token) : token)));
 }
 
+function decodedView({formats, data, truncated}) {
+  if (!formats.length) return notice('plain', 'This value is not in gzip, zstd, LZ4, Snappy, MessagePack or CBOR.');
+  const plain = bytes.fromBase64(data), text = bytes.toText(plain), tokens = /^\s*[{[]/.test(text) && bytes.jsonTokens(text);
+  return h('div.stack.viewer.decoded', h('small', `Decoded from ${formats.join(', then ')}.`, truncated && ' This is the first 1 MiB.'),
+    tokens ? jsonView(tokens) : h('pre', bytes.toPlainText(plain) ?? bytes.toEscaped(plain)));
+}
+
 // viewer shows data, which starts at offset in its value. state.view keeps the user's choice across pages.
-// loadAll is set if data is only a part, and returns the whole value for the JSON view.
+// loadAll is set if data is only a part, and returns the whole value for the views that need it.
 export function viewer(data, {offset = 0, state = {}, loadAll} = {}) {
   const body = h('div'), text = bytes.toText(data);
+  let decoded;
+  const decode = async () => decoded ??= await call('decode', {value: bytes.toBase64(loadAll ? await loadAll() : data)});
   const views = {
     Text: () => h('pre', bytes.toPlainText(data) ?? bytes.toEscaped(data)),
     async JSON() {
@@ -24,6 +34,7 @@ export function viewer(data, {offset = 0, state = {}, loadAll} = {}) {
     },
     Hex: () => [h('pre.hex', bytes.hexDump(data.subarray(0, maxDumpBytes), offset)),
       data.length > maxDumpBytes && h('small', 'The hex view shows the first 64 KiB.')],
+    Decoded: async () => decodedView(await decode()),
   };
   let current;
   const show = name => attempt(body, async () => {
@@ -33,7 +44,11 @@ export function viewer(data, {offset = 0, state = {}, loadAll} = {}) {
   });
   const first = state.view ?? (text === null ? 'Hex' : !loadAll && /^\s*[{[]/.test(text) && bytes.jsonTokens(text) ? 'JSON' : 'Text');
   show(first);
-  return h('div.stack.viewer', tabs(Object.keys(views), first, name => show(state.view = name)), body);
+  const bar = tabs(Object.keys(views), first, name => show(state.view = name));
+  if (!state.view && bytes.toPlainText(data) === null) { // the Decoded view shows a failure when the user opens it
+    decode().then(({formats}) => formats.length && !state.view && bar.lastChild.click(), () => {});
+  }
+  return h('div.stack.viewer', bar, body);
 }
 
 const notations = {

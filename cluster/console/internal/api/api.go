@@ -10,8 +10,11 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/console/internal/live"
 	"github.com/sextantdb/sextant/cluster/console/internal/timeline"
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -51,19 +54,35 @@ const (
 
 type server struct {
 	Backend
-	view     func() *topology.View // nil in standalone mode
-	timeline *timeline.Log
-	sessions sessions
-	limiter  connLimiter
-	reports  reportCache
+	view      func() *topology.View // nil in standalone mode
+	timeline  *timeline.Log
+	sessions  sessions
+	limiter   connLimiter
+	reports   reportCache
+	feeds     live.Feeds
+	liveConns atomic.Int32 // of feeds
+	own       ownConns
+	decoding  sync.Mutex // held while a value is decoded
 }
 
-// New returns the handler of /api/. view is nil in standalone mode.
-func New(b Backend, view func() *topology.View, history *timeline.Log) http.Handler {
+// Handler serves /api/.
+type Handler struct {
+	http.Handler
+	feeds *live.Feeds
+}
+
+// Close ends the live pages.
+func (h Handler) Close() { h.feeds.StopAll() }
+
+// New returns the Handler. view is nil in standalone mode.
+func New(b Backend, view func() *topology.View, history *timeline.Log) Handler {
 	if b.Settings == nil {
 		b.Settings = func() Settings { return Settings{} }
 	}
-	s := &server{Backend: b, view: view, timeline: history}
+	return (&server{Backend: b, view: view, timeline: history}).handler()
+}
+
+func (s *server) handler() Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST /api/overview", route(s.overview))
 	mux.Handle("POST /api/login", route(s.login))
@@ -84,14 +103,24 @@ func New(b Backend, view func() *topology.View, history *timeline.Log) http.Hand
 	mux.Handle("POST /api/edit", query(s.writer, queryTimeout, s.edit))
 	mux.Handle("POST /api/editgroup", query(s.writer, queryTimeout, s.editGroup))
 	mux.Handle("POST /api/command", route(s.command))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("POST /api/json", query(s.user, queryTimeout, s.jsonChildren))
+	mux.Handle("POST /api/decode", query(s.user, queryTimeout, s.decode))
+	mux.Handle("POST /api/index", query(s.user, queryTimeout, s.index))
+	mux.Handle("POST /api/search", query(s.user, queryTimeout, s.search))
+	mux.Handle("POST /api/purge", query(s.writer, queryTimeout, s.purge))
+	mux.Handle("POST /api/channels", query(s.user, pollTimeout, s.channels))
+	mux.Handle("POST /api/publish", query(s.writer, queryTimeout, s.publish))
+	mux.Handle("POST /api/subscribe", startFeed(s, 0, s.planSubscription))
+	mux.Handle("POST /api/profile", startFeed(s, profileTime, s.planProfile))
+	mux.Handle("POST /api/feed", query(s.user, queryTimeout, s.readFeed))
+	return Handler{feeds: &s.feeds, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// The topology is public under any host name, as it is at /cluster.
 		if err := checkOrigin(r, s.Settings().Hosts); err != nil && r.URL.Path != "/api/overview" {
 			writeError(w, err)
 			return
 		}
 		mux.ServeHTTP(w, r)
-	})
+	})}
 }
 
 // none is an empty request or reply.

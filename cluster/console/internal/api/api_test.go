@@ -48,7 +48,8 @@ func TestAccess(t *testing.T) {
 		"oversized password":      {password: strings.Repeat("x", 5000), want: 400},
 		"malformed JSON password": {password: `"`, want: 400},
 	}
-	for _, route := range []string{"keys", "value", "hotkeys", "slowlog", "clients", "names", "element", "groups", "group", "edit", "editgroup", "command"} {
+	for _, route := range []string{"keys", "value", "hotkeys", "slowlog", "clients", "names", "element", "groups", "group", "edit", "editgroup", "command",
+		"json", "decode", "index", "search", "purge", "channels", "publish", "subscribe", "profile", "feed"} {
 		cases[route+" without a login"] = access{route: route, want: 401}
 	}
 	for name, c := range cases {
@@ -68,7 +69,7 @@ func TestAccess(t *testing.T) {
 
 // The console has no address to dial here, so status 502 means that a request passed every guard.
 func TestWriteGuards(t *testing.T) {
-	for _, route := range []string{"edit", "editgroup", "command"} {
+	for _, route := range []string{"edit", "editgroup", "command", "publish"} {
 		for name, c := range map[string]struct {
 			writes, noSession bool
 			header            string

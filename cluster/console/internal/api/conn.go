@@ -158,19 +158,31 @@ func visit[T any](ctx context.Context, s *server, user credentials, m member, wo
 			err = errTimeout
 		}
 	}()
-	dialed, err := target.Dial(ctx, peers.Credentials{}, peers.DefaultTimeout) // the login follows, under the reply limits
+	c, socket, err := s.connect(ctx, target, user)
 	if err != nil {
 		return result, err
 	}
-	hangUp := func() { _ = dialed.Close() }
+	hangUp := func() { _ = socket.Close() }
 	defer hangUp()
 	defer context.AfterFunc(ctx, hangUp)()
-	c := &conn{client: client.New(&cappedConn{Conn: dialed.Conn()}, client.Options{Limits: resp.ReadLimits{MaxElems: maxReplyElems}})}
+	return work(c)
+}
+
+// connect returns a connection that is logged in. The caller must close socket.
+func (s *server) connect(ctx context.Context, target peers.Endpoint, user credentials) (c *conn, socket net.Conn, _ error) {
+	dialed, err := target.Dial(ctx, peers.Credentials{}, peers.DefaultTimeout) // the login follows, under the reply limits
+	if err != nil {
+		return nil, nil, err
+	}
+	socket = s.own.track(dialed.Conn())
+	c = &conn{client: client.New(&cappedConn{Conn: socket}, client.Options{Limits: resp.ReadLimits{MaxElems: maxReplyElems}})}
+	defer context.AfterFunc(ctx, func() { _ = c.client.Close() })()
 	// AUTH is needed even without a password: the node's certificate may have selected another user.
 	if err := peers.Login(ctx, c.client, peers.Credentials{User: user.User, Password: user.Password}); err != nil {
-		return result, err
+		_ = socket.Close()
+		return nil, nil, err
 	}
-	return work(c)
+	return c, socket, nil
 }
 
 // nodeResult is one member's part of a reply.

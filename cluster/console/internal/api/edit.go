@@ -18,6 +18,7 @@ var (
 	errWritesOff = statusError{http.StatusForbidden, "The console is read-only. Set http-console-writes to yes on the node that serves it."}
 	errNoKey     = statusError{http.StatusNotFound, "the key does not exist"}
 	errNoElement = statusError{http.StatusNotFound, "the element does not exist"}
+	errNoParent  = statusError{http.StatusNotFound, "the path does not lead into an existing object; nothing was written"}
 	errChanged   = statusError{http.StatusConflict, "another client changed this value after it was loaded; nothing was written"}
 	errExists    = statusError{http.StatusConflict, "the name is already in use; nothing was written"}
 	errBusyKey   = statusError{http.StatusConflict, "other clients keep modifying this key, so the change needs permission to run EVAL; nothing was written"}
@@ -49,6 +50,7 @@ type editForm struct {
 
 // editors is indexed by the reply to TYPE. A key of any other type can only be deleted or given an expiry.
 var editors = map[string]editor{
+	jsonType: jsonEditor,
 	"string": {
 		editForm: editForm{AddValue: "Value", Replacing: true},
 		read: func(c *conn, e element) (resp.Value, error) {
@@ -208,6 +210,9 @@ func (s *server) edit(ctx context.Context, user credentials, in editRequest) (no
 		results, err := c.applyAtomically(string(in.Key), func() ([][]string, error) { return planEdit(c, in) })
 		if err == nil && in.Type == "hash" && in.Action == "replace" && elem(results, 0).Int == 0 { // the field has just expired
 			err = errChanged
+		}
+		if err == nil && in.Type == jsonType && len(results.Elems) > 0 && results.Elems[0].IsNull() {
+			err = errNoParent
 		}
 		return none{}, err
 	})

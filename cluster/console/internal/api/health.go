@@ -116,9 +116,26 @@ func (s *server) ownReport() *health.Report {
 	return s.Health()
 }
 
+// visibleReport hides the errors of the archiver and the follower without a login, because they name buckets and paths.
+func visibleReport(r *health.Report, loggedIn bool) *health.Report {
+	const hidden = "log in to see the error"
+	if loggedIn {
+		return r
+	}
+	r = new(*r)
+	if r.ArchiveProblem != "" {
+		r.ArchiveProblem = hidden
+	}
+	if r.Standby != nil && r.Standby.Problem != "" {
+		r.Standby = new(*r.Standby)
+		r.Standby.Problem = hidden
+	}
+	return r
+}
+
 // assess judges the cluster by this node's view, its own report and the given ones.
-func (s *server) assess(v *topology.View, reports []memberReport) health.Verdict {
-	c := health.FromView(v, *s.ownReport(), max(s.Settings().MinCopies, 1))
+func (s *server) assess(v *topology.View, reports []memberReport, loggedIn bool) health.Verdict {
+	c := health.FromView(v, *visibleReport(s.ownReport(), loggedIn), max(s.Settings().MinCopies, 1))
 	byID := map[string]memberReport{}
 	for _, r := range reports {
 		byID[r.ID] = r
@@ -127,7 +144,7 @@ func (s *server) assess(v *topology.View, reports []memberReport) health.Verdict
 		switch m, r := &c.Members[i], byID[c.Members[i].ID]; {
 		case m.Failed || m.Unreachable != "":
 		case r.Data != nil && (*r.Data).Replica == m.Replica: // a report from before a failover would contradict the view
-			m.Report = *r.Data
+			m.Report = visibleReport(*r.Data, loggedIn)
 		case r.Unreachable && r.Error != errUnreachable.Error(): // the view is more recent than that error
 			c.Observed = append(c.Observed, health.NodeUnreachable.Findingf(m.ID, "%s does not answer the console: %s", m.Addr, r.Error))
 		}

@@ -4,11 +4,11 @@ import "context"
 
 // indexPart is one node's part of a search index.
 type indexPart struct {
-	Name      string `json:"name"`
-	Documents int64  `json:"documents"`
-	Bytes     int64  `json:"bytes"`
-	Failures  int64  `json:"failures"`
-	Percent   int64  `json:"percent"`
+	keyName
+	Documents int64 `json:"documents"`
+	Bytes     int64 `json:"bytes"`
+	Failures  int64 `json:"failures"`
+	Percent   int64 `json:"percent"`
 }
 
 func (s *server) indexes(ctx context.Context, user credentials, _ none) ([]nodeResult[[]indexPart], error) {
@@ -17,7 +17,7 @@ func (s *server) indexes(ctx context.Context, user credentials, _ none) ([]nodeR
 		parts := []indexPart{}
 		for _, e := range reply.Elems {
 			parts = append(parts, indexPart{
-				Name: abbreviate(field(e, "name").Str), Documents: field(e, "documents").Int, Bytes: field(e, "bytes").Int,
+				keyName: nameOf(field(e, "name").Str), Documents: field(e, "documents").Int, Bytes: field(e, "bytes").Int,
 				Failures: field(e, "failures").Int, Percent: field(e, "percent").Int,
 			})
 		}

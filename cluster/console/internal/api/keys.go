@@ -37,6 +37,7 @@ type keysRequest struct {
 	Match   string            `json:"match"`
 	Type    string            `json:"type"`
 	Biggest bool              `json:"biggest"` // scan a larger batch and return its biggest keys
+	Sample  bool              `json:"sample"`  // scan such a batch and return all of it
 	Cursors map[string]string `json:"cursors"` // by node id, for the unfinished nodes; nil starts a scan
 }
 
@@ -49,7 +50,7 @@ type keyPage struct {
 // keys advances a scan on every primary.
 func (s *server) keys(ctx context.Context, user credentials, in keysRequest) ([]nodeResult[keyPage], error) {
 	want, mayRead := pageSize, s.mayRead(user)
-	if in.Biggest {
+	if in.Biggest || in.Sample {
 		want = sizingBatch
 	}
 	return gatherScan(ctx, s, user, in.Cursors, func(c *conn, cursor string, nodes int) (keyPage, error) {
@@ -104,7 +105,7 @@ func scan(c *conn, in keysRequest, cursor string, want int, mayRead func([]byte)
 		}
 	}
 	page.Cursor = cursor
-	if page.Keys, err = describe(c, names, in.Biggest); err != nil {
+	if page.Keys, err = describe(c, names, in.Biggest || in.Sample); err != nil {
 		return page, err
 	}
 	// A key that is being migrated stays in the list, without a type.

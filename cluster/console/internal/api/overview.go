@@ -108,11 +108,11 @@ func (s *server) overview(r *http.Request, _ none) (overviewReply, error) {
 	var verdict health.Verdict
 	if s.view == nil {
 		o.Nodes, o.Sentinel = s.members(), s.Settings().Sentinel
-		verdict = health.AssessStandalone(o.Nodes[0].ID, o.Nodes[0].Addr, s.ownReport())
+		verdict = health.AssessStandalone(o.Nodes[0].ID, o.Nodes[0].Addr, visibleReport(s.ownReport(), o.User != ""))
 	} else {
 		reports := s.memberReports(r)
 		v := s.view()
-		verdict = s.assess(v, reports)
+		verdict = s.assess(v, reports, o.User != "")
 		o.Cluster, o.Nodes, o.Tolerance, o.Timeline = true, s.membersOf(v), &verdict.Tolerance, s.timeline.Entries()
 	}
 	o.Status, o.Findings, o.Archive, o.Standby = string(verdict.State), verdict.Findings, verdict.Archive, verdict.Standby

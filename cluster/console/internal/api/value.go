@@ -39,6 +39,10 @@ type valuePage struct {
 	Next    string     `json:"next,omitempty"`
 	Expiry  string     `json:"expiry"`           // the reply to PEXPIRETIME
 	Opaque  bool       `json:"opaque,omitempty"` // the console cannot read this type
+
+	// Of a hash: the milliseconds that each row has left, or -1, or else why they are unknown.
+	FieldTTLs     []int64 `json:"field_ttls,omitempty"`
+	FieldTTLError string  `json:"field_ttl_error,omitempty"`
 }
 
 // pageReader reads about count rows. next is "" after the last page.
@@ -112,8 +116,33 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 	if page.Length > 0 && page.Memory > 0 { // the node builds the whole reply, even if the console stops reading it
 		count = min(count, 1+collectionPageBytes*page.Length/page.Memory)
 	}
+	if page.Type == "hash" {
+		err = readHash(c, view, in, count, &page)
+		return page, err
+	}
 	page.Rows, page.Next, err = pageReaders[view.Paging](c, view, string(in.Key), in.Cursor, count)
 	return page, err
+}
+
+// readHash is readByCursor that adds the expiry of each field.
+func readHash(c *conn, view value.View, in valueRequest, count int64, page *valuePage) error {
+	items, next, err := scanPage(c, view, string(in.Key), in.Cursor, count)
+	if page.Next = next; err != nil || len(items) == 0 {
+		return err
+	}
+	argv := []string{"HPTTL", string(in.Key), "FIELDS", strconv.Itoa(len(items) / 2)}
+	for pair := range slices.Chunk(items, 2) {
+		argv = append(argv, pair[0])
+	}
+	page.Rows = cells(items, len(view.Columns))
+	ttls, err := c.do(argv...)
+	for _, ttl := range ttls.Elems {
+		page.FieldTTLs = append(page.FieldTTLs, ttl.Int)
+	}
+	if err != nil {
+		page.FieldTTLError = err.Error()
+	}
+	return nil
 }
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
@@ -165,11 +194,16 @@ func readByRank(c *conn, view value.View, key, cursor string, count int64) (rows
 }
 
 func readByCursor(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {
+	items, next, err := scanPage(c, view, key, cursor, count)
+	return cells(items, len(view.Columns)), next, err
+}
+
+func scanPage(c *conn, view value.View, key, cursor string, count int64) (items []string, next string, err error) {
 	reply, err := readPage(c, view, key, cmp.Or(cursor, "0"), "COUNT", decimal(count))
 	if next = elem(reply, 0).Text(); next == "0" {
 		next = ""
 	}
-	return cells(elem(reply, 1).Texts(), len(view.Columns)), next, err
+	return elem(reply, 1).Texts(), next, err
 }
 
 func readByID(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {

@@ -1,0 +1,135 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/console/internal/live"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/glob"
+)
+
+const (
+	profileTime    = time.Minute
+	maxFilterBytes = 256
+	maxPrefixBytes = 128
+	// replicationClient is the client that MONITOR shows for the replication stream, which would repeat every write.
+	replicationClient = "?:0"
+)
+
+var errLongFilter = statusError{http.StatusBadRequest, "A filter cannot be longer than 256 bytes."}
+
+type profileRequest struct {
+	Nodes    []string `json:"nodes"`    // ids
+	Commands string   `json:"commands"` // names, separated by spaces or commas
+	Match    string   `json:"match"`    // a pattern for keys
+	Client   string   `json:"client"`   // a name, or a part of an address
+	Depth    int      `json:"depth"`    // the segments of a key that form its prefix
+}
+
+// profiler filters and counts the lines of MONITOR. It is immutable.
+type profiler struct {
+	profileRequest
+	s        *server
+	commands []string
+	named    map[string]bool // the addresses of the clients whose name is Client
+}
+
+func (s *server) planProfile(ctx context.Context, user credentials, in profileRequest) (sources []live.Source, _ error) {
+	if max(len(in.Commands), len(in.Match), len(in.Client)) > maxFilterBytes {
+		return nil, errLongFilter
+	}
+	members := slices.DeleteFunc(s.members(), func(m member) bool { return !slices.Contains(in.Nodes, m.ID) })
+	if len(members) == 0 || len(members) > maxLiveConns {
+		return nil, statusError{http.StatusBadRequest, "Select between 1 and 24 nodes."}
+	}
+	p := &profiler{profileRequest: in, s: s, commands: strings.Fields(strings.ToUpper(strings.ReplaceAll(in.Commands, ",", " ")))}
+	if in.Client != "" {
+		p.named = s.clientsNamed(ctx, user, members, in.Client)
+	}
+	for _, m := range members {
+		dial := s.dialLive(user, func(other member) bool { return other.ID == m.ID })
+		sources = append(sources, live.Source{Name: "Node " + m.Addr, Dial: dial, Command: []string{"MONITOR"}, Handle: p.handle})
+	}
+	return sources, nil
+}
+
+// clientsNamed returns no address for a node on which the user may not list clients.
+func (s *server) clientsNamed(ctx context.Context, user credentials, members []member, name string) map[string]bool {
+	addrs := map[string]bool{}
+	for _, r := range gather(ctx, s, user, members, func(c *conn, _ member) (resp.Value, error) { return c.do("CLIENT", "LIST") }) {
+		if r.Data == nil {
+			continue
+		}
+		for line := range strings.Lines(r.Data.Text()) {
+			if f := parseFields(line, " ", "="); f["name"] == name {
+				addrs[f["addr"]] = true
+			}
+		}
+	}
+	return addrs
+}
+
+func (p *profiler) handle(feed *live.Feed, node string, parts []live.Part) {
+	call, ok := live.ParseCall(parts[0].Data)
+	if !ok || call.Client == replicationClient || p.s.own.has(call.Client) || !strings.Contains(call.Client, p.Client) && !p.named[call.Client] {
+		return
+	}
+	name := strings.ToUpper(escape(call.Args[0]))
+	if len(p.commands) > 0 && !slices.Contains(p.commands, name) {
+		return
+	}
+	var prefixes []string
+	for _, key := range p.keysOf(call.Args) {
+		if p.Match != "" && !glob.Match(p.Match, key) {
+			continue
+		}
+		if prefix := prefixOf(key, p.Depth); !slices.Contains(prefixes, prefix) {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	if p.Match != "" && prefixes == nil {
+		return
+	}
+	feed.Count(name, prefixes)
+	feed.Add(func() live.Line {
+		args := make([]resp.Value, len(call.Args))
+		for i, arg := range call.Args {
+			args[i].Str = arg
+		}
+		text := words(args)
+		if parts[0].Size > len(parts[0].Data) {
+			text += " …"
+		}
+		return live.Line{At: call.Ms, Node: node, From: call.Client, Kind: call.DB, Text: text}
+	})
+}
+
+// keysOf takes the first argument for the key of a call that was cut before its last required argument.
+func (p *profiler) keysOf(args [][]byte) [][]byte {
+	if p.s.Describe != nil {
+		if call, err := p.s.Describe(args); err == nil {
+			return call.Keys
+		}
+	}
+	return args[1:min(len(args), 2)]
+}
+
+// prefixOf returns a pattern for the first depth segments of a key. A key without a colon stands for itself.
+func prefixOf(key []byte, depth int) string {
+	end := 0
+	for range min(max(depth, 1), maxPrefixBytes) {
+		end += bytes.IndexByte(key[end:], ':') + 1
+	}
+	if end == 0 && len(key) <= maxPrefixBytes {
+		return escape(key)
+	}
+	if end == 0 || end > maxPrefixBytes {
+		end = maxPrefixBytes
+	}
+	return escape(key[:end]) + "*"
+}

@@ -1,0 +1,98 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+)
+
+const (
+	searchPageSize  = 20
+	searchTimeoutMs = 3000 // less than queryTimeout, so that the nodes stop first
+	maxResultFields = 50
+)
+
+type searchRequest struct {
+	Index   []byte `json:"index"`
+	Query   string `json:"query"`
+	Dialect int64  `json:"dialect"` // 0 for the server's default
+	Offset  int64  `json:"offset"`
+}
+
+type indexField struct {
+	Name    string `json:"name"`
+	Source  string `json:"source"` // the hash field or the JSONPath
+	Type    string `json:"type"`
+	Options string `json:"options"`
+}
+
+type indexDetails struct {
+	KeyType      string       `json:"key_type"`
+	Prefixes     string       `json:"prefixes"`
+	Filter       string       `json:"filter"`
+	Fields       []indexField `json:"fields"`
+	Documents    int64        `json:"documents"`
+	Failures     int64        `json:"failures"`
+	LastError    string       `json:"last_error"`
+	LastErrorKey keyName      `json:"last_error_key"`
+}
+
+// askIndex sends a command to one primary, which asks the other shards.
+func (s *server) askIndex(ctx context.Context, user credentials, argv ...string) (resp.Value, error) {
+	for _, m := range s.primaries() {
+		if m.Health == healthNames[topology.Online] {
+			return visit(ctx, s, user, m, func(c *conn) (resp.Value, error) { return c.do(argv...) })
+		}
+	}
+	return resp.Value{}, statusError{http.StatusBadGateway, "no primary is online"}
+}
+
+func (s *server) index(ctx context.Context, user credentials, in searchRequest) (indexDetails, error) {
+	info, err := s.askIndex(ctx, user, "FT.INFO", string(in.Index))
+	definition, failures := field(info, "index_definition"), field(info, "Index Errors")
+	d := indexDetails{
+		KeyType: field(definition, "key_type").Text(), Prefixes: words(field(definition, "prefixes").Elems), Filter: abbreviate(field(definition, "filter").Str),
+		Fields: []indexField{}, Documents: field(info, "num_docs").Int, Failures: field(failures, "indexing failures").Int,
+		LastError: abbreviate(field(failures, "last indexing error").Str), LastErrorKey: nameOf(field(failures, "last indexing error key").Str),
+	}
+	const optionsFrom = 6 // after the pairs identifier, attribute and type
+	for _, a := range field(info, "attributes").Elems {
+		options := slices.Clone(a.Elems[min(optionsFrom, len(a.Elems)):])
+		for i := range options {
+			options[i].Str = []byte(options[i].Text())
+		}
+		d.Fields = append(d.Fields, indexField{abbreviate(elem(a, 3).Str), abbreviate(elem(a, 1).Str), elem(a, 5).Text(), words(options)})
+	}
+	return d, err
+}
+
+type searchHit struct {
+	keyName
+	Fields [][]string `json:"fields"` // pairs of a name and a value
+}
+
+type searchPage struct {
+	Total int64       `json:"total"`
+	Hits  []searchHit `json:"hits"`
+	Next  int64       `json:"next,omitempty"`
+}
+
+func (s *server) search(ctx context.Context, user credentials, in searchRequest) (searchPage, error) {
+	argv := []string{"FT.SEARCH", string(in.Index), in.Query, "LIMIT", decimal(in.Offset), decimal(searchPageSize), "TIMEOUT", decimal(searchTimeoutMs)}
+	if in.Dialect != 0 {
+		argv = append(argv, "DIALECT", decimal(in.Dialect))
+	}
+	reply, err := s.askIndex(ctx, user, argv...)
+	page := searchPage{Total: elem(reply, 0).Int, Hits: []searchHit{}}
+	for i := 1; i+1 < len(reply.Elems); i += 2 {
+		fields := reply.Elems[i+1].Texts()
+		page.Hits = append(page.Hits, searchHit{nameOf(reply.Elems[i].Str), cells(fields[:min(len(fields), 2*maxResultFields)], 2)})
+	}
+	if next := in.Offset + searchPageSize; next < page.Total {
+		page.Next = next
+	}
+	return page, err
+}

@@ -1,0 +1,44 @@
+// A JSON document as a tree. Each level is loaded when the user opens it, so the document's size does not matter.
+import {call} from './api.js';
+import {fromText} from './bytes.js';
+import {attempt, fill, h} from './dom.js';
+import {openElement} from './edit.js';
+import * as fmt from './format.js';
+import {model} from './model.js';
+
+// jsonTree keeps the open paths in state, and calls refresh after an edit.
+export function jsonTree(target, state, refresh, signal) {
+  const expanded = state.expanded ??= new Set(['$']), message = h('div', {role: 'alert'}), root = h('div.scroll');
+
+  function row(node) {
+    const onclick = event => {
+      event.preventDefault();
+      attempt(message, () => openElement(target, fromText(node.path), refresh));
+    };
+    const name = h('code.name', {title: node.path}, node.name), action = h('button.link', {title: node.path, onclick}, model.overview.writes ? 'Edit' : 'Open');
+    if (node.type !== 'object' && node.type !== 'array') return h('li.leaf', name, h('code.grow', node.value), action);
+    const children = h('div'), details = h('details', {open: expanded.has(node.path)},
+      h('summary', name, h('small.grow', `${node.type}, ${fmt.plural(node.length, node.type === 'array' ? 'item' : 'member')}`), action), children);
+    details.ontoggle = () => {
+      expanded[details.open ? 'add' : 'delete'](node.path);
+      fill(children, details.open && level(node.path, node.length));
+    };
+    return h('li', details);
+  }
+
+  function level(path, length) {
+    const list = h('ul.tree.json'), load = offset => attempt(message, async () => {
+      const nodes = await call('json', {db: target.db, key: target.key, path, offset}, signal), next = offset + nodes.length;
+      const more = h('li.leaf', h('button.link', {onclick() {
+        more.remove();
+        load(next);
+      }}, `${fmt.count(length - next)} more…`));
+      list.append(...nodes.filter(n => n.type).map(row), ...(nodes.length && next < length ? [more] : []));
+    });
+    load(0);
+    return list;
+  }
+
+  fill(root, level('', 1));
+  return [message, root];
+}

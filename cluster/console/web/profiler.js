@@ -1,0 +1,51 @@
+// The profiler: the live commands of the nodes, and the most frequent ones.
+import {card, depthSelect, fill, h, meter, notice, table} from './dom.js';
+import * as fmt from './format.js';
+import {liveFeed, timeColumn} from './live.js';
+import {labelOf, model} from './model.js';
+
+const columns = [
+  timeColumn,
+  {title: 'Command', value: l => h('code', l.text)},
+  {title: 'Client', value: l => (l.from === 'lua' ? 'a script' : l.from)},
+  {title: 'Node', value: l => l.node},
+  {title: 'DB', value: l => l.kind, number: true},
+];
+
+const ranking = (title, counts, total) => table([
+  {title, value: c => h('code', c.name)},
+  {title: 'Calls', value: c => c.calls, format: fmt.count, number: true},
+  {title: 'Share', value: c => 100 * c.calls / total, format: fmt.percent, number: true},
+  {value: c => meter(c.calls / total)},
+], counts ?? [], 'Nothing yet.');
+
+export function profilerPage(signal) {
+  const commands = h('div'), prefixes = h('div.prefixes');
+  function rank(batch) {
+    fill(commands, ranking('Command', batch?.commands, batch?.total));
+    fill(prefixes, ranking('Keys', batch?.prefixes, batch?.total));
+  }
+  const feed = liveFeed(signal, columns, 'Start the profiler to see what the clients send.', rank);
+  const input = (name, placeholder) => h('input.grow', {type: 'search', name, placeholder, ariaLabel: placeholder, maxLength: 256});
+  const filters = [input('commands', 'Commands, such as GET SET'), input('match', 'Keys, such as user:*'), input('client', 'Client name or address')];
+  const depth = depthSelect(), nodes = model.overview.nodes.filter(n => !n.witness).sort((a, b) => a.addr.localeCompare(b.addr, 'en', {numeric: true}));
+  const boxes = nodes.map(n => h('input', {type: 'checkbox', value: n.id, checked: true}));
+  const choose = wanted => () => boxes.forEach((box, i) => { box.checked = wanted(nodes[i]); });
+  const onsubmit = event => {
+    event.preventDefault();
+    feed.start('profile', {
+      ...Object.fromEntries(filters.map(f => [f.name, f.value.trim()])), depth: +depth.value, nodes: boxes.filter(b => b.checked).map(b => b.value),
+    });
+  };
+  rank(null);
+  return [
+    card('Profiler', feed.status,
+      notice('warn', 'Profiling slows the selected nodes, whatever the filter. It stops by itself after a minute.'),
+      h('form.stack', {onsubmit}, h('div.row', filters, depth, h('button.primary', 'Start'), feed.stop),
+        h('div.row.legend', {hidden: nodes.length < 2}, nodes.map((n, i) => h('label.row', boxes[i], labelOf(n), n.replica && h('small', 'replica'))),
+          Object.entries({All: () => true, Primaries: n => !n.replica, None: () => false}).map(([label, wanted]) =>
+            h('button.link', {type: 'button', onclick: choose(wanted)}, label))))),
+    h('div.split.third', card('Commands', h('small', 'newest first'), feed.content),
+      h('div.stack', card('Most frequent key prefixes', null, prefixes), card('Most frequent commands', null, commands))),
+  ];
+}
