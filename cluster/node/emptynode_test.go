@@ -1,6 +1,8 @@
 package node
 
 import (
+	"regexp"
+	"runtime/pprof"
 	"strconv"
 	"strings"
 	"testing"
@@ -46,6 +48,9 @@ func TestImportFailsWhileACommandNeedsAnEmptyNode(t *testing.T) {
 	require.EqualValues(t, keys, primary.store.TotalKeys())
 }
 
+// waitsInSubmit matches a goroutine of the next test that waits for stripes.
+var waitsInSubmit = regexp.MustCompile(`BeginAll.*\n.*submit.*\n.*TestFormationCountsTheKey`)
+
 func TestFormationCountsTheKeyOfARunningWrite(t *testing.T) {
 	t.Parallel()
 	primary, spare := primaryAndSpare(t)
@@ -58,12 +63,9 @@ func TestFormationCountsTheKeyOfARunningWrite(t *testing.T) {
 	replies := make(chan core.AdminReply, 1)
 	go func() { replies <- spare.cluster().formation.submit(core.Admin{Kind: core.AdminReplicate, Node: id}) }()
 	eventually(t, func() bool {
-		var other store.Txn
-		if !other.TryBegin(spare.store, nowMs(), 0) {
-			return true
-		}
-		other.End()
-		return len(replies) > 0
+		var stacks strings.Builder
+		require.NoError(t, pprof.Lookup("goroutine").WriteTo(&stacks, 1))
+		return len(replies) > 0 || waitsInSubmit.MatchString(stacks.String())
 	}, "formation waits for the stripes")
 	write.SetString([]byte("k"), []byte("v"), store.NoExpire)
 	write.End()
