@@ -3,8 +3,8 @@
 //
 // A waiter holds none of the locks that it waits for. Later callers may overtake it for a millisecond, which keeps a lock in use while
 // the waiter wakes up. If they have, the next release of the lock that stopped it reserves all its locks for it. A reservation expires,
-// so it cannot cause a deadlock, and a busy waiter or another long holder costs little. Each expired one doubles the next, so no waiter
-// starves.
+// so it cannot cause a deadlock, and a busy waiter or another long holder costs little. Each expired one at least doubles the next, so no
+// waiter starves.
 package lockqueue
 
 import (

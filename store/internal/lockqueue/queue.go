@@ -152,7 +152,9 @@ func (q *Queue) reserveLocked(now time.Duration) {
 		r := &w.request
 		if w.expires != 0 && now >= w.expires {
 			w.reserveUntil(0)
-			w.reservation *= 2
+			if w.reservation *= 2; !w.woken { // another long holder has stopped it, and the wait so far shows how long those take
+				w.reservation = max(w.reservation, now-w.due)
+			}
 		}
 		if w.expires == 0 && !w.woken && w.overtaken && now >= w.due && !q.locks[r.Blocker].held() && !all.overlaps(&r.Want) {
 			w.reserveUntil(now + w.reservation)

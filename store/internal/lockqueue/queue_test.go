@@ -109,6 +109,24 @@ func TestAReservationExpiresAndThenDoubles(t *testing.T) {
 	})
 }
 
+func TestASecondReservationOutlastsOverlappingHolders(t *testing.T) {
+	run(t, func(t *testing.T, r rig) {
+		r.lock(0)
+		r.lock(1)
+		w, _ := r.join(Request{Want: setOf(0, 1), Blocker: 0, Urgent: true})
+		time.Sleep(time.Second)
+		r.unlock(0)
+		r.Join(w, Request{Want: setOf(0, 1), Blocker: 1})
+		time.Sleep(firstReservation)
+		require.True(t, r.open(0))
+		r.lock(0)
+		r.unlock(1)
+		r.Join(w, request(0, 1))
+		time.Sleep(time.Second)
+		require.False(t, r.open(1))
+	})
+}
+
 func TestAHolderIgnoresTheReservationThatWaitsForIt(t *testing.T) {
 	run(t, func(t *testing.T, r rig) {
 		r.lock(0)
