@@ -174,6 +174,13 @@ func restoreCommand(t *terminal) *cobra.Command {
 			if err == nil && !o.LostSlots.Empty() && done.Keys == 0 {
 				fmt.Fprintln(t.err, "[WARNING] no key was added; check that the backup is from before the loss")
 			}
+			var caveats string // for the last line
+			if done.Existing > 0 && o.Replace {
+				caveats = fmt.Sprintf(" %d keys already existed, and were overwritten.", done.Existing)
+			} else if done.Existing > 0 {
+				fmt.Fprintf(t.err, "[WARNING] %d keys already existed, and may lack their contents from before the loss\n", done.Existing)
+				caveats = fmt.Sprintf(" %d keys already existed, and were not restored.", done.Existing)
+			}
 			switch {
 			case err != nil:
 			case v.json:
@@ -187,7 +194,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored as of %s in %.1f s.\n", done.Keys, done.Libraries, done.Time.Format(time.RFC3339Nano), done.Seconds)
 				printShared(t, done.Users, done.Settings)
 			default:
-				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored in %.1f s; %d keys had expired.\n", done.Keys, done.Libraries, done.Seconds, done.Expired)
+				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored in %.1f s; %d keys had expired.%s\n", done.Keys, done.Libraries, done.Seconds, done.Expired, caveats)
 				printShared(t, done.Users, done.Settings)
 			}
 			return err
@@ -197,7 +204,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 	storage.add(c)
 	c.Flags().BoolVar(&o.Flush, "flush", false, "delete all keys and function libraries first")
 	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite keys that are in the backup and keep all others")
-	c.Flags().Func("lost-slots", "restore only the missing keys of these slot `ranges`, such as 0-99,5000-5460, and overwrite nothing", func(text string) error {
+	c.Flags().Func("lost-slots", "restore only these slot `ranges`, such as 0-99,5000-5460; existing keys stay, unless --replace is given", func(text string) error {
 		for part := range strings.SplitSeq(text, ",") {
 			r, ok := slot.ParseRange(part)
 			if !ok {
@@ -207,6 +214,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 		}
 		return nil
 	})
+	c.Flags().StringVar(&o.ListExisting, "list-existing", "", "with --lost-slots, write the keys that already exist to this `file`")
 	exclusiveFlags(c, "flush", "replace")
 	c.Flags().BoolVar(&o.SkipUsers, "skip-users", false, "do not restore the shared users")
 	c.Flags().BoolVar(&o.ReplaceUsers, "replace-users", false, "also overwrite or delete the users that differ from the backup; this can restore revoked passwords")

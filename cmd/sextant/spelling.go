@@ -73,6 +73,9 @@ func flagError(_ *cobra.Command, err error) error {
 		return pflag.ErrHelp // -h without a host
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		if e.GetFlag().Value.Type() == "func" { // our own message, which must not quote the value
+			return fmt.Errorf("invalid argument for --%s: %w", e.GetFlag().Name, e.Unwrap())
+		}
 		kinds := map[string]string{"bool": "true or false", "duration": "a duration such as 30s or 5m", "stringToString": "NAME=VALUE pairs",
 			"period": "a period such as 90m, 36h or 7d", "time": "latest, or a time such as 2027-01-31T12:00:05Z"}
 		return fmt.Errorf("invalid argument for --%s: expected %s", e.GetFlag().Name, cmp.Or(kinds[e.GetFlag().Value.Type()], "a number"))

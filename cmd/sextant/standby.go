@@ -12,7 +12,7 @@ import (
 
 // followArchive runs restore --follow until a signal ends it.
 func followArchive(t *terminal, v *verb, storage *storageFlags, args []string, o admin.RestoreOptions) error {
-	for _, name := range []string{"time", "replace", "lost-slots", "timeout", "allow-partial", "undo-dir", "no-undo", "once"} {
+	for _, name := range []string{"time", "replace", "lost-slots", "list-existing", "timeout", "allow-partial", "undo-dir", "no-undo", "once"} {
 		if storage.command.Flags().Changed(name) {
 			return fmt.Errorf("--%s cannot be combined with --follow", name)
 		}

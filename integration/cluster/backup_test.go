@@ -162,9 +162,20 @@ func TestRestoreOfLostSlotsKeepsLiveData(t *testing.T) {
 	t.Parallel()
 	g, dir := newArchivedGrid(t, 3), t.TempDir()
 	g.must("MSET {b}lost old {b}rewritten old {a}updated old {a}deleted old") // {b} is in slot 3300
+	list := filepath.Join(t.TempDir(), "existing")
+	requireListed := func() {
+		t.Helper()
+		listed, err := os.ReadFile(list)
+		require.NoError(t, err)
+		require.Equal(t, "0 \"{b}rewritten\"\n", string(listed))
+	}
 	g.Tool("backup", g.Nodes[0].Addr(), dir, "--max-pause", "10s")
 	g.must("DEL {b}lost {a}deleted;MSET {b}rewritten new {a}updated new")
-	require.Contains(t, g.Tool("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "7,3000-3400", "--yes"), "[OK] 1 keys")
+	lost := []string{"restore", g.Nodes[0].Addr(), dir, "--lost-slots", "7,3000-3400", "--list-existing", list, "--yes"}
+	require.Contains(t, g.Tool(append(lost, "--dry-run")...), "already has 1 key of the backup")
+	requireListed()
+	require.Regexp(t, `(?s)WARNING\] 1 keys already existed.*\[OK\] 1 keys.* 1 keys already existed, and were not restored\.\s*$`, g.Tool(lost...))
+	requireListed()
 	require.Equal(t, []string{"old", "new", "new", ""}, g.send("MGET {b}lost {b}rewritten {a}updated {a}deleted")[0].Texts())
 	require.Contains(t, g.ToolFails("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "7", "--dry-run"), "no keys in slots 7")
 	require.Contains(t, g.ToolFails("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "3300", "--flush", "--yes"), "cannot be combined")
@@ -173,6 +184,12 @@ func TestRestoreOfLostSlotsKeepsLiveData(t *testing.T) {
 	require.Contains(t, g.Tool(append(refill, dir)...), "no key was added")
 	g.must("DEL {b}lost")
 	require.NotContains(t, g.Tool(append(refill, dir)...), "no key was added")
+
+	g.must("DEL {b}lost")
+	require.Regexp(t, `(?s)cannot be undone.*"keys":2,"expired":0,"existing":1,`, g.Tool(append(lost, "--replace", "--json")...))
+	requireListed()
+	require.Equal(t, []string{"old", "old", "new", ""}, g.send("MGET {b}lost {b}rewritten {a}updated {a}deleted")[0].Texts())
+	require.Contains(t, g.ToolFails("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "9-x"), "expected slot ranges")
 
 	g.follow()
 	g.awaitArchived()

@@ -186,8 +186,11 @@ func (c *Contents) addLibrary(code string) {
 }
 
 // EachKey calls visit for the keys to restore. If a key is visited twice, the later value is the right one: keys in transit come
-// first, because the slot's owner serves a key for as long as it has it. KeysOf reverses that order.
+// first, because the slot's owner serves a key for as long as it has it. The result of KeysOf visits only the right value.
 func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Record) error) error {
+	if c.selected != nil {
+		visit = c.skipRepeats(visit)
+	}
 	for _, inTransit := range []bool{c.selected == nil, c.selected != nil} {
 		for i, s := range c.archive.Shards {
 			slots := c.shards[i].slots
@@ -213,8 +216,30 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 	return nil
 }
 
-// KeysOf returns only the keys that have one of slots in a cluster with these key groups, for a load that overwrites nothing. If
-// its EachKey visits a key twice, the earlier value is therefore the right one. It reads the files again.
+// skipRepeats passes on only the first value of each key. It remembers the keys of the slots that were moving.
+func (c *Contents) skipRepeats(visit func(slot.Slot, *rdb.Record) error) func(slot.Slot, *rdb.Record) error {
+	var moving slot.Set
+	for _, s := range c.archive.Shards {
+		moving.Union(new(s.Importing.set()))
+	}
+	type name struct {
+		db  int
+		key string
+	}
+	seen := map[name]bool{}
+	return func(at slot.Slot, rec *rdb.Record) error {
+		if moving.Has(at) {
+			n := name{rec.DB, string(rec.Key)}
+			if seen[n] {
+				return nil
+			}
+			seen[n] = true
+		}
+		return visit(at, rec)
+	}
+}
+
+// KeysOf returns only the keys that have one of slots in a cluster with these key groups. It reads the files again.
 func (c *Contents) KeysOf(ctx context.Context, slots slot.Set, groups *slot.Groups) (*Contents, error) {
 	part := &Contents{
 		archive: c.archive, shards: c.shards, occupied: c.occupied, Largest: c.Largest, Databases: map[int]bool{}, KeyGroups: groups, sizedBy: groups,

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"hash/maphash"
 	"runtime"
 	"slices"
 	"strconv"
@@ -27,7 +28,7 @@ type Restorer struct {
 }
 
 func (r *Restorer) Command(rec *rdb.Record) []string {
-	if r.keys.Add(1); rec.ExpireAt != 0 && rec.ExpireAt <= time.Now().UnixMilli() {
+	if r.keys.Add(1); hasExpired(rec) {
 		r.expired++ // sent all the same: the node's clock decides, and an existing key must go
 	}
 	r.payload = AppendPayload(r.payload[:0], rec)
@@ -37,6 +38,10 @@ func (r *Restorer) Command(rec *rdb.Record) []string {
 	argv := RestoreCommand(rec, nil)
 	argv[payloadAt], r.payload = unsafe.String(&r.payload[0], len(r.payload)), nil // the command takes over the buffer
 	return argv
+}
+
+func hasExpired(rec *rdb.Record) bool {
+	return rec.ExpireAt != 0 && rec.ExpireAt <= time.Now().UnixMilli()
 }
 
 // commandIfMissing is Command for a key that must not replace an existing one.
@@ -58,13 +63,22 @@ func AppendPayload(dst []byte, rec *rdb.Record) []byte {
 const heapFloor = 16 << 20
 
 // sendPerKey sends one command for each key of a backup to the primary that owns it, unless command returns nil. It returns the
-// sum of each primary's integer replies, in which a key that RESTORE has left unchanged counts as 1.
+// sum of each primary's integer replies.
 func sendPerKey(ctx context.Context, c *session.Cluster, contents *archive.Contents, command func(*rdb.Record) []string) ([]int64, error) {
-	return sendWithOverdraft(ctx, c, contents, command, nil)
+	return keyPass{command: command}.send(ctx, c, contents)
 }
 
-// sendWithOverdraft is sendPerKey. Unless over is nil, the commands must be RESTORE with REPLACE.
-func sendWithOverdraft(ctx context.Context, c *session.Cluster, contents *archive.Contents, command func(*rdb.Record) []string, over *overdraft) ([]int64, error) {
+// keyPass is sendPerKey with options.
+type keyPass struct {
+	command func(*rdb.Record) []string
+	// over, if set, repeats the commands that a full node refuses. They must be RESTORE.
+	over *overdraft
+	// exists, if set, is called for each key whose reply is BUSYKEY or a positive number, unless it has expired in the backup.
+	exists func(db int, key string)
+}
+
+func (k keyPass) send(ctx context.Context, c *session.Cluster, contents *archive.Contents) ([]int64, error) {
+	command, over := k.command, k.over
 	groups, err := c.KeyGroups(ctx)
 	if err != nil {
 		return nil, err
@@ -74,8 +88,7 @@ func sendWithOverdraft(ctx context.Context, c *session.Cluster, contents *archiv
 	sums, handlers := make([]int64, len(w.Primaries)), map[*writer.Primary]func(resp.Value) error{}
 	for i, p := range w.Primaries {
 		handlers[p] = func(v resp.Value) error {
-			if session.ErrorCode(v.Err()) == resp.ErrBusyKey.Code() { // without REPLACE, the existing key stays
-				sums[i]++
+			if isBusyKey(v) { // without REPLACE, the existing key stays
 				return nil
 			}
 			sums[i] += v.Int
@@ -88,6 +101,15 @@ func sendWithOverdraft(ctx context.Context, c *session.Cluster, contents *archiv
 			return nil
 		}
 		next := writer.Command{DB: rec.DB, Argv: argv, Handle: handlers[w.Owner(at)]}
+		if k.exists != nil && !hasExpired(rec) {
+			db, key, handle := rec.DB, string(rec.Key), next.Handle
+			next.Handle = func(v resp.Value) error {
+				if isBusyKey(v) || v.Int > 0 {
+					k.exists(db, key)
+				}
+				return handle(v)
+			}
+		}
 		if over != nil {
 			next = over.guard(w.Owner(at), at, archive.Footprint(rec), next)
 		}
@@ -104,6 +126,22 @@ func sendWithOverdraft(ctx context.Context, c *session.Cluster, contents *archiv
 	}
 	return sums, cmp.Or(err, w.Wait())
 }
+
+func isBusyKey(v resp.Value) bool { return session.ErrorCode(v.Err()) == resp.ErrBusyKey.Code() }
+
+// keySet holds 64-bit hashes instead of keys, so it can rarely report a key that was not added.
+type keySet map[uint64]struct{}
+
+var keySeed = maphash.MakeSeed()
+
+func (s keySet) add(db int, key string) { s[maphash.String(keySeed, key)+uint64(db)] = struct{}{} }
+
+func (s keySet) has(rec *rdb.Record) bool {
+	_, ok := s[maphash.Bytes(keySeed, rec.Key)+uint64(rec.DB)]
+	return ok
+}
+
+func memoryUsage(rec *rdb.Record) []string { return []string{"MEMORY", "USAGE", string(rec.Key)} }
 
 // The indexes of the payload and of the option REPLACE in the result of RestoreCommand.
 const payloadAt, replaceAt = 3, 4

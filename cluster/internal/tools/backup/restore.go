@@ -14,7 +14,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -22,8 +21,10 @@ import (
 type RestoreOptions struct {
 	Replace bool // overwrite the keys and libraries that the backup has, and keep the others
 	Flush   bool // delete all keys and libraries first
-	// LostSlots, if not empty, limits the restore to the keys of these slots that the cluster lacks. It overwrites nothing.
+	// LostSlots, if not empty, limits the restore to the keys of these slots. Without Replace, it overwrites nothing.
 	LostSlots slot.Set
+	// ListExisting names a file for the keys that Restored.Existing counts. The plan writes it, and the restore writes it again.
+	ListExisting string
 	LoadOptions
 	Wait time.Duration // how long to wait for the cluster to be reachable and healthy; 0 means not at all
 	// Once records the finished restore in the cluster, and skips the restore if the cluster has such a record.
@@ -45,9 +46,11 @@ type RestoreOptions struct {
 
 // Restored is the result of a restore.
 type Restored struct {
-	Keys      int64   `json:"keys"`
-	Expired   int64   `json:"expired"`           // keys whose expiry time had passed; not counted in Keys
-	Evicted   int64   `json:"evicted,omitempty"` // keys that the nodes evicted, with IgnoreCapacity; not counted in Keys
+	Keys    int64 `json:"keys"`
+	Expired int64 `json:"expired"`           // keys whose expiry time had passed; not counted in Keys
+	Evicted int64 `json:"evicted,omitempty"` // keys that the nodes evicted, with IgnoreCapacity; not counted in Keys
+	// Existing counts the keys of LostSlots that the cluster already had. They are counted in Keys only if Replace overwrote them.
+	Existing  int64   `json:"existing,omitempty"`
 	Libraries int     `json:"libraries"`
 	Seconds   float64 `json:"seconds"`
 	Users     int     `json:"users,omitempty"`
@@ -112,7 +115,9 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	if o.Flush {
 		plan.Stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
 	} else if o.refills() {
-		plan.Stepf(">>> Keep all existing keys, and restore only slots %s.", o.LostSlots.Brief())
+		if err := o.planRefill(ctx, plan, c, contents); err != nil {
+			return nil, err
+		}
 	} else if existing > 0 {
 		plan.Warnf("the cluster has %d keys; those that are also in the backup will be overwritten. To restore only a lost shard, use --lost-slots", existing)
 	}
@@ -194,6 +199,8 @@ func (o RestoreOptions) question(existing, keys int64, taken time.Time) string {
 		backup += " of " + taken.Format(time.RFC3339)
 	}
 	switch {
+	case o.refills() && o.Replace:
+		return "Overwrite or add " + plural.Count(keys, "key") + " from " + backup + ", without a way back?"
 	case o.refills():
 		return "Add up to " + plural.Count(keys, "missing key") + " from " + backup + "?"
 	case o.Flush:
@@ -247,6 +254,8 @@ func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Clust
 	switch {
 	case err != nil && u != nil:
 		return Restored{}, session.Errorf(u.RollBack(ctx, done), "%v", Interruption(ctx, err))
+	case err != nil && o.refills() && o.Replace:
+		return Restored{}, session.Errorf("Some keys may be overwritten. Remove the cause, then repeat the command to restore the rest.", "%v", Interruption(ctx, err))
 	case err != nil && o.refills():
 		return Restored{}, session.Errorf("No key was overwritten. Remove the cause, then repeat the command to restore the rest.", "%v", Interruption(ctx, err))
 	case err != nil:
@@ -290,7 +299,7 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	}
 	if (o.Replace || o.refills()) && keys > 0 {
 		check.overwritten = func(ctx context.Context, c *session.Cluster) ([]int64, error) {
-			return sendPerKey(ctx, c, contents, func(rec *rdb.Record) []string { return []string{"MEMORY", "USAGE", string(rec.Key)} })
+			return sendPerKey(ctx, c, contents, memoryUsage)
 		}
 	}
 	if err := check.countIndexes(ctx, c, contents); err != nil {
@@ -426,18 +435,15 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		return Restored{}, err
 	}
 	report := func() { s.ReportProgress("restoring keys", int(l.keys.Load()), int(contents.Keys+contents.InTransit)) }
-	command, kept := l.Command, int64(0)
-	if o.refills() {
-		command = l.commandIfMissing
-	}
-	var over *overdraft
+	load, existing := keyPass{command: l.Command}, int64(0)
 	if o.overdraws() {
-		over = newOverdraft(ctx, c, contents)
+		load.over = newOverdraft(ctx, c, contents)
 	}
-	err = session.Reporting(report, func() error {
-		existing, err := sendWithOverdraft(ctx, c, contents, command, over)
-		for _, n := range existing {
-			kept += n
+	err = session.Reporting(report, func() (err error) {
+		if o.refills() {
+			existing, err = o.refill(ctx, c, contents, l)
+		} else {
+			_, err = load.send(ctx, c, contents)
 		}
 		return err
 	})
@@ -460,8 +466,12 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		}
 		return err
 	})
+	kept := existing
+	if o.Replace {
+		kept = 0
+	}
 	result := Restored{
-		Keys: max(l.keys.Load()-kept-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(),
+		Keys: max(l.keys.Load()-kept-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(), Existing: existing,
 		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(),
 	}
 	if o.point != nil {

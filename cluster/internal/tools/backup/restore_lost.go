@@ -1,26 +1,35 @@
 package backup
 
 import (
+	"bufio"
+	"cmp"
 	"context"
+	"fmt"
+	"io"
+	"os"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/store/rdb"
 )
 
 const lostSlotsArchiveAdvice = "Restore the last time before the loss into a spare cluster, back that cluster up, and name the backup. " +
 	"Later times and bases lack the lost keys. " + timesAdvice
 
-// refills reports whether the restore only adds the missing keys of LostSlots.
+// refills reports whether the restore is limited to LostSlots.
 func (o RestoreOptions) refills() bool { return !o.LostSlots.Empty() }
 
-// checkRefill refuses the options that would change more than the missing keys.
+// checkRefill refuses the options that would change more than the keys of LostSlots.
 func (o RestoreOptions) checkRefill() error {
 	switch {
+	case !o.refills() && o.ListExisting != "":
+		return session.Errorf("", "--list-existing needs --lost-slots")
 	case !o.refills():
 	case o.Latest || !o.Time.IsZero():
 		return session.Errorf(lostSlotsArchiveAdvice, "--lost-slots cannot be combined with --time")
-	case o.Flush || o.Replace || o.ReplaceUsers || o.Settings || o.Once:
-		return session.Errorf("", "--lost-slots cannot be combined with --flush, --replace, --replace-users, --settings or --once")
+	case o.Flush || o.ReplaceUsers || o.Settings || o.Once:
+		return session.Errorf("", "--lost-slots cannot be combined with --flush, --replace-users, --settings or --once")
 	}
 	return nil
 }
@@ -37,4 +46,65 @@ func (o RestoreOptions) lostKeys(ctx context.Context, s *session.Session, c *ses
 		err = session.Errorf("Nothing was changed. If the slots were on another shard at the time, name the whole backup.", "the backup has no keys in slots %s", o.LostSlots.Brief())
 	}
 	return lost, err
+}
+
+// planRefill describes the restore, and warns of the keys that clients have created since the loss. Once the restore has run,
+// nothing tells those from the restored ones.
+func (o RestoreOptions) planRefill(ctx context.Context, p *session.Plan[Restored], c *session.Cluster, lost *archive.Contents) error {
+	if o.Replace {
+		p.Stepf(">>> Restore only slots %s, and overwrite their keys that are in the backup. This cannot be undone.", o.LostSlots.Brief())
+	} else {
+		p.Stepf(">>> Keep all existing keys, and restore only slots %s.", o.LostSlots.Brief())
+	}
+	existing, err := o.findExisting(ctx, c, lost, memoryUsage, nil)
+	switch found := "the cluster already has " + plural.Count(existing, "key") + " of the backup in these slots"; {
+	case Unavailable(err):
+		p.Warnf("the keys that already exist are counted only by the restore itself: %v", err)
+	case err != nil:
+		return err
+	case existing > 0 && o.Replace:
+		p.Warnf("%s; what clients have written to them will be lost", found)
+	case existing > 0:
+		p.Warnf("%s; they will not get their old contents. --list-existing names them, and --replace overwrites them", found)
+	}
+	return nil
+}
+
+// refill loads the keys, and returns how many already existed. A key that has expired in the backup never replaces a live one.
+func (o RestoreOptions) refill(ctx context.Context, c *session.Cluster, lost *archive.Contents, l *Restorer) (existing int64, err error) {
+	if !o.Replace {
+		return o.findExisting(ctx, c, lost, l.commandIfMissing, nil)
+	}
+	found := keySet{}
+	if existing, err = o.findExisting(ctx, c, lost, l.commandIfMissing, found); err != nil || existing == 0 {
+		return existing, err
+	}
+	var again Restorer
+	_, err = sendPerKey(ctx, c, lost, func(rec *rdb.Record) []string {
+		if !found.has(rec) || hasExpired(rec) {
+			return nil
+		}
+		return again.Command(rec)
+	})
+	return existing, err
+}
+
+// findExisting sends a command for each key, and counts and lists the keys that the replies show to exist. found may be nil.
+func (o RestoreOptions) findExisting(ctx context.Context, c *session.Cluster, lost *archive.Contents, command func(*rdb.Record) []string, found keySet) (n int64, err error) {
+	list := bufio.NewWriter(io.Discard)
+	if o.ListExisting != "" {
+		file, openErr := os.OpenFile(o.ListExisting, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+		if openErr != nil {
+			return 0, session.Errorf("Nothing was changed.", "--list-existing: %v", openErr)
+		}
+		list.Reset(file)
+		defer func() { err = cmp.Or(err, list.Flush(), file.Close()) }()
+	}
+	_, err = keyPass{command: command, exists: func(db int, key string) {
+		if n++; found != nil {
+			found.add(db, key)
+		}
+		_, _ = fmt.Fprintf(list, "%d %q\n", db, key) // list retains the error
+	}}.send(ctx, c, lost)
+	return n, err
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"os"
 	"path/filepath"
 	"time"
@@ -215,21 +214,20 @@ func (u *Undo) revertAll(ctx context.Context, c *session.Cluster) error {
 	_ = session.OnAll(rs, func(_ int, r *session.Remote) error { return CloseImportClients(ctx, r) }) // the user of a restore may not be allowed to
 	err := deleteAllKeys(ctx, c)
 	if err == nil && u.saved != nil {
-		_, err = sendWithOverdraft(ctx, c, u.saved, new(Restorer).Command, newOverdraft(ctx, c, u.saved))
+		_, err = keyPass{command: new(Restorer).Command, over: newOverdraft(ctx, c, u.saved)}.send(ctx, c, u.saved)
 	}
 	return err
 }
 
 // revertKeys keeps the writes of clients to keys that the load did not reach. If the load caused evictions, it also restores missing keys.
 func (u *Undo) revertKeys(ctx context.Context, c *session.Cluster, done Change) error {
-	seed, deleted := maphash.MakeSeed(), map[uint64]bool{}
-	id := func(rec *rdb.Record) uint64 { return maphash.Bytes(seed, rec.Key) + uint64(rec.DB) }
+	deleted := keySet{}
 	_, err := sendPerKey(ctx, c, done.written, func(rec *rdb.Record) []string {
 		if done.sent--; done.sent < 0 {
 			return nil
 		}
 		if u.saved != nil {
-			deleted[id(rec)] = true
+			deleted.add(rec.DB, string(rec.Key))
 		}
 		return []string{"DEL", string(rec.Key)}
 	})
@@ -240,7 +238,7 @@ func (u *Undo) revertKeys(ctx context.Context, c *session.Cluster, done Change) 
 	evicted := evictedKeys(ctx, c) != u.evicted
 	_, err = sendPerKey(ctx, c, u.saved, func(rec *rdb.Record) []string {
 		switch {
-		case deleted[id(rec)]:
+		case deleted.has(rec):
 			return r.Command(rec)
 		case evicted:
 			return r.commandIfMissing(rec)
