@@ -181,6 +181,10 @@ func restoreCommand(t *terminal) *cobra.Command {
 				fmt.Fprintf(t.err, "[WARNING] %d keys already existed, and may lack their contents from before the loss\n", done.Existing)
 				caveats = fmt.Sprintf(" %d keys already existed, and were not restored.", done.Existing)
 			}
+			if done.FullShards > 0 {
+				fmt.Fprintf(t.err, "[WARNING] %d shards are above maxmemory; raise it, add shards or delete keys\n", done.FullShards)
+				caveats += fmt.Sprintf(" %d shards are above maxmemory, and refuse writes.", done.FullShards)
+			}
 			switch {
 			case err != nil:
 			case v.json:
@@ -191,7 +195,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 			case done.Skipped:
 				fmt.Fprintln(t.out, "[OK] The cluster has already been restored with --once. Nothing was changed.")
 			case !done.Time.IsZero():
-				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored as of %s in %.1f s.\n", done.Keys, done.Libraries, done.Time.Format(time.RFC3339Nano), done.Seconds)
+				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored as of %s in %.1f s.%s\n", done.Keys, done.Libraries, done.Time.Format(time.RFC3339Nano), done.Seconds, caveats)
 				printShared(t, done.Users, done.Settings)
 			default:
 				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored in %.1f s; %d keys had expired.%s\n", done.Keys, done.Libraries, done.Seconds, done.Expired, caveats)

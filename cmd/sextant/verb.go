@@ -48,8 +48,9 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 	opts.SkipModuleKeys = v.skipModuleKeys
 	opts.UndoSaved = func(entry, dir string) {
 		bar.clear()
-		fmt.Fprintf(t.err, ">>> If this command is killed, load the previous data with: sextant cluster restore %s %s --flush --no-undo%s\n",
+		fmt.Fprintf(t.err, ">>> If this command is killed, load the previous data with: sextant cluster restore %s %s --flush --no-undo --ignore-capacity%s\n",
 			shellWord(entry), shellWord(dir), v.loginFlags())
+		fmt.Fprintln(t.err, ">>> That would also delete whatever clients write from now on.")
 	}
 	deadline := time.Now().Add(v.timeout)
 	planning, cancel := context.WithDeadline(context.Background(), deadline)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -160,6 +161,49 @@ func TestFullClusterTakesItsOwnBackup(t *testing.T) {
 			require.Contains(t, g.ToolFails(append(restore, own)...), "Nothing was changed")
 		})
 	}
+}
+
+func TestRollbackOfAFullNode(t *testing.T) {
+	t.Parallel()
+	g, larger := newGrid(t, 3, "--repl-backlog-size", "64kb", "--save", ""), t.TempDir()
+	g.formOurs(0)
+	full, value := g.Nodes[0], strings.Repeat("v", 5000)
+	fill := func(limit int) (keys string) {
+		full.Must("FLUSHALL", "SYNC")
+		full.Must("CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", "noeviction")
+		for i := 0; full.Reply("SET", fmt.Sprint("{b}", i), value).Err() == nil; i++ {
+		}
+		return full.Do("DBSIZE")
+	}
+	fill(20 << 20)
+	g.Tool("backup", full.Addr(), larger, "--max-pause", "10s")
+	full.Must("CONFIG", "SET", "maxmemory", 20<<20-512<<10)
+	require.Contains(t, g.Tool("restore", full.Addr(), larger, "--flush", "--no-undo", "--yes", "--json"), `"full_shards":1`)
+
+	before := fill(16 << 20)
+	full.Must("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+	g.configure("ACL SETUSER restorer on >secret " + restoreRules)
+	restore := []string{"restore", full.Addr(), larger, "--ignore-capacity", "--yes", "--undo-dir", t.TempDir(), "--user", "restorer", "--pass", "secret"}
+	for _, mode := range []string{"--flush", "--replace"} {
+		out := g.ToolFails(append(restore, mode)...)
+		require.Contains(t, out, "was rolled back to its previous data.")
+		require.NotContains(t, out, "rollback may fail")
+		require.Equal(t, before, full.Do("DBSIZE"))
+	}
+
+	// The printed command, with a copy of the data in place of the one that a killed tool leaves.
+	own := t.TempDir()
+	g.Tool("backup", full.Addr(), own, "--max-pause", "10s")
+	flags := regexp.MustCompile(`previous data with: sextant cluster restore \S+ \S+ (.*) --user`).FindStringSubmatch(g.ToolFails(append(restore, "--flush")...))
+	undo := proc.Words("restore", full.Addr(), own, strings.Fields(flags[1]), "--yes")
+	require.Contains(t, g.Tool(undo...), "[OK] "+before+" keys")
+
+	g.configure("ACL SETUSER restorer -eval -del")
+	require.Regexp(t, `(?s)rollback may fail.*\+eval.*rollback will fail.*lacks \+del`, g.Tool(append(restore, "--replace", "--dry-run")...))
+
+	full.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	require.NotContains(t, g.Tool(append(restore, "--flush", "--dry-run")...), "rollback may fail")
+	require.Contains(t, g.Tool(undo...), "[OK]")
 }
 
 func TestBackupFromReplicas(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
@@ -92,4 +93,44 @@ func TestCheckWarnsOfAnArchiverThatCannotStart(t *testing.T) {
 	})
 	g.Await("the nodes show the failure", func() bool { return g.Nodes[0].Info("archive_problem") != "" })
 	require.Contains(t, g.Tool("check", g.Nodes[0].Addr()), "the archiver keeps failing: the archive cannot be written")
+}
+
+func TestALargerStandbyKeepsItsMaxmemory(t *testing.T) {
+	t.Parallel()
+	a, b := &site{archivedGrid: newArchivedGrid(t, 3)}, &site{archivedGrid: newArchivedGrid(t, 1)}
+	key, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	identity := filepath.Join(t.TempDir(), "key")
+	require.NoError(t, os.WriteFile(identity, []byte(key.String()), 0o600))
+	b.dir = a.dir
+	a.must("CONFIG SET maxmemory 16mb")
+	a.writeKeys("k", 180, 100_000)
+	a.follow("--encrypt-to", key.Recipient().String())
+
+	b.configure("CONFIG SET maxmemory 16mb")
+	b.follower = b.start("restore", "--follow", "--settings", "--identity", identity)
+	b.awaitFollower("add --ignore-capacity", 2) // in the plan, and in a retry
+	b.configure("CONFIG SET maxmemory 200mb")
+	b.awaitFollower("keys do not fit", 1)
+	b.awaitCopy(a)
+	a.must("CONFIG SET maxmemory 100mb")
+	b.awaitFollower("has fewer shards", 1)
+	b.Await("status names the setting", func() bool { return strings.Contains(b.Tool("status", b.entry()), "shared settings: maxmemory") })
+
+	b.follower.Kill()
+	a.must("CONFIG SET maxmemory 17mb;SET last 1")
+	a.awaitArchived()
+	require.Contains(t, b.run(1, "promote", "--force", "--dry-run"), "--identity")
+	b.run(0, "promote", "--from", a.entry(), "--settings", "--identity", identity)
+	require.Equal(t, 200<<20, b.Nodes[0].Number("maxmemory"))
+	require.Equal(t, "1", b.Nodes[0].Do("GET", "last"))
+}
+
+func TestAFollowerWaitsForANewCluster(t *testing.T) {
+	t.Parallel()
+	a, b := &site{archivedGrid: newArchivedGrid(t, 1)}, &site{archivedGrid: &archivedGrid{grid: newGrid(t, 1)}}
+	b.dir = a.dir
+	a.follow()
+	b.Nodes[0].Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	b.startFollower()
 }

@@ -136,3 +136,28 @@ func backupOf(s *site) (dir string) {
 	s.Tool("backup", s.entry(), dir, "--max-pause", "10s")
 	return dir
 }
+
+func TestToolsNeedOnlyTheCommandsThatTheySend(t *testing.T) {
+	t.Parallel()
+	without := func(commands string) (directives []string) {
+		for name := range strings.FieldsSeq(commands) {
+			directives = append(directives, "--rename-command", name, "")
+		}
+		return append(directives, "--save", "")
+	}
+	renamed, dir := without("EVAL EVALSHA SCRIPT FCALL FUNCTION DUMP"), t.TempDir()
+	a, b := &site{archivedGrid: &archivedGrid{grid: newGrid(t, 3, renamed...), dir: dir}}, &site{archivedGrid: &archivedGrid{grid: newGrid(t, 3, renamed...), dir: dir}}
+	a.formOurs(0)
+	b.formOurs(0)
+	source := startPeer(t, proc.Redis(t), without("FUNCTION DUMP SCAN EXISTS")...)
+	source.Must("SET", "b", "imported")
+	require.Contains(t, a.ToolFails("import", a.entry(), "--from", source.Addr(), "--dry-run"), "unknown command DUMP")
+	a.Tool("import", a.entry(), "--from", source.Addr(), "--no-verify", "--cutover", "--max-pause", "20s", "--yes")
+
+	a.follow()
+	a.awaitArchived()
+	b.run(0, "restore", "--time", "latest", "--flush")
+	b.startFollower("--flush")
+	b.run(0, "promote", "--from", a.entry())
+	require.Equal(t, "imported", b.Nodes[0].Do("GET", "b"))
+}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash"
 	"hash/maphash"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -61,6 +63,8 @@ type Contents struct {
 	SlotBytes [slot.Count]float64
 	// SlotSavings is the part of SlotBytes that value-compression would save.
 	SlotSavings [slot.Count]float64
+	// IndexBytes is the memory of the keys in search indexes, once a caller has measured it. SizeBy discards it.
+	IndexBytes *IndexBytes
 
 	archive  *Archive
 	shards   []shardContents
@@ -70,6 +74,13 @@ type Contents struct {
 	selected func(key []byte) bool
 
 	compression store.CompressionEstimator
+}
+
+// IndexBytes is an estimate for one set of definitions and one number of shards.
+type IndexBytes struct {
+	Definitions string
+	Shards      int
+	Slots       [slot.Count]float64
 }
 
 type shardContents struct {
@@ -291,7 +302,7 @@ func (a *Archive) scan(ctx context.Context, s *Shard, o rdb.ReaderOptions, visit
 func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) error) error {
 	f, _, err := a.at.storage().Open(ctx, a.at.join(want.Name))
 	if err != nil {
-		return err
+		return a.explainMissing(ctx, err)
 	}
 	defer func() { _ = f.Close() }()
 	m, digest := a.newMeter(ctx), new(maphash.Hash)
@@ -311,7 +322,7 @@ func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) e
 	}
 	defer func() { _ = in.Close() }()
 	if err := consume(in); err != nil {
-		return err
+		return a.explainMissing(ctx, err) // a bucket can report it in the middle of a file
 	}
 	switch {
 	case verified && digest.Sum64() != known:
@@ -323,6 +334,16 @@ func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) e
 	}
 	a.digests[want.Name] = digest.Sum64()
 	return nil
+}
+
+// explainMissing adds the likely cause to the error for a missing file if the manifest is gone too.
+func (a *Archive) explainMissing(ctx context.Context, err error) error {
+	if !errors.Is(err, fs.ErrNotExist) || !slices.Contains(a.names, manifestName) {
+		return err
+	} else if _, manifestErr := readManifest(ctx, a.at); !errors.Is(manifestErr, fs.ErrNotExist) {
+		return err
+	}
+	return fmt.Errorf("the backup %s was deleted while it was being read, probably by --keep-for or --keep; choose a later one: %w", a.at.Path, err)
 }
 
 var digestSeed = maphash.MakeSeed()

@@ -32,6 +32,8 @@ type Base struct {
 	Err error
 	// Damage is set if a file does not match its checksum. Prune finds that, and a caller may set it from an earlier call.
 	Damage error
+	// Intact is set if all files have matched their checksums. Prune and its caller set it like Damage.
+	Intact bool
 
 	files []File
 }
@@ -215,7 +217,7 @@ func (l Log) owns(ctx context.Context, b *Base) (bool, error) {
 	return h.Hash == b.Hash || IsMissing(err), err
 }
 
-// checkSuccessor fails unless b can replace the older bases. It reads b's files only if it would replace one, which happens once.
+// checkSuccessor fails unless b can replace the older bases. It reads b's files only if it would replace one, and its state is unknown.
 func (l Log) checkSuccessor(ctx context.Context, b *Base, older []Base, last int64) error {
 	if b.Damage != nil {
 		return b.Damage
@@ -231,12 +233,12 @@ func (l Log) checkSuccessor(ctx context.Context, b *Base, older []Base, last int
 		own, err := l.owns(ctx, &old)
 		return own || storageFailed(err)
 	}
-	if !slices.ContainsFunc(older, replaced) {
+	if b.Intact || !slices.ContainsFunc(older, replaced) {
 		return nil
 	}
 	err := b.checkSums(ctx)
 	if !storageFailed(err) {
-		b.Damage = err
+		b.Damage, b.Intact = err, err == nil
 	}
 	return err
 }

@@ -38,6 +38,21 @@ func TestADamagedBaseReplacesNoOther(t *testing.T) {
 	}
 }
 
+func TestAReaderNamesTheDeletionOfItsBase(t *testing.T) {
+	l := newTestLog(t, "bw")
+	at := l.NewBase(Tick(105).End())
+	addShard(t, at, "whole")
+	a, err := Open(t.Context(), at)
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(at.join("a.rdb")))
+	_, err = a.Verify(t.Context())
+	require.NotContains(t, err.Error(), "--keep-for")
+	require.NoError(t, deleteBackup(t.Context(), at))
+	_, err = a.Verify(t.Context())
+	require.ErrorContains(t, err, "--keep-for")
+	require.ErrorIs(t, err, os.ErrNotExist)
+}
+
 func TestANewFileSystemCountsAsEmpty(t *testing.T) {
 	at := Location{Path: t.TempDir()}
 	require.NoError(t, os.Mkdir(at.join("lost+found"), 0o700))

@@ -31,6 +31,7 @@ func (c *Contents) SizeBy(ctx context.Context, groups *slot.Groups) error {
 		return nil
 	}
 	c.sizedBy, c.SlotBytes, c.SlotSavings = groups, [slot.Count]float64{}, [slot.Count]float64{}
+	c.IndexBytes = nil
 	now := time.Now().UnixMilli()
 	return c.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
 		c.addSize(groups.Of(rec.Key), rec, now)

@@ -115,6 +115,11 @@ func (l Log) After(ctx context.Context, prev Header, last int64) iter.Seq2[*Obje
 	}
 }
 
+// KeyError reports an intact object that the codec cannot decode.
+type KeyError struct{ error }
+
+func (e KeyError) Unwrap() error { return e.error }
+
 // Each decodes the records in order. It can be called again. visit may keep the fields of a record.
 func (o *Object) Each(visit func(*Record) error) (err error) {
 	if o.Bytes == 0 {
@@ -127,7 +132,7 @@ func (o *Object) Each(visit func(*Record) error) (err error) {
 		in, err = o.codec.Decode(o.Encoding, in)
 	}
 	if err != nil { // the checksum matches, so the key is wrong
-		return fmt.Errorf("%s: %w", objectName(o.Seq), err)
+		return KeyError{fmt.Errorf("%s: %w", objectName(o.Seq), err)}
 	}
 	defer func() { _ = in.Close() }()
 	r, rec := recordReader{in: bufio.NewReaderSize(in, recordBuffer)}, new(Record)

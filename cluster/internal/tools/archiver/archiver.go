@@ -120,7 +120,7 @@ func (a *archiver) retrying(ctx context.Context, err error) {
 
 // checkPermissions leaves any other failure to the retries.
 func checkPermissions(ctx context.Context, c *session.Cluster) error {
-	if err := backup.CheckPermissions(ctx, c, "cluster|archive", "function|list"); backup.Unavailable(err) {
+	if err := backup.CheckPermissions(ctx, c, "cluster|archive", session.IfPresent("function|list")); backup.Unavailable(err) {
 		return session.Errorf(session.PermissionAdvice(err), "%v", err)
 	}
 	return nil

@@ -38,7 +38,7 @@ type baseKeeper struct {
 
 	// Owned by the job while one runs, and otherwise by the archiver.
 	options ArchiveOptions
-	damaged map[string]error // the bases that have failed their checksums, by path, so that each is read once
+	checked map[string]error // the result of each base's checksums, by path, so that each is read once
 	next    time.Time        // of the next job
 	backoff time.Duration    // after a failure, because each attempt costs the nodes a snapshot
 

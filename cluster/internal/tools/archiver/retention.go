@@ -21,14 +21,17 @@ func (k *baseKeeper) prune(ctx context.Context, bases []archive.Base, head *arch
 		return nil
 	}
 	for i := range bases {
-		bases[i].Damage = k.damaged[bases[i].At.Path]
+		damage, checked := k.checked[bases[i].At.Path]
+		bases[i].Damage, bases[i].Intact = damage, checked && damage == nil
 	}
 	err := k.log.Prune(ctx, bases, retentionHorizon(head.Tick, time.Now(), k.keepFor), head.Seq)
-	known := k.damaged
-	k.damaged = map[string]error{}
+	known := k.checked
+	k.checked = map[string]error{}
 	for i := range bases {
-		if b := &bases[i]; b.Damage != nil {
-			if k.damaged[b.At.Path] = b.Damage; known[b.At.Path] == nil {
+		if b := &bases[i]; b.Intact {
+			k.checked[b.At.Path] = nil
+		} else if b.Damage != nil {
+			if k.checked[b.At.Path] = b.Damage; known[b.At.Path] == nil {
 				k.events.Add(fmt.Sprintf("warning: the base %s is damaged, so the one before it is kept: %v", b.At.Path, b.Damage))
 			}
 		}

@@ -1,7 +1,12 @@
 package archiver
 
 import (
+	"bytes"
+	"context"
+	"io"
 	"io/fs"
+	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -37,5 +42,62 @@ func TestAFullDiskIsPrunedOnlyByItsOwnArchiver(t *testing.T) {
 		bases, err := log.Bases(ctx)
 		require.NoError(t, err)
 		require.Len(t, bases, c.bases, c)
+	}
+}
+
+// readOnlyFiles is local storage that refuses to delete, and counts the bytes that it has read from the files of shards.
+type readOnlyFiles struct {
+	archive.Storage
+	read bytes.Buffer
+}
+
+func (f *readOnlyFiles) Open(_ context.Context, path string) (io.ReadCloser, int64, error) {
+	contents, err := os.ReadFile(path)
+	var in io.Reader = bytes.NewReader(contents)
+	if strings.HasSuffix(path, ".rdb") {
+		in = io.TeeReader(in, &f.read)
+	}
+	return io.NopCloser(in), int64(len(contents)), err
+}
+
+func (*readOnlyFiles) List(_ context.Context, dir string) (names []string, _ error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if names = append(names, e.Name()); e.IsDir() {
+			names[len(names)-1] += "/"
+		}
+	}
+	return names, err
+}
+
+func (*readOnlyFiles) Delete(_ context.Context, path string) error {
+	return &fs.PathError{Op: "delete", Path: path, Err: fs.ErrPermission}
+}
+
+func TestRetentionThatCannotDeleteReadsABaseOnce(t *testing.T) {
+	const emptyRDB = "REDIS0009\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	ctx, log := t.Context(), archive.Log{Location: archive.Location{Path: t.TempDir()}}
+	head := archive.Header{Archive: "id", Cluster: "own"}
+	for _, kind := range []archive.Kind{archive.Start, archive.Writes, archive.Writes} {
+		next := head.Next(kind)
+		next.Tick += 100
+		next, err := log.Append(ctx, &head, next, nil)
+		require.NoError(t, err)
+		head = next
+		w, err := archive.Create(ctx, log.NewBase(head.Tick.End()))
+		require.NoError(t, err)
+		w.Log, w.Shards = head.Anchor(head.Tick), []archive.Shard{{Slots: archive.Ranges{{0, 16383}}}}
+		require.NoError(t, w.Store(ctx, 0, strings.NewReader(emptyRDB)))
+		_, err = w.Commit(ctx)
+		require.NoError(t, err)
+	}
+	files := new(readOnlyFiles)
+	log.Storage = files
+	k := baseKeeper{log: log, events: new(EventLog), keepFor: time.Second}
+	for range 3 {
+		bases, err := log.Bases(ctx)
+		require.NoError(t, err)
+		require.ErrorIs(t, k.prune(ctx, bases, &head), fs.ErrPermission)
+		require.Equal(t, emptyRDB, files.read.String())
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
-	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
@@ -27,7 +26,7 @@ func KeptIndexes(ctx context.Context, c *session.Cluster, flush bool) (catalog.C
 }
 
 // countIndexes adds the memory that the keys of a restore will take in search indexes. If there are any, and a primary has a
-// maxmemory, it reads the files again.
+// maxmemory, it reads the files again, unless an earlier call has measured the same indexes.
 func (l *LoadCheck) countIndexes(ctx context.Context, c *session.Cluster, contents *archive.Contents) error {
 	_, primaries := c.Primaries()
 	limited, datasets := false, make([]int64, len(primaries))
@@ -45,26 +44,42 @@ func (l *LoadCheck) countIndexes(ctx context.Context, c *session.Cluster, conten
 	if indexes = indexes.With(contents.Indexes); err != nil || indexes.Len() == 0 {
 		return err
 	}
-	footprint, weights, sum, now := catalog.NewFootprint(indexes), new(manage.SlotLoads), 0.0, time.Now().UnixMilli()
-	err = contents.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
+	if m := contents.IndexBytes; m == nil || m.Definitions != string(indexes.Encode()) || m.Shards != len(primaries) {
+		if contents.IndexBytes, err = measureIndexes(ctx, contents, indexes, len(primaries)); err != nil {
+			return err
+		}
+	}
+	sizes := new(*l.Sizes)
+	for at, bytes := range contents.IndexBytes.Slots {
+		sizes[at] += bytes
+	}
+	if l.Sizes = sizes; l.overwritten != nil {
+		l.overwritten = withIndexShare(l.overwritten, datasets)
+	}
+	return nil
+}
+
+func measureIndexes(ctx context.Context, contents *archive.Contents, indexes catalog.Catalog, shards int) (*archive.IndexBytes, error) {
+	m := &archive.IndexBytes{Definitions: string(indexes.Encode()), Shards: shards}
+	footprint, sum, now := catalog.NewFootprint(indexes), 0.0, time.Now().UnixMilli()
+	err := contents.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
 		if rec.DB == 0 && (rec.ExpireAt == 0 || rec.ExpireAt > now) {
 			weight := footprint.Add(rec.Key, (*value.Value)(&rec.Value))
-			weights[contents.SizedBy().Of(rec.Key)] += weight
+			m.Slots[contents.SizedBy().Of(rec.Key)] += weight
 			sum += weight
 		}
 		return nil
 	})
-	if err != nil || sum == 0 {
-		return err
+	if err != nil {
+		return nil, err
+	} else if sum == 0 {
+		return m, nil
 	}
-	perWeight := footprint.Bytes(1, len(primaries)) / sum
-	for at := range weights {
-		weights[at] = l.Sizes[at] + weights[at]*perWeight
+	perWeight := footprint.Bytes(1, shards) / sum
+	for at := range m.Slots {
+		m.Slots[at] *= perWeight
 	}
-	if l.Sizes = weights; l.overwritten != nil {
-		l.overwritten = withIndexShare(l.overwritten, datasets)
-	}
-	return nil
+	return m, nil
 }
 
 // withIndexShare adds to the memory of each primary's overwritten keys their share of its indexes.

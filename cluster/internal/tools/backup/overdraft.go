@@ -19,8 +19,8 @@ const (
 	scriptCopies = 4
 )
 
-// overdraft lets a load fill a flushed cluster under noeviction as far as clients had filled it. The load's own buffers count toward
-// maxmemory, so the nodes refuse its last keys. Those are sent again through oomScript, up to a bound for each primary.
+// overdraft lets a load fill a cluster as far as clients had filled it. The load's own buffers count toward maxmemory, so a node that
+// has nothing to evict refuses its last keys. Those are sent again through oomScript, up to a bound for each primary.
 // A nil overdraft repeats nothing. One goroutine owns it.
 type overdraft struct {
 	left    map[string]int64 // bytes, by the primary's address
@@ -37,23 +37,27 @@ func newOverdraft(ctx context.Context, c *session.Cluster, contents *archive.Con
 	o := &overdraft{left: map[string]int64{}}
 	_, rs := c.Primaries()
 	for _, r := range rs {
-		if info, err := r.ReadInfo(ctx); err == nil {
-			if room := overdraftRoom(ctx, r, info, contents); room > 0 {
-				o.left[r.Addr] = room + loadBuffers
-			}
+		// The two values of a key in transit must stay in order.
+		if info, err := r.ReadInfo(ctx); err == nil && info.Memory().Max > 0 && contents.InTransit == 0 && tryOOMScript(ctx, r) == nil {
+			o.left[r.Addr] = info.Memory().Max/overdraftShare + loadBuffers
 		}
 	}
 	return o
 }
 
-// overdraftRoom returns by how many bytes the keys of contents may exceed the maxmemory of a primary whose INFO is info.
+func tryOOMScript(ctx context.Context, r *session.Remote) error {
+	return r.Do(ctx, "EVAL", oomScript, "0")
+}
+
+// overdraftRoom returns by how many bytes the keys of contents can exceed the maxmemory of a primary, whose INFO is info, without
+// a refusal or an eviction.
 func overdraftRoom(ctx context.Context, r *session.Remote, info session.Vitals, contents *archive.Contents) int64 {
 	limit := info.Memory().Max
-	if limit == 0 || info["maxmemory_policy"] != "noeviction" || contents.InTransit > 0 { // two values of a key must stay in order
+	if limit == 0 || info["maxmemory_policy"] != "noeviction" || contents.InTransit > 0 {
 		return 0
 	}
 	scripts := session.Vitals{"limit": r.Setting(ctx, "script-memory-limit")}.Number("limit")
-	if scripts > 0 && contents.Largest > scripts/scriptCopies || r.Do(ctx, "EVAL", oomScript, "0") != nil {
+	if scripts > 0 && contents.Largest > scripts/scriptCopies || tryOOMScript(ctx, r) != nil {
 		return 0
 	}
 	return limit / overdraftShare
@@ -84,4 +88,33 @@ func (o *overdraft) retry(ctx context.Context, w *writer.Writer) error {
 		}
 	}
 	return nil
+}
+
+// overdraftRisk returns why a primary might refuse to take its present keys back, or "".
+func overdraftRisk(ctx context.Context, r *session.Remote) string {
+	info, err := r.ReadInfo(ctx)
+	memory := info.Memory()
+	room := memory.Max / overdraftShare
+	switch {
+	case err != nil || memory.Free() > room+loadBuffers-memory.Evictable:
+	case memory.Free()+memory.Evictable < -room:
+		return "is far above its maxmemory"
+	default:
+		if err := tryOOMScript(ctx, r); Unavailable(err) {
+			return "is nearly full, and its last keys need the command EVAL and the rule +eval"
+		}
+	}
+	return ""
+}
+
+// countFull returns how many primaries refuse writes for lack of memory, once the buffers of their connections are freed.
+func countFull(ctx context.Context, c *session.Cluster) (n int) {
+	_, rs := c.Primaries()
+	for _, r := range rs {
+		info, _ := r.ReadInfo(ctx) // the restore is complete in any case
+		if memory := info.Memory(); memory.Free() < -memory.Evictable-info.Number("mem_clients_normal") {
+			n++
+		}
+	}
+	return n
 }

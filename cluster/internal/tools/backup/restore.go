@@ -59,6 +59,8 @@ type Restored struct {
 	Time time.Time `json:"time,omitzero"`
 	// Skipped reports that nothing was changed, because of RestoreOptions.Once.
 	Skipped bool `json:"skipped,omitempty"`
+	// FullShards counts the primaries that the restore has left above maxmemory, so that they refuse writes.
+	FullShards int `json:"full_shards,omitempty"`
 }
 
 // PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
@@ -108,7 +110,7 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		}
 	}
 	if existing > 0 {
-		if err := PlanUndo(ctx, plan, c, &o.LoadOptions); err != nil {
+		if err := PlanUndo(ctx, plan, c, &o.LoadOptions, o.Flush || point != nil); err != nil {
 			return nil, err
 		}
 	}
@@ -176,6 +178,7 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 			return result, session.Errorf(repeat+o.repeatWith("--replace"), "the keys are restored, but restoring the users and settings failed: %v", err)
 		}
 		result.Users, result.Settings = countItems(state.Items)
+		result.FullShards = countFull(ctx, c)
 		return result, recordErr
 	}
 	plan.HoldShape(ctx, c)
@@ -294,6 +297,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	check := LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}
 	check.savings = (*manage.SlotLoads)(&contents.SlotSavings)
 	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
+	if o.standby {
+		check.advice = ""
+	}
 	if o.overdraws() && check.nextMax == 0 {
 		check.overdrawing = contents
 	}
@@ -318,8 +324,10 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 		return nil // it sends batches instead
 	}
 	commands := []string{"restore", "wait"}
-	if o.Flush {
+	if o.Flush && hasLibraries(ctx, c) {
 		commands = append(commands, "function|flush")
+	} else if o.Flush {
+		commands = append(commands, session.IfPresent("function|flush"))
 	}
 	if o.Flush && keys > 0 {
 		commands = append(commands, "flushall")
@@ -328,7 +336,9 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 		commands = append(commands, "function|load")
 	}
 	if o.point != nil {
-		commands = append(append(commands, "unlink", "dump", "pexpiretime"), o.point.Commands()...)
+		for _, name := range append(o.point.Commands(), "unlink", "dump", "pexpiretime") { // the replay may not send them
+			commands = append(commands, session.IfPresent(name))
+		}
 	}
 	if add, err := planKeyGroups(ctx, new(session.Plan[Restored]), c, contents.KeyGroups, keys > 0 && !o.Flush); err != nil {
 		return err
@@ -403,9 +413,18 @@ func onPrimaries(ctx context.Context, c *session.Cluster, argv ...string) error 
 	})
 }
 
+// hasLibraries reports whether a primary has function libraries, even if rename-command hides them.
+func hasLibraries(ctx context.Context, c *session.Cluster) bool {
+	_, rs := c.Primaries()
+	return slices.ContainsFunc(rs, func(r *session.Remote) bool {
+		info, err := r.ReadInfo(ctx)
+		return err != nil || info.Number("number_of_libraries") > 0
+	})
+}
+
 func restoreLibraries(ctx context.Context, c *session.Cluster, contents *archive.Contents, flush bool) error {
 	if flush {
-		if err := onPrimaries(ctx, c, "FUNCTION", "FLUSH"); err != nil {
+		if err := onPrimaries(ctx, c, "FUNCTION", "FLUSH"); err != nil && !session.Unsupported(err) { // see checkPermissions
 			return err
 		}
 	}

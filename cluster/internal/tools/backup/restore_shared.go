@@ -203,9 +203,9 @@ func savedSettings(saved []archive.Item, names ...string) []archive.Item {
 	})
 }
 
-// restoredMaxmemory returns the limit that the restore sets after the load, or 0.
+// restoredMaxmemory returns the limit that the restore sets after the load, or 0. A standby takes a limit only if its keys fit.
 func (o RestoreOptions) restoredMaxmemory(saved []archive.Item) (limit int64) {
-	if items := savedSettings(saved, "maxmemory"); o.Settings && len(items) > 0 {
+	if items := savedSettings(saved, "maxmemory"); o.Settings && !o.standby && len(items) > 0 {
 		limit, _ = strconv.ParseInt(string(items[0].Value), 10, 64) // planShared rejects an invalid value
 	}
 	return limit

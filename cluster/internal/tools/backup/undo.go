@@ -33,6 +33,7 @@ type Undo struct {
 	libraries map[string]map[string]string // of each primary, by id
 	indexes   *catalog.Catalog             // nil if unknown
 	evicted   int64                        // the primaries' evicted_keys
+	lost      int64                        // the evictions during the rollback
 }
 
 // Change is what a failed command may have done to the keys.
@@ -86,8 +87,9 @@ func (o LoadOptions) undoDir() (string, error) {
 	return findUndoDir(os.Getenv("TMPDIR"), "/var/tmp", ".")
 }
 
-// PlanUndo adds the undo copy of a cluster that has keys to the plan. It sets NoUndo if the user may not take a backup.
-func PlanUndo[R any](ctx context.Context, p *session.Plan[R], c *session.Cluster, o *LoadOptions) error {
+// PlanUndo adds the undo copy of a cluster that has keys to the plan. It sets NoUndo if the user may not take a backup. flush says
+// whether the load deletes all keys first.
+func PlanUndo[R any](ctx context.Context, p *session.Plan[R], c *session.Cluster, o *LoadOptions, flush bool) error {
 	if o.NoUndo {
 		return nil
 	}
@@ -106,7 +108,27 @@ func PlanUndo[R any](ctx context.Context, p *session.Plan[R], c *session.Cluster
 		return session.Errorf(undoAdvice, "the cluster's current data cannot be saved: %v", err)
 	}
 	p.Stepf(">>> Save the cluster's current data under %s, to roll back after a failure.", dir)
+	p.Warnings = append(p.Warnings, rollbackRisks(ctx, c, flush)...)
 	return nil
+}
+
+// rollbackRisks returns a warning for each obstacle to a rollback that the load itself does not meet.
+func rollbackRisks(ctx context.Context, c *session.Cluster, flush bool) (warnings []string) {
+	_, rs := c.Primaries()
+	for _, r := range rs {
+		if risk := overdraftRisk(ctx, r); risk != "" {
+			warnings = append(warnings, "a rollback may fail, because "+r.Addr+" "+risk)
+		}
+	}
+	if !flush {
+		if err := session.CheckPermissions(ctx, rs, "del"); Unavailable(err) {
+			warnings = append(warnings, "a rollback will fail: "+err.Error())
+		}
+	}
+	if err := session.CheckPermissions(ctx, rs, "flushall", session.IfPresent("function|flush")); Unavailable(err) {
+		warnings = append(warnings, "if this command is killed, this user cannot load the previous data with restore --flush: "+err.Error())
+	}
+	return warnings
 }
 
 const undoAdvice = "Nothing was changed. Name a directory with enough space in --undo-dir, or add --no-undo."
@@ -162,7 +184,7 @@ func (u *Undo) Keep(reason string) (advice string) {
 }
 
 func (u *Undo) loadAdvice() string {
-	return "The previous data is in " + u.Dir + "; load it with sextant cluster restore --flush --no-undo."
+	return "The previous data is in " + u.Dir + "; load it with sextant cluster restore --flush --no-undo --ignore-capacity."
 }
 
 // RollBack returns the advice for the operator. It keeps the copy if it fails.
@@ -172,7 +194,9 @@ func (u *Undo) RollBack(ctx context.Context, done Change) (advice string) {
 	u.session.ReportProgress("rolling back", 0, 1)
 	switch err := u.revert(ctx, done); {
 	case err == nil:
-		u.Discard()
+		if u.Discard(); u.lost > 0 {
+			return fmt.Sprintf("The cluster was rolled back to its previous data, but the nodes evicted %d keys to stay under maxmemory.", u.lost)
+		}
 		return "The cluster was rolled back to its previous data."
 	case u.Dir == "":
 		return fmt.Sprintf("The cluster may hold part of the new data, because the rollback failed: %v.", err)
@@ -214,8 +238,16 @@ func (u *Undo) revertAll(ctx context.Context, c *session.Cluster) error {
 	_ = session.OnAll(rs, func(_ int, r *session.Remote) error { return CloseImportClients(ctx, r) }) // the user of a restore may not be allowed to
 	err := deleteAllKeys(ctx, c)
 	if err == nil && u.saved != nil {
-		_, err = keyPass{command: new(Restorer).Command, over: newOverdraft(ctx, c, u.saved)}.send(ctx, c, u.saved)
+		err = u.load(ctx, c, new(Restorer).Command)
 	}
+	return err
+}
+
+// load sends a RESTORE for the saved keys for which command returns one.
+func (u *Undo) load(ctx context.Context, c *session.Cluster, command func(*rdb.Record) []string) error {
+	before := evictedKeys(ctx, c)
+	_, err := keyPass{command: command, over: newOverdraft(ctx, c, u.saved)}.send(ctx, c, u.saved)
+	u.lost = evictedKeys(ctx, c) - before
 	return err
 }
 
@@ -236,7 +268,7 @@ func (u *Undo) revertKeys(ctx context.Context, c *session.Cluster, done Change) 
 	}
 	var r Restorer
 	evicted := evictedKeys(ctx, c) != u.evicted
-	_, err = sendPerKey(ctx, c, u.saved, func(rec *rdb.Record) []string {
+	return u.load(ctx, c, func(rec *rdb.Record) []string {
 		switch {
 		case deleted.has(rec):
 			return r.Command(rec)
@@ -245,7 +277,6 @@ func (u *Undo) revertKeys(ctx context.Context, c *session.Cluster, done Change) 
 		}
 		return nil
 	})
-	return err
 }
 
 // librariesOf returns the libraries that the shard of a node had, or nil if they are unknown.

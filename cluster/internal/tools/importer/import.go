@@ -30,13 +30,6 @@ const (
 	cutoverAttempts = 3
 )
 
-// The commands that an import needs only after it has emptied the target.
-var (
-	targetCommands  = strings.Fields("function|flush function|load client|setname restore unlink scan dump pexpiretime time wait")
-	sourceCommands  = strings.Fields("replconf psync scan exists dump pexpiretime")
-	cutoverCommands = []string{"client|pause", "client|unpause"}
-)
-
 // ImportOptions describe a live import.
 type ImportOptions struct {
 	Source   session.Options // how to connect to the source
@@ -125,7 +118,10 @@ type importer struct {
 	sources   []*sourceShard
 	indexes   copiedIndexes
 	followers []*follower
-	advice    string // see ImportStatus; immutable after PlanImport
+
+	// Immutable after PlanImport.
+	advice       string // see ImportStatus
+	hasLibraries bool   // the source had function libraries
 }
 
 // PlanImport plans to copy the Redis or Valkey server at from, or its whole cluster, into the cluster of the node at addr, and to
@@ -148,10 +144,16 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 		return nil, err
 	}
 	var keys int64
-	if im.sources, keys, err = surveySource(ctx, &im.Source, from); err != nil {
+	if im.sources, keys, err = surveySource(ctx, &im.Source, from); err == nil {
+		im.hasLibraries, err = checkLibraries(ctx, im.sources)
+	}
+	if err != nil {
 		return nil, session.Errorf(strings.TrimSpace("Nothing was changed. "+sourceAdvice(err)), "the source cannot be imported: %v", err)
 	}
 	_, targets := im.target.Primaries()
+	if err := im.checkTargetPermissions(ctx); err != nil {
+		return nil, err
+	}
 	warnings, err := im.checkSourcePermissions(ctx)
 	if err != nil {
 		return nil, err
@@ -171,7 +173,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 		im.advice = sentinelAdvice
 	}
 	if existing > 0 {
-		if err := backup.PlanUndo(ctx, plan, im.target, &im.LoadOptions); err != nil {
+		if err := backup.PlanUndo(ctx, plan, im.target, &im.LoadOptions, true); err != nil {
 			return nil, err
 		}
 	}
@@ -187,21 +189,6 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	plan.Stepf(">>> At the cutover, pause writes on the source and leave them paused for %v.", o.Hold)
 	plan.HoldShape(ctx, im.target)
 	return plan, nil
-}
-
-// checkSourcePermissions only warns about the commands of a cutover that the operator requests, because they can be granted until then.
-func (im *importer) checkSourcePermissions(ctx context.Context) (warnings []string, _ error) {
-	var sources []*session.Remote
-	for _, source := range im.sources {
-		sources = append(sources, source.primary)
-	}
-	err := session.CheckPermissions(ctx, sources, slices.Concat(sourceCommands, cutoverCommands)...)
-	if err == nil {
-		return nil, nil
-	} else if !im.AutoCutover && session.CheckPermissions(ctx, sources, sourceCommands...) == nil {
-		return []string{fmt.Sprintf("a cutover will fail: %v", err)}, nil
-	}
-	return nil, session.Errorf("Nothing was changed. The source's user is --from-user.", "the source cannot be imported: %v", err)
 }
 
 // checkTarget returns how many keys the target has, provided that the import may use it.
@@ -222,25 +209,29 @@ func (im *importer) checkTarget(ctx context.Context) (keys int64, err error) {
 		if err != nil {
 			return 0, fmt.Errorf("%s: DBSIZE: %w", r.Addr, err)
 		}
-		replies, err := r.Pipeline(ctx, [][]string{{"CLIENT", "LIST"}, {"FUNCTION", "LIST"}})
+		libraries, err := r.Libraries(ctx)
+		if err != nil {
+			return 0, err
+		}
+		replies, err := r.Pipeline(ctx, [][]string{{"CLIENT", "LIST"}})
 		switch {
 		case err != nil:
 			return 0, err
 		case len(backup.ImportClients(replies[0])) > 0:
 			return 0, session.Errorf("Nothing was changed. CLIENT LIST shows its connections as "+backup.ImportClientName+".", "another import is writing to %s", r.Addr)
-		case !im.Flush && (size > 0 || len(replies[1].Elems) > 0):
-			return 0, session.Errorf("Nothing was changed. Add --flush to empty it first.", "the target is not empty: %s has %d keys and %d function libraries", r.Addr, size, len(replies[1].Elems))
+		case !im.Flush && (size > 0 || len(libraries) > 0):
+			return 0, session.Errorf("Nothing was changed. Add --flush to empty it first.", "the target is not empty: %s has %d keys and %d function libraries", r.Addr, size, len(libraries))
 		}
 		keys += size
-	}
-	if err := session.CheckPermissions(ctx, rs, targetCommands...); err != nil {
-		return 0, session.Errorf(session.PermissionAdvice(err), "the target cannot be used: %v", err)
 	}
 	return keys, nil
 }
 
 func (im *importer) run(ctx context.Context) (Imported, error) {
 	existing, err := im.checkTarget(ctx) // the confirmation may have taken long
+	if err == nil {
+		err = im.checkTargetPermissions(ctx)
+	}
 	if err == nil {
 		_, err = im.checkLoad(ctx)
 	}

@@ -73,16 +73,25 @@ func surveySource(ctx context.Context, opts *session.Options, addr string) (shar
 			shards = append(shards, shard)
 		}
 	}
-	var primaries []*session.Remote
 	for _, shard := range shards {
 		n, err := shard.preflight(ctx)
 		if err != nil {
 			return nil, 0, fmt.Errorf("%s: %w", shard.primary.Addr, err)
 		}
-		keys, primaries = keys+n, append(primaries, shard.primary)
+		keys += n
 	}
-	_, err = mergeLibraries(ctx, primaries)
-	return shards, keys, err
+	return shards, keys, nil
+}
+
+// checkLibraries reports whether the source has function libraries. It fails if they differ between the shards.
+func checkLibraries(ctx context.Context, shards []*sourceShard) (bool, error) {
+	var primaries []*session.Remote
+	for _, shard := range shards {
+		defer shard.primary.Disconnect()
+		primaries = append(primaries, shard.primary)
+	}
+	libraries, err := mergeLibraries(ctx, primaries)
+	return len(libraries) > 0, err
 }
 
 // connectAdvice returns the next step after the first command on the source has failed.

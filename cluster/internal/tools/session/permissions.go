@@ -11,8 +11,8 @@ import (
 	"github.com/sextantdb/sextant/resp"
 )
 
-// probeKey is in no key group, and is not a key of an application.
-const probeKey = " sextant-probe"
+// ProbeKey is in no key group, and is not a key of an application.
+const ProbeKey = " sextant-probe"
 
 // inertCalls has a call without an effect for each command that a tool needs. A node checks the ACL before the arguments. The key of
 // RESTORE depends on the node.
@@ -21,15 +21,23 @@ var inertCalls = map[string][]string{
 	"function|flush": {"invalid"}, "function|list": {"invalid"}, "function|load": {""}, "keygroup|add": {" "}, "psync": {"?", "invalid"},
 	"replconf": {"rdb-filter-only", ""}, // makes a node refuse the next PSYNC without a warning in its log
 	"restore":  {"0", "", "REPLACE"}, "time": nil, "wait": {"invalid", "1"},
-	"command|getkeysandflags": {"DEL", probeKey}, "cluster|shape": {"invalid"},
+	"command|getkeysandflags": {"DEL", ProbeKey}, "cluster|shape": {"invalid"}, "del": {ProbeKey},
+	"command": nil, "dump": {ProbeKey}, "exec": nil, "exists": {ProbeKey}, "memory|usage": {ProbeKey}, "pexpiretime": {ProbeKey},
+	"role": nil, "scan": {"invalid"}, "select": {"0"}, "type": {ProbeKey}, "info": {"server"},
 }
+
+// IfPresent marks a command for CheckPermissions that the run can do without, or may never send. A node may lack such a command,
+// but the user must be allowed to run it where it exists.
+func IfPresent(command string) string { return command + optionalMark }
+
+const optionalMark = "?"
 
 // loadCommands are those that a load still needs after it has deleted or overwritten keys.
 var loadCommands = []string{"restore", "wait", "flushall"}
 
 // CheckPermissions fails with a NOPERM error that names the rules that the user lacks on one of the nodes. commands are names as
 // in an ACL rule, such as "client|pause". The check changes nothing. It covers a command without an entry in inertCalls only if
-// the user may run MULTI and COMMAND INFO. If a node has renamed or disabled a command, the error is Unsupported.
+// the user may run MULTI and COMMAND INFO. If a node has renamed or disabled a command, the error is Unsupported; see IfPresent.
 //
 // If commands include "restore", a node that has keys to lose must not refuse loadCommands for any other reason either, such as
 // the user's key patterns or a full disk.
@@ -75,7 +83,9 @@ func (r *Remote) keyAtRisk(ctx context.Context) (string, error) {
 // permissionProbe is the check of one node. One goroutine owns it.
 type permissionProbe struct {
 	*Remote
-	loadKey string // if set, it replaces probeKey, and any refusal of loadCommands counts
+	loadKey string // if set, it replaces ProbeKey, and any refusal of loadCommands counts
+
+	optional []string // see IfPresent
 
 	missing []string // ACL rules
 	refusal error    // the first one that no missing rule explains
@@ -87,8 +97,10 @@ func (p *permissionProbe) try(ctx context.Context, names []string, calls [][]str
 		switch code := ErrorCode(v.Err()); {
 		case code == resp.NoPerm && strings.Contains(v.Text(), "'psync"): // some of our commands need it too
 			p.missing = append(p.missing, "+psync")
-		case code == resp.NoPerm && !strings.Contains(v.Text(), "to access"): // key patterns may cover the data, but not the probe
+		case code == resp.NoPerm && !strings.Contains(v.Text(), "to access"), // key patterns may cover the data, but not the probe
+			code == "EXECABORT" && strings.Contains(v.Text(), resp.NoPerm):
 			p.missing = append(p.missing, "+"+names[i])
+		case Unsupported(v.Err()) && slices.Contains(p.optional, names[i]):
 		case code == "ERR" && strings.HasPrefix(v.Text(), "ERR unknown command") && p.refusal == nil:
 			p.refusal = resp.Errorf("ERR unknown command %s: the node lacks it, or rename-command hides it", strings.ToUpper(calls[i][0]))
 		case code == "", code == "OOM", code == "ERR" && !Unsupported(v.Err()):
@@ -103,9 +115,13 @@ func (p *permissionProbe) run(ctx context.Context, commands []string) error {
 	var names, others []string
 	var calls [][]string
 	for _, name := range commands {
+		name, optional := strings.CutSuffix(name, optionalMark)
+		if optional {
+			p.optional = append(p.optional, name)
+		}
 		if args, ok := inertCalls[name]; ok {
 			if name == "restore" {
-				args = append([]string{cmp.Or(p.loadKey, probeKey)}, args...)
+				args = append([]string{cmp.Or(p.loadKey, ProbeKey)}, args...)
 			}
 			names, calls = append(names, name), append(calls, append(strings.Split(name, "|"), args...))
 		} else {
@@ -117,7 +133,9 @@ func (p *permissionProbe) run(ctx context.Context, commands []string) error {
 	}
 	table, err := p.Call(ctx, ReplyTimeout, append([]string{"COMMAND", "INFO"}, others...)...)
 	if err == nil {
-		err = p.Do(ctx, "MULTI")
+		if err = p.Do(ctx, "MULTI"); ErrorCode(err) != "" && slices.Contains(others, "multi") {
+			return p.try(ctx, []string{"multi"}, [][]string{{"MULTI"}})
+		}
 	}
 	if ErrorCode(err) != "" {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
@@ -54,6 +55,34 @@ type verifiedBase struct {
 	point    *archive.Point
 	contents *archive.Contents
 	err      error
+	stalled  stalledLoad
+}
+
+// stalledLoad spaces the attempts of a load that cannot continue, because each reads the base from its start.
+type stalledLoad struct {
+	err     error
+	from    standby.Position // where the failed attempt began
+	retryAt time.Time
+	excess  int64 // after OOM, the result of excessMemory; otherwise 0
+}
+
+// note records a failed attempt. The first failure at a position is retried at once, unless the standby is full.
+func (l *stalledLoad) note(err error, from standby.Position, took time.Duration, excess int64, now time.Time) {
+	var wait time.Duration
+	if session.ErrorCode(err) != "OOM" {
+		excess = 0
+	}
+	if excess > 0 {
+		wait = verifyAgainAfter
+	} else if l.err != nil && l.from == from && !errors.Is(err, standby.ErrMoved) {
+		wait = min(10*took, verifyAgainAfter)
+	}
+	*l = stalledLoad{err, from, now.Add(wait), excess}
+}
+
+// due reports whether to try again. A standby that was full must have gained some room.
+func (l *stalledLoad) due(excess int64, now time.Time) bool {
+	return !now.Before(l.retryAt) || excess < l.excess-l.excess/10
 }
 
 func (b *verifiedBase) forget() {
@@ -77,7 +106,7 @@ func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o b
 		if err := checkReplayPermissions(ctx, c); backup.Unavailable(err) { // the follower waits for a node that is down
 			return err
 		}
-		return f.readRole(ctx, c)
+		return c.Entry.RetryWhileBusy(ctx, session.BusyTimeout, func() error { return f.readRole(ctx, c) }) // a new cluster has no voters yet
 	}); err != nil {
 		return nil, session.Errorf(followAdvice, "%v", err)
 	}
@@ -98,7 +127,7 @@ func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o b
 		if permanent, ok := errors.AsType[session.PermanentError](err); ok {
 			return nil, permanent.Reason()
 		} else if err != nil {
-			plan.Warnf("the follower cannot load a base yet, and will retry: %v", err)
+			plan.Warnf("the follower cannot load a base yet, and will retry: %s", withAdvice(err))
 		}
 	}
 	return plan, nil
@@ -142,13 +171,23 @@ func (f *standbyFollower) run(ctx context.Context) error {
 		case final:
 			return session.Errorf(archiver.RejectionAdvice, "the standby cannot continue: %v", err)
 		case f.lasts(err):
-			f.events.Add("retrying: " + err.Error())
+			f.events.Add("retrying: " + withAdvice(err))
 			session.Sleep(ctx, surveyInterval)
 		default: // at random, so that one of two followers gets ahead
 			session.Sleep(ctx, rand.N(2*tailInterval))
 		}
 	}
 	return nil
+}
+
+// withAdvice describes a failure that the follower retries, and the operator's next step if there is one.
+func withAdvice(err error) string {
+	if e, ok := errors.AsType[*session.Error](err); ok {
+		if advice := strings.TrimSpace(strings.Replace(e.Advice, "Nothing was changed.", "", 1)); advice != "" {
+			return err.Error() + ". " + advice
+		}
+	}
+	return err.Error()
 }
 
 // lasts reports whether the follower has been failing for problemAfter.
@@ -349,6 +388,10 @@ func (f *standbyFollower) load(ctx context.Context, s *session.Session, r *stand
 		}
 		return f.replaceData(ctx, s, r.cluster, 0)
 	}
+	stalled := &f.base.stalled
+	if stalled.err != nil && !stalled.due(excessMemory(ctx, r.cluster), time.Now()) {
+		return stalled.err
+	}
 	if r.At.Step > 0 { // do not compete with another follower: each attempt reads the base from its start
 		session.Sleep(ctx, surveyInterval)
 		if err := r.checkPositions(ctx); err != nil {
@@ -356,8 +399,8 @@ func (f *standbyFollower) load(ctx context.Context, s *session.Session, r *stand
 		}
 	}
 	f.events.Add(fmt.Sprintf("loading the base of %v: %d keys", f.base.point.Base.Tick, f.base.contents.Keys))
-	shown := time.Now()
-	err := r.loadBase(ctx, f.base.contents, func(done, total int64) {
+	from, began, shown := r.At, time.Now(), time.Now()
+	err := r.loadBase(ctx, &f.base.point.From, f.base.contents, func(done, total int64) {
 		if done%1024 == 0 && time.Since(shown) > standbyclient.ListInterval {
 			shown = time.Now()
 			f.events.Add(fmt.Sprintf("loading the base: %d%%", 100*done/max(total, 1)))
@@ -365,6 +408,8 @@ func (f *standbyFollower) load(ctx context.Context, s *session.Session, r *stand
 	})
 	if errors.Is(err, fs.ErrNotExist) { // retention has deleted it
 		f.base.forget()
+	} else if err != nil {
+		stalled.note(err, from, time.Since(began), excessMemory(ctx, r.cluster), time.Now())
 	}
 	return err
 }

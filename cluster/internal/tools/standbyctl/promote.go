@@ -126,6 +126,9 @@ func PlanPromote(ctx context.Context, opts session.Options, addr, dir string, o 
 		plan.Stepf(">>> End an interrupted promotion, and let the cluster of %s accept writes.", addr)
 		plan.Askf("Finish promoting the cluster of %s?", addr)
 	case o.Force:
+		if err := p.checkKey(ctx); errors.As(err, new(session.PermanentError)) {
+			plan.Warnf("only a running follower can apply further writes of the archive: %v", err)
+		}
 		plan.Warnf("the archive ends at %v, %v ago; the cluster will lack later writes", p.log.Last.Tick, time.Since(p.log.Last.Tick.End()).Round(time.Second))
 		plan.Stepf(">>> Seal the archive against cluster %s, and let the cluster of %s accept writes.", p.log.Describe().Owner, addr)
 		plan.Askf("Promote the cluster of %s, and give up the writes after %v?", addr, p.log.Last.Tick)
@@ -332,7 +335,9 @@ func (p *promoter) catchUp(ctx context.Context) error {
 		}
 		p.progress("applying the log", int(r.At.Seq), int(p.log.Last.Seq))
 		err = r.catchUp(ctx, nil, p.log.Last.Seq)
-		if r.Close(); !errors.Is(err, standby.ErrMoved) || !session.Pause(ctx) {
+		if r.Close(); errors.As(err, new(archive.KeyError)) {
+			return p.awaitFollower(ctx, err)
+		} else if !errors.Is(err, standby.ErrMoved) || !session.Pause(ctx) {
 			return err
 		}
 	}

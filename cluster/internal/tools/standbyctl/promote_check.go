@@ -9,7 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/internal/tools/standbyclient"
 )
 
 // switchoverSkew is how far the standby's clocks may be behind in a switchover. Writes stop for that much longer.
@@ -22,9 +25,57 @@ func (p *promoter) preflight(ctx context.Context) error {
 	} else if err := p.log.CheckWritable(); err != nil {
 		return session.Permanent(fmt.Errorf("the archive cannot be written: %w", err))
 	} else if p.Force {
-		return nil
+		return p.checkBacklogKey(ctx)
 	}
 	return cmp.Or(p.checkKey(ctx), p.checkArchiver(ctx))
+}
+
+// checkBacklogKey decodes the first writes that the standby lacks. It passes without the key if a follower is applying them.
+func (p *promoter) checkBacklogKey(ctx context.Context) error {
+	at, err := p.leastPosition(ctx)
+	if err != nil || p.target.role.State != standby.Standby || at.Seq < 1 {
+		return err
+	}
+	previous, err := p.log.Header(ctx, at.Seq)
+	if err != nil {
+		return nil // the run reports what that means
+	}
+	for o, err := range p.log.After(ctx, previous, p.log.Last.Seq) {
+		if err != nil {
+			break
+		} else if o.Bytes == 0 {
+			continue
+		}
+		if err := o.Each(func(*archive.Record) error { return nil }); errors.As(err, new(archive.KeyError)) {
+			return p.awaitFollower(ctx, err)
+		}
+		break
+	}
+	return nil
+}
+
+// followerPatience is how long, beyond the log's interval, a promotion without the archive's key waits for a follower to advance.
+const followerPatience = 5 * time.Second
+
+// awaitFollower returns keyErr, and marks it as permanent unless the standby advances or has the whole log.
+func (p *promoter) awaitFollower(ctx context.Context, keyErr error) error {
+	first, err := p.leastPosition(ctx)
+	for at, end := first, time.Now().Add(followerPatience+p.log.Last.Interval()); err == nil && at == first && at.Seq < p.log.Last.Seq; {
+		if time.Now().After(end) {
+			return session.Permanent(keyErr)
+		}
+		session.Sleep(ctx, tailInterval) // the nodes send no notification
+		at, err = p.leastPosition(ctx)
+	}
+	return keyErr
+}
+
+func (p *promoter) leastPosition(ctx context.Context) (standby.Position, error) {
+	lanes, _, err := standbyclient.Survey(ctx, p.target.cluster)
+	if err != nil {
+		return standby.Position{}, err
+	}
+	return slices.MinFunc(lanes, func(a, b *standbyclient.Lane) int { return a.At.Compare(b.At) }).At, nil
 }
 
 // checkTarget fails if the target could not continue the log promptly. After the seal, a promotion cannot be cancelled.

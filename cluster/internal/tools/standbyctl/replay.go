@@ -44,11 +44,8 @@ type standbyReplay struct {
 // checkReplayPermissions checks that the user may apply a log.
 func checkReplayPermissions(ctx context.Context, c *session.Cluster, more ...string) error {
 	_, rs := c.Primaries()
-	if err := session.CheckPermissions(ctx, rs, append(more, "cluster|standby", "function|list", "command|getkeysandflags", "flushall")...); !session.Unsupported(err) {
-		return err
-	}
 	// A batch needs the permission for FLUSHALL, but not the command.
-	return session.CheckPermissions(ctx, rs, append(more, "cluster|standby", "function|list", "command|getkeysandflags")...)
+	return session.CheckPermissions(ctx, rs, append(more, "cluster|standby", "command|getkeysandflags", session.IfPresent("function|list"), session.IfPresent("flushall"))...)
 }
 
 func openReplay(ctx context.Context, c *session.Cluster, role standby.Role, log archive.Log, o backup.RestoreOptions, warn func(string)) (*standbyReplay, error) {
@@ -58,7 +55,7 @@ func openReplay(ctx context.Context, c *session.Cluster, role standby.Role, log 
 }
 
 // loadBase replaces the keys of the slots that lack the base. Each key is one step.
-func (r *standbyReplay) loadBase(ctx context.Context, contents *archive.Contents, progress func(done, total int64)) error {
+func (r *standbyReplay) loadBase(ctx context.Context, from *archive.Header, contents *archive.Contents, progress func(done, total int64)) error {
 	all := &standby.Flush{DB: archive.AllDatabases}
 	all.Slots.AddRange(slot.Range{Last: slot.Count - 1})
 	r.At = standby.Position{}
@@ -67,7 +64,7 @@ func (r *standbyReplay) loadBase(ctx context.Context, contents *archive.Contents
 		err = r.addGroups(ctx, contents.KeyGroups)
 	}
 	if err == nil {
-		err = r.applyState(ctx, contents.Shared, contents.Libraries, contents.Indexes.Encode())
+		err = r.applyState(ctx, from, contents, contents.Shared, contents.Libraries, contents.Indexes.Encode())
 	}
 	if err != nil {
 		return err
@@ -120,7 +117,7 @@ func (r *standbyReplay) applyObject(ctx context.Context, o *archive.Object) erro
 		case first+recordSteps <= applied, rec.Tick.End().UnixMilli() <= r.Role.Start.TimeMs:
 			return nil
 		case rec.State != nil:
-			return r.applyState(ctx, rec.State.Shared, rec.State.LibrariesByName(), rec.State.Indexes)
+			return r.applyState(ctx, &o.Header, nil, rec.State.Shared, rec.State.LibrariesByName(), rec.State.Indexes)
 		case rec.KeyGroups != nil:
 			return r.addGroups(ctx, rec.KeyGroups.Groups)
 		case rec.Flush != nil:
@@ -142,7 +139,8 @@ func (r *standbyReplay) applyObject(ctx context.Context, o *archive.Object) erro
 }
 
 // applyState is one step, which can be repeated. What belongs to the whole cluster is not applied again for a shard that lags.
-func (r *standbyReplay) applyState(ctx context.Context, items []archive.Item, libraries map[string]string, indexes []byte) error {
+// See withoutTightLimit for object and base.
+func (r *standbyReplay) applyState(ctx context.Context, object *archive.Header, base *archive.Contents, items []archive.Item, libraries map[string]string, indexes []byte) error {
 	behind, err := r.Barrier(ctx)
 	for _, l := range behind {
 		if err == nil {
@@ -162,7 +160,9 @@ func (r *standbyReplay) applyState(ctx context.Context, items []archive.Item, li
 		for _, warning := range change.Warnings {
 			r.warn(warning)
 		}
-		err = change.Send(ctx, r.cluster, "APPLY")
+		if change.Items, err = r.withoutTightLimit(ctx, change.Items, object, base); err == nil {
+			err = change.Send(ctx, r.cluster, "APPLY")
+		}
 	}
 	return r.tolerate(err)
 }

@@ -1,13 +1,17 @@
 package standbyctl
 
 import (
+	"io"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/archiver"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -36,4 +40,39 @@ func TestOneEmptiedShardCountsAsALoss(t *testing.T) {
 		shards := []archive.Shard{{Slots: archive.Ranges{{0, 9}}, Keys: 1000}, {Slots: archive.Ranges{{10, slot.Count - 1}}, Keys: left}}
 		require.Equal(t, lost, checkKeyCounts(shards, keys) != nil, left)
 	}
+}
+
+func TestAStandbyTakesOnlyALimitThatItsKeysFit(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit, current, used int64
+		activeShards         int
+		applied              bool
+	}{
+		"lower, and the keys fit":     {50, 100, 40, 2, true},
+		"lower than the keys":         {50, 100, 60, 2, false},
+		"first limit, below the keys": {50, 0, 60, 2, false},
+		"lower, for more shards":      {50, 100, 10, 3, false},
+		"higher, on a full standby":   {102, 100, 105, 3, true},
+		"equal, on a full standby":    {100, 100, 105, 3, true},
+		"no limit":                    {0, 100, 60, 3, true},
+	} {
+		shards := []capacity.Node{{Max: c.current}, {Max: c.current, Used: c.used}}
+		require.Equal(t, c.applied, limitObstacle(c.limit, shards, c.activeShards) == "", name)
+	}
+}
+
+func TestAStalledLoadDoesNotKeepReadingTheBase(t *testing.T) {
+	var l stalledLoad
+	now, at := time.Now(), standby.Position{Step: 7}
+	l.note(io.EOF, at, time.Second, 0, now)
+	require.True(t, l.due(0, now), "after one failure")
+	l.note(io.EOF, at, time.Second, 0, now)
+	require.False(t, l.due(0, now.Add(9*time.Second)), "without progress")
+	require.True(t, l.due(0, now.Add(10*time.Second)))
+	l.note(io.EOF, standby.Position{Step: 8}, time.Second, 0, now)
+	require.True(t, l.due(0, now), "after progress")
+
+	l.note(resp.ErrOOM, at, time.Second, 1000, now)
+	require.False(t, l.due(990, now.Add(time.Minute)), "while the standby is full")
+	require.True(t, l.due(0, now), "with more room")
 }

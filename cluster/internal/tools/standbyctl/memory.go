@@ -1,0 +1,88 @@
+package standbyctl
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// withoutTightLimit removes the archive's maxmemory from items if the standby's keys would not fit under it. at is the object that
+// the items belong to, and base, if set, has keys that are still to be loaded.
+func (r *standbyReplay) withoutTightLimit(ctx context.Context, items []archive.Item, at *archive.Header, base *archive.Contents) ([]archive.Item, error) {
+	i := slices.IndexFunc(items, func(item archive.Item) bool { return item.Kind == shared.Setting && item.Name == "maxmemory" })
+	if i < 0 {
+		return items, nil
+	}
+	var shards []capacity.Node
+	nodes, rs := r.cluster.Primaries()
+	for j, n := range nodes {
+		if n.Slots.Empty() {
+			continue
+		}
+		info, err := rs[j].ReadInfo(ctx)
+		if err != nil {
+			return nil, err
+		}
+		memory := info.Memory()
+		if base != nil {
+			pending := int64((*manage.SlotLoads)(&base.SlotBytes).Sum(&n.Slots))
+			memory.Used += pending + info.BacklogGrowth(pending)
+		}
+		shards = append(shards, memory)
+	}
+	limit, _ := strconv.ParseInt(string(items[i].Value), 10, 64) // the nodes reject an invalid value
+	obstacle := limitObstacle(limit, shards, shardsAt(at))
+	if obstacle == "" {
+		return items, nil
+	}
+	r.warn(fmt.Sprintf("the active cluster's maxmemory of %s is not applied, because %s", session.Megabytes(limit), obstacle))
+	return slices.Delete(slices.Clone(items), i, i+1), nil
+}
+
+// limitObstacle returns why the shards of a standby must not take a maxmemory from an active cluster with activeShards, or "".
+func limitObstacle(limit int64, shards []capacity.Node, activeShards int) string {
+	for _, s := range shards {
+		switch {
+		case limit == 0 || s.Max != 0 && s.Max <= limit:
+		case s.Used > limit:
+			return "the standby's keys do not fit under it"
+		case len(shards) < activeShards:
+			return "the standby has fewer shards, which would be full before those of the active cluster"
+		}
+	}
+	return ""
+}
+
+// shardsAt returns how many shards of the active cluster had slots at the end of an object, or 0 if it does not say.
+func shardsAt(h *archive.Header) (n int) {
+	var at feed.Position
+	if json.Unmarshal(h.Position, &at) != nil || at.Validate() != nil {
+		return 0
+	}
+	for _, s := range at.Shards {
+		if !s.Layout.Vacant() {
+			n++
+		}
+	}
+	return n
+}
+
+// excessMemory returns by how many bytes the primaries that answer exceed their maxmemory, without the buffers of clients.
+func excessMemory(ctx context.Context, c *session.Cluster) (bytes int64) {
+	_, rs := c.Primaries()
+	for _, r := range rs {
+		if info, err := r.ReadInfo(ctx); err == nil && info.Memory().Max > 0 {
+			bytes += max(-info.Memory().Free()-info.Number("mem_clients_normal"), 0)
+		}
+	}
+	return bytes
+}
