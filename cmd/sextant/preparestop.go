@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/resp/client"
 )
 
 func prepareStopCommand(t *terminal) *cobra.Command {
@@ -54,7 +53,7 @@ func prepareStopCommand(t *terminal) *cobra.Command {
 }
 
 func handOver(ctx context.Context, t *terminal, opts admin.Options, addr string) error {
-	conn, err := client.Dial(ctx, addr, client.Options{Username: opts.User, Password: opts.Password, TLS: opts.TLS})
+	conn, err := dial(ctx, opts, addr)
 	if err != nil {
 		return admin.Errorf("", "%v", err)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/internal/passfile"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
@@ -172,6 +175,21 @@ func (l *login) complete(t *terminal) error {
 		l.pass, l.passFile = string(password), file
 	}
 	return l.readCertificates()
+}
+
+// dial logs in to one node.
+func dial(ctx context.Context, opts admin.Options, addr string) (conn *client.Client, err error) {
+	passwords := []string{opts.Password}
+	if opts.PasswordFile != "" {
+		passwords = passfile.Candidates(opts.Password)
+	}
+	for _, password := range passwords {
+		conn, err = client.Dial(ctx, addr, client.Options{Username: opts.User, Password: password, TLS: opts.TLS})
+		if reply, _ := errors.AsType[resp.Error](err); reply.Code() != "WRONGPASS" {
+			break
+		}
+	}
+	return conn, err
 }
 
 // readPassword prompts if the flags ask for it, and falls back to an environment variable.

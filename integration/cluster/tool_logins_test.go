@@ -5,6 +5,7 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -52,4 +53,27 @@ func TestRestrictedArchiverThroughRotationsAndASwitchover(t *testing.T) {
 	a.must("ACL SETUSER archiver +cluster|standby")
 	b.run(0, "promote", "--from", a.entry())
 	b.must("SET grouped:2 v")
+}
+
+func TestToolsAcceptAPasswordFileWithALineBreak(t *testing.T) {
+	t.Parallel()
+	g, file := newGrid(t, 3, "--user", "line", "on", ">secret", "~*", "+@all"), filepath.Join(t.TempDir(), "password")
+	g.formOurs(0)
+	g.Nodes[0].Must("SET", tagOf(0), "v")
+	run := func(contents, user string, args ...string) string {
+		require.NoError(t, os.WriteFile(file, []byte(contents), 0o600))
+		return g.MustRun(proc.Words("env", "SEXTANT_PASSWORD_FILE="+file, proc.Binary(), args[0], args[1], "--user", user, args[2:])...)
+	}
+	entry, port := g.Nodes[0].Addr(), strconv.Itoa(g.Nodes[0].Port)
+	run("secret\r\n", "line", "cluster", "reshard", entry, "--from", entry, "--to", g.Nodes[1].ID, "--slots", "1", "--key-by-key", "--yes")
+	require.Equal(t, "v", g.Nodes[1].Do("GET", tagOf(0)))
+	require.Equal(t, "line", strings.TrimSpace(run("secret\n", "line", "cli", "--raw", "-p", port, "ACL", "WHOAMI")))
+	replica := g.Replicate(g.Join(g.NewNode().Start(), g.Nodes[0]), g.Nodes[0])
+	require.Contains(t, run("secret\n", "line", "cluster", "prepare-stop", replica.Addr(), "--linger", "0s"), "is not a primary")
+
+	for _, n := range g.Nodes {
+		n.Must("ACL", "SETUSER", "whole", "on", ">secret\n", "~*", "+@all")
+	}
+	run("secret\n", "whole", "cluster", "status", entry)
+	require.NotContains(t, g.Nodes[0].Do("ACL", "LOG"), "whole")
 }

@@ -237,7 +237,7 @@ func (m *mover) migrateKeys(ctx context.Context, from *session.Remote, toID stri
 		if m.Replace || m.interrupted { // the source's copy is the current one for as long as it exists
 			argv = append(argv, "REPLACE")
 		}
-		if password := session.CurrentPassword(&m.Options); password != "" && m.User != "" {
+		if password := m.cluster.Remotes[toID].Password(ctx); password != "" && m.User != "" {
 			argv = append(argv, "AUTH2", m.User, password)
 		} else if password != "" {
 			argv = append(argv, "AUTH", password)

@@ -1,12 +1,14 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"os"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/internal/passfile"
 )
 
 // Options say how to connect to the nodes and where to report progress.
@@ -30,14 +32,13 @@ type Options struct {
 	Codec   Codec
 }
 
-// CurrentPassword returns the password for a new login.
-func CurrentPassword(o *Options) string {
-	if o.PasswordFile != "" {
-		if password, err := os.ReadFile(o.PasswordFile); err == nil && len(password) > 0 {
-			return string(password)
-		}
+// passwords returns those to try, in order, for a new login.
+func (o *Options) passwords() []string {
+	if o.PasswordFile == "" {
+		return []string{o.Password}
 	}
-	return o.Password
+	contents, _ := os.ReadFile(o.PasswordFile)
+	return passfile.Candidates(cmp.Or(string(contents), o.Password))
 }
 
 // Plan is a change that has been checked but not yet made. It holds no connections.

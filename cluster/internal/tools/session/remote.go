@@ -62,8 +62,8 @@ func (r *Remote) Connect(ctx context.Context) (err error) {
 	if r.Conn != nil {
 		return nil
 	}
-	opts := client.Options{Timeout: QueryTimeout, Username: r.Opts.User, Password: CurrentPassword(r.Opts), TLS: r.Opts.TLS}
-	r.Conn, err = client.Dial(ctx, r.Endpoint(), opts)
+	opts := client.Options{Timeout: QueryTimeout, Username: r.Opts.User, TLS: r.Opts.TLS}
+	r.Conn, opts.Password, err = r.login(ctx, opts)
 	if Unsupported(err) {
 		return resp.Error("ERR the server does not support AUTH") // its reply quotes the password
 	}
@@ -77,6 +77,29 @@ func (r *Remote) Connect(ctx context.Context) (err error) {
 		r.Conn = client.New(r.socket, opts)
 	}
 	return err
+}
+
+// login tries each password, and returns the last one that it has tried.
+func (r *Remote) login(ctx context.Context, opts client.Options) (conn *client.Client, password string, err error) {
+	for _, opts.Password = range r.Opts.passwords() {
+		if conn, err = client.Dial(ctx, r.Endpoint(), opts); ErrorCode(err) != "WRONGPASS" {
+			break
+		}
+	}
+	return conn, opts.Password, err
+}
+
+// Password returns the password with which another node can log in to this one. It does not use r's connection, so any goroutine
+// may call it.
+func (r *Remote) Password(ctx context.Context) string {
+	if passwords := r.Opts.passwords(); len(passwords) == 1 {
+		return passwords[0]
+	}
+	conn, password, err := r.login(ctx, client.Options{Timeout: QueryTimeout, Username: r.Opts.User, TLS: r.Opts.TLS})
+	if err == nil { // otherwise the other node reports the failure
+		_ = conn.Close()
+	}
+	return password
 }
 
 func (r *Remote) Disconnect() {

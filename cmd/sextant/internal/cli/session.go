@@ -30,6 +30,7 @@ type Options struct {
 	TLS            *tls.Config
 	ConnectTimeout time.Duration // 0 leaves the limit to the operating system
 	User, Password string
+	SecondPassword string // if set, the session tries it when the server rejects Password
 	Name           string
 	DB             int
 	RESP3          bool
@@ -112,6 +113,10 @@ func (s *Session) handshake(ctx context.Context) error {
 			continue
 		}
 		reply, err := s.conn.DoContext(ctx, step.argv...)
+		if err == nil && step.label == "AUTH" && s.opts.SecondPassword != "" && strings.HasPrefix(reply.Text(), "WRONGPASS") {
+			step.argv[len(step.argv)-1] = s.opts.SecondPassword
+			reply, err = s.conn.DoContext(ctx, step.argv...)
+		}
 		if err != nil {
 			return ioError(err)
 		}
