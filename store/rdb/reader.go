@@ -242,7 +242,7 @@ func (r *Reader) Next(rec *Record) error {
 			}
 			if !r.warnedNoEvict {
 				r.warnedNoEvict = true
-				r.o.warn("keys lose the NO-EVICT flag of BLESS, and can be evicted like any other key")
+				r.o.warn(NoEvictWarning)
 			}
 		case opHashTemplate:
 			if d.version.valkey {
@@ -284,6 +284,9 @@ func (r *Reader) Next(rec *Record) error {
 		}
 	}
 }
+
+// NoEvictWarning is the warning for data in which Redis has protected keys with BLESS. Sextant ignores that flag and that command.
+const NoEvictWarning = "keys lose the NO-EVICT flag of BLESS, and can be evicted like any other key"
 
 // readEntry reads a key and its value. An error in the value names the key.
 func (r *Reader) readEntry(rdbType byte, at int64, rec *Record) error {

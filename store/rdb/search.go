@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// The auxiliary record of RediSearch 2.8 to 8.8. See docs/internals/formats.md.
+// The auxiliary record of RediSearch 2.8 to 8.12. See docs/internals/formats.md.
 const (
 	searchModule       = "ft_index0"
 	firstSearchVersion = 23
-	lastSearchVersion  = 26
+	lastSearchVersion  = 29
 	maxSearchBytes     = 64 << 20
 )
 
@@ -138,7 +138,7 @@ func (p *searchParser) index() {
 	}
 	words = append(words, "SCORE", p.double(), "LANGUAGE", p.choice("english arabic basque catalan chinese danish dutch finnish french german "+
 		"greek hindi hungarian italian indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish "+
-		"armenian serbian yiddish"))
+		"armenian serbian yiddish tagalog malay"))
 	if p.version >= 24 {
 		p.uint() // INDEXALL
 	}
@@ -193,8 +193,9 @@ func (p *searchParser) field() []string {
 func (p *searchParser) vector() []string {
 	p.uint() // the size of a vector
 	algorithm := p.choice("FLAT HNSW tiered")
-	if algorithm == "tiered" {
-		algorithm = p.choice("FLAT HNSW")
+	tiered := algorithm == "tiered"
+	if tiered {
+		algorithm = p.choice("FLAT HNSW tiered SVS-VAMANA")
 		p.uint() // a threshold
 	}
 	words := []string{"TYPE", p.choice("FLOAT32 FLOAT64 BFLOAT16 FLOAT16 INT8 UINT8"), "DIM", p.decimal(), "DISTANCE_METRIC", p.choice("L2 IP COSINE")}
@@ -206,6 +207,14 @@ func (p *searchParser) vector() []string {
 		if words = append(words, "M", p.decimal(), "EF_CONSTRUCTION", p.decimal(), "EF_RUNTIME", p.decimal()); p.version > 24 {
 			p.double() // epsilon
 		}
+		if p.version >= 28 {
+			_, _ = p.uint(), p.uint() // the compression and its training threshold; the keys have the vectors in full
+		}
+		if p.version >= 27 && tiered {
+			p.uint() // RERANK, an option of indexes on disk
+		}
+	} else if algorithm == "SVS-VAMANA" {
+		_, _, _, _, _, _ = p.uint(), p.uint(), p.uint(), p.uint(), p.uint(), p.double() // its parameters
 	} else if p.version <= 24 {
 		p.uint() // the block size
 	}

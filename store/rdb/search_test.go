@@ -11,9 +11,11 @@ import (
 )
 
 // searchFile returns a file whose search record has the integers, doubles and strings in items.
-func searchFile(items string) string {
+func searchFile(items string) string { return searchFileOf(24, items) }
+
+func searchFileOf(version int, items string) string {
 	var e Encoder
-	m := moduleCodec{name: searchModule, version: 24, write: func(e *Encoder, _ *Value) {
+	m := moduleCodec{name: searchModule, version: version, write: func(e *Encoder, _ *Value) {
 		for _, item := range strings.Fields(items) {
 			if n, err := strconv.ParseUint(item, 10, 64); err == nil {
 				e.moduleUint(n)
@@ -40,6 +42,27 @@ func TestSearchDefinitionsBecomeCommands(t *testing.T) {
 	require.Equal(t, "FT.ALIASADD live shop", string(bytes.Join(got.Search[1], []byte(" "))))
 }
 
+// afterEpsilon has the items that each version adds to an HNSW field.
+var afterEpsilon = map[int]string{26: "", 27: "1", 28: "0 0 1", 29: "8 10240 1"}
+
+func laterSearchSample(version int) string {
+	const rule = "  HASH 0 0 0 0 0 1.0 0 0  0 0  "
+	return "1 2 near 0 3  h 0 16 0 0 16 2 1 0 0 4 2 0 16 200 10 0.01 " + afterEpsilon[version] + "  f 0 16 0 0 16 0 0 4 0 0  n 0 2 0 0" + rule +
+		"other 0 1  s 0 16 0 0 16 2 3 1024 0 4 0 0 0 32 200 0 10 0.01" + rule
+}
+
+func TestSearchDefinitionsOfLaterVersions(t *testing.T) {
+	for version := range afterEpsilon {
+		var rec Record
+		require.NoError(t, NewReader(strings.NewReader(searchFileOf(version, laterSearchSample(version))), ReaderOptions{Databases: 1}).Next(&rec))
+		var got struct{ Search [][][]byte }
+		require.NoError(t, json.Unmarshal(rec.Text, &got), version)
+		require.Equal(t, "FT.CREATE near ON HASH PREFIX 0 SCORE 1 LANGUAGE english SCHEMA h VECTOR HNSW 12 TYPE FLOAT32 DIM 4 DISTANCE_METRIC COSINE "+
+			"M 16 EF_CONSTRUCTION 200 EF_RUNTIME 10 f VECTOR FLAT 6 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 n NUMERIC", string(bytes.Join(got.Search[0], []byte(" "))))
+		require.Contains(t, string(bytes.Join(got.Search[1], []byte(" "))), "s VECTOR SVS-VAMANA")
+	}
+}
+
 func TestAliasesCannotMultiplyALongName(t *testing.T) {
 	items := strings.NewReplacer("shop", strings.Repeat("x", 1<<20), "1 live", "65"+strings.Repeat(" a", 65)).Replace(searchSample)
 	var rec Record
@@ -49,10 +72,11 @@ func TestAliasesCannotMultiplyALongName(t *testing.T) {
 
 // No layout of the items may stop a load.
 func FuzzSearchDefinitions(f *testing.F) {
-	f.Add(searchSample)
-	f.Add("1 18446744073709551615 shop")
-	f.Fuzz(func(t *testing.T, items string) {
-		r := NewReader(strings.NewReader(searchFile(items)), ReaderOptions{Databases: 1})
+	f.Add(uint8(24), searchSample)
+	f.Add(uint8(24), "1 18446744073709551615 shop")
+	f.Add(uint8(29), laterSearchSample(29))
+	f.Fuzz(func(t *testing.T, version uint8, items string) {
+		r := NewReader(strings.NewReader(searchFileOf(int(version), items)), ReaderOptions{Databases: 1})
 		for rec := new(Record); rec.Kind != KindEnd; {
 			require.NoError(t, r.Next(rec))
 		}

@@ -4,23 +4,24 @@ import (
 	"encoding/binary"
 	"iter"
 	"math"
+	"slices"
 
 	"github.com/sextantdb/sextant/store/internal/sketch"
 	"github.com/sextantdb/sextant/store/value"
 )
 
 var (
-	bloomCodec    = sketchCodec(value.Bloom, 1, 4, readBloom, writeBloom)
-	cuckooCodec   = sketchCodec(value.Cuckoo, 4, 4, readCuckoo, writeCuckoo)
-	countMinCodec = sketchCodec(value.CountMin, 0, 0, readCountMin, writeCountMin)
-	topKCodec     = sketchCodec(value.TopK, 0, 0, readTopK, writeTopK)
-	tDigestCodec  = sketchCodec(value.TDigest, 0, 0, readTDigest, writeTDigest)
+	bloomCodec    = sketchCodec(value.Bloom, 1, 4, 4, readBloom, writeBloom)
+	cuckooCodec   = sketchCodec(value.Cuckoo, 4, 4, 4, readCuckoo, writeCuckoo)
+	countMinCodec = sketchCodec(value.CountMin, 0, 1, 0, readCountMin, writeCountMin)
+	topKCodec     = sketchCodec(value.TopK, 0, 0, 0, readTopK, writeTopK)
+	tDigestCodec  = sketchCodec(value.TDigest, 0, 0, 0, readTDigest, writeTDigest)
 )
 
-// sketchCodec reads the versions from oldest to latest, and writes the latest.
-func sketchCodec[S value.Sketch](t value.Type, oldest, latest int, read func(r *sketchReader) S, write func(e *Encoder, s S)) codec {
+// sketchCodec reads the versions from oldest to latest, and writes the version written.
+func sketchCodec[S value.Sketch](t value.Type, oldest, latest, written int, read func(r *sketchReader) S, write func(e *Encoder, s S)) codec {
 	return codec{typ: t, module: &moduleCodec{
-		name: t.String(), version: latest,
+		name: t.String(), version: written,
 		read: func(d *Decoder, version int, v *Value) error {
 			r := sketchReader{moduleReader: moduleReader{d: d}, typ: t, version: version, start: d.Offset()}
 			if version < oldest || version > latest {
@@ -179,10 +180,49 @@ func writeCuckoo(e *Encoder, c *value.CuckooFilter) {
 
 func readCountMin(r *sketchReader) *value.CountMinSketch {
 	s := new(value.CountMinSketch)
-	if r.check(s.Init(r.uint(), r.uint(), r.uint(), nil)) {
+	width, depth, total, cellBytes := r.uint(), r.uint(), r.uint(), uint64(counterBytes)
+	if r.version >= 1 {
+		cellBytes = r.uint()
+	}
+	switch {
+	case !r.check(s.Init(width, depth, total, nil)):
+	case cellBytes == counterBytes:
 		r.data(s, 0, uint64(s.Len()))
+	case r.require(cellBytes == 1 || cellBytes == 2 || cellBytes == 8):
+		r.convertCounters(s, int(cellBytes))
 	}
 	return s
+}
+
+// counterBytes is the size of a counter in Sextant's count-min sketches, and in those of Redis without CELL_SIZE.
+const counterBytes = 4
+
+// convertCounters reads counters of another size. It refuses a sketch whose counts would change.
+func (r *sketchReader) convertCounters(s *value.CountMinSketch, cellBytes int) {
+	cells := r.string()
+	if !r.require(uint64(len(cells)) == uint64(s.Len())/counterBytes*uint64(cellBytes)) {
+		return
+	}
+	var page []byte
+	var offset uint64
+	for part := range slices.Chunk(cells, sketch.PageBytes/counterBytes*cellBytes) {
+		page = page[:0]
+		for cell := range slices.Chunk(part, cellBytes) {
+			var wide [8]byte
+			copy(wide[:], cell)
+			if binary.LittleEndian.Uint64(wide[:]) > math.MaxUint32 {
+				r.err = &UnsupportedError{
+					Offset: r.start, Reason: "a count-min sketch with CELL_SIZE 8 has a counter above 4294967295, which is not supported",
+					cause: ErrModuleValue, module: r.typ.String(),
+				}
+				return
+			}
+			page = append(page, wide[:counterBytes]...)
+		}
+		s.Write(offset, page)
+		offset += uint64(len(page))
+		r.d.grown(s)
+	}
 }
 
 func writeCountMin(e *Encoder, s *value.CountMinSketch) {
