@@ -81,6 +81,8 @@ type link struct {
 	conn   net.Conn // guarded by connMu
 	side   net.Conn // guarded by connMu; see dualSync
 
+	warnedNoEvict bool // owned by run
+
 	argv    [][]byte
 	ahead   ahead
 	db      int            // database selected after the last whole unit
@@ -824,6 +826,12 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 		}
 		l.inMulti = false
 	case is(name, "PING"):
+		return false, false
+	case is(name, "BLESS"):
+		if !l.warnedNoEvict {
+			l.warnedNoEvict = true
+			e.warn(EvLink, "MASTER <-> REPLICA sync: %s", rdb.NoEvictWarning)
+		}
 		return false, false
 	case is(name, "REPLCONF") && rdb.MigrationRecord(args) == nil:
 		return len(args) > 1 && is(args[1], "GETACK"), false
