@@ -28,6 +28,11 @@ type readerWarning struct {
 
 func (e readerWarning) String() string { return "Loading RDB data: " + e.text }
 
+// blessIgnored reports the command BLESS in an append-only file of Redis.
+type blessIgnored struct{ warning }
+
+func (blessIgnored) String() string { return "Loading the append only file: " + rdb.NoEvictWarning }
+
 // maxAlteredReports bounds the altered keys that one load names.
 const maxAlteredReports = 10_000
 

@@ -15,6 +15,8 @@ func DescribeSkipped(modules map[string]int64) (warnings []string) {
 	for _, module := range slices.Sorted(maps.Keys(modules)) {
 		if keys := modules[module]; keys > 0 {
 			warnings = append(warnings, fmt.Sprintf("%d keys of module type %q are skipped", keys, module))
+		} else if module == "ft_index0" {
+			warnings = append(warnings, `the search indexes are skipped, because their format in the data of "ft_index0" is unknown`)
 		} else {
 			warnings = append(warnings, fmt.Sprintf("the auxiliary data of module type %q is skipped", module))
 		}

@@ -131,3 +131,17 @@ func TestLocate(t *testing.T) {
 	require.Equal(t, "promoted:1", l.Locate("restarted:1", probe, nil))
 	require.Equal(t, "restarted:1", l.Locate("promoted:1", probe, func(addr string) bool { return addr == "restarted:1" }))
 }
+
+func TestASnapshotFromDiskAcceptsCompressedFiles(t *testing.T) {
+	ours, theirs := net.Pipe()
+	defer ours.Close()
+	request := make(chan []string, 1)
+	go func() {
+		v, _ := resp.NewReader(theirs, resp.ReadLimits{}).ReadValue()
+		request <- v.Texts()
+		_, _ = io.WriteString(theirs, "+OK\r\n")
+	}()
+	_, err := OpenSnapshot(t.Context(), client.New(ours, client.Options{}), false)
+	require.NoError(t, err)
+	require.Equal(t, "REPLCONF rdb-only 1 capa lz4 capa zstd", strings.Join(<-request, " "))
+}

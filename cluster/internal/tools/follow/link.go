@@ -34,10 +34,13 @@ type Position struct {
 type Link struct{ conn *client.Client }
 
 // OpenSnapshot prepares a connection to receive one snapshot and no stream. With diskless, the server may skip its RDB file.
+// Without it, Valkey can send only that file, and refuses a client that does not announce the file's codec.
 func OpenSnapshot(ctx context.Context, conn *client.Client, diskless bool) (Link, error) {
 	argv := []string{"REPLCONF", "rdb-only", "1"}
 	if diskless {
 		argv = append(argv, "capa", "eof")
+	} else {
+		argv = append(argv, "capa", "lz4", "capa", "zstd")
 	}
 	return open(ctx, conn, argv)
 }

@@ -126,7 +126,12 @@ func (f *follower) translate(ctx context.Context, argv []string) (replay.Effect,
 		}
 		f.db = db
 	}
-	if f.followIndexes(argv) {
+	if argv[0] == "BLESS" {
+		if !slices.Contains(f.skipped, rdb.NoEvictWarning) {
+			f.noteSkipped(rdb.NoEvictWarning)
+		}
+		return replay.Effect{}, nil
+	} else if f.followIndexes(argv) {
 		return replay.Effect{}, nil
 	}
 	effect, err := replay.Translate(f.table, f.db, argv)

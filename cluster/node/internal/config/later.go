@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // laterDirectives lists Redis 8 and Valkey 9 directives that are accepted and ignored, so that a node can
 // start from the configuration file of the server it replaces.
@@ -54,10 +57,35 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"vset-force-single-threaded-execution", "no", "vector set commands always run on an event loop"},
 }
 
+// newestDirectives continues laterDirectives, whose length is fixed. With defaultOnly, another value is refused, because ignoring it
+// would change data or weaken security.
+var newestDirectives = [...]struct {
+	name, initial, why string
+	defaultOnly        bool
+}{
+	{"bgsave-default-method", "fork", "the node never forks", false},
+	{"bitmap-default-roaring", "no", "bitmaps are always strings", false},
+	{"forkless-infrastructure-enabled", "no", "the node never forks", false},
+	{"forkless-policy", "require-fork", "the node never forks", false},
+	{"json-auto-create-deep-paths", "no", "JSON writes never create missing parents", true},
+	{"repl-compression", "no", "replication is not compressed", false},
+	{"tls-groups", "", "the key exchange groups are not configurable", true},
+}
+
 func ignoredLaterDirectives() (all []*directive) {
+	add := func(name, initial, why string, valid func(string) error, value func(*Values) *string) {
+		all = append(all, text(name, "", initial, mutable|hidden|ignored, valid, value, strings.ToUpper(why[:1])+why[1:]+"."))
+	}
 	for i, d := range laterDirectives {
-		all = append(all, text(d.name, "", d.initial, mutable|hidden|ignored, nil,
-			func(v *Values) *string { return &v.Later[i] }, strings.ToUpper(d.why[:1])+d.why[1:]+"."))
+		add(d.name, d.initial, d.why, nil, func(v *Values) *string { return &v.Later[i] })
+	}
+	for i, d := range newestDirectives {
+		add(d.name, d.initial, d.why, func(s string) error {
+			if d.defaultOnly && !strings.EqualFold(s, d.initial) {
+				return fmt.Errorf("only %q is supported: %s", d.initial, d.why)
+			}
+			return nil
+		}, func(v *Values) *string { return &v.newest[i] })
 	}
 	return all
 }

@@ -290,5 +290,6 @@ type Values struct {
 	HTTPBind                  string
 
 	// Later holds the values of laterDirectives, by index. Its length is part of the released API.
-	Later [48]string
+	Later  [48]string
+	newest [len(newestDirectives)]string
 }

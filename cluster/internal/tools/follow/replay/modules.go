@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,12 +14,20 @@ import (
 type Modules struct {
 	valkey  bool
 	redis88 bool // the version that Sextant follows
-	parser  value.JSONBuilder
+	// redis812 is set for Redis 8.12 and later, where a sketch can have narrow counters and a JSON write can create its parents.
+	redis812 bool
+	parser   value.JSONBuilder
 }
 
 // NewModules returns the Modules of the server with this INFO.
 func NewModules(info map[string]string) *Modules {
-	return &Modules{valkey: info["valkey_version"] != "", redis88: info["server_name"] != "sextant" && strings.HasPrefix(info["redis_version"], "8.8.")}
+	var major, minor int
+	_, _ = fmt.Sscanf(info["redis_version"], "%d.%d", &major, &minor)
+	redis := info["server_name"] != "sextant"
+	return &Modules{
+		valkey: info["valkey_version"] != "", redis88: redis && major == 8 && minor == 8,
+		redis812: redis && (major > 8 || major == 8 && minor >= 11), // 8.11 is its prerelease
+	}
 }
 
 // Adapt replaces each module command, such as JSON.DEL, with one that has the same effect, or else with a copy of its key.
@@ -50,7 +59,12 @@ func (m *Modules) equivalent(argv []string) []string {
 			return insert(name, args[at+1:])
 		}
 		return nil
-	case "CF.DEL", "CMS.INCRBY":
+	case "CF.DEL":
+		return argv
+	case "CMS.INCRBY":
+		if m.redis812 { // the source rejects an increment that overflows a narrow counter, and the target would not
+			return nil
+		}
 		return argv
 	}
 	if (m.redis88 || m.commonJSON(name, args)) && !slices.ContainsFunc(jsonValues(name, args), m.parsesDifferently) {
@@ -120,6 +134,9 @@ func (m *Modules) parsesDifferently(text string) bool {
 
 // Doubts reports whether the target's reply to an adapted command shows that the source may have another result.
 func (m *Modules) Doubts(name string, reply resp.Value) bool {
+	if m.redis812 && strings.HasPrefix(name, "JSON.") && matchedNothing(reply) { // json-auto-create-deep-paths
+		return true
+	}
 	switch name {
 	case "JSON.NUMINCRBY": // Valkey prints a whole float as an integer
 		result := strings.TrimSuffix(reply.Text(), "]")
@@ -128,4 +145,8 @@ func (m *Modules) Doubts(name string, reply resp.Value) bool {
 		return slices.ContainsFunc(reply.Elems, func(v resp.Value) bool { return v.Err() != nil || v.Int < 0 })
 	}
 	return false
+}
+
+func matchedNothing(reply resp.Value) bool {
+	return reply.IsNull() || reply.Kind == resp.KindArray && len(reply.Elems) == 0 || string(reply.Str) == "[]"
 }

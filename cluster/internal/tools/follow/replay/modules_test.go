@@ -63,3 +63,15 @@ func TestDoubtfulReplies(t *testing.T) {
 	}
 	require.True(t, m.Doubts("CF.INSERT", resp.Value{Elems: []resp.Value{{Int: 1}, {Int: -1}}}))
 }
+
+func TestRedis812IsCopiedWhereItMayDiffer(t *testing.T) {
+	newer, older := NewModules(map[string]string{"redis_version": "8.12.0"}), NewModules(sources["8.10"])
+	require.Nil(t, newer.equivalent(strings.Fields("CMS.INCRBY k a 1")))
+	require.NotNil(t, older.equivalent(strings.Fields("CMS.INCRBY k a 1")))
+	for wire, want := range map[string]bool{"$-1": true, "*0": true, "$2\r\n[]": true, "+OK": false, "*1\r\n:2": false, ":0": false} {
+		reply, err := resp.NewReader(strings.NewReader(wire+"\r\n"), resp.ReadLimits{}).ReadValue()
+		require.NoError(t, err)
+		require.Equal(t, want, newer.Doubts("JSON.SET", reply), wire)
+		require.False(t, older.Doubts("JSON.SET", reply), wire)
+	}
+}

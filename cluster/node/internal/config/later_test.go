@@ -1,0 +1,23 @@
+package config
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestLaterDirectivesAreIgnoredOnlyWhereThatIsSafe(t *testing.T) {
+	for line, accepted := range map[string]bool{
+		"repl-compression lz4": true, "forkless-policy prefer-forkless": true, "forkless-infrastructure-enabled yes": true,
+		"bitmap-default-roaring yes": true, "json-auto-create-deep-paths no": true, `tls-groups ""`: true,
+		"json-auto-create-deep-paths yes": false, "tls-groups X25519": false,
+	} {
+		_, err := Load([]string{"-"}, t.TempDir(), strings.NewReader(line))
+		if accepted {
+			require.NoError(t, err, line)
+		} else {
+			require.ErrorContains(t, err, "is supported", line)
+		}
+	}
+}
