@@ -28,7 +28,7 @@ import (
 // Main runs a server with the arguments of redis-server and returns its exit code.
 func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if len(args) == 1 && (args[0] == "-v" || args[0] == "--version") {
-		fmt.Fprintf(stdout, "Sextant server v=%s (speaks Redis %s) bits=%d go=%s\n", config.Version, CompatVersion, strconv.IntSize, runtime.Version())
+		fmt.Fprintf(stdout, "Sextant server v=%s (speaks Redis %s) bits=%d go=%s\n", config.Version, ReportedVersion, strconv.IntSize, runtime.Version())
 		return 0
 	}
 	if len(args) == 1 && args[0] == "--check-system" {

@@ -26,7 +26,7 @@ func versionCommand(t *terminal) *cobra.Command {
 		Short: "Print the version and build information",
 		Args:  cobra.NoArgs,
 		Run: func(*cobra.Command, []string) {
-			b := buildInfo{Version: node.Release(), Redis: node.CompatVersion, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+			b := buildInfo{Version: node.Release(), Redis: node.ReportedVersion, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 			if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "(devel)" {
 				b.Build = info.Main.Version
 			}

@@ -21,6 +21,9 @@ import (
 // CompatVersion is the Redis version of the data files and of replication. Clients see Values.ReportedRedisVersion.
 const CompatVersion = "7.2.4"
 
+// ReportedVersion is the default of reported-redis-version.
+const ReportedVersion = "7.4.0"
+
 // Version is the Sextant release. Between releases it is the next one, with the suffix -dev.
 const Version = "0.7.0-dev"
 

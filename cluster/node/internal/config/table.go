@@ -31,7 +31,7 @@ func directives() []*directive {
 		integer("unixsocketperm", "", octal, 0, 511, 0, fixed,
 			func(v *Values) *int64 { return &v.UnixSocketPerm },
 			"Permissions of the unix socket, in octal; 0 uses the umask."),
-		text("reported-redis-version", "", "7.4.0", fixed|unlisted, validRedisVersion,
+		text("reported-redis-version", "", ReportedVersion, fixed|unlisted, validRedisVersion,
 			func(v *Values) *string { return &v.ReportedRedisVersion },
 			"Redis version that INFO, HELLO and scripts report, from which client libraries choose their features. It changes no command."),
 		integer("tcp-backlog", "", number, 0, math.MaxInt32, 511, fixed,
