@@ -17,13 +17,6 @@ func printable(text string) string {
 	return text
 }
 
-func counted[N int | int64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
-}
-
 // byteSize uses the units of INFO's *_human fields.
 func byteSize(n int64) string {
 	if n < 1024 {

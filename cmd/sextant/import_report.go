@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // importReporter prints events, and the shards whose status has changed, on standard error. A line with the state of the whole
@@ -99,7 +100,7 @@ func printImported(t *terminal, done admin.Imported, asJSON, strict bool) (err e
 func printUnverified(t *terminal, done admin.Imported) {
 	for _, s := range done.Shards {
 		if s.Unverified > 0 {
-			fmt.Fprintf(t.err, ">>> %s: the latest writes to %d keys were applied but not verified\n", s.Addr, s.Unverified)
+			fmt.Fprintf(t.err, ">>> %s: the latest writes to %d keys were applied but not verified, which is normal for keys that are written constantly\n", s.Addr, s.Unverified)
 		} else if s.Unverified < 0 {
 			fmt.Fprintf(t.err, ">>> %s: all replicated writes were applied, but not all keys were verified\n", s.Addr)
 		}
@@ -111,19 +112,23 @@ func printUnverified(t *terminal, done admin.Imported) {
 	}
 }
 
+// maxNamedOmissions bounds the warnings that the last line repeats.
+const maxNamedOmissions = 5
+
 // importCaveats returns a sentence about what may differ from the source, with a space in front, or "".
 func importCaveats(done admin.Imported) string {
 	var caveats []string
 	if len(done.Altered) > 0 {
-		caveats = append(caveats, counted(len(done.Altered), "key")+" altered")
+		caveats = append(caveats, plural.Ungrouped(len(done.Altered), "key")+" altered")
 	}
 	if slices.ContainsFunc(done.Shards, func(s admin.ShardStatus) bool { return s.Unverified < 0 }) {
 		caveats = append(caveats, "an unknown number of keys not verified")
 	} else if len(done.Unverified) > 0 {
-		caveats = append(caveats, counted(len(done.Unverified), "key")+" not verified")
+		caveats = append(caveats, plural.Ungrouped(len(done.Unverified), "key")+" not verified")
 	}
 	if len(done.Skipped) > 0 {
-		caveats = append(caveats, counted(len(done.Skipped), "warning")+" about skipped data or a newer format")
+		named := done.Skipped[:min(len(done.Skipped), maxNamedOmissions)]
+		caveats = append(caveats, plural.Ungrouped(len(done.Skipped), "warning")+" about skipped data or a newer format ("+strings.Join(named, "; ")+")")
 	}
 	if caveats == nil {
 		return ""

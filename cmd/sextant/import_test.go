@@ -22,6 +22,8 @@ func TestImportResultFollowsABoundedKeyList(t *testing.T) {
 	require.Regexp(t, `\n\[ERR\][^\n]*1 key altered[^\n]*\n$`, out.String())
 	require.ErrorIs(t, printImported(term, done, true, true), errInexact)
 	require.Regexp(t, `\{"ok":false,.*"exact":false\}\n$`, out.String())
+	require.NoError(t, printImported(term, admin.Imported{Skipped: []string{"the search indexes are skipped"}}, false, false))
+	require.Regexp(t, `\n\[OK\][^\n]*the search indexes are skipped[^\n]*\n$`, out.String())
 	require.NoError(t, printImported(term, admin.Imported{Exact: true}, false, true))
 	require.Regexp(t, `Switch the applications now\.\n$`, out.String())
 }

@@ -38,6 +38,12 @@ func run(argv []string, t *terminal) int {
 	if len(argv) > 1 && !invokedAs(argv[0], "") && isProgram(argv[1]) { // a container's command follows the image's entry point
 		argv = argv[1:]
 	}
+	switch {
+	case invokedAs(argv[0], "check-rdb"):
+		return runTools(append([]string{"cluster", "verify-backup"}, argv[1:]...), t)
+	case invokedAs(argv[0], "check-aof"):
+		return runTools(append([]string{"check-aof"}, argv[1:]...), t)
+	}
 	if args, client := clientArgs(argv); client {
 		return runClient(args, t)
 	}
@@ -111,7 +117,7 @@ func invokedAs(path, program string) bool {
 func isProgram(arg string) bool {
 	dir, name := filepath.Split(arg)
 	_, program, _ := strings.Cut(name, "-")
-	return (dir == "" || filepath.Base(dir) == "bin") && invokedAs(name, "") && slices.Contains([]string{"server", "sentinel", "cli"}, program)
+	return (dir == "" || filepath.Base(dir) == "bin") && invokedAs(name, "") && slices.Contains([]string{"server", "sentinel", "cli", "check-rdb", "check-aof"}, program)
 }
 
 // asSentinel adds what makes a server a Sentinel, unless it is only asked something.

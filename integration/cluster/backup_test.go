@@ -191,6 +191,11 @@ func TestRestoreOfLostSlotsKeepsLiveData(t *testing.T) {
 	require.Equal(t, []string{"old", "old", "new", ""}, g.send("MGET {b}lost {b}rewritten {a}updated {a}deleted")[0].Texts())
 	require.Contains(t, g.ToolFails("restore", g.Nodes[0].Addr(), dir, "--lost-slots", "9-x"), "expected slot ranges")
 
+	expired := filepath.Join(t.TempDir(), "dump.rdb") // {b}lost, with the expiry time 1
+	require.NoError(t, os.WriteFile(expired, []byte("REDIS0009\xfc\x01"+strings.Repeat("\x00", 8)+"\x07{b}lost\x01x\xff"+strings.Repeat("\x00", 8)), 0o600))
+	require.NotContains(t, g.Tool(append(refill, expired, "--replace")...), "already")
+	require.Equal(t, "old", g.send("GET {b}lost")[0].Text())
+
 	g.follow()
 	g.awaitArchived()
 	for _, from := range [][]string{{g.dir}, {g.dir, "--time", "latest"}} {

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"errors"
 	"flag"
 	"os"
 	"path/filepath"
@@ -103,13 +104,14 @@ func TestALargerStandbyKeepsItsMaxmemory(t *testing.T) {
 	identity := filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(identity, []byte(key.String()), 0o600))
 	b.dir = a.dir
-	a.must("CONFIG SET maxmemory 16mb")
+	a.must("CONFIG SET maxmemory 16mb;FT.CREATE docs SCHEMA t TEXT")
 	a.writeKeys("k", 180, 100_000)
 	a.follow("--encrypt-to", key.Recipient().String())
 
 	b.configure("CONFIG SET maxmemory 16mb")
 	b.follower = b.start("restore", "--follow", "--settings", "--identity", identity)
 	b.awaitFollower("add --ignore-capacity", 2) // in the plan, and in a retry
+	requireNoRereading(b)
 	b.configure("CONFIG SET maxmemory 200mb")
 	b.awaitFollower("keys do not fit", 1)
 	b.awaitCopy(a)
@@ -124,6 +126,27 @@ func TestALargerStandbyKeepsItsMaxmemory(t *testing.T) {
 	b.run(0, "promote", "--from", a.entry(), "--settings", "--identity", identity)
 	require.Equal(t, 200<<20, b.Nodes[0].Number("maxmemory"))
 	require.Equal(t, "1", b.Nodes[0].Do("GET", "last"))
+}
+
+// requireNoRereading damages a file of the base for a few retries of the follower, which must not notice.
+func requireNoRereading(s *site) {
+	files, _ := filepath.Glob(filepath.Join(s.dir, "base", "*", "shard-000*"))
+	require.Len(s.T, files, 1)
+	intact, err := os.ReadFile(files[0])
+	require.NoError(s.T, err)
+	write := func(contents []byte) { // in place, because the follower checks the size
+		f, err := os.OpenFile(files[0], os.O_WRONLY, 0)
+		require.NoError(s.T, err)
+		_, err = f.Write(contents)
+		require.NoError(s.T, errors.Join(err, f.Close()))
+	}
+	write(make([]byte, len(intact)))
+	for range 2 { // each attempt counts the keys
+		calls := s.Nodes[0].Info("cmdstat_dbsize")
+		s.Await("a retry", func() bool { return s.Nodes[0].Info("cmdstat_dbsize") != calls })
+	}
+	write(intact)
+	require.NotContains(s.T, s.follower.Out.String(), "shard-000")
 }
 
 func TestAFollowerWaitsForANewCluster(t *testing.T) {

@@ -58,7 +58,8 @@ func testToolsWith(t *testing.T, directives []string) {
 	works("backup", a.entry(), backup, "--max-pause", "10s")
 	works("restore", a.entry(), backup, "--replace", "--undo-dir", t.TempDir())
 	refused("FLUSHALL", "restore", a.entry(), backup, "--flush")
-	refused("MIGRATE", "reshard", a.entry(), "--to", a.Nodes[1].ID, "--slots", "2", "--key-by-key")
+	works("reshard", a.entry(), "--to", a.Nodes[1].ID, "--slots", "2", "--key-by-key") // they are empty
+	refused("MIGRATE", "reshard", a.entry(), "--from", a.entry(), "--to", a.Nodes[1].ID, "--slots", "4000", "--key-by-key")
 	works("reshard", a.entry(), "--to", a.Nodes[1].ID, "--slots", "2")
 	works("rebalance", a.entry(), "--threshold", "0.001")
 	works("fix", a.entry())

@@ -57,6 +57,20 @@ func TestOnlyOwnedKeysAreRestored(t *testing.T) {
 	}
 }
 
+func TestKeysOfVisitsAKeyInTransitOnce(t *testing.T) {
+	w, err := Create(t.Context(), Location{Path: t.TempDir()})
+	require.NoError(t, err)
+	w.Shards = []Shard{{Slots: Ranges{{10000, 16383}}, Importing: Ranges{{3300, 3300}}}, {Slots: Ranges{{0, 9999}}}}
+	require.NoError(t, w.Store(t.Context(), 0, bytes.NewBufferString(twoKeys)))
+	require.NoError(t, w.Store(t.Context(), 1, bytes.NewBufferString(twoKeys)))
+	all, err := w.Commit(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 1, all.InTransit)
+	part, err := all.KeysOf(t.Context(), slot.SetOf(slot.Range{Last: 9999}), nil)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, part.Keys)
+}
+
 func TestAnyDamageIsDetected(t *testing.T) {
 	dir, _ := writeBackup(t)
 	for i := range len(twoKeys) {

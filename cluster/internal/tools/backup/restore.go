@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
-	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -318,6 +318,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 // overdraws reports whether the restore uses an overdraft. The log of an archive and the batches of a standby cannot.
 func (o RestoreOptions) overdraws() bool { return o.Flush && o.point == nil && !o.standby }
 
+// dependsOnShards are the commands that a replay sends only for some writes, or only into a cluster with certain shards.
+var dependsOnShards = []string{"dump", "flushdb", "pexpiretime", "scan", "unlink"}
+
 // checkPermissions covers the commands that a restore sends after its first change. The cluster has keys now.
 func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster, contents *archive.Contents, keys int64) error {
 	if o.standby {
@@ -336,8 +339,11 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 		commands = append(commands, "function|load")
 	}
 	if o.point != nil {
-		for _, name := range append(o.point.Commands(), "unlink", "dump", "pexpiretime") { // the replay may not send them
-			commands = append(commands, session.IfPresent(name))
+		for _, name := range append(o.point.Commands(), "unlink", "dump", "pexpiretime") {
+			if slices.Contains(dependsOnShards, name) {
+				name = session.IfPresent(name)
+			}
+			commands = append(commands, name)
 		}
 	}
 	if add, err := planKeyGroups(ctx, new(session.Plan[Restored]), c, contents.KeyGroups, keys > 0 && !o.Flush); err != nil {

@@ -75,8 +75,14 @@ func (o MoveOptions) checkMoveCommands(ctx context.Context, c *session.Cluster, 
 				return err
 			}
 		}
+		var moving slot.Set
+		for j := range batches {
+			if batches[j].From == from {
+				moving.Union(&batches[j].Slots)
+			}
+		}
 		commands := []string{"cluster|setslot"}
-		if keys, _ := source[0].TotalKeys(ctx); keys > 0 { // the move reports a failure
+		if contents, _ := source[0].ContentsOf(ctx, &moving); len(contents) > 0 { // the move reports a failure
 			commands = append(commands, "cluster|getkeysinslot", "migrate")
 		}
 		if err := session.RequireCommands(ctx, source, commands...); err != nil {

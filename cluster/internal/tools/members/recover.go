@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -48,7 +48,7 @@ func awaitFailureDetection(ctx context.Context, s *session.Session, c *session.C
 
 // restoreAdvice lists all of the lost slots, because the cluster keeps no record of them.
 func restoreAdvice(lost *slot.Set) string {
-	return "To refill them from a backup, run: sextant cluster restore ENTRY BACKUP --lost-slots " + strings.ReplaceAll(lost.String(), " ", ",")
+	return "If the cluster has a standby, back that up first, because it will drop those keys too. To refill them from a backup, run: sextant cluster restore ENTRY BACKUP --lost-slots " + strings.ReplaceAll(lost.String(), " ", ",")
 }
 
 func planRecovery(s *session.Session, c *session.Cluster, r *manage.Recovery, o MoveOptions) *session.Plan[Fixed] {
