@@ -167,7 +167,7 @@ func TestRollbackOfAFullNode(t *testing.T) {
 	t.Parallel()
 	g, larger := newGrid(t, 3, "--repl-backlog-size", "64kb", "--save", ""), t.TempDir()
 	g.formOurs(0)
-	full, value := g.Nodes[0], strings.Repeat("v", 5000)
+	full, value := g.Nodes[0], strings.Repeat("v", 20_000)
 	fill := func(limit int) (keys string) {
 		full.Must("FLUSHALL", "SYNC")
 		full.Must("CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", "noeviction")

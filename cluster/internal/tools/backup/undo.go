@@ -121,7 +121,7 @@ func rollbackRisks(ctx context.Context, c *session.Cluster, flush bool) (warning
 		}
 	}
 	if !flush {
-		if err := session.CheckPermissions(ctx, rs, "del"); Unavailable(err) {
+		if err := session.CheckPermissions(ctx, rs[:1], "del"); Unavailable(err) {
 			warnings = append(warnings, "a rollback will fail: "+err.Error())
 		}
 	}

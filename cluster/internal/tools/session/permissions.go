@@ -21,7 +21,7 @@ var inertCalls = map[string][]string{
 	"function|flush": {"invalid"}, "function|list": {"invalid"}, "function|load": {""}, "keygroup|add": {" "}, "psync": {"?", "invalid"},
 	"replconf": {"rdb-filter-only", ""}, // makes a node refuse the next PSYNC without a warning in its log
 	"restore":  {"0", "", "REPLACE"}, "time": nil, "wait": {"invalid", "1"},
-	"command|getkeysandflags": {"DEL", ProbeKey}, "cluster|shape": {"invalid"}, "del": {ProbeKey},
+	"command|getkeysandflags": {"DEL", ProbeKey}, "cluster|shape": {"invalid"}, "del": {ProbeKey, ProbeKey + "2"}, // of two slots
 	"command": nil, "dump": {ProbeKey}, "exec": nil, "exists": {ProbeKey}, "memory|usage": {ProbeKey}, "pexpiretime": {ProbeKey},
 	"role": nil, "scan": {"invalid"}, "select": {"0"}, "type": {ProbeKey}, "info": {"server"},
 }
