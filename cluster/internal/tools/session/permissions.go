@@ -22,8 +22,7 @@ var inertCalls = map[string][]string{
 	"replconf": {"rdb-filter-only", ""}, // makes a node refuse the next PSYNC without a warning in its log
 	"restore":  {"0", "", "REPLACE"}, "time": nil, "wait": {"invalid", "1"},
 	"command|getkeysandflags": {"DEL", ProbeKey}, "cluster|shape": {"invalid"}, "del": {ProbeKey, ProbeKey + "2"}, // of two slots
-	"command": nil, "dump": {ProbeKey}, "exec": nil, "exists": {ProbeKey}, "memory|usage": {ProbeKey}, "pexpiretime": {ProbeKey},
-	"role": nil, "scan": {"invalid"}, "select": {"0"}, "type": {ProbeKey}, "info": {"server"},
+	"command": nil, "exec": nil, "info": {"server"}, "role": nil, "select": {"0"},
 }
 
 // IfPresent marks a command for CheckPermissions that the run can do without, or may never send. A node may lack such a command,
