@@ -115,6 +115,15 @@ func printUnverified(t *terminal, done admin.Imported) {
 // maxNamedOmissions bounds the warnings that the last line repeats.
 const maxNamedOmissions = 5
 
+// nameOmissions repeats in parentheses the warnings about missing data. The one about a newer RDB version means that none is missing.
+func nameOmissions(skipped []string) string {
+	missing := slices.DeleteFunc(slices.Clone(skipped), func(line string) bool { return strings.HasPrefix(line, "RDB version ") })
+	if len(missing) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(missing[:min(len(missing), maxNamedOmissions)], "; ") + ")"
+}
+
 // importCaveats returns a sentence about what may differ from the source, with a space in front, or "".
 func importCaveats(done admin.Imported) string {
 	var caveats []string
@@ -127,8 +136,7 @@ func importCaveats(done admin.Imported) string {
 		caveats = append(caveats, plural.Ungrouped(len(done.Unverified), "key")+" not verified")
 	}
 	if len(done.Skipped) > 0 {
-		named := done.Skipped[:min(len(done.Skipped), maxNamedOmissions)]
-		caveats = append(caveats, plural.Ungrouped(len(done.Skipped), "warning")+" about skipped data or a newer format ("+strings.Join(named, "; ")+")")
+		caveats = append(caveats, plural.Ungrouped(len(done.Skipped), "warning")+" about skipped data or a newer format"+nameOmissions(done.Skipped))
 	}
 	if caveats == nil {
 		return ""
