@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // importReporter prints events, and the shards whose status has changed, on standard error. A line with the state of the whole
@@ -99,7 +100,7 @@ func printImported(t *terminal, done admin.Imported, asJSON, strict bool) (err e
 func printUnverified(t *terminal, done admin.Imported) {
 	for _, s := range done.Shards {
 		if s.Unverified > 0 {
-			fmt.Fprintf(t.err, ">>> %s: the latest writes to %d keys were applied but not verified\n", s.Addr, s.Unverified)
+			fmt.Fprintf(t.err, ">>> %s: the latest writes to %d keys were applied but not verified, which is normal for keys that are written constantly\n", s.Addr, s.Unverified)
 		} else if s.Unverified < 0 {
 			fmt.Fprintf(t.err, ">>> %s: all replicated writes were applied, but not all keys were verified\n", s.Addr)
 		}
@@ -111,19 +112,31 @@ func printUnverified(t *terminal, done admin.Imported) {
 	}
 }
 
+// maxNamedOmissions bounds the warnings that the last line repeats.
+const maxNamedOmissions = 5
+
+// nameOmissions repeats in parentheses the warnings about missing data. The one about a newer RDB version means that none is missing.
+func nameOmissions(skipped []string) string {
+	missing := slices.DeleteFunc(slices.Clone(skipped), func(line string) bool { return strings.HasPrefix(line, "RDB version ") })
+	if len(missing) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(missing[:min(len(missing), maxNamedOmissions)], "; ") + ")"
+}
+
 // importCaveats returns a sentence about what may differ from the source, with a space in front, or "".
 func importCaveats(done admin.Imported) string {
 	var caveats []string
 	if len(done.Altered) > 0 {
-		caveats = append(caveats, counted(len(done.Altered), "key")+" altered")
+		caveats = append(caveats, plural.Ungrouped(len(done.Altered), "key")+" altered")
 	}
 	if slices.ContainsFunc(done.Shards, func(s admin.ShardStatus) bool { return s.Unverified < 0 }) {
 		caveats = append(caveats, "an unknown number of keys not verified")
 	} else if len(done.Unverified) > 0 {
-		caveats = append(caveats, counted(len(done.Unverified), "key")+" not verified")
+		caveats = append(caveats, plural.Ungrouped(len(done.Unverified), "key")+" not verified")
 	}
 	if len(done.Skipped) > 0 {
-		caveats = append(caveats, counted(len(done.Skipped), "warning")+" about skipped data or a newer format")
+		caveats = append(caveats, plural.Ungrouped(len(done.Skipped), "warning")+" about skipped data or a newer format"+nameOmissions(done.Skipped))
 	}
 	if caveats == nil {
 		return ""

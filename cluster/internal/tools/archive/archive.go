@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash"
 	"hash/maphash"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -61,6 +63,8 @@ type Contents struct {
 	SlotBytes [slot.Count]float64
 	// SlotSavings is the part of SlotBytes that value-compression would save.
 	SlotSavings [slot.Count]float64
+	// IndexBytes is the memory of the keys in search indexes, once a caller has measured it. SizeBy discards it.
+	IndexBytes *IndexBytes
 
 	archive  *Archive
 	shards   []shardContents
@@ -70,6 +74,13 @@ type Contents struct {
 	selected func(key []byte) bool
 
 	compression store.CompressionEstimator
+}
+
+// IndexBytes is an estimate for one set of definitions and one number of shards.
+type IndexBytes struct {
+	Definitions string
+	Shards      int
+	Slots       [slot.Count]float64
 }
 
 type shardContents struct {
@@ -186,8 +197,11 @@ func (c *Contents) addLibrary(code string) {
 }
 
 // EachKey calls visit for the keys to restore. If a key is visited twice, the later value is the right one: keys in transit come
-// first, because the slot's owner serves a key for as long as it has it. KeysOf reverses that order.
+// first, because the slot's owner serves a key for as long as it has it. The result of KeysOf visits only the right value.
 func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Record) error) error {
+	if c.selected != nil {
+		visit = c.skipRepeats(visit)
+	}
 	for _, inTransit := range []bool{c.selected == nil, c.selected != nil} {
 		for i, s := range c.archive.Shards {
 			slots := c.shards[i].slots
@@ -213,8 +227,30 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 	return nil
 }
 
-// KeysOf returns only the keys that have one of slots in a cluster with these key groups, for a load that overwrites nothing. If
-// its EachKey visits a key twice, the earlier value is therefore the right one. It reads the files again.
+// skipRepeats passes on only the first value of each key. It remembers the keys of the slots that were moving.
+func (c *Contents) skipRepeats(visit func(slot.Slot, *rdb.Record) error) func(slot.Slot, *rdb.Record) error {
+	var moving slot.Set
+	for _, s := range c.archive.Shards {
+		moving.Union(new(s.Importing.set()))
+	}
+	type name struct {
+		db  int
+		key string
+	}
+	seen := map[name]bool{}
+	return func(at slot.Slot, rec *rdb.Record) error {
+		if moving.Has(at) {
+			n := name{rec.DB, string(rec.Key)}
+			if seen[n] {
+				return nil
+			}
+			seen[n] = true
+		}
+		return visit(at, rec)
+	}
+}
+
+// KeysOf returns only the keys that have one of slots in a cluster with these key groups. It reads the files again.
 func (c *Contents) KeysOf(ctx context.Context, slots slot.Set, groups *slot.Groups) (*Contents, error) {
 	part := &Contents{
 		archive: c.archive, shards: c.shards, occupied: c.occupied, Largest: c.Largest, Databases: map[int]bool{}, KeyGroups: groups, sizedBy: groups,
@@ -266,7 +302,7 @@ func (a *Archive) scan(ctx context.Context, s *Shard, o rdb.ReaderOptions, visit
 func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) error) error {
 	f, _, err := a.at.storage().Open(ctx, a.at.join(want.Name))
 	if err != nil {
-		return err
+		return a.explainMissing(ctx, err)
 	}
 	defer func() { _ = f.Close() }()
 	m, digest := a.newMeter(ctx), new(maphash.Hash)
@@ -286,7 +322,7 @@ func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) e
 	}
 	defer func() { _ = in.Close() }()
 	if err := consume(in); err != nil {
-		return err
+		return a.explainMissing(ctx, err) // a bucket can report it in the middle of a file
 	}
 	switch {
 	case verified && digest.Sum64() != known:
@@ -298,6 +334,16 @@ func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) e
 	}
 	a.digests[want.Name] = digest.Sum64()
 	return nil
+}
+
+// explainMissing adds the likely cause to the error for a missing file if the manifest is gone too.
+func (a *Archive) explainMissing(ctx context.Context, err error) error {
+	if !errors.Is(err, fs.ErrNotExist) || !slices.Contains(a.names, manifestName) {
+		return err
+	} else if _, manifestErr := readManifest(ctx, a.at); !errors.Is(manifestErr, fs.ErrNotExist) {
+		return err
+	}
+	return fmt.Errorf("the backup %s was deleted while it was being read, probably by --keep-for or --keep; choose a later one: %w", a.at.Path, err)
 }
 
 var digestSeed = maphash.MakeSeed()

@@ -10,11 +10,10 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
-	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -22,8 +21,10 @@ import (
 type RestoreOptions struct {
 	Replace bool // overwrite the keys and libraries that the backup has, and keep the others
 	Flush   bool // delete all keys and libraries first
-	// LostSlots, if not empty, limits the restore to the keys of these slots that the cluster lacks. It overwrites nothing.
+	// LostSlots, if not empty, limits the restore to the keys of these slots. Without Replace, it overwrites nothing.
 	LostSlots slot.Set
+	// ListExisting names a file for the keys that Restored.Existing counts. The plan writes it, and the restore writes it again.
+	ListExisting string
 	LoadOptions
 	Wait time.Duration // how long to wait for the cluster to be reachable and healthy; 0 means not at all
 	// Once records the finished restore in the cluster, and skips the restore if the cluster has such a record.
@@ -45,9 +46,11 @@ type RestoreOptions struct {
 
 // Restored is the result of a restore.
 type Restored struct {
-	Keys      int64   `json:"keys"`
-	Expired   int64   `json:"expired"`           // keys whose expiry time had passed; not counted in Keys
-	Evicted   int64   `json:"evicted,omitempty"` // keys that the nodes evicted, with IgnoreCapacity; not counted in Keys
+	Keys    int64 `json:"keys"`
+	Expired int64 `json:"expired"`           // keys whose expiry time had passed; not counted in Keys
+	Evicted int64 `json:"evicted,omitempty"` // keys that the nodes evicted, with IgnoreCapacity; not counted in Keys
+	// Existing counts the keys of LostSlots that the cluster already had. They are counted in Keys only if Replace overwrote them.
+	Existing  int64   `json:"existing,omitempty"`
 	Libraries int     `json:"libraries"`
 	Seconds   float64 `json:"seconds"`
 	Users     int     `json:"users,omitempty"`
@@ -56,6 +59,8 @@ type Restored struct {
 	Time time.Time `json:"time,omitzero"`
 	// Skipped reports that nothing was changed, because of RestoreOptions.Once.
 	Skipped bool `json:"skipped,omitempty"`
+	// FullShards counts the primaries that the restore has left above maxmemory, so that they refuse writes.
+	FullShards int `json:"full_shards,omitempty"`
 }
 
 // PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
@@ -105,14 +110,16 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		}
 	}
 	if existing > 0 {
-		if err := PlanUndo(ctx, plan, c, &o.LoadOptions); err != nil {
+		if err := PlanUndo(ctx, plan, c, &o.LoadOptions, o.Flush || point != nil); err != nil {
 			return nil, err
 		}
 	}
 	if o.Flush {
 		plan.Stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
 	} else if o.refills() {
-		plan.Stepf(">>> Keep all existing keys, and restore only slots %s.", o.LostSlots.Brief())
+		if err := o.planRefill(ctx, plan, c, contents); err != nil {
+			return nil, err
+		}
 	} else if existing > 0 {
 		plan.Warnf("the cluster has %d keys; those that are also in the backup will be overwritten. To restore only a lost shard, use --lost-slots", existing)
 	}
@@ -171,6 +178,7 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 			return result, session.Errorf(repeat+o.repeatWith("--replace"), "the keys are restored, but restoring the users and settings failed: %v", err)
 		}
 		result.Users, result.Settings = countItems(state.Items)
+		result.FullShards = countFull(ctx, c)
 		return result, recordErr
 	}
 	plan.HoldShape(ctx, c)
@@ -194,6 +202,8 @@ func (o RestoreOptions) question(existing, keys int64, taken time.Time) string {
 		backup += " of " + taken.Format(time.RFC3339)
 	}
 	switch {
+	case o.refills() && o.Replace:
+		return "Overwrite or add " + plural.Count(keys, "key") + " from " + backup + ", without a way back?"
 	case o.refills():
 		return "Add up to " + plural.Count(keys, "missing key") + " from " + backup + "?"
 	case o.Flush:
@@ -247,6 +257,8 @@ func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Clust
 	switch {
 	case err != nil && u != nil:
 		return Restored{}, session.Errorf(u.RollBack(ctx, done), "%v", Interruption(ctx, err))
+	case err != nil && o.refills() && o.Replace:
+		return Restored{}, session.Errorf("Some keys may be overwritten. Remove the cause, then repeat the command to restore the rest.", "%v", Interruption(ctx, err))
 	case err != nil && o.refills():
 		return Restored{}, session.Errorf("No key was overwritten. Remove the cause, then repeat the command to restore the rest.", "%v", Interruption(ctx, err))
 	case err != nil:
@@ -285,12 +297,15 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	check := LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}
 	check.savings = (*manage.SlotLoads)(&contents.SlotSavings)
 	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
+	if o.standby {
+		check.advice = ""
+	}
 	if o.overdraws() && check.nextMax == 0 {
 		check.overdrawing = contents
 	}
 	if (o.Replace || o.refills()) && keys > 0 {
 		check.overwritten = func(ctx context.Context, c *session.Cluster) ([]int64, error) {
-			return sendPerKey(ctx, c, contents, func(rec *rdb.Record) []string { return []string{"MEMORY", "USAGE", string(rec.Key)} })
+			return sendPerKey(ctx, c, contents, memoryUsage)
 		}
 	}
 	if err := check.countIndexes(ctx, c, contents); err != nil {
@@ -303,14 +318,19 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 // overdraws reports whether the restore uses an overdraft. The log of an archive and the batches of a standby cannot.
 func (o RestoreOptions) overdraws() bool { return o.Flush && o.point == nil && !o.standby }
 
+// dependsOnShards are the commands that a replay sends only for some writes, or only into a cluster with certain shards.
+var dependsOnShards = []string{"dump", "flushdb", "pexpiretime", "scan", "unlink"}
+
 // checkPermissions covers the commands that a restore sends after its first change. The cluster has keys now.
 func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster, contents *archive.Contents, keys int64) error {
 	if o.standby {
 		return nil // it sends batches instead
 	}
 	commands := []string{"restore", "wait"}
-	if o.Flush {
+	if o.Flush && hasLibraries(ctx, c) {
 		commands = append(commands, "function|flush")
+	} else if o.Flush {
+		commands = append(commands, session.IfPresent("function|flush"))
 	}
 	if o.Flush && keys > 0 {
 		commands = append(commands, "flushall")
@@ -319,7 +339,12 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 		commands = append(commands, "function|load")
 	}
 	if o.point != nil {
-		commands = append(append(commands, "unlink", "dump", "pexpiretime"), o.point.Commands()...)
+		for _, name := range append(o.point.Commands(), "unlink", "dump", "pexpiretime") {
+			if slices.Contains(dependsOnShards, name) {
+				name = session.IfPresent(name)
+			}
+			commands = append(commands, name)
+		}
 	}
 	if add, err := planKeyGroups(ctx, new(session.Plan[Restored]), c, contents.KeyGroups, keys > 0 && !o.Flush); err != nil {
 		return err
@@ -394,9 +419,18 @@ func onPrimaries(ctx context.Context, c *session.Cluster, argv ...string) error 
 	})
 }
 
+// hasLibraries reports whether a primary has function libraries, even if rename-command hides them.
+func hasLibraries(ctx context.Context, c *session.Cluster) bool {
+	_, rs := c.Primaries()
+	return slices.ContainsFunc(rs, func(r *session.Remote) bool {
+		info, err := r.ReadInfo(ctx)
+		return err != nil || info.Number("number_of_libraries") > 0
+	})
+}
+
 func restoreLibraries(ctx context.Context, c *session.Cluster, contents *archive.Contents, flush bool) error {
 	if flush {
-		if err := onPrimaries(ctx, c, "FUNCTION", "FLUSH"); err != nil {
+		if err := onPrimaries(ctx, c, "FUNCTION", "FLUSH"); err != nil && !session.Unsupported(err) { // see checkPermissions
 			return err
 		}
 	}
@@ -426,18 +460,15 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		return Restored{}, err
 	}
 	report := func() { s.ReportProgress("restoring keys", int(l.keys.Load()), int(contents.Keys+contents.InTransit)) }
-	command, kept := l.Command, int64(0)
-	if o.refills() {
-		command = l.commandIfMissing
-	}
-	var over *overdraft
+	load, existing := keyPass{command: l.Command}, int64(0)
 	if o.overdraws() {
-		over = newOverdraft(ctx, c, contents)
+		load.over = newOverdraft(ctx, c, contents)
 	}
-	err = session.Reporting(report, func() error {
-		existing, err := sendWithOverdraft(ctx, c, contents, command, over)
-		for _, n := range existing {
-			kept += n
+	err = session.Reporting(report, func() (err error) {
+		if o.refills() {
+			existing, err = o.refill(ctx, c, contents, l)
+		} else {
+			_, err = load.send(ctx, c, contents)
 		}
 		return err
 	})
@@ -460,8 +491,12 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		}
 		return err
 	})
+	kept := existing
+	if o.Replace {
+		kept = 0
+	}
 	result := Restored{
-		Keys: max(l.keys.Load()-kept-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(),
+		Keys: max(l.keys.Load()-kept-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(), Existing: existing,
 		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(),
 	}
 	if o.point != nil {
