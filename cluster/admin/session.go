@@ -46,3 +46,6 @@ func Check(ctx context.Context, opts Options, addr string) (*manage.Report, []No
 
 // MigrationStatus is a slot migration in progress.
 type MigrationStatus = session.MigrationStatus
+
+// PasswordCandidates returns the passwords to try for a password file: its whole contents, and then those without a final line break.
+func PasswordCandidates(contents string) []string { return session.PasswordCandidates(contents) }

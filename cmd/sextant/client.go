@@ -24,7 +24,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/node"
 	"github.com/sextantdb/sextant/cmd/sextant/internal/cli"
-	"github.com/sextantdb/sextant/internal/passfile"
 )
 
 // clientArgs returns the arguments of the built-in client if argv invokes it, as "sextant cli" or through a link.
@@ -247,7 +246,7 @@ func (f *clientFlags) resolveServer(flags *pflag.FlagSet, t *terminal) error {
 		f.opts.Network, f.opts.Addr = "unix", f.socket
 	}
 	f.opts.User, f.opts.Password, f.opts.TLS = f.user, cmp.Or(f.pass, os.Getenv("VALKEYCLI_AUTH")), f.tls
-	if passwords := passfile.Candidates(f.pass); f.passFile != "" && len(passwords) > 1 {
+	if passwords := admin.PasswordCandidates(f.pass); f.passFile != "" && len(passwords) > 1 {
 		f.opts.SecondPassword = passwords[1]
 	}
 	f.opts.ConnectTimeout = time.Duration(f.timeout * float64(time.Second))

@@ -17,6 +17,14 @@ func printable(text string) string {
 	return text
 }
 
+// counted has no separators in its number, unlike the tools' plans, because scripts parse the lines that use it.
+func counted[N int | int64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
 // byteSize uses the units of INFO's *_human fields.
 func byteSize(n int64) string {
 	if n < 1024 {

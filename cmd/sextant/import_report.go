@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // importReporter prints events, and the shards whose status has changed, on standard error. A line with the state of the whole
@@ -128,15 +127,15 @@ func nameOmissions(skipped []string) string {
 func importCaveats(done admin.Imported) string {
 	var caveats []string
 	if len(done.Altered) > 0 {
-		caveats = append(caveats, plural.Ungrouped(len(done.Altered), "key")+" altered")
+		caveats = append(caveats, counted(len(done.Altered), "key")+" altered")
 	}
 	if slices.ContainsFunc(done.Shards, func(s admin.ShardStatus) bool { return s.Unverified < 0 }) {
 		caveats = append(caveats, "an unknown number of keys not verified")
 	} else if len(done.Unverified) > 0 {
-		caveats = append(caveats, plural.Ungrouped(len(done.Unverified), "key")+" not verified")
+		caveats = append(caveats, counted(len(done.Unverified), "key")+" not verified")
 	}
 	if len(done.Skipped) > 0 {
-		caveats = append(caveats, plural.Ungrouped(len(done.Skipped), "warning")+" about skipped data or a newer format"+nameOmissions(done.Skipped))
+		caveats = append(caveats, counted(len(done.Skipped), "warning")+" about skipped data or a newer format"+nameOmissions(done.Skipped))
 	}
 	if caveats == nil {
 		return ""

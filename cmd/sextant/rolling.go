@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/internal/plural"
 )
 
 func rollingRestartCommand(t *terminal) *cobra.Command {
@@ -51,7 +50,7 @@ func rollingRestartCommand(t *terminal) *cobra.Command {
 					Nodes []admin.Restarted `json:"nodes"`
 				}{true, nodes})
 			default:
-				fmt.Fprintf(t.out, "[OK] %s restarted. The cluster is healthy.\n", plural.Ungrouped(len(nodes), "node"))
+				fmt.Fprintf(t.out, "[OK] %s restarted. The cluster is healthy.\n", counted(len(nodes), "node"))
 				for _, n := range nodes {
 					fmt.Fprintf(t.out, "  %-21s version %s -> %s\n", n.Addr, n.OldVersion, n.NewVersion)
 				}

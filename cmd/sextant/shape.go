@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // shapeWaits are the values of --wait.
@@ -104,7 +103,7 @@ func (v *shapeVerb) print(t *terminal, s admin.ShapeStatus) {
 		fmt.Fprintln(t.out, "[OK] Nothing was declared: the cluster is not running, has not formed, has no quorum, or has a member of an earlier release.")
 	default:
 		fmt.Fprintf(t.out, "Shape version %d is %s: %s with %s each, and %s.\n", s.Version, s.State,
-			plural.Ungrouped(s.Shards, "shard"), plural.Ungrouped(s.Replicas, "replica"), plural.Ungrouped(s.Spares, "spare node"))
+			counted(s.Shards, "shard"), counted(s.Replicas, "replica"), counted(s.Spares, "spare node"))
 		if s.Problem != "" {
 			fmt.Fprintln(t.out, "Degraded:", s.Problem)
 		}

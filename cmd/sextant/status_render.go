@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // maxFindings keeps the status on one screen when every node reports the same problem.
@@ -28,7 +27,7 @@ func renderStatus(s *admin.ClusterStatus) string {
 		}
 	}
 	fmt.Fprintf(&b, "Cluster is %s at %s: %s, %s; %s and %d ops/s on reachable primaries\n\n", strings.ToUpper(s.State),
-		s.Time.Format(time.TimeOnly), plural.Ungrouped(shards, "shard"), plural.Ungrouped(len(s.Nodes), "node"), plural.Ungrouped(keys, "key"), ops)
+		s.Time.Format(time.TimeOnly), counted(shards, "shard"), counted(len(s.Nodes), "node"), counted(keys, "key"), ops)
 	renderNodes(&b, s.Nodes)
 	q := s.Tolerance.Quorum
 	fmt.Fprintf(&b, "\nQuorum: %d of %d votes are up, %d needed\n", q.Live, q.Total, q.Needed)

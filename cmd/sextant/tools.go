@@ -14,7 +14,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/internal/passfile"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -181,7 +180,7 @@ func (l *login) complete(t *terminal) error {
 func dial(ctx context.Context, opts admin.Options, addr string) (conn *client.Client, err error) {
 	passwords := []string{opts.Password}
 	if opts.PasswordFile != "" {
-		passwords = passfile.Candidates(opts.Password)
+		passwords = admin.PasswordCandidates(opts.Password)
 	}
 	for _, password := range passwords {
 		conn, err = client.Dial(ctx, addr, client.Options{Username: opts.User, Password: password, TLS: opts.TLS})

@@ -30,7 +30,7 @@ var pure = strings.Fields(`
 	cluster/internal/recovery/standby cluster/internal/shard cluster/internal/shard/commit cluster/internal/shard/keygroup
 	cluster/internal/shard/metadata cluster/internal/shard/progress
 	cluster/internal/shard/route cluster/internal/shard/slots cluster/internal/shard/slots/protocol
-	cluster/manage cluster/sentinel cluster/sim cluster/topology internal/passfile internal/plural resp resp/command resp/command/dist resp/command/expr
+	cluster/manage cluster/sentinel cluster/sim cluster/topology resp resp/command resp/command/dist resp/command/expr
 	resp/command/internal/keysort resp/command/internal/vectorset/filter resp/command/internal/work resp/glob resp/internal/compactmap
 	resp/internal/balance resp/internal/housekeep resp/internal/prefixmap resp/lua/internal/libm resp/lua/lib resp/lua/vm store/internal/jsondoc
 	store/internal/keyset store/internal/sparse store/slot store/value store/value/internal/grisu store/value/internal/intset

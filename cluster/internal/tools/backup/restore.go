@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

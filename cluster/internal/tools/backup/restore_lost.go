@@ -9,8 +9,8 @@ import (
 	"os"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
-	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 

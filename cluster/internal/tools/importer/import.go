@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/internal/plural"
 )
 
 const (

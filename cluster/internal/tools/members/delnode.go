@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

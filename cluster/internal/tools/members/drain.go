@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // planDrain plans to move all slots away from n and then remove it. The removal is planned afterwards, because a primary

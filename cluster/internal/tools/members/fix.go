@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

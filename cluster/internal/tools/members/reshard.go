@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/slotplan"
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/internal/plural"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/internal/membership/tolerance"
+	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/internal/plural"
 )
 
 // DefaultRestartWait is the default of RestartOptions.Wait.

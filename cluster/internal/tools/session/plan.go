@@ -6,9 +6,9 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
-	"github.com/sextantdb/sextant/internal/passfile"
 )
 
 // Options say how to connect to the nodes and where to report progress.
@@ -38,7 +38,7 @@ func (o *Options) passwords() []string {
 		return []string{o.Password}
 	}
 	contents, _ := os.ReadFile(o.PasswordFile)
-	return passfile.Candidates(cmp.Or(string(contents), o.Password))
+	return PasswordCandidates(cmp.Or(string(contents), o.Password))
 }
 
 // Plan is a change that has been checked but not yet made. It holds no connections.
@@ -105,3 +105,13 @@ type Storage = archive.Storage
 
 // Codec compresses and encrypts the files of backups.
 type Codec = archive.Codec
+
+// PasswordCandidates returns the whole contents of a password file, which a node's requirepass-file means, and then the contents without
+// the final line break that echo and editors add.
+func PasswordCandidates(contents string) []string {
+	line, cut := strings.CutSuffix(contents, "\n")
+	if line = strings.TrimSuffix(line, "\r"); !cut || line == "" {
+		return []string{contents}
+	}
+	return []string{contents, line}
+}
