@@ -22,16 +22,19 @@ func (m *lastMove) observe(primary bus.Position, readAt Mono) {
 	}
 }
 
-// lastFed is when and where the copy last followed its primary's stream or served. It outlasts the start of a full sync.
+// lastFed is when and where the copy last followed its primary's stream. It outlasts the start of a full sync, but not a promotion:
+// a deposed primary has none of its successor's writes until it has replicated from that node.
 type lastFed struct {
-	at       Mono // 0 if this process has done neither
+	at       Mono // 0 if this process has not replicated since it started or was last a primary
 	position bus.Position
 }
 
 // trackCache follows update.
 func (d *localData) trackCache(leased bool) {
 	own := d.stat().Position()
-	if leased || d.fedAt == d.now && d.report.LinkUp && d.chosen.isReplica() {
+	if !d.chosen.isReplica() {
+		d.lastFed = lastFed{}
+	} else if d.fedAt == d.now && d.report.LinkUp {
 		d.lastFed = lastFed{d.now, own}
 	}
 	switch p := d.members.find(d.chosen.myPrimary()); {

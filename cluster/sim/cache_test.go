@@ -1,11 +1,14 @@
 package sim
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -80,6 +83,71 @@ func TestCacheIsNotGivenUpForACopyBeforeItsSnapshotOrMove(t *testing.T) {
 			if meanwhile == nil {
 				require.True(t, replica.serves())
 			}
+		})
+	}
+}
+
+// A key group moves between two shards while their replicas are behind, and then a primary hangs. Only the checker judges the election.
+func TestCacheIsNotGivenUpForACopyBeforeAMoveOfKeyGroups(t *testing.T) {
+	for _, side := range []string{"source", "target"} {
+		t.Run(side, func(t *testing.T) {
+			o := sixNodes(t, func(p *Params) {
+				p.Strict, p.persistence, p.MaxDataAge, p.sharedState, p.keyGroups = false, memoryOnly, 100*p.T, true, true
+			})
+			w := o.w
+			w.home = w.procs[0].view.Cluster
+			w.startKeyGroups()
+			w.groups.lasting = true
+			owner := func(at slot.Slot) int {
+				return slices.IndexFunc(w.procs, func(p *proc) bool { return p.serves() && p.view.MyShardOwns(at) })
+			}
+			source := owner(slot.OfString(groupedKey))
+			name := w.groups.names[slices.IndexFunc(w.groups.names, func(name string) bool { return owner(slot.OfString(name)) != source })]
+			failing := map[string]int{"source": source, "target": owner(slot.OfString(name))}[side]
+			primary, replica := w.procs[failing], w.procs[failing+3]
+			w.run(3 * w.p.T)
+			replica.data.slowSync = 1000 * w.p.T
+			replica.data.unlink()
+			w.run(3 * w.p.T)
+			require.NotNil(t, firstOwed(replica.data.lacks(primary.data.last)))
+
+			edit := func(*slot.Groups) (*slot.Groups, error) { return keygroup.Add(nil, []string{name, groupedKey}) }
+			for i := 0; i < 5 && w.groups.copies[slot.OfString(name)] <= 0; i++ { // a move can fail at random
+				primary.srv.shared.groups.submit(keygroup.Propose(primary.view, edit, name))
+				w.run(5 * w.p.T)
+			}
+			require.Positive(t, w.groups.copies[slot.OfString(name)], "the key has moved")
+			primary.paused = w.now + 100*w.p.T
+			w.run(5 * w.p.T)
+			require.Nil(t, w.bad)
+		})
+	}
+}
+
+// The first primary hangs and is replaced. It returns, and its successor hangs in turn. Only the checker judges the second election.
+func TestCacheIsNotGivenUpForItsDeposedPrimary(t *testing.T) {
+	for _, replicated := range []bool{false, true} {
+		t.Run(fmt.Sprint("replicated=", replicated), func(t *testing.T) {
+			o := sixNodes(t, func(p *Params) { p.Strict, p.persistence, p.MaxDataAge = false, memoryOnly, 20*p.T })
+			w, deposed, successor := o.w, o.w.procs[3], o.w.procs[0]
+			o.call(deposed, core.Admin{Kind: core.AdminFailover}) // it has been a replica too
+			w.run(w.p.T)
+			require.True(t, deposed.serves())
+			deposed.paused = w.now + 4*w.p.T
+			require.True(t, w.until(3*w.p.T, successor.serves))
+			if replicated {
+				w.run(4 * w.p.T)
+				deposed.data.unlink()
+			}
+			deposed.data.slowSync = 100 * w.p.T
+			w.run(5 * w.p.T)
+			require.NotNil(t, firstOwed(deposed.data.lacks(successor.data.last)))
+
+			successor.paused = w.now + 5*w.p.T
+			w.run(8 * w.p.T)
+			require.Nil(t, w.bad)
+			require.Equal(t, replicated, deposed.serves())
+			require.Equal(t, !replicated, successor.serves())
 		})
 	}
 }

@@ -44,6 +44,8 @@ type checker struct {
 	lostAt   map[bus.ShardID]core.Mono // when a shard last gave up a committed write
 	moved    map[bus.ShardID]slotMove
 
+	regrouped map[bus.ShardID]core.Mono // when a move of a key group last added a key to a shard, or deleted one from it
+
 	rounds map[round]*ballotBox // votes that candidates have been given
 
 	codec *bus.Codec
@@ -94,7 +96,7 @@ func (c *checker) init(w *World) {
 		forgotten: map[bus.NodeID]core.Mono{}, served: map[bus.ShardID]served{}, rounds: map[round]*ballotBox{}, codec: bus.NewCodec()}
 	c.owner, c.slotBy = make([]bus.ShardID, w.p.Keys), make([]slotServed, w.p.Keys)
 	c.last, c.sure = map[bus.ShardID]*write{}, make([]uint64, w.p.Keys)
-	c.moves = make([]int, w.p.Keys)
+	c.moves, c.regrouped = make([]int, w.p.Keys), map[bus.ShardID]core.Mono{}
 	c.handoffs, c.lostAt, c.moved = map[int]handoff{}, map[bus.ShardID]core.Mono{}, map[bus.ShardID]slotMove{}
 }
 

@@ -100,18 +100,26 @@ func (l loss) objection() string {
 }
 
 // givesUpCache reports whether the winner may take over from the async primary q, because q keeps no files and cannot serve.
-// The write must be newer than the shard's last move of slots, and absent from any snapshot that q has had time to announce.
+// The write must be newer than the shard's last move of slots or key groups, absent from any snapshot that q has had time to
+// announce, and after the position of a replica.
 func (l loss) givesUpCache(q *proc) bool {
-	p, winner := &l.w.p, l.winner
-	recent := func(r *proc) bool {
-		return r.insp.Shard == l.base.Shard && r != q && l.w.now-max(r.fedAt, r.grew) <= p.MaxDataAge+2*p.T
-	}
+	shard := l.base.Shard
 	announced := q.servedAt > q.files.cut+q.cfg.NodeTimeout+sampleEvery // it has served under a lease that it requested after the save
-	if announced && q.files.snapshot.holds(l.write) || l.write.at < l.moved[l.base.Shard].at {
+	if announced && q.files.snapshot.holds(l.write) || l.write.at < max(l.moved[shard].at, l.regrouped[shard]) {
 		return false
 	}
-	return !p.Strict && q.isCache() && !l.couldWin(q) && winner.data.marker.Shard == l.base.Shard &&
-		(p.MaxDataAge == 0 || !l.w.operated || slices.ContainsFunc(l.w.procs, recent))
+	return !l.w.p.Strict && q.isCache() && !l.couldWin(q) && l.winner.data.marker.Shard == shard &&
+		slices.ContainsFunc(l.w.procs, func(r *proc) bool { return r != q && l.endsBeforeWrite(r) })
+}
+
+// endsBeforeWrite reports whether r is a recent replica whose position in the failed primary's history precedes the write. A deposed
+// primary has no position in that history until it has replicated.
+func (l loss) endsBeforeWrite(r *proc) bool {
+	p := &l.w.p
+	if r.insp.Shard != l.base.Shard || r.followedLife != r.life || r.data.holds(l.write) {
+		return false
+	}
+	return p.MaxDataAge == 0 || !l.w.operated || l.w.now-max(r.fedAt, r.grew) <= p.MaxDataAge+2*p.T
 }
 
 // survives reports whether q has the write in a usable copy, and the operator has not given q up.

@@ -95,6 +95,8 @@
 //   - The operator has ordered TAKEOVER or, in async mode, FORCE.
 //   - In async mode, the write had not reached an eligible replica. No node that holds it could win instead, has handed
 //     over, or has saved it at a clean stop.
+//   - In async mode, only a failed primary without files holds it. It follows the shard's last move of slots or key groups,
+//     and the position of a node that has replicated since it was last a primary.
 //   - Every node that holds it has been silent for 2 T, and none must be awaited: a keeper, a member in strict mode, or
 //     the last primary in async mode unless the validity factor is 0.
 //

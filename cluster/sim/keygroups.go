@@ -57,6 +57,7 @@ type groupsNode struct {
 	*sharedReplica
 	machine   keygroup.Machine
 	installed *slot.Groups
+	reported  *slot.Groups // installed at the last call of moving
 	accepted  shared.Ballot
 	proposal  *shared.Proposal // in progress
 	beginning uint64           // the step of which that proposal is the BeginCopy, or 0
@@ -105,6 +106,14 @@ func (n *groupsNode) learn() {
 func (n *groupsNode) changing() bool {
 	n.learn()
 	return n.machine.Changing(n.installed)
+}
+
+// moving returns the part of core.Local.Moving that concerns key groups.
+func (n *groupsNode) moving() bool {
+	changed := n.installed != n.reported
+	n.reported = n.installed
+	_, moves := n.machine.Move()
+	return changed || moves || len(n.machine.Others(n.installed)) > 0
 }
 
 func (n *groupsNode) act() {
@@ -161,6 +170,7 @@ func (n *groupsNode) copyKey(known keygroup.State) {
 	case w.shared.r.pct(30):
 		if g.copies[from] != 0 && w.p.ablateGroups != ruleFinishCopy {
 			g.copies[move.Slot] = g.copies[from]
+			w.check.regrouped[p.view.Shard] = w.now
 			w.counts.movedKeys++
 		}
 		n.copying = 0
@@ -177,6 +187,9 @@ func (n *groupsNode) sweep() {
 	move, _ := n.machine.Move()
 	for _, at := range []slot.Slot{move.From.OfString(groupedKey), move.Slot} {
 		if p.view.MyShardOwns(at) && at != n.installed.OfString(groupedKey) && p.w.p.ablateGroups != ruleSweepCopies {
+			if g.copies[at] != 0 {
+				p.w.check.regrouped[p.view.Shard] = p.w.now
+			}
 			delete(g.copies, at)
 		}
 	}

@@ -85,6 +85,7 @@ type proc struct {
 	leads           ledger
 	looked          bool      // insp is newer than what the checker has compared
 	syncedLife      int       // the last life in which it replicated or served
+	followedLife    int       // the last life in which it replicated; 0 if it has served since
 	dataLife        int       // lives of the data set
 	kept            keepData  // at the last death
 	fedAt, servedAt core.Mono // last time its primary's stream came, and that it executed a command
@@ -273,6 +274,11 @@ func (p *proc) pass() {
 		if l.LinkUp && l.Shard == p.insp.Shard || p.serves() {
 			p.syncedLife = p.life
 		}
+		if p.serves() {
+			p.followedLife = 0
+		} else if l.LinkUp && l.Shard == p.insp.Shard {
+			p.followedLife = p.life
+		}
 		p.step(core.Input{Kind: core.InLocal, Local: &l})
 	} else if now >= p.wake {
 		p.step(core.Input{Kind: core.InTick})
@@ -304,7 +310,7 @@ func (p *proc) step(in core.Input) {
 		w.waylay(p, &e)
 	}
 	if p.insp.Shard != shard {
-		p.syncedLife, p.keepsFor = 0, 0
+		p.syncedLife, p.followedLife, p.keepsFor = 0, 0, 0
 	}
 	p.queue(e)
 }
