@@ -22,3 +22,16 @@ func TestNodeThatHasWrittenFilesIsNotFileless(t *testing.T) {
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "appendonly", "no"))
 	require.False(t, n.markers.runsAsCache())
 }
+
+func TestNodeThatSavesAtItsStopIsNotFileless(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "save", "")
+	c := n.dial()
+	for _, directive := range []string{"shutdown-on-sigterm", "shutdown-on-sigint"} {
+		require.Equal(t, "OK", c.do("CONFIG", "SET", directive, "save now"))
+		require.False(t, n.markers.fileless(), directive)
+		require.True(t, n.markers.runsAsCache(), "a crash leaves no file")
+		require.Equal(t, "OK", c.do("CONFIG", "SET", directive, "nosave"))
+		require.True(t, n.markers.fileless(), directive)
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/store/journal"
@@ -122,8 +123,12 @@ func isCache(v *Values) bool { return len(v.Save) == 0 && !v.AppendOnly }
 // runsAsCache reports whether the node has no save points, and this process has never had an AOF.
 func (m *markers) runsAsCache() bool { return isCache(m.config()) && !m.hadAOF.Load() }
 
-// fileless reports whether the node runs as a cache, and has not been told to save either.
-func (m *markers) fileless() bool { return m.runsAsCache() && m.files.Saver.Info().Saves == 0 }
+// fileless reports whether the node runs as a cache, has not saved, and will not save when a signal stops it.
+func (m *markers) fileless() bool {
+	v := m.config()
+	savesAtStop := (v.ShutdownOnSigterm|v.ShutdownOnSigint)&config.ShutdownSave != 0
+	return m.runsAsCache() && m.files.Saver.Info().Saves == 0 && !savesAtStop
+}
 
 // cacheFilesEnd returns core.Local.FilesEnd for a node whose last marker is current.
 func (m *markers) cacheFilesEnd(current bus.ShardMarker) bus.Position {

@@ -170,6 +170,9 @@ func TestStoppingCacheWithFilesDropsNoKeys(t *testing.T) {
 		advice   string
 	}{
 		"after SAVE": {0, func(_ *grid, primary *proc.Node) { primary.Must("SAVE") }, "has saved a snapshot"},
+		"that saves on SIGTERM": {0, func(_ *grid, primary *proc.Node) {
+			primary.Must("CONFIG", "SET", "shutdown-on-sigterm", "save")
+		}, "saves on SIGTERM"},
 		"beside a stopped replica's AOF": {1, func(g *grid, primary *proc.Node) {
 			replica := g.ReplicaOf(primary)
 			replica.Must("CONFIG", "SET", "appendonly", "yes")

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -83,13 +85,25 @@ func (e *shapeEntry) checkLogin(ctx context.Context, id string) error {
 // describeFiles says whether the node keeps its keys through a restart.
 func (e *shapeEntry) describeFiles(ctx context.Context) string {
 	info, _ := e.remote.Info(ctx, "INFO", "persistence")
-	switch aof := e.remote.Setting(ctx, "appendonly"); {
+	switch aof, signal := e.remote.Setting(ctx, "appendonly"), e.savingSignal(ctx); {
 	case aof == "yes" || e.remote.Setting(ctx, "save") != "":
 		return "The node has data files: its keys return if it restarts with its directory. Do not delete that."
+	case signal != "":
+		return "The node saves on " + signal + ": its keys return if it stops that way and restarts with its directory. Do not delete that."
 	case session.Vitals(info).Number("rdb_saves") > 0:
 		return "The node has saved a snapshot: only the keys in it return if it restarts with its directory. Run SAVE again, and do not delete that."
 	case aof == "no":
 		return "The node has no data files: its keys are lost if it stops. Add a spare node, or raise maxmemory on the other shards."
 	}
 	return "This user cannot read whether the node has data files. Without them, its keys are lost if it stops."
+}
+
+// savingSignal returns a signal on which the node saves even without save points, or "".
+func (e *shapeEntry) savingSignal(ctx context.Context) string {
+	for _, signal := range []string{"sigterm", "sigint"} {
+		if slices.Contains(strings.Fields(e.remote.Setting(ctx, "shutdown-on-"+signal)), "save") {
+			return strings.ToUpper(signal)
+		}
+	}
+	return ""
 }

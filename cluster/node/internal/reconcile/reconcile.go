@@ -63,7 +63,7 @@ type Deps struct {
 	SlotBytes func(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error)
 	// PinnedBytes is SlotBytes for the keys that the policy must not evict.
 	PinnedBytes func(ctx context.Context, slots *slot.Set, compresses bool, policy store.Policy) ([]int64, error)
-	// Fileless reports whether the node has no save points, and has written neither an AOF nor a snapshot.
+	// Fileless reports whether the node has no save points, has written neither an AOF nor a snapshot, and will not save at its stop.
 	Fileless func() bool
 	// Shed evicts the other keys of slots, and returns their number.
 	Shed func(ctx context.Context, slots *slot.Set, policy store.Policy) (int64, error)
