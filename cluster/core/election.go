@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -65,10 +66,12 @@ func (l *leader) candidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
 	if report.Damaged {
 		return 0, unfit
 	}
-	if o := &l.order; o.until > l.now && (o.reason != bus.VoteBump || o.tok != 0) {
-		return o.reason, noObstacle
-	}
 	newest := l.newestRecord(rec)
+	if o := &l.order; o.until > l.now && (o.reason != bus.VoteBump || o.tok != 0) {
+		if o.reason != bus.VoteForce || l.forceCanWin(cmp.Or(l.survey.expectedBase(), newest)) {
+			return o.reason, noObstacle
+		}
+	}
 	switch {
 	case newest.IsZero() && l.newShard && l.me.row.Primary.IsZero():
 		return bus.VoteNewShard, noObstacle
@@ -91,6 +94,12 @@ func (l *leader) candidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
 		return 0, notNeeded
 	}
 	return l.legacyCandidacy(rec, newest)
+}
+
+// forceCanWin reports whether CLUSTER FAILOVER FORCE can make this node the successor of base. If it cannot, the node must not request
+// votes, because the requests suspend the primary's lease and the promises hold back other candidates.
+func (l *leader) forceCanWin(base *bus.Rec) bool {
+	return base.IsZero() || l.rules.eligible(base, l.member()) || l.forceTakesOver(base)
 }
 
 // newestRecord returns the hint if it is newer than the chosen record rec.
@@ -457,13 +466,20 @@ func (l *leader) recordToPropose(base *bus.Rec) (*bus.Rec, electionLoss) {
 	return next, electionLoss{}
 }
 
-// effectiveReason turns two kinds of election into a takeover, which needs no membership of the in-sync set: FORCE in async
-// mode, unless it would replace a working primary by a node without a copy, and a handover to a restored node.
+// effectiveReason turns two kinds of election into a takeover, which needs no membership of the in-sync set: some of those by
+// FORCE, and a handover to a restored node.
 func (l *leader) effectiveReason(base *bus.Rec, inSync bool) bus.VoteReason {
-	reason, p := l.election.reason, l.members.find(base.Primary.ID)
-	primaryDown := p == nil || p.suspect || p.failed || l.notice.active()
-	if reason == bus.VoteForce && !inSync && !l.cfg.Strict && (primaryDown || !l.data.stat().Marker.IsZero()) || reason == bus.VoteHandover && l.data.restoring() {
+	reason := l.election.reason
+	if reason == bus.VoteForce && !inSync && l.forceTakesOver(base) || reason == bus.VoteHandover && l.data.restoring() {
 		return bus.VoteTakeover
 	}
 	return reason
+}
+
+// forceTakesOver reports whether FORCE promotes this node from outside the in-sync set of base. It does so in async mode, unless it
+// would replace a working primary by a node without a copy.
+func (l *leader) forceTakesOver(base *bus.Rec) bool {
+	p := l.members.find(base.Primary.ID)
+	primaryDown := p == nil || p.suspect || p.failed || l.notice.active()
+	return !l.cfg.Strict && (primaryDown || !l.data.stat().Marker.IsZero())
 }

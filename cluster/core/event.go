@@ -128,6 +128,12 @@ func electionWithheldEvent(self bus.NodeID, epoch uint64) Event {
 		Text: "not starting an election, because the primary may hold newer data. Restart the primary, or run CLUSTER FAILOVER FORCE here to accept the loss"}
 }
 
+func forceRefusedEvent(self bus.Member, base *bus.Rec) Event {
+	return Event{Kind: EvElectionLost, Node: self.ID, Epoch: base.Epoch, Refusal: notInSet,
+		Text: "CLUSTER FAILOVER FORCE is refused in strict mode, because " + lostOutsideSet(base, self.Inc).text +
+			". Restart the primary, or run CLUSTER FAILOVER TAKEOVER here to lose the writes that this node lacks"}
+}
+
 // cacheGivenUpEvent says what a failover to the copy at own may lose. floor is zero if the voters do not know it.
 func cacheGivenUpEvent(base *bus.Rec, own, floor bus.Position) Event {
 	text := fmt.Sprintf("not waiting for the failed primary %s, because it has no data files. The writes after this node's copy (%s) may be lost",

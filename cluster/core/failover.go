@@ -25,6 +25,10 @@ func (l *leader) failoverCandidacy() (bus.VoteReason, obstacle) {
 		l.notice.clear()
 		return 0, awaitsCopy
 	}
+	if l.cfg.Strict && l.ordered(bus.VoteForce) && !l.forceCanWin(base) {
+		l.cancelOrder() // otherwise it would depose the primary once that has returned and added this node to the set
+		l.out.emit(forceRefusedEvent(l.member(), base))
+	}
 	all := l.survey.rank(base, 0)
 	own := all.find(l.self)
 	awaited := all.awaited(own)

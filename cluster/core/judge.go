@@ -44,6 +44,19 @@ func (v *voter) judgeVote(p *peer, r *shardRegister, b *bus.VoteReq) *voteRefusa
 	return v.judgeLegacyCopy(r, b, released)
 }
 
+// hasPriority reports whether an operator's candidate suspends the primary's lease and holds back automatic candidates. In strict mode
+// FORCE cannot win from outside the in-sync set. Such a candidate still gets the vote, because the voter's record may be outdated.
+func (v *voter) hasPriority(r *shardRegister, b *bus.VoteReq) bool {
+	if b.Reason != bus.VoteForce {
+		return b.Reason == bus.VoteTakeover
+	}
+	rec := v.chosen.rec(r.Shard)
+	if r.Rec.Newer(rec) {
+		rec = &r.Rec
+	}
+	return !v.cfg.Strict || rec.IsZero() || v.rules.eligible(rec, b.Cand)
+}
+
 // automatic reports whether an election with this reason must choose among the shard's copies.
 func automatic(reason bus.VoteReason) bool {
 	return reason == bus.VoteSilence || reason == bus.VoteCold

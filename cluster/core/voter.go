@@ -123,7 +123,7 @@ func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
 		v.nack(p, r, b.Epoch, staleEpoch)
 		return false
 	}
-	forced := b.Reason == bus.VoteForce || b.Reason == bus.VoteTakeover
+	forced := v.hasPriority(r, b)
 	if forced {
 		r.denyUntil = v.now + 2*v.t() // let the current primary's lease expire
 	}

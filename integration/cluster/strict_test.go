@@ -214,6 +214,13 @@ func TestStrictLastCopyIsGone(t *testing.T) {
 		out, _ := proc.Run(proc.Binary(), "cluster", "failover", replica.Addr(), "--force", "--dry-run")
 		return strings.Contains(out, "may hold newer data") && strings.Contains(out, "TAKEOVER on "+replica.ID[:8])
 	})
+	for _, mode := range []string{"--force", "--force=false"} {
+		g.Await("the tool names --takeover and its loss", func() bool { // the replica may not know of its removal yet
+			out, err := proc.Run(proc.Binary(), "cluster", "failover", replica.Addr(), mode, "--dry-run")
+			return err != nil && strings.Contains(out, "--takeover, which loses the acknowledged writes") && !strings.Contains(out, "--force")
+		})
+	}
+	require.NotContains(t, g.Tool("failover", replica.Addr(), "--takeover", "--dry-run"), "--force")
 	require.Equal(t, "OK", replica.Do("CLUSTER", "FAILOVER", "TAKEOVER"))
 	replica.Await("what is left is served", func() bool { // the last write may have waited in its socket
 		got := replica.Do("GET", key)

@@ -68,7 +68,11 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 		plan.Warnf("writes that %s has not received are lost", replica.Addr())
 	}
 	if wait := manage.ParseStatus(o.Vitals[replica.ID]).Wait; wait != "" { // it names the best copy, and the way to promote it
-		plan.Warnf("%s is not elected automatically, so try --force before any takeover; it is %s", replica.Addr(), wait)
+		hint := ", so try --force before any takeover"
+		if needsTakeover(o.Vitals[replica.ID]) {
+			hint = ""
+		}
+		plan.Warnf("%s is not elected automatically%s; it is %s", replica.Addr(), hint, wait)
 	}
 	if o.Vitals[replica.ID].BuildsIndexes() {
 		plan.Warnf("search queries may wait or run slowly until %s has built its indexes", replica.Addr())
@@ -118,12 +122,34 @@ func checkFailover(o *session.Observation, replica, primary *manage.Node, mode F
 		return session.Errorf("Run sextant cluster check.", "the primary of %s is not a member of the cluster", replica.Addr())
 	case mode != Takeover && o.Status().QuorumLost:
 		return session.Errorf("Start the missing voters. sextant cluster check names them and the alternatives.", "the cluster has no quorum")
+	case mode != Takeover && !o.Up(primary.ID) && needsTakeover(o.Vitals[replica.ID]):
+		return session.Errorf(takeoverAdvice(o, replica, primary),
+			"primary %s is unreachable, and in strict mode the voters do not elect %s, which is not in the in-sync set", primary.Addr(), replica.Addr())
 	case mode == Handover && !o.Up(primary.ID):
 		return session.Errorf("Wait for the automatic failover, or add --force, which can lose recent writes.", "primary %s is unreachable and cannot hand over", primary.Addr())
 	case mode == Handover && !o.Vitals[replica.ID].LinkUp():
 		return session.Errorf("Wait until sextant cluster status shows it as ok.", "%s is not in sync with its primary", replica.Addr())
 	}
 	return nil
+}
+
+// needsTakeover reports whether FORCE cannot promote a replica. A node that is loading may turn out to be in the in-sync set.
+func needsTakeover(replica session.Vitals) bool {
+	return replica["cluster_consistency"] == "strict" && replica["in_sync_member"] == "0" && replica["loading"] != "1"
+}
+
+// takeoverAdvice names the ways to replace a failed primary, for a replica that needs a takeover.
+func takeoverAdvice(o *session.Observation, replica, primary *manage.Node) string {
+	for _, n := range manage.SurvivingReplicas(o.Seen, o.Nodes, primary.ID) {
+		if o.InSync(n) {
+			return "Promote " + n.Addr() + " instead, which is in sync. --takeover would lose the acknowledged writes that " + replica.Addr() + " lacks."
+		}
+	}
+	advice := "Start the primary. If it cannot return, use --takeover, which loses the acknowledged writes that " + replica.Addr() + " lacks."
+	if wait := manage.ParseStatus(o.Vitals[replica.ID]).Wait; wait != "" { // it names the best copy
+		advice += " The replica is " + wait + "."
+	}
+	return advice
 }
 
 // bestReplica returns the replica that should replace a primary, or nil. It prefers one that is in

@@ -1,0 +1,83 @@
+package core
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// catchUp has the data side of x report all replicas as caught up, which it does by itself only in async mode.
+func catchUp(x *tnode) { x.local.InSync, x.local.Caught = x.inSync.Tok, 1<<len(x.inSync.Members)-1 }
+
+// withoutReplicaInSync returns six nodes. The replica of the first primary has restarted empty, and cannot replicate.
+func withoutReplicaInSync(t *testing.T, strict bool) (n *net, primary, replica *tnode) {
+	n = newNet(t, 0, 2*Second)
+	n.cfg.Strict = strict
+	for range 6 {
+		n.addNode()
+	}
+	n.check = catchUp
+	n.create(3, 1)
+	n.check = func(x *tnode) { x.local.InSync, x.local.Caught = x.inSync.Tok, 0 }
+	primary, replica = n.nodes[0], n.nodes[3]
+	primary.local.Offset, primary.local.Keys, primary.local.Empty = 100, 1, false
+	replica.kill()
+	replica.unfed = true
+	replica.start(false)
+	n.run(3 * Second)
+	require.False(t, primary.m.myRec().Has(replica.m.member()))
+	return n, primary, replica
+}
+
+func TestHopelessForceStartsNoElection(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		n, primary, replica := withoutReplicaInSync(t, strict)
+		before := n.sent[bus.KindVoteReq]
+		replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+		for range 100 {
+			n.run(100 * Millisecond)
+			require.True(t, primary.serves(), "strict: %v", strict)
+		}
+		require.Equal(t, before, n.sent[bus.KindVoteReq], "strict: %v", strict)
+	}
+}
+
+func TestHopelessForceDoesNotDelayTheReturningPrimary(t *testing.T) {
+	n, primary, replica := withoutReplicaInSync(t, true)
+	primary.crash()
+	n.run(5 * Second)
+	replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+	n.run(Second)
+	require.Contains(t, strings.Join(n.events, "\n"), "CLUSTER FAILOVER FORCE is refused")
+	primary.start(true)
+	n.until(Second, "the primary serves", primary.serves)
+
+	replica.unfed, n.check = false, catchUp
+	n.until(Second, "the replica is in sync", func() bool { return primary.m.myRec().Has(replica.m.member()) })
+	n.run(5 * Second)
+	require.True(t, primary.serves(), "the refused attempt does not resume")
+}
+
+// A candidate requests votes although it cannot win, if it runs an earlier release or does not know of its removal from the set.
+func TestVotersGiveAHopelessForceNoPriority(t *testing.T) {
+	n, primary, replica := withoutReplicaInSync(t, true)
+	var request func()
+	request = func() {
+		l := &replica.m.leader
+		l.abandonRound()
+		l.startRound(replica.m.myRec(), bus.VoteForce)
+		n.at(n.cfg.NodeTimeout/4, request)
+	}
+	request()
+	for range 50 {
+		n.run(100 * Millisecond)
+		require.True(t, primary.serves(), "the voters renew the lease")
+	}
+	primary.crash()
+	n.run(5 * Second)
+	primary.start(true)
+	n.until(2*Second, "the primary serves", primary.serves)
+}
