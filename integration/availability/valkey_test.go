@@ -19,8 +19,8 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// This file plays the same faults on a cache of Valkey and of Sextant. CONTRIBUTING.md lists the deliberate differences, which the
-// plans leave out.
+// This file plays the same faults on a cache of Valkey and of Sextant. Sextant must serve whenever Valkey does, and with data that is
+// no older. CONTRIBUTING.md lists the deliberate differences, which the plans leave out.
 
 var (
 	valkeySeed  = flag.Uint64("valkey.seed", 1, "first seed of TestCacheFailsOverWheneverValkeyDoes")
@@ -33,6 +33,12 @@ const (
 	cacheTimeoutMs = 2000
 	// valkeyPatience ends the wait for a Valkey shard. A shorter one would only compare fewer rounds.
 	valkeyPatience = 20 * time.Second
+	// pauseLength is how long a Sextant primary pauses where Valkey does not replace its own. It exceeds each limited wait of an election.
+	pauseLength = 4 * cacheTimeoutMs * time.Millisecond
+	// slowSnapshot is long enough that no slow full sync ends within a round.
+	slowSnapshot = time.Minute
+
+	versionKey = "{b}version"
 )
 
 // replicaFault happens to a replica or its link before the primary fails.
@@ -44,6 +50,8 @@ const (
 	breakForSync  replicaFault = "link breaks for a full sync"
 	slowLink      replicaFault = "link is slow"
 	restartEmpty  replicaFault = "restarts empty"
+	// returnsDeposed begins its round with a failover. Only the last replica of a round has it.
+	returnsDeposed replicaFault = "returns as the deposed primary"
 )
 
 // primaryFault ends a round.
@@ -54,12 +62,33 @@ const (
 	primaryStopped  primaryFault = "is stopped"
 	primaryHangs    primaryFault = "hangs"
 	primaryRestarts primaryFault = "restarts empty"
+	primaryPauses   primaryFault = "hangs and returns with its data"
 )
 
 type cacheRound struct {
 	SlowSnapshots bool // the primary then fails during any full sync
 	Replicas      []replicaFault
 	Primary       primaryFault
+}
+
+// linked returns the number of replicas that follow the primary's stream when it fails.
+func (r cacheRound) linked() (n int) {
+	if r.SlowSnapshots && slices.Contains(r.Replicas, breakForSync) { // that fault ends the history of all replicas
+		return 0
+	}
+	for _, fault := range r.Replicas {
+		if !r.SlowSnapshots || fault != restartEmpty && fault != returnsDeposed {
+			n++
+		}
+	}
+	return n
+}
+
+// cacheOutcome describes a shard that serves its keys after a round.
+type cacheOutcome struct {
+	Replaced bool // another node is the primary
+	Version  int  // the value of versionKey that it serves
+	Written  int  // the last value that a primary has acknowledged
 }
 
 type cachePlan struct {
@@ -69,8 +98,11 @@ type cachePlan struct {
 
 func drawOne[T comparable](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
-// drawCachePlan uses a cluster for odd seeds.
+// drawCachePlan uses a cluster for odd seeds. In every 16th seed, only the primary has the newest data, and it returns.
 func drawCachePlan(seed uint64) cachePlan {
+	if seed%16 == 1 {
+		return cachePlan{Replicas: 1, Rounds: []cacheRound{{SlowSnapshots: true, Replicas: []replicaFault{returnsDeposed}, Primary: primaryPauses}}}
+	}
 	r := rand.New(rand.NewPCG(seed, 0))
 	p := cachePlan{Replicas: drawOne(r, 1, 1, 2)}
 	if seed%2 == 0 {
@@ -79,10 +111,14 @@ func drawCachePlan(seed uint64) cachePlan {
 	for range drawOne(r, 1, 2) {
 		round := cacheRound{
 			SlowSnapshots: drawOne(r, true, true, false),
-			Primary:       drawOne(r, primaryKilled, primaryKilled, primaryKilled, primaryStopped, primaryHangs, primaryRestarts),
+			Primary:       drawOne(r, primaryKilled, primaryKilled, primaryKilled, primaryStopped, primaryHangs, primaryRestarts, primaryPauses),
 		}
 		for range p.Replicas {
 			round.Replicas = append(round.Replicas, drawOne(r, breakBriefly, breakForBurst, breakForSync, breakForSync, slowLink, restartEmpty))
+		}
+		if r.IntN(3) == 0 {
+			round.SlowSnapshots, round.Replicas[p.Replicas-1] = true, returnsDeposed
+			round.Primary = drawOne(r, round.Primary, primaryPauses)
 		}
 		p.Rounds = append(p.Rounds, round)
 	}
@@ -95,6 +131,8 @@ type cacheShard struct {
 	program string
 	limit   time.Duration // of each wait
 	nodes   []*proc.Node
+	version int // counts the writes of versionKey, which are the same for each program
+	written int // see cacheOutcome
 
 	cluster *proc.Cluster // nil under Sentinels
 	network *proc.Network
@@ -183,6 +221,17 @@ func cacheKeyNames() (keys []string) {
 	return keys
 }
 
+// advance writes the next version of the data, and waits until some replicas have it.
+func (s *cacheShard) advance(primary *proc.Node, replicas int) {
+	s.version++
+	if primary.Do("SET", versionKey, s.version) == "OK" {
+		s.written = s.version
+	}
+	proc.Poll(valkeyPatience, func() bool { // WAIT covers only the writes of its own connection
+		return primary.Send(proc.Words("SET", "{b}probe", 1), proc.Words("WAIT", replicas, 1000))[1].Int >= int64(replicas)
+	})
+}
+
 // settle waits until every replica has the keys and could be promoted. It returns the primary, or nil if that takes too long.
 func (s *cacheShard) settle() (primary *proc.Node) {
 	replicas := len(s.nodes) - 1
@@ -206,6 +255,7 @@ func (s *cacheShard) settle() (primary *proc.Node) {
 	if !proc.Poll(s.limit, ready) {
 		return nil
 	}
+	s.advance(primary, replicas)
 	if s.cluster != nil && s.program == proc.Binary() {
 		s.cluster.AwaitReady()
 		proc.AwaitEach(s.nodes, "the primary's marker", func(n *proc.Node) bool { return n.Number("repl_marker_epoch") > 0 })
@@ -215,9 +265,24 @@ func (s *cacheShard) settle() (primary *proc.Node) {
 	return primary
 }
 
+// killWithChildren also ends the process that writes Valkey's snapshot, as in a container. Kill would wait for it.
+func killWithChildren(n *proc.Node) {
+	if !n.Running() {
+		return
+	}
+	n.Freeze()
+	children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", n.PID()))
+	for child := range strings.FieldsSeq(string(children)) {
+		if pid, err := strconv.Atoi(child); err == nil {
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+	}
+	n.Kill()
+}
+
 // restartEmpty starts a node again without the RDB file that a full sync leaves, as in a container.
 func (s *cacheShard) restartEmpty(n, primary *proc.Node) {
-	n.Kill()
+	killWithChildren(n)
 	require.NoError(s.t, os.RemoveAll(n.Path("dump.rdb")))
 	s.configure(n, primary)
 	n.Start()
@@ -232,6 +297,29 @@ func (s *cacheShard) delay(replica, primary *proc.Node, latency time.Duration) {
 	s.roads[replica].Delay(latency / 2)
 }
 
+// depose freezes the primary just after a write that its replicas lack, and has its successor accept a write. It returns the
+// successor, or nil if there is none in time.
+func (s *cacheShard) depose(primary *proc.Node) (successor *proc.Node) {
+	for _, n := range s.others(primary) {
+		n.Freeze()
+	}
+	primary.Send(proc.Words("CLIENT", "KILL", "TYPE", "replica"), proc.Words("SET", "{b}last", 1))
+	primary.Freeze()
+	for _, n := range s.others(primary) {
+		n.Signal(syscall.SIGCONT)
+	}
+	if !proc.Poll(s.limit, func() bool { successor = s.writable(); return successor != nil }) {
+		return nil
+	}
+	s.advance(successor, len(s.nodes)-2)
+	time.Sleep(cacheTimeoutMs / 2 * time.Millisecond) // see settle
+	return successor
+}
+
+func (s *cacheShard) others(n *proc.Node) []*proc.Node {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(other *proc.Node) bool { return other == n })
+}
+
 // disturb returns once the replica has reconnected, or has begun a full sync with slow snapshots.
 func (s *cacheShard) disturb(replica, primary *proc.Node, fault replicaFault, slowSnapshots bool) {
 	syncs := func() int { return primary.Number("sync_full") + primary.Number("sync_partial_ok") }
@@ -242,15 +330,18 @@ func (s *cacheShard) disturb(replica, primary *proc.Node, fault replicaFault, sl
 		return
 	case restartEmpty:
 		s.restartEmpty(replica, primary)
+	case returnsDeposed:
+		replica.Signal(syscall.SIGCONT)
 	case breakBriefly, breakForBurst, breakForSync:
 		replica.Freeze()
+		if fault == breakForSync { // a write beyond each backlog and tail would take longer than a failover
+			primary.Do("DEBUG", "CHANGE-REPL-ID")
+		}
 		primary.Do("CLIENT", "KILL", "TYPE", "replica")
+		s.advance(primary, 0)
 		size := 1
 		if fault == breakForBurst {
 			size = 2 << 20
-		}
-		if fault == breakForSync { // a write beyond each backlog and tail would take longer than a failover
-			primary.Do("DEBUG", "CHANGE-REPL-ID")
 		}
 		primary.Do("SET", "{b}missed", strings.Repeat("v", size))
 		primary.Do("DEL", "{b}missed")
@@ -262,59 +353,113 @@ func (s *cacheShard) disturb(replica, primary *proc.Node, fault replicaFault, sl
 	})
 }
 
-// play reports whether the shard serves its keys after the round. It then brings the failed node back.
-func (s *cacheShard) play(round cacheRound) bool {
+// play reports whether the shard serves its keys after the round. It then brings the failed node back. valkey is the outcome of the
+// same round on Valkey, or nil if this is Valkey.
+func (s *cacheShard) play(round cacheRound, valkey *cacheOutcome) (_ cacheOutcome, served bool) {
 	primary := s.settle()
 	if primary == nil {
-		return false
+		return cacheOutcome{}, false
 	}
-	replicas := slices.DeleteFunc(slices.Clone(s.nodes), func(n *proc.Node) bool { return n == primary })
+	replicas := s.others(primary)
+	if slices.Contains(round.Replicas, returnsDeposed) {
+		deposed := primary
+		if primary = s.depose(deposed); primary == nil {
+			return cacheOutcome{}, false
+		}
+		replicas = append(slices.DeleteFunc(replicas, func(n *proc.Node) bool { return n == primary }), deposed)
+	}
 	if round.SlowSnapshots {
-		primary.Must("CONFIG", "SET", "rdb-key-save-delay", 10_000_000/cacheKeys)
+		primary.Must("CONFIG", "SET", "rdb-key-save-delay", slowSnapshot.Microseconds()/cacheKeys)
 	}
 	for i, fault := range round.Replicas {
 		s.disturb(replicas[i], primary, fault, round.SlowSnapshots)
 	}
-	primary.Do("SET", "{b}last", 1)
+	s.advance(primary, round.linked())
+	primary.Do("SET", "{b}last", 1) // it may be in transit, so it is not compared
 	for _, n := range replicas {
 		s.t.Logf("when %s %s, %s has %s keys and is %s", primary.Addr(), round.Primary, n.Addr(), n.Do("DBSIZE"), n.Do("ROLE"))
 	}
-	switch round.Primary {
+	began := time.Now()
+	s.fail(primary, round.Primary, valkey)
+	if valkey == nil && round.Primary == primaryRestarts && time.Since(began) > cacheTimeoutMs/2*time.Millisecond {
+		return cacheOutcome{}, false // on a busy machine, Valkey may have failed over as after a kill
+	}
+
+	var successor *proc.Node
+	outcome := cacheOutcome{Written: s.written}
+	served = proc.Poll(s.limit, func() bool {
+		if successor = s.writable(); successor == nil || successor.Do("EXISTS", cacheKeyNames()) != strconv.Itoa(cacheKeys) {
+			return false
+		}
+		var err error
+		outcome.Version, err = strconv.Atoi(successor.Do("GET", versionKey))
+		return err == nil
+	})
+	if outcome.Replaced = served && successor != primary; outcome.Replaced {
+		s.restartEmpty(primary, successor)
+	} else if served {
+		primary.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
+		primary.Must("CLIENT", "KILL", "TYPE", "replica") // ends the slow full syncs
+	}
+	for _, n := range replicas {
+		s.delay(n, primary, 0)
+	}
+	return outcome, served
+}
+
+func (s *cacheShard) fail(primary *proc.Node, fault primaryFault, valkey *cacheOutcome) {
+	switch fault {
 	case primaryKilled:
-		primary.Kill()
+		killWithChildren(primary)
 	case primaryStopped:
 		primary.Stop()
 	case primaryHangs:
 		primary.Freeze()
 	case primaryRestarts:
 		s.restartEmpty(primary, nil)
+	case primaryPauses:
+		limit := s.limit
+		if valkey != nil && !valkey.Replaced {
+			limit = pauseLength
+		}
+		primary.Freeze()
+		// A primary that has been replaced could not change the outcome, and where Valkey replaces it, Sextant must too.
+		if replaced := proc.Poll(limit, func() bool { return s.writable() != nil }); !replaced && (valkey == nil || !valkey.Replaced) {
+			primary.Signal(syscall.SIGCONT)
+		}
 	}
-	var successor *proc.Node
-	served := proc.Poll(s.limit, func() bool {
-		successor = s.writable()
-		return successor != nil && successor.Do("EXISTS", cacheKeyNames()) == strconv.Itoa(cacheKeys)
-	})
-	if served && successor != primary {
-		s.restartEmpty(primary, successor)
-	}
-	for _, n := range replicas {
-		s.delay(n, primary, 0)
-	}
-	return served
 }
 
-// playCache returns the number of consecutive rounds after which the shard has served its keys.
-func playCache(t *testing.T, program string, limit time.Duration, plan cachePlan) (served int) {
+// playCache returns the outcomes of the rounds, up to the first after which the shard does not serve its keys. With the outcomes
+// of Valkey, it plays only their rounds.
+func playCache(t *testing.T, program string, limit time.Duration, plan cachePlan, valkey []cacheOutcome) (outcomes []cacheOutcome) {
 	s := &cacheShard{t: t, program: program, limit: limit}
 	if plan.Sentinels == 0 {
 		s.formCluster(plan.Replicas)
 	} else {
 		s.formUnderSentinels(plan.Replicas, plan.Sentinels)
 	}
-	for served < len(plan.Rounds) && s.play(plan.Rounds[served]) {
-		served++
+	defer func() {
+		for _, n := range s.nodes {
+			killWithChildren(n)
+		}
+	}()
+	if valkey != nil {
+		plan.Rounds = plan.Rounds[:len(valkey)]
 	}
-	return served
+	for i, round := range plan.Rounds {
+		var reference *cacheOutcome
+		if valkey != nil {
+			reference = &valkey[i]
+		}
+		outcome, served := s.play(round, reference)
+		if !served {
+			break
+		}
+		outcomes = append(outcomes, outcome)
+	}
+	t.Logf("the shard serves its keys after %d of %d rounds: %+v", len(outcomes), len(plan.Rounds), outcomes)
+	return outcomes
 }
 
 func TestCacheFailsOverWheneverValkeyDoes(t *testing.T) {
@@ -327,15 +472,20 @@ func TestCacheFailsOverWheneverValkeyDoes(t *testing.T) {
 	for seed := *valkeySeed; seed < *valkeySeed+*valkeySeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			plan, rounds := drawCachePlan(seed), 0
+			plan := drawCachePlan(seed)
 			t.Logf("%+v", plan)
-			t.Run("valkey", func(t *testing.T) { rounds = playCache(t, peers[at], valkeyPatience, plan) })
-			t.Logf("Valkey serves its keys after %d of %d rounds", rounds, len(plan.Rounds))
-			if plan.Rounds = plan.Rounds[:rounds]; rounds > 0 {
-				t.Run("sextant", func(t *testing.T) {
-					require.Equal(t, rounds, playCache(t, proc.Binary(), proc.Patience, plan), "rounds after which the shard serves its keys")
-				})
+			var valkey []cacheOutcome
+			t.Run("valkey", func(t *testing.T) { valkey = playCache(t, peers[at], valkeyPatience, plan, nil) })
+			if len(valkey) == 0 {
+				return
 			}
+			t.Run("sextant", func(t *testing.T) {
+				outcomes := playCache(t, proc.Binary(), proc.Patience, plan, valkey)
+				require.Len(t, outcomes, len(valkey), "rounds after which the shard serves its keys")
+				for i, got := range outcomes {
+					require.GreaterOrEqual(t, got.Version, min(valkey[i].Version, got.Written), "after round %d, the data is older than Valkey's", i+1)
+				}
+			})
 		})
 	}
 }
