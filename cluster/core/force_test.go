@@ -81,3 +81,20 @@ func TestVotersGiveAHopelessForceNoPriority(t *testing.T) {
 	primary.start(true)
 	n.until(2*Second, "the primary serves", primary.serves)
 }
+
+// The primary fails before it announces the record that adds the replica, which does not stand by itself.
+func TestForceWinsByARecordThatOnlyTheVotersKnow(t *testing.T) {
+	n, primary, replica := withoutReplicaInSync(t, true)
+	replica.kill()
+	replica.cfg.NoFailover, replica.unfed, n.check = true, false, catchUp
+	replica.start(false)
+	n.lag = map[bus.Kind]Mono{bus.KindAcceptAck: 100 * Millisecond}
+	n.until(5*Second, "a voter has the record", func() bool { return n.nodes[1].m.voter.register(replica.m.shard()).Rec.Has(replica.m.member()) })
+	primary.crash()
+	n.run(5 * Second)
+	require.False(t, replica.m.myRec().Has(replica.m.member()))
+	require.False(t, replica.serves())
+
+	replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+	n.until(Second, "promoted", replica.serves)
+}
