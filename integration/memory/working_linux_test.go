@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -196,13 +197,16 @@ func readReplies(from io.Reader, count int) (err error) {
 	return err
 }
 
-// stalledClients stop in the middle of a request or a reply. Small commands go on, and a large one waits until they are closed. A worker
-// and a subscriber stall first and hold the most, but keep their connections.
+// stalledClients stop in the middle of a request or a reply. Small commands go on, and a large one waits until they are closed. Two workers,
+// of which one was blocked, and a subscriber stall first and hold the most, but keep their connections.
 func stalledClients(c *cache) {
 	const batch = 4
-	worker, subscriber := c.dialClient(), c.dialClient().do("SUBSCRIBE alerts")
+	worker, woken, subscriber := c.dialClient(), c.dialClient(), c.dialClient().do("SUBSCRIBE alerts")
 	var stalled []net.Conn
-	defer func() { closeAll(append(stalled, worker.conn, subscriber.conn)) }()
+	defer func() { closeAll(append(stalled, worker.conn, woken.conn, subscriber.conn)) }()
+	woken.send(fmt.Sprint("BLMPOP 0 1 a LEFT COUNT ", batch))
+	c.Await("a worker is blocked", func() bool { return c.number("clients", "blocked_clients") > 0 })
+	c.clients.Must("RPUSH", "a", slices.Repeat([]string{filler}, batch))
 	for range batch {
 		c.clients.Must("RPUSH", "a", filler)
 		c.clients.Must("PUBLISH", "alerts", filler)
@@ -236,6 +240,7 @@ func stalledClients(c *cache) {
 		require.NoError(c.t, err)
 	}
 	require.NoError(c.t, readReplies(worker.conn, 1))
+	require.NoError(c.t, readReplies(woken.conn, 1))
 	require.NoError(c.t, readReplies(subscriber.conn, batch))
 }
 
