@@ -33,7 +33,7 @@ const (
 	// outsideBytes allows for what the manual lists as outside the bound: running commands, and strings that change while they are
 	// being sent. An overloaded machine collects them late. It does not grow with the data.
 	outsideBytes = 32 << 20
-	// maxWorkingBytes is the budget of 50 MB, its margin of 4 MB, the overdraft, and three replies on each of four loops, at 1.3 MB a reply.
+	// maxWorkingBytes is the budget of 50 MB, its margin of 4 MB, the client with priority, and three replies on each of four loops, at 1.3 MB a reply.
 	maxWorkingBytes = 71 << 20
 
 	// The percentage of the keys that must remain beside slow clients, and beside clients that need no memory of their own.

@@ -3,8 +3,8 @@
 //
 //  1. Clients share what they can (messages.go).
 //  2. Working memory counts toward maxmemory, up to a quarter of it (Counted).
-//  3. Beyond that, clients with Large transfers wait (overdraft.go).
-//  4. If they wait in vain, clients that do not read are disconnected (Overdue and PushLimit).
+//  3. Beyond that, clients with Large transfers wait (admission.go).
+//  4. If they wait too long, clients that do not read are disconnected (Overdue and PushLimit).
 package budget
 
 import (
@@ -22,9 +22,9 @@ const (
 	marginShare  = 64 // of maxmemory: the unit of the working memory that may exceed it
 	minMargin    = 4 << 20
 
-	// The memory bound has room for minOverhang plus maxmemory/overhangShare of working memory that no eviction makes up for.
-	overhangShare = 20
-	minOverhang   = 16 << 20
+	// The memory bound allows for minOvercommit plus maxmemory/overcommitShare of working memory that no eviction makes up for.
+	overcommitShare = 20
+	minOvercommit   = 16 << 20
 )
 
 // Inputs report the rest of the node's memory, in bytes. They take no lock.
@@ -48,20 +48,20 @@ type Usage struct {
 type Account struct {
 	usage         Usage
 	working, lent atomic.Int64 // of usage, for other loops
-	excused       bool         // see MustWait
-	excess        int64        // its share of Budget.excess
+	bypassing     bool         // see MustWait
+	bypassBytes   int64        // its share of Budget.bypassBytes
 }
 
 // Budget is safe for concurrent use. The zero value has no limit.
 type Budget struct {
 	in Inputs // immutable
 
-	overdraft
+	admission
 	backpressure
 	_ [64]byte // every request reads the fields above, and they rarely change
 
 	state, working, pushed, notices, lent atomic.Int64 // sums of Usage, and of the shared messages
-	excess                                atomic.Int64 // the working memory of the excused accounts
+	bypassBytes                           atomic.Int64 // the working memory of the bypassing accounts
 	jobs                                  atomic.Int64 // see AddJobBytes
 	messages                              messages
 }
@@ -71,7 +71,7 @@ func New(in Inputs) *Budget { return &Budget{in: in} }
 
 // Charge replaces the usage of a.
 func (b *Budget) Charge(a *Account, u Usage) {
-	if u == a.usage && !a.excused {
+	if u == a.usage && !a.bypassing {
 		return
 	}
 	add(&b.state, u.State-a.usage.State)
@@ -82,10 +82,10 @@ func (b *Budget) Charge(a *Account, u Usage) {
 	a.usage = u
 	a.working.Store(u.Working)
 	a.lent.Store(u.Lent)
-	if a.excused {
+	if a.bypassing {
 		own := u.Working - u.Pushed
-		add(&b.excess, min(own, Large)-a.excess)
-		a.excess, a.excused = min(own, Large), own > 0
+		add(&b.bypassBytes, min(own, Large)-a.bypassBytes)
+		a.bypassBytes, a.bypassing = min(own, Large), own > 0
 	}
 }
 
@@ -122,10 +122,10 @@ func (b *Budget) usedWithout(a *Account) int64 {
 }
 
 // Counted is the memory of connections and queries that counts toward maxMemory.
-func (b *Budget) Counted(maxMemory int64) int64 { return b.state.Load() + b.evicting(maxMemory) }
+func (b *Budget) Counted(maxMemory int64) int64 { return b.state.Load() + b.countedWorking(maxMemory) }
 
-// evicting leaves out what would feed back: eviction adds notices, and adds to the changes that jobs log. spare bounds both.
-func (b *Budget) evicting(maxMemory int64) int64 {
+// countedWorking leaves out what would feed back: eviction adds notices, and adds to the changes that jobs log. headroom bounds both.
+func (b *Budget) countedWorking(maxMemory int64) int64 {
 	return min(max(0, b.Used()-b.notices.Load()-b.jobs.Load()), maxMemory/countedShare)
 }
 
@@ -134,24 +134,24 @@ func (b *Budget) Uncounted(maxMemory int64) int64 {
 	if maxMemory == 0 {
 		return 0
 	}
-	return max(0, b.Used()-b.evicting(maxMemory))
+	return max(0, b.Used()-b.countedWorking(maxMemory))
 }
 
-// Limit is the size of the budget: what data leaves free of maxmemory, but at least the share that may evict data. It stays within an
-// overhang of what is free, so a node that cannot evict keeps its memory bound.
-func (b *Budget) Limit() int64 { return b.limit(minOverhang + b.maxMemory()/overhangShare) }
+// Limit is the size of the budget: what data leaves free of maxmemory, but at least the share that may evict data. It exceeds the free
+// memory by at most the overcommit, so a node that cannot evict keeps its memory bound.
+func (b *Budget) Limit() int64 { return b.limit(minOvercommit + b.maxMemory()/overcommitShare) }
 
-func (b *Budget) limit(overhang int64) int64 {
+func (b *Budget) limit(overcommit int64) int64 {
 	maxMemory := b.maxMemory()
 	if maxMemory == 0 {
 		return math.MaxInt64
 	}
-	left := max(0, b.free(maxMemory)+b.evicting(maxMemory))
-	return max(left, min(maxMemory/countedShare, left+overhang), minMargin)
+	left := max(0, b.free(maxMemory)+b.countedWorking(maxMemory))
+	return max(left, min(maxMemory/countedShare, left+overcommit), minMargin)
 }
 
-// spare is the limit on the working memory that evicts nothing.
-func (b *Budget) spare() int64 {
+// headroom is the limit on the working memory that evicts nothing.
+func (b *Budget) headroom() int64 {
 	maxMemory := b.maxMemory()
 	if maxMemory == 0 {
 		return math.MaxInt64
@@ -184,14 +184,14 @@ func (b *Budget) exceededWithout(a *Account) bool {
 	return used > minMargin && used > b.Limit()
 }
 
-// Room is what the clients without the overdraft leave of the limit. If it is negative, the budget is Exhausted, and the caller counts as
-// waiting for it.
+// Room is the part of the limit that clients without priority leave unused. If it is negative, the budget is Exhausted, and the
+// caller counts as waiting for it.
 func (b *Budget) Room() int64 {
-	room := b.Limit() - b.usedWithout(b.holder.Load())
-	if room < 0 {
+	available := b.Limit() - b.usedWithout(b.holder.Load())
+	if available < 0 {
 		b.refused.Store(true)
 	}
-	return room
+	return available
 }
 
 // Holding is the working memory that closing a connection may free, apart from pushes.
@@ -202,5 +202,5 @@ func (b *Budget) Holding(a *Account) int64 {
 // AddJobBytes changes the part of the working memory that jobs need only because they yield, such as a log of changes.
 func (b *Budget) AddJobBytes(n int64) { add(&b.jobs, n) }
 
-// JobsMayYield reports whether that memory, and the old values that a job keeps in the store, are within half of the spare memory.
-func (b *Budget) JobsMayYield(kept int64) bool { return b.jobs.Load()+kept <= b.spare()/2 }
+// JobsMayYield reports whether that memory, and the old values that a job keeps in the store, are within half of the headroom.
+func (b *Budget) JobsMayYield(kept int64) bool { return b.jobs.Load()+kept <= b.headroom()/2 }

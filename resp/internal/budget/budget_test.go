@@ -41,7 +41,7 @@ func (n *node) reply(a *Account, bytes int64) {
 	n.SetActive(a, bytes > 0)
 }
 
-// exhaust gives the overdraft to one client, and the whole budget to another.
+// exhaust gives priority to one client, and the whole budget to another.
 func (n *node) exhaust() (holder, other *Account) {
 	holder, other = new(Account), new(Account)
 	n.reply(holder, 2*share)
@@ -97,7 +97,7 @@ func TestLentValuesCountOnceTheyAreReplaced(t *testing.T) {
 	require.False(t, n.Exceeded(), "a snapshot has its own limit")
 }
 
-func TestClientsTakeTheOverdraftInTurn(t *testing.T) {
+func TestClientsGetPriorityInTurn(t *testing.T) {
 	n := fullNode()
 	first, second := n.exhaust()
 	var gone, third, fourth Account

@@ -16,7 +16,7 @@ type Topic struct {
 	Kind  Kind
 }
 
-// Kind says what has caused a message.
+// Kind is the cause of a message.
 type Kind uint8
 
 const (

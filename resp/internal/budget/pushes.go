@@ -31,17 +31,17 @@ func (b *Budget) Paused() bool { return b.paused.Load() }
 func (b *Budget) Pushed() int64 { return b.pushed.Load() }
 
 // PushLimit is what Pushed must be reduced to, if it is higher, by disconnecting listeners. Pushes cannot wait, so they get what the
-// other uses leave of the whole share, even on a node that cannot evict. Notices evict nothing, so they get only the spare memory.
+// other uses leave of the whole share, even on a node that cannot evict. Notices evict nothing, so they get only the headroom.
 // Both get at least allowance.
 func (b *Budget) PushLimit(allowance int64) int64 {
 	if !b.Limited() {
 		return math.MaxInt64
 	}
 	pushed, whole := b.Pushed(), b.limit(b.maxMemory()/countedShare)
-	return max(allowance, pushed+min(whole-b.usedWithout(b.holder.Load()), max(b.spare(), allowance)-b.notices.Load()))
+	return max(allowance, pushed+min(whole-b.usedWithout(b.holder.Load()), max(b.headroom(), allowance)-b.notices.Load()))
 }
 
-// ReviewNotices starts a pause when the unsent notices exceed half of the spare memory, and ends it. It returns Paused.
+// ReviewNotices starts a pause when the unsent notices exceed half of the headroom, and ends it. It returns Paused.
 func (b *Budget) ReviewNotices(unsent int64, clock func() int64) bool {
 	if fresh := unsent - b.stalled.Load(); !b.Paused() && fresh >= 0 && fresh <= minMargin/2 {
 		return false
@@ -57,7 +57,7 @@ func (b *Budget) ReviewNotices(unsent int64, clock func() int64) bool {
 	switch fresh := unsent - b.stalled.Load(); {
 	case !b.Paused():
 		p.sinceNs, p.progressNs, p.first, p.least = nowNs, nowNs, unsent, unsent
-		b.paused.Store(unsent > b.spare()/2 && fresh > max(minMargin/2, b.spare()/16))
+		b.paused.Store(unsent > b.headroom()/2 && fresh > max(minMargin/2, b.headroom()/16))
 	case unsent <= p.first-resumeBytes:
 		b.paused.Store(false)
 	case nowNs-p.progressNs >= idleNs || nowNs-p.sinceNs >= pauseNs:

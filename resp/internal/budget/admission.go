@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// patienceMs is how long others must have been waiting before a client is disconnected for them.
-	patienceMs = 1000
+	// waitTimeoutMs is how long others must have been waiting before a client is disconnected for them.
+	waitTimeoutMs = 1000
 	// refusalMs is how long a caller of Room counts as waiting.
-	refusalMs = patienceMs / 2
+	refusalMs = waitTimeoutMs / 2
 )
 
-// overdraft lets one client at a time exceed the limit. A request or a reply of any size can therefore finish, and one slow client
-// delays no other.
-type overdraft struct {
+// admission gives one client at a time priority, which lets it exceed the limit. A request or a reply of any size can
+// therefore finish, and one slow client delays no other.
+type admission struct {
 	holder  atomic.Pointer[Account]
 	waking  atomic.Pointer[Account] // the client that Admit has woken, until Resumed; set under mu
 	waiting atomic.Int64            // len(queue), plus one for waking
@@ -37,26 +37,26 @@ type waiter struct {
 // Contended is a cheap precondition of MustWait.
 func (b *Budget) Contended() bool { return b.holder.Load() != nil || b.waiting.Load() > 0 }
 
-// Exhausted reports whether the clients without the overdraft exceed the limit.
+// Exhausted reports whether the clients without priority exceed the limit.
 func (b *Budget) Exhausted() bool { return b.exceededWithout(b.holder.Load()) }
 
-// MustWait reports whether a must Wait before it allocates size bytes. A transfer below Large is excused from waiting, until the
-// excused clients together exceed the limit by a margin. On the account's loop.
+// MustWait reports whether a must Wait before it allocates size bytes. A transfer below Large bypasses the queue, until the
+// bypassing clients together exceed the limit by a margin. On the account's loop.
 func (b *Budget) MustWait(a *Account, size int64) bool {
 	if size < Small || !b.Contended() || b.Holds(a) || !b.Exhausted() {
 		return false
 	}
-	wait := !b.excuses(size)
-	a.excused = a.excused || !wait
+	wait := !b.mayBypass(size)
+	a.bypassing = a.bypassing || !wait
 	return wait
 }
 
-func (b *Budget) excuses(size int64) bool { return size < Large && b.excess.Load() < b.margin() }
+func (b *Budget) mayBypass(size int64) bool { return size < Large && b.bypassBytes.Load() < b.margin() }
 
-// Holds reports whether a has the overdraft.
+// Holds reports whether a has priority.
 func (b *Budget) Holds(a *Account) bool { return b.holder.Load() == a }
 
-// SetActive says whether a has a request or a reply in progress that is not Small, and takes or returns the overdraft accordingly.
+// SetActive records whether a has a request or a reply in progress that is not Small, and acquires or releases priority accordingly.
 func (b *Budget) SetActive(a *Account, active bool) {
 	if active && b.Exceeded() {
 		if !b.Contended() {
@@ -99,7 +99,7 @@ func (b *Budget) Admit() {
 	}
 	at := 0
 	if holder := b.holder.Load(); holder != nil && b.Exhausted() {
-		if at = slices.IndexFunc(b.queue, func(w waiter) bool { return w.account == holder || b.excuses(w.size) }); at < 0 {
+		if at = slices.IndexFunc(b.queue, func(w waiter) bool { return w.account == holder || b.mayBypass(w.size) }); at < 0 {
 			return
 		}
 	}
@@ -110,8 +110,8 @@ func (b *Budget) Admit() {
 	next.wake()
 }
 
-// Overdue reports whether the budget is exhausted, and a client or a query has waited for it so long that a stalled client must go.
-// Call it several times a second.
+// Overdue reports whether the budget is exhausted, and a client or a query has waited for it so long that a stalled client must be
+// disconnected. Call it several times a second.
 func (b *Budget) Overdue(nowMs int64) bool {
 	if !b.Exhausted() {
 		return false
@@ -124,12 +124,12 @@ func (b *Budget) Overdue(nowMs int64) bool {
 		}
 		b.refusedToMs = nowMs
 	}
-	return len(b.queue) > 0 && nowMs-b.queue[0].sinceMs >= patienceMs ||
-		nowMs-b.refusedToMs <= refusalMs && b.refusedToMs-b.refusedFromMs >= patienceMs
+	return len(b.queue) > 0 && nowMs-b.queue[0].sinceMs >= waitTimeoutMs ||
+		nowMs-b.refusedToMs <= refusalMs && b.refusedToMs-b.refusedFromMs >= waitTimeoutMs
 }
 
 // Resuming reports that the woken client is about to allocate. On the account's loop.
-func (b *Budget) Resuming(a *Account) { a.excused = a.excused || !b.Holds(a) && b.Exhausted() }
+func (b *Budget) Resuming(a *Account) { a.bypassing = a.bypassing || !b.Holds(a) && b.Exhausted() }
 
 // Resumed reports that the woken client has been charged for what it waited for.
 func (b *Budget) Resumed() {
