@@ -272,6 +272,7 @@ func (n *Node) buildDispatch(v *Values, remote *keyspaceFanout) {
 	n.mode.extendDispatch(&o)
 	o.QueryBytes = n.search.QueryBytes
 	n.disp = dispatch.New(o)
+	n.disp.Budget().SetExempt(n.search.ExemptBytes)
 	n.units = n.disp.NewUnits()
 	n.disp.Tracking().SetMax(v.TrackingTableMaxKeys)
 	n.disp.SetMemory(memoryLimits(v))
@@ -505,6 +506,7 @@ func (n *Node) runCron(beat <-chan time.Time) {
 		}
 		n.refreshGates()
 		n.weighBesides()
+		n.search.TrimCursors()
 		n.info.SampleRates()
 		n.mode.tick()
 		n.syncFiles.autoSave.Lock()

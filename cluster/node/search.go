@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"go.uber.org/zap"
@@ -27,7 +28,18 @@ func newSearch(n *Node) *search.Service {
 		Room:        func() int64 { return n.cfg.Now().MaxMemory - n.store.UsedBytes() - n.besidesNow() },
 		Policy:      func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
 		WorkingRoom: func() int64 { return n.disp.Budget().Room() },
-		Writes:      func() search.Writes { return n.disp },
+		DataRoom: func() int64 {
+			working, maxMemory := n.disp.Budget(), n.cfg.Now().MaxMemory
+			if !working.Limited() {
+				return math.MaxInt64 / 2
+			}
+			return maxMemory - n.store.UsedBytes() - n.besidesNow() + working.Used() - working.Uncounted(maxMemory)
+		},
+		Evicts: func() bool {
+			v := n.cfg.Now()
+			return n.store.Evictable(v.MaxMemoryPolicy) && !v.ImportMode && !n.shard.State().Admission.Standby
+		},
+		Writes: func() search.Writes { return n.disp },
 		Commit: func(ctx context.Context) error {
 			if !n.strict && !n.commits.Fsync() {
 				return nil

@@ -92,21 +92,21 @@ func (c *call) admitResult(bytes int64) error {
 // admitCursor counts the memory of a new cursor, or returns why it does not fit beside the open ones.
 func (c *call) admitCursor(k *cursor) error {
 	bytes, open := k.bytes(), &c.s.memory.cursors
-	if bytes > c.s.queryLimit() {
+	if bytes > c.s.cursorLimit() {
 		return errQueryMemory
 	}
-	if k.budget.set(bytes); open.Load() <= c.s.queryLimit() {
+	if k.budget.set(bytes); open.Load() <= c.s.cursorLimit() {
 		return nil
 	}
 	k.budget.release()
-	return shortage(func() bool { return open.Load()+bytes <= c.s.queryLimit() })
+	return shortage(func() bool { return open.Load()+bytes <= c.s.cursorLimit() })
 }
 
 // awaitGrowth waits until k may grow: the cursors are within their limit, or k is the one that may exceed it.
 func (c *call) awaitGrowth(k *cursor) error {
 	memory := &c.s.memory
 	mayGrow := func() bool {
-		return memory.cursors.Load() <= c.s.queryLimit() || memory.growing.Load() == &k.budget || memory.growing.CompareAndSwap(nil, &k.budget)
+		return memory.cursors.Load() <= c.s.cursorLimit() || memory.growing.Load() == &k.budget || memory.growing.CompareAndSwap(nil, &k.budget)
 	}
 	if mayGrow() {
 		return nil

@@ -19,6 +19,8 @@ type queryMemory struct {
 	// growing is the budget of the one cursor that may grow while the cursors exceed their limit, until it is released. Sorted cursors
 	// would otherwise wait for each other.
 	growing atomic.Pointer[budget]
+	// exempt is set while the cursors do not count toward maxmemory; see ExemptBytes.
+	exempt atomic.Bool
 }
 
 // budget is the memory of one query or cursor.
@@ -29,7 +31,7 @@ type budget struct {
 	part *atomic.Int64
 }
 
-// queryLimit bounds one query, the sum of all cursors, and the sum of the budgets that grow without priority.
+// queryLimit bounds one query, the sum of all cursors (see cursorLimit), and the sum of the budgets that grow without priority.
 func (s *Service) queryLimit() int64 {
 	if maxMemory := s.deps.MaxMemory(); maxMemory > 0 {
 		return min(max(maxMemory/queryShare, minQueryBytes), maxQueryBytes)

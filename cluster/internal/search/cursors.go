@@ -28,7 +28,14 @@ const (
 	errNoCursor resp.Error = "Cursor not found"
 )
 
-// cursor holds the rows of an aggregation that have been fetched and not read. The command that has removed it from cursors.open owns it.
+// errSortedCursorSize is not an OOM error, because a client repeats the read after one of those.
+func errSortedCursorSize(limit int64) resp.Error {
+	return resp.Errorf("ERR The sorted cursor has outgrown its memory limit of %d MB and was closed. It remembers every row that it has "+
+		"delivered. Export without SORTBY, or in several ranges of the sort field", limit>>20)
+}
+
+// cursor holds the rows of an aggregation that have been fetched and not read. It is guarded by cursors.mu while it is in cursors.open,
+// and otherwise owned by the command that has removed it.
 type cursor struct {
 	user, index string
 	answer      *ft.Answer
@@ -37,6 +44,8 @@ type cursor struct {
 	idle        time.Duration
 	timer       *time.Timer
 	budget      budget
+	lastUsed    time.Time
+	reclaimed   error // why TrimCursors has freed answer and pager
 }
 
 func (k *cursor) bytes() int64 {
@@ -83,7 +92,7 @@ func (all *cursors) put(id int64, k *cursor) int64 {
 	for all.open[id] != nil {
 		id++
 	}
-	all.open[id] = k
+	all.open[id], k.lastUsed = k, time.Now()
 	k.timer = time.AfterFunc(k.idle, func() {
 		if expired := all.take(id, k.user, k.index); expired != nil {
 			expired.budget.release()
@@ -138,6 +147,9 @@ func (c *call) openCursor(k *cursor) error {
 
 // readCursor writes the next page. If it fails, the cursor stays open at the same position, unless it can never continue.
 func (c *call) readCursor(id int64, k *cursor, def *catalog.Index, reader *client) error {
+	if k.reclaimed != nil {
+		return k.reclaimed
+	}
 	if k.pager != nil && k.answer.Len() <= k.page {
 		if err := k.pager.resume(def, reader); err != nil {
 			k.budget.release()
@@ -146,9 +158,9 @@ func (c *call) readCursor(id int64, k *cursor, def *catalog.Index, reader *clien
 		defer c.limit(k.pager.question.request.Timeout)()
 		var err error
 		if k.answer.Len() == 0 && k.pager.question.request.Sorted() { // it keeps a hash for each delivered row
-			if k.bytes() > c.s.queryLimit() {
+			if limit := c.s.cursorLimit(); k.bytes() > limit {
 				k.budget.release()
-				return errQueryMemory
+				return errSortedCursorSize(limit)
 			}
 			err = c.awaitGrowth(k)
 		}

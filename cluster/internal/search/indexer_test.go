@@ -35,6 +35,8 @@ type rig struct {
 	graphs      string
 	graphErrors atomic.Int64
 	working     atomic.Int64 // the budget of working memory
+	dataRoom    atomic.Int64
+	evicts      atomic.Bool
 }
 
 func newRig(t *testing.T) *rig {
@@ -46,7 +48,8 @@ func newRig(t *testing.T) *rig {
 	r.Service = New(Deps{
 		Store: keys, Spawn: running.Go, OutOfMemory: r.full.Load, Partial: func() bool { return false }, Writes: func() Writes { return r.disp },
 		WorkingRoom: func() int64 { return r.working.Load() - r.QueryBytes() },
-		Loading:     func() bool { return false }, MaxMemory: r.limit.Load, Commit: func(context.Context) error { return nil },
+		DataRoom:    r.dataRoom.Load, Evicts: r.evicts.Load,
+		Loading: func() bool { return false }, MaxMemory: r.limit.Load, Commit: func(context.Context) error { return nil },
 		Room: func() int64 { return r.limit.Load() - r.Bytes() }, Policy: func() store.Policy { return r.policy },
 		GraphDir: func() (string, bool) { return r.graphs, true }, GraphFailed: func(error) { r.graphErrors.Add(1) },
 	})

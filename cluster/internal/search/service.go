@@ -44,6 +44,10 @@ type Deps struct {
 	Policy func() store.Policy
 	// WorkingRoom is the unused part of the node's budget of working memory. It may be negative.
 	WorkingRoom func() int64
+	// DataRoom is Room without the working memory. It is very large on a node that does not enforce maxmemory.
+	DataRoom func() int64
+	// Evicts reports whether the node has keys that it may evict now.
+	Evicts func() bool
 	// Writes is not called before Start.
 	Writes func() Writes
 	// Commit waits until a read may reveal the writes so far.

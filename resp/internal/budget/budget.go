@@ -2,7 +2,7 @@
 // neither sockets nor commands. It applies four rules, in this order:
 //
 //  1. Clients share what they can (messages.go).
-//  2. Working memory counts toward maxmemory, up to a quarter of it (Counted).
+//  2. Working memory counts toward maxmemory, up to a quarter of it (Counted), except for the cursors of SetExempt.
 //  3. Beyond that, clients with Large transfers wait (admission.go).
 //  4. If they wait too long, clients that do not read are disconnected (Overdue and PushLimit).
 package budget
@@ -54,7 +54,8 @@ type Account struct {
 
 // Budget is safe for concurrent use. The zero value has no limit.
 type Budget struct {
-	in Inputs // immutable
+	in     Inputs       // immutable
+	exempt func() int64 // see SetExempt; immutable once the budget is shared
 
 	admission
 	backpressure
@@ -68,6 +69,10 @@ type Budget struct {
 
 // New returns a budget that follows in.MaxMemory.
 func New(in Inputs) *Budget { return &Budget{in: in} }
+
+// SetExempt makes a part of Inputs.Queries not count toward maxmemory: the search cursors of a node that cannot evict, which would
+// make writes fail for as long as they are open. It still takes from the budget. REQUIRES: no other goroutine uses b yet.
+func (b *Budget) SetExempt(bytes func() int64) { b.exempt = bytes }
 
 // Charge replaces the usage of a.
 func (b *Budget) Charge(a *Account, u Usage) {
@@ -126,7 +131,11 @@ func (b *Budget) Counted(maxMemory int64) int64 { return b.state.Load() + b.coun
 
 // countedWorking leaves out what would feed back: eviction adds notices, and adds to the changes that jobs log. headroom bounds both.
 func (b *Budget) countedWorking(maxMemory int64) int64 {
-	return min(max(0, b.Used()-b.notices.Load()-b.jobs.Load()), maxMemory/countedShare)
+	counted := b.Used() - b.notices.Load() - b.jobs.Load()
+	if counted > 0 && b.exempt != nil {
+		counted -= b.exempt()
+	}
+	return min(max(0, counted), maxMemory/countedShare)
 }
 
 // Uncounted is the rest of Used, or 0 without a maxMemory.

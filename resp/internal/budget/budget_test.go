@@ -231,3 +231,12 @@ func TestListenersShareMessagesOfAnySize(t *testing.T) {
 		require.Zero(t, n.Used()+int64(len(n.messages.open)), size)
 	}
 }
+
+func TestExemptMemoryTakesFromTheBudgetButNotFromMaxmemory(t *testing.T) {
+	n := fullNode()
+	n.in.Queries = func() int64 { return 10 * mb }
+	n.SetExempt(func() int64 { return 8 * mb })
+	require.EqualValues(t, 2*mb, n.Counted(maxMemory))
+	require.EqualValues(t, 8*mb, n.Uncounted(maxMemory))
+	require.Equal(t, n.Limit()-10*mb, n.Room())
+}
