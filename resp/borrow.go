@@ -23,6 +23,9 @@ func (w *Writer) Borrows(n int) bool { return n >= minBorrow && w.Borrow && n >=
 // BulkBorrowed is like Bulk, but refers to b instead of copying it. The Writer takes over the loan.
 // REQUIRES: Borrows(len(b)).
 func (w *Writer) BulkBorrowed(b []byte, loan Loan) {
+	if w.Max > 0 && w.Max < w.BorrowMax {
+		w.Max += min(len(b), w.BorrowMax-w.Max)
+	}
 	if !w.reserve(len(b)) {
 		loan.Return()
 		return

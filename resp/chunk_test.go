@@ -89,3 +89,18 @@ func (l testLoan) Return() {
 	copy(l.b, bytes.Repeat([]byte("?"), len(l.b)))
 	*l.open--
 }
+
+func TestBorrowMaxLimitsOnlyCopiedBytes(t *testing.T) {
+	const size = 100_000
+	loans, b := 3, make([]byte, size)
+	w := Writer{Borrow: true, Max: 100, BorrowMax: 2*size + 200}
+	for range 2 {
+		w.BulkBorrowed(b, testLoan{b, &loans})
+	}
+	require.False(t, w.Full())
+	copying := w
+	copying.Bulk(make([]byte, 150))
+	require.True(t, copying.Overflowed())
+	w.BulkBorrowed(b, testLoan{b, &loans})
+	require.True(t, w.Overflowed(), "BorrowMax limits the whole output")
+}

@@ -33,6 +33,9 @@ type Writer struct {
 	Borrow bool
 	// BorrowFrom raises the length from which a string is borrowed.
 	BorrowFrom int
+	// BorrowMax, if it is above Max, makes BulkBorrowed raise Max by the length of its string, up to BorrowMax. Max then limits only
+	// the bytes that are copied.
+	BorrowMax int
 
 	buf     []byte  // the end of the output
 	full    []Piece // what stands before buf, in order

@@ -102,6 +102,11 @@ func pagesBesideExports(c *cache) {
 		require.Len(c.t, c.clients.Must("GET", key), len(page))
 		require.Len(c.t, c.clients.Must("EVAL", "return redis.call('getdel', KEYS[1])", 1, key), len(page))
 	}
+	// In a cluster, this node owns b, so the reply refers to the stored string.
+	c.clients.Must("SET", "b", "")
+	c.clients.Must("SETRANGE", "b", 2<<20-1, "x")
+	require.Len(c.t, c.clients.Must("GET", "b"), 2<<20)
+	c.clients.Must("DEL", "b")
 	require.Len(c.t, c.clients.MustReply("LRANGE", "list", 0, 99).Elems, 100)
 	require.Positive(c.t, c.number("memory", "mem_working_waiters"))
 }

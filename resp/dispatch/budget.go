@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/sextantdb/sextant/resp/command"
@@ -55,7 +57,11 @@ func (w *worker) runContended(cmd *command.Command) {
 	if limit == 0 || limit > mark+budget.Large {
 		out.Max = mark + budget.Large
 	}
+	if w.d.Budget().MayBorrow() {
+		out.BorrowMax = cmp.Or(limit, math.MaxInt)
+	}
 	cmd.Run(ctx)
+	out.BorrowMax = 0
 	size := int64(out.Len() - mark - out.BorrowedFrom(mark))
 	if out.Full() && out.Max != limit {
 		size = budget.Large

@@ -114,6 +114,16 @@ func (b *Budget) retained(lent int64) int64 {
 	return min(lent, b.in.Retained())
 }
 
+// MayBorrow reports whether a reply may refer to a Large stored string without waiting. That takes no memory until the string is
+// changed, so it is allowed while the clients without priority retain less than the margin.
+func (b *Budget) MayBorrow() bool {
+	lent := b.lent.Load()
+	if holder := b.holder.Load(); holder != nil {
+		lent -= holder.lent.Load()
+	}
+	return b.retained(lent) < b.margin()
+}
+
 // Used is the working memory in use.
 func (b *Budget) Used() int64 { return b.usedWithout(nil) }
 

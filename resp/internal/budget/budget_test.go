@@ -240,3 +240,15 @@ func TestExemptMemoryTakesFromTheBudgetButNotFromMaxmemory(t *testing.T) {
 	require.EqualValues(t, 8*mb, n.Uncounted(maxMemory))
 	require.Equal(t, n.Limit()-10*mb, n.Room())
 }
+
+func TestRepliesBorrowUntilOldValuesTakeTheMargin(t *testing.T) {
+	n := fullNode()
+	holder, _ := n.exhaust()
+	n.Charge(holder, Usage{Working: 2 * share, Lent: share})
+	n.retained = share
+	require.True(t, n.MayBorrow(), "only the client with priority refers to old values")
+	n.Charge(new(Account), Usage{Lent: share})
+	require.False(t, n.MayBorrow())
+	n.retained = 0
+	require.True(t, n.MayBorrow())
+}
