@@ -12,6 +12,11 @@ import (
 // maxNamed bounds the addresses that a summary lists for one value.
 const maxNamed = 3
 
+// consequences end the summary for the settings whose difference does harm that their name does not suggest.
+var consequences = map[string]string{
+	"value-compression": ". A replica without it can need three times the memory of its primary, and once promoted evicts most of its keys or refuses writes",
+}
+
 // group is the members that have one value.
 type group struct {
 	value string
@@ -62,7 +67,7 @@ func drift(all []Member) (findings []Finding) {
 	differs := func(name, scope string, groups []group) {
 		if len(groups) > 1 {
 			values := describe(groups, func(_ int, value string) string { return strconv.Quote(value) })
-			findings = append(findings, SettingsDiffer.Findingf("", "%s differs %s: %s", name, scope, values).
+			findings = append(findings, SettingsDiffer.Findingf("", "%s differs %s: %s%s", name, scope, values, consequences[name]).
 				advise("Give the nodes the same %s in their configuration files. Apply it with CONFIG SET, or with a restart if CONFIG SET refuses it.", name))
 		}
 	}

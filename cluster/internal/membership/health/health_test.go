@@ -89,6 +89,18 @@ func TestSmallReplicaDoesNotCountForFailover(t *testing.T) {
 	assert.Equal(t, "no replica can replace p0:1", v.Tolerance.Nodes[0].Reason)
 }
 
+func TestDifferingCompressionNamesItsConsequence(t *testing.T) {
+	c := sixNodes(nil)
+	for i := range c.Members {
+		c.Members[i].Report.Settings = map[string]string{"value-compression": "yes"}
+	}
+	c.Members[1].Report.Settings["value-compression"] = "no"
+	findings := Assess(c).Findings
+	require.Len(t, findings, 1)
+	assert.Equal(t, Warning, findings[0].Severity)
+	assert.Contains(t, findings[0].Summary, "once promoted evicts most of its keys")
+}
+
 func TestUsersAreComparedWithoutRevealingPasswords(t *testing.T) {
 	c := sixNodes(nil)
 	for i := range c.Members {
