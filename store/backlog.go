@@ -1,9 +1,11 @@
 package store
 
 import (
+	"cmp"
 	"math"
 	"sync/atomic"
 
+	"github.com/sextantdb/sextant/store/internal/dictionary"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -14,7 +16,10 @@ import (
 //   - After backlogDelayMs, the first visit clears the flag and queues the key again. It also compresses the nodes of a list or stream.
 //   - After another delay, the second visit compresses the value, unless the flag is set again.
 //
-// Writers work off the backlog themselves when it exceeds its bound or memory is short; see relieve.
+// Writers work off the backlog themselves when it exceeds its bound or memory is short; see relieve. Only the values of the hot set
+// then stay plain; see hot.go.
+//
+// After compression is turned off, the backlog takes only values that were compressed, and compresses them only if memory is short.
 const (
 	backlogDelayMs = 1000
 
@@ -28,6 +33,11 @@ const (
 	shortShare = 8
 	// A transaction compresses twice what it has queued plus minReliefBytes, but at most maxReliefBytes.
 	minReliefBytes, maxReliefBytes = 2 << 10, 16 << 20
+
+	// Between its commands, a transaction is relieved after each reliefStepBytes that it has left plain.
+	reliefStepBytes = 256 << 10
+	// maxEditedBytes is how much of the strings that one transaction edits in place stays plain while memory is short.
+	maxEditedBytes = 1 << 20
 
 	// One lookup in readSampling counts as a use of the value.
 	readSampling = 32
@@ -48,6 +58,7 @@ type queuedKey struct {
 // backlog is guarded by the stripe's lock.
 type backlog struct {
 	keys   []queuedKey  // oldest first
+	first  [1]queuedKey // backs keys at first, because each write queues one key and removes it while memory is short
 	bytes  int64        // of their plain values when they were queued, and of keys itself
 	added  int64        // bytes that the open transaction has left plain
 	hot    []queuedKey  // compressed values that are read often; each is also in keys
@@ -65,16 +76,25 @@ func (st *stripe) popBacklog() {
 	q := &st.backlog
 	q.keys, q.bytes = q.keys[1:], q.bytes-int64(q.keys[0].bytes)
 	if q.length.Add(-1) == 0 {
-		q.keys, q.hot = nil, nil
+		q.keys, q.hot = q.first[:0], nil
 	}
 	st.goBytes -= queuedKeyBytes
 }
 
 // SetCompressionLimit tells the store how many bytes its data may take, or 0 for any number. Near that limit, writes compress
-// values at once. It needs no Txn.
+// values at once. The limit also applies to the values that stay compressed after compression is turned off; 0 then leaves it as it is,
+// and math.MaxInt64 removes it. Call it several times a second, because it also schedules the review of hot values. It needs no Txn.
 func (s *Store) SetCompressionLimit(bytes int64) {
-	if from := bytes - bytes/shortShare; from != s.shortFrom.Load() {
+	if bytes == 0 && !s.codec.Enabled() && s.codec.Active() {
+		return
+	}
+	bytes = cmp.Or(bytes, dictionary.NoLimit)
+	from := bytes - bytes/shortShare
+	if s.codec.SetLimit(bytes); from != s.shortFrom.Load() {
 		s.shortFrom.Store(from)
+	}
+	if s.codec.Active() || s.hot.bytes.Load() > 0 {
+		s.hot.renew(bytes, s.Evictable(s.evictionNow().policy))
 	}
 }
 
@@ -89,9 +109,9 @@ func (s *Store) pressed(t *Txn, st *stripe) bool {
 	return st.backlog.bytes > max(backlogMinBytes, st.used.Load()/backlogShare) || s.memoryShort(t)
 }
 
-// noteWrite queues the entry at p, whose value a command has stored or is about to edit. It uses only p.st, p.b and p.space.
+// noteWrite queues the entry at p, whose value a command has stored or is about to edit. It does not use the position of p.
 func (t *Txn) noteWrite(p *place) {
-	if t.s.codec.Enabled() && entryFlags(p.b)&(flagRecent|flagCompressed) == 0 {
+	if codec := t.s.codec; codec.Active() && entryFlags(p.b)&(flagRecent|flagCompressed) == 0 && (codec.Enabled() || compressor{t, p.st}.retains(p)) {
 		if n, ok := p.st.plainBytes(p.b); ok {
 			added := t.enqueue(p.st, p.b, p.space, n)
 			p.st.backlog.added += added
@@ -100,11 +120,33 @@ func (t *Txn) noteWrite(p *place) {
 	}
 }
 
+// retains reports whether the plain value at p was compressed, or has compressed nodes.
+func (c compressor) retains(p *place) bool {
+	if nodes := c.st.segmented(p.b); nodes != nil && nodes.HasCompressedNodes() {
+		return true
+	}
+	return p.wasCompressed || len(c.st.hot.members) > 0 && c.st.hot.member(c.t.s.hash(entryKey(p.b)), p.space) != nil
+}
+
+// noteExpiredFields is noteWrite for a hash that has lost expired fields. It compresses at once if memory is short, because one
+// command can meet any number of such hashes.
+func (c compressor) noteExpiredFields(p *place) {
+	if p.wasCompressed && c.t.s.memoryShort(c.t) {
+		c.t.compressWhole(p)
+	} else {
+		c.t.noteWrite(p)
+	}
+}
+
 // noteRead keeps a value plain while it is read often. It has a compressed one expanded if two sampled lookups fall into one delay,
 // which a scan does not cause. It changes neither the place nor the payload of the entry.
 func (t *Txn) noteRead(p *place) {
 	st, flags := p.st, entryFlags(p.b)
-	if flags&(flagRecent|flagCompressed) == flagRecent || st.random(readSampling) != 0 || t.s.pressed(t, st) {
+	if flags&(flagRecent|flagCompressed) == flagRecent || st.random(readSampling) != 0 {
+		return
+	}
+	if t.s.pressed(t, st) {
+		compressor{t, st}.noteSampledRead(p)
 		return
 	}
 	switch n, ok := st.plainBytes(p.b); {
@@ -125,15 +167,16 @@ func (t *Txn) enqueue(st *stripe, b block, space, plainBytes int) int64 {
 }
 
 // noteGrowth counts the nodes that a list or stream has gained or lost since it was last measured. It charges them to the newest
-// key, which leaves the backlog no earlier than the value's own.
-func (st *stripe) noteGrowth(handle uint32) {
+// key, which leaves the backlog no earlier than the value's own. It returns the bytes gained.
+func (st *stripe) noteGrowth(handle uint32) int64 {
 	q, blocks := &st.backlog, st.pooled(st.objects[handle])
 	if len(q.keys) == 0 || segmented(blocks) == nil {
-		return
+		return 0
 	}
 	grown, newest := blocks.Owner().Bytes()-st.objectSizes[handle].blocks, &q.keys[len(q.keys)-1]
 	bytes := min(max(int64(newest.bytes)+grown, queuedKeyBytes), math.MaxInt32)
 	q.bytes, q.added, newest.bytes = q.bytes+bytes-int64(newest.bytes), q.added+max(grown, 0), int32(bytes)
+	return max(grown, 0)
 }
 
 // noteMoved queues an entry that has got another key or stripe.
@@ -162,7 +205,10 @@ func (s *Store) findQueued(p *place, k queuedKey) bool {
 }
 
 // CompressIdleDue reports whether CompressIdle may have work in a stripe. It needs no Txn.
-func (s *Store) CompressIdleDue(stripe int) bool { return s.stripes[stripe].backlog.length.Load() > 0 }
+func (s *Store) CompressIdleDue(stripe int) bool {
+	st := &s.stripes[stripe]
+	return st.backlog.length.Load() > 0 || s.hotReviewDue(st)
+}
 
 // CompressIdle compresses about budget kilobytes of the idle values of a stripe, which must be held, and expands those that are
 // read often. It reports whether more work is due, and whether that work is urgent because memory is short.
@@ -170,9 +216,12 @@ func (t *Txn) CompressIdle(stripe, budget int) (more, urgent bool) {
 	t.rearranging()
 	t.settle()
 	st := &t.s.stripes[stripe]
-	q, left := &st.backlog, budget<<10
+	c, q, left := compressor{t, st}, &st.backlog, budget<<10
+	if t.s.hotReviewDue(st) {
+		left -= c.reviewHot(left)
+	}
 	for n := len(q.hot); n > 0 && left > 0; n-- {
-		left -= t.expandHot(st, q.hot[n-1])
+		left -= c.expandHot(q.hot[n-1])
 		q.hot = q.hot[:n-1]
 	}
 	for len(q.keys) > 0 {
@@ -183,16 +232,27 @@ func (t *Txn) CompressIdle(stripe, budget int) (more, urgent bool) {
 		if left <= 0 {
 			return true, t.s.memoryShort(t)
 		}
-		left -= t.visitOldest(st, left, pressed)
+		left -= c.visitOldest(left, pressed)
 	}
-	return len(q.hot) > 0, false
+	return len(q.hot) > 0 || st.hot.expanding, false
 }
 
 // visitBytes is the work that a visit counts for finding its key.
 const visitBytes = 128
 
+// compressor compresses and expands the values of a stripe that a transaction holds.
+type compressor struct {
+	t  *Txn
+	st *stripe
+}
+
+func (t *Txn) compressorOf(key []byte) compressor {
+	return compressor{t, &t.s.stripes[t.spotOf(key).Slot&t.s.stripeMask]}
+}
+
 // expandHot returns the work done in bytes.
-func (t *Txn) expandHot(st *stripe, k queuedKey) (work int) {
+func (c compressor) expandHot(k queuedKey) (work int) {
+	t, st := c.t, c.st
 	var p place
 	if t.s.pressed(t, st) || !t.s.findQueued(&p, k) || entryFlags(p.b)&flagCompressed == 0 {
 		return visitBytes
@@ -205,7 +265,8 @@ func (t *Txn) expandHot(st *stripe, k queuedKey) (work int) {
 }
 
 // visitOldest handles the first key of the backlog, and returns the work done in bytes. With force, the value need not be idle.
-func (t *Txn) visitOldest(st *stripe, budget int, force bool) (work int) {
+func (c compressor) visitOldest(budget int, force bool) (work int) {
+	t, st := c.t, c.st
 	var p place
 	k := st.backlog.keys[0]
 	if !t.s.findQueued(&p, k) || k.second && entryFlags(p.b)&flagRecent != 0 {
@@ -214,7 +275,9 @@ func (t *Txn) visitOldest(st *stripe, budget int, force bool) (work int) {
 	}
 	*at8(p.b, 1) &^= flagRecent
 	switch nodes := st.segmented(p.b); {
-	case !t.s.codec.Enabled() || entryFlags(p.b)&flagCompressed != 0 || edited(p.b):
+	case entryFlags(p.b)&flagCompressed != 0 || edited(p.b):
+	case !t.s.codec.Enabled() && !(t.s.codec.Active() && t.s.memoryShort(t)):
+	case force && c.keepsQueuedPlain(&p):
 	case nodes != nil && (force || !st.cloned(p.b)): // a clone would keep the plain nodes as well
 		if work = t.compressNodes(st, objectHandle(p.b), budget); nodes.PendingNodes() > 0 {
 			return visitBytes + work
@@ -229,16 +292,30 @@ func (t *Txn) visitOldest(st *stripe, budget int, force bool) (work int) {
 	return visitBytes + work
 }
 
-// relieve is the backpressure on writers: it compresses more than the transaction has left plain, if a backlog must shrink.
-// REQUIRES: the transaction is ending.
+// NextCommand tells the transaction that its previous command has ended, so that a script cannot expand any amount of compressed data.
+// It may compress values, which invalidates every Entry, payload and Object that the transaction has returned.
+func (t *Txn) NextCommand() {
+	if t.leftPlain == t.relievedAt && len(t.edits) == 0 || !t.open || !t.s.codec.Active() {
+		return
+	}
+	if t.settle(); t.leftPlain-t.relievedAt >= reliefStepBytes {
+		t.rearranging()
+		t.relieve()
+		t.relievedAt = t.leftPlain
+	}
+}
+
+// relieve is the backpressure on writers: it compresses more than the transaction has left plain, if a backlog must shrink. A
+// borrowing transaction leaves small amounts to its lender, which compresses a value once for many writes.
+// REQUIRES: no command is running, and the edits are settled.
 func (t *Txn) relieve() {
 	t.eachStripe(func(st *stripe) {
 		q := &st.backlog
-		if q.added == 0 {
+		if q.added == 0 || t.locker.borrowed && q.added < reliefStepBytes {
 			return
 		}
 		for left := int(min(2*q.added+minReliefBytes, maxReliefBytes)); left > 0 && len(q.keys) > 0 && t.s.pressed(t, st); {
-			left -= t.visitOldest(st, left, true)
+			left -= compressor{t, st}.visitOldest(left, true)
 		}
 		q.added = 0
 	})

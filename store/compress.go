@@ -31,7 +31,7 @@ func (st *stripe) compressedData(b block) []byte {
 }
 
 // SetCompression sets value-compression. Turning it on also has Recompress visit the existing values. Turning it off leaves them
-// compressed, because they might not fit otherwise. It needs no Txn.
+// compressed, and while memory is short also after an edit, because they might not fit otherwise. It needs no Txn.
 func (s *Store) SetCompression(on bool) {
 	if s.codec.SetEnabled(on) && on && s.UsedBytes() > 0 {
 		s.activations.Add(1)
@@ -79,7 +79,13 @@ func (t *Txn) storeString(key []byte, enc value.Encoding, text []byte, at int64)
 	if !codec.Accepts(len(text)) || accessedInParts(text) {
 		return false, false
 	}
-	if codec.Promising(len(text)) && !t.s.memoryShort(t) {
+	switch {
+	case !codec.Promising(len(text)):
+	case t.s.memoryShort(t):
+		if t.compressorOf(key).keepsPlain(key, len(text)) {
+			return false, false
+		}
+	default:
 		if e, ok := t.Lookup(key, NoTouch|NoStats); ok && e.Type() == value.String {
 			if _, ok := e.st.plainBytes(e.b); ok && entryFlags(e.b)&flagCompressed == 0 {
 				var p place
@@ -92,6 +98,29 @@ func (t *Txn) storeString(key []byte, enc value.Encoding, text []byte, at int64)
 		}
 	}
 	return t.storeCompressed(key, &value.Value{Type: value.String, Encoding: enc, Payload: text}, at)
+}
+
+// expandString makes the string at p plain for an edit in place.
+func (c compressor) expandString(p *place) {
+	if entryFlags(p.b)&flagCompressed != 0 {
+		p.wasCompressed = true
+		p.recode(value.Raw, c.t.decompressOnce(p.st, p.b), 0)
+	}
+}
+
+// noteStringEdit follows expandString. Such a string usually gets more edits, so it stays plain. While memory is short, it is
+// compressed again if compression is off, or if the transaction has already expanded much.
+func (c compressor) noteStringEdit(p *place) {
+	t := c.t
+	if p.wasCompressed {
+		t.leftPlain += int64(p.st.originalLen(p.b))
+	}
+	again := !edited(p.b) && (!t.s.codec.Enabled() || t.leftPlain > maxEditedBytes) && t.s.memoryShort(t)
+	if again && (entryFlags(p.b)&flagRecent != 0 || c.retains(p)) {
+		t.noteWrite(p)
+	} else {
+		markEdited(p.b)
+	}
 }
 
 // decompress returns the payload of a compressed entry, valid until the next Begin. It leaves a full buffer to the garbage collector,
@@ -219,7 +248,7 @@ func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
 // within a value.
 func (t *Txn) scanPlain(st *stripe, space int, b block) int {
 	n, ok := st.plainBytes(b)
-	if !ok || n == 0 || !st.recompression.plain || entryFlags(b)&flagRecent != 0 {
+	if !ok || n == 0 || !st.recompression.plain || !st.codec.Enabled() || entryFlags(b)&flagRecent != 0 {
 		return 0
 	}
 	if st.segmented(b) != nil {

@@ -181,3 +181,43 @@ func TestCompressionWithConcurrentWriters(t *testing.T) {
 	recompress(s)
 	require.Zero(t, s.CompressionStats())
 }
+
+func TestDictionariesTakeASmallShareOfTheLimit(t *testing.T) {
+	const limit = 32 << 20
+	s, random := compressing(t), rand.NewChaCha8([32]byte{})
+	s.SetCompressionLimit(limit)
+	for burst, copies := range []int{3, 12, 12, 12} {
+		for i := range 900 {
+			text := make([]byte, 1000)
+			_, _ = random.Read(text)
+			all(s, t0, func(x *store.Txn) {
+				for c := range copies {
+					x.SetString(fmt.Append(nil, burst, ":", i, ":", c), text, store.NoExpire)
+				}
+			})
+		}
+		require.LessOrEqual(t, s.CompressionStats().Bytes, int64(limit/10))
+		s.SetCompression(false) // supersedes the dictionary
+		require.LessOrEqual(t, s.CompressionStats().Bytes, int64(limit/20*(1+burst)))
+		s.SetCompression(true)
+	}
+	require.Positive(t, s.CompressionStats().SavedBytes)
+}
+
+func TestAWastefulDictionaryIsFreedAfterTheLimitIsLowered(t *testing.T) {
+	s, random := compressing(t), rand.NewChaCha8([32]byte{})
+	for i := range 900 {
+		text := make([]byte, 1000)
+		_, _ = random.Read(text)
+		all(s, t0, func(x *store.Txn) {
+			for c := range 3 {
+				x.SetString(fmt.Append(nil, i, ":", c), text, store.NoExpire)
+			}
+		})
+	}
+	recompress(s)
+	require.Greater(t, s.CompressionStats().Bytes, int64(2<<20))
+	s.SetCompressionLimit(16 << 20)
+	recompress(s)
+	require.Less(t, s.CompressionStats().Bytes, int64(1<<20))
+}

@@ -37,7 +37,8 @@
 // has come, ActiveExpire; for each stripe in turn, Reclaim and Defrag, each with a small
 // budget in a Txn of its own; and ReleaseFree. Without the last two memory that has been
 // freed is used again but not given back.
-// With compression, it also calls ReviewDictionaries, and Recompress and CompressIdle where they are due.
+// With compression, it also calls ReviewDictionaries and SetCompressionLimit, Recompress and CompressIdle where they are due, and
+// NextCommand between the commands of one Txn.
 //
 // # Memory
 //

@@ -116,7 +116,7 @@ func (t *Txn) dropFields(p *place, key []byte) int {
 		db := t.db
 		t.SelectDB(n.DB)
 		t.putBytes(p, n.Key, value.Hash, enc, 0, payload, KeepTTL)
-		t.noteWrite(p)
+		compressor{t, p.st}.noteExpiredFields(p)
 		t.SelectDB(db)
 		t.dropping = false
 	}

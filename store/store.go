@@ -100,6 +100,7 @@ type Store struct {
 	recompressions atomic.Int64 // how often a pass of Recompress has been requested
 	activations    atomic.Int64 // those of the requests that SetCompression made
 	shortFrom      atomic.Int64 // UsedBytes from which memory is short, or 0; see SetCompressionLimit
+	hot            hotBudget
 
 	conversion atomic.Pointer[clockConversion] // the latest one, or nil
 }
@@ -169,6 +170,7 @@ type stripe struct {
 	recompression recompression
 	recompressed  atomic.Int64 // the request of the last complete pass
 	backlog       backlog
+	hot           hotSet
 
 	_ [64]byte // keep neighbours' locks off this one's cache line
 }

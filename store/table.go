@@ -152,6 +152,8 @@ type place struct {
 	i     int // index in the segment's words
 	slot  slot.Slot
 	space int
+
+	wasCompressed bool // the value that this write has replaced or expanded
 }
 
 // find fills in where key, which belongs at spot, is in space. REQUIRES: the stripe of its slot is held.

@@ -71,7 +71,8 @@ type Txn struct {
 
 	decompressed []byte // the values that this transaction has read; see decompress
 	compressed   dictionary.Buffer
-	leftPlain    int64       // bytes of the collections that it has queued for compression
+	leftPlain    int64       // bytes of the values that it has expanded or queued for compression
+	relievedAt   int64       // leftPlain when NextCommand last compressed
 	flattened    []byte      // scratch of wholeText
 	accesses     density.Log // kept from one use to the next
 }
@@ -264,7 +265,7 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	t.Forget()
 	t.upcoming, t.nextKnown = nil, 0
 	t.notes, t.touched, t.reported = t.notes[:0], t.touched[:0], 0
-	t.fieldNotes, t.decompressed, t.leftPlain = nil, t.decompressed[:0], 0
+	t.fieldNotes, t.decompressed, t.leftPlain, t.relievedAt = nil, t.decompressed[:0], 0, 0
 	t.noteBytes, t.touchedKeys = t.noteBytes[:0], t.touchedKeys[:0]
 	if cap(t.notes)+cap(t.touched) > maxNotesKept || cap(t.noteBytes)+cap(t.touchedKeys) > maxNotesKept*16 {
 		t.notes, t.touched, t.noteBytes, t.touchedKeys, t.scratch = nil, nil, nil, nil, nil
@@ -388,7 +389,7 @@ func (t *Txn) holdsAny() bool { return t.only != nil || t.held != [len(t.held)]u
 // account publishes what the transaction has changed in memory and key counts.
 func (t *Txn) account() {
 	t.settle()
-	if t.s.codec.Enabled() && !t.locker.borrowed {
+	if t.s.codec.Active() {
 		t.relieve()
 	}
 	if t.only != nil {
@@ -437,8 +438,8 @@ func (t *Txn) count(st *stripe) {
 // settle counts what edited objects have become.
 func (t *Txn) settle() {
 	for _, e := range t.edits {
-		if t.s.codec.Enabled() {
-			e.st.noteGrowth(e.handle)
+		if t.s.codec.Active() {
+			t.leftPlain += e.st.noteGrowth(e.handle)
 		}
 		e.st.measure(e.handle)
 	}

@@ -65,7 +65,7 @@ func (t *Txn) put(p *place, key []byte, sh *shape) (payload []byte, existed bool
 	if sh.expire == KeepTTL {
 		sh.expire = old
 	}
-	t.retyped = entryType(p.b) != sh.typ
+	t.retyped, p.wasCompressed = entryType(p.b) != sh.typ, entryFlags(p.b)&flagCompressed != 0
 	if !t.retyped {
 		sh.flags |= entryFlags(p.b) & flagRecent
 	}
@@ -208,14 +208,14 @@ func (t *Txn) EditInt(e Entry, key []byte, n int64) {
 // returns it): text that must not become an integer, or a compact collection.
 func (t *Txn) SetPayload(key []byte, typ value.Type, enc value.Encoding, payload []byte, at int64) bool {
 	short := typ != value.String && t.s.codec.Enabled() && t.s.memoryShort(t)
-	if short {
+	if short && !t.compressorOf(key).keepsPlain(key, len(payload)) {
 		if existed, stored := t.storeCompressed(key, &value.Value{Type: typ, Encoding: enc, Payload: payload}, at); stored {
 			return existed
 		}
 	}
 	var p place
 	existed := t.putBytes(&p, key, typ, enc, 0, payload, at)
-	if !short && typ != value.String {
+	if !short && (typ != value.String || p.wasCompressed || !t.s.codec.Enabled()) {
 		t.noteWrite(&p)
 	}
 	t.changed(&p, key)
@@ -372,8 +372,11 @@ func (t *Txn) EditString(key []byte, n int) []byte {
 // ReplaceString makes key hold a string of n bytes without an expiry, and returns them. Their content is arbitrary, so the caller
 // must write them all before End.
 func (t *Txn) ReplaceString(key []byte, n int) (text []byte, existed bool) {
-	existed = t.SetPayload(key, value.String, value.Raw, nil, NoExpire)
-	text, _ = t.editString(key, n)
+	var p place
+	existed = t.putBytes(&p, key, value.String, value.Raw, 0, nil, NoExpire)
+	t.changed(&p, key)
+	text = t.stretch(&p, n)
+	t.changed(&p, key)
 	return text, existed
 }
 
@@ -394,10 +397,13 @@ func (t *Txn) editString(key []byte, n int) (text []byte, old int) {
 // stretch makes the string at p a Raw one of n bytes, not fewer than it has, and returns
 // them for writing. What is new has arbitrary content. Blocks that move get room to grow.
 func (t *Txn) stretch(p *place, n int) []byte {
-	if entryFlags(p.b)&flagCompressed != 0 {
-		p.recode(value.Raw, t.decompressOnce(p.st, p.b), 0)
+	if t.s.codec.Active() || entryFlags(p.b)&flagCompressed != 0 {
+		c := compressor{t, p.st}
+		c.expandString(p)
+		defer c.noteStringEdit(p)
+	} else {
+		markEdited(p.b)
 	}
-	markEdited(p.b)
 	b, st := p.b, p.st
 	off, inline := inlineAt(b)
 	if entryFlags(b)&flagOutline != 0 {

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"math"
+
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 )
 
@@ -41,11 +43,15 @@ func (n *Node) besidesNow() int64 {
 func (n *Node) weighBesides() {
 	v := n.cfg.Now()
 	if v.MaxMemory == 0 {
+		n.store.SetCompressionLimit(math.MaxInt64)
 		return
 	}
 	o := n.slowOverhead()
 	o.Backlog = min(o.Backlog, v.ReplBacklogSize) // evictions add to what slow replicas hold, so counting it would feed back
 	n.besides.Store(o.Total())
+	if !v.ValueCompression { // the dispatcher sets the limit only while compression is on, but values stay compressed after that
+		n.store.SetCompressionLimit(max(v.MaxMemory-n.besidesNow(), 1))
+	}
 }
 
 // recountBesides is weighBesides before a command is refused, at most once a millisecond.

@@ -57,7 +57,7 @@ func (c *cache) addFixtures() {
 var guesses = [][]string{{"1"}, {"0", "-1"}, {"0", "100000"}, {"100000", "0"}, {"-", "+"}, {"+", "-"}, {"0", "1"}}
 
 // arguments fills in the required arguments of a grammar.
-func arguments(grammar []command.Arg, key string, value func() string) (words []string) {
+func arguments(grammar []command.Arg, key, count string, value func() string) (words []string) {
 	for _, arg := range grammar {
 		if arg.Optional && arg.Name != "count" && arg.Name != "path" {
 			continue
@@ -70,11 +70,11 @@ func arguments(grammar []command.Arg, key string, value func() string) (words []
 		case arg.Type == command.KeyArg:
 			words = append(words, key)
 		case arg.Type == command.OneOf:
-			words = append(words, arguments(arg.Args[:1], key, value)...)
+			words = append(words, arguments(arg.Args[:1], key, count, value)...)
 		case arg.Type == command.Block:
-			words = append(words, arguments(arg.Args, key, value)...)
+			words = append(words, arguments(arg.Args, key, count, value)...)
 		case arg.Name == "count":
-			words = append(words, fmt.Sprint(256**scale))
+			words = append(words, count)
 		case arg.Name == "path":
 			words = append(words, "$")
 		default:
@@ -112,7 +112,7 @@ func everyRead(c *cache) {
 		}
 		for _, values := range guesses {
 			next := -1
-			guess := arguments(cmd.Grammar(), key, func() string { next++; return values[min(next, len(values)-1)] })
+			guess := arguments(cmd.Grammar(), key, fmt.Sprint(256**scale), func() string { next++; return values[min(next, len(values)-1)] })
 			call := strings.ReplaceAll(cmd.FullName(), "|", " ") + " " + cmp.Or(examples[cmd.FullName()], loaded[cmd.FullName()], strings.Join(guess, " "))
 			if call == last || size > 500_000**scale {
 				continue

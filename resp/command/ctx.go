@@ -171,6 +171,9 @@ func (s *StandingClock) Ask(txnMs, nowMicros int64) int64 {
 
 // Reset prepares c for a call; dispatch calls it before Run.
 func (c *Ctx) Reset(cmd *Command, argv [][]byte) {
+	if c.Txn != nil {
+		c.Txn.NextCommand()
+	}
 	c.Cmd, c.Argv = cmd, argv
 	c.quiet = false
 	c.Err, c.ErrCounted, c.ReplyBytes = "", false, 0

@@ -10,6 +10,7 @@ package dictionary
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"math/bits"
 	"math/rand/v2"
 	"slices"
@@ -22,6 +23,12 @@ const (
 	// MinLen and MaxLen bound the values that are compressed. Every read decodes the whole value.
 	MinLen = 20
 	MaxLen = 64 << 10
+
+	// NoLimit is the Limit of a store that may take any memory.
+	NoLimit = math.MaxInt64
+
+	// A dictionary takes at most a limitShare of the limit, or minMaxBytes. All of them and the learner take at most twice that.
+	limitShare, minMaxBytes = 20, 1 << 20
 
 	maxDictionaries = 128
 	// One value in sampleEvery is sampled. After maxFailures samples in a row have not shrunk, other values of that size are not tried.
@@ -81,14 +88,22 @@ func (d *dictionary) encode(buf *Buffer, text []byte) []byte {
 	return out[:len(out)+len(s2.Encode(out[len(out):cap(out)], text))] //nolint:staticcheck // its successor is a further dependency
 }
 
+// The modes of a Codec.
+const (
+	off       = iota
+	retaining // turned off, but compressed values may remain
+	on
+)
+
 // Codec is safe for concurrent use.
 type Codec struct {
 	// Always makes the codec compress values that are short or do not shrink, and the store compress after every write. It is for tests,
 	// which set it before the first value or build with the tag compressall.
 	Always bool
 
-	enabled atomic.Bool
-	plain   *dictionary // ID 0; immutable
+	mode    atomic.Int32 // off, retaining or on
+	limit   atomic.Int64 // see SetLimit
+	plain   *dictionary  // ID 0; immutable
 	byID    [maxDictionaries]atomic.Pointer[dictionary]
 	learner learner
 	// failures counts the sampled values since one has shrunk, by the bit length of their size.
@@ -102,20 +117,40 @@ type Codec struct {
 func New() *Codec {
 	c := &Codec{Always: compressAll, plain: newDictionary()}
 	c.byID[0].Store(c.plain)
+	c.limit.Store(NoLimit)
 	c.learner.current.Store(c.plain)
 	return c
 }
 
-// Enabled reports whether Compress may succeed.
-func (c *Codec) Enabled() bool { return c.enabled.Load() }
+// Enabled reports whether new values are to be compressed.
+func (c *Codec) Enabled() bool { return c.mode.Load() == on }
+
+// Active reports whether Compress may succeed. It stays true after the codec is turned off, until Drain finds no compressed value, so
+// that an edited value can be compressed again. The codec learns nothing in that time.
+func (c *Codec) Active() bool { return c.mode.Load() != off }
 
 // SetEnabled reports whether the setting has changed. Compressed values stay readable in either state.
-func (c *Codec) SetEnabled(on bool) (changed bool) {
-	if changed = c.enabled.Swap(on) != on; changed && !on {
+func (c *Codec) SetEnabled(enabled bool) (changed bool) {
+	if enabled {
+		return c.mode.Swap(on) != on
+	}
+	if changed = c.mode.CompareAndSwap(on, retaining); changed {
 		c.learner.restart(c)
 	}
 	return changed
 }
+
+// SetLimit sets the bytes that the store's data may take, which bound the growth of the dictionaries.
+func (c *Codec) SetLimit(bytes int64) {
+	if bytes != c.limit.Load() {
+		c.limit.Store(bytes)
+	}
+}
+
+// Limit returns the argument of SetLimit, or NoLimit.
+func (c *Codec) Limit() int64 { return c.limit.Load() }
+
+func (c *Codec) maxDictionaryBytes() int64 { return max(c.Limit()/limitShare, minMaxBytes) }
 
 // Buffer is the scratch space of one caller of Compress.
 type Buffer struct {
@@ -142,18 +177,14 @@ func (c *Codec) Compress(buf *Buffer, key, text []byte) []byte {
 func (c *Codec) Recompress(buf *Buffer, text []byte) []byte { return c.compress(buf, nil, text, false) }
 
 func (c *Codec) compress(buf *Buffer, key, text []byte, learn bool) []byte {
-	if !c.Accepts(len(text)) || !c.Enabled() {
+	if !c.Accepts(len(text)) || !c.Active() {
 		return nil
 	}
 	sampled, failures := rand.Uint32()%sampleEvery == 0, &c.failures[bits.Len(uint(len(text)))]
 	if !sampled && !c.Promising(len(text)) {
 		return nil
 	}
-	d := c.learner.current.Load()
-	for !d.acquire() {
-		d = c.learner.current.Load()
-	}
-	data := d.encode(buf, text)
+	d, data := c.encode(buf, text)
 	if learn && (sampled || !c.learner.quiet.Load()) && c.learner.observe(c, key, text, buf.literals) {
 		failures.Store(0)
 		c.release(d)
@@ -175,6 +206,30 @@ func (c *Codec) compress(buf *Buffer, key, text []byte, learn bool) []byte {
 	}
 	c.release(d)
 	return nil
+}
+
+// encode returns the compressed form of text in buf, and its dictionary with a reference. A codec that is turned off has no current
+// dictionary, so it takes the best of those that values still use.
+func (c *Codec) encode(buf *Buffer, text []byte) (best *dictionary, data []byte) {
+	for best = c.learner.current.Load(); !best.acquire(); {
+		best = c.learner.current.Load()
+	}
+	if !c.Enabled() {
+		shortest, last := math.MaxInt, best
+		for d := range c.all {
+			if d == c.plain || d.draining.Load() || !d.acquire() {
+				continue
+			}
+			if last, data = d, d.encode(buf, text); len(data) < shortest {
+				shortest, best, d = len(data), d, best
+			}
+			c.release(d)
+		}
+		if data != nil && last == best {
+			return best, data
+		}
+	}
+	return best, best.encode(buf, text)
 }
 
 func (c *Codec) split(data []byte) (d *dictionary, block []byte) {
@@ -254,11 +309,26 @@ func (c *Codec) all(yield func(*dictionary) bool) {
 // held reports whether the codec itself has a reference to d.
 func (c *Codec) held(d *dictionary) bool { return d == c.plain || d == c.learner.current.Load() }
 
+// shouldReplace reports whether the current dictionary d is outdated and a successor would have room, or is too large for a lowered
+// limit. A wasteful one makes that room itself, because it is drained.
+func (c *Codec) shouldReplace(d *dictionary) bool {
+	most := c.maxDictionaryBytes()
+	if d.wasteful() && d.size() > most+most/2 {
+		return true
+	}
+	return d.outdated() && c.count.Load() < maxDictionaries/2 && (d.wasteful() || c.Bytes() <= most+most/2)
+}
+
 // Drain supersedes an outdated dictionary. It marks the superseded ones that save less than their own size, once there are enough of
 // them. If it reports true, the caller should replace all values that are Draining, which frees more memory than it can take.
 func (c *Codec) Drain(dataBytes int64) bool {
-	if d := c.learner.current.Load(); d != c.plain && d.outdated() && c.count.Load() < maxDictionaries/2 {
+	if d := c.learner.current.Load(); d != c.plain && c.shouldReplace(d) {
 		c.learner.restart(c)
+	}
+	if c.mode.Load() == retaining {
+		if values, _, _ := c.Usage(); values == 0 {
+			c.mode.CompareAndSwap(retaining, off)
+		}
 	}
 	var wasteful []*dictionary
 	var waste int64

@@ -15,7 +15,8 @@ const (
 	// About usualAnchors grams stand for the literals of a value. Their hashes select them, so similar values have the same anchors.
 	usualAnchors = 16
 
-	// A dictionary grows while its size is below creditBytes plus half of what it saves.
+	// A dictionary grows while its size is below a credit plus half of what it saves. The credit is creditBytes, or half of its
+	// largest size if that is less.
 	creditBytes = 4 << 20
 
 	minHistoryEntries = 1 << 16
@@ -128,7 +129,14 @@ func (l *learner) takeLocked(c *Codec, text []byte, lost int) bool {
 	d := l.current.Load()
 	old := d.content.Load()
 	length := len(old.text) + len(text)
-	if length >= maxContentBytes || float64(lost) < price(length)*float64(len(text)) || old.bytes() > creditBytes+d.saved.Load()/2 {
+	if length >= maxContentBytes || float64(lost) < price(length)*float64(len(text)) {
+		return false
+	}
+	most, size, historyGrowth := c.maxDictionaryBytes(), old.bytesFor(length), int64(0)
+	if l.history.bytes() < int64(length) {
+		historyGrowth = l.history.bytes()
+	}
+	if old.bytes() > min(creditBytes, most/2)+d.saved.Load()/2 || size > most || c.Bytes()+size-old.bytes()+historyGrowth > 2*most {
 		return false
 	}
 	if d == c.plain {
@@ -140,8 +148,8 @@ func (l *learner) takeLocked(c *Codec, text []byte, lost int) bool {
 	d.content.Store(next)
 	c.bytes.Add(next.bytes() - old.bytes())
 	l.current.Store(d)
-	if l.history.bytes() < int64(length) {
-		c.bytes.Add(l.history.bytes())
+	if historyGrowth != 0 {
+		c.bytes.Add(historyGrowth)
 		l.history = slices.Repeat(l.history, 2)
 	}
 	return true

@@ -1,6 +1,11 @@
 package pool
 
-import "github.com/sextantdb/sextant/store/internal/dictionary"
+import (
+	"sync"
+	"unsafe"
+
+	"github.com/sextantdb/sextant/store/internal/dictionary"
+)
 
 // A block with flagCompressed holds a result of Pool.Codec and one reference to its dictionary. The reference ends when the block
 // is freed, so a clone can decode the block for as long as it can read it.
@@ -16,10 +21,34 @@ type Segmented interface {
 	CompressNodes(buf *dictionary.Buffer, budget int) (work int)
 	// SavedBytes returns by how much CompressNodes has shortened the current nodes.
 	SavedBytes() int64
+	// HasCompressedNodes reports in constant time whether SavedBytes may be above 0.
+	HasCompressedNodes() bool
 }
 
 // NodeVisitBytes is the work that CompressNodes counts for looking at a node.
 const NodeVisitBytes = 8
+
+// MaxExpandedBytes is how much of a collection one command may leave expanded. The store compresses only between commands, so a
+// command that edits more nodes has the collection compress them again; see Recompress.
+const MaxExpandedBytes = 2 << 20
+
+var buffers = sync.Pool{New: func() any { return new(dictionary.Buffer) }}
+
+// Recompress calls compress with a scratch buffer. It does not if o is a clone, or if compression is off and memory has no limit.
+func (o *Owner) Recompress(compress func(*dictionary.Buffer)) {
+	if o.pool == nil || !o.pool.Codec.Enabled() && o.pool.Codec.Limit() == dictionary.NoLimit {
+		return
+	}
+	buf := buffers.Get().(*dictionary.Buffer)
+	compress(buf)
+	buffers.Put(buf)
+}
+
+// Padding returns the bytes between the end of a compressed block and the end of its size class. The collection may fill them before
+// it publishes the block, and copies of the block keep them.
+func Padding(data []byte) []byte {
+	return unsafe.Slice(unsafe.SliceData(data), Room(len(data)))[len(data):]
+}
 
 // Codec returns the codec of the compressed blocks. REQUIRES: o is attached, or is a clone of an attached owner.
 func (o *Owner) Codec() *dictionary.Codec {
@@ -43,11 +72,12 @@ func (o *Owner) Compress(buf *dictionary.Buffer, text []byte) []byte {
 	return b.Bytes()
 }
 
-// retainCompressed makes to, a copy of a compressed block, a further user of the dictionary.
-func (o *Owner) retainCompressed(to *Block) {
+// retainCompressed completes to, a copy of the compressed block from, and makes it a further user of the dictionary.
+func (o *Owner) retainCompressed(to, from *Block) {
 	if o.pin != nil && o.pin.lease.pool != o.pool {
 		panic("pool: a compressed block is copied out of its pool")
 	}
 	to.word |= flagCompressed
+	copy(Padding(to.Bytes()), Padding(from.Bytes()))
 	o.pool.Codec.Retain(to.Bytes())
 }

@@ -143,7 +143,7 @@ func (o *Owner) copyOf(b *Block) *Block {
 		o.Tag(to)
 	}
 	if b.word&flagCompressed != 0 {
-		o.retainCompressed(to)
+		o.retainCompressed(to, b)
 	}
 	return to
 }

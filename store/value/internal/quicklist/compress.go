@@ -40,16 +40,16 @@ func (l *List) readable(nd *node) *node {
 
 // decoded returns the content of a compressed node, which the caller must not change.
 func (l *List) decoded(nd *node) []byte {
-	if nd.codec != nil {
+	if nd.coded {
 		return l.owner.Decoded(nd.mem)
 	}
-	return nd.decompress(nil)
+	return l.decompress(nil, nd)
 }
 
 // decompress returns the content of a compressed node, in dst if that has the capacity.
-func (nd *node) decompress(dst []byte) []byte {
-	if nd.codec != nil {
-		return nd.codec.Decode(dst, nd.mem)
+func (l *List) decompress(dst []byte, nd *node) []byte {
+	if nd.coded {
+		return l.owner.Codec().Decode(dst, nd.mem)
 	}
 	raw, err := snappy.Decode(dst, nd.mem)
 	if err != nil {
@@ -61,7 +61,7 @@ func (nd *node) decompress(dst []byte) []byte {
 // expand replaces the compressed node k by an uncompressed one that is not shared.
 func (l *List) expand(k int) *node {
 	nd := l.row.at(k)
-	raw := &node{mem: nd.decompress(l.owner.Make(nd.size())), n: nd.n, plain: nd.plain}
+	raw := &node{mem: l.decompress(l.owner.Make(nd.size()), nd), n: nd.n, plain: nd.plain}
 	l.saved -= nd.saved()
 	l.owner.Free(pool.Of(nd.mem))
 	l.row.set(k, raw)

@@ -10,11 +10,16 @@ import (
 // Matches visits the indexes of the elements equal to s among the first count or, with back, among the last count in reverse
 // order, until fn returns false. It reads each node once.
 func (l *List) Matches(s []byte, count int, back bool, fn func(i int) bool) {
+	wanted := probe{element: s}
 	for k, passed := 0, 0; k < l.row.len() && passed < count; k++ {
 		nd, first := l.row.at(k), passed
 		if back {
 			nd = l.row.at(l.row.len() - 1 - k)
 			first = l.n - passed - int(nd.n)
+		}
+		if nd.lacks(&wanted) {
+			passed += int(nd.n)
+			continue
 		}
 		if nd = l.readable(nd); nd.plain {
 			if bytes.Equal(nd.pack(), s) && !fn(first) {

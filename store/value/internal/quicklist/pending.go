@@ -58,24 +58,39 @@ func (l *List) EachPendingNode(fn func(text []byte)) {
 // CompressNodes implements pool.Segmented.
 func (l *List) CompressNodes(buf *dictionary.Buffer, budget int) (work int) {
 	for ; l.PendingNodes() > 0 && work < budget; l.row.pending.from++ {
-		k := l.row.pending.from
-		if work += pool.NodeVisitBytes; !l.row.at(k).pending() {
-			continue
+		work += pool.NodeVisitBytes
+		if k := l.row.pending.from; l.row.at(k).pending() {
+			work += l.encode(buf, k)
 		}
-		nd := *l.row.at(k) // a clone may have the node
-		text := nd.pack()
-		work += min(len(text), dictionary.MaxLen)
-		if data := l.owner.Compress(buf, text); data != nil {
-			l.owner.Free(pool.Of(nd.mem))
-			nd.mem, nd.lo, nd.rawBytes, nd.codec = data, 0, uint32(len(text)), l.owner.Codec()
-			l.saved += nd.saved()
-		} else {
-			nd.incompressible = true
-		}
-		l.row.set(k, &nd)
 	}
 	return work
 }
+
+// encode tries to compress the pending node k with the store's codec, and returns the work done in bytes.
+func (l *List) encode(buf *dictionary.Buffer, k int) (work int) {
+	nd := *l.row.at(k) // a clone may have the node
+	text, old := nd.pack(), pool.Of(nd.mem)
+	if data := l.owner.Compress(buf, text); data != nil {
+		nd.mem, nd.lo, nd.rawBytes, nd.coded = data, 0, uint32(len(text)), true
+		nd.buildFilter(text)
+		l.owner.Free(old)
+		l.saved += nd.saved()
+	} else {
+		nd.incompressible = true
+	}
+	l.row.set(k, &nd)
+	return min(len(text), dictionary.MaxLen)
+}
+
+// recompress compresses node k again right after an edit. The nodes at the ends stay plain.
+func (l *List) recompress(k int) {
+	if k > 0 && k < l.row.len()-1 && l.row.at(k).pending() {
+		l.owner.Recompress(func(buf *dictionary.Buffer) { l.encode(buf, k) })
+	}
+}
+
+// HasCompressedNodes implements pool.Segmented.
+func (l *List) HasCompressedNodes() bool { return l.SavedBytes() > 0 }
 
 // SavedBytes implements pool.Segmented. What a depth saves does not count, because it does not depend on value-compression.
 func (l *List) SavedBytes() int64 {

@@ -11,7 +11,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/sextantdb/sextant/store/internal/dictionary"
 	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/value/internal/listpack"
 )
@@ -59,9 +58,10 @@ type node struct {
 	plain bool
 
 	incompressible bool   // compression has failed since the last change
+	coded          bool   // the store's codec has compressed it, and not Snappy
 	rawBytes       uint32 // if not 0, mem is compressed and this is the length of its content; see compress.go
 
-	codec *dictionary.Codec // of a compressed node; nil for Snappy
+	filter uint64 // of a coded node; see filter.go
 }
 
 func (nd *node) pack() listpack.Pack { return nd.mem[nd.lo:] }
@@ -427,12 +427,19 @@ func (l *List) Remove(s []byte, max int, back bool) (removed int) {
 	if back {
 		k = l.row.len() - 1
 	}
+	var decoded []byte // reused, because a long list would otherwise leave its whole plain size as garbage
+	wanted, expanded := probe{element: s}, 0
 	for k >= 0 && k < l.row.len() && left() {
-		nd := l.readable(l.row.at(k))
+		nd := *l.row.at(k)
 		before := removed
 		size := int(nd.n)
-		pack := nd.pack()
+		pack, absent := nd.pack(), nd.lacks(&wanted)
+		if nd.rawBytes != 0 && !absent {
+			decoded = l.decompress(decoded[:cap(decoded)], &nd)
+			pack = decoded
+		}
 		switch {
+		case absent:
 		case nd.plain:
 			if bytes.Equal(pack, s) {
 				removed++
@@ -460,6 +467,11 @@ func (l *List) Remove(s []byte, max int, back bool) (removed int) {
 			l.settle(k)
 		}
 		gone := removed-before == size
+		if nd.coded && removed > before && !gone {
+			if expanded += nd.size(); expanded > pool.MaxExpandedBytes {
+				l.recompress(k)
+			}
+		}
 		switch {
 		case back:
 			k--
@@ -494,10 +506,11 @@ func (l *List) Sole() (listpack.Pack, bool) {
 func (l *List) Index(i, count int, s []byte, back bool) int {
 	k, off := l.seek(i)
 	first := i - off // the number of the node's first element
+	wanted := probe{element: s}
 	if back {
 		least := max(i-count+1, 0)
 		for ; ; off = int(l.row.at(k).n) - 1 {
-			if at := l.readable(l.row.at(k)).index(off, s, true); at >= 0 {
+			if at := l.indexIn(l.row.at(k), off, &wanted, true); at >= 0 {
 				if first+at < least {
 					return -1
 				}
@@ -512,7 +525,7 @@ func (l *List) Index(i, count int, s []byte, back bool) int {
 	end := min(l.n, i+count)
 	for first < end {
 		nd := l.row.at(k)
-		if at := l.readable(nd).index(off, s, false); at >= 0 {
+		if at := l.indexIn(nd, off, &wanted, false); at >= 0 {
 			if first+at >= end {
 				return -1
 			}
@@ -548,7 +561,7 @@ func (l *List) EachNode(fn func(b []byte, plain bool)) {
 			fn(nd.pack(), nd.plain)
 			continue
 		}
-		buf = nd.decompress(buf)
+		buf = l.decompress(buf, nd)
 		fn(buf, nd.plain)
 	}
 }

@@ -53,6 +53,17 @@ func (s *Stream) expand(at place) *node {
 	return nd
 }
 
+// limitExpansion compresses some pending nodes before the compressed nd is edited, if too many are plain. It works in batches,
+// because finding them takes a walk over the index.
+func (s *Stream) limitExpansion(nd *node) {
+	if nd.compressed() && s.PendingNodes()*int(nd.rawBytes) >= pool.MaxExpandedBytes {
+		s.owner.Recompress(func(buf *dictionary.Buffer) { s.CompressNodes(buf, pool.MaxExpandedBytes/8) })
+	}
+}
+
+// HasCompressedNodes implements pool.Segmented.
+func (s *Stream) HasCompressedNodes() bool { return s.tried > 0 }
+
 // SavedBytes implements pool.Segmented. It looks at each node of a stream that has been compressed.
 func (s *Stream) SavedBytes() (n int64) {
 	for at := (place{}); s.tried > 0 && s.nodes.ok(at); at = s.nodes.next(at) {

@@ -285,6 +285,7 @@ func (s *Stream) Delete(id ID) bool {
 	if nd := s.nodes.at(at); nd.live == 1 {
 		s.drop(at)
 	} else {
+		s.limitExpansion(nd)
 		nd = s.own(at)
 		nd.mark(&s.owner, it.from)
 		if it.from == nd.start() {
