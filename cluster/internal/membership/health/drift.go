@@ -14,7 +14,8 @@ const maxNamed = 3
 
 // consequences end the summary for the settings whose difference does harm that their name does not suggest.
 var consequences = map[string]string{
-	"value-compression": ". A replica without it can need three times the memory of its primary, and once promoted evicts most of its keys or refuses writes",
+	"value-compression": ". A replica without it can need three times the memory of its primary, " +
+		"and once promoted evicts most of its keys or refuses writes",
 }
 
 // group is the members that have one value.
