@@ -83,7 +83,9 @@ func TestAScriptExpandsFewValues(t *testing.T) {
 			func(x *Txn, id int) {
 				if o, ok := x.Edit(recordKey(id)); ok {
 					q := value.ListOf(nil, o)
-					q.Set(10, []byte(element(id, padding)), largeOnly)
+					for i := range q.Len() {
+						q.Set(i, []byte(element(id, padding)), largeOnly)
+					}
 				}
 			},
 		},
