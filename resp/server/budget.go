@@ -149,7 +149,7 @@ func (c *Conn) AwaitMemoryFor(size int64, f func()) {
 			b.Resuming(&c.charges)
 			c.DoNow(f)
 			b.Resumed()
-			c.chargeNow() // returns the overdraft if f did not need it
+			c.chargeNow() // gives up the priority if f did not need it
 		})
 	})
 }
@@ -187,7 +187,7 @@ func (l *Loop) reviewDrain(c *Conn) {
 	}
 }
 
-// checkStall notes whether c has stopped reading its output, or sending a large request. Such a client loses the overdraft if others
+// checkStall notes whether c has stopped reading its output, or sending a large request. Such a client loses its priority if others
 // wait for it, and closeStalled may choose it.
 func (l *Loop) checkStall(c *Conn) {
 	b := l.srv.budget

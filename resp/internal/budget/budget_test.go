@@ -41,7 +41,7 @@ func (n *node) reply(a *Account, bytes int64) {
 	n.SetActive(a, bytes > 0)
 }
 
-// exhaust gives the overdraft to one client, and the whole budget to another.
+// exhaust gives priority to one client, and the whole budget to another.
 func (n *node) exhaust() (holder, other *Account) {
 	holder, other = new(Account), new(Account)
 	n.reply(holder, 2*share)
@@ -97,7 +97,7 @@ func TestLentValuesCountOnceTheyAreReplaced(t *testing.T) {
 	require.False(t, n.Exceeded(), "a snapshot has its own limit")
 }
 
-func TestClientsTakeTheOverdraftInTurn(t *testing.T) {
+func TestClientsGetPriorityInTurn(t *testing.T) {
 	n := fullNode()
 	first, second := n.exhaust()
 	var gone, third, fourth Account
@@ -230,4 +230,25 @@ func TestListenersShareMessagesOfAnySize(t *testing.T) {
 		}
 		require.Zero(t, n.Used()+int64(len(n.messages.open)), size)
 	}
+}
+
+func TestExemptMemoryTakesFromTheBudgetButNotFromMaxmemory(t *testing.T) {
+	n := fullNode()
+	n.in.Queries = func() int64 { return 10 * mb }
+	n.SetExempt(func() int64 { return 8 * mb })
+	require.EqualValues(t, 2*mb, n.Counted(maxMemory))
+	require.EqualValues(t, 8*mb, n.Uncounted(maxMemory))
+	require.Equal(t, n.Limit()-10*mb, n.Room())
+}
+
+func TestRepliesBorrowUntilOldValuesTakeTheMargin(t *testing.T) {
+	n := fullNode()
+	holder, _ := n.exhaust()
+	n.Charge(holder, Usage{Working: 2 * share, Lent: share})
+	n.retained = share
+	require.True(t, n.MayBorrow(), "only the client with priority refers to old values")
+	n.Charge(new(Account), Usage{Lent: share})
+	require.False(t, n.MayBorrow())
+	n.retained = 0
+	require.True(t, n.MayBorrow())
 }
