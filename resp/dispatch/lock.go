@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -21,7 +22,12 @@ func (w *worker) lock(flags command.Flags) bool {
 		return false
 	case whole && w.txn.TryBeginAll(w.d.store, w.nowMs):
 	case !whole && w.txn.TryBegin(w.d.store, w.nowMs, w.slots...):
-	case !w.waits.requests.Retry(&w.txn, cmp.Or(c.arrival, w.waits.arrivals+1)) || !w.stillAdmitted():
+	case !w.waits.requests.Retry(&w.txn, cmp.Or(c.arrival, w.waits.arrivals+1)):
+		if whole { // overlapping scripts never leave all stripes free, and reserving them would stop other commands too
+			w.token.PauseScripts()
+		}
+		return false
+	case excludable && !w.stillAdmitted():
 		return false
 	}
 	// Save the Txn from hashing the call's keys again.
@@ -73,7 +79,7 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 	switch {
 	case c.conn == nil:
 		return yielded
-	case w.inBuffer(w.argv):
+	case w.inBuffer(w.argv) && (c.hook().IsLink() || quickToParse(w.argv)):
 		c.conn.YieldUntilWoken()
 		return yielded
 	case w.request.resumed:
@@ -84,6 +90,9 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 	}
 	return c.retryLater(w.keep(c, w.argv), cmd)
 }
+
+// quickToParse reports whether a request may wait in the client's input, where the event loop parses it again in every round.
+func quickToParse(argv [][]byte) bool { return len(argv) <= 32 && blocking.CallBytes(argv) <= 16<<10 }
 
 // retryLater repeats a request that is no longer in the client's input.
 func (c *client) retryLater(p pending, cmd *command.Command) outcome {

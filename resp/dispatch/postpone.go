@@ -108,8 +108,9 @@ func (c *client) resume(p pending) {
 		c.endWait()
 	}
 	w.request = pending{}
-	w.holdReply(c)
-	c.updateCost()
+	if w.holdReply(c); c.waitsFor != forRetry { // that wait has counted the request once
+		c.updateCost()
+	}
 }
 
 // cancelWait drops the waiting request, if there is one.

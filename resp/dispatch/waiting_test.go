@@ -3,6 +3,7 @@ package dispatch_test
 import (
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -219,7 +220,7 @@ func TestResumedRequestOutlivesItsClientUnlessItBlocks(t *testing.T) {
 }
 
 func TestALoopServesOthersWhileACommandHoldsAStripe(t *testing.T) {
-	for request, reply := range map[string]string{"GET k": "$-1", "RUN k": "+OK", "FLUSH": "+OK"} {
+	for request, reply := range map[string]string{"GET k": "$-1", "RUN k": "+OK", "FLUSH": "+OK", "DEL" + strings.Repeat(" k", 40): ":0"} {
 		t.Run(request, func(t *testing.T) {
 			r := newRig(t, nil, nil)
 			c, neighbor := r.dialFirstLoop(), r.dialFirstLoop()
@@ -232,6 +233,33 @@ func TestALoopServesOthersWhileACommandHoldsAStripe(t *testing.T) {
 			c.want(reply)
 		})
 	}
+}
+
+func TestALargeRequestWaitsOutsideTheInputBuffer(t *testing.T) {
+	r := newRig(t, nil, nil)
+	c, release := r.dial(), r.lockKey("k")
+	defer release()
+	c.send("REPLY skip", "RPUSH k"+strings.Repeat(" x", 100), "LLEN k")
+	require.Eventually(t, func() bool { return r.d.Stats.BlockedBytes.Load() > 0 }, time.Minute, time.Millisecond)
+	release()
+	c.want(":100")
+}
+
+func TestARequestForAllStripesStopsNewScriptsButNoCommand(t *testing.T) {
+	r := newRig(t, allLocal{}, nil)
+	c, neighbor, runner := r.dialFirstLoop(), r.dialFirstLoop(), r.dialOtherLoop()
+	release := obstacles["script"](r, runner)
+	defer release()
+	c.send("FLUSH")
+	r.awaitLockWaits(1)
+	time.Sleep(50 * time.Millisecond) // longer than scripts may overtake it
+	neighbor.send("GET other").want("$-1")
+	neighbor.send("GET other").want("$-1")
+	neighbor.send("RUN other")
+	r.awaitLockWaits(2)
+	release()
+	c.want("+OK")
+	neighbor.want("+OK")
 }
 
 // Two keys are always locked, each by several slow readers in turn.

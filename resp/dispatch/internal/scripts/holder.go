@@ -125,6 +125,13 @@ func (h *Holder) AwaitAdmission(nowMs int64, spin bool) bool {
 	return false
 }
 
+// PauseScripts asks for a moment without scripts, if another worker runs one. The worker is woken then.
+func (h *Holder) PauseScripts() {
+	if h.held == 0 && h.monitor.Running() > 0 {
+		h.waitFor(NoScripts)
+	}
+}
+
 // TryNoScripts reports whether no script runs. Then none starts until AllowScripts. REQUIRES: Held is 0.
 func (h *Holder) TryNoScripts() bool {
 	h.noScripts = h.noScripts || h.try(NoScripts)
