@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
@@ -18,7 +19,7 @@ import (
 // withoutTightLimit removes the archive's maxmemory from items if the standby's keys would not fit under it. at is the object that
 // the items belong to, and base, if set, has keys that are still to be loaded.
 func (r *standbyReplay) withoutTightLimit(ctx context.Context, items []archive.Item, at *archive.Header, base *archive.Contents) ([]archive.Item, error) {
-	i := slices.IndexFunc(items, func(item archive.Item) bool { return item.Kind == shared.Setting && item.Name == "maxmemory" })
+	i := slices.IndexFunc(items, isLimit)
 	if i < 0 {
 		return items, nil
 	}
@@ -61,6 +62,54 @@ func limitObstacle(limit int64, shards []capacity.Node, activeShards int) string
 	}
 	return ""
 }
+
+// limitCache gives a promoted cache without a maxmemory the one that withoutTightLimit has withheld, because it would otherwise grow
+// until it is killed. at is the end of the archive before the promotion.
+func (p *promoter) limitCache(ctx context.Context, at *archive.Header) error {
+	ctx, cancel := context.WithTimeout(ctx, session.LoadTimeout)
+	defer cancel()
+	items, err := p.log.SharedAt(ctx, at)
+	i := slices.IndexFunc(items, isLimit)
+	if err != nil || i < 0 {
+		return err
+	}
+	var shards []capacity.Node
+	nodes, rs := p.target.cluster.Primaries()
+	for j, n := range nodes {
+		info, err := rs[j].ReadInfo(ctx)
+		if err != nil {
+			return err
+		} else if info["maxmemory_policy"] == "noeviction" {
+			return nil
+		} else if !n.Slots.Empty() {
+			shards = append(shards, info.Memory())
+		}
+	}
+	active, _ := strconv.ParseInt(string(items[i].Value), 10, 64)
+	limit := cacheLimit(active, shards, shardsAt(at))
+	if limit == 0 {
+		return nil
+	}
+	items[i].Value = shared.Text(strconv.FormatInt(limit, 10))
+	if err = (backup.SharedChange{Items: items[i : i+1]}).Send(ctx, p.target.cluster, "APPLY"); err == nil {
+		p.warn(fmt.Sprintf("the cache had no maxmemory, and now has %s per node, for the active cluster's capacity and its own keys", session.Megabytes(limit)))
+	}
+	return err
+}
+
+// cacheLimit returns the maxmemory for shards that have none, or 0 to leave them as they are.
+func cacheLimit(active int64, shards []capacity.Node, activeShards int) int64 {
+	if active == 0 || len(shards) == 0 || slices.ContainsFunc(shards, func(s capacity.Node) bool { return s.Max != 0 }) {
+		return 0
+	}
+	limit := max(active, active/int64(len(shards))*int64(activeShards))
+	for _, s := range shards {
+		limit = max(limit, s.Used+s.Used/16) // the margin is for the first clients
+	}
+	return limit
+}
+
+func isLimit(item archive.Item) bool { return item.Kind == shared.Setting && item.Name == "maxmemory" }
 
 // shardsAt returns how many shards of the active cluster had slots at the end of an object, or 0 if it does not say.
 func shardsAt(h *archive.Header) (n int) {

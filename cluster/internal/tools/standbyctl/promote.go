@@ -142,8 +142,14 @@ func PlanPromote(ctx context.Context, opts session.Options, addr, dir string, o 
 	}
 	plan.Run = func(ctx context.Context) (Promotion, error) {
 		defer p.disconnect()
+		last := p.log.Last
 		if err := p.run(ctx); err != nil {
 			return p.result, session.Errorf(p.cancel(ctx), "%v", err)
+		}
+		if p.Settings && len(plan.Steps) > 0 {
+			if err := p.limitCache(ctx, &last); err != nil {
+				p.warn("check that the cluster has a maxmemory: " + err.Error())
+			}
 		}
 		return p.result, nil
 	}

@@ -76,3 +76,10 @@ func TestAStalledLoadDoesNotKeepReadingTheBase(t *testing.T) {
 	require.False(t, l.due(990, now.Add(time.Minute)), "while the standby is full")
 	require.True(t, l.due(0, now), "with more room")
 }
+
+func TestAPromotedCacheGetsALimitThatFits(t *testing.T) {
+	require.EqualValues(t, 90, cacheLimit(30, []capacity.Node{{Used: 1}}, 3), "it has the capacity of the active cluster")
+	require.EqualValues(t, 170, cacheLimit(30, []capacity.Node{{Used: 1}, {Used: 160}}, 2), "its keys fit")
+	require.Zero(t, cacheLimit(30, []capacity.Node{{Max: 60}}, 3), "it keeps a limit of its own")
+	require.Zero(t, cacheLimit(0, []capacity.Node{{Used: 1}}, 3))
+}
