@@ -15,7 +15,7 @@ export function jsonTree(target, state, refresh, signal) {
       event.preventDefault();
       attempt(message, () => openElement(target, fromText(node.path), refresh));
     };
-    const name = h('code.name', {title: node.path}, node.name), action = h('button.link', {title: node.path, onclick}, model.overview.writes ? 'Edit' : 'Open');
+    const name = h('code.name', {title: node.path}, node.name || '""'), action = h('button.link', {title: node.path, onclick}, model.overview.writes ? 'Edit' : 'Open');
     if (node.type !== 'object' && node.type !== 'array') return h('li.leaf', name, h('code.grow', node.value), action);
     const children = h('div'), details = h('details', {open: expanded.has(node.path)},
       h('summary', name, h('small.grow', `${node.type}, ${fmt.plural(node.length, node.type === 'array' ? 'item' : 'member')}`), action), children);

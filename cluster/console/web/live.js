@@ -56,8 +56,8 @@ export function liveFeed(signal, columns, hint, onBatch = () => {}) {
         }
         received += batch.lines?.length ?? 0;
         add([...batch.lines ?? [], ...(batch.gaps ?? []).map(g => ({...g, gap: true}))]);
-        const dropped = batch.dropped + Math.max(received - maxRows, 0);
-        fill(status, h('small', fmt.plural(received + batch.dropped, 'line'), dropped > 0 && `, ${fmt.count(dropped)} dropped`),
+        fill(status, h('small', fmt.plural(received + batch.dropped, 'line'), batch.dropped > 0 && `, ${fmt.count(batch.dropped)} dropped`,
+          received > maxRows && `; showing the newest ${maxRows}`),
           batch.ended ? badge('plain', 'stopped') : badge('info', batch.ready ? 'live' : 'connecting'));
         if (batch.ended && !stopping) fill(message, notice(batch.ended.startsWith('Stopped') ? 'plain' : 'bad', batch.ended));
         onBatch(batch);

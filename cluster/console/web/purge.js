@@ -47,7 +47,7 @@ export function deleteMatching(query, done) {
   const scope = [query.type && ` of the type ${fmt.typeName(query.type)}`, ` in database ${query.db} match `, h('code', query.match), '.'];
   let counted;
   const el = dialog('Delete by pattern', [body, field('This cannot be undone. Type the pattern to confirm.', typed)], {label: 'Delete', danger: true, run() {
-    if (!counted?.matched) throw new Error('No matching key has been found.');
+    if (!counted?.matched) throw new Error(counted?.done ? 'No key matches.' : 'The count has found no key so far. Try again when it shows one.');
     if (typed.value !== query.match) throw new Error('The text differs from the pattern.');
     remove(query, counted.matched, done);
   }});

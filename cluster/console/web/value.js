@@ -34,7 +34,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
     const button = (text, work) => h('button', {onclick: () => attempt(message, work)}, text);
     const facts = [
       page.length && fmt.plural(page.length, page.unit), page.memory && `${fmt.bytes(page.memory)} in memory`,
-      `TTL ${fmt.ttl(page.ttl)}`, `slot ${page.slot} on ${page.node}`,
+      `TTL ${fmt.ttl(page.ttl)}`, page.field_ttls?.some(ms => ms >= 0) && 'some fields expire', `slot ${page.slot} on ${page.node}`,
     ];
 
     function deleted() {

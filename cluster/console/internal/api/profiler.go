@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"context"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,6 +18,8 @@ const (
 	profileTime    = time.Minute
 	maxFilterBytes = 256
 	maxPrefixBytes = 128
+	// roomForMonitor is the free memory below which a node counts as full; see live.Source.
+	roomForMonitor = 256 << 20
 	// replicationClient is the client that MONITOR shows for the replication stream, which would repeat every write.
 	replicationClient = "?:0"
 )
@@ -51,11 +54,25 @@ func (s *server) planProfile(ctx context.Context, user credentials, in profileRe
 	if in.Client != "" {
 		p.named = s.clientsNamed(ctx, user, members, in.Client)
 	}
-	for _, m := range members {
+	free := gather(ctx, s, user, members, freeMemory)
+	for i, m := range members {
 		dial := s.dialLive(user, func(other member) bool { return other.ID == m.ID })
-		sources = append(sources, live.Source{Name: "Node " + m.Addr, Dial: dial, Command: []string{"MONITOR"}, Handle: p.handle})
+		sources = append(sources, live.Source{
+			Name: "Node " + m.Addr, Dial: dial, Command: []string{"MONITOR"}, Handle: p.handle,
+			Full: free[i].Data == nil || *free[i].Data < roomForMonitor,
+		})
 	}
 	return sources, nil
+}
+
+// freeMemory returns the distance to maxmemory.
+func freeMemory(c *conn, _ member) (int64, error) {
+	reply, err := c.do("INFO", "memory")
+	info := parseFields(reply.Text(), "\r\n", ":")
+	if number(info["maxmemory"]) == 0 {
+		return math.MaxInt64, err
+	}
+	return number(info["maxmemory"]) - number(info["used_memory"]) + number(info["mem_not_counted_for_evict"]), err
 }
 
 // clientsNamed returns no address for a node on which the user may not list clients.

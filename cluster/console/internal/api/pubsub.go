@@ -77,7 +77,10 @@ func (s *server) planSubscription(_ context.Context, user credentials, in subscr
 		return nil, statusError{http.StatusBadRequest, "The subscription is not valid, or its name exceeds 2 KiB."}
 	}
 	add := func(name string, matches func(member) bool) {
-		sources = append(sources, live.Source{Name: name, Dial: s.dialLive(user, matches), Command: []string{command, string(in.Name)}, Handle: addMessage})
+		sources = append(sources, live.Source{
+			Name: name, Dial: s.dialLive(user, matches), Command: []string{command, string(in.Name)}, Handle: addMessage,
+			Advice: fmt.Sprintf(". The user needs +%s, +ping and &%s.", strings.ToLower(command), escape(in.Name)),
+		})
 	}
 	switch {
 	case in.Kind == "shard":

@@ -39,7 +39,7 @@ func (n node) isClosed() bool {
 }
 
 // start returns a feed with one source, and the nodes that it connects to. With answers, they answer PING.
-func start(t *testing.T, limit time.Duration, answers bool) (*Feed, <-chan node) {
+func start(t *testing.T, limit time.Duration, answers, full bool) (*Feed, <-chan node) {
 	nodes := make(chan node, 100)
 	dial := func(context.Context) (net.Conn, string, error) {
 		near, far := net.Pipe()
@@ -57,7 +57,7 @@ func start(t *testing.T, limit time.Duration, answers bool) (*Feed, <-chan node)
 	}
 	handle := func(f *Feed, _ string, parts []Part) { f.Add(func() Line { return Line{Text: string(parts[0].Data)} }) }
 	var feeds Feeds
-	id, err := feeds.Start("ada", []Source{{Name: "It", Dial: dial, Command: []string{"MONITOR"}, Handle: handle}}, limit)
+	id, err := feeds.Start("ada", []Source{{Name: "It", Dial: dial, Command: []string{"MONITOR"}, Handle: handle, Full: full}}, limit)
 	require.NoError(t, err)
 	require.Nil(t, feeds.Find("bob", id))
 	t.Cleanup(feeds.StopAll)
@@ -67,7 +67,7 @@ func start(t *testing.T, limit time.Duration, answers bool) (*Feed, <-chan node)
 
 func TestASlowPageLosesLinesAndThenItsFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, nodes := start(t, 0, true)
+		f, nodes := start(t, 0, true, false)
 		n := <-nodes
 		n.send("+OK\r\n" + strings.Repeat("+line\r\n", maxLines+7))
 		time.Sleep(idleTimeout - 1)
@@ -83,7 +83,7 @@ func TestASlowPageLosesLinesAndThenItsFeed(t *testing.T) {
 func TestAFeedEndsAtItsLimitOrARefusal(t *testing.T) {
 	for reply, want := range map[string]string{"+OK": "time limit", "-NOPERM no monitor": "It: NOPERM no monitor"} {
 		synctest.Test(t, func(t *testing.T) {
-			f, nodes := start(t, 5*time.Second, true)
+			f, nodes := start(t, 5*time.Second, true, false)
 			n := <-nodes
 			n.send(reply + "\r\n")
 			time.Sleep(5 * time.Second)
@@ -102,7 +102,7 @@ func TestAFeedReconnectsAndMarksTheGap(t *testing.T) {
 		errLagging.Error(): func(n node) { n.send("+" + strings.Repeat("x", minBacklog)) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f, nodes := start(t, 0, false)
+			f, nodes := start(t, 0, false, false)
 			first := <-nodes
 			first.send("+OK\r\n")
 			time.Sleep(3 * pingInterval / 2)
@@ -116,6 +116,19 @@ func TestAFeedReconnectsAndMarksTheGap(t *testing.T) {
 			require.Contains(t, b.Gaps[1].Text, "continues")
 		})
 	}
+}
+
+func TestAFullNodeIsLeftAloneAfterALongLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, nodes := start(t, 0, true, true)
+		n := <-nodes
+		n.send("+OK\r\n" + strings.Repeat("+line\r\n", maxFullFrame))
+		require.False(t, n.isClosed())
+		n.send("+" + strings.Repeat("x", 2*maxFullFrame))
+		time.Sleep(4 * retryPause)
+		require.True(t, n.isClosed() && len(nodes) == 0)
+		require.Contains(t, f.Read().Gaps[0].Text, "no longer shown")
+	})
 }
 
 func TestFeedsAreLimited(t *testing.T) {

@@ -23,21 +23,27 @@ const (
 	maxSilence   = 3 * time.Second
 	// minBacklog is how much must have arrived for a late answer to count as lag, and not as a slow command or a distant node.
 	minBacklog = 256 << 10
+	// maxFullFrame is the longest line that a full node may send. It buffers several such lines at once, in place of keys.
+	maxFullFrame = 128 << 10
 )
 
 var (
 	errLagging = errors.New("it sends faster than the console can read")
 	errSilent  = errors.New("it does not answer")
+	errLong    = errors.New("it sends large values")
 	errMoved   = errors.New("the channel's slot has moved")
 )
 
 // Source is one connection that a Feed keeps open.
 type Source struct {
-	Name string // in the text of a Gap
+	Name   string // in the text of a Gap
+	Advice string // follows the error of a refusal
 	// Dial returns a connection that is logged in, and the address of its node.
 	Dial func(ctx context.Context) (conn net.Conn, node string, err error)
 	// Command is MONITOR, or a subscription to one name.
 	Command []string
+	// Full says that the node has little free memory. The feed then gives up on it at the first sign of a large output buffer.
+	Full bool
 	// Handle receives each line of MONITOR as one part, and each message as the parts of its array. A long part is cut.
 	Handle func(f *Feed, node string, parts []Part)
 }
@@ -55,9 +61,14 @@ func (f *Feed) follow(s Source) {
 			started()
 		})
 		if isRefusal(err) {
-			f.end(fmt.Errorf("%s: %w", s.Name, err))
+			f.end(fmt.Errorf("%s: %w%s", s.Name, err, s.Advice))
 		}
 		if f.ctx.Err() != nil {
+			return
+		}
+		if s.Full && (err == errLong || err == errLagging) {
+			f.markGap(fmt.Sprintf("%s is no longer shown: %v, and it is so full that its output buffer would evict keys or refuse writes.", s.Name, err))
+			started()
 			return
 		}
 		if failedAt.IsZero() {
@@ -90,7 +101,7 @@ func (f *Feed) read(s Source, connected func()) error {
 	if _, err := conn.Write(resp.AppendCommandStrings(nil, s.Command...)); err != nil {
 		return err
 	}
-	watch := &watchdog{conn: conn}
+	watch := &watchdog{conn: conn, full: s.Full}
 	go func() { cancel(watch.run(ctx)) }()
 	in := bufio.NewReaderSize(watch, 64<<10)
 	for first := true; ; first = false {
@@ -99,6 +110,7 @@ func (f *Feed) read(s Source, connected func()) error {
 			cancel(err)
 			return context.Cause(ctx)
 		}
+		watch.frameFrom = watch.received.Load()
 		switch kind := string(parts[0].Data); {
 		case first:
 			connected()
@@ -115,10 +127,15 @@ func (f *Feed) read(s Source, connected func()) error {
 // watchdog tells whether the console keeps up with a node.
 type watchdog struct {
 	conn              net.Conn     // immutable
+	full              bool         // immutable; see Source.Full
 	received, answers atomic.Int64 // written by the reader
+	frameFrom         int64        // received at the end of the last frame; owned by the reader
 }
 
 func (w *watchdog) Read(p []byte) (int, error) {
+	if w.full && w.received.Load()-w.frameFrom >= maxFullFrame {
+		return 0, errLong
+	}
 	n, err := w.conn.Read(p)
 	w.received.Add(int64(n))
 	return n, err
