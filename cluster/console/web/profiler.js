@@ -40,7 +40,7 @@ export function profilerPage(signal) {
   rank(null);
   return [
     card('Profiler', feed.status,
-      notice('warn', 'Profiling slows the selected nodes, whatever the filter. It stops by itself after a minute.'),
+      notice('warn', 'Profiling slows the selected nodes, whatever the filter, and large values can make a full node evict keys. It stops by itself after a minute.'),
       h('form.stack', {onsubmit}, h('div.row', filters, depth, h('button.primary', 'Start'), feed.stop),
         h('div.row.legend', {hidden: nodes.length < 2}, nodes.map((n, i) => h('label.row', boxes[i], labelOf(n), n.replica && h('small', 'replica'))),
           Object.entries({All: () => true, Primaries: n => !n.replica, None: () => false}).map(([label, wanted]) =>
