@@ -98,7 +98,7 @@ func TestAReservationExpiresAndThenDoubles(t *testing.T) {
 			r.Join(w, req)
 			time.Sleep(length - 1)
 			require.False(t, r.open(0))
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			require.True(t, r.open(0))
 		}
 		req.ID++

@@ -75,7 +75,7 @@ func TestASlowPageLosesLinesAndThenItsFeed(t *testing.T) {
 		require.Equal(t, []int{maxLines, 7}, []int{len(b.Lines), int(b.Dropped)})
 		time.Sleep(idleTimeout - 1)
 		require.False(t, n.isClosed())
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		require.True(t, n.isClosed())
 	})
 }
