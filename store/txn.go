@@ -267,8 +267,7 @@ func (t *Txn) hold(stripe uint16) { t.held[stripe>>6] |= 1 << (stripe & 63) }
 // lock takes the stripes of held. It holds none of them while it waits.
 func (t *Txn) lock() {
 	if blocker := t.tryLock(lockSpins, false); blocker != noStripe {
-		// All stripes are rarely free at once by chance, so a wait for them is not overtaken.
-		t.locker.await(t.s, lockqueue.Request{Want: t.held, Blocker: blocker, Urgent: t.HoldsAll()}, nil)
+		t.locker.await(t.s, lockqueue.Request{Want: t.held, Blocker: blocker}, nil)
 		t.noteLocked()
 	}
 }
