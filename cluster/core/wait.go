@@ -42,6 +42,7 @@ func (w *waitNotice) set(all *shardCopies, own, o *rankedCopy) {
 		return
 	}
 	notice := topology.ElectionWait{Node: cause.node, Text: fmt.Sprintf("waiting for %s: %s. %s", w.name(cause.node), cause.text, w.waysOut(all, own, o))}
+	notice.OutsideSet = all.strict && !all.rules.eligible(all.rec, own.member)
 	w.out.viewStale = w.out.viewStale || notice != w.shown
 	if w.shown = notice; !w.logged {
 		w.logged, w.out.viewDirty = true, true
