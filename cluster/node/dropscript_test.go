@@ -162,7 +162,7 @@ func TestPrimaryHandsOverWithoutItsDroppedScript(t *testing.T) {
 
 func TestNodeWithADroppedScriptIsNotElectedAgain(t *testing.T) {
 	t.Parallel()
-	all := form(t, 1, "busy-reply-threshold", "5", "shutdown-timeout", "1")
+	all := form(t, 1, "busy-reply-threshold", "5")
 	runner, operator, successor := all[0].dial(), all[0].dial(), all[1].dial()
 	eventually(t, func() bool { return runner.do("SET", "{k}old", "whole") == "OK" }, "the shard serves")
 	eventually(t, func() bool { return strings.Contains(successor.do("CLUSTER", "INFO"), "in_sync_member:1") }, "the replica is in sync")
@@ -176,6 +176,7 @@ func TestNodeWithADroppedScriptIsNotElectedAgain(t *testing.T) {
 	for _, request := range []string{"CLUSTER FAILOVER", "CLUSTER FAILOVER FORCE", "CLUSTER FAILOVER TAKEOVER"} {
 		require.Equal(t, busyScript, operator.do(strings.Fields(request)...), request)
 	}
+	require.Equal(t, "OK", successor.do("CONFIG", "SET", "shutdown-timeout", "1")) // this shutdown waits in vain
 	require.Contains(t, successor.do("SHUTDOWN", "NOSAVE", "SAFE"), "Errors trying to SHUTDOWN", "no replica can take over")
 	require.Equal(t, "master", successor.info("role"))
 	operator.send("SHUTDOWN", "NOSAVE", "FORCE")

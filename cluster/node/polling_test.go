@@ -84,14 +84,14 @@ func TestALongRoundOfShortCommandsIsNotAStall(t *testing.T) {
 		_, err := c.Write([]byte(strings.Repeat(request("DEBUG", "SLEEP", "0.005"), 20)))
 		require.NoError(t, err)
 	}
+	// The detector's wait for a stripe ends a round early, so a round may have time for only one check.
 	eventually(t, func() bool {
 		rounds := s.srv.Stats.Rounds.Load()
-		for range 3 {
-			now := agent.BootTime()
-			eventually(t, func() bool {
-				return time.Duration(agent.BootTime()-now) > s.stall.Duration()+time.Millisecond && s.srv.Progressed() > int64(now)
-			}, "progress is noticed")
-		}
+		time.Sleep(20 * time.Millisecond) // the start of a round is progress too
+		now := agent.BootTime()
+		eventually(t, func() bool {
+			return time.Duration(agent.BootTime()-now) > s.stall.Duration()+time.Millisecond && s.srv.Progressed() > int64(now)
+		}, "progress is noticed")
 		return rounds == s.srv.Stats.Rounds.Load()
 	}, "within one round")
 }
