@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp/internal/balance"
+	"github.com/sextantdb/sextant/store/stat"
 )
 
 // This file makes the number of active loops follow the load; see Options.Adaptive.
@@ -39,7 +40,7 @@ type balancer struct {
 	cpu       time.Duration
 
 	plan        atomic.Pointer[balance.Plan] // a new one for each interval
-	longCommand atomic.Bool                  // set by a guard, and cleared by the leader
+	longCommand stat.Level                   // in ns; raised by the loops, and reset by the leader
 	serving     atomic.Int64                 // see Server.ActiveLoops
 
 	moving  sync.RWMutex // held for reading during a move
@@ -171,7 +172,9 @@ func (b *balancer) replan(elapsed time.Duration) {
 	for i, l := range b.order {
 		b.sample.Loops[i] = balance.Load{Busy: min(float64(l.share.busyNs.Swap(0))/float64(elapsed), 1), Clients: int(l.share.clients.Swap(0))}
 	}
-	b.sample.LongCommand = b.longCommand.Swap(false)
+	if b.sample.LongCommand = time.Duration(b.longCommand.Load()); b.sample.LongCommand > 0 {
+		b.longCommand.Set(0)
+	}
 	plan := b.planner.Step(b.sample)
 	b.plan.Store(&plan)
 	serving := plan.Active

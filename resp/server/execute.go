@@ -165,7 +165,7 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 			break
 		}
 		l.commands++
-		l.noteProgress()
+		l.noteCommand()
 		executed++
 		if c.duePushes() {
 			c.takePushes() // the command's own pushes directly follow its reply

@@ -51,7 +51,7 @@ func (l *Loop) drainMailbox() {
 	for i, f := range l.mailSpare.posts {
 		l.mailSpare.posts[i] = nil
 		f()
-		l.noteProgress()
+		l.noteCommand() // it may have resumed a request
 	}
 	for i, c := range l.mailSpare.conns {
 		l.mailSpare.conns[i] = nil

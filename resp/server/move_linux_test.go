@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -97,7 +98,7 @@ func TestAClientThatOnlyReceivesPushesMoves(t *testing.T) {
 	s := serve(t, h, adaptive)
 	gathered(t, s)
 	conns := s.balancer.order[0].all.snapshot()
-	s.balancer.longCommand.Store(true)
+	s.balancer.longCommand.Max(int64(time.Second))
 	eventually(t, "the subscribers are on all loops", func() bool {
 		used := map[*Loop]bool{}
 		for _, c := range conns {
@@ -134,7 +135,8 @@ func TestALongCommandHoldsUpOnlyItsClient(t *testing.T) {
 	h, hanging, resume := locator(t)
 	s := serve(t, h, adaptive)
 	clients := gathered(t, s)
-	defer close(resume)
+	finish := sync.OnceFunc(func() { close(resume) })
+	defer finish()
 	clients[0].send(request("HANG"))
 	<-hanging
 	for _, c := range clients[1:] {
@@ -154,7 +156,35 @@ func TestALongCommandHoldsUpOnlyItsClient(t *testing.T) {
 		before := l.Ticked()
 		eventually(t, "a tick", func() bool { return l == hung || l.Ticked() > before })
 	}
-	eventually(t, "the guard reports a long command", func() bool { return s.balancer.longCommand.Load() || s.balancer.plan.Load().Scatter })
+	finish()
+	eventually(t, "the clients are scattered", func() bool { return s.balancer.plan.Load().Scatter })
+}
+
+// slowDisk waits before it writes the replies of a round, as the AOF does under appendfsync always.
+type slowDisk struct {
+	*toy
+	wait atomic.Int64
+}
+
+func (d *slowDisk) BeforeWrite(l *Loop) {
+	if len(l.dirty) > 0 {
+		time.Sleep(time.Duration(d.wait.Load()))
+	}
+}
+
+func TestAWaitForTheDiskIsNoLongCommand(t *testing.T) {
+	h, _, _ := locator(t)
+	disk := &slowDisk{toy: h}
+	s := serve(t, disk, adaptive)
+	eventually(t, "slow rounds without scattering", func() bool {
+		disk.wait.Store(0)
+		c := gathered(t, s)[0]
+		disk.wait.Store(int64(200 * time.Millisecond))
+		for range 3 {
+			c.loopOf("WHERE")
+		}
+		return !s.balancer.plan.Load().Scatter && s.balancer.longCommand.Load() == 0
+	})
 }
 
 func TestIdleLoopsTick(t *testing.T) {

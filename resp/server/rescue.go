@@ -15,6 +15,8 @@ const (
 	// has used stallCPU during the stall, or else after sleepingNs.
 	stallCPU   = time.Millisecond
 	sleepingNs = int64(100 * time.Millisecond)
+	// longCommandNs is how long a command must run during a noticed stall to count as long.
+	longCommandNs = 2 * stallNs
 )
 
 // stallWatch notices the stalls of one loop. The loop keeps postponing an alarm, so nothing wakes up while its rounds are short.
@@ -22,6 +24,7 @@ type stallWatch struct {
 	alarm   *stallAlarm  // immutable; nil without a balancer
 	armedAt int64        // in Mono; owned by the loop
 	began   atomic.Int64 // the start of the running round in Mono, or 0; written by the loop
+	askedAt atomic.Int64 // when the guard sent a probe that is still unanswered, in Mono, or 0
 }
 
 // stalled reports whether the loop's running round has taken too long. Any goroutine.
@@ -56,11 +59,10 @@ func (b *balancer) guard(l *Loop) {
 		if _, now := b.srv.opts.Clock(); !l.stalled(now) {
 			continue
 		}
-		var stuck progressWatch
 		for cpu, pause := processCPU(), 2*stallCPU; ; pause = time.Duration(stallNs) {
-			if stuck.inLongCommand(l) {
-				b.longCommand.Store(true)
-			}
+			_, now := b.srv.opts.Clock()
+			l.watch.askedAt.CompareAndSwap(0, now)
+			l.probed.Store(true)
 			time.Sleep(pause) // the end of a round sends no signal
 			if l.watch.began.Load() != began {
 				break
@@ -72,21 +74,20 @@ func (b *balancer) guard(l *Loop) {
 	}
 }
 
-// progressWatch tells one long command from a round of many short ones.
-type progressWatch struct {
-	answer int64         // Loop.lastAnswer at the last look
-	since  int64         // when that was first seen, in Mono
-	cpu    time.Duration // of the process at that time
+// noteCommand is noteProgress after a command. A probe of the guard that only now gets its answer shows how long that command has
+// run at least. A wait for the disk or a round of many short commands shows nothing. On the loop only.
+func (l *Loop) noteCommand() {
+	if l.probed.Load() {
+		l.measureCommand()
+	}
 }
 
-// inLongCommand reports whether l has completed nothing since an earlier call, for longer than a wait for a CPU explains.
-func (w *progressWatch) inLongCommand(l *Loop) bool {
-	_, now := l.srv.opts.Clock()
-	if answer := l.lastAnswer.Load(); w.since == 0 || answer != w.answer {
-		*w = progressWatch{answer: answer, since: now, cpu: processCPU()}
+func (l *Loop) measureCommand() {
+	asked := l.watch.askedAt.Load()
+	l.answerProbe()
+	if took := l.lastAnswer.Load() - max(asked, l.Mono); asked != 0 && took >= longCommandNs {
+		l.srv.balancer.longCommand.Max(took)
 	}
-	l.probed.Store(true)
-	return now-w.since >= sleepingNs || processCPU()-w.cpu >= time.Duration(stallNs)
 }
 
 // rescue moves the released connections of l to other loops. If l is the leader, it also keeps the other loops ticking.

@@ -22,6 +22,7 @@ func (l *Loop) noteProgress() {
 
 func (l *Loop) answerProbe() {
 	l.probed.Store(false)
+	l.watch.askedAt.Store(0)
 	_, now := l.srv.opts.Clock()
 	l.lastAnswer.Store(now)
 }

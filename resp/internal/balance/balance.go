@@ -8,11 +8,18 @@ import "time"
 const (
 	busyLoad    = 0.8 // from which a loop passes clients on
 	gatherLoad  = 0.5 // the mean load that the remaining loops may have after one is deactivated
-	starvedCPU  = 0.8 // CPU time per unit of busy time, below which the loops are mostly waiting for a CPU
-	usefulCPU   = 0.3 // the CPU that the last loop must add on a starved machine
+	usefulLoad  = 0.3 // the load whose CPU time the last loop must add
 	gatherAfter = 300 * time.Millisecond
-	starvedWait = 3 * time.Second // without a further loop, after one was deactivated for lack of CPU
-	scatterFor  = 5 * time.Minute // after a long command, because the next one would delay every client of its loop
+	trialFor    = time.Second     // after its activation, during which a loop is on trial
+	starvedWait = 3 * time.Second // without a further loop, after one has failed its trial
+)
+
+// Clients are scattered after a long command, because the next one would delay every client of its loop. One command that is
+// shorter than certainlyLong may only have waited for a CPU, so it scatters them briefly.
+const (
+	scatterFor     = 5 * time.Minute
+	scatterBriefly = 10 * time.Second
+	certainlyLong  = 100 * time.Millisecond
 )
 
 // Load is what one loop did during an interval.
@@ -27,7 +34,7 @@ type Sample struct {
 	CPU     float64 // the CPUs that the process used
 	Loops   []Load  // of all loops, in the order in which they are activated
 
-	LongCommand bool // one command has kept a loop busy for long
+	LongCommand time.Duration // of the longest command that has stalled a loop, or 0
 }
 
 // Plan holds for the next interval.
@@ -42,52 +49,81 @@ type Plan struct {
 
 // Planner makes a Plan from each Sample. The zero value has one active loop. It is not safe for concurrent use.
 type Planner struct {
-	extra   int           // active loops beyond the first
+	before  []usage       // for each active loop beyond the first, the interval before its activation
 	surplus time.Duration // for how long one loop fewer would have been enough
+
+	// Remaining times.
+	trial   time.Duration // of the loop that was activated last
 	wait    time.Duration // until another loop may be activated
 	scatter time.Duration // until clients gather again
+	recent  time.Duration // in which another long command counts as a repetition
+}
+
+// usage is the busy time of all loops and the CPU time of the process.
+type usage struct{ busy, cpu float64 }
+
+// starved reports whether the loops have become busier since an earlier interval without getting more CPU time, as on an
+// overloaded machine. It compares two intervals, because some kernels do not count a thread's network work as its CPU time.
+func (u usage) starved(earlier usage) bool {
+	cpuPerLoad := min(earlier.cpu/earlier.busy, 1)
+	return u.cpu < cpuPerLoad*min(earlier.busy+usefulLoad, u.busy-usefulLoad)
 }
 
 // Step returns the plan for the interval after s.
 func (p *Planner) Step(s Sample) Plan {
-	if p.scatter = max(p.scatter-s.Elapsed, 0); s.LongCommand {
-		p.scatter, p.extra = scatterFor, len(s.Loops)-1
+	for _, left := range []*time.Duration{&p.trial, &p.wait, &p.scatter, &p.recent} {
+		*left = max(*left-s.Elapsed, 0)
+	}
+	if s.LongCommand > 0 {
+		p.scatterClients(s)
 	}
 	if p.scatter > 0 {
 		return Plan{Active: len(s.Loops), Scatter: true}
 	}
-	var busy float64
+	now := usage{cpu: s.CPU}
 	for _, l := range s.Loops {
-		busy += l.Busy
+		now.busy += l.Busy
 	}
-	// On an overloaded or throttled machine every loop looks busy, and more loops would only add work.
-	starved := s.CPU < starvedCPU*busy
-	idle := busy < gatherLoad*float64(p.extra)
-	p.wait = max(p.wait-s.Elapsed, 0)
-	if p.surplus += s.Elapsed; p.extra == 0 || !idle && !(starved && s.CPU < float64(p.extra)+usefulCPU) {
+	extra := len(p.before)
+	idle := now.busy < gatherLoad*float64(extra)
+	if p.surplus += s.Elapsed; extra == 0 || !idle && !now.starved(p.before[extra-1]) {
 		p.surplus = 0
 	}
 	if p.surplus >= gatherAfter {
-		p.extra, p.surplus = p.extra-1, 0
-		if !idle {
+		// Without a trial, the comparison may be out of date. The loop can then return at once, with a new one.
+		if p.trial > 0 && !idle {
 			p.wait = starvedWait
 		}
-		return Plan{Active: p.extra + 1}
+		p.before, p.surplus, p.trial = p.before[:extra-1], 0, 0
+		return Plan{Active: p.active()}
 	}
 
-	from, to := extremes(s.Loops[:p.extra+1])
+	from, to := extremes(s.Loops[:p.active()])
 	switch {
 	case from < 0:
-		return Plan{Active: p.extra + 1}
+		return Plan{Active: p.active()}
 	case s.Loops[to].Busy < s.Loops[from].Busy/2: // an active loop has room
-	case starved || p.wait > 0 || p.extra+1 == len(s.Loops):
-		return Plan{Active: p.extra + 1}
+	case p.trial > 0 && p.surplus > 0 || p.wait > 0 || p.active() == len(s.Loops):
+		return Plan{Active: p.active()}
 	default:
-		p.extra++
-		to = p.extra
+		to = p.active()
+		p.before, p.surplus, p.trial = append(p.before, now), 0, trialFor
 	}
 	share := max(1-s.Loops[to].Busy/s.Loops[from].Busy, 0) / 2
-	return Plan{Active: p.extra + 1, Share: share, From: from, To: to}
+	return Plan{Active: p.active(), Share: share, From: from, To: to}
+}
+
+func (p *Planner) active() int { return len(p.before) + 1 }
+
+// scatterClients activates all loops after a long command.
+func (p *Planner) scatterClients(s Sample) {
+	if p.scatter = scatterBriefly; p.recent > 0 || s.LongCommand >= certainlyLong {
+		p.scatter = scatterFor
+	}
+	for p.recent = scatterFor; p.active() < len(s.Loops); {
+		full := float64(p.active()) // not measured, so assume that those loops had a CPU each
+		p.before = append(p.before, usage{busy: full, cpu: full})
+	}
 }
 
 // extremes returns the busiest loop that is busy and has a client to spare, or -1, and the least busy loop.

@@ -34,12 +34,13 @@ func TestStep(t *testing.T) {
 		{"a light load gathers", 2, sample(0.2, light, light), 3, Plan{Active: 1}},
 		{"one loop is deactivated at a time", 4, sample(0), 6, Plan{Active: 2}},
 		{"a load that would make one loop busy keeps two", 2, sample(0.8, Load{0.4, 5}, Load{0.4, 5}), 10, Plan{Active: 2}},
-		{"a throttled loop gets no company", 1, sample(0.5, full), 10, Plan{Active: 1}},
-		{"loops that share one CPU gather", 2, sample(1, full, full), 3, Plan{Active: 1}},
-		{"loops that get most of two CPUs stay", 2, sample(1.5, full, full), 10, Plan{Active: 2}},
+		{"a busy loop spreads whatever its CPU time", 1, sample(0.5, full), 1, Plan{Active: 2, Share: 0.5, To: 1}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			p := Planner{extra: tc.active - 1}
+			var p Planner
+			for p.active() < tc.active {
+				p.before = append(p.before, usage{busy: float64(p.active()), cpu: float64(p.active())})
+			}
 			var got Plan
 			for range tc.steps {
 				got = p.Step(tc.sample)
@@ -49,35 +50,94 @@ func TestStep(t *testing.T) {
 	}
 }
 
-// With one CPU, one loop looks saturated and two look starved.
-func TestClientsStayApartAfterALongCommand(t *testing.T) {
-	var p Planner
-	quiet := sample(0.1, Load{Busy: 0.1, Clients: 5})
-	long := quiet
-	long.LongCommand = true
-	scattered := Plan{Active: len(quiet.Loops), Scatter: true}
-	require.Equal(t, scattered, p.Step(long))
-	for range scatterFor/quiet.Elapsed - 1 {
-		require.Equal(t, scattered, p.Step(quiet))
+func TestScatteringAfterLongCommands(t *testing.T) {
+	const long = 30 * time.Millisecond
+	for _, tc := range []struct {
+		name     string
+		commands []time.Duration
+		apart    time.Duration
+		want     time.Duration
+	}{
+		{"one may have waited for a CPU", []time.Duration{long}, 0, scatterBriefly},
+		{"a very long one", []time.Duration{certainlyLong}, 0, scatterFor},
+		{"a repetition", []time.Duration{long, long}, 4 * time.Minute, scatterFor},
+		{"two unrelated ones", []time.Duration{long, long}, 6 * time.Minute, scatterBriefly},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			var p Planner
+			quiet := sample(0.1, Load{Busy: 0.1, Clients: 5})
+			scattered := Plan{Active: len(quiet.Loops), Scatter: true}
+			for _, took := range tc.commands {
+				for range tc.apart / interval {
+					p.Step(quiet)
+				}
+				s := quiet
+				s.LongCommand = took
+				require.Equal(t, scattered, p.Step(s))
+			}
+			for range tc.want/interval - 1 {
+				require.Equal(t, scattered, p.Step(quiet))
+			}
+			for range time.Second / interval {
+				p.Step(quiet)
+			}
+			require.Equal(t, Plan{Active: 1}, p.Step(quiet))
+		})
 	}
-	for range 10 * time.Second / quiet.Elapsed {
-		p.Step(quiet)
-	}
-	require.Equal(t, Plan{Active: 1}, p.Step(quiet))
 }
 
-func TestAStarvedMachineRarelyTriesAnotherLoop(t *testing.T) {
-	var p Planner
-	const steps = 1000
-	plan, spread := Plan{Active: 1}, 0
-	for range steps {
-		if plan.Active == 1 {
-			plan = p.Step(sample(1, Load{1, 10}))
-		} else {
-			plan, spread = p.Step(sample(1, Load{1, 5}, Load{1, 5})), spread+1
+// machine runs eight loops.
+type machine struct {
+	cpus    float64 // that the loops can get
+	counted float64 // the part of their CPU time that the kernel reports
+	demand  float64 // the CPUs that the clients would use
+}
+
+// run returns the mean number of active loops.
+func (m machine) run(p *Planner, d time.Duration) (mean float64) {
+	for range d / interval {
+		active := float64(p.active())
+		s := Sample{Elapsed: interval, CPU: min(active, m.cpus, m.demand) * m.counted, Loops: make([]Load, 8)}
+		for i := range p.active() {
+			s.Loops[i] = Load{Busy: min(m.demand/min(active, m.cpus), 1), Clients: 10}
 		}
-		require.LessOrEqual(t, plan.Active, 2)
+		mean += float64(p.Step(s).Active) / float64(d/interval)
 	}
-	require.Positive(t, spread)
-	require.LessOrEqual(t, spread, steps/10)
+	return mean
+}
+
+func TestLoopsFollowTheCPUsWhateverTheAccounting(t *testing.T) {
+	for _, counted := range []float64{1, 0.65, 0.3} {
+		for _, tc := range []struct{ cpus, demand, want float64 }{
+			{8, 100, 8}, {8, 0.9, 2}, {8, 2, 3}, {4, 100, 4}, {1.5, 100, 2}, {1, 100, 1}, {0.5, 100, 1},
+		} {
+			m := machine{cpus: tc.cpus, counted: counted, demand: tc.demand}
+			var p Planner
+			m.run(&p, time.Second)
+			require.InDelta(t, tc.want, m.run(&p, time.Minute), 0.11, "%+v", m)
+		}
+	}
+}
+
+func TestAWrongGuessCorrectsItself(t *testing.T) {
+	machines := []machine{{8, 1, 100}, {8, 0.65, 100}, {8, 0.3, 100}, {3, 1, 100}, {3, 0.65, 100}, {1, 1, 100}, {1, 0.3, 100}}
+	for _, earlier := range machines {
+		for _, later := range machines {
+			if later.counted > earlier.counted && later.cpus < earlier.cpus {
+				continue // the CPU time may stay the same, and surplus loops lose no capacity
+			}
+			var p Planner
+			earlier.run(&p, time.Minute)
+			later.run(&p, 5*time.Second)
+			require.InDelta(t, later.cpus, later.run(&p, time.Minute), 0.11, "%+v after %+v", later, earlier)
+		}
+	}
+}
+
+func TestABusyNodeKeepsItsLoopsAfterScattering(t *testing.T) {
+	var p Planner
+	p.Step(Sample{Elapsed: interval, Loops: make([]Load, 8), LongCommand: time.Second})
+	m := machine{cpus: 8, counted: 0.65, demand: 100}
+	m.run(&p, scatterFor-interval)
+	require.InDelta(t, 8, m.run(&p, 2*time.Second), 0.11)
 }
