@@ -168,7 +168,7 @@ type Header struct {
 	Cluster ClusterID
 	From    NodeID
 	// Inc is the sender's data incarnation: it grows when the sender restarts without
-	// proof that its data is complete (PROTOCOL 0.3).
+	// proof that its data is complete.
 	Inc uint64
 	// Boot names the sender's process, its life: it grows with every start.
 	Boot uint64

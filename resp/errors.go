@@ -275,7 +275,7 @@ const (
 	ErrWaitOnReplica       Error = "ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated."
 	ErrWaitAOFOnReplica    Error = "ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just local and are not propagated."
 	ErrWaitAOFNoAOF        Error = "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
-	// Errors of strict mode (PROTOCOL 3.7) that Redis does not have.
+	// Errors of strict mode that Redis does not have.
 	ErrLeaseExpired Error = "CLUSTERDOWN primary lease expired"
 	ErrInDoubt      Error = "INDOUBT write outcome unknown"
 )
@@ -571,7 +571,7 @@ func ErrConfigSet(name, why string) Error {
 // ErrUnknownNode refuses a CLUSTER command about a node nobody knows.
 func ErrUnknownNode(id string) Error { return oneLine("ERR Unknown node " + id) }
 
-// ErrNoInSync refuses a write in strict mode (PROTOCOL 3.7).
+// ErrNoInSync refuses a write in strict mode.
 func ErrNoInSync(inSync, want int) Error {
 	return Error(fmt.Sprintf("NOINSYNC %d of %d in-sync replicas", inSync, want))
 }

@@ -336,7 +336,7 @@ func (m *Machine) setSlot(a *Admin) {
 }
 
 // setSlotNode gives a slot to a node. With voters it is a change of the slot map, decided before
-// the answer, whoever was asked (PROTOCOL 6, old tools). Without, it works as in Redis: the
+// the answer, whoever was asked. Without, it works as in Redis: the
 // target takes the slot with a new epoch, others follow its claim.
 func (m *Machine) setSlotNode(a *Admin, p, owner *peer) {
 	if owner == m.me && p != m.me && a.SlotKeys > 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// checker watches the whole world from outside. Numbers in comments are those of PROTOCOL 4.4.
+// checker watches the whole world from outside. Numbers in comments are those of the invariants in doc.go.
 type checker struct {
 	w *World
 

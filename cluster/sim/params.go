@@ -14,7 +14,7 @@ import (
 )
 
 // Params are the conditions of one run, drawn from the seed. Safety must not depend on any
-// of them; fixed ones hide bugs (PROTOCOL 3.8, first lesson).
+// of them; fixed ones hide bugs.
 type Params struct {
 	T                      core.Mono // cluster-node-timeout
 	LatMin, LatMax, Jitter core.Mono

@@ -26,31 +26,74 @@ func tableCell(text string) string {
 	return strings.NewReplacer("|", `\|`, "<", "&lt;").Replace(strings.Join(strings.Fields(text), " "))
 }
 
-// TestFlagsPageIsCurrent generates the page from the binary's help. The flags of "cluster check" are listed once.
+// flagHelp is one flag in the help of a command.
+type flagHelp struct{ usage, meaning string }
+
+var flagDefault = regexp.MustCompile(` \(default [^:]*\)$`)
+
+func flagsOf(help string) (flags []flagHelp) {
+	for _, m := range regexp.MustCompile(`(?m)^ +((?:-\w, )?--\S+(?: \S+)?)  +(.+)`).FindAllStringSubmatch(help, -1) {
+		if !strings.HasSuffix(m[1], "--help") {
+			flags = append(flags, flagHelp{m[1], m[2]})
+		}
+	}
+	return flags
+}
+
+func (f flagHelp) name() string { return captures(`(--\S+)`, f.usage)[0] }
+
+func (f flagHelp) withoutDefault() flagHelp {
+	return flagHelp{f.usage, flagDefault.ReplaceAllString(f.meaning, "")}
+}
+
+func flagTable(flags []flagHelp) string {
+	table := "\n| Flag | Meaning |\n|---|---|\n"
+	for _, f := range flags {
+		table += fmt.Sprintf("| `%s` | %s |\n", f.usage, tableCell(f.meaning))
+	}
+	return table
+}
+
+// TestFlagsPageIsCurrent generates the page from the binary's help. It describes a flag once if "cluster check" has it, or if it has
+// the same meaning in three or more commands.
 func TestFlagsPageIsCurrent(t *testing.T) {
 	help := func(command string) string {
 		return output(t, "", append(append([]string{proc.Binary()}, strings.Fields(command)...), "--help")...)
 	}
-	flagsOf := func(text string) (rows []string) {
-		for _, m := range regexp.MustCompile(`(?m)^ +((?:-\w, )?--\S+(?: \S+)?)  +(.+)`).FindAllStringSubmatch(text, -1) {
-			if !strings.HasSuffix(m[1], "--help") {
-				rows = append(rows, fmt.Sprintf("| `%s` | %s |\n", m[1], tableCell(m[2])))
-			}
-		}
-		return rows
-	}
-	const header = "| Flag | Meaning |\n|---|---|\n"
 	common := flagsOf(help("cluster check"))
 	require.NotEmpty(t, common)
-	page := "## Common flags\n\n" + header + strings.Join(common, "")
 	subcommands := captures(`(?m)^  ([a-z-]+) +[A-Z]`, help("cluster"))
 	require.Subset(t, subcommands, []string{"create", "rolling-restart"})
+	descriptions, flags, uses := map[string]string{}, map[string][]flagHelp{}, map[flagHelp]int{}
+	var shared []flagHelp
 	for _, name := range subcommands {
 		text := help("cluster " + name)
-		description, _, _ := strings.Cut(text, "\nFlags:")
-		page += fmt.Sprintf("\n## cluster %s\n\n```text\n%s\n```\n", name, strings.TrimSpace(description))
-		if own := slices.DeleteFunc(flagsOf(text), func(row string) bool { return slices.Contains(common, row) }); len(own) > 0 {
-			page += "\n" + header + strings.Join(own, "")
+		descriptions[name], _, _ = strings.Cut(text, "\nFlags:")
+		flags[name] = slices.DeleteFunc(flagsOf(text), func(f flagHelp) bool { return slices.Contains(common, f) })
+		for _, f := range flags[name] {
+			if uses[f.withoutDefault()]++; uses[f.withoutDefault()] == 3 {
+				shared = append(shared, f.withoutDefault())
+			}
+		}
+	}
+	slices.SortFunc(shared, func(a, b flagHelp) int { return strings.Compare(a.name(), b.name()) })
+	page := "## Common flags\n" + flagTable(common) + "\n## Shared flags\n" + flagTable(shared)
+	for _, name := range subcommands {
+		page += fmt.Sprintf("\n## cluster %s\n\n```text\n%s\n```\n", name, strings.TrimSpace(descriptions[name]))
+		var own []flagHelp
+		var names []string
+		for _, f := range flags[name] {
+			if slices.Contains(shared, f.withoutDefault()) {
+				names = append(names, "`"+f.name()+"`"+flagDefault.FindString(f.meaning))
+			} else {
+				own = append(own, f)
+			}
+		}
+		if len(own) > 0 {
+			page += flagTable(own)
+		}
+		if len(names) > 0 {
+			page += "\n[Shared flags](#shared-flags): " + strings.Join(names, ", ") + "\n"
 		}
 	}
 	for _, name := range []string{"server", "cli", "check-aof"} {
@@ -135,9 +178,15 @@ func TestMetricsPageIsCurrent(t *testing.T) {
 
 	assert.Subset(t, slices.Collect(maps.Keys(help)), captures("`(sextant_\\w+)`", read(t, "docs/guide/monitoring.md")))
 	table := "| Metric | Meaning |\n|---|---|\n"
+	var undescribed []string
 	for _, name := range slices.Sorted(maps.Keys(help)) {
-		table += fmt.Sprintf("| `%s` | %s |\n", name, tableCell(help[name]))
+		if help[name] == "The INFO field "+strings.TrimPrefix(name, "sextant_")+"." {
+			undescribed = append(undescribed, "`"+name+"`")
+		} else {
+			table += fmt.Sprintf("| `%s` | %s |\n", name, tableCell(help[name]))
+		}
 	}
+	table += "\nThese have the value of the `INFO` field of the same name:\n\n" + strings.Join(undescribed, ",\n") + "\n"
 	checkGenerated(t, "docs/reference/metrics.md", "metrics", table)
 }
 

@@ -37,7 +37,9 @@ func (b *bench) loops() string {
 		}
 		row(strconv.Itoa(n), programs)
 	}
-	row("default", b.programs)
+	if runtime.NumCPU() >= 4 { // on fewer CPUs, the default is the row for one loop
+		row("default", b.programs)
+	}
 	return method(b.rounds) + table("Requests per second, by loops or I/O threads", slices.Concat(rates...)...) +
 		table("Server CPU per request, µs", slices.Concat(costs...)...)
 }

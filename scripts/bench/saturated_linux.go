@@ -108,6 +108,7 @@ func (b *bench) standalone() string {
 	var t tables
 	b.saturateEach(&t, subjects, b.common("SET", 16), b.common("GET", 16), b.common("Lua token bucket", 16), b.common("Lua table loop", 16),
 		b.common("SET", 1), b.common("GET", 1))
+	t.rate = nil // the suite loops has the rates of standalone servers
 	return b.print(&t)
 }
 
