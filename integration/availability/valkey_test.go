@@ -20,7 +20,27 @@ import (
 )
 
 // This file plays the same faults on a cache of Valkey and of Sextant. Sextant must serve whenever Valkey does, and with data that is
-// no older. CONTRIBUTING.md lists the deliberate differences, which the plans leave out.
+// no older. Only the write that is in transit at the fault is not compared.
+//
+// The plans leave out the cases in which a Sextant cluster deliberately waits:
+//
+//   - Strict mode. The wait protects every acknowledged write.
+//   - The primary has save points or an AOF, or runs an earlier release. The wait protects the writes in its files.
+//   - The primary has an RDB file that is newer than the replica's copy. The wait protects the writes in that file.
+//   - The copy is older than the last move of slots or key groups. The wait protects the keys that moved in, which their source has
+//     deleted.
+//   - The replica has restarted from an RDB file, and has not replicated since. The wait protects the primary's data, if that node is only
+//     cut off; the file may be of any age.
+//   - Voters with half of the weight have restarted since the primary failed. The wait protects the primary's files, because those voters
+//     no longer know that it has none.
+//
+// They also leave out the cases in which it replaces a primary that Valkey waits for. If that primary returns with its data, Sextant has
+// lost the writes that its successor lacked, and Valkey has not.
+//
+//   - Most primaries are unreachable, as in a cluster of one or two shards, but the voters have a quorum. Replicas vote, so that the
+//     cluster survives more failures.
+//   - A copy that Valkey would not promote has everything of a recent replica that cannot be promoted, as with cluster-replica-no-failover.
+//     The failover loses no more than the promotion of that replica would.
 
 var (
 	valkeySeed  = flag.Uint64("valkey.seed", 1, "first seed of TestCacheFailsOverWheneverValkeyDoes")

@@ -4,7 +4,7 @@
 //
 // The quick tests lint and render them. With SEXTANT_SOAK set, the chart is installed on a real
 // Kubernetes control plane, where a stand-in for the kubelet runs the Pods, and the Compose
-// services run in the same kind of sandbox. CONTRIBUTING.md lists what that cannot show.
+// services run in the same kind of sandbox. docs/internals/testing.md lists what that cannot show.
 package deploy
 
 import (

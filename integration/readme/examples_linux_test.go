@@ -50,7 +50,7 @@ func output(t *testing.T, stdin string, argv ...string) string {
 func TestCommandExamples(t *testing.T) {
 	proc.SkipIfShort(t, "starts a cluster")
 	port, endpoint := strconv.Itoa(proc.FreeRow(t, 6)), strconv.Itoa(proc.FreeRow(t, 6))
-	quickStart := captures(`(?m)^(?:go run \./cmd/sextant|redis-cli) ([^#\n]+)`, read(t, "README.md"))
+	quickStart := captures(`(?m)^(?:go run -pgo=off \./cmd/sextant|redis-cli) ([^#\n]+)`, read(t, "README.md"))
 	require.Len(t, quickStart, 2)
 	argv := func(line string) []string {
 		return append([]string{proc.Binary()}, strings.Fields(strings.ReplaceAll(line, "7000", port))...)

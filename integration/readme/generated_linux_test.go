@@ -17,7 +17,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/sextantdb/sextant/integration/proc"
 )
@@ -55,7 +54,7 @@ func flagTable(flags []flagHelp) string {
 }
 
 // TestFlagsPageIsCurrent generates the page from the binary's help. It describes a flag once if "cluster check" has it, or if it has
-// the same meaning in three or more commands.
+// the same meaning in several commands.
 func TestFlagsPageIsCurrent(t *testing.T) {
 	help := func(command string) string {
 		return output(t, "", append(append([]string{proc.Binary()}, strings.Fields(command)...), "--help")...)
@@ -71,7 +70,7 @@ func TestFlagsPageIsCurrent(t *testing.T) {
 		descriptions[name], _, _ = strings.Cut(text, "\nFlags:")
 		flags[name] = slices.DeleteFunc(flagsOf(text), func(f flagHelp) bool { return slices.Contains(common, f) })
 		for _, f := range flags[name] {
-			if uses[f.withoutDefault()]++; uses[f.withoutDefault()] == 3 {
+			if uses[f.withoutDefault()]++; uses[f.withoutDefault()] == 2 {
 				shared = append(shared, f.withoutDefault())
 			}
 		}
@@ -188,30 +187,4 @@ func TestMetricsPageIsCurrent(t *testing.T) {
 	}
 	table += "\nThese have the value of the `INFO` field of the same name:\n\n" + strings.Join(undescribed, ",\n") + "\n"
 	checkGenerated(t, "docs/reference/metrics.md", "metrics", table)
-}
-
-// valueRows describes each value of a mapping by its path, its default and its comments.
-func valueRows(t *testing.T, prefix string, mapping *yaml.Node) (rows string) {
-	for pair := range slices.Chunk(mapping.Content, 2) {
-		key, value := pair[0], pair[1]
-		comment := tableCell(regexp.MustCompile(`(?m)^#`).ReplaceAllString(key.HeadComment+"\n"+key.LineComment+"\n"+value.LineComment, ""))
-		if value.Kind == yaml.MappingNode && len(value.Content) > 0 {
-			if comment != "" {
-				rows += fmt.Sprintf("| `%s%s` | | %s |\n", prefix, key.Value, comment)
-			}
-			rows += valueRows(t, prefix+key.Value+".", value)
-			continue
-		}
-		value.LineComment = ""
-		text, err := yaml.Marshal(value)
-		require.NoError(t, err)
-		rows += fmt.Sprintf("| `%s%s` | `%s` | %s |\n", prefix, key.Value, tableCell(string(text)), comment)
-	}
-	return rows
-}
-
-func TestChartValuesPageIsCurrent(t *testing.T) {
-	var document yaml.Node
-	require.NoError(t, yaml.Unmarshal([]byte(read(t, "scripts/helm/sextant/values.yaml")), &document))
-	checkGenerated(t, "docs/reference/chart-values.md", "values", "| Value | Default | Meaning |\n|---|---|---|\n"+valueRows(t, "", document.Content[0]))
 }

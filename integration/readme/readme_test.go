@@ -1,4 +1,3 @@
-// Package readme checks the manual against the code, and the command table against Redis 7.2.
 package readme
 
 import (

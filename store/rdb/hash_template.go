@@ -7,6 +7,15 @@ import (
 )
 
 // hashTemplate is the field names that hashes of Redis 8.10 share. Such hashes are decoded into ordinary ones.
+//
+//	opcode 242  a template's id, the number of names, and the names
+//	type 29     inline names, then a listpack of an ignored id and the values
+//	type 30     a listpack of a template's id and the values
+//	type 31     inline names, then one string per value
+//	type 32     a template's id, then one string per value
+//
+// Inline names are 0 and a listpack, or 1, a count and strings. Redis replicates and logs HIMPORT SET as RESTORE of type 29 or 31 with
+// a checksum of 0, which is accepted in a payload of version 15.
 type hashTemplate [][]byte
 
 // The forms of a template inside a DUMP payload.

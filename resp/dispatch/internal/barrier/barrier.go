@@ -1,5 +1,18 @@
 // Package barrier delays commands before they run. It owns the conditions that cause a delay, such as a pause or a frozen slot, and
 // the queue of the delayed commands. It runs no command and knows no connection: it asks a Client to retry.
+//
+// # Adding a condition
+//
+// The model is ThrottleWrites, which delays the writes that would add to a snapshot's memory.
+//
+//  1. In rules.go, add a reason and its row of waitRules, and widen Reasons if it has no free bit. The row names the commands that wait,
+//     the event after which they retry, and whether the server stops reading from a client that keeps sending. Add it to TestWaitRules.
+//  2. In throttles.go, add a field to Throttles and a method that sets it with changeThrottles, which retries the waiting commands.
+//  3. Return the reason from On if it concerns a slot, or else from OnKeys. The request path tests these two before it calls a checkpoint,
+//     and Delays applies them to cross-shard transactions and other background writers.
+//  4. If the commands that wait need a new Access, widen that type and compute the bit in resp/dispatch/checkpoint.go. A running script
+//     continues, unless you add a check to scripts/keys.go.
+//  5. Forward the method in resp/dispatch/components.go, and raise the limit of Dispatcher in integration/arch by that one method.
 package barrier
 
 import (
