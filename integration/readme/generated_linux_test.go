@@ -67,7 +67,8 @@ func TestFlagsPageIsCurrent(t *testing.T) {
 	var shared []flagHelp
 	for _, name := range subcommands {
 		text := help("cluster " + name)
-		descriptions[name], _, _ = strings.Cut(text, "\nFlags:")
+		description, _, _ := strings.Cut(text, "\nFlags:")
+		descriptions[name] = strings.NewReplacer("Usage:\n  ", "", " [flags]", "").Replace(description)
 		flags[name] = slices.DeleteFunc(flagsOf(text), func(f flagHelp) bool { return slices.Contains(common, f) })
 		for _, f := range flags[name] {
 			if uses[f.withoutDefault()]++; uses[f.withoutDefault()] == 2 {
@@ -95,7 +96,7 @@ func TestFlagsPageIsCurrent(t *testing.T) {
 			page += "\n[Shared flags](#shared-flags): " + strings.Join(names, ", ") + "\n"
 		}
 	}
-	for _, name := range []string{"server", "cli", "check-aof"} {
+	for _, name := range []string{"cli", "check-aof"} {
 		page += fmt.Sprintf("\n## %s\n\n```text\n%s\n```\n", name, strings.TrimSpace(help(name)))
 	}
 	checkGenerated(t, "docs/reference/flags.md", "flags", page)

@@ -44,7 +44,9 @@ func table(t *testing.T) string {
 	for _, g := range order {
 		sort.Strings(names[g])
 		count := fmt.Sprintf("%d of %d", have[g], groups[g])
-		if own[g] > 0 {
+		if groups[g] == 0 {
+			count = fmt.Sprintf("%d additional", own[g])
+		} else if own[g] > 0 {
 			count += fmt.Sprintf(", %d additional", own[g])
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", g, count, strings.Join(names[g], ", "))

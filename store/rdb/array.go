@@ -13,6 +13,9 @@ var arrayCodec = codec{
 	write: func(*Value) (byte, func(*Encoder, *Value)) { return TypeArray, writeArray },
 }
 
+// An array is the number of elements, a flag and, if the flag is 1, the insert cursor minus one. Each element follows as an index, a tag
+// and a value. Sextant writes only strings.
+
 // The tags of array elements. Redis accepts any element as an arrayString.
 const (
 	arrayString = iota
