@@ -42,6 +42,10 @@ func (l *Loop) readable(c *Conn) {
 	}
 	carried := len(c.in)
 	if carried <= maxCarry && c.parser.Need() <= readSize {
+		if c.largeIn && carried == 0 {
+			room = room[:batchReadSize] // the next request is probably large too, and its start is copied to its own buffer
+		}
+		c.largeIn = false
 		copy(room, c.in)
 		n, err := c.sock.read(room[carried:])
 		if l.recordRead(c, n, err) {
@@ -55,7 +59,8 @@ func (l *Loop) readable(c *Conn) {
 	}
 	n, err := c.sock.read(c.in[carried:cap(c.in)])
 	if l.recordRead(c, n, err) {
-		c.in = c.in[:carried+n]
+		need := c.parser.Need()
+		c.in, c.largeIn = c.in[:carried+n], need > readSize && need <= 4*readSize // see copyInput: a larger one would grow in more steps
 		_, l.Mono = l.srv.opts.Clock()
 		l.processInput(c, c.in, 0, nil)
 	}

@@ -6,7 +6,9 @@ const MinBacklogBytes = 16 << 10
 const (
 	minBlock   = 16 << 10
 	maxBlock   = 256 << 10
-	freeBlocks = 16
+	// A round of large writes fills many blocks, which the next one reuses. PollTail keeps only freeBlocks of them.
+	freeBlocks   = 16
+	maxFreeBytes = freeBlocks * maxBlock
 )
 
 // block is a piece of the stream: bytes [start, start+len(buf)).
@@ -149,7 +151,7 @@ func (s *Stream) trim() {
 		if b == s.disk.next { // no reader needs the tail, or it would hold this block
 			s.disk.clear()
 		}
-		if len(s.free) < freeBlocks && !b.lent && b.start >= s.disk.storing {
+		if len(s.free)*cap(b.buf) < maxFreeBytes && !b.lent && b.start >= s.disk.storing {
 			s.free = append(s.free, b)
 		}
 	}

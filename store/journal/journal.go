@@ -66,7 +66,7 @@ type Stream struct {
 	maxLag   int64 // lag at which a replica's cursor is reported as overrun; 0 is unlimited
 	head     *block
 	tail     *block
-	free     []*block // at most freeBlocks
+	free     []*block // at most maxFreeBytes
 	cursors  []*Cursor
 	idle     []*Cursor // taps that have read everything
 	scratch  []byte

@@ -197,6 +197,24 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 	require.Zero(t, testing.AllocsPerRun(20000, func() { s.Append(e); s.Append(other) }))
 }
 
+func TestRoundsOfLargeWritesReuseTheirBlocks(t *testing.T) {
+	s := New("a", 1<<20, 0, true)
+	s.EnableBacklog("")
+	reader, _, _ := s.Resume("a", 0)
+	writes := make([]byte, 3<<20)
+	round := func() {
+		s.AppendRaw(writes, nil, 0)
+		for p, _ := reader.Next(); len(p) > 0; p, _ = reader.Next() {
+			reader.Advance(len(p))
+		}
+	}
+	round()
+	round()
+	require.Zero(t, testing.AllocsPerRun(10, round))
+	s.PollTail()
+	require.Len(t, s.free, freeBlocks)
+}
+
 // Cursors on other goroutines see every byte in order while several goroutines append.
 func TestStreamConcurrently(t *testing.T) {
 	s := New("a", MinBacklogBytes, 0, true)

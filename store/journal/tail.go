@@ -1,5 +1,7 @@
 package journal
 
+import "slices"
+
 const (
 	// tailBatch is the size of one write to the tail, rounded up to whole blocks.
 	tailBatch = 512 << 10
@@ -43,6 +45,7 @@ func (s *Stream) PollTail() {
 	defer s.unlock()
 	s.advanceHolds()
 	s.trim()
+	s.free = slices.Delete(s.free, 0, max(len(s.free)-freeBlocks, 0))
 	if s.disk.next != nil || s.offloadDue() {
 		s.disk.signal()
 	}
