@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/session"
@@ -120,7 +122,8 @@ func (n *Node) startAOF(v *Values) error {
 
 func lockAOF(lock *aof.Lock, v *Values, log *Log) error {
 	return lock.AcquireOrWarn(v.Dir, v.AppendDirname, v.AppendFilename, func(why error) {
-		log.Warning("The append only file is not locked against a second server: %v. If another user owns the lock file, delete it and restart", why)
+		advice := cmp.Or(remedy.Unwritable(v.Dir), "If another user owns the lock file, delete it and restart")
+		log.Warning("The append only file is not locked against a second server: %v. %s", why, advice)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
+	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
@@ -70,7 +71,11 @@ func eventFields(component, event string) []zap.Field {
 func (n *Node) persistEvent(e persist.Event) {
 	level := [...]zapcore.Level{persist.Debug: logging.Debug, persist.Notice: logging.Notice, persist.Warning: logging.Warning}[e.Level()]
 	n.log.Emit(level, e.String(), persistFields(e)...)
-	if err := datadir.WriteError(e); datadir.IsFull(err) {
+	err := datadir.WriteError(e)
+	if advice := remedy.For(err, n.cfg.Now().Dir); advice != "" {
+		n.log.Warning("%s", advice)
+	}
+	if datadir.IsFull(err) {
 		n.goes(func() { n.files.ReleaseKeptIfFull(err) }) // the caller may be an event loop, and deleting large files is slow
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/signal"
 	"runtime"
@@ -20,6 +21,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
@@ -37,6 +39,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	cwd, err := os.Getwd()
 	if err != nil {
 		fmt.Fprintf(stderr, "Can't find the working directory: %v\n", err)
+		advise(err, "", nil, stderr)
 		return 1
 	}
 	args = cloned(args)
@@ -45,6 +48,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	cfg, err := Load(args, cwd, io.TeeReader(stdin, &given))
 	if err != nil {
 		fmt.Fprint(stderr, err)
+		advise(err, "", nil, stderr)
 		return 1
 	}
 	v := cfg.Now()
@@ -53,11 +57,13 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	if err := os.Chdir(v.Dir); err != nil {
 		fmt.Fprintf(stderr, "Can't chdir to '%s': %s\n", v.Dir, config.Strerror(err))
+		advise(err, v.Dir, nil, stderr)
 		return 1
 	}
 	log, err := logging.Open(v, stdout)
 	if err != nil {
 		fmt.Fprintln(stderr, err)
+		advise(err, v.Dir, nil, stderr)
 		return 1
 	}
 	defer log.Flush()
@@ -143,6 +149,7 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 	n, err := compose(cfg, log)
 	if err != nil {
 		explain(err, log, stderr)
+		advise(err, v.Dir, log, stderr)
 		return 1
 	}
 	n.face().title, n.face().stdinConfig = title, stdinConfig
@@ -158,8 +165,12 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 	if err := n.Start(); err != nil {
 		log.Warn("{error}", zap.Error(err))
 		fmt.Fprintln(stderr, err)
+		advise(err, v.Dir, log, stderr)
 		process.RemovePIDFile(v, log)
 		return 1
+	}
+	if advice := remedy.Unwritable(v.Dir); advice != "" && len(v.Save) > 0 && !cfg.Sentinel {
+		log.Warning("WARNING: Snapshots will fail, because the data directory is not writable. %s", advice)
 	}
 	process.NotifySystemd(v, process.ReadyStatus(v))
 
@@ -190,6 +201,21 @@ func explain(err error, log *Log, stderr io.Writer) {
 		log.WarningLines(err.Error())
 		fmt.Fprintln(stderr, err)
 	}
+}
+
+// advise follows the report of a failed start with the remedy, if file permissions caused it. log is nil until it has been opened.
+func advise(err error, dataDir string, log *Log, stderr io.Writer) {
+	if bind, ok := errors.AsType[*server.BindError](err); ok && bind.Port == 0 {
+		err = &fs.PathError{Op: "bind", Path: bind.Addr, Err: bind.Err}
+	}
+	advice := remedy.For(err, dataDir)
+	if advice == "" {
+		return
+	}
+	if log != nil {
+		log.Warning("%s", advice)
+	}
+	fmt.Fprintln(stderr, advice)
 }
 
 // stopServer sends what was answered and closes the connections, for at most a second. The callers of SHUTDOWN stay connected

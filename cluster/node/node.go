@@ -25,6 +25,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -268,6 +269,9 @@ func (n *Node) buildDispatch(v *Values, remote *keyspaceFanout) {
 			n.log.Warn("Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: {script}.",
 				zap.Int64("elapsed_ms", ms), zap.String("script", name))
 		},
+	}
+	if !n.cfg.Embedded { // the container's command does not configure an embedded node
+		o.ProtectedReply = remedy.ProtectedMode()
 	}
 	n.mode.extendDispatch(&o)
 	o.QueryBytes = n.search.QueryBytes

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
+	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/sentinel"
 	"github.com/sextantdb/sextant/cluster/watch"
@@ -51,7 +53,8 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 		return nil, errors.New("Sentinel needs config file on disk to save state. Exiting...")
 	}
 	if err := syscall.Access(cfg.File(), 2); err != nil {
-		return nil, fmt.Errorf("Sentinel config file %s is not writable: %w. Exiting...", cfg.File(), config.Strerror(err))
+		return nil, fmt.Errorf("Sentinel config file %s is not writable: %w. Exiting...", cfg.File(),
+			config.Strerror(&fs.PathError{Op: "access", Path: cfg.File(), Err: err}))
 	}
 	if err := notYet(v); err != nil {
 		return nil, err
@@ -84,7 +87,8 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 	}
 	s.disp = dispatch.New(dispatch.Options{
 		Table: s.table, Store: s.store, ACL: s.acl, Observer: observer{&s.front}, Loops: s.loops, Feed: s.feed, Channels: s.channels, Denied: s.denied,
-		CertUser: s.certUser,
+		ProtectedReply: remedy.ProtectedMode(),
+		CertUser:       s.certUser,
 	})
 	s.disp.SetProtectedMode(v.ProtectedMode)
 	if s.srv, err = server.New(s.serverOptions(v), s.disp); err != nil {

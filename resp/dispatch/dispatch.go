@@ -1,11 +1,13 @@
 package dispatch
 
 import (
+	"cmp"
 	"crypto/x509"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
@@ -62,6 +64,8 @@ type Options struct {
 	DropScript func(halfway bool) bool
 	// Denied is told of every call that ACL rules refuse, on the client's loop. nil: nobody is.
 	Denied func(s *session.Session, d acl.Denial)
+	// ProtectedReply is sent to a client that protected mode refuses. Empty: resp.ErrDenied.
+	ProtectedReply resp.Error
 	// CertUser, if set, returns the user that a new client's certificate authenticates, or nil.
 	CertUser func(s *session.Session, cert *x509.Certificate) *acl.Account
 	// Recount brings OtherBytes up to date before a call is refused for want of memory. nil: it is
@@ -119,6 +123,8 @@ type Dispatcher struct {
 
 	certUser func(*session.Session, *x509.Certificate) *acl.Account
 	denied   func(*session.Session, acl.Denial)
+
+	protectedReply resp.Error
 
 	loginExempt atomic.Pointer[func(*acl.User) bool] // nil unless logins are suspended; written under mu
 
@@ -213,6 +219,7 @@ func New(o Options) *Dispatcher {
 	})
 	d.scripts = scripts.NewMonitor(&d.gates, d.clock, scripts.Hooks{Slow: o.ScriptSlow, Drop: o.DropScript})
 	d.certUser = o.CertUser
+	d.protectedReply = cmp.Or(o.ProtectedReply, resp.ErrDenied)
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}
 	}

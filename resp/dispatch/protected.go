@@ -3,7 +3,6 @@ package dispatch
 import (
 	"time"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 )
 
@@ -34,7 +33,7 @@ func (e *Endpoint) memberUser(c *client) string {
 
 func (c *client) closeIfDenied() {
 	if c.sess.Account() == nil && !c.hook().IsLink() {
-		c.out.Error(resp.ErrDenied)
+		c.out.Error(c.d.protectedReply)
 		c.conn.CloseAfterReply()
 	}
 }
@@ -43,7 +42,7 @@ func (c *client) closeIfDenied() {
 func (w *worker) serveDenied(c *client, argv [][]byte) {
 	switch user := w.d.endpoint.memberUser(c); {
 	case len(argv) == 1 && command.Is(argv[0], "PING"): // a replica sends it before AUTH
-		c.out.Error(resp.ErrDenied)
+		c.out.Error(c.d.protectedReply)
 		return
 	case len(argv) == 3 && command.Is(argv[0], "AUTH") && user != "" && string(argv[1]) == user:
 		if w.serve(c, argv) != answered {

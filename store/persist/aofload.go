@@ -119,8 +119,17 @@ func openError(f aof.File, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return damaged(fmt.Errorf("The append log file %s doesn't exist: %s", f.Name, sentence(reason)))
 	}
-	return fmt.Errorf("Fatal error: can't open the append log file %s for reading: %s", f.Name, sentence(reason))
+	return &unreadableError{fmt.Sprintf("Fatal error: can't open the append log file %s for reading: %s", f.Name, sentence(reason)), err}
 }
+
+// unreadableError has Redis's text, which omits the path, and wraps the error that has the path.
+type unreadableError struct {
+	text  string
+	cause error
+}
+
+func (e *unreadableError) Error() string { return e.text }
+func (e *unreadableError) Unwrap() error { return e.cause }
 
 // sentence is an error as the C library words it.
 func sentence(err error) string {

@@ -27,12 +27,21 @@ func ReplaceFile(path, text string) error {
 	})
 }
 
-// Strerror strips the operation and path from err and capitalizes it, like strerror(3).
+// Strerror strips the operation and path from err and capitalizes it, like strerror(3). The result still wraps err.
 func Strerror(err error) error {
+	cause := err
 	var path *os.PathError
 	if errors.As(err, &path) {
 		err = path.Err
 	}
 	s := err.Error()
-	return errors.New(strings.ToUpper(s[:1]) + s[1:])
+	return &rewordedError{strings.ToUpper(s[:1]) + s[1:], cause}
 }
+
+type rewordedError struct {
+	text  string
+	cause error
+}
+
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.cause }

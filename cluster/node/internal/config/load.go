@@ -16,9 +16,13 @@ import (
 )
 
 // FatalError is a configuration error that prevents startup. Its text is formatted for standard error.
-type FatalError struct{ text string }
+type FatalError struct {
+	text  string
+	cause error // may be nil
+}
 
 func (e *FatalError) Error() string { return e.text }
+func (e *FatalError) Unwrap() error { return e.cause }
 
 // Load parses redis-server style arguments; see node.Load.
 func Load(args []string, cwd string, stdin io.Reader) (*Config, error) {
@@ -44,7 +48,7 @@ func Load(args []string, cwd string, stdin io.Reader) (*Config, error) {
 		text, err := decodeText(raw)
 		content.WriteString(text)
 		if err := cmp.Or(readErr, err); err != nil {
-			return nil, &FatalError{fmt.Sprintf("Fatal error, can't read config from stdin: %v\n", err)}
+			return nil, &FatalError{fmt.Sprintf("Fatal error, can't read config from stdin: %v\n", err), err}
 		}
 	}
 	if options != "" {
@@ -130,7 +134,7 @@ func readConfigFiles(b *strings.Builder, name, cwd string) error {
 	for _, p := range paths {
 		text, err := ReadText(p)
 		if err != nil {
-			return &FatalError{fmt.Sprintf("Fatal error, can't open config file '%s': %v\n", p, Strerror(err))}
+			return &FatalError{fmt.Sprintf("Fatal error, can't open config file '%s': %v\n", p, Strerror(err)), err}
 		}
 		endLine(b)
 		b.WriteString(text)
@@ -177,7 +181,7 @@ func lineAt(i int, line string) string {
 }
 
 func lineError(where string, err error) *FatalError {
-	return &FatalError{fatalHead + where + err.Error() + "\n"}
+	return &FatalError{fatalHead + where + err.Error() + "\n", err}
 }
 
 const fatalHead = "\n*** FATAL CONFIG FILE ERROR (Redis " + CompatVersion + ") ***\n"
@@ -276,12 +280,12 @@ func (c *Config) validate(v *Values) error {
 	if v.LogFile != "" {
 		f, err := os.OpenFile(v.Path(v.LogFile), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 		if err != nil {
-			return &FatalError{fatalHead + fmt.Sprintf("Can't open the log file: %v\n", Strerror(err))}
+			return &FatalError{fatalHead + fmt.Sprintf("Can't open the log file: %v\n", Strerror(err)), err}
 		}
 		_ = f.Close() // nothing was written
 	}
 	if v.ClusterEnabled && v.ReplicaOf.Host != "" {
-		return &FatalError{fatalHead + "replicaof directive not allowed in cluster mode\n"}
+		return &FatalError{fatalHead + "replicaof directive not allowed in cluster mode\n", nil}
 	}
 	if v.ClusterEnabled && v.ClusterEndpointPort+v.ClusterEndpointTLSPort > 0 && v.ClusterDatabases == 1 && !c.namesDatabases {
 		v.Databases = endpointDatabases
@@ -293,7 +297,7 @@ func (c *Config) validate(v *Values) error {
 	}
 	v.Hz = min(max(v.Hz, 1), 500)
 	if err := c.loadPasswordFile(v); err != nil {
-		return &FatalError{fatalHead + err.Error() + "\n"}
+		return &FatalError{fatalHead + err.Error() + "\n", err}
 	}
 	return nil
 }

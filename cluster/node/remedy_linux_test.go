@@ -1,0 +1,117 @@
+//go:build integration
+
+package node
+
+import (
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// spawnUnprivileged starts a server to which file modes apply. If the test runs as root, the server still owns the test's files, but
+// has no capabilities.
+func spawnUnprivileged(t *testing.T, args ...string) *child {
+	port := proc.FreePort(t)
+	argv := slices.Concat(os.Args[:1], args, []string{"--bind", "127.0.0.1", "--port", strconv.Itoa(port)})
+	if os.Geteuid() == 0 {
+		argv = append([]string{"unshare", "--map-user=65532", "--map-group=65532"}, argv...)
+	}
+	p := asChild(proc.NewNodeAt(t, port, argv...))
+	p.Launch()
+	return p
+}
+
+func restrict(t *testing.T, path string, mode fs.FileMode) {
+	require.NoError(t, os.Chmod(path, mode))
+	t.Cleanup(func() { require.NoError(t, os.Chmod(path, 0o700)) })
+}
+
+func TestAFailedStartNamesTheFileAndTheRemedy(t *testing.T) {
+	t.Parallel()
+	seed := t.TempDir()
+	writer := launch(t, seed, "--appendonly", "yes")
+	writer.Must("SET", "k", "v")
+	writer.Shutdown("SAVE")
+	aof := []string{"--appendonly", "yes"}
+	for name, c := range map[string]struct {
+		file string // is created if it is missing
+		mode fs.FileMode
+		args []string
+	}{
+		"new AOF directory": {".", 0o500, append(aof, "--appenddirname", "new")},
+		"AOF directory":     {"appendonlydir", 0, aof},
+		"AOF manifest":      {"appendonlydir/appendonly.aof.manifest", 0, aof},
+		"AOF base":          {"appendonlydir/appendonly.aof.1.base.rdb", 0, aof},
+		"AOF increment":     {"appendonlydir/appendonly.aof.1.incr.aof", 0o400, aof},
+		"RDB":               {"dump.rdb", 0, nil},
+		"new nodes.conf":    {".", 0o500, []string{"--cluster-enabled", "yes"}},
+		"nodes.conf":        {"nodes.conf", 0o400, []string{"--cluster-enabled", "yes"}},
+		"new log file":      {".", 0o500, []string{"--logfile", "new.log"}},
+		"data directory":    {".", 0, nil},
+		"ACL file":          {"users.acl", 0, []string{"--aclfile", "users.acl"}},
+		"password file":     {"password", 0, []string{"--requirepass-file", "password"}},
+		"Unix socket":       {".", 0o500, []string{"--unixsocket", "s"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			require.NoError(t, os.CopyFS(dir, os.DirFS(seed)))
+			path := filepath.Join(dir, c.file)
+			if _, err := os.Stat(path); err != nil {
+				write(t, dir, c.file, "")
+			}
+			restrict(t, path, c.mode)
+			p := spawnUnprivileged(t, append([]string{"--dir", dir}, c.args...)...)
+			require.Equal(t, 1, p.ExitCode())
+			require.Contains(t, p.Err.String(), "Run 'chmod u+rwX "+path+"'.")
+			require.NotContains(t, p.Out.String(), "owns the lock file")
+		})
+	}
+	for name, c := range map[string]struct {
+		mode fs.FileMode
+		args []string
+	}{"configuration": {0, nil}, "Sentinel configuration": {0o400, []string{"--sentinel"}}} {
+		t.Run(name, func(t *testing.T) {
+			path := conf(t)
+			restrict(t, path, c.mode)
+			p := spawnUnprivileged(t, append([]string{path}, c.args...)...)
+			require.Equal(t, 1, p.ExitCode())
+			require.Contains(t, p.Err.String(), "Run 'chmod u+rwX "+path+"'.")
+		})
+	}
+}
+
+func TestAnUnwritableDirectoryMattersOnlyForSaving(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	restrict(t, dir, 0o500)
+	start := func(save string) *child {
+		p := spawnUnprivileged(t, "--dir", dir, "--save", save)
+		p.AwaitOutput("Ready to accept connections")
+		require.Equal(t, "OK", p.Must("SET", "k", "v"))
+		return p
+	}
+	start("3600 1").AwaitOutput("Snapshots will fail, because the data directory is not writable. Sextant runs as user")
+
+	cache := start("")
+	require.Contains(t, cache.Do("SAVE"), "ERR")
+	cache.AwaitOutput("Run 'chmod u+rwX " + dir + "'.")
+	require.NotContains(t, cache.Out.String(), "Snapshots will fail")
+}
+
+func TestProtectedModeInAContainer(t *testing.T) {
+	t.Parallel()
+	if !proc.Isolated(t) {
+		return
+	}
+	port := strconv.Itoa(proc.FreePort(t))
+	spawn(t, []string{"container=oci"}, "--dir", t.TempDir(), "--bind", proc.IsolatedAddress, "--port", port).AwaitOutput("Ready to accept connections")
+	require.Regexp(t, "^-DENIED Redis is running in protected mode .* to the container's command", dialTo(t, "tcp", net.JoinHostPort(proc.IsolatedAddress, port)).read())
+}
