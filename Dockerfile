@@ -5,15 +5,18 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETOS TARGETARCH
-RUN GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags=-w -o /out/bin/sextant ./cmd/sextant && mkdir /out/data
+RUN GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags=-w -o /out/bin/sextant ./cmd/sextant
 RUN for name in redis-server redis-sentinel redis-cli valkey-server valkey-sentinel valkey-cli; do ln -s sextant /out/bin/$name; done
+# A new volume gets the mode of /data, so any --user can write to it. COPY keeps a directory's mode only if it copies the parent.
+RUN mkdir /out/root && mkdir -m 1777 /out/root/data
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/bin/ /usr/bin/
-COPY --from=build --chown=65532:65532 /out/data /data
+COPY --from=build --chown=65532:65532 /out/root/ /
 USER 65532:65532
-ENV HOME=/data
+# With "container" set, the server words its advice for a container.
+ENV HOME=/data container=oci
 WORKDIR /data
 VOLUME /data
 EXPOSE 6379 16379

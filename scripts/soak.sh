@@ -10,6 +10,7 @@
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 1
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
+#   scripts/soak.sh containers [tests]          the image under Docker or Podman, e.g. scripts/soak.sh containers Swap
 #   scripts/soak.sh compact [tests]             with value-compression and allkeys-adaptive
 #   scripts/soak.sh mutants [names]             e.g. scripts/soak.sh mutants early
 #   scripts/soak.sh budget [tests]              working memory on a full cache of 2 GB
@@ -22,8 +23,8 @@
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
 # Then the integration tests run with one event loop per server, and the comparisons with Redis and
 # Valkey through the endpoint of a replica. The whole-system test and the matrix of background jobs and loads follow, then
-# every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file, the arm64
-# smoke test and the install tests run last.
+# every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file, the image,
+# the arm64 smoke test and the install tests run last.
 #
 # The whole-system test runs its scenarios and by default 200 seeds, $SOAK_PARALLEL (default: two per CPU) at a time.
 # With one seed, it leaves out the scenarios. Unlike in CI, it enforces the promises about time, so use an idle machine.
@@ -257,6 +258,9 @@ if [ "${1:-}" = deploy ]; then
   deploy "${2:-.}"
   exit
 fi
+if [ "${1:-}" = containers ]; then
+  exec scripts/test-containers.sh "${2:-.}"
+fi
 if [ "${1:-}" = fuzz ]; then
   fuzz "${2:-10s}" "${3:-.}"
   exit
@@ -318,6 +322,7 @@ matrix "" "$seed" || status=1
 mutants . || status=1
 fuzz 10s . || status=1
 deploy . || status=1
+scripts/test-containers.sh || status=1
 arm64 || status=1
 scripts/test-install.sh || status=1
 exit $status
