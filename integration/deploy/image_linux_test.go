@@ -255,7 +255,9 @@ func testLimits(t *testing.T, e engine) {
 	e.run(t, fmt.Sprintf("docker run -d --name %s --memory 256m --memory-swap 256m --cpus 0.5 -p 127.0.0.1:%s:6379 %s server --requirepass %s "+
 		"--maxmemory-policy allkeys-lru --appendonly yes", e.name, e.port, e.image, e.password))
 	client, ctx := e.awaitServer(t), t.Context()
-	proc.Await(t, "the server reports its limit", func() bool { return strings.Contains(e.run(t, "docker logs "+e.name), "The cgroup limits memory to 256 MB") })
+	proc.Await(t, "the server reports its limit", func() bool {
+		return strings.Contains(e.run(t, "docker logs "+e.name), "The cgroup limits memory to 256 MB")
+	})
 	require.NoError(t, client.ConfigSet(ctx, "maxmemory", strconv.Itoa(maxMemory)).Err())
 	value := make([]byte, valueBytes)
 	for first := 0; first < 3*maxMemory/valueBytes; first += batch {
