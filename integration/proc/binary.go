@@ -72,8 +72,9 @@ var binary = sync.OnceValue(func() string {
 		defer lockDir(root)()
 	}
 	path := filepath.Join(buildDir, "sextant")
-	// Profile-guided optimization would compile every package a second time.
-	build := exec.Command("go", "build", "-pgo=off", "-o", path, "github.com/sextantdb/sextant/cmd/sextant")
+	// Unlike go build, go run keeps the executable in the build cache, so only the first package links it. With -exec, it runs
+	// "cp EXECUTABLE PATH". Profile-guided optimization would compile every package a second time.
+	build := exec.Command("go", "run", "-pgo=off", "-exec", "cp", "github.com/sextantdb/sextant/cmd/sextant", path)
 	if out, err := build.CombinedOutput(); err != nil {
 		panic(fmt.Sprintf("building the server: %v\n%s", err, out))
 	}
