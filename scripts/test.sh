@@ -1,14 +1,23 @@
 #!/usr/bin/env bash
-# Runs tiers of tests, one step at a time. It installs the programs that a tier needs into the user's cache directory, and fails
-# if it cannot. A test fails its step by skipping, unless scripts/skips.txt lists it.
+# Runs tests, one step at a time. It installs the programs that a step needs into the user's cache directory, and fails if it cannot.
+# A test fails its step by skipping, unless scripts/skips.txt lists it.
 #
-#   scripts/test.sh [TIER...]   by default all of them, in this order:
+#   scripts/test.sh [TIER|STEP...]   by default all tiers, in this order. It stops after the first argument that fails.
 #
-#   static       formatting and vet
-#   go           go test -pgo=off ./..., with only Go, a shell and coreutils on PATH
-#   integration  the tests with that build tag: peers, browser, bucket, earlier releases, long process tests and simulations
-#   checks       the race detector, the checking allocator, one event loop, other builds and the linters
-#   memory       the tests with that build tag: memory bounds
+#   TIER         STEP
+#   static       static         formatting and vet
+#   go           go             go test -pgo=off ./..., with only Go, a shell and coreutils on PATH
+#   integration  long           the tests with the tag integration: peers, browser, bucket, earlier releases, processes, simulations
+#                failures       those of them that depend on timely failure detection, one package at a time
+#   checks       race           the race detector
+#                invariants     the checking allocator
+#                one-loop       the smoke tests with one event loop
+#                one-loop-node  crash recovery and forwarding with one event loop
+#                portable       the network path of systems other than Linux
+#                linters        the linters, the API comparison and other builds
+#   memory       memory         the tests with the tag memory: memory bounds
+#
+# The number of tests that run at once follows the available CPUs, or GOMAXPROCS if that is set.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -16,6 +25,15 @@ cd "$(dirname "$0")/.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 failed=
+
+tiers=(static go integration checks memory)
+declare -A steps_of=(
+  [static]=static
+  [go]=go
+  [integration]="long failures"
+  [checks]="race invariants one-loop one-loop-node portable linters"
+  [memory]=memory
+)
 
 # step NAME COMMAND... runs a command, and records its time and a failure.
 step() {
@@ -33,6 +51,7 @@ report() {
     --jsonfile "$work/events" --raw-command -- "$@" || status=1
   check_skips || status=1
   failure_reasons >>"$work/reasons"
+  test_times >>"$work/test-times"
   return $status
 }
 
@@ -54,7 +73,14 @@ failure_reasons() {
   done < <(tests_that fail)
 }
 
-# check_skips fails if a skipped test has no line in scripts/skips.txt for the running step.
+# test_times prints "SECONDS STEP PACKAGE TEST" for each top-level test of the last step. Go leaves parallel subtests out of their
+# parent's time, so the slowest subtest counts if it took longer.
+test_times() {
+  sed -n 's|.*"Package":"'"$module"'/\([^"]*\)","Test":"\([^/"]*\).*","Elapsed":\([0-9.]*\).*|\3 \1 \2|p' "$work/events" |
+    LC_ALL=C sort -rn | awk -v step="$name" '!seen[$2, $3]++ { print $1, step, $2, $3 }'
+}
+
+# check_skips fails if a skipped test has no line in scripts/skips.txt for the running step or its tier.
 check_skips() {
   local package test status=0
   while read -r package test; do
@@ -70,7 +96,7 @@ skip_is_listed() {
   local steps package test
   while read -r steps package test _; do
     # shellcheck disable=SC2053 # the name of a test may have wildcards
-    [[ ,$steps, != *,$name,* || $1 != "$package "$test ]] || return 0
+    if [[ (,$steps, == *,$name,* || ,$steps, == *,${tier_of[$name]},*) && $1 == "$package "$test ]]; then return 0; fi
   done <scripts/skips.txt
   return 1
 }
@@ -126,69 +152,122 @@ build_server() {
   [ -x "$SEXTANT_TEST_BINARY" ] || go build -pgo=auto -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
 }
 
-tier_static() { step static scripts/check.sh format vet; }
-
-tier_go() {
-  local program
-  mkdir -p "$work/path"
-  for program in go sh cat echo env mkdir rm sleep touch true; do ln -sf "$(type -P $program)" "$work/path"; done
-  step go report env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -pgo=off ./...
+# parallelism_factor prints the number of CPU pairs, from one to four, by which the steps multiply their parallelism. Unlike nproc, Go's
+# runtime also observes the CPU limit of a container.
+parallelism_factor() {
+  echo 'package main; import ("fmt"; "runtime"); func main() { fmt.Println(min(max(runtime.GOMAXPROCS(0)/2, 1), 4)) }' >"$work/cpus.go"
+  go run "$work/cpus.go"
 }
 
-tier_integration() {
+# prepare_checks provides the programs of the tier checks.
+prepare_checks() {
   install_peers
+  debian_tool openssl openssl
+  debian_tool iproute2 ip
+  build_server
+}
+
+# prepare_integration provides the programs of the tier integration, and lists its tests in $work/integration.
+prepare_integration() {
+  [ ! -e "$work/integration" ] || return 0
+  prepare_checks
   install_renderers
   install_object_store
   install_node_apps
-  debian_tool openssl openssl
-  debian_tool iproute2 ip
   debian_tool nftables nft
   debian_tool prometheus prometheus
   debian_tool strace strace
   debian_tool systemd systemd-analyze
   [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
   scripts/release-binary.sh >/dev/null
-  build_server
   find_instrumented
   sed 's/.*/ & /' "$work/concurrent" "$work/sequential" >"$work/instrumented" # the tier checks runs their tagged tests
-  tagged_tests integration | grep -vFf "$work/instrumented" >"$work/tagged"
-  listed integration -tags integration -p 2 -parallel 4 < <(grep '^patient ' "$work/tagged")
-  listed failures -tags integration -p 1 -parallel 4 < <(grep '^timed ' "$work/tagged")
+  tagged_tests integration | grep -vFf "$work/instrumented" >"$work/integration"
 }
 
-tier_checks() {
-  local concurrent sequential
-  install_peers
-  debian_tool openssl openssl
-  debian_tool iproute2 ip
-  build_server
+step_static() { step static scripts/check.sh format vet; }
+
+# The step static runs all analyzers of vet, so this one omits the few that go test would run.
+step_go() {
+  local program
+  mkdir -p "$work/path"
+  for program in go sh cat cp echo env mkdir rm sleep touch true; do ln -sf "$(type -P $program)" "$work/path"; done
+  step go report env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -vet=off -pgo=off ./...
+}
+
+step_long() {
+  prepare_integration
+  listed long -tags integration -p $((2 * factor)) -parallel 4 < <(grep '^patient ' "$work/integration")
+}
+
+step_failures() {
+  prepare_integration
+  listed failures -tags integration -p 1 -parallel $((4 * factor)) < <(grep '^timed ' "$work/integration")
+}
+
+step_race() {
+  local packages
+  prepare_checks
   find_instrumented
-  mapfile -t concurrent <"$work/concurrent"
-  mapfile -t sequential <"$work/sequential"
+  mapfile -t packages <"$work/concurrent"
   # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
-  CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 tests race -race -gcflags=./cluster/core=-race=false -tags integration -p 3 -parallel 3 "${concurrent[@]}"
-  # The race detector also turns on these checks.
-  tests invariants -tags arenacheck,invariants,integration -skip Allocat -p 3 "${sequential[@]}"
+  CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 tests race -race -gcflags=./cluster/core=-race=false -tags integration \
+    -p $((3 * factor)) -parallel 3 "${packages[@]}"
+}
+
+# The race detector also turns on these checks, so this step covers only the remaining packages.
+step_invariants() {
+  local packages
+  prepare_checks
+  find_instrumented
+  mapfile -t packages <"$work/sequential"
+  tests invariants -tags arenacheck,invariants,integration -skip Allocat -p $((3 * factor)) "${packages[@]}"
+}
+
+step_one-loop() {
+  prepare_checks
   SEXTANT_EVENT_LOOPS=1 tests one-loop ./integration/smoke
+}
+
+step_one-loop-node() {
+  prepare_checks
   SEXTANT_EVENT_LOOPS=1 tests one-loop-node -count=1 -tags integration -run '^Test(KillNine|EndpointForwardsCommands)' ./cluster/node ./integration/cluster
+}
+
+step_portable() {
+  install_peers
   tests portable -tags portable ./resp/server ./resp/dispatch
-  step linters scripts/check.sh lint shell js api cross
 }
 
-tier_memory() {
+step_linters() { step linters scripts/check.sh lint shell js api cross; }
+
+step_memory() {
   build_server
-  tagged_tests memory >"$work/tagged"
-  listed memory -tags memory -p 1 -parallel 4 <"$work/tagged"
+  tagged_tests memory >"$work/memory"
+  listed memory -tags memory -p 1 -parallel $((4 * factor)) <"$work/memory"
 }
 
-[ $# -gt 0 ] || set -- static go integration checks memory
-for tier; do have "tier_$tier" || { echo "unknown tier: $tier" >&2; exit 2; }; done
+declare -A tier_of
+for tier in "${tiers[@]}"; do
+  for name in ${steps_of[$tier]}; do tier_of[$name]=$tier; done
+done
+
+[ $# -gt 0 ] || set -- "${tiers[@]}"
+for argument; do
+  [[ -n $argument && -n ${steps_of[$argument]:-}${tier_of[$argument]:-} ]] ||
+    { echo "unknown tier or step: $argument (the top of scripts/test.sh lists them)" >&2; exit 2; }
+done
 module=$(go list -m)
+factor=$(parallelism_factor)
 go_tool gotest.tools/gotestsum v1.13.0
-for tier; do
-  "tier_$tier"
+for argument; do
+  for name in ${steps_of[$argument]:-$argument}; do "step_$name"; done
   [ -z "$failed" ] || break
 done
+if [ -s "$work/test-times" ]; then
+  echo "== slowest tests"
+  LC_ALL=C sort -rn "$work/test-times" | awk 'NR <= 20 { printf "%5.0f s  %-13s  %s %s\n", $1, $2, $3, $4 }'
+fi
 echo "== summary after $SECONDS s"
 cat "$work/times"
 [ ! -s "$work/reasons" ] || head -200 "$work/reasons"
