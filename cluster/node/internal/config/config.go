@@ -24,9 +24,6 @@ const CompatVersion = "7.2.4"
 // ReportedVersion is the default of reported-redis-version.
 const ReportedVersion = "7.4.0"
 
-// Version is the Sextant release. Between releases it is the next one, with the suffix -dev.
-const Version = "0.7.0-dev"
-
 // Config holds a node's current settings. Its methods are safe for concurrent use, except OnChange, which
 // must be called before the node starts. Changes are serialized, and hooks run on the caller's goroutine.
 type Config struct {
