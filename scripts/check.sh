@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# Runs the static checks: all of them, or the named ones.
+# Runs the static checks: the named ones, or all except vuln, which downloads the Go vulnerability database.
 #
-#   scripts/check.sh [format] [vet] [lint] [shell] [js] [api] [cross]
+#   scripts/check.sh [format] [vet] [lint] [shell] [js] [workflows] [api] [cross] [vuln]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
 golangci_lint_version=v2.12.2
+actionlint_version=v1.7.12
+govulncheck_version=v1.11.0
 eslint_packages=(eslint@9.39.1 @eslint/js@9.39.1 globals@16.5.0)
 
 work=$(mktemp -d)
@@ -49,6 +51,18 @@ check_js() {
   xargs eslint --config scripts/eslint.config.cjs --max-warnings 0 <"$work/added"
 }
 
+# Also fails if the hosted tests omit a step of scripts/test.sh. actionlint runs shellcheck on the commands of a workflow.
+check_workflows() {
+  debian_tool shellcheck shellcheck || return
+  go_tool github.com/rhysd/actionlint/cmd/actionlint $actionlint_version conda || return
+  actionlint .github/workflows/*.yml || return
+  diff -u -L scripts/test.sh -L .github/workflows/test.yml <(sed -n 's/^step_\([a-z-]*\)() .*/\1/p' scripts/test.sh) \
+    <(sed -n 's/^ *step: \[\(.*\)\]$/\1/p' .github/workflows/test.yml | tr -s ', ' '\n')
+}
+
+# Fails if the code calls a function with a known vulnerability, in a dependency or the standard library.
+check_vuln() { go_tool golang.org/x/vuln/cmd/govulncheck $govulncheck_version && govulncheck ./...; }
+
 # Fails if a program written against a release's exported Go API would no longer compile.
 check_api() {
   local release status=0
@@ -74,7 +88,7 @@ check_cross() {
   done
 }
 
-[ $# -gt 0 ] || set -- format vet lint shell js api cross
+[ $# -gt 0 ] || set -- format vet lint shell js workflows api cross
 failed=
 for name; do
   have "check_$name" || { echo "unknown check: $name" >&2; exit 2; }

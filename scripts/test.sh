@@ -239,7 +239,7 @@ step_portable() {
   tests portable -tags portable ./resp/server ./resp/dispatch
 }
 
-step_linters() { step linters scripts/check.sh lint shell js api cross; }
+step_linters() { step linters scripts/check.sh lint shell js workflows api cross; }
 
 step_memory() {
   build_server
