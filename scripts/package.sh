@@ -70,7 +70,7 @@ done
 
 if [ -n "$image" ]; then
   echo "== the Helm chart"
-  cp -R scripts/helm/sextant "$stage/chart"
+  cp -RL scripts/helm/sextant "$stage/chart" # the chart links to files outside its directory
   sed "s|^  repository: sextant\$|  repository: $image|" scripts/helm/sextant/values.yaml >"$stage/chart/values.yaml"
   grep -qxF "  repository: $image" "$stage/chart/values.yaml" || { echo "cannot set image.repository in values.yaml" >&2; exit 1; }
   helm package --version "$version" --app-version "$version" --destination "$out" "$stage/chart"
