@@ -230,12 +230,11 @@ func (w *world) state() map[string]string {
 	var t store.Txn
 	t.BeginAll(w.store, 1000)
 	defer t.End()
-	for sl := range slot.Count {
-		t.EachInSlot(slot.Slot(sl), func(e store.Entry) bool {
-			got[string(e.Key())] = string(e.Bytes(nil))
-			return true
-		})
-	}
+	t.SetView(store.ViewStream) // includes expired keys
+	t.Keys(func(e store.Entry) bool {
+		got[string(e.Key())] = string(e.Bytes(nil))
+		return true
+	})
 	return got
 }
 

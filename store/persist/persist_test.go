@@ -113,17 +113,16 @@ func (b *bench) state() map[string]string {
 	var t store.Txn
 	t.BeginAll(b.store, start*1000)
 	defer t.End()
+	t.SetView(store.ViewStream) // includes expired keys
 	for db := range b.store.Databases() {
 		t.SelectDB(db)
 		if b.store.DBSize(db) == 0 {
 			continue
 		}
-		for sl := range slot.Count {
-			t.EachInSlot(slot.Slot(sl), func(e store.Entry) bool {
-				got[fmt.Sprintf("%d/%s", db, e.Key())] = fmt.Sprintf("%s@%d", e.Bytes(nil), e.ExpireAt())
-				return true
-			})
-		}
+		t.Keys(func(e store.Entry) bool {
+			got[fmt.Sprintf("%d/%s", db, e.Key())] = fmt.Sprintf("%s@%d", e.Bytes(nil), e.ExpireAt())
+			return true
+		})
 	}
 	return got
 }
