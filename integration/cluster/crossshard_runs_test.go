@@ -69,9 +69,7 @@ func TestRequestsWithoutATransaction(t *testing.T) {
 }
 
 // A writer increments counters from first to last, and a reader reads them from last to first, so its values never fall.
-func TestPipelinesKeepTheirOrderAcrossShards(t *testing.T) {
-	t.Parallel()
-	c := newShards(t)
+func testPipelinesKeepTheirOrderAcrossShards(t *testing.T, c *shards) {
 	var writes, reads [][]string
 	for i, tag := range strings.Repeat("abc", 5) {
 		key := fmt.Sprintf("{%c}%d", tag, i)

@@ -451,9 +451,7 @@ func TestTransactionsStartWhenAllMembersSupportThem(t *testing.T) {
 }
 
 // Every backup that is taken during transfers has the sum 0.
-func TestBackupHasNoHalfTransaction(t *testing.T) {
-	t.Parallel()
-	c := newShards(t)
+func testBackupHasNoHalfTransaction(t *testing.T, c *shards) {
 	w, dir := startWorkload(t, []string{c.endpoint}), t.TempDir()
 	const backups = 4
 	for i := range backups {
@@ -481,9 +479,7 @@ func TestCrossShardReadOutlastsHoldTimeout(t *testing.T) {
 	require.Regexp(t, `^\[-ERR Script stopped.* 1 1\]$`, reply)
 }
 
-func TestPipelineRunsAfterItsClientLeaves(t *testing.T) {
-	t.Parallel()
-	c := newShards(t)
+func testPipelineRunsAfterItsClientLeaves(t *testing.T, c *shards) {
 	s, want := dialogueWith(t, c.endpoint), 0
 	for _, last := range []string{"QUIT", "PING", "BLPOP none 0"} {
 		var pipeline strings.Builder

@@ -15,10 +15,8 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-func TestBackupToolsRefuseURLs(t *testing.T) {
-	t.Parallel()
-	g, dir := newGrid(t, 3), filepath.Join(t.TempDir(), "s3:", "local")
-	g.formOurs(0)
+func testBackupToolsRefuseURLs(t *testing.T, g *grid) {
+	dir := filepath.Join(t.TempDir(), "s3:", "local")
 	entry := g.Nodes[0].Addr()
 	g.Tool("backup", entry, dir)
 	for _, args := range [][]string{
@@ -81,10 +79,8 @@ func TestRestoreOfAFullCacheReportsEvictions(t *testing.T) {
 	require.InDelta(t, restored, len(contentsOf(t, g.Nodes...)), 60, "a new connection can evict a few more keys")
 }
 
-func TestImportCopiesReplacedVectors(t *testing.T) {
-	t.Parallel()
-	from, to := startPeer(t, proc.PinnedRedis(t)), newGrid(t, 3)
-	to.formOurs(0)
+func testImportCopiesReplacedVectors(t *testing.T, to *grid) {
+	from := startPeer(t, proc.PinnedRedis(t))
 	mustLines(from, "VADD loaded VALUES 2 1 0 e", "VADD old VALUES 2 1 0 e")
 	im := startImport(to, from.Addr())
 	im.await("Ready")
@@ -106,10 +102,8 @@ func TestImportCopiesReplacedVectors(t *testing.T) {
 	}
 }
 
-func TestImportFromAnotherJSONModule(t *testing.T) {
-	t.Parallel()
-	from, to := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson")), newGrid(t, 3)
-	to.formOurs(0)
+func testImportFromAnotherJSONModule(t *testing.T, to *grid) {
+	from := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson"))
 	mustLines(from, `JSON.SET cart $ {"pen":1}`, "JSON.SET early $ [25000000000000000001]", "JSON.SET latin $ \"Ren\xe9\"")
 	require.Contains(t, to.ToolFails("import", to.Nodes[0].Addr(), "--from", from.Addr(), "--yes", "--max-altered", "1"), "Raise --max-altered")
 

@@ -12,21 +12,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/integration/internal/share"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
 
 func TestExactImports(t *testing.T) {
 	t.Parallel()
-	to := newGrid(t, 3)
-	to.formOurs(0)
-	run := func(name string, test func(*testing.T, *grid)) {
-		share.Run(t, to.Cluster, name, func(t *testing.T) {
-			t.Cleanup(to.awaitNoImport)
-			test(t, to)
-		})
-	}
+	run := sharedGrid(t)
 	run("CutoverVerifiesKeysThatChangedSinceReady", testCutoverVerifiesKeysThatChangedSinceReady)
 	run("RecheckScansOnlyForUnrecordedChanges", testRecheckScansOnlyForUnrecordedChanges)
 	run("ImportCopiesBusyKeysWhoseCommandsDiffer", testImportCopiesBusyKeysWhoseCommandsDiffer)

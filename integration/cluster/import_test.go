@@ -330,10 +330,8 @@ func TestImportPausesTheSourceOnlyAfterACompleteCutover(t *testing.T) {
 	require.Equal(t, "OK", <-late)
 }
 
-func TestImportNamesSentinelAndWhatIsWrongWithItsSource(t *testing.T) {
-	t.Parallel()
-	to, from := newGrid(t, 3), startPeer(t, proc.Redis(t))
-	to.formOurs(0)
+func testImportNamesSentinelAndWhatIsWrongWithItsSource(t *testing.T, to *grid) {
+	from := startPeer(t, proc.Redis(t))
 	dryRun := []string{"import", to.Nodes[0].Addr(), "--dry-run", "--from", from.Addr()}
 	subscriber := from.Dial()
 	for channel, warns := range []bool{false, true} {

@@ -47,10 +47,8 @@ func editManifest(t *testing.T, dir string, edit func(fields map[string]json.Raw
 	require.NoError(t, os.WriteFile(path, text, 0o600))
 }
 
-func TestRestoreChecksCoverage(t *testing.T) {
-	t.Parallel()
-	g, dir := newGrid(t, 3), t.TempDir()
-	g.formOurs(0)
+func testRestoreChecksCoverage(t *testing.T, g *grid) {
+	dir := t.TempDir()
 	g.writeKeys("k", 900, 10)
 	door, before := g.Nodes[0].Addr(), contentsOf(t, g.Nodes...)
 	g.Tool("backup", door, dir)
@@ -259,11 +257,10 @@ var smallWrites = []string{
 
 func TestImportFollowsSmallWritesWithoutCopying(t *testing.T) {
 	t.Parallel()
+	run := sharedGrid(t)
 	for _, server := range append([]string{proc.Redis(t)}, proc.Peers(t, "redis-server")...) {
-		t.Run(proc.PeerOf(server), func(t *testing.T) {
-			t.Parallel()
-			from, to := startPeer(t, server), newGrid(t, 3)
-			to.formOurs(0)
+		run(proc.PeerOf(server), func(t *testing.T, to *grid) {
+			from := startPeer(t, server)
 			mustLines(from, "RPUSH done a b c", "HSET counters timed 1")
 			from.Do(strings.Fields("HEXPIRE counters 9999 FIELDS 1 timed"))
 			im := startImport(to, from.Addr(), "--no-verify")
@@ -297,12 +294,10 @@ func TestExpiryResumesWhenTheImportDies(t *testing.T) {
 	node.Await("expires the key", func() bool { return node.Info("expired_keys") == "1" })
 }
 
-func TestImportStreamGrantsNoPrivileges(t *testing.T) {
-	t.Parallel()
-	g := newGrid(t, 3)
-	g.formOurs(0)
+func testImportStreamGrantsNoPrivileges(t *testing.T, g *grid) {
 	node := g.Nodes[0]
 	mustLines(node, "SET {b}secret hidden", "RPUSH {b}list secret", "ACL SETUSER app on nopass ~{b}list ~{b}bits +client +sort +setbit +trimslots")
+	defer node.Must("ACL", "DELUSER", "app")
 	c := dial(node).Conn()
 	defer func() { _ = c.Close() }()
 	require.NoError(t, c.AuthACL(t.Context(), "app", "any").Err())
