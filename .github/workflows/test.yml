@@ -59,6 +59,9 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+      - name: Add the second loopback address, which Linux already has
+        if: runner.os == 'macOS'
+        run: sudo ifconfig lo0 alias 127.0.0.2
       - run: go test -pgo=off ./...
 
   govulncheck:

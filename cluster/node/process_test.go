@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -112,6 +113,9 @@ func TestSigtermSavesAndRestartLoads(t *testing.T) {
 
 // What ps shows is what the template says, longer than the command line or shorter; the arguments are still known.
 func TestProcessTitle(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("reads /proc")
+	}
 	t.Parallel()
 	dir := t.TempDir()
 	p := launch(t, dir, "--dbfilename", "title.rdb")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -276,6 +277,9 @@ func TestResetStatForgetsTheCommands(t *testing.T) {
 
 // The kernel's inclination to kill us follows the directive and is given back.
 func TestOOMScore(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has an OOM score")
+	}
 	read := func() int {
 		b, err := os.ReadFile("/proc/self/oom_score_adj")
 		require.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +17,14 @@ import (
 	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/integration/proc"
 )
+
+// isTaken is the text of the error for a port that is in use. Only on Linux does it name the port's owner.
+func isTaken() string {
+	if runtime.GOOS == "linux" {
+		return "is taken by"
+	}
+	return "is taken"
+}
 
 // TestMain makes the test binary a sextant too: what `cluster up` starts is os.Executable.
 func TestMain(m *testing.M) {
@@ -101,7 +110,7 @@ func TestMistakesAreExplained(t *testing.T) {
 		{"cluster up --replicas -1", "a primary cannot have -1 replicas"},
 		{"cluster up --nodes -5", "requires at least 3 master nodes"},
 		{"cluster up --port 60000", "out of range"},
-		{"cluster up --port " + port + " --nodes 3 --replicas 0", "port " + port + " is taken by"},
+		{"cluster up --port " + port + " --nodes 3 --replicas 0", "port " + port + " " + isTaken()},
 		{"cluster up --port 70000 extra", "unexpected argument"},
 	} {
 		t.Run(c.args, func(t *testing.T) {
@@ -116,7 +125,7 @@ func TestMistakesAreExplained(t *testing.T) {
 			if c.says == "unknown command" || strings.HasPrefix(c.says, "requires") || strings.Contains(c.says, "out of range") {
 				return
 			}
-			if strings.HasPrefix(c.args, "cluster up --port "+port) {
+			if strings.HasPrefix(c.args, "cluster up --port "+port) && runtime.GOOS == "linux" {
 				assert.Contains(t, errs, fmt.Sprintf("(pid %d)", os.Getpid()), "it says who has the port")
 			}
 		})

@@ -138,8 +138,10 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 	})
 	t.Run("the ports are taken", func(t *testing.T) {
 		e := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port)).event()
-		assert.Contains(t, e.Error, fmt.Sprintf("port %d is taken by", port))
-		assert.Contains(t, e.Error, fmt.Sprintf("(pid %d)", nodes[0].Pid))
+		assert.Contains(t, e.Error, fmt.Sprintf("port %d %s", port, isTaken()))
+		if runtime.GOOS == "linux" {
+			assert.Contains(t, e.Error, fmt.Sprintf("(pid %d)", nodes[0].Pid))
+		}
 	})
 
 	first, second := keyIn(0, 5460), keyIn(5461, 10922)
@@ -221,7 +223,7 @@ func TestUpSaysWhyANodeDoesNotStart(t *testing.T) {
 		require.NoError(t, err)
 		defer l.Close()
 		e := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port)).event()
-		assert.Contains(t, e.Error, fmt.Sprintf("bus port %d (for client port %d) is taken by", port+3+proc.Bus, port+3))
+		assert.Contains(t, e.Error, fmt.Sprintf("bus port %d (for client port %d) %s", port+3+proc.Bus, port+3, isTaken()))
 	})
 }
 

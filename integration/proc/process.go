@@ -119,6 +119,10 @@ func (p *Process) Signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
 // Stopped reports whether a signal has stopped the process and nobody woke it.
 func (p *Process) Stopped() bool {
+	if runtime.GOOS != "linux" { // no /proc
+		state, err := exec.Command("ps", "-o", "state=", "-p", fmt.Sprint(p.PID())).Output()
+		return err == nil && strings.Contains(string(state), "T")
+	}
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	return err == nil && strings.Contains(string(stat), ") T ")
 }
