@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-
-	"golang.org/x/sys/unix"
 )
 
 // statm stays open for the life of the process, because opening it costs several times as much as reading it. It is nil if the
@@ -22,10 +20,7 @@ func ResidentBytes() int64 {
 		return 0
 	}
 	var buf [64]byte // enough for the first two numbers
-	n, err := unix.Pread(int(statm().Fd()), buf[:], 0)
-	if err != nil {
-		return 0
-	}
+	n := readProcFile(statm().Fd(), buf[:])
 	_, rest, _ := strings.Cut(string(buf[:n]), " ")
 	resident, _, _ := strings.Cut(rest, " ")
 	pages, _ := strconv.ParseInt(resident, 10, 64)
