@@ -4,8 +4,9 @@ ENV CGO_ENABLED=0 GOTOOLCHAIN=auto
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG TARGETOS TARGETARCH
-RUN GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags=-w -o /out/bin/sextant ./cmd/sextant
+ARG TARGETOS TARGETARCH TAG
+RUN GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags="-w -X github.com/sextantdb/sextant/cluster/node/internal/config.tag=$TAG" \
+    -o /out/bin/sextant ./cmd/sextant
 RUN for name in redis-server redis-sentinel redis-cli valkey-server valkey-sentinel valkey-cli; do ln -s sextant /out/bin/$name; done
 # A new volume gets the mode of /data, so any --user can write to it. COPY keeps a directory's mode only if it copies the parent.
 RUN mkdir /out/root && mkdir -m 1777 /out/root/data

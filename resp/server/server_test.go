@@ -927,6 +927,11 @@ func TestBindAddresses(t *testing.T) {
 }
 
 func TestRebind(t *testing.T) {
+	second, err := net.Listen("tcp", "127.0.0.2:0")
+	if err != nil {
+		t.Skip("the system has no second loopback address")
+	}
+	require.NoError(t, second.Close())
 	s := serve(t, newToy(), nil)
 	old := dial(t, s)
 	old.send("PING\r\n")
