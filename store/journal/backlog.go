@@ -4,8 +4,8 @@ package journal
 const MinBacklogBytes = 16 << 10
 
 const (
-	minBlock   = 16 << 10
-	maxBlock   = 256 << 10
+	minBlock = 16 << 10
+	maxBlock = 256 << 10
 	// A round of large writes fills many blocks, which the next one reuses. PollTail keeps only freeBlocks of them.
 	freeBlocks   = 16
 	maxFreeBytes = freeBlocks * maxBlock
