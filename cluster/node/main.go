@@ -160,7 +160,7 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 	go n.obey(signals)
 	if node, ok := n.(*Node); ok {
 		go node.paceCollector(node.pulse.hear())
-		node.startCollapsingPages()
+		go node.collapsePages(node.pulse.hear())
 	}
 	if err := n.Start(); err != nil {
 		log.Warn("{error}", zap.Error(err))

@@ -49,7 +49,7 @@ func (n *Node) paceCollector(step <-chan time.Time) {
 		checked [3]int64 // the last maxmemory, cgroup limit and memory.high that were compared
 	)
 	process.UnmapStartupPages()
-	readAt, wake := time.Now(), make(chan struct{}, 1)
+	reread, wake := time.Tick(cgroupInterval), make(chan struct{}, 1)
 	for limit, high := systemLimits().Cgroup, systemThrottle(); ; {
 		maxMemory := n.cfg.Now().MaxMemory
 		if now := [3]int64{maxMemory, limit, high}; now != checked {
@@ -67,10 +67,9 @@ func (n *Node) paceCollector(step <-chan time.Time) {
 		select {
 		case <-n.quit:
 			return
-		case now := <-step:
-			if now.Sub(readAt) >= cgroupInterval {
-				readAt, limit, high = now, systemLimits().Cgroup, systemThrottle()
-			}
+		case <-reread:
+			limit, high = systemLimits().Cgroup, systemThrottle()
+		case <-step:
 		case <-wake:
 		}
 	}

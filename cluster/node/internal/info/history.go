@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -81,10 +81,12 @@ func (h *history) emit(emit func(name, value string)) {
 }
 
 func (n *Node) reading() reading {
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage) // the CPU time is 0 if it fails
 	keyspace := n.Store.Stats()
 	return reading{
 		uptime: time.Since(n.Started), ops: n.Dispatcher.Commands(), hits: keyspace.Hits, misses: keyspace.Misses,
-		evictions: n.Dispatcher.Stats.Evicted.Load(), cpu: process.CPUTime(),
+		evictions: n.Dispatcher.Stats.Evicted.Load(), cpu: time.Duration(usage.Utime.Nano() + usage.Stime.Nano()),
 		memory: n.Memory().Used, clients: n.Server.Stats.Connected.Load(), primary: !n.Repl.IsReplica(),
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"golang.org/x/sys/unix"
 )
 
 // statm stays open for the life of the process, because opening it costs several times as much as reading it. It is nil if the
@@ -20,7 +22,10 @@ func ResidentBytes() int64 {
 		return 0
 	}
 	var buf [64]byte // enough for the first two numbers
-	n := readProcFile(statm().Fd(), buf[:])
+	n, err := unix.Pread(int(statm().Fd()), buf[:], 0)
+	if err != nil {
+		return 0
+	}
 	_, rest, _ := strings.Cut(string(buf[:n]), " ")
 	resident, _, _ := strings.Cut(rest, " ")
 	pages, _ := strconv.ParseInt(resident, 10, 64)
