@@ -8,6 +8,7 @@ import "time"
 const (
 	busyLoad    = 0.8 // from which a loop passes clients on
 	gatherLoad  = 0.5 // the mean load that the remaining loops may have after one is deactivated
+	starvedCPU  = 0.9 // the share of their earlier CPU time per unit of busy time below which the loops wait for a CPU
 	usefulLoad  = 0.3 // the load whose CPU time the last loop must add
 	gatherAfter = 300 * time.Millisecond
 	trialFor    = time.Second     // after its activation, during which a loop is on trial
@@ -62,11 +63,11 @@ type Planner struct {
 // usage is the busy time of all loops and the CPU time of the process.
 type usage struct{ busy, cpu float64 }
 
-// starved reports whether the loops have become busier since an earlier interval without getting more CPU time, as on an
-// overloaded machine. It compares two intervals, because some kernels do not count a thread's network work as its CPU time.
+// starved reports whether the loops wait longer for a CPU than in an earlier interval and get little more of it, as on an overloaded
+// machine. It compares two intervals, because some kernels do not count a thread's network work as its CPU time.
 func (u usage) starved(earlier usage) bool {
 	cpuPerLoad := min(earlier.cpu/earlier.busy, 1)
-	return u.cpu < cpuPerLoad*min(earlier.busy+usefulLoad, u.busy-usefulLoad)
+	return u.cpu < cpuPerLoad*min(earlier.busy+usefulLoad, starvedCPU*u.busy)
 }
 
 // Step returns the plan for the interval after s.

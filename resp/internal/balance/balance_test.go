@@ -109,7 +109,7 @@ func (m machine) run(p *Planner, d time.Duration) (mean float64) {
 func TestLoopsFollowTheCPUsWhateverTheAccounting(t *testing.T) {
 	for _, counted := range []float64{1, 0.65, 0.3} {
 		for _, tc := range []struct{ cpus, demand, want float64 }{
-			{8, 100, 8}, {8, 0.9, 2}, {8, 2, 3}, {4, 100, 4}, {1.5, 100, 2}, {1, 100, 1}, {0.5, 100, 1},
+			{8, 100, 8}, {8, 0.9, 2}, {8, 1.2, 2}, {8, 2, 3}, {4, 100, 4}, {1.5, 100, 2}, {1, 100, 1}, {0.5, 100, 1},
 		} {
 			m := machine{cpus: tc.cpus, counted: counted, demand: tc.demand}
 			var p Planner
