@@ -132,6 +132,10 @@ func (f fileSystem) replace(create createFunc, path, text string) error {
 // removeDurably removes a file, if it exists, and syncs its directory.
 func (f fileSystem) removeDurably(path string) error {
 	err := f.Remove(path)
+	if errors.Is(err, syscall.EROFS) { // reported even for a missing file
+		_, lookup := f.Size(path)
+		err = cmp.Or(lookup, err)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
