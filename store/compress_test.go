@@ -182,26 +182,24 @@ func TestCompressionWithConcurrentWriters(t *testing.T) {
 	require.Zero(t, s.CompressionStats())
 }
 
-func TestDictionariesTakeASmallShareOfTheLimit(t *testing.T) {
-	const limit = 32 << 20
-	s, random := compressing(t), rand.NewChaCha8([32]byte{})
-	s.SetCompressionLimit(limit)
-	for burst, copies := range []int{3, 12, 12, 12} {
-		for i := range 900 {
-			text := make([]byte, 1000)
+func TestADictionaryExceedsItsShareOnlyIfItSavesMore(t *testing.T) {
+	const limit, texts, textBytes = 32 << 20, 1500, 1000
+	stats := func(copies int) store.CompressionStats {
+		s, random := compressing(t), rand.NewChaCha8([32]byte{})
+		s.SetCompressionLimit(limit)
+		for i := range texts {
+			text := make([]byte, textBytes)
 			_, _ = random.Read(text)
 			all(s, t0, func(x *store.Txn) {
 				for c := range copies {
-					x.SetString(fmt.Append(nil, burst, ":", i, ":", c), text, store.NoExpire)
+					x.SetString(fmt.Append(nil, i, ":", c), text, store.NoExpire)
 				}
 			})
 		}
-		require.LessOrEqual(t, s.CompressionStats().Bytes, int64(limit/10))
-		s.SetCompression(false) // supersedes the dictionary
-		require.LessOrEqual(t, s.CompressionStats().Bytes, int64(limit/20*(1+burst)))
-		s.SetCompression(true)
+		return s.CompressionStats()
 	}
-	require.Positive(t, s.CompressionStats().SavedBytes)
+	require.LessOrEqual(t, stats(3).Bytes, int64(limit/8))
+	require.Greater(t, stats(20).SavedBytes, int64(15*texts*textBytes))
 }
 
 func TestAWastefulDictionaryIsFreedAfterTheLimitIsLowered(t *testing.T) {

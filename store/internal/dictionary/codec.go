@@ -27,8 +27,9 @@ const (
 	// NoLimit is the Limit of a store that may take any memory.
 	NoLimit = math.MaxInt64
 
-	// A dictionary takes at most a limitShare of the limit, or minMaxBytes. All of them and the learner take at most twice that.
-	limitShare, minMaxBytes = 20, 1 << 20
+	// A dictionary grows while its size is below a credit plus half of what it saves. The credit is a limitShare of the limit, within
+	// these bounds. A fixed maximum size would make data that needs a large dictionary take several times the memory.
+	limitShare, minCredit, maxCredit = 20, 512 << 10, 4 << 20
 
 	maxDictionaries = 128
 	// One value in sampleEvery is sampled. After maxFailures samples in a row have not shrunk, other values of that size are not tried.
@@ -150,7 +151,7 @@ func (c *Codec) SetLimit(bytes int64) {
 // Limit returns the argument of SetLimit, or NoLimit.
 func (c *Codec) Limit() int64 { return c.limit.Load() }
 
-func (c *Codec) maxDictionaryBytes() int64 { return max(c.Limit()/limitShare, minMaxBytes) }
+func (c *Codec) credit() int64 { return min(max(c.Limit()/limitShare, minCredit), maxCredit) }
 
 // Buffer is the scratch space of one caller of Compress.
 type Buffer struct {
@@ -309,14 +310,10 @@ func (c *Codec) all(yield func(*dictionary) bool) {
 // held reports whether the codec itself has a reference to d.
 func (c *Codec) held(d *dictionary) bool { return d == c.plain || d == c.learner.current.Load() }
 
-// shouldReplace reports whether the current dictionary d is outdated and a successor would have room, or is too large for a lowered
-// limit. A wasteful one makes that room itself, because it is drained.
+// shouldReplace reports whether the current dictionary d is outdated, or is wasteful and larger than the present credit allows.
 func (c *Codec) shouldReplace(d *dictionary) bool {
-	most := c.maxDictionaryBytes()
-	if d.wasteful() && d.size() > most+most/2 {
-		return true
-	}
-	return d.outdated() && c.count.Load() < maxDictionaries/2 && (d.wasteful() || c.Bytes() <= most+most/2)
+	const mostCredits = 3 // a wasteful one stops growing at two, and its last step adds a quarter
+	return d.wasteful() && d.size() > mostCredits*c.credit() || d.outdated() && c.count.Load() < maxDictionaries/2
 }
 
 // Drain supersedes an outdated dictionary. It marks the superseded ones that save less than their own size, once there are enough of

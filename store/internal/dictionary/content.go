@@ -31,28 +31,13 @@ func locate(table []uint32, gram uint64) (entry *uint32, tag uint32) {
 
 func (c *content) bytes() int64 { return int64(cap(c.text) + 4*len(c.table)) }
 
-// capacityFor returns the sizes of a new text and table for length bytes.
-func capacityFor(length int) (text, entries int) {
-	const minEntries = 16 << 10
-	text = min(length+length/4, maxContentBytes)
-	return text, minEntries + text/2
-}
-
-// bytesFor returns the memory of a next version whose text has the given length.
-func (c *content) bytesFor(length int) int64 {
-	if length <= cap(c.text) {
-		return c.bytes()
-	}
-	text, entries := capacityFor(length)
-	return int64(text + 4*entries)
-}
-
 // with returns the next version. REQUIRES: c is the latest one, and the sample fits in maxContentBytes.
 func (c *content) with(sample []byte) *content {
+	const minEntries = 16 << 10
 	next, need := *c, len(c.text)+len(sample)
 	if need > cap(c.text) {
-		room, entries := capacityFor(need)
-		next = content{append(make([]byte, 0, room), c.text...), make([]uint32, entries)}
+		room := min(need+need/4, maxContentBytes)
+		next = content{append(make([]byte, 0, room), c.text...), make([]uint32, minEntries+room/2)}
 		for i := range len(c.text) - gramBytes {
 			entry, tag := locate(next.table, load64(c.text, i))
 			*entry = max(*entry, tag|uint32(i))

@@ -15,10 +15,6 @@ const (
 	// About usualAnchors grams stand for the literals of a value. Their hashes select them, so similar values have the same anchors.
 	usualAnchors = 16
 
-	// A dictionary grows while its size is below a credit plus half of what it saves. The credit is creditBytes, or half of its
-	// largest size if that is less.
-	creditBytes = 4 << 20
-
 	minHistoryEntries = 1 << 16
 )
 
@@ -129,14 +125,7 @@ func (l *learner) takeLocked(c *Codec, text []byte, lost int) bool {
 	d := l.current.Load()
 	old := d.content.Load()
 	length := len(old.text) + len(text)
-	if length >= maxContentBytes || float64(lost) < price(length)*float64(len(text)) {
-		return false
-	}
-	most, size, historyGrowth := c.maxDictionaryBytes(), old.bytesFor(length), int64(0)
-	if l.history.bytes() < int64(length) {
-		historyGrowth = l.history.bytes()
-	}
-	if old.bytes() > min(creditBytes, most/2)+d.saved.Load()/2 || size > most || c.Bytes()+size-old.bytes()+historyGrowth > 2*most {
+	if length >= maxContentBytes || float64(lost) < price(length)*float64(len(text)) || old.bytes() > c.credit()+d.saved.Load()/2 {
 		return false
 	}
 	if d == c.plain {
@@ -148,8 +137,8 @@ func (l *learner) takeLocked(c *Codec, text []byte, lost int) bool {
 	d.content.Store(next)
 	c.bytes.Add(next.bytes() - old.bytes())
 	l.current.Store(d)
-	if historyGrowth != 0 {
-		c.bytes.Add(historyGrowth)
+	if l.history.bytes() < int64(length) {
+		c.bytes.Add(l.history.bytes())
 		l.history = slices.Repeat(l.history, 2)
 	}
 	return true
