@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -92,7 +91,8 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 }
 
 // quickToParse reports whether a request may wait in the client's input, where the event loop parses it again in every round.
-func quickToParse(argv [][]byte) bool { return len(argv) <= 32 && blocking.CallBytes(argv) <= 16<<10 }
+// The size of its arguments does not matter, and a copy of large ones would double their memory.
+func quickToParse(argv [][]byte) bool { return len(argv) <= 32 }
 
 // retryLater repeats a request that is no longer in the client's input.
 func (c *client) retryLater(p pending, cmd *command.Command) outcome {

@@ -245,6 +245,17 @@ func TestALargeRequestWaitsOutsideTheInputBuffer(t *testing.T) {
 	c.want(":100")
 }
 
+func TestALargeValueWaitsWithoutACopy(t *testing.T) {
+	r := newRig(t, nil, nil)
+	c, release := r.dial(), r.lockKey("k")
+	defer release()
+	c.send("RPUSH k " + strings.Repeat("x", 30_000))
+	r.awaitLockWaits(1)
+	require.Never(t, func() bool { return r.d.Stats.BlockedBytes.Load() > 0 }, 50*time.Millisecond, time.Millisecond)
+	release()
+	c.want(":1")
+}
+
 func TestARequestForAllStripesStopsNewScriptsButNoCommand(t *testing.T) {
 	r := newRig(t, allLocal{}, nil)
 	c, neighbor, runner := r.dialFirstLoop(), r.dialFirstLoop(), r.dialOtherLoop()
