@@ -22,6 +22,7 @@ func (l *Loop) Interlude() {
 	if l.stopping {
 		return
 	}
+	l.noteCommand() // the clock is read again below
 	in := l.inner
 	if in == nil {
 		in = &interlude{rbuf: make([]byte, 2*readSize), argv: make([][]byte, 0, 64)}

@@ -160,6 +160,26 @@ func TestALongCommandHoldsUpOnlyItsClient(t *testing.T) {
 	eventually(t, "the clients are scattered", func() bool { return s.balancer.plan.Load().Scatter })
 }
 
+func TestALongCommandCountsDespiteAnInterlude(t *testing.T) {
+	h, _, _ := locator(t)
+	others := h.onCmd
+	h.onCmd = func(c *Conn, argv [][]byte) bool {
+		if string(argv[0]) != "SCRIPT" {
+			return others(c, argv)
+		}
+		time.Sleep(300 * time.Millisecond)
+		c.Loop().Interlude()
+		c.Out.Int(0)
+		return true
+	}
+	s := serve(t, h, adaptive)
+	c := gathered(t, s)[0]
+	eventually(t, "the clients are scattered", func() bool {
+		c.loopOf("SCRIPT")
+		return s.balancer.plan.Load().Scatter
+	})
+}
+
 // slowDisk waits before it writes the replies of a round, as the AOF does under appendfsync always.
 type slowDisk struct {
 	*toy

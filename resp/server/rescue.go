@@ -21,10 +21,11 @@ const (
 
 // stallWatch notices the stalls of one loop. The loop keeps postponing an alarm, so nothing wakes up while its rounds are short.
 type stallWatch struct {
-	alarm   *stallAlarm  // immutable; nil without a balancer
-	armedAt int64        // in Mono; owned by the loop
-	began   atomic.Int64 // the start of the running round in Mono, or 0; written by the loop
-	askedAt atomic.Int64 // when the guard sent a probe that is still unanswered, in Mono, or 0
+	alarm    *stallAlarm  // immutable; nil without a balancer
+	armedAt  int64        // in Mono; owned by the loop
+	began    atomic.Int64 // the start of the running round in Mono, or 0; written by the loop
+	askedAt  atomic.Int64 // when the guard sent a probe that is still unanswered, in Mono, or 0
+	askedCPU atomic.Int64 // the CPU time of the process at askedAt; written by the guard
 }
 
 // stalled reports whether the loop's running round has taken too long. Any goroutine.
@@ -61,7 +62,10 @@ func (b *balancer) guard(l *Loop) {
 		}
 		for cpu, pause := processCPU(), 2*stallCPU; ; pause = time.Duration(stallNs) {
 			_, now := b.srv.opts.Clock()
-			l.watch.askedAt.CompareAndSwap(0, now)
+			if l.watch.askedAt.Load() == 0 {
+				l.watch.askedCPU.Store(int64(processCPU()))
+				l.watch.askedAt.Store(now)
+			}
 			l.probed.Store(true)
 			time.Sleep(pause) // the end of a round sends no signal
 			if l.watch.began.Load() != began {
@@ -85,7 +89,12 @@ func (l *Loop) noteCommand() {
 func (l *Loop) measureCommand() {
 	asked := l.watch.askedAt.Load()
 	l.answerProbe()
-	if took := l.lastAnswer.Load() - max(asked, l.Mono); asked != 0 && took >= longCommandNs {
+	took := l.lastAnswer.Load() - max(asked, l.Mono)
+	if asked == 0 || took < longCommandNs {
+		return
+	}
+	// If even the whole process has used little CPU time, the command has mostly waited for a CPU.
+	if took >= sleepingNs || int64(processCPU())-l.watch.askedCPU.Load() >= took/2 {
 		l.srv.balancer.longCommand.Max(took)
 	}
 }
