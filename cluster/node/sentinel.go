@@ -203,7 +203,7 @@ func (e end) Begin(admin.ShutdownOptions, func(resp.Error)) {
 
 func (e end) Abort() bool { return false }
 
-// Start serves and begins to watch. An error means that the file cannot be written.
+// Start serves and begins to watch.
 func (s *Sentinel) Start() error {
 	s.srv.Start()
 	var checks sync.WaitGroup

@@ -79,11 +79,9 @@ func New(o Options) (*Watcher, *sentinel.StatementError) {
 	return w, err
 }
 
-// Start begins to watch. An error means that the file cannot be written, without which a Sentinel would forget its votes.
+// Start begins to watch. It always returns nil: as in Redis, a failure to save the file is only logged.
 func (w *Watcher) Start() error {
-	if err := w.do(func(*sentinel.Machine, sentinel.Millis) {}); err != nil {
-		return err
-	}
+	_ = w.do(func(*sentinel.Machine, sentinel.Millis) {})
 	w.running.Add(1)
 	go w.tick()
 	return nil

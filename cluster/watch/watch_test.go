@@ -138,14 +138,20 @@ func TestAScriptThatRunsTooLongIsEnded(t *testing.T) {
 	}, time.Minute, time.Millisecond, "it was killed, and waits for its next try")
 }
 
-// Who cannot write his votes down must not begin.
+// As in Redis, a Sentinel that cannot save its state warns and still monitors.
 func TestAFileThatCannotBeWritten(t *testing.T) {
-	o := options(make(chan string, 100))
+	port, stop := primary(t)
+	stop()
+	events := make(chan string, 1000)
+	o := options(events, "monitor m 127.0.0.1 "+strconv.Itoa(port)+" 1", "down-after-milliseconds m 100")
+	o.Log = func(_ sentinel.Level, text string) { events <- text }
 	full := errors.New("no space left")
 	o.Save = func([]sentinel.Statement) error { return full }
 	w, wrong := New(o)
 	require.Nil(t, wrong)
-	require.ErrorIs(t, w.Start(), full)
+	require.NoError(t, w.Start())
+	await(t, events, "WARNING: Sentinel was not able to save the new configuration on disk!!!: no space left")
+	await(t, events, "+sdown")
 	w.Stop()
 	w.Stop()
 }
