@@ -106,6 +106,21 @@ func TestAnUnwritableDirectoryMattersOnlyForSaving(t *testing.T) {
 	require.NotContains(t, cache.Out.String(), "Snapshots will fail")
 }
 
+func TestAFailedRenameNamesTheRemedy(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a file to another user")
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.Chmod(dir, fs.ModeSticky|0o777))
+	require.NoError(t, os.Chown(dir, 999, 999))
+	p := spawnUnprivileged(t, "--dir", dir, "--save", "")
+	p.AwaitOutput("Ready to accept connections")
+	require.NoError(t, os.Chown(write(t, dir, "dump.rdb", ""), 999, 999))
+	require.Contains(t, p.Do("SAVE"), "ERR")
+	p.AwaitOutput("its directory has the sticky bit")
+}
+
 func TestProtectedModeInAContainer(t *testing.T) {
 	t.Parallel()
 	if !proc.Isolated(t) {

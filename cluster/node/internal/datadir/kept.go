@@ -171,6 +171,8 @@ func WriteError(e persist.Event) error {
 		return e.Err
 	case persist.WriteFailed:
 		return e.Err
+	case persist.RenameFailed:
+		return e.Err
 	case persist.AOFWriteFailed:
 		return e.Err
 	case persist.AOFSyncFailed:

@@ -35,9 +35,13 @@ func Unwritable(dataDir string) string {
 	return For(&fs.PathError{Op: "access", Path: dataDir, Err: unix.Access(dataDir, unix.W_OK|unix.X_OK)}, dataDir)
 }
 
-// For returns the cause and the remedy if err is about a file's permissions or a read-only file system, and otherwise "".
-// dataDir is "" if the configuration has not been loaded.
+// For returns the cause and the remedy if err is about a file's permissions, a read-only file system or a mounted file, and
+// otherwise "". dataDir is "" if the configuration has not been loaded.
 func For(err error, dataDir string) string {
+	rename, isRename := errors.AsType[*os.LinkError](err)
+	if isRename && errors.Is(err, syscall.EBUSY) {
+		return "Sextant cannot replace " + rename.New + " if that file is a mount point. Mount its directory instead."
+	}
 	readOnly := errors.Is(err, syscall.EROFS)
 	if !readOnly && !errors.Is(err, fs.ErrPermission) {
 		return ""
@@ -45,8 +49,8 @@ func For(err error, dataDir string) string {
 	var path string
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		path = e.Path
-	} else if e, ok := errors.AsType[*os.LinkError](err); ok {
-		path = e.New
+	} else if isRename {
+		path = rename.New
 	} else {
 		return ""
 	}
@@ -57,6 +61,10 @@ func For(err error, dataDir string) string {
 	s := server{user: owner{os.Geteuid(), os.Getegid()}, dataDir: dataDir, container: inContainer()}
 	if readOnly {
 		return s.explainReadOnly(f.path)
+	}
+	if dir, _ := nearestFile(filepath.Dir(path)); isRename && dir.mode&fs.ModeSticky != 0 && f.owner.uid != s.user.uid {
+		return fmt.Sprintf("Sextant runs as user %v, and cannot replace %s, which belongs to %v, because its directory has the sticky bit. "+
+			"To fix that, %s", s.user, f.path, f.owner, s.grant(f.path))
 	}
 	return s.explainDenied(f)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
 )
@@ -65,4 +66,21 @@ func TestForNamesTheFileThatRefused(t *testing.T) {
 		assert.Empty(t, For(err, dir), err)
 	}
 	assert.Empty(t, Unwritable(dir))
+}
+
+func TestAdviceForAFailedRename(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "dump.rdb")
+	require.NoError(t, os.WriteFile(path, nil, 0o600))
+	assert.Contains(t, For(&os.LinkError{New: path, Err: syscall.EBUSY}, dir), "Mount its directory instead.")
+	assert.Empty(t, For(&fs.PathError{Path: path, Err: syscall.EBUSY}, dir))
+
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a file to another user")
+	}
+	require.NoError(t, os.Chown(path, 999, 999))
+	denied := &os.LinkError{New: path, Err: syscall.EPERM}
+	assert.NotContains(t, For(denied, dir), "sticky")
+	require.NoError(t, os.Chmod(dir, fs.ModeSticky|0o777))
+	assert.Contains(t, For(denied, dir), "its directory has the sticky bit. To fix that, run 'chown -R")
 }
