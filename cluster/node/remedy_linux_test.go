@@ -121,6 +121,22 @@ func TestAFailedRenameNamesTheRemedy(t *testing.T) {
 	p.AwaitOutput("its directory has the sticky bit")
 }
 
+func TestACapabilityMakesTheDirectoryWritable(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can always create a user namespace")
+	}
+	dir := t.TempDir()
+	restrict(t, dir, 0o500)
+	port := proc.FreePort(t)
+	p := asChild(proc.NewNodeAt(t, port, "unshare", "--map-user=65532", "--map-group=65532", "--keep-caps",
+		os.Args[0], "--dir", dir, "--bind", "127.0.0.1", "--port", strconv.Itoa(port)))
+	p.Launch().AwaitOutput("Ready to accept connections")
+	require.Equal(t, "OK", p.Must("SAVE"))
+	p.Shutdown("NOSAVE") // the warning follows the ready message, so wait for the whole log
+	require.NotContains(t, p.Out.String(), "Snapshots will fail")
+}
+
 func TestProtectedModeInAContainer(t *testing.T) {
 	t.Parallel()
 	if !proc.Isolated(t) {

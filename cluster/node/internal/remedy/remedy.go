@@ -32,7 +32,9 @@ func ProtectedMode() resp.Error {
 
 // Unwritable explains why the server cannot create files in dataDir. It returns "" if it can, or if permissions are not the reason.
 func Unwritable(dataDir string) string {
-	return For(&fs.PathError{Op: "access", Path: dataDir, Err: unix.Access(dataDir, unix.W_OK|unix.X_OK)}, dataDir)
+	// Without AT_EACCESS, the kernel ignores the capabilities of users other than root.
+	err := unix.Faccessat(unix.AT_FDCWD, dataDir, unix.W_OK|unix.X_OK, unix.AT_EACCESS)
+	return For(&fs.PathError{Op: "access", Path: dataDir, Err: err}, dataDir)
 }
 
 // For returns the cause and the remedy if err is about a file's permissions, a read-only file system or a mounted file, and
