@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -36,12 +37,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if len(args) == 1 && args[0] == "--check-system" {
 		return process.CheckSystem(process.ThisSystem(), stdout)
 	}
-	cwd, err := os.Getwd()
-	if err != nil {
-		fmt.Fprintf(stderr, "Can't find the working directory: %v\n", err)
-		advise(err, "", nil, stderr)
-		return 1
-	}
+	cwd, cwdErr := os.Getwd() // after an error, cwd is "" and Load leaves relative paths unresolved
 	args = cloned(args)
 	title := process.ClaimTitle()
 	var given bytes.Buffer // what came from standard input: a daemon is told it again
@@ -51,7 +47,14 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		advise(err, "", nil, stderr)
 		return 1
 	}
+	if cfg.Sentinel && cfg.Now().Dir == "" { // a Sentinel stores no data, so any directory will do
+		cfg.Change(func(v *Values) { v.Dir = filepath.Dir(cfg.File()) })
+	}
 	v := cfg.Now()
+	if cwdErr != nil && (!filepath.IsAbs(v.Dir) || cfg.File() != "" && !filepath.IsAbs(cfg.File())) {
+		fmt.Fprintf(stderr, "Can't find the working directory: %v. Use absolute paths for 'dir' and the configuration file.\n", cwdErr)
+		return 1
+	}
 	if process.ShouldDaemonize(v) {
 		return process.Daemonize(given.Bytes(), stderr)
 	}

@@ -19,8 +19,15 @@ import (
 // spawnUnprivileged starts a server to which file modes apply. If the test runs as root, the server still owns the test's files, but
 // has no capabilities.
 func spawnUnprivileged(t *testing.T, args ...string) *child {
+	return spawnUnprivilegedWith(t, nil, args...)
+}
+
+// spawnUnprivilegedWith is spawnUnprivileged with a wrapper command that executes the server.
+func spawnUnprivilegedWith(t *testing.T, wrapper []string, args ...string) *child {
 	port := proc.FreePort(t)
-	argv := slices.Concat(os.Args[:1], args, []string{"--bind", "127.0.0.1", "--port", strconv.Itoa(port)})
+	self, err := os.Executable()
+	require.NoError(t, err)
+	argv := slices.Concat(wrapper, []string{self}, args, []string{"--bind", "127.0.0.1", "--port", strconv.Itoa(port)})
 	if os.Geteuid() == 0 {
 		argv = append([]string{"unshare", "--map-user=65532", "--map-group=65532"}, argv...)
 	}
@@ -135,6 +142,31 @@ func TestACapabilityMakesTheDirectoryWritable(t *testing.T) {
 	require.Equal(t, "OK", p.Must("SAVE"))
 	p.Shutdown("NOSAVE") // the warning follows the ready message, so wait for the whole log
 	require.NotContains(t, p.Out.String(), "Snapshots will fail")
+}
+
+func TestOnlyRelativePathsNeedTheWorkingDirectory(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]string{"inaccessible": `chmod 0 .`, "deleted": `rmdir "$0"`} {
+		t.Run(name, func(t *testing.T) {
+			parent := t.TempDir()
+			start := func(args ...string) *child {
+				cwd, err := os.MkdirTemp(parent, "cwd")
+				require.NoError(t, err)
+				return spawnUnprivilegedWith(t, []string{"sh", "-c", `cd "$0" && export PWD && ` + damage + ` && exec "$@"`, cwd}, args...)
+			}
+			p := start("--dir", parent)
+			p.AwaitOutput("Ready to accept connections")
+			require.Equal(t, "OK", p.Must("SAVE"))
+			require.FileExists(t, filepath.Join(parent, "dump.rdb"))
+
+			start(conf(t), "--sentinel").AwaitOutput("Sentinel new configuration saved on disk")
+
+			write(t, parent, "redis.conf", "")
+			for _, args := range [][]string{nil, {"--dir", ".."}, {"../redis.conf", "--dir", parent}} {
+				require.Equal(t, 1, start(args...).ExitCode(), args)
+			}
+		})
+	}
 }
 
 func TestProtectedModeInAContainer(t *testing.T) {
