@@ -141,19 +141,24 @@ func TestEditsAfterTurningOffExpandOnlyWhileMemoryIsFree(t *testing.T) {
 	})
 }
 
+// writeExpiring stores a record whose first field expires at the given time.
+func (r *records) writeExpiring(id int, at int64) {
+	edit := value.EditHash(value.Listpack, nil, nil, 0, nil, value.UsualLimits())
+	for field := range r.fields {
+		edit.Set(recordField(id, field, 0))
+	}
+	name, _ := recordField(id, 0, 0)
+	edit.SetExpiry(name, at)
+	enc, payload, _ := edit.Result()
+	r.with(id, func(x *Txn, key []byte) { x.SetPayload(key, value.Hash, enc, payload, NoExpire) })
+}
+
 func TestOneCommandThatMeetsExpiredFieldsExpandsNoHash(t *testing.T) {
 	eachSetting(t, func(t *testing.T, toggle func(*records)) {
 		const n = 1000
 		r := newRecords(t, 9)
 		for id := range n {
-			edit := value.EditHash(value.Listpack, nil, nil, 0, nil, value.UsualLimits())
-			for field := range r.fields {
-				edit.Set(recordField(id, field, 0))
-			}
-			name, _ := recordField(id, 0, 0)
-			edit.SetExpiry(name, r.now+5000)
-			enc, payload, _ := edit.Result()
-			r.with(id, func(x *Txn, key []byte) { x.SetPayload(key, value.Hash, enc, payload, NoExpire) })
+			r.writeExpiring(id, r.now+5000)
 		}
 		toggle(r)
 		before := r.UsedBytes()
@@ -166,6 +171,24 @@ func TestOneCommandThatMeetsExpiredFieldsExpandsNoHash(t *testing.T) {
 		require.Len(t, x.ExpiredFields(), n)
 		require.Less(t, x.UsedBytes(), before*11/10)
 	})
+}
+
+func TestALookupThatDropsFieldsLeavesNoCompressionFlag(t *testing.T) {
+	const n = 1000
+	r := newRecords(t, 9)
+	for id := range n {
+		r.writeExpiring(id, r.now+5000)
+	}
+	r.pass(2100)
+	require.Greater(t, r.CompressionStats().Values, int64(n/2))
+	var x Txn
+	x.BeginAll(r.Store, r.now+5000)
+	defer x.End()
+	for id := range n {
+		_, ok := x.Lookup(recordKey(id), 0)
+		require.True(t, ok)
+		require.False(t, x.found.wasCompressed, "later writes reuse this place")
+	}
 }
 
 // Compaction and COPY move the blocks whose padding has the filters.

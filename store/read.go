@@ -45,9 +45,7 @@ func (t *Txn) locate(p *place, key []byte) bool {
 // Lookup finds key in the current database. Expired keys are treated as the View says.
 func (t *Txn) Lookup(key []byte, f Flags) (Entry, bool) {
 	p := &t.found
-	exists := t.locate(p, key)
-	p.wasCompressed = false // dropping expired fields sets it, and later commands reuse p
-	if !exists {
+	if !t.locate(p, key) {
 		if t.located = false; f&NoStats == 0 {
 			t.misses++
 		}

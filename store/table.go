@@ -153,7 +153,7 @@ type place struct {
 	slot  slot.Slot
 	space int
 
-	wasCompressed bool // the value that this write has replaced or expanded
+	wasCompressed bool // the value that a write has replaced or expanded since the last search
 }
 
 // find fills in where key, which belongs at spot, is in space. REQUIRES: the stripe of its slot is held.
@@ -169,6 +169,7 @@ func (s *Store) findKey(p *place, space int, key []byte) { s.find(p, space, s.Sp
 
 // refind is find for a place whose slot and hash are known.
 func (s *Store) refind(p *place, key []byte) {
+	p.wasCompressed = false
 	st := p.st
 	part := st.parts[p.space].Load()
 	tab := s.table(part, p.slot&s.slotMask)
