@@ -83,6 +83,7 @@ func TestCountsAreSentOnlyWhileTheyAreNeeded(t *testing.T) {
 		go a.Run(t.Context().Done())
 		go b.Run(t.Context().Done())
 		messagesFor := func(k channel.Kind, name string) int64 {
+			synctest.Wait() // Prepare returns before the acknowledgement of the counts is sent
 			before, confirmed := conn.sent.Load(), make(chan struct{})
 			a.Claim(k, [][]byte{[]byte(name)})(func() { close(confirmed) })
 			<-confirmed
