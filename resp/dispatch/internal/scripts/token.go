@@ -31,7 +31,8 @@ func (m Mode) admits(state int64) bool {
 const (
 	// overtakeWindow is how long a Waiter lets later requests overtake it. Overtaking keeps the Token in use while the Waiter wakes up.
 	overtakeWindow = int64(5 * time.Millisecond)
-	// wakeTimeout is the time after which a woken Waiter that has not retried is passed over, because its loop is running a long command.
+	// wakeTimeout is the time after which a woken Waiter that has not retried is first passed over, because its loop is running a long
+	// command or lacks a CPU.
 	wakeTimeout = int64(5 * time.Millisecond)
 )
 
@@ -59,6 +60,7 @@ type Waiter struct {
 
 	// Guarded by Token.mu.
 	since, wokenAt int64
+	timeout        int64 // wakeTimeout, or twice its longest delay since it was queued, so that a slow loop does not starve
 	woken          bool
 }
 
@@ -95,8 +97,10 @@ func (t *Token) Join(w *Waiter, now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !slices.Contains(t.mu.queue, w) {
-		t.mu.queue, w.since = append(t.mu.queue, w), now
+		t.mu.queue, w.since, w.timeout = append(t.mu.queue, w), now, wakeTimeout
 		t.queued.Store(true)
+	} else if w.woken {
+		w.timeout = max(w.timeout, 2*(now-w.wokenAt))
 	}
 	w.woken = false
 	t.advance(now)
@@ -120,7 +124,7 @@ func (t *Token) Pass(now int64) {
 
 // advance reserves the Token for the first Waiter if that is due, and wakes it and those that can run with it. REQUIRES: mu is held.
 func (t *Token) advance(now int64) {
-	present := func(w *Waiter) bool { return !w.woken || now-w.wokenAt <= wakeTimeout }
+	present := func(w *Waiter) bool { return !w.woken || now-w.wokenAt <= w.timeout }
 	at := slices.IndexFunc(t.mu.queue, present)
 	var reserved *Waiter
 	if at >= 0 && now-t.mu.queue[at].since > overtakeWindow {

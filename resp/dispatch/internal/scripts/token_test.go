@@ -68,10 +68,33 @@ func TestAWaiterInALongCommandLosesItsReservation(t *testing.T) {
 	var token Token
 	stuck, _ := countingWaiter(Exclusive)
 	other, wakes := countingWaiter(Exclusive)
+	require.True(t, token.Take(other))
 	token.Join(stuck, 0)
-	token.Join(stuck, overtakeWindow+1)
+	token.Release(Exclusive)
+	token.Pass(overtakeWindow + 1)
 	require.False(t, token.Take(other))
 	token.Join(other, overtakeWindow+2+wakeTimeout)
 	require.Equal(t, 1, *wakes)
 	require.True(t, token.Take(other))
+}
+
+func TestASlowLoopIsPassedOverOnlyOnce(t *testing.T) {
+	const delay = 20 * wakeTimeout // from a wake to the retry
+	for _, mode := range []Mode{Shared, NoScripts, Exclusive} {
+		var token Token
+		slow, _ := countingWaiter(mode)
+		fast, _ := countingWaiter(Exclusive)
+		token.Join(slow, 0)
+		token.Join(fast, delay-1)
+		require.True(t, token.Take(fast))
+		token.Leave(fast, delay-1)
+		require.False(t, token.Take(slow))
+		token.Join(slow, delay)
+
+		token.Release(Exclusive)
+		token.Pass(delay)
+		token.Join(fast, 2*delay-1)
+		require.False(t, token.Take(fast))
+		require.True(t, token.Take(slow))
+	}
 }
