@@ -153,7 +153,8 @@ stress() (
   dir=$(mktemp -d) || exit
   trap 'rm -rf "$dir"' EXIT
   CGO_ENABLED=1 go build -race -o "$dir/sextant" ./cmd/sextant || exit
-  SEXTANT_TEST_BINARY=$dir/sextant seeds "$raced" $(($2 + $1 - raced)) -stress.round=4s -stress.patience=3m || failed=1
+  # Under the race detector, one command can take over half a minute.
+  SEXTANT_TEST_BINARY=$dir/sextant seeds "$raced" $(($2 + $1 - raced)) -stress.round=4s -stress.patience=3m -stress.starvation=2m || failed=1
   exit $failed
 )
 

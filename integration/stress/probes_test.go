@@ -47,14 +47,13 @@ func (o *round) startProbes() []answers {
 // node. A busy machine slows both.
 const (
 	enoughAnswers   = 5
-	starvationTime  = 10 * time.Second
 	starvationRatio = 50
 )
 
 // starving returns the index of a probe that starves, or -1.
 func starving(counts []int64, elapsed time.Duration) int {
 	least := slices.Min(counts)
-	if elapsed < starvationTime || least >= enoughAnswers || slices.Max(counts) < starvationRatio*(least+1) {
+	if elapsed < *starvationTime || least >= enoughAnswers || slices.Max(counts) < starvationRatio*(least+1) {
 		return -1
 	}
 	return slices.Index(counts, least)

@@ -27,6 +27,8 @@ var (
 	seedCount = flag.Uint64("stress.seeds", 6, "the number of seeds")
 	roundTime = flag.Duration("stress.round", 1200*time.Millisecond, "the least duration of the load in each round")
 	patience  = flag.Duration("stress.patience", proc.Patience, "the longest wait for a reply or a state")
+
+	starvationTime = flag.Duration("stress.starvation", 10*time.Second, "the time in which each probe needs replies; it must far exceed the longest command")
 )
 
 func TestMain(m *testing.M) { proc.Main(m) }
