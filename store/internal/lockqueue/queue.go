@@ -53,6 +53,7 @@ type Waiter struct {
 	request     Request
 	queued      bool
 	woken       bool          // for its Blocker, since the last Join
+	wokenAt     time.Duration // shows how long its owner takes to retry, as when it runs long commands or needs another lock first
 	overtaken   bool          // it has failed after a wake. A waiter that has only met a long holder needs no reservation.
 	due         time.Duration // when it may no longer be overtaken
 	expires     time.Duration // the end of its reservation, or 0
@@ -80,7 +81,7 @@ func (q *Queue) Join(w *Waiter, r Request) {
 		}
 		w.queued, w.overtaken, w.reservation = true, r.Urgent, firstReservation
 	} else if w.woken {
-		w.overtaken = true
+		w.overtaken, w.reservation = true, max(w.reservation, 2*(now-w.wokenAt))
 	}
 	w.request, w.woken = r, false
 	q.advanceLocked(now)
@@ -133,7 +134,7 @@ func (q *Queue) advanceLocked(now time.Duration) {
 		case w.woken && r.Others == Set{}:
 			continue
 		case !w.woken && !q.locks[r.Blocker].held() && (w.expires != 0 || r.Holding || !q.mu.reserved.Has(r.Blocker)):
-			w.woken = true
+			w.woken, w.wokenAt = true, now
 		case !q.anyFreeLocked(&r.Others):
 			continue
 		}

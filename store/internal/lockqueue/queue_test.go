@@ -150,3 +150,15 @@ func TestOtherLocksWakeWithoutEndingTheWait(t *testing.T) {
 		require.True(t, wakes.Load() == 2 && w.HasPriority())
 	})
 }
+
+func TestAReservationOutlastsASlowRetry(t *testing.T) {
+	run(t, func(t *testing.T, r rig) {
+		w, _ := r.join(request(0))
+		time.Sleep(time.Second) // a script waits for the token
+		r.lock(0)
+		r.Join(w, request(0))
+		r.unlock(0)
+		time.Sleep(time.Second)
+		require.False(t, r.open(0))
+	})
+}
