@@ -97,7 +97,8 @@ func (p *Parser) Next(buf []byte, argv [][]byte, lim Limits) (args [][]byte, n i
 	}
 	n = p.proven
 	p.Reset()
-	complete, args, _, _, bad := redcon.ReadNextCommand(buf[:n:n], argv)
+	words, _ := wholeHeader(buf, 0, '*')
+	complete, args, _, _, bad := redcon.ReadNextCommand(buf[:n:n], slices.Grow(argv[:0], words))
 	if !complete || bad != nil {
 		// Cannot happen for a proven request (fuzzed); were it to, refusing the client is the harmless answer.
 		return argv[:0], 0, ErrProtoMultibulkLength

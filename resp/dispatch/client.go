@@ -47,8 +47,8 @@ type client struct {
 	waitsFor waitReason
 	waiter   barrier.Waiter // of pending
 	job      *job           // the command that it is suspended for
-	arrival  uint64         // orders its request among those of the loop that have failed to lock; otherwise 0
-	retries  int            // its functions in lockWaits, which keep it on this loop
+	lockWait
+	retries int // its functions in lockWaits, which keep it on this loop
 }
 
 func clientOf(sc *server.Conn) *client { return sc.Context.(*client) }
@@ -180,8 +180,9 @@ func (d *Dispatcher) Moved(sc *server.Conn) { clientOf(sc).w = d.workers[sc.Loop
 func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 	w := d.workers[l.Index()]
 	if len(w.waits.retries) > 0 && !w.scripts.Running() { // not in an interlude
-		w.enterRound(l)
-		w.waits.runRetries(l)
+		if w.enterRound(l); w.waits.runRetries() {
+			l.WakeAt(l.Mono + recheckNs)
+		}
 	}
 	w.endRound()
 	w.tally()

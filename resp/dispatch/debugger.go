@@ -68,7 +68,7 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 			w.waits.sleep() // the barrier can only wake connections
 		}
 	}
-	c.arrival = 0
+	c.lockWait = lockWait{}
 	w.endRound()
 	return scripts.BoundedReply(&g.out)
 }

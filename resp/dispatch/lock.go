@@ -75,6 +75,7 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 		w.d.Stats.LockWaits.Inc()
 	}
 	w.waits.requests.Keep(c.arrival)
+	c.stripes = w.stripeMask()
 	switch {
 	case c.conn == nil:
 		return yielded
@@ -82,7 +83,7 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 		c.conn.YieldUntilWoken()
 		return yielded
 	case w.request.resumed:
-		w.waits.keepAhead(w.slots)
+		w.waits.ahead |= c.stripes
 	case c.hook().Declines(): // the entry node sends it over a link
 		w.reject(c, cmd, LinkMustWait)
 		return answered
@@ -90,14 +91,14 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 	return c.retryLater(w.keep(c, w.argv), cmd)
 }
 
-// quickToParse reports whether a request may wait in the client's input, where the event loop parses it again in every round.
-// The size of its arguments does not matter, and a copy of large ones would double their memory.
-func quickToParse(argv [][]byte) bool { return len(argv) <= 32 }
+// quickToParse reports whether a request may wait in the client's input, where the event loop parses it again for each attempt.
+// A copy would take up to three times the memory.
+func quickToParse(argv [][]byte) bool { return len(argv) <= 1<<14 }
 
 // retryLater repeats a request that is no longer in the client's input.
 func (c *client) retryLater(p pending, cmd *command.Command) outcome {
 	c.wait(p, forRetry)
-	c.later(func() {
+	again := c.onLoop(func() {
 		switch {
 		case c.waitsFor != forRetry || c.conn.Closing() || c.conn.Doomed():
 		case cmd.Flags&command.Blocking != 0 && c.conn.InputEnded(): // it would take data that another client can still receive
@@ -106,6 +107,7 @@ func (c *client) retryLater(p pending, cmd *command.Command) outcome {
 			c.resume(c.pending)
 		}
 	})
+	c.w.waits.add(c.conn.Loop(), retry{again, c})
 	return postponed
 }
 

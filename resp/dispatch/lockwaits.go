@@ -1,14 +1,13 @@
 package dispatch
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // recheckNs is the longest time between two attempts. Nothing wakes a loop when a script becomes slow, and its requests must get BUSY.
@@ -24,10 +23,33 @@ type lockWaits struct {
 
 	loop atomic.Pointer[server.Loop] // the one to wake; written by the owner
 
-	arrivals uint64    // the last client.arrival
-	retries  []func()  // oldest first; a request that is still in the client's input needs none
-	retrying bool      // runRetries is running
-	ahead    *slot.Set // the slots of the resumed requests in retries, or nil if there are none
+	arrivals uint64     // the last client.arrival
+	retries  []retry    // oldest first; a request that is still in the client's input needs none
+	retrying bool       // runRetries is running
+	ahead    stripeMask // of the resumed requests in retries
+}
+
+// lockWait describes a client's request until it is answered.
+type lockWait struct {
+	arrival   uint64       // orders it among the requests of the loop that have failed to lock; otherwise 0
+	stripes   stripeMask   // that it needs, if it has failed
+	tokenMode scripts.Mode // 0 unless it needs the token
+}
+
+// retry is work for the end of a round.
+type retry struct {
+	run    func()
+	client *client // if run repeats the client's request
+}
+
+// stripeMask is a set of stripes, modulo 64.
+type stripeMask = uint64
+
+func (w *worker) stripeMask() (m stripeMask) {
+	for _, s := range w.slots {
+		m |= 1 << (w.d.store.Stripe(s) % 64)
+	}
+	return m
 }
 
 func newLockWaits(s *store.Store) *lockWaits {
@@ -57,44 +79,55 @@ func (q *lockWaits) sleep() {
 }
 
 // later calls f at the end of a round of l, between two requests.
-func (q *lockWaits) later(l *server.Loop, f func()) {
-	if q.retries = append(q.retries, f); !q.retrying {
+func (q *lockWaits) later(l *server.Loop, f func()) { q.add(l, retry{run: f}) }
+
+func (q *lockWaits) add(l *server.Loop, r retry) {
+	if q.retries = append(q.retries, r); !q.retrying {
 		l.Again() // this round may have ended
 	}
 }
 
-// runRetries calls the functions that were given to later.
-func (q *lockWaits) runRetries(l *server.Loop) {
+// runRetries calls the functions that were given to later. A request waits behind earlier ones on its stripes, which keeps the order
+// in which a barrier has released them. It reports whether work remains.
+func (q *lockWaits) runRetries() bool {
 	retries := q.retries
-	q.retries, q.retrying, q.ahead = nil, true, nil
-	for _, f := range retries {
-		f()
+	q.retries, q.retrying, q.ahead = make([]retry, 0, len(retries)), true, 0
+	for _, r := range retries {
+		if c := r.client; c != nil && c.stripes&q.ahead != 0 {
+			q.retries, q.ahead = append(q.retries, r), q.ahead|c.stripes
+		} else {
+			r.run()
+		}
 	}
-	if q.retrying = false; len(q.retries) > 0 {
-		l.WakeAt(l.Mono + recheckNs)
+	if q.retrying = false; len(q.retries) == 0 {
+		q.retries = nil
 	}
+	return q.retries != nil
 }
 
-// keepAhead makes later resumed requests on these slots wait too, which keeps the order in which a barrier has released them.
-func (q *lockWaits) keepAhead(slots []slot.Slot) {
-	if q.ahead == nil {
-		q.ahead = new(slot.Set)
+// StillWaits tells the event loop not to parse a request again that cannot lock. Otherwise the cost of each release would grow with
+// the number of waiting clients.
+func (d *Dispatcher) StillWaits(sc *server.Conn) bool {
+	c := clientOf(sc)
+	w := c.w
+	switch {
+	case d.gates.Closed()&GateBusy != 0:
+		return false
+	case w.token.Futile(c.tokenMode, w.nowMs):
+		w.waits.requests.Keep(c.arrival)
+		return true
 	}
-	for _, s := range slots {
-		q.ahead.Add(s)
-	}
-}
-
-// isBehind reports whether keepAhead applies to a request.
-func (q *lockWaits) isBehind(slots []slot.Slot) bool {
-	return q.ahead != nil && slices.ContainsFunc(slots, q.ahead.Has)
+	return w.waits.requests.Futile(c.arrival, c.stripes)
 }
 
 // later is lockWaits.later for a function that needs the connection; see server.Conn.Do. On the client's loop.
-func (c *client) later(f func()) {
+func (c *client) later(f func()) { c.w.waits.later(c.conn.Loop(), c.onLoop(f)) }
+
+// onLoop keeps the client on its loop until the result is called, which calls f.
+func (c *client) onLoop(f func()) func() {
 	c.retries++
-	c.w.waits.later(c.conn.Loop(), func() {
+	return func() {
 		c.retries--
 		c.conn.DoNow(f)
-	})
+	}
 }

@@ -51,7 +51,7 @@ func (w *worker) serve(c *client, argv [][]byte) outcome {
 		}
 	}
 	if result == answered {
-		c.arrival = 0
+		c.lockWait = lockWait{}
 	}
 	if w.asking || caching || c.sess.Any(session.ReplySkipping|session.ReplyOff) {
 		w.finishReply(c, result, mark, caching)
@@ -66,13 +66,13 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		w.redirect(c, cmd, err)
 		return answered
 	}
-	if w.request.resumed && w.waits.isBehind(w.slots) {
+	if w.request.resumed && w.waits.ahead != 0 && w.waits.ahead&w.stripeMask() != 0 {
 		return w.lockFailed(c, cmd)
 	}
 	if flags&(command.RunsScript|command.Queued) != 0 {
 		var mode scripts.Mode
 		if mode, flags = w.planScript(c, flags, gates); mode != 0 {
-			if !w.takeToken(mode) {
+			if c.tokenMode = mode; !w.takeToken(mode) {
 				return w.lockFailed(c, cmd)
 			}
 			defer w.token.Release()

@@ -220,7 +220,7 @@ func TestResumedRequestOutlivesItsClientUnlessItBlocks(t *testing.T) {
 }
 
 func TestALoopServesOthersWhileACommandHoldsAStripe(t *testing.T) {
-	for request, reply := range map[string]string{"GET k": "$-1", "RUN k": "+OK", "FLUSH": "+OK", "DEL" + strings.Repeat(" k", 40): ":0"} {
+	for request, reply := range map[string]string{"GET k": "$-1", "RUN k": "+OK", "FLUSH": "+OK", "DEL" + strings.Repeat(" k", 20_000): ":0"} {
 		t.Run(request, func(t *testing.T) {
 			r := newRig(t, nil, nil)
 			c, neighbor := r.dialFirstLoop(), r.dialFirstLoop()
@@ -239,21 +239,59 @@ func TestALargeRequestWaitsOutsideTheInputBuffer(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c, release := r.dial(), r.lockKey("k")
 	defer release()
-	c.send("REPLY skip", "RPUSH k"+strings.Repeat(" x", 100), "LLEN k")
+	c.send("REPLY skip", "RPUSH k"+strings.Repeat(" x", 20_000), "LLEN k")
 	require.Eventually(t, func() bool { return r.d.Stats.BlockedBytes.Load() > 0 }, time.Minute, time.Millisecond)
 	release()
-	c.want(":100")
+	c.want(":20000")
 }
 
-func TestALargeValueWaitsWithoutACopy(t *testing.T) {
+// countingRouter counts the attempts to run a request.
+type countingRouter struct{ writes, reads atomic.Int64 }
+
+func (*countingRouter) Version() uint64 { return 0 }
+
+func (c *countingRouter) Route(q command.RouteQuery) command.Verdict {
+	if q.Write {
+		c.writes.Add(1)
+	} else {
+		c.reads.Add(1)
+	}
+	return command.Verdict{}
+}
+
+func TestOnlyTheFirstRequestForAStripeRetries(t *testing.T) {
+	var routes countingRouter
+	r := newRig(t, &routes, nil)
+	first, second, third := r.dialFirstLoop(), r.dialFirstLoop(), r.dialFirstLoop()
+	release, releaseOther := r.lockKey("k"), r.lockKey("other")
+	defer release()
+	defer releaseOther()
+	first.send("DEL k")
+	r.awaitLockWaits(1)
+	third.send("DEL other")
+	r.awaitLockWaits(2)
+	releaseOther()
+	third.want(":0")
+
+	second.send("GET k")
+	r.awaitLockWaits(3)
+	writes, reads := routes.writes.Load(), routes.reads.Load()
+	require.Eventually(t, func() bool { return routes.writes.Load() > writes+5 }, time.Minute, time.Millisecond)
+	require.LessOrEqual(t, routes.reads.Load(), reads+1, "in its first round, it can precede the other")
+	release()
+	first.want(":0")
+	second.want("$-1")
+}
+
+func TestALargeBatchWaitsWithoutACopy(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c, release := r.dial(), r.lockKey("k")
 	defer release()
-	c.send("RPUSH k " + strings.Repeat("x", 30_000))
+	c.send("RPUSH k " + strings.Repeat("x", 30_000) + strings.Repeat(" x", 4000))
 	r.awaitLockWaits(1)
 	require.Never(t, func() bool { return r.d.Stats.BlockedBytes.Load() > 0 }, 50*time.Millisecond, time.Millisecond)
 	release()
-	c.want(":1")
+	c.want(":4001")
 }
 
 func TestARequestForAllStripesStopsNewScriptsButNoCommand(t *testing.T) {

@@ -216,8 +216,8 @@ func (l *Loop) serveReady() {
 	l.ready, l.readySpare = l.readySpare[:0], l.ready
 	for i, c := range l.readySpare {
 		l.readySpare[i] = nil
-		if c.busy() {
-			l.ready = append(l.ready, c) // see Interlude
+		if c.busy() || l.skipRetry(c) { // for busy, see Interlude
+			l.ready = append(l.ready, c)
 			continue
 		}
 		if c.ready, c.yield.retrying = false, false; !c.Closing() && c.paused == 0 {

@@ -14,6 +14,7 @@ const missedWakeRest = int64(10 * time.Millisecond)
 // yieldState is the state of a connection whose next request cannot run yet. Owned by the loop.
 type yieldState struct {
 	expectsWake bool // the running request has called YieldUntilWoken
+	awaitsWake  bool // so has the request that is retrying
 	retrying    bool // it is in Loop.ready because its request has yielded
 	muted       bool // the poller ignores its input, which would end every wait
 }
@@ -52,8 +53,26 @@ func (l *Loop) queueYielded(c *Conn) {
 	} else {
 		l.yields.polling++
 	}
-	c.yield.retrying = true
+	c.yield.retrying, c.yield.awaitsWake = true, expectsWake
 	l.makeReady(c)
+}
+
+// waitJudge is a Handler that knows without a request whether it would call YieldUntilWoken again.
+type waitJudge interface {
+	StillWaits(c *Conn) bool
+}
+
+// skipRetry reports whether a yielded request can wait for another round without an attempt.
+func (l *Loop) skipRetry(c *Conn) bool {
+	if !c.yield.retrying || !c.yield.awaitsWake || c.Closing() || c.paused > 0 {
+		return false
+	}
+	if judge, ok := l.srv.handler.(waitJudge); !ok || !judge.StillWaits(c) {
+		return false
+	}
+	l.yields.awaitingWake++
+	c.lastMs.Store(l.NowMs)
+	return true
 }
 
 // muteIfRetrying stops the reports of input that the loop will not read before the yielded request has run.

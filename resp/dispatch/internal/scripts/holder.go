@@ -60,6 +60,15 @@ func (h *Holder) Take(mode Mode) bool {
 
 func (h *Holder) waitFor(mode Mode) { h.place(mode).failed, h.waiting = true, true }
 
+// Futile reports whether a request can leave out its attempt, because another has failed in this round for a reason that applies to it.
+// mode is 0 if it needs only stripes.
+func (h *Holder) Futile(mode Mode, nowMs int64) bool {
+	if mode != 0 {
+		return h.place(mode).failed
+	}
+	return h.place(NoScripts).failed && h.Excluded(nowMs)
+}
+
 // TakeInBackground takes the Token as Shared for a worker without a loop. A replayed script does not wait for it, because the loops
 // may be waiting for the replay to stop.
 func (h *Holder) TakeInBackground(replayed bool) {
