@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -96,7 +97,9 @@ func TestAScriptExpandsFewValues(t *testing.T) {
 				for id := range n {
 					r.with(id, func(x *Txn, _ []byte) { c.create(x, id) })
 				}
-				toggle(r)
+				if toggle(r); name == "SET" && !r.Compresses() {
+					return // these are new values
+				}
 				most := r.UsedBytes() + 2*maxEditedBytes + 2*reliefStepBytes // an appended string has spare room
 				withAll(r.Store, func(x *Txn) {
 					for id := range n {
@@ -139,6 +142,19 @@ func TestEditsAfterTurningOffExpandOnlyWhileMemoryIsFree(t *testing.T) {
 		r.ReviewDictionaries()
 		require.False(t, r.codec.Active())
 	})
+}
+
+func TestAReplacedStringIsPlainAfterTurningOff(t *testing.T) {
+	r := newRecords(t, 0)
+	set := func(x *Txn, key []byte) { x.SetString(key, []byte(strings.Repeat("a record ", 100)), NoExpire) }
+	r.with(0, set)
+	r.with(1, set)
+	require.EqualValues(t, 2, r.CompressionStats().Values)
+	r.SetCompression(false)
+	r.SetCompressionLimit(1)
+	r.with(0, set)
+	r.pass(2100)
+	require.EqualValues(t, 1, r.CompressionStats().Values)
 }
 
 // writeExpiring stores a record whose first field expires at the given time.

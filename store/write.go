@@ -215,7 +215,7 @@ func (t *Txn) SetPayload(key []byte, typ value.Type, enc value.Encoding, payload
 	}
 	var p place
 	existed := t.putBytes(&p, key, typ, enc, 0, payload, at)
-	if !short && (typ != value.String || p.wasCompressed || !t.s.codec.Enabled()) {
+	if !short && (typ != value.String || p.wasCompressed && t.s.codec.Enabled()) { // a string is new, but a collection may be edited
 		t.noteWrite(&p)
 	}
 	t.changed(&p, key)
