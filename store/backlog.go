@@ -94,7 +94,7 @@ func (s *Store) SetCompressionLimit(bytes int64) {
 		s.shortFrom.Store(from)
 	}
 	if s.codec.Active() || s.hot.bytes.Load() > 0 {
-		s.hot.renew(bytes, s.Evictable(s.evictionNow().policy))
+		s.hot.renew(bytes, s.evictionCovers(hotSetBytes(bytes)))
 	}
 }
 

@@ -25,6 +25,9 @@ const (
 	// fail. The margin covers changes of the limit between two calls of SetCompressionLimit.
 	marginShare, minMarginBytes = 512, 256 << 10
 
+	// minKeyBytes is about the least memory that evicting a key with a TTL frees.
+	minKeyBytes = 32
+
 	hotCandidates = 128
 )
 
@@ -36,9 +39,23 @@ type hotBudget struct {
 	round    atomic.Int64 // counts the calls of renew
 }
 
+func hotSetBytes(limit int64) int64 { return min(max(limit/hotShare, minHotBytes), maxHotBytes) }
+
+// evictionCovers reports whether eviction can make room for a hot set. A few keys with a TTL, such as locks, cannot.
+func (s *Store) evictionCovers(bytes int64) bool {
+	policy := s.evictionNow().policy
+	if !policy.volatile() {
+		return s.Evictable(policy)
+	}
+	for stripe := 0; stripe < len(s.stripes) && bytes > 0; stripe++ {
+		bytes -= s.evictable(stripe, policy) * minKeyBytes
+	}
+	return bytes <= 0
+}
+
 // renew applies the store's limit, and makes a review of each hot set due.
 func (b *hotBudget) renew(limit int64, evicts bool) {
-	b.maxBytes.Store(min(max(limit/hotShare, minHotBytes), maxHotBytes))
+	b.maxBytes.Store(hotSetBytes(limit))
 	if evicts {
 		b.fullFrom.Store(math.MaxInt64)
 	} else {

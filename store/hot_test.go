@@ -103,6 +103,22 @@ func TestHotSetIsBoundedAndAdmitsAHotterKey(t *testing.T) {
 	require.GreaterOrEqual(t, plainRounds, 15)
 }
 
+func TestFewKeysWithATTLDoNotMakeRoomForAHotSet(t *testing.T) {
+	r := newRecords(t, 9)
+	tick := fullCache(r, 1000)
+	r.SetEviction(VolatileLRU, 10, 1)
+	for _, volatile := range []int{20, minHotBytes / minKeyBytes} {
+		for id := range volatile {
+			r.with(1000+id, func(x *Txn, key []byte) { x.SetInt(key, 1, r.now+1e6) })
+		}
+		tick()
+		for range 100 {
+			r.write(0, 1, 0)
+		}
+		require.Equal(t, volatile == 20, r.compressed(0))
+	}
+}
+
 func TestHotSetIsGivenUpBeforeWritesAreRefused(t *testing.T) {
 	r := newRecords(t, 9)
 	const n = 1000

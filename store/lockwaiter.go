@@ -57,6 +57,20 @@ func (w *LockWaiter) Retry(t *Txn, id uint64) bool {
 	return false
 }
 
+// Futile reports whether an attempt can be left out, because one of its stripes has just stopped an attempt that precedes it.
+// In stripes, bit n stands for every stripe that equals n modulo 64.
+func (w *LockWaiter) Futile(id, stripes uint64) bool {
+	n := &w.next
+	if id == w.queuedID || n.ID > id && n.ID != w.queuedID {
+		return false
+	}
+	var blockers uint64
+	for _, word := range n.Others {
+		blockers |= word
+	}
+	return blockers&stripes != 0
+}
+
 // Keep counts as a repetition of an attempt that has failed for another reason in this round.
 func (w *LockWaiter) Keep(id uint64) { w.kept = w.kept || id == w.queuedID }
 
