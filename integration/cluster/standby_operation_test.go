@@ -116,7 +116,7 @@ func TestALargerStandbyKeepsItsMaxmemory(t *testing.T) {
 	b.awaitFollower("keys do not fit", 1)
 	b.awaitCopy(a)
 	a.must("CONFIG SET maxmemory 100mb")
-	b.awaitFollower("has fewer shards", 1)
+	b.awaitFollower("another number of shards", 1)
 	b.Await("status names the setting", func() bool { return strings.Contains(b.Tool("status", b.entry()), "shared settings: maxmemory") })
 
 	b.follower.Kill()

@@ -50,14 +50,17 @@ func (r *standbyReplay) withoutTightLimit(ctx context.Context, items []archive.I
 }
 
 // limitObstacle returns why the shards of a standby must not take a maxmemory from an active cluster with activeShards, or "".
+// With another number of shards, the standby keeps a limit that is higher per node or in total. Otherwise a smaller standby would
+// fill up first, and a switchover to it would raise the limit of the larger cluster.
 func limitObstacle(limit int64, shards []capacity.Node, activeShards int) string {
+	n, active := int64(len(shards)), int64(activeShards)
 	for _, s := range shards {
 		switch {
-		case limit == 0 || s.Max != 0 && s.Max <= limit:
-		case s.Used > limit:
+		case limit == 0 || s.Max == limit:
+		case s.Used > limit && (s.Max == 0 || s.Max > limit):
 			return "the standby's keys do not fit under it"
-		case len(shards) < activeShards:
-			return "the standby has fewer shards, which would be full before those of the active cluster"
+		case active != 0 && n != active && s.Max != 0 && s.Max >= min(limit, limit/n*active):
+			return "the standby has another number of shards, and its own limit is enough"
 		}
 	}
 	return ""
@@ -92,7 +95,7 @@ func (p *promoter) limitCache(ctx context.Context, at *archive.Header) error {
 	}
 	items[i].Value = shared.Text(strconv.FormatInt(limit, 10))
 	if err = (backup.SharedChange{Items: items[i : i+1]}).Send(ctx, p.target.cluster, "APPLY"); err == nil {
-		p.warn(fmt.Sprintf("the cache had no maxmemory, and now has %s per node, for the active cluster's capacity and its own keys", session.Megabytes(limit)))
+		p.warn(fmt.Sprintf("the cache had no maxmemory, and now has %s per node, for the active cluster's capacity and its own keys; a follower with --settings may take it too", session.Megabytes(limit)))
 	}
 	return err
 }

@@ -54,6 +54,9 @@ func TestAStandbyTakesOnlyALimitThatItsKeysFit(t *testing.T) {
 		"lower, for more shards":      {50, 100, 10, 3, false},
 		"higher, on a full standby":   {102, 100, 105, 3, true},
 		"equal, on a full standby":    {100, 100, 105, 3, true},
+		"first limit, of more shards": {50, 0, 10, 3, true},
+		"same total, of fewer shards": {200, 100, 10, 1, false},
+		"more total, of fewer shards": {300, 100, 10, 1, true},
 		"no limit":                    {0, 100, 60, 3, true},
 	} {
 		shards := []capacity.Node{{Max: c.current}, {Max: c.current, Used: c.used}}
