@@ -181,6 +181,14 @@ func TestInclude(t *testing.T) {
 	v := load(t, filepath.Join(dir, "main.conf")).Now()
 	require.EqualValues(t, []int64{3, 9, 3}, []int64{v.Port, v.Timeout, v.Hz})
 
+	for _, name := range []string{"sub1.conf", "sub1.*"} {
+		for _, dirs := range [][2]string{{t.TempDir(), dir}, {dir, t.TempDir()}} {
+			c, err := Load([]string{"--dir", dirs[0], "--include", name}, dirs[1], nil)
+			require.NoError(t, err)
+			require.EqualValues(t, 2, c.Now().Port, "a relative name is in the working directory or in dir")
+		}
+	}
+
 	write("sub2.conf", "\nport x")
 	_, err := Load([]string{filepath.Join(dir, "main.conf")}, dir, nil)
 	require.ErrorContains(t, err, "at line 4\n>>> 'port x'\n", "files of a pattern are read as one")

@@ -256,8 +256,12 @@ func (c *Config) include(v *Values, name string, in setting) error {
 	}
 	in.reading.depth++
 	defer func() { in.reading.depth-- }()
+	base := in.cwd
+	if found, _ := filepath.Glob(filepath.Join(base, name)); len(found) == 0 && v.Dir != "" { // Redis looks only there
+		base = v.Dir
+	}
 	var content strings.Builder
-	if err := readConfigFiles(&content, name, in.cwd); err != nil {
+	if err := readConfigFiles(&content, name, base); err != nil {
 		return err
 	}
 	return c.parse(v, content.String(), in)
