@@ -8,11 +8,12 @@ const maxExamples = 10, pauseMs = 50;
 
 // walk runs steps until the end or until proceed returns false. It never abandons a request, so its counts are those of the nodes.
 async function walk(request, proceed, show) {
-  const state = {matched: 0, deleted: 0, skipped: 0, examples: [], failed: []};
+  const state = {matched: 0, deleted: 0, skipped: 0, examples: [], failed: [], layouts: new Set()};
   let cursors;
   while (!state.done && proceed()) {
     const results = await call('purge', {...request, cursors}), steps = results.filter(r => r.data).map(r => r.data);
     for (const name of ['matched', 'deleted', 'skipped']) state[name] += sum(steps.map(s => s[name])) ?? 0;
+    for (const step of steps) state.layouts.add(step.layout);
     state.examples = [...state.examples, ...steps.flatMap(s => s.examples)].slice(0, maxExamples);
     state.failed.push(...results.map(r => ({...r, error: r.error ?? r.data.failure})).filter(r => r.error));
     cursors = Object.fromEntries(results.filter(r => r.data && r.data.cursor !== '0').map(r => [r.id, r.data.cursor]));
@@ -30,9 +31,10 @@ function remove(query, expected, done) {
   attempt(message, async () => {
     const state = await walk({...query, confirm: query.match}, () => el.isConnected && !stop.disabled, ({deleted}) =>
       fill(body, meter(Math.min(deleted / expected, 1)), h('p', `${fmt.plural(deleted, 'key')} deleted`)));
-    const complete = state.done && !state.failed.length && !state.skipped;
+    const moved = state.layouts.size > 1, complete = state.done && !state.failed.length && !state.skipped && !moved;
     fill(message, state.failed.map(r => notice('bad', `${r.addr}: ${r.error}`)),
       state.skipped > 0 && notice('warn', `${fmt.plural(state.skipped, 'key')} were moving to another node, and may remain.`),
+      moved && notice('warn', 'Slots have changed their node meanwhile, so keys may remain.'),
       notice(complete ? 'ok' : 'warn', complete ? 'Done.' : `${state.done ? 'Incomplete' : 'Stopped'}. Start again to delete the rest.`));
   }).finally(() => {
     stop.hidden = true;

@@ -47,3 +47,11 @@ func TestDeletionByPatternNeedsWritesAndAConfirmation(t *testing.T) {
 	require.Equal(t, http.StatusBadRequest, status(`{"confirm":"*"}`))
 	require.Equal(t, http.StatusOK, status(`{"match":"a*","confirm":"a*"}`))
 }
+
+func TestTheLayoutChangesWhenASlotMoves(t *testing.T) {
+	a, b := member{ID: "a", Slots: [][2]uint16{{0, 9}}}, member{ID: "b", Slots: [][2]uint16{{10, 19}}}
+	before := slotLayout([]member{a, b})
+	require.Equal(t, before, slotLayout([]member{b, a}))
+	a.Slots, b.Slots = [][2]uint16{{0, 8}}, [][2]uint16{{9, 19}}
+	require.NotEqual(t, before, slotLayout([]member{a, b}))
+}

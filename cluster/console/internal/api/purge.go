@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"hash/crc32"
 	"net/http"
 )
 
@@ -24,6 +26,7 @@ type purgeStep struct {
 	Skipped  int64    `json:"skipped"` // their slot is moving
 	Examples []string `json:"examples"`
 	Cursor   string   `json:"cursor"`            // "0" at the end
+	Layout   uint32   `json:"layout"`            // changes when a slot moves, perhaps to a node that has scanned it already
 	Failure  string   `json:"failure,omitempty"` // has ended the scan of this node; the counts still hold
 }
 
@@ -32,9 +35,9 @@ func (s *server) purge(ctx context.Context, user credentials, in purgeRequest) (
 	if in.Match == "" || in.Confirm != "" && in.Confirm != in.Match {
 		return nil, statusError{http.StatusBadRequest, "Enter a pattern, and confirm it exactly. The pattern * matches all keys."}
 	}
-	mayRead := s.mayRead(user)
+	mayRead, layout := s.mayRead(user), slotLayout(s.primaries())
 	return gatherScan(ctx, s, user, in.Cursors, func(c *conn, cursor string, _ int) (purgeStep, error) {
-		step := purgeStep{Examples: []string{}, Cursor: cursor}
+		step := purgeStep{Examples: []string{}, Cursor: cursor, Layout: layout}
 		if err := c.selectDB(in.DB); err != nil {
 			return step, err
 		}
@@ -48,6 +51,14 @@ func (s *server) purge(ctx context.Context, user credentials, in purgeRequest) (
 		}
 		return step, nil
 	}), nil
+}
+
+// slotLayout does not depend on the order of the primaries.
+func slotLayout(primaries []member) (sum uint32) {
+	for _, m := range primaries {
+		sum += crc32.ChecksumIEEE(fmt.Append(nil, m.ID, m.Slots))
+	}
+	return sum
 }
 
 func (step *purgeStep) advance(c *conn, in purgeRequest, mayRead func([]byte) bool) error {
