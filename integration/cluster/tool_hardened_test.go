@@ -162,3 +162,15 @@ func TestToolsNeedOnlyTheCommandsThatTheySend(t *testing.T) {
 	b.run(0, "promote", "--from", a.entry())
 	require.Equal(t, "imported", b.Nodes[0].Do("GET", "b"))
 }
+
+func TestARestoreChecksTheCommandsOfTheLogBeforeItFlushes(t *testing.T) {
+	t.Parallel()
+	a := &site{archivedGrid: newArchivedGrid(t, 3)}
+	b := &site{archivedGrid: &archivedGrid{grid: newGrid(t, 3, "--rename-command", "FLUSHDB", ""), dir: a.dir}}
+	b.formOurs(0)
+	a.follow()
+	a.awaitArchived()
+	a.must("SET k 1;FLUSHDB;SET k 2")
+	a.awaitArchived()
+	require.Contains(t, b.run(1, "restore", "--time", "latest", "--flush", "--dry-run"), "FLUSHDB")
+}

@@ -258,9 +258,9 @@ func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Clust
 	case err != nil && u != nil:
 		return Restored{}, session.Errorf(u.RollBack(ctx, done), "%v", Interruption(ctx, err))
 	case err != nil && o.refills() && o.Replace:
-		return Restored{}, session.Errorf("Some keys may be overwritten. Remove the cause, then repeat the command to restore the rest.", "%v", Interruption(ctx, err))
+		return Restored{}, session.Errorf("Some keys may be overwritten. "+repeatRefill, "%v", Interruption(ctx, err))
 	case err != nil && o.refills():
-		return Restored{}, session.Errorf("No key was overwritten. Remove the cause, then repeat the command to restore the rest.", "%v", Interruption(ctx, err))
+		return Restored{}, session.Errorf("No key was overwritten. "+repeatRefill, "%v", Interruption(ctx, err))
 	case err != nil:
 		return Restored{}, session.Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command"+o.repeatWith("--replace or --flush"),
 			"%v", Interruption(ctx, err))
@@ -318,9 +318,6 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 // overdraws reports whether the restore uses an overdraft. The log of an archive and the batches of a standby cannot.
 func (o RestoreOptions) overdraws() bool { return o.Flush && o.point == nil && !o.standby }
 
-// dependsOnShards are the commands that a replay sends only for some writes, or only into a cluster with certain shards.
-var dependsOnShards = []string{"dump", "flushdb", "pexpiretime", "scan", "unlink"}
-
 // checkPermissions covers the commands that a restore sends after its first change. The cluster has keys now.
 func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster, contents *archive.Contents, keys int64) error {
 	if o.standby {
@@ -339,11 +336,9 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 		commands = append(commands, "function|load")
 	}
 	if o.point != nil {
-		for _, name := range append(o.point.Commands(), "unlink", "dump", "pexpiretime") {
-			if slices.Contains(dependsOnShards, name) {
-				name = session.IfPresent(name)
-			}
-			commands = append(commands, name)
+		commands = append(commands, o.point.Commands()...)
+		for _, name := range []string{"unlink", "dump", "pexpiretime"} { // a replay sends these only for writes that span the cluster's slots
+			commands = append(commands, session.IfPresent(name))
 		}
 	}
 	if add, err := planKeyGroups(ctx, new(session.Plan[Restored]), c, contents.KeyGroups, keys > 0 && !o.Flush); err != nil {

@@ -1,11 +1,8 @@
 package backup
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
@@ -89,22 +86,23 @@ func (o RestoreOptions) refill(ctx context.Context, c *session.Cluster, lost *ar
 	return existing, err
 }
 
+const repeatRefill = "Remove the cause, then repeat the command to restore the rest. Omit --list-existing, which would now list restored keys too."
+
 // findExisting sends a command for each key, and counts and lists the keys that the replies show to exist. found may be nil.
 func (o RestoreOptions) findExisting(ctx context.Context, c *session.Cluster, lost *archive.Contents, command func(*rdb.Record) []string, found keySet) (n int64, err error) {
-	list := bufio.NewWriter(io.Discard)
-	if o.ListExisting != "" {
-		file, openErr := os.OpenFile(o.ListExisting, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-		if openErr != nil {
-			return 0, session.Errorf("Nothing was changed.", "--list-existing: %v", openErr)
-		}
-		list.Reset(file)
-		defer func() { err = cmp.Or(err, list.Flush(), file.Close()) }()
-	}
+	var list []byte
 	_, err = keyPass{command: command, exists: func(db int, key string) {
 		if n++; found != nil {
 			found.add(db, key)
 		}
-		_, _ = fmt.Fprintf(list, "%d %q\n", db, key) // list retains the error
+		if o.ListExisting != "" {
+			list = fmt.Appendf(list, "%d %q\n", db, key)
+		}
 	}}.send(ctx, c, lost)
+	if err == nil && o.ListExisting != "" { // an interrupted restore keeps the list of its plan
+		if err := os.WriteFile(o.ListExisting, list, 0o600); err != nil {
+			return n, fmt.Errorf("--list-existing: %w", err)
+		}
+	}
 	return n, err
 }

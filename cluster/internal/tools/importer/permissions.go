@@ -108,7 +108,7 @@ func (s *sourceShard) checkReadable(ctx context.Context) error {
 
 // checkTargetPermissions covers the commands that an import needs only after it has emptied the target.
 func (im *importer) checkTargetPermissions(ctx context.Context) error {
-	commands := []string{"client|setname", "restore", "wait", session.IfPresent("unlink"), session.IfPresent("function|flush")}
+	commands := []string{"client|setname", "restore", "wait", "unlink", session.IfPresent("function|flush")}
 	add := func(certain bool, names ...string) {
 		for _, name := range names {
 			if !certain {
