@@ -66,7 +66,8 @@ type stalledLoad struct {
 	excess  int64 // after OOM, the result of excessMemory; otherwise 0
 }
 
-// note records a failed attempt. The first failure at a position is retried at once, unless the standby is full.
+// note records a failed attempt. The first failure at a position is retried at once, unless the standby is full. So is
+// TRYAGAIN, for which the attempt has already waited.
 func (l *stalledLoad) note(err error, from standby.Position, took time.Duration, excess int64, now time.Time) {
 	var wait time.Duration
 	if session.ErrorCode(err) != "OOM" {
@@ -74,7 +75,7 @@ func (l *stalledLoad) note(err error, from standby.Position, took time.Duration,
 	}
 	if excess > 0 {
 		wait = verifyAgainAfter
-	} else if l.err != nil && l.from == from && !errors.Is(err, standby.ErrMoved) {
+	} else if l.err != nil && l.from == from && !errors.Is(err, standby.ErrMoved) && session.ErrorCode(err) != "TRYAGAIN" {
 		wait = min(10*took, verifyAgainAfter)
 	}
 	*l = stalledLoad{err, from, now.Add(wait), excess}

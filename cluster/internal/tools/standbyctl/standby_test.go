@@ -72,6 +72,8 @@ func TestAStalledLoadDoesNotKeepReadingTheBase(t *testing.T) {
 	l.note(io.EOF, at, time.Second, 0, now)
 	require.False(t, l.due(0, now.Add(9*time.Second)), "without progress")
 	require.True(t, l.due(0, now.Add(10*time.Second)))
+	l.note(resp.ErrTryAgain, at, time.Second, 0, now)
+	require.True(t, l.due(0, now), "during a pause")
 	l.note(io.EOF, standby.Position{Step: 8}, time.Second, 0, now)
 	require.True(t, l.due(0, now), "after progress")
 
