@@ -21,9 +21,8 @@ const (
 	// hotKeyBytes is the memory of a hotKey, with its map entry.
 	hotKeyBytes = 64
 
-	// A store that cannot evict has no hot set within a marginShare of its limit, or minMarginBytes, so that the set never makes a write
-	// fail. The margin covers changes of the limit between two calls of SetCompressionLimit.
-	marginShare, minMarginBytes = 512, 256 << 10
+	// A store that cannot evict has no hot set unless this many times its size is free, so that the set does not make writes fail.
+	marginSets = 2
 
 	// minKeyBytes is about the least memory that evicting a key with a TTL frees.
 	minKeyBytes = 32
@@ -59,7 +58,7 @@ func (b *hotBudget) renew(limit int64, evicts bool) {
 	if evicts {
 		b.fullFrom.Store(math.MaxInt64)
 	} else {
-		b.fullFrom.Store(limit - max(limit/marginShare, minMarginBytes))
+		b.fullFrom.Store(limit - marginSets*hotSetBytes(limit))
 	}
 	b.round.Add(1)
 }

@@ -124,7 +124,7 @@ func TestHotSetIsGivenUpBeforeWritesAreRefused(t *testing.T) {
 	const n = 1000
 	r.fill(n)
 	r.pass(2100)
-	r.SetCompressionLimit(r.UsedBytes() + minMarginBytes + 10_000)
+	r.SetCompressionLimit(r.UsedBytes() + marginSets*minHotBytes + 10_000)
 	r.shortFrom.Store(1) // as in a store of several megabytes
 	for range 100 {
 		r.write(0, 1, 0)
@@ -140,4 +140,11 @@ func TestHotSetIsGivenUpBeforeWritesAreRefused(t *testing.T) {
 		r.write(0, 1, 0)
 	}
 	require.True(t, r.compressed(0))
+}
+
+func TestHotSetLeavesRoomForLargeWrites(t *testing.T) {
+	var b hotBudget
+	const limit = 256 << 20
+	b.renew(limit, false)
+	require.Greater(t, limit-b.fullFrom.Load(), b.maxBytes.Load())
 }
