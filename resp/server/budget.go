@@ -202,7 +202,7 @@ func (l *Loop) checkStall(c *Conn) {
 	if !c.wantsWrite {
 		progress += int64(len(c.in))
 	}
-	transfers := c.wantsWrite || c.uploading && c.paused == 0 && c.waits == 0
+	transfers := c.wantsWrite || c.uploading && c.paused == 0 && c.waits == 0 && !c.yield.retrying
 	switch {
 	case !transfers && !b.Holds(&c.charges):
 		c.progressMs = 0
