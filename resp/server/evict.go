@@ -85,6 +85,9 @@ func (l *Loop) settle(c *Conn) {
 		if need := int64(c.parser.Need()); set.ClientMemory > 0 && need > set.ClientMemory && !c.keep.Load() {
 			n = max(n, need) // what it has announced can never be taken: it need not be sent first
 		}
+		if c.yield.retrying { // the node keeps the request waiting, which must not disconnect its client
+			n = c.memory(c.outMem.Load()) - c.extra.Load()
+		}
 		c.account(n)
 	}
 	c.settleNotices(c.Pending())

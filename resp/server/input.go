@@ -140,6 +140,9 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 			n = copy(c.in, buf[used:])
 		}
 		c.in = c.in[:n]
+	case len(buf)-used > maxCarry && c.yield.retrying: // no read follows before it has run
+		l.recycle(c.in)
+		c.in, c.uploading = append([]byte(nil), buf[used:]...), false
 	case len(buf)-used > maxCarry: // the next read appends to it
 		l.recycle(c.in)
 		c.in, c.uploading = l.copyInput(buf[used:], c.parser.Need()), c.parser.Need() > largeInput

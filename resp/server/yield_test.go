@@ -69,3 +69,29 @@ func TestYieldedConnectionIsQueuedOnce(t *testing.T) {
 		require.Less(t, queued, 10)
 	})
 }
+
+func TestYieldedRequestsAreSmallAndEvictNoClient(t *testing.T) {
+	const size = 30_000
+	h, _, release := yieldingToy()
+	s := serve(t, h, func(o *Options) { o.Loops, o.Settings.ClientMemory = 1, 4*size })
+	var clients []*client
+	for range 10 {
+		c := dial(t, s)
+		c.send("PING\r\n")
+		c.expect("+PONG\r\n")
+		clients = append(clients, c)
+	}
+	atOnce(s, func() {
+		for _, c := range clients {
+			c.send("WAIT " + strings.Repeat("x", size) + "\r\n")
+		}
+	})
+	for _, c := range s.Conns() {
+		eventually(t, "the request waits", func() bool { return c.inCap.Load() >= size || c.Doomed() })
+		require.Less(t, c.inCap.Load(), int64(2*size))
+	}
+	release.Store(true)
+	for _, c := range clients {
+		c.expect("+OK\r\n")
+	}
+}
