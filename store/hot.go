@@ -24,9 +24,6 @@ const (
 	// A store that cannot evict has no hot set unless this many times its size is free, so that the set does not make writes fail.
 	marginSets = 2
 
-	// minKeyBytes is about the least memory that evicting a key with a TTL frees.
-	minKeyBytes = 32
-
 	hotCandidates = 128
 )
 
@@ -40,16 +37,17 @@ type hotBudget struct {
 
 func hotSetBytes(limit int64) int64 { return min(max(limit/hotShare, minHotBytes), maxHotBytes) }
 
-// evictionCovers reports whether eviction can make room for a hot set. A few keys with a TTL, such as locks, cannot.
+// evictionCovers reports whether eviction can make room for a hot set, if keys with a TTL have the average size. A few locks cannot.
 func (s *Store) evictionCovers(bytes int64) bool {
 	policy := s.evictionNow().policy
 	if !policy.volatile() {
 		return s.Evictable(policy)
 	}
-	for stripe := 0; stripe < len(s.stripes) && bytes > 0; stripe++ {
-		bytes -= s.evictable(stripe, policy) * minKeyBytes
+	var volatile, all int64
+	for stripe := range s.stripes {
+		volatile, all = volatile+s.evictable(stripe, policy), all+s.evictable(stripe, AllKeysLRU)
 	}
-	return bytes <= 0
+	return s.UsedBytes()/max(all, 1)*volatile >= bytes
 }
 
 // renew applies the store's limit, and makes a review of each hot set due.

@@ -107,7 +107,7 @@ func TestFewKeysWithATTLDoNotMakeRoomForAHotSet(t *testing.T) {
 	r := newRecords(t, 9)
 	tick := fullCache(r, 1000)
 	r.SetEviction(VolatileLRU, 10, 1)
-	for _, volatile := range []int{20, minHotBytes / minKeyBytes} {
+	for _, volatile := range []int{20, 20_000} {
 		for id := range volatile {
 			r.with(1000+id, func(x *Txn, key []byte) { x.SetInt(key, 1, r.now+1e6) })
 		}
