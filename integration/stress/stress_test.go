@@ -28,7 +28,7 @@ var (
 	roundTime = flag.Duration("stress.round", 1200*time.Millisecond, "the least duration of the load in each round")
 	patience  = flag.Duration("stress.patience", proc.Patience, "the longest wait for a reply or a state")
 
-	starvationTime = flag.Duration("stress.starvation", 10*time.Second, "the time in which each probe needs replies; it must far exceed the longest command")
+	starvationTime = flag.Duration("stress.starvation", 10*time.Second, "the time in which each probe needs replies, far above any command")
 )
 
 func TestMain(m *testing.M) { proc.Main(m) }

@@ -75,7 +75,7 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 		w.d.Stats.LockWaits.Inc()
 	}
 	w.waits.requests.Keep(c.arrival)
-	c.stripes = w.stripeMask()
+	c.stripes = maskOf(w.d.store, w.slots)
 	switch {
 	case c.conn == nil:
 		return yielded

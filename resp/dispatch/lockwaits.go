@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // recheckNs is the longest time between two attempts. Nothing wakes a loop when a script becomes slow, and its requests must get BUSY.
@@ -45,9 +46,9 @@ type retry struct {
 // stripeMask is a set of stripes, modulo 64.
 type stripeMask = uint64
 
-func (w *worker) stripeMask() (m stripeMask) {
-	for _, s := range w.slots {
-		m |= 1 << (w.d.store.Stripe(s) % 64)
+func maskOf(s *store.Store, slots []slot.Slot) (m stripeMask) {
+	for _, at := range slots {
+		m |= 1 << (s.Stripe(at) % 64)
 	}
 	return m
 }
@@ -107,11 +108,10 @@ func (q *lockWaits) runRetries() bool {
 
 // StillWaits tells the event loop not to parse a request again that cannot lock. Otherwise the cost of each release would grow with
 // the number of waiting clients.
-func (d *Dispatcher) StillWaits(sc *server.Conn) bool {
-	c := clientOf(sc)
+func (c *client) StillWaits() bool {
 	w := c.w
 	switch {
-	case d.gates.Closed()&GateBusy != 0:
+	case c.d.gates.Closed()&GateBusy != 0:
 		return false
 	case w.token.Futile(c.tokenMode, w.nowMs):
 		w.waits.requests.Keep(c.arrival)

@@ -66,7 +66,7 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		w.redirect(c, cmd, err)
 		return answered
 	}
-	if w.request.resumed && w.waits.ahead != 0 && w.waits.ahead&w.stripeMask() != 0 {
+	if w.request.resumed && w.waits.ahead != 0 && w.waits.ahead&maskOf(w.d.store, w.slots) != 0 {
 		return w.lockFailed(c, cmd)
 	}
 	if flags&(command.RunsScript|command.Queued) != 0 {

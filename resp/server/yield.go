@@ -57,9 +57,9 @@ func (l *Loop) queueYielded(c *Conn) {
 	l.makeReady(c)
 }
 
-// waitJudge is a Handler that knows without a request whether it would call YieldUntilWoken again.
+// waitJudge is a Conn.Context that knows without the request whether the handler would call YieldUntilWoken again.
 type waitJudge interface {
-	StillWaits(c *Conn) bool
+	StillWaits() bool
 }
 
 // skipRetry reports whether a yielded request can wait for another round without an attempt.
@@ -67,7 +67,7 @@ func (l *Loop) skipRetry(c *Conn) bool {
 	if !c.yield.retrying || !c.yield.awaitsWake || c.Closing() || c.paused > 0 {
 		return false
 	}
-	if judge, ok := l.srv.handler.(waitJudge); !ok || !judge.StillWaits(c) {
+	if judge, ok := c.Context.(waitJudge); !ok || !judge.StillWaits() {
 		return false
 	}
 	l.yields.awaitingWake++

@@ -95,7 +95,8 @@ func (p *promoter) limitCache(ctx context.Context, at *archive.Header) error {
 	}
 	items[i].Value = shared.Text(strconv.FormatInt(limit, 10))
 	if err = (backup.SharedChange{Items: items[i : i+1]}).Send(ctx, p.target.cluster, "APPLY"); err == nil {
-		p.warn(fmt.Sprintf("the cache had no maxmemory, and now has %s per node, for the active cluster's capacity and its own keys; a follower with --settings may take it too", session.Megabytes(limit)))
+		p.warn(fmt.Sprintf("the cache had no maxmemory, and now has %s per node, for the active cluster's capacity and its own keys; "+
+			"a follower with --settings may take it too", session.Megabytes(limit)))
 	}
 	return err
 }
