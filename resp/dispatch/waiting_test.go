@@ -141,6 +141,7 @@ func TestAnyWaitCanFollowAnother(t *testing.T) {
 					if obstruct != nil {
 						release = obstruct(r, runner)
 						defer release()
+						neighbor.send("WELL").want("+YES") // a retry that was admitted before the obstacle has ended
 					}
 					if wait.end(r); obstruct != nil {
 						if first != "key" { // a blocked command needs its stripes to leave the queue of its key
