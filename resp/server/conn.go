@@ -188,7 +188,7 @@ func (c *Conn) Numbers() Numbers {
 		n.Oll = max(c.outChunks.Load(), 1)
 	}
 	n.QbufFree = max(c.inCap.Load()-n.Qbuf, 0)
-	n.BufferBytes = c.bufferBytes(waiting)
+	n.BufferBytes = max(c.bufferBytes(waiting), n.Qbuf+unsent) // the loop can publish the next turn between two loads
 	return n
 }
 
