@@ -174,6 +174,10 @@ func TestRestoreOfLostSlotsKeepsLiveData(t *testing.T) {
 	lost := []string{"restore", g.Nodes[0].Addr(), dir, "--lost-slots", "7,3000-3400", "--list-existing", list, "--yes"}
 	require.Contains(t, g.Tool(append(lost, "--dry-run")...), "already has 1 key of the backup")
 	requireListed()
+	g.Nodes[0].Must("CONFIG", "SET", "maxmemory", "1")
+	require.Contains(t, g.ToolFails(append(lost, "--ignore-capacity")...), "Omit --list-existing")
+	requireListed()
+	g.Nodes[0].Must("CONFIG", "SET", "maxmemory", "0")
 	require.Regexp(t, `(?s)WARNING\] 1 keys already existed.*\[OK\] 1 keys.* 1 keys already existed, and were not restored\.\s*$`, g.Tool(lost...))
 	requireListed()
 	require.Equal(t, []string{"old", "new", "new", ""}, g.send("MGET {b}lost {b}rewritten {a}updated {a}deleted")[0].Texts())

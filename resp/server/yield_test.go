@@ -43,6 +43,22 @@ func TestYieldedRequestIsNotIdle(t *testing.T) {
 	c.expect("+OK\r\n")
 }
 
+func TestYieldedRequestIsNoStalledUpload(t *testing.T) {
+	h, yields, release := yieldingToy()
+	s := serve(t, h, func(o *Options) { o.Loops = 1 })
+	c := dial(t, s)
+	c.send(request("WAIT", strings.Repeat("x", 4<<20)))
+	eventually(t, "the request yields", func() bool { return yields.Load() > 0 })
+	conn, timed := s.Conns()[0], make(chan bool)
+	s.loops[0].Post(func() {
+		s.loops[0].checkStall(conn)
+		timed <- conn.progressMs != 0
+	})
+	require.False(t, <-timed)
+	release.Store(true)
+	c.expect("+OK\r\n")
+}
+
 // The poller reports a waiting connection in every round while more of its input is in the kernel.
 func TestYieldedConnectionIsQueuedOnce(t *testing.T) {
 	everySocket(t, func(t *testing.T, serve func(Handler, func(*Options)) *Server, dial func(*Server) *client) {
