@@ -169,13 +169,13 @@ func visit[T any](ctx context.Context, s *server, user credentials, m member, wo
 }
 
 // connect returns a connection that is logged in. The caller must close socket.
-func (s *server) connect(ctx context.Context, target peers.Endpoint, user credentials) (c *conn, socket net.Conn, _ error) {
+func (s *server) connect(ctx context.Context, target peers.Endpoint, user credentials) (*conn, net.Conn, error) {
 	dialed, err := target.Dial(ctx, peers.Credentials{}, peers.DefaultTimeout) // the login follows, under the reply limits
 	if err != nil {
 		return nil, nil, err
 	}
-	socket = s.own.track(dialed.Conn())
-	c = &conn{client: client.New(&cappedConn{Conn: socket}, client.Options{Limits: resp.ReadLimits{MaxElems: maxReplyElems}})}
+	socket := s.own.track(dialed.Conn())
+	c := &conn{client: client.New(&cappedConn{Conn: socket}, client.Options{Limits: resp.ReadLimits{MaxElems: maxReplyElems}})}
 	defer context.AfterFunc(ctx, func() { _ = c.client.Close() })()
 	// AUTH is needed even without a password: the node's certificate may have selected another user.
 	if err := peers.Login(ctx, c.client, peers.Credentials{User: user.User, Password: user.Password}); err != nil {
