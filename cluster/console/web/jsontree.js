@@ -1,4 +1,4 @@
-// A JSON document as a tree. Each level is loaded when the user opens it, so the document's size does not matter.
+// A JSON document as a tree. Each level is loaded when the user opens it.
 import {call} from './api.js';
 import {fromText} from './bytes.js';
 import {attempt, fill, h} from './dom.js';

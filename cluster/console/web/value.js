@@ -10,6 +10,7 @@ import {model} from './model.js';
 import {viewer} from './viewer.js';
 
 const maxCellBytes = 2 << 10; // maxTextBytes on the server; an abbreviated cell is longer, because of its suffix
+const maxTreeBytes = 1 << 20; // a level of the tree reads all of its names and strings, but the table is paged on the node
 
 const label = key => h('code', key.name || h('i', '(empty name)'));
 
@@ -29,7 +30,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
   const show = (address, trail, state = {}) => attempt(panel, async () => {
     const running = restart(), page = await call('value', {...address, cursor: trail.at(-1)}, running);
     const target = {...address, type: page.type}, {writes, editors} = model.overview, form = editors[page.type];
-    const json = fmt.typeName(page.type) === 'JSON';
+    const json = fmt.typeName(page.type) === 'JSON', tree = json && !(page.memory > maxTreeBytes);
     const message = h('div', {role: 'alert'}), refresh = () => show(address, trail, state);
     const button = (text, work) => h('button', {onclick: () => attempt(message, work)}, text);
     const facts = [
@@ -48,7 +49,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
       return fromBase64(whole.value);
     }
     function openRow(row, column) {
-      const id = form && fromEscaped(row[form.id_column]);
+      const id = form && !json && fromEscaped(row[form.id_column]);
       return id && id.length <= maxCellBytes ? openElement(target, id, refresh) : inspectCell(page.columns[column], row[column]);
     }
     function content() {
@@ -56,7 +57,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
       if (page.text) {
         return viewer(fromEscaped(page.rows[0][0]), {offset: +trail.at(-1) || 0, state, loadAll: (trail.length > 1 || page.next) && loadAll});
       }
-      if (json) return jsonTree(target, state, refresh, running);
+      if (tree) return jsonTree(target, state, refresh, running);
       const columns = page.columns.map((title, i) => ({title, value: row =>
         h('button.cell', {title: 'Open', onclick: () => attempt(message, () => openRow(row, i))}, h('code', row[i]))}));
       if (page.field_ttls) columns.push({title: 'Field expiry', value: row => fieldExpiry(page.field_ttls[page.rows.indexOf(row)])});
@@ -70,7 +71,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
         button('TTL', () => changeTTL(target, page, refresh)), button('Delete', () => deleteKey(target, page, deleted)),
       ], button('Refresh', refresh)),
     h('div.row', badge('info', fmt.typeName(page.type)), h('small', facts.filter(Boolean).join(' · '))),
-    message, content(), !json && pager(trail, page.next, next => show(address, next, state))),
+    message, content(), !tree && pager(trail, page.next, next => show(address, next, state))),
     page.type === 'stream' && groupsCard(address, running));
     panel.firstChild.scrollIntoView({block: 'nearest'});
   });
