@@ -60,13 +60,18 @@ func TestToolsAcceptAPasswordFileWithALineBreak(t *testing.T) {
 	g, file := newGrid(t, 3, "--user", "line", "on", ">secret", "~*", "+@all"), filepath.Join(t.TempDir(), "password")
 	g.formOurs(0)
 	g.Nodes[0].Must("SET", tagOf(0), "v")
+	for i := range 100 {
+		g.Nodes[0].Must("SET", tagOf(0)+strconv.Itoa(i), "v")
+	}
+	connections := g.Nodes[1].Number("total_connections_received")
 	run := func(contents, user string, args ...string) string {
 		require.NoError(t, os.WriteFile(file, []byte(contents), 0o600))
 		return g.MustRun(proc.Words("env", "SEXTANT_PASSWORD_FILE="+file, proc.Binary(), args[0], args[1], "--user", user, args[2:])...)
 	}
 	entry, port := g.Nodes[0].Addr(), strconv.Itoa(g.Nodes[0].Port)
-	run("secret\r\n", "line", "cluster", "reshard", entry, "--from", entry, "--to", g.Nodes[1].ID, "--slots", "1", "--key-by-key", "--yes")
+	run("secret\r\n", "line", "cluster", "reshard", entry, "--from", entry, "--to", g.Nodes[1].ID, "--slots", "1", "--key-by-key", "--pipeline", "1", "--yes")
 	require.Equal(t, "v", g.Nodes[1].Do("GET", tagOf(0)))
+	require.Less(t, g.Nodes[1].Number("total_connections_received")-connections, 50, "a login for each MIGRATE")
 	require.Equal(t, "line", strings.TrimSpace(run("secret\n", "line", "cli", "--raw", "-p", port, "ACL", "WHOAMI")))
 	replica := g.Replicate(g.Join(g.NewNode().Start(), g.Nodes[0]), g.Nodes[0])
 	require.Contains(t, run("secret\n", "line", "cluster", "prepare-stop", replica.Addr(), "--linger", "0s"), "is not a primary")

@@ -43,6 +43,8 @@ type Remote struct {
 	Conn   *client.Client         // nil while disconnected
 	socket *timedSocket           // of Conn
 	busy   atomic.Pointer[string] // why RetryWhileBusy is waiting; read by the progress reporter
+
+	accepted atomic.Pointer[string] // the last result of Password that needed a login
 }
 
 // Endpoint is the resolved address.
@@ -94,10 +96,13 @@ func (r *Remote) login(ctx context.Context, opts client.Options) (conn *client.C
 func (r *Remote) Password(ctx context.Context) string {
 	if passwords := r.Opts.passwords(); len(passwords) == 1 {
 		return passwords[0]
+	} else if known := r.accepted.Load(); known != nil && slices.Contains(passwords, *known) {
+		return *known
 	}
 	conn, password, err := r.login(ctx, client.Options{Timeout: QueryTimeout, Username: r.Opts.User, TLS: r.Opts.TLS})
 	if err == nil { // otherwise the other node reports the failure
 		_ = conn.Close()
+		r.accepted.Store(&password)
 	}
 	return password
 }
