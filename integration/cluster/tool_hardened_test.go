@@ -166,11 +166,13 @@ func TestToolsNeedOnlyTheCommandsThatTheySend(t *testing.T) {
 func TestARestoreChecksTheCommandsOfTheLogBeforeItFlushes(t *testing.T) {
 	t.Parallel()
 	a := &site{archivedGrid: newArchivedGrid(t, 3)}
-	b := &site{archivedGrid: &archivedGrid{grid: newGrid(t, 3, "--rename-command", "FLUSHDB", ""), dir: a.dir}}
-	b.formOurs(0)
 	a.follow()
 	a.awaitArchived()
-	a.must("SET k 1;FLUSHDB;SET k 2")
+	a.must("SET k 1;UNLINK k;SET k 1;FLUSHDB;SET k 2")
 	a.awaitArchived()
-	require.Contains(t, b.run(1, "restore", "--time", "latest", "--flush", "--dry-run"), "FLUSHDB")
+	for _, hidden := range []string{"FLUSHDB", "UNLINK"} {
+		b := &site{archivedGrid: &archivedGrid{grid: newGrid(t, 3, "--rename-command", hidden, ""), dir: a.dir}}
+		b.formOurs(0)
+		require.Contains(t, b.run(1, "restore", "--time", "latest", "--flush", "--dry-run"), hidden)
+	}
 }

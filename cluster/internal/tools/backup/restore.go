@@ -338,7 +338,9 @@ func (o RestoreOptions) checkPermissions(ctx context.Context, c *session.Cluster
 	if o.point != nil {
 		commands = append(commands, o.point.Commands()...)
 		for _, name := range []string{"unlink", "dump", "pexpiretime"} { // a replay sends these only for writes that span the cluster's slots
-			commands = append(commands, session.IfPresent(name))
+			if !slices.Contains(commands, name) {
+				commands = append(commands, session.IfPresent(name))
+			}
 		}
 	}
 	if add, err := planKeyGroups(ctx, new(session.Plan[Restored]), c, contents.KeyGroups, keys > 0 && !o.Flush); err != nil {
