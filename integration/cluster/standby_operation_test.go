@@ -116,7 +116,7 @@ func TestALargerStandbyKeepsItsMaxmemory(t *testing.T) {
 	b.awaitFollower("keys do not fit", 1)
 	b.awaitCopy(a)
 	a.must("CONFIG SET maxmemory 100mb")
-	b.awaitFollower("another number of shards", 1)
+	b.awaitFollower("fewer shards", 1)
 	b.Await("status names the setting", func() bool { return strings.Contains(b.Tool("status", b.entry()), "shared settings: maxmemory") })
 
 	b.follower.Kill()
@@ -126,6 +126,21 @@ func TestALargerStandbyKeepsItsMaxmemory(t *testing.T) {
 	b.run(0, "promote", "--from", a.entry(), "--settings", "--identity", identity)
 	require.Equal(t, 200<<20, b.Nodes[0].Number("maxmemory"))
 	require.Equal(t, "1", b.Nodes[0].Do("GET", "last"))
+}
+
+func TestAStandbyTakesTheLowerLimitOfACacheAfterItsEvictions(t *testing.T) {
+	t.Parallel()
+	a, b := &site{archivedGrid: newArchivedGrid(t, 1)}, &site{archivedGrid: newArchivedGrid(t, 1)}
+	b.dir = a.dir
+	a.must("CONFIG SET maxmemory 80mb")
+	a.writeKeys("k", 300, 100_000)
+	a.follow()
+	b.follower = b.start("restore", "--follow", "--settings")
+	b.awaitCopy(a)
+	a.must("CONFIG SET maxmemory 16mb")
+	b.awaitFollower("keys do not fit", 1)
+	a.Nodes[0].Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru") // not shared, so the log gets only the evictions
+	b.Await("the lower limit", func() bool { return b.Nodes[0].Number("maxmemory") == 16<<20 })
 }
 
 // requireNoRereading damages a file of the base for a few retries of the follower, which must not notice.

@@ -78,6 +78,12 @@ func (t sharedTarget) observe(kind shared.Kind, name, value string) {
 	t.local[key] = shared.Text(value)
 }
 
+// Shares reports whether the cluster has a shared item.
+func (t sharedTarget) Shares(key shared.Key) bool {
+	_, ok := t.shared[key]
+	return ok
+}
+
 // Plan chooses the items to write. Without ReplaceUsers, it only adds users that the target neither has nor has deleted.
 // It never takes a password or a permission from one of t.logins.
 func (t sharedTarget) Plan(saved []archive.Item, o RestoreOptions) (change SharedChange) {

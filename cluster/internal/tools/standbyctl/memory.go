@@ -1,6 +1,7 @@
 package standbyctl
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,13 +18,49 @@ import (
 )
 
 // withoutTightLimit removes the archive's maxmemory from items if the standby's keys would not fit under it. at is the object that
-// the items belong to, and base, if set, has keys that are still to be loaded.
-func (r *standbyReplay) withoutTightLimit(ctx context.Context, items []archive.Item, at *archive.Header, base *archive.Contents) ([]archive.Item, error) {
+// the items belong to, and base, if set, has keys that are still to be loaded. isShared describes the standby's own maxmemory.
+func (r *standbyReplay) withoutTightLimit(ctx context.Context, items []archive.Item, at *archive.Header, base *archive.Contents, isShared bool) ([]archive.Item, error) {
+	r.withheld = nil
 	i := slices.IndexFunc(items, isLimit)
 	if i < 0 {
 		return items, nil
 	}
-	var shards []capacity.Node
+	shards, err := r.shardMemory(ctx, base)
+	if err != nil {
+		return nil, err
+	}
+	keepsHigher := !isShared && len(shards) < shardsAt(at)
+	obstacle := limitObstacle(limitOf(items[i]), shards, keepsHigher)
+	if obstacle == "" {
+		return items, nil
+	} else if isShared {
+		obstacle += "; if that lasts, a switchover passes the standby's limit to the other cluster. To prevent it, move that limit to the " +
+			"nodes' configuration files, and run SHAREDSTATE RELEASE SETTING maxmemory"
+	}
+	if !keepsHigher {
+		r.withheld = []archive.Item{items[i]}
+	}
+	r.warn(fmt.Sprintf("the active cluster's maxmemory of %s is not applied, because %s", session.Megabytes(limitOf(items[i])), obstacle))
+	return slices.Delete(slices.Clone(items), i, i+1), nil
+}
+
+// applyWithheldLimit applies the limit once the keys fit. A cache's lower limit precedes its evictions in the log.
+func (r *standbyReplay) applyWithheldLimit(ctx context.Context) error {
+	if r.withheld == nil {
+		return nil
+	}
+	shards, err := r.shardMemory(ctx, nil)
+	if err != nil || limitObstacle(limitOf(r.withheld[0]), shards, false) != "" {
+		return err
+	}
+	if err = r.tolerate(backup.SharedChange{Items: r.withheld}.Send(ctx, r.cluster, "APPLY")); err == nil {
+		r.withheld = nil
+	}
+	return err
+}
+
+// shardMemory describes the primaries with slots. base, if set, has keys that are still to be loaded.
+func (r *standbyReplay) shardMemory(ctx context.Context, base *archive.Contents) (shards []capacity.Node, _ error) {
 	nodes, rs := r.cluster.Primaries()
 	for j, n := range nodes {
 		if n.Slots.Empty() {
@@ -40,34 +77,31 @@ func (r *standbyReplay) withoutTightLimit(ctx context.Context, items []archive.I
 		}
 		shards = append(shards, memory)
 	}
-	limit, _ := strconv.ParseInt(string(items[i].Value), 10, 64) // the nodes reject an invalid value
-	obstacle := limitObstacle(limit, shards, shardsAt(at))
-	if obstacle == "" {
-		return items, nil
-	}
-	r.warn(fmt.Sprintf("the active cluster's maxmemory of %s is not applied, because %s", session.Megabytes(limit), obstacle))
-	return slices.Delete(slices.Clone(items), i, i+1), nil
+	return shards, nil
 }
 
-// limitObstacle returns why the shards of a standby must not take a maxmemory from an active cluster with activeShards, or "".
-// With another number of shards, the standby keeps a limit that is higher per node or in total. Otherwise a smaller standby would
-// fill up first, and a switchover to it would raise the limit of the larger cluster.
-func limitObstacle(limit int64, shards []capacity.Node, activeShards int) string {
-	n, active := int64(len(shards)), int64(activeShards)
+func limitOf(item archive.Item) int64 {
+	limit, _ := strconv.ParseInt(string(item.Value), 10, 64) // the nodes reject an invalid value
+	return limit
+}
+
+// limitObstacle returns why the shards of a standby must not take the active cluster's maxmemory, or "". A standby may exceed its limit
+// by a sixteenth. With keepsHigher, it has fewer shards, which would fill up first, and a limit that a switchover does not pass on.
+func limitObstacle(limit int64, shards []capacity.Node, keepsHigher bool) string {
 	for _, s := range shards {
 		switch {
-		case limit == 0 || s.Max == limit:
-		case s.Used > limit && (s.Max == 0 || s.Max > limit):
+		case limit == 0 || s.Max != 0 && s.Max <= limit:
+		case s.Used > limit+limit/16:
 			return "the standby's keys do not fit under it"
-		case active != 0 && n != active && s.Max != 0 && s.Max >= min(limit, limit/n*active):
-			return "the standby has another number of shards, and its own limit is enough"
+		case keepsHigher && s.Max != 0:
+			return "the standby has fewer shards, and a higher limit of its own"
 		}
 	}
 	return ""
 }
 
 // limitCache gives a promoted cache without a maxmemory the one that withoutTightLimit has withheld, because it would otherwise grow
-// until it is killed. at is the end of the archive before the promotion.
+// until it is killed. It does not share the limit, so the other cluster keeps its own. at is the end of the archive before the promotion.
 func (p *promoter) limitCache(ctx context.Context, at *archive.Header) error {
 	ctx, cancel := context.WithTimeout(ctx, session.LoadTimeout)
 	defer cancel()
@@ -88,15 +122,16 @@ func (p *promoter) limitCache(ctx context.Context, at *archive.Header) error {
 			shards = append(shards, info.Memory())
 		}
 	}
-	active, _ := strconv.ParseInt(string(items[i].Value), 10, 64)
-	limit := cacheLimit(active, shards, shardsAt(at))
+	limit := cacheLimit(limitOf(items[i]), shards, shardsAt(at))
 	if limit == 0 {
 		return nil
 	}
-	items[i].Value = shared.Text(strconv.FormatInt(limit, 10))
-	if err = (backup.SharedChange{Items: items[i : i+1]}).Send(ctx, p.target.cluster, "APPLY"); err == nil {
+	for _, r := range p.target.cluster.Live() {
+		err = cmp.Or(err, r.Do(ctx, "CONFIG", "SET", "maxmemory", strconv.FormatInt(limit, 10)))
+	}
+	if err == nil {
 		p.warn(fmt.Sprintf("the cache had no maxmemory, and now has %s per node, for the active cluster's capacity and its own keys; "+
-			"a follower with --settings may take it too", session.Megabytes(limit)))
+			"add it to the nodes' configuration files, or a restart removes it", session.Megabytes(limit)))
 	}
 	return err
 }
@@ -113,7 +148,9 @@ func cacheLimit(active int64, shards []capacity.Node, activeShards int) int64 {
 	return limit
 }
 
-func isLimit(item archive.Item) bool { return item.Kind == shared.Setting && item.Name == "maxmemory" }
+var limitKey = shared.Key{Kind: shared.Setting, Name: "maxmemory"}
+
+func isLimit(item archive.Item) bool { return item.Key == limitKey }
 
 // shardsAt returns how many shards of the active cluster had slots at the end of an object, or 0 if it does not say.
 func shardsAt(h *archive.Header) (n int) {

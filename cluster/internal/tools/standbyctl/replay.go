@@ -39,6 +39,7 @@ type standbyReplay struct {
 
 	replayer *redo.Replayer // nil before the first command
 	previous archive.Header // of the object at.Seq, once it has been read
+	withheld []archive.Item // the active cluster's maxmemory while the keys do not fit under it, or nil
 }
 
 // checkReplayPermissions checks that the user may apply a log.
@@ -92,6 +93,7 @@ func (r *standbyReplay) catchUp(ctx context.Context, verified *archive.Point, la
 			return &archive.ObjectError{Seq: r.At.Seq, Defect: archive.Foreign, Cause: errors.New("the standby has applied another object with that number")}
 		}
 	}
+	from := r.At.Seq
 	for o, err := range verified.After(ctx, r.log, r.previous, last) {
 		switch {
 		case err != nil:
@@ -106,7 +108,10 @@ func (r *standbyReplay) catchUp(ctx context.Context, verified *archive.Point, la
 			return cmp.Or(r.Wait(), err)
 		}
 	}
-	return r.Wait()
+	if err := r.Wait(); err != nil || r.At.Seq == from {
+		return err
+	}
+	return r.applyWithheldLimit(ctx)
 }
 
 func (r *standbyReplay) applyObject(ctx context.Context, o *archive.Object) error {
@@ -160,7 +165,7 @@ func (r *standbyReplay) applyState(ctx context.Context, object *archive.Header, 
 		for _, warning := range change.Warnings {
 			r.warn(warning)
 		}
-		if change.Items, err = r.withoutTightLimit(ctx, change.Items, object, base); err == nil {
+		if change.Items, err = r.withoutTightLimit(ctx, change.Items, object, base, target.Shares(limitKey)); err == nil {
 			err = change.Send(ctx, r.cluster, "APPLY")
 		}
 	}

@@ -45,22 +45,20 @@ func TestOneEmptiedShardCountsAsALoss(t *testing.T) {
 func TestAStandbyTakesOnlyALimitThatItsKeysFit(t *testing.T) {
 	for name, c := range map[string]struct {
 		limit, current, used int64
-		activeShards         int
-		applied              bool
+		keepsHigher, applied bool
 	}{
-		"lower, and the keys fit":     {50, 100, 40, 2, true},
-		"lower than the keys":         {50, 100, 60, 2, false},
-		"first limit, below the keys": {50, 0, 60, 2, false},
-		"lower, for more shards":      {50, 100, 10, 3, false},
-		"higher, on a full standby":   {102, 100, 105, 3, true},
-		"equal, on a full standby":    {100, 100, 105, 3, true},
-		"first limit, of more shards": {50, 0, 10, 3, true},
-		"same total, of fewer shards": {200, 100, 10, 1, false},
-		"more total, of fewer shards": {300, 100, 10, 1, true},
-		"no limit":                    {0, 100, 60, 3, true},
+		"lower, and the keys fit":       {50, 100, 40, false, true},
+		"lower, for a full cache":       {50, 100, 52, false, true},
+		"lower than the keys":           {50, 100, 60, false, false},
+		"first limit, below the keys":   {50, 0, 60, false, false},
+		"lower than a limit of its own": {50, 100, 10, true, false},
+		"higher, on a full standby":     {102, 100, 115, true, true},
+		"equal, on a full standby":      {100, 100, 115, true, true},
+		"first limit":                   {50, 0, 10, true, true},
+		"no limit":                      {0, 100, 60, true, true},
 	} {
 		shards := []capacity.Node{{Max: c.current}, {Max: c.current, Used: c.used}}
-		require.Equal(t, c.applied, limitObstacle(c.limit, shards, c.activeShards) == "", name)
+		require.Equal(t, c.applied, limitObstacle(c.limit, shards, c.keepsHigher) == "", name)
 	}
 }
 
