@@ -21,8 +21,10 @@ const (
 	// hotKeyBytes is the memory of a hotKey, with its map entry.
 	hotKeyBytes = 64
 
-	// A store that cannot evict has no hot set unless this many times its size is free, so that the set does not make writes fail.
+	// A store has no hot set unless this many times its size is free or evictable, so that the set does not make writes fail.
 	marginSets = 2
+	// victimWindow is about how many evicted keys count in hotBudget.victimBytes.
+	victimWindow = 8
 
 	hotCandidates = 128
 )
@@ -33,21 +35,30 @@ type hotBudget struct {
 	maxBytes atomic.Int64
 	fullFrom atomic.Int64 // UsedBytes from which no value may stay plain
 	round    atomic.Int64 // counts the calls of renew
+
+	victimBytes atomic.Int64 // the moving average of the keys that a volatile policy has evicted
 }
 
 func hotSetBytes(limit int64) int64 { return min(max(limit/hotShare, minHotBytes), maxHotBytes) }
 
-// evictionCovers reports whether eviction can make room for a hot set, if keys with a TTL have the average size. A few locks cannot.
+// evictionCovers reports whether eviction can make room for a hot set. Under a volatile policy, it judges the keys with a TTL by those
+// that it has evicted, because they may be a few locks beside large persistent values.
 func (s *Store) evictionCovers(bytes int64) bool {
 	policy := s.evictionNow().policy
 	if !policy.volatile() {
 		return s.Evictable(policy)
 	}
-	var volatile, all int64
+	var keys int64
 	for stripe := range s.stripes {
-		volatile, all = volatile+s.evictable(stripe, policy), all+s.evictable(stripe, AllKeysLRU)
+		keys += s.evictable(stripe, policy)
 	}
-	return s.UsedBytes()/max(all, 1)*volatile >= bytes
+	return keys*s.hot.victimBytes.Load() >= marginSets*bytes
+}
+
+// noteVictim updates victimBytes. A concurrent call may be lost.
+func (b *hotBudget) noteVictim(bytes int64) {
+	mean := b.victimBytes.Load()
+	b.victimBytes.Store(mean + (bytes-mean)/victimWindow)
 }
 
 // renew applies the store's limit, and makes a review of each hot set due.

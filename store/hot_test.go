@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -107,15 +108,29 @@ func TestFewKeysWithATTLDoNotMakeRoomForAHotSet(t *testing.T) {
 	r := newRecords(t, 9)
 	tick := fullCache(r, 1000)
 	r.SetEviction(VolatileLRU, 10, 1)
-	for _, volatile := range []int{20, 20_000} {
-		for id := range volatile {
-			r.with(1000+id, func(x *Txn, key []byte) { x.SetInt(key, 1, r.now+1e6) })
+	for _, c := range []struct {
+		keys, bytes, evicted int
+		plain                bool
+	}{
+		{keys: 2000, bytes: 8},
+		{keys: 2000, bytes: 8, evicted: 50},
+		{keys: 100, bytes: 100_000, evicted: 5, plain: true},
+	} {
+		text := make([]byte, c.bytes)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(text)
+		for id := range 2000 {
+			r.with(1000+id, func(x *Txn, key []byte) {
+				if x.Delete(key); id < c.keys {
+					x.SetString(key, text, r.now+1e6)
+				}
+				require.True(t, id >= c.evicted || x.Evict(key))
+			})
 		}
 		tick()
 		for range 100 {
 			r.write(0, 1, 0)
 		}
-		require.Equal(t, volatile == 20, r.compressed(0))
+		require.Equal(t, c.plain, !r.compressed(0), c)
 	}
 }
 
