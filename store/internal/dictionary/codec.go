@@ -63,6 +63,13 @@ func (d *dictionary) size() int64 { return d.content.Load().bytes() }
 
 func (d *dictionary) wasteful() bool { return d.saved.Load() < d.size() }
 
+// suits reports whether d has at least halved a value, and compressed it nearly as well as the values that it holds.
+func (d *dictionary) suits(original, compressed int) bool {
+	held := float64(d.written.Load() - d.released.Load())
+	usual := float64(original) * held / (held + float64(d.saved.Load()))
+	return 2*compressed <= original && float64(compressed) <= usual*1.25
+}
+
 // outdated reports whether most of the values from which d has learned are gone.
 func (d *dictionary) outdated() bool {
 	released := d.released.Load()
@@ -112,6 +119,8 @@ type Codec struct {
 
 	count atomic.Int64 // of the dictionaries with content
 	bytes atomic.Int64 // see Bytes
+
+	lastDecoded atomic.Int32 // the ID of a dictionary, while the codec is off; an edit is likely to need it next
 }
 
 // New returns a Codec that is disabled.
@@ -210,12 +219,19 @@ func (c *Codec) compress(buf *Buffer, key, text []byte, learn bool) []byte {
 }
 
 // encode returns the compressed form of text in buf, and its dictionary with a reference. A codec that is turned off has no current
-// dictionary, so it takes the best of those that values still use.
+// dictionary, so it takes the one that it has last decoded with if that suits text, or else the best.
 func (c *Codec) encode(buf *Buffer, text []byte) (best *dictionary, data []byte) {
 	for best = c.learner.current.Load(); !best.acquire(); {
 		best = c.learner.current.Load()
 	}
 	if !c.Enabled() {
+		if d := c.byID[c.lastDecoded.Load()].Load(); d != nil && d != c.plain && !d.draining.Load() && d.acquire() {
+			if data := d.encode(buf, text); c.count.Load() == 1 || d.suits(len(text), len(data)) {
+				c.release(best)
+				return d, data
+			}
+			c.release(d)
+		}
 		shortest, last := math.MaxInt, best
 		for d := range c.all {
 			if d == c.plain || d.draining.Load() || !d.acquire() {
@@ -248,7 +264,9 @@ func Len(data []byte) int {
 // Decompress fills dst, whose length must be Len(data).
 func (c *Codec) Decompress(dst, data []byte) {
 	if d, block := c.split(data); d != c.plain {
-		d.content.Load().decode(dst, block)
+		if d.content.Load().decode(dst, block); !c.Enabled() && c.lastDecoded.Load() != int32(d.id) {
+			c.lastDecoded.Store(int32(d.id))
+		}
 	} else if text, err := s2.Decode(dst, block); err != nil || len(text) != len(dst) {
 		panic("dictionary: a compressed value is corrupt")
 	}

@@ -115,3 +115,26 @@ func TestDrainThresholdRisesWithTheData(t *testing.T) {
 	require.False(t, c.Drain(10e9))
 	require.True(t, c.Drain(1000))
 }
+
+func TestACodecThatIsOffFindsTheDictionaryOfAValue(t *testing.T) {
+	k, r := newKeyspace(), rand.New(rand.NewPCG(1, 2))
+	var texts [][]byte
+	for range 3 {
+		k.SetEnabled(true)
+		for _, text := range (shape{values: 300, fields: 12, nameBytes: 40}).generate(r) {
+			k.set(len(texts), text)
+			texts = append(texts, text)
+		}
+		k.SetEnabled(false)
+	}
+	for key := 299; key < len(texts); key += 300 {
+		own, _ := k.split(k.data[key])
+		for d := range k.all {
+			require.Equal(t, d == own, d != k.plain && d.suits(len(texts[key]), len(d.encode(&k.buf, texts[key]))))
+		}
+		k.Decode(nil, k.data[key])
+		require.EqualValues(t, own.id, k.lastDecoded.Load())
+		k.Decode(nil, k.data[(key+300)%len(texts)]) // as if another loop had interfered
+		require.LessOrEqual(t, k.set(key, texts[key]), len(texts[key])/2)
+	}
+}
