@@ -2,6 +2,7 @@ package store
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/sextantdb/sextant/store/internal/lockqueue"
 )
@@ -20,6 +21,7 @@ type LockWaiter struct {
 	// These describe the current round.
 	next lockqueue.Request // of the attempt that will have the place; Others has all stripes that have stopped an attempt
 	kept bool              // see Keep
+	all  bool              // see KeepAll
 }
 
 // NewLockWaiter returns a LockWaiter. It calls wake, from any goroutine, when an attempt may succeed. wake must not block.
@@ -32,17 +34,19 @@ func (s *Store) NewLockWaiter(wake func()) *LockWaiter {
 	return w
 }
 
-// Retry continues a TryBegin, TryBeginAll or TryBeginStripe of t that has just failed, for some microseconds at most. It reports
-// whether t has begun. id identifies the attempt across rounds, and is not 0.
-func (w *LockWaiter) Retry(t *Txn, id uint64) bool {
+// Retry continues a TryBegin, TryBeginAll or TryBeginStripe of t that has just failed. It spins for some microseconds, and then blocks
+// for about patience. It reports whether t has begun. id identifies the attempt across rounds, and is not 0.
+func (w *LockWaiter) Retry(t *Txn, id uint64, patience time.Duration) bool {
 	if w.woken.Swap(false) {
 		w.busy = lockqueue.Set{}
 	}
 	queued := id == w.queuedID
 	priority := queued && w.waiter.HasPriority()
 	blocker := t.tryLock(0, priority)
-	if blocker != noStripe && w.next.ID == 0 && !w.busy.Has(blocker) { // a round wastes one spin at most
-		blocker = t.tryLock(lockSpins, priority)
+	if blocker != noStripe && w.next.ID == 0 && !w.busy.Has(blocker) { // a round wastes one wait at most
+		if blocker = t.tryLock(lockSpins, priority); blocker != noStripe && patience > 0 && !priority && lockWithin(t, blocker, patience) {
+			blocker = noStripe
+		}
 	}
 	if blocker == noStripe {
 		if queued {
@@ -55,6 +59,16 @@ func (w *LockWaiter) Retry(t *Txn, id uint64) bool {
 		n.ID, n.Want, n.Blocker = id, t.held, blocker
 	}
 	return false
+}
+
+// lockWithin is Txn.lock after blocker has stopped an attempt. It returns false, with nothing locked, after about patience.
+func lockWithin(t *Txn, blocker int, patience time.Duration) bool {
+	end := time.Now().Add(patience)
+	if !t.locker.await(t.s, lockqueue.Request{Want: t.held, Blocker: blocker}, func() bool { return time.Now().After(end) }) {
+		return false
+	}
+	t.noteLocked()
+	return true
 }
 
 // Futile reports whether an attempt can be left out, because one of its stripes has just stopped an attempt that precedes it.
@@ -74,10 +88,20 @@ func (w *LockWaiter) Futile(id, stripes uint64) bool {
 // Keep counts as a repetition of an attempt that has failed for another reason in this round.
 func (w *LockWaiter) Keep(id uint64) { w.kept = w.kept || id == w.queuedID }
 
+// KeepAll counts as a repetition of all attempts that have failed in the previous round. It returns false if there were none.
+func (w *LockWaiter) KeepAll() bool {
+	if w.queuedID == 0 {
+		return false
+	}
+	w.kept, w.all = true, true
+	w.next.Others.AddAll(&w.busy)
+	return true
+}
+
 // EndRound queues the attempts that have failed since its last call.
 func (w *LockWaiter) EndRound() {
 	if w.queuedID == 0 && w.next.ID == 0 {
-		w.busy = lockqueue.Set{}
+		w.busy, w.next.Others, w.all = lockqueue.Set{}, lockqueue.Set{}, false
 		return
 	}
 	switch {
@@ -89,10 +113,12 @@ func (w *LockWaiter) EndRound() {
 	default:
 		w.leave()
 	}
-	w.busy, w.next, w.kept = w.next.Others, lockqueue.Request{}, false
+	w.busy, w.next, w.kept, w.all = w.next.Others, lockqueue.Request{}, false, false
 }
 
 func (w *LockWaiter) leave() {
 	w.queuedID = 0
-	w.s.lockQueue.Leave(&w.waiter)
+	if w.s.lockQueue.Leave(&w.waiter); w.all { // one of the attempts that were left out must take the place
+		w.waiter.Wake()
+	}
 }

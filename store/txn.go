@@ -162,11 +162,12 @@ func (t *Txn) TryBeginAll(s *Store, nowMs int64) bool {
 	return t.tryLock(0, false) == noStripe
 }
 
-// TryBeginStripe is BeginStripe that does not wait.
+// TryBeginStripe is BeginStripe that does not wait. It takes a stripe that is reserved for a request, because background
+// work has no place in the queue, and would never run beside requests that use all stripes.
 func (t *Txn) TryBeginStripe(s *Store, nowMs int64, stripe int) bool {
 	t.reset(s, nowMs)
 	t.hold(uint16(stripe))
-	return t.tryLock(0, false) == noStripe
+	return t.tryLock(0, true) == noStripe
 }
 
 // SetMark leaves a number at the stripes held, for whoever holds one of them later. dispatch notes there how far the stream was

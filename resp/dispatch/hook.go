@@ -101,11 +101,16 @@ func (p hookPath) AdmitQueued(argv [][]byte) (*command.Command, resp.Error) {
 }
 
 // Version adds up counters that only grow. The routes change with the node's role and with the owner of a slot.
-func (p hookPath) Version(slots []slot.Slot) (sum uint32, ok bool) {
-	w, d := p.c.worker(), p.c.w.d
-	w.slots = append(w.slots[:0], slots...)
-	if w.within || !w.reach(w.slots...) {
-		return 0, false
+func (p hookPath) Version(slots []slot.Slot) (sum uint32, ok, yielded bool) {
+	c, w, d := p.c, p.c.worker(), p.c.w.d
+	w.client, w.argv, w.sole, w.known, w.slots = c, nil, 0, nil, append(w.slots[:0], slots...)
+	locked := !w.within && w.lock(0)
+	if !locked && c.awaitLocks(w) {
+		c.conn.YieldUntilWoken()
+		return 0, false, true
+	}
+	if c.lockWait = (lockWait{}); !locked {
+		return 0, false, false
 	}
 	w.txn.ExpectReads()
 	defer w.txn.End()
@@ -114,5 +119,6 @@ func (p hookPath) Version(slots []slot.Slot) (sum uint32, ok bool) {
 		sum += w.txn.Version(s)
 	}
 	held := d.barrier.Blocks(&barrier.Probe{Reasons: d.barrier.SuspectedHolds(w.slots, 0), Access: barrier.AccessAny, Slots: w.slots})
-	return sum + uint32(routes) + d.store.GroupsEpoch(), !held && !d.store.HasOtherGroups() && d.gates.Closed()&GateLoading == 0 && w.ownsAll() && d.router.Version() == routes
+	ok = !held && !d.store.HasOtherGroups() && d.gates.Closed()&GateLoading == 0 && w.ownsAll() && d.router.Version() == routes
+	return sum + uint32(routes) + d.store.GroupsEpoch(), ok, false
 }

@@ -3,13 +3,27 @@ package dispatch
 import (
 	"cmp"
 	"io"
+	"time"
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
+// A request with many arguments blocks its loop for about the time that it would take to run, because each attempt must parse it again.
+const (
+	wideArguments       = 1000
+	patiencePerArgument = 300 * time.Nanosecond
+)
+
+func patienceOf(w *worker) time.Duration {
+	if len(w.argv) < wideArguments || w.within { // the script on its own loop cannot release a stripe meanwhile
+		return 0
+	}
+	return time.Duration(len(w.argv)) * patiencePerArgument
+}
+
 // lock begins the Txn over the stripes that the call needs. It returns false, with nothing locked, if that would take more than some
-// microseconds. The caller must then call lockFailed.
+// microseconds beyond patienceOf. The caller must then call lockFailed.
 func (w *worker) lock(flags command.Flags) bool {
 	c, whole := w.client, flags&command.WholeDB != 0
 	switch excludable := whole || len(w.slots) > 0; {
@@ -21,7 +35,7 @@ func (w *worker) lock(flags command.Flags) bool {
 		return false
 	case whole && w.txn.TryBeginAll(w.d.store, w.nowMs):
 	case !whole && w.txn.TryBegin(w.d.store, w.nowMs, w.slots...):
-	case !w.waits.requests.Retry(&w.txn, cmp.Or(c.arrival, w.waits.arrivals+1)):
+	case !w.waits.requests.Retry(&w.txn, cmp.Or(c.arrival, w.waits.arrivals+1), patienceOf(w)):
 		if whole { // overlapping scripts never leave all stripes free, and reserving them would stop other commands too
 			w.token.PauseScripts()
 		}
@@ -51,7 +65,7 @@ func (w *worker) reach(slots ...slot.Slot) bool {
 		return false
 	}
 	return w.txn.TryBegin(w.d.store, w.nowMs, slots...) ||
-		w.waits.others.Retry(&w.txn, uint64(w.d.store.Stripe(slots[0]))+1) && w.stillAdmitted()
+		w.waits.others.Retry(&w.txn, uint64(w.d.store.Stripe(slots[0]))+1, 0) && w.stillAdmitted()
 }
 
 // stillAdmitted unlocks if a script has begun to exclude the worker while it was spinning for its stripes.
@@ -65,21 +79,14 @@ func (w *worker) stillAdmitted() bool {
 
 // lockFailed keeps a request that lacks its stripes or the script token, or answers BUSY.
 func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
-	if w.within || w.d.gates.Closed()&GateBusy != 0 {
+	if !c.awaitLocks(w) {
 		w.reject(c, cmd, w.d.scripts.BusyError())
 		return answered
 	}
-	if c.arrival == 0 {
-		w.waits.arrivals++
-		c.arrival = w.waits.arrivals
-		w.d.Stats.LockWaits.Inc()
-	}
-	w.waits.requests.Keep(c.arrival)
-	c.stripes = maskOf(w.d.store, w.slots)
 	switch {
 	case c.conn == nil:
 		return yielded
-	case w.inBuffer(w.argv) && (c.hook().IsLink() || quickToParse(w.argv)):
+	case w.inBuffer(w.argv):
 		c.conn.YieldUntilWoken()
 		return yielded
 	case w.request.resumed:
@@ -91,9 +98,20 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 	return c.retryLater(w.keep(c, w.argv), cmd)
 }
 
-// quickToParse reports whether a request may wait in the client's input, where the event loop parses it again for each attempt.
-// A copy would take up to three times the memory.
-func quickToParse(argv [][]byte) bool { return len(argv) <= 1<<14 }
+// awaitLocks records that the request on w waits for its slots or the script token. It returns false if a slow script forbids waiting.
+func (c *client) awaitLocks(w *worker) bool {
+	if w.within || w.d.gates.Closed()&GateBusy != 0 {
+		return false
+	}
+	if c.arrival == 0 {
+		w.waits.arrivals++
+		c.arrival = w.waits.arrivals
+		w.d.Stats.LockWaits.Inc()
+	}
+	w.waits.requests.Keep(c.arrival)
+	c.stripes = maskOf(w.d.store, w.slots)
+	return true
+}
 
 // retryLater repeats a request that is no longer in the client's input.
 func (c *client) retryLater(p pending, cmd *command.Command) outcome {

@@ -14,8 +14,11 @@ import (
 // recheckNs is the longest time between two attempts. Nothing wakes a loop when a script becomes slow, and its requests must get BUSY.
 const recheckNs = int64(10 * time.Millisecond)
 
-// lockWaits is the work of one worker that waits for stripes or for the script token. The loop repeats all of it in every round, and
-// is woken when some may succeed. The worker's goroutine owns it.
+// maxRestNs is how long AllStillWait holds without a wake. Only an attempt notices that a client has left, or is no longer idle.
+const maxRestNs = int64(100 * time.Millisecond)
+
+// lockWaits is the work of one worker that waits for stripes or for the script token. The loop repeats it in each round unless that
+// is futile, and is woken when some may succeed. The worker's goroutine owns it.
 type lockWaits struct {
 	// Immutable.
 	requests *store.LockWaiter // by client.arrival
@@ -23,6 +26,9 @@ type lockWaits struct {
 	woken    chan struct{}     // for a worker without a loop
 
 	loop atomic.Pointer[server.Loop] // the one to wake; written by the owner
+
+	released  atomic.Bool // wake has been called since AllStillWait
+	restUntil int64       // see maxRestNs
 
 	arrivals uint64     // the last client.arrival
 	retries  []retry    // oldest first; a request that is still in the client's input needs none
@@ -61,6 +67,7 @@ func newLockWaits(s *store.Store) *lockWaits {
 
 // wake starts a round. Any goroutine.
 func (q *lockWaits) wake() {
+	q.released.Store(true)
 	if l := q.loop.Load(); l != nil {
 		l.Post(func() {})
 		return
@@ -104,6 +111,17 @@ func (q *lockWaits) runRetries() bool {
 		q.retries = nil
 	}
 	return q.retries != nil
+}
+
+// AllStillWait tells the event loop to leave all yielded requests alone while their stripes stay locked. Otherwise each round for
+// another client would parse one of them, and visit the rest.
+func (c *client) AllStillWait() bool {
+	q, now := c.w.waits, c.conn.Loop().Mono
+	if q.released.Swap(false) || now >= q.restUntil || c.d.gates.Closed()&GateBusy != 0 || c.w.token.Waiting() || !q.requests.KeepAll() {
+		q.restUntil = now + maxRestNs
+		return false
+	}
+	return true
 }
 
 // StillWaits tells the event loop not to parse a request again that cannot lock. Otherwise the cost of each release would grow with

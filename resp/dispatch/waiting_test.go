@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/session"
@@ -20,8 +21,8 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// waitingCommands returns PROBE, a write that can first wait in a given way, and CACHING and ISCACHING, which set and read the flag of
-// CLIENT CACHING.
+// waitingCommands returns PROBE, a write that can first wait in a given way, CACHING and ISCACHING, which set and read the flag of
+// CLIENT CACHING, and LINK, which opens a link.
 func waitingCommands(r *rig) []command.Command {
 	doc := command.Doc{Summary: "test", Complexity: "O(1)"}
 	probe := func(c *command.Ctx) {
@@ -40,6 +41,10 @@ func waitingCommands(r *rig) []command.Command {
 		{Name: "CACHING", Since: "1", Group: command.Connection, Arity: 1, Reply: "OK", Flags: command.KeepsCaching, Doc: doc, Run: func(c *command.Ctx) {
 			c.Sess.Set(session.TrackCaching)
 			c.Out.OK()
+		}},
+		{Name: "LINK", Since: "1", Group: command.Connection, Arity: 1, Reply: "OK", Doc: doc, Run: func(c *command.Ctx) {
+			c.Out.OK()
+			r.d.AcceptLink(c, (*acl.User).MayAll)
 		}},
 		{Name: "ISCACHING", Since: "1", Group: command.Connection, Arity: 1, Reply: "simple", Doc: doc, Run: func(c *command.Ctx) {
 			c.Out.Simple(fmt.Sprint(c.Sess.Any(session.TrackCaching)))
@@ -170,6 +175,21 @@ func TestAnyWaitCanFollowAnother(t *testing.T) {
 	}
 }
 
+// A declined request would turn a read across shards into a transaction.
+func TestVersionRequestWaitsForItsStripes(t *testing.T) {
+	r := newRig(t, allLocal{}, nil)
+	link := r.dial()
+	link.send("LINK").want("+OK")
+	release := r.lockKey("k")
+	defer release()
+	context := dispatch.LinkContext{Flags: dispatch.LinkAsNode}
+	_, err := link.Write(dispatch.AppendVersionRequest(context.Append(nil), []slot.Slot{slot.OfString("k")}))
+	require.NoError(t, err)
+	r.awaitLockWaits(1)
+	release()
+	link.want(":1")
+}
+
 func TestResumedRequestsKeepTheirOrderBehindALock(t *testing.T) {
 	r := newRig(t, allLocal{}, nil)
 	var writers []*dialed
@@ -236,12 +256,15 @@ func TestALoopServesOthersWhileACommandHoldsAStripe(t *testing.T) {
 	}
 }
 
-func TestALargeRequestWaitsOutsideTheInputBuffer(t *testing.T) {
+// A copy would take three times the memory, and count toward maxmemory-clients.
+func TestALargeRequestWaitsInTheInputBuffer(t *testing.T) {
 	r := newRig(t, nil, nil)
-	c, release := r.dial(), r.lockKey("k")
+	c, neighbor, release := r.dialFirstLoop(), r.dialFirstLoop(), r.lockKey("k")
 	defer release()
 	c.send("REPLY skip", "RPUSH k"+strings.Repeat(" x", 20_000), "LLEN k")
-	require.Eventually(t, func() bool { return r.d.Stats.BlockedBytes.Load() > 0 }, time.Minute, time.Millisecond)
+	r.awaitLockWaits(1)
+	neighbor.send("WELL").want("+YES")
+	require.Zero(t, r.d.Stats.BlockedBytes.Load())
 	release()
 	c.want(":20000")
 }
@@ -277,22 +300,27 @@ func TestOnlyTheFirstRequestForAStripeRetries(t *testing.T) {
 	second.send("GET k")
 	r.awaitLockWaits(3)
 	writes, reads := routes.writes.Load(), routes.reads.Load()
-	require.Eventually(t, func() bool { return routes.writes.Load() > writes+5 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return routes.writes.Load() > writes+2 }, time.Minute, time.Millisecond)
 	require.LessOrEqual(t, routes.reads.Load(), reads+1, "in its first round, it can precede the other")
 	release()
 	first.want(":0")
 	second.want("$-1")
 }
 
-func TestALargeBatchWaitsWithoutACopy(t *testing.T) {
-	r := newRig(t, nil, nil)
-	c, release := r.dial(), r.lockKey("k")
+func TestOtherClientsCauseNoRetries(t *testing.T) {
+	var routes countingRouter
+	r := newRig(t, &routes, nil)
+	c, neighbor, release := r.dialFirstLoop(), r.dialFirstLoop(), r.lockKey("k")
 	defer release()
-	c.send("RPUSH k " + strings.Repeat("x", 30_000) + strings.Repeat(" x", 4000))
+	began := time.Now()
+	c.send("DEL k")
 	r.awaitLockWaits(1)
-	require.Never(t, func() bool { return r.d.Stats.BlockedBytes.Load() > 0 }, 50*time.Millisecond, time.Millisecond)
+	for range 1000 {
+		neighbor.send("WELL").want("+YES")
+	}
+	require.Less(t, routes.writes.Load(), 10+time.Since(began).Milliseconds()/50)
 	release()
-	c.want(":4001")
+	c.want(":0")
 }
 
 func TestARequestForAllStripesStopsNewScriptsButNoCommand(t *testing.T) {

@@ -161,7 +161,7 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 		l.Request = nil
 		if c.yielded {
 			c.yielded, used = false, start
-			l.queueYielded(c)
+			l.queueYielded(c, len(buf)-start)
 			break
 		}
 		l.commands++
@@ -209,15 +209,15 @@ func (l *Loop) makeReady(c *Conn) {
 
 // serveReady gives a turn to the connections that have buffered input.
 func (l *Loop) serveReady() {
-	l.yields.polling, l.yields.awaitingWake = 0, 0
-	if len(l.ready) == 0 {
-		return
-	}
+	l.yields.polling = 0
+	l.readyWaiting()
 	l.ready, l.readySpare = l.readySpare[:0], l.ready
 	for i, c := range l.readySpare {
 		l.readySpare[i] = nil
-		if c.busy() || l.skipRetry(c) { // for busy, see Interlude
-			l.ready = append(l.ready, c)
+		if c.busy() {
+			l.ready = append(l.ready, c) // see Interlude
+			continue
+		} else if l.skipRetry(c) {
 			continue
 		}
 		if c.ready, c.yield.retrying = false, false; !c.Closing() && c.paused == 0 {
@@ -225,4 +225,5 @@ func (l *Loop) serveReady() {
 		}
 		c.unmute()
 	}
+	l.readDeferred()
 }

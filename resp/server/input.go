@@ -29,10 +29,15 @@ func (l *Loop) readable(c *Conn) {
 		c.Throttle()
 		return
 	}
-	c.readIn = l.rounds
 	if l.rused > readSize {
 		l.executeGroup()
 	}
+	crowded := l.crowded() && !c.shared && c.Class() != ClassReplica && c.afterReply == nil
+	if crowded && len(c.in) > 0 {
+		l.deferRead(c)
+		return
+	}
+	c.readIn = l.rounds
 	room := l.rbuf[l.rused : l.rused+readSize : l.rused+readSize]
 	if c.afterReply != nil {
 		// The connection is closing: discard input, but keep reading to detect EOF.
@@ -42,7 +47,9 @@ func (l *Loop) readable(c *Conn) {
 	}
 	carried := len(c.in)
 	if carried <= maxCarry && c.parser.Need() <= readSize {
-		if c.largeIn && carried == 0 {
+		if crowded {
+			room = room[:crowdedReadSize]
+		} else if c.largeIn && carried == 0 {
 			room = room[:batchReadSize] // the next request is probably large too, and its start is copied to its own buffer
 		}
 		c.largeIn = false

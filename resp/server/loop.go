@@ -56,7 +56,7 @@ type Loop struct {
 	roundBegan  int64 // in Mono
 	alarm       int64 // pending alarm in Mono, or 0
 	again       bool  // see Again
-	yields      yieldCounts
+	yields      yieldedConns
 	stopping    bool
 	mailSpare   mail // swapped with the mailbox's lists
 	mailPending bool // Interlude left mail in the mailbox

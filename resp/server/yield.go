@@ -1,6 +1,9 @@
 package server
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A loop that has only yielded requests waits in the poller. The time doubles between these bounds while none of them can run.
 const (
@@ -13,17 +16,27 @@ const missedWakeRest = int64(10 * time.Millisecond)
 
 // yieldState is the state of a connection whose next request cannot run yet. Owned by the loop.
 type yieldState struct {
-	expectsWake bool // the running request has called YieldUntilWoken
-	awaitsWake  bool // so has the request that is retrying
-	retrying    bool // it is in Loop.ready because its request has yielded
-	muted       bool // the poller ignores its input, which would end every wait
+	expectsWake bool  // the running request has called YieldUntilWoken
+	awaitsWake  bool  // so has the request that is retrying
+	retrying    bool  // it is in Loop.ready or yieldedConns.waiting because its request has yielded
+	muted       bool  // the poller ignores its input, which would end every wait
+	bytes       int32 // its part of yieldedConns.bytes
 }
 
-// yieldCounts describes the yielded requests in Loop.ready. Owned by the loop.
-type yieldCounts struct {
-	polling, awaitingWake int   // since serveReady began
-	resting               int   // those that do not call for another round
-	rest                  int64 // the last wait in ns, or 0 if a request has run since
+// yieldedConns describes the yielded requests of a loop. Owned by the loop.
+type yieldedConns struct {
+	waiting []*Conn // they await a wake, and have Conn.ready set
+	bytes   int64   // of their input, up to readSize each
+	unread  []*Conn // see deferRead
+
+	// These describe the others, which are in Loop.ready.
+	polling int   // since serveReady began
+	resting int   // those that do not call for another round
+	rest    int64 // the last wait in ns, or 0 if a request has run since
+}
+
+func (y *yieldedConns) add(c *Conn) {
+	y.waiting, y.bytes = append(y.waiting, c), y.bytes+int64(c.yield.bytes)
 }
 
 // Yield puts the running request back into the connection's input and ends its turn. The next round passes the request to the
@@ -42,27 +55,43 @@ func (c *Conn) YieldUntilWoken() {
 	c.yield.expectsWake = true
 }
 
-// queueYielded schedules the retry of a request that has yielded.
-func (l *Loop) queueYielded(c *Conn) {
+// queueYielded schedules the retry of a request that has yielded. input counts its bytes and those behind it.
+func (l *Loop) queueYielded(c *Conn, input int) {
 	expectsWake := c.yield.expectsWake
 	if c.yield.expectsWake = false; c.paused > 0 || c.ready {
 		return
 	}
-	if expectsWake {
-		l.yields.awaitingWake++
+	if c.yield.retrying, c.yield.awaitsWake = true, expectsWake; expectsWake {
+		c.ready, c.yield.bytes = true, int32(min(input, readSize))
+		l.yields.add(c)
 	} else {
 		l.yields.polling++
+		l.makeReady(c)
 	}
-	c.yield.retrying, c.yield.awaitsWake = true, expectsWake
-	l.makeReady(c)
 }
 
 // waitJudge is a Conn.Context that knows without the request whether the handler would call YieldUntilWoken again.
 type waitJudge interface {
 	StillWaits() bool
+	// AllStillWait answers for all connections of the loop. The loop calls it before StillWaits, once in a round.
+	AllStillWait() bool
 }
 
-// skipRetry reports whether a yielded request can wait for another round without an attempt.
+// readyWaiting gives the connections that await a wake a turn in this round, unless none of them can run.
+func (l *Loop) readyWaiting() {
+	y := &l.yields
+	if len(y.waiting) == 0 {
+		return
+	}
+	if judge, ok := y.waiting[0].Context.(waitJudge); ok && judge.AllStillWait() {
+		return
+	}
+	l.ready = slices.Insert(l.ready, 0, y.waiting...)
+	clear(y.waiting)
+	y.waiting, y.bytes = y.waiting[:0], 0
+}
+
+// skipRetry lets a yielded request wait for another round without an attempt, and reports whether it did.
 func (l *Loop) skipRetry(c *Conn) bool {
 	if !c.yield.retrying || !c.yield.awaitsWake || c.Closing() || c.paused > 0 {
 		return false
@@ -70,7 +99,7 @@ func (l *Loop) skipRetry(c *Conn) bool {
 	if judge, ok := c.Context.(waitJudge); !ok || !judge.StillWaits() {
 		return false
 	}
-	l.yields.awaitingWake++
+	l.yields.add(c)
 	c.lastMs.Store(l.NowMs)
 	return true
 }
@@ -94,14 +123,13 @@ func (c *Conn) unmute() {
 // restAfterYields lets the loop wait for events while it has only requests that cannot run yet.
 func (l *Loop) restAfterYields(executed int64) {
 	y := &l.yields
-	y.resting = y.awaitingWake
-	if y.polling > 0 && executed == 0 {
-		y.resting += y.polling
+	if y.resting = 0; y.polling > 0 && executed == 0 {
+		y.resting = y.polling
 		y.rest = min(max(2*y.rest, minYieldRest), maxYieldRest)
 		l.WakeAt(l.Mono + y.rest)
 		return
 	}
-	if y.rest = 0; y.awaitingWake > 0 {
+	if y.rest = 0; len(y.waiting) > 0 {
 		l.WakeAt(l.Mono + missedWakeRest)
 	}
 }

@@ -178,6 +178,14 @@ func (b *Budget) headroom() int64 {
 	return max(b.free(maxMemory), maxMemory/marginShare) + b.margin()
 }
 
+// Free is the memory that can be used before the node evicts keys or refuses writes.
+func (b *Budget) Free() int64 {
+	if maxMemory := b.maxMemory(); maxMemory != 0 {
+		return b.free(maxMemory)
+	}
+	return math.MaxInt64
+}
+
 func (b *Budget) free(maxMemory int64) int64 { return min(maxMemory, math.MaxInt64/2) - b.in.Used() }
 
 func (b *Budget) margin() int64 { return max(minMargin, b.maxMemory()/marginShare) }

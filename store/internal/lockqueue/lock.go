@@ -59,7 +59,8 @@ func (s *Set) All() iter.Seq[int] {
 	}
 }
 
-func (s *Set) addAll(other *Set) {
+// AddAll adds the locks of other.
+func (s *Set) AddAll(other *Set) {
 	for i := range s {
 		s[i] |= other[i]
 	}

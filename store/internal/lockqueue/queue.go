@@ -122,7 +122,7 @@ func (q *Queue) Advance() {
 func (q *Queue) advanceLocked(now time.Duration) {
 	var watch Set
 	for _, w := range q.mu.waiters {
-		if watch.addAll(&w.request.Others); !w.woken {
+		if watch.AddAll(&w.request.Others); !w.woken {
 			watch.Add(w.request.Blocker)
 		}
 	}
@@ -161,7 +161,7 @@ func (q *Queue) reserveLocked(now time.Duration) {
 			w.reserveUntil(now + w.reservation)
 		}
 		if w.expires != 0 {
-			if all.addAll(&r.Want); next == 0 || w.expires < next {
+			if all.AddAll(&r.Want); next == 0 || w.expires < next {
 				next = w.expires
 			}
 		}

@@ -38,8 +38,8 @@ type Path interface {
 	Unwatch()
 	// AdmitQueued checks and counts a command for the open transaction, but ignores the gates and the routes.
 	AdmitQueued(argv [][]byte) (*command.Command, resp.Error)
-	// Version returns the reply to AppendVersionRequest, or false if the node cannot give one now.
-	Version(slots []slot.Slot) (uint32, bool)
+	// Version returns the reply to AppendVersionRequest, unless the node cannot give one or the request has yielded for its stripes.
+	Version(slots []slot.Slot) (version uint32, ok, yielded bool)
 }
 
 // Hook is the state of an endpoint client or of a link. It is owned by the connection's event loop, unless a method says otherwise.

@@ -252,9 +252,9 @@ func (h *Hook) serveVersion(p Path, list []byte) {
 			k.slots = append(k.slots, s)
 		}
 	}
-	if version, ok := p.Version(k.slots); ok {
+	if version, ok, yielded := p.Version(k.slots); ok {
 		h.conn.Out.Int(int64(version))
-	} else {
+	} else if !yielded {
 		h.Decline(LinkMustWait)
 	}
 	calls.Trim(&k.slots)

@@ -60,6 +60,9 @@ func (h *Holder) Take(mode Mode) bool {
 
 func (h *Holder) waitFor(mode Mode) { h.place(mode).failed, h.waiting = true, true }
 
+// Waiting reports whether a request has failed to get the Token or admission, in this round or the previous one.
+func (h *Holder) Waiting() bool { return h.waiting }
+
 // Futile reports whether a request can leave out its attempt, because another has failed in this round for a reason that applies to it.
 // mode is 0 if it needs only stripes.
 func (h *Holder) Futile(mode Mode, nowMs int64) bool {
