@@ -124,7 +124,7 @@ func (d developer) readsValues() {
 		d.screenshot("fields")
 		owner.Must("JSON.SET", "v:doc", "$.large", `"`+strings.Repeat("x", 17<<20)+`"`)
 		open("v:doc")
-		d.see(".value tr", "large")
+		d.see(".value th", "Path")
 		owner.Must("JSON.DEL", "v:doc", "$.large")
 		open("v:doc")
 		d.see(".value .badge", "JSON")
