@@ -30,7 +30,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
   const show = (address, trail, state = {}) => attempt(panel, async () => {
     const running = restart(), page = await call('value', {...address, cursor: trail.at(-1)}, running);
     const target = {...address, type: page.type}, {writes, editors} = model.overview, form = editors[page.type];
-    const json = fmt.typeName(page.type) === 'JSON', tree = json && !(page.memory > maxTreeBytes);
+    const json = fmt.typeName(page.type) === 'JSON', tree = json && page.memory > 0 && page.memory <= maxTreeBytes;
     const message = h('div', {role: 'alert'}), refresh = () => show(address, trail, state);
     const button = (text, work) => h('button', {onclick: () => attempt(message, work)}, text);
     const facts = [
