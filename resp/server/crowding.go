@@ -1,11 +1,8 @@
 package server
 
 // The input of waiting requests counts toward maxmemory, and one slow command can make every client wait. A loop is crowded if that
-// input is about to evict keys. It then runs only short requests, and leaves the rest in the sockets.
-const (
-	minCrowdBytes   = 8 * readSize
-	crowdedReadSize = 512
-)
+// input is about to evict keys. It then reads only batchReadSize from each client, and leaves the rest in the sockets.
+const minCrowdBytes = 8 * readSize
 
 func (l *Loop) crowded() bool {
 	n := l.yields.bytes

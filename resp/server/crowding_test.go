@@ -1,6 +1,8 @@
 package server
 
 import (
+	"errors"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -23,11 +25,15 @@ func TestACrowdedLoopLeavesPipelinesInTheirSockets(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			everySocket(t, func(t *testing.T, serve func(Handler, func(*Options)) *Server, dial func(*Server) *client) {
 				var release atomic.Bool
+				var echoes atomic.Int64
 				none := func() int64 { return 0 }
 				h := budgetedToy{newToy(), budget.New(budget.Inputs{
 					MaxMemory: func() int64 { return maxMemory }, Used: func() int64 { return maxMemory - free }, Retained: none, Queries: none,
 				})}
 				h.onCmd = func(c *Conn, argv [][]byte) bool {
+					if string(argv[0]) == "ECHO" {
+						echoes.Add(1)
+					}
 					waits := string(argv[0]) == "SET" && !release.Load()
 					if waits {
 						c.YieldUntilWoken()
@@ -51,10 +57,17 @@ func TestACrowdedLoopLeavesPipelinesInTheirSockets(t *testing.T) {
 					input += c.Numbers().Qbuf
 				}
 				if free == 0 {
-					require.Less(t, input, int64(2*minCrowdBytes))
+					require.Less(t, input, int64(3*minCrowdBytes))
 				} else {
-					other.send(request("GET", strings.Repeat("x", 2*crowdedReadSize)))
+					other.send(request("GET", strings.Repeat("x", 2*batchReadSize)))
 					other.expect("$-1\r\n")
+				}
+				leaving := dial(s)
+				if conn, ok := leaving.Conn.(*net.TCPConn); ok {
+					leaving.send("PING\r\nSET k v\r\n" + strings.Repeat("ECHO x\r\n", 1000))
+					leaving.expect("+PONG\r\n")
+					require.NoError(t, errors.Join(conn.SetLinger(0), conn.Close()))
+					defer eventually(t, "the whole pipeline of a client that has left", func() bool { return echoes.Load() == 1000 })
 				}
 				release.Store(true)
 				for _, c := range writers {

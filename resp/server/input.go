@@ -47,10 +47,8 @@ func (l *Loop) readable(c *Conn) {
 	}
 	carried := len(c.in)
 	if carried <= maxCarry && c.parser.Need() <= readSize {
-		if crowded {
-			room = room[:crowdedReadSize]
-		} else if c.largeIn && carried == 0 {
-			room = room[:batchReadSize] // the next request is probably large too, and its start is copied to its own buffer
+		if crowded || c.largeIn && carried == 0 { // after a large request, the next one's start is probably copied to its own buffer too
+			room = room[:batchReadSize]
 		}
 		c.largeIn = false
 		copy(room, c.in)

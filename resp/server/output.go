@@ -149,7 +149,8 @@ func (l *Loop) recordWrite(c *Conn, n, size int, err error) (taken int, again, o
 	case err != nil:
 		// The input that arrived before a reset is still readable, and the read after it closes the connection.
 		reset := errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
-		if reset && c.hasRequests() {
+		unread := c.muchIn && !c.shared && c.receiver == nil && !c.throttled && !c.halfClose && c.afterReply == nil // and a read will follow
+		if reset && (c.hasRequests() || unread) {
 			c.reset = true
 			c.sentTotal += int64(size) // discards the replies
 			return size, false, true

@@ -142,7 +142,7 @@ func (p *poller) takeUp() {
 
 // serve works off the events of the last wait.
 func (p *poller) serve() {
-	if p.together != nil && p.n > 1 && !p.apart && !p.loop.crowded() {
+	if p.together != nil && p.n > 1 && !p.apart {
 		p.receive()
 	}
 	for i := range p.n {
