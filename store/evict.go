@@ -469,9 +469,6 @@ func (t *Txn) Evict(key []byte) bool {
 	if t.s.Hidden(t.s.Slot(key)) || !t.locate(&p, key) || t.s.evictionNow().policy.volatile() && entryFlags(p.b)&flagExpire == 0 {
 		return false
 	}
-	if t.s.codec.Active() && t.s.evictionNow().policy.volatile() {
-		t.s.hot.noteVictim(Entry{st: p.st, b: p.b}.MemoryUsage())
-	}
 	if t.s.evictionNow().policy == AllKeysAdaptive {
 		t.evictToGhost(&p)
 	} else {

@@ -106,27 +106,29 @@ func TestHotSetIsBoundedAndAdmitsAHotterKey(t *testing.T) {
 
 func TestFewKeysWithATTLDoNotMakeRoomForAHotSet(t *testing.T) {
 	r := newRecords(t, 9)
-	tick := fullCache(r, 1000)
+	fullCache(r, 1000)
 	r.SetEviction(VolatileLRU, 10, 1)
 	for _, c := range []struct {
 		keys, bytes, evicted int
 		plain                bool
 	}{
 		{keys: 2000, bytes: 8},
-		{keys: 2000, bytes: 8, evicted: 50},
 		{keys: 100, bytes: 100_000, evicted: 5, plain: true},
+		{keys: 2000, bytes: 8}, // the large values are gone
+		{keys: 2000, bytes: 2000, plain: true},
 	} {
-		text := make([]byte, c.bytes)
-		_, _ = rand.NewChaCha8([32]byte{}).Read(text)
+		text, random := make([]byte, c.bytes), rand.NewChaCha8([32]byte{})
 		for id := range 2000 {
 			r.with(1000+id, func(x *Txn, key []byte) {
 				if x.Delete(key); id < c.keys {
+					_, _ = random.Read(text)
 					x.SetString(key, text, r.now+1e6)
 				}
 				require.True(t, id >= c.evicted || x.Evict(key))
 			})
 		}
-		tick()
+		r.SetCompressionLimit(r.UsedBytes())
+		r.pass(100)
 		for range 100 {
 			r.write(0, 1, 0)
 		}
