@@ -131,12 +131,15 @@ func (c *client) StillWaits() bool {
 	switch {
 	case c.d.gates.Closed()&GateBusy != 0:
 		return false
-	case w.token.Futile(c.tokenMode, w.nowMs):
+	case c.AwaitsScripts():
 		w.waits.requests.Keep(c.arrival)
 		return true
 	}
 	return w.waits.requests.Futile(c.arrival, c.stripes)
 }
+
+// AwaitsScripts reports whether the request lacks the script token, or is excluded by its holder.
+func (c *client) AwaitsScripts() bool { return c.w.token.Futile(c.tokenMode, c.w.nowMs) }
 
 // later is lockWaits.later for a function that needs the connection; see server.Conn.Do. On the client's loop.
 func (c *client) later(f func()) { c.w.waits.later(c.conn.Loop(), c.onLoop(f)) }

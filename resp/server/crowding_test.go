@@ -19,9 +19,16 @@ type budgetedToy struct {
 
 func (h budgetedToy) Budget() *budget.Budget { return h.budget }
 
+// behindScripts is the Context of a connection whose requests wait for scripts.
+type behindScripts struct{}
+
+func (behindScripts) StillWaits() bool    { return false }
+func (behindScripts) AllStillWait() bool  { return false }
+func (behindScripts) AwaitsScripts() bool { return true }
+
 func TestACrowdedLoopLeavesPipelinesInTheirSockets(t *testing.T) {
 	const maxMemory, clients, pipeline = 1 << 30, 100, 30
-	for name, free := range map[string]int64{"full": 0, "with room": maxMemory} {
+	for name, free := range map[string]int64{"full": 0, "with room": maxMemory, "scripts": 0} {
 		t.Run(name, func(t *testing.T) {
 			everySocket(t, func(t *testing.T, serve func(Handler, func(*Options)) *Server, dial func(*Server) *client) {
 				var release atomic.Bool
@@ -35,6 +42,9 @@ func TestACrowdedLoopLeavesPipelinesInTheirSockets(t *testing.T) {
 						echoes.Add(1)
 					}
 					waits := string(argv[0]) == "SET" && !release.Load()
+					if name == "scripts" {
+						c.Context = behindScripts{}
+					}
 					if waits {
 						c.YieldUntilWoken()
 					}
@@ -56,7 +66,7 @@ func TestACrowdedLoopLeavesPipelinesInTheirSockets(t *testing.T) {
 				for _, c := range s.Conns() {
 					input += c.Numbers().Qbuf
 				}
-				if free == 0 {
+				if name == "full" {
 					require.Less(t, input, int64(3*minCrowdBytes))
 				} else {
 					other.send(request("GET", strings.Repeat("x", 2*batchReadSize)))

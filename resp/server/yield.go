@@ -26,7 +26,7 @@ type yieldState struct {
 // yieldedConns describes the yielded requests of a loop. Owned by the loop.
 type yieldedConns struct {
 	waiting []*Conn // they await a wake, and have Conn.ready set
-	bytes   int64   // of their input, up to readSize each
+	bytes   int64   // of their input, up to readSize each; see crowded
 	unread  []*Conn // see deferRead
 
 	// These describe the others, which are in Loop.ready.
@@ -62,6 +62,9 @@ func (l *Loop) queueYielded(c *Conn, input int) {
 		return
 	}
 	if c.yield.retrying, c.yield.awaitsWake = true, expectsWake; expectsWake {
+		if judge, ok := c.Context.(waitJudge); ok && judge.AwaitsScripts() {
+			input = 0 // pipelines of scripts can wait all the time, and would keep the loop crowded for other clients
+		}
 		c.ready, c.yield.bytes = true, int32(min(input, readSize))
 		l.yields.add(c)
 	} else {
@@ -75,6 +78,8 @@ type waitJudge interface {
 	StillWaits() bool
 	// AllStillWait answers for all connections of the loop. The loop calls it before StillWaits, once in a round.
 	AllStillWait() bool
+	// AwaitsScripts reports whether the request that has just yielded waits for other clients' scripts.
+	AwaitsScripts() bool
 }
 
 // readyWaiting gives the connections that await a wake a turn in this round, unless none of them can run.
