@@ -5,6 +5,7 @@ package cluster
 import (
 	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -132,15 +133,42 @@ func TestAStandbyTakesTheLowerLimitOfACacheAfterItsEvictions(t *testing.T) {
 	t.Parallel()
 	a, b := &site{archivedGrid: newArchivedGrid(t, 1)}, &site{archivedGrid: newArchivedGrid(t, 1)}
 	b.dir = a.dir
-	a.must("CONFIG SET maxmemory 80mb")
-	a.writeKeys("k", 300, 100_000)
+	lowerLimit := func() {
+		a.Nodes[0].Must("CONFIG", "SET", "maxmemory-policy", "volatile-lru") // not shared, so the log gets only the evictions
+		b.Await("the lower limit", func() bool { return b.Nodes[0].Number("maxmemory") == a.Nodes[0].Number("maxmemory") })
+		a.Nodes[0].Must("CONFIG", "SET", "maxmemory-policy", "noeviction")
+	}
+	awaitDeletion := func(n int) {
+		a.Nodes[0].Must("DEL", fmt.Sprint("marker", n)) // a full node refuses SET
+		b.Await("the deletion", func() bool { return b.Nodes[0].Do("GET", fmt.Sprint("marker", n)) != "1" })
+	}
+	restartFollower := func() {
+		b.follower.Kill()
+		b.follower = b.start("restore", "--follow", "--settings")
+		b.awaitFollower("following", 1)
+	}
+	a.must("CONFIG SET maxmemory 80mb;SET marker1 1;SET marker2 1;SET marker3 1")
+	for i := range 500 {
+		a.Nodes[0].Must("SET", fmt.Sprint("k", i), strings.Repeat("x", 100_000), "EX", 9999)
+	}
+	a.must("CONFIG SET maxmemory 36mb")
 	a.follow()
 	b.follower = b.start("restore", "--follow", "--settings")
-	b.awaitCopy(a)
+	b.awaitFollower("keys do not fit", 1) // of the base
+	b.awaitFollower("following", 1)
+	lowerLimit()
+
 	a.must("CONFIG SET maxmemory 16mb")
-	b.awaitFollower("keys do not fit", 1)
-	a.Nodes[0].Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru") // not shared, so the log gets only the evictions
-	b.Await("the lower limit", func() bool { return b.Nodes[0].Number("maxmemory") == 16<<20 })
+	b.awaitFollower("keys do not fit", 2)
+	awaitDeletion(1)
+	restartFollower()
+	lowerLimit()
+
+	b.configure("CONFIG SET maxmemory 200mb")
+	restartFollower()
+	awaitDeletion(2)
+	awaitDeletion(3)
+	require.Equal(t, 200<<20, b.Nodes[0].Number("maxmemory"), "the operator's limit")
 }
 
 // requireNoRereading damages a file of the base for a few retries of the follower, which must not notice.

@@ -43,6 +43,8 @@ type standbyFollower struct {
 	base         verifiedBase // while it is being loaded
 	refused      gapRefusal
 	settings     settingsWatch
+	withheld     []archive.Item // standbyReplay.withheld between two replays
+	recalled     bool           // recallLimit has succeeded
 	failingSince time.Time
 	rejections   session.Rejections
 	replayed     int64 // the latest object that any attempt has sent
@@ -359,6 +361,10 @@ func (f *standbyFollower) follow(ctx context.Context, s *session.Session, c *ses
 		return err
 	}
 	defer r.Close()
+	defer func() { f.withheld = r.withheld }()
+	if r.withheld = f.withheld; f.options.Settings && !f.recalled {
+		f.recalled = r.recallLimit(ctx, &f.log.Last) == nil // compareSettings reports a failure
+	}
 	if r.At.Seq == 0 {
 		return f.load(ctx, s, r)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
-	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
@@ -37,8 +36,8 @@ func (r *standbyReplay) withoutTightLimit(ctx context.Context, items []archive.I
 		obstacle += "; if that lasts, a switchover passes the standby's limit to the other cluster. To prevent it, move that limit to the " +
 			"nodes' configuration files, and run SHAREDSTATE RELEASE SETTING maxmemory"
 	}
-	if !keepsHigher {
-		r.withheld = []archive.Item{items[i]}
+	if limitObstacle(limitOf(items[i]), shards, false) != "" {
+		r.withheld = onlyLimit(items)
 	}
 	r.warn(fmt.Sprintf("the active cluster's maxmemory of %s is not applied, because %s", session.Megabytes(limitOf(items[i])), obstacle))
 	return slices.Delete(slices.Clone(items), i, i+1), nil
@@ -53,8 +52,29 @@ func (r *standbyReplay) applyWithheldLimit(ctx context.Context) error {
 	if err != nil || limitObstacle(limitOf(r.withheld[0]), shards, false) != "" {
 		return err
 	}
-	if err = r.tolerate(backup.SharedChange{Items: r.withheld}.Send(ctx, r.cluster, "APPLY")); err == nil {
-		r.withheld = nil
+	withheld := r.withheld
+	if r.previous.Stated > 0 { // another follower may have met a later value
+		if items, err := r.log.SharedAt(ctx, &r.previous); err == nil {
+			withheld = onlyLimit(items)
+		}
+	}
+	r.withheld = nil
+	if err = r.applyShared(ctx, withheld, &r.previous, nil); err != nil {
+		r.withheld = withheld
+	}
+	return err
+}
+
+// recallLimit finds the limit that an earlier process may have withheld. If the keys are loaded and fit under it, that process has
+// applied it, and another value on the standby is the operator's choice. head is the end of the log.
+func (r *standbyReplay) recallLimit(ctx context.Context, head *archive.Header) error {
+	items, err := r.log.SharedAt(ctx, head)
+	if items = onlyLimit(items); err != nil || items == nil {
+		return err
+	}
+	shards, err := r.shardMemory(ctx, nil)
+	if err == nil && (r.At.Seq == 0 || limitObstacle(limitOf(items[0]), shards, false) != "") {
+		r.withheld = items
 	}
 	return err
 }
@@ -151,6 +171,14 @@ func cacheLimit(active int64, shards []capacity.Node, activeShards int) int64 {
 var limitKey = shared.Key{Kind: shared.Setting, Name: "maxmemory"}
 
 func isLimit(item archive.Item) bool { return item.Key == limitKey }
+
+// onlyLimit returns the maxmemory among items, or nil.
+func onlyLimit(items []archive.Item) []archive.Item {
+	if i := slices.IndexFunc(items, isLimit); i >= 0 {
+		return []archive.Item{items[i]}
+	}
+	return nil
+}
 
 // shardsAt returns how many shards of the active cluster had slots at the end of an object, or 0 if it does not say.
 func shardsAt(h *archive.Header) (n int) {

@@ -156,8 +156,16 @@ func (r *standbyReplay) applyState(ctx context.Context, object *archive.Header, 
 		at := standby.Encode(standby.Batch{Role: r.Role, To: r.At})
 		err = r.tolerate(behind[0].Remote.Do(ctx, "CLUSTER", "STANDBY", "INDEXES", string(at), string(indexes)))
 	}
-	if err != nil || len(behind) < len(r.Lanes) || len(items) == 0 {
+	if err != nil || len(behind) < len(r.Lanes) {
 		return err
+	}
+	return r.applyShared(ctx, items, object, base)
+}
+
+// applyShared applies the users and settings that the options select.
+func (r *standbyReplay) applyShared(ctx context.Context, items []archive.Item, object *archive.Header, base *archive.Contents) error {
+	if len(items) == 0 {
+		return nil
 	}
 	target, err := backup.ReadSharedTarget(ctx, r.cluster)
 	if err == nil {
