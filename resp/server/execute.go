@@ -135,7 +135,8 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 			if cap(argv) > cap(l.argv) && cap(argv) <= turnCommands {
 				l.argv = argv[:0]
 			}
-			if len(argv) >= prefetchArgs && len(argv) <= prefetchMaxArgs && !c.unauth { // parseAhead stops at a request with many arguments
+			// parseAhead stops at a request with many arguments. A retry may fail again, which would waste the prefetch.
+			if len(argv) >= prefetchArgs && len(argv) <= prefetchMaxArgs && !c.unauth && (executed > 0 || !c.yield.awaitsWake) {
 				l.deep.reset()
 				l.deep.next = append(l.deep.next, Next{Conn: c, Argv: argv})
 				l.prefetch(l.deep.next)
@@ -223,6 +224,7 @@ func (l *Loop) serveReady() {
 		if c.ready, c.yield.retrying = false, false; !c.Closing() && c.paused == 0 {
 			l.processInput(c, c.in, 0, nil)
 		}
+		c.yield.awaitsWake = c.yield.awaitsWake && c.yield.retrying
 		c.unmute()
 	}
 	l.readDeferred()

@@ -67,6 +67,24 @@ func TestForeseesRequestsOfSeveralConnections(t *testing.T) {
 	require.Equal(t, []string{"foresee 1 PING 2 3", "1", "PING", "2", "3", "4"}, h.lines())
 }
 
+func TestARetryIsNotForeseenAgain(t *testing.T) {
+	h, attempts := &seer{toy: newToy()}, 0
+	h.onCmd = func(c *Conn, _ [][]byte) bool {
+		if attempts++; attempts < 3 {
+			c.YieldUntilWoken()
+		} else {
+			c.Out.OK()
+		}
+		return true
+	}
+	c := dial(t, serve(t, h, nil))
+	for _, last := range []string{"x", "y"} {
+		c.send("MGET a b c d " + last + "\r\n")
+		c.expect("+OK\r\n")
+	}
+	require.Equal(t, []string{"foresee x", "x", "x", "x", "foresee y", "y"}, h.lines())
+}
+
 func TestForeseesLongPipelinesPieceByPiece(t *testing.T) {
 	h := &seer{toy: newToy()}
 	s := serve(t, h, nil)
