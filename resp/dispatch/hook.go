@@ -105,7 +105,7 @@ func (p hookPath) Version(slots []slot.Slot) (sum uint32, ok, yielded bool) {
 	c, w, d := p.c, p.c.worker(), p.c.w.d
 	w.client, w.argv, w.sole, w.known, w.slots = c, nil, 0, nil, append(w.slots[:0], slots...)
 	locked := !w.within && w.lock(0)
-	if !locked && c.awaitLocks(w) {
+	if !locked && d.scripts.Running() == 0 && c.awaitLocks(w) { // a script could delay the link's other clients for seconds
 		c.conn.YieldUntilWoken()
 		return 0, false, true
 	}

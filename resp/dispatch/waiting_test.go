@@ -190,6 +190,17 @@ func TestVersionRequestWaitsForItsStripes(t *testing.T) {
 	link.want(":1")
 }
 
+func TestVersionRequestDoesNotWaitForAScript(t *testing.T) {
+	r := newRig(t, allLocal{}, nil)
+	link := r.dialFirstLoop()
+	link.send("LINK").want("+OK")
+	defer obstacles["script"](r, r.dialOtherLoop())()
+	context := dispatch.LinkContext{Flags: dispatch.LinkAsNode}
+	_, err := link.Write(dispatch.AppendVersionRequest(context.Append(nil), []slot.Slot{slot.OfString("k")}))
+	require.NoError(t, err)
+	link.want("^" + string(dispatch.LinkMustWait))
+}
+
 func TestResumedRequestsKeepTheirOrderBehindALock(t *testing.T) {
 	r := newRig(t, allLocal{}, nil)
 	var writers []*dialed
