@@ -2,7 +2,6 @@ package store
 
 import (
 	"math"
-	"slices"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/store/slot"
@@ -24,8 +23,6 @@ const (
 
 	// A store has no hot set unless this many times its size is free or evictable, so that the set does not make writes fail.
 	marginSets = 2
-	// volatileSamples is how many keys of a stripe and database volatileBytes measures.
-	volatileSamples = 5
 
 	hotCandidates = 128
 )
@@ -36,52 +33,11 @@ type hotBudget struct {
 	maxBytes atomic.Int64
 	fullFrom atomic.Int64 // UsedBytes from which no value may stay plain
 	round    atomic.Int64 // counts the calls of renew
+
+	survey volatileSurvey
 }
 
 func hotSetBytes(limit int64) int64 { return min(max(limit/hotShare, minHotBytes), maxHotBytes) }
-
-// evictionCovers reports whether eviction can make room for a hot set. Under a volatile policy, it measures the keys with a TTL,
-// because they may be a few locks beside large persistent values. It leaves out the stripes that are locked.
-func (s *Store) evictionCovers(bytes int64) bool {
-	policy := s.evictionNow().policy
-	if !policy.volatile() {
-		return s.Evictable(policy)
-	} else if s.UsedBytes() < s.shortFrom.Load() { // nothing uses the hot set
-		return false
-	}
-	var t Txn
-	missing := marginSets * bytes
-	for stripe := 0; stripe < len(s.stripes) && missing > 0; stripe++ {
-		if s.evictable(stripe, policy) > 0 && t.TryBeginStripe(s, 0, stripe) {
-			t.ExpectReads()
-			missing -= s.volatileBytes(&s.stripes[stripe])
-			t.End()
-		}
-	}
-	return missing <= 0
-}
-
-// volatileBytes estimates a lower bound for the memory of the keys with a TTL in a held stripe: half of them have at least the median
-// size. A mean would let one large value speak for many small ones.
-func (s *Store) volatileBytes(st *stripe) (bytes int64) {
-	var drawn [volatileSamples]block
-	var sizes [volatileSamples]int64
-	for db := range s.databases {
-		p := st.parts[s.spaces[db].Load()].Load()
-		if p == nil || p.volatile() == 0 {
-			continue
-		}
-		sample := st.sample(drawn[:0], int(min(volatileSamples, p.volatile())), s.tablesOf(p), true, int(p.keys()), s.hiddenSlots.Load())
-		for i, b := range sample {
-			sizes[i] = Entry{st: st, b: b}.MemoryUsage()
-		}
-		if n := len(sample); n > 0 {
-			slices.Sort(sizes[:n])
-			bytes += sizes[(n-1)/2] * ((p.volatile() + 1) / 2)
-		}
-	}
-	return bytes
-}
 
 // renew applies the store's limit, and makes a review of each hot set due.
 func (b *hotBudget) renew(limit int64, evicts bool) {

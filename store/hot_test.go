@@ -127,13 +127,26 @@ func TestFewKeysWithATTLDoNotMakeRoomForAHotSet(t *testing.T) {
 				require.True(t, id >= c.evicted || x.Evict(key))
 			})
 		}
-		r.SetCompressionLimit(r.UsedBytes())
+		for range 2 * (r.Stripes()/surveyParts + 1) { // two passes
+			r.SetCompressionLimit(r.UsedBytes())
+		}
 		r.pass(100)
 		for range 100 {
 			r.write(0, 1, 0)
 		}
 		require.Equal(t, c.plain, !r.compressed(0), c)
 	}
+}
+
+func TestOneCallSamplesFewStripes(t *testing.T) {
+	r := newRecords(t, 9)
+	fullCache(r, 1000)
+	r.SetEviction(VolatileLRU, 10, 1)
+	for id := range 2000 {
+		r.with(1000+id, func(x *Txn, key []byte) { x.SetString(key, []byte("lock"), r.now+1e6) })
+	}
+	r.SetCompressionLimit(r.UsedBytes())
+	require.Equal(t, surveyParts%r.Stripes(), r.hot.survey.stripe)
 }
 
 func TestHotSetIsGivenUpBeforeWritesAreRefused(t *testing.T) {
