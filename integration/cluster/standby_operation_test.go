@@ -138,16 +138,7 @@ func TestAStandbyTakesTheLowerLimitOfACacheAfterItsEvictions(t *testing.T) {
 		b.Await("the lower limit", func() bool { return b.Nodes[0].Number("maxmemory") == a.Nodes[0].Number("maxmemory") })
 		a.Nodes[0].Must("CONFIG", "SET", "maxmemory-policy", "noeviction")
 	}
-	awaitDeletion := func(n int) {
-		a.Nodes[0].Must("DEL", fmt.Sprint("marker", n)) // a full node refuses SET
-		b.Await("the deletion", func() bool { return b.Nodes[0].Do("GET", fmt.Sprint("marker", n)) != "1" })
-	}
-	restartFollower := func() {
-		b.follower.Kill()
-		b.follower = b.start("restore", "--follow", "--settings")
-		b.awaitFollower("following", 1)
-	}
-	a.must("CONFIG SET maxmemory 80mb;SET marker1 1;SET marker2 1;SET marker3 1")
+	a.must("CONFIG SET maxmemory 80mb")
 	for i := range 500 {
 		a.Nodes[0].Must("SET", fmt.Sprint("k", i), strings.Repeat("x", 100_000), "EX", 9999)
 	}
@@ -160,15 +151,26 @@ func TestAStandbyTakesTheLowerLimitOfACacheAfterItsEvictions(t *testing.T) {
 
 	a.must("CONFIG SET maxmemory 16mb")
 	b.awaitFollower("keys do not fit", 2)
-	awaitDeletion(1)
-	restartFollower()
 	lowerLimit()
+}
 
-	b.configure("CONFIG SET maxmemory 200mb")
-	restartFollower()
-	awaitDeletion(2)
-	awaitDeletion(3)
-	require.Equal(t, 200<<20, b.Nodes[0].Number("maxmemory"), "the operator's limit")
+func TestAStandbyOfFewerShardsKeepsItsLimitAfterAFlush(t *testing.T) {
+	t.Parallel()
+	a, b := &site{archivedGrid: newArchivedGrid(t, 2)}, &site{archivedGrid: newArchivedGrid(t, 1)}
+	b.dir = a.dir
+	a.must("CONFIG SET maxmemory 16mb")
+	a.writeKeys("k", 200, 100_000)
+	a.follow()
+	b.must("CONFIG SET maxmemory 200mb")
+	b.follower = b.start("restore", "--follow", "--settings")
+	b.awaitFollower("keys do not fit", 1)
+	b.awaitCopy(a)
+	a.must("FLUSHALL")
+	for _, value := range []string{"1", "2"} { // the follower reviews the limit after it has applied the first
+		a.must("SET k " + value)
+		b.Await("the write", func() bool { return b.Nodes[0].Do("GET", "k") == value })
+	}
+	require.Equal(t, 200<<20, b.Nodes[0].Number("maxmemory"))
 }
 
 // requireNoRereading damages a file of the base for a few retries of the follower, which must not notice.

@@ -44,7 +44,6 @@ type standbyFollower struct {
 	refused      gapRefusal
 	settings     settingsWatch
 	withheld     []archive.Item // standbyReplay.withheld between two replays
-	recalled     bool           // recallLimit has succeeded
 	failingSince time.Time
 	rejections   session.Rejections
 	replayed     int64 // the latest object that any attempt has sent
@@ -362,9 +361,7 @@ func (f *standbyFollower) follow(ctx context.Context, s *session.Session, c *ses
 	}
 	defer r.Close()
 	defer func() { f.withheld = r.withheld }()
-	if r.withheld = f.withheld; f.options.Settings && !f.recalled {
-		f.recalled = r.recallLimit(ctx, &f.log.Last) == nil // compareSettings reports a failure
-	}
+	r.withheld = f.withheld
 	if r.At.Seq == 0 {
 		return f.load(ctx, s, r)
 	}

@@ -44,12 +44,13 @@ func (r *standbyReplay) withoutTightLimit(ctx context.Context, items []archive.I
 }
 
 // applyWithheldLimit applies the limit once the keys fit. A cache's lower limit precedes its evictions in the log.
+// Fewer shards with a limit keep theirs, because their keys may fit only for a moment, as after a flush.
 func (r *standbyReplay) applyWithheldLimit(ctx context.Context) error {
 	if r.withheld == nil {
 		return nil
 	}
 	shards, err := r.shardMemory(ctx, nil)
-	if err != nil || limitObstacle(limitOf(r.withheld[0]), shards, false) != "" {
+	if err != nil || limitObstacle(limitOf(r.withheld[0]), shards, len(shards) < shardsAt(&r.previous)) != "" {
 		return err
 	}
 	withheld := r.withheld
@@ -61,20 +62,6 @@ func (r *standbyReplay) applyWithheldLimit(ctx context.Context) error {
 	r.withheld = nil
 	if err = r.applyShared(ctx, withheld, &r.previous, nil); err != nil {
 		r.withheld = withheld
-	}
-	return err
-}
-
-// recallLimit finds the limit that an earlier process may have withheld. If the keys are loaded and fit under it, that process has
-// applied it, and another value on the standby is the operator's choice. head is the end of the log.
-func (r *standbyReplay) recallLimit(ctx context.Context, head *archive.Header) error {
-	items, err := r.log.SharedAt(ctx, head)
-	if items = onlyLimit(items); err != nil || items == nil {
-		return err
-	}
-	shards, err := r.shardMemory(ctx, nil)
-	if err == nil && (r.At.Seq == 0 || limitObstacle(limitOf(items[0]), shards, false) != "") {
-		r.withheld = items
 	}
 	return err
 }
