@@ -123,6 +123,7 @@ type Snapshot struct {
 	// Owned by whoever walks: Run, or the reader in lockstep.
 	readers []*Stream // scratch of pass
 	errand  *errand   // in which the reader walks; may be nil
+	yielder *yielder  // of a background thread that walks; may be nil
 	walk    struct {
 		lanes lanes
 		batch *Batch // being filled; may be nil
@@ -309,6 +310,7 @@ func (sp *Snapshot) next() (*Batch, error) {
 			w.lanes.slotDone()
 		}
 		sp.errand.rest()
+		sp.yielder.offer()
 		if w.lanes.finished() {
 			sp.collect()
 		}

@@ -13,9 +13,10 @@ type Stream struct {
 	left  chan struct{} // closed by Close
 
 	// Owned by the reader.
-	current *Batch // what Next returned last
-	walks   bool   // Next walks, instead of waiting for Run
-	whole   bool   // and has come to the end
+	current *Batch   // what Next returned last
+	yielder *yielder // of a background thread that reads; may be nil
+	walks   bool     // Next walks, instead of waiting for Run
+	whole   bool     // and has come to the end
 }
 
 // Stream joins a reader. It must come before Run.
@@ -31,7 +32,8 @@ func (sp *Snapshot) Stream() (*Stream, error) {
 }
 
 // Read walks the snapshot for one reader: it runs read beside the walk, or in turn with it (Options.Lockstep), and returns when both have ended. When read fails the
-// snapshot is aborted. The error is read's, else the walk's. low is for the walk, as Go's. REQUIRES: no Run before it.
+// snapshot is aborted. The error is read's, else the walk's. low is for the walk, as Go's, and makes both
+// offer their CPUs between steps. REQUIRES: no Run before it.
 func (sp *Snapshot) Read(ctx context.Context, low bool, read func(in *Stream) error) error {
 	in, err := sp.Stream()
 	if err != nil {
@@ -39,6 +41,9 @@ func (sp *Snapshot) Read(ctx context.Context, low bool, read func(in *Stream) er
 	}
 	if sp.lockstep {
 		return sp.readSelf(ctx, in, read)
+	}
+	if low {
+		sp.yielder, in.yielder = newYielder(), newYielder()
 	}
 	walked := Go(low, func() error { return sp.Run(ctx) })
 	if err = read(in); err != nil {
@@ -85,7 +90,10 @@ func (st *Stream) Write(ctx context.Context, dst io.Writer, f func(out io.Writer
 }
 
 // Rest lets others go on, inside Write.
-func (st *Stream) Rest() { st.sp.errand.rest() }
+func (st *Stream) Rest() {
+	st.sp.errand.rest()
+	st.yielder.offer()
+}
 
 // Aside runs f, which may write to out.
 func (st *Stream) Aside(f func()) { st.sp.errand.do(f) }

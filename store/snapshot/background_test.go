@@ -1,0 +1,24 @@
+package snapshot
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestYielderOffersLessOftenAfterLongWaits(t *testing.T) {
+	const step, steps = 10 * time.Microsecond, 6000
+	for wait, want := range map[time.Duration]int{0: 1200, 100 * time.Microsecond: 300, 3 * time.Millisecond: 10} {
+		synctest.Test(t, func(t *testing.T) {
+			offers := 0
+			y := yielder{giveWay: func() { offers++; time.Sleep(wait) }}
+			for range steps {
+				y.offer()
+				time.Sleep(step)
+			}
+			require.Equal(t, want, offers, "with waits of %v", wait)
+		})
+	}
+}
