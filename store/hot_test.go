@@ -113,6 +113,7 @@ func TestFewKeysWithATTLDoNotMakeRoomForAHotSet(t *testing.T) {
 		plain                bool
 	}{
 		{keys: 2000, bytes: 8},
+		{keys: 2000, bytes: 8, evicted: 50},
 		{keys: 100, bytes: 100_000, evicted: 5, plain: true},
 		{keys: 2000, bytes: 8}, // the large values are gone
 		{keys: 2000, bytes: 2000, plain: true},

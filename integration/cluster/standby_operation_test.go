@@ -152,6 +152,8 @@ func TestAStandbyTakesTheLowerLimitOfACacheAfterItsEvictions(t *testing.T) {
 	a.must("CONFIG SET maxmemory 16mb")
 	b.awaitFollower("keys do not fit", 2)
 	lowerLimit()
+	a.must("CONFIG SET maxmemory-policy volatile-lru") // makes room for the last writes
+	b.awaitCopy(a)
 }
 
 func TestAStandbyOfFewerShardsKeepsItsLimitAfterAFlush(t *testing.T) {
