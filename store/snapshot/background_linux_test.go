@@ -50,3 +50,15 @@ func TestBackgroundThreadProceedsOnABusyCPU(t *testing.T) {
 	require.NoError(t, errors.Join(<-foreground, <-background))
 	require.Greater(t, got, foregroundTime/10)
 }
+
+func TestBackgroundThreadHasALowerPriority(t *testing.T) {
+	nice := func(low bool) int {
+		var priority int
+		require.NoError(t, <-Go(low, func() (err error) {
+			priority, err = unix.Getpriority(unix.PRIO_PROCESS, 0)
+			return err
+		}))
+		return 20 - priority
+	}
+	require.Equal(t, min(nice(false)+3, 19), nice(true))
+}

@@ -22,3 +22,15 @@ func TestYielderOffersLessOftenAfterLongWaits(t *testing.T) {
 		})
 	}
 }
+
+func TestWalkerAndReaderOfABackgroundSnapshotOfferTheirCPUs(t *testing.T) {
+	sp, err := NewSource(newStore(t)).Begin(ForSave, nowMs, Options{}, nil)
+	require.NoError(t, err)
+	require.NoError(t, sp.Read(t.Context(), true, func(in *Stream) error {
+		in.Rest()
+		require.NotZero(t, in.yielder.next, "the reader")
+		_, err := read(t, in)
+		return err
+	}))
+	require.NotZero(t, sp.yielder.next, "the walker")
+}
