@@ -152,7 +152,7 @@ func TestAStandbyTakesTheLowerLimitOfACacheAfterItsEvictions(t *testing.T) {
 	a.must("CONFIG SET maxmemory 16mb")
 	b.awaitFollower("keys do not fit", 2)
 	lowerLimit()
-	a.must("CONFIG SET maxmemory-policy volatile-lru") // makes room for the last writes
+	a.must("CONFIG SET maxmemory 80mb") // a full cache would refuse the last writes, or evict during the comparison
 	b.awaitCopy(a)
 }
 
