@@ -19,12 +19,15 @@ func (e *primarySide) behind() (n int) {
 }
 
 // ChangeID begins a new history that continues no old one, and drops the replicas, which will
-// need a full sync (DEBUG CHANGE-REPL-ID).
+// need a full sync (DEBUG CHANGE-REPL-ID). A replica needs one too: under an ID of its own, it could never complete a handover.
 func (e *Engine) ChangeID() {
 	e.storage.Exclusive(func() {
 		e.Stream.ReplaceHistory(History{ID: e.newID(), ID2: NoID, Second: -1}, e.replica.Load())
 	})
 	e.asPrimary.dropAll("the replication ID was changed by DEBUG CHANGE-REPL-ID")
+	if l := e.asReplica.currentLink(); l != nil {
+		l.hangUp()
+	}
 }
 
 // Freeze holds the replication offset still for a final save, until thaw is called. A replica stops

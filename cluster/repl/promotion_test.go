@@ -41,3 +41,15 @@ func TestPartialSyncDuringAPromotionLearnsTheNewID(t *testing.T) {
 	same(t, successor, old)
 	require.Equal(t, "0", successor.field("sync_full"))
 }
+
+// A handover requires the same ID on both nodes.
+func TestReplicaRegainsItsPrimarysIDAfterChangeID(t *testing.T) {
+	p, r := newNode(t, quiet), newNode(t)
+	follow(t, r, p.port)
+	up(t, r)
+	r.e.ChangeID()
+	dial(t, p.addr()).do("SET", "k", "v")
+	require.Eventually(t, func() bool { return r.e.Status().ID == p.e.Status().ID }, 20*time.Second, time.Millisecond)
+	same(t, p, r)
+	require.Equal(t, "2", p.field("sync_full"))
+}
