@@ -478,6 +478,9 @@ func (m *Machine) failover(a *Admin) {
 	case a.Mode == FailoverPlain && (primary.failed || primary.suspect || !primary.linked):
 		m.reply(a.Tok, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
 		return
+	case a.Mode == FailoverPlain && m.leader.sentReady(): // a primary without its lease would not accept a new request
+		m.reply(a.Tok, "")
+		return
 	}
 	m.leader.endHandover("superseded by a new CLUSTER FAILOVER")
 	m.reply(a.Tok, "")

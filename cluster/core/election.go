@@ -412,7 +412,7 @@ func (l *leader) proposeSelf(rec, base, next *bus.Rec) {
 func (l *leader) concede(rec, base *bus.Rec, loss electionLoss) {
 	l.loseRound(loss, l.t()/4)
 	if l.election.reason == bus.VoteHandover {
-		l.endHandover(loss.text)
+		l.abortHandover("the replica was not elected")
 	}
 	if !base.Newer(rec) {
 		return

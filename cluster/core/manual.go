@@ -66,6 +66,11 @@ func (l *leader) inHandover() bool { return l.hand.role != handNone }
 // handingOver reports whether this primary has paused writes for a replica.
 func (l *leader) handingOver() bool { return l.hand.role == handPrimary }
 
+// sentReady reports whether the primary may have released its lease for this replica.
+func (l *leader) sentReady() bool {
+	return l.hand.role == handReplica && l.hand.step >= bus.HandoverReady
+}
+
 func (l *leader) sendHandover(step bus.HandoverStep, why string) {
 	h := &l.hand
 	h.sentAt = l.now
@@ -124,7 +129,7 @@ func (l *leader) abortHandover(why string) {
 
 // withdrawHandover aborts the attempt of a replica that is shutting down, unless the primary may have released its lease.
 func (l *leader) withdrawHandover() {
-	if l.hand.role == handReplica && l.hand.step < bus.HandoverReady {
+	if l.hand.role == handReplica && !l.sentReady() {
 		l.abortHandover("the replica is shutting down")
 	}
 }
@@ -184,7 +189,7 @@ func (l *leader) onHandover(p *peer, b *bus.Handover, slots slotActivity) (takeC
 		h.step, h.offset, h.replID, h.epoch, h.unchanged = bus.HandoverBarrier, b.Offset, b.ReplID, b.Epoch, b.Unchanged
 		h.intactSince = cmp.Or(b.IntactSince, b.Epoch)
 		l.advanceHandover()
-	case b.Step == bus.HandoverReady && h.at(handPrimary, bus.HandoverBarrier):
+	case b.Step == bus.HandoverReady && h.at(handPrimary, bus.HandoverBarrier) && l.electable(p): // the replica repeats READY
 		h.step = bus.HandoverGo
 		l.releaseLease()
 		l.out.event(EvHandover, p.row.ID, h.epoch, "lease released at offset %d", h.offset)
@@ -258,7 +263,7 @@ func (l *leader) handoverDelay(p *peer, slots slotActivity) string {
 	switch formed := l.chosen.formed(); {
 	case formed && !l.lease.held:
 		return "the primary holds no lease"
-	case formed && !l.chosen.myRec().Has(l.members.incarnationOf(p)) && !l.copies.copyOf(p).is(bus.StatRestored):
+	case !l.electable(p):
 		return notJoinedYet
 	case l.election.phase != idle:
 		return "the epoch is changing"
@@ -266,4 +271,11 @@ func (l *leader) handoverDelay(p *peer, slots slotActivity) string {
 		return "waiting for a slot reassignment to commit"
 	}
 	return ""
+}
+
+// electable reports whether the in-sync set lets p win the election of a handover. A replica can leave the set during the pause, if it
+// delays the running writes.
+func (l *leader) electable(p *peer) bool {
+	x, proposed := l.members.incarnationOf(p), l.proposal.rec
+	return !l.chosen.formed() || l.copies.copyOf(p).is(bus.StatRestored) || l.chosen.myRec().Has(x) && (proposed == nil || proposed.Has(x))
 }

@@ -1,0 +1,76 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// pausedForALateReplica returns a strict primary that has paused writes for a handover, and has proposed to remove its successor from
+// the in-sync set. That happens if the successor delays the writes that were running.
+func pausedForALateReplica(t *testing.T, acceptLag Mono) (n *net, primary, replica *tnode) {
+	n = newNet(t, 0, 2*Second)
+	n.cfg.Strict = true
+	for range 6 {
+		n.addNode()
+	}
+	n.check = catchUp
+	n.create(3, 1)
+	n.run(Second)
+	primary, replica = n.nodes[0], n.nodes[3]
+	primary.local.Offset, replica.behind = 100, 50
+	replica.ok(Admin{Kind: AdminFailover})
+	n.until(Second, "paused", func() bool { return replica.m.leader.hand.at(handReplica, bus.HandoverBarrier) })
+
+	n.lag = map[bus.Kind]Mono{bus.KindAcceptAck: acceptLag}
+	n.check = func(x *tnode) { x.local.InSync, x.local.Caught, x.local.Late = x.inSync.Tok, 0, uint64(b2i(x == primary)) }
+	n.until(Second, "the removal is proposed", func() bool { return primary.inSync.Sure == 0 })
+	n.check = func(x *tnode) { x.local.InSync, x.local.Caught, x.local.Late = x.inSync.Tok, 0, 0 }
+	return n, primary, replica
+}
+
+func TestPrimaryKeepsItsLeaseUntilItsSuccessorHasRejoined(t *testing.T) {
+	for name, acceptLag := range map[string]Mono{"removal chosen": 0, "removal pending": 300 * Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			n, primary, replica := pausedForALateReplica(t, acceptLag)
+			n.run(50 * Millisecond)
+			replica.behind = 0
+			n.run(Second)
+			require.True(t, primary.m.leader.lease.held, "the primary serves reads")
+
+			n.lag, n.check = nil, catchUp
+			n.until(Second, "promoted", replica.serves)
+		})
+	}
+}
+
+// A primary of an earlier release gives up its lease for a successor that has left the in-sync set.
+func TestPrimaryResumesAtOnceIfItsSuccessorCannotWin(t *testing.T) {
+	n, primary, replica := pausedForALateReplica(t, 0)
+	n.run(50 * Millisecond)
+	replica.behind = 0
+	n.until(Second, "ready", func() bool { return replica.m.leader.hand.step == bus.HandoverReady })
+	primary.m.leader.hand.step = bus.HandoverGo
+	primary.m.leader.releaseLease()
+	n.until(Second, "the primary serves", func() bool { return !primary.m.leader.inHandover() && primary.serves() })
+}
+
+func TestRepeatedFailoverDoesNotWaitForTheTimeoutOfTheFirst(t *testing.T) {
+	for _, mode := range []FailoverMode{FailoverPlain, FailoverForce} {
+		for after := range Mono(30) {
+			n := newNet(t, 6, 15*Second)
+			n.create(3, 1)
+			n.run(Second)
+			primary, replica := n.nodes[0], n.nodes[3]
+			replica.ok(Admin{Kind: AdminFailover})
+			for primary.pause == 0 {
+				n.run(Millisecond / 4)
+			}
+			n.run(after * Millisecond)
+			replica.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFailover, Mode: mode}})
+			n.until(Second, "promoted", replica.serves)
+		}
+	}
+}
