@@ -71,6 +71,4 @@ func TestStarvationIsRelative(t *testing.T) {
 	require.Equal(t, 1, starving([]int64{400, 1, 380}, *starvationTime))
 	require.Equal(t, -1, starving([]int64{400, 1, 380}, time.Second), "one long command can delay a probe")
 	require.Equal(t, -1, starving([]int64{9, 0, 3}, time.Minute), "a busy machine slows all probes")
-	require.Equal(t, 4, starving(unpaused([]int64{400, 400, 400, 400, 0, 0}), time.Minute))
-	require.Equal(t, -1, starving(unpaused([]int64{400, 400, 400, 0, 0, 0}), time.Minute), "scripts wait for a pause, like writes")
 }

@@ -22,9 +22,6 @@ var probes = [...]string{
 	"EVAL return 0",
 }
 
-// plainWrite is the index of the first probe that a pause of writes delays. Repeated failovers can keep such a pause up for a whole lease.
-const plainWrite = 3
-
 // answers counts the replies to each probe on one node.
 type answers [len(probes)]atomic.Int64
 
@@ -59,14 +56,6 @@ func starving(counts []int64, elapsed time.Duration) int {
 	return slices.Index(counts, least)
 }
 
-// unpaused omits the probes that wait for a pause, unless the plain write shows that there is none.
-func unpaused(counts []int64) []int64 {
-	if counts[plainWrite] < starvationRatio {
-		return counts[:plainWrite]
-	}
-	return counts
-}
-
 // awaitProbes keeps the load running until every probe has been served, or one starves.
 func (o *round) awaitProbes(all []answers) {
 	began := time.Now()
@@ -76,7 +65,7 @@ func (o *round) awaitProbes(all []answers) {
 			for i := range probes {
 				counts = append(counts, all[at][i].Load())
 			}
-			if i := starving(unpaused(counts), time.Since(began)); i >= 0 {
+			if i := starving(counts, time.Since(began)); i >= 0 {
 				o.fail(&nodeError{n.Addr(), fmt.Sprintf("starves %q; the probes got %v replies", probes[i], counts)})
 			}
 			return o.failed() || slices.Min(counts) >= enoughAnswers
