@@ -19,14 +19,16 @@ func (e *primarySide) behind() (n int) {
 }
 
 // ChangeID begins a new history that continues no old one, and drops the replicas, which will
-// need a full sync (DEBUG CHANGE-REPL-ID). A replica needs one too: under an ID of its own, it could never complete a handover.
+// need a full sync (DEBUG CHANGE-REPL-ID). A replica keeps its primary's ID, without which it could not complete a handover.
 func (e *Engine) ChangeID() {
+	var primary bool
 	e.storage.Exclusive(func() {
-		e.Stream.ReplaceHistory(History{ID: e.newID(), ID2: NoID, Second: -1}, e.replica.Load())
+		if primary = !e.replica.Load(); primary {
+			e.Stream.ReplaceHistory(History{ID: e.newID(), ID2: NoID, Second: -1}, false)
+		}
 	})
-	e.asPrimary.dropAll("the replication ID was changed by DEBUG CHANGE-REPL-ID")
-	if l := e.asReplica.currentLink(); l != nil {
-		l.hangUp()
+	if primary {
+		e.asPrimary.dropAll("the replication ID was changed by DEBUG CHANGE-REPL-ID")
 	}
 }
 

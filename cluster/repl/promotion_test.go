@@ -43,13 +43,13 @@ func TestPartialSyncDuringAPromotionLearnsTheNewID(t *testing.T) {
 }
 
 // A handover requires the same ID on both nodes.
-func TestReplicaRegainsItsPrimarysIDAfterChangeID(t *testing.T) {
+func TestChangeIDLeavesAReplicaInItsPrimarysHistory(t *testing.T) {
 	p, r := newNode(t, quiet), newNode(t)
 	follow(t, r, p.port)
 	up(t, r)
 	r.e.ChangeID()
 	dial(t, p.addr()).do("SET", "k", "v")
-	require.Eventually(t, func() bool { return r.e.Status().ID == p.e.Status().ID }, 20*time.Second, time.Millisecond)
 	same(t, p, r)
-	require.Equal(t, "2", p.field("sync_full"))
+	require.Equal(t, p.e.Status().ID, r.e.Status().ID)
+	require.Equal(t, "1", p.field("sync_full"))
 }

@@ -43,7 +43,7 @@ var debugVerbs = []debugVerb{
 	{"AOF-FLUSH-SLEEP", 1, 1, (*family).debugFlushSleep, []string{"AOF-FLUSH-SLEEP <microseconds>", "    Wait before every write to the append only file."}},
 	{"ASSERT", 0, -1, crash(CrashAssert), []string{"ASSERT", "    End the process by a failed assertion."}},
 	{"CHANGE-REPL-ID", 0, 0, func(f *family, c *command.Ctx, _ [][]byte) { f.Debug.ChangeReplicationID(); c.Out.OK() },
-		[]string{"CHANGE-REPL-ID", "    Give the node another replication id."}},
+		[]string{"CHANGE-REPL-ID", "    Give a primary another replication id. A replica keeps that of its primary."}},
 	{"CLOSE-CLUSTER-LINK-ON-PACKET-DROP", 1, 1, toggle(func(d Debug, on bool) { d.CloseOnDrop(on) }), []string{"CLOSE-CLUSTER-LINK-ON-PACKET-DROP <0|1>",
 		"    Close the link as well over which DROP-CLUSTER-PACKET-FILTER dropped a message."}},
 	{"CLUSTERLINK", 3, 3, (*family).debugClusterLink, []string{"CLUSTERLINK KILL <to|from|all> <node-id>", "    Close the links with a node."}},
