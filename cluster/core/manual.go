@@ -66,11 +66,6 @@ func (l *leader) inHandover() bool { return l.hand.role != handNone }
 // handingOver reports whether this primary has paused writes for a replica.
 func (l *leader) handingOver() bool { return l.hand.role == handPrimary }
 
-// sentReady reports whether the primary may have released its lease for this replica.
-func (l *leader) sentReady() bool {
-	return l.hand.role == handReplica && l.hand.step >= bus.HandoverReady
-}
-
 func (l *leader) sendHandover(step bus.HandoverStep, why string) {
 	h := &l.hand
 	h.sentAt = l.now
@@ -129,7 +124,7 @@ func (l *leader) abortHandover(why string) {
 
 // withdrawHandover aborts the attempt of a replica that is shutting down, unless the primary may have released its lease.
 func (l *leader) withdrawHandover() {
-	if l.hand.role == handReplica && !l.sentReady() {
+	if l.hand.role == handReplica && l.hand.step < bus.HandoverReady {
 		l.abortHandover("the replica is shutting down")
 	}
 }
