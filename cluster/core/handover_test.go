@@ -57,20 +57,32 @@ func TestPrimaryResumesAtOnceIfItsSuccessorCannotWin(t *testing.T) {
 	n.until(Second, "the primary serves", func() bool { return !primary.m.leader.inHandover() && primary.serves() })
 }
 
-func TestRepeatedFailoverDoesNotWaitForTheTimeoutOfTheFirst(t *testing.T) {
-	for _, mode := range []FailoverMode{FailoverPlain, FailoverForce} {
-		for after := range Mono(30) {
-			n := newNet(t, 6, 15*Second)
-			n.create(3, 1)
-			n.run(Second)
-			primary, replica := n.nodes[0], n.nodes[3]
-			replica.ok(Admin{Kind: AdminFailover})
-			for primary.pause == 0 {
-				n.run(Millisecond / 4)
-			}
-			n.run(after * Millisecond)
-			replica.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFailover, Mode: mode}})
-			n.until(Second, "promoted", replica.serves)
-		}
-	}
+func TestRepeatedFailoverLeavesTheElectionRunning(t *testing.T) {
+	n := newNet(t, 6, 15*Second)
+	n.create(3, 1)
+	n.run(Second)
+	replica := n.nodes[3]
+	n.lag = map[bus.Kind]Mono{bus.KindVoteAck: 100 * Millisecond}
+	replica.ok(Admin{Kind: AdminFailover})
+	n.until(Second, "the election", func() bool { return replica.m.leader.election.phase == voting })
+	replica.ok(Admin{Kind: AdminFailover})
+	n.until(Second, "promoted", replica.serves)
+}
+
+// The voter has missed the successor's record, but has granted it a lease. A CLUSTER BUMPEPOCH can outlast its node's term.
+func TestFormerPrimaryWaitsForItsSuccessorsLease(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	n.run(Second)
+	former, successor, v := n.nodes[0], n.nodes[3], &n.nodes[1].m.voter
+	old := *former.m.myRec()
+	successor.ok(Admin{Kind: AdminFailover})
+	n.until(Second, "promoted", successor.serves)
+	n.run(Second)
+
+	r := v.register(old.Shard)
+	r.Rec = old
+	no := v.judgeVote(v.members.find(former.id), r, &bus.VoteReq{Shard: old.Shard, Epoch: r.Promised + 1, Cand: old.Primary, Reason: bus.VoteBump})
+	require.NotNil(t, no)
+	require.Equal(t, leaseRuns, no.why)
 }

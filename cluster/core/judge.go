@@ -21,7 +21,7 @@ func (v *voter) judgeVote(p *peer, r *shardRegister, b *bus.VoteReq) *voteRefusa
 	released := b.Released != 0 && b.Released >= r.leaseEpoch && !otherProcess
 	if !released {
 		lease := v.leaseLeft(r)
-		if incumbent {
+		if incumbent && r.heldBy(p) {
 			lease = 0 // a primary need not wait for its own lease
 		}
 		if no := v.rules.awaitLeases(lease, v.quarantineLeft(r)); no != nil {

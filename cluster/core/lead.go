@@ -143,7 +143,9 @@ func (l *leader) syncRole(rec *bus.Rec) bool {
 	if leading == l.leading {
 		return leading
 	}
-	l.leading = leading
+	if l.leading = leading; !leading {
+		l.endHandover("no longer primary") // first, because it fences the epoch of a released lease
+	}
 	l.lease.released, l.lease.expires, l.lease.held, l.lease.provisional, l.lease.renewAt = false, 0, false, false, l.now
 	if leading {
 		if l.now < l.lease.provisionalUntil {
@@ -158,7 +160,6 @@ func (l *leader) syncRole(rec *bus.Rec) bool {
 		if e.phase == idle {
 			l.proposal.rec = nil
 		}
-		l.endHandover("no longer primary")
 	}
 	l.out.viewDirty, l.out.roleDirt, l.owners.stale = true, true, true
 	return leading
