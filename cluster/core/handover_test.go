@@ -25,7 +25,9 @@ func pausedForALateReplica(t *testing.T, acceptLag Mono) (n *net, primary, repli
 	n.until(Second, "paused", func() bool { return replica.m.leader.hand.at(handReplica, bus.HandoverBarrier) })
 
 	n.lag = map[bus.Kind]Mono{bus.KindAcceptAck: acceptLag}
-	n.check = func(x *tnode) { x.local.InSync, x.local.Caught, x.local.Late = x.inSync.Tok, 0, uint64(b2i(x == primary)) }
+	n.check = func(x *tnode) {
+		x.local.InSync, x.local.Caught, x.local.Late = x.inSync.Tok, 0, uint64(b2i(x == primary))
+	}
 	n.until(Second, "the removal is proposed", func() bool { return primary.inSync.Sure == 0 })
 	n.check = func(x *tnode) { x.local.InSync, x.local.Caught, x.local.Late = x.inSync.Tok, 0, 0 }
 	return n, primary, replica
