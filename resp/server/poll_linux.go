@@ -77,7 +77,10 @@ func newPoller(l *Loop, hz int) (*poller, error) {
 	if err == nil {
 		p.alfd, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK)
 	}
-	for _, fd := range []int{p.evfd, p.tmfd, p.alfd} {
+	if err == nil { // each write is an edge, which saves the read that would clear the count
+		err = p.ctl(unix.EPOLL_CTL_ADD, p.evfd, unix.EPOLLIN|unix.EPOLLET, 0)
+	}
+	for _, fd := range []int{p.tmfd, p.alfd} {
 		if err == nil {
 			err = p.ctl(unix.EPOLL_CTL_ADD, fd, unix.EPOLLIN, 0)
 		}
@@ -149,7 +152,9 @@ func (p *poller) serve() {
 		ev := &p.events[i]
 		fd := int(ev.Fd)
 		switch fd {
-		case p.evfd, p.alfd:
+		case p.evfd:
+			continue
+		case p.alfd:
 			clearCount(fd)
 			continue
 		case p.tmfd:
@@ -185,7 +190,7 @@ func (p *poller) serve() {
 	p.n = 0
 }
 
-// clearCount reads an eventfd or timerfd, so that it is not reported again.
+// clearCount reads a timerfd, so that it is not reported again.
 func clearCount(fd int) {
 	var count [8]byte
 	unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&count)), unsafe.Sizeof(count))
@@ -329,6 +334,14 @@ func (s *fdSocket) rewatch() error {
 		events |= unix.EPOLLOUT
 	}
 	return s.poll.ctl(unix.EPOLL_CTL_MOD, s.num, events, s.poll.table[s.num].gen)
+}
+
+func (s *fdSocket) peerClosed() bool {
+	query := unix.PollFd{Fd: int32(s.num), Events: unix.POLLRDHUP}
+	var noWait unix.Timespec
+	// A signal interrupts the call only if there is no event.
+	_, _, _ = unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&query)), 1, uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
+	return query.Revents&(unix.POLLRDHUP|unix.POLLHUP) != 0
 }
 
 func (s *fdSocket) forget() { s.poll.unwatch(s.num) }

@@ -10,7 +10,7 @@ var errAgain = errors.New("try again")
 
 // socket is the way bytes come and go. All kinds behave like a non-blocking descriptor: *fdSocket is one (Linux, plain
 // TCP and unix sockets), *tlsSocket has one, *streamSocket imitates one with two goroutines over any net.Conn (other systems).
-// All methods are called on the connection's loop.
+// All methods are called on the connection's loop, except peerClosed.
 type socket interface {
 	// fd returns the descriptor number, or −1.
 	fd() int
@@ -22,12 +22,20 @@ type socket interface {
 	wantWrite(on bool) error
 	// wantRead says whether the loop wants to hear when there is input. It does at first.
 	wantRead(on bool) error
+	// peerClosed reports whether the input has ended, even if a part of it is unread. After close, its result is arbitrary.
+	peerClosed() bool
 	// forget takes the socket out of the loop's sight; after that close and detach may follow.
 	forget()
 	close()
 	// detach gives up the socket as a blocking net.Conn. unread and unsent are bytes on the way inside the socket. After an
 	// error the socket is closed.
 	detach() (nc net.Conn, unread, unsent []byte, err error)
+}
+
+// PeerClosed reports whether c is being closed or its peer has closed its side, even if c's loop has not noticed that yet. It costs a
+// system call. Any goroutine.
+func PeerClosed(c *Conn) bool {
+	return c.sock.peerClosed() || c.Doomed() // in this order, because Doomed is true before the descriptor can be reused
 }
 
 // inward is a socket that holds bytes itself. It has the loop look at it by wakeFor.

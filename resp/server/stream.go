@@ -154,6 +154,12 @@ func (s *streamSocket) wantWrite(on bool) error {
 	return nil
 }
 
+func (s *streamSocket) peerClosed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.readErr != nil
+}
+
 func (s *streamSocket) forget() {}
 
 // close lets the writer finish what it holds for a moment, as the kernel does for a descriptor, then closes.

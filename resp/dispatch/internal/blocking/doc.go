@@ -15,6 +15,9 @@
 // ticket. A Waker, a timeout, a disconnection or a role change ends a ticket by locking all of them and removing it from all queues.
 // A ticket therefore ends once, never while its command runs, and gets one reply.
 //
+// The ticket of a client that has disconnected stays queued while its loop or its stripes are busy. A Waker therefore checks the
+// socket before it runs a command that takes data.
+//
 // # No wakeup is lost
 //
 // A command checks its keys and enters the queues under one hold of their stripes. An earlier write is visible to it. A later write

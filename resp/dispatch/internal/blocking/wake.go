@@ -7,6 +7,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
@@ -238,6 +239,10 @@ func (w *Waker) serveQueue(r readyKey) bool {
 				return false
 			}
 			next = next.seek(w.blocked.queueOf(r), t.seq, w.lastID(r))
+		case t.Cmd.Flags&command.Write != 0 && server.PeerClosed(t.Client.Conn): // its loop has yet to remove the ticket
+			if after := e.later(); after != nil {
+				next = next.insert(after)
+			}
 		default:
 			e = e.later() // rerun removes no ticket but t
 			w.rerun(t)
