@@ -93,7 +93,7 @@ func (s *Store) EstimateCompression() int64 {
 	)
 	for i := 0; i < sampleRounds*len(s.stripes) && e.bytes < estimateBytes; i++ {
 		if !t.TryBeginStripe(s, 0, i%len(s.stripes)) {
-			continue
+			continue // later rounds try again, and each stripe has only an equal part in the sample
 		}
 		st := t.only
 		for db := range s.databases {

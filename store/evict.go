@@ -225,6 +225,30 @@ func (e *Evictor) Next(s *Store, p Policy) int {
 	return e.stripe
 }
 
+// skippableShare bounds the locked stripes that eviction may skip, as a fraction of the evictable keys and of the memory.
+const skippableShare = 8
+
+// MaySkip reports whether the other stripes can stand in for one that the caller has failed to lock. They cannot if it has values that
+// wait for compression, or if the locked stripes hold a large share of the data, as under a common hash tag. It needs no Txn.
+func (e *Evictor) MaySkip(s *Store, p Policy, stripe int) bool {
+	if s.stripes[stripe].backlog.length.Load() > 0 {
+		return false
+	}
+	keys := e.price * int64(len(s.stripes)) / skippableShare // as of the last pass of Next
+	bytes := s.UsedBytes() / skippableShare
+	for n := 0; n < len(s.stripes) && keys >= 0 && bytes >= 0; n++ {
+		i := (stripe + n) % len(s.stripes)
+		if i != stripe && !s.stripes[i].mu.Held() {
+			continue
+		}
+		if evictable := s.evictable(i, p); evictable > 0 {
+			keys -= evictable
+			bytes -= s.stripes[i].used.Load()
+		}
+	}
+	return keys >= 0 && bytes >= 0
+}
+
 // Evictable reports whether there is a key that p lets go.
 func (s *Store) Evictable(p Policy) bool {
 	if p == NoEviction {

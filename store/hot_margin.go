@@ -21,7 +21,8 @@ type volatileSurvey struct {
 }
 
 // evictionCovers reports whether eviction can make room for a hot set. Under a volatile policy, it measures the keys with a TTL,
-// because they may be a few locks beside large persistent values. It leaves out the stripes that are locked.
+// because they may be a few locks beside large persistent values. A pass leaves out the stripes that are locked. That can only
+// lower the result, which keeps hot values compressed until the next pass.
 func (s *Store) evictionCovers(bytes int64) bool {
 	policy := s.evictionNow().policy
 	if !policy.volatile() {

@@ -23,6 +23,7 @@ type mix struct {
 	rand *rand.Rand // only for drawing
 
 	full       bool
+	skewed     bool // the entries that fill the node share skewTag
 	maxmemory  int // of each node; 0 is unlimited
 	policy     string
 	loops      int  // 0 for proc.DefaultLoops

@@ -117,6 +117,9 @@ func (s *server) fill(t *testing.T) {
 				tags = append(tags, tag)
 			}
 		}
+		if s.mix.skewed {
+			tags = []string{skewTag}
+		}
 		for round, full := 0, false; !full; round++ {
 			var writes [][]string
 			for i := range 256 {

@@ -132,7 +132,7 @@ func (j *job) advance(ns int64) (took int64) {
 		if j.next == command.JobUnlocked {
 			w.txn.Begin(w.d.store, w.nowMs)
 		} else if !w.reach(slot.Slot(j.next)) {
-			break
+			break // the job stays runnable
 		}
 		j.next = j.steps.Step(&w.txn, &j.body)
 		w.txn.End()

@@ -57,12 +57,15 @@ func (w keeperHost) TryStripe(stripe int) *store.Txn {
 	return &w.txn
 }
 
+// LockStripe also takes a reserved stripe, so that eviction can run between the slow commands that queue for it.
 func (w keeperHost) LockStripe(stripe int) *store.Txn {
-	if !w.reach(slot.Slot(stripe)) { // slot n lies in stripe n
+	if w.TryStripe(stripe) == nil && !w.reach(slot.Slot(stripe)) { // slot n lies in stripe n
 		return nil
 	}
 	return &w.txn
 }
+
+func (w keeperHost) ScriptHolds(stripe int) bool { return w.d.scripts.HoldsStripe(stripe) }
 
 func (w keeperHost) CommitExpired() {
 	e := &w.ctx.Effects
@@ -81,9 +84,6 @@ func (w keeperHost) CommitExpired() {
 
 func (w keeperHost) Evict(db int, key []byte) (gone, allowed bool) {
 	e := &w.ctx.Effects
-	if !w.reach(w.d.store.Slot(key)) {
-		return false, true // its stripe is locked; others may go
-	}
 	if w.d.gates.Closed()&(GatePause|gate.Standby) != 0 || !w.d.limits.Evicts() {
 		w.txn.End()
 		return false, false

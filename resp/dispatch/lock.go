@@ -54,8 +54,8 @@ func (w *worker) lock(flags command.Flags) bool {
 	return true
 }
 
-// reach is lock for work outside of calls. After a failure, the caller may repeat it through lockWaits.later. A worker
-// without a loop has no other clients to serve, so it blocks instead.
+// reach is lock for work outside of calls. A failure says nothing about the data: the caller must come back, for example through
+// lockWaits.later. A worker without a loop has no other clients to serve, so it blocks instead.
 func (w *worker) reach(slots ...slot.Slot) bool {
 	if w.loop == nil {
 		w.txn.Begin(w.d.store, w.nowMs, slots...)

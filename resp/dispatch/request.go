@@ -297,7 +297,9 @@ func (w *worker) execute(c *client, cmd *command.Command, flags command.Flags, g
 	// A script without keys holds no stripe yet, so the sink can become active before it writes.
 	ctx.Effects.Off = !c.policy.journaled || !w.d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
 	ctx.Effects.Withhold = w.scripts.Withheld() // 0 except in a Debugger
-	if flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly {
+	if flags&command.RunsScript != 0 {
+		w.token.NoteLocked(w.d.store, w.slots...)
+	} else if flags&command.ReadOnly != 0 {
 		w.txn.ExpectReads()
 	}
 	w.call(cmd, w.argv)

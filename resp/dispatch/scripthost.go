@@ -17,7 +17,8 @@ var _ command.Scripts = (*worker)(nil)
 func newScriptRunner(w *worker) *scripts.Runner {
 	d := w.d
 	in := scripts.Inputs{
-		Store: d.store, Gates: &d.gates, Barrier: d.barrier, Monitor: d.scripts, Loops: len(d.workers), MultiSlot: &d.Stats.MultiSlotScripts,
+		Store: d.store, Gates: &d.gates, Barrier: d.barrier, Monitor: d.scripts, Holder: &w.token,
+		Loops: len(d.workers), MultiSlot: &d.Stats.MultiSlotScripts,
 	}
 	if d.router != nil {
 		in.RoutesVersion = d.router.Version

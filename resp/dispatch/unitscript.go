@@ -49,6 +49,7 @@ func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 	x.w.d.scripts.NoteScript()
 	x.w.token.TakeInBackground(false)
 	x.Begin(nowMs, slots)
+	x.w.token.NoteLocked(x.w.d.store, slots...)
 }
 
 // WithoutScripts runs f on the event loop of c and delays new scripts meanwhile, so that f may wait for stripes. It returns false

@@ -35,7 +35,8 @@ func (l *Lock) TryLock(priority bool) bool {
 // Unlock releases the lock. If it returns true, the caller must call Queue.Advance.
 func (l *Lock) Unlock() bool { return l.state.Add(^uint32(0))&watched != 0 }
 
-func (l *Lock) held() bool { return l.state.Load()&held != 0 }
+// Held reports whether the lock is taken. The result may be out of date at once.
+func (l *Lock) Held() bool { return l.state.Load()&held != 0 }
 
 // Set is a set of locks, by their index in the Queue.
 type Set [MaxLocks / 64]uint64

@@ -133,7 +133,7 @@ func (q *Queue) advanceLocked(now time.Duration) {
 		switch {
 		case w.woken && r.Others == Set{}:
 			continue
-		case !w.woken && !q.locks[r.Blocker].held() && (w.expires != 0 || r.Holding || !q.mu.reserved.Has(r.Blocker)):
+		case !w.woken && !q.locks[r.Blocker].Held() && (w.expires != 0 || r.Holding || !q.mu.reserved.Has(r.Blocker)):
 			w.woken, w.wokenAt = true, now
 		case !q.anyFreeLocked(&r.Others):
 			continue
@@ -157,7 +157,7 @@ func (q *Queue) reserveLocked(now time.Duration) {
 				w.reservation = max(w.reservation, now-w.due)
 			}
 		}
-		if w.expires == 0 && !w.woken && w.overtaken && now >= w.due && !q.locks[r.Blocker].held() && !all.overlaps(&r.Want) {
+		if w.expires == 0 && !w.woken && w.overtaken && now >= w.due && !q.locks[r.Blocker].Held() && !all.overlaps(&r.Want) {
 			w.reserveUntil(now + w.reservation)
 		}
 		if w.expires != 0 {

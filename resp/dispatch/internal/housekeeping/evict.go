@@ -4,7 +4,6 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
-	"github.com/sextantdb/sextant/store"
 )
 
 const (
@@ -24,7 +23,7 @@ type Room uint8
 const (
 	// Fits admits writes.
 	Fits Room = iota
-	// Held delays writes: a script, a transaction or a slot move holds all the keys and deleted data that could be freed.
+	// Held delays writes: a command, a snapshot, a transaction or a slot move holds the data that must be freed next.
 	Held
 	// Full refuses writes: the policy allows nothing to be evicted that could make room.
 	Full
@@ -41,7 +40,7 @@ type Evictor struct {
 	scheduled bool // housekeeping calls step
 	enforces  bool // it also evicts while no command does
 
-	candidates store.Evictor
+	victims    victims
 	flow       noticeFlow
 	backlog    bool  // MakeRoom has left work to housekeeping
 	couldEvict bool  // at the last tick
@@ -64,7 +63,7 @@ func (e *Evictor) tick() {
 }
 
 // reclaim frees one step of deleted data and reports whether it did. If not, locked reports whether there is deleted data in a
-// stripe that a script may hold.
+// stripe that it could not lock.
 func (e *Evictor) reclaim() (freed, locked bool) {
 	s := e.in.Store
 	if !s.AnyReclaimable() {
@@ -88,22 +87,28 @@ func (e *Evictor) reclaim() (freed, locked bool) {
 	return false, locked
 }
 
-// compress compresses one step of the values that commands have left plain, and reports whether it did.
-func (e *Evictor) compress() bool {
-	s := e.in.Store
+// compress compresses one step of the values that commands have left plain, and reports whether it did. If not, locked is a stripe
+// with such values that it could not lock, or noStripe. It prefers one for which mustWait is true.
+func (e *Evictor) compress(mustWait func(stripe int) bool) (compressed bool, locked int) {
+	s, locked := e.in.Store, noStripe
 	for stripe := range s.Stripes() {
 		if !s.CompressIdleDue(stripe) {
 			continue
 		}
-		if txn := e.host.LockStripe(stripe); txn != nil {
-			_, urgent := txn.CompressIdle(stripe, compressStep)
-			txn.End()
-			if urgent || !s.CompressIdleDue(stripe) {
-				return true
+		txn := e.host.LockStripe(stripe)
+		if txn == nil {
+			if locked == noStripe || mustWait(stripe) {
+				locked = stripe
 			}
+			continue
+		}
+		_, urgent := txn.CompressIdle(stripe, compressStep)
+		txn.End()
+		if urgent || !s.CompressIdleDue(stripe) {
+			return true, noStripe
 		}
 	}
-	return false
+	return false, locked
 }
 
 // MakeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
@@ -167,8 +172,24 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 		}
 		return Held
 	}
+	// Eviction waits for a locked stripe that others cannot stand in for. A script can run for any length of time, so eviction waits
+	// for it only while that delays no write.
+	mustWait := func(stripe int) bool {
+		return !e.victims.candidates.MaySkip(e.in.Store, e.in.Limits.Policy(), stripe) && (canWait() || !e.host.ScriptHolds(stripe))
+	}
 	// Values that wait for compression give up their memory before any key is evicted or any write is refused.
-	for e.in.Store.Compresses() && e.in.Limits.Used() > limit && e.compress() {
+	exhausted := Full // the result if nothing can be evicted
+	for e.in.Store.Compresses() && e.in.Limits.Used() > limit {
+		compressed, locked := e.compress(mustWait)
+		if locked != noStripe {
+			if mustWait(locked) {
+				return held()
+			}
+			exhausted = held()
+		}
+		if !compressed {
+			break
+		}
 		if e.backlog = outOfTime(); e.backlog {
 			return Fits
 		}
@@ -199,7 +220,7 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 				return Fits
 			}
 			if !e.in.Tracking.Shed(e.host.EventLoop()) { // clients can read tracked keys again, which is better than refusing a write
-				return Full
+				return exhausted
 			}
 			if e.backlog = outOfTime(); e.backlog {
 				return Fits
@@ -213,16 +234,15 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 			e.backlog = true
 			return Fits
 		}
-		if e.candidates.Wants(policy) {
+		sampled, found, locked := e.victims.lockNext(e.host, e.in, policy)
+		if sampled {
 			tries++
-			// Wait for the stripe: it may hold the only evictable keys.
-			if txn := e.host.LockStripe(e.candidates.Next(e.in.Store, policy)); txn != nil {
-				e.candidates.Sample(txn, e.in.Limits.Samples())
-				txn.End()
-			}
 		}
-		db, key, ok := e.candidates.Best()
-		if !ok {
+		if locked != noStripe && mustWait(locked) {
+			return held()
+		}
+		db, key := e.victims.take()
+		if !found {
 			continue
 		}
 		gone, allowed := e.host.Evict(db, key)
@@ -252,7 +272,7 @@ func (e *Evictor) compactAfterEviction(freed int64) {
 		e.compacted = (e.compacted + 1) % s.Stripes()
 		txn := e.host.TryStripe(e.compacted)
 		if txn == nil {
-			continue
+			continue // the next pass or the tidier compacts it
 		}
 		for step, more := 0, true; step < compactSteps && more && txn.Fragmented(s.UsedBytes()); step++ {
 			_, more = txn.Defrag(defragStep)

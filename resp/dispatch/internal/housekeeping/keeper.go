@@ -37,14 +37,16 @@ type Host interface {
 	Now() int64
 	// EventLoop returns nil for a background worker.
 	EventLoop() *server.Loop
-	// TryStripe locks a stripe, or returns nil if it is locked.
+	// TryStripe locks a stripe, or returns nil if it is locked. A step then returns housekeep.Locked, so that the scheduler repeats it.
 	TryStripe(stripe int) *store.Txn
 	// LockStripe waits for a stripe. On an event loop, it returns nil if that takes more than some microseconds.
 	LockStripe(stripe int) *store.Txn
+	// ScriptHolds reports whether a running script has locked a stripe.
+	ScriptHolds(stripe int) bool
 	// CommitExpired journals and announces the deletion of what the open Txn found expired, and unlocks.
 	CommitExpired()
-	// Evict deletes one key, and journals and announces that. allowed is false if writes have been paused, or the node
-	// has become a replica. REQUIRES: no stripe is held.
+	// Evict deletes one key, journals and announces that, and unlocks. allowed is false if writes have been paused, or the node
+	// has become a replica. REQUIRES: LockStripe has locked the key's stripe.
 	Evict(db int, key []byte) (gone, allowed bool)
 }
 

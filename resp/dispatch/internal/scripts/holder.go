@@ -1,10 +1,13 @@
 package scripts
 
 import (
+	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Holder is one worker's use of the Token. A script takes the Token before its stripes, and releases it after them.
@@ -17,6 +20,7 @@ type Holder struct {
 	noScripts bool // it holds the Token as NoScripts
 	waiting   bool // a place has failed or queued set
 	places    [3]place
+	stripes   []int // see NoteLocked
 }
 
 // place is the worker's place in the queue for one Mode.
@@ -97,8 +101,23 @@ func (h *Holder) poll(mode Mode, giveUp func() bool) bool {
 	return false
 }
 
+// NoteLocked records for Monitor.HoldsStripe that the running script has the stripes of slots until Release. It does nothing if the
+// request does not hold the Token.
+func (h *Holder) NoteLocked(s *store.Store, slots ...slot.Slot) {
+	for _, at := range slots {
+		if stripe := s.Stripe(at); h.held != 0 && !slices.Contains(h.stripes, stripe) {
+			h.stripes = append(h.stripes, stripe)
+			h.monitor.stripes[stripe].Add(1)
+		}
+	}
+}
+
 // Release gives back what the running request holds.
 func (h *Holder) Release() {
+	for _, stripe := range h.stripes {
+		h.monitor.stripes[stripe].Add(-1)
+	}
+	h.stripes = h.stripes[:0]
 	if h.held == Exclusive {
 		h.monitor.exclusiveMs.Store(0)
 	}

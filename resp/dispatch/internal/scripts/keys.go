@@ -180,6 +180,7 @@ func (s *Runner) lockUndeclared(c *command.Ctx, at slot.Slot) bool {
 			return false
 		}
 		if !s.in.Barrier.MovesKeyIn(func(other slot.Slot) bool { return s.in.Store.Stripe(other) == s.in.Store.Stripe(at) }) {
+			s.in.Holder.NoteLocked(s.in.Store, at)
 			return true
 		}
 		s.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
+	"github.com/sextantdb/sextant/store"
 )
 
 // Monitor is the state that the scripts of all workers share: their settings, their number, and which of them are slow. The dispatcher
@@ -36,6 +37,8 @@ type Monitor struct {
 
 	exclusiveMs atomic.Int64 // see Holder.AdmitUntil, or 0; written by the Exclusive holder of token
 	_           [64]byte
+
+	stripes [store.MaxStripes]atomic.Int32 // the number of Holders that have noted each stripe
 }
 
 // Hooks are called by a slow script, which holds its stripes. Each may be nil.
@@ -58,6 +61,9 @@ func (m *Monitor) NoteScript() {
 
 // Running returns the number of scripts that hold the Token.
 func (m *Monitor) Running() int64 { return m.token.Scripts() }
+
+// HoldsStripe reports whether a running script has locked a stripe for one of its keys.
+func (m *Monitor) HoldsStripe(stripe int) bool { return m.stripes[stripe].Load() > 0 }
 
 // Quiet reports whether no script has begun for about a second. mono is the time in nanoseconds.
 func (m *Monitor) Quiet(mono int64) bool {

@@ -65,6 +65,7 @@ type Inputs struct {
 	Gates   *gate.Word
 	Barrier *barrier.Barrier
 	Monitor *Monitor
+	Holder  *Holder // the worker's
 	Loops   int
 
 	// These are nil outside cluster mode.
