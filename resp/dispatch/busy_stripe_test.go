@@ -13,7 +13,6 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 func (r *rig) eventually(done func() bool) {
@@ -61,11 +60,7 @@ func compressionCase(policy store.Policy) busyCase {
 	return func(r *rig, c *dialed, lock func() *store.Txn) func() bool {
 		r.s.SetCompression(true)
 		c.send("SET {s}0 v EX 9000").want("+OK")
-		o := value.NewLargeList()
-		list := value.ListOf(nil, o)
-		for i := range 800 { // too few for the write to compress them itself
-			list.Push(fmt.Append(nil, strings.Repeat("order paid ", 50), i), false, value.UsualLimits())
-		}
+		o := eventList(800) // too short for the write to compress it
 		resume := r.stallLoops()
 		var x store.Txn
 		x.Begin(r.s, time.Now().UnixMilli(), slot.OfString("k"))

@@ -69,6 +69,7 @@ func (Dumper) AppendHeader(dst []byte, v *value.Value) []byte {
 // ParsePayload reads a DUMP payload, as RESTORE gets it. The value's bytes may alias payload.
 // The error matches ErrPayloadFooter, or wraps ErrPayloadData with the reason.
 func ParsePayload(payload []byte, o ReaderOptions) (v Value, err error) {
+	o.Pool = nil // no Release follows
 	parsed, err := new(PayloadParser).Parse(payload, o)
 	if err != nil {
 		return Value{}, err
@@ -78,6 +79,7 @@ func ParsePayload(payload []byte, o ReaderOptions) (v Value, err error) {
 
 // ParseRecord reads a DUMP payload as a Reader reads a key, and sets Value and Altered. Its errors are those of ParsePayload.
 func ParseRecord(payload []byte, o ReaderOptions) (*Record, error) {
+	o.Pool = nil // no Release follows
 	p := PayloadParser{decoder: Decoder{audit: new(value.JSONAudit)}}
 	v, err := p.Parse(payload, o)
 	if err != nil {
@@ -105,6 +107,7 @@ func (p *PayloadParser) Release() {
 		return b[:0]
 	}
 	d := &p.decoder
+	d.stage.Clear()
 	scratch, build, element := keep(d.scratch), keep(d.build), keep(d.element)
 	*p = PayloadParser{}
 	d.scratch, d.build, d.element = scratch, build, element
@@ -119,7 +122,8 @@ func (p *PayloadParser) Parse(payload []byte, o ReaderOptions) (*Value, error) {
 	d := &p.decoder
 	d.window, d.end, d.noCRC = body, len(body), true
 	d.version = version
-	d.limits, d.canceled = o.limits(), o.Canceled
+	d.limits, d.canceled, d.stage.Pool = o.limits(), o.Canceled, o.Pool
+	defer func() { d.canceled = nil }() // it may refer to the owner of p, whose cleanup calls Release
 	rdbType, err := d.Byte()
 	if err == nil {
 		err = d.read(rdbType, 0, &p.value)

@@ -66,8 +66,8 @@ type ReaderOptions struct {
 	Altered func(*Record)
 	// HideKeys keeps the names of keys out of errors.
 	HideKeys bool
-	// Pool, when set to a store's ObjectPool, makes a Reader decode large collections directly into that store's memory. The
-	// next call of Next, or Release, frees an Object that has not been stored there.
+	// Pool, when set to a store's ObjectPool, makes a Reader or PayloadParser decode large collections directly into that store's
+	// memory. The next call of Next, or Release, frees an Object that has not been stored there.
 	Pool *pool.Pool
 	// Canceled, once it reports true, makes a PayloadParser fail at the next element of a collection. It may be nil.
 	Canceled func() bool

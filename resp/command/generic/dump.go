@@ -2,6 +2,7 @@ package generic
 
 import (
 	"errors"
+	"runtime"
 	"strconv"
 	"sync"
 
@@ -113,11 +114,16 @@ type decodedPayload struct {
 	rewritten bool   // payload is not the client's
 }
 
-func (f family) decode(parser *rdb.PayloadParser, payload []byte, canceled func() bool) decodedPayload {
-	v, err := parser.Parse(payload, rdb.ReaderOptions{
+// decode reads a payload for s. The caller must release the parser, and do so under the key's stripe if it stores the value.
+func (f family) decode(parser *rdb.PayloadParser, s *store.Store, payload []byte, canceled func() bool) decodedPayload {
+	o := rdb.ReaderOptions{
 		Limits: f.limits(), SkipChecksum: f.SkipChecksum != nil && f.SkipChecksum(), Canceled: canceled,
 		AcceptNewer: f.AcceptNewer != nil && f.AcceptNewer(), Warn: f.Warn,
-	})
+	}
+	if s.Compresses() { // the plain collection might not fit
+		o.Pool = s.ObjectPool()
+	}
+	v, err := parser.Parse(payload, o)
 	if err != nil {
 		return decodedPayload{err: err}
 	}
@@ -133,12 +139,26 @@ func (f family) decode(parser *rdb.PayloadParser, payload []byte, canceled func(
 
 // preparedPayload is the command.Preparation of RESTORE.
 type preparedPayload struct {
-	family family
+	family  family
+	store   *store.Store
+	parser  *rdb.PayloadParser
+	cleanup runtime.Cleanup // releases parser if the request is refused or dropped before it runs again
 	decodedPayload
 }
 
 func (p *preparedPayload) Prepare(argv [][]byte, canceled func() bool) {
-	p.decodedPayload = p.family.decode(new(rdb.PayloadParser), argv[3], canceled)
+	p.parser = new(rdb.PayloadParser)
+	p.decodedPayload = p.family.decode(p.parser, p.store, argv[3], canceled)
+	p.cleanup = runtime.AddCleanup(p, (*rdb.PayloadParser).Release, p.parser)
+	if p.err != nil || canceled() {
+		p.release()
+	}
+}
+
+// release frees the value unless it has been stored.
+func (p *preparedPayload) release() {
+	p.cleanup.Stop()
+	p.parser.Release()
 }
 
 func (f family) restoreValue(c *command.Ctx) {
@@ -147,6 +167,9 @@ func (f family) restoreValue(c *command.Ctx) {
 		return
 	}
 	prepared, _ := c.Prepared().(*preparedPayload)
+	if prepared != nil {
+		defer prepared.release()
+	}
 	o, ok := parseRestore(c)
 	if !ok {
 		return
@@ -169,7 +192,7 @@ func (f family) restoreValue(c *command.Ctx) {
 	switch {
 	case prepared != nil:
 		d = prepared.decodedPayload
-	case len(c.Argv[3]) >= prepareBytes && c.Prepare(&preparedPayload{family: f}):
+	case len(c.Argv[3]) >= prepareBytes && c.Prepare(&preparedPayload{family: f, store: c.Txn.Store()}):
 		return
 	default:
 		parser := payloadParsers.Get().(*rdb.PayloadParser)
@@ -177,7 +200,7 @@ func (f family) restoreValue(c *command.Ctx) {
 			parser.Release()
 			payloadParsers.Put(parser)
 		}()
-		d = f.decode(parser, c.Argv[3], nil)
+		d = f.decode(parser, c.Txn.Store(), c.Argv[3], nil)
 	}
 	v, err := d.value, d.err
 	if f.Validated != nil && !errors.Is(err, rdb.ErrPayloadFooter) {

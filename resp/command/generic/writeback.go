@@ -23,7 +23,9 @@ func (f family) writeBack(c *command.Ctx) {
 		return
 	}
 	if _, existed := c.Write(key); len(payload) > 0 && (at <= 0 || !c.ExpiresAtOnce(at)) {
-		d := f.decode(new(rdb.PayloadParser), payload, nil)
+		parser := new(rdb.PayloadParser)
+		defer parser.Release()
+		d := f.decode(parser, c.Txn.Store(), payload, nil)
 		if d.err != nil || at < 0 {
 			c.Fail(resp.ErrBadDataFormat)
 			return

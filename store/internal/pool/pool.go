@@ -47,7 +47,7 @@ type Pool struct {
 	mu     sync.Mutex
 	leases map[*Owner]*lease // guarded by mu; the newest, by the original's Owner
 	closed bool              // guarded by mu
-	active int               // guarded by mu; leases whose blocks have not all been freed yet, and one for all loans
+	active int               // guarded by mu; leases whose blocks have not all been freed yet, stages in use, and one for all loans
 
 	decoded decodedCache
 }
@@ -189,6 +189,16 @@ func (l *lease) unpin() {
 		p.mu.Lock()
 	}
 	p.deactivateLocked()
+}
+
+// activate adds a reason to keep the arena open. It reports false if the pool has been closed.
+func (p *Pool) activate() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.closed {
+		p.active++
+	}
+	return !p.closed
 }
 
 // deactivateLocked ends one reason to keep the arena open. REQUIRES: p.mu.

@@ -33,6 +33,9 @@ func (s *Stage) Grown(c Collection) {
 	}
 	s.stepped = o.bytes
 	if s.held == nil {
+		if !s.Pool.activate() {
+			return
+		}
 		s.visitor.Budget = math.MaxInt
 		s.visitor.Attach(c, s.Pool)
 		s.held, o.staged = c, true
@@ -58,5 +61,8 @@ func (s *Stage) Clear() {
 		s.visitor.Budget = math.MaxInt
 		s.visitor.Free(s.held, 0)
 	}
+	s.Pool.mu.Lock()
+	s.Pool.deactivateLocked()
+	s.Pool.mu.Unlock()
 	*s = Stage{Pool: s.Pool}
 }
