@@ -20,6 +20,7 @@ import (
 // then stay plain; see hot.go.
 //
 // After compression is turned off, the backlog takes only values that were compressed, and compresses them only if memory is short.
+// A cache lets small ones stay plain even then; see staysCompressed.
 const (
 	backlogDelayMs = 1000
 
@@ -111,13 +112,28 @@ func (s *Store) pressed(t *Txn, st *stripe) bool {
 
 // noteWrite queues the entry at p, whose value a command has stored or is about to edit. It does not use the position of p.
 func (t *Txn) noteWrite(p *place) {
-	if codec := t.s.codec; codec.Active() && entryFlags(p.b)&(flagRecent|flagCompressed) == 0 && (codec.Enabled() || compressor{t, p.st}.retains(p)) {
+	if codec := t.s.codec; codec.Active() && entryFlags(p.b)&(flagRecent|flagCompressed) == 0 && (codec.Enabled() || compressor{t, p.st}.staysCompressed(p)) {
 		if n, ok := p.st.plainBytes(p.b); ok {
 			added := t.enqueue(p.st, p.b, p.space, n)
 			p.st.backlog.added += added
 			t.leftPlain += added
 		}
 	}
+}
+
+// staysCompressed is retains while compression is off. If eviction can make room, an edit expands a small value for good. That ends once
+// the transaction has expanded maxEditedBytes, because nothing is evicted before its end.
+func (c compressor) staysCompressed(p *place) bool {
+	if !c.retains(p) {
+		return false
+	}
+	t := c.t
+	if c.st.segmented(p.b) != nil || !t.s.evictionNow().policy.AllKeys() || t.s.evictionSuspended.Load() || t.leftPlain > maxEditedBytes {
+		return true
+	}
+	n, _ := c.st.plainBytes(p.b)
+	t.leftPlain += int64(n)
+	return false
 }
 
 // retains reports whether the plain value at p was compressed, or has compressed nodes.

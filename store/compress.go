@@ -31,7 +31,7 @@ func (st *stripe) compressedData(b block) []byte {
 }
 
 // SetCompression sets value-compression. Turning it on also has Recompress visit the existing values. Turning it off leaves them
-// compressed, and while memory is short also after an edit, because they might not fit otherwise. It needs no Txn.
+// compressed, and while memory is short also after an edit, unless eviction can make room for them. It needs no Txn.
 func (s *Store) SetCompression(on bool) {
 	if s.codec.SetEnabled(on) && on && s.UsedBytes() > 0 {
 		s.activations.Add(1)

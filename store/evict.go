@@ -81,6 +81,9 @@ func (s *Store) SetEviction(p Policy, lfuLogFactor, lfuDecayMinutes int) {
 	}
 }
 
+// SuspendEviction says that no key will be evicted to make room, whatever the policy, as on a standby. It needs no Txn.
+func (s *Store) SuspendEviction(on bool) { s.evictionSuspended.Store(on) }
+
 func (s *Store) evictionNow() eviction {
 	x := s.eviction.Load()
 	return eviction{Policy(x & 0xff), int(x >> 32), uint32(x >> 8 & 0xffff)}

@@ -144,6 +144,35 @@ func TestEditsAfterTurningOffExpandOnlyWhileMemoryIsFree(t *testing.T) {
 	})
 }
 
+func TestEditsAfterTurningOffExpandIfEvictionMakesRoom(t *testing.T) {
+	eachHashForm(t, func(t *testing.T, r *records) {
+		const n = 12000
+		r.fill(n)
+		r.pass(2100)
+		r.SetCompression(false)
+		r.SetCompressionLimit(r.UsedBytes())
+		staysCompressed := func(id int, policy Policy, standby bool) bool {
+			r.SetEviction(policy, 10, 1)
+			r.SuspendEviction(standby)
+			r.write(id, 1, 5)
+			r.pass(2100)
+			return r.read(id, 5)
+		}
+		require.True(t, staysCompressed(n-1, VolatileLRU, false))
+		require.True(t, staysCompressed(n-2, AllKeysLRU, true))
+		require.False(t, staysCompressed(n-3, AllKeysLRU, false))
+
+		most := r.UsedBytes() + 3*maxEditedBytes/2
+		withAll(r.Store, func(x *Txn) {
+			for id := range n {
+				x.NextCommand()
+				recordWriter(id, 1, 5)(x, recordKey(id))
+			}
+			require.Less(t, x.UsedBytes(), most, "one script")
+		})
+	})
+}
+
 func TestAReplacedStringIsPlainAfterTurningOff(t *testing.T) {
 	r := newRecords(t, 0)
 	set := func(x *Txn, key []byte) { x.SetString(key, []byte(strings.Repeat("a record ", 100)), NoExpire) }

@@ -101,7 +101,10 @@ type Store struct {
 	recompressions atomic.Int64 // how often a pass of Recompress has been requested
 	activations    atomic.Int64 // those of the requests that SetCompression made
 	shortFrom      atomic.Int64 // UsedBytes from which memory is short, or 0; see SetCompressionLimit
-	hot            hotBudget
+
+	evictionSuspended atomic.Bool // see SuspendEviction
+
+	hot hotBudget
 
 	conversion atomic.Pointer[clockConversion] // the latest one, or nil
 }

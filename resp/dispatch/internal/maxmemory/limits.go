@@ -139,6 +139,7 @@ func (l *Limits) ReviewCompression() {
 		room = max(limit-l.in.Other(), 1)
 	}
 	l.in.Store.SetCompressionLimit(room)
+	l.in.Store.SuspendEviction(l.in.Gates.Closed()&(gate.Import|gate.Standby) != 0)
 }
 
 // Evicts reports whether this node enforces maxmemory. No node does while it loads, and by default a replica leaves that to its primary.
