@@ -24,12 +24,13 @@ type LoadOptions struct {
 // LoadCheck checks that a cluster can take the keys of a restore or an import. It changes nothing.
 type LoadCheck struct {
 	LoadOptions
-	Sizes   *manage.SlotLoads // the memory that the keys need
-	savings *manage.SlotLoads // the part of sizes that value-compression saves, or nil
-	Unsaved slot.Set          // the slots that the data does not cover
-	Flush   bool
-	nextMax int64  // the maxmemory that takes effect after the load, or 0
-	advice  string // added to the advice for a memory shortage
+	Sizes      *manage.SlotLoads // the memory that the keys need
+	savings    *manage.SlotLoads // the part of sizes that value-compression saves, or nil
+	Unsaved    slot.Set          // the slots that the data does not cover
+	Flush      bool
+	nextMax    int64  // the maxmemory that takes effect after the load, or 0
+	advice     string // added to the advice for a memory shortage
+	compressed bool   // the source of the data had value-compression on
 	// overwritten, if set, returns for each primary the memory of the keys that the load replaces.
 	overwritten func(context.Context, *session.Cluster) ([]int64, error)
 	// overdrawing is the backup if its load uses an overdraft.
@@ -58,6 +59,9 @@ func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []str
 			memory.Max = l.nextMax
 			warnings = append(warnings, fmt.Sprintf("the maxmemory of %s drops to %s after the load; evictions from then on are not counted", r.Addr, session.Megabytes(l.nextMax)))
 		}
+		if l.standby {
+			memory.Max += memory.Max / standbyMarginShare
+		}
 		if memory.Used += info.BacklogGrowth(need); l.Flush {
 			memory.Used -= info.DataBytes()
 		}
@@ -79,7 +83,11 @@ func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []str
 			memory.Used -= overwritten[i]
 		}
 		if need > memory.Free() {
-			err := session.Shortage(r.Addr, need, memory.Free(), "Raise maxmemory or add shards; the backup of a full cluster needs a little more than that cluster had. If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."+replicaAdvice+l.advice)
+			advice := capacityAdvice
+			if l.compressed && !compresses {
+				advice = compressionAdvice
+			}
+			err := session.Shortage(r.Addr, need, memory.Free(), advice+replicaAdvice+l.advice)
 			if !l.IgnoreCapacity {
 				return nil, err
 			}
@@ -103,4 +111,12 @@ func (l *LoadCheck) checkDeletion(ctx context.Context, r *session.Remote, owned 
 	return session.Errorf("Nothing was changed. "+partialAdvice, "--flush would delete the keys of %s in slots %s, which the new data does not cover", r.Addr, lost.Brief())
 }
 
-const partialAdvice = "If the other slots are all that you need, add --allow-partial."
+// standbyMarginShare is the fraction of maxmemory by which a standby may exceed it; see dispatch.Replayer.NearLimit.
+const standbyMarginShare = 16
+
+const (
+	partialAdvice  = "If the other slots are all that you need, add --allow-partial."
+	capacityAdvice = "Raise maxmemory or add shards; the backup of a full cluster needs a little more than that cluster had. " +
+		"If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."
+	compressionAdvice = "The source compressed its values. First run CONFIG SET value-compression yes on the endpoint, or on every node."
+)

@@ -297,6 +297,7 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	check := LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}
 	check.savings = (*manage.SlotLoads)(&contents.SlotSavings)
 	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
+	check.compressed = slices.ContainsFunc(savedSettings(contents.Shared, "value-compression"), func(item archive.Item) bool { return item.Value == "yes" })
 	if o.standby {
 		check.advice = ""
 	}
