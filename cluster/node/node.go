@@ -57,6 +57,7 @@ type Node struct {
 	aof       *persist.AOF
 	markers   *markers
 	syncFiles syncFiles
+	diskWatch diskWatch
 	commits   *commit.Tracker
 	strict    bool                         // see isStrict
 	aofNow    derived[persist.AOFSettings] // see aofSettings
@@ -215,7 +216,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		return nil, err
 	}
 	n.loadACL = parts.loadACL // only for ACL LOAD: attach has applied the shared users to the first load
-	n.reportFindings(append(parts.findings, n.search.Findings)...)
+	n.reportFindings(append(parts.findings, n.search.Findings, n.diskWatch.findings)...)
 	n.reportFindings(func() []health.Finding { return damageFindings(n.shard.State()) })
 	n.registerInfo()
 	n.bindConfig()
@@ -408,6 +409,7 @@ func (n *Node) Start() error {
 	n.performTasks() // starts replication, applies the role and admits clients
 	n.goes(func() { n.secretFiles.run(n.quit) })
 	n.goes(func() { n.files.SeparateBase(n.quit) })
+	n.goes(func() { n.diskWatch.run(n.quit, n.log, n.cfg.Now, n.store, n.persist) })
 	n.goes(n.runRoleWorker)
 	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })

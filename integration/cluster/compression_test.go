@@ -19,6 +19,11 @@ import (
 const documents, documentRoom = 30_000, 9 << 20
 
 func writeDocuments(n *proc.Node) (digest string) {
+	writeDocumentKeys(n)
+	return n.Must("DEBUG", "DIGEST")
+}
+
+func writeDocumentKeys(n *proc.Node) {
 	for from := 0; from < documents; from += 500 {
 		write := []string{"MSET"}
 		for id := from; id < from+500; id++ {
@@ -26,7 +31,6 @@ func writeDocuments(n *proc.Node) (digest string) {
 		}
 		n.Must(write)
 	}
-	return n.Must("DEBUG", "DIGEST")
 }
 
 func TestDataThatFitsOnlyCompressed(t *testing.T) {

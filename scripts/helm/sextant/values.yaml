@@ -47,6 +47,7 @@ tls:
 
 persistence:
   enabled: true
+  # At least four times maxmemory, times the gain of value-compression if that is on. An upgrade cannot change an existing claim.
   size: 8Gi
   storageClass: "" # default: the cluster's default class
 

@@ -64,13 +64,22 @@ func (f fileSystem) unchanged(path string, was fileInfo) bool {
 	return err == nil && now.inode == was.inode && now.size == was.size && now.modified == was.modified
 }
 
-// checkSpace fails unless the file system of dir has that many free bytes.
-func checkSpace(dir string, bytes int64) error {
+// FreeBytes returns the space that the file system of dir has left.
+func FreeBytes(dir string) (int64, error) {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(dir, &fs); err != nil {
-		return fmt.Errorf("measuring the free space in %s: %w", dir, err)
+		return 0, fmt.Errorf("measuring the free space in %s: %w", dir, err)
 	}
-	if free := int64(fs.Bavail * uint64(fs.Bsize)); free < bytes {
+	return int64(fs.Bavail * uint64(fs.Bsize)), nil
+}
+
+// checkSpace fails unless the file system of dir has that many free bytes.
+func checkSpace(dir string, bytes int64) error {
+	free, err := FreeBytes(dir)
+	if err != nil {
+		return err
+	}
+	if free < bytes {
 		return fmt.Errorf("the copy needs %d free bytes, but the disk has %d", bytes, free)
 	}
 	return nil

@@ -1,0 +1,62 @@
+//go:build integration
+
+package cluster
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestStatusAndLogWarnOfASmallDisk(t *testing.T) {
+	t.Parallel()
+	g := newGrid(t, 3, "--appendonly", "yes")
+	g.formOurs(0)
+	n := g.Nodes[1]
+	warns := func() bool { return strings.Contains(g.Tool("status", g.Nodes[0].Addr()), "the data files need about") }
+	require.False(t, warns())
+	n.Must("CONFIG", "SET", "auto-aof-rewrite-min-size", "900000000gb")
+	n.AwaitOutput("The disk is too small")
+	require.True(t, warns())
+	g.Tool("check", n.Addr())
+	n.Must("CONFIG", "SET", "auto-aof-rewrite-min-size", "1mb")
+	n.Await("the warning ends", func() bool { return !warns() })
+}
+
+func TestRestoreNamesTheSettingThatMakesTheDataFit(t *testing.T) {
+	t.Parallel()
+	g := newArchivedGrid(t, 3)
+	g.must("CONFIG SET value-compression yes")
+	g.Nodes[0].Must("CONFIG", "SET", "repl-backlog-size", "100kb")
+	limit := g.Nodes[0].Number("used_memory") + documentRoom
+	writeDocumentKeys(g.Nodes[0])
+	backup := filepath.Join(t.TempDir(), "backup")
+	g.Tool("backup", g.Nodes[0].Addr(), backup)
+	g.must(fmt.Sprint("FLUSHALL;CONFIG SET value-compression no maxmemory ", limit))
+
+	restore := []string{"restore", g.Nodes[0].Addr(), backup, "--yes", "--settings"}
+	const remedy = "CONFIG SET value-compression yes"
+	refusal := g.ToolFails(restore...)
+	require.Contains(t, refusal, remedy)
+	require.NotContains(t, refusal, "--ignore-capacity")
+	g.must(remedy)
+	g.Tool(restore...)
+	require.EqualValues(t, documents, g.Nodes[0].MustReply("DBSIZE").Int)
+}
+
+func TestAStandbyLoadsABaseIntoItsMargin(t *testing.T) {
+	t.Parallel()
+	a, b := &site{archivedGrid: newArchivedGrid(t, 1)}, &site{archivedGrid: newArchivedGrid(t, 1)}
+	b.dir = a.dir
+	b.configure("CONFIG SET repl-backlog-size 100kb")
+	a.writeKeys("k", 16000, 4000)
+	a.follow()
+	data := a.Nodes[0].Number("used_memory_dataset")
+	b.configure(fmt.Sprint("CONFIG SET maxmemory ", b.Nodes[0].Number("used_memory")+data-data/32))
+	b.follower = b.start("restore", "--follow")
+	b.awaitFollower("following", 1)
+	require.EqualValues(t, 16000, b.Nodes[0].MustReply("DBSIZE").Int)
+}
