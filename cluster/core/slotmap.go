@@ -604,7 +604,8 @@ func (sp *slotProposer) onSlotAccepted(p *peer, b *bus.SlotAccepted) (chosen *sl
 	sp.settled = sp.begun
 	sp.ops, sp.phase, sp.held, sp.tries, sp.timeouts = nil, slotIdle, true, 0, 0
 	sp.voter.slotMapResolved()
-	if sp.next.ver == sp.chosen.slots.ver {
+	// Under a borrowed ballot, this notice would look like an acceptance by this node's voter.
+	if sp.next.ver == sp.chosen.slots.ver && sp.ballot.By == sp.self {
 		for _, v := range sp.chosen.voters { // there is no news to tell, but nobody else need look for any
 			if v != sp.self {
 				sp.out.send(v, &bus.SlotAccepted{Ballot: sp.ballot, Ver: sp.next.ver, OK: true})
