@@ -82,7 +82,9 @@ func (l *layout) groups() (all []*group) {
 			g = &group{}
 			byShard[n.Shard], all = g, append(all, g)
 		}
-		if n.SlotCount > 0 || g.primary == nil && n.Role == topology.RolePrimary {
+		// A failed primary without slots keeps its role in the view, even after a replica has taken over.
+		vacant := g.primary == nil || g.slots() == 0 && !alive(g.primary)
+		if n.SlotCount > 0 || vacant && n.Role == topology.RolePrimary {
 			g.primary = n
 		}
 		if !alive(n) {

@@ -328,3 +328,16 @@ func FuzzRecord(f *testing.F) {
 		require.True(t, Next(newModel(t, "aa bc b").v, Read(d.State), Settings{1, true}).Spec.Valid())
 	})
 }
+
+func TestAnEmptyShardIsLedByTheSuccessorOfItsFailedPrimary(t *testing.T) {
+	m := newModel(t, "a")
+	for i, health := range []topology.Health{topology.Failed, topology.Online} {
+		m.v.Nodes = append(m.v.Nodes, node{
+			ID: bus.NodeID{byte(i + 2)}, Shard: bus.ShardID{2}, Host: fmt.Sprint("n", i+1), Port: 1,
+			Role: topology.RolePrimary, Health: health, Linked: health == topology.Online,
+		})
+	}
+	l := arrange(m.v, Record{Version: 1, Spec: Spec{Shards: 2}, Resharding: true}, 0)
+	require.Len(t, l.kept, 2)
+	require.Equal(t, "n2", l.kept[1].primary.Host)
+}
