@@ -208,7 +208,7 @@ func (c *checker) voterStep(p *proc, old *core.Inspect, e *core.Effects, changed
 				answers = b.Ballot.By != p.id // else it tells of its own proposal
 			}
 			if answers {
-				w.violated("frozen voter spoke", "%s answers %s while its version of the set is being replaced", p, e.Send[i].Msg.Kind())
+				w.violated("frozen voter spoke", "%s answers %s %+v while its version of the set is being replaced", p, e.Send[i].Msg.Kind(), e.Send[i].Msg.Body)
 			}
 		}
 	}
@@ -693,6 +693,10 @@ func (c *checker) won(p *proc, ev core.Event) {
 	switch {
 	case why == bus.VoteTakeover:
 		c.giveUp(rec.Shard, &p.data)
+		// The primary can acknowledge a write between the proposal, which has given it up, and the win.
+		if slices.ContainsFunc(p.data.lacks(c.last[rec.Shard]), func(x *write) bool { return x.committed }) {
+			c.retract(rec.Shard, &p.data)
+		}
 		for _, q := range w.replicasOf(p) {
 			q.keepsFor = 0
 		}

@@ -114,9 +114,13 @@ func (c *checker) giveUp(shard bus.ShardID, d *dataset) {
 			x.givenUp, committed = true, committed || x.committed
 		}
 	}
-	if !committed {
-		return
+	if committed {
+		c.retract(shard, d)
 	}
+}
+
+// retract forgets what clients were told about the writes that d lacks.
+func (c *checker) retract(shard bus.ShardID, d *dataset) {
 	c.lostAt[shard] = c.w.now
 	for k := range c.sure {
 		if c.owner[k] == shard {

@@ -99,7 +99,7 @@ func (o operator) failAndRestart(nodes []*proc) {
 			w.run(pick(o.r, 0, 0, w.p.T/10, w.p.T/2, 3*w.p.T))
 		}
 	}
-	if !slices.ContainsFunc(w.procs, (*proc).legacy) {
+	if w.bad == nil && !slices.ContainsFunc(w.procs, (*proc).legacy) { // after a violation, no process finishes its start
 		o.requireProgress()
 	}
 	o.recover()

@@ -403,7 +403,7 @@ func (w *World) repair() (acted bool) {
 				continue
 			}
 			// The same when all addresses changed at once: nobody finds anybody where he was (H18).
-			if i, ok := q.view.Find(p.id); !ok || q.view.Nodes[i].Health != topology.Online && q.conns[p.i] == nil {
+			if i, ok := q.view.Find(p.id); !ok || (q.view.Nodes[i].Health != topology.Online || w.allMoved()) && q.conns[p.i] == nil {
 				do(q, core.Admin{Kind: core.AdminMeet, IP: p.ip, Port: 7000, CPort: 17000})
 			}
 		}
@@ -529,4 +529,16 @@ func (w *World) dump() string {
 		}
 	}
 	return s
+}
+
+// allMoved reports whether no node knows the present address of another. The manual then asks the operator for CLUSTER MEET.
+func (w *World) allMoved() bool {
+	for _, p := range w.joined() {
+		for _, known := range p.peers {
+			if q := w.byIP(known.IP); q != nil && q != p && q.id == known.ID {
+				return false
+			}
+		}
+	}
+	return true
 }

@@ -30,15 +30,11 @@ func TestStrict(t *testing.T) {
 func TestStrictElsewhere(t *testing.T) {
 	for name, plan := range map[string]func(uint64) Plan{"handovers": handPlan, "small clusters": smallPlan} {
 		t.Run(name, func(t *testing.T) {
-			runSeeds(t, seedCount(60, 10), func(seed uint64) Plan {
-				pl := plan(seed)
-				tune := pl.Tune
-				pl.Tune = func(p *Params) {
-					tune(p)
-					p.Strict, p.InPlace = true, seed%2 == 0
-				}
-				return pl
-			})
+			runSeeds(t, seedCount(60, 10), func(seed uint64) Plan { return inStrictMode(plan(seed)) })
 		})
 	}
+}
+
+func inStrictMode(pl Plan) Plan {
+	return pl.with(func(p *Params) { p.Strict, p.InPlace = true, pl.Seed%2 == 0 })
 }
