@@ -22,6 +22,7 @@ const (
 	maxLayers     = 2
 	maxZstdWindow = 8 << 20
 	maxDepth      = 64
+	maxAsCBOR     = 2 << 10
 )
 
 // Result is a decoded value.
@@ -29,6 +30,8 @@ type Result struct {
 	Formats   []string `json:"formats"` // the outermost first; empty if the value has no known format
 	Data      []byte   `json:"data"`
 	Truncated bool     `json:"truncated"`
+	// AsCBOR is the start of the other reading of a MessagePack value that is also valid CBOR.
+	AsCBOR string `json:"as_cbor,omitempty"`
 }
 
 // compressions are the formats that begin with a magic number.
@@ -89,10 +92,9 @@ func decompress(data []byte) (name string, plain []byte, err error) {
 			return c.name, plain, err
 		}
 	}
-	// A Snappy block has no magic number, but other data rarely decodes to exactly the length that it begins with.
-	if size, err := snappy.DecodedLen(data); err == nil && size > 0 && size <= MaxBytes {
-		if plain, err := snappy.DecodeStrict(nil, data); err == nil {
-			return "Snappy", plain, nil
+	for _, f := range framings {
+		if plain, ok := f.read(data); ok {
+			return f.name, plain, nil
 		}
 	}
 	return "", nil, nil
@@ -104,21 +106,32 @@ func (r *Result) serialized() bool {
 	if utf8.Valid(r.Data) {
 		return false
 	}
+	asCBOR, isCBOR := cborText(r.Data)
 	if text, ok := messagePackText(r.Data); ok {
+		r.AsCBOR = asCBOR
+		if len(asCBOR) > maxAsCBOR {
+			r.AsCBOR = asCBOR[:maxAsCBOR] + "…"
+		}
 		r.step("MessagePack", text)
 		return true
 	}
+	if isCBOR {
+		r.step("CBOR", []byte(asCBOR[:min(len(asCBOR), MaxBytes+1)]))
+	}
+	return isCBOR
+}
+
+func cborText(data []byte) (text string, ok bool) {
 	const array, tag = 4, 6 // major types, with a map between them
-	if major := r.Data[0] >> 5; major < array || major > tag {
-		return false
+	if major := data[0] >> 5; major < array || major > tag {
+		return "", false
 	}
 	mode, err := cbor.DiagOptions{MaxNestedLevels: maxDepth}.DiagMode()
 	if err != nil {
-		return false
+		return "", false
 	}
-	text, err := mode.Diagnose(r.Data)
-	if err == nil {
-		r.step("CBOR", []byte(text))
+	if text, err = mode.Diagnose(data); err != nil {
+		return "", false
 	}
-	return err == nil
+	return text, true
 }
