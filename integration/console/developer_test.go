@@ -77,6 +77,10 @@ func TestBrowserForDevelopers(t *testing.T) {
 	d.readsValues()
 	d.queriesAnIndex()
 	d.deletesByPattern()
+	d.appendsToAndRemovesADocument()
+	d.estimatesSkewedData()
+	d.profilesWritesAcrossShards()
+	d.followsTheEventsOfAllShards()
 	d.profiles()
 	d.followsMessagesThroughAFailover()
 }
@@ -148,7 +152,8 @@ func (d developer) queriesAnIndex() {
 	d.write("HSET", "user:bad", "age", "old")
 	d.home.Must("FT.CREATE", "people", "PREFIX", "1", "user:", "SCHEMA", "name", "TAG", "age", "NUMERIC")
 	d.onPage("Indexes", func() {
-		d.set("[name=query]", "@age:[3 6]")
+		d.click("td button", "people")
+		d.set(".detail [name=query]", "@age:[3 6]")
 		d.click(".query button", "Search")
 		d.see("small", "6 results")
 		d.seeAsText(".hits td")
@@ -158,6 +163,15 @@ func (d developer) queriesAnIndex() {
 		d.set("[name=query]", "@age:[")
 		d.click(".query button", "Search")
 		d.see(".hits .notice", "Syntax error")
+	})
+	d.home.Must("FT.CREATE", "documents", "ON", "JSON", "PREFIX", "1", "v:", "SCHEMA", "$.name", "AS", "name", "TAG")
+	for _, n := range d.nodes {
+		n.AwaitInfo("search_indexes_building", "0")
+	}
+	d.onPage("Indexes", func() {
+		d.click("td button", "documents")
+		d.click(".query button", "Search")
+		d.see(".hits td", `"Ada"`)
 	})
 }
 
@@ -202,8 +216,8 @@ func (d developer) followsMessagesThroughAFailover() {
 	require.NoError(d.t, err)
 	d.see(".channels td", "orders")
 	d.click("form button", "Subscribe")
-	d.repeatUntil(".feed tr:not(:has(.warn))", "ordersfirst1", "PUBLISH", "orders", "first")
-	d.repeatUntil(".feed tr:has(.warn)", shownHostile+"none", "PUBLISH", "odrers", hostile)
+	d.repeatUntil(".feed tr", "ordersfirst1", "PUBLISH", "orders", "first")
+	d.repeatUntil(".feed tr", shownHostile+"none listed", "PUBLISH", "odrers", hostile)
 	d.seeAsText(".feed td")
 	d.click("button", "Publish…")
 	d.set("dialog [aria-label=Channel]", "orders")

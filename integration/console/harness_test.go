@@ -22,7 +22,8 @@ func TestMain(m *testing.M) { proc.Main(m) }
 // node is a server with its console at url.
 type node struct {
 	*proc.Node
-	url string
+	url          string
+	endpointPort int // 0 outside a cluster, or with TLS
 }
 
 // startNode starts a standalone server that accepts options.
@@ -49,7 +50,14 @@ func startCluster(t *testing.T, replicas int, options client.Options, flags []st
 	c := proc.NewCluster(t, directives...)
 	c.Client = options
 	for range 3 * (1 + replicas) {
-		nodes = append(nodes, withConsole(c.NewNode()))
+		n, port := c.NewNode(), 0
+		if options.TLS == nil {
+			port = proc.FreePort(t)
+			n.Directives = append(n.Directives, "--cluster-endpoint-port", strconv.Itoa(port))
+		}
+		started := withConsole(n)
+		started.endpointPort = port
+		nodes = append(nodes, started)
 	}
 	c.Create(replicas, flags...)
 	return nodes

@@ -1,15 +1,22 @@
 // Slow commands, clients and search indexes of all nodes.
 import {call, rowsOf} from './api.js';
-import {attempt, card, empty, failures, fill, h, table} from './dom.js';
+import {attempt, card, empty, failures, fill, h, tableOf, tableRow} from './dom.js';
 import * as fmt from './format.js';
 
 const maxRows = 500;
 
-// listPage is a table that the user can sort, filter and refresh.
-function listPage({title, route, pick, total, columns, sortBy, whenEmpty, loaded}, signal) {
+// listPage is a table that the user can sort, filter and refresh. detail returns a panel for a row, which opens below that row.
+function listPage({title, route, pick, total, columns, sortBy, whenEmpty, detail}, signal) {
   const body = h('div.stack', empty('Loading…')), summary = h('small');
   const filter = h('input', {type: 'search', placeholder: 'Filter', ariaLabel: 'Filter', oninput: render});
-  let results = [], order = columns.find(c => c.title === sortBy), direction = -1;
+  let results = [], order = columns.find(c => c.title === sortBy), direction = -1, opened;
+  const isOpen = row => opened && opened.key === row.key && opened.node === row.node;
+
+  function toggle(row) {
+    opened = isOpen(row) ? null : {key: row.key, node: row.node, panel: h('tr.detail', h('td', {colSpan: columns.length}, detail(row)))};
+    render();
+    opened?.panel.querySelector('input')?.focus();
+  }
 
   function render() {
     const rows = rowsOf(results, pick)
@@ -21,15 +28,16 @@ function listPage({title, route, pick, total, columns, sortBy, whenEmpty, loaded
         [order, direction] = [c, c === order ? -direction : -1];
         render();
       };
-      return {...c, title: h('button.link', {onclick}, c.title, c === order && (direction < 0 ? ' ↓' : ' ↑'))};
+      const format = c.opens ? (value, row) => h('button.link', {ariaExpanded: Boolean(isOpen(row)), onclick: () => toggle(row)}, c.format(value)) : c.format;
+      return {...c, format, title: h('button.link', {onclick}, c.title, c === order && (direction < 0 ? ' ↓' : ' ↑'))};
     });
     fill(summary, `${fmt.count(rows.length)} of ${fmt.count(results.reduce((n, r) => n + (r.data ? total(r.data) : 0), 0))}`);
-    fill(body, failures(results), results.some(r => r.data) && table(sortable, rows, filter.value ? 'Nothing matches the filter.' : whenEmpty));
+    fill(body, failures(results), results.some(r => r.data) && (!rows.length ? empty(filter.value ? 'Nothing matches the filter.' : whenEmpty)
+      : tableOf(sortable, rows.map(row => [tableRow(sortable, row), isOpen(row) && opened.panel]))));
   }
 
   const load = () => attempt(body, async () => {
     results = await call(route, {}, signal);
-    loaded?.(rowsOf(results, pick));
     render();
   });
   load();
@@ -67,13 +75,12 @@ export const clientsPage = signal => listPage({
   ],
 }, signal);
 
-// indexList calls open for the index that the user selects, and suggest for the first one.
-export const indexList = (signal, open, suggest) => listPage({
-  loaded: rows => rows.length && suggest(rows[0]),
+export const indexList = (signal, detail) => listPage({
+  detail,
   title: 'Search indexes', route: 'indexes', pick: data => data, total: data => data.length, sortBy: 'Memory',
   whenEmpty: 'There is no search index that this user may read.',
   columns: [
-    {title: 'Index', value: r => r.name, format: (name, r) => h('button.link', {title: 'Query', onclick: () => open(r)}, code(name))},
+    {title: 'Index', value: r => r.name, format: code, opens: true},
     {title: 'Node', value: r => r.node},
     {title: 'Documents', value: r => r.documents, format: fmt.count, number: true},
     {title: 'Memory', value: r => r.bytes, format: fmt.bytes, number: true},

@@ -36,6 +36,10 @@ export const card = (title, aside, ...body) => h('section.card', h('div.row.spre
 export const badge = (tone, text, title = '') => h(`span.badge.${tone}`, {title}, text);
 export const notice = (tone, ...text) => h(`p.notice.${tone}`, text);
 export const empty = text => h('p.empty', text);
+// clamped shows three lines of a text until the user opens it.
+export const clamped = text => h('button.cell.clamped', {ariaExpanded: false, onclick({currentTarget: el}) {
+  if (getSelection().isCollapsed || !el.contains(getSelection().anchorNode)) el.ariaExpanded = el.ariaExpanded !== 'true';
+}}, h('code', text));
 export const swatch = background => h('i.swatch', {style: {background}});
 export const meter = share => h('span.meter', h('i', {style: {width: `${100 * (share || 0)}%`}}));
 export const select = (ariaLabel, options, onchange) =>

@@ -1,6 +1,6 @@
 // The dialogs that inspect and change keys and their elements.
 import {call} from './api.js';
-import {fromBase64, fromEscaped, toBase64, toEscaped} from './bytes.js';
+import {fromBase64, fromEscaped, fromText, toBase64, toEscaped} from './bytes.js';
 import {dialog, field, fill, h, notice, select} from './dom.js';
 import {typeName} from './format.js';
 import {model} from './model.js';
@@ -17,8 +17,8 @@ function encodeValue(data) {
 }
 
 // nameInput returns an input for a name in escaped notation, and a function that reads it as base64.
-export function nameInput(label) {
-  const input = h('input', {ariaLabel: label, spellcheck: false, placeholder: 'Use \\xff for a byte and \\\\ for a backslash'});
+export function nameInput(label, value = '') {
+  const input = h('input', {ariaLabel: label, value, spellcheck: false, placeholder: 'Use \\xff for a byte and \\\\ for a backslash'});
   return [field(label, input), () => toBase64(fromEscaped(input.value))];
 }
 
@@ -55,6 +55,13 @@ export function addElement(target, done) {
   dialog(`Add to the ${typeName(target.type)}`, fields, {label: 'Add', run: () => edit(target, 'add', read()).then(done)});
 }
 
+// appendItem adds to the end of the JSON array at path, which the user can change.
+export function appendItem(target, path, done) {
+  const [pathField, id] = nameInput('Path of the array', toEscaped(fromText(path))), [valueField, value] = editor('JSON');
+  dialog('Append to an array', [pathField, h('div.field', 'JSON', valueField)],
+    {label: 'Append', run: () => edit(target, 'append', {id: id(), value: encodeValue(value())}).then(done)});
+}
+
 export function changeTTL(target, page, done) {
   const [input, ttl] = ttlInput(page.ttl);
   dialog('Change the TTL', input, {label: 'Save', run: () => edit(target, 'expire', {ttl: ttl(), version: page.expiry}).then(done)});
@@ -74,8 +81,10 @@ export async function openElement(target, id, done) {
     const [input, read] = editor('Value', data);
     dialog(title, input, {label: 'Save', run: () => edit(address, 'replace', {value: encodeValue(read()), version}).then(done)});
   };
-  const remove = () => dialog('Remove this element?', h('pre', title),
-    {label: 'Remove', danger: true, run: () => edit(address, 'remove', {version}).then(done)});
+  const root = typeName(target.type) === 'JSON' && toEscaped(id) === '$';
+  const remove = () => dialog(root ? 'Delete this key?' : 'Remove this element?',
+    root ? [h('pre', toEscaped(fromBase64(target.key))), notice('warn', '$ is the whole document. Removing it deletes the key.')] : h('pre', title),
+    {label: root ? 'Delete' : 'Remove', danger: true, run: () => edit(address, 'remove', {version}).then(() => done({keyDeleted: root}))});
   const content = !fields ? viewer(data) : fields.map((part, i) => (i % 2 ? viewer(fromBase64(part)) : h('b', h('code', toEscaped(fromBase64(part))))));
   if (!id && editable) return replace();
   return dialog(title, [truncated && notice('warn', 'Only the start of this value is shown. It is too large to edit in the console.'), content],

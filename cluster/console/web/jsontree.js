@@ -2,7 +2,7 @@
 import {call} from './api.js';
 import {fromText} from './bytes.js';
 import {attempt, fill, h} from './dom.js';
-import {openElement} from './edit.js';
+import {appendItem, openElement} from './edit.js';
 import * as fmt from './format.js';
 import {model} from './model.js';
 
@@ -17,8 +17,13 @@ export function jsonTree(target, state, refresh, signal) {
     };
     const name = h('code.name', {title: node.path}, node.name || '""'), action = h('button.link', {title: node.path, onclick}, model.overview.writes ? 'Edit' : 'Open');
     if (node.type !== 'object' && node.type !== 'array') return h('li.leaf', name, h('code.grow', node.value), action);
+    const append = node.type === 'array' && model.overview.writes && h('button.link', {onclick(event) {
+      event.preventDefault();
+      expanded.add(node.path);
+      appendItem(target, node.path, refresh);
+    }}, 'Append');
     const children = h('div'), details = h('details', {open: expanded.has(node.path)},
-      h('summary', name, h('small.grow', `${node.type}, ${fmt.plural(node.length, node.type === 'array' ? 'item' : 'member')}`), action), children);
+      h('summary', name, h('small.grow', `${node.type}, ${fmt.plural(node.length, node.type === 'array' ? 'item' : 'member')}`), append, action), children);
     details.ontoggle = () => {
       expanded[details.open ? 'add' : 'delete'](node.path);
       fill(children, details.open && level(node.path, node.length));

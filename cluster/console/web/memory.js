@@ -1,36 +1,43 @@
 // Memory by key prefix, type and time to live, estimated from a sample of the keys.
 import {call, latestOnly, sleep} from './api.js';
 import {attempt, card, depthSelect, empty, failures, fill, h, meter, table, tabs} from './dom.js';
+import {estimate} from './estimate.js';
 import * as fmt from './format.js';
 import {browse, cursorsAfter, memoryColumn, scanPauseMs, searchForm, ttlColumn, typeColumn} from './keys.js';
-import {model, sum} from './model.js';
-import {displayName, patternOf} from './tree.js';
+import {sum} from './model.js';
+import {displayName, patternOf, segmentEnd} from './tree.js';
 import {valuePanel} from './value.js';
 
 const stepKeys = 10000, maxKeys = 200000, maxNameBytes = 32 << 20;
+const maxUnaskedRequests = 10; // for a user who may read few of the keys
 const maxGroups = 30, maxListedKeys = 100;
 const ttlBuckets = [[0, 'No expiry'], [60e3, 'Under a minute'], [3600e3, 'Under an hour'], [86400e3, 'Under a day'], [Infinity, 'A day or more']];
 
 // A grouping maps a key to its group: {label, query}, where query finds all such keys on the Keys page.
 const groupings = {
   Prefix({key}, depth) {
-    const segments = atob(key).split(':').slice(0, -1).slice(0, depth), prefix = `${segments.join(':')}:`;
-    return segments.length ? {label: `${displayName(prefix)}*`, query: {match: patternOf(prefix)}} : {label: '(no prefix)'};
+    const name = atob(key);
+    let prefix = '';
+    for (let i = 0; i < depth; i++) prefix = name.slice(0, segmentEnd(name, prefix.length));
+    return prefix ? {label: `${displayName(prefix)}*`, query: {match: patternOf(prefix)}} : {label: '(no prefix)'};
   },
   Type: ({type}) => ({label: fmt.typeName(type), query: {type}}),
   'Time to live': ({ttl}) => ({label: ttl == null ? 'Unknown' : ttlBuckets.find(([limit]) => ttl < limit)[1]}),
 };
+
+// roundDown keeps two digits of an estimated count.
+function roundDown(n) {
+  const count = Math.round(n);
+  return count - count % 10 ** Math.max(String(count).length - 2, 0);
+}
 
 export function memoryPage(signal) {
   const chart = h('div.stack.tall.usage'), progress = h('div.stack'), members = h('div.stack.tall.members'), restart = latestOnly(signal);
   let query = {db: 0}, grouping = 'Prefix', sample;
   const [panel, keyColumn] = valuePanel(signal, () => query.db), depth = depthSelect(() => draw());
 
-  // weightOf returns how many keys of a node each sampled one stands for. A pattern hides how far the scan has come.
-  function weightOf(id) {
-    const total = model.stats.get(id)?.keys[query.db], unfinished = sample.cursors?.[id] || sample.failed.some(r => r.id === id);
-    return unfinished && total && !query.match && !query.type ? Math.max(total / sample.scanned.get(id), 1) : 1;
-  }
+  const nodes = () => [...sample.nodes.values()], scanned = () => sum(nodes().map(n => n.scanned.size)) ?? 0;
+  const partial = () => sample.cursors !== null || sample.failed.length > 0;
 
   function open(group) {
     const keys = group.keys.toSorted((a, b) => b.memory - a.memory).slice(0, maxListedKeys);
@@ -42,53 +49,60 @@ export function memoryPage(signal) {
   }
 
   function draw() {
-    const byLabel = new Map(), weights = new Map([...sample.scanned.keys()].map(id => [id, weightOf(id)]));
-    for (const key of sample.keys.values()) {
-      const group = groupings[grouping](key, +depth.value), weight = weights.get(key.node);
+    const byLabel = new Map(), {keys, dataBytes} = estimate(nodes());
+    for (const key of keys) {
+      const group = groupings[grouping](key, +depth.value);
       if (!byLabel.has(group.label)) byLabel.set(group.label, {...group, keys: [], count: 0, bytes: 0});
       const entry = byLabel.get(group.label);
       entry.keys.push(key);
-      entry.count += weight;
-      entry.bytes += weight * key.memory;
+      entry.count += key.weight;
+      entry.bytes += key.bytes;
     }
-    const groups = [...byLabel.values()].sort((a, b) => b.bytes - a.bytes), total = sum(groups.map(g => g.bytes)), rest = groups.slice(maxGroups);
-    const about = [...weights.values()].some(w => w > 1) ? '≈ ' : '';
+    const groups = [...byLabel.values()].sort((a, b) => b.bytes - a.bytes), rest = groups.slice(maxGroups);
+    const explained = sum(groups.map(g => g.bytes)) ?? 0, filtered = query.match || query.type, about = partial() ? '≈ ' : '';
+    const total = partial() || filtered ? dataBytes && Math.max(dataBytes, explained) : explained, rows = groups.slice(0, maxGroups);
+    if (rows.length && (partial() || filtered)) rows.push({bytes: total ? total - explained : NaN});
+    const remainder = h('span.unexplained', {title: 'Includes rare large keys, other databases and keys that this user may not read.'},
+      filtered ? 'Other data' : 'Not explained', ' · ', h('a', {href: '#bigkeys'}, 'Big keys'));
+    const figure = (title, value, format) => ({title, value, number: true, format: (n, g) =>
+      (!Number.isFinite(n) ? '–' : partial() || !g.keys ? `≈ ${format(n, true)}` : format(n))});
     depth.hidden = grouping !== 'Prefix';
     fill(chart, failures(sample.failed), table([
-      {title: grouping, value: g => h('button.link', {title: 'Show its keys', onclick: () => open(g)}, h('code', g.label))},
-      {value: g => meter(g.bytes / groups[0].bytes)},
-      {title: 'Memory', value: g => about + fmt.bytes(g.bytes), number: true},
-      {title: 'Share', value: g => 100 * g.bytes / total, format: fmt.percent, number: true},
-      {title: 'Keys', value: g => about + fmt.count(g.count), number: true},
-    ], groups.slice(0, maxGroups), sample.cursors === null ? 'No keys found.' : 'Sampling…'),
+      {title: grouping, value: g => (g.keys ? h('button.link', {title: 'Show its keys', onclick: () => open(g)}, h('code', g.label)) : remainder)},
+      {value: g => meter(g.bytes / (total || explained))},
+      figure('Memory', g => g.bytes, fmt.bytes),
+      figure('Share', g => 100 * g.bytes / total, fmt.percent),
+      figure('Keys', g => g.count, (n, rough) => fmt.count(rough ? roundDown(n) : n)),
+    ], rows, sample.cursors === null ? 'No keys found.' : 'No keys found yet.'),
     rest.length > 0 && h('small', `${fmt.plural(rest.length, 'smaller group')} with ${about}${fmt.bytes(sum(rest.map(g => g.bytes)))}`));
   }
 
-  const full = () => sample.keys.size >= maxKeys || sample.nameBytes >= maxNameBytes;
+  const full = () => scanned() + sum(nodes().map(n => n.drawn.length)) >= maxKeys || sample.nameBytes >= maxNameBytes;
 
   function showProgress(goal) {
-    const total = sum(model.overview.nodes.filter(n => !n.replica).map(n => model.stats.get(n.id)?.keys[query.db]));
-    const partial = sample.cursors !== null || sample.failed.length > 0;
+    const total = sum(nodes().map(n => n.totalKeys)), draws = sum(nodes().map(n => n.draws)) ?? 0;
     const stop = () => {
       restart();
       showProgress();
     };
-    fill(progress, goal && meter(sample.keys.size / Math.min(goal, total || goal)), h('div.row',
-      h('small.grow', `Sample: ${fmt.plural(sample.keys.size, 'key')}`, !partial ? ', complete' : total ? ` in a database of ${fmt.count(total)}` : ', partial'),
-      goal ? h('button', {onclick: stop}, 'Stop') : sample.cursors !== null && !full() && h('button', {onclick: grow}, 'Sample more')));
+    fill(progress, goal && meter(scanned() / Math.min(goal, total || goal)), h('div.row',
+      h('small.grow', `Sample: ${fmt.plural(scanned(), 'key')}`,
+        !partial() ? ', complete' : ` and ${fmt.plural(draws, 'random draw')}${total ? ` in a database of ${fmt.count(total)}` : ', partial'}`),
+      goal ? h('button', {onclick: stop}, 'Stop') : sample.cursors !== null && !full() && h('button', {onclick: () => grow()}, 'Sample more')));
   }
 
-  const grow = () => attempt(chart, async () => {
-    const running = restart(), goal = sample.keys.size + Math.max(stepKeys, sample.keys.size);
-    while (sample.cursors !== null && sample.keys.size < goal && !full()) {
+  const grow = (maxRequests = Infinity) => attempt(chart, async () => {
+    const running = restart(), goal = scanned() + Math.max(stepKeys, scanned());
+    for (let i = 0; i < maxRequests && sample.cursors !== null && scanned() < goal && !full(); i++) {
       showProgress(goal);
       const results = await call('keys', {...query, cursors: sample.cursors, sample: true}, running);
       for (const {id, data} of results.filter(r => r.data)) {
-        sample.scanned.set(id, (sample.scanned.get(id) ?? 0) + data.scanned);
-        for (const key of data.keys.filter(k => k.memory)) {
-          sample.keys.set(key.key, {...key, node: id});
-          sample.nameBytes += key.key.length;
-        }
+        const node = sample.nodes.get(id) ?? {scanned: new Map(), drawn: [], draws: 0}, {random} = data;
+        for (const key of data.keys.filter(k => k.memory)) node.scanned.set(key.key, key);
+        node.drawn.push(...random.keys);
+        sample.nameBytes += sum([...data.keys, ...random.keys].map(k => k.key.length));
+        sample.nodes.set(id,
+          {...node, draws: node.draws + random.draws, totalKeys: random.total_keys, dataBytes: random.data_bytes, complete: data.cursor === '0'});
       }
       sample.failed.push(...results.filter(r => r.error));
       sample.cursors = cursorsAfter(results);
@@ -99,13 +113,13 @@ export function memoryPage(signal) {
     showProgress();
   });
 
-  function start(wanted) {
-    [query, sample, panel.hidden] = [wanted, {keys: new Map(), scanned: new Map(), failed: [], nameBytes: 0}, true];
+  function start(wanted, maxRequests) {
+    [query, sample, panel.hidden] = [wanted, {nodes: new Map(), failed: [], nameBytes: 0}, true];
     fill(members, h('div.card', empty('Select a row to see its keys.')));
     draw();
-    grow();
+    grow(maxRequests);
   }
-  start(query);
+  start(query, maxUnaskedRequests);
   const views = tabs(Object.keys(groupings), grouping, name => {
     grouping = name;
     draw();

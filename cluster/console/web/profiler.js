@@ -1,13 +1,18 @@
 // The profiler: the live commands of the nodes, and the most frequent ones.
-import {card, depthSelect, fill, h, meter, notice, table} from './dom.js';
+import {badge, card, clamped, depthSelect, fill, h, meter, notice, table} from './dom.js';
 import * as fmt from './format.js';
 import {liveFeed, timeColumn} from './live.js';
 import {labelOf, model} from './model.js';
 
+function clientOf({part, from}) {
+  if (part) return badge('plain', 'cross-shard part', 'This shard ran the command for a request across shards. Its client is unknown.');
+  return from === 'lua' ? 'a script' : from;
+}
+
 const columns = [
   timeColumn,
-  {title: 'Command', value: l => h('code', l.text)},
-  {title: 'Client', value: l => (l.from === 'lua' ? 'a script' : l.from)},
+  {title: 'Command', value: l => [clamped(l.text), l.unchecked && badge('plain', 'too long for the key filter')]},
+  {title: 'Client', value: clientOf},
   {title: 'Node', value: l => l.node},
   {title: 'DB', value: l => l.kind, number: true},
 ];
@@ -31,8 +36,10 @@ export function profilerPage(signal) {
   const depth = depthSelect(), nodes = model.overview.nodes.filter(n => !n.witness).sort((a, b) => a.addr.localeCompare(b.addr, 'en', {numeric: true}));
   const boxes = nodes.map(n => h('input', {type: 'checkbox', value: n.id, checked: true}));
   const choose = wanted => () => boxes.forEach((box, i) => { box.checked = wanted(nodes[i]); });
+  const partsHidden = h('small', {hidden: true}, 'The client filter hides the parts of writes across shards, because their client is unknown.');
   const onsubmit = event => {
     event.preventDefault();
+    partsHidden.hidden = !model.overview.cluster || !event.target.elements.client.value.trim();
     feed.start('profile', {
       ...Object.fromEntries(filters.map(f => [f.name, f.value.trim()])), depth: +depth.value, nodes: boxes.filter(b => b.checked).map(b => b.value),
     });
@@ -45,7 +52,7 @@ export function profilerPage(signal) {
         h('div.row.legend', {hidden: nodes.length < 2}, nodes.map((n, i) => h('label.row', boxes[i], labelOf(n), n.replica && h('small', 'replica'))),
           Object.entries({All: () => true, Primaries: n => !n.replica, None: () => false}).map(([label, wanted]) =>
             h('button.link', {type: 'button', onclick: choose(wanted)}, label))))),
-    h('div.split.third', card('Commands', h('small', 'newest first'), feed.content),
+    h('div.split.third', card('Commands', h('small', 'newest first'), partsHidden, feed.content),
       h('div.stack', card('Most frequent key prefixes', null, prefixes), card('Most frequent commands', null, commands))),
   ];
 }

@@ -1,7 +1,7 @@
 // The Indexes page: the list of search indexes, and a query box beside the definition of one.
 import {indexList} from './activity.js';
 import {call, latestOnly} from './api.js';
-import {attempt, card, empty, fill, h, notice, pager, select, table} from './dom.js';
+import {attempt, card, empty, failures, fill, h, notice, pager, select, table} from './dom.js';
 import * as fmt from './format.js';
 import {valuePanel} from './value.js';
 
@@ -24,7 +24,8 @@ function definition(d, keyColumn) {
 }
 
 function queryPanel(index, signal) {
-  const results = h('div.stack.tall.hits'), details = h('div.stack', empty('Loading…')), total = h('small'), restart = latestOnly(signal);
+  const results = h('div.stack.tall.hits', empty('Enter a query, or search for * to see all documents.'));
+  const details = h('div.stack', empty('Loading…')), total = h('small'), restart = latestOnly(signal);
   const [panel, keyColumn] = valuePanel(signal), dialect = select('Dialect', dialects);
   const text = h('input.grow', {name: 'query', value: '*', ariaLabel: 'Query', spellcheck: false, placeholder: '@name:ada @age:[30 40]'});
 
@@ -32,22 +33,23 @@ function queryPanel(index, signal) {
     fill(total);
     const page = await call('search', {...request, offset: trail.at(-1)}, restart());
     const names = [...new Set(page.hits.flatMap(hit => (hit.fields ?? []).map(([name]) => name)))];
-    fill(total, fmt.plural(page.total, 'result'), names.length > maxColumns && `, with ${maxColumns} of their fields`);
-    fill(results, table([keyColumn, ...names.slice(0, maxColumns).map(name =>
+    fill(total, fmt.plural(page.total, 'result'), (names.length > maxColumns || page.hits.some(hit => hit.more)) && ', with some of their fields');
+    fill(results, failures(page.hits.map(hit => ({addr: hit.name, error: hit.error}))), table([keyColumn, ...names.slice(0, maxColumns).map(name =>
       ({title: code(name), value: hit => h('span.cell', code(hit.fields?.find(f => f[0] === name)?.[1]))}))], page.hits, 'No document matches.'),
     pager(trail, page.next, next => show(request, next)));
   });
+  const describe = () => attempt(details, async () => fill(details, definition(await call('index', {index: index.key}, signal), keyColumn)));
   function onsubmit(event) {
-    event?.preventDefault();
+    event.preventDefault();
     show({index: index.key, query: text.value, dialect: +dialect.value}, [0]);
-    attempt(details, async () => fill(details, definition(await call('index', {index: index.key}, signal), keyColumn)));
+    describe();
   }
-  onsubmit();
+  describe();
   return h('div.split.third', card(['Query ', code(index.name)], total, h('form.row.query', {onsubmit}, text, dialect, h('button.primary', 'Search')), results),
     h('div.stack', card('Definition', null, details), panel));
 }
 
 export function indexesPage(signal) {
-  const query = h('div'), restart = latestOnly(signal), open = index => fill(query, queryPanel(index, restart()));
-  return [query, indexList(signal, open, first => query.hasChildNodes() || open(first))];
+  const restart = latestOnly(signal);
+  return [indexList(signal, index => queryPanel(index, restart())), h('small', 'Select an index to query it and to see its definition.')];
 }

@@ -16,6 +16,14 @@ export function patternOf(prefix) {
   return `${toText(fromByteString(quoted)) ?? quoted.replace(/[\x80-\xff]/g, '?')}*`;
 }
 
+// segmentEnd returns the end of the segment that begins at start, or start if there is none. It has the rules of the server's prefixOf:
+// Django's version (:1:) is not a segment of its own, and the text after the last colon has a segment if an ID follows a name.
+export function segmentEnd(key, start) {
+  if (start && key[start - 1] !== ':') return start;
+  const from = start || (/^:\d+:/.exec(key)?.[0].length ?? 0), colon = key.indexOf(':', from);
+  return colon >= 0 ? colon + 1 : from + (/^(\D+?[-_./])(?:[a-f]{8}|[a-zA-Z]*\d)/.exec(key.slice(from, maxLabelBytes))?.[1].length ?? 0);
+}
+
 // keyTree takes link, which renders {key, name}, and narrow, which starts a scan for a pattern.
 export function keyTree(separatorText, link, narrow) {
   const separator = String.fromCharCode(...fromText(separatorText)), names = new Set(), expanded = new Set();
@@ -32,12 +40,18 @@ export function keyTree(separatorText, link, narrow) {
     return h('li', details);
   }
 
+  function folderEnd(key, start) {
+    if (separator === ':') return segmentEnd(key, start);
+    const at = key.indexOf(separator, start);
+    return at < 0 ? start : at + separator.length;
+  }
+
   // level groups keys by their next segment. Each level is built when the user opens it.
   function level(keys, start) {
     const folders = new Map(), leaves = [];
     for (const key of keys) {
-      const end = separator ? key.indexOf(separator, start) : -1, prefix = key.slice(0, end + separator.length);
-      if (end < 0) leaves.push(key);
+      const end = folderEnd(key, start), prefix = key.slice(0, end);
+      if (end === start) leaves.push(key);
       else if (folders.has(prefix)) folders.get(prefix).push(key);
       else folders.set(prefix, [key]);
     }

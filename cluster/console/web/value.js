@@ -2,7 +2,7 @@
 import {call, latestOnly} from './api.js';
 import {fromBase64, fromEscaped} from './bytes.js';
 import {attempt, badge, card, dialog, empty, fill, h, notice, pager, table} from './dom.js';
-import {addElement, changeTTL, deleteKey, openElement} from './edit.js';
+import {addElement, appendItem, changeTTL, deleteKey, openElement} from './edit.js';
 import * as fmt from './format.js';
 import {groupsCard} from './groups.js';
 import {jsonTree} from './jsontree.js';
@@ -28,7 +28,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
 
   // state is the viewer's, and lasts while the key is open.
   const show = (address, trail, state = {}) => attempt(panel, async () => {
-    const running = restart(), page = await call('value', {...address, cursor: trail.at(-1)}, running);
+    const running = restart(), page = await call('value', {...address, cursor: trail.at(-1), skip_large: !state.loadLarge}, running);
     const target = {...address, type: page.type}, {writes, editors} = model.overview, form = editors[page.type];
     const json = fmt.typeName(page.type) === 'JSON', tree = json && page.memory > 0 && page.memory <= maxTreeBytes;
     const message = h('div', {role: 'alert'}), refresh = () => show(address, trail, state);
@@ -54,10 +54,14 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
     }
     function content() {
       if (page.opaque) return empty('The console cannot read this type. Use the command line.');
+      if (page.skipped) {
+        return [notice('plain', 'The elements average more than 1 MiB. Loading them can make a full node evict keys.'),
+          h('div.row', button('Load anyway', () => show(address, trail, {...state, loadLarge: true})))];
+      }
       if (page.text) {
         return viewer(fromEscaped(page.rows[0][0]), {offset: +trail.at(-1) || 0, state, loadAll: (trail.length > 1 || page.next) && loadAll});
       }
-      if (tree) return jsonTree(target, state, refresh, running);
+      if (tree) return jsonTree(target, state, edit => (edit.keyDeleted ? deleted() : refresh()), running);
       const columns = page.columns.map((title, i) => ({title, value: row =>
         h('button.cell', {title: 'Open', onclick: () => attempt(message, () => openRow(row, i))}, h('code', row[i]))}));
       if (page.field_ttls) columns.push({title: 'Field expiry', value: row => fieldExpiry(page.field_ttls[page.rows.indexOf(row)])});
@@ -68,6 +72,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
     fill(panel, card(label(page), h('div.row',
       writes && [
         form && (page.text ? button('Edit', () => openElement(target, null, refresh)) : button('Add', () => addElement(target, refresh))),
+        json && !tree && button('Append', () => appendItem(target, '$', refresh)),
         button('TTL', () => changeTTL(target, page, refresh)), button('Delete', () => deleteKey(target, page, deleted)),
       ], button('Refresh', refresh)),
     h('div.row', badge('info', fmt.typeName(page.type)), h('small', facts.filter(Boolean).join(' · '))),
@@ -81,6 +86,6 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
     row?.classList.add('selected');
     show({key, db: db()}, ['']);
   }
-  const link = row => h('button.link', {onclick: event => open(row.key, event.currentTarget.closest('tr, li'))}, label(row));
+  const link = row => h('button.link', {onclick: event => open(row.key, event.currentTarget.closest('tr:not(.detail), li'))}, label(row));
   return [panel, {title: 'Key', value: link}, open];
 }

@@ -108,7 +108,7 @@ func (s *server) handler() Handler {
 	mux.Handle("POST /api/index", query(s.user, queryTimeout, s.index))
 	mux.Handle("POST /api/search", query(s.user, queryTimeout, s.search))
 	mux.Handle("POST /api/purge", query(s.writer, queryTimeout, s.purge))
-	mux.Handle("POST /api/channels", query(s.user, pollTimeout, s.channels))
+	mux.Handle("POST /api/channels", query(s.user, queryTimeout, s.channels))
 	mux.Handle("POST /api/publish", query(s.writer, queryTimeout, s.publish))
 	mux.Handle("POST /api/subscribe", startFeed(s, 0, s.planSubscription))
 	mux.Handle("POST /api/profile", startFeed(s, profileTime, s.planProfile))

@@ -19,6 +19,7 @@ var (
 	errNoKey     = statusError{http.StatusNotFound, "the key does not exist"}
 	errNoElement = statusError{http.StatusNotFound, "the element does not exist"}
 	errNoParent  = statusError{http.StatusNotFound, "the path does not lead into an existing object; nothing was written"}
+	errNoArray   = statusError{http.StatusNotFound, "the path does not lead to exactly one array; nothing was written"}
 	errChanged   = statusError{http.StatusConflict, "another client changed this value after it was loaded; nothing was written"}
 	errExists    = statusError{http.StatusConflict, "the name is already in use; nothing was written"}
 	errBusyKey   = statusError{http.StatusConflict, "other clients keep modifying this key, so the change needs permission to run EVAL; nothing was written"}
@@ -195,7 +196,7 @@ func expectType(c *conn, key, want string) error {
 
 type editRequest struct {
 	elementRequest
-	Action  string `json:"action"` // create, delete or expire for a key; add, replace or remove for an element
+	Action  string `json:"action"` // create, delete or expire for a key; add, replace or remove for an element; append for a JSON array
 	Value   []byte `json:"value"`
 	TTL     int64  `json:"ttl"`     // milliseconds, for create and expire; 0 means no expiry
 	Version string `json:"version"` // from elementReply, or valuePage.Expiry for expire
@@ -213,6 +214,9 @@ func (s *server) edit(ctx context.Context, user credentials, in editRequest) (no
 		}
 		if err == nil && in.Type == jsonType && len(results.Elems) > 0 && results.Elems[0].IsNull() {
 			err = errNoParent
+		}
+		if err == nil && in.Action == "append" && elem(elem(results, 0), 0).Int == 0 { // compareAndWrite does not compare the type
+			err = errNoArray
 		}
 		return none{}, err
 	})
@@ -255,6 +259,8 @@ func planEdit(c *conn, in editRequest) ([][]string, error) {
 			err = errExists
 		}
 		return [][]string{ed.add(e)}, err
+	case in.Action == "append" && in.Type == jsonType:
+		return planAppend(c, e)
 	case in.Action == "replace" && ed.replace != nil:
 		current, err := readVersion(c, ed, e, in.Version)
 		if err == nil && max(len(current.Str), len(e.value)) > maxElementBytes {

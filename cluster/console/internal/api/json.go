@@ -28,6 +28,15 @@ var jsonEditor = editor{
 	unique:  true,
 }
 
+// planAppend adds a value to the end of one array, whatever other clients have added.
+func planAppend(c *conn, e element) ([][]string, error) {
+	types, err := c.do("JSON.TYPE", e.key, e.id)
+	if err == nil && (len(types.Elems) != 1 || types.Elems[0].Text() != "array") {
+		err = errNoArray
+	}
+	return [][]string{{"JSON.ARRAPPEND", e.key, e.id, e.value}}, err
+}
+
 // pathEscaper quotes a name for JSONPath, which has no other escapes.
 var pathEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 

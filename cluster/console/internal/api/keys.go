@@ -37,14 +37,15 @@ type keysRequest struct {
 	Match   string            `json:"match"`
 	Type    string            `json:"type"`
 	Biggest bool              `json:"biggest"` // scan a larger batch and return its biggest keys
-	Sample  bool              `json:"sample"`  // scan such a batch and return all of it
+	Sample  bool              `json:"sample"`  // scan such a batch and return all of it, with a random sample
 	Cursors map[string]string `json:"cursors"` // by node id, for the unfinished nodes; nil starts a scan
 }
 
 type keyPage struct {
-	Keys    []keyInfo `json:"keys"`
-	Scanned int       `json:"scanned"`
-	Cursor  string    `json:"cursor"` // "0" at the end
+	Keys    []keyInfo     `json:"keys"`
+	Scanned int           `json:"scanned"`
+	Cursor  string        `json:"cursor"` // "0" at the end
+	Random  *randomSample `json:"random,omitempty"`
 }
 
 // keys advances a scan on every primary.
@@ -54,7 +55,17 @@ func (s *server) keys(ctx context.Context, user credentials, in keysRequest) ([]
 		want = sizingBatch
 	}
 	return gatherScan(ctx, s, user, in.Cursors, func(c *conn, cursor string, nodes int) (keyPage, error) {
-		return scan(c, in, cursor, max(want/nodes, 10), mayRead)
+		share := max(want/nodes, 10)
+		page, err := scan(c, in, cursor, share, mayRead)
+		if err != nil || !in.Sample {
+			return page, err
+		}
+		draws := share / 2
+		if page.Cursor == "0" {
+			draws = 0
+		}
+		page.Random, err = drawSample(c, in, draws, mayRead)
+		return page, err
 	}), nil
 }
 

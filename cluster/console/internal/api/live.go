@@ -15,7 +15,7 @@ import (
 const maxLiveConns = 24
 
 var (
-	errLiveConns = errors.New("the console has 24 live connections already; choose fewer nodes")
+	errLiveConns = errors.New("the console has too many live connections; choose fewer nodes, or stop another live page")
 	errNoFeed    = statusError{http.StatusNotFound, "Stopped, because this page did not fetch its lines for ten seconds."}
 )
 
@@ -54,12 +54,13 @@ func (s *server) readFeed(_ context.Context, user credentials, in feedRequest) (
 	return feed.Read(), nil
 }
 
-// dialLive returns a live.Source.Dial for the first member that matches at the time of each call.
-func (s *server) dialLive(user credentials, matches func(member) bool) func(context.Context) (net.Conn, string, error) {
+// dialLive returns a live.Source.Dial for the first member that matches at the time of each call. It leaves reserve of the
+// maxLiveConns to other sources.
+func (s *server) dialLive(user credentials, reserve int32, matches func(member) bool) func(context.Context) (net.Conn, string, error) {
 	return func(ctx context.Context) (net.Conn, string, error) {
 		for _, m := range s.members() {
 			if matches(m) {
-				conn, err := s.dialMember(ctx, user, m)
+				conn, err := s.dialMember(ctx, user, reserve, m)
 				return conn, m.Addr, err
 			}
 		}
@@ -67,7 +68,7 @@ func (s *server) dialLive(user credentials, matches func(member) bool) func(cont
 	}
 }
 
-func (s *server) dialMember(ctx context.Context, user credentials, m member) (net.Conn, error) {
+func (s *server) dialMember(ctx context.Context, user credentials, reserve int32, m member) (net.Conn, error) {
 	target, err := endpoint(m, s.Settings())
 	if err != nil {
 		return nil, err
@@ -82,7 +83,7 @@ func (s *server) dialMember(ctx context.Context, user credentials, m member) (ne
 		s.liveConns.Add(-1)
 		s.limiter.release(share)
 	})
-	if s.liveConns.Add(1) > maxLiveConns {
+	if s.liveConns.Add(1) > maxLiveConns-reserve {
 		release()
 		return nil, errLiveConns
 	}

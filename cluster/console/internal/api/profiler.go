@@ -5,11 +5,13 @@ import (
 	"context"
 	"math"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/console/internal/live"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/glob"
 )
@@ -20,8 +22,9 @@ const (
 	maxPrefixBytes = 128
 	// roomForMonitor is the free memory below which a node counts as full; see live.Source.
 	roomForMonitor = 256 << 20
-	// replicationClient is the client that MONITOR shows for the replication stream, which would repeat every write.
-	replicationClient = "?:0"
+	// internalClient is the client that MONITOR shows for the replication stream on a replica, and for the parts of requests across
+	// shards on a primary.
+	internalClient = "?:0"
 )
 
 var errLongFilter = statusError{http.StatusBadRequest, "A filter cannot be longer than 256 bytes."}
@@ -56,10 +59,11 @@ func (s *server) planProfile(ctx context.Context, user credentials, in profileRe
 	}
 	free := gather(ctx, s, user, members, freeMemory)
 	for i, m := range members {
-		dial := s.dialLive(user, func(other member) bool { return other.ID == m.ID })
+		dial := s.dialLive(user, 0, func(other member) bool { return other.ID == m.ID })
 		sources = append(sources, live.Source{
-			Name: "Node " + m.Addr, Dial: dial, Command: []string{"MONITOR"}, Handle: p.handle,
-			Full: free[i].Data == nil || *free[i].Data < roomForMonitor,
+			Name: "Node " + m.Addr, Dial: dial, Command: []string{"MONITOR"},
+			Handle: func(feed *live.Feed, _ string, parts []live.Part) { p.handle(feed, m, parts) },
+			Full:   free[i].Data == nil || *free[i].Data < roomForMonitor,
 		})
 	}
 	return sources, nil
@@ -91,43 +95,59 @@ func (s *server) clientsNamed(ctx context.Context, user credentials, members []m
 	return addrs
 }
 
-func (p *profiler) handle(feed *live.Feed, node string, parts []live.Part) {
-	call, ok := live.ParseCall(parts[0].Data)
-	if !ok || call.Client == replicationClient || p.s.own.has(call.Client) || !strings.Contains(call.Client, p.Client) && !p.named[call.Client] {
+// isClusterPrimary uses the current topology, because a failover can change the role while the profiler runs.
+func (s *server) isClusterPrimary(m member) bool {
+	if m.node == nil {
+		return false
+	}
+	v := s.view()
+	i, found := v.Find(m.node.ID)
+	return found && v.Nodes[i].Role != topology.RoleReplica
+}
+
+func (p *profiler) handle(feed *live.Feed, m member, parts []live.Part) {
+	call, ok := live.ParseCall(parts)
+	if !ok || p.s.own.has(call.Client) {
 		return
 	}
-	name := strings.ToUpper(escape(call.Args[0]))
+	isPart := call.Client == internalClient
+	if isPart {
+		call.Client = ""
+	}
+	if isPart && !p.s.isClusterPrimary(m) || !strings.Contains(call.Client, p.Client) && !p.named[call.Client] {
+		return
+	}
+	name := strings.ToUpper(escape(call.Args[0].Data))
 	if len(p.commands) > 0 && !slices.Contains(p.commands, name) {
 		return
 	}
 	var prefixes []string
-	for _, key := range p.keysOf(call.Args) {
-		if p.Match != "" && !glob.Match(p.Match, key) {
-			continue
-		}
-		if prefix := prefixOf(key, p.Depth); !slices.Contains(prefixes, prefix) {
-			prefixes = append(prefixes, prefix)
+	for _, key := range p.keysOf(call) {
+		if p.Match == "" || glob.Match(p.Match, key) {
+			prefixes = append(prefixes, prefixOf(key, p.Depth))
 		}
 	}
-	if p.Match != "" && prefixes == nil {
+	unmatched := p.Match != "" && prefixes == nil
+	if unmatched && call.Omitted == 0 {
 		return
 	}
-	feed.Count(name, prefixes)
+	if !unmatched {
+		slices.Sort(prefixes)
+		feed.Count(name, slices.Compact(prefixes))
+	}
 	feed.Add(func() live.Line {
-		args := make([]resp.Value, len(call.Args))
-		for i, arg := range call.Args {
-			args[i].Str = arg
-		}
-		text := words(args)
-		if parts[0].Size > len(parts[0].Data) {
-			text += " …"
-		}
-		return live.Line{At: call.Ms, Node: node, From: call.Client, Kind: call.DB, Text: text}
+		// A call with omitted arguments has more others than fit on the line.
+		text := joinWords(len(call.Args)+call.Omitted, func(i int) string { return abbreviatePart(call.Args[i]) })
+		return live.Line{At: call.Ms, Node: m.Addr, From: call.Client, Kind: call.DB, Text: text, Part: isPart, Unchecked: unmatched}
 	})
 }
 
-// keysOf takes the first argument for the key of a call that was cut before its last required argument.
-func (p *profiler) keysOf(args [][]byte) [][]byte {
+// keysOf takes the first argument for the key of a call that the command table does not accept.
+func (p *profiler) keysOf(call live.Call) [][]byte {
+	args := make([][]byte, len(call.Args))
+	for i, arg := range call.Args {
+		args[i] = arg.Data
+	}
 	if p.s.Describe != nil {
 		if call, err := p.s.Describe(args); err == nil {
 			return call.Keys
@@ -136,11 +156,26 @@ func (p *profiler) keysOf(args [][]byte) [][]byte {
 	return args[1:min(len(args), 2)]
 }
 
-// prefixOf returns a pattern for the first depth segments of a key. A key without a colon stands for itself.
+// The rules for a key's segments. segmentEnd in web/tree.js applies the same ones in the browser.
+var (
+	versionPrefix = regexp.MustCompile(`^:\d+:`)                                // Django's, which is not a segment of its own
+	nameBeforeID  = regexp.MustCompile(`^(\D+?[-_./])(?:[a-f]{8}|[a-zA-Z]*\d)`) // as in celery-task-meta-5f0c…
+)
+
+// prefixOf returns a pattern for the first depth segments of a key. A segment ends with a colon, or, after the last colon, before an ID.
+// A key without segments stands for itself.
 func prefixOf(key []byte, depth int) string {
-	end := 0
-	for range min(max(depth, 1), maxPrefixBytes) {
-		end += bytes.IndexByte(key[end:], ':') + 1
+	key = key[:min(len(key), 2*maxPrefixBytes)]
+	end := len(versionPrefix.Find(key))
+	for range max(depth, 1) {
+		colon := bytes.IndexByte(key[end:], ':')
+		if colon < 0 {
+			if match := nameBeforeID.FindSubmatch(key[end:]); match != nil {
+				end += len(match[1])
+			}
+			break
+		}
+		end += colon + 1
 	}
 	if end == 0 && len(key) <= maxPrefixBytes {
 		return escape(key)

@@ -1,10 +1,10 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,53 +14,12 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-const maxChannelsPerNode = 500
+// messageConns is how many live connections a subscription such as * does not use for keyspace events. In a large cluster, it would
+// otherwise take the connection for its own messages, or for those of other pages.
+const messageConns = 4
 
-type channelInfo struct {
-	keyName
-	Shard       bool  `json:"shard"`
-	Subscribers int64 `json:"subscribers"`
-}
-
-type channelList struct {
-	Channels []channelInfo `json:"channels"`
-	Omitted  int           `json:"omitted"`
-	// Patterns counts the pattern subscriptions of other clients than this console. It is nil if the user may not list clients.
-	Patterns *int64 `json:"patterns"`
-}
-
-// channels lists the channels that have subscribers.
-func (s *server) channels(ctx context.Context, user credentials, _ none) ([]nodeResult[channelList], error) {
-	members := slices.DeleteFunc(s.members(), func(m member) bool { return m.Witness })
-	return gather(ctx, s, user, members, func(c *conn, _ member) (channelList, error) {
-		list := channelList{Channels: []channelInfo{}}
-		for _, kind := range []string{"", "SHARD"} {
-			reply, err := c.do("PUBSUB", kind+"CHANNELS")
-			if err != nil {
-				return list, err
-			}
-			names := reply.Texts()
-			slices.Sort(names)
-			shown := names[:min(len(names), maxChannelsPerNode)]
-			list.Omitted += len(names) - len(shown)
-			if reply, err = c.do(append([]string{"PUBSUB", kind + "NUMSUB"}, shown...)...); err != nil {
-				return list, err
-			}
-			for i := 0; i+1 < len(reply.Elems); i += 2 {
-				list.Channels = append(list.Channels, channelInfo{nameOf(reply.Elems[i].Str), kind != "", reply.Elems[i+1].Int})
-			}
-		}
-		if clients, err := c.do("CLIENT", "LIST", "TYPE", "pubsub"); err == nil {
-			list.Patterns = new(int64)
-			for line := range strings.Lines(clients.Text()) {
-				if f := parseFields(line, " ", "="); !s.own.has(f["addr"]) {
-					*list.Patterns += number(f["psub"])
-				}
-			}
-		}
-		return list, nil
-	}), nil
-}
+// eventChannel matches the channels of keyspace events.
+var eventChannel = regexp.MustCompile(`^__(sub)?key(space|event)[a-z]*@`)
 
 type subscribeRequest struct {
 	Name []byte `json:"name"`
@@ -76,23 +35,57 @@ func (s *server) planSubscription(_ context.Context, user credentials, in subscr
 	if !ok || len(in.Name) > maxTextBytes {
 		return nil, statusError{http.StatusBadRequest, "The subscription is not valid, or its name exceeds 2 KiB."}
 	}
-	add := func(name string, matches func(member) bool) {
-		sources = append(sources, live.Source{
-			Name: name, Dial: s.dialLive(user, matches), Command: []string{command, string(in.Name)}, Handle: addMessage,
+	source := func(title, name string, reserve int32, matches func(member) bool) live.Source {
+		return live.Source{
+			Name: title, Dial: s.dialLive(user, reserve, matches), Command: []string{command, name}, Handle: addMessage,
 			Advice: fmt.Sprintf(". The user needs +%s, +ping and &%s.", strings.ToLower(command), escape(in.Name)),
-		})
-	}
-	switch {
-	case in.Kind == "shard":
-		add("The subscription", func(m member) bool { return m.node == nil || m.node.Owns(slot.Of(in.Name)) })
-	case bytes.HasPrefix(in.Name, []byte("__key")) && s.view != nil:
-		for _, p := range s.primaries() {
-			add("The shard of "+p.Addr, func(m member) bool { return m.Shard == p.Shard && len(m.Slots) > 0 })
 		}
-	default:
-		add("The subscription", func(m member) bool { return m.Me })
+	}
+	name := string(in.Name)
+	local := source("The subscription", name, 0, func(m member) bool {
+		if in.Kind == "shard" && m.node != nil {
+			return m.node.Owns(slot.Of(in.Name))
+		}
+		return m.Me
+	})
+	if s.view == nil || !in.mayMatchEvents() {
+		return []live.Source{local}, nil
+	}
+	var reserve int32
+	if !eventChannel.MatchString(name) {
+		local.Handle = addMessagesIf(false)
+		sources, reserve = append(sources, local), messageConns
+	}
+	if name == "*" {
+		name = "__*" // the cluster need not send every message to every primary
+	}
+	for _, p := range s.primaries() {
+		events := source("The event feed of the shard of "+p.Addr, name, reserve, func(m member) bool {
+			return m.Shard == p.Shard && !m.Replica && (len(m.Slots) > 0 || len(p.Slots) == 0 && m.ID == p.ID)
+		})
+		events.Handle = addMessagesIf(true)
+		sources = append(sources, events)
 	}
 	return sources, nil
+}
+
+func (in subscribeRequest) mayMatchEvents() bool {
+	name := string(in.Name)
+	if wildcard := strings.IndexAny(name, `*?[\`); in.Kind == "pattern" && wildcard >= 0 {
+		return slices.ContainsFunc([]string{"__key", "__subkey"}, func(prefix string) bool {
+			return strings.HasPrefix(name, prefix[:min(wildcard, len(prefix))])
+		})
+	}
+	return in.Kind != "shard" && eventChannel.MatchString(name)
+}
+
+// addMessagesIf keeps either the keyspace events or the other messages of a source, so that no two sources add the same one.
+func addMessagesIf(events bool) func(*live.Feed, string, []live.Part) {
+	return func(feed *live.Feed, node string, parts []live.Part) {
+		if len(parts) >= 3 && eventChannel.Match(parts[len(parts)-2].Data) == events {
+			addMessage(feed, node, parts)
+		}
+	}
 }
 
 func addMessage(feed *live.Feed, node string, parts []live.Part) {
@@ -101,11 +94,7 @@ func addMessage(feed *live.Feed, node string, parts []live.Part) {
 	}
 	feed.Add(func() live.Line {
 		channel, message := parts[len(parts)-2], parts[len(parts)-1]
-		shown := message.Data[:min(len(message.Data), maxTextBytes)]
-		line := live.Line{At: time.Now().UnixMilli(), Node: node, From: abbreviate(channel.Data), Text: escape(shown)}
-		if more := message.Size - len(shown); more > 0 {
-			line.Text += fmt.Sprintf("… (%d more bytes)", more)
-		}
+		line := live.Line{At: time.Now().UnixMilli(), Node: node, From: abbreviatePart(channel), Text: abbreviatePart(message)}
 		if string(parts[0].Data) == "smessage" {
 			line.Kind = "shard"
 		}

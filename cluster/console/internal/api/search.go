@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync"
 
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -12,7 +13,8 @@ import (
 const (
 	searchPageSize  = 20
 	searchTimeoutMs = 3000 // less than queryTimeout, so that the nodes stop first
-	maxResultFields = 50
+	maxResultFields = 12
+	hitPreviewBytes = 16 << 10 // see previewFields
 )
 
 type searchRequest struct {
@@ -71,7 +73,9 @@ func (s *server) index(ctx context.Context, user credentials, in searchRequest) 
 
 type searchHit struct {
 	keyName
-	Fields [][]string `json:"fields"` // pairs of a name and a value
+	Fields [][]string `json:"fields"`          // pairs of a name and a value
+	More   bool       `json:"more"`            // the document may have more fields
+	Error  string     `json:"error,omitempty"` // why the fields are missing
 }
 
 type searchPage struct {
@@ -80,19 +84,55 @@ type searchPage struct {
 	Next  int64       `json:"next,omitempty"`
 }
 
+// search asks the index only for keys, because FT.SEARCH would return whole documents.
 func (s *server) search(ctx context.Context, user credentials, in searchRequest) (searchPage, error) {
-	argv := []string{"FT.SEARCH", string(in.Index), in.Query, "LIMIT", decimal(in.Offset), decimal(searchPageSize), "TIMEOUT", decimal(searchTimeoutMs)}
+	argv := []string{"FT.SEARCH", string(in.Index), in.Query, "NOCONTENT", "LIMIT", decimal(in.Offset), decimal(searchPageSize), "TIMEOUT", decimal(searchTimeoutMs)}
 	if in.Dialect != 0 {
 		argv = append(argv, "DIALECT", decimal(in.Dialect))
 	}
 	reply, err := s.askIndex(ctx, user, argv...)
 	page := searchPage{Total: elem(reply, 0).Int, Hits: []searchHit{}}
-	for i := 1; i+1 < len(reply.Elems); i += 2 {
-		fields := reply.Elems[i+1].Texts()
-		page.Hits = append(page.Hits, searchHit{nameOf(reply.Elems[i].Str), cells(fields[:min(len(fields), 2*maxResultFields)], 2)})
+	for i := 1; i < len(reply.Elems); i++ {
+		page.Hits = append(page.Hits, searchHit{keyName: nameOf(reply.Elems[i].Str)})
 	}
+	var wg sync.WaitGroup
+	for i := range page.Hits {
+		wg.Go(func() {
+			hit := &page.Hits[i]
+			if _, _, err := visitOwner(ctx, s, user, 0, hit.Key, func(c *conn) (none, error) { return none{}, hit.loadFields(c) }); err != nil {
+				hit.Error = err.Error()
+			}
+		})
+	}
+	wg.Wait()
 	if next := in.Offset + searchPageSize; next < page.Total {
 		page.Next = next
 	}
 	return page, err
+}
+
+// loadFields reads the first fields of a hash, or the first members of a JSON document, which the node abbreviates.
+func (hit *searchHit) loadFields(c *conn) error {
+	c.keepEvictionOrder()
+	key := string(hit.Key)
+	kind, err := c.do("TYPE", key)
+	switch {
+	case err != nil:
+		return err
+	case kind.Text() == "none":
+		return errNoKey
+	case kind.Text() == jsonType:
+		items, err := c.do("JSON.DEBUG", "ITEMS", key, "0", decimal(maxResultFields))
+		rows := cells(items.Texts(), 2)
+		hit.Fields, hit.More = rows[:min(len(rows), maxResultFields)], len(rows) > maxResultFields
+		return err
+	}
+	names, next, err := scanFields(c, key, "", pageSize)
+	if err != nil {
+		return err
+	}
+	slices.Sort(names) // so that similar documents show the same fields
+	hit.More = next != "" || len(names) > maxResultFields
+	hit.Fields, err = previewFields(c, key, names[:min(len(names), maxResultFields)], hitPreviewBytes)
+	return err
 }

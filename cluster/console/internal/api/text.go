@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/sextantdb/sextant/cluster/console/internal/live"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -34,23 +35,31 @@ func escape(b []byte) string {
 }
 
 // abbreviate escapes at most maxTextBytes.
-func abbreviate(b []byte) string {
-	if len(b) <= maxTextBytes {
-		return escape(b)
+func abbreviate(b []byte) string { return abbreviatePart(live.Part{Data: b, Size: len(b)}) }
+
+func abbreviatePart(p live.Part) string {
+	shown := p.Data[:min(len(p.Data), maxTextBytes)]
+	if len(shown) == p.Size {
+		return escape(shown)
 	}
-	return fmt.Sprintf("%s… (%d more bytes)", escape(b[:maxTextBytes]), len(b)-maxTextBytes)
+	return fmt.Sprintf("%s… (%d more bytes)", escape(shown), p.Size-len(shown))
 }
 
 // words renders a list of arguments on one line.
 func words(args []resp.Value) string {
+	return joinWords(len(args), func(i int) string { return abbreviate(args[i].Str) })
+}
+
+// joinWords stops asking for words once the line exceeds maxTextBytes.
+func joinWords(count int, wordAt func(int) string) string {
 	var out []string
 	size := 0
-	for i, arg := range args {
+	for i := range count {
 		if size > maxTextBytes {
-			out = append(out, fmt.Sprintf("… (%d more)", len(args)-i))
+			out = append(out, fmt.Sprintf("… (%d more)", count-i))
 			break
 		}
-		word := abbreviate(arg.Str)
+		word := wordAt(i)
 		if word == "" || strings.ContainsAny(word, ` "`) {
 			word = `"` + strings.ReplaceAll(word, `"`, `\"`) + `"`
 		}

@@ -25,6 +25,8 @@ type valueRequest struct {
 	DB     int    `json:"db"`
 	Key    []byte `json:"key"`
 	Cursor string `json:"cursor"` // "" for the first page
+	// SkipLarge asks for no rows if the node would have to send elements that average more than a page.
+	SkipLarge bool `json:"skip_large"`
 }
 
 type valuePage struct {
@@ -37,8 +39,9 @@ type valuePage struct {
 	Columns []string   `json:"columns"`
 	Rows    [][]string `json:"rows"`
 	Next    string     `json:"next,omitempty"`
-	Expiry  string     `json:"expiry"`           // the reply to PEXPIRETIME
-	Opaque  bool       `json:"opaque,omitempty"` // the console cannot read this type
+	Expiry  string     `json:"expiry"`            // the reply to PEXPIRETIME
+	Opaque  bool       `json:"opaque,omitempty"`  // the console cannot read this type
+	Skipped bool       `json:"skipped,omitempty"` // see SkipLarge
 
 	// Of a hash: the milliseconds that each row has left, or -1, or else why they are unknown.
 	FieldTTLs     []int64 `json:"field_ttls,omitempty"`
@@ -117,25 +120,29 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 		count = min(count, 1+collectionPageBytes*page.Length/page.Memory)
 	}
 	if page.Type == "hash" {
-		err = readHash(c, view, in, count, &page)
+		err = readHash(c, in, count, &page)
 		return page, err
+	}
+	readsWholeElements := !page.Text && page.Type != jsonType
+	if in.SkipLarge && readsWholeElements && page.Length > 0 && page.Memory/page.Length > collectionPageBytes {
+		page.Skipped = true
+		return page, nil
 	}
 	page.Rows, page.Next, err = pageReaders[view.Paging](c, view, string(in.Key), in.Cursor, count)
 	return page, err
 }
 
-// readHash is readByCursor that adds the expiry of each field.
-func readHash(c *conn, view value.View, in valueRequest, count int64, page *valuePage) error {
-	items, next, err := scanPage(c, view, string(in.Key), in.Cursor, count)
-	if page.Next = next; err != nil || len(items) == 0 {
+// readHash reads a page of fields with the expiry of each.
+func readHash(c *conn, in valueRequest, count int64, page *valuePage) error {
+	names, next, err := scanFields(c, string(in.Key), in.Cursor, count)
+	page.Next = next
+	if err != nil || len(names) == 0 {
 		return err
 	}
-	argv := []string{"HPTTL", string(in.Key), "FIELDS", strconv.Itoa(len(items) / 2)}
-	for pair := range slices.Chunk(items, 2) {
-		argv = append(argv, pair[0])
+	if page.Rows, err = previewFields(c, string(in.Key), names, collectionPageBytes); err != nil {
+		return err
 	}
-	page.Rows = cells(items, len(view.Columns))
-	ttls, err := c.do(argv...)
+	ttls, err := c.do(append([]string{"HPTTL", string(in.Key), "FIELDS", strconv.Itoa(len(names))}, names...)...)
 	for _, ttl := range ttls.Elems {
 		page.FieldTTLs = append(page.FieldTTLs, ttl.Int)
 	}
@@ -194,16 +201,11 @@ func readByRank(c *conn, view value.View, key, cursor string, count int64) (rows
 }
 
 func readByCursor(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {
-	items, next, err := scanPage(c, view, key, cursor, count)
-	return cells(items, len(view.Columns)), next, err
-}
-
-func scanPage(c *conn, view value.View, key, cursor string, count int64) (items []string, next string, err error) {
 	reply, err := readPage(c, view, key, cmp.Or(cursor, "0"), "COUNT", decimal(count))
 	if next = elem(reply, 0).Text(); next == "0" {
 		next = ""
 	}
-	return elem(reply, 1).Texts(), next, err
+	return cells(elem(reply, 1).Texts(), len(view.Columns)), next, err
 }
 
 func readByID(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {

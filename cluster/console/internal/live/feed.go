@@ -29,6 +29,9 @@ type Line struct {
 	From string `json:"from"` // the client of a command, or the channel of a message
 	Kind string `json:"kind"` // the database of a command, or "shard" for a shard channel
 	Text string `json:"text"`
+	// Of a command.
+	Part      bool `json:"part,omitempty"`      // it is one shard's part of a request across shards
+	Unchecked bool `json:"unchecked,omitempty"` // it is too long to tell whether it matches the filter for keys
 }
 
 // Gap marks where the lines of a Source stop or continue.

@@ -20,11 +20,21 @@ var errFrame = errors.New("its reply is malformed")
 type Part struct {
 	Data []byte
 	Size int // of the whole string
+
+	omitted int // in the first part of a status line: the arguments that readStatus did not keep
 }
 
 // readFrame returns the parts of a RESP2 line or array, and at least one. Unlike resp.Reader, it skips what exceeds maxPartBytes, so a
 // huge value costs no memory.
 func readFrame(in *bufio.Reader) ([]Part, error) {
+	kind, err := in.Peek(1)
+	if err != nil {
+		return nil, err
+	}
+	if kind[0] == '+' {
+		_, _ = in.Discard(1) // it is buffered
+		return readStatus(in)
+	}
 	head, err := readLine(in)
 	if err != nil {
 		return nil, err
@@ -72,7 +82,7 @@ func readLine(in *bufio.Reader) (line Part, _ error) {
 func readScalar(in *bufio.Reader, head Part) (Part, error) {
 	switch text := head.Data[1:]; head.Data[0] {
 	case '+', ':':
-		return Part{text, head.Size - 1}, nil
+		return Part{Data: text, Size: head.Size - 1}, nil
 	case '-':
 		return Part{}, resp.Error(text)
 	case '$':
@@ -84,56 +94,9 @@ func readScalar(in *bufio.Reader, head Part) (Part, error) {
 		if err != nil {
 			return Part{}, err
 		}
-		part := Part{bytes.Clone(start), int(size)}
+		part := Part{Data: bytes.Clone(start), Size: int(size)}
 		_, err = in.Discard(part.Size + len("\r\n"))
 		return part, err
 	}
 	return Part{}, errFrame
-}
-
-// Call is a line of MONITOR.
-type Call struct {
-	Ms         int64
-	DB, Client string
-	Args       [][]byte // the last one is incomplete if the line was cut
-}
-
-// ParseCall reads a line such as `1339518083.107412 [0 127.0.0.1:60866] "get" "k"`, which may be cut anywhere after the command's name.
-func ParseCall(line []byte) (c Call, ok bool) {
-	stamp, rest, _ := bytes.Cut(line, []byte(" ["))
-	origin, rest, found := bytes.Cut(rest, []byte(`] "`))
-	seconds, err := strconv.ParseFloat(string(stamp), 64)
-	if !found || err != nil {
-		return c, false
-	}
-	db, client, _ := bytes.Cut(origin, []byte(" "))
-	c = Call{Ms: int64(seconds * 1000), DB: string(db), Client: string(client)}
-	text := make([]byte, 0, len(rest))
-	for more := true; more; {
-		start := len(text)
-		for len(rest) > 0 && rest[0] != '"' {
-			char, n := unescape(rest)
-			text, rest = append(text, char...), rest[n:]
-		}
-		c.Args = append(c.Args, text[start:len(text):len(text)])
-		rest, more = bytes.CutPrefix(rest, []byte(`" "`))
-	}
-	return c, true
-}
-
-// unescape returns the first byte of quoted text and the length of its notation. An incomplete escape sequence has no byte.
-func unescape(text []byte) (char []byte, n int) {
-	switch {
-	case text[0] != '\\':
-		return text[:1], 1
-	case len(text) < 2 || text[1] == 'x' && len(text) < 4:
-		return nil, len(text)
-	case text[1] == 'x':
-		value, _ := strconv.ParseUint(string(text[2:4]), 16, 8) // a node sends only hexadecimal digits
-		return []byte{byte(value)}, 4
-	}
-	if i := bytes.IndexByte([]byte("nrtab"), text[1]); i >= 0 {
-		return []byte{"\n\r\t\a\b"[i]}, 2
-	}
-	return text[1:2], 2
 }

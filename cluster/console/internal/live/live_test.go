@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 
@@ -160,25 +161,41 @@ func TestLongPartsAreCut(t *testing.T) {
 	in := bufio.NewReaderSize(strings.NewReader(string(resp.AppendCommandStrings(nil, "message", "", long))+"+"+long+"\r\n"), 2*maxPartBytes)
 	parts, err := readFrame(in)
 	require.NoError(t, err)
-	require.Equal(t, []Part{{[]byte("message"), 7}, {[]byte{}, 0}, {[]byte(long[:maxPartBytes]), len(long)}}, parts)
+	require.Equal(t, []Part{whole("message"), whole(""), {Data: []byte(long[:maxPartBytes]), Size: len(long)}}, parts)
 	parts, err = readFrame(in)
 	require.NoError(t, err)
-	require.Equal(t, []Part{{[]byte(long[:maxPartBytes-1]), len(long)}}, parts)
+	require.Equal(t, []Part{{Data: []byte(long[:maxPartBytes]), Size: len(long)}}, parts)
+}
+
+func whole(text string) Part { return Part{Data: []byte(text), Size: len(text)} }
+
+func monitorCall(t *testing.T, args ...string) Call {
+	line := []byte(`+1.5 [2 [::1]:3]`)
+	for _, arg := range args {
+		line = observe.AppendQuoted(append(line, ' '), []byte(arg))
+	}
+	parts, err := readFrame(bufio.NewReader(iotest.OneByteReader(strings.NewReader(string(line) + "\r\n"))))
+	require.NoError(t, err)
+	call, ok := ParseCall(parts)
+	require.True(t, ok)
+	return call
+}
+
+func TestALongCallKeepsItsKeysInBoundedMemory(t *testing.T) {
+	long := strings.Repeat("\xff\"", maxPartBytes)
+	args := monitorCall(t, "mset", "a", long, "b", long).Args
+	require.Equal(t, []Part{whole("b"), {Data: []byte(long[:maxLateArgBytes]), Size: len(long)}}, args[3:])
+	require.Equal(t, 7, monitorCall(t, make([]string, maxLineArgs+7)...).Omitted)
 }
 
 func FuzzFrames(f *testing.F) {
-	f.Add("*2\r\n$1\r\na\r\n:1\r\n", 3)
-	f.Add("a\" \"\\\xff\a] \"", 50)
-	f.Fuzz(func(t *testing.T, text string, cut int) {
+	f.Add("*2\r\n$1\r\na\r\n:1\r\n")
+	f.Add("+a\" \"\\\xff\x9a\a] \"")
+	f.Fuzz(func(t *testing.T, text string) {
 		if parts, err := readFrame(bufio.NewReader(strings.NewReader(text))); err == nil {
-			require.NotEmpty(t, parts)
+			ParseCall(parts)
 		}
-		line := observe.AppendQuoted([]byte(`1.5 [2 [::1]:3] "set" `), []byte(text))
-		call, ok := ParseCall(line)
-		require.True(t, ok)
-		require.Equal(t, Call{1500, "2", "[::1]:3", [][]byte{[]byte("set"), []byte(text)}}, call)
-		if call, ok = ParseCall(line[:min(max(cut, 0), len(line))]); ok && len(call.Args) == 2 {
-			require.True(t, strings.HasPrefix(text, string(call.Args[1])))
-		}
+		text = text[:min(len(text), maxPartBytes)]
+		require.Equal(t, Call{Ms: 1500, DB: "2", Client: "[::1]:3", Args: []Part{whole("set"), whole(text)}}, monitorCall(t, "set", text))
 	})
 }

@@ -44,7 +44,7 @@ type Source struct {
 	Command []string
 	// Full says that the node has little free memory. The feed then gives up on it at the first sign of a large output buffer.
 	Full bool
-	// Handle receives each line of MONITOR as one part, and each message as the parts of its array. A long part is cut.
+	// Handle receives each line of MONITOR as the input of ParseCall, and each message as the parts of its array. A long part is cut.
 	Handle func(f *Feed, node string, parts []Part)
 }
 

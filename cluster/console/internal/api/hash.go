@@ -1,0 +1,52 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// scanFields returns about count names of a hash's fields. next is "" after the last page.
+func scanFields(c *conn, key, cursor string, count int64) (names []string, next string, err error) {
+	reply, err := c.do("HSCAN", key, cmp.Or(cursor, "0"), "COUNT", decimal(count), "NOVALUES")
+	if cursor := elem(reply, 0).Text(); cursor != "0" {
+		next = cursor
+	}
+	return elem(reply, 1).Texts(), next, err
+}
+
+// previewFields returns a row with the name and the abbreviated value of each field. No command reads a part of a value, and a large
+// reply evicts keys from a full node. So it loads values longer than a cell only up to budget bytes in total, and then gives their size.
+func previewFields(c *conn, key string, names []string, budget int64) ([][]string, error) {
+	var commands [][]string
+	for _, name := range names {
+		commands = append(commands, []string{"HSTRLEN", key, name})
+	}
+	sizes, err := c.pipeline(commands...)
+	if err != nil {
+		return nil, err
+	}
+	var rows, loaded [][]string
+	argv := []string{"HMGET", key}
+	for i, size := range sizes {
+		if err := size.Err(); err != nil {
+			return nil, err
+		}
+		row := []string{abbreviate([]byte(names[i])), fmt.Sprintf("… (%d bytes, not loaded)", size.Int)}
+		rows = append(rows, row)
+		if size.Int <= max(budget, maxTextBytes) {
+			budget -= size.Int
+			argv, loaded = append(argv, names[i]), append(loaded, row)
+		}
+	}
+	if loaded == nil {
+		return rows, nil
+	}
+	values, err := c.do(argv...)
+	for i, row := range loaded {
+		row[1] = abbreviate(elem(values, i).Str)
+		if elem(values, i).IsNull() {
+			row[1] = "… (deleted)"
+		}
+	}
+	return rows, err
+}
