@@ -18,6 +18,11 @@ func (d developer) rowsWith(text string) string {
 	return d.eval(`[...document.querySelectorAll('.feed tr')].filter(el => el.textContent.includes(` + quote(text) + `)).length`)
 }
 
+// awaitSample waits until the Memory page is not sampling, which takes several requests.
+func (d developer) awaitSample() {
+	proc.Poll(proc.Patience, func() bool { return d.eval(`document.querySelector('.stack > .meter') === null`) == "true" })
+}
+
 func (d developer) estimatesSkewedData() {
 	// {a} is one of the last slots of its node, and a scan reaches {d} first.
 	const fill = `for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, ('x'):rep(ARGV[2])) end`
@@ -25,6 +30,7 @@ func (d developer) estimatesSkewedData() {
 	d.write("EVAL", fill, "1", "celery-task-meta-0{d}", "2000", "20")
 	d.write("EVAL", fill, "1", "bull:{a}:", "6000", "1500")
 	d.onPage("Memory", func() {
+		d.awaitSample()
 		d.see("button", "Sample more")
 		d.see(".usage tbody tr:first-child", "bull:*≈")
 		d.see(".usage td", ":1:session:*")

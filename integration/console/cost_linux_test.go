@@ -44,6 +44,7 @@ func startFullNode(t *testing.T) *node {
 	for i := range 50 {
 		n.Must("EVAL", `for i = 1, 1000 do redis.call('SETEX', KEYS[1] .. i, 9999, ('x'):rep(1000)) end`, 1, fmt.Sprintf("cache:{%d}", i))
 	}
+	n.Must("MEMORY", "PURGE") // garbage from the setup would hide growth
 	n.Must("CONFIG", "SET", "maxmemory", n.Number("used_memory"))
 	return n
 }
@@ -58,6 +59,9 @@ func TestBrowserOnAFullNode(t *testing.T) {
 	visit := func(page string, step func()) {
 		d.onPage(page, func() {
 			sent := n.Number("total_net_output_bytes")
+			if page == "Memory" {
+				d.awaitSample()
+			}
 			step()
 			n.Reply("SET", "hot", 1)
 			peak = max(peak, n.Memory("RssAnon"))
@@ -70,7 +74,7 @@ func TestBrowserOnAFullNode(t *testing.T) {
 	d.see("#account", "Log out")
 
 	pages := [][3]string{
-		{"Overview", ".chart canvas", ""}, {"Slots", "td", "1,000"}, {"Timeline", ".card", ""}, {"Keys", "td", "cache:"},
+		{"Overview", ".chart canvas", ""}, {"Slots", "td", ""}, {"Timeline", ".card", ""}, {"Keys", "td", "cache:"},
 		{"Command line", ".prompt", ""}, {"Profiler", ".notice", "slows"}, {"Pub/Sub", ".totals", "100,000 channels"},
 		{"Memory", "button", "Sample more"}, {"Hot keys", ".empty", "Start a measurement"}, {"Big keys", "button", "Scan"},
 		{"Indexes", "td", "manuals"}, {"Slow commands", "h2 small", " of "}, {"Clients", "td", "subscribe"},

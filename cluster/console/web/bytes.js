@@ -75,11 +75,11 @@ export function jsonTokens(text) {
   return indentedTokens(text);
 }
 
-// indentedTokens also accepts the decoder's extensions of JSON, and a text without its end.
+// indentedTokens also accepts the decoder's extensions of JSON.
 export function indentedTokens(text) {
   let depth = 0;
   const newline = () => `\n${'  '.repeat(Math.min(depth, maxIndent))}`;
-  return text.match(/"[^"\\]*(?:\\.[^"\\]*)*"?|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g).flatMap(token => {
+  return text.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g).flatMap(token => {
     if (token === '{' || token === '[') depth++;
     if (token === '}' || token === ']') {
       depth--;

@@ -16,7 +16,7 @@ function jsonView(tokens) {
 function decodedView({formats, data, truncated, as_cbor: asCBOR}) {
   if (!formats.length) return notice('plain', 'This value is not in gzip, zlib, zstd, LZ4, Snappy, MessagePack or CBOR.');
   const plain = bytes.fromBase64(data), text = bytes.toText(plain);
-  const tokens = /^\s*[{[]/.test(text) && (formats.at(-1) === 'MessagePack' ? bytes.indentedTokens(text) : bytes.jsonTokens(text));
+  const tokens = !truncated && /^\s*[{[]/.test(text) && (formats.at(-1) === 'MessagePack' ? bytes.indentedTokens(text) : bytes.jsonTokens(text));
   return h('div.stack.viewer.decoded', h('small', `Decoded from ${formats.join(', then ')}.`, truncated && ' This is the first 1 MiB.'),
     asCBOR && notice('plain', 'The value is also valid CBOR, which reads as ', h('code', asCBOR)),
     tokens ? jsonView(tokens) : h('pre', bytes.toPlainText(plain) ?? bytes.toEscaped(plain)));

@@ -76,6 +76,9 @@ func (s *server) dialMember(ctx context.Context, user credentials, reserve int32
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	share := "live " + m.ID // leaves the node's connections to the other pages
+	if reserve > 0 {
+		share = "events " + m.ID // the same page may also follow the messages of this node
+	}
 	if err := s.limiter.acquire(ctx, share); err != nil {
 		return nil, err
 	}
