@@ -191,7 +191,7 @@ func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued
 				continue
 			}
 			if one {
-				return w.apart()
+				return crossSlotError(w.d.router, w.slots[0])
 			}
 		}
 		w.slots = append(w.slots, sl)
@@ -199,9 +199,13 @@ func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued
 	return ""
 }
 
-// apart is the error for keys of several slots. That nobody has the first one's is seen before, as in Redis.
-func (w *worker) apart() resp.Error {
-	if v := w.d.router.Route(command.RouteQuery{Slot: w.slots[0]}); v.Err == resp.ErrClusterDownUnbound {
+// Participates reports whether the running command is an owner's part of a cross-shard transaction. An Executor that works on copies
+// has no router, and so another policy.
+func (w *worker) Participates() bool { return w.client.policy == executorPolicy }
+
+// crossSlotError is the error for keys of several slots. As in Redis, an unassigned first slot takes precedence.
+func crossSlotError(router Router, first slot.Slot) resp.Error {
+	if v := router.Route(command.RouteQuery{Slot: first}); v.Err == resp.ErrClusterDownUnbound {
 		return v.Err
 	}
 	return resp.ErrCrossSlot

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/membercursor"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -170,7 +171,7 @@ func (f family) answerRandom(c *command.Ctx, h value.HashView, count int64, pair
 }
 
 func hscan(c *command.Ctx) {
-	cursor, ok := c.Cursor(2)
+	cursor, ok := membercursor.Parse(c, 2)
 	if !ok {
 		return
 	}
@@ -206,6 +207,6 @@ func hscan(c *command.Ctx) {
 	c.Out.EndArray(m, n)
 	c.Scratch = append(c.Scratch[:0], c.Out.From(from)...)
 	c.Out.Truncate(from)
-	c.Out.BulkUint(cursor)
+	c.Out.BulkUint(membercursor.Of(c, cursor))
 	c.Out.Raw(c.Scratch)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/membercursor"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -101,7 +102,7 @@ func (f family) srandmember(c *command.Ctx) {
 }
 
 func sscan(c *command.Ctx) {
-	cursor, ok := c.Cursor(2)
+	cursor, ok := membercursor.Parse(c, 2)
 	if !ok {
 		return
 	}
@@ -132,6 +133,6 @@ func sscan(c *command.Ctx) {
 	c.Out.EndArray(m, n)
 	c.Scratch = append(c.Scratch[:0], c.Out.From(from)...)
 	c.Out.Truncate(from)
-	c.Out.BulkUint(cursor)
+	c.Out.BulkUint(membercursor.Of(c, cursor))
 	c.Out.Raw(c.Scratch)
 }

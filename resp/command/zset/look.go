@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/membercursor"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -111,7 +112,7 @@ func rank(c *command.Ctx, reverse bool) {
 }
 
 func zscan(c *command.Ctx) {
-	cursor, ok := c.Cursor(2)
+	cursor, ok := membercursor.Parse(c, 2)
 	if !ok {
 		return
 	}
@@ -153,7 +154,7 @@ func zscan(c *command.Ctx) {
 		c.Scratch = append(c.Scratch[:0], c.Out.From(mark)...)
 		c.Out.Truncate(mark)
 		c.Out.Array(2)
-		c.Out.BulkUint(next)
+		c.Out.BulkUint(membercursor.Of(c, next))
 		c.Out.Raw(c.Scratch[len("*2\r\n$1\r\n0\r\n"):])
 	}
 }
