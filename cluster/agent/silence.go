@@ -9,7 +9,7 @@ import (
 )
 
 // silences records which peers owe this node a message. It notices a dead peer long before the failure detector does, but is
-// only a hint: no decision about data may depend on it.
+// only a hint: no decision about acknowledged data may depend on it.
 type silences struct {
 	mu    sync.Mutex
 	peers map[bus.NodeID]peerSilence // guarded by mu; the nodes that this one keeps a control connection with

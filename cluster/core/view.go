@@ -119,6 +119,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		n.Client = *r.Client
 	}
 	n.InSync, n.FeatureLevel, n.Endpoint = m.holdsCurrentCopy(p), r.FeatureLevel(), r.Flags&bus.RowEndpoint != 0
+	n.Leaving = p.leaving()
 	if n.IP == "" {
 		n.IP = p.seenIP
 	}

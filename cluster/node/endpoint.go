@@ -31,6 +31,8 @@ func newEndpoint(e env, a *clusterAgent, dialer memberDialer, mayForward func() 
 			a.Ping(id)
 			return a.absent(id)
 		},
+		Silence:       func(id bus.NodeID) (time.Duration, bool) { return a.Silence(id) },
+		Ping:          func(id bus.NodeID) { a.Ping(id) },
 		AwaitDelivery: func(ready func()) { relay().receipts.AwaitDelivery(ready) },
 		FetchCounts: func(ready func()) {
 			e.spawn(func() {

@@ -88,6 +88,8 @@ type Node struct {
 	FeatureLevel bus.FeatureLevel
 	// Endpoint is true if the node listens on a cluster endpoint port.
 	Endpoint bool
+	// Leaving is true from the announcement of a graceful stop until the node runs again.
+	Leaving bool
 }
 
 // Owns reports whether n owns s.

@@ -51,7 +51,8 @@ func ClientName(c *command.Ctx) string {
 	return c.Sess.Name()
 }
 
-// DeclineLink declines the unanswered requests of a link, including a blocked one, and closes it. Any goroutine.
+// DeclineLink declines the unanswered requests of a link, including a blocked one, and closes it. It ignores other connections.
+// Any goroutine.
 func DeclineLink(sc *server.Conn) {
 	sc.Do(func() {
 		c := sc.Context.(*client)
@@ -81,7 +82,7 @@ func (d *Dispatcher) CloseLinks(ctx context.Context) {
 
 // closeLink declines the requests that have not run, after the replies of those that have.
 func (d *Dispatcher) closeLink(c *client) {
-	if c.conn.Closing() {
+	if c.conn.Closing() || !c.hook().IsLink() {
 		return
 	}
 	if j := c.job; j != nil {

@@ -15,6 +15,7 @@ type deferred struct {
 	malformed resp.Error // a protocol error to report after the owed replies
 	drained   func()     // see OnDrained
 	noRecant  bool       // see CloseOnDoubt
+	readAhead int        // see ReadAhead
 	lingers   bool       // see Linger
 }
 

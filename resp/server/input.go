@@ -24,7 +24,7 @@ func (l *Loop) readable(c *Conn) {
 	if c.gone || c.closeWhy != nil || c.ready || c.throttled || c.awaitsInput || c.halfClose || c.readIn == l.rounds || c.busy() {
 		return // buffered input runs first, and the poller reports the socket again; for busy, see Interlude
 	}
-	if c.limited && len(c.in) >= largeInput {
+	if c.limited && len(c.in) >= largeInput && !mayReadAhead(c) {
 		c.atLimit = true
 		c.Throttle()
 		return

@@ -33,7 +33,8 @@ func (c *Conn) LimitInput() { c.limited = true }
 
 // UnlimitInput undoes LimitInput, if that is in effect.
 func (c *Conn) UnlimitInput() {
-	if c.limited = false; c.atLimit {
+	c.limited, c.readAhead = false, 0
+	if c.atLimit {
 		c.atLimit = false
 		c.Unthrottle()
 	}

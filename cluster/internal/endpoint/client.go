@@ -97,6 +97,8 @@ type Client struct {
 
 	unblocked atomic.Pointer[bool] // see Unblocked
 	unblock   chan struct{}
+	outage    atomic.Bool // waitState.outage, for the handler
+	decided   atomic.Bool // the unit has taken effect, so it is not dropped
 
 	untracked [][]byte // see Untracked; owned by the handler until it returns
 	closing   bool     // see CloseAfterReply; likewise
@@ -188,15 +190,16 @@ func (c *Client) Shards() ([]Shard, error) {
 
 // Backoff paces the retries of one request.
 type Backoff struct {
-	e     *Endpoint
-	retry retryState
+	e      *Endpoint
+	client *Client
+	retry  retryState
 }
 
 // Backoff returns a new Backoff.
-func (c *Client) Backoff() *Backoff { return &Backoff{e: c.loop.e} }
+func (c *Client) Backoff() *Backoff { return &Backoff{e: c.loop.e, client: c} }
 
-// Wait sleeps until the next attempt. It returns a resp.Error once the retry time has passed since its first call, and another
-// error if the node stops.
+// Wait sleeps until the next attempt. It returns a resp.Error once the retry time has passed since its first call or the unit is
+// Abandoned, and another error if the node stops.
 func (b *Backoff) Wait(ctx context.Context) error {
 	return b.waitAfter(ctx, resp.ErrClusterDown, false)
 }
@@ -215,6 +218,9 @@ func (b *Backoff) waitAfter(ctx context.Context, reason resp.Error, redirected b
 	defer timer.Stop()
 	select {
 	case <-timer.C:
+		if !b.client.AwaitRetry(ctx) {
+			return errDropped
+		}
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -416,7 +422,8 @@ func (c *Client) send(r *request, a attempt) {
 		}
 	}
 	// A call that is addressed to a node changes no keys there, and the node may be a replica, so WAIT must not cover it.
-	if r.call.conn = c.conn; c.conn != nil && !a.idempotent && (a.link != nil || a.context.Flags&dispatch.LinkSlot != 0) {
+	r.call.conn, r.call.routed = c.conn, a.link != nil || a.context.Flags&dispatch.LinkSlot != 0
+	if c.conn != nil && !a.idempotent && r.call.routed {
 		r.writesTo = k.peer.node
 	}
 	if c.conn != nil && a.publishes {

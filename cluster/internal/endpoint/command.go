@@ -17,7 +17,7 @@ import (
 func Commands(e *Endpoint) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: -4, Reply: "int | OK",
-		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots] [DELIVER] [COUNT]",
+		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots] [DELIVER] [COUNT] [DECLINE link-id:int]",
 		Flags: command.Admin | command.Loading | command.Stale | command.AllowBusy | command.NoScript | command.NoMulti,
 		Doc:   command.Doc{Summary: "Opens the internal connection over which an endpoint forwards requests. Only in Sextant.", Complexity: "O(1)"},
 		Dist:  dist.Spec{Traits: dist.Session},
@@ -44,6 +44,8 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 	case len(c.Argv) == 5 && command.Is(c.Argv[4], "COUNT"):
 		ticket := c.Park(command.Park{})
 		e.deps.FetchCounts(func() { ticket.Finish((*resp.Writer).OK) })
+	case len(c.Argv) == 6 && command.Is(c.Argv[4], "DECLINE"):
+		e.declineLink(c)
 	case len(c.Argv) > 4:
 		e.takeAnnouncement(c, c.Argv[4:])
 	case !e.disp.AcceptLink(c, mayForward):
@@ -53,6 +55,18 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 		e.loops[socket.Loop().Index()].accept(socket)
 		c.Out.Int(c.Sess.ID)
 	}
+}
+
+// declineLink is the owner's part of loop.recall.
+func (e *Endpoint) declineLink(c *command.Ctx) {
+	id, ok := c.Int(5)
+	if !ok {
+		return
+	}
+	if _, socket, found := e.disp.Client(id); found {
+		dispatch.DeclineLink(socket)
+	}
+	c.Out.OK()
 }
 
 func (e *Endpoint) takeAnnouncement(c *command.Ctx, words [][]byte) {

@@ -34,6 +34,8 @@ type conn struct {
 	collecting bool                // see collect
 	scatter    *scatter            // nothing else is in flight meanwhile
 	retry      retryState
+	wait       waitState
+	listed     bool // it is in loop.waiting
 	turn       memoryTurn
 	timer      *time.Timer // delays the next attempt
 

@@ -53,6 +53,9 @@ type Deps struct {
 	LinkFailed func(node *topology.Node, err error)
 	// Absent reports whether commands over all nodes do without a node that is not marked as failed yet.
 	Absent func(bus.NodeID) bool
+	// Silence returns the fields of liveness.Member that come from the cluster bus. Ping makes them current soon.
+	Silence func(bus.NodeID) (_ time.Duration, disconnected bool)
+	Ping    func(bus.NodeID)
 	// AwaitDelivery calls ready when the messages that this node has published have reached the other nodes.
 	AwaitDelivery func(ready func())
 	// FetchCounts calls ready on another goroutine, when this node has the subscriber counts for the messages that it may publish.
@@ -70,6 +73,7 @@ type Stats struct {
 	Retried   stat.Counter
 	TimedOut  stat.Counter // requests that failed after Settings.RetryFor
 	InDoubt   stat.Counter // clients closed because the outcome of a write was unknown
+	Dropped   stat.Counter // departed clients whose requests were dropped during an outage
 	MultiSlot stat.Counter // units with keys in several slots, sent to the only shard
 
 	DroppedSubscribers stat.Counter // see DropSubscribers

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/liveness"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
@@ -127,6 +128,7 @@ type task struct {
 	bytes   int64
 	parked  []*link // on which the client is known to be blocked
 	blocked bool    // dispatch.Entry.SetBlocked is in effect
+	dropped bool    // see Client.Abandoned
 	blocks  bool    // the unit is a blocking command
 
 	hasValues     bool       // a tracked read has been answered, and the handler is about to pass the reply on
@@ -139,6 +141,7 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 	ctx, cancel := context.WithCancel(e.ctx)
 	t := &task{cancel: cancel, client: c.client(untracked), unit: u, silent: silent, bytes: u.bytes()}
 	t.client.task, c.task = t, t
+	c.beginWait(liveness.Delayed) // the loop does not see what a handler waits for
 	for _, w := range u.Watches {
 		w.Link.client = t.client
 	}
@@ -166,7 +169,10 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	c.task = nil
 	c.account(-t.bytes)
 	var refusal resp.Error
-	if errors.As(err, &refusal) {
+	if errors.As(err, &refusal) && t.dropped {
+		c.drop()
+		return
+	} else if refusal != "" {
 		reply = errorReply(refusal)
 	} else if errors.Is(err, errStopping) {
 		c.hangUp()
@@ -190,6 +196,10 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 		write(c.socket, reply)
 	}
 	c.keepReplyOf(t.unit)
+	if t.dropped && c.socket.Numbers().Qbuf > 0 { // the handler has done without a shard
+		c.drop()
+		return
+	}
 	if t.client.closing {
 		c.hangUp()
 		return

@@ -19,6 +19,7 @@ func (e *Endpoint) Register(s *stat.Section, inbound *dispatch.Stats) {
 	s.Counted("endpoint_read_conflicts", "reads on several shards that were repeated because a slot changed, was held or was unavailable", &st.ReadConflicts)
 	s.Counted("endpoint_timeouts", "requests that failed after cluster-endpoint-retry-timeout", &st.TimedOut)
 	s.Counted("endpoint_closed_in_doubt", "clients disconnected because the outcome of a write was unknown", &st.InDoubt)
+	s.Counted("endpoint_dropped_clients", "clients whose waiting requests were dropped because they left during an outage", &st.Dropped)
 	s.Counted("endpoint_closed_subscribers", "subscribers disconnected because they may have missed a message", &st.DroppedSubscribers)
 	s.Counted("endpoint_multislot_units", "commands, transactions and scripts that used several slots of the only shard",
 		&st.MultiSlot, &inbound.MultiSlotScripts)

@@ -54,6 +54,7 @@ type callState struct {
 	admit   func(bytes int64) bool // see Call.Admit
 	done    func(result)           // must not block; nil if the result is of no interest
 	release bool                   // the link returns to the pool afterwards
+	routed  bool                   // it is for the owner of a slot, and not for a node that the handler may do without
 	parked  bool
 	resume  []byte
 }
@@ -274,6 +275,9 @@ func (k *link) complete(res result) {
 
 func (r *request) complete(k *link, res result) {
 	r.noteOutcome(k, res)
+	if c := r.client(); c != nil && res.reply == nil && (r.call == nil || r.call.routed) {
+		c.noteFailure(k.peer.node, res.reason)
+	}
 	if r.link = nil; r.call != nil {
 		r.call.finish(k, res)
 	} else if r.part != nil {

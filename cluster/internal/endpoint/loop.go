@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/liveness"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -40,6 +41,7 @@ type peer struct {
 	idle      []*link    // pooled dedicated links, oldest first
 	failure   resp.Error // of the last attempt to open a link; empty if it succeeded
 	redialAt  int64
+	stoppedMs int64 // see liveness.Member
 	downSince int64 // when the node was first seen as unreachable; 0 while it is reachable
 }
 
@@ -62,6 +64,11 @@ type loop struct {
 	ticking  bool
 	counts   [countsAnywhere + 1]countsFetch
 
+	waiting  []*conn // the clients that have had an unanswered request since the last tick
+	survey   liveness.Survey
+	surveyAt int64 // when survey expires
+	pingAt   int64 // when reviewWaits may ping the members again
+
 	free      []*request
 	refs      []command.KeyRef
 	scatters  fifo[*scatter] // free
@@ -83,13 +90,16 @@ func (l *loop) refresh() {
 }
 
 func (l *loop) adopt(v *topology.View) {
-	l.view, l.byIndex, l.single = v, l.byIndex[:0], false
+	l.view, l.byIndex, l.single, l.surveyAt = v, l.byIndex[:0], false, 0
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
 		p := l.byID[n.ID]
 		if p == nil {
 			p = &peer{loop: l, links: map[*link]struct{}{}}
 			l.byID[n.ID] = p
+		}
+		if n.Leaving || p.node != nil && p.node.Leaving {
+			p.stoppedMs = l.events.NowMs
 		}
 		p.node = n
 		l.byIndex = append(l.byIndex, p)
@@ -122,6 +132,7 @@ func (l *loop) needTick() {
 func (l *loop) tick() {
 	l.ticking = false
 	l.maintain()
+	l.reviewWaits()
 	l.publishStats()
 	keep := len(l.free) / 2
 	clear(l.free[keep:])
@@ -129,7 +140,7 @@ func (l *loop) tick() {
 	if l.argv, l.slots = nil, nil; l.scatters.len() > 0 {
 		l.scatters.pop()
 	}
-	if keep > 0 || len(l.trackers) > 0 || len(l.inbound) > 0 || slices.ContainsFunc(l.byIndex, func(p *peer) bool { return len(p.links) > 0 }) {
+	if keep+len(l.waiting)+len(l.trackers)+len(l.inbound) > 0 || slices.ContainsFunc(l.byIndex, func(p *peer) bool { return len(p.links) > 0 }) {
 		l.needTick()
 	}
 }

@@ -24,11 +24,15 @@ func (l *loop) accept(socket *server.Conn) {
 	l.needTick()
 }
 
+func (l *loop) rules() liveness.Rules {
+	set := l.e.deps.Settings()
+	return liveness.Rules{NowMs: l.events.NowMs, NodeTimeout: set.NodeTimeout, RetryFor: set.RetryFor}
+}
+
 // maintain closes the links that will not deliver replies or are not needed, and updates the clients that track keys.
 func (l *loop) maintain() {
 	l.refresh()
-	set := l.e.deps.Settings()
-	rules := liveness.Rules{NowMs: l.events.NowMs, NodeTimeout: set.NodeTimeout, RetryFor: set.RetryFor}
+	rules := l.rules()
 	probes := l.events.Mono >= l.probeAt
 	if probes {
 		l.probeAt = l.events.Mono + int64(probeEvery)
@@ -42,7 +46,7 @@ func (l *loop) maintain() {
 			state.Node = nil
 		}
 		for k := range p.links {
-			silent := probes && k.ready && peerIsSilent(k.socket.FD(), set.NodeTimeout) || k.loginOverdue()
+			silent := probes && k.ready && peerIsSilent(k.socket.FD(), rules.NodeTimeout) || k.loginOverdue()
 			if rules.AtEntry(liveness.Link{Unused: k.unused(), Silent: silent}, state) != liveness.Keep {
 				doomed = append(doomed, k)
 			}

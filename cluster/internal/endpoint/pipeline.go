@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/liveness"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -233,6 +234,9 @@ func (c *conn) inFlightOn(k *link) *flight {
 }
 
 func (c *conn) enqueue(r *request) {
+	if c.queue.len() == 0 {
+		c.beginWait(liveness.NoObstacle)
+	}
 	c.queue.push(r)
 	c.account(requestBytes + int64(len(r.raw)))
 	c.setOwed(true)
@@ -257,6 +261,9 @@ func (c *conn) advance() {
 			c.unsent = max(c.unsent-1, 0)
 			c.account(-requestBytes - int64(len(r.raw)+len(r.reply)))
 			c.loop.recycle(r)
+			if !c.wait.outage || len(c.inFlight) == 0 { // a deposed owner may answer one request and decline the next
+				c.beginWait(liveness.NoObstacle)
+			}
 		}
 		if c.sendQueued() {
 			break
@@ -282,7 +289,7 @@ func (c *conn) sendQueued() bool {
 		if r.done {
 			continue
 		}
-		if (c.retrying || c.recalling) && len(c.inFlight) > 0 {
+		if (c.retrying || c.recalling) && len(c.inFlight) > 0 || c.wait.outage && !c.mayResend() {
 			break
 		}
 		if c.recalling = false; c.socket.Pending() >= maxUnreadBytes {
@@ -307,6 +314,7 @@ func (c *conn) sendQueued() bool {
 			p = l.byID[r.to.node]
 		}
 		if p == nil {
+			c.noteFailure(nil, resp.ErrClusterDownUnbound)
 			c.failed(r, resp.ErrClusterDownUnbound)
 			return false
 		}
@@ -465,6 +473,9 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	if bound {
 		r.slot = s
 	}
+	if r.to.mayWait && reason == dispatch.LinkClosing {
+		c.retry = retryState{} // the wait on the owner was not retry time
+	}
 	if r.to = r.to.after(reason); !first && c.queue.at(0) != r {
 		return // an earlier request sets the pace
 	}
@@ -481,7 +492,13 @@ func (c *conn) failed(r *request, reason resp.Error) {
 		c.answer(r, result{reply: errorReply(finalError(reason))})
 		return
 	}
-	if e.Stats.Retried.Inc(); delay > 0 && c.timer == nil {
+	e.Stats.Retried.Inc()
+	c.advanceAfter(delay)
+}
+
+// advanceAfter delays the client's next attempt.
+func (c *conn) advanceAfter(delay time.Duration) {
+	if delay > 0 && c.timer == nil {
 		c.timer = time.AfterFunc(delay, func() {
 			c.loop.events.Post(func() {
 				c.timer = nil

@@ -26,6 +26,7 @@ func (c *Client) Scripts(u *Unit) (bodies [][]byte) {
 
 // RunAlone runs a command without keys as if the client had sent it outside the transaction. A failure becomes an error reply.
 func (c *Client) RunAlone(ctx context.Context, queued Command) Reply {
+	c.decided.Store(true)
 	var reply Reply
 	var err error
 	if h := c.loop.e.planOf(queued.Cmd, queued.Argv).handler; h != nil {

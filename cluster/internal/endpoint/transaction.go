@@ -220,6 +220,8 @@ func execWatched(ctx context.Context, c *Client, u *Unit) (Reply, error) {
 		return nil, ErrOutcomeUnknown
 	case res.reason == resp.ErrCrossSlot:
 		return nil, res.reason // the owner has kept the watches
+	case c.Abandoned(ctx):
+		return nil, errDropped
 	case c.loop.e.mayRetry(res.reason):
 		return nullArray(c.proto), nil
 	}

@@ -48,6 +48,10 @@ type Client interface {
 	NotePublish(bus.NodeID)
 	// Owe says whether a graceful stop must wait for the reply of a blocking command. It fails once the node is stopping.
 	Owe(ctx context.Context, on bool) error
+	// Abandoned reports whether the client has left while the request waited for an outage.
+	Abandoned(context.Context) bool
+	// AwaitRetry reports whether another attempt may start. It can block until an outage has ended.
+	AwaitRetry(context.Context) bool
 	// SetBlocked says whether a blocking command waits for data.
 	SetBlocked(bool)
 	// Unblocked is closed by CLIENT UNBLOCK. withError then reports its option.
@@ -158,7 +162,7 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 				giveUp = s.now() + patience
 			}
 		}
-		if ctx.Err() != nil || !r.SameSlots(s.store.Groups()) {
+		if ctx.Err() != nil || r.Client.Abandoned(ctx) || !r.SameSlots(s.store.Groups()) {
 			return txn.Result{Status: txn.Retry}
 		}
 		timeouts.Read = min(timeouts.Finish, giveUp-s.now())
@@ -180,6 +184,9 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		if s.now() > giveUp || order == txn.InTurn && sleep(ctx, delay) != nil {
 			return res
 		}
+		if ticket == nil && !r.Client.AwaitRetry(ctx) { // with a ticket, it would delay the units behind it
+			return res
+		}
 		if s.retries.Inc(); len(res.Blocked) > 0 {
 			s.awaitSlot(ctx, r, res.Blocked[0])
 			giveUp = s.now() + patience
@@ -191,7 +198,7 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 func (s *Service) awaitSlot(ctx context.Context, r *Request, at slot.Slot) {
 	ping := txn.Op{Call: txn.Call{Argv: [][]byte{[]byte("PING")}}, Slot: at}
 	probe := &txn.Unit{Ops: []txn.Op{ping}, Proto: r.Proto, MaxReadBytes: smallReply}
-	for held := true; held && ctx.Err() == nil; {
+	for held := true; held && ctx.Err() == nil && !r.Client.Abandoned(ctx); {
 		held = len(s.attempt(ctx, r, probe, txn.InTurn, s.timeouts()).Blocked) > 0
 	}
 }
@@ -285,7 +292,7 @@ func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, order tx
 }
 
 func (n *network) Now() time.Duration { return n.s.now() }
-func (n *network) Cancelled() bool    { return n.client.Err() != nil }
+func (n *network) Cancelled() bool    { return n.client.Err() != nil || n.Client.Abandoned(n.client) }
 
 func (n *network) Epoch(node string) uint64 { return n.s.admission.epoch(node) }
 

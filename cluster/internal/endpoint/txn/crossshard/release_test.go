@@ -47,6 +47,8 @@ type silentClient struct{ Client }
 
 func (silentClient) NoteWrite(bus.NodeID) {}
 
+func (silentClient) Abandoned(context.Context) bool { return false }
+
 func TestReleaseIsRepeatedWhileTheHoldLasts(t *testing.T) {
 	keyspace, err := store.New(store.Options{})
 	require.NoError(t, err)

@@ -1,0 +1,139 @@
+package endpoint
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/liveness"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// This file finds the clients that wait for a crash or a partition. departed.go acts on that.
+
+// surveyEvery is how long a loop reuses a liveness.Survey.
+const surveyEvery = 20 * time.Millisecond
+
+// waitState describes the wait for a client's oldest unanswered request. Owned by the loop, whose monotonic clock gives the times.
+type waitState struct {
+	since                     int64
+	obstacle                  liveness.Obstacle
+	firstRefusal, lastRefusal int64
+	// outage stays set after the outage has ended, because the client may have left just before that.
+	outage    bool
+	readAhead readAhead
+}
+
+// beginWait starts the wait for the client's next request.
+func (c *conn) beginWait(obstacle liveness.Obstacle) {
+	l := c.loop
+	c.wait = waitState{since: l.events.Mono, obstacle: obstacle}
+	if !c.listed {
+		c.listed, l.waiting = true, append(l.waiting, c)
+		l.needTick()
+	}
+}
+
+// noteFailure records why an attempt has no reply. to is the node that it was sent to, or nil.
+func (c *conn) noteFailure(to *topology.Node, reason resp.Error) {
+	if c.closed || reason == "" || reason == dispatch.LinkSkipped {
+		return
+	}
+	w, now := &c.wait, c.loop.events.Mono
+	obstacle := liveness.Refused
+	switch reason.Code() {
+	case "MOVED", "ASK", "TRYAGAIN", "CROSSSLOT":
+		obstacle = liveness.Delayed
+	}
+	if obstacle != liveness.Refused || w.obstacle != liveness.Refused {
+		w.firstRefusal = now
+	}
+	w.obstacle, w.lastRefusal = obstacle, now
+	c.judgeWait(to)
+}
+
+// judgeWait returns the outage that the client now waits for, and records it. also is a further node that it needs, or nil.
+func (c *conn) judgeWait(also *topology.Node) liveness.Outage {
+	l, w := c.loop, &c.wait
+	l.refresh()
+	owners := c.awaitedOwners()
+	if also != nil {
+		owners = append(owners, also)
+	}
+	outage := l.currentSurvey().Judge(liveness.Wait{
+		Owners: owners, Obstacle: w.obstacle, Age: time.Duration(l.events.Mono - w.since), RefusedFor: time.Duration(w.lastRefusal - w.firstRefusal),
+	})
+	if outage != liveness.NoOutage {
+		w.outage = true
+		if c.task != nil {
+			c.task.client.outage.Store(true)
+		}
+	}
+	return outage
+}
+
+// awaitedOwners returns the primaries that the client's oldest unanswered request needs.
+func (c *conn) awaitedOwners() (owners []*topology.Node) {
+	add := func(slots ...slot.Slot) {
+		for _, s := range slots {
+			if p := c.loop.owner(s); p != nil && !slices.Contains(owners, p.node) {
+				owners = append(owners, p.node)
+			}
+		}
+	}
+	switch {
+	case c.task != nil:
+		add(c.task.unit.Slots...)
+	case c.scatter != nil:
+		for _, p := range c.scatter.parts {
+			add(p.slots[0])
+		}
+	case c.queue.len() > 0:
+		add(c.queue.at(0).slot)
+		add(c.queue.at(0).slots...)
+	}
+	return owners
+}
+
+func (l *loop) currentSurvey() *liveness.Survey {
+	if l.events.Mono < l.surveyAt {
+		return &l.survey
+	}
+	members := make([]liveness.Member, len(l.byIndex))
+	for i, p := range l.byIndex {
+		silence, disconnected := l.e.deps.Silence(p.node.ID)
+		members[i] = liveness.Member{Node: p.node, Silence: silence, Disconnected: disconnected, StoppedMs: p.stoppedMs}
+	}
+	l.survey, l.surveyAt = l.rules().Survey(l.view.State, members), l.events.Mono+int64(surveyEvery)
+	return &l.survey
+}
+
+// reviewWaits judges the requests that have had neither a reply nor a refusal for some time.
+func (l *loop) reviewWaits() {
+	l.waiting = slices.DeleteFunc(l.waiting, func(c *conn) bool {
+		c.listed = c.queue.len() > 0 || c.task != nil
+		return !c.listed
+	})
+	overdue, departed := false, map[*conn]bool{}
+	for _, c := range l.waiting {
+		age := time.Duration(l.events.Mono - c.wait.since)
+		if !c.owed || c.stalled || age < tickEvery {
+			continue
+		}
+		overdue = overdue || age >= liveness.DelayLimit
+		if c.judgeWait(nil) != liveness.NoOutage && c.inputEnded() {
+			departed[c] = true
+		}
+	}
+	if len(departed) > 0 {
+		l.recall(departed)
+	}
+	if overdue && l.events.Mono >= l.pingAt {
+		l.pingAt = l.events.Mono + int64(time.Second)
+		for _, p := range l.byIndex {
+			l.e.deps.Ping(p.node.ID)
+		}
+	}
+}

@@ -1,0 +1,34 @@
+//go:build integration
+
+package cluster
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// A prepared transaction blocks a slot of a healthy shard while its home is down.
+func TestDepartedClientsDoNotWaitForACrashedHome(t *testing.T) {
+	t.Parallel()
+	c, decide := newUndecidedShards(t, "--event-loops", "1")
+	entry, owner, home := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	mustStep(owner, prepareRequest(1, "c", "default", "INCR c"))
+	present := dialogueWith(t, c.endpoint)
+	present.send("INCRBY c 10")
+	owner.AwaitInfo("blocked_clients", "1")
+	c.Kill(home)
+	for _, command := range []string{"INCRBY c 100", "MSET b 100 c 100"} {
+		departed := dialogueWith(t, c.endpoint)
+		departed.send(command)
+		require.NoError(t, departed.Close())
+	}
+	entry.AwaitInfo("endpoint_dropped_clients", "2")
+	home.Start()
+	home.AwaitReply("(nil)", "GET", "d")
+	decide(1, "c")
+	require.Equal(t, "11", proc.Text(present.value()))
+	require.Equal(t, "[(nil) 11]", present.do("MGET b c"))
+}
