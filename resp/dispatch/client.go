@@ -47,6 +47,7 @@ type client struct {
 	waitsFor waitReason
 	waiter   barrier.Waiter // of pending
 	job      *job           // the command that it is suspended for
+	queueing queueing
 	lockWait
 	retries int // its functions in lockWaits, which keep it on this loop
 }
@@ -151,7 +152,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	case before == nil && c.denied:
 		w.serveDenied(c, argv)
 	default:
-		w.serve(c, argv)
+		c.serve(w, argv)
 	}
 	w.noted, w.request.request = server.Note{}, request{}
 	w.holdReply(c)

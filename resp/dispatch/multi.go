@@ -14,14 +14,10 @@ import (
 // client is redirected before EXEC.
 func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) outcome {
 	if c.policy.routed && c.hook() == nil {
-		if err := w.collect(c, cmd, argv); err == "" && len(w.slots) > 0 {
-			if _, result := w.route(c, cmd, argv, cmd.Flags); result != proceed {
-				return result
-			}
-		} else if err != "" {
-			w.reject(c, cmd, err)
-			return answered
+		if result := c.routeQueued(w, cmd, argv); result != proceed {
+			return result
 		}
+		c.queueing.withheld = c.withholdsQueued(cmd)
 	}
 	if !c.sess.Any(session.DirtyExec | session.DirtyCAS) { // else EXEC will not run it
 		c.sess.Enqueue(cmd, argv)
@@ -30,7 +26,9 @@ func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) outcome {
 		c.conn.Close(server.ErrQueryLimit) // what is queued counts as what is not executed yet
 		return answered
 	}
-	c.out.Simple("QUEUED")
+	if !c.queueing.withheld {
+		c.out.RawString(queuedReply)
+	}
 	return answered
 }
 
