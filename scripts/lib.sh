@@ -113,6 +113,14 @@ install_node_apps() {
     npm_tool bullmq@6.9.0 ioredis@6.2.0 socket.io@4.8.4 socket.io-client@4.8.4 @socket.io/redis-adapter@8.3.0
 }
 
+# install_redis_py provides redis-python, a Python that finds redis-py.
+install_redis_py() {
+  local version=7.4.0
+  local python=$tools/redis-py-$version
+  [ -x "$python/bin/python3" ] || conda_install "$python" "redis-py=$version" || return 1
+  mkdir -p "$python/wrapper" && ln -sf ../bin/python3 "$python/wrapper/redis-python" && PATH=$python/wrapper:$PATH
+}
+
 # debian_python PACKAGE PROGRAM puts a program on PATH that runs Debian's Python with that package.
 debian_python() {
   local usr=$tools/$1/root/usr

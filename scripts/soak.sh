@@ -9,6 +9,7 @@
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 1
+#   scripts/soak.sh clients [rounds]            client libraries with default settings, through failovers and a reshard
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
 #   scripts/soak.sh containers [tests]          the image under Docker or Podman, e.g. scripts/soak.sh containers Swap
 #   scripts/soak.sh compact [tests]             with value-compression and allkeys-adaptive
@@ -70,6 +71,20 @@ apps() (
 
 if [ "${1:-}" = apps ]; then
   apps "${2:-.}" "${3:-3}"
+  exit
+fi
+
+# Runs client libraries with their default settings through each event, $1 times.
+clients() (
+  install_node_apps && install_redis_py && dir=$(mktemp -d) || exit
+  trap 'rm -rf "$dir"' EXIT
+  # A separate module file keeps the newest go-redis from changing the server's dependencies.
+  cp go.mod go.sum "$dir" && go get -modfile="$dir/go.mod" github.com/redis/go-redis/v9@v9.24.1 || exit
+  go test -modfile="$dir/go.mod" ./integration/apps -count="$1" -v -timeout 0 -run '^TestDefaultClientSettings$' -defaults.events=.
+)
+
+if [ "${1:-}" = clients ]; then
+  clients "${2:-1}"
   exit
 fi
 
@@ -311,6 +326,7 @@ stress 200 "$seed" "" || status=1
 valkey 50 "$seed" || status=1
 search 100 || status=1
 compact . || status=1
+clients 5 || status=1
 apps . 1 || status=1
 apps '^[^m]' 3 || status=1 # all but "manual"
 system 200 "$seed" || status=1

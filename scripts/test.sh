@@ -174,6 +174,7 @@ prepare_integration() {
   install_renderers
   install_object_store
   install_node_apps
+  install_redis_py
   debian_tool nftables nft
   debian_tool prometheus prometheus
   debian_tool strace strace

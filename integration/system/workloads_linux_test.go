@@ -92,7 +92,7 @@ type request struct {
 	keys     []string // of a write: one for each lane
 	reads    *request // of a read: the write whose key it asks for, or nil
 
-	client     string // empty for the test's own probes
+	client     string // empty for the test's own probes and the impatient clients
 	via        *node
 	sent, done time.Time
 	outcome    outcome
@@ -183,6 +183,9 @@ func (w *world) startClients() {
 				}
 			})
 		}
+	}
+	if w.endpoint {
+		w.startImpatientClients(&clients)
 	}
 	w.t.Cleanup(clients.Wait)
 }
