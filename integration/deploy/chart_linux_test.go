@@ -240,6 +240,7 @@ func TestChartOnKubernetes(t *testing.T) {
 		return
 	}
 	s := startStandIn(t, startControlPlane(t))
+	t.Run("one shard", func(t *testing.T) { testOneShard(t, s) })
 	t.Run("volumes", func(t *testing.T) { testWithVolumes(t, s) })
 	t.Run("TLS without volumes", func(t *testing.T) { testWithoutVolumes(t, s) })
 }

@@ -29,6 +29,7 @@ var walkthroughs = []struct {
 	pages   []string
 }{
 	{pages: []string{"tutorial"}},
+	{pages: []string{"deployment"}},
 	{pages: []string{"setup", "checklist", "durability", "security", "monitoring", "troubleshooting"}},
 	{prepare: sixNodes, pages: []string{"scale"}},
 	{prepare: sixNodes, pages: []string{"replace-node"}},
