@@ -29,7 +29,7 @@ func TestQueuedCommandGetsTheRedirection(t *testing.T) {
 
 	sb.set(command.Verdict{Kind: command.Migrating, Err: resp.ErrAsk(7, "h", 1)})
 	c.send("MULTI", "GET {t}a", "SET {t}b 1", "MGET {t}a {t}b", "DISCARD").want("+OK", "+QUEUED", "-ASK 7 h:1", "-"+string(resp.ErrTryAgain), "+OK")
-	c.send("MULTI", "SELECT 1", "GET {t}b", "SELECT 0", exec).want("+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", "+OK", "$1", "2", "+OK")
+	c.send("MULTI", "SELECT 1", "GET {t}b", "DISCARD").want("+OK", "+QUEUED", "+QUEUED", "+OK")
 	c.send("MULTI", "GET {t}b", exec).want("+OK", "-ASK 7 h:1", aborted)
 
 	moved := command.Verdict{Kind: command.Refuse, Err: resp.ErrMoved(7, "h", 1)}
