@@ -56,6 +56,8 @@ type conn struct {
 	missedBroadcasts bool // see followTopology
 
 	bytes, published int64 // memory of the queue, the task and the watches; its last reported value
+
+	hangupWatched bool // see callState.tieToClient
 }
 
 func (l *loop) open(entry *dispatch.Entry) *conn {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/hangup"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
@@ -96,6 +97,7 @@ type Endpoint struct {
 
 	scripts   scriptCache
 	announcer announcer
+	hangups   hangup.Relay
 	audience  audience
 
 	serving  atomic.Int64 // clients that have not been abandoned
@@ -147,4 +149,5 @@ func (e *Endpoint) ViewChanged() {
 func (e *Endpoint) Close() {
 	e.cancel()
 	e.running.Wait()
+	e.hangups.Close()
 }

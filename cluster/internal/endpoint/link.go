@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/hangup"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/membership/refusal"
 	"github.com/sextantdb/sextant/resp"
@@ -57,6 +58,7 @@ type callState struct {
 	routed  bool                   // it is for the owner of a slot, and not for a node that the handler may do without
 	parked  bool
 	resume  []byte
+	tie     *hangup.Tie // while it is parked
 }
 
 func (p *peer) newLink(shared bool) *link {
@@ -288,6 +290,9 @@ func (r *request) complete(k *link, res result) {
 }
 
 func (s *callState) finish(k *link, res result) {
+	if s.tie != nil && k.peer.loop.e.hangups.Untie(s.tie) {
+		k.retired = true
+	}
 	if s.task != nil {
 		s.task.parked = slices.DeleteFunc(s.task.parked, func(other *link) bool { return other == k })
 		s.task.received(res)
@@ -306,6 +311,19 @@ func (s *callState) finish(k *link, res result) {
 		s.done(res)
 	} else if res.reply.Err() != nil {
 		k.close() // its session is not in the state that the client needs
+	}
+}
+
+// tieToClient lets the owner of a blocked command see that its client has disconnected, even while this loop is busy.
+func (s *callState) tieToClient(k *link) {
+	c, relay := s.conn, &k.peer.loop.e.hangups
+	if s.tie != nil || k.shared || k.closed || c.closed || !s.task.blocks {
+		return
+	}
+	socket := c.socket
+	c.hangupWatched = c.hangupWatched || relay.Watch(socket.FD())
+	if c.hangupWatched {
+		s.tie = relay.Tie(socket.FD(), k.socket.FD(), func() bool { return server.PeerClosed(socket) })
 	}
 }
 
@@ -330,6 +348,7 @@ func (k *link) pushed(words []resp.Value) {
 		}
 		if s.conn != nil {
 			s.conn.parkedOn(s.task, k)
+			s.tieToClient(k)
 		}
 	}
 }
