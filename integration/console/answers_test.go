@@ -51,6 +51,10 @@ func (d developer) estimatesSkewedData() {
 		document.body.dataset.estimates = [[10, 30], [10, 50000], [200, 300]].map(bytes).join(' ');
 	})`)
 	d.see("[data-estimates='20000 55000 100000']", "")
+
+	// A random token after a colon is not split.
+	d.eval(`import('./tree.js').then(m => { document.body.dataset.segment = m.segmentEnd('sess:aoTzx_k7Q', 5); })`)
+	d.see("[data-segment='5']", "")
 }
 
 func (d developer) appendsToAndRemovesADocument() {

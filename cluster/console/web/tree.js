@@ -17,10 +17,10 @@ export function patternOf(prefix) {
 }
 
 // segmentEnd returns the end of the segment that begins at start, or start if there is none. It has the rules of the server's prefixOf:
-// Django's version (:1:) is not a segment of its own, and the text after the last colon has a segment if an ID follows a name.
+// Django's version (:1:) is not a segment of its own, and a key without another colon has a segment if an ID follows a name.
 export function segmentEnd(key, start) {
-  if (start && key[start - 1] !== ':') return start;
-  const from = start || (/^:\d+:/.exec(key)?.[0].length ?? 0), colon = key.indexOf(':', from);
+  if (start) return key.indexOf(':', start) + 1 || start;
+  const from = /^:\d+:/.exec(key)?.[0].length ?? 0, colon = key.indexOf(':', from);
   return colon >= 0 ? colon + 1 : from + (/^(\D+?[-_./])(?:[a-f]{8}|[a-zA-Z]*\d)/.exec(key.slice(from, maxLabelBytes))?.[1].length ?? 0);
 }
 

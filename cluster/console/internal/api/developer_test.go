@@ -18,7 +18,7 @@ func TestPrefixOfAKey(t *testing.T) {
 	for key, want := range map[string][2]string{
 		"a:b:c": {"a:*", "a:b:*"}, "a:b": {"a:*", "a:*"}, "plain\xff": {`plain\xff`, `plain\xff`}, "": {"", ""},
 		":1:page:en:7": {":1:page:*", ":1:page:en:*"}, ":1:menu": {":1:*", ":1:*"}, ":1:user_42": {":1:user_*", ":1:user_*"},
-		"celery-task-meta-f5c0a1b2-77": {"celery-task-meta-*", "celery-task-meta-*"}, "a:job-abcdefab-1": {"a:*", "a:job-*"},
+		"celery-task-meta-f5c0a1b2-77": {"celery-task-meta-*", "celery-task-meta-*"}, "sess:aoTzx_k7Q": {"sess:*", "sess:*"},
 		long + "y": {long + "*", long + "*"}, "a:" + long + ":z": {"a:*", "a:" + long[2:] + "*"},
 	} {
 		require.Equal(t, want, [2]string{prefixOf([]byte(key), 1), prefixOf([]byte(key), 2)}, key)

@@ -162,17 +162,19 @@ var (
 	nameBeforeID  = regexp.MustCompile(`^(\D+?[-_./])(?:[a-f]{8}|[a-zA-Z]*\d)`) // as in celery-task-meta-5f0c…
 )
 
-// prefixOf returns a pattern for the first depth segments of a key. A segment ends with a colon, or, after the last colon, before an ID.
-// A key without segments stands for itself.
+// prefixOf returns a pattern for the first depth segments of a key. A segment ends with a colon. In a key without one, it ends before
+// an ID; after a colon, that rule would split random tokens. A key without segments stands for itself.
 func prefixOf(key []byte, depth int) string {
 	key = key[:min(len(key), 2*maxPrefixBytes)]
 	end := len(versionPrefix.Find(key))
+	if bytes.IndexByte(key[end:], ':') < 0 {
+		if match := nameBeforeID.FindSubmatch(key[end:]); match != nil {
+			end += len(match[1])
+		}
+	}
 	for range max(depth, 1) {
 		colon := bytes.IndexByte(key[end:], ':')
 		if colon < 0 {
-			if match := nameBeforeID.FindSubmatch(key[end:]); match != nil {
-				end += len(match[1])
-			}
 			break
 		}
 		end += colon + 1
