@@ -131,6 +131,23 @@ func TestPermissions(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, admin.status("keys", request{}))
 }
 
+func TestUsersWhoMayNotPreviewSeeWholeValues(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, client.Options{})
+	n.Must("FT.CREATE", "books", "SCHEMA", "title", "TEXT")
+	n.Must("HSET", "book", "title", "Emma")
+	n.Must("ACL", "SETUSER", "scanner", "on", ">pw", "~*", "+type", "+pttl", "+hscan")
+	n.Must("ACL", "SETUSER", "searcher", "on", ">pw", "~*", "+@search")
+	want := [][]string{{"title", "Emma"}}
+
+	page := fetch[struct{ Rows [][]string }](n.login("scanner", "pw"), "value", request{Key: []byte("book")})
+	require.Equal(t, want, page.Rows)
+
+	type hit struct{ Fields [][]string }
+	found := fetch[struct{ Hits []hit }](n.login("searcher", "pw"), "search", request{Index: []byte("books"), Query: "*"})
+	require.Equal(t, []hit{{want}}, found.Hits)
+}
+
 func TestTLSClusterWithMigrationAndHungNode(t *testing.T) {
 	t.Parallel()
 	ca := tlstest.New(t)

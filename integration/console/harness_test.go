@@ -86,6 +86,8 @@ type request struct {
 	Action, Version, Line, Node, Entry  string
 	ID, Value, Group, Consumer          []byte
 	TTL                                 int64
+	Index                               []byte
+	Query                               string
 }
 
 type result[T any] struct {

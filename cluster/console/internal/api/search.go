@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -84,31 +85,58 @@ type searchPage struct {
 	Next  int64       `json:"next,omitempty"`
 }
 
-// search asks the index only for keys, because FT.SEARCH would return whole documents.
+// search asks the index only for keys, because FT.SEARCH would return whole documents. It falls back to those if the user may not
+// read their parts.
 func (s *server) search(ctx context.Context, user credentials, in searchRequest) (searchPage, error) {
-	argv := []string{"FT.SEARCH", string(in.Index), in.Query, "NOCONTENT", "LIMIT", decimal(in.Offset), decimal(searchPageSize), "TIMEOUT", decimal(searchTimeoutMs)}
-	if in.Dialect != 0 {
-		argv = append(argv, "DIALECT", decimal(in.Dialect))
-	}
-	reply, err := s.askIndex(ctx, user, argv...)
-	page := searchPage{Total: elem(reply, 0).Int, Hits: []searchHit{}}
-	for i := 1; i < len(reply.Elems); i++ {
-		page.Hits = append(page.Hits, searchHit{keyName: nameOf(reply.Elems[i].Str)})
-	}
+	page, err := s.queryIndex(ctx, user, in, false)
 	var wg sync.WaitGroup
+	var refused atomic.Bool
 	for i := range page.Hits {
 		wg.Go(func() {
 			hit := &page.Hits[i]
-			if _, _, err := visitOwner(ctx, s, user, 0, hit.Key, func(c *conn) (none, error) { return none{}, hit.loadFields(c) }); err != nil {
+			_, _, err := visitOwner(ctx, s, user, 0, hit.Key, func(c *conn) (none, error) { return none{}, hit.loadFields(c) })
+			if errorCode(err) == "NOPERM" {
+				refused.Store(true)
+			} else if err != nil {
 				hit.Error = err.Error()
 			}
 		})
 	}
 	wg.Wait()
+	if refused.Load() {
+		return s.queryIndex(ctx, user, in, true)
+	}
+	return page, err
+}
+
+func (s *server) queryIndex(ctx context.Context, user credentials, in searchRequest, withContent bool) (searchPage, error) {
+	argv := []string{"FT.SEARCH", string(in.Index), in.Query, "LIMIT", decimal(in.Offset), decimal(searchPageSize), "TIMEOUT", decimal(searchTimeoutMs)}
+	elemsPerHit := 2
+	if !withContent {
+		argv, elemsPerHit = append(argv, "NOCONTENT"), 1
+	}
+	if in.Dialect != 0 {
+		argv = append(argv, "DIALECT", decimal(in.Dialect))
+	}
+	reply, err := s.askIndex(ctx, user, argv...)
+	page := searchPage{Total: elem(reply, 0).Int, Hits: []searchHit{}}
+	for i := 1; i < len(reply.Elems); i += elemsPerHit {
+		hit := searchHit{keyName: nameOf(reply.Elems[i].Str)}
+		if withContent {
+			hit.setFields(elem(reply, i+1).Texts())
+		}
+		page.Hits = append(page.Hits, hit)
+	}
 	if next := in.Offset + searchPageSize; next < page.Total {
 		page.Next = next
 	}
 	return page, err
+}
+
+// setFields keeps the first pairs of a name and a value.
+func (hit *searchHit) setFields(items []string) {
+	shown := min(len(items), 2*maxResultFields)
+	hit.Fields, hit.More = cells(items[:shown], 2), len(items) > shown
 }
 
 // loadFields reads the first fields of a hash, or the first members of a JSON document, which the node abbreviates.
@@ -123,8 +151,7 @@ func (hit *searchHit) loadFields(c *conn) error {
 		return errNoKey
 	case kind.Text() == jsonType:
 		items, err := c.do("JSON.DEBUG", "ITEMS", key, "0", decimal(maxResultFields))
-		rows := cells(items.Texts(), 2)
-		hit.Fields, hit.More = rows[:min(len(rows), maxResultFields)], len(rows) > maxResultFields
+		hit.setFields(items.Texts())
 		return err
 	}
 	names, next, err := scanFields(c, key, "", pageSize)

@@ -135,11 +135,14 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 // readHash reads a page of fields with the expiry of each.
 func readHash(c *conn, in valueRequest, count int64, page *valuePage) error {
 	names, next, err := scanFields(c, string(in.Key), in.Cursor, count)
+	if err == nil && len(names) > 0 {
+		page.Rows, err = previewFields(c, string(in.Key), names, collectionPageBytes)
+	}
+	if errorCode(err) == "NOPERM" {
+		names, page.Rows, next, err = scanWholeFields(c, string(in.Key), in.Cursor, count)
+	}
 	page.Next = next
 	if err != nil || len(names) == 0 {
-		return err
-	}
-	if page.Rows, err = previewFields(c, string(in.Key), names, collectionPageBytes); err != nil {
 		return err
 	}
 	ttls, err := c.do(append([]string{"HPTTL", string(in.Key), "FIELDS", strconv.Itoa(len(names))}, names...)...)
