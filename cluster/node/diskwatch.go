@@ -55,7 +55,8 @@ func sampleDisk(v *Values, data *store.Store, files *persist.Manager) (s diskspa
 	aof := files.AOF.Info()
 	s = diskspace.Sample{
 		Data:     data.UsedBytes() + data.CompressionStats().SavedBytes,
-		Snapshot: aof.RewriteInProgress || files.Saving(), Saves: len(v.Save) > 0, AppendOnly: aof.Enabled,
+		Snapshot: aof.RewriteInProgress || files.Saving() || files.Loader.Progress().Loading, Loaded: files.Loader.Last().Keys,
+		Saves: len(v.Save) > 0, AppendOnly: aof.Enabled,
 		AOF: aof.CurrentSize, AOFBase: aof.BaseSize, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
 	}
 	if !s.Saves && !s.AppendOnly {

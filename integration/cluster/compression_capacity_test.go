@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestStatusAndLogWarnOfASmallDisk(t *testing.T) {
@@ -59,4 +61,22 @@ func TestAStandbyLoadsABaseIntoItsMargin(t *testing.T) {
 	b.follower = b.start("restore", "--follow")
 	b.awaitFollower("following", 1)
 	require.EqualValues(t, 16000, b.Nodes[0].MustReply("DBSIZE").Int)
+}
+
+func TestAFullReplicaExpandsNoValueThatItsPrimaryCompresses(t *testing.T) {
+	t.Parallel()
+	flags := []string{"--value-compression", "yes", "--maxmemory-policy", "allkeys-lru", "--repl-diskless-sync-delay", "0"}
+	primary := proc.NewNode(t, flags...).Start()
+	writeDocumentKeys(primary)
+	replica := proc.NewNode(t, proc.Words(flags, "--maxmemory", "2mb", "--replicaof", primary.Host, primary.Port)...).Start()
+	replica.AwaitCaughtUp(primary)
+	replica.Must("CONFIG", "SET", "value-compression", "no")
+	before := replica.Number("compression_values")
+	var edits [][]string
+	for id := range 2000 {
+		edits = append(edits, []string{"APPEND", inSlot0(fmt.Sprint(id)), " "})
+	}
+	primary.Send(edits...)
+	replica.AwaitCaughtUp(primary)
+	require.Greater(t, replica.Number("compression_values"), before-100)
 }

@@ -11,7 +11,8 @@ import (
 type Sample struct {
 	Data     int64 // the memory of the keys, as if no value were compressed
 	Free     int64 // on the disk
-	Snapshot bool  // a snapshot is being written, so a temporary file may take space
+	Snapshot bool  // a snapshot is being written or loaded, so a temporary file may take space
+	Loaded   int64 // the number of keys in the last load
 
 	Saves bool  // the node has save points
 	RDB   int64 // 0 if there is no file
@@ -64,7 +65,7 @@ func (f *Forecast) Observe(s Sample) []health.Finding {
 // learn notices a new snapshot by the size of its file.
 func (f *Forecast) learn(s Sample) {
 	data := f.idle.Data
-	if f.idle == (Sample{}) { // the node has just loaded the file
+	if f.idle == (Sample{}) || s.Loaded != f.idle.Loaded { // the node has just loaded the file
 		data = s.Data
 	}
 	switch {

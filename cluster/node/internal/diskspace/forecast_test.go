@@ -39,6 +39,7 @@ func TestForecast(t *testing.T) {
 		"the second save does not fit":    {[]Sample{withRDB(600, 0, 1000)}, "1200 MB"},
 		"a save shows smaller files":      {[]Sample{withRDB(600, 0, 1000), withRDB(600, 100, 1000)}, ""},
 		"data arrives during a save":      {[]Sample{withRDB(1, 0, 1000), withRDB(600, 1, 1000)}, "1200 MB"},
+		"a full sync brings its file":     {[]Sample{withRDB(1, 0, 1000), {Data: 600 * mb, Free: 900 * mb, Saves: true, RDB: 100 * mb, Loaded: 5}}, ""},
 		"the data shrinks":                {[]Sample{withRDB(600, 600, 1000), withRDB(100, 600, 1000)}, ""},
 		"a temporary file is no shortage": {[]Sample{withRDB(450, 450, 1000), during(withRDB(450, 450, 1000), 400)}, ""},
 		"a save does not end the warning": {[]Sample{withRDB(600, 600, 1000), during(withRDB(600, 600, 1000), 1)}, "1200 MB"},

@@ -139,7 +139,8 @@ func (l *Limits) ReviewCompression() {
 		room = max(limit-l.in.Other(), 1)
 	}
 	l.in.Store.SetCompressionLimit(room)
-	l.in.Store.SuspendEviction(l.in.Gates.Closed()&(gate.Import|gate.Standby) != 0)
+	// A replica relies on the evictions of its primary, which makes no room for expanded values if it still compresses them.
+	l.in.Store.SuspendEviction(l.in.Gates.Closed()&(gate.Import|gate.Standby) != 0 || !l.Evicts() && l.Max() > 0 && l.Used() > l.Max())
 }
 
 // Evicts reports whether this node enforces maxmemory. No node does while it loads, and by default a replica leaves that to its primary.
