@@ -531,11 +531,11 @@ func (w *World) dump() string {
 	return s
 }
 
-// allMoved reports whether no node knows the present address of another. The manual then asks the operator for CLUSTER MEET.
+// allMoved reports whether no node has seeds or knows the present address of another. The manual then asks for CLUSTER MEET.
 func (w *World) allMoved() bool {
 	for _, p := range w.joined() {
 		for _, known := range p.peers {
-			if q := w.byIP(known.IP); q != nil && q != p && q.id == known.ID {
+			if q := w.byIP(known.IP); p.cfg.Seeded || q != nil && q != p && q.id == known.ID {
 				return false
 			}
 		}
