@@ -210,6 +210,8 @@ type Local struct {
 	// Caught: it holds all that any reply has told, also before this node led. Late: see InSync.
 	InSync       uint64
 	Caught, Late uint64
+	// SlowCommit is true while a member has delayed a commit for a quarter of InSync.AckTimeout.
+	SlowCommit bool
 	// Silent is how long the data path has not answered its watchdog: event loops that hang, a
 	// stripe that is not let go. The bus has goroutines of its own and would keep a lease that
 	// nobody can serve under.
@@ -498,6 +500,8 @@ const (
 	EvForfeit // this node's copy no longer counts as complete, or an election gives up that of a primary without files
 	// EvSharedTimeout reports that a departure has stopped waiting for the shared state.
 	EvSharedTimeout
+	// EvInSyncRemoval reports that this primary has proposed to remove a replica from the in-sync set.
+	EvInSyncRemoval
 )
 
 var eventNames = [...]string{
@@ -505,6 +509,7 @@ var eventNames = [...]string{
 	"cluster-id", "voter-set", "formation", "election-started", "election-won", "election-lost", "vote-granted",
 	"vote-refused", "lease-lost", "lease-held", "role", "record", "slot-map", "slots-lost", "epoch", "handover",
 	"replica-migrated", "reset", "dropped", "refusal", "twin", "stuck", "era", "mixed", "restore", "forfeit", "shared-timeout",
+	"in-sync-removal",
 }
 
 func (k EventKind) String() string { return eventNames[k] }

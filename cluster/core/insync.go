@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -12,6 +13,7 @@ import (
 //
 //   - A commit waits until all required replicas have acknowledged it (Effects.InSync).
 //   - A member that delays a commit for too long is removed by a new record, and stays required until that is chosen (R2).
+//     It gets a node timeout if the primary's own links are unreliable; see roundtrips.go.
 //   - A replica is required first, and enters the set once it has every committed write (R3).
 //   - A strict node durably takes a new incarnation before it discards its data for a full sync (R10; see Machine.discard).
 //
@@ -34,6 +36,10 @@ type inSyncState struct {
 	// that position, because a dead or hung one still appears to have a link.
 	owed map[bus.Member]bus.Position
 
+	lateSince  Mono                       // since when some replica has been late without a break; 0 if none is
+	probeAt    Mono                       // the next probe of the voters; 0 while no commit is slow
+	roundTrips map[bus.NodeID]*roundTrips // by voter
+
 	joinLag, validLag lagLimit
 	successor         bus.NodeID // has asked for a handover
 	successorUntil    Mono
@@ -51,11 +57,15 @@ func (l *leader) maintainInSyncSet(rec *bus.Rec) {
 	l.resendProposal()
 	l.sampleLag()
 	l.noteLateReplicas()
+	l.probeVoters(rec)
 	l.finishJoin(rec)
 	if l.proposal.rec == nil && l.election.phase == idle && l.lease.held && l.now >= l.inSync.checkAt {
 		l.inSync.checkAt = l.now + l.tickEvery()
-		if id, ok := l.memberToRemove(rec); ok {
+		if id, why := l.memberToRemove(rec); why != "" {
 			l.changeSet(rec, l.recordWith(rec, id, nil))
+			if l.proposal.rec != nil {
+				l.out.event(EvInSyncRemoval, id, rec.Epoch, "%s", why)
+			}
 		} else if x, ok := l.memberToAdd(rec); ok {
 			l.changeSet(rec, l.recordWith(rec, x.ID, &x))
 		} else if len(rec.Keepers) > 0 && l.saved() && !l.inHandover() {
@@ -66,6 +76,11 @@ func (l *leader) maintainInSyncSet(rec *bus.Rec) {
 
 func (l *leader) noteLateReplicas() {
 	s := &l.inSync
+	if l.data.report.Late == 0 {
+		s.lateSince = 0
+	} else if s.lateSince == 0 {
+		s.lateSince = l.now
+	}
 	maps.DeleteFunc(s.owed, func(x bus.Member, at bus.Position) bool {
 		q := l.members.find(x.ID)
 		return q == nil || q.statInc != x.Inc || at.Marker != l.data.stat().Marker || q.stat.Offset >= at.Offset
@@ -96,22 +111,35 @@ func (l *leader) changeSet(rec, next *bus.Rec) {
 	}
 }
 
-// memberToRemove returns a member that delays commits or is about to, is too old, was forgotten, or has moved to another shard.
-func (l *leader) memberToRemove(rec *bus.Rec) (bus.NodeID, bool) {
+// memberToRemove returns a member that must leave the set, and the reason. The reason is empty if there is none.
+func (l *leader) memberToRemove(rec *bus.Rec) (id bus.NodeID, why string) {
 	for _, x := range rec.ISR {
-		q := l.members.find(x.ID)
-		unfit := q != nil && q != l.me && (q.leaving() && !l.me.leaving() || l.exceedsValidity(q))
-		if l.commitsAwaitSet() && (unfit || l.dataSideReports(l.data.report.Late, x)) {
-			return x.ID, true
+		if why := l.removalReason(rec, x); why != "" {
+			return x.ID, why
 		}
 	}
-	for _, x := range rec.ISR {
-		q := l.members.find(x.ID)
-		if x.ID != l.self && (q == nil && l.members.banned(x.ID) || q != nil && q.row.Ver != 0 && q.row.Shard != rec.Shard) {
-			return x.ID, true
-		}
+	return bus.NodeID{}, ""
+}
+
+func (l *leader) removalReason(rec *bus.Rec, x bus.Member) string {
+	switch q := l.members.find(x.ID); {
+	case x.ID == l.self:
+	case q == nil && l.members.banned(x.ID):
+		return "it was removed from the cluster"
+	case q != nil && q.row.Ver != 0 && q.row.Shard != rec.Shard:
+		return "it has moved to another shard"
+	case !l.commitsAwaitSet():
+	case q != nil && q.leaving() && !l.me.leaving():
+		return "it is shutting down"
+	case q != nil && l.exceedsValidity(q):
+		return "its data is older than cluster-replica-validity-factor allows"
+	case !l.dataSideReports(l.data.report.Late, x):
+	case l.cfg.AckTimeout > 0 || q == nil || q.failed || !l.suspectsOwnLinks(x.ID):
+		return fmt.Sprintf("it has delayed a commit for at least %d ms", l.ackTimeout()/Millisecond)
+	case l.now-l.inSync.lateSince >= l.t():
+		return "commits have been late for cluster-node-timeout; this node's links to the voters are unreliable too"
 	}
-	return bus.NodeID{}, false
+	return ""
 }
 
 // exceedsValidity reports whether an async replica has been without the stream for Config.MaxDataAge, or is that far behind.

@@ -120,7 +120,7 @@ func (l *leader) wake() Mono {
 			at = min(at, l.lease.renewAt)
 		}
 		if l.lease.held {
-			at = min(at, l.expiry())
+			at = min(at, l.expiry(), cmp.Or(l.inSync.probeAt, Never))
 		}
 	} else if e.startAt != 0 && e.phase == idle {
 		at = min(at, e.startAt)
@@ -145,6 +145,7 @@ func (l *leader) syncRole(rec *bus.Rec) bool {
 	}
 	if l.leading = leading; !leading {
 		l.endHandover("no longer primary") // first, because it fences the epoch of a released lease
+		l.inSync.roundTrips, l.inSync.probeAt, l.inSync.lateSince = nil, 0, 0
 	}
 	l.lease.released, l.lease.expires, l.lease.held, l.lease.provisional, l.lease.renewAt = false, 0, false, false, l.now
 	if leading {
@@ -202,6 +203,7 @@ func (l *leader) recordChosen(rec *bus.Rec, primaryChanged bool) {
 func (l *leader) votersChanged() {
 	e, voters := &l.election, len(l.chosen.voters)
 	l.forgetLeaseAcks()
+	l.abandonRoundTrips()
 	l.lease.renewAt, e.nacks, l.hints.skipped = l.now, make([]bool, voters), bus.Rec{}
 	if l.proposal.rec != nil {
 		l.proposal.acks, l.proposal.sentAt = make([]bool, voters), 0
@@ -346,6 +348,7 @@ func (l *leader) step(p *peer, msg *bus.Msg) leaderResult {
 	rec := l.chosen.myRec()
 	switch b := msg.Body.(type) {
 	case *bus.LeaseAck:
+		l.roundTripsTo(p.row.ID).answered(Mono(b.TSend), l.now, l.roundTripMargin())
 		if l.leading && b.Shard == rec.Shard && b.Epoch == rec.Epoch {
 			l.countLeaseAck(i, Mono(b.TSend), Mono(b.Duration))
 			l.extendLease()

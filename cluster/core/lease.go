@@ -106,11 +106,20 @@ func (l *leader) renewLease(rec *bus.Rec) bool {
 		interval = min(interval, l.members.resendEvery())
 	}
 	ls.renewAt, ls.requestedAt = l.now+interval, l.now
-	req := &bus.LeaseReq{Shard: rec.Shard, Epoch: rec.Epoch, TSend: int64(l.now), Stat: l.stat(), Duration: int64(l.t()), Floor: l.data.report.Floor}
+	req := l.leaseRequest(rec)
 	for _, v := range l.chosen.voters {
-		l.out.sendUrgent(v, req, l.chosen.voterVer, 0)
+		l.requestLease(v, req)
 	}
 	return true
+}
+
+func (l *leader) leaseRequest(rec *bus.Rec) *bus.LeaseReq {
+	return &bus.LeaseReq{Shard: rec.Shard, Epoch: rec.Epoch, TSend: int64(l.now), Stat: l.stat(), Duration: int64(l.t()), Floor: l.data.report.Floor}
+}
+
+func (l *leader) requestLease(voter bus.NodeID, req *bus.LeaseReq) {
+	l.roundTripsTo(voter).sent(l.now)
+	l.out.sendUrgent(voter, req, l.chosen.voterVer, 0)
 }
 
 // withholdsRenewal reports whether this primary could not serve under a lease, or would only delay its successor.

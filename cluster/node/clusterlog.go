@@ -49,6 +49,7 @@ var clusterLines = map[core.EventKind]struct {
 	core.EvHandover:        {logging.Notice, "Planned failover with {node}: {text}"},
 	core.EvReplicaMigrated: {logging.Notice, "Migrating to orphaned master {id}: {text}"},
 	core.EvSharedTimeout:   {logging.Warning, "Timed out waiting for the shared state to follow a voter change: {text}"},
+	core.EvInSyncRemoval:   {logging.Notice, "Removing replica {node} from the in-sync set: {text}"},
 	core.EvReset:           {logging.Notice, "Cluster state reset ({text})"},
 	core.EvDropped:         {logging.Verbose, "Ignored a message from {node}: {text}"},
 	core.EvRefusal:         {logging.Verbose, "Cluster operation refused: {text}"},

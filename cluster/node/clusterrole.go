@@ -88,7 +88,8 @@ func (c *clusterMode) localReport() core.Local {
 		l.Moving = groups != c.reportedGroups.Swap(groups) || c.store.HasOtherGroups() || c.store.MovingKeys() || !transit.Empty()
 		l.ReplID, _ = bus.ParseNodeID(st.ID)
 		l.ReplID2, _ = bus.ParseNodeID(st.ID2)
-		l.InSync, l.Caught, l.Late = c.repl.InSync()
+		set := c.commits.Report()
+		l.InSync, l.Caught, l.Late, l.SlowCommit = set.Token, set.Caught, set.Late, set.Slow != 0
 		s.Changes = c.store.Stats().Changes
 	}
 	report := c.shard.step(s).Report

@@ -229,7 +229,7 @@ func (d *dataset) pump(l *feed) {
 	}
 	ops := slices.Clone(s.log[l.sent-s.base:])
 	l.sent = s.offset
-	l.last = max(l.last+1, w.now+w.net.lat[l.y.i][l.x.i]+w.net.r.in(0, w.p.Jitter))
+	l.last = max(l.last+1, w.now+w.net.lat[l.y.i][l.x.i]+w.net.r.in(0, w.p.Jitter)+w.net.retransmissions(l.y, l.x))
 	d.arrive(l, ops, s.replid)
 }
 
@@ -276,7 +276,7 @@ func (d *dataset) ack(l *feed) {
 			l.y.srv.advance()
 		}
 	}
-	w.at(w.net.lat[l.x.i][l.y.i], arrive)
+	w.at(w.net.lat[l.x.i][l.y.i]+w.net.retransmissions(l.x, l.y), arrive)
 }
 
 func trackedMember(m bus.Member) commit.Member {

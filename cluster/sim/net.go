@@ -10,14 +10,15 @@ import (
 // network carries messages between processes over two-way connections, as bus/link does: one
 // control connection a pair, dialed by whoever wants it, kept until a side finds it dead.
 type network struct {
-	w     *World
-	r     *rng
-	lat   [][]core.Mono // base latency by pair
-	cut   [][]core.Mono // by direction: no packet passes before this time
-	slow  [][]core.Mono // by direction: a clog lasts until
-	stall [][]core.Mono // by direction: the replication stream stands still until
-	lossy core.Mono     // a burst of loss lasts until
-	freeA []core.Mono   // by sender: when its line is free again
+	w          *World
+	r          *rng
+	lat        [][]core.Mono // base latency by pair
+	cut        [][]core.Mono // by direction: no packet passes before this time
+	slow       [][]core.Mono // by direction: a clog lasts until
+	stall      [][]core.Mono // by direction: the replication stream stands still until
+	lossy      core.Mono     // a burst of loss lasts until
+	freeA      []core.Mono   // by sender: when its line is free again
+	packetLoss map[*proc]int // the percentage of packets that a host loses, in each direction
 }
 
 // conn is one connection. A side that has not noticed the end still sends into it.
@@ -80,7 +81,16 @@ func (n *network) delay(x, y *proc) core.Mono {
 	if n.slow[x.i][y.i] > n.w.now {
 		d += n.r.in(0, n.w.p.T/2)
 	}
-	return max(d, 1)
+	return max(d, 1) + n.retransmissions(x, y)
+}
+
+// retransmissions returns how long packet loss delays a TCP segment between x and y.
+func (n *network) retransmissions(x, y *proc) (d core.Mono) {
+	loss := max(n.packetLoss[x], n.packetLoss[y])
+	for rto := 200*ms + 2*n.lat[x.i][y.i]; loss > 0 && rto < 120*core.Second && n.r.pct(loss); rto *= 2 {
+		d += rto
+	}
+	return d
 }
 
 // dial connects x with the nodes it wants to be connected with.
@@ -306,7 +316,7 @@ func (n *network) heal() {
 			n.cut[i][j], n.slow[i][j], n.stall[i][j] = 0, 0, 0
 		}
 	}
-	n.lossy = 0
+	n.lossy, n.packetLoss = 0, nil
 }
 
 // gone: p's process died; the kernel closes its connections, if the host still lives.

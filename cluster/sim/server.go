@@ -298,7 +298,7 @@ func (s *server) report() core.Local {
 	}
 	if s.state.Started {
 		r := s.commits.Report(time.Duration(s.p.local()))
-		l.InSync, l.Caught, l.Late = r.Token, r.Caught, r.Late
+		l.InSync, l.Caught, l.Late, l.SlowCommit = r.Token, r.Caught, r.Late, r.Slow != 0
 	}
 	l = s.step(shard.Sample{Since: s.state, Local: l, Changes: d.changes}).Report
 	if s.shared != nil {

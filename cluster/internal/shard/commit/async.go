@@ -15,11 +15,11 @@ func (s *State) survivesFailover(offset int64) bool {
 	return s.quorum.reached(s.replicas, offset)
 }
 
-// delayingWaits returns a bit for each member that has delayed a pending wait for AckTimeout. A wait is timed from the first
+// delayingWaits returns Report.Slow and Report.Late for the pending waits. A wait is timed from the first
 // call that sees it. A Background wait is timed again whenever the slowest member advances.
-func (s *State) delayingWaits(now time.Duration) (late uint64) {
+func (s *State) delayingWaits(now time.Duration) (slow, late uint64) {
 	if !s.awaitsMembers() {
-		return 0
+		return 0, 0
 	}
 	for _, w := range s.waiters {
 		if w.Goal.Level&Committed == 0 {
@@ -31,9 +31,14 @@ func (s *State) delayingWaits(now time.Duration) (late uint64) {
 		}
 		if w.demand == nil || offset > w.demand.offset {
 			w.demand = &sample{now, offset}
-		} else if now-w.demand.at >= s.set.required.AckTimeout {
+			continue
+		}
+		if now-w.demand.at >= s.set.required.slowAfter() {
+			slow |= s.membersBehind(offset)
+		}
+		if now-w.demand.at >= s.set.required.AckTimeout {
 			late |= s.membersBehind(offset)
 		}
 	}
-	return late
+	return slow, late
 }

@@ -46,7 +46,7 @@ func TestAsyncMemberIsLateOnlyIfItDelaysACommit(t *testing.T) {
 	s.Watch(&Waiter{Goal: s.EndGoal(Committed)})
 	require.Zero(t, s.Report(3*time.Second).Late)
 	s.SetReplica(Replica{ID: 2, Member: memberB, Applied: 99})
-	require.Equal(t, Report{Token: 1, Caught: 0b01, Late: 0b10}, s.Report(4*time.Second))
+	require.Equal(t, Report{Token: 1, Caught: 0b01, Late: 0b10, Slow: 0b10}, s.Report(4*time.Second))
 
 	s.Synced(100)
 	s.Require(Requirement{Token: 2, Members: []Member{memberA}, AckTimeout: time.Second})

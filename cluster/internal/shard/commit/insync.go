@@ -13,11 +13,14 @@ type Requirement struct {
 	AckTimeout time.Duration
 }
 
+func (r Requirement) slowAfter() time.Duration { return r.AckTimeout / 4 }
+
 // Report describes the members of a Requirement, with one bit for each.
 type Report struct {
 	Token  uint64
 	Caught uint64 // has every committed write, and all that this term inherited
 	Late   uint64 // has delayed a commit for AckTimeout
+	Slow   uint64 // has delayed a commit for a quarter of AckTimeout
 }
 
 // inSyncSet tracks the replicas that may be elected next. In strict mode every reply waits for them.
@@ -120,9 +123,9 @@ func (s *State) Report(now time.Duration) Report {
 	z := &s.set
 	r := Report{Token: z.required.Token, Caught: s.caught()}
 	if z.holding {
-		r.Late = s.delayingReplies(now)
+		r.Slow, r.Late = s.delayingReplies(now)
 	} else {
-		r.Late = s.delayingWaits(now)
+		r.Slow, r.Late = s.delayingWaits(now)
 	}
 	z.reported = r
 	if !z.holding {
@@ -131,17 +134,22 @@ func (s *State) Report(now time.Duration) Report {
 	return r
 }
 
-// delayingReplies returns a bit for each member that has delayed a reply in strict mode for longer than AckTimeout.
-func (s *State) delayingReplies(now time.Duration) uint64 {
+// delayingReplies returns Report.Slow and Report.Late in strict mode.
+func (s *State) delayingReplies(now time.Duration) (slow, late uint64) {
 	z := &s.set
 	z.demand = append(z.demand, sample{now, s.journal.NeededOffset()})
 	for len(z.demand) > 1 && now-z.demand[1].at > z.required.AckTimeout {
 		z.demand = slices.Delete(z.demand, 0, 1)
 	}
-	if old := z.demand[0]; old.offset > z.acked && now-old.at > z.required.AckTimeout {
-		return s.membersBehind(old.offset)
+	delayingFor := func(limit time.Duration) uint64 {
+		for _, old := range slices.Backward(z.demand) {
+			if old.offset > z.acked && now-old.at > limit {
+				return s.membersBehind(old.offset)
+			}
+		}
+		return 0
 	}
-	return 0
+	return delayingFor(z.required.slowAfter()), delayingFor(z.required.AckTimeout)
 }
 
 // advanceSet commits what all members have acknowledged. It returns Ready.Report.
