@@ -174,6 +174,19 @@ func (c *clusterMode) follow(r core.RoleChange) {
 	c.repl.Follow(r.IP, int(port), nil)
 }
 
+// primaryOffset ignores a primary that the bus does not reach either, because a new connection would not help.
+func (c *clusterMode) primaryOffset() (offset int64, timeout time.Duration) {
+	v, timeout := c.agent.View(), max(nodeTimeout(c.cfg.Now()), time.Second)
+	if v.Primary < 0 {
+		return 0, timeout
+	}
+	primary := &v.Nodes[v.Primary]
+	if silence, _ := c.agent.Silence(primary.ID); primary.Health != topology.Online || silence > timeout/2 {
+		return 0, timeout
+	}
+	return primary.Offset, timeout
+}
+
 // awaitHeldReplies lets the writes before a handover commit, because the demotion fails the replies that are still held. It leaves
 // half of the handover's time for the election.
 func (c *clusterMode) awaitHeldReplies() {

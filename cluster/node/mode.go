@@ -60,6 +60,8 @@ type mode interface {
 
 	// replicaLogin implements repl.Deps.Login.
 	replicaLogin(ctx context.Context, primary string) (user, password string)
+	// primaryOffset implements repl.Deps.PrimaryOffset.
+	primaryOffset() (offset int64, timeout time.Duration)
 
 	// Status.
 	view() *topology.View
@@ -135,6 +137,7 @@ func (standalone) catchingUp() bool                                   { return f
 func (standalone) notReady() string                                   { return "" }
 func (standalone) healthFields(func(name, value string))              {}
 func (standalone) busConnections() int64                              { return 0 }
+func (standalone) primaryOffset() (int64, time.Duration)              { return 0, 0 }
 func (standalone) busMemory() int64                                   { return 0 }
 
 func (standalone) replicaLogin(context.Context, string) (user, password string) { return "", "" }

@@ -41,6 +41,7 @@ func (n *Node) replDeps() repl.Deps {
 		m := shardMembership{func() *topology.View { return n.mode.view() }}
 		d.Self, d.Leads, d.ShardPeers = m.self, m.leads, m.peers
 		d.Login = func(ctx context.Context, primary string) (string, string) { return n.mode.replicaLogin(ctx, primary) }
+		d.PrimaryOffset = func() (int64, time.Duration) { return n.mode.primaryOffset() }
 		d.SoleDatabase = soleDatabase(n.cfg.Now(), n.store, m.view)
 	}
 	return d

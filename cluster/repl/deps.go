@@ -60,6 +60,9 @@ type Deps struct {
 	Self func() Member
 	// ShardPeers returns the IDs of the other nodes in this node's shard. It is optional and must not block.
 	ShardPeers func() []string
+	// PrimaryOffset returns the offset that this node's primary reports on the cluster bus, or 0 if it is unreachable, and how long a
+	// replica that is behind waits for data before it reconnects. It is optional and must not block.
+	PrimaryOffset func() (offset int64, timeout time.Duration)
 	// DataBytes returns the size of the data, from which the tail's limits derive. It is optional.
 	DataBytes func() int64
 	// Strict is nil unless the node is in strict mode.

@@ -347,6 +347,7 @@ func (e *Engine) cron(now int64) {
 	e.stepFailover(now)
 	if l := e.asReplica.currentLink(); l != nil {
 		l.ackProgress()
+		l.reconnectIfStarved(now)
 	}
 	f, _ := e.handover.current()
 	e.asPrimary.cron(now, f.pings())

@@ -64,6 +64,10 @@ type link struct {
 	failure atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
 	said    atomic.Pointer[Member] // who we have called ourselves since we stream; cluster mode only
 
+	// interrupt ends the current wait for the network. It is nil during a full sync, and while commands are applied.
+	interrupt atomic.Pointer[func()]
+	watchdog  progress.Watchdog // owned by the engine's cron
+
 	inexact inexactState // any goroutine
 	acks    ackState     // any goroutine
 
@@ -241,6 +245,11 @@ func (l *link) attempt() error {
 	l.lastIO.Store(e.deps.Now())
 	l.since.Store(l.lastIO.Load())
 	ctx, cancel := context.WithTimeout(l.ctx, o.Timeout)
+	l.interrupt.Store(new(func() {
+		cancel()
+		l.hangUp()
+	}))
+	defer l.interrupt.Store(nil)
 	raw, err := e.dial(ctx, l.host, l.port)
 	cancel()
 	if err != nil {
@@ -274,6 +283,7 @@ func (l *link) attempt() error {
 	if err := l.handshake(in, o); err != nil {
 		return err
 	}
+	l.interrupt.Store(nil)
 	from, rest, err := l.psync(in, conn)
 	if err != nil {
 		return err
@@ -604,6 +614,7 @@ func (l *link) stream(conn io.Reader) error {
 	kept, next, end := 0, 0, 0
 	var p resp.Parser
 	unacked := 0
+	hangUp := l.hangUp
 	for {
 		for more := end > 0; more; {
 			if l.stopped.Load() {
@@ -649,7 +660,9 @@ func (l *link) stream(conn io.Reader) error {
 			}
 			next, end, kept = next-kept, end-kept, 0
 		}
+		l.interrupt.Store(&hangUp)
 		n, err := conn.Read(buf[end:])
+		l.interrupt.Store(nil)
 		end += n
 		unacked += n
 		if err != nil && n == 0 {

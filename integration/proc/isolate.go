@@ -11,18 +11,20 @@ import (
 // IsolatedAddress is a local address in the namespace of Isolated that is not a loopback address.
 const IsolatedAddress = "198.51.100.1"
 
+// isolatedMarker is set in the environment of that namespace.
+const isolatedMarker = "SEXTANT_TEST_ISOLATED"
+
 // Isolated is for top-level tests that listen on other addresses than loopback. It runs the test again in a process with its own
 // network namespace and the package's own flags, and returns true only there. The caller must return if the result is false.
 func Isolated(t *testing.T) bool {
 	t.Helper()
-	const marker = "SEXTANT_TEST_ISOLATED"
-	if os.Getenv(marker) != "" {
+	if os.Getenv(isolatedMarker) != "" {
 		return true
 	}
 	inNamespace := func(argv ...string) ([]byte, error) {
 		const setup = `PATH=$PATH:/usr/sbin:/sbin && ip link set lo up && ip address add ` + IsolatedAddress + `/32 dev lo && exec "$@"`
 		cmd := exec.CommandContext(t.Context(), "unshare", append([]string{"--map-root-user", "--net", "sh", "-c", setup, "sh"}, argv...)...)
-		cmd.Env = append(os.Environ(), marker+"=1")
+		cmd.Env = append(os.Environ(), isolatedMarker+"=1")
 		return cmd.CombinedOutput()
 	}
 	if out, err := inNamespace("true"); err != nil {

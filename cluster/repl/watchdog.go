@@ -1,0 +1,18 @@
+package repl
+
+import "github.com/sextantdb/sextant/cluster/internal/shard/progress"
+
+// reconnectIfStarved ends a connection that delivers nothing although the primary has more. Only the engine's cron calls it.
+func (l *link) reconnectIfStarved(now int64) {
+	e := l.e
+	if e.deps.PrimaryOffset == nil {
+		return
+	}
+	announced, timeout := e.deps.PrimaryOffset()
+	interrupt, own := l.interrupt.Load(), e.Stream.Offset()
+	sample := progress.LinkSample{Starved: interrupt != nil && announced > own, Received: e.Counters.InputBytes.Load(), Offset: own}
+	if l.watchdog.Expired(sample, now, timeout.Milliseconds()) {
+		e.warn(EvLinkError, "The primary is %d bytes ahead, but nothing has arrived for at least %v. Reconnecting.", announced-own, timeout)
+		(*interrupt)()
+	}
+}
