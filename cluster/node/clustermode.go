@@ -95,6 +95,9 @@ type clusterMode struct {
 	failovers stat.Counter // promotions of this node within its shard
 	inDoubt   atomic.Int64 // held replies that were replaced with an error
 
+	lag            health.LagMeter // owned by tick
+	replicasBehind atomic.Bool     // see health.Report
+
 	reportedGroups atomic.Uint32 // the store's GroupsEpoch at the last localReport
 }
 
@@ -285,6 +288,7 @@ func (c *clusterMode) loaded() {
 func (c *clusterMode) tick() {
 	c.transfers.Tick()
 	c.feed.Tick()
+	c.sampleLag()
 }
 
 // closeRequests ends the components that run client requests, after the server has stopped. Like close, it also follows a failed

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"strconv"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
@@ -54,10 +55,32 @@ func (c *clusterMode) notInSync() string {
 	return health.StaleReplica(v, contact, nodeTimeout(c.cfg.Now()))
 }
 
+// minLagLimit allows for replicas that acknowledge only once a second.
+const minLagLimit = 2 * time.Second
+
+// sampleLag updates replicasBehind. Other findings cover a shard that has no eligible replica.
+func (c *clusterMode) sampleLag() {
+	v, cfg := c.agent.View(), c.cfg.Now()
+	own, best := c.repl.Stream.Offset(), int64(-1)
+	for i := range v.Nodes {
+		if n := &v.Nodes[i]; n.Primary == v.Self && n.InSync && !n.NoFail && n.Health == topology.Online {
+			best = max(best, n.Offset, c.commits.Applied(n.ID.String()))
+		}
+	}
+	if best < 0 || v.Nodes[v.Me].SlotCount == 0 {
+		best = own
+	}
+	limit := max(time.Duration(cfg.ClusterManualFailoverTimeout)*time.Millisecond, minLagLimit)
+	c.replicasBehind.Store(c.lag.Sample(own, best, limit, time.Now()) > nodeTimeout(cfg))
+}
+
 // healthFields emits the inputs of the health model that only a cluster has.
 func (c *clusterMode) healthFields(emit func(name, value string)) {
 	v := c.agent.View()
 	emit(health.FieldOpenSlots, strconv.Itoa(len(v.OpenSlots)))
+	if c.replicasBehind.Load() {
+		emit(health.FieldReplicasBehind, "1")
+	}
 	if v.Nodes[v.Me].Witness { // it serves no client, so its users and settings may differ
 		return
 	}

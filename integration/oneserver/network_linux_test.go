@@ -4,6 +4,7 @@ package oneserver
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,4 +36,30 @@ func TestReplicaReplacesASilentConnection(t *testing.T) {
 	primary.MustRetry("SET", "b", 1)
 	replica.AwaitReply("1", "DBSIZE")
 	require.Equal(t, fullSyncs, primary.Info("sync_full"))
+}
+
+// awaitProblem waits until check fails with the text.
+func awaitProblem(c *proc.Cluster, entry *proc.Node, text string) {
+	c.T.Helper()
+	c.Await(text, func() bool {
+		out, err := proc.Run(proc.Binary(), "cluster", "check", entry.Addr())
+		return err != nil && strings.Contains(out, text)
+	})
+}
+
+func TestLaggingReplicaDegradesItsShard(t *testing.T) {
+	t.Parallel()
+	c := startHosts(t, 1, "--cluster-manual-failover-timeout", "2000", "--cluster-replica-validity-factor", "100")
+	primary := c.Nodes[0]
+	replica, reconnections := c.ReplicaOf(primary), primary.Info("sync_partial_ok")
+	replica.Must("CLIENT", "PAUSE", proc.Forever.Milliseconds(), "WRITE")
+	primary.MustRetry("SET", "b", 1)
+	awaitProblem(c, c.Nodes[1], primary.Addr()+" is too far behind")
+	require.Equal(t, "1", replica.ClusterInfo("in_sync_member"))
+	out := c.ToolFails("rolling-restart", primary.Addr(), "--only", primary.Addr(), "--exec", "false", "--wait", "4s", "--yes")
+	require.Contains(t, out, "timed out waiting for replica "+replica.Addr())
+
+	replica.Must("CLIENT", "UNPAUSE")
+	c.AwaitHealthy(primary)
+	require.Equal(t, reconnections, primary.Info("sync_partial_ok"), "a replica that is only slow keeps its connection")
 }

@@ -106,7 +106,7 @@ func AssessStandalone(id, addr string, r *Report) Verdict {
 
 // judge applies the rules for one member. primary is nil unless m is a replica whose primary is known.
 func (m *Member) judge(primary *Member, shardHasSlots bool) []Finding {
-	return slices.Concat(m.published(), m.Serving(), m.replication(primary, shardHasSlots), m.capacity(primary), m.certificates())
+	return slices.Concat(m.published(), m.Serving(), m.replication(primary, shardHasSlots), m.lag(), m.capacity(primary), m.certificates())
 }
 
 // conclude removes repeated findings, sorts the others and derives the state.
@@ -136,7 +136,7 @@ func (c *Cluster) Tolerance() tolerance.Cluster {
 		t.Nodes = append(t.Nodes, tolerance.Node{
 			ID: m.ID, Addr: m.Addr, Host: m.Host, Zone: m.Zone, Primary: m.Primary, OwnsSlots: !m.Slots.Empty(), Importing: m.Importing,
 			Votes: m.Votes, Up: m.up(), InSync: m.current(c.find(m.Primary)),
-			NoFailover: m.NoFailover || m.unfitToLead(c.find(m.Primary)), MinCopies: m.MinCopies,
+			NoFailover: m.NoFailover || m.unfitToLead(c.find(m.Primary)), MinCopies: m.MinCopies, ReplicasBehind: m.report().ReplicasBehind,
 		})
 	}
 	for _, weight := range c.LostVotes {

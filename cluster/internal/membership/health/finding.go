@@ -77,6 +77,7 @@ var (
 	ReplicaNeverSynced  = Kind{"replica-never-synchronized", Degraded}
 	ReplicaLinkDown     = Kind{"replica-link-down", Degraded}
 	ReplicaSyncing      = Kind{"replica-not-in-sync", Degraded}
+	ReplicasBehind      = Kind{"replicas-behind", Degraded}
 	ReplicaDiverged     = Kind{"replica-diverged", Degraded}
 	ReplicaTooSmall     = Kind{"replica-too-small", Degraded}
 	CertificateExpired  = Kind{"certificate-expired", Degraded}
@@ -120,7 +121,7 @@ var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
-	ArchiveLag, ArchiverFailing, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted,
+	ArchiveLag, ArchiverFailing, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted, ReplicasBehind,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

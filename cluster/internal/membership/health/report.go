@@ -20,6 +20,8 @@ const (
 	FieldOpenSlots   = "health_open_slots"
 	FieldUsers       = "health_users"
 	FieldFinding     = "health_finding" // followed by a number; the value is a Finding in JSON
+
+	FieldReplicasBehind = "health_replicas_behind"
 )
 
 // Sections are the arguments of an INFO command that returns all the fields that ParseReport reads.
@@ -50,6 +52,8 @@ type Report struct {
 	Diverged bool
 	// LinkError says why the last attempt to connect to the primary failed.
 	LinkError string
+	// ReplicasBehind is true on a primary whose eligible replicas have all been too far behind for a handover for a node timeout.
+	ReplicasBehind bool
 
 	UsedMemory  int64 // what counts toward MaxMemory
 	MaxMemory   int64
@@ -101,7 +105,7 @@ func ParseReport(f map[string]string) *Report {
 		Settings:    map[string]string{}, UsersDigest: f[FieldUsers], Wait: f["cluster_election_wait"],
 		Archive: Archive{f[FieldArchiveID], number(FieldArchiveLag), number(FieldClockSkew), f[FieldArchiveWaiting]},
 
-		ArchiveProblem: f[FieldArchiveProblem],
+		ArchiveProblem: f[FieldArchiveProblem], ReplicasBehind: f[FieldReplicasBehind] == "1",
 	}
 	if number(FieldStandbyReadOnly) == 1 {
 		r.Standby = &Standby{f[FieldStandbyRole], number(FieldStandbyLag), number(FieldStandbyLoading) == 1, f[FieldStandbyProblem]}

@@ -32,6 +32,8 @@ type Node struct {
 	InSync     bool // a replica in its shard's in-sync set, or a primary whose data is current
 	NoFailover bool // cluster-replica-no-failover
 	MinCopies  int  // the copies, its own included, that it needs to accept writes as a primary
+	// ReplicasBehind is true for a primary whose handover would time out. Its shard then waits for the writes that it has saved.
+	ReplicasBehind bool
 }
 
 // Quorum is the vote count.
@@ -80,6 +82,8 @@ func Assess(c Cluster) Report {
 		switch {
 		case r.Outage != "":
 			return r.Outage
+		case slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.ReplicasBehind && slices.Contains(ids, n.ID) }):
+			return "its replicas are too far behind for a handover"
 		case c.VoteHandover: // the new weights leave a quorum, because every shard has a running primary
 			return m.shardLoss(ids)
 		}

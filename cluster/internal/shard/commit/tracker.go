@@ -239,6 +239,18 @@ func (t *Tracker) Report() Report {
 	return t.state.Report(time.Since(t.epoch))
 }
 
+// Applied returns the highest offset that a node has acknowledged on an open connection, or 0.
+func (t *Tracker) Applied(node string) (offset int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.state.replicas {
+		if r.Member.Node == node {
+			offset = max(offset, r.Applied)
+		}
+	}
+	return offset
+}
+
 // Waiters calls State.Waiters.
 func (t *Tracker) Waiters() int {
 	t.mu.Lock()

@@ -136,7 +136,11 @@ func checkReload(before, after session.Vitals) error {
 // checkStop fails if n must not be stopped now. Otherwise it says why requests will fail, or returns "".
 func (r *rollout) checkStop(n *manage.Node) (downtime string, err error) {
 	model := r.now.Model()
-	for _, verdict := range tolerance.Assess(model.Tolerance()).Stop {
+	cluster := model.Tolerance()
+	for i := range cluster.Nodes {
+		cluster.Nodes[i].ReplicasBehind = false // handOverTo waits for them
+	}
+	for _, verdict := range tolerance.Assess(cluster).Stop {
 		if slices.Contains(verdict.Nodes, n.ID) {
 			downtime = verdict.Reason
 		}
@@ -213,6 +217,17 @@ func (r *rollout) restartOne(ctx context.Context, id string) error {
 }
 
 func (r *rollout) handOverTo(ctx context.Context, replica *manage.Node) error {
+	caughtUp := func() error {
+		if health.ParseReport(r.now.Vitals[replica.Primary]).ReplicasBehind {
+			return errors.New("it is too far behind for a handover")
+		}
+		return r.healthy()
+	}
+	if caughtUp() != nil {
+		if err := r.until(ctx, caughtUp); err != nil {
+			return fmt.Errorf("timed out waiting for replica %s: %w", replica.Addr(), err)
+		}
+	}
 	if err := promote(ctx, r.Session, r.now, replica, Handover); err != nil {
 		return err
 	}
@@ -247,7 +262,7 @@ func (r *rollout) until(ctx context.Context, holds func() error) (reason error) 
 }
 
 // curedByRestart are the problems that do not hold up a rollout, because its purpose may be to apply the remedy.
-var curedByRestart = []health.Kind{health.RefusesOOM, health.ReplicaTooSmall, health.CertificateExpired}
+var curedByRestart = []health.Kind{health.RefusesOOM, health.ReplicaTooSmall, health.CertificateExpired, health.ReplicasBehind}
 
 // healthy returns nil if all members are up and in sync in every member's view, have built their indexes, and migrate no slot.
 func (r *rollout) healthy() error {
