@@ -78,6 +78,7 @@ type clusterMode struct {
 	tickets    *identity.Tickets
 	shared     *sharedState
 	endpoint   *endpoint.Endpoint // exists whether or not it listens for clients
+	dials      *dialFailures
 	relay      *relay
 	crossShard *crossshard.Service
 	ledger     *migrate.Ledger
@@ -107,7 +108,8 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c := &clusterMode{clusterDeps: d, strict: isStrict(v), agent: a}
 	c.wire = newWire(d.log, a)
 	c.tickets = identity.New(identityHost{d.cfg, a, d.acl, pubLinks{c.wire}, d.enforceACL, d.savedShared.overlay})
-	dialer := memberDialer{d.cfg, d.tls, c.tickets}
+	c.dials = &dialFailures{env: d.env, view: c.view, since: map[bus.NodeID]time.Time{}}
+	dialer := memberDialer{d.cfg, d.tls, c.tickets, c.dials}
 	c.shared = newSharedState(d.env, d.savedShared, a, pubLinks{c.wire}, d.shard.filling)
 	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward, func() *relay { return c.relay })
 	c.relay = newRelay(a, pubLinks{c.wire}, d.shard, c.endpoint, c.shared.receive, c.tickets)

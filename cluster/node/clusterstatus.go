@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/agent"
@@ -74,10 +75,26 @@ func (c *clusterMode) sampleLag() {
 	c.replicasBehind.Store(c.lag.Sample(own, best, limit, time.Now()) > nodeTimeout(cfg))
 }
 
+// cannotReach returns the ids of the members whose bus port or client port has not answered for a node timeout.
+func (c *clusterMode) cannotReach(v *topology.View) (ids []string) {
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
+		silence, _ := c.agent.Silence(n.ID)
+		if max(silence, c.dials.duration(n.ID)) > nodeTimeout(c.cfg.Now()) {
+			ids = append(ids, n.ID.String())
+		}
+	}
+	return ids
+}
+
 // healthFields emits the inputs of the health model that only a cluster has.
 func (c *clusterMode) healthFields(emit func(name, value string)) {
 	v := c.agent.View()
 	emit(health.FieldOpenSlots, strconv.Itoa(len(v.OpenSlots)))
+	emit(health.FieldCannotReach, strings.Join(c.cannotReach(v), ","))
+	if v.Nodes[v.Me].Endpoint {
+		emit(health.FieldEndpoint, "1")
+	}
 	if c.replicasBehind.Load() {
 		emit(health.FieldReplicasBehind, "1")
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"time"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
@@ -33,9 +34,10 @@ func (f *front) peerTLS(p peers.Purpose) func() *tls.Config {
 
 // memberDialer connects to the client ports of other members.
 type memberDialer struct {
-	cfg     *Config
-	tls     *tlsconf.Provider
-	tickets *identity.Tickets
+	cfg      *Config
+	tls      *tlsconf.Provider
+	tickets  *identity.Tickets
+	failures *dialFailures
 }
 
 // ticketFor returns credentials for one login by this node's identity, or an error of package identity.
@@ -91,7 +93,9 @@ func (m memberDialer) connectLink(ctx context.Context, member *topology.Node) (e
 	}
 	t := endpoint.Transport{TLS: to.TLS, Login: login}
 	to.TLS = nil // the event loop's socket does the handshake
+	began := time.Now()
 	if t.Conn, err = to.Connect(ctx); err != nil {
+		m.failures.note(m, member.ID, began)
 		return t, err
 	}
 	ticket, err := ticketFor(ctx, m.tickets, member)

@@ -4,6 +4,7 @@ package oneserver
 
 import (
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
@@ -62,4 +63,29 @@ func TestLaggingReplicaDegradesItsShard(t *testing.T) {
 	replica.Must("CLIENT", "UNPAUSE")
 	c.AwaitHealthy(primary)
 	require.Equal(t, reconnections, primary.Info("sync_partial_ok"), "a replica that is only slow keeps its connection")
+}
+
+func TestBrokenPathToAPrimaryDegradesTheCluster(t *testing.T) {
+	t.Parallel()
+	if !proc.Isolated(t) {
+		return
+	}
+	c := startHosts(t, 0, "--cluster-endpoint-port", "6380")
+	owner, entry, other := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	problem := entry.Addr() + " cannot reach " + owner.Addr()
+	undo := c.Block(entry, owner, 0, 65535)
+	awaitProblem(c, other, problem)
+	undo()
+	c.AwaitHealthy(other)
+
+	undo = c.Block(entry, owner, owner.Port, owner.Port)
+	conn, err := net.Dial("tcp", entry.Host+":6380")
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = fmt.Fprint(conn, "GET b\r\n")
+	require.NoError(t, err)
+	awaitProblem(c, other, problem)
+	c.Tool("fix", other.Addr(), "--yes")
+	undo()
+	c.AwaitHealthy(other)
 }

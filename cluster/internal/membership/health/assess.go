@@ -77,6 +77,7 @@ func Assess(c Cluster) Verdict {
 		if m.Unreachable != "" {
 			findings = append(findings, m.UnreachableFinding())
 		}
+		findings = append(findings, c.brokenPaths(m)...)
 		for _, f := range m.judge(c.find(m.Primary), shard > 0) {
 			if slices.Contains(explainedByWait, f.Kind()) && c.waits(m) {
 				f.Advice = ""

@@ -74,6 +74,7 @@ var (
 	NodeFailed          = Kind{"node-failed", Degraded}
 	NodeLoading         = Kind{"node-loading", Degraded}
 	NodeCutOff          = Kind{"node-cut-off", Degraded}
+	EndpointCutOff      = Kind{"endpoint-cut-off", Degraded}
 	ReplicaNeverSynced  = Kind{"replica-never-synchronized", Degraded}
 	ReplicaLinkDown     = Kind{"replica-link-down", Degraded}
 	ReplicaSyncing      = Kind{"replica-not-in-sync", Degraded}
@@ -83,6 +84,7 @@ var (
 	CertificateExpired  = Kind{"certificate-expired", Degraded}
 	CertificateExpiring = Kind{"certificate-expiring", Warning}
 	NodeSuspected       = Kind{"node-suspected", Warning}
+	PeerUnreachable     = Kind{"peer-unreachable", Warning}
 	NoReplica           = Kind{"no-replica", Warning}
 	PersistenceFailing  = Kind{"persistence-failing", Warning}
 	SettingsDiffer      = Kind{"settings-differ", Warning}
@@ -121,7 +123,7 @@ var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
-	ArchiveLag, ArchiverFailing, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted, ReplicasBehind,
+	ArchiveLag, ArchiverFailing, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted, ReplicasBehind, EndpointCutOff, PeerUnreachable,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

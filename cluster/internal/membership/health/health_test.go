@@ -64,6 +64,8 @@ func TestAssess(t *testing.T) {
 		"expired":        {info{"p0": cert + "0"}, StateDegraded, []string{CertificateExpired.Code}, ""},
 		"Valkey, no TLS": {info{"p0": "tls_server_cert_serial=none;tls_server_cert_expires_in_seconds=0"}, StateHealthy, nil, ""},
 		"published":      {info{"p0": FieldFinding + "0=" + Finding{Code: "x", Severity: "later", Summary: "hm"}.Encode()}, StateHealthy, []string{"x"}, "p0:1: hm"},
+		"cut off":        {info{"r0": FieldEndpoint + "=1;" + FieldCannotReach + "=p1,r2,gone"}, StateDegraded, []string{EndpointCutOff.Code, PeerUnreachable.Code}, "r0:1 cannot reach p1:1, whose"},
+		"no endpoint":    {info{"r0": FieldCannotReach + "=p1"}, StateHealthy, []string{PeerUnreachable.Code}, "r0:1 cannot reach p1:1"},
 		"cluster-wide":   {info{"p0": shared, "r1": shared}, StateDown, []string{"x"}, "a shard is lost"},
 	} {
 		v := Assess(sixNodes(c.info))

@@ -22,6 +22,8 @@ const (
 	FieldFinding     = "health_finding" // followed by a number; the value is a Finding in JSON
 
 	FieldReplicasBehind = "health_replicas_behind"
+	FieldCannotReach    = "health_cannot_reach"
+	FieldEndpoint       = "health_endpoint"
 )
 
 // Sections are the arguments of an INFO command that returns all the fields that ParseReport reads.
@@ -54,6 +56,9 @@ type Report struct {
 	LinkError string
 	// ReplicasBehind is true on a primary whose eligible replicas have all been too far behind for a handover for a node timeout.
 	ReplicasBehind bool
+
+	CannotReach []string // the ids of the members that it has failed to reach for a node timeout
+	Endpoint    bool     // it has a cluster endpoint
 
 	UsedMemory  int64 // what counts toward MaxMemory
 	MaxMemory   int64
@@ -105,7 +110,10 @@ func ParseReport(f map[string]string) *Report {
 		Settings:    map[string]string{}, UsersDigest: f[FieldUsers], Wait: f["cluster_election_wait"],
 		Archive: Archive{f[FieldArchiveID], number(FieldArchiveLag), number(FieldClockSkew), f[FieldArchiveWaiting]},
 
-		ArchiveProblem: f[FieldArchiveProblem], ReplicasBehind: f[FieldReplicasBehind] == "1",
+		ArchiveProblem: f[FieldArchiveProblem], ReplicasBehind: f[FieldReplicasBehind] == "1", Endpoint: f[FieldEndpoint] == "1",
+	}
+	if ids := f[FieldCannotReach]; ids != "" {
+		r.CannotReach = strings.Split(ids, ",")
 	}
 	if number(FieldStandbyReadOnly) == 1 {
 		r.Standby = &Standby{f[FieldStandbyRole], number(FieldStandbyLag), number(FieldStandbyLoading) == 1, f[FieldStandbyProblem]}

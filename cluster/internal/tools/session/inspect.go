@@ -256,7 +256,7 @@ func grace(report *manage.Report) time.Duration {
 		case health.ReplicaSyncing:
 			limit = syncGrace
 		case health.SlotsUnavailable, health.ClusterDown, health.NotServing, health.NodeCutOff, health.QuorumLost, health.RefusesNoReplicas,
-			health.ReplicaLinkDown, health.ReplicaNeverSynced, health.NodeLoading, health.ShapeDegraded:
+			health.ReplicaLinkDown, health.ReplicaNeverSynced, health.NodeLoading, health.ShapeDegraded, health.EndpointCutOff:
 			limit = max(limit, checkGrace)
 		}
 	}
