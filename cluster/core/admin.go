@@ -478,7 +478,8 @@ func (m *Machine) failover(a *Admin) {
 	case a.Mode == FailoverPlain && (primary.failed || primary.suspect || !primary.linked):
 		m.reply(a.Tok, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
 		return
-	case a.Mode == FailoverPlain && m.leader.hand.at(handReplica, bus.HandoverGo): // without its lease, the primary accepts no new request
+	case a.Mode == FailoverPlain && m.leader.hand.role == handReplica && m.leader.hand.peer == primary.row.ID:
+		m.leader.repeatHandover()
 		m.reply(a.Tok, "")
 		return
 	}

@@ -71,6 +71,30 @@ func TestRepeatedFailoverLeavesTheElectionRunning(t *testing.T) {
 	n.until(Second, "promoted", replica.serves)
 }
 
+func TestRepeatedFailoverDoesNotProlongThePause(t *testing.T) {
+	for _, step := range []bus.HandoverStep{bus.HandoverAsk, bus.HandoverReady} {
+		n := newNet(t, 6, 15*Second)
+		n.create(3, 1)
+		n.run(Second)
+		replica := n.nodes[3]
+		n.lag = map[bus.Kind]Mono{bus.KindHandover: 50 * Millisecond}
+		replica.ok(Admin{Kind: AdminFailover})
+		n.until(Second, "the step", func() bool { return replica.m.leader.hand.step == step })
+		replica.ok(Admin{Kind: AdminFailover})
+		n.until(400*Millisecond, "promoted", replica.serves)
+	}
+}
+
+func TestRepeatedFailoverOutlastsTheFirstAttempt(t *testing.T) {
+	n, _, replica := pausedForALateReplica(t, 0)
+	replica.behind = 0
+	n.run(handoverWindow - Second)
+	replica.ok(Admin{Kind: AdminFailover})
+	n.run(2 * Second)
+	n.check = catchUp
+	n.until(2*Second, "promoted", replica.serves)
+}
+
 // The voter has missed the successor's record, but has granted it a lease. A CLUSTER BUMPEPOCH can outlast its node's term.
 func TestFormerPrimaryWaitsForItsSuccessorsLease(t *testing.T) {
 	n := newNet(t, 6, 2*Second)

@@ -45,6 +45,7 @@ type handover struct {
 	replID      bus.ReplID // the history in which offset counts
 	until       Mono
 	sentAt      Mono
+	retryUntil  Mono   // the deadline of a CLUSTER FAILOVER that has joined this attempt
 	epoch       uint64 // the primary's epoch; the replica learns it with the barrier
 	unchanged   uint64 // the primary's Local.Unchanged at the barrier
 	intactSince uint64 // the primary's leader.intactSince at the barrier
@@ -83,6 +84,18 @@ func (l *leader) requestHandover(primary bus.NodeID) {
 		until: l.now + l.cfg.HandoverTimeout, epoch: l.chosen.myRec().Epoch}
 	l.out.event(EvHandover, primary, l.hand.epoch, "asking the primary to hand over")
 	l.sendHandover(bus.HandoverAsk, "")
+}
+
+// repeatHandover lets a second CLUSTER FAILOVER join the running attempt. The primary may already have released its lease for that
+// one, and would then accept no new request.
+func (l *leader) repeatHandover() { l.hand.retryUntil = l.now + l.cfg.HandoverTimeout }
+
+// retryHandover gives a command that had joined a failed attempt the rest of its own time, if that is enough for an election.
+func (l *leader) retryHandover(failed handover) {
+	if failed.retryUntil-l.now > l.cfg.HandoverTimeout/5 && !l.me.leaving() {
+		l.requestHandover(failed.peer)
+		l.hand.until = failed.retryUntil
+	}
 }
 
 // handoverOvertaken reports whether rec elects another node in an epoch after the barrier of this replica's handover.
@@ -139,7 +152,9 @@ func (l *leader) tickHandover() {
 		l.endHandover("done") // without voters, the successor's claim has made this node a replica
 		return
 	case l.now >= h.until:
+		failed := *h
 		l.abortHandover("timed out")
+		l.retryHandover(failed)
 		return
 	case l.now-h.sentAt < l.retryEvery():
 	case h.at(handReplica, bus.HandoverAsk), h.at(handReplica, bus.HandoverReady), h.at(handPrimary, bus.HandoverBarrier):
@@ -203,7 +218,9 @@ func (l *leader) onHandover(p *peer, b *bus.Handover, slots slotActivity) (takeC
 		}
 	case b.Step == bus.HandoverAbort && l.inHandover() && h.peer == p.row.ID:
 		l.out.refuse("handover", b.Why)
+		failed := *h
 		l.endHandover("aborted by the peer: " + b.Why)
+		l.retryHandover(failed)
 	}
 	return false
 }
