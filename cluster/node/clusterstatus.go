@@ -106,3 +106,15 @@ func (c *clusterMode) healthFields(emit func(name, value string)) {
 		emit(name, c.cfg.Get([][]byte{[]byte(name)})[0].Value)
 	}
 }
+
+// fsyncFindings warns that after a power failure, the shards' AOFs end at different times.
+func (c *clusterMode) fsyncFindings() []health.Finding {
+	if v := c.cfg.Now(); !v.AppendOnly || v.AppendFsync == FsyncAlways || !c.crossShard.HasWritten() {
+		return nil
+	}
+	return []health.Finding{{
+		Code: "cross-shard-writes-without-fsync", Severity: health.Warning, ClusterWide: true,
+		Summary: "cross-shard writes run without appendfsync always, so a power failure of a whole shard can lose or duplicate a value that is being moved",
+		Advice:  "Keep the keys of such moves on one shard with a key group, or run CONFIG SET appendfsync always on the endpoint.",
+	}}
+}
