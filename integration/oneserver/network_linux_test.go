@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -88,4 +89,30 @@ func TestBrokenPathToAPrimaryDegradesTheCluster(t *testing.T) {
 	c.Tool("fix", other.Addr(), "--yes")
 	undo()
 	c.AwaitHealthy(other)
+}
+
+// The target is paused, so the job and the tool both wait for it with no data in transit.
+func TestRestoreAndSlotMoveGiveUpOnlyADeadHost(t *testing.T) {
+	t.Parallel()
+	if !proc.Isolated(t) {
+		return
+	}
+	c, dir := startHosts(t, 0), t.TempDir()
+	source, target := c.Nodes[1], c.Nodes[0]
+	target.MustRetry("SET", "b", 1)
+	c.Tool("backup", source.Addr(), dir)
+	target.Must("FLUSHALL")
+	target.Must("CLIENT", "PAUSE", proc.Forever.Milliseconds(), "WRITE")
+	restore := proc.Prepare(t, proc.Binary(), "cluster", "restore", source.Addr(), dir, "--yes", "--no-undo")
+	restore.Start()
+	target.AwaitInfo("blocked_clients", "1")
+	source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 7000, 7001, "NODE", target.ID)
+	proc.Throughout(4*time.Second, func() {
+		require.True(t, restore.Running())
+		require.Equal(t, "1", source.Info("slot_migrations_active"))
+	})
+
+	c.LosePackets(target, 100)
+	source.Await("the job fails", func() bool { return strings.Contains(source.Do("CLUSTER", "GETSLOTMIGRATIONS"), "stopped answering") })
+	require.Equal(t, 1, restore.Code(proc.Patience/2))
 }

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 )
 
 // The heartbeat of a link is TCP keepalive. A request could not serve as one, because it would wait behind a blocked command.
@@ -28,7 +30,5 @@ func startHeartbeat(fd int, nodeTimeout time.Duration) {
 // peerIsSilent applies the same limit while data is waiting, when the kernel sends no keepalive. TCP_USER_TIMEOUT would also close the
 // link to a live node that has stopped reading, as during a long script.
 func peerIsSilent(fd int, nodeTimeout time.Duration) bool {
-	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-	return err == nil && max(info.Retransmits, info.Probes) >= heartbeatProbes &&
-		time.Duration(info.Last_ack_recv)*time.Millisecond > (heartbeatProbes+1)*heartbeatInterval(nodeTimeout)
+	return peers.Silence(fd) > (heartbeatProbes+1)*heartbeatInterval(nodeTimeout)
 }

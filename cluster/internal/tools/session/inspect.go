@@ -77,8 +77,16 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 		rs, c.Remotes[n.ID] = append(rs, r), r
 		c.Seen = append(c.Seen, manage.Seen{Addr: r.Addr, Want: n.ID})
 	}
+	members := slices.Clone(c.Nodes)
 	s.Each("querying nodes", rs, func(i int, r *Remote) {
 		seen := &c.Seen[i]
+		r.membership.Store(&membership{seen.Want, members})
+		if manage.Find(members, seen.Want).Has("fail") {
+			if err := r.probeHost(ctx); err != nil {
+				seen.Err = Explain(err)
+				return
+			}
+		}
 		if err := r.RetryWhileBusy(ctx, patience, func() error { return r.detectDamage(ctx, r.readView(ctx, seen)) }); err != nil {
 			seen.Nodes, seen.Err = nil, Explain(err)
 			seen.Status.Loading, seen.Status.Damaged = IsLoading(err), errors.Is(err, errDamaged)

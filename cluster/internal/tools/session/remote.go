@@ -44,7 +44,8 @@ type Remote struct {
 	socket *timedSocket           // of Conn
 	busy   atomic.Pointer[string] // why RetryWhileBusy is waiting; read by the progress reporter
 
-	accepted atomic.Pointer[string] // the last result of Password that needed a login
+	accepted   atomic.Pointer[string]     // the last result of Password that needed a login
+	membership atomic.Pointer[membership] // as of the last Refresh; nil if unknown
 }
 
 // Endpoint is the resolved address.
@@ -56,6 +57,7 @@ func (r *Remote) SetAddr(addr string) error {
 	if err == nil && addr != r.Addr {
 		r.Disconnect()
 		r.Addr, r.IP, r.Port = addr, host, port
+		r.membership.Store(nil)
 	}
 	return err
 }
@@ -77,6 +79,7 @@ func (r *Remote) Connect(ctx context.Context) (err error) {
 	if err == nil { // the client has read only the replies to its greeting
 		r.socket = &timedSocket{Conn: r.Conn.Conn()}
 		r.Conn = client.New(r.socket, opts)
+		r.watch(r.socket)
 	}
 	return err
 }
@@ -298,7 +301,11 @@ func Attribute(list, name string) string {
 }
 
 // Clone returns another client of the same node.
-func (r *Remote) Clone() *Remote { return &Remote{Addr: r.Addr, IP: r.IP, Port: r.Port, Opts: r.Opts} }
+func (r *Remote) Clone() *Remote {
+	clone := &Remote{Addr: r.Addr, IP: r.IP, Port: r.Port, Opts: r.Opts}
+	clone.membership.Store(r.membership.Load())
+	return clone
+}
 
 func FirstError(replies []resp.Value) error {
 	for _, v := range replies {

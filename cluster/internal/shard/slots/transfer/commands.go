@@ -317,7 +317,7 @@ func (e *Engine) transferSlots(c *command.Ctx) {
 		if err != nil {
 			return err
 		}
-		l := accept(j.ctx, peerNames[j.peerRole()], d.Conn, d.Unread, d.Unsent)
+		l := e.accept(j.ctx, peerNames[j.peerRole()], d.Conn, d.Unread, d.Unsent)
 		if j.exporting {
 			return e.export(j, l)
 		}
@@ -341,16 +341,16 @@ func (e *Engine) acceptRequest(c *command.Ctx, peer string, serve func(*link) er
 	e.serving.Add(1)
 	e.workers.Go(func() {
 		defer e.serving.Add(-1)
-		l := accept(e.life, peer, d.Conn, d.Unread, d.Unsent)
+		l := e.accept(e.life, peer, d.Conn, d.Unread, d.Unsent)
 		e.hangUp(l, serve(l))
 	})
 }
 
 // accept confirms CLUSTER TRANSFERSLOTS and turns its connection into a link.
-func accept(ctx context.Context, peer string, conn net.Conn, unread, unsent []byte) *link {
+func (e *Engine) accept(ctx context.Context, peer string, conn net.Conn, unread, unsent []byte) *link {
 	_ = conn.SetDeadline(time.Now().Add(lingerTimeout))
 	_, _ = conn.Write(append(unsent, "+OK\r\n"...)) // the first frame reports a broken connection
-	return newLink(ctx, peer, conn, io.MultiReader(bytes.NewReader(unread), conn))
+	return e.newLink(ctx, peer, conn, io.MultiReader(bytes.NewReader(unread), conn))
 }
 
 func parseTransfer(v *topology.View, c *command.Ctx, role string) (*job, resp.Error) {

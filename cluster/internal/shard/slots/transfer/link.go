@@ -10,8 +10,10 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
@@ -55,11 +57,16 @@ type link struct {
 	peer    string // its name in errors
 	unwatch func() bool
 	payload bytes.Buffer
-	torn    bool // a frame was partly written
+	torn    bool        // a frame was partly written
+	silent  atomic.Bool // the connection was closed because the host is dead; any goroutine
 }
 
-func newLink(ctx context.Context, peer string, conn net.Conn, in io.Reader) *link {
+func (e *Engine) newLink(ctx context.Context, peer string, conn net.Conn, in io.Reader) *link {
 	l := &link{ctx: ctx, conn: conn, in: bufio.NewReader(in), peer: peer}
+	peers.WatchHost(conn, func(silence time.Duration) bool {
+		l.silent.Store(silence > e.NodeTimeout())
+		return l.silent.Load()
+	})
 	l.unwatch = context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
 	return l
 }
@@ -96,7 +103,7 @@ func (e *Engine) dialAs(ctx context.Context, j *job, peer *topology.Node, role s
 		_ = c.Close()
 		return nil, fmt.Errorf("cannot connect to node %s: %w", peer.ID, err)
 	}
-	return newLink(ctx, peerNames[role], c.Conn(), c.Stream()), nil
+	return e.newLink(ctx, peerNames[role], c.Conn(), c.Stream()), nil
 }
 
 // arm starts the timeout of one operation. It checks ctx afterwards, because it may have overwritten a cancellation's deadline.
@@ -134,6 +141,9 @@ func (l *link) receive() (protocol.Frame, error) {
 }
 
 func (l *link) lost(err error) error {
+	if l.silent.Load() {
+		err = peers.ErrHostSilent
+	}
 	return fmt.Errorf("lost the connection to the %s: %w", l.peer, err)
 }
 

@@ -1,0 +1,64 @@
+package session
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+const (
+	// memberSilence is how long a tool waits for a silent host that its cluster does not suspect. The fault is then probably in the
+	// tool's own network, and may pass.
+	memberSilence = time.Minute
+	// loneSilence replaces it if there is no other member to ask.
+	loneSilence = 15 * time.Second
+	// briefTimeout bounds a contact with a host that may be dead. It allows for one lost SYN.
+	briefTimeout = 1300 * time.Millisecond
+)
+
+// membership is a node's place in its cluster. It is immutable.
+type membership struct {
+	id      string
+	members []manage.Node
+}
+
+// watch closes the socket of a new connection when the node's host is dead.
+func (r *Remote) watch(socket *timedSocket) {
+	opts := &Options{User: r.Opts.User, Password: r.Opts.Password, PasswordFile: r.Opts.PasswordFile, TLS: r.Opts.TLS}
+	peers.WatchHost(socket.Conn, func(silence time.Duration) bool {
+		dead := silence > loneSilence
+		if m := r.membership.Load(); m != nil && len(m.members) > 1 {
+			dead = silence > memberSilence || m.suspected(opts)
+		}
+		socket.silent.Store(dead)
+		return dead
+	})
+}
+
+// suspected asks a random other member whether it has lost the node too.
+func (m *membership) suspected(opts *Options) bool {
+	others := slices.DeleteFunc(slices.Clone(m.members), func(n manage.Node) bool { return n.ID == m.id })
+	other := others[rand.IntN(len(others))]
+	r := &Remote{IP: other.Host, Port: other.Port, Opts: opts}
+	defer r.Disconnect()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*briefTimeout)
+	defer cancel()
+	nodes, _ := r.Nodes(ctx) // the next call asks another member
+	n := manage.Find(nodes, m.id)
+	return n != nil && (n.Has("fail") || n.Has("fail?"))
+}
+
+// probeHost fails if the node's kernel does not accept a connection promptly.
+func (r *Remote) probeHost(ctx context.Context) error {
+	conn, err := (&net.Dialer{Timeout: briefTimeout}).DialContext(ctx, "tcp", r.Endpoint())
+	if err != nil {
+		r.Disconnect()
+		return err
+	}
+	return conn.Close()
+}
