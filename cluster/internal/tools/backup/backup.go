@@ -109,6 +109,8 @@ func backupAdvice(err error) string {
 	switch {
 	case local:
 		return "Check the space and the permissions of the backup directory or bucket."
+	case errors.As(err, new(session.DistanceError)):
+		return "Repeat the command with a higher --max-pause."
 	case errors.Is(err, rdb.ErrModuleValue):
 		return strings.TrimSpace(ModuleAdvice(err))
 	case session.ErrorCode(err) == resp.NoPerm:
@@ -211,6 +213,9 @@ func Take(ctx context.Context, s *session.Session, c *session.Cluster, w *archiv
 // pauseBackoff times the length of a failed attempt's pause passes before the next attempt, so that retries cannot starve writers.
 const pauseBackoff = 20
 
+// distanceAttempts is how often the nodes must be too far away before a backup stops waiting. A busy node can look distant for a moment.
+const distanceAttempts = 5
+
 // retryDelay returns the wait after an attempt that has paused writes and failed. A standby between two cuts has no writers to
 // protect, and on a busy machine the full backoff would last minutes.
 func retryDelay(pause time.Duration, err error) time.Duration {
@@ -222,6 +227,7 @@ func retryDelay(pause time.Duration, err error) time.Duration {
 
 func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Cluster, o BackupOptions) (*snapshot, error) {
 	var last error // of the latest attempt that ctx did not interrupt
+	tooFar := 0
 	cancelFrom, cancelsLeft := time.Now().Add(min(savePatience, o.Wait/2)), cancelAttempts
 	for end := time.Now().Add(o.Wait); ; {
 		snap := newSnapshot(ctx, s, c, o.FromReplicas)
@@ -239,7 +245,12 @@ func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Clust
 		if snap.close(ctx); !session.Expired(ctx) {
 			last = err
 		}
-		if session.RejectedCommand(err) || errors.Is(err, standbyclient.ErrLoading) || !time.Now().Before(end) {
+		if errors.As(err, new(session.DistanceError)) {
+			tooFar++
+		} else {
+			tooFar = 0
+		}
+		if session.RejectedCommand(err) || errors.Is(err, standbyclient.ErrLoading) || tooFar == distanceAttempts || !time.Now().Before(end) {
 			return nil, cmp.Or(last, Interruption(ctx, err))
 		}
 		if o.base != nil && !session.Expired(ctx) {

@@ -94,6 +94,10 @@ func (s *snapshot) take(ctx context.Context, maxPause time.Duration) error {
 	if _, err := s.dataTime(ctx); err != nil { // start no snapshot that cut would discard
 		return err
 	}
+	distance := session.MeasureDistance(ctx, s.control, s.roundTrips())
+	if distance.Needed() >= maxPause {
+		return fmt.Errorf("the snapshots cannot start within the --max-pause of %v: %w", maxPause, distance)
+	}
 	if err := session.OnAll(s.senders, func(i int, _ *session.Remote) error { return s.cancelOldSave(ctx, i) }); err != nil {
 		return err
 	}
@@ -110,15 +114,50 @@ func (s *snapshot) take(ctx context.Context, maxPause time.Duration) error {
 	defer cancel()
 	err := s.cut(paused, maxPause)
 	if err != nil && session.Expired(paused) && !session.Expired(ctx) {
+		if distance.Needed() > maxPause*3/4 {
+			err = fmt.Errorf("%w; %s", err, distance.Error())
+		}
 		return fmt.Errorf("the snapshots did not start within the --max-pause of %v: %w", maxPause, err)
 	}
 	return err
 }
 
+// roundTrips is how many cut needs at least: to pause, to start the snapshots, and to confirm their positions.
+func (s *snapshot) roundTrips() int {
+	trips := 3
+	if !slices.Equal(s.senders, s.control) {
+		trips++
+	}
+	if s.feedCut != nil {
+		trips++
+	}
+	return trips
+}
+
+// confirmations are the queries of dataTime, confirmPosition and cutFeed.
+func (s *snapshot) confirmations() [][]string {
+	queries := [][]string{{"INFO", "standby"}, {"CLUSTER", "NODES"}, {"CLUSTER", "INFO"}, {"INFO", "cluster"}, {"INFO", "replication"}}
+	if s.feedCut != nil {
+		queries = append(queries, []string{"CLUSTER", "ARCHIVE", "STATUS"})
+	}
+	return queries
+}
+
+func (s *snapshot) discardPrefetched() {
+	for _, r := range s.control {
+		r.DiscardPrefetched()
+	}
+}
+
 func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
+	defer s.discardPrefetched()
+	pause := []string{"CLIENT", "PAUSE", strconv.FormatInt(maxPause.Milliseconds(), 10), "WRITE"}
 	positions, selves := make([]follow.Position, len(s.control)), make([]*manage.Node, len(s.control))
 	err := session.OnAll(s.control, func(i int, r *session.Remote) (err error) {
-		if err = r.Do(ctx, "CLIENT", "PAUSE", strconv.FormatInt(maxPause.Milliseconds(), 10), "WRITE"); err == nil {
+		if err = r.Prefetch(ctx, session.ReplyTimeout, pause, []string{"INFO", "cluster"}, []string{"INFO", "replication"}); err != nil {
+			return err
+		}
+		if err = r.Do(ctx, pause...); err == nil {
 			if err = awaitTransactions(ctx, r); err != nil {
 				return err
 			}
@@ -129,6 +168,11 @@ func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
 		}
 		return err
 	})
+	if err == nil {
+		err = session.OnAll(s.control, func(_ int, r *session.Remote) error {
+			return r.Prefetch(ctx, session.QueryTimeout, s.confirmations()...)
+		})
+	}
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ func (s *snapshot) dataTime(ctx context.Context) (time.Time, error) {
 	}
 	lanes, roles, err := parsePositions(infos)
 	if errors.Is(err, errNoPositionField) {
+		s.discardPrefetched()                                    // the offsets must be read after the survey
 		lanes, roles, err = standbyclient.Survey(ctx, s.cluster) // needs +cluster|standby
 	}
 	if err != nil {

@@ -20,6 +20,9 @@ const FailoverPatience = 2 * time.Minute
 
 var ErrSlotsChanged = errors.New("its slots are migrating or have changed")
 
+// OwnerQueries are the commands of CheckOwner, for session.Remote.Prefetch.
+var OwnerQueries = [][]string{{"CLUSTER", "NODES"}, {"CLUSTER", "INFO"}}
+
 // CheckOwner checks that a cluster node serves exactly these slots and is not migrating any.
 func CheckOwner(ctx context.Context, r *session.Remote, slots *slot.Set) error {
 	nodes, err := r.Nodes(ctx)

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 )
 
+// cutoverRoundTrips is how many the pause needs at least, half of them to the source and half to the target.
+const cutoverRoundTrips = 8
+
 // cutover pauses writes on the source and completes the target. On success the source stays paused, so that a client that has not
 // switched yet cannot make a write that the target would miss. Rechecks continue for the first recheckFor of the pause.
 func (im *importer) cutover(ctx context.Context, shards []ShardStatus, recheckFor time.Duration) (Imported, error) {
@@ -22,7 +26,9 @@ func (im *importer) cutover(ctx context.Context, shards []ShardStatus, recheckFo
 			return Imported{}, err
 		}
 	}
-	// A rehearsal opens the connections, leaves little to do during the pause, and finds most failures without one.
+	_, targets := im.target.Primaries()
+	distance := session.MeasureDistance(ctx, slices.Concat(s.Remotes, targets), cutoverRoundTrips)
+	// A rehearsal leaves little to do during the pause, and finds most failures without one.
 	rehearsal, cancel := context.WithTimeout(ctx, max(session.ReplyTimeout, im.MaxPause))
 	defer cancel()
 	if _, err := backup.ReleaseSharedLibraries(rehearsal, im.target, nil, true); err != nil { // complete loads those of the source
@@ -41,6 +47,9 @@ func (im *importer) cutover(ctx context.Context, shards []ShardStatus, recheckFo
 	}
 	im.setPauseDeadline(nil) // not after a success, when a difference could no longer be repaired
 	if session.Expired(paused) {
+		if distance.Needed() > im.MaxPause*3/4 {
+			err = fmt.Errorf("%w (%w)", distance, err)
+		}
 		err = fmt.Errorf("it did not finish within the --max-pause of %v: %w", im.MaxPause, err)
 	}
 	if err := session.OnAll(s.Remotes, func(_ int, r *session.Remote) error { return r.Do(context.WithoutCancel(ctx), "CLIENT", "UNPAUSE") }); err != nil {
@@ -72,25 +81,28 @@ func (im *importer) fence(ctx context.Context, sources []*session.Remote) ([]Sha
 
 // complete returns when the target's primaries and healthy replicas have all that the sources had at the call.
 func (im *importer) complete(ctx context.Context, sources []*session.Remote) ([]ShardStatus, error) {
-	libraries, err := mergeLibraries(ctx, sources)
-	if err != nil {
-		return nil, err
-	}
-	_, targets := im.target.Primaries()
-	if err := session.OnAll(targets, func(_ int, r *session.Remote) error { return session.SetLibraries(ctx, r, libraries) }); err != nil {
-		return nil, err
-	}
+	copied := make(chan error, 1)
+	go func() { copied <- im.copyLibraries(ctx, sources) }() // the followers have their own connections
 	shards := make([]ShardStatus, len(sources))
-	err = session.OnAll(sources, func(i int, r *session.Remote) (err error) {
+	err := session.OnAll(sources, func(i int, r *session.Remote) (err error) {
 		if shards[i], err = im.followers[i].drain(ctx); err == nil && shards[i].Addr != r.Addr {
 			return errors.New("its shard failed over")
 		}
 		return err
 	})
-	if err != nil {
+	if err = cmp.Or(<-copied, err); err != nil {
 		return nil, err
 	}
 	return shards, im.copyIndexes(ctx)
+}
+
+func (im *importer) copyLibraries(ctx context.Context, sources []*session.Remote) error {
+	libraries, err := mergeLibraries(ctx, sources)
+	if err != nil {
+		return err
+	}
+	_, targets := im.target.Primaries()
+	return session.OnAll(targets, func(_ int, r *session.Remote) error { return session.SetLibraries(ctx, r, libraries) })
 }
 
 // mergeLibraries returns the function libraries of all the nodes.

@@ -147,9 +147,8 @@ func (f *follower) Consume(ctx context.Context, batches <-chan []replay.Command)
 			}
 			err = f.apply(ctx, batch)
 		case p.barrier = <-f.barriers:
-			if p.barrier.stamp, err = f.source.vectorStamp(ctx); err == nil {
-				p.barrier.offset, err = f.sampleHead(ctx)
-			}
+			err = f.placeBarrier(ctx, p.barrier)
+			p.nextPoll = time.Now().Add(headInterval) // the barrier makes the same checks
 		case <-wake.C:
 		}
 		if err == nil {
@@ -160,6 +159,18 @@ func (f *follower) Consume(ctx context.Context, batches <-chan []replay.Command)
 		} else {
 			wake.Reset(session.PollInterval)
 		}
+	}
+	return err
+}
+
+// placeBarrier reads the source's position in one round trip.
+func (f *follower) placeBarrier(ctx context.Context, b *barrier) (err error) {
+	defer f.source.primary.DiscardPrefetched()
+	if err = f.source.prefetchHead(ctx, stampQuery, countersQuery); err != nil {
+		return err
+	}
+	if b.stamp, err = f.source.vectorStamp(ctx); err == nil {
+		b.offset, err = f.sampleHead(ctx)
 	}
 	return err
 }
@@ -219,10 +230,7 @@ func (f *follower) passBarrier(ctx context.Context, p *pacing) error {
 	if done, err := f.target.replicated(ctx); err != nil || !done {
 		return err
 	}
-	if err := f.target.check(ctx); err != nil {
-		return err
-	}
-	f.status.LagBytes = 0
+	f.status.LagBytes, p.nextPoll = 0, time.Now().Add(headInterval)
 	f.publish(f.status.Phase)
 	p.barrier.done <- f.status
 	p.barrier = nil

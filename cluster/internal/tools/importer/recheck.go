@@ -94,8 +94,10 @@ func (f *follower) noteChange(step replay.Step, offset int64) {
 }
 
 func (f *follower) readCounters(ctx context.Context) (map[string]string, error) {
-	return f.source.primary.Info(ctx, append([]string{"INFO"}, replay.UnreplicatedSections...)...)
+	return f.source.primary.Info(ctx, countersQuery...)
 }
+
+var countersQuery = append([]string{"INFO"}, replay.UnreplicatedSections...)
 
 // sampleHead returns the source's offset. When the stream reaches it, all keys count as changed if an earlier command may have
 // modified one without being replicated.

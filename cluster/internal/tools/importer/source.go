@@ -161,6 +161,15 @@ func (s *sourceShard) head(ctx context.Context) (int64, error) {
 	return strconv.ParseInt(info["master_repl_offset"], 10, 64)
 }
 
+// prefetchHead prefetches the given commands, and then those of head.
+func (s *sourceShard) prefetchHead(ctx context.Context, commands ...[]string) error {
+	commands = append(commands, []string{"INFO", "replication"})
+	if s.clustered {
+		commands = append(commands, backup.OwnerQueries...)
+	}
+	return s.primary.Prefetch(ctx, session.QueryTimeout, commands...)
+}
+
 // locate finds the shard's primary. If no node qualifies, it keeps the previous one.
 func (s *sourceShard) locate(ctx context.Context) error {
 	nodes := &session.Session{Options: *s.opts}

@@ -115,21 +115,36 @@ func (w *targetWriter) close() {
 // check fails if a primary may have lost something that it acknowledged.
 func (w *targetWriter) check(ctx context.Context) error {
 	return targetError(w.Each(func(_ int, p *writer.Primary) error {
-		if evicted, err := p.Check(ctx); err != nil {
+		defer p.Remote.DiscardPrefetched()
+		if err := p.Remote.Prefetch(ctx, session.QueryTimeout, checkQueries...); err != nil {
 			return err
-		} else if evicted > 0 {
-			return session.Errorf("Raise its maxmemory.", "the target evicted keys")
 		}
-		return backup.CheckOwner(ctx, p.Remote, &p.Slots)
+		return checkPrimary(ctx, p)
 	}))
 }
 
-// replicated reports whether the healthy replicas have all that w has written. It waits for them briefly.
+// checkQueries are the commands of checkPrimary.
+var checkQueries = append([][]string{writer.CheckQuery}, backup.OwnerQueries...)
+
+func checkPrimary(ctx context.Context, p *writer.Primary) error {
+	if evicted, err := p.Check(ctx); err != nil {
+		return err
+	} else if evicted > 0 {
+		return session.Errorf("Raise its maxmemory.", "the target evicted keys")
+	}
+	return backup.CheckOwner(ctx, p.Remote, &p.Slots)
+}
+
+// replicated reports whether the healthy replicas have all that w has written. It waits for them briefly, and then fails as check does.
 func (w *targetWriter) replicated(ctx context.Context) (all bool, err error) {
 	done := make([]bool, len(w.Primaries))
 	err = w.Each(func(i int, p *writer.Primary) (err error) {
-		done[i], err = session.ReplicasCaughtUp(ctx, p.Remote)
-		return err
+		defer p.Remote.DiscardPrefetched()
+		done[i], err = session.ReplicasCaughtUp(ctx, p.Remote, checkQueries...)
+		if err != nil {
+			return err
+		}
+		return checkPrimary(ctx, p)
 	})
 	return !slices.Contains(done, false), targetError(err)
 }

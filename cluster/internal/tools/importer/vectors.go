@@ -17,9 +17,11 @@ type vectorSets struct {
 	stamp string              // the vectorStamp from before all sets were last read
 }
 
+var stampQuery = []string{"INFO", "server", "commandstats"}
+
 // vectorStamp returns a text that changes whenever the primary runs VADD.
 func (s *sourceShard) vectorStamp(ctx context.Context) (string, error) {
-	info, err := s.primary.Info(ctx, "INFO", "server", "commandstats")
+	info, err := s.primary.Info(ctx, stampQuery...)
 	return strings.Join([]string{info["run_id"], info["cmdstat_VADD"], info["cmdstat_vadd"], info["cmdstat_config|resetstat"]}, " "), err
 }
 

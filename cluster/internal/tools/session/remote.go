@@ -44,6 +44,8 @@ type Remote struct {
 	socket *timedSocket           // of Conn
 	busy   atomic.Pointer[string] // why RetryWhileBusy is waiting; read by the progress reporter
 
+	prefetched []prefetched // see Prefetch
+
 	accepted   atomic.Pointer[string]     // the last result of Password that needed a login
 	membership atomic.Pointer[membership] // as of the last Refresh; nil if unknown
 }
@@ -121,6 +123,9 @@ func (r *Remote) Disconnect() {
 func (r *Remote) Exchange(ctx context.Context, timeout time.Duration, commands ...[]string) ([]resp.Value, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
+	}
+	if reply, ok := r.takePrefetched(commands); ok {
+		return []resp.Value{reply}, nil
 	}
 	if err := r.Connect(ctx); err != nil {
 		return nil, err

@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+
+	"github.com/sextantdb/sextant/resp"
 )
 
 // ReplicasCaughtUp waits up to a second for a primary's healthy replicas to have all that r has written.
-func ReplicasCaughtUp(ctx context.Context, r *Remote) (bool, error) {
+// It prefetches the commands in next, which run after the wait.
+func ReplicasCaughtUp(ctx context.Context, r *Remote, next ...[]string) (bool, error) {
 	nodes, err := r.Nodes(ctx)
 	if err != nil {
 		return false, err
@@ -18,7 +21,11 @@ func ReplicasCaughtUp(ctx context.Context, r *Remote) (bool, error) {
 			replicas++
 		}
 	}
-	acks, err := r.Call(ctx, ReplyTimeout, "WAIT", strconv.Itoa(replicas), "1000")
+	wait := []string{"WAIT", strconv.Itoa(replicas), "1000"}
+	var acks resp.Value
+	if err = r.Prefetch(ctx, ReplyTimeout, append([][]string{wait}, next...)...); err == nil {
+		acks, err = r.Call(ctx, ReplyTimeout, wait...)
+	}
 	if err != nil {
 		return false, fmt.Errorf("waiting for replicas: %w", err)
 	}

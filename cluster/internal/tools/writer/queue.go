@@ -163,6 +163,9 @@ func (p *Primary) Check(ctx context.Context) (evicted int64, _ error) {
 	return evicted, nil
 }
 
+// CheckQuery is the command of Primary.Check, for session.Remote.Prefetch.
+var CheckQuery = []string{"INFO", "replication", "stats"}
+
 func (p *Primary) vitals(ctx context.Context) (session.Vitals, error) {
-	return p.Remote.Info(ctx, "INFO", "replication", "stats")
+	return p.Remote.Info(ctx, CheckQuery...)
 }
