@@ -32,6 +32,7 @@ type exporter struct {
 	generation uint64   // of the store when the copy began
 	libraries  map[string]bool
 	unacked    int
+	roundTrip  time.Duration // of the fastest call; 0 before the first
 	lastAck    protocol.Frame
 	forwarded  int64                // bytes of writes sent
 	encoder    value.CommandEncoder // of large values
@@ -386,15 +387,20 @@ func (x *exporter) send(f protocol.Frame) error {
 	x.unacked++
 	x.sentBytes.Add(int64(headerBytes + len(f.Payload)))
 	x.job.backlog.Store(int64(x.out.pending()))
-	return x.awaitAcks(window)
+	return x.awaitAcks(window(x.roundTrip))
 }
 
 // call sends f and waits until the target has acknowledged everything.
 func (x *exporter) call(f protocol.Frame) error {
+	began := time.Now()
 	if err := x.send(f); err != nil {
 		return err
 	}
-	return x.awaitAcks(0)
+	err := x.awaitAcks(0)
+	if took := time.Since(began); x.roundTrip == 0 || took < x.roundTrip {
+		x.roundTrip = took
+	}
+	return err
 }
 
 func (x *exporter) awaitAcks(atMost int) error {

@@ -43,11 +43,17 @@ const (
 	// frameBytes is the usual size of a payload. A single command may exceed it, up to maxFrameBytes.
 	frameBytes    = 128 << 10
 	maxFrameBytes = 1<<31 - 1
-	// window is how many frames the source sends ahead of their acknowledgements.
-	window = 8
+	// minWindow and maxWindow bound how many frames the source sends ahead of their acknowledgements.
+	minWindow, maxWindow = 8, 96
 	// lingerTimeout bounds the attempt to tell the other node why a job failed.
 	lingerTimeout = time.Second
 )
+
+// window grows with the distance. Frames in transit use only socket buffers, but the freeze may have to wait for them, so a near target
+// that is slow gets few.
+func window(roundTrip time.Duration) int {
+	return min(minWindow+2*int(roundTrip.Milliseconds()), maxWindow)
+}
 
 // link is the connection between the two ends of a job. The job's goroutine owns it.
 type link struct {
