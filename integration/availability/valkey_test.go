@@ -43,8 +43,8 @@ import (
 //     The failover loses no more than the promotion of that replica would.
 
 var (
-	valkeySeed  = flag.Uint64("valkey.seed", 1, "first seed of TestCacheFailsOverWheneverValkeyDoes")
-	valkeySeeds = flag.Uint64("valkey.seeds", 4, "its number of seeds")
+	valkeySeed  = flag.Uint64("valkey.seed", 1, "first seed of the comparisons with Valkey")
+	valkeySeeds = flag.Uint64("valkey.seeds", 4, "their number of seeds")
 )
 
 const (
@@ -482,20 +482,25 @@ func playCache(t *testing.T, program string, limit time.Duration, plan cachePlan
 	return outcomes
 }
 
-func TestCacheFailsOverWheneverValkeyDoes(t *testing.T) {
-	t.Parallel()
+func valkeyProgram(t *testing.T) string {
 	peers := proc.Peers(t, "redis-server")
 	at := slices.IndexFunc(peers, func(program string) bool { return strings.HasPrefix(proc.PeerOf(program), "valkey-server=9.1") })
 	if at < 0 {
 		t.Skip("Valkey 9.1 is not installed")
 	}
+	return peers[at]
+}
+
+func TestCacheFailsOverWheneverValkeyDoes(t *testing.T) {
+	t.Parallel()
+	program := valkeyProgram(t)
 	for seed := *valkeySeed; seed < *valkeySeed+*valkeySeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			plan := drawCachePlan(seed)
 			t.Logf("%+v", plan)
 			var valkey []cacheOutcome
-			t.Run("valkey", func(t *testing.T) { valkey = playCache(t, peers[at], valkeyPatience, plan, nil) })
+			t.Run("valkey", func(t *testing.T) { valkey = playCache(t, program, valkeyPatience, plan, nil) })
 			if len(valkey) == 0 {
 				return
 			}
