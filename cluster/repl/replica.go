@@ -284,6 +284,7 @@ func (r *Replica) said(args [][]byte) bool {
 		e.mu.Lock()
 		r.member = m
 		e.trackLocked(r)
+		e.dropReplacedLocked(r)
 		e.mu.Unlock()
 		return ok
 	}

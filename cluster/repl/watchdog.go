@@ -16,3 +16,14 @@ func (l *link) reconnectIfStarved(now int64) {
 		(*interrupt)()
 	}
 }
+
+// dropReplacedLocked ends the earlier connections of a replica that has identified itself on r. The primary may not have seen them
+// close, and would count the replica twice and wait for both at a shutdown. REQUIRES: e.mu.
+func (e *primarySide) dropReplacedLocked(r *Replica) {
+	for _, old := range e.replicas { // dropLocked does not modify this slice
+		if old.id < r.id && old.member == r.member && old.member.Node != "" && old.name() == r.name() {
+			e.emit(EvReplicaDropped, "Closing the previous connection of replica %s, which has reconnected", r.name())
+			e.dropLocked(old)
+		}
+	}
+}

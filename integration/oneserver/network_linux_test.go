@@ -37,6 +37,7 @@ func TestReplicaReplacesASilentConnection(t *testing.T) {
 	c.ForgetReplication(primary)
 	primary.MustRetry("SET", "b", 1)
 	replica.AwaitReply("1", "DBSIZE")
+	primary.AwaitInfo("connected_slaves", "1")
 	require.Equal(t, fullSyncs, primary.Info("sync_full"))
 }
 
