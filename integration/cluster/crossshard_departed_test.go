@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -26,9 +27,20 @@ func TestDepartedClientsDoNotWaitForACrashedHome(t *testing.T) {
 		require.NoError(t, departed.Close())
 	}
 	entry.AwaitInfo("endpoint_dropped_clients", "2")
+
+	// Two transactions of present clients keep a third in the entry node's queue.
+	for range 2 {
+		dialogueWith(t, c.endpoint).send("MSET {b}x 1 {c}x 1")
+	}
+	owner.AwaitInfo("cross_shard_waiting", "2")
+	queued := dialogueWith(t, c.endpoint)
+	queued.send("MSET b 100 c 100")
+	require.NoError(t, queued.Close())
+	proc.Throughout(6*time.Second, func() { require.Equal(t, "1", owner.Info("cross_shard_prepared")) })
 	home.Start()
 	home.AwaitReply("(nil)", "GET", "d")
 	decide(1, "c")
 	require.Equal(t, "11", proc.Text(present.value()))
+	entry.AwaitInfo("endpoint_dropped_clients", "3")
 	require.Equal(t, "[(nil) 11]", present.do("MGET b c"))
 }

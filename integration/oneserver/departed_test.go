@@ -111,6 +111,20 @@ func TestDepartedClientsDoNotWaitOutACrash(t *testing.T) {
 	require.Equal(t, len(cases)+3, entry.Number("endpoint_dropped_clients"))
 }
 
+func TestDepartedClientsDoNotWaitForACrashedReplica(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--cluster-consistency", "strict", "--cluster-node-timeout", "60000")
+	owner := c.Nodes[0]
+	replica := c.Replicate(c.Join(c.newNode().Start(), owner), owner)
+	c.AwaitReady()
+	owner.Must("CONFIG", "SET", "min-replicas-to-write", 1)
+	c.Kill(replica)
+	owner.AwaitInfo("connected_slaves", "0")
+	single, across := halfClose(t, c.at(1), "INCR b"), halfClose(t, c.at(1), "MSET b 1 c 1")
+	require.Equal(t, droppedReply, single())
+	require.Equal(t, droppedReply, across())
+}
+
 func TestDepartedClientsAndAFrozenOwner(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0, "--cluster-node-timeout", "60000", "--event-loops", "1")
@@ -158,4 +172,18 @@ func TestDepartedClientsOutlastPlannedWork(t *testing.T) {
 		s := slot.OfString("b")
 		replica.MustRetry("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", s, s, "NODE", c.Nodes[2].ID)
 	})
+}
+
+func TestDepartedClientsOutlastAPauseBesideACrash(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--cluster-node-timeout", "60000")
+	owner, entry := c.Nodes[0], c.Nodes[1]
+	c.Kill(c.Nodes[2])
+	require.Equal(t, droppedReply, halfClose(t, c.at(1), "INCR a")())
+	owner.Must("CLIENT", "PAUSE", 600_000, "WRITE")
+	single, across := halfClose(t, c.at(1), "INCR b;INCR b"), halfClose(t, c.at(1), "MSET f 1 c 1;INCR c")
+	proc.Throughout(1500*time.Millisecond, func() { require.Equal(t, 1, entry.Number("endpoint_dropped_clients")) })
+	owner.Must("CLIENT", "UNPAUSE")
+	require.Equal(t, ":1\r\n:2\r\n", single())
+	require.Equal(t, "+OK\r\n:2\r\n", across())
 }

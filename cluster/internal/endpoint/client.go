@@ -317,7 +317,7 @@ const execRequest = "*1\r\n$4\r\nEXEC\r\n"
 // route is the retry loop of ToSlot.
 func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, error) {
 	e, backoff, began := c.loop.e, c.Backoff(), time.Now().Add(-time.Duration(a.context.ElapsedMs)*time.Millisecond)
-	a.context.Flags |= dispatch.LinkSlot
+	a.context.Flags |= dispatch.LinkSlot | dispatch.LinkReportHolds
 	a.context.Slot = s
 	var to redirect
 	for {

@@ -20,7 +20,7 @@ const surveyEvery = 20 * time.Millisecond
 type waitState struct {
 	since                     int64
 	obstacle                  liveness.Obstacle
-	firstRefusal, lastRefusal int64
+	firstFailure, lastFailure int64 // of the consecutive attempts that met obstacle
 	// outage stays set after the outage has ended, because the client may have left just before that.
 	outage    bool
 	readAhead readAhead
@@ -47,10 +47,13 @@ func (c *conn) noteFailure(to *topology.Node, reason resp.Error) {
 	case "MOVED", "ASK", "TRYAGAIN", "CROSSSLOT":
 		obstacle = liveness.Delayed
 	}
-	if obstacle != liveness.Refused || w.obstacle != liveness.Refused {
-		w.firstRefusal = now
+	if reason == dispatch.LinkHeld {
+		obstacle = liveness.Held
 	}
-	w.obstacle, w.lastRefusal = obstacle, now
+	if obstacle != w.obstacle {
+		w.firstFailure = now
+	}
+	w.obstacle, w.lastFailure = obstacle, now
 	c.judgeWait(to)
 }
 
@@ -62,11 +65,26 @@ func (c *conn) judgeWait(also *topology.Node) liveness.Outage {
 	if also != nil {
 		owners = append(owners, also)
 	}
-	outage := l.currentSurvey().Judge(liveness.Wait{
-		Owners: owners, Obstacle: w.obstacle, Age: time.Duration(l.events.Mono - w.since), RefusedFor: time.Duration(w.lastRefusal - w.firstRefusal),
+	wait := liveness.Wait{Owners: owners, Obstacle: w.obstacle, Age: time.Duration(l.events.Mono - w.firstFailure)}
+	if w.obstacle == liveness.Refused {
+		wait.RefusedFor = time.Duration(w.lastFailure - w.firstFailure)
+	}
+	return c.recordOutage(wait)
+}
+
+// NoteStalled records that the unit waits for a long hold or for replicas. That is an outage if a node is lost.
+func (c *Client) NoteStalled() {
+	c.loop.events.Post(func() {
+		if c.conn != nil && c.conn.task == c.task {
+			c.conn.recordOutage(liveness.Wait{Obstacle: liveness.Held, Age: liveness.DelayLimit})
+		}
 	})
+}
+
+func (c *conn) recordOutage(wait liveness.Wait) liveness.Outage {
+	outage := c.loop.currentSurvey().Judge(wait)
 	if outage != liveness.NoOutage {
-		w.outage = true
+		c.wait.outage = true
 		if c.task != nil {
 			c.task.client.outage.Store(true)
 		}
@@ -84,6 +102,13 @@ func (c *conn) awaitedOwners() (owners []*topology.Node) {
 		}
 	}
 	switch {
+	case c.task != nil && len(c.task.unit.Slots) == 0:
+		// A command without keys may need every shard. One that does without a lost shard ends before the limit.
+		for _, p := range c.loop.byIndex {
+			if p.node.SlotCount > 0 && c.loop.events.Mono-c.wait.since >= int64(liveness.DelayLimit) {
+				owners = append(owners, p.node)
+			}
+		}
 	case c.task != nil:
 		add(c.task.unit.Slots...)
 	case c.scatter != nil:

@@ -14,7 +14,7 @@ const (
 	refusalLimit = time.Second
 	// silenceLimit allows for a few retransmissions on an open connection.
 	silenceLimit = 2 * time.Second
-	// DelayLimit is longer than a healthy transaction or migration blocks a slot.
+	// DelayLimit is longer than a healthy transaction holds a slot.
 	DelayLimit = 500 * time.Millisecond
 	// recoveryMargin, with two node timeouts, is the time in which the slots that a lost node has blocked are released.
 	recoveryMargin = 5 * time.Second
@@ -36,8 +36,10 @@ type Obstacle uint8
 const (
 	// NoObstacle means that no attempt has failed.
 	NoObstacle Obstacle = iota
-	// Delayed means that the request was redirected, or waits for a pause, a migration or a transaction.
+	// Delayed means that the request was redirected, or waits for a pause, a migration or a slow command.
 	Delayed
+	// Held means that a transaction across shards holds its slot. That transaction may need any other node.
+	Held
 	// Refused means that the link failed, or that the owner does not serve.
 	Refused
 )
@@ -46,7 +48,8 @@ const (
 type Wait struct {
 	Owners   []*topology.Node // the nodes that it needs
 	Obstacle Obstacle
-	Age      time.Duration
+	// Age is how long it has had this obstacle.
+	Age time.Duration
 	// RefusedFor is the time from the first to the last of its consecutive refusals.
 	RefusedFor time.Duration
 }
@@ -108,7 +111,8 @@ func (s *Survey) Judge(w Wait) Outage {
 	case w.Obstacle == NoObstacle:
 	case s.down:
 		return Down
-	case s.recovering && w.Age >= DelayLimit, w.RefusedFor >= refusalLimit && !slices.ContainsFunc(s.restarting, explains):
+	case w.Obstacle == Held && s.recovering && w.Age >= DelayLimit,
+		w.RefusedFor >= refusalLimit && !slices.ContainsFunc(s.restarting, explains):
 		return Impaired
 	}
 	return NoOutage

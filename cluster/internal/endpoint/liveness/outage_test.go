@@ -17,7 +17,7 @@ func TestOutages(t *testing.T) {
 	closed := func(d time.Duration) func(*Member) { return func(m *Member) { m.Silence, m.Disconnected = d, true } }
 	stopped := func(m *Member) { m.Silence, m.Node.Leaving, m.Node.Health = 9*second, true, topology.Failed }
 	refused, refusedLong := Wait{Obstacle: Refused}, Wait{Obstacle: Refused, Age: 5 * second, RefusedFor: 5 * second}
-	held := Wait{Obstacle: Delayed, Age: 5 * second}
+	held, delayed := Wait{Obstacle: Held, Age: 5 * second}, Wait{Obstacle: Delayed, Age: 5 * second}
 	const up, down = topology.StateOK, topology.StateFail
 	for _, c := range []struct {
 		name   string
@@ -28,7 +28,9 @@ func TestOutages(t *testing.T) {
 		want   Outage
 	}{
 		{"reset link", owner, closed(second / 10), up, refused, NoOutage},
-		{"handover or slot move", owner, healthy, up, held, NoOutage},
+		{"handover or slot move", owner, healthy, up, delayed, NoOutage},
+		{"pause beside a crashed replica", replica, closed(second), up, delayed, NoOutage},
+		{"pause beside a crashed shard", otherPrimary, closed(second), up, delayed, NoOutage},
 		{"retransmission", owner, func(m *Member) { m.Silence = second }, up, refused, NoOutage},
 		{"crashed owner", owner, closed(second), up, refused, Down},
 		{"frozen owner", owner, func(m *Member) { m.Silence = 2 * second }, up, Wait{}, Down},
@@ -45,10 +47,10 @@ func TestOutages(t *testing.T) {
 		{"crash after a restart", owner, func(m *Member) { m.Silence, m.StoppedMs = 2*second, now-5000 }, up, refused, Down},
 		{"cluster is down", otherPrimary, closed(15 * second), down, refused, Down},
 		{"slow command beside a crash", otherPrimary, closed(second), up, Wait{Age: time.Minute}, NoOutage},
-		{"short hold beside a crash", otherPrimary, closed(second), up, Wait{Obstacle: Delayed}, NoOutage},
+		{"short hold beside a crash", otherPrimary, closed(second), up, Wait{Obstacle: Held}, NoOutage},
 		{"hold of a crashed home", otherPrimary, closed(time.Hour), up, held, Impaired},
 		{"hold of a crashed coordinator", replica, closed(second), up, held, Impaired},
-		{"slot move long after a crash", replica, closed(time.Hour), up, held, NoOutage},
+		{"hold long after a crash", replica, closed(time.Hour), up, held, NoOutage},
 	} {
 		members := make([]Member, 3)
 		for i := range members {

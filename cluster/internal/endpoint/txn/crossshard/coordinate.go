@@ -50,6 +50,8 @@ type Client interface {
 	Owe(ctx context.Context, on bool) error
 	// Abandoned reports whether the client has left while the request waited for an outage.
 	Abandoned(context.Context) bool
+	// NoteStalled says that the request waits for a long hold or for replicas, which a lost node can cause.
+	NoteStalled()
 	// AwaitRetry reports whether another attempt may start. It can block until an outage has ended.
 	AwaitRetry(context.Context) bool
 	// SetBlocked says whether a blocking command waits for data.
@@ -149,13 +151,19 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 	giveUp := s.now() + patience
 	// During an outage the queue may stand still. An overdue unit then finds out for itself whether its shards are available.
 	overdue := func() bool { return giveUp < s.now() && s.now() < time.Duration(s.outageUntil.Load()) }
+	whileQueued := func() bool {
+		if s.now() < time.Duration(s.stalledUntil.Load()) {
+			r.Client.NoteStalled()
+		}
+		return overdue()
+	}
 	var ticket *txn.Ticket
 	defer func() { s.admission.leave(ticket) }()
 	for first, delay := true, time.Millisecond; ; first, delay = false, min(2*delay, timeouts.Retry()) {
 		order := txn.InTurn
 		if v := s.node.View(); ticket == nil {
 			ticket = newTicket(v, u)
-			if s.admission.enter(ctx, ticket, timeouts.Hold, overdue) && first && v.Supports(bus.FeatureLevel2) {
+			if s.admission.enter(ctx, ticket, timeouts.Hold, whileQueued) && first && v.Supports(bus.FeatureLevel2) {
 				order = txn.AtOnce
 			}
 			if first && !overdue() {
@@ -178,6 +186,9 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 			s.outageUntil.Store(int64(s.now() + timeouts.Finish))
 			s.admission.leave(ticket)
 			ticket = nil
+			if resp.Error(res.Err) == resp.ErrNoReplicas {
+				s.noteStalled(r)
+			}
 		default:
 			return res
 		}
@@ -198,9 +209,18 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 func (s *Service) awaitSlot(ctx context.Context, r *Request, at slot.Slot) {
 	ping := txn.Op{Call: txn.Call{Argv: [][]byte{[]byte("PING")}}, Slot: at}
 	probe := &txn.Unit{Ops: []txn.Op{ping}, Proto: r.Proto, MaxReadBytes: smallReply}
+	expiry := s.now() + s.timeouts().Hold // of a hold whose transaction only waits for a slow shard
 	for held := true; held && ctx.Err() == nil && !r.Client.Abandoned(ctx); {
 		held = len(s.attempt(ctx, r, probe, txn.InTurn, s.timeouts()).Blocked) > 0
+		if held && s.now() >= expiry {
+			s.noteStalled(r)
+		}
 	}
+}
+
+func (s *Service) noteStalled(r *Request) {
+	s.stalledUntil.Store(int64(s.now() + s.timeouts().Hold))
+	r.Client.NoteStalled()
 }
 
 // runSplit runs the part of each shard as a unit of its own, all at once.

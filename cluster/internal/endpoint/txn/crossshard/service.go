@@ -98,10 +98,12 @@ type Service struct {
 	}
 	admission   admission
 	outageUntil atomic.Int64 // shortly after an attempt last found a shard unavailable, on the clock of now
-	finished    finishedUnits
-	queues      waitQueues
-	blocked     stat.Level
-	listeners   listeners
+	// stalledUntil is the time until which queued units are assumed to wait behind a stalled one; see Client.NoteStalled.
+	stalledUntil atomic.Int64
+	finished     finishedUnits
+	queues       waitQueues
+	blocked      stat.Level
+	listeners    listeners
 
 	completed, retries, inDoubt, inquiries stat.Counter
 }

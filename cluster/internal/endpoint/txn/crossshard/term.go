@@ -197,8 +197,10 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	t.exec.AssumeFull(l.Full)
 	defer t.exec.AssumeFull(false)
 	for _, c := range l.Checks {
-		if err := t.exec.Admit(r.NowMs, l.User, c.DB, c.Argv, l.Grows); transient(err) || err == resp.ErrNoReplicas && t.s.node.Settings().Strict {
+		if err := t.exec.Admit(r.NowMs, l.User, c.DB, c.Argv, l.Grows); transient(err) {
 			return txn.Response{Status: txn.Retry}, false
+		} else if err == resp.ErrNoReplicas && t.s.node.Settings().Strict {
+			return txn.Response{Status: txn.Retry, Err: string(err)}, false
 		} else if err != "" {
 			return txn.Response{Status: txn.Failed, Err: string(err)}, false
 		}
