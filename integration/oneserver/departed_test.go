@@ -131,9 +131,15 @@ func TestDepartedClientsAndAFrozenOwner(t *testing.T) {
 	c.at(1).Must("SET", "b", 0)
 	c.Nodes[0].Freeze()
 	delivered := halfClose(t, c.at(1), "INCR b;INCR c")
+	late := c.at(2).Dial().Conn()
+	_, err := late.Write(encode("INCR b"))
+	require.NoError(t, err)
 	require.Equal(t, droppedReply, halfClose(t, c.at(2), "INCR b")(), "it waits for a new link")
+	c.Nodes[2].Await("opens another link", func() bool { return c.Nodes[2].Number("endpoint_links") > 0 })
+	require.NoError(t, late.Close()) // just before its link opens
 	c.Nodes[0].Signal(syscall.SIGCONT)
 	require.Equal(t, ":1\r\n:1\r\n", delivered())
+	c.Nodes[2].AwaitInfo("endpoint_clients", "0")
 	require.Equal(t, "1", c.at(2).Do("GET", "b"))
 }
 

@@ -173,6 +173,17 @@ func (l *loop) recall(departed map[*conn]bool) {
 	}
 }
 
+// hasAbandonedRequest reports whether a pipelined request has waited for an outage and its client has left. A link can open seconds
+// after a partition has ended, when recall no longer applies.
+func (k *link) hasAbandonedRequest() bool {
+	for i := range k.sent.len() {
+		if c := k.sent.at(i).conn; c != nil && c.wait.outage && c.inputEnded() {
+			return true
+		}
+	}
+	return false
+}
+
 // carries reports whether one of the clients has an unanswered request on the link.
 func (k *link) carries(clients map[*conn]bool) bool {
 	for i := range k.sent.len() {

@@ -133,6 +133,10 @@ func (k *link) Attached(c *server.Conn) {
 }
 
 func (k *link) open() {
+	if k.hasAbandonedRequest() { // nothing has been sent, so the other requests are retried
+		k.fail(errLinkLost)
+		return
+	}
 	k.ready, k.peer.failure = true, ""
 	origin := dispatch.LinkContext{Flags: dispatch.LinkAsNode, Addr: dispatch.LinkFromNode, Name: k.peer.loop.view.Self.String()}
 	introduction := origin.Append(nil)
