@@ -188,6 +188,7 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 			ticket = nil
 			if resp.Error(res.Err) == resp.ErrNoReplicas {
 				s.noteStalled(r)
+				res.Err = "" // the client gets the error of any unavailable shard, which it may retry
 			}
 		default:
 			return res
