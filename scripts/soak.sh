@@ -181,7 +181,8 @@ fi
 # Plays $1 seeds of faults on Sextant and on Valkey, from seed $2.
 valkey() {
   install_peers || return
-  go test ./integration/availability -count=1 -v -timeout 0 -run '^TestCacheFailsOverWheneverValkeyDoes$' \
+  debian_tool iproute2 ip && debian_tool nftables nft || return
+  go test ./integration/availability -count=1 -v -timeout 0 -run 'FailsOverWheneverValkeyDoes$' \
     -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -valkey.seeds="$1" -valkey.seed="$2"
 }
 

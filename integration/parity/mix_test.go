@@ -24,7 +24,7 @@ type mix struct {
 
 	full       bool
 	skewed     bool // the entries that fill the node share skewTag
-	maxmemory  int // of each node; 0 is unlimited
+	maxmemory  int  // of each node; 0 is unlimited
 	policy     string
 	loops      int  // 0 for proc.DefaultLoops
 	moving     bool // connections change loops after every request
