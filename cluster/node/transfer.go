@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -23,8 +22,7 @@ func (c *clusterMode) newTransfers(dialer memberDialer) *transfer.Engine {
 		HasLibrary: func(code []byte) bool { return c.scripts.Libraries().HasNameOf(code) },
 		Shard:      &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits},
 		Files:      c.files, Dial: dialer.dialMember, Memory: c.memoryForImport, IndexBytes: c.search.DocumentBytes,
-		NodeTimeout: func() time.Duration { return nodeTimeout(c.cfg.Now()) },
-		Units:       c.crossShard, Groups: c.groups, Archive: c.feed, Standby: c.standby,
+		Units: c.crossShard, Groups: c.groups, Archive: c.feed, Standby: c.standby,
 		Froze: func(slots slot.Set) {
 			c.feed.Freeze(slots)
 			c.lost.froze(slots)

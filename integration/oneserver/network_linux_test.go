@@ -117,3 +117,22 @@ func TestRestoreAndSlotMoveGiveUpOnlyADeadHost(t *testing.T) {
 	source.Await("the job fails", func() bool { return strings.Contains(source.Do("CLUSTER", "GETSLOTMIGRATIONS"), "stopped answering") })
 	require.Equal(t, 1, restore.Code(proc.Patience/2))
 }
+
+func TestSlotMoveSurvivesAnOutageOfItsConnection(t *testing.T) {
+	t.Parallel()
+	if !proc.Isolated(t) {
+		return
+	}
+	c := startHosts(t, 0)
+	source, target := c.Nodes[0], c.Nodes[1]
+	source.MustRetry("SET", "b", 1)
+	target.Must("CLIENT", "PAUSE", proc.Forever.Milliseconds(), "WRITE")
+	source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 3300, 3300, "NODE", target.ID)
+	target.AwaitInfo("slot_migrations_active", "1")
+
+	undo := c.Block(source, target, target.Port, target.Port)
+	proc.Throughout(5*time.Second, func() { require.Equal(t, "1", source.Info("slot_migrations_active")) })
+	undo()
+	target.Must("CLIENT", "UNPAUSE")
+	target.AwaitReply("1", "GET", "b")
+}

@@ -295,11 +295,11 @@ func (e *Engine) transferSlots(c *command.Ctx) {
 	role := strings.ToUpper(string(c.Argv[3]))
 	j, refusal := parseTransfer(e.cluster.View(), c, role)
 	if refusal == "" && forReplica(role) {
-		e.acceptRequest(c, "primary", func(l *link) error { return e.servePrimary(l, role, j.slots) })
+		e.acceptRequest(c, j.peer, "primary", func(l *link) error { return e.servePrimary(l, role, j.slots) })
 		return
 	}
 	if refusal == "" && role == roleKeys {
-		e.acceptRequest(c, peerNames[roleImport], e.serveKeys)
+		e.acceptRequest(c, j.peer, peerNames[roleImport], e.serveKeys)
 		return
 	}
 	if refusal == "" {
@@ -317,7 +317,7 @@ func (e *Engine) transferSlots(c *command.Ctx) {
 		if err != nil {
 			return err
 		}
-		l := e.accept(j.ctx, peerNames[j.peerRole()], d.Conn, d.Unread, d.Unsent)
+		l := e.accept(j.ctx, j.peer, peerNames[j.peerRole()], d.Conn, d.Unread, d.Unsent)
 		if j.exporting {
 			return e.export(j, l)
 		}
@@ -328,7 +328,7 @@ func (e *Engine) transferSlots(c *command.Ctx) {
 func forReplica(role string) bool { return role == roleStore || role == roleLog }
 
 // acceptRequest serves a request that is not a job on the command's connection.
-func (e *Engine) acceptRequest(c *command.Ctx, peer string, serve func(*link) error) {
+func (e *Engine) acceptRequest(c *command.Ctx, id bus.NodeID, peer string, serve func(*link) error) {
 	if e.serving.Load() >= maxJobs {
 		c.Fail(errTooManyJobs)
 		return
@@ -341,16 +341,16 @@ func (e *Engine) acceptRequest(c *command.Ctx, peer string, serve func(*link) er
 	e.serving.Add(1)
 	e.workers.Go(func() {
 		defer e.serving.Add(-1)
-		l := e.accept(e.life, peer, d.Conn, d.Unread, d.Unsent)
+		l := e.accept(e.life, id, peer, d.Conn, d.Unread, d.Unsent)
 		e.hangUp(l, serve(l))
 	})
 }
 
 // accept confirms CLUSTER TRANSFERSLOTS and turns its connection into a link.
-func (e *Engine) accept(ctx context.Context, peer string, conn net.Conn, unread, unsent []byte) *link {
+func (e *Engine) accept(ctx context.Context, id bus.NodeID, peer string, conn net.Conn, unread, unsent []byte) *link {
 	_ = conn.SetDeadline(time.Now().Add(lingerTimeout))
 	_, _ = conn.Write(append(unsent, "+OK\r\n"...)) // the first frame reports a broken connection
-	return e.newLink(ctx, peer, conn, io.MultiReader(bytes.NewReader(unread), conn))
+	return e.newLink(ctx, id, peer, conn, io.MultiReader(bytes.NewReader(unread), conn))
 }
 
 func parseTransfer(v *topology.View, c *command.Ctx, role string) (*job, resp.Error) {

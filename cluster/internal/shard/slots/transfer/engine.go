@@ -144,8 +144,6 @@ type Deps struct {
 	SoleDatabase func() bool
 	// Dial opens an authenticated client connection to another node.
 	Dial func(context.Context, *topology.Node) (*client.Client, error)
-	// NodeTimeout returns cluster-node-timeout.
-	NodeTimeout func() time.Duration
 	// Libraries returns the code of the function libraries.
 	Libraries func() [][]byte
 	// HasLibrary reports whether the node has a library with the name that code declares.

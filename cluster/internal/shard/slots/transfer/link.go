@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -67,10 +68,14 @@ type link struct {
 	silent  atomic.Bool // the connection was closed because the host is dead; any goroutine
 }
 
-func (e *Engine) newLink(ctx context.Context, peer string, conn net.Conn, in io.Reader) *link {
+// newLink gives up a silent host only once the cluster has marked its node as failed. TCP's backoff can keep a connection silent for twice
+// as long as an outage lasted.
+func (e *Engine) newLink(ctx context.Context, id bus.NodeID, peer string, conn net.Conn, in io.Reader) *link {
 	l := &link{ctx: ctx, conn: conn, in: bufio.NewReader(in), peer: peer}
-	peers.WatchHost(conn, func(silence time.Duration) bool {
-		l.silent.Store(silence > e.NodeTimeout())
+	peers.WatchHost(conn, func(time.Duration) bool {
+		v := e.cluster.View()
+		at, known := v.Find(id)
+		l.silent.Store(!known || v.Nodes[at].Health == topology.Failed)
 		return l.silent.Load()
 	})
 	l.unwatch = context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
@@ -109,7 +114,7 @@ func (e *Engine) dialAs(ctx context.Context, j *job, peer *topology.Node, role s
 		_ = c.Close()
 		return nil, fmt.Errorf("cannot connect to node %s: %w", peer.ID, err)
 	}
-	return e.newLink(ctx, peerNames[role], c.Conn(), c.Stream()), nil
+	return e.newLink(ctx, peer.ID, peerNames[role], c.Conn(), c.Stream()), nil
 }
 
 // arm starts the timeout of one operation. It checks ctx afterwards, because it may have overwritten a cancellation's deadline.
