@@ -132,9 +132,23 @@ func (l *link) send(f protocol.Frame) error {
 	}
 	if err := writeFrame(l.conn, f); err != nil {
 		l.torn = true
-		return l.lost(err)
+		return l.explainSendError(err)
 	}
 	return nil
+}
+
+// explainSendError prefers the reason that the other node sent before it closed the connection. The deadline of the send still applies.
+func (l *link) explainSendError(sendErr error) error {
+	var payload bytes.Buffer
+	for {
+		f, err := readFrame(l.in, &payload)
+		if err != nil {
+			return l.lost(sendErr)
+		}
+		if f.Kind == protocol.FrameError {
+			return &peerError{l.peer, string(f.Payload)}
+		}
+	}
 }
 
 func (l *link) receive() (protocol.Frame, error) {
