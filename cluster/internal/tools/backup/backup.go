@@ -213,8 +213,9 @@ func Take(ctx context.Context, s *session.Session, c *session.Cluster, w *archiv
 // pauseBackoff times the length of a failed attempt's pause passes before the next attempt, so that retries cannot starve writers.
 const pauseBackoff = 20
 
-// distanceAttempts is how often the nodes must be too far away before a backup stops waiting. A busy node can look distant for a moment.
-const distanceAttempts = 5
+// maxDistanceDoublings bounds the further backoff while the nodes seem too far away. A backup keeps trying, because a busy node looks
+// distant too.
+const maxDistanceDoublings = 4
 
 // retryDelay returns the wait after an attempt that has paused writes and failed. A standby between two cuts has no writers to
 // protect, and on a busy machine the full backoff would last minutes.
@@ -227,7 +228,7 @@ func retryDelay(pause time.Duration, err error) time.Duration {
 
 func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Cluster, o BackupOptions) (*snapshot, error) {
 	var last error // of the latest attempt that ctx did not interrupt
-	tooFar := 0
+	doublings := 0
 	cancelFrom, cancelsLeft := time.Now().Add(min(savePatience, o.Wait/2)), cancelAttempts
 	for end := time.Now().Add(o.Wait); ; {
 		snap := newSnapshot(ctx, s, c, o.FromReplicas)
@@ -245,12 +246,12 @@ func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Clust
 		if snap.close(ctx); !session.Expired(ctx) {
 			last = err
 		}
+		delay := retryDelay(snap.pause, err)
 		if errors.As(err, new(session.DistanceError)) {
-			tooFar++
-		} else {
-			tooFar = 0
+			delay = max(delay, min(delay<<doublings, time.Until(end)))
+			doublings = min(doublings+1, maxDistanceDoublings)
 		}
-		if session.RejectedCommand(err) || errors.Is(err, standbyclient.ErrLoading) || tooFar == distanceAttempts || !time.Now().Before(end) {
+		if session.RejectedCommand(err) || errors.Is(err, standbyclient.ErrLoading) || !time.Now().Before(end) {
 			return nil, cmp.Or(last, Interruption(ctx, err))
 		}
 		if o.base != nil && !session.Expired(ctx) {
@@ -263,7 +264,7 @@ func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Clust
 				return nil, Interruption(ctx, err)
 			}
 			return nil, fmt.Errorf("%w while waiting for a snapshot: %w", Interruption(ctx, err), last)
-		case <-time.After(retryDelay(snap.pause, err)):
+		case <-time.After(delay):
 		}
 		if next, err := s.RefreshFromAny(ctx, c); err == nil {
 			c = next

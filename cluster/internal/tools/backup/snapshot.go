@@ -95,9 +95,6 @@ func (s *snapshot) take(ctx context.Context, maxPause time.Duration) error {
 		return err
 	}
 	distance := session.MeasureDistance(ctx, s.control, s.roundTrips())
-	if distance.Needed() >= maxPause {
-		return fmt.Errorf("the snapshots cannot start within the --max-pause of %v: %w", maxPause, distance)
-	}
 	if err := session.OnAll(s.senders, func(i int, _ *session.Remote) error { return s.cancelOldSave(ctx, i) }); err != nil {
 		return err
 	}
@@ -108,14 +105,15 @@ func (s *snapshot) take(ctx context.Context, maxPause time.Duration) error {
 			_, err := r.Call(context.WithoutCancel(ctx), maxPause, "CLIENT", "UNPAUSE")
 			return err
 		})
-		s.pause = time.Since(began)
+		s.pause = min(time.Since(began), maxPause)
 	}()
-	paused, cancel := context.WithTimeout(ctx, maxPause)
+	// The first request and the last reply travel outside the pause, which the nodes end by themselves.
+	paused, cancel := context.WithTimeout(ctx, maxPause+distance.RoundTrip)
 	defer cancel()
 	err := s.cut(paused, maxPause)
-	if err != nil && session.Expired(paused) && !session.Expired(ctx) {
+	if err != nil && time.Since(began) >= maxPause && !session.Expired(ctx) {
 		if distance.Needed() > maxPause*3/4 {
-			err = fmt.Errorf("%w; %s", err, distance.Error())
+			err = fmt.Errorf("%w; %w", err, distance)
 		}
 		return fmt.Errorf("the snapshots did not start within the --max-pause of %v: %w", maxPause, err)
 	}
