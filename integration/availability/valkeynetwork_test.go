@@ -50,8 +50,14 @@ var networkFaults = []struct {
 // awaitRejoin waits until Sextant's replicas receive writes and are in sync. Valkey promotes a replica without that.
 func (c *cluster) awaitRejoin() {
 	if c.Program == proc.Binary() {
-		c.Await("replication", func() bool {
-			return c.primaryOf("b").Send(proc.Words("SET", "{b}probe", 1), proc.Words("WAIT", 1, 100))[1].Int == 1
+		// The replica may not have heard of its removal, so ask the primary. No field shows a removal that is still being proposed.
+		since := time.Now()
+		c.Await("the primary keeps its replica in sync", func() bool {
+			p := c.primaryOf("b")
+			if p.Send(proc.Words("SET", "{b}probe", 1), proc.Words("WAIT", 1, 300))[1].Int != 1 || p.ClusterInfo("in_sync") != "2" {
+				since = time.Now()
+			}
+			return time.Since(since) > networkTimeout/4
 		})
 		c.awaitInSync()
 	}
