@@ -49,8 +49,9 @@ func evictionCase(policy store.Policy) busyCase {
 		storeSkewed(r, c, policy)
 		lock()
 		limit := r.setExcess(100<<10, policy)
-		c.send("SET a 1").want("+OK")
-		r.awaitTicks(2)
+		for range 100 { // each tries to make room
+			c.send("SET a 1").want("+OK")
+		}
 		require.LessOrEqual(r.t, r.d.Stats.Evicted.Load(), int64(2), "each loop may take the sessions' turn once")
 		return func() bool { return r.s.UsedBytes() <= limit }
 	}
