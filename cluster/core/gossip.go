@@ -304,7 +304,7 @@ func (m *Machine) onTable(p *peer, b *bus.Table) {
 	for i := range b.Fails {
 		m.learnFail(&b.Fails[i])
 	}
-	if p.ver > 0 && b.Want == ^uint64(0) { // the last piece of a whole table
+	if p.ver > 0 && b.Want != 0 { // the last piece of a whole table, or of all the buckets that differed
 		m.sawWholeTable()
 	}
 	if b.Want != 0 && m.members.find(p.row.ID) != nil {
