@@ -22,7 +22,7 @@ func (l *leader) failoverCandidacy() (bus.VoteReason, obstacle) {
 	l.survey.poll()
 	base := l.survey.expectedBase()
 	if base == nil {
-		l.notice.clear()
+		l.notice.expire()
 		return 0, awaitsCopy
 	}
 	if l.cfg.Strict && l.ordered(bus.VoteForce) && !l.forceCanWin(base) {

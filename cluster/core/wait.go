@@ -15,6 +15,7 @@ type waitNotice struct {
 
 	cause  waitCause
 	since  Mono
+	setAt  Mono
 	logged bool
 	shown  topology.ElectionWait
 }
@@ -30,11 +31,19 @@ func (w *waitNotice) clear() {
 	w.cause, w.shown = waitCause{}, topology.ElectionWait{}
 }
 
+// expire follows a step without a quorum of reports. The notice outlasts the new survey after a change of the voters.
+func (w *waitNotice) expire() {
+	if w.now-w.setAt > w.t()/2 {
+		w.clear()
+	}
+}
+
 func (w *waitNotice) active() bool { return !w.shown.Node.IsZero() }
 
 // set records that the candidate own waits for o. It omits the short waits of an ordinary failover, and logs each cause once.
 func (w *waitNotice) set(all *shardCopies, own, o *rankedCopy) {
 	cause := causeOfWait(all, own, o)
+	w.setAt = w.now
 	if cause != w.cause {
 		w.cause, w.since, w.logged = cause, w.now, false
 	}
