@@ -190,12 +190,14 @@ func (l *leader) recordChosen(rec *bus.Rec, primaryChanged bool) {
 	if l.handoverOvertaken(rec) {
 		l.endHandover(overtaken)
 	}
-	if e := &l.election; primaryChanged {
+	e := &l.election
+	if primaryChanged {
 		e.startAt, e.losses, e.timeouts = 0, 0, 0
 		l.endSurvey()
-		if e.phase != idle && rec.Epoch >= e.epoch { // another node has won
-			l.abandonRound()
-		}
+	}
+	// A rival has won. It can be the last primary, or another process with this node's ID.
+	if e.phase != idle && rec.Epoch >= e.epoch && (primaryChanged || rec.Primary != l.member()) {
+		l.abandonRound()
 	}
 }
 
