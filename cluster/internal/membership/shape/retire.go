@@ -50,7 +50,7 @@ func (l *layout) completeWithout(n *node) bool {
 	if len(l.staying) < l.record.Nodes() {
 		return false
 	}
-	return l.record.Version > 0 && len(l.staying) >= len(l.serving)*l.copies() ||
+	return l.record.Version > 0 && len(l.staying) >= l.spec.Shards*l.copies() ||
 		!slices.ContainsFunc(l.serving, func(g *group) bool { return g.primary.Shard == n.Shard && len(g.staying) < l.copies() })
 }
 
