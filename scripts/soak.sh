@@ -3,6 +3,7 @@
 # tests, which apply the same operator sequences to real Sextant and Redis processes.
 #
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
+#   scripts/soak.sh sweep [duration] [first seed] [tests]  the simulator's seeded tests, on all CPUs
 #   scripts/soak.sh system [seeds] [first seed] e.g. scripts/soak.sh system 200 1
 #   scripts/soak.sh archive [seeds] [first seed] [MB]  e.g. scripts/soak.sh archive 1 1 2048
 #   scripts/soak.sh standby [rounds]            starts a standby and backs it up, beside two busy loops per CPU
@@ -21,7 +22,7 @@
 #   scripts/soak.sh search [percent]            a shard with 100,000 embeddings and 500,000 texts, or a part of that
 #   scripts/soak.sh arm64
 #
-# After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
+# After the duration, the simulator sweeps alone for an hour.
 # Then the integration tests run with one event loop per server, and the comparisons with Redis and
 # Valkey through the endpoint of a replica. The whole-system test and the matrix of background jobs and loads follow, then
 # every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file, the image,
@@ -34,12 +35,25 @@
 # JOBS/LOADS, where each part is a regular expression; see integration/busy for the names.
 #
 # Failures leave files in $SOAK_DIR (default: a new directory under /tmp): server logs, and shrunk
-# simulator plans. Copy a plan to cluster/sim/testdata to keep it as a regression test. Go writes
+# simulator plans. Copy a plan to cluster/sim/testdata/swept to keep it as a test. Go writes
 # a failing fuzz input to its package's testdata directory.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 GOFLAGS+=" -tags=integration,memory"
+
+# Runs the simulator's seeded tests whose name matches $3 for the duration $1, from seed $2.
+sweep() {
+  local dir=${SOAK_DIR:-$(mktemp -d /tmp/sextant-soak.XXXXXX)}
+  mkdir -p "$dir" && dir=$(cd "$dir" && pwd) || return
+  echo "sweeping from seed $2 for $1; failures go to $dir"
+  nice -n 19 go test ./cluster/sim -count=1 -v -timeout 0 -run '^TestSweep$' -sweep.duration="$1" -sim.seed="$2" -sweep.tests="$3" -sweep.dir="$dir"
+}
+
+if [ "${1:-}" = sweep ]; then
+  sweep "${2:-1h}" "${3:-$(date +%s)000000}" "${4:-.}"
+  exit
+fi
 
 matrix() {
   local jobs=${1%%/*} loads=
@@ -295,8 +309,7 @@ install_peers
 echo "seeds from $seed for $duration; failures go to $SOAK_DIR"
 
 set -m # gives the simulator its own process group, for the trap
-nice -n 19 go test ./cluster/sim -count=1 -v -timeout 0 -run '^TestSoak$' \
-  -sim.duration="$duration" -sim.seed="$seed" -sim.keep="$SOAK_DIR" </dev/null &
+sweep "$duration" "$seed" . </dev/null &
 simulator=$!
 set +m
 trap 'kill -- -$simulator 2>/dev/null || true' EXIT
@@ -304,12 +317,8 @@ trap 'kill -- -$simulator 2>/dev/null || true' EXIT
 status=0
 go test ./integration/availability -count=1 -v -timeout 0 -diff.duration="$duration" -diff.seed="$seed" -diff.steps=40 || status=1
 wait $simulator || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestDeclaredShape|TestOutages$|TestFaultsAtChanges|TestUpgradeAndRollback' \
-  -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
+sweep 1h $((seed + 500000)) . || status=1
 go test ./cluster/sim -count=1 -timeout 0 || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState|TestKeyGroups|TestArchiveCuts' \
-  -sim.seed="$seed" -sim.seeds=500 || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run TestLostSharedChange -sim.seed="$seed" -sim.seeds=100 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=20 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run 'Test(Import|Archive)OfRandomWrites' -import.seed="$seed" -import.seeds=20 -import.rounds=20 || status=1
@@ -331,7 +340,6 @@ clients 5 || status=1
 apps . 1 || status=1
 apps '^[^m]' 3 || status=1 # all but "manual"
 system 200 "$seed" || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run 'TestPromotions$' -sim.seed="$seed" -sim.seeds=1000 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run 'TestStandby|TestSwitchover' -import.seed="$seed" -standby.rounds=20 || status=1
 standby 100 || status=1
 archive 10 "$seed" 1 || status=1

@@ -24,6 +24,7 @@ func TestArchiveCuts(t *testing.T) {
 	total := runSeeds(t, n, func(seed uint64) Plan { return archivePlan(seed, 0) })
 	t.Logf("%d seeds, %d histories checked: %d cuts, %d units, %d inherited intents, %d handoffs, %d elections",
 		n, total.Histories, total.cuts, total.Units, total.InheritedIntents, total.Handoffs, total.Elections)
+	needManySeeds(t)
 	require.GreaterOrEqual(t, total.Histories, uint64(n/4))
 	require.Greater(t, min(total.cuts, total.Units), uint64(5*n))
 	require.Positive(t, min(total.InheritedIntents, total.Handoffs))

@@ -75,7 +75,7 @@ func (l loss) objection() string {
 	}
 	unreplicated := !strict && slices.ContainsFunc(l.w.procs, l.lagged)
 	for _, q := range l.w.replicasOf(l.winner) {
-		if !l.survives(q) {
+		if !l.survives(q) || l.unordered(q) {
 			continue
 		}
 		var role string
@@ -97,6 +97,14 @@ func (l loss) objection() string {
 		}
 	}
 	return ""
+}
+
+// unordered reports whether nothing shows that q's copy is newer than the winner's, in a cold start after an upgrade from 0.3.0:
+// neither has a marker, and neither names the other's replication ID. A loading node knows only the one ID of its files.
+func (l loss) unordered(q *proc) bool {
+	a, b := &l.winner.data, &q.data
+	related := a.replid == b.replid || a.replid == b.replid2 && q.up && q.srv.loaded || a.replid2 == b.replid
+	return l.w.p.upgrading && l.winner.round.reason == bus.VoteCold && a.isUnmarked() && b.isUnmarked() && !related
 }
 
 // givesUpCache reports whether the winner may take over from the async primary q, because q keeps no files and cannot serve.
@@ -197,8 +205,11 @@ func (c *checker) exiting(p *proc) {
 	}
 }
 
-// received notes a sign of life.
+// received notes a sign of life, and the floor that a primary tells a voter.
 func (c *checker) received(p *proc, in *core.Input) {
+	if req, ok := in.Msg.Body.(*bus.LeaseReq); ok && req.Floor > 0 {
+		c.floors[req.Shard] = bus.Position{Marker: req.Stat.Marker, Offset: req.Floor}
+	}
 	if ping, ok := in.Msg.Body.(*bus.Ping); ok && ping.Stat.Shard == p.insp.Shard && ping.Stat.Flags&bus.StatStuck == 0 {
 		p.heard[in.From] = c.w.now
 	}

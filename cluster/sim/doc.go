@@ -35,7 +35,8 @@
 //
 //	go test ./cluster/sim -run TestSeeds -sim.seed=N -sim.seeds=1 -sim.shrink -sim.trace
 //
-// Save the plan under testdata, where TestKept replays it. Faults are drawn before the run and each
+// -sim.keep saves the plan, and -sim.plan replays it in the same test. To keep it, add it to testdata/swept; see
+// TestKeptWithTheirParameters. scripts/soak.sh sweep does the first steps for all seeded tests. Faults are drawn before the run and each
 // concern has its own generator, so removing one fault does not change the others.
 //
 // # Invariants
@@ -99,6 +100,7 @@
 //     and the position of a node that has replicated since it was last a primary.
 //   - Every node that holds it has been silent for 2 T, and none must be awaited: a keeper, a member in strict mode, or
 //     the last primary in async mode unless the validity factor is 0.
+//   - In a cold start after an upgrade from 0.3.0, neither copy has a marker, and their replication IDs are unrelated.
 //
 // The election of release 0.3.0 breaks this rule (TestOutagesNeedOrderedCopies). While an upgrade run has a node of that
 // release, the rule applies only to planned restarts, to handovers and to intact members in strict mode.

@@ -61,11 +61,11 @@ func TestLostMajority(t *testing.T) {
 			pl.Faults[i].B %= 2 * pl.Primaries
 		}
 		withLostMajority(&pl)
-		w := play(pl, false)
-		if r := w.result(); r.Violation != nil {
-			pl, r = failed(pl, r)
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
+		var w *World
+		checkPlan(t, pl, func(pl Plan, traced bool) Result {
+			w = play(pl, traced)
+			return w.result()
+		})
 		eras, orders := map[uint64]bool{}, 0
 		for k := range w.check.sets {
 			eras[core.Era(k.ver)] = true
@@ -78,6 +78,7 @@ func TestLostMajority(t *testing.T) {
 		assert.LessOrEqual(t, len(eras)-1, 2*orders, "seed %d", seed)
 	}
 	t.Logf("of %d clusters %d began a new era, %d several", n, begun, several)
+	needManySeeds(t)
 	require.Greater(t, begun, n/2)
 	require.NotZero(t, several)
 }

@@ -137,6 +137,9 @@ func (p *proc) isCache() bool { return p.w.p.persistence == memoryOnly && !p.leg
 // legacy reports whether p runs release 0.3.0, which neither writes nor reads markers.
 func (p *proc) legacy() bool { return p.cfg.Omit&core.RuleFeatures2 != 0 }
 
+// isUnmarked reports whether a copy has a replication history, but no marker.
+func (d *dataset) isUnmarked() bool { return d.offset > 0 && d.marker.Marker.IsZero() }
+
 // readMarker drops the marker if the process does not understand it.
 func (d *dataset) readMarker() {
 	if d.p.legacy() {

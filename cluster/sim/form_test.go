@@ -17,27 +17,13 @@ func TestFormationKept(t *testing.T) {
 // A cluster forms while machines crash and the network breaks: there is one first voter set with
 // one first map and one first record a shard, whoever founds it, and in the end there is one.
 func TestFormation(t *testing.T) {
-	n := seedCount(80, 20)
-	for seed := *simSeed; seed < *simSeed+uint64(n); seed++ {
-		pl := FormPlan(seed)
-		if r := RunForming(pl, *simTrace); r.Violation != nil {
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
-	}
+	checkSeeds(t, seedCount(80, 20), FormPlan, RunForming)
 }
 
 // Founders stop in the middle of founding, and the others go on without them: what those have installed, or may have,
 // is what there is. So it is when much else goes wrong.
 func TestFounders(t *testing.T) {
 	n := seedCount(80, 20)
-	for seed := *simSeed; seed < *simSeed+uint64(n); seed++ {
-		pl := FounderPlan(seed)
-		if r := RunFounders(pl, *simTrace); r.Violation != nil {
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
-		pl = FounderFormPlan(seed)
-		if r := RunForming(pl, *simTrace); r.Violation != nil {
-			t.Errorf("seed %d, and other faults: %s", seed, report(pl, r))
-		}
-	}
+	t.Run("alone", func(t *testing.T) { checkSeeds(t, n, FounderPlan, RunFounders) })
+	t.Run("with other faults", func(t *testing.T) { checkSeeds(t, n, FounderFormPlan, RunForming) })
 }

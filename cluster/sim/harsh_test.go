@@ -12,17 +12,10 @@ import (
 )
 
 func TestHarshOperations(t *testing.T) {
-	var total Counts
-	n := uint64(seedCount(30, 6))
-	for seed := *simSeed; seed < *simSeed+n; seed++ {
-		pl := HarshPlan(seed)
-		r := RunOperations(pl, *simTrace)
-		if r.Violation != nil {
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
-		total.add(&r.Counts)
-	}
-	require.Greater(t, total.Elections, 2*n)
+	n := seedCount(30, 6)
+	total := checkSeeds(t, n, HarshPlan, RunOperations)
+	needManySeeds(t)
+	require.Greater(t, total.Elections, uint64(2*n))
 }
 
 // Each rule is switched off in a run of the fault that it is for. The same run must pass with the rule.

@@ -23,6 +23,7 @@ func TestKeyGroups(t *testing.T) {
 	n := seedCount(6, 2)
 	total := runSeeds(t, n, func(seed uint64) Plan { return keyGroupsPlan(seed, 0) })
 	t.Logf("%d seeds: %d regroupings, %d moves, %d handoffs, %d elections", n, total.regroupings, total.movedKeys, total.Handoffs, total.Elections)
+	needManySeeds(t)
 	require.Greater(t, total.regroupings, uint64(n))
 	require.Positive(t, total.movedKeys)
 }

@@ -20,8 +20,9 @@ type feed struct {
 	last   core.Mono // when the last batch arrives
 	heard  core.Mono
 
-	acked   int64 // the offset that the primary knows to be applied
-	ackLost bool  // the replica must repeat its acknowledgement
+	acked   int64  // the offset that the primary knows to be applied
+	ackLost bool   // the replica must repeat its acknowledgement
+	ackedAs uint64 // its incarnation in the last one
 }
 
 // feeds yields the open connections from this process to its replicas.
@@ -221,7 +222,7 @@ func (d *dataset) pump(l *feed) {
 		s.append(op{key: -1})
 	}
 	l.heard, d.p.fedAt = w.now, w.now
-	if l.ackLost {
+	if l.ackLost || l.ackedAs != d.p.view.Incarnation {
 		d.ack(l)
 	}
 	if l.sent == s.offset {
@@ -256,6 +257,7 @@ func (d *dataset) arrive(l *feed, ops []op, id bus.ReplID) {
 func (d *dataset) ack(l *feed) {
 	w := d.p.w
 	offset, member := d.offset, bus.NewMember(d.p.id, d.p.view.Incarnation)
+	l.ackedAs = member.Inc
 	if l.ackLost = d.baseless && w.p.Strict && !w.p.ablateBase; l.ackLost {
 		return
 	}

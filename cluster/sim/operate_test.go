@@ -11,17 +11,10 @@ import (
 )
 
 func TestOperations(t *testing.T) {
-	var total Counts
-	n := uint64(seedCount(30, 10))
-	for seed := *simSeed; seed < *simSeed+n; seed++ {
-		pl := OperatorPlan(seed)
-		r := RunOperations(pl, *simTrace)
-		if r.Violation != nil {
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
-		total.add(&r.Counts)
-	}
-	require.Greater(t, total.Elections, 2*n)
+	n := seedCount(30, 10)
+	total := checkSeeds(t, n, OperatorPlan, RunOperations)
+	needManySeeds(t)
+	require.Greater(t, total.Elections, uint64(2*n))
 }
 
 // In this sequence one voter defers a cold candidate while the others are down.

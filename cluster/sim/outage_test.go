@@ -11,16 +11,10 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 )
 
-func runOutageSeeds(t *testing.T, n int, run func(Plan, bool) Result) (total Counts) {
-	for seed := *simSeed; seed < *simSeed+uint64(n); seed++ {
-		pl := outagePlan(seed)
-		r := run(pl, *simTrace)
-		if r.Violation != nil {
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
-		total.add(&r.Counts)
-	}
+func runOutageSeeds(t *testing.T, n int, run runner) Counts {
+	total := checkSeeds(t, n, outagePlan, run)
 	t.Logf("%d seeds: %d elections, %d cold starts, %d waits, %d of %d writes given up", n, total.Elections, total.ColdStarts, total.Waits, total.LostWrites, total.Acked)
+	needManySeeds(t)
 	return total
 }
 

@@ -36,7 +36,7 @@ func committingCluster(t *testing.T, seed uint64, strict bool, latency, ackTimeo
 // An explicit cluster-strict-ack-timeout removes a late replica whatever the cause, and so shows that the scenario needs the rule.
 func TestPrimaryThatLosesPacketsAndDiesIsReplaced(t *testing.T) {
 	for _, strict := range []bool{false, true} {
-		replaced := func(seed uint64, ackTimeout core.Mono) bool {
+		replaced := func(t *testing.T, seed uint64, ackTimeout core.Mono) bool {
 			o, primary, replica := committingCluster(t, seed, strict, ms, ackTimeout)
 			w := o.w
 			w.net.packetLoss, primary.touched = map[*proc]int{primary: 40}, core.Never
@@ -46,13 +46,17 @@ func TestPrimaryThatLosesPacketsAndDiesIsReplaced(t *testing.T) {
 			require.Nil(t, w.bad)
 			return served
 		}
-		stuck := 0
-		for seed := range uint64(seedCount(50, 4)) {
-			assert.True(t, replaced(seed, 0), "seed %d, strict %t", seed, strict)
-			stuck += b2i(!replaced(seed, 500*ms))
-		}
-		t.Logf("strict %t: %d seeds have no failover with an explicit timeout", strict, stuck)
-		require.Positive(t, stuck)
+		t.Run(fmt.Sprint("strict=", strict), func(t *testing.T) {
+			stuck := 0
+			for i := range uint64(seedCount(50, 4)) {
+				seed := *simSeed - 1 + i
+				assert.True(t, replaced(t, seed, 0), "seed %d", seed)
+				stuck += b2i(!replaced(t, seed, 500*ms))
+			}
+			t.Logf("%d seeds have no failover with an explicit timeout", stuck)
+			needManySeeds(t)
+			require.Positive(t, stuck)
+		})
 	}
 }
 

@@ -186,7 +186,7 @@ func (p *proc) start(complete bool) {
 	p.insp, p.looked, p.missed = m.Inspect(), true, nil
 	p.lease, p.view = 0, nil
 	p.sample = p.local()
-	w.log("%s starts, complete %v", p, complete)
+	w.log("%s starts, complete %v, legacy %v, marker %v, offset %d of history %x", p, complete, p.legacy(), p.data.marker.Marker, p.data.offset, p.data.replid[:3])
 	w.check.events(p, &eff) // a voter that is alone may win at once
 	p.outbox = outbox.New(driver{p, p.life})
 	p.queue(eff)

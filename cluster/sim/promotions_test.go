@@ -20,6 +20,7 @@ func TestPromotions(t *testing.T) {
 		generations, elections = generations+int(g), elections+int(e)
 	}
 	t.Logf("%d generations, %d elections; tools killed after each step: %v", generations, elections, killed)
+	needManySeeds(t)
 	require.Greater(t, min(generations, elections), 5*n)
 	for op := standby.Prepare; op <= standby.Activate; op++ {
 		require.Positive(t, killed[op], "step %d", op)

@@ -172,6 +172,9 @@ func (f *fleet) mayWipe(p *proc) bool {
 }
 
 func (f *fleet) strike(fault Fault) {
+	if fault.A >= len(f.w.procs) { // shrinking has removed the node
+		return
+	}
 	w, p := f.w, f.w.procs[fault.A]
 	switch {
 	case fault.Kind == faultCrashLost:
@@ -217,10 +220,32 @@ func (f *fleet) converge() bool {
 	w.phase = healed
 	w.calm()
 	limit := 2*w.p.healLimit() + w.p.ColdGrace + 10*w.p.T + core.Mono(len(w.procs))*core.Second
-	if !w.until(limit, func() bool { w.revive(); return f.ready() && w.unwell() == "" }) {
+	healthy := func() bool {
+		w.revive()
+		return f.ready() && w.unwell() == ""
+	}
+	if !w.until(limit, healthy) && f.giveUpLostShards() {
+		w.until(limit, healthy)
+	}
+	if !healthy() {
 		w.violated("not converged", "%s; %s\n%s", f.unready(), w.unwell(), w.dump())
 	}
 	return w.bad == nil
+}
+
+// giveUpLostShards follows the advice of an empty replica whose primary has lost its disk, if no node has a copy of the shard.
+func (f *fleet) giveUpLostShards() (acted bool) {
+	w := f.w
+	for _, shard := range w.check.shards {
+		hasCopy := func(p *proc) bool { return p.insp.Shard == shard && p.data.offset > 0 }
+		waits := func(p *proc) bool { return p.insp.Shard == shard && f.status[p.i].State == formation.Waiting }
+		i := slices.IndexFunc(w.procs, waits)
+		if i >= 0 && w.byID(w.check.newest[shard].Primary.ID) == nil && !slices.ContainsFunc(w.procs, hasCopy) {
+			w.procs[i].admin(core.Admin{Kind: core.AdminFailover, Mode: core.FailoverForce})
+			acted = true
+		}
+	}
+	return acted
 }
 
 // seededPlan draws a plan for runSeeded. Some have enough spare nodes for a second cluster.

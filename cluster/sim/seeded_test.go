@@ -15,12 +15,7 @@ import (
 )
 
 func TestSeededFormation(t *testing.T) {
-	for seed := *simSeed; seed < *simSeed+uint64(seedCount(12, 4)); seed++ {
-		pl := seededPlan(seed)
-		if r := runSeeded(pl, *simTrace); r.Violation != nil {
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
-	}
+	checkSeeds(t, seedCount(12, 4), seededPlan, runSeeded)
 }
 
 // eachFleet runs a scenario on formed clusters with clients, and then requires convergence.

@@ -173,7 +173,10 @@ func (s *server) perform(t shard.Task) {
 		s.p.deleteFiles()
 	case shard.TaskMark:
 		d.append(op{key: -1, marker: &t.Marker})
-		if t.Save != shard.SaveLater {
+		if s.p.isCache() && s.p.files.snapshot.isUnmarked() {
+			s.saves.wanted++
+			s.save()
+		} else if t.Save != shard.SaveLater {
 			s.saveSoon()
 		}
 	case shard.TaskFailReplies:
@@ -287,7 +290,9 @@ func (s *server) report() core.Local {
 		Loading: d.loading, Synced: d.synced, Floor: s.commits.Floor(d.lastWrite), Marker: d.marker, Unsaved: s.unsaved(),
 		Cache: s.p.isCache(), Moving: d.inTransit() || s.shared != nil && s.shared.groups.moving(),
 	}
-	if files := s.p.files.snapshot; l.Cache && files.marker.Shard == d.marker.Shard {
+	files := s.p.files.snapshot
+	l.UnmarkedFiles = files.isUnmarked()
+	if l.Cache && files.marker.Shard == d.marker.Shard {
 		l.FilesEnd = bus.Position{Marker: files.marker.Marker, Offset: files.offset - files.unmarked}
 	}
 	if d.link != nil {

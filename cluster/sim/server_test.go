@@ -70,13 +70,16 @@ func TestMemberWithoutABaseIsDetected(t *testing.T) {
 	}, func(p *Params) { p.ablateBase = true })
 }
 
+func minCopiesPlan(seed uint64) Plan {
+	return failoverPlan(seed, func(p *Params) { p.Strict, p.MinCopies = true, 2+int(seed%2) })
+}
+
 // With cluster-strict-min-in-sync, a write that had too few copies is failed and never acknowledged.
 func TestStrictMinimumOfCopies(t *testing.T) {
 	n := seedCount(40, 8)
-	total := runSeeds(t, n, func(seed uint64) Plan {
-		return failoverPlan(seed, func(p *Params) { p.Strict, p.MinCopies = true, 2+int(seed%2) })
-	})
+	total := runSeeds(t, n, minCopiesPlan)
 	t.Logf("%d seeds: %d writes, %d replies in doubt", n, total.Acked, total.InDoubt)
+	needManySeeds(t)
 	require.Greater(t, total.Acked, uint64(n*50))
 	require.Positive(t, total.InDoubt)
 }

@@ -156,36 +156,46 @@ func replaceAMachine(t *testing.T, f *fleet) {
 // After each operation, the declared shape must be reached and then kept, or refused for lack of memory.
 func TestDeclaredShapeIsReachedDespiteFaults(t *testing.T) {
 	for seed := *simSeed; seed < *simSeed+uint64(seedCount(3, 1)); seed++ {
-		t.Log("seed", seed)
-		f := quietFleet(seed, 3, 1, 2, func(p *Params) { p.sharedState, p.ReplicaMigration = true, seed%3 != 0 })
-		w := f.w
-		require.True(t, f.converge(), w.bad)
-		drawSizes(f)
-		w.addClients()
-		w.phase, f.leases = faulty, shapeLeases{}
-		var plan *shape.Plan
-		for left := []func(*testing.T, *fleet){restartsAndPartitions, declareDuringAHold, stopAShard, replaceAMachine}; len(left) > 0; {
-			next := f.r.n(len(left))
-			left[next](t, f)
-			left = slices.Delete(left, next, next+1)
-			w.run(2 * w.p.T)
-			entry := running(f)[0]
-			if record := f.shapePlan(entry).Record; record.Version > 0 {
-				declareShape(t, f, entry, record.Spec) // permits repairs after a change of zones
-			}
-			plan = awaitShape(t, f)
+		reachShapes(t, seed)
+	}
+}
+
+// In these seeds a machine is replaced while a smaller shape has no room. The dead node must retire, not its replacement.
+func TestReplacementStaysAfterARefusedShape(t *testing.T) {
+	reachShapes(t, 4410024)
+	reachShapes(t, 4410042)
+}
+
+func reachShapes(t *testing.T, seed uint64) {
+	t.Log("seed", seed)
+	f := quietFleet(seed, 3, 1, 2, func(p *Params) { p.sharedState, p.ReplicaMigration = true, seed%3 != 0 })
+	w := f.w
+	require.True(t, f.converge(), w.bad)
+	drawSizes(f)
+	w.addClients()
+	w.phase, f.leases = faulty, shapeLeases{}
+	var plan *shape.Plan
+	for left := []func(*testing.T, *fleet){restartsAndPartitions, declareDuringAHold, stopAShard, replaceAMachine}; len(left) > 0; {
+		next := f.r.n(len(left))
+		left[next](t, f)
+		left = slices.Delete(left, next, next+1)
+		w.run(2 * w.p.T)
+		entry := running(f)[0]
+		if record := f.shapePlan(entry).Record; record.Version > 0 {
+			declareShape(t, f, entry, record.Spec) // permits repairs after a change of zones
 		}
-		steps := f.shapeSteps
-		w.run(5 * w.p.T)
-		require.Nil(t, w.bad, "seed %d", seed)
-		require.Equal(t, steps, f.shapeSteps, "seed %d: a settled cluster takes steps", seed)
-		if refused(plan) {
-			require.Less(t, f.memory.max, int64(ampleMemory), "seed %d", seed)
-			continue
-		}
-		require.Len(t, w.primaries(), plan.Record.Shards, "seed %d", seed)
-		for _, p := range w.primaries() {
-			require.GreaterOrEqual(t, len(w.replicasOf(p)), plan.Record.Replicas, "seed %d", seed)
-		}
+		plan = awaitShape(t, f)
+	}
+	steps := f.shapeSteps
+	w.run(5 * w.p.T)
+	require.Nil(t, w.bad, "seed %d", seed)
+	require.Equal(t, steps, f.shapeSteps, "seed %d: a settled cluster takes steps", seed)
+	if refused(plan) {
+		require.Less(t, f.memory.max, int64(ampleMemory), "seed %d", seed)
+		return
+	}
+	require.Len(t, w.primaries(), plan.Record.Shards, "seed %d", seed)
+	for _, p := range w.primaries() {
+		require.GreaterOrEqual(t, len(w.replicasOf(p)), plan.Record.Replicas, "seed %d", seed)
 	}
 }

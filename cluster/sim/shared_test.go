@@ -34,12 +34,16 @@ func voterChangePlan(seed uint64, legacy int) Plan {
 
 func TestSharedState(t *testing.T) {
 	n := seedCount(20, 4)
-	require.Greater(t, runSeeds(t, n, sharedPlan).sharedChanges, uint64(10*n))
+	total := runSeeds(t, n, sharedPlan)
+	needManySeeds(t)
+	require.Greater(t, total.sharedChanges, uint64(10*n))
 }
 
 func TestSharedStateFollowsVoterChanges(t *testing.T) {
 	n := seedCount(60, 10)
-	require.Greater(t, runSeeds(t, n, func(seed uint64) Plan { return voterChangePlan(seed, 0) }).sharedChanges, uint64(10*n))
+	total := runSeeds(t, n, func(seed uint64) Plan { return voterChangePlan(seed, 0) })
+	needManySeeds(t)
+	require.Greater(t, total.sharedChanges, uint64(10*n))
 }
 
 // In this seed nine nodes compete, and slow disks and links make a ballot take about half a second.
@@ -57,6 +61,7 @@ func TestSharedStateWithLegacyMembers(t *testing.T) {
 		pl.Faults = slices.DeleteFunc(pl.Faults, func(f Fault) bool { return f.Kind == faultVoters })
 		return pl
 	})
+	needManySeeds(t)
 	require.Greater(t, total.sharedChanges, uint64(10*n))
 }
 
@@ -98,7 +103,8 @@ func TestSharedStateAfterPlannedDepartures(t *testing.T) {
 		"stop the primary of two": func(o operator, a, b, c *proc) *proc { o.remove(c); o.stop(a); return b },
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(seedCount(12, 4)) {
+			for i := range uint64(seedCount(12, 4)) {
+				seed := *simSeed - 1 + i
 				pl := OperatorPlan(seed).with(func(p *Params) { p.sharedState, p.sharedLegacy = true, int(seed%3) })
 				pl.Primaries, pl.Replicas, pl.Clients = 1, 2, 0
 				o := beginOperations(pl, false)

@@ -4,14 +4,16 @@ import "github.com/sextantdb/sextant/cluster/core"
 
 // Shrink makes a failing plan smaller as long as the same invariant breaks: first the fault
 // list (delta debugging), then clients, other nodes, and the length. At most budget runs.
-func Shrink(pl Plan, name string, budget int) (Plan, Result) {
-	best := Run(pl)
+func Shrink(pl Plan, name string, budget int) (Plan, Result) { return shrink(pl, name, budget, Run) }
+
+func shrink(pl Plan, name string, budget int, run func(Plan) Result) (Plan, Result) {
+	best := run(pl)
 	try := func(c Plan) bool {
 		if budget <= 0 {
 			return false
 		}
 		budget--
-		r := Run(c)
+		r := run(c)
 		if r.Violation == nil || r.Violation.Name != name {
 			return false
 		}

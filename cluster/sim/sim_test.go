@@ -17,23 +17,13 @@ import (
 
 var (
 	simSeed   = flag.Uint64("sim.seed", 1, "first seed")
-	simSeeds  = flag.Int("sim.seeds", 0, "seeds of TestSeeds, 0 = the usual number")
-	simFor    = flag.Duration("sim.duration", 0, "TestSoak: how long to go on with new seeds")
-	simShort  = flag.Bool("sim.short", false, "TestSeeds and TestSoak: many small runs, as TestShortSeeds")
+	simSeeds  = flag.Int("sim.seeds", 0, "number of seeds, 0 = the usual number")
 	simLen    = flag.Int("sim.length", 20, "length of the faulty phase, in node timeouts")
 	simTrace  = flag.Bool("sim.trace", false, "show the last events of a failure")
 	simShrink = flag.Bool("sim.shrink", false, "shrink failing plans")
-	simPlan   = flag.String("sim.plan", "", "TestPlan: a file with a plan")
-	simKeep   = flag.String("sim.keep", "", "TestSoak: a directory for failing plans")
+	simPlan   = flag.String("sim.plan", "", "a file with a plan that replaces the one that the test draws for its seed")
+	simKeep   = flag.String("sim.keep", "", "a file for the failing plan")
 )
-
-// planOf is the plan of a seed as the flags ask.
-func planOf(seed uint64) Plan {
-	if *simShort {
-		return shortPlan(seed)
-	}
-	return NewPlan(seed, *simLen)
-}
 
 func report(pl Plan, r Result) string {
 	s := r.Violation.Error() + "\n" + pl.String()
@@ -43,15 +33,40 @@ func report(pl Plan, r Result) string {
 	return s
 }
 
-// failed shrinks and explains a failure as the flags ask.
-func failed(pl Plan, r Result) (Plan, Result) {
-	if *simShrink {
-		pl, r = Shrink(pl, r.Violation.Name, 300)
+// A runner plays a plan, and can record its events.
+type runner func(pl Plan, traced bool) Result
+
+func runFaults(pl Plan, traced bool) Result { return play(pl, traced).result() }
+
+// checkPlan plays a plan and fails the test on a violation, which it shrinks, explains and keeps as the flags ask.
+func checkPlan(t *testing.T, pl Plan, run runner) Counts {
+	t.Helper()
+	if *simPlan != "" {
+		tune := pl.Tune
+		pl = readPlan(t, *simPlan)
+		pl.Tune = tune
 	}
-	if *simTrace {
-		r = Explain(pl)
+	r := run(pl, *simTrace)
+	if r.Violation == nil {
+		return r.Counts
 	}
-	return pl, r
+	if *simShrink && len(pl.Faults) > 0 { // the other runs choose their faults as they go
+		pl, _ = shrink(pl, r.Violation.Name, 300, func(pl Plan) Result { return run(pl, false) })
+		r = run(pl, *simTrace)
+	}
+	if *simKeep != "" {
+		require.NoError(t, os.WriteFile(*simKeep, []byte(pl.String()), 0o600))
+	}
+	t.Errorf("seed %d: %s", pl.Seed, report(pl, r))
+	return r.Counts
+}
+
+func readPlan(t *testing.T, file string) Plan {
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	pl, err := ParsePlan(string(text))
+	require.NoError(t, err, file)
+	return pl
 }
 
 // soak is set in the long runs of scripts/soak.sh.
@@ -69,24 +84,29 @@ func seedCount(long, usual int) int {
 }
 
 // runSeeds runs the plans of n seeds.
-func runSeeds(t *testing.T, n int, plan func(seed uint64) Plan) (total Counts) {
+func runSeeds(t *testing.T, n int, plan func(seed uint64) Plan) Counts {
+	return checkSeeds(t, n, plan, runFaults)
+}
+
+func checkSeeds(t *testing.T, n int, plan func(seed uint64) Plan, run runner) (total Counts) {
 	for seed := *simSeed; seed < *simSeed+uint64(n); seed++ {
-		pl := plan(seed)
-		r := Run(pl)
-		if r.Violation != nil {
-			pl, r = failed(pl, r)
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
-		total.add(&r.Counts)
+		total.add(new(checkPlan(t, plan(seed), run)))
 	}
 	return total
+}
+
+// needManySeeds precedes the assertions about what the seeds cover together. A single seed cannot meet them.
+func needManySeeds(t *testing.T) {
+	if *simSeeds == 1 {
+		t.Skip("the coverage checks need more than one seed")
+	}
 }
 
 // Every seed is a run of its own: other conditions, other faults.
 func TestSeeds(t *testing.T) {
 	n := seedCount(100, 25)
 	began := time.Now()
-	total := runSeeds(t, n, planOf)
+	total := runSeeds(t, n, func(seed uint64) Plan { return NewPlan(seed, *simLen) })
 	t.Logf("%d seeds, %d virtual s in %.1f s: %d steps, %d writes, %d of them lost as S1 allows, %d elections, %d handover events, %d restarts", n,
 		total.Virtual/core.Second, time.Since(began).Seconds(), total.Steps, total.Acked, total.LostWrites, total.Elections, total.Handovers, total.Restarts)
 	if n >= 25 { // runs that do nothing prove nothing
@@ -130,17 +150,7 @@ func (c *Counts) add(o *Counts) {
 
 // TestShortSeeds is many small runs: three nodes or six, few timeouts, faults close together.
 func TestShortSeeds(t *testing.T) {
-	n := 400
-	if !soak {
-		n = 50
-	}
-	for seed := uint64(100001); seed < 100001+uint64(n); seed++ {
-		pl := shortPlan(seed)
-		if r := Run(pl); r.Violation != nil {
-			pl, r = failed(pl, r)
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
-	}
+	runSeeds(t, seedCount(400, 50), func(seed uint64) Plan { return shortPlan(100000 + seed) })
 }
 
 func shortPlan(seed uint64) Plan {
@@ -179,9 +189,7 @@ func TestDeterminism(t *testing.T) {
 // Plans that once broke something.
 func TestKept(t *testing.T) {
 	eachKept(t, "testdata/*.plan", func(file string, pl Plan) {
-		if r := Run(pl); r.Violation != nil {
-			t.Errorf("%s: %s", file, report(failed(pl, r)))
-		}
+		t.Run(filepath.Base(file), func(t *testing.T) { checkPlan(t, pl, runFaults) })
 	})
 }
 
@@ -191,61 +199,8 @@ func eachKept(t *testing.T, pattern string, play func(file string, pl Plan)) {
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	for _, f := range files {
-		b, err := os.ReadFile(f)
-		require.NoError(t, err)
-		pl, err := ParsePlan(string(b))
-		require.NoError(t, err, f)
-		play(f, pl)
+		play(f, readPlan(t, f))
 	}
-}
-
-func TestPlan(t *testing.T) {
-	if *simPlan == "" {
-		t.Skip("no -sim.plan")
-	}
-	b, err := os.ReadFile(*simPlan)
-	require.NoError(t, err)
-	pl, err := ParsePlan(string(b))
-	require.NoError(t, err)
-	if r := Run(pl); r.Violation != nil {
-		t.Error(report(failed(pl, r)))
-	}
-}
-
-// TestSoak is scripts/soak.sh: new seeds until the time is up. Failing plans are kept.
-func TestSoak(t *testing.T) {
-	if *simFor == 0 {
-		t.Skip("no -sim.duration")
-	}
-	var total Counts
-	n := 0
-	for seed, end := *simSeed, time.Now().Add(*simFor); time.Now().Before(end); seed++ {
-		pl := planOf(seed)
-		r := Run(pl)
-		n++
-		total.add(&r.Counts)
-		if n%500 == 0 {
-			t.Logf("seed %d: %d virtual s, %d writes, %d elections so far", seed, total.Virtual/core.Second, total.Acked, total.Elections)
-		}
-		if r.Violation == nil {
-			continue
-		}
-		pl, r = Shrink(pl, r.Violation.Name, 300)
-		r = Explain(pl)
-		t.Errorf("seed %d: %s\n%s", seed, r.Violation.Error(), pl)
-		if *simKeep != "" {
-			text := "# " + strings.ReplaceAll(r.Violation.Error(), "\n", "\n# ") + "\n" + pl.String()
-			require.NoError(t, os.WriteFile(filepath.Join(*simKeep, "seed-"+itoa(seed)+".plan"), []byte(text), 0o644))
-		}
-	}
-	t.Logf("%d seeds, %d virtual s, %d writes (%d lost as S1 allows), %d elections", n, total.Virtual/core.Second, total.Acked, total.LostWrites, total.Elections)
-}
-
-func itoa(v uint64) string {
-	if v < 10 {
-		return string(rune('0' + v))
-	}
-	return itoa(v/10) + itoa(v%10)
 }
 
 func TestPlanText(t *testing.T) {

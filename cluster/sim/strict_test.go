@@ -22,6 +22,7 @@ func TestStrict(t *testing.T) {
 	n := seedCount(100, 25)
 	total := runSeeds(t, n, strictPlan)
 	t.Logf("%d seeds, %d virtual s: %d writes, %d lost, %d elections", n, total.Virtual/core.Second, total.Acked, total.LostWrites, total.Elections)
+	needManySeeds(t)
 	require.Greater(t, total.Acked, uint64(n*50))
 	require.Greater(t, total.Elections, uint64(n/2))
 }

@@ -2,20 +2,53 @@
 
 package sim
 
-import "testing"
+import (
+	"path/filepath"
+	"testing"
 
-// A plan's text lacks the parameters of the test that drew it, so the prefix of its file selects them.
+	"github.com/stretchr/testify/require"
+)
+
+// A plan's text lacks the parameters and the runner of the test that drew it, so the prefix of its file selects them.
 func TestKeptWithTheirParameters(t *testing.T) {
-	for prefix, draw := range map[string]func(seed uint64) Plan{
-		"handover": func(seed uint64) Plan { return inStrictMode(handPlan(seed)) },
-		"small":    smallPlan,
-		"units":    func(seed uint64) Plan { return unitPlan(seed, func(*Params) {}) },
+	for prefix, test := range map[string]struct {
+		draw func(seed uint64) Plan
+		run  runner
+	}{
+		"copies":   {minCopiesPlan, runFaults},
+		"handover": {func(seed uint64) Plan { return inStrictMode(handPlan(seed)) }, runFaults},
+		"seeded":   {seededPlan, runSeeded},
+		"small":    {smallPlan, runFaults},
+		"twins":    {func(seed uint64) Plan { return planFor(ablations["no-lives"], seed, false) }, runFaults},
+		"units":    {func(seed uint64) Plan { return unitPlan(seed, func(*Params) {}) }, runFaults},
+		"upgrade":  {outagePlan, runUpgrade},
 	} {
 		eachKept(t, "testdata/swept/"+prefix+"-*.plan", func(file string, pl Plan) {
-			pl.Tune = draw(pl.Seed).Tune
-			if r := Run(pl); r.Violation != nil {
-				t.Errorf("%s: %s", file, report(failed(pl, r)))
-			}
+			pl.Tune = test.draw(pl.Seed).Tune
+			t.Run(filepath.Base(file), func(t *testing.T) { checkPlan(t, pl, test.run) })
 		})
 	}
+}
+
+// A new primary loses a write that no client has seen. Its predecessor holds all others, but is below the voters' floor.
+func TestStrictShardBelowTheFloorWaitsForAFormerMember(t *testing.T) {
+	pl := outagePlan(2).with(func(p *Params) { p.persistence, p.saveMax, p.LoadMax, p.FsyncAlways = savePoints, 100*p.T, 0, false })
+	pl.Primaries, pl.Replicas, pl.Clients = 3, 2, 0
+	o := beginOperations(pl, *simTrace)
+	w := o.w
+	primary, former, successor := w.procs[0], w.procs[3], w.procs[6]
+	o.stop(former)
+	o.stop(primary)
+	w.run(w.p.T / 10)
+	successor.data.append(op{})
+	successor.data.lastWrite = successor.data.offset
+	w.run(w.p.T)
+	successor.kill(true)
+	successor.start(true)
+	primary.start(true)
+	o.requireProgress()
+	require.Nil(t, w.bad)
+	require.Equal(t, former.id, primary.view.Wait.Node, w.dump())
+	o.recover()
+	require.Nil(t, w.bad)
 }

@@ -19,6 +19,7 @@ func TestAtomicMigration(t *testing.T) {
 		})
 	})
 	t.Logf("%d seeds: %d handoffs, %d inherited migrations, %d elections", n, total.Handoffs, total.Inherited, total.Elections)
+	needManySeeds(t)
 	require.Greater(t, total.Handoffs, uint64(n))
 	require.Positive(t, total.Inherited)
 }
@@ -44,6 +45,7 @@ func TestMigrationWithSnapshots(t *testing.T) {
 	n := seedCount(20, 6)
 	total := runSeeds(t, n, func(seed uint64) Plan { return snapshotPlan(seed, 0) })
 	t.Logf("%d seeds: %d handoffs, %d inherited migrations, %d restarts", n, total.Handoffs, total.Inherited, total.Restarts)
+	needManySeeds(t)
 	require.Greater(t, total.Handoffs, uint64(n))
 	require.Positive(t, total.Inherited)
 }

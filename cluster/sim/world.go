@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"container/heap"
 	"fmt"
 
 	"github.com/sextantdb/sextant/bus"
@@ -60,28 +59,6 @@ const (
 	forShared     uint64 = 1 << 30
 	forServers    uint64 = 1 << 33 // + index<<16 + life
 )
-
-type event struct {
-	at  core.Mono
-	seq uint64
-	f   func()
-}
-
-type events []event
-
-func (q events) Len() int { return len(q) }
-func (q events) Less(i, j int) bool {
-	return q[i].at < q[j].at || q[i].at == q[j].at && q[i].seq < q[j].seq
-}
-func (q events) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *events) Push(x any)   { *q = append(*q, x.(event)) }
-func (q *events) Pop() any {
-	o := *q
-	e := o[len(o)-1]
-	o[len(o)-1] = event{}
-	*q = o[:len(o)-1]
-	return e
-}
 
 // World is one run: true time, the event heap, and everything that lives in it.
 type World struct {
@@ -200,14 +177,14 @@ func (w *World) violated(name, format string, args ...any) {
 // at runs f after d of true time.
 func (w *World) at(d core.Mono, f func()) {
 	w.seq++
-	heap.Push(&w.q, event{w.now + max(d, 0), w.seq, f})
+	w.q.push(event{w.now + max(d, 0), w.seq, f})
 }
 
 // run advances by d, or until something is violated.
 func (w *World) run(d core.Mono) {
 	end := w.now + d
 	for w.bad == nil && len(w.q) > 0 && w.q[0].at <= end {
-		e := heap.Pop(&w.q).(event)
+		e := w.q.pop()
 		w.now = e.at
 		e.f()
 	}
@@ -254,7 +231,7 @@ func (w *World) name(id bus.NodeID) string {
 }
 
 func (w *World) log(format string, args ...any) {
-	if !w.traced {
+	if !w.traced || w.bad != nil {
 		return
 	}
 	w.trace = append(w.trace, fmt.Sprintf("%7.1f ", float64(w.now)/1e6)+fmt.Sprintf(format, args...))

@@ -1,0 +1,29 @@
+name: Simulator sweep
+
+on:
+  schedule:
+    - cron: "17 3 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  sweep:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    env:
+      SOAK_DIR: /tmp/sweep
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: scripts/soak.sh sweep 1h
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: failures
+          path: ${{ env.SOAK_DIR }}
