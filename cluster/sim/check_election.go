@@ -175,7 +175,7 @@ func (l loss) silent(q *proc) bool {
 func (l loss) needed(q *proc) bool {
 	member := slices.ContainsFunc(l.base.ISR, func(x bus.Member) bool { return x.ID == q.id })
 	switch p := &l.w.p; {
-	case q.keepsFor != 0:
+	case l.winner.data.marker.Marker.Epoch < q.keepsFor: // with the successor's marker, the winner has all that q handed over
 		return true
 	case p.Strict:
 		return member

@@ -423,6 +423,9 @@ func (p *proc) admin(a core.Admin) uint64 {
 	if a.Kind == core.AdminMeet {
 		p.w.check.met()
 	}
+	if a.Kind == core.AdminReset || a.Kind == core.AdminForget {
+		p.w.removals = append(p.w.removals, removal{p, p.life, a.Tok})
+	}
 	a.Keys = p.data.keys
 	p.input(core.Input{Kind: core.InAdmin, Admin: &a})
 	return a.Tok

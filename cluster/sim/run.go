@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/bus"
@@ -268,6 +269,18 @@ func differ(a, b *topology.View) string {
 	return ""
 }
 
+// removal is a CLUSTER RESET or FORGET. It can wait for the voters, and take effect after the cluster has looked healthy.
+type removal struct {
+	at   *proc
+	life int
+	tok  uint64
+}
+
+func (r removal) ended() bool {
+	_, answered := r.at.replies[r.tok]
+	return answered || !r.at.up || r.at.life != r.life
+}
+
 // heal ends all faults, lets an operator put right what only an operator can, and requires
 // convergence. The bound counts from the operator's last act.
 func (w *World) heal() {
@@ -277,7 +290,10 @@ func (w *World) heal() {
 	began, last, acted := w.now, w.now, -w.p.T
 	limit := w.p.healLimit()
 	for w.bad == nil {
-		if w.unwell() == "" {
+		w.removals = slices.DeleteFunc(w.removals, removal.ended)
+		if len(w.removals) > 0 {
+			last = w.now
+		} else if w.unwell() == "" {
 			w.counts.ConvergedIn = w.now - last
 			break
 		}

@@ -17,6 +17,9 @@ func TestKeptWithTheirParameters(t *testing.T) {
 	}{
 		"copies":   {minCopiesPlan, runFaults},
 		"handover": {func(seed uint64) Plan { return inStrictMode(handPlan(seed)) }, runFaults},
+		"groups":   {func(seed uint64) Plan { return keyGroupsPlan(seed, 0) }, runFaults},
+		"harsh":    {HarshPlan, RunOperations},
+		"waits":    {func(seed uint64) Plan { return waitsPlan(seed, false) }, runFaults},
 		"seeded":   {seededPlan, runSeeded},
 		"small":    {smallPlan, runFaults},
 		"twins":    {func(seed uint64) Plan { return planFor(ablations["no-lives"], seed, false) }, runFaults},

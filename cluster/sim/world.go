@@ -105,6 +105,7 @@ type World struct {
 	// assigner was last told, by assigned, to own or to disown slots without an owner.
 	assigner *proc
 	assigned uint64
+	removals []removal
 	codec    *bus.Codec
 	counts   Counts
 	trace    []string // the last events of all machines, for reports
