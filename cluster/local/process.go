@@ -22,6 +22,9 @@ import (
 const (
 	// stopTimeout is how long a node may take to save and exit before it is killed.
 	stopTimeout = 20 * time.Second
+	// pingTimeout bounds one readiness probe. On macOS, a probe that precedes the node's bind reaches any program that listens on the
+	// wildcard address, as AirPlay does on port 7000.
+	pingTimeout = time.Second
 	// roleTimeout bounds the query for a node's role.
 	roleTimeout = 5 * time.Second
 	// nodeTimeoutMillis is short, because local clusters are for trying out failover. A directive overrides it.
@@ -120,7 +123,9 @@ func (p *process) call(ctx context.Context, argv ...string) (resp.Value, error) 
 func (p *process) awaitReady(ctx context.Context) error {
 	state := "it does not answer"
 	for {
-		_, err := p.call(ctx, "PING")
+		attempt, cancel := context.WithTimeout(ctx, pingTimeout)
+		_, err := p.call(attempt, "PING")
+		cancel()
 		if err == nil {
 			return nil
 		}
