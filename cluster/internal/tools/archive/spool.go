@@ -16,6 +16,13 @@ type spool struct {
 	size   int64
 }
 
+// CheckTempDir returns an error if a body cannot move to a temporary file.
+func CheckTempDir() error {
+	var s spool
+	defer s.close()
+	return s.spill()
+}
+
 func (s *spool) Write(p []byte) (int, error) {
 	if s.size += int64(len(p)); s.size <= spoolMemory {
 		s.memory = append(s.memory, p...)

@@ -64,6 +64,9 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 	a.failures = &failureReporter{source: a.source}
 	a.bases = baseKeeper{options: o, source: a.source, log: a.log, events: a.events, failures: a.failures, keepFor: o.KeepFor}
 	defer a.bases.stop()
+	if err := archive.CheckTempDir(); err != nil {
+		a.events.Add(fmt.Sprintf("warning: large writes cannot be archived or queued on disk; set TMPDIR to a writable directory: %v", err))
+	}
 	a.source.Recall(ctx, a.events)
 	if err := a.source.Use(ctx, func(_ *session.Session, c *session.Cluster) error { return checkPermissions(ctx, c) }); err != nil {
 		return err

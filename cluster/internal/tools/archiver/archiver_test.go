@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"context"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/feed"
+	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 )
 
 func largeRecord(tick feed.Tick) archive.Record {
@@ -57,6 +59,18 @@ func TestTheQueueSpillsOrWaits(t *testing.T) {
 				synctest.Wait()
 			}
 		})
+	}
+}
+
+func TestArchiveWarnsWithoutATempDir(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	dir := t.TempDir()
+	for temp, warns := range map[string]bool{dir: false, filepath.Join(dir, "missing"): true} {
+		t.Setenv("TMPDIR", temp)
+		var events string
+		require.Error(t, Archive(ctx, session.Options{}, "127.0.0.1:0", dir, ArchiveOptions{Event: func(text string) { events += text }}))
+		assert.Equal(t, warns, strings.Contains(events, "set TMPDIR"), events)
 	}
 }
 
