@@ -60,8 +60,9 @@ for platform in ${platforms:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64};
   os=${platform%/*} arch=${platform#*/}
   echo "== $platform"
   GOOS=$os GOARCH=$arch build
+  GOOS=$os GOARCH=$arch scripts/notices.sh >"$stage/THIRD_PARTY_NOTICES"
   tar -czf "$out/sextant_${version}_${os}_$arch.tar.gz" --owner=root:0 --group=root:0 -C "$stage" \
-    sextant LICENSE README.md CHANGELOG.md docs completions monitoring redis.conf sextant{,-archive,-standby}.service
+    sextant LICENSE THIRD_PARTY_NOTICES README.md CHANGELOG.md docs completions monitoring redis.conf sextant{,-archive,-standby}.service
   [ "$os" = linux ] || continue
   for format in deb rpm; do
     (cd "$stage" && VERSION=$version ARCH=$arch nfpm package --packager $format --target "$out")

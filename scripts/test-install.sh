@@ -41,6 +41,7 @@ echo "== the .deb"
 (cd "$dist" && sha256sum --check --quiet SHA256SUMS)
 dpkg-deb --extract "$dist"/sextant_*_"$arch".deb "$work/root"
 grep -q '^ExecStart=/usr/bin/sextant ' "$work/root/usr/lib/systemd/system/sextant.service"
+grep -q 'minio-go.*: NOTICE' "$work/root/usr/share/doc/sextant/THIRD_PARTY_NOTICES"
 diff -r scripts/monitoring "$work/root/usr/share/sextant/monitoring"
 bash -n "$work/root/usr/share/bash-completion/completions/sextant"
 if ldd "$work/root/usr/bin/sextant" 2>/dev/null; then echo "the binary is not static" >&2; exit 1; fi

@@ -22,6 +22,7 @@ contents:
   - {src: completions/sextant.zsh, dst: /usr/share/zsh/site-functions/_sextant, packager: rpm}
   - {src: monitoring/, dst: /usr/share/sextant/monitoring}
   - {src: LICENSE, dst: /usr/share/doc/sextant/copyright}
+  - {src: THIRD_PARTY_NOTICES, dst: /usr/share/doc/sextant/THIRD_PARTY_NOTICES}
   - {src: "*.md", dst: /usr/share/doc/sextant/}
   - {src: docs/, dst: /usr/share/doc/sextant/docs}
 scripts:
