@@ -2,15 +2,19 @@
 # Builds the Dockerfile and runs the subtests of TestImage in integration/deploy: all, or those that match a pattern.
 #
 #   scripts/test-containers.sh [tests]     e.g. scripts/test-containers.sh Swap
+#   scripts/test-containers.sh --shell     runs bash instead, with the docker command that the tests use
 #
 # It uses Docker with its Compose plugin if the engine answers. Otherwise it needs root, and runs Debian's Podman in new namespaces
-# with temporary storage. That needs no registry: the local Go installation stands in for the builder image.
+# with temporary storage. That needs no registry: the local Go installation and Debian's busybox stand in for the base images.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 tests=${1:-.}
 
-run_tests() { SEXTANT_TEST_CONTAINERS=1 go test -tags integration ./integration/deploy -count=1 -v -timeout 1h -run "^TestImage$/($tests)"; }
+run_tests() {
+  if [ "$tests" = --shell ]; then bash; return; fi
+  SEXTANT_TEST_CONTAINERS=1 go test -tags integration ./integration/deploy -count=1 -v -timeout 1h -run "^TestImage$/($tests)"
+}
 
 configure_podman() {
   export CONTAINERS_CONF=$work/containers.conf CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_REGISTRIES_CONF=$work/registries.conf
@@ -47,12 +51,17 @@ EOF
   done
 }
 
-# The stand-in has busybox for the RUN lines. The build mounts Go and its caches, and GOFLAGS turns profile-guided optimization off.
-import_builder() {
+# Both stand-ins have Debian's busybox. The build mounts Go and its caches, and GOFLAGS turns profile-guided optimization off.
+import_base_images() {
   local root=$work/builder busybox=$tools/busybox-static/root/bin/busybox program
   [ -e "$busybox" ] || busybox=$(command -v busybox)
-  mkdir -p "$root"/{bin,tmp,etc/ssl/certs}
-  for program in sh mkdir ln; do cp "$busybox" "$root/bin/$program"; done
+  mkdir -p "$root/bin"
+  mkdir -m 1777 "$root/tmp"
+  cp "$busybox" "$root/bin/"
+  for program in $("$busybox" --list | grep -vx busybox); do ln -s busybox "$root/bin/$program"; done
+  tar -C "$root" -c . | podman import --quiet --signature-policy "$work/policy.json" - "$(grep -om1 'busybox:[^ ]*' Dockerfile)" >/dev/null
+  mkdir -p "$root/etc/ssl/certs"
+  cp -R --parents /usr/share/common-licenses "$root"
   cp /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
   tar -C "$root" -c . | podman import --quiet --signature-policy "$work/policy.json" --change 'ENV PATH=/usr/local/go/bin:/bin' \
     --change 'ENV GOMODCACHE=/modules' --change 'ENV GOCACHE=/cache' --change 'ENV GOPROXY=off' --change "ENV GOFLAGS=$GOFLAGS" \
@@ -88,7 +97,7 @@ if [ -n "${SEXTANT_PODMAN_DIR:-}" ]; then # in the namespaces, whose processes a
   for dir in /run /dev/shm /var/lib; do mount -t tmpfs tmpfs $dir; done # Podman keeps state there
   ip link set lo up
   configure_podman
-  import_builder
+  import_base_images
   write_docker_command
   podman system service --time 0 "$DOCKER_HOST" &>/dev/null & # it complains of systemd at every start; Compose reports real errors
   run_health_checks &>/dev/null &

@@ -20,6 +20,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/container"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
@@ -41,7 +42,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	args = cloned(args)
 	title := process.ClaimTitle()
 	var given bytes.Buffer // what came from standard input: a daemon is told it again
-	cfg, err := Load(args, cwd, io.TeeReader(stdin, &given))
+	cfg, err := container.Options().Load(args, cwd, io.TeeReader(stdin, &given))
 	if err != nil {
 		fmt.Fprint(stderr, err)
 		advise(err, "", nil, stderr)

@@ -35,6 +35,8 @@ func (e engine) forTest(t *testing.T) engine {
 	return e
 }
 
+func (e engine) compat() string { return e.image + ":compat" }
+
 func uniqueName() string { return "sextant-test-" + strings.ToLower(rand.Text()[:8]) }
 
 // try runs a shell script, and returns both of its outputs.
@@ -73,7 +75,7 @@ func (e engine) guide(t *testing.T, text string) string {
 	require.NoError(t, err)
 	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		if strings.Contains(block[1], text) {
-			return strings.NewReplacer("-t sextant", "-t "+e.image, "image: sextant", "image: "+e.image, "sextant server", e.image+" server",
+			return strings.NewReplacer("-t sextant", "-t "+e.image, "sextant server", e.image+" server",
 				"--name sextant", "--name "+e.name, "sextant-data", e.name, "127.0.0.1:6379:", "127.0.0.1:"+e.port+":",
 				"$(openssl rand -hex 32)", e.password).Replace(block[1])
 		}
@@ -104,7 +106,9 @@ func TestImage(t *testing.T) {
 	build, _, _ := strings.Cut(e.guide(t, "docker build"), "\n")
 	e.run(t, build)
 	e.cleanUp(t, "docker images", "docker rmi "+e.image)
-	t.Log("image size in bytes:", e.run(t, "docker image inspect --format {{.Size}} "+e.image))
+	e.run(t, e.guide(t, "--target compat"))
+	e.cleanUp(t, "docker images", "docker rmi "+e.compat())
+	t.Log("image sizes in bytes:", e.run(t, "docker image inspect --format {{.Size}} "+e.image+" "+e.compat()))
 
 	t.Run("Run", func(t *testing.T) { testRun(t, e.forTest(t)) })
 	t.Run("SwapRedis", func(t *testing.T) { testSwap(t, e.forTest(t), proc.PinnedRedis(t)) })
@@ -112,6 +116,11 @@ func TestImage(t *testing.T) {
 	t.Run("Volumes", func(t *testing.T) { testVolumes(t, e.forTest(t)) })
 	t.Run("Cluster", func(t *testing.T) { testCluster(t, e.forTest(t)) })
 	t.Run("Limits", func(t *testing.T) { testLimits(t, e.forTest(t)) })
+	t.Run("Contents", func(t *testing.T) { testContents(t, e.forTest(t), e.image) })
+	t.Run("CompatContents", func(t *testing.T) { testContents(t, e.forTest(t), e.compat()) })
+	t.Run("CompatStart", func(t *testing.T) { testCompatStart(t, e) })
+	t.Run("CompatOwners", func(t *testing.T) { testCompatOwners(t, e.forTest(t)) })
+	t.Run("CompatShapes", func(t *testing.T) { testCompatShapes(t, e) })
 }
 
 func testRun(t *testing.T, e engine) {
@@ -130,34 +139,57 @@ func testRun(t *testing.T, e engine) {
 	data.verify(t)
 }
 
-// importPeer makes an image of a Redis or Valkey program. Like the official ones, it runs as user 999 with a umask of 077 in /data.
+// peerEntrypoint imitates the official images. It changes only the owner of /data, so it cannot repair files that Sextant leaves.
+const peerEntrypoint = `umask 077
+case $1 in -* | *.conf) set -- /bin/*-server "$@" ;; esac
+if [[ $1 = *-server && $UID = 0 ]]; then
+	chown 999 . && exec setpriv --reuid 999 --regid 999 --clear-groups "$@"
+fi
+exec "$@"`
+
+// importPeer makes a stand-in for the official image of a Redis or Valkey program, with protected mode off. Its shell is bash, which
+// like Alpine's replaces itself with the command of "sh -c".
 func (e engine) importPeer(t *testing.T, program string) string {
-	image := uniqueName()
-	e.run(t, fmt.Sprintf(`cd %q; program=%q
-		mkdir -p bin lib data; cp -L "$program" "${program%%-server}-cli" /bin/sh bin/
-		ldd "$program" /bin/sh | grep -o '/[^ ]*\.so[^ ]*' | while read -r library; do
+	image, dir := uniqueName(), t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "entrypoint"), []byte(peerEntrypoint), 0o600))
+	e.run(t, fmt.Sprintf(`cd %q; program=%q; name=${program##*/}; utilities=$(type -P bash grep chown setpriv)
+		mkdir -p bin lib data; cp -L "${program%%-server}-cli" $utilities bin/; cp -L "$program" lib/; ln -s bash bin/sh
+		ldd "$program" $utilities | grep -o '/[^ ]*\.so[^ ]*' | while read -r library; do
 			cp -fL "$library" lib/
 			[[ $library != */ld-* ]] || cp -fL --parents "$library" .
 		done
-		printf 'umask 077\nexec "$@"\n' >entrypoint
+		printf '#!/bin/sh\nexec /lib/%%s "$@" --protected-mode no\n' $name >bin/$name; chmod +x bin/$name
 		chmod -R a+rX .
-		tar --owner=999 --group=999 -c . | docker import --change 'USER 999:999' --change 'WORKDIR /data' --change 'ENV LD_LIBRARY_PATH=/lib' \
-			--change 'ENV PATH=/bin' --change 'ENTRYPOINT ["/bin/sh", "/entrypoint"]' - %s`, t.TempDir(), program, image))
+		tar --owner=999 --group=999 -c . | docker import --change "CMD [\"$name\"]" --change 'WORKDIR /data' --change 'ENV LD_LIBRARY_PATH=/lib' \
+			--change 'ENV PATH=/bin' --change 'ENTRYPOINT ["/bin/sh", "/entrypoint"]' - %s`, dir, program, image))
 	e.cleanUp(t, "docker images", "docker rmi "+image)
 	return image
 }
 
-// testSwap lets the real server write a volume, and then makes the guide's changes one at a time.
+// swapService replaces an official image with the default one.
+const swapService = `services:
+  redis:
+    image: ${SEXTANT_IMAGE}
+    user: "999:999"
+    command: redis-server --appendonly yes --protected-mode no
+    healthcheck: {test: [CMD, redis-cli, ping], interval: 5s}
+    ports: ["127.0.0.1:${SEXTANT_PORT}:6379"]
+    volumes: ["data:/data"]
+volumes:
+  data:
+`
+
+// testSwap lets the real server write a volume, and then makes the changes that the default image needs, one at a time.
 func testSwap(t *testing.T, e engine, program string) {
 	e.password = ""
 	peer, brand := e.importPeer(t, program), strings.TrimSuffix(filepath.Base(program), "-server")
-	swapped := strings.ReplaceAll(e.guide(t, "services:"), "redis-", brand+"-")
+	swapped := strings.ReplaceAll(swapService, "redis-", brand+"-")
 	const user, unprotected = `user: "999:999"`, "--protected-mode no"
 	for name, appendOnly := range map[string]string{"AOF": "yes", "RDB": "no"} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "compose.yaml")
 			compose := "docker compose -f " + file
-			// up starts the guide's service after pairs of replacements.
+			// up starts the service after pairs of replacements.
 			up := func(options string, edits ...string) {
 				text := strings.NewReplacer(append(edits, "--appendonly yes", "--appendonly "+appendOnly)...).Replace(swapped)
 				require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
@@ -166,7 +198,7 @@ func testSwap(t *testing.T, e engine, program string) {
 			e.cleanUp(t, compose+" logs", compose+" down --volumes")
 			data := ledger{connect: e.connect}
 
-			up("", e.image, peer)
+			up("", "${SEXTANT_IMAGE}", peer)
 			require.NotContains(t, e.awaitServer(t).Info(t.Context(), "server").Val(), "sextant")
 			data.fill(t, 1000)
 

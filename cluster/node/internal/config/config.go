@@ -38,8 +38,9 @@ type Config struct {
 	// Sentinel selects Sentinel mode and is immutable. Statements are its sentinel lines; see Keep.
 	Sentinel       bool
 	Statements     []sentinel.Statement
-	statementLines []string // their locations
-	namesDatabases bool     // the configuration has a cluster-databases line
+	statementLines []string        // their locations
+	named          map[string]bool // the directives that the configuration sets; immutable
+	unprotected    bool            // LoadOptions.Unprotected applies; immutable
 	// UserLines returns the arguments of the user lines that CONFIG REWRITE writes. If it is nil,
 	// the existing lines are kept. Immutable once the node serves.
 	UserLines func() []string
@@ -81,7 +82,7 @@ func (c *Config) forSentinel() *Config {
 
 // newConfig returns the default configuration with dir as the data directory.
 func newConfig(dir string) *Config {
-	c := &Config{table: directives(), byName: map[string]*directive{}}
+	c := &Config{table: directives(), byName: map[string]*directive{}, named: map[string]bool{}}
 	v := new(Values)
 	for _, d := range c.table {
 		for _, name := range []string{d.name, d.alias} {

@@ -26,6 +26,11 @@ func (e *FatalError) Unwrap() error { return e.cause }
 
 // Load parses redis-server style arguments; see node.Load.
 func Load(args []string, cwd string, stdin io.Reader) (*Config, error) {
+	return LoadOptions{}.Load(args, cwd, stdin)
+}
+
+// Load parses redis-server style arguments with these options.
+func (o LoadOptions) Load(args []string, cwd string, stdin io.Reader) (*Config, error) {
 	c := newConfig(cwd)
 	if i := slices.IndexFunc(args, func(a string) bool { return strings.EqualFold(a, "--sentinel") }); i >= 0 {
 		args = slices.Delete(slices.Clone(args), i, i+1)
@@ -54,19 +59,22 @@ func Load(args []string, cwd string, stdin io.Reader) (*Config, error) {
 	if options != "" {
 		content.WriteString("\n" + options)
 	}
-	return c.load(content.String(), cwd)
+	return c.load(content.String(), cwd, o)
 }
 
 // Parse reads text in redis.conf syntax on top of the defaults, as adjusted by defaults.
 func Parse(text, dir string, defaults func(*Values)) (*Config, error) {
 	c := newConfig(dir)
 	c.Change(defaults)
-	return c.load(text, dir)
+	return c.load(text, dir, LoadOptions{})
 }
 
-func (c *Config) load(text, cwd string) (*Config, error) {
+func (c *Config) load(text, cwd string, o LoadOptions) (*Config, error) {
 	v := *c.Now()
 	if err := c.parse(&v, text, setting{cwd: cwd, reading: &fileState{}}); err != nil {
+		return nil, err
+	}
+	if err := o.apply(c, &v); err != nil {
 		return nil, err
 	}
 	if err := c.validate(&v); err != nil {
@@ -207,7 +215,7 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 				return errors.New("Unbalanced quotes in configuration line")
 			}
 		}
-		c.namesDatabases = c.namesDatabases || name == "cluster-databases"
+		c.named[d.name] = true
 		return d.set(v, args, in)
 	}
 	switch {
@@ -291,7 +299,7 @@ func (c *Config) validate(v *Values) error {
 	if v.ClusterEnabled && v.ReplicaOf.Host != "" {
 		return &FatalError{fatalHead + "replicaof directive not allowed in cluster mode\n", nil}
 	}
-	if v.ClusterEnabled && v.ClusterEndpointPort+v.ClusterEndpointTLSPort > 0 && v.ClusterDatabases == 1 && !c.namesDatabases {
+	if v.ClusterEnabled && v.ClusterEndpointPort+v.ClusterEndpointTLSPort > 0 && v.ClusterDatabases == 1 && !c.named["cluster-databases"] {
 		v.Databases = endpointDatabases
 	} else if v.ClusterEnabled {
 		if v.Databases > 1 && v.ClusterDatabases == 1 {

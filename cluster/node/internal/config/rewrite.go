@@ -94,7 +94,11 @@ func (c *Config) rewritten(old string, all bool) string {
 			texts, force = d.lines(v)
 			force = force && (!c.Sentinel || d.flags&dataOnly == 0)
 		}
-		if len(at[d.name]) > 0 || force || all {
+		force = force || all
+		if c.unprotected && d.name == protectedModeName { // the image's default must not follow the file to another server
+			force = v.ProtectedMode
+		}
+		if len(at[d.name]) > 0 || force {
 			for _, text := range texts {
 				place(d.name, d.name+" "+text)
 			}

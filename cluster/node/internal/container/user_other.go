@@ -1,0 +1,8 @@
+//go:build !linux
+
+package container
+
+import "errors"
+
+func probeUser(int) error  { return errors.ErrUnsupported }
+func switchUser(int) error { return errors.ErrUnsupported }
