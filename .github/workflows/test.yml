@@ -23,9 +23,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     # The tests use Debian 12's packages, including its Redis 7.0. They need privileges for namespaces, nftables and strace.
+    # Chromium needs more shared memory than the default.
     container:
       image: buildpack-deps:bookworm
-      options: --privileged --init
+      options: --privileged --init --shm-size 2g
     steps:
       - uses: actions/checkout@v5
         with:
@@ -35,21 +36,25 @@ jobs:
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: '1.26'
+          check-latest: true
       - uses: actions/setup-node@v5
         with:
           node-version: 22
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: scripts/test.sh ${{ matrix.step }}
 
   readme:
-    name: go test on ${{ matrix.os }}
+    name: go test on ${{ matrix.os }} with Go ${{ matrix.go }}
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-24.04-arm, macos-15]
+        include:
+          - {os: ubuntu-24.04-arm, go: '1.26'}
+          - {os: macos-15, go: '1.26'}
+          - {os: ubuntu-24.04, go: stable}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
     steps:
@@ -58,11 +63,28 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: ${{ matrix.go }}
+          check-latest: true
       - name: Add the second loopback address, which Linux already has
         if: runner.os == 'macOS'
         run: sudo ifconfig lo0 alias 127.0.0.2
       - run: go test -pgo=off ./...
+
+  containers:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.26'
+          check-latest: true
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: scripts/test-containers.sh
 
   govulncheck:
     runs-on: ubuntu-24.04
@@ -73,5 +95,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: '1.26'
+          check-latest: true
       - run: scripts/check.sh vuln
