@@ -172,6 +172,7 @@ const swapService = `services:
     image: ${SEXTANT_IMAGE}
     user: "999:999"
     command: redis-server --appendonly yes --protected-mode no
+    stop_grace_period: 2m
     healthcheck: {test: [CMD, redis-cli, ping], interval: 5s}
     ports: ["127.0.0.1:${SEXTANT_PORT}:6379"]
     volumes: ["data:/data"]

@@ -1,6 +1,7 @@
 # Ways in which applications run the official images. The test starts one service at a time, and changes only IMAGE.
 x-common: &common
   image: ${IMAGE}
+  stop_grace_period: 1m # without one, Podman 4.3 kills a Compose service at once, including Redis
   ports: ["127.0.0.1:${SEXTANT_PORT}:6379"]
   volumes: ["data:/data"]
 
