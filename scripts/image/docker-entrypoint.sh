@@ -13,6 +13,11 @@ case "${1##*/} $2" in
     # shellcheck disable=SC2086 # a list of arguments, in which users of Valkey's image often set the password
     set -- "$@" $VALKEY_EXTRA_FLAGS
     ;;
+  'sh -'*c)
+    # BusyBox execs a script's last command, which then gets signals, only if no newline follows it. YAML's block strings add one.
+    script=$(printf %s "$3")
+    if [ $# = 3 ] && [ "$script" = "${script%\\}" ]; then set -- "$1" "$2" "$script"; fi
+    ;;
 esac
 
 [ "$(umask)" != 0022 ] || umask 077

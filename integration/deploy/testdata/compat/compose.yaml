@@ -36,7 +36,11 @@ services:
 
   shell:
     <<: *common
-    command: [sh, -c, 'redis-server --requirepass "$$PASSWORD"']
+    command:
+      - sh
+      - -c
+      - |
+        redis-server --requirepass "$$PASSWORD"
     environment: {PASSWORD: "${SEXTANT_PASSWORD}"}
 
   valkey-shell:
