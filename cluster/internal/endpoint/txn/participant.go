@@ -91,6 +91,7 @@ type decision struct {
 // savedResults are the replies of an intent that was applied without its coordinator, which may still ask for them.
 type savedResults struct {
 	id      ID
+	slots   []slot.Slot
 	results [][]byte
 	expires time.Duration
 }
@@ -295,15 +296,20 @@ func (p *Participant) decide(h *hold, r *Request, reply func(Response)) {
 	p.commit(RuleCommitDecision, done)
 }
 
-// apply answers OK once the unit's effects on this shard are committed, whichever request caused them.
+// apply answers OK once the unit's effects on r.Slot are committed, whichever request caused them. Around a slot move, the request
+// can reach a shard that has another part of the unit, which must not answer for it.
 func (p *Participant) apply(r *Request, reply func(Response)) {
 	h := p.holds[r.ID]
+	if h != nil && h.intent != nil && !slices.Contains(h.intent.Slots, r.Slot) {
+		h = nil
+	}
 	if h != nil && (h.intent == nil || !p.run(h)) || h == nil && p.off != RuleOwnerApplies && !p.shard.Serves(r.Slot) {
 		reply(Response{Status: Retry})
 		return
 	}
 	done := Response{Status: OK}
-	if i := slices.IndexFunc(p.saved, func(s savedResults) bool { return s.id == r.ID }); i >= 0 && !r.Recovery {
+	requested := func(s savedResults) bool { return s.id == r.ID && slices.Contains(s.slots, r.Slot) }
+	if i := slices.IndexFunc(p.saved, requested); i >= 0 && !r.Recovery {
 		done.Results = p.saved[i].results
 		p.saved = slices.Delete(p.saved, i, i+1)
 	}
@@ -322,7 +328,7 @@ func (p *Participant) run(h *hold) bool {
 		if len(p.saved) == MaxHolds {
 			p.saved = slices.Delete(p.saved, 0, 1)
 		}
-		p.saved = append(p.saved, savedResults{h.id, results, p.shard.Now() + p.timeouts.Finish})
+		p.saved = append(p.saved, savedResults{h.id, in.Slots, results, p.shard.Now() + p.timeouts.Finish})
 	}
 	return ok
 }

@@ -4,21 +4,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// journalShard is a primary that owns every slot. Its commits end when the test says so.
+// journalShard is a primary that owns every slot except the foreign ones. Its commits end when the test says so.
 type journalShard struct {
 	now     time.Duration
 	journal []*Record
 	commits []func()
+	foreign slot.Set
 }
 
 func (s *journalShard) Now() time.Duration               { return s.now }
 func (*journalShard) Epoch() uint64                      { return 1 }
-func (*journalShard) Serves(slot.Slot) bool              { return true }
+func (s *journalShard) Serves(at slot.Slot) bool         { return !s.foreign.Has(at) }
 func (*journalShard) Acquire(ID, *Lock) (Response, bool) { return Response{Status: OK}, false }
 func (*journalShard) Inherit(*Intent)                    {}
 func (*journalShard) Release(ID)                         {}
@@ -27,7 +29,7 @@ func (s *journalShard) Commit(_ Durability, done func()) { s.commits = append(s.
 
 func (s *journalShard) Write(w *Write) ([][]byte, bool) {
 	s.journal = append(s.journal, w.Record)
-	return nil, true
+	return make([][]byte, len(w.Calls)), true
 }
 
 // promote starts a primary on a journal.
@@ -102,4 +104,25 @@ func TestHoldsAreBounded(t *testing.T) {
 		require.Equal(t, OK, *ask(p, holdOf(uint64(i), true, slot.Slot(i))))
 	}
 	require.Equal(t, Busy, *ask(p, holdOf(MaxHolds, true, MaxHolds)))
+}
+
+// A unit writes slot 1 on this shard and slot 2 on another. Around a move of slot 2, the other shard's Apply can arrive here.
+func TestApplyAnswersOnlyForTheNamedSlot(t *testing.T) {
+	id := ID{Seq: 1}
+	p, s := promote([]*Record{{Intents: []*Intent{{ID: id, Slots: []slot.Slot{1}, Calls: []Call{{}}}}}}, 0)
+	apply := func(at slot.Slot, recovery bool) (got Response) {
+		s.commits = nil
+		p.Handle(&Request{Kind: Apply, ID: id, Slot: at, Recovery: recovery}, func(r Response) { got = r })
+		for _, done := range s.commits {
+			done()
+		}
+		return got
+	}
+	s.foreign.Add(2)
+	assert.Equal(t, Retry, apply(2, true).Status, "the home would forget a decision that the other shard still needs")
+	assert.Equal(t, OK, apply(1, true).Status)
+
+	s.foreign = slot.Set{}
+	assert.Equal(t, Response{Status: OK}, apply(2, false), "the client would get the replies of other keys")
+	assert.Len(t, apply(1, false).Results, 1)
 }
