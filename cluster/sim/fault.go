@@ -287,7 +287,7 @@ func (w *World) strike(f Fault) {
 	case faultForget:
 		touch(w.procs...)
 		if b.up && !b.foreign() && a != b && w.spared(b) {
-			if a.view != nil {
+			if a.up && a.view != nil {
 				if _, ok := a.view.Find(b.id); ok {
 					w.check.forget(b.id)
 				}
