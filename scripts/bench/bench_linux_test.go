@@ -69,16 +69,23 @@ func TestReportComparesWithTheBetterPeer(t *testing.T) {
 		}}
 	}
 	results := []result{row("Lists", "fast", 1, 8, 9), row("Sets", "level", 3, 3, 3), row("Lists", "<slow>", 2, 5, 1)}
-	require.Contains(t, summary(results), "| Lists | 2 | 1 | 4.25 | 0.50 <slow> | 8.00 fast |\n| Sets | 1 | 0 | 1.00 |")
-	require.Contains(t, summary(results), "| All | 3 | 1 | 1.00 |")
-	require.Contains(t, summary(results), "| **Held out** | 1 | 0 | 1.00 |")
+	require.Contains(t, summary(results), "| Lists | 2 | 1 | 4.2 | 0.50 <slow> | 8.0 fast |\n| Sets | 1 | 0 | 1.0 |")
+	require.Contains(t, summary(results), "| All | 3 | 1 | 1.0 |")
+	require.Contains(t, summary(results), "| **Held out** | 1 | 0 | 1.0 |")
 	require.Contains(t, svg(results), "<title>&lt;slow&gt;: 0.50</title>")
 	require.NotContains(t, svg(results), "%!")
 
 	rate := row("", "rate", 600, 200, 300)
 	rate.isRate = true
-	require.Equal(t, "\n| Title | ours | peer | Ratio |\n|---|--:|--:|--:|\n| fast | 1.00 | 8.00 | 8.00 |\n| rate | 600 | 300† | 2.00 |\n",
+	require.Equal(t, "\n| Title | ours | peer | Ratio |\n|---|--:|--:|--:|\n| fast | 1.0 | 8.0 | 8.0 (0.081–8.0) |\n| rate | 600 | 300† | 2.0 (0.33–2.0) |\n",
 		table("Title", results[0], rate))
+}
+
+func TestFiguresAreRoundedToTheNoise(t *testing.T) {
+	for value, want := range map[float64]string{0: "0.0", 0.456: "0.46", 0.999: "1.0", 9.96: "10", 47.84: "48", 224193: "220000"} {
+		assert.Equal(t, want, result{}.format(value))
+	}
+	assert.Equal(t, "103", result{isMemory: true}.format(103.19))
 }
 
 func TestAPreloadCountsThroughTheKeys(t *testing.T) {
@@ -109,7 +116,7 @@ func TestPackageRecords(t *testing.T) {
 func TestTheManualHasASectionForEachSuite(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/performance.md")
 	require.NoError(t, err)
-	for suite := range suites {
+	for _, suite := range append(slices.Collect(maps.Keys(suites)), "hardware") {
 		replaced, err := replaceSection(string(page), suite, "new\n")
 		require.NoError(t, err)
 		require.Contains(t, replaced, "<!-- "+suite+" -->\nnew\n<!-- end of "+suite+" -->")

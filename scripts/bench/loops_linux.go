@@ -18,6 +18,11 @@ func loopCounts(cpus int) (counts []int) {
 // loops compares standalone servers with each number of event loops or I/O threads, and with their defaults.
 func (b *bench) loops() string {
 	workloads := []workload{b.common("GET", 16), b.common("SET", 16), b.common("Lua token bucket", 16), b.common("GET", 1), b.common("SET", 1)}
+	fewCPUs := runtime.NumCPU() < 4
+	brief := fewCPUs && b.manual != "" // more rows would mostly show contention with the load generator
+	if brief {
+		workloads = workloads[:1]
+	}
 	workloads = slices.DeleteFunc(workloads, func(w workload) bool { return !b.selects(w) })
 	rates, costs := make([][]result, len(workloads)), make([][]result, len(workloads))
 	row := func(name string, programs []program) {
@@ -37,8 +42,11 @@ func (b *bench) loops() string {
 		}
 		row(strconv.Itoa(n), programs)
 	}
-	if runtime.NumCPU() >= 4 { // on fewer CPUs, the default is the row for one loop
+	if !fewCPUs { // otherwise the default is the row for one loop
 		row("default", b.programs)
+	}
+	if brief { // the suite standalone has the CPU time of one loop
+		costs = nil
 	}
 	return method(b.rounds) + table("Requests per second, by loops or I/O threads", slices.Concat(rates...)...) +
 		table("Server CPU per request, µs", slices.Concat(costs...)...)

@@ -75,30 +75,39 @@ func main() {
 	for _, path := range flag.Args()[1:] {
 		b.programs = append(b.programs, peer(path))
 	}
+	b.publish("hardware", hardware())
 	began := time.Now()
 	for name := range strings.FieldsSeq(*selected) {
 		log.Printf("%.0f s: %s", time.Since(began).Seconds(), name)
 		section := suites[name](&b)
 		b.stopAll()
-		fmt.Println(section)
-		if b.manual != "" {
-			page := must(replaceSection(string(must(os.ReadFile(b.manual))), name, section))
-			check(os.WriteFile(b.manual, []byte(page), 0o600))
-		}
+		b.publish(name, section)
 	}
+}
+
+// publish prints a section, and writes it to the manual if that was requested.
+func (b *bench) publish(name, section string) {
+	fmt.Println(section)
+	if b.manual != "" {
+		page := must(replaceSection(string(must(os.ReadFile(b.manual))), name, section))
+		check(os.WriteFile(b.manual, []byte(page), 0o600))
+	}
+}
+
+func hardware() string {
+	model := runtime.GOARCH
+	if match := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(must(os.ReadFile("/proc/cpuinfo"))); match != nil {
+		model = string(match[1])
+	}
+	return fmt.Sprintf("The machine has %d CPUs (%s).\n", runtime.NumCPU(), model)
 }
 
 // method is the line above a suite's tables.
 func method(rounds int) string {
-	model := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(must(os.ReadFile("/proc/cpuinfo")))
-	host := fmt.Sprintf("%d CPUs (%s)", runtime.NumCPU(), runtime.GOARCH)
-	if model != nil {
-		host = fmt.Sprintf("%d CPUs (%s)", runtime.NumCPU(), model[1])
-	}
 	if rounds == 1 {
-		return host + ", one run.\n"
+		return "One run.\n"
 	}
-	return fmt.Sprintf("%s, medians of %d rounds.\n", host, rounds)
+	return fmt.Sprintf("Medians of %d rounds.\n", rounds)
 }
 
 func check(err error) {

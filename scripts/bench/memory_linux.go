@@ -14,7 +14,7 @@ func growth(name string, subjects []subject, fill func(subject) int) result {
 		counts[i] = fill(s)
 	}
 	time.Sleep(3 * time.Second) // the servers return their buffers
-	r := result{name: name}
+	r := result{name: name, isMemory: true}
 	for i, s := range subjects {
 		r.add(s.column, (s.servers[0].resident()-before[i])/float64(counts[i]))
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -24,6 +25,7 @@ type result struct {
 	kind, name string
 	series     []series
 	isRate     bool // higher is better
+	isMemory   bool
 	heldOut    bool
 	firstPeer  int // if above 1, the ratio ignores the series between the first and this one
 }
@@ -56,16 +58,35 @@ func (r result) lead(a, b float64) float64 {
 
 // ratio is the lead over the best peer. The lead over a peer is the median of the leads in each round, which cancels slow changes
 // in the host's speed.
-func (r result) ratio() float64 {
-	least := math.Inf(1)
+func (r result) ratio() float64 { return median(r.leads()) }
+
+// leads returns each round's lead over the best peer, or one infinite lead without peers.
+func (r result) leads() []float64 {
+	least := []float64{math.Inf(1)}
 	for _, peer := range r.series[max(r.firstPeer, 1):] {
 		leads := make([]float64, len(peer.values))
 		for i, ours := range r.series[0].values {
 			leads[i] = r.lead(ours, peer.values[i])
 		}
-		least = min(least, median(leads))
+		if median(leads) < median(least) {
+			least = leads
+		}
 	}
 	return least
+}
+
+// format rounds a figure to the significant digits that the noise allows: three for memory, and otherwise two.
+func (r result) format(value float64) string {
+	digits := 2
+	if r.isMemory {
+		digits = 3
+	}
+	text := strconv.FormatFloat(value, 'e', digits-1, 64)
+	_, exponent, finite := strings.Cut(text, "e")
+	if !finite {
+		return text
+	}
+	return strconv.FormatFloat(must(strconv.ParseFloat(text, 64)), 'f', max(digits-1-must(strconv.Atoi(exponent)), 0), 64)
 }
 
 // cell returns the figure of a server, with a dagger if it was better with I/O threads.
@@ -73,10 +94,7 @@ func (r result) cell(name string) string {
 	text, best := "", 0.0
 	for _, s := range r.series {
 		if value := median(s.values); s.name == name && (text == "" || r.lead(value, best) > 1) {
-			text, best = fmt.Sprintf("%.2f", value), value
-			if value >= 200 {
-				text = fmt.Sprintf("%.0f", value)
-			}
+			text, best = r.format(value), value
 			if s.threaded {
 				text += "†"
 			}
@@ -85,7 +103,7 @@ func (r result) cell(name string) string {
 	return text
 }
 
-// row returns the Markdown of a result.
+// row returns the Markdown of a result. The ratio is followed by its range over the rounds.
 func (r result) row(names []string) string {
 	row := "| " + r.name + " |"
 	for _, name := range names {
@@ -94,7 +112,11 @@ func (r result) row(names []string) string {
 	if len(r.series) < 2 {
 		return row + " |"
 	}
-	return row + fmt.Sprintf(" %.2f |", r.ratio())
+	row += " " + r.format(r.ratio())
+	if leads := r.leads(); len(leads) > 1 {
+		row += fmt.Sprintf(" (%s–%s)", r.format(slices.Min(leads)), r.format(slices.Max(leads)))
+	}
+	return row + " |"
 }
 
 func namesOf(results ...result) (names []string) {

@@ -148,8 +148,7 @@ func (b *bench) endpoint() string {
 	var nodes, backends []*server
 	for range 3 {
 		s := b.reserve(b.programs[0])
-		nodes = append(nodes, b.launch(s, "--cluster-enabled", "yes", "--cluster-endpoint-parallel", "yes",
-			"--cluster-endpoint-port", strconv.Itoa(s.port+secondPort)))
+		nodes = append(nodes, b.launch(s, "--cluster-enabled", "yes", "--cluster-endpoint-port", strconv.Itoa(s.port+secondPort)))
 		backends = append(backends, b.start(b.programs[1]))
 	}
 	assignSlotsAndMeet(nodes, 3)
@@ -159,6 +158,13 @@ func (b *bench) endpoint() string {
 	preload(b.common("SET", 64), subjects...)
 	var t tables
 	b.saturateEach(&t, subjects, b.common("GET", 1), b.common("SET", 1), b.common("GET", 16), b.common("SET", 16))
+	for _, s := range nodes {
+		s.do("CONFIG", "SET", "cluster-endpoint-parallel", "yes")
+	}
+	for _, w := range []workload{b.common("GET", 16), b.common("SET", 16)} {
+		w.name += ", parallel"
+		b.saturateEach(&t, subjects, w)
+	}
 	t.rate = nil
 	return b.print(&t)
 }

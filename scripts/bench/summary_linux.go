@@ -55,7 +55,8 @@ func summary(results []result) string {
 		}
 		behind := len(slices.DeleteFunc(slices.Clone(g.results), func(r result) bool { return r.ratio() >= 1 }))
 		low, high := g.results[0], g.results[len(g.results)-1]
-		fmt.Fprintf(&b, "| %s | %d | %d | %.2f | %.2f %s | %.2f %s |\n", g.kind, len(g.results), behind, g.median(), low.ratio(), low.name, high.ratio(), high.name)
+		fmt.Fprintf(&b, "| %s | %d | %d | %s | %s %s | %s %s |\n", g.kind, len(g.results), behind,
+			low.format(g.median()), low.format(low.ratio()), low.name, high.format(high.ratio()), high.name)
 	}
 	return b.String()
 }
