@@ -210,6 +210,9 @@ func (c *checker) received(p *proc, in *core.Input) {
 	if req, ok := in.Msg.Body.(*bus.LeaseReq); ok && req.Floor > 0 {
 		c.floors[req.Shard] = bus.Position{Marker: req.Stat.Marker, Offset: req.Floor}
 	}
+	if in.Msg.Kind() == bus.KindPing && p.insp.VoterVer == 0 {
+		p.pinged[c.w.byID(in.From)] = c.w.now
+	}
 	if ping, ok := in.Msg.Body.(*bus.Ping); ok && ping.Stat.Shard == p.insp.Shard && ping.Stat.Flags&bus.StatStuck == 0 {
 		p.heard[in.From] = c.w.now
 	}

@@ -17,6 +17,7 @@ func TestKeptWithTheirParameters(t *testing.T) {
 	}{
 		"copies":   {minCopiesPlan, runFaults},
 		"handover": {func(seed uint64) Plan { return inStrictMode(handPlan(seed)) }, runFaults},
+		"founders": {FounderPlan, RunFounders},
 		"groups":   {func(seed uint64) Plan { return keyGroupsPlan(seed, 0) }, runFaults},
 		"harsh":    {HarshPlan, RunOperations},
 		"waits":    {func(seed uint64) Plan { return waitsPlan(seed, false) }, runFaults},
