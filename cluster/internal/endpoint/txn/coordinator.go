@@ -18,6 +18,8 @@ type Op struct {
 	// Joins is set for a check whose arguments may be appended to the previous check. Both must be parts of one client
 	// command, because an ACL selector has to allow all keys of a check.
 	Joins bool
+
+	member int32 // of a check in a merged unit; those of different members do not join
 }
 
 // Unit is work that must be atomic. A Coordinator does not modify it.
@@ -43,6 +45,15 @@ type Unit struct {
 	User                          string
 	Login                         uint8
 	Proto                         int
+
+	expected []string // the replies to the leading Ops, which are guards; any other ends the attempt as Changed
+}
+
+func (u *Unit) size() (total int64) {
+	for _, op := range u.Ops {
+		total += Size([]Call{op.Call})
+	}
+	return total
 }
 
 // Owner is a shard and its primary.
@@ -89,6 +100,7 @@ type part struct {
 	calls    []Call
 	callAt   []int // for each of calls, its index in Result.Replies
 	joining  bool  // the last of lock.Checks has Op.Joins
+	member   int32 // of the last of lock.Checks
 	asked    bool  // it may have a hold or an intent
 	advanced bool  // it has confirmed or prepared
 }
@@ -97,13 +109,14 @@ func (p *part) slot() slot.Slot { return p.lock.Slots[0] }
 
 func (p *part) addCheck(op Op) {
 	l := &p.lock
-	if op.Joins && p.joining {
+	if op.Joins && p.joining && op.member == p.member {
 		if last := &l.Checks[len(l.Checks)-1]; last.DB == op.DB && bytes.Equal(last.Argv[0], op.Argv[0]) {
 			last.Argv = append(last.Argv, op.Argv[1:]...)
 			return
 		}
 	}
-	if p.joining = op.Joins; op.Joins && len(l.Checks) == 0 {
+	p.joining, p.member = op.Joins, op.member
+	if op.Joins && len(l.Checks) == 0 {
 		op.Argv = append(make([][]byte, 0, 2*len(l.Slots)+1), op.Argv...)
 	} else {
 		op.Argv = slices.Clip(op.Argv) // an append must not modify the unit
@@ -126,20 +139,33 @@ type Coordinator struct {
 	replies [][]byte
 	left    Limits // after the holds so far
 
+	awaitsHold bool // a Hold InTurn without a Decide is unanswered
+	withdrawn  bool // see Withdraw
+
 	began, readTime time.Duration // see Result.ReadTime
 }
 
 // Coordinate starts an attempt to run u, and calls done when it has ended. Each attempt needs a new id.
-func Coordinate(id ID, u *Unit, order Order, net Network, t Timeouts, done func(Result)) {
+func Coordinate(id ID, u *Unit, order Order, net Network, t Timeouts, done func(Result)) *Coordinator {
 	c := &Coordinator{id: id, unit: u, net: net, timeouts: t, done: done, bySlot: make(map[slot.Slot]*part, min(len(u.Ops), slot.Count)), replies: make([][]byte, len(u.Ops))}
 	if c.began = net.Now(); !c.split() {
 		c.finish(Result{Status: Retry})
-		return
+		return c
 	}
 	if order == AtOnce && c.mayHoldAtOnce() {
 		c.holdAtOnce()
 	} else {
 		c.hold(0)
+	}
+	return c
+}
+
+// Withdraw makes an attempt that may be waiting in a shard's queue end without effect. It does nothing to any other attempt. The
+// attempt still awaits the shard's answer, because the Release could overtake the Hold.
+func (c *Coordinator) Withdraw() {
+	if c.awaitsHold {
+		c.withdrawn = true
+		c.release()
 	}
 }
 
@@ -260,7 +286,7 @@ func (c *Coordinator) hold(i int) {
 	}
 	p, r := c.parts[i], &Request{ID: c.id}
 	known := c.unit.Plan == nil
-	if i == len(c.parts)-1 && known && (p != c.home || i == 0) {
+	if i == len(c.parts)-1 && known && (p != c.home || i == 0 && len(c.unit.expected) == 0) {
 		r = c.next(p)
 	}
 	r.Kind, r.Then, r.Lock, p.asked = Hold, r.Kind, &p.lock, true
@@ -273,11 +299,13 @@ func (c *Coordinator) hold(i int) {
 	if len(p.readAt) > 0 {
 		timeout = max(timeout, c.timeouts.Read)
 	}
+	c.awaitsHold = true
 	c.net.Call(p.Node, r, timeout, func(got Response) {
+		c.awaitsHold = false
 		if len(got.Reads) > 0 {
 			c.readTime = c.net.Now() - c.began
 		}
-		if got.Status != OK || len(got.Reads) != len(p.readAt) {
+		if c.withdrawn || got.Status != OK || len(got.Reads) != len(p.readAt) {
 			c.abort(got)
 			return
 		}
@@ -297,6 +325,12 @@ func (c *Coordinator) held(p *part, r *Request, got Response) {
 
 // prepare runs while all slots are held. It has every shard except the home confirm or prepare.
 func (c *Coordinator) prepare() {
+	for i, reply := range c.unit.expected {
+		if string(c.replies[i]) != reply {
+			c.abort(Response{Status: Changed})
+			return
+		}
+	}
 	if c.unit.Plan != nil {
 		writes := c.unit.Plan(c.replies)
 		c.replies, c.readTime = make([][]byte, len(writes)), c.net.Now()-c.began
@@ -404,15 +438,19 @@ func (c *Coordinator) abort(why Response) {
 	if c.done == nil {
 		return
 	}
+	c.release()
+	if why.Status != Busy && why.Status != Changed && why.Status != Failed {
+		why.Status = Retry
+	}
+	c.finish(Result{Status: why.Status, Err: why.Err, ReadTime: c.readTime, Elapsed: c.net.Now() - c.began, Blocked: why.Blocked})
+}
+
+func (c *Coordinator) release() {
 	for _, p := range c.parts {
 		if confirmed := p.advanced && len(p.calls) == 0; p.asked && !confirmed {
 			c.net.Send(p.Node, &Request{Kind: Release, ID: c.id})
 		}
 	}
-	if why.Status != Busy && why.Status != Changed && why.Status != Failed {
-		why.Status = Retry
-	}
-	c.finish(Result{Status: why.Status, Err: why.Err, ReadTime: c.readTime, Elapsed: c.net.Now() - c.began, Blocked: why.Blocked})
 }
 
 func (c *Coordinator) finish(r Result) {

@@ -11,7 +11,7 @@
 //  4. Apply. The other written shards run their intents, release their slots and commit.
 //  5. Forget. The home drops the decision.
 //
-// Without contention, steps 1 and 2 are one round; see Order.
+// Without contention, steps 1 and 2 are one round; see Order. With contention, requests share a unit; see Batcher.
 //
 // The coordinator stores nothing. If it fails, a hold times out, a shard with an intent asks the home, and the home completes
 // steps 4 and 5. Shards are addressed by slot, so a slot must not move while Participant.Uses reports it.

@@ -214,11 +214,7 @@ const LargeBytes = 1 << 20
 
 // ForSize returns the limits for the first attempt of u, which allow for 10 MB per second.
 func (t Timeouts) ForSize(u *Unit) Timeouts {
-	var bytes int64
-	for _, op := range u.Ops {
-		bytes += Size([]Call{op.Call})
-	}
-	t.Extension = min(time.Duration(bytes/LargeBytes)*100*time.Millisecond, t.Finish)
+	t.Extension = min(time.Duration(u.size()/LargeBytes)*100*time.Millisecond, t.Finish)
 	return t
 }
 

@@ -38,6 +38,10 @@ type Request struct {
 	plan.Request
 	Watches []Watch
 	Client  Client
+
+	// Owned by the goroutine that runs the request.
+	batchable   bool          // it is a batch, or could be in one
+	maxHoldWait time.Duration // if not 0, the time after which an attempt is withdrawn
 }
 
 // Client is the connection of a Request.
@@ -109,7 +113,7 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 	if p.Splittable && s.node.Settings().Split {
 		res = s.runSplit(ctx, r, &p.Unit)
 	} else if len(p.Unit.Ops)+len(p.Unit.Watched) > 0 {
-		res = s.run(ctx, r, &p.Unit)
+		res = s.runBatched(ctx, r, p)
 		if groups := s.store.Groups(); res.Status == txn.Retry && !r.SameSlots(groups) {
 			r.Groups = groups
 			replanned, refusal := s.planner.Plan(&r.Request)
@@ -292,7 +296,12 @@ func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, order tx
 		return txn.Result{Status: txn.Retry}
 	}
 	n := &network{s: s, client: ctx, Request: r, view: v, events: make(chan func(), min(len(v.Nodes), len(u.Ops)+len(u.Watched)))}
-	txn.Coordinate(txn.ID{Origin: s.origin, Seq: s.attempts.Add(1)}, u, order, n, t, func(r txn.Result) { res = r })
+	var blocked <-chan time.Time
+	if r.maxHoldWait > 0 {
+		blocked = time.After(r.maxHoldWait)
+	}
+	began := s.now()
+	c := txn.Coordinate(txn.ID{Origin: s.origin, Seq: s.attempts.Add(1)}, u, order, n, t, func(r txn.Result) { res = r })
 	for n.view = nil; res.Status == 0; {
 		if local := n.local; local != nil {
 			n.local = nil
@@ -305,9 +314,14 @@ func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, order tx
 		select {
 		case f := <-n.events:
 			f()
+		case <-blocked:
+			c.Withdraw()
 		case <-s.life.Done():
 			return txn.Result{Status: txn.Lost}
 		}
+	}
+	if r.batchable && res.Status == txn.OK {
+		s.batching.noteWriteTime(s.now() - began)
 	}
 	return res
 }

@@ -97,6 +97,7 @@ type Service struct {
 		lastWrite time.Time // of an intent or a decision
 	}
 	admission   admission
+	batching    batching
 	outageUntil atomic.Int64 // shortly after an attempt last found a shard unavailable, on the clock of now
 	// stalledUntil is the time until which queued units are assumed to wait behind a stalled one; see Client.NoteStalled.
 	stalledUntil atomic.Int64
@@ -168,8 +169,12 @@ func (s *Service) Register(section *stat.Section) {
 		return int64(decisions)
 	})
 	section.Int("cross_shard_blocked_clients", "clients of this endpoint that wait for keys of several slots", stat.Gauge, s.blocked.Load)
-	section.Int("cross_shard_queued", "transactions of this endpoint that wait for its earlier ones on the same slots", stat.Gauge, s.admission.waiting)
+	section.Int("cross_shard_queued", "transactions of this endpoint that wait for its earlier ones on the same slots", stat.Gauge,
+		func() int64 { return s.admission.waiting() + s.batching.waiting() })
 	section.Int("cross_shard_completed", "cross-shard transactions that this node has coordinated", stat.Count, s.completed.Load)
+	section.Int("cross_shard_batches", "batches of cross-shard requests that this node has committed as one transaction", stat.Count, s.batching.committed.Load)
+	section.Int("cross_shard_batched_requests", "requests that this node has committed in batches", stat.Count, s.batching.requests.Load)
+	section.Int("cross_shard_split_batches", "batches that had no effect, so that their requests ran one by one", stat.Count, s.batching.split.Load)
 	section.Int("cross_shard_retries", "attempts that this node has abandoned and repeated", stat.Count, s.retries.Load)
 	section.Int("cross_shard_in_doubt", "clients disconnected because the result of their transaction was unknown", stat.Count, s.inDoubt.Load)
 	section.Int("cross_shard_inquiries", "times that this node has asked a home shard about a prepared transaction", stat.Count, s.inquiries.Load)
