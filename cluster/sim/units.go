@@ -139,6 +139,11 @@ func (u *unitShard) run(calls []txn.Call) (replies [][]byte, writes []op) {
 	for _, c := range calls {
 		key := int(c.Argv[1][0])
 		found := p.data.kv[key]
+		for _, earlier := range writes {
+			if earlier.key == key {
+				found = earlier.val
+			}
+		}
 		w.check.executing(p, key, false)
 		if c.Argv[0][0] == verbWrite {
 			w.lastVal++

@@ -230,15 +230,19 @@ func TestCrossShardUnderFaults(t *testing.T) {
 			}
 			dialogueWith(t, endpoints[0]).do("RPUSH " + lists[0] + " 0 1 2 3 4 5 6 7 8 9")
 			w := startWorkload(t, endpoints)
+			hot := startHotLogs(t, endpoints[5])
 			for range *faultRounds {
 				for _, fault := range []func(*split){killPrimary, reshardAccounts, isolatePrimary, handOver} {
 					w.awaitProgress()
+					awaitBatches(s.Nodes[5])
 					fault(s)
 					s.AwaitReady()
 				}
 			}
 			w.awaitProgress()
+			awaitBatches(s.Nodes[5])
 			h := w.stop()
+			hot.check()
 			require.Zero(t, w.wrongSums.Load(), "of %d audits", w.audits.Load())
 			require.True(t, h.linearizable(t), "a history of %d operations", len(h))
 

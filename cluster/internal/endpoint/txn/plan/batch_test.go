@@ -1,0 +1,50 @@
+package plan
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/generic"
+	"github.com/sextantdb/sextant/resp/command/list"
+	"github.com/sextantdb/sextant/resp/command/script"
+	"github.com/sextantdb/sextant/resp/command/str"
+	"github.com/sextantdb/sextant/resp/command/stream"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func TestOnlySimpleWritesAreBatchable(t *testing.T) {
+	table, err := command.New(nil, generic.Commands(generic.Options{}), str.Commands(str.Options{}), list.Commands(list.Options{}),
+		list.Blocking(list.Options{}), stream.Commands(stream.Options{}), script.Commands(script.Deps{}))
+	require.NoError(t, err)
+	planner := New(table, 2, func() int64 { return 1 << 20 })
+	defer planner.Close()
+	const alone = -1
+	countGuards := func(line string, db int, watched ...slot.Slot) int {
+		r := &Request{Multi: true, Proto: 2, Watched: watched}
+		for i, text := range []string{"INCR c", line} {
+			argv := bytes.Fields([]byte(text))
+			cmd, _ := table.Find(argv)
+			r.Commands = append(r.Commands, Command{Cmd: cmd, Argv: argv, DB: i * db})
+		}
+		p, refusal := planner.Plan(r)
+		require.Empty(t, refusal, line)
+		if guards, ok := p.Batchable(r); ok {
+			return len(guards)
+		}
+		return alone
+	}
+	for line, want := range map[string]int{
+		"MSET a 1 b 2": 0, "DEL a b": 0, "EXPIRE a 1": 0, "LPOP a": 0, "LPUSH a x": 1, "LMOVE a {a}2 LEFT LEFT": 2,
+		"GET a": alone, "BLPOP a 0": alone, "EVAL x 1 a": alone, "MSETNX a 1 b 2": alone, "XADD a * f v": alone,
+		"RENAME a {a}2": alone, "COPY a {a}2": alone, "MOVE a 1": alone, "RESTORE a 0 x": alone,
+		"SET a " + strings.Repeat("x", 40000): alone, "DEL" + strings.Repeat(" a b", 200): alone,
+	} {
+		require.Equal(t, want, countGuards(line, 0), "%.30s", line)
+	}
+	require.Equal(t, alone, countGuards("INCR a", 1), "two databases")
+	require.Equal(t, alone, countGuards("INCR a", 0, 5), "a watch")
+}
