@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -54,10 +55,25 @@ func (e *batchingEntry) add(hot []int) {
 	}
 }
 
+// lossyDecisions loses some answers to a Decide. Random faults rarely leave a batch both uncertain and committed.
+type lossyDecisions struct {
+	unitNetwork
+	r *rng
+}
+
+func (n lossyDecisions) Call(node string, r *txn.Request, timeout time.Duration, done func(txn.Response)) {
+	n.unitNetwork.Call(node, r, timeout, func(got txn.Response) {
+		if r.Kind == txn.Decide && len(r.Calls) > 2 && n.r.pct(20) {
+			got = txn.Response{Status: txn.Lost}
+		}
+		done(got)
+	})
+}
+
 func (e *batchingEntry) attempt(u *txn.Unit, done func(txn.Result)) *txn.Coordinator {
 	w := e.s.p.w
 	id := txn.ID{Origin: uint64(e.s.p.i), Seq: w.token()}
-	return txn.Coordinate(id, u, pick(e.r, txn.InTurn, txn.InTurn, txn.AtOnce), unitNetwork{e.s}, w.unitTimeouts(), done)
+	return txn.Coordinate(id, u, pick(e.r, txn.InTurn, txn.InTurn, txn.AtOnce), lossyDecisions{unitNetwork{e.s}, e.r}, w.unitTimeouts(), done)
 }
 
 func (e *batchingEntry) release(batch *txn.Batch[batchedWrite], status txn.Status) {
