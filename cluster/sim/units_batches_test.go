@@ -46,11 +46,11 @@ func (e *batchingEntry) add(hot []int) {
 		shards = append(shards, owner.Shard)
 	}
 	slices.Sort(shards)
-	m := txn.Member[batchedWrite]{Request: batchedWrite{o, keys}, Unit: u}
+	m := txn.Member[batchedWrite]{Request: batchedWrite{o, keys}, Class: txn.Class{Shards: fmt.Sprint(slices.Compact(shards))}, Unit: u}
 	if e.r.pct(3) { // a guard that fails
 		m.Guards = []txn.Guard{{Read: txn.Op{Call: unitCall(verbRead, hot[0], o.number), Slot: w.slotOf(hot[0])}}}
 	}
-	if batch := e.batcher.Add(txn.Class{Shards: fmt.Sprint(slices.Compact(shards))}, m); batch != nil {
+	if batch := e.batcher.Add(m); batch != nil {
 		e.commit(batch)
 	}
 }

@@ -1,6 +1,10 @@
 package txn
 
-import "github.com/sextantdb/sextant/store/slot"
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
 
 // The bounds of a Batch. A request that would take more than 1/minBatchMembers of one runs alone.
 const (
@@ -11,7 +15,11 @@ const (
 )
 
 // refusalBackoff is the number of requests that skip a slot's queue after a refusal, which is likely to recur.
-const refusalBackoff = 32
+const refusalBackoff = 128
+
+// largeBatch is the number of members from which a batch has its shared slot to itself. The next batch grows meanwhile, which gains
+// more than it would by waiting on the shard.
+const largeBatch = 8
 
 // Class is what the members of a Batch have in common.
 type Class struct {
@@ -25,6 +33,7 @@ type Class struct {
 // Member is a request that may share a transaction. Its Unit only writes, and has no plan, watch or script.
 type Member[R any] struct {
 	Request R
+	Class   Class
 	Unit    *Unit
 	Guards  []Guard
 }
@@ -33,25 +42,31 @@ type Member[R any] struct {
 type Batch[R any] struct {
 	Members []Member[R]
 
-	class    Class
-	shared   slot.Slot         // for which the members have waited
-	users    map[slot.Slot]int // the number of members that use each slot
-	slots    []slot.Slot       // the keys of users, in a deterministic order
+	shared   slot.Slot   // for which the members have waited
+	slots    []slot.Slot // distinct
 	released bool
 }
 
-// Batcher chooses the batches of an entry node's group commit. A request starts at once, unless writerDepth requests of its class are
-// running on one of its slots. Those that wait for the same slot form the next batch. It is not safe for concurrent use.
+// weight returns the number of transactions that the batch counts as on s.
+func (b *Batch[R]) weight(s slot.Slot) int {
+	if s == b.shared && len(b.Members) >= largeBatch {
+		return writerDepth
+	}
+	return 1
+}
+
+// Batcher chooses the batches of an entry node's group commit. A request starts at once, unless writerDepth transactions are running on one
+// of its slots. Those of one class that wait for the same slot form a batch. It is not safe for concurrent use.
 type Batcher[R any] struct {
-	classes map[Class]map[slot.Slot]slotQueue[R] // only slots with running requests
-	backoff [slot.Count]uint8                    // see refusalBackoff
+	queues  map[slot.Slot]slotQueue[R] // only slots with running requests
+	backoff [slot.Count]uint8          // see refusalBackoff
 	waiting int
 }
 
 type slotQueue[R any] struct {
-	running int
+	running int // the sum of Batch.weight
 	waiting []Member[R]
-	// ahead is running as of the start of the wait, less the requests that have ended since. Batches from the queues of other slots
+	// ahead is running as of the start of the wait, less the batches that have ended since. Batches from the queues of other slots
 	// do not raise it, so they cannot starve this queue.
 	ahead int
 }
@@ -65,34 +80,29 @@ func Batchable(u *Unit) bool {
 func (b *Batcher[R]) Waiting() int { return b.waiting }
 
 // Add returns a batch of only m, or nil if m must wait for a Release. REQUIRES: Batchable(m.Unit).
-func (b *Batcher[R]) Add(class Class, m Member[R]) *Batch[R] {
-	if b.classes == nil {
-		b.classes = map[Class]map[slot.Slot]slotQueue[R]{}
-	}
-	queues := b.classes[class]
-	if queues == nil {
-		queues = make(map[slot.Slot]slotQueue[R], len(m.Unit.Ops))
-		b.classes[class] = queues
+func (b *Batcher[R]) Add(m Member[R]) *Batch[R] {
+	if b.queues == nil {
+		b.queues = map[slot.Slot]slotQueue[R]{}
 	}
 	var busiest slotQueue[R]
 	var at slot.Slot
 	for _, op := range m.Unit.Ops {
-		if q := queues[op.Slot]; q.running+len(q.waiting) > busiest.running+len(busiest.waiting) {
+		if q := b.queues[op.Slot]; q.running+len(q.waiting) > busiest.running+len(busiest.waiting) {
 			busiest, at = q, op.Slot
 		}
 	}
 	if len(busiest.waiting) == 0 {
 		if busiest.running < writerDepth {
-			return b.start(class, at, []Member[R]{m})
+			return b.start(at, []Member[R]{m})
 		}
 		if b.backoff[at] > 0 {
 			b.backoff[at]--
-			return b.start(class, at, []Member[R]{m})
+			return b.start(at, []Member[R]{m})
 		}
 		busiest.ahead = busiest.running
 	}
 	busiest.waiting = append(busiest.waiting, m)
-	queues[at] = busiest
+	b.queues[at] = busiest
 	b.waiting++
 	return nil
 }
@@ -107,61 +117,56 @@ func (b *Batcher[R]) Release(batch *Batch[R], status Status) (next []*Batch[R]) 
 		return nil
 	}
 	batch.released = true
-	queues := b.classes[batch.class]
 	for _, s := range batch.slots {
-		q := queues[s]
-		q.running -= batch.users[s]
-		q.ahead -= batch.users[s]
-		var members []Member[R]
-		if q.ahead < writerDepth {
-			members, q.waiting = cutBatch(q.waiting)
-			q.ahead = q.running + len(members)
-		}
-		queues[s] = q
-		if len(members) > 0 {
+		q := b.queues[s]
+		q.running -= batch.weight(s)
+		q.ahead -= batch.weight(s)
+		b.queues[s] = q
+		for q.ahead < writerDepth && len(q.waiting) > 0 {
+			members, rest := cutBatch(q.waiting)
 			b.waiting -= len(members)
-			next = append(next, b.start(batch.class, s, members))
-		} else if q.running == 0 {
-			delete(queues, s)
+			next = append(next, b.start(s, members))
+			q = b.queues[s]
+			q.waiting, q.ahead = rest, q.running
+			b.queues[s] = q
 		}
-	}
-	if len(queues) == 0 {
-		delete(b.classes, batch.class)
+		if q.running == 0 {
+			delete(b.queues, s)
+		}
 	}
 	return next
 }
 
-// cutBatch splits off the longest prefix within the bounds of a batch.
+// cutBatch takes the oldest request and those of its class, up to the bounds of a batch. rest reuses the memory of waiting.
 func cutBatch[R any](waiting []Member[R]) (members, rest []Member[R]) {
-	ops, bytes := 0, int64(0)
-	for i, m := range waiting {
-		ops, bytes = ops+len(m.Unit.Ops), bytes+m.Unit.size()
-		if i == maxBatchMembers || ops > maxBatchOps || bytes > maxBatchBytes {
-			return waiting[:i:i], waiting[i:]
+	class, ops, bytes := waiting[0].Class, 0, int64(0)
+	rest = slices.DeleteFunc(waiting, func(m Member[R]) bool {
+		if len(members) == maxBatchMembers || m.Class != class {
+			return false
 		}
-	}
-	return waiting, nil
+		ops, bytes = ops+len(m.Unit.Ops), bytes+m.Unit.size()
+		if ops > maxBatchOps || bytes > maxBatchBytes {
+			return false
+		}
+		members = append(members, m)
+		return true
+	})
+	return members, rest
 }
 
-func (b *Batcher[R]) start(class Class, shared slot.Slot, members []Member[R]) *Batch[R] {
-	batch := &Batch[R]{Members: members, class: class, shared: shared, users: make(map[slot.Slot]int, len(members[0].Unit.Ops))}
+func (b *Batcher[R]) start(shared slot.Slot, members []Member[R]) *Batch[R] {
+	batch := &Batch[R]{Members: members, shared: shared, slots: make([]slot.Slot, 0, len(members[0].Unit.Ops))}
+	var seen slot.Set
 	for _, m := range members {
-		var seen slot.Set
 		for _, op := range m.Unit.Ops {
-			if batch.users[op.Slot] == 0 {
-				batch.slots = append(batch.slots, op.Slot)
-			}
 			if !seen.Has(op.Slot) {
 				seen.Add(op.Slot)
-				batch.users[op.Slot]++
+				batch.slots = append(batch.slots, op.Slot)
+				q := b.queues[op.Slot]
+				q.running += batch.weight(op.Slot)
+				b.queues[op.Slot] = q
 			}
 		}
-	}
-	queues := b.classes[class]
-	for _, s := range batch.slots {
-		q := queues[s]
-		q.running += batch.users[s]
-		queues[s] = q
 	}
 	return batch
 }

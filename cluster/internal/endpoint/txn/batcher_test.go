@@ -26,7 +26,9 @@ func TestBatcherStartsEachRequestOnceWithItsClass(t *testing.T) {
 	r, started, largest := rand.New(rand.NewPCG(1, 2)), make([]int, requests), 0
 	for id := 0; id < requests || len(running) > 0; {
 		if id < requests && (len(running) == 0 || r.IntN(5) > 0) {
-			if batch := b.Add(Class{DB: id % 2}, writer(id, 1, slot.Slot(r.IntN(4)), slot.Slot(r.IntN(9)))); batch != nil {
+			m := writer(id, 1, slot.Slot(r.IntN(4)), slot.Slot(r.IntN(9)))
+			m.Class.DB = id % 2
+			if batch := b.Add(m); batch != nil {
 				running = append(running, batch)
 			}
 			id++
@@ -38,7 +40,7 @@ func TestBatcherStartsEachRequestOnceWithItsClass(t *testing.T) {
 		require.Empty(t, b.Release(batch, OK))
 		var ids []int
 		for _, m := range batch.Members {
-			require.Equal(t, batch.class.DB, m.Request%2)
+			require.Equal(t, batch.Members[0].Class, m.Class)
 			started[m.Request]++
 			ids = append(ids, m.Request)
 		}
@@ -48,7 +50,7 @@ func TestBatcherStartsEachRequestOnceWithItsClass(t *testing.T) {
 	require.Equal(t, slices.Repeat([]int{1}, requests), started)
 	require.Greater(t, largest, 5)
 	require.Zero(t, b.Waiting())
-	require.Empty(t, b.classes)
+	require.Empty(t, b.queues)
 }
 
 func TestBatchesAreBounded(t *testing.T) {
@@ -58,12 +60,12 @@ func TestBatchesAreBounded(t *testing.T) {
 		maxBatchBytes / 8192: writer(0, 8192-len("MSET"), 0),
 	} {
 		var b Batcher[int]
-		first := b.Add(Class{}, m)
-		require.NotNil(t, b.Add(Class{}, m))
+		first := b.Add(m)
+		require.NotNil(t, b.Add(m))
 		for range 200 {
-			require.Nil(t, b.Add(Class{}, m))
+			require.Nil(t, b.Add(m))
 		}
-		require.NotNil(t, b.Add(Class{}, writer(0, 1, 7)), "another slot")
+		require.NotNil(t, b.Add(writer(0, 1, 7)), "another slot")
 		require.Len(t, b.Release(first, 0)[0].Members, size)
 	}
 }
@@ -71,15 +73,15 @@ func TestBatchesAreBounded(t *testing.T) {
 func TestRefusalSuspendsBatching(t *testing.T) {
 	var b Batcher[int]
 	m := writer(0, 1, 5)
-	first := b.Add(Class{}, m)
+	first := b.Add(m)
 	for range 3 {
-		b.Add(Class{}, m)
+		b.Add(m)
 	}
 	b.Release(b.Release(first, 0)[0], Failed)
 	for range 1 + refusalBackoff {
-		require.NotNil(t, b.Add(Class{}, m))
+		require.NotNil(t, b.Add(m))
 	}
-	require.Nil(t, b.Add(Class{}, m))
+	require.Nil(t, b.Add(m))
 }
 
 func TestChecksOfDifferentMembersDoNotJoin(t *testing.T) {

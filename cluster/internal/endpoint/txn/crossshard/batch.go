@@ -42,10 +42,10 @@ type batching struct {
 	committed, requests, split stat.Counter
 }
 
-func (b *batching) add(class txn.Class, m member) *txn.Batch[*batchRequest] {
+func (b *batching) add(m member) *txn.Batch[*batchRequest] {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.batcher.Add(class, m)
+	return b.batcher.Add(m)
 }
 
 func (b *batching) release(batch *txn.Batch[*batchRequest], status txn.Status) {
@@ -103,7 +103,7 @@ func (s *Service) runBatched(ctx context.Context, r *Request, p *plan.Plan) txn.
 	r.batchable = true
 	self := &batchRequest{Request: r, ctx: ctx, lead: make(chan *txn.Batch[*batchRequest], 1), result: make(chan txn.Result, 1)}
 	class := txn.Class{Shards: shards, KeyGroups: r.Groups, User: u.User, Login: u.Login, DB: u.Ops[0].DB, Proto: u.Proto}
-	if batch := s.batching.add(class, member{Request: self, Unit: u, Guards: guards}); batch != nil {
+	if batch := s.batching.add(member{Request: self, Class: class, Unit: u, Guards: guards}); batch != nil {
 		self.lead <- batch
 	}
 	var res txn.Result
