@@ -5,6 +5,7 @@ package container
 import (
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 )
@@ -20,11 +21,30 @@ const (
 // Options returns the options for loading the configuration of this process.
 func Options() config.LoadOptions {
 	mode := os.Getenv(modeEnv)
-	o := config.LoadOptions{Unprotected: mode == "image" || mode == "entrypoint"}
+	o := config.LoadOptions{Unprotected: mode == "image" || mode == "entrypoint", PasswordVariable: passwordVariable()}
 	if mode == "entrypoint" && os.Geteuid() == 0 {
 		o.Prepare = dropRoot
 	}
 	return o
+}
+
+// passwordVariable returns the name of a variable that turns authentication on in Bitnami's images or Redis Stack's, or "".
+func passwordVariable() string {
+	for _, prefix := range []string{"REDIS_", "VALKEY_"} {
+		for _, suffix := range []string{"PASSWORD", "PASSWORD_FILE", "ACLFILE"} {
+			if os.Getenv(prefix+suffix) != "" {
+				return prefix + suffix
+			}
+		}
+	}
+	for _, name := range []string{"REDIS_ARGS", "REDIS_EXTRA_FLAGS"} {
+		for _, flag := range []string{"--requirepass", "--aclfile", "--user"} {
+			if strings.Contains(os.Getenv(name), flag) {
+				return name
+			}
+		}
+	}
+	return ""
 }
 
 // dropRoot gives the server's files to serverID and switches to that user. As in Redis's image, a container that lacks the
