@@ -47,6 +47,14 @@ func passwordVariable() string {
 	return ""
 }
 
+// dataVolume returns the directory in which owners change. As in the official images, a container's working directory can replace /data.
+func dataVolume(v *config.Values) string {
+	if cwd, err := os.Getwd(); err == nil && cwd == v.Dir && cwd != "/" && !strings.HasPrefix(cwd, volume+"/") {
+		return cwd
+	}
+	return volume
+}
+
 // dropRoot gives the server's files to serverID and switches to that user. As in Redis's image, a container that lacks the
 // capability for either step still starts.
 func dropRoot(c *config.Config, v *config.Values) error {
@@ -55,8 +63,9 @@ func dropRoot(c *config.Config, v *config.Values) error {
 			`Set 'user: "%[1]d:%[1]d"', or add the capabilities SETUID, SETGID and CHOWN.`, serverID, err))
 		return nil
 	}
-	if err := chownMatches(volume, serverFiles(c, v), serverID); err != nil {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Cannot give the server's files in %s to user %d: %v", volume, serverID, err))
+	dir := dataVolume(v)
+	if err := chownMatches(dir, serverFiles(c, v), serverID); err != nil {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Cannot give the server's files in %s to user %d: %v", dir, serverID, err))
 	}
 	if err := switchUser(serverID); err != nil {
 		return fmt.Errorf("cannot switch to user %d: %w", serverID, err)
