@@ -47,7 +47,10 @@ type Rules struct {
 }
 
 // quiet reports whether the bus has not heard from a node for the node timeout. A node's health can lag behind its return.
-func (r Rules) quiet(n *topology.Node) bool { return r.NowMs-n.PongMs >= r.NodeTimeout.Milliseconds() }
+// After the clock was set back, the last message seems to be in the future until another one arrives.
+func (r Rules) quiet(n *topology.Node) bool {
+	return max(r.NowMs-n.PongMs, n.PongMs-r.NowMs) >= r.NodeTimeout.Milliseconds()
+}
 
 // AtOwner judges a link from an entry node. The blocked command of a lost entry node would consume data that no client receives.
 // An unknown peer may have just joined, or run a release that does not give its id.
