@@ -100,9 +100,13 @@ func (l loss) objection() string {
 }
 
 // unordered reports whether nothing shows that q's copy is newer than the winner's, in a cold start after an upgrade from 0.3.0:
-// neither has a marker, and neither names the other's replication ID. A loading node knows only the one ID of its files.
+// neither has a marker, and neither names the other's replication ID. A loading node knows only the one ID of its files. The files
+// of members are ordered by offset.
 func (l loss) unordered(q *proc) bool {
 	a, b := &l.winner.data, &q.data
+	if _, member := l.base.HasID(q.id); member && b.offset > a.offset {
+		return false
+	}
 	related := a.replid == b.replid || a.replid == b.replid2 && q.up && q.srv.loaded || a.replid2 == b.replid
 	return l.w.p.upgrading && l.winner.round.reason == bus.VoteCold && a.isUnmarked() && b.isUnmarked() && !related
 }
@@ -209,9 +213,6 @@ func (c *checker) exiting(p *proc) {
 func (c *checker) received(p *proc, in *core.Input) {
 	if req, ok := in.Msg.Body.(*bus.LeaseReq); ok && req.Floor > 0 {
 		c.floors[req.Shard] = bus.Position{Marker: req.Stat.Marker, Offset: req.Floor}
-	}
-	if in.Msg.Kind() == bus.KindPing && p.insp.VoterVer == 0 {
-		p.pinged[c.w.byID(in.From)] = c.w.now
 	}
 	if ping, ok := in.Msg.Body.(*bus.Ping); ok && ping.Stat.Shard == p.insp.Shard && ping.Stat.Flags&bus.StatStuck == 0 {
 		p.heard[in.From] = c.w.now

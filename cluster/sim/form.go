@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"slices"
-
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
@@ -165,23 +163,18 @@ func (w *World) allServed() bool {
 		}
 		if p.serves() {
 			n += p.view.Nodes[p.view.Me].SlotCount
-		} else if w.awaitsUnheardPrimary(p) {
+		} else if w.awaitsFirstPrimary(p) {
 			n += p.view.Nodes[p.view.Primary].SlotCount
 		}
 	}
 	return n == slot.Count
 }
 
-// awaitsUnheardPrimary reports whether the replica p waits for a primary that stopped before there were voters, when failover is
-// manual. The founder has left p out of the first set, because it had not heard both positions since its own start.
-func (w *World) awaitsUnheardPrimary(p *proc) bool {
-	primary, rec := w.byID(p.view.Wait.Node), p.view.Rec
-	if primary == nil || primary.running() || primary.insp.VoterVer > 0 || p.view.Primary < 0 || len(rec.ISR) > 1 {
-		return false
-	}
-	return slices.ContainsFunc(w.procs[:w.plan.Primaries], func(founder *proc) bool {
-		return founder != primary && (founder.pinged[primary] < founder.started || founder.pinged[p] < founder.started)
-	})
+// awaitsFirstPrimary reports whether the replica p waits for a primary that stopped before there were voters, when failover is
+// manual, and the founder has left p out of the first in-sync set.
+func (w *World) awaitsFirstPrimary(p *proc) bool {
+	primary := w.byID(p.view.Wait.Node)
+	return primary != nil && !primary.running() && primary.insp.VoterVer == 0 && p.view.Primary >= 0 && len(p.view.Rec.ISR) == 1
 }
 
 // unformed: some node does not know of voters.

@@ -78,7 +78,6 @@ type proc struct {
 	busy    core.Mono // the save in progress ends then
 	armed   []trap
 	replies map[uint64]core.AdminReply
-	pinged  map[*proc]core.Mono // the last ping from each process before this one knew of voters
 
 	touched         core.Mono // last time a fault was felt here
 	sent            uint64
@@ -123,8 +122,7 @@ func (p *proc) running() bool { return p.up && p.paused <= p.w.now }
 // add makes a process; start starts it.
 func (w *World) add() *proc {
 	i := len(w.procs)
-	p := &proc{w: w, i: i, ip: fmt.Sprintf("10.0.%d.%d", i/250, i%250+1), r: stream(w.plan.Seed, forNodes+uint64(i)), replies: map[uint64]core.AdminReply{},
-		pinged: map[*proc]core.Mono{}}
+	p := &proc{w: w, i: i, ip: fmt.Sprintf("10.0.%d.%d", i/250, i%250+1), r: stream(w.plan.Seed, forNodes+uint64(i)), replies: map[uint64]core.AdminReply{}}
 	p.clk.off = p.r.in(core.Second, 1000*core.Second)
 	if w.p.DriftPPM > 0 {
 		p.clk.ppm = int64(p.r.n(int(2*w.p.DriftPPM)+1)) - w.p.DriftPPM

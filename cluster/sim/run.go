@@ -335,8 +335,12 @@ func (w *World) calm() {
 
 // healLimit: 3T + 2 s, see the package comment for what is added and why.
 func (p *Params) healLimit() core.Mono {
-	rewrites := core.Mono(b2i(p.Strict && p.FsyncAlways)) * 2 * p.saveMax // see awaitBase
-	return 3*p.T + 2*core.Second + 5*core.Second + 2*p.FullMax + p.LoadMax + rewrites
+	return 3*p.T + 2*core.Second + 5*core.Second + 2*p.FullMax + p.LoadMax + p.rewriteLimit()
+}
+
+// rewriteLimit is how long a replica may wait for the base of its AOF, behind a running rewrite; see awaitBase.
+func (p *Params) rewriteLimit() core.Mono {
+	return core.Mono(b2i(p.Strict && p.FsyncAlways)) * 2 * p.saveMax
 }
 
 // coldLimit is what a shard needs longer whose last set nobody has survived in.
@@ -475,10 +479,10 @@ func (w *World) repair() (acted bool) {
 	return acted
 }
 
-// leftOver: p is all that is left of the cluster, and not a node that has left it: it owns slots, and nobody else knows of others.
+// leftOver: p is all that is left of the cluster, and not a node that has left it: it owns slots, and no other node with voters knows of others.
 func (w *World) leftOver(p *proc) bool {
 	for _, q := range w.procs {
-		if q != p && !q.foreign() && !q.retired && q.view != nil && len(q.view.Nodes) > 1 {
+		if q != p && !q.foreign() && !q.retired && q.view != nil && len(q.view.Nodes) > 1 && q.view.VoterVer > 0 {
 			return false
 		}
 	}

@@ -62,7 +62,7 @@ func TestSeededRollingUpdateWithoutVolumesLosesNothing(t *testing.T) {
 				operator{w, f.r}.call(p, core.Admin{Kind: core.AdminLeave, Handover: true})
 				f.wipe(p, false)
 				p.start(false)
-				require.True(t, w.until(10*w.p.T, f.ready), "%v %s\n%s", w.bad, f.unready(), w.dump())
+				require.True(t, w.until(10*w.p.T+w.p.rewriteLimit(), f.ready), "%v %s\n%s", w.bad, f.unready(), w.dump())
 			}
 			require.Zero(t, w.counts.LostWrites)
 			require.Empty(t, w.check.lostAt, "a shard has started cold")

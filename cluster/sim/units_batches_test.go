@@ -119,8 +119,8 @@ func (e *batchingEntry) answer(write batchedWrite, res txn.Result) {
 }
 
 // playBatches plays a plan while bursts of writes to hot keys arrive on random nodes.
-func playBatches(pl Plan, counts *batchCounts) Result {
-	w := newWorld(pl, *simTrace)
+func playBatches(pl Plan, traced bool, counts *batchCounts) Result {
+	w := newWorld(pl, traced)
 	for range pl.Primaries*(1+pl.Replicas) + pl.Spares {
 		w.add().start(false)
 	}
@@ -161,16 +161,9 @@ func playBatches(pl Plan, counts *batchCounts) Result {
 
 func TestCrossShardUnitsInBatches(t *testing.T) {
 	n := seedCount(48, 16)
-	var total Counts
 	var batches batchCounts
-	for seed := *simSeed; seed < *simSeed+uint64(n); seed++ {
-		pl := unitPlan(seed, calmNet)
-		r := playBatches(pl, &batches)
-		if r.Violation != nil {
-			t.Errorf("seed %d: %s", seed, report(pl, r))
-		}
-		total.add(&r.Counts)
-	}
+	plan := func(seed uint64) Plan { return unitPlan(seed, calmNet) }
+	total := checkSeeds(t, n, plan, func(pl Plan, traced bool) Result { return playBatches(pl, traced, &batches) })
 	t.Logf("%d seeds, %d histories checked, %d handoffs, %d elections; batches: %+v", n, total.Histories, total.Handoffs, total.Elections, batches)
 	if n >= 16 {
 		require.Greater(t, min(batches.committed, batches.split), 5*n)

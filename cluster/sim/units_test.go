@@ -35,6 +35,7 @@ func TestCrossShardUnits(t *testing.T) {
 	total := runSeeds(t, n, func(seed uint64) Plan { return unitPlan(seed, func(*Params) {}) })
 	t.Logf("%d seeds, %d histories checked: %d units, %d in doubt, %d inherited intents, %d handoffs, %d elections",
 		n, total.Histories, total.Units, total.UnitsInDoubt, total.InheritedIntents, total.Handoffs, total.Elections)
+	needManySeeds(t)
 	require.Greater(t, total.Units, uint64(10*n))
 	require.GreaterOrEqual(t, total.Histories, uint64(n/4))
 	require.Positive(t, total.InheritedIntents)

@@ -55,7 +55,7 @@ const (
 	forNodes // + index
 
 	forMigrations uint64 = 1 << 32
-	forUnits      uint64 = 1 << 31 // and the next three
+	forUnits      uint64 = 1 << 31 // and the next four
 	forShared     uint64 = 1 << 30
 	forServers    uint64 = 1 << 33 // + index<<16 + life
 )
