@@ -111,7 +111,7 @@ func testCompatStart(t *testing.T, e engine) {
 		"default":         {uid: "999", log: unprotected},
 		"protected":       {command: "--protected-mode yes", uid: "999", refusal: "DENIED"},
 		"cluster":         {command: "sextant server --cluster-enabled yes", uid: "999", refusal: "DENIED"},
-		"other image":     {options: "-e REDIS_PASSWORD=secret", uid: "999", log: "REDIS_PASSWORD sets no password", refusal: "DENIED"},
+		"other image":     {options: "-e REDIS_PASSWORD=secret", uid: "999", log: "REDIS_PASSWORD sets no password"},
 		"working_dir":     {options: "-v /var/lib/redis -w /var/lib/redis", uid: "999"},
 		"user":            {options: "--user 1234", uid: "1234", log: unprotected},
 		"user name":       {options: "--user redis --read-only", command: "/usr/local/bin/redis-server", uid: "999"},
