@@ -104,7 +104,8 @@ func TestVotesWaitForLeases(t *testing.T) {
 			return !f.votes(f.replica, bus.VoteSilence)
 		},
 		"a bump keeps the lease, and a rival's promise ends it": func(f voterFixture) bool {
-			kept := f.votes(f.primary, bus.VoteBump) && f.votes(f.primary, bus.VoteBump) && f.renews()
+			first := f.votes(f.primary, bus.VoteBump)
+			kept := first && f.votes(f.primary, bus.VoteBump) && f.renews()
 			f.endLease()
 			return kept && f.votes(f.replica, bus.VoteBump) && !f.renews() && f.votes(f.primary, bus.VoteBump) && !f.renews()
 		},

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
@@ -153,6 +155,8 @@ func (w *World) built() bool {
 
 // allServed: all who are there know of voters, and serve every slot among them.
 func (w *World) allServed() bool {
+	waits := func(p *proc) bool { return p.running() && p.view != nil && w.awaitsFirstPrimary(p) }
+	uncovered := w.p.FullCoverage && slices.ContainsFunc(w.members(), waits) // the other primaries then refuse requests
 	n := 0
 	for _, p := range w.members() {
 		if !p.running() || p.view == nil {
@@ -161,7 +165,7 @@ func (w *World) allServed() bool {
 		if p.view.VoterVer == 0 {
 			return false
 		}
-		if p.serves() {
+		if p.serves() || uncovered && p.view.Serving {
 			n += p.view.Nodes[p.view.Me].SlotCount
 		} else if w.awaitsFirstPrimary(p) {
 			n += p.view.Nodes[p.view.Primary].SlotCount
