@@ -91,3 +91,21 @@ func TestChecksOfDifferentMembersDoNotJoin(t *testing.T) {
 	}
 	require.Len(t, p.lock.Checks, 2)
 }
+
+func TestASplitMemberReturnsToItsPlace(t *testing.T) {
+	var q Queue
+	enter := func(arrival uint64, slots ...slot.Slot) *Ticket {
+		ticket := &Ticket{Lock: Lock{Slots: slots, Exclusive: true}, First: slots, Arrival: arrival, Admit: func(bool) {}}
+		q.Enter(ticket)
+		return ticket
+	}
+	enter(0, 1, 2)
+	other, place := enter(0, 2), q.Arrive()
+	later := enter(0, 1, 2)
+	member := enter(place, 1)
+	require.True(t, member.admitted)
+	q.Leave(other)
+	require.False(t, later.admitted)
+	q.Leave(member)
+	require.True(t, later.admitted)
+}

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"slices"
+	"sort"
 
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -13,7 +14,8 @@ const writerDepth, readerDepth = 2, 64
 // Queue is an entry node's admission control. Units wait here in order of arrival, where waiting has no cost and no time limit, so
 // the shards' queues stay short under overload. Safety does not depend on it. It is not safe for concurrent use.
 type Queue struct {
-	bySlot   *[slot.Count][]*Ticket
+	bySlot   *[slot.Count][]*Ticket // sorted by Arrival, so tickets cannot wait for each other in a cycle
+	arrivals uint64
 	admitted lockTable
 	waiting  int
 }
@@ -25,6 +27,8 @@ type Ticket struct {
 	// First are those of them on the shard that it holds first. It queues only for these, so it delays no unit that it would not
 	// delay on that shard.
 	First []slot.Slot
+	// Arrival is a result of Queue.Arrive, or 0 to join the end of the queue.
+	Arrival uint64
 	// Admit is called once. uncontended says that no admitted unit conflicts with this one.
 	Admit func(uncontended bool)
 
@@ -41,6 +45,23 @@ func (t *Ticket) depth() int {
 
 // Waiting returns the number of tickets that have not been admitted.
 func (q *Queue) Waiting() int { return q.waiting }
+
+// Ahead returns the number of places before t in all its queues, or 0 if t has been admitted.
+func (q *Queue) Ahead(t *Ticket) (places int) {
+	if t.admitted {
+		return 0
+	}
+	for _, s := range t.First {
+		places += slices.Index(q.bySlot[s], t)
+	}
+	return places
+}
+
+// Arrive reserves a place for a ticket that enters later.
+func (q *Queue) Arrive() uint64 {
+	q.arrivals++
+	return q.arrivals
+}
 
 // Enter adds t, and may admit it at once.
 func (q *Queue) Enter(t *Ticket) {
@@ -71,7 +92,7 @@ func (q *Queue) Blocked(t *Ticket, s slot.Slot) {
 			}
 			if i := slices.Index(q.bySlot[s], other); i < 0 {
 				q.unlink(other)
-				other.First = []slot.Slot{s}
+				other.First, other.Arrival = []slot.Slot{s}, 0
 				q.link(other)
 			} else if len(other.First) > 1 { // it keeps its place
 				other.First = slices.DeleteFunc(slices.Clone(other.First), func(at slot.Slot) bool { return at == s })
@@ -85,9 +106,19 @@ func (q *Queue) Blocked(t *Ticket, s slot.Slot) {
 
 func (q *Queue) link(t *Ticket) {
 	t.behind = 0
+	if t.Arrival == 0 {
+		t.Arrival = q.Arrive()
+	}
 	for _, s := range t.First {
-		line := append(q.bySlot[s], t)
-		if q.bySlot[s] = line; len(line) > t.depth() {
+		line := q.bySlot[s]
+		i := sort.Search(len(line), func(i int) bool { return line[i].Arrival > t.Arrival })
+		for _, depth := range [...]int{writerDepth, readerDepth} {
+			if i < depth && depth <= len(line) && line[depth-1].depth() == depth {
+				line[depth-1].behind++
+			}
+		}
+		q.bySlot[s] = slices.Insert(line, i, t)
+		if i >= t.depth() {
 			t.behind++
 		}
 	}

@@ -43,6 +43,12 @@ func newTicket(v *topology.View, u *txn.Unit) *txn.Ticket {
 	return t
 }
 
+func (a *admission) arrive() uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.queue.Arrive()
+}
+
 // enter waits until t is admitted, ctx ends, or overdue reports true, which it checks at an interval. leave must follow.
 func (a *admission) enter(ctx context.Context, t *txn.Ticket, interval time.Duration, overdue func() bool) (uncontended bool) {
 	admitted := make(chan bool, 1)
@@ -63,6 +69,19 @@ func (a *admission) enter(ctx context.Context, t *txn.Ticket, interval time.Dura
 		}
 	}
 	return <-admitted
+}
+
+// enterUnlessStalled is enter, but gives up if t has not advanced between two checks.
+func (a *admission) enterUnlessStalled(ctx context.Context, t *txn.Ticket, interval time.Duration) (uncontended, stalled bool) {
+	previous := 0
+	uncontended = a.enter(ctx, t, interval, func() bool {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		ahead := a.queue.Ahead(t)
+		stalled, previous = ahead > 0 && ahead == previous, ahead
+		return stalled
+	})
+	return uncontended, stalled
 }
 
 func (a *admission) leave(t *txn.Ticket) {

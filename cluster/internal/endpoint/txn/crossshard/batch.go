@@ -100,7 +100,7 @@ func (s *Service) runBatched(ctx context.Context, r *Request, p *plan.Plan) txn.
 	if shards == "" {
 		return s.run(ctx, r, u)
 	}
-	r.batchable = true
+	r.batchable, r.arrival = true, s.admission.arrive()
 	self := &batchRequest{Request: r, ctx: ctx, lead: make(chan *txn.Batch[*batchRequest], 1), result: make(chan txn.Result, 1)}
 	class := txn.Class{Shards: shards, KeyGroups: r.Groups, User: u.User, Login: u.Login, DB: u.Ops[0].DB, Proto: u.Proto}
 	if batch := s.batching.add(member{Request: self, Class: class, Unit: u, Guards: guards}); batch != nil {
@@ -159,9 +159,13 @@ func (s *Service) attemptBatch(members []member) txn.Result {
 		r.Commands = append(r.Commands, m.Request.Commands...)
 	}
 	ticket := newTicket(v, u)
-	ticket.First = nil // its members have waited already
+	ticket.Arrival = members[len(members)-1].Request.arrival
 	defer s.admission.leave(ticket)
-	uncontended := s.admission.enter(s.life, ticket, timeouts.Hold, func() bool { return true })
+	// The batch queues behind single requests, one of which may be a write that a member's client has timed out on and replaced.
+	uncontended, stalled := s.admission.enterUnlessStalled(s.life, ticket, r.maxHoldWait)
+	if stalled || s.life.Err() != nil {
+		return txn.Result{Status: txn.Retry}
+	}
 	if uncontended && v.Supports(bus.FeatureLevel2) {
 		if res := s.attempt(s.life, r, u, txn.AtOnce, timeouts); res.Status != txn.Busy {
 			return res

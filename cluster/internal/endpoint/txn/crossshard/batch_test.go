@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -27,6 +28,7 @@ import (
 type fakeShards struct {
 	isolatedPrimary
 	held      slot.Slot // if not 0, a Hold for it waits a second, or until its Release
+	resumes   time.Time // no step is answered earlier
 	uncertain bool      // the answer to the Decide of a batch is lost
 
 	mu      sync.Mutex // guards the fields below
@@ -58,7 +60,7 @@ func (n *fakeShards) Begin(_ bus.NodeID, argv [][]byte, _ time.Duration, done fu
 			got.Status = txn.Lost
 		}
 	}
-	time.AfterFunc(time.Millisecond, answer)
+	time.AfterFunc(max(time.Until(n.resumes), 0)+time.Millisecond, answer)
 }
 
 func (n *fakeShards) Send(_ context.Context, _ bus.NodeID, argv [][]byte) Delivery {
@@ -82,10 +84,7 @@ func (c leavingClient) AwaitRetry(context.Context) bool { return true }
 
 // Requests 1 and 2 start at once and take 4 ms. Requests 3 to 5 wait for them.
 func TestBatchOutcomes(t *testing.T) {
-	keyspace, err := store.New(store.Options{})
-	require.NoError(t, err)
-	defer keyspace.Close()
-	write := plan.Command{Cmd: &command.Command{Flags: command.Write, Keys: make([]command.KeySpec, 1)}}
+	keyspace := emptyKeyspace(t)
 	for name, c := range map[string]struct {
 		held      slot.Slot
 		uncertain bool
@@ -102,21 +101,14 @@ func TestBatchOutcomes(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			node := &fakeShards{held: c.held, uncertain: c.uncertain, queued: map[txn.ID]*time.Timer{}}
-			node.nodeTimeout.Store(int64(15 * time.Second))
-			node.view.Owner = &topology.SlotTable{0, 1, 1, 1, 1, 1}
-			node.view.Nodes = []topology.Node{{ID: bus.NodeID{1}, Shard: bus.ShardID{1}}, {ID: bus.NodeID{2}, Shard: bus.ShardID{2}}}
-			s := New(node, keyspace)
+			s := serviceOn(node, keyspace)
 			defer s.Close()
 			replies := []byte("-----")
 			var clients sync.WaitGroup
 			for i := 1; i <= len(replies); i++ {
 				stay := time.Duration(cmp.Or(c.leaves[i], 200)) * time.Millisecond
-				r := &Request{Client: leavingClient{at: time.Now().Add(stay)}}
-				r.Commands, r.Groups = []plan.Command{write}, keyspace.Groups()
-				call := txn.Call{Argv: [][]byte{fmt.Append(nil, i)}}
-				u := txn.Unit{Proto: resp.RESP2, Ops: []txn.Op{{Call: call, Write: true}, {Call: call, Slot: slot.Slot(i), Write: true}}}
 				clients.Go(func() {
-					if res := s.runBatched(t.Context(), r, &plan.Plan{Unit: u}); res.Status == txn.OK {
+					if res := runWrite(t.Context(), s, i, stay); res.Status == txn.OK {
 						replies[i-1] = res.Replies[0][0]
 					} else if res.Status == txn.Lost {
 						replies[i-1] = '?'
@@ -130,6 +122,55 @@ func TestBatchOutcomes(t *testing.T) {
 			clients.Wait()
 			require.ElementsMatch(t, c.decided, decided, name)
 			require.Equal(t, c.replies, string(replies), name)
+		})
+	}
+}
+
+func emptyKeyspace(t *testing.T) *store.Store {
+	keyspace, err := store.New(store.Options{})
+	require.NoError(t, err)
+	t.Cleanup(func() { keyspace.Close() })
+	return keyspace
+}
+
+func serviceOn(node *fakeShards, keyspace *store.Store) *Service {
+	node.nodeTimeout.Store(int64(15 * time.Second))
+	node.view.Owner = &topology.SlotTable{0, 1, 1, 1, 1, 1, 1, 1, 1, 1}
+	node.view.Nodes = []topology.Node{{ID: bus.NodeID{1}, Shard: bus.ShardID{1}}, {ID: bus.NodeID{2}, Shard: bus.ShardID{2}}}
+	return New(node, keyspace)
+}
+
+// runWrite runs request i for a client that leaves after stay.
+func runWrite(ctx context.Context, s *Service, i int, stay time.Duration) txn.Result {
+	write := plan.Command{Cmd: &command.Command{Flags: command.Write, Keys: make([]command.KeySpec, 1)}}
+	r := &Request{Client: leavingClient{at: time.Now().Add(stay)}}
+	r.Commands, r.Groups = []plan.Command{write}, s.store.Groups()
+	call := txn.Call{Argv: [][]byte{fmt.Append(nil, i)}}
+	u := txn.Unit{Proto: resp.RESP2, Ops: []txn.Op{{Call: call, Write: true}, {Call: call, Slot: slot.Slot(i), Write: true}}}
+	return s.runBatched(ctx, r, &plan.Plan{Unit: u})
+}
+
+// A client that times out sends its next writes on a new connection, and the old write must not overwrite them.
+func TestWritesKeepTheirOrderThroughAStall(t *testing.T) {
+	keyspace := emptyKeyspace(t)
+	for stall := 300 * time.Millisecond; stall < 500*time.Millisecond; stall += 17 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			node := &fakeShards{resumes: time.Now().Add(stall)}
+			s := serviceOn(node, keyspace)
+			defer s.Close()
+			var clients sync.WaitGroup
+			for wave := 1; wave <= 9; wave++ {
+				for range 12 {
+					clients.Go(func() { runWrite(t.Context(), s, wave, time.Minute) })
+				}
+				time.Sleep(60 * time.Millisecond)
+			}
+			clients.Wait()
+			require.Len(t, strings.Join(node.decided, ""), 9*12)
+			// Two transactions are admitted at a time, and fakeShards does not order them.
+			for i := 3; i < len(node.decided); i++ {
+				require.LessOrEqual(t, node.decided[i-3][0], node.decided[i][0], "%v: %v", stall, node.decided)
+			}
 		})
 	}
 }

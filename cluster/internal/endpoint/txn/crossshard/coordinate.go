@@ -41,6 +41,7 @@ type Request struct {
 
 	// Owned by the goroutine that runs the request.
 	batchable   bool          // it is a batch, or could be in one
+	arrival     uint64        // the place of its next ticket; see txn.Ticket.Arrival
 	maxHoldWait time.Duration // if not 0, the time after which an attempt is withdrawn
 }
 
@@ -167,6 +168,9 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		order := txn.InTurn
 		if v := s.node.View(); ticket == nil {
 			ticket = newTicket(v, u)
+			if r.batchable {
+				ticket.Arrival, r.arrival = r.arrival, 0
+			}
 			if s.admission.enter(ctx, ticket, timeouts.Hold, whileQueued) && first && v.Supports(bus.FeatureLevel2) {
 				order = txn.AtOnce
 			}
