@@ -178,6 +178,23 @@ func TestBatchedRequestsBehaveLikeSingleOnes(t *testing.T) {
 	})
 	owner.Must("CONFIG", "SET", "maxmemory", "0")
 
+	t.Log("a user needs no permission for TYPE, and each member's key is invalidated")
+	for _, n := range c.Nodes {
+		n.Must("ACL", "SETUSER", "producer", "on", "nopass", "~*", "+multi", "+exec", "+rpush", "+set")
+	}
+	cache := dialogueWith(t, owner.Addr())
+	cache.do("HELLO 3;CLIENT TRACKING ON")
+	repeat("cross_shard_batches", func(clients []dialogue) {
+		for i, s := range clients {
+			require.Equal(t, "OK", s.do("AUTH producer x"))
+			cache.do(fmt.Sprintf("GET {c}%d", i))
+		}
+		for _, reply := range burst(clients, func(i int) string { return fmt.Sprintf("RPUSH {a}jobs x;SET {c}%d x", i) }) {
+			require.Regexp(t, `^\[\d+ OK]`, reply)
+			require.Contains(t, proc.Text(cache.value()), "invalidate")
+		}
+	})
+
 	t.Log("WAIT covers the shards of each member, which have no replica")
 	c.Replicate(c.Join(c.NewNode().Start(), entry), entry)
 	repeat("cross_shard_batches", func(clients []dialogue) {
