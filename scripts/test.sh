@@ -139,10 +139,10 @@ listed() {
 
 # find_instrumented lists the packages of the steps race and invariants in $work/concurrent and $work/sequential. The race detector is
 # for the packages that start goroutines, in their code or their tests. The keyspace and its indexes are too slow under it, and get it
-# in scripts/soak.sh.
+# in scripts/soak.sh. The simulator is single-threaded, and its sweep only starts processes.
 find_instrumented() {
   git grep -lE --untracked '^\s*go [a-z]|\.(Go|AfterFunc)\(' -- '*.go' ':!integration' ':(glob,exclude)store/*.go' ':!store/value' \
-    ':!cluster/internal/search/ft' | xargs dirname | sed "s|^|$module/|" | sort -u >"$work/concurrent"
+    ':!cluster/internal/search/ft' ':!cluster/sim/sweep_test.go' | xargs dirname | sed "s|^|$module/|" | sort -u >"$work/concurrent"
   go list ./store/... ./resp/command/... ./cluster/internal/search/... | grep -vxFf "$work/concurrent" >"$work/sequential"
 }
 
