@@ -23,7 +23,8 @@ func worthCompacting(recoverable, used int64) bool {
 func (t *Txn) Fragmented(used int64) (behind bool) {
 	tolerated := max(4<<20, used/32)
 	t.eachStripe(func(st *stripe) {
-		behind = behind || st.repacking.limit > 0 || st.repackDue() || st.entries.Recoverable()+st.tables.Recoverable() > tolerated>>t.s.stripeBits
+		share := max(tolerated>>t.s.stripeBits, st.entries.Stats().Block/32)
+		behind = behind || st.repacking.limit > 0 || st.repackDue() || st.entries.Recoverable()+st.tables.Recoverable() > share
 	})
 	return behind || t.s.pool.Recoverable() > tolerated
 }

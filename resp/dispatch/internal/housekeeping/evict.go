@@ -48,7 +48,7 @@ type Evictor struct {
 	maxMemory  int64 // the limit at the last noteLevel
 	evicted    int64 // bytes evicted since compactAfterEviction last worked
 	unreleased int64 // bytes evicted since releaseAfterEviction last worked
-	compacted  int   // the stripe that it worked on
+	compacted  int   // the stripe that it works on
 }
 
 // NewEvictor returns an Evictor.
@@ -157,11 +157,15 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 	outOfTime := func() bool { return (scheduled || e.in.Clock()-start > most) && canWait() }
 	evicting := e.notices.on(e.host.EventLoop())
 	evicting.Add(1)
-	defer func() {
-		evicting.Add(-1)
+	returnFreed := func() {
 		freed := max(before-e.in.Store.UsedBytes(), 0)
+		before -= freed
 		e.compactAfterEviction(freed)
 		e.releaseAfterEviction(freed)
+	}
+	defer func() {
+		evicting.Add(-1)
+		returnFreed()
 		e.noteLevel()
 		e.in.Worked(observe.EventEvictionCycle, e.in.Clock()-start)
 		e.in.Limits.SetOver(e.in.Limits.Used() > limit)
@@ -256,29 +260,49 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 			e.notices.gathered.Store(true)
 		}
 		tries = 0
-		if evicted++; evicted%16 == 0 && outOfTime() {
+		evicted++
+		if evicted%16 != 0 {
+			continue
+		}
+		if outOfTime() {
 			e.backlog = true
 			return Fits
+		}
+		// Other loops can take the freed memory at once, which prolongs this call.
+		if before-e.in.Store.UsedBytes() >= compactBurst {
+			returnFreed()
 		}
 	}
 	return Fits
 }
 
 // compactAfterEviction applies backpressure when housekeeping cannot keep up with fragmentation. Evicted keys leave holes
-// that only values of the same size can reuse, so the process would grow whenever the sizes in a workload change.
+// that only values of the same size can reuse, so the process would grow whenever the sizes in a workload change. It stays with a
+// stripe until that has caught up, because one hash tag can hold all the holes.
 func (e *Evictor) compactAfterEviction(freed int64) {
-	s := e.in.Store
 	for e.evicted = min(e.evicted+freed, compactBurst); e.evicted >= compactEvery; e.evicted -= compactEvery {
-		e.compacted = (e.compacted + 1) % s.Stripes()
-		txn := e.host.TryStripe(e.compacted)
-		if txn == nil {
-			continue // the next pass or the tidier compacts it
+		if !e.compact(e.compacted) {
+			e.compacted = (e.compacted + 1) % e.in.Store.Stripes()
 		}
-		for step, more := 0, true; step < compactSteps && more && txn.Fragmented(s.UsedBytes()); step++ {
-			_, more = txn.Defrag(defragStep)
-		}
-		txn.End()
 	}
+}
+
+// compact takes up to compactSteps steps in a stripe, and reports whether it needs more.
+func (e *Evictor) compact(stripe int) (more bool) {
+	txn := e.host.TryStripe(stripe)
+	if txn == nil {
+		return false // the next pass or the tidier compacts it
+	}
+	defer txn.End()
+	for range compactSteps {
+		if !txn.Fragmented(e.in.Store.UsedBytes()) {
+			return false
+		}
+		if _, more := txn.Defrag(defragStep); !more {
+			return false
+		}
+	}
+	return true
 }
 
 // releaseAfterEviction returns the pages of evicted keys to the system if working memory has taken their place. That is on the Go heap,
