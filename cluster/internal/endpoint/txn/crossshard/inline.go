@@ -2,8 +2,10 @@ package crossshard
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/plan"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -14,8 +16,11 @@ const maxInlineBytes, maxInlineCalls = 64 << 10, 512
 
 // mayBeSlow reports whether r or a later step of its unit could occupy an event loop for long.
 func (s *Service) mayBeSlow(r *txn.Request) bool {
-	if l := r.Lock; l != nil && (len(l.Reads)+len(l.Operands) > 0 || len(l.Slots)+len(l.Checks) > 2*maxInlineCalls) {
-		return true
+	if l := r.Lock; l != nil {
+		readsValues := len(l.Operands) > 0 || slices.ContainsFunc(l.Reads, func(c txn.Call) bool { return !plan.IsGuard(c) })
+		if readsValues || len(l.Slots)+len(l.Checks)+len(l.Reads) > 2*maxInlineCalls {
+			return true
+		}
 	}
 	if len(r.Calls) > maxInlineCalls || txn.Size(r.Calls) > maxInlineBytes {
 		return true

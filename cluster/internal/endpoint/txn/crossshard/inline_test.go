@@ -22,5 +22,7 @@ func TestWaitingSlowUnitKeepsStepsOffTheEventLoop(t *testing.T) {
 		require.True(r.t, slowAfter(txn.Hold, 2, sampleCalls))
 		require.True(r.t, slowAfter(txn.Release, 1, nil))
 		require.False(r.t, slowAfter(txn.Release, 2, nil))
+		require.False(r.t, slowAfter(txn.Hold, 3, nil))
+		require.False(r.t, slowAfter(txn.Hold, 4, []txn.Call{{Argv: [][]byte{[]byte("TYPE"), []byte("key")}}}), "a batch's guard")
 	})
 }

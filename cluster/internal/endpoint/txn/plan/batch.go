@@ -7,6 +7,11 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
+const guardCommand = "TYPE"
+
+// IsGuard reports whether c has the form of a guard's read, which takes constant time.
+func IsGuard(c txn.Call) bool { return string(c.Argv[0]) == guardCommand }
+
 // Batchable reports whether r, whose plan is p, may share a transaction with the requests of other clients, and with which guards.
 func (p *Plan) Batchable(r *Request) (guards []txn.Guard, ok bool) {
 	if u := &p.Unit; u.Plan != nil || len(u.Watched) > 0 || len(u.Ops) == 0 || !txn.Batchable(u) {
@@ -25,7 +30,7 @@ func (p *Plan) Batchable(r *Request) (guards []txn.Guard, ok bool) {
 			continue
 		}
 		for _, key := range keysOf(c) {
-			read := txn.Call{DB: c.DB, Argv: [][]byte{[]byte("TYPE"), c.Argv[key.Index]}}
+			read := txn.Call{DB: c.DB, Argv: [][]byte{[]byte(guardCommand), c.Argv[key.Index]}}
 			guards = append(guards, txn.Guard{Read: txn.Op{Call: read, Slot: c.slot(key)}, Reply: typeReply})
 		}
 	}
