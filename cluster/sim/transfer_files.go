@@ -141,6 +141,7 @@ func (m *migrator) maintainLog() {
 		}
 		return !j.alive()
 	})
+	m.log.Follow(m.p.view, m.d.offset, m.following(), timeOf(m.p.w.now))
 	if logged := m.table.Logged(); !logged.Empty() && protocol.CaughtUp(m.p.view, m.d.offset, m.following()) {
 		m.dropLogged()
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/slots"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -34,4 +36,33 @@ func TestExportLogKeepsSlotsUntilTheFilesAreNewer(t *testing.T) {
 		got := c.next(logged, c.unresolved, c.owned, c.filesAsOf)
 		require.Equal(t, c.want.String(), got.String(), name)
 	}
+}
+
+func TestLaggingReplicaKeepsItsExportLog(t *testing.T) {
+	var x Exports
+	set, now := oneSlot(1), time.Unix(100, 0)
+	follow := func(offset, reported int64) {
+		now = now.Add(time.Second)
+		x.Follow(&topology.View{Role: topology.RoleReplica, Nodes: []topology.Node{{Offset: reported}}}, offset, true, now)
+	}
+	kept := func(savedAt time.Time) bool {
+		next, _ := x.Plan(new(slots.Table), slots.Input{Transit: new(topology.Transit)}, set, savedAt)
+		return next == set
+	}
+	x.Pin(&set)
+	follow(9, 9)
+	x.Unpin(&set, now)
+	follow(10, 10)
+	follow(10, 10)
+	require.True(t, kept(now.Add(1)), "the primary's report may be older than the job")
+	follow(10, 20)
+	require.True(t, kept(now.Add(1)), "the replica is behind")
+	follow(20, 20)
+	require.True(t, kept(now.Add(-1)), "it saved while it was behind")
+	require.False(t, kept(now.Add(1)))
+
+	x.Pin(&set)
+	x.Observe(&set)
+	x.Unpin(&set, now)
+	require.False(t, kept(now.Add(1)), "the stream has shown the job")
 }

@@ -162,14 +162,13 @@ func (e *Engine) runExportLog() {
 
 // yieldToPrimary drops the logged slots of a replica that has caught up: its primary's stream has decided about their keys.
 func (e *Engine) yieldToPrimary() {
+	v := e.cluster.View()
+	offset, following := e.Shard.Position()
 	e.mu.Lock()
+	e.exports.Follow(v, offset, following, time.Now())
 	logged := e.table.Logged()
 	e.mu.Unlock()
-	v := e.cluster.View()
-	if logged.Empty() {
-		return
-	}
-	if offset, following := e.Shard.Position(); protocol.CaughtUp(v, offset, following) {
+	if !logged.Empty() && protocol.CaughtUp(v, offset, following) {
 		e.dropLogged()
 		e.refresh()
 	}
