@@ -114,7 +114,7 @@ func TestCandidatesOnSlowDisksDoNotDuel(t *testing.T) {
 		o.kill(primary)
 		o.w.requireAvailable(3*o.w.p.T+30*fsync, true)
 		if o.w.bad != nil {
-			t.Errorf("seed %d: %s", pl.Seed, report(pl, Result{Violation: o.w.bad}))
+			t.Errorf("seed %d: %s", pl.Seed, report(pl, o.w.result()))
 		}
 	}
 }

@@ -239,6 +239,7 @@ func newRegions(seed uint64, off fencingRule, killed map[standby.Op]int, worlds 
 	s.log = standby.Log{Archive: "a", Generation: 1, Owner: a.home.String()}
 	s.swap(b, standby.Role{Cluster: b.home.String()}.Load(s.log, "base", standby.Position{}), &b.role, &b.busy)
 	b.run(b.p.T)
+	b.writes() // its nodes apply the role before the first fault
 	return s
 }
 
