@@ -26,29 +26,42 @@ func patienceOf(w *worker) time.Duration {
 // microseconds beyond patienceOf. The caller must then call lockFailed.
 func (w *worker) lock(flags command.Flags) bool {
 	c, whole := w.client, flags&command.WholeDB != 0
-	switch excludable := whole || len(w.slots) > 0; {
+	excludable := whole || len(w.slots) > 0
+	switch {
 	case c.policy.replays && whole: // it is not on a loop
 		w.txn.BeginAll(w.d.store, w.nowMs)
 	case c.policy.replays:
 		w.txn.Begin(w.d.store, w.nowMs, w.slots...)
 	case excludable && w.token.Excluded(w.nowMs) && !w.token.AwaitAdmission(w.nowMs, c.arrival == 0):
 		return false
-	case whole && w.txn.TryBeginAll(w.d.store, w.nowMs):
-	case !whole && w.txn.TryBegin(w.d.store, w.nowMs, w.slots...):
-	case !w.waits.requests.Retry(&w.txn, cmp.Or(c.arrival, w.waits.arrivals+1), patienceOf(w)):
-		if whole { // overlapping scripts never leave all stripes free, and reserving them would stop other commands too
-			w.token.PauseScripts()
+	default:
+		var locked bool
+		if whole {
+			locked = w.txn.TryBeginAll(w.d.store, w.nowMs)
+		} else {
+			locked = w.txn.TryBegin(w.d.store, w.nowMs, w.slots...)
 		}
-		return false
-	case excludable && !w.stillAdmitted():
-		return false
+		if locked {
+			break
+		}
+		locked = w.waits.requests.Retry(&w.txn, cmp.Or(c.arrival, w.waits.arrivals+1), patienceOf(w))
+		if !locked {
+			if whole { // overlapping scripts never leave all stripes free, and reserving them would stop other commands too
+				w.token.PauseScripts()
+			}
+			return false
+		}
+		if excludable && !w.stillAdmitted() {
+			return false
+		}
+	}
+	if whole {
+		return true
 	}
 	// Save the Txn from hashing the call's keys again.
-	switch {
-	case whole:
-	case w.sole > 0:
+	if w.sole > 0 {
 		w.txn.Know(w.argv[w.sole], w.spot)
-	default:
+	} else {
 		w.txn.KnowAll(w.known)
 	}
 	return true
