@@ -44,8 +44,12 @@ func (w *LockWaiter) Retry(t *Txn, id uint64, patience time.Duration) bool {
 	priority := queued && w.waiter.HasPriority()
 	blocker := t.tryLock(0, priority)
 	if blocker != noStripe && w.next.ID == 0 && !w.busy.Has(blocker) { // a round wastes one wait at most
-		if blocker = t.tryLock(lockSpins, priority); blocker != noStripe && patience > 0 && !priority && lockWithin(t, blocker, patience) {
-			blocker = noStripe
+		blocker = t.tryLock(lockSpins, priority)
+		if blocker != noStripe && patience > 0 && !priority {
+			deadline := time.Now().Add(patience)
+			if t.awaitLock(blocker, func() bool { return time.Now().After(deadline) }) {
+				blocker = noStripe
+			}
 		}
 	}
 	if blocker == noStripe {
@@ -59,16 +63,6 @@ func (w *LockWaiter) Retry(t *Txn, id uint64, patience time.Duration) bool {
 		n.ID, n.Want, n.Blocker = id, t.held, blocker
 	}
 	return false
-}
-
-// lockWithin is Txn.lock after blocker has stopped an attempt. It returns false, with nothing locked, after about patience.
-func lockWithin(t *Txn, blocker int, patience time.Duration) bool {
-	end := time.Now().Add(patience)
-	if !t.locker.await(t.s, lockqueue.Request{Want: t.held, Blocker: blocker}, func() bool { return time.Now().After(end) }) {
-		return false
-	}
-	t.noteLocked()
-	return true
 }
 
 // Futile reports whether an attempt can be left out, because one of its stripes has just stopped an attempt that precedes it.

@@ -268,9 +268,18 @@ func (t *Txn) hold(stripe uint16) { t.held[stripe>>6] |= 1 << (stripe & 63) }
 // lock takes the stripes of held. It holds none of them while it waits.
 func (t *Txn) lock() {
 	if blocker := t.tryLock(lockSpins, false); blocker != noStripe {
-		t.locker.await(t.s, lockqueue.Request{Want: t.held, Blocker: blocker}, nil)
-		t.noteLocked()
+		t.awaitLock(blocker, nil)
 	}
+}
+
+// awaitLock blocks until it has the stripes of held, after tryLock has returned blocker. It returns false, with nothing locked, once
+// giveUp returns true. giveUp may be nil.
+func (t *Txn) awaitLock(blocker int, giveUp func() bool) bool {
+	if !t.locker.await(t.s, lockqueue.Request{Want: t.held, Blocker: blocker}, giveUp) {
+		return false
+	}
+	t.noteLocked()
+	return true
 }
 
 // HoldsStripe reports whether the stripe of that number is held.
