@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
+	"github.com/sextantdb/sextant/resp/internal/lockwait"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/resp/tracking"
@@ -182,7 +183,7 @@ func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 	w := d.workers[l.Index()]
 	if len(w.waits.retries) > 0 && !w.scripts.Running() { // not in an interlude
 		if w.enterRound(l); w.waits.runRetries() {
-			l.WakeAt(l.Mono + recheckNs)
+			l.WakeAt(l.Mono + lockwait.RetryNs)
 		}
 	}
 	w.endRound()

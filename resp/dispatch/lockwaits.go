@@ -6,13 +6,11 @@ import (
 
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
+	"github.com/sextantdb/sextant/resp/internal/lockwait"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
-
-// recheckNs is the longest time between two attempts. Nothing wakes a loop when a script becomes slow, and its requests must get BUSY.
-const recheckNs = int64(10 * time.Millisecond)
 
 // maxRestNs is how long AllStillWait holds without a wake. Only an attempt notices that a client has left, or is no longer idle.
 const maxRestNs = int64(100 * time.Millisecond)
@@ -112,6 +110,8 @@ func (q *lockWaits) runRetries() bool {
 	}
 	return q.retries != nil
 }
+
+var _ lockwait.Judge = (*client)(nil)
 
 // AllStillWait tells the event loop to leave all yielded requests alone while their stripes stay locked. Otherwise each round for
 // another client would parse one of them, and visit the rest.

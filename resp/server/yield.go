@@ -3,6 +3,8 @@ package server
 import (
 	"slices"
 	"time"
+
+	"github.com/sextantdb/sextant/resp/internal/lockwait"
 )
 
 // A loop that has only yielded requests waits in the poller. The time doubles between these bounds while none of them can run.
@@ -10,9 +12,6 @@ const (
 	minYieldRest = int64(20 * time.Microsecond)
 	maxYieldRest = int64(time.Millisecond)
 )
-
-// missedWakeRest is how long a loop waits for a wake. Each retry wakes a thread, which may preempt the loop that it waits for.
-const missedWakeRest = int64(10 * time.Millisecond)
 
 // yieldState is the state of a connection whose next request cannot run yet. Owned by the loop.
 type yieldState struct {
@@ -62,7 +61,7 @@ func (l *Loop) queueYielded(c *Conn, input int) {
 		return
 	}
 	if c.yield.retrying, c.yield.awaitsWake = true, expectsWake; expectsWake {
-		if judge, ok := c.Context.(waitJudge); ok && judge.AwaitsScripts() {
+		if judge, ok := c.Context.(lockwait.Judge); ok && judge.AwaitsScripts() {
 			input = 0 // pipelines of scripts can wait all the time, and would keep the loop crowded for other clients
 		}
 		c.ready, c.yield.bytes = true, int32(min(input, readSize))
@@ -73,22 +72,13 @@ func (l *Loop) queueYielded(c *Conn, input int) {
 	}
 }
 
-// waitJudge is a Conn.Context that knows without the request whether the handler would call YieldUntilWoken again.
-type waitJudge interface {
-	StillWaits() bool
-	// AllStillWait answers for all connections of the loop. The loop calls it before StillWaits, once in a round.
-	AllStillWait() bool
-	// AwaitsScripts reports whether the request that has just yielded waits for other clients' scripts.
-	AwaitsScripts() bool
-}
-
 // readyWaiting gives the connections that await a wake a turn in this round, unless none of them can run.
 func (l *Loop) readyWaiting() {
 	y := &l.yields
 	if len(y.waiting) == 0 {
 		return
 	}
-	if judge, ok := y.waiting[0].Context.(waitJudge); ok && judge.AllStillWait() {
+	if judge, ok := y.waiting[0].Context.(lockwait.Judge); ok && judge.AllStillWait() {
 		return
 	}
 	l.ready = slices.Insert(l.ready, 0, y.waiting...)
@@ -101,7 +91,7 @@ func (l *Loop) skipRetry(c *Conn) bool {
 	if !c.yield.retrying || !c.yield.awaitsWake || c.Closing() || c.paused > 0 {
 		return false
 	}
-	if judge, ok := c.Context.(waitJudge); !ok || !judge.StillWaits() {
+	if judge, ok := c.Context.(lockwait.Judge); !ok || !judge.StillWaits() {
 		return false
 	}
 	l.yields.add(c)
@@ -135,6 +125,6 @@ func (l *Loop) restAfterYields(executed int64) {
 		return
 	}
 	if y.rest = 0; len(y.waiting) > 0 {
-		l.WakeAt(l.Mono + missedWakeRest)
+		l.WakeAt(l.Mono + lockwait.RetryNs)
 	}
 }
