@@ -145,9 +145,6 @@ func (c *Client) DB() int { return c.context.DB }
 // Proto is the client's protocol.
 func (c *Client) Proto() int { return c.proto }
 
-// Tracking reports whether CLIENT TRACKING is on. Calls without AsNode are then tracked.
-func (c *Client) Tracking() bool { return c.tracking }
-
 // View returns the current topology.
 func (c *Client) View() *topology.View { return c.loop.e.deps.View() }
 
@@ -435,35 +432,11 @@ func (c *Client) send(r *request, a attempt) {
 	k.send(r, &a.context)
 }
 
-// Link is a connection to one node for the use of one caller.
+// Link is the connection to one node that holds a client's watches.
 type Link struct {
 	client *Client
 	node   bus.NodeID
 	link   *link // owned by the loop
-}
-
-// Dial returns a dedicated link. A failure to connect shows in the first Do. The caller must call Release or Close.
-func (c *Client) Dial(ctx context.Context, id bus.NodeID) (*Link, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	l, done := c.loop, make(chan *link, 1)
-	l.events.Post(func() {
-		if l.refresh(); l.byID[id] == nil {
-			close(done)
-			return
-		}
-		done <- l.byID[id].acquire()
-	})
-	select {
-	case k := <-done:
-		if k == nil {
-			return nil, &NotRunError{errUnknownNode}
-		}
-		return &Link{client: c, node: id, link: k}, nil
-	case <-l.e.ctx.Done():
-		return nil, l.e.ctx.Err()
-	}
 }
 
 // Node returns the node at the other end.
@@ -479,12 +452,6 @@ func (k *Link) Do(ctx context.Context, call Call) (Reply, error) {
 	}
 	return res.reply, res.err()
 }
-
-// Release returns a link from Dial to the pool. Its session must hold no state.
-func (k *Link) Release() { k.client.loop.events.Post(k.link.release) }
-
-// Close closes the link.
-func (k *Link) Close() { k.client.loop.events.Post(k.link.close) }
 
 // isRead reports whether running cmd twice has the effect of running it once.
 func isRead(cmd *command.Command) bool {
