@@ -3,10 +3,11 @@
 //
 // Everyone who talks to a client may use it; it is the floor below the server, the session and every command family.
 //
-// It must not know sockets, goroutines, clocks, commands or the store. It is pure: bytes in, values out. It stands on
-// redcon: its append functions write the replies, and its ReadNextCommand slices the arguments out of a request. Because
-// ReadNextCommand panics on a negative bulk length, lets lengths overflow, and starts again from the first byte whenever
-// a request is incomplete, [Parser] proves each request whole and within Redis' limits first and hands it over only then.
+// It must not know sockets, goroutines, clocks, commands or the store. It is pure: bytes in, values out.
+//
+// It uses redcon only for a few append helpers, and to split requests that the fast path of [Parser] does not handle.
+// redcon's ReadNextCommand panics on a negative bulk length, lets lengths overflow, and starts again from the first byte
+// whenever a request is incomplete, so Parser first checks that the request is complete and within Redis' limits.
 //
 //   - writer.go: [Writer], replies onto a byte slice without allocation
 //   - double.go: doubles in Redis' own notation

@@ -1,7 +1,7 @@
 //go:build integration
 
-// Package cluster tests whole clusters as a user runs them: processes of the built proc.Binary(),
-// real sockets, the real redis-cli, a Redis client library.
+// Package cluster tests whole clusters as a user runs them: with server processes, sockets, redis-cli and a Redis
+// client library.
 package cluster
 
 import (
