@@ -11,7 +11,7 @@ func (u *Units) FailBlocked(err resp.Error, nowMs int64) {
 func (r *Replayer) Reply() []byte { return r.out.Bytes() }
 
 // NearLimit reports whether the node exceeds maxmemory by at most a sixteenth. A standby needs that margin, because its source
-// exceeds the limit before it evicts, and the evictions arrive after the writes.
+// exceeds the limit before it evicts, and the evictions arrive after the writes. The tools predict it with capacity.StandbyLimit.
 func (r *Replayer) NearLimit() bool {
 	d := r.w.d
 	limit := d.limits.Max()

@@ -15,6 +15,9 @@ const (
 	marginsPerMaxMemory    = 100 // see Overdraft
 )
 
+// StandbyLimit returns how much memory a standby node with the given maxmemory may use. dispatch.Replayer.NearLimit enforces it.
+func StandbyLimit(maxMemory int64) int64 { return maxMemory + maxMemory/16 }
+
 // Node is the memory of a primary, in bytes.
 type Node struct {
 	Max       int64 // maxmemory; 0 is unlimited

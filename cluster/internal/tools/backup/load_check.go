@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
@@ -60,7 +61,7 @@ func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []str
 			warnings = append(warnings, fmt.Sprintf("the maxmemory of %s drops to %s after the load; evictions from then on are not counted", r.Addr, session.Megabytes(l.nextMax)))
 		}
 		if l.standby {
-			memory.Max += memory.Max / standbyMarginShare
+			memory.Max = capacity.StandbyLimit(memory.Max)
 		}
 		if memory.Used += info.BacklogGrowth(need); l.Flush {
 			memory.Used -= info.DataBytes()
@@ -110,9 +111,6 @@ func (l *LoadCheck) checkDeletion(ctx context.Context, r *session.Remote, owned 
 	}
 	return session.Errorf("Nothing was changed. "+partialAdvice, "--flush would delete the keys of %s in slots %s, which the new data does not cover", r.Addr, lost.Brief())
 }
-
-// standbyMarginShare is the fraction of maxmemory by which a standby may exceed it; see dispatch.Replayer.NearLimit.
-const standbyMarginShare = 16
 
 const (
 	partialAdvice  = "If the other slots are all that you need, add --allow-partial."

@@ -92,13 +92,13 @@ func limitOf(item archive.Item) int64 {
 	return limit
 }
 
-// limitObstacle returns why the shards of a standby must not take the active cluster's maxmemory, or "". A standby may exceed its limit
-// by a sixteenth. With keepsHigher, it has fewer shards, which would fill up first, and a limit that a switchover does not pass on.
+// limitObstacle returns why the shards of a standby must not take the active cluster's maxmemory, or "".
+// With keepsHigher, the standby has fewer shards, which would fill up first, and a limit that a switchover does not pass on.
 func limitObstacle(limit int64, shards []capacity.Node, keepsHigher bool) string {
 	for _, s := range shards {
 		switch {
 		case limit == 0 || s.Max != 0 && s.Max <= limit:
-		case s.Used > limit+limit/16:
+		case s.Used > capacity.StandbyLimit(limit):
 			return "the standby's keys do not fit under it"
 		case keepsHigher && s.Max != 0:
 			return "the standby has fewer shards, and a higher limit of its own"
