@@ -588,7 +588,7 @@ func (n *testNode) dump() map[string]string {
 type client struct {
 	t    testing.TB
 	conn net.Conn
-	buf  []byte
+	in   *resp.Reader
 }
 
 func dial(t testing.TB, addr string) *client {
@@ -600,7 +600,7 @@ func dial(t testing.TB, addr string) *client {
 		return err == nil
 	}, time.Minute, 20*time.Millisecond)
 	t.Cleanup(func() { conn.Close() })
-	return &client{t: t, conn: conn}
+	return &client{t: t, conn: conn, in: resp.NewReader(conn, resp.ReadLimits{})}
 }
 
 func (c *client) send(words ...string) {
@@ -618,59 +618,49 @@ func (c *client) do(words ...string) any {
 
 // line returns the next line, without the newlines that a primary sends to a replica that waits for a full sync.
 func (c *client) line() string {
+	c.t.Helper()
 	for {
-		if i := strings.Index(string(c.buf), "\r\n"); i >= 0 {
-			s := strings.TrimLeft(string(c.buf[:i]), "\n")
-			c.buf = c.buf[i+2:]
-			return s
+		line, err := c.reader().ReadLine()
+		require.NoError(c.t, err)
+		if len(line) > 0 {
+			return string(line)
 		}
-		c.more()
 	}
 }
 
-func (c *client) more() {
+// reader returns the connection's reader with a new deadline.
+func (c *client) reader() *resp.Reader {
 	c.t.Helper()
-	tmp := make([]byte, 64<<10)
 	require.NoError(c.t, c.conn.SetReadDeadline(time.Now().Add(time.Minute)))
-	n, err := c.conn.Read(tmp)
-	require.NoError(c.t, err)
-	c.buf = append(c.buf, tmp[:n]...)
+	return c.in
 }
 
 func (c *client) reply() any {
 	c.t.Helper()
-	s := c.line()
-	switch s[0] {
-	case '+':
-		return s[1:]
-	case '-':
-		return s
-	case ':':
-		n, _ := strconv.ParseInt(s[1:], 10, 64)
-		return n
-	case '$':
-		n, _ := strconv.Atoi(s[1:])
-		if n < 0 {
-			return nil
-		}
-		for len(c.buf) < n+2 {
-			c.more()
-		}
-		v := string(c.buf[:n])
-		c.buf = c.buf[n+2:]
-		return v
-	case '*':
-		n, _ := strconv.Atoi(s[1:])
-		if n < 0 {
-			return nil
-		}
-		list := make([]any, 0, n)
-		for range n {
-			list = append(list, c.reply())
+	v, err := c.reader().ReadValue()
+	require.NoError(c.t, err)
+	return c.plain(v)
+}
+
+// plain converts a RESP2 reply to the types that do returns.
+func (c *client) plain(v resp.Value) any {
+	switch v.Kind {
+	case resp.KindSimple, resp.KindBulk:
+		return v.Text()
+	case resp.KindError:
+		return "-" + v.Text()
+	case resp.KindInt:
+		return v.Int
+	case resp.KindNull:
+		return nil
+	case resp.KindArray:
+		list := make([]any, len(v.Elems))
+		for i, e := range v.Elems {
+			list[i] = c.plain(e)
 		}
 		return list
 	}
-	c.t.Fatalf("reply %q", s)
+	c.t.Fatalf("reply of kind %q", v.Kind)
 	return nil
 }
 

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"sync"
@@ -444,11 +445,10 @@ func TestMixedPeersShareOneSnapshot(t *testing.T) {
 		if s := old.line(); strings.HasPrefix(s, "$") {
 			n, err := strconv.Atoi(s[1:])
 			require.NoError(t, err)
-			for len(old.buf) < n {
-				old.more()
-			}
-			require.True(t, strings.HasPrefix(string(old.buf), "REDIS0010"))
-			old.buf = old.buf[n:]
+			file := make([]byte, n)
+			_, err = io.ReadFull(old.reader(), file)
+			require.NoError(t, err)
+			require.True(t, strings.HasPrefix(string(file), "REDIS0010"))
 			break
 		}
 	}
