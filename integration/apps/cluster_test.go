@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/slot"
@@ -66,7 +67,7 @@ func (c *cluster) awaitInSync() {
 	c.T.Helper()
 	c.AwaitAll("has its shard in sync", func(n *proc.Node) bool {
 		return n.ClusterInfo("cluster_state") == "ok" && n.ClusterInfo("in_sync") == strconv.Itoa(1+c.replicas) &&
-			n.ClusterInfo("in_sync_member") == "1" && n.ClusterInfo("cluster_voters_settled") == "1"
+			clustertest.InSync(n) && clustertest.VotersSettled(n)
 	})
 }
 
@@ -98,7 +99,7 @@ func (c *cluster) reshard(group string) {
 	primaries := c.primaries()
 	from, to := primaries[0], primaries[len(primaries)-1]
 	c.AwaitHealthy(from)
-	c.Tool("reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", strconv.Itoa(16384/len(primaries)-100), "--yes")
+	clustertest.Reshard(c.Cluster, from, to, 16384/len(primaries)-100)
 	if group == "" {
 		return
 	}

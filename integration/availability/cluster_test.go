@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -129,18 +130,17 @@ func (c *cluster) outliveLeases() { time.Sleep(c.nodeTimeout * 5 / 4) }
 func (c *cluster) awaitSettled() {
 	c.T.Helper()
 	c.AwaitAll("has settled on protocol 2", func(n *proc.Node) bool {
-		return n.ClusterInfo("cluster_protocol") == "2" && n.ClusterInfo("cluster_voters_settled") == "1"
+		return n.ClusterInfo("cluster_protocol") == "2" && clustertest.VotersSettled(n)
 	})
 }
 
 // awaitInSync waits until every running node is in the in-sync set of its shard, and so may be elected.
 func (c *cluster) awaitInSync() {
 	c.T.Helper()
-	inSync := func(n *proc.Node) bool { return n.ClusterInfo("in_sync_member") == "1" }
 	// After a replica has failed to catch up in time, a strict primary pauses additions for half a node timeout.
 	retry := time.Now().Add(c.nodeTimeout / 2)
-	c.AwaitAll("is in sync or due for another attempt", func(n *proc.Node) bool { return inSync(n) || time.Until(retry) < proc.Patience/2 })
-	c.AwaitAll("is in sync", inSync)
+	c.AwaitAll("is in sync or due for another attempt", func(n *proc.Node) bool { return clustertest.InSync(n) || time.Until(retry) < proc.Patience/2 })
+	c.AwaitAll("is in sync", clustertest.InSync)
 }
 
 // addReplica starts a new replica of primary with plain commands.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -63,7 +64,7 @@ func TestMigrationIgnoresStreamReaders(t *testing.T) {
 		require.NoError(t, err)
 		p.Await("feeds the reader", func() bool { return strings.Count(p.Do("INFO", "replication"), "state=online") == 2 })
 	}
-	m.Tool("reshard", m.source.Addr(), "--from", m.source.ID, "--to", m.target.ID, "--slots", "1", "--yes")
+	clustertest.Reshard(m.Cluster, m.source, m.target, 1)
 	require.Equal(t, "3", m.target.Do("DBSIZE"))
 	m.Tool("reshard", m.source.Addr(), "--from", m.target.ID, "--to", m.source.ID, "--slots", "1", "--yes", "--key-by-key")
 	require.Equal(t, "3", m.source.Do("DBSIZE"))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -61,9 +62,9 @@ func TestMovesCheckTheTargetsMemory(t *testing.T) {
 		require.Equal(t, "1000", target.Do("DBSIZE"), policy)
 	}
 
-	small := g.Tool("reshard", source.Addr(), "--from", source.ID, "--to", target.ID, "--slots", "700", "--yes")
+	small := clustertest.Reshard(g.Cluster, source, target, 700)
 	require.Contains(t, small, "will evict about")
-	g.Tool("reshard", source.Addr(), "--from", source.ID, "--to", target.ID, "--slots", "4300", "--yes", "--ignore-capacity")
+	clustertest.Reshard(g.Cluster, source, target, 4300, "--ignore-capacity")
 	keys, err := strconv.Atoi(target.Do("DBSIZE"))
 	require.NoError(t, err)
 	require.Greater(t, keys, 900, "the cache is still full")

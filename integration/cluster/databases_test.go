@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -38,10 +39,6 @@ func stringsOf(nodes ...*proc.Node) map[string]string {
 		}
 	}
 	return all
-}
-
-func (m *slotMove) reshardArgs(from, to *proc.Node, flags ...string) []string {
-	return append([]string{"reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", "1", "--yes"}, flags...)
 }
 
 func TestScriptOnAReplicaDoesNotReadAKeyThatMayHaveMigrated(t *testing.T) {
@@ -85,7 +82,7 @@ func TestDatabasesSurviveMigrationAndRestore(t *testing.T) {
 	m.Tool("fix", door, "--yes")
 	require.Equal(t, want, stringsOf(m.target))
 
-	m.Tool(m.reshardArgs(m.target, m.source)...)
+	m.Tool(clustertest.ReshardArgs(m.target, m.source, 1)...)
 	require.Equal(t, want, stringsOf(m.source))
 	awaitClean(m.target)
 	require.NotContains(t, m.target.Do("INFO", "keyspace"), "keys=")
@@ -98,7 +95,7 @@ func TestDatabasesSurviveMigrationAndRestore(t *testing.T) {
 	small := m.Nodes[2]
 	m.restartWith(small, "--cluster-databases", "1")
 	require.Contains(t, m.ToolFails("restore", door, dir, "--yes", "--flush"), "cluster-databases is too low")
-	require.Contains(t, m.ToolFails(m.reshardArgs(m.source, small, "--key-by-key")...), "cluster-databases is too low")
+	require.Contains(t, m.ToolFails(clustertest.ReshardArgs(m.source, small, 1, "--key-by-key")...), "cluster-databases is too low")
 	m.target = small
 	m.export(1 << 30)
 	awaitJob(m.source, "failed")

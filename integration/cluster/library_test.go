@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -108,7 +109,7 @@ func lived(t *testing.T, g *grid, a *application) {
 	from, to := g.Nodes[0], g.Nodes[1]
 	a.goesOn("at the beginning", 5)
 	for range 2 {
-		out := g.Tool("reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", strconv.Itoa(movedSlots), "--yes")
+		out := clustertest.Reshard(g.Cluster, from, to, movedSlots)
 		require.Contains(t, out, "[OK] "+strconv.Itoa(movedSlots)+" slots and ")
 		a.goesOn("after a reshard", 5)
 		from, to = to, from

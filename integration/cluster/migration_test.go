@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -297,7 +298,7 @@ func TestFunctionsArriveBeforeSlots(t *testing.T) {
 	m.Tool("add-node", added.Addr(), m.source.Addr(), "--yes")
 	require.Equal(t, "early", m.source.Do("FUNCTION", "LOAD", "REPLACE", functionLibrary("early", "v2")))
 	require.Equal(t, "late", m.source.Do("FUNCTION", "LOAD", functionLibrary("late", "v1")))
-	out := m.Tool("reshard", m.source.Addr(), "--from", m.source.ID, "--to", added.ID, "--slots", "1", "--yes")
+	out := clustertest.Reshard(m.Cluster, m.source, added, 1)
 	require.Contains(t, out, `function library "early" differs`)
 	for _, name := range []string{"early", "late"} {
 		require.Equal(t, "v1", added.Do("FCALL", name, 1, inSlot0("moved")))

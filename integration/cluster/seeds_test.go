@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
@@ -39,10 +40,6 @@ func awaitFormation(state string, nodes ...*proc.Node) {
 func emptyDirectory(n *proc.Node) {
 	require.NoError(n.T, os.RemoveAll(n.Dir))
 	require.NoError(n.T, os.Mkdir(n.Dir, 0o700))
-}
-
-func (g *grid) primaries() []*proc.Node {
-	return slices.DeleteFunc(g.Running(), func(n *proc.Node) bool { return n.View(n).Slots.Empty() })
 }
 
 // Each node restarts with an empty directory as soon as the previous one is ready, as in a StatefulSet without volumes.
@@ -70,7 +67,7 @@ func TestRollingUpdateWithoutVolumesOverTLS(t *testing.T) {
 	require.False(t, ready(g.Nodes[0]))
 	g.Start(g.Nodes[2])
 	g.AwaitAll("readiness", ready)
-	g.primaries()[0].Must("SET", "written", "before")
+	clustertest.Primaries(g.Cluster)[0].Must("SET", "written", "before")
 
 	for _, n := range slices.Backward(g.Nodes) {
 		n.Stop()
@@ -80,7 +77,7 @@ func TestRollingUpdateWithoutVolumesOverTLS(t *testing.T) {
 		nodes := n.MustReply("CLUSTER", "NODES").Text()
 		require.Equal(t, 3, strings.Count(nodes, "\n")-strings.Count(nodes, "handshake"), nodes)
 	}
-	require.Equal(t, "before", g.primaries()[0].Do("GET", "written"))
+	require.Equal(t, "before", clustertest.Primaries(g.Cluster)[0].Do("GET", "written"))
 }
 
 // After an outage one shard has lost the directory of its primary, and another that of its replica.
@@ -94,7 +91,7 @@ func TestOutageWithLostVolumesNeedsNoOperator(t *testing.T) {
 			g.Start(g.Nodes...)
 			awaitFormation("member", g.Nodes...)
 			g.writeKeys("k", 100, 10)
-			primaries := g.primaries()
+			primaries := clustertest.Primaries(g.Cluster)
 			for _, p := range primaries {
 				g.ReplicaOf(p).AwaitCaughtUp(p)
 				g.ReplicaOf(p).AwaitAOF()
@@ -106,8 +103,8 @@ func TestOutageWithLostVolumesNeedsNoOperator(t *testing.T) {
 			g.Start(g.Nodes...)
 			awaitFormation("member", g.Nodes...)
 			g.AwaitHealthy(replica)
-			require.Equal(t, want, contentsOf(t, g.primaries()...))
-			for _, p := range g.primaries() {
+			require.Equal(t, want, contentsOf(t, clustertest.Primaries(g.Cluster)...))
+			for _, p := range clustertest.Primaries(g.Cluster) {
 				p.AwaitInfo("connected_slaves", "1")
 			}
 		})
@@ -135,7 +132,7 @@ func TestEmptyNodeLeavesALostShardToTheOperator(t *testing.T) {
 	g.Tool("del-node", lost.Addr(), old, "--drop-slots", "--yes")
 	g.Tool("fix", lost.Addr(), "--yes")
 	g.Tool("scale", entry.Addr(), "--shards", "3", "--yes")
-	require.Len(t, g.primaries(), 3)
+	require.Len(t, clustertest.Primaries(g.Cluster), 3)
 	awaitFormation("member", g.Nodes...)
 }
 
@@ -181,8 +178,8 @@ func TestScaleUpAndDownUnderLoad(t *testing.T) {
 	entry := slices.MinFunc(g.Nodes, func(a, b *proc.Node) int { return a.Port - b.Port })
 	requireShape := func(shards, nodes int) {
 		t.Helper()
-		require.Len(t, g.primaries(), shards)
-		for _, p := range g.primaries() {
+		require.Len(t, clustertest.Primaries(g.Cluster), shards)
+		for _, p := range clustertest.Primaries(g.Cluster) {
 			require.InDelta(t, 16384/shards, p.View(p).Slots.Len(), 2)
 			require.Len(t, p.MustReply("CLUSTER", "REPLICAS", p.ID).Elems, nodes/shards-1)
 			require.Equal(t, strconv.Itoa(nodes), p.ClusterInfo("cluster_known_nodes"))
@@ -202,7 +199,7 @@ func TestScaleUpAndDownUnderLoad(t *testing.T) {
 		return slices.ContainsFunc(g.Nodes, func(n *proc.Node) bool { return n.Info("slot_migrations_active") == "1" })
 	})
 	interrupted.Kill()
-	for _, n := range g.primaries() {
+	for _, n := range clustertest.Primaries(g.Cluster) {
 		n.Do("CLUSTER", "CANCELSLOTMIGRATIONS")
 	}
 	g.Tool("scale", entry.Addr(), "--shards", "3", "--replicas", "1", "--yes")

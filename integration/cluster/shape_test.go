@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
@@ -29,7 +30,7 @@ func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
 	g.Start(g.Nodes[3])
 	awaitFormation("member", g.Nodes...)
 	g.writeKeys("k", 200, 10)
-	want := contentsOf(t, g.primaries()...)
+	want := contentsOf(t, clustertest.Primaries(g.Cluster)...)
 
 	unavailable := []string{"shape", "127.0.0.1:" + strconv.Itoa(proc.FreePort(t)), "--if-formed", "--seeds", entry.Addr(), "--replicas", "1", "--shards"}
 	require.Contains(t, g.ToolFails(append(unavailable, "1")...), "cannot be drained")
@@ -45,7 +46,7 @@ func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
 	require.Contains(t, entry.Do("CLUSTER", "SHAPE", "SET", 1, 1, 1, 0, 0), "SUPERSEDED")
 	g.Tool("shape", entry.Addr(), "--resume")
 
-	primary := g.primaries()[1]
+	primary := clustertest.Primaries(g.Cluster)[1]
 	leaving := []*proc.Node{g.ReplicaOf(primary), primary}
 	for _, n := range leaving {
 		g.Tool("prepare-stop", n.Addr(), "--linger", "0", "--timeout", proc.Patience.String())
@@ -54,12 +55,12 @@ func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
 	for _, n := range leaving {
 		n.Stop()
 	}
-	require.Equal(t, want, contentsOf(t, g.primaries()...))
+	require.Equal(t, want, contentsOf(t, clustertest.Primaries(g.Cluster)...))
 
 	g.Start(leaving...)
 	g.Tool(declare("2", "--wait", "settled")...)
-	require.Len(t, g.primaries(), 2)
-	require.Equal(t, want, contentsOf(t, g.primaries()...))
+	require.Len(t, clustertest.Primaries(g.Cluster), 2)
+	require.Equal(t, want, contentsOf(t, clustertest.Primaries(g.Cluster)...))
 }
 
 // The repair passes through one shard, where a script can use several slots. The nodes need TLS and a login for all its steps.
@@ -92,7 +93,7 @@ func TestTwoShardsAreSeparatedOnRequest(t *testing.T) {
 	g.Tool(declare...)
 	entry.Await("a script on one shard", func() bool { return send("EVAL", "return redis.call('EXISTS', 'y:1')", "1", "x:1") == "0" })
 	g.Tool(append(declare, "--wait", "settled", "--timeout", proc.Patience.String())...)
-	require.Len(t, g.primaries(), 2)
+	require.Len(t, clustertest.Primaries(g.Cluster), 2)
 	require.Equal(t, "[1 2]", send("MGET", "a", "b"))
 }
 
@@ -187,7 +188,7 @@ func TestStoppingCacheWithFilesDropsNoKeys(t *testing.T) {
 			awaitFormation("member", g.Nodes...)
 			g.writeKeys("k", 400, 50_000)
 			g.AwaitReady()
-			stopping, other := g.primaries()[0], g.primaries()[1]
+			stopping, other := clustertest.Primaries(g.Cluster)[0], clustertest.Primaries(g.Cluster)[1]
 			keys := stopping.Do("DBSIZE")
 			other.Must("CONFIG", "SET", "maxmemory", other.Number("used_memory")+6<<20) // room for about half of the other shard
 			test.prepare(g, stopping)

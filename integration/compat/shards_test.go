@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -85,7 +86,7 @@ func newShardComparison(t *testing.T, proto int) *shardComparison {
 	}
 	c.Create(0)
 	c.AwaitReady()
-	c.AwaitAll("has settled", func(n *proc.Node) bool { return n.ClusterInfo("cluster_voters_settled") == "1" })
+	clustertest.AwaitSettled(c)
 	script := func(name string, n *proc.Node) *schemaScript {
 		return &schemaScript{t: t, proto: proto, nodes: map[string]*side{"": &named(name, n).side}, clients: map[string]*client{}}
 	}

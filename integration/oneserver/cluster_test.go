@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/internal/share"
 	"github.com/sextantdb/sextant/integration/proc"
 )
@@ -41,7 +42,7 @@ func startCluster(t *testing.T, replicas int, directives ...string) *cluster {
 	}
 	c.Create(replicas)
 	c.AwaitReady()
-	c.awaitSettled()
+	clustertest.AwaitSettled(c.Cluster)
 	return c
 }
 
@@ -54,15 +55,3 @@ func (c *cluster) newNode() *proc.Node {
 
 // at returns the endpoint port of node i.
 func (c *cluster) at(i int) *proc.Node { return c.endpoints[c.Nodes[i]] }
-
-func (c *cluster) awaitSettled() {
-	c.T.Helper()
-	c.AwaitAll("has settled", func(n *proc.Node) bool {
-		return n.ClusterInfo("cluster_state") == "ok" && n.ClusterInfo("cluster_voters_settled") == "1"
-	})
-}
-
-func (c *cluster) reshard(from, to *proc.Node, slots int, flags ...string) {
-	c.T.Helper()
-	c.Tool(append([]string{"reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", strconv.Itoa(slots), "--yes"}, flags...)...)
-}

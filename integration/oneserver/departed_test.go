@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
@@ -169,7 +170,7 @@ func TestDepartedClientsOutlastPlannedWork(t *testing.T) {
 		proc.Throughout(2500*time.Millisecond, func() { require.Zero(t, entry.Number("endpoint_dropped_clients")) })
 		owner.Start()
 	})
-	c.awaitSettled()
+	clustertest.AwaitSettled(c.Cluster)
 	replica := c.Replicate(c.Join(c.newNode().Start(), owner), owner)
 	c.AwaitReady()
 	owner.Must("CLIENT", "PAUSE", 1000, "WRITE")

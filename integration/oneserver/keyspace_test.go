@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -125,10 +126,10 @@ func TestCommandsCoverAllShards(t *testing.T) {
 		defer close(stop)
 
 		scanUntil(func() bool { return seen["{06S}:1"] || len(seen) > 100 })
-		c.reshard(c.Nodes[1], c.Nodes[0], 2000)
+		clustertest.Reshard(c.Cluster, c.Nodes[1], c.Nodes[0], 2000)
 		scanUntil(func() bool { return countPrefix(seen, "{a}:") > 100 })
 		require.NotEqual(t, "0", cursor)
-		c.awaitSettled()
+		clustertest.AwaitSettled(c.Cluster)
 		c.Kill(c.Nodes[2])
 		scanUntil(func() bool { return false })
 		require.Equal(t, keys, slices.Sorted(maps.Keys(seen)))
@@ -206,7 +207,7 @@ func TestKeyspaceEventsArriveOnce(t *testing.T) {
 	round("failover")
 	require.Equal(t, []string{"{06S}first", "{06S}failover"}, []string{receive(t, ordinary), receive(t, ordinary)})
 	c.AwaitHealthy(replica)
-	c.reshard(replica, c.Nodes[1], 100)
+	clustertest.Reshard(c.Cluster, replica, c.Nodes[1], 100)
 	round("reshard")
 	round("last")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -78,7 +79,7 @@ func TestSharedStateReachesEveryNode(t *testing.T) {
 	c.Nodes[0].Launch()
 	require.Regexp(t, "^-WRONGPASS", firstLogin(down, c.at(2), "former", "old"))
 	c.Nodes[1].Start()
-	c.awaitSettled()
+	clustertest.AwaitSettled(c.Cluster)
 	for _, n := range c.Nodes {
 		requireState(n)
 	}
@@ -156,7 +157,7 @@ func TestSharedStateOverridesLocalState(t *testing.T) {
 	n := c.newNode()
 	n.WriteFile("users.acl", "user local on >file +ping\nuser both on >file +ping\nuser gone on >file\n")
 	n.Start().Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-	c.awaitSettled()
+	clustertest.AwaitSettled(c.Cluster)
 	entry, samples := c.at(0), func() string { return n.Reply("CONFIG", "GET", "maxmemory-samples").Texts()[1] }
 
 	entry.Must("ACL", "SETUSER", "both", "resetpass", ">shared")

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -45,7 +46,7 @@ func (c *cluster) create() *cluster {
 	c.Start(c.Nodes...)
 	c.Create(1)
 	c.AwaitReady()
-	c.AwaitAll("has settled its voters", func(n *proc.Node) bool { return n.ClusterInfo("cluster_voters_settled") == "1" })
+	clustertest.AwaitSettled(c.Cluster)
 	return c
 }
 
@@ -59,10 +60,6 @@ func (c *cluster) write() (read []string, want string) {
 	}
 	c.endpoints[0].MustRetry("MSET", pairs)
 	return read, "[" + strings.Join(values, " ") + "]"
-}
-
-func (c *cluster) primaries() []*proc.Node {
-	return slices.DeleteFunc(c.Running(), func(n *proc.Node) bool { return n.View(n).Slots.Empty() })
 }
 
 func TestCreatedClusterRedirectsAndReplicates(t *testing.T) {
@@ -119,7 +116,7 @@ func TestReshardKeepsConcurrentWrites(t *testing.T) {
 	defer stop()
 	conn := entry.Dial()
 	writer.Go(func() { countUp(ctx, t, conn, counter) })
-	c.Tool("reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", "2000", "--yes")
+	clustertest.Reshard(c.Cluster, from, to, 2000)
 	moved := to.Must("GET", counter)
 	to.Await("gets further increments", func() bool { return t.Failed() || to.Do("GET", counter) != moved })
 
@@ -181,6 +178,6 @@ func TestSelfFormingClusterReachesADeclaredShape(t *testing.T) {
 	read, want := c.write()
 
 	c.Tool("shape", c.Nodes[0].Addr(), "--shards", "2", "--replicas", "2", "--wait", "settled", "--yes")
-	require.Len(t, c.primaries(), 2)
+	require.Len(t, clustertest.Primaries(c.Cluster), 2)
 	require.Equal(t, want, c.endpoints[0].Must(read))
 }
