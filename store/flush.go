@@ -52,6 +52,8 @@ func (t *Txn) FlushAll() (n int64) {
 
 // DropSlot removes every key of slot sl in every database, O(databases) but for keys under
 // WATCH; Reclaim frees them.
+//
+// Deprecated: The server hides a lost slot with Store.Hide, and deletes its keys in steps.
 func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 	t.rearranging()
 	if o := t.reportKeys(); o != nil {

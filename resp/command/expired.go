@@ -7,6 +7,8 @@ import "github.com/sextantdb/sextant/store"
 // the last of them, and "hexpired".
 
 // EachExpired visits the keyspace events of what t has noted.
+//
+// Deprecated: Use EachExpiredWithFields.
 func EachExpired(t *store.Txn, fn func(class EventClass, event string, db int, key []byte)) {
 	EachExpiredWithFields(t, func(class EventClass, event string, db int, key []byte, _ ...[]byte) { fn(class, event, db, key) })
 }

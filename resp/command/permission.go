@@ -99,6 +99,8 @@ func (a Access) permission() (need acl.Access) {
 }
 
 // MayReadAll is MayReadAllIn on a server with one database.
+//
+// Deprecated: Use MayReadAllIn.
 func (c *Command) MayReadAll(u *acl.User, argv [][]byte) bool {
 	return c.MayReadAllIn(Selection{Databases: 1}, u, argv)
 }

@@ -20,6 +20,8 @@ type Sweeper struct {
 }
 
 // NewSweeper returns a Sweeper.
+//
+// Deprecated: The server deletes the keys of lost slots through Units.
 func (d *Dispatcher) NewSweeper() *Sweeper {
 	return &Sweeper{w: d.newBackgroundWorker()}
 }

@@ -38,6 +38,8 @@ func (s *Server) SinceProgress() (time.Duration, bool) { return s.since(s.Progre
 
 // SinceTick returns how long ago the slowest event loop completed a tick. It reports false until every loop has completed one.
 // Any goroutine.
+//
+// Deprecated: Use Probe and SinceProgress, which distinguish a busy loop from a stalled one.
 func (s *Server) SinceTick() (time.Duration, bool) { return s.since(s.oldest((*Loop).Ticked)) }
 
 func (s *Server) oldest(timeOf func(*Loop) int64) int64 {

@@ -227,7 +227,7 @@ func (w *workload) step() {
 	case op < 5:
 		x.SwapDB(0, 1)
 	case op < 7:
-		x.DropSlot(slot.Of(key))
+		x.DropSlot(slot.Of(key)) //nolint:staticcheck // the deprecated form must keep working
 	case op < 9:
 		x.Check()
 	case op < 40:

@@ -57,6 +57,8 @@ func runBlock(f *frame, body []stmtFn) signal {
 func Compile(src, source string) (p *Proto, err error) { return compile(src, source, false, &chunk{}) }
 
 // CompileDebug is Compile for a debugger: the code tells VM.Line where it is.
+//
+// Deprecated: Use CompileWith and CompileOptions.Debug.
 func CompileDebug(src, source string) (p *Proto, err error) {
 	return compile(src, source, true, &chunk{})
 }
