@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the static checks: the named ones, or all except vuln, which downloads the Go vulnerability database.
 #
-#   scripts/check.sh [format] [vet] [lint] [shell] [js] [workflows] [api] [cross] [vuln]
+#   scripts/check.sh [format] [vet] [mutants] [lint] [shell] [js] [workflows] [api] [cross] [vuln]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -17,6 +17,15 @@ trap 'rm -rf "$work"' EXIT
 check_format() { gofmt -l . >"$work/unformatted" && ! grep . "$work/unformatted"; }
 
 check_vet() { go vet -tags integration,memory ./...; }
+
+# Fails if a patch in scripts/mutants no longer applies. scripts/soak.sh checks that the tests catch each one.
+check_mutants() {
+  local patch status=0
+  for patch in scripts/mutants/*.patch; do
+    git apply --check "$patch" || { echo "Update $patch, and run scripts/soak.sh mutants $(basename "$patch" .patch)."; status=1; }
+  done
+  return $status
+}
 
 need_release() { have_release "$1" || { echo "The git history lacks release $1." >&2; return 1; }; }
 
@@ -88,7 +97,7 @@ check_cross() {
   done
 }
 
-[ $# -gt 0 ] || set -- format vet lint shell js workflows api cross
+[ $# -gt 0 ] || set -- format vet mutants lint shell js workflows api cross
 failed=
 for name; do
   have "check_$name" || { echo "unknown check: $name" >&2; exit 2; }

@@ -5,7 +5,7 @@
 #   scripts/test.sh [TIER|STEP...]   by default all tiers, in this order. It stops after the first argument that fails.
 #
 #   TIER         STEP
-#   static       static         formatting and vet
+#   static       static         formatting, vet, and that the patches in scripts/mutants apply
 #   go           go             go test -pgo=off ./..., with only Go, a shell and coreutils on PATH
 #   integration  long           the tests with the tag integration: peers, browser, bucket, earlier releases, processes, simulations
 #                failures       those of them that depend on timely failure detection, one package at a time
@@ -186,7 +186,7 @@ prepare_integration() {
   tagged_tests integration | grep -vFf "$work/instrumented" >"$work/integration"
 }
 
-step_static() { step static scripts/check.sh format vet; }
+step_static() { step static scripts/check.sh format vet mutants; }
 
 # The step static runs all analyzers of vet, so this one omits the few that go test would run.
 step_go() {
