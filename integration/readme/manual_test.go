@@ -62,6 +62,21 @@ func TestDependenciesAreExplained(t *testing.T) {
 	assert.Subset(t, captures("`([^`\\n]+)`", read(t, "docs/internals/dependencies.md")), modules)
 }
 
+func TestFolderTablesAreComplete(t *testing.T) {
+	for _, dir := range []string{"integration", "scripts"} {
+		entries, err := fs.ReadDir(repository, dir)
+		require.NoError(t, err)
+		var names []string
+		for _, entry := range entries {
+			if name := entry.Name(); name != "README.md" && !strings.HasPrefix(name, ".") {
+				names = append(names, name)
+			}
+		}
+		firstColumn := strings.Join(captures(`(?m)^\|([^|]+)`, read(t, dir+"/README.md")), " ")
+		assert.ElementsMatch(t, names, captures("`([^`]+)`", firstColumn), "the table in %s/README.md must list each entry once", dir)
+	}
+}
+
 func anchors(page string) (found []string) {
 	punctuation := regexp.MustCompile(`[^\w -]`)
 	for _, heading := range captures(`(?m)^#+ (.+)`, strings.ToLower(regexp.MustCompile("(?s)```.*?```").ReplaceAllString(page, ""))) {
@@ -79,7 +94,7 @@ func TestLinksResolve(t *testing.T) {
 		listed = append(listed, filepath.Join("docs/reference", link))
 	}
 	assert.Subset(t, listed, pages, "the README or the index of the reference must link every page")
-	for _, page := range append(pages, "README.md", "CHANGELOG.md", "CONTRIBUTING.md") {
+	for _, page := range append(pages, "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "integration/README.md", "scripts/README.md") {
 		for _, link := range captures(relativeLink, read(t, page)) {
 			file, anchor, _ := strings.Cut(link, "#")
 			target := page
