@@ -10,7 +10,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// Finding nodes whose addresses have changed while they were down.
+// This file finds nodes whose addresses changed while they were down. While no quorum answers, this node dials the
+// addresses of silent peers and accepts any cluster member there. An operator can also edit an address in the state
+// file.
 
 // tickSearch turns the search for moved nodes on while no quorum answers.
 func (m *Machine) tickSearch() {

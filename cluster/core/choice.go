@@ -7,15 +7,22 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// This file is the rule by which a shard chooses the copy that it serves next. It is a function of one shardCopies value,
-// which ranking.go assembles. See "Choosing a copy" in docs/internals/cluster-protocol.md.
+// This file decides whether a candidate may become the primary, or must wait for a node that may have better data. The
+// winner's data replaces all other copies, so any write that it lacks is lost. The decision has two parts:
+//
+//   - Safety (missing). The candidate must be intact or reach the position of an intact copy. Otherwise it must reach
+//     the copies that may hold writes which the shard has to keep. No timeout ends this wait.
+//   - Preference (givesWay and awaited). A candidate that is safe still lets a better one try first.
+//
+// The decision depends only on one shardCopies value, which ranking.go assembles. "Choosing a copy" in
+// docs/internals/cluster-protocol.md lists the cases for each consistency mode.
 
 // evidence is how a candidate knows the position of a copy.
 type evidence uint8
 
 const (
-	unknown  evidence = iota // the node is silent, or cannot tell
-	indirect                 // relayed or possibly outdated: enough to give way, but no proof
+	unknown  evidence = iota // the node is silent, or does not know its position
+	indirect                 // relayed or possibly outdated: a reason to wait, but no proof of safety
 	reported
 )
 
@@ -41,15 +48,16 @@ type rankedCopy struct {
 	binding  bool // it is what an async primary saved at a clean stop, so the winner must reach it
 	recent   bool // see bus.Stat.Recent
 
-	mayReturn bool // the node is silent, but not yet for surveyor.patience
-	hadTurn   bool // the node has been free to win for surveyor.turn
+	mayReturn bool // the node is silent, but for less time than surveyor.patience
+	hadTurn   bool // the node could have won for the time of surveyor.turn, and has not
 
-	// These only explain a wait.
+	// These fields explain a wait to the operator; see wait.go. givesUp also reads exit.
 	damaged, servable bool
 	exit              *bus.Exit
 }
 
-// compare is the order of copies. Keys decide only between files that have no position.
+// compare orders copies from worst to best: restored files rank highest, and then the position decides. At offset 0,
+// which files without a position report, a copy with keys ranks above an empty one.
 func (c *rankedCopy) compare(o *rankedCopy) int {
 	unpositionedKeys := func(c *rankedCopy) int { return b2i(!c.empty && c.position.Offset == 0) }
 	return cmp.Or(b2i(c.restored)-b2i(o.restored), c.position.Compare(o.position), unpositionedKeys(c)-unpositionedKeys(o))
@@ -108,8 +116,9 @@ func (s *shardCopies) complete(c *rankedCopy) bool {
 	return c.intact || s.fenced && slices.ContainsFunc(s.copies, func(o *rankedCopy) bool { return o.intact && c.reaches(o) })
 }
 
-// givesUp reports whether o is a failed primary without files, which the candidate c need not wait for. Waiting would save
-// nothing, unless that node is only cut off.
+// givesUp reports whether the candidate c may skip the wait for o, because o is a failed async primary that declared
+// itself a cache (cache.go). Waiting would save no data, unless o is only partitioned. c must reach s.needed and a
+// recent copy, which may be its own.
 func (s *shardCopies) givesUp(c, o *rankedCopy) bool {
 	failed := o.evidence == unknown || o.exit != nil && !o.exit.Saved
 	if s.strict || !s.cache || o.member.ID != s.rec.Primary.ID || !failed || c.position.Compare(s.needed) < 0 {
@@ -118,8 +127,9 @@ func (s *shardCopies) givesUp(c, o *rankedCopy) bool {
 	return c.recent || slices.ContainsFunc(s.copies, func(r *rankedCopy) bool { return r.recent && c.reaches(r) })
 }
 
-// missing is the safety condition, and depends on no timeout. It returns a copy that may hold writes which c lacks and the
-// shard must not give up, or nil. Of several, it returns one that the others lack too.
+// missing is the safety condition, and depends on no timeout. It returns nil if electing c is safe. Otherwise it
+// returns a copy that may hold writes which c lacks and the shard must keep. Among several, it prefers one whose
+// position is not proven, and then the highest.
 func (s *shardCopies) missing(c *rankedCopy) *rankedCopy {
 	primary := s.find(s.rec.Primary.ID)
 	switch {
@@ -160,8 +170,8 @@ func (s *shardCopies) missing(c *rankedCopy) *rankedCopy {
 	return lacked
 }
 
-// givesWay is the preference: it reports whether c lets o stand first. Only a candidate that would lose data of unknown
-// extent waits without a limit.
+// givesWay reports whether the candidate c lets o stand first. The wait has no time limit only if c is not complete and
+// o may hold more, because c could then lose any amount of data.
 func (s *shardCopies) givesWay(c, o *rankedCopy) bool {
 	higher := o.evidence == unknown || o.compare(c) > 0
 	switch {

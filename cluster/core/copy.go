@@ -2,8 +2,11 @@ package core
 
 import "github.com/sextantdb/sextant/bus"
 
-// localData describes this node's own copy of the data: whether it belongs to the shard, how old it is,
-// and whether it is still what its incarnation vouches for. choice.go compares copies.
+// localData describes this node's own copy: whether the data belongs to the node's current shard, when it last
+// replicated, and whether it has been restarted or replaced since. choice.go compares copies.
+//
+// Invariant: report never has the replication ID or offset of damaged data, or of data from a previous shard, because
+// every report passes through ownCopy. An election therefore cannot mistake such data for a good copy.
 type localData struct {
 	*env
 	members *membership  // read only
@@ -20,7 +23,7 @@ type localData struct {
 type copyStatus struct {
 	fedAt    Mono   // when the primary's stream last arrived, or this node was last not a replica
 	synced   bool   // this process has replicated or led its shard, and needs no full sync
-	outlived bool   // a voter has seen the primary serve after this copy exceeded its validity
+	outlived bool   // a voter saw the primary serve after this copy became older than MaxDataAge
 	tooOld   bool   // the age of the copy kept this node from standing at the last check
 	resumed  bool   // see bus.StatResumed
 	ledIn    uint64 // Boot.LedIn
@@ -38,10 +41,12 @@ type foreignCopy struct {
 // renewed, and other nodes stop counting this node's messages as signs of life, as if the process had been stopped.
 func (d *localData) stalled() bool { return d.report.Silent > d.t()/4 }
 
-// stuck reports whether this node could not serve under a lease. A node that loads its files is alive, but stuck.
+// stuck reports whether this node could not serve clients even with a lease, because it is stalled or loading its files
+// at startup.
 func (d *localData) stuck() bool { return d.stalled() || d.report.Starting }
 
-// restoring reports whether this node holds restored data that may still take its shard.
+// restoring reports whether an operator has replaced this node's data files, and it may still become the primary; see
+// restore.go.
 func (d *localData) restoring() bool { return d.restoredFrom != 0 }
 
 // validUntil is when this replica's copy exceeds MaxDataAge.
@@ -88,7 +93,8 @@ func (d *localData) update(report Local, leased bool) {
 	}
 	old, now := d.report, d.ownCopy(report)
 	d.report = now
-	// A link stays up for a while after its primary has become unreachable.
+	// LinkUp stays true for a while after the primary becomes unreachable, so also require progress or a responsive
+	// primary.
 	if !replica || (old.LinkUp || now.LinkUp) && (old.Offset != now.Offset || d.members.responsive(d.chosen.myPrimary())) {
 		d.fedAt, d.outlived = d.now, false
 	}

@@ -8,7 +8,19 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// This file is the leader as a candidate: whether to stand, collecting votes, and choosing the record to propose.
+// This file runs an election on the candidate. An election is a Paxos round on the shard record, with the epoch as the
+// ballot:
+//
+//   - candidacy decides whether this node stands.
+//   - startRound requests votes. A vote is a promise to refuse lower epochs, and carries the last record that the voter
+//     accepted.
+//   - After a quorum of votes, the candidate derives the base record from them, and checks that it may succeed that
+//     record's primary (confirm in failover.go, or recordToPropose).
+//   - proposeSelf proposes a record with this node as the primary. Once a quorum accepts it, Machine.onVoterAnswer
+//     promotes the node.
+//
+// Any two quorums share a voter. An epoch therefore has at most one primary (I1), and the base record is no older than
+// any chosen record (I2).
 
 type phase uint8
 
@@ -43,8 +55,9 @@ type election struct {
 	unchanged uint64 // RoleChange.Unchanged of the election under way or last won
 }
 
-// asksAfterWaits reports whether a voter is asked again in the same round once its wait is over, which keeps the promises already
-// synced. A candidate without proof of its data takes a new epoch instead: another process with its ID may have used this one.
+// asksAfterWaits reports whether the candidate asks a voter again in the same round after a temporary refusal. That
+// reuses the promises that other voters have already synced to disk. A candidate that cannot prove its data complete
+// starts a new epoch instead, because another process with its node ID may have used this one.
 func (e *election) asksAfterWaits() bool { return e.phase == voting && e.reason == bus.VoteSilence }
 
 // obstacle is why a node does not stand.
@@ -102,7 +115,8 @@ func (l *leader) forceCanWin(base *bus.Rec) bool {
 	return base.IsZero() || l.rules.eligible(base, l.member()) || l.forceTakesOver(base)
 }
 
-// newestRecord returns the hint if it is newer than the chosen record rec.
+// newestRecord returns the newest record that a voter has reported, chosen or not, if that is newer than rec. Otherwise
+// it returns rec.
 func (l *leader) newestRecord(rec *bus.Rec) *bus.Rec {
 	if h := &l.hints.newest; h.Shard == l.shard() && h.Newer(rec) {
 		return h
@@ -144,7 +158,7 @@ func (l *leader) unleasedTooLong(p *peer) bool {
 	case !l.data.synced, !ordered && l.data.report.Offset < c.stat.Offset:
 		grace = l.t()
 	case ordered && c.is(bus.StatLoading) && l.now-p.leasedAt >= l.t():
-		return true // a restart must not cost more than staying dead
+		return true // a primary that restarts must not delay the failover longer than a dead one
 	case c.is(bus.StatPositioned):
 		grace = min(grace, loadGrace)
 	}
@@ -190,7 +204,7 @@ func (l *leader) roundTimeout() Mono {
 	return backoff(clamp(l.t()/2, 50*Millisecond, Second), l.election.timeouts)
 }
 
-// endSurvey follows a step in which this node had no reason or no ability to stand.
+// endSurvey stops polling and clears the wait notice. Call it when this node has no reason to stand, or cannot.
 func (l *leader) endSurvey() {
 	l.survey.stop()
 	l.notice.clear()
@@ -229,8 +243,9 @@ func (l *leader) considerBump(rec *bus.Rec) {
 	}
 }
 
-// yieldToCandidate postpones this node's candidacy after it has voted for a sibling, because a new round would revoke that vote.
-// It does so at most once in T/2, so that candidates that cannot win do not keep this node from standing.
+// yieldToCandidate postpones this node's candidacy after it has voted for another node of its shard, because a round in
+// a higher epoch would revoke that vote. It does so at most once in T/2, so that candidates that cannot win do not keep
+// this node from standing.
 func (l *leader) yieldToCandidate() {
 	if e := &l.election; e.phase == idle && e.startAt != 0 && l.now-e.yieldedAt > l.t()/2 {
 		e.yieldedAt, e.startAt = l.now, max(e.startAt, l.now+2*l.retryEvery())
@@ -407,8 +422,8 @@ func (l *leader) proposeSelf(rec, base, next *bus.Rec) {
 	l.propose(next)
 }
 
-// concede ends a round whose base record rules this node out. If the base is newer than the chosen record rec, its
-// members may not know that they can stand, so they are sent the base.
+// concede ends a round whose base record does not allow this node to win. If the base is newer than the chosen record
+// rec, this node sends it to the members of its in-sync set, which may not know that they can stand.
 func (l *leader) concede(rec, base *bus.Rec, loss electionLoss) {
 	l.loseRound(loss, l.t()/4)
 	if l.election.reason == bus.VoteHandover {

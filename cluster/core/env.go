@@ -73,9 +73,10 @@ func (e *env) pingEvery() Mono { return clamp(e.t()/4, 20*Millisecond, Second) }
 // retryEvery is how often an unanswered request to voters is repeated.
 func (e *env) retryEvery() Mono { return clamp(e.t()/10, 10*Millisecond, 200*Millisecond) }
 
-// earlyDeath is how long a new process of a node must be heard, and no older one, before the older one counts as ended.
-// A live process would have renewed its lease by then (T/5). Two processes with one node ID therefore do not both
-// serve, although one that is also partitioned may serve for the rest of its lease.
+// earlyDeath is how long a voter must hear a node's new process, and no older one, before it treats the older process
+// as dead and ends its lease. A live primary renews every T/5, so the voter would have heard it in that time. This
+// keeps two processes with one node ID from both serving, unless the older one is also partitioned: it may then serve
+// for the rest of its lease.
 func (e *env) earlyDeath() Mono { return e.t() / 4 }
 
 // leaseSpan is the least time on this node's clock that T on a voter's clock takes.
@@ -96,6 +97,6 @@ func (e *env) ackTimeout() Mono {
 	return min(e.t()/4, Second/2)
 }
 
-// catchingUp reports whether silence says nothing about a peer yet, because this process has just
-// resumed from a pause or was pinging at the pace of a longer timeout.
+// catchingUp reports whether it is too early to suspect a silent peer, because this process has just resumed from a
+// pause, or T was just lowered and the last pings were sent at the longer interval.
 func (e *env) catchingUp() bool { return e.wokenAt != 0 && e.now-e.wokenAt < e.t()/4 }

@@ -7,8 +7,10 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// This file applies the rule in choice.go at the two points of an automatic election: before the candidate requests
-// promises, and before it proposes.
+// This file applies the rule in choice.go twice in an automatic election. failoverCandidacy applies it before the node
+// requests votes, so that a node that cannot win does not disturb the others. confirm applies it again before the node
+// proposes itself, to reports made after a quorum has voted. Safety rests on the second check, because the old primary
+// may have committed more writes after the earlier reports.
 
 // confirmation is the survey that follows a quorum of promises.
 type confirmation struct {
@@ -87,7 +89,8 @@ func (l *leader) successorOf(base *bus.Rec) *bus.Rec {
 		return next
 	}
 	keepers := slices.Clone(base.Keepers)
-	// Without a keeper, placeUnmarked would take this node's unmarked files for the data of the new term.
+	// If this node's files have no marker, the old primary becomes a keeper. Otherwise, after a restart, placeUnmarked
+	// would mistake those old files for data written in the new epoch.
 	keeps := e.reason == bus.VoteHandover || l.data.report.UnmarkedFiles
 	if p := l.members.find(base.Primary.ID); p != nil && (keeps || p.exit() != nil) && !has(keepers, p.row.ID) {
 		keepers = append(keepers, p.row.ID)

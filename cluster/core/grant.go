@@ -2,8 +2,12 @@ package core
 
 import "github.com/sextantdb/sextant/bus"
 
-// This file is the voter's side of a lease. A request names the longest duration that the primary
-// relies on, and the answer names the duration granted, so nodes need not agree on the node timeout.
+// This file is the voter's side of a lease; lease.go is the primary's side. The voter tracks how long each lease may
+// still be in use (leaseLeft and quarantineLeft), and judgeVote refuses to elect a successor during that time (R9).
+//
+// The voter does not save individual leases, only the longest duration that it may have granted. After a restart it
+// assumes that a lease of that duration is running. A request names the longest duration that the primary relies on,
+// and the answer names the duration granted, so nodes need not agree on the node timeout.
 
 // leaseGrants bounds the leases that this node has granted as a voter.
 type leaseGrants struct {
@@ -82,14 +86,16 @@ func (v *voter) onLeaseRelease(p *peer, b *bus.LeaseRelease) {
 	}
 }
 
-// belowFloor reports whether p has restarted in the same incarnation with less than the last lease vouched for.
+// belowFloor detects data files that were rolled back: p has restarted in the same incarnation, but its offset is below
+// the floor. The check applies to the last lease holder, and in strict mode to every member of the in-sync set.
 func (v *voter) belowFloor(r *shardRegister, p *peer, s *bus.Stat) bool {
 	vouched := r.holder == p.row.ID || v.cfg.Strict
 	return s.Flags&bus.StatResumed != 0 && vouched && r.Rec.Has(v.members.incarnationOf(p)) && r.leaseEpoch == r.Rec.Epoch && s.Offset < r.floor
 }
 
-// grant gives p the lease and returns its duration. The leases of other primaries had ended when p
-// was elected. An earlier lease of p stays in force for as long as p says that it relies on one.
+// grant gives p the lease and returns its duration. It need not consider the leases of other primaries, which had ended
+// when p was elected. If an earlier lease of p ends later, the voter still honors it for up to req.duration, the
+// longest time that p relies on. A request that arrives out of order never shortens the lease.
 func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
 	granted := v.t()
 	if req.duration > 0 {
@@ -116,7 +122,8 @@ func (v *voter) leaseLeft(r *shardRegister) Mono {
 	if p := v.members.find(r.holder); p != nil && p.exit() != nil && p.row.Life == r.holderLife {
 		return 0
 	} else if p != nil && p.boot > r.holderLife {
-		// The proof counts only once the new process has reported its copy, which the election must consider.
+		// A new process at the same site proves that the holder has ended. The voter still waits until the new process
+		// has reported its copy, so that the election considers that copy.
 		if r.holderSite != 0 && r.holderSite == p.site && v.rules.trustsSite() && p.statAt >= p.bornAt {
 			return 0
 		}
@@ -140,8 +147,9 @@ func (v *voter) leasedToOtherProcess(p *peer, r *shardRegister) bool {
 	return r.holder == p.row.ID && r.holderLife != p.boot && v.leaseLeft(r) > 0
 }
 
-// quarantineLeft returns for how long a lease that this voter has no record of can still be in use. Leases of the promised
-// epoch go only to the primary of record, so they end with its process. A cluster that lost power therefore returns without waiting T.
+// quarantineLeft returns how long a lease that this voter does not remember can still be in use. If the accepted record
+// is of the promised epoch, only its primary can hold that lease, so evidence that the primary has restarted ends the
+// wait early. A cluster that lost power therefore returns without waiting T.
 func (v *voter) quarantineLeft(r *shardRegister) Mono {
 	until := r.quarantineUntil
 	switch p := v.members.find(r.Rec.Primary.ID); {

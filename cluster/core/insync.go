@@ -8,17 +8,22 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// This file is how a primary maintains the in-sync set of its shard. Every intact member has every committed write. Strict mode commits
-// each write before its reply; async mode commits only the steps of cross-shard transactions and slot migrations.
+// This file is how a primary maintains the in-sync set of its shard. Invariant: every intact member has every committed
+// write. Strict mode commits each write before its reply; async mode commits only the steps of cross-shard transactions
+// and slot migrations.
 //
-//   - A commit waits until all required replicas have acknowledged it (Effects.InSync).
-//   - A member that delays a commit for too long is removed by a new record, and stays required until that is chosen (R2).
-//     It gets a node timeout if the primary's own links are unreliable; see roundtrips.go.
-//   - A replica is required first, and enters the set once it has every committed write (R3).
-//   - A strict node durably takes a new incarnation before it discards its data for a full sync (R10; see Machine.discard).
+// The invariant holds because a commit waits for all required replicas (Effects.InSync). Those are the members of the
+// chosen record and of any proposed record, and the replica that is joining:
 //
-// Async replicas of releases up to 0.3.0 acknowledge anonymously. While the cluster has such a member, a replica joins when its link is up,
-// and stays.
+//   - The primary removes a member that delays a commit for too long by proposing a new record. The member stays
+//     required until that record is chosen (R2). If the primary's own network is unreliable, it first waits for up to
+//     T; see roundtrips.go.
+//   - The primary first makes a new replica required, and adds it to the set once it has every committed write (R3).
+//   - A strict node durably takes a new incarnation before it discards its data for a full sync (R10; see
+//     Machine.discard).
+//
+// Async replicas of releases up to 0.3.0 do not identify themselves in acknowledgements. While the cluster has such a
+// node, an async replica joins the set when its replication link is up, and is not removed for lagging.
 
 // maxInSync is how many members fit into the bits of Local.
 const maxInSync = 64
@@ -32,8 +37,9 @@ type inSyncState struct {
 	joining  bus.Member // a replica that is required but not yet in the set
 	joinAt   Mono       // since when it is required or, if there is none, the earliest time for the next
 	timedOut bus.NodeID // the last replica that failed to join; the others go first
-	// owed is this primary's position when a replica last delayed a commit. The replica is not required again before it reports
-	// that position, because a dead or hung one still appears to have a link.
+	// owed holds, for each replica that has delayed a commit, this primary's position at that time. The replica must
+	// report that position before it can join again, because the connection of a dead or hung replica can still appear
+	// to be up.
 	owed map[bus.Member]bus.Position
 
 	lateSince  Mono                       // since when some replica has been late without a break; 0 if none is
@@ -45,7 +51,7 @@ type inSyncState struct {
 	successorUntil    Mono
 }
 
-// commitsAwaitSet reports whether the data side commits by the in-sync set.
+// commitsAwaitSet reports whether commits wait for acknowledgements from the in-sync set.
 func (l *leader) commitsAwaitSet() bool {
 	return l.cfg.Strict || l.members.ordersCopies() && !l.data.report.Marker.Marker.IsZero()
 }
@@ -96,13 +102,15 @@ func (l *leader) noteLateReplicas() {
 	}
 }
 
-// saved reports whether this primary's data files hold all that it inherited, or it keeps none.
+// saved reports whether this primary's data files hold all the data that it had when it was elected, or it keeps no
+// files. The record then needs no keepers.
 func (l *leader) saved() bool {
 	return l.data.stat().Marker == l.marker() && !l.data.report.Unsaved && !l.data.report.UnmarkedFiles
 }
 
-// changeSet proposes next, unless this primary has abandoned a round for a higher epoch. Voters that promised that epoch
-// still renew the lease but refuse next, and a pending proposal would block another round, so that round comes first.
+// changeSet proposes next. If this primary has abandoned an election for a higher epoch, changeSet schedules a bump
+// instead. Voters that promised the higher epoch still renew the lease but would refuse next, and the pending proposal
+// would then block the bump.
 func (l *leader) changeSet(rec, next *bus.Rec) {
 	if l.election.epoch <= rec.Epoch {
 		l.propose(next)
@@ -181,7 +189,8 @@ func (l *leader) readyToJoin(q *peer, x bus.Member) bool {
 	return false
 }
 
-// finishJoin ends a join that has succeeded or timed out. After a timeout commits get a pause before the next one.
+// finishJoin ends a join that has succeeded or timed out. A joining replica delays commits, so a pause follows each
+// timeout.
 func (l *leader) finishJoin(rec *bus.Rec) {
 	switch s := &l.inSync; {
 	case s.joining.ID.IsZero():

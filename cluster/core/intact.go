@@ -2,8 +2,9 @@ package core
 
 import "github.com/sextantdb/sextant/bus"
 
-// intactEpochs says that the primary of the epoch last has every write that its shard accepted from the epoch first on. That holds
-// across handovers, and while one process stays the primary. A failover or a restart may lose writes in async mode.
+// intactEpochs is a range of epochs, [first, last], in which the shard lost no write: the primary at the end of the
+// range has every write accepted within it. The range grows across handovers, and while one process stays the primary.
+// It starts again after a failover or a restart, either of which may lose writes in async mode.
 type intactEpochs struct{ first, last uint64 }
 
 // since returns the first epoch whose writes the primary of epoch has in full.
@@ -17,7 +18,7 @@ func (x intactEpochs) since(epoch uint64) uint64 {
 // intactSince is View.IntactSince.
 func (l *leader) intactSince() uint64 { return l.intact.since(l.chosen.myRec().Epoch) }
 
-// intactAfter returns what holds if this node wins its election as the successor of base.
+// intactAfter returns the range that applies if this node wins its election as the successor of base.
 func (l *leader) intactAfter(base *bus.Rec) intactEpochs {
 	e, h := &l.election, &l.hand
 	next := intactEpochs{first: e.epoch, last: e.epoch}

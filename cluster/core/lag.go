@@ -9,8 +9,9 @@ const (
 	lagSlack      = 1 << 20 // bytes that never count as lag
 )
 
-// lagLimit remembers a past offset of the primary. A link that is up does not show that a replica is current, because the replica
-// can resume from the replication tail minutes behind.
+// lagLimit detects a replica that lags by more than a time window, by comparing its offset with one that the primary
+// had one to two windows ago. An open connection does not show that a replica is current, because it can resume from
+// the tail minutes behind.
 type lagLimit struct {
 	marker       bus.Marker // the offsets belong to this term
 	target, next int64      // at the start of the previous and the current window

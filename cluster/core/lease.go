@@ -7,7 +7,11 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// This file is the leader's side of a lease. grant.go is the voter's side.
+// This file is the primary's side of a lease; grant.go is the voter's side.
+//
+// Invariant: the primary stops serving before a quorum considers its lease expired (R9). It counts each grant from the
+// time at which it sent the request, and shortens it by the allowed clock drift, whereas the voter counts from receipt.
+// A successor needs a quorum of votes, which includes at least one voter that granted the lease.
 
 // lease is a primary's right to serve.
 type lease struct {
@@ -28,12 +32,13 @@ type lease struct {
 	announcedUnleased bool // bus.StatUnleased as last sent to the shard
 }
 
-// claimLease is a primary's right to serve before the cluster has voters. It lasts while a majority of the slot owners has
-// been heard within T and knew of no voters. A primary that was paused or partitioned has therefore stopped serving by the
-// time the others form a voter configuration without it.
+// claimLease is a primary's right to serve before the cluster has voters. The primary may serve while it has heard,
+// within T, from a majority of the slot owners (counting itself) that knew of no voters. A primary that was paused or
+// partitioned has therefore stopped serving by the time the others form a voter configuration without it.
 type claimLease struct {
 	deadline Mono // at the last step before the cluster had voters; 0 afterwards
-	// In a partial mesh the deadline is recomputed once per tick, or when the table changes. The cached value is never too late.
+	// In a partial mesh the deadline is recomputed once per tick, or when the membership table changes. The cached
+	// deadline is never later than the true one.
 	cached, cachedUntil Mono
 	cachedFor           uint64 // membership.changes
 	heard               []Mono // scratch space
@@ -128,7 +133,8 @@ func (l *leader) withholdsRenewal(rec *bus.Rec) bool {
 		l.rules.renewalFutile(l.now >= l.lease.expires, l.chosen.quorumOf(l.members.available))
 }
 
-// awaitsMembers reports whether a restarted strict primary has yet to hear what a member of its in-sync set holds.
+// awaitsMembers reports whether a restarted strict primary still waits, for up to T/2, for an in-sync member to report
+// its position. That report could show that the primary's files lack writes.
 func (l *leader) awaitsMembers(rec *bus.Rec) bool {
 	return l.data.resumed && l.cfg.Strict && l.now-l.listeningSince < l.t()/2 && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
 		q := l.members.find(x.ID)
@@ -136,8 +142,9 @@ func (l *leader) awaitsMembers(rec *bus.Rec) bool {
 	})
 }
 
-// yieldsToWorkingDisk reports whether this primary should let its lease run out. Behind a hung save it cannot
-// follow any change of the cluster, so it makes way if a replica and a quorum have working disks.
+// yieldsToWorkingDisk reports whether this primary should let its lease expire because a save of its state file hangs.
+// It cannot act on any change of the cluster until the save ends. It yields only if an in-sync replica and a quorum
+// have working disks.
 func (l *leader) yieldsToWorkingDisk(rec *bus.Rec) bool {
 	if !l.rules.saveHangs(l.out.saves.lag(l.now), l.t()) {
 		return false
@@ -221,9 +228,10 @@ func (l *leader) exitNotice(stopped *Admin) *bus.Exit {
 // trackClaimLease runs at each step until the cluster has voters.
 func (l *leader) trackClaimLease() { l.claimLease.deadline = l.claimDeadline() }
 
-// convertClaimLease runs once the cluster has voters. The claim lease continues for at most one renewal interval, so that clients
-// do not see the change. That is safe within T of lockedAt, when this node agreed to the first configuration: a new voter elects
-// no primary for that long. lockedAt is 0 if the configuration may be older.
+// convertClaimLease turns the claim lease into a provisional lease when the cluster gets its first voters. The primary
+// keeps serving for at most one renewal interval, so that clients see no gap before the first grant. lockedAt is when
+// this node accepted the first voter configuration. Serving until T after that is safe, because a new voter elects no
+// primary for T. If the configuration may be older, lockedAt is 0 and there is no provisional lease.
 func (l *leader) convertClaimLease(lockedAt Mono) {
 	if l.claimLease.deadline == 0 {
 		return

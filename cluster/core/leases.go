@@ -7,9 +7,10 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// Lease transfer. A new voter must not vote while a lease granted by the previous configuration
-// may be running. FREEZE collects the remaining lease times and INSTALL distributes them, so a
-// configuration change does not delay an election.
+// This file carries running leases over to the next voter configuration. A new voter must not elect a primary while a
+// lease from the old voters may be running. The old voters therefore return their remaining lease times in answer to
+// FREEZE, and the coordinator of the change sends them to the new voters in INSTALL (change.go). Without this, each
+// change could delay an election by T.
 
 // quarantine assumes that every shard has a lease of an unknown holder until the given time.
 func (s *voterState) quarantine(until Mono) {
@@ -34,7 +35,8 @@ func (s *voterState) exportLeases(now Mono) *bus.LeaseState {
 	return out
 }
 
-// importLease extends r to cover l. Counting from receipt only lengthens a lease.
+// importLease extends r to cover the lease l. It counts the remaining time from now, so a delayed message can only make
+// this voter wait longer, which is safe.
 func (r *shardRegister) importLease(l *bus.Lease, now Mono) {
 	until := now + Mono(l.Left)
 	same := l.Holder == r.holder
@@ -70,10 +72,12 @@ func (s *voterState) importLeases(from *bus.LeaseState, now, timeout Mono) {
 	}
 }
 
-// mergeLeases bounds each shard's lease from the states of the frozen voters (nil: no answer).
-// A lease is valid only while a quorum honours it, so any set of voters that intersects every
-// quorum gives a bound. Taking those with the shortest leases keeps one restarted voter's
-// quarantine from spreading to the whole next configuration.
+// mergeLeases computes the latest time at which each shard's lease can end. frozen has the state of each old voter, or
+// nil if it has not answered.
+//
+// A lease is valid only while a quorum honors it, so it has ended once it has ended on a set of voters that intersects
+// every quorum. mergeLeases builds that set from the voters with the shortest remaining times. Otherwise the quarantine
+// of one restarted voter would spread to all new voters.
 func (s *voterState) mergeLeases(old voterConfig, frozen []*voterState, now Mono) {
 	type answer struct {
 		voter int

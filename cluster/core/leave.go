@@ -7,9 +7,9 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// Planned departures. A node that is shut down, reset or forgotten first gives up what the rest
-// of the cluster depends on: its shard, then its vote. Every wait is bounded, and none happens
-// without a quorum.
+// This file handles planned departures: shutdown, CLUSTER RESET and CLUSTER FORGET. A primary that shuts down can first
+// hand its shard over to a replica. Each command then waits for the voter configuration to match the topology, so that
+// the remaining nodes keep a quorum. Every wait has a deadline, and is skipped if no quorum is reachable.
 
 const (
 	// leaveNotice delays a handover on shutdown, while writes continue. When all nodes are stopped
@@ -131,7 +131,8 @@ func (ds *departures) advance(d *departure) bool {
 	return d.step != settling || !ds.awaitsSharedState(d)
 }
 
-// awaitsSharedState reports whether d waits for the shared state, which needs the former voters until it has followed a voter change.
+// awaitsSharedState reports whether d must wait for the shared state to move to the new voters. Until it has, changes
+// to it also need a quorum of the former voters.
 func (ds *departures) awaitsSharedState(d *departure) bool {
 	pending := ds.data.report.SharedPending
 	if pending == 0 || ds.chosen.voterVer < pending || d.cmd.Grouped || ds.dormant() || !ds.members.quorumResponsive() {

@@ -7,8 +7,9 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// This file ranks copies for clusters with members or files of releases up to 0.3.0, which know no markers. Each voter
-// ranks by replication IDs and offsets, as those releases expect. choice.go has the rule for all other clusters.
+// This file ranks copies in clusters with nodes or files of releases up to 0.3.0, which have no markers. Each voter
+// compares the candidate with the other copies by history (replication ID) and offset, as those releases expect, and
+// refuses its vote if another node should win. In all other clusters the candidate compares the copies; see choice.go.
 
 // historyRank relates a position to the primary's last lease. It returns 2 for the same history or if there is
 // no lease to compare with, 1 for its predecessor or successor, and 0 for an unrelated history.
@@ -62,9 +63,9 @@ func (v shardView) compareCold(a, b dataCopy) int {
 	return cmp.Or(v.compare(a, b), unpositionedPrimary(a)-unpositionedPrimary(b))
 }
 
-// covers reports whether c holds everything that an in-sync member holds. Offsets decide only
-// within one lineage. Every restart of a primary starts a new history id, so the primary's copy
-// counts as that lineage unless the member is known to have followed the latest id.
+// covers reports whether c holds everything that an in-sync member holds. Offsets are comparable only if c continues
+// the member's history. A primary takes a new replication ID at every restart, so its copy is assumed to continue that
+// history, unless the member is known to have the ID of the last lease renewal.
 func (v shardView) covers(c, member dataCopy) bool {
 	related := c.continues(member.stat.ReplID) || c.id == v.rec.Primary.ID && !member.continues(v.leased)
 	return related && v.compare(c, member) >= 0
@@ -218,7 +219,8 @@ func (j *copyJudge) validityApplies(rec *bus.Rec) bool {
 	return !handedOverEverything && !j.supersedesMember(rec, j.copyOf(j.me))
 }
 
-// overdue is bus.VoteReq.Overdue.
+// overdue returns how long ago this replica's copy became older than MaxDataAge, or 0 if it has not or the limit does
+// not apply.
 func (j *copyJudge) overdue(rec *bus.Rec) Mono {
 	if j.now <= j.data.validUntil() || !j.validityApplies(rec) {
 		return 0
@@ -302,7 +304,7 @@ func (v *voter) judgeLegacyCopy(r *shardRegister, b *bus.VoteReq, released bool)
 		return v.judgeCold(r, b)
 	}
 	if b.Reason == bus.VoteHandover && released {
-		return nil // the barrier proves that the candidate has every write
+		return nil // the primary paused writes, and the candidate reached its final offset
 	}
 	if !v.rules.comparesOffsets(b.Reason) {
 		return nil
@@ -314,8 +316,12 @@ func (v *voter) judgeLegacyCopy(r *shardRegister, b *bus.VoteReq, released bool)
 	return no
 }
 
-// judgeAge refuses an automatic election of a copy that is known to lack writes which its node cannot account for:
-// the copy is behind damaged files, or the primary renewed its lease after the copy had exceeded its validity.
+// judgeAge refuses an automatic election in three cases where the candidate is known to lack writes:
+//
+//   - It is below the floor and not synchronized, and the primary's files are damaged.
+//   - In strict mode, it is below the floor and outside the in-sync set, and an unreachable node holds more.
+//   - The primary renewed its lease after the candidate's copy became older than MaxDataAge, and had data that the copy
+//     lacks.
 func (v *voter) judgeAge(r *shardRegister, b *bus.VoteReq) *voteRefusal {
 	switch behind := b.Stat.Offset < r.floor; {
 	case b.Reason != bus.VoteSilence && b.Reason != bus.VoteCold:
@@ -343,7 +349,8 @@ func (v *voter) judgeOffset(r *shardRegister, b *bus.VoteReq) *voteRefusal {
 	if lacksAllData(&b.Stat, &r.leaseStat) {
 		return &voteRefusal{why: candidateEmpty, wait: v.t() / 2, num: r.leaseStat.Offset}
 	}
-	// Members come last, so that the preference for one does not expire while it is refused as well.
+	// Check the nodes outside the in-sync set first. Otherwise a better member could use up its 2 T (see
+	// preferenceExpired) while this voter refuses it too.
 	if no := v.judgeOutsiders(r, b); no != nil {
 		return no
 	}
@@ -407,11 +414,12 @@ func (v *voter) worthWaitingFor(r *shardRegister, view shardView, primary, cand 
 	return view.exceeds(primary, cand)
 }
 
-// judgeCold decides on a cold start, which elects a node without proof that its data is complete. No member of
-// the last in-sync set may still have that proof (see copyJudge.coldWait), and the candidate must hold the best reachable copy.
+// judgeCold decides on a cold start, which elects a node that cannot prove its data complete. The voter refuses while a
+// member of the last in-sync set may still be intact (copyJudge.coldWait), or while a reachable node has a better copy.
 //
-// Voters' records differ after a proposal that only a minority accepted. A candidate that this voter's record vouches for is
-// judged like any member; the quorum of votes then decides which record counts (R4, R5).
+// Voters hold different records after a proposal that only a minority accepted. If this voter's record lists the
+// candidate, and the candidate has not lost its data, the voter judges it like any member. The quorum of votes then
+// decides which record counts (R4, R5).
 func (v *voter) judgeCold(r *shardRegister, b *bus.VoteReq) *voteRefusal {
 	if r.vouchesFor(b) {
 		return v.judgeOffset(r, b)
@@ -473,9 +481,12 @@ func (r *shardRegister) prefer(q *peer, now Mono) {
 	}
 }
 
-// placeUnmarked fits the files of earlier releases into the order of choice.go. One that belongs to a member, or continues the
-// primary's history, competes with the newest marked copies by offset. Any other ranks below them. If the primary's own data is
-// unmarked, and not just because it has yet to save, the markers of earlier epochs are ignored. stats is parallel to all.copies.
+// placeUnmarked assigns markers to copies from earlier releases, which have none, so that choice.go can compare them.
+// If such a copy belongs to an in-sync member or continues the primary's history, it gets the shard's newest marker, so
+// offsets decide. Any other unmarked copy ranks below the marked ones.
+//
+// If the primary's own data is unmarked, the markers of earlier epochs are ignored. That does not apply while the
+// record has keepers, because the primary may just not have saved yet. stats is parallel to all.copies.
 func placeUnmarked(all *shardCopies, stats []bus.Stat) {
 	unmarked := func(i int) bool {
 		return all.copies[i].evidence != unknown && all.copies[i].position.Marker.IsZero() && !stats[i].Foreign

@@ -63,12 +63,13 @@ type peer struct {
 	ver             uint64 // its version of the voter configuration
 	slotVer         uint64 // the version of the slot map that it has published
 
-	// Its processes; see life.go.
+	// The processes that have run under the peer's node ID. Each has a life (boot ID), and the highest is current; see
+	// life.go.
 	boot      uint64 // the newest life heard
 	site      uint64 // Header.Site of that life
 	saves     uint64 // the highest Header.Saves of that life
 	bornAt    Mono   // when that life was first heard
-	twin      bool   // an older life has spoken since, or this life started from an outdated state file
+	twin      bool   // an older process was heard since, or the newest started from an outdated state file
 	twinUpTo  uint64 // the highest incarnation known at that time
 	twinAt    Mono   // when the peer was last notified of that; 0 if never
 	told      uint64 // the newest life that an older process has asked about
@@ -197,7 +198,8 @@ func (t *membership) ban(id bus.NodeID, d Mono) {
 	t.bans[i].until = max(t.bans[i].until, t.now+d)
 }
 
-// banNoticeDelay allows for the time that the notice of a ban spends in transit, by which it overstates the ban's end.
+// banNoticeDelay allows for network delay. Gossip carries the remaining time of a ban, so the receiver computes an end
+// that is too late by the time in transit.
 const banNoticeDelay = Second
 
 // unban lifts a ban. Other members still have it, and may gossip it until it ends.
@@ -207,7 +209,8 @@ func (t *membership) unban(id bus.NodeID) {
 	}
 }
 
-// readmitted reports whether a MEET has followed the removal whose ban lasts for another left.
+// readmitted reports whether a gossiped ban, with the remaining time left, is one that CLUSTER MEET has already lifted
+// here.
 func (t *membership) readmitted(id bus.NodeID, left Mono) bool {
 	i, exists := t.banIndex(id)
 	return exists && t.bans[i].lifted && t.now+left <= t.bans[i].until
@@ -277,8 +280,8 @@ func (t *membership) missingVoters() []bus.NodeID {
 // quorumResponsive reports whether the responsive voters form a quorum.
 func (t *membership) quorumResponsive() bool { return t.chosen.quorumOf(t.responsive) }
 
-// excuseUnleasedPrimary restarts the time for which this replica's primary counts as being without a lease, while
-// the replica reaches no quorum either. The primary then keeps its role when the voters return.
+// excuseUnleasedPrimary resets the timer after which this replica replaces a primary that has no lease, as long as the
+// replica cannot reach a quorum either. The primary then keeps its role when the voters return.
 func (t *membership) excuseUnleasedPrimary() {
 	if p := t.find(t.chosen.myPrimary()); p != nil && p.unleasedAt != 0 && !t.quorumResponsive() {
 		p.unleasedAt = t.now
@@ -328,7 +331,8 @@ func (t *membership) primaryOf(shard bus.ShardID) *peer {
 	return nil
 }
 
-// ordersCopies reports whether every member supports bus.FeatureLevel2. A node whose row has not arrived yet does not count.
+// ordersCopies reports whether elections compare copies by position (choice.go) instead of by the rules in legacy.go.
+// That needs bus.FeatureLevel2 on every node. A node whose row has not arrived yet does not count.
 func (t *membership) ordersCopies() bool {
 	if t.levelFor != t.changes {
 		t.levelFor = t.changes

@@ -60,13 +60,15 @@ func (o *output) sendVer(to bus.NodeID, body bus.Body, ver uint64) {
 	o.effects.Send = append(o.effects.Send, Envelope{To: to, Msg: msg, Early: early(body.Kind())})
 }
 
-// early reports whether a message may leave before the step's save is durable. A proposer's requests promise
-// nothing, and the proposer waits for its own voter like any other.
+// early reports whether a message may be sent before the step's save is durable. That is safe for these requests of a
+// proposer, because they contain no promise. If the proposer is a voter too, it announces no result until its own vote
+// is saved.
 func early(k bus.Kind) bool {
 	return k == bus.KindSlotPrepare || k == bus.KindSlotAccept || k == bus.KindVoteReq
 }
 
-// sendUrgent sends a message that depends only on the saves up to tok and on this node's identity.
+// sendUrgent sends a message that may overtake pending saves, if those up to tok are complete. The message must depend
+// only on those saves and on this node's identity; see saves.go.
 func (o *output) sendUrgent(to bus.NodeID, body bus.Body, ver, tok uint64) {
 	o.sendVer(to, body, ver)
 	if queued := o.effects.Send; len(queued) > 0 {
@@ -100,7 +102,8 @@ func (o *output) nextSave() uint64 { return o.saveTok + uint64(b2i(len(o.dirty) 
 // save before it performs any other effect.
 func (o *output) durable(tok uint64) bool { return !o.cfg.AsyncSaves || tok <= o.savedTok }
 
-// seeEpoch raises the highest epoch seen. The save is lazy, because the fence protects this node's own elections.
+// seeEpoch raises the highest epoch seen. The save need not be synced, because the safety of this node's own elections
+// rests on leaderState.fence, which is.
 func (o *output) seeEpoch(epoch uint64) {
 	if epoch > o.epoch {
 		o.epoch, o.viewStale = epoch, true

@@ -210,8 +210,9 @@ func (c *changer) considerChange() {
 	if !c.chosen.formed() || c.deciding() || c.installPending(c.chosen.voterVer) || c.now < c.retryAt {
 		return
 	}
-	// A frozen voter needs the change completed. So does one that has heard of the next version
-	// but finds no node that has installed it.
+	// A voter that has stopped voting for a change (it is frozen) cannot vote again until the change completes, so it
+	// takes over from a coordinator that has stalled. It also does so if it has heard of the next version but finds no
+	// node that has installed it.
 	if v.frozen && (v.ver == c.chosen.voterVer || v.ver+1 == c.chosen.voterVer && has(c.chosen.voters, c.self)) {
 		patience := backoff(clamp(c.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
 		if c.now-v.frozenAt > patience+c.coordinatorRank(v.config)*patience/2 && v.config.quorumOf(c.members.responsive) {

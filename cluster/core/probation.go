@@ -2,16 +2,20 @@ package core
 
 import "github.com/sextantdb/sextant/bus"
 
-// Probation. A new process may be a clone, or an old copy of a volume that has moved. Before it announces
-// its life, it asks the other nodes whether they still hear the node. A node that last heard it from the
-// same site knows that the predecessor has ended, because both hold the same lock in the same boot. If one
-// has heard the node from elsewhere since this process started, the process rests like any older life (life.go).
+// This file keeps a second process from taking over the ID of a node that is still running, as could happen when a data
+// directory is cloned or an old copy of a volume is started. A new process begins on probation: it neither votes nor
+// serves, and only asks its peers whether they still hear the previous process.
+//
+// A peer that last heard the node from the same site knows that the previous process has ended, because two processes
+// cannot lock the same state file under one kernel. If a peer has heard the node from another site since the new
+// process started, the new process stays inactive and asks again later, like a process that has been superseded
+// (life.go).
 
 // probation is this process's evidence about its predecessor.
 type probation struct {
-	site      uint64 // of the last process that was the node; durable
+	site      uint64 // of the last process that acted under this node ID; durable
 	proven    bool   // the state file was last written at this process's site
-	active    bool   // this process has not announced its life
+	active    bool   // this process is still on probation
 	startedAt Mono
 	clearedAt Mono // when the first node reported the predecessor gone in this round; 0 if none has
 }
@@ -35,7 +39,7 @@ func (m *Machine) beginProbation() {
 	m.newer.asking, m.newer.askAt = true, m.now
 }
 
-// endProbation makes this process the node.
+// endProbation lets this process act under the node's ID, and announces it to the peers.
 func (m *Machine) endProbation() {
 	m.probation.active, m.probation.site = false, m.cfg.Site
 	m.newer = superseded{}
@@ -43,13 +47,16 @@ func (m *Machine) endProbation() {
 	m.changed(func(*bus.Row) {})
 }
 
-// overridesProbation reports whether an operator's command takes this process for the node.
+// overridesProbation reports whether a command ends probation, because it shows that the operator wants this process to
+// act.
 func overridesProbation(k AdminKind) bool {
 	return k == AdminMeet || k == AdminForget || k == AdminReset || k == AdminRecover || k == AdminFailover
 }
 
-// probationStep ends the probation when no node objects. Answers from a quorum settle it within a
-// round trip. Fewer answers count later, because the others may be unreachable until this node gossips.
+// probationStep ends probation if no peer reports that the previous process is alive. It waits at most one retry
+// interval if the peers that report it gone form a quorum with this node. It accepts fewer answers after a longer wait,
+// because the other peers may be unreachable until this node gossips. Without any answer, probation ends only if the
+// site is unchanged or this node is a quorum by itself.
 func (m *Machine) probationStep() {
 	pr, s := &m.probation, &m.newer
 	if !pr.active || m.isOlder() || !s.asking {
@@ -92,7 +99,8 @@ func (m *Machine) answerProbe(p *peer, msg *bus.Msg, ask *bus.Older) {
 			p.deafTo, p.deafEnd = b.Life, m.now+m.t()
 		}
 	case m.now-heard < min(Mono(ask.Uptime), m.t()/2) && !p.leaving():
-		// What this node read as it resumed from a pause may predate the restart. The asker probes again.
+		// Messages that this node read just after a pause may have been sent before p restarted, so they do not prove
+		// that two processes run. The new process will probe again.
 		if m.wokenAt != 0 && heard-m.wokenAt < m.t()/10 {
 			break
 		}
@@ -105,7 +113,8 @@ func (m *Machine) answerProbe(p *peer, msg *bus.Msg, ask *bus.Older) {
 	m.send(p.row.ID, b)
 }
 
-// onProbeAnswer handles the first answers to a probe. Later rounds are those of an older life.
+// onProbeAnswer handles a peer's answer during probation. Once a peer has reported a running process, life.go handles
+// later rounds.
 func (m *Machine) onProbeAnswer(p *peer, b *bus.Older) {
 	pr, s := &m.probation, &m.newer
 	switch {

@@ -24,7 +24,7 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 		}
 		known, how := s.lastKnown(p, since)
 		if x, listed := rec.HasID(p.row.ID); how == indirect && listed && known.Member.Inc > x.Inc {
-			how = reported // it has acknowledged nothing as a member since, so an outdated position does no harm
+			how = reported // a newer incarnation has acknowledged nothing as a member of rec, so an outdated position is safe
 		}
 		c := s.describe(p, rec, known, how, last)
 		if p.row.ID == rec.Primary.ID {
@@ -37,14 +37,16 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 		c.hadTurn = s.now-s.freeAt[p.row.ID] >= s.turn()
 		all.copies, stats = append(all.copies, c), append(stats, known.Stat)
 	}
-	// No operator has placed a seeded node, so it does not take over before it has a copy.
+	// A node that joined through cluster-seeds got its role automatically, so it must have a copy before it may ignore
+	// the copy's age.
 	all.anyAge = !s.cfg.Strict && s.cfg.MaxDataAge == 0 && (!s.cfg.Seeded || !s.copies.copyOf(s.me).blank())
 	placeUnmarked(all, stats)
 	return all
 }
 
-// fenced reports whether the primary of rec can commit nothing once a quorum has promised a higher epoch. An async
-// commit needs the lease. Strict mode trusts no clock, so the primary's incarnation must have ended.
+// fenced reports whether the primary of rec is unable to commit once a quorum has promised a higher epoch. That is
+// always so in async mode, where a commit needs the lease. Strict mode does not rely on clocks, so the primary must
+// have been forgotten, have left the shard, or have taken a new incarnation.
 func (s *surveyor) fenced(rec *bus.Rec) bool {
 	p := s.members.find(rec.Primary.ID)
 	return !s.cfg.Strict || p == nil || p.row.Shard != rec.Shard || max(p.row.Inc, s.members.incarnationOf(p).Inc) > rec.Primary.Inc
@@ -103,8 +105,9 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 // startupGrace is the time for a node that starts together with the candidate to make itself known.
 const startupGrace = 5 * Second
 
-// patience returns how long an incomplete candidate waits for the silent node p. The wait of 2 T includes the time for which the last
-// primary served without p, which a candidate that has restarted learns from the voters.
+// patience returns how long a candidate that is not complete (see shardCopies.complete) waits for the silent node p.
+// The limit is 2 T, less the time for which the last primary served without p. The voters report that time, so a
+// restarted candidate knows it too.
 func (s *surveyor) patience(p *peer, last lastRenewal) Mono {
 	absent := last.servedWithout(p.row.ID)
 	if absent >= s.t()/2 && last.floor.Offset > 0 && s.copies.data.stat().Position().Compare(last.floor) >= 0 {
@@ -113,8 +116,10 @@ func (s *surveyor) patience(p *peer, last lastRenewal) Mono {
 	return max(2*s.t()-absent, min(2*s.t(), startupGrace))
 }
 
-// couldJoin reports whether an async replica outside the set is as good as a member: it was replicating, and lacks at most the
-// writes since the last renewal. Those must not be part of a slot migration or a cross-shard transaction.
+// couldJoin reports whether an async replica outside the in-sync set counts as intact: it was replicating, and lacks at
+// most the writes since the last lease renewal. Async mode may lose those writes, unless they belong to a slot
+// migration or a cross-shard transaction. The result is therefore false if slots have just moved, or if any node can
+// coordinate such transactions.
 func (s *surveyor) couldJoin(p *peer, data dataCopy, rec *bus.Rec, last lastRenewal) bool {
 	primary, fedAt := s.members.find(rec.Primary.ID), p.replicatingAt
 	if s.cfg.Strict || !last.known || last.slotsMoved || primary == nil || s.members.hasEndpoint() {

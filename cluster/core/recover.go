@@ -10,7 +10,9 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Recovery from permanent losses: of a quorum (see era.go for the mechanism) and of whole shards.
+// This file lets an operator recover from the permanent loss of a quorum or of whole shards. To replace a quorum, the
+// surviving nodes begin a new era (era.go). That bypasses consensus, so it can lose writes if the missing nodes were
+// only partitioned. The slots of a lost shard count as unassigned, so that another shard can claim them.
 
 // quorumLost reports whether no quorum has been heard for a node timeout.
 func (m *Machine) quorumLost() bool {

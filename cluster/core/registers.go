@@ -10,7 +10,7 @@ import (
 // voterState is what a voter has promised, accepted and granted. It is plain data: a voter change
 // also uses it to merge the states of the frozen voters.
 type voterState struct {
-	// Durable before an answer leaves (R8).
+	// The voter syncs these fields to disk before it answers, so that a restart cannot make it break a promise (R8).
 	ver       uint64 // the installed version of the voter configuration; 0 if none
 	config    voterConfig
 	regs      []shardRegister // sorted by shard
@@ -31,7 +31,8 @@ type voterState struct {
 	frozenBy      uint64 // the save that made the freeze durable
 	renewing      bool   // this frozen voter still renews leases; a restart ends that
 	ballots       int    // how many ballots were promised for the change of this version
-	// announces is true if this voter may name its version before the install is durable: after a crash it would complete the change.
+	// announces is true if this voter may announce ver before it has saved the installation. That is safe if it was
+	// frozen in the previous version, because it would complete the change after a crash.
 	announces bool
 }
 
@@ -75,9 +76,11 @@ type shardRegister struct {
 	denyUntil Mono
 	// reservedUntil is how long the promise to an operator's candidate holds against automatic ones.
 	reservedUntil Mono
-	// bumpFrom is the epoch above which all promises went to the holder; 0 if there are none or others.
+	// bumpFrom lets the lease holder keep renewing during a bump. If it is not 0, this voter has promised epochs above
+	// bumpFrom only to the holder.
 	bumpFrom uint64
-	// savedBy is the last save of a change that a node other than the holder caused.
+	// savedBy is the token of the last save of this register that a node other than the holder caused. A lease grant
+	// must not overtake that save.
 	savedBy uint64
 
 	// The candidate that has the promise.

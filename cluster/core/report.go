@@ -6,7 +6,8 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// reporter answers surveys.
+// reporter answers the surveys of candidates (survey.go) with this node's position, its state as a voter, and what it
+// knows about the other copies of the candidate's shard.
 type reporter struct {
 	*env
 	members *membership // read only
@@ -16,7 +17,9 @@ type reporter struct {
 	pending []pendingSurvey // at most one for each node of this shard
 }
 
-// pendingSurvey waits for the data side's next report. The last one may predate writes that this node has acknowledged.
+// pendingSurvey is a survey from this node's own shard, which is answered after the data side's next report. The
+// previous report may predate writes that this node has acknowledged, so the candidate could wrongly conclude that it
+// has them all.
 type pendingSurvey struct {
 	from   bus.NodeID
 	survey bus.Survey
@@ -31,7 +34,7 @@ func (r *reporter) onSurvey(from bus.NodeID, survey bus.Survey, stat bus.Stat) {
 	r.out.effects.Sample = true
 }
 
-// sampled follows a report of the data side.
+// sampled answers the pending surveys. Call it after each report of the data side.
 func (r *reporter) sampled(stat bus.Stat) {
 	for _, p := range r.pending {
 		r.answer(p.from, p.survey, stat)

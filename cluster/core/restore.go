@@ -6,10 +6,10 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// Restores. An operator who replaces a primary's data files after a clean shutdown wants them
-// served, although replicas hold newer data. The restored node takes its shard back, unless a
-// successor has accepted writes since the shutdown. A successor that can still serve must confirm
-// that behind a handover barrier, because its last ping may predate a write.
+// This file handles restores. An operator who replaces a primary's data files after a clean shutdown wants them served,
+// although the replicas hold newer data. The restored node therefore becomes the primary again, unless a successor has
+// accepted writes since the shutdown. A successor that can still serve must pause writes and then confirm, in a
+// handover, that it has accepted none. Its last ping is no proof, because a write may have followed it.
 
 // restorePath is how a restored node can take its shard.
 type restorePath uint8

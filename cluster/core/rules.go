@@ -82,13 +82,14 @@ func (r rules) eligible(rec *bus.Rec, candidate bus.Member) bool {
 	return rec.Has(candidate) || r.off(AblateAnyReplica)
 }
 
-// fenced: a node that has proposed a record in a higher epoch no longer leads by an older one (R4).
+// fenced: a node that has proposed itself in a higher epoch no longer acts as the primary under an older record (R4).
 func (r rules) fenced(rec *bus.Rec, fence uint64) bool {
 	return rec.Epoch < fence && !r.off(AblateNoFence)
 }
 
-// baseRecord: a candidate builds on the highest record among its votes (R4), skipping records
-// that too few voters can hold for them to have been chosen (R5). byVoter is nil where a voter has not voted.
+// baseRecord: a candidate builds on the newest record among its votes (R4). It skips a record that cannot have been
+// chosen: the voters that hold it or a newer one, together with those that have not voted, form no quorum (R5). byVoter
+// is nil where a voter has not voted.
 func (r rules) baseRecord(byVoter []*bus.VoteAck, config voterConfig) *bus.Rec {
 	votes := slices.DeleteFunc(slices.Clone(byVoter), func(v *bus.VoteAck) bool { return v == nil })
 	base := &votes[0].Rec
@@ -118,7 +119,8 @@ func (r rules) baseRecord(byVoter []*bus.VoteAck, config voterConfig) *bus.Rec {
 // givesWay: a candidate lets the node with a higher copy stand first.
 func (r rules) givesWay() bool { return !r.omits(RulePreference) }
 
-// keepers: a handover makes no data less durable.
+// keepers: a former primary's files count in elections until its successor has saved, because the successor's files may
+// be older.
 func (r rules) keepers(rec *bus.Rec) []bus.NodeID {
 	if r.omits(RuleKeepers) {
 		return nil
@@ -126,7 +128,8 @@ func (r rules) keepers(rec *bus.Rec) []bus.NodeID {
 	return rec.Keepers
 }
 
-// bindsCleanStop: a clean stop loses no acknowledged write.
+// bindsCleanStop: the winner must reach the position that an async primary saved at a clean shutdown, so that no write
+// is lost.
 func (r rules) bindsCleanStop() bool { return !r.omits(RuleCleanStop) }
 
 // comparesOffsets: voters compare the candidate's copy with the others, unless an operator forces the failover (H4).
@@ -143,7 +146,7 @@ func (r rules) positionKnown(c dataCopy) bool {
 	return c.is(bus.StatPositioned) && !r.omits(RulePosition)
 }
 
-// outlived: a copy is too old if the primary renewed its lease after the copy had exceeded its validity.
+// outlived: a copy is too old if the primary renewed its lease after the copy became older than MaxDataAge.
 func (r rules) outlived(sinceRenewal, overdue Mono) bool {
 	return sinceRenewal < overdue && !r.omits(RuleValidity)
 }
@@ -288,7 +291,8 @@ func (r rules) mayRebuildVoter(members *membership) bool {
 	return members.allAgree() || r.off(AblateRecallAlone)
 }
 
-// proposalToKeep: a founder completes an earlier proposal that may have been installed. It returns nil if there is none.
+// proposalToKeep: a node that proposes the first voter configuration must complete an earlier proposal if that may have
+// been installed. It returns nil if there is none.
 func (r rules) proposalToKeep(peers []bus.NodeID, locks []*bus.Form) *bus.Form {
 	if r.off(AblateFoundAnew) {
 		return nil

@@ -4,9 +4,13 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// This file keeps leases and liveness independent of the disk. While a save is pending, the driver
-// holds all later effects back. The machine marks the exceptions: lease renewals, heartbeats and
-// the messages that move leases to the next voter configuration.
+// This file keeps a slow disk from expiring leases or making a node look dead. While a save is pending, the driver
+// delays all later effects, so that no peer relies on state that a crash could undo. The machine marks the exceptions
+// as urgent: chiefly lease renewals, heartbeats, surveys and the messages that carry leases to the next voter
+// configuration.
+//
+// An urgent message carries the header of the last saved state (headerFor). No message is urgent while a change of the
+// node's identity is unsaved (sameNode), nor is a grant that is longer than the saved bound on leases.
 
 // saveQueue tracks the saves that the driver has not completed.
 type saveQueue struct {
@@ -100,14 +104,16 @@ func (c checkpoint) sameNode(o checkpoint) bool {
 		a.Cluster == b.Cluster && a.From == b.From && a.Inc == b.Inc && a.Boot == b.Boot
 }
 
-// headerFor hides the pending changes from an urgent message, except for the voter version in which it counts.
+// headerFor returns the header of an urgent message. It shows only saved state, except that it keeps the message's
+// version of the voter configuration, because requests and answers count only within one version.
 func (c checkpoint) headerFor(msg *bus.Msg) bus.Header {
 	h := c.header
 	h.VoterVer = msg.VoterVer
 	return h
 }
 
-// currentTenure returns Effects.Tenure.
+// currentTenure returns Effects.Tenure: a number that changes whenever this primary's tenure does, or 0 if it is not
+// leading. While the number stays the same, the driver may extend the lease without waiting for pending saves.
 func (m *Machine) currentTenure() uint64 {
 	now := tenure{
 		self: m.member(), shard: m.me.row.Shard, era: Era(m.voterVer), slotsLost: m.slotsLost,

@@ -6,12 +6,14 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// Support for nodes that form their cluster by themselves (Config.Seeded). cluster/internal/membership/formation gives the commands.
+// This file supports nodes that form a cluster by themselves from cluster-seeds (Config.Seeded), directed by
+// cluster/internal/membership/formation.
 //
-// Such nodes may disagree about which of them are the primaries, so a majority of the slot owners does not prevent two first voter
-// sets. Every seed must therefore accept the proposal as well. Two founders share a seed, and a seed that is in a cluster refuses.
+// Only one first voter configuration may be chosen. These nodes can disagree about which of them own slots, so two
+// proposers could each find a majority of the owners that they know. Every seed must therefore accept the proposal as
+// well. Any two proposers share a seed, and a seed that is already in a cluster refuses.
 
-// permit is what AdminFound allows.
+// permit allows this node, for a limited time, to propose the first voter configuration. AdminFound sets it.
 type permit struct {
 	seeds []bus.NodeID
 	until Mono
@@ -42,7 +44,8 @@ func (f *former) mayFound() bool {
 	return !f.cfg.Seeded || f.request.want != nil || f.now < f.permit.until
 }
 
-// setClaims is AdminClaim. The node serves no claim yet, so a lock on a proposal need not freeze them.
+// setClaims handles AdminClaim by replacing this node's slot claims. It may do so even after the node has accepted a
+// proposal for the first voters, because the node does not serve those slots yet.
 func (m *Machine) setClaims(a *Admin) (refusal string) {
 	if !m.form.awaitsFounding() || m.joining || m.isReplica() {
 		return "ERR this node is not waiting for a cluster to form"

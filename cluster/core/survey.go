@@ -6,8 +6,9 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// surveyor collects the reports by which a candidate applies the rule in choice.go. It asks while the shard's primary is
-// in doubt, so that only a node that can win requests promises, and asks again once a quorum has promised.
+// surveyor polls the voters and the nodes of this shard for the reports that the rule in choice.go needs. It polls
+// while the primary appears to have failed, and again once a quorum has voted; failover.go explains why. Surveys are
+// numbered, so that the candidate can ignore reports from before the votes.
 type surveyor struct {
 	*env
 	members *membership  // read only
@@ -22,7 +23,7 @@ type surveyor struct {
 	surveyState
 }
 
-// surveyState lasts for as long as the primary is in doubt.
+// surveyState is reset when this node has no more reason to stand, or cannot.
 type surveyState struct {
 	first   uint64 // the sequence number of the first survey; 0 if there is none
 	sentAt  Mono
@@ -50,7 +51,8 @@ func (s *surveyor) tick() {
 // A slow round predicts the next ones, but a slow save may have been a single stall.
 const keepMeasuredRound, keepEstimatedRound = 8, 1
 
-// noteRound records the actual or estimated duration of a round of this node, for keptRounds times that duration.
+// noteRound records the actual or estimated duration of an election round that exceeds T, and remembers it for
+// keptRounds times that duration.
 func (s *surveyor) noteRound(took, keptRounds Mono) {
 	if took = min(took, backoff(s.t(), maxBackoff)); took <= s.t() {
 		return
@@ -70,7 +72,8 @@ func (s *surveyor) turn() Mono {
 	return s.t()
 }
 
-// restartTurns follows a round that a rival has overtaken. If the rival is the better candidate, it gets another turn.
+// restartTurns gives each better candidate a new turn. Call it after the voters have rejected this node's round for a
+// rival's.
 func (s *surveyor) restartTurns() { clear(s.freeAt) }
 
 // poll begins a survey if one is due.
@@ -111,14 +114,15 @@ func (s *surveyor) onReport(from *bus.Header, stat bus.Stat, r *bus.Report) {
 	s.answers[from.From] = surveyAnswer{r, bus.Copy{Member: bus.NewMember(from.From, from.Inc), Stat: stat}, from.Boot, from.VoterVer, s.now}
 }
 
-// answer returns a recent report of the node's current process to the survey since or a later one.
+// answer returns a node's last report. It is valid if it comes from the node's current process, is at most T/2 old, and
+// answers a survey whose number is at least since.
 func (s *surveyor) answer(id bus.NodeID, since uint64) (surveyAnswer, bool) {
 	a, ok := s.answers[id]
 	p := s.members.find(id)
 	return a, ok && p != nil && a.Survey.Seq >= since && a.life == p.boot && s.now-a.at <= s.t()/2
 }
 
-// voterReports returns the reports to the survey since or later ones, by voter index.
+// voterReports returns the voters' valid reports (see answer) by voter index, and whether they form a quorum.
 func (s *surveyor) voterReports(since uint64) (reports []*bus.Report, quorum bool) {
 	reports = make([]*bus.Report, len(s.chosen.voters))
 	for i, id := range s.chosen.voters {
@@ -150,7 +154,7 @@ func (s *surveyor) leaseOver() bool {
 	return s.chosen.isQuorum(func(i int) bool { return reports[i] != nil && !reports[i].Leased })
 }
 
-// shardAnswered reports whether every running node of the shard has answered the survey since.
+// shardAnswered reports whether every running node of the shard has answered a survey whose number is at least since.
 func (s *surveyor) shardAnswered(since uint64) bool {
 	return !slices.ContainsFunc(s.members.nodes, func(p *peer) bool {
 		_, answered := s.answer(p.row.ID, since)
@@ -167,7 +171,8 @@ type lastRenewal struct {
 	reports    []*bus.Report // of the voters that remember it
 }
 
-// servedWithout returns for how long a node had been silent at the renewal, by the shortest account.
+// servedWithout returns how long a node had been silent at the last renewal. It takes the shortest time that a voter
+// reports.
 func (l lastRenewal) servedWithout(id bus.NodeID) (shortest Mono) {
 	for _, r := range l.reports {
 		i := slices.IndexFunc(r.Absences, func(a bus.Absence) bool { return a.ID == id })

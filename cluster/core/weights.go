@@ -95,9 +95,10 @@ func weighShards(shards []votingShard) (c voterConfig) {
 	return c
 }
 
-// singleShardVoters gives one vote to each live node, and the tie-break to the primary. A single
-// shard can fail over only if its primary is not a quorum alone, so failed nodes are dropped to
-// let the primary outlive its replicas.
+// singleShardVoters gives one vote to each live node, up to committeeSize nodes, and a second to the primary if the
+// total would be even. The shard can then fail over, but its primary needs other voters for a lease. Failed nodes
+// therefore lose their votes, so that the primary keeps serving when its replicas fail one by one. With fewer than
+// three live nodes, only the primary votes.
 func singleShardVoters(primary nominee, others []nominee) (c voterConfig) {
 	for _, n := range others {
 		if !n.failed && len(c.voters) < committeeSize-1 {

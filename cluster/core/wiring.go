@@ -98,7 +98,7 @@ func (m *Machine) onVoterAnswer(p *peer, msg *bus.Msg) {
 	}
 }
 
-// learnRec stores a chosen record. origin is true if this node had it chosen.
+// learnRec stores a chosen record. origin is false if it comes from gossip or from the state file.
 func (m *Machine) learnRec(r *bus.Rec, origin bool) {
 	replaced, stored := m.storeRec(r)
 	if !stored {
@@ -184,7 +184,8 @@ func (m *Machine) takeClaims(primary *peer, reason bus.VoteReason) {
 	m.changed(func(r *bus.Row) { r.Slots, r.Epoch, r.Primary = primary.row.Slots, m.epoch, bus.NodeID{} })
 }
 
-// forfeit takes a new incarnation, so that no in-sync set vouches for this node's copy any more.
+// forfeit takes a new incarnation, because this node's copy may lack writes. The node then belongs to no existing
+// in-sync set.
 func (m *Machine) forfeit(why string) {
 	m.leader.loseRound(lostBecause(why), m.retryEvery())
 	m.newIncarnation(0)
@@ -313,7 +314,8 @@ func (m *Machine) tickForm() {
 	}
 }
 
-// onFormAck passes an answer to the former. The founder installs the first voters before it tells the other nodes.
+// onFormAck handles an answer to this node's proposal of the first voter configuration. Once the proposal is accepted,
+// this node installs it, and then sends it to the other nodes.
 func (m *Machine) onFormAck(p *peer, b *bus.FormAck) {
 	accepted := m.form.onFormAck(p, b)
 	if accepted == nil {
@@ -328,8 +330,9 @@ func (m *Machine) onFormAck(p *peer, b *bus.FormAck) {
 	}
 }
 
-// startFormed moves a node from claims to registers. Its slots are in the map now. The voters may be others than
-// an operator has asked this node for: then it is the first change of the set.
+// startFormed runs when the cluster gets its first voters. The slot map now says who owns each slot, so the node drops
+// the claims from its row. If an operator has asked this node for particular voters, that request becomes the first
+// voter change.
 func (m *Machine) startFormed() {
 	m.changed(func(r *bus.Row) { r.Slots, r.Flags = nil, r.Flags|bus.RowFormed })
 	if request := m.form.takeRequest(); request.want != nil {
