@@ -9,6 +9,10 @@ import (
 	"github.com/sextantdb/sextant/store/journal"
 )
 
+// This file keeps the replication stream for disconnected replicas, so that they can return with a partial sync. Each
+// has a journal.Hold, which keeps the journal from discarding the bytes that the replica still needs. Releasing a hold
+// too early costs at most a full sync.
+
 // maxAbsent bounds the disconnected replicas for which a node keeps the stream.
 const maxAbsent = 64
 
@@ -85,7 +89,8 @@ func (s *absentReplicas) welcome(connected []*Replica) {
 			release(i, connected[at])
 		}
 	}
-	// Of several matches, the last one that r has reached goes. The earlier holds keep its part of the stream.
+	// If several absent replicas match r by position, release the one with the highest offset that r has reached.
+	// Should that be the wrong one, the holds at lower offsets still keep its part of the stream.
 	slices.SortStableFunc(s.list, func(a, b absentReplica) int { return cmp.Compare(a.last.Applied, b.last.Applied) })
 	for _, r := range connected {
 		match := -1

@@ -92,12 +92,16 @@ func (l *link) appendAck(buf []byte) []byte {
 	if awaitsBase && (on || !durable) {
 		l.e.data.awaitBase(false)
 	}
-	// A replica whose AOF was enabled at run time keeps acknowledging from memory, so that the in-sync set keeps its members.
+	// With durable strict replication, acknowledge only what the AOF has synced. The exception is a replica whose AOF
+	// was enabled at run time and is not ready: it acknowledges what it has applied, so that it stays in the in-sync
+	// set.
 	if durable && (on || awaitsBase) {
 		offset = min(offset, max(f, 0))
 	}
 	if l.e.deps.Self != nil {
-		// The cluster may take us for another member any time: another process has spoken under our name, or Discard came too late.
+		// This node's incarnation can change while it is connected: another process has used its node ID, or
+		// Strict.Discard took effect late. Announce the new identity first, so that the primary credits the
+		// acknowledgement to the right member.
 		if self := l.e.deps.Self(); l.said.Load() == nil || *l.said.Load() != self {
 			l.said.Store(new(self))
 			buf = resp.AppendCommandStrings(buf, "REPLCONF", identity, self.String())

@@ -13,9 +13,11 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 )
 
-// PSYNC does not tell a replica how far behind it is, and the tail can hold gigabytes. A primary therefore starts each stream in
-// rounds, each up to the end of the journal at its start, until the replica is current. If the replica has announced roundsCapa, the
-// line "=LENGTH" precedes each round, and "=0" the rest of the stream. These lines do not count towards the offset.
+// This file lets a replica know when it has caught up. PSYNC does not say how far behind it is, and the tail can hold
+// gigabytes. The primary therefore sends the start of the stream in rounds. Each round has the bytes that were unsent
+// when it began, and rounds continue until the replica is current. If the replica has announced roundsCapa, the primary
+// sends the line "=LENGTH" before each round, and "=0" before the rest of the stream. These lines do not count towards
+// the offset.
 const (
 	roundsCapa  = "sextant-rounds"
 	roundsReply = "ROUNDS" // in place of OK, which every server answers to an unknown capability
@@ -24,7 +26,8 @@ const (
 // roundPoll spaces the rounds while a replica loads a dual-channel sync. The journal does not signal appends to replicas.
 const roundPoll = 10 * time.Millisecond
 
-// sendRounds sends the stream until r is current. It reports false if r has ended. REQUIRES: the baton.
+// sendRounds sends the stream until r is current. It reports false if r has ended. REQUIRES: the caller holds r's
+// baton, the exclusive right to send to it.
 func (r *Replica) sendRounds() bool {
 	e := r.e
 	var buf []byte
@@ -53,8 +56,9 @@ func (r *Replica) announceRound(length int64) bool {
 	return !r.rounds || r.send(fmt.Appendf(nil, "=%d\r\n", length)) == nil
 }
 
-// recallLocked disconnects a replica that is no longer current, so that it resumes from the tail in rounds. While writes are paused
-// for a handover or a shutdown, it is about to catch up instead. REQUIRES: e.mu.
+// recallLocked disconnects a replica that has fallen too far behind, and reports whether it did. The replica
+// reconnects, resumes from the tail in rounds, and so learns that it is behind. It stays connected while writes are
+// paused for a handover or a shutdown, because it is then about to catch up. REQUIRES: e.mu.
 func (e *primarySide) recallLocked(r *Replica, o *Options, now int64) bool {
 	unsent := e.Stream.Offset() - r.sent.Load()
 	if !r.progress.FellBehind(unsent, o.hardLimit(), now) || !r.rounds || r.hold == nil || e.paused.Load() || e.commits.Awaits(commit.CaughtUp) {
@@ -67,8 +71,8 @@ func (e *primarySide) recallLocked(r *Replica, o *Options, now int64) bool {
 	return true
 }
 
-// roundReader removes the announcements from the stream. The link applies all that it has read before it reads again, so it is
-// current when it reads the last one. Owned by the link's goroutine.
+// roundReader removes the "=LENGTH" lines from the stream. The replica applies all that it has read before it reads
+// again, so it has caught up when it reads "=0". Owned by the link's goroutine.
 type roundReader struct {
 	l           *link
 	in          *bufio.Reader

@@ -10,9 +10,9 @@ import (
 
 // Replies connects the commit tracker to the node's clients and to its AOF. Its methods must not block.
 type Replies interface {
-	// Release lets the replies that wait for the journal up to total leave.
+	// Release sends the delayed replies that wait for at most the first total bytes of the journal.
 	Release(total int64)
-	// Written returns the total up to which the AOF has nothing left to write.
+	// Written returns the journal's byte count up to which the AOF has nothing left to write.
 	Written() int64
 	// FlushAOF asks the AOF to write what the journal holds.
 	FlushAOF()
@@ -61,7 +61,8 @@ func (h commitHost) Flush(level commit.Level) {
 	if r := h.e.deps.Replies; r != nil {
 		r.FlushAOF()
 	}
-	// A GETACK would extend the stream that CaughtUp waits for.
+	// Request no acknowledgement for CaughtUp alone. GETACK is part of the stream, so it would move the end that the
+	// replicas must reach.
 	if level&(commit.Committed|commit.Applied|commit.ReplicaSynced) != 0 {
 		h.e.getackWanted.Store(true)
 		h.e.Ship()

@@ -132,33 +132,35 @@ func (d *Deps) shardPeers() []string {
 type SaveRequest struct {
 	// SkipData and SkipFunctions leave that part out (REPLCONF rdb-filter-only).
 	SkipData, SkipFunctions bool
-	// Valkey: it is for a Valkey from 9.0 on.
+	// Valkey is true if the receiver is Valkey 9.0 or later.
 	Valkey bool
-	// Quiesce must be called right before the stripes are taken for the cut, and what it
-	// returns after they were given back.
+	// Quiesce pauses the application of the primary's stream, so that the data matches the offset. Save must call it
+	// just before it locks the stripes for Cut, and call release after it has unlocked them.
 	Quiesce func() (release func())
-	// Cut must be called once with every stripe held. It returns what belongs into the head.
+	// Cut must be called once, at the start of the snapshot, with all stripes held. It returns the position for the RDB
+	// header.
 	Cut func() rdb.Replication
 	// Whole, if not nil, must be called when everything has been written.
 	Whole func() error
-	// Rename, if not nil, must be called after Whole: what was written becomes the node's RDB file, unless a save of later
-	// data is that already.
+	// Rename, if not nil, must be called after Whole. It makes the output the node's RDB file, unless that file already
+	// holds newer data.
 	Rename func() error
 
 	spill func() (spillOptions, bool) // for SaveFrom, after Cut; may be nil
 }
 
-// Applier executes the stream of our primary: as the primary's commands, without the gates that
-// refuse clients, without propagating what they do. One goroutine calls it, in order.
+// Applier executes the commands of the primary's stream on a replica. They bypass the checks that refuse client
+// commands, and their effects are not propagated. One goroutine calls it, in stream order.
 type Applier interface {
-	// Apply executes one command. MULTI, EXEC and SELECT come too; a transaction takes effect at
-	// its EXEC. argv is valid during the call. An error says that the command failed here. ran, if not nil, is to be called
-	// when the effect has been made and cannot be seen yet: with its stripes held.
+	// Apply executes one command, which may be MULTI, EXEC or SELECT. A transaction takes effect at its EXEC. argv is
+	// valid only during the call. An error means that the command failed on this replica. If ran is not nil, Apply must
+	// call it after the change and before it unlocks the stripes, so that no client has seen the change yet.
 	Apply(argv [][]byte, ran func()) error
-	// Ahead tells the commands that come next, as the slices that Apply will be given, but for those that are not for it. It
-	// is a hint, and changes nothing that anybody could see. Nil: for now there is none.
+	// Ahead is a prefetch hint, and has no visible effect. next lists the coming commands, as the same slices that
+	// Apply will receive. It may include commands that the link handles without calling Apply, and is nil if no command
+	// is known.
 	Ahead(next [][][]byte)
-	// Lasting reports whether the command applied last is for the append-only file too.
+	// Lasting reports whether the last applied command also belongs in the append-only file.
 	Lasting() bool
 	// Reset forgets an unfinished transaction; Select makes db the current database.
 	Reset()

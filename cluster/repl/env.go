@@ -56,7 +56,7 @@ func (e *env) randomHex() (string, error) {
 	return hex.EncodeToString(b[:]), nil
 }
 
-// newID is randomHex where there is no way to go on without one.
+// newID returns a new replication ID. It panics if the source of randomness fails.
 func (e *env) newID() string {
 	id, err := e.randomHex()
 	if err != nil {
@@ -65,8 +65,8 @@ func (e *env) newID() string {
 	return id
 }
 
-// ensureBacklog begins to keep what replicas will need. A primary that kept nothing so far
-// counted nothing either, so its history begins now, under a new id.
+// ensureBacklog creates the backlog if there is none. A primary without a backlog does not advance its offset on
+// writes, so its old replication ID and offset no longer identify its data. It therefore takes a new ID.
 func (e *env) ensureBacklog() {
 	if active, _, _, _ := e.Stream.Backlog(); active {
 		return

@@ -6,7 +6,9 @@ import (
 	"github.com/sextantdb/sextant/resp"
 )
 
-// handover holds the running FAILOVER. The link ends it when the target answers, and the Engine performs its steps.
+// handover is the state of the FAILOVER command, by which a standalone primary swaps roles with a replica, the target.
+// The Engine pauses writes, waits for the target and becomes its replica. The replication link ends the FAILOVER when
+// the target answers.
 type handover struct {
 	*env
 	ended chan struct{} // capacity 1: a FAILOVER has ended
@@ -14,8 +16,8 @@ type handover struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	failover failover
-	turn     uint64 // counts them, so that a delayed step can tell whether its FAILOVER is still running
-	revert   bool   // one was aborted while the node followed its target
+	turn     uint64 // counts FAILOVER commands, so that a delayed step can tell whether its own is still running
+	revert   bool   // a FAILOVER was aborted after this node became a replica, so it must be promoted again
 }
 
 func newHandover(shared *env) *handover { return &handover{env: shared, ended: make(chan struct{}, 1)} }

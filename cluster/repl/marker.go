@@ -6,8 +6,9 @@ import (
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
-// AppendMarker starts this primary's part of the stream and returns the new offset. From then on the journal counts every
-// write, with or without replicas. REQUIRES: Quiesce; the node is a primary.
+// AppendMarker appends a marker, which identifies the primary of the writes that follow, and returns the new offset.
+// Elections compare copies by marker and offset, so from then on every write advances the offset, even without
+// replicas. REQUIRES: Quiesce; the node is a primary.
 func (e *Engine) AppendMarker(name string) int64 {
 	e.ensureBacklog()
 	defer e.Stream.Signal()
@@ -52,7 +53,8 @@ func (l *link) relayMarker(before, command []byte, args [][]byte) {
 	l.batchStart = l.e.Stream.AppendMarker(command, l.e.parseMarker(string(rdb.MarkerOf(args))))
 }
 
-// reopenMarker lets the offset count again, once a primary has confirmed that the data is a prefix of its own.
+// reopenMarker removes the limit that journal.Marker.ClosedAt has put on the offset that counts in elections. Call it
+// once a primary has confirmed that this node's data is a prefix of its own. A diverged replica keeps the limit.
 func (e *replicaSide) reopenMarker() {
 	if _, _, m := e.Stream.Position(); e.data.get().diverged == nil {
 		e.Stream.SetMarker(journal.Marker(m.Name()))

@@ -11,9 +11,8 @@ import (
 // REQUIRES: all stripes.
 func (e *Engine) Position() *rdb.Replication { return e.asReplica.position(false, false) }
 
-// ResumePosition returns the position from which the current data may resume replication after a restart,
-// or nil. Unlike Position, it never vouches for a position that was only given to ResumeOffset.
-// REQUIRES: as Position.
+// ResumePosition returns the position from which the current data may resume replication after a restart, or nil.
+// Unlike Position, it never returns a position that was only given to ResumeOffset. REQUIRES: as Position.
 func (e *Engine) ResumePosition() *rdb.Replication {
 	return e.asReplica.position(true, e.asPrimary.connected() > 0)
 }
@@ -47,10 +46,10 @@ func (e *replicaSide) position(exact, hasReplicas bool) *rdb.Replication {
 	return &rdb.Replication{StreamDB: db, ID: h.ID, Offset: off, Marker: string(marker)}
 }
 
-// Resume continues where the data that was loaded at the start left off: a replica will ask
-// its primary to go on from there, a primary accepts the replicas it had as far as they are
-// not ahead. A node that does not know yet which it will be resumes as a primary: if it is told to
-// follow before anything was written, it asks as a replica would. Call it before Start and Follow.
+// Resume restores the replication position r of the data loaded at startup, which permits partial syncs. A replica asks
+// its primary to continue from r. A primary lets its former replicas continue, unless they are ahead of r. A node that
+// does not know its role yet resumes as a primary; if Follow is called before any write, it still asks to continue from
+// r. Call Resume before Start and Follow.
 func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 	if len(r.ID) != len(NoID) || r.Offset < 0 || r.StreamDB < 0 {
 		return errors.New("the file has an invalid replication ID, offset or database")
@@ -76,8 +75,9 @@ func (e *Engine) ResumeOffset(r rdb.Replication) {
 	e.data.loadedAt(loadedPosition{at: r, id: h.ID, offset: r.Offset})
 }
 
-// loadedPosition is the position of the data loaded at startup. While the journal is still at id and
-// offset, a cluster node saves that position again: its peers do not know the new ID.
+// loadedPosition is the position of the data loaded at startup (at), and the journal's new replication ID and offset at
+// that time. Until the journal advances, a cluster node stores the loaded position in its snapshots, because its peers
+// do not know the new ID.
 type loadedPosition struct {
 	at     rdb.Replication
 	id     string

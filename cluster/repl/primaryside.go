@@ -7,7 +7,8 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
 )
 
-// primarySide serves the stream to this node's replicas, which a replica can have too. It knows neither the Engine nor the link.
+// primarySide sends the replication stream to this node's replicas. It also runs on a replica, for chained replication.
+// It has no access to the Engine, or to the link to this node's own primary.
 type primarySide struct {
 	*env
 	tail         *tail // immutable
@@ -69,8 +70,8 @@ func (e *primarySide) configure() {
 	e.refreshGoodLocked()
 }
 
-// promote makes this node a primary. The lock keeps a replica from being admitted before the commit tracker leads.
-// REQUIRES: all stripes.
+// promote makes this node a primary. It holds e.mu throughout, so that no replica is admitted between the role change
+// and the commit tracker's switch to the primary role. REQUIRES: all stripes.
 func (e *primarySide) promote(former upstream, changeRole func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -132,7 +133,7 @@ func (e *primarySide) cron(now int64, pingWhilePaused bool) {
 	e.refreshGoodLocked()
 	e.reviewHoldsLocked()
 	if now-e.lastPing >= o.PingPeriod.Milliseconds() {
-		e.lastPing = now // with or without replicas, as Redis does: none is sent because one came
+		e.lastPing = now // even without replicas, as in Redis, so that a new replica does not trigger a ping
 		ping = len(e.replicas) > 0 && !isReplica && e.frozen.Load() == 0 && (!e.paused.Load() || pingWhilePaused)
 	}
 	if len(e.replicas) > 0 {
@@ -168,7 +169,8 @@ func (e *primarySide) goodLocked(o *Options) (n int) {
 
 func (e *primarySide) refreshGoodLocked() { e.good.Store(int32(e.goodLocked(e.opts.Load()))) }
 
-// runPump ends receivers that the stream outran, and ships what nobody else does.
+// runPump sends the journal to the replicas when a writer signals instead of calling Ship. It also disconnects replicas
+// that exceed the output buffer limit.
 func (e *primarySide) runPump() {
 	for {
 		select {
@@ -185,7 +187,7 @@ func (e *primarySide) runPump() {
 	}
 }
 
-// readerOf is the replica whose place in the stream c is, nil when it is gone.
+// readerOf returns the replica that reads through c, or nil if it has disconnected.
 func (e *primarySide) readerOf(c *Cursor) *Replica {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -6,10 +6,11 @@ import (
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
-// replicaData says how the data in memory relates to the journal, to the primary's data and to the files. Only its transitions change it.
-// The values that it points to are immutable.
+// replicaData says how the data in memory relates to the journal, to the primary's data and to the files. Only the
+// methods of dataState change it, each by replacing the whole value atomically. The values that it points to are
+// immutable.
 type replicaData struct {
-	valid      bool             // a replica's data is at the journal's history and offset
+	valid      bool             // a replica's data matches the journal's replication ID and offset, so it may ask for a partial sync
 	diverged   *divergence      // nil unless a command of the primary has failed; see diverge.go
 	flushed    bool             // see Engine.Flushed
 	reverted   bool             // see Status.Reverted
@@ -99,7 +100,7 @@ func (s *dataState) diverge(at divergence) (first bool) {
 	}).diverged == nil
 }
 
-// breakStream makes the next sync a full one. The data keeps what is known of its origin.
+// breakStream makes the next sync a full one. It keeps the positions from which the data was loaded.
 func (s *dataState) breakStream() { s.apply(func(d *replicaData) { d.valid = false }) }
 
 // abandonHistory is breakStream that also forgets where the data came from.
@@ -119,7 +120,8 @@ func (s *dataState) install() {
 	s.apply(func(d *replicaData) { *d = replicaData{valid: true, awaitsBase: d.awaitsBase} })
 }
 
-// revert replaces the data that a failed sync has flushed by that of the files.
+// revert records that the node has reloaded its data files, at position p, after a failed full sync had emptied its
+// memory.
 func (s *dataState) revert(p loadedPosition) {
 	s.apply(func(d *replicaData) { d.loaded, d.ancestor, d.reverted, d.flushed = &p, &p.at, true, false })
 }

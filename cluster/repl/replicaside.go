@@ -9,14 +9,15 @@ import (
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
-// downstream is what a replica does to its own replicas.
+// downstream is the part of primarySide that a replica uses to forward the stream to its own replicas, or to disconnect
+// them.
 type downstream interface {
 	Ship()
 	dropAll(why string)
 }
 
-// replicaSide keeps the link to this node's primary, and knows where the data stands in that primary's history. It cannot reach
-// the Engine, so it never changes the role.
+// replicaSide owns the replication link to this node's primary, and tracks the position of the replicated data. It has
+// no access to the Engine, so it never changes the role.
 type replicaSide struct {
 	*env
 	downstream downstream // immutable
@@ -34,12 +35,13 @@ type replicaSide struct {
 	unsuspended     chan struct{} // closed when suspensions returns to 0; nil before the first
 }
 
-// promise is a REPLICAOF inside EXEC, which takes effect when the stripes are free. Commands already report the new role, because
-// the rest of the transaction may ask for it, and EXEC is atomic for all other clients.
+// promise is a pending role change from a REPLICAOF inside EXEC. It takes effect after EXEC has unlocked the stripes.
+// Commands report the new role at once, because later commands of the transaction may ask for it. Other clients see
+// EXEC as one atomic step.
 type promise struct {
 	made  bool
 	wrote bool  // the transaction wrote after NO ONE, which the replicas are not sent
-	link  *link // stands for the link to come, and never runs; nil for NO ONE
+	link  *link // a placeholder for status replies, which never connects; nil for NO ONE
 }
 
 // upstream is the address of a former primary. The zero value stands for none.
@@ -116,8 +118,8 @@ func (e *replicaSide) close() {
 	}
 }
 
-// beginFollow ends the promise and stops the link without waiting for it. It returns whether there was one, and what Resume was
-// told. REQUIRES: Engine.roleMu.
+// beginFollow clears the pending role change, and stops the link without waiting for it. It returns whether there was a
+// link, whether start has run, and the position that Engine.Resume was given as a primary. REQUIRES: Engine.roleMu.
 func (e *replicaSide) beginFollow() (linked, started bool, resumed *rdb.Replication) {
 	e.mu.Lock()
 	old, started, resumed := e.link, e.started, e.data.beginFollow()
@@ -141,7 +143,8 @@ func (e *replicaSide) follow(host string, port int) bool {
 	switch {
 	case !e.started:
 	case old == nil:
-		// A former primary's data is at the end of its stream. A new primary that was its replica confirms that by knowing the ID.
+		// A former primary's data matches the end of its own journal, so it may ask for a partial sync. The new primary
+		// grants that only if it knows the replication ID, as a former replica of this node does.
 		e.data.matchJournal()
 		e.goes(func() { l.run(nil) })
 	default:

@@ -2,21 +2,23 @@ package repl
 
 import "sync/atomic"
 
-// role owns whether the node is a replica. Only the Engine has it, and the sides read it through a roleView. It changes before
-// Engine.Start, or under Engine.roleMu and all stripes.
+// role records whether the node is a replica. Only the Engine changes it; primarySide and replicaSide read it through a
+// roleView. It changes before Engine.Start, or under Engine.roleMu and all stripes, so it is stable for a command that
+// holds a stripe.
 type role struct {
 	env     *env // immutable
 	replica atomic.Bool
 }
 
-// becomeReplica makes the journal relay a stream in which streamDB is selected. Such a journal drops local writes.
+// becomeReplica switches the journal to relaying the primary's stream, in which the database streamDB is selected. The
+// journal then ignores local writes.
 func (r *role) becomeReplica(streamDB int) {
 	r.env.commits.Follow()
 	r.env.Stream.Relay(streamDB)
 	r.replica.Store(true)
 }
 
-// becomePrimary lets local writes in. REQUIRES: the journal has begun a history of its own.
+// becomePrimary marks the node as a primary. REQUIRES: the journal records local writes, under a new replication ID.
 func (r *role) becomePrimary() { r.replica.Store(false) }
 
 // roleView is the read-only form of role.

@@ -59,8 +59,9 @@ type pendingBase interface {
 	close()
 }
 
-// baseTee copies a snapshot that is loaded from the socket. Under appendfsync always a rewrite would come too late, because the
-// node can be promoted and acknowledge writes before it ends. Owned by the link's goroutine.
+// baseTee writes a snapshot to a file while the replica loads it from the socket, so that the file can become the AOF's
+// base. Under appendfsync always, an AOF rewrite after the load is not enough: the node could be promoted and
+// acknowledge writes before the rewrite ends. Owned by the link's goroutine.
 type baseTee struct {
 	e    *replicaSide
 	at   rdb.Replication // as the primary announced it
@@ -141,9 +142,9 @@ func (c *baseCopy) close() {
 	removeLink(c.disk, c.name)
 }
 
-// copyForBase returns the name of a synced copy of the received file. A hard link would not do: backup jobs overwrite the RDB file
-// in place, and the AOF's commands would then be replayed on other data. For the same reason, the copy fails unless the file is still
-// as was describes it.
+// copyForBase returns the name of a synced copy of the received file. A hard link would be unsafe: backup jobs
+// overwrite the RDB file in place, and the AOF's commands would then be replayed on other data. For the same reason,
+// the copy fails if the file's size or modification time differs from that in was.
 func copyForBase(ctx context.Context, o *Options, received *rdbFile, was os.FileInfo) (name string, _ error) {
 	base, err := createRDB(received.disk, o, "sync-base", true)
 	if err != nil {
@@ -213,7 +214,8 @@ func (e *replicaSide) abandonInPlace(ds Dataset) {
 	}
 }
 
-// reloaded gives reloaded data its rank. Like ResumeOffset, it permits no partial sync.
+// reloaded restores the marker and offset of data that was reloaded from the files, so that elections can rank it. It
+// takes a new replication ID, so the next sync is a full one.
 func (e *replicaSide) reloaded(at rdb.Replication) {
 	id := e.newID()
 	defer e.Stream.Quiesce()()

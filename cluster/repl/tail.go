@@ -47,7 +47,8 @@ func (o TailOptions) budget(disk diskSpace, used, dataBytes int64) tailBudget {
 	if disk.inMemory {
 		limit = cmp.Or(o.MaxBytes, memoryTailLimit)
 	}
-	// The space for a snapshot limits only growth, because a running snapshot has already taken a part of it.
+	// The space reserved for a snapshot lowers grow but not keep. A running snapshot already uses a part of that space,
+	// which would otherwise count twice and could drop the tail.
 	keep := max(disk.spare+used, 0)
 	room := keep
 	if o.Persists {
@@ -136,7 +137,7 @@ func (t *tail) step() bool {
 		}
 	}
 	if err != nil {
-		// The cause may be a quota that the AOF shares, so the files go too.
+		// Drop the existing files too, because the error may come from a disk quota that the AOF shares.
 		t.failure, t.failedAt = fmt.Errorf("writing the replication tail: %w", err), time.Now()
 		t.failures.Inc()
 		t.log(true, "Cannot keep the replication tail on disk, so replicas that lag may need a full sync: %v", err)
