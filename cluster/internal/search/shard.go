@@ -46,7 +46,7 @@ func (s *Service) Join(c Cluster) {
 	c.Endpoint.Intercept(interceptTransaction)
 }
 
-// side is a node's relation to the slots of a question.
+// side says whether this node is the owner, migration source or migration target of the slots that a subquery reads.
 type side string
 
 const (

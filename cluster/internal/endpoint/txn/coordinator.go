@@ -34,9 +34,9 @@ type Unit struct {
 	// Watched, Grows, Operands and Checks are distributed to the shards' locks by slot; see Lock.
 	Watched, Grows   []slot.Slot
 	Operands, Checks []Op
-	// Full is that of every Lock.
+	// Full is copied to Lock.Full for every shard.
 	Full bool
-	// Admit are the Checks of every shard.
+	// Admit lists commands that are added to Lock.Checks for every shard.
 	Admit []Call
 	// Scripts go to every shard.
 	Scripts [][]byte
@@ -124,7 +124,11 @@ func (p *part) addCheck(op Op) {
 	l.Checks = append(l.Checks, op.Call)
 }
 
-// Coordinator runs one attempt. It is not safe for concurrent use.
+// Coordinator runs one attempt at a unit on the entry node. It is not safe for concurrent use.
+//
+// It sends Decide only after all other shards have prepared or confirmed. After that it aborts only if the Decide
+// certainly had no effect. If the answer is lost, the home may have decided, so the coordinator leaves the intents to
+// recovery.go.
 type Coordinator struct {
 	id       ID
 	unit     *Unit
@@ -160,8 +164,9 @@ func Coordinate(id ID, u *Unit, order Order, net Network, t Timeouts, done func(
 	return c
 }
 
-// Withdraw makes an attempt that may be waiting in a shard's queue end without effect. It does nothing to any other attempt. The
-// attempt still awaits the shard's answer, because the Release could overtake the Hold.
+// Withdraw aborts the attempt if it is waiting for an InTurn Hold that includes no Decide, and otherwise does nothing.
+// The Release that it sends could arrive before the Hold, so the coordinator still waits for the shard's answer and
+// then releases again.
 func (c *Coordinator) Withdraw() {
 	if c.awaitsHold {
 		c.withdrawn = true
@@ -207,8 +212,9 @@ func (c *Coordinator) split() bool {
 	return true
 }
 
-// assignOps decides when each op runs, and sets the limits. A read runs with the hold unless it follows a write to its slot. That
-// rule does not involve shards, so neither does the effect of the limits.
+// assignOps decides when each op runs, and sets the limits. A read runs when the hold is granted, unless the unit
+// writes to its slot first; it then runs with the writes. The rule looks at slots and not at shards, so whether a unit
+// exceeds a limit does not depend on which shards own its slots.
 func (c *Coordinator) assignOps() {
 	u, written, lateReads := c.unit, slot.Set{}, c.unit.PlannedReads
 	for i, op := range u.Ops {
@@ -399,7 +405,8 @@ func (c *Coordinator) collect(indexes []int, replies [][]byte) {
 	}
 }
 
-// apply completes a decided unit. It follows failovers until the time limit, and leaves the rest to the home.
+// apply sends Apply to each shard with an intent, and retries with the slot's current owner for Timeouts.Finish. After
+// that the unit still counts as successful, because the home has decided it and will complete it.
 func (c *Coordinator) apply() {
 	pending, applied, deadline := len(c.others), true, c.net.Now()+c.timeouts.Finish
 	if pending == 0 {

@@ -19,10 +19,13 @@ func (c *Coordinator) mayHoldAtOnce() bool {
 		!slices.ContainsFunc(c.parts, func(p *part) bool { return c.net.Epoch(p.Node) == 0 })
 }
 
-// holdAtOnce sends all holds. It waits for every answer even after a refusal, because a Release could overtake its Hold.
+// holdAtOnce sends the Hold requests to all shards in parallel. It waits for every answer even after a refusal, because
+// a Release sent earlier could arrive before its Hold.
 //
-// An intent may now exist before the home has its hold, so the home could report an abort and then grant the hold. The attempt
-// therefore continues only if the home's epoch is still the one from before the attempt.
+// A shard can now store its intent before the home has received its Hold. If that shard inquires, the home reports an
+// abort, and the shard drops the intent. The home could then still grant the Hold, and a Decide would apply only a part
+// of the unit. Each reported abort changes Response.Epoch, so the coordinator continues only if the home returns the
+// value that it had before the attempt.
 func (c *Coordinator) holdAtOnce() {
 	pending, limits := len(c.parts), c.left
 	var refusal Response

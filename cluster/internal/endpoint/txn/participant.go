@@ -45,12 +45,14 @@ type Write struct {
 // that took them has returned, and never after the term has ended.
 type Shard interface {
 	Now() time.Duration
-	// Epoch is far apart for different terms, and grows whenever a slot may have changed its owner.
+	// Epoch is the basis of Response.Epoch. It grows whenever a slot may have changed its owner. Each term must start
+	// at a value that other terms are unlikely to reach.
 	Epoch() uint64
 	// Serves reports whether the node owns s and has its lease.
 	Serves(s slot.Slot) bool
-	// Acquire checks that the shard can run the unit, makes other commands on the slots wait, and runs the reads. With wait set it
-	// did nothing, because other commands have waited longer, and the shard calls Participant.Resume when they have run.
+	// Acquire checks that the shard can run the unit, makes other commands on the slots wait, and runs the reads. If
+	// clients are already waiting for the slots, it does nothing and returns wait. The shard calls Participant.Resume
+	// after they have run.
 	Acquire(id ID, l *Lock) (r Response, wait bool)
 	// Inherit makes other commands wait for the slots of an intent from an earlier term.
 	Inherit(in *Intent)
@@ -97,6 +99,10 @@ type savedResults struct {
 }
 
 // Participant runs one shard's part of all units during one term of its primary. It is not safe for concurrent use.
+//
+// A hold without an intent exists only in memory and may time out; a later Confirm, Prepare or Decide then fails. A
+// hold with an intent never times out, because the home may have decided the unit. It ends when the coordinator, the
+// home or an operator supplies the outcome.
 type Participant struct {
 	shard    Shard
 	timeouts Timeouts
@@ -270,7 +276,9 @@ func (p *Participant) prepare(h *hold, r *Request, reply func(Response)) {
 	p.commit(RuleCommitIntent, func() { reply(Response{Status: OK}) })
 }
 
-// decide releases the slots before the commit. Later replies that depend on them wait for their own commits.
+// decide runs the home's commands, and journals the decision if other shards have intents. It releases the slots before
+// the commit. A later request that needs these writes to be durable waits for its own commit, which covers the whole
+// journal so far.
 func (p *Participant) decide(h *hold, r *Request, reply func(Response)) {
 	w := &Write{ID: h.id, Calls: r.Calls, NowMs: h.nowMs, Proto: h.lock.Proto, Env: h.env, LateReadBytes: h.lock.Limits.LateReadBytes, Release: true}
 	if len(r.Others) > 0 {
@@ -296,8 +304,9 @@ func (p *Participant) decide(h *hold, r *Request, reply func(Response)) {
 	p.commit(RuleCommitDecision, done)
 }
 
-// apply answers OK once the unit's effects on r.Slot are committed, whichever request caused them. Around a slot move, the request
-// can reach a shard that has another part of the unit, which must not answer for it.
+// apply runs the intent for r.Slot, unless an earlier request has, and answers OK once the effects are committed. The
+// home may then forget the decision, so a node without that intent answers OK only if it serves r.Slot. Around a slot
+// move, the request can reach a shard whose intent is for other slots of the unit. That intent does not count.
 func (p *Participant) apply(r *Request, reply func(Response)) {
 	h := p.holds[r.ID]
 	if h != nil && h.intent != nil && !slices.Contains(h.intent.Slots, r.Slot) {

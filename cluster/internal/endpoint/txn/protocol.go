@@ -128,7 +128,8 @@ type Lock struct {
 	Checks []Call
 	// Grows makes the Checks fail on a shard that is out of memory.
 	Grows bool
-	// Full exempts a script among the Checks from that. It runs on copies, by the rules for a server that is out of memory.
+	// Full admits a script among the Checks even if the shard is out of memory. The entry node then runs the script on
+	// copies of its keys, with the restrictions of a server that is out of memory.
 	Full bool
 	// Scripts are the scripts of EVALSHA calls that the entry node knows.
 	Scripts [][]byte
@@ -177,8 +178,9 @@ type Response struct {
 	NowMs int64
 	// Env is set by Shard.Acquire if the unit has a script on that shard. It is not sent.
 	Env *ScriptEnv
-	// Epoch comes with a granted hold. It changes when this primary reports an abort, and whenever another may have reported one
-	// for its slots. Release 0.3.0 leaves it 0.
+	// Epoch is set when a hold is granted, and is unrelated to the epoch of elections. It changes when this primary
+	// answers an Inquire with Aborted, and whenever another primary may have done so for its slots; see holdAtOnce.
+	// Release 0.3.0 leaves it 0.
 	Epoch uint64
 	// Blocked has the slot, if there is one, for which a Hold has waited in vain.
 	Blocked []slot.Slot

@@ -5,7 +5,9 @@ import (
 	"time"
 )
 
-// This file completes the units whose coordinator is silent.
+// This file completes the units whose coordinator is silent. After a timeout, a participant releases a hold that has no
+// intent, and asks the home for the outcome of one that has. The home sends Apply for its decisions until all other
+// shards have applied them.
 
 // Tick applies the time limits. Call it at least every Timeouts.Retry.
 func (p *Participant) Tick() {
@@ -42,8 +44,12 @@ func (p *Participant) inquire(h *hold) {
 	})
 }
 
-// answer tells a participant whether the home has decided a unit. A decision is forgotten only when no intent is left, so the
-// absence of one means an abort to a shard that still has an intent. It means nothing to the coordinator.
+// answer handles Inquire on the home. It replies OK if it has a decision. Otherwise it releases the unit's hold, so
+// that a late Decide fails, and replies Aborted. It commits before either reply, so that a failover cannot change the
+// outcome.
+//
+// The home forgets a decision only after all intents are applied, so Aborted is correct for a shard that still has its
+// intent. A coordinator must not inquire, because it would also get Aborted for a unit that has completed.
 func (p *Participant) answer(r *Request, reply func(Response)) {
 	if p.decisions[r.ID] != nil {
 		p.commit(RuleCommitDecision, func() { reply(Response{Status: OK}) })
@@ -51,7 +57,9 @@ func (p *Participant) answer(r *Request, reply func(Response)) {
 	}
 	ok := (p.off == RuleOwnerAborts || p.shard.Serves(r.Slot)) && (p.off == RuleReleaseOnAbort || p.abort(r.ID))
 	if ok && p.off != RuleCommitAbort {
-		// A former primary may have sent a decision to a replica only. This write makes that replica's journal the older one.
+		// A replica may hold an uncommitted decision from a former primary, which this node never received. Committing
+		// a write puts this node's journal ahead of that replica's, so that an election does not prefer the copy with
+		// the decision.
 		_, ok = p.shard.Write(&Write{ID: r.ID, Record: &Record{Ended: []ID{r.ID}}, Recovery: true})
 	}
 	if !ok {

@@ -13,7 +13,8 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// admission is what the attempts of one entry node share.
+// admission holds an entry node's txn.Queue, which limits the concurrent attempts on each slot, and the result of the
+// last Hold sent to each primary. mu guards all fields.
 type admission struct {
 	mu     sync.Mutex
 	queue  txn.Queue

@@ -13,13 +13,14 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
-// A blocking command across shards never waits inside a unit. It waits for a notice that one of its keys has changed, which takes
-// nothing, and then runs the non-blocking form again. Clients with the same command take turns, so a push causes one attempt for
+// This file runs blocking commands, such as BLPOP, across shards. A blocked client holds no slots. The entry node
+// long-polls the owners for a change of the keys, which consumes no element, and then runs the command again without
+// blocking. Clients with the same command form a queue, and only the first retries, so a push causes one attempt for
 // each entry node rather than for each client.
 
 const (
-	// longPoll is how long an owner keeps a request for a notice. The command is then tried anyway, which also covers idle
-	// entries of a consumer group, SWAPDB and a change of the owner.
+	// longPoll is how long an owner lets a poll wait for a change. The entry node then retries the command anyway,
+	// which also covers idle entries of a consumer group, SWAPDB and a change of the owner.
 	longPoll = time.Second
 	// listenerLife is how long an owner remembers changes between two such requests.
 	listenerLife = 3 * longPoll
@@ -110,8 +111,8 @@ func (s *Service) block(ctx context.Context, r *Request, w *plan.Wait, began tim
 	}
 }
 
-// pollOwners keeps one request for a notice outstanding on each owner of keys. It lets the last ones run out after ctx has ended,
-// because cancelling a request costs its connection.
+// pollOwners keeps one poll outstanding on each owner of keys. After ctx has ended it lets the last polls time out,
+// because cancelling a request closes its connection.
 func (s *Service) pollOwners(ctx context.Context, db int, keys [][]byte, ready chan<- struct{}) {
 	token := txn.ID{Origin: s.origin, Seq: s.attempts.Add(1)}.String()
 	polling, answered := map[bus.NodeID]bool{}, make(chan bus.NodeID)

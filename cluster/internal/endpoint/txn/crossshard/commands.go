@@ -58,7 +58,8 @@ func (s *Service) park(c *command.Ctx, work func(ctx context.Context) func(*resp
 	})
 }
 
-// fromNode refuses a client that may not act as any user, which the internal commands allow.
+// fromNode reports whether the client has all permissions, and replies with an error if not. The internal commands
+// require that, because their caller can run commands as any user.
 func (s *Service) fromNode(c *command.Ctx) bool {
 	if user := c.Sess.User(); user != nil && user.MayAll() {
 		return true

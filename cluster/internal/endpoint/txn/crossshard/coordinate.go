@@ -18,6 +18,10 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
+// This file runs a client's request on the entry node: it plans the request, queues it, and drives a txn.Coordinator
+// for each attempt. It repeats only attempts that certainly had no effect. If the outcome is unknown, it returns
+// ErrInDoubt.
+
 // ErrInDoubt means that a unit may have taken effect, or that it has and its reply was lost.
 var ErrInDoubt = errors.New("the result of a cross-shard transaction is unknown")
 
@@ -154,7 +158,8 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 	timeouts, patience := s.timeouts().ForSize(u), s.node.Settings().RetryFor
 	giveUp := s.now() + patience
-	// During an outage the queue may stand still. An overdue unit then finds out for itself whether its shards are available.
+	// During an outage the queue may not advance. A request that has waited for RetryFor then makes an attempt without
+	// being admitted, because its own shards may be available.
 	overdue := func() bool { return giveUp < s.now() && s.now() < time.Duration(s.outageUntil.Load()) }
 	whileQueued := func() bool {
 		if s.now() < time.Duration(s.stalledUntil.Load()) {
@@ -282,7 +287,8 @@ type network struct {
 	local  func() // a call to this node, which runs after those to other nodes have been sent
 }
 
-// reaches probes the doubtful shards of u. An attempt would hold slots on the other shards while it waits for them.
+// reaches probes the primaries of u that may be down, and reports whether all of them answer. Without this check, an
+// attempt would hold slots on healthy shards while it waits for a dead one.
 func (s *Service) reaches(v *topology.View, u *txn.Unit, timeout time.Duration) bool {
 	return !slices.ContainsFunc(s.admission.doubtful(v, u), func(node bus.NodeID) bool {
 		probe := &txn.Request{Kind: txn.Forget, ID: txn.ID{Origin: s.origin}} // no attempt has this id

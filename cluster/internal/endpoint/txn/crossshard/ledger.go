@@ -13,6 +13,9 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
+// This file stores the shard's ledger, its unfinished intents and decisions, as a section of the replicated metadata.
+// Each change is a txn.Record in the journal, so a promoted replica or a restarted primary can complete the units.
+
 // SectionName names the ledger in the shard's replicated metadata.
 const SectionName = "units"
 

@@ -27,7 +27,9 @@ func (s *Service) classify(c txn.Call) (_ dist.Script, name string, needsEnv boo
 	}
 }
 
-// pinScripts returns the environment of the scripts among l.Checks, or nil if none needs one. REQUIRES: they have just been admitted.
+// pinScripts captures the code and the user's permissions for the scripts among l.Checks, so that later changes to
+// either cannot make a prepared unit fail. It returns nil if no command needs them. REQUIRES: t.exec has just admitted
+// l.Checks.
 func (t *term) pinScripts(l *txn.Lock) (env *txn.ScriptEnv) {
 	var sent map[string][]byte
 	for _, c := range l.Checks {

@@ -32,7 +32,10 @@ const smallReply = 256
 // errOpenSlot is the reason for a Retry that only an operator may be able to end.
 const errOpenSlot = "CLUSTERDOWN Slot %d is still being migrated key by key. Finish or cancel the move."
 
-// term is the participant of one term of a primary, and implements txn.Shard for it.
+// term connects a txn.Participant to the node for one term as primary, and implements txn.Shard.
+//
+// A participant cannot write after a role change: SetTerm cancels ctx with all stripes locked, and Write checks ctx
+// with at least one stripe locked.
 type term struct {
 	// Immutable.
 	s      *Service
@@ -63,8 +66,9 @@ type watch struct {
 	slot slot.Slot
 }
 
-// SetTerm follows shard.State.Term, which is 0 on a replica. A new primary holds the slots of its intents when it returns.
-// REQUIRES: all stripes are held.
+// SetTerm starts or ends a term when shard.State.Term changes; number is 0 on a replica. Before it returns, a new
+// primary has locked the slots of the intents in its ledger, so clients cannot see a partly applied unit. REQUIRES: all
+// stripes are held.
 func (s *Service) SetTerm(number uint64) {
 	old := s.term.Load()
 	if old != nil && old.number == number {
@@ -303,7 +307,8 @@ func (t *term) release(holds map[txn.ID]*dispatch.Hold, id txn.ID) {
 	}
 }
 
-// holdHomes keeps the home slot of each decision from leaving by a classic migration.
+// holdHomes keeps a key-by-key migration from moving the home slot of a decision. The new owner would not have the
+// decision, and would answer an Inquire with Aborted.
 func (t *term) holdHomes(r *txn.Record) {
 	for _, d := range r.Decisions {
 		t.homes[d.ID] = t.s.disp.Hold([]slot.Slot{d.Home}, dispatch.HoldOwner)

@@ -37,8 +37,9 @@ func (p *Plan) Batchable(r *Request) (guards []txn.Guard, ok bool) {
 	return guards, true
 }
 
-// wakes returns the reply of TYPE for the values that a write can give to blocked clients, or "" if there are none. No client waits for
-// a list or a sorted set that exists. known is false if the type of a key proves nothing.
+// wakes describes how to prove that cmd wakes no blocked client. If TYPE returns typeReply for each key, the lists or
+// sorted sets already exist, so no client is blocked on them. typeReply is "" if cmd never wakes a client. known is
+// false if TYPE cannot prove it.
 func wakes(cmd *command.Command) (typeReply string, known bool) {
 	adds := cmd.Flags&command.DenyOOM != 0
 	switch {

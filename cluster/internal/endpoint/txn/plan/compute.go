@@ -12,8 +12,10 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file plans the commands that run on copies: it copies their keys to a scratch store, runs them there, and writes back the
-// keys that have changed.
+// This file plans commands that need the values of several slots in one place, such as ZUNIONSTORE or a script. They
+// "run on copies": the entry node fetches their keys into a private scratch store, runs the commands there, and writes
+// the changed keys back to their owners. The slots are held meanwhile, so no other client can change the keys. If a
+// hold times out, the attempt aborts.
 
 type keyName struct {
 	db  int

@@ -11,10 +11,14 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file plans a transaction in which a write to one slot depends on the data of another. All probes see the data as it was
-// before the transaction. A command such as RPOPLPUSH therefore keeps its own plan only if no earlier command writes its keys.
-// Otherwise it runs on copies, as RENAME and scripts across slots always do, and so does each earlier command that shares a key with
-// one that runs on copies. The copies are written back first, and the remaining commands then run on their owners.
+// This file plans a transaction in which a write to one slot depends on the data of another. The entry node derives the
+// writes from probes, which are reads that run when the slots are locked. Probes therefore do not see the transaction's
+// own writes.
+//
+// A command such as RPOPLPUSH is planned as it would be outside a transaction only if no earlier command writes its
+// keys. Otherwise it runs on copies of its keys (compute.go), as RENAME and scripts across slots always do. So does
+// each earlier command that shares a key with one that runs on copies. The copies are written back first, and the
+// remaining commands then run on their owners.
 
 // step derives the writes of one command from the replies to all probes. Its merge takes the replies to those writes.
 type step func(probed [][]byte) ([]txn.Op, merge)

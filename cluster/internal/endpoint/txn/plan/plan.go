@@ -252,8 +252,9 @@ func (b *builder) newOp(db int, name string, args ...[]byte) txn.Op {
 	return txn.Op{Call: txn.Call{DB: db, Argv: append([][]byte{[]byte(name)}, args...)}, Slot: b.request.Groups.Of(args[0]), Write: true}
 }
 
-// planned completes a unit whose writes depend on its probes. decide returns the writes, and the function that gives the reply from
-// theirs. Every shard that is probed admits the client's own command.
+// planned completes a unit whose writes depend on the replies to its probes. decide returns the writes, and a function
+// that builds the client's reply from their replies. Every probed shard checks that the client may run the original
+// command c.
 func (b *builder) planned(c Command, decide step) {
 	b.decideBy(decide)
 	b.plan.Unit.Admit = []txn.Call{check(c)}

@@ -31,8 +31,8 @@ type Caller interface {
 	Subscribers(channel []byte, sharded bool) int
 }
 
-// sandbox is one run of commands on copies. The attempt may still be abandoned, so it records their events and messages instead of
-// publishing them.
+// sandbox runs commands once in a scratch store on the entry node; see compute.go. The attempt may still abort, so the
+// sandbox records keyspace events and published messages. The owners publish them when they apply the writes.
 type sandbox struct {
 	*copies
 	*scratch
