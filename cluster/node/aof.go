@@ -212,3 +212,11 @@ func (n *Node) reloadAOF() resp.Error {
 }
 
 func (d debugger) SetAOFFlushSleep(t time.Duration) { d.n.aof.SetFlushSleep(t) }
+
+// clusterDatabases is the number of databases, or 0 outside cluster mode.
+func clusterDatabases(v *Values) int {
+	if !v.ClusterEnabled {
+		return 0
+	}
+	return int(v.Databases)
+}

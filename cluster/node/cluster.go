@@ -1,15 +1,12 @@
 package node
 
 import (
-	"fmt"
 	"math"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/repl"
-	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // busPort is where the bus listens: cluster-port, else port + 10000.
@@ -91,45 +88,4 @@ func preferredEndpoint(v *Values) agent.Endpoint {
 		return agent.EndpointUnknown
 	}
 	return agent.EndpointIP
-}
-
-// shardMembership tells replication where this node stands in the current view.
-type shardMembership struct{ view func() *topology.View }
-
-func (s shardMembership) self() repl.Member {
-	v := s.view()
-	return repl.Member{Node: v.Self.String(), Incarnation: v.Incarnation}
-}
-
-// leads answers a replica that asks whether this node is the member it must follow.
-func (s shardMembership) leads(m repl.Member) string {
-	v := s.view()
-	switch self := v.Self.String(); {
-	case m.Node != self:
-		return "this is node " + self
-	case m.Incarnation != v.Incarnation:
-		return fmt.Sprintf("this node is in incarnation %d, not %d", v.Incarnation, m.Incarnation)
-	case !v.Leading:
-		return "this node is not the primary of its shard"
-	}
-	return ""
-}
-
-// peers implements repl.Deps.ShardPeers.
-func (s shardMembership) peers() (ids []string) {
-	view := s.view()
-	for i := range view.Nodes {
-		if peer := &view.Nodes[i]; peer.Shard == view.Shard && !peer.Myself && !peer.Handshake && !peer.Witness {
-			ids = append(ids, peer.ID.String())
-		}
-	}
-	return ids
-}
-
-// clusterDatabases is the number of databases, or 0 outside cluster mode.
-func clusterDatabases(v *Values) int {
-	if !v.ClusterEnabled {
-		return 0
-	}
-	return int(v.Databases)
 }

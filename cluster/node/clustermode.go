@@ -22,7 +22,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
-	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
@@ -32,6 +31,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/observe"
+	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -102,6 +102,13 @@ type clusterMode struct {
 	reportedGroups atomic.Uint32 // the store's GroupsEpoch at the last localReport
 }
 
+// requestPath is built from a mode's parts, so the mode receives it after its own construction.
+type requestPath struct {
+	table *command.Table
+	disp  *dispatch.Dispatcher
+	srv   *server.Server
+}
+
 // newClusterMode builds the components and opens the cluster state file. It starts no goroutine.
 func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	v, a := d.cfg.Now(), &clusterAgent{groups: d.store.Groups}
@@ -136,51 +143,6 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census, &c.groups.Advisor, d.log, d.slowlog}
 	c.endpoint.HandleCrossSlot(crossSlot.serve)
 	return c, nil
-}
-
-// clusterCommands are the receivers of the cluster's commands. Every table has those commands; with the zero value, they reply that
-// cluster mode is disabled.
-type clusterCommands struct {
-	agent      *agent.Agent
-	transfers  *transfer.Engine
-	crossShard *crossshard.Service
-	endpoint   *endpoint.Endpoint
-	local      *localState
-	shared     *sharedState
-	backup     *backupMark
-	groups     *registry.Service
-	feed       *feedserver.Service
-	standby    *applier.Service
-	shape      *reconcile.Reconciler
-	wire       *wire // for DEBUG
-}
-
-func (c clusterCommands) families() [][]command.Command {
-	return [][]command.Command{
-		agent.Commands(c.agent), transfer.Commands(c.transfers), crossshard.Commands(c.crossShard), endpoint.Commands(c.endpoint),
-		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup), registry.Commands(c.groups),
-		reconcile.Commands(c.shape), feedserver.Commands(c.feed), applier.Commands(c.standby),
-	}
-}
-
-func (c *clusterMode) parts() modeParts {
-	r := c.relay
-	return modeParts{
-		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace, r.census}, keyspace: r.keyspace,
-		tickets:  c.tickets,
-		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.groups.MoveSection(), c.feed, c.standby, c.search),
-		commands: clusterCommands{
-			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
-			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels, groups: c.groups.Digest},
-			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape, feed: c.feed, standby: c.standby,
-		},
-		scriptsFlushed: c.endpoint.FlushScripts,
-		sharedLogin:    c.shared.overlay.SharesDefaultUser,
-		mover:          c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
-		view:     c.agent.View,
-		metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
-		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.shape.Findings, c.crossShardFindings, c.durabilityFindings, c.fsyncFindings, c.groups.Findings},
-	}
 }
 
 // extendDispatch adds routing, the endpoint and slot exports to the request path.

@@ -59,6 +59,3 @@ func isolateData(source *snapshot.Source, role *shardDriver, reason error) {
 	source.Refuse(reason)
 	role.step(shard.Hold{Reason: shard.HoldPartial, On: true})
 }
-
-// partial reports whether isolateData has been called.
-func (d *shardDriver) partial() bool { return d.State().Admission.Holds&shard.HoldPartial != 0 }

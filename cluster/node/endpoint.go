@@ -67,14 +67,6 @@ func endpointSettings(v *Values) endpoint.Settings {
 	}
 }
 
-// endpointPorts returns the ports to listen on, 0 for none.
-func endpointPorts(v *Values) (plain, tls int) {
-	if len(v.Bind) == 0 {
-		return 0, 0
-	}
-	return int(v.ClusterEndpointPort), int(v.ClusterEndpointTLSPort)
-}
-
 // endpointRerouted is called on the agent's loop when slots may have another owner.
 func (c *clusterMode) endpointRerouted(old, now *topology.View) {
 	c.endpoint.ViewChanged()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
@@ -134,5 +136,15 @@ func (f *front) dropLink(id int64) bool { return f.repl != nil && f.repl.DropCon
 func (f *front) showTitle(v *Values) {
 	if f.title != nil && v.SetProcTitle {
 		f.title.Set(config.Title(f.cfg, v, f.title.Program))
+	}
+}
+
+// peerTLS returns a source of the current TLS settings for p. It yields nil for plain text.
+func (f *front) peerTLS(p peers.Purpose) func() *tls.Config {
+	return func() *tls.Config {
+		if peerConfig(f.cfg.Now()).UsesTLS(p) {
+			return f.tls.Dial()
+		}
+		return nil
 	}
 }

@@ -4,12 +4,10 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/command/conn"
 )
 
 // identityHost implements identity.Host.
@@ -49,17 +47,4 @@ func (h identityHost) TrustsBus() bool {
 	v := h.cfg.Now()
 	return v.ClusterIdentityLogin && (tlsconf.BusEnabled(v) || v.ClusterBusAuth != BusAuthNone && h.links.wire.keylessMembers() == 0) &&
 		!slices.ContainsFunc(h.cfg.Renames, func(r command.Rename) bool { return command.Is([]byte(r.From), "AUTH") })
-}
-
-// memberUsers adds the logins of members to the node's users.
-type memberUsers struct {
-	conn.Users
-	tickets *identity.Tickets // nil outside cluster mode
-}
-
-func (u memberUsers) Authenticate(name, password []byte) (*acl.Account, bool) {
-	if u.tickets != nil && string(name) == identity.User {
-		return u.tickets.Redeem(password)
-	}
-	return u.Users.Authenticate(name, password)
 }

@@ -115,35 +115,3 @@ func (o endpointOthers) Release(kind channel.Kind, names [][]byte) {
 	o.census.Release(kind, names)
 	o.keyspace.Release(kind, eventNames(kind, names))
 }
-
-// mayHaveRemoteSubscribers reports whether other nodes may want this node's events.
-func (e *events) mayHaveRemoteSubscribers() bool {
-	if e.remote == nil || e.remote.agent.View().Endpoints == 0 {
-		return false
-	}
-	a := &e.remote.shard.State().Admission
-	return !a.Replica && !a.Loading
-}
-
-// publish sends one event about key. Replicas, and the other side of a migration, repeat the events of the key's primary, so endpoint
-// clients do not get theirs.
-func (e *events) publish(from any, key, name, payload []byte) {
-	if !e.mayHaveRemoteSubscribers() || !e.remote.agent.servesKey(key) {
-		e.channels.PublishTo(channel.NodeClients, from, name, payload)
-		return
-	}
-	e.channels.Publish(from, name, payload)
-	if await := e.remote.Offer(name, payload, false); await != nil {
-		e.remote.congested.Store(new(await))
-	}
-}
-
-// Congested implements dispatch.ThrottlingBroadcaster.
-func (e *events) Congested() func(ready func()) {
-	if k := e.remote; k != nil && k.congested.Load() != nil {
-		if await := k.congested.Swap(nil); await != nil {
-			return *await
-		}
-	}
-	return nil
-}

@@ -21,7 +21,3 @@ func newMetadata(transfers *transfer.Engine, transactions *crossshard.Service, g
 		metadata.Named{Name: catalog.SectionName, Section: indexes},
 	)
 }
-
-func standaloneMetadata(indexes metadata.Section) *metadata.Set {
-	return metadata.New(noMetadata{}, metadata.Named{Name: catalog.SectionName, Section: indexes})
-}

@@ -1,5 +1,10 @@
 package node
 
+import (
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
+)
+
 // shardMetadata is the state that a shard replicates and persists beside its keys. See metadata.Set.
 type shardMetadata interface {
 	Apply(record []byte, fromPrimary bool) error
@@ -37,3 +42,7 @@ func (m *migration) clear() { m.metadata.Clear() }
 
 // Snapshot returns the record for a snapshot of the data, or nil. REQUIRES: all stripes are held.
 func (m *migration) Snapshot() []byte { return m.metadata.Snapshot() }
+
+func standaloneMetadata(indexes metadata.Section) *metadata.Set {
+	return metadata.New(noMetadata{}, metadata.Named{Name: catalog.SectionName, Section: indexes})
+}

@@ -6,30 +6,14 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/membership/health"
-	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
-	"github.com/sextantdb/sextant/cluster/migrate"
-	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
-	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
-	"github.com/sextantdb/sextant/resp/command/pubsub"
 	"github.com/sextantdb/sextant/resp/dispatch"
-	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store/stat"
 )
-
-// env is the part of the process that any component may use. It is immutable.
-type env struct {
-	cfg   *Config
-	log   *Log
-	spawn func(func())    // starts a goroutine that Node.Stop waits for
-	quit  <-chan struct{} // closed when the node stops
-}
 
 // mode is what differs between a standalone server and a member of a cluster. clusterMode documents the methods.
 type mode interface {
@@ -70,35 +54,6 @@ type mode interface {
 	healthFields(emit func(name, value string))
 	busConnections() int64
 	busMemory() int64
-}
-
-// modeParts are a mode's inputs to the node's other components. Those components accept nil for every field except channels,
-// metadata and singleShard.
-type modeParts struct {
-	channels               *channel.Registry
-	others, endpointOthers pubsub.Others
-	keyspace               *keyspaceFanout
-
-	tickets        *identity.Tickets
-	metadata       shardMetadata
-	commands       clusterCommands
-	mover          *migrate.Cluster
-	singleShard    func() bool
-	discardCopy    func(c *command.Ctx, key []byte) bool
-	loadACL        func(file, text string) ([]acl.Change, error)
-	scriptsFlushed func()
-	sharedLogin    func() bool // whether the shared state defines the default user
-
-	view     func() *topology.View
-	metrics  []metrics.Source
-	findings []func() []health.Finding
-}
-
-// requestPath is built from a mode's parts, so the mode receives it after its own construction.
-type requestPath struct {
-	table *command.Table
-	disp  *dispatch.Dispatcher
-	srv   *server.Server
 }
 
 // standalone is the mode of a node without a cluster.

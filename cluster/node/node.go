@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -109,12 +108,6 @@ func randomHex(bytes int) string {
 	b := make([]byte, bytes)
 	_, _ = rand.Read(b) // never fails (crypto/rand)
 	return hex.EncodeToString(b)
-}
-
-func randomUint64() uint64 {
-	var b [8]byte
-	_, _ = rand.Read(b[:]) // never fails (crypto/rand)
-	return binary.LittleEndian.Uint64(b[:])
 }
 
 func nowMs() int64 { return time.Now().UnixMilli() }
@@ -328,6 +321,14 @@ func tlsPort(v *Values) int {
 		return 0
 	}
 	return int(v.TLSPort)
+}
+
+// endpointPorts returns the ports to listen on, 0 for none.
+func endpointPorts(v *Values) (plain, tls int) {
+	if len(v.Bind) == 0 {
+		return 0, 0
+	}
+	return int(v.ClusterEndpointPort), int(v.ClusterEndpointTLSPort)
 }
 
 func serverSettings(v *Values) server.Settings {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"time"
 
@@ -14,23 +13,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 	respclient "github.com/sextantdb/sextant/resp/client"
 )
-
-func peerConfig(v *Values) peers.Config {
-	return peers.Config{
-		TLSCluster: v.TLSCluster, TLSReplication: v.TLSReplication,
-		MasterUser: v.MasterUser, MasterAuth: v.MasterAuth, RequirePass: v.RequirePass,
-	}
-}
-
-// peerTLS returns a source of the current TLS settings for p. It yields nil for plain text.
-func (f *front) peerTLS(p peers.Purpose) func() *tls.Config {
-	return func() *tls.Config {
-		if peerConfig(f.cfg.Now()).UsesTLS(p) {
-			return f.tls.Dial()
-		}
-		return nil
-	}
-}
 
 // memberDialer connects to the client ports of other members.
 type memberDialer struct {

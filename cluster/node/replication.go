@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"io"
 	"net"
 	"strconv"
@@ -201,4 +202,37 @@ func replOptions(v *Values) repl.Options {
 		o.RDBPath = v.Path(v.DBFilename)
 	}
 	return o
+}
+
+// shardMembership tells replication where this node stands in the current view.
+type shardMembership struct{ view func() *topology.View }
+
+func (s shardMembership) self() repl.Member {
+	v := s.view()
+	return repl.Member{Node: v.Self.String(), Incarnation: v.Incarnation}
+}
+
+// leads answers a replica that asks whether this node is the member it must follow.
+func (s shardMembership) leads(m repl.Member) string {
+	v := s.view()
+	switch self := v.Self.String(); {
+	case m.Node != self:
+		return "this is node " + self
+	case m.Incarnation != v.Incarnation:
+		return fmt.Sprintf("this node is in incarnation %d, not %d", v.Incarnation, m.Incarnation)
+	case !v.Leading:
+		return "this node is not the primary of its shard"
+	}
+	return ""
+}
+
+// peers implements repl.Deps.ShardPeers.
+func (s shardMembership) peers() (ids []string) {
+	view := s.view()
+	for i := range view.Nodes {
+		if peer := &view.Nodes[i]; peer.Shard == view.Shard && !peer.Myself && !peer.Handshake && !peer.Witness {
+			ids = append(ids, peer.ID.String())
+		}
+	}
+	return ids
 }

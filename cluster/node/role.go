@@ -1,8 +1,6 @@
 package node
 
 import (
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -15,70 +13,6 @@ import (
 )
 
 // This file gives the shard controller its inputs and publishes its state. roletasks.go performs its tasks.
-
-// shardDriver makes a shard.Controller safe for concurrent use.
-type shardDriver struct {
-	log     *Log
-	changed *notifier                   // notified of every new state
-	wake    chan struct{}               // capacity 1: the worker has a task
-	state   atomic.Pointer[shard.State] // written under mu
-	samples atomic.Uint64               // the last Seq of a shard.Health or shard.Disk
-
-	// mu is taken after stripes and before Dispatcher.mu. Its holder waits for nothing else, so the agent's loop may take it.
-	mu struct {
-		sync.Mutex
-		controller *shard.Controller
-		admit      func(shard.Admission) // nil before enforce
-	}
-}
-
-func newShardDriver(cfg shard.Config, log *Log, changed *notifier) *shardDriver {
-	d := &shardDriver{log: log, changed: changed, wake: make(chan struct{}, 1)}
-	d.mu.controller = shard.New(cfg)
-	d.state.Store(new(d.mu.controller.State()))
-	return d
-}
-
-// State returns the current state, which the caller must not modify. It takes no lock.
-func (d *shardDriver) State() *shard.State { return d.state.Load() }
-
-// filling reports whether the data set is being loaded, in place or beside the old data.
-func (d *shardDriver) filling() bool {
-	a := d.State().Admission
-	return a.Loading || a.LoadingAside
-}
-
-// enforce passes the current admission state, and every later one, to admit.
-func (d *shardDriver) enforce(admit func(shard.Admission)) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.mu.admit = admit
-	admit(d.State().Admission)
-}
-
-// step returns once the resulting state is in force.
-func (d *shardDriver) step(in shard.Input) shard.Effects {
-	d.mu.Lock()
-	old, e := d.State(), d.mu.controller.Step(in)
-	if e.State != *old {
-		d.state.Store(new(e.State))
-		d.changed.notify()
-	}
-	if a := e.State.Admission; a != old.Admission && d.mu.admit != nil {
-		d.mu.admit(a)
-	}
-	d.mu.Unlock()
-	if e.Wake {
-		select {
-		case d.wake <- struct{}{}:
-		default:
-		}
-	}
-	if e.State.Phase != old.Phase {
-		d.log.Verbose("Role phase changed from %s to %s.", old.Phase, e.State.Phase)
-	}
-	return e
-}
 
 // admit is the only writer of the dispatcher's admission state.
 func (n *Node) admit(a shard.Admission) {

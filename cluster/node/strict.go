@@ -1,15 +1,9 @@
 package node
 
 import (
-	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/repl"
-	"github.com/sextantdb/sextant/store/stat"
 )
-
-// isStrict reports cluster-consistency strict, in which clients see nothing that a failover could undo. core chooses the in-sync
-// set, and the commit tracker holds replies until its members have acknowledged. It cannot change while the node runs.
-func isStrict(v *Values) bool { return v.ClusterConsistency == ConsistencyStrict }
 
 func (n *Node) newStrict() *repl.Strict {
 	if !n.strict {
@@ -20,31 +14,4 @@ func (n *Node) newStrict() *repl.Strict {
 		Replaced: n.files.DropProof,
 		Durable:  func() bool { return n.commits.Fsync() },
 	}
-}
-
-func (c *clusterMode) strictAgent() *agent.Strict {
-	if !c.strict {
-		return nil
-	}
-	return &agent.Strict{
-		Leads:        c.commits.Holding,
-		ReplicaReads: func() bool { return c.cfg.Now().ClusterStrictReplicaReads == ReplicaReadsStale },
-	}
-}
-
-// infoStrict is what INFO cluster tells besides.
-func (c *clusterMode) infoStrict(s *stat.Section) {
-	s.Text("cluster_consistency", "", c.cfg.Now().ClusterConsistency.String)
-	if !c.strict {
-		return
-	}
-	s.Int("strict_replicas", "replicas that must acknowledge a write before the reply", stat.Gauge, func() int64 {
-		_, members := c.commits.Lag()
-		return int64(members)
-	})
-	s.Int("strict_lag_bytes", "bytes that the slowest in-sync replica has not acknowledged", stat.Gauge, func() int64 {
-		bytes, _ := c.commits.Lag()
-		return bytes
-	})
-	s.Int("strict_replies_in_doubt", "replies withheld because this node was demoted or had too few in-sync copies", stat.Count, c.inDoubt.Load)
 }

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/secrets"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
@@ -161,4 +162,17 @@ func (f *front) certUser(s *session.Session, cert *x509.Certificate) *acl.Accoun
 		f.denied(s, acl.Denial{Reason: acl.DeniedTLSCert, User: names[0]})
 	}
 	return nil
+}
+
+// memberUsers adds the logins of members to the node's users.
+type memberUsers struct {
+	conn.Users
+	tickets *identity.Tickets // nil outside cluster mode
+}
+
+func (u memberUsers) Authenticate(name, password []byte) (*acl.Account, bool) {
+	if u.tickets != nil && string(name) == identity.User {
+		return u.tickets.Redeem(password)
+	}
+	return u.Users.Authenticate(name, password)
 }

@@ -1,0 +1,20 @@
+package node
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+)
+
+// env is the part of the process that any component may use. It is immutable.
+type env struct {
+	cfg   *Config
+	log   *Log
+	spawn func(func())    // starts a goroutine that Node.Stop waits for
+	quit  <-chan struct{} // closed when the node stops
+}
+
+func randomUint64() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails (crypto/rand)
+	return binary.LittleEndian.Uint64(b[:])
+}
