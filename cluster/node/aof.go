@@ -133,7 +133,7 @@ func (n *Node) switchAOF(v *Values) error {
 		if err := lockAOF(&n.aofLock, v, n.log); err != nil {
 			return err
 		}
-		n.markers.hadAOF.Store(true)
+		n.markers.AOFEnabled()
 	}
 	if err := n.fsyncChanged(v); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,7 +11,7 @@ import (
 func TestRestartDespiteACopyOfTheBusListener(t *testing.T) {
 	t.Parallel()
 	s := serve(t, "cluster-enabled", "yes")
-	inherited, err := s.cluster().wire.listeners[0].(busListener).File()
+	inherited, err := s.cluster().BusListeners[0].(interface{ File() (*os.File, error) }).File()
 	require.NoError(t, err)
 	defer inherited.Close()
 	require.Equal(t, "PONG", s.again("cluster-enabled", "yes").dial().do("PING"))

@@ -39,7 +39,7 @@ func TestBusAcceptsThePasswordsOfAdministrators(t *testing.T) {
 func TestChangingPasswordsKeepsMembersConnected(t *testing.T) {
 	nodes := form(t, 1)
 	for _, n := range nodes {
-		path := filepath.Join(n.dir, "nodes.conf"+keyFileSuffix)
+		path := filepath.Join(n.dir, "nodes.conf.keys")
 		eventually(t, func() bool {
 			keys, err := os.ReadFile(path)
 			return err == nil && strings.Count(string(keys), "\n") == len(nodes)

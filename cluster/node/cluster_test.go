@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -71,15 +69,7 @@ func form(t *testing.T, primaries int, directives ...string) []*testNode {
 	return all
 }
 
-// A node timeout of few milliseconds, with which nodes would fail and come back for ever, is taken for
-// a longer one; what was set is what is shown.
-func TestNodeTimeoutBounds(t *testing.T) {
-	for set, want := range map[int64]time.Duration{0: 300 * time.Millisecond, 1: 300 * time.Millisecond, 299: 300 * time.Millisecond,
-		301: 301 * time.Millisecond, 15000: 15 * time.Second, math.MaxInt64: maxNodeTimeout} {
-		v := &Values{ClusterNodeTimeout: set}
-		require.Equal(t, want, nodeTimeout(v), set)
-		require.Equal(t, core.Mono(want), coreConfig(v, 0).NodeTimeout, set)
-	}
+func TestNodeTimeoutIsShownAsSet(t *testing.T) {
 	c := serve(t, "cluster-enabled", "yes", "cluster-node-timeout", "1").dial()
 	require.Equal(t, "[cluster-node-timeout 1]", c.do("CONFIG", "GET", "cluster-node-timeout"))
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "cluster-node-timeout", "7"))
@@ -218,9 +208,9 @@ func TestDebugOfTheBus(t *testing.T) {
 	require.Equal(t, "-ERR value is not an integer or out of range", ac.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "nosuch"))
 	require.Equal(t, "OK", ac.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "2"))
 	require.Equal(t, "OK", ac.do("DEBUG", "CLOSE-CLUSTER-LINK-ON-PACKET-DROP", "1"))
-	dropped := a.cluster().wire.net.Stats.FramesIn.Load()
+	dropped := a.cluster().Bus.Stats.FramesIn.Load()
 	require.Equal(t, "OK", bc.do("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(a.port)))
-	eventually(t, func() bool { return a.cluster().wire.net.Stats.FramesIn.Load() > dropped+1 }, "it meets again and again")
+	eventually(t, func() bool { return a.cluster().Bus.Stats.FramesIn.Load() > dropped+1 }, "it meets again and again")
 	require.Contains(t, ac.do("CLUSTER", "INFO"), "cluster_known_nodes:1\r\n")
 	eventually(t, func() bool {
 		return strings.Contains(ac.do("CLUSTER", "INFO"), "cluster_stats_messages_meet_received:")
@@ -234,7 +224,7 @@ func TestDebugOfTheBus(t *testing.T) {
 	require.Equal(t, "-ERR Cannot free cluster link(s) to myself", ac.do("DEBUG", "CLUSTERLINK", "KILL", "ALL", ac.do("CLUSTER", "MYID")))
 	require.Equal(t, "-ERR Unknown direction up", ac.do("DEBUG", "CLUSTERLINK", "KILL", "up", id))
 	serials := func() (all []uint64) {
-		for _, l := range a.cluster().wire.net.Links() {
+		for _, l := range a.cluster().Bus.Links() {
 			all = append(all, l.Serial)
 		}
 		return all
@@ -270,7 +260,7 @@ func TestHumanNamesAreInEveryLog(t *testing.T) {
 	all := form(t, 3, "cluster-node-timeout", "1000")
 	require.Equal(t, "OK", all[2].dial().do("CONFIG", "SET", "cluster-announce-human-nodename", "blue"))
 	eventually(t, func() bool {
-		view := all[0].cluster().agent.View()
+		view := all[0].cluster().Agent.View()
 		return slices.ContainsFunc(view.Nodes, func(n topology.Node) bool { return n.Name == "blue" })
 	}, "it is known")
 	all[2].Stop()

@@ -158,18 +158,18 @@ func (c *clusterMode) extendDispatch(o *dispatch.Options) {
 }
 
 // attach gives the components the request path, and opens the bus port.
-func (c *clusterMode) attach(p requestPath) error {
-	c.requestPath, c.lost.disp = p, p.disp
-	c.transfers.Attach(c.agent.Agent, p.disp)
-	c.crossShard.Attach(p.disp)
-	c.feed.Attach(p.disp)
-	c.standby.Attach(p.disp)
-	c.endpoint.Attach(p.disp, p.srv)
-	if err := c.wire.open(c.cfg.Now(), c.tls, busGuard{env: c.env, agent: c.agent, acl: c.acl, table: p.table}, c.relay); err != nil {
+func (c *clusterMode) attach(table *command.Table, disp *dispatch.Dispatcher, srv *server.Server) error {
+	c.requestPath, c.lost.disp = requestPath{table, disp, srv}, disp
+	c.transfers.Attach(c.agent.Agent, disp)
+	c.crossShard.Attach(disp)
+	c.feed.Attach(disp)
+	c.standby.Attach(disp)
+	c.endpoint.Attach(disp, srv)
+	if err := c.wire.open(c.cfg.Now(), c.tls, busGuard{env: c.env, agent: c.agent, acl: c.acl, table: table}, c.relay); err != nil {
 		return err
 	}
-	c.shared.attach(p.disp, c.tickets.IsMember, overlay.Node{
-		Table: p.table, Users: c.acl, Scripts: c.scripts, NewScripts: c.newScripts, Loading: c.shard.filling, Enforce: c.enforceACL,
+	c.shared.attach(disp, c.tickets.IsMember, overlay.Node{
+		Table: table, Users: c.acl, Scripts: c.scripts, NewScripts: c.newScripts, Loading: c.shard.filling, Enforce: c.enforceACL,
 		Level2: func() bool { return c.agent.View().Supports(bus.FeatureLevel2) },
 		Exclusive: func(f func()) {
 			var t store.Txn
@@ -179,7 +179,7 @@ func (c *clusterMode) attach(p requestPath) error {
 		},
 	})
 	c.tickets.Start() // after the shared users are applied
-	c.groups.Attach(p.disp)
+	c.groups.Attach(disp)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/recovery/feedserver"
 	"github.com/sextantdb/sextant/cluster/internal/recovery/standby/applier"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup/registry"
+	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
@@ -28,7 +29,7 @@ type modeParts struct {
 	keyspace               *keyspaceFanout
 
 	tickets        *identity.Tickets
-	metadata       shardMetadata
+	metadata       *metadata.Set
 	commands       clusterCommands
 	mover          *migrate.Cluster
 	singleShard    func() bool
@@ -59,6 +60,10 @@ type clusterCommands struct {
 	wire       *wire // for DEBUG
 }
 
+// Debugger returns the DEBUG subcommands that act on the bus.
+func (c clusterCommands) Debugger() busDebugger { return busDebugger{c.wire} }
+
+// families returns the entries for the command table.
 func (c clusterCommands) families() [][]command.Command {
 	return [][]command.Command{
 		agent.Commands(c.agent), transfer.Commands(c.transfers), crossshard.Commands(c.crossShard), endpoint.Commands(c.endpoint),
@@ -67,6 +72,7 @@ func (c clusterCommands) families() [][]command.Command {
 	}
 }
 
+// parts returns the cluster's inputs to the node's other components.
 func (c *clusterMode) parts() modeParts {
 	r := c.relay
 	return modeParts{

@@ -3,6 +3,7 @@ package node
 import (
 	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,4 +20,15 @@ func TestHowOldAReplicasDataMayBe(t *testing.T) {
 	}
 	huge := &Values{ClusterReplicaValidityFactor: math.MaxInt32, ClusterNodeTimeout: math.MaxInt64, ReplPingReplicaPeriod: math.MaxInt32}
 	require.Positive(t, coreConfig(huge, 0).MaxDataAge)
+}
+
+// A node timeout of few milliseconds, with which nodes would fail and come back for ever, is taken for
+// a longer one.
+func TestNodeTimeoutBounds(t *testing.T) {
+	for set, want := range map[int64]time.Duration{0: 300 * time.Millisecond, 1: 300 * time.Millisecond, 299: 300 * time.Millisecond,
+		301: 301 * time.Millisecond, 15000: 15 * time.Second, math.MaxInt64: maxNodeTimeout} {
+		v := &Values{ClusterNodeTimeout: set}
+		require.Equal(t, want, nodeTimeout(v), set)
+		require.Equal(t, core.Mono(want), coreConfig(v, 0).NodeTimeout, set)
+	}
 }

@@ -87,7 +87,7 @@ func (n *Node) adminDeps(p modeParts) admin.Deps {
 	v := n.cfg.Now()
 	return admin.Deps{
 		Table: func() *command.Table { return n.table }, Stats: &n.stats, Config: n.cfg, Saver: saver{n}, Flushed: n.search.Clear,
-		Shutdown: shutdown{n}, Debug: debugger{n, busDebugger{p.commands.wire}}, Memory: memoryAdmin{n}, Slowlog: n.slowlog, Latency: n.latency,
+		Shutdown: shutdown{n}, Debug: debugger{n, p.commands.Debugger()}, Memory: memoryAdmin{n}, Slowlog: n.slowlog, Latency: n.latency,
 		LargeRequests: n.largeRequests, LargeReplies: n.largeReplies,
 		Monitor:    func(c *command.Ctx) error { return n.disp.Monitor(c) },
 		Commands:   func() *observe.Commands { return n.commands },

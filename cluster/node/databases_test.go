@@ -14,10 +14,10 @@ func TestKeysOutsideDatabaseZeroCountInElections(t *testing.T) {
 	require.Equal(t, "OK", c.do("SELECT", "3"))
 	eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "the cluster is up")
 
-	report := s.cluster().localReport()
+	report := s.cluster().LocalReport()
 	require.False(t, report.Empty)
 	require.EqualValues(t, 1, report.Keys)
 
 	require.Equal(t, "OK", c.do("FLUSHDB"))
-	require.True(t, s.cluster().localReport().Empty)
+	require.True(t, s.cluster().LocalReport().Empty)
 }

@@ -40,7 +40,7 @@ func TestImportFailsWhileACommandNeedsAnEmptyNode(t *testing.T) {
 	// The command reports no keys, as if it had counted before the import. It is pending until its callback returns.
 	finish := make(chan struct{})
 	defer close(finish)
-	_, queued := spare.cluster().agent.Do(core.Admin{Kind: core.AdminReplicate, Node: "unknown"}, func(core.AdminReply) { <-finish })
+	_, queued := spare.cluster().Agent.Do(core.Admin{Kind: core.AdminReplicate, Node: "unknown"}, func(core.AdminReply) { <-finish })
 	require.True(t, queued)
 	eventually(t, func() bool {
 		return strings.Contains(source.do("CLUSTER", "GETSLOTMIGRATIONS"), "needs the slots to be empty")
@@ -61,7 +61,7 @@ func TestFormationCountsTheKeyOfARunningWrite(t *testing.T) {
 	var write store.Txn
 	write.Begin(spare.store, nowMs(), at)
 	replies := make(chan core.AdminReply, 1)
-	go func() { replies <- spare.cluster().formation.submit(core.Admin{Kind: core.AdminReplicate, Node: id}) }()
+	go func() { replies <- spare.cluster().FormationSubmit(core.Admin{Kind: core.AdminReplicate, Node: id}) }()
 	eventually(t, func() bool {
 		var stacks strings.Builder
 		require.NoError(t, pprof.Lookup("goroutine").WriteTo(&stacks, 1))

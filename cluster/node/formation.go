@@ -96,7 +96,7 @@ func (f *formationDriver) run() {
 	)
 	surveys := make(chan *formation.Survey, 1)
 	for {
-		changed, v := f.shard.changed.next(), f.cfg.Now()
+		changed, v := f.shard.Changed(), f.cfg.Now()
 		var due <-chan time.Time
 		if seeded(v) && f.shard.State().Phase != shard.Stopping { // otherwise wait for a change of either
 			now, view := agent.BootTime(), f.agent.View()

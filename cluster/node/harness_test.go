@@ -271,4 +271,4 @@ func conf(t testing.TB, lines ...string) string {
 	return write(t, t.TempDir(), "redis.conf", strings.Join(lines, "\n"))
 }
 
-func (s *testNode) cluster() *clusterMode { return s.mode.(*clusterMode) }
+func (s *testNode) cluster() Internals { return s.mode.(*clusterMode).InternalsForTest() }

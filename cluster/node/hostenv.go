@@ -3,6 +3,7 @@ package node
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 )
 
 // env is the part of the process that any component may use. It is immutable.
@@ -13,6 +14,10 @@ type env struct {
 	quit  <-chan struct{} // closed when the node stops
 }
 
+// errShutdownAborted is the result of a shutdown that a client has aborted.
+var errShutdownAborted = errors.New("Shutdown manually aborted.")
+
+// randomUint64 returns an unpredictable seed.
 func randomUint64() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails (crypto/rand)

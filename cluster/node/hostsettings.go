@@ -8,6 +8,7 @@ import (
 // set, and the commit tracker holds replies until its members have acknowledged. It cannot change while the node runs.
 func isStrict(v *Values) bool { return v.ClusterConsistency == ConsistencyStrict }
 
+// peerConfig returns the TLS settings and credentials for connections to other servers.
 func peerConfig(v *Values) peers.Config {
 	return peers.Config{
 		TLSCluster: v.TLSCluster, TLSReplication: v.TLSReplication,

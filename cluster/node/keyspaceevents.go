@@ -37,6 +37,35 @@ func newKeyspaceFanout(a *clusterAgent, role *shardDriver, links keyspaceLinks, 
 	})}
 }
 
+// MayHaveSubscribers reports whether other nodes may want this node's events. k may be nil.
+func (k *keyspaceFanout) MayHaveSubscribers() bool {
+	if k == nil || k.agent.View().Endpoints == 0 {
+		return false
+	}
+	a := &k.shard.State().Admission
+	return !a.Replica && !a.Loading
+}
+
+// ServesKey reports whether requests for key may be routed to this node's shard.
+func (k *keyspaceFanout) ServesKey(key []byte) bool { return k.agent.servesKey(key) }
+
+// Forward queues an event for the nodes that subscribe to it.
+func (k *keyspaceFanout) Forward(name, payload []byte) {
+	if await := k.Offer(name, payload, false); await != nil {
+		k.congested.Store(new(await))
+	}
+}
+
+// TakeBackpressure returns the wait for the last queue that Forward has filled since the previous call, or nil. k may be nil.
+func (k *keyspaceFanout) TakeBackpressure() func(ready func()) {
+	if k != nil && k.congested.Load() != nil {
+		if await := k.congested.Swap(nil); await != nil {
+			return *await
+		}
+	}
+	return nil
+}
+
 // keyspaceLinks wraps the messages of the fan-out.
 type keyspaceLinks struct{ pubLinks }
 

@@ -35,10 +35,24 @@ type markers struct {
 	parsed atomic.Pointer[parsedMarker]
 
 	peeking sync.Mutex // held while filesChanged reads the files; taken before the AOF's locks
-	// filesEnd is where the files ended at the start or at the last filesChanged, or nil. Written by New, then under peeking.
+	// filesEnd is where the files ended at the start or at the last filesChanged, or nil. Written by Init, then under peeking.
 	filesEnd atomic.Pointer[shard.Position]
 	hadAOF   atomic.Bool // set when the AOF is switched on; a restart may load it even after CONFIG SET appendonly no
 }
+
+// NewMarkers returns the markers of a node. saveNow must write the RDB file before it returns.
+func NewMarkers(e env, r *repl.Engine, files *persist.Manager, dir *datadir.Dir, saveNow func(reason error) error) *markers {
+	return &markers{repl: r, files: files, dir: dir, config: e.cfg.Now, log: e.log, spawn: e.spawn, saveNow: saveNow}
+}
+
+// Init records where the data files end before the load, and whether the node starts with an AOF.
+func (m *markers) Init(filesEnd *shard.Position, appendOnly bool) {
+	m.filesEnd.Store(filesEnd)
+	m.hadAOF.Store(appendOnly)
+}
+
+// AOFEnabled records that the AOF has been switched on.
+func (m *markers) AOFEnabled() { m.hadAOF.Store(true) }
 
 // append performs shard.TaskMark.
 func (m *markers) append(marker bus.ShardMarker, save shard.Urgency) {
@@ -153,6 +167,7 @@ func (m *markers) final() bus.Position {
 	return bus.Position{Marker: m.parse(marker).Marker, Offset: offset}
 }
 
+// register adds the INFO field.
 func (m *markers) register(s *stat.Section) {
 	s.Int("repl_marker_epoch", "epoch of the last primary whose marker this copy has applied; 0 if none", stat.Gauge, func() int64 {
 		_, _, marker := m.repl.Stream.Position()

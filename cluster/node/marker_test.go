@@ -17,8 +17,8 @@ import (
 func (s *testNode) awaitMarker(primary *testNode) (m bus.ShardMarker) {
 	s.t.Helper()
 	eventually(s.t, func() bool {
-		m = primary.cluster().agent.View().Marker
-		return !m.Marker.IsZero() && s.cluster().localReport().Marker == m
+		m = primary.cluster().Agent.View().Marker
+		return !m.Marker.IsZero() && s.cluster().LocalReport().Marker == m
 	}, "the primary's marker")
 	return m
 }
@@ -26,7 +26,7 @@ func (s *testNode) awaitMarker(primary *testNode) (m bus.ShardMarker) {
 func (s *testNode) awaitStored(m bus.ShardMarker) {
 	s.t.Helper()
 	eventually(s.t, func() bool {
-		if s.cluster().localReport().Unsaved { // first, because End flushes the AOF
+		if s.cluster().LocalReport().Unsaved { // first, because End flushes the AOF
 			return false
 		}
 		at := datadir.PositionOf(s.files.End())
@@ -75,7 +75,7 @@ func TestSaveAfterPromotionGivesWayToClients(t *testing.T) {
 	startHandover(t, c)
 	marker := replica.awaitMarker(replica)
 	eventually(t, func() bool { return replica.saver.Info().BgsaveInProgress }, "the save")
-	require.True(t, replica.cluster().localReport().Unsaved)
+	require.True(t, replica.cluster().LocalReport().Unsaved)
 	require.Equal(t, "Background saving started", c.do("BGSAVE"))
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "rdb-key-save-delay", "0"))
 	replica.saver.Cancel()

@@ -7,11 +7,14 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/channel"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -20,7 +23,7 @@ type mode interface {
 	// Construction, in this order.
 	parts() modeParts
 	extendDispatch(*dispatch.Options)
-	attach(requestPath) error
+	attach(*command.Table, *dispatch.Dispatcher, *server.Server) error
 	register(r *stat.Registry, cluster *stat.Section)
 	watchConfig()
 
@@ -59,7 +62,7 @@ type mode interface {
 // standalone is the mode of a node without a cluster.
 type standalone struct {
 	channels *channel.Registry
-	metadata shardMetadata
+	metadata *metadata.Set
 }
 
 func (s standalone) parts() modeParts {
@@ -71,7 +74,6 @@ func (standalone) perform(t shard.Task) {
 }
 
 func (standalone) extendDispatch(*dispatch.Options)                   {}
-func (standalone) attach(requestPath) error                           { return nil }
 func (standalone) register(*stat.Registry, *stat.Section)             {}
 func (standalone) watchConfig()                                       {}
 func (standalone) beforeServing()                                     {}
@@ -96,3 +98,5 @@ func (standalone) primaryOffset() (int64, time.Duration)              { return 0
 func (standalone) busMemory() int64                                   { return 0 }
 
 func (standalone) replicaLogin(context.Context, string) (user, password string) { return "", "" }
+
+func (standalone) attach(*command.Table, *dispatch.Dispatcher, *server.Server) error { return nil }

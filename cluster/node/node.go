@@ -123,7 +123,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.ending.drain, n.ending.cancelDrain = context.WithCancel(context.Background())
 	var savedShared savedSharedState
 	if v.ClusterEnabled {
-		if savedShared, err = loadSharedState(cfg, log); err != nil {
+		if savedShared, err = loadSharedState(cfg, log, reservedFiles); err != nil {
 			return nil, err
 		}
 		v = cfg.Now()
@@ -170,8 +170,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.commits = n.repl.Commits()
 	n.buildPersistence()
 	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
-	n.markers.filesEnd.Store(n.boot.Files)
-	n.markers.hadAOF.Store(v.AppendOnly)
+	n.markers.Init(n.boot.Files, v.AppendOnly)
 	n.shard = newShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
 	n.search = newSearch(n)
@@ -205,7 +204,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.srv.Listen(); err != nil {
 		return nil, err
 	}
-	if err := n.mode.attach(requestPath{n.table, n.disp, n.srv}); err != nil {
+	if err := n.mode.attach(n.table, n.disp, n.srv); err != nil {
 		return nil, err
 	}
 	n.loadACL = parts.loadACL // only for ACL LOAD: attach has applied the shared users to the first load
@@ -223,9 +222,13 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	return n, nil
 }
 
+func envOf(n *Node) env {
+	return env{cfg: n.cfg, log: n.log, spawn: n.goes, quit: n.quit}
+}
+
 func (n *Node) clusterDeps(v *Values, savedShared savedSharedState) clusterDeps {
 	return clusterDeps{
-		env: env{cfg: n.cfg, log: n.log, spawn: n.goes, quit: n.quit},
+		env: envOf(n),
 		tls: n.tls, acl: n.acl, pulse: &n.pulse, store: n.store, scripts: n.scripts, search: n.search,
 		repl: n.repl, commits: n.commits, shard: n.shard, markers: n.markers, files: newDataFiles(n), slowlog: n.slowlog,
 		savedShared: savedShared, recovery: n.boot.Recovery, dataPresent: n.files.HasData(),

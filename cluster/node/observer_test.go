@@ -200,7 +200,7 @@ func TestDigestOfNewGroupsFollowsTheObserver(t *testing.T) {
 	digests := make(chan uint64, 1)
 	n.store.Observe(pausingObserver{mirrorOf(n), func() {
 		go func() {
-			digest, _ := n.cluster().groups.Digest()
+			digest, _ := n.cluster().Groups.Digest()
 			digests <- digest
 		}()
 		assert.Never(t, func() bool { return len(digests) > 0 }, 100*time.Millisecond, time.Millisecond)

@@ -28,7 +28,7 @@ func TestWritesWaitForThePromotion(t *testing.T) {
 			eventually(t, func() bool { return elected.repl.Counters.InputBytes.Load() > received }, "the link has input")
 
 			require.Equal(t, "OK", admin.do("CLUSTER", "FAILOVER", "TAKEOVER"))
-			eventually(t, func() bool { return elected.cluster().agent.View().Serving }, "the replica is elected")
+			eventually(t, func() bool { return elected.cluster().Agent.View().Serving }, "the replica is elected")
 			writer.send("INCR", "b")
 			scripter.send("EVAL", "return redis.call('INCR', KEYS[1])", "1", "c")
 			eventually(t, func() bool { return elected.disp.Stats.Blocked.Load() == 2 }, "both writes wait")

@@ -19,7 +19,7 @@ func (n *Node) pubsubDeps(p modeParts) pubsub.Deps {
 	}
 }
 
-// events publishes keyspace events; see keyspaceevents.go.
+// events publishes keyspace events; see clustermode.KeyspaceFanout.
 type events struct {
 	cfg      *Config
 	channels *channel.Registry
@@ -29,7 +29,7 @@ type events struct {
 // Wants implements dispatch.Broadcaster: without a channel, no event is published.
 func (e *events) Wants() command.EventClass {
 	classes := e.cfg.Now().NotifyKeyspaceEvents
-	if classes&(command.EventKeyspace|command.EventKeyevent|command.EventSubkeys) == 0 || e.channels.Clients() == 0 && !e.mayHaveRemoteSubscribers() {
+	if classes&(command.EventKeyspace|command.EventKeyevent|command.EventSubkeys) == 0 || e.channels.Clients() == 0 && !e.remote.MayHaveSubscribers() {
 		return 0
 	}
 	return classes
@@ -53,34 +53,16 @@ func (e *events) Keyspace(from any, _ command.EventClass, event string, db int, 
 	}
 }
 
-// mayHaveRemoteSubscribers reports whether other nodes may want this node's events.
-func (e *events) mayHaveRemoteSubscribers() bool {
-	if e.remote == nil || e.remote.agent.View().Endpoints == 0 {
-		return false
-	}
-	a := &e.remote.shard.State().Admission
-	return !a.Replica && !a.Loading
-}
-
 // publish sends one event about key. Replicas, and the other side of a migration, repeat the events of the key's primary, so endpoint
 // clients do not get theirs.
 func (e *events) publish(from any, key, name, payload []byte) {
-	if !e.mayHaveRemoteSubscribers() || !e.remote.agent.servesKey(key) {
+	if !e.remote.MayHaveSubscribers() || !e.remote.ServesKey(key) {
 		e.channels.PublishTo(channel.NodeClients, from, name, payload)
 		return
 	}
 	e.channels.Publish(from, name, payload)
-	if await := e.remote.Offer(name, payload, false); await != nil {
-		e.remote.congested.Store(new(await))
-	}
+	e.remote.Forward(name, payload)
 }
 
 // Congested implements dispatch.ThrottlingBroadcaster.
-func (e *events) Congested() func(ready func()) {
-	if k := e.remote; k != nil && k.congested.Load() != nil {
-		if await := k.congested.Swap(nil); await != nil {
-			return *await
-		}
-	}
-	return nil
-}
+func (e *events) Congested() func(ready func()) { return e.remote.TakeBackpressure() }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // Beats come right behind whole multiples of the period, to everybody who hears, and nobody who does not take them holds
@@ -20,13 +21,13 @@ func TestPulse(t *testing.T) {
 	<-ear // the first may be out of time
 	// Under load only some beats are punctual.
 	punctual := 0
-	eventually(t, func() bool {
+	proc.Await(t, "beats right after a multiple of the period", func() bool {
 		<-ear
 		if time.Duration(agent.BootTime())%pulseEvery < pulseEvery/4 {
 			punctual++
 		}
 		return punctual == 3
-	}, "beats right after a multiple of the period")
+	})
 	require.Len(t, deaf, 1)
 	p.close()
 	<-ended

@@ -82,7 +82,7 @@ func (n *Node) refreshGates() {
 
 // sampleReplication does not wait for the disk, so the agent's loop may call it.
 func (n *Node) sampleReplication() {
-	h := shard.Health{Seq: n.shard.samples.Add(1)}
+	h := shard.Health{Seq: n.shard.NextSeq()}
 	h.Stale, h.FewReplicas = n.repl.Stale(), !n.repl.EnoughReplicas()
 	if n.strict {
 		h.Shortage, _ = n.commits.Shortage()
@@ -91,7 +91,7 @@ func (n *Node) sampleReplication() {
 }
 
 func (n *Node) sampleDisk() {
-	d := shard.Disk{Seq: n.shard.samples.Add(1)}
+	d := shard.Disk{Seq: n.shard.NextSeq()}
 	if stopsWritesOnSaveError(n.cfg.Now()) && n.saver.Failed() {
 		d.Error = string(resp.ErrMisconfRDB)
 	} else if err := n.aofError(); err != nil {

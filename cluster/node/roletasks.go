@@ -11,7 +11,7 @@ import (
 func (n *Node) runRoleWorker() {
 	for {
 		select {
-		case <-n.shard.wake:
+		case <-n.shard.Wake():
 			n.performTasks()
 		case <-n.quit:
 			return

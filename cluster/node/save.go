@@ -36,7 +36,7 @@ func (n *Node) buildPersistence() {
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
 	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
 	n.files.Open(n.cfg.Disk, func() datadir.Settings { return fileSettings(n.cfg.Now()) }, n.persist, n.log)
-	n.markers = &markers{repl: n.repl, files: n.persist, dir: &n.files, config: n.cfg.Now, log: n.log, spawn: n.goes, saveNow: n.saveNow}
+	n.markers = NewMarkers(envOf(n), n.repl, n.persist, &n.files, n.saveNow)
 }
 
 func (n *Node) saveSettings(v *Values) persist.Settings {

@@ -23,6 +23,7 @@ type shardDriver struct {
 	}
 }
 
+// newShardDriver returns a driver that notifies changed of every new state.
 func newShardDriver(cfg shard.Config, log *Log, changed *notifier) *shardDriver {
 	d := &shardDriver{log: log, changed: changed, wake: make(chan struct{}, 1)}
 	d.mu.controller = shard.New(cfg)
@@ -33,13 +34,22 @@ func newShardDriver(cfg shard.Config, log *Log, changed *notifier) *shardDriver 
 // State returns the current state, which the caller must not modify. It takes no lock.
 func (d *shardDriver) State() *shard.State { return d.state.Load() }
 
+// Changed returns a channel that is closed at the next change of state, or earlier. Read State after this call.
+func (d *shardDriver) Changed() <-chan struct{} { return d.changed.next() }
+
+// Wake returns the channel that tells the role worker that it has a task.
+func (d *shardDriver) Wake() <-chan struct{} { return d.wake }
+
+// NextSeq returns the Seq of a new shard.Health or shard.Disk. Call it before taking the sample.
+func (d *shardDriver) NextSeq() uint64 { return d.samples.Add(1) }
+
 // filling reports whether the data set is being loaded, in place or beside the old data.
 func (d *shardDriver) filling() bool {
 	a := d.State().Admission
 	return a.Loading || a.LoadingAside
 }
 
-// partial reports whether isolateData has been called.
+// partial reports whether the node has isolated incomplete data, which it must not serve or save. See shard.HoldPartial.
 func (d *shardDriver) partial() bool { return d.State().Admission.Holds&shard.HoldPartial != 0 }
 
 // enforce passes the current admission state, and every later one, to admit.

@@ -25,9 +25,8 @@ import (
 type shutdown struct{ n *Node }
 
 var (
-	errShutdownAborted = errors.New("Shutdown manually aborted.")
-	errEnding          = errors.New("the node is shutting down")
-	errInitialAOF      = errors.New("Writing initial AOF, can't exit.")
+	errEnding     = errors.New("the node is shutting down")
+	errInitialAOF = errors.New("Writing initial AOF, can't exit.")
 )
 
 // ending is an orderly end under way.
