@@ -15,6 +15,8 @@ import (
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -22,7 +24,7 @@ import (
 // wire joins the agent and its connections: messages become frames and frames messages.
 // It is the agent's Transport and the connections' Owner.
 type wire struct {
-	log    *Log
+	log    *logging.Log
 	agent  *clusterAgent
 	codecs sync.Pool // of *bus.Codec; frames of different nodes come at once
 
@@ -42,14 +44,14 @@ type wire struct {
 	frame []byte
 }
 
-func newWire(log *Log, a *clusterAgent) *wire {
+func newWire(log *logging.Log, a *clusterAgent) *wire {
 	w := &wire{log: log, agent: a}
 	w.codecs.New = func() any { return bus.NewCodec() }
 	return w
 }
 
 // open listens on the bus port. Nothing is dialed or accepted before the agent starts.
-func (w *wire) open(v *Values, certs *tlsconf.Provider, guard busGuard, r *relay) error {
+func (w *wire) open(v *config.Values, certs *tlsconf.Provider, guard busGuard, r *relay) error {
 	if busPort(v) > 65535 {
 		return fmt.Errorf("Port number too high for cluster mode: the cluster bus would be on port %d. Use a port below 55536, or set cluster-port.", busPort(v))
 	}
@@ -70,7 +72,7 @@ func (w *wire) open(v *Values, certs *tlsconf.Provider, guard busGuard, r *relay
 	o.Secret = []byte(v.ClusterBusSecret)
 	if tlsconf.BusEnabled(v) {
 		o.Auth, o.TLS, o.DialTLS = link.AuthTLS, certs.Bus(), certs.Dial
-	} else if v.ClusterBusAuth == BusAuthHMAC && v.ClusterBusSecret != "" {
+	} else if v.ClusterBusAuth == config.BusAuthHMAC && v.ClusterBusSecret != "" {
 		o.Auth = link.AuthHMAC
 	}
 	o.Budget[link.PubSub] = int(v.ClusterLinkSendbufLimit)
@@ -89,13 +91,13 @@ func (w *wire) open(v *Values, certs *tlsconf.Provider, guard busGuard, r *relay
 
 // linkTimes: a peer that says nothing for two thirds of the node timeout gets a new connection, so
 // that a broken one cannot be taken for a broken node.
-func linkTimes(v *Values) (heartbeat, deadAfter time.Duration) {
+func linkTimes(v *config.Values) (heartbeat, deadAfter time.Duration) {
 	deadAfter = max(nodeTimeout(v)*2/3, time.Second)
 	return deadAfter / 4, deadAfter
 }
 
 // listen opens the bus port on the addresses clients are served on.
-func (w *wire) listen(v *Values) error {
+func (w *wire) listen(v *config.Values) error {
 	port := strconv.Itoa(busPort(v))
 	for _, addr := range v.Bind {
 		optional := addr != "" && addr[0] == '-'

@@ -30,7 +30,7 @@ type busGuard struct {
 	table *command.Table
 }
 
-func (g busGuard) access(v *Values) (*link.Access, error) {
+func (g busGuard) access(v *config.Values) (*link.Access, error) {
 	path := v.Path(v.ClusterConfigFile) + keyFileSuffix
 	keys, err := loadKeyring(path)
 	if err != nil {
@@ -81,7 +81,7 @@ func (g busGuard) policy() link.Policy {
 			}
 		}
 	}
-	p.Required = v.ClusterBusAuth == BusAuthHMAC && (v.ClusterBusSecret != "" || !def.Open() || !g.mayAddNodes(def) && len(p.Passwords) > 0)
+	p.Required = v.ClusterBusAuth == config.BusAuthHMAC && (v.ClusterBusSecret != "" || !def.Open() || !g.mayAddNodes(def) && len(p.Passwords) > 0)
 	return p
 }
 

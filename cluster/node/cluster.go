@@ -7,10 +7,11 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 )
 
 // busPort is where the bus listens: cluster-port, else port + 10000.
-func busPort(v *Values) int {
+func busPort(v *config.Values) int {
 	if v.ClusterPort != 0 {
 		return int(v.ClusterPort)
 	}
@@ -29,7 +30,7 @@ const (
 )
 
 // nodeTimeout is cluster-node-timeout as it is used.
-func nodeTimeout(v *Values) time.Duration {
+func nodeTimeout(v *config.Values) time.Duration {
 	ms := min(v.ClusterNodeTimeout, maxNodeTimeout.Milliseconds())
 	return max(time.Duration(ms)*time.Millisecond, minNodeTimeout)
 }
@@ -38,7 +39,7 @@ func nodeTimeout(v *Values) time.Duration {
 const maxBanSeconds = 30 * 24 * 3600
 
 // coreConfig translates the cluster directives for the machine.
-func coreConfig(v *Values, seed uint64) core.Config {
+func coreConfig(v *config.Values, seed uint64) core.Config {
 	c := core.DefaultConfig()
 	c.Seed = seed
 	c.IP, c.Host, c.Name = v.ClusterAnnounceIP, v.ClusterAnnounceHostname, v.ClusterAnnounceHumanNodename
@@ -70,7 +71,7 @@ func coreConfig(v *Values, seed uint64) core.Config {
 	c.ReadsDown = v.ClusterAllowReadsWhenDown
 	c.ReplicaMigration = v.ClusterAllowReplicaMigration
 	c.MigrationBarrier = int(v.ClusterMigrationBarrier)
-	c.Strict = v.ClusterConsistency == ConsistencyStrict
+	c.Strict = v.ClusterConsistency == config.ConsistencyStrict
 	c.AckTimeout = core.Mono(v.ClusterStrictAckTimeout) * core.Millisecond
 	c.MaxDataAge = 0
 	if n := v.ClusterReplicaValidityFactor; n > 0 {
@@ -80,11 +81,11 @@ func coreConfig(v *Values, seed uint64) core.Config {
 	return c
 }
 
-func preferredEndpoint(v *Values) agent.Endpoint {
+func preferredEndpoint(v *config.Values) agent.Endpoint {
 	switch v.ClusterPreferredEndpointType {
-	case EndpointHostname:
+	case config.EndpointHostname:
 		return agent.EndpointHostname
-	case EndpointUnknown:
+	case config.EndpointUnknown:
 		return agent.EndpointUnknown
 	}
 	return agent.EndpointIP

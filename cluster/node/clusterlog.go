@@ -79,7 +79,7 @@ func (c *clusterMode) clusterEvents(events []core.Event) {
 
 // clusterFields returns the fields of an event for structured logs. They hold the codes that CLUSTER INFO shows.
 func clusterFields(v *topology.View, e core.Event) []zap.Field {
-	fields := append(eventFields("cluster", e.Kind.String()), peerFields(v, e.Node)...)
+	fields := append(logging.EventFields("cluster", e.Kind.String()), peerFields(v, e.Node)...)
 	if e.Epoch != 0 {
 		fields = append(fields, zap.Uint64("epoch", e.Epoch))
 	}
@@ -175,7 +175,7 @@ func knownAddr(v *topology.View, id bus.NodeID) string {
 }
 
 // logRoleChanges logs the other nodes whose role differs between two views, so that any node's log shows a failover.
-func logRoleChanges(log *Log, old, now *topology.View) {
+func logRoleChanges(log *logging.Log, old, now *topology.View) {
 	for i := range now.Nodes {
 		a := &now.Nodes[i]
 		j, known := old.Find(a.ID)
@@ -190,11 +190,11 @@ func logRoleChanges(log *Log, old, now *topology.View) {
 			slots := slotText(a.Ranges)
 			peer = append(peer, zap.Uint64("epoch", a.Epoch), zap.String("slots", slots))
 			log.Emit(logging.Notice, fmt.Sprintf("Node %s is now a primary: epoch %d, slots %s", name, a.Epoch, slots),
-				append(eventFields("cluster", "peer-promoted"), peer...)...)
+				append(logging.EventFields("cluster", "peer-promoted"), peer...)...)
 		case !a.Primary.IsZero():
 			peer = append(peer, zap.Stringer("primary_id", a.Primary))
 			log.Emit(logging.Notice, fmt.Sprintf("Node %s is now a replica of %s", name, nodeName(now, a.Primary)),
-				append(eventFields("cluster", "peer-demoted"), peer...)...)
+				append(logging.EventFields("cluster", "peer-demoted"), peer...)...)
 		}
 	}
 }

@@ -173,7 +173,7 @@ func (c *clusterMode) attach(table *command.Table, disp *dispatch.Dispatcher, sr
 		Level2: func() bool { return c.agent.View().Supports(bus.FeatureLevel2) },
 		Exclusive: func(f func()) {
 			var t store.Txn
-			t.BeginAll(c.store, nowMs())
+			t.BeginAll(c.store, time.Now().UnixMilli())
 			defer t.End()
 			f()
 		},
@@ -206,7 +206,7 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 
 // watchConfig passes CONFIG SET on to the agent and the bus.
 func (c *clusterMode) watchConfig() {
-	config.Watch(c.cfg, func(v *Values) int { return int(v.ClusterLinkSendbufLimit) }, func(bytes int) { c.wire.net.SetBudget(link.PubSub, bytes) })
+	config.Watch(c.cfg, func(v *config.Values) int { return int(v.ClusterLinkSendbufLimit) }, func(bytes int) { c.wire.net.SetBudget(link.PubSub, bytes) })
 
 	type membership struct {
 		core     core.Config
@@ -214,14 +214,14 @@ func (c *clusterMode) watchConfig() {
 	}
 	// The bus keeps listening where it started, even if its port was derived from a client port that changes.
 	openBusPort := int64(busPort(c.cfg.Now()))
-	config.Watch(c.cfg, func(v *Values) membership {
+	config.Watch(c.cfg, func(v *config.Values) membership {
 		pinned := *v
 		pinned.ClusterPort = openBusPort
 		return membership{coreConfig(&pinned, 0), preferredEndpoint(v)}
 	}, func(m membership) { c.agent.Reconfigure(m.core, m.endpoint) })
 
 	type linkTiming struct{ heartbeat, deadAfter time.Duration }
-	config.Watch(c.cfg, func(v *Values) (t linkTiming) {
+	config.Watch(c.cfg, func(v *config.Values) (t linkTiming) {
 		t.heartbeat, t.deadAfter = linkTimes(v)
 		return t
 	}, func(t linkTiming) { c.wire.net.SetTimes(t.heartbeat, t.deadAfter) })

@@ -20,7 +20,7 @@ func (c *clusterMode) moverCluster() *migrate.Cluster {
 			return c.commits.Wait(ctx, commit.Committed) == nil && c.agent.leased()
 		},
 		Denied: func(target string, refusal error) {
-			if now, last := nowMs(), deniedAtMs.Load(); now-last > time.Minute.Milliseconds() && deniedAtMs.CompareAndSwap(last, now) {
+			if now, last := time.Now().UnixMilli(), deniedAtMs.Load(); now-last > time.Minute.Milliseconds() && deniedAtMs.CompareAndSwap(last, now) {
 				c.log.Warn("MIGRATE to {target} is not fully protected against failovers: \"{error}\". Allow WAIT and CLIENT SETNAME, LIST and KILL on the target.",
 					zap.String("target", target), zap.String("error", refusal.Error()))
 			}

@@ -144,7 +144,7 @@ func (c *clusterMode) perform(t shard.Task) {
 		c.crossShard.AwaitCommits() // before the feed stops asking for acknowledgements
 		c.awaitHeldReplies()
 		c.repl.PauseFeed(true)
-		c.disp.Fence(nowMs())
+		c.disp.Fence(time.Now().UnixMilli())
 	case shard.TaskResume:
 		c.transfers.WriteMarks()
 		c.repl.PauseFeed(false)
@@ -152,7 +152,7 @@ func (c *clusterMode) perform(t shard.Task) {
 		c.failWaitingReplies("this node was demoted")
 		c.commits.EndHold()
 	case shard.TaskFailWrites:
-		c.disp.Fence(nowMs())
+		c.disp.Fence(time.Now().UnixMilli())
 		c.failWaitingReplies("too few replicas were in sync")
 		c.commits.Excuse(t.Shortage)
 	default:
@@ -193,7 +193,7 @@ func (c *clusterMode) awaitHeldReplies() {
 	if !c.commits.Holding() {
 		return
 	}
-	c.disp.Fence(nowMs())
+	c.disp.Fence(time.Now().UnixMilli())
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.cfg.Now().ClusterManualFailoverTimeout)*time.Millisecond/2)
 	defer cancel()
 	go func() {

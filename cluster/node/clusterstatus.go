@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -109,7 +110,7 @@ func (c *clusterMode) healthFields(emit func(name, value string)) {
 
 // fsyncFindings warns that after a power failure, the shards' AOFs end at different times.
 func (c *clusterMode) fsyncFindings() []health.Finding {
-	if v := c.cfg.Now(); !v.AppendOnly || v.AppendFsync == FsyncAlways || !c.crossShard.HasWritten() {
+	if v := c.cfg.Now(); !v.AppendOnly || v.AppendFsync == config.FsyncAlways || !c.crossShard.HasWritten() {
 		return nil
 	}
 	return []health.Finding{{

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -11,7 +12,7 @@ func (c *clusterMode) strictAgent() *agent.Strict {
 	}
 	return &agent.Strict{
 		Leads:        c.commits.Holding,
-		ReplicaReads: func() bool { return c.cfg.Now().ClusterStrictReplicaReads == ReplicaReadsStale },
+		ReplicaReads: func() bool { return c.cfg.Now().ClusterStrictReplicaReads == config.ReplicaReadsStale },
 	}
 }
 

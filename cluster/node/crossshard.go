@@ -20,6 +20,8 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup/registry"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -33,7 +35,7 @@ import (
 
 // crossShardNode implements crossshard.Node.
 type crossShardNode struct {
-	cfg      *Config
+	cfg      *config.Config
 	agent    *clusterAgent
 	commits  *commit.Tracker
 	scripts  *lua.Engine
@@ -139,7 +141,7 @@ type crossSlotHandler struct {
 	users   *acl.List
 	census  *census.Census
 	advisor *registry.Advisor
-	log     *Log
+	log     *logging.Log
 	slowlog *observe.Slowlog
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store"
 )
@@ -9,7 +10,7 @@ import (
 // soleDatabase returns nil unless the node has several databases only because it has an endpoint. A member without one, or of an
 // earlier release, could not replicate them. The function reports whether the node must keep to database 0 for such a member of its
 // shard. Once another database has keys, that member is refused as a replica instead.
-func soleDatabase(v *Values, s *store.Store, view func() *topology.View) func() bool {
+func soleDatabase(v *config.Values, s *store.Store, view func() *topology.View) func() bool {
 	if !v.ClusterEnabled || v.Databases <= v.ClusterDatabases {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -55,7 +56,7 @@ func (c *clusterMode) singleShard() bool {
 	return c.agent.SingleShard() && !c.transfers.Exporting()
 }
 
-func endpointSettings(v *Values) endpoint.Settings {
+func endpointSettings(v *config.Values) endpoint.Settings {
 	nodeTimeout := time.Duration(min(v.ClusterNodeTimeout, time.Hour.Milliseconds())) * time.Millisecond
 	retryFor := time.Duration(v.ClusterEndpointRetryTimeout) * time.Millisecond
 	if retryFor == 0 {

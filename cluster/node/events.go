@@ -63,11 +63,6 @@ func (f *front) warnCrossProtocol(addr string) {
 		zap.String("client_addr", addr))
 }
 
-// eventFields identifies an event in structured logs.
-func eventFields(component, event string) []zap.Field {
-	return []zap.Field{zap.String("component", component), zap.String("event", event)}
-}
-
 func (n *Node) persistEvent(e persist.Event) {
 	level := [...]zapcore.Level{persist.Debug: logging.Debug, persist.Notice: logging.Notice, persist.Warning: logging.Warning}[e.Level()]
 	n.log.Emit(level, e.String(), persistFields(e)...)
@@ -88,7 +83,7 @@ func persistFields(e persist.Event) []zap.Field {
 		return strings.ToLower(wordStart.ReplaceAllString(name, separator+"$0"))
 	}
 	v := reflect.ValueOf(e)
-	fields := eventFields("persistence", lower(v.Type().Name(), "-"))
+	fields := logging.EventFields("persistence", lower(v.Type().Name(), "-"))
 	for _, f := range reflect.VisibleFields(v.Type()) {
 		if f.Anonymous || !f.IsExported() || f.Name == "PID" || f.Name == "Text" {
 			continue
@@ -107,7 +102,7 @@ func (n *Node) replEvent(e repl.Event) {
 	if e.Warning {
 		level = logging.Warning
 	}
-	n.log.Emit(level, e.Text, eventFields("replication", e.Kind.String())...)
+	n.log.Emit(level, e.Text, logging.EventFields("replication", e.Kind.String())...)
 	n.mode.poke()
 	if e.Kind == repl.EvLinkUp {
 		n.pacing.refusedLoad.Store(false)

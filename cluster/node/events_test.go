@@ -29,7 +29,7 @@ func TestClusterLogNamesNodes(t *testing.T) {
 		{ID: c, IP: "10.0.0.3", Port: 7002, Epoch: 9, Ranges: slots},
 	}}
 	var out strings.Builder
-	log := NewLog(&out, "", "notice", true)
+	log := logging.New(&out, "", "notice", true)
 	logRoleChanges(log, now, now)
 	logRoleChanges(log, now, &topology.View{Nodes: []topology.Node{{ID: b, Health: topology.Failed}}}) // exited after its handover
 	assert.Empty(t, out.String())

@@ -40,9 +40,9 @@ type formationDriver struct {
 // formationCommandTimeout exceeds the time for which CLUSTER FORGET waits for the voters.
 const formationCommandTimeout = 3 * time.Second
 
-func seeded(v *Values) bool { return v.ClusterEnabled && len(v.ClusterSeeds) > 0 }
+func seeded(v *config.Values) bool { return v.ClusterEnabled && len(v.ClusterSeeds) > 0 }
 
-func shapeOf(v *Values) formation.Shape {
+func shapeOf(v *config.Values) formation.Shape {
 	return formation.Shape{Shards: int(v.ClusterShards), Replicas: int(v.ClusterReplicas)}
 }
 
@@ -143,7 +143,7 @@ func (f *formationDriver) submit(c core.Admin) core.AdminReply {
 	var t store.Txn
 	locks := c.Kind == core.AdminReplicate // no key may arrive between the count and Submit, which blocks later writes
 	if locks {
-		t.BeginAll(f.store, nowMs())
+		t.BeginAll(f.store, time.Now().UnixMilli())
 	}
 	c.Keys = f.store.TotalKeys()
 	wait := f.agent.Submit(c)
@@ -170,13 +170,13 @@ func (f *formationDriver) publish(st formation.Status) {
 	}
 }
 
-func seedsUseTLS(v *Values) bool { return v.Port == 0 || peerConfig(v).UsesTLS(peers.Member) }
+func seedsUseTLS(v *config.Values) bool { return v.Port == 0 || peerConfig(v).UsesTLS(peers.Member) }
 
-func affiliation(v *Values) seeds.Affiliation {
+func affiliation(v *config.Values) seeds.Affiliation {
 	return seeds.Affiliation{Name: v.ClusterName, Hostname: v.ClusterAnnounceHostname, Seeds: seedEntries(v)}
 }
 
-func seedEntries(v *Values) (entries []seeds.Entry) {
+func seedEntries(v *config.Values) (entries []seeds.Entry) {
 	own := uint16(v.Port)
 	if seedsUseTLS(v) {
 		own = uint16(v.TLSPort)
@@ -188,7 +188,7 @@ func seedEntries(v *Values) (entries []seeds.Entry) {
 	return entries
 }
 
-func (f *formationDriver) surveyor(v *Values, view *topology.View, skip func(string, uint16) bool) *seeds.Surveyor {
+func (f *formationDriver) surveyor(v *config.Values, view *topology.View, skip func(string, uint16) bool) *seeds.Surveyor {
 	isIPv4 := func(addr string) bool { return !strings.Contains(addr, ":") }
 	s := &seeds.Surveyor{
 		Self: view.Self, Endpoint: peers.Endpoint{SourceAddr: v.BindSourceAddr}, Login: peerConfig(v).NodeCredentials(), Skip: skip,

@@ -80,7 +80,7 @@ func (f *front) begin(cfg *Config, log *Log) {
 	f.largeReplies = observe.NewSlowlog(v.CommandlogReplyLargerThan, v.CommandlogLargeReplyMaxLen)
 	f.tls = tlsconf.New(log)
 	config.WarnIgnored(cfg, func(name, problem string) {
-		log.Emit(logging.Warning, name+" "+problem, append(eventFields("config", "directive-ignored"), zap.String("directive", name))...)
+		log.Emit(logging.Warning, name+" "+problem, append(logging.EventFields("config", "directive-ignored"), zap.String("directive", name))...)
 	})
 	f.acl.SetOpen(v.ACLPubsubDefault == ACLAllChannels)
 	f.acl.RequirePass(v.RequirePass)

@@ -4,12 +4,15 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 )
 
 // env is the part of the process that any component may use. It is immutable.
 type env struct {
-	cfg   *Config
-	log   *Log
+	cfg   *config.Config
+	log   *logging.Log
 	spawn func(func())    // starts a goroutine that Node.Stop waits for
 	quit  <-chan struct{} // closed when the node stops
 }

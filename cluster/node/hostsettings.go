@@ -2,14 +2,15 @@ package node
 
 import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 )
 
 // isStrict reports cluster-consistency strict, in which clients see nothing that a failover could undo. core chooses the in-sync
 // set, and the commit tracker holds replies until its members have acknowledged. It cannot change while the node runs.
-func isStrict(v *Values) bool { return v.ClusterConsistency == ConsistencyStrict }
+func isStrict(v *config.Values) bool { return v.ClusterConsistency == config.ConsistencyStrict }
 
 // peerConfig returns the TLS settings and credentials for connections to other servers.
-func peerConfig(v *Values) peers.Config {
+func peerConfig(v *config.Values) peers.Config {
 	return peers.Config{
 		TLSCluster: v.TLSCluster, TLSReplication: v.TLSReplication,
 		MasterUser: v.MasterUser, MasterAuth: v.MasterAuth, RequirePass: v.RequirePass,

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -12,7 +13,7 @@ import (
 
 // identityHost implements identity.Host.
 type identityHost struct {
-	cfg    *Config
+	cfg    *config.Config
 	agent  *clusterAgent
 	acl    *acl.List
 	links  pubLinks
@@ -45,6 +46,6 @@ func (h identityHost) Members() (ids []bus.NodeID) {
 // keyless members do not count, because release 0.4.0 relies on tickets there.
 func (h identityHost) TrustsBus() bool {
 	v := h.cfg.Now()
-	return v.ClusterIdentityLogin && (tlsconf.BusEnabled(v) || v.ClusterBusAuth != BusAuthNone && h.links.wire.keylessMembers() == 0) &&
+	return v.ClusterIdentityLogin && (tlsconf.BusEnabled(v) || v.ClusterBusAuth != config.BusAuthNone && h.links.wire.keylessMembers() == 0) &&
 		!slices.ContainsFunc(h.cfg.Renames, func(r command.Rename) bool { return command.Is([]byte(r.From), "AUTH") })
 }

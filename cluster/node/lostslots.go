@@ -63,7 +63,7 @@ func (l *lostSlots) run() {
 		if slots.Empty() {
 			return
 		}
-		l.disp.Fence(nowMs()) // the reads that were admitted before the change are in the table now
+		l.disp.Fence(time.Now().UnixMilli()) // the reads that were admitted before the change are in the table now
 		began := time.Now()
 		l.disp.Tracking().Abandon(func(key string) bool { return slots.Has(l.groups().OfString(key)) })
 		time.Sleep(min(3*time.Since(began), maxInvalidationRest)) // slots that move one by one must not keep a core busy

@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/persist"
@@ -26,8 +27,8 @@ type markers struct {
 	repl    *repl.Engine
 	files   *persist.Manager
 	dir     *datadir.Dir
-	config  func() *Values
-	log     *Log
+	config  func() *config.Values
+	log     *logging.Log
 	spawn   func(func())
 	saveNow func(reason error) error
 
@@ -80,7 +81,7 @@ func (m *markers) append(marker bus.ShardMarker, save shard.Urgency) {
 	}
 }
 
-func (m *markers) store(v *Values) {
+func (m *markers) store(v *config.Values) {
 	var err error
 	if v.AppendOnly {
 		err = m.files.AOF.Flush(true)
@@ -132,7 +133,7 @@ func (m *markers) unmarkedFiles() bool {
 }
 
 // isCache reports whether a node has neither save points nor an AOF.
-func isCache(v *Values) bool { return len(v.Save) == 0 && !v.AppendOnly }
+func isCache(v *config.Values) bool { return len(v.Save) == 0 && !v.AppendOnly }
 
 // runsAsCache reports whether the node has no save points, and this process has never had an AOF.
 func (m *markers) runsAsCache() bool { return isCache(m.config()) && !m.hadAOF.Load() }

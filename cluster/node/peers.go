@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/topology"
 	respclient "github.com/sextantdb/sextant/resp/client"
@@ -16,7 +17,7 @@ import (
 
 // memberDialer connects to the client ports of other members.
 type memberDialer struct {
-	cfg      *Config
+	cfg      *config.Config
 	tls      *tlsconf.Provider
 	tickets  *identity.Tickets
 	failures *dialFailures

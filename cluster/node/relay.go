@@ -134,7 +134,7 @@ func (r *relay) run(disp *dispatch.Dispatcher, quit <-chan struct{}) {
 			continue
 		case <-r.rerouted:
 		}
-		disp.Fence(nowMs()) // a subscription made under an older view is in the registry now
+		disp.Fence(time.Now().UnixMilli()) // a subscription made under an older view is in the registry now
 		v := r.agent.View()
 		disp.DropShardChannels(func(sl slot.Slot) bool { return !v.MyShardOwns(sl) && !v.Giving.Has(sl) })
 	}

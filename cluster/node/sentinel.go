@@ -135,7 +135,7 @@ func (s *Sentinel) logEvent(l sentinel.Level, text string) {
 	if strings.IndexAny(text, "+-") == 0 { // the name of the Pub/Sub channel, such as +switch-master
 		event, _, _ = strings.Cut(text, " ")
 	}
-	s.log.Emit(level, text, eventFields("sentinel", event)...)
+	s.log.Emit(level, text, logging.EventFields("sentinel", event)...)
 }
 
 func (s *Sentinel) setLogLevel(level string) bool {

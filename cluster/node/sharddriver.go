@@ -5,11 +5,12 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 )
 
 // shardDriver makes a shard.Controller safe for concurrent use.
 type shardDriver struct {
-	log     *Log
+	log     *logging.Log
 	changed *notifier                   // notified of every new state
 	wake    chan struct{}               // capacity 1: the worker has a task
 	state   atomic.Pointer[shard.State] // written under mu
@@ -24,7 +25,7 @@ type shardDriver struct {
 }
 
 // newShardDriver returns a driver that notifies changed of every new state.
-func newShardDriver(cfg shard.Config, log *Log, changed *notifier) *shardDriver {
+func newShardDriver(cfg shard.Config, log *logging.Log, changed *notifier) *shardDriver {
 	d := &shardDriver{log: log, changed: changed, wake: make(chan struct{}, 1)}
 	d.mu.controller = shard.New(cfg)
 	d.state.Store(new(d.mu.controller.State()))

@@ -77,7 +77,7 @@ type savedSharedState struct {
 
 // loadSharedState reads the node's copy and applies its settings, from which the node is then built. reservedFiles returns
 // the number of descriptors that maxclients must leave to the node.
-func loadSharedState(cfg *Config, log *Log, reservedFiles func(*Values) int64) (savedSharedState, error) {
+func loadSharedState(cfg *config.Config, log *logging.Log, reservedFiles func(*config.Values) int64) (savedSharedState, error) {
 	v := cfg.Now()
 	s := savedSharedState{path: v.Path(v.ClusterConfigFile) + ".shared"}
 	file, err := os.ReadFile(s.path)

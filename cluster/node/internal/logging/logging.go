@@ -261,3 +261,8 @@ func Open(v *config.Values, stdout io.Writer) (*Log, error) {
 	l.KeepCrashes(v.CrashLogEnabled)
 	return l, l.Check()
 }
+
+// EventFields identifies an event in structured logs.
+func EventFields(component, event string) []zap.Field {
+	return []zap.Field{zap.String("component", component), zap.String("event", event)}
+}
