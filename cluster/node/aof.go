@@ -51,12 +51,12 @@ type aofObserver struct{ n *Node }
 func (o aofObserver) Synced(total int64) {
 	o.n.commits.Synced(total)
 	o.n.repl.AOFSynced()
-	o.n.aofWrote.notify() // the AOF may have stopped writing
+	o.n.aofWrote.Notify() // the AOF may have stopped writing
 }
 
 func (o aofObserver) Wrote() {
 	o.n.commits.Wrote()
-	o.n.aofWrote.notify()
+	o.n.aofWrote.Notify()
 }
 
 func (o aofObserver) Complete(complete bool) { o.n.files.AOFComplete(complete) }
@@ -72,7 +72,7 @@ func (o aofObserver) Fatal(error) { o.n.finish(1) }
 func (o aofObserver) HealthChanged() {
 	n := o.n
 	n.refreshGates()
-	n.changed.notify()
+	n.changed.Notify()
 	if n.aof.Failed() == nil || !n.repl.IsReplica() || n.holdsStream() {
 		return
 	}
@@ -141,7 +141,7 @@ func (n *Node) switchAOF(v *Values) error {
 	if !v.AppendOnly {
 		n.aof.Disable()
 		n.aofLock.Release()
-		n.changed.notify()
+		n.changed.Notify()
 		return nil
 	}
 	if n.shard.State().Damaged {
@@ -170,7 +170,7 @@ func (n *Node) fsyncChanged(v *Values) error {
 // awaitApplying returns when more of our primary's stream may be applied, or done is closed. The stream stops for a slow disk
 // before event loops do, so that a replica goes on answering.
 func (n *Node) awaitApplying(done <-chan struct{}) {
-	n.changed.await(done, func() bool { return !n.holdsStream() })
+	n.changed.Await(done, func() bool { return !n.holdsStream() })
 	n.awaitAOF(done, func() bool { return n.aof.Lag() > persist.MaxAOFLag/2 })
 	n.disp.AwaitUnpaused(done)
 }

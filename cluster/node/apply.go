@@ -24,14 +24,14 @@ import (
 // Every component that can refuse a value comes before watchDispatch, because a rollback cannot undo all effects of the later ones:
 // requirepass replaces the default user's passwords, and a lower maxmemory evicts keys.
 func (n *Node) bindConfig() {
-	config.Watch(n.cfg, func(v *Values) *Values { return v }, func(*Values) { n.changed.notify() }) // first, so that it sees every rollback
+	config.Watch(n.cfg, func(v *Values) *Values { return v }, func(*Values) { n.changed.Notify() }) // first, so that it sees every rollback
 	n.watchListeners()
 	n.watchReplication()
 	n.watchPersistence()
 	n.watchProcess()
 	n.watchDispatch()
 	n.watchMonitoring()
-	n.mode.watchConfig()
+	n.mode.WatchConfig()
 }
 
 func (n *Node) watchListeners() {
@@ -117,7 +117,7 @@ func (n *Node) watchReplication() {
 		n.refreshGates() // the next command must see the effect
 		return nil
 	})
-	config.Watch(n.cfg, func(v *Values) shard.ReadOnly { return shard.ReadOnly(v.ReplicaReadOnly) }, func(in shard.ReadOnly) { n.shard.step(in) })
+	config.Watch(n.cfg, func(v *Values) shard.ReadOnly { return shard.ReadOnly(v.ReplicaReadOnly) }, func(in shard.ReadOnly) { n.shard.Step(in) })
 }
 
 // stopsWritesOnSaveError reports whether the node refuses writes after a failed snapshot.

@@ -40,7 +40,7 @@ func (g busGuard) access(v *config.Values) (*link.Access, error) {
 	save := func(encoded []byte) error {
 		err := config.ReplaceFile(path, string(encoded))
 		if err != nil && !failing {
-			g.log.Warn("Cannot save the cluster bus keys, will retry: {error}", zap.Error(err))
+			g.Log.Warn("Cannot save the cluster bus keys, will retry: {error}", zap.Error(err))
 		}
 		failing = err != nil
 		return err
@@ -61,7 +61,7 @@ func loadKeyring(path string) (*link.Keyring, error) {
 
 // policy admits peers that know masterauth or the password of a user who may add nodes.
 func (g busGuard) policy() link.Policy {
-	v, def := g.cfg.Now(), g.acl.Default().User()
+	v, def := g.Config.Now(), g.acl.Default().User()
 	p := link.Policy{Protected: v.ProtectedMode && def.NoPass}
 	add := func(hash [sha256.Size]byte) {
 		if !slices.Contains(p.Passwords, hash) {

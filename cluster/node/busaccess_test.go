@@ -51,7 +51,7 @@ func TestChangingPasswordsKeepsMembersConnected(t *testing.T) {
 	for _, password := range []string{"first", "second", ""} {
 		for i := range nodes {
 			nodes[i] = nodes[i].again("cluster-enabled", "yes", "requirepass", password, "masterauth", password)
-			eventually(t, func() bool { return nodes[i].mode.busConnections() > 0 }, "node %d rejoins with password %q", i, password)
+			eventually(t, func() bool { return nodes[i].mode.BusConnections() > 0 }, "node %d rejoins with password %q", i, password)
 		}
 	}
 }

@@ -31,5 +31,5 @@ func TestBusPasswordAcrossAnUpgrade(t *testing.T) {
 	require.Zero(t, old.Code(patience))
 	upgraded := build(t, dir, port, directives...)
 	require.NoError(t, upgraded.Start())
-	eventually(t, func() bool { return c.info("cluster_bus_keyless_members") == "0" && upgraded.mode.busConnections() > 0 }, "the member authenticates")
+	eventually(t, func() bool { return c.info("cluster_bus_keyless_members") == "0" && upgraded.mode.BusConnections() > 0 }, "the member authenticates")
 }

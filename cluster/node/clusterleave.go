@@ -13,16 +13,16 @@ import (
 // agentTimeout is reached only if the cluster agent hangs, for example in fsync.
 const agentTimeout = 10 * time.Second
 
-// leave hands this node's shard and vote over before a shutdown. The cluster machine bounds the wait.
-func (c *clusterMode) leave(ctx context.Context, o admin.ShutdownOptions) error {
+// Leave hands this node's shard and vote over before a shutdown. The cluster machine bounds the wait.
+func (c *clusterMode) Leave(ctx context.Context, o admin.ShutdownOptions) error {
 	if !o.Now {
-		bounded, cancel := context.WithTimeout(ctx, time.Duration(c.cfg.Now().ShutdownTimeout)*time.Second)
+		bounded, cancel := context.WithTimeout(ctx, time.Duration(c.Config.Now().ShutdownTimeout)*time.Second)
 		c.feed.AwaitDrained(bounded)
 		c.feed.AwaitArchived(bounded)
 		cancel()
 	}
 	v := c.agent.View()
-	leave := c.shard.step(shard.Leave{
+	leave := c.Shard.Step(shard.Leave{
 		Epoch: v.Rec.Epoch, OwnsSlots: ownsSlots(v), Now: o.Now, Failover: o.Failover, Safe: o.Safe, Force: o.Force,
 	}).Admin
 	if leave == nil {
@@ -30,25 +30,25 @@ func (c *clusterMode) leave(ctx context.Context, o admin.ShutdownOptions) error 
 	}
 	var catchUp time.Duration
 	if !o.Now {
-		catchUp = time.Duration(c.cfg.Now().ShutdownTimeout) * time.Second
+		catchUp = time.Duration(c.Config.Now().ShutdownTimeout) * time.Second
 	}
 	leave.CatchUp = core.Mono(catchUp)
 	done := make(chan struct{})
 	if _, queued := c.agent.Do(*leave, func(core.AdminReply) { close(done) }); queued {
 		select {
 		case <-done:
-		case <-c.quit:
+		case <-c.Quit:
 		case <-time.After(catchUp + agentTimeout):
 		case <-ctx.Done():
 			return errShutdownAborted
 		}
 	}
 	left := shard.Left{OwnsSlots: ownsSlots(c.agent.View())}
-	if err := c.shard.step(left).Err; err != nil {
+	if err := c.Shard.Step(left).Err; err != nil {
 		return err
 	}
 	if left.OwnsSlots && leave.Handover {
-		c.log.Notice("No replica has taken over: this node's slots are unavailable until it restarts or is replaced.")
+		c.Log.Notice("No replica has taken over: this node's slots are unavailable until it restarts or is replaced.")
 	}
 	return nil
 }

@@ -69,12 +69,12 @@ func (c *clusterMode) clusterEvents(events []core.Event) {
 	}
 	for _, e := range events {
 		level := clusterLevel(v, e)
-		if !c.log.Enabled(level) {
+		if !c.Log.Enabled(level) {
 			continue
 		}
-		c.log.Emit(level, clusterMessage(v, e), clusterFields(v, e)...)
+		c.Log.Emit(level, clusterMessage(v, e), clusterFields(v, e)...)
 	}
-	c.updateTimeline(events)
+	c.UpdateTimeline(events)
 }
 
 // clusterFields returns the fields of an event for structured logs. They hold the codes that CLUSTER INFO shows.

@@ -39,32 +39,32 @@ import (
 // clusterDeps is all that cluster mode uses of the node. Every field is required.
 type clusterDeps struct {
 	env
-	tls     *tlsconf.Provider
-	acl     *acl.List
-	pulse   *pulse
-	store   *store.Store
-	scripts *lua.Engine
-	search  *search.Service
-	repl    *repl.Engine
-	commits *commit.Tracker
-	shard   *shardDriver
-	markers *markers
-	files   transfer.Files
-	slowlog *observe.Slowlog
+	TLS     *tlsconf.Provider
+	ACL     *acl.List
+	Pulse   *pulse
+	Store   *store.Store
+	Scripts *lua.Engine
+	Search  *search.Service
+	Repl    *repl.Engine
+	Commits *commit.Tracker
+	Shard   *shardDriver
+	Markers *markers
+	Files   transfer.Files
+	Slowlog *observe.Slowlog
 
 	// The files, as they were before the load.
-	savedShared savedSharedState
-	recovery    shard.Recovery
-	dataPresent bool
+	SavedShared savedSharedState
+	Recovery    shard.Recovery
+	DataPresent bool
 
-	newScripts        func() *lua.Engine
-	enforceACL        func(acl.Change)
-	overheadBytes     func() int64 // memory that counts towards maxmemory beside the keyspace
-	stalledFor        func() time.Duration
-	sampleReplication func()
-	topologyChanged   func()             // called on the agent's loop
-	updateTimeline    func([]core.Event) // called on the agent's loop
-	exit              func(code int)
+	NewScripts        func() *lua.Engine
+	EnforceACL        func(acl.Change)
+	OverheadBytes     func() int64 // memory that counts towards maxmemory beside the keyspace
+	StalledFor        func() time.Duration
+	SampleReplication func()
+	TopologyChanged   func()             // called on the agent's loop
+	UpdateTimeline    func([]core.Event) // called on the agent's loop
+	Exit              func(code int)
 }
 
 // clusterMode is the mode of a cluster member. It builds the cluster's components, and passes the events of the node and of the
@@ -111,69 +111,69 @@ type requestPath struct {
 
 // newClusterMode builds the components and opens the cluster state file. It starts no goroutine.
 func newClusterMode(d clusterDeps) (*clusterMode, error) {
-	v, a := d.cfg.Now(), &clusterAgent{groups: d.store.Groups}
+	v, a := d.Config.Now(), &clusterAgent{groups: d.Store.Groups}
 	c := &clusterMode{clusterDeps: d, strict: isStrict(v), agent: a}
-	c.wire = newWire(d.log, a)
-	c.tickets = identity.New(identityHost{d.cfg, a, d.acl, pubLinks{c.wire}, d.enforceACL, d.savedShared.overlay})
-	c.dials = &dialFailures{env: d.env, view: c.view, since: map[bus.NodeID]time.Time{}}
-	dialer := memberDialer{d.cfg, d.tls, c.tickets, c.dials}
-	c.shared = newSharedState(d.env, d.savedShared, a, pubLinks{c.wire}, d.shard.filling)
+	c.wire = newWire(d.Log, a)
+	c.tickets = identity.New(identityHost{d.Config, a, d.ACL, pubLinks{c.wire}, d.EnforceACL, d.SavedShared.overlay})
+	c.dials = &dialFailures{env: d.env, view: c.View, since: map[bus.NodeID]time.Time{}}
+	dialer := memberDialer{d.Config, d.TLS, c.tickets, c.dials}
+	c.shared = newSharedState(d.env, d.SavedShared, a, pubLinks{c.wire}, d.Shard.Filling)
 	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward, func() *relay { return c.relay })
-	c.relay = newRelay(a, pubLinks{c.wire}, d.shard, c.endpoint, c.shared.receive, c.tickets)
-	c.crossShard = crossshard.New(&crossShardNode{cfg: d.cfg, agent: a, commits: d.commits, scripts: d.scripts, endpoint: c.endpoint}, d.store)
-	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.repl.Stream.Append(e) })
-	c.lost = &lostSlots{spawn: d.spawn, groups: d.store.Groups}
+	c.relay = newRelay(a, pubLinks{c.wire}, d.Shard, c.endpoint, c.shared.receive, c.tickets)
+	c.crossShard = crossshard.New(&crossShardNode{cfg: d.Config, agent: a, commits: d.Commits, scripts: d.Scripts, endpoint: c.endpoint}, d.Store)
+	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.Repl.Stream.Append(e) })
+	c.lost = &lostSlots{spawn: d.Spawn, groups: d.Store.Groups}
 	c.groups = c.newKeyGroups()
 	c.feed = c.newFeed()
 	c.standby = c.newStandby()
 	c.shared.groups, c.shared.feed, c.shared.standby, c.shared.tickets = c.groups, c.feed, c.standby, c.tickets
 	c.transfers = c.newTransfers(dialer)
-	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
-	c.shape = newReconciler(c.formation, c.markers, c.shared, c.transfers, dialer)
+	c.formation = &formationDriver{env: d.env, agent: a, store: d.Store, shard: d.Shard, tls: d.TLS}
+	c.shape = newReconciler(c.formation, c.Markers, c.shared, c.transfers, dialer)
 	c.formation.admit = c.shape.AdmitReplica
-	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.spawn)
+	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.Spawn)
 
 	var err error
 	if a.Agent, err = agent.Open(c.agentOptions()); err != nil { // last, because it passes the first view to the components
 		return nil, err
 	}
 	c.joinSearch()
-	gather.Register(c.endpoint, a.View, c.strict, c.search.DropAll, c.groups.Commits)
+	gather.Register(c.endpoint, a.View, c.strict, c.Search.DropAll, c.groups.Commits)
 	c.shared.handle(c.endpoint)
-	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census, &c.groups.Advisor, d.log, d.slowlog}
+	crossSlot := crossSlotHandler{c.crossShard, d.ACL, c.relay.census, &c.groups.Advisor, d.Log, d.Slowlog}
 	c.endpoint.HandleCrossSlot(crossSlot.serve)
 	return c, nil
 }
 
-// extendDispatch adds routing, the endpoint and slot exports to the request path.
-func (c *clusterMode) extendDispatch(o *dispatch.Options) {
+// ExtendDispatch adds routing, the endpoint and slot exports to the request path.
+func (c *clusterMode) ExtendDispatch(o *dispatch.Options) {
 	o.Router, o.Unconfirmed = c.agent.Agent, c.ledger.Unconfirmed
-	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.repl.Stream.Offset, Subscriptions: c.relay.keyspace}
-	o.Endpoint.SoleDatabase = soleDatabase(c.cfg.Now(), c.store, c.view)
+	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.Repl.Stream.Offset, Subscriptions: c.relay.keyspace}
+	o.Endpoint.SoleDatabase = soleDatabase(c.Config.Now(), c.Store, c.View)
 	o.Endpoint.MemberUser = c.tickets.ExpectedUser
 	o.Endpoint.Copied = c.transfers.Copied
 	o.Endpoint.Advisor = &c.groups.Advisor
 	o.Endpoint.ResendsScripts = func() bool { return c.agent.View().Supports(bus.FeatureLevel2) }
-	o.Sink = &clusterSink{c.repl.Stream, c.transfers, c.feed}
+	o.Sink = &clusterSink{c.Repl.Stream, c.transfers, c.feed}
 }
 
-// attach gives the components the request path, and opens the bus port.
-func (c *clusterMode) attach(table *command.Table, disp *dispatch.Dispatcher, srv *server.Server) error {
+// Attach gives the components the request path, and opens the bus port.
+func (c *clusterMode) Attach(table *command.Table, disp *dispatch.Dispatcher, srv *server.Server) error {
 	c.requestPath, c.lost.disp = requestPath{table, disp, srv}, disp
 	c.transfers.Attach(c.agent.Agent, disp)
 	c.crossShard.Attach(disp)
 	c.feed.Attach(disp)
 	c.standby.Attach(disp)
 	c.endpoint.Attach(disp, srv)
-	if err := c.wire.open(c.cfg.Now(), c.tls, busGuard{env: c.env, agent: c.agent, acl: c.acl, table: table}, c.relay); err != nil {
+	if err := c.wire.open(c.Config.Now(), c.TLS, busGuard{env: c.env, agent: c.agent, acl: c.ACL, table: table}, c.relay); err != nil {
 		return err
 	}
 	c.shared.attach(disp, c.tickets.IsMember, overlay.Node{
-		Table: table, Users: c.acl, Scripts: c.scripts, NewScripts: c.newScripts, Loading: c.shard.filling, Enforce: c.enforceACL,
+		Table: table, Users: c.ACL, Scripts: c.Scripts, NewScripts: c.NewScripts, Loading: c.Shard.Filling, Enforce: c.EnforceACL,
 		Level2: func() bool { return c.agent.View().Supports(bus.FeatureLevel2) },
 		Exclusive: func(f func()) {
 			var t store.Txn
-			t.BeginAll(c.store, time.Now().UnixMilli())
+			t.BeginAll(c.Store, time.Now().UnixMilli())
 			defer t.End()
 			f()
 		},
@@ -183,9 +183,9 @@ func (c *clusterMode) attach(table *command.Table, disp *dispatch.Dispatcher, sr
 	return nil
 }
 
-// register adds the INFO fields.
-func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
-	c.markers.register(r.Section("replication", "Replication", stat.Default))
+// Register adds the INFO fields.
+func (c *clusterMode) Register(r *stat.Registry, cluster *stat.Section) {
+	c.Markers.Register(r.Section("replication", "Replication", stat.Default))
 	c.infoStrict(cluster)
 	cluster.Int("migrate_unconfirmed_keys", "keys that a migration target may hold a stale copy of", stat.Gauge, c.ledger.Len)
 	c.transfers.Register(cluster)
@@ -204,60 +204,60 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 	c.relay.register(r.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))
 }
 
-// watchConfig passes CONFIG SET on to the agent and the bus.
-func (c *clusterMode) watchConfig() {
-	config.Watch(c.cfg, func(v *config.Values) int { return int(v.ClusterLinkSendbufLimit) }, func(bytes int) { c.wire.net.SetBudget(link.PubSub, bytes) })
+// WatchConfig passes CONFIG SET on to the agent and the bus.
+func (c *clusterMode) WatchConfig() {
+	config.Watch(c.Config, func(v *config.Values) int { return int(v.ClusterLinkSendbufLimit) }, func(bytes int) { c.wire.net.SetBudget(link.PubSub, bytes) })
 
 	type membership struct {
 		core     core.Config
 		endpoint agent.Endpoint
 	}
 	// The bus keeps listening where it started, even if its port was derived from a client port that changes.
-	openBusPort := int64(busPort(c.cfg.Now()))
-	config.Watch(c.cfg, func(v *config.Values) membership {
+	openBusPort := int64(busPort(c.Config.Now()))
+	config.Watch(c.Config, func(v *config.Values) membership {
 		pinned := *v
 		pinned.ClusterPort = openBusPort
 		return membership{coreConfig(&pinned, 0), preferredEndpoint(v)}
 	}, func(m membership) { c.agent.Reconfigure(m.core, m.endpoint) })
 
 	type linkTiming struct{ heartbeat, deadAfter time.Duration }
-	config.Watch(c.cfg, func(v *config.Values) (t linkTiming) {
+	config.Watch(c.Config, func(v *config.Values) (t linkTiming) {
 		t.heartbeat, t.deadAfter = linkTimes(v)
 		return t
 	}, func(t linkTiming) { c.wire.net.SetTimes(t.heartbeat, t.deadAfter) })
 }
 
-// beforeServing runs before the server accepts clients.
-func (c *clusterMode) beforeServing() { c.endpoint.Start() }
+// BeforeServing runs before the server accepts clients.
+func (c *clusterMode) BeforeServing() { c.endpoint.Start() }
 
-// start joins the bus before the data is loaded, so that a loading node votes and its shard knows that it is coming.
-func (c *clusterMode) start() {
-	c.pulse.call(c.wire.net.Pulse)
+// Start joins the bus before the data is loaded, so that a loading node votes and its shard knows that it is coming.
+func (c *clusterMode) Start() {
+	c.Pulse.Call(c.wire.net.Pulse)
 	c.agent.Start(c.wire)
 	c.wire.serve()
-	c.spawn(c.shared.replicate)
-	c.spawn(func() { c.relay.census.Run(c.quit) })
+	c.Spawn(c.shared.replicate)
+	c.Spawn(func() { c.relay.census.Run(c.Quit) })
 }
 
-// loaded starts the work that needs the data and the node's role.
-func (c *clusterMode) loaded() {
-	c.spawn(func() { c.relay.run(c.disp, c.quit) })
+// Loaded starts the work that needs the data and the node's role.
+func (c *clusterMode) Loaded() {
+	c.Spawn(func() { c.relay.run(c.disp, c.Quit) })
 	c.groups.Start()
-	c.spawn(c.transfers.ClaimLoaded)
-	c.spawn(c.formation.run)
-	c.spawn(func() { c.shape.Run(c.quit) })
+	c.Spawn(c.transfers.ClaimLoaded)
+	c.Spawn(c.formation.run)
+	c.Spawn(func() { c.shape.Run(c.Quit) })
 }
 
-// tick runs ten times a second.
-func (c *clusterMode) tick() {
+// Tick runs ten times a second.
+func (c *clusterMode) Tick() {
 	c.transfers.Tick()
 	c.feed.Tick()
 	c.sampleLag()
 }
 
-// closeRequests ends the components that run client requests, after the server has stopped. Like close, it also follows a failed
+// CloseRequests ends the components that run client requests, after the server has stopped. Like close, it also follows a failed
 // New, so attach and start may not have run.
-func (c *clusterMode) closeRequests() {
+func (c *clusterMode) CloseRequests() {
 	c.feed.Close()
 	c.standby.Close()
 	c.groups.Close()
@@ -265,12 +265,12 @@ func (c *clusterMode) closeRequests() {
 	c.endpoint.Close()
 }
 
-// close ends the other components, when no request can use them any more.
-func (c *clusterMode) close() {
+// Close ends the other components, when no request can use them any more.
+func (c *clusterMode) Close() {
 	c.transfers.Close()
 	c.agent.Close()
 	c.wire.close()
 }
 
-// restoreLibraries follows each load of a data set.
-func (c *clusterMode) restoreLibraries() { c.shared.restoreLibraries() }
+// RestoreLibraries follows each load of a data set.
+func (c *clusterMode) RestoreLibraries() { c.shared.restoreLibraries() }

@@ -17,11 +17,11 @@ func (c *clusterMode) moverCluster() *migrate.Cluster {
 	return &migrate.Cluster{
 		Ledger: c.ledger, View: c.agent.View, Strict: c.strict,
 		Commit: func(ctx context.Context) bool {
-			return c.commits.Wait(ctx, commit.Committed) == nil && c.agent.leased()
+			return c.Commits.Wait(ctx, commit.Committed) == nil && c.agent.leased()
 		},
 		Denied: func(target string, refusal error) {
 			if now, last := time.Now().UnixMilli(), deniedAtMs.Load(); now-last > time.Minute.Milliseconds() && deniedAtMs.CompareAndSwap(last, now) {
-				c.log.Warn("MIGRATE to {target} is not fully protected against failovers: \"{error}\". Allow WAIT and CLIENT SETNAME, LIST and KILL on the target.",
+				c.Log.Warn("MIGRATE to {target} is not fully protected against failovers: \"{error}\". Allow WAIT and CLIENT SETNAME, LIST and KILL on the target.",
 					zap.String("target", target), zap.String("error", refusal.Error()))
 			}
 		},

@@ -24,23 +24,23 @@ import (
 // modeParts are a mode's inputs to the node's other components. Those components accept nil for every field except channels,
 // metadata and singleShard.
 type modeParts struct {
-	channels               *channel.Registry
-	others, endpointOthers pubsub.Others
-	keyspace               *keyspaceFanout
+	Channels               *channel.Registry
+	Others, EndpointOthers pubsub.Others
+	Keyspace               *keyspaceFanout
 
-	tickets        *identity.Tickets
-	metadata       *metadata.Set
-	commands       clusterCommands
-	mover          *migrate.Cluster
-	singleShard    func() bool
-	discardCopy    func(c *command.Ctx, key []byte) bool
-	loadACL        func(file, text string) ([]acl.Change, error)
-	scriptsFlushed func()
-	sharedLogin    func() bool // whether the shared state defines the default user
+	Tickets        *identity.Tickets
+	Metadata       *metadata.Set
+	Commands       clusterCommands
+	Mover          *migrate.Cluster
+	SingleShard    func() bool
+	DiscardCopy    func(c *command.Ctx, key []byte) bool
+	LoadACL        func(file, text string) ([]acl.Change, error)
+	ScriptsFlushed func()
+	SharedLogin    func() bool // whether the shared state defines the default user
 
-	view     func() *topology.View
-	metrics  []metrics.Source
-	findings []func() []health.Finding
+	View     func() *topology.View
+	Metrics  []metrics.Source
+	Findings []func() []health.Finding
 }
 
 // clusterCommands are the receivers of the cluster's commands. Every table has those commands; with the zero value, they reply that
@@ -63,8 +63,8 @@ type clusterCommands struct {
 // Debugger returns the DEBUG subcommands that act on the bus.
 func (c clusterCommands) Debugger() busDebugger { return busDebugger{c.wire} }
 
-// families returns the entries for the command table.
-func (c clusterCommands) families() [][]command.Command {
+// Families returns the entries for the command table.
+func (c clusterCommands) Families() [][]command.Command {
 	return [][]command.Command{
 		agent.Commands(c.agent), transfer.Commands(c.transfers), crossshard.Commands(c.crossShard), endpoint.Commands(c.endpoint),
 		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup), registry.Commands(c.groups),
@@ -72,23 +72,23 @@ func (c clusterCommands) families() [][]command.Command {
 	}
 }
 
-// parts returns the cluster's inputs to the node's other components.
-func (c *clusterMode) parts() modeParts {
+// Parts returns the cluster's inputs to the node's other components.
+func (c *clusterMode) Parts() modeParts {
 	r := c.relay
 	return modeParts{
-		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace, r.census}, keyspace: r.keyspace,
-		tickets:  c.tickets,
-		metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.groups.MoveSection(), c.feed, c.standby, c.search),
-		commands: clusterCommands{
+		Channels: r.channels, Others: r.fanout, EndpointOthers: endpointOthers{r.fanout, r.keyspace, r.census}, Keyspace: r.keyspace,
+		Tickets:  c.tickets,
+		Metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.groups.MoveSection(), c.feed, c.standby, c.Search),
+		Commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
-			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels, groups: c.groups.Digest},
+			local:  &localState{agent: c.agent, store: c.Store, stream: c.Repl.Stream, channels: r.channels, groups: c.groups.Digest},
 			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape, feed: c.feed, standby: c.standby,
 		},
-		scriptsFlushed: c.endpoint.FlushScripts,
-		sharedLogin:    c.shared.overlay.SharesDefaultUser,
-		mover:          c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
-		view:     c.agent.View,
-		metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
-		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.shape.Findings, c.crossShardFindings, c.durabilityFindings, c.fsyncFindings, c.groups.Findings},
+		ScriptsFlushed: c.endpoint.FlushScripts,
+		SharedLogin:    c.shared.overlay.SharesDefaultUser,
+		Mover:          c.moverCluster(), SingleShard: c.singleShard, DiscardCopy: c.transfers.DiscardCopy, LoadACL: c.shared.overlay.LoadUsers,
+		View:     c.agent.View,
+		Metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
+		Findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.shape.Findings, c.crossShardFindings, c.durabilityFindings, c.fsyncFindings, c.groups.Findings},
 	}
 }

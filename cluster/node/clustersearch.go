@@ -13,12 +13,12 @@ import (
 )
 
 func (c *clusterMode) joinSearch() {
-	c.shared.search = c.search
-	c.search.Join(search.Cluster{
+	c.shared.search = c.Search
+	c.Search.Join(search.Cluster{
 		Endpoint: c.endpoint, View: c.agent.View, NextView: c.agent.nextView.Load, Unconfirmed: c.ledger.UnconfirmedIn, Change: c.shared.changeIfWritable,
 		Frozen:   func() slot.Set { return c.disp.FrozenSlots() },
-		RetryFor: func() time.Duration { return endpointSettings(c.cfg.Now()).RetryFor },
-		Users:    c.acl,
+		RetryFor: func() time.Duration { return endpointSettings(c.Config.Now()).RetryFor },
+		Users:    c.ACL,
 		Groups:   c.groups.Digest,
 		Approval: c.shared.approval,
 		Find:     func(argv [][]byte) (*command.Command, resp.Error) { return c.table.FindJournaled(argv) },

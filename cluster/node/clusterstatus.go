@@ -16,17 +16,17 @@ import (
 
 // This file has the cluster's part of the probes and of INFO health.
 
-// view returns the current topology. A standalone node has none, and returns nil.
-func (c *clusterMode) view() *topology.View { return c.agent.View() }
+// View returns the current topology. A standalone node has none, and returns nil.
+func (c *clusterMode) View() *topology.View { return c.agent.View() }
 
-func (c *clusterMode) busConnections() int64 { return c.wire.connections() }
-func (c *clusterMode) busMemory() int64      { return c.wire.memory() }
+func (c *clusterMode) BusConnections() int64 { return c.wire.connections() }
+func (c *clusterMode) BusMemory() int64      { return c.wire.memory() }
 
-// catchingUp reports whether the shared state has yet to be fetched from a quorum.
-func (c *clusterMode) catchingUp() bool { return c.shared.status().CatchingUp }
+// CatchingUp reports whether the shared state has yet to be fetched from a quorum.
+func (c *clusterMode) CatchingUp() bool { return c.shared.status().CatchingUp }
 
-// notReady returns why the node is not a working member of its cluster, or "".
-func (c *clusterMode) notReady() string {
+// NotReady returns why the node is not a working member of its cluster, or "".
+func (c *clusterMode) NotReady() string {
 	return cmp.Or(c.formation.status().Reason, c.notServing(), c.notInSync())
 }
 
@@ -40,7 +40,7 @@ func (c *clusterMode) notServing() string {
 	if v.Role == topology.RolePrimary && !v.Serving {
 		return v.NotServing
 	}
-	if v.State != topology.StateOK && v.Nodes[v.Me].Endpoint && health.FailingOver(v, c.agent.Silence, nodeTimeout(c.cfg.Now())) {
+	if v.State != topology.StateOK && v.Nodes[v.Me].Endpoint && health.FailingOver(v, c.agent.Silence, nodeTimeout(c.Config.Now())) {
 		return "" // the endpoint holds requests until the election ends
 	}
 	read := command.RouteQuery{Slot: v.Nodes[v.Primary].Ranges[0].First, ReadOnly: true, Mono: int64(agent.BootTime())}
@@ -52,9 +52,9 @@ func (c *clusterMode) notServing() string {
 
 // notInSync returns why this node is a stale cluster replica, or "".
 func (c *clusterMode) notInSync() string {
-	v, contact := c.agent.View(), health.Contact{Replicating: c.repl.Status().LinkUp}
+	v, contact := c.agent.View(), health.Contact{Replicating: c.Repl.Status().LinkUp}
 	contact.BusSilence, contact.BusClosed = c.agent.Silence(v.Nodes[v.Me].Primary)
-	return health.StaleReplica(v, contact, nodeTimeout(c.cfg.Now()))
+	return health.StaleReplica(v, contact, nodeTimeout(c.Config.Now()))
 }
 
 // minLagLimit allows for replicas that acknowledge only once a second.
@@ -62,11 +62,11 @@ const minLagLimit = 2 * time.Second
 
 // sampleLag updates replicasBehind. Other findings cover a shard that has no eligible replica.
 func (c *clusterMode) sampleLag() {
-	v, cfg := c.agent.View(), c.cfg.Now()
-	own, best := c.repl.Stream.Offset(), int64(-1)
+	v, cfg := c.agent.View(), c.Config.Now()
+	own, best := c.Repl.Stream.Offset(), int64(-1)
 	for i := range v.Nodes {
 		if n := &v.Nodes[i]; n.Primary == v.Self && n.InSync && !n.NoFail && n.Health == topology.Online {
-			best = max(best, n.Offset, c.commits.Applied(n.ID.String()))
+			best = max(best, n.Offset, c.Commits.Applied(n.ID.String()))
 		}
 	}
 	if best < 0 || v.Nodes[v.Me].SlotCount == 0 {
@@ -81,15 +81,15 @@ func (c *clusterMode) cannotReach(v *topology.View) (ids []string) {
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
 		silence, _ := c.agent.Silence(n.ID)
-		if max(silence, c.dials.duration(n.ID)) > nodeTimeout(c.cfg.Now()) {
+		if max(silence, c.dials.duration(n.ID)) > nodeTimeout(c.Config.Now()) {
 			ids = append(ids, n.ID.String())
 		}
 	}
 	return ids
 }
 
-// healthFields emits the inputs of the health model that only a cluster has.
-func (c *clusterMode) healthFields(emit func(name, value string)) {
+// HealthFields emits the inputs of the health model that only a cluster has.
+func (c *clusterMode) HealthFields(emit func(name, value string)) {
 	v := c.agent.View()
 	emit(health.FieldOpenSlots, strconv.Itoa(len(v.OpenSlots)))
 	emit(health.FieldCannotReach, strings.Join(c.cannotReach(v), ","))
@@ -102,15 +102,15 @@ func (c *clusterMode) healthFields(emit func(name, value string)) {
 	if v.Nodes[v.Me].Witness { // it serves no client, so its users and settings may differ
 		return
 	}
-	emit(health.FieldUsers, health.DigestUsers(health.ParseUsers(c.acl.Lines())))
+	emit(health.FieldUsers, health.DigestUsers(health.ParseUsers(c.ACL.Lines())))
 	for _, name := range health.ComparedSettings {
-		emit(name, c.cfg.Get([][]byte{[]byte(name)})[0].Value)
+		emit(name, c.Config.Get([][]byte{[]byte(name)})[0].Value)
 	}
 }
 
 // fsyncFindings warns that after a power failure, the shards' AOFs end at different times.
 func (c *clusterMode) fsyncFindings() []health.Finding {
-	if v := c.cfg.Now(); !v.AppendOnly || v.AppendFsync == config.FsyncAlways || !c.crossShard.HasWritten() {
+	if v := c.Config.Now(); !v.AppendOnly || v.AppendFsync == config.FsyncAlways || !c.crossShard.HasWritten() {
 		return nil
 	}
 	return []health.Finding{{

@@ -11,23 +11,23 @@ func (c *clusterMode) strictAgent() *agent.Strict {
 		return nil
 	}
 	return &agent.Strict{
-		Leads:        c.commits.Holding,
-		ReplicaReads: func() bool { return c.cfg.Now().ClusterStrictReplicaReads == config.ReplicaReadsStale },
+		Leads:        c.Commits.Holding,
+		ReplicaReads: func() bool { return c.Config.Now().ClusterStrictReplicaReads == config.ReplicaReadsStale },
 	}
 }
 
 // infoStrict is what INFO cluster tells besides.
 func (c *clusterMode) infoStrict(s *stat.Section) {
-	s.Text("cluster_consistency", "", c.cfg.Now().ClusterConsistency.String)
+	s.Text("cluster_consistency", "", c.Config.Now().ClusterConsistency.String)
 	if !c.strict {
 		return
 	}
 	s.Int("strict_replicas", "replicas that must acknowledge a write before the reply", stat.Gauge, func() int64 {
-		_, members := c.commits.Lag()
+		_, members := c.Commits.Lag()
 		return int64(members)
 	})
 	s.Int("strict_lag_bytes", "bytes that the slowest in-sync replica has not acknowledged", stat.Gauge, func() int64 {
-		bytes, _ := c.commits.Lag()
+		bytes, _ := c.Commits.Lag()
 		return bytes
 	})
 	s.Int("strict_replies_in_doubt", "replies withheld because this node was demoted or had too few in-sync copies", stat.Count, c.inDoubt.Load)

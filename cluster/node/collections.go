@@ -75,7 +75,7 @@ func (n *Node) collections(p modeParts) collections {
 		bits: bitmap.Options{MaxBulk: n.maxBulk},
 		hll:  hll.Options{SparseMax: func() int { return int(n.cfg.Now().HLLSparseMaxBytes) }, Rand: rand.Uint64},
 		geo:  geo.Options{Limits: n.limits},
-		sort: sorting.Options{Cluster: n.cfg.Now().ClusterEnabled, SingleShard: p.singleShard, Groups: n.store.Groups, Limits: n.limits},
+		sort: sorting.Options{Cluster: n.cfg.Now().ClusterEnabled, SingleShard: p.SingleShard, Groups: n.store.Groups, Limits: n.limits},
 
 		filters: func() *admin.FilterDefaults { return &n.cfg.Now().Filters },
 		filtersIgnored: sync.OnceFunc(func() {

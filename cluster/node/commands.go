@@ -24,14 +24,14 @@ import (
 // families are the node's families, as New puts them into the table.
 func (n *Node) families(p modeParts) [][]command.Command {
 	connections := n.connDeps(n.role)
-	connections.Users = memberUsers{connections.Users, p.tickets}
-	all := families(n.strOptions(), n.genericOptions(p), connections, n.adminDeps(p), n.repl, p.commands, n.collections(p), n.scriptDeps(p), n.userDeps())
+	connections.Users = memberUsers{connections.Users, p.Tickets}
+	all := families(n.strOptions(), n.genericOptions(p), connections, n.adminDeps(p), n.repl, p.Commands, n.collections(p), n.scriptDeps(p), n.userDeps())
 	return append(all, diagnosticCommands(&n.workload))
 }
 
 // families are the families of a server.
 func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, cl clusterCommands, more collections, sc script.Deps, us users.Deps) [][]command.Command {
-	return append(append(more.commands(), cl.families()...),
+	return append(append(more.commands(), cl.Families()...),
 		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(),
 		script.Commands(sc), users.Commands(us),
 	)
@@ -69,7 +69,7 @@ func (n *Node) genericOptions(p modeParts) generic.Options {
 		Warn:          func(warning string) { firstWarning.Do(func() { n.log.Warning("RESTORE: %s", warning) }) },
 		Busy:          n.stall.LongWork,
 		ValkeyDialect: n.valkeyDialect,
-		DiscardCopy:   p.discardCopy,
+		DiscardCopy:   p.DiscardCopy,
 		Validated:     n.payloadsValidated.Inc,
 		Refused:       func(why error) { n.log.Warn("RESTORE refused a payload: {error}", zap.Error(why)) },
 	}
@@ -87,14 +87,14 @@ func (n *Node) adminDeps(p modeParts) admin.Deps {
 	v := n.cfg.Now()
 	return admin.Deps{
 		Table: func() *command.Table { return n.table }, Stats: &n.stats, Config: n.cfg, Saver: saver{n}, Flushed: n.search.Clear,
-		Shutdown: shutdown{n}, Debug: debugger{n, p.commands.Debugger()}, Memory: memoryAdmin{n}, Slowlog: n.slowlog, Latency: n.latency,
+		Shutdown: shutdown{n}, Debug: debugger{n, p.Commands.Debugger()}, Memory: memoryAdmin{n}, Slowlog: n.slowlog, Latency: n.latency,
 		LargeRequests: n.largeRequests, LargeReplies: n.largeReplies,
 		Monitor:    func(c *command.Ctx) error { return n.disp.Monitor(c) },
 		Commands:   func() *observe.Commands { return n.commands },
 		NowMicros:  func() int64 { return time.Now().UnixMicro() },
-		Loading:    n.shard.filling,
+		Loading:    n.shard.Filling,
 		AllowDebug: v.EnableDebugCommand, AllowModule: v.EnableModuleCommand, ClusterMode: v.ClusterEnabled,
-		Version: v.ReportedRedisVersion, SingleShard: p.singleShard, EndpointInfo: endpoint.StandaloneInfo,
+		Version: v.ReportedRedisVersion, SingleShard: p.SingleShard, EndpointInfo: endpoint.StandaloneInfo,
 		LazyFlush: func() bool { return n.cfg.Now().LazyfreeLazyUserFlush },
 	}
 }

@@ -13,7 +13,7 @@ type replReplies struct{ n *Node }
 func (r replReplies) Release(total int64) { r.n.srv.Release(total) }
 func (r replReplies) Written() int64      { return r.n.aof.Written() }
 func (r replReplies) FlushAOF()           { r.n.aof.Commit() }
-func (r replReplies) InSyncChanged()      { r.n.mode.poke() }
+func (r replReplies) InSyncChanged()      { r.n.mode.Poke() }
 
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
 func (n *Node) commitFollows(v *Values) {
@@ -56,7 +56,7 @@ func (c *groupCommit) RoundEnded() (again bool) {
 func (n *Node) awaitAOF(done <-chan struct{}, behind func() bool) {
 	blocked := func() bool { return behind() && n.aof.Failed() == nil && !n.stopping() }
 	for blocked() {
-		wrote, changed := n.aofWrote.next(), n.changed.next()
+		wrote, changed := n.aofWrote.Next(), n.changed.Next()
 		if !blocked() {
 			return
 		}

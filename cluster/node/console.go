@@ -15,7 +15,7 @@ func (n *Node) openConsole(v *Values, p modeParts) error {
 	if v.HTTPPort == 0 {
 		return nil
 	}
-	from := console.Sources{Metrics: n.metricsText(p), Value: n.stats.Value, Live: n.notLive, Ready: n.notReady, View: p.view}
+	from := console.Sources{Metrics: n.metricsText(p), Value: n.stats.Value, Live: n.notLive, Ready: n.notReady, View: p.View}
 	var err error
 	n.console, err = n.serveHTTP(v, from)
 	return err

@@ -113,7 +113,7 @@ func delivery(reply endpoint.Reply, err error) crossshard.Delivery {
 func (c *clusterMode) crossShardFindings() []health.Finding {
 	status := c.crossShard.Status()
 	age := status.OldestPrepared()
-	if age < 2*nodeTimeout(c.cfg.Now()) {
+	if age < 2*nodeTimeout(c.Config.Now()) {
 		return nil
 	}
 	return []health.Finding{{
@@ -125,7 +125,7 @@ func (c *clusterMode) crossShardFindings() []health.Finding {
 
 // durabilityFindings warns that the shards' snapshots, which are from different times, could each hold a part of a transaction.
 func (c *clusterMode) durabilityFindings() []health.Finding {
-	if c.cfg.Now().AppendOnly || !c.crossShard.HasWritten() {
+	if c.Config.Now().AppendOnly || !c.crossShard.HasWritten() {
 		return nil
 	}
 	return []health.Finding{{

@@ -12,7 +12,7 @@ import (
 
 // canReplace reports whether err means damaged data files that another node of the shard may be able to replace.
 func (n *Node) canReplace(err error) bool {
-	v := n.mode.view()
+	v := n.mode.View()
 	if v == nil || !errors.Is(err, persist.ErrDamaged) {
 		return false
 	}

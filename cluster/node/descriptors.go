@@ -20,10 +20,10 @@ func reservedFiles(v *Values) int64 {
 // spareFiles returns the number of descriptors that the node may still need.
 func (n *Node) spareFiles() int {
 	peers := 0
-	if v := n.mode.view(); v != nil {
+	if v := n.mode.View(); v != nil {
 		peers = len(v.Nodes) - 1
 	}
-	return freeFiles + max(socketFiles(n.cfg.Now(), peers)-int(n.mode.busConnections()), 0)
+	return freeFiles + max(socketFiles(n.cfg.Now(), peers)-int(n.mode.BusConnections()), 0)
 }
 
 // socketFiles returns the most descriptors that the bus and the console use.

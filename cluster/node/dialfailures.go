@@ -39,7 +39,7 @@ func (f *dialFailures) note(dialer memberDialer, id bus.NodeID, began time.Time)
 	defer f.mu.Unlock()
 	if _, failing := f.since[id]; !failing {
 		f.since[id] = began
-		f.spawn(func() { f.probe(dialer, id) })
+		f.Spawn(func() { f.probe(dialer, id) })
 	}
 }
 
@@ -48,7 +48,7 @@ func (f *dialFailures) probe(dialer memberDialer, id bus.NodeID) {
 	defer cancel()
 	go func() {
 		select {
-		case <-f.quit:
+		case <-f.Quit:
 			cancel()
 		case <-ctx.Done():
 		}

@@ -57,5 +57,5 @@ func (r shutdownRequest) dropsScripts(onlyCopy bool) bool {
 // isolateData ends expiry, eviction and slot moves for good, and makes every later snapshot fail with reason.
 func isolateData(source *snapshot.Source, role *shardDriver, reason error) {
 	source.Refuse(reason)
-	role.step(shard.Hold{Reason: shard.HoldPartial, On: true})
+	role.Step(shard.Hold{Reason: shard.HoldPartial, On: true})
 }

@@ -268,16 +268,16 @@ type unableToLeave struct {
 	staying chan struct{}
 }
 
-func (unableToLeave) leave(context.Context, admin.ShutdownOptions) error {
+func (unableToLeave) Leave(context.Context, admin.ShutdownOptions) error {
 	return shard.ErrUnsafeShutdown
 }
 
-func (m unableToLeave) submit(a core.Admin) error {
+func (m unableToLeave) Submit(a core.Admin) error {
 	if a.Kind == core.AdminStay {
 		m.staying <- struct{}{}
 		<-m.staying
 	}
-	return m.mode.submit(a)
+	return m.mode.Submit(a)
 }
 
 func TestScriptFinishesBesideOtherShutdowns(t *testing.T) {

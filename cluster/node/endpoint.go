@@ -21,7 +21,7 @@ const minDrainTime = 2 * time.Second
 func newEndpoint(e env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay) *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
 		View:     func() *topology.View { return a.View() }, // the agent is not open yet
-		Settings: func() endpoint.Settings { return endpointSettings(e.cfg.Now()) },
+		Settings: func() endpoint.Settings { return endpointSettings(e.Config.Now()) },
 		Connect: func(ctx context.Context, member *topology.Node) (endpoint.Transport, error) {
 			if !mayForward() {
 				return endpoint.Transport{}, errors.New("this node has not yet received the cluster's users")
@@ -36,16 +36,16 @@ func newEndpoint(e env, a *clusterAgent, dialer memberDialer, mayForward func() 
 		Ping:          func(id bus.NodeID) { a.Ping(id) },
 		AwaitDelivery: func(ready func()) { relay().receipts.AwaitDelivery(ready) },
 		FetchCounts: func(ready func()) {
-			e.spawn(func() {
+			e.Spawn(func() {
 				relay().census.Prepare(a.View().MyShardOwns)
 				ready()
 			})
 		},
 		Groups:    a.groups,
-		NodeUser:  func() string { return e.cfg.Now().MasterUser },
-		Databases: int(e.cfg.Now().Databases),
+		NodeUser:  func() string { return e.Config.Now().MasterUser },
+		Databases: int(e.Config.Now().Databases),
 		LinkFailed: func(node *topology.Node, err error) {
-			e.log.Warn("The endpoint cannot open a link to node {peer}: {error}", zap.Stringer("peer", node.ID), zap.Error(err))
+			e.Log.Warn("The endpoint cannot open a link to node {peer}: {error}", zap.Stringer("peer", node.ID), zap.Error(err))
 		},
 	})
 }
@@ -72,14 +72,14 @@ func endpointSettings(v *config.Values) endpoint.Settings {
 func (c *clusterMode) endpointRerouted(old, now *topology.View) {
 	c.endpoint.ViewChanged()
 	if units := c.endpoint.Stats.MultiSlot.Load() + c.disp.Stats.MultiSlotScripts.Load(); units > 0 && old != nil && old.Size == 1 && now.Size > 1 {
-		c.log.Warn("The cluster now has several shards, and endpoint clients have used keys of several slots in one command, "+
+		c.Log.Warn("The cluster now has several shards, and endpoint clients have used keys of several slots in one command, "+
 			"transaction or script {units} times. Such scripts now fail, and other such requests fail or take longer.", zap.Int64("units", units))
 	}
 }
 
-// drain lets the requests in transit finish before the server stops. The links to this node close meanwhile, because two
+// Drain lets the requests in transit finish before the server stops. The links to this node close meanwhile, because two
 // stopping nodes may each hold a request of the other.
-func (c *clusterMode) drain(ctx context.Context, patience time.Duration) {
+func (c *clusterMode) Drain(ctx context.Context, patience time.Duration) {
 	if c.srv == nil { // New failed before attach
 		return
 	}

@@ -103,7 +103,7 @@ func (n *Node) replEvent(e repl.Event) {
 		level = logging.Warning
 	}
 	n.log.Emit(level, e.Text, logging.EventFields("replication", e.Kind.String())...)
-	n.mode.poke()
+	n.mode.Poke()
 	if e.Kind == repl.EvLinkUp {
 		n.pacing.refusedLoad.Store(false)
 	}

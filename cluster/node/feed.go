@@ -14,9 +14,9 @@ import (
 
 func (c *clusterMode) newFeed() *feedserver.Service {
 	return feedserver.New(feedserver.Deps{
-		Store: c.store, Journal: c.repl.Stream, Commits: c.commits, Read: c.repl.ReadFull, Transit: c.ledger.Transit,
-		Prepared: c.crossShard.HasIntents, Leased: c.agent.leased, Permits: c.shared.permits, Spawn: c.spawn,
-		Leading: func() bool { return c.shard.State().Leading },
+		Store: c.Store, Journal: c.Repl.Stream, Commits: c.Commits, Read: c.Repl.ReadFull, Transit: c.ledger.Transit,
+		Prepared: c.crossShard.HasIntents, Leased: c.agent.leased, Permits: c.shared.permits, Spawn: c.Spawn,
+		Leading: func() bool { return c.Shard.State().Leading },
 		Groups: func() (*slot.Groups, uint64) {
 			var state keygroup.State
 			if json.Unmarshal(c.groups.Snapshot(), &state) != nil || state.Cluster != c.agent.nextView.Load().Cluster.String() {
@@ -29,7 +29,7 @@ func (c *clusterMode) newFeed() *feedserver.Service {
 		},
 		Approval: c.shared.approval,
 		Overflowed: func(cause error) {
-			c.log.Warn("Dropping journal that is not archived yet, so the archive may need a new base: {error}", zap.Error(cause))
+			c.Log.Warn("Dropping journal that is not archived yet, so the archive may need a new base: {error}", zap.Error(cause))
 		},
 	})
 }

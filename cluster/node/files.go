@@ -25,8 +25,8 @@ func fileSettings(v *Values) datadir.Settings {
 
 func newDataFiles(n *Node) *datadir.MigrationFiles {
 	return &datadir.MigrationFiles{
-		Dir: &n.files, Changed: n.changed.next,
-		Busy:      func() bool { return n.shard.filling() || n.stopping() },
+		Dir: &n.files, Changed: n.changed.Next,
+		Busy:      func() bool { return n.shard.Filling() || n.stopping() },
 		Restoring: func() bool { return n.shard.State().Restoring },
 	}
 }
@@ -80,7 +80,7 @@ func (n *Node) openAOF() error {
 	n.refreshGates()
 	n.goes(func() {
 		if n.files.AwaitSpace(n.quit, func() { n.commitFollows(n.cfg.Now()) }) {
-			n.changed.notify()
+			n.changed.Notify()
 			n.refreshGates()
 			n.log.Notice("Writes are accepted again.")
 		}

@@ -58,7 +58,7 @@ func (n *Node) healthFields(emit func(name, value string)) {
 	if limit := n.pacing.cgroup.Load(); limit > 0 && limit < process.SystemMemory() {
 		emit(health.FieldMemoryLimit, strconv.FormatInt(limit, 10))
 	}
-	n.mode.healthFields(emit)
+	n.mode.HealthFields(emit)
 }
 
 // writeError returns the error with which the node refuses writes for a lasting reason, or "".

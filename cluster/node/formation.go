@@ -48,7 +48,7 @@ func shapeOf(v *config.Values) formation.Shape {
 
 // status returns the zero status for a node without seeds.
 func (f *formationDriver) status() formation.Status {
-	if !seeded(f.cfg.Now()) {
+	if !seeded(f.Config.Now()) {
 		return formation.Status{}
 	}
 	if st := f.published.Load(); st != nil {
@@ -58,9 +58,9 @@ func (f *formationDriver) status() formation.Status {
 }
 
 func (f *formationDriver) fields() []topology.Field {
-	fields := affiliation(f.cfg.Now()).Fields()
+	fields := affiliation(f.Config.Now()).Fields()
 	if st := f.status(); st.State != "" {
-		return append(seeds.Fields(st, shapeOf(f.cfg.Now())), fields...)
+		return append(seeds.Fields(st, shapeOf(f.Config.Now())), fields...)
 	}
 	return fields
 }
@@ -96,7 +96,7 @@ func (f *formationDriver) run() {
 	)
 	surveys := make(chan *formation.Survey, 1)
 	for {
-		changed, v := f.shard.Changed(), f.cfg.Now()
+		changed, v := f.shard.Changed(), f.Config.Now()
 		var due <-chan time.Time
 		if seeded(v) && f.shard.State().Phase != shard.Stopping { // otherwise wait for a change of either
 			now, view := agent.BootTime(), f.agent.View()
@@ -108,14 +108,14 @@ func (f *formationDriver) run() {
 			if !surveying && (surveyedAt == 0 || now-surveyedAt >= out.SurveyEvery) {
 				surveying = true
 				surveyor := f.surveyor(v, view, machine.Skips(view))
-				f.spawn(func() { surveys <- surveyor.Survey(ctx, seedEntries(v)) })
+				f.Spawn(func() { surveys <- surveyor.Survey(ctx, seedEntries(v)) })
 			}
 			f.perform(out.Commands)
 			due, changed = time.After(time.Duration(out.StepIn)), nil
 		}
 		survey = nil
 		select {
-		case <-f.quit:
+		case <-f.Quit:
 			return
 		case <-changed:
 		case <-due:
@@ -129,11 +129,11 @@ func (f *formationDriver) perform(commands []core.Admin) {
 	for _, c := range commands {
 		switch reply := f.submit(c); {
 		case reply.Err != "":
-			f.log.Detail("Cluster formation will repeat a refused step: {error}", zap.String("error", reply.Err))
+			f.Log.Detail("Cluster formation will repeat a refused step: {error}", zap.String("error", reply.Err))
 		case c.Kind == core.AdminMoveSlots:
-			f.log.Warn("Taking {slots} slots without their data, because cluster-disposable-data is set", zap.Int("slots", len(c.Slots)))
+			f.Log.Warn("Taking {slots} slots without their data, because cluster-disposable-data is set", zap.Int("slots", len(c.Slots)))
 		case c.Kind == core.AdminForget:
-			f.log.Info("Forgetting node {peer_id}, which an empty node has replaced", zap.String("peer_id", c.Node))
+			f.Log.Info("Forgetting node {peer_id}, which an empty node has replaced", zap.String("peer_id", c.Node))
 		}
 	}
 }
@@ -162,11 +162,11 @@ func (f *formationDriver) publish(st formation.Status) {
 	text := zap.String("reason", strings.TrimSpace(st.Reason+". "+st.Advice))
 	switch st.State {
 	case formation.Member:
-		f.log.Notice("Cluster formation: this node is a member")
+		f.Log.Notice("Cluster formation: this node is a member")
 	case formation.Waiting, formation.Removed:
-		f.log.Warn("Cluster formation: {reason}", text)
+		f.Log.Warn("Cluster formation: {reason}", text)
 	default:
-		f.log.Info("Cluster formation: {reason}", text)
+		f.Log.Info("Cluster formation: {reason}", text)
 	}
 }
 

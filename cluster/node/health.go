@@ -32,7 +32,7 @@ func (n *Node) notReady() string {
 		return "shutting down"
 	case n.loading():
 		return "loading the data set"
-	case n.mode.catchingUp():
+	case n.mode.CatchingUp():
 		return "the shared users and settings have not been fetched from a quorum yet"
 	case n.disp.Busy() != "":
 		return "a script has run for longer than busy-reply-threshold"
@@ -48,12 +48,12 @@ func (n *Node) notReady() string {
 	} else if reason := n.search.NotReady(status.Replica); reason != "" {
 		return reason
 	}
-	return cmp.Or(n.mode.notReady(), n.notLive())
+	return cmp.Or(n.mode.NotReady(), n.notLive())
 }
 
 // replStatus also counts a cluster replica that has not started to follow its primary as a replica.
 func (n *Node) replStatus() repl.Status {
-	status, v := n.repl.Status(), n.mode.view()
+	status, v := n.repl.Status(), n.mode.View()
 	status.Replica = status.Replica || v != nil && v.Role == topology.RoleReplica
 	return status
 }

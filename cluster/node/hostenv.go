@@ -11,10 +11,10 @@ import (
 
 // env is the part of the process that any component may use. It is immutable.
 type env struct {
-	cfg   *config.Config
-	log   *logging.Log
-	spawn func(func())    // starts a goroutine that Node.Stop waits for
-	quit  <-chan struct{} // closed when the node stops
+	Config *config.Config
+	Log    *logging.Log
+	Spawn  func(func())    // starts a goroutine that Node.Stop waits for
+	Quit   <-chan struct{} // closed when the node stops
 }
 
 // errShutdownAborted is the result of a shutdown that a client has aborted.

@@ -28,8 +28,8 @@ func (n *Node) registerInfo() {
 		DefragKeyMoves:     func() int64 { return n.mem().Entries.Moves },
 		StalePercent:       n.stalePercent,
 		WatchedKeys:        func() int64 { return int64(n.mem().Watched) },
-		BusConnections:     n.mode.busConnections,
-		BusMemory:          n.mode.busMemory,
+		BusConnections:     n.mode.BusConnections,
+		BusMemory:          n.mode.BusMemory,
 		ShutdownDeadlineMs: n.ending.deadlineMs.Load,
 		Loading:            n.loading,
 		Stopping:           n.stopping,
@@ -38,7 +38,7 @@ func (n *Node) registerInfo() {
 	cluster := n.info.Register(&n.stats)
 	n.registerWorkload()
 	n.search.Register(n.stats.Section("search", "Search", stat.Everything))
-	n.mode.register(&n.stats, cluster)
+	n.mode.Register(&n.stats, cluster)
 	n.registerHealth(n.healthFields)
 }
 

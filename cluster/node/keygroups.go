@@ -14,9 +14,9 @@ import (
 )
 
 func (c *clusterMode) newKeyGroups() *registry.Service {
-	primary := &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits}
+	primary := &transferShard{agent: c.agent, shard: c.Shard, repl: c.Repl, commits: c.Commits}
 	return registry.New(registry.Deps{
-		Store: c.store, Configured: c.cfg.Now().ClusterKeyGroups, View: c.agent.nextView.Load,
+		Store: c.Store, Configured: c.Config.Now().ClusterKeyGroups, View: c.agent.nextView.Load,
 		Change: func(ctx context.Context, edit func(*shared.Draft) []byte) shared.Outcome {
 			return c.shared.replica.Load().Change(ctx, edit)
 		},
@@ -26,12 +26,12 @@ func (c *clusterMode) newKeyGroups() *registry.Service {
 		Archived:     func() bool { _, registered := c.feed.Lag(); return registered },
 		Standby:      func() bool { return !c.standby.Writable() },
 		Mover:        func() registry.Mover { return c.transfers },
-		IndexBytes:   c.search.DocumentBytes,
-		ScheduleSave: func() { c.files.ScheduleSave() },
-		Loading:      c.shard.filling, Spawn: c.spawn,
+		IndexBytes:   c.Search.DocumentBytes,
+		ScheduleSave: func() { c.Files.ScheduleSave() },
+		Loading:      c.Shard.Filling, Spawn: c.Spawn,
 		Installed: func(g *slot.Groups) {
 			c.ledger.SetGroups(g)
-			c.log.Info("The key groups are now [{groups}]", zap.String("groups", strings.Join(g.Lines(), ", ")))
+			c.Log.Info("The key groups are now [{groups}]", zap.String("groups", strings.Join(g.Lines(), ", ")))
 		},
 		WasSharded: func() bool { return c.shape.WasSharded() },
 	})

@@ -16,10 +16,10 @@ func (n *Node) finishLeaving(final bus.Position, saved bool) {
 	if n.aof.Waiting() {
 		offset = 0 // the files hold earlier data, which must not rank at this offset
 	}
-	e := n.shard.step(shard.Stopped{Changes: n.store.Stats().Changes, Offset: marker.Limit(offset), Final: final, Saved: saved})
+	e := n.shard.Step(shard.Stopped{Changes: n.store.Stats().Changes, Offset: marker.Limit(offset), Final: final, Saved: saved})
 	n.departure.Store(e.Record)
 	if e.Admin != nil {
-		_ = n.mode.submit(*e.Admin) // the node stops in any case
+		_ = n.mode.Submit(*e.Admin) // the node stops in any case
 		time.Sleep(farewellLinger)  // the bus does not report when a message has been written
 	}
 }
@@ -27,10 +27,10 @@ func (n *Node) finishLeaving(final bus.Position, saved bool) {
 // cancelShutdown resumes service after a shutdown has failed or was aborted. A node that cannot serve again keeps leaving, so that
 // it is not elected.
 func (n *Node) cancelShutdown() {
-	if n.shard.partial() {
+	if n.shard.Partial() {
 		return
 	}
-	if stay := n.shard.step(shard.Stay{}).Admin; stay != nil {
-		_ = n.mode.submit(*stay) // fails only if the agent hangs
+	if stay := n.shard.Step(shard.Stay{}).Admin; stay != nil {
+		_ = n.mode.Submit(*stay) // fails only if the agent hangs
 	}
 }

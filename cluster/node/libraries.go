@@ -43,7 +43,7 @@ func (n *Node) newScripts() *lua.Engine {
 
 func (n *Node) scriptDeps(p modeParts) script.Deps {
 	return script.Deps{
-		Engine: n.scripts, OneLoop: n.loops == 1, Debug: n.debugScript, Flushed: p.scriptsFlushed,
+		Engine: n.scripts, OneLoop: n.loops == 1, Debug: n.debugScript, Flushed: p.ScriptsFlushed,
 	}
 }
 

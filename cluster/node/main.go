@@ -163,8 +163,8 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 	}
 	go n.obey(signals)
 	if node, ok := n.(*Node); ok {
-		go node.paceCollector(node.pulse.hear())
-		go node.collapsePages(node.pulse.hear())
+		go node.paceCollector(node.pulse.Hear())
+		go node.collapsePages(node.pulse.Hear())
 	}
 	if err := n.Start(); err != nil {
 		log.Warn("{error}", zap.Error(err))

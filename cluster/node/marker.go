@@ -43,7 +43,7 @@ type markers struct {
 
 // NewMarkers returns the markers of a node. saveNow must write the RDB file before it returns.
 func NewMarkers(e env, r *repl.Engine, files *persist.Manager, dir *datadir.Dir, saveNow func(reason error) error) *markers {
-	return &markers{repl: r, files: files, dir: dir, config: e.cfg.Now, log: e.log, spawn: e.spawn, saveNow: saveNow}
+	return &markers{repl: r, files: files, dir: dir, config: e.Config.Now, log: e.Log, spawn: e.Spawn, saveNow: saveNow}
 }
 
 // Init records where the data files end before the load, and whether the node starts with an AOF.
@@ -55,8 +55,8 @@ func (m *markers) Init(filesEnd *shard.Position, appendOnly bool) {
 // AOFEnabled records that the AOF has been switched on.
 func (m *markers) AOFEnabled() { m.hadAOF.Store(true) }
 
-// append performs shard.TaskMark.
-func (m *markers) append(marker bus.ShardMarker, save shard.Urgency) {
+// Append performs shard.TaskMark.
+func (m *markers) Append(marker bus.ShardMarker, save shard.Urgency) {
 	v := m.config()
 	release := m.repl.Quiesce() // no snapshot begins between the request and the marker
 	if isUnmarked(m.filesEnd.Load()) && isCache(v) && save != shard.SaveFirst {
@@ -93,11 +93,11 @@ func (m *markers) store(v *config.Values) {
 	}
 }
 
-// synced runs after a full sync, before the stream continues. It saves unless the RDB file came with that sync. The AOF
+// Synced runs after a full sync, before the stream continues. It saves unless the RDB file came with that sync. The AOF
 // adopts that file or rewrites itself.
-func (m *markers) synced() {
+func (m *markers) Synced() {
 	m.syncTo.Store(0)
-	m.filesChanged()
+	m.FilesChanged()
 	v := m.config()
 	if !v.ClusterEnabled || v.AppendOnly {
 		return
@@ -114,8 +114,8 @@ func isUnmarked(at *shard.Position) bool {
 	return at != nil && at.Offset > 0 && at.Marker.Marker.IsZero()
 }
 
-// filesChanged runs after a save, a rewrite or a full sync. It does not block.
-func (m *markers) filesChanged() {
+// FilesChanged runs after a save, a rewrite or a full sync. It does not block.
+func (m *markers) FilesChanged() {
 	if !m.config().ClusterEnabled {
 		return
 	}
@@ -126,8 +126,8 @@ func (m *markers) filesChanged() {
 	}()
 }
 
-// unmarkedFiles returns core.Local.UnmarkedFiles. An AOF that has its base stores each marker at once.
-func (m *markers) unmarkedFiles() bool {
+// UnmarkedFiles returns core.Local.UnmarkedFiles. An AOF that has its base stores each marker at once.
+func (m *markers) UnmarkedFiles() bool {
 	durable, on := m.files.AOF.Fsynced()
 	return isUnmarked(m.filesEnd.Load()) && (!on || durable < 0)
 }
@@ -135,18 +135,18 @@ func (m *markers) unmarkedFiles() bool {
 // isCache reports whether a node has neither save points nor an AOF.
 func isCache(v *config.Values) bool { return len(v.Save) == 0 && !v.AppendOnly }
 
-// runsAsCache reports whether the node has no save points, and this process has never had an AOF.
-func (m *markers) runsAsCache() bool { return isCache(m.config()) && !m.hadAOF.Load() }
+// RunsAsCache reports whether the node has no save points, and this process has never had an AOF.
+func (m *markers) RunsAsCache() bool { return isCache(m.config()) && !m.hadAOF.Load() }
 
-// fileless reports whether the node runs as a cache, has not saved, and will not save when a signal stops it.
-func (m *markers) fileless() bool {
+// Fileless reports whether the node runs as a cache, has not saved, and will not save when a signal stops it.
+func (m *markers) Fileless() bool {
 	v := m.config()
 	savesAtStop := (v.ShutdownOnSigterm|v.ShutdownOnSigint)&config.ShutdownSave != 0
-	return m.runsAsCache() && m.files.Saver.Info().Saves == 0 && !savesAtStop
+	return m.RunsAsCache() && m.files.Saver.Info().Saves == 0 && !savesAtStop
 }
 
-// cacheFilesEnd returns core.Local.FilesEnd for a node whose last marker is current.
-func (m *markers) cacheFilesEnd(current bus.ShardMarker) bus.Position {
+// CacheFilesEnd returns core.Local.FilesEnd for a node whose last marker is current.
+func (m *markers) CacheFilesEnd(current bus.ShardMarker) bus.Position {
 	at := m.filesEnd.Load()
 	if at == nil || at.Marker.Shard != current.Shard {
 		return bus.Position{}
@@ -154,25 +154,25 @@ func (m *markers) cacheFilesEnd(current bus.ShardMarker) bus.Position {
 	return bus.Position{Marker: at.Marker.Marker, Offset: at.Offset}
 }
 
-// unsaved returns core.Local.Unsaved. Read the marker first.
-func (m *markers) unsaved() bool {
+// Unsaved returns core.Local.Unsaved. Read the marker first.
+func (m *markers) Unsaved() bool {
 	if durable, on := m.files.AOF.Fsynced(); on {
 		return durable < m.syncTo.Load()
 	}
 	return len(m.config().Save) > 0 && m.files.Saver.CheckpointPending()
 }
 
-// final returns core.Admin.Final.
-func (m *markers) final() bus.Position {
+// Final returns core.Admin.Final.
+func (m *markers) Final() bus.Position {
 	marker, offset := m.repl.Stream.LastMarkedWrite()
-	return bus.Position{Marker: m.parse(marker).Marker, Offset: offset}
+	return bus.Position{Marker: m.Parse(marker).Marker, Offset: offset}
 }
 
-// register adds the INFO field.
-func (m *markers) register(s *stat.Section) {
+// Register adds the INFO field.
+func (m *markers) Register(s *stat.Section) {
 	s.Int("repl_marker_epoch", "epoch of the last primary whose marker this copy has applied; 0 if none", stat.Gauge, func() int64 {
 		_, _, marker := m.repl.Stream.Position()
-		return int64(m.parse(marker).Marker.Epoch)
+		return int64(m.Parse(marker).Marker.Epoch)
 	})
 }
 
@@ -181,8 +181,8 @@ type parsedMarker struct {
 	marker bus.ShardMarker
 }
 
-// parse caches its last result, because the agent asks ten times a second.
-func (m *markers) parse(text journal.Marker) bus.ShardMarker {
+// Parse caches its last result, because the agent asks ten times a second.
+func (m *markers) Parse(text journal.Marker) bus.ShardMarker {
 	p := m.parsed.Load()
 	if p == nil || p.text != text {
 		p = &parsedMarker{text: text}

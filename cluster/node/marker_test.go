@@ -89,7 +89,7 @@ func TestRestoreStoresItsMarkerWithinTheTask(t *testing.T) {
 		marker := s.awaitMarker(s)
 		marker.Marker.Epoch++
 		s.perform(shard.Task{Kind: shard.TaskMark, Marker: marker, Save: shard.SaveFirst})
-		require.False(t, s.markers.unsaved())
+		require.False(t, s.markers.Unsaved())
 		require.Equal(t, marker, datadir.PositionOf(s.files.End()).Marker)
 	}
 }

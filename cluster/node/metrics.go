@@ -24,7 +24,7 @@ func (f *front) exportMetrics(notLive, notReady func() string, view func() *topo
 
 func (n *Node) metricsText(p modeParts) func() []byte {
 	sources := []metrics.Source{metrics.Data{Store: n.store, Persist: n.persist, Repl: n.replStatus}}
-	return n.exportMetrics(n.notLive, n.notReady, p.view, append(sources, p.metrics...)...)
+	return n.exportMetrics(n.notLive, n.notReady, p.View, append(sources, p.Metrics...)...)
 }
 
 // requiredCopies returns how many nodes a shard needs to accept writes.

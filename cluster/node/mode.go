@@ -21,42 +21,42 @@ import (
 // mode is what differs between a standalone server and a member of a cluster. clusterMode documents the methods.
 type mode interface {
 	// Construction, in this order.
-	parts() modeParts
-	extendDispatch(*dispatch.Options)
-	attach(*command.Table, *dispatch.Dispatcher, *server.Server) error
-	register(r *stat.Registry, cluster *stat.Section)
-	watchConfig()
+	Parts() modeParts
+	ExtendDispatch(*dispatch.Options)
+	Attach(*command.Table, *dispatch.Dispatcher, *server.Server) error
+	Register(r *stat.Registry, cluster *stat.Section)
+	WatchConfig()
 
 	// Lifecycle, in this order.
-	beforeServing()
-	start()
-	loaded()
-	tick()
-	leave(context.Context, admin.ShutdownOptions) error
-	drain(ctx context.Context, patience time.Duration)
-	closeRequests()
-	close()
+	BeforeServing()
+	Start()
+	Loaded()
+	Tick()
+	Leave(context.Context, admin.ShutdownOptions) error
+	Drain(ctx context.Context, patience time.Duration)
+	CloseRequests()
+	Close()
 
 	// Changes of the node's role and data.
-	poke()
-	submit(core.Admin) error
-	perform(shard.Task)
-	setTerm(term uint64)
-	discardUnits() (record [][]byte)
-	restoreLibraries()
+	Poke()
+	Submit(core.Admin) error
+	Perform(shard.Task)
+	SetTerm(term uint64)
+	DiscardUnits() (record [][]byte)
+	RestoreLibraries()
 
-	// replicaLogin implements repl.Deps.Login.
-	replicaLogin(ctx context.Context, primary string) (user, password string)
-	// primaryOffset implements repl.Deps.PrimaryOffset.
-	primaryOffset() (offset int64, timeout time.Duration)
+	// ReplicaLogin implements repl.Deps.Login.
+	ReplicaLogin(ctx context.Context, primary string) (user, password string)
+	// PrimaryOffset implements repl.Deps.PrimaryOffset.
+	PrimaryOffset() (offset int64, timeout time.Duration)
 
 	// Status.
-	view() *topology.View
-	catchingUp() bool
-	notReady() string
-	healthFields(emit func(name, value string))
-	busConnections() int64
-	busMemory() int64
+	View() *topology.View
+	CatchingUp() bool
+	NotReady() string
+	HealthFields(emit func(name, value string))
+	BusConnections() int64
+	BusMemory() int64
 }
 
 // standalone is the mode of a node without a cluster.
@@ -65,38 +65,38 @@ type standalone struct {
 	metadata *metadata.Set
 }
 
-func (s standalone) parts() modeParts {
-	return modeParts{channels: s.channels, metadata: s.metadata, singleShard: func() bool { return false }}
+func (s standalone) Parts() modeParts {
+	return modeParts{Channels: s.channels, Metadata: s.metadata, SingleShard: func() bool { return false }}
 }
 
-func (standalone) perform(t shard.Task) {
+func (standalone) Perform(t shard.Task) {
 	panic(fmt.Sprintf("node: role task %d outside cluster mode", t.Kind))
 }
 
-func (standalone) extendDispatch(*dispatch.Options)                   {}
-func (standalone) register(*stat.Registry, *stat.Section)             {}
-func (standalone) watchConfig()                                       {}
-func (standalone) beforeServing()                                     {}
-func (standalone) start()                                             {}
-func (standalone) loaded()                                            {}
-func (standalone) tick()                                              {}
-func (standalone) leave(context.Context, admin.ShutdownOptions) error { return nil }
-func (standalone) drain(context.Context, time.Duration)               {}
-func (standalone) closeRequests()                                     {}
-func (standalone) close()                                             {}
-func (standalone) poke()                                              {}
-func (standalone) submit(core.Admin) error                            { return resp.ErrClusterDisabled }
-func (standalone) discardUnits() [][]byte                             { return nil }
-func (standalone) setTerm(uint64)                                     {}
-func (standalone) restoreLibraries()                                  {}
-func (standalone) view() *topology.View                               { return nil }
-func (standalone) catchingUp() bool                                   { return false }
-func (standalone) notReady() string                                   { return "" }
-func (standalone) healthFields(func(name, value string))              {}
-func (standalone) busConnections() int64                              { return 0 }
-func (standalone) primaryOffset() (int64, time.Duration)              { return 0, 0 }
-func (standalone) busMemory() int64                                   { return 0 }
+func (standalone) ExtendDispatch(*dispatch.Options)                   {}
+func (standalone) Register(*stat.Registry, *stat.Section)             {}
+func (standalone) WatchConfig()                                       {}
+func (standalone) BeforeServing()                                     {}
+func (standalone) Start()                                             {}
+func (standalone) Loaded()                                            {}
+func (standalone) Tick()                                              {}
+func (standalone) Leave(context.Context, admin.ShutdownOptions) error { return nil }
+func (standalone) Drain(context.Context, time.Duration)               {}
+func (standalone) CloseRequests()                                     {}
+func (standalone) Close()                                             {}
+func (standalone) Poke()                                              {}
+func (standalone) Submit(core.Admin) error                            { return resp.ErrClusterDisabled }
+func (standalone) DiscardUnits() [][]byte                             { return nil }
+func (standalone) SetTerm(uint64)                                     {}
+func (standalone) RestoreLibraries()                                  {}
+func (standalone) View() *topology.View                               { return nil }
+func (standalone) CatchingUp() bool                                   { return false }
+func (standalone) NotReady() string                                   { return "" }
+func (standalone) HealthFields(func(name, value string))              {}
+func (standalone) BusConnections() int64                              { return 0 }
+func (standalone) PrimaryOffset() (int64, time.Duration)              { return 0, 0 }
+func (standalone) BusMemory() int64                                   { return 0 }
 
-func (standalone) replicaLogin(context.Context, string) (user, password string) { return "", "" }
+func (standalone) ReplicaLogin(context.Context, string) (user, password string) { return "", "" }
 
-func (standalone) attach(*command.Table, *dispatch.Dispatcher, *server.Server) error { return nil }
+func (standalone) Attach(*command.Table, *dispatch.Dispatcher, *server.Server) error { return nil }

@@ -143,8 +143,8 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.tls.Load(v); err != nil {
 		return nil, fmt.Errorf("Failed to configure TLS: %w", err)
 	}
-	n.stall = n.newStallDetector(pulseEvery, func() { n.mode.poke() }) // the cluster protocol may have given the node up
-	if err = n.pulse.start(); err != nil {
+	n.stall = n.newStallDetector(pulseEvery, func() { n.mode.Poke() }) // the cluster protocol may have given the node up
+	if err = n.pulse.Start(); err != nil {
 		return nil, err
 	}
 
@@ -157,10 +157,10 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n.source = snapshot.NewSource(n.store)
 	n.source.Cut = func(took time.Duration) { observer{&n.front}.Worked(observe.EventSnapshotCut, took.Nanoseconds()) }
-	n.source.Ended = n.changed.notify
+	n.source.Ended = n.changed.Notify
 	n.saveDelay = func() int64 { return cfg.Now().RDBKeySaveDelay }
 	n.scripts = n.newScripts()
-	n.libraries = libraries{n.scripts, func() { n.mode.restoreLibraries() }} // set first, because later components bind its methods
+	n.libraries = libraries{n.scripts, func() { n.mode.RestoreLibraries() }} // set first, because later components bind its methods
 	n.loadCtx, n.endLoad = context.WithCancelCause(context.Background())
 
 	n.repl, err = repl.New(n.replDeps(), replOptions(v))
@@ -183,17 +183,17 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	} else {
 		n.mode = standalone{channel.New(nil), standaloneMetadata(n.search)}
 	}
-	parts := n.mode.parts()
-	n.channels, n.migration.metadata, n.workload.View = parts.channels, parts.metadata, parts.view
-	n.mover = n.newMover(parts.mover)
+	parts := n.mode.Parts()
+	n.channels, n.migration.metadata, n.workload.View = parts.Channels, parts.Metadata, parts.View
+	n.mover = n.newMover(parts.Mover)
 	if err := n.makeTable(n.families(parts)); err != nil {
 		return nil, err
 	}
-	n.secretFiles = newSecretFiles(&n.front, parts.sharedLogin)
+	n.secretFiles = newSecretFiles(&n.front, parts.SharedLogin)
 	if err := n.loadUsers(v); err != nil {
 		return nil, err
 	}
-	n.buildDispatch(v, parts.keyspace)
+	n.buildDispatch(v, parts.Keyspace)
 	n.repl.Attach(replDispatcher{n}, replApplier{n.disp.NewApplier(session.Primary)})
 	serverOptions := n.serverOptions(v)
 	serverOptions.SpareFiles = n.spareFiles
@@ -204,11 +204,11 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.srv.Listen(); err != nil {
 		return nil, err
 	}
-	if err := n.mode.attach(n.table, n.disp, n.srv); err != nil {
+	if err := n.mode.Attach(n.table, n.disp, n.srv); err != nil {
 		return nil, err
 	}
-	n.loadACL = parts.loadACL // only for ACL LOAD: attach has applied the shared users to the first load
-	n.reportFindings(append(parts.findings, n.search.Findings, n.diskWatch.findings)...)
+	n.loadACL = parts.LoadACL // only for ACL LOAD: attach has applied the shared users to the first load
+	n.reportFindings(append(parts.Findings, n.search.Findings, n.diskWatch.findings)...)
 	n.reportFindings(func() []health.Finding { return damageFindings(n.shard.State()) })
 	n.registerInfo()
 	n.bindConfig()
@@ -223,18 +223,18 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 }
 
 func envOf(n *Node) env {
-	return env{cfg: n.cfg, log: n.log, spawn: n.goes, quit: n.quit}
+	return env{Config: n.cfg, Log: n.log, Spawn: n.goes, Quit: n.quit}
 }
 
 func (n *Node) clusterDeps(v *Values, savedShared savedSharedState) clusterDeps {
 	return clusterDeps{
 		env: envOf(n),
-		tls: n.tls, acl: n.acl, pulse: &n.pulse, store: n.store, scripts: n.scripts, search: n.search,
-		repl: n.repl, commits: n.commits, shard: n.shard, markers: n.markers, files: newDataFiles(n), slowlog: n.slowlog,
-		savedShared: savedShared, recovery: n.boot.Recovery, dataPresent: n.files.HasData(),
-		newScripts: n.newScripts, enforceACL: func(change acl.Change) { n.enforce(nil, change) },
-		overheadBytes: n.besidesNow, stalledFor: n.stall.Duration, sampleReplication: n.sampleReplication,
-		topologyChanged: n.workload.TopologyChanged, updateTimeline: n.updateTimeline, exit: n.finish,
+		TLS: n.tls, ACL: n.acl, Pulse: &n.pulse, Store: n.store, Scripts: n.scripts, Search: n.search,
+		Repl: n.repl, Commits: n.commits, Shard: n.shard, Markers: n.markers, Files: newDataFiles(n), Slowlog: n.slowlog,
+		SavedShared: savedShared, Recovery: n.boot.Recovery, DataPresent: n.files.HasData(),
+		NewScripts: n.newScripts, EnforceACL: func(change acl.Change) { n.enforce(nil, change) },
+		OverheadBytes: n.besidesNow, StalledFor: n.stall.Duration, SampleReplication: n.sampleReplication,
+		TopologyChanged: n.workload.TopologyChanged, UpdateTimeline: n.updateTimeline, Exit: n.finish,
 	}
 }
 
@@ -261,7 +261,7 @@ func (n *Node) buildDispatch(v *Values, remote *keyspaceFanout) {
 		LazyEvict:  func() bool { return n.cfg.Now().LazyfreeLazyEviction },
 		OtherBytes: n.besidesNow, Recount: n.recountBesides, Channels: n.channels, Events: &events{n.cfg, n.channels, remote}, Denied: n.denied, Fill: n.source.Gaps.Fill,
 		CertUser: n.certUser, Pace: n.awaitCollector,
-		DropScript: scriptDropper{ending: &n.ending, source: n.source, shard: n.shard, repl: n.repl, view: n.mode.view, log: n.log}.drop,
+		DropScript: scriptDropper{ending: &n.ending, source: n.source, shard: n.shard, repl: n.repl, view: n.mode.View, log: n.log}.drop,
 		ScriptSlow: func(name string, ms int64) {
 			n.log.Warn("Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: {script}.",
 				zap.Int64("elapsed_ms", ms), zap.String("script", name))
@@ -270,7 +270,7 @@ func (n *Node) buildDispatch(v *Values, remote *keyspaceFanout) {
 	if !n.cfg.Embedded { // the container's command does not configure an embedded node
 		o.ProtectedReply = remedy.ProtectedMode()
 	}
-	n.mode.extendDispatch(&o)
+	n.mode.ExtendDispatch(&o)
 	o.QueryBytes = n.search.QueryBytes
 	n.disp = dispatch.New(o)
 	n.disp.Budget().SetExempt(n.search.ExemptBytes)
@@ -373,20 +373,20 @@ func (n *Node) Start() error {
 	if err := n.aof.Bad(); err != nil && !n.canReplace(err) {
 		return fmt.Errorf("*** FATAL AOF MANIFEST FILE ERROR *** %w", err)
 	}
-	n.shard.enforce(n.admit)
+	n.shard.Enforce(n.admit)
 	n.search.Start()
-	n.mode.beforeServing()
+	n.mode.BeforeServing()
 	n.srv.Start()
-	beat := n.pulse.hear()
-	n.pulse.call(n.srv.Probe)
-	n.pulse.call(n.stall.Pulse)
-	n.mode.start()
-	n.goes(n.pulse.run)
+	beat := n.pulse.Hear()
+	n.pulse.Call(n.srv.Probe)
+	n.pulse.Call(n.stall.Pulse)
+	n.mode.Start()
+	n.goes(n.pulse.Run)
 	loaded, err := n.loadOrAwaitCopy()
 	if context.Cause(n.loadCtx) != nil {
 		return nil // asked to end meanwhile: Over tells
 	}
-	n.mode.restoreLibraries() // the AOF may have replaced them
+	n.mode.RestoreLibraries() // the AOF may have replaced them
 	// A restore must survive a restart until the cluster has decided it.
 	if err == nil && n.boot.Cluster && (!n.shard.State().Restoring || loaded.Truncated) {
 		err = n.files.DropDeparture()
@@ -409,7 +409,7 @@ func (n *Node) Start() error {
 	v := n.cfg.Now()
 	n.search.Reserve()
 	loaded.Changes = n.store.Stats().Changes
-	n.shard.step(loaded)
+	n.shard.Step(loaded)
 	n.performTasks() // starts replication, applies the role and admits clients
 	n.goes(func() { n.secretFiles.run(n.quit) })
 	n.goes(func() { n.files.SeparateBase(n.quit) })
@@ -417,7 +417,7 @@ func (n *Node) Start() error {
 	n.goes(n.runRoleWorker)
 	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })
-	n.mode.loaded()
+	n.mode.Loaded()
 	n.ready(v)
 	return nil
 }
@@ -487,7 +487,7 @@ func (n *Node) savePace() persist.Pace {
 
 // isReplicaInView reports whether the cluster sees this node as a replica.
 func (n *Node) isReplicaInView() bool {
-	view := n.mode.view()
+	view := n.mode.View()
 	return view != nil && view.Primary >= 0 && view.Primary != view.Me
 }
 
@@ -518,7 +518,7 @@ func (n *Node) runCron(beat <-chan time.Time) {
 		n.weighBesides()
 		n.search.TrimCursors()
 		n.info.SampleRates()
-		n.mode.tick()
+		n.mode.Tick()
 		n.syncFiles.autoSave.Lock()
 		if !n.stopping() && !n.filesAhead() {
 			if !n.repl.Status().Beside && !n.repl.FileAhead() {
@@ -545,17 +545,17 @@ func (n *Node) release() {
 		n.console.Close()
 	}
 	if n.srv != nil {
-		n.mode.drain(n.ending.drain, time.Duration(n.ending.patience.Load()))
+		n.mode.Drain(n.ending.drain, time.Duration(n.ending.patience.Load()))
 		defer stopServer(n.srv, n.disp)()
 	}
 	if n.search != nil {
 		n.search.Close()
 	}
-	n.mode.closeRequests()
+	n.mode.CloseRequests()
 	if n.mover != nil {
 		n.mover.Close()
 	}
-	n.mode.close()
+	n.mode.Close()
 	if n.repl != nil {
 		n.repl.Close()
 	}
@@ -565,7 +565,7 @@ func (n *Node) release() {
 	if d := n.departure.Load(); d != nil {
 		n.files.RecordDeparture(*d)
 	}
-	n.pulse.close()
+	n.pulse.Close()
 	n.background.Wait()
 	n.aofLock.Release()
 	n.tls.Close()

@@ -7,8 +7,8 @@ import (
 // notifier wakes every goroutine that waits for a condition to change. The zero value is ready for use.
 type notifier struct{ ch atomic.Pointer[chan struct{}] }
 
-// next returns a channel that the next notify closes. The caller must check its condition after this call.
-func (s *notifier) next() <-chan struct{} {
+// Next returns a channel that the next notify closes. The caller must check its condition after this call.
+func (s *notifier) Next() <-chan struct{} {
 	for {
 		if ch := s.ch.Load(); ch != nil {
 			return *ch
@@ -17,8 +17,8 @@ func (s *notifier) next() <-chan struct{} {
 	}
 }
 
-// notify does not block, and costs one atomic load if next has not been called since the last notify.
-func (s *notifier) notify() {
+// Notify does not block, and costs one atomic load if next has not been called since the last notify.
+func (s *notifier) Notify() {
 	if s.ch.Load() == nil {
 		return
 	}
@@ -27,10 +27,10 @@ func (s *notifier) notify() {
 	}
 }
 
-// await blocks until ready reports true or done is closed.
-func (s *notifier) await(done <-chan struct{}, ready func() bool) {
+// Await blocks until ready reports true or done is closed.
+func (s *notifier) Await(done <-chan struct{}, ready func() bool) {
 	for !ready() {
-		changed := s.next()
+		changed := s.Next()
 		if ready() {
 			return
 		}

@@ -15,16 +15,16 @@ func TestNotifierWakesAllWaitersOnceTheyAreReady(t *testing.T) {
 		var returned atomic.Int32
 		for range 2 {
 			go func() {
-				s.await(nil, ready.Load)
+				s.Await(nil, ready.Load)
 				returned.Add(1)
 			}()
 		}
 		synctest.Wait()
-		s.notify()
+		s.Notify()
 		synctest.Wait()
 		require.Zero(t, returned.Load())
 		ready.Store(true)
-		s.notify()
+		s.Notify()
 		synctest.Wait()
 		require.EqualValues(t, 2, returned.Load())
 	})
@@ -36,9 +36,9 @@ func TestNotifierMissesNoChange(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var s notifier
 			checks := 0
-			s.await(nil, func() bool { // a missed change deadlocks the bubble, which fails the test
+			s.Await(nil, func() bool { // a missed change deadlocks the bubble, which fails the test
 				if checks++; checks == at {
-					s.notify()
+					s.Notify()
 				}
 				return checks > at
 			})

@@ -34,7 +34,7 @@ func ticketFor(ctx context.Context, tickets *identity.Tickets, member *topology.
 	return peers.Credentials{User: identity.User, Password: password}, err
 }
 
-func (c *clusterMode) replicaLogin(ctx context.Context, primary string) (user, password string) {
+func (c *clusterMode) ReplicaLogin(ctx context.Context, primary string) (user, password string) {
 	id, _ := bus.ParseNodeID(primary)
 	v := c.agent.View()
 	if i, member := v.Find(id); member {

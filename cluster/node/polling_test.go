@@ -33,7 +33,7 @@ func TestHandshakesAndPollsAllocateNothingPerClient(t *testing.T) {
 	s := serve(t, "cluster-enabled", "yes", "latency-tracking", "no") // histograms grow with the durations seen
 	c := s.dial()
 	polls := map[string]func(){}
-	if metrics := s.metricsText(s.mode.parts()); !arena.Checked { // under the race detector, the exporter's pools drop buffers at random
+	if metrics := s.metricsText(s.mode.Parts()); !arena.Checked { // under the race detector, the exporter's pools drop buffers at random
 		polls["/metrics"] = func() { metrics() }
 	}
 	for line := range strings.SplitSeq("INFO clients;INFO memory;INFO stats;INFO replication;HELLO 2;CLIENT SETINFO LIB-NAME x;CLIENT INFO;"+

@@ -15,7 +15,7 @@ func (n *Node) pubsubDeps(p modeParts) pubsub.Deps {
 		Channels:   func() *channel.Registry { return n.channels },
 		Subscriber: func(c *command.Ctx) *channel.Subscriber { return n.disp.Subscriber(c) },
 		Origin:     dispatch.Origin,
-		Others:     p.others, EndpointOthers: p.endpointOthers,
+		Others:     p.Others, EndpointOthers: p.EndpointOthers,
 	}
 }
 

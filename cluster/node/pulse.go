@@ -19,19 +19,19 @@ type pulse struct {
 	end  sync.Once
 }
 
-// hear returns a channel of beats. Before run.
-func (p *pulse) hear() <-chan time.Time {
+// Hear returns a channel of beats. Before run.
+func (p *pulse) Hear() <-chan time.Time {
 	ear := make(chan time.Time, 1)
 	p.ears = append(p.ears, ear)
 	return ear
 }
 
-// call has run itself call f at each beat, for what is done in a moment and never waits: no other goroutine wakes up. Before
+// Call has run itself call f at each beat, for what is done in a moment and never waits: no other goroutine wakes up. Before
 // run.
-func (p *pulse) call(f func()) { p.firm = append(p.firm, f) }
+func (p *pulse) Call(f func()) { p.firm = append(p.firm, f) }
 
-// run beats until close.
-func (p *pulse) run() {
+// Run beats until close.
+func (p *pulse) Run() {
 	for p.wait() {
 		for _, f := range p.firm {
 			f()
@@ -46,5 +46,5 @@ func (p *pulse) run() {
 	}
 }
 
-// close ends run. Any goroutine.
-func (p *pulse) close() { p.end.Do(p.stop) }
+// Close ends run. Any goroutine.
+func (p *pulse) Close() { p.end.Do(p.stop) }

@@ -16,7 +16,7 @@ type metronome struct {
 	read func(fd uintptr) bool
 }
 
-func (m *metronome) start() error {
+func (m *metronome) Start() error {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK)
 	if err != nil {
 		return os.NewSyscallError("timerfd_create", err)

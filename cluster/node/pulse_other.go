@@ -14,7 +14,7 @@ type metronome struct {
 	over  chan struct{}
 }
 
-func (m *metronome) start() error {
+func (m *metronome) Start() error {
 	m.timer, m.over = time.NewTimer(0), make(chan struct{})
 	return nil
 }

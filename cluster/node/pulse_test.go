@@ -14,10 +14,10 @@ import (
 // up the others.
 func TestPulse(t *testing.T) {
 	var p pulse
-	require.NoError(t, p.start())
-	ear, deaf := p.hear(), p.hear()
+	require.NoError(t, p.Start())
+	ear, deaf := p.Hear(), p.Hear()
 	ended := make(chan struct{})
-	go func() { defer close(ended); p.run() }()
+	go func() { defer close(ended); p.Run() }()
 	<-ear // the first may be out of time
 	// Under load only some beats are punctual.
 	punctual := 0
@@ -29,7 +29,7 @@ func TestPulse(t *testing.T) {
 		return punctual == 3
 	})
 	require.Len(t, deaf, 1)
-	p.close()
+	p.Close()
 	<-ended
-	p.close()
+	p.Close()
 }

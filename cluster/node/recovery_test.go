@@ -233,14 +233,14 @@ func TestDamagedFilesStayUntilAFullSync(t *testing.T) {
 			// A cluster node does this in Start.
 			startDamaged := func() *testNode {
 				n := build(t, s.dir, s.port, options...)
-				n.shard.enforce(n.admit)
+				n.shard.Enforce(n.admit)
 				_, err := n.load()
 				require.ErrorIs(t, err, persist.ErrDamaged)
 				require.NoError(t, n.discardDamagedLoad())
 				require.NoError(t, n.startAOF(n.cfg.Now()))
 				n.srv.Start()
-				n.goes(n.pulse.run)
-				n.shard.step(shard.Loaded{})
+				n.goes(n.pulse.Run)
+				n.shard.Step(shard.Loaded{})
 				n.performTasks()
 				return n
 			}

@@ -32,17 +32,17 @@ func (n *Node) replDeps() repl.Deps {
 		pause = nil // it would stop the host program
 	}
 	d := repl.Deps{
-		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
+		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.Hear(),
 		Storage: replStorage{n}, Replies: replReplies{n}, Target: n.replTarget(), Files: &n.syncFiles, Shipped: true,
 		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged,
 		DataBytes: n.store.UsedBytes, ClusterMode: n.cfg.Now().ClusterEnabled, Strict: n.newStrict(), Migration: n.migration.apply,
 		ScanTypes: typeScanner(n.store),
 	}
 	if d.ClusterMode {
-		m := shardMembership{func() *topology.View { return n.mode.view() }}
+		m := shardMembership{func() *topology.View { return n.mode.View() }}
 		d.Self, d.Leads, d.ShardPeers = m.self, m.leads, m.peers
-		d.Login = func(ctx context.Context, primary string) (string, string) { return n.mode.replicaLogin(ctx, primary) }
-		d.PrimaryOffset = func() (int64, time.Duration) { return n.mode.primaryOffset() }
+		d.Login = func(ctx context.Context, primary string) (string, string) { return n.mode.ReplicaLogin(ctx, primary) }
+		d.PrimaryOffset = func() (int64, time.Duration) { return n.mode.PrimaryOffset() }
 		d.SoleDatabase = soleDatabase(n.cfg.Now(), n.store, m.view)
 	}
 	return d
@@ -52,7 +52,7 @@ func (n *Node) replDeps() repl.Deps {
 func (n *Node) primaryChanged(host string, port int) {
 	// CONFIG GET shows it and CONFIG REWRITE keeps it.
 	n.cfg.Change(func(v *Values) { v.ReplicaOf = HostPort{Host: host, Port: port} })
-	n.shard.step(shard.Upstream{Addr: primaryAddr(host, port)})
+	n.shard.Step(shard.Upstream{Addr: primaryAddr(host, port)})
 	n.sampleReplication() // the new link is not up yet
 }
 

@@ -44,11 +44,11 @@ func (n *Node) loading() bool { return n.shard.State().Admission.Loading }
 // stopping reports whether a shutdown has ended writes.
 func (n *Node) stopping() bool { return n.shard.State().Phase == shard.Stopping }
 
-func (n *Node) setLoading(kind shard.LoadKind, on bool) { n.shard.step(shard.Load{Kind: kind, On: on}) }
+func (n *Node) setLoading(kind shard.LoadKind, on bool) { n.shard.Step(shard.Load{Kind: kind, On: on}) }
 
 // holdWrites starts or ends a write pause. With on, it returns when no write is running.
 func (n *Node) holdWrites(reason shard.HoldReason, on bool) {
-	n.shard.step(shard.Hold{Reason: reason, On: on})
+	n.shard.Step(shard.Hold{Reason: reason, On: on})
 	if on {
 		n.disp.Fence(nowMs())
 	}
@@ -60,11 +60,11 @@ func (n *Node) exclusive(f func()) {
 	t.BeginAll(n.store, nowMs())
 	f()
 	n.sampleReplication() // a new primary must not admit a write before it has counted its replicas
-	e := n.shard.step(shard.Journal{Relaying: n.repl.IsReplica(), Changes: n.store.Stats().Changes})
+	e := n.shard.Step(shard.Journal{Relaying: n.repl.IsReplica(), Changes: n.store.Stats().Changes})
 	if e.State.Unmarked {
 		n.repl.Stream.SetMarker("")
 	}
-	n.mode.setTerm(e.State.Term)
+	n.mode.SetTerm(e.State.Term)
 	if err := n.oomScore.Apply(n.cfg.Now(), e.State.Admission.Replica); err != nil {
 		n.log.Warn("{error}", zap.Error(err))
 	}
@@ -87,7 +87,7 @@ func (n *Node) sampleReplication() {
 	if n.strict {
 		h.Shortage, _ = n.commits.Shortage()
 	}
-	n.shard.step(h)
+	n.shard.Step(h)
 }
 
 func (n *Node) sampleDisk() {
@@ -97,5 +97,5 @@ func (n *Node) sampleDisk() {
 	} else if err := n.aofError(); err != nil {
 		d.Error = string(resp.ErrMisconfAOF(config.Strerror(err).Error()))
 	}
-	n.shard.step(d)
+	n.shard.Step(d)
 }

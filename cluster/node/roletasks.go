@@ -21,9 +21,9 @@ func (n *Node) runRoleWorker() {
 
 // performTasks returns when the controller has no task left.
 func (n *Node) performTasks() {
-	for n.perform(n.shard.step(shard.Next{}).Task) {
+	for n.perform(n.shard.Step(shard.Next{}).Task) {
 	}
-	n.mode.poke()
+	n.mode.Poke()
 }
 
 // perform reports whether there was a task. See shard.TaskKind.
@@ -43,12 +43,12 @@ func (n *Node) perform(t shard.Task) bool {
 		}
 		n.repl.Promote(nil)
 	case shard.TaskMark:
-		n.markers.append(t.Marker, t.Save)
+		n.markers.Append(t.Marker, t.Save)
 	case shard.TaskFlush:
 		n.repl.DiscardPosition()
 		n.empty()
 		var record [][]byte
-		n.exclusive(func() { record = n.mode.discardUnits() })
+		n.exclusive(func() { record = n.mode.DiscardUnits() })
 		n.migration.clear()
 		n.repl.ChangeID()
 		if record != nil { // after ChangeID, because former replicas must keep their transactions
@@ -64,7 +64,7 @@ func (n *Node) perform(t shard.Task) bool {
 			n.log.Warn("{error}", zap.Error(err))
 		}
 	default:
-		n.mode.perform(t)
+		n.mode.Perform(t)
 	}
 	return true
 }

@@ -21,7 +21,7 @@ func (n *Node) buildPersistence() {
 	n.source.Throttle = func(on bool) { n.disp.ThrottleWrites(on) }
 	n.persist = persist.NewManager(persist.Options{
 		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
-		Ended:       func() { n.changed.notify(); n.markers.filesChanged(); n.search.FilesChanged() },
+		Ended:       func() { n.changed.Notify(); n.markers.FilesChanged(); n.search.FilesChanged() },
 		Settings:    func() persist.Settings { return n.saveSettings(n.cfg.Now()) },
 		Replication: n.repl.Position,
 		UsedMemory:  func() int64 { return n.memoryNow().Used },

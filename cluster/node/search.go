@@ -17,7 +17,7 @@ func newSearch(n *Node) *search.Service {
 	return search.New(search.Deps{
 		Store: n.store, Spawn: n.goes,
 		Loading:     func() bool { return n.shard.State().Admission.Loading },
-		Partial:     func() bool { return n.shard.partial() },
+		Partial:     func() bool { return n.shard.Partial() },
 		OutOfMemory: func() bool { return n.disp.OutOfMemory() },
 		MaxMemory:   func() int64 { return n.cfg.Now().MaxMemory },
 		Room:        func() int64 { return n.cfg.Now().MaxMemory - n.store.UsedBytes() - n.besidesNow() },

@@ -14,18 +14,18 @@ import (
 // newReconciler builds the component that keeps the cluster's shape after f has formed it.
 func newReconciler(f *formationDriver, markers *markers, shared *sharedState, transfers *transfer.Engine, dialer memberDialer) *reconcile.Reconciler {
 	return reconcile.New(reconcile.Deps{
-		Spawn: f.spawn, Shared: shared.replica.Load, Submit: f.submit, Export: transfers.Export, Dial: dialer.dialMember,
-		SlotBytes: transfers.SlotBytes, PinnedBytes: transfers.PinnedBytes, Shed: transfers.Shed, Fileless: markers.fileless, Approval: shared.approval,
+		Spawn: f.Spawn, Shared: shared.replica.Load, Submit: f.submit, Export: transfers.Export, Dial: dialer.dialMember,
+		SlotBytes: transfers.SlotBytes, PinnedBytes: transfers.PinnedBytes, Shed: transfers.Shed, Fileless: markers.Fileless, Approval: shared.approval,
 		View: func() *topology.View { return f.agent.View() }, // the agent is opened later
 		Listen: func(e reconcile.Event) {
 			if step := zap.String("step", e.Step); e.Err != nil {
-				f.log.Warn("Cluster shape: cannot {step}: {error}", step, zap.Error(e.Err))
+				f.Log.Warn("Cluster shape: cannot {step}: {error}", step, zap.Error(e.Err))
 			} else {
-				f.log.Info("Cluster shape: {step}", step)
+				f.Log.Info("Cluster shape: {step}", step)
 			}
 		},
 		Local: func() reconcile.Local {
-			v, state := f.cfg.Now(), f.status().State
+			v, state := f.Config.Now(), f.status().State
 			return reconcile.Local{
 				Seeded: seeded(v), NodeTimeout: nodeTimeout(v), MaxMemory: v.MaxMemory, Compresses: v.ValueCompression,
 				Policy:   v.MaxMemoryPolicy,

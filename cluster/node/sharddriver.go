@@ -36,7 +36,7 @@ func newShardDriver(cfg shard.Config, log *logging.Log, changed *notifier) *shar
 func (d *shardDriver) State() *shard.State { return d.state.Load() }
 
 // Changed returns a channel that is closed at the next change of state, or earlier. Read State after this call.
-func (d *shardDriver) Changed() <-chan struct{} { return d.changed.next() }
+func (d *shardDriver) Changed() <-chan struct{} { return d.changed.Next() }
 
 // Wake returns the channel that tells the role worker that it has a task.
 func (d *shardDriver) Wake() <-chan struct{} { return d.wake }
@@ -44,30 +44,30 @@ func (d *shardDriver) Wake() <-chan struct{} { return d.wake }
 // NextSeq returns the Seq of a new shard.Health or shard.Disk. Call it before taking the sample.
 func (d *shardDriver) NextSeq() uint64 { return d.samples.Add(1) }
 
-// filling reports whether the data set is being loaded, in place or beside the old data.
-func (d *shardDriver) filling() bool {
+// Filling reports whether the data set is being loaded, in place or beside the old data.
+func (d *shardDriver) Filling() bool {
 	a := d.State().Admission
 	return a.Loading || a.LoadingAside
 }
 
-// partial reports whether the node has isolated incomplete data, which it must not serve or save. See shard.HoldPartial.
-func (d *shardDriver) partial() bool { return d.State().Admission.Holds&shard.HoldPartial != 0 }
+// Partial reports whether the node has isolated incomplete data, which it must not serve or save. See shard.HoldPartial.
+func (d *shardDriver) Partial() bool { return d.State().Admission.Holds&shard.HoldPartial != 0 }
 
-// enforce passes the current admission state, and every later one, to admit.
-func (d *shardDriver) enforce(admit func(shard.Admission)) {
+// Enforce passes the current admission state, and every later one, to admit.
+func (d *shardDriver) Enforce(admit func(shard.Admission)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.admit = admit
 	admit(d.State().Admission)
 }
 
-// step returns once the resulting state is in force.
-func (d *shardDriver) step(in shard.Input) shard.Effects {
+// Step returns once the resulting state is in force.
+func (d *shardDriver) Step(in shard.Input) shard.Effects {
 	d.mu.Lock()
 	old, e := d.State(), d.mu.controller.Step(in)
 	if e.State != *old {
 		d.state.Store(new(e.State))
-		d.changed.notify()
+		d.changed.Notify()
 	}
 	if a := e.State.Admission; a != old.Admission && d.mu.admit != nil {
 		d.mu.admit(a)

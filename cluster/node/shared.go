@@ -120,7 +120,7 @@ func (s *sharedState) attach(disp *dispatch.Dispatcher, isMember func(*acl.User)
 	s.replica.Store(r)
 }
 
-func (s *sharedState) replicate() { s.replica.Load().Run(s.quit) }
+func (s *sharedState) replicate() { s.replica.Load().Run(s.Quit) }
 
 func (s *sharedState) receive(from bus.NodeID, part *bus.SharedPart) bool {
 	return s.replica.Load().Receive(from, part)
@@ -128,7 +128,7 @@ func (s *sharedState) receive(from bus.NodeID, part *bus.SharedPart) bool {
 
 func (s *sharedState) restoreLibraries() {
 	if err := s.overlay.RestoreLibraries(); err != nil {
-		s.log.Warn("The shared function libraries conflict with those of the data set: {error}", zap.Error(err))
+		s.Log.Warn("The shared function libraries conflict with those of the data set: {error}", zap.Error(err))
 	}
 }
 
@@ -141,7 +141,7 @@ func (s *sharedState) viewChanged() {
 }
 
 func (s *sharedState) Membership() shared.Membership {
-	return shared.MembershipOf(s.agent.nextView.Load(), nodeTimeout(s.cfg.Now()), s.agent.absent)
+	return shared.MembershipOf(s.agent.nextView.Load(), nodeTimeout(s.Config.Now()), s.agent.absent)
 }
 
 // Send drops a message that the link cannot take, because the protocol repeats it.
@@ -171,10 +171,10 @@ func (s *sharedState) Apply(r shared.Register) error {
 
 func (s *sharedState) Changed(old, now shared.Status) {
 	if now.State.Version != old.State.Version {
-		s.log.Info("The shared users, libraries and settings are at version {version}.", zap.Uint64("version", now.State.Version))
+		s.Log.Info("The shared users, libraries and settings are at version {version}.", zap.Uint64("version", now.State.Version))
 	}
 	if now.Problem != "" && now.Problem != old.Problem {
-		s.log.Warn("The shared state is not fully in effect: {error}", zap.String("error", now.Problem))
+		s.Log.Warn("The shared state is not fully in effect: {error}", zap.String("error", now.Problem))
 	}
 	switch {
 	case now.CatchingUp && !old.CatchingUp:

@@ -100,7 +100,7 @@ func (s *sharedState) approve(ctx context.Context, c *endpoint.Client, cmd *comm
 	if !c.Login().Open() && !s.tickets.MayHaveLostPassword() || !c.View().Supports(bus.FeatureLevel1) { // change refuses the latter
 		return ""
 	}
-	err := gather.Approve(ctx, c, cmd, nodeTimeout(s.cfg.Now()))
+	err := gather.Approve(ctx, c, cmd, nodeTimeout(s.Config.Now()))
 	if refusal, ok := errors.AsType[resp.Error](err); ok || err == nil {
 		return refusal
 	}
@@ -129,7 +129,7 @@ func (s *sharedState) setLocally(call overlay.Call, out *resp.Writer) error {
 	if params == nil {
 		return resp.ErrSyntax
 	}
-	if err := s.cfg.Set(params, s.filling(), false); err != "" {
+	if err := s.Config.Set(params, s.filling(), false); err != "" {
 		return err
 	}
 	out.OK()
@@ -239,7 +239,7 @@ func (s *sharedState) release(c *command.Ctx) {
 		c.Fail(resp.ErrSyntax)
 		return
 	}
-	if canonical, ok := s.cfg.Shared(name); ok && kind == shared.Setting {
+	if canonical, ok := s.Config.Shared(name); ok && kind == shared.Setting {
 		name = canonical
 	}
 	s.changeAndReply(c, func(d *shared.Draft) []byte { return boolReply(d.Release(kind, name)) })
@@ -248,7 +248,7 @@ func (s *sharedState) release(c *command.Ctx) {
 // changeAndReply parks the client until the change is complete.
 func (s *sharedState) changeAndReply(c *command.Ctx, edit func(*shared.Draft) []byte) {
 	approve, ticket := s.approval(c), c.Park(command.Park{})
-	s.spawn(func() {
+	s.Spawn(func() {
 		if refusal := approve(context.Background()); refusal != "" {
 			ticket.Finish(func(w *resp.Writer) { w.Error(refusal) })
 			return

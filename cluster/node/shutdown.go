@@ -188,7 +188,7 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
-	if err := n.mode.leave(ctx, o); err != nil {
+	if err := n.mode.Leave(ctx, o); err != nil {
 		return err
 	}
 	limit := time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second
@@ -196,7 +196,7 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 	if patient && !o.Force {
 		n.awaitInitialAOF(aofWait, limit)
 	}
-	n.shard.step(shard.Stop{})
+	n.shard.Step(shard.Stop{})
 	n.disp.Fence(nowMs())
 	if patient {
 		n.awaitReplicas(ctx, limit)
@@ -204,7 +204,7 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 	if !n.ending.decided(ctx) {
 		return errShutdownAborted
 	}
-	before := n.markers.final()
+	before := n.markers.Final()
 	saved, err := n.saveAtEnd(o)
 	if err != nil {
 		if !o.Force {
@@ -218,7 +218,7 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 	if !saved && n.repl.FileAhead() {
 		return nil // as during a load, the position in memory does not describe the files
 	}
-	final := n.markers.final()
+	final := n.markers.Final()
 	n.finishLeaving(final, saved && final == before)
 	return nil
 }
@@ -252,7 +252,7 @@ func (n *Node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
 		n.log.Notice("Waiting for the initial AOF rewrite before shutting down.")
 		bounded, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		n.changed.await(bounded.Done(), func() bool { return !n.aof.Waiting() || n.filesAhead() })
+		n.changed.Await(bounded.Done(), func() bool { return !n.aof.Waiting() || n.filesAhead() })
 	}
 }
 
@@ -300,7 +300,7 @@ func (n *Node) freezeUnlessLoading() (thaw func()) {
 		result <- n.repl.Freeze()
 		close(frozen)
 	}()
-	n.changed.await(frozen, n.loading)
+	n.changed.Await(frozen, n.loading)
 	select {
 	case thaw = <-result:
 	default:
@@ -369,7 +369,7 @@ func (n *Node) obey(signals <-chan os.Signal) {
 		n.log.Warn("The shutdown will be retried within {seconds} seconds. SHUTDOWN ABORT cancels it, and SHUTDOWN FORCE exits even if data is lost.",
 			zap.Int64("seconds", int64(delay.Seconds())))
 		waiting := n.aof.Waiting()
-		n.changed.await(ctx.Done(), func() bool { return waiting && !n.aof.Waiting() })
+		n.changed.Await(ctx.Done(), func() bool { return waiting && !n.aof.Waiting() })
 	}
 	var first time.Time
 	for s := range signals {

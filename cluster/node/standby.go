@@ -14,9 +14,9 @@ import (
 )
 
 func (c *clusterMode) newStandby() *applier.Service {
-	primary := &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits}
+	primary := &transferShard{agent: c.agent, shard: c.Shard, repl: c.Repl, commits: c.Commits}
 	return applier.New(applier.Deps{
-		Store: c.store, View: c.agent.nextView.Load, Transit: c.ledger.Transit, Permits: c.shared.permits, Spawn: c.spawn,
+		Store: c.Store, View: c.agent.nextView.Load, Transit: c.ledger.Transit, Permits: c.shared.permits, Spawn: c.Spawn,
 		Serving:    func() bool { return primary.Leading() && c.agent.leased() },
 		Migrating:  func() bool { return c.transfers.Busy() },
 		Regrouping: c.groups.Changing,
@@ -29,8 +29,8 @@ func (c *clusterMode) newStandby() *applier.Service {
 		},
 		Approval: c.shared.approval,
 		Enforce: func(r standby.Role) {
-			c.shard.step(shard.Standby(!r.Writable()))
-			c.log.Info("The cluster's role is now {cluster_role}", zap.String("cluster_role", string(cmp.Or(r.State, standby.Active))))
+			c.Shard.Step(shard.Standby(!r.Writable()))
+			c.Log.Info("The cluster's role is now {cluster_role}", zap.String("cluster_role", string(cmp.Or(r.State, standby.Active))))
 		},
 	})
 }

@@ -10,7 +10,7 @@ func (n *Node) newStrict() *repl.Strict {
 		return nil
 	}
 	return &repl.Strict{
-		Discard:  func() error { return n.mode.submit(core.Admin{Kind: core.AdminDiscard}) },
+		Discard:  func() error { return n.mode.Submit(core.Admin{Kind: core.AdminDiscard}) },
 		Replaced: n.files.DropProof,
 		Durable:  func() bool { return n.commits.Fsync() },
 	}

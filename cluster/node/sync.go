@@ -59,7 +59,7 @@ func (n *Node) replTarget() repl.Target {
 			}
 		},
 		Replaced: func() {
-			n.markers.synced()
+			n.markers.Synced()
 			n.resumePersistence()
 			n.disp.Changed(nowMs())
 		},

@@ -74,7 +74,7 @@ func TestOldDataIsReadUntilTheNewIsComplete(t *testing.T) {
 			} else {
 				follow(t, c, p.port)
 			}
-			eventually(t, func() bool { return c.info("async_loading") == "1" && r.shard.filling() }, "it loads beside")
+			eventually(t, func() bool { return c.info("async_loading") == "1" && r.shard.Filling() }, "it loads beside")
 			r.refreshGates() // waits until the dispatcher has the state that INFO shows
 			require.Equal(t, "0", c.info("loading"))
 			require.Equal(t, "data", c.do("GET", "old"))
@@ -270,7 +270,7 @@ func TestFlushWithARoleBeginsANewHistory(t *testing.T) {
 	s := serve(t, "cluster-enabled", "yes")
 	eventually(t, func() bool { return s.shard.State().Shard != bus.ShardID{} }, "the cluster machine's first role is in force")
 	old := s.repl.Status().ID
-	s.shard.step(shard.Role{Role: topology.RoleReplica, IP: "127.0.0.1", Port: uint16(dead(t)), Flush: true})
+	s.shard.Step(shard.Role{Role: topology.RoleReplica, IP: "127.0.0.1", Port: uint16(dead(t)), Flush: true})
 	eventually(t, s.repl.IsReplica, "the node follows")
 	require.NotEqual(t, old, s.repl.Status().ID)
 	require.Zero(t, s.store.DBSize(0))

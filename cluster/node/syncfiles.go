@@ -74,8 +74,8 @@ func reloadable(at *shard.Position, node *shard.State) bool {
 
 func (s *syncFiles) Reload(ctx context.Context, discard func(), loaded func(rdb.Replication)) error {
 	defer s.changed()
-	s.shard.step(shard.Load{Kind: shard.LoadFallback, On: true})
-	defer s.shard.step(shard.Load{Kind: shard.LoadFallback})
+	s.shard.Step(shard.Load{Kind: shard.LoadFallback, On: true})
+	defer s.shard.Step(shard.Load{Kind: shard.LoadFallback})
 	discard()
 	at, err := s.load(ctx)
 	if err == nil && at == nil {

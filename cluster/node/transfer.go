@@ -17,11 +17,11 @@ import (
 // newTransfers returns the engine of atomic slot migration.
 func (c *clusterMode) newTransfers(dialer memberDialer) *transfer.Engine {
 	return transfer.New(transfer.Deps{
-		Store: c.store, Ledger: c.ledger, Listen: c.logTransfer, SoleDatabase: soleDatabase(c.cfg.Now(), c.store, c.view),
-		Libraries:  func() [][]byte { return c.scripts.Libraries().Codes() },
-		HasLibrary: func(code []byte) bool { return c.scripts.Libraries().HasNameOf(code) },
-		Shard:      &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits},
-		Files:      c.files, Dial: dialer.dialMember, Memory: c.memoryForImport, IndexBytes: c.search.DocumentBytes,
+		Store: c.Store, Ledger: c.ledger, Listen: c.logTransfer, SoleDatabase: soleDatabase(c.Config.Now(), c.Store, c.View),
+		Libraries:  func() [][]byte { return c.Scripts.Libraries().Codes() },
+		HasLibrary: func(code []byte) bool { return c.Scripts.Libraries().HasNameOf(code) },
+		Shard:      &transferShard{agent: c.agent, shard: c.Shard, repl: c.Repl, commits: c.Commits},
+		Files:      c.Files, Dial: dialer.dialMember, Memory: c.memoryForImport, IndexBytes: c.Search.DocumentBytes,
 		Units: c.crossShard, Groups: c.groups, Archive: c.feed, Standby: c.standby,
 		Froze: func(slots slot.Set) {
 			c.feed.Freeze(slots)
@@ -35,26 +35,26 @@ func (c *clusterMode) logTransfer(e transfer.Event) {
 	switch e.Kind {
 	case transfer.Started:
 		if e.Exporting {
-			c.log.Info("Slot migration {job} started: exporting slots {slots} to node {peer}", job, slots, peer)
+			c.Log.Info("Slot migration {job} started: exporting slots {slots} to node {peer}", job, slots, peer)
 		} else {
-			c.log.Info("Slot migration {job} started: importing slots {slots} from node {peer}", job, slots, peer)
+			c.Log.Info("Slot migration {job} started: importing slots {slots} from node {peer}", job, slots, peer)
 		}
 	case transfer.Completed:
-		c.log.Info("Slot migration {job} completed in {duration_ms} ms", job, zap.Int64("duration_ms", e.Took.Milliseconds()))
+		c.Log.Info("Slot migration {job} completed in {duration_ms} ms", job, zap.Int64("duration_ms", e.Took.Milliseconds()))
 	case transfer.Cancelled:
-		c.log.Info("Slot migration {job} was cancelled", job)
+		c.Log.Info("Slot migration {job} was cancelled", job)
 	case transfer.Failed:
-		c.log.Warn("Slot migration {job} failed: {error}", job, zap.Error(e.Err))
+		c.Log.Warn("Slot migration {job} failed: {error}", job, zap.Error(e.Err))
 	case transfer.Recovering:
-		c.log.Info("Cleaning up after an interrupted migration of slots {slots}", slots)
+		c.Log.Info("Cleaning up after an interrupted migration of slots {slots}", slots)
 	case transfer.NotStored:
-		c.log.Warn("Slot migration {job} continues although node {peer} has not written it to disk: {error}", job, peer, zap.Error(e.Err))
+		c.Log.Warn("Slot migration {job} continues although node {peer} has not written it to disk: {error}", job, peer, zap.Error(e.Err))
 	case transfer.Swept:
-		c.log.Info("Deleted {keys} keys in slots that now belong to other nodes", zap.Int("keys", e.Keys))
+		c.Log.Info("Deleted {keys} keys in slots that now belong to other nodes", zap.Int("keys", e.Keys))
 	case transfer.ClaimFailed:
-		c.log.Warn("Cannot claim the unassigned slots that hold keys on this node: {error}", zap.Error(e.Err))
+		c.Log.Warn("Cannot claim the unassigned slots that hold keys on this node: {error}", zap.Error(e.Err))
 	case transfer.ExportLogFailed:
-		c.log.Warn("The log of exported slots is not usable, so their old keys may return after a crash: {error}", zap.Error(e.Err))
+		c.Log.Warn("The log of exported slots is not usable, so their old keys may return after a crash: {error}", zap.Error(e.Err))
 	}
 }
 
@@ -90,19 +90,19 @@ func (s *transferShard) Position() (offset int64, following bool) {
 
 // memoryForImport does not count hidden keys as evictable: they are in transit.
 func (c *clusterMode) memoryForImport() capacity.Node {
-	v := c.cfg.Now()
+	v := c.Config.Now()
 	if v.MaxMemory == 0 {
 		return capacity.Node{}
 	}
 	var keys, visible int64
-	for db := range c.store.Databases() {
-		shown, _ := c.store.VisibleCounts(db)
-		keys, visible = keys+c.store.DBSize(db), visible+shown
+	for db := range c.Store.Databases() {
+		shown, _ := c.Store.VisibleCounts(db)
+		keys, visible = keys+c.Store.DBSize(db), visible+shown
 	}
-	used := c.store.UsedBytes()
-	evictable := float64(max(used-c.store.UnevictableBytes(v.MaxMemoryPolicy), 0)) * float64(visible) / float64(max(keys, 1))
-	evictable *= 1 + float64(c.search.IndexBytes())/float64(max(used, 1))
-	return capacity.Node{Max: v.MaxMemory, Used: used + c.overheadBytes(), Evictable: int64(evictable), Cache: v.MaxMemoryPolicy.AllKeys()}
+	used := c.Store.UsedBytes()
+	evictable := float64(max(used-c.Store.UnevictableBytes(v.MaxMemoryPolicy), 0)) * float64(visible) / float64(max(keys, 1))
+	evictable *= 1 + float64(c.Search.IndexBytes())/float64(max(used, 1))
+	return capacity.Node{Max: v.MaxMemory, Used: used + c.OverheadBytes(), Evictable: int64(evictable), Cache: v.MaxMemoryPolicy.AllKeys()}
 }
 
 // clusterSink passes writes to the journal and to a running slot export.
