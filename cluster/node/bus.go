@@ -16,6 +16,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/store/stat"
@@ -62,10 +63,10 @@ func (w *wire) open(v *config.Values, certs *tlsconf.Provider, guard busGuard, r
 		Owner:            w,
 		Events:           w.linkEvent,
 		Locate:           w.agent.locate,
-		Seed:             randomUint64(),
+		Seed:             host.RandomUint64(),
 		HandshakeTimeout: min(3*time.Second, max(nodeTimeout(v), time.Second)),
 		LocalAddr:        v.BindSourceAddr,
-		Pulse:            pulseEvery,
+		Pulse:            host.PulseEvery,
 		OwnerPings:       true,
 	}
 	o.Heartbeat, o.DeadAfter = linkTimes(v)

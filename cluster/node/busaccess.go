@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 )
@@ -24,7 +25,7 @@ const keyFileSuffix = ".keys"
 
 // busGuard extends the node's passwords and protected mode to the bus. Over TLS, it also requires the secret.
 type busGuard struct {
-	env
+	host.Env
 	agent *clusterAgent
 	acl   *acl.List
 	table *command.Table

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command/admin"
 )
@@ -40,7 +41,7 @@ func (c *clusterMode) Leave(ctx context.Context, o admin.ShutdownOptions) error 
 		case <-c.Quit:
 		case <-time.After(catchUp + agentTimeout):
 		case <-ctx.Done():
-			return errShutdownAborted
+			return host.ErrShutdownAborted
 		}
 	}
 	left := shard.Left{OwnsSlots: ownsSlots(c.agent.View())}

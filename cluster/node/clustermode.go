@@ -22,6 +22,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
@@ -38,17 +39,17 @@ import (
 
 // clusterDeps is all that cluster mode uses of the node. Every field is required.
 type clusterDeps struct {
-	env
+	host.Env
 	TLS     *tlsconf.Provider
 	ACL     *acl.List
-	Pulse   *pulse
+	Pulse   *host.Pulse
 	Store   *store.Store
 	Scripts *lua.Engine
 	Search  *search.Service
 	Repl    *repl.Engine
 	Commits *commit.Tracker
-	Shard   *shardDriver
-	Markers *markers
+	Shard   *host.ShardDriver
+	Markers *host.Markers
 	Files   transfer.Files
 	Slowlog *observe.Slowlog
 
@@ -112,13 +113,13 @@ type requestPath struct {
 // newClusterMode builds the components and opens the cluster state file. It starts no goroutine.
 func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	v, a := d.Config.Now(), &clusterAgent{groups: d.Store.Groups}
-	c := &clusterMode{clusterDeps: d, strict: isStrict(v), agent: a}
+	c := &clusterMode{clusterDeps: d, strict: host.IsStrict(v), agent: a}
 	c.wire = newWire(d.Log, a)
 	c.tickets = identity.New(identityHost{d.Config, a, d.ACL, pubLinks{c.wire}, d.EnforceACL, d.SavedShared.overlay})
-	c.dials = &dialFailures{env: d.env, view: c.View, since: map[bus.NodeID]time.Time{}}
+	c.dials = &dialFailures{Env: d.Env, view: c.View, since: map[bus.NodeID]time.Time{}}
 	dialer := memberDialer{d.Config, d.TLS, c.tickets, c.dials}
-	c.shared = newSharedState(d.env, d.SavedShared, a, pubLinks{c.wire}, d.Shard.Filling)
-	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward, func() *relay { return c.relay })
+	c.shared = newSharedState(d.Env, d.SavedShared, a, pubLinks{c.wire}, d.Shard.Filling)
+	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay })
 	c.relay = newRelay(a, pubLinks{c.wire}, d.Shard, c.endpoint, c.shared.receive, c.tickets)
 	c.crossShard = crossshard.New(&crossShardNode{cfg: d.Config, agent: a, commits: d.Commits, scripts: d.Scripts, endpoint: c.endpoint}, d.Store)
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.Repl.Stream.Append(e) })
@@ -128,7 +129,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.standby = c.newStandby()
 	c.shared.groups, c.shared.feed, c.shared.standby, c.shared.tickets = c.groups, c.feed, c.standby, c.tickets
 	c.transfers = c.newTransfers(dialer)
-	c.formation = &formationDriver{env: d.env, agent: a, store: d.Store, shard: d.Shard, tls: d.TLS}
+	c.formation = &formationDriver{Env: d.Env, agent: a, store: d.Store, shard: d.Shard, tls: d.TLS}
 	c.shape = newReconciler(c.formation, c.Markers, c.shared, c.transfers, dialer)
 	c.formation.admit = c.shape.AdmitReplica
 	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.Spawn)
@@ -165,7 +166,7 @@ func (c *clusterMode) Attach(table *command.Table, disp *dispatch.Dispatcher, sr
 	c.feed.Attach(disp)
 	c.standby.Attach(disp)
 	c.endpoint.Attach(disp, srv)
-	if err := c.wire.open(c.Config.Now(), c.TLS, busGuard{env: c.env, agent: c.agent, acl: c.ACL, table: table}, c.relay); err != nil {
+	if err := c.wire.open(c.Config.Now(), c.TLS, busGuard{Env: c.Env, agent: c.agent, acl: c.ACL, table: table}, c.relay); err != nil {
 		return err
 	}
 	c.shared.attach(disp, c.tickets.IsMember, overlay.Node{

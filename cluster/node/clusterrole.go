@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -27,7 +28,7 @@ func (c *clusterMode) agentOptions() agent.Options {
 	return agent.Options{
 		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: c.DataPresent,
 		DataComplete: c.Recovery.Complete, RestoredFrom: c.Recovery.RestoredFrom, LedIn: c.Recovery.LedIn,
-		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: c.strictAgent(), InSync: c.require,
+		Core: coreConfig(v, host.RandomUint64()), Endpoint: preferredEndpoint(v), Strict: c.strictAgent(), InSync: c.require,
 		Pulse: c.Pulse.Hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.Config.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.slotConflict,
 		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed,

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/resp/command"
 )
 
@@ -15,7 +16,7 @@ func (f *front) consoleSettings() console.Settings {
 	v := f.cfg.Now()
 	tlsOnly := tcpPort(v) == 0 && tlsPort(v) != 0
 	s := console.Settings{
-		Network: "tcp", Addr: clientAddr(v), SelfTLS: tlsOnly, PreferTLS: peerConfig(v).UsesTLS(peers.Member), TLS: f.tls.Dial(),
+		Network: "tcp", Addr: clientAddr(v), SelfTLS: tlsOnly, PreferTLS: host.PeerConfig(v).UsesTLS(peers.Member), TLS: f.tls.Dial(),
 		SourceAddr: v.BindSourceAddr, CertRequired: tlsOnly && v.TLSAuthClients == TLSAuthYes,
 		Hosts:     append(strings.Fields(v.HTTPAllowedHosts), v.HTTPBind, v.ClusterAnnounceHostname),
 		MinCopies: f.requiredCopies(), Sentinel: f.modeName == "sentinel", Writes: v.HTTPConsoleWrites,

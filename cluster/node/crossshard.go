@@ -21,6 +21,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup/registry"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -52,7 +53,7 @@ func (c *crossShardNode) Settings() crossshard.Settings {
 }
 
 func (c *crossShardNode) View() *topology.View { return c.agent.View() }
-func (c *crossShardNode) Waits() bool          { return isStrict(c.cfg.Now()) || c.commits.Fsync() }
+func (c *crossShardNode) Waits() bool          { return host.IsStrict(c.cfg.Now()) || c.commits.Fsync() }
 
 func (c *crossShardNode) Leased() bool { return c.agent.leased() }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -16,7 +17,7 @@ const redialInterval = time.Second
 // dialFailures tracks the members whose client port the endpoint cannot reach, although their bus port may work. It probes each until
 // it answers, so that the state does not depend on further requests.
 type dialFailures struct {
-	env
+	host.Env
 	view func() *topology.View // immutable
 
 	mu    sync.Mutex

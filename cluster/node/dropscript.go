@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -20,7 +21,7 @@ var errPartialScript = errors.New("the data has a part of a script that SHUTDOWN
 type scriptDropper struct {
 	ending *ending
 	source *snapshot.Source
-	shard  *shardDriver
+	shard  *host.ShardDriver
 	repl   *repl.Engine
 	view   func() *topology.View // returns nil outside cluster mode
 	log    *Log
@@ -55,7 +56,7 @@ func (r shutdownRequest) dropsScripts(onlyCopy bool) bool {
 }
 
 // isolateData ends expiry, eviction and slot moves for good, and makes every later snapshot fail with reason.
-func isolateData(source *snapshot.Source, role *shardDriver, reason error) {
+func isolateData(source *snapshot.Source, role *host.ShardDriver, reason error) {
 	source.Refuse(reason)
 	role.Step(shard.Hold{Reason: shard.HoldPartial, On: true})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -18,7 +19,7 @@ import (
 const minDrainTime = 2 * time.Second
 
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
-func newEndpoint(e env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay) *endpoint.Endpoint {
+func newEndpoint(e host.Env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay) *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
 		View:     func() *topology.View { return a.View() }, // the agent is not open yet
 		Settings: func() endpoint.Settings { return endpointSettings(e.Config.Now()) },
@@ -63,7 +64,7 @@ func endpointSettings(v *config.Values) endpoint.Settings {
 		retryFor = max(4*nodeTimeout, 10*time.Second)
 	}
 	return endpoint.Settings{
-		Parallel: v.ClusterEndpointParallel, RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: isStrict(v),
+		Parallel: v.ClusterEndpointParallel, RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: host.IsStrict(v),
 		Split: v.ClusterCrossShardSplit, MaxBytes: v.ClusterCrossShardMaxSize,
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/seeds"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -27,10 +28,10 @@ import (
 // formationDriver runs a formation.Machine.
 type formationDriver struct {
 	// Immutable.
-	env
+	host.Env
 	agent *clusterAgent
 	store *store.Store
-	shard *shardDriver
+	shard *host.ShardDriver
 	tls   *tlsconf.Provider
 	admit func(ctx context.Context, primary *topology.Node) error // see formation.Input; set before run
 
@@ -170,7 +171,9 @@ func (f *formationDriver) publish(st formation.Status) {
 	}
 }
 
-func seedsUseTLS(v *config.Values) bool { return v.Port == 0 || peerConfig(v).UsesTLS(peers.Member) }
+func seedsUseTLS(v *config.Values) bool {
+	return v.Port == 0 || host.PeerConfig(v).UsesTLS(peers.Member)
+}
 
 func affiliation(v *config.Values) seeds.Affiliation {
 	return seeds.Affiliation{Name: v.ClusterName, Hostname: v.ClusterAnnounceHostname, Seeds: seedEntries(v)}
@@ -191,7 +194,7 @@ func seedEntries(v *config.Values) (entries []seeds.Entry) {
 func (f *formationDriver) surveyor(v *config.Values, view *topology.View, skip func(string, uint16) bool) *seeds.Surveyor {
 	isIPv4 := func(addr string) bool { return !strings.Contains(addr, ":") }
 	s := &seeds.Surveyor{
-		Self: view.Self, Endpoint: peers.Endpoint{SourceAddr: v.BindSourceAddr}, Login: peerConfig(v).NodeCredentials(), Skip: skip,
+		Self: view.Self, Endpoint: peers.Endpoint{SourceAddr: v.BindSourceAddr}, Login: host.PeerConfig(v).NodeCredentials(), Skip: skip,
 		Lookup: net.DefaultResolver.LookupNetIP, PreferIPv6: !isIPv4(v.ClusterAnnounceIP) || !slices.ContainsFunc(v.Bind, isIPv4),
 	}
 	if s.Affiliation = affiliation(v); view.VoterVer > 0 {

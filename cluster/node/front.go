@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/stall"
@@ -142,7 +143,7 @@ func (f *front) showTitle(v *Values) {
 // peerTLS returns a source of the current TLS settings for p. It yields nil for plain text.
 func (f *front) peerTLS(p peers.Purpose) func() *tls.Config {
 	return func() *tls.Config {
-		if peerConfig(f.cfg.Now()).UsesTLS(p) {
+		if host.PeerConfig(f.cfg.Now()).UsesTLS(p) {
 			return f.tls.Dial()
 		}
 		return nil

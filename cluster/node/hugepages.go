@@ -1,9 +1,13 @@
 package node
 
-import "time"
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
+)
 
 // collapseBudget is the time after which a pulse starts no further conversion to huge pages.
-const collapseBudget = pulseEvery / 5
+const collapseBudget = host.PulseEvery / 5
 
 // collapsePages moves the keyspace to huge pages until the node stops.
 func (n *Node) collapsePages(step <-chan time.Time) {

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/fanout"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/census"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/resp/channel"
 )
 
@@ -18,11 +19,11 @@ import (
 type keyspaceFanout struct {
 	*fanout.Fanout
 	agent     *clusterAgent
-	shard     *shardDriver
+	shard     *host.ShardDriver
 	congested atomic.Pointer[func(ready func())] // from the last event that filled a queue
 }
 
-func newKeyspaceFanout(a *clusterAgent, role *shardDriver, links keyspaceLinks, flow countedFlow, channels *channel.Registry) *keyspaceFanout {
+func newKeyspaceFanout(a *clusterAgent, role *host.ShardDriver, links keyspaceLinks, flow countedFlow, channels *channel.Registry) *keyspaceFanout {
 	return &keyspaceFanout{agent: a, shard: role, Fanout: fanout.New(fanout.Options{
 		Links: links, Flow: flow,
 		Deliver: func(name, payload []byte, _ bool) { channels.PublishTo(channel.EndpointClients, nil, name, payload) },

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -51,7 +52,7 @@ const idleCodeMs = 30_000
 
 // dropIdleCode frees the compiled code of unused scripts when that is due. The cron calls it.
 func (n *Node) dropIdleCode(round int) {
-	if round%int(idleCodeMs/pulseEvery.Milliseconds()) == 0 {
+	if round%int(idleCodeMs/host.PulseEvery.Milliseconds()) == 0 {
 		n.scripts.DropIdleCode()
 	}
 }

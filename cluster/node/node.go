@@ -22,6 +22,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
@@ -54,16 +55,16 @@ type Node struct {
 	saver     *persist.Saver
 	loader    *persist.Loader
 	aof       *persist.AOF
-	markers   *markers
+	markers   *host.Markers
 	syncFiles syncFiles
 	diskWatch diskWatch
 	commits   *commit.Tracker
 	strict    bool                         // see isStrict
 	aofNow    derived[persist.AOFSettings] // see aofSettings
 	limitsNow derived[values.Limits]       // see limits
-	shard     *shardDriver
+	shard     *host.ShardDriver
 	boot      shard.Config // the data files as they were before the load
-	pulse     pulse
+	pulse     host.Pulse
 	console   *console.Console // nil: http-port is 0
 	mover     *migrate.Mover
 	migration migration
@@ -77,7 +78,7 @@ type Node struct {
 
 	// changed is notified when the role state, the configuration or the disk's health has changed, and when a snapshot, a save or
 	// an AOF rewrite has ended. aofWrote is notified of all progress of the AOF writer.
-	changed, aofWrote notifier
+	changed, aofWrote host.Notifier
 
 	// Counters and small states; atomics, any goroutine.
 	sample       sampler
@@ -128,7 +129,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		}
 		v = cfg.Now()
 	}
-	n.mode, n.strict = standalone{}, isStrict(v)
+	n.mode, n.strict = standalone{}, host.IsStrict(v)
 	n.begin(cfg, log)
 	defer func() {
 		if err != nil {
@@ -143,13 +144,13 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.tls.Load(v); err != nil {
 		return nil, fmt.Errorf("Failed to configure TLS: %w", err)
 	}
-	n.stall = n.newStallDetector(pulseEvery, func() { n.mode.Poke() }) // the cluster protocol may have given the node up
+	n.stall = n.newStallDetector(host.PulseEvery, func() { n.mode.Poke() }) // the cluster protocol may have given the node up
 	if err = n.pulse.Start(); err != nil {
 		return nil, err
 	}
 
 	n.store, err = store.New(store.Options{
-		Databases: int(v.Databases), Shadow: true, Stripes: stripeCount(n.loops, v.MaxMemory), HashSeed: [2]uint64{randomUint64(), randomUint64()}, RandSeed: randomUint64(),
+		Databases: int(v.Databases), Shadow: true, Stripes: stripeCount(n.loops, v.MaxMemory), HashSeed: [2]uint64{host.RandomUint64(), host.RandomUint64()}, RandSeed: host.RandomUint64(),
 		PoolObjects: true, NoSlots: !v.ClusterEnabled,
 	})
 	if err != nil {
@@ -171,7 +172,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.buildPersistence()
 	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
 	n.markers.Init(n.boot.Files, v.AppendOnly)
-	n.shard = newShardDriver(n.boot, n.log, &n.changed)
+	n.shard = host.NewShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
 	n.search = newSearch(n)
 	if v.ClusterEnabled {
@@ -222,13 +223,13 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	return n, nil
 }
 
-func envOf(n *Node) env {
-	return env{Config: n.cfg, Log: n.log, Spawn: n.goes, Quit: n.quit}
+func envOf(n *Node) host.Env {
+	return host.Env{Config: n.cfg, Log: n.log, Spawn: n.goes, Quit: n.quit}
 }
 
 func (n *Node) clusterDeps(v *Values, savedShared savedSharedState) clusterDeps {
 	return clusterDeps{
-		env: envOf(n),
+		Env: envOf(n),
 		TLS: n.tls, ACL: n.acl, Pulse: &n.pulse, Store: n.store, Scripts: n.scripts, Search: n.search,
 		Repl: n.repl, Commits: n.commits, Shard: n.shard, Markers: n.markers, Files: newDataFiles(n), Slowlog: n.slowlog,
 		SavedShared: savedShared, Recovery: n.boot.Recovery, DataPresent: n.files.HasData(),

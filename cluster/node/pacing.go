@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/store"
@@ -143,4 +144,4 @@ func (n *Node) checkCgroupLimit(maxMemory, limit int64) {
 }
 
 // The pacer steps with the pulse, so the two intervals must be equal.
-var _ = [1]struct{}{}[pulseEvery-memlimit.Interval]
+var _ = [1]struct{}{}[host.PulseEvery-memlimit.Interval]

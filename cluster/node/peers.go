@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/topology"
 	respclient "github.com/sextantdb/sextant/resp/client"
@@ -60,7 +61,7 @@ func (m memberDialer) dialMember(ctx context.Context, member *topology.Node) (*r
 // memberEndpoint returns how this node reaches a member, and the credentials to use without a ticket.
 func (m memberDialer) memberEndpoint(member *topology.Node) (peers.Endpoint, peers.Credentials, error) {
 	v := m.cfg.Now()
-	config, d := peerConfig(v), peers.Dialer{TLS: m.tls.Dial(), SourceAddr: v.BindSourceAddr}
+	config, d := host.PeerConfig(v), peers.Dialer{TLS: m.tls.Dial(), SourceAddr: v.BindSourceAddr}
 	if config.UsesTLS(peers.Member) {
 		d.Mode = peers.RequireTLS
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/receipt"
 	"github.com/sextantdb/sextant/cluster/internal/membership/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -33,7 +34,7 @@ type relay struct {
 	rerouted chan struct{}                          // capacity 1: slots may have another owner
 }
 
-func newRelay(a *clusterAgent, links pubLinks, role *shardDriver, entry *endpoint.Endpoint,
+func newRelay(a *clusterAgent, links pubLinks, role *host.ShardDriver, entry *endpoint.Endpoint,
 	shared func(bus.NodeID, *bus.SharedPart) bool, tickets *identity.Tickets) *relay {
 	r := &relay{agent: a, links: links, shared: shared, tickets: tickets, rerouted: make(chan struct{}, 1)}
 	r.receipts = receipt.New(receiptLinks{links}, entry.DropSubscribers)

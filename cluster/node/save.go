@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -36,7 +37,7 @@ func (n *Node) buildPersistence() {
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
 	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
 	n.files.Open(n.cfg.Disk, func() datadir.Settings { return fileSettings(n.cfg.Now()) }, n.persist, n.log)
-	n.markers = NewMarkers(envOf(n), n.repl, n.persist, &n.files, n.saveNow)
+	n.markers = host.NewMarkers(envOf(n), n.repl, n.persist, &n.files, n.saveNow)
 }
 
 func (n *Node) saveSettings(v *Values) persist.Settings {

@@ -18,6 +18,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -107,7 +108,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 // watchOptions are what the directives mean to the Watcher.
 func (s *Sentinel) watchOptions(v *Values) watch.Options {
 	o := watch.Options{
-		Statements: s.cfg.Statements, Seed: randomUint64(), ID: randomHex(20), Port: int(v.Port), Password: v.RequirePass,
+		Statements: s.cfg.Statements, Seed: host.RandomUint64(), ID: randomHex(20), Port: int(v.Port), Password: v.RequirePass,
 		Now:  func() sentinel.Millis { return sentinel.Millis(time.Duration(agent.BootTime()).Milliseconds()) },
 		Save: s.cfg.Keep,
 		Publish: func(name, message string) {

@@ -7,12 +7,13 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // newReconciler builds the component that keeps the cluster's shape after f has formed it.
-func newReconciler(f *formationDriver, markers *markers, shared *sharedState, transfers *transfer.Engine, dialer memberDialer) *reconcile.Reconciler {
+func newReconciler(f *formationDriver, markers *host.Markers, shared *sharedState, transfers *transfer.Engine, dialer memberDialer) *reconcile.Reconciler {
 	return reconcile.New(reconcile.Deps{
 		Spawn: f.Spawn, Shared: shared.replica.Load, Submit: f.submit, Export: transfers.Export, Dial: dialer.dialMember,
 		SlotBytes: transfers.SlotBytes, PinnedBytes: transfers.PinnedBytes, Shed: transfers.Shed, Fileless: markers.Fileless, Approval: shared.approval,

@@ -22,6 +22,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup/registry"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
@@ -40,7 +41,7 @@ const loginPatience = 2 * time.Second
 // sharedState is the node's shared.Host.
 type sharedState struct {
 	// Immutable.
-	env
+	host.Env
 	savedSharedState
 	agent    *clusterAgent
 	links    pubLinks
@@ -64,8 +65,8 @@ type sharedState struct {
 	wasOpen bool          // logins were possible before the current suspension
 }
 
-func newSharedState(e env, from savedSharedState, a *clusterAgent, links pubLinks, filling func() bool) *sharedState {
-	return &sharedState{env: e, savedSharedState: from, agent: a, links: links, filling: filling, cluster: from.saved.Cluster}
+func newSharedState(e host.Env, from savedSharedState, a *clusterAgent, links pubLinks, filling func() bool) *sharedState {
+	return &sharedState{Env: e, savedSharedState: from, agent: a, links: links, filling: filling, cluster: from.saved.Cluster}
 }
 
 // savedSharedState is the node's copy as it was at startup, and the overlay that has applied its settings.
@@ -113,7 +114,7 @@ func (s *sharedState) attach(disp *dispatch.Dispatcher, isMember func(*acl.User)
 	s.mayLogInEarly = func(u *acl.User) bool { return isMember(u) || s.overlay.MayRecover(u) }
 	s.overlay.Attach(to)
 	s.loginsFrom.Store(new(bus.ClusterID))
-	r := shared.NewReplica(s, shared.NewMachine(s.saved, randomUint64()))
+	r := shared.NewReplica(s, shared.NewMachine(s.saved, host.RandomUint64()))
 	if s.wasOpen = !r.Status().CatchingUp; !s.wasOpen { // no client can log in before the node has caught up
 		s.loginsFrom.Store(new(s.agent.nextView.Load().Cluster))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/store/persist"
@@ -74,7 +75,7 @@ func (s shutdown) Abort() bool {
 			return false
 		}
 		if e.abort == nil && pending {
-			s.n.log.Warning("%s", errShutdownAborted)
+			s.n.log.Warning("%s", host.ErrShutdownAborted)
 			return true
 		}
 		return e.abortLocked()
@@ -155,7 +156,7 @@ func (n *Node) attemptShutdownLocked(first shutdownRequest) {
 			return
 		}
 		n.log.Warn("{error}", zap.Error(err))
-		if !errors.Is(err, errShutdownAborted) {
+		if !errors.Is(err, host.ErrShutdownAborted) {
 			n.log.Warning("Errors trying to shut down the server. Check the logs for more information.")
 		}
 		e.giveUp(ctx, first.options) // first, so that no script is dropped once the node has decided to stay
@@ -184,7 +185,7 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 	for n.cronPaused.Load() { // DEBUG PAUSE-CRON: a shutdown is periodic work too
 		select {
 		case <-ctx.Done():
-			return errShutdownAborted
+			return host.ErrShutdownAborted
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
@@ -202,7 +203,7 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 		n.awaitReplicas(ctx, limit)
 	}
 	if !n.ending.decided(ctx) {
-		return errShutdownAborted
+		return host.ErrShutdownAborted
 	}
 	before := n.markers.Final()
 	saved, err := n.saveAtEnd(o)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -18,7 +19,7 @@ type syncFiles struct {
 
 	files  *persist.Manager
 	dir    *datadir.Dir
-	shard  *shardDriver
+	shard  *host.ShardDriver
 	config func() *Values
 
 	// The data in memory.

@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/recovery/feedserver"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
@@ -61,7 +62,7 @@ func (c *clusterMode) logTransfer(e transfer.Event) {
 // transferShard implements transfer.Shard.
 type transferShard struct {
 	agent   *clusterAgent
-	shard   *shardDriver
+	shard   *host.ShardDriver
 	repl    *repl.Engine
 	commits *commit.Tracker
 }

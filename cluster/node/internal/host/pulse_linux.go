@@ -1,4 +1,4 @@
-package node
+package host
 
 import (
 	"os"
@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// metronome waits for whole multiples of pulseEvery on the agent's clock. It is a timer of the kernel's, because for one
+// metronome waits for whole multiples of PulseEvery on the agent's clock. It is a timer of the kernel's, because for one
 // of Go's the runtime's monitor thread wakes up too.
 type metronome struct {
 	file *os.File
@@ -31,7 +31,7 @@ func (m *metronome) Start() error {
 		_, _, errno := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&beats)), unsafe.Sizeof(beats))
 		return errno == 0
 	}
-	every := unix.NsecToTimespec(int64(pulseEvery))
+	every := unix.NsecToTimespec(int64(PulseEvery))
 	// The first is long ago by that clock, so the multiples of it are told from now on.
 	return os.NewSyscallError("timerfd_settime",
 		unix.TimerfdSettime(fd, unix.TFD_TIMER_ABSTIME, &unix.ItimerSpec{Interval: every, Value: every}, nil))

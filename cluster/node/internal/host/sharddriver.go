@@ -1,4 +1,4 @@
-package node
+package host
 
 import (
 	"sync"
@@ -8,10 +8,10 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 )
 
-// shardDriver makes a shard.Controller safe for concurrent use.
-type shardDriver struct {
+// ShardDriver makes a shard.Controller safe for concurrent use.
+type ShardDriver struct {
 	log     *logging.Log
-	changed *notifier                   // notified of every new state
+	changed *Notifier                   // notified of every new state
 	wake    chan struct{}               // capacity 1: the worker has a task
 	state   atomic.Pointer[shard.State] // written under mu
 	samples atomic.Uint64               // the last Seq of a shard.Health or shard.Disk
@@ -24,37 +24,37 @@ type shardDriver struct {
 	}
 }
 
-// newShardDriver returns a driver that notifies changed of every new state.
-func newShardDriver(cfg shard.Config, log *logging.Log, changed *notifier) *shardDriver {
-	d := &shardDriver{log: log, changed: changed, wake: make(chan struct{}, 1)}
+// NewShardDriver returns a driver that notifies changed of every new state.
+func NewShardDriver(cfg shard.Config, log *logging.Log, changed *Notifier) *ShardDriver {
+	d := &ShardDriver{log: log, changed: changed, wake: make(chan struct{}, 1)}
 	d.mu.controller = shard.New(cfg)
 	d.state.Store(new(d.mu.controller.State()))
 	return d
 }
 
 // State returns the current state, which the caller must not modify. It takes no lock.
-func (d *shardDriver) State() *shard.State { return d.state.Load() }
+func (d *ShardDriver) State() *shard.State { return d.state.Load() }
 
 // Changed returns a channel that is closed at the next change of state, or earlier. Read State after this call.
-func (d *shardDriver) Changed() <-chan struct{} { return d.changed.Next() }
+func (d *ShardDriver) Changed() <-chan struct{} { return d.changed.Next() }
 
 // Wake returns the channel that tells the role worker that it has a task.
-func (d *shardDriver) Wake() <-chan struct{} { return d.wake }
+func (d *ShardDriver) Wake() <-chan struct{} { return d.wake }
 
 // NextSeq returns the Seq of a new shard.Health or shard.Disk. Call it before taking the sample.
-func (d *shardDriver) NextSeq() uint64 { return d.samples.Add(1) }
+func (d *ShardDriver) NextSeq() uint64 { return d.samples.Add(1) }
 
 // Filling reports whether the data set is being loaded, in place or beside the old data.
-func (d *shardDriver) Filling() bool {
+func (d *ShardDriver) Filling() bool {
 	a := d.State().Admission
 	return a.Loading || a.LoadingAside
 }
 
 // Partial reports whether the node has isolated incomplete data, which it must not serve or save. See shard.HoldPartial.
-func (d *shardDriver) Partial() bool { return d.State().Admission.Holds&shard.HoldPartial != 0 }
+func (d *ShardDriver) Partial() bool { return d.State().Admission.Holds&shard.HoldPartial != 0 }
 
 // Enforce passes the current admission state, and every later one, to admit.
-func (d *shardDriver) Enforce(admit func(shard.Admission)) {
+func (d *ShardDriver) Enforce(admit func(shard.Admission)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.admit = admit
@@ -62,7 +62,7 @@ func (d *shardDriver) Enforce(admit func(shard.Admission)) {
 }
 
 // Step returns once the resulting state is in force.
-func (d *shardDriver) Step(in shard.Input) shard.Effects {
+func (d *ShardDriver) Step(in shard.Input) shard.Effects {
 	d.mu.Lock()
 	old, e := d.State(), d.mu.controller.Step(in)
 	if e.State != *old {

@@ -1,14 +1,14 @@
-package node
+package host
 
 import (
 	"sync/atomic"
 )
 
-// notifier wakes every goroutine that waits for a condition to change. The zero value is ready for use.
-type notifier struct{ ch atomic.Pointer[chan struct{}] }
+// Notifier wakes every goroutine that waits for a condition to change. The zero value is ready for use.
+type Notifier struct{ ch atomic.Pointer[chan struct{}] }
 
 // Next returns a channel that the next notify closes. The caller must check its condition after this call.
-func (s *notifier) Next() <-chan struct{} {
+func (s *Notifier) Next() <-chan struct{} {
 	for {
 		if ch := s.ch.Load(); ch != nil {
 			return *ch
@@ -18,7 +18,7 @@ func (s *notifier) Next() <-chan struct{} {
 }
 
 // Notify does not block, and costs one atomic load if next has not been called since the last notify.
-func (s *notifier) Notify() {
+func (s *Notifier) Notify() {
 	if s.ch.Load() == nil {
 		return
 	}
@@ -28,7 +28,7 @@ func (s *notifier) Notify() {
 }
 
 // Await blocks until ready reports true or done is closed.
-func (s *notifier) Await(done <-chan struct{}, ready func() bool) {
+func (s *Notifier) Await(done <-chan struct{}, ready func() bool) {
 	for !ready() {
 		changed := s.Next()
 		if ready() {

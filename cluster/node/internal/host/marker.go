@@ -1,4 +1,4 @@
-package node
+package host
 
 import (
 	"errors"
@@ -21,8 +21,8 @@ import (
 
 var errStoringRestore = errors.New("the restored data must be saved first")
 
-// markers appends a primary's markers and brings the data files up to them. It is safe for concurrent use.
-type markers struct {
+// Markers appends a primary's markers and brings the data files up to them. It is safe for concurrent use.
+type Markers struct {
 	// Immutable.
 	repl    *repl.Engine
 	files   *persist.Manager
@@ -42,21 +42,21 @@ type markers struct {
 }
 
 // NewMarkers returns the markers of a node. saveNow must write the RDB file before it returns.
-func NewMarkers(e env, r *repl.Engine, files *persist.Manager, dir *datadir.Dir, saveNow func(reason error) error) *markers {
-	return &markers{repl: r, files: files, dir: dir, config: e.Config.Now, log: e.Log, spawn: e.Spawn, saveNow: saveNow}
+func NewMarkers(e Env, r *repl.Engine, files *persist.Manager, dir *datadir.Dir, saveNow func(reason error) error) *Markers {
+	return &Markers{repl: r, files: files, dir: dir, config: e.Config.Now, log: e.Log, spawn: e.Spawn, saveNow: saveNow}
 }
 
 // Init records where the data files end before the load, and whether the node starts with an AOF.
-func (m *markers) Init(filesEnd *shard.Position, appendOnly bool) {
+func (m *Markers) Init(filesEnd *shard.Position, appendOnly bool) {
 	m.filesEnd.Store(filesEnd)
 	m.hadAOF.Store(appendOnly)
 }
 
 // AOFEnabled records that the AOF has been switched on.
-func (m *markers) AOFEnabled() { m.hadAOF.Store(true) }
+func (m *Markers) AOFEnabled() { m.hadAOF.Store(true) }
 
 // Append performs shard.TaskMark.
-func (m *markers) Append(marker bus.ShardMarker, save shard.Urgency) {
+func (m *Markers) Append(marker bus.ShardMarker, save shard.Urgency) {
 	v := m.config()
 	release := m.repl.Quiesce() // no snapshot begins between the request and the marker
 	if isUnmarked(m.filesEnd.Load()) && isCache(v) && save != shard.SaveFirst {
@@ -81,7 +81,7 @@ func (m *markers) Append(marker bus.ShardMarker, save shard.Urgency) {
 	}
 }
 
-func (m *markers) store(v *config.Values) {
+func (m *Markers) store(v *config.Values) {
 	var err error
 	if v.AppendOnly {
 		err = m.files.AOF.Flush(true)
@@ -95,7 +95,7 @@ func (m *markers) store(v *config.Values) {
 
 // Synced runs after a full sync, before the stream continues. It saves unless the RDB file came with that sync. The AOF
 // adopts that file or rewrites itself.
-func (m *markers) Synced() {
+func (m *Markers) Synced() {
 	m.syncTo.Store(0)
 	m.FilesChanged()
 	v := m.config()
@@ -115,7 +115,7 @@ func isUnmarked(at *shard.Position) bool {
 }
 
 // FilesChanged runs after a save, a rewrite or a full sync. It does not block.
-func (m *markers) FilesChanged() {
+func (m *Markers) FilesChanged() {
 	if !m.config().ClusterEnabled {
 		return
 	}
@@ -127,7 +127,7 @@ func (m *markers) FilesChanged() {
 }
 
 // UnmarkedFiles returns core.Local.UnmarkedFiles. An AOF that has its base stores each marker at once.
-func (m *markers) UnmarkedFiles() bool {
+func (m *Markers) UnmarkedFiles() bool {
 	durable, on := m.files.AOF.Fsynced()
 	return isUnmarked(m.filesEnd.Load()) && (!on || durable < 0)
 }
@@ -136,17 +136,17 @@ func (m *markers) UnmarkedFiles() bool {
 func isCache(v *config.Values) bool { return len(v.Save) == 0 && !v.AppendOnly }
 
 // RunsAsCache reports whether the node has no save points, and this process has never had an AOF.
-func (m *markers) RunsAsCache() bool { return isCache(m.config()) && !m.hadAOF.Load() }
+func (m *Markers) RunsAsCache() bool { return isCache(m.config()) && !m.hadAOF.Load() }
 
 // Fileless reports whether the node runs as a cache, has not saved, and will not save when a signal stops it.
-func (m *markers) Fileless() bool {
+func (m *Markers) Fileless() bool {
 	v := m.config()
 	savesAtStop := (v.ShutdownOnSigterm|v.ShutdownOnSigint)&config.ShutdownSave != 0
 	return m.RunsAsCache() && m.files.Saver.Info().Saves == 0 && !savesAtStop
 }
 
 // CacheFilesEnd returns core.Local.FilesEnd for a node whose last marker is current.
-func (m *markers) CacheFilesEnd(current bus.ShardMarker) bus.Position {
+func (m *Markers) CacheFilesEnd(current bus.ShardMarker) bus.Position {
 	at := m.filesEnd.Load()
 	if at == nil || at.Marker.Shard != current.Shard {
 		return bus.Position{}
@@ -155,7 +155,7 @@ func (m *markers) CacheFilesEnd(current bus.ShardMarker) bus.Position {
 }
 
 // Unsaved returns core.Local.Unsaved. Read the marker first.
-func (m *markers) Unsaved() bool {
+func (m *Markers) Unsaved() bool {
 	if durable, on := m.files.AOF.Fsynced(); on {
 		return durable < m.syncTo.Load()
 	}
@@ -163,13 +163,13 @@ func (m *markers) Unsaved() bool {
 }
 
 // Final returns core.Admin.Final.
-func (m *markers) Final() bus.Position {
+func (m *Markers) Final() bus.Position {
 	marker, offset := m.repl.Stream.LastMarkedWrite()
 	return bus.Position{Marker: m.Parse(marker).Marker, Offset: offset}
 }
 
 // Register adds the INFO field.
-func (m *markers) Register(s *stat.Section) {
+func (m *Markers) Register(s *stat.Section) {
 	s.Int("repl_marker_epoch", "epoch of the last primary whose marker this copy has applied; 0 if none", stat.Gauge, func() int64 {
 		_, _, marker := m.repl.Stream.Position()
 		return int64(m.Parse(marker).Marker.Epoch)
@@ -182,7 +182,7 @@ type parsedMarker struct {
 }
 
 // Parse caches its last result, because the agent asks ten times a second.
-func (m *markers) Parse(text journal.Marker) bus.ShardMarker {
+func (m *Markers) Parse(text journal.Marker) bus.ShardMarker {
 	p := m.parsed.Load()
 	if p == nil || p.text != text {
 		p = &parsedMarker{text: text}

@@ -1,18 +1,18 @@
-package node
+package host
 
 import (
 	"sync"
 	"time"
 )
 
-// pulseEvery is the time between two pulses.
-const pulseEvery = 100 * time.Millisecond
+// PulseEvery is the time between two pulses.
+const PulseEvery = 100 * time.Millisecond
 
-// pulse is the clock of what the node does ten times a second: its cron, replication's, the agent's look at the data.
+// Pulse is the clock of what the node does ten times a second: its cron, replication's, the agent's look at the data.
 // One timer wakes them all at once, and the event loops' ticks come at the same instant (poller.setHz): an idle node
 // pays for each time a thread wakes up, whatever it then does. Like those of a time.Ticker its beats are dropped by who
 // is behind.
-type pulse struct {
+type Pulse struct {
 	metronome
 	ears []chan time.Time // immutable once run runs
 	firm []func()         // the same; see call
@@ -20,7 +20,7 @@ type pulse struct {
 }
 
 // Hear returns a channel of beats. Before run.
-func (p *pulse) Hear() <-chan time.Time {
+func (p *Pulse) Hear() <-chan time.Time {
 	ear := make(chan time.Time, 1)
 	p.ears = append(p.ears, ear)
 	return ear
@@ -28,10 +28,10 @@ func (p *pulse) Hear() <-chan time.Time {
 
 // Call has run itself call f at each beat, for what is done in a moment and never waits: no other goroutine wakes up. Before
 // run.
-func (p *pulse) Call(f func()) { p.firm = append(p.firm, f) }
+func (p *Pulse) Call(f func()) { p.firm = append(p.firm, f) }
 
 // Run beats until close.
-func (p *pulse) Run() {
+func (p *Pulse) Run() {
 	for p.wait() {
 		for _, f := range p.firm {
 			f()
@@ -47,4 +47,4 @@ func (p *pulse) Run() {
 }
 
 // Close ends run. Any goroutine.
-func (p *pulse) Close() { p.end.Do(p.stop) }
+func (p *Pulse) Close() { p.end.Do(p.stop) }

@@ -1,16 +1,16 @@
-package node
+package host
 
 import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 )
 
-// isStrict reports cluster-consistency strict, in which clients see nothing that a failover could undo. core chooses the in-sync
+// IsStrict reports cluster-consistency strict, in which clients see nothing that a failover could undo. core chooses the in-sync
 // set, and the commit tracker holds replies until its members have acknowledged. It cannot change while the node runs.
-func isStrict(v *config.Values) bool { return v.ClusterConsistency == config.ConsistencyStrict }
+func IsStrict(v *config.Values) bool { return v.ClusterConsistency == config.ConsistencyStrict }
 
-// peerConfig returns the TLS settings and credentials for connections to other servers.
-func peerConfig(v *config.Values) peers.Config {
+// PeerConfig returns the TLS settings and credentials for connections to other servers.
+func PeerConfig(v *config.Values) peers.Config {
 	return peers.Config{
 		TLSCluster: v.TLSCluster, TLSReplication: v.TLSReplication,
 		MasterUser: v.MasterUser, MasterAuth: v.MasterAuth, RequirePass: v.RequirePass,

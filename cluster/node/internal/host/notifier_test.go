@@ -1,4 +1,4 @@
-package node
+package host
 
 import (
 	"sync/atomic"
@@ -10,7 +10,7 @@ import (
 
 func TestNotifierWakesAllWaitersOnceTheyAreReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var s notifier
+		var s Notifier
 		var ready atomic.Bool
 		var returned atomic.Int32
 		for range 2 {
@@ -34,7 +34,7 @@ func TestNotifierWakesAllWaitersOnceTheyAreReady(t *testing.T) {
 func TestNotifierMissesNoChange(t *testing.T) {
 	for at := 1; at <= 2; at++ {
 		synctest.Test(t, func(t *testing.T) {
-			var s notifier
+			var s Notifier
 			checks := 0
 			s.Await(nil, func() bool { // a missed change deadlocks the bubble, which fails the test
 				if checks++; checks == at {

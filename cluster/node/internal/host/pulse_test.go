@@ -1,4 +1,4 @@
-package node
+package host
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ import (
 // Beats come right behind whole multiples of the period, to everybody who hears, and nobody who does not take them holds
 // up the others.
 func TestPulse(t *testing.T) {
-	var p pulse
+	var p Pulse
 	require.NoError(t, p.Start())
 	ear, deaf := p.Hear(), p.Hear()
 	ended := make(chan struct{})
@@ -23,7 +23,7 @@ func TestPulse(t *testing.T) {
 	punctual := 0
 	proc.Await(t, "beats right after a multiple of the period", func() bool {
 		<-ear
-		if time.Duration(agent.BootTime())%pulseEvery < pulseEvery/4 {
+		if time.Duration(agent.BootTime())%PulseEvery < PulseEvery/4 {
 			punctual++
 		}
 		return punctual == 3

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package node
+package host
 
 import (
 	"time"
@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/agent"
 )
 
-// metronome waits for whole multiples of pulseEvery on the agent's clock.
+// metronome waits for whole multiples of PulseEvery on the agent's clock.
 type metronome struct {
 	timer *time.Timer
 	over  chan struct{}
@@ -21,7 +21,7 @@ func (m *metronome) Start() error {
 
 // wait returns false after stop.
 func (m *metronome) wait() bool {
-	m.timer.Reset(pulseEvery - time.Duration(agent.BootTime())%pulseEvery)
+	m.timer.Reset(PulseEvery - time.Duration(agent.BootTime())%PulseEvery)
 	select {
 	case <-m.timer.C:
 		return true
