@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/bitmap"
@@ -62,7 +63,7 @@ func (c collections) commands() [][]command.Command {
 	}
 }
 
-func (n *Node) collections(p modeParts) collections {
+func (n *Node) collections(p clustermode.Parts) collections {
 	return collections{
 		mover: n.mover, search: n.search,
 		hash: hash.Options{Limits: n.limits, Rand: rand.Uint64},

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/watch"
@@ -22,7 +23,7 @@ import (
 )
 
 // families are the node's families, as New puts them into the table.
-func (n *Node) families(p modeParts) [][]command.Command {
+func (n *Node) families(p clustermode.Parts) [][]command.Command {
 	connections := n.connDeps(n.role)
 	connections.Users = memberUsers{connections.Users, p.Tickets}
 	all := families(n.strOptions(), n.genericOptions(p), connections, n.adminDeps(p), n.repl, p.Commands, n.collections(p), n.scriptDeps(p), n.userDeps())
@@ -30,7 +31,7 @@ func (n *Node) families(p modeParts) [][]command.Command {
 }
 
 // families are the families of a server.
-func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, cl clusterCommands, more collections, sc script.Deps, us users.Deps) [][]command.Command {
+func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, cl clustermode.Commands, more collections, sc script.Deps, us users.Deps) [][]command.Command {
 	return append(append(more.commands(), cl.Families()...),
 		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(),
 		script.Commands(sc), users.Commands(us),
@@ -44,7 +45,7 @@ func diagnosticCommands(r *workload.Recorder) []command.Command {
 // DocTable returns the combined command table of a server and a Sentinel, for documentation and tests. Its
 // handlers must not be called.
 func DocTable() (*command.Table, error) {
-	all := families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), clusterCommands{}, collections{}, script.Deps{}, users.Deps{})
+	all := families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), clustermode.Commands{}, collections{}, script.Deps{}, users.Deps{})
 	return command.New(nil, append(all, diagnosticCommands(new(workload.Recorder)), new(watch.Watcher).Commands())...)
 }
 func (n *Node) strOptions() str.Options {
@@ -54,7 +55,7 @@ func (n *Node) strOptions() str.Options {
 	}
 }
 
-func (n *Node) genericOptions(p modeParts) generic.Options {
+func (n *Node) genericOptions(p clustermode.Parts) generic.Options {
 	var firstWarning sync.Once // a migration sends one payload for each key
 	return generic.Options{
 		Cluster:       n.cfg.Now().ClusterEnabled && n.cfg.Now().Databases == 1,
@@ -83,7 +84,7 @@ func (n *Node) role() string {
 	return "master"
 }
 
-func (n *Node) adminDeps(p modeParts) admin.Deps {
+func (n *Node) adminDeps(p clustermode.Parts) admin.Deps {
 	v := n.cfg.Now()
 	return admin.Deps{
 		Table: func() *command.Table { return n.table }, Stats: &n.stats, Config: n.cfg, Saver: saver{n}, Flushed: n.search.Clear,

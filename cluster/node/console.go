@@ -8,10 +8,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/console"
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 )
 
 // openConsole serves http-port.
-func (n *Node) openConsole(v *Values, p modeParts) error {
+func (n *Node) openConsole(v *Values, p clustermode.Parts) error {
 	if v.HTTPPort == 0 {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -16,7 +17,7 @@ import (
 // debugger implements the DEBUG subcommands that act on the node.
 type debugger struct {
 	n *Node
-	busDebugger
+	clustermode.BusDebugger
 }
 
 func (d debugger) Sleep(t time.Duration)        { time.Sleep(t) }

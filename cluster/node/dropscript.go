@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -34,7 +35,7 @@ func (d scriptDropper) drop(halfway bool) bool {
 		return false
 	}
 	view := d.view()
-	onlyCopy := halfway && view != nil && ownsSlots(view) && d.repl.Status().Attached == 0
+	onlyCopy := halfway && view != nil && clustermode.OwnsSlots(view) && d.repl.Status().Attached == 0
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !slices.ContainsFunc(e.requests, func(r shutdownRequest) bool { return r.dropsScripts(onlyCopy) }) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/disk"
 )
@@ -271,4 +272,6 @@ func conf(t testing.TB, lines ...string) string {
 	return write(t, t.TempDir(), "redis.conf", strings.Join(lines, "\n"))
 }
 
-func (s *testNode) cluster() Internals { return s.mode.(*clusterMode).InternalsForTest() }
+func (s *testNode) cluster() clustermode.Internals {
+	return s.mode.(*clustermode.Mode).InternalsForTest()
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
@@ -11,7 +12,7 @@ import (
 // stallReason returns why the process should be restarted, or "".
 func (f *front) stallReason() string {
 	stall := f.stall.Duration()
-	if stall <= nodeTimeout(f.cfg.Now())/2 {
+	if stall <= clustermode.NodeTimeout(f.cfg.Now())/2 {
 		return ""
 	}
 	return "commands have not been executed for " + stall.Round(time.Millisecond).String()

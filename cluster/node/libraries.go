@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/script"
@@ -41,7 +42,7 @@ func (n *Node) newScripts() *lua.Engine {
 	})
 }
 
-func (n *Node) scriptDeps(p modeParts) script.Deps {
+func (n *Node) scriptDeps(p clustermode.Parts) script.Deps {
 	return script.Deps{
 		Engine: n.scripts, OneLoop: n.loops == 1, Debug: n.debugScript, Flushed: p.ScriptsFlushed,
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -22,7 +23,7 @@ func (f *front) exportMetrics(notLive, notReady func() string, view func() *topo
 	}
 }
 
-func (n *Node) metricsText(p modeParts) func() []byte {
+func (n *Node) metricsText(p clustermode.Parts) func() []byte {
 	sources := []metrics.Source{metrics.Data{Store: n.store, Persist: n.persist, Repl: n.replStatus}}
 	return n.exportMetrics(n.notLive, n.notReady, p.View, append(sources, p.Metrics...)...)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/channel"
@@ -21,7 +22,7 @@ import (
 // mode is what differs between a standalone server and a member of a cluster. clusterMode documents the methods.
 type mode interface {
 	// Construction, in this order.
-	Parts() modeParts
+	Parts() clustermode.Parts
 	ExtendDispatch(*dispatch.Options)
 	Attach(*command.Table, *dispatch.Dispatcher, *server.Server) error
 	Register(r *stat.Registry, cluster *stat.Section)
@@ -65,8 +66,8 @@ type standalone struct {
 	metadata *metadata.Set
 }
 
-func (s standalone) Parts() modeParts {
-	return modeParts{Channels: s.channels, Metadata: s.metadata, SingleShard: func() bool { return false }}
+func (s standalone) Parts() clustermode.Parts {
+	return clustermode.Parts{Channels: s.channels, Metadata: s.metadata, SingleShard: func() bool { return false }}
 }
 
 func (standalone) Perform(t shard.Task) {

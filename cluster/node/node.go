@@ -21,6 +21,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
@@ -122,9 +123,9 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n := &Node{quit: make(chan struct{}), over: make(chan int, 1), loadPatience: loadingPatience}
 	n.ending.drain, n.ending.cancelDrain = context.WithCancel(context.Background())
-	var savedShared savedSharedState
+	var savedShared clustermode.SavedSharedState
 	if v.ClusterEnabled {
-		if savedShared, err = loadSharedState(cfg, log, reservedFiles); err != nil {
+		if savedShared, err = clustermode.LoadSharedState(cfg, log, reservedFiles); err != nil {
 			return nil, err
 		}
 		v = cfg.Now()
@@ -176,7 +177,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.syncFiles = newSyncFiles(n)
 	n.search = newSearch(n)
 	if v.ClusterEnabled {
-		cluster, err := newClusterMode(n.clusterDeps(v, savedShared))
+		cluster, err := clustermode.New(n.clusterDeps(v, savedShared))
 		if err != nil {
 			return nil, err
 		}
@@ -227,8 +228,8 @@ func envOf(n *Node) host.Env {
 	return host.Env{Config: n.cfg, Log: n.log, Spawn: n.goes, Quit: n.quit}
 }
 
-func (n *Node) clusterDeps(v *Values, savedShared savedSharedState) clusterDeps {
-	return clusterDeps{
+func (n *Node) clusterDeps(v *Values, savedShared clustermode.SavedSharedState) clustermode.Deps {
+	return clustermode.Deps{
 		Env: envOf(n),
 		TLS: n.tls, ACL: n.acl, Pulse: &n.pulse, Store: n.store, Scripts: n.scripts, Search: n.search,
 		Repl: n.repl, Commits: n.commits, Shard: n.shard, Markers: n.markers, Files: newDataFiles(n), Slowlog: n.slowlog,
@@ -255,7 +256,7 @@ func notYet(v *Values) error {
 	return nil
 }
 
-func (n *Node) buildDispatch(v *Values, remote *keyspaceFanout) {
+func (n *Node) buildDispatch(v *Values, remote *clustermode.KeyspaceFanout) {
 	o := dispatch.Options{
 		Table: n.table, Store: n.store, ACL: n.acl, Sink: n.repl.Stream, Shipper: n.repl, Observer: observer{&n.front}, Loops: n.loops, Feed: n.feed,
 		LazyExpire: func() bool { return n.cfg.Now().LazyfreeLazyExpire },

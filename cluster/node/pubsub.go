@@ -3,6 +3,7 @@ package node
 import (
 	"strconv"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/pubsub"
@@ -10,7 +11,7 @@ import (
 )
 
 // pubsubDeps is what the pub/sub family needs.
-func (n *Node) pubsubDeps(p modeParts) pubsub.Deps {
+func (n *Node) pubsubDeps(p clustermode.Parts) pubsub.Deps {
 	return pubsub.Deps{
 		Channels:   func() *channel.Registry { return n.channels },
 		Subscriber: func(c *command.Ctx) *channel.Subscriber { return n.disp.Subscriber(c) },
@@ -23,7 +24,7 @@ func (n *Node) pubsubDeps(p modeParts) pubsub.Deps {
 type events struct {
 	cfg      *Config
 	channels *channel.Registry
-	remote   *keyspaceFanout // nil outside cluster mode
+	remote   *clustermode.KeyspaceFanout // nil outside cluster mode
 }
 
 // Wants implements dispatch.Broadcaster: without a channel, no event is published.

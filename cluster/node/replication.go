@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -43,7 +44,7 @@ func (n *Node) replDeps() repl.Deps {
 		d.Self, d.Leads, d.ShardPeers = m.self, m.leads, m.peers
 		d.Login = func(ctx context.Context, primary string) (string, string) { return n.mode.ReplicaLogin(ctx, primary) }
 		d.PrimaryOffset = func() (int64, time.Duration) { return n.mode.PrimaryOffset() }
-		d.SoleDatabase = soleDatabase(n.cfg.Now(), n.store, m.view)
+		d.SoleDatabase = host.SoleDatabase(n.cfg.Now(), n.store, m.view)
 	}
 	return d
 }

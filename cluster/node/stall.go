@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/stall"
 	"github.com/sextantdb/sextant/store"
 )
@@ -16,7 +17,7 @@ func (f *front) newStallDetector(pulse time.Duration, recovered func()) *stall.D
 		Now:   func() time.Duration { return time.Duration(agent.BootTime()) },
 		Pulse: pulse, Recovered: recovered,
 		// The cluster protocol tolerates a stall of a quarter of the node timeout, which is five checks.
-		Interval: func() time.Duration { return min(nodeTimeout(f.cfg.Now())/20, 500*time.Millisecond) },
+		Interval: func() time.Duration { return min(clustermode.NodeTimeout(f.cfg.Now())/20, 500*time.Millisecond) },
 		Watchdog: func() time.Duration {
 			v := f.cfg.Now()
 			if v.WatchdogPeriod == 0 {

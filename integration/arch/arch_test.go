@@ -41,7 +41,7 @@ var pure = strings.Fields(`
 var outside = []struct{ pkg, homes, why string }{
 	{"github.com/tidwall/redcon", "resp resp/server", "the wire format of requests is resp's"},
 	{"github.com/hashicorp/go-msgpack", "bus", "the wire format of the bus is bus's"},
-	{"go.uber.org/zap", "cluster/node cluster/node/internal/datadir cluster/node/internal/logging cluster/node/internal/process cluster/node/internal/tlsconf", "packages emit typed events; node writes the log"},
+	{"go.uber.org/zap", "cluster/node cluster/node/internal/clustermode cluster/node/internal/datadir cluster/node/internal/host cluster/node/internal/logging cluster/node/internal/process cluster/node/internal/tlsconf", "packages emit typed events; node writes the log"},
 	{"github.com/prometheus", "cluster/node/internal/metrics", "packages count with store/stat, which keeps the library off the hot path"},
 	{"github.com/spf13/cobra", "cmd/sextant", "the command line is cmd's"},
 	{"github.com/minio", "cmd/sextant/internal/bucket", "nodes never access a bucket"},

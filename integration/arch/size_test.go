@@ -3,6 +3,8 @@ package arch
 import (
 	"go/ast"
 	"go/types"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -67,14 +69,16 @@ func TestComponentsDoNotPointToTheNode(t *testing.T) {
 	}
 	var holders []string
 	_, all := load(t)
-	for _, f := range all["cluster/node"].files {
+	files := slices.Collect(maps.Values(all["cluster/node"].files))
+	files = slices.AppendSeq(files, maps.Values(all["cluster/node/internal/clustermode"].files))
+	for _, f := range files {
 		for node := range ast.Preorder(f) {
 			spec, ok := node.(*ast.TypeSpec)
 			if !ok {
 				continue
 			}
 			for part := range ast.Preorder(spec.Type) {
-				if field, ok := part.(*ast.Field); ok && (names(field.Type, "Node") || names(field.Type, "clusterMode")) {
+				if field, ok := part.(*ast.Field); ok && (names(field.Type, "Node") || names(field.Type, "Mode") || names(field.Type, "clustermode.Mode")) {
 					holders = append(holders, spec.Name.Name)
 				}
 			}

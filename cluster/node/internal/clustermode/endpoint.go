@@ -1,0 +1,94 @@
+package clustermode
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// minDrainTime is how long a stopping node waits for forwarded requests if it does not wait for shutdown-timeout.
+const minDrainTime = 2 * time.Second
+
+// newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
+func newEndpoint(e host.Env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay) *endpoint.Endpoint {
+	return endpoint.New(endpoint.Deps{
+		View:     func() *topology.View { return a.View() }, // the agent is not open yet
+		Settings: func() endpoint.Settings { return endpointSettings(e.Config.Now()) },
+		Connect: func(ctx context.Context, member *topology.Node) (endpoint.Transport, error) {
+			if !mayForward() {
+				return endpoint.Transport{}, errors.New("this node has not yet received the cluster's users")
+			}
+			return dialer.connectLink(ctx, member)
+		},
+		Absent: func(id bus.NodeID) bool {
+			a.Ping(id)
+			return a.absent(id)
+		},
+		Silence:       func(id bus.NodeID) (time.Duration, bool) { return a.Silence(id) },
+		Ping:          func(id bus.NodeID) { a.Ping(id) },
+		AwaitDelivery: func(ready func()) { relay().receipts.AwaitDelivery(ready) },
+		FetchCounts: func(ready func()) {
+			e.Spawn(func() {
+				relay().census.Prepare(a.View().MyShardOwns)
+				ready()
+			})
+		},
+		Groups:    a.groups,
+		NodeUser:  func() string { return e.Config.Now().MasterUser },
+		Databases: int(e.Config.Now().Databases),
+		LinkFailed: func(node *topology.Node, err error) {
+			e.Log.Warn("The endpoint cannot open a link to node {peer}: {error}", zap.Stringer("peer", node.ID), zap.Error(err))
+		},
+	})
+}
+
+// singleShard reports whether a unit of an endpoint client may use any keys. An export copies the effects on some slots only, so
+// it cannot handle such a unit.
+func (c *Mode) singleShard() bool {
+	return c.agent.SingleShard() && !c.transfers.Exporting()
+}
+
+func endpointSettings(v *config.Values) endpoint.Settings {
+	nodeTimeout := time.Duration(min(v.ClusterNodeTimeout, time.Hour.Milliseconds())) * time.Millisecond
+	retryFor := time.Duration(v.ClusterEndpointRetryTimeout) * time.Millisecond
+	if retryFor == 0 {
+		retryFor = max(4*nodeTimeout, 10*time.Second)
+	}
+	return endpoint.Settings{
+		Parallel: v.ClusterEndpointParallel, RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: host.IsStrict(v),
+		Split: v.ClusterCrossShardSplit, MaxBytes: v.ClusterCrossShardMaxSize,
+	}
+}
+
+// endpointRerouted is called on the agent's loop when slots may have another owner.
+func (c *Mode) endpointRerouted(old, now *topology.View) {
+	c.endpoint.ViewChanged()
+	if units := c.endpoint.Stats.MultiSlot.Load() + c.disp.Stats.MultiSlotScripts.Load(); units > 0 && old != nil && old.Size == 1 && now.Size > 1 {
+		c.Log.Warn("The cluster now has several shards, and endpoint clients have used keys of several slots in one command, "+
+			"transaction or script {units} times. Such scripts now fail, and other such requests fail or take longer.", zap.Int64("units", units))
+	}
+}
+
+// Drain lets the requests in transit finish before the server stops. The links to this node close meanwhile, because two
+// stopping nodes may each hold a request of the other.
+func (c *Mode) Drain(ctx context.Context, patience time.Duration) {
+	if c.srv == nil { // New failed before attach
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(patience, minDrainTime))
+	defer cancel()
+	c.srv.StopAccepting()
+	var links sync.WaitGroup
+	links.Go(func() { c.disp.CloseLinks(ctx) })
+	c.endpoint.Drain(ctx)
+	links.Wait()
+}

@@ -1,0 +1,23 @@
+package clustermode
+
+import (
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/crossshard"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
+	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
+	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
+)
+
+// newMetadata lists the sections of a shard's replicated metadata.
+func newMetadata(transfers *transfer.Engine, transactions *crossshard.Service, groups, move, stamps, positions, indexes metadata.Section) *metadata.Set {
+	return metadata.New(transfers,
+		metadata.Named{Name: crossshard.SectionName, Section: transactions}, // release 0.3.0 reads it only as the first member
+		metadata.Named{Name: keygroup.SectionName, Section: groups},
+		metadata.Named{Name: keygroup.MoveSectionName, Section: move},
+		metadata.Named{Name: cut.SectionName, Section: stamps},
+		metadata.Named{Name: standby.SectionName, Section: positions},
+		metadata.Named{Name: catalog.SectionName, Section: indexes},
+	)
+}

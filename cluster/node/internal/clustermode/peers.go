@@ -1,0 +1,90 @@
+package clustermode
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/membership/identity"
+	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
+	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
+	"github.com/sextantdb/sextant/cluster/topology"
+	respclient "github.com/sextantdb/sextant/resp/client"
+)
+
+// memberDialer connects to the client ports of other members.
+type memberDialer struct {
+	cfg      *config.Config
+	tls      *tlsconf.Provider
+	tickets  *identity.Tickets
+	failures *dialFailures
+}
+
+// ticketFor returns credentials for one login by this node's identity, or an error of package identity.
+func ticketFor(ctx context.Context, tickets *identity.Tickets, member *topology.Node) (peers.Credentials, error) {
+	if member.FeatureLevel == 0 { // its release may not be known yet
+		return peers.Credentials{}, identity.ErrUnanswered
+	} else if member.FeatureLevel < bus.FeatureLevel2 {
+		return peers.Credentials{}, identity.ErrDeclined
+	}
+	password, err := tickets.Request(ctx, member.ID)
+	return peers.Credentials{User: identity.User, Password: password}, err
+}
+
+func (c *Mode) ReplicaLogin(ctx context.Context, primary string) (user, password string) {
+	id, _ := bus.ParseNodeID(primary)
+	v := c.agent.View()
+	if i, member := v.Find(id); member {
+		if ticket, err := ticketFor(ctx, c.tickets, &v.Nodes[i]); err == nil {
+			return ticket.User, ticket.Password
+		}
+	}
+	return "", ""
+}
+
+// dialMember connects to a member of the cluster and logs in as this node.
+func (m memberDialer) dialMember(ctx context.Context, member *topology.Node) (*respclient.Client, error) {
+	to, login, err := m.memberEndpoint(member)
+	if err != nil {
+		return nil, err
+	}
+	if ticket, err := ticketFor(ctx, m.tickets, member); err == nil {
+		login = ticket
+	}
+	return to.Dial(ctx, login, peers.DefaultTimeout)
+}
+
+// memberEndpoint returns how this node reaches a member, and the credentials to use without a ticket.
+func (m memberDialer) memberEndpoint(member *topology.Node) (peers.Endpoint, peers.Credentials, error) {
+	v := m.cfg.Now()
+	config, d := host.PeerConfig(v), peers.Dialer{TLS: m.tls.Dial(), SourceAddr: v.BindSourceAddr}
+	if config.UsesTLS(peers.Member) {
+		d.Mode = peers.RequireTLS
+	}
+	to, err := d.Endpoint(member)
+	return to, config.NodeCredentials(), err
+}
+
+// connectLink opens a connection for the endpoint's forwarded requests.
+func (m memberDialer) connectLink(ctx context.Context, member *topology.Node) (endpoint.Transport, error) {
+	to, login, err := m.memberEndpoint(member)
+	if err != nil {
+		return endpoint.Transport{}, err
+	}
+	t := endpoint.Transport{TLS: to.TLS, Login: login}
+	to.TLS = nil // the event loop's socket does the handshake
+	began := time.Now()
+	if t.Conn, err = to.Connect(ctx); err != nil {
+		m.failures.note(m, member.ID, began)
+		return t, err
+	}
+	ticket, err := ticketFor(ctx, m.tickets, member)
+	if t.RetryLogin = !errors.Is(err, identity.ErrDeclined); err == nil {
+		t.Login = ticket
+	}
+	return t, nil
+}

@@ -1,0 +1,34 @@
+package clustermode
+
+import (
+	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+func (c *Mode) strictAgent() *agent.Strict {
+	if !c.strict {
+		return nil
+	}
+	return &agent.Strict{
+		Leads:        c.Commits.Holding,
+		ReplicaReads: func() bool { return c.Config.Now().ClusterStrictReplicaReads == config.ReplicaReadsStale },
+	}
+}
+
+// infoStrict is what INFO cluster tells besides.
+func (c *Mode) infoStrict(s *stat.Section) {
+	s.Text("cluster_consistency", "", c.Config.Now().ClusterConsistency.String)
+	if !c.strict {
+		return
+	}
+	s.Int("strict_replicas", "replicas that must acknowledge a write before the reply", stat.Gauge, func() int64 {
+		_, members := c.Commits.Lag()
+		return int64(members)
+	})
+	s.Int("strict_lag_bytes", "bytes that the slowest in-sync replica has not acknowledged", stat.Gauge, func() int64 {
+		bytes, _ := c.Commits.Lag()
+		return bytes
+	})
+	s.Int("strict_replies_in_doubt", "replies withheld because this node was demoted or had too few in-sync copies", stat.Count, c.inDoubt.Load)
+}
