@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/disk"
 )
 
@@ -123,8 +125,28 @@ func (s *testNode) again(directives ...string) *testNode {
 // client is a connection of a test.
 type client struct {
 	net.Conn
-	t testing.TB
-	r *bufio.Reader
+	t       testing.TB
+	r       *bufio.Reader // for tests that check the bytes of a reply
+	replies *resp.Reader  // reads from r
+}
+
+func newClient(t testing.TB, c net.Conn) *client {
+	r := bufio.NewReader(c)
+	return &client{Conn: c, t: t, r: r, replies: resp.NewReader(lineReader{r}, resp.ReadLimits{})}
+}
+
+// lineReader ends each read at a newline, so that a resp.Reader leaves the next reply in r.
+type lineReader struct{ r *bufio.Reader }
+
+func (l lineReader) Read(p []byte) (int, error) {
+	if _, err := l.r.Peek(1); err != nil {
+		return 0, err
+	}
+	buffered, _ := l.r.Peek(min(len(p), l.r.Buffered()))
+	if i := bytes.IndexByte(buffered, '\n'); i >= 0 {
+		p = p[:i+1]
+	}
+	return l.r.Read(p)
 }
 
 func (s *testNode) dial() *client { return dialTo(s.t, "tcp", "127.0.0.1:"+strconv.Itoa(s.port)) }
@@ -134,7 +156,7 @@ func dialTo(t testing.TB, network, addr string) *client {
 	c, err := net.Dial(network, addr)
 	require.NoError(t, err)
 	cleanUp(t, func() { _ = c.Close() })
-	return &client{Conn: c, t: t, r: bufio.NewReader(c)}
+	return newClient(t, c)
 }
 
 // send writes one request.
@@ -172,43 +194,27 @@ func (c *client) try() (string, error) {
 	if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil {
 		return "", err
 	}
-	line, err := c.r.ReadString('\n')
+	v, err := c.replies.ReadValue()
 	if err != nil {
 		return "", err
 	}
-	line = strings.TrimRight(line, "\r\n")
-	n, _ := strconv.Atoi(line[1:])
-	switch line[0] {
-	case '-':
-		return line, nil
-	case '$', '=':
-		if n < 0 {
-			return "(nil)", nil
+	return replyText(v), nil
+}
+
+func replyText(v resp.Value) string {
+	switch v.Kind {
+	case resp.KindNull:
+		return "(nil)"
+	case resp.KindError:
+		return "-" + v.Text()
+	case resp.KindArray, resp.KindMap, resp.KindSet, resp.KindPush:
+		parts := make([]string, len(v.Elems))
+		for i, e := range v.Elems {
+			parts[i] = replyText(e)
 		}
-		b := make([]byte, n+2)
-		if _, err := io.ReadFull(c.r, b); err != nil {
-			return "", err
-		}
-		if line[0] == '=' {
-			return string(b[4:n]), nil
-		}
-		return string(b[:n]), nil
-	case '*', '%', '~', '>':
-		if n < 0 {
-			return "(nil)", nil
-		}
-		if line[0] == '%' {
-			n *= 2
-		}
-		parts := make([]string, n)
-		for i := range parts {
-			if parts[i], err = c.try(); err != nil {
-				return "", err
-			}
-		}
-		return "[" + strings.Join(parts, " ") + "]", nil
+		return "[" + strings.Join(parts, " ") + "]"
 	}
-	return line[1:], nil
+	return v.Text()
 }
 
 // info returns one field of INFO.
@@ -224,6 +230,7 @@ func (c *client) closed() {
 		if _, err := c.try(); err != nil {
 			var timeout net.Error
 			require.False(c.t, errors.As(err, &timeout) && timeout.Timeout(), "still open")
+			require.NotErrorIs(c.t, err, resp.ErrBadReply)
 			return
 		}
 	}

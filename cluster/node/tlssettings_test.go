@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bufio"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -31,7 +30,7 @@ func (s *testNode) whoami(config *tls.Config) string {
 		return "refused"
 	}
 	defer func() { _ = nc.Close() }()
-	return (&client{Conn: nc, t: s.t, r: bufio.NewReader(nc)}).do("ACL", "WHOAMI")
+	return newClient(s.t, nc).do("ACL", "WHOAMI")
 }
 
 func TestTLSCertificateNamesTheUser(t *testing.T) {
