@@ -13,16 +13,17 @@
 //
 //	main.go, embed*.go               the two entry points
 //	node.go                          construction, start, periodic work and stop
-//	role.go, roletasks.go            the inputs and the tasks of the shard controller
+//	internal/host                    the parts that cluster mode also uses, such as the shard controller's driver
+//	role.go, roletasks.go            the inputs and the tasks of the shard controller, including a replica's promotion
 //	front.go, sentinel.go            the client-facing part, and Sentinel mode, which has only that
 //	commands.go, apply.go            the command table and the reactions to CONFIG SET
 //	save.go, aof.go, commit.go       persistence, and the replies that wait for it
+//	files.go, damaged.go             the inputs and effects of internal/datadir
 //	replication.go, sync.go          replication
-//	mode.go, clustermode.go          what differs in a cluster, and the components that only a cluster has
-//	clusterrole.go, bus.go           the cluster state machine's inputs, effects and transport
 //	health.go, findings.go           the probes, and the node's input to the health model
 //	shutdown.go, leave.go            graceful shutdown
-//	files.go, damaged.go             the inputs and effects of internal/datadir
+//	mode.go                          what differs between a standalone server and a member of a cluster
+//	internal/clustermode             the components that only a cluster has; its doc.go continues this list
 //
 // # Lifecycle
 //

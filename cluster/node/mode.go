@@ -19,7 +19,7 @@ import (
 	"github.com/sextantdb/sextant/store/stat"
 )
 
-// mode is what differs between a standalone server and a member of a cluster. clusterMode documents the methods.
+// mode is what differs between a standalone server and a member of a cluster. clustermode.Mode documents the methods.
 type mode interface {
 	// Construction, in this order.
 	Parts() clustermode.Parts

@@ -60,7 +60,7 @@ type Node struct {
 	syncFiles syncFiles
 	diskWatch diskWatch
 	commits   *commit.Tracker
-	strict    bool                         // see isStrict
+	strict    bool                         // see host.IsStrict
 	aofNow    derived[persist.AOFSettings] // see aofSettings
 	limitsNow derived[values.Limits]       // see limits
 	shard     *host.ShardDriver
@@ -209,7 +209,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.mode.Attach(n.table, n.disp, n.srv); err != nil {
 		return nil, err
 	}
-	n.loadACL = parts.LoadACL // only for ACL LOAD: attach has applied the shared users to the first load
+	n.loadACL = parts.LoadACL // only for ACL LOAD: Attach has applied the shared users to the first load
 	n.reportFindings(append(parts.Findings, n.search.Findings, n.diskWatch.findings)...)
 	n.reportFindings(func() []health.Finding { return damageFindings(n.shard.State()) })
 	n.registerInfo()

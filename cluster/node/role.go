@@ -12,7 +12,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// This file gives the shard controller its inputs and publishes its state. roletasks.go performs its tasks.
+// This file gives the shard controller its inputs and applies its state to the dispatcher. roletasks.go performs its tasks.
 
 // admit is the only writer of the dispatcher's admission state.
 func (n *Node) admit(a shard.Admission) {

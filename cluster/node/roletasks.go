@@ -7,6 +7,8 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 )
 
+// This file performs the shard controller's tasks, such as the promotion of a replica. clustermode.Mode.Perform has the others.
+
 // runRoleWorker is the shard controller's worker after Start.
 func (n *Node) runRoleWorker() {
 	for {

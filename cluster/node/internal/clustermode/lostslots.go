@@ -18,7 +18,7 @@ const maxInvalidationRest = 500 * time.Millisecond
 type lostSlots struct {
 	spawn  func(func())
 	groups func() *slot.Groups
-	disp   *dispatch.Dispatcher // immutable after clusterMode.attach
+	disp   *dispatch.Dispatcher // immutable after Mode.Attach
 
 	mu      sync.Mutex // guards the fields below; no other lock is taken under it
 	frozen  slot.Set   // already invalidated, and unreadable since

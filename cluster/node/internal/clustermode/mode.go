@@ -92,12 +92,12 @@ type Mode struct {
 	feed       *feedserver.Service
 	standby    *applier.Service
 
-	requestPath // immutable after attach
+	requestPath // immutable after Attach
 
 	failovers stat.Counter // promotions of this node within its shard
 	inDoubt   atomic.Int64 // held replies that were replaced with an error
 
-	lag            health.LagMeter // owned by tick
+	lag            health.LagMeter // owned by Tick
 	replicasBehind atomic.Bool     // see health.Report
 
 	reportedGroups atomic.Uint32 // the store's GroupsEpoch at the last localReport
@@ -256,8 +256,8 @@ func (c *Mode) Tick() {
 	c.sampleLag()
 }
 
-// CloseRequests ends the components that run client requests, after the server has stopped. Like close, it also follows a failed
-// New, so attach and start may not have run.
+// CloseRequests ends the components that run client requests, after the server has stopped. Like Close, it also follows a failed
+// node.New, so Attach and Start may not have run.
 func (c *Mode) CloseRequests() {
 	c.feed.Close()
 	c.standby.Close()

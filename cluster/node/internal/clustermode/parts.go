@@ -21,8 +21,8 @@ import (
 	"github.com/sextantdb/sextant/resp/command/pubsub"
 )
 
-// Parts are a mode's inputs to the node's other components. Those components accept nil for every field except channels,
-// metadata and singleShard.
+// Parts are a mode's inputs to the node's other components. Those components accept nil for every field except Channels,
+// Metadata and SingleShard.
 type Parts struct {
 	Channels               *channel.Registry
 	Others, EndpointOthers pubsub.Others

@@ -35,6 +35,7 @@ func ticketFor(ctx context.Context, tickets *identity.Tickets, member *topology.
 	return peers.Credentials{User: identity.User, Password: password}, err
 }
 
+// ReplicaLogin implements repl.Deps.Login. It returns empty strings if the primary grants no ticket.
 func (c *Mode) ReplicaLogin(ctx context.Context, primary string) (user, password string) {
 	id, _ := bus.ParseNodeID(primary)
 	v := c.agent.View()

@@ -133,7 +133,7 @@ func (c *Mode) SetTerm(term uint64) {
 	c.crossShard.SetTerm(term)
 }
 
-// DiscardUnits calls service.Service.Discard. REQUIRES: all stripes are held.
+// DiscardUnits calls crossshard.Service.Discard. REQUIRES: all stripes are held.
 func (c *Mode) DiscardUnits() [][]byte { return c.crossShard.Discard() }
 
 // Perform performs the role tasks that only a cluster has.

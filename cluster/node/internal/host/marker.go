@@ -35,8 +35,8 @@ type Markers struct {
 	syncTo atomic.Int64 // the offset up to which the AOF must be durable
 	parsed atomic.Pointer[parsedMarker]
 
-	peeking sync.Mutex // held while filesChanged reads the files; taken before the AOF's locks
-	// filesEnd is where the files ended at the start or at the last filesChanged, or nil. Written by Init, then under peeking.
+	peeking sync.Mutex // held while FilesChanged reads the files; taken before the AOF's locks
+	// filesEnd is where the files ended at the start or at the last FilesChanged, or nil. Written by Init, then under peeking.
 	filesEnd atomic.Pointer[shard.Position]
 	hadAOF   atomic.Bool // set when the AOF is switched on; a restart may load it even after CONFIG SET appendonly no
 }

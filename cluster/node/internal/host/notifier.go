@@ -7,7 +7,7 @@ import (
 // Notifier wakes every goroutine that waits for a condition to change. The zero value is ready for use.
 type Notifier struct{ ch atomic.Pointer[chan struct{}] }
 
-// Next returns a channel that the next notify closes. The caller must check its condition after this call.
+// Next returns a channel that the next Notify closes. The caller must check its condition after this call.
 func (s *Notifier) Next() <-chan struct{} {
 	for {
 		if ch := s.ch.Load(); ch != nil {
@@ -17,7 +17,7 @@ func (s *Notifier) Next() <-chan struct{} {
 	}
 }
 
-// Notify does not block, and costs one atomic load if next has not been called since the last notify.
+// Notify does not block, and costs one atomic load if Next has not been called since the last Notify.
 func (s *Notifier) Notify() {
 	if s.ch.Load() == nil {
 		return

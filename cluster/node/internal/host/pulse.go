@@ -14,23 +14,23 @@ const PulseEvery = 100 * time.Millisecond
 // is behind.
 type Pulse struct {
 	metronome
-	ears []chan time.Time // immutable once run runs
-	firm []func()         // the same; see call
+	ears []chan time.Time // immutable once Run runs
+	firm []func()         // the same; see Call
 	end  sync.Once
 }
 
-// Hear returns a channel of beats. Before run.
+// Hear returns a channel of beats. Before Run.
 func (p *Pulse) Hear() <-chan time.Time {
 	ear := make(chan time.Time, 1)
 	p.ears = append(p.ears, ear)
 	return ear
 }
 
-// Call has run itself call f at each beat, for what is done in a moment and never waits: no other goroutine wakes up. Before
-// run.
+// Call has Run itself call f at each beat, for what is done in a moment and never waits: no other goroutine wakes up. Before
+// Run.
 func (p *Pulse) Call(f func()) { p.firm = append(p.firm, f) }
 
-// Run beats until close.
+// Run beats until Close.
 func (p *Pulse) Run() {
 	for p.wait() {
 		for _, f := range p.firm {
@@ -46,5 +46,5 @@ func (p *Pulse) Run() {
 	}
 }
 
-// Close ends run. Any goroutine.
+// Close ends Run. Any goroutine.
 func (p *Pulse) Close() { p.end.Do(p.stop) }

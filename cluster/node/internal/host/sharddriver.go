@@ -20,7 +20,7 @@ type ShardDriver struct {
 	mu struct {
 		sync.Mutex
 		controller *shard.Controller
-		admit      func(shard.Admission) // nil before enforce
+		admit      func(shard.Admission) // nil before Enforce
 	}
 }
 
