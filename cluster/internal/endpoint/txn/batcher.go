@@ -17,8 +17,8 @@ const (
 // refusalBackoff is the number of requests that skip a slot's queue after a refusal, which is likely to recur.
 const refusalBackoff = 128
 
-// largeBatch is the number of members from which a batch has its shared slot to itself. The next batch grows meanwhile, which gains
-// more than it would by waiting on the shard.
+// largeBatch is the number of members from which a running batch keeps the next batch for its slot from starting. The
+// next batch collects more requests meanwhile, which gains more throughput than queueing it on the shard.
 const largeBatch = 8
 
 // Class is what the members of a Batch have in common.
@@ -66,8 +66,9 @@ type Batcher[R any] struct {
 type slotQueue[R any] struct {
 	running int // the sum of Batch.weight
 	waiting []Member[R]
-	// ahead is running as of the start of the wait, less the batches that have ended since. Batches from the queues of other slots
-	// do not raise it, so they cannot starve this queue.
+	// ahead is the weight of the running batches that the waiting requests wait for. It starts as a copy of running,
+	// and falls when a batch ends. Batches that start from other slots' queues do not raise it, so they cannot starve
+	// this queue.
 	ahead int
 }
 

@@ -7,8 +7,9 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Guard is a read whose reply proves that a write wakes no blocked client. A shard serves blocked clients only after a whole
-// transaction, so they would otherwise see the writes of later members of a batch.
+// Guard is a read, with its expected reply, that proves that a write wakes no blocked client. A shard serves blocked
+// clients only after a whole transaction, so a client woken by one member of a batch would also see the writes of later
+// members. If the reply differs, the batch aborts and its members run separately.
 type Guard struct {
 	Read  Op
 	Reply string

@@ -24,8 +24,8 @@ type Queue struct {
 type Ticket struct {
 	// Lock has the distinct slots of the unit.
 	Lock Lock
-	// First are those of them on the shard that it holds first. It queues only for these, so it delays no unit that it would not
-	// delay on that shard.
+	// First lists the unit's slots on the first shard that it will lock. The ticket queues only for these slots, so it
+	// delays only units that it would also delay on that shard.
 	First []slot.Slot
 	// Arrival is a result of Queue.Arrive, or 0 to join the end of the queue.
 	Arrival uint64
@@ -82,8 +82,8 @@ func (q *Queue) Leave(t *Ticket) {
 	q.unlink(t)
 }
 
-// Blocked reports that an attempt of t could not get s. It and its neighbours that need s then queue only for s, so that they do not
-// delay the users of their other slots.
+// Blocked records that an attempt of t could not lock s. Every ticket in t's queues that needs s, including t, then
+// queues only for s, so that it does not delay the units that need its other slots.
 func (q *Queue) Blocked(t *Ticket, s slot.Slot) {
 	for _, shared := range t.First {
 		for _, other := range slices.Clone(q.bySlot[shared]) {

@@ -15,8 +15,9 @@ import (
 	"github.com/sextantdb/sextant/store/stat"
 )
 
-// This file runs the batches of group commit. The goroutine of a batch's first member coordinates it. A batch never waits out an
-// obstacle: it splits, and Service.run applies the rules for retries and departed clients to each member.
+// This file runs the batches of group commit. The goroutine of a batch's first member coordinates it. If the batch is
+// refused, or blocked for too long, it ends without effect. Each member then runs alone in Service.run, which handles
+// retries and clients that have disconnected.
 
 // batchRequest is a request in the batcher. Each channel has room for its one value.
 type batchRequest struct {
@@ -161,7 +162,8 @@ func (s *Service) attemptBatch(members []member) txn.Result {
 	ticket := newTicket(v, u)
 	ticket.Arrival = members[len(members)-1].Request.arrival
 	defer s.admission.leave(ticket)
-	// The batch queues behind single requests, one of which may be a write that a member's client has timed out on and replaced.
+	// The batch queues behind single requests that arrived earlier. One of them may be a write on which a member's
+	// client has timed out, and it should not overwrite that client's newer write.
 	uncontended, stalled := s.admission.enterUnlessStalled(s.life, ticket, r.maxHoldWait)
 	if stalled || s.life.Err() != nil {
 		return txn.Result{Status: txn.Retry}
