@@ -46,7 +46,8 @@ func (w *Writer) BulkBorrowed(b []byte, loan Loan) {
 // BorrowedFrom returns how many of the bytes written since Len was mark are borrowed.
 func (w *Writer) BorrowedFrom(mark int) (n int) {
 	for i, end := len(w.full)-1, w.fullLen; end > mark; i-- {
-		if end -= len(w.full[i].Bytes); w.full[i].Loan != nil {
+		end -= len(w.full[i].Bytes)
+		if w.full[i].Loan != nil {
 			n += len(w.full[i].Bytes)
 		}
 	}
@@ -75,7 +76,8 @@ func (w *Writer) Take(from *Writer) {
 		w.buf = append(w.buf, from.buf...)
 	}
 	from.Truncate(0)
-	if from.full, from.overflowed = nil, false; cap(from.buf) > 2*ChunkBytes {
+	from.full, from.overflowed = nil, false
+	if cap(from.buf) > 2*ChunkBytes {
 		from.buf = nil
 	}
 }

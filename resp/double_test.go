@@ -21,7 +21,8 @@ func TestAppendFractionMatchesAppendShortest(t *testing.T) {
 		case 3:
 			f = math.Nextafter(math.Ldexp(math.Pow10(r.IntN(8)-3), r.IntN(20)-10), float64(r.IntN(2))*math.MaxFloat64)
 		}
-		if f *= float64(1 - 2*r.IntN(2)); f == math.Trunc(f) {
+		f *= float64(1 - 2*r.IntN(2))
+		if f == math.Trunc(f) {
 			continue
 		}
 		if got, ok := appendFraction(nil, f); ok {

@@ -37,7 +37,8 @@ func (c *lookAside) replay(requests int, next func(r *rand.Rand, i int) int) (mi
 	for i := range requests {
 		c.now++
 		l, key := &c.loops[i%len(c.loops)], b(strconv.Itoa(next(r, i)))
-		if l.x.BeginKey(c.s, c.now, key); !l.x.Touch(key) {
+		l.x.BeginKey(c.s, c.now, key)
+		if !l.x.Touch(key) {
 			l.x.SetString(key, val, store.NoExpire)
 			misses++
 		}

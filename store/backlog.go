@@ -91,7 +91,8 @@ func (s *Store) SetCompressionLimit(bytes int64) {
 	}
 	bytes = cmp.Or(bytes, dictionary.NoLimit)
 	from := bytes - bytes/shortShare
-	if s.codec.SetLimit(bytes); from != s.shortFrom.Load() {
+	s.codec.SetLimit(bytes)
+	if from != s.shortFrom.Load() {
 		s.shortFrom.Store(from)
 	}
 	if s.codec.Active() || s.hot.bytes.Load() > 0 {
@@ -274,7 +275,8 @@ func (c compressor) expandHot(k queuedKey) (work int) {
 		return visitBytes
 	}
 	text := t.decompressOnce(st, p.b)
-	if p.recode(entryEnc(p.b), text, 0); entryFlags(p.b)&flagRecent == 0 {
+	p.recode(entryEnc(p.b), text, 0)
+	if entryFlags(p.b)&flagRecent == 0 {
 		t.enqueue(st, p.b, p.space, len(text))
 	}
 	return visitBytes + len(text)
@@ -295,7 +297,8 @@ func (c compressor) visitOldest(budget int, force bool) (work int) {
 	case !t.s.codec.Enabled() && !(t.s.codec.Active() && t.s.memoryShort(t)):
 	case force && c.keepsQueuedPlain(&p):
 	case nodes != nil && (force || !st.cloned(p.b)): // a clone would keep the plain nodes as well
-		if work = t.compressNodes(st, objectHandle(p.b), budget); nodes.PendingNodes() > 0 {
+		work = t.compressNodes(st, objectHandle(p.b), budget)
+		if nodes.PendingNodes() > 0 {
 			return visitBytes + work
 		}
 	case nodes == nil && (force || k.second):
@@ -314,7 +317,8 @@ func (t *Txn) NextCommand() {
 	if t.leftPlain == t.relievedAt && len(t.edits) == 0 || !t.open || !t.s.codec.Active() {
 		return
 	}
-	if t.settle(); t.leftPlain-t.relievedAt >= reliefStepBytes {
+	t.settle()
+	if t.leftPlain-t.relievedAt >= reliefStepBytes {
 		t.rearranging()
 		t.relieve()
 		t.relievedAt = t.leftPlain

@@ -48,7 +48,8 @@ func recordWriter(id, fields, version int) func(x *Txn, key []byte) {
 	return func(x *Txn, key []byte) {
 		v := value.Value{Encoding: value.Listpack}
 		if e, ok := x.Lookup(key, 0); ok {
-			if v = e.Value(); v.Object != nil {
+			v = e.Value()
+			if v.Object != nil {
 				x.EditEntry(e, key)
 			}
 		}
@@ -125,7 +126,8 @@ func TestOnlyIdleCollectionsAreCompressed(t *testing.T) {
 			for range 100 {
 				require.False(t, r.read(read, 0))
 			}
-			if r.pass(100); round < 19 {
+			r.pass(100)
+			if round < 19 {
 				require.Zero(t, r.CompressionStats().Values)
 			}
 		}

@@ -62,7 +62,8 @@ func wholeText(scratch *[]byte, v *value.Value) (value.Encoding, []byte) {
 		return v.Encoding, v.Payload
 	case v.Object != nil && value.Flattens(v.Object):
 		enc, text, ok := value.Flatten(*scratch, v.Object)
-		if *scratch = text; ok {
+		*scratch = text
+		if ok {
 			return enc, text
 		}
 	}

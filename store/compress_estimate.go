@@ -33,7 +33,8 @@ func (e *CompressionEstimator) Saving(v *value.Value) int64 {
 	if nodes := segmented(value.Blocks(v.Object)); nodes != nil {
 		var seen, seenBytes, allBytes, saved int64
 		nodes.EachPendingNode(func(text []byte) {
-			if allBytes += int64(len(text)); seen < estimateNodes {
+			allBytes += int64(len(text))
+			if seen < estimateNodes {
 				seen, seenBytes, saved = seen+1, seenBytes+int64(len(text)), saved+e.textSaving(text)
 			}
 		})

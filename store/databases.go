@@ -28,7 +28,8 @@ func (s *Store) TotalKeys() (n int64) {
 func (t *Txn) EachDB(yield func(db int) bool) {
 	defer t.SelectDB(t.db)
 	for db := range t.s.databases {
-		if t.SelectDB(db); !yield(db) {
+		t.SelectDB(db)
+		if !yield(db) {
 			return
 		}
 	}

@@ -18,7 +18,8 @@ func eachSetting(t *testing.T, test func(t *testing.T, toggle func(*records))) {
 			test(t, func(r *records) {
 				r.pass(2100)
 				r.SetCompressionLimit(r.UsedBytes())
-				if r.SetCompression(on); !on {
+				r.SetCompression(on)
+				if !on {
 					r.SetCompressionLimit(0)
 				}
 				r.ReviewDictionaries()
@@ -97,7 +98,8 @@ func TestAScriptExpandsFewValues(t *testing.T) {
 				for id := range n {
 					r.with(id, func(x *Txn, _ []byte) { c.create(x, id) })
 				}
-				if toggle(r); name == "SET" && !r.Compresses() {
+				toggle(r)
+				if name == "SET" && !r.Compresses() {
 					return // these are new values
 				}
 				most := r.UsedBytes() + 2*maxEditedBytes + 2*reliefStepBytes // an appended string has spare room

@@ -33,7 +33,8 @@ func (s *Store) Slot(key []byte) slot.Slot { return s.Groups().Of(key) }
 func (t *Txn) BeginKey(s *Store, nowMs int64, key []byte) {
 	for {
 		g := s.Groups()
-		if t.Begin(s, nowMs, g.Of(key)); g == s.Groups() {
+		t.Begin(s, nowMs, g.Of(key))
+		if g == s.Groups() {
 			return
 		}
 		t.End()
@@ -147,7 +148,8 @@ func (r *Regrouping) Scan(proceed func() bool) bool {
 			} else {
 				_, pos = st.scanStep(tab, pos, regroupStep, func(b block) { r.note(space, entryKey(b), true) })
 			}
-			if t.End(); !proceed() {
+			t.End()
+			if !proceed() {
 				return false
 			}
 			if pos == 0 {
@@ -165,7 +167,8 @@ func (r *Regrouping) Each(visit func(db int, e Entry)) {
 		t.BeginStripe(r.s, 0, stripe)
 		for k := range r.keys[stripe] {
 			var p place
-			if r.s.findKey(&p, k.space, []byte(k.key)); p.b != nil {
+			r.s.findKey(&p, k.space, []byte(k.key))
+			if p.b != nil {
 				visit(t.dbOf(k.space), Entry{p.b, &t, p.st})
 			}
 		}
@@ -204,7 +207,8 @@ func (r *Regrouping) Finish(t *Txn) {
 // moveToSlot moves an entry, if it exists, without copying a large value or an object.
 func (t *Txn) moveToSlot(space int, key []byte, to slot.Slot) {
 	var p, q place
-	if t.s.findKey(&p, space, key); p.b == nil {
+	t.s.findKey(&p, space, key)
+	if p.b == nil {
 		return
 	}
 	t.changing(&p)

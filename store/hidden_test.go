@@ -117,7 +117,8 @@ func TestVisibleCountsFollowWritesAndHiding(t *testing.T) {
 			txn.BeginAll(s, 1000)
 			txn.SelectDB(db)
 			txn.Keys(func(e Entry) bool {
-				if keys--; e.ExpireAt() != NoExpire {
+				keys--
+				if e.ExpireAt() != NoExpire {
 					expires--
 				}
 				return true

@@ -226,7 +226,8 @@ func (c compressor) expandMember(m *hotKey) (work int) {
 func (c compressor) removeHot(id uint64, m *hotKey) {
 	h := &c.st.hot
 	c.t.s.hot.bytes.Add(-int64(m.bytes))
-	if delete(h.members, id); h.size.Add(-1) == 0 {
+	delete(h.members, id)
+	if h.size.Add(-1) == 0 {
 		h.members = nil
 	}
 	var p place

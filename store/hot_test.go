@@ -121,7 +121,8 @@ func TestFewKeysWithATTLDoNotMakeRoomForAHotSet(t *testing.T) {
 		text, random := make([]byte, c.bytes), rand.NewChaCha8([32]byte{})
 		for id := range 2000 {
 			r.with(1000+id, func(x *Txn, key []byte) {
-				if x.Delete(key); id < c.keys {
+				x.Delete(key)
+				if id < c.keys {
 					_, _ = random.Read(text)
 					x.SetString(key, text, r.now+1e6)
 				}

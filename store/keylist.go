@@ -80,7 +80,8 @@ func (l *KeyList) dropSlot(space int, sl slot.Slot) {
 // Step visits about count keys in the stripes that t holds. Unless it is done, it returns the stripe that it needs next.
 func (l *KeyList) Step(t *Txn, count int, fn func(key []byte)) (stripe int, done bool) {
 	for l.at.slot < slot.Count {
-		if stripe = l.s.Stripe(slot.Slot(l.at.slot)); count <= 0 || !t.HoldsStripe(stripe) {
+		stripe = l.s.Stripe(slot.Slot(l.at.slot))
+		if count <= 0 || !t.HoldsStripe(stripe) {
 			return stripe, false
 		}
 		count -= 1 + l.scan(t, stripe, count, fn)
@@ -123,10 +124,12 @@ func (l *KeyList) scan(t *Txn, stripe, count int, fn func(key []byte)) (seen int
 func (s *listStripe) drain(count int, fn func(key []byte)) bool {
 	s.passed = listPos{slot: slot.Count}
 	for key, vanished := range s.changes {
-		if count--; count < 0 {
+		count--
+		if count < 0 {
 			return false
 		}
-		if delete(s.changes, key); vanished {
+		delete(s.changes, key)
+		if vanished {
 			fn([]byte(key))
 		}
 	}

@@ -54,7 +54,8 @@ func (t *Txn) recall(key []byte) bool {
 			at = 0
 		}
 		k := &t.upcoming[at]
-		if at++; k.Is(key) {
+		at++
+		if k.Is(key) {
 			t.nextKnown = at
 			t.Know(key, k.Spot)
 			return true
@@ -74,7 +75,8 @@ func (t *Txn) find(p *place, key []byte) {
 	}
 	if invariants {
 		var fresh place
-		if t.s.findKey(&fresh, t.space, key); fresh != t.found {
+		t.s.findKey(&fresh, t.space, key)
+		if fresh != t.found {
 			panic("store: a key has moved since its Lookup")
 		}
 	}

@@ -59,7 +59,8 @@ func (w *LockWaiter) Retry(t *Txn, id uint64, patience time.Duration) bool {
 		return true
 	}
 	n := &w.next
-	if n.Others.Add(blocker); n.ID == 0 || queued || id < n.ID && n.ID != w.queuedID {
+	n.Others.Add(blocker)
+	if n.ID == 0 || queued || id < n.ID && n.ID != w.queuedID {
 		n.ID, n.Want, n.Blocker = id, t.held, blocker
 	}
 	return false
@@ -112,7 +113,8 @@ func (w *LockWaiter) EndRound() {
 
 func (w *LockWaiter) leave() {
 	w.queuedID = 0
-	if w.s.lockQueue.Leave(&w.waiter); w.all { // one of the attempts that were left out must take the place
+	w.s.lockQueue.Leave(&w.waiter)
+	if w.all { // one of the attempts that were left out must take the place
 		w.waiter.Wake()
 	}
 }

@@ -58,7 +58,8 @@ func (st *stripe) putObject(o value.Object) uint32 {
 		if c == st.dropped { // it replaces itself
 			st.dropped = nil
 		}
-		if st.visitor.Budget = attachBudget; c.Owner().Bytes() > attachMaxBytes {
+		st.visitor.Budget = attachBudget
+		if c.Owner().Bytes() > attachMaxBytes {
 			st.visitor.Budget = 1
 		}
 		if !st.visitor.Attach(c, st.pool) {
@@ -139,7 +140,8 @@ func (st *stripe) freeDying(budget int, background bool) int {
 	for n := len(st.dying); n > 0 && !st.visitor.Spent(); n = len(st.dying) {
 		d := &st.dying[n-1]
 		st.dyingBytes -= d.blocks.Owner().Bytes()
-		if d.cursor = st.visitor.Free(d.blocks, d.cursor); d.cursor != 0 {
+		d.cursor = st.visitor.Free(d.blocks, d.cursor)
+		if d.cursor != 0 {
 			st.dyingBytes += d.blocks.Owner().Bytes()
 			break
 		}

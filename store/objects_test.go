@@ -68,7 +68,8 @@ func addElement(o value.Object, s string) {
 	case value.Hash:
 		e := value.EditHash(value.Hashtable, nil, o, 0, nil, largeOnly)
 		e.Set(b[:serialDigits], b[len(b)/2:])
-		if e.Set(b[:serialDigits], b[serialDigits:]); n%5 == 0 {
+		e.Set(b[:serialDigits], b[serialDigits:])
+		if n%5 == 0 {
 			e.SetExpiry(b[:serialDigits], 1e6+int64(n))
 		}
 	case value.Set:
@@ -244,7 +245,8 @@ func TestObjectsOwnTheirBlocks(t *testing.T) {
 				case op < 64:
 					o, share := x.EditEntry(e, key), r.Float64()*1.1
 					model[name] = slices.DeleteFunc(slices.Clone(model[name]), func(s string) (gone bool) {
-						if gone = r.Float64() < share; gone {
+						gone = r.Float64() < share
+						if gone {
 							removeElement(o, s)
 						}
 						return gone

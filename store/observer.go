@@ -80,7 +80,8 @@ func (t *Txn) reportKeys() Observer {
 			}
 			seen[dbKey{n.db, string(key)}] = true
 		}
-		if t.s.findKey(&p, int(t.s.spaces[n.db].Load()), key); p.b == nil {
+		t.s.findKey(&p, int(t.s.spaces[n.db].Load()), key)
+		if p.b == nil {
 			o.KeyRemoved(n.db, key)
 		} else {
 			o.KeyChanged(n.db, Entry{p.b, t, p.st})

@@ -18,7 +18,8 @@ func (s *Store) DrawStripe(db int, random uint64) (sl slot.Slot, ok bool) {
 	space := s.spaces[db].Load()
 	for i := range s.stripes {
 		if p := s.stripes[i].parts[space].Load(); p != nil {
-			if n -= p.keys(); n < 0 {
+			n -= p.keys()
+			if n < 0 {
 				return slot.Slot(i), true
 			}
 		}
@@ -90,7 +91,8 @@ func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
 			continue
 		}
 		var e Entry
-		if e, n = t.nthOfPart(st, p, n, hidden); e.b != nil {
+		e, n = t.nthOfPart(st, p, n, hidden)
+		if e.b != nil {
 			return e
 		}
 	}

@@ -23,7 +23,8 @@ func TestDrawFromOneStripeIsFair(t *testing.T) {
 			x.Begin(s, t0, sl)
 			require.True(t, x.CanDraw(0))
 			e, _ := x.RandomKey()
-			if seen[string(e.Key())] = true; e.Key()[0] == '{' {
+			seen[string(e.Key())] = true
+			if e.Key()[0] == '{' {
 				hot++
 			}
 			x.End()

@@ -45,7 +45,8 @@ func (s *Store) repack(st *stripe, budget int) (more bool) {
 			if tab := &s.tablesOf(p)[r.table]; tab.used() {
 				seen, next = st.scanStep(tab, r.pos, budget, st.repackEntry)
 			}
-			if budget, r.pos = budget-seen, next; next == 0 {
+			budget, r.pos = budget-seen, next
+			if next == 0 {
 				r.table++
 			}
 		}

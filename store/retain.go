@@ -46,7 +46,8 @@ func (t *Txn) BurdensSnapshot(db int, key []byte) bool {
 		return true
 	}
 	var p place
-	if t.s.findKey(&p, int(t.s.spaces[db].Load()), key); p.b == nil {
+	t.s.findKey(&p, int(t.s.spaces[db].Load()), key)
+	if p.b == nil {
 		return false
 	}
 	if sn.needs(p.b, p.space) {
@@ -71,7 +72,8 @@ func (w *walker) drain() (done bool) {
 		}
 		ref, space := r.at(0)
 		b := w.st.entries.At(ref)
-		if w.visit(b, w.sn.s.Slot(entryKey(b)), space); w.large {
+		w.visit(b, w.sn.s.Slot(entryKey(b)), space)
+		if w.large {
 			return false
 		}
 		w.st.freeRetired()

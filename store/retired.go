@@ -90,7 +90,8 @@ func (st *stripe) freeRetired() {
 	b := st.entries.At(ref)
 	st.freeValue(b)
 	st.entries.Free(ref, entrySize(b))
-	if r.pop(); r.n.Load() == 0 {
+	r.pop()
+	if r.n.Load() == 0 {
 		r.bytes = 0 // compaction may have changed the size of a retired object
 	}
 }

@@ -20,7 +20,8 @@ func (c *stripeCursor) advance(s *Store, stripe, budget int, visit func(space in
 			if tab := s.table(p, slot.Slot(c.slot<<s.stripeBits|stripe)); tab != nil {
 				_, next = st.scanStep(tab, c.pos, 1, func(b block) { budget -= visit(c.space, b) })
 			}
-			if c.pos = next; next == 0 {
+			c.pos = next
+			if next == 0 {
 				c.slot++
 			}
 		}

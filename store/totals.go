@@ -57,7 +57,8 @@ func (s *Store) recount(st *stripe, space int32) (used, keys int64) {
 	if st.hidden != s.hiddenSlots.Load() {
 		s.recountHidden(st)
 	}
-	if used = s.usedBy(st) - st.used.Load(); used != 0 {
+	used = s.usedBy(st) - st.used.Load()
+	if used != 0 {
 		st.used.Add(used)
 		st.markDefragDue()
 	}
@@ -68,7 +69,8 @@ func (s *Store) recount(st *stripe, space int32) (used, keys int64) {
 	if p := st.parts[space].Load(); p != nil {
 		keys = p.keys()
 	}
-	if keys -= st.counted; keys != 0 {
+	keys -= st.counted
+	if keys != 0 {
 		st.counted += keys
 	}
 	return used, keys

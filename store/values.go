@@ -57,7 +57,8 @@ func (l *largeValues) free(h uint64) {
 		return
 	}
 	l.freeSpare()
-	if l.spare = b; b.Len() > spareMaxBytes {
+	l.spare = b
+	if b.Len() > spareMaxBytes {
 		l.freeSpare()
 	}
 }
@@ -71,7 +72,8 @@ func (l *largeValues) freeSpare() {
 
 // trim frees the spare block, and the handle table if it is entirely unused.
 func (l *largeValues) trim() {
-	if l.freeSpare(); len(l.unused) == len(l.blocks) {
+	l.freeSpare()
+	if len(l.unused) == len(l.blocks) {
 		l.blocks, l.unused = nil, nil
 	}
 }

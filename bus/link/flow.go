@@ -12,7 +12,8 @@ import (
 // the budget; full asks the caller to send nothing more until AwaitRoom. queued is false if the node is not connected.
 func (n *Net) Queue(to bus.NodeID, frames [][]byte) (queued, full bool) {
 	if box := n.boxFor(to, PubSub); box != nil {
-		if queued, full = box.addMessage(frames); full {
+		queued, full = box.addMessage(frames)
+		if full {
 			n.Stats.OverBudget[PubSub].Inc()
 		}
 	}
@@ -41,7 +42,8 @@ func (n *Net) AwaitRoom(to bus.NodeID, ready func()) {
 	n.mu.Lock()
 	var box *outbox
 	if nd := n.mu.nodes[to]; nd != nil {
-		if box = nd.pubbox; nd.conns[ForPubSub] != nil {
+		box = nd.pubbox
+		if nd.conns[ForPubSub] != nil {
 			box = nd.conns[ForPubSub].box
 		}
 	}

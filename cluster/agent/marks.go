@@ -77,7 +77,8 @@ func setSlotTimeout(c *command.Ctx) (words int, ms int64, ok bool) {
 	if len(c.Argv) <= words || len(c.Argv) > words+2 || !command.Is(c.Argv[words], "TIMEOUT") {
 		return len(c.Argv), parkFor.Milliseconds(), true
 	}
-	switch ms, ok = value.ParseInt(c.Argv[len(c.Argv)-1]); {
+	ms, ok = value.ParseInt(c.Argv[len(c.Argv)-1])
+	switch {
 	case len(c.Argv) == words+1:
 		c.Fail("ERR Missing timeout value")
 	case !ok:

@@ -46,7 +46,8 @@ func (s *saver) run() {
 			syncDue = nil
 			s.file.syncAside()
 		case err = <-s.file.aside:
-			if s.file.aside = nil; err != nil {
+			s.file.aside = nil
+			if err != nil {
 				err = fmt.Errorf("cluster configuration file %s: %w", s.file.path, err)
 			}
 		}

@@ -49,7 +49,8 @@ func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
 		}
 		switch option, arg := c.Argv[i], c.Argv[i+1]; {
 		case command.Is(option, "COUNT"):
-			if o.count, ok = value.ParseInt(arg); !ok {
+			o.count, ok = value.ParseInt(arg)
+			if !ok {
 				return fail(resp.ErrNotInteger)
 			} else if o.count < 1 {
 				return fail(resp.ErrSyntax)
@@ -60,7 +61,8 @@ func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
 			}
 			o.pattern, o.filtered, o.matchSlot = glob.NewMatcher(arg), string(arg) != "*", patternSlot(c.Txn.Store().Groups(), arg)
 		case command.Is(option, "TYPE"):
-			if o.typ, o.typed = value.ParseType(arg); !o.typed {
+			o.typ, o.typed = value.ParseType(arg)
+			if !o.typed {
 				return fail(resp.Errorf("ERR unknown type name '%.128s'", arg))
 			}
 		case !command.Is(option, "SLOT"):

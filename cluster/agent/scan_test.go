@@ -32,7 +32,8 @@ func TestScanRunsMatchASlotBySlotWalk(t *testing.T) {
 		var open, hidden slot.Set
 		owner := uint16(0)
 		for s := range slot.Slot(slot.Count) {
-			switch v.Owner[s] = owner; rnd.IntN(500) {
+			v.Owner[s] = owner
+			switch rnd.IntN(500) {
 			case 0, 1, 2:
 				owner = []uint16{0, 1, 2, topology.NoOwner}[rnd.IntN(4)]
 			case 3:
@@ -73,7 +74,8 @@ func TestScanPageSkipsNoSlotThatLeftMeanwhile(t *testing.T) {
 	} {
 		data, r, loads := emptyStore(t), routesOf(&topology.View{Owner: new(topology.SlotTable), Nodes: make([]topology.Node, 1)}), 0
 		current := func() *routes {
-			if loads++; loads > 1 {
+			loads++
+			if loads > 1 {
 				return test.change(data, r)
 			}
 			return r

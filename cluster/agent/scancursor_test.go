@@ -25,10 +25,12 @@ func TestScanOfALargeSlotStopsOnlyWhereItsCursorFitsADouble(t *testing.T) {
 	o, seen := scanOptions{count: 1}, 0
 	for at := (scancursor.Cursor{Origin: scancursor.NewOrigin(), Slot: slot.OfString("a")}); ; {
 		page, next := o.collect(&txn, nil, at, at.Slot)
-		if seen += len(page); next == 0 {
+		seen += len(page)
+		if next == 0 {
 			break
 		}
-		if at.Position = next / slot.Count; at.Number() >= 1<<53 {
+		at.Position = next / slot.Count
+		if at.Number() >= 1<<53 {
 			t.Fatalf("the cursor %d has more than 53 bits", at.Number())
 		}
 	}

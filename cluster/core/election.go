@@ -406,7 +406,8 @@ func (l *leader) onVoteAck(i int, b *bus.VoteAck, rec *bus.Rec) {
 // proposeSelf ends the round of votes by proposing next as the successor of base. rec is the chosen record.
 func (l *leader) proposeSelf(rec, base, next *bus.Rec) {
 	e := &l.election
-	if e.unchanged = base.Epoch; e.reason == bus.VoteHandover && l.hand.unchanged != 0 && !l.data.restoring() {
+	e.unchanged = base.Epoch
+	if e.reason == bus.VoteHandover && l.hand.unchanged != 0 && !l.data.restoring() {
 		e.unchanged = l.hand.unchanged
 	}
 	l.intact = l.intactAfter(base)
@@ -460,7 +461,8 @@ func (l *leader) recordToPropose(base *bus.Rec) (*bus.Rec, electionLoss) {
 			return nil, lostBecause("another primary may have accepted writes since the shutdown")
 		}
 	case bus.VoteCold:
-		if alone = !inSync; alone { // a member of the base needs no cold start
+		alone = !inSync
+		if alone { // a member of the base needs no cold start
 			if why := l.copies.coldStartBlocked(base); why != "" {
 				return nil, lostByRule(why)
 			}

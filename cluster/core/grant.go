@@ -68,7 +68,8 @@ func (v *voter) onLeaseReq(p *peer, b *bus.LeaseReq, inc uint64) {
 		v.promise(r, p, b.Epoch)
 	}
 	granted := v.grant(r, p, leaseRequest{b.Epoch, b.TSend, Mono(b.Duration), &b.Stat})
-	if r.floor, r.floorAt = max(r.floor, b.Floor), v.now; b.Floor < 0 {
+	r.floor, r.floorAt = max(r.floor, b.Floor), v.now
+	if b.Floor < 0 {
 		r.floor = 0
 	}
 	ack := &bus.LeaseAck{Shard: b.Shard, Epoch: b.Epoch, TSend: b.TSend, Duration: int64(granted), SlotVer: v.chosen.slots.ver}

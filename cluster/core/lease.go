@@ -165,7 +165,8 @@ func (l *leader) checkLease(rec *bus.Rec) {
 	if held == ls.held {
 		return
 	}
-	if ls.held = held; held {
+	ls.held = held
+	if held {
 		l.data.resumed = false
 		l.out.event(EvLeaseHeld, l.self, rec.Epoch, "valid for %d ms", (ls.expires-l.now)/Millisecond)
 	} else {

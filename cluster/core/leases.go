@@ -97,7 +97,8 @@ func (s *voterState) mergeLeases(old voterConfig, frozen []*voterState, now Mono
 		taken := make([]bool, len(frozen))
 		for _, a := range answers {
 			r.importLease(&a.lease, now)
-			if taken[a.voter] = true; old.blocks(func(i int) bool { return taken[i] }) {
+			taken[a.voter] = true
+			if old.blocks(func(i int) bool { return taken[i] }) {
 				break
 			}
 		}

@@ -178,7 +178,8 @@ func (ds *departures) handShard(d *departure) bool {
 	if awaited == nil {
 		return false
 	}
-	if d.until = ds.now + handoverWindow; d.awaited != awaited.row.ID {
+	d.until = ds.now + handoverWindow
+	if d.awaited != awaited.row.ID {
 		d.awaited = awaited.row.ID
 		ds.out.event(EvHandover, d.awaited, rec.Epoch, "waiting up to shutdown-timeout, because %s", reason)
 	}

@@ -493,7 +493,8 @@ func placeUnmarked(all *shardCopies, stats []bus.Stat) {
 	}
 	view, oldest, newest := shardView{rec: all.rec}, bus.Marker{}, bus.Marker{}
 	if i := slices.Index(all.copies, all.find(all.rec.Primary.ID)); i >= 0 {
-		if view.primary = stats[i].ReplID; unmarked(i) && !all.copies[i].empty && stats[i].Offset > 0 && len(all.rec.Keepers) == 0 {
+		view.primary = stats[i].ReplID
+		if unmarked(i) && !all.copies[i].empty && stats[i].Offset > 0 && len(all.rec.Keepers) == 0 {
 			oldest = firstMarker(all.rec)
 		}
 	}

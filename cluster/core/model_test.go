@@ -105,7 +105,8 @@ func (m model) explore() (states int, safe bool) {
 				for _, to := range moves {
 					next := s
 					next[c][i] = to
-					if next = m.canonical(next); !seen[next] {
+					next = m.canonical(next)
+					if !seen[next] {
 						seen[next], stack = true, append(stack, next)
 					}
 				}

@@ -93,7 +93,8 @@ func (q *newsQueue) fill(b *bus.Ping, n int) {
 	kept := q.items[:from]
 	for _, x := range q.items[from:] {
 		q.write(b, x)
-		if x.left--; x.left > 0 {
+		x.left--
+		if x.left > 0 {
 			kept = append(kept, x)
 		}
 	}

@@ -132,7 +132,8 @@ func (pl *voterPlanner) computePlan() (c voterConfig, absent *peer) {
 	case !pl.cfg.AutoVoters, pl.chosen.pinned && !slices.ContainsFunc(pl.chosen.voters, lost):
 		return pl.chosen.voterConfig, nil
 	case len(shards) == 1 && countLive(shards[0].replicas)+countLive(witnesses) == 1:
-		if absent = pl.absentVoter(pl.members.find(shards[0].primary.id)); absent != nil {
+		absent = pl.absentVoter(pl.members.find(shards[0].primary.id))
+		if absent != nil {
 			witnesses = append(witnesses, nominee{id: absent.row.ID})
 		}
 	}
@@ -242,7 +243,8 @@ func (c *changer) considerChange() {
 // this node lets it stay due before acting.
 func (c *changer) dueChange() (next voterConfig, why string, delay Mono) {
 	if c.request.want != nil && c.chosen.slots.ver > 0 {
-		if next = c.plan.orderedVoters(c.request.want); !next.sameConfig(c.chosen.voterConfig) {
+		next = c.plan.orderedVoters(c.request.want)
+		if !next.sameConfig(c.chosen.voterConfig) {
 			return next, "requested by an operator", 0
 		}
 		c.request.answer(c.out, "")
@@ -251,7 +253,8 @@ func (c *changer) dueChange() (next voterConfig, why string, delay Mono) {
 		return next, "", 0
 	}
 	rank := c.coordinatorRank(c.chosen.voterConfig)
-	if next = c.plan.plannedVoters(); !next.sameConfig(c.chosen.voterConfig) {
+	next = c.plan.plannedVoters()
+	if !next.sameConfig(c.chosen.voterConfig) {
 		delay = rank * 2 * c.retryEvery()
 		if len(next.voters) == 1 && c.plan.mustGiveUpVote() {
 			delay = 0 // the other voters expect this node back, and would not act

@@ -80,7 +80,8 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 	c := &rankedCopy{member: known.Member, empty: true, evidence: how}
 	c.binding = async && known.Member == rec.Primary && data.is(bus.StatResumed) && s.rules.bindsCleanStop()
 	if how == unknown {
-		if c.mayReturn = min(s.members.silent(p), s.now-s.quorumSince) < s.patience(p, last); c.binding {
+		c.mayReturn = min(s.members.silent(p), s.now-s.quorumSince) < s.patience(p, last)
+		if c.binding {
 			c.position = known.Stat.Position()
 		}
 		return c
@@ -92,7 +93,8 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 	case data.is(bus.StatLoading) && !s.rules.positionKnown(data), s.rules.protectsDamagedCopy(data) && known.Stat.Lost == 0 && !async:
 		c.position, c.evidence, c.binding = bus.Position{}, unknown, false
 	case s.rules.protectsDamagedCopy(data):
-		if c.position.Offset = known.Stat.Lost; async && primary && last.known {
+		c.position.Offset = known.Stat.Lost
+		if async && primary && last.known {
 			c.position = last.floor // async mode may lose the writes since the last renewal
 		}
 	case data.is(bus.StatResumed) && c.position.Offset < last.floor.Offset: // its disk was rolled back
@@ -152,7 +154,8 @@ func (s *surveyor) applyExit(c *rankedCopy, p *peer, rec *bus.Rec) {
 	if exit == nil || p.row.Inc != rec.Primary.Inc {
 		return
 	}
-	if c.prospect, c.exit = never, exit; s.cfg.Strict {
+	c.prospect, c.exit = never, exit
+	if s.cfg.Strict {
 		return
 	}
 	*c = rankedCopy{member: rec.Primary, position: exit.Final, empty: true, evidence: reported, intact: true, exit: exit,

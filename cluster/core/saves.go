@@ -86,7 +86,8 @@ func (m *Machine) trackSave() {
 	for i, e := range m.effects.Send {
 		ack, isAck := e.Msg.Body.(*bus.LeaseAck)
 		urgent := e.Urgent && allowed && (!isAck || Mono(ack.Duration) <= q.performed.leaseBound)
-		if m.effects.Send[i].Urgent = urgent; urgent {
+		m.effects.Send[i].Urgent = urgent
+		if urgent {
 			e.Msg.Header = q.performed.headerFor(e.Msg)
 		}
 		if ping, ok := e.Msg.Body.(*bus.Ping); ok && allowed && !urgent && q.lag(m.now) >= m.tickEvery() {

@@ -43,7 +43,8 @@ type surveyAnswer struct {
 
 // tick keeps quorumSince. A node that is cut off or paused cannot tell whether others are silent.
 func (s *surveyor) tick() {
-	if s.quorumSince = max(s.quorumSince, s.wokenAt, s.listeningSince); !s.members.quorumResponsive() {
+	s.quorumSince = max(s.quorumSince, s.wokenAt, s.listeningSince)
+	if !s.members.quorumResponsive() {
 		s.quorumSince = s.now
 	}
 }
@@ -54,7 +55,8 @@ const keepMeasuredRound, keepEstimatedRound = 8, 1
 // noteRound records the actual or estimated duration of an election round that exceeds T, and remembers it for
 // keptRounds times that duration.
 func (s *surveyor) noteRound(took, keptRounds Mono) {
-	if took = min(took, backoff(s.t(), maxBackoff)); took <= s.t() {
+	took = min(took, backoff(s.t(), maxBackoff))
+	if took <= s.t() {
 		return
 	}
 	if s.now >= s.slowUntil {
@@ -194,11 +196,13 @@ func (s *surveyor) lastRenewal(rec *bus.Rec, since uint64) lastRenewal {
 	}
 	last := lastRenewal{known: true, empty: true}
 	for i, r := range reports {
-		if last.slotsMoved = last.slotsMoved || r != nil && r.SlotsMoved; !knows(i) {
+		last.slotsMoved = last.slotsMoved || r != nil && r.SlotsMoved
+		if !knows(i) {
 			continue
 		}
 		last.reports = append(last.reports, r)
-		if last.empty = last.empty && r.Empty; r.Floor.Compare(last.floor) > 0 {
+		last.empty = last.empty && r.Empty
+		if r.Floor.Compare(last.floor) > 0 {
 			last.floor = r.Floor
 		}
 	}

@@ -53,7 +53,8 @@ func (w *waitNotice) set(all *shardCopies, own, o *rankedCopy) {
 	notice := topology.ElectionWait{Node: cause.node, Text: fmt.Sprintf("waiting for %s: %s. %s", w.name(cause.node), cause.text, w.waysOut(all, own, o))}
 	notice.OutsideSet = all.strict && !all.rules.eligible(all.rec, own.member)
 	w.out.viewStale = w.out.viewStale || notice != w.shown
-	if w.shown = notice; !w.logged {
+	w.shown = notice
+	if !w.logged {
 		w.logged, w.out.viewDirty = true, true
 		w.out.refuse("election", string(cause.code))
 		w.out.emit(Event{Kind: EvElectionLost, Node: w.self, Epoch: all.rec.Epoch, Refusal: cause.code, Text: notice.Text})

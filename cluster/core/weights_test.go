@@ -64,7 +64,8 @@ func TestCommitteeSurvivesOneOfThreeDomains(t *testing.T) {
 		}
 		each(func(n *nominee) {
 			domain[n.id] = r.next() % 3
-			if n.host = fmt.Sprint(domain[n.id]); seed%2 == 0 {
+			n.host = fmt.Sprint(domain[n.id])
+			if seed%2 == 0 {
 				n.zone, n.host = n.host, fmt.Sprint(n.host, r.next()%4)
 			}
 			n.failed = r.next()%10 == 0

@@ -293,11 +293,13 @@ func (m *Machine) departureStep() {
 			if m.me.statAt > d.began { // the driver blocks writes only if it counted no keys
 				d.cmd.Keys = max(d.cmd.Keys, m.data.report.Keys)
 			}
-			if refusal = m.reset(&d.cmd); refusal != "" {
+			refusal = m.reset(&d.cmd)
+			if refusal != "" {
 				m.setLeaving(false)
 			}
 		case d.cmd.Kind == AdminForget && d.step == settling:
-			if refusal = m.forget(&d.cmd); refusal == "" {
+			refusal = m.forget(&d.cmd)
+			if refusal == "" {
 				m.departures.confirm()
 				continue
 			}

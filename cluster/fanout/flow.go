@@ -58,7 +58,8 @@ func (f *Fanout) Offer(channel, payload []byte, sharded bool) (await func(ready 
 			congested = append(congested, id)
 		}
 	}
-	if f.opt.Peers(sharded, send); sharded && f.opt.ShardSubscribers != nil {
+	f.opt.Peers(sharded, send)
+	if sharded && f.opt.ShardSubscribers != nil {
 		f.opt.ShardSubscribers(channel, send)
 	}
 	if congested == nil {

@@ -103,7 +103,8 @@ func withReplicaAuth(directives []string) (password string, all []string) {
 		return "", directives // the first node to start reports the error
 	}
 	value := func(name string) string { return conf.Get([][]byte{[]byte(name)})[0].Value }
-	if password = value("requirepass"); password != "" && value("masterauth") == "" {
+	password = value("requirepass")
+	if password != "" && value("masterauth") == "" {
 		directives = append(slices.Clip(directives), "--masterauth", password)
 	}
 	return password, directives

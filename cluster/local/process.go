@@ -79,7 +79,8 @@ func (c *Cluster) startProcess(port, httpPort, endpointPort int) (*process, erro
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := p.cmd.Start()
-		if started <- err; err != nil {
+		started <- err
+		if err != nil {
 			return
 		}
 		_ = p.cmd.Wait() // ProcessState has the outcome
@@ -130,7 +131,8 @@ func (p *process) awaitReady(ctx context.Context) error {
 			return nil
 		}
 		if reply, ok := errors.AsType[resp.Error](err); ok {
-			if state = reply.Error(); reply.Code() == "NOAUTH" || reply.Code() == "WRONGPASS" {
+			state = reply.Error()
+			if reply.Code() == "NOAUTH" || reply.Code() == "WRONGPASS" {
 				return admin.Errorf("Pass the password after -- as --requirepass.", "node %d: %s", p.port, state)
 			}
 		}

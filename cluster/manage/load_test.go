@@ -30,7 +30,8 @@ func TestRebalanceLoadReachesWeightedGoals(t *testing.T) {
 		r, nodes, total := rand.New(rand.NewPCG(seed, 0)), fourPrimaries(), 0.0
 		var loads SlotLoads
 		for s := range loads {
-			if loads[s] = r.Float64() * float64(s%9000); r.IntN(4000) == 0 {
+			loads[s] = r.Float64() * float64(s%9000)
+			if r.IntN(4000) == 0 {
 				loads[s] = 1e6
 			}
 			total += loads[s]

@@ -120,7 +120,8 @@ func (l *Ledger) changeLocked(db int, add, remove [][]byte) {
 	}
 	for _, key := range remove {
 		s := l.groups.Of(key)
-		if delete(l.keys[s], dbKey{db, string(key)}); len(l.keys[s]) == 0 {
+		delete(l.keys[s], dbKey{db, string(key)})
+		if len(l.keys[s]) == 0 {
 			delete(l.keys, s)
 		}
 	}

@@ -35,7 +35,8 @@ func (k clients) Each(f func(*conn.Info) bool) {
 		}
 	}
 	k.f.disp.Each(func(s *session.Session, c *server.Conn) bool {
-		if linksBelow(s.ID); !more {
+		linksBelow(s.ID)
+		if !more {
 			return false
 		}
 		fill(&info, s, c, now)

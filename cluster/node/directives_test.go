@@ -32,7 +32,8 @@ func TestJSONLogOfAProcess(t *testing.T) {
 			Keys                      int
 		}
 		require.NoError(t, json.Unmarshal([]byte(line), &entry), line)
-		switch last = entry.Message; entry.Event {
+		last = entry.Message
+		switch entry.Event {
 		case "directive-ignored":
 			ignored = append(ignored, entry.Directive)
 		case "saved":

@@ -76,7 +76,8 @@ func TestLargeRequestsReachTheAOFAndAReplicaIntact(t *testing.T) {
 		for i, next := range pipeline {
 			_, err = p.Write([]byte(unsent + next[:len(next)/2]))
 			require.NoError(t, err)
-			if unsent = next[len(next)/2:]; i > 0 {
+			unsent = next[len(next)/2:]
+			if i > 0 {
 				require.NotContains(t, p.read(), "ERR")
 			}
 		}

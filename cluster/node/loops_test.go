@@ -163,7 +163,8 @@ func TestParallelApplyEqualsSerialApply(t *testing.T) {
 				parallel, rest = parallel+n, rest[n:]
 				for i := 0; i < 20 && len(rest) > 0; i++ {
 					argv, n := resp.Whole(rest, nil, resp.Limits{})
-					if rest = rest[n:]; a.Apply(argv) != nil {
+					rest = rest[n:]
+					if a.Apply(argv) != nil {
 						failures++
 					}
 				}
@@ -242,7 +243,8 @@ func TestWorkPostedDuringARoundDoesNotWaitForATick(t *testing.T) {
 	loop, ticks, done := conn.Loop(), map[int64]bool{}, make(chan struct{})
 	var post func(left int)
 	post = func(left int) {
-		if ticks[loop.Ticked()] = true; left == 0 {
+		ticks[loop.Ticked()] = true
+		if left == 0 {
 			close(done)
 			return
 		}

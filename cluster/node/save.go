@@ -87,7 +87,8 @@ func (s saver) BGSave(schedule bool) (bool, resp.Error) {
 }
 
 func (s saver) CancelBGSave() (running, scheduled bool) {
-	switch running, scheduled = s.n.persist.CancelBGSave(); {
+	running, scheduled = s.n.persist.CancelBGSave()
+	switch {
 	case running:
 		s.n.log.Notice("Background saving will be aborted due to user request")
 	case scheduled:
@@ -149,7 +150,8 @@ func (n *Node) reload(o admin.ReloadOptions) resp.Error {
 		Pace: n.loadPace(), Limits: limitsOf(v),
 		Migration: func(record []byte) error { return standaloneMetadata(n.search).Apply(record, false) }, // the other sections stay
 	})
-	if exiting = errors.Is(err, memlimit.ErrNoRoom); exiting {
+	exiting = errors.Is(err, memlimit.ErrNoRoom)
+	if exiting {
 		n.log.Warning("%v", err)
 		n.finish(1)
 	}

@@ -159,7 +159,8 @@ func (r *Replica) updateHoldLocked() {
 
 // leaveLocked keeps the stream for r, which has disconnected. REQUIRES: e.mu.
 func (r *Replica) leaveLocked() {
-	if r.updateHoldLocked(); r.hold != nil {
+	r.updateHoldLocked()
+	if r.hold != nil {
 		r.hold.Detach()
 		r.e.absent.add(absentReplica{
 			node: r.member.Node, hosts: []string{r.address()}, port: r.port, last: r.progress,

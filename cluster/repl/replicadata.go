@@ -39,7 +39,8 @@ func (s *dataState) apply(transition func(*replicaData)) (before replicaData) {
 			*next = *old
 		}
 		before = *next
-		if transition(next); s.current.CompareAndSwap(old, next) {
+		transition(next)
+		if s.current.CompareAndSwap(old, next) {
 			return before
 		}
 	}
@@ -50,7 +51,8 @@ func (s *dataState) apply(transition func(*replicaData)) (before replicaData) {
 // loadedAt records the position of data that was loaded from files.
 func (s *dataState) loadedAt(p loadedPosition) {
 	s.apply(func(d *replicaData) {
-		if d.loaded = &p; p.exact {
+		d.loaded = &p
+		if p.exact {
 			d.resumed = &p.at
 		}
 	})

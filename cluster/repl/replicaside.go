@@ -186,7 +186,8 @@ func (e *replicaSide) endPromotion(lead func(former upstream)) {
 // either. It returns the stopped link, or nil if none was running. REQUIRES: Engine.roleMu.
 func (e *replicaSide) suspend() *link {
 	e.mu.Lock()
-	if e.suspensions++; e.suspensions == 1 {
+	e.suspensions++
+	if e.suspensions == 1 {
 		e.unsuspended = make(chan struct{})
 	}
 	l, started := e.link, e.started
@@ -203,7 +204,8 @@ func (e *replicaSide) suspend() *link {
 func (e *replicaSide) reconnect(suspended *link) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.suspensions--; e.suspensions == 0 {
+	e.suspensions--
+	if e.suspensions == 0 {
 		close(e.unsuspended)
 	}
 	if suspended != nil && e.link == suspended && !e.closed {

@@ -77,7 +77,8 @@ func (e *replicaSide) startBaseTee(at rdb.Replication) *baseTee {
 // Write never fails, because the load does not need the disk.
 func (t *baseTee) Write(p []byte) (int, error) {
 	if t.err == nil {
-		if _, t.err = t.file.Write(p); t.err != nil {
+		_, t.err = t.file.Write(p)
+		if t.err != nil {
 			t.close() // the disk may be full
 		}
 	}

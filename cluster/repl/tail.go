@@ -54,7 +54,8 @@ func (o TailOptions) budget(disk diskSpace, used, dataBytes int64) tailBudget {
 	if o.Persists {
 		room -= dataBytes
 	}
-	if room = max(room, 0); room/2 < limit {
+	room = max(room, 0)
+	if room/2 < limit {
 		return tailBudget{grow: room / 2, keep: keep, cause: errDiskReserve}
 	}
 	return tailBudget{grow: limit, keep: keep, cause: errTailSize}
@@ -165,7 +166,8 @@ func (t *tail) log(warning bool, format string, args ...any) {
 
 // next is Cursor.Next that also reads from the disk, into buf. It drops a tail that is damaged.
 func (t *tail) next(c *Cursor, buf *[]byte) (p []byte, ok bool) {
-	if p, ok = c.Next(); ok {
+	p, ok = c.Next()
+	if ok {
 		return p, true
 	}
 	pos, ok := c.InTail()
@@ -173,7 +175,8 @@ func (t *tail) next(c *Cursor, buf *[]byte) (p []byte, ok bool) {
 		return nil, false
 	}
 	p, err := t.queue.read(pos, buf)
-	if _, ok = c.InTail(); ok && err != nil { // if the cursor has ended, the queue may hold another history
+	_, ok = c.InTail()
+	if ok && err != nil { // if the cursor has ended, the queue may hold another history
 		t.failures.Inc()
 		t.stream.DropTail(fmt.Errorf("reading the replication tail: %w", err))
 	}

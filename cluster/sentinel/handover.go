@@ -55,11 +55,13 @@ func (m *Machine) expireProbes() {
 
 // beginCatchUp asks the primary for its offset. An automatic failover does not, because its primary has stopped answering.
 func (m *Machine) beginCatchUp(p *primary) {
-	if p.catchUp = (catchUp{}); !p.forced {
+	p.catchUp = (catchUp{})
+	if !p.forced {
 		return
 	}
 	p.catchUp.asking = m.probe(p, m.times.Ping, func(c *conn, said report) {
-		if m.close(c); p.catchUp.asking == c {
+		m.close(c)
+		if p.catchUp.asking == c {
 			p.catchUp = catchUp{offset: said.written}
 			m.failOver(p)
 		}

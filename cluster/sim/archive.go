@@ -58,7 +58,8 @@ func (w *World) startArchiver() {
 	var pos cut.Position
 	most := pick(a.r, 0, w.p.T/4, 2*w.p.T)
 	for _, p := range w.procs {
-		if a.skews = append(a.skews, a.r.in(0, min(most, 10*core.Second))); slices.Contains(w.members(), p) && p.isPrimary() {
+		a.skews = append(a.skews, a.r.in(0, min(most, 10*core.Second)))
+		if slices.Contains(w.members(), p) && p.isPrimary() {
 			pos.Shards = append(pos.Shards, &cut.Shard{ID: p.view.Shard.String(), Cursor: p.srv.journalEnd(), Layout: p.srv.layout()})
 		}
 	}

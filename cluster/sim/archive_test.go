@@ -12,7 +12,8 @@ import (
 
 func archivePlan(seed uint64, off cut.Rule) Plan {
 	return unitPlan(seed, func(p *Params) {
-		if p.archive, p.ablateCut, p.Keys = true, off, 4+int(seed%4)*2; off != 0 || seed%5 == 0 {
+		p.archive, p.ablateCut, p.Keys = true, off, 4+int(seed%4)*2
+		if off != 0 || seed%5 == 0 {
 			calmNet(p)
 			p.On, p.Encode, p.FaultEvery = [faultKinds]bool{faultCrash: true}, false, 10*p.T
 		}

@@ -41,7 +41,8 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 	if x := firstOwed(p.data.lacks(c.last[rec.Shard])); x != nil && !c.w.p.waives(p) {
 		var objection string
 		for i := range bases {
-			if objection = (loss{c, p, &bases[i], x}).objection(); objection == "" {
+			objection = (loss{c, p, &bases[i], x}).objection()
+			if objection == "" {
 				break
 			}
 		}

@@ -53,7 +53,8 @@ func (w *World) ordinary(key int, found, val uint64) (replied func()) {
 		return func() {}
 	}
 	o := w.history.begin(w.now)
-	if o.reads = []op{{key: key, val: found}}; val != found {
+	o.reads = []op{{key: key, val: found}}
+	if val != found {
 		o.writeCount = 1
 		w.history.wrote(o.number, found, val)
 	}
@@ -187,7 +188,8 @@ func (g *dependencies) checkOrder() {
 		for ; replies < len(answered) && answered[replies].ended < o.began; replies++ {
 			moment := uint64(len(g.edges))
 			g.edges = append(g.edges, nil)
-			if g.order(answered[replies].number, moment); replies > 0 {
+			g.order(answered[replies].number, moment)
+			if replies > 0 {
 				g.order(moment-1, moment)
 			}
 		}
@@ -216,7 +218,8 @@ func (g *dependencies) firstInCycle() *operation {
 	}
 	for i := 0; i < len(ready); i++ {
 		for _, to := range g.edges[ready[i]] {
-			if before[to]--; before[to] == 0 {
+			before[to]--
+			if before[to] == 0 {
 				ready = append(ready, to)
 			}
 		}

@@ -28,7 +28,8 @@ func (p *proc) queue(e core.Effects) {
 }
 
 func (p *proc) flush() {
-	if p.outbox.Flush(); p.up {
+	p.outbox.Flush()
+	if p.up {
 		p.plan()
 	}
 }
@@ -98,7 +99,8 @@ func (d driver) saved(save *core.Save, state core.Inspect) {
 	if p.unsaved == save.Tok {
 		p.unsaved = 0
 	}
-	if p.outbox.Saved(); d.alive() {
+	p.outbox.Saved()
+	if d.alive() {
 		p.step(core.Input{Kind: core.InPersisted, Tok: save.Tok})
 		p.flush()
 	}
@@ -113,7 +115,8 @@ func (d driver) syncLater() {
 	p.lazily = true
 	p.w.at(core.Second, func() {
 		if d.alive() {
-			if p.lazily = false; p.unsaved == 0 {
+			p.lazily = false
+			if p.unsaved == 0 {
 				p.disk.sync()
 			}
 		}

@@ -55,7 +55,8 @@ func (o operator) pair() (primary, replica *proc) {
 	if !o.settle() {
 		return nil, nil
 	}
-	if primary = o.choose(func(p *proc) bool { return p.serves() && len(o.w.replicasOf(p)) > 0 }); primary == nil {
+	primary = o.choose(func(p *proc) bool { return p.serves() && len(o.w.replicasOf(p)) > 0 })
+	if primary == nil {
 		return nil, nil
 	}
 	return primary, pick(o.r, o.w.replicasOf(primary)...)

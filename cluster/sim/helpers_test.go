@@ -22,7 +22,8 @@ func quietFleet(seed uint64, shards, replicas, spares int, tune func(*Params)) *
 	reliable := pl.Tune
 	pl.Primaries, pl.Replicas, pl.Spares = shards, replicas, spares
 	pl.Tune = func(p *Params) {
-		if reliable(p); tune != nil {
+		reliable(p)
+		if tune != nil {
 			tune(p)
 		}
 	}

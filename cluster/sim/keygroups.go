@@ -78,8 +78,10 @@ func (n *groupsNode) completed(o shared.Outcome) {
 		return
 	}
 	var result keygroup.Result
-	if n.proposal = nil; o.Err == nil && json.Unmarshal(o.Reply, &result) == nil {
-		if n.machine.Completed(result); result.Refusal == nil && result.Head.Seq == n.beginning {
+	n.proposal = nil
+	if o.Err == nil && json.Unmarshal(o.Reply, &result) == nil {
+		n.machine.Completed(result)
+		if result.Refusal == nil && result.Head.Seq == n.beginning {
 			n.copying = n.beginning
 		}
 	}
@@ -94,7 +96,8 @@ func (n *groupsNode) learn() {
 		n.machine.Accepted(r)
 	}
 	if p.isPrimary() {
-		if n.machine.Learn(p.w.groups.journals[p.view.Shard]); p.serves() {
+		n.machine.Learn(p.w.groups.journals[p.view.Shard])
+		if p.serves() {
 			p.w.groups.journals[p.view.Shard] = n.machine.Known()
 		}
 	} else {
@@ -208,7 +211,8 @@ func (n *groupsNode) serve() {
 	if g.copies[at] != g.value && (w.check.era == 0 || g.lasting) {
 		w.violated(groupsStranded, "%s looks in slot %d at step %d for the value %d, but the copies are %v", p, at, n.machine.Known().Seq, g.value, g.copies)
 	}
-	if g.writes, g.value = g.writes+1, 0; w.shared.r.pct(50) || g.lasting {
+	g.writes, g.value = g.writes+1, 0
+	if w.shared.r.pct(50) || g.lasting {
 		g.value = g.writes
 	}
 	g.copies[at] = g.value
@@ -236,7 +240,8 @@ func (w *World) runKeyGroups() {
 		if p.data.answers() && p.view != nil && p.view.Cluster == w.home {
 			n := &p.srv.shared.groups
 			n.learn()
-			if n.serve(); n.proposal == nil && w.shared.r.pct(70) {
+			n.serve()
+			if n.proposal == nil && w.shared.r.pct(70) {
 				n.act()
 			}
 		}

@@ -13,7 +13,8 @@ func keyGroupsPlan(seed uint64, off groupsRule) Plan {
 			migrating(p)
 			p.sharedState, p.keyGroups, p.ablateGroups, p.Migrations, p.Encode = true, true, off, seed%2 == 0, false
 		})
-		if pl.Clients = 0; pl.Primaries > 1 {
+		pl.Clients = 0
+		if pl.Primaries > 1 {
 			return pl
 		}
 	}

@@ -152,12 +152,14 @@ func (d *dataset) fullSync(l *feed) {
 			d.unlink()
 			return
 		}
-		if d.awaitBase(l); !p.up { // a trap has ended the process
+		d.awaitBase(l)
+		if !p.up { // a trap has ended the process
 			return
 		}
 		d.reset(snapshot.replid, offset)
 		moving := d.inTransit() || snapshot.inTransit()
-		if d.copyOf(snapshot); moving {
+		d.copyOf(snapshot)
+		if moving {
 			p.srv.migrator.transitChanged()
 		}
 		d.readMarker()
@@ -258,7 +260,8 @@ func (d *dataset) ack(l *feed) {
 	w := d.p.w
 	offset, member := d.offset, bus.NewMember(d.p.id, d.p.view.Incarnation)
 	l.ackedAs = member.Inc
-	if l.ackLost = d.baseless && w.p.Strict && !w.p.ablateBase; l.ackLost {
+	l.ackLost = d.baseless && w.p.Strict && !w.p.ablateBase
+	if l.ackLost {
 		return
 	}
 	if l.primaryAlive() {

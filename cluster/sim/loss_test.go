@@ -166,7 +166,8 @@ func (l *lossRun) fail(kind shared.Kind, away *proc) {
 func (l *lossRun) dropVoters(nodes []*proc) {
 	for _, p := range nodes {
 		p.crash(keepAll, 0, false)
-		if p.disk.shared.State.Voters = nil; l.cause == emptyState {
+		p.disk.shared.State.Voters = nil
+		if l.cause == emptyState {
 			p.disk.shared = shared.Register{}
 		}
 	}
@@ -210,7 +211,8 @@ func (l *lossRun) reunite() {
 	}
 	l.w.run(l.w.p.T)
 	require.Nil(l.t, l.w.bad, "after the return of the holders")
-	if l.voter.start(true); l.voter.retired {
+	l.voter.start(true)
+	if l.voter.retired {
 		l.remove(l.voter) // the stopped nodes have missed it
 	}
 	l.w.run(l.w.p.T)

@@ -76,7 +76,8 @@ func (c groupsLoss) run(t *testing.T, seed uint64, cause lossCause) {
 	}
 	group, prefix, moveTo := strconv.Itoa(name), groupedKey, ""
 	*g = newGroupsWorld()
-	if g.names, g.lasting = []string{group}, true; c.move || c.reuse {
+	g.names, g.lasting = []string{group}, true
+	if c.move || c.reuse {
 		g.writes, g.value, g.copies[home] = 1, 1, 1
 	}
 	l.voter.srv.shared.groups.submit(nil) // the shards confirm the register, so that both sides number their steps from there
@@ -101,7 +102,8 @@ func (c groupsLoss) run(t *testing.T, seed uint64, cause lossCause) {
 	}
 	l.await("the outcome", func() bool {
 		if r := register(); w.shared.holders == nil && (r.Copying || len(r.Ready) > 0) {
-			if l.separate(); c.abort {
+			l.separate()
+			if c.abort {
 				informed.srv.shared.groups.skipped += keygroup.VoteTimeout
 			}
 		}
@@ -179,7 +181,8 @@ func newStandbyLoss(t *testing.T, seed uint64, cause lossCause) *standbyLoss {
 func (s *standbyLoss) tick() {
 	s.regions[1].run(20 * ms)
 	for _, g := range s.regions {
-		if g.restoreRole(); s.following {
+		g.restoreRole()
+		if s.following {
 			s.runFollowers(g)
 		}
 	}

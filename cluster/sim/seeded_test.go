@@ -186,7 +186,8 @@ func rivalFounders(seed uint64, omit core.Rule) *Violation {
 	w.revive()
 	w.until(w.p.T, func() bool { return hub.view != nil && len(hub.view.Nodes) == 3 })
 	w.net.slow[a.i][hub.i], w.net.slow[b.i][hub.i] = w.now+3*w.p.T, w.now+3*w.p.T
-	if w.run(3 * w.p.T); w.bad == nil {
+	w.run(3 * w.p.T)
+	if w.bad == nil {
 		f.converge()
 	}
 	return w.bad

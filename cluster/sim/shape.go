@@ -65,7 +65,8 @@ func (r *reconciler) tick() {
 		s, refusal := r.fit(s)
 		r.busy = true
 		changeShape(p, s.Claim(), func(ok bool) {
-			if r.busy = ok && r.f.shapePlan(p).Confirms(s); r.busy && refusal != nil {
+			r.busy = ok && r.f.shapePlan(p).Confirms(s)
+			if r.busy && refusal != nil {
 				r.finish(s.Release(p.view, refusal))
 			} else if r.busy {
 				r.perform(s)

@@ -142,7 +142,8 @@ func replaceAMachine(t *testing.T, f *fleet) {
 	dead.crash(keepAll, 0, true)
 	dead.retired = true
 	p := w.add()
-	if p.cfg.Seeded, p.cfg.Zone = true, dead.cfg.Zone; f.named {
+	p.cfg.Seeded, p.cfg.Zone = true, dead.cfg.Zone
+	if f.named {
 		p.cfg.Host = fmt.Sprint("pod-", p.i)
 	}
 	f.status, f.wiped = append(f.status, formation.Status{}), append(f.wiped, false)

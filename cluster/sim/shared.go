@@ -92,7 +92,8 @@ func (r *sharedReplica) wake(d core.Mono) {
 
 func (r *sharedReplica) step(inputs ...func()) {
 	p, w := r.p, r.p.w
-	if r.inputs = append(r.inputs, inputs...); r.saving || p.view == nil {
+	r.inputs = append(r.inputs, inputs...)
+	if r.saving || p.view == nil {
 		return
 	}
 	if r.view != p.view {

@@ -76,7 +76,8 @@ func (g *region) writes() (generation int64) {
 		}
 		if p.serves() {
 			role := g.inForce(p)
-			if p.srv.step(shard.Standby(!role.Writable())); p.admitsWrites() {
+			p.srv.step(shard.Standby(!role.Writable()))
+			if p.admitsWrites() {
 				generation = max(generation, role.Generation, 1)
 			}
 		}
@@ -118,7 +119,8 @@ func (s *twoRegions) swap(g *region, next standby.Role, result *standby.Role, bu
 // drain commits the role in one shard, and reports whether all have it.
 func (s *twoRegions) drain(g *region) bool {
 	if p := pick(s.r, g.procs...); p.serves() && g.inForce(p) == g.role {
-		if g.drained[p.view.Shard] = g.role; s.off != ruleJournalRole {
+		g.drained[p.view.Shard] = g.role
+		if s.off != ruleJournalRole {
 			g.journals[p.view.Shard] = g.role
 		}
 	}
@@ -171,7 +173,8 @@ func (s *twoRegions) runTool(t *promoteTool) {
 	case (op == standby.Resume || op == standby.Continue) && t.log == s.log:
 		s.log.SealedBy, s.log.TimeMs = "", s.log.TimeMs+1
 	}
-	if t.log = s.log; step.Op != standby.Wait || s.r.pct(2) {
+	t.log = s.log
+	if step.Op != standby.Wait || s.r.pct(2) {
 		t.lifetime--
 		s.killed[step.Op] += b2i(t.lifetime == 0)
 	}
@@ -201,7 +204,8 @@ func (s *twoRegions) strike(g *region) {
 
 func (s *twoRegions) advance() error {
 	for _, g := range s.regions {
-		if g.run(20 * ms); g.bad != nil {
+		g.run(20 * ms)
+		if g.bad != nil {
 			return g.bad
 		}
 		g.restoreRole()

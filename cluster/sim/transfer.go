@@ -100,7 +100,8 @@ func (m *migrator) clean() {
 		if errors.Is(err, errPending) {
 			return
 		}
-		if m.fencing = nil; err == nil {
+		m.fencing = nil
+		if err == nil {
 			m.p.w.counts.Inherited++
 			m.table.Settle(&m.inDoubt)
 		}

@@ -122,7 +122,8 @@ func (m *migrator) pin(j *job) progress {
 
 // transitChanged follows each change of a transit state in the journal or by a full sync.
 func (m *migrator) transitChanged() {
-	if m.log.ChangedAt = timeOf(m.p.w.now); m.d.relaying {
+	m.log.ChangedAt = timeOf(m.p.w.now)
+	if m.d.relaying {
 		m.log.Observe(&m.input().Transit.Outgoing)
 		m.log.observed = true
 		m.writeLog()
@@ -159,7 +160,8 @@ func (m *migrator) writeLog() {
 		asOf = timeOf(p.w.now)
 	}
 	next, observed := m.log.Plan(&m.table, m.input(), p.files.exports, asOf)
-	if m.log.observed = false; next == p.files.exports {
+	m.log.observed = false
+	if next == p.files.exports {
 		m.log.Written(&observed)
 	} else {
 		m.replaceLog(next, observed)
@@ -201,7 +203,8 @@ func (j *job) auditAction() {
 		}
 	}
 	if op == protocol.Call && j.action.Frame.Kind == protocol.FrameSync {
-		if h.rounds++; j.r.pct(50) {
+		h.rounds++
+		if j.r.pct(50) {
 			j.whenRunning(j.r.in(0, w.p.saveMax), j.save)
 		}
 	}

@@ -74,7 +74,8 @@ func (j *job) cancelled() bool { return j.state.Term != j.term || j.p.w.now > j.
 
 // run polls for the conditions that have no signal.
 func (j *job) run() {
-	if j.resume(); !j.ended {
+	j.resume()
+	if !j.ended {
 		j.whenRunning(j.r.in(j.p.w.p.T/200, j.p.w.p.T/50), j.run)
 	}
 }
@@ -89,7 +90,8 @@ func (j *job) resume() {
 		if errors.Is(err, errPending) || !j.alive() {
 			return
 		}
-		if j.next(err); j.r.pct(5) { // the goroutine is preempted
+		j.next(err)
+		if j.r.pct(5) { // the goroutine is preempted
 			return
 		}
 	}
@@ -197,12 +199,14 @@ func (j *job) briefly(done func() bool) progress {
 
 func (j *job) finish(err error) {
 	j.p.w.log("%s ends its job for key %d: %v", j.p, j.key, err)
-	if j.ended = true; j.peer != nil {
+	j.ended = true
+	if j.peer != nil {
 		j.send(protocol.Frame{Kind: protocol.FrameError})
 	}
 	delete(j.jobs, j.key)
 	if j.claims {
-		if j.table.Unclaim(&j.slots); j.state.Term == j.term {
+		j.table.Unclaim(&j.slots)
+		if j.state.Term == j.term {
 			j.table.Settle(&j.slots)
 		}
 	}
@@ -226,7 +230,8 @@ func (j *job) send(f protocol.Frame) {
 	j.unacked++
 	j.arrival = max(j.arrival, w.now+w.net.delay(j.p, to.p), w.net.cut[j.p.i][to.p.i])
 	w.at(j.arrival-w.now, func() {
-		if to.inbox = append(to.inbox, f); to.d.answers() {
+		to.inbox = append(to.inbox, f)
+		if to.d.answers() {
 			to.resume()
 		}
 	})

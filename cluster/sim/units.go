@@ -70,7 +70,8 @@ func (s *server) followTerm() {
 	if s.units != nil {
 		s.units.wake()
 	}
-	if s.units = nil; term == 0 {
+	s.units = nil
+	if term == 0 {
 		return
 	}
 	u := &unitShard{s: s, term: term, epoch: w.token() << 32, locks: map[txn.ID]*txn.Lock{}, draining: map[int]*job{}}

@@ -41,7 +41,8 @@ func (n unitNetwork) Call(node string, r *txn.Request, timeout time.Duration, do
 	}
 	answer := func(got txn.Response) {
 		if first := done; first != nil {
-			if done = nil; got.Epoch != 0 {
+			done = nil
+			if got.Epoch != 0 {
 				from.epochs[node] = got.Epoch
 			}
 			first(got)
@@ -113,7 +114,8 @@ func (w *World) startUnit(r *rng, s *server) {
 		write := !readOnly && r.pct(75)
 		read := txn.Op{Call: unitCall(verbRead, key, o.number), Slot: w.slotOf(key), Write: write}
 		change := txn.Op{Call: unitCall(verbWrite, key, o.number), Slot: w.slotOf(key), Write: true}
-		if readKeys = append(readKeys, key); write {
+		readKeys = append(readKeys, key)
+		if write {
 			writes, writeKeys = append(writes, change), append(writeKeys, key)
 		}
 		if write && !planned {

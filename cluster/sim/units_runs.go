@@ -43,7 +43,8 @@ func (w *World) startRead(from *server, keys []int) {
 				if now, ok := to.version(key); !ok || now != first && w.p.ablateRead != readComparesVersions {
 					return
 				}
-				if pending--; pending == 0 {
+				pending--
+				if pending == 0 {
 					o.ended = w.now
 					w.counts.ValidatedReads++
 				}
@@ -54,7 +55,8 @@ func (w *World) startRead(from *server, keys []int) {
 				return
 			}
 			o.reads = append(o.reads, op{key: key, val: a.val})
-			if pending--; pending == len(keys) {
+			pending--
+			if pending == len(keys) {
 				for _, validate := range second {
 					validate()
 				}
@@ -63,7 +65,8 @@ func (w *World) startRead(from *server, keys []int) {
 		from.whenRunning(w.unitFaults.in(0, w.p.T/10), func() { // links have different backlogs
 			w.carry(from, to, func() {
 				var ok bool
-				if first, ok = to.version(key); ok {
+				first, ok = to.version(key)
+				if ok {
 					to.handle(request{key: key, answer: func(a answer) { w.carry(to, from, func() { received(a) }) }})
 				}
 			})

@@ -14,7 +14,8 @@ import (
 // after which only invariant 28 can be checked.
 func unitPlan(seed uint64, tune func(*Params)) Plan {
 	pl := newPlan(seed, 20, func(p *Params) {
-		if p.Migrations = true; seed%8 != 0 {
+		p.Migrations = true
+		if seed%8 != 0 {
 			migrating(p)
 			p.On[faultTakeover] = false
 		}
@@ -72,7 +73,8 @@ func TestUnitAblationsBite(t *testing.T) {
 				return unitPlan(seed, func(p *Params) {
 					calmNet(p)
 					p.On, p.Encode = [faultKinds]bool{faultCrash: true}, false
-					if p.FaultEvery = 10 * p.T; ablate {
+					p.FaultEvery = 10 * p.T
+					if ablate {
 						p.ablateUnit, p.ablateRead, p.ablateUnitWait = a.rule, a.read, a.rule == 0 && a.read == 0
 					}
 				})

@@ -39,7 +39,8 @@ func (p *period) Set(text string) error {
 			d = time.Duration(days) * day
 		}
 	}
-	if *p = period(d); d < time.Second {
+	*p = period(d)
+	if d < time.Second {
 		return strconv.ErrRange
 	}
 	return nil
@@ -112,7 +113,8 @@ func (r *restoreTime) Type() string   { return "time" }
 func (r *restoreTime) String() string { return "" }
 
 func (r *restoreTime) Set(text string) (err error) {
-	if r.Latest = text == "latest"; !r.Latest {
+	r.Latest = text == "latest"
+	if !r.Latest {
 		r.Time, err = time.Parse(time.RFC3339, text)
 	}
 	return err

@@ -60,13 +60,15 @@ func backupCommand(t *terminal) *cobra.Command {
 			defer cancel()
 			if v.dryRun {
 				steps, err := admin.PreviewBackup(ctx, opts, args[0], dir, o)
-				if bar.clear(); err != nil {
+				bar.clear()
+				if err != nil {
 					return err
 				}
 				return printDryRun(t, v.json, nil, steps)
 			}
 			info, err := admin.Backup(ctx, opts, args[0], dir, o)
-			if bar.clear(); info.Path == "" {
+			bar.clear()
+			if info.Path == "" {
 				return err
 			}
 			printBackup(t, info, v.json, fmt.Sprintf("saved; writes paused for %.1f ms", info.PauseMs))
@@ -106,7 +108,8 @@ func verifyBackupCommand(t *terminal) *cobra.Command {
 				return listFlushes(t, opts, args[0], asJSON)
 			}
 			info, err := admin.VerifyBackup(context.Background(), opts, args[0])
-			if bar.clear(); info.Timeline != nil {
+			bar.clear()
+			if info.Timeline != nil {
 				return printTimeline(t, info, asJSON, err)
 			} else if err == nil {
 				printBackup(t, info, asJSON, "verified")

@@ -218,7 +218,8 @@ func (f *clientFlags) resolveServer(flags *pflag.FlagSet, t *terminal) error {
 			return errors.New("-u takes a URL that begins with redis:// or rediss://")
 		}
 		if m := regexp.MustCompile(`^(.*[^/])/(\d{1,9})$`).FindStringSubmatch(url); m != nil {
-			if url = m[1]; !flags.Changed("db") {
+			url = m[1]
+			if !flags.Changed("db") {
 				f.opts.DB, _ = strconv.Atoi(m[2]) // the pattern admits only digits
 			}
 		}

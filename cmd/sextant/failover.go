@@ -23,7 +23,8 @@ func failoverCommand(t *terminal) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			name, mode := "", admin.Handover
 			if len(args) == 2 {
-				if name = args[1]; name == "" {
+				name = args[1]
+				if name == "" {
 					return fmt.Errorf("NODE is empty")
 				}
 			}

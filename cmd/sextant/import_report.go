@@ -30,7 +30,8 @@ func importReporter(t *terminal, asJSON bool) func(admin.ImportStatus) {
 					lastLine = ""
 				}
 			}
-			if shards = status.Shards; importState(status) != lastLine {
+			shards = status.Shards
+			if importState(status) != lastLine {
 				lastLine = importState(status)
 				fmt.Fprintln(t.err, ">>> "+lastLine)
 			}

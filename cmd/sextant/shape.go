@@ -67,7 +67,8 @@ func shapeCommand(t *terminal) *cobra.Command {
 }
 
 func (v *shapeVerb) declare(t *terminal, addr string) (admin.ShapeStatus, error) {
-	if v.goal.Until, v.goal.Rate = shapeWaits[v.wait], int64(v.megabytes*1e6); v.goal.Until == nil {
+	v.goal.Until, v.goal.Rate = shapeWaits[v.wait], int64(v.megabytes*1e6)
+	if v.goal.Until == nil {
 		return admin.ShapeStatus{}, admin.Errorf("Use none, drained or settled.", "cannot wait for %q", v.wait)
 	}
 	return execute(t, &v.verb, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.ShapeStatus], error) {
@@ -84,7 +85,8 @@ func (v *shapeVerb) show(t *terminal, addr string) (admin.ShapeStatus, error) {
 		return admin.ShapeStatus{}, err
 	}
 	var paused *bool
-	if opts.Progress = nil; v.pause || v.resume {
+	opts.Progress = nil
+	if v.pause || v.resume {
 		paused = &v.pause
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), v.timeout)

@@ -53,7 +53,8 @@ func promoteCommand(t *terminal) *cobra.Command {
 				}
 				return admin.PlanPromote(ctx, opts, args[0], args[1], o)
 			})
-			switch printLines(t.err, "[WARNING] ", done.Warnings); {
+			printLines(t.err, "[WARNING] ", done.Warnings)
+			switch {
 			case err != nil:
 			case v.json:
 				printJSON(t, struct {

@@ -97,7 +97,8 @@ func (c *cluster) underLoad(f func()) {
 		wg.Go(func() {
 			for attempt := 0; ctx.Err() == nil; attempt++ {
 				writeUntilRefused(ctx, addrs[attempt%len(addrs)], fmt.Sprint(prefix, attempt, ":"), func(key string) {
-					if acked[i] = append(acked[i], key); len(acked[i]) == 1 {
+					acked[i] = append(acked[i], key)
+					if len(acked[i]) == 1 {
 						active.Add(1)
 					}
 				})

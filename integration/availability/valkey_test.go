@@ -260,7 +260,8 @@ func (s *cacheShard) settle() (primary *proc.Node) {
 		fill = append(fill, key, "v")
 	}
 	ready := func() bool {
-		if primary = s.writable(); primary == nil {
+		primary = s.writable()
+		if primary == nil {
 			return false
 		}
 		if acks := primary.Send(proc.Words("MSET", fill), proc.Words("WAIT", replicas, 200))[1]; proc.Text(acks) != strconv.Itoa(replicas) {
@@ -383,7 +384,8 @@ func (s *cacheShard) play(round cacheRound, valkey *cacheOutcome) (_ cacheOutcom
 	replicas := s.others(primary)
 	if slices.Contains(round.Replicas, returnsDeposed) {
 		deposed := primary
-		if primary = s.depose(deposed); primary == nil {
+		primary = s.depose(deposed)
+		if primary == nil {
 			return cacheOutcome{}, false
 		}
 		replicas = append(slices.DeleteFunc(replicas, func(n *proc.Node) bool { return n == primary }), deposed)
@@ -408,14 +410,16 @@ func (s *cacheShard) play(round cacheRound, valkey *cacheOutcome) (_ cacheOutcom
 	var successor *proc.Node
 	outcome := cacheOutcome{Written: s.written}
 	served = proc.Poll(s.limit, func() bool {
-		if successor = s.writable(); successor == nil || successor.Do("EXISTS", cacheKeyNames()) != strconv.Itoa(cacheKeys) {
+		successor = s.writable()
+		if successor == nil || successor.Do("EXISTS", cacheKeyNames()) != strconv.Itoa(cacheKeys) {
 			return false
 		}
 		var err error
 		outcome.Version, err = strconv.Atoi(successor.Do("GET", versionKey))
 		return err == nil
 	})
-	if outcome.Replaced = served && successor != primary; outcome.Replaced {
+	outcome.Replaced = served && successor != primary
+	if outcome.Replaced {
 		s.restartEmpty(primary, successor)
 	} else if served {
 		primary.Must("CONFIG", "SET", "rdb-key-save-delay", 0)

@@ -42,7 +42,8 @@ func overwrite(c *cell) {
 	w := c.newWriter()
 	for _, i := range c.rand.Perm(len(c.data.keys)) {
 		k := &c.data.keys[i]
-		if c.writeBudget -= 2 * k.size; c.writeBudget < 0 {
+		c.writeBudget -= 2 * k.size
+		if c.writeBudget < 0 {
 			k.size = 8
 		}
 		k.from = c.rand.IntN(textBytes - largest)
@@ -177,7 +178,8 @@ func (c *cell) countKeysUntil(conn *client.Client, last string) (n int) {
 		if m.Elems[0].Text() == "invalidate" {
 			keys = keys[0].Elems
 		}
-		if n += len(keys); slices.ContainsFunc(keys, func(key resp.Value) bool { return string(key.Str) == last }) {
+		n += len(keys)
+		if slices.ContainsFunc(keys, func(key resp.Value) bool { return string(key.Str) == last }) {
 			return n
 		}
 	}
@@ -215,7 +217,8 @@ func runLongCommands(c *cell) {
 		for _, r := range replies {
 			assert.Len(c.t, r.Elems, 10)
 		}
-		if c.writeBudget -= len(payload); c.writeBudget > 0 {
+		c.writeBudget -= len(payload)
+		if c.writeBudget > 0 {
 			c.do(conn, "RESTORE", document, "0", payload, "REPLACE")
 		}
 		assert.Equal(c.t, len(text), len(c.do(conn, "JSON.GET", document, "$[*]").Str))

@@ -262,13 +262,15 @@ func (w *writer) flush() {
 			}
 		}
 		c.requests.Add(int64(len(w.batch) - len(moved)))
-		if w.batch = moved; len(moved) > 0 {
+		w.batch = moved
+		if len(moved) > 0 {
 			c.followMove()
 			w.conn = c.owner.Dial()
 		}
 	}
 	// Like any client that outruns a replica, this one must wait for it at times, or the output limit disconnects the replica.
-	if c.unconfirmed += w.bytes; c.unconfirmed > c.syncWrites/4 && c.owner == c.primary && !c.t.Failed() {
+	c.unconfirmed += w.bytes
+	if c.unconfirmed > c.syncWrites/4 && c.owner == c.primary && !c.t.Failed() {
 		c.unconfirmed = 0
 		assert.NoError(c.t, errorOf(w.conn.Do("WAIT", "1", "0")))
 	}

@@ -160,7 +160,8 @@ func (w *workload) access(c *client.Client) error {
 	used, write := rand.Perm(len(registerKeys))[:1+rand.IntN(len(registerKeys))], rand.IntN(2) == 0
 	argv, unique := []string{"MGET"}, strconv.FormatUint(rand.Uint64(), 36)
 	for _, i := range used {
-		if argv = append(argv, registerKeys[i]); write {
+		argv = append(argv, registerKeys[i])
+		if write {
 			argv, written[i] = append(argv, unique), unique
 		}
 	}

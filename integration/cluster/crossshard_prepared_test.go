@@ -115,7 +115,8 @@ func TestPreparedTransactionFollowsItsShard(t *testing.T) {
 	c.Start(first, second)
 	var primary, replica *proc.Node
 	c.Await("the shard serves again", func() bool {
-		if primary, replica = first, second; second.Info("role") == "master" {
+		primary, replica = first, second
+		if second.Info("role") == "master" {
 			primary, replica = second, first
 		}
 		return primary.Do("GET", "k") == "(nil)" && replica.Replicates(primary)

@@ -20,7 +20,8 @@ func session(p *proc.Node, commands string) (reply string) {
 	defer func() { _ = c.Close() }()
 	for line := range strings.SplitSeq(strings.ReplaceAll(commands, "@", inSlot0("")), ";") {
 		v, err := c.Do(p.T.Context(), words(line)...).Result()
-		if reply = fmt.Sprint(v); err != nil {
+		reply = fmt.Sprint(v)
+		if err != nil {
 			reply = "-" + err.Error()
 		}
 	}

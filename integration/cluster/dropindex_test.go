@@ -31,7 +31,8 @@ func TestDropIndexDeletesOnlyItsOwnDocuments(t *testing.T) {
 			n.AwaitReply("1", "HSET", "new:1", "keep", "1")
 			var fill, changes [][]string
 			for i := range documents {
-				if fill = append(fill, []string{"HSET", fmt.Sprint("old:", i), "keep", "0"}); i >= documents-spared {
+				fill = append(fill, []string{"HSET", fmt.Sprint("old:", i), "keep", "0"})
+				if i >= documents-spared {
 					changes = append(changes, []string{"HSET", fmt.Sprint("old:", i), "keep", "1"})
 				}
 			}

@@ -404,7 +404,8 @@ func (w *orderedWriters) run(addr string, id int) error {
 			}
 			w.rounds.Add(1)
 		}
-		if _ = c.Close(); err != nil {
+		_ = c.Close()
+		if err != nil {
 			w.reconnects.Add(1)
 		}
 	}

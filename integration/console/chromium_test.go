@@ -129,7 +129,8 @@ func (b *browser) onPage(title string, step func()) {
 			b.click("nav a", page)
 			b.see("nav [aria-current]", page)
 		}
-		if step(); b.missed == "" {
+		step()
+		if b.missed == "" {
 			return
 		}
 		require.True(b.t, time.Now().Before(deadline), b.missed)

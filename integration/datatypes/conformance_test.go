@@ -52,7 +52,8 @@ func run(n *proc.Node, key string, commands ...string) []resp.Value {
 	n.T.Helper()
 	requests := make([][]string, len(commands))
 	for i, c := range commands {
-		if requests[i] = strings.Fields(strings.ReplaceAll(c, "$key", key)); !strings.Contains(c, "$key") {
+		requests[i] = strings.Fields(strings.ReplaceAll(c, "$key", key))
+		if !strings.Contains(c, "$key") {
 			requests[i] = slices.Insert(requests[i], 1, key)
 		}
 	}
@@ -328,7 +329,8 @@ func checkConsole(t *testing.T, in instance, c console) {
 		require.Equal(t, in.split() && !summary, pages > 0 || page.Next != "", "only a large value has several pages")
 		for _, row := range page.Rows {
 			require.Len(t, row, len(page.Columns))
-			if shown++; page.Text {
+			shown++
+			if page.Text {
 				shown += len(row[0]) - 1
 			}
 		}

@@ -198,7 +198,8 @@ func measureVectors(b *testing.B, name string, n *proc.Node, quantization string
 		var hits, total float64
 		for i, reply := range replies {
 			for _, element := range truth[i].Texts() {
-				if total++; slices.Contains(reply.Texts(), element) {
+				total++
+				if slices.Contains(reply.Texts(), element) {
 					hits++
 				}
 			}

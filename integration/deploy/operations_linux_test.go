@@ -150,7 +150,8 @@ func (r *release) repairWrongInstall(t *testing.T) {
 	var running *podWorker
 	await(t, "the Pods that fit wait for the others", func() bool {
 		for _, p := range r.pods(t) {
-			if running = r.worker(p); running != nil && strings.Contains(running.log.String(), "3 of 6 nodes are present") {
+			running = r.worker(p)
+			if running != nil && strings.Contains(running.log.String(), "3 of 6 nodes are present") {
 				return true
 			}
 		}
@@ -352,7 +353,8 @@ func (r *release) sync(t *testing.T) {
 	for phase, objects := range phases {
 		file := filepath.Join(t.TempDir(), "objects.yaml")
 		require.NoError(t, os.WriteFile(file, []byte(objects), 0o600))
-		if r.api.must(t, "kubectl", "apply", "--filename", file); phase != 1 {
+		r.api.must(t, "kubectl", "apply", "--filename", file)
+		if phase != 1 {
 			r.api.must(t, "kubectl", "wait", "--for=condition=Complete", "--timeout", patience.String(), "--filename", file)
 			r.api.must(t, "kubectl", "delete", "--filename", file)
 		}

@@ -147,7 +147,8 @@ func TestServiceMonitorSurvivesAnOverwrittenInstanceLabel(t *testing.T) {
 		}
 		object.Metadata.Labels["app.kubernetes.io/instance"] = "application" // as Argo CD 2 does
 		merged := maps.Clone(object.Metadata.Labels)
-		if maps.Copy(merged, selector); maps.Equal(merged, object.Metadata.Labels) {
+		maps.Copy(merged, selector)
+		if maps.Equal(merged, object.Metadata.Labels) {
 			selected = append(selected, name)
 		}
 	}

@@ -204,7 +204,8 @@ func (c *cache) crowdOn(dial func() *rawConn, what string, requests [][]byte, re
 			in := bufio.NewReader(conns[i])
 			_, err := conns[i].Write(requests[i])
 			_, _ = in.Peek(1)
-			if answered.Add(1); i < clients-staying {
+			answered.Add(1)
+			if i < clients-staying {
 				return
 			}
 			<-read

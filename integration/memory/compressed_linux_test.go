@@ -156,7 +156,8 @@ func (c *compressedNode) calls(cmd *command.Command) (calls []string) {
 // run sends a call in a script. If its last argument is a position, it also sends one command with all positions.
 func (c *compressedNode) run(call string) {
 	c.reset()
-	if c.sweep(call, c.count); c.long && strings.HasSuffix(call, "#") {
+	c.sweep(call, c.count)
+	if c.long && strings.HasSuffix(call, "#") {
 		c.reset()
 		words := strings.Fields(strings.NewReplacer(" K ", " k1 ", " N ", fmt.Sprint(" ", c.count, " "), "#", "1").Replace(call))
 		for i := 1; i < c.count; i++ {
@@ -183,7 +184,8 @@ func TestEveryWriteToCompressedValuesKeepsTheBound(t *testing.T) {
 				if len(calls) == 0 {
 					t.Errorf("%s %s needs an entry in edits or noEdit", cmd.FullName(), cmd.Args)
 				}
-				if ran++; c.count > 10_000 && ran > 3 && !soak.Enabled() { // so many keys take long, and the commands share one editor
+				ran++
+				if c.count > 10_000 && ran > 3 && !soak.Enabled() { // so many keys take long, and the commands share one editor
 					continue
 				}
 				for _, call := range calls {

@@ -25,7 +25,8 @@ func limitedProgram(t *testing.T, bytes int) string {
 	group := regexp.MustCompile(`:memory:(.*)`).FindSubmatch(own)
 	if group == nil {
 		mount, limit, swap, swapBytes = "/sys/fs/cgroup", "memory.max", "memory.swap.max", 0
-		if group = regexp.MustCompile(`0::(.*)`).FindSubmatch(own); group == nil {
+		group = regexp.MustCompile(`0::(.*)`).FindSubmatch(own)
+		if group == nil {
 			t.Skip("there is no memory cgroup")
 		}
 	}

@@ -102,7 +102,8 @@ func everyRead(c *cache) {
 		}
 		node, dial := c.clients, c.dialClient
 		if cmd.Dist.Place == dist.ClusterPort {
-			if node, dial = c.Node, c.dial; c.clients == c.Node {
+			node, dial = c.Node, c.dial
+			if c.clients == c.Node {
 				continue
 			}
 		}
@@ -120,7 +121,8 @@ func everyRead(c *cache) {
 			last = call
 			if reply := node.Send(strings.Fields(call))[0]; reply.Err() == nil {
 				var out resp.Writer
-				if reply.AppendTo(&out); out.Len() > size {
+				reply.AppendTo(&out)
+				if out.Len() > size {
 					best, size = call, out.Len()
 				}
 			}

@@ -125,7 +125,8 @@ func pausedSubscribers(c *cache) {
 	for i := range messages {
 		message := fmt.Sprint(i, filler[:100])
 		want = resp.AppendCommandStrings(want, "message", "news", message)
-		if c.writer.buffer("PUBLISH news " + message); i%1000 == 999 {
+		c.writer.buffer("PUBLISH news " + message)
+		if i%1000 == 999 {
 			c.writer.do()
 		}
 	}
@@ -227,7 +228,8 @@ func stalledClients(c *cache) {
 		conn := c.dialClient().conn
 		stalled = append(stalled, conn)
 		go func() {
-			if _, _ = conn.Write(requests[i%2]); i%2 == 1 {
+			_, _ = conn.Write(requests[i%2])
+			if i%2 == 1 {
 				_, _ = conn.Read(make([]byte, 1))
 			}
 			started.Store(true)
@@ -280,7 +282,8 @@ func searchesBesideUpdates(c *cache) {
 		c.writer.unsent = resp.AppendCommandStrings(c.writer.unsent, "VADD", "docs", "FP32", string(vector), fmt.Sprint(i), "NOQUANT", "EF", "4", "M", "4")
 	}
 	for i := range elements {
-		if add(i); i%100 == 99 {
+		add(i)
+		if i%100 == 99 {
 			c.writer.do()
 		}
 	}

@@ -67,7 +67,8 @@ func drawMix(seed uint64, extra []workload) *mix {
 	m.policy = pick(m, "noeviction",
 		pick(m, "allkeys-lru", "allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-adaptive"),
 		pick(m, "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"))
-	if m.loops = pick(m, 1, 2, 3); seed%4 < 2 {
+	m.loops = pick(m, 1, 2, 3)
+	if seed%4 < 2 {
 		m.loops = 0
 	}
 	m.shards = pick(m, 0, 0, 1, 3)

@@ -56,7 +56,8 @@ func (l *replicationLink) Read(p []byte) (int, error) {
 			left := l.latency() - time.Since(first.sent)
 			if left <= 0 {
 				n := copy(p, first.data)
-				if first.data = first.data[n:]; len(first.data) == 0 {
+				first.data = first.data[n:]
+				if len(first.data) == 0 {
 					l.inTransit = l.inTransit[1:]
 				}
 				return n, nil

@@ -29,7 +29,8 @@ func EachRelease(t *testing.T, first string, test func(t *testing.T, version str
 	found := false
 	for line := range strings.Lines(string(list)) {
 		version, _, _ := strings.Cut(line, " ")
-		if found = found || version == first; found {
+		found = found || version == first
+		if found {
 			t.Run(version, func(t *testing.T) {
 				t.Parallel()
 				test(t, version)

@@ -71,7 +71,8 @@ func TestFlagsPageIsCurrent(t *testing.T) {
 		descriptions[name] = strings.NewReplacer("Usage:\n  ", "", " [flags]", "").Replace(description)
 		flags[name] = slices.DeleteFunc(flagsOf(text), func(f flagHelp) bool { return slices.Contains(common, f) })
 		for _, f := range flags[name] {
-			if uses[f.withoutDefault()]++; uses[f.withoutDefault()] == 2 {
+			uses[f.withoutDefault()]++
+			if uses[f.withoutDefault()] == 2 {
 				shared = append(shared, f.withoutDefault())
 			}
 		}

@@ -55,7 +55,8 @@ func TestUnmarkedFileOfASuccessorLosesToANewerOne(t *testing.T) {
 			var value string
 			c.Await("a primary", func() bool {
 				for _, n := range []*proc.Node{first, second} {
-					if value = n.Do("GET", "{b}k"); !strings.HasPrefix(value, "-") {
+					value = n.Do("GET", "{b}k")
+					if !strings.HasPrefix(value, "-") {
 						return true
 					}
 				}

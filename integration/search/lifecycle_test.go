@@ -125,7 +125,8 @@ func (tr *traffic) query(random *rand.Rand) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	tr.longest, tr.answered = max(tr.longest, time.Since(tr.answered)), time.Now()
-	if tr.queries++; slices.Contains(replies[1].Texts(), tr.vectorKeys[i]) {
+	tr.queries++
+	if slices.Contains(replies[1].Texts(), tr.vectorKeys[i]) {
 		tr.nearest++
 	}
 }

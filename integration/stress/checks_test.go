@@ -26,7 +26,8 @@ func (r *run) await(check func() error) {
 }
 
 func (r *run) watchExit(n *proc.Node) {
-	if <-n.Ended(); !r.stopping.Load() {
+	<-n.Ended()
+	if !r.stopping.Load() {
 		r.fail(&nodeError{n.Addr(), "has crashed"})
 	}
 }
@@ -72,7 +73,8 @@ func (s *session) writeToAny(addrs []string, key string) error {
 	var replies []string
 	for _, s.addr = range addrs {
 		s.close()
-		if replies = append(replies, s.do("SET "+key+" 1")); slices.Contains(replies, "OK") {
+		replies = append(replies, s.do("SET "+key+" 1"))
+		if slices.Contains(replies, "OK") {
 			return nil
 		}
 	}

@@ -109,7 +109,8 @@ func (s *session) request(kinds mix) {
 	for range 1 + s.random.IntN(4) {
 		calls = append(calls, s.draw(kinds...)...)
 	}
-	if calls = s.wrap(calls); s.oneIn(40) {
+	calls = s.wrap(calls)
+	if s.oneIn(40) {
 		s.post(calls[:1+s.random.IntN(len(calls))])
 		s.close()
 	} else {

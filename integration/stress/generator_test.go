@@ -62,7 +62,8 @@ func (g *generator) remember(argv []string, reply resp.Value) {
 
 // calls returns a call of cmd. Half of the time, calls that create a key of its type come first.
 func (g *generator) calls(cmd *command.Command) (calls [][]string) {
-	if g.keyType, g.repeats = cmd.Group, 1+g.random.IntN(3); fixtures[cmd.Group] == "" {
+	g.keyType, g.repeats = cmd.Group, 1+g.random.IntN(3)
+	if fixtures[cmd.Group] == "" {
 		g.keyType = pick(g.random, types...)
 	}
 	if cmd.HasKeys() && g.oneIn(2) {

@@ -72,7 +72,8 @@ func (o *round) moveSlot(s *session) {
 	if len(owned) < 2 { // each shard keeps some work
 		return
 	}
-	if s.tag, s.scattered = pick(s.random, owned...), false; s.oneIn(3) {
+	s.tag, s.scattered = pick(s.random, owned...), false
+	if s.oneIn(3) {
 		s.moveKeys(source, target)
 		return
 	}

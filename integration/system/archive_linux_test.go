@@ -62,7 +62,8 @@ func TestArchive(t *testing.T) {
 
 func playArchive(t *testing.T, r *rand.Rand, anyFault bool) {
 	s := setup{shape: sixNodes, disk: oneOf(r, snapshots, aofEverysec), strict: r.IntN(2) == 0, loops: 1 + r.IntN(2), endpoint: true}
-	if s.timeout = time.Duration(1+min(*archiveMegabytes/100, 9)) * time.Second; anyFault {
+	s.timeout = time.Duration(1+min(*archiveMegabytes/100, 9)) * time.Second
+	if anyFault {
 		s.disk, s.proxied, s.timeout = aofAlways, r.IntN(2) == 0, 2*time.Second // with another disk setting, the source itself may tear a transfer
 	}
 	a := &archived{bucket: proc.NewRoad(t, s3test.NewServer(t).Addr), patience: proc.Patience + time.Duration(*archiveMegabytes)*time.Second/2}
@@ -92,7 +93,8 @@ func playArchive(t *testing.T, r *rand.Rand, anyFault bool) {
 		return time.Since(end) > 500*time.Millisecond
 	})
 	timeline := a.awaitTimeline(end.Add(300 * time.Millisecond))
-	if a.killArchivers(); !anyFault {
+	a.killArchivers()
+	if !anyFault {
 		require.Empty(t, timeline.Gaps)
 		require.Len(t, timeline.Restorable, 1)
 	}
@@ -133,7 +135,8 @@ func (a *archived) playToleratedFaults(r *rand.Rand, round int) {
 		time.Sleep(time.Until(began.Add(*archiveOutage)))
 	}
 	a.log("open the bucket")
-	if a.bucket.Open(); r.IntN(2) == 0 && round > 0 || round == 0 && *archiveOutage > 0 {
+	a.bucket.Open()
+	if r.IntN(2) == 0 && round > 0 || round == 0 && *archiveOutage > 0 {
 		a.awaitTimeline(time.Now()) // the same process must recover
 	}
 	a.replaceArchivers()

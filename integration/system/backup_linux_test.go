@@ -21,7 +21,8 @@ type backupFormat struct {
 }
 
 func (w *world) newBackupFormat(compress, encrypt bool) (f backupFormat, flags []string) {
-	if f.compressed = compress; compress {
+	f.compressed = compress
+	if compress {
 		flags = append(flags, "--compress")
 	}
 	if encrypt {

@@ -149,7 +149,8 @@ func (w *world) record(c *census) {
 			} else if h.serving && !n.Running() && w.disk != noFiles {
 				n.awaited = h.from // later writes may belong to its successor's term
 			}
-			if h.awaited = n.awaited; w.strict && c.complete(group) {
+			h.awaited = n.awaited
+			if w.strict && c.complete(group) {
 				h.awaited = c.at
 			}
 		}

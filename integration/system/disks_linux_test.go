@@ -42,7 +42,8 @@ func (w *world) fillDisk(n *node) {
 	}
 	w.end(n, fullDisk)
 	w.begin(fullDisk, n, w.takeCensus()).undo = func() {
-		if w.end(n, paused); !n.Running() {
+		w.end(n, paused)
+		if !n.Running() {
 			return
 		}
 		limit(unix.RLIM_INFINITY)

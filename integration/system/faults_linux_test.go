@@ -182,7 +182,8 @@ func (w *world) beginSetting(kind faultKind, n *node, directive, usual string) *
 	f := w.begin(kind, n, w.takeCensus())
 	w.log(fmt.Sprint(n, ": ", kind))
 	f.undo = func() {
-		if w.end(n, paused); n.Running() {
+		w.end(n, paused)
+		if n.Running() {
 			n.MustRetry("CONFIG", "SET", directive, usual)
 		}
 	}
@@ -233,7 +234,8 @@ func (w *world) breakLink(n *node) {
 	n.MustRetry("CONFIG", "SET", broken)
 	restoreUser := f.undo
 	f.undo = func() {
-		if restoreUser(); n.Running() {
+		restoreUser()
+		if n.Running() {
 			n.MustRetry("CONFIG", "SET", usual)
 		}
 	}

@@ -260,7 +260,8 @@ func upgrade(w *world, r *rand.Rand) {
 		w.start(batch...)
 		w.judgeService()
 		w.awaitHealth()
-		if left -= len(batch); left == 0 && w.release != "0.3.0" {
+		left -= len(batch)
+		if left == 0 && w.release != "0.3.0" {
 			w.endRound()
 			playRound(w, r)
 			w.endRound()

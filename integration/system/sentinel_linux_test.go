@@ -69,7 +69,8 @@ func newSentinelGroup(t *testing.T, s setup) *sentinelGroup {
 		n.Env = s.env()
 		n.Args = []string{n.Path("node.conf")} // Sentinel stores each node's role there
 		n.WriteFile("node.conf", "")
-		if n.Start(); i > 0 {
+		n.Start()
+		if i > 0 {
 			n.Must("REPLICAOF", g.nodes[0].Host, g.nodes[0].Port)
 			n.Must("CONFIG", "REWRITE")
 		}

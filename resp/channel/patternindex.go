@@ -64,7 +64,8 @@ func (n *patternNode) full() bool {
 // insert adds e below the root n.
 func (n *patternNode) insert(e *pattern) {
 	for _, literal := range e.path() {
-		if n = n.child(literal); !n.full() {
+		n = n.child(literal)
+		if !n.full() {
 			break
 		}
 	}
@@ -93,8 +94,10 @@ func (n *patternNode) removeHead(e *pattern, path []string) {
 		return
 	}
 	child := n.children.Get(path[0])
-	if child.removeHead(e, path[1:]); child.first == nil && child.children == nil {
-		if n.children.Delete(child); n.children.Len() == 0 {
+	child.removeHead(e, path[1:])
+	if child.first == nil && child.children == nil {
+		n.children.Delete(child)
+		if n.children.Len() == 0 {
 			n.children = nil
 		}
 	}

@@ -50,7 +50,8 @@ func (c *Ctx) NotifyFields(event string, key []byte, fields ...[]byte) {
 	c.Event.Fields = append(c.Event.Fields, fields...)
 	c.Notify(EventHash, event, key)
 	clear(c.Event.Fields) // they alias the request
-	if c.Event.Fields = c.Event.Fields[:0]; cap(c.Event.Fields) > keptFields {
+	c.Event.Fields = c.Event.Fields[:0]
+	if cap(c.Event.Fields) > keptFields {
 		c.Event.Fields = nil
 	}
 }

@@ -79,7 +79,8 @@ func TestPostponedCommandsKeepTheirOrder(t *testing.T) {
 			}
 			require.NoError(t, writers[0].Close())
 			r.awaitBlocked(3)
-			if reader.send("LLEN k"); tc.readsPass {
+			reader.send("LLEN k")
+			if tc.readsPass {
 				reader.want(":0")
 				tc.end(r.d)
 			} else {

@@ -69,7 +69,8 @@ func (w *worker) runContended(cmd *command.Command) {
 	if out.Full() && out.Max != limit {
 		size = budget.Large
 	}
-	switch out.Max = limit; {
+	out.Max = limit
+	switch {
 	case c.job != nil:
 		c.job.body.Max = limit
 	case w.unfinished:

@@ -17,7 +17,8 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 	// In a turn a call begins where the one before ended: reading the clock twice costs as much as looking a key up.
 	start := w.ended
 	if start == 0 {
-		if start = w.d.clock(); w.turnEnd == 0 {
+		start = w.d.clock()
+		if w.turnEnd == 0 {
 			w.turnEnd = start + turnNs
 		}
 	}
@@ -36,7 +37,8 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 		w.remember(cmd, argv)
 	}
 	w.ended = w.d.clock()
-	if w.took = max(w.ended-start, 0); w.unfinished {
+	w.took = max(w.ended-start, 0)
+	if w.unfinished {
 		w.noteUnfinished()
 	} else if w.count(w.took); !w.waker.Rerunning() && w.d.feed.Active() {
 		w.tellMonitors(cmd)
@@ -125,7 +127,8 @@ func (w *worker) after() {
 	w.ctx.Unlocked()
 	w.token.AllowScripts() // see ExcludeScripts
 	if t := w.waker.Parked(); t != nil {
-		if w.waker.StartParked(); t.ForData() {
+		w.waker.StartParked()
+		if t.ForData() {
 			clientOf(t.Client.Conn).hook().Parked(t.Cmd, t.Argv)
 		}
 	}

@@ -42,7 +42,8 @@ func (w *worker) awaitSlots(c *client, cmd *command.Command, flags command.Flags
 	if t != nil {
 		suspected = t.On(slots[0])
 	}
-	if suspected |= w.d.barrier.SuspectedHolds(slots, flags); suspected == 0 {
+	suspected |= w.d.barrier.SuspectedHolds(slots, flags)
+	if suspected == 0 {
 		return false
 	}
 	a := barrier.AccessOf(flags)

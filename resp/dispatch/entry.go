@@ -94,7 +94,8 @@ func (e *Entry) SetCost(bytes int64) {
 // for the client and already counts in blocked_clients.
 func (e *Entry) SetBlocked(on, counted bool) {
 	c := e.c
-	if c.blocked.Waiting.Store(on); on {
+	c.blocked.Waiting.Store(on)
+	if on {
 		c.sess.Set(session.Blocked)
 	} else {
 		c.sess.Clear(session.Blocked)

@@ -109,7 +109,8 @@ func (p hookPath) Version(slots []slot.Slot) (sum uint32, ok, yielded bool) {
 		c.conn.YieldUntilWoken()
 		return 0, false, true
 	}
-	if c.lockWait = (lockWait{}); !locked {
+	c.lockWait = (lockWait{})
+	if !locked {
 		return 0, false, false
 	}
 	w.txn.ExpectReads()

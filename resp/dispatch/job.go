@@ -162,7 +162,8 @@ func (w *worker) suspend(j *job) {
 // noteUnfinished replaces the statistics of a call that counts when it ends. Monitors see it when it takes effect.
 func (w *worker) noteUnfinished() {
 	if j := w.client.job; j != nil && j.steps != nil {
-		if j.ns = w.took; w.d.feed.Active() {
+		j.ns = w.took
+		if w.d.feed.Active() {
 			w.tellMonitors(j.cmd)
 		}
 	}
@@ -185,7 +186,8 @@ func (j *job) finish() {
 		c.resume(j.pending)
 		return
 	}
-	if j.reply(doubt); !j.repeatable() {
+	j.reply(doubt)
+	if !j.repeatable() {
 		c.conn.KeepReply()
 	}
 	c.updateCost()
@@ -212,7 +214,8 @@ func (j *job) reply(doubt resp.Error) {
 	if t := w.waker.Parked(); t != nil {
 		t.Silent = silent
 	}
-	if w.after(); silent {
+	w.after()
+	if silent {
 		calls.DiscardReply(c.out, mark)
 	}
 }

@@ -88,7 +88,8 @@ func (q *lockWaits) sleep() {
 func (q *lockWaits) later(l *server.Loop, f func()) { q.add(l, retry{run: f}) }
 
 func (q *lockWaits) add(l *server.Loop, r retry) {
-	if q.retries = append(q.retries, r); !q.retrying {
+	q.retries = append(q.retries, r)
+	if !q.retrying {
 		l.Again() // this round may have ended
 	}
 }
@@ -105,7 +106,8 @@ func (q *lockWaits) runRetries() bool {
 			r.run()
 		}
 	}
-	if q.retrying = false; len(q.retries) == 0 {
+	q.retrying = false
+	if len(q.retries) == 0 {
 		q.retries = nil
 	}
 	return q.retries != nil

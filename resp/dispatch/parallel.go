@@ -131,7 +131,8 @@ func (w *worker) soleStripe(argv [][]byte) (stripe int, ok bool) {
 	if k := cmd.SoleKey(); k > 0 && k < len(argv) {
 		return s.Stripe(s.Slot(argv[k])), true
 	}
-	if w.refs, ok = cmd.KeysOf(argv, w.refs[:0], false); !ok || len(w.refs) == 0 {
+	w.refs, ok = cmd.KeysOf(argv, w.refs[:0], false)
+	if !ok || len(w.refs) == 0 {
 		return 0, false
 	}
 	stripe = s.Stripe(s.Slot(argv[w.refs[0].Index]))

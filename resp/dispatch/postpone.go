@@ -108,7 +108,8 @@ func (c *client) resume(p pending) {
 		c.endWait()
 	}
 	w.request = pending{}
-	if w.holdReply(c); c.waitsFor != forRetry { // that wait has counted the request once
+	w.holdReply(c)
+	if c.waitsFor != forRetry { // that wait has counted the request once
 		c.updateCost()
 	}
 }

@@ -30,7 +30,8 @@ func (w *worker) serve(c *client, argv [][]byte) outcome {
 	cmd, flags, result := w.parse(c, argv)
 	for result == proceed {
 		gates := w.d.gates.Closed()
-		if result = w.admit(c, cmd, argv, flags, gates); result == proceed {
+		result = w.admit(c, cmd, argv, flags, gates)
+		if result == proceed {
 			result = w.run(c, cmd, argv, flags, gates)
 		}
 		switch result {
@@ -45,7 +46,8 @@ func (w *worker) serve(c *client, argv [][]byte) outcome {
 		case restartExclusive:
 			result, flags = proceed, flags|command.WholeDB
 		case rehash: // the patterns of SORT may now leave its slot
-			if result, flags = proceed, flags|cmd.FlagsOf(argv); flags&command.Queued != 0 {
+			result, flags = proceed, flags|cmd.FlagsOf(argv)
+			if flags&command.Queued != 0 {
 				flags = w.execFlags(c, flags)
 			}
 		}
@@ -71,8 +73,10 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	}
 	if flags&(command.RunsScript|command.Queued) != 0 {
 		var mode scripts.Mode
-		if mode, flags = w.planScript(c, flags, gates); mode != 0 {
-			if c.tokenMode = mode; !w.takeToken(mode) {
+		mode, flags = w.planScript(c, flags, gates)
+		if mode != 0 {
+			c.tokenMode = mode
+			if !w.takeToken(mode) {
 				return w.lockFailed(c, cmd)
 			}
 			defer w.token.Release()
@@ -81,13 +85,15 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 
 	result := reroute
 	if !c.policy.routed || len(w.slots) == 0 {
-		if result = w.lockUnrouted(c, cmd, flags); result == proceed && c.policy.routed && w.d.store.MovingKeys() && w.refuseFenced(c, cmd) {
+		result = w.lockUnrouted(c, cmd, flags)
+		if result == proceed && c.policy.routed && w.d.store.MovingKeys() && w.refuseFenced(c, cmd) {
 			return answered
 		}
 	}
 	for result == reroute {
 		var r routing
-		if r, result = w.route(c, cmd, argv, flags); result == proceed {
+		r, result = w.route(c, cmd, argv, flags)
+		if result == proceed {
 			result = w.lockRouted(c, cmd, flags, r)
 		}
 	}
@@ -106,7 +112,8 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		c.endWait()
 	}
 	mark := c.out.Len()
-	if result = w.execute(c, cmd, flags, gates); result != proceed {
+	result = w.execute(c, cmd, flags, gates)
+	if result != proceed {
 		return result
 	}
 	if err := w.scripts.Dropped(); err != "" {
@@ -115,7 +122,8 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		calls.DiscardReply(c.out, mark)
 		c.out.Error(err)
 	}
-	if w.journal(c, cmd); calls.Writes(flags) && c.conn != nil {
+	w.journal(c, cmd)
+	if calls.Writes(flags) && c.conn != nil {
 		c.conn.KeepReply()
 	}
 	w.conclude() // serves the blocked clients and unlocks
@@ -138,11 +146,13 @@ func (w *worker) parse(c *client, argv [][]byte) (*command.Command, command.Flag
 		s.Clear(session.ReplySkip)
 		s.Set(session.ReplySkipping)
 	}
-	if w.asking = s.Any(session.AskingOnce); w.asking {
+	w.asking = s.Any(session.AskingOnce)
+	if w.asking {
 		s.Clear(session.AskingOnce)
 	}
 	cmd, refusal := w.finder.Find(argv)
-	if w.found = cmd; refusal != "" {
+	w.found = cmd
+	if refusal != "" {
 		if cmd == nil && crossProtocol(argv[0]) && c.conn != nil {
 			c.conn.Close(ErrCrossProtocol)
 		} else {
@@ -173,7 +183,8 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 	case refusal != "":
 		return w.refuseOrRedirect(c, cmd, argv, flags, refusal, gates)
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
-		if w.client = c; w.OutOfMemory() && !w.MayKeep(blocking.CallBytes(argv)) {
+		w.client = c
+		if w.OutOfMemory() && !w.MayKeep(blocking.CallBytes(argv)) {
 			return w.refuseOrRedirect(c, cmd, argv, flags, resp.ErrOOM, gates)
 		}
 		return w.queue(c, cmd, argv)
@@ -192,7 +203,8 @@ type routing struct {
 // route lets a request proceed if this node serves the collected slots. It takes no lock.
 func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) (r routing, _ outcome) {
 	r.version = w.d.router.Version()
-	if r.Verdict = w.ask(c, cmd.Flags, flags); r.Kind != command.Refuse {
+	r.Verdict = w.ask(c, cmd.Flags, flags)
+	if r.Kind != command.Refuse {
 		return r, proceed
 	}
 	unleased := r.Err == resp.ErrClusterDown || r.Err == resp.ErrLeaseExpired
@@ -304,7 +316,8 @@ func (w *worker) execute(c *client, cmd *command.Command, flags command.Flags, g
 	}
 	w.call(cmd, w.argv)
 	if w.unfinished {
-		if w.unfinished = false; c.policy.preparesInline {
+		w.unfinished = false
+		if c.policy.preparesInline {
 			w.prepareUnlocked()
 			return restart
 		}

@@ -47,7 +47,8 @@ func (d *Dispatcher) NewExecutor() *Executor {
 func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows bool) resp.Error {
 	w, s := x.w, &x.client.sess
 	account := w.d.acl.Get(user)
-	if x.admitted = nil; account != nil {
+	x.admitted = nil
+	if account != nil {
 		x.admitted = account.User()
 	}
 	cmd, refusal := w.finder.Find(argv)
@@ -128,7 +129,8 @@ func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, l
 		c.sess.Select(db)
 		c.sess.SetProto(proto)
 		w.txn.SelectDB(db)
-		if w.txn.SetView(store.ViewPrimary); !write {
+		w.txn.SetView(store.ViewPrimary)
+		if !write {
 			w.txn.SetView(c.view(w.d, w.d.gates.Closed()))
 		}
 		w.ctx.Sess, w.ctx.Out, w.ctx.Conn, w.ctx.Nested, w.argv = &c.sess, &x.out, nil, 1, argv
@@ -151,7 +153,8 @@ func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, l
 			reply, x.spare = append(x.spare[:0:n], x.out.Bytes()...), x.spare[n:]
 		}
 	}
-	if calls.DiscardReply(&x.out, 0); x.out.Cap() > calls.KeptReply {
+	calls.DiscardReply(&x.out, 0)
+	if x.out.Cap() > calls.KeptReply {
 		x.out.Swap(nil)
 	}
 	return reply

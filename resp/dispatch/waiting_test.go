@@ -137,7 +137,8 @@ func TestAnyWaitCanFollowAnother(t *testing.T) {
 					r := newRig(t, askingRouter{prefix == "ASKING"}, nil)
 					c, neighbor, runner := r.dialFirstLoop(), r.dialFirstLoop(), r.dialOtherLoop()
 					wait.begin(r)
-					if c.send(prefix, "PROBE k "+first, "ISCACHING"); prefix != "REPLY skip" {
+					c.send(prefix, "PROBE k "+first, "ISCACHING")
+					if prefix != "REPLY skip" {
 						c.want("+OK")
 					}
 					require.Eventually(t, func() bool { return wait.waits(r) }, time.Minute, time.Millisecond)
@@ -148,7 +149,8 @@ func TestAnyWaitCanFollowAnother(t *testing.T) {
 						defer release()
 						neighbor.send("WELL").want("+YES") // a retry that was admitted before the obstacle has ended
 					}
-					if wait.end(r); obstruct != nil {
+					wait.end(r)
+					if obstruct != nil {
 						if first != "key" { // a blocked command needs its stripes to leave the queue of its key
 							require.Eventually(t, func() bool { return !wait.waits(r) }, time.Minute, time.Millisecond)
 						}
@@ -164,7 +166,8 @@ func TestAnyWaitCanFollowAnother(t *testing.T) {
 					if prefix != "REPLY skip" {
 						c.want("+PROBED")
 					}
-					if c.want("+false"); prefix == "ASKING" {
+					c.want("+false")
+					if prefix == "ASKING" {
 						c.send("PROBE k now").want("-MOVED")
 					}
 					require.Zero(t, r.d.Stats.Blocked.Load())

@@ -153,7 +153,8 @@ func (c ticketOwner) Answer(t *blocking.Ticket, reply func(w *resp.Writer)) {
 	out, d := c.out, c.w.d
 	out.Proto = c.sess.Proto()
 	mark := out.Len()
-	if reply(out); t.Cmd == nil || !onlyReads(t.Cmd) {
+	reply(out)
+	if t.Cmd == nil || !onlyReads(t.Cmd) {
 		c.conn.KeepReply()
 	}
 	if t.ForData() && !t.Keyed() && c.hook().DeclineInterrupted(mark) { // a demotion has ended a WAIT, which the new primary can answer

@@ -116,7 +116,8 @@ func (d *Dispatcher) newBackgroundWorker() *worker { return newWorker(d, len(d.w
 
 // enterRound gives the worker the loop and the time of the running round.
 func (w *worker) enterRound(l *server.Loop) {
-	if w.nowMs, w.mono = l.NowMs, l.Mono; w.loop != l {
+	w.nowMs, w.mono = l.NowMs, l.Mono
+	if w.loop != l {
 		w.loop = l
 		w.waits.loop.Store(l)
 	}

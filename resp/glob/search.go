@@ -13,7 +13,8 @@ func searchInParallel(part string, width int, name string, fold bool) (rest stri
 	accepts := make([]uint64, byteValues*words)
 	for c := range byteValues {
 		for i, p := 0, 0; i < width; i++ {
-			if p, ok = element(part, p, byte(c), fold); ok {
+			p, ok = element(part, p, byte(c), fold)
+			if ok {
 				accepts[c*words+i/64] |= 1 << (i % 64)
 			}
 		}

@@ -97,7 +97,8 @@ func (e *Engine) dropCodeLocked(c *code) {
 	e.countCodeLocked(c, -c.bytes())
 	e.compiled.Remove(c.element)
 	c.proto.Store(nil)
-	if c.element = nil; c.library != nil {
+	c.element = nil
+	if c.library != nil {
 		e.dropLocked(true) // interpreters refer to the libraries that they have run
 	}
 }
@@ -114,7 +115,8 @@ func (e *Engine) countCodeLocked(c *code, size int64) {
 func (e *Engine) dropCodeIfLocked(drop func(*code) bool) {
 	for at := e.compiled.Front(); at != nil; {
 		c := at.Value.(*code)
-		if at = at.Next(); drop(c) {
+		at = at.Next()
+		if drop(c) {
 			e.dropCodeLocked(c)
 		}
 	}

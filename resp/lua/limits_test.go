@@ -151,7 +151,8 @@ type impatient struct {
 }
 
 func (h *impatient) Interrupt() string {
-	if h.checks++; h.checks > 20 {
+	h.checks++
+	if h.checks > 20 {
 		return "out of time"
 	}
 	return ""

@@ -142,7 +142,8 @@ func (b *balancer) destination(l *Loop, c *Conn) *Loop {
 		to = b.order[sh.turn%plan.Active]
 	case sh.rank == plan.From && first:
 		// The busiest clients come first, so taking clients at even steps separates them.
-		if sh.credit += plan.Share; sh.credit >= 1 {
+		sh.credit += plan.Share
+		if sh.credit >= 1 {
 			sh.credit--
 			to = b.order[plan.To]
 		}
@@ -172,7 +173,8 @@ func (b *balancer) replan(elapsed time.Duration) {
 	for i, l := range b.order {
 		b.sample.Loops[i] = balance.Load{Busy: min(float64(l.share.busyNs.Swap(0))/float64(elapsed), 1), Clients: int(l.share.clients.Swap(0))}
 	}
-	if b.sample.LongCommand = time.Duration(b.longCommand.Load()); b.sample.LongCommand > 0 {
+	b.sample.LongCommand = time.Duration(b.longCommand.Load())
+	if b.sample.LongCommand > 0 {
 		b.longCommand.Set(0)
 	}
 	plan := b.planner.Step(b.sample)
@@ -193,7 +195,8 @@ func (l *Loop) tickInPlace() bool {
 	defer l.running.Unlock()
 	if !l.stopping {
 		l.ticked = true
-		if l.finishRound(l.beginRound()); l.hasWork() {
+		l.finishRound(l.beginRound())
+		if l.hasWork() {
 			l.poll.wake()
 		}
 	}

@@ -49,7 +49,8 @@ func (c *Conn) SetStateCost(bytes int64) { c.stateCost = bytes }
 // KeepReply protects the output so far from the budget, because it includes the reply to a write. Only the operator's limits may drop
 // such a reply. Call it also when a write runs whose reply comes later. On the loop.
 func (c *Conn) KeepReply() {
-	if c.keptUntil = c.position() + 1; c.wantsWrite {
+	c.keptUntil = c.position() + 1
+	if c.wantsWrite {
 		c.keepsReply.Store(true)
 	}
 }
@@ -60,10 +61,12 @@ func (c *Conn) hasKeptReply() bool { return c.sentTotal < c.keptUntil && (c.owed
 func (c *Conn) charge(memory int64) {
 	var u budget.Usage
 	active := c.uploading && memory > 0
-	if u.State = memory; memory > baseBytes+idleBuffers {
+	u.State = memory
+	if memory > baseBytes+idleBuffers {
 		handler := c.extra.Load() - c.stateCost
 		u.State, u.Lent = c.memory(0)-handler, int64(c.lent)
-		if u.Working = max(memory-u.State-u.Lent-int64(c.inBlocks), 0); u.Working <= idleBuffers {
+		u.Working = max(memory-u.State-u.Lent-int64(c.inBlocks), 0)
+		if u.Working <= idleBuffers {
 			u.State, u.Working = u.State+u.Working, 0
 		}
 		queued := c.pushedBytes()
@@ -71,7 +74,8 @@ func (c *Conn) charge(memory int64) {
 		pushes := max(u.Working-replies-handler-int64(cap(c.in)), 0) // with the unused capacity of their buffers
 		if unsent := c.unsentPushes.Load() + queued; unsent > 0 {
 			notices := float64(min(c.ownNotices.Load(), unsent)) / float64(unsent)
-			if u.Notices = int64(notices * float64(pushes)); c.closable() {
+			u.Notices = int64(notices * float64(pushes))
+			if c.closable() {
 				u.Pushed = pushes
 			}
 		}
@@ -105,7 +109,8 @@ func (c *Conn) sharedChunk(reply []byte) chunk {
 // chargeIfLarge counts large buffers before the round ends, because the next client's turn depends on them.
 func (c *Conn) chargeIfLarge() {
 	if c.waits > 0 && !c.busy() { // Out still refers to the buffers of a discarded reply, and a round can discard many
-		if c.queueFull(); c.Pending() == 0 {
+		c.queueFull()
+		if c.Pending() == 0 {
 			c.loop.releaseOutput(c)
 		}
 	}
@@ -194,7 +199,8 @@ func (l *Loop) checkStall(c *Conn) {
 	l.reviewDrain(c)
 	if c.progressMs != 0 && l.NowMs-c.progressMs >= probeMs && c.wantsWrite && c.Pending() >= budget.Small && b.Limited() {
 		// The poller waits until much of the kernel's buffer is free, which takes long if the client reads slowly.
-		if l.markDirty(c); !l.send(c) {
+		l.markDirty(c)
+		if !l.send(c) {
 			return
 		}
 	}
@@ -249,7 +255,8 @@ func (l *Loop) closeStalled() {
 			other.Post(other.closeStalled)
 			return
 		default:
-			if l.checkStall(c); c.stalledBytes.Load() > 0 && !c.Doomed() {
+			l.checkStall(c)
+			if c.stalledBytes.Load() > 0 && !c.Doomed() {
 				l.srv.Stats.Evicted.Inc()
 				l.limitHit(c, ErrEvicted, c.Memory(), b.Limit())
 				c.charge(0)

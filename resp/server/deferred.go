@@ -57,7 +57,8 @@ func (c *Conn) WriteShared(b []byte) {
 // SetOwed says whether the handler owes replies that will come in bounded time. Until they are written, the end of the client's
 // input and a protocol error do not close the connection, and it is not idle. On the loop.
 func (c *Conn) SetOwed(on bool) {
-	if c.owed = on; on {
+	c.owed = on
+	if on {
 		return
 	}
 	if c.halfClose {
@@ -101,7 +102,8 @@ func (c *Conn) Endpoint() bool { return c.endpoint }
 // setEndpoint must precede any use of the id. The ids of endpoint clients start at a random number, so that they differ between
 // nodes. They stay below 2^53, which JavaScript clients can represent.
 func (c *Conn) setEndpoint(on bool) {
-	if c.endpoint = on; on {
+	c.endpoint = on
+	if on {
 		base := &c.loop.srv.endpointIDs
 		base.CompareAndSwap(0, 1<<48+rand.Uint64N(1<<52))
 		c.id += base.Load()

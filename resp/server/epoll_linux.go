@@ -85,7 +85,8 @@ const (
 func (p *epoll) wait(block bool) {
 	brisk := block && p.keepsThread()
 	if !brisk || p.brief {
-		if p.poll(0); p.n > 0 || !block {
+		p.poll(0)
+		if p.n > 0 || !block {
 			return
 		}
 	}

@@ -111,7 +111,8 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 		}
 		var argv [][]byte
 		start := used
-		if parsed = len(known) > 0 && !c.unauth; parsed {
+		parsed = len(known) > 0 && !c.unauth
+		if parsed {
 			argv, l.Note = known[0].Argv, known[0].Note
 			l.Request = buf[used : used+known[0].n]
 			used += known[0].n
@@ -129,7 +130,8 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 				break
 			}
 			used += n
-			if argv = args; len(argv) == 0 {
+			argv = args
+			if len(argv) == 0 {
 				continue
 			}
 			if cap(argv) > cap(l.argv) && cap(argv) <= turnCommands {
@@ -221,7 +223,8 @@ func (l *Loop) serveReady() {
 		} else if l.skipRetry(c) {
 			continue
 		}
-		if c.ready, c.yield.retrying = false, false; !c.Closing() && c.paused == 0 {
+		c.ready, c.yield.retrying = false, false
+		if !c.Closing() && c.paused == 0 {
 			l.processInput(c, c.in, 0, nil)
 		}
 		c.yield.awaitsWake = c.yield.awaitsWake && c.yield.retrying

@@ -20,7 +20,8 @@ func (l *Loop) releaseHolds() {
 		released := l.srv.released.Load()
 		kept := l.holding[:0]
 		for _, c := range l.holding {
-			if l.releaseUntil(c, released); c.gone || len(c.holds) == 0 {
+			l.releaseUntil(c, released)
+			if c.gone || len(c.holds) == 0 {
 				c.holding = false
 				continue
 			}

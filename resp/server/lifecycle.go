@@ -6,7 +6,8 @@ import "slices"
 func (l *Loop) adopt(c *Conn) {
 	l.all.add(c)
 	c.Out.Chunk = l.chunkFunc
-	if c.Out.Borrow = true; !c.plain() {
+	c.Out.Borrow = true
+	if !c.plain() {
 		c.Out.BorrowFrom = chunkBytes // these sockets send the framing and the value separately
 	}
 	l.acquireOutput(c)
@@ -48,7 +49,8 @@ func (l *Loop) closeConn(c *Conn, why error) {
 	}
 	c.gone = true
 	c.account(0)
-	if c.charge(0); c.waits > 0 {
+	c.charge(0)
+	if c.waits > 0 {
 		l.srv.budget.Forget(&c.charges)
 	}
 	if !c.detached {

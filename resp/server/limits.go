@@ -66,7 +66,8 @@ func (c *Conn) beginReply() {
 // endReply closes the connection if the reply reached the limit, or replaces the reply of a shared one.
 func (c *Conn) endReply() {
 	full := c.Out.Full()
-	if c.Out.Max = 0; !full {
+	c.Out.Max = 0
+	if !full {
 		return
 	}
 	if start := c.Out.Len() - int(c.position()-c.mark); c.substitute != nil && start >= 0 {

@@ -18,7 +18,8 @@ func (c *Conn) PushNotice(from *Loop, m Message) bool {
 		c.mu.Unlock()
 		return true
 	}
-	if c.ownNotices.Add(int64(len(b))); !c.mu.dropped && c.closable() {
+	c.ownNotices.Add(int64(len(b)))
+	if !c.mu.dropped && c.closable() {
 		c.notices.Add(int64(len(b)))
 		c.srv.notices.Add(int64(len(b)))
 	}
@@ -72,7 +73,8 @@ func (s *Server) ShedNotices(limit int64) {
 	var total, left int64
 	for _, c := range s.Conns() {
 		if n := max(c.notices.Load(), c.unsentPushes.Load()+c.pushedBytes()); n > 0 && c.closable() {
-			if total += n; !c.Doomed() {
+			total += n
+			if !c.Doomed() {
 				listeners, left = append(listeners, victim{c, n}), left+n
 			}
 		}

@@ -128,13 +128,15 @@ func (l *Loop) consume(c *Conn, n int) {
 		sent := min(n, len(first.b)-c.queueOff)
 		n -= sent
 		c.queueBytes -= sent
-		if c.queueOff += sent; c.queueOff < len(first.b) {
+		c.queueOff += sent
+		if c.queueOff < len(first.b) {
 			return
 		}
 		c.countChunk(first, -1)
 		l.releaseChunk(first)
 		c.queue[0] = chunk{}
-		if c.queue, c.queueOff = c.queue[1:], 0; len(c.queue) == 0 {
+		c.queue, c.queueOff = c.queue[1:], 0
+		if len(c.queue) == 0 {
 			c.queue = nil
 		}
 	}

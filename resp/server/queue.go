@@ -78,7 +78,8 @@ func (c *Conn) enqueue(ch chunk) {
 // countChunk adds the memory of a chunk to the sums of the queue (sign 1) or removes it (-1).
 func (c *Conn) countChunk(ch chunk, sign int) {
 	n := sign * cap(ch.b)
-	if c.queueCap += n; ch.kind == chunkBorrowed {
+	c.queueCap += n
+	if ch.kind == chunkBorrowed {
 		c.lent += n
 	} else if ch.kind == chunkMessages {
 		c.inBlocks += n

@@ -57,10 +57,12 @@ func (c *Conn) YieldUntilWoken() {
 // queueYielded schedules the retry of a request that has yielded. input counts its bytes and those behind it.
 func (l *Loop) queueYielded(c *Conn, input int) {
 	expectsWake := c.yield.expectsWake
-	if c.yield.expectsWake = false; c.paused > 0 || c.ready {
+	c.yield.expectsWake = false
+	if c.paused > 0 || c.ready {
 		return
 	}
-	if c.yield.retrying, c.yield.awaitsWake = true, expectsWake; expectsWake {
+	c.yield.retrying, c.yield.awaitsWake = true, expectsWake
+	if expectsWake {
 		if judge, ok := c.Context.(lockwait.Judge); ok && judge.AwaitsScripts() {
 			input = 0 // pipelines of scripts can wait all the time, and would keep the loop crowded for other clients
 		}
@@ -118,13 +120,15 @@ func (c *Conn) unmute() {
 // restAfterYields lets the loop wait for events while it has only requests that cannot run yet.
 func (l *Loop) restAfterYields(executed int64) {
 	y := &l.yields
-	if y.resting = 0; y.polling > 0 && executed == 0 {
+	y.resting = 0
+	if y.polling > 0 && executed == 0 {
 		y.resting = y.polling
 		y.rest = min(max(2*y.rest, minYieldRest), maxYieldRest)
 		l.WakeAt(l.Mono + y.rest)
 		return
 	}
-	if y.rest = 0; len(y.waiting) > 0 {
+	y.rest = 0
+	if len(y.waiting) > 0 {
 		l.WakeAt(l.Mono + lockwait.RetryNs)
 	}
 }

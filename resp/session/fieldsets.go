@@ -31,7 +31,8 @@ func (f *Fieldsets) Get(name []byte) []byte { return f.byName[string(name)] }
 
 // Put adds or replaces a fieldset. It keeps fields.
 func (f *Fieldsets) Put(name, fields []byte) {
-	if f.Delete(name); f.byName == nil {
+	f.Delete(name)
+	if f.byName == nil {
 		f.byName = map[string][]byte{}
 	}
 	f.byName[string(name)] = fields

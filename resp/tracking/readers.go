@@ -65,13 +65,15 @@ func (t *Table) withReader(r *Readers, c *Client) *Readers {
 
 // retain counts one more key that c reads.
 func (t *Table) retain(c *Client) {
-	if t.items.Add(1); c.keys.Add(1) == 1 {
+	t.items.Add(1)
+	if c.keys.Add(1) == 1 {
 		t.bytes.Add(clientBytes)
 	}
 }
 
 func (t *Table) release(c *Client) {
-	if t.items.Add(-1); c.keys.Add(-1) == 0 {
+	t.items.Add(-1)
+	if c.keys.Add(-1) == 0 {
 		t.bytes.Add(-clientBytes)
 	}
 }

@@ -57,7 +57,8 @@ func plan(shards int, rate float64, wait bool, seed uint64) (all []arrival) {
 			command = "SET"
 		}
 		a := newArrival(command, int(math.Pow(pacedKeys, random.Float64()))-1, shards)
-		if a.due = time.Duration(at * float64(time.Second)); wait && command != "GET" {
+		a.due = time.Duration(at * float64(time.Second))
+		if wait && command != "GET" {
 			a.text, a.replies = resp.AppendCommandStrings(a.text, "WAIT", "1", "0"), 2
 		}
 		all = append(all, a)
@@ -163,7 +164,8 @@ func (p *pools) collect(timeout time.Duration) {
 	if err == unix.EINTR {
 		return
 	}
-	if check(err); ready == 0 && timeout == patience {
+	check(err)
+	if ready == 0 && timeout == patience {
 		log.Fatal("a node did not reply")
 	}
 	for i, c := range p.busy {

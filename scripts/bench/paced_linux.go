@@ -55,7 +55,8 @@ func (b *bench) paced() string {
 				plain.add(c.column, pacedCost(c.servers, shards, rate, wait, round))
 			}
 		}
-		if rows = append(rows, plain); variantName != "" {
+		rows = append(rows, plain)
+		if variantName != "" {
 			varied.series = append(varied.series, plain.series[1:]...)
 			rows = append(rows, varied)
 		}

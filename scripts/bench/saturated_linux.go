@@ -202,7 +202,8 @@ func (b *bench) bullMQ() string {
 					r.add(s.column, microsPer(cpu(s.servers...)-before, jobs))
 					break
 				}
-				if log.Printf("BullMQ failed on %s: %v: %s", s.name, err, output); i == 0 || attempt == peerAttempts {
+				log.Printf("BullMQ failed on %s: %v: %s", s.name, err, output)
+				if i == 0 || attempt == peerAttempts {
 					os.Exit(1)
 				}
 				s.servers[0].do("FLUSHALL")

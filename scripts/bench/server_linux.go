@@ -81,7 +81,8 @@ func (b *bench) spawn(s *server, args ...string) {
 	process, exited := exec.Command(s.path, args...), make(chan struct{})
 	process.Stdout, process.Stderr, process.SysProcAttr = output, output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	process.Env = append(os.Environ(), s.env...)
-	if b.launches++; b.train {
+	b.launches++
+	if b.train {
 		process.Env = append(process.Env, fmt.Sprintf("SEXTANT_CPUPROFILE=%s/%d.prof", b.dir, b.launches))
 	}
 	check(process.Start())

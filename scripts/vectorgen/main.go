@@ -303,7 +303,8 @@ func tally() {
 	// Sixteen registers do not hold eight values beside their counters, so the input is shifted between two groups of four.
 	var values [4]reg.VecVirtual
 	for i := range values {
-		if values[i] = first; i > 0 {
+		values[i] = first
+		if i > 0 {
 			values[i] = YMM()
 			VPADDB(one, values[i-1], values[i])
 		}

@@ -84,7 +84,8 @@ func (s Source) checksums(key Key, from, to int64, next ...string) (found []chec
 	}
 	for at := 0; ; at++ {
 		i := bytes.Index(p[at:], []byte(checksumPrefix))
-		if at += i; i < 0 || from+int64(at) >= to {
+		at += i
+		if i < 0 || from+int64(at) >= to {
 			return found, nil
 		}
 		follows := func(text string) bool { return bytes.HasPrefix(p[at+checksumLineBytes:], []byte(text)) }

@@ -106,7 +106,8 @@ func (t *positionTracker) record(argv [][]byte, size int64) {
 }
 
 func (t *positionTracker) noteFirst() {
-	if t.annotated = false; t.first == nil {
+	t.annotated = false
+	if t.first == nil {
 		t.first = map[string]int64{}
 	}
 	if _, seen := t.first[t.current.ID]; !seen {

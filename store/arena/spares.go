@@ -47,7 +47,8 @@ func (a *Arena) takeSpare(size int) (addr uintptr, ok bool) {
 // releaseSpares unmaps the oldest spares until at most keep bytes are left, and returns their size. REQUIRES: mu held.
 func (a *Arena) releaseSpares(keep int) (given int64) {
 	for i, m := range slices.Backward(a.spares) {
-		if keep -= m.size; keep < 0 {
+		keep -= m.size
+		if keep < 0 {
 			unmap(m.addr, m.size)
 			a.countSpare(-m.size)
 			given += int64(m.size)

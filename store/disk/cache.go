@@ -50,7 +50,8 @@ type releaseCursor struct {
 // advance returns the range to release after a sync that began when the file had the given size.
 func (c *releaseCursor) advance(size int64, syncErr error) (from, to int64) {
 	from = c.released
-	if c.failed = c.failed || syncErr != nil; !c.failed {
+	c.failed = c.failed || syncErr != nil
+	if !c.failed {
 		c.released = max(from, size-size%releaseBytes)
 	}
 	return max(from, c.released-maxReleaseBytes), c.released

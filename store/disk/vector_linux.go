@@ -27,7 +27,8 @@ func (f file) writeFrom(parts [][]byte, n int) (int, error) {
 			continue
 		}
 		written, err := f.Write(p[skip:])
-		if n, skip = n+written, 0; err != nil {
+		n, skip = n+written, 0
+		if err != nil {
 			return n, err
 		}
 	}

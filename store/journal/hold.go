@@ -68,7 +68,8 @@ func (h *Hold) Detach() {
 	s := h.at.s
 	s.lock()
 	defer s.unlock()
-	if s.advanceHolds(); !h.at.ended {
+	s.advanceHolds()
+	if !h.at.ended {
 		h.detach()
 	}
 }

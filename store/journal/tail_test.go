@@ -48,7 +48,8 @@ func (f *tailFixture) offload() {
 	for {
 		from, to, due := f.TrimTail()
 		require.True(f.t, from == to || f.from <= from && to == f.to, "the tail claims bytes that were not stored")
-		if f.from, f.to = from, to; !due {
+		f.from, f.to = from, to
+		if !due {
 			return
 		}
 		require.NoError(f.t, f.Offload(func(at int64, parts [][]byte) error {
@@ -111,7 +112,8 @@ func TestTailAgainstModel(t *testing.T) {
 			}
 		}
 		for _, r := range readers {
-			if r.h.Release(); r.c != nil {
+			r.h.Release()
+			if r.c != nil {
 				r.c.Close()
 			}
 		}

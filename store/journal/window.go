@@ -120,7 +120,8 @@ func (s *Stream) unlock() {
 		if s.taps > 0 {
 			totalEnd = end + s.shift
 		}
-		if w.buf = t.buf[:cap(t.buf)]; w.end.Load() != end || w.totalEnd.Load() != totalEnd {
+		w.buf = t.buf[:cap(t.buf)]
+		if w.end.Load() != end || w.totalEnd.Load() != totalEnd {
 			w.openings.Add(1)
 			w.end.Store(end)
 			w.totalEnd.Store(totalEnd)

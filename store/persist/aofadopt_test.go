@@ -50,12 +50,14 @@ func TestAdoptBaseSurvivesAPowerCutAtEveryStep(t *testing.T) {
 			w, steps := newWorld(t, disktest.New()), 0
 			var left *disktest.Disk
 			w.adopt(func() {
-				if steps++; steps == at {
+				steps++
+				if steps == at {
 					left = w.disk.PowerCut(dice)
 				}
 			})
 			want := []map[string]string{{"old": "1"}, {"new": "2"}}
-			if complete = left == nil; complete {
+			complete = left == nil
+			if complete {
 				w.committed(w.set("later", "3"))
 				left, want = w.disk.PowerCut(dice), []map[string]string{{"new": "2", "later": "3"}}
 			}

@@ -43,7 +43,8 @@ func (s *session) writeRecords(parts [][]byte, size int, whole bool) (int, error
 	for _, p := range parts {
 		s.sum.Add(p)
 	}
-	if s.trailer = s.trailer[:0]; whole && sum.Active() {
+	s.trailer = s.trailer[:0]
+	if whole && sum.Active() {
 		at := s.position
 		if !at.Local {
 			at.Offset += int64(size)

@@ -59,7 +59,8 @@ func replayed(w *world, d *disktest.Disk) (commands string, got AOFLoadResult, e
 		Known: func(name []byte) bool { return strings.Contains(" SET SELECT MULTI EXEC ", " "+string(name)+" ") },
 		Apply: func(argv [][]byte) error {
 			all = append(append(all, bytes.Join(argv, []byte{' '})...), '\n')
-			if multi = isWord(argv[0], "multi") || multi && !isWord(argv[0], "exec"); !multi {
+			multi = isWord(argv[0], "multi") || multi && !isWord(argv[0], "exec")
+			if !multi {
 				done = len(all)
 			}
 			return nil

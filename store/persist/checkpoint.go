@@ -52,7 +52,8 @@ func (p *Saver) PrepareAdopt() (adopt func(rename func() error) error) {
 		completes := false
 		err := p.Adopt(changes, func() error {
 			done := p.checkpoints.done.Load()
-			if completes = covers > done; covers < done { // the current file has a later marker
+			completes = covers > done
+			if covers < done { // the current file has a later marker
 				return nil
 			}
 			return rename()

@@ -69,7 +69,8 @@ func (l *Loader) ModuleOptions(o rdb.ReaderOptions) rdb.ReaderOptions {
 	o.HideKeys = l.o.HideUserData != nil && l.o.HideUserData()
 	altered := 0
 	o.Altered = func(rec *rdb.Record) {
-		if altered++; o.HideKeys && altered == 1 {
+		altered++
+		if o.HideKeys && altered == 1 {
 			l.o.Listener(alteredKey{db: rec.DB, key: "*redacted*", change: "its JSON text changes", last: true})
 		} else if !o.HideKeys && altered <= maxAlteredReports {
 			l.o.Listener(alteredKey{db: rec.DB, key: string(rec.Key), change: rec.Altered, last: altered == maxAlteredReports})

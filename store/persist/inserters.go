@@ -119,7 +119,8 @@ func batchedSize(rec *rdb.Record) int {
 func (in *Inserters) Wait() error {
 	var first *rdb.Record
 	for _, w := range in.all {
-		if w.finish(); w.full != nil {
+		w.finish()
+		if w.full != nil {
 			close(w.full)
 			w.full = nil
 		}
@@ -143,7 +144,8 @@ func (w *inserter) add(rec *placedRecord, size int) {
 	b.records = append(b.records, *rec)
 	kept := &b.records[len(b.records)-1]
 	kept.Key, kept.Value.Payload = b.keep(rec.Key), b.keep(rec.Value.Payload)
-	if b.bytes += size; b.bytes < insertBatchBytes {
+	b.bytes += size
+	if b.bytes < insertBatchBytes {
 		return
 	}
 	if w.full == nil {
@@ -165,7 +167,8 @@ func (w *inserter) run(full <-chan *keyBatch) {
 
 // finish waits for the sent batches, and stores the partial one on the load's goroutine.
 func (w *inserter) finish() {
-	if w.pending.Wait(); w.filling != nil {
+	w.pending.Wait()
+	if w.filling != nil {
 		w.filling.moveTo(&w.writer)
 	}
 }

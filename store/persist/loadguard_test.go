@@ -30,7 +30,8 @@ func TestLoadWithoutMemoryLeavesTheFilesIntact(t *testing.T) {
 		again, calls, large := newWorld(t, w.disk), 0, 0
 		again.loader.o.GuardLoad = func() func(int64) error {
 			return func(bytes int64) error {
-				if calls++; calls > allowed {
+				calls++
+				if calls > allowed {
 					return errFull
 				}
 				if bytes >= valueBytes {

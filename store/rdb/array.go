@@ -28,7 +28,8 @@ func writeArray(e *Encoder, v *Value) {
 	var view value.SparseArray
 	a := (*value.Value)(v).ReadArray(&view)
 	e.Len(uint64(a.Count()))
-	if e.Len(min(a.Cursor, 1)); a.Cursor > 0 {
+	e.Len(min(a.Cursor, 1))
+	if a.Cursor > 0 {
 		e.Len(a.Cursor - 1)
 	}
 	a.Scan(0, value.ArrayMaxIndex, func(index uint64, element []byte) bool {
@@ -58,11 +59,13 @@ func readArray(d *Decoder, _ byte, v *Value) error {
 		if err != nil {
 			return err
 		}
-		if a.Set(index, element); !a.Packed() {
+		a.Set(index, element)
+		if !a.Packed() {
 			d.grown(large)
 		}
 	}
-	switch v.Type = value.Array; {
+	v.Type = value.Array
+	switch {
 	case count == 0:
 		return errEmpty
 	case !a.Packed():

@@ -104,7 +104,8 @@ func FuzzCompressedReader(f *testing.F) {
 		}
 		budget := int64(16 << 20)
 		_, r, _ := readAll(bytes.NewReader(file), ReaderOptions{AcceptNewer: true, Reserve: func(n int64) error {
-			if budget -= n; budget < 0 {
+			budget -= n
+			if budget < 0 {
 				return io.ErrShortBuffer
 			}
 			return nil

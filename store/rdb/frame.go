@@ -84,7 +84,8 @@ func (f *frameReader) zstdHeader() (int, error) {
 	if h.Decode(p) != nil || h.Skippable {
 		return 0, f.in.Corrupt(f.in.Offset(), "a Zstandard frame was expected")
 	}
-	if f.measure = f.zstdBlock; h.HasCheckSum {
+	f.measure = f.zstdBlock
+	if h.HasCheckSum {
 		f.contentSum = 4
 	}
 	return h.HeaderSize, nil

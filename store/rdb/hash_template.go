@@ -43,7 +43,8 @@ func (d *Decoder) defineTemplate(at int64) error {
 func (d *Decoder) readTemplate(form uint64) (t hashTemplate, err error) {
 	at, seen, repeated := d.Offset(), map[string]bool{}, false
 	add := func(name []byte) bool {
-		if repeated = seen[string(name)]; !repeated {
+		repeated = seen[string(name)]
+		if !repeated {
 			t, seen[string(name)] = append(t, bytes.Clone(name)), true
 		}
 		return !repeated
@@ -105,7 +106,8 @@ func (d *Decoder) readTemplateHash(rdbType byte, v *Value) (err error) {
 	}
 	h, values, valid := value.NewHash(d.build, &d.limits), 0, true
 	add := func(val []byte) bool {
-		if valid = values < len(fields) && h.Set(fields[values], val); valid {
+		valid = values < len(fields) && h.Set(fields[values], val)
+		if valid {
 			_, _, o := h.Result()
 			d.grown(o)
 			values++

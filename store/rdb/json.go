@@ -72,7 +72,8 @@ func parseDocument(d *Decoder, at int64, data []byte, isCBOR bool, v *Value) (er
 	if d.json == nil {
 		d.json = &jsondoc.Builder{Audit: d.audit}
 	}
-	if d.json.Reset(); isCBOR {
+	d.json.Reset()
+	if isCBOR {
 		err = d.json.ParseCBOR(data)
 	} else {
 		_, err = d.json.Parse(data, jsondoc.Float64)
@@ -122,7 +123,8 @@ func (r *stringReader) Read(p []byte) (n int, err error) {
 func writeJSON(e *Encoder, v *Value) {
 	root, flushed := (*value.Value)(v).JSONRoot(), 0
 	p := jsondoc.Printer{Buf: e.text[:0], Limit: flushBytes, Flush: func(text []byte) { flushed += len(text) }}
-	if p.Print(root); flushed == 0 {
+	p.Print(root)
+	if flushed == 0 {
 		e.moduleString(p.Buf)
 	} else {
 		e.beginModuleString(flushed + len(p.Buf))

@@ -14,7 +14,8 @@ func plainCompress(src []byte) (out []byte) {
 	seen, literal := map[uint32]int{}, 0
 	for i, misses := 0, 0; i+4 <= len(src); {
 		at, ok := seen[hash(i)]
-		if seen[hash(i)] = i; !ok || i-at > lzfMaxOffset || !bytes.Equal(src[at:at+3], src[i:i+3]) {
+		seen[hash(i)] = i
+		if !ok || i-at > lzfMaxOffset || !bytes.Equal(src[at:at+3], src[i:i+3]) {
 			misses++
 			i += 1 + misses>>5
 			continue
@@ -23,13 +24,15 @@ func plainCompress(src []byte) (out []byte) {
 		for i+n < len(src) && n < lzfMaxMatch && src[at+n] == src[i+n] {
 			n++
 		}
-		if out = lzfLiterals(out, src[literal:i]); n < 9 {
+		out = lzfLiterals(out, src[literal:i])
+		if n < 9 {
 			out = append(out, byte(n-2)<<5|byte(offset>>8), byte(offset))
 		} else {
 			out = append(out, 7<<5|byte(offset>>8), byte(n-9), byte(offset))
 		}
 		i += n
-		if literal, misses = i, 0; i+2 <= len(src) {
+		literal, misses = i, 0
+		if i+2 <= len(src) {
 			seen[hash(i-1)] = i - 1
 		}
 	}
@@ -50,7 +53,8 @@ func plainDecompress(src []byte) (out []byte, ok bool) {
 			return nil, false
 		}
 		item := src[:size]
-		if src = src[size:]; ctrl < lzfMaxLiteral {
+		src = src[size:]
+		if ctrl < lzfMaxLiteral {
 			out = append(out, item[1:]...)
 			continue
 		}
@@ -91,13 +95,15 @@ func TestLZFMatchesThePlainVersion(t *testing.T) {
 		room, after := guarded(r.IntN(len(src) + 1))
 		got, ok := c.compress(room[:0], src)
 		require.Equal(t, guard, after)
-		if require.Equal(t, len(want) <= len(src)-4, ok); ok {
+		require.Equal(t, len(want) <= len(src)-4, ok)
+		if ok {
 			require.Equal(t, want, got)
 		}
 		for damaged := 0; damaged < 4 && len(want) > 0; damaged++ {
 			plain, valid := plainDecompress(want)
 			out, after := guarded(max(len(src)-r.IntN(2)*damaged*r.IntN(20), 0))
-			if valid = valid && len(plain) == len(out); valid {
+			valid = valid && len(plain) == len(out)
+			if valid {
 				require.NoError(t, lzfDecompress(out, want))
 				require.True(t, bytes.Equal(plain, out))
 			} else {

@@ -19,7 +19,8 @@ func (r *moduleReader) expect(tag uint64) bool {
 	}
 	at := r.d.Offset()
 	var got uint64
-	if got, r.err = r.d.Len(); r.err == nil && got != tag {
+	got, r.err = r.d.Len()
+	if r.err == nil && got != tag {
 		r.err = r.d.Corrupt(at, "a module value has an item of type %d instead of %d", got, tag)
 	}
 	return r.err == nil
@@ -36,7 +37,8 @@ func (r *moduleReader) uint() (n uint64) {
 func (r *moduleReader) float() float32 {
 	if r.expect(moduleFloat) {
 		var b []byte
-		if b, r.err = r.d.take(4); r.err == nil {
+		b, r.err = r.d.take(4)
+		if r.err == nil {
 			return math.Float32frombits(binary.LittleEndian.Uint32(b))
 		}
 	}

@@ -30,14 +30,16 @@ func (r *Reader) readSearchIndexes(rec *Record, version int) (found bool, err er
 		} else if item.tag == moduleEnd {
 			break
 		}
-		if size += 32 + len(item.text); size <= maxSearchBytes {
+		size += 32 + len(item.text)
+		if size <= maxSearchBytes {
 			p.items = append(p.items, item)
 		}
 	}
 	p.uint() // when to load it
 	p.repeat(p.index)
 	if p.failed || len(p.items) > 0 {
-		if p.commands = nil; r.o.SkippedModule != nil {
+		p.commands = nil
+		if r.o.SkippedModule != nil {
 			r.o.SkippedModule(ModuleData{Module: searchModule})
 		}
 	}
@@ -85,7 +87,8 @@ type searchParser struct {
 }
 
 func (p *searchParser) next(tag uint64) (item searchItem) {
-	if p.failed = p.failed || len(p.items) == 0 || p.items[0].tag != tag; !p.failed {
+	p.failed = p.failed || len(p.items) == 0 || p.items[0].tag != tag
+	if !p.failed {
 		item, p.items = p.items[0], p.items[1:]
 	}
 	return item
@@ -170,7 +173,8 @@ func (p *searchParser) field() []string {
 	case 4:
 		words = append(words, "GEO")
 	case 8:
-		if words = append(words, "TAG"); p.uint()&1 != 0 {
+		words = append(words, "TAG")
+		if p.uint()&1 != 0 {
 			words = append(words, "CASESENSITIVE")
 		}
 		words = append(words, "SEPARATOR", p.text())
@@ -204,7 +208,8 @@ func (p *searchParser) vector() []string {
 		p.uint() // the capacity
 	}
 	if algorithm == "HNSW" {
-		if words = append(words, "M", p.decimal(), "EF_CONSTRUCTION", p.decimal(), "EF_RUNTIME", p.decimal()); p.version > 24 {
+		words = append(words, "M", p.decimal(), "EF_CONSTRUCTION", p.decimal(), "EF_RUNTIME", p.decimal())
+		if p.version > 24 {
 			p.double() // epsilon
 		}
 		if p.version >= 28 {

@@ -78,7 +78,8 @@ func (r *sketchReader) data(s pagedSketch, from, to uint64) {
 		whole, err = d.specialString(n, at)
 		n = uint64(len(whole))
 	}
-	if r.err = err; !r.require(n == to-from) {
+	r.err = err
+	if !r.require(n == to-from) {
 		return
 	}
 	for from < to {

@@ -57,7 +57,8 @@ func readVectorSet(d *Decoder, version int, v *Value) error {
 	elements := vectorReader{moduleReader: &r, ids: map[uint64]hnsw.ID{}}
 	for ; count > 0 && r.err == nil && err == nil; count-- {
 		at = d.Offset()
-		if elements.read(flags&vectorsAttributed != 0, hnsw.ID(s.Len())); r.err == nil {
+		elements.read(flags&vectorsAttributed != 0, hnsw.ID(s.Len()))
+		if r.err == nil {
 			err = s.Append(&elements.element)
 			d.grown(value.Vectors{Set: s})
 		}
@@ -107,7 +108,8 @@ func (r *vectorReader) next() uint64 {
 
 func (r *vectorReader) read(attributed bool, id hnsw.ID) {
 	e := &r.element
-	if e.Name = append(e.Name[:0], r.string()...); attributed {
+	e.Name = append(e.Name[:0], r.string()...)
+	if attributed {
 		e.Attributes = append(e.Attributes[:0], r.string()...)
 	}
 	e.Vector.Components = append(e.Vector.Components[:0], r.string()...)
@@ -161,7 +163,8 @@ func writeVectorSet(e *Encoder, v *Value) {
 	}
 	var numbers []uint64
 	for id := range hnsw.ID(s.Len()) {
-		if e.moduleString(s.Name(id)); s.Attributed() > 0 {
+		e.moduleString(s.Name(id))
+		if s.Attributed() > 0 {
 			e.moduleString(s.Attributes(id))
 		}
 		stored := s.Stored(id)
@@ -198,7 +201,8 @@ func writeProjection(e *Encoder, s *hnsw.Set) {
 		}
 		packed, compressed = e.compressor().compress(packed, part)
 	}
-	if e.Len(moduleString); compressed {
+	e.Len(moduleString)
+	if compressed {
 		e.compressedString(packed, s.MatrixBytes())
 		return
 	}

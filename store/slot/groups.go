@@ -115,7 +115,8 @@ func (g *Groups) With(name string, prefixes ...string) (*Groups, error) {
 		if other, taken := names[prefix]; taken && other != name {
 			return nil, fmt.Errorf("the prefix %s already belongs to the key group %s", prefix, other)
 		}
-		if names[prefix] = name; len(names) > maxPrefixes {
+		names[prefix] = name
+		if len(names) > maxPrefixes {
 			return nil, fmt.Errorf("key groups can have at most %d prefixes in total", maxPrefixes)
 		}
 	}

@@ -22,7 +22,8 @@ func TestNewKeysWaitWhileEvictedKeysAreRetained(t *testing.T) {
 		for i := range keys {
 			waits := false
 			update(s, 0, fmt.Sprint("new", i), func(x *store.Txn, key []byte) {
-				if waits = r.in.Throttling() && x.BurdensSnapshot(0, key); !waits {
+				waits = r.in.Throttling() && x.BurdensSnapshot(0, key)
+				if !waits {
 					x.SetString(key, []byte(payload), store.NoExpire)
 				}
 			})

@@ -20,7 +20,8 @@ func TestLanesAlternateAndFinishEverySlotOnce(t *testing.T) {
 		if step < laneCount {
 			stripes[sl%laneCount] = true
 		}
-		if steps[sl]++; steps[sl] == length(sl) {
+		steps[sl]++
+		if steps[sl] == length(sl) {
 			l.slotDone()
 		}
 	}

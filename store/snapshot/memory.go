@@ -176,7 +176,8 @@ type progressWriter struct {
 func (w progressWriter) Write(p []byte) (written int, _ error) {
 	for part := range slices.Chunk(p, progressBytes) {
 		n, err := w.dst.Write(part)
-		if written += n; err != nil || n < len(part) {
+		written += n
+		if err != nil || n < len(part) {
 			return written, err
 		}
 		w.progress.Add(1)

@@ -93,7 +93,8 @@ type reading struct {
 // next takes one batch. between runs while the reader holds it.
 func (r *reading) next(between func()) {
 	b, err := r.in.Next(context.Background())
-	if r.done = errors.Is(err, io.EOF); r.done {
+	r.done = errors.Is(err, io.EOF)
+	if r.done {
 		return
 	}
 	require.NoError(r.t, err)

@@ -13,7 +13,8 @@ import (
 // AppendArrayDouble appends the text of an array element that Redis stores as a double.
 func AppendArrayDouble(dst []byte, f float64) []byte {
 	start := len(dst)
-	if dst = grisu.Append(dst, f); !bytes.ContainsAny(dst[start:], ".en") { // n as in inf and nan
+	dst = grisu.Append(dst, f)
+	if !bytes.ContainsAny(dst[start:], ".en") { // n as in inf and nan
 		dst = append(dst, ".0"...)
 	}
 	return dst
@@ -35,7 +36,8 @@ func arrayNumber(element []byte) (x Float, ok bool) {
 	if len(element) == 0 || element[0] > '9' && element[0]|0x20 != 'i' { // rejects most text without an allocation
 		return x, false
 	}
-	if x, ok = ParseFloat(element); !ok {
+	x, ok = ParseFloat(element)
+	if !ok {
 		return x, false
 	}
 	if f, isDouble := arrayDouble(element); isDouble {
@@ -50,7 +52,8 @@ func arrayNumber(element []byte) (x Float, ok bool) {
 
 // ArrayInteger returns an element as an integer, truncated toward zero. It reports false if it is not a number in that range.
 func ArrayInteger(element []byte) (n int64, ok bool) {
-	if n, ok = ParseInt(element); ok {
+	n, ok = ParseInt(element)
+	if ok {
 		return n, true
 	}
 	x, ok := arrayNumber(element)
@@ -84,7 +87,8 @@ type ArrayAggregate struct {
 
 // operand reports false if there is nothing to combine: element is not a number, or is the first one.
 func (a *ArrayAggregate) operand(element []byte) (x Float, ok bool) {
-	if x, ok = arrayNumber(element); ok && !a.found {
+	x, ok = arrayNumber(element)
+	if ok && !a.found {
 		a.result, a.found, ok = x, true, false
 	}
 	return x, ok
@@ -114,7 +118,8 @@ func (a *ArrayAggregate) Add(element []byte) {
 	case x.IsInf():
 		a.result = x
 	default:
-		if a.result, ok = a.result.Add(x); !ok {
+		a.result, ok = a.result.Add(x)
+		if !ok {
 			a.result = Float{large: new(big.Float).SetInf(a.result.big().Signbit())}
 		}
 	}

@@ -70,7 +70,8 @@ func (arrayType) rebuild(v *Value, e *CommandEncoder) {
 		buf = strconv.AppendUint(buf[:0], index, 10)
 		return e.addElement(buf, element)
 	})
-	if e.flushElements(); a.Cursor != 0 {
+	e.flushElements()
+	if a.Cursor != 0 {
 		e.begin("ARSEEK")
 		e.add(strconv.AppendUint(buf[:0], a.Cursor, 10))
 		e.flush()

@@ -115,7 +115,8 @@ func (e *CommandEncoder) flush() {
 // addElement adds to a command of the form NAME key element..., emits it when it is full, and reports whether to continue.
 func (e *CommandEncoder) addElement(args ...[]byte) bool {
 	e.add(args...)
-	if e.parts++; len(e.argv) >= PieceWords || len(e.buf) >= PieceBytes {
+	e.parts++
+	if len(e.argv) >= PieceWords || len(e.buf) >= PieceBytes {
 		e.flushElements()
 	}
 	return e.err == nil

@@ -38,7 +38,8 @@ func Flatten(dst []byte, o Object) (enc Encoding, payload []byte, ok bool) {
 		return PackedTableEx, e.p, size <= packedTableBytes
 	}
 	t.each(func(key, val []byte) bool {
-		if e.p = e.p.Append(key); t.hasValues() {
+		e.p = e.p.Append(key)
+		if t.hasValues() {
 			e.p = e.p.Append(val)
 		}
 		return true

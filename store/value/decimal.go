@@ -26,7 +26,8 @@ func parsePlainDecimal(b []byte) (f float64, ok bool) {
 		n = n*10 + uint64(b[point]-'0')
 	}
 	if point == len(b) && point > 0 && point < 20 {
-		if f = float64(n); negative {
+		f = float64(n)
+		if negative {
 			f = -f
 		}
 		return f, true
@@ -51,7 +52,8 @@ func parsePlainDecimal(b []byte) (f float64, ok bool) {
 		}
 		n = n*10 + uint64(c-'0')
 	}
-	if f = roundedQuotient(n, scale); negative {
+	f = roundedQuotient(n, scale)
+	if negative {
 		f = -f
 	}
 	return f, true
@@ -82,7 +84,8 @@ func appendFixed(dst []byte, f float64, decimals int) []byte {
 	whole := mantissa >> shift
 	digits, rest := bits.Mul64(mantissa<<(64-shift), scale)
 	if rest > 1<<63 || rest == 1<<63 && digits&1 == 1 {
-		if digits++; digits == scale {
+		digits++
+		if digits == scale {
 			whole, digits = whole+1, 0
 		}
 	}

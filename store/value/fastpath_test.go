@@ -64,7 +64,8 @@ func tableLCS(a, b []byte) (seq []byte, matches []Match) {
 	length := make([]int, (len(a)+1)*w)
 	for i := range a {
 		for j := range b {
-			if length[(i+1)*w+j+1] = max(length[i*w+j+1], length[(i+1)*w+j]); a[i] == b[j] {
+			length[(i+1)*w+j+1] = max(length[i*w+j+1], length[(i+1)*w+j])
+			if a[i] == b[j] {
 				length[(i+1)*w+j+1] = length[i*w+j] + 1
 			}
 		}
@@ -144,7 +145,8 @@ func TestPackDistinctMatchesAMap(t *testing.T) {
 		p, seen := listpack.New(nil), map[string]bool{}
 		for i := range n * width {
 			element := []string{"", "m"}[r.IntN(2)] + strconv.Itoa(r.IntN(n*n/2+1))
-			if p = p.Append([]byte(element)); i%width == 0 {
+			p = p.Append([]byte(element))
+			if i%width == 0 {
 				seen[element] = true
 			}
 		}

@@ -58,7 +58,8 @@ func roundExtended(u uint128, exp int, neg bool) extended {
 	u = u.shiftLeft(shift)
 	x := extended{u.hi, exp + 64 - int(shift), neg}
 	if roundsUp(u.hi, uint128{u.lo, 0}) {
-		if x.mant++; x.mant == 0 {
+		x.mant++
+		if x.mant == 0 {
 			x.mant, x.exp = 1<<63, x.exp+1
 		}
 	}
@@ -84,7 +85,8 @@ func parseExtended(b []byte) (x extended, ok bool) {
 		hi, lo := bits.Mul64(n.lo, 10)
 		lo, carry := bits.Add64(lo, uint64(c-'0'), 0)
 		n = uint128{n.hi*10 + hi + carry, lo}
-		if digits++; point {
+		digits++
+		if point {
 			decimals, divisor = decimals+1, divisor*5
 		}
 	}
@@ -93,7 +95,8 @@ func parseExtended(b []byte) (x extended, ok bool) {
 	}
 	// The value is n / 5^decimals / 2^decimals. Both operands are scaled so that the quotient has exactly 64 bits.
 	down, up := bits.LeadingZeros64(divisor), n.leadingZeros()
-	if divisor <<= down; n.shiftLeft(up).hi >= divisor {
+	divisor <<= down
+	if n.shiftLeft(up).hi >= divisor {
 		up--
 	}
 	n = n.shiftLeft(up)
@@ -144,7 +147,8 @@ func (x extended) appendFixed(dst []byte) []byte {
 	scaled.hi, scaled.lo = bits.Mul64(x.mant-whole<<shift, floatScale)
 	fraction := scaled.shiftRight(shift).lo
 	if roundsUp(fraction, scaled.shiftLeft(128-shift)) {
-		if fraction++; fraction == floatScale {
+		fraction++
+		if fraction == floatScale {
 			whole, fraction = whole+1, 0
 		}
 	}

@@ -61,7 +61,8 @@ func (s *GeoShape) searchPack(z *SortedSet, ranges []GeoRange, box geoBox, fn fu
 				continue
 			}
 			if metres, within := s.Distance(GeoPointOf(c.score)); within {
-				if member, digits = textOf(z.pack.Get(c.at), digits); !fn(member, c.score, metres) {
+				member, digits = textOf(z.pack.Get(c.at), digits)
+				if !fn(member, c.score, metres) {
 					return
 				}
 			}

@@ -50,10 +50,12 @@ func (jsonType) rebuild(v *Value, e *CommandEncoder) {
 	e.begin("JSON.SET")
 	e.add(path)
 	text, complete := r.print(root, path)
-	if e.add(text); complete || root.Kind() == JSONString {
+	e.add(text)
+	if complete || root.Kind() == JSONString {
 		e.parts = v.Parts()
 	}
-	if e.flush(); !complete {
+	e.flush()
+	if !complete {
 		r.fill(root, path, 1)
 	}
 }
@@ -80,7 +82,8 @@ type jsonRebuilder struct {
 func (r *jsonRebuilder) print(v JSONNode, path []byte) (text []byte, complete bool) {
 	p := &r.printer
 	p.Buf, p.Limit = p.Buf[:0], PieceBytes/2
-	if p.Print(v); !p.Full() {
+	p.Print(v)
+	if !p.Full() {
 		return p.Buf, true
 	}
 	switch {
@@ -130,7 +133,8 @@ func (r *jsonRebuilder) fill(v JSONNode, path []byte, parts int) {
 			e.add(path)
 		}
 		e.add(text)
-		if e.parts, pending = e.parts+parts, true; !complete {
+		e.parts, pending = e.parts+parts, true
+		if !complete {
 			flush()
 			r.fill(it.Value, child, 0)
 		}
@@ -144,7 +148,8 @@ func (r *jsonRebuilder) fillString(v JSONNode, path []byte) {
 		e.begin("JSON.STRAPPEND")
 		e.add(path)
 		e.extend(jsondoc.AppendQuoted(e.buf, segment))
-		if e.flush(); e.err != nil {
+		e.flush()
+		if e.err != nil {
 			return
 		}
 	}

@@ -32,8 +32,10 @@ func NewSetLoader(scratch []byte, n int, l *Limits) SetLoader {
 
 // Load adds a member. It reports false for a duplicate, or leaves it for Distinct to find.
 func (s *SetLoader) Load(member []byte) bool {
-	if s.added++; s.added == 1 {
-		if s.Expect(member, s.expected); s.t != nil {
+	s.added++
+	if s.added == 1 {
+		s.Expect(member, s.expected)
+		if s.t != nil {
 			s.t = newReservedTable(Set, s.expected, len(member))
 		}
 	}

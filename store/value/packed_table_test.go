@@ -100,7 +100,8 @@ func TestPackedHashMatchesTable(t *testing.T) {
 			require.Equal(t, fields[1], fields[0], "seed %d", seed)
 			require.Equal(t, nextExpiry[1], nextExpiry[0], "seed %d", seed)
 			require.Equal(t, hashes[1].enc, hashes[0].enc.Reported(), "seed %d", seed)
-			if seen[hashes[0].enc]++; hashes[0].o == nil {
+			seen[hashes[0].enc]++
+			if hashes[0].o == nil {
 				require.LessOrEqual(t, len(hashes[0].payload), 4<<10)
 			}
 		}

@@ -64,7 +64,8 @@ func (p *SetProbe) joinChunk() {
 		other := p.other.t.at(h)
 		rest := ^uint64(0) >> other.depth
 		markCommon(&p.common, c, first, other, h&^rest)
-		if h |= rest; h >= first|^uint64(0)>>c.depth {
+		h |= rest
+		if h >= first|^uint64(0)>>c.depth {
 			return
 		}
 		h++

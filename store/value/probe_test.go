@@ -43,7 +43,8 @@ func TestSetProbeMatchesHas(t *testing.T) {
 		prefix := strings.Repeat("m", r.IntN(12))
 		walked, other := build(prefix), build(prefix)
 		var p SetProbe
-		if p.Init(walked, other); p.walked != nil {
+		p.Init(walked, other)
+		if p.walked != nil {
 			joins++
 		} else if p.index.Built() {
 			indexes++

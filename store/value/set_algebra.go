@@ -25,7 +25,8 @@ func intBuffer(n int) []int64 {
 // Each. REQUIRES: the set is new, and Begin was called.
 func (e *SetEdit) Filter(s SetView, keep func(member []byte) bool) {
 	if compactMax := max(e.limits.SetEntries, e.limits.SetIntset); s.t != nil && s.Len() > compactMax {
-		if s = (SetView{t: s.t.filter(keep)}); s.Len() > compactMax {
+		s = (SetView{t: s.t.filter(keep)})
+		if s.Len() > compactMax {
 			e.SetView = s
 			return
 		}
@@ -86,7 +87,8 @@ func (e *SetEdit) FilterInts(first SetView, others []SetView, common bool) bool 
 
 // setInts replaces the members of an intset by ascending, distinct integers.
 func (e *SetEdit) setInts(ints []int64) {
-	if e.ints = intset.FromSorted(e.ints, ints); len(ints) > min(e.limits.SetIntset, intset.MaxLen) {
+	e.ints = intset.FromSorted(e.ints, ints)
+	if len(ints) > min(e.limits.SetIntset, intset.MaxLen) {
 		e.convert()
 	}
 }

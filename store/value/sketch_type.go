@@ -54,7 +54,8 @@ func (t sketchType) rebuild(v *Value, e *CommandEncoder) {
 	}
 	emit(1, s.Header(), zeros)
 	for position, data := range s.Chunks() {
-		if emit(position, data, parts(position, data)); e.err != nil {
+		emit(position, data, parts(position, data))
+		if e.err != nil {
 			return
 		}
 	}

@@ -45,7 +45,8 @@ func (stringType) digest(v *Value, d digester) {
 
 func (stringType) rebuild(v *Value, e *CommandEncoder) {
 	if len(v.Payload) <= PieceBytes {
-		if e.begin("SET"); v.Encoding == Int {
+		e.begin("SET")
+		if v.Encoding == Int {
 			e.addInt(int64(binary.LittleEndian.Uint64(v.Payload)))
 		} else {
 			e.addStable(v.Payload)

@@ -64,7 +64,8 @@ func (c *chunkHead) full() bool { return c.n >= chunkItems || c.used >= chunkByt
 func (c chunk) find(h uint64, key []byte) (i, end int) {
 	tags, tag := c.tags(), c.tag(h)
 	for from := 0; ; from = i + 1 {
-		if i = bytes.IndexByte(tags[from:], tag); i < 0 {
+		i = bytes.IndexByte(tags[from:], tag)
+		if i < 0 {
 			return -1, 0
 		}
 		i += from
@@ -81,7 +82,8 @@ func (c chunk) find(h uint64, key []byte) (i, end int) {
 // head decodes the head of the string at a position and returns the position after the head.
 func (c *chunkHead) head(at int) (head, end int) {
 	data := c.data()
-	if head = int(data[at]); head < 0x80 {
+	head = int(data[at])
+	if head < 0x80 {
 		return head, at + 1
 	}
 	return head&0x7f | int(data[at+1])<<7, at + 2
@@ -131,12 +133,14 @@ func (c *chunkHead) time(at int) int64 {
 
 // noteTime updates next after an item's expiry time has changed.
 func (c *chunkHead) noteTime(was, at int64) {
-	if c.next = earlier(c.next, at); was == 0 || was != c.next {
+	c.next = earlier(c.next, at)
+	if was == 0 || was != c.next {
 		return
 	}
 	c.next = 0
 	for _, off := range c.offs() {
-		if c.next = earlier(c.next, c.time(int(off))); c.next == was {
+		c.next = earlier(c.next, c.time(int(off)))
+		if c.next == was {
 			return
 		}
 	}

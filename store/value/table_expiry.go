@@ -53,7 +53,8 @@ func (x expiryTree) due(from int, now int64) int {
 		}
 	}
 	for j < n {
-		if j *= 2; !expired(x[j], now) {
+		j *= 2
+		if !expired(x[j], now) {
 			j++
 		}
 	}

@@ -18,7 +18,8 @@ func TestShiftOffsetsAgreesWithALoop(t *testing.T) {
 		want := make([]uint16, len(offs))
 		for i := range offs {
 			off := random.IntN(limit + 1)
-			if offs[i] = uint16(off); off >= from {
+			offs[i] = uint16(off)
+			if off >= from {
 				off += d
 			}
 			want[i] = uint16(off)

@@ -55,7 +55,8 @@ func (vectorSetType) rebuild(v *Value, e *CommandEncoder) {
 		e.begin("VLOADCHUNK")
 		e.addStable(piece)
 		e.parts = elements
-		if e.flush(); e.err != nil {
+		e.flush()
+		if e.err != nil {
 			return
 		}
 	}

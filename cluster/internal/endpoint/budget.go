@@ -42,15 +42,18 @@ func (k *link) discards(piece []byte, complete bool) bool {
 		}
 		a.push = piece[0] == byte(resp.KindPush)
 	}
-	if a.bytes += int64(len(piece)); !a.discarded && a.bytes+k.scanner.skip >= max(largeReply, a.admitted+1) {
-		if k.judge(a.bytes + k.scanner.skip); a.discarded {
+	a.bytes += int64(len(piece))
+	if !a.discarded && a.bytes+k.scanner.skip >= max(largeReply, a.admitted+1) {
+		k.judge(a.bytes + k.scanner.skip)
+		if a.discarded {
 			k.partial = partialReply{}
 			k.socket.SetCost(0, true)
 		}
 	}
 	last := *a
 	if complete {
-		if *a = (arrival{}); last.discarded {
+		*a = (arrival{})
+		if last.discarded {
 			if c := k.sent.at(0).client(); c != nil && c.turn.waiting {
 				c.turn.wanted = max(c.turn.wanted, last.bytes)
 			}
@@ -109,7 +112,8 @@ func (r *request) postpone(size int64) bool {
 		return false
 	}
 	c, own := r.conn, size
-	if size += int64(c.socket.Pending()); r.part != nil && !r.part.scatter.second {
+	size += int64(c.socket.Pending())
+	if r.part != nil && !r.part.scatter.second {
 		size += r.part.scatter.bytes
 	}
 	if size < largeReply || !c.lacksMemory(size) {
@@ -127,7 +131,8 @@ func (r *request) postpone(size int64) bool {
 // discarded handles the outcome of a request while the client waits for its turn. The later reads are repeated too, so that they
 // do not return older data than the first.
 func (c *conn) discarded(r *request) {
-	if c.failed(r, dispatch.LinkSkipped); len(c.inFlight) == 0 {
+	c.failed(r, dispatch.LinkSkipped)
+	if len(c.inFlight) == 0 {
 		c.awaitTurn(c.advance)
 	}
 }

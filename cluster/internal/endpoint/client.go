@@ -293,7 +293,8 @@ func (c *Client) prepare(call Call) attempt {
 	}
 	a.idempotent = a.idempotent || call.Idempotent
 	if call.AsNode {
-		if a.context.Flags |= dispatch.LinkAsNode; call.For != nil {
+		a.context.Flags |= dispatch.LinkAsNode
+		if call.For != nil {
 			a.context.Command = call.For.LowerName()
 		} else {
 			a.context.User, a.context.Login = "", 0
@@ -319,10 +320,12 @@ func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, err
 	var to redirect
 	for {
 		res := result{reason: resp.ErrClusterDownUnbound}
-		if a.node = to.node; a.node.IsZero() {
+		a.node = to.node
+		if a.node.IsZero() {
 			a.node = ownerOf(c.View(), s)
 		}
-		if a.context.Flags &^= dispatch.LinkAsking; to.asking {
+		a.context.Flags &^= dispatch.LinkAsking
+		if to.asking {
 			a.context.Flags |= dispatch.LinkAsking
 		}
 		if !a.node.IsZero() {

@@ -70,14 +70,16 @@ func (l *loop) open(entry *dispatch.Entry) *conn {
 
 // Request implements dispatch.Forwarder.
 func (c *conn) Request(argv [][]byte) {
-	if c.request(argv); c.paused || !c.socket.MoreInput() {
+	c.request(argv)
+	if c.paused || !c.socket.MoreInput() {
 		c.flush()
 	}
 }
 
 func (c *conn) request(argv [][]byte) {
 	l := c.loop
-	if l.refresh(); c.mustWait() {
+	l.refresh()
+	if c.mustWait() {
 		return
 	}
 	if c.tracks != c.sess.Any(session.Tracking) { // the command that changed it had to wait for a pause
@@ -139,7 +141,8 @@ func (c *conn) runOnEntry(cmd *command.Command, argv [][]byte) {
 	}
 	out := &c.socket.Out
 	mark := out.Len()
-	if c.entry.Run(argv); cmd.Dist.Hook == dist.Reset {
+	c.entry.Run(argv)
+	if cmd.Dist.Hook == dist.Reset {
 		c.dropWatches()
 	}
 	c.syncTracking()
@@ -195,7 +198,8 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	spans, plain := keys == severalSlots && !l.single, p.inPlace && keys != noKeys && usesOnlyItsKeys(cmd, argv)
 	var split dist.Split
 	if spans {
-		if split = c.splitOf(p, cmd, argv); split == 0 && (!plain || !shareShard(l.view, l.slots)) {
+		split = c.splitOf(p, cmd, argv)
+		if split == 0 && (!plain || !shareShard(l.view, l.slots)) {
 			c.takeOver(l.e.forwardUnit, cmd, argv)
 			return
 		}
@@ -224,7 +228,8 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	}
 	if spans {
 		r.slots, r.flags = append(r.slots, l.slots...), r.flags|dispatch.LinkSpan
-		if r.splits = cmd.Dist.Has(dist.Relaxable); int64(len(r.raw)) <= min(l.e.deps.Settings().MaxBytes, maxQueuedBytes) {
+		r.splits = cmd.Dist.Has(dist.Relaxable)
+		if int64(len(r.raw)) <= min(l.e.deps.Settings().MaxBytes, maxQueuedBytes) {
 			r.split = split
 		}
 	}
@@ -274,7 +279,8 @@ func (l *loop) slotOf(cmd *command.Command, argv [][]byte) (s slot.Slot, keys ke
 	l.slots = l.slots[:0]
 	for _, r := range dispatch.RoutingKeys(groups, cmd, argv, l.refs) {
 		at := dispatch.SlotOf(groups, argv, r)
-		if l.slots = append(l.slots, at); keys == noKeys {
+		l.slots = append(l.slots, at)
+		if keys == noKeys {
 			s, keys = at, oneSlot
 		} else if at != s {
 			keys = severalSlots

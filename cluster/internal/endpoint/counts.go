@@ -88,7 +88,8 @@ func (l *loop) fetchCounts(where counting, now time.Time) {
 	f := &l.counts[where]
 	f.began, f.view = now, l.view
 	answered := func() {
-		if f.unanswered--; f.unanswered > 0 {
+		f.unanswered--
+		if f.unanswered > 0 {
 			return
 		}
 		waiting := f.waiting

@@ -50,7 +50,8 @@ func (l *loop) closeIdle() {
 	for c := range l.clients {
 		switch t := c.task; {
 		case t != nil && first:
-			if c.setOwed(true); t.blocked {
+			c.setOwed(true)
+			if t.blocked {
 				c.Unblock(true)
 			}
 		case t != nil || len(c.inFlight) > 0 || c.scatter != nil:

@@ -14,7 +14,8 @@ func (p *peer) heldLink(r *request) *link {
 		i = slices.IndexFunc(p.held, func(k *link) bool { return k.sent.len() == 0 })
 	}
 	if i < 0 {
-		if i = len(p.held); i == maxHeldLinks {
+		i = len(p.held)
+		if i == maxHeldLinks {
 			return nil
 		}
 		p.held = append(p.held, p.newLink(true))

@@ -165,7 +165,8 @@ func (k *link) loginReplied(reply Reply) {
 }
 
 func (k *link) write(b []byte) {
-	if k.written += int64(len(b)); k.ready {
+	k.written += int64(len(b))
+	if k.ready {
 		k.socket.Write(b)
 	} else {
 		k.backlog = append(k.backlog, b...)
@@ -284,7 +285,8 @@ func (r *request) complete(k *link, res result) {
 	if c := r.client(); c != nil && res.reply == nil && (r.call == nil || r.call.routed) {
 		c.noteFailure(k.peer.node, res.reason)
 	}
-	if r.link = nil; r.call != nil {
+	r.link = nil
+	if r.call != nil {
 		r.call.finish(k, res)
 	} else if r.part != nil {
 		r.part.completed(res)
@@ -347,7 +349,8 @@ func (k *link) pushed(words []resp.Value) {
 		}
 	case len(words) > 0 && words[0].Text() == dispatch.LinkParked && k.sent.len() > 0 && k.sent.at(0).call != nil:
 		s := k.sent.at(0).call
-		if s.parked = true; len(words) > 1 {
+		s.parked = true
+		if len(words) > 1 {
 			s.resume = resp.AppendCommandStrings(nil, resp.Value{Elems: words[1:]}.Texts()...)
 		}
 		if s.conn != nil {

@@ -137,7 +137,8 @@ func (l *loop) tick() {
 	keep := len(l.free) / 2
 	clear(l.free[keep:])
 	l.free = l.free[:keep]
-	if l.argv, l.slots = nil, nil; l.scatters.len() > 0 {
+	l.argv, l.slots = nil, nil
+	if l.scatters.len() > 0 {
 		l.scatters.pop()
 	}
 	if keep+len(l.waiting)+len(l.trackers)+len(l.inbound) > 0 || slices.ContainsFunc(l.byIndex, func(p *peer) bool { return len(p.links) > 0 }) {

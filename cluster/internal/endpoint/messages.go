@@ -65,7 +65,8 @@ func (c *conn) mayPublishOn(next bus.NodeID) bool {
 		argv := [][]byte{[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(dispatch.LinkVersion)), []byte(id.String()), []byte("DELIVER")}
 		l.e.Begin(id, argv, deliveryTimeout, func(Reply, error) {
 			l.events.Post(func() {
-				if c.deliveries--; c.deliveries == 0 {
+				c.deliveries--
+				if c.deliveries == 0 {
 					c.retryRequest()
 				}
 			})

@@ -85,7 +85,8 @@ func (c *conn) syncTracking() {
 	if !on && !c.tracks {
 		return
 	}
-	if c.tracks = on; on {
+	c.tracks = on
+	if on {
 		l.trackers[c] = struct{}{}
 		l.needTick()
 	} else {
@@ -116,7 +117,8 @@ func (c *conn) setUpTracking(k *link) {
 	if want.on == have.on && want.noLoop == have.noLoop && len(argv) == 4 {
 		return
 	}
-	if want.slots = have.slots; !have.on {
+	want.slots = have.slots
+	if !have.on {
 		want.slots = k.peer.node.Ranges
 	}
 	if want.noLoop {

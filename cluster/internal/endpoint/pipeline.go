@@ -199,14 +199,16 @@ func (c *conn) account(bytes int64) {
 func (c *conn) replyInOrder(silent bool, write func()) {
 	out := &c.socket.Out
 	mark := out.Len()
-	if write(); c.queue.len() == 0 && !silent || out.Len() == mark {
+	write()
+	if c.queue.len() == 0 && !silent || out.Len() == mark {
 		return
 	}
 	if !silent {
 		r := c.loop.newRequest()
 		r.conn, r.done, r.reply = c, true, append(r.reply, out.From(mark)...)
 		c.account(requestBytes + int64(len(r.reply)))
-		if c.queue.push(r); c.unsent == c.queue.len()-1 {
+		c.queue.push(r)
+		if c.unsent == c.queue.len()-1 {
 			c.unsent++
 		}
 	}
@@ -292,7 +294,8 @@ func (c *conn) sendQueued() bool {
 		if (c.retrying || c.recalling) && len(c.inFlight) > 0 || c.wait.outage && !c.mayResend() {
 			break
 		}
-		if c.recalling = false; c.socket.Pending() >= maxUnreadBytes {
+		c.recalling = false
+		if c.socket.Pending() >= maxUnreadBytes {
 			c.stall()
 			break
 		}
@@ -390,7 +393,8 @@ func (c *conn) completed(r *request, k *link, res result) {
 		return
 	}
 	f := c.inFlightOn(k)
-	if f.n--; f.n == 0 {
+	f.n--
+	if f.n == 0 {
 		c.inFlight = slices.DeleteFunc(c.inFlight, func(f flight) bool { return f.n == 0 })
 	}
 	switch {
@@ -415,7 +419,8 @@ func (c *conn) noteReply(size int) { c.replyMax = max(size, c.replyMax-c.replyMa
 func (c *conn) answer(r *request, res result) {
 	c.endTurn()
 	reply := res.reply
-	switch r.done = true; {
+	r.done = true
+	switch {
 	case r.silent:
 	case res.owned && len(reply) >= bulkBytes:
 		r.reply, r.rest = reply, res.rest
@@ -455,14 +460,16 @@ func (c *conn) handOver(r *request) {
 // failed schedules another attempt of a request that has no reply, or gives up on it.
 func (c *conn) failed(r *request, reason resp.Error) {
 	e := c.loop.e
-	if c.recalling, c.unsent = true, 0; reason == dispatch.LinkSkipped {
+	c.recalling, c.unsent = true, 0
+	if reason == dispatch.LinkSkipped {
 		return
 	}
 	first := !c.retrying
 	c.retrying = true
 	// A command waits for one held slot at a time, so one with many slots could starve. A transaction queues for all of them.
 	queues := reason == dispatch.LinkHeld && r.splits
-	if r.spread = (reason == resp.ErrCrossSlot || queues) && e.crossSlot != nil; r.spread {
+	r.spread = (reason == resp.ErrCrossSlot || queues) && e.crossSlot != nil
+	if r.spread {
 		return
 	}
 	if !e.mayRetry(reason) {
@@ -476,7 +483,8 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	if r.to.mayWait && reason == dispatch.LinkClosing {
 		c.retry = retryState{} // the wait on the owner was not retry time
 	}
-	if r.to = r.to.after(reason); !first && c.queue.at(0) != r {
+	r.to = r.to.after(reason)
+	if !first && c.queue.at(0) != r {
 		return // an earlier request sets the pace
 	}
 	if e.refusing.Load() && c.queue.at(0) == r {

@@ -113,7 +113,8 @@ func (s *retryState) next(now time.Time, limit time.Duration, immediate bool) (t
 	if s.attempts == 0 {
 		s.since = now
 	}
-	if s.attempts++; immediate && s.attempts <= immediateRetries {
+	s.attempts++
+	if immediate && s.attempts <= immediateRetries {
 		return 0, true
 	}
 	return min(firstRetryDelay<<min(s.attempts-1, 16), maxRetryDelay), now.Sub(s.since) < limit

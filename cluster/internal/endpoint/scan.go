@@ -59,7 +59,8 @@ func (s *replyScanner) header(line []byte) error {
 	}
 	var n int64
 	for _, digit := range line[1:] {
-		if n = n*10 + int64(digit-'0'); digit-'0' > 9 || n > maxElements {
+		n = n*10 + int64(digit-'0')
+		if digit-'0' > 9 || n > maxElements {
 			return errMalformedReply
 		}
 	}

@@ -21,7 +21,8 @@ func scanInSteps(in []byte, step int) int {
 	for at, end := 0, 0; end < len(in); {
 		end = min(end+step, len(in))
 		n, complete, err := s.scan(in[at:end])
-		if at += n; err != nil {
+		at += n
+		if err != nil {
 			break
 		}
 		if complete {

@@ -73,7 +73,8 @@ func (c *conn) startScatter(n int, validate bool) bool {
 	s.conn, s.validate, s.maxBytes = c, validate, l.e.deps.Settings().MaxBytes
 	for i := range n {
 		r := c.queue.at(c.unsent + i)
-		if s.run, r.tries = append(s.run, r), r.tries-1; r.split == 0 {
+		s.run, r.tries = append(s.run, r), r.tries-1
+		if r.split == 0 {
 			s.assign(r.slot)
 		}
 		for _, at := range r.slots {
@@ -85,7 +86,8 @@ func (c *conn) startScatter(n int, validate bool) bool {
 	}
 	c.scatter = s
 	for _, p := range s.parts {
-		if p.link = c.linkTo(p.peer, s.run[0]); !s.run[0].read {
+		p.link = c.linkTo(p.peer, s.run[0])
+		if !s.run[0].read {
 			p.carrier.writesTo = p.peer.node
 		}
 	}
@@ -107,7 +109,8 @@ func (s *scatter) assign(at slot.Slot) {
 	i := slices.IndexFunc(s.parts, func(p *part) bool { return p.peer == owner })
 	if i < 0 {
 		i = len(s.parts)
-		if s.parts = slices.Grow(s.parts, 1)[:i+1]; s.parts[i] == nil {
+		s.parts = slices.Grow(s.parts, 1)[:i+1]
+		if s.parts[i] == nil {
 			s.parts[i] = new(part)
 		}
 		p := s.parts[i]
@@ -122,7 +125,8 @@ func (s *scatter) beginRound() {
 	x.Flags |= dispatch.LinkSpan
 	for _, p := range s.parts {
 		p.link.batch = nil
-		if p.link.writeContext(&x); s.validate {
+		p.link.writeContext(&x)
+		if s.validate {
 			l.scratch = dispatch.AppendVersionRequest(l.scratch[:0], p.slots)
 			p.send(l.scratch)
 		}
@@ -178,7 +182,8 @@ func (p *part) completed(res result) {
 		}
 		p.unread = p.replies
 	}
-	if s.pending--; s.pending == 0 {
+	s.pending--
+	if s.pending == 0 {
 		s.endRound()
 	}
 }
@@ -249,7 +254,8 @@ func (s *scatter) merge(r *request, route []*part) []byte {
 	for _, p := range route {
 		if !p.opened {
 			line := p.unread[:bytes.IndexByte(p.unread, '\n')+1]
-			if p.opened, p.unread = true, p.unread[len(line):]; Reply(line).Err() != nil {
+			p.opened, p.unread = true, p.unread[len(line):]
+			if Reply(line).Err() != nil {
 				refusal, refused = line, append(refused, p)
 			}
 			sum += integer(line)

@@ -28,7 +28,8 @@ func (c *conn) transaction(cmd *command.Command, argv [][]byte) {
 	switch {
 	case hook == dist.Multi && !multi:
 		ran := false
-		if c.replyInOrder(false, func() { ran = c.entry.TryRun(argv) }); !ran {
+		c.replyInOrder(false, func() { ran = c.entry.TryRun(argv) })
+		if !ran {
 			c.runOnEntry(cmd, argv)
 		}
 	case hook == dist.Exec && multi && !c.sess.Any(session.DirtyExec):
@@ -147,7 +148,8 @@ func (c *conn) forwardExec(cmd *command.Command, u *Unit, read bool) {
 	}
 	r.raw = append(r.raw, execRequest...)
 	r.flags |= dispatch.LinkMulti
-	if r.queued, r.read = len(u.Commands), read; u.mayPublish() {
+	r.queued, r.read = len(u.Commands), read
+	if u.mayPublish() {
 		r.publishing = publishesAlways
 	}
 	c.sess.EndMulti()

@@ -46,7 +46,8 @@ func (c *conn) noteWrite(n *topology.Node) {
 // noteOutcome records a forwarded write, unless it provably did not run.
 func (r *request) noteOutcome(k *link, res result) {
 	c, n := r.conn, r.writesTo
-	if r.writesTo = nil; n == nil || res.reply == nil && !res.lost {
+	r.writesTo = nil
+	if n == nil || res.reply == nil && !res.lost {
 		return
 	}
 	if n.Role != topology.RolePrimary { // a redirection was ahead of the view, so n has the epoch of its predecessor

@@ -95,7 +95,8 @@ func (c *call) admitCursor(k *cursor) error {
 	if bytes > c.s.cursorLimit() {
 		return errQueryMemory
 	}
-	if k.budget.set(bytes); open.Load() <= c.s.cursorLimit() {
+	k.budget.set(bytes)
+	if open.Load() <= c.s.cursorLimit() {
 		return nil
 	}
 	k.budget.release()

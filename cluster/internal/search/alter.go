@@ -62,7 +62,8 @@ func (q *question) mayUse(f ft.Field) bool {
 	for i := 1; i < len(q.args); i++ {
 		arg := q.args[i]
 		// RETURN reads a key's own field without the schema.
-		if returned--; returned >= 0 && f.Name == f.Path {
+		returned--
+		if returned >= 0 && f.Name == f.Path {
 			continue
 		}
 		if i > 2 && !q.Aggregate && command.Is(q.args[i-1], "RETURN") {

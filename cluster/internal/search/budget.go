@@ -70,13 +70,15 @@ func (b *budget) add(bytes int64) {
 func (b *budget) set(bytes int64) { b.count(bytes - b.held.Swap(bytes)) }
 
 func (b *budget) release() {
-	if b.set(0); b.s.memory.growing.Load() == b {
+	b.set(0)
+	if b.s.memory.growing.Load() == b {
 		b.s.memory.growing.Store(nil)
 	}
 }
 
 func (b *budget) count(bytes int64) {
-	if b.s.memory.total.Add(bytes); b.part != nil {
+	b.s.memory.total.Add(bytes)
+	if b.part != nil {
 		b.part.Add(bytes)
 	}
 }
@@ -99,7 +101,8 @@ func (a *arrival) admit(bytes int64) bool {
 	if a.ended {
 		return false
 	}
-	if a.refusal = a.budget.reserve(bytes - a.reserved); a.refusal == nil {
+	a.refusal = a.budget.reserve(bytes - a.reserved)
+	if a.refusal == nil {
 		a.reserved = bytes
 	}
 	return a.refusal == nil
@@ -109,7 +112,8 @@ func (a *arrival) admit(bytes int64) bool {
 func (a *arrival) end(bytes int64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.ended = true; a.refusal != nil {
+	a.ended = true
+	if a.refusal != nil {
 		return a.refusal
 	}
 	return a.budget.reserve(bytes - a.reserved)

@@ -47,7 +47,8 @@ type call struct {
 func (s *Service) handler(run func(*call) error) func(*command.Ctx) {
 	return func(host *command.Ctx) {
 		c := &call{s: s, ctx: s.ctx, cmd: host.Cmd, argv: host.Argv, in: host.Selection(), out: host.Out, budget: budget{s: s}}
-		if c.replayed = host.Obeys(); !c.replayed {
+		c.replayed = host.Obeys()
+		if !c.replayed {
 			c.user = host.Sess.User()
 		}
 		size := 0

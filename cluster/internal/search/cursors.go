@@ -178,7 +178,8 @@ func (c *call) readCursor(id int64, k *cursor, def *catalog.Index, reader *clien
 
 func (c *call) writePage(id int64, k *cursor) {
 	c.out.Array(2)
-	if k.answer.WriteNext(c.out, k.page); k.answer.Len() == 0 && k.pager == nil {
+	k.answer.WriteNext(c.out, k.page)
+	if k.answer.Len() == 0 && k.pager == nil {
 		k.budget.release()
 		c.out.Int(0)
 		return

@@ -65,7 +65,8 @@ func (s *Service) DropAll(ctx context.Context) error {
 		return nil
 	}
 	failure, refusal := s.cluster.Change(ctx, func(d *shared.Draft) []byte { d.Release(shared.Search, shared.SearchEntry); return nil })
-	if refusal = cmp.Or(refusal, resp.Error(failure)); refusal != "" {
+	refusal = cmp.Or(refusal, resp.Error(failure))
+	if refusal != "" {
 		return resp.Errorf("ERR The keys are deleted, but the search indexes may remain: %s", refusal)
 	}
 	return nil
@@ -107,7 +108,8 @@ func (c *call) define() error {
 		c.s.deps.Skipped(fmt.Errorf("%s %.64q: %w", c.cmd.Name, c.args[0], err))
 		err = nil
 	}
-	if c.out.OK(); changed {
+	c.out.OK()
+	if changed {
 		c.s.indexer.install(next)
 		c.txn.CountChange()
 		c.host.PropagateAs(metadata.Command(catalog.SectionName, catalog.EncodeChange(c.cmd.FullName(), c.args))...)
@@ -135,7 +137,8 @@ func (c *call) defineShared() error {
 		}
 		return nil
 	})
-	if refusal = cmp.Or(refusal, resp.Error(failure)); refusal != "" {
+	refusal = cmp.Or(refusal, resp.Error(failure))
+	if refusal != "" {
 		return refusal
 	}
 	c.out.OK()

@@ -48,7 +48,8 @@ func (c *call) drop(option string, deletes bool) error {
 	def := c.s.catalog().Find(string(c.args[0]))
 	var done *deletion
 	if c.host != nil {
-		if done, _ = c.host.Prepared().(*deletion); done != nil {
+		done, _ = c.host.Prepared().(*deletion)
+		if done != nil {
 			def = done.def // an alias may have moved meanwhile
 		}
 	}
@@ -163,7 +164,8 @@ func (d *deletion) Prepare(_ [][]byte, canceled func() bool) {
 				}
 			}
 			disp.AwaitBacklog(c.ctx.Done())
-			if runtime.Gosched(); canceled() || x.isRetired() || !units.Run(time.Now().UnixMilli(), 0, &all, step) {
+			runtime.Gosched()
+			if canceled() || x.isRetired() || !units.Run(time.Now().UnixMilli(), 0, &all, step) {
 				return
 			} else if delayed {
 				time.Sleep(time.Millisecond) // Delays has no signal
@@ -179,7 +181,8 @@ func (d *deletion) step(host *command.Ctx, keys [][]byte) (n int) {
 	host.Effects.Apart = true
 	for total := 0; n < len(keys) && total < deleteStepBytes; n++ {
 		deleted, examined := deleteDocument(host, d.def, keys[n])
-		if total += examined; deleted {
+		total += examined
+		if deleted {
 			host.Effects.Append(0, unlink, keys[n])
 		}
 	}
@@ -205,7 +208,8 @@ func (c *call) deleteOnShards(def *catalog.Index) error {
 			})
 		}
 		senders.Wait()
-		if c.budget.release(); cmp.Or(errs...) != nil || !more {
+		c.budget.release()
+		if cmp.Or(errs...) != nil || !more {
 			return cmp.Or(errs...)
 		}
 	}

@@ -63,7 +63,8 @@ func (s *Service) TrimCursors() {
 	for _, k := range slices.SortedFunc(maps.Values(s.cursors.open), func(a, b *cursor) int { return a.lastUsed.Compare(b.lastUsed) }) {
 		// Closing a small cursor would end an export and free next to nothing.
 		if s.memory.cursors.Load() > limit && k.budget.held.Load() > minCursorOvercommit/maxCursors {
-			if k.reclaimed = errCursorReclaimed; k.pager != nil && k.pager.stream.PositionBytes() > limit/2 {
+			k.reclaimed = errCursorReclaimed
+			if k.pager != nil && k.pager.stream.PositionBytes() > limit/2 {
 				k.reclaimed = errSortedCursorSize(limit)
 			}
 			k.answer, k.pager = nil, nil

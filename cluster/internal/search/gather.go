@@ -31,7 +31,8 @@ func retryable(err error) bool {
 
 // gather returns parts that cover each slot once, or an error. It asks again for the slots that no node has answered for.
 func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error) {
-	if q.Digest = def.Digest; q.args == nil {
+	q.Digest = def.Digest
+	if q.args == nil {
 		q.args = c.args
 	}
 	var left slot.Set
@@ -50,7 +51,8 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 			return parts, nil
 		}
 		if c.ctx.Err() == nil || errors.Is(err, errBuilding) {
-			if obstacle = err; err != nil && !retryable(err) {
+			obstacle = err
+			if err != nil && !retryable(err) {
 				return nil, err
 			}
 		}
@@ -103,13 +105,15 @@ func (c *call) askOwners(q question, left *slot.Set, split bool, parts []*part) 
 				for _, p := range found {
 					left.Subtract(p.Slots.set())
 				}
-				if parts = append(parts, found...); err != nil && (worst == nil || !retryable(err)) {
+				parts = append(parts, found...)
+				if err != nil && (worst == nil || !retryable(err)) {
 					worst = err
 				}
 			})
 		}
 	}
-	if asking.Wait(); assigned.Len() == v.Assigned { // unassigned slots have no keys
+	asking.Wait()
+	if assigned.Len() == v.Assigned { // unassigned slots have no keys
 		intersect(left, &assigned)
 	}
 	return parts, worst
@@ -125,7 +129,8 @@ func pieces(slots slot.Set, split bool) []slotList {
 	}
 	var half slot.Set
 	for s := range slots.All {
-		if n -= 2; n >= 0 {
+		n -= 2
+		if n >= 0 {
 			half.Add(s)
 		}
 	}

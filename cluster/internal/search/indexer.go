@@ -114,7 +114,8 @@ func (n *indexer) replaceLocked(c catalog.Catalog, empty bool) {
 	for _, def := range c.Indexes() {
 		x := old.byDigest[def.Digest]
 		if x == nil || empty {
-			if x = n.newIndex(def, empty || !n.started.Load() || n.deps.Loading()); !empty {
+			x = n.newIndex(def, empty || !n.started.Load() || n.deps.Loading())
+			if !empty {
 				x.predecessor.Store(old.predecessorFor(def.Definition))
 			}
 		}
@@ -146,7 +147,8 @@ func (n *indexer) newIndex(def *catalog.Index, rebuild bool) *index {
 func (n *indexer) observe(t *store.Txn) *indexSet {
 	set := n.current.Load()
 	if wanted := len(set.all) > 0; wanted != n.observing {
-		if n.observing = wanted; wanted {
+		n.observing = wanted
+		if wanted {
 			t.Observe(n)
 		} else {
 			t.Observe(nil)

@@ -174,7 +174,8 @@ func TestDeletionReleasesTheStripes(t *testing.T) {
 	r.fill("a", 4*deleteStep)
 	steps := 0
 	d.Prepare(nil, func() bool {
-		if steps++; steps == 2 { // the last document becomes a string
+		steps++
+		if steps == 2 { // the last document becomes a string
 			var txn store.Txn
 			txn.BeginAll(r.deps.Store, 0)
 			defer txn.End()

@@ -203,7 +203,8 @@ func (c *call) evaluate(x *index, q *question, sc ft.Scope, p *part) (err error)
 	case q.Op == opKeys:
 		var size int64
 		for key := range x.Keys(sc) {
-			if p.More = c.txn == nil && len(p.Names) == maxListedKeys || q.MaxBytes > 0 && size >= q.MaxBytes; p.More {
+			p.More = c.txn == nil && len(p.Names) == maxListedKeys || q.MaxBytes > 0 && size >= q.MaxBytes
+			if p.More {
 				break
 			}
 			p.Names = append(p.Names, key)

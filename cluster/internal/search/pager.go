@@ -58,7 +58,8 @@ func (c *call) openStream(def *catalog.Index, q question) (err error) {
 	k := c.newCursor(def, q.request, p.stream.Answer)
 	k.pager = p
 	err = c.fetchPage(k)
-	if k.budget.release(); err != nil {
+	k.budget.release()
+	if err != nil {
 		return err
 	}
 	return c.openCursor(k)

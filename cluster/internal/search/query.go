@@ -53,7 +53,8 @@ func (c *call) attemptQuery(def *catalog.Index, q question) error {
 func resultsOf(r *ft.Request, parts []*part) (results []*ft.Result, err error) {
 	results = make([]*ft.Result, len(parts))
 	for i := 0; i < len(parts) && err == nil; i++ {
-		if results[i] = parts[i].result; results[i] == nil {
+		results[i] = parts[i].result
+		if results[i] == nil {
 			results[i], err = r.DecodeResult(parts[i].encoded)
 		}
 	}

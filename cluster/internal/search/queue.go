@@ -90,7 +90,8 @@ func (q *queue) push(t task) int64 {
 	defer q.mu.Unlock()
 	if !isClosed(q.closed) {
 		q.tasks = append(q.tasks, t)
-		if q.add(&t, 1); t.removed {
+		q.add(&t, 1)
+		if t.removed {
 			q.reservation.removed++
 		}
 		q.publishLocked()
@@ -167,7 +168,8 @@ func (q *queue) take(batch []task) []task {
 	n := min(len(q.tasks), cap(batch)-len(batch))
 	batch = append(batch, q.tasks[:n]...)
 	clear(q.tasks[:n])
-	if q.tasks = q.tasks[n:]; len(q.tasks) == 0 {
+	q.tasks = q.tasks[n:]
+	if len(q.tasks) == 0 {
 		q.tasks = nil
 	}
 	return batch

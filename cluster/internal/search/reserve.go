@@ -54,7 +54,8 @@ func (n *indexer) reserve(ctx context.Context, indexes []*index) {
 	for i, s := range n.survey(ctx, indexes) {
 		x := indexes[i]
 		documents, bytes := s.Estimate(s.all)
-		if x.estimated = true; x.rebuild || bytes <= n.deps.Room() {
+		x.estimated = true
+		if x.rebuild || bytes <= n.deps.Room() {
 			x.promised.Store(bytes)
 			x.queue.reserve(reservation{documents: documents, each: bytes / max(documents, 1), keys: n.deps.Store.DBSize(0)})
 		}

@@ -54,7 +54,8 @@ func (n *indexer) scan(ctx context.Context) {
 		for n.deps.Loading() && sleep(ctx, scanPoll) {
 			set, pending = nil, nil // the load needs the memory of the indexes that it has replaced
 		}
-		if n.started.Store(true); set != n.current.Load() {
+		n.started.Store(true)
+		if set != n.current.Load() {
 			set, pending = n.follow(&t)
 			n.reserve(ctx, pending)
 			signal(n.graphsDue) // a load may have ended
@@ -115,7 +116,8 @@ func (n *indexer) scanTable(ctx context.Context, t *store.Txn, table slot.Slot, 
 				n.stalled.Store(true)
 			}
 		}
-		if n.stalled.Store(false); pos == 0 {
+		n.stalled.Store(false)
+		if pos == 0 {
 			return true
 		}
 	}
@@ -148,7 +150,8 @@ func (n *indexer) markBuilt(x *index) {
 			return
 		}
 		n.flush(x)
-		if x.ResumeMerges(); x.rebuild && x.HasGraphs() {
+		x.ResumeMerges()
+		if x.rebuild && x.HasGraphs() {
 			x.awaitsGraphs.Store(true)
 			signal(n.graphsDue)
 		} else {

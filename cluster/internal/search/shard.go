@@ -95,7 +95,8 @@ func (s *Service) ViewChanged(v *topology.View) {
 	defer s.claims.mu.Unlock()
 	for c := range s.claims.open {
 		lost := c.slots
-		if lost.Subtract(new(slotsOf(v, c.side))); !lost.Empty() {
+		lost.Subtract(new(slotsOf(v, c.side)))
+		if !lost.Empty() {
 			s.claims.open[c] = false
 		}
 	}

@@ -35,13 +35,15 @@ func (t turns) run(sc ft.Scope, query func(ft.Scope) error) error {
 		case <-sc.Done: // this also ends a running query
 		}
 	}
-	if enter(t.short); held == nil {
+	enter(t.short)
+	if held == nil {
 		return ft.ErrTimeout
 	}
 	defer leave()
 	load, loads := sc.Load, 0
 	sc.Load = func(key []byte, read func(ft.Source)) {
-		if loads++; loads == longQueryLoads {
+		loads++
+		if loads == longQueryLoads {
 			leave()
 			enter(t.long)
 		} else if loads%loadsPerYield == 0 {

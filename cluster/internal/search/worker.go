@@ -75,7 +75,8 @@ func (n *indexer) perform(x *index, t task) {
 	case t.run != nil:
 		t.run()
 	case t.doc == nil:
-		if x.Delete(t.key); len(x.staging.tasks) > 0 { // a staged document may have the key
+		x.Delete(t.key)
+		if len(x.staging.tasks) > 0 { // a staged document may have the key
 			doc := new(ft.Document)
 			x.def.Extract(doc, t.key, 0, ft.Source{})
 			n.stage(x, task{doc: doc})
@@ -151,7 +152,8 @@ func (x *index) maintain(busy bool) bool {
 		}
 		x.Delete(key)
 	}
-	if x.purge.steps++; x.purge.steps%purgeStepsPerMerge == 0 {
+	x.purge.steps++
+	if x.purge.steps%purgeStepsPerMerge == 0 {
 		x.Compact()
 		x.MaintainBriefly()
 	}

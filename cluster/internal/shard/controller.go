@@ -162,13 +162,15 @@ func (in Standby) apply(c *Controller, _ *Effects)  { c.standby = bool(in) }
 func (in Hold) apply(c *Controller, _ *Effects)     { c.holds = setBits(c.holds, in.Reason, in.On) }
 
 func (in View) apply(c *Controller, _ *Effects) {
-	if c.view = in; in.unmarked() {
+	c.view = in
+	if in.unmarked() {
 		c.journal.marker = bus.ShardMarker{}
 	}
 }
 
 func (in Load) apply(c *Controller, _ *Effects) {
-	if c.loads = setBits(c.loads, in.Kind, in.On); c.loads&LoadSync != 0 {
+	c.loads = setBits(c.loads, in.Kind, in.On)
+	if c.loads&LoadSync != 0 {
 		c.copy.loadedAt = nil
 	}
 }

@@ -120,7 +120,8 @@ func (w *world) write() error {
 func (w *world) check() error {
 	s := w.State()
 	if s.Admission.Write() == Admit {
-		if w.drained = 0; w.relaying && (w.readOnly || w.view.Serving) {
+		w.drained = 0
+		if w.relaying && (w.readOnly || w.view.Serving) {
 			return errDroppedWrite
 		}
 	}

@@ -19,7 +19,8 @@ func (j *flushJob) Step(t *store.Txn, _ *resp.Writer) int {
 	if t.ReclaimSync(flushStep) > 0 {
 		return j.stripe
 	}
-	if j.stripe++; j.stripe == t.Store().Stripes() || t.HoldsAll() {
+	j.stripe++
+	if j.stripe == t.Store().Stripes() || t.HoldsAll() {
 		return command.JobDone
 	}
 	return j.stripe

@@ -85,7 +85,8 @@ func (f *family) parseFilter(args [][]byte, skipMe bool) (k clientFilter, err re
 		case "NOT-ID":
 			used, err = parseIDs(args[1:], k.notIDs, resp.ErrSyntax)
 		case "SKIPME":
-			if k.skipMe = command.Is(arg, "YES"); !k.skipMe && !command.Is(arg, "NO") {
+			k.skipMe = command.Is(arg, "YES")
+			if !k.skipMe && !command.Is(arg, "NO") {
 				err = resp.ErrSyntax
 			}
 		case "MAXAGE":

@@ -146,7 +146,8 @@ func (f family) importHash(c *command.Ctx) {
 	if fields == nil {
 		fields = c.Argv[3]
 	}
-	if fields, ok = bytes.CutPrefix(fields, []byte(fieldsetMagic)); !ok {
+	fields, ok = bytes.CutPrefix(fields, []byte(fieldsetMagic))
+	if !ok {
 		c.Fail("ERR no such fieldset")
 		return
 	}
@@ -167,7 +168,8 @@ func (f family) importHash(c *command.Ctx) {
 		e.Set(hset[i], hset[i+1])
 	}
 	e.found = found
-	if save(c, key, &e); found {
+	save(c, key, &e)
+	if found {
 		c.Notify(command.EventOverwritten, "overwritten", key)
 	}
 	c.NotifyFields("hset", key)

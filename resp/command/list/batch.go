@@ -47,7 +47,8 @@ func (f family) blmovem(c *command.Ctx) {
 // parseBatchMove replies with any error.
 func parseBatchMove(c *command.Ctx, options [][]byte) (m batchMove, ok bool) {
 	m.least, m.most = 1, 1
-	if m.fromFront, ok = isLeft(c, 3); ok {
+	m.fromFront, ok = isLeft(c, 3)
+	if ok {
 		m.toFront, ok = isLeft(c, 4)
 	}
 	if !ok || len(options) == 0 {
@@ -58,11 +59,13 @@ func parseBatchMove(c *command.Ctx, options [][]byte) (m batchMove, ok bool) {
 		c.Fail(resp.ErrSyntax)
 		return m, false
 	}
-	if m.most, ok = value.ParseInt(options[1]); !ok || m.most < 1 {
+	m.most, ok = value.ParseInt(options[1])
+	if !ok || m.most < 1 {
 		c.Fail(resp.ErrCountPositive)
 		return m, false
 	}
-	if m.keepOrder = command.Is(options[2], "BULK"); !m.keepOrder && !command.Is(options[2], "OBO") {
+	m.keepOrder = command.Is(options[2], "BULK")
+	if !m.keepOrder && !command.Is(options[2], "OBO") {
 		c.Fail(resp.ErrSyntax)
 		return m, false
 	}

@@ -39,7 +39,8 @@ func TestBatchMoveAgainstModelAndReplica(t *testing.T) {
 		if order == "OBO" && from == to {
 			slices.Reverse(moved)
 		}
-		if model[src] = slices.Delete(model[src], takeAt, takeAt+n); to == "RIGHT" {
+		model[src] = slices.Delete(model[src], takeAt, takeAt+n)
+		if to == "RIGHT" {
 			putAt = len(model[dst])
 		}
 		model[dst] = slices.Insert(model[dst], putAt, moved...)

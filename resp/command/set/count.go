@@ -26,7 +26,8 @@ func openCounted(c *command.Ctx, room []value.SetView, approx *bool) (sets []val
 			*approx = true
 		case len(rest) > 1 && command.Is(rest[0], "LIMIT"):
 			rest = rest[1:]
-			if limit, ok = value.ParseInt(rest[0]); !ok || limit < 0 {
+			limit, ok = value.ParseInt(rest[0])
+			if !ok || limit < 0 {
 				c.Fail("ERR LIMIT can't be negative")
 				return nil, 0, false
 			}

@@ -41,7 +41,8 @@ func (r *increxCall) parse(c *command.Ctx) bool {
 		default:
 			return false
 		}
-		if i++; i == len(c.Argv) {
+		i++
+		if i == len(c.Argv) {
 			return false
 		}
 	}
@@ -115,7 +116,8 @@ func (a *arithmetic[N]) number(c *command.Ctx, name string, text []byte) (N, boo
 func (a *arithmetic[N]) operands(c *command.Ctx, r *increxCall) (by, lower, upper N, ok bool) {
 	by, lower, upper, ok = a.one, a.lowest, a.highest, true
 	if r.by > 0 {
-		if by, ok = a.number(c, "Increment", c.Argv[r.by]); ok && a.infinite(by) {
+		by, ok = a.number(c, "Increment", c.Argv[r.by])
+		if ok && a.infinite(by) {
 			c.Fail("ERR BYFLOAT increment cannot be Infinity")
 			ok = false
 		}
@@ -174,7 +176,8 @@ func (a *arithmetic[N]) run(c *command.Ctx, r *increxCall) {
 	}
 	old := a.zero
 	if found {
-		if old, ok = a.number(c, "value", e.Bytes(c.Scratch)); !ok {
+		old, ok = a.number(c, "value", e.Bytes(c.Scratch))
+		if !ok {
 			return
 		}
 		if a.infinite(old) {

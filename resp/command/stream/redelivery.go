@@ -31,18 +31,21 @@ func (r *nackCall) parse(c *command.Ctx) (ok bool) {
 	for i := 4; i < len(c.Argv); i++ {
 		switch word, more := c.Argv[i], i+1 < len(c.Argv); {
 		case more && command.Is(word, "IDS"):
-			if count, ok = value.ParseInt(c.Argv[i+1]); !ok || count < 1 || count > math.MaxInt32 {
+			count, ok = value.ParseInt(c.Argv[i+1])
+			if !ok || count < 1 || count > math.MaxInt32 {
 				c.Fail("ERR numids must be a positive integer")
 				return false
 			}
-			if first = i + 2; count > int64(len(c.Argv)-first) {
+			first = i + 2
+			if count > int64(len(c.Argv)-first) {
 				c.Fail("ERR number of IDs doesn't match numids")
 				return false
 			}
 			i += 1 + int(count)
 		case more && command.Is(word, "RETRYCOUNT"):
 			i++
-			if r.deliveries, ok = c.Int(i); !ok {
+			r.deliveries, ok = c.Int(i)
+			if !ok {
 				return false
 			}
 			if r.deliveries < 0 {
@@ -62,7 +65,8 @@ func (r *nackCall) parse(c *command.Ctx) (ok bool) {
 	}
 	r.ids = make([]value.StreamID, count)
 	for i := range r.ids {
-		if r.ids[i], ok = strictID(c, first+i); !ok {
+		r.ids[i], ok = strictID(c, first+i)
+		if !ok {
 			return false
 		}
 	}

@@ -19,7 +19,8 @@ type replyLimit struct {
 
 // parseLimit reads the argument of an option at argv[i]. It replies with any error.
 func parseLimit(c *command.Ctx, i int, option string, limit *int64) (ok bool) {
-	if *limit, ok = c.Int(i); ok && *limit < 1 {
+	*limit, ok = c.Int(i)
+	if ok && *limit < 1 {
 		c.Fail(resp.Errorf("ERR %s must be a positive integer", option))
 		return false
 	}
@@ -60,7 +61,8 @@ func (r *readCall) peek(c *command.Ctx, key []byte, a after) bool {
 			putHistoryEntry(w, ed.s, it.Pending.ID)
 		}
 	}
-	if w.EndArray(mark, n); a.fresh && n == 0 {
+	w.EndArray(mark, n)
+	if a.fresh && n == 0 {
 		w.Truncate(begin)
 		return false
 	}

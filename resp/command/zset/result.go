@@ -104,7 +104,8 @@ func (r *result) upsert(member []byte, score float64, join aggregation) {
 		return
 	}
 	r.add(member, score)
-	if *s = (indexSlot{hash, uint32(len(r.entries))}); 2*len(r.entries) > len(r.index) {
+	*s = (indexSlot{hash, uint32(len(r.entries))})
+	if 2*len(r.entries) > len(r.index) {
 		r.reserve(len(r.entries))
 	}
 }

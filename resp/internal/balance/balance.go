@@ -87,7 +87,8 @@ func (p *Planner) Step(s Sample) Plan {
 	}
 	extra := len(p.before)
 	idle := now.busy < gatherLoad*float64(extra)
-	if p.surplus += s.Elapsed; extra == 0 || !idle && !now.starved(p.before[extra-1]) {
+	p.surplus += s.Elapsed
+	if extra == 0 || !idle && !now.starved(p.before[extra-1]) {
 		p.surplus = 0
 	}
 	if p.surplus >= gatherAfter {
@@ -118,7 +119,8 @@ func (p *Planner) active() int { return len(p.before) + 1 }
 
 // scatterClients activates all loops after a long command.
 func (p *Planner) scatterClients(s Sample) {
-	if p.scatter = scatterBriefly; p.recent > 0 || s.LongCommand >= certainlyLong {
+	p.scatter = scatterBriefly
+	if p.recent > 0 || s.LongCommand >= certainlyLong {
 		p.scatter = scatterFor
 	}
 	for p.recent = scatterFor; p.active() < len(s.Loops); {

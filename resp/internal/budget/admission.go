@@ -99,7 +99,8 @@ func (b *Budget) Admit() {
 	}
 	at := 0
 	if holder := b.holder.Load(); holder != nil && b.Exhausted() {
-		if at = slices.IndexFunc(b.queue, func(w waiter) bool { return w.account == holder || b.mayBypass(w.size) }); at < 0 {
+		at = slices.IndexFunc(b.queue, func(w waiter) bool { return w.account == holder || b.mayBypass(w.size) })
+		if at < 0 {
 			return
 		}
 	}

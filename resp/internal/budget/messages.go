@@ -78,7 +78,8 @@ func (b *Budget) newBlock(topic Topic, message []byte, previous *Block) *Block {
 }
 
 func (k *Block) charge(n int64) {
-	if k.budget.working.Add(n); k.topic.Kind != Reply {
+	k.budget.working.Add(n)
+	if k.topic.Kind != Reply {
 		k.budget.pushed.Add(n)
 	}
 	if k.topic.Kind == Notice {
@@ -104,7 +105,8 @@ func (k *Block) Return() {
 	if k.references.Add(-1) > 0 {
 		return
 	}
-	if k.charge(-k.size); all.open[k.topic] == k {
+	k.charge(-k.size)
+	if all.open[k.topic] == k {
 		delete(all.open, k.topic)
 	}
 }

@@ -63,7 +63,8 @@ func (t *Task) seek() bool {
 func (t *Task) step() bool {
 	switch t.Step(t.Parts[t.cursor]) {
 	case Locked:
-		if t.retries++; t.retries <= lockRetries {
+		t.retries++
+		if t.retries <= lockRetries {
 			return false
 		}
 		t.advance()
@@ -114,7 +115,8 @@ func (s *Scheduler) Run(roundNs int64) {
 	sliceNs := max(minSliceNs, min(roundNs, maxSliceNs), roundNs/longRoundShare)
 	for i := 0; i < len(s.tasks) && sliceNs > 0; i++ {
 		t := s.tasks[s.next]
-		if s.next = (s.next + 1) % len(s.tasks); t.seek() {
+		s.next = (s.next + 1) % len(s.tasks)
+		if t.seek() {
 			sliceNs -= s.run(t, sliceNs)
 		}
 	}

@@ -13,7 +13,8 @@ type Trend struct {
 
 // Sample records the size at a tick.
 func (t *Trend) Sample(size int64) {
-	if t.ticks++; size >= t.last-t.last/shrinkShare {
+	t.ticks++
+	if size >= t.last-t.last/shrinkShare {
 		t.ticks = 0
 	}
 	t.last = size

@@ -44,7 +44,8 @@ func (m *Map[V]) count(length, delta int) {
 	if !found {
 		m.lengths = slices.Insert(m.lengths, i, lengthCount{length: length})
 	}
-	if m.lengths[i].keys += delta; m.lengths[i].keys == 0 {
+	m.lengths[i].keys += delta
+	if m.lengths[i].keys == 0 {
 		m.lengths = slices.Delete(m.lengths, i, i+1)
 	}
 }

@@ -45,7 +45,8 @@ func (f *frame) eachIndex(t *Table, vars *loopVariables, body []stmtFn, line int
 		if v.IsNil() {
 			return sigNext
 		}
-		if vm.ticks--; vm.ticks < 0 {
+		vm.ticks--
+		if vm.ticks < 0 {
 			f.line = line
 			vm.tick()
 		}

@@ -66,7 +66,8 @@ const sharedMark = math.MaxUint16
 
 // enter begins a level of nested code.
 func (c *compiler) enter() {
-	if c.depth++; c.depth > maxCodeDepth {
+	c.depth++
+	if c.depth > maxCodeDepth {
 		panic(syntaxError(chunkID(c.source) + ": function or expression too complex"))
 	}
 	c.chunk.depth = max(c.chunk.depth, c.depth)

@@ -37,7 +37,8 @@ func nested[F ~func(*frame) R, R Value | []Value | bool | signal](c *compiler, c
 	}
 	return func(f *frame) R {
 		th := f.th
-		if th.nesting++; th.nesting > maxNesting {
+		th.nesting++
+		if th.nesting > maxNesting {
 			f.failf(max(f.fn.proto.line, 1), "stack overflow")
 		}
 		th.reserveStack(0)

@@ -15,7 +15,8 @@ func Stateful(functions []*Func) bool {
 	escapes, writes := false, false
 	for len(todo) > 0 {
 		v := todo[len(todo)-1]
-		if todo = todo[:len(todo)-1]; v.Kind() < KindTable || seen[v] {
+		todo = todo[:len(todo)-1]
+		if v.Kind() < KindTable || seen[v] {
 			continue
 		}
 		seen[v] = true

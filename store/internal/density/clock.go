@@ -77,7 +77,8 @@ func (m *Model) checkpointLocked(second int64) {
 func (m *Model) ticksAt(match func(checkpoint) bool) (ticks, previous int64) {
 	all := *m.checkpoints.Load()
 	i := sort.Search(len(all), func(i int) bool { return match(all[i]) })
-	if ticks = m.evictionTicks.Load(); i < len(all) {
+	ticks = m.evictionTicks.Load()
+	if i < len(all) {
 		ticks = all[i].ticks
 	}
 	if i == 0 {

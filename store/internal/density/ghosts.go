@@ -71,7 +71,8 @@ func (m *Model) Resize(g *Ghosts, keys, bytes int64, grow bool) {
 	n, want := len(g.pages), int(min((ghostsPerKey*keys+pageSlots-1)/pageSlots, bytes/memoryShare/pageBytes))
 	switch {
 	case n < want && grow:
-		if g.pages = append(g.pages, make([]uint32, pageSlots)); n > 0 {
+		g.pages = append(g.pages, make([]uint32, pageSlots))
+		if n > 0 {
 			clear(g.pages[n-1<<(bits.Len(uint(n))-1)]) // an unknown half of its ghosts now belongs in the new page
 		}
 	case n > want+1: // the margin avoids losing a page whenever the number of keys varies

@@ -20,7 +20,8 @@ func TestLargeKeyRanksByItsOwnHits(t *testing.T) {
 			for range hitsPerTick {
 				stamp = m.Hit(log, stamp, now)
 			}
-			if now++; outlasts() {
+			now++
+			if outlasts() {
 				protected++
 			}
 		}

@@ -88,7 +88,8 @@ func (m *Model) Rank(log *Log, stamp uint32, bytes int64, now Time) uint64 {
 
 func (m *Model) record(log *Log, event int) {
 	log.events[log.n] = uint16(event)
-	if log.n++; log.n == len(log.events) {
+	log.n++
+	if log.n == len(log.events) {
 		m.flush(log)
 	}
 }
@@ -107,7 +108,8 @@ func (m *Model) flush(log *Log) {
 // countEviction advances the time, in steps of several evictions, and updates the model at the end of a period.
 func (m *Model) countEviction(log *Log, nowMs int64) {
 	const step = 16
-	if log.evictions++; log.evictions%step != 0 {
+	log.evictions++
+	if log.evictions%step != 0 {
 		return
 	}
 	s := &m.mu
@@ -170,7 +172,8 @@ func estimate(worth []float32, hits, exposure []float64) {
 	for age := range ages {
 		best, waiting, spent := 0.0, 1.0, 0.0
 		for until := age; until < ages && best*spent < 1; until++ {
-			if spent, waiting = spent+waiting*dwell[until], waiting*survival[until]; 1-waiting > best*spent {
+			spent, waiting = spent+waiting*dwell[until], waiting*survival[until]
+			if 1-waiting > best*spent {
 				best = (1 - waiting) / spent
 			}
 		}

@@ -57,7 +57,8 @@ func (c *content) encode(dst, text []byte, buf *Buffer) []byte {
 		}
 		dst, written = appendHexRuns(dst, text, span{written, m.from})
 		token := len(dst)
-		if dst = appendLiteral(dst, text[written:m.from]); m.from == len(text) {
+		dst = appendLiteral(dst, text[written:m.from])
+		if m.from == len(text) {
 			return dst
 		}
 		source, n := fromValue, m.to-m.from-gramBytes
@@ -72,7 +73,8 @@ func (c *content) encode(dst, text []byte, buf *Buffer) []byte {
 		default:
 			source, dst = fromHigh, append(appendRest(dst, n), byte(at), byte(at>>8), byte(at>>16))
 		}
-		if dst[token] |= byte(min(n, lengthEscape)<<2 | source); m.inDictionary {
+		dst[token] |= byte(min(n, lengthEscape)<<2 | source)
+		if m.inDictionary {
 			near = m.to + m.shift
 		}
 		next.from = max(next.from, m.to)
@@ -95,7 +97,8 @@ func (c *content) nextMatch(text []byte, last span, recent *recentTable) match {
 		h := uint32(hash(gram<<16) >> 32)
 		slot := &recent[h>>(32-recentBits)]
 		earlier := *slot ^ h<<16
-		if *slot = h<<16 | uint32(i); earlier < uint32(i) && uint32(load64(text, int(earlier))) == uint32(gram) {
+		*slot = h<<16 | uint32(i)
+		if earlier < uint32(i) && uint32(load64(text, int(earlier))) == uint32(gram) {
 			return match{extend(text, i, text, int(earlier), last.from), int(earlier) - i, false}
 		}
 		entry, tag := locate(table, gram)
@@ -130,19 +133,22 @@ func (c *content) decode(dst, block []byte) {
 	for done, near := 0, 0; ; {
 		token := int(block[i])
 		n := token >> 5
-		if i++; n == lengthEscape {
+		i++
+		if n == lengthEscape {
 			n, i = decodeLongLiteral(dst[done:], block, i)
 		} else {
 			copyAhead(dst[done:], block[i:], n)
 			i += n
 		}
-		if done += n; done == len(dst) {
+		done += n
+		if done == len(dst) {
 			return
 		}
 		if token&31 == 0 {
 			continue
 		}
-		if n = token >> 2 & 7; n == lengthEscape {
+		n = token >> 2 & 7
+		if n == lengthEscape {
 			n, i = uvarint(block, i)
 			n += lengthEscape
 		}
@@ -182,7 +188,8 @@ func copyAhead(dst, src []byte, n int) {
 // uvarint returns the number at block[i] and the position after it.
 func uvarint(block []byte, i int) (n, next int) {
 	for shift := 0; ; i, shift = i+1, shift+7 {
-		if n |= int(block[i]&0x7f) << (shift & 31); block[i] < 0x80 {
+		n |= int(block[i]&0x7f) << (shift & 31)
+		if block[i] < 0x80 {
 			return n, i + 1
 		}
 	}

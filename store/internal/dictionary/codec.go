@@ -144,7 +144,8 @@ func (c *Codec) SetEnabled(enabled bool) (changed bool) {
 	if enabled {
 		return c.mode.Swap(on) != on
 	}
-	if changed = c.mode.CompareAndSwap(on, retaining); changed {
+	changed = c.mode.CompareAndSwap(on, retaining)
+	if changed {
 		c.learner.restart(c)
 	}
 	return changed
@@ -203,7 +204,8 @@ func (c *Codec) compress(buf *Buffer, key, text []byte, learn bool) []byte {
 	if worthwhile(len(data), len(text)) || c.Always {
 		// This will be the only copy of the value, and checking it costs much less than encoding it.
 		buf.decoded = slices.Grow(buf.decoded[:0], len(text))[:len(text)]
-		if c.Decompress(buf.decoded, data); bytes.Equal(buf.decoded, text) {
+		c.Decompress(buf.decoded, data)
+		if bytes.Equal(buf.decoded, text) {
 			d.saved.Add(int64(len(text) - len(data)))
 			d.written.Add(int64(len(data)))
 			if failures.Load() != 0 {
@@ -237,7 +239,8 @@ func (c *Codec) encode(buf *Buffer, text []byte) (best *dictionary, data []byte)
 			if d == c.plain || d.draining.Load() || !d.acquire() {
 				continue
 			}
-			if last, data = d, d.encode(buf, text); len(data) < shortest {
+			last, data = d, d.encode(buf, text)
+			if len(data) < shortest {
 				shortest, best, d = len(data), d, best
 			}
 			c.release(d)
@@ -264,7 +267,8 @@ func Len(data []byte) int {
 // Decompress fills dst, whose length must be Len(data).
 func (c *Codec) Decompress(dst, data []byte) {
 	if d, block := c.split(data); d != c.plain {
-		if d.content.Load().decode(dst, block); !c.Enabled() && c.lastDecoded.Load() != int32(d.id) {
+		d.content.Load().decode(dst, block)
+		if !c.Enabled() && c.lastDecoded.Load() != int32(d.id) {
 			c.lastDecoded.Store(int32(d.id))
 		}
 	} else if text, err := s2.Decode(dst, block); err != nil || len(text) != len(dst) {
@@ -318,7 +322,8 @@ func (c *Codec) register() *dictionary {
 func (c *Codec) all(yield func(*dictionary) bool) {
 	for id, left := 0, c.count.Load()+1; id < maxDictionaries && left > 0; id++ {
 		if d := c.byID[id].Load(); d != nil {
-			if left--; !yield(d) {
+			left--
+			if !yield(d) {
 				return
 			}
 		}
@@ -370,7 +375,8 @@ func (c *Codec) Draining(data []byte) bool {
 // Usage returns the number of compressed values, the bytes by which they are shorter, and the number of dictionaries.
 func (c *Codec) Usage() (values, saved, dictionaries int64) {
 	for d := range c.all {
-		if values, saved = values+d.refs.Load(), saved+d.saved.Load(); c.held(d) {
+		values, saved = values+d.refs.Load(), saved+d.saved.Load()
+		if c.held(d) {
 			values--
 		}
 	}

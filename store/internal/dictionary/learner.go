@@ -69,7 +69,8 @@ func (l *learner) observe(c *Codec, key, text []byte, literals []span) (taken bo
 	}
 	anchors, spacing := findAnchors(make([]uint64, 0, 4*usualAnchors), text, literals)
 	taken = l.takeLocked(c, text, spacing*l.history.count(anchors, uint8(crc32.ChecksumIEEE(key))))
-	if l.refused++; taken {
+	l.refused++
+	if taken {
 		l.refused = 0
 		for _, anchor := range anchors {
 			l.history[anchor&uint64(len(l.history)-1)].count = 0
@@ -129,7 +130,8 @@ func (l *learner) takeLocked(c *Codec, text []byte, lost int) bool {
 		return false
 	}
 	if d == c.plain {
-		if d = c.register(); d == nil {
+		d = c.register()
+		if d == nil {
 			return false
 		}
 	}

@@ -60,7 +60,8 @@ func appendLiteral(dst, literal []byte) []byte {
 		common &= alphabetsOf[literal[i]]
 	}
 	alphabet := bits.TrailingZeros8(common | 1<<noAlphabet)
-	if dst = append(dst, lengthEscape<<5, byte(alphabet<<restBits|min(rest, restEscape))); rest >= restEscape {
+	dst = append(dst, lengthEscape<<5, byte(alphabet<<restBits|min(rest, restEscape)))
+	if rest >= restEscape {
 		dst = binary.AppendUvarint(dst, uint64(rest-restEscape))
 	}
 	if alphabet == noAlphabet {
@@ -80,11 +81,13 @@ func appendLiteral(dst, literal []byte) []byte {
 // decodeLongLiteral writes the literal whose token precedes block[i] to dst. It returns its length and the position after it.
 func decodeLongLiteral(dst, block []byte, i int) (n, next int) {
 	alphabet, n := int(block[i]>>restBits), int(block[i]&restEscape)
-	if i++; n == restEscape {
+	i++
+	if n == restEscape {
 		n, i = uvarint(block, i)
 		n += restEscape
 	}
-	if n += lengthEscape; alphabet == noAlphabet {
+	n += lengthEscape
+	if alphabet == noAlphabet {
 		copyAhead(dst, block[i:], n)
 		return n, i + n
 	}

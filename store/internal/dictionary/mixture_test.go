@@ -38,7 +38,8 @@ func (s shape) generate(r *rand.Rand) (values [][]byte) {
 	for range s.values {
 		var text []byte
 		for _, name := range names {
-			if text = fmt.Appendf(text, `<field name="%s">`, name); phrases == nil {
+			text = fmt.Appendf(text, `<field name="%s">`, name)
+			if phrases == nil {
 				text = fmt.Append(text, r.IntN(100_000))
 			} else {
 				text = append(text, phrases[r.IntN(1+r.IntN(len(phrases)))]...)
@@ -94,7 +95,8 @@ func newKeyspace() *keyspace {
 // set returns the stored length.
 func (k *keyspace) set(key int, text []byte) int {
 	old := k.data[key]
-	if k.data[key] = slices.Clone(k.Compress(&k.buf, fmt.Append(nil, key), text)); old != nil {
+	k.data[key] = slices.Clone(k.Compress(&k.buf, fmt.Append(nil, key), text))
+	if old != nil {
 		k.Release(old)
 	}
 	if k.data[key] == nil {
@@ -107,7 +109,8 @@ func (k *keyspace) set(key int, text []byte) int {
 func (k *keyspace) fill(values [][]byte) (total float64) {
 	const keyBytes = 40
 	for key, text := range values {
-		if total += float64(keyBytes + k.set(key, text)); key%1000 == 0 {
+		total += float64(keyBytes + k.set(key, text))
+		if key%1000 == 0 {
 			k.Drain(0)
 		}
 	}

@@ -28,7 +28,8 @@ func (s *Set) AddAmong(name, encoded, attributes []byte, candidates [][]Match, s
 	defer w.release()
 	w.encoded = append(w.encoded[:0], encoded...)
 	for layer := s.Level(id); layer >= 0; layer-- {
-		if w.best = w.best[:0]; layer < len(candidates) {
+		w.best = w.best[:0]
+		if layer < len(candidates) {
 			w.best = append(w.best, candidates[layer]...)
 		}
 		for other := since; other < id; other++ {

@@ -37,7 +37,8 @@ func (s *Set) Start(q Query) Cursor {
 	if q.Filter != nil {
 		c.budget, w.filterBytes = q.FilterEffort, q.FilterBytes
 	}
-	if c.exact = q.Exact || min(c.effort, c.budget) >= s.count; !c.exact {
+	c.exact = q.Exact || min(c.effort, c.budget) >= s.count
+	if !c.exact {
 		w.enter(w.descend(0), c.effort)
 	}
 	return c
@@ -47,7 +48,8 @@ func (s *Set) Start(q Query) Cursor {
 func (c *Cursor) Step() bool {
 	if !c.found {
 		c.found = c.find()
-		if c.unsorted = c.w.best; !c.found {
+		c.unsorted = c.w.best
+		if !c.found {
 			return false
 		}
 	}
@@ -68,7 +70,8 @@ func (c *Cursor) find() (done bool) {
 	each := w.stride + comparisonWork
 	for w.work = 0; w.work < stepWork; {
 		if !c.exact {
-			if c.budget--; c.budget < 0 || !w.expand(0, c.effort) {
+			c.budget--
+			if c.budget < 0 || !w.expand(0, c.effort) {
 				return true
 			}
 			w.work += comparisonWork + each*len(w.ranked)
@@ -94,7 +97,8 @@ func (c *Cursor) Set() *Set { return c.w.Set }
 
 // Detach continues the search in a clone, and reports whether it could. REQUIRES: exclusive access to the set.
 func (c *Cursor) Detach() bool {
-	if c.detached = pool.Renew(c.w.Set); c.detached {
+	c.detached = pool.Renew(c.w.Set)
+	if c.detached {
 		c.w.Set = c.w.Clone()
 	}
 	return c.detached

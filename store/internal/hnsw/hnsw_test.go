@@ -114,7 +114,8 @@ func TestRandomOperations(t *testing.T) {
 							s.Remove(id)
 						}
 					}
-					if model[string(name)] = old; remove {
+					model[string(name)] = old
+					if remove {
 						delete(model, string(name))
 					} else if attributes != nil {
 						model[string(name)] = string(attributes)

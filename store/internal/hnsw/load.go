@@ -141,7 +141,8 @@ type pieceReader struct {
 
 func (r *pieceReader) uint(limit uint64) uint64 {
 	n, size := binary.Uvarint(r.rest)
-	if r.failed = r.failed || size <= 0 || n > limit; r.failed {
+	r.failed = r.failed || size <= 0 || n > limit
+	if r.failed {
 		return 0
 	}
 	r.rest = r.rest[size:]
@@ -150,7 +151,8 @@ func (r *pieceReader) uint(limit uint64) uint64 {
 
 func (r *pieceReader) bytes() (b []byte) {
 	n := r.uint(math.MaxInt32)
-	if r.failed = r.failed || n > uint64(len(r.rest)); !r.failed {
+	r.failed = r.failed || n > uint64(len(r.rest))
+	if !r.failed {
 		b, r.rest = r.rest[:n], r.rest[n:]
 	}
 	return b
@@ -202,7 +204,8 @@ func (s *Set) loadElements(r pieceReader) error {
 	var e Element
 	seen := map[string]bool{}
 	for check := r; len(check.rest) > 0; seen[string(e.Name)] = true {
-		if check.element(&e); check.failed || len(seen) == MaxLen-s.count {
+		check.element(&e)
+		if check.failed || len(seen) == MaxLen-s.count {
 			return errPiece
 		}
 		if seen[string(e.Name)] {

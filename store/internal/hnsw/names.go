@@ -72,7 +72,8 @@ func (s *Set) insertName(id ID) {
 	w := s.editLeaf(leaf)
 	copy(w[at+2:], w[at+1:w[0]+1])
 	w[at+1] = id
-	if w[0]++; w[0] > leafSize {
+	w[0]++
+	if w[0] > leafSize {
 		full := s.names[leaf]
 		s.names = slices.Delete(s.names, leaf, leaf+1)
 		s.insertLeaf(leaf, leafIDs(full)[leafSize/2:]...)
@@ -85,7 +86,8 @@ func (s *Set) removeName(id ID) {
 	leaf, at, _ := s.seek(s.Name(id))
 	w := s.editLeaf(leaf)
 	copy(w[at+1:], w[at+2:w[0]+1])
-	if w[0]--; w[0] == 0 {
+	w[0]--
+	if w[0] == 0 {
 		s.owner.Free(s.names[leaf])
 		s.names = slices.Delete(s.names, leaf, leaf+1)
 	}

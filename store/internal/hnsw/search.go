@@ -220,7 +220,8 @@ func (h *heap) raise(i int, m Match) {
 
 func (h *heap) pop() Match {
 	top, last := (*h)[0], (*h)[len(*h)-1]
-	if *h = (*h)[:len(*h)-1]; len(*h) > 0 {
+	*h = (*h)[:len(*h)-1]
+	if len(*h) > 0 {
 		h.replaceTop(last)
 	}
 	return top

@@ -87,11 +87,13 @@ func (c Config) encode(r record, v []float32) record {
 		}
 	case Int8:
 		for _, x := range v {
-			if x = max(x, -x); x > peak {
+			x = max(x, -x)
+			if x > peak {
 				peak = x
 			}
 		}
-		if peak /= norm; !(peak > 0) {
+		peak /= norm
+		if !(peak > 0) {
 			peak = 0
 			break
 		}
@@ -148,7 +150,8 @@ func (s *Set) SetProjection(matrix []byte) error {
 	}
 	var standard []byte
 	for row, rowBytes := 0, 4*s.InputDim; row < s.Dim; row++ {
-		if standard = s.AppendRow(standard[:0], row); !slices.Equal(standard, matrix[row*rowBytes:][:rowBytes]) {
+		standard = s.AppendRow(standard[:0], row)
+		if !slices.Equal(standard, matrix[row*rowBytes:][:rowBytes]) {
 			s.storeRows(0, matrix)
 			break
 		}

@@ -33,7 +33,8 @@ func (a *Audit) Changes() string {
 
 // changed records a change to the token that was read last.
 func (b *Builder) changed(what string) {
-	if b.Audit.changes++; b.Audit.changes == 1 {
+	b.Audit.changes++
+	if b.Audit.changes == 1 {
 		b.Audit.first = fmt.Sprintf("at %.100q, %s", b.decoder.StackPointer(), what)
 	}
 }
@@ -42,7 +43,8 @@ func (b *Builder) auditNumber(text []byte, n Node) {
 	if n.Kind() != Float || len(text) <= safeDigits+len(".") && !bytes.ContainsAny(text, "eE") {
 		return
 	}
-	if b.Audit.LongFloats = true; !denotes(text, n.Float()) {
+	b.Audit.LongFloats = true
+	if !denotes(text, n.Float()) {
 		b.changed(fmt.Sprintf("%.50s becomes %s", text, appendNumberText(nil, n)))
 	}
 }

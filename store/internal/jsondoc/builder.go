@@ -123,7 +123,8 @@ func (b *Builder) Reset() {
 	if cap(b.buf)+cap(b.unquoted) > keptBytes {
 		b.buf, b.unquoted = nil, nil
 	}
-	if b.buf = b.buf[:0]; b.doc.blocks != nil {
+	b.buf = b.buf[:0]
+	if b.doc.blocks != nil {
 		b.doc = Doc{}
 	}
 }
@@ -230,7 +231,8 @@ func (b *Builder) parseValue(buf []byte, depth int, precision Precision) ([]byte
 	}
 	kind := b.decoder.PeekKind()
 	if kind == '[' || kind == '{' {
-		if depth++; depth > MaxDepth {
+		depth++
+		if depth > MaxDepth {
 			return buf, ErrTooDeep
 		}
 		b.depth = max(b.depth, depth)
@@ -305,7 +307,8 @@ func (b *Builder) parseObject(buf []byte, depth int) ([]byte, error) {
 		buf = c.addedMember(b.target, buf, entry, &seen)
 	}
 	_, err := b.decoder.ReadToken()
-	if buf = c.close(b.target, buf); b.Audit != nil && (Node{b.target, buf[c.start:]}).Len() < members {
+	buf = c.close(b.target, buf)
+	if b.Audit != nil && (Node{b.target, buf[c.start:]}).Len() < members {
 		b.changed("members with the same name are reduced to the last one")
 	}
 	return buf, err

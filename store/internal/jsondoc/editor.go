@@ -17,7 +17,8 @@ type change func(buf []byte, old Node) []byte
 func (e *Editor) edit(at Location, apply change) {
 	const keptBytes = 64 << 10
 	e.buf = e.rewrite(e.buf[:0], e.Doc.Root(), at, apply)
-	if e.Doc.root = append(e.Doc.root[:0], e.buf...); cap(e.buf) > keptBytes {
+	e.Doc.root = append(e.Doc.root[:0], e.buf...)
+	if cap(e.buf) > keptBytes {
 		e.buf = nil
 	}
 }
@@ -41,7 +42,8 @@ func (e *Editor) replaceChild(buf []byte, v Node, p place, apply change) []byte 
 		return e.spliceInline(buf, v, p.value, p.end, 0, func(buf []byte) []byte { return apply(buf, child) })
 	}
 	start := len(buf)
-	if buf = apply(buf, child); !slices.Equal(buf[start:], child.b) {
+	buf = apply(buf, child)
+	if !slices.Equal(buf[start:], child.b) {
 		v.large().splice(p, p.value, p.end, buf[start:], 0)
 	}
 	return append(buf[:start], v.b...)
@@ -75,7 +77,8 @@ func (e *Editor) Set(at Location, v Node) (done bool) {
 		if p, ok := old.locate(k); ok {
 			return e.replaceChild(buf, old, p, replace)
 		}
-		if done = k.named && old.Kind() == Object; !done {
+		done = k.named && old.Kind() == Object
+		if !done {
 			return append(buf, old.b...)
 		}
 		return e.appendEntries(buf, old, 1, func(buf []byte) []byte { return e.Doc.appendCopy(appendInlineText(buf, k.name), v) })

@@ -78,7 +78,8 @@ func (r result) element(index float64) result {
 	if v.Kind() == Array {
 		n = v.Len()
 	}
-	if index = math.Trunc(index); index < 0 {
+	index = math.Trunc(index)
+	if index < 0 {
 		index += float64(n)
 	}
 	switch {
@@ -147,7 +148,8 @@ func (q *Query) appended(sequence, item result) result {
 			p.Entry(i)
 			p.Print(item.nodes[i])
 		}
-		if p.Close(']', len(item.nodes)); q.spend(len(p.Buf)) && !p.Full() {
+		p.Close(']', len(item.nodes))
+		if q.spend(len(p.Buf)) && !p.Full() {
 			array, _ := new(Builder).Parse(p.Buf, Float64) // an array that is too deep gives no value
 			last = array.Node
 		}

@@ -37,13 +37,15 @@ const (
 func (p *Path) compileExtended(text []byte) error {
 	r := pathParser{text: text, extended: true, legacy: !expressionStart.Match(text)}
 	e := r.expression(sumLevel)
-	if r.peek(); r.pos < len(text) {
+	r.peek()
+	if r.pos < len(text) {
 		r.fail("an operator")
 	}
 	if r.err != nil {
 		return r.err
 	}
-	if p.Extended, p.Legacy, p.steps = true, r.legacy, e.left.steps; !e.left.absolute {
+	p.Extended, p.Legacy, p.steps = true, r.legacy, e.left.steps
+	if !e.left.absolute {
 		p.Legacy, p.steps = false, []step{{kind: stepCompute, expr: e}}
 	}
 	return nil
@@ -51,7 +53,8 @@ func (p *Path) compileExtended(text []byte) error {
 
 // nest counts a level of nesting until the result is called.
 func (r *pathParser) nest() (leave func()) {
-	if r.depth++; r.depth > maxFilterDepth {
+	r.depth++
+	if r.depth > maxFilterDepth {
 		r.fail(fmt.Sprintf("at most %d levels of filters and parentheses", maxFilterDepth))
 	}
 	return func() { r.depth-- }
@@ -102,7 +105,8 @@ func (r *pathParser) expression(level int) *expr {
 		if i < 0 {
 			return e
 		}
-		if e = apply(binaryOperators[level][i], e, r.expression(level+1)); level == comparisonLevel {
+		e = apply(binaryOperators[level][i], e, r.expression(level+1))
+		if level == comparisonLevel {
 			return e
 		}
 	}
@@ -113,12 +117,14 @@ func (r *pathParser) factor() (e *expr) {
 	switch c := r.peek(); {
 	case r.legacy && r.depth == 1 && !r.begun:
 		r.begun = true
-		if e = (&expr{test: test{left: operand{absolute: true, steps: r.steps(nil)}}}); len(e.left.steps) == 0 && !r.atCall(true) {
+		e = (&expr{test: test{left: operand{absolute: true, steps: r.steps(nil)}}})
+		if len(e.left.steps) == 0 && !r.atCall(true) {
 			r.fail("a name, '.' or '['")
 		}
 	case (c == '-' || c == '+') && r.pos+1 < len(r.text) && !isDigit(r.text[r.pos+1]):
 		sign := intNode(1)
-		if r.pos++; c == '-' {
+		r.pos++
+		if c == '-' {
 			sign = intNode(-1)
 		}
 		return apply("*", &expr{test: test{left: operand{literal: sign}}}, r.factor())

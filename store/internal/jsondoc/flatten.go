@@ -32,7 +32,8 @@ func appendFlat(dst []byte, v Node) (_ []byte, ok bool) {
 		if it.object {
 			dst = appendInlineText(dst, it.Name)
 		}
-		if dst, ok = appendFlat(dst, it.Value); !ok || len(dst) > maxFlatBytes {
+		dst, ok = appendFlat(dst, it.Value)
+		if !ok || len(dst) > maxFlatBytes {
 			return dst, false
 		}
 	}

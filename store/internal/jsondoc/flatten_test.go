@@ -18,7 +18,8 @@ func TestFlattenedDocumentsMatchModel(t *testing.T) {
 			if payload, ok := e.Doc.Flatten(nil); ok && r.IntN(2) == 0 {
 				flat, tree := Packed(payload), e.Doc.Root()
 				require.True(t, flat.Equal(tree) && flat.Hash() == tree.Hash() && textOf(flat) == textOf(tree), "seed %d", seed)
-				if e.Doc.Load(payload); len(payload) > maxInline {
+				e.Doc.Load(payload)
+				if len(payload) > maxInline {
 					oversized++
 				}
 			}

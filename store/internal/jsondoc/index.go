@@ -127,7 +127,8 @@ func (l large) findMember(name []byte) (p place, ok bool) {
 		}
 		p.chunk = handle(slot)
 		p.entries = l.doc.chunk(p.chunk).data()
-		if p.entry, p.value = findMember(p.entries, name); p.entry >= 0 {
+		p.entry, p.value = findMember(p.entries, name)
+		if p.entry >= 0 {
 			p.end = p.value + valueSize(p.entries[p.value:])
 			return p, true
 		}

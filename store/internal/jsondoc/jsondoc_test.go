@@ -88,7 +88,8 @@ type model struct {
 func (m *model) String() string {
 	parts := make([]string, len(m.children))
 	for i, child := range m.children {
-		if parts[i] = child.String(); m.kind == Object {
+		parts[i] = child.String()
+		if m.kind == Object {
 			parts[i] = `"` + m.names[i] + `":` + parts[i]
 		}
 	}

@@ -147,7 +147,8 @@ func (l large) fit(data []byte, roomBytes, roomEntries int) (size, count int) {
 
 // fitNew is fit for a new chunk, which takes at least one entry.
 func (l large) fitNew(data []byte, roomBytes, roomEntries int) (size, count int) {
-	if size, count = l.fit(data, roomBytes, roomEntries); count == 0 {
+	size, count = l.fit(data, roomBytes, roomEntries)
+	if count == 0 {
 		return entrySize(data, l.kind), 1
 	}
 	return size, count
@@ -162,7 +163,8 @@ func (l large) push(data []byte) {
 			last = refs[len(refs)-1]
 			c := l.doc.chunk(last.chunk)
 			last.first += c.count
-			if size, count = l.fit(data, chunkBytes-int(c.used), chunkEntries-int(c.count)); count > 0 {
+			size, count = l.fit(data, chunkBytes-int(c.used), chunkEntries-int(c.count))
+			if count > 0 {
 				l.doc.editChunk(last.chunk, int(c.used), int(c.used), data[:size], count)
 			}
 		}

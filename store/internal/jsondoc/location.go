@@ -65,7 +65,8 @@ func (l Location) Path() []byte {
 	path := []byte("$")
 	for len(l) > 0 {
 		var k key
-		if k, l = l.cut(); k.named {
+		k, l = l.cut()
+		if k.named {
 			path = AppendName(path, k.name)
 		} else {
 			path = fmt.Appendf(path, "[%d]", k.index)

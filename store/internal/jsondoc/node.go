@@ -134,7 +134,8 @@ func appendInlineText(dst, text []byte) []byte {
 func findMember(entries, name []byte) (entry, value int) {
 	for entry < len(entries) {
 		text, n := inlineText(entries[entry:])
-		if value = entry + n; bytes.Equal(text, name) {
+		value = entry + n
+		if bytes.Equal(text, name) {
 			return entry, value
 		}
 		entry = value + valueSize(entries[value:])
@@ -247,7 +248,8 @@ func (n Node) locate(k key) (p place, ok bool) {
 			return n.large().findMember(k.name)
 		}
 		p.entries = n.b[headerBytes:]
-		if p.entry, p.value = findMember(p.entries, k.name); p.entry < 0 {
+		p.entry, p.value = findMember(p.entries, k.name)
+		if p.entry < 0 {
 			return p, false
 		}
 	case !k.named && kind == Array && k.index >= 0 && k.index < n.Len():

@@ -121,7 +121,8 @@ func appendNumberText(dst []byte, n Node) []byte {
 	}
 	f, start := n.Float(), len(dst)
 	if abs := math.Abs(f); abs == 0 || abs >= 1e-5 && abs < 1e16 {
-		if dst = strconv.AppendFloat(dst, f, 'f', -1, 64); f == math.Trunc(f) {
+		dst = strconv.AppendFloat(dst, f, 'f', -1, 64)
+		if f == math.Trunc(f) {
 			dst = append(dst, ".0"...)
 		}
 		return dst

@@ -99,7 +99,8 @@ func (p *Path) Compile(text []byte) error {
 	case !p.Legacy:
 		r.pos++
 	}
-	if p.steps = r.steps(p.steps); r.pos < len(text) || len(p.steps) == 0 {
+	p.steps = r.steps(p.steps)
+	if r.pos < len(text) || len(p.steps) == 0 {
 		r.fail("a name, '.' or '['")
 	}
 	if (r.err != nil || r.ambiguous && !p.PreferBasic) && p.compileExtended(text) == nil {
@@ -214,7 +215,8 @@ func (r *pathParser) bracket() step {
 			s.end = r.integer()
 		}
 		if r.accept(":") && r.peek() != ']' {
-			if s.stride = r.integer(); s.stride <= 0 {
+			s.stride = r.integer()
+			if s.stride <= 0 {
 				r.fail("a positive step")
 			}
 		}
@@ -264,7 +266,8 @@ func (r *pathParser) quoted() []byte {
 	var text []byte
 	for ; r.pos < len(r.text) && r.text[r.pos] != quote; r.pos++ {
 		if r.text[r.pos] == '\\' {
-			if r.pos++; r.pos == len(r.text) || r.text[r.pos] != quote && r.text[r.pos] != '\\' {
+			r.pos++
+			if r.pos == len(r.text) || r.text[r.pos] != quote && r.text[r.pos] != '\\' {
 				r.fail("a quote or a backslash after the backslash")
 				return nil
 			}
@@ -322,7 +325,8 @@ func (r *pathParser) operand() operand {
 	literal := func(b ...byte) operand { return operand{literal: Node{b: b}} }
 	switch c := r.peek(); {
 	case c == '@' || c == '$':
-		if r.pos++; r.atOperator() {
+		r.pos++
+		if r.atOperator() {
 			if r.extended {
 				return operand{absolute: c == '$'}
 			}

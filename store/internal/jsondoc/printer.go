@@ -54,7 +54,8 @@ func (p *Printer) Name(name []byte) {
 
 // Close ends a container of n entries.
 func (p *Printer) Close(bracket byte, n int) {
-	if p.depth--; n > 0 {
+	p.depth--
+	if n > 0 {
 		p.newLine()
 	}
 	p.Buf = append(p.Buf, bracket)
@@ -110,7 +111,8 @@ func (p *Printer) printString(v Node) {
 	for segment := range v.Segments {
 		start := len(p.Buf)
 		quoted := AppendQuoted(p.Buf, segment)
-		if p.Buf = slices.Delete(quoted[:len(quoted)-1], start, start+1); p.Full() {
+		p.Buf = slices.Delete(quoted[:len(quoted)-1], start, start+1)
+		if p.Full() {
 			return
 		}
 	}
@@ -121,7 +123,8 @@ func (p *Printer) printEntries(v Node, opening, closing byte) {
 	p.Open(opening)
 	n := 0
 	for it := v.Entries(0); it.Next() && !p.Full(); n++ {
-		if p.Entry(n); it.object {
+		p.Entry(n)
+		if it.object {
 			p.Name(it.Name)
 		}
 		p.Print(it.Value)

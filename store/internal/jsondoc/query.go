@@ -58,7 +58,8 @@ func (q *Query) Allow(root Node) { q.budget += stepsPerByte * root.DocumentBytes
 func (q *Query) Reset() {
 	const keptMatches, keptBytes = 1024, 64 << 10
 	q.budget, q.granted = 0, false
-	if q.locations = q.locations[:0]; cap(q.matches) > keptMatches || cap(q.locations)+cap(q.current) > keptBytes {
+	q.locations = q.locations[:0]
+	if cap(q.matches) > keptMatches || cap(q.locations)+cap(q.current) > keptBytes {
 		*q = Query{}
 	}
 }
@@ -132,7 +133,8 @@ func (q *Query) stream(root Node, steps []step, locating bool, found func(Node))
 		q.budget, q.granted = q.budget+baseSteps, true
 	}
 	q.budget += stepsPerPath
-	if q.walk(root, steps, found); q.budget < 0 {
+	q.walk(root, steps, found)
+	if q.budget < 0 {
 		return cmp.Or(q.err, errTooExpensive)
 	}
 	return nil
@@ -153,7 +155,8 @@ func (q *Query) collect(v Node) {
 }
 
 func (q *Query) walk(v Node, steps []step, found func(Node)) {
-	if q.budget--; q.budget < 0 {
+	q.budget--
+	if q.budget < 0 {
 		return
 	}
 	if len(steps) == 0 {
@@ -208,7 +211,8 @@ func (q *Query) walkKey(v Node, k key, rest []step, found func(Node)) {
 func (q *Query) walkEntries(v Node, start, end, stride int, filter *condition, rest []step, found func(Node)) {
 	it := v.Entries(start)
 	for i := start; i < end && q.budget >= 0 && it.Next(); i++ {
-		if q.budget--; (stride == 1 || (i-start)%stride == 0) && (filter == nil || q.holds(filter, it.Value)) {
+		q.budget--
+		if (stride == 1 || (i-start)%stride == 0) && (filter == nil || q.holds(filter, it.Value)) {
 			q.enter(it.Value, key{name: it.Name, index: i, named: it.object}, rest, found)
 		}
 	}
@@ -272,7 +276,8 @@ func (q *Query) evaluate(o *operand, v Node, found func(Node)) {
 func (q *Query) anyPair(t *test, left, right []Match) bool {
 	for _, a := range left {
 		for _, b := range right {
-			if q.budget--; q.budget < 0 {
+			q.budget--
+			if q.budget < 0 {
 				return false
 			}
 			if q.related(t, a.Node, b.Node) {
@@ -312,13 +317,15 @@ func (q *Query) related(t *test, a, b Node) bool {
 func (q *Query) matchesPattern(t *test, text, pattern []byte) bool {
 	const stepsPerInstruction = 16 // to compile it
 	if t.patternText == nil || !bytes.Equal(t.patternText, pattern) {
-		if q.budget -= stepsPerInstruction*int64(1+len(pattern)) + classSteps(pattern); q.budget < 0 {
+		q.budget -= stepsPerInstruction*int64(1+len(pattern)) + classSteps(pattern)
+		if q.budget < 0 {
 			return false
 		}
 		t.patternText, t.pattern, t.patternSize = append([]byte{}, pattern...), nil, 0
 		if parsed, err := syntax.Parse(string(pattern), syntax.Perl); err == nil {
 			t.patternSize = programSize(parsed)
-			if q.budget -= stepsPerInstruction * t.patternSize; q.budget >= 0 {
+			q.budget -= stepsPerInstruction * t.patternSize
+			if q.budget >= 0 {
 				t.pattern, _ = regexp.Compile(string(pattern))
 			}
 		}

@@ -78,7 +78,8 @@ func (s *Set[E]) probe(e, want E) int {
 // Add inserts e. REQUIRES: no entry has its key.
 func (s *Set[E]) Add(e E) {
 	var none E
-	if s.n++; 4*s.n > 3*len(s.slots) {
+	s.n++
+	if 4*s.n > 3*len(s.slots) {
 		s.resize(max(minSlots, 2*len(s.slots)))
 	}
 	s.slots[s.probe(e, none)] = e
@@ -94,7 +95,8 @@ func (s *Set[E]) Delete(e E) {
 		}
 	}
 	s.slots[hole] = none
-	if s.n--; len(s.slots) > minSlots && 4*s.n < len(s.slots) {
+	s.n--
+	if len(s.slots) > minSlots && 4*s.n < len(s.slots) {
 		s.resize(len(s.slots) / 2)
 	}
 }

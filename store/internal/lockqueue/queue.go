@@ -76,7 +76,8 @@ func (q *Queue) Join(w *Waiter, r Request) {
 	if !w.queued || w.request.ID != r.ID {
 		q.removeLocked(w)
 		q.mu.waiters = append(q.mu.waiters, w)
-		if w.due = now; !r.Urgent {
+		w.due = now
+		if !r.Urgent {
 			w.due += overtakeWindow
 		}
 		w.queued, w.overtaken, w.reservation = true, r.Urgent, firstReservation
@@ -122,7 +123,8 @@ func (q *Queue) Advance() {
 func (q *Queue) advanceLocked(now time.Duration) {
 	var watch Set
 	for _, w := range q.mu.waiters {
-		if watch.AddAll(&w.request.Others); !w.woken {
+		watch.AddAll(&w.request.Others)
+		if !w.woken {
 			watch.Add(w.request.Blocker)
 		}
 	}
@@ -153,7 +155,8 @@ func (q *Queue) reserveLocked(now time.Duration) {
 		r := &w.request
 		if w.expires != 0 && now >= w.expires {
 			w.reserveUntil(0)
-			if w.reservation *= 2; !w.woken { // another long holder has stopped it, and the wait so far shows how long those take
+			w.reservation *= 2
+			if !w.woken { // another long holder has stopped it, and the wait so far shows how long those take
 				w.reservation = max(w.reservation, now-w.due)
 			}
 		}
@@ -161,7 +164,8 @@ func (q *Queue) reserveLocked(now time.Duration) {
 			w.reserveUntil(now + w.reservation)
 		}
 		if w.expires != 0 {
-			if all.AddAll(&r.Want); next == 0 || w.expires < next {
+			all.AddAll(&r.Want)
+			if next == 0 || w.expires < next {
 				next = w.expires
 			}
 		}

@@ -35,7 +35,8 @@ func TestDecodedFollowsBlocksThatAreMovedAndReused(t *testing.T) {
 				before := o.Decoded(data)
 				moved := o.Move(Of(data))
 				after := o.Decoded(moved.Bytes())
-				if o.Free(moved); !assert.True(t, bytes.Equal(text, before) && bytes.Equal(text, after), "node %d", id) {
+				o.Free(moved)
+				if !assert.True(t, bytes.Equal(text, before) && bytes.Equal(text, after), "node %d", id) {
 					return
 				}
 			}

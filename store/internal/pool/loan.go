@@ -76,7 +76,8 @@ func (p *Pool) Return(b *Block) {
 	p.loans.mu.Lock()
 	defer p.loans.mu.Unlock()
 	l := p.loans.of[b]
-	if l.readers--; l.readers > 0 {
+	l.readers--
+	if l.readers > 0 {
 		p.loans.of[b] = l
 		return
 	}

@@ -150,7 +150,8 @@ func (o *Owner) copyOf(b *Block) *Block {
 
 // Tag makes a new block, and the copies that replace it, count towards Pool.TaggedBytes.
 func (o *Owner) Tag(b *Block) {
-	if b.word |= flagTagged; b.pooled() {
+	b.word |= flagTagged
+	if b.pooled() {
 		o.pool.tagged.Add(b.Size())
 	}
 }

@@ -89,7 +89,8 @@ func New(a *arena.Arena) *Pool {
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed = true; p.active == 0 {
+	p.closed = true
+	if p.active == 0 {
 		p.arena.Close()
 	}
 }
@@ -136,7 +137,8 @@ func (p *Pool) pin(origin *Owner) *pin {
 		l.gen = math.MaxUint32
 	}
 	p.mu.Lock()
-	if l.older = p.leases[origin]; l.older != nil {
+	l.older = p.leases[origin]
+	if l.older != nil {
 		l.older.newer = l
 	}
 	p.leases[origin] = l
@@ -164,7 +166,8 @@ func (l *lease) unpin() {
 	p := l.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l.clones--; l.clones > 0 {
+	l.clones--
+	if l.clones > 0 {
 		return
 	}
 	switch {
@@ -203,7 +206,8 @@ func (p *Pool) activate() bool {
 
 // deactivateLocked ends one reason to keep the arena open. REQUIRES: p.mu.
 func (p *Pool) deactivateLocked() {
-	if p.active--; p.closed && p.active == 0 {
+	p.active--
+	if p.closed && p.active == 0 {
 		p.arena.Close()
 	}
 }
@@ -213,7 +217,8 @@ func (p *Pool) retire(origin *Owner, b *Block) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.leases[origin]
-	if origin.leased = l != nil; !l.keepLocked(b) {
+	origin.leased = l != nil
+	if !l.keepLocked(b) {
 		return false
 	}
 	p.retained.Add(b.Size())

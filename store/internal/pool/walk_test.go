@@ -27,7 +27,8 @@ func TestCloneKeepsItsBlocksAtTheLastGeneration(t *testing.T) {
 		c.block = c.owner.Alloc(8)
 		clone := c.owner.Clone()
 		require.False(t, Renew(c))
-		if clone.Release(); renews {
+		clone.Release()
+		if renews {
 			require.True(t, Renew(c))
 		}
 		clone = c.owner.Clone()

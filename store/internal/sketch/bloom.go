@@ -186,7 +186,8 @@ func (b *Bloom) Find(h BloomHash) (found bool, steps int64) {
 				break
 			}
 		}
-		if steps += int64(l.Probes-left) + 2; left == 0 {
+		steps += int64(l.Probes-left) + 2
+		if left == 0 {
 			return true, steps
 		}
 	}

@@ -97,7 +97,8 @@ func (s *CountMin) Merge(sources []WeightedCountMin) error {
 	var total int64
 	for _, source := range sources {
 		var ok bool
-		if total, ok = addProduct(total, int64(source.Sketch.total), source.Weight); !ok || source.Sketch.total > math.MaxInt64 {
+		total, ok = addProduct(total, int64(source.Sketch.total), source.Weight)
+		if !ok || source.Sketch.total > math.MaxInt64 {
 			return ErrOverflow
 		}
 	}
@@ -115,7 +116,8 @@ func (s *CountMin) Merge(sources []WeightedCountMin) error {
 			if !sumPage(sums, offset, sources) {
 				return ErrOverflow
 			}
-			if page = page[:0]; write {
+			page = page[:0]
+			if write {
 				for _, sum := range sums {
 					page = le.AppendUint32(page, uint32(sum))
 				}
@@ -136,7 +138,8 @@ func sumPage(sums []int64, offset uint64, sources []WeightedCountMin) (ok bool) 
 		}
 		counters := source.Sketch.view(offset)
 		for i := range sums {
-			if sums[i], ok = addProduct(sums[i], int64(le.Uint32(counters[counterBytes*i:])), source.Weight); !ok {
+			sums[i], ok = addProduct(sums[i], int64(le.Uint32(counters[counterBytes*i:])), source.Weight)
+			if !ok {
 				return false
 			}
 		}

@@ -219,7 +219,8 @@ func (c *Cuckoo) Delete(h CuckooHash) bool {
 		p := &c.params
 		c.edit(at)[0] = 0
 		p.Items--
-		if p.Deletes++; p.Layers > 1 && float64(p.Deletes) > float64(p.Items)*0.1 {
+		p.Deletes++
+		if p.Layers > 1 && float64(p.Deletes) > float64(p.Items)*0.1 {
 			c.Compact(false)
 		}
 	}

@@ -52,7 +52,8 @@ func (t *TDigest) Quantiles(fractions []float64) {
 func (t *TDigest) neighbors(rank float64) (low, high Centroid, before float64) {
 	i, j, weight := t.seek(rank)
 	for end := t.state.Centroids; (i < t.sorted || j < end) && (low.Weight == 0 || weight-high.Weight+high.Weight/2 <= rank); {
-		if low = high; j == end || i < t.sorted && t.mean(i) <= t.mean(j) {
+		low = high
+		if j == end || i < t.sorted && t.mean(i) <= t.mean(j) {
 			high, i = t.centroid(i), i+1
 		} else {
 			high, j = t.centroid(j), j+1

@@ -133,7 +133,8 @@ func (t *TDigest) Append(centroids []Centroid) error {
 func (t *TDigest) Add(centroids []Centroid) error {
 	s, room := &t.state, maxWeight-t.state.Weight
 	for _, c := range centroids {
-		if room -= c.Weight; room < 0 {
+		room -= c.Weight
+		if room < 0 {
 			return ErrOverflow
 		}
 	}
@@ -141,7 +142,8 @@ func (t *TDigest) Add(centroids []Centroid) error {
 		if s.Centroids >= s.Capacity()-1 {
 			t.rewrite(true)
 		}
-		if t.push(c); c.Weight == 1 && t.sorted+t.recent == s.Centroids-1 && t.recent < maxRecent {
+		t.push(c)
+		if c.Weight == 1 && t.sorted+t.recent == s.Centroids-1 && t.recent < maxRecent {
 			t.insertRecent(c)
 		}
 		s.Min, s.Max = min(s.Min, c.Mean), max(s.Max, c.Mean)

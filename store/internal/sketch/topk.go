@@ -124,7 +124,8 @@ func (t *TopK) erode(count, attempts, fingerprint uint32) (newCount, left uint32
 	random.Seed(uint64(t.draws)*0x9e3779b97f4a7c15, uint64(fingerprint))
 	for ; attempts > 0; attempts-- {
 		if float64(random.Uint64()>>11)*negligible < chance {
-			if count--; count == 0 {
+			count--
+			if count == 0 {
 				break
 			}
 			chance /= t.decay
@@ -226,7 +227,8 @@ func (t *TopK) Chunks() iter.Seq2[int64, []byte] {
 		}
 		var data []byte
 		for i, e := range t.heap {
-			if data = e.appendTo(data[:0]); e.item != nil && !yield(int64(-1-i), data) {
+			data = e.appendTo(data[:0])
+			if e.item != nil && !yield(int64(-1-i), data) {
 				return
 			}
 		}

@@ -49,7 +49,8 @@ func View(payload []byte) Array {
 // Load replaces an array that no store holds with a writable copy of a payload, or with an empty array if payload is nil.
 func (a *Array) Load(payload []byte) {
 	buf := a.packed[:0]
-	if *a = (Array{}); payload != nil {
+	*a = (Array{})
+	if payload != nil {
 		*a = View(payload)
 	}
 	a.packed = append(buf, a.packed...)
@@ -194,7 +195,8 @@ func (a *Array) setInChunk(index uint64, value []byte) edit {
 		ref := a.ref(p)
 		e := a.planSet(ref.chunk.run(), index, value)
 		if ref.chunk.fits(&e) {
-			if a.editChunk(p, &e); e.growth() < 0 {
+			a.editChunk(p, &e)
+			if e.growth() < 0 {
 				a.mergeAround(index)
 			}
 			return e
@@ -207,7 +209,8 @@ func (a *Array) setInChunk(index uint64, value []byte) edit {
 		if index >= ref.first {
 			if next, ok := a.after(p); ok {
 				c := a.ref(next).chunk
-				if e = planSet(c.run(), offset{}, index, value); c.fits(&e) {
+				e = planSet(c.run(), offset{}, index, value)
+				if c.fits(&e) {
 					a.editChunk(next, &e)
 					return e
 				}
@@ -229,7 +232,8 @@ func (a *Array) Delete(low, high uint64) (deleted int) {
 	} else {
 		deleted = a.deleteFromChunks(low, high)
 	}
-	if a.count -= deleted; deleted > 0 && high >= a.end-1 {
+	a.count -= deleted
+	if deleted > 0 && high >= a.end-1 {
 		last, _ := offset{}.seek(a.runOf(MaxIndex), MaxIndex+1)
 		a.end = last.next
 	}
@@ -241,14 +245,16 @@ func (a *Array) deleteFromChunks(low, high uint64) (deleted int) {
 		p := a.find(from)
 		ref := a.ref(p)
 		next, hasNext := a.after(p)
-		if more = hasNext && a.ref(next).first <= high; more {
+		more = hasNext && a.ref(next).first <= high
+		if more {
 			from = a.ref(next).first
 		}
 		e := edit{added: -int(ref.chunk.count)}
 		if covered := more && ref.first >= low; !covered {
 			e = planDelete(ref.chunk.run(), low, high)
 		}
-		if deleted -= e.added; e.added == -int(ref.chunk.count) {
+		deleted -= e.added
+		if e.added == -int(ref.chunk.count) {
 			a.removeChunk(p)
 		} else if e.added != 0 {
 			a.editChunk(p, &e)

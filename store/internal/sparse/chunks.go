@@ -93,7 +93,8 @@ func (a *Array) insertChunk(p position, c *chunk) {
 		a.pages = []page{{}}
 	}
 	refs := slices.Insert(a.writableRefs(p.page), p.slot, chunkRef{firstIndex(c.run()), c})
-	if a.chunks++; len(refs) >= pageChunks {
+	a.chunks++
+	if len(refs) >= pageChunks {
 		a.pages = slices.Insert(a.pages, p.page+1, page{})
 		a.setRefs(p.page+1, slices.Clone(refs[pageChunks/2:]))
 		refs = slices.Clone(refs[:pageChunks/2])
@@ -124,7 +125,8 @@ func trimmed[T page | chunkRef](s []T) []T {
 // newChunk returns a chunk with the result of applying e to a run of count entries.
 func (a *Array) newChunk(run []byte, count int, e *edit) *chunk {
 	size, spare := len(run)+e.growth(), 0
-	if count += e.added; e.added > 0 && size < chunkBytes {
+	count += e.added
+	if e.added > 0 && size < chunkBytes {
 		spare = min(size/2, size/count*(ChunkEntries-count), chunkBytes-size)
 	}
 	c := pool.As[chunk](a.owner.Alloc(pool.Room(chunkHeader + size + spare)))

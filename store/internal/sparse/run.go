@@ -31,7 +31,8 @@ type offset struct {
 // read returns the value of the entry at o and the boundary after it. The entry's index is end.next-1.
 func (o offset) read(run []byte) (value []byte, end offset) {
 	word, n := binary.Uvarint(run[o.bytes:])
-	if o.bytes += n; word&1 != 0 {
+	o.bytes += n
+	if word&1 != 0 {
 		gap, n := binary.Uvarint(run[o.bytes:])
 		o.bytes, o.next = o.bytes+n, o.next+gap
 	}
@@ -86,7 +87,8 @@ func (e *edit) applyTo(dst, run []byte) {
 
 // relink extends e over the header of the entry at o, if there is one, so that its gap counts from next.
 func (e *edit) relink(run []byte, o offset, next uint64) {
-	if e.end = o.bytes; o.bytes < len(run) {
+	e.end = o.bytes
+	if o.bytes < len(run) {
 		value, end := o.read(run)
 		e.end, e.tail = end.bytes-len(value), newHeader(end.next-1-next, len(value))
 	}

@@ -60,7 +60,8 @@ func (l *connLimiter) release(node string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.total--
-	if l.byNode[node]--; l.byNode[node] == 0 {
+	l.byNode[node]--
+	if l.byNode[node] == 0 {
 		delete(l.byNode, node)
 	}
 	close(l.released)
@@ -123,7 +124,8 @@ func endpoint(m member, set Settings) (peers.Endpoint, error) {
 	if m.Me {
 		self := peers.Endpoint{Network: set.Network, Addr: set.Addr}
 		if set.SelfTLS {
-			if self.TLS = set.TLS; self.TLS == nil {
+			self.TLS = set.TLS
+			if self.TLS == nil {
 				return peers.Endpoint{}, errNoTLS
 			}
 		}

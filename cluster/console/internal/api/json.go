@@ -17,7 +17,8 @@ var jsonEditor = editor{
 	editForm: editForm{AddID: "Path, such as $ or $.name", AddValue: "JSON", Replacing: true},
 	read: func(c *conn, e element) (resp.Value, error) {
 		matches, err := c.do("JSON.GET", e.key, e.id)
-		if matches.Str = onlyMatch(matches.Str); err != nil || len(matches.Str) == 0 {
+		matches.Str = onlyMatch(matches.Str)
+		if err != nil || len(matches.Str) == 0 {
 			return resp.Value{Kind: resp.KindNull}, err
 		}
 		return matches, nil

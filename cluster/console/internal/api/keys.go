@@ -108,7 +108,8 @@ func scan(c *conn, in keysRequest, cursor string, want int, mayRead func([]byte)
 			}
 		}
 		page.Scanned += len(elem(reply, 1).Elems)
-		if cursor = elem(reply, 0).Text(); cursor == "0" || len(names) >= want || page.Scanned >= 5*sizingBatch {
+		cursor = elem(reply, 0).Text()
+		if cursor == "0" || len(names) >= want || page.Scanned >= 5*sizingBatch {
 			break
 		}
 		if len(names)-before < want/4 { // matches are rare

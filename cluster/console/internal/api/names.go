@@ -33,11 +33,13 @@ func (s *server) names(ctx context.Context, user credentials, in keysRequest) ([
 				return page, err
 			}
 			for _, key := range elem(reply, 1).Elems {
-				if seen, size = seen+1, size+len(key.Str); mayRead(key.Str) {
+				seen, size = seen+1, size+len(key.Str)
+				if mayRead(key.Str) {
 					page.Keys = append(page.Keys, append([]byte{}, key.Str...))
 				}
 			}
-			if page.Cursor = cmp.Or(elem(reply, 0).Text(), "0"); page.Cursor == "0" || seen >= want || size >= namesBatchBytes/nodes {
+			page.Cursor = cmp.Or(elem(reply, 0).Text(), "0")
+			if page.Cursor == "0" || seen >= want || size >= namesBatchBytes/nodes {
 				break
 			}
 		}

@@ -28,7 +28,8 @@ func (o *ownConns) count(addr string, n int) {
 	if o.addrs == nil {
 		o.addrs = map[string]int{}
 	}
-	if o.addrs[addr] += n; o.addrs[addr] == 0 {
+	o.addrs[addr] += n
+	if o.addrs[addr] == 0 {
 		delete(o.addrs, addr)
 	}
 }

@@ -72,7 +72,8 @@ func (step *purgeStep) advance(c *conn, in purgeRequest, mayRead func([]byte) bo
 		if !mayRead(key.Str) {
 			continue
 		}
-		if step.Matched++; len(step.Examples) < purgeExamples {
+		step.Matched++
+		if len(step.Examples) < purgeExamples {
 			step.Examples = append(step.Examples, abbreviate(key.Str))
 		}
 		if in.Confirm != "" {

@@ -70,7 +70,8 @@ func (s *server) value(ctx context.Context, user credentials, in valueRequest) (
 	for count := int64(pageSize); ; count /= 10 {
 		page, owner, err := visitOwner(ctx, s, user, in.DB, in.Key, func(c *conn) (valuePage, error) {
 			page, err := readValue(c, in, count)
-			if page.Slot = slot.Of(in.Key); err == nil && s.view != nil { // the key may belong to a key group
+			page.Slot = slot.Of(in.Key)
+			if err == nil && s.view != nil { // the key may belong to a key group
 				if reply, err := c.do("CLUSTER", "KEYSLOT", string(in.Key)); err == nil {
 					page.Slot = slot.Slot(reply.Int)
 				}
@@ -205,7 +206,8 @@ func readByRank(c *conn, view value.View, key, cursor string, count int64) (rows
 
 func readByCursor(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {
 	reply, err := readPage(c, view, key, cmp.Or(cursor, "0"), "COUNT", decimal(count))
-	if next = elem(reply, 0).Text(); next == "0" {
+	next = elem(reply, 0).Text()
+	if next == "0" {
 		next = ""
 	}
 	return cells(elem(reply, 1).Texts(), len(view.Columns)), next, err
@@ -231,7 +233,8 @@ func readWhole(c *conn, view value.View, in valueRequest, count int64, page *val
 	}
 	reply, err := readPage(c, view, string(in.Key))
 	rows := cells(reply.Texts(), len(view.Columns))
-	if page.Length = int64(len(rows)); start+count < page.Length {
+	page.Length = int64(len(rows))
+	if start+count < page.Length {
 		page.Next = decimal(start + count)
 	}
 	page.Rows = rows[min(start, page.Length):min(start+count, page.Length)]

@@ -69,7 +69,8 @@ func Value(data []byte) (r Result, err error) {
 			if err != nil || name == "" {
 				return r, err
 			}
-			if r.step(name, plain); !r.Truncated {
+			r.step(name, plain)
+			if !r.Truncated {
 				continue
 			}
 		}

@@ -113,7 +113,8 @@ func (f *Feed) Read() Batch {
 	defer f.mu.Unlock()
 	b := f.batch
 	f.batch.Lines, f.batch.Gaps = nil, nil
-	if b.Ready, b.Commands, b.Prefixes = f.starting == 0, f.commands.top(), f.prefixes.top(); cause != nil {
+	b.Ready, b.Commands, b.Prefixes = f.starting == 0, f.commands.top(), f.prefixes.top()
+	if cause != nil {
 		b.Ended = cause.Error()
 	}
 	return b

@@ -68,11 +68,13 @@ func readLine(in *bufio.Reader) (line Part, _ error) {
 			return line, err
 		}
 		line.Data = append(line.Data, chunk[:min(len(chunk), maxPartBytes-len(line.Data))]...)
-		if line.Size += len(chunk); err == nil {
+		line.Size += len(chunk)
+		if err == nil {
 			break
 		}
 	}
-	if line.Size -= len("\r\n"); line.Size < 1 {
+	line.Size -= len("\r\n")
+	if line.Size < 1 {
 		return line, errFrame
 	}
 	line.Data = line.Data[:min(len(line.Data), line.Size)]

@@ -148,7 +148,8 @@ func TestFeedsAreLimited(t *testing.T) {
 func TestAFrequentNameSurvivesRareOnes(t *testing.T) {
 	var counts tally
 	for i := range 10 * maxTallied {
-		if counts.add(fmt.Sprint(i)); i >= 5*maxTallied && i%100 == 0 {
+		counts.add(fmt.Sprint(i))
+		if i >= 5*maxTallied && i%100 == 0 {
 			counts.add("late")
 		}
 	}

@@ -23,7 +23,8 @@ func (t *tally) add(name string) {
 	if *t == nil {
 		*t = tally{}
 	}
-	if (*t)[name]++; len(*t) > maxTallied {
+	(*t)[name]++
+	if len(*t) > maxTallied {
 		for _, rare := range t.sorted()[maxTallied/2:] {
 			delete(*t, rare.Name)
 		}

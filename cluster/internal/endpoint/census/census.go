@@ -86,7 +86,8 @@ func (c *Census) Remote(name []byte, sharded bool) (n int) {
 	c.remote.RLock()
 	defer c.remote.RUnlock()
 	for _, t := range c.remote.tables {
-		if n += int(t.channels[0][hash]); sharded {
+		n += int(t.channels[0][hash])
+		if sharded {
 			n += int(t.channels[topic][hash])
 		} else {
 			n += t.patterns.Receivers(name)
@@ -155,7 +156,8 @@ func (c *Census) update(from bus.NodeID, serial uint64, m *bus.Census, unneeded 
 		close(c.remote.filled)
 		c.remote.filled = make(chan struct{})
 	}
-	if t.omitted, t.askedFor = omitted, t.askedFor&omitted&^unneeded; t.askedFor == 0 {
+	t.omitted, t.askedFor = omitted, t.askedFor&omitted&^unneeded
+	if t.askedFor == 0 {
 		t.asked = time.Time{}
 	}
 	return true

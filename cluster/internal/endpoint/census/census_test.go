@@ -34,7 +34,8 @@ func (e end) Standing(bus.NodeID) uint64 { return e.serial.Load() }
 func (e end) NeedsAll() bool { return !e.onDemand }
 
 func (e end) SendControl(_ uint64, id bus.NodeID, m bus.Body) {
-	if e.sent.Add(1); !e.hung.Load() {
+	e.sent.Add(1)
+	if !e.hung.Load() {
 		e.serial.CompareAndSwap(0, 1)
 		(*e.to).Receive(id, e.serial.Load(), m.(*bus.Census))
 	}

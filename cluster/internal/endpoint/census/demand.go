@@ -77,7 +77,8 @@ func (c *Census) fetch(set topics) {
 		}
 		filled := c.remote.filled
 		c.remote.Unlock()
-		if c.request(requests); wait <= 0 {
+		c.request(requests)
+		if wait <= 0 {
 			return
 		}
 		select {

@@ -166,7 +166,8 @@ func (c *Census) Run(quit <-chan struct{}) {
 			return
 		case <-timer.C:
 			period := tick
-			if idle = c.reviewTables() == 0 && s.peers == nil && c.local.Clients() == 0; idle {
+			idle = c.reviewTables() == 0 && s.peers == nil && c.local.Clients() == 0
+			if idle {
 				period = idleTick
 			}
 			timer.Reset(coalesce.Next(period))
@@ -195,8 +196,10 @@ func (s *sender) step(now time.Time) {
 			continue
 		}
 		s.need(p, a.omit)
-		if p.asked = p.asked || a.seq == 0; a.seq != 0 && p.inFlight == a.seq {
-			if p.inFlight = 0; p.complete {
+		p.asked = p.asked || a.seq == 0
+		if a.seq != 0 && p.inFlight == a.seq {
+			p.inFlight = 0
+			if p.complete {
 				p.knows, p.overdue = a.seq, false
 			}
 		}
@@ -214,7 +217,8 @@ func (s *sender) step(now time.Time) {
 	s.waiters = slices.DeleteFunc(s.waiters, func(w waiter) bool {
 		for _, p := range s.peers {
 			if p.knows < w.round && !p.overdue {
-				if p.overdue = now.Sub(w.since) >= patience; !p.overdue {
+				p.overdue = now.Sub(w.since) >= patience
+				if !p.overdue {
 					return false
 				}
 			}
@@ -262,18 +266,21 @@ func (s *sender) send(id bus.NodeID, p *peer, changed []subscription, now time.T
 	}
 	size := 0
 	for sub := range p.unsent {
-		if delete(p.unsent, sub); sub.in(p.omit) {
+		delete(p.unsent, sub)
+		if sub.in(p.omit) {
 			continue
 		} else if sub.kind != channel.Pattern {
 			m.Counts = append(m.Counts, bus.SubscriberCount{Channel: hashOf(sub.kind, []byte(sub.name)), Count: s.countOf(sub), Topic: sub.topic()})
 		} else if len(sub.name) <= updateBytes {
 			m.Counts, size = append(m.Counts, bus.SubscriberCount{Pattern: []byte(sub.name), Count: s.countOf(sub)}), size+len(sub.name)
 		}
-		if size += countBytes; size >= updateBytes {
+		size += countBytes
+		if size >= updateBytes {
 			break
 		}
 	}
-	if p.inFlight, p.sentAt, p.complete = s.round, now, len(p.unsent) == 0; p.complete {
+	p.inFlight, p.sentAt, p.complete = s.round, now, len(p.unsent) == 0
+	if p.complete {
 		p.unsent, p.filling = map[subscription]struct{}{}, 0 // a map never shrinks
 	}
 	m.Omit, m.Drop, p.drop, p.asked = p.omit|p.filling, p.drop, 0, false

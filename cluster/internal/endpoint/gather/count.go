@@ -138,7 +138,8 @@ func correction(earlier, counted [][]byte) map[int]keyCount {
 			if !seen[id] {
 				change++
 			}
-			if seen[id] = true; i < len(counted) {
+			seen[id] = true
+			if i < len(counted) {
 				change--
 			}
 			db := int(binary.BigEndian.Uint32(key))

@@ -108,7 +108,8 @@ func each[T any](targets []T, send func(T) (endpoint.Reply, error)) ([]endpoint.
 	var wg sync.WaitGroup
 	for i, target := range targets {
 		wg.Go(func() {
-			if replies[i], errs[i] = send(target); errs[i] == nil {
+			replies[i], errs[i] = send(target)
+			if errs[i] == nil {
 				errs[i] = replies[i].Err()
 			}
 		})

@@ -99,7 +99,8 @@ func writeSet(out *resp.Writer, names map[string]bool) {
 // randomKey gives each shard that has keys the same chance.
 func randomKey(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	replies, err := overAllSlots(ctx, c, u.Call(), 2)
-	if replies = slices.DeleteFunc(replies, func(r endpoint.Reply) bool { return r.Value().IsNull() }); len(replies) == 0 {
+	replies = slices.DeleteFunc(replies, func(r endpoint.Reply) bool { return r.Value().IsNull() })
+	if len(replies) == 0 {
 		out.Null()
 	} else {
 		out.Raw(replies[rand.IntN(len(replies))])

@@ -33,7 +33,8 @@ func parseScan(argv [][]byte) (cursor uint64, count int64, matchless bool, err e
 		switch {
 		case len(option) < 2:
 		case command.Is(option[0], "COUNT"):
-			if count, ok = value.ParseInt(option[1]); !ok {
+			count, ok = value.ParseInt(option[1])
+			if !ok {
 				return 0, 0, false, resp.ErrNotInteger
 			}
 			ok = count > 0
@@ -88,7 +89,8 @@ func (g GroupCommits) scan(ctx context.Context, c *endpoint.Client, u *endpoint.
 			return errMalformed
 		}
 		// A cursor with an origin means that the shard has used up COUNT.
-		if number = cursor.Number(); number != 0 && (cursor.Origin != "" || int64(keys.count) >= count || hops >= maxScanHops) {
+		number = cursor.Number()
+		if number != 0 && (cursor.Origin != "" || int64(keys.count) >= count || hops >= maxScanHops) {
 			break
 		}
 	}
@@ -97,7 +99,8 @@ func (g GroupCommits) scan(ctx context.Context, c *endpoint.Client, u *endpoint.
 		if err != nil {
 			return err
 		}
-		if number = 0; changed && stamps {
+		number = 0
+		if changed && stamps {
 			number = 1 // any cursor with the old stamp
 		}
 	}
@@ -124,7 +127,8 @@ func scanPage(ctx context.Context, c *endpoint.Client, cmd *command.Command, at 
 		return nil, next, false, errMalformed
 	}
 	next, valid := scancursor.Parse(lines[2])
-	if done = string(lines[2]) == scancursor.Edge; !done && !valid {
+	done = string(lines[2]) == scancursor.Edge
+	if !done && !valid {
 		return nil, next, false, errMalformed
 	}
 	return lines[3], next, done, nil

@@ -50,7 +50,8 @@ func functionStats(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, ou
 	call := u.Call()
 	call.Dedicated = true // a shared link may be waiting for the function
 	replies, err := onAllNodes(ctx, c, call)
-	if replies = slices.DeleteFunc(replies, func(r endpoint.Reply) bool { return r.Err() != nil }); len(replies) == 0 {
+	replies = slices.DeleteFunc(replies, func(r endpoint.Reply) bool { return r.Err() != nil })
+	if len(replies) == 0 {
 		return err
 	}
 	busy := slices.IndexFunc(replies, func(r endpoint.Reply) bool {

@@ -66,7 +66,8 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 			next.InDoubt = next.InDoubt || slices.ContainsFunc(list, h.mayLack)
 			next.List = append(next.List, endpoint.Write{Shard: id, Node: h.node, Epoch: h.epoch, ReplID: h.replID, Offset: h.offset})
 		}
-		if c.SetWrites(next); next.InDoubt {
+		c.SetWrites(next)
+		if next.InDoubt {
 			replies = append(replies, w.unconfirmed)
 		}
 	}

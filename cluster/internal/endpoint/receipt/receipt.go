@@ -144,7 +144,8 @@ func (l *Ledger) AwaitDelivery(ready func()) {
 		}
 		pending[o] = struct{}{}
 		o.waiters = append(o.waiters, waiter{o.sent, func() {
-			if delete(pending, o); len(pending) == 0 {
+			delete(pending, o)
+			if len(pending) == 0 {
 				timer.Stop()
 				ready()
 			}
@@ -181,7 +182,8 @@ func (l *Ledger) inboundLocked(from bus.NodeID, serial uint64) *inbound {
 	case in == nil || in.serial < serial:
 		next := &inbound{serial: serial, opened: time.Now()}
 		if in != nil {
-			if next.series, next.sent = in.series, in.sent; in.checked { // frames before a connection's first receipt may be of another series
+			next.series, next.sent = in.series, in.sent
+			if in.checked { // frames before a connection's first receipt may be of another series
 				next.sent += in.frames
 			}
 		}
@@ -218,7 +220,8 @@ func (l *Ledger) Receive(from bus.NodeID, serial uint64, m *bus.Receipt) {
 		if in.series != m.Series {
 			in.sent = 0
 		}
-		if in.sent = max(in.sent, m.Confirmed); in.opened.Before(before) { // a connection loses no frames while it lasts
+		in.sent = max(in.sent, m.Confirmed)
+		if in.opened.Before(before) { // a connection loses no frames while it lasts
 			before = in.opened
 		}
 	}

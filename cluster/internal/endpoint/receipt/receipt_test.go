@@ -99,7 +99,8 @@ func TestReceiverLearnsOfEachLossOnce(t *testing.T) {
 				p.publish()
 				round()
 				var want []time.Time
-				if c.fault(p); c.lost {
+				c.fault(p)
+				if c.lost {
 					want = append(want, time.Now())
 				}
 				round()

@@ -152,7 +152,8 @@ type Coordinator struct {
 // Coordinate starts an attempt to run u, and calls done when it has ended. Each attempt needs a new id.
 func Coordinate(id ID, u *Unit, order Order, net Network, t Timeouts, done func(Result)) *Coordinator {
 	c := &Coordinator{id: id, unit: u, net: net, timeouts: t, done: done, bySlot: make(map[slot.Slot]*part, min(len(u.Ops), slot.Count)), replies: make([][]byte, len(u.Ops))}
-	if c.began = net.Now(); !c.split() {
+	c.began = net.Now()
+	if !c.split() {
 		c.finish(Result{Status: Retry})
 		return c
 	}
@@ -348,7 +349,8 @@ func (c *Coordinator) prepare() {
 	}
 	pending := 1
 	advanced := func() {
-		switch pending--; {
+		pending--
+		switch {
 		case pending > 0:
 		case c.home == nil:
 			c.finish(Result{Status: OK, Replies: c.replies})
@@ -365,7 +367,8 @@ func (c *Coordinator) prepare() {
 			if got.Status == Lost && Size(p.calls) > LargeBytes {
 				c.readTime = c.net.Now() - c.began
 			}
-			if p.advanced = got.Status == OK; p.advanced {
+			p.advanced = got.Status == OK
+			if p.advanced {
 				advanced()
 			} else {
 				c.abort(got)
@@ -421,7 +424,8 @@ func (c *Coordinator) apply() {
 			}
 			c.collect(p.callAt, got.Results)
 			applied = applied && got.Status == OK
-			if pending--; pending > 0 {
+			pending--
+			if pending > 0 {
 				return
 			}
 			if applied {

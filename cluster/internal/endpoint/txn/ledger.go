@@ -49,7 +49,8 @@ func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (id *ID) UnmarshalText(text []byte) error {
 	var ok bool
-	if *id, ok = ParseID(string(text)); !ok {
+	*id, ok = ParseID(string(text))
+	if !ok {
 		return errBadID
 	}
 	return nil

@@ -42,7 +42,8 @@ func (c *Coordinator) holdAtOnce() {
 			} else if c.held(p, r, got); c.left.ReadBytes < 0 || p == c.home && got.Epoch != epoch {
 				refusal = Response{Status: Busy}
 			}
-			switch pending--; {
+			pending--
+			switch {
 			case pending > 0:
 			case refusal.Status != 0:
 				c.abort(refusal)

@@ -38,7 +38,8 @@ func (p *Participant) Busy() bool { return len(p.holds)+len(p.queue)+len(p.decis
 func (p *Participant) inquire(h *hold) {
 	h.asking = true
 	p.shard.Call(&Request{Kind: Inquire, ID: h.id, Slot: h.intent.Home, Recovery: true}, func(r Response) {
-		if h.asking = false; r.Status == OK || r.Status == Aborted {
+		h.asking = false
+		if r.Status == OK || r.Status == Aborted {
 			p.Resolve(h.id, r.Status == OK)
 		}
 	})
@@ -80,10 +81,12 @@ func (p *Participant) complete(d *decision) {
 		for _, s := range d.Others {
 			p.shard.Call(&Request{Kind: Apply, ID: d.ID, Slot: s, Recovery: true}, func(r Response) {
 				applied = applied && r.Status == OK
-				if pending--; pending > 0 {
+				pending--
+				if pending > 0 {
 					return
 				}
-				if d.applying = false; applied {
+				d.applying = false
+				if applied {
 					p.forget(d.ID)
 				}
 			})
@@ -92,7 +95,8 @@ func (p *Participant) complete(d *decision) {
 }
 
 func (p *Participant) forget(ids ...ID) {
-	if ids = slices.DeleteFunc(ids, func(id ID) bool { return p.decisions[id] == nil }); len(ids) == 0 {
+	ids = slices.DeleteFunc(ids, func(id ID) bool { return p.decisions[id] == nil })
+	if len(ids) == 0 {
 		return
 	}
 	if _, ok := p.shard.Write(&Write{ID: ids[0], Record: &Record{Ended: ids}}); ok {

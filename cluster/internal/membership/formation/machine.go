@@ -172,7 +172,8 @@ func (m *Machine) Step(in Input) Output {
 		if in.Survey != nil {
 			m.surveyed = m.reconnect(s)
 		}
-		if out.Status = m.surveyed; out.Status.State != Removed {
+		out.Status = m.surveyed
+		if out.Status.State != Removed {
 			out.Status = m.takeRole(s)
 		}
 	case m.joined:
@@ -183,7 +184,8 @@ func (m *Machine) Step(in Input) Output {
 		if in.Survey != nil {
 			m.surveyed = m.foundOrJoin(s)
 		}
-		if out.Status = m.surveyed; out.Status.State == "" {
+		out.Status = m.surveyed
+		if out.Status.State == "" {
 			out.Status = status(Forming, "the seeds have not answered yet")
 		}
 		out.SurveyEvery = surveyToJoin + core.Mono(m.seeds)*surveyPerSeed

@@ -37,7 +37,8 @@ func (m *Machine) takeRole(s *step) Status {
 	if m.placed {
 		forgetReplaced(s)
 		forgetAwaited(s)
-		if st = catchUp(s, old); m.ready || st.State == Member {
+		st = catchUp(s, old)
+		if m.ready || st.State == Member {
 			m.ready = true
 			return Status{State: Member}
 		}
@@ -117,7 +118,8 @@ func (m *Machine) becomeReplica(s *step, old []*topology.Node) Status {
 			st.Advice = fmt.Sprintf("Assign them, empty, with sextant cluster fix %s. %s", entryAddress(v), afterLoss)
 			return st
 		}
-		if primary = m.neediestPrimary(s); primary == nil {
+		primary = m.neediestPrimary(s)
+		if primary == nil {
 			return status(Joining, "other new nodes are being placed first")
 		}
 	}
@@ -145,7 +147,8 @@ func (s *step) admit(primary *topology.Node) error {
 // declineShard explains a failure of admit. The node does not become ready, so a rolling update stops before it replaces the
 // shard's next copy.
 func (s *step) declineShard(primary *topology.Node, err error) Status {
-	if s.declined = true; !errors.Is(err, shape.ErrNoRoom) {
+	s.declined = true
+	if !errors.Is(err, shape.ErrNoRoom) {
 		return status(Joining, "this node has not become a replica of %s: %v", describe(primary), err)
 	}
 	st := status(Waiting, "the shard of %s does not fit under this node's maxmemory", describe(primary)) // sizes would fill the log

@@ -189,7 +189,8 @@ func (m *Member) certificates() (findings []Finding) {
 
 func (m *Member) published() (findings []Finding) {
 	for _, f := range m.report().Published {
-		if f.Severity = cmp.Or(f.Severity, Warning); !f.ClusterWide {
+		f.Severity = cmp.Or(f.Severity, Warning)
+		if !f.ClusterWide {
 			f.Node, f.Summary = m.ID, m.Addr+": "+f.Summary
 		}
 		findings = append(findings, f)

@@ -81,7 +81,8 @@ type Dialer struct {
 func (d Dialer) Endpoint(n *topology.Node) (Endpoint, error) {
 	e := Endpoint{Addr: net.JoinHostPort(n.IP, strconv.Itoa(int(n.ClientPort(d.Mode != PreferPlain)))), SourceAddr: d.SourceAddr}
 	if d.Mode == RequireTLS || n.Port == 0 || d.Mode == PreferTLS && n.TLSPort != 0 {
-		if e.TLS = d.TLS; e.TLS == nil {
+		e.TLS = d.TLS
+		if e.TLS == nil {
 			return Endpoint{}, ErrNoTLS
 		}
 	}

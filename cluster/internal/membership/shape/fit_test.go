@@ -153,7 +153,8 @@ func TestRandomSizesReachTheShapeOrAreRefused(t *testing.T) {
 		shards := 1 + r.IntN(len(m.v.Nodes))
 		m.declare(Spec{shards, 0, 0})
 		p := m.run()
-		if outcomes[p.State]++; p.State == Settled {
+		outcomes[p.State]++
+		if p.State == Settled {
 			require.Equal(t, shards, m.v.Size, "seed %d", seed)
 		} else {
 			require.Contains(t, p.Problem, ErrNoRoom.Error(), "seed %d", seed)

@@ -90,7 +90,8 @@ func (l *layout) groups() (all []*group) {
 		if !alive(n) {
 			continue
 		}
-		if g.live = append(g.live, n); !l.retiring(n) && !l.stopping(n) {
+		g.live = append(g.live, n)
+		if !l.retiring(n) && !l.stopping(n) {
 			g.staying, l.staying = append(g.staying, n), append(l.staying, n)
 		}
 	}

@@ -56,7 +56,8 @@ type Step struct {
 // Command returns the command for the actor's cluster machine, if the step is one.
 func (s *Step) Command() (c core.Admin, ok bool) {
 	kinds := map[Kind]core.AdminKind{Replicate: core.AdminReplicate, Detach: core.AdminDetach, Promote: core.AdminFailover, Forget: core.AdminForget}
-	if c.Kind, ok = kinds[s.Kind]; s.Target != nil {
+	c.Kind, ok = kinds[s.Kind]
+	if s.Target != nil {
 		c.Node = s.Target.ID.String()
 	}
 	return c, ok
@@ -151,7 +152,8 @@ func Next(v *topology.View, r Record, settings Settings) Plan {
 		if p.Problem != "" {
 			p.Problem += ", and "
 		}
-		if p.Problem += "the next step has failed: " + r.Last.Error; p.ready {
+		p.Problem += "the next step has failed: " + r.Last.Error
+		if p.ready {
 			p.State = Waiting
 		}
 	}

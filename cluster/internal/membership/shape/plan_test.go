@@ -176,7 +176,8 @@ func TestRandomLayoutsReachTheDeclaredShape(t *testing.T) {
 		for i, k := range r.Perm(nodes) {
 			m.v.Nodes[i].Host = fmt.Sprint("n", k)
 		}
-		if m.migrate = seed%2 == 0; seed%3 == 0 {
+		m.migrate = seed%2 == 0
+		if seed%3 == 0 {
 			m.run()
 			require.Zero(t, m.moved, "slots have moved without a declaration")
 		}

@@ -131,7 +131,8 @@ func Declare(v *topology.View, version uint64, spec Spec, rate int64, retiring [
 		if r.Version != version {
 			return ErrSuperseded
 		}
-		if r.Version++; r.Spec != spec {
+		r.Version++
+		if r.Spec != spec {
 			r.Spec, r.Draining = spec, nil
 		}
 		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || r.Uneven || v.Size != spec.Shards
@@ -266,7 +267,8 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 		}
 		r.Holder, r.Last.MapVersion, r.Last.Error = "", v.SlotVer, ""
 		noRoom := errors.Is(failure, ErrNoRoom)
-		if r.FailedEvacuations++; !s.urgent || s.Kind != Move || failure == nil || noRoom {
+		r.FailedEvacuations++
+		if !s.urgent || s.Kind != Move || failure == nil || noRoom {
 			r.FailedEvacuations = 0
 		}
 		if s.superseded(r) {
@@ -278,7 +280,8 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 		switch {
 		case s.Copies != nil:
 			pair := pairOf(s.Actor, s.Copies)
-			if r.Undersized = slices.DeleteFunc(r.Undersized, func(p string) bool { return p == pair }); noRoom {
+			r.Undersized = slices.DeleteFunc(r.Undersized, func(p string) bool { return p == pair })
+			if noRoom {
 				r.Undersized = append(r.Undersized, pair)
 			}
 		case s.Kind == EndResharding, noRoom && !s.empties:

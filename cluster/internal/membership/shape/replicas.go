@@ -120,7 +120,8 @@ func (l *layout) fill() (blocked *Step) {
 		}
 		if t := l.bestTransfer(g, floor); t != nil {
 			members := count(l.nodes, func(n *node) bool { return n.Shard == g.primary.Shard && !l.retiring(n) })
-			if blocked = l.perform(t, members >= l.copies()); blocked.Kind != Wait && !l.undersized(t.node, g) {
+			blocked = l.perform(t, members >= l.copies())
+			if blocked.Kind != Wait && !l.undersized(t.node, g) {
 				break
 			}
 		}

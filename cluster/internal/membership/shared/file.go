@@ -51,7 +51,8 @@ func encode[T Register | Message](v T, s *State) []byte {
 	if err != nil {
 		panic(fmt.Sprintf("shared: %v", err)) // no field can fail
 	}
-	if data = append(data, '\n'); s != nil {
+	data = append(data, '\n')
+	if s != nil {
 		for _, e := range s.Entries {
 			data = append(binary.BigEndian.AppendUint32(data, uint32(len(e.Value))), e.Value...)
 		}

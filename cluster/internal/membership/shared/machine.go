@@ -200,7 +200,8 @@ func (m *Machine) Receive(from bus.NodeID, msg Message) {
 	if !msg.Reply {
 		m.answer(from, msg)
 	}
-	if msg.State = nil; !msg.Accepted.less(m.heard[from].Accepted) {
+	msg.State = nil
+	if !msg.Accepted.less(m.heard[from].Accepted) {
 		m.heard[from] = msg
 	}
 	if msg.Reply {

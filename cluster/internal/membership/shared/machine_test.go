@@ -395,7 +395,8 @@ func TestDeletedUsersAreNeverForgotten(t *testing.T) {
 	const deletions = 3 * maxTombstones
 	for i := range deletions {
 		d.Version++
-		if d.Delete(User, strconv.Itoa(i)); i%500 == 0 {
+		d.Delete(User, strconv.Itoa(i))
+		if i%500 == 0 {
 			d.compactTombstones()
 		}
 	}

@@ -145,7 +145,8 @@ func (m *Machine) broadcast(b *batch, every time.Duration, done func(Member) boo
 		}
 		request := Message{Op: b.phase, Ballot: b.ballot}
 		if b.phase == Accept {
-			if request.State = b.whole; m.heard[p.ID].Accepted == b.base && b.base != (Ballot{}) {
+			request.State = b.whole
+			if m.heard[p.ID].Accepted == b.base && b.base != (Ballot{}) {
 				request.Base, request.State = b.base, b.delta
 			}
 		}

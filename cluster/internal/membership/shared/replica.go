@@ -137,7 +137,8 @@ func (r *Replica) Receive(from bus.NodeID, part *bus.SharedPart) bool {
 	}
 	fits := int(part.At) == len(data) && len(data)+len(part.Data) <= maxMessageBytes
 	if fits {
-		if data = append(data, part.Data...); part.More {
+		data = append(data, part.Data...)
+		if part.More {
 			r.parts.open[from] = data
 		}
 	}
@@ -209,7 +210,8 @@ func (r *Replica) perform(e Effects) (stepped bool) {
 		r.retryAt = time.Now().Add(retryEvery)
 	}
 	if e.Save || r.saveErr != nil && retry {
-		if r.saveErr = r.host.Save(register.Encode()); r.saveErr != nil {
+		r.saveErr = r.host.Save(register.Encode())
+		if r.saveErr != nil {
 			r.saveErr = fmt.Errorf("cannot save the shared state: %w", r.saveErr)
 		}
 	}

@@ -70,7 +70,8 @@ func (d *Draft) compactTombstones() {
 			added = append(added, digestOf(string(e.Name)))
 		}
 	}
-	if d.Entries = slices.DeleteFunc(d.Entries, isOld); len(added) > 0 {
+	d.Entries = slices.DeleteFunc(d.Entries, isOld)
+	if len(added) > 0 {
 		d.Set(digestKind, digestName, mergeDigests(d.digests(), added))
 	}
 }
@@ -80,7 +81,8 @@ func mergeDigests(digests string, added []string) string {
 	for _, digest := range slices.Compact(slices.Sorted(slices.Values(added))) {
 		at, found := findDigest(digests, digest)
 		merged.WriteString(digests[:at])
-		if digests = digests[at:]; !found {
+		digests = digests[at:]
+		if !found {
 			merged.WriteString(digest)
 		}
 	}

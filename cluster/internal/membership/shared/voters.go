@@ -45,7 +45,8 @@ func (c *Membership) quorumOf(config Config, in func(Member) bool) bool {
 		if weight > 0 && p.NoHandover && !p.Online && config.Version < c.VoterVersion {
 			return true
 		}
-		if remaining += weight; in(p) {
+		remaining += weight
+		if in(p) {
 			have += weight
 		}
 	}

@@ -48,12 +48,14 @@ func (m *merger) takeStamp(s *Shard, stamp *Stamp) error {
 		if gained.Intersects(&s.Flushed.Set) {
 			return &GapError{s.ID, "it was flushed during a handoff of slots"}
 		}
-		if s.Flushed = s.Flushed.without(old.Incoming.without(&l.Incoming)); s.Flushed.Empty() {
+		s.Flushed = s.Flushed.without(old.Incoming.without(&l.Incoming))
+		if s.Flushed.Empty() {
 			s.Flushed = nil
 		}
 	}
 	regroups := m.regroups(&l)
-	if s.Layout = &l; l.Vacant() {
+	s.Layout = &l
+	if l.Vacant() {
 		s.Retired = m.Tick
 	}
 	if regroups {

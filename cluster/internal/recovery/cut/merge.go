@@ -130,7 +130,8 @@ func (m *merger) advance(s *Shard) error {
 func (m *merger) filter(s *Shard) func(*Effect) error {
 	return func(e *Effect) error {
 		l := s.Layout
-		switch e.Tick, e.Groups = m.Tick, l.Groups; {
+		e.Tick, e.Groups = m.Tick, l.Groups
+		switch {
 		case e.Kind == Write && !l.Owned.Has(e.Slot):
 			if m.off != RuleOwned {
 				return nil
@@ -141,7 +142,8 @@ func (m *merger) filter(s *Shard) func(*Effect) error {
 			if !l.Incoming.Empty() {
 				s.Flushed = &l.Incoming
 			}
-			if e.Slots = &l.Owned.Set; l.Owned.Empty() {
+			e.Slots = &l.Owned.Set
+			if l.Owned.Empty() {
 				return nil
 			}
 			if l.Owned.Len() < slot.Count && len(e.Argv) > 0 && strings.EqualFold(string(e.Argv[0]), "SWAPDB") {

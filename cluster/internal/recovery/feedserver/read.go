@@ -56,11 +56,13 @@ func (s *Service) leads(shard string) bool {
 // read returns up to limit committed bytes. If there are none, it waits for the next tick, unless limit is 0.
 func (s *Service) read(shard string, from cut.Cursor, limit int64) (h *horizon, data []byte, _ resp.Error) {
 	history, continues := s.deps.Journal.Continues(from.History, from.Offset)
-	if h = s.committed.Load(); h == nil || h.History != history || h.Offset <= from.Offset {
+	h = s.committed.Load()
+	if h == nil || h.History != history || h.Offset <= from.Offset {
 		if h != nil && limit > 0 {
 			sleep(s.life, min(time.Until(h.now.End()), cut.TickLength))
 		}
-		if h = s.commit(shard); h == nil && s.leads(shard) {
+		h = s.commit(shard)
+		if h == nil && s.leads(shard) {
 			return nil, nil, errUncommitted
 		}
 	}
@@ -104,7 +106,8 @@ func (s *Service) readUpTo(h *horizon, from cut.Cursor, limit int64) (_ *horizon
 		return nil, nil, errNotPrimary
 	}
 	defer cursor.Close()
-	if data = make([]byte, min(limit, maxReadBytes, h.Offset-from.Offset)); !s.deps.Read(cursor, data) {
+	data = make([]byte, min(limit, maxReadBytes, h.Offset-from.Offset))
+	if !s.deps.Read(cursor, data) {
 		return nil, nil, "TRYAGAIN The journal has changed during the read"
 	}
 	s.sentBytes.Add(int64(len(data)))

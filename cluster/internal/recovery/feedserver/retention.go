@@ -49,7 +49,8 @@ func (s *Service) Tick() {
 	if s.archive.Load() != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.retainLocked(); s.mu.term != 0 && !s.mu.drain.read {
+		s.retainLocked()
+		if s.mu.term != 0 && !s.mu.drain.read {
 			s.mu.retention.advance(s.deps.Journal.Offset())
 		}
 	}

@@ -46,7 +46,8 @@ func (p *Payload) Add(step int64, db int, argv []string) {
 	}
 	for _, word := range argv {
 		p.Bytes += len(word) + 1
-		if p.open = binary.AppendUvarint(p.open, uint64(len(word))); len(p.open)+len(word) > pieceBytes {
+		p.open = binary.AppendUvarint(p.open, uint64(len(word)))
+		if len(p.open)+len(word) > pieceBytes {
 			p.closePiece()
 		}
 		for ; len(word) > pieceBytes; word = word[pieceBytes:] {
@@ -77,7 +78,8 @@ func ParsePayload(b []byte) (commands []Command, _ error) {
 	valid := true
 	number := func(limit int64) int64 {
 		n, size := binary.Uvarint(b)
-		if valid = valid && size > 0 && n <= uint64(limit); !valid {
+		valid = valid && size > 0 && n <= uint64(limit)
+		if !valid {
 			return 0
 		}
 		b = b[size:]
@@ -88,7 +90,8 @@ func ParsePayload(b []byte) (commands []Command, _ error) {
 		c.Argv = make([][]byte, number(int64(len(b))))
 		for i := range c.Argv {
 			size := int(number(math.MaxInt32))
-			if valid = valid && size <= len(b); valid {
+			valid = valid && size <= len(b)
+			if valid {
 				c.Argv[i], b = b[:size:size], b[size:]
 			}
 		}

@@ -90,7 +90,8 @@ var ErrMoved error = resp.Error("TRYAGAIN the slots have another owner or positi
 // Admit checks a batch against a node's role and the slots that it may write. A batch that passes has not been applied before.
 func (p Progress) Admit(b *Batch, role Role, writable slot.Set) error {
 	foreign := b.Slots.Set
-	switch foreign.Subtract(&writable); {
+	foreign.Subtract(&writable)
+	switch {
 	case b.Role != role || role.Writable():
 		return ErrRoleChanged
 	case b.Slots.Empty() || !foreign.Empty(), slices.ContainsFunc(p.Of(role, b.Slots.Set).Spans, func(s Span) bool { return s.At != b.From }):

@@ -50,7 +50,8 @@ type Promotion struct {
 func (p *Promotion) Next(l Log, target, source Role) Step {
 	owns, ended := l.Owner == target.Cluster, !target.Writable() && target.generation(l) >= l.Generation
 	if p.generation == 0 {
-		if p.generation = l.Generation; !owns || ended {
+		p.generation = l.Generation
+		if !owns || ended {
 			p.generation++
 		}
 	}

@@ -95,7 +95,8 @@ func (r Role) Join(seal Position) Role {
 
 // Detach returns a writable role without consulting the archive. A demoted cluster continues its generation, so a seal still fences it.
 func (r Role) Detach() Role {
-	if r.Epoch++; r.State == Demoted {
+	r.Epoch++
+	if r.State == Demoted {
 		r.State = Active
 	} else {
 		r.State = Detached

@@ -18,7 +18,8 @@ type arguments struct {
 func newArguments(args [][]byte, maxBytes int) *arguments {
 	a, size := &arguments{option: "the command", rest: make([]string, 0, min(len(args), 64))}, 0
 	for _, arg := range args {
-		if size += len(arg) + 1; size > maxBytes {
+		size += len(arg) + 1
+		if size > maxBytes {
 			a.fail(errLimit("the size of the arguments in bytes", maxBytes))
 			break
 		}

@@ -34,7 +34,8 @@ func (goroutines) Run(n int, job func(int)) {
 
 func (s *shard) extract(key string, src func() Source) *Document {
 	doc, source := new(Document), Source{}
-	if s.store(key, src); src != nil {
+	s.store(key, src)
+	if src != nil {
 		source = src()
 	}
 	s.def.Extract(doc, []byte(key), slot.OfString(key), source)
@@ -200,7 +201,8 @@ func TestGraphIsLinkedInParallelAndRestored(t *testing.T) {
 		for s.RestoreGraphs(saved); s.vectors[0].state == restoringGraph; s.Maintain() {
 			for range 20 {
 				i := 200 + random.IntN(len(vectors)-200)
-				if vectors[i] = others[i]; i%2 == 0 {
+				vectors[i] = others[i]
+				if i%2 == 0 {
 					s.set(fmt.Sprint(i), nil)
 				}
 				s.hset(fmt.Sprint(i), "n", fmt.Sprint(i), "v", blobOf(vectors[i]...))

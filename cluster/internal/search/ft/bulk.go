@@ -102,7 +102,8 @@ func (x *Index) install(l *lane) {
 		}
 		old, id := x.find(doc.key)
 		x.mu.Lock()
-		if doc.added = old == nil; old != nil {
+		doc.added = old == nil
+		if old != nil {
 			x.removeLocked(old, id)
 		}
 		x.account(p, -1)

@@ -60,7 +60,8 @@ func (s *vectorSearch) findCandidates(limit int) {
 	// A graph search compares about M/2 vectors for each one that it keeps, and keeps only those that pass the filter.
 	effort, each := max(limit, s.effort, minEffort), len(s.record)+512
 	compared := effort * v.graph.M / 2 * max(linked/s.passing, 1)
-	if s.approximate = !s.scan && v.state != restoringGraph && 2*compared < linked; !s.approximate {
+	s.approximate = !s.scan && v.state != restoringGraph && 2*compared < linked
+	if !s.approximate {
 		compared = linked
 	}
 	if s.passing*(lookupCost+each) < (compared+unlinked)*each {
@@ -74,7 +75,8 @@ func (s *vectorSearch) findCandidates(limit int) {
 	}
 	// Vectors move from unlinked to the graph, so this order misses only those that are replaced meanwhile.
 	s.scanSet(v.unlinked, each)
-	if s.approximate = s.approximate && s.searchGraph(effort); !s.approximate {
+	s.approximate = s.approximate && s.searchGraph(effort)
+	if !s.approximate {
 		s.scanSet(v.graph, each)
 	}
 	for end := v.replaced; replaced != end; replaced = replaced.next {
@@ -97,7 +99,8 @@ func (s *vectorSearch) listAllowed() {
 // yield counts work, and lets the writer take a turn once the search has had a longer one. With short turns, a scan would wait for
 // a step of Maintain after every few vectors. REQUIRES: vectors.mu, as do the methods below.
 func (s *vectorSearch) yield(cost int) {
-	if s.turnCost += cost; s.turnCost >= min(max(4*s.vectors.turnCost, minTurnCost), maxTurnCost) {
+	s.turnCost += cost
+	if s.turnCost >= min(max(4*s.vectors.turnCost, minTurnCost), maxTurnCost) {
 		s.vectors.mu.RUnlock()
 		s.turnCost = 0
 		s.vectors.mu.RLock()
@@ -123,7 +126,8 @@ func (s *vectorSearch) offer(set value.Vectors, id value.VectorID, distance floa
 	name := set.Name(id)
 	version, at := decodeAttributes(set.Attributes(id))
 	s.next = candidate{append(s.next.key[:0], name[:len(name)-ordinalBytes]...), version, at, float64(distance)}
-	if s.found.offer(&s.next); !full {
+	s.found.offer(&s.next)
+	if !full {
 		s.hold(int(unsafe.Sizeof(s.next)) + len(name))
 		s.next.key = nil
 	}
@@ -158,7 +162,8 @@ func (s *vectorSearch) searchGraph(effort int) bool {
 		}
 	}
 	matches, err := c.Matches()
-	if s.fail(err); len(matches) < q.Count {
+	s.fail(err)
+	if len(matches) < q.Count {
 		return false
 	}
 	for _, m := range matches {

@@ -28,7 +28,8 @@ func appendFloat(b []byte, f float64) []byte {
 
 func appendValue(b []byte, v *expr.Value) []byte {
 	kind := kindOf(v)
-	switch b = append(b, byte(kind)); kind {
+	b = append(b, byte(kind))
+	switch kind {
 	case numberValue:
 		b = appendFloat(b, floatOf(v))
 	case textValue:

@@ -95,7 +95,8 @@ func (e *execution) loadColumns(r *row, columns []int, src Source) {
 			}
 		}
 		size := valuesSize(r.values[i : i+1])
-		if room -= size; room < 0 {
+		room -= size
+		if room < 0 {
 			e.fail(ErrResultSize)
 		}
 		if e.spend(size) != nil {

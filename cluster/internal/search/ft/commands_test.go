@@ -26,7 +26,8 @@ func (s *shard) execute(t testing.TB, line string) (reply string, err error) {
 	line, _, _ = strings.Cut(line, " -> ")
 	args, proto := append(argv(line), nil, nil, nil), 2
 	name, first, second := string(args[0]), string(args[1]), string(args[2])
-	if args = args[:len(args)-3]; len(args) < 2 {
+	args = args[:len(args)-3]
+	if len(args) < 2 {
 		return "", nil
 	}
 	switch name {

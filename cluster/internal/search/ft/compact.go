@@ -22,7 +22,8 @@ func (x *Index) MaintainBriefly() (more bool) { return x.maintainVectors(true) |
 
 // Compact rewrites one segment or merges two. It reports false if there was nothing to do.
 func (x *Index) Compact() bool {
-	if x.untidy = x.untidy && x.compact(); x.untidy {
+	x.untidy = x.untidy && x.compact()
+	if x.untidy {
 		x.publishMemory()
 	}
 	return x.untidy
@@ -116,7 +117,8 @@ func pack(d *Definition, parts []*part) *segment {
 	s.open, s.docs = nil, slices.Grow(s.docs, docs)
 	for i, p := range parts {
 		in := packInput{p, make([]uint16, len(p.docs)), identity(len(p.terms.ends))}
-		if inputs[i] = in; p.open != nil {
+		inputs[i] = in
+		if p.open != nil {
 			slices.SortFunc(in.remaining, func(a, b uint32) int { return bytes.Compare(p.terms.at(int(a)), p.terms.at(int(b))) })
 		}
 		for doc := range p.live.all {
@@ -170,7 +172,8 @@ func packNumbers(inputs []packInput, column int) numberColumn {
 		from := in.numbers[column]
 		moved := make([]uint32, len(from.docs))
 		for i, doc := range from.docs {
-			if moved[i] = uint32(len(c.docs)); in.live.has(int(doc)) {
+			moved[i] = uint32(len(c.docs))
+			if in.live.has(int(doc)) {
 				c.add(int(in.renumbered[doc]), from.values[i])
 			}
 		}
@@ -192,7 +195,8 @@ func (s *segment) copyTerms(inputs []packInput) {
 	for _, in := range inputs {
 		for term := range in.remaining {
 			list, size := in.list(term), 0
-			if list.each(in.live, func(int, int) { size += int(list[0]) }); size > 0 {
+			list.each(in.live, func(int, int) { size += int(list[0]) })
+			if size > 0 {
 				terms, termBytes, listBytes = terms+1, termBytes+len(in.terms.at(term)), listBytes+postingHeader+size
 			}
 		}

@@ -155,7 +155,8 @@ func (d *Definition) parseOption(a *arguments) {
 
 func (d *Definition) parseField(a *arguments) {
 	f := Field{Path: a.next()}
-	if f.Name = f.Path; a.accept("AS") {
+	f.Name = f.Path
+	if a.accept("AS") {
 		f.Name = a.next()
 	}
 	t := slices.Index(fieldTypes, a.keyword())
@@ -167,7 +168,8 @@ func (d *Definition) parseField(a *arguments) {
 	case d.field(f.Name) != nil:
 		a.fail(fmt.Errorf("Duplicate field in schema - %.64s", f.Name))
 	}
-	switch f.Type, f.id = FieldType(t), d.addInput(a, f.Path); {
+	f.Type, f.id = FieldType(t), d.addInput(a, f.Path)
+	switch {
 	case f.Type == Text:
 		f.textID, d.weights = len(d.weights), append(d.weights, 1)
 	case f.Type == Tag && !d.JSON:
@@ -189,7 +191,8 @@ func (d *Definition) parseFieldOption(a *arguments, f *Field) bool {
 	startsField := len(a.rest) > 1 && (slices.Contains(fieldTypes, strings.ToUpper(a.rest[1])) || strings.EqualFold(a.rest[1], "AS"))
 	switch i := slices.IndexFunc(optionNames, a.accept); {
 	case i >= 0:
-		if f.options |= 1 << i; f.Type == Vector && f.has(^indexMissing) || f.Type != Tag && f.has(caseSensitive) {
+		f.options |= 1 << i
+		if f.Type == Vector && f.has(^indexMissing) || f.Type != Tag && f.has(caseSensitive) {
 			a.bad("Not an option of a " + f.Type.String() + " field")
 		}
 	case startsField:
@@ -199,7 +202,8 @@ func (d *Definition) parseFieldOption(a *arguments, f *Field) bool {
 	case f.Type == Text && a.accept("PHONETIC"):
 		a.fail(Unsupported(a.option))
 	case f.Type == Tag && a.accept("SEPARATOR"):
-		if f.separator = a.next(); len(f.separator) > 1 {
+		f.separator = a.next()
+		if len(f.separator) > 1 {
 			a.bad("Tag separator must be a single character")
 		}
 	default:
@@ -211,7 +215,8 @@ func (d *Definition) parseFieldOption(a *arguments, f *Field) bool {
 func (d *Definition) addInput(a *arguments, path string) int {
 	l, err := newLocator(path, d.JSON)
 	a.fail(err)
-	if d.inputs = append(d.inputs, l); len(d.inputs) > MaxFields {
+	d.inputs = append(d.inputs, l)
+	if len(d.inputs) > MaxFields {
 		a.fail(errLimit("the number of fields", MaxFields))
 	}
 	return len(d.inputs) - 1
@@ -228,7 +233,8 @@ func (d *Definition) optionalInput(a *arguments, path string) int {
 func (d *Definition) Alter(args [][]byte) (*Definition, error) {
 	a := newArguments(args, MaxDefinitionBytes)
 	a.next()
-	if a.accept("SKIPINITIALSCAN"); !a.accept("SCHEMA") || !a.accept("ADD") || !a.more() {
+	a.accept("SKIPINITIALSCAN")
+	if !a.accept("SCHEMA") || !a.accept("ADD") || !a.more() {
 		a.fail(errors.New("ALTER must be followed by SCHEMA ADD and fields"))
 		return nil, a.err
 	}

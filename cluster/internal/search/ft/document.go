@@ -213,7 +213,8 @@ func (d *Definition) passesFilter(doc *Document) bool {
 	}
 	spent := 0
 	result, err := d.filter.Eval(columns, new([]expr.Value), func(steps int) error {
-		if spent += steps; spent > maxSteps {
+		spent += steps
+		if spent > maxSteps {
 			return errLimit("the work of FILTER", maxSteps)
 		}
 		return nil

@@ -122,7 +122,8 @@ func expand(pattern string, directive func(byte) (string, bool)) (expr.Value, er
 	var out []byte
 	for pattern != "" {
 		literal, rest, found := strings.Cut(pattern, "%")
-		if out, pattern = append(out, literal...), rest; found {
+		out, pattern = append(out, literal...), rest
+		if found {
 			s, ok := "%", rest != ""
 			if ok && rest[0] != '%' {
 				s, ok = directive(rest[0])
@@ -141,7 +142,8 @@ func expand(pattern string, directive func(byte) (string, bool)) (expr.Value, er
 
 func format(a []expr.Value) (expr.Value, error) {
 	return expand(string(a[0].Bytes()), func(c byte) (string, bool) {
-		if a = a[1:]; c != 's' || len(a) == 0 {
+		a = a[1:]
+		if c != 's' || len(a) == 0 {
 			return "", false
 		} else if a[0].IsNull() {
 			return "(null)", true
@@ -157,8 +159,10 @@ func split(a []expr.Value) (expr.Value, error) {
 	}
 	var items []expr.Value
 	for item := range bytes.FieldsFuncSeq(textOf(&a[0]), func(r rune) bool { return strings.ContainsRune(separators, r) }) {
-		if item = bytes.Trim(item, strip); len(item) > 0 {
-			if items = append(items, expr.Text(item)); len(items)*valueBytes > MaxStringBytes {
+		item = bytes.Trim(item, strip)
+		if len(item) > 0 {
+			items = append(items, expr.Text(item))
+			if len(items)*valueBytes > MaxStringBytes {
 				return expr.Value{}, errStringSize
 			}
 		}

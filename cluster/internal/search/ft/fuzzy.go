@@ -81,7 +81,8 @@ func (a *levenshtein) accepts(term []byte) bool {
 	foreign := 0
 	for _, c := range term {
 		if c < utf8.RuneSelf && !a.ascii[c] {
-			if foreign++; foreign > a.edits {
+			foreign++
+			if foreign > a.edits {
 				return false
 			}
 		}
@@ -121,7 +122,8 @@ func (a *levenshtein) successor(term []byte, end, depth int) []byte {
 			next = r
 		}
 	}
-	if a.target = append(a.target[:0], term[:end]...); next >= 0 {
+	a.target = append(a.target[:0], term[:end]...)
+	if next >= 0 {
 		a.target = utf8.AppendRune(a.target, next)
 	} else {
 		a.target = append(a.target, 0xff) // no character starts with this byte
@@ -138,7 +140,8 @@ func (s *snapshot) walkFuzzy(v *view, a *levenshtein, visit func(i int)) {
 		if accepted {
 			visit(i)
 		}
-		if i++; end == len(term) {
+		i++
+		if end == len(term) {
 			continue
 		}
 		target, span := a.successor(term, end, depth), 1

@@ -83,7 +83,8 @@ func (c *collector) addToGroups(r *row, keys []int) {
 		items = make([]expr.Value, 1)
 	}
 	for i := 0; i < len(items) && c.spend(16+len(c.key)) == nil; i++ {
-		if c.key = appendValue(c.key[:start], &items[i]); c.held+len(c.key) > MaxResultBytes {
+		c.key = appendValue(c.key[:start], &items[i])
+		if c.held+len(c.key) > MaxResultBytes {
 			c.fail(ErrResultSize)
 		}
 		c.addToGroups(r, keys[1:])
@@ -242,7 +243,8 @@ func (f *reducer) result(a *accumulator) expr.Value {
 	case reduceDeviation:
 		x = math.Sqrt(a.squares / max(a.n-1, 1))
 	case reduceQuantile:
-		if x = math.NaN(); len(a.numbers) > 0 {
+		x = math.NaN()
+		if len(a.numbers) > 0 {
 			slices.Sort(a.numbers)
 			x = a.numbers[max(int(math.Ceil(f.quantile*float64(len(a.numbers))))-1, 0)]
 		}

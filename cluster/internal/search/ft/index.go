@@ -87,7 +87,8 @@ func (p *part) unshare() {
 
 // include adds the next document of the segment.
 func (p *part) include(doc int) {
-	if p.unshare(); doc%64 == 0 {
+	p.unshare()
+	if doc%64 == 0 {
 		p.live = append(p.live, 0)
 	}
 	p.view.include(doc)
@@ -192,7 +193,8 @@ func (x *Index) Put(doc *Document) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if doc.added = old == nil; old != nil {
+	doc.added = old == nil
+	if old != nil {
 		x.removeLocked(old, id)
 	}
 	x.registerLocked(doc, x.version+1)
@@ -218,7 +220,8 @@ func (x *Index) registerLocked(doc *Document, version uint64) {
 
 // reject handles a document that the definition does not admit.
 func (x *Index) reject(doc *Document) {
-	if x.Delete(doc.key); doc.err != nil {
+	x.Delete(doc.key)
+	if doc.err != nil {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.failures++
@@ -263,7 +266,8 @@ func (x *Index) removeLocked(p *part, doc int) {
 	x.account(p, 1)
 	x.untidy = x.untidy || x.deadBytes > 0
 	x.keys.remove(x.hash(p.keys.at(doc)), e.version)
-	if x.slotDocs[e.slot]--; x.slotDocs[e.slot] == 0 {
+	x.slotDocs[e.slot]--
+	if x.slotDocs[e.slot] == 0 {
 		delete(x.slotDocs, e.slot)
 		x.occupied.Remove(e.slot)
 	}

@@ -138,7 +138,8 @@ func TestRecallAfterEveryVectorIsReplaced(t *testing.T) {
 					v[j] = float64(float32(c.offset + random.NormFloat64()))
 				}
 				vectors[i] = slices.Repeat(v, c.dim/8)
-				if s.hset(fmt.Sprint(i), "n", fmt.Sprint(i), "v", blobOf(vectors[i]...)); i < 1150 {
+				s.hset(fmt.Sprint(i), "n", fmt.Sprint(i), "v", blobOf(vectors[i]...))
+				if i < 1150 {
 					s.settle()
 				}
 			}

@@ -128,7 +128,8 @@ func (e *execution) firstByKey(p *phase) *Result {
 	var r row
 	for heap.Init(&runs); len(runs) > 0 && !c.best.full() && e.spend(16*len(e.request.columns)+64) == nil; {
 		run := &runs[0]
-		if r.hit = (hit{view: run.view, doc: int(run.docs[0])}); scored {
+		r.hit = (hit{view: run.view, doc: int(run.docs[0])})
+		if scored {
 			r.hit.score = e.scoreOne(r.hit)
 		}
 		if e.fill(&r, e.request.sources) {
@@ -136,7 +137,8 @@ func (e *execution) firstByKey(p *phase) *Result {
 		} else {
 			total--
 		}
-		if run.advance(); len(run.docs) == 0 {
+		run.advance()
+		if len(run.docs) == 0 {
 			heap.Pop(&runs)
 		} else {
 			heap.Fix(&runs, 0)

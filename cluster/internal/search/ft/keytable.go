@@ -45,7 +45,8 @@ func (t *probeTable) place(e keyEntry) { *t.at(t.seek(e.hash, 0)) = e }
 
 func (k *keyTable) add(hash, version uint64) {
 	t := &k.tables[hash>>56]
-	if t.count++; 4*t.count > 3*len(t.entries) {
+	t.count++
+	if 4*t.count > 3*len(t.entries) {
 		k.resize(t, max(2*len(t.entries), 2))
 	}
 	t.place(keyEntry{hash, version})
@@ -60,7 +61,8 @@ func (k *keyTable) remove(hash, version uint64) {
 		*t.at(i) = keyEntry{}
 		t.place(e)
 	}
-	if t.count--; t.count == 0 {
+	t.count--
+	if t.count == 0 {
 		k.resize(t, 0)
 	} else if 4*t.count < len(t.entries) {
 		k.resize(t, len(t.entries)/2)

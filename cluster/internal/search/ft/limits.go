@@ -75,8 +75,10 @@ type meter struct {
 
 // spend counts steps of a few nanoseconds each, and returns the query's error.
 func (m *meter) spend(steps int) error {
-	if m.untilClock -= steps; m.untilClock < 0 {
-		if m.untilClock = 1 << 15; !m.Deadline.IsZero() && time.Now().After(m.Deadline) {
+	m.untilClock -= steps
+	if m.untilClock < 0 {
+		m.untilClock = 1 << 15
+		if !m.Deadline.IsZero() && time.Now().After(m.Deadline) {
 			m.fail(ErrTimeout)
 		}
 		select {
@@ -91,7 +93,8 @@ func (m *meter) spend(steps int) error {
 // hold counts memory, or releases it if n is negative.
 func (m *meter) hold(n int) {
 	const step = 64 << 10
-	switch m.held += n; {
+	m.held += n
+	switch {
 	case m.held > MaxResultBytes:
 		m.fail(ErrResultSize)
 	case m.held > m.reserved+step:

@@ -45,7 +45,8 @@ func (x *Index) publishLinked() {
 	share := 0.0
 	for _, v := range x.vectors {
 		n := v.backlog()
-		if v.behind = n > lagVectors || v.behind && (n > caughtUpVectors || v.state == restoringGraph); v.behind {
+		v.behind = n > lagVectors || v.behind && (n > caughtUpVectors || v.state == restoringGraph)
+		if v.behind {
 			share = max(share, float64(n+1)/float64(n+1+v.graph.Len()))
 		}
 	}

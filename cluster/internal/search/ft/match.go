@@ -191,9 +191,11 @@ func (e *execution) expand(n *node, v *view) []uint32 {
 		return terms
 	}
 	e.scanPattern(n, v, func(i int, term []byte) {
-		if terms = append(terms, uint32(i)); !e.expanded[string(term)] {
+		terms = append(terms, uint32(i))
+		if !e.expanded[string(term)] {
 			e.hold(mapEntryBytes + len(term))
-			if e.expanded[string(term)] = true; len(e.expanded) > MaxExpansions {
+			e.expanded[string(term)] = true
+			if len(e.expanded) > MaxExpansions {
 				e.fail(errLimit("the number of terms that the patterns match", MaxExpansions))
 			}
 		}
@@ -264,7 +266,8 @@ func (e *execution) keepNear(n *node, v *view, docs bitset) {
 	}
 	var positions [][]int
 	for doc := range docs.all {
-		if positions = positions[:0]; e.spend(len(children)) != nil {
+		positions = positions[:0]
+		if e.spend(len(children)) != nil {
 			break
 		}
 		for i, found := range children {
@@ -290,7 +293,8 @@ func (e *execution) near(n *node, lists [][]int) bool {
 			if len(lists[i]) == 0 {
 				return false
 			}
-			if last = max(last, lists[i][0]); lists[i][0] < lists[first][0] {
+			last = max(last, lists[i][0])
+			if lists[i][0] < lists[first][0] {
 				first = i
 			}
 		}

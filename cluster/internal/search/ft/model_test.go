@@ -56,7 +56,8 @@ func (m *model) write() {
 		value.GeoPoint{Lon: m.Float64(), Lat: m.Float64()}, m.point(), sometimes(), sometimes(),
 	}
 	price, action := fmt.Sprint(d.price), m.IntN(12)
-	if m.docs[d.key] = d; action < 3 {
+	m.docs[d.key] = d
+	if action < 3 {
 		price = "invalid"
 		delete(m.docs, d.key)
 	}
@@ -66,7 +67,8 @@ func (m *model) write() {
 		if action < 2 {
 			src = nil
 		}
-		if s.set(d.key, src); m.IntN(1+20*i) == 0 {
+		s.set(d.key, src)
+		if m.IntN(1+20*i) == 0 {
 			s.Maintain()
 		}
 	}

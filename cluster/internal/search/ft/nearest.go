@@ -60,7 +60,8 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(candida
 				continue
 			}
 			seen[string(c.key)] = true
-			if e.hold(2 * (mapEntryBytes + len(c.key))); !e.load(c.key, c.slot, nil) {
+			e.hold(2 * (mapEntryBytes + len(c.key)))
+			if !e.load(c.key, c.slot, nil) {
 				continue
 			}
 			h, unchanged := e.unchanged(c.version)
@@ -74,8 +75,10 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(candida
 			if unchanged && (best.full() || d > bound) {
 				spare++
 			}
-			if h.distance = d; ok && d <= bound && visit(c, h) {
-				if best.offer(&d); best.full() && best.items[0] < bound {
+			h.distance = d
+			if ok && d <= bound && visit(c, h) {
+				best.offer(&d)
+				if best.full() && best.items[0] < bound {
 					bound, improvedAt = best.items[0], spare
 				}
 			}
@@ -152,7 +155,8 @@ func (m *rangeMatches) each(v *view, visit func(doc int)) {
 func (e *execution) eachNeighbor(visit func(hit)) {
 	allowed := make([]bitset, len(e.views))
 	for i := range e.views {
-		if allowed[i] = e.views[i].live; e.request.root.kind != allNode {
+		allowed[i] = e.views[i].live
+		if e.request.root.kind != allNode {
 			allowed[i] = e.match(e.request.root, &e.views[i], allowed[i])
 			defer allowed[i].release()
 		}

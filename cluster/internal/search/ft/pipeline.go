@@ -76,12 +76,14 @@ func (c *collector) compute(r *row) bool {
 	computed := 0
 	for i := range c.steps {
 		v, err := c.steps[i].expression.Eval(r.values, &c.stack, c.spend)
-		if c.fail(err); err != nil {
+		c.fail(err)
+		if err != nil {
 			return false
 		}
 		if at := c.steps[i].column; at >= 0 {
 			r.values[at] = v
-			if computed += valuesSize(r.values[at : at+1]); c.held+computed > MaxResultBytes {
+			computed += valuesSize(r.values[at : at+1])
+			if c.held+computed > MaxResultBytes {
 				c.fail(ErrResultSize)
 			}
 		} else if !v.IsTrue() {
@@ -96,7 +98,8 @@ func (c *collector) add(r *row) {
 	if !c.compute(r) {
 		return
 	}
-	if c.total++; c.grouping != nil {
+	c.total++
+	if c.grouping != nil {
 		c.key = c.key[:0]
 		c.addToGroups(r, c.grouping.keys)
 	} else if !c.delivered(r) {
@@ -165,11 +168,13 @@ func (r *Request) Merge(parts []*Result, sc Scope) (*Answer, error) {
 		for i := 0; i < len(a.rows) && m.spend(64) == nil; i++ {
 			c.add(&a.rows[i])
 		}
-		if a.rows = c.finish(); p.counts {
+		a.rows = c.finish()
+		if p.counts {
 			a.total = c.total
 		}
 	}
-	if a.holdNames(m, len(a.rows)); m.err != nil {
+	a.holdNames(m, len(a.rows))
+	if m.err != nil {
 		return nil, m.err
 	}
 	for i := range a.rows {

@@ -114,7 +114,8 @@ func (p postingList) appendLive(from postingList, in *packInput) postingList {
 	}
 	for at, last := postingHeader, -1; at < len(from); at += int(from[0]) {
 		if doc := from.doc(at); in.live.has(doc) {
-			if p = p.with(int(in.renumbered[doc]), from.place(at)); doc != last {
+			p = p.with(int(in.renumbered[doc]), from.place(at))
+			if doc != last {
 				docs, last = docs+1, doc
 			}
 		}

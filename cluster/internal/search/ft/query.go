@@ -62,7 +62,8 @@ func (n *node) eachWord(visit func(*node)) {
 
 // eachLeaf visits the leaves of words and tags that are not negated. boosted says that the leaf is optional or has a weight.
 func (n *node) eachLeaf(boosted bool, visit func(leaf *node, boosted bool)) {
-	if boosted = boosted || n.kind == optionalNode || n.weight != 1; n.text || n.tag {
+	boosted = boosted || n.kind == optionalNode || n.weight != 1
+	if n.text || n.tag {
 		visit(n, boosted)
 	}
 	for i := 0; n.kind != notNode && i < len(n.children); i++ {
@@ -102,7 +103,8 @@ type queryParser struct {
 }
 
 func (p *queryParser) parse() (root *node, knn *vectorQuery) {
-	if p.input = p.query; len(p.query) > MaxQueryBytes {
+	p.input = p.query
+	if len(p.query) > MaxQueryBytes {
 		p.fail(errLimit("the length of the query", MaxQueryBytes))
 	}
 	if p.peek() != 0 {
@@ -140,7 +142,8 @@ func startsNegative(s string) bool { return len(s) > 1 && s[0] == '-' && s[1]-'0
 
 // cut consumes a token that follows immediately.
 func (p *queryParser) cut(token string) (ok bool) {
-	if ok = p.err == nil && len(p.input) >= len(token) && strings.EqualFold(p.input[:len(token)], token); ok {
+	ok = p.err == nil && len(p.input) >= len(token) && strings.EqualFold(p.input[:len(token)], token)
+	if ok {
 		p.input = p.input[len(token):]
 	}
 	return ok
@@ -228,7 +231,8 @@ func (p *queryParser) quoted() string {
 }
 
 func (p *queryParser) add(n node) *node {
-	if p.nodes++; p.nodes > MaxQueryTerms {
+	p.nodes++
+	if p.nodes > MaxQueryTerms {
 		p.fail(errLimit("the number of query terms", MaxQueryTerms))
 	}
 	n.weight = 1
@@ -273,7 +277,8 @@ func (p *queryParser) intersection(operand func() *node, stops string) *node {
 }
 
 func (p *queryParser) operand() (n *node) {
-	if p.depth++; p.depth > MaxQueryDepth {
+	p.depth++
+	if p.depth > MaxQueryDepth {
 		p.fail(errLimit("the nesting of the query", MaxQueryDepth))
 	}
 	switch c := p.peek(); {
@@ -336,11 +341,13 @@ func (p *queryParser) modifier() *node {
 	fields := make([]bool, len(p.def.weights))
 	for more := true; more; more = p.take("|") {
 		p.take("@")
-		if p.field = p.fieldName(); p.field != nil && p.field.Type == Text {
+		p.field = p.fieldName()
+		if p.field != nil && p.field.Type == Text {
 			fields[p.field.textID] = p.fields == nil || p.fields[p.field.textID]
 		}
 	}
-	if p.modified, p.fields = true, fields; !p.take(":") {
+	p.modified, p.fields = true, fields
+	if !p.take(":") {
 		return p.comparison()
 	}
 	if c := p.peek(); p.dialect == 1 && c != '{' && c != '[' {

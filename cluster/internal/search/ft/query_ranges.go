@@ -40,7 +40,8 @@ func (p *queryParser) brackets() *node {
 	if p.dialect > 1 && p.take("VECTOR_RANGE") {
 		radius := p.number(p.argument())
 		q := p.vectorQuery(p.field)
-		if q.k, q.radius = unlimited, radius; radius < 0 {
+		q.k, q.radius = unlimited, radius
+		if radius < 0 {
 			p.fail(errors.New("Error parsing vector similarity query: negative radius"))
 		}
 		p.expect("]")
@@ -114,7 +115,8 @@ func (p *queryParser) circle(f *Field, args []string) *node {
 	const wholeEarth = 4e7
 	unit := metersPerUnit[fold(args[3])]
 	c := &value.GeoShape{Center: value.GeoPoint{Lon: p.number(args[0]), Lat: p.number(args[1])}, Unit: 1}
-	if c.Radius = min(p.number(args[2])*unit, wholeEarth); !c.Center.Valid() || !(c.Radius > 0) {
+	c.Radius = min(p.number(args[2])*unit, wholeEarth)
+	if !c.Center.Valid() || !(c.Radius > 0) {
 		p.fail(errors.New("Syntax error: Invalid GeoFilter coordinates, radius or unit"))
 	}
 	if !p.searchable(f, Geo) {

@@ -34,7 +34,8 @@ func (p *queryParser) textOperand() *node {
 	run := []*node{p.unlessStopWord(word)}
 	for p.dialect == 1 && p.peek() != 0 && startsWord(p.input) {
 		before := p.input
-		if word = fold(p.name()); p.cut("*") {
+		word = fold(p.name())
+		if p.cut("*") {
 			p.input = before
 			break
 		}
@@ -44,7 +45,8 @@ func (p *queryParser) textOperand() *node {
 }
 
 func (p *queryParser) textLeaf(n node) *node {
-	if n.text, n.fields = true, p.fields; !slices.Contains(p.def.trigrams, wordTerm) {
+	n.text, n.fields = true, p.fields
+	if !slices.Contains(p.def.trigrams, wordTerm) {
 		n.literal = ""
 	}
 	return p.add(n)
@@ -67,7 +69,8 @@ func (p *queryParser) wordLeaf(word string, verbatim bool) *node {
 		p.requireEmpty()
 	} else if !verbatim && slices.ContainsFunc(p.def.Fields, stemmed) {
 		stem := p.language.stem(word)
-		if terms = append(terms, stemTerm+stem); stem != word {
+		terms = append(terms, stemTerm+stem)
+		if stem != word {
 			terms = append(terms, wordTerm+stem)
 		}
 	}
@@ -145,12 +148,14 @@ func (p *queryParser) tags() *node {
 	for more := true; more; more = p.take("|") {
 		f := cmp.Or(p.field, &Field{})
 		n := p.tag(f)
-		if n.tag = true; !f.has(suffixTrie) {
+		n.tag = true
+		if !f.has(suffixTrie) {
 			n.literal = ""
 		}
 		children = append(children, p.add(n))
 	}
-	if p.expect("}"); !p.searchable(p.field, Tag) {
+	p.expect("}")
+	if !p.searchable(p.field, Tag) {
 		return p.add(node{})
 	}
 	return p.combine(orNode, children...)
@@ -175,7 +180,8 @@ func (p *queryParser) tag(f *Field) node {
 		for word := p.until("|{}*" + blanks); word != ""; word = p.until("|{}*" + blanks) {
 			words, p.input = append(words, unescape(word)), strings.TrimLeft(p.input, blanks)
 		}
-		if tag = strings.Join(words, " "); tag == "" {
+		tag = strings.Join(words, " ")
+		if tag == "" {
 			p.syntaxError()
 		}
 	}
@@ -190,7 +196,8 @@ func (p *queryParser) tag(f *Field) node {
 func (p *queryParser) missing() *node {
 	p.expect("@")
 	f := p.fieldName()
-	if p.expect(")"); p.err != nil {
+	p.expect(")")
+	if p.err != nil {
 		return nil
 	}
 	if !f.has(indexMissing) {

@@ -89,7 +89,8 @@ func (l *layout) writeRow(w *resp.Writer, r *row, parts int) {
 		label(w, "score").Double(floatOf(&r.values[l.score]))
 	}
 	if l.sortKeys {
-		if label(w, "sortkey"); l.sortKey < 0 || r.values[l.sortKey].IsNull() {
+		label(w, "sortkey")
+		if l.sortKey < 0 || r.values[l.sortKey].IsNull() {
 			w.Null()
 		} else if v := &r.values[l.sortKey]; v.IsNumber() {
 			w.Bulk(resp.AppendDouble([]byte("#"), floatOf(v)))

@@ -54,7 +54,8 @@ func newPlanner(d *Definition, args [][]byte) *planner {
 }
 
 func (p *planner) later(plan func()) {
-	if p.deferred = append(p.deferred, plan); len(p.deferred) > MaxColumns {
+	p.deferred = append(p.deferred, plan)
+	if len(p.deferred) > MaxColumns {
 		p.fail(errLimit("the number of steps", MaxColumns))
 	}
 }
@@ -65,7 +66,8 @@ func (p *planner) milliseconds() time.Duration {
 
 // page reads the arguments of LIMIT.
 func (p *planner) page() (offset, count int) {
-	if offset, count = p.integer(0, math.MaxInt), p.integer(0, math.MaxInt); offset > 0 && count == 0 {
+	offset, count = p.integer(0, math.MaxInt), p.integer(0, math.MaxInt)
+	if offset > 0 && count == 0 {
 		p.bad("The offset must be 0 when the count is 0")
 	}
 	return min(offset, unlimited), min(count, unlimited)
@@ -99,7 +101,8 @@ func (p *planner) commonOption() {
 		p.language = parseLanguage(p.arguments)
 	case "SCORER":
 		// redis-py sends TFIDF with every aggregation, so addScore refuses it only if the answer depends on it.
-		if p.scorer = p.keyword(); !slices.Contains([]string{"BM25STD", "BM25", "DOCSCORE", "TFIDF"}, p.scorer) {
+		p.scorer = p.keyword()
+		if !slices.Contains([]string{"BM25STD", "BM25", "DOCSCORE", "TFIDF"}, p.scorer) {
 			p.fail(Unsupported("SCORER " + p.scorer))
 		}
 	case "WITHCOUNT", "WITHOUTCOUNT": // the count is always exact
@@ -158,7 +161,8 @@ func (p *planner) startPhase() *phase {
 
 func (p *planner) addColumn(c column) int {
 	at := len(p.r.columns)
-	if p.r.columns = append(p.r.columns, c); at >= MaxColumns {
+	p.r.columns = append(p.r.columns, c)
+	if at >= MaxColumns {
 		p.fail(errLimit("the number of properties", MaxColumns))
 	}
 	if c.kind != computedColumn {
@@ -196,7 +200,8 @@ func (p *planner) addScore() int {
 	p.r.root.eachLeaf(false, func(leaf *node, boosted bool) {
 		words, p.r.tagged = words || leaf.text, p.r.tagged || leaf.tag && boosted
 	})
-	if p.r.ranked = (words || p.r.tagged) && p.scorer != "DOCSCORE"; words && p.scorer == "TFIDF" {
+	p.r.ranked = (words || p.r.tagged) && p.scorer != "DOCSCORE"
+	if words && p.scorer == "TFIDF" {
 		p.fail(Unsupported("SCORER TFIDF") + "; use SCORER BM25STD")
 	}
 	return p.addColumn(column{kind: scoreColumn})
@@ -225,7 +230,8 @@ func (p *planner) addLoaded(name string, kind columnKind) int {
 }
 
 func (p *planner) addContent() {
-	if p.loadsAll = true; p.def.JSON {
+	p.loadsAll = true
+	if p.def.JSON {
 		p.show("$", p.addLoaded("$", displayColumn))
 	} else {
 		p.r.layout.content = p.addColumn(column{kind: contentColumn})
@@ -255,7 +261,8 @@ func (p *planner) nextProperty() int {
 
 // nextAliased reads a name with an optional AS.
 func (p *planner) nextAliased() (name, alias string) {
-	if name = strings.TrimPrefix(p.next(), "@"); p.accept("AS") {
+	name = strings.TrimPrefix(p.next(), "@")
+	if p.accept("AS") {
 		return name, p.next()
 	}
 	return name, name

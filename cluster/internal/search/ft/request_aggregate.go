@@ -43,7 +43,8 @@ func ParseAggregate(d *Definition, args [][]byte) (*Request, error) {
 			sorted, limited = false, false
 		case "SORTBY":
 			p.parseSort()
-			if sorted = true; p.accept("MAX") {
+			sorted = true
+			if p.accept("MAX") {
 				p.limit(0, cmp.Or(p.integer(0, math.MaxInt), unlimited))
 				limited = true
 			}
@@ -89,7 +90,8 @@ func (p *planner) parseLoad() {
 		}
 		p.each(names, func() {
 			name, alias := p.nextAliased()
-			if p.bind(alias, p.addLoaded(name, loadedColumn)); p.def.JSON && p.dialect >= 3 {
+			p.bind(alias, p.addLoaded(name, loadedColumn))
+			if p.def.JSON && p.dialect >= 3 {
 				p.show(alias, p.addLoaded(name, displayColumn))
 			}
 		})
@@ -105,7 +107,8 @@ func (p *planner) openPhase() *phase {
 }
 
 func (p *planner) addStep(source string) *step {
-	if p.expressionBytes += len(source); p.expressionBytes > MaxQueryBytes {
+	p.expressionBytes += len(source)
+	if p.expressionBytes > MaxQueryBytes {
 		p.fail(errLimit("the length of all expressions", MaxQueryBytes))
 	}
 	s, open := step{column: -1}, p.openPhase()
@@ -181,11 +184,13 @@ func (p *planner) parseReducer(name string, args []string) reducer {
 		p.fail(Unsupported("REDUCE " + name))
 	}
 	f := reducer{kind: kind, output: p.addColumn(column{}), by: phase{order: p.last().order}}
-	if p.option, p.rest = name, args; kind != reduceCount {
+	p.option, p.rest = name, args
+	if kind != reduceCount {
 		f.input = p.nextProperty()
 	}
 	if kind == reduceQuantile {
-		if f.quantile = p.float(0, 1); p.more() {
+		f.quantile = p.float(0, 1)
+		if p.more() {
 			p.integer(1, math.MaxInt) // the resolution of an estimate
 		}
 	} else if kind == reduceFirst && p.accept("BY") {

@@ -34,7 +34,8 @@ func ParseSearch(d *Definition, args [][]byte) (*Request, error) {
 		case "SORTBY":
 			o.sortBy, o.descending = []string{p.next()}, p.descending()
 		case "LIMIT":
-			if o.offset, o.count = p.page(); o.offset+o.count > MaxResults {
+			o.offset, o.count = p.page()
+			if o.offset+o.count > MaxResults {
 				p.fail(fmt.Errorf("LIMIT exceeds maximum of %d", MaxResults))
 			}
 		case "INFIELDS":

@@ -51,7 +51,8 @@ type Result struct {
 func (x *Index) Run(r *Request, sc Scope, stats *Stats) (*Result, error) {
 	e := &execution{request: r, stats: stats, ranges: map[*vectorQuery]*rangeMatches{}, scratch: scratches.Get().(*scratch)}
 	defer scratches.Put(e.scratch)
-	if e.take(x, sc); r.ranked && stats == nil {
+	e.take(x, sc)
+	if r.ranked && stats == nil {
 		e.stats = e.localStats()
 	}
 	for _, q := range r.ranges {
@@ -94,7 +95,8 @@ func (e *execution) collect(p *phase, columns []int) *collector {
 	c := newCollector(&e.meter, e.request, p)
 	var r row
 	visit := func(h hit) {
-		if r.hit = h; e.outranked(c, &h) {
+		r.hit = h
+		if e.outranked(c, &h) {
 			c.total++
 		} else if e.fill(&r, columns) {
 			c.add(&r)
@@ -156,11 +158,13 @@ func (e *execution) selectBest(p *phase) *Result {
 		result, certain := &Result{total: c.total, rows: c.best.items[:0]}, 0
 		for i := range c.best.items {
 			r := &c.best.items[i]
-			if e.hold(-r.size()); !e.fill(r, e.request.sources) || p.delivered(r) {
+			e.hold(-r.size())
+			if !e.fill(r, e.request.sources) || p.delivered(r) {
 				result.total--
 				continue
 			}
-			if e.hold(r.size()); !complete && p.compare(r, &worst) <= 0 {
+			e.hold(r.size())
+			if !complete && p.compare(r, &worst) <= 0 {
 				certain++
 			}
 			result.rows = append(result.rows, *r)
@@ -177,7 +181,8 @@ func (e *execution) selectBest(p *phase) *Result {
 // fill sets columns of a row from its hit. It reports false if the document had to be loaded and no longer matches.
 func (e *execution) fill(r *row, columns []int) bool {
 	all := e.request.columns
-	if r.key = r.hit.key(); r.values == nil {
+	r.key = r.hit.key()
+	if r.values == nil {
 		r.values = make([]expr.Value, len(all))
 	}
 	if slices.ContainsFunc(columns, func(i int) bool { return all[i].kind >= loadedColumn }) {
@@ -214,7 +219,8 @@ func (e *execution) retest() (h hit, ok bool) {
 	h.view = &newPart(s).view
 	matches := e.match(e.request.root, h.view, h.view.live)
 	defer matches.release()
-	if ok = matches.has(0); ok && e.request.knn != nil {
+	ok = matches.has(0)
+	if ok && e.request.knn != nil {
 		h.distance, ok = e.distanceTo(e.request.knn)
 	}
 	h.score = e.scoreOne(h)

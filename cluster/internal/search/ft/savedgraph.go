@@ -179,7 +179,8 @@ func (x *Index) DecodeGraphs(b []byte) (SavedGraphs, error) {
 			}
 			v.mu.RUnlock()
 		}
-		if start.size = len(start.rest) - len(g.rest); start.left == 0 || (start.left-len(current))*staleShare > start.left {
+		start.size = len(start.rest) - len(g.rest)
+		if start.left == 0 || (start.left-len(current))*staleShare > start.left {
 			start = nil
 		}
 		saved, usable = append(saved, start), usable || start != nil
@@ -199,7 +200,8 @@ func (x *Index) RestoreGraphs(saved SavedGraphs) {
 		v.mu.Lock()
 		if v.state == awaitingGraph {
 			v.buildLinks = v.backlog()
-			if v.state = liveGraph; saved != nil && saved[i] != nil {
+			v.state = liveGraph
+			if saved != nil && saved[i] != nil {
 				v.state, v.saved = restoringGraph, saved[i]
 			}
 		}

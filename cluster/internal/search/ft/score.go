@@ -81,7 +81,8 @@ func (e *execution) eachScored(v *view, matches bitset, sheet *scoreSheet, visit
 		if e.request.ranked {
 			h.score *= sheet.total[i]
 		}
-		if i++; e.spend(16*len(e.request.columns)+16) != nil {
+		i++
+		if e.spend(16*len(e.request.columns)+16) != nil {
 			return
 		}
 		visit(h)
@@ -98,7 +99,8 @@ func (e *execution) scoreOne(h hit) (score float64) {
 
 // addScores adds the scores of n to those documents of within that match it.
 func (e *execution) addScores(sheet *scoreSheet, n *node, v *view, within bitset, weight float64) {
-	if weight *= n.weight; within == nil || n.kind == notNode || e.spend(len(sheet.docs)) != nil {
+	weight *= n.weight
+	if within == nil || n.kind == notNode || e.spend(len(sheet.docs)) != nil {
 		return
 	}
 	if n.kind == andNode && n != e.request.root {
@@ -123,7 +125,8 @@ func (e *execution) addScores(sheet *scoreSheet, n *node, v *view, within bitset
 				return
 			}
 			if sheet.docs[at] != doc {
-				if at, frequency = at+1, 0; sheet.docs[at] != doc {
+				at, frequency = at+1, 0
+				if sheet.docs[at] != doc {
 					at += sort.SearchInts(sheet.docs[at:], doc)
 				}
 			}

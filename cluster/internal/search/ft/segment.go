@@ -310,7 +310,8 @@ func (s *segment) addTags(f *Field, v []byte) {
 	var scratch [64]byte
 	for more := true; more; {
 		tag := v
-		if more = f.separator != ""; more {
+		more = f.separator != ""
+		if more {
 			tag, v, more = bytes.Cut(v, []byte(f.separator))
 			tag = bytes.Trim(tag, blanks)
 		}
@@ -327,7 +328,8 @@ func (s *segment) addText(d *Definition, f *Field, lang *language, text []byte, 
 	add := func(word []byte) {
 		term, place := s.intern(wordTerm, word), uint64((position+words)<<d.fieldBits|f.textID)
 		s.post(term, place)
-		if words++; f.has(noStem) || len(word) < minStemBytes {
+		words++
+		if f.has(noStem) || len(word) < minStemBytes {
 			return
 		}
 		if s.open.lists[term].language != lang {

@@ -74,7 +74,8 @@ func (s *shard) store(key string, src func() Source) {
 }
 
 func (s *shard) set(key string, src func() Source) {
-	if s.store(key, src); src == nil {
+	s.store(key, src)
+	if src == nil {
 		s.Delete([]byte(key))
 		return
 	}

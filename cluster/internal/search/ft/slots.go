@@ -34,7 +34,8 @@ type slotFilter struct {
 // newSlotFilter returns nil if all occupied slots are inside.
 func newSlotFilter(slots, occupied *slot.Set) *slotFilter {
 	sides := [2]slot.Set{*occupied, *occupied}
-	if sides[0].Subtract(slots); sides[0].Empty() {
+	sides[0].Subtract(slots)
+	if sides[0].Empty() {
 		return nil
 	}
 	sides[1].Subtract(&sides[0])

@@ -33,10 +33,12 @@ func (s *snapshot) take(x *Index, sc Scope) {
 	}
 	for _, p := range x.parts {
 		v := p.view
-		if s.stored += v.count; v.count == 0 {
+		s.stored += v.count
+		if v.count == 0 {
 			continue
 		}
-		if p.shared.Store(true); v.open != nil {
+		p.shared.Store(true)
+		if v.open != nil {
 			c := *v.segment
 			c.numbers, c.sortKeys, v.segment = slices.Clone(c.numbers), slices.Clone(c.sortKeys), &c
 		}
@@ -101,11 +103,13 @@ func (s *snapshot) reload(stale []hit) {
 
 // load extracts a key into s.doc, and reports whether it has the index's type. It calls read, if set, under the same lock.
 func (s *snapshot) load(key []byte, at slot.Slot, read func(Source)) bool {
-	if s.doc.exists = false; s.spend(256+len(s.doc.data)) != nil {
+	s.doc.exists = false
+	if s.spend(256+len(s.doc.data)) != nil {
 		return false
 	}
 	s.Load(key, func(src Source) {
-		if s.index.def.Extract(&s.doc, key, at, src); s.doc.exists && read != nil {
+		s.index.def.Extract(&s.doc, key, at, src)
+		if s.doc.exists && read != nil {
 			read(src)
 		}
 	})
@@ -116,7 +120,8 @@ func (s *snapshot) load(key []byte, at slot.Slot, read func(Source)) bool {
 func (s *snapshot) locate(version uint64) (i, doc int, found bool) {
 	i = sort.Search(s.indexed, func(i int) bool { return s.views[i].lastVersion() >= version })
 	for ; i < len(s.views); i = max(i+1, s.indexed) {
-		if doc, found = s.views[i].find(version); found && s.views[i].live.has(doc) {
+		doc, found = s.views[i].find(version)
+		if found && s.views[i].live.has(doc) {
 			return i, doc, true
 		}
 	}

@@ -32,7 +32,8 @@ func (r *Request) QueryBytes() int64 { return int64(r.nodes) * int64(unsafe.Size
 // Within returns a request for which Index.Run returns only the rows of a window.
 func (r *Request) Within(w Window) (*Request, error) {
 	first, d := *r.phases[0], decoder{rest: w.After}
-	if first.offset, first.count = 0, w.Rows; len(w.After) > 0 {
+	first.offset, first.count = 0, w.Rows
+	if len(w.After) > 0 {
 		first.after = &row{key: d.text(), values: d.values()}
 		d.require(len(first.after.values) == len(r.columns))
 	}
@@ -121,7 +122,8 @@ func (s *Stream) Add(w Window, parts []*Result, sc Scope) error {
 		done = done || l.count == 0
 	}
 	s.holdNames(m, len(rows))
-	if m.reserve(); m.err != nil {
+	m.reserve()
+	if m.err != nil {
 		return m.err
 	}
 	if s.after == nil {
@@ -176,8 +178,10 @@ func (r *Request) mergeWindow(m *meter, parts []*Result) (rows []row, horizon *r
 	compare := func(a, b row) int { return p.compare(&a, &b) }
 	include := func(part []row) {
 		part = slices.DeleteFunc(part, func(next row) bool { return p.delivered(&next) })
-		if slices.SortFunc(part, compare); len(part) >= p.count {
-			if part = part[:p.count]; horizon == nil || p.compare(&part[p.count-1], horizon) < 0 {
+		slices.SortFunc(part, compare)
+		if len(part) >= p.count {
+			part = part[:p.count]
+			if horizon == nil || p.compare(&part[p.count-1], horizon) < 0 {
 				horizon = &part[p.count-1]
 			}
 		}

@@ -115,7 +115,8 @@ func (d *Definition) eachWord(text []byte, visit func(word []byte)) {
 			i++
 			raw = append(raw, text[i])
 		case len(raw) > 0:
-			if word, raw = appendFolded(word[:0], raw), raw[:0]; !d.stopWords[string(word)] {
+			word, raw = appendFolded(word[:0], raw), raw[:0]
+			if !d.stopWords[string(word)] {
 				visit(word)
 			}
 		}

@@ -43,7 +43,8 @@ func newTrigramTable(s *segment, spaces []string) (t trigramTable) {
 		}
 	}
 	trigrams := 0
-	if eachTerm(func(_ int, text []byte) { trigrams += max(len(text)-1, 0) }); trigrams == 0 {
+	eachTerm(func(_ int, text []byte) { trigrams += max(len(text)-1, 0) })
+	if trigrams == 0 {
 		return t
 	}
 	t.starts = make([]uint32, 1+min(1<<bits.Len(uint(trigrams/16)), 1<<15))

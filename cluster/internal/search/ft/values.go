@@ -15,7 +15,8 @@ const valueBytes = int(unsafe.Sizeof(expr.Value{}))
 
 func valuesSize(values []expr.Value) (n int) {
 	for i := range values {
-		if n += valueBytes + len(values[i].Bytes()); values[i].IsList() {
+		n += valueBytes + len(values[i].Bytes())
+		if values[i].IsList() {
 			n += valuesSize(values[i].Items())
 		}
 	}

@@ -159,7 +159,8 @@ func (o *vectorOptions) fromJSON(array value.JSONNode) ([]byte, error) {
 
 // distance is the exact distance that a client sees.
 func (o *vectorOptions) distance(a, b []float64) (d float64) {
-	if b = b[:len(a)]; o.metric == metricL2 {
+	b = b[:len(a)]
+	if o.metric == metricL2 {
 		i := 0
 		for ; i+3 < len(a); i += 4 { // shortens the chain of dependent additions
 			x, y := (*[4]float64)(a[i:i+4]), (*[4]float64)(b[i:i+4])
@@ -173,7 +174,8 @@ func (o *vectorOptions) distance(a, b []float64) (d float64) {
 		for i, x := range a {
 			ab, aa, bb = ab+float64(x*b[i]), aa+float64(x*x), bb+float64(b[i]*b[i])
 		}
-		if d = 1 - ab; o.metric == metricCosine && aa*bb > 0 {
+		d = 1 - ab
+		if o.metric == metricCosine && aa*bb > 0 {
 			d = max(1-ab/math.Sqrt(aa*bb), 0)
 		}
 	}

@@ -121,7 +121,8 @@ func (v *vectorIndex) findName(name []byte) (value.Vectors, value.VectorID, bool
 
 // entry returns what names holds for an element.
 func (v *vectorIndex) entry(set value.Vectors, id value.VectorID) (hash, position uint64) {
-	if position = 1<<32 | uint64(id); set == v.graph {
+	position = 1<<32 | uint64(id)
+	if set == v.graph {
 		position += 1 << 32
 	}
 	return maphash.Bytes(v.seed, set.Name(id)), position
@@ -146,7 +147,8 @@ func (v *vectorIndex) put(key []byte, at slot.Slot, records []byte, version uint
 	attributes := binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(make([]byte, 0, attributeBytes), version), at)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.turnCost = 0; v.state == savingGraph && v.backlog()+v.deleted > lagVectors+v.graph.Len()/16 {
+	v.turnCost = 0
+	if v.state == savingGraph && v.backlog()+v.deleted > lagVectors+v.graph.Len()/16 {
 		v.state = liveGraph // a slow disk must not let the work accumulate
 	}
 	ordinal, changed := 0, false
@@ -155,7 +157,8 @@ func (v *vectorIndex) put(key []byte, at slot.Slot, records []byte, version uint
 		if found && isDeleted(set, id) {
 			v.deleted--
 		}
-		switch ordinal++; {
+		ordinal++
+		switch {
 		case !found:
 		case bytes.Equal(set.Record(id), record):
 			set.SetAttributes(id, attributes)
@@ -207,10 +210,12 @@ func (v *vectorIndex) removeLocked(set value.Vectors, id value.VectorID) {
 		v.turnCost, v.unsaved = v.turnCost+int(set.PutCost(4*set.M)), v.unsaved+1
 	}
 	last := lastID(set) // it takes the place of id
-	if v.names.remove(v.entry(set, id)); id != last {
+	v.names.remove(v.entry(set, id))
+	if id != last {
 		v.names.remove(v.entry(set, last))
 	}
-	if set.Remove(id); id != last {
+	set.Remove(id)
+	if id != last {
 		v.names.add(v.entry(set, id))
 	}
 }
@@ -222,7 +227,8 @@ func (v *vectorIndex) removeNextLocked() {
 		v.removeLocked(v.graph, id)
 	}
 	v.turnCost += lookupCost
-	if v.removals[0], v.removals = "", v.removals[1:]; len(v.removals) == 0 {
+	v.removals[0], v.removals = "", v.removals[1:]
+	if len(v.removals) == 0 {
 		v.removals = nil
 	}
 }

@@ -72,11 +72,13 @@ func (r *Register) mayConfirm(v *topology.View) bool {
 
 // confirm records the confirmation of the view's node. The last one ends a pending change, because no shard has an outcome for it.
 func (r *Register) confirm(v *topology.View) {
-	if r.Confirmed = append(r.Confirmed, v.Self.String()); r.awaitsAny(v) {
+	r.Confirmed = append(r.Confirmed, v.Self.String())
+	if r.awaitsAny(v) {
 		return
 	}
 	first := r.firstStep()
-	if r.Head.Refusal = nil; r.Head.Change != nil {
+	r.Head.Refusal = nil
+	if r.Head.Change != nil {
 		r.end(&Refusal{Reason: "the shared state was recovered during the change", Temporary: true})
 	}
 	r.Head.Cluster, r.Head.Seq, r.Confirmed = v.Cluster.String(), first, nil

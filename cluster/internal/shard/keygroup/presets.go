@@ -158,7 +158,8 @@ func ForKeys(g *slot.Groups, keys [][]byte) (line string) {
 	joined := g
 	for _, key := range keys[1:] {
 		var ok bool
-		if joined, line, ok = Join(joined, keys[0], key); !ok {
+		joined, line, ok = Join(joined, keys[0], key)
+		if !ok {
 			return ""
 		}
 	}

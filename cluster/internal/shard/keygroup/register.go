@@ -145,7 +145,8 @@ func (m *Machine) Edit(v *topology.View, op Op) func(*shared.Draft) []byte {
 			if known.Seq > r.Head.Seq { // the shared state was lost, but the data files were not
 				r = Register{Head: known, Chosen: r.Chosen}
 			}
-			if r.enter(d.Branch()); branch == r.Branch && r.mayConfirm(v) { // known counts only if it was read in this branch
+			r.enter(d.Branch())
+			if branch == r.Branch && r.mayConfirm(v) { // known counts only if it was read in this branch
 				r.confirm(v)
 			}
 			if op != nil && r.unconfirmed(v) {

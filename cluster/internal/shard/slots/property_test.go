@@ -83,7 +83,8 @@ func (m *model) disturb() {
 		m.Claim(one(s))
 	case op < 29 && x.job:
 		x.job = false
-		if m.Unclaim(one(s)); x.jobTerm == m.term {
+		m.Unclaim(one(s))
+		if x.jobTerm == m.term {
 			m.publish()
 			x.undecided = false
 			m.Settle(one(s))

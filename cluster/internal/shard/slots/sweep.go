@@ -82,7 +82,8 @@ func (t *Table) surveySlot(in Input, s slot.Slot, survey *Survey) {
 	case Foreign:
 		survey.Foreign.Add(s)
 	case Lost:
-		if survey.Lost.Add(s); Elsewhere(t.newest, s) {
+		survey.Lost.Add(s)
+		if Elsewhere(t.newest, s) {
 			t.sweep.asked.Add(s)
 		}
 	default:

@@ -144,14 +144,16 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				c.addLibrary(string(rec.Text))
 			case rec.Kind == rdb.KindAux && string(rec.Key) == rdb.AuxMigration:
 				indexes, skipped := catalog.InMetadata(rec.Text)
-				if c.Indexes = c.Indexes.With(indexes); skipped != nil {
+				c.Indexes = c.Indexes.With(indexes)
+				if skipped != nil {
 					c.SkippedIndexes = skipped
 				}
 				var state keygroup.State
 				if state, err = keygroup.InMetadata(rec.Text); err != nil {
 					return err
 				}
-				if found.groups = state; state.Seq > groupsSeq {
+				found.groups = state
+				if state.Seq > groupsSeq {
 					c.KeyGroups, c.sizedBy, groupsSeq = state.Groups, state.Groups, state.Seq
 				}
 				_, err = found.ledger.Apply(rec.Text)

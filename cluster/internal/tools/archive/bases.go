@@ -45,7 +45,8 @@ func (b *Base) checkSizes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if _ = f.Close(); size != want.Bytes {
+		_ = f.Close()
+		if size != want.Bytes {
 			return fmt.Errorf("%q does not match the size in the manifest", want.Name)
 		}
 	}
@@ -97,7 +98,8 @@ func (l Log) Bases(ctx context.Context) (bases []Base, _ error) {
 		if storageFailed(b.Err) {
 			return nil, b.Err
 		}
-		if b.Anchor, b.Bytes = a.Log, a.Size(); b.Err == nil && b.Seq < 1 {
+		b.Anchor, b.Bytes = a.Log, a.Size()
+		if b.Err == nil && b.Seq < 1 {
 			b.Err = errors.New("it is foreign: it is not the base of a log")
 		}
 		for _, s := range a.Shards {
@@ -193,7 +195,8 @@ func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) 
 				err = deleteBackup(ctx, b.At)
 			}
 		default:
-			if floor, superseded = min(floor, b.Seq), true; b.Tick <= horizon && oldest == nil {
+			floor, superseded = min(floor, b.Seq), true
+			if b.Tick <= horizon && oldest == nil {
 				if err = l.checkSuccessor(ctx, b, bases[i+1:], last); err == nil {
 					oldest = b
 				}

@@ -36,13 +36,15 @@ func TestOnlyTheFileOfOneShardHasUnlikelyGaps(t *testing.T) {
 			var all, third slot.Set
 			for i := range keys {
 				s := slot.OfString(fmt.Sprintf(pattern, i))
-				if all.Add(s); s < slot.Count/3 {
+				all.Add(s)
+				if s < slot.Count/3 {
 					third.Add(s)
 				}
 			}
 			gaps := unlikelyGaps(&all)
 			require.True(t, gaps.Empty(), "%d keys like %s", keys, pattern)
-			if gaps = unlikelyGaps(&third); third.Len() >= 30 {
+			gaps = unlikelyGaps(&third)
+			if third.Len() >= 30 {
 				require.True(t, gaps.Has(slot.Count/2), "a third of %d keys like %s", keys, pattern)
 			}
 		}

@@ -85,7 +85,8 @@ func (l Log) fetchAll(ctx context.Context, first, last int64) iter.Seq2[*Object,
 				}()
 			}
 			r := <-pending[0]
-			if pending = pending[1:]; r.err == errNoRoom {
+			pending = pending[1:]
+			if r.err == errNoRoom {
 				r.Object, r.err = l.fetch(ctx, seq, nil)
 			}
 			if ctx.Err() != nil {
@@ -108,7 +109,8 @@ func (l Log) After(ctx context.Context, prev Header, last int64) iter.Seq2[*Obje
 					err = &ObjectError{o.Seq, Foreign, err}
 				}
 			}
-			if prev = o.Header; !yield(o, err) || err != nil {
+			prev = o.Header
+			if !yield(o, err) || err != nil {
 				return
 			}
 		}

@@ -196,7 +196,8 @@ func TestOneWriterWinsAndASealFences(t *testing.T) {
 			next.Tick += ticks
 			_, first := l.Append(t.Context(), &l.head, next, nil)
 			_, repeated := l.Append(t.Context(), &l.head, next, nil)
-			if assert.Equal(t, first, repeated); first != ErrTaken {
+			assert.Equal(t, first, repeated)
+			if first != ErrTaken {
 				winners.Add(1)
 			}
 		})

@@ -126,7 +126,8 @@ func (l Log) Append(ctx context.Context, prev *Header, h Header, body *Body) (He
 		if err := body.finish(); err != nil {
 			return h, errors.New("encoding a log object: " + err.Error()) // not wrapped: a retry cannot help
 		}
-		if stored = &body.stored; body.flushes {
+		stored = &body.stored
+		if body.flushes {
 			h.Flushed = h.Seq
 		}
 		if body.states {
@@ -154,7 +155,8 @@ func (l Log) Seal(ctx context.Context, generation int64, successor string, force
 	head, err := l.Head(ctx)
 	for err == nil {
 		seal := head.Next(Seal)
-		switch seal.Successor, seal.Forced = successor, forced; {
+		seal.Successor, seal.Forced = successor, forced
+		switch {
 		case head.Seq == 0:
 			return head, errors.New("the log is empty")
 		case head.Kind == Seal && head.Generation == generation && head.Successor == successor:

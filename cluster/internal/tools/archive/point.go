@@ -103,7 +103,8 @@ func (l Log) Locate(ctx context.Context, tick Tick, verify func(*Base) error, pr
 			break
 		}
 		err = fmt.Errorf("base %s: %w", b.At.Path, err)
-		if failure, p.Warnings = cmp.Or(failure, err), append(p.Warnings, err.Error()); storageFailed(err) {
+		failure, p.Warnings = cmp.Or(failure, err), append(p.Warnings, err.Error())
+		if storageFailed(err) {
 			return nil, err
 		}
 	}
@@ -190,7 +191,8 @@ func (p *Point) read(objects iter.Seq2[*Object, error], done func(*Object), visi
 			return at, err
 		}
 		done(o)
-		if at = o.Header; at.Tick >= p.Tick {
+		at = o.Header
+		if at.Tick >= p.Tick {
 			return at, nil
 		}
 	}

@@ -26,13 +26,15 @@ type cachedHeader struct {
 
 func (c *objectCache) add(o *Object) {
 	line, err := json.Marshal(cachedHeader{o.Header, o.Hash})
-	if c.full = c.full || err != nil || c.stored.size+int64(len(line))+o.Bytes >= maxCacheBytes; c.full {
+	c.full = c.full || err != nil || c.stored.size+int64(len(line))+o.Bytes >= maxCacheBytes
+	if c.full {
 		return
 	}
 	if _, err = c.stored.Write(append(line, '\n')); err == nil {
 		_, err = io.Copy(&c.stored, o.body.reader())
 	}
-	if c.objects++; err != nil {
+	c.objects++
+	if err != nil {
 		c.close()
 	}
 }
@@ -54,7 +56,8 @@ func (p *Point) After(ctx context.Context, l Log, prev Header, last int64) iter.
 						prev, more = o.Header, yield(o, nil)
 					}
 				}
-				if o.body.close(); !more {
+				o.body.close()
+				if !more {
 					return
 				} else if err != nil {
 					break // the log decides
@@ -72,7 +75,8 @@ func readCached(in *bufio.Reader, codec Codec) (*Object, error) {
 		err = json.Unmarshal(line, &h)
 	}
 	o := &Object{Header: h.Header, codec: codec}
-	if o.Hash = h.Hash; err == nil {
+	o.Hash = h.Hash
+	if err == nil {
 		err = o.readBody(io.LimitReader(in, o.Bytes))
 	}
 	return o, err

@@ -96,7 +96,8 @@ func (w *recordWriter) write(r *Record) (err error) {
 			tag = tagFlush
 			text, err = json.Marshal(r.Flush)
 		}
-		if words = []string{string(text)}; err != nil {
+		words = []string{string(text)}
+		if err != nil {
 			return err
 		}
 	}
@@ -122,7 +123,8 @@ type recordReader struct {
 func (r *recordReader) number(limit int64) int64 {
 	var n uint64
 	if r.err == nil {
-		if n, r.err = binary.ReadUvarint(r.in); n > uint64(limit) {
+		n, r.err = binary.ReadUvarint(r.in)
+		if n > uint64(limit) {
 			n, r.err = 0, errRecord
 		}
 	}
@@ -134,7 +136,8 @@ func (r *recordReader) word() string {
 	var word strings.Builder
 	for left := int(r.number(math.MaxInt32)); left > 0 && r.err == nil; {
 		var part []byte
-		if part, r.err = r.in.Peek(min(left, r.in.Size())); r.err == nil {
+		part, r.err = r.in.Peek(min(left, r.in.Size()))
+		if r.err == nil {
 			word.Grow(left)
 			word.Write(part)
 			left -= len(part)
@@ -152,7 +155,8 @@ func (r *recordReader) next() (rec Record, _ error) {
 	}
 	if tag == tagTick {
 		previous := r.tick
-		if r.tick = Tick(r.number(math.MaxInt64)); r.err == nil && r.tick <= previous {
+		r.tick = Tick(r.number(math.MaxInt64))
+		if r.err == nil && r.tick <= previous {
 			return rec, errRecord
 		} else if r.err == nil {
 			tag, r.err = r.in.ReadByte()
@@ -181,7 +185,8 @@ func (r *recordReader) next() (rec Record, _ error) {
 		err = json.Unmarshal([]byte(words[0]), rec.KeyGroups)
 	case tag == tagFlush:
 		f := new(Flush)
-		if rec.Flush, err = f, json.Unmarshal([]byte(words[0]), f); !f.Slots.valid() || f.DB < AllDatabases || f.DB >= store.MaxDatabases {
+		rec.Flush, err = f, json.Unmarshal([]byte(words[0]), f)
+		if !f.Slots.valid() || f.DB < AllDatabases || f.DB >= store.MaxDatabases {
 			err = errRecord
 		}
 	default:

@@ -24,7 +24,8 @@ func CheckTempDir() error {
 }
 
 func (s *spool) Write(p []byte) (int, error) {
-	if s.size += int64(len(p)); s.size <= spoolMemory {
+	s.size += int64(len(p))
+	if s.size <= spoolMemory {
 		s.memory = append(s.memory, p...)
 		return len(p), nil
 	}

@@ -148,7 +148,8 @@ func (l Log) verifyObjects(ctx context.Context, t *Timeline, bases []Base, first
 }
 
 func (t *Timeline) problem(text string) {
-	if t.open = false; len(t.Problems) < maxListed {
+	t.open = false
+	if len(t.Problems) < maxListed {
 		t.Problems = append(t.Problems, text)
 	}
 }
@@ -199,7 +200,8 @@ func (l Log) Flushes(ctx context.Context) ([]FlushTime, error) {
 		if err == nil {
 			err = o.Each(t.noteFlush)
 		}
-		if o.body.close(); err != nil && !IsMissing(err) {
+		o.body.close()
+		if err != nil && !IsMissing(err) {
 			return nil, err
 		}
 	}

@@ -41,7 +41,8 @@ func (s stallingStorage) Delete(ctx context.Context, path string) error {
 			return err
 		}
 	}
-	if *s.deletions--; *s.deletions < 0 {
+	*s.deletions--
+	if *s.deletions < 0 {
 		return &fs.PathError{Op: "delete", Path: path, Err: os.ErrDeadlineExceeded}
 	}
 	return s.localStorage.Delete(ctx, path)
@@ -99,7 +100,8 @@ func TestVerifyStartsAgainIfRetentionReplacesAllBases(t *testing.T) {
 	for replacements := range maxVerifications + 1 {
 		l, left := newTestLog(t, "bw"), replacements
 		timeline, err := l.Verify(t.Context(), func(*Base) error {
-			if left--; left >= 0 {
+			left--
+			if left >= 0 {
 				l.play("wbw")
 				l.prune(l.head.Tick)
 			}

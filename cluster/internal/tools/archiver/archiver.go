@@ -57,7 +57,8 @@ type archiver struct {
 // failure that may pass.
 func Archive(ctx context.Context, opts session.Options, addr, dir string, o ArchiveOptions) (err error) {
 	opts.Progress, o.BaseEvery = nil, cmp.Or(o.BaseEvery, 24*time.Hour)
-	if o.LogEvery = cmp.Or(o.LogEvery, ObjectInterval).Truncate(time.Millisecond); o.LogEvery < ObjectInterval || o.LogEvery > archive.MaxInterval {
+	o.LogEvery = cmp.Or(o.LogEvery, ObjectInterval).Truncate(time.Millisecond)
+	if o.LogEvery < ObjectInterval || o.LogEvery > archive.MaxInterval {
 		return session.Errorf("", "--log-every must be between %v and %v", ObjectInterval, archive.MaxInterval)
 	}
 	a := &archiver{ArchiveOptions: o, source: &Source{Opts: opts, Entry: addr}, log: backup.OpenLog(&opts, dir), events: &EventLog{Report: o.Event}}
@@ -76,7 +77,8 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 	reporter.Go(func() { a.failures.run(reporting) })
 	err = a.run(ctx)
 	stop()
-	if reporter.Wait(); err != nil {
+	reporter.Wait()
+	if err != nil {
 		a.failures.send(ctx, err.Error())
 	}
 	return err
@@ -226,7 +228,8 @@ func (a *archiver) follow(ctx context.Context, head archive.Header) error {
 			stored, confirmed = b.end, began
 			a.bases.maintain(ctx, head)
 		}
-		if reader.Ack(stored, through); more {
+		reader.Ack(stored, through)
+		if more {
 			continue
 		} else if ended {
 			return context.Cause(reading)

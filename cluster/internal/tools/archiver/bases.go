@@ -95,7 +95,8 @@ func (k *baseKeeper) startLog(ctx context.Context, head archive.Header, gap stri
 				h, err = k.log.Append(ctx, &head, h, nil)
 			}
 			if err == nil {
-				if close(started); head.Seq > 0 {
+				close(started)
+				if head.Seq > 0 {
 					k.events.Add(fmt.Sprintf("the log has a gap from %v to %v: %s", head.Tick, h.Tick, gap))
 				}
 			}
@@ -105,7 +106,8 @@ func (k *baseKeeper) startLog(ctx context.Context, head archive.Header, gap stri
 	select {
 	case <-started:
 	case err := <-k.done:
-		if k.done <- err; errors.Is(err, archive.ErrTaken) {
+		k.done <- err
+		if errors.Is(err, archive.ErrTaken) {
 			return err
 		}
 		session.Sleep(ctx, min(k.backoff, idleInterval)) // the job has reported the error

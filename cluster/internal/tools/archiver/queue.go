@@ -61,7 +61,8 @@ func recordOf(e *feed.Effect) archive.Record {
 			r.Argv[i] = unsafe.String(&word[0], len(word))
 		}
 	}
-	if r.Argv[0] = strings.ToUpper(r.Argv[0]); e.Kind != feed.Keyspace || r.Argv[0] == "SWAPDB" { // only a sole shard swaps
+	r.Argv[0] = strings.ToUpper(r.Argv[0])
+	if e.Kind != feed.Keyspace || r.Argv[0] == "SWAPDB" { // only a sole shard swaps
 		return r
 	}
 	flush := &archive.Flush{DB: e.DB, Slots: archive.RangesOf(e.Slots), Groups: e.Groups}
@@ -142,7 +143,8 @@ func (q *tickQueue) endTick(ctx context.Context, end feed.Position) error {
 	if err := q.moveRecords(&q.open.body); err != nil {
 		return err // the body retains the error, so it cannot be stored
 	}
-	if q.open.end = end; q.open.body.Len() >= objectBytes {
+	q.open.end = end
+	if q.open.body.Len() >= objectBytes {
 		spilled = q.closeBatchLocked() && spilled
 	}
 	for ctx.Err() == nil && (len(q.full) >= maxQueuedObjects || q.queued > maxQueuedBytes || !spilled && len(q.full) > 0) {

@@ -31,7 +31,8 @@ func (k *baseKeeper) prune(ctx context.Context, bases []archive.Base, head *arch
 		if b := &bases[i]; b.Intact {
 			k.checked[b.At.Path] = nil
 		} else if b.Damage != nil {
-			if k.checked[b.At.Path] = b.Damage; known[b.At.Path] == nil {
+			k.checked[b.At.Path] = b.Damage
+			if known[b.At.Path] == nil {
 				k.events.Add(fmt.Sprintf("warning: the base %s is damaged, so the one before it is kept: %v", b.At.Path, b.Damage))
 			}
 		}

@@ -63,7 +63,8 @@ func (f *readOnlyFiles) Open(_ context.Context, path string) (io.ReadCloser, int
 func (*readOnlyFiles) List(_ context.Context, dir string) (names []string, _ error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if names = append(names, e.Name()); e.IsDir() {
+		names = append(names, e.Name())
+		if e.IsDir() {
 			names[len(names)-1] += "/"
 		}
 	}

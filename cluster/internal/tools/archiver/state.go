@@ -59,7 +59,8 @@ func (p *statePoller) due(tick feed.Tick) (state *archive.State) {
 func (p *statePoller) run(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; {
 		err := p.source.Use(ctx, func(_ *session.Session, c *session.Cluster) error { return p.watch(ctx, c) })
-		if failures++; err == nil {
+		failures++
+		if err == nil {
 			failures = 0
 		} else if errors.Is(err, errSuperseded) {
 			return

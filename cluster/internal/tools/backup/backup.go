@@ -96,7 +96,8 @@ func Backup(ctx context.Context, opts session.Options, addr, dir string, o Backu
 	info.Path, info.Warnings = at.Path, append(info.Warnings, MarkBackup(ctx, c, info.Time)...)
 	if o.Keep > 0 {
 		warnings, err := archive.Prune(ctx, location(&s.Options, dir), name, o.Keep)
-		if info.Warnings = append(info.Warnings, warnings...); err != nil {
+		info.Warnings = append(info.Warnings, warnings...)
+		if err != nil {
 			return info, session.Errorf("", "the backup is saved, but %v", err)
 		}
 	}
@@ -243,7 +244,8 @@ func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Clust
 		if slices.Contains(snap.cancelled, true) {
 			cancelsLeft--
 		}
-		if snap.close(ctx); !session.Expired(ctx) {
+		snap.close(ctx)
+		if !session.Expired(ctx) {
 			last = err
 		}
 		delay := retryDelay(snap.pause, err)

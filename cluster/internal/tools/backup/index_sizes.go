@@ -41,7 +41,8 @@ func (l *LoadCheck) countIndexes(ctx context.Context, c *session.Cluster, conten
 		return nil
 	}
 	indexes, err := KeptIndexes(ctx, c, l.Flush)
-	if indexes = indexes.With(contents.Indexes); err != nil || indexes.Len() == 0 {
+	indexes = indexes.With(contents.Indexes)
+	if err != nil || indexes.Len() == 0 {
 		return err
 	}
 	if m := contents.IndexBytes; m == nil || m.Definitions != string(indexes.Encode()) || m.Shards != len(primaries) {
@@ -53,7 +54,8 @@ func (l *LoadCheck) countIndexes(ctx context.Context, c *session.Cluster, conten
 	for at, bytes := range contents.IndexBytes.Slots {
 		sizes[at] += bytes
 	}
-	if l.Sizes = sizes; l.overwritten != nil {
+	l.Sizes = sizes
+	if l.overwritten != nil {
 		l.overwritten = withIndexShare(l.overwritten, datasets)
 	}
 	return nil

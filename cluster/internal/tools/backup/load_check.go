@@ -63,7 +63,8 @@ func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []str
 		if l.standby {
 			memory.Max = capacity.StandbyLimit(memory.Max)
 		}
-		if memory.Used += info.BacklogGrowth(need); l.Flush {
+		memory.Used += info.BacklogGrowth(need)
+		if l.Flush {
 			memory.Used -= info.DataBytes()
 		}
 		if need == 0 || need <= memory.Free() {
@@ -103,7 +104,8 @@ func (l *LoadCheck) checkDeletion(ctx context.Context, r *session.Remote, owned 
 	covered := owned
 	covered.Subtract(&l.Unsaved)
 	lost := owned
-	if lost.Subtract(&covered); !l.Flush || l.AllowPartial || lost.Empty() {
+	lost.Subtract(&covered)
+	if !l.Flush || l.AllowPartial || lost.Empty() {
 		return nil
 	}
 	if contents, err := r.ContentsOf(ctx, &lost); err == nil && len(contents) == 0 {

@@ -28,7 +28,8 @@ type Restorer struct {
 }
 
 func (r *Restorer) Command(rec *rdb.Record) []string {
-	if r.keys.Add(1); hasExpired(rec) {
+	r.keys.Add(1)
+	if hasExpired(rec) {
 		r.expired++ // sent all the same: the node's clock decides, and an existing key must go
 	}
 	r.payload = AppendPayload(r.payload[:0], rec)

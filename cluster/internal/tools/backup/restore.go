@@ -483,7 +483,8 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 			return err
 		}
 		n, err := p.Check(ctx)
-		if evicted.Add(n); err == nil && o.point != nil {
+		evicted.Add(n)
+		if err == nil && o.point != nil {
 			n, err = p.Remote.TotalKeys(ctx)
 			keys.Add(n)
 		}

@@ -92,7 +92,8 @@ const repeatRefill = "Remove the cause, then repeat the command to restore the r
 func (o RestoreOptions) findExisting(ctx context.Context, c *session.Cluster, lost *archive.Contents, command func(*rdb.Record) []string, found keySet) (n int64, err error) {
 	var list []byte
 	_, err = keyPass{command: command, exists: func(db int, key string) {
-		if n++; found != nil {
+		n++
+		if found != nil {
 			found.add(db, key)
 		}
 		if o.ListExisting != "" {

@@ -47,7 +47,8 @@ func ReadSharedTarget(ctx context.Context, c *session.Cluster) (t sharedTarget, 
 		}
 		settings := session.Vitals{}
 		settings.Add(replies[0])
-		if t.logins = append(t.logins, cmp.Or(settings["masteruser"], defaultUser)); settings["masterauth"] == "" {
+		t.logins = append(t.logins, cmp.Or(settings["masteruser"], defaultUser))
+		if settings["masterauth"] == "" {
 			t.logins = append(t.logins, defaultUser)
 		}
 		for name, value := range settings {
@@ -229,7 +230,8 @@ func limitsAdvice(saved []archive.Item) string {
 func describeItems(items []archive.Item) string {
 	texts := make([]string, len(items))
 	for i, item := range items {
-		if texts[i] = fmt.Sprintf("%s %q", item.Kind, item.Name); item.Kind == shared.Setting {
+		texts[i] = fmt.Sprintf("%s %q", item.Kind, item.Name)
+		if item.Kind == shared.Setting {
 			texts[i] += fmt.Sprintf(" = %q", item.Value)
 		} else if item.Value == "" {
 			texts[i] += " (deleted)"

@@ -63,7 +63,8 @@ func (t logTarget) flush(ctx context.Context, f *archive.Flush) error {
 			continue
 		}
 		kept, matches := p.Slots, func(key string) bool { return flushed.Has(f.Groups.OfString(key)) }
-		if kept.Subtract(&flushed); flushed.Len() == slot.Count || sameSlots && kept.Empty() {
+		kept.Subtract(&flushed)
+		if flushed.Len() == slot.Count || sameSlots && kept.Empty() {
 			matches = nil
 		}
 		if err := p.Delete(ctx, f.DB, matches); err != nil {

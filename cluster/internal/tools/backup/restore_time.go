@@ -46,7 +46,8 @@ func percentProgress(s *session.Session, phase string) func(done, total int64) {
 	percent, reported := int64(0), time.Now()
 	return func(done, total int64) {
 		if now := 100 * done / max(total, 1); now != percent {
-			if percent = now; time.Since(reported) >= time.Second {
+			percent = now
+			if time.Since(reported) >= time.Second {
 				reported = time.Now()
 				s.ReportProgress(phase, int(percent), 100)
 			}
@@ -69,7 +70,8 @@ func verifyLog(ctx context.Context, s *session.Session, log archive.Log) (Backup
 	for _, path := range timeline.Incomplete {
 		info.Warnings = append(info.Warnings, "base "+path+" has no manifest: it is unfinished, or the file is missing")
 	}
-	switch info.Timeline = timeline; {
+	info.Timeline = timeline
+	switch {
 	case len(timeline.Problems) > 0:
 		return info, session.Errorf("The listed times can still be restored. Put the files back, or restart the archiver with --new-base.",
 			"the archive is damaged: %s", timeline.Problems[0])
@@ -159,7 +161,8 @@ func replayLog(ctx context.Context, s *session.Session, c *session.Cluster, poin
 	done, report := int64(0), percentProgress(s, "replaying the log")
 	err = point.Each(ctx, func(r *archive.Record) error {
 		done++
-		switch report(done, point.Records); {
+		report(done, point.Records)
+		switch {
 		case r.Flush != nil:
 			return target.flush(ctx, r.Flush)
 		case r.Argv != nil:

@@ -204,7 +204,8 @@ func awaitTransactions(ctx context.Context, r *session.Remote) error {
 		if err != nil || session.Vitals(info).Number("cross_shard_prepared") == 0 {
 			return err
 		}
-		if time.Sleep(time.Millisecond); session.Expired(ctx) { // no command waits for this
+		time.Sleep(time.Millisecond)
+		if session.Expired(ctx) { // no command waits for this
 			return errPrepared
 		}
 	}
@@ -336,7 +337,8 @@ func DescribeShards(members []manage.Node, primaries []*manage.Node) (shards []a
 	}
 	for i := range members {
 		missing := members[i].Slots
-		if missing.Subtract(&owned); !missing.Empty() {
+		missing.Subtract(&owned)
+		if !missing.Empty() {
 			return nil, fmt.Errorf("slots %s of %s have no reachable primary", missing.Brief(), members[i].Addr())
 		}
 	}

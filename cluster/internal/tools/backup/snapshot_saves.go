@@ -35,7 +35,8 @@ func cancellable(v session.Vitals) bool {
 
 // cancelOldSave ends the save of shard i before the pause, because deleting its partial file can take longer than the pause.
 func (s *snapshot) cancelOldSave(ctx context.Context, i int) error {
-	if s.cancelled[i] = s.before[i].Snapshotting() && s.senders[i].Do(ctx, "BGSAVE", "CANCEL") == nil; !s.cancelled[i] {
+	s.cancelled[i] = s.before[i].Snapshotting() && s.senders[i].Do(ctx, "BGSAVE", "CANCEL") == nil
+	if !s.cancelled[i] {
 		return nil
 	}
 	for end := time.Now().Add(session.ReplyTimeout); time.Now().Before(end); time.Sleep(cancelInterval) { // no command waits for this

@@ -177,7 +177,8 @@ func (u *Undo) Discard() {
 
 // Keep returns the advice for the operator when a rollback could do harm.
 func (u *Undo) Keep(reason string) (advice string) {
-	if advice = "The target was not rolled back, because " + reason + "."; u.Dir != "" {
+	advice = "The target was not rolled back, because " + reason + "."
+	if u.Dir != "" {
 		advice += " " + u.loadAdvice()
 	}
 	return advice
@@ -194,7 +195,8 @@ func (u *Undo) RollBack(ctx context.Context, done Change) (advice string) {
 	u.session.ReportProgress("rolling back", 0, 1)
 	switch err := u.revert(ctx, done); {
 	case err == nil:
-		if u.Discard(); u.lost > 0 {
+		u.Discard()
+		if u.lost > 0 {
 			return fmt.Sprintf("The cluster was rolled back to its previous data, but the nodes evicted %d keys to stay under maxmemory.", u.lost)
 		}
 		return "The cluster was rolled back to its previous data."
@@ -255,7 +257,8 @@ func (u *Undo) load(ctx context.Context, c *session.Cluster, command func(*rdb.R
 func (u *Undo) revertKeys(ctx context.Context, c *session.Cluster, done Change) error {
 	deleted := keySet{}
 	_, err := sendPerKey(ctx, c, done.written, func(rec *rdb.Record) []string {
-		if done.sent--; done.sent < 0 {
+		done.sent--
+		if done.sent < 0 {
 			return nil
 		}
 		if u.saved != nil {

@@ -101,7 +101,8 @@ func (d *directory) ask(ctx context.Context, addr string) (*members, error) {
 	d.known = []string{addr}
 	for i := range nodes {
 		n := &nodes[i]
-		if addrs[n.ID] = net.JoinHostPort(n.Host, decimal(n.Port)); n.Host == "" && n.Has("myself") {
+		addrs[n.ID] = net.JoinHostPort(n.Host, decimal(n.Port))
+		if n.Host == "" && n.Has("myself") {
 			addrs[n.ID] = addr
 		}
 		if addrs[n.ID] != addr {

@@ -77,7 +77,8 @@ func (p *parser) command(buf []byte) (n int, err error) {
 	}
 	e := &p.effect
 	*e = Effect{DB: e.DB, Argv: argv, Raw: buf[:n]}
-	if p.name = argv[0]; slices.ContainsFunc(p.name, func(c byte) bool { return c >= 'a' }) {
+	p.name = argv[0]
+	if slices.ContainsFunc(p.name, func(c byte) bool { return c >= 'a' }) {
 		p.name = bytes.ToUpper(p.name)
 	}
 	switch string(p.name) {
@@ -111,7 +112,8 @@ func (p *parser) emit(groups *slot.Groups, yield func(*Effect) error) (err error
 		if !single {
 			_, _ = p.command(rest) // scan has accepted it
 		}
-		if rest = rest[len(e.Raw):]; e.Kind == Write {
+		rest = rest[len(e.Raw):]
+		if e.Kind == Write {
 			e.Slot = groups.Of(p.key)
 		}
 		if e.Kind != 0 {

@@ -124,7 +124,8 @@ func (s *stream) request(ctx context.Context, primary, replica *session.Remote, 
 			s.failure.Store(nil)
 			return c, err
 		}
-		if s.failure.Store(new(err.Error())); exists {
+		s.failure.Store(new(err.Error()))
+		if exists {
 			seen = time.Now()
 		} else if time.Since(seen) > goneAfter {
 			return c, &GapError{Shard: s.shard, Reason: err.Error()}
@@ -174,7 +175,8 @@ func (s *stream) continues(at cut.Cursor) bool { return at == s.start || at == s
 
 func (s *stream) discard(to cut.Cursor) {
 	n := to.Offset - s.start.Offset
-	if s.buf, s.start = s.buf[n:], to; n > maxChunk { // the rest must not keep a large unit alive
+	s.buf, s.start = s.buf[n:], to
+	if n > maxChunk { // the rest must not keep a large unit alive
 		s.buf, s.parsedAt = append([]byte(nil), s.buf...), -1
 		s.parser.init(s.source.keys)
 	}
@@ -203,7 +205,8 @@ func (s *stream) unit(ctx context.Context, at cut.Cursor, tick Tick) (*cut.Unit,
 		if err := s.parse(ctx, at, tick); err != nil {
 			return nil, err
 		}
-		if u.End.History, u.Now = s.last.history, s.last.now; !u.Idle {
+		u.End.History, u.Now = s.last.history, s.last.now
+		if !u.Idle {
 			s.parsedAt = at.Offset
 		}
 	}

@@ -85,7 +85,8 @@ func attempt(ctx context.Context, c Consumer, pos *Position) error {
 			return err
 		}
 	}
-	if *pos = at; !full {
+	*pos = at
+	if !full {
 		c.Resumed()
 	}
 	return link.stream(ctx, at.Offset, c)

@@ -33,7 +33,8 @@ func (l *Locator) Locate(previous string, probe func(addr string) (map[string]st
 		switch info, err := probe(addr); {
 		case err != nil:
 		case info["role"] != "master":
-			if l.AddCandidate(PrimaryOf(info)); addr == previous {
+			l.AddCandidate(PrimaryOf(info))
+			if addr == previous {
 				successor = PrimaryOf(info)
 			}
 		case ownsSlots != nil:

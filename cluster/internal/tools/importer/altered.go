@@ -20,7 +20,8 @@ func (f *follower) withCopies(steps []replay.Step) []replay.Step {
 		if replayable(step.Key) && (step.Move == nil || replayable(step.Move.To)) {
 			continue
 		}
-		if steps[i] = (replay.Step{Key: step.Key}); step.Move != nil {
+		steps[i] = (replay.Step{Key: step.Key})
+		if step.Move != nil {
 			steps = append(steps, replay.Step{Key: step.Move.To})
 		}
 	}

@@ -48,7 +48,8 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 		if f.unreplicated.Advance(c) {
 			f.changes.AddUnknown()
 		}
-		if f.pos.Offset = c.End; f.target.full() || f.replayer.Full() {
+		f.pos.Offset = c.End
+		if f.target.full() || f.replayer.Full() {
 			if err := f.flush(ctx); err != nil {
 				return err
 			}

@@ -79,11 +79,13 @@ func newFollower(source *sourceShard, target *targetWriter, o *ImportOptions, ev
 }
 
 func (f *follower) publish(phase string) {
-	if f.status.Phase = phase; phase == phaseConnecting || phase == phaseCopying {
+	f.status.Phase = phase
+	if phase == phaseConnecting || phase == phaseCopying {
 		f.status.LagBytes = -1
 	}
 	overflow := f.changes.Overflow != nil || f.verification != nil && f.verification.only != nil
-	if f.status.Unverified = f.changes.Len(); overflow || !f.verifyCopies {
+	f.status.Unverified = f.changes.Len()
+	if overflow || !f.verifyCopies {
 		f.status.Unverified = -1
 	}
 	f.published.Store(new(f.status))

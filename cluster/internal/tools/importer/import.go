@@ -363,7 +363,8 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 			}
 		}
 		status.CutoverRequested = requested
-		if im.report(status); !status.Ready || !requested {
+		im.report(status)
+		if !status.Ready || !requested {
 			continue
 		}
 		if im.startRechecks(rechecked) {
@@ -382,7 +383,8 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 			continue
 		}
 		failures++
-		if requested = failures < cutoverAttempts; !requested {
+		requested = failures < cutoverAttempts
+		if !requested {
 			im.stopRechecks()
 		}
 		im.report(ImportStatus{Event: fmt.Sprintf("cutover attempt %d of %d failed, the source stays in use: %v", failures, cutoverAttempts, err)})

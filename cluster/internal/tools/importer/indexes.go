@@ -38,7 +38,8 @@ func (f *follower) followIndexes(argv []string) bool {
 }
 
 func (f *follower) setIndexes(next catalog.Catalog, skipped error) {
-	if f.indexes.Store(&next); skipped != nil {
+	f.indexes.Store(&next)
+	if skipped != nil {
 		f.noteSkipped("skipped " + skipped.Error())
 	}
 }

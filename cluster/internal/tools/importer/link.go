@@ -47,7 +47,8 @@ func (f *follower) Disconnected(ctx context.Context, cause error) (progressed bo
 	if session.Rejected(cause) {
 		return false, session.Errorf("", "the source %s refused a command: %v", f.status.Addr, cause)
 	}
-	if progressed = f.status.Phase != phaseConnecting; progressed {
+	progressed = f.status.Phase != phaseConnecting
+	if progressed {
 		f.publish(phaseConnecting)
 		f.eventf("connection lost: %v", cause)
 	}
@@ -86,7 +87,8 @@ func (f *follower) Resumed() { f.eventf("resumed at offset %d", f.pos.Offset) }
 
 // Reset implements follow.Consumer. It deletes the shard's keys on the target.
 func (f *follower) Reset(ctx context.Context, at follow.Position) error {
-	if f.fullSyncs++; f.fullSyncs > importAttempts {
+	f.fullSyncs++
+	if f.fullSyncs > importAttempts {
 		return session.Errorf("Raise client-output-buffer-limit for replicas and repl-backlog-size on the source.",
 			"%s was copied %d times without catching up", f.status.Addr, importAttempts)
 	}

@@ -150,7 +150,8 @@ func (f *follower) startPass(ctx context.Context, r *recheck) error {
 	if !first && (n <= fetchKeys || n > r.passKeys/2) {
 		r.settle()
 	}
-	if r.passKeys = n; r.settled.Load() {
+	r.passKeys = n
+	if r.settled.Load() {
 		n = fetchKeys // listing all keys would lengthen the pause
 	}
 	if keys := f.changes.List(n, first); len(keys) > 0 || first {

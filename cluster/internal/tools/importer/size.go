@@ -45,11 +45,13 @@ func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error
 		return nil, err
 	}
 	for _, source := range im.sources {
-		if check.Unsaved.Subtract(&source.slots); !limited {
+		check.Unsaved.Subtract(&source.slots)
+		if !limited {
 			continue
 		}
 		err := source.estimate(ctx, groups, compresses, source.newIndexEstimate(ctx, kept), check.Sizes)
-		if source.primary.Disconnect(); err != nil {
+		source.primary.Disconnect()
+		if err != nil {
 			warnings = append(warnings, "the size of "+source.primary.Addr+" is not checked: "+session.Explain(err))
 		}
 	}

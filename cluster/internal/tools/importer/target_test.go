@@ -27,7 +27,8 @@ func TestAnImportStartsOverOrStopsAfterEveryFault(t *testing.T) {
 					return session.FirstError(replies)
 				}
 			}
-			if w.queue(replay.Key{DB: writes[i].DB, Name: writes[i].Argv[1]}, handle, writes[i].Argv); w.full() || i == len(writes)-1 {
+			w.queue(replay.Key{DB: writes[i].DB, Name: writes[i].Argv[1]}, handle, writes[i].Argv)
+			if w.full() || i == len(writes)-1 {
 				err = w.flush(t.Context())
 			}
 		}

@@ -115,7 +115,8 @@ func (f *follower) verify(ctx context.Context) (err error) {
 func (f *follower) scanNext(ctx context.Context, v *verification) error {
 	r := v.tables[0]
 	cursor, keys, err := scan(ctx, r.Remote, r.db, v.cursor, &f.source.slots)
-	if v.cursor = cursor; cursor == "0" {
+	v.cursor = cursor
+	if cursor == "0" {
 		v.tables = v.tables[1:]
 	}
 	if v.only != nil {
@@ -207,7 +208,8 @@ func (f *follower) repair(want expectation) error {
 	f.exceptions.MarkStale(key)
 	v.repaired = append(v.repaired, key)
 	if !want.repaired {
-		if f.status.Repaired++; f.status.Repaired <= namedRepairs {
+		f.status.Repaired++
+		if f.status.Repaired <= namedRepairs {
 			f.eventf("key %.100q differs on the target; copying it again", key.Name)
 		}
 	}

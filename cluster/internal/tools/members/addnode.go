@@ -142,7 +142,8 @@ func (o AddOptions) choosePrimary(ctx context.Context, nodes []manage.Node, host
 			return nil, session.Errorf("Start it, or name the node that replaced it.", "primary %s is unreachable", primary.Addr())
 		}
 	case o.Replica:
-		if primary = manage.HomeInZone(nodes, host, zone); primary == nil {
+		primary = manage.HomeInZone(nodes, host, zone)
+		if primary == nil {
 			return nil, session.Errorf("Assign slots to a primary first.", "no reachable primary has slots")
 		}
 	}

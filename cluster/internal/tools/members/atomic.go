@@ -147,7 +147,8 @@ func (m *mover) runJob(ctx context.Context, b *manage.Transfers, evict bool) (la
 		case !job.running():
 			return job, &jobError{job.text("message"), strings.Contains(job.text("message"), "cancelled by the operator")}
 		}
-		if last = job; time.Since(reported) >= time.Second {
+		last = job
+		if time.Since(reported) >= time.Second {
 			reported = time.Now()
 			m.reportJob(job, b.Slots.Len())
 		}

@@ -64,7 +64,8 @@ func PlanCall(ctx context.Context, opts session.Options, addr string, sel Select
 	var rs []*session.Remote
 	var pending []*Reply
 	for i, n := range nodes {
-		if replies[i] = (Reply{Node: session.Describe(c.Nodes, n)}); c.Reachable(n.ID) {
+		replies[i] = (Reply{Node: session.Describe(c.Nodes, n)})
+		if c.Reachable(n.ID) {
 			rs, pending = append(rs, c.Remotes[n.ID]), append(pending, &replies[i])
 			plan.Stepf("%s (%s): run %s", n.Addr(), replies[i].Role, name)
 		} else {

@@ -52,7 +52,8 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 		return nil, err
 	}
 	if named := replica; !named.Replica() {
-		if replica = bestReplica(o, named.ID); replica == nil {
+		replica = bestReplica(o, named.ID)
+		if replica == nil {
 			return nil, session.Errorf(session.ListAdvice, "primary %s has no reachable replica that is allowed to fail over", named.Addr())
 		}
 	}

@@ -109,7 +109,8 @@ func (m *mover) classify(ctx context.Context, b *manage.Transfers, err error) (o
 			m.interrupted, *id = true, primary.ID
 		}
 		left := b.Slots
-		if left.Subtract(&primary.Slots); id == &b.To && left.Empty() {
+		left.Subtract(&primary.Slots)
+		if id == &b.To && left.Empty() {
 			return moveCommitted, ""
 		}
 	}

@@ -27,7 +27,8 @@ func survey(ctx context.Context, s *session.Session, rs []*session.Remote) ([]ma
 		f := &facts[i]
 		f.Addr = r.Addr
 		err := r.RetryWhileBusy(ctx, session.BusyTimeout, func() error { return readFact(ctx, r, f) })
-		if f.Loading = session.IsLoading(err); err != nil && !f.Loading {
+		f.Loading = session.IsLoading(err)
+		if err != nil && !f.Loading {
 			f.Err, f.NoAuth = session.Explain(err), session.ErrorCode(err) == "NOAUTH" || session.ErrorCode(err) == "WRONGPASS"
 			f.Advice = session.Advice(&s.Options, err)
 		}

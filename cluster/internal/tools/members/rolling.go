@@ -210,7 +210,8 @@ func (r *rollout) restartOne(ctx context.Context, id string) error {
 	if reloads {
 		return checkReload(old, r.now.Vitals[id])
 	}
-	if n = manage.Find(r.now.Nodes, id); handedOver && n.Replica() {
+	n = manage.Find(r.now.Nodes, id)
+	if handedOver && n.Replica() {
 		return r.handOverTo(ctx, n)
 	}
 	return nil
@@ -248,9 +249,11 @@ func (r *rollout) until(ctx context.Context, holds func() error) (reason error) 
 		if session.Expired(ctx) {
 			return cmp.Or(reason, r.healthy(), context.DeadlineExceeded)
 		}
-		if reason = err; err == nil {
+		reason = err
+		if err == nil {
 			r.now = next
-			if reason = holds(); reason == nil {
+			reason = holds()
+			if reason == nil {
 				return nil
 			}
 		}

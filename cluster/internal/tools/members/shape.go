@@ -218,7 +218,8 @@ func (e *shapeEntry) awaitShape(ctx context.Context, o ShapeOptions) (none Shape
 		default:
 			err = e.noShape(info)
 		}
-		if e.ReportProgress("waiting: "+err.Error(), 0, 1); !session.Sleep(ctx, time.Second) {
+		e.ReportProgress("waiting: "+err.Error(), 0, 1)
+		if !session.Sleep(ctx, time.Second) {
 			return none, err
 		}
 	}
@@ -271,7 +272,8 @@ func checkShrink(ctx context.Context, c *session.Cluster, shards int) (err error
 	}
 	for i, info := range infos {
 		need, memory := total/int64(shards)-info.DataBytes(), info.Memory()
-		if memory.Used += info.BacklogGrowth(need); need > max(memory.SafeRoom(), 0) {
+		memory.Used += info.BacklogGrowth(need)
+		if need > max(memory.SafeRoom(), 0) {
 			advice := "Raise maxmemory, or keep more shards."
 			if memory.Evictable > 0 {
 				advice += " To shrink a cache by evicting keys, use sextant cluster scale."
@@ -306,7 +308,8 @@ func (e *shapeEntry) change(ctx context.Context, old ShapeStatus, o ShapeOptions
 		default:
 			drained, reason = st.Drained, st.pending()
 		}
-		switch e.ReportProgress(reason, 0, 1); {
+		e.ReportProgress(reason, 0, 1)
+		switch {
 		case session.Sleep(ctx, shapePoll):
 		case drained || old.Shape == o.Shape:
 			return ShapeStatus{}, session.Errorf("The nodes continue; see sextant cluster status.", "the shape was not reached; %s", reason)

@@ -34,7 +34,8 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 		// The reply also waits for members that have just failed. CLUSTER INFO shows the announcement before that.
 		brief, cancel := context.WithTimeout(ctx, time.Second)
 		err := shapeCommand(brief, e.remote, action, int64((stopLease + linger).Seconds()))
-		if cancel(); session.ErrorCode(err) != "" && !announced {
+		cancel()
+		if session.ErrorCode(err) != "" && !announced {
 			return false, nil
 		}
 		info, err := e.read(ctx)
@@ -47,13 +48,15 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 			return true, nil
 		case successor != "":
 			plan, err := PlanFailover(ctx, opts, addr, successor, Handover)
-			if announced = true; err == nil {
+			announced = true
+			if err == nil {
 				_, err = plan.Apply(ctx)
 			}
 			if err != nil {
 				reason = err.Error()
 			}
-			if handoverSince = cmp.Or(handoverSince, time.Now()); err != nil && time.Since(handoverSince) > loginPatience {
+			handoverSince = cmp.Or(handoverSince, time.Now())
+			if err != nil && time.Since(handoverSince) > loginPatience {
 				if err := e.checkLogin(ctx, successor); err != nil {
 					return true, err
 				}

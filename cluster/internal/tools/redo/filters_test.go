@@ -101,7 +101,8 @@ func TestFiltersDoNotCopyLargeOperands(t *testing.T) {
 			node.Must("DEL", "to")
 			node.Must("ZADD", "to", 1, "member2")
 			node.Must("EXPIRE", "to", 9999)
-			if target.bytes = 0; i == 0 {
+			target.bytes = 0
+			if i == 0 {
 				node.Must(strings.Fields(line))
 			} else {
 				require.NoError(t, r.Apply(t.Context(), 0, strings.Fields(line)))

@@ -22,7 +22,8 @@ func (r *Remote) LeaveEndpoint(ctx context.Context) error {
 	}
 	reply, _ := r.Call(ctx, QueryTimeout, "CLIENT", "INFO")
 	_, local, _ := strings.Cut(reply.Text(), " laddr=")
-	if local, _, _ = strings.Cut(local, " "); local == r.Endpoint() {
+	local, _, _ = strings.Cut(local, " ")
+	if local == r.Endpoint() {
 		r.Disconnect()
 		r.Port = port
 		r.Addr = r.Endpoint()

@@ -120,7 +120,8 @@ func (s *Session) observeSnapshot(ctx context.Context, c *Cluster) (*Observation
 	all, errs := make([]Vitals, len(rs)), make([]error, len(rs))
 	users := make([]map[string]string, len(rs))
 	s.Each("querying nodes", rs, func(i int, r *Remote) {
-		if all[i], errs[i] = r.readVitals(ctx); errs[i] == nil {
+		all[i], errs[i] = r.readVitals(ctx)
+		if errs[i] == nil {
 			users[i] = r.readUsers(ctx)
 		}
 	})

@@ -72,7 +72,8 @@ func (r *Remote) keyAtRisk(ctx context.Context) (string, error) {
 	groups, err := r.KeyGroups(ctx)
 	key := "0"
 	for i := 1; !owned.Has(groups.OfString(key)); i++ {
-		if key = strconv.Itoa(i); groups != nil {
+		key = strconv.Itoa(i)
+		if groups != nil {
 			key = " " + key // no prefix has a space
 		}
 	}

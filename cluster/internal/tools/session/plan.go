@@ -110,7 +110,8 @@ type Codec = archive.Codec
 // the final line break that echo and editors add.
 func PasswordCandidates(contents string) []string {
 	line, cut := strings.CutSuffix(contents, "\n")
-	if line = strings.TrimSuffix(line, "\r"); !cut || line == "" {
+	line = strings.TrimSuffix(line, "\r")
+	if !cut || line == "" {
 		return []string{contents}
 	}
 	return []string{contents, line}

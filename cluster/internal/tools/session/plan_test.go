@@ -39,7 +39,8 @@ func TestDeadlineDuringARetryKeepsTheReason(t *testing.T) {
 	defer cancel()
 	tries := 0
 	err := new(Remote).RetryWhileBusy(ctx, time.Hour, func() error {
-		if tries++; tries == 1 {
+		tries++
+		if tries == 1 {
 			return resp.ErrLoading
 		}
 		cancel()

@@ -11,7 +11,8 @@ var ErrNoCut = errors.New("the shards are at different points of the log")
 
 // CommonCut returns the cut at which all lanes are.
 func CommonCut(lanes []*Lane) (at standby.Position, _ error) {
-	switch at = lanes[0].At; {
+	at = lanes[0].At
+	switch {
 	case slices.ContainsFunc(lanes, func(l *Lane) bool { return l.At.Seq == 0 }):
 		return at, ErrLoading
 	case at.Step != 0 || slices.ContainsFunc(lanes, func(l *Lane) bool { return l.At != at }):

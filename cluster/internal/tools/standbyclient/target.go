@@ -165,7 +165,8 @@ func (t *Target) Barrier(ctx context.Context) (behind []*Lane, _ error) {
 
 func (t *Target) Queue(ctx context.Context, at slot.Slot, db int, argv []string) error {
 	l := t.owners[at]
-	if t.At.Step++; t.lacks(l) {
+	t.At.Step++
+	if t.lacks(l) {
 		t.Add(l, db, argv)
 	}
 	if l.Full() {
@@ -176,7 +177,8 @@ func (t *Target) Queue(ctx context.Context, at slot.Slot, db int, argv []string)
 
 func (t *Target) Derive(ctx context.Context, at slot.Slot, db int, build func() ([][]string, error)) error {
 	l := t.owners[at]
-	if t.At.Step++; !t.lacks(l) {
+	t.At.Step++
+	if !t.lacks(l) {
 		return l.Run(ctx, t.Batch(l, l.At)) // the follower that has applied it may not have seen its commit
 	}
 	commands, err := build()

@@ -428,12 +428,14 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 		if err == nil || r.previous.Seq > f.replayed {
 			f.rejections.Progress()
 		}
-		if f.replayed = max(f.replayed, r.previous.Seq); err != nil {
+		f.replayed = max(f.replayed, r.previous.Seq)
+		if err != nil {
 			return err
 		} else if r.At.Seq > f.log.Last.Seq {
 			return standby.ErrMoved
 		}
-		if f.base.forget(); f.reported {
+		f.base.forget()
+		if f.reported {
 			f.events.Add("the standby has caught up")
 		}
 		f.report(ctx, r.cluster, nil)

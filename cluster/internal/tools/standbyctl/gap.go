@@ -63,7 +63,8 @@ func keysPerSlot(ctx context.Context, lanes []*standbyclient.Lane) (*[slot.Count
 	keys := new([slot.Count]int64)
 	for _, l := range lanes {
 		contents, err := l.Remote.ContentsOf(ctx, &l.Slots.Set)
-		if l.Remote.Disconnect(); err != nil {
+		l.Remote.Disconnect()
+		if err != nil {
 			return nil, err
 		}
 		for s, c := range contents {

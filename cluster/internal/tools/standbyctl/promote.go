@@ -341,7 +341,8 @@ func (p *promoter) catchUp(ctx context.Context) error {
 		}
 		p.progress("applying the log", int(r.At.Seq), int(p.log.Last.Seq))
 		err = r.catchUp(ctx, nil, p.log.Last.Seq)
-		if r.Close(); errors.As(err, new(archive.KeyError)) {
+		r.Close()
+		if errors.As(err, new(archive.KeyError)) {
 			return p.awaitFollower(ctx, err)
 		} else if !errors.Is(err, standby.ErrMoved) || !session.Pause(ctx) {
 			return err
@@ -373,7 +374,8 @@ func (p *promoter) sealNow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if p.log.Last = seal; !seal.Forced {
+	p.log.Last = seal
+	if !seal.Forced {
 		return nil
 	}
 	ctx, stop := context.WithTimeout(ctx, standbyclient.FenceTimeout)
@@ -411,7 +413,8 @@ func (p *promoter) resume(ctx context.Context) error {
 		return cmp.Or(err, standby.ErrMoved)
 	}
 	h := p.log.Last.Next(archive.Resume)
-	if h.Tick, p.result.Time = archive.Tick(cut.Tick), p.log.Last.Tick.End(); h.Tick < p.log.Last.Tick {
+	h.Tick, p.result.Time = archive.Tick(cut.Tick), p.log.Last.Tick.End()
+	if h.Tick < p.log.Last.Tick {
 		return fmt.Errorf("the cluster's clocks are behind the archive, which ends at %v", p.log.Last.Tick)
 	} else if h.Position, err = json.Marshal(cut); err != nil {
 		return err
@@ -435,7 +438,8 @@ func (p *promoter) activate(ctx context.Context, role standby.Role) error {
 		}
 	}
 	err := p.target.swapRole(ctx, role)
-	if p.result.Generation = role.Generation; !p.demoted.IsZero() {
+	p.result.Generation = role.Generation
+	if !p.demoted.IsZero() {
 		p.result.PauseMs = time.Since(p.demoted).Milliseconds()
 	}
 	return err

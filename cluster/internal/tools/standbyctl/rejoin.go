@@ -71,9 +71,11 @@ func (f *standbyFollower) saveDiverged(ctx context.Context, s *session.Session, 
 		return false, err
 	}
 	var count int
-	if w.Cluster = f.role.Cluster; !isGap(listing) {
+	w.Cluster = f.role.Cluster
+	if !isGap(listing) {
 		err = w.StoreWrites(ctx, func(out io.Writer) error {
-			if count, listing = writeEffects(ctx, f.cluster.Feed(), from, to.Tick, out); isGap(listing) {
+			count, listing = writeEffects(ctx, f.cluster.Feed(), from, to.Tick, out)
+			if isGap(listing) {
 				return nil
 			}
 			return listing
@@ -82,7 +84,8 @@ func (f *standbyFollower) saveDiverged(ctx context.Context, s *session.Session, 
 	if err == nil {
 		_, _, err = backup.Take(ctx, s, c, w, backup.BackupOptions{Wait: backup.UndoWait, SkipUsers: f.options.SkipUsers})
 	}
-	if s.Disconnect(); err == nil { // another follower may have finished first, and begun to replace the data
+	s.Disconnect()
+	if err == nil { // another follower may have finished first, and begun to replace the data
 		var p standby.Progress
 		if p, err = standbyclient.ReadProgress(ctx, c.Entry); err == nil && p.Role != f.role {
 			err = standby.ErrRoleChanged
@@ -123,7 +126,8 @@ func eachEffect(ctx context.Context, c feed.Cluster, at feed.Position, last feed
 func writeEffects(ctx context.Context, c feed.Cluster, from feed.Position, last feed.Tick, to io.Writer) (count int, _ error) {
 	out, db := bufio.NewWriter(to), -1
 	err := eachEffect(ctx, c, from, last, func(e *feed.Effect) error {
-		if count++; e.DB != db {
+		count++
+		if e.DB != db {
 			db = e.DB
 			_, _ = out.Write(resp.AppendCommandStrings(nil, session.SelectCommand(db)...)) // out retains the error
 		}

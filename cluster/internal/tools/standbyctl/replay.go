@@ -118,7 +118,8 @@ func (r *standbyReplay) applyObject(ctx context.Context, o *archive.Object) erro
 	applied, first := r.At.Step, int64(0)
 	err := o.Each(func(rec *archive.Record) (err error) {
 		first += recordSteps
-		switch r.At.Step = first; {
+		r.At.Step = first
+		switch {
 		case first+recordSteps <= applied, rec.Tick.End().UnixMilli() <= r.Role.Start.TimeMs:
 			return nil
 		case rec.State != nil:

@@ -85,7 +85,8 @@ func (f *standbyFollower) compareSettings(ctx context.Context, c *session.Cluste
 	} else if time.Since(w.compared) < settingsInterval {
 		return
 	}
-	if w.stated, w.compared = head.Stated, time.Now(); w.denied {
+	w.stated, w.compared = head.Stated, time.Now()
+	if w.denied {
 		return
 	}
 	differing, err := w.compare(ctx, f.log.Log, head, c)

@@ -91,7 +91,8 @@ func (q *Queue) Wait() error {
 	q.pending = nil
 	for i := 0; i < len(r.replies) && r.err == nil; i++ {
 		c := &r.batch[i]
-		if r.err = r.replies[i].Err(); c.Handle != nil {
+		r.err = r.replies[i].Err()
+		if c.Handle != nil {
 			r.err = c.Handle(r.replies[i])
 		}
 		if r.err != nil && len(c.Argv) > 1 {
@@ -152,7 +153,8 @@ func (p *Primary) pipeline(ctx context.Context, r *session.Remote, batch []Comma
 // many keys it has evicted. A restart shows as a broken connection. REQUIRES: no batch is in flight.
 func (p *Primary) Check(ctx context.Context) (evicted int64, _ error) {
 	now, err := p.vitals(ctx)
-	switch evicted = now.Number("evicted_keys") - p.before.Number("evicted_keys"); {
+	evicted = now.Number("evicted_keys") - p.before.Number("evicted_keys")
+	switch {
 	case err != nil:
 		return 0, err
 	case now["role"] != "master" || now["master_replid2"] != p.before["master_replid2"]:

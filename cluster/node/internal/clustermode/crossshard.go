@@ -60,7 +60,8 @@ func (c *crossShardNode) Leased() bool { return c.agent.leased() }
 func (c *crossShardNode) Route(slots ...slot.Slot) (v command.Verdict, last slot.Slot) {
 	now := int64(agent.BootTime())
 	for _, last = range slots {
-		if v = c.agent.Route(command.RouteQuery{Slot: last, Write: true, Mono: now}); v.Kind != command.Local {
+		v = c.agent.Route(command.RouteQuery{Slot: last, Write: true, Mono: now})
+		if v.Kind != command.Local {
 			break
 		}
 	}

@@ -197,7 +197,8 @@ func (f *formationDriver) surveyor(v *config.Values, view *topology.View, skip f
 		Self: view.Self, Endpoint: peers.Endpoint{SourceAddr: v.BindSourceAddr}, Login: host.PeerConfig(v).NodeCredentials(), Skip: skip,
 		Lookup: net.DefaultResolver.LookupNetIP, PreferIPv6: !isIPv4(v.ClusterAnnounceIP) || !slices.ContainsFunc(v.Bind, isIPv4),
 	}
-	if s.Affiliation = affiliation(v); view.VoterVer > 0 {
+	s.Affiliation = affiliation(v)
+	if view.VoterVer > 0 {
 		s.Cluster = view.Cluster.String()
 	}
 	if seedsUseTLS(v) {

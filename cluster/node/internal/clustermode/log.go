@@ -116,7 +116,8 @@ func clusterMessage(v *topology.View, e core.Event) string {
 	template, text := cmp.Or(clusterLines[e.Kind].template, "{Text}"), e.Text
 	switch {
 	case e.Kind == core.EvClusterState:
-		if text = e.State.String(); e.StateReason != "" {
+		text = e.State.String()
+		if e.StateReason != "" {
 			text += ". " + capitalize(e.StateReason)
 		}
 	case e.Kind == core.EvNodeSuspect && e.Planned:

@@ -45,10 +45,12 @@ func (l *lostSlots) rerouted(old, now *topology.View) {
 }
 
 func (l *lostSlots) addLocked(slots slot.Set) {
-	if slots.Subtract(&l.frozen); slots.Empty() || !l.disp.Tracking().Active() {
+	slots.Subtract(&l.frozen)
+	if slots.Empty() || !l.disp.Tracking().Active() {
 		return
 	}
-	if l.pending.Union(&slots); !l.running {
+	l.pending.Union(&slots)
+	if !l.running {
 		l.running = true
 		l.spawn(l.run)
 	}

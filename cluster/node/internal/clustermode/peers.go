@@ -84,7 +84,8 @@ func (m memberDialer) connectLink(ctx context.Context, member *topology.Node) (e
 		return t, err
 	}
 	ticket, err := ticketFor(ctx, m.tickets, member)
-	if t.RetryLogin = !errors.Is(err, identity.ErrDeclined); err == nil {
+	t.RetryLogin = !errors.Is(err, identity.ErrDeclined)
+	if err == nil {
 		t.Login = ticket
 	}
 	return t, nil

@@ -82,7 +82,8 @@ func (c *Mode) localReport() core.Local {
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || c.Repl.Flushed(),
 		}
 		l.UnmarkedFiles, l.Attached = c.Markers.UnmarkedFiles(), st.Attached
-		if l.Cache = c.Markers.RunsAsCache(); l.Cache {
+		l.Cache = c.Markers.RunsAsCache()
+		if l.Cache {
 			l.FilesEnd = c.Markers.CacheFilesEnd(l.Marker)
 		}
 		groups, transit := c.Store.GroupsEpoch(), c.ledger.Transit().Slots()

@@ -115,7 +115,8 @@ func (s *sharedState) attach(disp *dispatch.Dispatcher, isMember func(*acl.User)
 	s.overlay.Attach(to)
 	s.loginsFrom.Store(new(bus.ClusterID))
 	r := shared.NewReplica(s, shared.NewMachine(s.saved, host.RandomUint64()))
-	if s.wasOpen = !r.Status().CatchingUp; !s.wasOpen { // no client can log in before the node has caught up
+	s.wasOpen = !r.Status().CatchingUp
+	if !s.wasOpen { // no client can log in before the node has caught up
 		s.loginsFrom.Store(new(s.agent.nextView.Load().Cluster))
 	}
 	s.replica.Store(r)

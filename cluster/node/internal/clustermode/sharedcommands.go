@@ -53,7 +53,8 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 		case queued.Cmd.Flags&command.Write != 0 && !s.standby.Writable():
 			return resp.ErrStandby
 		}
-		if awaitFormation(ctx, c); call.Flushes() {
+		awaitFormation(ctx, c)
+		if call.Flushes() {
 			if call.Elsewhere, err = gather.Libraries(ctx, c); err != nil {
 				return err
 			}

@@ -14,7 +14,8 @@ func keyGroupDirective() *directive {
 		initial: func(v *Values) { v.ClusterKeyGroups = nil },
 		get:     func(v *Values) string { return strings.Join(v.ClusterKeyGroups.Lines(), "\n") },
 		set: func(v *Values, words []string, _ setting) (err error) {
-			if words = strings.Fields(strings.Join(words, " ")); len(words) == 0 {
+			words = strings.Fields(strings.Join(words, " "))
+			if len(words) == 0 {
 				v.ClusterKeyGroups = nil
 				return nil
 			}

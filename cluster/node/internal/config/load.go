@@ -211,7 +211,8 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 			return errArgCount
 		}
 		if d.flags&multi != 0 && len(args) == 1 && args[0] != "" {
-			if args, ok = split(args[0]); !ok {
+			args, ok = split(args[0])
+			if !ok {
 				return errors.New("Unbalanced quotes in configuration line")
 			}
 		}

@@ -49,7 +49,8 @@ func seedsDirective(name string, f directiveFlags, at func(*Values) *[]string, d
 					return err
 				}
 			}
-			if *at(v) = nil; len(entries) > 0 {
+			*at(v) = nil
+			if len(entries) > 0 {
 				*at(v) = entries
 			}
 			return nil

@@ -35,7 +35,8 @@ func WatchTransition[T any](c *Config, read func(*Values) T, run func(old, now *
 func (c *Config) OnChange(run func(old, now *Values) error, names ...string) {
 	directives := make([]*directive, len(names))
 	for i, name := range names {
-		if directives[i] = c.byName[name]; directives[i] == nil {
+		directives[i] = c.byName[name]
+		if directives[i] == nil {
 			panic("config: no directive " + name)
 		}
 	}

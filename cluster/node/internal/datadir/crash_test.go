@@ -152,7 +152,8 @@ func (s *server) addKey() []byte {
 
 func (s *server) acknowledge(durable bool) {
 	s.promise(func(p *promises) {
-		if p.acked = s.store.TotalKeys(); durable {
+		p.acked = s.store.TotalKeys()
+		if durable {
 			p.durable = p.acked
 		}
 	})

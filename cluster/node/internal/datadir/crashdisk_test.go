@@ -65,7 +65,8 @@ func (c *crashDisk) powerCut(keep func(n int) int) *crashDisk {
 }
 
 func (c *crashDisk) find(path string) int {
-	if path = filepath.Clean(path); path == "/" {
+	path = filepath.Clean(path)
+	if path == "/" {
 		return 1
 	}
 	return c.inodes[c.find(filepath.Dir(path))].entries()[filepath.Base(path)]
@@ -88,7 +89,8 @@ func (c *crashDisk) do(op, path string, f func(n int)) error {
 	if n == 0 {
 		return &fs.PathError{Op: op, Path: path, Err: syscall.ENOENT}
 	}
-	if c.clock++; op != "" && c.before != nil {
+	c.clock++
+	if op != "" && c.before != nil {
 		c.before(op + " " + path)
 	}
 	f(n)
@@ -97,7 +99,8 @@ func (c *crashDisk) do(op, path string, f func(n int)) error {
 
 func (c *crashDisk) ensure(path string, empty inode) (n int, size int64, err error) {
 	err = c.do("create "+filepath.Base(path)+" in", filepath.Dir(path), func(int) {
-		if n = c.find(path); n == 0 {
+		n = c.find(path)
+		if n == 0 {
 			n, c.inodes = len(c.inodes), append(c.inodes, empty)
 			c.bind(path, names{filepath.Base(path): n})
 		}
@@ -158,7 +161,8 @@ func (c *crashDisk) ReadDir(dir string) ([]fs.DirEntry, error) {
 	list := fstest.MapFS{}
 	if err := c.do("", dir, func(n int) {
 		for name, child := range c.inodes[n].entries() {
-			if list[name] = new(fstest.MapFile); c.inodes[child].versions != nil {
+			list[name] = new(fstest.MapFile)
+			if c.inodes[child].versions != nil {
 				list[name].Mode = fs.ModeDir
 			}
 		}

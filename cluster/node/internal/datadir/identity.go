@@ -31,7 +31,8 @@ func (d *Dir) identify(v Settings) (id identity, isAOF bool, err error) {
 	if v.AppendOnly {
 		paths = d.aof.Paths()
 	}
-	if isAOF = len(paths) > 0; !isAOF { // an RDB file is also loaded in place of a missing AOF
+	isAOF = len(paths) > 0
+	if !isAOF { // an RDB file is also loaded in place of a missing AOF
 		paths = []string{v.rdbPath()}
 	}
 	for _, path := range paths {

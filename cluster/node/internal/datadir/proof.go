@@ -16,7 +16,8 @@ func (d *Dir) Inspect(cfg shard.Config) shard.Config {
 	if last.Departure != nil {
 		files.Fingerprint, _ = d.fingerprint(v)
 	}
-	switch cfg.Recovery = shard.Recover(cfg, last, files); {
+	cfg.Recovery = shard.Recover(cfg, last, files)
+	switch {
 	case cfg.Recovery.RestoredFrom != 0:
 		d.log.Warning("The data files were replaced after the last shutdown. Attempting a restore of this shard.")
 	case cfg.Recovery.Replaced:

@@ -37,7 +37,8 @@ func TestNotifierMissesNoChange(t *testing.T) {
 			var s Notifier
 			checks := 0
 			s.Await(nil, func() bool { // a missed change deadlocks the bubble, which fails the test
-				if checks++; checks == at {
+				checks++
+				if checks == at {
 					s.Notify()
 				}
 				return checks > at

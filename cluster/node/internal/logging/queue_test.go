@@ -61,7 +61,8 @@ func TestBlockedDestinationDropsAndReports(t *testing.T) {
 	for text := range bytes.Lines(out.got.Bytes()) {
 		var entry struct{ Writer, Seq, Lines int64 }
 		require.NoError(t, json.Unmarshal(text, &entry))
-		if reported += entry.Lines; entry.Lines == 0 {
+		reported += entry.Lines
+		if entry.Lines == 0 {
 			require.Greater(t, entry.Seq, last[entry.Writer])
 			last[entry.Writer] = entry.Seq
 			written++

@@ -33,7 +33,8 @@ type Guard struct {
 // Reserve fails unless the load can allocate that many more bytes.
 func (g *Guard) Reserve(bytes int64) error {
 	used := g.Used()
-	if g.credit, g.used = g.credit-bytes-max(used-g.used, 0), used; g.credit > 0 {
+	g.credit, g.used = g.credit-bytes-max(used-g.used, 0), used
+	if g.credit > 0 {
 		return nil
 	}
 	free, _ := g.Headroom()

@@ -139,16 +139,19 @@ func (u Usage) runtimeLimit(needed int64) int64 {
 // observe records one step and reports whether a forced collection would return enough memory. The collector is driven by
 // allocation, so it notices neither deleted data nor the garbage that a burst of requests leaves behind.
 func (p *Pacer) observe(u Usage, live, allocated int64) bool {
-	if p.quiet++; allocated-p.allocated >= quietBytes {
+	p.quiet++
+	if allocated-p.allocated >= quietBytes {
 		p.quiet = 0
 	}
 	p.garbage += allocated - p.allocated
 	p.allocated = allocated
 	p.heapData = max(p.heapData, u.Dataset-u.Arena)
-	if p.overhead = max(p.overhead, u.Overhead); p.overhead-u.Overhead > u.headroom() {
+	p.overhead = max(p.overhead, u.Overhead)
+	if p.overhead-u.Overhead > u.headroom() {
 		return true
 	}
-	if p.headers = max(p.headers, u.Headers); p.headers-u.Headers > max(1<<20, p.headers/8) {
+	p.headers = max(p.headers, u.Headers)
+	if p.headers-u.Headers > max(1<<20, p.headers/8) {
 		return true
 	}
 	deleted := p.heapData - (u.Dataset - u.Arena)

@@ -42,7 +42,8 @@ type entries map[shared.Text]shared.Entry
 func (applied entries) diff(want []shared.Entry) (changed []shared.Entry, released []shared.Text) {
 	wanted := make(map[shared.Text]bool, len(want))
 	for _, e := range want {
-		if wanted[e.Name] = true; applied[e.Name] != e {
+		wanted[e.Name] = true
+		if applied[e.Name] != e {
 			changed = append(changed, e)
 		}
 	}

@@ -97,7 +97,8 @@ func (o *Overlay) LoadUsers(file, text string) ([]acl.Change, error) {
 	}
 	merged := maps.Clone(local)
 	for name, e := range u.applied {
-		if merged[string(name)] = string(e.Value); e.Deleted {
+		merged[string(name)] = string(e.Value)
+		if e.Deleted {
 			delete(merged, string(name))
 		}
 	}

@@ -33,7 +33,8 @@ func cleanMappings(smaps, file string) (clean []mapping) {
 		var m mapping
 		var perms string
 		if _, err := fmt.Sscanf(line, "%x-%x %s", &m.start, &m.end, &perms); err == nil {
-			if current = m; strings.Contains(perms, "w") || !strings.HasSuffix(line, " "+file) {
+			current = m
+			if strings.Contains(perms, "w") || !strings.HasSuffix(line, " "+file) {
 				current = mapping{}
 			}
 		} else if current.end != 0 && strings.Join(strings.Fields(line), " ") == "Anonymous: 0 kB" {

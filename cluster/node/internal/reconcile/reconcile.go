@@ -210,7 +210,8 @@ func (r *Reconciler) reportLast(p *shape.Plan) {
 		return
 	}
 	before, last := r.lastReported, p.Record.Last
-	switch r.lastReported = &last; {
+	r.lastReported = &last
+	switch {
 	case before == nil:
 	case last.Error != "" && (last.Error != before.Error || last.Text != before.Text):
 		r.deps.Listen(Event{Step: last.Text, Err: errors.New(last.Error)})

@@ -23,7 +23,8 @@ func (f *File) Poll() bool {
 	contents, err := f.Read()
 	if err == nil {
 		stable := f.seen != nil && *f.seen == contents
-		if f.seen = &contents; !stable || f.applied != nil && *f.applied == contents {
+		f.seen = &contents
+		if !stable || f.applied != nil && *f.applied == contents {
 			return false
 		}
 		err = f.Apply(contents)

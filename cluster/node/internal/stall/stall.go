@@ -88,7 +88,8 @@ func (d *Detector) Pulse() {
 	if d.path.ScriptRunning() {
 		d.excused.Store(int64(d.opts.Now()))
 	}
-	if d.pulsesLeft--; d.pulsesLeft > 0 {
+	d.pulsesLeft--
+	if d.pulsesLeft > 0 {
 		return
 	}
 	d.pulsesLeft = int(d.interval() / d.opts.Pulse)

@@ -66,7 +66,8 @@ func matchSuites(term string) (suites []*tls.CipherSuite, known bool) {
 				match, known = regexp.MustCompile(pattern).MatchString, true
 			}
 		}
-		if suites = slices.DeleteFunc(suites, func(s *tls.CipherSuite) bool { return !match(s.Name) }); len(suites) == 0 {
+		suites = slices.DeleteFunc(suites, func(s *tls.CipherSuite) bool { return !match(s.Name) })
+		if len(suites) == 0 {
 			return nil, known
 		}
 	}

@@ -66,7 +66,8 @@ func buildConfigs(v *Settings, m material) (*configs, error) {
 		warnings = append(warnings, "tls-auth-clients-user has no effect while tls-auth-clients is no")
 	}
 	s := &configs{settings: v, material: m, warnings: warnings, expiries: m.expiries(), clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
-	if s.peerError = checkAsPeer(v, own, outward, trusted); s.peerError != nil {
+	s.peerError = checkAsPeer(v, own, outward, trusted)
+	if s.peerError != nil {
 		s.warnings = append(s.warnings, "TLS: "+s.peerError.Error())
 	}
 	s.clients.ClientAuth = [...]tls.ClientAuthType{

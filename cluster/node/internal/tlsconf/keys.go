@@ -37,7 +37,8 @@ func loadKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
 func decryptKey(file []byte, password string) ([]byte, error) {
 	for rest := file; ; {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			return file, nil
 		}
 		//nolint:staticcheck // what older versions of openssl write; the file's permissions are what protects it

@@ -99,7 +99,8 @@ func (o *trackingOptions) parseMetrics(args [][]byte) (rest [][]byte, err resp.E
 	if !ok {
 		return nil, "ERR METRICS count must be > 0 and <= 2"
 	}
-	if args = args[2:]; len(args) < n {
+	args = args[2:]
+	if len(args) < n {
 		return nil, "ERR METRICS count does not match number of metric types provided"
 	}
 	for _, arg := range args[:n] { // Redis skips unknown metrics too

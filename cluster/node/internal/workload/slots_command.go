@@ -103,7 +103,8 @@ func parseOrderBy(args [][]byte, metrics []slotMetric) (slotQuery, resp.Error) {
 			i++
 			limits++
 			var ok bool
-			if q.limit, ok = positive(args[i], slot.Count); !ok {
+			q.limit, ok = positive(args[i], slot.Count)
+			if !ok {
 				return q, "ERR Limit has to lie in between 1 and 16384 (maximum number of slots)."
 			}
 		case command.Is(args[i], "ASC"), command.Is(args[i], "DESC"):

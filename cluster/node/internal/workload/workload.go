@@ -36,7 +36,8 @@ func (r *Recorder) Record(c *command.Ctx, nanos int64) {
 	}
 	keys := keyRefs.Get().(*[]command.KeyRef)
 	defer keyRefs.Put(keys)
-	if *keys, _ = c.Cmd.KeysOf(c.Argv, (*keys)[:0], true); len(*keys) == 0 {
+	*keys, _ = c.Cmd.KeysOf(c.Argv, (*keys)[:0], true)
+	if len(*keys) == 0 {
 		return
 	}
 	used := cost{nanos: nanos, bytesIn: observe.RequestBytes(c.Argv)}

@@ -194,7 +194,8 @@ func (d *download) request() error {
 	if err != nil {
 		return err
 	}
-	if d.body, d.window = body, 2*d.window; d.offset == 0 {
+	d.body, d.window = body, 2*d.window
+	if d.offset == 0 {
 		d.etag, d.size = info.ETag, info.Size
 		_, total, _ := strings.Cut(header.Get("Content-Range"), "/")
 		if size, err := strconv.ParseInt(total, 10, 64); err == nil {
@@ -215,7 +216,8 @@ func (d *download) Read(p []byte) (n int, err error) {
 			}
 		}
 		n, err = d.body.Read(p)
-		if d.offset += int64(n); err != nil {
+		d.offset += int64(n)
+		if err != nil {
 			_ = d.Close()
 		}
 		if err == io.EOF && d.size < 0 { // the server did not announce the length

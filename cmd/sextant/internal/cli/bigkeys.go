@@ -31,7 +31,8 @@ func (o KeySurvey) measure(kind, key string) (argv []string, unit string) {
 	if c, ok := lengthCommands[kind]; ok && !o.Memory {
 		return []string{c.name, key}, c.unit
 	}
-	if argv = []string{"MEMORY", "USAGE", key}; o.Samples >= 0 {
+	argv = []string{"MEMORY", "USAGE", key}
+	if o.Samples >= 0 {
 		argv = append(argv, "SAMPLES", strconv.Itoa(o.Samples))
 	}
 	return argv, "bytes"

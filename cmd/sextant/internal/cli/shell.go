@@ -124,7 +124,8 @@ func (s *Session) prompt() string {
 }
 
 func (s *Session) report(err error) {
-	if s.unreachable = err != nil; s.unreachable {
+	s.unreachable = err != nil
+	if s.unreachable {
 		fmt.Fprintln(s.errOut, err)
 	}
 }

@@ -29,7 +29,8 @@ type Codec struct {
 // ForWriting returns a Codec that encrypts to the given public keys, if any. It also encrypts to a key that exists only in its
 // memory, so that the tool can verify the stored files without the operator's private key.
 func ForWriting(compress bool, publicKeys []string) (c *Codec, err error) {
-	if c = (&Codec{compress: compress}); len(publicKeys) == 0 {
+	c = (&Codec{compress: compress})
+	if len(publicKeys) == 0 {
 		return c, nil
 	}
 	if c.recipients, err = age.ParseRecipients(strings.NewReader(strings.Join(publicKeys, "\n"))); err != nil {

@@ -68,7 +68,8 @@ func (a *automaton) match(text []byte, budget *work.Budget) bool {
 		if next == nil {
 			next = a.advance(s, int(b), budget)
 		}
-		if s = next; s == accepted || s == rejected {
+		s = next
+		if s == accepted || s == rejected {
 			return s == accepted
 		}
 	}
@@ -111,7 +112,8 @@ func (a *automaton) follow(context syntax.EmptyOp, input rune) (matched bool, vi
 	a.round++
 	for a.reached = a.reached[:0]; len(a.stack) > 0; visits++ {
 		pc := a.stack[len(a.stack)-1]
-		if a.stack = a.stack[:len(a.stack)-1]; a.visited[pc] == a.round {
+		a.stack = a.stack[:len(a.stack)-1]
+		if a.visited[pc] == a.round {
 			continue
 		}
 		a.visited[pc] = a.round

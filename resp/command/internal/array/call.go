@@ -52,7 +52,8 @@ func (c *call) open() (ok bool) {
 	if !c.Typed(c.entry, c.found, value.Array) {
 		return false
 	}
-	if c.array = &c.view; c.found {
+	c.array = &c.view
+	if c.found {
 		v := c.entry.Value()
 		c.array = v.ReadArray(&c.view)
 	}
@@ -94,7 +95,8 @@ func (c *call) commit() {
 	if !c.found {
 		c.Created(key)
 	}
-	if c.Notify(command.EventArray, c.Cmd.LowerName(), key); empty {
+	c.Notify(command.EventArray, c.Cmd.LowerName(), key)
+	if empty {
 		c.Notify(command.EventGeneric, "del", key)
 	}
 }
@@ -116,7 +118,8 @@ func parseUint(text []byte) (n uint64, ok bool) {
 }
 
 func (c *call) index(arg int) (index uint64, ok bool) {
-	if index, ok = parseUint(c.Argv[arg]); !ok || index > value.ArrayMaxIndex {
+	index, ok = parseUint(c.Argv[arg])
+	if !ok || index > value.ArrayMaxIndex {
 		c.Fail(errIndex)
 		return 0, false
 	}
@@ -141,7 +144,8 @@ func (c *call) checkedIndex(arg int) uint64 {
 
 // bounds reads the two indexes after the key.
 func (c *call) bounds() (from, to uint64, ok bool) {
-	if from, ok = c.index(2); ok {
+	from, ok = c.index(2)
+	if ok {
 		to, ok = c.index(3)
 	}
 	return from, to, ok

@@ -17,7 +17,8 @@ func newGlobCost(pattern []byte, match func(pattern, text []byte) bool, budget *
 	g := new(globCost)
 	for rest := pattern[partLen(pattern):]; len(rest) > 0; {
 		part := rest[1:][:partLen(rest[1:])]
-		if rest = rest[1+len(part):]; len(part) == 0 {
+		rest = rest[1+len(part):]
+		if len(part) == 0 {
 			continue
 		}
 		first := part[:tokenLen(part)]
@@ -27,7 +28,8 @@ func newGlobCost(pattern []byte, match func(pattern, text []byte) bool, budget *
 		g.longestToken = max(g.longestToken, len(first))
 		text := make([]byte, 1)
 		for b, longest := range &g.longestPart {
-			if text[0] = byte(b); longest < len(part) && match(first, text) {
+			text[0] = byte(b)
+			if longest < len(part) && match(first, text) {
 				g.longestPart[b] = len(part)
 			}
 		}

@@ -99,7 +99,8 @@ func (c *call) parseSearch(s *search) (ok bool) {
 			s.predicates = append(s.predicates, predicate{kind: kind, operand: c.Argv[arg]})
 		case is("limit") && hasOperand:
 			arg++
-			if s.limit, ok = c.limit(arg); !ok {
+			s.limit, ok = c.limit(arg)
+			if !ok {
 				return false
 			}
 		case is("and"), is("or"):

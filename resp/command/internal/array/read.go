@@ -112,7 +112,8 @@ func (c *call) lastItems() {
 			c.replyRange(end-n, end-1)
 		}
 	}
-	if c.Out.Array(int(n)); newestFirst {
+	c.Out.Array(int(n))
+	if newestFirst {
 		replyBefore(cursor, recent)
 		replyBefore(end, n-recent)
 	} else {
@@ -128,7 +129,8 @@ func (c *call) scan() {
 	}
 	limit := int64(math.MaxInt64)
 	if len(c.Argv) == 6 {
-		if ok = c.require(value.EqualFold(c.Argv[4], "limit"), resp.ErrSyntax); ok {
+		ok = c.require(value.EqualFold(c.Argv[4], "limit"), resp.ErrSyntax)
+		if ok {
 			limit, ok = c.limit(5)
 		}
 	}
@@ -146,7 +148,8 @@ func (c *call) replyMatches(from, to uint64, limit int64, withValues bool, budge
 		if !matches(element) {
 			return !budget.Exhausted()
 		}
-		if n++; withValues {
+		n++
+		if withValues {
 			c.Out.Array(2)
 			c.replyIndex(index)
 			c.Out.Bulk(element)
@@ -155,7 +158,8 @@ func (c *call) replyMatches(from, to uint64, limit int64, withValues bool, budge
 		}
 		return int64(n) < limit
 	})
-	if c.Out.EndArray(mark, n); budget.Exhausted() {
+	c.Out.EndArray(mark, n)
+	if budget.Exhausted() {
 		c.Out.Truncate(start)
 		c.Fail(work.ErrLimit)
 	}

@@ -36,9 +36,11 @@ func compileRegexp(pattern []byte, noCase bool, budget *int) (*syntax.Prog, resp
 	if refusal != "" {
 		return nil, refusal
 	}
-	if expr = "(?s)" + expr; noCase {
+	expr = "(?s)" + expr
+	if noCase {
 		expr = "(?i)" + expr
-		if *budget -= foldedRangeSize * strings.Count(expr, "-"+privateUseLead); *budget < 0 {
+		*budget -= foldedRangeSize * strings.Count(expr, "-"+privateUseLead)
+		if *budget < 0 {
 			return nil, errRegexpSize
 		}
 	}
@@ -46,7 +48,8 @@ func compileRegexp(pattern []byte, noCase bool, budget *int) (*syntax.Prog, resp
 	if err != nil {
 		return nil, regexpError(err)
 	}
-	if *budget -= expandedSize(tree); *budget < 0 {
+	*budget -= expandedSize(tree)
+	if *budget < 0 {
 		return nil, errRegexpSize
 	}
 	program, err := syntax.Compile(tree.Simplify())
@@ -94,7 +97,8 @@ func translate(pattern []byte) (string, resp.Error) {
 	var out []byte
 	for depth := 0; len(pattern) > 0; {
 		b := pattern[0]
-		switch pattern = pattern[1:]; {
+		pattern = pattern[1:]
+		switch {
 		case b == '\\' && len(pattern) > 0:
 			if '0' <= pattern[0] && pattern[0] <= '9' {
 				return "", errBackreference

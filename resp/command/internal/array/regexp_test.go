@@ -27,7 +27,8 @@ func FuzzRegexp(f *testing.F) {
 		pattern, budget := pattern[:min(len(pattern), maxRegexpBytes)], maxRegexpSize
 		re, err := compileRegexp(pattern, true, &budget)
 		require.NotEqual(t, re == nil, err == "")
-		if budget = maxRegexpSize; !strings.Contains(string(pattern), `\E`) {
+		budget = maxRegexpSize
+		if !strings.Contains(string(pattern), `\E`) {
 			re, err = compileRegexp([]byte(`^\Q`+string(pattern)+`\E$`), false, &budget)
 			require.Empty(t, err)
 			require.True(t, newAutomaton(re, automataBytes).match(pattern, new(work.Budget)))

@@ -99,7 +99,8 @@ func (c *call) deleteRanges(argsPerRange int) {
 		}
 		deleted += c.array.Delete(low, high)
 	}
-	if c.Out.Int(int64(deleted)); deleted > 0 {
+	c.Out.Int(int64(deleted))
+	if deleted > 0 {
 		c.commit()
 	}
 }

@@ -70,7 +70,8 @@ func (c *call) reset() {
 	c.builder.Reset()
 	c.query.Reset()
 	c.allowed, c.computes = nil, false
-	if c.printer = (value.JSONPrinter{Buf: c.printer.Buf[:0]}); cap(c.printer.Buf) > keptBytes {
+	c.printer = (value.JSONPrinter{Buf: c.printer.Buf[:0]})
+	if cap(c.printer.Buf) > keptBytes {
 		c.printer.Buf = nil
 	}
 	if cap(c.values)+cap(c.results)+cap(c.order) > keptItems {
@@ -113,7 +114,8 @@ func (c *call) lookUp(key []byte) bool {
 	} else {
 		c.entry, found = c.Read(key)
 	}
-	if c.key, c.root, c.expireAt = key, (value.JSONNode{}), store.NoExpire; !found || c.entry.Type() != value.JSON {
+	c.key, c.root, c.expireAt = key, (value.JSONNode{}), store.NoExpire
+	if !found || c.entry.Type() != value.JSON {
 		return !found
 	}
 	v := c.entry.Value()
@@ -145,7 +147,8 @@ func (c *call) compile(i int) (ok bool) {
 		return c.check(c.path.Compile(legacyRoot))
 	}
 	c.pathAt = i
-	if ok = c.check(c.path.Compile(c.Argv[i])); ok && c.path.Computed() && !c.computes {
+	ok = c.check(c.path.Compile(c.Argv[i]))
+	if ok && c.path.Computed() && !c.computes {
 		c.Fail("ERR computed/projection expressions are only supported by JSON.GET/JSON.MGET/JSON.RESP")
 		return false
 	}
@@ -208,7 +211,8 @@ func (c *call) commit(event string) {
 	if doc == nil {
 		return
 	}
-	if c.editor.Doc = nil; doc == &c.unpacked || doc.Packed() {
+	c.editor.Doc = nil
+	if doc == &c.unpacked || doc.Packed() {
 		c.store(doc, event)
 		return
 	}

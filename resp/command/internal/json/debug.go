@@ -53,7 +53,8 @@ func (c *call) debugItems() {
 	write := func(path []byte, v value.JSONNode) {
 		p := c.beginText()
 		p.Limit = maxValueBytes
-		if p.Print(v); p.Full() {
+		p.Print(v)
+		if p.Full() {
 			p.Buf = append(p.Buf[:maxValueBytes], "..."...)
 		}
 		c.Out.Bulk(path)

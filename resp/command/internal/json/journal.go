@@ -17,7 +17,8 @@ func (c *call) fitsJournal(matches []value.JSONMatch, args ...[]byte) bool {
 	}
 	for i, m := range matches {
 		path := m.Location.Path()
-		if c.journalBytes += int64(len(path)) + framingBytes; i > 0 {
+		c.journalBytes += int64(len(path)) + framingBytes
+		if i > 0 {
 			c.journalBytes += repeated
 		}
 		if path == nil || c.journalBytes > maxCopiedBytes {
@@ -73,7 +74,8 @@ func (c *call) propagateResults(matches []value.JSONMatch) {
 			path, v = []byte("$"), c.root
 		}
 		c.beginText().Print(v)
-		if c.PropagateAs([]byte("JSON.SET"), c.key, path, c.printer.Buf); whole {
+		c.PropagateAs([]byte("JSON.SET"), c.key, path, c.printer.Buf)
+		if whole {
 			return
 		}
 	}

@@ -35,7 +35,8 @@ func (c *call) getOptions(paths [][]byte) (_ [][]byte, format replyFormat, ok bo
 			paths = append(paths, word)
 			continue
 		}
-		if args = args[1:]; len(args) == 0 {
+		args = args[1:]
+		if len(args) == 0 {
 			return nil, "", c.atMost(0)
 		}
 		if option != nil {
@@ -66,7 +67,8 @@ func (c *call) get() {
 	case len(paths) > 1:
 		c.getSeveral(paths)
 	case c.check(c.path.Compile(paths[0])):
-		if c.beginText(); c.printPath(c.path.Legacy) {
+		c.beginText()
+		if c.printPath(c.path.Legacy) {
 			c.endText()
 		}
 	}
@@ -96,7 +98,8 @@ func (c *call) getSeveral(paths [][]byte) {
 			continue
 		}
 		p.Entry(i)
-		if p.Name(path); !c.withinLimit() || !c.check(c.path.Compile(path)) || !c.printPath(legacy) {
+		p.Name(path)
+		if !c.withinLimit() || !c.check(c.path.Compile(path)) || !c.printPath(legacy) {
 			return
 		}
 	}
@@ -113,12 +116,14 @@ func (c *call) getExpanded(paths [][]byte, format replyFormat) {
 
 func (c *call) mget() {
 	keys := c.Argv[1 : len(c.Argv)-1]
-	if c.computes = true; !c.compile(len(c.Argv) - 1) {
+	c.computes = true
+	if !c.compile(len(c.Argv) - 1) {
 		return
 	}
 	c.Out.Array(len(keys))
 	for i := 0; i < len(keys) && c.Err == ""; i++ {
-		if c.lookUp(keys[i]); !c.exists() {
+		c.lookUp(keys[i])
+		if !c.exists() {
 			c.Out.Null()
 			continue
 		}
@@ -216,7 +221,8 @@ func (c *call) typeOf() {
 }
 
 func (c *call) respValues() {
-	if c.computes = true; c.atMost(3) && c.openPath() {
+	c.computes = true
+	if c.atMost(3) && c.openPath() {
 		c.inspect(inspection{kinds: allKinds, noMatch: errNoPath}, c.writeRESP)
 	}
 }
@@ -236,7 +242,8 @@ func (c *call) arrIndex() {
 	var bounds [2]int64
 	for i := 4; i < min(len(c.Argv), 6); i++ {
 		var ok bool
-		if bounds[i-4], ok = c.Int(i); !ok {
+		bounds[i-4], ok = c.Int(i)
+		if !ok {
 			return
 		}
 	}
@@ -254,7 +261,8 @@ func (c *call) arrIndex() {
 			stop += int64(v.Len())
 		}
 		for it := v.Entries(i); int64(i) < stop && it.Next(); i++ {
-			if c.scanned(1); it.Value.Equal(wanted.Node) {
+			c.scanned(1)
+			if it.Value.Equal(wanted.Node) {
 				c.Out.Int(int64(i))
 				return
 			}

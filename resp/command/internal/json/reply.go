@@ -30,7 +30,8 @@ const (
 
 // parseFormat accepts the default format of the command, and the expanded ones.
 func (c *call) parseFormat(word []byte, standard replyFormat) (format replyFormat, ok bool) {
-	switch format = replyFormat(word); {
+	format = replyFormat(word)
+	switch {
 	case !c.resp3():
 		c.Fail(errFormatRESP2)
 	case format != standard && format != formatExpand1 && format != formatExpand:

@@ -42,13 +42,15 @@ func (c *call) parseSetOptions(merge bool) (o setOptions, ok bool) {
 		case len(args) == 1:
 			return o, c.atMost(0)
 		case format:
-			if args = args[1:]; string(args[0]) != "JSON" && string(args[0]) != "STRING" {
+			args = args[1:]
+			if string(args[0]) != "JSON" && string(args[0]) != "STRING" {
 				c.Fail("ERR wrong format")
 				return o, false
 			}
 		default:
 			args = args[1:]
-			if o.precision, ok = precisions[strings.ToUpper(string(args[0]))]; !ok {
+			o.precision, ok = precisions[strings.ToUpper(string(args[0]))]
+			if !ok {
 				c.Fail("ERR invalid FPHA type")
 				return o, false
 			}
@@ -178,7 +180,8 @@ func (c *call) mset() {
 			return
 		}
 		assignments = append(assignments, assignment{c.Argv[i], v.Node, slices.Clone(targets)})
-		if extended = extended || c.path.Extended; !c.path.Extended {
+		extended = extended || c.path.Extended
+		if !c.path.Extended {
 			journaled = append(journaled, c.Argv[i:i+words]...)
 			continue
 		}
@@ -194,7 +197,8 @@ func (c *call) mset() {
 		c.PropagateAs(journaled...)
 	}
 	for _, a := range assignments {
-		if c.lookUp(a.key); !c.exists() { // the target is the root
+		c.lookUp(a.key)
+		if !c.exists() { // the target is the root
 			c.unpacked.Load(nil)
 			c.editor.Doc = &c.unpacked
 		}

@@ -291,7 +291,8 @@ func (c *call) planLength(m value.JSONMatch) (value.JSONNode, resp.Error) {
 func (c *call) arrPop() {
 	format, path, index, ok := formatStrings, 2, int64(-1), true
 	if len(c.Argv) > 3 && command.Is(c.Argv[2], "FORMAT") {
-		if path = 4; !c.Propagated() { // a replication stream is RESP2, and its replies are discarded
+		path = 4
+		if !c.Propagated() { // a replication stream is RESP2, and its replies are discarded
 			format, ok = c.parseFormat(c.Argv[3], formatStrings)
 		}
 	}
@@ -310,7 +311,8 @@ func (c *call) arrPop() {
 	room := int64(c.room())
 	plan := func(m value.JSONMatch) (none value.JSONNode, _ resp.Error) {
 		if m.Len() > 0 && !c.path.Legacy && !c.Propagated() { // repeated matches multiply the reply
-			if room -= replyBytesPerByte * m.Element(clampIndex(index, m.Len())).MemBytes(); room < 0 {
+			room -= replyBytesPerByte * m.Element(clampIndex(index, m.Len())).MemBytes()
+			if room < 0 {
 				return none, errReplyTooLong
 			}
 		}

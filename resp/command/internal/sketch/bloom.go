@@ -75,7 +75,8 @@ func (s *settings) bloomReserve(c *command.Ctx) {
 		return
 	}
 	o, ok := bloomDefaults, false
-	if o.errorRate, ok = value.ParseScore(c.Argv[2]); !ok {
+	o.errorRate, ok = value.ParseScore(c.Argv[2])
+	if !ok {
 		c.Fail("ERR bad error rate")
 		return
 	}
@@ -83,7 +84,8 @@ func (s *settings) bloomReserve(c *command.Ctx) {
 		c.Fail("ERR error rate must be in the range (0.000000, 1.000000)")
 		return
 	}
-	if o.capacity, ok = (bounds{1, maxCapacity, "ERR bad capacity", "ERR capacity must be in the range [1, 1073741824]"}).parse(c, 3); !ok {
+	o.capacity, ok = (bounds{1, maxCapacity, "ERR bad capacity", "ERR capacity must be in the range [1, 1073741824]"}).parse(c, 3)
+	if !ok {
 		return
 	}
 	o.nonScaling = option(c, 4, "NONSCALING") >= 0
@@ -91,7 +93,8 @@ func (s *settings) bloomReserve(c *command.Ctx) {
 		c.Fail("ERR no expansion")
 		return
 	} else if i >= 0 {
-		if o.expansion, ok = (bounds{0, maxExpansion, "ERR bad expansion", "ERR expansion must be in the range [0, 32768]"}).parse(c, i+1); !ok {
+		o.expansion, ok = (bounds{0, maxExpansion, "ERR bad expansion", "ERR expansion must be in the range [0, 32768]"}).parse(c, i+1)
+		if !ok {
 			return
 		}
 		if o.nonScaling && o.expansion > 0 {
@@ -103,7 +106,8 @@ func (s *settings) bloomReserve(c *command.Ctx) {
 	}
 	if vacant[*value.BloomFilter](c, errItemExists) {
 		b, err := o.newFilter(c)
-		if create(c, b, err, errBloomCreate); err == nil {
+		create(c, b, err, errBloomCreate)
+		if err == nil {
 			s.noteCreated(c, false, true)
 		}
 		if err == nil && o.configured {
@@ -170,7 +174,8 @@ func (s *settings) bloomInsert(c *command.Ctx) {
 // fraction parses an argument that lies strictly between 0 and 1.
 func fraction(c *command.Ctx, i int, invalid resp.Error) (float64, bool) {
 	f, ok := value.ParseScore(c.Argv[i])
-	if ok = ok && f > 0 && f < 1; !ok {
+	ok = ok && f > 0 && f < 1
+	if !ok {
 		c.Fail(invalid)
 	}
 	return f, ok
@@ -236,7 +241,8 @@ func (s *settings) bloomAddToEntry(c *command.Ctx, e store.Entry, found bool, o 
 		if errors.Is(err, value.ErrSketchFull) {
 			reply = "ERR non scaling filter is full"
 		}
-		if replies++; array {
+		replies++
+		if array {
 			c.Out.Error(reply)
 		} else {
 			c.Fail(reply)
@@ -246,7 +252,8 @@ func (s *settings) bloomAddToEntry(c *command.Ctx, e store.Entry, found bool, o 
 		c.Out.EndArray(mark, replies)
 	}
 	if t.sketch.Items() != before {
-		if t.commit(c); t.created && o.configured {
+		t.commit(c)
+		if t.created && o.configured {
 			o.propagate(c, c.Argv[first:end])
 		} else if err != nil { // a replica does not check the limits, and would add the rest
 			c.PropagateAs(c.Argv[:end]...)

@@ -43,7 +43,8 @@ func as[S value.Sketch](c *command.Ctx, e store.Entry, found bool, missing resp.
 		return s, false
 	}
 	v := e.Value()
-	if s, ok = v.Sketch().(S); !ok {
+	s, ok = v.Sketch().(S)
+	if !ok {
 		c.Fail(resp.ErrWrongType)
 	}
 	return s, ok
@@ -70,7 +71,8 @@ func openTarget[S value.Sketch](c *command.Ctx, missing resp.Error) (t target[S]
 }
 
 func targetOf[S value.Sketch](c *command.Ctx, e store.Entry, found bool, missing resp.Error) (t target[S], ok bool) {
-	if t.entry = e; !found && missing == "" {
+	t.entry = e
+	if !found && missing == "" {
 		t.created = true
 		return t, true
 	}

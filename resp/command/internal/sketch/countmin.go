@@ -65,7 +65,8 @@ func countMinInitByProb(c *command.Ctx) {
 		return
 	}
 	s := new(value.CountMinSketch)
-	if create(c, s, s.Init(uint64(width), depth, 0, c), errCountMinInit); c.Err == "" { // a Redis replica might round differently
+	create(c, s, s.Init(uint64(width), depth, 0, c), errCountMinInit)
+	if c.Err == "" { // a Redis replica might round differently
 		c.PropagateAs([]byte("CMS.INITBYDIM"), c.Argv[1], strconv.AppendUint(nil, uint64(width), 10), strconv.AppendUint(nil, depth, 10))
 	}
 }
@@ -135,7 +136,8 @@ func countMinMerge(c *command.Ctx) {
 	for i := range sources {
 		weight := int64(1)
 		if weighted {
-			if weight, ok = value.ParseInt(words[len(sources)+1+i]); !ok {
+			weight, ok = value.ParseInt(words[len(sources)+1+i])
+			if !ok {
 				c.Fail("CMS: invalid weight value")
 				return
 			}

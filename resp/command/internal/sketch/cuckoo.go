@@ -61,7 +61,8 @@ func (s *settings) cuckooReserve(c *command.Ctx) {
 	parse := func(word string, n uint64, low, high int64) uint64 {
 		if i := option(c, 3, word); ok && i >= 0 {
 			b := bounds{low, high, resp.Error("Couldn't parse " + word), resp.Errorf("%s: value must be in the range [%d, %d]", word, low, high)}
-			if ok = i+1 < len(c.Argv); !ok {
+			ok = i+1 < len(c.Argv)
+			if !ok {
 				c.Fail(b.malformed)
 			} else {
 				n, ok = b.parse(c, i+1)
@@ -114,7 +115,8 @@ func (in cuckooInsertion) run(c *command.Ctx) {
 		case command.Is(word, "CAPACITY"):
 			i++
 			b := bounds{2 * max(d.CuckooBucketSize, Builtin.CuckooBucketSize), maxCapacity, "Bad capacity", "Capacity must be in the range [cf-bucket-size * 2, 1073741824]"}
-			if capacity, ok = b.parse(c, i); !ok {
+			capacity, ok = b.parse(c, i)
+			if !ok {
 				return
 			}
 		default:
@@ -178,7 +180,8 @@ func (in cuckooInsertion) add(c *command.Ctx, d *Defaults, first int, capacity u
 		c.Out.EndArray(mark, replies)
 	}
 	if t.sketch.Params().Items != before {
-		if t.commit(c); t.created {
+		t.commit(c)
+		if t.created {
 			in.settings.noteCreated(c, true, false)
 		}
 		if t.created && d.cuckoo() != Builtin.cuckoo() {
@@ -239,7 +242,8 @@ func cuckooCount(c *command.Ctx) {
 
 // existingCuckoo is openTarget with the same error for an absent key and one of another type.
 func existingCuckoo(c *command.Ctx, missing resp.Error) (t target[*value.CuckooFilter], ok bool) {
-	if t.entry, ok = c.Write(c.Argv[1]); ok {
+	t.entry, ok = c.Write(c.Argv[1])
+	if ok {
 		t.sketch, ok = t.entry.Object().(*value.CuckooFilter)
 	}
 	if !ok {

@@ -57,7 +57,8 @@ func parseDoubles(c *command.Ctx, what resp.Error) ([]float64, bool) {
 	values := make([]float64, len(c.Argv)-2)
 	for i, arg := range c.Argv[2:] {
 		var ok bool
-		if values[i], ok = value.ParseScore(arg); !ok {
+		values[i], ok = value.ParseScore(arg)
+		if !ok {
 			c.Fail(errTDigest + "error parsing " + what)
 			return nil, false
 		}
@@ -157,7 +158,8 @@ func tDigestMerge(c *command.Ctx) {
 	var highest uint64
 	budget := newMergeBudget(c)
 	if !t.created && !override {
-		if sources = append(sources, t.sketch); compression == 0 {
+		sources = append(sources, t.sketch)
+		if compression == 0 {
 			compression = t.sketch.State().Compression
 		}
 	}
@@ -198,7 +200,8 @@ func answer(c *command.Ctx, t *value.TDigestSketch, args []float64, question fun
 
 // query returns the digest and the numeric arguments of a read command.
 func query(c *command.Ctx, what resp.Error) (t *value.TDigestSketch, args []float64, ok bool) {
-	if t, ok = source[*value.TDigestSketch](c, c.Argv[1], errTDigestMissing); ok {
+	t, ok = source[*value.TDigestSketch](c, c.Argv[1], errTDigestMissing)
+	if ok {
 		args, ok = parseDoubles(c, what)
 	}
 	return t, args, ok

@@ -45,13 +45,16 @@ func topKReserve(c *command.Ctx) {
 	}
 	width, depth, decay := uint64(8), uint64(7), 0.9
 	if len(c.Argv) == 6 {
-		if width, ok = (bounds{low: 1, high: math.MaxUint32, malformed: "TopK: invalid width"}).parse(c, 3); !ok {
+		width, ok = (bounds{low: 1, high: math.MaxUint32, malformed: "TopK: invalid width"}).parse(c, 3)
+		if !ok {
 			return
 		}
-		if depth, ok = (bounds{low: 1, high: value.SketchMaxDepth, malformed: "TopK: invalid depth"}).parse(c, 4); !ok {
+		depth, ok = (bounds{low: 1, high: value.SketchMaxDepth, malformed: "TopK: invalid depth"}).parse(c, 4)
+		if !ok {
 			return
 		}
-		if decay, ok = value.ParseScore(c.Argv[5]); !ok {
+		decay, ok = value.ParseScore(c.Argv[5])
+		if !ok {
 			c.Fail(errTopKDecay)
 			return
 		}
@@ -72,7 +75,8 @@ func topKCountItems(c *command.Ctx, t *target[*value.TopKSketch], stride int) {
 			increment, _ = value.ParseInt(c.Argv[end+1])
 		}
 		expelled, ok, steps := t.edit(c).Add(c.Scratch[:0], c.Argv[end], uint32(increment))
-		if c.Scratch = expelled; ok {
+		c.Scratch = expelled
+		if ok {
 			c.Out.Bulk(expelled)
 		} else {
 			c.Out.Null()
@@ -80,7 +84,8 @@ func topKCountItems(c *command.Ctx, t *target[*value.TopKSketch], stride int) {
 		budget.Spend(steps)
 	}
 	replies := (end - 2) / stride
-	if t.commit(c); end < len(c.Argv) {
+	t.commit(c)
+	if end < len(c.Argv) {
 		c.PropagateAs(c.Argv[:end]...)
 		c.Out.Error(work.ErrLimit)
 		replies++
@@ -148,7 +153,8 @@ func topKList(c *command.Ctx) {
 		list := t.List()
 		c.Out.Array(len(list) * (len(c.Argv) - 1))
 		for _, e := range list {
-			if c.Out.Bulk(e.Item()); withCount {
+			c.Out.Bulk(e.Item())
+			if withCount {
 				c.Out.Int(int64(e.Count))
 			}
 		}

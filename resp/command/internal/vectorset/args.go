@@ -45,7 +45,8 @@ func open(c *command.Ctx) (s lookup, ok bool) {
 	if !s.found {
 		return s, true
 	}
-	if s.Vectors, ok = s.entry.Object().(value.Vectors); !ok {
+	s.Vectors, ok = s.entry.Object().(value.Vectors)
+	if !ok {
 		c.Fail(resp.ErrWrongType)
 	}
 	return s, ok
@@ -53,10 +54,12 @@ func open(c *command.Ctx) (s lookup, ok bool) {
 
 // openElement looks up the element that follows the key. If the key or the element is missing, it replies by calling absent.
 func openElement(c *command.Ctx, absent func(*resp.Writer)) (s lookup, id value.VectorID, ok bool) {
-	if s, ok = open(c); !ok {
+	s, ok = open(c)
+	if !ok {
 		return s, 0, false
 	}
-	if ok = s.found; ok {
+	ok = s.found
+	if ok {
 		id, ok = s.Find(c.Argv[2])
 	}
 	if !ok {

@@ -123,7 +123,8 @@ func vlinks(c *command.Ctx) {
 			c.Out.Array(len(links))
 		}
 		for _, neighbor := range links {
-			if c.Out.Bulk(s.Name(neighbor)); withScores {
+			c.Out.Bulk(s.Name(neighbor))
+			if withScores {
 				c.Out.Double(similarity(s.Distance(id, neighbor)))
 			}
 		}
@@ -138,7 +139,8 @@ func vrandmember(c *command.Ctx) {
 	}
 	if hasCount {
 		var ok bool
-		if count, ok = intIn(c.Argv[2], -math.MaxInt, math.MaxInt); !ok {
+		count, ok = intIn(c.Argv[2], -math.MaxInt, math.MaxInt)
+		if !ok {
 			c.Fail("ERR COUNT value is not an integer")
 			return
 		}

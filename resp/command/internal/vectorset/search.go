@@ -84,19 +84,23 @@ func (q *similarityQuery) parseOption(option, arg []byte) resp.Error {
 	var ok bool
 	switch {
 	case command.Is(option, "COUNT"):
-		if q.Count, ok = intIn(arg, 1, math.MaxInt); !ok {
+		q.Count, ok = intIn(arg, 1, math.MaxInt)
+		if !ok {
 			return "ERR invalid COUNT"
 		}
 	case command.Is(option, "EF"):
-		if q.Effort, ok = intIn(arg, 1, maxEffort); !ok {
+		q.Effort, ok = intIn(arg, 1, maxEffort)
+		if !ok {
 			return errEffort
 		}
 	case command.Is(option, "FILTER-EF"):
-		if q.FilterEffort, ok = intIn(arg, 1, math.MaxInt); !ok {
+		q.FilterEffort, ok = intIn(arg, 1, math.MaxInt)
+		if !ok {
 			return "ERR invalid FILTER-EF"
 		}
 	case command.Is(option, "EPSILON"):
-		if q.epsilon, ok = value.ParseScore(arg); !ok || q.epsilon <= 0 {
+		q.epsilon, ok = value.ParseScore(arg)
+		if !ok || q.epsilon <= 0 {
 			return "ERR invalid EPSILON"
 		}
 	case command.Is(option, "FILTER"):
@@ -129,7 +133,8 @@ func vsim(c *command.Ctx) {
 		c.Fail(err)
 		return
 	}
-	if q.Count = min(q.Count, s.Len()); q.FilterEffort == 0 {
+	q.Count = min(q.Count, s.Len())
+	if q.FilterEffort == 0 {
 		q.FilterEffort = filterEffortPerMatch * q.Count
 	}
 	// Redis also drops a threaded search when its client closes the connection.
@@ -164,7 +169,8 @@ func (j *searchJob) Step(_ *store.Txn, body *resp.Writer) int {
 }
 
 func (j *searchJob) writeMatch(out *resp.Writer, m value.VectorMatch) {
-	if out.Bulk(j.Set().Name(m.ID())); j.withScores && j.withAttributes && out.Proto >= resp.RESP3 {
+	out.Bulk(j.Set().Name(m.ID()))
+	if j.withScores && j.withAttributes && out.Proto >= resp.RESP3 {
 		out.Array(2)
 	}
 	if j.withScores {

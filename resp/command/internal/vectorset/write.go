@@ -46,10 +46,12 @@ func parseAddition(c *command.Ctx) (a addition, err resp.Error) {
 		reduced, ok = intIn(args[1], 1, value.VectorMaxDim)
 		args = args[2:]
 	}
-	if a.vector, args = parseVector(args); !ok || a.vector == nil || reduced > len(a.vector) {
+	a.vector, args = parseVector(args)
+	if !ok || a.vector == nil || reduced > len(a.vector) {
 		return a, errVector
 	}
-	if a.config.Dim = len(a.vector); reduced > 0 {
+	a.config.Dim = len(a.vector)
+	if reduced > 0 {
 		a.config.Dim, a.config.InputDim = reduced, len(a.vector)
 	}
 	if len(args) == 0 {
@@ -65,16 +67,19 @@ func parseAddition(c *command.Ctx) (a addition, err resp.Error) {
 		case command.Is(option, "BIN"):
 			a.config.Quantization = value.VectorBinary
 		case hasValue && command.Is(option, "SETATTR"):
-			if a.attributes, args = args[1], args[1:]; a.attributes == nil {
+			a.attributes, args = args[1], args[1:]
+			if a.attributes == nil {
 				a.attributes = []byte{}
 			}
 		case hasValue && command.Is(option, "EF"):
-			if a.effort, ok = intIn(args[1], 1, maxEffort); !ok {
+			a.effort, ok = intIn(args[1], 1, maxEffort)
+			if !ok {
 				return a, errEffort
 			}
 			args = args[1:]
 		case hasValue && command.Is(option, "M"):
-			if a.config.M, ok = intIn(args[1], value.VectorMinM, value.VectorMaxM); !ok {
+			a.config.M, ok = intIn(args[1], value.VectorMinM, value.VectorMaxM)
+			if !ok {
 				return a, "ERR invalid M"
 			}
 			args = args[1:]

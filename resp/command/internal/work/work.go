@@ -25,7 +25,8 @@ func (b *Budget) Lift() { b.allowance = 1 << 62 }
 
 // Spend counts steps and reports whether all steps so far are within the limit.
 func (b *Budget) Spend(steps int64) bool {
-	if b.spent += steps; b.spent > Base+b.allowance {
+	b.spent += steps
+	if b.spent > Base+b.allowance {
 		b.exhausted = true
 	}
 	return !b.exhausted

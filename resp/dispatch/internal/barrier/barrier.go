@@ -110,7 +110,8 @@ func (b *Barrier) Check(p *Probe, c *Waiter) (_ Delay, delayed bool) {
 	defer b.mu.Unlock()
 	active, held := b.activeLocked(p)
 	rule := decide(active, p.Access)
-	if delayed = rule.until != noEvent; !delayed || c == nil {
+	delayed = rule.until != noEvent
+	if !delayed || c == nil {
 		return Delay{}, delayed
 	}
 	on := wakeup{event: rule.until}

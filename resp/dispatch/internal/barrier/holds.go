@@ -195,7 +195,8 @@ func (b *Barrier) retryReleasedLocked(w entry) {
 	w.c.Client.Post(func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if b.mu.retrying.add(w.wakeup, -1); b.mu.retrying[w.wakeup] == 0 {
+		b.mu.retrying.add(w.wakeup, -1)
+		if b.mu.retrying[w.wakeup] == 0 {
 			b.notifyHoldsPossibleLocked()
 		}
 	})

@@ -143,14 +143,16 @@ func (b *Barrier) Holders() Holder {
 func (b *Barrier) retryPausedLocked() {
 	p := &b.mu.pause
 	sentinels := b.wakeLocked(pauseEnding)
-	if p.draining += len(sentinels); p.draining == 0 {
+	p.draining += len(sentinels)
+	if p.draining == 0 {
 		b.wakeLocked(pauseEnded)
 	}
 	for _, s := range sentinels {
 		s.c.Client.AfterPipeline(func() {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			if p.draining--; p.draining == 0 {
+			p.draining--
+			if p.draining == 0 {
 				b.wakeLocked(pauseEnded)
 			}
 		})
@@ -165,12 +167,14 @@ func (b *Barrier) SwapGates(mask, closed gate.Set, holdMask, holds Holder, patie
 	old, p := b.gates.Closed(), &b.mu.pause
 	next := old&^mask | closed
 	holds |= p.node &^ holdMask
-	if holds &^= holdPromotion; next&gate.Promoting != 0 {
+	holds &^= holdPromotion
+	if next&gate.Promoting != 0 {
 		holds |= holdPromotion
 	}
 	released := p.node&^holds != 0
 	p.node = holds
-	if mask |= gate.Pause; p.user != 0 || holds != 0 {
+	mask |= gate.Pause
+	if p.user != 0 || holds != 0 {
 		closed |= gate.Pause
 	}
 	loadDiffers, loadBegan := (old^next)&gate.Loads != 0, next&^old&gate.Loads != 0

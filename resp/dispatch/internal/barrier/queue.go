@@ -79,7 +79,8 @@ func (c *counts[K]) add(key K, n int) {
 	if *c == nil {
 		*c = counts[K]{}
 	}
-	if (*c)[key] += n; (*c)[key] <= 0 {
+	(*c)[key] += n
+	if (*c)[key] <= 0 {
 		delete(*c, key)
 	}
 }

@@ -32,7 +32,8 @@ func (b *Barrier) changeThrottles(change func(*Throttles)) {
 	if old := b.throttles.Load(); old != nil {
 		*next = *old
 	}
-	if change(next); *next == (Throttles{}) {
+	change(next)
+	if *next == (Throttles{}) {
 		next = nil
 	}
 	b.throttles.Store(next)

@@ -65,7 +65,8 @@ func (p *place) later() *place {
 }
 
 func (c *classQueue) pushBack(p *place) {
-	if p.class = c; c.first == nil {
+	p.class = c
+	if c.first == nil {
 		c.first, p.prev, p.next = p, p, p
 		return
 	}
@@ -145,7 +146,8 @@ func (l *stripeWaiters) ofClass(class waitClass) *classQueue {
 // leave takes p out of its class, and removes an extra class that becomes empty.
 func (l *stripeWaiters) leave(p *place) {
 	c := p.class
-	if p.unlink(); c.first != nil || c == &c.q.inline {
+	p.unlink()
+	if c.first != nil || c == &c.q.inline {
 		return
 	}
 	class := classOf(p.t, c.q, c.after())

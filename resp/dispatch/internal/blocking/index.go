@@ -96,7 +96,8 @@ func (b *Index) add(t *Ticket, txn *store.Txn, slots []slot.Slot) {
 			t.bytes += extraClassBytes
 		}
 		if t.p.Missing {
-			if q.missing++; q.missing == 1 {
+			q.missing++
+			if q.missing == 1 {
 				b.count.KeysOnDelete.Add(1)
 			}
 		}
@@ -113,7 +114,8 @@ func (b *Index) remove(t *Ticket) {
 		l := b.of(b.store.Groups().OfString(q.key))
 		l.leave(&t.places[i])
 		if t.p.Missing {
-			if q.missing--; q.missing == 0 {
+			q.missing--
+			if q.missing == 0 {
 				b.count.KeysOnDelete.Add(-1)
 			}
 		}
@@ -163,7 +165,8 @@ func (l *stripeWaiters) tickets(wanted func(*Ticket) bool) (all []*Ticket) {
 			t := class.first.t
 			yes, known := asked[t]
 			if !known {
-				if yes = wanted(t); len(t.places) > 1 {
+				yes = wanted(t)
+				if len(t.places) > 1 {
 					asked[t] = yes
 				}
 			}

@@ -22,7 +22,8 @@ func (b *Index) Listen(db int, keys [][]byte, changed func()) (stop func()) {
 			if l.listeners == nil {
 				l.listeners = map[waitKey][]*listener{}
 			}
-			if l.listeners[id] = change(l.listeners[id]); len(l.listeners[id]) == 0 {
+			l.listeners[id] = change(l.listeners[id])
+			if len(l.listeners[id]) == 0 {
 				delete(l.listeners, id)
 			}
 			b.store.NoteTouched(noting)

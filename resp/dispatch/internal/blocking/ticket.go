@@ -130,7 +130,8 @@ func (w *Waker) StartParked() {
 func (w *Waker) TotalTime(ns int64) (total int64, done bool) {
 	t := w.again
 	if t == nil {
-		if t = w.parked; t == nil || !t.Keyed() {
+		t = w.parked
+		if t == nil || !t.Keyed() {
 			return ns, true
 		}
 	}
@@ -278,7 +279,8 @@ func (t *Ticket) restartNow() {
 // its way, or if the stripes are locked.
 func (t *Ticket) Withdraw() (won bool) {
 	if t.ForData() {
-		if won, _ = t.claim(); won {
+		won, _ = t.claim()
+		if won {
 			t.leave()
 		}
 	}

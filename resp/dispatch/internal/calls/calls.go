@@ -49,7 +49,8 @@ func RoutingKeys(g *slot.Groups, cmd *command.Command, argv [][]byte, refs []com
 	values := 0
 	for _, r := range refs {
 		if ungrouped(r) {
-			if values++; !slot.IsValue(argv[r.Index]) {
+			values++
+			if !slot.IsValue(argv[r.Index]) {
 				return refs
 			}
 		}

@@ -85,8 +85,10 @@ func (h *Hook) TryServe(p Path, argv [][]byte) bool {
 	mark, skip := h.conn.Out.Len(), h.sess.Any(session.ReplySkip)
 	h.declines, h.declined = true, false
 	h.serveOrDecline(p, argv)
-	if h.declines = false; h.declined {
-		if calls.DiscardReply(&h.conn.Out, mark); skip {
+	h.declines = false
+	if h.declined {
+		calls.DiscardReply(&h.conn.Out, mark)
+		if skip {
 			h.sess.Set(session.ReplySkip)
 		}
 	}

@@ -174,7 +174,8 @@ func (h *Hook) setLinkContext(p Path, word []byte) {
 		if k.user == nil || k.user.Name != string(user) || k.user.User() == nil {
 			k.user = k.node.ACL.Get(string(user))
 		}
-		if account = k.user; account == nil {
+		account = k.user
+		if account == nil {
 			k.err = ErrUnknownUser
 		} else {
 			k.err = refuseRemote(account.User(), x.Login)
@@ -203,7 +204,8 @@ func (h *Hook) setLinkContext(p Path, word []byte) {
 	if s.Proto() != proto {
 		s.SetProto(proto)
 	}
-	if s.Clear(session.NoTouch | session.AskingOnce | session.TrackCaching); x.Flags&LinkNoTouch != 0 {
+	s.Clear(session.NoTouch | session.AskingOnce | session.TrackCaching)
+	if x.Flags&LinkNoTouch != 0 {
 		s.Set(session.NoTouch)
 	}
 	if x.Flags&LinkUnwatch != 0 {

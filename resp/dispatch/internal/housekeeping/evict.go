@@ -194,7 +194,8 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 		if !compressed {
 			break
 		}
-		if e.backlog = outOfTime(); e.backlog {
+		e.backlog = outOfTime()
+		if e.backlog {
 			return Fits
 		}
 	}
@@ -205,7 +206,8 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 		// Deleted data, including the rest of a large evicted value, goes before live keys.
 		switch freed, locked := e.reclaim(); {
 		case freed:
-			if e.backlog = outOfTime(); e.backlog {
+			e.backlog = outOfTime()
+			if e.backlog {
 				return Fits
 			}
 			tries = 0
@@ -220,13 +222,15 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 		futile := searched && e.in.Limits.Used()-e.in.Store.UsedBytes() > limit
 		if suspended || futile || (tries == 0 || searched) && !e.in.Store.Evictable(policy) { // no search where there is nothing: each call would make it
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
-			if e.in.Recount(); e.in.Limits.Used() <= limit {
+			e.in.Recount()
+			if e.in.Limits.Used() <= limit {
 				return Fits
 			}
 			if !e.in.Tracking.Shed(e.host.EventLoop()) { // clients can read tracked keys again, which is better than refusing a write
 				return exhausted
 			}
-			if e.backlog = outOfTime(); e.backlog {
+			e.backlog = outOfTime()
+			if e.backlog {
 				return Fits
 			}
 			continue
@@ -308,10 +312,12 @@ func (e *Evictor) compact(stripe int) (more bool) {
 // releaseAfterEviction returns the pages of evicted keys to the system if working memory has taken their place. That is on the Go heap,
 // so it cannot reuse them, and it can grow faster than housekeeping returns them.
 func (e *Evictor) releaseAfterEviction(freed int64) {
-	if e.unreleased += freed; e.unreleased < releaseStep {
+	e.unreleased += freed
+	if e.unreleased < releaseStep {
 		return
 	}
-	if e.unreleased = 0; e.in.Limits.Budget().Used() > releaseMin {
+	e.unreleased = 0
+	if e.in.Limits.Budget().Used() > releaseMin {
 		if excess := e.in.Store.Stats().DirtyBytes - releaseStep; excess > 0 {
 			e.in.Store.ReleaseFree(min(excess, max(2*freed, releaseMin)))
 		}

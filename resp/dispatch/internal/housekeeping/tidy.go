@@ -53,7 +53,8 @@ type compactionRest struct {
 }
 
 func (r *compactionRest) tick(used, arena int64) {
-	if r.ticks++; r.worked || r.ticks == restTicks || max(used-r.used, r.used-used, arena-r.arena) >= restBytes {
+	r.ticks++
+	if r.worked || r.ticks == restTicks || max(used-r.used, r.used-used, arena-r.arena) >= restBytes {
 		*r = compactionRest{used: used, arena: arena}
 	}
 }
@@ -118,7 +119,8 @@ func (t *tidier) planRelease(nowNs, maxMemory int64) {
 		t.largeAllocs, t.residentUntil = n, nowNs+residentNs
 	}
 	dirty, reserve := t.store.Stats().DirtyBytes, int64(0)
-	if t.release = max(releaseMin, dirty/releaseShare); nowNs < t.residentUntil {
+	t.release = max(releaseMin, dirty/releaseShare)
+	if nowNs < t.residentUntil {
 		reserve = min(residentMax, cmp.Or(maxMemory, math.MaxInt64)/residentShare)
 		t.release = min(t.release, dirty-reserve)
 	}
@@ -129,7 +131,8 @@ func (t *tidier) planRelease(nowNs, maxMemory int64) {
 func (t *tidier) releaseFree() (more bool) {
 	if t.release > 0 {
 		given := t.store.ReleaseFree(releaseStep)
-		if t.release -= given; given < releaseStep {
+		t.release -= given
+		if given < releaseStep {
 			t.release = 0
 		}
 	}

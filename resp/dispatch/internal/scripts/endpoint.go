@@ -35,7 +35,8 @@ func (s *Runner) findFirstKey(c *command.Ctx) {
 
 // bind gives an unbound script the slot of a call's first key, if the call has one.
 func (s *Runner) bind(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
-	if s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true); len(s.refs) == 0 {
+	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true)
+	if len(s.refs) == 0 {
 		s.unbound = !calls.Writes(flags) // after PUBLISH, it cannot run again
 		return ""
 	}

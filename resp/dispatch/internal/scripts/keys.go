@@ -184,7 +184,8 @@ func (s *Runner) lockUndeclared(c *command.Ctx, at slot.Slot) bool {
 			return true
 		}
 		s.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe
-		if s.seenAlive(); giveUp != nil && giveUp() {
+		s.seenAlive()
+		if giveUp != nil && giveUp() {
 			break
 		}
 		time.Sleep(calls.MaxBackoff)

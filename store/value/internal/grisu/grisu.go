@@ -37,10 +37,12 @@ func Append(dst []byte, f float64) []byte {
 	case plain:
 		return append(append(append(dst, digits[:point]...), '.'), digits[point:]...)
 	}
-	if dst = append(dst, digits[0]); len(digits) > 1 {
+	dst = append(dst, digits[0])
+	if len(digits) > 1 {
 		dst = append(append(dst, '.'), digits[1:]...)
 	}
-	if dst = append(dst, 'e'); point > 0 {
+	dst = append(dst, 'e')
+	if point > 0 {
 		dst = append(dst, '+')
 	}
 	return strconv.AppendInt(dst, int64(point-1), 10)
@@ -70,7 +72,8 @@ var scales = func() []scale {
 // the starting point of the search decides, so it is the same as in Redis.
 func scaleFor(exp int) (s scale, fractionBits int) {
 	for i := (int(float64(-exp-len(scales))*(math.Ln2/math.Ln10)) - firstPower) / powerStep; ; {
-		switch fractionBits = -(exp + scales[i].exp + 64); {
+		fractionBits = -(exp + scales[i].exp + 64)
+		switch {
 		case fractionBits > 60:
 			i++
 		case fractionBits < 32:

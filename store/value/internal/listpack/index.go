@@ -38,7 +38,8 @@ func indexHash(s []byte) uint64 {
 // Build indexes the first element of each of n groups of width elements. It stops and reports false if two of them are equal.
 // REQUIRES: x is the zero value.
 func (x *Index) Build(p Pack, n, width int) (distinct bool) {
-	if x.p = p; 2*n > len(x.small) {
+	x.p = p
+	if 2*n > len(x.small) {
 		x.large = make([]uint32, 2<<bits.Len(uint(n)))
 	}
 	var digits [20]byte

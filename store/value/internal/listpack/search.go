@@ -20,7 +20,8 @@ func (p Pack) Search(at int, s []byte, skip int) (found, before int) {
 	for ; ; at = p.Skip(at, skip+1) {
 		var compared int
 		at, compared = p.candidate(at, f, skip)
-		if before += compared; at < 0 {
+		before += compared
+		if at < 0 {
 			return -1, before
 		}
 		if v := p.Get(at); v.IsInt() && isNum && v.Int == num || !v.IsInt() && string(v.Str) == string(s) {
@@ -45,7 +46,8 @@ func (p Pack) candidate(at int, f filter, skip int) (found, failed int) {
 	for p = p[:p.End()]; uint(at) < uint(len(p)); failed++ {
 		switch c := int(p[at]); {
 		case uint(c-shortString) <= shortStringMax:
-			if at += c - shortString + 2; c-shortString == f.size && p[at-2] == f.last {
+			at += c - shortString + 2
+			if c-shortString == f.size && p[at-2] == f.last {
 				return at - f.size - 2, failed
 			}
 		case c < shortString:

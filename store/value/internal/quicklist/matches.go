@@ -21,7 +21,8 @@ func (l *List) Matches(s []byte, count int, back bool, fn func(i int) bool) {
 			passed += int(nd.n)
 			continue
 		}
-		if nd = l.readable(nd); nd.plain {
+		nd = l.readable(nd)
+		if nd.plain {
 			if bytes.Equal(nd.pack(), s) && !fn(first) {
 				return
 			}
@@ -37,7 +38,8 @@ func PackMatches(p listpack.Pack, s []byte, count int, back bool, fn func(i int)
 	later := make([]int, 0, 32) // a listpack is faster to search forwards
 	for at, i, n := p.First(), 0, p.Len(); ; i++ {
 		found, skipped := p.Search(at, s, 0)
-		if i += skipped; found < 0 || !back && i >= count {
+		i += skipped
+		if found < 0 || !back && i >= count {
 			break
 		}
 		if !back && !fn(i) {

@@ -10,7 +10,8 @@ type nodeRange struct{ from, to int }
 
 // markPending extends r.pending to the inner nodes among from to to-1.
 func (r *row) markPending(from, to int) {
-	switch from, to = max(from, 1), min(to, r.len()-1); {
+	from, to = max(from, 1), min(to, r.len()-1)
+	switch {
 	case from >= to:
 	case r.pending.from >= r.pending.to:
 		r.pending = nodeRange{from, to}

@@ -68,7 +68,8 @@ func (l *Loader) Add(member []byte, score float64) bool {
 	}
 	ref := s.append(member)
 	s.insertSlot(tag, ref, score)
-	if l.pending = append(l.pending, entry{tag, ref, score}); len(l.pending) == loadBatch {
+	l.pending = append(l.pending, entry{tag, ref, score})
+	if len(l.pending) == loadBatch {
 		l.Flush()
 	}
 	return true

@@ -109,13 +109,15 @@ func (sel *selection) add(nd *node) bool {
 	}
 	for at := nd.start(); at != nd.pack.End(); {
 		e := nd.read(at)
-		if at = nd.skip(e); e.flags&flagDeleted != 0 {
+		at = nd.skip(e)
+		if e.flags&flagDeleted != 0 {
 			continue
 		}
 		if t.ByID && e.id.Compare(t.MinID) >= 0 || !t.ByID && uint64(sel.left) <= t.MaxLen || e.id.Compare(sel.last) > 0 {
 			return false
 		}
-		if sel.seen = e.id; !sel.spared(e.id) {
+		sel.seen = e.id
+		if !sel.spared(e.id) {
 			sel.ids = append(sel.ids, e.id)
 			sel.left--
 		}

@@ -22,7 +22,8 @@ func (s *Stream) readable(nd *node) *node {
 
 // load sets it.nd from it.place. Unlike readable, it does not allocate.
 func (it *Iter) load() {
-	if it.nd = *it.s.nodes.at(it.place); it.nd.compressed() {
+	it.nd = *it.s.nodes.at(it.place)
+	if it.nd.compressed() {
 		it.nd.pack, it.nd.rawBytes = it.s.owner.Decoded(it.nd.pack), 0
 	}
 }
@@ -47,7 +48,8 @@ func (s *Stream) expand(at place) *node {
 	nd := old.plainCopy(s.owner.Codec().Decode(s.owner.Make(int(old.rawBytes)), old.pack))
 	s.owner.Free(pool.Of(old.pack))
 	s.nodes.set(s.gen, at, nd, s.onHeap())
-	if s.tried--; at != (place{}) {
+	s.tried--
+	if at != (place{}) {
 		s.pendingPage = uint16(min(int(s.pendingPage), at.page))
 	}
 	return nd
@@ -94,7 +96,8 @@ func (s *Stream) pendingPlaces(yield func(place) bool) {
 		if at == (place{}) || s.nodes.at(at).rawBytes != 0 {
 			continue
 		}
-		if left--; !yield(at) {
+		left--
+		if !yield(at) {
 			return
 		}
 	}
@@ -110,7 +113,8 @@ func (s *Stream) EachPendingNode(fn func(text []byte)) {
 // CompressNodes implements pool.Segmented.
 func (s *Stream) CompressNodes(buf *dictionary.Buffer, budget int) (work int) {
 	for at := range s.pendingPlaces {
-		if s.pendingPage = uint16(min(at.page, math.MaxUint16)); work >= budget {
+		s.pendingPage = uint16(min(at.page, math.MaxUint16))
+		if work >= budget {
 			return work
 		}
 		text := s.nodes.at(at).pack

@@ -145,7 +145,8 @@ func (d *Dedup) drop(r *record) {
 	d.byMessage.delete(d.s, fingerprint(p.serial, []byte(r.message)))
 	d.byProducer.delete(d.s, ID{p.serial, r.serial})
 	d.byAge.delete(d.s, ID{r.entry.Ms, r.serial})
-	if p.records--; p.records > 0 {
+	p.records--
+	if p.records > 0 {
 		d.producers.put(d.s, r.producer, p)
 		return
 	}

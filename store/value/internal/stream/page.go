@@ -28,7 +28,8 @@ type page[T item] struct {
 // newPage returns a page with a copy of items and room for at least room.
 func newPage[T item](gen uint64, items []T, room int, a account) *page[T] {
 	p := &page[T]{gen: gen, pooled: a.blocks != nil}
-	if room = max(room, len(items)); p.pooled {
+	room = max(room, len(items))
+	if p.pooled {
 		b := a.blocks.Alloc(pool.Room(room * int(unsafe.Sizeof(items[0]))))
 		a.blocks.Tag(b)
 		p.items = itemsIn[T](b)
@@ -53,7 +54,8 @@ func (p *page[T]) block() *pool.Block {
 
 // release gives up the page. It does not change p, which a clone may still read.
 func (p *page[T]) release(a account) {
-	if *a.heap -= p.bytes(); p.pooled {
+	*a.heap -= p.bytes()
+	if p.pooled {
 		a.blocks.Free(p.block())
 	}
 }

@@ -28,7 +28,8 @@ func TestPendingWalkMatchesANewWalkAfterChanges(t *testing.T) {
 		for it := g.Walk(from, owner); ; from, _ = it.ID.Next() {
 			fresh := g.Walk(from, owner)
 			more := fresh.Next()
-			if require.Equal(t, more, it.Next()); !more {
+			require.Equal(t, more, it.Next())
+			if !more {
 				break
 			}
 			require.Equal(t, fresh.Pending, it.Pending)

@@ -9,7 +9,8 @@ func (s *Stream) Owner() *pool.Owner { return &s.owner }
 // then has one number for itself and one for each of its slots. The lower half is a page of that index.
 func (s *Stream) Walk(cursor uint64, v *pool.Visitor) uint64 {
 	if cursor>>32 == 0 {
-		if cursor = s.walkNodes(cursor, v); cursor != 0 {
+		cursor = s.walkNodes(cursor, v)
+		if cursor != 0 {
 			return cursor
 		}
 		cursor = 1 << 32
@@ -22,7 +23,8 @@ func (s *Stream) Walk(cursor uint64, v *pool.Visitor) uint64 {
 				return uint64(number)<<32 | uint64(k)
 			}
 			var done bool
-			if k, done = s.walkPending(i, number-first-1, k, v); !done {
+			k, done = s.walkPending(i, number-first-1, k, v)
+			if !done {
 				return uint64(number)<<32 | uint64(k)
 			}
 			v.Budget-- // there may be many empty indexes

@@ -72,7 +72,8 @@ func foldPortable(op Op, dst []byte, operands [][]byte, at int) {
 				result = op.apply(result, word)
 			}
 		}
-		if result &^= several; len(dst)-at >= 8 {
+		result &^= several
+		if len(dst)-at >= 8 {
 			le.PutUint64(dst[at:], result)
 		} else {
 			copy(dst[at:], le.AppendUint64(make([]byte, 0, 8), result))

@@ -43,7 +43,8 @@ func (s *Service) joinQueue(w *plan.Wait) (q *waitQueue, leave func()) {
 	all, name := &s.queues, w.Queue()
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if q = all.byName[name]; q == nil {
+	q = all.byName[name]
+	if q == nil {
 		ctx, stop := context.WithCancel(s.life)
 		q = &waitQueue{turn: make(chan struct{}, 1), ready: make(chan struct{}, 1), stop: stop}
 		if all.byName == nil {
@@ -56,7 +57,8 @@ func (s *Service) joinQueue(w *plan.Wait) (q *waitQueue, leave func()) {
 	return q, func() {
 		all.mu.Lock()
 		defer all.mu.Unlock()
-		if q.clients--; q.clients == 0 {
+		q.clients--
+		if q.clients == 0 {
 			q.stop()
 			delete(all.byName, name)
 		}

@@ -212,7 +212,8 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		if ticket == nil && !r.Client.AwaitRetry(ctx) { // with a ticket, it would delay the units behind it
 			return res
 		}
-		if s.retries.Inc(); len(res.Blocked) > 0 {
+		s.retries.Inc()
+		if len(res.Blocked) > 0 {
 			s.awaitSlot(ctx, r, res.Blocked[0])
 			giveUp = s.now() + patience
 		}

@@ -55,7 +55,8 @@ func (s *Service) stepInline(c *command.Ctx, r *txn.Request, watches []watch) bo
 				ticket.Finish(func(w *resp.Writer) { w.Bulk(reply) })
 			}
 		})
-		if t.flushLocked(); t.requests[r] != nil {
+		t.flushLocked()
+		if t.requests[r] != nil {
 			ticket = c.Park(command.Park{})
 		}
 	})

@@ -152,7 +152,8 @@ func (s *Service) handle(r *txn.Request, watches []watch, reply func(txn.Respons
 
 func (t *term) handleLocked(r *txn.Request, watches []watch, reply func(txn.Response)) {
 	t.participant.SetTimeouts(t.s.timeouts()) // those of the last tick may be idleTick old
-	if t.requests[r] = reply; len(watches) > 0 {
+	t.requests[r] = reply
+	if len(watches) > 0 {
 		t.watches[r.ID] = watches
 	}
 	t.participant.Handle(r, func(got txn.Response) {
@@ -214,19 +215,22 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	defer t.exec.End()
 	r.NowMs = time.Now().UnixMilli() // no command on these stripes has seen a later time
 	t.exec.Txn().Advance(r.NowMs)
-	if r.Status, r.Err = t.available(l); r.Status != txn.OK {
+	r.Status, r.Err = t.available(l)
+	if r.Status != txn.OK {
 		return r, false
 	}
 	if len(l.Watched) > 0 && t.changed(t.watches[id], l.Watched) { // its large frame would grow the stack of every request
 		return txn.Response{Status: txn.Changed}, false
 	}
-	if r.OperandBytes = t.measure(l.Operands); r.OperandBytes > l.Limits.OperandBytes {
+	r.OperandBytes = t.measure(l.Operands)
+	if r.OperandBytes > l.Limits.OperandBytes {
 		return txn.Response{Status: txn.Failed, Err: string(plan.ErrTooLarge)}, false
 	}
 	room := int(l.Limits.ReadBytes)
 	for _, c := range l.Reads {
 		reply := t.exec.Call(c.DB, l.Proto, c.Argv, t.s.codeOf(c, r.Env), false, room+smallReply)
-		if room -= len(reply); reply == nil || room < 0 {
+		room -= len(reply)
+		if reply == nil || room < 0 {
 			return txn.Response{Status: txn.Failed, Err: string(plan.ErrReplyTooLarge)}, false
 		}
 		r.Reads = append(r.Reads, reply)

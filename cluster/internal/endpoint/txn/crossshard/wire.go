@@ -44,7 +44,8 @@ func (c *coder) flag(v *bool) {
 	if *v {
 		n = 1
 	}
-	if number(c, &n, 1); c.reading {
+	number(c, &n, 1)
+	if c.reading {
 		*v = n == 1
 	}
 }
@@ -69,7 +70,8 @@ func (c *coder) bytes(v *[]byte) {
 
 func (c *coder) text(v *string) {
 	b := []byte(*v)
-	if c.bytes(&b); c.reading {
+	c.bytes(&b)
+	if c.reading {
 		*v = string(b)
 	}
 }
@@ -194,7 +196,8 @@ func encode[T any](v *T, layout func(*coder, *T)) []byte {
 // decode ignores trailing bytes, so that later releases can append fields.
 func decode[T any](b []byte, layout func(*coder, *T)) (*T, error) {
 	c, v := coder{buf: b, reading: true}, new(T)
-	if layout(&c, v); c.bad {
+	layout(&c, v)
+	if c.bad {
 		return nil, errMalformed
 	}
 	return v, nil

@@ -135,7 +135,8 @@ func (cp *copies) evaluate(probed [][]byte) (writes []txn.Op, outcomes []outcome
 			return failed
 		}
 		box := &sandbox{copies: cp, scratch: s, events: map[keyName][][]byte{}}
-		if outcomes = box.run(cp.clock(probed)); box.failure == "" {
+		outcomes = box.run(cp.clock(probed))
+		if box.failure == "" {
 			writes = box.changes(before)
 		}
 		failure, cp.timedOut = box.failure, box.failure == errScriptTime
@@ -219,7 +220,8 @@ func (x *sandbox) changes(before []keyState) (writes []txn.Op) {
 		if !x.request.BelowLevel2 {
 			write = o.write("RESTORE", slices.Concat([][]byte{o.key, decimal(after.expireAt), after.payload, []byte("EVENTS")}, events)...)
 		}
-		if writes = append(writes, write); !x.spend(o.key, after.payload) {
+		writes = append(writes, write)
+		if !x.spend(o.key, after.payload) {
 			return nil
 		}
 	}

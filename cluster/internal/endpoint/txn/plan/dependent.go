@@ -53,7 +53,8 @@ type footprint struct {
 func (f *footprint) add(c Command, whole bool) {
 	for _, key := range dataKeys(c) {
 		f.keys[string(c.Argv[key.Index])] = true
-		if f.slots.Add(c.slot(key)); whole {
+		f.slots.Add(c.slot(key))
+		if whole {
 			f.whole.Add(c.slot(key))
 		}
 	}
@@ -79,12 +80,14 @@ func chooseCopies(commands []Command) []bool {
 	onCopies := make([]bool, len(commands))
 	written, copied := footprint{keys: map[string]bool{}}, footprint{keys: map[string]bool{}}
 	for i, c := range commands {
-		if onCopies[i] = c.dependent() && (c.Cmd.Dist.Split == dist.Copy || written.overlaps(c)); c.writes() {
+		onCopies[i] = c.dependent() && (c.Cmd.Dist.Split == dist.Copy || written.overlaps(c))
+		if c.writes() {
 			written.add(c, c.usesWholeSlot())
 		}
 	}
 	for i, c := range slices.Backward(commands) {
-		if onCopies[i] = onCopies[i] || copied.overlaps(c); onCopies[i] {
+		onCopies[i] = onCopies[i] || copied.overlaps(c)
+		if onCopies[i] {
 			copied.add(c, false)
 		}
 	}
@@ -129,7 +132,8 @@ func (b *builder) dependentTransaction(anchor slot.Slot) resp.Error {
 	b.decideBy(func(probed [][]byte) (writes []txn.Op, _ merge) {
 		if len(copied) > 0 {
 			var failure resp.Error
-			if writes, outcomes, failure = cp.evaluate(probed); failure != "" {
+			writes, outcomes, failure = cp.evaluate(probed)
+			if failure != "" {
 				return nil, fixed(errorReply(resp.ErrExecAbortBecause(failure)))
 			}
 		}
@@ -158,7 +162,8 @@ func (b *builder) include(p *Plan, late bool) step {
 	first := len(u.Ops)
 	u.Ops = append(u.Ops, own.Ops...)
 	return func(probed [][]byte) ([]txn.Op, merge) {
-		if probed = probed[first : first+len(own.Ops)]; own.Plan != nil {
+		probed = probed[first : first+len(own.Ops)]
+		if own.Plan != nil {
 			return own.Plan(probed), p.Reply
 		}
 		return nil, func([][]byte) []byte { return p.Reply(probed) }
@@ -169,7 +174,8 @@ func (b *builder) include(p *Plan, late bool) step {
 func (b *builder) holdFor(calls []txn.Op) {
 	u, ping := &b.plan.Unit, [][]byte{[]byte("PING")}
 	for _, op := range calls {
-		if u.Ops = append(u.Ops, txn.Op{Call: txn.Call{Argv: ping}, Slot: op.Slot, Write: true}); !op.Write {
+		u.Ops = append(u.Ops, txn.Op{Call: txn.Call{Argv: ping}, Slot: op.Slot, Write: true})
+		if !op.Write {
 			u.PlannedReads++
 		}
 	}

@@ -30,7 +30,8 @@ func (b *builder) transaction(r *Request) resp.Error {
 	merges := make([]merge, len(r.Commands))
 	for i := range merges {
 		var refusal resp.Error
-		if merges[i], refusal = b.queued(i, anchor); refusal != "" {
+		merges[i], refusal = b.queued(i, anchor)
+		if refusal != "" {
 			return refusal
 		}
 	}

@@ -131,7 +131,8 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 		if c.Cmd.LowerName() == "restore" && len(c.Argv) > 4 { // the owner must not take a client's "EVENTS" for a write-back
 			c.Argv[4] = bytes.ToLower(c.Argv[4])
 		}
-		if size += txn.Size([]txn.Call{{Argv: c.Argv}}) + repeatedBytes(c); size > b.maxBytes {
+		size += txn.Size([]txn.Call{{Argv: c.Argv}}) + repeatedBytes(c)
+		if size > b.maxBytes {
 			return nil, ErrTooLarge
 		}
 	}
@@ -167,7 +168,8 @@ func (b *builder) command(c Command) resp.Error {
 	case dist.ConcatByKey, dist.SumByKey, dist.SetByKey:
 		b.plan.Reply, b.plan.Splittable = b.split(c, keys), c.Cmd.Dist.Has(dist.Relaxable)
 	case dist.SetWithOptions, dist.SetIfAbsent:
-		if b.plan.Reply = b.split(c, keys); b.plan.Reply == nil {
+		b.plan.Reply = b.split(c, keys)
+		if b.plan.Reply == nil {
 			b.setIf(c, keys)
 		}
 	case dist.SetPaths:
@@ -287,7 +289,8 @@ func (b *builder) simulate(c Command, setup ...txn.Op) []byte {
 
 // validate is simulate, but makes an error the plan's reply.
 func (b *builder) validate(c Command, setup ...txn.Op) (reply []byte, valid bool) {
-	if reply = b.simulate(c, setup...); isError(reply) {
+	reply = b.simulate(c, setup...)
+	if isError(reply) {
 		b.plan.Reply = fixed(reply)
 	}
 	return reply, !isError(reply)

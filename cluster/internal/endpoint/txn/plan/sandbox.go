@@ -50,7 +50,8 @@ func (x *sandbox) fail(err resp.Error) { x.failure = cmp.Or(x.failure, err) }
 
 // spend counts words that will be sent to an owner, and reports whether the run may continue.
 func (x *sandbox) spend(words ...[]byte) bool {
-	if x.size += txn.Size([]txn.Call{{Argv: words}}) + wordBytes; x.size > x.maxBytes {
+	x.size += txn.Size([]txn.Call{{Argv: words}}) + wordBytes
+	if x.size > x.maxBytes {
 		x.fail(ErrTooLarge)
 	}
 	return x.failure == ""
@@ -74,16 +75,19 @@ func (x *sandbox) run(nowMs int64) (outcomes []outcome) {
 	room := readFactor * x.maxBytes
 	for _, c := range x.commands {
 		var code []byte
-		if x.messages = nil; c.runsScript() {
+		x.messages = nil
+		if c.runsScript() {
 			code = x.beginScript(c)
 		}
 		reply := x.exec.Call(c.DB, x.request.Proto, c.Argv, code, true, int(room)+1)
-		if room -= int64(len(reply)); x.exec.TimedOut() {
+		room -= int64(len(reply))
+		if x.exec.TimedOut() {
 			x.fail(errScriptTime)
 		} else if reply == nil || room < 0 {
 			x.fail(ErrReplyTooLarge)
 		}
-		if x.checkMemory(); x.failure != "" {
+		x.checkMemory()
+		if x.failure != "" {
 			return nil
 		}
 		outcomes = append(outcomes, outcome{reply, x.messages})
@@ -113,14 +117,16 @@ func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte 
 	}
 	at := x.firstSlot
 	x.eachKey(c, func(name keyName, ref command.KeyRef) {
-		if at = c.slot(ref); !x.declared[name] {
+		at = c.slot(ref)
+		if !x.declared[name] {
 			x.fail(errUndeclared(name.key) + x.groupAdvice([]byte(name.key)))
 		} else if at != x.byName[name].slot { // a shard channel does not follow its key into a group, so its slot is not held
 			x.fail(errUndeclared(name.key))
 		}
 	})
 	publishes := cmd.Flags&command.PubSub != 0
-	switch x.checkMemory(); {
+	x.checkMemory()
+	switch {
 	case x.failure != "" || publishes && !x.spend(argv...):
 		return errorReply(x.failure)
 	case publishes:

@@ -148,7 +148,8 @@ func (b *builder) setIf(c Command, keys []command.KeyRef) {
 	var options [][]byte
 	sample, complete := c, len(c.Argv)%2 == 1
 	if c.Cmd.Dist.Split == dist.SetWithOptions {
-		if options, complete = msetexOptions(c, keys); complete {
+		options, complete = msetexOptions(c, keys)
+		if complete {
 			sample.Argv = append([][]byte{c.Argv[0], one, one, one}, options...)
 		}
 	} else if complete {

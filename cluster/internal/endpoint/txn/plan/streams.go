@@ -71,7 +71,8 @@ func (b *builder) readGroup(c Command, keys []command.KeyRef, o streamOptions) {
 	}
 	for _, key := range keys {
 		op := txn.Op{Call: txn.Call{DB: c.DB, Argv: b.oneStream(c, keys, key.Index)}, Slot: c.slot(key), Write: true}
-		if reads = append(reads, op); o.limited() {
+		reads = append(reads, op)
+		if o.limited() {
 			op.Argv = append([][]byte{[]byte("XPEEKGROUP")}, op.Argv[1:]...)
 			b.plan.Unit.Ops = append(b.plan.Unit.Ops, op)
 		} else {

@@ -122,7 +122,8 @@ func (s *Service) replay(c *command.Ctx, p *plan) (replies []byte, err error) {
 	var encoded []byte
 	for i, call := range p.commands {
 		cmd := p.entries[i]
-		if c.Effects.Off = off || !writes(cmd); !c.Effects.Off {
+		c.Effects.Off = off || !writes(cmd)
+		if !c.Effects.Off {
 			encoded = resp.AppendCommand(encoded[:0], call.Argv...)
 		}
 		c.Txn.SelectDB(call.DB)
@@ -137,7 +138,8 @@ func (s *Service) replay(c *command.Ctx, p *plan) (replies []byte, err error) {
 			replies = append(replies, r.Reply()...)
 		}
 	}
-	if c.Effects.Off = off; to != p.From {
+	c.Effects.Off = off
+	if to != p.From {
 		_, progress := s.state()
 		s.journal(c, progress.Advance(p.Batch, to, s.held()))
 	}

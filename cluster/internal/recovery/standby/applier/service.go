@@ -103,7 +103,8 @@ func (s *Service) update(change func()) {
 	defer s.mu.Unlock()
 	change()
 	old, role := s.mu.role, standby.InForce(s.cluster(), s.mu.accepted, s.mu.progress.Role)
-	if s.mu.role = role; role.State != old.State {
+	s.mu.role = role
+	if role.State != old.State {
 		s.deps.Enforce(role)
 	}
 	if old.Writable() && !role.Writable() && s.deps.Serving() {

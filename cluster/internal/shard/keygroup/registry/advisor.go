@@ -32,12 +32,14 @@ func (a *Advisor) Observe(first, other []byte, declared bool) {
 	old, alike := a.seen.Load(), 0
 	for _, s := range *old {
 		if s.declared == declared {
-			if alike++; alike == maxAccesses || bytes.HasPrefix(first, s.first) && bytes.HasPrefix(other, s.other) {
+			alike++
+			if alike == maxAccesses || bytes.HasPrefix(first, s.first) && bytes.HasPrefix(other, s.other) {
 				return
 			}
 		}
 	}
-	if first, other = keygroup.Prefix(first), keygroup.Prefix(other); len(first) > 0 && len(other) > 0 {
+	first, other = keygroup.Prefix(first), keygroup.Prefix(other)
+	if len(first) > 0 && len(other) > 0 {
 		a.seen.CompareAndSwap(old, new(append(slices.Clone(*old), access{bytes.Clone(first), bytes.Clone(other), declared})))
 	}
 }

@@ -82,7 +82,8 @@ func (m moveSection) Clear() { m.s.setMove(keygroup.Move{}) }
 // record replaces the shard's record of a move if valid allows it. All stripes are held meanwhile.
 func (w *worker) record(move keygroup.Move, valid func() bool) (done bool) {
 	w.units.Run(time.Now().UnixMilli(), 0, new(slot.SetOf(slot.Range{Last: slot.Count - 1})), func(c *command.Ctx) {
-		if done = valid(); done {
+		done = valid()
+		if done {
 			c.Effects.Append(0, metadata.Command(keygroup.MoveSectionName, keygroup.Encode(move))...)
 			w.setMove(move)
 		}

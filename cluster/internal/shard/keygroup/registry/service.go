@@ -238,7 +238,8 @@ func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error), moveTo s
 	result, err := s.submit(keygroup.Propose(v, edit, moveTo))
 	if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && *refusal == keygroup.ErrUnconfirmed &&
 		s.await(keygroup.VoteTimeout, func(m *keygroup.Machine) bool { return !m.Unconfirmed(s.deps.View()) }) {
-		if v = s.deps.View(); keygroup.MayPropose(v) == nil {
+		v = s.deps.View()
+		if keygroup.MayPropose(v) == nil {
 			result, err = s.submit(keygroup.Propose(v, edit, moveTo))
 		}
 	}

@@ -96,7 +96,8 @@ func (w *worker) run() {
 		limit := pollEvery
 		switch action { // Next repeats an action that has failed
 		case keygroup.Idle:
-			if w.cancelScan(); recorded {
+			w.cancelScan()
+			if recorded {
 				limit = 0
 			}
 		case keygroup.Wait:
@@ -143,7 +144,8 @@ func (w *worker) inspect(state keygroup.State) (refusal *keygroup.Refusal, done 
 		refusal = state.Change.Judge(w.deps.View(), w.inspection())
 		return refusal == nil && w.known().Seq == state.Seq && ctx.Err() == nil
 	}
-	if w.cancelScan(); !w.journal(state) {
+	w.cancelScan()
+	if !w.journal(state) {
 		return nil, false
 	}
 	ended := w.disp.CurrentWriters() // cross-shard transactions from before the fence may still create keys
@@ -166,7 +168,8 @@ func (w *worker) inspection() keygroup.Inspection {
 func (w *worker) scan(target *slot.Groups, proceed func() bool) bool {
 	if w.regrouping == nil || !w.target.Equal(target) {
 		w.cancelScan()
-		if w.regrouping, w.target = w.deps.Store.Regroup(target), target; !w.regrouping.Scan(proceed) {
+		w.regrouping, w.target = w.deps.Store.Regroup(target), target
+		if !w.regrouping.Scan(proceed) {
 			w.cancelScan()
 		}
 	}
@@ -219,7 +222,8 @@ func (s *Service) addMissing() {
 			lines = readable
 		}
 		err := s.change(func(g *slot.Groups) (*slot.Groups, error) { return g.WithLines(lines) }, "")
-		if attempts++; err == nil && partial {
+		attempts++
+		if err == nil && partial {
 			continue
 		} else if err == nil {
 			return

@@ -61,7 +61,8 @@ func (s *source) beginRound(in Input) Action {
 }
 
 func (s *source) requestStore(in Input) Action {
-	if s.forwarded, s.persistent = in.Forwarded, s.Files.Persistent(); s.persistent {
+	s.forwarded, s.persistent = in.Forwarded, s.Files.Persistent()
+	if s.persistent {
 		return s.run(s.awaitStored, call(FrameSync, SyncPersistent))
 	}
 	return s.run(s.awaitStored, call(FrameSync, SyncVolatile))
@@ -114,7 +115,8 @@ func (s *source) prepare(in Input) Action {
 	}
 	s.version = v.SlotVer
 	ready := call(FrameReady, s.version)
-	if ready.Frame.Payload = in.Mark; in.Mark != nil { // the target's journal may refer only to a committed position
+	ready.Frame.Payload = in.Mark
+	if in.Mark != nil { // the target's journal may refer only to a committed position
 		return s.run(s.recordTarget, Action{Op: SendLibraries}, Action{Op: Flush}, Action{Op: CommitFrozen}, ready)
 	}
 	return s.run(s.propose, Action{Op: SendLibraries}, Action{Op: Flush}, ready, Action{Op: CommitFrozen})

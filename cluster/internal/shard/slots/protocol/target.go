@@ -71,7 +71,8 @@ func (t *target) acknowledge(in Input) Action {
 }
 
 func (t *target) begin(in Input) Action {
-	if t.begun, t.shard = true, in.View.Shard; !bytes.Equal(in.Frame.Payload, t.shard[:]) {
+	t.begun, t.shard = true, in.View.Shard
+	if !bytes.Equal(in.Frame.Payload, t.shard[:]) {
 		return t.hangUp(errors.New("the node has moved to another shard"))
 	}
 	return t.run(t.markIncoming, Action{Op: AwaitMap, Version: in.Frame.Number}, Action{Op: AwaitRelease})

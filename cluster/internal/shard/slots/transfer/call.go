@@ -27,11 +27,13 @@ type call struct {
 // parse takes the first command of b. It accepts only writes to keys of one of slots.
 func (c *call) parse(table *command.Table, b []byte, slots *slot.Set) error {
 	var n int
-	if c.argv, n = parseCommand(b, c.argv); n == 0 {
+	c.argv, n = parseCommand(b, c.argv)
+	if n == 0 {
 		return errors.New("malformed command from the source")
 	}
 	var refusal resp.Error
-	if c.cmd, refusal = table.FindJournaled(c.argv); refusal != "" {
+	c.cmd, refusal = table.FindJournaled(c.argv)
+	if refusal != "" {
 		return refusal
 	}
 	c.encoded = b[:n]

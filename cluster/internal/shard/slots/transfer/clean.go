@@ -146,7 +146,8 @@ func (c *cleaner) deleteKeys(term context.Context, from *slot.Set, step func(*co
 	defer cancel()
 	for s := range from.All {
 		for only, deleted := oneSlot(s), 1; deleted > 0; runtime.Gosched() {
-			if c.disp.AwaitBacklog(slice.Done()); slice.Err() != nil {
+			c.disp.AwaitBacklog(slice.Done())
+			if slice.Err() != nil {
 				return emptied, true
 			}
 			err := write(term, c.units, 0, &only, func(unit *command.Ctx) (err error) {
@@ -156,7 +157,8 @@ func (c *cleaner) deleteKeys(term context.Context, from *slot.Set, step func(*co
 				deleted, err = step(unit, s)
 				return err
 			})
-			if progress = err == nil; !progress {
+			progress = err == nil
+			if !progress {
 				return emptied, false
 			}
 		}
@@ -179,7 +181,8 @@ func deleteSome(c *command.Ctx, s slot.Slot, batch *words) [][]byte {
 	}
 	batch.begin("UNLINK")
 	for pos := uint64(0); len(batch.argv) <= stepKeys/2; { // unlike EachInSlot, WalkSlot prefetches
-		if pos = c.Txn.WalkSlot(s, pos, stepKeys, func(entry store.Entry) { batch.add(entry.Key()) }); pos == 0 {
+		pos = c.Txn.WalkSlot(s, pos, stepKeys, func(entry store.Entry) { batch.add(entry.Key()) })
+		if pos == 0 {
 			break
 		}
 	}
@@ -193,7 +196,8 @@ func deleteSome(c *command.Ctx, s slot.Slot, batch *words) [][]byte {
 // selectNonEmpty selects the first database from db on that has keys in s.
 func selectNonEmpty(t *store.Txn, s slot.Slot, db int) bool {
 	for ; db < t.Store().Databases(); db++ {
-		if t.SelectDB(db); t.CountInSlot(s) > 0 {
+		t.SelectDB(db)
+		if t.CountInSlot(s) > 0 {
 			return true
 		}
 	}

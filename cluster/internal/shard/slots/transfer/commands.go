@@ -121,14 +121,17 @@ func parseExports(v *topology.View, args [][]byte) (jobs []*job, _ resp.Error) {
 			return nil, refusal
 		}
 		j := newJob(true, target, slots)
-		if args = rest[2:]; len(args) >= 2 && command.Is(args[0], "RATE") {
+		args = rest[2:]
+		if len(args) >= 2 && command.Is(args[0], "RATE") {
 			var ok bool
-			if j.rate, ok = value.ParseInt(args[1]); !ok || j.rate < 0 {
+			j.rate, ok = value.ParseInt(args[1])
+			if !ok || j.rate < 0 {
 				return nil, "ERR RATE must be a number of bytes per second, or 0 for no limit."
 			}
 			args = args[2:]
 		}
-		if j.noEvict = len(args) > 0 && command.Is(args[0], "NOEVICT"); j.noEvict {
+		j.noEvict = len(args) > 0 && command.Is(args[0], "NOEVICT")
+		if j.noEvict {
 			args = args[1:]
 		}
 		jobs = append(jobs, j)

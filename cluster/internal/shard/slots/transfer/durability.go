@@ -179,7 +179,8 @@ func (e *Engine) withReplicas(ctx context.Context, j *job, replicas []*topology.
 		return err
 	}
 	for _, t := range tasks {
-		if <-t.done; t.err != nil {
+		<-t.done
+		if t.err != nil {
 			return t.err
 		}
 	}

@@ -231,7 +231,8 @@ func (e *Engine) changeTerm(term uint64) (changed bool) {
 		return false
 	}
 	e.endTerm(protocol.ErrDemoted)
-	if e.termNumber = term; term != 0 {
+	e.termNumber = term
+	if term != 0 {
 		e.term, e.endTerm = context.WithCancelCause(e.life)
 	}
 	e.table.Reset()

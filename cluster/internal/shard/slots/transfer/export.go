@@ -208,7 +208,8 @@ func (x *exporter) copy() error {
 			var size int64
 			size, done = x.out.step(s)
 			// Under heavy writes the copy still gets a fair share of the link.
-			if queued += size; queued < min(max(batch, int64(x.out.pending())), copyBacklog/2) {
+			queued += size
+			if queued < min(max(batch, int64(x.out.pending())), copyBacklog/2) {
 				continue
 			}
 			queued = 0
@@ -312,7 +313,8 @@ func (x *exporter) awaitUnits() error {
 
 func countKeys(t *store.Txn, slots *slot.Set) (n int64) {
 	for db := range t.Store().Databases() {
-		if t.SelectDB(db); t.Store().DBSize(db) > 0 {
+		t.SelectDB(db)
+		if t.Store().DBSize(db) > 0 {
 			for s := range slots.All {
 				n += int64(t.CountInSlot(s))
 			}
@@ -358,7 +360,8 @@ func (x *exporter) sendLarge(c *chunk) error {
 		err := x.send(protocol.Frame{Kind: protocol.FrameCommands, Number: uint64(c.db), Payload: x.pieces})
 		x.charge(len(x.pieces))
 		x.out.sentPiece(len(x.pieces))
-		if x.pieces = x.pieces[:0]; err != nil {
+		x.pieces = x.pieces[:0]
+		if err != nil {
 			return err
 		}
 		return x.pace(func() error { return nil })
@@ -366,7 +369,8 @@ func (x *exporter) sendLarge(c *chunk) error {
 	perPart := float64(c.size) / float64(max(c.large.Parts(), 1))
 	x.encoder.Emit = func(argv [][]byte, parts int) error {
 		x.job.bytesDone.Add(int64(perPart * float64(parts)))
-		if x.pieces = resp.AppendCommand(x.pieces, argv...); len(x.pieces) < frameBytes {
+		x.pieces = resp.AppendCommand(x.pieces, argv...)
+		if len(x.pieces) < frameBytes {
 			return nil
 		}
 		return flush()

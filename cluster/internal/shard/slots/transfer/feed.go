@@ -78,7 +78,8 @@ func (f *feed) forwards(db int, encoded []byte) bool {
 	if refusal != "" {
 		return true // the target fails the job, which is better than losing a write
 	}
-	if f.refs, _ = cmd.KeysOf(f.argv, f.refs[:0], false); len(f.refs) == 0 {
+	f.refs, _ = cmd.KeysOf(f.argv, f.refs[:0], false)
+	if len(f.refs) == 0 {
 		return false
 	}
 	if s := f.store.Slot(f.argv[f.refs[0].Index]); int(s) != f.slot {
@@ -129,7 +130,8 @@ func (f *feed) step(s slot.Slot) (size int64, done bool) {
 		return size, false
 	}
 	f.db = f.store.Databases()
-	if size = f.copyStale(); len(f.stale) > 0 {
+	size = f.copyStale()
+	if len(f.stale) > 0 {
 		return size, false
 	}
 	f.slot = -1
@@ -162,7 +164,8 @@ func (f *feed) advance(s slot.Slot) (size int64) {
 		}
 		size += f.copyEntry(e.Entry)
 	}
-	if f.hash = next; next == 0 {
+	f.hash = next
+	if next == 0 {
 		f.db++
 	}
 	return size

@@ -239,7 +239,8 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 				if err := m.replayer.Replay(next.cmd, next.argv, next.encoded); err != nil {
 					return fmt.Errorf("%s failed in slot %d: %w", next.cmd.Name, s, err)
 				}
-				if args, commands = args+len(next.argv), commands[len(next.encoded):]; len(commands) > 0 {
+				args, commands = args+len(next.argv), commands[len(next.encoded):]
+				if len(commands) > 0 {
 					err = next.parse(table, commands, &m.job.slots)
 				}
 			}

@@ -98,7 +98,8 @@ func (e *Engine) register(jobs ...*job) resp.Error {
 		j.ctx, j.cancel = context.WithCancelCause(e.term)
 		// A retried job replaces its earlier attempt.
 		e.jobs = slices.DeleteFunc(e.jobs, func(old *job) bool { return old.id == j.id && old.phase.finished() })
-		if e.jobs = append(e.jobs, j); len(e.jobs) > maxJobs {
+		e.jobs = append(e.jobs, j)
+		if len(e.jobs) > maxJobs {
 			oldest := slices.IndexFunc(e.jobs, func(old *job) bool { return old.phase.finished() })
 			e.jobs = slices.Delete(e.jobs, oldest, oldest+1)
 		}
@@ -160,7 +161,8 @@ func (e *Engine) update(j *job, change func(*status)) {
 
 func (e *Engine) enter(j *job, p phase) {
 	e.update(j, func(s *status) {
-		if s.phase = p; p == copying {
+		s.phase = p
+		if p == copying {
 			s.started = s.updated
 		}
 	})
@@ -181,7 +183,8 @@ func (e *Engine) settle(j *job) {
 			return
 		}
 		s.claims = false
-		if e.table.Unclaim(&j.slots); j.term.Err() == nil {
+		e.table.Unclaim(&j.slots)
+		if j.term.Err() == nil {
 			e.table.Settle(&j.slots)
 		}
 	})

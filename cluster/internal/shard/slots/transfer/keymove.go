@@ -153,7 +153,8 @@ func (m *importer) copyFrom(shard string, seq uint64) (err error) {
 			return nil
 		case f.Kind == protocol.FrameCommands:
 			err = m.applyFrame(m.job.ctx, f)
-			if uncommitted += len(f.Payload); err == nil && uncommitted >= protocol.SyncBytes {
+			uncommitted += len(f.Payload)
+			if err == nil && uncommitted >= protocol.SyncBytes {
 				uncommitted, err = 0, m.performCommon(m.job.ctx, m.job, protocol.Action{Op: protocol.Commit})
 			}
 		default:
@@ -196,7 +197,8 @@ func (e *Engine) eachSurplus(ctx context.Context, move keygroup.Move, visit func
 					return protocol.ErrReassign
 				}
 				c.Txn.SetView(store.ViewStream)
-				if more = selectNonEmpty(c.Txn, s, db); !more {
+				more = selectNonEmpty(c.Txn, s, db)
+				if !more {
 					return nil
 				}
 				if c.Txn.DB() != db {

@@ -61,7 +61,8 @@ func (s *keySender) send(key keygroup.Key) error {
 	}
 	var large *record
 	s.encoder.Emit = func(argv [][]byte, _ int) error {
-		if s.commands = resp.AppendCommand(s.commands, argv...); large == nil || len(s.commands) < frameBytes {
+		s.commands = resp.AppendCommand(s.commands, argv...)
+		if large == nil || len(s.commands) < frameBytes {
 			return nil
 		}
 		return s.flush()

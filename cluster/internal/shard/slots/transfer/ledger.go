@@ -116,7 +116,8 @@ func (e *Engine) storeWhenIdle() {
 // maintainUnconfirmed drops the unconfirmed keys that no primary will settle.
 func (e *Engine) maintainUnconfirmed() {
 	orphaned := e.ticker.orphaned
-	if e.ticker.orphaned = 0; e.Ledger.Len() == 0 {
+	e.ticker.orphaned = 0
+	if e.Ledger.Len() == 0 {
 		return
 	}
 	e.mu.Lock()
@@ -130,7 +131,8 @@ func (e *Engine) maintainUnconfirmed() {
 			e.Ledger.Maintain(func(s slot.Slot) bool { return v.Leading && slots.Elsewhere(v, s) })
 		})
 	case v.Primary >= 0 && v.Nodes[v.Primary].ID.String() != e.Ledger.Writer() && e.following():
-		if e.ticker.orphaned = orphaned + 1; orphaned >= restateTicks {
+		e.ticker.orphaned = orphaned + 1
+		if orphaned >= restateTicks {
 			e.Ledger.Clear()
 		}
 	}

@@ -35,7 +35,8 @@ func (e *Engine) measureKeys(ctx context.Context, slots *slot.Set, compresses bo
 			return
 		}
 		size.keys, size.bytes = size.keys+1, size.bytes+entry.MemoryUsage()
-		if size.growth += e.IndexBytes(t.DB(), entry); compresses {
+		size.growth += e.IndexBytes(t.DB(), entry)
+		if compresses {
 			size.growth -= estimator.FurtherSaving(entry)
 		} else {
 			size.growth += entry.SavedBytes()
@@ -45,9 +46,11 @@ func (e *Engine) measureKeys(ctx context.Context, slots *slot.Set, compresses bo
 		size = slotSize{}
 		for db, pos, more := 0, uint64(0), true; more && ctx.Err() == nil; {
 			t.Begin(e.Store, 0, s)
-			if more = selectNonEmpty(&t, s, db); more {
+			more = selectNonEmpty(&t, s, db)
+			if more {
 				pos = t.WalkSlot(s, pos, stepKeys, count)
-				if db = t.DB(); pos == 0 {
+				db = t.DB()
+				if pos == 0 {
 					db++
 				}
 			}

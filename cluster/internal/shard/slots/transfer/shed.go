@@ -42,7 +42,8 @@ func (e *Engine) Shed(ctx context.Context, slots *slot.Set, policy store.Policy)
 			e.disp.AwaitBacklog(term.Done())
 			err = write(term, units, 0, &only, func(c *command.Ctx) error {
 				c.Txn.SetView(store.ViewStream)
-				if more = selectNonEmpty(c.Txn, s, db); !more {
+				more = selectNonEmpty(c.Txn, s, db)
+				if !more {
 					return nil
 				}
 				if c.Txn.DB() != db {

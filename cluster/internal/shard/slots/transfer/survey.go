@@ -35,7 +35,8 @@ func (e *Engine) ClaimLoaded() {
 	}
 	var reply core.AdminReply
 	for range claimAttempts {
-		if reply, _ = e.cluster.DoWait(core.Admin{Kind: core.AdminLoaded, Slots: slices.Collect(held.All)}, claimTimeout); reply.Err == "" {
+		reply, _ = e.cluster.DoWait(core.Admin{Kind: core.AdminLoaded, Slots: slices.Collect(held.All)}, claimTimeout)
+		if reply.Err == "" {
 			return
 		}
 	}

@@ -49,7 +49,8 @@ func (r *Replayer) Full() bool { return len(r.waiting) >= maxWaiting || r.valueM
 // Resume queues the steps that waited for replies, and reports whether there were any. REQUIRES: all queued commands have been sent.
 func (r *Replayer) Resume() bool {
 	tasks := r.waiting
-	if r.waiting = nil; len(tasks) == 0 {
+	r.waiting = nil
+	if len(tasks) == 0 {
 		r.valueMoves = 0
 		return false
 	}
@@ -144,11 +145,13 @@ func (r *Replayer) moveAcrossSlots(s Step, offset int64) {
 	var taken bool
 	var put []string // stays nil if the data is unknown
 	r.After(s.Key, func() {
-		if taken = r.exceptions.Skips(s.Key, offset); taken {
+		taken = r.exceptions.Skips(s.Key, offset)
+		if taken {
 			return
 		}
 		r.send(s.Key, func(replies []resp.Value) {
-			switch taken = true; {
+			taken = true
+			switch {
 			case !found(replies) || r.exceptions.Skips(s.Key, offset):
 				r.exceptions.MarkStale(s.Key)
 			case m.Push != "":

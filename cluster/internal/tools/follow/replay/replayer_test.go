@@ -47,7 +47,8 @@ func (l lists) run(argv ...string) resp.Value {
 		return element
 	default:
 		at := map[string]int{"LPOP": 0, "RPOP": len(old) - 1}[name]
-		if l[key] = slices.Delete(slices.Clone(old), at, at+1); len(old) == 1 {
+		l[key] = slices.Delete(slices.Clone(old), at, at+1)
+		if len(old) == 1 {
 			delete(l, key)
 		}
 		return bulk(old[at])
@@ -106,7 +107,8 @@ func (r *rig) flush() int {
 	}
 	stale := r.exceptions.Stale()
 	for _, key := range stale {
-		if delete(r.target, key.Name); r.source[key.Name] != nil {
+		delete(r.target, key.Name)
+		if r.source[key.Name] != nil {
 			r.target[key.Name] = r.source[key.Name]
 		}
 		r.exceptions.Copied(key, r.offset)

@@ -72,7 +72,8 @@ func (u *Unreplicated) Advance(c Command) (suspect bool) {
 		return false
 	}
 	suspect = u.settle(c.End - 1)
-	if u.counted = c.End; c.Argv[0] == "BITFIELD" {
+	u.counted = c.End
+	if c.Argv[0] == "BITFIELD" {
 		u.missing--
 	}
 	return u.settle(c.End) || suspect

@@ -214,7 +214,8 @@ func EachFault(test func(c *Cluster, fault Fault)) error {
 			}
 			test(c, fault)
 			c.Close()
-			if more = c.Failed(); !more && after == 0 {
+			more = c.Failed()
+			if !more && after == 0 {
 				return fmt.Errorf("the test of the fault %q has no write", fault)
 			}
 		}

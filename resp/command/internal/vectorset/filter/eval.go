@@ -254,7 +254,8 @@ func (f *Filter) readFields(object []byte) bool {
 		}
 		name := f.readScalar()
 		if i, wanted := f.fields[string(name.text)]; name.kind == text && wanted && f.values[i].kind == missing {
-			if f.values[i] = f.readValue(); f.values[i].kind == missing {
+			f.values[i] = f.readValue()
+			if f.values[i].kind == missing {
 				return false
 			}
 			needed--
@@ -276,7 +277,8 @@ func (f *Filter) readValue() operand {
 		if item.kind == missing {
 			return item
 		}
-		if f.items = append(f.items, item); len(f.items) > MaxItems {
+		f.items = append(f.items, item)
+		if len(f.items) > MaxItems {
 			return operand{}
 		}
 	}

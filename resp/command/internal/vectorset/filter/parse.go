@@ -106,7 +106,8 @@ func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
 // accept consumes a token. A word must not be followed by a letter.
 func (p *parser) accept(token string) bool {
 	after, ok := bytes.CutPrefix(p.skipSpace(), []byte(token))
-	if ok = ok && (!isLetter(token[0]) || len(after) == 0 || !isLetter(after[0])); ok {
+	ok = ok && (!isLetter(token[0]) || len(after) == 0 || !isLetter(after[0]))
+	if ok {
 		p.rest = after
 	}
 	return ok

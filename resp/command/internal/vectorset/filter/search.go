@@ -169,7 +169,8 @@ func (e *Expression) Eval(row []Value, scratch *[]Value, spend func(steps int) e
 			var result Value
 			result, err = c.Call(stack[len(stack)-c.args:])
 			stack = append(stack[:len(stack)-c.args], result)
-			if computed += len(result.text) + 64*len(result.items); computed > maxComputedBytes {
+			computed += len(result.text) + 64*len(result.items)
+			if computed > maxComputedBytes {
 				err = fmt.Errorf("an expression may compute at most %d bytes per row", maxComputedBytes)
 			}
 		default:
