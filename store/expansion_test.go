@@ -38,8 +38,11 @@ func TestOneCommandExpandsFewNodes(t *testing.T) {
 				s := element(serial, padding)
 				if serial%every != 0 {
 					kept = append(kept, s)
-				} else if removed = append(removed, s); typ == value.List {
-					s = removed[0]
+				} else {
+					removed = append(removed, s)
+					if typ == value.List {
+						s = removed[0]
+					}
 				}
 				addElement(o, s)
 			}

@@ -113,8 +113,11 @@ func (t *tail) step() bool {
 	from, to, due := t.stream.TrimTail()
 	if from < to {
 		t.queue.discard(from)
-	} else if t.queue.clear(); !due {
-		return false
+	} else {
+		t.queue.clear()
+		if !due {
+			return false
+		}
 	}
 	if time.Since(t.failedAt) < tailRetry {
 		return t.stream.EvictHold(t.failure)

@@ -158,7 +158,10 @@ func TestAtomicMigrationUnderWrites(t *testing.T) {
 				})
 				if redis.HasErrorPrefix(err, "MOVED") || redis.HasErrorPrefix(err, "EXECABORT") {
 					here, there = there, here
-				} else if n++; !assert.NoError(t, err) || !assert.Equal(t, n, replies[0].(*redis.IntCmd).Val()) {
+					continue
+				}
+				n++
+				if !assert.NoError(t, err) || !assert.Equal(t, n, replies[0].(*redis.IntCmd).Val()) {
 					return
 				}
 			}

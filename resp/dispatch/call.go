@@ -40,8 +40,11 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 	w.took = max(w.ended-start, 0)
 	if w.unfinished {
 		w.noteUnfinished()
-	} else if w.count(w.took); !w.waker.Rerunning() && w.d.feed.Active() {
-		w.tellMonitors(cmd)
+	} else {
+		w.count(w.took)
+		if !w.waker.Rerunning() && w.d.feed.Active() {
+			w.tellMonitors(cmd)
+		}
 	}
 	w.settle(dirty, base, events)
 }

@@ -122,8 +122,11 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 	if !l.checkInput(c, len(buf)) && !l.weigh(c, len(buf)) && c.paused == 0 { // check first: a large request can arrive in few reads
 		if c.mustDrain(len(buf)) {
 			c.draining = true
-		} else if used = l.turn(c, buf, known); used > 0 && c.uploading {
-			c.uploading, c.progressMs = false, 0
+		} else {
+			used = l.turn(c, buf, known)
+			if used > 0 && c.uploading {
+				c.uploading, c.progressMs = false, 0
+			}
 		}
 	}
 	own := len(c.in) > 0 && len(buf) > 0 && &c.in[0] == &buf[0]

@@ -86,8 +86,11 @@ func (r *sketchReader) data(s pagedSketch, from, to uint64) {
 		var part []byte
 		if size := min(to-from, sketch.PageBytes); special {
 			part, whole = whole[:size], whole[size:]
-		} else if part, r.err = d.take(int(size)); r.err != nil {
-			return
+		} else {
+			part, r.err = d.take(int(size))
+			if r.err != nil {
+				return
+			}
 		}
 		s.Write(from, part)
 		from += uint64(len(part))

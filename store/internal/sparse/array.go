@@ -120,8 +120,11 @@ func (a *Array) Scan(from, to uint64, visit func(index uint64, value []byte) boo
 		if from <= to {
 			p, ok = a.after(p)
 			ok = ok && a.ref(p).first <= to
-		} else if ok = a.ref(p).first > to; ok {
-			p, ok = a.before(p)
+		} else {
+			ok = a.ref(p).first > to
+			if ok {
+				p, ok = a.before(p)
+			}
 		}
 	}
 }

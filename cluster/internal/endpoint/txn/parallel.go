@@ -39,8 +39,11 @@ func (c *Coordinator) holdAtOnce() {
 		c.net.Call(p.Node, r, c.timeouts.Hold, func(got Response) {
 			if got.Status != OK || len(got.Reads) != len(p.readAt) {
 				refusal = got
-			} else if c.held(p, r, got); c.left.ReadBytes < 0 || p == c.home && got.Epoch != epoch {
-				refusal = Response{Status: Busy}
+			} else {
+				c.held(p, r, got)
+				if c.left.ReadBytes < 0 || p == c.home && got.Epoch != epoch {
+					refusal = Response{Status: Busy}
+				}
 			}
 			pending--
 			switch {

@@ -64,7 +64,10 @@ func (p Progress) with(slots slot.Set, at Position) Progress {
 	for _, s := range p.Spans {
 		if s.At == at {
 			slots.Union(&s.Slots.Set)
-		} else if s.Slots.Subtract(&slots); !s.Slots.Empty() {
+			continue
+		}
+		s.Slots.Subtract(&slots)
+		if !s.Slots.Empty() {
 			spans = append(spans, s)
 		}
 	}

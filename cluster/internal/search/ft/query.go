@@ -207,8 +207,11 @@ func (p *queryParser) param(name string) string {
 	v, found := p.params[name]
 	if !found {
 		p.fail(fmt.Errorf("No such parameter `%.64s`", name))
-	} else if p.paramBytes += len(v); p.paramBytes > MaxRequestBytes {
-		p.fail(errLimit("the size of the query with its parameters", MaxRequestBytes))
+	} else {
+		p.paramBytes += len(v)
+		if p.paramBytes > MaxRequestBytes {
+			p.fail(errLimit("the size of the query with its parameters", MaxRequestBytes))
+		}
 	}
 	return string(v)
 }

@@ -176,7 +176,10 @@ func (p *planner) show(name string, at int) {
 	l, o := &p.r.layout, output{name: name, column: at, nullable: p.grouped || p.r.columns[at].kind == computedColumn}
 	if i := l.find(name); i >= 0 {
 		l.outputs[i] = o
-	} else if l.outputs = append(l.outputs, o); len(l.outputs) > MaxColumns {
+		return
+	}
+	l.outputs = append(l.outputs, o)
+	if len(l.outputs) > MaxColumns {
 		p.fail(errLimit("the number of properties", MaxColumns))
 	}
 }

@@ -57,9 +57,13 @@ func (f *follower) store(key replay.Key, rec *rdb.Record) {
 	f.target.store(key, rec)
 	f.vectors.copied(key, rec)
 	f.changes.Remove(key)
-	if known := f.altered[key] != ""; rec == nil || rec.Altered == "" {
+	known := f.altered[key] != ""
+	if rec == nil || rec.Altered == "" {
 		delete(f.altered, key)
-	} else if f.altered[key] = rec.Altered; !known && len(f.altered) <= namedRepairs {
+		return
+	}
+	f.altered[key] = rec.Altered
+	if !known && len(f.altered) <= namedRepairs {
 		f.eventf("warning: %s", f.altered.describe(key))
 	}
 }

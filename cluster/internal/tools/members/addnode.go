@@ -79,10 +79,13 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 		added.Role, added.Primary = "replica", primary.Addr()
 		as = fmt.Sprintf("a replica of %s (%s)", primary.Addr(), primary.ID)
 		warnOfSharedZone(plan, &facts[0], primary.Addr(), primary.Zone)
-	} else if added.Witness = facts[0].Witness; added.Witness {
-		as = "a witness"
 	} else {
-		plan.WarnOfLibraries(ctx, c.Entry, newcomer)
+		added.Witness = facts[0].Witness
+		if added.Witness {
+			as = "a witness"
+		} else {
+			plan.WarnOfLibraries(ctx, c.Entry, newcomer)
+		}
 	}
 	members := len(c.Nodes)
 	if manage.Find(c.Nodes, added.ID) != nil {

@@ -142,7 +142,10 @@ func (p *Primary) pipeline(ctx context.Context, r *session.Remote, batch []Comma
 	for i, v := range all {
 		if len(selects) == 0 || selects[0] != i {
 			replies = append(replies, v)
-		} else if selects = selects[1:]; v.Err() != nil {
+			continue
+		}
+		selects = selects[1:]
+		if v.Err() != nil {
 			return nil, fmt.Errorf("SELECT: %w", v.Err())
 		}
 	}

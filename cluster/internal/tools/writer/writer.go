@@ -69,7 +69,9 @@ func (w *Writer) Write(ctx context.Context, at slot.Slot, c Command) error {
 	p := w.owners[at]
 	if p == nil {
 		return errNoOwner(at)
-	} else if p.Add(c); !p.Full() {
+	}
+	p.Add(c)
+	if !p.Full() {
 		return nil
 	}
 	err := p.Send(ctx, p.pipeline)

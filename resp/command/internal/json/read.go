@@ -41,7 +41,10 @@ func (c *call) getOptions(paths [][]byte) (_ [][]byte, format replyFormat, ok bo
 		}
 		if option != nil {
 			*option = args[0]
-		} else if format, ok = c.parseFormat(args[0], formatString); !ok {
+			continue
+		}
+		format, ok = c.parseFormat(args[0], formatString)
+		if !ok {
 			return nil, "", false
 		}
 	}

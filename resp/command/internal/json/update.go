@@ -71,7 +71,10 @@ func (c *call) runUpdate(
 	for n, i := range c.order {
 		if n > 0 && bytes.Equal(matches[i].Location, matches[c.order[n-1]].Location) {
 			c.results[i] = c.results[c.order[n-1]]
-		} else if c.results[i] = apply(matches[i], c.results[i]); !c.usedWide {
+			continue
+		}
+		c.results[i] = apply(matches[i], c.results[i])
+		if !c.usedWide {
 			c.propagateMatches(matches[i])
 		}
 	}

@@ -149,8 +149,11 @@ func (h *Hook) serveLink(p Path, argv [][]byte) {
 		}
 		if flags&LinkMayWait != 0 {
 			p.Serve(argv)
-		} else if h.serveOrDecline(p, argv); p.Took() >= slowCommandNs {
-			k.batchNs += p.Took()
+		} else {
+			h.serveOrDecline(p, argv)
+			if p.Took() >= slowCommandNs {
+				k.batchNs += p.Took()
+			}
 		}
 	}
 }
