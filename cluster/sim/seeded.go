@@ -164,6 +164,17 @@ func (f *fleet) mayWipe(p *proc) bool {
 	if !p.up || !slices.ContainsFunc(f.seeds, remembers) {
 		return false
 	}
+	// Without host names, only the address ties an empty node to its predecessor.
+	hasOldAddress := func(q *proc) bool {
+		if q == p || q.view == nil {
+			return false
+		}
+		i, known := q.view.Find(p.id)
+		return known && q.view.Nodes[i].IP != p.ip
+	}
+	if !f.named && f.moves > 0 && slices.ContainsFunc(f.w.procs, hasOldAddress) {
+		return false
+	}
 	if len(f.w.check.sets) > 0 {
 		return p.insp.VoterVer > 0 && f.ready() && f.w.spared(p)
 	}
