@@ -16,7 +16,7 @@ type checker struct {
 	w *World
 
 	decided map[recKey]bus.Rec
-	knownAt recordHolders
+	cloned  cloneRecords
 	newest  map[bus.ShardID]bus.Rec   // decided
 	raised  map[bus.ShardID][]bus.Rec // proposed, newer than newest
 	sets    map[verKey]voterSet       // decided voter sets
@@ -92,7 +92,7 @@ type ledger struct {
 }
 
 func (c *checker) init(w *World) {
-	*c = checker{w: w, knownAt: recordHolders{}, decided: map[recKey]bus.Rec{}, newest: map[bus.ShardID]bus.Rec{}, raised: map[bus.ShardID][]bus.Rec{},
+	*c = checker{w: w, cloned: cloneRecords{holders: map[recKey][]*proc{}}, decided: map[recKey]bus.Rec{}, newest: map[bus.ShardID]bus.Rec{}, raised: map[bus.ShardID][]bus.Rec{},
 		sets: map[verKey]voterSet{}, topSet: map[bus.ClusterID]uint64{}, maps: map[verKey]string{}, topMap: map[bus.ClusterID]uint64{},
 		regs: map[bus.NodeID]map[bus.ShardID]bus.Register{}, installed: map[bus.NodeID]uint64{}, lives: map[bus.Member]dataLife{},
 		forgotten: map[bus.NodeID]core.Mono{}, served: map[bus.ShardID]served{}, rounds: map[round]*ballotBox{}, codec: bus.NewCodec()}
@@ -401,10 +401,9 @@ func (c *checker) record(p *proc, r *bus.Rec) {
 		w.violated("set without its primary", "%s of shard %s", at(r), r.Shard.Short())
 	}
 	k := recKey{r.Shard, r.Epoch, r.Seq}
-	defer c.knownAt.note(p, k)
+	defer c.cloned.note(p, k)
 	if old, ok := c.decided[k]; ok {
-		if !sameRec(&old, r) {
-			w.alone = w.alone || c.knownAt.hiddenFromTwin(p, k, &old, r)
+		if !sameRec(&old, r) && !c.cloned.excuses(p, k, &old, r) {
 			w.violated("record decided twice", "shard %s %s: primary %s set %v, and at %s primary %s set %v", r.Shard.Short(), at(r),
 				w.name(old.Primary.ID), c.members(&old), p, w.name(r.Primary.ID), c.members(r))
 		}

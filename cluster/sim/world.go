@@ -160,7 +160,7 @@ var ofOneProcess = map[string]bool{
 }
 
 // ofOneVoter are those that a voter breaks as well when it is alone in its set: until the older process hears of the newer one,
-// each of the two is a majority. A partition can have the same effect; see hiddenFromTwin.
+// each of the two is a majority.
 var ofOneVoter = map[string]bool{
 	"record decided twice": true, "two primaries in one epoch": true, "slot map decided twice": true, "slot served by two shards": true,
 	"voter set decided twice": true, "winner was not in the set": true, "not based on the highest record": true,
