@@ -177,8 +177,11 @@ func (w *World) allServed() bool {
 // awaitsFirstPrimary reports whether the replica p waits for a primary that stopped before there were voters, when failover is
 // manual, and the founder has left p out of the first in-sync set.
 func (w *World) awaitsFirstPrimary(p *proc) bool {
-	primary := w.byID(p.view.Wait.Node)
-	return primary != nil && !primary.running() && primary.insp.VoterVer == 0 && p.view.Primary >= 0 && len(p.view.Rec.ISR) == 1
+	primary, rec := w.byID(p.view.Wait.Node), p.view.Rec
+	if primary == nil || primary.running() || primary.insp.VoterVer > 0 {
+		return false
+	}
+	return p.view.Primary >= 0 && rec.Primary.ID == primary.id && len(rec.ISR) == 1
 }
 
 // unformed: some node does not know of voters.

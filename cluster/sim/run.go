@@ -340,7 +340,7 @@ func (p *Params) healLimit() core.Mono {
 
 // rewriteLimit is how long a replica may wait for the base of its AOF, behind a running rewrite; see awaitBase.
 func (p *Params) rewriteLimit() core.Mono {
-	return core.Mono(b2i(p.Strict && p.FsyncAlways)) * 2 * p.saveMax
+	return core.Mono(b2i(p.Strict && p.FsyncAlways && p.persistence != memoryOnly)) * 2 * p.saveMax
 }
 
 // coldLimit is what a shard needs longer whose last set nobody has survived in.
