@@ -4,6 +4,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
+	"github.com/sextantdb/sextant/store"
 )
 
 const (
@@ -285,18 +286,18 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 // stripe until that has caught up, because one hash tag can hold all the holes.
 func (e *Evictor) compactAfterEviction(freed int64) {
 	for e.evicted = min(e.evicted+freed, compactBurst); e.evicted >= compactEvery; e.evicted -= compactEvery {
-		if !e.compact(e.compacted) {
+		txn := e.host.TryStripe(e.compacted)
+		if txn == nil && !e.host.ScriptHolds(e.compacted) {
+			return // the next eviction continues here; a script may take too long for that
+		}
+		if txn == nil || !e.compact(txn) {
 			e.compacted = (e.compacted + 1) % e.in.Store.Stripes()
 		}
 	}
 }
 
-// compact takes up to compactSteps steps in a stripe, and reports whether it needs more.
-func (e *Evictor) compact(stripe int) (more bool) {
-	txn := e.host.TryStripe(stripe)
-	if txn == nil {
-		return false // the next pass or the tidier compacts it
-	}
+// compact takes up to compactSteps steps in the stripe of txn, ends txn, and reports whether the stripe needs more.
+func (e *Evictor) compact(txn *store.Txn) bool {
 	defer txn.End()
 	for range compactSteps {
 		if !txn.Fragmented(e.in.Store.UsedBytes()) {

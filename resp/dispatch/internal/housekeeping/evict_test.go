@@ -22,10 +22,12 @@ type evictingHost struct {
 	Host
 	store     *store.Store
 	txn       store.Txn
+	script    bool  // a script holds every locked stripe
 	peakWaste int64 // the most resident bytes of the arena that held no data
 }
 
 func (h *evictingHost) EventLoop() *server.Loop          { return nil }
+func (h *evictingHost) ScriptHolds(int) bool             { return h.script }
 func (h *evictingHost) LockStripe(stripe int) *store.Txn { return h.TryStripe(stripe) }
 
 func (h *evictingHost) TryStripe(stripe int) *store.Txn {
@@ -62,4 +64,20 @@ func TestLongEvictionFromOneHashTagReturnsMemoryAsItGoes(t *testing.T) {
 	require.Equal(t, Fits, shared.NewEvictor(host).MakeRoom())
 	require.LessOrEqual(t, s.UsedBytes(), full-working())
 	require.Less(t, host.peakWaste, compactBurst+full/8)
+}
+
+func TestCompactionSkipsALockedStripeOnlyForAScript(t *testing.T) {
+	s, err := store.New(store.Options{Stripes: 64})
+	require.NoError(t, err)
+	defer s.Close()
+	var holder store.Txn
+	require.True(t, holder.TryBeginStripe(s, 0, 0))
+	defer holder.End()
+	host := &evictingHost{store: s}
+	e := New(Inputs{Store: s}).NewEvictor(host)
+	e.compactAfterEviction(3 * compactEvery)
+	require.Zero(t, e.compacted)
+	host.script = true
+	e.compactAfterEviction(0)
+	require.Equal(t, 3, e.compacted, "it has kept the work that was due")
 }
