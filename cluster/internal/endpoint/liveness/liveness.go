@@ -47,9 +47,12 @@ type Rules struct {
 }
 
 // quiet reports whether the bus has not heard from a node for the node timeout. A node's health can lag behind its return.
-// After the clock was set back, the last message seems to be in the future until another one arrives.
-func (r Rules) quiet(n *topology.Node) bool {
-	return max(r.NowMs-n.PongMs, n.PongMs-r.NowMs) >= r.NodeTimeout.Milliseconds()
+func (r Rules) quiet(n *topology.Node) bool { return r.sinceHeard(n) >= r.NodeTimeout }
+
+// sinceHeard returns the age of a node's last message. After the clock was set back, that message seems to be in the future until
+// another one arrives.
+func (r Rules) sinceHeard(n *topology.Node) time.Duration {
+	return (time.Duration(r.NowMs-n.PongMs) * time.Millisecond).Abs()
 }
 
 // AtOwner judges a link from an entry node. The blocked command of a lost entry node would consume data that no client receives.

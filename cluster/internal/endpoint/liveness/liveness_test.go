@@ -36,3 +36,9 @@ func TestVerdicts(t *testing.T) {
 		assert.Equal(t, c.atEntry, r.AtEntry(c.link, c.peer), "%s, at the entry node", name)
 	}
 }
+
+func TestFailedNodeIsLostAfterTheClockWasSetBack(t *testing.T) {
+	n := &topology.Node{Health: topology.Failed, PongMs: 100_000}
+	s := Rules{NowMs: 10_000, NodeTimeout: time.Second}.Survey(topology.StateFail, []Member{{Node: n}})
+	assert.True(t, s.Lost(n))
+}

@@ -78,7 +78,7 @@ func (r Rules) Survey(state topology.State, members []Member) (s Survey) {
 	for _, m := range members {
 		n, silence := m.Node, m.Silence
 		if silence == 0 && n.Health != topology.Online { // in a large cluster, this node pings only some of the others
-			silence = time.Duration(r.NowMs-n.PongMs) * time.Millisecond
+			silence = r.sinceHeard(n)
 		}
 		silent := silence >= min(silenceLimit, r.NodeTimeout) || m.Disconnected && silence >= refusalLimit
 		sinceStop := time.Duration(r.NowMs-m.StoppedMs) * time.Millisecond
