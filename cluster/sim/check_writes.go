@@ -93,9 +93,23 @@ func (c *checker) losesBase(p *proc) {
 	if !c.w.p.Strict || c.light || !c.intact(p, &rec) {
 		return
 	}
+	// A node that has won from outside the set has acknowledged none of the earlier writes, and commits nothing without a base.
+	if first := c.decided[recKey{rec.Shard, rec.Epoch, 0}]; first.Primary.ID == p.id && c.joinedByElection(&first) {
+		return
+	}
 	if x := firstOwed(p.files.snapshot.lacks(c.last[rec.Shard])); x != nil && x.committed && p.data.holds(x) {
 		c.w.violated(writeLost, "%s is in the in-sync set, but its files lack %s", p, x)
 	}
+}
+
+// joinedByElection reports whether the primary of an epoch's first record was in no earlier in-sync set of its shard.
+func (c *checker) joinedByElection(first *bus.Rec) bool {
+	for _, r := range c.decided {
+		if r.Shard == first.Shard && r.Epoch < first.Epoch && r.Has(first.Primary) {
+			return false
+		}
+	}
+	return first.Forced
 }
 
 // commit marks x and its predecessors up to an offset.

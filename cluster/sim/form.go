@@ -178,7 +178,7 @@ func (w *World) allServed() bool {
 // manual, and the founder has left p out of the first in-sync set.
 func (w *World) awaitsFirstPrimary(p *proc) bool {
 	primary, rec := w.byID(p.view.Wait.Node), p.view.Rec
-	if primary == nil || primary.running() || primary.insp.VoterVer > 0 {
+	if primary == nil || primary.running() || primary.view != nil && primary.view.VoterVer > 0 { // the view shows only saved voters
 		return false
 	}
 	return p.view.Primary >= 0 && rec.Primary.ID == primary.id && len(rec.ISR) == 1

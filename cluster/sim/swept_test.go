@@ -15,6 +15,10 @@ func TestKeptWithTheirParameters(t *testing.T) {
 		draw func(seed uint64) Plan
 		run  runner
 	}{
+		"batches": {
+			func(seed uint64) Plan { return unitPlan(seed, calmNet) },
+			func(pl Plan, traced bool) Result { return playBatches(pl, traced, new(batchCounts)) },
+		},
 		"copies":   {minCopiesPlan, runFaults},
 		"handover": {func(seed uint64) Plan { return inStrictMode(handPlan(seed)) }, runFaults},
 		"founders": {FounderPlan, RunFounders},
