@@ -10,8 +10,9 @@ import (
 // This file decides whether a candidate may become the primary, or must wait for a node that may have better data. The
 // winner's data replaces all other copies, so any write that it lacks is lost. The decision has two parts:
 //
-//   - Safety (missing). The candidate must be intact or reach the position of an intact copy. Otherwise it must reach
-//     the copies that may hold writes which the shard has to keep. No timeout ends this wait.
+//   - Safety (missing). A candidate must reach the files that the last primary saved at a clean stop in async mode, or
+//     that an operator restored there. Beyond that, it is safe if it is intact or reaches an intact copy. Any other
+//     candidate must reach every copy that may hold writes which the shard has to keep. No timeout ends this wait.
 //   - Preference (givesWay and awaited). A candidate that is safe still lets a better one try first.
 //
 // The decision depends only on one shardCopies value, which ranking.go assembles. "Choosing a copy" in

@@ -8,8 +8,8 @@ import "github.com/sextantdb/sextant/bus"
 //
 // A peer that last heard the node from the same site knows that the previous process has ended, because two processes
 // cannot lock the same state file under one kernel. If a peer has heard the node from another site since the new
-// process started, the new process stays inactive and asks again later, like a process that has been superseded
-// (life.go).
+// process started, the new process stays inactive and asks again later (life.go). Probation ends when enough peers
+// report that the previous process is gone; probationStep has the exceptions.
 
 // probation is this process's evidence about its predecessor.
 type probation struct {

@@ -8,6 +8,8 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 )
 
+// This file connects replication and the AOF to commit.Tracker, which decides when a delayed reply may be sent.
+
 // Replies connects the commit tracker to the node's clients and to its AOF. Its methods must not block.
 type Replies interface {
 	// Release sends the delayed replies that wait for at most the first total bytes of the journal.

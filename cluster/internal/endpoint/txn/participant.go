@@ -7,6 +7,10 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
+// This file is a shard's side of two-phase commit; coordinator.go is the entry node's side. The participant locks a
+// unit's slots, and stores its intent or, on the home, its decision. recovery.go completes the units whose coordinator
+// is silent.
+
 // The bounds of one shard. A request that would exceed one is answered Busy.
 const (
 	MaxHolds       = 4096 // granted and waiting
