@@ -16,6 +16,7 @@ type checker struct {
 	w *World
 
 	decided map[recKey]bus.Rec
+	setAt   map[verKey]core.Mono // when each voter set was decided
 	cloned  cloneRecords
 	newest  map[bus.ShardID]bus.Rec   // decided
 	raised  map[bus.ShardID][]bus.Rec // proposed, newer than newest
@@ -92,7 +93,7 @@ type ledger struct {
 }
 
 func (c *checker) init(w *World) {
-	*c = checker{w: w, cloned: cloneRecords{holders: map[recKey][]*proc{}}, decided: map[recKey]bus.Rec{}, newest: map[bus.ShardID]bus.Rec{}, raised: map[bus.ShardID][]bus.Rec{},
+	*c = checker{w: w, setAt: map[verKey]core.Mono{}, cloned: cloneRecords{holders: map[recKey][]*proc{}}, decided: map[recKey]bus.Rec{}, newest: map[bus.ShardID]bus.Rec{}, raised: map[bus.ShardID][]bus.Rec{},
 		sets: map[verKey]voterSet{}, topSet: map[bus.ClusterID]uint64{}, maps: map[verKey]string{}, topMap: map[bus.ClusterID]uint64{},
 		regs: map[bus.NodeID]map[bus.ShardID]bus.Register{}, installed: map[bus.NodeID]uint64{}, lives: map[bus.Member]dataLife{},
 		forgotten: map[bus.NodeID]core.Mono{}, served: map[bus.ShardID]served{}, rounds: map[round]*ballotBox{}, codec: bus.NewCodec()}
@@ -462,7 +463,7 @@ func (c *checker) voters(p *proc, v *bus.VoterSet) {
 		}
 		c.first = k.cluster
 	}
-	c.sets[k] = set
+	c.sets[k], c.setAt[k] = set, w.now
 	c.topSet[k.cluster] = max(c.topSet[k.cluster], v.Ver)
 	if core.Era(v.Ver) > c.era {
 		c.begin(core.Era(v.Ver))

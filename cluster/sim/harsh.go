@@ -332,7 +332,7 @@ func (o operator) splitVoterChange() {
 	if _, replica := o.pair(); replica != nil {
 		primaries, order := w.primaries(), core.Admin{Kind: core.AdminVoters, Voters: []bus.NodeID{replica.id}}
 		w.tap = func(m *bus.Msg) {
-			if m.Kind() == bus.KindInstall {
+			if b, ok := m.Body.(*bus.Install); ok && (b.Weighted == nil || b.Weighted.Pinned) { // not an automatic change that is under way
 				w.tap = nil
 				o.cut(func(x, y *proc) bool { return slices.Contains(primaries, x) && !slices.Contains(primaries, y) })
 			}

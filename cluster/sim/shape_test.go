@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,8 +47,10 @@ func running(f *fleet) []*proc {
 	return slices.DeleteFunc(slices.Clone(f.w.procs), func(p *proc) bool { return !p.up || p.view == nil })
 }
 
+// refused reports whether the shards lack room for the shape, or for a repair of zones without a spare node.
 func refused(plan *shape.Plan) bool {
-	return plan.State == shape.Waiting && plan.NoRoom
+	needsSpare := plan.Drained && plan.Record.Last.NoRoom && strings.HasPrefix(plan.Next, "wait for a spare node")
+	return plan.State == shape.Waiting && (plan.NoRoom || needsSpare)
 }
 
 // awaitShape requires that the declared shape is reached or refused.
@@ -166,6 +169,8 @@ func TestReplacementStaysAfterARefusedShape(t *testing.T) {
 	reachShapes(t, 4410024)
 	reachShapes(t, 4410042)
 }
+
+func TestRepairOfZonesWithoutRoomWaitsForASpare(t *testing.T) { reachShapes(t, 7200032) }
 
 func reachShapes(t *testing.T, seed uint64) {
 	t.Log("seed", seed)

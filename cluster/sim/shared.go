@@ -248,9 +248,29 @@ func (w *World) runSharedChanges() {
 // requireSharedChange requires that p accepts a change, although other nodes may be away.
 func (w *World) requireSharedChange(p *proc) {
 	token := p.srv.shared.propose()
-	if !w.until(10*w.p.T, func() bool { return strings.Contains(w.shared.log, token) }) {
+	if !w.until(10*w.p.T, func() bool { return strings.Contains(w.shared.log, token) }) && !w.lostFormerVoters(p) {
 		w.violated(sharedBlocked, "%s has voters %v\n%s", p, p.disk.shared.State.Voters, w.dump())
 	}
+}
+
+// followTime is how long the shared state may take to follow a voter change: two rounds, each with a repeated message.
+const followTime = 250 * ms
+
+// lostFormerVoters reports whether a configuration in p's shared state has lost its quorum to a crash within followTime of its
+// replacement. Changes then wait for an operator. A node that shuts down must wait for the state instead.
+func (w *World) lostFormerVoters(p *proc) bool {
+	return slices.ContainsFunc(p.disk.shared.State.Voters, func(c shared.Config) bool {
+		replacedAt, replaced := w.check.setAt[verKey{w.home, c.Version + 1}]
+		total, crashed := 0, 0
+		for _, q := range w.procs {
+			weight := c.Weights[q.id.String()]
+			total += weight
+			if !q.up && q.touched <= replacedAt+followTime && q.view != nil && !q.view.Nodes[q.view.Me].Leaving {
+				crashed += weight
+			}
+		}
+		return replaced && crashed > 0 && 2*crashed >= total
+	})
 }
 
 // checkShared checks invariant 32.
