@@ -79,9 +79,10 @@ func (c *Conn) enqueue(ch chunk) {
 func (c *Conn) countChunk(ch chunk, sign int) {
 	n := sign * cap(ch.b)
 	c.queueCap += n
-	if ch.kind == chunkBorrowed {
+	switch ch.kind {
+	case chunkBorrowed:
 		c.lent += n
-	} else if ch.kind == chunkMessages {
+	case chunkMessages:
 		c.inBlocks += n
 	}
 }
