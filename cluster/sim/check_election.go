@@ -54,6 +54,15 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 	c.giveUp(rec.Shard, &p.data)
 }
 
+// takeoverProposed reports whether a node outside the set has proposed to replace p by TAKEOVER. Until that is decided, p can still
+// commit and answer requests that it ran under its lease.
+func (c *checker) takeoverProposed(shard bus.ShardID, p *proc) bool {
+	return slices.ContainsFunc(c.raised[shard], func(r bus.Rec) bool {
+		q := c.w.byID(r.Primary.ID)
+		return r.Forced && q != nil && q != p && q.round == candidacy{r.Epoch, bus.VoteTakeover, true}
+	})
+}
+
 // waives reports whether a run with two releases accepts any result of the winner's election. Release 0.3.0 keeps its
 // promises only in handovers, and in strict mode while a member is intact.
 func (p *Params) waives(winner *proc) bool {
