@@ -539,7 +539,7 @@ func (c *checker) movedKey(key int) {
 func (c *checker) told(p *proc, shard bus.ShardID, voters uint64, key int, val uint64, moves int) {
 	top := c.newest[shard]
 	lost := c.taken && top.Forced && top.Primary.ID != p.id || c.void(voters) // the operator has given up what p still tells
-	lost = lost || c.takeoverProposed(shard, p)
+	lost = lost || c.takeoverProposed(shard, p, key, val)
 	if c.owner[key] == shard && !p.foreign() && !lost && c.moves[key] == moves {
 		c.sure[key] = max(c.sure[key], val)
 	}

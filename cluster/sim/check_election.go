@@ -37,7 +37,7 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 	if round.judged || round.epoch != rec.Epoch || c.void(rec.VoterVer) || c.newest[rec.Shard].Epoch >= rec.Epoch || len(bases) == 0 {
 		return
 	}
-	round.judged = true
+	round.judged, p.claimedAt = true, c.w.now
 	if x := firstOwed(p.data.lacks(c.last[rec.Shard])); x != nil && !c.w.p.waives(p) {
 		var objection string
 		for i := range bases {
@@ -54,12 +54,12 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 	c.giveUp(rec.Shard, &p.data)
 }
 
-// takeoverProposed reports whether a node outside the set has proposed to replace p by TAKEOVER. Until that is decided, p can still
+// takeoverProposed reports whether a node without a value has proposed to replace p by TAKEOVER. Until that is decided, p can still
 // commit and answer requests that it ran under its lease.
-func (c *checker) takeoverProposed(shard bus.ShardID, p *proc) bool {
+func (c *checker) takeoverProposed(shard bus.ShardID, p *proc, key int, val uint64) bool {
 	return slices.ContainsFunc(c.raised[shard], func(r bus.Rec) bool {
 		q := c.w.byID(r.Primary.ID)
-		return r.Forced && q != nil && q != p && q.round == candidacy{r.Epoch, bus.VoteTakeover, true}
+		return r.Forced && q != nil && q != p && q.round == candidacy{r.Epoch, bus.VoteTakeover, true} && q.data.kv[key] < val
 	})
 }
 

@@ -9,15 +9,15 @@ import (
 // cloneRecords follows the decided records after a node was cloned. The checker owns it.
 type cloneRecords struct {
 	holders map[recKey][]*proc // the processes that have saved each record
-	excused []recKey
+	excused []bus.Rec
 }
 
 // excuses reports whether k may have a second record. Other nodes learn that record once the partition heals.
 func (c *cloneRecords) excuses(p *proc, k recKey, first, second *bus.Rec) bool {
 	if c.hiddenFromTwin(p, k, first, second) {
-		c.excused = append(c.excused, k)
+		c.excused = append(c.excused, *second)
 	}
-	return slices.Contains(c.excused, k)
+	return slices.ContainsFunc(c.excused, func(r bus.Rec) bool { return recKey{r.Shard, r.Epoch, r.Seq} == k && sameRec(&r, second) })
 }
 
 func (c *cloneRecords) note(p *proc, k recKey) {

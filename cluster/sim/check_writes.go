@@ -93,11 +93,12 @@ func (c *checker) losesBase(p *proc) {
 	if !c.w.p.Strict || c.light || !c.intact(p, &rec) {
 		return
 	}
-	// A node that has won from outside the set has acknowledged none of the earlier writes, and commits nothing without a base.
+	lacking := p.files.snapshot.lacks(c.last[rec.Shard])
+	// A node that has won from outside the set has acknowledged none of the earlier writes.
 	if first := c.decided[recKey{rec.Shard, rec.Epoch, 0}]; first.Primary.ID == p.id && c.joinedByElection(&first) {
-		return
+		lacking = slices.DeleteFunc(lacking, func(x *write) bool { return x.at <= p.claimedAt })
 	}
-	if x := firstOwed(p.files.snapshot.lacks(c.last[rec.Shard])); x != nil && x.committed && p.data.holds(x) {
+	if x := firstOwed(lacking); x != nil && x.committed && p.data.holds(x) {
 		c.w.violated(writeLost, "%s is in the in-sync set, but its files lack %s", p, x)
 	}
 }

@@ -45,32 +45,33 @@ type proc struct {
 	files files
 	srv   *server // of the current or last life
 
-	up       bool
-	life     int       // processes so far
-	started  core.Mono // true time of this life
-	hostDied bool      // at the last crash
-	retired  bool      // an operator took the machine away
-	twin     *proc     // the other process under this name
-	lost     bool      // its promises are gone, or nobody listens to them
-	settled  bool      // a life of its data has a durable name
-	refused  string    // the state file was refused at the last start
-	id       bus.NodeID
-	cfg      core.Config
-	m        *core.Machine
-	outbox   *outbox.Outbox
-	unsaved  uint64 // the machine's last save if it is not complete, else 0
-	clone    bool   // a copy of another process's disk, which must not become the node
-	insp     core.Inspect
-	view     *topology.View
-	lease    core.Mono // its clock
-	peers    []core.Peer
-	conns    []*conn
-	inbox    []core.Input
-	lazily   bool // an fsync for what is not urgent is planned
-	looped   bool // a pass of the loop is planned
-	wake     core.Mono
-	wakeAt   core.Mono // true time of the planned wake-up
-	sample   core.Mono // its clock: next report
+	up        bool
+	life      int       // processes so far
+	started   core.Mono // true time of this life
+	hostDied  bool      // at the last crash
+	retired   bool      // an operator took the machine away
+	claimedAt core.Mono // when it last proposed itself as the primary
+	twin      *proc     // the other process under this name
+	lost      bool      // its promises are gone, or nobody listens to them
+	settled   bool      // a life of its data has a durable name
+	refused   string    // the state file was refused at the last start
+	id        bus.NodeID
+	cfg       core.Config
+	m         *core.Machine
+	outbox    *outbox.Outbox
+	unsaved   uint64 // the machine's last save if it is not complete, else 0
+	clone     bool   // a copy of another process's disk, which must not become the node
+	insp      core.Inspect
+	view      *topology.View
+	lease     core.Mono // its clock
+	peers     []core.Peer
+	conns     []*conn
+	inbox     []core.Input
+	lazily    bool // an fsync for what is not urgent is planned
+	looped    bool // a pass of the loop is planned
+	wake      core.Mono
+	wakeAt    core.Mono // true time of the planned wake-up
+	sample    core.Mono // its clock: next report
 
 	paused  core.Mono // SIGSTOP until
 	slow    core.Mono // slow CPU until

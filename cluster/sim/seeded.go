@@ -165,14 +165,14 @@ func (f *fleet) mayWipe(p *proc) bool {
 		return false
 	}
 	// Without host names, only the address ties an empty node to its predecessor.
-	hasOldAddress := func(q *proc) bool {
-		if q == p || q.view == nil {
+	knowsAddress := func(q *proc) bool {
+		if q == p || !q.up || q.view == nil {
 			return false
 		}
 		i, known := q.view.Find(p.id)
-		return known && q.view.Nodes[i].IP != p.ip
+		return known && q.view.Nodes[i].IP == p.ip
 	}
-	if !f.named && f.moves > 0 && slices.ContainsFunc(f.w.procs, hasOldAddress) {
+	if !f.named && f.moves > 0 && !slices.ContainsFunc(f.w.procs, knowsAddress) {
 		return false
 	}
 	if len(f.w.check.sets) > 0 {

@@ -49,7 +49,7 @@ func running(f *fleet) []*proc {
 
 // refused reports whether the shards lack room for the shape, or for a repair of zones without a spare node.
 func refused(plan *shape.Plan) bool {
-	needsSpare := plan.Drained && plan.Record.Last.NoRoom && strings.HasPrefix(plan.Next, "wait for a spare node")
+	needsSpare := plan.Drained && strings.HasPrefix(plan.Next, "wait for a spare node, because")
 	return plan.State == shape.Waiting && (plan.NoRoom || needsSpare)
 }
 
@@ -198,7 +198,9 @@ func reachShapes(t *testing.T, seed uint64) {
 	require.Equal(t, steps, f.shapeSteps, "seed %d: a settled cluster takes steps", seed)
 	if refused(plan) {
 		require.Less(t, f.memory.max, int64(ampleMemory), "seed %d", seed)
-		return
+		if plan.NoRoom {
+			return
+		}
 	}
 	require.Len(t, w.primaries(), plan.Record.Shards, "seed %d", seed)
 	for _, p := range w.primaries() {

@@ -265,7 +265,8 @@ func (w *World) lostFormerVoters(p *proc) bool {
 		for _, q := range w.procs {
 			weight := c.Weights[q.id.String()]
 			total += weight
-			if !q.up && q.touched <= replacedAt+followTime && q.view != nil && !q.view.Nodes[q.view.Me].Leaving {
+			_, forgotten := w.check.forgotten[q.id]
+			if !forgotten && !q.up && q.touched <= replacedAt+followTime && q.view != nil && !q.view.Nodes[q.view.Me].Leaving {
 				crashed += weight
 			}
 		}
