@@ -166,6 +166,7 @@ func (s *server) perform(t shard.Task) {
 		s.relay()
 		s.reportJournal()
 	case shard.TaskFlush:
+		s.discardUnits()
 		d.flush()
 		d.dropReplicas()
 		d.reset(d.newReplID(), d.offset)

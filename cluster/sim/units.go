@@ -82,6 +82,16 @@ func (s *server) followTerm() {
 	u.tick()
 }
 
+// discardUnits models crossshard.Service.Discard: a node that leaves its shard drops the ledger and restarts its participant.
+func (s *server) discardUnits() {
+	s.d.units = txn.Ledger{}
+	if s.units != nil {
+		s.units.wake()
+		s.units = nil
+		s.followTerm()
+	}
+}
+
 func (w *World) unitTimeouts() txn.Timeouts { return txn.TimeoutsFor(time.Duration(w.p.T)) }
 
 // after runs f after d, unless the term has ended.
