@@ -34,11 +34,11 @@ type lastFed struct {
 }
 
 // trackCache updates lastFed and move. update calls it for each report of the data side.
-func (d *localData) trackCache(leased bool) {
+func (d *localData) trackCache(leased, streamed bool) {
 	own := d.stat().Position()
 	if !d.chosen.isReplica() {
 		d.lastFed = lastFed{}
-	} else if d.fedAt == d.now && d.report.LinkUp {
+	} else if d.fedAt == d.now && streamed {
 		d.lastFed = lastFed{d.now, own}
 	}
 	switch p := d.members.find(d.chosen.myPrimary()); {

@@ -93,14 +93,16 @@ func (d *localData) update(report Local, leased bool) {
 	}
 	old, now := d.report, d.ownCopy(report)
 	d.report = now
+	// Reports are samples. If the link came up and broke between two of them, only the change of Synced shows it.
+	streamed := now.LinkUp || now.Synced && !old.Synced
 	// LinkUp stays true for a while after the primary becomes unreachable, so also require progress or a responsive
 	// primary.
-	if !replica || (old.LinkUp || now.LinkUp) && (old.Offset != now.Offset || d.members.responsive(d.chosen.myPrimary())) {
+	if !replica || (old.LinkUp || streamed) && (old.Offset != now.Offset || d.members.responsive(d.chosen.myPrimary())) {
 		d.fedAt, d.outlived = d.now, false
 	}
-	d.synced = (d.synced || now.LinkUp || leased) && !d.rules.copyBeingReplaced(&now)
-	d.resumed = d.resumed && !now.LinkUp
-	d.trackCache(leased)
+	d.synced = (d.synced || streamed || leased) && !d.rules.copyBeingReplaced(&now)
+	d.resumed = d.resumed && !streamed
+	d.trackCache(leased, streamed)
 }
 
 // stat describes the copy. It lacks the flags that nodeStatus and leader add.
