@@ -174,7 +174,7 @@ func (v *voter) onAccept(p *peer, b *bus.Accept) {
 	if b.Rec.Primary.ID != p.row.ID || len(b.Rec.ISR) == 0 {
 		return
 	}
-	if v.rules.breaksPromise(b.Rec.Epoch, r.Promised) {
+	if v.rules.breaksPromise(b.Rec.Epoch, r.Promised) || v.epochTaken(&b.Rec) {
 		v.nack(p, r, b.Rec.Epoch, staleEpoch)
 		return
 	}
@@ -196,6 +196,13 @@ func (v *voter) onAccept(p *peer, b *bus.Accept) {
 		ack.TSend, ack.Duration = b.TSend, int64(v.grant(r, p, leaseRequest{b.Rec.Epoch, b.TSend, Mono(b.Duration), &b.Stat}))
 	}
 	v.answer(p, ack)
+}
+
+// epochTaken reports whether rec would begin an epoch that is known to have another primary. Promises rule that out, unless a
+// voter's directory was copied and both processes have voted.
+func (v *voter) epochTaken(rec *bus.Rec) bool {
+	chosen := v.chosen.rec(rec.Shard)
+	return rec.Seq == 0 && chosen.Epoch == rec.Epoch && chosen.Primary != rec.Primary
 }
 
 // The slot map

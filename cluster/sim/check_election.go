@@ -112,13 +112,16 @@ func (l loss) objection() string {
 // unordered reports whether nothing shows that q's copy is newer than the winner's, in a cold start after an upgrade from 0.3.0:
 // neither has a marker, and neither names the other's replication ID. A loading node knows only the one ID of its files. The files
 // of members are ordered by offset.
+//
+// After a rollback, the last primary's files can keep a marker from before it. Newer files then look like those of the first upgrade.
 func (l loss) unordered(q *proc) bool {
 	a, b := &l.winner.data, &q.data
 	if _, member := l.base.HasID(q.id); member && b.offset > a.offset {
 		return false
 	}
 	related := a.replid == b.replid || a.replid == b.replid2 && q.up && q.srv.loaded || a.replid2 == b.replid
-	return l.w.p.upgrading && l.winner.round.reason == bus.VoteCold && a.isUnmarked() && b.isUnmarked() && !related
+	outdatedMarker := l.winner.id == l.base.Primary.ID && !a.marker.Marker.IsZero() && a.marker.Marker.Epoch < l.base.Epoch
+	return l.w.p.upgrading && l.winner.round.reason == bus.VoteCold && (a.isUnmarked() || outdatedMarker) && b.isUnmarked() && !related
 }
 
 // givesUpCache reports whether the winner may take over from the async primary q, because q keeps no files and cannot serve.
@@ -219,8 +222,11 @@ func (c *checker) exiting(p *proc) {
 	}
 }
 
-// received notes a sign of life, and the floor that a primary tells a voter.
+// received notes a sign of life, a proposal, and the floor that a primary tells a voter.
 func (c *checker) received(p *proc, in *core.Input) {
+	if accept, ok := in.Msg.Body.(*bus.Accept); ok {
+		c.cloned.asked(p, &accept.Rec)
+	}
 	if req, ok := in.Msg.Body.(*bus.LeaseReq); ok && req.Floor > 0 {
 		c.floors[req.Shard] = bus.Position{Marker: req.Stat.Marker, Offset: req.Floor}
 	}
