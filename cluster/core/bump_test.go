@@ -41,3 +41,22 @@ func TestAbandonedBumpDoesNotFreezeTheInSyncSet(t *testing.T) {
 		return primary.view.Rec.Has(replica.m.member())
 	})
 }
+
+// The voters have accepted a higher epoch after the primary gave up its round. Once they restart, they refuse to renew the old one.
+func TestPrimaryRepeatsABumpThatWasAcceptedTooLate(t *testing.T) {
+	n := newNet(t, 3, 2*Second)
+	n.create(3, 0)
+	n.run(4 * Second)
+	primary := n.nodes[0]
+	late := primary.view.Rec
+	late.Epoch, late.Seq = primary.m.epoch+1, 0
+	for _, x := range n.nodes {
+		r := x.m.voter.register(late.Shard)
+		r.Promised, r.Rec, r.bumpFrom = late.Epoch, late, primary.view.Rec.Epoch
+	}
+	n.nodes[1].m.voter.register(late.Shard).bumpFrom = 0 // as after a restart
+	n.until(10*Second, "every voter can renew the lease", func() bool {
+		require.True(t, primary.serves())
+		return primary.view.Rec.Epoch > late.Epoch
+	})
+}

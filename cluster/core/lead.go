@@ -403,9 +403,10 @@ func (l *leader) onNack(i int, b *bus.Nack, rec *bus.Rec) leaderResult {
 // onRenewalRefused handles a voter that will never renew this epoch's lease, for example after promising a candidate that has died.
 // While the lease lasts, the primary moves to a higher epoch and keeps serving. Without a lease it fences itself and stands for election.
 func (l *leader) onRenewalRefused(b *bus.Nack, rec *bus.Rec) {
+	replaced := b.Rec.Newer(rec) && b.Rec.Primary != l.member()
 	if l.lease.expires <= l.now {
 		l.fence = max(l.fence, rec.Epoch+1)
-	} else if l.order.until <= l.now && !l.inHandover() && !b.Rec.Newer(rec) {
+	} else if l.order.until <= l.now && !l.inHandover() && !replaced {
 		l.order.reason, l.order.until = bus.VoteBump, l.now+l.t()/2
 	}
 }
