@@ -144,4 +144,8 @@ const (
 	ReplacesFirstKey
 	// OtherKeys marks a write that may use keys by pattern or in another database.
 	OtherKeys
+	// Batchable marks a write that group commit may combine with those of other clients. A shard checks its memory once for a batch
+	// and builds all replies together, so the size of the request must bound both the added data and the reply. The command may wake
+	// blocked clients only by adding to a list or a sorted set.
+	Batchable
 )

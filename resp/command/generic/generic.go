@@ -86,12 +86,12 @@ func Commands(o Options) []command.Command {
 	entries := []command.Command{
 		{
 			Name: "DEL", Since: "1.0.0", Arity: -2, Flags: command.Write, Args: "key...", Reply: "int", Run: del, Keys: allRemoved, Tips: multiShard,
-			Dist: dist.Spec{Split: dist.SumByKey, Traits: dist.Relaxable},
+			Dist: dist.Spec{Split: dist.SumByKey, Traits: dist.Relaxable | dist.Batchable},
 			Doc:  command.Doc{Summary: "Deletes keys.", Complexity: "O(n) for n keys, and for the elements of large collections"},
 		},
 		{
 			Name: "UNLINK", Since: "4.0.0", Arity: -2, Flags: command.Write | command.Fast, Args: "key...", Reply: "int", Run: del, Keys: allRemoved, Tips: multiShard,
-			Dist: dist.Spec{Split: dist.SumByKey, Traits: dist.Relaxable},
+			Dist: dist.Spec{Split: dist.SumByKey, Traits: dist.Relaxable | dist.Batchable},
 			Doc:  command.Doc{Summary: "Deletes keys, freeing large values later.", Complexity: "O(1) for each key"},
 		},
 		{
@@ -111,23 +111,28 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "EXPIRE", Since: "1.0.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key seconds:int" + conditions, Reply: "int", Run: f.expire, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Expires a key after a number of seconds.", Complexity: "O(1)", History: since7},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Expires a key after a number of seconds.", Complexity: "O(1)", History: since7},
 		},
 		{
 			Name: "PEXPIRE", Since: "2.6.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key milliseconds:int" + conditions, Reply: "int", Run: f.pexpire, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Expires a key after a number of milliseconds.", Complexity: "O(1)", History: since7},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Expires a key after a number of milliseconds.", Complexity: "O(1)", History: since7},
 		},
 		{
 			Name: "EXPIREAT", Since: "1.2.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key unix-time-seconds:time" + conditions, Reply: "int", Run: f.expireat, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Expires a key at a Unix time in seconds.", Complexity: "O(1)", History: since7},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Expires a key at a Unix time in seconds.", Complexity: "O(1)", History: since7},
 		},
 		{
 			Name: "PEXPIREAT", Since: "2.6.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key unix-time-milliseconds:time" + conditions, Reply: "int", Run: f.pexpireat, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Expires a key at a Unix time in milliseconds.", Complexity: "O(1)", History: since7},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Expires a key at a Unix time in milliseconds.", Complexity: "O(1)", History: since7},
 		},
 		{
 			Name: "PERSIST", Since: "2.2.0", Arity: 2, Flags: command.Write | command.Fast, Args: "key", Reply: "int", Run: persist, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Removes the expiry of a key.", Complexity: "O(1)"},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Removes the expiry of a key.", Complexity: "O(1)"},
 		},
 		{
 			Name: "TTL", Since: "1.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "int", Run: ttl, Keys: oneRead, Tips: nondet,

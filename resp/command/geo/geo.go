@@ -48,6 +48,7 @@ func Commands(o Options) []command.Command {
 			Name: "GEOADD", Since: "3.2.0", Arity: -5, Flags: write, Reply: "int", Run: f.geoadd,
 			Args: "key [condition@6.2.0=NX|XX] [change@6.2.0=CH] (data=longitude:double latitude:double member)...",
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Update)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Adds locations to a geospatial index, or updates them.", Complexity: "O(log(n)) for each place, for n members",
 				History: []string{"6.2.0: CH, NX and XX"}},
 		},

@@ -5,6 +5,7 @@ package hash
 
 import (
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -37,18 +38,21 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "HSET", Since: "2.0.0", Arity: -4, Flags: writeFast, Args: "key (data=field value)...", Reply: "int", Run: f.hset,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Update)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Sets fields of a hash and returns how many are new.", Complexity: "O(n) for n fields set",
 				History: []string{"4.0.0: several fields"}},
 		},
 		{
 			Name: "HMSET", Since: "2.0.0", Arity: -4, Flags: writeFast, Args: "key (data=field value)...", Reply: "OK", Run: f.hmset,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Update)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Sets fields of a hash.", Complexity: "O(n) for n fields set",
 				Deprecated: "4.0.0", ReplacedBy: "HSET with several fields"},
 		},
 		{
 			Name: "HSETNX", Since: "2.0.0", Arity: 4, Flags: writeFast, Args: "key field value", Reply: "int", Run: f.hsetnx,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Insert)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Sets a field of a hash if it does not exist.", Complexity: "O(1)"},
 		},
 		{
@@ -79,6 +83,7 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "HDEL", Since: "2.0.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key field...", Reply: "int", Run: f.hdel,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Delete)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Removes fields of a hash, and the hash with its last one.", Complexity: "O(n) for n fields removed",
 				History: []string{"2.4.0: several fields"}},
 		},
@@ -100,11 +105,13 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "HINCRBY", Since: "2.0.0", Arity: 4, Flags: writeFast, Args: "key field increment:int", Reply: "int", Run: f.hincrby,
 			Keys: []command.KeySpec{command.At(1, modify)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Adds to the integer in a field of a hash; a missing field counts as 0.", Complexity: "O(1)"},
 		},
 		{
 			Name: "HINCRBYFLOAT", Since: "2.6.0", Arity: 4, Flags: writeFast, Args: "key field increment:double", Reply: "bulk", Run: f.hincrbyfloat,
 			Keys: []command.KeySpec{command.At(1, modify)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Adds to the floating point number in a field of a hash; a missing field counts as 0.", Complexity: "O(1)"},
 		},
 		{
@@ -145,6 +152,7 @@ func (f family) timeCommands() []command.Command {
 		return command.Command{
 			Name: name, Since: "7.4.0", Arity: -6, Flags: removes, Args: "key " + arg + condition, Reply: "[int...]", Run: run,
 			Keys: []command.KeySpec{command.At(1, change)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: summary, Complexity: perField},
 		}
 	}
@@ -170,6 +178,7 @@ func (f family) timeCommands() []command.Command {
 		{
 			Name: "HPERSIST", Since: "7.4.0", Arity: -5, Flags: removes, Args: "key (" + fields + ")", Reply: "[int...]", Run: f.hpersist,
 			Keys: []command.KeySpec{command.At(1, change)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Removes the expiry of hash fields.", Complexity: perField},
 		},
 		{
@@ -187,6 +196,7 @@ func (f family) timeCommands() []command.Command {
 			Name: "HSETEX", Since: "8.0.0", Arity: -6, Flags: writeFast, Reply: "int", Run: f.hsetex,
 			Args: "key [key-condition=NX|XX] [condition=FNX|FXX] [expiration=" + times + "KEEPTTL] (FIELDS numfields:int (field value)...)",
 			Keys: []command.KeySpec{command.At(1, change)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Sets fields of a hash, on request only if none or all of them exist, and their expiry.", Complexity: perField},
 		},
 	}

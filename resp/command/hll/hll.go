@@ -33,6 +33,7 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "PFADD", Since: "2.8.9", Arity: -2, Flags: write | command.Fast, Args: "key [element]...", Reply: "int", Run: f.pfadd,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Insert)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Adds elements to a HyperLogLog and reports whether its count may have changed.",
 				Complexity: "O(1) for each element"},
 		},

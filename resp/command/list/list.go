@@ -43,19 +43,23 @@ func Commands(o Options) []command.Command {
 	return finish([]command.Command{
 		{
 			Name: "LPUSH", Since: "1.0.0", Arity: -3, Flags: write | command.Fast, Args: "key element...", Reply: "int", Run: f.lpush, Keys: onePut,
-			Doc: command.Doc{Summary: "Prepends elements to a list one at a time, creating the list if needed.", Complexity: perElement, History: many},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Prepends elements to a list one at a time, creating the list if needed.", Complexity: perElement, History: many},
 		},
 		{
 			Name: "RPUSH", Since: "1.0.0", Arity: -3, Flags: write | command.Fast, Args: "key element...", Reply: "int", Run: f.rpush, Keys: onePut,
-			Doc: command.Doc{Summary: "Appends elements to a list, creating the list if needed.", Complexity: perElement, History: many},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Appends elements to a list, creating the list if needed.", Complexity: perElement, History: many},
 		},
 		{
 			Name: "LPUSHX", Since: "2.2.0", Arity: -3, Flags: write | command.Fast, Args: "key element...", Reply: "int", Run: f.lpushx, Keys: onePut,
-			Doc: command.Doc{Summary: "Prepends elements to an existing list.", Complexity: perElement, History: []string{"4.0.0: several elements"}},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Prepends elements to an existing list.", Complexity: perElement, History: []string{"4.0.0: several elements"}},
 		},
 		{
 			Name: "RPUSHX", Since: "2.2.0", Arity: -3, Flags: write | command.Fast, Args: "key element...", Reply: "int", Run: f.rpushx, Keys: onePut,
-			Doc: command.Doc{Summary: "Appends elements to an existing list.", Complexity: perElement, History: []string{"4.0.0: several elements"}},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Appends elements to an existing list.", Complexity: perElement, History: []string{"4.0.0: several elements"}},
 		},
 		{
 			Name: "LPOP", Since: "1.0.0", Arity: -2, Flags: command.Write | command.Fast, Args: "key [count:int@6.2.0]", Reply: "nil | bulk | [bulk...]", Run: f.lpop, Keys: oneTake,
@@ -100,11 +104,13 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "LREM", Since: "1.0.0", Arity: 4, Flags: command.Write, Args: "key count:int element", Reply: "int", Run: f.lrem, Keys: oneCut,
-			Doc: command.Doc{Summary: "Removes occurrences of an element from a list.", Complexity: "O(n+m) for n elements and m removed"},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Removes occurrences of an element from a list.", Complexity: "O(n+m) for n elements and m removed"},
 		},
 		{
 			Name: "LTRIM", Since: "1.0.0", Arity: 4, Flags: command.Write, Args: "key start:int stop:int", Reply: "OK", Run: f.ltrim, Keys: oneCut,
-			Doc: command.Doc{Summary: "Trims a list to a range.", Complexity: "O(n) for n elements removed"},
+			Dist: dist.Spec{Traits: dist.Batchable},
+			Doc:  command.Doc{Summary: "Trims a list to a range.", Complexity: "O(n) for n elements removed"},
 		},
 		{
 			Name: "LMOVE", Since: "6.2.0", Arity: 5, Flags: write, Reply: "bulk | nil", Run: f.lmove, Keys: move,

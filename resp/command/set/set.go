@@ -42,12 +42,14 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "SADD", Since: "1.0.0", Arity: -3, Flags: write | command.Fast, Args: "key member...", Reply: "int", Run: f.sadd,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Insert)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Adds members to a set and returns how many are new.", Complexity: "O(n) for n members added",
 				History: []string{"2.4.0: several members"}},
 		},
 		{
 			Name: "SREM", Since: "1.0.0", Arity: -3, Flags: writeFast, Args: "key member...", Reply: "int", Run: f.srem,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Delete)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Removes members of a set, and the set with its last one.", Complexity: "O(n) for n members removed",
 				History: []string{"2.4.0: several members"}},
 		},

@@ -43,6 +43,7 @@ func Commands(o Options) []command.Command {
 			Args: "key value [condition@2.6.12=NX|XX|IFEQ comparison-value|IFNE ifne-value|IFDEQ ifdeq-digest|IFDNE ifdne-digest] [GET@6.2.0] " +
 				"[expiration=EX seconds:int@2.6.12|PX milliseconds:int@2.6.12|EXAT unix-time-seconds:time@6.2.0|PXAT unix-time-milliseconds:time@6.2.0|KEEPTTL@6.0.0]",
 			Keys: []command.KeySpec{setKey(modify|command.VariableFlags, replace)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{
 				Summary:    "Sets a key to a string, replacing a value of any type. Options add a condition or an expiry, or return the previous string.",
 				Complexity: "O(1)",
@@ -52,7 +53,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "MSETEX", Since: "8.4.0", Arity: -4, Flags: write, Reply: "int", Run: msetex,
-			Dist: dist.Spec{Split: dist.SetWithOptions},
+			Dist: dist.Spec{Split: dist.SetWithOptions, Traits: dist.Batchable},
 			Args: "numkeys:int (key value)... [condition=NX|XX] " + expiration + "KEEPTTL]",
 			Keys: []command.KeySpec{{Access: command.OW | command.Update, Index: 1, Find: command.FindKeyNum, First: 1, Step: 2}},
 			Tips: []string{"request_policy:multi_shard", "response_policy:agg_min"},
@@ -84,18 +85,21 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "SETNX", Since: "1.0.0", Arity: 3, Flags: writeFast, Args: "key value", Reply: "int", Run: setnx,
 			Keys: []command.KeySpec{command.At(1, command.OW|command.Insert)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Sets a key to a string if the key does not exist.", Complexity: "O(1)",
 				Deprecated: "2.6.12", ReplacedBy: "SET with NX"},
 		},
 		{
 			Name: "SETEX", Since: "2.0.0", Arity: 4, Flags: write, Args: "key seconds:int value", Reply: "OK", Run: setex,
 			Keys: []command.KeySpec{command.At(1, replace)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Sets a key to a string that expires after a number of seconds.", Complexity: "O(1)",
 				Deprecated: "2.6.12", ReplacedBy: "SET with EX"},
 		},
 		{
 			Name: "PSETEX", Since: "2.6.0", Arity: 4, Flags: write, Args: "key milliseconds:int value", Reply: "OK", Run: psetex,
 			Keys: []command.KeySpec{command.At(1, replace)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc: command.Doc{Summary: "Sets a key to a string that expires after a number of milliseconds.", Complexity: "O(1)",
 				Deprecated: "2.6.12", ReplacedBy: "SET with PX"},
 		},
@@ -125,7 +129,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "MSET", Since: "1.0.1", Arity: -3, Flags: write, Args: "(data=key value)...", Reply: "OK", Run: mset,
-			Dist: dist.Spec{Split: dist.SetByKey, Traits: dist.Relaxable},
+			Dist: dist.Spec{Split: dist.SetByKey, Traits: dist.Relaxable | dist.Batchable},
 			Keys: []command.KeySpec{command.Span(1, -1, 2, replace)},
 			Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 			Doc:  command.Doc{Summary: "Sets several keys to strings atomically.", Complexity: "O(n) for n keys"},
@@ -139,6 +143,7 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "APPEND", Since: "2.0.0", Arity: 3, Flags: writeFast, Args: "key value", Reply: "int", Run: f.append,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Insert)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Appends to the string at a key, creating the key if needed.", Complexity: "O(1), amortized"},
 		},
 		{
@@ -166,26 +171,31 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "INCR", Since: "1.0.0", Arity: 2, Flags: writeFast, Args: "key", Reply: "int", Run: incr,
 			Keys: []command.KeySpec{command.At(1, modify)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Adds one to the integer at a key; a missing key counts as 0.", Complexity: "O(1)"},
 		},
 		{
 			Name: "DECR", Since: "1.0.0", Arity: 2, Flags: writeFast, Args: "key", Reply: "int", Run: decr,
 			Keys: []command.KeySpec{command.At(1, modify)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Subtracts one from the integer at a key; a missing key counts as 0.", Complexity: "O(1)"},
 		},
 		{
 			Name: "INCRBY", Since: "1.0.0", Arity: 3, Flags: writeFast, Args: "key increment:int", Reply: "int", Run: incrby,
 			Keys: []command.KeySpec{command.At(1, modify)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Adds to the integer at a key; a missing key counts as 0.", Complexity: "O(1)"},
 		},
 		{
 			Name: "DECRBY", Since: "1.0.0", Arity: 3, Flags: writeFast, Args: "key decrement:int", Reply: "int", Run: decrby,
 			Keys: []command.KeySpec{command.At(1, modify)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Subtracts from the integer at a key; a missing key counts as 0.", Complexity: "O(1)"},
 		},
 		{
 			Name: "INCRBYFLOAT", Since: "2.6.0", Arity: 3, Flags: writeFast, Args: "key increment:double", Reply: "bulk", Run: incrbyfloat,
 			Keys: []command.KeySpec{command.At(1, modify)},
+			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Adds to the floating point number at a key; a missing key counts as 0.", Complexity: "O(1)"},
 		},
 		{

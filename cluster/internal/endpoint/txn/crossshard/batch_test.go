@@ -20,6 +20,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -142,7 +143,7 @@ func serviceOn(node *fakeShards, keyspace *store.Store) *Service {
 
 // runWrite runs request i for a client that leaves after stay.
 func runWrite(ctx context.Context, s *Service, i int, stay time.Duration) txn.Result {
-	write := plan.Command{Cmd: &command.Command{Flags: command.Write, Keys: make([]command.KeySpec, 1)}}
+	write := plan.Command{Cmd: &command.Command{Flags: command.Write, Dist: dist.Spec{Traits: dist.Batchable}}}
 	r := &Request{Client: leavingClient{at: time.Now().Add(stay)}}
 	r.Commands, r.Groups = []plan.Command{write}, s.store.Groups()
 	call := txn.Call{Argv: [][]byte{fmt.Append(nil, i)}}

@@ -1,10 +1,11 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
-	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
 const guardCommand = "TYPE"
@@ -18,14 +19,10 @@ func (p *Plan) Batchable(r *Request) (guards []txn.Guard, ok bool) {
 		return nil, false
 	}
 	for _, c := range r.Commands {
-		const relevant = command.Write | command.Blocking | command.RunsScript | command.WholeDB
-		if dispatch.UnitFlags(c.Cmd, c.Argv)&relevant != command.Write || !dispatch.Executable(c.Cmd) || c.DB != r.Commands[0].DB {
+		if !c.batchable() || c.DB != r.Commands[0].DB {
 			return nil, false
 		}
-		typeReply, known := wakes(c.Cmd)
-		if !known {
-			return nil, false
-		}
+		typeReply := wakes(c.Cmd)
 		if typeReply == "" {
 			continue
 		}
@@ -37,20 +34,21 @@ func (p *Plan) Batchable(r *Request) (guards []txn.Guard, ok bool) {
 	return guards, true
 }
 
-// wakes describes how to prove that cmd wakes no blocked client. If TYPE returns typeReply for each key, the lists or
-// sorted sets already exist, so no client is blocked on them. typeReply is "" if cmd never wakes a client. known is
-// false if TYPE cannot prove it.
-func wakes(cmd *command.Command) (typeReply string, known bool) {
-	adds := cmd.Flags&command.DenyOOM != 0
-	switch {
-	case cmd.Group == command.Stream:
-		return "", false
-	case cmd.Group == command.Generic: // RENAME, RESTORE and the like create values of any type
-		return "", !adds && cmd.Dist.Split != dist.Copy && !cmd.Dist.Has(dist.OtherKeys)
+// batchable applies dist.Batchable, except to a call whose options make it read the value, such as SET with GET.
+func (c Command) batchable() bool {
+	return c.Cmd.Dist.Has(dist.Batchable) && !slices.ContainsFunc(c.Cmd.Keys, func(k command.KeySpec) bool {
+		return k.Vary != nil && k.Vary(c.Argv)&command.ReadsValue != 0
+	})
+}
+
+// wakes describes how to prove that a batchable command wakes no blocked client. If TYPE returns typeReply for each key, the lists or
+// sorted sets already exist, so no client is blocked on them. typeReply is "" if cmd never wakes a client.
+func wakes(cmd *command.Command) (typeReply string) {
+	switch adds := cmd.Flags&command.DenyOOM != 0; {
 	case adds && cmd.Group == command.List:
-		return "+list\r\n", true
+		return "+list\r\n"
 	case adds && (cmd.Group == command.SortedSet || cmd.Group == command.Geo):
-		return "+zset\r\n", true
+		return "+zset\r\n"
 	}
-	return "", true
+	return ""
 }

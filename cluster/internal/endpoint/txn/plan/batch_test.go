@@ -8,9 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/bitmap"
 	"github.com/sextantdb/sextant/resp/command/generic"
 	"github.com/sextantdb/sextant/resp/command/list"
 	"github.com/sextantdb/sextant/resp/command/script"
+	"github.com/sextantdb/sextant/resp/command/set"
 	"github.com/sextantdb/sextant/resp/command/str"
 	"github.com/sextantdb/sextant/resp/command/stream"
 	"github.com/sextantdb/sextant/store/slot"
@@ -18,7 +20,8 @@ import (
 
 func TestOnlySimpleWritesAreBatchable(t *testing.T) {
 	table, err := command.New(nil, generic.Commands(generic.Options{}), str.Commands(str.Options{}), list.Commands(list.Options{}),
-		list.Blocking(list.Options{}), stream.Commands(stream.Options{}), script.Commands(script.Deps{}))
+		list.Blocking(list.Options{}), stream.Commands(stream.Options{}), script.Commands(script.Deps{}),
+		set.Commands(set.Options{}), bitmap.Commands(bitmap.Options{}))
 	require.NoError(t, err)
 	planner := New(table, 2, func() int64 { return 1 << 20 })
 	defer planner.Close()
@@ -38,7 +41,11 @@ func TestOnlySimpleWritesAreBatchable(t *testing.T) {
 		return alone
 	}
 	for line, want := range map[string]int{
-		"MSET a 1 b 2": 0, "DEL a b": 0, "EXPIRE a 1": 0, "LPOP a": 0, "LPUSH a x": 1, "LMOVE a {a}2 LEFT LEFT": 2,
+		"MSET a 1 b 2": 0, "DEL a b": 0, "EXPIRE a 1": 0, "SET a 1 NX EX 1": 0, "SADD a x": 0, "LTRIM a 0 9": 0, "LPUSH a x": 1,
+		// A small request can add much data, or have a large reply.
+		"SETRANGE a 9999999 x": alone, "SETBIT a 9999999 1": alone, "BITOP NOT a {a}2": alone, "SUNIONSTORE a {a}2": alone,
+		"SET a 1 GET": alone, "GETEX a EX 1": alone, "LPOP a": alone, "LMOVE a {a}2 LEFT LEFT": alone,
+
 		"GET a": alone, "BLPOP a 0": alone, "EVAL x 1 a": alone, "MSETNX a 1 b 2": alone, "XADD a * f v": alone,
 		"RENAME a {a}2": alone, "COPY a {a}2": alone, "MOVE a 1": alone, "RESTORE a 0 x": alone,
 		"SET a " + strings.Repeat("x", 40000): alone, "DEL" + strings.Repeat(" a b", 200): alone,
