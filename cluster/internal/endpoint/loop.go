@@ -41,7 +41,7 @@ type peer struct {
 	idle      []*link    // pooled dedicated links, oldest first
 	failure   resp.Error // of the last attempt to open a link; empty if it succeeded
 	redialAt  int64
-	stoppedMs int64 // see liveness.Member
+	stoppedAt int64 // when the node was last seen leaving, on the loop's monotonic clock; 0 if never
 	downSince int64 // when the node was first seen as unreachable; 0 while it is reachable
 }
 
@@ -99,7 +99,7 @@ func (l *loop) adopt(v *topology.View) {
 			l.byID[n.ID] = p
 		}
 		if n.Leaving || p.node != nil && p.node.Leaving {
-			p.stoppedMs = l.events.NowMs
+			p.stoppedAt = l.events.Mono
 		}
 		p.node = n
 		l.byIndex = append(l.byIndex, p)

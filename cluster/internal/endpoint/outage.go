@@ -129,7 +129,10 @@ func (l *loop) currentSurvey() *liveness.Survey {
 	members := make([]liveness.Member, len(l.byIndex))
 	for i, p := range l.byIndex {
 		silence, disconnected := l.e.deps.Silence(p.node.ID)
-		members[i] = liveness.Member{Node: p.node, Silence: silence, Disconnected: disconnected, StoppedMs: p.stoppedMs}
+		members[i] = liveness.Member{
+			Node: p.node, Silence: silence, Disconnected: disconnected,
+			Stopped: p.stoppedAt != 0, SinceStop: time.Duration(l.events.Mono - p.stoppedAt),
+		}
 	}
 	l.survey, l.surveyAt = l.rules().Survey(l.view.State, members), l.events.Mono+int64(surveyEvery)
 	return &l.survey

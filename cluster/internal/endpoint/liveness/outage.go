@@ -26,8 +26,9 @@ type Member struct {
 	// Silence is how long the node has owed a message on the cluster bus, and Disconnected whether that connection was lost.
 	Silence      time.Duration
 	Disconnected bool
-	// StoppedMs is when the node was last seen with Node.Leaving, or 0.
-	StoppedMs int64
+	// Stopped says that the node has been seen with Node.Leaving, and SinceStop how long ago, on the monotonic clock.
+	Stopped   bool
+	SinceStop time.Duration
 }
 
 // Obstacle is why the last attempt of a request did not run.
@@ -81,10 +82,9 @@ func (r Rules) Survey(state topology.State, members []Member) (s Survey) {
 			silence = r.sinceHeard(n)
 		}
 		silent := silence >= min(silenceLimit, r.NodeTimeout) || m.Disconnected && silence >= refusalLimit
-		sinceStop := time.Duration(r.NowMs-m.StoppedMs) * time.Millisecond
-		switch lostSinceStop := silent && silence < sinceStop; {
+		switch lostSinceStop := silent && silence < m.SinceStop; {
 		case n.Handshake:
-		case n.Leaving, m.StoppedMs != 0 && sinceStop < r.RetryFor && !lostSinceStop:
+		case n.Leaving, m.Stopped && m.SinceStop < r.RetryFor && !lostSinceStop:
 			s.restarting = append(s.restarting, n)
 		case silent, n.Loading && n.SlotCount > 0 && !r.quiet(n): // Loading is as old as the last message
 			s.lost = append(s.lost, n)

@@ -42,9 +42,9 @@ func TestOutages(t *testing.T) {
 		{"stopped owner", owner, stopped, down, refusedLong, NoOutage},
 		{"stopped replica", replica, stopped, up, refusedLong, NoOutage},
 		{"stopped shard", otherPrimary, stopped, down, refusedLong, NoOutage},
-		{"load after a stop", owner, func(m *Member) { m.Node.Loading, m.StoppedMs = true, now-5000 }, up, refusedLong, NoOutage},
-		{"not yet connected after a stop", owner, func(m *Member) { m.Silence, m.StoppedMs = 9*second, now-10 }, up, refusedLong, NoOutage},
-		{"crash after a restart", owner, func(m *Member) { m.Silence, m.StoppedMs = 2*second, now-5000 }, up, refused, Down},
+		{"load after a stop", owner, func(m *Member) { m.Node.Loading, m.Stopped, m.SinceStop = true, true, 5*second }, up, refusedLong, NoOutage},
+		{"not yet connected after a stop", owner, func(m *Member) { m.Silence, m.Stopped, m.SinceStop = 9*second, true, 0 }, up, refusedLong, NoOutage},
+		{"crash after a restart", owner, func(m *Member) { m.Silence, m.Stopped, m.SinceStop = 2*second, true, 5*second }, up, refused, Down},
 		{"cluster is down", otherPrimary, closed(15 * second), down, refused, Down},
 		{"slow command beside a crash", otherPrimary, closed(second), up, Wait{Age: time.Minute}, NoOutage},
 		{"short hold beside a crash", otherPrimary, closed(second), up, Wait{Obstacle: Held}, NoOutage},
@@ -62,5 +62,11 @@ func TestOutages(t *testing.T) {
 		c.wait.Owners = []*topology.Node{members[owner].Node}
 		survey := rules.Survey(c.state, members)
 		assert.Equal(t, c.want, survey.Judge(c.wait), c.name)
+		if members[c.member].Stopped {
+			setBack := rules
+			setBack.NowMs = 1
+			survey = setBack.Survey(c.state, members)
+			assert.Equal(t, c.want, survey.Judge(c.wait), "%s, with the clock set back", c.name)
+		}
 	}
 }
