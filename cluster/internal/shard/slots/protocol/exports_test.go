@@ -65,4 +65,16 @@ func TestLaggingReplicaKeepsItsExportLog(t *testing.T) {
 	x.Observe(&set)
 	x.Unpin(&set, now)
 	require.False(t, kept(now.Add(1)), "the stream has shown the job")
+	savedAt := now.Add(1)
+	follow(30, 30)
+	follow(40, 40)
+	require.False(t, kept(savedAt), "later writes do not require another save")
+
+	x.Pin(&set)
+	x.Unpin(&set, now)
+	follow(50, 50)
+	x.Follow(&topology.View{Role: topology.RoleReplica, Nodes: []topology.Node{{Offset: 1}}}, 50, false, now)
+	require.True(t, kept(now.Add(1)), "without a stream, the offsets may be of different histories")
+	next, _ := x.Plan(new(slots.Table), slots.Input{Primary: true, View: new(topology.View), Transit: new(topology.Transit)}, set, now.Add(1))
+	require.True(t, next.Empty(), "a primary has no stream to wait for")
 }
