@@ -180,7 +180,7 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 	// Eviction waits for a locked stripe that others cannot stand in for. A script can run for any length of time, so eviction waits
 	// for it only while that delays no write.
 	mustWait := func(stripe int) bool {
-		return !e.victims.candidates.MaySkip(e.in.Store, e.in.Limits.Policy(), stripe) && (canWait() || !e.host.ScriptHolds(stripe))
+		return !e.maySkip(stripe) && (canWait() || !e.host.ScriptHolds(stripe))
 	}
 	// Values that wait for compression give up their memory before any key is evicted or any write is refused.
 	exhausted := Full // the result if nothing can be evicted
@@ -281,13 +281,18 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 	return Fits
 }
 
+// maySkip reports whether eviction continues in other stripes while this one is locked. Compaction must then continue there too.
+func (e *Evictor) maySkip(stripe int) bool {
+	return e.victims.candidates.MaySkip(e.in.Store, e.in.Limits.Policy(), stripe)
+}
+
 // compactAfterEviction applies backpressure when housekeeping cannot keep up with fragmentation. Evicted keys leave holes
 // that only values of the same size can reuse, so the process would grow whenever the sizes in a workload change. It stays with a
 // stripe until that has caught up, because one hash tag can hold all the holes.
 func (e *Evictor) compactAfterEviction(freed int64) {
 	for e.evicted = min(e.evicted+freed, compactBurst); e.evicted >= compactEvery; e.evicted -= compactEvery {
 		txn := e.host.TryStripe(e.compacted)
-		if txn == nil && !e.host.ScriptHolds(e.compacted) {
+		if txn == nil && !e.maySkip(e.compacted) && !e.host.ScriptHolds(e.compacted) {
 			return // the next eviction continues here; a script may take too long for that
 		}
 		if txn == nil || !e.compact(txn) {

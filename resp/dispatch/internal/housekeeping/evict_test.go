@@ -66,18 +66,28 @@ func TestLongEvictionFromOneHashTagReturnsMemoryAsItGoes(t *testing.T) {
 	require.Less(t, host.peakWaste, compactBurst+full/8)
 }
 
-func TestCompactionSkipsALockedStripeOnlyForAScript(t *testing.T) {
+func TestCompactionSkipsALockedStripeOnlyIfEvictionDoes(t *testing.T) {
 	s, err := store.New(store.Options{Stripes: 64})
 	require.NoError(t, err)
 	defer s.Close()
+	host, stripe := &evictingHost{store: s}, s.Stripe(s.Slot([]byte("key")))
+	txn := host.TryStripe(stripe)
+	txn.SetString([]byte("key"), []byte("persistent"), store.NoExpire)
+	txn.End()
 	var holder store.Txn
-	require.True(t, holder.TryBeginStripe(s, 0, 0))
+	require.True(t, holder.TryBeginStripe(s, 0, stripe))
 	defer holder.End()
-	host := &evictingHost{store: s}
-	e := New(Inputs{Store: s}).NewEvictor(host)
-	e.compactAfterEviction(3 * compactEvery)
-	require.Zero(t, e.compacted)
+	limits := maxmemory.New(maxmemory.Inputs{Store: s, Gates: new(gate.Word)})
+	e := New(Inputs{Store: s, Limits: limits}).NewEvictor(host)
+	stripesPassed := func(policy store.Policy, freed int64) int {
+		limits.Set(maxmemory.Settings{Policy: policy})
+		e.compacted = stripe
+		e.compactAfterEviction(freed)
+		return e.compacted - stripe
+	}
+
+	require.Equal(t, 3, stripesPassed(store.VolatileLRU, 3*compactEvery), "the stripe has no evictable key")
+	require.Zero(t, stripesPassed(store.AllKeysLRU, 3*compactEvery), "the stripe has all evictable keys")
 	host.script = true
-	e.compactAfterEviction(0)
-	require.Equal(t, 3, e.compacted, "it has kept the work that was due")
+	require.Equal(t, 3, stripesPassed(store.AllKeysLRU, 0), "it has kept the work that was due")
 }
