@@ -98,7 +98,7 @@ func TestRestoreAndSlotMoveGiveUpOnlyADeadHost(t *testing.T) {
 	if !proc.Isolated(t) {
 		return
 	}
-	c, dir := startHosts(t, 0), t.TempDir()
+	c, dir := startHosts(t, 1), t.TempDir()
 	source, target := c.Nodes[1], c.Nodes[0]
 	target.MustRetry("SET", "b", 1)
 	c.Tool("backup", source.Addr(), dir)
@@ -135,4 +135,49 @@ func TestSlotMoveSurvivesAnOutageOfItsConnection(t *testing.T) {
 	undo()
 	target.Must("CLIENT", "UNPAUSE")
 	target.AwaitReply("1", "GET", "b")
+}
+
+// interrupt cuts a node off until the observer has marked it as failed and every watcher of its host has had time to react.
+func interrupt(c *proc.Cluster, n, observer *proc.Node) {
+	c.T.Helper()
+	undo := c.LosePackets(n, 100)
+	observer.Await("the node fails", func() bool { return strings.Contains(observer.Do("CLUSTER", "NODES"), "master,fail ") })
+	time.Sleep(3 * time.Second)
+	undo()
+	c.AwaitHealthy(observer)
+}
+
+func TestRestoreOutlastsAnOutageWithoutFailover(t *testing.T) {
+	t.Parallel()
+	if !proc.Isolated(t) {
+		return
+	}
+	c, dir := startHosts(t, 0), t.TempDir()
+	target, entry := c.Nodes[0], c.Nodes[1]
+	target.MustRetry("SET", "b", 1)
+	c.Tool("backup", entry.Addr(), dir)
+	target.Must("FLUSHALL")
+	target.Must("CLIENT", "PAUSE", proc.Forever.Milliseconds(), "WRITE")
+	restore := proc.Prepare(t, proc.Binary(), "cluster", "restore", entry.Addr(), dir, "--yes", "--no-undo")
+	restore.Start()
+	target.AwaitInfo("blocked_clients", "1")
+	interrupt(c, target, entry)
+	target.Must("CLIENT", "UNPAUSE")
+	require.Zero(t, restore.Code(proc.Patience))
+}
+
+func TestSlotMoveOutlastsAnOutageWithoutFailover(t *testing.T) {
+	t.Parallel()
+	if !proc.Isolated(t) {
+		return
+	}
+	c := startHosts(t, 0)
+	target, source := c.Nodes[0], c.Nodes[1]
+	target.Must("CLIENT", "PAUSE", proc.Forever.Milliseconds(), "WRITE")
+	source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 7000, 7001, "NODE", target.ID)
+	target.AwaitInfo("slot_migrations_active", "1")
+	interrupt(c, target, source)
+	target.Must("CLIENT", "UNPAUSE")
+	source.AwaitInfo("slot_migrations_active", "0")
+	require.Contains(t, source.Do("CLUSTER", "GETSLOTMIGRATIONS"), "success")
 }

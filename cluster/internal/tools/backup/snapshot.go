@@ -48,9 +48,9 @@ func newSnapshot(ctx context.Context, s *session.Session, c *session.Cluster, fr
 		if fromReplicas {
 			r = cmp.Or(syncedReplica(ctx, c, snap.primaries[i].ID), r)
 		}
-		snap.senders, snap.streams = append(snap.senders, r), append(snap.streams, r.Clone())
+		stream := s.NewRemote(r.IP, r.Port) // a clone would give up at a failover, but the snapshot stays valid
+		snap.senders, snap.streams = append(snap.senders, r), append(snap.streams, stream)
 	}
-	s.Remotes = append(s.Remotes, snap.streams...)
 	snap.before, snap.cancelled = make([]session.Vitals, len(snap.senders)), make([]bool, len(snap.senders))
 	snap.links = make([]follow.Link, len(snap.streams))
 	return snap

@@ -12,11 +12,8 @@ import (
 )
 
 const (
-	// memberSilence is how long a tool waits for a silent host that its cluster does not suspect. The fault is then probably in the
-	// tool's own network, and may pass.
-	memberSilence = time.Minute
-	// loneSilence replaces it if there is no other member to ask.
-	loneSilence = 15 * time.Second
+	// maxSilence is how long a tool waits for a silent host whose node has not been replaced. The outage may pass.
+	maxSilence = time.Minute
 	// briefTimeout bounds a contact with a host that may be dead. It allows for one lost SYN.
 	briefTimeout = 1300 * time.Millisecond
 )
@@ -31,17 +28,17 @@ type membership struct {
 func (r *Remote) watch(socket *timedSocket) {
 	opts := &Options{User: r.Opts.User, Password: r.Opts.Password, PasswordFile: r.Opts.PasswordFile, TLS: r.Opts.TLS}
 	peers.WatchHost(socket.Conn, func(silence time.Duration) bool {
-		dead := silence > loneSilence
+		dead := silence > maxSilence
 		if m := r.membership.Load(); m != nil && len(m.members) > 1 {
-			dead = silence > memberSilence || m.suspected(opts)
+			dead = dead || m.replaced(opts)
 		}
 		socket.silent.Store(dead)
 		return dead
 	})
 }
 
-// suspected asks a random other member whether it has lost the node too.
-func (m *membership) suspected(opts *Options) bool {
+// replaced asks a random other member whether the node has failed and lost the slots that it had.
+func (m *membership) replaced(opts *Options) bool {
 	others := slices.DeleteFunc(slices.Clone(m.members), func(n manage.Node) bool { return n.ID == m.id })
 	other := others[rand.IntN(len(others))]
 	r := &Remote{IP: other.Host, Port: other.Port, Opts: opts}
@@ -50,7 +47,7 @@ func (m *membership) suspected(opts *Options) bool {
 	defer cancel()
 	nodes, _ := r.Nodes(ctx) // the next call asks another member
 	n := manage.Find(nodes, m.id)
-	return n != nil && (n.Has("fail") || n.Has("fail?"))
+	return n != nil && (n.Has("fail") || n.Has("fail?")) && n.Slots.Empty() && !manage.Find(m.members, m.id).Slots.Empty()
 }
 
 // probeHost fails if the node's kernel does not accept a connection promptly.

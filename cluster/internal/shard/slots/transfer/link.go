@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -68,14 +69,23 @@ type link struct {
 	silent  atomic.Bool // the connection was closed because the host is dead; any goroutine
 }
 
-// newLink gives up a silent host only once the cluster has marked its node as failed. TCP's backoff can keep a connection silent for twice
-// as long as an outage lasted.
+// replaced reports whether a node has been forgotten, or has failed while another node leads its shard.
+func replaced(v *topology.View, id bus.NodeID) bool {
+	at, known := v.Find(id)
+	if !known {
+		return true
+	}
+	peer := &v.Nodes[at]
+	return peer.Health == topology.Failed && slices.ContainsFunc(v.Nodes, func(n topology.Node) bool {
+		return n.Shard == peer.Shard && n.Role == topology.RolePrimary && n.Health != topology.Failed
+	})
+}
+
+// newLink gives up a silent host early only if its node has been replaced. Otherwise the job can continue after the outage.
 func (e *Engine) newLink(ctx context.Context, id bus.NodeID, peer string, conn net.Conn, in io.Reader) *link {
 	l := &link{ctx: ctx, conn: conn, in: bufio.NewReader(in), peer: peer}
 	peers.WatchHost(conn, func(time.Duration) bool {
-		v := e.cluster.View()
-		at, known := v.Find(id)
-		l.silent.Store(!known || v.Nodes[at].Health == topology.Failed)
+		l.silent.Store(replaced(e.cluster.View(), id))
 		return l.silent.Load()
 	})
 	l.unwatch = context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
