@@ -181,3 +181,20 @@ func TestSlotMoveOutlastsAnOutageWithoutFailover(t *testing.T) {
 	source.AwaitInfo("slot_migrations_active", "0")
 	require.Contains(t, source.Do("CLUSTER", "GETSLOTMIGRATIONS"), "success")
 }
+
+func TestBackupOutlastsAnOutageOfItsSender(t *testing.T) {
+	t.Parallel()
+	if !proc.Isolated(t) {
+		return
+	}
+	c := startHosts(t, 0)
+	sender, entry := c.Nodes[0], c.Nodes[1]
+	sender.MustRetry("EVAL", "for i = 1, 1000 do redis.call('SET', '{b}' .. i, i) end", 1, "b")
+	sender.Must("CONFIG", "SET", "rdb-key-save-delay", 100000)
+	backup := proc.Prepare(t, proc.Binary(), "cluster", "backup", entry.Addr(), t.TempDir())
+	backup.Start()
+	c.Await("the download starts", func() bool { return strings.Contains(backup.Out.String(), "receiving shards") })
+	interrupt(c, sender, entry)
+	sender.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
+	require.Zero(t, backup.Code(proc.Patience))
+}

@@ -11,12 +11,8 @@ import (
 	"github.com/sextantdb/sextant/cluster/manage"
 )
 
-const (
-	// maxSilence is how long a tool waits for a silent host whose node has not been replaced. The outage may pass.
-	maxSilence = time.Minute
-	// briefTimeout bounds a contact with a host that may be dead. It allows for one lost SYN.
-	briefTimeout = 1300 * time.Millisecond
-)
+// briefTimeout bounds a contact with a host that may be dead. It allows for one lost SYN.
+const briefTimeout = 1300 * time.Millisecond
 
 // membership is a node's place in its cluster. It is immutable.
 type membership struct {
@@ -24,14 +20,12 @@ type membership struct {
 	members []manage.Node
 }
 
-// watch closes the socket of a new connection when the node's host is dead.
+// watch closes the socket of a new connection if the host is silent and the node has been replaced. Any other outage may pass.
 func (r *Remote) watch(socket *timedSocket) {
 	opts := &Options{User: r.Opts.User, Password: r.Opts.Password, PasswordFile: r.Opts.PasswordFile, TLS: r.Opts.TLS}
-	peers.WatchHost(socket.Conn, func(silence time.Duration) bool {
-		dead := silence > maxSilence
-		if m := r.membership.Load(); m != nil && len(m.members) > 1 {
-			dead = dead || m.replaced(opts)
-		}
+	peers.WatchHost(socket.Conn, func() bool {
+		m := r.membership.Load()
+		dead := m != nil && len(m.members) > 1 && m.replaced(opts)
 		socket.silent.Store(dead)
 		return dead
 	})
