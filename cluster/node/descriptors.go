@@ -8,7 +8,7 @@ import (
 
 const (
 	freeFiles    = 32 // the part of process.BaseFiles that stays free for files opened later
-	consoleFiles = 64 // connections to http-port, and from the console to members
+	consoleFiles = 64 // connections to http-port, and from the console to members; up to 24 for keyspace events can use freeFiles
 	plannedPeers = 8  // cluster size assumed for maxclients; spareFiles follows the real one
 )
 

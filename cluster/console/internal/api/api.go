@@ -11,7 +11,6 @@ import (
 	"errors"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/console/internal/live"
@@ -54,15 +53,15 @@ const (
 
 type server struct {
 	Backend
-	view      func() *topology.View // nil in standalone mode
-	timeline  *timeline.Log
-	sessions  sessions
-	limiter   connLimiter
-	reports   reportCache
-	feeds     live.Feeds
-	liveConns atomic.Int32 // of feeds
-	own       ownConns
-	decoding  sync.Mutex // held while a value is decoded
+	view     func() *topology.View // nil in standalone mode
+	timeline *timeline.Log
+	sessions sessions
+	limiter  connLimiter
+	reports  reportCache
+	feeds    live.Feeds
+	events   connLimiter // for keyspace events, whose connection to every shard would crowd out the profiler
+	own      ownConns
+	decoding sync.Mutex // held while a value is decoded
 }
 
 // Handler serves /api/.

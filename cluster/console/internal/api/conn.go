@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -28,6 +29,8 @@ var (
 
 // connLimiter bounds the outgoing connections.
 type connLimiter struct {
+	live atomic.Int32 // the connections of live pages
+
 	mu       sync.Mutex // guards the fields below
 	total    int
 	byNode   map[string]int

@@ -54,13 +54,12 @@ func (s *server) readFeed(_ context.Context, user credentials, in feedRequest) (
 	return feed.Read(), nil
 }
 
-// dialLive returns a live.Source.Dial for the first member that matches at the time of each call. It leaves reserve of the
-// maxLiveConns to other sources.
-func (s *server) dialLive(user credentials, reserve int32, matches func(member) bool) func(context.Context) (net.Conn, string, error) {
+// dialLive returns a live.Source.Dial for the first member that matches at the time of each call.
+func (s *server) dialLive(user credentials, limiter *connLimiter, matches func(member) bool) func(context.Context) (net.Conn, string, error) {
 	return func(ctx context.Context) (net.Conn, string, error) {
 		for _, m := range s.members() {
 			if matches(m) {
-				conn, err := s.dialMember(ctx, user, reserve, m)
+				conn, err := s.dialMember(ctx, user, limiter, m)
 				return conn, m.Addr, err
 			}
 		}
@@ -68,7 +67,7 @@ func (s *server) dialLive(user credentials, reserve int32, matches func(member) 
 	}
 }
 
-func (s *server) dialMember(ctx context.Context, user credentials, reserve int32, m member) (net.Conn, error) {
+func (s *server) dialMember(ctx context.Context, user credentials, limiter *connLimiter, m member) (net.Conn, error) {
 	target, err := endpoint(m, s.Settings())
 	if err != nil {
 		return nil, err
@@ -76,17 +75,14 @@ func (s *server) dialMember(ctx context.Context, user credentials, reserve int32
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	share := "live " + m.ID // leaves the node's connections to the other pages
-	if reserve > 0 {
-		share = "events " + m.ID // the same page may also follow the messages of this node
-	}
-	if err := s.limiter.acquire(ctx, share); err != nil {
+	if err := limiter.acquire(ctx, share); err != nil {
 		return nil, err
 	}
 	release := sync.OnceFunc(func() {
-		s.liveConns.Add(-1)
-		s.limiter.release(share)
+		limiter.live.Add(-1)
+		limiter.release(share)
 	})
-	if s.liveConns.Add(1) > maxLiveConns-reserve {
+	if limiter.live.Add(1) > maxLiveConns {
 		release()
 		return nil, errLiveConns
 	}

@@ -59,7 +59,7 @@ func (s *server) planProfile(ctx context.Context, user credentials, in profileRe
 	}
 	free := gather(ctx, s, user, members, freeMemory)
 	for i, m := range members {
-		dial := s.dialLive(user, 0, func(other member) bool { return other.ID == m.ID })
+		dial := s.dialLive(user, &s.limiter, func(other member) bool { return other.ID == m.ID })
 		sources = append(sources, live.Source{
 			Name: "Node " + m.Addr, Dial: dial, Command: []string{"MONITOR"},
 			Handle: func(feed *live.Feed, _ string, parts []live.Part) { p.handle(feed, m, parts) },

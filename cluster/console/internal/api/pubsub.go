@@ -14,10 +14,6 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// messageConns is how many live connections a subscription such as * does not use for keyspace events. In a large cluster, it would
-// otherwise take the connection for its own messages, or for those of other pages.
-const messageConns = 4
-
 // eventChannel matches the channels of keyspace events.
 var eventChannel = regexp.MustCompile(`^__(sub)?key(space|event)[a-z]*@`)
 
@@ -35,14 +31,14 @@ func (s *server) planSubscription(_ context.Context, user credentials, in subscr
 	if !ok || len(in.Name) > maxTextBytes {
 		return nil, statusError{http.StatusBadRequest, "The subscription is not valid, or its name exceeds 2 KiB."}
 	}
-	source := func(title, name string, reserve int32, matches func(member) bool) live.Source {
+	source := func(title, name string, limiter *connLimiter, matches func(member) bool) live.Source {
 		return live.Source{
-			Name: title, Dial: s.dialLive(user, reserve, matches), Command: []string{command, name}, Handle: addMessage,
+			Name: title, Dial: s.dialLive(user, limiter, matches), Command: []string{command, name}, Handle: addMessage,
 			Advice: fmt.Sprintf(". The user needs +%s, +ping and &%s.", strings.ToLower(command), escape(in.Name)),
 		}
 	}
 	name := string(in.Name)
-	local := source("The subscription", name, 0, func(m member) bool {
+	local := source("The subscription", name, &s.limiter, func(m member) bool {
 		if in.Kind == "shard" && m.node != nil {
 			return m.node.Owns(slot.Of(in.Name))
 		}
@@ -51,16 +47,15 @@ func (s *server) planSubscription(_ context.Context, user credentials, in subscr
 	if s.view == nil || !in.mayMatchEvents() {
 		return []live.Source{local}, nil
 	}
-	var reserve int32
 	if !eventChannel.MatchString(name) {
 		local.Handle = addMessagesIf(false)
-		sources, reserve = append(sources, local), messageConns
+		sources = append(sources, local)
 	}
 	if name == "*" {
 		name = "__*" // the cluster need not send every message to every primary
 	}
 	for _, p := range s.primaries() {
-		events := source("The event feed of the shard of "+p.Addr, name, reserve, func(m member) bool {
+		events := source("The event feed of the shard of "+p.Addr, name, &s.events, func(m member) bool {
 			return m.Shard == p.Shard && !m.Replica && (len(m.Slots) > 0 || len(p.Slots) == 0 && m.ID == p.ID)
 		})
 		events.Handle = addMessagesIf(true)
