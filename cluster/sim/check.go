@@ -401,6 +401,9 @@ func (c *checker) record(p *proc, r *bus.Rec) {
 	if len(r.ISR) == 0 || !r.Has(r.Primary) {
 		w.violated("set without its primary", "%s of shard %s", at(r), r.Shard.Short())
 	}
+	if p.legacy() && r.Primary.ID == p.id {
+		p.legacyEpoch = r.Epoch
+	}
 	k := recKey{r.Shard, r.Epoch, r.Seq}
 	defer c.cloned.note(p, k)
 	if old, ok := c.decided[k]; ok {

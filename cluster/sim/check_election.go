@@ -113,15 +113,22 @@ func (l loss) objection() string {
 // neither has a marker, and neither names the other's replication ID. A loading node knows only the one ID of its files. The files
 // of members are ordered by offset.
 //
-// After a rollback, the last primary's files can keep a marker from before it. Newer files then look like those of the first upgrade.
+// An outdated marker counts as none, because newer files without a marker then look like files from before the upgrade.
 func (l loss) unordered(q *proc) bool {
 	a, b := &l.winner.data, &q.data
 	if _, member := l.base.HasID(q.id); member && b.offset > a.offset {
 		return false
 	}
 	related := a.replid == b.replid || a.replid == b.replid2 && q.up && q.srv.loaded || a.replid2 == b.replid
-	outdatedMarker := l.winner.id == l.base.Primary.ID && !a.marker.Marker.IsZero() && a.marker.Marker.Epoch < l.base.Epoch
-	return l.w.p.upgrading && l.winner.round.reason == bus.VoteCold && (a.isUnmarked() || outdatedMarker) && b.isUnmarked() && !related
+	return l.w.p.upgrading && l.winner.round.reason == bus.VoteCold && (a.isUnmarked() || l.outdatedMarker()) && b.isUnmarked() && !related
+}
+
+// outdatedMarker reports whether the winner is the last primary, and a node of release 0.3.0 has led the shard in a later epoch than
+// that of the winner's marker.
+func (l loss) outdatedMarker() bool {
+	marker := l.winner.data.marker.Marker
+	ledSince := func(p *proc) bool { return p.legacyEpoch > marker.Epoch }
+	return l.winner.id == l.base.Primary.ID && !marker.IsZero() && slices.ContainsFunc(l.w.shardOf(l.winner), ledSince)
 }
 
 // givesUpCache reports whether the winner may take over from the async primary q, because q keeps no files and cannot serve.

@@ -83,6 +83,7 @@ type proc struct {
 	touched         core.Mono // last time a fault was felt here
 	sent            uint64
 	epoch           uint64 // greatest epoch it has saved
+	legacyEpoch     uint64 // the last epoch in which it was the primary while it ran release 0.3.0
 	leads           ledger
 	looked          bool      // insp is newer than what the checker has compared
 	syncedLife      int       // the last life in which it replicated or served
