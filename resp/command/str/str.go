@@ -143,7 +143,6 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "APPEND", Since: "2.0.0", Arity: 3, Flags: writeFast, Args: "key value", Reply: "int", Run: f.append,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Insert)},
-			Dist: dist.Spec{Traits: dist.Batchable},
 			Doc:  command.Doc{Summary: "Appends to the string at a key, creating the key if needed.", Complexity: "O(1), amortized"},
 		},
 		{

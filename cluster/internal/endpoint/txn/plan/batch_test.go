@@ -45,6 +45,7 @@ func TestOnlySimpleWritesAreBatchable(t *testing.T) {
 		// A small request can add much data, or have a large reply.
 		"SETRANGE a 9999999 x": alone, "SETBIT a 9999999 1": alone, "BITOP NOT a {a}2": alone, "SUNIONSTORE a {a}2": alone,
 		"SET a 1 GET": alone, "GETEX a EX 1": alone, "LPOP a": alone, "LMOVE a {a}2 LEFT LEFT": alone,
+		"APPEND a x": alone, // it can double the value's allocation
 
 		"GET a": alone, "BLPOP a 0": alone, "EVAL x 1 a": alone, "MSETNX a 1 b 2": alone, "XADD a * f v": alone,
 		"RENAME a {a}2": alone, "COPY a {a}2": alone, "MOVE a 1": alone, "RESTORE a 0 x": alone,
