@@ -22,7 +22,6 @@ const (
 	trimInterval = int64(time.Second)          // a buffer is freed after one to two intervals without use
 	maxDoubled   = 2 << 20                     // input from this size grows by an eighth at a time
 	keptInput    = 4 << 10                     // largest input buffer that an idle connection keeps
-	optionBytes  = 128                         // room after a large argument, so that options such as EX do not cause another copy
 )
 
 // bufferPools holds a loop's free buffers by size. Owned by the loop.
@@ -183,45 +182,27 @@ func hasRoom(in []byte, need int) bool {
 	return cap(in)-len(in) >= maxCarry || cap(in) >= need && cap(in) > len(in)
 }
 
-// copyInput copies in to a pooled buffer that holds the announced size need, or else to a buffer of the next size.
+// copyInput copies in to a buffer of the next size.
 func (l *Loop) copyInput(in []byte, need int) []byte {
 	want := max(len(in)+readSize, 2*len(in))
 	// A request of short arguments keeps doubling while that is cheap, because its size is unknown and each step leaves garbage.
 	if short := need <= len(in)+maxCarry && len(in) < maxDoubled; need > len(in) && !short {
-		whole := max(need+optionBytes, len(in)+len(in)/8) // capacity counts toward maxmemory-clients
-		if buf := l.takeInput(whole); buf != nil {
-			return append(buf, in...)
-		}
-		if whole <= 4*want {
-			want = whole
-		} else { // this buffer will be copied too, so it is only large enough for the next step to reach whole
-			want = min(max(want, whole/8+maxCarry), 4*want)
-		}
+		want = min(max(need, len(in)+len(in)/8), 4*want) // capacity counts toward maxmemory-clients
 	}
-	buf := l.takeInput(want)
-	if buf == nil {
-		buf = make([]byte, 0, want)
-	}
-	return append(buf, in...)
-}
-
-// takeInput removes a buffer of one to two times size from the pools, or returns nil.
-func (l *Loop) takeInput(size int) []byte {
-	fits := func(buf []byte) bool { return cap(buf) >= size && cap(buf) <= 2*size }
 	for i, buf := range slices.Backward(l.largePool) {
-		if fits(buf) {
+		if cap(buf) >= want && cap(buf) <= 2*want {
 			l.largePool = append(slices.Delete(l.largePool, i, i+1), buf)
-			return l.takeLarge()
+			return append(l.takeLarge(), in...)
 		}
 	}
-	for i, buf := range slices.Backward(l.hugePool) {
-		if fits(buf) {
+	for i, buf := range l.hugePool {
+		if have := cap(buf); have >= want && have <= 2*want || have >= need && have <= 2*need {
 			l.hugePool = slices.Delete(l.hugePool, i, i+1)
-			l.hugeBytes -= cap(buf)
+			l.hugeBytes -= have
 			l.unpool(buf)
 			l.hugeIdle = min(l.hugeIdle, len(l.hugePool))
-			return buf
+			return append(buf, in...)
 		}
 	}
-	return nil
+	return append(make([]byte, 0, want), in...)
 }

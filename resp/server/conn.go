@@ -83,7 +83,7 @@ type Conn struct {
 	requeuedIn  uint64 // round of the last requeueIfReadable that scheduled it
 	parser      resp.Parser
 	muchIn      bool   // the last read brought batchReadSize or more
-	largeIn     bool   // the last read was part of a request above readSize
+	largeIn     bool   // the last read was part of a request of a few times readSize
 	in          []byte // input kept between turns; begins with the incomplete or not yet executed request
 	cur         []byte // the input of the running turn
 	curUsed     int    // where the running command ends in cur

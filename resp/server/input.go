@@ -64,7 +64,8 @@ func (l *Loop) readable(c *Conn) {
 	}
 	n, err := c.sock.read(c.in[carried:cap(c.in)])
 	if l.recordRead(c, n, err) {
-		c.in, c.largeIn = c.in[:carried+n], c.parser.Need() > readSize
+		need := c.parser.Need()
+		c.in, c.largeIn = c.in[:carried+n], need > readSize && need <= 4*readSize // see copyInput: a larger one would grow in more steps
 		_, l.Mono = l.srv.opts.Clock()
 		l.processInput(c, c.in, 0, nil)
 	}
