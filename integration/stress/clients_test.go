@@ -119,7 +119,7 @@ func (s *session) request(kinds mix) {
 }
 
 // listen lets messages pile up for a moment, and then reads up to the reply to RESET. It reads lines, because CLIENT REPLY inside
-// MULTI leaves the array of EXEC incomplete.
+// MULTI leaves the array of EXEC incomplete. A demoted primary in strict mode replaces every held reply, including that to RESET.
 func (o *round) listen(s *session) {
 	defer s.close()
 	s.nextRequest()
@@ -135,7 +135,7 @@ func (o *round) listen(s *session) {
 	for lines := bufio.NewReader(s.conn.Conn()); s.conn != nil; {
 		if line, err := lines.ReadString('\n'); err != nil {
 			s.broke(err, append(calls, []string{"RESET"}))
-		} else if line == "+RESET\r\n" {
+		} else if line == "+RESET\r\n" || line == "-"+string(resp.ErrInDoubt)+"\r\n" {
 			return
 		}
 	}
