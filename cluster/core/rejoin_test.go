@@ -42,3 +42,22 @@ func TestEmptiedPrimaryAcceptsNewOwners(t *testing.T) {
 	}
 	require.Equal(t, to.id, emptied.m.owners.of(6000).row.ID)
 }
+
+// A node that starts from a lost shard's snapshot claims its slots shortly after it accepts commands.
+func TestNodeJoinsIfItClaimsSlotsDuringItsMeet(t *testing.T) {
+	for delay := Mono(0); delay < 10*Millisecond; delay += Millisecond / 2 {
+		n := newNet(t, 4, 2*Second)
+		n.create(3, 0)
+		entry, restored, free := n.nodes[0], n.nodes[3], slotsOf(7, 7)
+		entry.ok(Admin{Kind: AdminDelSlots, Slots: free})
+		n.run(Second)
+		row := entry.m.me.row
+		restored.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminMeet, Tok: 1 << 40, IP: row.IP, Port: row.Port, CPort: row.CPort}})
+		n.run(delay)
+		restored.ok(Admin{Kind: AdminLoaded, Slots: free})
+		n.until(10*Second, "the restored node owns its slot", func() bool {
+			owner := entry.m.owners.of(7)
+			return owner != nil && owner.row.ID == restored.id
+		})
+	}
+}

@@ -311,6 +311,10 @@ func (m *Machine) onMeet(msg *bus.Msg, b *bus.Meet, addr string) {
 }
 
 func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
+	admittedWithoutSlots := b.Formed && b.Refuse == "" && !b.Known && msg.Cluster != m.cluster
+	if admittedWithoutSlots && !m.ofFormed() && m.claimed() > 0 {
+		return // this node has claimed slots since it asked; tickMeets repeats the request with them
+	}
 	if b.Row.ID != msg.From || !m.endMeet(b.Tok) {
 		return // not asked, or answered before
 	}
