@@ -255,7 +255,12 @@ func (w *world) ballast(shard int) [][]string {
 
 // overflowBacklog is a burst without a tail on disk.
 func (w *world) overflowBacklog(shard int) {
-	if primary := w.primaryOf(w.lanes[shard]); primary != nil {
+	var primary *node
+	// In strict mode, a probe can time out while the primary removes the replica that it has just lost.
+	for attempt := 0; primary == nil && attempt < 4; attempt++ {
+		primary = w.primaryOf(w.lanes[shard])
+	}
+	if primary != nil {
 		burst := slices.Concat([][]string{{"CONFIG", "SET", "repl-tail", "no"}}, w.ballast(shard), [][]string{{"CONFIG", "SET", "repl-tail", "yes"}})
 		w.log(fmt.Sprint("burst without a tail on ", primary, ": ", proc.Text(primary.ask(burst...)[40])))
 	}
