@@ -18,7 +18,6 @@ import (
 
 	"github.com/sextantdb/sextant/integration/internal/rss"
 	"github.com/sextantdb/sextant/integration/internal/soak"
-	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -78,30 +77,6 @@ func TestWorkingMemoryKeepsTheCacheAndTheBound(t *testing.T) {
 			}
 		})
 	}
-}
-
-// The uploads of a host that fails stop together. Waiting for the timeout of each would take minutes.
-func TestUploadOvertakesStalledUploads(t *testing.T) {
-	c := startCache(t, 4, false)
-	c.fill()
-	upload := encode("EXISTS " + strings.Repeat(filler, 4**scale))
-	healthy := c.dial().conn
-	require.NoError(t, healthy.SetDeadline(time.Now().Add(proc.Patience)))
-	send := func() {
-		_, err := healthy.Write(upload)
-		require.NoError(t, err)
-		require.NoError(t, readReplies(healthy, 1))
-	}
-	send() // the age of the next request counts, not that of the connection
-	const stalled = 200
-	for range stalled {
-		conn := c.dial().conn
-		go func() { _, _ = conn.Write(upload[:len(upload)-10]) }()
-	}
-	c.Await("the uploads wait", func() bool { return c.number("memory", "mem_working_waiters") > stalled*3/4 })
-	c.Await("an upload is closed", func() bool { return c.number("stats", "evicted_clients") > 0 })
-	send()
-	require.Greater(t, c.number("memory", "mem_working_waiters"), stalled/2)
 }
 
 // readersOfOneValue use the key a, which another node owns in a cluster, and the key b, which the cache owns.

@@ -35,7 +35,6 @@ type budgeted struct {
 	keptUntil   int64 // the stream position behind the replies that KeepReply protects
 	progress    int64 // the bytes that the transfer had reached at progressMs
 	progressMs  int64 // see checkStall; 0 without a transfer
-	uploadMs    int64 // when the incomplete request first needed its own buffer; 0 without one
 	uploading   bool  // the input buffer has grown for a large request that has not run yet
 	awaitsInput bool  // the socket is not read until the input buffer may grow
 	draining    bool  // see mustDrain
@@ -148,7 +147,7 @@ func (c *Conn) AwaitMemoryFor(size int64, f func()) {
 	b := c.loop.srv.budget
 	c.waits++
 	c.loop.markDirty(c) // the end of the round counts what the client has given up
-	b.Wait(&c.charges, size, cmp.Or(c.uploadMs, c.loop.NowMs), c.loop.NowMs, func() {
+	b.Wait(&c.charges, size, c.loop.NowMs, func() {
 		c.loop.Post(func() {
 			c.waits--
 			c.progressMs = 0
@@ -162,7 +161,6 @@ func (c *Conn) AwaitMemoryFor(size int64, f func()) {
 
 // reserveInput makes room in c.in for a read. It reports false if the client must wait for that.
 func (l *Loop) reserveInput(c *Conn) bool {
-	c.uploadMs = cmp.Or(c.uploadMs, l.NowMs)
 	need := c.parser.Need()
 	size := max(len(c.in), need)
 	if large := size > budget.Small; !large || hasRoom(c.in, need) || !c.LacksMemoryFor(int64(size)) {
@@ -223,7 +221,7 @@ func (l *Loop) checkStall(c *Conn) {
 	var holding int64
 	if c.progressMs != 0 && l.NowMs-c.progressMs >= stalledMs && b.Exhausted() {
 		if b.Waiting() > 0 {
-			b.Stalled(&c.charges, l.NowMs)
+			b.SetActive(&c.charges, false)
 		}
 		n := b.Holding(&c.charges) + max(int64(c.inBlocks)-c.unsentPushes.Load(), 0)
 		if transfers && c.closable() && !c.hasKeptReply() && n >= budget.Small {

@@ -125,9 +125,6 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 			c.draining = true
 		} else {
 			used = l.turn(c, buf, known)
-			if used > 0 {
-				c.uploadMs = 0
-			}
 			if used > 0 && c.uploading {
 				c.uploading, c.progressMs = false, 0
 			}

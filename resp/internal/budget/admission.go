@@ -1,7 +1,6 @@
 package budget
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -23,8 +22,7 @@ type admission struct {
 	refused atomic.Bool             // Room has been negative since the last call of Overdue
 
 	mu            sync.Mutex
-	queue         []waiter // guarded by mu, like the fields below; in order of admission, and at most two for each connection
-	stalledMs     int64    // when a client last lost its priority in Stalled
+	queue         []waiter // guarded by mu, like the fields below; oldest first, and at most two for each connection
 	refusedFromMs int64    // the start of the last series of refusals
 	refusedToMs   int64    // its end
 }
@@ -32,12 +30,9 @@ type admission struct {
 type waiter struct {
 	account *Account
 	size    int64
-	startMs int64 // of the request, which may wait several times
 	sinceMs int64
 	wake    func()
 }
-
-func newestFirst(a, b waiter) int { return cmp.Compare(b.startMs, a.startMs) }
 
 // Contended is a cheap precondition of MustWait.
 func (b *Budget) Contended() bool { return b.holder.Load() != nil || b.waiting.Load() > 0 }
@@ -72,27 +67,11 @@ func (b *Budget) SetActive(a *Account, active bool) {
 	}
 }
 
-// Stalled takes the priority from a client that makes no progress, and sorts the waiting requests newest first. Clients usually stall
-// together, when their host fails, and a new request would otherwise wait for the timeout of each.
-func (b *Budget) Stalled(a *Account, nowMs int64) {
+// Wait queues a client that needs size bytes. Admit calls wake, which must not block and must lead to calls of Resuming and Resumed.
+func (b *Budget) Wait(a *Account, size, nowMs int64, wake func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.Holds(a) {
-		b.stalledMs = nowMs
-		slices.SortStableFunc(b.queue, newestFirst)
-		b.SetActive(a, false)
-	}
-}
-
-// Wait queues a client that needs size bytes for a request that began at startMs. Admit calls wake, which must not block and
-// must lead to calls of Resuming and Resumed.
-func (b *Budget) Wait(a *Account, size, startMs, nowMs int64, wake func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.queue = append(b.queue, waiter{a, size, startMs, nowMs, wake})
-	if startMs < b.stalledMs { // a request that waits again keeps the place that Stalled gave it
-		slices.SortStableFunc(b.queue, newestFirst)
-	}
+	b.queue = append(b.queue, waiter{a, size, nowMs, wake})
 	b.waiting.Add(1)
 }
 
@@ -146,7 +125,7 @@ func (b *Budget) Overdue(nowMs int64) bool {
 		}
 		b.refusedToMs = nowMs
 	}
-	return slices.ContainsFunc(b.queue, func(w waiter) bool { return nowMs-w.sinceMs >= waitTimeoutMs }) ||
+	return len(b.queue) > 0 && nowMs-b.queue[0].sinceMs >= waitTimeoutMs ||
 		nowMs-b.refusedToMs <= refusalMs && b.refusedToMs-b.refusedFromMs >= waitTimeoutMs
 }
 

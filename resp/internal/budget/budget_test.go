@@ -104,7 +104,7 @@ func TestClientsGetPriorityInTurn(t *testing.T) {
 	var woken []*Account
 	for _, a := range []*Account{&gone, &third, &fourth} {
 		require.True(t, n.MustWait(a, Large))
-		n.Wait(a, Large, 0, 0, func() { woken = append(woken, a) })
+		n.Wait(a, Large, 0, func() { woken = append(woken, a) })
 	}
 	n.Forget(&gone)
 	n.Admit()
@@ -129,7 +129,7 @@ func TestClientsGetPriorityInTurn(t *testing.T) {
 func TestSmallerTransfersWaitOnlyForEachOther(t *testing.T) {
 	n := fullNode()
 	n.exhaust()
-	n.Wait(new(Account), Large, 0, 0, func() { t.Error("the large transfer is admitted") })
+	n.Wait(new(Account), Large, 0, func() { t.Error("the large transfer is admitted") })
 	crowd := make([]Account, 2*margin/mb)
 	for i := range crowd {
 		require.False(t, n.MustWait(&crowd[i], mb/2))
@@ -138,7 +138,7 @@ func TestSmallerTransfersWaitOnlyForEachOther(t *testing.T) {
 	page, woken := new(Account), false
 	require.False(t, n.MustWait(page, Small-1))
 	require.True(t, n.MustWait(page, Small), "the crowd has used up the margin")
-	n.Wait(page, Small, 0, 0, func() { woken = true })
+	n.Wait(page, Small, 0, func() { woken = true })
 	n.Admit()
 	require.False(t, woken)
 	n.reply(&crowd[0], 0)
@@ -153,7 +153,7 @@ func TestDisconnectionIsDueOnlyAfterOthersHaveWaited(t *testing.T) {
 	n, waiter := fullNode(), new(Account)
 	_, other := n.exhaust()
 	require.False(t, n.Overdue(60_000), "no client needs the memory")
-	n.Wait(waiter, Large, 0, 60_000, func() {})
+	n.Wait(waiter, Large, 60_000, func() {})
 	require.False(t, n.Overdue(60_999))
 	require.True(t, n.Overdue(61_000))
 	n.Forget(waiter)
@@ -164,7 +164,7 @@ func TestDisconnectionIsDueOnlyAfterOthersHaveWaited(t *testing.T) {
 	}
 	require.False(t, n.Overdue(72_000), "the query has ended")
 
-	n.Wait(waiter, Large, 0, 0, func() {})
+	n.Wait(waiter, Large, 0, func() {})
 	n.reply(other, share)
 	require.False(t, n.Overdue(80_000), "the budget has room")
 }
@@ -251,33 +251,4 @@ func TestRepliesBorrowUntilOldValuesTakeTheMargin(t *testing.T) {
 	require.False(t, n.MayBorrow())
 	n.retained = 0
 	require.True(t, n.MayBorrow())
-}
-
-func TestNewRequestsOvertakeAfterAStall(t *testing.T) {
-	n := fullNode()
-	holder, other := n.exhaust()
-	var woken []int64
-	wait := func(startMs, nowMs int64) {
-		n.Wait(new(Account), Large, startMs, nowMs, func() { woken = append(woken, startMs) })
-	}
-	admit := func() {
-		n.Admit()
-		n.Resumed()
-		n.SetActive(n.holder.Load(), false)
-	}
-	wait(1, 1)
-	wait(4900, 4900)
-	wait(2, 4950)
-	n.Stalled(other, 5000)
-	require.EqualValues(t, 1, n.queue[0].startMs, "only the client with priority delays the queue")
-	n.Stalled(holder, 5000)
-	require.True(t, n.Overdue(5000), "the oldest request still counts")
-	admit()
-	wait(4900, 5001) // for a larger buffer
-	wait(5002, 5002)
-	wait(5003, 5003)
-	for n.Waiting() > 0 {
-		admit()
-	}
-	require.Equal(t, []int64{4900, 4900, 2, 1, 5002, 5003}, woken, "later requests must not starve the earlier ones")
 }
