@@ -83,7 +83,7 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 			p.plainAt = m.now
 		}
 	}
-	p.pongMs, p.linked = m.wall, true
+	p.pongMs, p.pongAt, p.linked = m.wall, m.now, true
 	p.pingMs = 0
 	if msg.Boot != p.boot {
 		// Each start is counted in the state file, and an incarnation is in it before anyone hears of it: this one's is an old one.

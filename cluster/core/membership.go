@@ -45,6 +45,7 @@ type peer struct {
 	sentAt   Mono // last message that expects an answer
 	pingMs   int64
 	pongMs   int64
+	pongAt   Mono // the moment of pongMs
 
 	// Signs of life; 0 means never.
 	heardAt Mono // last valid message, or indirect probe that succeeded

@@ -39,7 +39,7 @@ func (k clients) Each(f func(*conn.Info) bool) {
 		if !more {
 			return false
 		}
-		fill(&info, s, c, now)
+		fill(&info, s, c)
 		more = f(&info)
 		return more
 	})
@@ -49,7 +49,7 @@ func (k clients) Each(f func(*conn.Info) bool) {
 func (k clients) Get(id int64, info *conn.Info) bool {
 	s, c, ok := k.f.disp.Client(id)
 	if ok {
-		fill(info, s, c, nowMs())
+		fill(info, s, c)
 		return true
 	}
 	k.f.eachLink(func(c *repl.Conn) {
@@ -76,11 +76,11 @@ func fillLink(info *conn.Info, c *repl.Conn, now int64) {
 // sessionBytes estimates the memory of a replication connection, excluding buffers.
 const sessionBytes = 1024
 
-func fill(info *conn.Info, s *session.Session, c *server.Conn, now int64) {
+func fill(info *conn.Info, s *session.Session, c *server.Conn) {
 	b := c.Numbers()
 	*info = conn.Info{
 		Sess: s, Addr: c.Addr(), LocalAddr: c.LocalAddr(), FD: c.FD(),
-		AgeSeconds: (now - c.CreatedMs()) / 1000, IdleSeconds: max(0, now-b.LastMs) / 1000,
+		AgeSeconds: int64(b.Age.Seconds()), IdleSeconds: int64(b.Idle.Seconds()),
 		QueryBytes: b.Qbuf, QueryFree: b.QbufFree,
 		ReplyBufBytes: b.Obl, OutBytes: b.Obl, QueuedReplies: b.Oll, QueuedBytes: b.Omem,
 		TotalBytes: c.Memory(),

@@ -55,7 +55,7 @@ func judges(p, other *proc) (liveness.Rules, liveness.Peer, bool) {
 		peer.Node = &p.view.Nodes[i]
 	}
 	timeout := time.Duration(p.w.p.T)
-	return liveness.Rules{NowMs: p.wall(), NodeTimeout: timeout, RetryFor: 4 * timeout}, peer, true
+	return liveness.Rules{NowMs: int64(p.local() / core.Millisecond), NodeTimeout: timeout, RetryFor: 4 * timeout}, peer, true
 }
 
 func (k *wait) step(w *World) {

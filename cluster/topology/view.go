@@ -74,6 +74,7 @@ type Node struct {
 	Linked    bool  // a bus connection is up
 	PingMs    int64 // wall ms of the ping that awaits an answer, 0 when none
 	PongMs    int64 // wall ms of the last sign of life
+	HeardMs   int64 // the same moment on the clock of leases, 0 when none
 	Epoch     uint64
 	Offset    int64 // replication offset, as last heard
 	Loading   bool

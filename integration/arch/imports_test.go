@@ -49,7 +49,7 @@ func forbid(t *testing.T, rule string, breaks func(file, imported string) bool) 
 }
 
 func TestTreesImportOnlyLowerTrees(t *testing.T) {
-	trees := []string{"store", "resp", "bus", "cluster", "cmd", "integration"}
+	trees := []string{"internal", "store", "resp", "bus", "cluster", "cmd", "integration"}
 	forbid(t, "the order is "+strings.Join(trees, ", "), func(file, imported string) bool {
 		codec := imported == "resp" && within(file, "store/aof", "store/journal")
 		return rank(imported, trees...) > rank(file, trees...) && !codec

@@ -65,7 +65,7 @@ type loopShare struct {
 type connShare struct {
 	served, uncounted    bool   // it has got output since destination, and since count, last saw it
 	countedIn, plannedIn uint64 // the last loopShare.interval in which count and destination saw it
-	pausedMs             int64  // see pausedScatterMs
+	scatterUntilMs       int64  // in Loop.monoMs; see pausedScatterMs
 }
 
 // newBalancer returns nil if connections stay on their loops.
@@ -135,7 +135,7 @@ func (b *balancer) destination(l *Loop, c *Conn) *Loop {
 	switch {
 	case b.shuffle:
 		to = b.order[(sh.rank+1)%len(b.order)]
-	case plan.Scatter || l.NowMs < c.share.pausedMs+pausedScatterMs:
+	case plan.Scatter || l.monoMs() < c.share.scatterUntilMs:
 		to = b.order[c.id%uint64(len(b.order))]
 	case sh.rank >= plan.Active:
 		sh.turn++

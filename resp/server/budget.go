@@ -147,7 +147,7 @@ func (c *Conn) AwaitMemoryFor(size int64, f func()) {
 	b := c.loop.srv.budget
 	c.waits++
 	c.loop.markDirty(c) // the end of the round counts what the client has given up
-	b.Wait(&c.charges, size, c.loop.NowMs, func() {
+	b.Wait(&c.charges, size, c.loop.monoMs(), func() {
 		c.loop.Post(func() {
 			c.waits--
 			c.progressMs = 0
@@ -171,7 +171,7 @@ func (l *Loop) reserveInput(c *Conn) bool {
 	c.watchReadable(false)
 	c.AwaitMemoryFor(int64(size), func() {
 		c.awaitsInput, c.uploading = false, len(c.in) > 0
-		c.lastMs.Store(l.NowMs)
+		c.lastMs.Store(l.monoMs())
 		c.resumeReading()
 	})
 	return false
@@ -197,7 +197,7 @@ func (l *Loop) reviewDrain(c *Conn) {
 func (l *Loop) checkStall(c *Conn) {
 	b := l.srv.budget
 	l.reviewDrain(c)
-	if c.progressMs != 0 && l.NowMs-c.progressMs >= probeMs && c.wantsWrite && c.Pending() >= budget.Small && b.Limited() {
+	if c.progressMs != 0 && l.monoMs()-c.progressMs >= probeMs && c.wantsWrite && c.Pending() >= budget.Small && b.Limited() {
 		// The poller waits until much of the kernel's buffer is free, which takes long if the client reads slowly.
 		l.markDirty(c)
 		if !l.send(c) {
@@ -213,13 +213,13 @@ func (l *Loop) checkStall(c *Conn) {
 	case !transfers && !b.Holds(&c.charges):
 		c.progressMs = 0
 	case c.progressMs == 0 || progress != c.progress:
-		c.progress, c.progressMs = progress, l.NowMs
+		c.progress, c.progressMs = progress, l.monoMs()
 	}
 	if b.Waiting() > 0 && c.hasKeptReply() && !c.uploading { // its reply is outside the bound, and may take any time to read
 		b.SetActive(&c.charges, false)
 	}
 	var holding int64
-	if c.progressMs != 0 && l.NowMs-c.progressMs >= stalledMs && b.Exhausted() {
+	if c.progressMs != 0 && l.monoMs()-c.progressMs >= stalledMs && b.Exhausted() {
 		if b.Waiting() > 0 {
 			b.SetActive(&c.charges, false)
 		}
@@ -236,7 +236,7 @@ func (l *Loop) checkStall(c *Conn) {
 // closeStalled closes the stalled clients that hold the most, for as long as others wait in vain. Each loop closes its own.
 func (l *Loop) closeStalled() {
 	b := l.srv.budget
-	if !b.Overdue(l.NowMs) {
+	if !b.Overdue(l.monoMs()) {
 		return
 	}
 	var stalled []victim
@@ -248,7 +248,7 @@ func (l *Loop) closeStalled() {
 	slices.SortStableFunc(stalled, func(a, b victim) int { return cmp.Compare(b.bytes, a.bytes) })
 	for _, v := range stalled {
 		switch c := v.c; {
-		case !b.Overdue(l.NowMs):
+		case !b.Overdue(l.monoMs()):
 			return
 		case !l.claim(c):
 			other := c.Loop()

@@ -6,9 +6,8 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
-	"unsafe"
 
-	"golang.org/x/sys/unix"
+	"github.com/sextantdb/sextant/internal/monoclock"
 )
 
 // clocks is by how much other clocks are ahead of Go's monotonic one, all in nanoseconds.
@@ -40,14 +39,11 @@ func systemClock() (nowMs, mono int64) {
 func compareClocks() *clocks {
 	best, took := &clocks{}, int64(math.MaxInt64)
 	for tries := 0; tries < 10 && took > int64(5*time.Microsecond); tries++ {
-		var ts unix.Timespec
 		before := time.Now()
-		// Raw, as all system calls of the loop: an ordinary one wakes the runtime's monitor thread, which then looks around
-		// every 20 µs. Cannot fail: the clock exists.
-		unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0)
+		boot := monoclock.Now()
 		if d := int64(time.Since(before)); d < took {
 			up := int64(before.Sub(processStart))
-			best, took = &clocks{wall: before.UnixNano() - up, boot: ts.Nano() - up}, d
+			best, took = &clocks{wall: before.UnixNano() - up, boot: boot - up}, d
 		}
 	}
 	return best

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"github.com/sextantdb/sextant/resp"
@@ -48,6 +49,7 @@ type Conn struct {
 	receiver  Receiver    // of an outbound connection; nil for a client
 	cert      *x509.Certificate
 	createdMs int64
+	createdAt int64 // in Mono
 	sock      socket
 
 	home atomic.Pointer[Loop] // its loop, for any goroutine; written under mu
@@ -121,7 +123,7 @@ type Conn struct {
 	hasPush    atomic.Bool           // mu.bytes is not 0; written under mu
 	posted     atomic.Int32          // functions given to Do or Post that did not run yet, plus one while suspended
 	asyncWhy   atomic.Pointer[error] // set once, by CloseAsync or Close
-	lastMs     atomic.Int64          // last time the client sent something; written by the loop
+	lastMs     atomic.Int64          // last time the client sent something, in Loop.monoMs; written by the loop
 	inBytes    atomic.Int64          // written by the loop at the end of a turn
 	inCap      atomic.Int64
 	pushCap    atomic.Int64 // capacity that mu.pushed keeps between pushes
@@ -172,13 +174,20 @@ type Numbers struct {
 	Omem        int64 // omem: unsent bytes as the limits of a class count them
 	PushWaiting int64 // of both, what was pushed and is not yet taken over by the loop
 	BufferBytes int64 // memory of all buffers: the server's part of tot-mem
+
+	// Age and Idle are the times since Conn.CreatedMs and LastMs, on the monotonic clock.
+	Age, Idle time.Duration
 }
 
 // Numbers may be called from any goroutine; it tells the state at the end of the connection's last turn.
 func (c *Conn) Numbers() Numbers {
 	waiting := c.pushedBytes()
+	nowMs, mono := c.srv.opts.Clock()
+	idleMs := max(mono/1e6-c.lastMs.Load(), 0)
 	n := Numbers{
-		LastMs:      c.lastMs.Load(),
+		LastMs:      nowMs - idleMs,
+		Age:         time.Duration(mono - c.createdAt),
+		Idle:        time.Duration(idleMs) * time.Millisecond,
 		Qbuf:        c.inBytes.Load(),
 		PushWaiting: waiting,
 	}
@@ -416,7 +425,10 @@ func (c *Conn) Closing() bool { return c.gone || c.closeWhy != nil || c.afterRep
 
 // Pause stops executing the client's requests after the running one. Input is still read and kept, up to the query buffer
 // limit. Pauses nest.
-func (c *Conn) Pause() { c.paused, c.share.pausedMs = c.paused+1, c.loop.NowMs }
+func (c *Conn) Pause() {
+	c.paused++
+	c.share.scatterUntilMs = c.loop.monoMs() + pausedScatterMs
+}
 
 // Resume undoes one Pause. Kept requests are executed in a later turn, not inside Resume.
 func (c *Conn) Resume() {

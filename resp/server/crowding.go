@@ -22,7 +22,7 @@ func (l *Loop) readDeferred() {
 		c := y.unread[0]
 		y.unread[0], y.unread = nil, y.unread[1:]
 		c.awaitsInput, c.waits, c.progressMs = false, c.waits-1, 0
-		c.lastMs.Store(l.NowMs)
+		c.lastMs.Store(l.monoMs())
 		c.resumeReading()
 		l.readable(c)
 		l.executeGroup()

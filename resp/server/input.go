@@ -88,7 +88,7 @@ func (l *Loop) recordRead(c *Conn, n int, err error) bool {
 	}
 	l.netIn += int64(n)
 	l.reads++
-	c.lastMs.Store(l.NowMs)
+	c.lastMs.Store(l.monoMs())
 	return true
 }
 

@@ -107,10 +107,10 @@ func (l *Loop) checkOutput(c *Conn, set *Settings) bool {
 		return true
 	}
 	if c.softSinceMs == 0 {
-		c.softSinceMs = l.NowMs
+		c.softSinceMs = l.monoMs()
 		return true
 	}
-	if (l.NowMs-c.softSinceMs)/1000 <= int64(lim.SoftSeconds) {
+	if (l.monoMs()-c.softSinceMs)/1000 <= int64(lim.SoftSeconds) {
 		return true
 	}
 	l.limitHit(c, ErrOutputLimit, pending, lim.Soft)
@@ -163,16 +163,16 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 		return
 	}
 	l.checkStall(c)
-	if c.lingers && c.Pending() == 0 && l.NowMs-c.lastMs.Load() > lingerMs {
+	if c.lingers && c.Pending() == 0 && l.monoMs()-c.lastMs.Load() > lingerMs {
 		c.Close(c.afterReply)
 		return
 	}
-	if set.UnauthTimeout > 0 && c.unauth && l.NowMs-c.createdMs > int64(set.UnauthTimeout)*1000 {
+	if set.UnauthTimeout > 0 && c.unauth && (l.Mono-c.createdAt)/1e6 > int64(set.UnauthTimeout)*1000 {
 		l.limitHit(c, ErrUnauthTimeout, 0, int64(set.UnauthTimeout))
 		return
 	}
 	if set.IdleTimeout > 0 && !c.noIdle && !c.owed && c.paused == 0 && c.waits == 0 && c.Class() == ClassNormal &&
-		(l.NowMs-c.lastMs.Load())/1000 > int64(set.IdleTimeout) {
+		(l.monoMs()-c.lastMs.Load())/1000 > int64(set.IdleTimeout) {
 		l.limitHit(c, ErrIdle, 0, int64(set.IdleTimeout))
 	}
 }

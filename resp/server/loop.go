@@ -121,6 +121,9 @@ func (l *Loop) WakeAt(mono int64) {
 	l.poll.alarmIn(time.Duration(max(mono-l.Mono, 1)))
 }
 
+// monoMs is Mono in milliseconds. Timeouts use it, because NowMs can step.
+func (l *Loop) monoMs() int64 { return l.Mono / 1e6 }
+
 // RoundNs returns how long the current round has taken so far. On the loop only.
 func (l *Loop) RoundNs() int64 {
 	_, mono := l.srv.opts.Clock()

@@ -164,8 +164,8 @@ func (l *Loop) recordWrite(c *Conn, n, size int, err error) (taken int, again, o
 	}
 	l.netOut += int64(n)
 	l.writes++
-	if c.lastMs.Load() != l.NowMs {
-		c.lastMs.Store(l.NowMs)
+	if now := l.monoMs(); c.lastMs.Load() != now {
+		c.lastMs.Store(now)
 	}
 	c.sentTotal += int64(n)
 	return n, n < size, true

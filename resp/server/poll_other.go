@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/sextantdb/sextant/internal/monoclock"
 )
 
 // poller is the wait of a loop whose sockets are all streams: their goroutines wake it.
@@ -133,11 +135,8 @@ func (a *acceptor) unmute(int) error {
 
 func (l *Loop) unserve(ln *listener) { ln.close() }
 
-// processStart anchors mono.
-var processStart = time.Now()
-
 func systemClock() (nowMs, mono int64) {
-	return time.Now().UnixMilli(), int64(time.Since(processStart))
+	return time.Now().UnixMilli(), monoclock.Now()
 }
 
 // setAside and takeUp have nothing to do: there are no events in a batch.

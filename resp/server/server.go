@@ -513,11 +513,11 @@ func (s *Server) nextLoop() (l *Loop) {
 }
 
 func (s *Server) newConn(l *Loop, sock socket, addr, localAddr string, unix bool) *Conn {
-	now, _ := s.opts.Clock()
-	c := &Conn{srv: s, loop: l, sock: sock, id: s.nextID.Add(1), addr: addr, localAddr: localAddr, unix: unix, createdMs: now}
+	now, mono := s.opts.Clock()
+	c := &Conn{srv: s, loop: l, sock: sock, id: s.nextID.Add(1), addr: addr, localAddr: localAddr, unix: unix, createdMs: now, createdAt: mono}
 	c.home.Store(l)
 	c.Out.Proto = resp.RESP2
-	c.lastMs.Store(now)
+	c.lastMs.Store(mono / 1e6)
 	return c
 }
 

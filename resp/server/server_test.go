@@ -413,7 +413,7 @@ func TestSoftOutputLimitNeedsTime(t *testing.T) {
 	now.Store(1_000_000)
 	h := newToy()
 	s := serve(t, h, func(o *Options) {
-		o.Clock = func() (int64, int64) { return now.Load(), now.Load() * 1e6 }
+		o.Clock = func() (int64, int64) { return -now.Load(), now.Load() * 1e6 } // the wall clock goes back
 		o.Settings.Hz = 200
 		o.Settings.Output[ClassNormal] = OutputLimit{Soft: 1 << 20, SoftSeconds: 5}
 	})
@@ -858,7 +858,7 @@ func TestIdleTimeout(t *testing.T) {
 		return true
 	}
 	s := serve(t, h, func(o *Options) {
-		o.Clock = func() (int64, int64) { return now.Load(), 0 }
+		o.Clock = func() (int64, int64) { return -now.Load(), now.Load() * 1e6 } // the wall clock goes back
 		o.Settings.IdleTimeout, o.Settings.Hz = 10, 200
 	})
 	for _, cmd := range []string{"SUBSCRIBE", "BLPOP", "EXEMPT", "GET"} {

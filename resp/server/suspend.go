@@ -31,7 +31,7 @@ func (c *Conn) Suspend() {
 func (c *Conn) Unsuspend() resp.Error {
 	c.suspended = false
 	c.posted.Add(-1)
-	c.lastMs.Store(c.loop.NowMs)
+	c.lastMs.Store(c.loop.monoMs())
 	c.SetOwed(false)
 	c.UnlimitInput()
 	c.Resume()

@@ -44,7 +44,7 @@ func (y *yieldedConns) add(c *Conn) {
 // REQUIRES: called inside Handler.Command, before any reply or change to the arguments.
 func (c *Conn) Yield() {
 	c.yielded = true
-	c.lastMs.Store(c.loop.NowMs) // a client that waits for its reply is not idle
+	c.lastMs.Store(c.loop.monoMs()) // a client that waits for its reply is not idle
 }
 
 // YieldUntilWoken is Yield for a handler that calls Post when the request may be able to run. Without that call, the loop retries it
@@ -97,7 +97,7 @@ func (l *Loop) skipRetry(c *Conn) bool {
 		return false
 	}
 	l.yields.add(c)
-	c.lastMs.Store(l.NowMs)
+	c.lastMs.Store(l.monoMs())
 	return true
 }
 

@@ -30,7 +30,7 @@ func TestYieldedRequestIsNotIdle(t *testing.T) {
 	var now atomic.Int64
 	h, yields, release := yieldingToy()
 	s := serve(t, h, func(o *Options) {
-		o.Clock = func() (int64, int64) { return now.Load(), 0 }
+		o.Clock = func() (int64, int64) { return -now.Load(), now.Load() * 1e6 } // the wall clock goes back
 		o.Loops, o.Settings.IdleTimeout, o.Settings.Hz = 1, 1, 200
 	})
 	c := dial(t, s)

@@ -79,6 +79,6 @@ func (e *Endpoint) takeAnnouncement(c *command.Ctx, words [][]byte) {
 		c.Fail(errUnknownNode)
 		return
 	}
-	e.audience.update(id, bytes.Clone(words[2]), time.UnixMilli(c.Txn.Now()))
+	e.audience.update(id, bytes.Clone(words[2]), time.Now())
 	c.Out.OK()
 }

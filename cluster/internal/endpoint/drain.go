@@ -66,5 +66,5 @@ func (l *loop) closeIdle() {
 func (c *conn) idle() bool {
 	n := c.socket.Numbers()
 	return n.Qbuf == 0 && !c.socket.Paused() && len(c.watches) == 0 && !c.sess.Any(session.Multi) &&
-		c.loop.events.NowMs-n.LastMs >= drainIdleTime.Milliseconds()
+		n.Idle >= drainIdleTime
 }

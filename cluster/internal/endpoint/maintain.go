@@ -26,7 +26,7 @@ func (l *loop) accept(socket *server.Conn) {
 
 func (l *loop) rules() liveness.Rules {
 	set := l.e.deps.Settings()
-	return liveness.Rules{NowMs: l.events.NowMs, NodeTimeout: set.NodeTimeout, RetryFor: set.RetryFor}
+	return liveness.Rules{NowMs: l.events.Mono / 1e6, NodeTimeout: set.NodeTimeout, RetryFor: set.RetryFor}
 }
 
 // maintain closes the links that will not deliver replies or are not needed, and updates the clients that track keys.
@@ -66,8 +66,7 @@ func (l *loop) endInbound(rules liveness.Rules, socket *server.Conn) bool {
 	if id, _ := bus.ParseNodeID(dispatch.LinkOrigin(socket)); l.byID[id] != nil {
 		origin.Node = l.byID[id].node
 	}
-	age := time.Duration(rules.NowMs-socket.CreatedMs()) * time.Millisecond
-	switch rules.AtOwner(liveness.Link{Age: age, Silent: peerIsSilent(socket.FD(), rules.NodeTimeout)}, origin) {
+	switch rules.AtOwner(liveness.Link{Age: socket.Numbers().Age, Silent: peerIsSilent(socket.FD(), rules.NodeTimeout)}, origin) {
 	case liveness.Keep:
 		return false
 	case liveness.Close:
@@ -100,5 +99,5 @@ func (k *link) unused() time.Duration {
 }
 
 func (k *link) loginOverdue() bool {
-	return !k.ready && k.socket != nil && k.peer.loop.events.NowMs-k.socket.CreatedMs() > peers.DefaultTimeout.Milliseconds()
+	return !k.ready && k.socket != nil && k.socket.Numbers().Age > peers.DefaultTimeout
 }

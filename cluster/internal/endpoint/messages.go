@@ -91,7 +91,7 @@ func (e *Endpoint) DropSubscribers(before time.Time) {
 	for _, l := range e.loops {
 		l.events.Post(func() {
 			for c := range l.clients {
-				if c.sess.Any(session.Subscribed) && c.socket.CreatedMs() <= before.UnixMilli() {
+				if c.sess.Any(session.Subscribed) && time.Since(before) <= c.socket.Numbers().Age {
 					e.Stats.DroppedSubscribers.Inc()
 					c.hangUp()
 				}

@@ -3,6 +3,7 @@
 package liveness
 
 import (
+	"math"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -42,17 +43,19 @@ type Peer struct {
 
 // Rules are the current time and the limits.
 type Rules struct {
-	NowMs                 int64 // on the clock of topology.Node.PongMs
+	NowMs                 int64 // on the monotonic clock, like topology.Node.HeardMs
 	NodeTimeout, RetryFor time.Duration
 }
 
 // quiet reports whether the bus has not heard from a node for the node timeout. A node's health can lag behind its return.
 func (r Rules) quiet(n *topology.Node) bool { return r.sinceHeard(n) >= r.NodeTimeout }
 
-// sinceHeard returns the age of a node's last message. After the clock was set back, that message seems to be in the future until
-// another one arrives.
+// sinceHeard returns the age of a node's last message.
 func (r Rules) sinceHeard(n *topology.Node) time.Duration {
-	return (time.Duration(r.NowMs-n.PongMs) * time.Millisecond).Abs()
+	if n.HeardMs == 0 {
+		return math.MaxInt64
+	}
+	return time.Duration(r.NowMs-n.HeardMs) * time.Millisecond
 }
 
 // AtOwner judges a link from an entry node. The blocked command of a lost entry node would consume data that no client receives.

@@ -13,7 +13,7 @@ func TestVerdicts(t *testing.T) {
 	const now, long = 100_000, time.Minute
 	r := Rules{NowMs: now, NodeTimeout: 2 * time.Second, RetryFor: 10 * time.Second}
 	node := func(h topology.Health, slots int, quietMs int64) Peer {
-		return Peer{Node: &topology.Node{Health: h, SlotCount: slots, PongMs: now - quietMs}}
+		return Peer{Node: &topology.Node{Health: h, SlotCount: slots, HeardMs: now - quietMs}}
 	}
 	old, online := Link{Age: long}, node(topology.Online, 1, 0)
 	for name, c := range map[string]struct {
@@ -37,8 +37,8 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-func TestFailedNodeIsLostAfterTheClockWasSetBack(t *testing.T) {
-	n := &topology.Node{Health: topology.Failed, PongMs: 100_000}
+func TestFailedNodeIsLostWhateverTheWallClockSays(t *testing.T) {
+	n := &topology.Node{Health: topology.Failed, PongMs: 10_000, HeardMs: 5000}
 	s := Rules{NowMs: 10_000, NodeTimeout: time.Second}.Survey(topology.StateFail, []Member{{Node: n}})
 	assert.True(t, s.Lost(n))
 }

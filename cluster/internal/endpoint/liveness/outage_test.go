@@ -34,11 +34,11 @@ func TestOutages(t *testing.T) {
 		{"retransmission", owner, func(m *Member) { m.Silence = second }, up, refused, NoOutage},
 		{"crashed owner", owner, closed(second), up, refused, Down},
 		{"frozen owner", owner, func(m *Member) { m.Silence = 2 * second }, up, Wait{}, Down},
-		{"failed owner that is not pinged", owner, func(m *Member) { m.Node.Health, m.Node.PongMs = topology.Failed, 0 }, up, refused, Down},
+		{"failed owner that is not pinged", owner, func(m *Member) { m.Node.Health, m.Node.HeardMs = topology.Failed, 0 }, up, refused, Down},
 		{"returned owner", owner, func(m *Member) { m.Node.Health = topology.Failed }, up, refused, NoOutage},
 		{"unreachable client port", owner, healthy, up, refusedLong, Impaired},
 		{"load after a crash", owner, func(m *Member) { m.Node.Loading = true }, up, refused, Down},
-		{"old report of a load", owner, func(m *Member) { m.Node.Loading, m.Node.PongMs = true, 0 }, up, held, NoOutage},
+		{"old report of a load", owner, func(m *Member) { m.Node.Loading, m.Node.HeardMs = true, 0 }, up, held, NoOutage},
 		{"stopped owner", owner, stopped, down, refusedLong, NoOutage},
 		{"stopped replica", replica, stopped, up, refusedLong, NoOutage},
 		{"stopped shard", otherPrimary, stopped, down, refusedLong, NoOutage},
@@ -54,7 +54,7 @@ func TestOutages(t *testing.T) {
 	} {
 		members := make([]Member, 3)
 		for i := range members {
-			n := &topology.Node{PongMs: now, SlotCount: 1 - i%2}
+			n := &topology.Node{HeardMs: now, SlotCount: 1 - i%2}
 			n.ID[0], n.Shard[0] = byte(i), byte(i/2)
 			members[i].Node = n
 		}
@@ -62,11 +62,5 @@ func TestOutages(t *testing.T) {
 		c.wait.Owners = []*topology.Node{members[owner].Node}
 		survey := rules.Survey(c.state, members)
 		assert.Equal(t, c.want, survey.Judge(c.wait), c.name)
-		if members[c.member].Stopped {
-			setBack := rules
-			setBack.NowMs = 1
-			survey = setBack.Survey(c.state, members)
-			assert.Equal(t, c.want, survey.Judge(c.wait), "%s, with the clock set back", c.name)
-		}
 	}
 }
