@@ -79,7 +79,7 @@ func failOverAndAbandonWrites(w *world, r *rand.Rand, primary, _ *node) {
 
 func promoteAfterASync(w *world, _ *rand.Rand, _, replica *node) {
 	w.breakLink(replica)
-	w.overflowBacklog(0)
+	w.overflowBacklogIfServing(0)
 	w.end(replica, brokenLink)
 	w.awaitLink(replica)
 	w.handOver(replica)

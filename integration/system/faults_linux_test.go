@@ -253,25 +253,36 @@ func (w *world) ballast(shard int) [][]string {
 	return slices.Repeat([][]string{{"SET", w.lanes[shard].tag + "ballast", strings.Repeat("x", 64<<10)}}, 40)
 }
 
-// overflowBacklog is a burst without a tail on disk.
+// overflowBacklog is a burst without a tail on disk. It waits until the shard serves, and fails the test if it does not.
 func (w *world) overflowBacklog(shard int) {
-	var primary *node
+	w.burstWithoutATail(w.awaitPrimary(w.lanes[shard]), shard)
+}
+
+// overflowBacklogIfServing is overflowBacklog for random rounds, in which another fault can keep the shard down.
+func (w *world) overflowBacklogIfServing(shard int) {
 	// In strict mode, a probe can time out while the primary removes the replica that it has just lost.
-	for attempt := 0; primary == nil && attempt < 4; attempt++ {
-		primary = w.primaryOf(w.lanes[shard])
+	for range 4 {
+		if primary := w.primaryOf(w.lanes[shard]); primary != nil {
+			w.burstWithoutATail(primary, shard)
+			return
+		}
 	}
-	if primary != nil {
-		burst := slices.Concat([][]string{{"CONFIG", "SET", "repl-tail", "no"}}, w.ballast(shard), [][]string{{"CONFIG", "SET", "repl-tail", "yes"}})
-		w.log(fmt.Sprint("burst without a tail on ", primary, ": ", proc.Text(primary.ask(burst...)[40])))
-	}
+	w.log(fmt.Sprint("no burst, because shard ", shard, " does not serve"))
+}
+
+func (w *world) burstWithoutATail(primary *node, shard int) {
+	burst := slices.Concat([][]string{{"CONFIG", "SET", "repl-tail", "no"}}, w.ballast(shard), [][]string{{"CONFIG", "SET", "repl-tail", "yes"}})
+	w.log(fmt.Sprint("burst without a tail on ", primary, ": ", proc.Text(primary.ask(burst...)[40])))
 }
 
 // syncSlowly forces a replica into a full sync, with a slowLoad fault.
-func (w *world) syncSlowly(n *node) {
+func (w *world) syncSlowly(n *node) { w.syncSlowlyAfter(w.overflowBacklog, n) }
+
+func (w *world) syncSlowlyAfter(overflow func(shard int), n *node) {
 	w.beginSetting(slowLoad, n, "key-load-delay", "0")
 	n.MustRetry("CONFIG", "SET", "key-load-delay", loadDelay)
 	w.breakLink(n)
-	w.overflowBacklog(n.shard)
+	overflow(n.shard)
 	w.end(n, brokenLink)
 }
 

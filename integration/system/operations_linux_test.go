@@ -29,7 +29,7 @@ var operations = []operation{
 	{3, nil, onNode(anyRole, func(w *world, _ *rand.Rand, n *node) { w.pause(n) }, paused)},
 	{2, nil, onNode(anyRole, func(w *world, r *rand.Rand, n *node) { w.slowDisks(w.timeout/oneOf[time.Duration](r, 5, 20), n) }, slowDisk)},
 	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.breakLink(n) }, brokenLink)},
-	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.syncSlowly(n) }, slowLoad)},
+	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.syncSlowlyAfter(w.overflowBacklogIfServing, n) }, slowLoad)},
 	{4, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.handOver(n) }, handingOver)},
 	// With appendfsync always, a node exits when a write fails, as Redis does.
 	{2, func(s setup) bool { return s.disk == snapshots || s.disk == aofEverysec }, onNode(anyRole, func(w *world, _ *rand.Rand, n *node) { w.fillDisk(n) }, fullDisk)},
