@@ -20,10 +20,11 @@
 #   scripts/soak.sh stress [seeds] [first seed] [race]  every kind of work at once; "race" uses the race detector for all seeds
 #   scripts/soak.sh valkey [seeds] [first seed] the same faults on caches of Sextant and of Valkey
 #   scripts/soak.sh search [percent]            a shard with 100,000 embeddings and 500,000 texts, or a part of that
+#   scripts/soak.sh whole                       the process tests of CI with their whole matrices, on a server built as for a release
 #   scripts/soak.sh arm64
 #
 # After the duration, the simulator sweeps alone for an hour.
-# Then the integration tests run with one event loop per server, and the comparisons with Redis and
+# Then the integration tests run whole, and again with one event loop per server, and the comparisons with Redis and
 # Valkey through the endpoint of a replica. The whole-system test and the matrix of background jobs and loads follow, then
 # every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file, the image,
 # the arm64 smoke test and the install tests run last.
@@ -40,7 +41,15 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
+untagged_flags=$GOFLAGS
 GOFLAGS+=" -tags=integration,memory"
+
+whole() { env -u SEXTANT_SOAK GOFLAGS="$untagged_flags" scripts/test.sh --whole integration memory; }
+
+if [ "${1:-}" = whole ]; then
+  whole
+  exit
+fi
 
 # Runs the simulator's seeded tests whose name matches $3 for the duration $1, from seed $2.
 sweep() {
@@ -241,6 +250,7 @@ mutants() (
   trap 'rm -rf "$dir"' EXIT
   git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$dir" && cd "$dir" && git init -q || exit
   unset SEXTANT_SOAK
+  export SEXTANT_TEST_SAMPLE=1 # as in CI
   GOFLAGS+=" -ldflags=-w" # links faster
   go build -o correct-server ./cmd/sextant || exit
   run_tests() { SEXTANT_TEST_BINARY=$dir/$1 go test -count=1 -vet=off -failfast "${tests[@]}" >output 2>&1; }
@@ -326,6 +336,7 @@ go list ./... | grep -Ev '/integration/|/cluster/(core|sim)$' | CGO_ENABLED=1 xa
 go test ./cluster/node -count=1 -run TestKillNine || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 go test ./integration/{cluster,oneserver} -count=1 -p 1 -run 'TestFailoverUnderLoad|TestUnfitReplicasDelayNoCommand' || status=1
+whole || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=1 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1

@@ -2,21 +2,22 @@
 # Runs tests, one step at a time. It installs the programs that a step needs into the user's cache directory, and fails if it cannot.
 # A test fails its step by skipping, unless scripts/skips.txt lists it.
 #
-#   scripts/test.sh [TIER|STEP...]   by default all tiers, in this order. It stops after the first argument that fails.
+#   scripts/test.sh [--whole] [TIER|STEP...]   by default all tiers, in this order. Only a failure of static stops it.
 #
 #   TIER         STEP
 #   static       static         formatting, vet, and that the patches in scripts/mutants apply
-#   go           go             go test -pgo=off ./..., with only Go, a shell and coreutils on PATH
+#   go           go             go test ./..., with only Go, a shell and coreutils on PATH
 #   integration  long           the tests with the tag integration: peers, browser, bucket, earlier releases, processes, simulations
-#                failures       those of them that depend on timely failure detection, one package at a time
-#   checks       race           the race detector
-#                invariants     the checking allocator
+#                failures       those that the harness postponed because they need a quiet machine, one package at a time; implies long
+#   checks       linters        the linters, the API comparison and a type check for other systems
+#                race           the race detector, on the packages in scripts/race.txt
+#                invariants     the checking allocator and the portable vector kernels
+#                portable       the network path of systems other than Linux
 #                one-loop       the smoke tests with one event loop
 #                one-loop-node  crash recovery and forwarding with one event loop
-#                portable       the network path of systems other than Linux
-#                linters        the linters, the API comparison and other builds
 #   memory       memory         the tests with the tag memory: memory bounds
 #
+# Large matrices run in part. With --whole they run whole, on a server built as for a release, with profile-guided optimization.
 # The number of tests that run at once follows the available CPUs, or GOMAXPROCS if that is set.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -26,12 +27,23 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 failed=
 
+export SEXTANT_TEST_SAMPLE=1
+pgo=off
+if [ "${1:-}" = --whole ]; then
+  shift
+  unset SEXTANT_TEST_SAMPLE
+  pgo=auto
+fi
+
+# The steps invariants and portable share these tags, and so their compiled packages.
+variant=arenacheck,invariants,portable
+
 tiers=(static go integration checks memory)
 declare -A steps_of=(
   [static]=static
   [go]=go
   [integration]="long failures"
-  [checks]="race invariants one-loop one-loop-node portable linters"
+  [checks]="linters race invariants portable one-loop one-loop-node"
   [memory]=memory
 )
 
@@ -80,11 +92,12 @@ test_times() {
     LC_ALL=C sort -rn | awk -v step="$name" '!seen[$2, $3]++ { print $1, step, $2, $3 }'
 }
 
-# check_skips fails if a skipped test has no line in scripts/skips.txt for the running step or its tier.
+# check_skips fails if a skipped test is not postponed, and has no line in scripts/skips.txt for the running step or its tier.
 check_skips() {
   local package test status=0
   while read -r package test; do
     skip_is_listed "${package#"$module"/} $test" && continue
+    [ -n "${SEXTANT_TEST_POSTPONED:-}" ] && grep -qxF "${test%%/*} $PWD${package#"$module"}" "$SEXTANT_TEST_POSTPONED" && continue
     echo "UNLISTED SKIP: $package $test"
     output_of "$package" "$test" | tail -2
     status=1
@@ -111,45 +124,50 @@ test_files() {
   go list "$@" -f '{{$d := .Dir}}{{range .TestGoFiles}}{{$d}}/{{println .}}{{end}}{{range .XTestGoFiles}}{{$d}}/{{println .}}{{end}}' ./... | sort
 }
 
-# tagged_tests TAG prints "KIND PACKAGE TEST" for each test that a build tag adds. KIND is "timed" for a test that needs punctual nodes:
-# it sets a node timeout below five seconds, or its package is about failure detection or saturates the machine.
-# Otherwise it is "patient".
-tagged_tests() {
-  test_files >"$work/untagged"
-  # shellcheck disable=SC2016 # an awk program
-  test_files -tags "$1" | comm -13 "$work/untagged" - | grep . | xargs -d '\n' awk -v root="$PWD" -v module="$module" '
-    /^func (Test|Fuzz)/ && !/^func TestMain\(/ {
-      test = $2; sub(/\(.*/, "", test)
-      package = module substr(FILENAME, length(root) + 1); sub(/\/[^\/]*$/, "", package)
-      kind = package ~ /integration\/(apps|availability|stress|system)$/ ? "timed" : "patient"
-    }
-    test && /node-timeout[", ]+[1-4]?[0-9][0-9][0-9][^0-9]|nodeTimeoutMs/ { kind = "timed" }
-    test && /[ \t(](failover|newUndecidedShards|startEndpoints)\(t[,)]/ { kind = "timed" } # helpers that set one
-    test && /^}|^func .*}$/ { print kind, package, test; test = "" }'
+# tests_in prints "PACKAGE TEST" for each test in the files on its input.
+tests_in() {
+  grep . | xargs -d '\n' grep -HoE '^func (Test|Fuzz)\w*' | sed "/ TestMain\$/d; s|^$PWD|$module|; s|/[^/]*:func | |"
 }
 
-# listed NAME ARGUMENTS... is a step that runs the tests on its input, which has the form of tagged_tests. It does not use the result
+# tagged_tests TAG prints the tests that a build tag adds.
+tagged_tests() { comm -13 <(test_files) <(test_files -tags "$1") | tests_in; }
+
+# listed NAME ARGUMENTS... is a step that runs the tests on its input, which has the form of tests_in. It does not use the result
 # cache, which cannot see the files that other programs read.
 listed() {
   local packages
   cat >"$work/listed"
-  mapfile -t packages < <(cut -d' ' -f2 "$work/listed" | sort -u)
-  tests "$@" -count=1 -run "^($(cut -d' ' -f3 "$work/listed" | sort -u | paste -sd'|'))\$" "${packages[@]}"
+  mapfile -t packages < <(cut -d' ' -f1 "$work/listed" | sort -u)
+  tests "$@" -count=1 -run "^($(cut -d' ' -f2 "$work/listed" | sort -u | paste -sd'|'))\$" "${packages[@]}"
 }
 
-# find_instrumented lists the packages of the steps race and invariants in $work/concurrent and $work/sequential. The race detector is
-# for the packages that start goroutines, in their code or their tests. The keyspace and its indexes are too slow under it, and get it
-# in scripts/soak.sh. The simulator is single-threaded, and its sweep only starts processes.
+# crowded LIST COMMAND... runs a step in which the harness postpones the tests that need a quiet machine. See integration/internal/quiet.
+crowded() {
+  : >"$1"
+  SEXTANT_TEST_POSTPONED=$1 "${@:2}"
+}
+
+# postponed LIST NAME ARGUMENTS... is a step that runs the tests that crowded has put on a list, one package at a time.
+postponed() {
+  local pattern dir
+  [ -s "$1" ] || return 0
+  test_files -tags integration | tests_in >"$work/known"
+  while read -r pattern dir; do
+    grep -x "$module${dir#"$PWD"} $pattern" "$work/known" || { echo "unknown postponed test: $pattern $dir" >&2 && failed+=" $2"; }
+  done < <(sort -u "$1") >"$work/quiet"
+  listed "${@:2}" -tags integration -p 1 -parallel $((4 * factor)) <"$work/quiet"
+}
+
+# find_instrumented lists the packages of the steps race and invariants in $work/concurrent and $work/sequential.
 find_instrumented() {
-  git grep -lE --untracked '^\s*go [a-z]|\.(Go|AfterFunc)\(' -- '*.go' ':!integration' ':(glob,exclude)store/*.go' ':!store/value' \
-    ':!cluster/internal/search/ft' ':!cluster/sim/sweep_test.go' | xargs dirname | sed "s|^|$module/|" | sort -u >"$work/concurrent"
+  sed "/^#/d; s|^|$module/|" scripts/race.txt >"$work/concurrent"
   go list ./store/... ./resp/command/... ./cluster/internal/search/... | grep -vxFf "$work/concurrent" >"$work/sequential"
 }
 
-# build_server builds the server for the process tests as scripts/package.sh does, with profile-guided optimization.
+# build_server builds the server for the process tests.
 build_server() {
   export SEXTANT_TEST_BINARY=$work/sextant
-  [ -x "$SEXTANT_TEST_BINARY" ] || go build -pgo=auto -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
+  [ -x "$SEXTANT_TEST_BINARY" ] || go build -pgo=$pgo -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
 }
 
 # parallelism_factor prints the number of CPU pairs, from one to four, by which the steps multiply their parallelism. Unlike nproc, Go's
@@ -182,7 +200,7 @@ prepare_integration() {
   [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
   scripts/release-binary.sh >/dev/null
   find_instrumented
-  sed 's/.*/ & /' "$work/concurrent" "$work/sequential" >"$work/instrumented" # the tier checks runs their tagged tests
+  sed 's/$/ /' "$work/concurrent" "$work/sequential" >"$work/instrumented" # the tier checks runs their tagged tests
   tagged_tests integration | grep -vFf "$work/instrumented" >"$work/integration"
 }
 
@@ -193,27 +211,30 @@ step_go() {
   local program
   mkdir -p "$work/path"
   for program in go sh cat cp echo env mkdir rm sleep touch true; do ln -sf "$(type -P $program)" "$work/path"; done
-  step go report env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -vet=off -pgo=off ./...
+  step go report env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -vet=off ./...
 }
 
 step_long() {
   prepare_integration
-  listed long -tags integration -p $((2 * factor)) -parallel 4 < <(grep '^patient ' "$work/integration")
+  crowded "$work/after-long" listed long -tags integration -p $((2 * factor)) -parallel 4 <"$work/integration"
 }
 
 step_failures() {
-  prepare_integration
-  listed failures -tags integration -p 1 -parallel $((4 * factor)) < <(grep '^timed ' "$work/integration")
+  [ -e "$work/after-long" ] || name=long step_long
+  postponed "$work/after-long" failures
 }
 
+step_linters() { step linters scripts/check.sh lint shell js workflows api cross; }
+
 step_race() {
-  local packages
+  # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
+  local packages flags=(-race -gcflags=./cluster/core=-race=false)
   prepare_checks
   find_instrumented
   mapfile -t packages <"$work/concurrent"
-  # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
-  CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 tests race -race -gcflags=./cluster/core=-race=false -tags integration \
-    -p $((3 * factor)) -parallel 3 "${packages[@]}"
+  local -x CGO_ENABLED=1 GORACE=atexit_sleep_ms=0
+  crowded "$work/after-race" tests race "${flags[@]}" -tags integration -p $((3 * factor)) -parallel 3 "${packages[@]}"
+  postponed "$work/after-race" race-failures "${flags[@]}"
 }
 
 # The race detector also turns on these checks, so this step covers only the remaining packages.
@@ -222,7 +243,12 @@ step_invariants() {
   prepare_checks
   find_instrumented
   mapfile -t packages <"$work/sequential"
-  tests invariants -tags arenacheck,invariants,integration -skip Allocat -p $((3 * factor)) "${packages[@]}"
+  tests invariants -tags $variant,integration -skip Allocat -p $((3 * factor)) "${packages[@]}"
+}
+
+step_portable() {
+  install_peers
+  tests portable -tags $variant ./resp/server ./resp/dispatch
 }
 
 step_one-loop() {
@@ -234,13 +260,6 @@ step_one-loop-node() {
   prepare_checks
   SEXTANT_EVENT_LOOPS=1 tests one-loop-node -count=1 -tags integration -run '^Test(KillNine|EndpointForwardsCommands)' ./cluster/node ./integration/cluster
 }
-
-step_portable() {
-  install_peers
-  tests portable -tags portable ./resp/server ./resp/dispatch
-}
-
-step_linters() { step linters scripts/check.sh lint shell js workflows api cross; }
 
 step_memory() {
   build_server
@@ -263,7 +282,7 @@ factor=$(parallelism_factor)
 go_tool gotest.tools/gotestsum v1.13.0
 for argument; do
   for name in ${steps_of[$argument]:-$argument}; do "step_$name"; done
-  [ -z "$failed" ] || break
+  [[ $failed != *static* ]] || break
 done
 if [ -s "$work/test-times" ]; then
   echo "== slowest tests"

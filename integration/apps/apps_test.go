@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -28,7 +29,10 @@ var (
 	backlog  = flag.Int("apps.backlog", 100_000, "the number of jobs with which Laravel's queue starts")
 )
 
-func TestMain(m *testing.M) { proc.Main(m) }
+func TestMain(m *testing.M) {
+	quiet.RequireForPackage()
+	proc.Main(m)
+}
 
 // delivery says when an application's worker can lose a job that the server has stored.
 type delivery int

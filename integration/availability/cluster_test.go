@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/internal/clustertest"
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -30,6 +31,7 @@ const shortTimeout = 2 * time.Second
 var ownAddresses bool // set by partitionable before the test starts a node
 
 func TestMain(m *testing.M) {
+	quiet.RequireForPackage()
 	// The tests mostly sleep, so more of them than there are CPUs can run at once.
 	if err := flag.Set("test.parallel", "6"); err != nil {
 		panic(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -47,7 +48,8 @@ func (c *cluster) moveAtomically(tag string, from, to *proc.Node) {
 }
 
 func TestAtomicMoveAndFailoverInAMixedCluster(t *testing.T) {
-	sinceSecondRelease(t, func(t *testing.T, version string) {
+	t.Parallel()
+	sample.Releases(t, "0.2.0", func(t *testing.T, version string) {
 		c, primaries, replicas := releaseCluster(t, version, "--save", "3600 1", "--cluster-consistency", "strict")
 		// Shard 0 has an old primary and a new replica, and shard 1 the reverse.
 		for i := range 2 {

@@ -8,13 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
 func TestPublishInAMixedCluster(t *testing.T) {
 	t.Parallel()
-	proc.EachRelease(t, "0.1.0", func(t *testing.T, version string) {
+	sample.Releases(t, "0.1.0", func(t *testing.T, version string) {
 		c, primaries, replicas := releaseCluster(t, version)
 		old, current := primaries[0], replicas[0]
 		c.Stop(current)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -49,7 +50,7 @@ func (c *cluster) requireUpgraded() {
 
 func TestRollingUpgradeUnderLoad(t *testing.T) {
 	t.Parallel()
-	proc.EachRelease(t, "0.1.0", testRollingUpgradeUnderLoad)
+	sample.Releases(t, "0.1.0", testRollingUpgradeUnderLoad)
 }
 
 func testRollingUpgradeUnderLoad(t *testing.T, version string) {
@@ -145,7 +146,7 @@ func testColdUpgrade(t *testing.T, version string) {
 
 func TestToolsManageAClusterOfTheRelease(t *testing.T) {
 	t.Parallel()
-	proc.EachRelease(t, "0.1.0", testToolsManageAClusterOfTheRelease)
+	sample.Releases(t, "0.1.0", testToolsManageAClusterOfTheRelease)
 }
 
 func testToolsManageAClusterOfTheRelease(t *testing.T, version string) {

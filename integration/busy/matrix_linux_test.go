@@ -26,6 +26,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/internal/rss"
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -95,8 +96,11 @@ func TestMatrix(t *testing.T) {
 	if *full {
 		s = fullSize
 	}
-	for _, job := range jobs {
-		for _, load := range loads {
+	for column, job := range jobs {
+		for row, load := range loads {
+			if !sample.Includes(row, column, len(jobs)) {
+				continue
+			}
 			name := job.name + "/" + load.name
 			t.Run(name, func(t *testing.T) {
 				if !*full {

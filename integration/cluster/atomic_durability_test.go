@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -189,7 +190,7 @@ func TestMoveNeedsNoSnapshotUnderAnyFsyncPolicy(t *testing.T) {
 
 func TestMoveWithAPeerOfTheReleaseIsSaved(t *testing.T) {
 	t.Parallel()
-	proc.EachRelease(t, "0.2.0", func(t *testing.T, version string) {
+	sample.Releases(t, "0.2.0", func(t *testing.T, version string) {
 		m := newSlotMove(t, 0, "--save", "")
 		m.target.Program = proc.ReleaseOf(t, version)
 		crash(m.target)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -70,6 +71,7 @@ func TestLongMessagesOfConcurrentPublishersArriveWhole(t *testing.T) {
 }
 
 func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
+	quiet.Require(t) // it shortens the node timeout with CONFIG SET
 	t.Parallel()
 	g := newGrid(t, 3, "--cluster-link-sendbuf-limit", "1mb", "--cluster-node-timeout", "30000")
 	g.formOurs(0)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
@@ -141,6 +142,7 @@ func (s dialogue) exact(commands string, proto int) string {
 }
 
 func TestCrossShardCommands(t *testing.T) {
+	quiet.Require(t) // it shortens the node timeout with CONFIG SET
 	t.Parallel()
 	c := newShards(t, "--cluster-databases", "2")
 	run := func(name string, test func(*testing.T, dialogue)) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/internal/clustertest"
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -120,6 +121,7 @@ func (m *slotMove) restartWith(p *proc.Node, directives ...string) {
 }
 
 func TestReplicaNeedsAllDatabasesAndCanDetach(t *testing.T) {
+	quiet.Require(t) // it shortens the node timeout with CONFIG SET
 	t.Parallel()
 	m := newSlotMove(t, 0, "--cluster-databases", "4")
 	require.Equal(t, "OK", session(m.source, "FLUSHALL; SELECT 3; SET @k snapshot"))

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -215,6 +216,7 @@ func TestOpenSlot(t *testing.T) {
 
 // What nodes announce is what others see, also when it changes while they run.
 func TestAnnounced(t *testing.T) {
+	quiet.Require(t) // it shortens the node timeout with CONFIG SET
 	t.Parallel()
 	g := newGrid(t, 3, "--cluster-node-timeout", forever)
 	g.formOurs(0)

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -338,7 +339,7 @@ func TestImportKeepsACopyThatMayBeNeeded(t *testing.T) {
 
 func TestImportIntoAClusterOfTheRelease(t *testing.T) {
 	t.Parallel()
-	proc.EachRelease(t, "0.2.0", func(t *testing.T, version string) {
+	sample.Releases(t, "0.2.0", func(t *testing.T, version string) {
 		from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
 		to.formOurs(0)
 		for _, p := range to.Nodes[1:] { // as during an upgrade

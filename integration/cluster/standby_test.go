@@ -25,6 +25,7 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/internal/s3test"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
@@ -114,6 +115,7 @@ func repeatUntilStopped(t *testing.T, interval time.Duration, f func()) (stop fu
 }
 
 func TestStandbyAppliesEachWriteOnce(t *testing.T) {
+	quiet.Require(t) // it shortens the node timeout with CONFIG SET
 	t.Parallel()
 	a, b := newSites(t, 1+int(*importSeed+1)%2*2)
 	primary, replica := b.Nodes[1], b.Replicate(b.Join(b.NewNode().Start(), b.Nodes[0]), b.Nodes[1])

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -264,6 +265,7 @@ func TestGuideManualFailover(t *testing.T) {
 
 // Guide 4: six nodes with replicas, made by redis-cli.
 func TestGuideSixNodes(t *testing.T) {
+	quiet.Require(t) // the node timeout is in a configuration file
 	t.Parallel()
 	ports := proc.FreePorts(t, 6)
 	nodes := make([]*server, 6)

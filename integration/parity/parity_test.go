@@ -11,15 +11,13 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -50,10 +48,7 @@ func TestAgainstRedis(t *testing.T) {
 // TestAgainstLastRelease adds the clients that Redis cannot serve.
 func TestAgainstLastRelease(t *testing.T) {
 	t.Parallel()
-	list, err := os.ReadFile("../../scripts/releases.txt")
-	require.NoError(t, err)
-	version, _, _ := strings.Cut(proc.Tail(string(list), 1), " ")
-	release := proc.ReleaseOf(t, version)
+	release := proc.ReleaseOf(t, sample.NewestRelease(t))
 	eachSeed(t, *releaseSeeds, func(t *testing.T, seed uint64) {
 		reference, subject := drawMix(seed, sextantWorkloads), drawMix(seed, sextantWorkloads)
 		compare(t, startSextant(t, release, reference), startSextant(t, proc.Binary(), subject))

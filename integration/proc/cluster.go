@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
@@ -36,6 +37,7 @@ type Cluster struct {
 func NewCluster(t testing.TB, directives ...string) *Cluster {
 	t.Helper()
 	SkipIfShort(t, "starts a cluster")
+	quiet.RequireFor(t, directives)
 	return &Cluster{T: t, Program: Binary(), Dir: t.TempDir(), Directives: append([]string{"--cluster-enabled", "yes"}, directives...)}
 }
 

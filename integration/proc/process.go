@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 )
 
 // Process is a program that a test starts, and starts again as often as it likes. It ends with the test, or with the test's
@@ -53,6 +55,7 @@ func (p *Process) errors() string {
 // Start starts it. REQUIRES: it does not run.
 func (p *Process) Start() {
 	p.t.Helper()
+	quiet.RequireFor(p.t, p.Argv)
 	p.Out = new(Output)
 	p.cmd, p.ended = exec.Command(p.Argv[0], p.Argv[1:]...), make(chan struct{})
 	p.cmd.Env = append(os.Environ(), p.Env...)

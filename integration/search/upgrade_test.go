@@ -9,12 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestQueriesSpanReleases(t *testing.T) {
 	t.Parallel()
-	proc.EachRelease(t, "0.4.0", func(t *testing.T, version string) {
+	sample.Releases(t, "0.4.0", func(t *testing.T, version string) {
 		c := proc.NewCluster(t, "--save", "")
 		c.Program = proc.ReleaseOf(t, version)
 		c.StartNodes(3)

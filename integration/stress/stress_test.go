@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/command"
 )
@@ -31,7 +33,10 @@ var (
 	starvationTime = flag.Duration("stress.starvation", 10*time.Second, "the time in which each probe needs replies, far above any command")
 )
 
-func TestMain(m *testing.M) { proc.Main(m) }
+func TestMain(m *testing.M) {
+	quiet.RequireForPackage()
+	proc.Main(m)
+}
 
 // The seeds run in turn, because each saturates the machine.
 func TestEverythingAtOnce(t *testing.T) {
@@ -39,8 +44,12 @@ func TestEverythingAtOnce(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			r := newRun(t, drawSetup(seed, random), random)
-			for _, m := range drawRounds(random) {
-				r.play(m)
+			rounds := drawRounds(random)
+			last := len(rounds) - 1 // has every kind of work, so each deployment plays it
+			for i, m := range rounds {
+				if i == last || sample.Includes(int(seed-*firstSeed), i, last) {
+					r.play(m)
+				}
 			}
 			r.finish(fmt.Sprintf("seed %d (scripts/soak.sh stress 1 %[1]d)", seed))
 		})

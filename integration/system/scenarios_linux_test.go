@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -122,8 +123,12 @@ var scenarios = []struct {
 
 func TestScenarios(t *testing.T) {
 	t.Parallel()
-	for _, scenario := range scenarios {
-		for _, mode := range []string{"async", "strict"} {
+	modes := []string{"async", "strict"}
+	for row, scenario := range scenarios {
+		for column, mode := range modes {
+			if !sample.Includes(row, column, len(modes)) {
+				continue
+			}
 			t.Run(scenario.name+"/"+mode, func(t *testing.T) {
 				t.Parallel()
 				s := scenario.setup

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -26,7 +27,10 @@ var (
 	rounds    = flag.Int("system.rounds", 3, "the rounds of each seed")
 )
 
-func TestMain(m *testing.M) { proc.Main(m) }
+func TestMain(m *testing.M) {
+	quiet.RequireForPackage()
+	proc.Main(m)
+}
 
 func TestRandomRounds(t *testing.T) {
 	t.Parallel()
