@@ -452,7 +452,9 @@ func (n *Node) load() (shard.Loaded, error) {
 	got, err := n.loader.File(n.loadCtx, v.Path(v.DBFilename), persist.LoadOptions{
 		KeepExpired: replica, SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy, AtStart: true,
 		Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),
-		Expired: func(db int, key []byte) { dead.Append(db, []byte("DEL"), key) },
+		// The rest of the archive may extend the life of a standby's keys. The file has the role, before its keys.
+		KeepExpiredIf: func() bool { return n.shard.State().Admission.Standby },
+		Expired:       func(db int, key []byte) { dead.Append(db, []byte("DEL"), key) },
 	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return shard.Loaded{}, nil

@@ -47,6 +47,8 @@ type LoadOptions struct {
 	// KeepExpired loads keys whose time has come, as a replica must (its primary will delete
 	// them), and whoever loads the base of an append-only file. Else they are dropped and counted.
 	KeepExpired bool
+	// KeepExpiredIf, when set, is asked for each such key, so its answer can depend on the record that Migration has taken.
+	KeepExpiredIf func() bool
 	// Expired, when set, is told of every key that KeepExpired would have kept, while it is
 	// valid: replicas of ours still have it.
 	Expired func(db int, key []byte)
@@ -331,9 +333,13 @@ func (l *load) report() {
 	}
 }
 
+func (l *load) keepsExpired() bool {
+	return l.o.KeepExpired || l.o.KeepExpiredIf != nil && l.o.KeepExpiredIf()
+}
+
 // key passes a key on to the inserters, unless it is not wanted.
 func (l *load) key(rec *rdb.Record) error {
-	if !l.o.KeepExpired && rec.ExpireAt != 0 && rec.ExpireAt < l.nowMs {
+	if rec.ExpireAt != 0 && rec.ExpireAt < l.nowMs && !l.keepsExpired() {
 		l.got.Expired++
 		if l.o.Expired != nil {
 			l.o.Expired(rec.DB, rec.Key)

@@ -477,6 +477,12 @@ func TestExpiredKeysAtLoad(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, int64(4), got.Keys)
 	require.Equal(t, b.state(), c.state())
+
+	for keep, keys := range map[bool]int64{false: 3, true: 4} {
+		_, got, err = b.load(LoadOptions{KeepExpiredIf: func() bool { return keep }})
+		require.NoError(t, err)
+		require.Equal(t, keys, got.Keys)
+	}
 }
 
 func TestForeignSlotsAtLoad(t *testing.T) {
