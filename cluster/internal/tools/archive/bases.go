@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,18 +26,24 @@ func (h *Header) Anchor(tick Tick) Anchor { return Anchor{tick, h.Seq, h.Hash, h
 // Base is a backup in a continuous archive.
 type Base struct {
 	Anchor
-	At    Location
-	Began time.Time // by the archiver's clock
-	Bytes int64
+	At Location
+	// Began and Taken are the times of its first file and of its snapshots, by the archiver's clock.
+	Began, Taken time.Time
+	Bytes        int64
 	// Err is set if the manifest is unusable. It is fs.ErrNotExist while the base is incomplete.
 	Err error
 	// Damage is set if a file does not match its checksum. Prune finds that, and a caller may set it from an earlier call.
 	Damage error
 	// Intact is set if all files have matched their checksums. Prune and its caller set it like Damage.
 	Intact bool
+	// IncompleteFor is how long the caller of Prune has seen the base incomplete, on the monotonic clock.
+	IncompleteFor time.Duration
 
 	files []File
 }
+
+// skew returns how far the primaries' clocks were ahead of the archiver's.
+func (b *Base) skew() time.Duration { return b.Tick.End().Sub(b.Taken) }
 
 // checkSizes fails unless every file exists with the size in the manifest.
 func (b *Base) checkSizes(ctx context.Context) error {
@@ -84,7 +91,7 @@ func (b *Base) deleted(ctx context.Context) bool {
 // NewBase returns the location for a base that begins now.
 func (l Log) NewBase(now time.Time) Location { return l.Sub(baseDir).Sub(now.UTC().Format(DatedName)) }
 
-// Bases returns the bases, newest first.
+// Bases returns the bases in the order of the log, newest first. Those without a usable manifest come last.
 func (l Log) Bases(ctx context.Context) (bases []Base, _ error) {
 	names, err := l.Sub(baseDir).list(ctx)
 	if err != nil {
@@ -98,7 +105,7 @@ func (l Log) Bases(ctx context.Context) (bases []Base, _ error) {
 		if storageFailed(b.Err) {
 			return nil, b.Err
 		}
-		b.Anchor, b.Bytes = a.Log, a.Size()
+		b.Anchor, b.Bytes, b.Taken = a.Log, a.Size(), cmp.Or(a.Time, b.Began)
 		if b.Err == nil && b.Seq < 1 {
 			b.Err = errors.New("it is foreign: it is not the base of a log")
 		}
@@ -110,6 +117,7 @@ func (l Log) Bases(ctx context.Context) (bases []Base, _ error) {
 		}
 		bases = append(bases, b)
 	}
+	slices.SortStableFunc(bases, func(a, b Base) int { return cmp.Or(cmp.Compare(b.Seq, a.Seq), cmp.Compare(b.Tick, a.Tick)) })
 	return bases, nil
 }
 
@@ -181,25 +189,33 @@ func (l Log) Current(ctx context.Context, bases []Base, head *Header) (*Base, er
 // is at least that old and intact. It keeps foreign bases, and those with a damaged manifest.
 func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) error {
 	var oldest *Base // that is kept
-	floor, superseded := last, false
+	floor := last
 	for i := range bases {
 		b := &bases[i]
 		var err error
 		switch {
-		case b.Incomplete() && (oldest != nil || superseded && time.Since(b.Began) > abandonedAfter):
+		case b.Incomplete() && b.abandoned(bases, oldest):
 			err = deleteBackup(ctx, b.At)
 		case b.Err != nil:
-		case oldest != nil && b.precedes(oldest):
+		case oldest != nil:
 			var own bool
 			if own, err = l.owns(ctx, b); own {
 				err = deleteBackup(ctx, b.At)
 			}
 		default:
-			floor, superseded = min(floor, b.Seq), true
-			if b.Tick <= horizon && oldest == nil {
-				if err = l.checkSuccessor(ctx, b, bases[i+1:], last); err == nil {
-					oldest = b
-				}
+			floor = min(floor, b.Seq)
+			if b.Tick > horizon {
+				break
+			}
+			var reached Header
+			if reached, err = l.reachedBefore(ctx, b, last); err != nil || reached.Tick > horizon {
+				break
+			}
+			if err = l.checkSuccessor(ctx, b, bases[i+1:], last); err == nil {
+				oldest = b
+			}
+			if reached.Tick > b.Tick { // a restore needs that evidence too
+				floor = min(floor, reached.Seq)
 			}
 		}
 		if storageFailed(err) {
@@ -212,7 +228,32 @@ func (l Log) Prune(ctx context.Context, bases []Base, horizon Tick, last int64) 
 	return l.deleteBefore(ctx, floor)
 }
 
-func (b *Base) precedes(other *Base) bool { return b.Tick <= other.Tick && b.Seq <= other.Seq }
+// WritingGrace is how long an incomplete base is kept whatever its date, because another archiver's clock may be behind.
+const WritingGrace = time.Hour
+
+// abandoned reports whether no archiver is still writing an incomplete base. oldest is the oldest base to keep, or nil.
+func (b *Base) abandoned(bases []Base, oldest *Base) bool {
+	complete := func(other Base) bool { return other.Err == nil }
+	supersedes := func(other Base) bool { return complete(other) && other.Began.After(b.Began) }
+	datedOld := oldest != nil && supersedes(*oldest) || time.Since(b.Began) > abandonedAfter && slices.ContainsFunc(bases, supersedes)
+	return datedOld && b.IncompleteFor >= WritingGrace || b.IncompleteFor > abandonedAfter && slices.ContainsFunc(bases, complete)
+}
+
+// reachedBefore returns the end of the segment that had reached the latest time before that of b began, or a zero header. A base
+// is no older than that, whatever the primaries' clocks said. It ignores times that the object last has not reached again.
+func (l Log) reachedBefore(ctx context.Context, b *Base, last int64) (latest Header, _ error) {
+	head, err := l.Header(ctx, last)
+	if err != nil {
+		return latest, err
+	}
+	h, err := l.Header(ctx, b.Seq)
+	for err == nil && h.Start > 1 && h.Start <= h.Seq {
+		if h, err = l.segmentEnd(ctx, h.Start); h.Tick > latest.Tick && h.Tick <= head.Tick {
+			latest = h
+		}
+	}
+	return latest, err
+}
 
 // owns reports whether a base belongs to this log, or to a part of it that is deleted.
 func (l Log) owns(ctx context.Context, b *Base) (bool, error) {
@@ -230,7 +271,7 @@ func (l Log) checkSuccessor(ctx context.Context, b *Base, older []Base, last int
 		return err
 	}
 	replaced := func(old Base) bool {
-		if old.Err != nil || !old.precedes(b) {
+		if old.Err != nil {
 			return false
 		}
 		own, err := l.owns(ctx, &old)

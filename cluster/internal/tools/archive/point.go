@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -30,7 +29,7 @@ type Point struct {
 	// From and To are the object before the first one to replay, and the last one.
 	From, To Header
 	Records  int64
-	Warnings []string // about newer bases that cannot be used, and a large log
+	Warnings []string // about wrong clocks, newer bases that cannot be used, and a large log
 
 	log       Log
 	cache     objectCache
@@ -63,25 +62,30 @@ func (l Log) Locate(ctx context.Context, tick Tick, verify func(*Base) error, pr
 	if err != nil {
 		return nil, err
 	}
+	p := &Point{Tick: tick, log: l, databases: map[int]bool{}, commands: map[string]bool{}}
+	p.cache.full = l.Storage == nil // local files need no copy
+	var reached bool
+	if tick != Latest {
+		if bases, reached, err = p.basesFor(ctx, bases, last); err != nil {
+			return nil, err
+		}
+	}
 	var start int64 // of the part of the log that must have the base; times repeat after a clock was set back
 	switch head, err := l.Header(ctx, max(last, 1)); {
 	case err != nil && tick == Latest:
 		return nil, err
 	case tick == Latest:
-		tick, start = head.Tick, head.Start
-	case err == nil && tick > head.Tick:
+		p.Tick, start = head.Tick, head.Start
+	case err == nil && tick > head.Tick && !reached:
 		return nil, fmt.Errorf("the log ends at %v", head.Tick)
 	}
-	p := &Point{Tick: tick, log: l, databases: map[int]bool{}, commands: map[string]bool{}}
-	p.cache.full = l.Storage == nil // local files need no copy
 	var failure error
 	var later string
-	slices.SortStableFunc(bases, func(a, b Base) int { return cmp.Or(cmp.Compare(b.Seq, a.Seq), cmp.Compare(b.Tick, a.Tick)) })
 	for i := range bases {
 		b := &bases[i]
 		if b.Incomplete() {
 			continue
-		} else if b.Tick > tick {
+		} else if b.Tick > p.Tick {
 			later = fmt.Sprintf("; the next restorable time is %v", b.Tick)
 			continue
 		}

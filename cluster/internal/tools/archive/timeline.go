@@ -29,6 +29,7 @@ type Timeline struct {
 	attached map[int64]Tick // the earliest base that continues after each object
 	prev     Header         // the last good object
 	open     bool           // the last window ends at prev
+	setBack  Tick           // where the log was before its last Start went back in time, or 0
 }
 
 // Window is a period in which every time can be restored.
@@ -171,7 +172,16 @@ func (t *Timeline) add(o *Object) error {
 	} else if o.Kind == Seal {
 		t.Promotions = append(t.Promotions, fmt.Sprintf("cluster %s took over at %v", o.Successor, o.Tick))
 	}
-	if t.open {
+	if o.Kind == Start {
+		t.setBack = 0
+		if o.Tick < t.prev.Tick {
+			t.setBack = t.prev.Tick
+		}
+	}
+	corrected := t.prev.Tick < t.setBack && t.setBack < o.Tick && o.jumpsFrom(t.prev.Tick)
+	if t.open && corrected { // the times that the clock has skipped belong to the log before the Start
+		t.Restorable = append(t.Restorable, Window{o.Tick.End(), o.Tick.End()})
+	} else if t.open {
 		t.Restorable[len(t.Restorable)-1].To = o.Tick.End()
 	} else if anchors {
 		t.open, t.Restorable = true, append(t.Restorable, Window{base.End(), base.End()})

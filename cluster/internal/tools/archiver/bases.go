@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -37,10 +38,11 @@ type baseKeeper struct {
 	newest   atomic.Int64  // the tick of the last base that it has begun
 
 	// Owned by the job while one runs, and otherwise by the archiver.
-	options ArchiveOptions
-	checked map[string]error // the result of each base's checksums, by path, so that each is read once
-	next    time.Time        // of the next job
-	backoff time.Duration    // after a failure, because each attempt costs the nodes a snapshot
+	options    ArchiveOptions
+	checked    map[string]error     // the result of each base's checksums, by path, so that each is read once
+	incomplete map[string]time.Time // when each incomplete base was first seen, by path
+	next       time.Time            // of the next job
+	backoff    time.Duration        // after a failure, because each attempt costs the nodes a snapshot
 
 	// Owned by the archiver.
 	rivalSeen time.Time
@@ -134,7 +136,7 @@ func (k *baseKeeper) maintain(ctx context.Context, head archive.Header) {
 		base, err := k.log.Current(ctx, bases, &head)
 		switch due := k.options.NewBase || baseDue(base, &head, k.options.BaseEvery); {
 		case err != nil || !due:
-		case rival && len(bases) > 0 && bases[0].Incomplete():
+		case rival && slices.ContainsFunc(bases, func(b archive.Base) bool { return b.Incomplete() }):
 			err = errRivalBase
 		default:
 			err = k.takeBase(ctx, func(feed.Position) (archive.Header, error) { return head, nil })

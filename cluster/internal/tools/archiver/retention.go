@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ func (k *baseKeeper) prune(ctx context.Context, bases []archive.Base, head *arch
 		damage, checked := k.checked[bases[i].At.Path]
 		bases[i].Damage, bases[i].Intact = damage, checked && damage == nil
 	}
+	k.timeIncomplete(bases)
 	err := k.log.Prune(ctx, bases, retentionHorizon(head.Tick, time.Now(), k.keepFor), head.Seq)
 	known := k.checked
 	k.checked = map[string]error{}
@@ -43,6 +45,18 @@ func (k *baseKeeper) prune(ctx context.Context, bases []archive.Base, head *arch
 	return nil
 }
 
+// timeIncomplete sets Base.IncompleteFor, unless that is already longer.
+func (k *baseKeeper) timeIncomplete(bases []archive.Base) {
+	known, now := k.incomplete, time.Now()
+	k.incomplete = map[string]time.Time{}
+	for i := range bases {
+		if b := &bases[i]; b.Incomplete() {
+			k.incomplete[b.At.Path] = cmp.Or(known[b.At.Path], now)
+			b.IncompleteFor = max(b.IncompleteFor, now.Sub(k.incomplete[b.At.Path]))
+		}
+	}
+}
+
 func lacksSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
@@ -59,6 +73,9 @@ func (k *baseKeeper) makeRoom(ctx context.Context, failure error) error {
 	}
 	k.stop()
 	bases, err := k.log.Bases(ctx)
+	for i := range bases {
+		bases[i].IncompleteFor = archive.WritingGrace // no archiver can finish a base on a full disk
+	}
 	if err == nil {
 		err = k.prune(ctx, bases, &head)
 	}

@@ -56,10 +56,10 @@ func percentProgress(s *session.Session, phase string) func(done, total int64) {
 }
 
 func verifyLog(ctx context.Context, s *session.Session, log archive.Log) (BackupInfo, error) {
-	var info BackupInfo
+	var info BackupInfo // of the newest base
 	timeline, err := log.Verify(ctx, func(b *archive.Base) error {
 		a, contents, err := verifyBase(ctx, s, b)
-		if err == nil && a.Time.After(info.Time) {
+		if err == nil && info.Time.IsZero() {
 			info = describeBackup(a, contents)
 		}
 		return err
