@@ -265,6 +265,17 @@ groups:
           summary: "The clocks of the primaries of {{ $labels.job }} differ by 500 ms or more."
           description: Restores to a point in time are off by as much. Synchronize the clocks.
 
+      # A node reads its clock between the start of the scrape, which is the sample's timestamp, and its end.
+      - alert: SextantClockWrong
+        expr: >-
+          sextant_server_time_usec / 1e6 - timestamp(sextant_server_time_usec) - on (job, instance) scrape_duration_seconds > 1
+          or sextant_server_time_usec / 1e6 - timestamp(sextant_server_time_usec) < -1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from that of Prometheus by {{ $value | humanizeDuration }}."
+          description: A primary whose clock is ahead expires keys early. Synchronize the clocks. If all nodes alert, check the host of Prometheus too.
+
       - alert: SextantCertificateExpiring
         expr: sextant_health_findings{code="certificate-expiring"} > 0
         for: 1h

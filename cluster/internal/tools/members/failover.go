@@ -64,7 +64,7 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 	if err := session.RequireCommands(ctx, []*session.Remote{o.Remotes[replica.ID]}, "cluster|failover"); err != nil {
 		return nil, err
 	}
-	plan := &session.Plan[Promoted]{Session: s}
+	plan := &session.Plan[Promoted]{Session: s, Warnings: o.ClockWarnings()}
 	if mode != Handover {
 		plan.Warnf("writes that %s has not received are lost", replica.Addr())
 	}

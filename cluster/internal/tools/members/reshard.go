@@ -135,7 +135,7 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 	if err != nil {
 		return nil, session.Errorf(session.ListAdvice, "%v", err)
 	}
-	plan, slots := &session.Plan[Moved]{Session: s}, 0
+	plan, slots := &session.Plan[Moved]{Session: s, Warnings: c.ClockWarnings()}, 0
 	for i := range batches {
 		slots += batches[i].Slots.Len()
 	}

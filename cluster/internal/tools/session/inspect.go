@@ -30,6 +30,8 @@ type Cluster struct {
 	Nodes   []manage.Node      // the members according to entry
 	Seen    []manage.Seen      // the view of each member that has an address
 	Remotes map[string]*Remote // by node id, for each of seen
+
+	clocks []health.Clock // for each of Seen
 }
 
 // Inspect queries the node at addr and every node that it knows. It waits up to patience for a
@@ -78,6 +80,7 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 		c.Seen = append(c.Seen, manage.Seen{Addr: r.Addr, Want: n.ID})
 	}
 	members := slices.Clone(c.Nodes)
+	c.clocks = make([]health.Clock, len(rs))
 	s.Each("querying nodes", rs, func(i int, r *Remote) {
 		seen := &c.Seen[i]
 		r.membership.Store(&membership{seen.Want, members})
@@ -90,7 +93,8 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 		if err := r.RetryWhileBusy(ctx, patience, func() error { return r.detectDamage(ctx, r.readView(ctx, seen)) }); err != nil {
 			seen.Nodes, seen.Err = nil, Explain(err)
 			seen.Status.Loading, seen.Status.Damaged = IsLoading(err), errors.Is(err, errDamaged)
-		} else if info, err := r.Info(ctx, "INFO", "server"); err == nil {
+		} else if info, clock, err := r.readServer(ctx, seen.Want); err == nil {
+			c.clocks[i] = clock
 			n := manage.Find(c.Nodes, seen.Want)
 			n.Zone, n.Witness = info["availability_zone"], seen.Status.Witness
 			if !n.Witness && !n.Replica() && n.Slots.Empty() { // release 0.2.0 does not report it in CLUSTER INFO

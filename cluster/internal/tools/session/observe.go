@@ -240,6 +240,7 @@ func (o *Observation) Assess() (health.Verdict, *manage.Report) {
 				"%s counts as down, but is still connected to the cluster bus; if this persists, check access to its client port from this machine", n.Addr()))
 		}
 	}
+	c.Observed = append(c.Observed, o.clockFindings()...)
 	verdict := health.Assess(c)
 	report := &manage.Report{Agree: views.Agree, Covered: views.Covered, Missing: views.Missing, Problems: []string{}, Warnings: []string{}, Advice: views.Advice}
 	report.Add(verdict.Findings...)
