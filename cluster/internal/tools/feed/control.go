@@ -78,6 +78,11 @@ type Primary struct {
 // Cut ends a tick on all primaries at their given positions. It fails if one has written since, has a prepared transaction, or is
 // handing off slots. The result is valid once Confirm succeeds.
 func Cut(ctx context.Context, primaries []Primary) (Position, error) {
+	return cutAt(ctx, primaries, slices.Max)
+}
+
+// cutAt is Cut at the tick that choose picks from those of the primaries that have slots.
+func cutAt(ctx context.Context, primaries []Primary, choose func([]Tick) Tick) (Position, error) {
 	status := make([]*cut.Status, len(primaries))
 	err := parallel(len(primaries), func(i int) (err error) {
 		status[i], err = query[cut.Status](ctx, primaries[i].Call, "STATUS")
@@ -87,10 +92,14 @@ func Cut(ctx context.Context, primaries []Primary) (Position, error) {
 		return Position{}, err
 	}
 	pos, assigned := Position{Shards: make([]*cut.Shard, len(primaries))}, 0
+	var ticks []Tick
 	for _, s := range status {
 		if s.Slots > 0 {
-			pos.Tick, pos.Archive, assigned = max(pos.Tick, s.Tick), s.Archive, max(assigned, s.Assigned)
+			ticks, pos.Archive, assigned = append(ticks, s.Tick), s.Archive, max(assigned, s.Assigned)
 		}
+	}
+	if len(ticks) > 0 {
+		pos.Tick = choose(ticks)
 	}
 	err = parallel(len(primaries), func(i int) (err error) {
 		at := cmp.Or(primaries[i].At, follow.Position{History: status[i].End.History, Offset: status[i].End.Offset})
@@ -132,7 +141,23 @@ func confirm(ctx context.Context, c Cluster, m *members, pos Position) error {
 }
 
 // FinalCut returns a confirmed cut with all writes of a cluster that has stopped writing.
-func FinalCut(ctx context.Context, c Cluster) (pos Position, err error) {
+func FinalCut(ctx context.Context, c Cluster) (Position, error) {
+	return confirmedCut(ctx, c, slices.Max)
+}
+
+// FirstCut returns a confirmed cut before the next write of a cluster that has stopped writing. Unlike FinalCut, it succeeds if the
+// clocks of the primaries are far apart, because its tick need not cover the earlier writes.
+func FirstCut(ctx context.Context, c Cluster) (Position, error) {
+	return confirmedCut(ctx, c, func(ticks []Tick) Tick {
+		earliest, latest := slices.Min(ticks), slices.Max(ticks)
+		if latest-earliest >= cut.MaxSkew {
+			return earliest // a primary refuses a tick that is so far ahead of its clock
+		}
+		return latest
+	})
+}
+
+func confirmedCut(ctx context.Context, c Cluster, choose func([]Tick) Tick) (pos Position, err error) {
 	err = retry(ctx, c, func(ctx context.Context, _ *directory, m *members) (err error) {
 		var primaries []Primary
 		for _, addr := range m.owners {
@@ -140,7 +165,7 @@ func FinalCut(ctx context.Context, c Cluster) (pos Position, err error) {
 			defer r.Disconnect()
 			primaries = append(primaries, Primary{Call: caller(r, addr, queryTimeout)})
 		}
-		if pos, err = Cut(ctx, primaries); err == nil {
+		if pos, err = cutAt(ctx, primaries, choose); err == nil {
 			err = confirm(ctx, c, m, pos)
 		}
 		if gap, undone := errors.AsType[*GapError](err); undone {

@@ -24,6 +24,8 @@ const (
 	DefaultSwitchoverPause = 30 * time.Second
 	// switchoverLag is how far the archive may lag when a switchover stops the writes.
 	switchoverLag = 5 * time.Second
+	// maxClockWait is how long a promotion waits for the cluster's clocks to reach the end of the log, to spare the log a gap.
+	maxClockWait = 30 * time.Second
 )
 
 // PromoteOptions say how a standby becomes the active cluster.
@@ -129,7 +131,7 @@ func PlanPromote(ctx context.Context, opts session.Options, addr, dir string, o 
 		if err := p.checkKey(ctx); errors.As(err, new(session.PermanentError)) {
 			plan.Warnf("only a running follower can apply further writes of the archive: %v", err)
 		}
-		plan.Warnf("the archive ends at %v, %v ago; the cluster will lack later writes", p.log.Last.Tick, time.Since(p.log.Last.Tick.End()).Round(time.Second))
+		plan.Warnf("the archive ends at %v, %s; the cluster will lack later writes", p.log.Last.Tick, relativeToNow(p.log.Last.Tick.End()))
 		plan.Stepf(">>> Seal the archive against cluster %s, and let the cluster of %s accept writes.", p.log.Describe().Owner, addr)
 		plan.Askf("Promote the cluster of %s, and give up the writes after %v?", addr, p.log.Last.Tick)
 	default:
@@ -138,7 +140,7 @@ func PlanPromote(ctx context.Context, opts session.Options, addr, dir string, o 
 		plan.Askf("Stop the writes on the cluster of %s, and promote the cluster of %s?", o.From, addr)
 	}
 	if len(plan.Steps) > 0 {
-		plan.Warnings = append(plan.Warnings, p.settingsWarnings(ctx)...)
+		plan.Warnings = slices.Concat(plan.Warnings, p.clockWarnings(ctx), p.settingsWarnings(ctx))
 	}
 	plan.Run = func(ctx context.Context) (Promotion, error) {
 		defer p.disconnect()
@@ -404,7 +406,7 @@ func (p *promoter) resume(ctx context.Context) error {
 	} else if err := feed.Register(ctx, p.target.Feed(), p.log.Last.Archive); err != nil {
 		return err
 	}
-	cut, err := feed.FinalCut(ctx, p.target.Feed())
+	cut, err := feed.FirstCut(ctx, p.target.Feed())
 	if err != nil {
 		return err
 	}
@@ -412,14 +414,21 @@ func (p *promoter) resume(ctx context.Context) error {
 	if at, err := p.commonPosition(ctx); err != nil || at.Seq != p.log.Last.Seq {
 		return cmp.Or(err, standby.ErrMoved)
 	}
-	h := p.log.Last.Next(archive.Resume)
-	h.Tick, p.result.Time = archive.Tick(cut.Tick), p.log.Last.Tick.End()
-	if h.Tick < p.log.Last.Tick {
+	h, behind := p.log.Last.Next(archive.Resume), p.log.Last.Tick.End().Sub(cut.Tick.End())
+	if behind > maxClockWait { // only a Start object may go back in time
+		h = p.log.Last.Next(archive.Start)
+		h.Reason = fmt.Sprintf("a clock of the promoted cluster was %v behind the archive", behind.Round(time.Second))
+	} else if behind > 0 {
 		return fmt.Errorf("the cluster's clocks are behind the archive, which ends at %v", p.log.Last.Tick)
-	} else if h.Position, err = json.Marshal(cut); err != nil {
+	}
+	h.Tick, p.result.Time = archive.Tick(cut.Tick), p.log.Last.Tick.End()
+	if h.Position, err = json.Marshal(cut); err != nil {
 		return err
 	}
-	return p.log.Extend(ctx, h)
+	if err = p.log.Extend(ctx, h); err == nil && h.Kind == archive.Start {
+		p.warn(h.Reason + ", so the log has a gap; no later time can be restored until the archiver has taken a base, and other standbys need a new copy")
+	}
+	return err
 }
 
 // commonPosition returns the cut at which all slots of the target are.

@@ -158,3 +158,22 @@ func checkSkew(target, source, logEnd time.Time) error {
 	}
 	return nil
 }
+
+func relativeToNow(t time.Time) string {
+	ago := time.Since(t).Round(time.Second)
+	if ago < 0 {
+		return fmt.Sprintf("%v in the future", -ago)
+	}
+	return fmt.Sprintf("%v ago", ago)
+}
+
+// clockWarnings says how the clocks of the target change the life of the keys, whose expiry times are those of the old cluster.
+func (p *promoter) clockWarnings(ctx context.Context) []string {
+	warnings := p.target.cluster.ClockWarnings()
+	now, err := latestClock(ctx, p.target.cluster)
+	if ahead := p.log.Last.Tick.End().Sub(now); err == nil && ahead > switchoverSkew {
+		warnings = append(warnings, fmt.Sprintf("the old cluster's clock was at least %v ahead of this cluster's, "+
+			"so the keys that it wrote with a TTL will live that much longer", ahead.Round(time.Second)))
+	}
+	return warnings
+}

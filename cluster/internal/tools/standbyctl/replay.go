@@ -97,10 +97,10 @@ func (r *standbyReplay) catchUp(ctx context.Context, verified *archive.Point, la
 	for o, err := range verified.After(ctx, r.log, r.previous, last) {
 		switch {
 		case err != nil:
-		case o.Kind == archive.Start:
-			err = &archive.GapError{After: r.previous.Tick, Reason: o.Reason}
 		case o.Kind != archive.Seal && o.Cluster == r.Role.Cluster && o.Generation > r.Role.Generation:
 			err = ownGeneration(o.Generation)
+		case o.Kind == archive.Start:
+			err = &archive.GapError{After: r.previous.Tick, Reason: o.Reason}
 		default:
 			err = r.applyObject(ctx, o)
 		}
