@@ -57,7 +57,8 @@ type conn struct {
 
 	quiet atomic.Int32 // pulses since something was sent; see Net.Pulse
 
-	lastFrameMs atomic.Int64 // when a pub/sub connection last received a frame, Unix ms
+	opened    time.Time    // immutable
+	lastFrame atomic.Int64 // when a pub/sub connection last received a frame, in nanoseconds since opened; 0 if never
 
 	ended struct {
 		sync.Once
@@ -72,7 +73,7 @@ type conn struct {
 func (n *Net) newConn(nc net.Conn, self bus.NodeID, p Peer, k keys) *conn {
 	p.Addr = nc.RemoteAddr().String()
 	p.IP, p.LocalIP = hostOf(nc.RemoteAddr()), hostOf(nc.LocalAddr())
-	c := &conn{net: n, nc: nc, rw: nc, peer: p, evidence: k.peer, self: self, box: newOutbox(&n.budget), createdMs: time.Now().UnixMilli(),
+	c := &conn{net: n, nc: nc, rw: nc, peer: p, evidence: k.peer, self: self, box: newOutbox(&n.budget), createdMs: time.Now().UnixMilli(), opened: time.Now(),
 		done: make(chan struct{}), read: make(chan struct{})}
 	if w := wire.New(nc); w != nil {
 		c.rw = w
@@ -143,7 +144,7 @@ func (c *conn) readLoop() error {
 		}
 		c.useful = true
 		if c.peer.Purpose == ForPubSub {
-			c.lastFrameMs.Store(time.Now().UnixMilli())
+			c.lastFrame.Store(int64(time.Since(c.opened)))
 		}
 		c.net.Stats.FramesIn.Inc()
 		c.net.opts.Owner.Frame(c.peer, c.peer.Purpose, frame)

@@ -66,7 +66,8 @@ func (n *Net) Busy(id bus.NodeID, within time.Duration) bool {
 		return false
 	}
 	queued, _ := c.box.numbers()
-	return queued > 0 || time.Since(time.UnixMilli(c.lastFrameMs.Load())) < within
+	last := time.Duration(c.lastFrame.Load())
+	return queued > 0 || last != 0 && time.Since(c.opened)-last < within
 }
 
 // QueuedMessageBytes is the total size of the pub/sub queues. A frame that waits for several nodes counts for each.

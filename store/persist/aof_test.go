@@ -524,19 +524,19 @@ func TestRewriteLimit(t *testing.T) {
 	var l rewriteLimit
 	now := int64(1000)
 	for _, minutes := range []int64{1, 2, 4, 8, 16, 32, 60, 60} {
-		held, tell := l.holds(3, now)
+		held, tell := l.holds(3, time.Unix(now, 0))
 		require.True(t, held)
 		require.Equal(t, minutes, tell)
-		held, tell = l.holds(3, now+minutes*60-1)
+		held, tell = l.holds(3, time.Unix(now+minutes*60-1, 0))
 		require.True(t, held)
 		require.Zero(t, tell)
 		now += minutes * 60
-		held, _ = l.holds(3, now)
+		held, _ = l.holds(3, time.Unix(now, 0))
 		require.False(t, held)
 	}
-	held, _ := l.holds(2, now)
+	held, _ := l.holds(2, time.Unix(now, 0))
 	require.False(t, held)
-	_, tell := l.holds(3, now)
+	_, tell := l.holds(3, time.Unix(now, 0))
 	require.Equal(t, int64(1), tell)
 }
 

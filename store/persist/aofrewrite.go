@@ -31,7 +31,7 @@ type rewrite struct {
 // rewriteLimit puts rewrites that begin by themselves off after several have failed in a row.
 type rewriteLimit struct {
 	minutes int64 // the present delay
-	until   int64 // Unix seconds
+	until   time.Time
 }
 
 const (
@@ -40,20 +40,20 @@ const (
 )
 
 // holds reports whether a rewrite must wait; tell is then the number of minutes to be logged once.
-func (l *rewriteLimit) holds(failures int, now int64) (held bool, tell int64) {
+func (l *rewriteLimit) holds(failures int, now time.Time) (held bool, tell int64) {
 	if failures < limitAfter {
 		*l = rewriteLimit{}
 		return false, 0
 	}
-	if l.until != 0 {
-		if now < l.until {
+	if !l.until.IsZero() {
+		if now.Before(l.until) {
 			return true, 0
 		}
-		l.until = 0
+		l.until = time.Time{}
 		return false, 0
 	}
 	l.minutes = min(max(1, 2*l.minutes), mostLimitMinutes)
-	l.until = now + l.minutes*60
+	l.until = now.Add(time.Duration(l.minutes) * time.Minute)
 	return true, l.minutes
 }
 
@@ -132,7 +132,7 @@ func (a *AOF) Cron() {
 	if !large && !repair {
 		return
 	}
-	held, tell := a.limit.holds(a.failures, now.Unix())
+	held, tell := a.limit.holds(a.failures, now)
 	if tell > 0 {
 		a.o.Listener(AOFRewriteLimited{Minutes: tell})
 	}
@@ -425,7 +425,7 @@ func (a *AOF) finish(j *rewrite, err error) {
 		a.failures++
 	}
 	if !busy {
-		a.stats.took = now.Unix() - j.began.Unix()
+		a.stats.took = steadyClock{j.began}.seconds(now) - j.began.Unix()
 	}
 	if j.snap != nil {
 		a.stats.peak = j.snap.Progress().PreImageBytesPeak

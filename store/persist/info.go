@@ -23,7 +23,7 @@ type Info struct {
 // Info may be called by any goroutine, also one that holds stripes.
 func (p *Saver) Info() Info {
 	changes := p.o.Store.Changes()
-	now := p.o.Now().Unix()
+	now := p.steady.seconds(p.o.Now())
 	p.mu.Lock()
 	in := Info{
 		ChangesSinceLastSave: changes - p.clean,
@@ -36,7 +36,7 @@ func (p *Saver) Info() Info {
 		LastPreImageBytes:    p.lastPeak,
 	}
 	if p.job != nil {
-		in.CurrentBgsaveSeconds = now - p.job.started.Unix()
+		in.CurrentBgsaveSeconds = now - p.steady.seconds(p.job.started)
 	}
 	p.mu.Unlock()
 	if snap := p.o.Source.Current(); snap != nil {

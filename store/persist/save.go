@@ -89,7 +89,8 @@ var ErrClosed = errors.New("the server is shutting down")
 
 // Saver writes the RDB file: on demand (Save, Background) and by save points (Cron).
 type Saver struct {
-	o Options
+	steady steadyClock // immutable
+	o      Options
 
 	failed      atomic.Bool // the last background save did not end well
 	checkpoints checkpoints
@@ -97,7 +98,8 @@ type Saver struct {
 	mu        sync.Mutex
 	clean     int64 // guarded by mu, like all below: the store's Changes that are on disk
 	lastSave  int64 // Unix seconds
-	lastTry   int64
+	savedAt   int64 // lastSave on steady
+	lastTry   int64 // on steady
 	lastTook  int64 // seconds the last background save took; -1: none yet
 	saves     int64 // since ResetStats
 	lastPeak  int64 // pre-image bytes
@@ -134,7 +136,8 @@ func NewSaver(o Options) *Saver {
 	if o.Ended == nil {
 		o.Ended = func() {}
 	}
-	return &Saver{o: o, clean: o.Store.Stats().Changes, lastSave: o.Now().Unix(), lastTook: -1}
+	now := o.Now()
+	return &Saver{o: o, steady: steadyClock{now}, clean: o.Store.Stats().Changes, lastSave: now.Unix(), savedAt: now.Unix(), lastTook: -1}
 }
 
 // MarkClean counts everything now in the store as saved: it has just been loaded.
@@ -230,10 +233,10 @@ func (p *Saver) Cron() {
 		return
 	}
 	st := p.o.Settings()
-	now := p.o.Now().Unix()
+	now := p.steady.seconds(p.o.Now())
 	changes := p.o.Store.Stats().Changes
 	p.mu.Lock()
-	state := SaveState{Dirty: changes - p.clean, LastSave: p.lastSave, LastTry: p.lastTry, LastFailed: p.failed.Load()}
+	state := SaveState{Dirty: changes - p.clean, LastSave: p.savedAt, LastTry: p.lastTry, LastFailed: p.failed.Load()}
 	scheduled := p.scheduled && p.job == nil
 	idle := p.job == nil
 	forced := p.checkpoints.done.Load() < p.checkpoints.forced.Load()
@@ -335,7 +338,8 @@ func (p *Saver) Adopt(changes int64, rename func() error) error {
 	if err := rename(); err != nil {
 		return err
 	}
-	p.clean, p.lastSave = changes, p.o.Now().Unix()
+	now := p.o.Now()
+	p.clean, p.lastSave, p.savedAt = changes, now.Unix(), p.steady.seconds(now)
 	p.failed.Store(false)
 	return nil
 }
@@ -419,7 +423,7 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 	j.snap = snap
 	p.saves++
 	if background {
-		p.lastTry = j.started.Unix()
+		p.lastTry = p.steady.seconds(j.started)
 	}
 	p.mu.Unlock()
 
@@ -460,7 +464,7 @@ func (p *Saver) finish(ctx context.Context, j *job, changes int64, err error) {
 	p.mu.Lock()
 	if err == nil {
 		p.clean, p.savedAsOf = changes, j.cut
-		p.lastSave = now.Unix()
+		p.lastSave, p.savedAt = now.Unix(), p.steady.seconds(now)
 		p.failed.Store(false)
 		p.checkpoints.done.Store(j.covers)
 	} else if j.checkpoint && !cancelled {
@@ -469,7 +473,7 @@ func (p *Saver) finish(ctx context.Context, j *job, changes int64, err error) {
 		p.failed.Store(true)
 	}
 	if j.background {
-		p.lastTook = now.Unix() - j.started.Unix()
+		p.lastTook = p.steady.seconds(now) - p.steady.seconds(j.started)
 		p.lastPeak = progress.PreImageBytesPeak
 	}
 	p.job = nil

@@ -13,14 +13,14 @@ import (
 
 // moverCluster returns what MIGRATE needs to survive a failover.
 func (c *Mode) moverCluster() *migrate.Cluster {
-	var deniedAtMs atomic.Int64 // when an ACL refusal was last logged
+	var deniedAt atomic.Pointer[time.Time] // when an ACL refusal was last logged
 	return &migrate.Cluster{
 		Ledger: c.ledger, View: c.agent.View, Strict: c.strict,
 		Commit: func(ctx context.Context) bool {
 			return c.Commits.Wait(ctx, commit.Committed) == nil && c.agent.leased()
 		},
 		Denied: func(target string, refusal error) {
-			if now, last := time.Now().UnixMilli(), deniedAtMs.Load(); now-last > time.Minute.Milliseconds() && deniedAtMs.CompareAndSwap(last, now) {
+			if now, last := time.Now(), deniedAt.Load(); (last == nil || now.Sub(*last) > time.Minute) && deniedAt.CompareAndSwap(last, &now) {
 				c.Log.Warn("MIGRATE to {target} is not fully protected against failovers: \"{error}\". Allow WAIT and CLIENT SETNAME, LIST and KILL on the target.",
 					zap.String("target", target), zap.String("error", refusal.Error()))
 			}
