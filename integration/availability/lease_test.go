@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client"
 )
 
 func TestPrimariesServeWhileTheVotersDisksAreSlow(t *testing.T) {
@@ -62,6 +64,33 @@ func TestStrictPrimaryWithALongerTimeoutServesNoStaleRead(t *testing.T) {
 	c.cut(primary, c.Nodes...)
 	c.Await("the replica serves", func() bool { return replica.Do("SET", key, "new") == "OK" })
 	assert.Regexp(t, "^-CLUSTERDOWN", primary.Do("GET", key))
+}
+
+// The requests wait in the sockets, so they run before the agent has noticed that the lease has ended.
+func TestResumedPrimaryServesNoStaleRead(t *testing.T) {
+	t.Parallel()
+	c, primaries, replicas := sixNodes(t, shortTimeout, "--cluster-consistency", "strict")
+	primary, replica, key := primaries[0], replicas[0], c.tags[0]
+	c.awaitInSync()
+	primary.MustRetry("SET", key, "old")
+	readers := make([]*client.Client, 16)
+	for i := range readers {
+		readers[i] = primary.Dial()
+		_, err := readers[i].Do("PING")
+		require.NoError(t, err)
+	}
+	primary.Freeze()
+	c.Await("the replica serves", func() bool { return replica.Do("SET", key, "new") == "OK" })
+	for _, reader := range readers {
+		require.NoError(t, reader.Send("GET", key))
+		require.NoError(t, reader.Flush())
+	}
+	primary.Signal(syscall.SIGCONT)
+	for _, reader := range readers {
+		reply, err := reader.Receive()
+		require.NoError(t, err)
+		assert.Regexp(t, "^-(CLUSTERDOWN|MOVED)", proc.Text(reply))
+	}
 }
 
 func TestHandoverRedirectsBlockedClients(t *testing.T) {

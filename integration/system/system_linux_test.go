@@ -143,10 +143,11 @@ type setup struct {
 	compact         bool   // value compression and adaptive eviction
 	load            string // repl-diskless-load, if not the default
 	syncFromDisk    bool
-	proxied         bool          // allows partitions, but a dead node's address then accepts connections
-	latency         time.Duration // of all replication links; needs proxied
-	release         string        // the release that the cluster starts with, if not the binary under test
-	timeout         time.Duration // the node timeout; 0 is one second, or two for nine nodes
+	proxied         bool             // allows partitions, but a dead node's address then accepts connections
+	latency         time.Duration    // of all replication links; needs proxied
+	release         string           // the release that the cluster starts with, if not the binary under test
+	timeout         time.Duration    // the node timeout; 0 is one second, or two for nine nodes
+	prepare         func(*proc.Node) // if set, it adjusts each node before its first start
 }
 
 func drawSetup(r *rand.Rand, seed uint64) setup {

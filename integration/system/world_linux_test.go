@@ -198,6 +198,9 @@ func (w *world) addNode(directives ...string) *node {
 	name, httpPort := fmt.Sprint("n", len(w.nodes)), proc.FreePort(w.t)
 	n := &node{name: name, shard: -1, httpURL: fmt.Sprint("http://127.0.0.1:", httpPort)}
 	n.Node = w.cluster.NewNode(proc.Words(directives, "--http-port", httpPort, "--logfile", w.path(name+".log"))...)
+	if w.prepare != nil {
+		w.prepare(n.Node)
+	}
 	n.announced = n.Addr()
 	if w.proxied {
 		n.announced = w.network.Attach(n.Node)
