@@ -91,7 +91,19 @@ func (c *changer) votersChanged(previous voterConfig, first bool) {
 	if !first {
 		c.setAt = c.now
 	}
+	c.finishRequest()
 }
+
+// finishRequest answers the operator's request if the active configuration fulfills it. This must happen as soon as a version is
+// active. Otherwise another node could replace that version first, and two conflicting requests would keep undoing each other.
+func (c *changer) finishRequest() {
+	if c.hasRequest() && c.plan.orderedVoters(c.request.want).sameConfig(c.chosen.voterConfig) {
+		c.request.answer(c.out, "")
+	}
+}
+
+// hasRequest reports whether an operator's request waits, and this node has the slot map that it needs to interpret it.
+func (c *changer) hasRequest() bool { return c.request.want != nil && c.chosen.slots.ver > 0 }
 
 func without(ids []bus.NodeID, id bus.NodeID) (out []bus.NodeID) {
 	for _, x := range ids {

@@ -348,8 +348,9 @@ func (m *Machine) learnVoters(ver uint64, config voterConfig) {
 	if config.weighted() && !m.weighted() && (m.me.row.Zone != "" || m.me.row.Client != nil) {
 		m.follow(func(*bus.Row) {}) // protocol 1 nodes have relayed the row without these fields
 	}
-	m.change.votersChanged(m.voterConfig, first)
+	previous := m.voterConfig
 	m.voterConfig = config
+	m.change.votersChanged(previous, first)
 	m.event(EvVoterSet, bus.NodeID{}, 0, "version %d is active (protocol %d), votes: %s", ver, config.protocol(), config.describe())
 	m.save("voters")
 	m.leader.votersChanged()

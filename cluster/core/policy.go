@@ -242,12 +242,9 @@ func (c *changer) considerChange() {
 // dueChange returns the next configuration, the reason for it ("" if none is due), and how long
 // this node lets it stay due before acting.
 func (c *changer) dueChange() (next voterConfig, why string, delay Mono) {
-	if c.request.want != nil && c.chosen.slots.ver > 0 {
-		next = c.plan.orderedVoters(c.request.want)
-		if !next.sameConfig(c.chosen.voterConfig) {
-			return next, "requested by an operator", 0
-		}
-		c.request.answer(c.out, "")
+	c.finishRequest()
+	if c.hasRequest() {
+		return c.plan.orderedVoters(c.request.want), "requested by an operator", 0
 	}
 	if !has(c.chosen.voters, c.self) || c.voter.ver != c.chosen.voterVer {
 		return next, "", 0
