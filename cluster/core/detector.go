@@ -117,6 +117,15 @@ func (d *failureDetector) onSuspicions(from *peer, ids []bus.NodeID) {
 	}
 }
 
+// mustConfirm reports whether a node that only suspects ids must be told that one of them has failed. A late message may have
+// cleared its mark. In a partial mesh without voters, no pings repeat the reports, and the next founder would wait for them forever.
+func (d *failureDetector) mustConfirm(ids []bus.NodeID) bool {
+	return !d.members.fullMesh && slices.ContainsFunc(ids, func(id bus.NodeID) bool {
+		p := d.members.find(id)
+		return p != nil && p.failed
+	})
+}
+
 // addReport records that an elector suspects p, and marks p as failed if a quorum does. Reports expire after 2 T.
 func (d *failureDetector) addReport(p *peer, by bus.NodeID) {
 	if !d.owners.isElector(by) {

@@ -497,6 +497,9 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 		m.onVoterSet(p, b)
 	case *bus.Suspect:
 		m.detector.onSuspicions(p, b.Nodes)
+		if !m.formed() && m.detector.mustConfirm(b.Nodes) {
+			m.tellFails(p)
+		}
 	case *bus.Probe:
 		m.onProbe(p, b)
 	case *bus.Form:

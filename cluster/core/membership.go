@@ -409,6 +409,7 @@ func (t *membership) markPartialMesh(founder bool) {
 		if p.row.Shard == t.shard() || needsOwners && (len(p.row.Slots) > 0 || t.cfg.Seeded) {
 			p.pinging = true
 		}
+		p.pinging = p.pinging || !t.chosen.formed() && t.neededToForm(p)
 	}
 	// If none of these answers, their addresses may be outdated. A connected node can supply the new ones.
 	if !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.pinging && p != t.me && p.heardAt != 0 && !p.suspect }) {
@@ -416,4 +417,15 @@ func (t *membership) markPartialMesh(founder bool) {
 			p.pinging = p.pinging || p.linked
 		}
 	}
+}
+
+// neededToForm reports whether this node must ping p while the cluster has no voters, whom every node would ping otherwise.
+//
+//   - A slot owner pings the owner of slot 0, which counts on it as a voter, and may not know its address.
+//   - A seeded node pings a node that it may have replaced. It would otherwise assume that node to be alive, and leave the slots to it.
+func (t *membership) neededToForm(p *peer) bool {
+	own, row := &t.me.row, &p.row
+	ownsFirstSlot := len(row.Slots) > 0 && row.Slots[0] == 0
+	sameHost := row.Host != "" && row.Host == own.Host || row.IP != "" && row.IP == own.IP
+	return ownsFirstSlot && len(own.Slots) > 0 || t.cfg.Seeded && sameHost && row.CPort == own.CPort
 }

@@ -22,6 +22,8 @@ func TestKeptWithTheirParameters(t *testing.T) {
 		"copies":   {minCopiesPlan, runFaults},
 		"handover": {func(seed uint64) Plan { return inStrictMode(handPlan(seed)) }, runFaults},
 		"founders": {FounderPlan, RunFounders},
+		"forming":  {FormPlan, RunForming},
+		"voters":   {func(seed uint64) Plan { return voterChangePlan(seed, 0) }, runFaults},
 		"groups":   {func(seed uint64) Plan { return keyGroupsPlan(seed, 0) }, runFaults},
 		"harsh":    {HarshPlan, RunOperations},
 		"waits":    {func(seed uint64) Plan { return waitsPlan(seed, false) }, runFaults},

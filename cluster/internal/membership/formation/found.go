@@ -107,6 +107,8 @@ func (m *Machine) found(s *step) Status {
 			return st
 		case n == nil || !alive(n) || !r.KnowsCaller:
 			unmet = append(unmet, seed)
+		case !heard(n) && n.IP != seed.Host:
+			s.do(seed.meet()) // in a partial mesh, a seed that has moved appears alive at its old address
 		}
 		ids = append(ids, r.ID)
 	}

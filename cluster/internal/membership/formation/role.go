@@ -243,10 +243,17 @@ func forgetReplaced(s *step) {
 		succeeds := func(n *topology.Node) bool {
 			return alive(n) && replaces(v, n, old) && (n.Myself || owner(v, n.Shard) != nil)
 		}
-		if anyNode(v, succeeds) {
+		if anyNode(v, succeeds) || neverJoined(v, old) {
 			s.do(core.Admin{Kind: core.AdminForget, Node: old.ID.String()})
 		}
 	}
+}
+
+// neverJoined reports whether n failed before it learned its own address from its first MEET. No successor can be recognized
+// without an address or a name. If n is still running, its next MEET admits it again.
+func neverJoined(v *topology.View, n *topology.Node) bool {
+	hasRole := n.Role != topology.RolePrimary || n.Voter || owner(v, n.Shard) != nil
+	return n.Health == topology.Failed && n.IP == "" && n.Host == "" && !n.NoAddr && !hasRole
 }
 
 // forgetAwaited ends an election's wait for a member that has returned with an empty directory. Only a node whose copy the shard
