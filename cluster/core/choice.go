@@ -75,6 +75,10 @@ type shardCopies struct {
 	strict bool
 	floor  bus.Position // after the last committed write that the voters know of
 
+	// lastPrimary is the primary of the last record that is known to be chosen. rec may be a proposal that only some
+	// candidates count, and two candidates that broke a tie by it could each give way to the other.
+	lastPrimary bus.NodeID
+
 	// fenced is true if the primary of rec could commit nothing after the reports were made.
 	fenced bool
 	// anyAge is true in async mode with cluster-replica-validity-factor 0, which prefers any copy to an outage.
@@ -188,7 +192,7 @@ func (s *shardCopies) givesWay(c, o *rankedCopy) bool {
 
 // precedence extends the order of copies to their nodes: among equals an intact one, then the last primary, then the lowest ID.
 func (s *shardCopies) precedence(a, b *rankedCopy) int {
-	last := s.rec.Primary.ID
+	last := s.lastPrimary
 	return cmp.Or(a.compare(b), b2i(a.intact)-b2i(b.intact), b2i(a.member.ID == last)-b2i(b.member.ID == last), b.member.ID.Compare(a.member.ID))
 }
 

@@ -11,7 +11,7 @@ import (
 
 // threeCopies returns a shard in epoch 5 whose nodes have all restarted with the same files. Node 1 was the primary, and node 2 in sync.
 func threeCopies() *shardCopies {
-	s := &shardCopies{fenced: true}
+	s := &shardCopies{fenced: true, lastPrimary: bus.NodeID{1}}
 	for id := range byte(3) {
 		s.copies = append(s.copies, &rankedCopy{member: bus.NewMember(bus.NodeID{id + 1}, 1), position: positionAt(5, 100), evidence: reported, prospect: ready})
 	}
@@ -296,5 +296,19 @@ func TestRestartedPrimaryWaitsForADeadReplica(t *testing.T) {
 			n.until(3*timeout, "the primary serves", primary.serves)
 			require.InDelta(t, int64(c.wait), int64(n.now-began), float64(3*Second))
 		})
+	}
+}
+
+// One replica builds on the chosen record, and the other on a proposal that was never chosen.
+func TestCandidatesWithDifferentBasesDoNotBothGiveWay(t *testing.T) {
+	for _, proposed := range []bool{false, true} {
+		s := threeCopies()
+		first, second := s.copies[1], s.copies[2]
+		s.copies[0].silence()
+		first.intact, second.intact = true, true
+		if proposed {
+			s.rec = &bus.Rec{Epoch: 6, Primary: second.member, ISR: []bus.Member{first.member, second.member}}
+		}
+		require.Equal(t, []*rankedCopy{first}, s.winners(), "proposed: %t", proposed)
 	}
 }

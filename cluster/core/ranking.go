@@ -15,7 +15,7 @@ const maxLoadAttempts = 3
 func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 	all := &shardCopies{rules: s.rules, rec: rec, strict: s.cfg.Strict, fenced: s.fenced(rec), overdue: true}
 	last, leaseOver := s.lastRenewal(rec, since), s.leaseOver()
-	all.floor = last.floor
+	all.floor, all.lastPrimary = last.floor, s.chosen.myRec().Primary.ID
 	all.cache, all.needed = s.cacheClaim(rec, since)
 	var stats []bus.Stat
 	for _, p := range s.members.nodes {

@@ -100,8 +100,15 @@ func TestPrimaryServesWhileItRepeatsAnEpochBump(t *testing.T) {
 
 // An election takes several fsyncs, so the two replicas of a failed primary must wait for each other for longer than T.
 func TestCandidatesOnSlowDisksDoNotDuel(t *testing.T) {
-	for seed := range uint64(seedCount(24, 4)) {
-		pl := HarshPlan(*simSeed + seed)
+	var seeds []uint64
+	if *simSeeds == 0 {
+		seeds = []uint64{7200003, 7300074} // only one replica counts the other's unchosen proposal
+	}
+	for i := range uint64(seedCount(24, 2)) {
+		seeds = append(seeds, *simSeed+i)
+	}
+	for _, seed := range seeds {
+		pl := HarshPlan(seed)
 		pl.Primaries, pl.Replicas = 3, 2
 		o := beginOperations(pl, *simTrace)
 		primary, _ := o.pair()
