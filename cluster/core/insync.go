@@ -1,7 +1,6 @@
 package core
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -17,7 +16,7 @@ import (
 //
 //   - The primary removes a member that delays a commit for too long by proposing a new record. The member stays
 //     required until that record is chosen (R2). If the primary's own network is unreliable, it first waits for up to
-//     T; see roundtrips.go.
+//     T; see lateness.go.
 //   - The primary first makes a new replica required, and adds it to the set once it has every committed write (R3).
 //   - A strict node durably takes a new incarnation before it discards its data for a full sync (R10; see
 //     Machine.discard).
@@ -42,7 +41,7 @@ type inSyncState struct {
 	// to be up.
 	owed map[bus.Member]bus.Position
 
-	lateSince  Mono                       // since when some replica has been late without a break; 0 if none is
+	spells     map[bus.NodeID]*lateSpell  // by replica
 	probeAt    Mono                       // the next probe of the voters; 0 while no commit is slow
 	roundTrips map[bus.NodeID]*roundTrips // by voter
 
@@ -82,11 +81,7 @@ func (l *leader) maintainInSyncSet(rec *bus.Rec) {
 
 func (l *leader) noteLateReplicas() {
 	s := &l.inSync
-	if l.data.report.Late == 0 {
-		s.lateSince = 0
-	} else if s.lateSince == 0 {
-		s.lateSince = l.now
-	}
+	l.trackSpells()
 	maps.DeleteFunc(s.owed, func(x bus.Member, at bus.Position) bool {
 		q := l.members.find(x.ID)
 		return q == nil || q.statInc != x.Inc || at.Marker != l.data.stat().Marker || q.stat.Offset >= at.Offset
@@ -142,10 +137,8 @@ func (l *leader) removalReason(rec *bus.Rec, x bus.Member) string {
 	case q != nil && l.exceedsValidity(q):
 		return "its data is older than cluster-replica-validity-factor allows"
 	case !l.dataSideReports(l.data.report.Late, x):
-	case l.cfg.AckTimeout > 0 || q == nil || q.failed || !l.suspectsOwnLinks(x.ID):
-		return fmt.Sprintf("it has delayed a commit for at least %d ms", l.ackTimeout()/Millisecond)
-	case l.now-l.inSync.lateSince >= l.t():
-		return "commits have been late for cluster-node-timeout; this node's links to the voters are unreliable too"
+	case !l.extendsWait(q, l.inSync.spells[x.ID]):
+		return l.inSync.spells[x.ID].describe()
 	}
 	return ""
 }

@@ -145,7 +145,7 @@ func (l *leader) syncRole(rec *bus.Rec) bool {
 	}
 	if l.leading = leading; !leading {
 		l.endHandover("no longer primary") // first, because it fences the epoch of a released lease
-		l.inSync.roundTrips, l.inSync.probeAt, l.inSync.lateSince = nil, 0, 0
+		l.inSync.roundTrips, l.inSync.probeAt, l.inSync.spells = nil, 0, nil
 	}
 	l.lease.released, l.lease.expires, l.lease.held, l.lease.provisional, l.lease.renewAt = false, 0, false, false, l.now
 	if leading {
@@ -350,7 +350,7 @@ func (l *leader) step(p *peer, msg *bus.Msg) leaderResult {
 	rec := l.chosen.myRec()
 	switch b := msg.Body.(type) {
 	case *bus.LeaseAck:
-		l.roundTripsTo(p.row.ID).answered(Mono(b.TSend), l.now, l.roundTripMargin())
+		l.roundTripsTo(p.row.ID).answered(Mono(b.TSend), l.now, l.roundTripMargin(), l.ackTimeout())
 		if l.leading && b.Shard == rec.Shard && b.Epoch == rec.Epoch {
 			l.countLeaseAck(i, Mono(b.TSend), Mono(b.Duration))
 			l.extendLease()

@@ -123,7 +123,7 @@ func (l *leader) leaseRequest(rec *bus.Rec) *bus.LeaseReq {
 }
 
 func (l *leader) requestLease(voter bus.NodeID, req *bus.LeaseReq) {
-	l.roundTripsTo(voter).sent(l.now)
+	l.roundTripsTo(voter).sent(l.now, l.ackTimeout())
 	l.out.sendUrgent(voter, req, l.chosen.voterVer, 0)
 }
 

@@ -23,11 +23,16 @@ type roundTrips struct {
 	samples int
 	penalty int // the prompt round trips that are needed before the link is reliable
 
+	stalledAt Mono // the end of the last wait for an answer, or pause between requests, that exceeded the ack timeout
+
 	sentAt       Mono // the last request
 	pendingSince Mono // the oldest unanswered request; 0 if there is none
 }
 
-func (r *roundTrips) sent(now Mono) {
+func (r *roundTrips) sent(now, ackTimeout Mono) {
+	if now-r.sentAt > ackTimeout {
+		r.stalledAt = now
+	}
 	r.sentAt = now
 	if r.pendingSince == 0 {
 		r.pendingSince = now
@@ -35,9 +40,12 @@ func (r *roundTrips) sent(now Mono) {
 }
 
 // answered records the answer to the request of sentAt. Requests that waited behind one retransmission count once.
-func (r *roundTrips) answered(sentAt, now, margin Mono) {
+func (r *roundTrips) answered(sentAt, now, margin, ackTimeout Mono) {
 	if r.pendingSince == 0 || sentAt < r.pendingSince {
 		return
+	}
+	if r.overdue(now, ackTimeout) {
+		r.stalledAt = now
 	}
 	if r.overdue(now, margin) {
 		r.penalty = min(r.penalty+latePenalty, maxPenalty)
@@ -59,6 +67,11 @@ func (r *roundTrips) overdue(now, margin Mono) bool {
 
 func (r *roundTrips) reliable(now, margin Mono) bool {
 	return r.samples > 0 && r.penalty == 0 && !r.overdue(now, margin)
+}
+
+// steadySince reports whether the voter has been probed since the given time, and has always answered within the ack timeout.
+func (r *roundTrips) steadySince(since, now, ackTimeout Mono) bool {
+	return r.samples > 0 && r.stalledAt < since && !r.overdue(now, ackTimeout)
 }
 
 // roundTripMargin is at most 100 ms by default, which is half of TCP's shortest retransmission timeout.
@@ -105,11 +118,14 @@ func (l *leader) abandonRoundTrips() {
 	}
 }
 
-// suspectsOwnLinks reports whether this primary's own network may be why a replica is late. Only a third voter can show that.
-func (l *leader) suspectsOwnLinks(replica bus.NodeID) bool {
-	third := func(id bus.NodeID) bool { return id != l.self && id != replica }
+// suspectedLinks returns the voters whose links are unreliable, if this primary's own network may be why a replica is late. Only a
+// third voter can show that.
+func (l *leader) suspectedLinks(replica bus.NodeID) []bus.NodeID {
 	reliable := func(id bus.NodeID) bool {
 		return id == l.self || l.roundTripsTo(id).reliable(l.now, l.roundTripMargin())
 	}
-	return slices.ContainsFunc(l.chosen.voters, third) && !l.chosen.quorumOf(reliable)
+	if l.chosen.quorumOf(reliable) {
+		return nil
+	}
+	return slices.DeleteFunc(without(l.chosen.voters, replica), reliable)
 }

@@ -2,6 +2,8 @@ package sim
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -83,6 +85,110 @@ func TestFaultyReplicaIsRemovedAsSoonAsWithAnExplicitTimeout(t *testing.T) {
 					require.LessOrEqual(t, removalTime(0), removalTime(500*ms)+sampleEvery)
 				})
 			}
+		}
+	}
+}
+
+// witnessedShard is a strict primary, its replica and a third voter without data, with the default node timeout.
+func witnessedShard(t *testing.T, seed uint64) (o operator, primary, replica, witness *proc) {
+	w := newWorld(Plan{Seed: seed, Primaries: 1, Replicas: 2, Clients: 2, Tune: func(p *Params) {
+		*p = calmParams()
+		p.T, p.ReplTimeout, p.ClientEvery, p.MaxDataAge = 15*core.Second, 60*core.Second, 100*ms, 150*core.Second
+		p.Strict, p.persistence = true, appendOnly
+	}}, true)
+	for range 3 {
+		w.add().start(false)
+	}
+	require.True(t, w.form())
+	primary, replica, witness = w.procs[0], w.procs[1], w.procs[2]
+	w.phase, w.home = faulty, primary.view.Cluster
+	w.addClients()
+	w.net.stall[primary.i][witness.i] = core.Never
+	require.True(t, w.until(w.p.T, func() bool { return len(primary.insp.Rec.ISR) == 2 && len(primary.insp.Voters) == 3 }))
+	return operator{w, stream(seed, forFaults)}, primary, replica, witness
+}
+
+// pauseRepeatedly stops p for stopped, lets it run for running, and repeats that for the rest of the run.
+func pauseRepeatedly(p *proc, stopped, running core.Mono) {
+	p.paused, p.touched = p.w.now+stopped, core.Never
+	p.w.at(stopped+running, func() { pauseRepeatedly(p, stopped, running) })
+}
+
+// blockedTime runs for d, and returns how much of that time lay in pauses of more than a second between acknowledged writes.
+func blockedTime(w *World, d core.Mono) (blocked core.Mono) {
+	for end := w.now + d; w.now < end && w.bad == nil; {
+		began, acked := w.now, w.counts.Acked
+		for w.now < end && w.bad == nil && w.counts.Acked == acked {
+			w.run(10 * ms)
+		}
+		if w.now-began > core.Second {
+			blocked += w.now - began
+		}
+	}
+	return blocked
+}
+
+func lastRemoval(w *World) string {
+	for _, line := range slices.Backward(w.trace) {
+		if strings.Contains(line, core.EvInSyncRemoval.String()) {
+			return line
+		}
+	}
+	return ""
+}
+
+func TestFrozenReplicaIsRemovedDespiteABusyVoter(t *testing.T) {
+	for _, busy := range []string{"witness", "primary"} {
+		t.Run(busy, func(t *testing.T) {
+			o, primary, replica, throttled := witnessedShard(t, 1)
+			w, witness := o.w, throttled
+			if busy == "primary" {
+				throttled = primary
+			}
+			pauseRepeatedly(throttled, 150*ms, 20*ms)
+			w.run(w.p.T)
+			replica.paused, replica.touched = w.now+2*w.p.T, core.Never
+			blocked := blockedTime(w, w.p.T)
+			require.Nil(t, w.bad)
+			require.Less(t, blocked, 5*core.Second)
+			if busy == "witness" {
+				require.Regexp(t, `delayed a commit for 3\d{3} ms.*answered late: `+witness.id.Short()+"$", lastRemoval(w))
+			}
+		})
+	}
+}
+
+func TestStallingReplicaGetsOneExtension(t *testing.T) {
+	for name, c := range map[string]struct{ witnessStall, replicaStall, limit core.Mono }{
+		"short stalls":                   {150 * ms, 2 * core.Second, 18 * core.Second},
+		"long stalls":                    {150 * ms, 4 * core.Second, 5 * core.Second},
+		"the witness stalls for 1 s too": {core.Second, 4 * core.Second, 21 * core.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o, _, replica, witness := witnessedShard(t, 1)
+			w := o.w
+			pauseRepeatedly(witness, c.witnessStall, 20*ms)
+			w.run(w.p.T)
+			pauseRepeatedly(replica, c.replicaStall, core.Second)
+			blocked := blockedTime(w, 4*w.p.T)
+			require.Nil(t, w.bad)
+			require.Contains(t, lastRemoval(w), witness.id.Short())
+			require.Less(t, blocked, c.limit)
+		})
+	}
+}
+
+func TestLossyPrimaryWithAWitnessIsReplaced(t *testing.T) {
+	for _, loss := range []int{20, 40} {
+		for i := range uint64(seedCount(50, 2)) {
+			seed := *simSeed + i
+			o, primary, replica, _ := witnessedShard(t, seed)
+			w := o.w
+			w.net.packetLoss, primary.touched = map[*proc]int{primary: loss}, core.Never
+			w.run(w.p.T / 2)
+			o.cut(func(x, _ *proc) bool { return x == primary })
+			assert.True(t, w.until(3*w.p.T, replica.serves), "seed %d, %d %% loss", seed, loss)
+			require.Nil(t, w.bad)
 		}
 	}
 }
