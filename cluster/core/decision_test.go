@@ -61,7 +61,7 @@ func TestBaseRecord(t *testing.T) {
 	} {
 		byVoter := make([]*bus.VoteAck, tc.voters)
 		copy(byVoter, tc.votes)
-		got := rules{}.baseRecord(byVoter, voterConfig{voters: make([]bus.NodeID, tc.voters)})
+		got := rules{}.baseRecord(byVoter, voterConfig{voters: make([]bus.NodeID, tc.voters)}, &bus.Rec{})
 		require.Equal(t, tc.want, [2]uint64{got.Epoch, got.Seq}, name)
 	}
 }

@@ -391,7 +391,7 @@ func (l *leader) onVoteAck(i int, b *bus.VoteAck, rec *bus.Rec) {
 	if e.surveyed {
 		return // see confirm
 	}
-	base := l.rules.baseRecord(e.votes, l.chosen.voterConfig)
+	base := l.rules.baseRecord(e.votes, l.chosen.voterConfig, rec)
 	if h := &l.hints; h.newest.Newer(base) && h.newest.Epoch < e.epoch { // had it been chosen, it would be the base
 		h.skipped, h.newest = h.newest, *base
 	}

@@ -58,7 +58,7 @@ func (l *leader) confirm(rec *bus.Rec) {
 	if !l.chosen.isQuorum(func(i int) bool { return e.votes[i] != nil }) {
 		return
 	}
-	base, c := l.rules.baseRecord(e.votes, l.chosen.voterConfig), &e.confirmation
+	base, c := l.rules.baseRecord(e.votes, l.chosen.voterConfig, rec), &e.confirmation
 	if fenced := l.survey.fenced(base); c.seq == 0 || c.primary != base.Primary || c.fenced != fenced {
 		*c, e.begun = confirmation{l.survey.ask(), base.Primary, fenced}, l.now
 	}

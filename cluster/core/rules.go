@@ -89,8 +89,8 @@ func (r rules) fenced(rec *bus.Rec, fence uint64) bool {
 
 // baseRecord: a candidate builds on the newest record among its votes (R4). It skips a record that cannot have been
 // chosen: the voters that hold it or a newer one, together with those that have not voted, form no quorum (R5). byVoter
-// is nil where a voter has not voted.
-func (r rules) baseRecord(byVoter []*bus.VoteAck, config voterConfig) *bus.Rec {
+// is nil where a voter has not voted. It never skips chosen, the record that it knows to be chosen, which a cloned voter may lack.
+func (r rules) baseRecord(byVoter []*bus.VoteAck, config voterConfig, chosen *bus.Rec) *bus.Rec {
 	votes := slices.DeleteFunc(slices.Clone(byVoter), func(v *bus.VoteAck) bool { return v == nil })
 	base := &votes[0].Rec
 	if r.off(AblateFirstRecord) {
@@ -109,7 +109,7 @@ func (r rules) baseRecord(byVoter []*bus.VoteAck, config voterConfig) *bus.Rec {
 			}
 		}
 		mayBeChosen := config.isQuorum(func(i int) bool { return byVoter[i] == nil || !base.Newer(&byVoter[i].Rec) })
-		if mayBeChosen || older == nil || older.IsZero() {
+		if mayBeChosen || !base.Newer(chosen) || older == nil || older.IsZero() {
 			return base
 		}
 		base = older

@@ -147,7 +147,7 @@ func (s *surveyor) expectedBase() *bus.Rec {
 			votes[i] = &bus.VoteAck{Rec: r.Rec}
 		}
 	}
-	return s.rules.baseRecord(votes, s.chosen.voterConfig)
+	return s.rules.baseRecord(votes, s.chosen.voterConfig, s.chosen.myRec())
 }
 
 // leaseOver reports whether a quorum would vote now.

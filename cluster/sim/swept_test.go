@@ -23,6 +23,7 @@ func TestKeptWithTheirParameters(t *testing.T) {
 		"handover": {func(seed uint64) Plan { return inStrictMode(handPlan(seed)) }, runFaults},
 		"founders": {FounderPlan, RunFounders},
 		"forming":  {FormPlan, RunForming},
+		"lone":     {func(seed uint64) Plan { return planFor(ablations["recall-alone"], seed, false) }, runFaults},
 		"voters":   {func(seed uint64) Plan { return voterChangePlan(seed, 0) }, runFaults},
 		"groups":   {func(seed uint64) Plan { return keyGroupsPlan(seed, 0) }, runFaults},
 		"harsh":    {HarshPlan, RunOperations},
