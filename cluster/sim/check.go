@@ -287,6 +287,7 @@ func (c *checker) based(p *proc, r *bus.Rec) {
 		return
 	}
 	delete(c.rounds, k)
+	c.cloned.proposed(p, box)
 	if !box.silence { // others may keep the old primary in, or need no base
 		return
 	}
@@ -693,7 +694,7 @@ func (c *checker) won(p *proc, ev core.Event) {
 	}
 	me := bus.NewMember(p.insp.Self, p.insp.Inc)
 	if !rec.Forced && why != bus.VoteNewShard { // R4
-		if !slices.ContainsFunc(c.bases(rec.Shard, rec.Epoch), func(r bus.Rec) bool { return r.Has(me) }) {
+		if !slices.ContainsFunc(c.bases(rec.Shard, rec.Epoch), func(r bus.Rec) bool { return r.Has(me) }) && !c.electedByStaleTwin(p, &base, &rec) {
 			w.violated("winner was not in the set", "%s inc %d wins epoch %d of shard %s (%s); the set of %s was %v", p, me.Inc, rec.Epoch, rec.Shard.Short(), why, at(&base), c.members(&base))
 		}
 	}

@@ -11,6 +11,8 @@ type cloneRecords struct {
 	holders map[recKey][]*proc // the processes that have saved each record
 	unaware []proposalAt       // the proposals that reached a process before it had saved a record in their place
 	excused []bus.Rec
+	votes   map[*proc]*ballotBox // behind each process's last proposal of itself
+	met     [][2]*proc           // a process, and a twin that it connected to while it could not reach the other twin
 }
 
 // proposalAt is a proposed primary and epoch, and the process that received them.
@@ -51,4 +53,55 @@ func (c *cloneRecords) hiddenFromTwin(p *proc, k recKey, first, second *bus.Rec)
 	}
 	return first.Primary.ID == p.id && second.Primary.ID == p.id && slices.Contains(p.insp.Voters, p.id) &&
 		slices.ContainsFunc(p.w.procs, cutOff) && slices.Contains(c.holders[k], p.twin) && !slices.ContainsFunc(c.holders[k], knew)
+}
+
+// proposed notes the votes with which p has proposed itself.
+func (c *cloneRecords) proposed(p *proc, votes *ballotBox) {
+	if c.votes == nil {
+		c.votes = map[*proc]*ballotBox{}
+	}
+	c.votes[p] = votes
+}
+
+// connected notes a new connection between x and y.
+func (c *cloneRecords) connected(x, y *proc) {
+	for _, pair := range [][2]*proc{{x, y}, {y, x}} {
+		if other := pair[1].twin; other != nil && other.up && !x.w.net.reach(pair[0], other) {
+			c.met = append(c.met, pair)
+		}
+	}
+}
+
+// electedByStaleTwin reports whether p has won with the record won because it could not know that base was decided. p connected to a
+// twin while it was cut off from the other twin, which had saved base. The first twin never saw base. Every quorum needs its node's
+// vote, so that vote seemed to prove that base was not decided. p was a member of the record before base.
+func (c *checker) electedByStaleTwin(p *proc, base, won *bus.Rec) bool {
+	holders := c.cloned.holders[recKey{base.Shard, base.Epoch, base.Seq}]
+	received := func(q *proc, r *bus.Rec) bool {
+		return slices.Contains(c.cloned.unaware, proposalAt{q, r.Primary, r.Epoch})
+	}
+	knew := func(q *proc) bool { return q == p || received(q, won) }
+	box := c.cloned.votes[p]
+	if box == nil || base.Seq != 0 || slices.ContainsFunc(holders, knew) || !c.recordBefore(base).Has(bus.NewMember(p.id, p.insp.Inc)) {
+		return false
+	}
+	return slices.ContainsFunc(c.cloned.met, func(pair [2]*proc) bool {
+		stale := pair[1]
+		vote := slices.Index(box.from, stale.id)
+		votedWithoutBase := vote >= 0 && base.Newer(&box.recs[vote]) && received(stale, won) && !received(stale, base)
+		twinHasBase := slices.ContainsFunc(holders, func(q *proc) bool { return q != stale && q.id == stale.id })
+		needed := !p.voterSet().quorum(func(id bus.NodeID) bool { return id != stale.id })
+		return pair[0] == p && votedWithoutBase && twinHasBase && needed
+	})
+}
+
+// recordBefore returns the newest decided record of r's shard that is older than r.
+func (c *checker) recordBefore(r *bus.Rec) *bus.Rec {
+	var before bus.Rec
+	for _, old := range c.decided {
+		if old.Shard == r.Shard && r.Newer(&old) && old.Newer(&before) {
+			before = old
+		}
+	}
+	return &before
 }

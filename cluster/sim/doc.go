@@ -79,7 +79,8 @@
 // Machine.Check also runs after each step. 4, 10, 21, 26 and 27 do not cover a committed write that 20
 // lets an election give up. After quorum recovery, the invariants hold
 // in the newest era. Two processes with one node id may both serve for at most 1.5 T (TestTwins),
-// or, with one or two voters, until the older process reaches a peer (TestLoneTwins).
+// or, with one or two voters, until the older process reaches a peer (TestLoneTwins). check_twins.go has the two exceptions to 1 and 7
+// for a twin behind a partition.
 //
 // RunOperations also checks, while nodes are down, that all slots are served wherever Redis Cluster would serve them and
 // 29 applies. A lease may lapse while a voter that every quorum needs is on probation after a restart in another boot.

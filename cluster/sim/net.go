@@ -106,6 +106,7 @@ func (n *network) dial(x *proc) {
 			n.drop(old, y, 0)
 		}
 		x.conns[y.i], y.conns[x.i] = c, c
+		n.w.check.cloned.connected(x, y)
 		for _, p := range c.side {
 			q := c.side[1-c.at(p)]
 			d := n.delay(x, y) * 2
