@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // This file maps a cluster's topology to its voter configuration. It is pure.
@@ -139,4 +140,37 @@ func electCommittee(all []nominee) (c voterConfig) {
 		pool = slices.DeleteFunc(pool, func(n nominee) bool { return n.id == best.id })
 	}
 	return c
+}
+
+// PlannedVotes returns the votes that the automatic policy gives to each of nodes while all of them run. It reads their ID, Shard,
+// SlotCount, Witness, Voter, Zone and IP.
+func PlannedVotes(nodes []topology.Node) []int {
+	nominate := func(n *topology.Node) nominee {
+		return nominee{id: n.ID, zone: n.Zone, host: n.IP, primary: n.SlotCount > 0, incumbent: n.Voter}
+	}
+	var shards []votingShard
+	var witnesses []nominee
+	index := map[bus.ShardID]int{}
+	for i := range nodes {
+		if n := &nodes[i]; n.SlotCount > 0 {
+			index[n.Shard] = len(shards)
+			shards = append(shards, votingShard{primary: nominate(n)})
+		}
+	}
+	for i := range nodes {
+		n := &nodes[i]
+		switch at, member := index[n.Shard]; {
+		case member && n.SlotCount == 0:
+			shards[at].replicas = append(shards[at].replicas, nominate(n))
+		case !member && n.Witness:
+			witnesses = append(witnesses, nominate(n))
+		}
+	}
+	config, votes := planVoters(shards, witnesses), make([]int, len(nodes))
+	for i := range nodes {
+		if at := indexOf(config.voters, nodes[i].ID); at >= 0 {
+			votes[i] = config.weight(at)
+		}
+	}
+	return votes
 }

@@ -342,3 +342,30 @@ func TestAnEmptyShardIsLedByTheSuccessorOfItsFailedPrimary(t *testing.T) {
 	require.Len(t, l.kept, 2)
 	require.Equal(t, "n2", l.kept[1].primary.Host)
 }
+
+// The chart adds Pods to one shard, and Kubernetes spreads them over the zones in any order.
+func TestGrowingFromOneShardSurvivesAnyZone(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 0))
+	for _, spec := range []Spec{{2, 2, 0}, {3, 2, 0}, {3, 2, 1}, {3, 1, 0}, {3, 1, 1}, {4, 2, 0}, {5, 2, 0}, {6, 1, 0}} {
+		for range 10 {
+			var zones []byte
+			for len(zones) < spec.Nodes() {
+				for _, i := range r.Perm(3) {
+					zones = append(zones, "abc"[i])
+				}
+			}
+			m := newModel(t, string(zones[:spec.Nodes()]))
+			m.declare(spec)
+			m.run()
+			nodes := m.v.Nodes
+			perZone, total := map[string]int{}, 0
+			for i, votes := range core.PlannedVotes(nodes) {
+				perZone[nodes[i].Zone] += votes
+				total += votes
+			}
+			for zone, votes := range perZone {
+				require.Less(t, 2*votes, total, "zone %s of %v: %q", zone, spec, m.steps)
+			}
+		}
+	}
+}

@@ -74,6 +74,7 @@ func (l *layout) bestTransfer(to *group, floor int) (best *transfer) {
 			score := []int{
 				rank(!l.undersized(n, to)),
 				rank(unused || len(g.staying) > l.copies()), t.gain, -loss, rank(l.canSpare(g, n)), rank(to != nil || !n.NoFail),
+				-rank(to == nil) * l.primariesBeside(n),
 				rank(unused || !n.InSync), slices.Index(l.nodes, n), // the last nodes leave first, so they should share a shard
 			}
 			if slices.Compare(score, bestScore) > 0 {
@@ -82,6 +83,15 @@ func (l *layout) bestTransfer(to *group, floor int) (best *transfer) {
 		}
 	}
 	return best
+}
+
+// primariesBeside counts the kept primaries in n's failure domain. Primaries have most of the votes, so a domain with too many of
+// them takes the quorum with it.
+func (l *layout) primariesBeside(n *node) (primaries int) {
+	for _, g := range l.kept {
+		primaries += rank(domain(g.primary) == domain(n))
+	}
+	return primaries
 }
 
 func replicate(n *node, to *group) *Step {
