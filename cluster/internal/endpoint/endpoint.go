@@ -52,6 +52,8 @@ type Deps struct {
 	Connect  func(context.Context, *topology.Node) (Transport, error)
 	// LinkFailed reports the first of a series of failures to open a link.
 	LinkFailed func(node *topology.Node, err error)
+	// OpenFailed reports every such failure to another node, with the time that the attempt took. It must not block.
+	OpenFailed func(id bus.NodeID, took time.Duration)
 	// Absent reports whether commands over all nodes do without a node that is not marked as failed yet.
 	Absent func(bus.NodeID) bool
 	// Silence returns the fields of liveness.Member that come from the cluster bus. Ping makes them current soon.

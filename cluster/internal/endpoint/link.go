@@ -109,6 +109,7 @@ func (k *link) refused(code string, err error) {
 	if k.closed {
 		return
 	}
+	k.reportOpenFailure()
 	p := k.peer
 	if p.failure == "" {
 		p.loop.e.deps.LinkFailed(p.node, err)

@@ -46,6 +46,9 @@ func (l *loop) maintain() {
 			state.Node = nil
 		}
 		for k := range p.links {
+			if k.loginOverdue() {
+				k.reportOpenFailure()
+			}
 			silent := probes && k.ready && peerIsSilent(k.socket.FD(), rules.NodeTimeout) || k.loginOverdue()
 			if rules.AtEntry(liveness.Link{Unused: k.unused(), Silent: silent}, state) != liveness.Keep {
 				doomed = append(doomed, k)

@@ -15,7 +15,8 @@ func (c *Cluster) brokenPaths(m *Member) (findings []Finding) {
 			others = append(others, peer.Addr)
 		}
 	}
-	const advice = "Check the routes and firewall rules between these nodes, for the client port and the bus port."
+	const advice = "Check the routes, firewall rules and MTU between these nodes, for the client port and the bus port. " +
+		"If a certificate or a login is refused, the first node's log has the error."
 	if len(primaries) > 0 {
 		findings = append(findings, EndpointCutOff.Findingf(m.ID, "%s cannot reach %s, whose keys its endpoint needs", m.Addr, strings.Join(primaries, ", ")).advise(advice))
 	}

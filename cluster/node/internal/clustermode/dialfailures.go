@@ -14,8 +14,8 @@ import (
 // redialInterval is the pause between two probes of a client port that the endpoint has failed to reach.
 const redialInterval = time.Second
 
-// dialFailures tracks the members whose client port the endpoint cannot reach, although their bus port may work. It probes each until
-// it answers, so that the state does not depend on further requests.
+// dialFailures tracks the members to which the endpoint cannot open a link, although their bus port may work. It probes each until
+// a link opens, so that the state does not depend on further requests.
 type dialFailures struct {
 	host.Env
 	view func() *topology.View // immutable
@@ -72,13 +72,8 @@ func (f *dialFailures) stillFails(ctx context.Context, dialer memberDialer, id b
 	if !member || v.Nodes[i].Health == topology.Failed {
 		return false
 	}
-	to, _, err := dialer.memberEndpoint(&v.Nodes[i])
-	if err != nil {
-		return false
-	}
-	conn, err := to.Dial(ctx, peers.Credentials{}, peers.DefaultTimeout)
-	if err == nil {
-		_ = conn.Close()
-	}
-	return err != nil
+	ctx, cancel := context.WithTimeout(ctx, peers.DefaultTimeout)
+	defer cancel()
+	transport, err := dialer.connectLink(ctx, &v.Nodes[i])
+	return err != nil || transport.Probe(ctx, &v.Nodes[i]) != nil
 }

@@ -48,6 +48,7 @@ func newEndpoint(e host.Env, a *clusterAgent, dialer memberDialer, mayForward fu
 		LinkFailed: func(node *topology.Node, err error) {
 			e.Log.Warn("The endpoint cannot open a link to node {peer}: {error}", zap.Stringer("peer", node.ID), zap.Error(err))
 		},
+		OpenFailed: func(id bus.NodeID, took time.Duration) { dialer.failures.note(dialer, id, time.Now().Add(-took)) },
 	})
 }
 

@@ -3,7 +3,6 @@ package clustermode
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
@@ -78,9 +77,7 @@ func (m memberDialer) connectLink(ctx context.Context, member *topology.Node) (e
 	}
 	t := endpoint.Transport{TLS: to.TLS, Login: login}
 	to.TLS = nil // the event loop's socket does the handshake
-	began := time.Now()
 	if t.Conn, err = to.Connect(ctx); err != nil {
-		m.failures.note(m, member.ID, began)
 		return t, err
 	}
 	ticket, err := ticketFor(ctx, m.tickets, member)
