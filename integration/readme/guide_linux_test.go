@@ -27,15 +27,29 @@ var walkthroughs = []struct {
 	release string // what the machines run at first; empty for this build
 	prepare string
 	pages   []string
+	then    []step // checks what the pages promise
 }{
 	{pages: []string{"tutorial"}},
-	{pages: []string{"deployment"}},
+	{pages: []string{"deployment"}, then: loseEachZone()},
 	{pages: []string{"setup", "checklist", "durability", "security", "monitoring", "troubleshooting"}},
 	{prepare: sixNodes, pages: []string{"scale"}},
 	{prepare: sixNodes, pages: []string{"replace-node"}},
 	{prepare: sixNodes, pages: []string{"backup", "standby"}},
 	{prepare: sixNodes, pages: []string{"upgrade"}, release: "0.8.0"},
 	{prepare: "machine cluster 10.0.0 3 0", pages: []string{"move-from-redis"}},
+}
+
+// loseEachZone kills the zones of six machines in turn, and writes to all three shards meanwhile.
+func loseEachZone() (steps []step) {
+	for zone := 1; zone <= 3; zone++ {
+		machines, survivor := fmt.Sprintf("10.0.0.%d 10.0.0.%d", zone, zone+3), fmt.Sprint("10.0.0.", zone%3+1)
+		steps = append(steps,
+			step{command: "sextant cluster check " + survivor + ":6379", repeat: true},
+			step{command: "machine kill " + machines},
+			step{command: "redis-cli -h " + survivor + " -p 6380 MSET $(seq 100)", shown: []string{"OK"}, repeat: true},
+			step{command: "machine start " + machines})
+	}
+	return steps
 }
 
 // step is a command of a "console" block with the output that the page shows, or a command in a comment:
@@ -173,6 +187,9 @@ func TestGuide(t *testing.T) {
 				for _, s := range steps {
 					term.run(t, s)
 				}
+			}
+			for _, s := range w.then {
+				term.run(t, s)
 			}
 		})
 	}

@@ -136,7 +136,8 @@ func (c *Cluster) Tolerance() tolerance.Cluster {
 		t.Unassigned -= m.Slots.Len()
 		t.Nodes = append(t.Nodes, tolerance.Node{
 			ID: m.ID, Addr: m.Addr, Host: m.Host, Zone: m.Zone, Primary: m.Primary, OwnsSlots: !m.Slots.Empty(), Importing: m.Importing,
-			Votes: m.Votes, Up: m.up(), InSync: m.current(c.find(m.Primary)),
+			Witness: m.Witness,
+			Votes:   m.Votes, Up: m.up(), InSync: m.current(c.find(m.Primary)),
 			NoFailover: m.NoFailover || m.unfitToLead(c.find(m.Primary)), MinCopies: m.MinCopies, ReplicasBehind: m.report().ReplicasBehind,
 		})
 	}

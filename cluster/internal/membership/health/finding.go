@@ -104,6 +104,7 @@ var (
 	ViewsDiffer     = Kind{"views-differ", Degraded}
 	MigrationOpen   = Kind{"migration-open", Degraded}
 	VotersMissing   = Kind{"voters-missing", Warning}
+	ZoneHoldsQuorum = Kind{"zone-holds-quorum", Warning}
 	NodeInHandshake = Kind{"node-in-handshake", Warning}
 	ObserverLimited = Kind{"observer-limited", Warning}
 )

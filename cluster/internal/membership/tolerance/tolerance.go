@@ -18,6 +18,8 @@ type Cluster struct {
 	Unassigned int    // slots without an owner
 	// VoteHandover is true if a node gives up its vote during a clean shutdown (cluster protocol 2).
 	VoteHandover bool
+	// VotesChanging is true while the votes have yet to follow a change of the members or their roles.
+	VotesChanging bool
 }
 
 // Node is the state of one member.
@@ -27,6 +29,7 @@ type Node struct {
 	Primary    string // the id of a replica's primary
 	OwnsSlots  bool   // a primary with at least one slot
 	Importing  bool   // the target of a key-by-key migration, which holds the keys that have moved
+	Witness    bool
 	Votes      int
 	Up         bool // it runs and votes
 	InSync     bool // a replica in its shard's in-sync set, or a primary whose data is current

@@ -87,6 +87,7 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 			plan.WarnOfLibraries(ctx, c.Entry, newcomer)
 		}
 	}
+	plan.WarnOfZoneRisk(ctx, c, afterJoin(&added, newcomer.IP, primary), added.Zone)
 	members := len(c.Nodes)
 	if manage.Find(c.Nodes, added.ID) != nil {
 		members--

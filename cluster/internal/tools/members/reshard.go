@@ -157,6 +157,7 @@ func planMoves(ctx context.Context, opts session.Options, addr string, o MoveOpt
 	if slots > 0 {
 		warnOfMultiSlotUnits(ctx, plan, c)
 	}
+	plan.WarnOfZoneRisk(ctx, c, afterMoves(c, batches))
 	for i, b := range batches {
 		if i == 0 || b.From != batches[i-1].From || b.To != batches[i-1].To {
 			plan.WarnOfLibraries(ctx, c.Remotes[b.From], c.Remotes[b.To])

@@ -241,6 +241,7 @@ func (o *Observation) Assess() (health.Verdict, *manage.Report) {
 		}
 	}
 	c.Observed = append(c.Observed, o.clockFindings()...)
+	c.Observed = append(c.Observed, o.zoneFindings(&c, nil)...)
 	verdict := health.Assess(c)
 	report := &manage.Report{Agree: views.Agree, Covered: views.Covered, Missing: views.Missing, Problems: []string{}, Warnings: []string{}, Advice: views.Advice}
 	report.Add(verdict.Findings...)
