@@ -249,6 +249,8 @@ step_invariants() {
 step_portable() {
   install_peers
   tests portable -tags $variant ./resp/server ./resp/dispatch
+  go build -pgo=off -tags $variant -o "$work/sextant-portable" ./cmd/sextant
+  SEXTANT_TEST_BINARY=$work/sextant-portable tests portable-lease -count=1 -tags integration -run '^TestResumedPrimary' ./integration/availability
 }
 
 step_one-loop() {
