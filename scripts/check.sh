@@ -72,30 +72,24 @@ check_workflows() {
 # Fails if the code calls a function with a known vulnerability, in a dependency or the standard library.
 check_vuln() { go_tool golang.org/x/vuln/cmd/govulncheck $govulncheck_version && govulncheck ./...; }
 
+apicheck() { go -C scripts/apicheck run . "$@"; }
+
 # Fails if a program written against a release's exported Go API would no longer compile.
 check_api() {
-  local release status=0
+  local release dirs=()
   go -C scripts/apicheck test . || return
   for release in $releases; do
-    need_release "$release" || return
-    { unpack_release "$release" "$work/$release" && go -C scripts/apicheck run . "$work/$release" "$PWD" >"$work/$release.added"; } ||
-      { echo "The API is not compatible with release $release."; status=1; }
+    need_release "$release" && unpack_release "$release" "$work/$release" || return
+    dirs+=("$work/$release")
   done
-  if [ $status = 0 ]; then # compare with the latest release
-    [ -z "${API_UPDATE:-}" ] || cp "$work/$release.added" scripts/apicheck/added.txt
-    diff -u scripts/apicheck/added.txt "$work/$release.added" ||
-      { echo "A released name stays for ever. Make new names internal, or record them with API_UPDATE=1 scripts/check.sh api."; status=1; }
-  fi
-  return $status
+  apicheck compare "$PWD" "${dirs[@]}" >"$work/names" || { echo "The API is not compatible with every release."; return 1; }
+  [ -z "${API_UPDATE:-}" ] || cp "$work/names" scripts/apicheck/added.txt
+  diff -u scripts/apicheck/added.txt "$work/names" ||
+    { echo "A released name stays for ever. Make new names internal, or record them with API_UPDATE=1 scripts/check.sh api."; return 1; }
 }
 
-# The binaries are not run, so they are built without optimization, which is faster.
-check_cross() {
-  local os
-  for os in linux darwin; do
-    GOOS=$os GOARCH=arm64 CGO_ENABLED=0 go build -gcflags='all=-N -l -dwarf=false' ./... || { echo "$os/arm64 does not build"; return 1; }
-  done
-}
+# A type check does not read assembly, so the package with arm64 assembly is also built. scripts/package.sh builds every target.
+check_cross() { apicheck types "$PWD" linux/arm64 darwin/arm64 && GOARCH=arm64 go build ./store/arena; }
 
 [ $# -gt 0 ] || set -- format vet mutants lint shell js workflows api cross
 failed=

@@ -1,7 +1,9 @@
-// Command apicheck prints the incompatible changes between the exported APIs of two source trees
-// of one module, and fails if there are any. Otherwise it lists the added names on standard output.
+// Command apicheck prints the incompatible changes between the exported APIs of a module's releases and of its source tree, and
+// fails if there are any. Otherwise it lists the names added since the last release on standard output. It can also check the
+// module's types for another system.
 //
-//	apicheck OLD_DIR NEW_DIR
+//	apicheck compare DIR RELEASE_DIR...
+//	apicheck types DIR OS/ARCH...
 //
 // It is golang.org/x/exp/apidiff plus support for a type that moved to another package and left an
 // alias. The apidiff command rejects such a type without comparing its fields and methods. This is
@@ -10,10 +12,13 @@ package main
 
 import (
 	_ "embed"
+	"errors"
 	"fmt"
 	"go/types"
 	"log"
 	"os"
+	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -26,28 +31,67 @@ var accepted string
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) != 3 {
-		log.Fatal("usage: apicheck OLD_DIR NEW_DIR")
+	debug.SetGCPercent(400) // most of the heap is syntax trees, which stay
+	commands := map[string]func(dir string, args []string) error{"compare": compareWithReleases, "types": checkTypes}
+	if len(os.Args) < 4 || commands[os.Args[1]] == nil {
+		log.Fatal("usage: apicheck compare DIR RELEASE_DIR..., or apicheck types DIR OS/ARCH...")
 	}
-	changes, added, err := compare(os.Args[1], os.Args[2])
-	if err != nil {
+	if err := commands[os.Args[1]](os.Args[2], os.Args[3:]); err != nil {
 		log.Fatal(err)
 	}
-	if len(changes) > 0 {
-		log.Fatal(strings.Join(changes, "\n"))
+}
+
+func checkTypes(dir string, targets []string) error {
+	r := newReader()
+	r.bodies = true
+	for _, r.target = range targets {
+		all, err := r.list(dir)
+		if err == nil {
+			err = r.check(all)
+		}
+		if err != nil {
+			return fmt.Errorf("%s does not build: %w", r.target, err)
+		}
+	}
+	return nil
+}
+
+func compareWithReleases(dir string, releaseDirs []string) error {
+	r := newReader()
+	current, err := r.list(dir)
+	if err != nil {
+		return err
+	}
+	var incompatible, changes, added []string
+	for _, releaseDir := range releaseDirs {
+		changes, added, err = compare(r, releaseDir, current)
+		if err != nil {
+			return err
+		}
+		for _, change := range changes {
+			incompatible = append(incompatible, "since "+filepath.Base(releaseDir)+": "+change)
+		}
+	}
+	if len(incompatible) > 0 {
+		return errors.New(strings.Join(incompatible, "\n"))
 	}
 	for _, name := range added {
 		fmt.Println(name)
 	}
+	return nil
 }
 
 // compare returns the incompatible changes and the added names.
-func compare(oldDir, newDir string) (changes, added []string, err error) {
-	before, err := load(oldDir)
+func compare(r *reader, releaseDir string, current []*packages.Package) (changes, added []string, err error) {
+	release, err := r.list(releaseDir)
 	if err != nil {
 		return nil, nil, err
 	}
-	after, err := load(newDir)
+	before, err := exported(r, release)
+	if err != nil {
+		return nil, nil, err
+	}
+	after, err := exported(r, current)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -73,14 +117,10 @@ func isAccepted(message string) bool {
 	return slices.ContainsFunc(strings.Split(accepted, "\n"), func(line string) bool { return line != "" && strings.HasPrefix(message, line) })
 }
 
-// load returns the packages in dir that other modules can import.
-func load(dir string) (*apidiff.Module, error) {
-	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedFiles | packages.NeedTypes | packages.NeedImports | packages.NeedModule}, "./...")
-	if err != nil {
+// exported returns the packages that other modules can import. Each call returns new types, because a comparison changes them.
+func exported(r *reader, all []*packages.Package) (*apidiff.Module, error) {
+	if err := r.check(all); err != nil {
 		return nil, err
-	}
-	if packages.PrintErrors(all) > 0 || len(all) == 0 {
-		return nil, fmt.Errorf("cannot load the packages in %s", dir)
 	}
 	module := &apidiff.Module{Path: all[0].Module.Path}
 	for _, p := range all {
@@ -124,7 +164,7 @@ func followInternalMoves(before, after *apidiff.Module) {
 	}
 }
 
-// internalPackages returns the module's internal packages that its API refers to, by path.
+// internalPackages returns the module's internal packages that its importable packages use, by path.
 func internalPackages(m *apidiff.Module) map[string]*types.Package {
 	found := map[string]*types.Package{}
 	for pending := slices.Clone(m.Packages); len(pending) > 0; pending = pending[1:] {
