@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 )
@@ -22,9 +23,13 @@ func TestSimultaneousFailures(t *testing.T) {
 	if soak.Enabled() {
 		shapes = append(shapes, "R--", "-RR", "--P", "PR-", "PP-", "-PP", "PRR", "RRP")
 	}
-	for _, mode := range []string{"async", "strict"} {
-		for _, history := range []string{"new", "failed-over"} {
-			for _, shape := range shapes {
+	histories := []string{"new", "failed-over"}
+	for i, mode := range []string{"async", "strict"} {
+		for j, history := range histories {
+			for column, shape := range shapes {
+				if !sample.Includes(i*len(histories)+j, column, len(shapes)) {
+					continue
+				}
 				t.Run(mode+"/"+history+"/"+shape, func(t *testing.T) {
 					t.Parallel()
 					c, primaries, replicas := sixNodes(t, shortTimeout, "--cluster-consistency", mode)

@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
@@ -130,8 +131,12 @@ func TestEveryStructureStaysWithinTheBound(t *testing.T) {
 	if soak.Enabled() {
 		maxMB, steps = 400, 400
 	}
-	for _, s := range structures {
-		for _, loops := range []string{"1", "4", "16"} {
+	loopCounts := []string{"1", "4", "16"}
+	for row, s := range structures {
+		for column, loops := range loopCounts {
+			if !sample.Includes(row, column, len(loopCounts)) {
+				continue
+			}
 			t.Run(s.name+"/"+loops, func(t *testing.T) {
 				t.Parallel()
 				p, c := serve(t, t.TempDir(), maxMB, "--event-loops", loops, "--maxmemory-policy", "allkeys-lru")

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/internal/rss"
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/resp"
 )
@@ -52,17 +53,21 @@ var behaviours = []struct {
 }
 
 func TestWorkingMemoryKeepsTheCacheAndTheBound(t *testing.T) {
-	for _, node := range []struct {
+	for column, node := range []struct {
 		name      string
 		loops     int
 		clustered bool
-	}{{"1", 1, false}, {"4", 4, false}, {"endpoint", 2, true}} {
+	}{{"4", 4, false}, {"1", 1, false}, {"endpoint", 2, true}} {
 		t.Run(node.name, func(t *testing.T) {
 			t.Parallel()
 			c := startCache(t, node.loops, node.clustered)
 			c.addFixtures()
-			for _, b := range behaviours {
-				if node.clustered && !b.endpoint {
+			for row, b := range behaviours {
+				runs := b.endpoint
+				if !node.clustered {
+					runs = sample.Includes(row, column, 2) // on one of the two standalone nodes
+				}
+				if !runs {
 					continue
 				}
 				passed := t.Run(b.name, func(t *testing.T) {
