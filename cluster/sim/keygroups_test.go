@@ -21,6 +21,7 @@ func keyGroupsPlan(seed uint64, off groupsRule) Plan {
 }
 
 func TestKeyGroups(t *testing.T) {
+	t.Parallel()
 	n := seedCount(6, 2)
 	total := runSeeds(t, n, func(seed uint64) Plan { return keyGroupsPlan(seed, 0) })
 	t.Logf("%d seeds: %d regroupings, %d moves, %d handoffs, %d elections", n, total.regroupings, total.movedKeys, total.Handoffs, total.Elections)
@@ -31,6 +32,7 @@ func TestKeyGroups(t *testing.T) {
 
 // Each search starts at a seed that is known to fail.
 func TestKeyGroupRulesAreNeeded(t *testing.T) {
+	t.Parallel()
 	for off, first := range map[groupsRule]uint64{ruleFenceKeys: 1, ruleCountKeys: 1, ruleFinishCopy: 1, ruleSweepCopies: 21} {
 		var found *Violation
 		for seed := first; found == nil && seed < first+60; seed += 2 {

@@ -221,6 +221,7 @@ func (l *lossRun) reunite() {
 
 // TestLostSharedChange is the matrix of the causes of a loss and the kinds of state.
 func TestLostSharedChange(t *testing.T) {
+	t.Parallel()
 	for _, cause := range []lossCause{noConfiguration, emptyState, forgottenVoter, offlineOldVoter, newEra} {
 		for _, s := range lossScenarios {
 			for seed := *simSeed; seed < *simSeed+uint64(seedCount(10, 1)); seed++ {

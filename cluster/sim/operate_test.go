@@ -11,6 +11,7 @@ import (
 )
 
 func TestOperations(t *testing.T) {
+	t.Parallel()
 	n := seedCount(30, 10)
 	total := checkSeeds(t, n, OperatorPlan, RunOperations)
 	needManySeeds(t)
@@ -45,6 +46,7 @@ func sixNodes(t *testing.T, tune func(*Params)) operator {
 // There are 26 ways to lose at most one node of each of three shards. The eight sets of three
 // come in complementary pairs, of which a safe system survives one each, so 22 is the optimum.
 func TestSixNodesSurvive22FailureSets(t *testing.T) {
+	t.Parallel()
 	for _, strict := range []bool{false, true} {
 		survived := 0
 		for set := 1; set < 27; set++ {

@@ -166,6 +166,7 @@ func TestDeclaredShapeIsReachedDespiteFaults(t *testing.T) {
 
 // In these seeds a machine is replaced while a smaller shape has no room. The dead node must retire, not its replacement.
 func TestReplacementStaysAfterARefusedShape(t *testing.T) {
+	t.Parallel()
 	reachShapes(t, 4410024)
 	reachShapes(t, 4410042)
 }

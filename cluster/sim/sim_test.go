@@ -104,6 +104,7 @@ func needManySeeds(t *testing.T) {
 
 // Every seed is a run of its own: other conditions, other faults.
 func TestSeeds(t *testing.T) {
+	t.Parallel()
 	n := seedCount(100, 25)
 	began := time.Now()
 	total := runSeeds(t, n, func(seed uint64) Plan { return NewPlan(seed, *simLen) })
@@ -150,6 +151,7 @@ func (c *Counts) add(o *Counts) {
 
 // TestShortSeeds is many small runs: three nodes or six, few timeouts, faults close together.
 func TestShortSeeds(t *testing.T) {
+	t.Parallel()
 	runSeeds(t, seedCount(400, 50), func(seed uint64) Plan { return shortPlan(100000 + seed) })
 }
 

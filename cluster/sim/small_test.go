@@ -21,5 +21,6 @@ func smallPlan(seed uint64) Plan {
 
 // Clusters so small that one node or two decide everything.
 func TestSmallClusters(t *testing.T) {
+	t.Parallel()
 	runSeeds(t, seedCount(300, 30), smallPlan)
 }
