@@ -6,7 +6,7 @@
 #
 #   TIER         STEP
 #   static       static         formatting, vet, and that the patches in scripts/mutants apply
-#   go           go             go test ./..., with only Go, a shell and coreutils on PATH
+#   go           go             the tests without a build tag, with only Go, a shell and coreutils on PATH
 #   integration  long           the tests with the tag integration: peers, browser, bucket, earlier releases, processes, simulations
 #                failures       those that the harness postponed because they need a quiet machine, one package at a time; implies long
 #   checks       linters        the linters, the API comparison and a type check for other systems
@@ -206,12 +206,15 @@ prepare_integration() {
 
 step_static() { step static scripts/check.sh format vet mutants; }
 
-# The step static runs all analyzers of vet, so this one omits the few that go test would run.
+# The step static runs all analyzers of vet, so this one omits the few that go test would run. The step race runs all tests of
+# cluster/node, which is the slowest package, so this one runs only those that measure the real allocators.
 step_go() {
-  local program
+  local program packages only_go=(env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -vet=off)
   mkdir -p "$work/path"
   for program in go sh cat cp echo env mkdir rm sleep touch true; do ln -sf "$(type -P $program)" "$work/path"; done
-  step go report env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -vet=off ./...
+  mapfile -t packages < <(go list ./... | grep -vx "$module/cluster/node")
+  step go report "${only_go[@]}" "${packages[@]}"
+  step go-node report "${only_go[@]}" -run 'Allocat|InfoMeasuresBackgroundWork' ./cluster/node
 }
 
 step_long() {
