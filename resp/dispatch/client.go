@@ -153,7 +153,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	case before == nil && c.denied:
 		w.serveDenied(c, argv)
 	default:
-		c.serve(w, argv)
+		w.serve(c, argv)
 	}
 	w.noted, w.request.request = server.Note{}, request{}
 	w.holdReply(c)

@@ -104,7 +104,7 @@ func (c *client) resume(p pending) {
 	c.out.Proto = c.sess.Proto()
 	p.resumed = true
 	w.request, w.ended = p, 0
-	if c.serve(w, p.argv) != postponed {
+	if w.serve(c, p.argv) != postponed {
 		c.endWait()
 	}
 	w.request = pending{}

@@ -64,28 +64,23 @@ func (c *client) withholdsQueued(cmd *command.Command) bool {
 	return bytes.EqualFold(next[:min(len(next), len(execRequest))], []byte(execRequest))
 }
 
-// serve is worker.serve, but also answers a read whose QUEUED was withheld.
-func (c *client) serve(w *worker, argv [][]byte) outcome {
-	if !c.queueing.withheld {
-		return w.serve(c, argv)
+// releaseQueued writes a withheld QUEUED. It must be called before EXEC runs or is refused.
+func (c *client) releaseQueued() {
+	if c.queueing.withheld {
+		c.queueing.withheld = false
+		c.out.RawString(queuedReply)
+	}
+}
+
+// redirectExec refuses EXEC with a routing error. A redirection takes the place of a withheld QUEUED, and EXEC then fails as it does
+// after any refused command.
+func (c *client) redirectExec(w *worker, exec *command.Command, err resp.Error) {
+	answersRead := c.queueing.withheld && (err.Code() == "MOVED" || err.Code() == "ASK")
+	if !answersRead {
+		w.refuse(c, exec, err, err)
+		return
 	}
 	c.queueing.withheld = false
-	mark, before := c.out.Len(), c.conn.Pending()-c.out.Len()
-	c.out.RawString(queuedReply)
-	result := w.serve(c, argv)
-	if c.conn.Pending()-c.out.Len() != before || c.out.Len() < mark { // the output has left the buffer
-		return result
-	}
-	switch reply, intact := bytes.CutPrefix(c.out.From(mark), []byte(queuedReply)); {
-	case !intact:
-	case result != answered && len(reply) == 0:
-		c.out.Truncate(mark)
-		c.queueing.withheld = true
-	case bytes.HasPrefix(reply, []byte("-MOVED ")), bytes.HasPrefix(reply, []byte("-ASK ")):
-		redirection := string(reply)
-		c.out.Truncate(mark)
-		c.out.RawString(redirection)
-		c.out.Error(resp.ErrExecAbort)
-	}
-	return result
+	c.out.Error(err)
+	w.refuse(c, exec, err, resp.ErrExecAbort)
 }

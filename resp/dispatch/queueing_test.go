@@ -1,6 +1,10 @@
 package dispatch_test
 
 import (
+	"io"
+	"runtime"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,9 +36,13 @@ func TestQueuedCommandGetsTheRedirection(t *testing.T) {
 	c.send("MULTI", "SELECT 1", "GET {t}b", "DISCARD").want("+OK", "+QUEUED", "+QUEUED", "+OK")
 	c.send("MULTI", "GET {t}b", exec).want("+OK", "-ASK 7 h:1", aborted)
 
+	sb.set(command.Verdict{})
+	c.send("WATCH {t}a", "SET {t}a 1", "MULTI", "GET {t}a", exec).want("+OK", "+OK", "+OK", "+QUEUED", "*-1")
+
 	moved := command.Verdict{Kind: command.Refuse, Err: resp.ErrMoved(7, "h", 1)}
+	down := command.Verdict{Kind: command.Refuse, Err: resp.ErrClusterDownUnbound}
 	for _, freezeAt := range []int{1, 2} { // when GET or EXEC is routed
-		for _, after := range []command.Verdict{moved, {}} {
+		for _, after := range []command.Verdict{moved, down, {}} {
 			routed := 0
 			sb.mu.Lock()
 			sb.onRoute = func() {
@@ -49,11 +57,34 @@ func TestQueuedCommandGetsTheRedirection(t *testing.T) {
 			require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
 			sb.set(after)
 			r.d.FreezeSlots(slotSet())
-			if after == moved {
+			switch {
+			case after == moved:
 				c.want("-MOVED 7 h:1", aborted)
-			} else {
+			case after == down && freezeAt == 1:
+				c.want("-"+string(down.Err), aborted)
+			case after == down:
+				c.want("+QUEUED", "-"+string(down.Err))
+			default:
 				c.want("+QUEUED", "*1", "$1", "1")
 			}
 		}
 	}
+}
+
+func TestCachedReadsAllocateNoCopyOfTheValue(t *testing.T) {
+	const size, reads = 4 << 20, 20
+	c := newRig(t, &switchboard{}, nil).dial()
+	header := "$" + strconv.Itoa(size)
+	c.send("*3", "$3", "SET", "$1", "a", header, strings.Repeat("x", size)).want("+OK")
+	replyBytes := len("+OK\r\n+QUEUED\r\n*1\r\n"+header+"\r\n\r\n") + size
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range reads {
+		c.send("MULTI", "GET a", "*1", "$4", "EXEC")
+		_, err := io.CopyN(io.Discard, c.Conn, int64(replyBytes))
+		require.NoError(t, err)
+	}
+	runtime.ReadMemStats(&after)
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(reads*size/4))
 }

@@ -111,6 +111,7 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	if w.request.resumed { // the handler may wait in its own way
 		c.endWait()
 	}
+	c.releaseQueued()
 	mark := c.out.Len()
 	result = w.execute(c, cmd, flags, gates)
 	if result != proceed {
@@ -385,5 +386,6 @@ func (w *worker) refuse(c *client, cmd *command.Command, err, text resp.Error) {
 		return
 	}
 	w.d.observer.Rejected(w.index, cmd, err)
+	c.releaseQueued()
 	c.out.Error(text)
 }

@@ -64,7 +64,7 @@ func (w *worker) redirect(c *client, cmd *command.Command, err resp.Error) {
 		if c.sess.EndMulti(); !c.hook().IsLink() { // the entry node may run the transaction in another way
 			w.unwatch(c)
 		}
-		w.refuse(c, cmd, err, err)
+		c.redirectExec(w, cmd, err)
 		return
 	}
 	w.reject(c, cmd, err)
