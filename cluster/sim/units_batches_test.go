@@ -5,6 +5,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -48,8 +49,9 @@ func (e *batchingEntry) add(hot []int) {
 	slices.Sort(shards)
 	m := txn.Member[batchedWrite]{Request: batchedWrite{o, keys}, Class: txn.Class{Shards: fmt.Sprint(slices.Compact(shards))}, Unit: u}
 	if e.r.pct(3) { // a guard that fails
-		m.Guards = []txn.Guard{{Read: txn.Op{Call: unitCall(verbRead, hot[0], o.number), Slot: w.slotOf(hot[0])}}}
+		m.Added = []txn.Guard{{Key: strconv.Itoa(hot[0]), Read: txn.Op{Call: unitCall(verbRead, hot[0], o.number), Slot: w.slotOf(hot[0])}}}
 	}
+	m.Removed = [][]byte{[]byte(strconv.Itoa(hot[0]))}
 	if batch := e.batcher.Add(m); batch != nil {
 		e.commit(batch)
 	}

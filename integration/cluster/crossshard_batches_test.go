@@ -169,6 +169,20 @@ func TestBatchedRequestsBehaveLikeSingleOnes(t *testing.T) {
 		})
 	}
 
+	t.Log("pushes to an empty queue are batched, and each blocked client gets one")
+	repeat("cross_shard_batches", func(clients []dialogue) {
+		for _, s := range workers {
+			s.send("BLPOP {c}q 0")
+		}
+		owner.AwaitInfo("blocked_clients", "24")
+		burst(clients, func(i int) string { return fmt.Sprintf("SET a x;RPUSH {c}q %d;EXPIRE {c}q 600", i) })
+		jobs := map[string]bool{}
+		for _, s := range workers {
+			jobs[proc.Text(s.value())] = true
+		}
+		require.Len(t, jobs, len(workers))
+	})
+
 	t.Log("a full shard refuses only the requests that need memory")
 	owner.Must("CONFIG", "SET", "maxmemory", "1")
 	repeat("cross_shard_split_batches", func(clients []dialogue) {
@@ -180,7 +194,7 @@ func TestBatchedRequestsBehaveLikeSingleOnes(t *testing.T) {
 
 	t.Log("a user needs no permission for TYPE, and each member's key is invalidated")
 	for _, n := range c.Nodes {
-		n.Must("ACL", "SETUSER", "producer", "on", "nopass", "~*", "+multi", "+exec", "+rpush", "+set")
+		n.Must("ACL", "SETUSER", "producer", "on", "nopass", "~*", "+multi", "+exec", "+rpush", "+ltrim", "+set")
 	}
 	cache := dialogueWith(t, owner.Addr())
 	cache.do("HELLO 3;CLIENT TRACKING ON")
@@ -189,8 +203,8 @@ func TestBatchedRequestsBehaveLikeSingleOnes(t *testing.T) {
 			require.Equal(t, "OK", s.do("AUTH producer x"))
 			cache.do(fmt.Sprintf("GET {c}%d", i))
 		}
-		for _, reply := range burst(clients, func(i int) string { return fmt.Sprintf("RPUSH {a}jobs x;SET {c}%d x", i) }) {
-			require.Regexp(t, `^\[\d+ OK]`, reply)
+		for _, reply := range burst(clients, func(i int) string { return fmt.Sprintf("RPUSH {a}jobs x;LTRIM {a}jobs 0 9;SET {c}%d x", i) }) {
+			require.Regexp(t, `^\[\d+ OK OK]`, reply)
 			require.Contains(t, proc.Text(cache.value()), "invalidate")
 		}
 	})

@@ -35,7 +35,7 @@ type Member[R any] struct {
 	Request R
 	Class   Class
 	Unit    *Unit
-	Guards  []Guard
+	Elements
 }
 
 // Batch is a list of requests, in order of arrival, that share a slot and run as one transaction.

@@ -1,38 +1,51 @@
 package txn
 
-import (
-	"bytes"
-	"slices"
+import "slices"
 
-	"github.com/sextantdb/sextant/store/slot"
-)
-
-// Guard is a read, with its expected reply, that proves that a write wakes no blocked client. A shard serves blocked
-// clients only after a whole transaction, so a client woken by one member of a batch would also see the writes of later
-// members. If the reply differs, the batch aborts and its members run separately.
+// Guard is a read, with its expected reply, that proves that no client is blocked on a key to which a member adds elements. A shard
+// serves blocked clients only after a whole transaction, so a later member could remove an element that such a client was due to get.
+// If the reply differs, the batch aborts and its members run separately.
 type Guard struct {
+	Key   string
 	Read  Op
 	Reply string
 }
 
-func (g Guard) equal(other Guard) bool {
-	return g.Read.Slot == other.Read.Slot && g.Reply == other.Reply && slices.EqualFunc(g.Read.Argv, other.Read.Argv, bytes.Equal)
+// Elements says what a request does to the elements for which clients can block.
+type Elements struct {
+	// Added has a guard for each list or sorted set that the request adds to.
+	Added []Guard
+	// Removed are the keys that the request may trim, overwrite or delete.
+	Removed [][]byte
 }
 
-// Merge returns the unit that runs members of one Batch in order. It has a member's guard if a later member uses that slot.
-func Merge[R any](members []Member[R]) *Unit {
-	var guards []Guard
-	var usedLater slot.Set
-	ops := 0
-	for _, m := range slices.Backward(members) {
-		for _, g := range m.Guards {
-			if usedLater.Has(g.Read.Slot) && !slices.ContainsFunc(guards, g.equal) {
-				guards = append(guards, g)
+// guardsOf returns the guards of the keys that one member adds to and a later one removes from.
+func guardsOf[R any](members []Member[R]) (guards []Guard) {
+	added := map[string][]Guard{}
+	for _, m := range members {
+		for _, key := range m.Removed {
+			for _, g := range added[string(key)] {
+				guards = addGuard(guards, g)
 			}
 		}
-		for _, op := range m.Unit.Ops {
-			usedLater.Add(op.Slot)
+		for _, g := range m.Added {
+			added[g.Key] = addGuard(added[g.Key], g)
 		}
+	}
+	return guards
+}
+
+func addGuard(guards []Guard, g Guard) []Guard {
+	if slices.ContainsFunc(guards, func(other Guard) bool { return other.Key == g.Key && other.Reply == g.Reply }) {
+		return guards
+	}
+	return append(guards, g)
+}
+
+// Merge returns the unit that runs members of one Batch in order, after their guards.
+func Merge[R any](members []Member[R]) *Unit {
+	guards, ops := guardsOf(members), 0
+	for _, m := range members {
 		ops += len(m.Unit.Ops)
 	}
 	u := *members[0].Unit

@@ -94,7 +94,7 @@ func shardsOf(v *topology.View, u *txn.Unit) string {
 // runBatched is run, but lets r share a transaction if it has to wait for a slot.
 func (s *Service) runBatched(ctx context.Context, r *Request, p *plan.Plan) txn.Result {
 	u, shards := &p.Unit, ""
-	guards, ok := p.Batchable(&r.Request)
+	elements, ok := p.Batchable(&r.Request)
 	if ok {
 		shards = shardsOf(s.node.View(), u)
 	}
@@ -104,7 +104,7 @@ func (s *Service) runBatched(ctx context.Context, r *Request, p *plan.Plan) txn.
 	r.batchable, r.arrival = true, s.admission.arrive()
 	self := &batchRequest{Request: r, ctx: ctx, lead: make(chan *txn.Batch[*batchRequest], 1), result: make(chan txn.Result, 1)}
 	class := txn.Class{Shards: shards, KeyGroups: r.Groups, User: u.User, Login: u.Login, DB: u.Ops[0].DB, Proto: u.Proto}
-	if batch := s.batching.add(member{Request: self, Class: class, Unit: u, Guards: guards}); batch != nil {
+	if batch := s.batching.add(member{Request: self, Class: class, Unit: u, Elements: elements}); batch != nil {
 		self.lead <- batch
 	}
 	var res txn.Result

@@ -2,10 +2,12 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 const guardCommand = "TYPE"
@@ -13,25 +15,38 @@ const guardCommand = "TYPE"
 // IsGuard reports whether c has the form of a guard's read, which takes constant time.
 func IsGuard(c txn.Call) bool { return string(c.Argv[0]) == guardCommand }
 
-// Batchable reports whether r, whose plan is p, may share a transaction with the requests of other clients, and with which guards.
-func (p *Plan) Batchable(r *Request) (guards []txn.Guard, ok bool) {
+// Batchable reports whether r, whose plan is p, may share a transaction with the requests of other clients.
+func (p *Plan) Batchable(r *Request) (e txn.Elements, ok bool) {
 	if u := &p.Unit; u.Plan != nil || len(u.Watched) > 0 || len(u.Ops) == 0 || !txn.Batchable(u) {
-		return nil, false
+		return txn.Elements{}, false
 	}
 	for _, c := range r.Commands {
 		if !c.batchable() || c.DB != r.Commands[0].DB {
-			return nil, false
+			return txn.Elements{}, false
 		}
 		typeReply := wakes(c.Cmd)
-		if typeReply == "" {
-			continue
-		}
-		for _, key := range keysOf(c) {
-			read := txn.Call{DB: c.DB, Argv: [][]byte{[]byte(guardCommand), c.Argv[key.Index]}}
-			guards = append(guards, txn.Guard{Read: txn.Op{Call: read, Slot: c.slot(key)}, Reply: typeReply})
+		for _, ref := range keysOf(c) {
+			key := c.Argv[ref.Index]
+			if typeReply != "" {
+				read := txn.Op{Call: txn.Call{DB: c.DB, Argv: [][]byte{[]byte(guardCommand), key}}, Slot: c.slot(ref)}
+				e.Added = append(e.Added, txn.Guard{Key: string(key), Read: read, Reply: typeReply})
+			} else if ref.Access&(command.Delete|command.OW|command.RM) != 0 || c.mayExpireAtOnce() {
+				e.Removed = append(e.Removed, key)
+			}
 		}
 	}
-	return guards, true
+	return e, true
+}
+
+// mayExpireAtOnce reports whether a batchable command sets an expiry that may not be in the future, which deletes the key. For a Unix
+// time, that depends on the shard's clock.
+func (c Command) mayExpireAtOnce() bool {
+	setsExpiry := c.Cmd.Group == command.Generic && len(c.Argv) > 2
+	if !setsExpiry {
+		return false
+	}
+	n, _ := value.ParseInt(c.Argv[2])
+	return n <= 0 || strings.Contains(c.Cmd.Args, ":time")
 }
 
 // batchable applies dist.Batchable, except to a call whose options make it read the value, such as SET with GET.

@@ -26,6 +26,7 @@ func TestOnlySimpleWritesAreBatchable(t *testing.T) {
 	planner := New(table, 2, func() int64 { return 1 << 20 })
 	defer planner.Close()
 	const alone = -1
+	removed := 0 // the keys that the last batchable request removes from
 	countGuards := func(line string, db int, watched ...slot.Slot) int {
 		r := &Request{Multi: true, Proto: 2, Watched: watched}
 		for i, text := range []string{"INCR c", line} {
@@ -35,8 +36,9 @@ func TestOnlySimpleWritesAreBatchable(t *testing.T) {
 		}
 		p, refusal := planner.Plan(r)
 		require.Empty(t, refusal, line)
-		if guards, ok := p.Batchable(r); ok {
-			return len(guards)
+		if e, ok := p.Batchable(r); ok {
+			removed = len(e.Removed)
+			return len(e.Added)
 		}
 		return alone
 	}
@@ -52,6 +54,14 @@ func TestOnlySimpleWritesAreBatchable(t *testing.T) {
 		"SET a " + strings.Repeat("x", 40000): alone, "DEL" + strings.Repeat(" a b", 200): alone,
 	} {
 		require.Equal(t, want, countGuards(line, 0), "%.30s", line)
+	}
+	for line, want := range map[string]int{
+		"LTRIM a 0 9": 1, "LREM a 0 x": 1, "SET a 1": 1, "MSET a 1 b 2": 2, "DEL a b d": 3, "UNLINK a": 1,
+		"EXPIRE a 0": 1, "PEXPIRE a -1": 1, "EXPIREAT a 1": 1, "PEXPIREAT a 9999999999999": 1,
+		"EXPIRE a 60": 0, "PEXPIRE a 60 NX": 0, "PERSIST a": 0, "RPUSH a x": 0, "INCRBY a -1": 0,
+	} {
+		require.NotEqual(t, alone, countGuards(line, 0), line)
+		require.Equal(t, want, removed, line)
 	}
 	require.Equal(t, alone, countGuards("INCR a", 1), "two databases")
 	require.Equal(t, alone, countGuards("INCR a", 0, 5), "a watch")
