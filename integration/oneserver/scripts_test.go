@@ -3,9 +3,14 @@
 package oneserver
 
 import (
+	"fmt"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/lua"
 )
 
 func testFullShardRunsScriptsThatFreeMemory(t *testing.T, c *cluster) {
@@ -32,4 +37,66 @@ func testScriptFlushReachesAllEntryNodes(t *testing.T, c *cluster) {
 		c.at(2).Must("SCRIPT", "FLUSH")
 		require.Regexp(t, "^-NOSCRIPT", ask(t, conn, "EVALSHA", digest, 1, unused))
 	}
+}
+
+// generateScripts sends each of n new scripts with EVAL for one key, and then with EVALSHA for each of the three shards.
+func generateScripts(t *testing.T, endpoint *proc.Node, first, n int) {
+	var requests [][]string
+	for i := first; i < first+n; i++ {
+		text := fmt.Sprint("return ", i)
+		requests = append(requests, []string{"EVAL", text, "1", "a"})
+		for _, key := range []string{"a", "b", "c"} {
+			requests = append(requests, []string{"EVALSHA", lua.Digest([]byte(text)), "1", key})
+		}
+	}
+	for i, reply := range endpoint.Send(requests...) {
+		require.Equal(t, strconv.Itoa(first+i/4), proc.Text(reply), requests[i])
+	}
+}
+
+func TestOnlyLoadedScriptsArePinned(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--appendonly", "yes")
+	owner, endpoint := c.Nodes[0], c.at(1)
+	evaluated := lua.Digest([]byte("return 'evaluated'"))
+	endpoint.Must("EVAL", "return 'evaluated'", 1, "a")
+	endpoint.Must("EVAL", "return 'loaded'", 1, "a")
+	loaded := endpoint.Must("SCRIPT", "LOAD", "return 'loaded'")
+	generateScripts(t, endpoint, 0, 1100) // more than an entry node remembers
+	for _, n := range c.Nodes {
+		require.LessOrEqual(t, n.Number("number_of_cached_scripts"), 501)
+	}
+
+	t.Log("a new owner gets both kinds of script from the entry node")
+	owner.Restart()
+	c.AwaitReady()
+	endpoint.Must("EVAL", "return 'evaluated'", 1, "a")
+	replies := endpoint.Send([]string{"MULTI"}, []string{"EVALSHA", evaluated, "1", "b"}, []string{"EVALSHA", loaded, "1", "b"}, []string{"EXEC"})
+	require.Equal(t, "[evaluated loaded]", proc.Text(replies[3]))
+	generateScripts(t, endpoint, 2000, 600)
+	require.Equal(t, "[0 1]", owner.Do("SCRIPT", "EXISTS", evaluated, loaded))
+
+	t.Log("EVAL makes an evicted script available on every shard again")
+	endpoint.Must("EVAL", "return 'evaluated'", 1, "a")
+	require.Equal(t, "evaluated", endpoint.Do("EVALSHA", evaluated, 1, "b"))
+
+	t.Log("a few hundred scripts stay")
+	generateScripts(t, endpoint, 3000, 400)
+	for i := 3000; i < 3400; i += 7 {
+		require.Equal(t, strconv.Itoa(i), endpoint.Do("EVALSHA", lua.Digest(fmt.Append(nil, "return ", i)), 1, "b"))
+	}
+}
+
+func TestScriptsBesideAMemberThatPinsAll(t *testing.T) {
+	t.Parallel()
+	c := &cluster{proc.NewCluster(t), map[*proc.Node]*proc.Node{}}
+	for _, program := range []string{proc.Binary(), proc.Binary(), proc.ReleaseOf(t, "0.8.0")} {
+		c.Program = program
+		c.newNode().Start()
+	}
+	c.CreateWithRedisCLI(0) // our tool refuses a mix of releases
+	c.AwaitReady()
+	generateScripts(t, c.at(2), 0, 10)
+	generateScripts(t, c.at(1), 10, 600)
+	require.Equal(t, 510, c.Nodes[0].Number("number_of_cached_scripts"), "an older entry node does not say which scripts may be evicted")
 }

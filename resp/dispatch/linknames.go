@@ -29,6 +29,7 @@ const (
 	LinkParked    = forwarding.LinkParked
 	LinkPublished = forwarding.LinkPublished
 	LinkFromNode  = forwarding.LinkFromNode
+	LinkEvictable = forwarding.LinkEvictable
 	LinkMustWait  = forwarding.LinkMustWait
 	LinkHeld      = forwarding.LinkHeld
 	LinkSkipped   = forwarding.LinkSkipped

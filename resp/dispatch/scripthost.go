@@ -53,6 +53,7 @@ func (w *worker) ScriptInterrupt(c *command.Ctx) string         { return w.scrip
 func (w *worker) KillScript(eval bool) resp.Error               { return w.scripts.KillScript(eval) }
 func (w *worker) SlowScript() (command.RunningScript, bool)     { return w.scripts.SlowScript() }
 func (w *worker) PinnedCode() []byte                            { return w.scripts.PinnedCode() }
+func (w *worker) LoadsEvictable() bool                          { return w.client.hook().LoadsEvictable() }
 
 // scriptHost implements scripts.Host.
 type scriptHost struct{ *worker }

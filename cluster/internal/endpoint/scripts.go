@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha1" //nolint:gosec // EVALSHA names scripts by SHA-1
 	"encoding/hex"
 	"sync"
@@ -14,7 +15,7 @@ import (
 // A client that has sent a script once expects EVALSHA to find it, on any shard and after a failover. The entry node therefore
 // remembers the scripts that pass through it, and loads one over a link before its first EVALSHA there.
 
-// Bounds of the remembered scripts. Beyond them, EVALSHA may answer NOSCRIPT, as it may on a standalone server.
+// Bounds of each scriptSet. Beyond them, EVALSHA may answer NOSCRIPT, as it may on a standalone server.
 const (
 	maxScripts     = 1024
 	maxScriptBytes = 8 << 20
@@ -24,26 +25,54 @@ type scriptID [sha1.Size]byte
 
 // script is immutable, except for used.
 type script struct {
-	id      scriptID
-	body    []byte
-	flushes uint64 // before it was added
-	used    bool   // EVALSHA has named it since the last eviction; guarded by scriptCache.mu
+	id     scriptID
+	body   []byte
+	pinned bool   // a client has sent it with SCRIPT LOAD, so the owners must not evict it
+	serial uint64 // changes when the links must carry the script again
+	used   bool   // EVALSHA has named it since the last eviction; guarded by scriptCache.mu
 }
 
+// scriptCache has a set for each way to send a script, so that scripts generated for EVAL do not displace those of SCRIPT LOAD.
 type scriptCache struct {
-	mu      sync.Mutex
-	byID    map[scriptID]*script
-	bytes   int
-	flushes uint64
+	mu                sync.Mutex // guards the rest
+	pinned, evictable scriptSet
+	serial            uint64
+}
+
+type scriptSet struct {
+	byID  map[scriptID]*script
+	bytes int
+}
+
+// put adds a script, or replaces the entry for the same text.
+func (s *scriptSet) put(added *script) {
+	if s.byID[added.id] != nil {
+		s.byID[added.id] = added
+		return
+	}
+	for len(s.byID) >= maxScripts || s.bytes+len(added.body) > maxScriptBytes {
+		for _, old := range s.byID {
+			if !old.used {
+				delete(s.byID, old.id)
+				s.bytes -= len(old.body)
+			}
+			old.used = false
+		}
+	}
+	if s.byID == nil {
+		s.byID = map[scriptID]*script{}
+	}
+	s.byID[added.id] = added
+	s.bytes += len(added.body)
 }
 
 // observe learns from a command that the client may run, and returns the script that the command needs, or nil.
 func (s *scriptCache) observe(cmd *command.Command, argv [][]byte) *script {
 	switch cmd.Dist.Script {
 	case dist.ByText:
-		s.add(argv[1])
+		s.add(argv[1], false)
 	case dist.LoadsScript:
-		s.add(argv[2])
+		s.add(argv[2], true)
 	case dist.FlushesScripts:
 		s.flush()
 	case dist.ByDigest:
@@ -58,7 +87,7 @@ func (e *Endpoint) FlushScripts() { e.scripts.flush() }
 func (s *scriptCache) flush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.byID, s.bytes, s.flushes = nil, 0, s.flushes+1
+	s.pinned, s.evictable = scriptSet{}, scriptSet{}
 }
 
 func (s *scriptCache) find(name []byte) *script {
@@ -71,37 +100,36 @@ func (s *scriptCache) find(name []byte) *script {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	found := s.byID[id]
+	found := cmp.Or(s.pinned.byID[id], s.evictable.byID[id])
 	if found != nil {
 		found.used = true
 	}
 	return found
 }
 
-func (s *scriptCache) add(body []byte) {
+// add remembers a script. Each EVAL gives it a new serial number, because the client may have sent it after an owner had evicted it.
+func (s *scriptCache) add(body []byte, pinned bool) {
 	if len(body) > maxScriptBytes/4 {
 		return
 	}
 	id := scriptID(sha1.Sum(body)) //nolint:gosec // as above
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byID[id] != nil {
+	if s.pinned.byID[id] != nil {
 		return
 	}
-	for len(s.byID) >= maxScripts || s.bytes+len(body) > maxScriptBytes {
-		for _, old := range s.byID {
-			if !old.used {
-				delete(s.byID, old.id)
-				s.bytes -= len(old.body)
-			}
-			old.used = false
-		}
+	s.serial++
+	added := &script{id: id, pinned: pinned, serial: s.serial}
+	if old := s.evictable.byID[id]; old != nil {
+		added.body, added.used = old.body, old.used
+	} else {
+		added.body = bytes.Clone(body)
 	}
-	if s.byID == nil {
-		s.byID = map[scriptID]*script{}
+	if pinned {
+		s.pinned.put(added)
+	} else {
+		s.evictable.put(added)
 	}
-	s.byID[id] = &script{id: id, body: bytes.Clone(body), flushes: s.flushes}
-	s.bytes += len(body)
 }
 
 // needed appends the script that a command needs, if any.
@@ -114,16 +142,19 @@ func (s *scriptCache) needed(scripts []*script, cmd *command.Command, argv [][]b
 	return scripts
 }
 
-// load sends the scripts that the link has not carried since the last flush.
+// load sends the scripts that the link has not carried yet. It may change the link's context, but does not end its batch.
 func (k *link) load(scripts []*script) {
 	for _, s := range scripts {
-		if flushes, loaded := k.scripts[s.id]; loaded && flushes == s.flushes {
+		if k.scripts[s.id] >= s.serial {
 			continue
 		}
-		if k.scripts == nil || len(k.scripts) >= maxScripts {
+		if k.scripts == nil || len(k.scripts) >= 2*maxScripts {
 			k.scripts = map[scriptID]uint64{}
 		}
-		k.scripts[s.id] = s.flushes
+		k.scripts[s.id] = s.serial
+		if !s.pinned {
+			k.writeContext(&dispatch.LinkContext{Flags: dispatch.LinkAsNode | dispatch.LinkChained, Addr: dispatch.LinkEvictable})
+		}
 		k.write(dispatch.AppendLinkScript(nil, s.body))
 	}
 }

@@ -41,11 +41,12 @@ func (f *family) noRoomForScript(c *command.Ctx, body []byte) bool {
 }
 
 func (f *family) scriptLoad(c *command.Ctx) {
-	if f.noRoomForScript(c, c.Argv[2]) {
+	pins := !loadsEvictable(c)
+	if pins && f.noRoomForScript(c, c.Argv[2]) {
 		c.Fail(resp.ErrOOM)
 		return
 	}
-	s, err := f.Engine.Compile(c.Argv[2], true)
+	s, err := f.Engine.Compile(c.Argv[2], pins)
 	if err != "" {
 		c.Fail(err)
 		return

@@ -41,3 +41,14 @@ func (f *family) findFunction(c *command.Ctx) (*lua.Function, *lua.Engine) {
 	_, _ = e.Load(code, false) // after an error, the function is not found
 	return e.Libraries().Function(c.Argv[1]), e
 }
+
+// forwardingHost is a Host that loads the scripts which clients have sent to other nodes.
+type forwardingHost interface {
+	// LoadsEvictable reports whether the running SCRIPT LOAD stands for an EVAL, whose script may be evicted.
+	LoadsEvictable() bool
+}
+
+func loadsEvictable(c *command.Ctx) bool {
+	h, ok := c.Host.(forwardingHost)
+	return ok && h.LoadsEvictable()
+}

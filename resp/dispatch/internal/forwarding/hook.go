@@ -164,6 +164,9 @@ func (h *Hook) ClientAddr() string {
 	return string(h.link.addr)
 }
 
+// LoadsEvictable reports whether the running SCRIPT LOAD stands for the EVAL of an endpoint client.
+func (h *Hook) LoadsEvictable() bool { return h.IsLink() && string(h.link.addr) == LinkEvictable }
+
 // ClientName returns the name of the endpoint client that a link is serving. ok is false for other connections.
 func (h *Hook) ClientName() (name string, ok bool) {
 	if !h.IsLink() {
@@ -223,11 +226,26 @@ func (h *Hook) DeclineInterrupted(mark int) bool {
 	return true
 }
 
-// Postponed records that the barrier has delayed the request. held says that a transaction on one of its slots is the cause.
-func (h *Hook) Postponed(held bool) {
-	if h != nil {
-		h.held = held
+// Postponed records that the barrier has delayed cmd. held says that a transaction on one of its slots is the cause, which is brief.
+// Otherwise a blocking command counts as blocked, so that the entry node closes the link as soon as the client leaves.
+func (h *Hook) Postponed(cmd *command.Command, held bool) {
+	if h == nil {
+		return
 	}
+	h.held = held
+	if !held && h.popsForClient(cmd.Flags) {
+		h.Parked(cmd, nil)
+	}
+}
+
+// ClientLeft reports whether a blocking command that removes data must not run, because the entry node has closed its link.
+func (h *Hook) ClientLeft(flags command.Flags) bool {
+	return h.popsForClient(flags) && server.PeerClosed(h.conn)
+}
+
+func (h *Hook) popsForClient(flags command.Flags) bool {
+	const pops = command.Blocking | command.Write
+	return h.IsLink() && h.MayWait() && flags&pops == pops
 }
 
 // Parking subtracts the time that a retried command has already waited from its timeout.

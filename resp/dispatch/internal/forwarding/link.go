@@ -233,6 +233,9 @@ func (h *Hook) loadForLink(p Path, body []byte) {
 	calls.DiscardReply(&h.conn.Out, mark)
 	h.sess.SetAccount(account)
 	h.context, h.declined = context, declined
+	if h.LoadsEvictable() { // the mark applies to one script
+		h.link.addr = h.link.addr[:0]
+	}
 }
 
 // queueFromLink queues a command without a reply. The gates and the route are checked at EXEC.

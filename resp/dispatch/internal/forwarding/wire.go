@@ -26,6 +26,9 @@ const (
 	// LinkFromNode is the Addr of a context whose Name is the id of the entry node. No client has this address, and releases before
 	// 0.5.0 ignore a context that no request follows.
 	LinkFromNode = "node"
+	// LinkEvictable is the Addr of a context which says that a client has sent the following script with EVAL, so that the receiver may
+	// evict it. Releases before 0.9.0 keep the script until SCRIPT FLUSH.
+	LinkEvictable = "eval"
 
 	// LinkMustWait declines a request that would have to wait, unless it has LinkMayWait.
 	LinkMustWait resp.Error = "TRYAGAIN the request would have to wait"
