@@ -77,9 +77,17 @@ func TestBrowserThroughAFailover(t *testing.T) {
 	b.click("nav a", "Slots")
 	b.see("td", "3300")
 	b.screenshot("slots")
+	endpoint := proc.NewNodeAt(t, home.endpointPort)
+	endpoint.Client = home.Client
+	endpoint.MustRetry("DEL", "a", "b")
 	b.click("nav a", "Overview")
+	b.see("#banner", "without an AOF")
 	b.see(".chart canvas", "")
 	b.see("#status .ok", "Healthy")
+	b.click("nav a", "Slots")
+	b.see("td", "3300")
+	require.NotContains(t, b.eval("document.body.innerText"), "without an AOF", "a warning shows only on Overview")
+	b.click("nav a", "Overview")
 
 	victim := write(t, nodes, "HGETALL", markup)
 	victim.Kill()

@@ -68,10 +68,11 @@ async function logOut() {
 const tones = {healthy: 'ok', degraded: 'warn', down: 'bad', warning: 'info'};
 const shownFindings = 4;
 
-function showHealth() {
+function showHealth(onOverview) {
   const status = model.error ? 'disconnected' : model.overview.status;
-  // The failure tolerance card already shows missing replicas.
-  const findings = model.error ? [{severity: 'down', summary: model.error}] : model.overview.findings.filter(f => f.code !== 'no-replica');
+  // The failure tolerance card already shows missing replicas. A warning leaves the cluster healthy.
+  const belongs = f => f.code !== 'no-replica' && (onOverview || f.severity !== 'warning');
+  const findings = model.error ? [{severity: 'down', summary: model.error}] : model.overview.findings.filter(belongs);
   const line = f => notice(tones[f.severity] ?? 'info', f.summary.replace(/\.?$/, '.'), f.advice && ` ${f.advice}`);
   document.title = `${sentence(status)} · Sextant`;
   patch($('#status'), badge(tones[status] ?? 'bad', sentence(status)));
@@ -81,14 +82,19 @@ function showHealth() {
 
 let shown = {};
 
+function availablePages() {
+  const {cluster, sentinel} = model.overview ?? {};
+  return pages.filter(p => (sentinel ? ['overview', 'clients', 'login'].includes(p.id) : cluster || !p.clusterOnly));
+}
+
 function render() {
-  showHealth();
+  const available = availablePages();
+  const page = available.find(p => `#${p.id}` === location.hash) ?? available[0];
+  showHealth(page.id === 'overview');
   document.body.classList.toggle('offline', Boolean(model.error));
   if (!model.overview) return;
 
-  const {cluster, sentinel, user} = model.overview;
-  const available = pages.filter(p => (sentinel ? ['overview', 'clients', 'login'].includes(p.id) : cluster || !p.clusterOnly));
-  const page = available.find(p => `#${p.id}` === location.hash) ?? available[0];
+  const {cluster, user} = model.overview;
   const key = JSON.stringify([page.id, page.allowed(), user, cluster, model.overview.writes]);
   if (key === shown.key) return;
   shown.controller?.abort();

@@ -110,7 +110,7 @@ func (c *Mode) HealthFields(emit func(name, value string)) {
 
 // fsyncFindings warns that after a power failure, the shards' AOFs end at different times.
 func (c *Mode) fsyncFindings() []health.Finding {
-	if v := c.Config.Now(); !v.AppendOnly || v.AppendFsync == config.FsyncAlways || !c.crossShard.HasWritten() {
+	if v := c.Config.Now(); !v.AppendOnly || v.AppendFsync == config.FsyncAlways || !c.crossShard.MayHaveMovedValue() {
 		return nil
 	}
 	return []health.Finding{{

@@ -399,6 +399,9 @@ func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done 
 		}
 		r.Lock.Groups = groups.Digest()
 	}
+	if len(r.Others) > 0 && slices.ContainsFunc(n.Commands, mayMoveValue) {
+		n.s.movedUntil.Store(int64(n.s.now() + warnFor))
+	}
 	if len(r.Calls) > 0 {
 		n.Client.NoteWrite(bus.NodeID([]byte(node)))
 	}

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/plan"
 	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -87,11 +90,23 @@ func (s *Service) record(r *txn.Record) {
 	}
 }
 
+// warnFor is how long a write counts for the warnings about durability.
+const warnFor = time.Hour
+
 // HasWritten reports whether this node has stored a part of a write to several shards within the last hour.
 func (s *Service) HasWritten() bool {
 	s.ledger.Lock()
 	defer s.ledger.Unlock()
-	return time.Since(s.ledger.lastWrite) < time.Hour
+	return time.Since(s.ledger.lastWrite) < warnFor
+}
+
+// MayHaveMovedValue reports whether this node has coordinated a write to several shards within the last hour that may have moved a
+// value between them.
+func (s *Service) MayHaveMovedValue() bool { return s.now() < time.Duration(s.movedUntil.Load()) }
+
+// mayMoveValue is false for reads, and for DEL, UNLINK and MSET, which treat each key by itself.
+func mayMoveValue(c plan.Command) bool {
+	return c.Cmd.Flags&(command.Write|command.RunsScript) != 0 && !c.Cmd.Dist.Has(dist.Relaxable)
 }
 
 // Clear implements metadata.Section.

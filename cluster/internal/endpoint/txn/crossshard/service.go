@@ -101,6 +101,7 @@ type Service struct {
 	outageUntil atomic.Int64 // shortly after an attempt last found a shard unavailable, on the clock of now
 	// stalledUntil is the time until which queued units are assumed to wait behind a stalled one; see Client.NoteStalled.
 	stalledUntil atomic.Int64
+	movedUntil   atomic.Int64 // see MayHaveMovedValue; on the clock of now
 	finished     finishedUnits
 	queues       waitQueues
 	blocked      stat.Level
