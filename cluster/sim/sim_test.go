@@ -144,6 +144,7 @@ func (c *Counts) add(o *Counts) {
 	c.regroupings += o.regroupings
 	c.movedKeys += o.movedKeys
 	c.endedWaits += o.endedWaits
+	c.droppedRequests += o.droppedRequests
 	c.sharedChanges += o.sharedChanges
 	c.Fulls += o.Fulls
 	c.Virtual += o.Virtual

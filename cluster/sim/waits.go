@@ -35,12 +35,16 @@ func (w *World) startWaits() {
 			}
 		}
 	}
+	w.startRetriers()
 	w.runWaits()
 }
 
 func (w *World) runWaits() {
 	for _, k := range w.waits {
 		k.step(w)
+	}
+	for _, r := range w.retriers {
+		r.step(w)
 	}
 	w.at(w.p.T/10, w.runWaits)
 }
@@ -97,6 +101,7 @@ func (w *World) checkWaits() {
 	settled := w.now
 	w.run(3 * w.p.T)
 	members := w.joined()
+	w.checkRetriers(members, settled)
 	for _, k := range w.waits {
 		if k.endedAt > settled && slices.Contains(members, k.entry) && slices.Contains(members, k.owner) {
 			w.violated(waitUnstable, "from %s to %s\n%s", k.entry, k.owner, w.dump())

@@ -16,6 +16,7 @@ func TestWaitsOfLostEntryNodesEnd(t *testing.T) {
 	total := runSeeds(t, seedCount(6, 2), func(seed uint64) Plan { return waitsPlan(seed, false) })
 	needManySeeds(t)
 	require.Positive(t, total.endedWaits)
+	require.Positive(t, total.droppedRequests)
 }
 
 func TestWaitsNeedTheOwnersRule(t *testing.T) {

@@ -66,6 +66,7 @@ type World struct {
 	shared    sharedHistory
 	groups    groupsWorld
 	waits     []*wait
+	retriers  []*retrier
 	archiver  *archiver // nil unless Params.archive is set
 
 	history    history // of a run with units
@@ -132,11 +133,12 @@ type Counts struct {
 	Virtual                                                                                             core.Mono
 	ConvergedIn                                                                                         core.Mono
 
-	sharedChanges uint64 // acknowledged
-	endedWaits    uint64 // by either end
-	movedKeys     uint64 // copied for changes of the key groups
-	regroupings   uint64 // by any node
-	cuts          uint64 // of the archive
+	sharedChanges   uint64 // acknowledged
+	endedWaits      uint64 // by either end
+	droppedRequests uint64 // of endpoint clients
+	movedKeys       uint64 // copied for changes of the key groups
+	regroupings     uint64 // by any node
+	cuts            uint64 // of the archive
 }
 
 // Violation is a broken invariant.

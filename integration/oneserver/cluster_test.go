@@ -25,6 +25,8 @@ func TestWithoutFaults(t *testing.T) {
 	run("MessagesOfOneClientArriveInOrder", testMessagesOfOneClientArriveInOrder)
 	run("LongCommandsThroughTheEndpoint", testLongCommandsThroughTheEndpoint)
 	run("ScriptFlushReachesAllEntryNodes", testScriptFlushReachesAllEntryNodes)
+	run("HalfClosedWorkersGetTheirJob", testHalfClosedWorkersGetTheirJob)
+	run("WaitsForOrderAreCounted", testWaitsForOrderAreCounted)
 	run("ConcurrentChangesAreAllKept", testConcurrentChangesAreAllKept)
 	run("FullShardRunsScriptsThatFreeMemory", testFullShardRunsScriptsThatFreeMemory)
 }

@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"io"
+
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
@@ -108,6 +110,10 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		return w.unlock(postponed)
 	}
 
+	if flags&command.Blocking != 0 && c.hook().ClientLeft(flags) { // it would take data that another client can still receive
+		c.conn.Close(io.EOF)
+		return w.unlock(answered)
+	}
 	if w.request.resumed { // the handler may wait in its own way
 		c.endWait()
 	}

@@ -76,6 +76,12 @@ func (c *Conn) SetOwed(on bool) {
 // decide what becomes of a pipeline whose client does not wait for the replies. The sender on a shared connection has given up on them.
 func (c *Conn) hasRequests() bool { return (c.owed || c.ready || c.draining) && !c.shared }
 
+// hasOnlyReplies reports whether a shared connection has no request left, but has replies that are held or unsent. Its sender may have
+// closed only its sending side, and still needs the element that a blocking command has taken.
+func (c *Conn) hasOnlyReplies() bool {
+	return c.shared && c.paused == 0 && len(c.in) == 0 && c.Pending() > 0
+}
+
 // MoreInput reports whether input follows the running request. REQUIRES: called inside Handler.Command.
 func (c *Conn) MoreInput() bool { return c.curUsed < len(c.cur) }
 

@@ -97,8 +97,7 @@ type Client struct {
 
 	unblocked atomic.Pointer[bool] // see Unblocked
 	unblock   chan struct{}
-	outage    atomic.Bool // waitState.outage, for the handler
-	decided   atomic.Bool // the unit has taken effect, so it is not dropped
+	watchful  atomic.Bool // liveness.Waiter.Watchful, which saves the handler a visit to the loop; written on the loop
 
 	untracked [][]byte // see Untracked; owned by the handler until it returns
 	closing   bool     // see CloseAfterReply; likewise
@@ -407,6 +406,13 @@ func (c *Client) try(ctx context.Context, a attempt) (result, error) {
 func (c *Client) send(r *request, a attempt) {
 	l, k := c.loop, a.link
 	l.refresh()
+	if r.blocks() {
+		if c.conn.abandoned() {
+			r.call.done(result{reason: errDropped})
+			return
+		}
+		c.task.sent = r
+	}
 	if k == nil {
 		p := l.byID[a.node]
 		switch {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/liveness"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -34,10 +35,11 @@ type conn struct {
 	collecting bool                // see collect
 	scatter    *scatter            // nothing else is in flight meanwhile
 	retry      retryState
-	wait       waitState
+	wait       liveness.Waiter
 	listed     bool // it is in loop.waiting
 	turn       memoryTurn
-	timer      *time.Timer // delays the next attempt
+	timer      *time.Timer   // delays the next attempt
+	orderSince time.Duration // see awaitOrder; 0 if no request waits for its order
 
 	task    *task // the running handler; nothing is in flight meanwhile
 	paused  bool
@@ -57,7 +59,7 @@ type conn struct {
 
 	bytes, published int64 // memory of the queue, the task and the watches; its last reported value
 
-	hangupWatched bool // see callState.tieToClient
+	hangupWatched bool // see request.tieToClient
 }
 
 func (l *loop) open(entry *dispatch.Entry) *conn {
@@ -251,6 +253,7 @@ func (c *conn) runInPlace(p *plan, argv [][]byte) (done bool) {
 		if c.inFlightOn(c.loop.self.byLane[laneFast]) != nil {
 			return false // it can follow the earlier requests on their link
 		}
+		c.awaitOrder()
 		return !c.awaitQueue()
 	}
 	c.replyInOrder(false, func() { done = c.entry.TryRun(argv) })

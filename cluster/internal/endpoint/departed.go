@@ -11,140 +11,147 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 )
 
-// A client that times out closes its connection and sends its request again on another. The abandoned attempt must not run after the
-// failover. So a request that has waited for an outage is retried only while its client's input has not ended. Otherwise it is dropped,
-// with the client's later requests. A request is dropped only between attempts, when it provably has not run.
+// This file applies the decisions of liveness.Waiter about a client whose input has ended.
 
 const errDropped resp.Error = "CLUSTERDOWN The client's input ended during an outage, so its remaining requests were dropped"
 
-// A throttled client's end of input may be behind data in its own socket buffer. Such a client's retries wait for the end of the outage,
-// and the entry node then reads ahead. Reading earlier would only let the client fill the buffers again.
 const (
-	readAheadBytes = 16 << 20               // more than the default socket buffers of both ends
-	readAheadQuiet = 200 * time.Millisecond // without input, after which the client has sent everything
-	readAheadTime  = 2 * time.Second
+	readAheadBytes = 16 << 20              // more than the default socket buffers of both ends
 	deferralDelay  = 20 * time.Millisecond // neither the end of an outage nor the progress of the input has a signal
 )
 
-// readAhead is the progress of reading ahead. Owned by the loop.
-type readAhead struct {
-	began, grewAt int64 // on the loop's monotonic clock; began is 0 before the start
-	buffered      int64
+// inputEnded reports whether the client has closed its side. Where that decides, it also asks the kernel, because the loop may not
+// have read that far.
+func (c *conn) inputEnded() bool {
+	return c.closed || c.socket.InputEnded() || c.wait.NeedsClient(c.loop.now()) && server.PeerClosed(c.socket)
 }
 
-// retryVerdict is what becomes of a request between two attempts.
-type retryVerdict uint8
+// abandoned drops the oldest request if it needs its client and that client has left. REQUIRES: no attempt of it can take effect.
+func (c *conn) abandoned() bool { return c.wait.Abandon(c.loop.now(), c.inputEnded()) }
 
-const (
-	retryNow retryVerdict = iota
-	retryLater
-	retryNever
-)
-
-func (c *conn) inputEnded() bool { return c.socket.InputEnded() || server.PeerClosed(c.socket) }
-
-// judgeRetry decides about a request that has waited for an outage. retried is how long it has been retried.
-func (c *conn) judgeRetry(retried time.Duration) retryVerdict {
-	e, r, now := c.loop.e, &c.wait.readAhead, c.loop.events.Mono
-	switch {
-	case c.closed || c.inputEnded():
-		return retryNever
-	case e.refusing.Load() || retried >= e.deps.Settings().RetryFor:
-		return retryNow
-	case r.began != 0:
-	case !c.socket.Throttled():
-		return retryNow
-	case c.judgeWait(nil) == liveness.Down:
-		return retryLater
-	default:
-		r.began = now
-		server.ReadAhead(c.socket, readAheadBytes)
-	}
-	if n := c.socket.Numbers().Qbuf; n != r.buffered {
-		r.buffered, r.grewAt = n, now
-	}
-	if c.socket.Throttled() || now-r.grewAt >= int64(readAheadQuiet) || now-r.began >= int64(readAheadTime) {
-		return retryNow
-	}
-	return retryLater
-}
-
-// mayResend applies judgeRetry to the pipeline. REQUIRES: wait.outage.
-func (c *conn) mayResend() bool {
-	if len(c.inFlight) > 0 {
-		return false
-	}
-	if c.wait.obstacle == liveness.NoObstacle { // the owner has resumed
-		return true
-	}
-	retried := time.Duration(c.loop.events.Mono - c.wait.since)
-	if c.retry.attempts > 0 {
+// nextAction decides about the oldest request between two attempts, and carries out liveness.ReadAhead.
+func (c *conn) nextAction() liveness.Action {
+	e, now := c.loop.e, c.loop.now()
+	retried := c.wait.Age(now)
+	if c.task == nil && c.retry.attempts > 0 {
 		retried = time.Since(c.retry.since)
 	}
-	verdict := c.judgeRetry(retried)
-	switch verdict {
-	case retryNow:
-	case retryLater:
-		c.advanceAfter(deferralDelay)
-	case retryNever:
-		c.drop()
+	in := liveness.Input{
+		Now: now, Ended: c.inputEnded(), Throttled: c.socket.Throttled(), InFlight: len(c.inFlight) > 0,
+		Last: e.refusing.Load() || retried >= e.deps.Settings().RetryFor,
 	}
-	return verdict == retryNow
+	if in.Throttled && !in.InFlight {
+		in.Outage = c.judgeWait(nil)
+	}
+	action := c.wait.Next(in)
+	if action == liveness.ReadAhead {
+		server.ReadAhead(c.socket, readAheadBytes)
+	}
+	return action
+}
+
+// mayResend applies nextAction to the pipeline.
+func (c *conn) mayResend() bool {
+	action := c.nextAction()
+	if action == liveness.Drop {
+		c.drop()
+	} else if action != liveness.Send && len(c.inFlight) == 0 { // otherwise the next reply resumes the pipeline
+		c.advanceAfter(deferralDelay)
+	}
+	return action == liveness.Send
 }
 
 // drop ends a departed client's requests. It lingers, because closing a socket with unread input would destroy the earlier replies.
+// As on one server, a blocking command whose client has left gets no error.
 func (c *conn) drop() {
-	c.loop.e.Stats.Dropped.Inc()
-	c.socket.Write(errorReply(errDropped))
+	if c.wait.SawOutage() {
+		c.loop.e.Stats.Dropped.Inc()
+		c.socket.Write(errorReply(errDropped))
+	}
 	c.socket.Linger()
 	c.hangUp()
 }
 
-// Abandoned reports whether the unit has waited for an outage and its client has left. The handler must then start no further attempt,
-// and return a resp.Error.
+// Abandoned reports whether ctx has ended, or the unit is dropped because its client has left. The handler must then start no further
+// attempt, and return a resp.Error.
 func (c *Client) Abandoned(ctx context.Context) bool {
-	return c.consult(ctx, func() retryVerdict {
-		if c.conn.inputEnded() {
-			return retryNever
+	action := c.consult(ctx, func() liveness.Action {
+		if c.conn.abandoned() {
+			return liveness.Drop
 		}
-		return retryNow
-	}) == retryNever
+		return liveness.Send
+	})
+	return action == liveness.Drop || ctx.Err() != nil
 }
 
-// AwaitRetry is the opposite of Abandoned, but waits until a throttled client is known to be present. The caller must hold no slots.
+// AwaitRetry reports whether another attempt may start. It waits until a throttled client is known to be present, so the caller must
+// hold no slots. If ctx ends, it leaves the reaction to the caller.
 func (c *Client) AwaitRetry(ctx context.Context) bool {
 	for {
-		verdict := c.consult(ctx, func() retryVerdict {
-			return c.conn.judgeRetry(time.Duration(c.loop.events.Mono - c.conn.wait.since))
-		})
-		if verdict != retryLater {
-			return verdict == retryNow
+		action := c.consult(ctx, func() liveness.Action { return c.conn.nextAction() })
+		if action == liveness.Send || action == liveness.Drop {
+			return action == liveness.Send
 		}
 		time.Sleep(deferralDelay)
 	}
 }
 
-// consult calls judge on the loop if the unit has waited for an outage. If ctx ends, it leaves the reaction to the caller.
-func (c *Client) consult(ctx context.Context, judge func() retryVerdict) retryVerdict {
-	if !c.outage.Load() || c.decided.Load() {
-		return retryNow
+// consult calls decide on the loop, unless the answer is certain to be liveness.Send. That is also the result if ctx ends.
+func (c *Client) consult(ctx context.Context, decide func() liveness.Action) liveness.Action {
+	if !c.watchful.Load() {
+		return liveness.Send
 	}
-	done := make(chan retryVerdict, 1)
+	done := make(chan liveness.Action, 1)
 	c.loop.events.Post(func() {
-		verdict := retryNever
 		if c.conn.task == c.task {
-			verdict = judge()
+			done <- decide()
+		} else {
+			done <- liveness.Drop
 		}
-		c.task.dropped = c.task.dropped || verdict == retryNever
-		done <- verdict
 	})
 	select {
-	case verdict := <-done:
-		return verdict
+	case action := <-done:
+		return action
 	case <-ctx.Done():
 	case <-c.loop.e.ctx.Done():
 	}
-	return retryNow
+	return liveness.Send
+}
+
+// note passes an event of the unit to the client's liveness.Waiter.
+func (c *Client) note(event func(*liveness.Waiter)) {
+	c.loop.events.Post(func() {
+		if c.conn != nil && c.conn.task == c.task {
+			event(&c.conn.wait)
+			c.conn.publishWait()
+		}
+	})
+}
+
+// publishWait updates Client.watchful.
+func (c *conn) publishWait() {
+	if c.task != nil {
+		c.task.client.watchful.Store(c.wait.Watchful())
+	}
+}
+
+// tieToClient lets the owner of a blocking command see that its client has disconnected, even while this loop or the owner's is busy.
+// It shuts down only the sending side of the link, so a reply that is on its way still reaches a half-closed client.
+func (r *request) tieToClient() {
+	k, s := r.link, r.call
+	written := k != nil && k.ready && !k.closed && k.socket.Pending() == 0
+	if !written || k.shared || s.tie != nil || s.conn.closed {
+		return
+	}
+	c, socket, relay := s.conn, s.conn.socket, &k.peer.loop.e.hangups
+	c.hangupWatched = c.hangupWatched || relay.Watch(socket.FD())
+	if !c.hangupWatched {
+		return
+	}
+	s.tie = relay.Tie(socket.FD(), k.socket.FD(), func() bool { return server.PeerClosed(socket) })
+	if server.PeerClosed(socket) {
+		relay.HungUp(socket.FD())
+	}
 }
 
 // recall takes back the requests of departed clients that wait for a link to open, or on a healthy owner. The other requests on such a
@@ -173,16 +180,20 @@ func (l *loop) recall(departed map[*conn]bool) {
 	}
 }
 
-// hasAbandonedRequest reports whether a pipelined request has waited for an outage and its client has left. A link can open seconds
-// after a partition has ended, when recall no longer applies.
+// hasAbandonedRequest reports whether a link that opens has a pipelined request or a blocking command that is dropped. A link can open
+// seconds after a partition has ended, when recall no longer applies.
 func (k *link) hasAbandonedRequest() bool {
 	for i := range k.sent.len() {
-		if c := k.sent.at(i).conn; c != nil && c.wait.outage && c.inputEnded() {
+		r := k.sent.at(i)
+		if (r.conn != nil || r.blocks()) && r.client().abandoned() {
 			return true
 		}
 	}
 	return false
 }
+
+// blocks reports whether r is the blocking command of a client.
+func (r *request) blocks() bool { return r.call != nil && r.call.task != nil && r.call.task.blocks }
 
 // carries reports whether one of the clients has an unanswered request on the link.
 func (k *link) carries(clients map[*conn]bool) bool {

@@ -77,6 +77,7 @@ type Stats struct {
 	TimedOut  stat.Counter // requests that failed after Settings.RetryFor
 	InDoubt   stat.Counter // clients closed because the outcome of a write was unknown
 	Dropped   stat.Counter // departed clients whose requests were dropped during an outage
+	OrderWait stat.Counter // in microseconds; see conn.awaitOrder
 	MultiSlot stat.Counter // units with keys in several slots, sent to the only shard
 
 	DroppedSubscribers stat.Counter // see DropSubscribers

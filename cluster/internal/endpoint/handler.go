@@ -78,6 +78,11 @@ func (u *Unit) Call() Call {
 	return call
 }
 
+// blocks reports whether the unit is a command that can block for data.
+func (u *Unit) blocks() bool {
+	return !u.Multi && u.Commands[0].Cmd.Flags&command.Blocking != 0 && mayBlock(u.Commands[0].Cmd, u.Commands[0].Argv)
+}
+
 // firstSlot is the slot that routes the unit. Units without keys go to the owner of slot 0.
 func (u *Unit) firstSlot() slot.Slot {
 	if len(u.Slots) == 0 {
@@ -126,10 +131,10 @@ type task struct {
 	request *request // in the queue, if the unit came from there
 	silent  bool
 	bytes   int64
-	parked  []*link // on which the client is known to be blocked
-	blocked bool    // dispatch.Entry.SetBlocked is in effect
-	dropped bool    // see Client.Abandoned
-	blocks  bool    // the unit is a blocking command
+	parked  []*link  // on which the client is known to be blocked
+	blocked bool     // dispatch.Entry.SetBlocked is in effect
+	blocks  bool     // the unit is a command that can block for data
+	sent    *request // the last attempt of such a command
 
 	hasValues     bool       // a tracked read has been answered, and the handler is about to pass the reply on
 	invalidations [][][]byte // that arrived since then; see conn.invalidate
@@ -141,16 +146,20 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 	ctx, cancel := context.WithCancel(e.ctx)
 	t := &task{cancel: cancel, client: c.client(untracked), unit: u, silent: silent, bytes: u.bytes()}
 	t.client.task, c.task = t, t
-	c.beginWait(liveness.Delayed) // the loop does not see what a handler waits for
+	t.blocks = u.blocks()
+	if t.blocks {
+		c.beginWait(liveness.Blocking)
+	} else {
+		c.beginWait(liveness.Handled)
+	}
 	for _, w := range u.Watches {
 		w.Link.client = t.client
 	}
 	c.account(t.bytes)
 	c.keepReplyOf(u)
 	// A command that may block for ever must notice a disconnect, however much input follows it.
-	t.blocks = !u.Multi && u.Commands[0].Cmd.Flags&command.Blocking != 0
 	c.pause(!t.blocks)
-	c.setOwed(!t.blocks || c.loop.drain.begun)
+	c.setOwed(true) // until it blocks
 	e.running.Go(func() {
 		out := resp.NewWriter(nil, t.client.proto)
 		err := h(ctx, t.client, u, out)
@@ -169,7 +178,7 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	c.task = nil
 	c.account(-t.bytes)
 	var refusal resp.Error
-	if errors.As(err, &refusal) && t.dropped {
+	if errors.As(err, &refusal) && c.wait.Dropped() {
 		c.drop()
 		return
 	} else if refusal != "" {
@@ -196,7 +205,7 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 		write(c.socket, reply)
 	}
 	c.keepReplyOf(t.unit)
-	if t.dropped && c.socket.Numbers().Qbuf > 0 { // the handler has done without a shard
+	if c.wait.Dropped() && c.socket.Numbers().Qbuf > 0 { // the handler has done without a shard
 		c.drop()
 		return
 	}
@@ -217,6 +226,9 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 func (c *conn) setBlocked(t *task, on bool) {
 	if c.task != t {
 		return
+	}
+	if on {
+		c.wait.Blocked()
 	}
 	if on && c.loop.drain.begun {
 		c.Unblock(true)

@@ -17,6 +17,8 @@ func (e *Endpoint) Register(s *stat.Section, inbound *dispatch.Stats) {
 	s.Counted("endpoint_forwarded", "requests sent over a link, including retries", &st.Forwarded)
 	s.Counted("endpoint_retries", "attempts repeated because of a failover, a migration or a lost link", &st.Retried)
 	s.Counted("endpoint_read_conflicts", "reads on several shards that were repeated because a slot changed, was held or was unavailable", &st.ReadConflicts)
+	s.Counted("endpoint_order_wait_usec", "time for which pipelines waited for one shard before they sent a request to another, summed over clients",
+		&st.OrderWait)
 	s.Counted("endpoint_timeouts", "requests that failed after cluster-endpoint-retry-timeout", &st.TimedOut)
 	s.Counted("endpoint_closed_in_doubt", "clients disconnected because the outcome of a write was unknown", &st.InDoubt)
 	s.Counted("endpoint_dropped_clients", "clients whose waiting requests were dropped because they left during an outage", &st.Dropped)

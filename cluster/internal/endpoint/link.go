@@ -34,7 +34,7 @@ type link struct {
 	batch   *conn          // whose batch the last request belongs to
 	context dispatch.LinkContext
 
-	scripts map[scriptID]uint64 // that were loaded over it, with script.flushes
+	scripts map[scriptID]uint64 // that were loaded over it, with script.serial
 
 	scanner replyScanner
 	partial partialReply
@@ -58,7 +58,7 @@ type callState struct {
 	routed  bool                   // it is for the owner of a slot, and not for a node that the handler may do without
 	parked  bool
 	resume  []byte
-	tie     *hangup.Tie // while it is parked
+	tie     *hangup.Tie // see request.tieToClient
 }
 
 func (p *peer) newLink(shared bool) *link {
@@ -298,7 +298,11 @@ func (r *request) complete(k *link, res result) {
 
 func (s *callState) finish(k *link, res result) {
 	if s.tie != nil && k.peer.loop.e.hangups.Untie(s.tie) {
+		defer k.close() // it can send nothing more
 		k.retired = true
+		if res.reply == nil && !s.conn.closed { // the owner has dropped the command of a client that has left
+			s.conn.hangUp()
+		}
 	}
 	if s.task != nil {
 		s.task.parked = slices.DeleteFunc(s.task.parked, func(other *link) bool { return other == k })
@@ -321,19 +325,6 @@ func (s *callState) finish(k *link, res result) {
 	}
 }
 
-// tieToClient lets the owner of a blocked command see that its client has disconnected, even while this loop is busy.
-func (s *callState) tieToClient(k *link) {
-	c, relay := s.conn, &k.peer.loop.e.hangups
-	if s.tie != nil || k.shared || k.closed || c.closed || !s.task.blocks {
-		return
-	}
-	socket := c.socket
-	c.hangupWatched = c.hangupWatched || relay.Watch(socket.FD())
-	if c.hangupWatched {
-		s.tie = relay.Tie(socket.FD(), k.socket.FD(), func() bool { return server.PeerClosed(socket) })
-	}
-}
-
 func (k *link) pushed(words []resp.Value) {
 	switch {
 	case len(words) == 2 && words[0].Text() == "invalidate" && k.pinnedBy != nil:
@@ -349,14 +340,17 @@ func (k *link) pushed(words []resp.Value) {
 			r.call.conn.notePublish(k.peer.node.ID)
 		}
 	case len(words) > 0 && words[0].Text() == dispatch.LinkParked && k.sent.len() > 0 && k.sent.at(0).call != nil:
-		s := k.sent.at(0).call
+		r := k.sent.at(0)
+		s := r.call
 		s.parked = true
 		if len(words) > 1 {
 			s.resume = resp.AppendCommandStrings(nil, resp.Value{Elems: words[1:]}.Texts()...)
 		}
 		if s.conn != nil {
 			s.conn.parkedOn(s.task, k)
-			s.tieToClient(k)
+			if r.blocks() {
+				r.tieToClient()
+			}
 		}
 	}
 }

@@ -82,6 +82,9 @@ func newLoop(e *Endpoint, events *server.Loop) *loop {
 	return &loop{e: e, events: events, byID: map[bus.NodeID]*peer{}, clients: map[*conn]struct{}{}, trackers: map[*conn]struct{}{}}
 }
 
+// now returns the time on the loop's monotonic clock.
+func (l *loop) now() time.Duration { return time.Duration(l.events.Mono) }
+
 // refresh adopts the current view.
 func (l *loop) refresh() {
 	if v := l.e.deps.View(); v != l.view {

@@ -16,20 +16,11 @@ import (
 // surveyEvery is how long a loop reuses a liveness.Survey.
 const surveyEvery = 20 * time.Millisecond
 
-// waitState describes the wait for a client's oldest unanswered request. Owned by the loop, whose monotonic clock gives the times.
-type waitState struct {
-	since                     int64
-	obstacle                  liveness.Obstacle
-	firstFailure, lastFailure int64 // of the consecutive attempts that met obstacle
-	// outage stays set after the outage has ended, because the client may have left just before that.
-	outage    bool
-	readAhead readAhead
-}
-
 // beginWait starts the wait for the client's next request.
-func (c *conn) beginWait(obstacle liveness.Obstacle) {
+func (c *conn) beginWait(kind liveness.Kind) {
 	l := c.loop
-	c.wait = waitState{since: l.events.Mono, obstacle: obstacle}
+	c.wait.Begin(l.now(), kind)
+	c.publishWait()
 	if !c.listed {
 		c.listed, l.waiting = true, append(l.waiting, c)
 		l.needTick()
@@ -41,7 +32,6 @@ func (c *conn) noteFailure(to *topology.Node, reason resp.Error) {
 	if c.closed || reason == "" || reason == dispatch.LinkSkipped {
 		return
 	}
-	w, now := &c.wait, c.loop.events.Mono
 	obstacle := liveness.Refused
 	switch reason.Code() {
 	case "MOVED", "ASK", "TRYAGAIN", "CROSSSLOT":
@@ -50,46 +40,26 @@ func (c *conn) noteFailure(to *topology.Node, reason resp.Error) {
 	if reason == dispatch.LinkHeld {
 		obstacle = liveness.Held
 	}
-	if obstacle != w.obstacle {
-		w.firstFailure = now
-	}
-	w.obstacle, w.lastFailure = obstacle, now
+	c.wait.Failed(c.loop.now(), obstacle)
 	c.judgeWait(to)
 }
 
 // judgeWait returns the outage that the client now waits for, and records it. also is a further node that it needs, or nil.
 func (c *conn) judgeWait(also *topology.Node) liveness.Outage {
-	l, w := c.loop, &c.wait
+	l := c.loop
 	l.refresh()
 	owners := c.awaitedOwners()
 	if also != nil {
 		owners = append(owners, also)
 	}
-	wait := liveness.Wait{Owners: owners, Obstacle: w.obstacle, Age: time.Duration(l.events.Mono - w.firstFailure)}
-	if w.obstacle == liveness.Refused {
-		wait.RefusedFor = time.Duration(w.lastFailure - w.firstFailure)
-	}
-	return c.recordOutage(wait)
+	outage := c.wait.Judge(l.now(), l.currentSurvey(), owners)
+	c.publishWait()
+	return outage
 }
 
 // NoteStalled records that the unit waits for a long hold or for replicas. That is an outage if a node is lost.
 func (c *Client) NoteStalled() {
-	c.loop.events.Post(func() {
-		if c.conn != nil && c.conn.task == c.task {
-			c.conn.recordOutage(liveness.Wait{Obstacle: liveness.Held, Age: liveness.DelayLimit})
-		}
-	})
-}
-
-func (c *conn) recordOutage(wait liveness.Wait) liveness.Outage {
-	outage := c.loop.currentSurvey().Judge(wait)
-	if outage != liveness.NoOutage {
-		c.wait.outage = true
-		if c.task != nil {
-			c.task.client.outage.Store(true)
-		}
-	}
-	return outage
+	c.note(func(w *liveness.Waiter) { w.Stalled(c.loop.currentSurvey()) })
 }
 
 // awaitedOwners returns the primaries that the client's oldest unanswered request needs.
@@ -103,9 +73,9 @@ func (c *conn) awaitedOwners() (owners []*topology.Node) {
 	}
 	switch {
 	case c.task != nil && len(c.task.unit.Slots) == 0:
-		// A command without keys may need every shard. One that does without a lost shard ends before the limit.
+		// A command without keys may need every shard. If it can skip a lost shard, it has ended before the limit.
 		for _, p := range c.loop.byIndex {
-			if p.node.SlotCount > 0 && c.loop.events.Mono-c.wait.since >= int64(liveness.DelayLimit) {
+			if p.node.SlotCount > 0 && c.wait.Age(c.loop.now()) >= liveness.DelayLimit {
 				owners = append(owners, p.node)
 			}
 		}
@@ -146,12 +116,16 @@ func (l *loop) reviewWaits() {
 	})
 	overdue, departed := false, map[*conn]bool{}
 	for _, c := range l.waiting {
-		age := time.Duration(l.events.Mono - c.wait.since)
+		age := c.wait.Age(l.now())
 		if !c.owed || c.stalled || age < tickEvery {
 			continue
 		}
 		overdue = overdue || age >= liveness.DelayLimit
-		if c.judgeWait(nil) != liveness.NoOutage && c.inputEnded() {
+		if t := c.task; t != nil && t.sent != nil && c.wait.Late(l.now()) {
+			t.sent.tieToClient()
+		}
+		outage := c.judgeWait(nil)
+		if c.wait.Review(l.now(), outage, c.inputEnded()) {
 			departed[c] = true
 		}
 	}

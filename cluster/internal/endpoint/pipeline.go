@@ -237,7 +237,7 @@ func (c *conn) inFlightOn(k *link) *flight {
 
 func (c *conn) enqueue(r *request) {
 	if c.queue.len() == 0 {
-		c.beginWait(liveness.NoObstacle)
+		c.beginWait(liveness.Pipelined)
 	}
 	c.queue.push(r)
 	c.account(requestBytes + int64(len(r.raw)))
@@ -247,6 +247,7 @@ func (c *conn) enqueue(r *request) {
 
 // advance writes the replies that are next, sends what may be sent, and resumes the client if it can.
 func (c *conn) advance() {
+	c.countOrderWait()
 	for !c.closed {
 		for c.queue.len() > 0 && c.queue.at(0).done {
 			r := c.queue.pop()
@@ -263,9 +264,7 @@ func (c *conn) advance() {
 			c.unsent = max(c.unsent-1, 0)
 			c.account(-requestBytes - int64(len(r.raw)+len(r.reply)))
 			c.loop.recycle(r)
-			if !c.wait.outage || len(c.inFlight) == 0 { // a deposed owner may answer one request and decline the next
-				c.beginWait(liveness.NoObstacle)
-			}
+			c.wait.Answered(c.loop.now(), len(c.inFlight) > 0)
 		}
 		if c.sendQueued() {
 			break
@@ -291,7 +290,7 @@ func (c *conn) sendQueued() bool {
 		if r.done {
 			continue
 		}
-		if (c.retrying || c.recalling) && len(c.inFlight) > 0 || c.wait.outage && !c.mayResend() {
+		if (c.retrying || c.recalling) && len(c.inFlight) > 0 || c.wait.Watchful() && !c.mayResend() {
 			break
 		}
 		c.recalling = false
@@ -323,7 +322,13 @@ func (c *conn) sendQueued() bool {
 		}
 		k := c.linkTo(p, r)
 		f := c.inFlightOn(k)
-		if !c.maySend(k, f) || r.publishing != publishesNothing && !c.mayPublishOn(p.node.ID) {
+		if !c.maySend(k, f) {
+			if f == nil {
+				c.awaitOrder()
+			}
+			break
+		}
+		if r.publishing != publishesNothing && !c.mayPublishOn(p.node.ID) {
 			break
 		}
 		if r.publishing == publishesAlways {
@@ -343,6 +348,21 @@ func (c *conn) maySend(k *link, f *flight) bool {
 		return k.batch == c && f.n*c.replyMax < maxExpectedBytes && (len(c.inFlight) == 1 || c.parallel())
 	}
 	return c.parallel() && !slices.ContainsFunc(c.inFlight, func(f flight) bool { return f.link.peer == k.peer })
+}
+
+// awaitOrder records that the client's next request waits for its earlier ones on another link.
+func (c *conn) awaitOrder() {
+	if c.orderSince == 0 && !c.loop.single && !c.loop.e.deps.Settings().Parallel {
+		c.orderSince = c.loop.now()
+	}
+}
+
+// countOrderWait ends the wait of awaitOrder once the earlier requests are answered.
+func (c *conn) countOrderWait() {
+	if c.orderSince != 0 && len(c.inFlight) == 0 && c.scatter == nil {
+		c.loop.e.Stats.OrderWait.Add((c.loop.now() - c.orderSince).Microseconds())
+		c.orderSince = 0
+	}
 }
 
 func (c *conn) linkTo(p *peer, r *request) *link {

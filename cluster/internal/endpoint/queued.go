@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/liveness"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -26,7 +27,7 @@ func (c *Client) Scripts(u *Unit) (bodies [][]byte) {
 
 // RunAlone runs a command without keys as if the client had sent it outside the transaction. A failure becomes an error reply.
 func (c *Client) RunAlone(ctx context.Context, queued Command) Reply {
-	c.decided.Store(true)
+	c.note((*liveness.Waiter).Committed)
 	var reply Reply
 	var err error
 	if h := c.loop.e.planOf(queued.Cmd, queued.Argv).handler; h != nil {

@@ -31,7 +31,7 @@ func (r *Relay) Watch(client int) bool {
 		return false
 	}
 	if r.watcher == nil {
-		r.watcher, r.ties = startWatcher(r.hungUp), map[int]*Tie{}
+		r.watcher, r.ties = startWatcher(r.HungUp), map[int]*Tie{}
 	}
 	return r.watcher != nil && r.watcher.add(client)
 }
@@ -56,7 +56,9 @@ func (r *Relay) Untie(t *Tie) (cut bool) {
 	return t.cut
 }
 
-func (r *Relay) hungUp(client int) {
+// HungUp cuts the link of a client that has left. The watcher reports a disconnection only once, so call it for one that may have
+// preceded Tie.
+func (r *Relay) HungUp(client int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t := r.ties[client]; t != nil && t.left() {

@@ -1,5 +1,5 @@
 // Package liveness decides when a link between an entry node and an owner ends. Both ends use it, and so does the simulator. It
-// also decides whether a request waits for an outage. The package is pure.
+// also decides whether a request waits for an outage, and whether it is sent, deferred or dropped. The package is pure.
 package liveness
 
 import (

@@ -1,0 +1,157 @@
+//go:build integration
+
+package oneserver
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// pops are blocking commands that take a job from the key b, on one shard and across shards. push adds the job, and count replies
+// 1 while the job is there.
+var pops = []struct{ pop, push, count string }{
+	{"BRPOP b 0", "LPUSH b job", "LLEN b"},
+	{"BRPOP a b c 0", "LPUSH b job", "LLEN b"},
+	{"BLMPOP 0 2 a b LEFT", "LPUSH b job", "LLEN b"},
+	{"BLMOVE b a LEFT LEFT 0", "LPUSH b job", "LLEN b"},
+	{"BZPOPMIN a b 0", "ZADD b 1 job", "ZCARD b"},
+}
+
+func replyTo(n *proc.Node, request string) string {
+	return proc.Text(n.Send(strings.Fields(request))[0])
+}
+
+func sendRaw(t *testing.T, n *proc.Node, requests string) net.Conn {
+	conn := n.Dial().Conn()
+	_, err := conn.Write(encode(requests))
+	require.NoError(t, err)
+	return conn
+}
+
+// longerThanPrompt is a time after which a blocking command has not found its data at once, and the entry node has noticed that.
+const longerThanPrompt = 700 * time.Millisecond
+
+func TestDepartedWorkersGetNoJob(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--cluster-node-timeout", "60000", "--event-loops", "1")
+	owner, entry, endpoint := c.Nodes[0], c.Nodes[1], c.at(1)
+	producer := owner.Dial()
+	// leave disconnects the worker, and then runs pushAndResume.
+	leave := func(worker net.Conn, count string, pushAndResume func()) {
+		t.Helper()
+		require.NoError(t, worker.Close())
+		pushAndResume()
+		entry.AwaitInfo("endpoint_clients", "0")
+		require.Equal(t, "1", replyTo(endpoint, count))
+		endpoint.Must("DEL", "a", "b")
+	}
+	pushBehind := func(push string, resume func()) func() {
+		return func() {
+			require.NoError(t, producer.Send(strings.Fields(push)...))
+			require.NoError(t, producer.Flush())
+			proc.Throughout(longerThanPrompt, func() { require.Equal(t, "PONG", entry.Do("PING")) })
+			resume()
+			_, err := producer.Receive()
+			require.NoError(t, err)
+		}
+	}
+	unpause := func() { owner.Must("CLIENT", "UNPAUSE") }
+	for _, p := range pops {
+		t.Log(p.pop, "has blocked before a pause")
+		worker := sendRaw(t, endpoint, p.pop)
+		entry.AwaitInfo("blocked_clients", "1")
+		owner.Must("CLIENT", "PAUSE", 600_000, "WRITE")
+		require.NoError(t, producer.Send(strings.Fields(p.push)...))
+		require.NoError(t, producer.Flush())
+		c.Nodes[2].Must("SET", "a", 1) // the entry node tries a command across shards again
+		c.Nodes[2].Must("DEL", "a")
+		leave(worker, p.count, func() {
+			unpause()
+			_, err := producer.Receive()
+			require.NoError(t, err)
+		})
+	}
+	for _, p := range pops[:2] {
+		for _, earlier := range []string{"", "SET {b}earlier 1;"} {
+			t.Log(earlier+p.pop, "arrives during a pause")
+			owner.Must("CLIENT", "PAUSE", 600_000, "WRITE")
+			leave(sendRaw(t, endpoint, earlier+p.pop), p.count, pushBehind(p.push, unpause))
+		}
+
+		t.Log(p.pop, "reaches an owner that does not read, behind the push")
+		require.Equal(t, "(nil)", endpoint.Do("BRPOP", "b", 0.001)) // leaves an open link
+		owner.Freeze()
+		require.NoError(t, producer.Send(strings.Fields(p.push)...))
+		require.NoError(t, producer.Flush())
+		leave(sendRaw(t, endpoint, p.pop), p.count, func() {
+			proc.Throughout(longerThanPrompt, func() { require.Equal(t, "PONG", entry.Do("PING")) })
+			owner.Signal(syscall.SIGCONT)
+			_, err := producer.Receive()
+			require.NoError(t, err)
+		})
+	}
+	require.Zero(t, entry.Number("endpoint_closed_in_doubt"))
+}
+
+// testHalfClosedWorkersGetTheirJob allows for a busy machine: a pop that has not run within the limit is dropped without effect.
+func testHalfClosedWorkersGetTheirJob(t *testing.T, c *cluster) {
+	const rounds = 20
+	for _, p := range pops {
+		for _, endpoint := range []*proc.Node{c.at(0), c.at(1)} {
+			answered := 0
+			for range rounds {
+				endpoint.Must("DEL", "a", "b")
+				require.Equal(t, "1", replyTo(endpoint, p.push))
+				reply := halfClose(t, endpoint, p.pop)()
+				if reply != "" {
+					require.Contains(t, reply, "job", p.pop)
+					answered++
+				}
+				require.Equal(t, reply == "", replyTo(endpoint, p.count) == "1", "%s: the reply is %q", p.pop, reply)
+			}
+			require.Greater(t, answered, rounds/2, p.pop)
+		}
+		c.at(1).Must("DEL", "a", "b")
+		require.Empty(t, halfClose(t, c.at(1), p.pop)(), "%s has no data", p.pop)
+	}
+}
+
+func TestHalfClosedWorkerGetsAJobWhoseCommitIsSlow(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--cluster-consistency", "strict", "--cluster-node-timeout", "60000", "--cluster-strict-ack-timeout", "60000")
+	owner := c.Nodes[0]
+	replica := c.Replicate(c.Join(c.newNode().Start(), owner), owner)
+	owner.Await("has its replica in sync", func() bool { return owner.ClusterInfo("in_sync") == "2" })
+	c.at(1).Must("LPUSH", "b", "job")
+	require.Equal(t, "(nil)", c.at(1).Do("BRPOP", "{b}other", 0.001)) // leaves an open link
+	replica.Freeze()
+	reply := halfClose(t, c.at(1), "BRPOP b 0")
+	proc.Throughout(longerThanPrompt, func() { require.Equal(t, "PONG", c.Nodes[1].Do("PING")) })
+	replica.Signal(syscall.SIGCONT)
+	got := reply()
+	require.Equal(t, got == "", c.at(1).Do("LLEN", "b") == "1", "the reply is %q", got)
+}
+
+func testWaitsForOrderAreCounted(t *testing.T, c *cluster) {
+	entry := c.Nodes[1]
+	waited := func(requests string) int {
+		before := entry.Number("endpoint_order_wait_usec")
+		require.NotContains(t, halfClose(t, c.at(1), strings.Repeat(requests+";", 20)+"PING")(), "-")
+		return entry.Number("endpoint_order_wait_usec") - before
+	}
+	require.Zero(t, waited("INCR a;INCR {a}2"), "one shard")
+	for _, other := range []string{"b", "c"} { // on another node, and on the entry node
+		require.Positive(t, waited(fmt.Sprint("INCR a;INCR ", other)), other)
+	}
+	entry.Must("CONFIG", "SET", "cluster-endpoint-parallel", "yes")
+	defer entry.Must("CONFIG", "SET", "cluster-endpoint-parallel", "no")
+	require.Zero(t, waited("INCR a;INCR b;INCR c"), "parallel")
+}
