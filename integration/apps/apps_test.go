@@ -26,6 +26,7 @@ import (
 var (
 	selected = flag.String("apps", "bullmq", "a regular expression for the applications to run")
 	shards   = flag.Int("apps.shards", 1, "the number of shards; with more than one, the test also reshards")
+	parallel = flag.Bool("apps.parallel", false, "set cluster-endpoint-parallel")
 	backlog  = flag.Int("apps.backlog", 100_000, "the number of jobs with which Laravel's queue starts")
 )
 

@@ -40,6 +40,9 @@ type cluster struct {
 
 func startCluster(t *testing.T, shards int) *cluster {
 	c := &cluster{replicas: 1, Cluster: proc.NewCluster(t, "--cluster-consistency", "strict", "--appendonly", "yes", "--cluster-node-timeout", "1000")}
+	if *parallel {
+		c.Directives = append(c.Directives, "--cluster-endpoint-parallel", "yes")
+	}
 	if shards < 3 {
 		c.replicas = 2
 	}

@@ -42,10 +42,50 @@ func BenchmarkCrossShard(b *testing.B) {
 					})
 				}
 			}
+			b.Run("queue-with-workers/clients=50", func(b *testing.B) {
+				entry.Must("CONFIG", "SET", "cluster-cross-shard-split", "no")
+				endpoint := net.JoinHostPort(entry.Host, port)
+				defer startWorkers(b, endpoint, "a", 50)()
+				benchmarkClients(b, g, endpoint, "multi;incr b;hset B f x;rpush a job;exec", 50)
+			})
 		})
 	}
 }
 
+// startWorkers keeps a queue empty with clients that wait in BLPOP.
+func startWorkers(b *testing.B, endpoint, queue string, workers int) (stop func()) {
+	var all sync.WaitGroup
+	for range workers {
+		s := dialogueWith(b, endpoint)
+		all.Go(func() {
+			for {
+				reply, err := s.Do("BLPOP", queue, "0")
+				if !assert.NoError(b, errors.Join(err, reply.Err())) || reply.Elems[1].Text() == "stop" {
+					return
+				}
+			}
+		})
+	}
+	return func() {
+		dialogueWith(b, endpoint).do("RPUSH " + queue + strings.Repeat(" stop", workers))
+		all.Wait()
+	}
+}
+
+// exchange sends commands together, and reads their replies.
+func exchange(s dialogue, commands [][]string) (err error) {
+	for _, argv := range commands {
+		err = errors.Join(err, s.Send(argv...))
+	}
+	err = errors.Join(err, s.Flush())
+	for range commands {
+		reply, failure := s.Receive()
+		err = errors.Join(err, failure, reply.Err())
+	}
+	return err
+}
+
+// benchmarkClients repeats a request, whose commands are separated by semicolons.
 func benchmarkClients(b *testing.B, g *grid, endpoint, command string, clients int) {
 	var sent atomic.Int64
 	var all sync.WaitGroup
@@ -53,10 +93,14 @@ func benchmarkClients(b *testing.B, g *grid, endpoint, command string, clients i
 	for i := range clients {
 		const third = slot.Count/3 + 1
 		keys := strings.NewReplacer("A", keyOfSlot(i), "B", keyOfSlot(third+i), "C", keyOfSlot(2*third+i))
-		s, argv := dialogueWith(b, endpoint), strings.Fields(keys.Replace(command))
+		s := dialogueWith(b, endpoint)
+		var commands [][]string
+		for line := range strings.SplitSeq(keys.Replace(command), ";") {
+			commands = append(commands, strings.Fields(line))
+		}
 		all.Go(func() {
 			for <-start; sent.Add(1) <= int64(b.N); {
-				if reply, err := s.Do(argv...); !assert.NoError(b, errors.Join(err, reply.Err())) {
+				if !assert.NoError(b, exchange(s, commands)) {
 					return
 				}
 			}

@@ -42,6 +42,10 @@ func everyday() []workload {
 		{kind: "Cache", name: "SET 120 KB", unit: "SET k$k $v", keys: 300, valueBytes: 120 << 10, warm: 900},
 		{kind: "Cache", name: "GET 16 KB", unit: "GET {t}s$k", keys: 2000, valueBytes: 16 << 10, fill: "each(2000, function(i) call('SET', '{t}s'..i, v) end)"},
 		{kind: "Cache", name: "GET 512 KB", unit: "GET {t}s$k", keys: 100, valueBytes: 512 << 10, fill: "each(100, function(i) call('SET', '{t}s'..i, v) end)"},
+		{
+			kind: "Cache", name: "Cached read of 20 KB", unit: "MULTI; PTTL {t}s$k; GET {t}s$k; EXEC", keys: 2000, valueBytes: 20 << 10,
+			fill: "each(2000, function(i) call('SET', '{t}s'..i, v) end)",
+		},
 		{kind: "Scripts", name: "cjson", unit: "EVAL $cjson 1 {t} $document"},
 		{kind: "Scripts", name: "rate limiter", unit: "EVAL $limiter 1 {t}r$k $s", keys: 5000, pipeline: 16},
 		{kind: "Scripts", name: "coroutine", unit: "EVAL $coroutine 1 {t}"},
