@@ -12,6 +12,7 @@ import (
 type deferred struct {
 	owed      bool       // see SetOwed
 	halfClose bool       // the client has closed its side while replies were owed
+	flushDue  bool       // the last owed replies have been written, and are sent before the end of the input counts
 	malformed resp.Error // a protocol error to report after the owed replies
 	drained   func()     // see OnDrained
 	noRecant  bool       // see CloseOnDoubt
@@ -57,13 +58,17 @@ func (c *Conn) WriteShared(b []byte) {
 // SetOwed says whether the handler owes replies that will come in bounded time. Until they are written, the end of the client's
 // input and a protocol error do not close the connection, and it is not idle. On the loop.
 func (c *Conn) SetOwed(on bool) {
+	wasOwed := c.owed
 	c.owed = on
 	if on {
 		return
 	}
+	if wasOwed {
+		c.flushDue = true
+		c.loop.markDirty(c)
+	}
 	if c.halfClose {
 		c.halfClose = false
-		c.readIn = c.loop.rounds // the replies are sent before the end of the input is read again
 		c.resumeReading()
 	}
 	if c.malformed != "" && !c.Closing() {

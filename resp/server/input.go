@@ -77,6 +77,8 @@ func (l *Loop) recordRead(c *Conn, n int, err error) bool {
 		if err == io.EOF && c.owed || err != errAgain && c.hasRequests() {
 			c.halfClose, c.reset = true, c.reset || err != io.EOF
 			c.watchReadable(false)
+		} else if err == io.EOF && c.flushDue {
+			return false // the poller reports it again
 		} else if err == io.EOF && c.hasOnlyReplies() {
 			c.halfClose, c.lingers = true, false
 			c.watchReadable(false)

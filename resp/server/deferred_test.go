@@ -1,0 +1,58 @@
+package server
+
+import (
+	"net"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestOwedReplyIsSentIfTheInputEndsInTheSameRound(t *testing.T) {
+	h, owed := newToy(), make(chan *Conn, 1)
+	h.onCmd = func(c *Conn, _ [][]byte) bool {
+		c.SetOwed(true)
+		owed <- c
+		return true
+	}
+	peer := dial(t, serve(t, h, nil))
+	peer.send("later\r\n")
+	c := <-owed
+	stalled, resume := make(chan struct{}), make(chan struct{})
+	c.Loop().Post(func() {
+		close(stalled)
+		<-resume
+	})
+	<-stalled
+	c.Loop().Post(func() {
+		c.Write([]byte("+OK\r\n"))
+		c.SetOwed(false)
+	})
+	require.NoError(t, peer.Conn.(*net.TCPConn).CloseWrite())
+	close(resume)
+	peer.expect("+OK\r\n")
+	peer.expectEnd()
+}
+
+func TestSharedConnectionGetsItsHeldRepliesAfterItsInputHasEnded(t *testing.T) {
+	h, held := newToy(), make(chan *Conn, 1)
+	h.onCmd = func(c *Conn, _ [][]byte) bool {
+		c.SetShared()
+		c.Out.OK()
+		c.HoldUntil(1)
+		held <- c
+		return true
+	}
+	s := serve(t, h, nil)
+	peer := dial(t, s)
+	peer.send("pop\r\n")
+	c := <-held
+	require.NoError(t, peer.Conn.(*net.TCPConn).CloseWrite())
+	for ended := false; !ended; { // the loop has no signal for the end of the input
+		seen := make(chan bool)
+		c.Loop().Post(func() { seen <- c.InputEnded() || c.Closing() })
+		ended = <-seen
+	}
+	s.Release(1)
+	peer.expect("+OK\r\n")
+	peer.expectEnd()
+}
