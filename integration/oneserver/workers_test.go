@@ -79,6 +79,12 @@ func TestDepartedWorkersGetNoJob(t *testing.T) {
 			require.NoError(t, err)
 		})
 	}
+	t.Log("a pause counts as blocking, so the entry node does not wait for the limit")
+	owner.Must("CLIENT", "PAUSE", 600_000, "WRITE")
+	worker := sendRaw(t, endpoint, pops[0].pop)
+	entry.AwaitInfo("blocked_clients", "1")
+	leave(worker, pops[0].count, pushBehind(pops[0].push, unpause))
+
 	for _, p := range pops[:2] {
 		for _, earlier := range []string{"", "SET {b}earlier 1;"} {
 			t.Log(earlier+p.pop, "arrives during a pause")
