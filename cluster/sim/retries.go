@@ -19,7 +19,8 @@ const (
 	requestStuck        = "request waits in a healthy cluster"
 )
 
-// retryPatience is the silence of an owner after which a client has timed out and sent its request again.
+// retryPatience is the silence of an owner after which a client has timed out and sent its request again, unless the node timeout
+// is shorter.
 const retryPatience = 2 * time.Second
 
 // clientHabit is how an endpoint client treats its connection.
@@ -108,7 +109,7 @@ func (r *retrier) judge(w *World, rules liveness.Rules, now time.Duration) (*pro
 	if r.silent != nil {
 		member.Silence = time.Duration(r.entry.local() - r.silentAt)
 	}
-	crashed := member.Silence >= retryPatience && !node.Leaving && !node.Handshake
+	crashed := member.Silence >= min(retryPatience, rules.NodeTimeout) && !node.Leaving && !node.Handshake
 	r.timedOut = r.timedOut || r.failed && crashed
 	survey := rules.Survey(v.State, []liveness.Member{member})
 	return owner, r.waiter.Judge(now, &survey, []*topology.Node{node})
