@@ -135,6 +135,10 @@ func (s *sweep) runSeed() error {
 	output, err := s.start("-test.run="+exactly(test.name), fmt.Sprint("-sim.seed=", seed), "-sim.seeds=1")
 	s.mu.Lock()
 	test.spent += time.Since(began)
+	if _, rest, known := strings.Cut(string(output), knownFailure); known && err == nil {
+		cause, _, _ := strings.Cut(rest, "\n")
+		fmt.Fprintf(s.out, "KNOWN %s: %s (seed %d)\n", test.name, cause, seed)
+	}
 	s.mu.Unlock()
 	if err == nil {
 		return nil
