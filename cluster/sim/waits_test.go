@@ -13,7 +13,7 @@ func waitsPlan(seed uint64, ablate bool) Plan {
 }
 
 func TestWaitsOfLostEntryNodesEnd(t *testing.T) {
-	total := runSeeds(t, seedCount(6, 2), func(seed uint64) Plan { return waitsPlan(seed, false) })
+	total := runSeeds(t, seedCount(6, 3), func(seed uint64) Plan { return waitsPlan(seed, false) })
 	needManySeeds(t)
 	require.Positive(t, total.endedWaits)
 	require.Positive(t, total.droppedRequests)
