@@ -33,6 +33,9 @@ type occurrence struct {
 
 func (o *occurrence) jump() Tick { return o.to - o.from }
 
+// spans reports whether b is in the segment, and not newer than its bases.
+func (o *occurrence) spans(b Base) bool { return o.start <= b.Seq && b.Seq <= o.bases[0].Seq }
+
 // confirmed reports whether the archiver's clock agreed with that of the primaries.
 func (o *occurrence) confirmed() bool {
 	return slices.ContainsFunc(o.bases, func(b Base) bool { return b.skew().Abs() <= clockTolerance })
@@ -41,8 +44,12 @@ func (o *occurrence) confirmed() bool {
 // misdated reports whether the segment began after tick, and has that tick only because the primaries' clocks were behind.
 func (o *occurrence) misdated(tick Tick) bool {
 	takenInTime := func(b Base) bool { return b.Taken.Sub(tick.End()) <= clockTolerance }
-	takenLater, setBack := !slices.ContainsFunc(o.bases, takenInTime), o.previous >= tick
-	return takenLater && (setBack || o.jump() > 0) || setBack && o.to > o.previous
+	takenLater := !slices.ContainsFunc(o.bases, takenInTime)
+	setBack := o.previous >= tick
+	// A jump over the tick is the correction of a clock if it returns to the preceding segment's time, or makes up for the base's skew.
+	returns := o.from < o.previous && o.previous < o.to
+	catchesUp := o.jump() > 0 && o.to.End().Sub(o.from.End()) >= -o.bases[0].skew()-clockTolerance
+	return returns || takenLater && (setBack || catchesUp)
 }
 
 // compare puts the more credible occurrence first.
@@ -77,7 +84,7 @@ func chooseOccurrence(all []*occurrence, tick Tick) (_ *occurrence, warnings []s
 			o.bases[0].skew().Abs().Round(time.Second)))
 	}
 	if o.jump() > 0 {
-		warnings = append(warnings, fmt.Sprintf("the archiver stored nothing from %v to %v; if a clock jumped ahead then, the data is that of the former time", o.from, o.to))
+		warnings = append(warnings, fmt.Sprintf("one object of the log covers %v to %v; if a clock jumped ahead then, the data is that of the former time", o.from, o.to))
 	}
 	return o, warnings, nil
 }
@@ -131,6 +138,28 @@ func (l Log) findTick(ctx context.Context, o *occurrence, tick Tick, last int64)
 	return true, err
 }
 
+// jumpWasUndone reports whether o only jumped over tick, and a later segment up to the object last began again before it. The data of
+// that time is then in the later segment, or in none.
+func (l Log) jumpWasUndone(ctx context.Context, o *occurrence, tick Tick, last int64) (bool, error) {
+	if o.jump() == 0 {
+		return false, nil
+	}
+	for next := last + 1; ; {
+		end, err := l.segmentEnd(ctx, next)
+		if err != nil || end.Start <= o.start {
+			return false, err
+		}
+		start, err := l.Header(ctx, end.Start)
+		if storageFailed(err) {
+			return false, err
+		}
+		if err == nil && o.from < start.Tick && start.Tick <= tick {
+			return true, nil
+		}
+		next = end.Start
+	}
+}
+
 // segmentEnd returns the header before the Start object start. It is zero if there is none, or if it cannot be used.
 func (l Log) segmentEnd(ctx context.Context, start int64) (Header, error) {
 	if start <= 1 {
@@ -150,13 +179,22 @@ func (p *Point) basesFor(ctx context.Context, bases []Base, last int64) (_ []Bas
 		return nil, false, err
 	}
 	var all []*occurrence
+	segmentLast := last
 	for _, o := range segments {
-		if reaches, err := p.log.findTick(ctx, o, p.Tick, last); err != nil {
+		reaches, err := p.log.findTick(ctx, o, p.Tick, segmentLast)
+		if err != nil {
 			return nil, false, err
+		}
+		undone, err := p.log.jumpWasUndone(ctx, o, p.Tick, last)
+		if err != nil {
+			return nil, false, err
+		}
+		if undone {
+			bases = slices.DeleteFunc(bases, o.spans)
 		} else if reaches {
 			all = append(all, o)
 		}
-		last = o.start - 1
+		segmentLast = o.start - 1
 	}
 	if len(all) == 0 {
 		return bases, false, nil
@@ -167,6 +205,6 @@ func (p *Point) basesFor(ctx context.Context, bases []Base, last int64) (_ []Bas
 	}
 	p.Warnings = warnings
 	return slices.DeleteFunc(bases, func(b Base) bool {
-		return slices.ContainsFunc(segments, func(o *occurrence) bool { return o != chosen && o.start <= b.Seq && b.Seq <= o.bases[0].Seq })
+		return slices.ContainsFunc(segments, func(o *occurrence) bool { return o != chosen && o.spans(b) })
 	}), true, nil
 }

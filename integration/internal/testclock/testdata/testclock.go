@@ -10,6 +10,8 @@ import (
 var runtimeClock uintptr
 
 // For testclock_amd64.s.
+//
+//nolint:unused // only the assembly reads them
 var (
 	testClockReal   uintptr        // the kernel's clock_gettime
 	testClockOffset unsafe.Pointer // to the seconds to add
