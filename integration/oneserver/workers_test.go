@@ -48,6 +48,8 @@ func TestDepartedWorkersGetNoJob(t *testing.T) {
 	leave := func(worker net.Conn, count string, pushAndResume func()) {
 		t.Helper()
 		require.NoError(t, worker.Close())
+		// The entry node keeps a client while an attempt across shards is unanswered.
+		proc.Poll(100*time.Millisecond, func() bool { return entry.Number("endpoint_clients") == 0 })
 		pushAndResume()
 		entry.AwaitInfo("endpoint_clients", "0")
 		require.Equal(t, "1", replyTo(endpoint, count))
@@ -79,11 +81,20 @@ func TestDepartedWorkersGetNoJob(t *testing.T) {
 			require.NoError(t, err)
 		})
 	}
-	t.Log("a pause counts as blocking, so the entry node does not wait for the limit")
-	owner.Must("CLIENT", "PAUSE", 600_000, "WRITE")
-	worker := sendRaw(t, endpoint, pops[0].pop)
-	entry.AwaitInfo("blocked_clients", "1")
-	leave(worker, pops[0].count, pushBehind(pops[0].push, unpause))
+	t.Log("a pause ends right after the worker has left")
+	for range 3 {
+		require.Equal(t, "(nil)", endpoint.Do("BRPOP", "b", 0.001)) // leaves an open link
+		owner.Must("CLIENT", "PAUSE", 600_000, "WRITE")
+		worker := sendRaw(t, endpoint, pops[0].pop)
+		owner.AwaitInfo("blocked_clients", "1")
+		leave(worker, pops[0].count, func() {
+			require.NoError(t, producer.Send(strings.Fields(pops[0].push)...))
+			require.NoError(t, producer.Flush())
+			unpause()
+			_, err := producer.Receive()
+			require.NoError(t, err)
+		})
+	}
 
 	for _, p := range pops[:2] {
 		for _, earlier := range []string{"", "SET {b}earlier 1;"} {

@@ -134,7 +134,7 @@ func (w *worker) await(c *client, argv [][]byte, p *barrier.Probe) bool {
 	if !delayed {
 		return false
 	}
-	c.hook().Postponed(w.found, delay.Held)
+	c.hook().Postponed(delay.Held)
 	c.wait(w.keep(c, argv), atBarrier)           // the retry may be posted already, but it runs on this goroutine
 	if delay.Backpressure || c.hook().IsLink() { // the requests of a link's many clients must not reach the query buffer limit
 		c.conn.LimitInput()

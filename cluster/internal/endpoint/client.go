@@ -406,12 +406,9 @@ func (c *Client) try(ctx context.Context, a attempt) (result, error) {
 func (c *Client) send(r *request, a attempt) {
 	l, k := c.loop, a.link
 	l.refresh()
-	if r.blocks() {
-		if c.conn.abandoned() {
-			r.call.done(result{reason: errDropped})
-			return
-		}
-		c.task.sent = r
+	if r.blocks() && c.conn.abandoned() {
+		r.call.done(result{reason: errDropped})
+		return
 	}
 	if k == nil {
 		p := l.byID[a.node]
@@ -439,6 +436,7 @@ func (c *Client) send(r *request, a attempt) {
 		a.context.Flags |= dispatch.LinkMayWait
 	}
 	k.send(r, &a.context)
+	k.tieWhenWritten()
 }
 
 // Link is the connection to one node that holds a client's watches.

@@ -37,7 +37,7 @@ func (c *conn) nextAction() liveness.Action {
 		retried = time.Since(c.retry.since)
 	}
 	in := liveness.Input{
-		Now: now, Ended: c.inputEnded(), Throttled: c.socket.Throttled(), InFlight: len(c.inFlight) > 0,
+		Now: now, Ended: c.inputEnded(), Throttled: c.socket.Throttled(), Buffered: c.socket.Numbers().Qbuf, InFlight: len(c.inFlight) > 0,
 		Last: e.refusing.Load() || retried >= e.deps.Settings().RetryFor,
 	}
 	if in.Throttled && !in.InFlight {
@@ -135,12 +135,21 @@ func (c *conn) publishWait() {
 	}
 }
 
+// tieWhenWritten ties a dedicated link to its client if the last request is a blocking command.
+func (k *link) tieWhenWritten() {
+	if !k.ready || k.shared || k.sent.len() == 0 {
+		return
+	}
+	if r := k.sent.at(k.sent.len() - 1); r.blocks() {
+		k.socket.OnDrained(r.tieToClient)
+	}
+}
+
 // tieToClient lets the owner of a blocking command see that its client has disconnected, even while this loop or the owner's is busy.
-// It shuts down only the sending side of the link, so a reply that is on its way still reaches a half-closed client.
+// It shuts down only the sending side of the link, so the owner still answers a command that finds its data at once.
 func (r *request) tieToClient() {
 	k, s := r.link, r.call
-	written := k != nil && k.ready && !k.closed && k.socket.Pending() == 0
-	if !written || k.shared || s.tie != nil || s.conn.closed {
+	if k == nil || s.conn.closed { // it has ended
 		return
 	}
 	c, socket, relay := s.conn, s.conn.socket, &k.peer.loop.e.hangups

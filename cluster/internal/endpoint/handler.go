@@ -131,10 +131,9 @@ type task struct {
 	request *request // in the queue, if the unit came from there
 	silent  bool
 	bytes   int64
-	parked  []*link  // on which the client is known to be blocked
-	blocked bool     // dispatch.Entry.SetBlocked is in effect
-	blocks  bool     // the unit is a command that can block for data
-	sent    *request // the last attempt of such a command
+	parked  []*link // on which the client is known to be blocked
+	blocked bool    // dispatch.Entry.SetBlocked is in effect
+	blocks  bool    // the unit is a command that can block for data
 
 	hasValues     bool       // a tracked read has been answered, and the handler is about to pass the reply on
 	invalidations [][][]byte // that arrived since then; see conn.invalidate

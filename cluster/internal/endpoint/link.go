@@ -145,6 +145,7 @@ func (k *link) open() {
 	k.login = append(k.login, introduction...)
 	write(k.socket, k.backlog)
 	k.backlog = nil
+	k.tieWhenWritten()
 }
 
 func (k *link) loginReplied(reply Reply) {
@@ -300,7 +301,7 @@ func (s *callState) finish(k *link, res result) {
 	if s.tie != nil && k.peer.loop.e.hangups.Untie(s.tie) {
 		defer k.close() // it can send nothing more
 		k.retired = true
-		if res.reply == nil && !s.conn.closed { // the owner has dropped the command of a client that has left
+		if res.lost && !s.conn.closed { // the owner has dropped the command of a client that has left
 			s.conn.hangUp()
 		}
 	}
@@ -340,17 +341,13 @@ func (k *link) pushed(words []resp.Value) {
 			r.call.conn.notePublish(k.peer.node.ID)
 		}
 	case len(words) > 0 && words[0].Text() == dispatch.LinkParked && k.sent.len() > 0 && k.sent.at(0).call != nil:
-		r := k.sent.at(0)
-		s := r.call
+		s := k.sent.at(0).call
 		s.parked = true
 		if len(words) > 1 {
 			s.resume = resp.AppendCommandStrings(nil, resp.Value{Elems: words[1:]}.Texts()...)
 		}
 		if s.conn != nil {
 			s.conn.parkedOn(s.task, k)
-			if r.blocks() {
-				r.tieToClient()
-			}
 		}
 	}
 }

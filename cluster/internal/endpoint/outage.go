@@ -121,9 +121,6 @@ func (l *loop) reviewWaits() {
 			continue
 		}
 		overdue = overdue || age >= liveness.DelayLimit
-		if t := c.task; t != nil && t.sent != nil && c.wait.Late(l.now()) {
-			t.sent.tieToClient()
-		}
 		outage := c.judgeWait(nil)
 		if c.wait.Review(l.now(), outage, c.inputEnded()) {
 			departed[c] = true

@@ -14,11 +14,15 @@ import (
 //     abandoned attempt must not run after the failover.
 //   - It is a blocking command that has not found its data at once. It would take an element that no worker receives.
 
+// promptLimit is the time in which a blocking command counts as finding its data at once.
+const promptLimit = 200 * time.Millisecond
+
+// After an outage, an entry node reads a throttled client's backlog to find the end of its input. A backlog arrives at the speed of the
+// network, and a live client's new requests are usually slower. Reading therefore ends when readAheadStep brings less than backlogBytes.
 const (
-	// PromptLimit is the time in which a blocking command counts as finding its data at once.
-	PromptLimit = 200 * time.Millisecond
-	// ReadAheadTime is how long an entry node reads a throttled client's backlog after an outage, to find the end of its input.
-	ReadAheadTime = 200 * time.Millisecond
+	readAheadStep  = 200 * time.Millisecond
+	backlogBytes   = 512 << 10
+	readAheadLimit = 2 * time.Second
 )
 
 // Kind says how the entry node runs a request.
@@ -54,6 +58,8 @@ type Input struct {
 	Ended bool
 	// Throttled says that the entry node has stopped reading, so the end of the input may be behind data that is still unsent.
 	Throttled bool
+	// Buffered is the size of the input that has been read and has not run.
+	Buffered int64
 	// Outage is the current result of Judge. It matters only with Throttled.
 	Outage Outage
 	// InFlight says that other requests of the client are unanswered.
@@ -72,11 +78,14 @@ type Waiter struct {
 	firstFailure, lastFailure time.Duration // of the consecutive attempts that met obstacle
 
 	outage    bool // it stays set after the outage has ended, because the client may have left just before that
-	blocked   bool // the request has found no data, or waits for a pause
+	blocked   bool // the request has found no data
 	committed bool // a part of the request has taken effect
 	dropped   bool
 
-	readAheadUntil time.Duration // 0 before reading ahead
+	readAhead struct {
+		began, grewAt time.Duration // began is 0 before the start
+		buffered      int64         // at grewAt
+	}
 
 	// stale outlasts the request. The input ended while an earlier request was delayed, so no later one finds its data at once.
 	stale bool
@@ -106,7 +115,7 @@ func (w *Waiter) Failed(now time.Duration, obstacle Obstacle) {
 	w.obstacle, w.lastFailure = obstacle, now
 }
 
-// Blocked records that the request waits for data or for a pause.
+// Blocked records that the request waits for data.
 func (w *Waiter) Blocked() { w.blocked = true }
 
 // Committed records that a part of the request has taken effect, so the rest must run too.
@@ -144,12 +153,12 @@ func (w *Waiter) Watchful() bool { return !w.committed && (w.outage || w.kind ==
 
 // NeedsClient reports whether the request is dropped if the client's input has ended.
 func (w *Waiter) NeedsClient(now time.Duration) bool {
-	return w.Watchful() && (w.outage || w.Late(now))
+	return w.Watchful() && (w.outage || w.late(now))
 }
 
-// Late reports whether the request is a blocking command that has not found its data at once.
-func (w *Waiter) Late(now time.Duration) bool {
-	return w.kind == Blocking && (w.blocked || w.stale || w.Age(now) >= PromptLimit)
+// late reports whether the request is a blocking command that has not found its data at once.
+func (w *Waiter) late(now time.Duration) bool {
+	return w.kind == Blocking && (w.blocked || w.stale || w.Age(now) >= promptLimit)
 }
 
 // Abandon drops the request if it needs its client and the input has ended, and reports whether it did.
@@ -165,8 +174,8 @@ func (w *Waiter) Review(now time.Duration, outage Outage, ended bool) (recall bo
 	if !ended {
 		return false
 	}
-	w.stale = w.stale || w.Age(now) >= PromptLimit
-	return w.Watchful() && (outage != NoOutage || w.Late(now))
+	w.stale = w.stale || w.Age(now) >= promptLimit
+	return w.Watchful() && (outage != NoOutage || w.late(now))
 }
 
 // Next decides about the request between two attempts.
@@ -192,9 +201,13 @@ func (w *Waiter) Next(in Input) Action {
 // lookForEnd reads a throttled client's backlog once the outage has ended. Reading earlier would only let a client that is still
 // present fill the buffers again.
 func (w *Waiter) lookForEnd(in Input) Action {
-	if w.readAheadUntil != 0 {
-		// Throttled now means that the entry node has read as much as it may.
-		if in.Throttled || in.Now >= w.readAheadUntil {
+	r := &w.readAhead
+	if r.began != 0 {
+		if in.Buffered-r.buffered >= backlogBytes {
+			r.grewAt, r.buffered = in.Now, in.Buffered
+		}
+		full := in.Throttled // the entry node has read as much as it may
+		if full || in.Now-r.grewAt >= readAheadStep || in.Now-r.began >= readAheadLimit {
 			return Send
 		}
 		return Defer
@@ -205,6 +218,6 @@ func (w *Waiter) lookForEnd(in Input) Action {
 	if in.Outage == Down {
 		return Defer
 	}
-	w.readAheadUntil = in.Now + ReadAheadTime
+	r.began, r.grewAt, r.buffered = in.Now, in.Now, in.Buffered
 	return ReadAhead
 }

@@ -80,12 +80,12 @@ func TestTheEndOfTheInputDropsOnlyRequestsThatNeedTheirClient(t *testing.T) {
 		"a transaction that has run":  {Handled, []event{ownerLost, (*Waiter).Committed}, 0, Send},
 		"a handler that shows a wait": {Handled, []event{(*Waiter).Blocked}, time.Minute, Send},
 
-		"a prompt pop":                   {Blocking, nil, PromptLimit - 1, Send},
-		"a delayed pop":                  {Blocking, nil, PromptLimit, Drop},
+		"a prompt pop":                   {Blocking, nil, promptLimit - 1, Send},
+		"a delayed pop":                  {Blocking, nil, promptLimit, Drop},
 		"a pop that has blocked":         {Blocking, []event{(*Waiter).Blocked}, 0, Drop},
 		"a prompt pop in a crash":        {Blocking, []event{ownerLost}, 0, Drop},
-		"a pop behind a prompt request":  {Pipelined, []event{thenBlocking(PromptLimit - 1)}, PromptLimit, Send},
-		"a pop behind a delayed request": {Pipelined, []event{thenBlocking(PromptLimit)}, PromptLimit, Drop},
+		"a pop behind a prompt request":  {Pipelined, []event{thenBlocking(promptLimit - 1)}, promptLimit, Send},
+		"a pop behind a delayed request": {Pipelined, []event{thenBlocking(promptLimit)}, promptLimit, Drop},
 	} {
 		w := waiterAfter(c.kind, c.events...)
 		require.Equal(t, Send, w.Next(Input{Now: start + c.age}), "%s: the client is present", name)
@@ -104,12 +104,18 @@ func TestReadingAheadAfterAnOutage(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"a quiet client": {{Input{Outage: Down}, Send}},
 		"a busy client": {
-			{throttled(Down), Defer}, {throttled(NoOutage), ReadAhead}, {Input{Now: ReadAheadTime - 1}, Defer}, {Input{Now: ReadAheadTime}, Send},
+			{throttled(Down), Defer}, {throttled(NoOutage), ReadAhead}, {Input{Now: readAheadStep - 1}, Defer},
+			{Input{Now: readAheadStep, Buffered: backlogBytes - 1}, Send},
 		},
-		"a departed client":         {{throttled(Impaired), ReadAhead}, {Input{}, Defer}, {Input{Ended: true}, Drop}},
-		"a backlog beyond the room": {{throttled(NoOutage), ReadAhead}, {throttled(NoOutage), Send}},
-		"the last attempt":          {{Input{Throttled: true, Outage: Down, Last: true}, Send}, {Input{Ended: true, Last: true}, Drop}},
-		"unanswered requests":       {{Input{InFlight: true, Ended: true}, Defer}, {Input{Ended: true}, Drop}},
+		"a backlog on a slow link": {
+			{throttled(NoOutage), ReadAhead}, {Input{Now: readAheadStep, Buffered: backlogBytes}, Defer},
+			{Input{Now: 2 * readAheadStep, Buffered: 2 * backlogBytes}, Defer}, {Input{Now: 3 * readAheadStep, Ended: true}, Drop},
+		},
+		"a client that never slows down": {{throttled(NoOutage), ReadAhead}, {Input{Now: readAheadLimit, Buffered: 20 * backlogBytes}, Send}},
+		"a departed client":              {{throttled(Impaired), ReadAhead}, {Input{}, Defer}, {Input{Ended: true}, Drop}},
+		"a backlog beyond the room":      {{throttled(NoOutage), ReadAhead}, {throttled(NoOutage), Send}},
+		"the last attempt":               {{Input{Throttled: true, Outage: Down, Last: true}, Send}, {Input{Ended: true, Last: true}, Drop}},
+		"unanswered requests":            {{Input{InFlight: true, Ended: true}, Defer}, {Input{Ended: true}, Drop}},
 	} {
 		w := waiterAfter(Pipelined, refused, ownerLost)
 		for i, s := range steps {
@@ -132,8 +138,8 @@ func TestRecall(t *testing.T) {
 		"an outage":                  {waiterAfter(Pipelined, ownerLost), 0, Down, true},
 		"an outage that has ended":   {waiterAfter(Pipelined, ownerLost), 0, NoOutage, false},
 		"a transaction that has run": {waiterAfter(Handled, ownerLost, (*Waiter).Committed), 0, Down, false},
-		"a prompt pop":               {waiterAfter(Blocking), PromptLimit - 1, NoOutage, false},
-		"a delayed pop":              {waiterAfter(Blocking), PromptLimit, NoOutage, true},
+		"a prompt pop":               {waiterAfter(Blocking), promptLimit - 1, NoOutage, false},
+		"a delayed pop":              {waiterAfter(Blocking), promptLimit, NoOutage, true},
 	} {
 		require.False(t, c.w.Review(start+c.age, c.outage, false), "%s: the client is present", name)
 		require.Equal(t, c.want, c.w.Review(start+c.age, c.outage, true), name)

@@ -5,6 +5,7 @@ package forwarding
 
 import (
 	"slices"
+	"time"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -226,26 +227,22 @@ func (h *Hook) DeclineInterrupted(mark int) bool {
 	return true
 }
 
-// Postponed records that the barrier has delayed cmd. held says that a transaction on one of its slots is the cause, which is brief.
-// Otherwise a blocking command counts as blocked, so that the entry node closes the link as soon as the client leaves.
-func (h *Hook) Postponed(cmd *command.Command, held bool) {
-	if h == nil {
-		return
-	}
-	h.held = held
-	if !held && h.popsForClient(cmd.Flags) {
-		h.Parked(cmd, nil)
+// Postponed records that the barrier has delayed the request. held says that a transaction on one of its slots is the cause.
+func (h *Hook) Postponed(held bool) {
+	if h != nil {
+		h.held = held
 	}
 }
 
-// ClientLeft reports whether a blocking command that removes data must not run, because the entry node has closed its link.
+// stalePop is the age from which a blocking command no longer counts as finding its data at once.
+const stalePop = 200 * time.Millisecond
+
+// ClientLeft reports whether a blocking command that removes data must not run. That is so if its client's input has ended and this
+// node was slow to reach it, because the data may have been pushed after the client left.
 func (h *Hook) ClientLeft(flags command.Flags) bool {
-	return h.popsForClient(flags) && server.PeerClosed(h.conn)
-}
-
-func (h *Hook) popsForClient(flags command.Flags) bool {
 	const pops = command.Blocking | command.Write
-	return h.IsLink() && h.MayWait() && flags&pops == pops
+	ownsLink := h.IsLink() && h.MayWait()
+	return ownsLink && flags&pops == pops && server.PeerClosed(h.conn) && inputAge(h.conn.FD()) >= stalePop
 }
 
 // Parking subtracts the time that a retried command has already waited from its timeout.

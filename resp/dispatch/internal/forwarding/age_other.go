@@ -1,0 +1,8 @@
+//go:build !linux
+
+package forwarding
+
+import "time"
+
+// inputAge is always 0, because only Linux reports it.
+func inputAge(int) time.Duration { return 0 }
