@@ -19,12 +19,14 @@ const (
 )
 
 // lateSpell is a series of stalls of one replica. They share one extension, so a replica that catches up between its stalls
-// cannot block commits again and again.
+// cannot block commits again and again. That holds only while the other voters answer within the ack timeout. Otherwise the primary
+// may be losing packets, and each stall gets its own extension.
 type lateSpell struct {
-	late       bool // at the last observation
-	lateAt     Mono // the last time at which it was late
-	stallSince Mono // when commits began to wait in the last stall
-	waited     Mono // how long commits have waited in all stalls
+	late        bool // at the last observation
+	lateAt      Mono // the last time at which it was late
+	stallSince  Mono // when commits began to wait in the last stall
+	waited      Mono // how long commits have waited in all stalls since countedFrom
+	countedFrom Mono // the start of the spell, or when the other voters last failed to answer in time
 
 	excusedBy []bus.NodeID // the voters whose unreliable links have extended the wait
 	usedUp    bool         // the extension is over
@@ -69,16 +71,26 @@ func (l *leader) trackSpells() {
 			if s.spells == nil {
 				s.spells = map[bus.NodeID]*lateSpell{}
 			}
-			s.spells[x.ID] = &lateSpell{}
+			s.spells[x.ID] = &lateSpell{countedFrom: l.now}
 		}
 	}
 	for id, spell := range s.spells {
 		late := slices.ContainsFunc(s.required.Members, func(x bus.Member) bool { return x.ID == id && l.dataSideReports(l.data.report.Late, x) })
 		spell.observe(late, l.now, l.ackTimeout())
+		if !l.quorumAnsweredSince(spell.countedFrom, id) {
+			spell.waited, spell.usedUp, spell.countedFrom = 0, false, l.now
+		}
 		if l.now-spell.lateAt > spellTimeouts*l.t() {
 			delete(s.spells, id)
 		}
 	}
+}
+
+// quorumAnsweredSince reports whether a quorum without the replica has answered every probe within the ack timeout since then.
+func (l *leader) quorumAnsweredSince(since Mono, replica bus.NodeID) bool {
+	return l.chosen.quorumOf(func(id bus.NodeID) bool {
+		return id == l.self || id != replica && !l.roundTripsTo(id).timedOutSince(since, l.now, l.ackTimeout())
+	})
 }
 
 // extendsWait reports whether this primary keeps waiting for the late replica q, and notes the voters that are the reason.
@@ -86,7 +98,8 @@ func (l *leader) extendsWait(q *peer, spell *lateSpell) bool {
 	if l.cfg.AckTimeout > 0 || q == nil || q.failed {
 		return false
 	}
-	spell.usedUp = spell.usedUp || spell.waited >= l.t()+l.ackTimeout() || l.replicaFrozen(q, spell)
+	waited := max(spell.waited, spell.lateAt-spell.stallSince)
+	spell.usedUp = spell.usedUp || waited >= l.t()+l.ackTimeout() || l.replicaFrozen(q, spell)
 	if spell.usedUp {
 		return false
 	}

@@ -23,7 +23,8 @@ type roundTrips struct {
 	samples int
 	penalty int // the prompt round trips that are needed before the link is reliable
 
-	stalledAt Mono // the end of the last wait for an answer, or pause between requests, that exceeded the ack timeout
+	timedOutAt Mono // the end of the last wait for an answer that exceeded the ack timeout
+	resumedAt  Mono // the end of the last such pause between requests
 
 	sentAt       Mono // the last request
 	pendingSince Mono // the oldest unanswered request; 0 if there is none
@@ -31,7 +32,7 @@ type roundTrips struct {
 
 func (r *roundTrips) sent(now, ackTimeout Mono) {
 	if now-r.sentAt > ackTimeout {
-		r.stalledAt = now
+		r.resumedAt = now
 	}
 	r.sentAt = now
 	if r.pendingSince == 0 {
@@ -45,7 +46,7 @@ func (r *roundTrips) answered(sentAt, now, margin, ackTimeout Mono) {
 		return
 	}
 	if r.overdue(now, ackTimeout) {
-		r.stalledAt = now
+		r.timedOutAt = now
 	}
 	if r.overdue(now, margin) {
 		r.penalty = min(r.penalty+latePenalty, maxPenalty)
@@ -71,7 +72,12 @@ func (r *roundTrips) reliable(now, margin Mono) bool {
 
 // steadySince reports whether the voter has been probed since the given time, and has always answered within the ack timeout.
 func (r *roundTrips) steadySince(since, now, ackTimeout Mono) bool {
-	return r.samples > 0 && r.stalledAt < since && !r.overdue(now, ackTimeout)
+	return r.samples > 0 && r.resumedAt < since && !r.timedOutSince(since, now, ackTimeout)
+}
+
+// timedOutSince reports whether an answer has taken longer than the ack timeout since the given time.
+func (r *roundTrips) timedOutSince(since, now, ackTimeout Mono) bool {
+	return r.timedOutAt >= since || r.overdue(now, ackTimeout)
 }
 
 // roundTripMargin is at most 100 ms by default, which is half of TCP's shortest retransmission timeout.

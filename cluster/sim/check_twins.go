@@ -66,7 +66,7 @@ func (c *cloneRecords) proposed(p *proc, votes *ballotBox) {
 // connected notes a new connection between x and y.
 func (c *cloneRecords) connected(x, y *proc) {
 	for _, pair := range [][2]*proc{{x, y}, {y, x}} {
-		if other := pair[1].twin; other != nil && other.up && !x.w.net.reach(pair[0], other) {
+		if other := pair[1].twin; other != nil && other.up && (!x.w.net.passes(pair[0], other) || !x.w.net.passes(other, pair[0])) {
 			c.met = append(c.met, pair)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 )
@@ -160,9 +161,8 @@ func TestFrozenReplicaIsRemovedDespiteABusyVoter(t *testing.T) {
 
 func TestStallingReplicaGetsOneExtension(t *testing.T) {
 	for name, c := range map[string]struct{ witnessStall, replicaStall, limit core.Mono }{
-		"short stalls":                   {150 * ms, 2 * core.Second, 18 * core.Second},
-		"long stalls":                    {150 * ms, 4 * core.Second, 5 * core.Second},
-		"the witness stalls for 1 s too": {core.Second, 4 * core.Second, 21 * core.Second},
+		"short stalls": {150 * ms, 2 * core.Second, 18 * core.Second},
+		"long stalls":  {150 * ms, 4 * core.Second, 5 * core.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o, _, replica, witness := witnessedShard(t, 1)
@@ -176,6 +176,22 @@ func TestStallingReplicaGetsOneExtension(t *testing.T) {
 			require.Less(t, blocked, c.limit)
 		})
 	}
+}
+
+func TestLastingPacketLossDoesNotUseUpTheExtension(t *testing.T) {
+	o, primary, _, _ := witnessedShard(t, 1)
+	w := o.w
+	w.net.packetLoss, primary.touched = map[*proc]int{primary: 30}, core.Never
+	const samples = 100
+	removed := 0
+	for range samples {
+		w.run(8 * w.p.T / samples)
+		if len(primary.insp.Rec.ISR) < 2 {
+			removed++
+		}
+	}
+	require.Nil(t, w.bad)
+	require.Less(t, removed, samples/20, lastRemoval(w))
 }
 
 // knownFailure begins a line by which a test tells the sweep of a failure whose cause docs/internals/testing.md lists.
@@ -192,7 +208,8 @@ func TestLossyPrimaryWithAWitnessIsReplaced(t *testing.T) {
 			o.cut(func(x, _ *proc) bool { return x == primary })
 			served, removal := w.until(3*w.p.T, replica.serves), lastRemoval(w)
 			require.Nil(t, w.bad)
-			lossUnnoticed := removal != "" && !strings.Contains(removal, "extended the wait")
+			removedAtOnce := strings.Contains(removal, "delayed a commit") && !strings.Contains(removal, "extended the wait")
+			lossUnnoticed := removedAtOnce && !slices.ContainsFunc(primary.insp.Rec.ISR, func(m bus.Member) bool { return m.ID == replica.id })
 			if !served && lossUnnoticed && *simSeeds == 1 { // the usual seeds must all pass, so a lost extension is not excused
 				fmt.Println(knownFailure + "the probes missed the primary's packet loss")
 				continue
