@@ -9,7 +9,7 @@
 #   scripts/soak.sh standby [rounds]            starts a standby and backs it up, beside two busy loops per CPU
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
-#   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 1
+#   scripts/soak.sh apps [names] [shards] [parallel]  e.g. scripts/soak.sh apps 'sidekiq|celery' 1
 #   scripts/soak.sh clients [rounds]            client libraries with default settings, through failovers and a reshard
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
 #   scripts/soak.sh containers [tests]          the image under Docker or Podman, e.g. scripts/soak.sh containers Swap
@@ -82,18 +82,19 @@ fuzz() {
   return $failed
 }
 
-# Runs the applications whose name matches $1 on the endpoint of a cluster with $2 shards (default: 3).
+# Runs the applications whose name matches $1 on the endpoint of a cluster with $2 shards (default: 3). A third
+# argument sets cluster-endpoint-parallel.
 # The name "manual" selects the manual's long examples. The Java one needs Jedis and its dependencies on CLASSPATH.
 apps() (
   install_apps || exit
   failed=0
-  go test ./integration/apps -count=1 -v -timeout 0 -apps="$1" -apps.shards="$2" || failed=1
+  go test ./integration/apps -count=1 -v -timeout 0 -apps="$1" -apps.shards="$2" ${3:+-apps.parallel} || failed=1
   [[ ! manual =~ $1 ]] || go test ./integration/readme -count=1 -v -timeout 0 -run TestLong -long || failed=1
   exit $failed
 )
 
 if [ "${1:-}" = apps ]; then
-  apps "${2:-.}" "${3:-3}"
+  apps "${2:-.}" "${3:-3}" "${4:-}"
   exit
 fi
 
