@@ -22,8 +22,8 @@ type SetProbe struct {
 
 	// For a join of two tables:
 	walked *table
-	place  int // in the directory of walked, after the current chunk
-	at, n  int // the next item of that chunk, and its number of items
+	next   uint64 // the lowest hash after the current chunk of walked
+	at, n  int    // the next item of that chunk, and its number of items
 	common [chunkItems]bool
 }
 
@@ -56,8 +56,8 @@ func (p *SetProbe) Next(member []byte) bool {
 // joinChunk advances to the next chunk and marks its common members. All tables use one hash function, so only the chunks of
 // the other table that cover the same hashes are relevant.
 func (p *SetProbe) joinChunk() {
-	c, first := p.walked.dir[p.place], p.walked.hashAt(p.place)
-	p.place += 1 << (p.walked.bits - c.depth)
+	c, first := p.walked.at(p.next), p.next
+	p.next = c.after(first)
 	p.at, p.n = 0, int(c.n)
 	clear(p.common[:])
 	for h := first; ; {

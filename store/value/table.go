@@ -22,7 +22,8 @@ import (
 // is full is split in two by the next bit of the hash; when it has used all bits of the
 // directory, the directory doubles. So growing never moves more than one chunk and, rarely, a
 // row of pointers (a million members: 256 KiB), and shrinking is the same backwards. Each chunk
-// is one block (table_chunk.go).
+// is one block (table_chunk.go). While the depths of the chunks differ widely, a trie chooses the
+// place instead (table_trie.go).
 //
 // # Copies
 //
@@ -38,11 +39,12 @@ type table struct {
 	dir   []chunk     // 1<<bits places; a chunk of depth d has 1<<(bits-d) of them, side by side
 	first [1]chunk    // dir while it has one place
 	times *expiryTree // nil until an item has had an expiry time
+	trie  *trie       // nil if the first bits of a hash are its place
 
 	typ       Type // Hash: items have values; or Set
 	bits      uint8
-	dirShared bool  // dir and times belong to a clone too
-	deep      int32 // how many chunks have depth == bits
+	dirShared bool  // dir, times and trie belong to a clone too
+	deep      int32 // how many chunks have depth == bits; 0 with a trie
 	n         int
 	bigSlots  int // the sum over all chunks
 	owner     pool.Owner
@@ -114,6 +116,9 @@ func (t *table) MemBytes() int64 {
 	if t.times != nil {
 		n += int(unsafe.Sizeof(*t.times)) + 8*len(*t.times)
 	}
+	if t.trie != nil {
+		n += t.trie.memBytes()
+	}
 	return int64(n) + t.owner.Bytes()
 }
 
@@ -135,7 +140,7 @@ func (t *table) Owner() *pool.Owner { return &t.owner }
 func (t *table) Walk(h uint64, v *pool.Visitor) uint64 {
 	for !v.Spent() {
 		c := t.at(h)
-		next, bigs, shared := h|(1<<(64-c.depth)-1)+1, c.bigs(), t.owner.Shared(&c.block)
+		next, bigs, shared := c.after(h), c.bigs(), t.owner.Shared(&c.block)
 		unshare := func() {
 			if shared {
 				bigs, shared = slices.Clone(bigs), false
@@ -165,10 +170,12 @@ func (t *table) Walk(h uint64, v *pool.Visitor) uint64 {
 	return h
 }
 
-// hashAt is the lowest hash that leads to a place of the directory.
-func (t *table) hashAt(place int) uint64 { return uint64(place) << (64 - t.bits) }
-
-func (t *table) at(h uint64) chunk { return t.dir[h>>(64-t.bits)] }
+func (t *table) at(h uint64) chunk {
+	if t.trie != nil {
+		return t.dir[t.trie.place(h)]
+	}
+	return t.dir[h>>(64-t.bits)]
+}
 
 func (t *table) hasValues() bool { return t.typ == Hash }
 
@@ -294,17 +301,33 @@ func (t *table) writable(c chunk) chunk {
 	return c
 }
 
+// places is the number of places of a chunk of a depth.
+func (t *table) places(depth uint8) int {
+	if t.trie != nil {
+		return 1
+	}
+	return 1 << (t.bits - depth)
+}
+
 // span is the first of the places of chunks of a depth that h has, and how many they are.
 func (t *table) span(h uint64, depth uint8) (from, n int) {
-	n = 1 << (t.bits - depth)
+	if t.trie != nil {
+		return t.trie.place(h), 1
+	}
+	n = t.places(depth)
 	return int(h>>(64-t.bits)) &^ (n - 1), n
+}
+
+// unshareDir copies the directory if a clone uses it too.
+func (t *table) unshareDir() {
+	if t.dirShared {
+		t.setDir(t.bits)
+	}
 }
 
 // place puts c where h leads to, and records its earliest expiry time.
 func (t *table) place(h uint64, c chunk) {
-	if t.dirShared {
-		t.setDir(t.bits)
-	}
+	t.unshareDir()
 	if t.times == nil && c.next != 0 {
 		t.times = newExpiryTree(len(t.dir), func(int) int64 { return 0 })
 	}
@@ -316,7 +339,8 @@ func (t *table) place(h uint64, c chunk) {
 	}
 }
 
-// setDir replaces the directory by a private one with 1<<bits places. REQUIRES: no chunk is deeper than bits.
+// setDir replaces the directory by a private one with 1<<bits places. REQUIRES: no chunk is deeper than bits, or, with a
+// trie, bits is unchanged.
 func (t *table) setDir(bits uint8) {
 	old := func(i int) int { return i << t.bits >> bits }
 	dir := t.first[:]
@@ -332,15 +356,25 @@ func (t *table) setDir(bits uint8) {
 	if t.times != nil {
 		t.times = newExpiryTree(len(dir), func(i int) int64 { return t.times.get(old(i)) })
 	}
+	if t.trie != nil {
+		t.trie = t.trie.clone()
+	}
 	t.dir, t.bits, t.dirShared = dir, bits, false
 }
 
 // split divides the chunk of h in two.
 func (t *table) split(h uint64) {
 	c := t.at(h)
-	if c.depth == t.bits {
+	rebuild := false
+	switch {
+	case t.trie != nil:
+		t.unshareDir()
+		t.trie.split(h, c.depth)
+		rebuild = t.trie.nextPlace() == len(t.dir)
+	case c.depth == t.bits:
 		t.setDir(t.bits + 1)
 		t.deep = 0
+		rebuild = t.exceedsSpread()
 	}
 	depth := c.depth + 1
 	var sides, tags [chunkItems]uint8
@@ -363,7 +397,10 @@ func (t *table) split(h uint64) {
 	t.place(h&^bit, halves[0])
 	t.place(h|bit, halves[1])
 	t.freeChunk(c)
-	if depth == t.bits {
+	switch {
+	case rebuild:
+		t.rebuildDir()
+	case t.trie == nil && depth == t.bits:
 		t.deep += 2
 	}
 }
@@ -385,15 +422,36 @@ func (t *table) merge(h uint64, c chunk) bool {
 		}
 		side ^= 0x80
 	}
-	t.place(h, m)
+	t.placeMerged(h, m)
 	t.freeChunk(c)
 	t.freeChunk(other)
-	if depth == t.bits {
+	return true
+}
+
+// placeMerged puts m in the places of its two halves, and shrinks the directory if possible.
+func (t *table) placeMerged(h uint64, m chunk) {
+	if t.trie != nil {
+		t.unshareDir()
+		unused := t.trie.merge(h, m.depth)
+		t.dir[unused] = chunk{}
+		if t.times != nil {
+			t.times.set(unused, 0)
+		}
+		t.place(h, m)
+		if 8*t.trie.chunks <= len(t.dir) {
+			t.rebuildDir()
+		}
+		return
+	}
+	t.place(h, m)
+	if m.depth+1 == t.bits {
 		for t.deep -= 2; t.deep == 0; {
 			t.halve()
 		}
 	}
-	return true
+	if t.bits-m.depth > maxSpread {
+		t.rebuildDir()
+	}
 }
 
 // halve makes the directory half as large. REQUIRES: no chunk has the depth of the directory.
@@ -407,35 +465,35 @@ func (t *table) halve() {
 	})
 }
 
+// eachChunk visits the chunks in the order of hashes, until fn returns false.
 func (t *table) eachChunk(fn func(chunk) bool) bool {
-	for i := 0; i < len(t.dir); {
-		c := t.dir[i]
+	for h := uint64(0); ; {
+		c := t.at(h)
 		if !fn(c) {
 			return false
 		}
-		i += 1 << (t.bits - c.depth)
+		h = c.after(h)
+		if h == 0 {
+			return true
+		}
 	}
-	return true
 }
 
 // each visits all items, in the order of hashes' beginnings, until fn returns false.
 func (t *table) each(fn func(key, val []byte) bool) bool {
-	for i := 0; i < len(t.dir); {
-		c := t.dir[i]
+	return t.eachChunk(func(c chunk) bool {
 		for _, off := range c.offs() {
 			if !fn(c.item(int(off), t.hasValues())) {
 				return false
 			}
 		}
-		i += 1 << (t.bits - c.depth)
-	}
-	return true
+		return true
+	})
 }
 
 // eachTimed is each with the times at which items expire, 0 for never.
 func (t *table) eachTimed(fn func(key, val []byte, at int64) bool) bool {
-	for i := 0; i < len(t.dir); {
-		c := t.dir[i]
+	return t.eachChunk(func(c chunk) bool {
 		for _, off := range c.offs() {
 			key, end := c.str(int(off))
 			at := c.time(int(off))
@@ -447,9 +505,8 @@ func (t *table) eachTimed(fn func(key, val []byte, at int64) bool) bool {
 				return false
 			}
 		}
-		i += 1 << (t.bits - c.depth)
-	}
-	return true
+		return true
+	})
 }
 
 // filter returns a new table with the members of a set for which keep reports true. It copies chunk by chunk, without
@@ -459,9 +516,13 @@ func (t *table) filter(keep func(member []byte) bool) *table {
 	if to.dir = to.first[:]; t.bits > 0 {
 		to.dir = make([]chunk, len(t.dir))
 	}
+	if t.trie != nil {
+		to.trie = t.trie.clone()
+	}
 	var room [chunkItems]uint8
-	for place := 0; place < len(t.dir); place += 1 << (t.bits - t.dir[place].depth) {
-		from, kept, size := t.dir[place], room[:0], 0
+	first := uint64(0)
+	t.eachChunk(func(from chunk) bool {
+		kept, size := room[:0], 0
 		for i, off := range from.offs() {
 			if member, _ := from.str(int(off)); keep(member) {
 				kept, size = append(kept, uint8(i)), size+storedBytes(member)
@@ -472,18 +533,25 @@ func (t *table) filter(keep func(member []byte) bool) *table {
 			member, _ := from.str(int(from.offs()[i]))
 			to.putStr(&c, c.begin(from.tags()[i], storedBytes(member)), member)
 		}
-		to.place(t.hashAt(place), c)
+		to.place(first, c)
 		to.n += len(kept)
-	}
+		first = from.after(first)
+		return true
+	})
 	for h := uint64(0); ; {
 		c := to.at(h)
 		for c.depth > 0 && to.merge(h, c) {
 			c = to.at(h)
 		}
-		if h = h | (1<<(64-c.depth) - 1) + 1; h == 0 {
-			return to
+		h = c.after(h)
+		if h == 0 {
+			break
 		}
 	}
+	if to.trie != nil { // merging in the order of hashes makes depths differ for a while
+		to.rebuildDir()
+	}
+	return to
 }
 
 // random is an item, each with the same chance. rnd gives 64 random bits. REQUIRES: Len() > 0.
@@ -498,7 +566,7 @@ func (t *table) random(rnd func() uint64) (key, val []byte) {
 		r := rnd()
 		c := t.dir[r>>(64-t.bits)]
 		i := int(r & (chunkItems - 1)) // other bits than the directory's, which are fewer than 57
-		if i < len(c.offs()) && r>>7&(1<<(t.bits-c.depth)-1) == 0 {
+		if c.chunkHead != nil && i < len(c.offs()) && r>>7&uint64(t.places(c.depth)-1) == 0 {
 			return c.item(int(c.offs()[i]), t.hasValues())
 		}
 	}

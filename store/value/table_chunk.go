@@ -37,6 +37,9 @@ func (c *chunkHead) tagShift() uint8 { return (56 - c.depth) & 63 }
 
 func (c *chunkHead) tag(h uint64) byte { return byte(h >> c.tagShift()) }
 
+// after returns the lowest hash of the next chunk, or 0 after the last. h is any hash of c.
+func (c *chunkHead) after(h uint64) uint64 { return (h | ^uint64(0)>>c.depth) + 1 }
+
 // tags holds the tag of each item.
 func (c *chunkHead) tags() []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(c), chunkHeadBytes)), c.n)

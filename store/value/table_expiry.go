@@ -83,12 +83,11 @@ func (t *table) setTime(key []byte, at int64) {
 // removeDue removes at most limit items that expired before now, passing their keys to fn. more reports that some are left.
 func (t *table) removeDue(now int64, limit int, fn func(key []byte)) (n int, more bool) {
 	for ; n < limit && expired(t.firstTime(), now); n++ {
-		place := t.times.due(0, now)
-		c := t.dir[place]
+		c := t.dir[t.times.due(0, now)]
 		i := slices.IndexFunc(c.offs(), func(off uint16) bool { return expired(c.time(int(off)), now) })
 		key, _ := c.str(int(c.offs()[i]))
 		fn(key)
-		t.removeAt(t.hashAt(place), c, i)
+		t.removeAt(hashOf(key), c, i)
 	}
 	return n, expired(t.firstTime(), now)
 }
@@ -102,7 +101,7 @@ func (t *table) countDue(now int64) (n int) {
 				n++
 			}
 		}
-		place = t.times.due(place+1<<(t.bits-c.depth), now)
+		place = t.times.due(place+t.places(c.depth), now)
 	}
 	return n
 }

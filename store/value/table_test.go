@@ -23,8 +23,10 @@ func checkTable(t *testing.T, tab *table, model map[string]string) {
 	t.Helper()
 	require.Equal(t, len(model), tab.Len())
 	n, mem, deep := 0, int64(0), int32(0)
-	slots := 0
+	slots, chunks := 0, 0
 	tab.eachChunk(func(c chunk) bool {
+		chunks++
+		require.LessOrEqual(t, tab.places(c.depth), 1<<maxSpread)
 		mem += c.block.Size()
 		slots += len(c.bigs())
 		for _, b := range c.bigs() {
@@ -32,7 +34,7 @@ func checkTable(t *testing.T, tab *table, model map[string]string) {
 				mem += b.Size()
 			}
 		}
-		if c.depth == tab.bits {
+		if tab.trie == nil && c.depth == tab.bits {
 			deep++
 		}
 		at := make([]int, 0, len(c.offs()))
@@ -64,6 +66,7 @@ func checkTable(t *testing.T, tab *table, model map[string]string) {
 	require.Equal(t, tab.bigSlots, slots)
 	require.Equal(t, tab.deep, deep)
 	require.Len(t, tab.dir, 1<<tab.bits)
+	require.LessOrEqual(t, len(tab.dir), chunks<<maxSpread)
 	seen := map[string]string{}
 	tab.each(func(k, v []byte) bool {
 		seen[string(k)] = string(v)
