@@ -190,7 +190,18 @@ type recompression struct {
 	cursor      stripeCursor
 	activations int64 // Store.activations when the latest pass began
 	plain       bool  // the pass also tries plain values
+	// unfinished holds the lists and streams that the cursor has passed but that need more steps. The cursor waits for them.
+	unfinished []nodeMigration
 }
+
+// nodeMigration is the position of a pass within a list or stream.
+type nodeMigration struct {
+	key    queuedKey
+	cursor uint64
+}
+
+// firstMigrationBytes is the work that a pass spends on a list or stream when it reaches the key.
+const firstMigrationBytes = 8 << 10
 
 // ReviewDictionaries replaces an outdated dictionary, and requests a pass of Recompress if old ones are kept for only a few values.
 // It needs no Txn.
@@ -210,6 +221,7 @@ func (s *Store) RecompressDue(stripe int) bool {
 // values in the first pass after SetCompression. It reports whether the pass has more to do.
 func (t *Txn) Recompress(stripe, budget int) (more bool) {
 	t.rearranging()
+	t.settle()
 	s, st := t.s, &t.s.stripes[stripe]
 	r := &st.recompression
 	if r.request == 0 {
@@ -217,7 +229,12 @@ func (t *Txn) Recompress(stripe, budget int) (more bool) {
 		n := s.activations.Load()
 		r.plain, r.activations = n != r.activations, n
 	}
-	if r.cursor.advance(s, stripe, budget, func(space int, b block) int { return 1 + t.recompressEntry(st, space, b)>>10 }) {
+	if len(r.unfinished) > 0 {
+		t.resumeMigration(st, max(budget, 1)<<10)
+		return true
+	}
+	more = r.cursor.advance(s, stripe, budget, func(space int, b block) int { return 1 + t.recompressEntry(st, space, b)>>10 })
+	if more || len(r.unfinished) > 0 {
 		return true
 	}
 	st.recompressed.Store(r.request)
@@ -228,7 +245,7 @@ func (t *Txn) Recompress(stripe, budget int) (more bool) {
 // recompressEntry returns the number of bytes that it has processed. It may move b, but no other entry.
 func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
 	if entryFlags(b)&flagCompressed == 0 {
-		return t.scanPlain(st, space, b)
+		return t.beginMigration(st, space, b) + t.scanPlain(st, space, b)
 	}
 	if !st.codec.Draining(st.payload(b)) {
 		return 0
@@ -242,6 +259,44 @@ func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
 		p.recode(enc, text, 0)
 	}
 	return len(text)
+}
+
+// beginMigration moves the first nodes of b off wasteful dictionaries if b is a list or stream, and leaves the others to
+// resumeMigration. It returns the work done in bytes.
+func (t *Txn) beginMigration(st *stripe, space int, b block) (work int) {
+	next, work := t.migrateNodes(st, b, 0, firstMigrationBytes)
+	if next != 0 {
+		spot, r := t.s.SpotOf(entryKey(b)), &st.recompression
+		r.unfinished = append(r.unfinished, nodeMigration{queuedKey{hash: spot.Hash, space: uint16(space), slot: spot.Slot}, next})
+	}
+	return work
+}
+
+// resumeMigration spends about budget bytes on the last unfinished list or stream. The next pass finds the nodes that it misses
+// because the value was renamed or trimmed in between.
+func (t *Txn) resumeMigration(st *stripe, budget int) {
+	r := &st.recompression
+	last := len(r.unfinished) - 1
+	m := &r.unfinished[last]
+	var p place
+	exists := t.s.findQueued(&p, m.key)
+	if exists {
+		m.cursor, _ = t.migrateNodes(st, p.b, m.cursor, budget)
+	}
+	if !exists || m.cursor == 0 {
+		r.unfinished = r.unfinished[:last]
+	}
+}
+
+// migrateNodes is pool.Segmented.MigrateNodes for a value of any type.
+func (t *Txn) migrateNodes(st *stripe, b block, cursor uint64, budget int) (next uint64, work int) {
+	nodes := st.segmented(b)
+	if nodes == nil {
+		return 0, 0
+	}
+	next, work = nodes.MigrateNodes(&t.compressed, cursor, budget)
+	st.measure(objectHandle(b))
+	return next, work
 }
 
 // scanPlain is recompressEntry for a value without flagCompressed. The backlog compresses nodes, because it can pause

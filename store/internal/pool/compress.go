@@ -19,6 +19,10 @@ type Segmented interface {
 	EachPendingNode(fn func(text []byte))
 	// CompressNodes tries pending nodes of about budget bytes, and returns the work done in bytes. REQUIRES: the owner is attached.
 	CompressNodes(buf *dictionary.Buffer, budget int) (work int)
+	// MigrateNodes applies Owner.Migrate to the nodes whose dictionary is draining. It starts at a cursor (0 at first) and stops after
+	// about budget bytes. It returns the next cursor, or 0 at the end, and the work done in bytes. If nodes are removed between calls,
+	// it may skip others. REQUIRES: the owner is attached, and budget > 0.
+	MigrateNodes(buf *dictionary.Buffer, cursor uint64, budget int) (next uint64, work int)
 	// SavedBytes returns by how much CompressNodes has shortened the current nodes.
 	SavedBytes() int64
 	// HasCompressedNodes reports in constant time whether SavedBytes may be above 0.
@@ -67,6 +71,21 @@ func (o *Owner) Compress(buf *dictionary.Buffer, text []byte) []byte {
 	if data == nil {
 		return nil
 	}
+	return o.storeCompressed(data)
+}
+
+// Migrate replaces a compressed block with one that uses the current dictionary, or with a plain one if that does not compress it.
+// It also returns the original bytes. REQUIRES: o is attached.
+func (o *Owner) Migrate(buf *dictionary.Buffer, old []byte) (block, text []byte, compressed bool) {
+	text = o.pool.Codec.Decode(nil, old)
+	o.Free(Of(old))
+	if data := o.pool.Codec.Recompress(buf, text); data != nil {
+		return o.storeCompressed(data), text, true
+	}
+	return append(o.Make(len(text)), text...), text, false
+}
+
+func (o *Owner) storeCompressed(data []byte) []byte {
 	b := o.Store(data)
 	b.word |= flagCompressed
 	return b.Bytes()

@@ -83,6 +83,34 @@ func (l *List) encode(buf *dictionary.Buffer, k int) (work int) {
 	return min(len(text), dictionary.MaxLen)
 }
 
+// MigrateNodes implements pool.Segmented. The cursor is the number of a node.
+func (l *List) MigrateNodes(buf *dictionary.Buffer, cursor uint64, budget int) (next uint64, work int) {
+	for k := int(cursor); k < l.row.len(); k++ {
+		if work >= budget {
+			return uint64(k), work
+		}
+		work += pool.NodeVisitBytes
+		if nd := l.row.at(k); nd.coded && l.owner.Codec().Draining(nd.mem) {
+			work += nd.size()
+			l.migrate(buf, k)
+		}
+	}
+	return 0, work
+}
+
+func (l *List) migrate(buf *dictionary.Buffer, k int) {
+	old := l.row.at(k)
+	l.saved -= old.saved()
+	mem, text, compressed := l.owner.Migrate(buf, old.mem)
+	nd := &node{mem: mem, n: old.n, plain: old.plain, incompressible: !compressed}
+	if compressed {
+		nd.rawBytes, nd.coded = uint32(len(text)), true
+		nd.buildFilter(text)
+	}
+	l.saved += nd.saved()
+	l.row.set(k, nd)
+}
+
 // recompress compresses node k again right after an edit. The nodes at the ends stay plain.
 func (l *List) recompress(k int) {
 	if k > 0 && k < l.row.len()-1 && l.row.at(k).pending() {

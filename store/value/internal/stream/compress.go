@@ -131,6 +131,31 @@ func (s *Stream) CompressNodes(buf *dictionary.Buffer, budget int) (work int) {
 	return work
 }
 
+// MigrateNodes implements pool.Segmented. The upper half of the cursor is a page, and the lower half a node of that page.
+func (s *Stream) MigrateNodes(buf *dictionary.Buffer, cursor uint64, budget int) (next uint64, work int) {
+	at := place{page: int(cursor >> 32), item: int(uint32(cursor))}
+	if s.nodes.ok(at) && at.item >= len(s.nodes.pages[at.page].items) { // the page has shrunk
+		at.item = 0
+	}
+	for ; s.tried > 0 && s.nodes.ok(at); at = s.nodes.next(at) {
+		if work >= budget {
+			return uint64(at.page)<<32 | uint64(at.item), work
+		}
+		work += pool.NodeVisitBytes
+		old := s.nodes.at(at)
+		if !old.compressed() || !s.owner.Codec().Draining(old.pack) {
+			continue
+		}
+		pack, text, compressed := s.owner.Migrate(buf, old.pack)
+		nd := s.replace(at, pack)
+		if !compressed {
+			nd.rawBytes = incompressible
+		}
+		work += len(text)
+	}
+	return 0, work
+}
+
 // dropped updates the state of compression after nd has left the index, which had the given number of pages.
 func (s *Stream) dropped(nd *node, pages int) {
 	if nd.rawBytes != 0 {
