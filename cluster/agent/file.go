@@ -231,16 +231,7 @@ func (s *stateFile) rewrite() error {
 	s.reserveAt = 0
 	s.keepReserve()
 	s.wrote(len(b), true)
-	return syncDir(filepath.Dir(s.path))
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
+	return disk.OS{}.SyncDir(filepath.Dir(s.path))
 }
 
 func (s *stateFile) remember(r topology.Record) {

@@ -24,6 +24,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
+	"github.com/sextantdb/sextant/internal/filesys"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
@@ -150,6 +151,10 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 		log.Warning("WARNING: %s", w)
 	}
 
+	exited := make(chan struct{})
+	defer close(exited)
+	go warnOfUnsyncedDirectories(exited, log)
+
 	n, err := compose(cfg, log)
 	if err != nil {
 		explain(err, log, stderr)
@@ -184,6 +189,14 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 	n.Stop()
 	log.Notice("Sextant is now ready to exit, bye bye...")
 	return code
+}
+
+// warnOfUnsyncedDirectories logs once that the file system cannot sync a directory, if that happens before quit is closed.
+func warnOfUnsyncedDirectories(quit <-chan struct{}, log *Log) {
+	if err := filesys.SyncUnsupported(quit); err != nil {
+		log.Warn("The file system cannot sync directories ({error}). Saving continues, but a power failure may lose a file that "+
+			"was just created or renamed.", zap.Error(err))
+	}
 }
 
 // explain says why a node cannot start, in the words tools look for.

@@ -9,7 +9,8 @@ import (
 	"slices"
 	"sort"
 	"sync"
-	"syscall"
+
+	"github.com/sextantdb/sextant/internal/filesys"
 )
 
 // queueFile is a temporary file of a diskQueue. Closing it frees its space.
@@ -150,11 +151,9 @@ type diskSpace struct {
 }
 
 func measureDisk(dir string) (diskSpace, error) {
-	const tmpfsMagic = 0x01021994
-	var fs syscall.Statfs_t
-	if err := syscall.Statfs(filepath.Clean(dir), &fs); err != nil {
-		return diskSpace{}, fmt.Errorf("measuring the free space in %s: %w", dir, err)
+	space, err := filesys.Measure(filepath.Clean(dir))
+	if err != nil {
+		return diskSpace{}, err
 	}
-	unit := uint64(fs.Bsize)
-	return diskSpace{spare: int64(fs.Bavail*unit) - int64(min(diskReserve, fs.Blocks*unit/10)), inMemory: fs.Type == tmpfsMagic}, nil
+	return diskSpace{spare: space.Free - min(diskReserve, space.Total/10), inMemory: space.InMemory}, nil
 }

@@ -17,7 +17,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
+
+	"github.com/sextantdb/sextant/internal/filesys"
 )
 
 // FS is a file system. Errors for files that are not there satisfy errors.Is(err, fs.ErrNotExist).
@@ -147,14 +148,5 @@ func (OS) Mkdir(dir string) error {
 	return err
 }
 
-func (OS) SyncDir(dir string) error {
-	d, err := os.Open(filepath.Clean(dir))
-	if err != nil {
-		return err
-	}
-	if err := d.Sync(); err != nil {
-		_ = d.Close()
-		return err
-	}
-	return d.Close()
-}
+// SyncDir succeeds without effect on a file system that cannot sync directories, as in Redis.
+func (OS) SyncDir(dir string) error { return filesys.SyncDir(dir) }

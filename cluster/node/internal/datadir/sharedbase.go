@@ -7,10 +7,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/internal/filesys"
 	"github.com/sextantdb/sextant/store/disk"
 )
 
@@ -66,11 +66,8 @@ func (f fileSystem) unchanged(path string, was fileInfo) bool {
 
 // FreeBytes returns the space that the file system of dir has left.
 func FreeBytes(dir string) (int64, error) {
-	var fs syscall.Statfs_t
-	if err := syscall.Statfs(dir, &fs); err != nil {
-		return 0, fmt.Errorf("measuring the free space in %s: %w", dir, err)
-	}
-	return int64(fs.Bavail * uint64(fs.Bsize)), nil
+	space, err := filesys.Measure(dir)
+	return space.Free, err
 }
 
 // checkSpace fails unless the file system of dir has that many free bytes.
