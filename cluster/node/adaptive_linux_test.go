@@ -3,9 +3,12 @@
 package node
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 )
 
 // withCPUs gives the test the default event loops of a machine. The test must not be parallel.
@@ -24,6 +27,31 @@ func TestDefaultLoops(t *testing.T) {
 	}
 	c := serve(t, "event-loops", "3").dial()
 	require.Equal(t, []string{"3", "0"}, []string{c.info("event_loops_active"), c.info("event_loop_moves")})
+}
+
+func TestMaxmemoryLimitsTheDefaultLoops(t *testing.T) {
+	withCPUs(t, 64)
+	for megabytes, loops := range map[int64]int{1: 6, 20: 6, 100: 12, 256: 32, 1 << 20: 32} {
+		v := &Values{MaxMemory: megabytes << 20}
+		require.Equal(t, loops, loopCount(v), "%d MB", megabytes)
+		require.Equal(t, reservedFiles(&Values{}), reservedFiles(v))
+	}
+	require.Equal(t, 20, loopCount(&Values{MaxMemory: 1 << 20, EventLoops: 20}))
+	require.Equal(t, 20, loopCount(&Values{MaxMemory: 1 << 20, IOThreads: 20}))
+	withCPUs(t, 4)
+	require.Equal(t, 3, loopCount(&Values{MaxMemory: 1 << 20}))
+}
+
+func TestLogNamesLoopsThatTakeMuchOfMaxmemory(t *testing.T) {
+	var out strings.Builder
+	log := logging.New(&out, "", "notice", false)
+	warnOfLoopMemory(log, 32, 0)
+	warnOfLoopMemory(log, 32, 256<<20)
+	warnOfLoopMemory(log, 6, 1<<20)
+	require.Empty(t, out.String())
+	warnOfLoopMemory(log, 32, 20<<20)
+	require.Contains(t, out.String(), "The 32 event loops take about 16 MB")
+	require.Contains(t, out.String(), "'event-loops 6'")
 }
 
 func TestGatheredClientsAreServedBesideAScript(t *testing.T) {

@@ -97,6 +97,8 @@ func (n *Node) watchDispatch() {
 		n.weighBesides()
 		n.disp.SetMemory(m)
 	})
+	warnOfLoopMemory(n.log, n.loops, c.Now().MaxMemory)
+	config.Watch(c, func(v *Values) int64 { return v.MaxMemory }, func(limit int64) { warnOfLoopMemory(n.log, n.loops, limit) })
 	config.Watch(c, func(v *Values) int64 { return v.BusyReplyThreshold }, n.disp.SetScriptLimit)
 	config.Watch(c, func(v *Values) int64 { return v.TrackingTableMaxKeys }, func(keys int64) {
 		n.disp.Tracking().SetMax(keys)

@@ -12,9 +12,10 @@ const (
 	plannedPeers = 8  // cluster size assumed for maxclients; spareFiles follows the real one
 )
 
-// reservedFiles returns the number of descriptors that maxclients must leave to the node.
+// reservedFiles returns the number of descriptors that maxclients must leave to the node. It does not depend on maxmemory, which
+// can change while the loops stay.
 func reservedFiles(v *Values) int64 {
-	return int64(process.BaseFiles + loopCount(v)*filesPerLoop(v) + socketFiles(v, plannedPeers))
+	return int64(process.BaseFiles + mostLoops(v)*filesPerLoop(v) + socketFiles(v, plannedPeers))
 }
 
 // spareFiles returns the number of descriptors that the node may still need.
@@ -39,7 +40,7 @@ func socketFiles(v *Values, peers int) (files int) {
 
 // filesPerLoop includes the descriptor that server.Options.Adaptive takes.
 func filesPerLoop(v *Values) int {
-	if exactLoops(v) == 0 && loopCount(v) > 1 {
+	if exactLoops(v) == 0 && mostLoops(v) > 1 {
 		return server.FilesPerLoop + 1
 	}
 	return server.FilesPerLoop

@@ -4,6 +4,8 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+
+	"go.uber.org/zap"
 )
 
 // processors is how many this process may use.
@@ -12,11 +14,41 @@ var processors = runtime.GOMAXPROCS(0)
 const (
 	maxLoops        = 128
 	maxDefaultLoops = 32 // each loop costs memory and descriptors even while it is idle
+
+	// Beyond minLimitedLoops, the default loops take at most a loopShare of maxmemory.
+	minLimitedLoops = 6
+	loopShare       = 16
+	loopBytes       = 512 << 10 // about what an idle loop takes
 )
 
-// loopCount returns the number of event loops. The default leaves a quarter of the processors to the kernel's network work, the
-// collector and snapshots. It leaves half where connections cannot move, because every loop then has clients even at light load.
+// loopCount returns the number of event loops for a node that starts with v.
 func loopCount(v *Values) int {
+	if n := exactLoops(v); n > 0 {
+		return n
+	}
+	return min(mostLoops(v), loopsWithin(v.MaxMemory))
+}
+
+// loopsWithin returns the number of loops that maxmemory allows by default.
+func loopsWithin(maxMemory int64) int {
+	if maxMemory == 0 {
+		return maxLoops
+	}
+	return int(min(max(maxMemory/loopShare/loopBytes, minLimitedLoops), maxLoops))
+}
+
+// warnOfLoopMemory logs if the running loops take more of maxmemory than the default would.
+func warnOfLoopMemory(log *Log, loops int, maxMemory int64) {
+	if fit := loopsWithin(maxMemory); loops > fit {
+		log.Warn("WARNING: The {loops} event loops take about {loops_mb} MB, which counts towards maxmemory ({maxmemory_mb} MB). "+
+			"To leave more for data, restart with 'event-loops {advised_loops}'.", zap.Int("loops", loops),
+			zap.Int("loops_mb", loops*loopBytes>>20), zap.Int64("maxmemory_mb", maxMemory>>20), zap.Int("advised_loops", fit))
+	}
+}
+
+// mostLoops is loopCount for any maxmemory. The default leaves a quarter of the processors to the kernel's network work, the
+// collector and snapshots. It leaves half where connections cannot move, because every loop then has clients even at light load.
+func mostLoops(v *Values) int {
 	if n := exactLoops(v); n > 0 {
 		return n
 	}
