@@ -50,3 +50,31 @@ func TestFailoverWaitsOnlySecondsForASilentReplica(t *testing.T) {
 		w.until(4000, "the promotion", func() bool { return w.hosts[6002].follows == 0 })
 	}
 }
+
+func TestADeadReplicaIsDialedOftenOnlyWhileThePrimaryIsSilent(t *testing.T) {
+	w := watchedBy(t, 1, 1, 0)
+	w.hosts[6003].kill()
+	w.run(6000)
+	m := w.hosts[26001].m
+	attempts := func(d Millis) (n int) {
+		link := m.primaries["m"].replicas["127.0.0.1:6003"].link
+		for end := w.now + d; w.now < end; {
+			before := link.dialed
+			w.run(50)
+			if link.dialed != before {
+				n++
+			}
+		}
+		return n
+	}
+	require.InDelta(t, 10, attempts(10000), 1)
+
+	w.hosts[6003].start()
+	replica := m.primaries["m"].replicas["127.0.0.1:6003"]
+	w.until(1500, "the replica is back", func() bool { return !replica.down && replica.link.connected(ofReplica) })
+
+	w.hosts[6003].kill()
+	w.run(6000)
+	w.hosts[6001].kill()
+	require.GreaterOrEqual(t, attempts(4000), 11)
+}

@@ -64,7 +64,7 @@ func (m *Machine) silence(l *link) Millis {
 func (m *Machine) connect(n *node) {
 	l := n.link
 	pause := m.times.Ping
-	if l.cmd == nil {
+	if l.cmd == nil && !m.dispensable(n) {
 		pause = m.pingEvery(n) / 4
 	}
 	if l.cmd != nil && (n.kind == ofPeer || l.sub != nil) || n.addr.Port == 0 || l.dialed != 0 && m.now-l.dialed < pause {
@@ -81,11 +81,22 @@ func (m *Machine) connect(n *node) {
 	}
 	if l.cmd == nil {
 		l.cmd = m.dial(n, "cmd")
+		if m.dispensable(n) { // the second connection follows its first reply
+			return
+		}
 	}
 	if n.kind != ofPeer && l.sub == nil {
 		l.sub = m.dial(n, "pubsub")
 		m.send(l.sub, n, (*Machine).subscribed, "SUBSCRIBE", HelloChannel)
 	}
+}
+
+// dispensable reports whether n is a replica that is down while no failover is near. A Sentinel never forgets a replica, so it may
+// have hundreds of those, and dials them only once in a ping period.
+func (m *Machine) dispensable(n *node) bool {
+	p := n.of
+	primaryAnswers := !p.down && m.silence(p.link) <= m.pingEvery(n)/4
+	return n.kind == ofReplica && n.down && primaryAnswers && p.step == idle
 }
 
 // dial opens a connection and says who we are; purpose stands in CLIENT LIST there.
@@ -282,6 +293,9 @@ func (m *Machine) ponged(n *node, v resp.Value) {
 	switch {
 	case well:
 		l.wellAt, l.unanswered = m.now, 0
+		if n.kind == ofReplica && n.down && l.sub == nil {
+			l.dialed = 0
+		}
 		if strings.HasPrefix(text, "PONG") && n.kind == ofPrimary {
 			n.of.rebooting = false
 		}
