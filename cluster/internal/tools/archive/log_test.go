@@ -246,6 +246,30 @@ func TestABrokenStorageIsNotADamagedLog(t *testing.T) {
 	assert.ErrorIs(t, err, os.ErrDeadlineExceeded)
 }
 
+func TestARefusedClaimChangesNothing(t *testing.T) {
+	var l Log
+	l.Path, l.Storage = t.TempDir(), brokenStorage{}
+	objects := func() []string {
+		names, err := localStorage{}.List(t.Context(), l.Sub(logDir).Path)
+		require.NoError(t, err)
+		return names
+	}
+	_, err := l.Claim(t.Context())
+	require.Equal(t, ErrOverwrites, err)
+	require.Empty(t, objects())
+
+	other := l
+	other.Storage = nil
+	id, err := other.Claim(t.Context())
+	require.NoError(t, err)
+	_, err = l.Claim(t.Context())
+	require.Equal(t, ErrOverwrites, err)
+	require.Equal(t, []string{idName}, objects())
+	again, err := other.Claim(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, id, again)
+}
+
 func sampleRecords(value string) []Record {
 	return []Record{
 		{Tick: 101, DB: 3, Argv: []string{"SET", "", value}},

@@ -18,7 +18,11 @@ import (
 	"sync"
 )
 
-const idName = "id"
+const (
+	idName      = "id"
+	idLength    = 26 // of rand.Text
+	probePrefix = "probe-"
+)
 
 var (
 	// ErrTaken reports that another writer has created the object.
@@ -29,28 +33,62 @@ var (
 	ErrOverwrites = errors.New("the storage does not support conditional writes (If-None-Match)")
 )
 
-// Claim returns the ID for a new log, which is the same for all writers. It fails with ErrOverwrites if the storage cannot hold one.
+// Claim returns the ID for a new log, which is the same for all writers. It fails with ErrOverwrites if the storage cannot hold one,
+// and then leaves the contents of the location as they were.
 func (l Log) Claim(ctx context.Context) (string, error) {
 	if names, err := l.list(ctx); err != nil {
 		return "", err
 	} else if slices.Contains(names, manifestName) || slices.Contains(names, nodesName) {
 		return "", fmt.Errorf("%s holds an ordinary backup", l.Path)
 	}
-	path, id := l.Sub(logDir).join(idName), rand.Text()
-	var err error
-	for attempt := 0; attempt < 2 && err == nil; attempt++ {
-		err = l.storage().Create(ctx, path, int64(len(id)), func() io.Reader { return strings.NewReader(id) })
+	id, err := l.readID(ctx)
+	if err == nil { // writing the same bytes again does no harm
+		return id, l.expectConflict(ctx, idName, id)
 	}
-	if !errors.Is(err, fs.ErrExist) {
-		return "", cmp.Or(err, ErrOverwrites)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return "", err
 	}
-	f, _, err := l.storage().Open(ctx, path)
+	id = rand.Text()
+	if err := l.probe(ctx, probePrefix+id); err != nil {
+		return "", err
+	}
+	if err := l.createText(ctx, idName, id); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	return l.readID(ctx)
+}
+
+func (l Log) readID(ctx context.Context) (string, error) {
+	f, _, err := l.storage().Open(ctx, l.Sub(logDir).join(idName))
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = f.Close() }()
-	text, err := io.ReadAll(io.LimitReader(f, int64(len(id))))
+	text, err := io.ReadAll(io.LimitReader(f, idLength))
 	return string(text), err
+}
+
+func (l Log) createText(ctx context.Context, name, text string) error {
+	return l.storage().Create(ctx, l.Sub(logDir).join(name), int64(len(text)), func() io.Reader { return strings.NewReader(text) })
+}
+
+// expectConflict creates an object that exists, and returns ErrOverwrites if the storage allows that.
+func (l Log) expectConflict(ctx context.Context, name, text string) error {
+	if err := l.createText(ctx, name, text); !errors.Is(err, fs.ErrExist) {
+		return cmp.Or(err, ErrOverwrites)
+	}
+	return nil
+}
+
+// probe tests conditional writes with an object that no other writer uses, and deletes it again.
+func (l Log) probe(ctx context.Context, name string) error {
+	err := l.createText(ctx, name, name)
+	if err != nil && !errors.Is(err, fs.ErrExist) { // a request that was sent twice finds its own object
+		return err
+	}
+	err = l.expectConflict(ctx, name, name)
+	_ = l.storage().Delete(ctx, l.Sub(logDir).join(name)) // an archiver needs no right to delete, and readers ignore the object
+	return err
 }
 
 // Body collects the records of one object, and encodes them as they arrive. One goroutine uses it at a time.

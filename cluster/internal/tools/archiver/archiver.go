@@ -84,6 +84,8 @@ func Archive(ctx context.Context, opts session.Options, addr, dir string, o Arch
 	return err
 }
 
+const overwritesAdvice = "Use a service that has them, or schedule ordinary backups to this location with --keep N instead of --follow."
+
 // run returns nil when ctx ends.
 func (a *archiver) run(ctx context.Context) (err error) {
 	if a.id, err = a.log.Claim(ctx); lacksSpace(err) {
@@ -91,6 +93,9 @@ func (a *archiver) run(ctx context.Context) (err error) {
 		if a.id, err = a.log.Claim(ctx); lacksSpace(err) {
 			return session.Errorf("", "the archive cannot be written: %v", full)
 		}
+	}
+	if errors.Is(err, archive.ErrOverwrites) {
+		return session.Errorf(overwritesAdvice, "the archive cannot be written: %v", err)
 	}
 	if err != nil {
 		return session.Errorf(backup.DirectoryAdvice, "the archive cannot be written: %v", err)
