@@ -147,6 +147,15 @@ groups:
           summary: "{{ $labels.instance }} cannot save its data and may refuse writes."
           description: Check the log and the free disk space.
 
+      - alert: SextantDiskTooSmall
+        # The forecast is rough until the node has saved once.
+        expr: sextant_health_findings{code="disk-too-small"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is too small for its next save or AOF rewrite."
+          description: Enlarge the disk or free some space. sextant cluster check and the log give the sizes.
+
       - alert: SextantMemoryNearLimit
         expr: sextant_memory_used_bytes / (sextant_memory_max_bytes > 0) > 0.9 and sextant_is_primary == 1 unless increase(sextant_evicted_keys_total[1h]) > 0
         for: 10m
