@@ -14,7 +14,7 @@ RUN mkdir -p /out/common/usr/share/doc/sextant && mkdir -m 1777 /out/common/tmp 
     GOOS=$TARGETOS GOARCH=$TARGETARCH sh scripts/notices.sh >/out/common/usr/share/doc/sextant/THIRD_PARTY_NOTICES
 # The paths and user names of the official images. They are made here, so that a build for another platform needs no emulator.
 WORKDIR /out/compat
-RUN mkdir -p etc usr/local/bin usr/share/doc/busybox && \
+RUN mkdir -p etc run var usr/local/bin usr/share/doc/busybox && ln -s /run var/run && \
     cp /src/scripts/image/docker-entrypoint.sh usr/local/bin/ && chmod 755 usr/local/bin/* && \
     for name in server sentinel cli check-aof check-rdb; do \
       ln -s /usr/bin/sextant usr/local/bin/redis-$name && ln -s /usr/bin/sextant usr/local/bin/valkey-$name; done && \

@@ -43,7 +43,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	args = cloned(args)
 	title := process.ClaimTitle()
 	var given bytes.Buffer // what came from standard input: a daemon is told it again
-	cfg, err := container.Options().Load(args, cwd, io.TeeReader(stdin, &given))
+	cfg, err := container.Load(args, cwd, io.TeeReader(stdin, &given))
 	if err != nil {
 		fmt.Fprint(stderr, err)
 		advise(err, "", nil, stderr)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	_ "time/tzdata" // the images have no time zone files, and log times follow TZ
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"

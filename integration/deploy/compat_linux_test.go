@@ -97,11 +97,35 @@ func testCompatOwners(t *testing.T, e engine) {
 		assert.Empty(t, e.run(t, inside+"find . ! -user 0"))
 		e.run(t, "docker stop "+e.name)
 	})
+	t.Run("SKIP_FIX_PERMS", func(t *testing.T) {
+		dir := e.hostDir(t, "")
+		inside := e.startCompat(t, "-e SKIP_FIX_PERMS=1 -v "+dir+":/data", "redis-server --save ''")
+		assert.Equal(t, "999 999 999", e.run(t, inside+serverUser))
+		assert.Empty(t, e.run(t, inside+"find . ! -user 0"))
+	})
 	t.Run("entry point", func(t *testing.T) {
 		inside := e.startCompat(t, "-v "+dir+":/data", server)
 		assert.ElementsMatch(t, []string{"./uploads", "./uploads/dump.rdb", "./dump.rdb.bak", "./nodes.conf.redis", "./temp-a1.rdb", "/etc/passwd"},
 			strings.Fields(e.run(t, inside+"find . /etc/passwd /proc/1/oom_score_adj ! -user 999")))
 		assert.Regexp(t, `(?s)Gid:(\t999){4}\nFDSize.*Groups:\s*\n.*CapPrm:\t0+\n`, e.run(t, inside+"cat /proc/1/status"))
+	})
+}
+
+// testCompatConfig mounts a configuration outside /data.
+func testCompatConfig(t *testing.T, e engine) {
+	t.Run("Sentinel", func(t *testing.T) {
+		dir := e.hostDir(t, "echo port 6379 >sentinel.conf; chmod 444 sentinel.conf")
+		inside := e.startCompat(t, "-v "+dir+":/etc/redis", "redis-sentinel /etc/redis/sentinel.conf")
+		assert.Equal(t, "OK", e.run(t, inside+"redis-cli sentinel flushconfig"))
+		assert.Equal(t, "999 999 999", e.run(t, inside+serverUser))
+		assert.ElementsMatch(t, []string{"/etc/redis", "/etc/redis/sentinel.conf"}, strings.Fields(e.run(t, inside+"find /etc -user 999")))
+	})
+	t.Run("private file", func(t *testing.T) {
+		dir := e.hostDir(t, "echo maxmemory 12345678 >redis.conf; chmod 600 redis.conf; chown 999 redis.conf")
+		const capabilities = "--cap-drop ALL --cap-add SETUID --cap-add SETGID --cap-add CHOWN"
+		inside := e.startCompat(t, capabilities+" -v "+dir+":/etc/redis", "/etc/redis/redis.conf")
+		assert.Contains(t, e.run(t, inside+"redis-cli config get maxmemory"), "12345678")
+		assert.Equal(t, "999 999 999", e.run(t, inside+serverUser))
 	})
 }
 
@@ -117,6 +141,10 @@ func testCompatStart(t *testing.T, e engine) {
 		"user name":       {options: "--user redis --read-only", command: "/usr/local/bin/redis-server", uid: "999"},
 		"no capabilities": {options: "--cap-drop ALL", uid: "0", log: "The server runs as root"},
 		"no chown":        {options: "--cap-drop ALL --cap-add SETUID --cap-add SETGID", uid: "999"},
+		"keep root":       {options: "-e SKIP_DROP_PRIVS=1", uid: "0"},
+		"time zone":       {options: "-e TZ=Asia/Kolkata", command: "--log-timestamp-format iso8601", uid: "999", log: "+05:30"},
+		"log to stdout":   {command: "--logfile /dev/stdout", uid: "999", log: unprotected},
+		"var run":         {options: "--tmpfs /run/redis:mode=777", command: "--unixsocket /var/run/redis/redis.sock", uid: "999"},
 		"extra flags":     {options: "-e 'VALKEY_EXTRA_FLAGS=--requirepass secret' -e REDISCLI_AUTH=secret", uid: "999", refusal: "NOAUTH"},
 	} {
 		t.Run(name, func(t *testing.T) {

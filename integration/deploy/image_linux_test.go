@@ -120,6 +120,7 @@ func TestImage(t *testing.T) {
 	t.Run("CompatContents", func(t *testing.T) { testContents(t, e.forTest(t), e.compat()) })
 	t.Run("CompatStart", func(t *testing.T) { testCompatStart(t, e) })
 	t.Run("CompatOwners", func(t *testing.T) { testCompatOwners(t, e.forTest(t)) })
+	t.Run("CompatConfig", func(t *testing.T) { testCompatConfig(t, e.forTest(t)) })
 	t.Run("CompatShapes", func(t *testing.T) { testCompatShapes(t, e) })
 }
 

@@ -288,9 +288,15 @@ func split(line string) (words []string, ok bool) {
 // endpointDatabases replaces the default of cluster-databases on a node with an endpoint, whose clients expect a standalone server.
 const endpointDatabases = 16
 
+// LogsToStdout reports whether logfile is empty or names standard output. The server uses its descriptor then, because it may be
+// unable to open the name: in a container the pipe belongs to root, and under systemd it is a socket.
+func LogsToStdout(v *Values) bool {
+	return slices.Contains([]string{"", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"}, v.LogFile)
+}
+
 // validate runs the checks that involve more than one directive.
 func (c *Config) validate(v *Values) error {
-	if v.LogFile != "" {
+	if !LogsToStdout(v) {
 		f, err := os.OpenFile(v.Path(v.LogFile), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 		if err != nil {
 			return &FatalError{fatalHead + fmt.Sprintf("Can't open the log file: %v\n", Strerror(err)), err}

@@ -3,7 +3,11 @@
 package container
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -22,10 +26,29 @@ const (
 func Options() config.LoadOptions {
 	mode := os.Getenv(modeEnv)
 	o := config.LoadOptions{Unprotected: mode == "image" || mode == "entrypoint", PasswordVariable: passwordVariable()}
-	if mode == "entrypoint" && os.Geteuid() == 0 {
+	if mode == "entrypoint" && os.Geteuid() == 0 && os.Getenv("SKIP_DROP_PRIVS") == "" {
 		o.Prepare = dropRoot
 	}
 	return o
+}
+
+// Load loads the configuration of this process with Options. If root may not read it, Load tries as serverID, which is how the official
+// images read it. Root is refused without the capability DAC_OVERRIDE, and on NFS with root squash.
+func Load(args []string, cwd string, stdin io.Reader) (*config.Config, error) {
+	o := Options()
+	var consumed bytes.Buffer
+	c, err := o.Load(args, cwd, io.TeeReader(stdin, &consumed))
+	stillRoot := o.Prepare != nil && os.Geteuid() == 0
+	if !errors.Is(err, fs.ErrPermission) || !stillRoot || borrowUser(serverID) != nil {
+		return c, err
+	}
+	o.Prepare = func(c *config.Config, v *config.Values) error {
+		if err := restoreRoot(); err != nil {
+			return fmt.Errorf("cannot switch back to root: %w", err)
+		}
+		return dropRoot(c, v)
+	}
+	return o.Load(args, cwd, io.MultiReader(&consumed, stdin))
 }
 
 // passwordVariable returns the name of a variable that turns authentication on in Bitnami's images or Redis Stack's, or "".
@@ -63,12 +86,25 @@ func dropRoot(c *config.Config, v *config.Values) error {
 			`Set 'user: "%[1]d:%[1]d"', or add the capabilities SETUID, SETGID and CHOWN.`, serverID, err))
 		return nil
 	}
-	dir := dataVolume(v)
-	if err := chownMatches(dir, serverFiles(c, v), serverID); err != nil {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Cannot give the server's files in %s to user %d: %v", dir, serverID, err))
+	if os.Getenv("SKIP_FIX_PERMS") == "" {
+		fixOwners(c, v)
 	}
 	if err := switchUser(serverID); err != nil {
 		return fmt.Errorf("cannot switch to user %d: %w", serverID, err)
 	}
 	return nil
+}
+
+// fixOwners gives the server's files in the data volume to serverID, and also a Sentinel's configuration.
+func fixOwners(c *config.Config, v *config.Values) {
+	dir := dataVolume(v)
+	if err := chownMatches(dir, serverFiles(c, v), serverID); err != nil {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Cannot give the server's files in %s to user %d: %v", dir, serverID, err))
+	}
+	if !c.Sentinel || c.File() == "" {
+		return
+	}
+	if err := grantLoneFile(c.File(), serverID); err != nil {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Cannot give %s to user %d: %v", c.File(), serverID, err))
+	}
 }

@@ -85,3 +85,46 @@ func chownMatches(dir string, patterns []string, id int) error {
 	}
 	return err
 }
+
+// grantLoneFile lets user id replace a file, if that is alone in its directory and its path has no symbolic link. Like Redis's image,
+// it changes the owner and the mode of the file and of the directory, unless the user may already write them.
+func grantLoneFile(path string, id int) error {
+	path = filepath.Clean(path)
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil || resolved != path {
+		return nil // the server reports a file that it cannot use
+	}
+	root, err := os.OpenRoot(filepath.Dir(path))
+	if err != nil {
+		return nil // as above; root may lack access to a directory that the user already has
+	}
+	defer func() { _ = root.Close() }()
+	entries, err := fs.ReadDir(root.FS(), ".")
+	if err != nil || len(entries) != 1 || !entries[0].Type().IsRegular() {
+		return nil
+	}
+	return cmp.Or(grant(root, entries[0].Name(), 0o6, id), grant(root, ".", 0o7, id))
+}
+
+// grant makes user id the owner of name, with at least the given three permission bits, unless the user has them already.
+func grant(root *os.Root, name string, needed fs.FileMode, id int) error {
+	info, err := root.Lstat(name)
+	if err != nil {
+		return err
+	}
+	stat, mode := info.Sys().(*syscall.Stat_t), info.Mode()
+	granted := mode
+	switch id {
+	case int(stat.Uid):
+		granted = mode >> 6
+	case int(stat.Gid):
+		granted = mode >> 3
+	}
+	if granted&needed == needed {
+		return nil
+	}
+	if wanted := mode | needed<<6; wanted != mode {
+		err = root.Chmod(name, wanted)
+	}
+	return cmp.Or(err, root.Lchown(name, id, -1))
+}

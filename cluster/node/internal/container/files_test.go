@@ -1,6 +1,7 @@
 package container
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,6 +51,34 @@ func TestOnlyTheServersFilesChangeOwner(t *testing.T) {
 			patterns := serverFiles(cfg, cfg.Now())
 			assert.ElementsMatch(t, strings.Fields(". "+strings.ReplaceAll(c.own, "/ ", " ")), findMatches(root, patterns, os.Geteuid()+1))
 			assert.Empty(t, findMatches(root, patterns, os.Geteuid()))
+		})
+	}
+}
+
+func TestOnlyALoneSentinelFileIsGranted(t *testing.T) {
+	for name, c := range map[string]struct {
+		other, path string // a further file in the directory, and the path by which the Sentinel gets its file
+		want        os.FileMode
+	}{
+		"alone":            {path: "conf/sentinel.conf", want: 0o644},
+		"beside another":   {other: "redis.conf", path: "conf/sentinel.conf", want: 0o444},
+		"linked directory": {path: "link/sentinel.conf", want: 0o444},
+		"linked file":      {path: "links/sentinel.conf", want: 0o444},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, err := filepath.EvalSymlinks(t.TempDir())
+			require.NoError(t, err)
+			t.Chdir(dir)
+			require.NoError(t, errors.Join(os.Mkdir("conf", 0o755), os.Mkdir("links", 0o755), os.Symlink("conf", "link"),
+				os.Symlink("../conf/sentinel.conf", "links/sentinel.conf"), os.WriteFile("conf/sentinel.conf", nil, 0o600),
+				os.Chmod("conf/sentinel.conf", 0o444)))
+			if c.other != "" {
+				require.NoError(t, os.WriteFile("conf/"+c.other, nil, 0o600))
+			}
+			require.NoError(t, grantLoneFile(filepath.Join(dir, c.path), os.Geteuid()))
+			info, err := os.Stat("conf/sentinel.conf")
+			require.NoError(t, err)
+			assert.Equal(t, c.want, info.Mode())
 		})
 	}
 }

@@ -13,6 +13,16 @@ func probeUser(id int) error {
 	return cmp.Or(syscall.Setgroups(nil), syscall.Setegid(id), syscall.Seteuid(id), syscall.Seteuid(0), syscall.Setegid(group))
 }
 
+// borrowUser sets the effective user and group of all threads, until restoreRoot.
+func borrowUser(id int) error {
+	if err := probeUser(id); err != nil {
+		return err
+	}
+	return cmp.Or(syscall.Setegid(id), syscall.Seteuid(id))
+}
+
+func restoreRoot() error { return cmp.Or(syscall.Seteuid(0), syscall.Setegid(syscall.Getgid())) }
+
 // switchUser permanently sets the user and the group of all threads, which also clears their capabilities.
 func switchUser(id int) error {
 	if err := cmp.Or(syscall.Setgroups(nil), syscall.Setgid(id), syscall.Setuid(id)); err != nil {

@@ -252,7 +252,11 @@ func levelName(v zapcore.Level) string {
 // Open returns the log that v configures. It writes to stdout unless logfile is set. A blocked
 // destination does not block callers; see Flush.
 func Open(v *config.Values, stdout io.Writer) (*Log, error) {
-	l := New(stdout, v.LogFile, v.LogLevel.String(), false)
+	file := v.LogFile
+	if config.LogsToStdout(v) {
+		file = ""
+	}
+	l := New(stdout, file, v.LogLevel.String(), false)
 	l.SetFormat(FormatOf(v))
 	l.enqueue(l.core)
 	if v.SyslogEnabled {
