@@ -28,6 +28,14 @@ func (n *Node) notLive() string {
 
 // notReady returns why clients should not be sent to this node, or "".
 func (n *Node) notReady() string {
+	if reason := n.dataNotReady(); reason != "" {
+		return reason
+	}
+	return cmp.Or(n.search.NotReady(n.replStatus().Replica), n.mode.NotReady(), n.notLive())
+}
+
+// dataNotReady is the part of notReady that concerns the node's keys and users.
+func (n *Node) dataNotReady() string {
 	switch {
 	case n.stopping():
 		return "shutting down"
@@ -46,10 +54,8 @@ func (n *Node) notReady() string {
 		return "the replica has not synchronized with its primary yet"
 	} else if status.CatchingUp {
 		return "the replica has not caught up with its primary yet"
-	} else if reason := n.search.NotReady(status.Replica); reason != "" {
-		return reason
 	}
-	return cmp.Or(n.mode.NotReady(), n.notLive())
+	return ""
 }
 
 // replStatus also counts a cluster replica that has not started to follow its primary as a replica.

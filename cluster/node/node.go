@@ -199,7 +199,9 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.repl.Attach(replDispatcher{n}, replApplier{n.disp.NewApplier(session.Primary)})
 	serverOptions := n.serverOptions(v)
 	serverOptions.SpareFiles = n.spareFiles
-	serverOptions.EndpointPort, serverOptions.EndpointTLSPort = endpointPorts(v)
+	ports := clustermode.EndpointPorts(v)
+	serverOptions.EndpointPort, serverOptions.EndpointTLSPort = ports.Plain, ports.TLS
+	serverOptions.ReaderPort, serverOptions.ReaderTLSPort = ports.Reader, ports.ReaderTLS
 	if n.srv, err = server.New(serverOptions, n.disp); err != nil {
 		return nil, err
 	}
@@ -235,7 +237,7 @@ func (n *Node) clusterDeps(v *Values, savedShared clustermode.SavedSharedState) 
 		Repl: n.repl, Commits: n.commits, Shard: n.shard, Markers: n.markers, Files: newDataFiles(n), Slowlog: n.slowlog,
 		SavedShared: savedShared, Recovery: n.boot.Recovery, DataPresent: n.files.HasData(),
 		NewScripts: n.newScripts, EnforceACL: func(change acl.Change) { n.enforce(nil, change) },
-		OverheadBytes: n.besidesNow, StalledFor: n.stall.Duration, SampleReplication: n.sampleReplication,
+		OverheadBytes: n.besidesNow, StalledFor: n.stall.Duration, DataNotReady: n.dataNotReady, SampleReplication: n.sampleReplication,
 		TopologyChanged: n.workload.TopologyChanged, UpdateTimeline: n.updateTimeline, Exit: n.finish,
 	}
 }
@@ -248,6 +250,11 @@ func notYet(v *Values) error {
 		return errors.New("cluster-consistency strict needs cluster-enabled yes: only a cluster can fence a former primary")
 	case (v.ClusterEndpointPort != 0 || v.ClusterEndpointTLSPort != 0) && !v.ClusterEnabled:
 		return errors.New("cluster-endpoint-port and cluster-endpoint-tls-port need cluster-enabled yes")
+	case v.ClusterEndpointReaderPort+v.ClusterEndpointReaderTLSPort != 0 && v.ClusterEndpointPort+v.ClusterEndpointTLSPort == 0:
+		return errors.New("the reader port needs cluster-endpoint-port or cluster-endpoint-tls-port")
+	case v.ClusterEndpointReaderPort != 0 && v.ClusterEndpointReaderPort == v.ClusterEndpointPort,
+		v.ClusterEndpointReaderTLSPort != 0 && v.ClusterEndpointReaderTLSPort == v.ClusterEndpointTLSPort:
+		return errors.New("the reader port must differ from the endpoint's port")
 	case len(v.ClusterSeeds) > 0 && !v.ClusterEnabled:
 		return errors.New("cluster-seeds needs cluster-enabled yes")
 	case tcpPort(v) == 0 && tlsPort(v) == 0 && v.UnixSocket == "":
@@ -326,14 +333,6 @@ func tlsPort(v *Values) int {
 		return 0
 	}
 	return int(v.TLSPort)
-}
-
-// endpointPorts returns the ports to listen on, 0 for none.
-func endpointPorts(v *Values) (plain, tls int) {
-	if len(v.Bind) == 0 {
-		return 0, 0
-	}
-	return int(v.ClusterEndpointPort), int(v.ClusterEndpointTLSPort)
 }
 
 func serverSettings(v *Values) server.Settings {

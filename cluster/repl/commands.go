@@ -522,17 +522,23 @@ func (e *Engine) replicaof(c *command.Ctx) {
 func (e *Engine) role(c *command.Ctx) {
 	out := c.Out
 	offset := e.Stream.Offset()
-	if l := e.asReplica.toldLink(); l != nil && !c.Sess.Endpoint() {
+	asReplica := func(host string, port int, state progress.Step) {
 		out.Array(5)
 		out.BulkString("slave")
-		out.BulkString(l.host)
-		out.Int(int64(l.port))
-		state := l.status().Shown()
+		out.BulkString(host)
+		out.Int(int64(port))
 		out.BulkString(state.String())
 		if state != progress.Streaming {
 			offset = -1
 		}
 		out.Int(offset)
+	}
+	if primary := c.Sess.ReaderOf; primary.IsValid() {
+		asReplica(primary.Addr().String(), int(primary.Port()), progress.Streaming)
+		return
+	}
+	if l := e.asReplica.toldLink(); l != nil && !c.Sess.Endpoint() {
+		asReplica(l.host, l.port, l.status().Shown())
 		return
 	}
 	out.Array(3)

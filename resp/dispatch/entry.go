@@ -46,6 +46,15 @@ func (e *Entry) TryRun(argv [][]byte) bool {
 	return ran
 }
 
+// TryRead is TryRun for a read that this node may also serve as a replica.
+func (e *Entry) TryRead(argv [][]byte) bool {
+	h := e.c.hook()
+	h.SetAnyCopy(true)
+	ran := e.TryRun(argv)
+	h.SetAnyCopy(false)
+	return ran
+}
+
 // RepliesWait reports whether the replies of this node may be held for a commit, so that they must stay in the connection's output.
 func (e *Entry) RepliesWait() bool { return e.c.w.d.commit.Load() != nil }
 

@@ -14,7 +14,7 @@ import (
 
 // This file connects package forwarding to the request path.
 
-// Endpoint is what the dispatcher needs from the cluster endpoint. All fields but Copied, Advisor and ResendsScripts are required.
+// Endpoint is what the dispatcher needs from the cluster endpoint. Open, SingleShard, Offset and Subscriptions are required.
 type Endpoint struct {
 	// Open returns the Forwarder of a new endpoint client. It is called on the client's loop.
 	Open func(*Entry) Forwarder
@@ -34,6 +34,11 @@ type Endpoint struct {
 	Advisor ScriptAdvisor
 	// ResendsScripts reports whether all entry nodes understand LinkScriptSlot.
 	ResendsScripts func() bool
+	// ServedSlots returns the slots in which this replica may serve the reader port, or nil. The set is immutable. A slot leaves it before
+	// a migration deletes any of its keys.
+	ServedSlots func() *slot.Set
+	// Report returns one line about the node's copy, for the entry nodes with a reader port.
+	Report func() string
 }
 
 // OverLink reports whether the running command came from an endpoint's link, whose redirections name node ids.

@@ -30,6 +30,8 @@ const (
 	LinkPublished = forwarding.LinkPublished
 	LinkFromNode  = forwarding.LinkFromNode
 	LinkEvictable = forwarding.LinkEvictable
+	LinkForReads  = forwarding.LinkForReads
+	LinkReport    = forwarding.LinkReport
 	LinkMustWait  = forwarding.LinkMustWait
 	LinkHeld      = forwarding.LinkHeld
 	LinkSkipped   = forwarding.LinkSkipped

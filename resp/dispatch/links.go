@@ -31,6 +31,7 @@ func (d *Dispatcher) AcceptOwnLink(sc *server.Conn) {
 
 func (d *Dispatcher) startLink(c *client, login *acl.Account, mayForward func(*acl.User) bool) {
 	node := forwarding.Node{ACL: d.acl, Table: d.table, Store: d.store, Offset: func() int64 { return d.endpoint.Offset() }}
+	node.Report = d.copyReport
 	c.forwarding.Store(forwarding.NewLink(node, c.conn, &c.sess, login, mayForward))
 	d.Stats.Links.Add(1)
 	if d.linksClosing.Load() { // CloseLinks may not have seen the hook

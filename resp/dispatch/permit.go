@@ -16,7 +16,7 @@ func (w *worker) permit(c *client, u *acl.User, cmd *command.Command, argv [][]b
 	if c.sess.Any(session.Multi) {
 		where = acl.InMulti
 	}
-	if why := w.checkACL(&c.sess, u, in, cmd, argv, where); why != acl.Allowed {
+	if why := w.checkACL(&c.sess, u, in, w.permissionFor(c, u, cmd, argv), argv, where); why != acl.Allowed {
 		return calls.Denial(u, cmd, why)
 	}
 	if next := in.After(cmd, argv); next != in && where == acl.InMulti {
@@ -55,7 +55,7 @@ func (w *worker) permitQueued(cmd *command.Command, argv [][]byte) resp.Error {
 	if u == nil || u.MayAll() {
 		return ""
 	}
-	if why := w.checkACL(sess, u, w.ctx.Selection(), cmd, argv, acl.InMulti); why != acl.Allowed {
+	if why := w.checkACL(sess, u, w.ctx.Selection(), w.permissionFor(w.client, u, cmd, argv), argv, acl.InMulti); why != acl.Allowed {
 		return resp.ErrNoPermChanged(queuedReasons[why])
 	}
 	return ""

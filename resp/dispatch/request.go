@@ -205,11 +205,16 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 type routing struct {
 	command.Verdict
 	version uint64
+	asCopy  bool // copyServes has decided instead of the router
 }
 
 // route lets a request proceed if this node serves the collected slots. It takes no lock.
 func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) (r routing, _ outcome) {
 	r.version = w.d.router.Version()
+	r.asCopy = c.hook().AnyCopy() && w.copyServes(c, flags, w.slots...)
+	if r.asCopy {
+		return r, proceed
+	}
 	r.Verdict = w.ask(c, cmd.Flags, flags)
 	if r.Kind != command.Refuse {
 		return r, proceed
@@ -245,7 +250,7 @@ func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags
 		return answered
 	}
 	t := d.barrier.Throttles() // before the version, because a migration unfreezes a slot after it has changed the routes
-	if d.router.Version() != r.version || w.crossesShards(c) {
+	if d.router.Version() != r.version || r.asCopy && !w.copyServes(c, flags, w.slots...) || !r.asCopy && w.crossesShards(c) {
 		return w.unlock(reroute)
 	}
 	if (t != nil || d.barrier.HasHolds()) && w.awaitSlots(c, cmd, flags, w.slots, t, r.version) {

@@ -84,12 +84,15 @@ func (w scriptHost) Permit(cmd *command.Command, argv [][]byte) resp.Error {
 }
 
 func (w scriptHost) Route(at slot.Slot, write, several bool) command.Verdict {
+	if !write && w.copyServes(w.client, 0, at) {
+		return command.Verdict{Kind: command.Local}
+	}
 	return w.d.router.Route(w.query(w.client, at, write, several))
 }
 
 func (w scriptHost) Serves(q command.RouteQuery) bool {
 	q.Mono = w.mono
-	return w.d.router.Route(q).Kind == command.Local
+	return !q.Write && w.copyServes(w.client, 0, q.Slot) || w.d.router.Route(q).Kind == command.Local
 }
 
 func (w scriptHost) Regrouping(cmd *command.Command, argv [][]byte) resp.Error {

@@ -107,7 +107,7 @@ func (c *Conn) Linger() {
 // CloseOnDoubt makes Server.Doubt close the connection instead of replacing its held replies. On the loop.
 func (c *Conn) CloseOnDoubt() { c.noRecant = true }
 
-// Endpoint reports whether the client connected to Options.EndpointPort or Options.EndpointTLSPort. Any goroutine.
+// Endpoint reports whether the client connected to one of the endpoint or reader ports of Options. Any goroutine.
 func (c *Conn) Endpoint() bool { return c.endpoint }
 
 // setEndpoint must precede any use of the id. The ids of endpoint clients start at a random number, so that they differ between

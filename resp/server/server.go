@@ -208,7 +208,12 @@ func (s *Server) Rebind(bind []string, port, tlsPort int) error {
 	}
 	var b rebinding
 	var err error
-	for _, p := range []portSpec{{port, false, false}, {tlsPort, true, false}, {s.opts.EndpointPort, false, true}, {s.opts.EndpointTLSPort, true, true}} {
+	ports := []portSpec{
+		{port, false, false}, {tlsPort, true, false},
+		{s.opts.EndpointPort, false, true}, {s.opts.EndpointTLSPort, true, true},
+		{s.opts.ReaderPort, false, true}, {s.opts.ReaderTLSPort, true, true},
+	}
+	for _, p := range ports {
 		if err == nil {
 			err = s.rebind(&b, bind, p)
 		}

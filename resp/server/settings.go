@@ -23,6 +23,8 @@ type Options struct {
 	// EndpointPort and EndpointTLSPort are two more ports like Port and TLSPort, whose connections report Conn.Endpoint. They
 	// cannot be changed.
 	EndpointPort, EndpointTLSPort int
+	// ReaderPort and ReaderTLSPort are a second pair of such ports.
+	ReaderPort, ReaderTLSPort int
 
 	// UnixSocket is the path of a unix socket, or empty; UnixGroup the group it is given to, or empty; UnixPerm its mode, or 0
 	// for what umask leaves.

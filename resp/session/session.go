@@ -12,6 +12,7 @@ package session
 
 import (
 	"hash/maphash"
+	"net/netip"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp/acl"
@@ -62,6 +63,9 @@ const AllTracking = Tracking | TrackBroadcast | TrackOptIn | TrackOptOut | Track
 type Session struct {
 	// ID is unique in the life of the node. Immutable.
 	ID int64
+	// ReaderOf is valid for a client of the endpoint's reader port, which sees the cluster as a replica of the server at this address.
+	// It is set before the first request.
+	ReaderOf netip.AddrPort
 
 	flags    atomic.Uint32
 	endpoint atomic.Bool

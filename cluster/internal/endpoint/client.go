@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -90,6 +91,7 @@ type Client struct {
 	proto    int
 	tracking bool
 	writes   Writes
+	primary  netip.AddrPort // see session.Session.ReaderOf
 
 	// Both are nil for NodeClient. What they point to is owned by the loop.
 	conn *conn
@@ -118,7 +120,7 @@ func (e *Endpoint) ClientOf(user string, login dispatch.Login) *Client {
 func (c *conn) client(untracked bool) *Client {
 	cl := &Client{
 		loop: c.loop, conn: c, context: c.linkContext(), proto: c.sess.Proto(), tracking: c.sess.Any(session.Tracking),
-		writes: Writes{slices.Clone(c.writes.List), c.writes.InDoubt}, unblock: make(chan struct{}),
+		writes: Writes{slices.Clone(c.writes.List), c.writes.InDoubt}, unblock: make(chan struct{}), primary: c.sess.ReaderOf,
 	}
 	if untracked {
 		cl.context.Flags |= dispatch.LinkUntracked
@@ -259,6 +261,7 @@ type attempt struct {
 	publishes  bool // it may, and no push says so
 	awaitsKeys bool // it is a blocking command with keys
 	pinned     bool // it uses the client's own link to the node, which stays open afterwards
+	probe      bool // the monitor sends it
 	node       bus.NodeID
 	link       *link // if set, it replaces node
 }
@@ -418,6 +421,8 @@ func (c *Client) send(r *request, a attempt) {
 			return
 		case a.pinned:
 			k = c.conn.pin(p)
+		case a.probe:
+			k = p.shared(laneProbes)
 		case a.dedicated:
 			k, r.call.release = p.acquire(), true
 		default:

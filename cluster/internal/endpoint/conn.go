@@ -22,6 +22,7 @@ type conn struct {
 	entry  *dispatch.Entry
 	sess   *session.Session
 	socket *server.Conn
+	reader *reader // nil unless it has connected to the reader port
 
 	// The pipeline; see pipeline.go.
 	queue      fifo[*request]      // accepted requests whose replies are not written yet
@@ -65,6 +66,11 @@ type conn struct {
 func (l *loop) open(entry *dispatch.Entry) *conn {
 	l.e.Stats.Clients.Add(1)
 	c := &conn{loop: l, entry: entry, sess: entry.Session(), socket: entry.Conn(), replyMax: initialReplyMax}
+	if primary, ok := l.e.deps.Ports.primaryFor(c.socket); ok {
+		c.reader = &reader{ticket: l.e.monitor.tickets.Add(1), choices: map[*shardCopies]*choice{}, maxRun: maxQueued}
+		c.sess.ReaderOf = primary
+		l.e.Stats.Readers.Add(1)
+	}
 	l.clients[c] = struct{}{}
 	l.e.serving.Add(1)
 	return c
@@ -95,7 +101,7 @@ func (c *conn) request(argv [][]byte) {
 		c.reject(cmd, argv, err)
 		return
 	}
-	switch p := l.e.planOf(cmd, argv); {
+	switch p := c.planOf(cmd, argv); {
 	case p.place == nowhere:
 		c.reject(cmd, argv, p.refusal)
 	case p.counting != countsNowhere && !c.awaitCounts(p.counting, c.sess.Any(session.Multi)):
@@ -119,6 +125,9 @@ func (c *conn) request(argv [][]byte) {
 		c.reject(cmd, argv, errNeedsOneShard(cmd))
 	case p.place == onShards || mayBlock(cmd, argv):
 		c.takeOver(l.e.forwardUnit, cmd, argv)
+	case p.readOnlyForm != nil:
+		cmd, argv = p.readOnly(cmd, argv)
+		c.forward(p, cmd, argv)
 	default:
 		c.forward(p, cmd, argv)
 	}
@@ -207,9 +216,10 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		}
 	}
 	// Several requests may form a run. A request for this node then joins it, instead of waiting for the earlier ones.
-	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter() && (spans || p.read && !l.e.deps.Settings().Parallel)
-	if !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && l.owner(s) == l.self && !c.sess.Any(session.Tracking) {
-		if done := c.runInPlace(p, argv); done {
+	anyCopy := p.anyCopy && c.readsCopies()
+	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter() && (spans || anyCopy || p.read && !l.e.deps.Settings().Parallel)
+	if !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && c.target(s, anyCopy) == l.self && !c.sess.Any(session.Tracking) {
+		if done := c.runInPlace(p, argv, anyCopy); done {
 			if keys == severalSlots && !c.paused {
 				l.e.Stats.MultiSlot.Inc()
 			}
@@ -221,9 +231,10 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	}
 	r := c.newRequest(cmd, s, keys)
 	r.read, r.publishing, r.scripts = p.read, p.publishing, l.e.scripts.needed(nil, cmd, argv)
+	r.anyCopy = anyCopy
 	if cmd.Inline != nil {
 		r.raw = resp.AppendCommand(r.raw, cmd.Inline(c.sess, argv)...)
-	} else if raw := l.events.Request; raw != nil {
+	} else if raw := l.events.Request; raw != nil && p.readOnlyForm == nil {
 		r.raw = append(r.raw, raw...)
 	} else {
 		r.raw = resp.AppendCommand(r.raw, argv...)
@@ -248,15 +259,25 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 }
 
 // runInPlace tries to run a request on this node without a link. It reports whether the request needs no further handling.
-func (c *conn) runInPlace(p *plan, argv [][]byte) (done bool) {
-	if c.queue.len() > 0 && !c.mayOvertake() {
-		if c.inFlightOn(c.loop.self.byLane[laneFast]) != nil {
+func (c *conn) runInPlace(p *plan, argv [][]byte, anyCopy bool) (done bool) {
+	if c.queue.len() > 0 && !c.mayOvertake(anyCopy) {
+		if c.inFlightOn(c.loop.self.byLane[laneFast.forReads(anyCopy)]) != nil {
 			return false // it can follow the earlier requests on their link
 		}
 		c.awaitOrder()
 		return !c.awaitQueue()
 	}
-	c.replyInOrder(false, func() { done = c.entry.TryRun(argv) })
+	c.replyInOrder(false, func() {
+		mark := c.socket.Out.Len()
+		if anyCopy {
+			done = c.entry.TryRead(argv)
+		} else {
+			done = c.entry.TryRun(argv)
+		}
+		if c.reader != nil && c.socket.Out.Len() > mark {
+			c.loop.countRead(c.loop.self)
+		}
+	})
 	if done && !p.read {
 		c.noteWrite(c.loop.self.node)
 	}
@@ -329,6 +350,9 @@ func (c *conn) Unblock(withError bool) {
 func (c *conn) Closed() {
 	c.abandon()
 	c.loop.e.Stats.Clients.Add(-1)
+	if c.reader != nil {
+		c.loop.e.Stats.Readers.Add(-1)
+	}
 }
 
 // closeInDoubt closes the connection after the replies that are known, as a crashed server would.

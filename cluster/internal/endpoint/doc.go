@@ -8,6 +8,11 @@
 // and otherwise travels over a link that all clients of the loop share. So do reads on several shards (scatter.go).
 // Any other request is taken over by a [Handler], which runs on a goroutine while the client's later requests wait.
 //
+// # The reader port
+//
+// A client of cluster-endpoint-reader-port takes the same paths. It cannot write (readonly.go), and its pipelined reads go to any fit
+// copy of a shard (reader.go), which monitor.go finds.
+//
 // # Retries
 //
 // A request is retried only if it provably did not run, or if it is a read. The proof is the owner's declined reply, or the
@@ -20,6 +25,6 @@
 // # The endpoint group
 //
 // The subpackages own what spans shards: transactions, commands over all shards, scan cursors, subscriber counts, receipts
-// for published messages, and the rules that end a link.
+// for published messages, the rules that end a link, and the choice of a copy.
 // Of the groups in cluster/internal, this one may import only membership and shard. It must not import cluster/node.
 package endpoint

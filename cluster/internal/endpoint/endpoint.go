@@ -66,11 +66,14 @@ type Deps struct {
 	// NodeUser returns masteruser.
 	NodeUser  func() string
 	Databases int
+	Ports     Ports
+	Data      Data
 }
 
 // Stats are the counters of an entry node.
 type Stats struct {
 	Clients   stat.Level
+	Readers   stat.Level // of Clients, those on the reader port
 	Links     stat.Level
 	Forwarded stat.Counter // requests sent over a link, retries included
 	Retried   stat.Counter
@@ -94,6 +97,7 @@ type Endpoint struct {
 	disp       *dispatch.Dispatcher
 	loops      []*loop
 	plans      []plan // by command id
+	readPlans  []plan // the same for the reader port
 	handlers   map[Strategy]Handler
 	crossSlot  Handler
 	intercepts []func(*Unit) Handler
@@ -102,6 +106,7 @@ type Endpoint struct {
 	announcer announcer
 	hangups   hangup.Relay
 	audience  audience
+	monitor   monitor
 
 	serving  atomic.Int64 // clients that have not been abandoned
 	refusing atomic.Bool  // the second phase of Drain has begun
@@ -130,9 +135,9 @@ func (e *Endpoint) Attach(d *dispatch.Dispatcher, srv *server.Server) {
 
 // Start puts the handlers into effect. It must be called after Attach and before the loops run.
 func (e *Endpoint) Start() {
-	e.plans = make([]plan, e.table.Len())
+	e.plans, e.readPlans = make([]plan, e.table.Len()), make([]plan, e.table.Len())
 	for _, cmd := range e.table.All() {
-		e.plans[cmd.ID()] = e.planFor(cmd)
+		e.plans[cmd.ID()], e.readPlans[cmd.ID()] = e.planFor(cmd), e.readerPlanFor(cmd)
 	}
 }
 

@@ -2,6 +2,8 @@ package endpoint
 
 import (
 	"bytes"
+	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -12,6 +14,14 @@ import (
 func (e *Endpoint) Register(s *stat.Section, inbound *dispatch.Stats) {
 	st := &e.Stats
 	s.Int("endpoint_clients", "clients of this node's endpoint", stat.Gauge, st.Clients.Load)
+	s.Int("endpoint_reader_clients", "clients of this node's reader port, which endpoint_clients includes", stat.Gauge, st.Readers.Load)
+	var local, replica, primary []*stat.Counter
+	for _, l := range e.loops {
+		local, replica, primary = append(local, &l.reads.local), append(replica, &l.reads.replica), append(primary, &l.reads.primary)
+	}
+	s.Counted("endpoint_reader_local_reads", "reads of the reader port that this node served from its own data", local...)
+	s.Counted("endpoint_reader_replica_reads", "reads of the reader port that a replica on another node served", replica...)
+	s.Counted("endpoint_reader_primary_reads", "reads of the reader port that a primary on another node served", primary...)
 	s.Int("endpoint_links", "connections over which this node forwards requests", stat.Gauge, st.Links.Load)
 	s.Int("endpoint_inbound_links", "connections over which endpoints forward requests to this node", stat.Gauge, inbound.Links.Load)
 	s.Counted("endpoint_forwarded", "requests sent over a link, including retries", &st.Forwarded)
@@ -56,4 +66,28 @@ lines:
 		out = append(out, line...)
 	}
 	return out
+}
+
+// replicationLines matches the fields of a primary's INFO that a replica without replicas lacks, or has with another value.
+var replicationLines = regexp.MustCompile(`(?m)^(role|connected_slaves|slave\d+|slave_read_only):.*\n`)
+
+var offsetLine = regexp.MustCompile(`(?m)^master_repl_offset:(\d+)`)
+
+// PresentInfo turns the text of StandaloneInfo into that of a replica with a working link if the client is on the reader port.
+func (c *Client) PresentInfo(info string) string {
+	if !c.primary.IsValid() {
+		return info
+	}
+	offset := "0"
+	if match := offsetLine.FindStringSubmatch(info); match != nil {
+		offset = match[1]
+	}
+	return replicationLines.ReplaceAllStringFunc(info, func(line string) string {
+		if !strings.HasPrefix(line, "role:") {
+			return ""
+		}
+		return fmt.Sprintf("role:slave\r\nmaster_host:%s\r\nmaster_port:%d\r\nmaster_link_status:up\r\nmaster_last_io_seconds_ago:0\r\n"+
+			"master_sync_in_progress:0\r\nslave_read_repl_offset:%[3]s\r\nslave_repl_offset:%[3]s\r\nslave_priority:0\r\nslave_read_only:1\r\n"+
+			"connected_slaves:0\r\n", c.primary.Addr(), c.primary.Port(), offset)
+	})
 }

@@ -19,6 +19,8 @@ import (
 type link struct {
 	peer   *peer
 	shared bool
+	// forReads lets a replica serve its requests. It is set before the link opens.
+	forReads bool
 
 	socket  *server.Conn // nil until it is attached
 	login   []byte       // the requests that open the link
@@ -141,6 +143,9 @@ func (k *link) open() {
 	k.ready, k.peer.failure = true, ""
 	origin := dispatch.LinkContext{Flags: dispatch.LinkAsNode, Addr: dispatch.LinkFromNode, Name: k.peer.loop.view.Self.String()}
 	introduction := origin.Append(nil)
+	if k.forReads {
+		introduction = (&dispatch.LinkContext{Flags: dispatch.LinkAsNode, Addr: dispatch.LinkForReads}).Append(introduction)
+	}
 	k.socket.Write(introduction)
 	k.login = append(k.login, introduction...)
 	write(k.socket, k.backlog)
@@ -213,7 +218,9 @@ func (k *link) append(r *request) {
 	}
 	r.link, r.end = k, k.written
 	k.sent.push(r)
-	k.peer.loop.forwarded++
+	if k != k.peer.byLane[laneProbes] {
+		k.peer.loop.forwarded++
+	}
 }
 
 // Receive implements server.Receiver.
@@ -284,8 +291,12 @@ func (k *link) complete(res result) {
 
 func (r *request) complete(k *link, res result) {
 	r.noteOutcome(k, res)
-	if c := r.client(); c != nil && res.reply == nil && (r.call == nil || r.call.routed) {
+	switch c := r.client(); {
+	case c == nil || r.call != nil && !r.call.routed:
+	case res.reply == nil:
 		c.noteFailure(k.peer.node, res.reason)
+	case c.reader != nil:
+		c.loop.countRead(k.peer)
 	}
 	r.link = nil
 	if r.call != nil {

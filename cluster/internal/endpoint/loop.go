@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/stat"
 )
 
 const (
@@ -27,8 +28,22 @@ const (
 	laneWaiting             // the requests that it declined for that reason, except for a held slot; see heldLink
 	laneBulk                // large requests, and those of a client whose recent replies were large
 	laneCalls               // the calls of handlers, which must get through while a script holds up the fast lane
+	laneProbes              // the monitor's probes
+
+	// The first three lanes, for the reads that any copy may serve.
+	laneReadFast
+	laneReadWaiting
+	laneReadBulk
 	lanes
 )
+
+// forReads returns the counterpart of one of the first three lanes if anyCopy is set.
+func (in lane) forReads(anyCopy bool) lane {
+	if anyCopy {
+		return in + laneReadFast
+	}
+	return in
+}
 
 // peer is a node as one loop sees it. Owned by the loop.
 type peer struct {
@@ -43,6 +58,11 @@ type peer struct {
 	redialAt  int64
 	stoppedAt int64 // when the node was last seen leaving, on the loop's monotonic clock; 0 if never
 	downSince int64 // when the node was first seen as unreachable; 0 while it is reachable
+
+	// For the reader port. updateCopies sets the first three.
+	shard       *shardCopies
+	fit, silent bool
+	avoidUntil  time.Duration // see conn.reroute
 }
 
 // loop is the endpoint's state on one event loop, which owns it.
@@ -63,6 +83,9 @@ type loop struct {
 	drain    drainState
 	ticking  bool
 	counts   [countsAnywhere + 1]countsFetch
+
+	copies copyTable
+	reads  struct{ local, replica, primary stat.Counter } // of the reader port; any goroutine may load them
 
 	waiting  []*conn // the clients that have had an unanswered request since the last tick
 	survey   liveness.Survey
@@ -108,7 +131,7 @@ func (l *loop) adopt(v *topology.View) {
 		l.byIndex = append(l.byIndex, p)
 		l.single = l.single || n.SlotCount == slot.Count
 	}
-	l.self = l.byIndex[v.Me]
+	l.self, l.copies.until = l.byIndex[v.Me], 0
 }
 
 // owner returns the primary of a slot, or nil.
@@ -160,6 +183,7 @@ func (l *loop) publishStats() {
 func (p *peer) shared(in lane) *link {
 	if p.byLane[in] == nil {
 		p.byLane[in] = p.newLink(true)
+		p.byLane[in].forReads = in >= laneReadFast
 	}
 	return p.byLane[in]
 }

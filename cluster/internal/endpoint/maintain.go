@@ -58,6 +58,7 @@ func (l *loop) maintain() {
 	for _, k := range doomed { // closing a link may open others
 		k.close()
 	}
+	l.leaveSilentCopies()
 	for c := range l.trackers {
 		c.followTopology()
 	}

@@ -70,6 +70,7 @@ type request struct {
 	rest   [][]byte // see result.rest
 
 	publishing publishing
+	anyCopy    bool // it is a read of the reader port that a replica may serve
 
 	slots   []slot.Slot // with LinkSpan: those of a transaction, or that of each key of a command
 	splits  bool        // a transaction across shards would split it by key
@@ -217,12 +218,12 @@ func (c *conn) replyInOrder(silent bool, write func()) {
 
 func (c *conn) parallel() bool {
 	// An invalidation must not reach a tracking client before the reply that it concerns.
-	return c.loop.e.deps.Settings().Parallel && c.routedBy == c.loop.view.Owner && !c.sess.Any(session.Tracking)
+	return (c.readsCopies() || c.loop.e.deps.Settings().Parallel) && c.routedBy == c.loop.view.Owner && !c.sess.Any(session.Tracking)
 }
 
 // mayOvertake reports whether a request for this node may run before the queued ones are answered.
-func (c *conn) mayOvertake() bool {
-	return c.unsent == c.queue.len() && c.parallel() && c.inFlightOn(c.loop.self.byLane[laneFast]) == nil &&
+func (c *conn) mayOvertake(anyCopy bool) bool {
+	return c.unsent == c.queue.len() && c.parallel() && c.inFlightOn(c.loop.self.byLane[laneFast.forReads(anyCopy)]) == nil &&
 		!c.entry.RepliesWait() && !c.sess.Any(session.Subscribed)
 }
 
@@ -275,6 +276,9 @@ func (c *conn) advance() {
 	}
 	if c.queue.len() == 0 {
 		c.retrying, c.retry = false, retryState{}
+		if c.reader != nil {
+			c.reader.doubted = nil
+		}
 		c.setOwed(c.paused && c.waitFor < 0 && !c.loop.drain.refusing)
 	}
 	if c.queue.len() <= c.waitFor {
@@ -311,7 +315,7 @@ func (c *conn) sendQueued() bool {
 			}
 			break
 		}
-		p := l.owner(r.slot)
+		p := c.target(r.slot, r.anyCopy)
 		if !r.to.node.IsZero() {
 			p = l.byID[r.to.node]
 		}
@@ -352,7 +356,7 @@ func (c *conn) maySend(k *link, f *flight) bool {
 
 // awaitOrder records that the client's next request waits for its earlier ones on another link.
 func (c *conn) awaitOrder() {
-	if c.orderSince == 0 && !c.loop.single && !c.loop.e.deps.Settings().Parallel {
+	if c.orderSince == 0 && !c.loop.single && c.reader == nil && !c.loop.e.deps.Settings().Parallel {
 		c.orderSince = c.loop.now()
 	}
 }
@@ -369,17 +373,17 @@ func (c *conn) linkTo(p *peer, r *request) *link {
 	switch {
 	case c.sess.Any(session.Tracking):
 		return c.pin(p)
-	case r.to.held:
+	case r.to.held && (!r.anyCopy || p.node.Role == topology.RolePrimary):
 		if k := p.heldLink(r); k != nil {
 			return k
 		}
 		r.to.mayWait = false
 	case r.to.mayWait:
-		return p.shared(laneWaiting)
+		return p.shared(laneWaiting.forReads(r.anyCopy))
 	case max(len(r.raw), c.replyMax) >= bulkBytes && p != c.loop.self: // see mayOvertake
-		return p.shared(laneBulk)
+		return p.shared(laneBulk.forReads(r.anyCopy))
 	}
-	return p.shared(laneFast)
+	return p.shared(laneFast.forReads(r.anyCopy))
 }
 
 func (c *conn) send(r *request, k *link, f *flight) {
@@ -427,6 +431,9 @@ func (c *conn) completed(r *request, k *link, res result) {
 	case res.lost && !r.read:
 		c.closeInDoubt()
 		return
+	case r.anyCopy:
+		c.loop.refresh()
+		c.readFailed(r, k.peer, res.reason)
 	default:
 		c.loop.refresh()
 		c.failed(r, res.reason)
@@ -439,6 +446,9 @@ func (c *conn) noteReply(size int) { c.replyMax = max(size, c.replyMax-c.replyMa
 func (c *conn) answer(r *request, res result) {
 	c.endTurn()
 	reply := res.reply
+	if c.reader != nil {
+		reply = withReplicaErrors(reply, r.flags&dispatch.LinkMulti != 0)
+	}
 	r.done = true
 	switch {
 	case r.silent:
@@ -473,7 +483,11 @@ func (c *conn) handOver(r *request) {
 		u.Commands, rest = append(u.Commands, Command{Cmd: cmd, Argv: cloneArgv(argv), DB: c.sess.DB()}), rest[n:]
 	}
 	u.findSlots(c.loop)
-	c.start(e.crossSlot, u, r.silent, r.flags&dispatch.LinkUntracked != 0)
+	h := e.crossSlot
+	if r.anyCopy && r.split != 0 {
+		h = e.readByKey
+	}
+	c.start(h, u, r.silent, r.flags&dispatch.LinkUntracked != 0)
 	c.task.request = r
 }
 
@@ -514,7 +528,7 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	if r.to.held {
 		c.retry.since = time.Now() // the wait for a hold has no limit
 	}
-	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, bound || r.to.immediate())
+	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, bound || r.anyCopy || r.to.immediate())
 	if !ok {
 		e.Stats.TimedOut.Inc()
 		c.answer(r, result{reply: errorReply(finalError(reason))})

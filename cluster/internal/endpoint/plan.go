@@ -28,6 +28,10 @@ type plan struct {
 
 	publishing publishing
 	counting   counting
+
+	// Only on the reader port.
+	anyCopy      bool             // a replica may run it
+	readOnlyForm *command.Command // of a command that runs a script
 }
 
 // debugProtocol is the plan of DEBUG PROTOCOL, whose reply may be a push that a link would not recognize as a reply.
@@ -38,6 +42,13 @@ func (e *Endpoint) planOf(cmd *command.Command, argv [][]byte) *plan {
 		return &debugProtocol
 	}
 	return &e.plans[cmd.ID()]
+}
+
+func (c *conn) planOf(cmd *command.Command, argv [][]byte) *plan {
+	if c.reader != nil {
+		return &c.loop.e.readPlans[cmd.ID()]
+	}
+	return c.loop.e.planOf(cmd, argv)
 }
 
 func (e *Endpoint) planFor(cmd *command.Command) plan {

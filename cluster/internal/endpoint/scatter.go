@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -35,12 +36,13 @@ type part struct {
 	link    *link
 	carrier request // stands for each of its requests on the link
 	slots   []slot.Slot
-	argv    [][]byte // of the request that is being divided
-	replies []byte   // in order
-	unread  []byte   // the end of replies that has not been merged
-	opened  bool     // the header of its reply to the current request has been read
-	failed  bool     // a request has no reply
-	lost    bool     // and may have run
+	argv    [][]byte   // of the request that is being divided
+	replies []byte     // in order
+	unread  []byte     // the end of replies that has not been merged
+	opened  bool       // the header of its reply to the current request has been read
+	failed  bool       // a request has no reply
+	lost    bool       // and may have run
+	reason  resp.Error // of the first such request, if the node has given one
 }
 
 const (
@@ -75,10 +77,10 @@ func (c *conn) startScatter(n int, validate bool) bool {
 		r := c.queue.at(c.unsent + i)
 		s.run, r.tries = append(s.run, r), r.tries-1
 		if r.split == 0 {
-			s.assign(r.slot)
+			s.assign(c.target(r.slot, s.run[0].anyCopy), r.slot)
 		}
 		for _, at := range r.slots {
-			s.assign(at)
+			s.assign(c.target(at, s.run[0].anyCopy), at)
 		}
 	}
 	if slices.ContainsFunc(s.parts, func(p *part) bool { return p.peer == nil }) {
@@ -104,8 +106,7 @@ func (c *conn) startScatter(n int, validate bool) bool {
 	return true
 }
 
-func (s *scatter) assign(at slot.Slot) {
-	owner := s.conn.loop.owner(at)
+func (s *scatter) assign(owner *peer, at slot.Slot) {
 	i := slices.IndexFunc(s.parts, func(p *part) bool { return p.peer == owner })
 	if i < 0 {
 		i = len(s.parts)
@@ -168,7 +169,7 @@ func (p *part) completed(res result) {
 	c.account(int64(res.size()))
 	switch {
 	case res.reply == nil:
-		p.failed, p.lost = true, p.lost || res.lost
+		p.failed, p.lost, p.reason = true, p.lost || res.lost, cmp.Or(p.reason, res.reason)
 	case s.second:
 		var same bool
 		p.unread, same = bytes.CutPrefix(p.replies, res.reply)
@@ -197,6 +198,7 @@ func (s *scatter) endRound() {
 		s.awaitTurn()
 	case failed && !s.run[0].read:
 		s.keepDeclined(s.run[0])
+	case failed && s.run[0].anyCopy && s.retriesOnCopies():
 	case failed:
 		for _, r := range s.run {
 			r.tries = 0
@@ -220,6 +222,7 @@ func (s *scatter) endRound() {
 
 func (s *scatter) answer() {
 	route := s.route
+	s.conn.retry.attempts = 0
 	for _, r := range s.run {
 		var res result
 		if r.split == 0 {

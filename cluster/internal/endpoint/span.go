@@ -76,6 +76,9 @@ func (c *conn) nextRun() (n, steps int) {
 // startRun tries to start a run with the next request, and reports whether it did. crosses says that this request has keys on
 // several shards. REQUIRES: the earlier requests are answered.
 func (c *conn) startRun(first *request, crosses bool) bool {
+	if first.anyCopy {
+		return c.startReaderRun(crosses)
+	}
 	if c.retrying || !crosses && c.queue.len()-c.unsent < minReadSteps || !c.mayScatter() {
 		return false
 	}
@@ -88,6 +91,24 @@ func (c *conn) startRun(first *request, crosses bool) bool {
 	}
 	n, steps := c.nextRun()
 	return steps >= minReadSteps && c.startScatter(n, !set.Split || n > 1 && !set.Parallel)
+}
+
+// startReaderRun is startRun for reads that any copy may serve. They need no order between shards and no validation, so a run only
+// serves to divide the requests that have keys on several shards.
+func (c *conn) startReaderRun(crosses bool) bool {
+	if !c.mayScatter() || c.retrying && !crosses {
+		return false
+	}
+	n, divides := 0, false
+	for ; c.unsent+n < c.queue.len() && n < c.reader.maxRun; n++ {
+		r := c.queue.at(c.unsent + n)
+		if r.done || r.spread || r.tries <= 0 || !r.anyCopy {
+			break
+		}
+		divides = divides || r.split != 0 && !shareShard(c.loop.view, r.slots)
+	}
+	c.reader.maxRun = min(c.reader.maxRun+c.reader.maxRun/4+1, maxQueued)
+	return divides && c.startScatter(n, false)
 }
 
 // collect delays sending until the requests that the client has sent together are queued, so that they can form a run.

@@ -68,9 +68,10 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	var refusal resp.Error
 	for _, q := range c.sess.Queue() {
 		queued := q.Cmd.(*command.Command)
-		u.Commands = append(u.Commands, Command{Cmd: queued, Argv: q.Argv, DB: in.DB})
+		p := c.planOf(queued, q.Argv)
+		sent, words := p.readOnly(queued, q.Argv)
+		u.Commands = append(u.Commands, Command{Cmd: sent, Argv: words, DB: in.DB})
 		in = in.After(queued, q.Argv)
-		p := e.planOf(queued, q.Argv)
 		remote, read, selects = remote || p.place == onOwner || p.place == onShards, read && p.read, selects || in.DB != c.sess.DB()
 		switch {
 		case p.place == nowhere:
@@ -91,11 +92,12 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	// A handler may act without the dispatcher, and permissions may have changed since the commands were queued. In a transaction
 	// across slots, Client.RunAlone passes single commands to their handlers.
 	spans := len(u.Slots) > 1
-	for _, queued := range u.Commands {
-		if h == nil && (!spans || e.planOf(queued.Cmd, queued.Argv).handler == nil) {
+	for _, q := range c.sess.Queue() {
+		queued := q.Cmd.(*command.Command)
+		if h == nil && (!spans || e.planOf(queued, q.Argv).handler == nil) {
 			continue
 		}
-		if err := c.entry.Admit(queued.Cmd, queued.Argv); err != "" {
+		if err := c.entry.Admit(queued, q.Argv); err != "" {
 			c.reject(cmd, argv, err)
 			return
 		}
@@ -149,6 +151,7 @@ func (c *conn) forwardExec(cmd *command.Command, u *Unit, read bool) {
 	r.raw = append(r.raw, execRequest...)
 	r.flags |= dispatch.LinkMulti
 	r.queued, r.read = len(u.Commands), read
+	r.anyCopy = c.readsCopies() && !slices.ContainsFunc(u.Commands, func(q Command) bool { return !c.planOf(q.Cmd, q.Argv).anyCopy })
 	if u.mayPublish() {
 		r.publishing = publishesAlways
 	}

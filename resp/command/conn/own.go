@@ -230,6 +230,9 @@ func (f *family) greet(c *command.Ctx) {
 	if c.Sess.Endpoint() {
 		mode, role = "standalone", func() string { return "master" }
 	}
+	if c.Sess.ReaderOf.IsValid() {
+		role = func() string { return "replica" }
+	}
 	w.BulkString(mode)
 	if !sentinel {
 		w.BulkString("role")

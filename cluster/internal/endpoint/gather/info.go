@@ -29,9 +29,13 @@ func info(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	if err != nil {
 		return err
 	}
-	before, rest, found := strings.Cut(string(reply.Value().Str), keyspaceHeader)
-	if !found {
+	if reply.Err() != nil {
 		out.Raw(reply)
+		return nil
+	}
+	before, rest, found := strings.Cut(c.PresentInfo(string(reply.Value().Str)), keyspaceHeader)
+	if !found {
+		out.Verbatim("txt", before)
 		return nil
 	}
 	named := slices.ContainsFunc(call.Argv[1:], func(word []byte) bool { return command.Is(word, "KEYSPACE") })

@@ -10,16 +10,19 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/copies"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // minDrainTime is how long a stopping node waits for forwarded requests if it does not wait for shutdown-timeout.
 const minDrainTime = 2 * time.Second
 
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
-func newEndpoint(e host.Env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay) *endpoint.Endpoint {
+func newEndpoint(e host.Env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay, data endpoint.Data) *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
 		View:     func() *topology.View { return a.View() }, // the agent is not open yet
 		Settings: func() endpoint.Settings { return endpointSettings(e.Config.Now()) },
@@ -43,6 +46,8 @@ func newEndpoint(e host.Env, a *clusterAgent, dialer memberDialer, mayForward fu
 			})
 		},
 		Groups:    a.groups,
+		Ports:     EndpointPorts(e.Config.Now()),
+		Data:      data,
 		NodeUser:  func() string { return e.Config.Now().MasterUser },
 		Databases: int(e.Config.Now().Databases),
 		LinkFailed: func(node *topology.Node, err error) {
@@ -50,6 +55,53 @@ func newEndpoint(e host.Env, a *clusterAgent, dialer memberDialer, mayForward fu
 		},
 		OpenFailed: func(id bus.NodeID, took time.Duration) { dialer.failures.note(dialer, id, time.Now().Add(-took)) },
 	})
+}
+
+// EndpointPorts returns the ports to listen on.
+func EndpointPorts(v *config.Values) endpoint.Ports {
+	if len(v.Bind) == 0 {
+		return endpoint.Ports{}
+	}
+	return endpoint.Ports{
+		Plain: int(v.ClusterEndpointPort), TLS: int(v.ClusterEndpointTLSPort),
+		Reader: int(v.ClusterEndpointReaderPort), ReaderTLS: int(v.ClusterEndpointReaderTLSPort),
+	}
+}
+
+// ownCopy implements endpoint.Data.
+type ownCopy struct {
+	cfg    *config.Config
+	store  *store.Store
+	stream *journal.Stream
+	strict bool
+	ready  func() bool
+}
+
+// servesReaders is the node's readiness, except that a replica with a quorum serves its shard while the cluster is down.
+func (c *Mode) servesReaders() bool {
+	if c.DataNotReady() != "" {
+		return false
+	}
+	if v := c.agent.View(); v.State != topology.StateOK && !v.HasQuorum {
+		return v.ReadsWhenDown
+	}
+	return c.notInSync() == ""
+}
+
+func (o *ownCopy) Ready() bool { return o.ready() }
+
+func (o *ownCopy) Position() copies.Position {
+	history, offset, _ := o.stream.Position()
+	return copies.Position{History: history.ID, Offset: offset}
+}
+
+func (o *ownCopy) Groups() (epoch uint32, changing bool) {
+	changing = o.store.HasOtherGroups() || o.store.MovingKeys()
+	return o.store.GroupsEpoch(), changing
+}
+
+func (o *ownCopy) ReplicaReads() bool {
+	return !o.strict || o.cfg.Now().ClusterStrictReplicaReads == config.ReplicaReadsStale
 }
 
 // singleShard reports whether a unit of an endpoint client may use any keys. An export copies the effects on some slots only, so

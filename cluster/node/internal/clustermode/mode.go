@@ -62,6 +62,7 @@ type Deps struct {
 	EnforceACL        func(acl.Change)
 	OverheadBytes     func() int64 // memory that counts towards maxmemory beside the keyspace
 	StalledFor        func() time.Duration
+	DataNotReady      func() string
 	SampleReplication func()
 	TopologyChanged   func()             // called on the agent's loop
 	UpdateTimeline    func([]core.Event) // called on the agent's loop
@@ -119,7 +120,8 @@ func New(d Deps) (*Mode, error) {
 	c.dials = &dialFailures{Env: d.Env, view: c.View, since: map[bus.NodeID]time.Time{}}
 	dialer := memberDialer{d.Config, d.TLS, c.tickets, c.dials}
 	c.shared = newSharedState(d.Env, d.SavedShared, a, pubLinks{c.wire}, d.Shard.Filling)
-	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay })
+	data := &ownCopy{d.Config, d.Store, d.Repl.Stream, c.strict, c.servesReaders}
+	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay }, data)
 	c.relay = newRelay(a, pubLinks{c.wire}, d.Shard, c.endpoint, c.shared.receive, c.tickets)
 	c.crossShard = crossshard.New(&crossShardNode{cfg: d.Config, agent: a, commits: d.Commits, scripts: d.Scripts, endpoint: c.endpoint}, d.Store)
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.Repl.Stream.Append(e) })
@@ -152,6 +154,7 @@ func (c *Mode) ExtendDispatch(o *dispatch.Options) {
 	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.Repl.Stream.Offset, Subscriptions: c.relay.keyspace}
 	o.Endpoint.SoleDatabase = host.SoleDatabase(c.Config.Now(), c.Store, c.View)
 	o.Endpoint.MemberUser = c.tickets.ExpectedUser
+	o.Endpoint.ServedSlots, o.Endpoint.Report = c.endpoint.ServedSlots, c.endpoint.Report
 	o.Endpoint.Copied = c.transfers.Copied
 	o.Endpoint.Advisor = &c.groups.Advisor
 	o.Endpoint.ResendsScripts = func() bool { return c.agent.View().Supports(bus.FeatureLevel2) }
@@ -253,6 +256,7 @@ func (c *Mode) Loaded() {
 func (c *Mode) Tick() {
 	c.transfers.Tick()
 	c.feed.Tick()
+	c.endpoint.Tick()
 	c.sampleLag()
 }
 
@@ -274,4 +278,7 @@ func (c *Mode) Close() {
 }
 
 // RestoreLibraries follows each load of a data set.
-func (c *Mode) RestoreLibraries() { c.shared.restoreLibraries() }
+func (c *Mode) RestoreLibraries() {
+	c.endpoint.DataReplaced()
+	c.shared.restoreLibraries()
+}

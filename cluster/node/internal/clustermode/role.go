@@ -54,6 +54,7 @@ func (c *Mode) takeView(v *topology.View) {
 	c.agent.nextView.Store(v)
 	c.Search.ViewChanged(v)
 	c.feed.SetView(v)
+	c.endpoint.SetView(v)
 	c.shared.viewChanged()
 }
 

@@ -27,6 +27,7 @@ func (c *Mode) newTransfers(dialer memberDialer) *transfer.Engine {
 		Froze: func(slots slot.Set) {
 			c.feed.Freeze(slots)
 			c.lost.froze(slots)
+			c.endpoint.SetFrozen(slots)
 		},
 	})
 }

@@ -237,6 +237,8 @@ type Values struct {
 	ClusterPort                     int64
 	ClusterEndpointPort             int64
 	ClusterEndpointTLSPort          int64
+	ClusterEndpointReaderPort       int64
+	ClusterEndpointReaderTLSPort    int64
 	ClusterKeyGroups                *slot.Groups
 	ClusterEndpointParallel         bool
 	ClusterEndpointRetryTimeout     int64

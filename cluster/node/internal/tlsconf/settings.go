@@ -21,7 +21,7 @@ type Settings struct {
 
 // SettingsOf selects the TLS settings from v.
 func SettingsOf(v *config.Values) Settings {
-	if v.TLSPort == 0 && v.ClusterEndpointTLSPort == 0 && !v.TLSReplication && !v.TLSCluster && !BusEnabled(v) {
+	if v.TLSPort == 0 && v.ClusterEndpointTLSPort == 0 && v.ClusterEndpointReaderTLSPort == 0 && !v.TLSReplication && !v.TLSCluster && !BusEnabled(v) {
 		return Settings{}
 	}
 	return Settings{

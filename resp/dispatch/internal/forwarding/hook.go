@@ -47,7 +47,7 @@ type Path interface {
 // A node declines a request that it cannot run now. That reply proves that the request had no effect, so the entry node may resend it.
 //
 // An ordinary client has the nil Hook, which leaves the request path unchanged. Only Open, Serve, TryServe, Unblock, SetBytes, Origin,
-// Done, DeclineRest and Published need a Hook that is not nil.
+// SetAnyCopy, Done, DeclineRest and Published need a Hook that is not nil.
 type Hook struct {
 	// Immutable from the first request on.
 	conn      *server.Conn
@@ -59,6 +59,7 @@ type Hook struct {
 	declines bool        // a request that cannot run here now is declined instead of refused
 	declined bool        // one has been, so the rest of its batch must not run
 	held     bool        // the last postponed request waited for a held slot
+	anyCopy  bool        // see AnyCopy
 	bytes    int64       // see SetBytes
 }
 
@@ -95,6 +96,12 @@ func (h *Hook) TryServe(p Path, argv [][]byte) bool {
 	}
 	return !h.declined
 }
+
+// SetAnyCopy sets AnyCopy for the next requests of an endpoint client.
+func (h *Hook) SetAnyCopy(on bool) { h.anyCopy = on }
+
+// AnyCopy reports whether the request is a read of the reader port that a replica may serve.
+func (h *Hook) AnyCopy() bool { return h != nil && h.anyCopy }
 
 // serveOrDecline runs a request that must not wait, because requests of other clients may be behind it.
 func (h *Hook) serveOrDecline(p Path, argv [][]byte) {
@@ -200,7 +207,7 @@ func (h *Hook) Declines() bool { return h != nil && h.declines }
 
 // Decline writes a retryable refusal in the form that the entry node recognizes, and reports whether it did.
 func (h *Hook) Decline(err resp.Error) bool {
-	if !h.Declines() || !retryable(err) {
+	if !h.Declines() || !retryable(err) && (!h.anyCopy || err.Code() != "BUSY") {
 		return false
 	}
 	h.declined = true

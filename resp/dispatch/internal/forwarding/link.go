@@ -44,7 +44,8 @@ type Node struct {
 	ACL    *acl.List
 	Table  *command.Table
 	Store  *store.Store
-	Offset func() int64 // returns the end of the replication stream
+	Offset func() int64  // returns the end of the replication stream
+	Report func() string // returns the reply after LinkReport
 }
 
 // NewLink turns a connection into a link, which has all permissions. The link is closed at its next request if login is deleted, or
@@ -137,6 +138,8 @@ func (h *Hook) serveLink(p Path, argv [][]byte) {
 		out.Error(resp.ErrExecAbortBecause(k.err))
 	case k.err != "":
 		out.Error(k.err)
+	case h.context.Flags&LinkAsNode != 0 && string(k.addr) == LinkReport:
+		out.Simple(k.node.Report())
 	case len(argv) == 2 && string(argv[0]) == linkVersionWord:
 		h.serveVersion(p, argv[1])
 	default:
@@ -165,8 +168,11 @@ func (h *Hook) setLinkContext(p Path, word []byte) {
 		h.conn.Close(server.ErrProtocol)
 		return
 	}
-	if string(addr) == LinkFromNode {
+	switch string(addr) {
+	case LinkFromNode:
 		k.origin = string(name)
+	case LinkForReads:
+		h.anyCopy = true
 	}
 	if x.Flags&LinkChained == 0 {
 		h.declined, k.batchStart, k.batchNs, k.confined = false, outputEnd(h.conn), 0, false

@@ -29,6 +29,12 @@ const (
 	// LinkEvictable is the Addr of a context which says that a client has sent the following script with EVAL, so that the receiver may
 	// evict it. Releases before 0.9.0 keep the script until SCRIPT FLUSH.
 	LinkEvictable = "eval"
+	// LinkForReads is the Addr of a context which says that a replica may serve all further requests of the link. Releases before 0.9.0
+	// redirect them.
+	LinkForReads = "reads"
+	// LinkReport is the Addr of a context whose request is answered with the state of the receiver's copy. That request is a PING, which
+	// releases before 0.9.0 run.
+	LinkReport = "report"
 
 	// LinkMustWait declines a request that would have to wait, unless it has LinkMayWait.
 	LinkMustWait resp.Error = "TRYAGAIN the request would have to wait"
