@@ -1,8 +1,10 @@
 package local
 
 import (
+	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -24,6 +26,25 @@ func planEndpoints(s Shape, directives []string) ([]int, error) {
 	ports, err := pickPorts("127.0.0.1", first, s.Nodes, first == preferred)
 	if err != nil {
 		return nil, admin.Errorf("Choose another --cluster-endpoint-port after --, or 0 for no endpoint.", "the endpoint of node %d cannot listen: %v", s.Port+len(ports), err)
+	}
+	return ports, nil
+}
+
+// planReaders gives each node its own cluster-endpoint-reader-port, if the directives name the first one.
+func planReaders(s Shape, directives []string, endpoints []int) ([]int, error) {
+	conf, err := node.Load(directives, os.TempDir(), strings.NewReader(""))
+	if err != nil || conf.Now().ClusterEndpointReaderPort == 0 {
+		return make([]int, s.Nodes), nil // the first node to start reports a bad directive
+	}
+	ports, err := pickPorts("127.0.0.1", int(conf.Now().ClusterEndpointReaderPort), s.Nodes, false)
+	overlaps := func(port int) bool {
+		return slices.Contains(endpoints, port) || port >= s.Port && port < s.Port+s.Nodes
+	}
+	if i := slices.IndexFunc(ports, overlaps); i >= 0 {
+		ports, err = ports[:i], fmt.Errorf("the cluster already uses port %d", ports[i])
+	}
+	if err != nil {
+		return nil, admin.Errorf("Choose another --cluster-endpoint-reader-port after --.", "the reader port of node %d cannot listen: %v", s.Port+len(ports), err)
 	}
 	return ports, nil
 }

@@ -47,6 +47,8 @@ type Node struct {
 	Console string `json:"console,omitempty"`
 	// Endpoint is the address for clients without cluster support, if the node has one.
 	Endpoint string `json:"endpoint,omitempty"`
+	// Reader is the address of its reader port, if it has one.
+	Reader string `json:"reader,omitempty"`
 }
 
 // Exit reports that the process of a node has ended.
@@ -129,9 +131,13 @@ func (c *Cluster) Start(ctx context.Context) ([]Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	readers, err := planReaders(c.dir.Shape, c.opts.Directives, endpoints)
+	if err != nil {
+		return nil, err
+	}
 	var addrs []string
 	for i := range c.dir.Nodes {
-		p, err := c.startProcess(c.dir.Port+i, consoles[i].port, endpoints[i])
+		p, err := c.startProcess(c.dir.Port+i, consoles[i].port, endpoints[i], readers[i])
 		if err != nil {
 			return nil, err
 		}
@@ -149,9 +155,12 @@ func (c *Cluster) Start(ctx context.Context) ([]Node, error) {
 	}
 	nodes := make([]Node, len(members))
 	for i, m := range members {
-		nodes[i] = Node{m, c.procs[i].cmd.Process.Pid, c.procs[i].log, consoles[i].url, ""}
+		nodes[i] = Node{m, c.procs[i].cmd.Process.Pid, c.procs[i].log, consoles[i].url, "", ""}
 		if endpoints[i] != 0 {
 			nodes[i].Endpoint = loopback(endpoints[i])
+		}
+		if readers[i] != 0 {
+			nodes[i].Reader = loopback(readers[i])
 		}
 	}
 	return nodes, c.dir.markFormed()

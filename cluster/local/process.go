@@ -53,7 +53,7 @@ func (b *tailBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (c *Cluster) startProcess(port, httpPort, endpointPort int) (*process, error) {
+func (c *Cluster) startProcess(port, httpPort, endpointPort, readerPort int) (*process, error) {
 	dir := c.dir.nodeDir(port)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, unusableDir(err)
@@ -68,6 +68,9 @@ func (c *Cluster) startProcess(port, httpPort, endpointPort int) (*process, erro
 	}
 	if endpointPort != 0 {
 		args = append(args, "--cluster-endpoint-port", strconv.Itoa(endpointPort))
+	}
+	if readerPort != 0 {
+		args = append(args, "--cluster-endpoint-reader-port", strconv.Itoa(readerPort))
 	}
 	p.cmd = exec.Command(c.opts.Executable, "server", "--port", strconv.Itoa(port), "-")
 	p.cmd.Stdin = strings.NewReader(node.ConfigText(args)) // arguments would show passwords in the process list

@@ -29,7 +29,8 @@ func upCommand(t *terminal) *cobra.Command {
 		Long: "Run a cluster on this machine, one process per node, until Ctrl-C. The data stays in the directory,\n" +
 			"so the same command starts the same cluster again. Directives after -- apply to every node.\n" +
 			"Each node serves the web console 5000 above its client port; -- --http-port N sets the first port, and 0 disables it.\n" +
-			"Clients without cluster support use the endpoint, 4000 above; -- --cluster-endpoint-port N works the same way.",
+			"Clients without cluster support use the endpoint, 4000 above; -- --cluster-endpoint-port N works the same way.\n" +
+			"With -- --cluster-endpoint-reader-port N, the nodes also have reader ports, from N on.",
 		RunE: func(c *cobra.Command, directives []string) (err error) {
 			if len(directives) > 0 && !strings.HasPrefix(directives[0], "--") {
 				return admin.Errorf("Directives begin with two dashes: sextant cluster up -- --maxmemory 1gb", "unexpected argument %q", directives[0])
@@ -144,6 +145,7 @@ func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON boo
 	clientFlags := fmt.Sprintf("-c -p %d", cluster.Shape().Port)
 	// The last node starts as a replica, so its console outlives the primary that the user is invited to kill.
 	console, endpoint := nodes[len(nodes)-1].Console, nodes[len(nodes)-1].Endpoint
+	reader := nodes[len(nodes)-1].Reader
 	if asJSON {
 		printJSON(t, struct {
 			Event    string       `json:"event"`
@@ -153,7 +155,8 @@ func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON boo
 			Nodes    []local.Node `json:"nodes"`
 			Console  string       `json:"console,omitempty"`
 			Endpoint string       `json:"endpoint,omitempty"`
-		}{"up", cluster.Dir(), "redis-cli " + clientFlags, true, nodes, console, endpoint})
+			Reader   string       `json:"reader,omitempty"`
+		}{"up", cluster.Dir(), "redis-cli " + clientFlags, true, nodes, console, endpoint, reader})
 		return
 	}
 	fmt.Fprintln(t.out, "The cluster is up:")
@@ -165,6 +168,9 @@ func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON boo
 	}
 	if endpoint != "" {
 		fmt.Fprintf(t.out, "Endpoint: redis://%s (for clients without cluster support; every node has one, starting at %s)\n", endpoint, nodes[0].Endpoint)
+	}
+	if reader != "" {
+		fmt.Fprintf(t.out, "Reader: redis://%s (for reads from replicas; every node has one, starting at %s)\n", reader, nodes[0].Reader)
 	}
 	if console != "" {
 		fmt.Fprintf(t.out, "Console: %s (every node serves it, starting at %s)\n", console, nodes[0].Console)

@@ -34,7 +34,8 @@ import (
 const (
 	chart       = "../../scripts/helm/sextant"
 	composeFile = "../../scripts/compose.yaml"
-	allFeatures = "tls.existingSecret=tls,backup.existingClaim=backups,monitoring.serviceMonitor=true,monitoring.alertRules=true"
+	allFeatures = "tls.existingSecret=tls,backup.existingClaim=backups,monitoring.serviceMonitor=true,monitoring.alertRules=true," +
+		"reader.enabled=true"
 )
 
 func TestMain(m *testing.M) { proc.Main(m) }
@@ -178,7 +179,7 @@ func TestChartRendersAllFeatures(t *testing.T) {
 		"ConfigMap/db-sextant", "CronJob/db-sextant-backup", "Job/db-sextant-scale", "Job/db-sextant-shape",
 		"Pod/db-sextant-check", "PodDisruptionBudget/db-sextant",
 		"PrometheusRule/db-sextant", "Secret/db-sextant", "Service/db-sextant", "Service/db-sextant-endpoint",
-		"Service/db-sextant-headless", "ServiceMonitor/db-sextant", "StatefulSet/db-sextant",
+		"Service/db-sextant-headless", "Service/db-sextant-reader", "ServiceMonitor/db-sextant", "StatefulSet/db-sextant",
 	}, slices.Sorted(maps.Keys(objects)))
 
 	text, err := os.ReadFile("../../scripts/monitoring/alerts.yml")

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -50,13 +51,14 @@ func output(t *testing.T, stdin string, argv ...string) string {
 func TestCommandExamples(t *testing.T) {
 	proc.SkipIfShort(t, "starts a cluster")
 	port, endpoint := strconv.Itoa(proc.FreeRow(t, 6)), strconv.Itoa(proc.FreeRow(t, 6))
+	reader := strconv.Itoa(proc.FreeRow(t, 6))
 	quickStart := captures(`(?m)^(?:go run -pgo=off \./cmd/sextant|redis-cli) ([^#\n]+)`, read(t, "README.md"))
 	require.Len(t, quickStart, 2)
 	argv := func(line string) []string {
 		return append([]string{proc.Binary()}, strings.Fields(strings.ReplaceAll(line, "7000", port))...)
 	}
 	up := proc.Prepare(t, append(argv(quickStart[0]), "--json", "--dir", t.TempDir(), "--port", port,
-		"--", "--cluster-endpoint-port", endpoint, "--http-port", "0")...)
+		"--", "--cluster-endpoint-port", endpoint, "--cluster-endpoint-reader-port", reader, "--http-port", "0")...)
 	up.Serve(proc.Patience, func() bool { return strings.Contains(up.Out.String(), `"up"`) })
 	defer func() {
 		up.Signal(syscall.SIGINT)
@@ -71,6 +73,16 @@ func TestCommandExamples(t *testing.T) {
 		program := strings.NewReplacer("7000", port, "7001", port, "7002", port, "11000", endpoint).Replace(programs[0])
 		require.NoError(t, os.WriteFile(file, []byte(program), 0o600))
 		assert.Equal(t, "hello\n1 2\n", output(t, "", "go", "run", file))
+	})
+
+	t.Run("go-redis on the reader port", func(t *testing.T) {
+		assert.Contains(t, up.Out.String(), `"127.0.0.1:`+reader+`"`)
+		replica := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + reader})
+		defer replica.Close()
+		output(t, "SET replicated yes\n", proc.Binary(), "cli", "-p", endpoint)
+		proc.Await(t, "the write arrives", func() bool { return replica.Get(t.Context(), "replicated").Val() == "yes" })
+		assert.ErrorContains(t, replica.Del(t.Context(), "replicated").Err(), "READONLY")
+		output(t, "DEL replicated\n", proc.Binary(), "cli", "-p", endpoint)
 	})
 
 	eachCodeBlock(t, "redis", func(t *testing.T, block string) { runSession(t, endpoint, block) })

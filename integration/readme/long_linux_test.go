@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
@@ -62,7 +64,7 @@ func TestLongClientPrograms(t *testing.T) {
 			for i, n := range c.Nodes {
 				ports = append(ports, strconv.Itoa(7000+i), strconv.Itoa(n.Port))
 			}
-			programs := codeBlocks(t, "docs/guide/clients.md", language.label)
+			programs := slices.DeleteFunc(codeBlocks(t, "docs/guide/clients.md", language.label), isDjangoSetting)
 			require.Len(t, programs, 1)
 			file := filepath.Join(t.TempDir(), language.file)
 			require.NoError(t, os.WriteFile(file, []byte(strings.NewReplacer(ports...).Replace(programs[0])), 0o600))
@@ -75,6 +77,45 @@ func TestLongClientPrograms(t *testing.T) {
 			require.Equal(t, "hello\n1 2\n", output(t, "", argv...))
 		})
 	}
+}
+
+func isDjangoSetting(block string) bool { return strings.HasPrefix(block, "CACHES") }
+
+// TestLongReaderClients uses the guide's Django setting on the reader port of "cluster up", and connects ioredis with only an address.
+func TestLongReaderClients(t *testing.T) {
+	if !*long {
+		t.Skip("run scripts/soak.sh apps manual")
+	}
+	endpoint, reader := strconv.Itoa(proc.FreeRow(t, 6)), strconv.Itoa(proc.FreeRow(t, 6))
+	up := proc.Prepare(t, proc.Binary(), "cluster", "up", "--json", "--dir", t.TempDir(), "--port", strconv.Itoa(proc.FreeRow(t, 6)),
+		"--", "--cluster-endpoint-port", endpoint, "--cluster-endpoint-reader-port", reader, "--http-port", "0")
+	up.Serve(proc.Patience, func() bool { return strings.Contains(up.Out.String(), `"up"`) })
+	defer func() {
+		up.Signal(syscall.SIGINT)
+		assert.Zero(t, up.Code(proc.Patience))
+	}()
+
+	blocks := codeBlocks(t, "docs/guide/clients.md", "python")
+	setting := strings.NewReplacer("11000", endpoint, "13000", reader).Replace(blocks[slices.IndexFunc(blocks, isDjangoSetting)])
+	require.Equal(t, "1 True\n", output(t, setting+`
+import time
+from django.conf import settings
+from django.core.cache import cache
+settings.configure(CACHES=CACHES)
+entries = {f"key:{i}": i for i in range(20)}
+cache.set_many(entries)
+while cache.get_many(entries) != entries:
+    time.sleep(0.01)
+print(cache.get("key:1"), cache.has_key("key:2"))
+`, "python3", "-"))
+	require.Equal(t, "1 READONLY\n", output(t, `
+const redis = new (require("ioredis").Redis)(`+reader+`);
+redis.get(":1:key:1").then((value) => redis.del("k").catch((error) => {
+  console.log(value, error.message.split(" ")[0]);
+  redis.disconnect();
+}));
+`, "node", "-"))
+	require.NotContains(t, output(t, "INFO endpoint\n", proc.Binary(), "cli", "-p", reader), "endpoint_reader_local_reads:0")
 }
 
 // TestLongReshardingPage runs the commands of docs/reference/shape.md#move-slots in order.

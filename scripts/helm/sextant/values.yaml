@@ -61,6 +61,12 @@ endpoint:
   type: ClusterIP
   annotations: {}
 
+# A Service at which the cluster looks like one read-only replica, so that any client can read from replicas. It needs the endpoint.
+reader:
+  enabled: false
+  type: ClusterIP
+  annotations: {}
+
 # The unit that the copies of a shard avoid sharing: zone, node, or auto (zone from Kubernetes 1.35, otherwise node).
 failureDomain: auto
 # Whether a Pod may break the even spread over zones and Nodes: ScheduleAnyway or DoNotSchedule.

@@ -30,6 +30,12 @@
 {{- if .Values.endpoint.enabled -}}
 {{- $_ = set $fixed (printf "cluster-endpoint-%s" $port) 6380 -}}
 {{- end -}}
+{{- if (.Values.reader).enabled -}}
+{{- if not .Values.endpoint.enabled -}}
+{{- fail "reader.enabled needs endpoint.enabled" -}}
+{{- end -}}
+{{- $_ = set $fixed (printf "cluster-endpoint-reader-%s" $port) 6381 -}}
+{{- end -}}
 {{- if .Values.tls.existingSecret -}}
 {{- $fixed = merge $fixed (dict "tls-cert-file" "/tls/tls.crt" "tls-key-file" "/tls/tls.key" "tls-ca-cert-file" "/tls/ca.crt" "tls-cluster" true "tls-replication" true) -}}
 {{- $defaults = merge $defaults (dict "tls-auto-reload-interval" 60 "cluster-preferred-endpoint-type" "hostname") -}}
@@ -37,7 +43,7 @@
 {{- if not (hasKey .Values.config "maxmemory") -}}
 {{- $_ = set $defaults "maxmemory" (div (mul (include "sextant.memoryLimit" .) .Values.maxmemoryPercent) 100) -}}
 {{- end -}}
-{{- $elsewhere := list "cluster-name" "requirepass-file" "cluster-shards" "cluster-replicas" "cluster-announce-ip" "cluster-announce-hostname" "availability-zone" "requirepass" "masterauth" "primaryauth" "tls-port" "http-tls" "cluster-endpoint-port" "cluster-endpoint-tls-port" -}}
+{{- $elsewhere := list "cluster-name" "requirepass-file" "cluster-shards" "cluster-replicas" "cluster-announce-ip" "cluster-announce-hostname" "availability-zone" "requirepass" "masterauth" "primaryauth" "tls-port" "http-tls" "cluster-endpoint-port" "cluster-endpoint-tls-port" "cluster-endpoint-reader-port" "cluster-endpoint-reader-tls-port" -}}
 {{- range $name, $value := .Values.config -}}
 {{- if or (hasKey $fixed (lower $name)) (has (lower $name) $elsewhere) -}}
 {{- fail (printf "config.%s: the chart sets this directive; see values.yaml for the matching value" $name) -}}

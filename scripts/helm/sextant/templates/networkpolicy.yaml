@@ -15,7 +15,7 @@ spec:
         - podSelector:
             matchLabels: {{- include "sextant.releaseLabels" . | nindent 14 }}
     - from: {{ .Values.networkPolicy.clients | default $namespace | toJson }}
-      ports: [{port: 6379}, {port: 6380}]
+      ports: [{port: 6379}, {port: 6380}{{ if (.Values.reader).enabled }}, {port: 6381}{{ end }}]
     - from: {{ .Values.networkPolicy.monitoring | default $namespace | toJson }}
       ports: [{port: 9121}]
 {{- end }}

@@ -47,3 +47,20 @@ spec:
   ports:
     - {name: endpoint, port: 6379, targetPort: endpoint}
 {{- end }}
+{{- if (.Values.reader).enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "sextant.name" . }}-reader
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "sextant.labels" . | nindent 4 }}
+  {{- with .Values.reader.annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+spec:
+  type: {{ .Values.reader.type | default "ClusterIP" }}
+  selector: {{- include "sextant.serverLabels" . | nindent 4 }}
+  ports:
+    - {name: reader, port: 6379, targetPort: reader}
+{{- end }}

@@ -100,6 +100,9 @@ spec:
             {{- if .Values.endpoint.enabled }}
             - {name: endpoint, containerPort: 6380}
             {{- end }}
+            {{- if (.Values.reader).enabled }}
+            - {name: reader, containerPort: 6381}
+            {{- end }}
           {{- /* The Pod's address disappears when it stops, so clients and Services must move away first. */}}
           lifecycle:
             preStop:
