@@ -34,7 +34,7 @@ func (n *Node) aofSettingsOf(v *Values) persist.AOFSettings {
 		Dir: v.Dir, DirName: v.AppendDirname, Filename: v.AppendFilename, Fsync: fsyncPolicies[v.AppendFsync],
 		NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
 		LoadTruncated: v.AOFLoadTruncated, RDBPreamble: v.AOFUseRDBPreamble, IncrementalSync: v.AOFRewriteIncrementalFsync,
-		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC,
+		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, DeferRelayed: !n.strict,
 		Positions: v.ClusterEnabled || v.AOFChecksums, RecordChecksums: v.AOFChecksums, KeyAtStart: v.ClusterEnabled,
 		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),
@@ -167,11 +167,18 @@ func (n *Node) fsyncChanged(v *Values) error {
 	return nil
 }
 
+// maxDeferredBytes is how much of its primary's stream a replica leaves unwritten without asking for a write. It keeps a fast
+// stream from using up the room that the replica has for a slow disk.
+const maxDeferredBytes = 256 << 10
+
 // awaitApplying returns when more of our primary's stream may be applied, or done is closed. The stream stops for a slow disk
 // before event loops do, so that a replica goes on answering.
 func (n *Node) awaitApplying(done <-chan struct{}) {
 	n.changed.Await(done, func() bool { return !n.holdsStream() })
-	n.awaitAOF(done, func() bool { return n.aof.Lag() > persist.MaxAOFLag/2 })
+	if n.aof.Lag() > maxDeferredBytes {
+		n.aof.Commit()
+		n.awaitAOF(done, func() bool { return n.aof.Lag() > persist.MaxAOFLag/2 })
+	}
 	n.disp.AwaitUnpaused(done)
 }
 

@@ -12,7 +12,7 @@ type replReplies struct{ n *Node }
 
 func (r replReplies) Release(total int64) { r.n.srv.Release(total) }
 func (r replReplies) Written() int64      { return r.n.aof.Written() }
-func (r replReplies) FlushAOF()           { r.n.aof.Commit() }
+func (r replReplies) FlushAOF()           { r.n.aof.Expedite() }
 func (r replReplies) InSyncChanged()      { r.n.mode.Poke() }
 
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
@@ -60,7 +60,7 @@ func (n *Node) awaitAOF(done <-chan struct{}, behind func() bool) {
 		if !blocked() {
 			return
 		}
-		n.aof.Commit()
+		n.aof.Expedite()
 		select {
 		case <-wrote:
 		case <-changed:

@@ -55,6 +55,7 @@ func (n *Node) primaryChanged(host string, port int) {
 	n.cfg.Change(func(v *Values) { v.ReplicaOf = HostPort{Host: host, Port: port} })
 	n.shard.Step(shard.Upstream{Addr: primaryAddr(host, port)})
 	n.sampleReplication() // the new link is not up yet
+	n.aof.Expedite()
 }
 
 // primaryAddr formats the address for client redirects, or returns "" if there is no primary.
@@ -103,6 +104,7 @@ type replStorage struct{ n *Node }
 
 func (s replStorage) Exclusive(f func())     { s.n.exclusive(f) }
 func (s replStorage) Fsynced() (int64, bool) { return s.n.aof.Fsynced() }
+func (s replStorage) StreamAwaited()         { s.n.aof.Commit() }
 
 // Supersede also excludes a save point that has passed its checks but has not started.
 func (s replStorage) Supersede(rename func() error) error {

@@ -26,6 +26,20 @@ type InSyncObserver interface {
 	InSyncChanged()
 }
 
+// deferringStorage is a Storage whose AOF may put off writing the primary's stream.
+type deferringStorage interface {
+	// StreamAwaited announces that something may depend on the stream so far being in the AOF. It must not block.
+	StreamAwaited()
+}
+
+// streamAwaited follows the append of a GETACK, a marker, or a record of a slot move or a cross-shard transaction. A GETACK
+// does not say whether it is for WAITAOF.
+func (e *replicaSide) streamAwaited() {
+	if s, ok := e.storage.(deferringStorage); ok {
+		s.StreamAwaited()
+	}
+}
+
 // Commits returns the tracker of the engine's journal. The engine reports its role and its replicas to it.
 func (e *Engine) Commits() *commit.Tracker { return e.commits }
 

@@ -99,6 +99,7 @@ type link struct {
 	rounds      bool  // the primary has accepted roundsCapa
 	missingDB   bool  // the stream has selected a database that this node lacks
 	wasParallel bool  // the last batch was applied in parallel
+	hasRecord   bool  // a migration record has been applied; see streamAwaited
 	batchStart  int64 // offset before the commands being applied
 	repair      repairBackoff
 }
@@ -791,6 +792,10 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	if askAck {
 		l.answerGetack()
 	}
+	if askAck || l.hasRecord {
+		l.hasRecord = l.hasRecord && l.inMulti // an open transaction is appended later
+		e.streamAwaited()
+	}
 	return unit, next, more, nil
 }
 
@@ -850,6 +855,8 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 		return len(args) > 1 && is(args[1], "GETACK"), false
 	case l.missingDB: // SELECT has failed, so the command would change another database
 		return false, false
+	case is(name, "REPLCONF"):
+		l.hasRecord = true
 	}
 	l.noteCommand(args)
 	if err := e.deps.Apply.Apply(args, ran); err != nil {

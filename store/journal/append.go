@@ -79,6 +79,9 @@ func (s *Stream) appendSelective(e *Effects) {
 	s.writeTo(several, execBytes)
 	if s.relaying {
 		s.selectDB(s.relayDB, some)
+		if some != 0 {
+			s.noteLocal()
+		}
 	}
 }
 

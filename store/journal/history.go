@@ -42,6 +42,7 @@ func (s *Stream) ResetMarked(h History, offset int64, m Marker, relaying bool) {
 	s.needed.Store(offset)
 	s.reselect()
 	s.relaying = relaying
+	s.noteLocal()
 	s.dropBlocks()
 	s.backlog = true
 	for _, c := range s.cursors {

@@ -46,6 +46,8 @@ type Stream struct {
 	quiet  quietTail    // guarded by mu
 	needed atomic.Int64 // offset at the last Need; written under lock or pin
 
+	relayedFrom atomic.Int64 // see RelayedFrom; written under mu
+
 	mu       sync.Mutex // guards the fields below; take it with lock, except for the fields of a Cursor
 	history  History
 	forks    []History // the last maxForks values of history that ForkHistory has replaced
@@ -79,6 +81,7 @@ type Stream struct {
 func New(id string, backlogBytes, maxLag int64, shipped bool) *Stream {
 	s := &Stream{wake: make(chan struct{}, 1), shipped: shipped, history: History{ID: id, ID2: NoID, Second: -1}, db: -1, tapDB: -1}
 	s.disk.wake = make(chan struct{}, 1)
+	s.noteLocal()
 	s.SetLimits(backlogBytes, maxLag)
 	return s
 }

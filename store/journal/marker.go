@@ -104,6 +104,7 @@ func (s *Stream) setRelaying(relaying bool) {
 		s.setMarker(s.marking.marker.ClosedAt(s.offset))
 	}
 	s.relaying = relaying
+	s.noteLocal()
 }
 
 // Marker returns the marker of the bytes that Look returned.

@@ -1,12 +1,28 @@
 package journal
 
+import "math"
+
 // Relay switches to replica mode, in which local writes reach only taps. db is the database selected
 // in the primary's stream at the current offset.
 func (s *Stream) Relay(db int) {
 	s.lock()
 	defer s.unlock()
 	s.relaying, s.relayDB = true, db
+	s.noteLocal()
 	s.updateActive()
+}
+
+// RelayedFrom returns the total after which the journal holds only its primary's stream, and no write of this node's clients.
+// It is math.MaxInt64 on a primary. It takes no lock.
+func (s *Stream) RelayedFrom() int64 { return s.relayedFrom.Load() }
+
+// noteLocal updates RelayedFrom after a local write on a replica, or a change of role. REQUIRES: mu.
+func (s *Stream) noteLocal() {
+	if s.relaying {
+		s.relayedFrom.Store(s.offset + s.shift)
+	} else {
+		s.relayedFrom.Store(math.MaxInt64)
+	}
 }
 
 // Selected returns the database selected at the end of the journal, and whether it is in replica mode.

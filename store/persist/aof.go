@@ -31,6 +31,8 @@ const (
 	// (WriteNow). commitTime is the same under always, where a loop's end of round says when to write.
 	gatherTime = 10 * time.Millisecond
 	commitTime = time.Millisecond
+	// deferTime replaces both for a replica's stream while nothing waits for it; see AOF.deferrable.
+	deferTime = 100 * time.Millisecond
 	// batchBytes is how much is written before it is synced under appendfsync always.
 	batchBytes = 4 << 20
 	// syncEvery is everysec, delayedAfter what makes a sync one of aof_delayed_fsync, retryAfter when a
@@ -70,6 +72,7 @@ type AOF struct {
 	wrote    func()        // AOFWriteObserver.Wrote
 	born     time.Time     // immutable; see age
 	now      chan struct{} // capacity 1: a round has ended, clients wait
+	urgent   chan struct{} // capacity 1: see Expedite
 
 	writer  atomic.Pointer[session]
 	on      atomic.Bool  // state is not AOFOff
@@ -124,7 +127,8 @@ func NewAOF(o AOFOptions) *AOF {
 	if o.Listener == nil {
 		o.Listener = func(Event) {}
 	}
-	a := &AOF{o: o, born: o.Now(), now: make(chan struct{}, 1), stats: rewriteStats{took: -1}, ended: make(chan struct{})}
+	a := &AOF{o: o, born: o.Now(), stats: rewriteStats{took: -1}, ended: make(chan struct{})}
+	a.now, a.urgent = make(chan struct{}, 1), make(chan struct{}, 1)
 	a.journal, a.observer = journalLog{o.Journal}, o.Observer
 	if o.Journal == nil {
 		a.journal = callbacks{&a.o}
@@ -210,6 +214,30 @@ func (a *AOF) Commit() {
 	case a.now <- struct{}{}:
 	default:
 	}
+}
+
+// Expedite is Commit for a caller that is blocked until the write. The writer does not wait for further bytes.
+func (a *AOF) Expedite() {
+	if a.Lag() == 0 && a.o.Settings().Fsync != FsyncAlways {
+		return
+	}
+	select {
+	case a.urgent <- struct{}{}:
+	default:
+	}
+}
+
+// relays reports whether bytes can reach the journal without an event loop that writes them.
+func (a *AOF) relays() bool { return a.o.Journal == nil || a.o.Journal.RelayedFrom() != math.MaxInt64 }
+
+// deferrable reports whether all unwritten bytes come from this node's primary, and no reply of this node depends on them.
+func (a *AOF) deferrable() bool {
+	j := a.o.Journal
+	if j == nil || a.written.Load() < j.RelayedFrom() || !a.o.Settings().DeferRelayed {
+		return false
+	}
+	durable, _ := a.Fsynced() // -1 after a full sync, which the session must notice at once
+	return durable >= j.NeededOffset()
 }
 
 // SetFlushSleep makes every write to the file wait before, for tests.

@@ -34,6 +34,7 @@ type AOFSettings struct {
 	Positions              bool  // record replication positions; needs AOFOptions.Journal
 	RecordChecksums        bool  // write checksum annotations; Checksum is for a base in RDB form
 	KeyAtStart             bool  // Open begins a new file if the last one does not start with a checksum key, which PeekPosition needs
+	DeferRelayed           bool  // a replica may leave its primary's stream unwritten for 100 ms, until AOF.Commit; needs AOFOptions.Journal
 	KeepHistory            bool  // aof-disable-auto-gc
 	Compress, Checksum     bool
 	Policy                 store.Policy

@@ -336,6 +336,7 @@ func (a *AOF) attach(j *rewrite, next *aof.Log) error {
 	case a.state == AOFOn && a.sess != nil && next.File.Seq != 0:
 		total, db := a.journal.mark()
 		a.sess.rotations = append(a.sess.rotations, &rotation{total: total, log: next, db: db})
+		a.Commit()
 	case a.state == AOFWaiting && a.sess == nil && next.File.Seq == 0:
 		tap, db := a.journal.tap()
 		a.begin(tap, db, next, 0)

@@ -22,6 +22,7 @@ type session struct {
 	stop     chan struct{}
 	stopOnce sync.Once
 	done     chan struct{}
+	timer    *time.Timer // wakes run for the next fsync or retry; reset under io
 
 	inline journal.WriteGroup // the callers of WriteNow; its leader takes io
 
@@ -75,7 +76,7 @@ func (a *AOF) begin(tap Tap, db int, log *aof.Log, key aof.Key) {
 	s := &session{
 		a: a, tap: tap, log: log, key: key, whole: true, firstDB: db,
 		flushes: make(chan flushRequest), stop: make(chan struct{}), done: make(chan struct{}), syncDone: make(chan syncResult, 1),
-		lastSync: a.o.Now(),
+		lastSync: a.o.Now(), timer: time.NewTimer(time.Hour),
 	}
 	s.at.pos, s.at.total = tap.Place()
 	at := s.at
@@ -128,15 +129,15 @@ func (s *session) requestFlush(sync bool) error {
 
 func (s *session) run() {
 	defer close(s.done)
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
+	defer s.timer.Stop()
 	gather := time.NewTimer(time.Hour)
 	defer gather.Stop()
 	s.io.Lock()
 	defer s.io.Unlock()
 	s.a.release(s.synced.Load().total) // no sync will come for what was before the cut
 	for {
-		alive, rest := s.write(s.a.journal.Total(), false)
+		end := s.a.journal.Total()
+		alive, rest := s.write(end, false)
 		s.behind = rest && s.a.Lag() > batchBytes
 		if s.writeErr != nil && s.a.Lag() > maxBufferedBytes {
 			s.a.o.Listener(AOFProblem{Err: errBufferLimit})
@@ -148,62 +149,86 @@ func (s *session) run() {
 			s.a.release(s.a.journal.Total())
 			return
 		}
-		if s.sync() || rest {
-			s.a.Commit() // by way of the select: there may always be more, and others wait for an answer
+		// Later bytes of a primary are written by the event loop that has appended them, unless they need an fsync too.
+		leftToLoops := s.at.total >= end && !s.behind && !s.a.relays() && s.a.o.Settings().Fsync != FsyncAlways
+		if s.sync() || rest && !leftToLoops {
+			s.a.Commit() // by way of await: there may always be more, and others wait for an answer
 		}
-		timer.Reset(s.idleTimeout())
-		// Wait so that writes are batched.
-		wait, lastWrite := commitTime, s.lastWrite
-		if s.a.o.Settings().Fsync != FsyncAlways {
-			wait = gatherTime - s.a.o.Now().Sub(s.lastWrite)
-		}
+		s.timer.Reset(s.idleTimeout())
+		lastWrite := s.lastWrite
 		s.io.Unlock()
-		var request *flushRequest
-		var synced *syncResult
-		stop, more := false, false
-		select {
-		case <-s.tap.Ready():
-			more = true
-			if s.a.o.Settings().Fsync == FsyncAlways { // a write that follows a pause needs no timer
-				wait = commitTime - max(0, s.a.o.Now().Sub(lastWrite))
-			}
-		case <-s.a.now:
-			more = s.a.o.Settings().Fsync != FsyncAlways
-		case <-timer.C:
-		case r := <-s.syncDone:
-			synced = &r
-		case c := <-s.flushes:
-			request = &c
-		case <-s.stop:
-			stop = true
-		}
-		if more && wait > 0 {
-			gather.Reset(wait)
-			// Under always a Commit means that clients are waiting. Otherwise it must not cut the batch short.
-			urgent := s.a.now
-			if s.a.o.Settings().Fsync != FsyncAlways {
-				urgent = nil
-			}
-			select {
-			case <-gather.C:
-			case <-urgent:
-			case c := <-s.flushes:
-				request = &c
-			}
-		}
+		e := s.await(gather, lastWrite)
 		s.io.Lock()
-		if synced != nil {
-			s.endSync(*synced)
+		if e.synced != nil {
+			s.endSync(*e.synced)
 		}
-		if request != nil {
-			request.done <- s.flush(request.sync)
+		if e.request != nil {
+			e.request.done <- s.flush(e.request.sync)
 		}
-		if stop {
+		if e.stop {
 			_ = s.flush(true) // failures are logged
 			s.close()
 			s.a.release(s.a.journal.Total())
 			return
 		}
+	}
+}
+
+// sessionEvent is what has ended a wait of the session's goroutine. The zero value means that a write or an fsync is due.
+type sessionEvent struct {
+	request *flushRequest
+	synced  *syncResult
+	stop    bool
+}
+
+// await blocks until the session has work. New bytes start the timer gather, so that they are written in batches.
+// REQUIRES: io is not held.
+func (s *session) await(gather *time.Timer, lastWrite time.Time) sessionEvent {
+	a := s.a
+	defer gather.Stop()
+	pause := gatherTime - a.o.Now().Sub(lastWrite)
+	commits := a.now  // nil after the first
+	var due time.Time // of a write that is not deferred
+	for {
+		select {
+		case <-s.tap.Ready():
+		case <-commits:
+			commits = nil
+		case <-a.urgent:
+			// An event loop would not wait for a write under io alone, and would reply before its bytes are in the file.
+			if a.o.Settings().Fsync != FsyncAlways && !a.relays() && a.writeInline() {
+				continue
+			}
+			return sessionEvent{}
+		case <-gather.C:
+			return sessionEvent{}
+		case <-s.timer.C:
+			return sessionEvent{}
+		case r := <-s.syncDone:
+			return sessionEvent{synced: &r}
+		case c := <-s.flushes:
+			return sessionEvent{request: &c}
+		case <-s.stop:
+			return sessionEvent{stop: true}
+		}
+		now := a.o.Now()
+		if due.IsZero() {
+			due = now.Add(pause)
+		}
+		always := a.o.Settings().Fsync == FsyncAlways
+		until := due
+		switch {
+		case always && commits == nil: // clients are waiting
+			until = now
+		case commits != nil && a.deferrable():
+			until = lastWrite.Add(deferTime)
+		case always:
+			until = lastWrite.Add(commitTime)
+		}
+		if !until.After(now) {
+			return sessionEvent{}
+		}
+		gather.Reset(min(until.Sub(now), deferTime))
 	}
 }
 

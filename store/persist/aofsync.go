@@ -18,6 +18,9 @@ type syncResult struct {
 // left to the session's goroutine so that the loop can serve readers. again asks the loop to call back
 // immediately, because the group commit is waiting for more clients.
 func (a *AOF) SyncNow() (again bool) {
+	if a.deferrable() {
+		return false
+	}
 	s := a.writer.Load()
 	if s == nil || !s.io.TryLock() {
 		a.Commit() // the lock holder looks again

@@ -15,28 +15,34 @@ import (
 // error or a background write), it is left to the session's goroutine. Event loops wait for each other, so
 // several lose no more than one. Use SyncNow under appendfsync always.
 func (a *AOF) WriteNow() {
+	if !a.deferrable() && !a.writeInline() {
+		a.Commit()
+	}
+}
+
+// writeInline writes in turn with the event loops. It returns false if it leaves bytes to the session's goroutine.
+func (a *AOF) writeInline() bool {
 	end := a.journal.Total()
 	s := a.writer.Load()
 	if s != nil {
 		if !s.inline.Lead(&a.written, end) {
-			return
+			return true
 		}
 		defer s.inline.Done()
 	}
 	if s == nil || !s.io.TryLock() {
-		a.Commit() // the lock holder may have looked before this round appended
-		return
+		return false // the lock holder may have looked before this round appended
 	}
-	leave := !s.canWriteInline()
+	defer s.io.Unlock()
+	if !s.canWriteInline() {
+		return false
+	}
 	clean := s.clean()
-	if !leave {
-		alive, rest := s.write(a.journal.Total(), true)
-		leave = !alive || rest && s.at.total < end // later bytes belong to the round of another loop
+	alive, rest := s.write(a.journal.Total(), true)
+	if clean || s.writeErr != nil { // an fsync or a retry has become due
+		s.timer.Reset(max(syncEvery-a.o.Now().Sub(s.lastSync), gatherTime))
 	}
-	s.io.Unlock()
-	if leave || clean {
-		a.Commit() // it has to write, or to sync in a second
-	}
+	return alive && (!rest || s.at.total >= end) // later bytes belong to the round of another loop
 }
 
 // maxParts is the number of journal blocks in one write.

@@ -29,6 +29,8 @@
 // seconds. A loop that finds another writing leaves its bytes to the next who comes, within gatherTime. No loop waits for a sync, or at
 // all unless clients are MaxAOFLag or two seconds (Overdue) ahead; a replica stops applying at half of MaxAOFLag.
 //
+// With DeferRelayed, only the session's goroutine writes a replica's stream, once per deferTime, until somebody calls Commit or Expedite.
+//
 // CPU per SET of 64 bytes, 50 clients, on a busy machine, November 2026, without the file / writing in the round / in a
 // goroutine every 10 ms / every 1 ms: P=1 11.7 / 15 / 13.3 / 20 µs, P=16 1.15 / 1.85 / 1.65 / 2.7 µs. Waking a goroutine
 // is what costs. At P=16 the write is 6 % of the profile on ext4, with or without fallocate ahead of it or dropping synced pages behind it.
