@@ -10,10 +10,11 @@ import (
 // replReplies implements repl.Replies and repl.InSyncObserver.
 type replReplies struct{ n *Node }
 
-func (r replReplies) Release(total int64) { r.n.srv.Release(total) }
-func (r replReplies) Written() int64      { return r.n.aof.Written() }
-func (r replReplies) FlushAOF()           { r.n.aof.Expedite() }
-func (r replReplies) InSyncChanged()      { r.n.mode.Poke() }
+func (r replReplies) Release(total int64)  { r.n.srv.Release(total) }
+func (r replReplies) SendReplies(f func()) { r.n.srv.SendReplies(f) }
+func (r replReplies) Written() int64       { return r.n.aof.Written() }
+func (r replReplies) FlushAOF()            { r.n.aof.Expedite() }
+func (r replReplies) InSyncChanged()       { r.n.mode.Poke() }
 
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
 func (n *Node) commitFollows(v *Values) {

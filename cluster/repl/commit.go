@@ -26,6 +26,12 @@ type InSyncObserver interface {
 	InSyncChanged()
 }
 
+// replySender is a Replies that can send replies on the goroutine that releases them.
+type replySender interface {
+	// SendReplies calls f, and sends the replies that f has released. The caller holds no lock.
+	SendReplies(f func())
+}
+
 // deferringStorage is a Storage whose AOF may put off writing the primary's stream.
 type deferringStorage interface {
 	// StreamAwaited announces that something may depend on the stream so far being in the AOF. It must not block.

@@ -244,6 +244,9 @@ func (r *Replica) read(buf []byte) {
 	if r.wire != nil {
 		read = r.wire.Read
 	}
+	var listening bool
+	hear := func() { listening = r.said(argv) }
+	sender, _ := r.e.deps.Replies.(replySender)
 	for {
 		for {
 			args, n, bad := p.Next(buf, argv, resp.Limits{MaxBulk: most})
@@ -254,7 +257,12 @@ func (r *Replica) read(buf []byte) {
 				break
 			}
 			argv = args
-			if !r.said(args) {
+			if sender != nil {
+				sender.SendReplies(hear)
+			} else {
+				hear()
+			}
+			if !listening {
 				return
 			}
 			buf = buf[n:]

@@ -343,16 +343,22 @@ func (c *Conn) Do(f func()) { c.Post(func() { c.DoNow(f) }) }
 
 // Post is Loop.Post on the connection's loop, where the connection stays until f has run. f also runs if it has been closed.
 func (c *Conn) Post(f func()) {
+	l, post := c.preparePost(f)
+	l.Post(post)
+}
+
+// preparePost keeps the connection on its loop until post has run there.
+func (c *Conn) preparePost(f func()) (_ *Loop, post func()) {
 	c.mu.Lock()
 	c.posted.Add(1)
 	l := c.Loop()
 	c.mu.Unlock()
-	l.Post(func() {
+	return l, func() {
 		l.claim(c)
 		c.posted.Add(-1)
 		f()
 		l.markDirty(c)
-	})
+	}
 }
 
 // DoNow is Do without the delay. REQUIRES: called inside a function given to Post, or to Loop.Post while the connection is paused.

@@ -127,6 +127,9 @@ func goyield()
 // keepsThread reports whether the next blocking wait is inside epoll_wait.
 func (p *epoll) keepsThread() bool { return p.brisk && p.averageWait < briskBelow }
 
+// waitsLong reports whether the loop usually waits for longer than it takes to send a few replies.
+func (p *epoll) waitsLong() bool { return p.averageWait > 5*briefWait }
+
 // park waits for an event in Go's poller.
 func (p *epoll) park() {
 	p.show(unix.EPOLLIN)

@@ -36,6 +36,8 @@ type Loop struct {
 	running sync.Mutex
 	tickDue atomic.Bool // see requestTick
 
+	repliesDue atomic.Bool // see wakeForReplies
+
 	// Owned by the loop's goroutine.
 	rounds     uint64        // rounds and interludes so far
 	ready      []*Conn       // connections with buffered input that wait for a turn
@@ -56,6 +58,7 @@ type Loop struct {
 	roundBegan  int64 // in Mono
 	alarm       int64 // pending alarm in Mono, or 0
 	again       bool  // see Again
+	sleeps      bool  // the current wait is likely to be long; see replyInPlace
 	yields      yieldedConns
 	stopping    bool
 	mailSpare   mail // swapped with the mailbox's lists
@@ -162,6 +165,7 @@ func (l *Loop) hasWork() bool {
 
 func (l *Loop) round() {
 	block := !l.hasWork()
+	l.sleeps = block && l.poll.waitsLong()
 	l.running.Unlock()
 	l.poll.wait(block)
 	l.running.Lock()

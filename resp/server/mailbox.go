@@ -6,6 +6,8 @@ type mail struct {
 	posts []func()
 	opens []func() // adopt new connections; Interlude runs them too
 	conns []*Conn
+
+	replies int // how many of posts come from Conn.Reply
 }
 
 // Post runs f on the loop in its next round. Functions run in the order posted, and are dropped once the loop has ended. Any
@@ -42,8 +44,18 @@ func (l *Loop) wakeFor(c *Conn) {
 
 func (l *Loop) drainMailbox() {
 	l.mailbox.Lock()
-	l.mailSpare, l.mailbox.mail = l.mailbox.mail, mail{posts: l.mailSpare.posts[:0], opens: l.mailSpare.opens[:0], conns: l.mailSpare.conns[:0]}
+	l.takeMailLocked()
 	l.mailbox.Unlock()
+	l.serveMail()
+}
+
+// takeMailLocked moves the mail to mailSpare. REQUIRES: l.mailbox.
+func (l *Loop) takeMailLocked() {
+	l.mailSpare, l.mailbox.mail = l.mailbox.mail, mail{posts: l.mailSpare.posts[:0], opens: l.mailSpare.opens[:0], conns: l.mailSpare.conns[:0]}
+}
+
+// serveMail works off mailSpare.
+func (l *Loop) serveMail() {
 	for i, f := range l.mailSpare.opens {
 		l.mailSpare.opens[i] = nil
 		f()

@@ -55,6 +55,9 @@ func (p *poller) wait(block bool) {
 	}
 }
 
+// waitsLong is false because this poller does not measure its waits.
+func (p *poller) waitsLong() bool { return false }
+
 func (p *poller) serve() {}
 
 // send has nothing to gain here.

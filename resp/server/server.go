@@ -95,6 +95,7 @@ type Server struct {
 
 	settings atomic.Pointer[Settings]
 	released atomic.Int64 // see Release
+	senders  atomic.Int32 // running calls of SendReplies
 	nextID   atomic.Uint64
 
 	endpointIDs atomic.Uint64 // see Conn.setEndpoint
@@ -459,7 +460,7 @@ func (s *Server) Release(off int64) {
 	}
 	for _, l := range s.loops {
 		if l.hasHolds.Load() {
-			l.poll.wake()
+			l.wakeForReplies()
 		}
 	}
 }

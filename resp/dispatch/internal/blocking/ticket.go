@@ -183,7 +183,11 @@ func (t *Ticket) Finish(reply func(w *resp.Writer)) bool {
 		return false
 	}
 	t.uncount()
-	t.wake(reply)
+	if t.p.Data { // the reply of a wait for replicas has no other effect
+		t.Client.Conn.Reply(func() { t.wakeNow(reply) })
+	} else {
+		t.wake(reply)
+	}
 	return true
 }
 
