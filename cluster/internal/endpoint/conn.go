@@ -205,6 +205,12 @@ func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
 // forward sends a command to the owner of its slot.
 func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	l := c.loop
+	anyCopy := p.anyCopy && c.readsCopies()
+	// With one shard, the copy does not depend on the slot, so the key need not be hashed twice.
+	triedInPlace := anyCopy && l.single && cmd.SoleKey() > 0 && p.inPlace && c.target(0, true) == l.self
+	if triedInPlace && c.runInPlace(p, argv, true) {
+		return
+	}
 	s, keys := l.slotOf(cmd, argv)
 	spans, plain := keys == severalSlots && !l.single, p.inPlace && keys != noKeys && usesOnlyItsKeys(cmd, argv)
 	var split dist.Split
@@ -216,9 +222,8 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		}
 	}
 	// Several requests may form a run. A request for this node then joins it, instead of waiting for the earlier ones.
-	anyCopy := p.anyCopy && c.readsCopies()
 	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter() && (spans || anyCopy || p.read && !l.e.deps.Settings().Parallel)
-	if !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && c.target(s, anyCopy) == l.self && !c.sess.Any(session.Tracking) {
+	if !triedInPlace && !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && c.target(s, anyCopy) == l.self && !c.sess.Any(session.Tracking) {
 		if done := c.runInPlace(p, argv, anyCopy); done {
 			if keys == severalSlots && !c.paused {
 				l.e.Stats.MultiSlot.Inc()

@@ -23,12 +23,14 @@ const avoidFor = 500 * time.Millisecond
 type reader struct {
 	ticket  uint32
 	choices map[*shardCopies]*choice
+	last    *choice        // saves a lookup in choices
 	doubted []*shardCopies // whose replica has declined a request that is still queued
 	maxRun  int            // bounds the requests of a scatter; see retriesOnCopies
 }
 
 // choice is the copy of one shard that a client reads from.
 type choice struct {
+	shard *shardCopies
 	peer  *peer // nil if no copy is fit
 	round uint64
 }
@@ -42,6 +44,7 @@ type shardCopies struct {
 // copyTable is a loop's version of the monitor's verdicts. Owned by the loop.
 type copyTable struct {
 	shards map[bus.ShardID]*shardCopies
+	source *verdicts
 	round  uint64 // counts the updates
 	until  int64  // when the next update is due; 0 for at once
 	stale  bool   // the verdicts have expired
@@ -64,11 +67,7 @@ func (c *conn) target(s slot.Slot, anyCopy bool) *peer {
 	if l.copies.stale || owner.fit && slices.Contains(c.reader.doubted, shard) {
 		return owner
 	}
-	chosen := c.reader.choices[shard]
-	if chosen == nil {
-		chosen = new(choice)
-		c.reader.choices[shard] = chosen
-	}
+	chosen := c.reader.choiceFor(shard)
 	if chosen.round != l.copies.round {
 		i := copies.Choose(shard.all, slices.Index(shard.peers, chosen.peer), c.reader.ticket)
 		chosen.round, chosen.peer = l.copies.round, nil
@@ -82,8 +81,20 @@ func (c *conn) target(s slot.Slot, anyCopy bool) *peer {
 	return chosen.peer
 }
 
+func (r *reader) choiceFor(shard *shardCopies) *choice {
+	if r.last != nil && r.last.shard == shard {
+		return r.last
+	}
+	r.last = r.choices[shard]
+	if r.last == nil {
+		r.last = &choice{shard: shard}
+		r.choices[shard] = r.last
+	}
+	return r.last
+}
+
 func (l *loop) refreshCopies() {
-	if l.events.Mono >= l.copies.until {
+	if l.events.Mono >= l.copies.until || l.copies.source != l.e.monitor.verdicts.Load() {
 		l.updateCopies()
 	}
 }
@@ -91,6 +102,7 @@ func (l *loop) refreshCopies() {
 func (l *loop) updateCopies() {
 	t, now, current := &l.copies, l.now(), l.e.monitor.verdicts.Load()
 	t.round, t.until, t.stale = t.round+1, l.events.Mono+int64(tickEvery), current == nil || now > current.until
+	t.source = current
 	if t.stale {
 		current = new(verdicts)
 	}
