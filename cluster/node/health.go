@@ -31,10 +31,10 @@ func (n *Node) notReady() string {
 	if reason := n.dataNotReady(); reason != "" {
 		return reason
 	}
-	return cmp.Or(n.search.NotReady(n.replStatus().Replica), n.mode.NotReady(), n.notLive())
+	return cmp.Or(n.mode.NotReady(), n.notLive())
 }
 
-// dataNotReady is the part of notReady that concerns the node's keys and users.
+// dataNotReady is the part of notReady that concerns the node's data and users.
 func (n *Node) dataNotReady() string {
 	switch {
 	case n.stopping():
@@ -48,14 +48,15 @@ func (n *Node) dataNotReady() string {
 	case n.repl.Stale():
 		return "the link to the primary is down"
 	}
-	if status := n.replStatus(); status.Diverged {
+	status := n.replStatus()
+	if status.Diverged {
 		return "the replica has failed to apply a command of its primary"
 	} else if status.Replica && !status.Synced {
 		return "the replica has not synchronized with its primary yet"
 	} else if status.CatchingUp {
 		return "the replica has not caught up with its primary yet"
 	}
-	return ""
+	return n.search.NotReady(status.Replica)
 }
 
 // replStatus also counts a cluster replica that has not started to follow its primary as a replica.
