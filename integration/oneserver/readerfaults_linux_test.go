@@ -38,7 +38,7 @@ func (c *readerCluster) startReads(t *testing.T, nodes ...*proc.Node) *readLoad 
 		cancel()
 		running.Wait()
 	}}
-	t.Cleanup(l.stop)
+	defer t.Cleanup(l.stop) // it must run before the connections are closed
 	for i := range 3 * len(nodes) {
 		conn, rounds, random := c.readers[nodes[i/3]].Dial(), new(atomic.Int64), rand.New(rand.NewPCG(1, uint64(i)))
 		l.rounds = append(l.rounds, rounds)
@@ -202,7 +202,14 @@ func TestNoKeyIsMissingOnLaggingReplicasWhileSlotsMove(t *testing.T) {
 		c.awaitServed(n, served{local: 1, replica: 1}, "MGET", "k:2", "k:0")
 	}
 	reads := c.startReads(t, replicas...)
+	lag := func(d time.Duration) {
+		for _, n := range replicas {
+			network.DelayReplication(n, d)
+		}
+	}
+	lag(100 * time.Millisecond)
 	clustertest.Reshard(c.Cluster, c.Nodes[0], c.Nodes[1], 3000)
+	lag(0)
 	clustertest.Reshard(c.Cluster, c.Nodes[1], c.Nodes[0], 100, "--key-by-key")
 	reads.awaitProgress()
 
@@ -230,6 +237,14 @@ func TestNoKeyIsMissingOnLaggingReplicasWhileSlotsMove(t *testing.T) {
 	reads.stop()
 
 	c.awaitServed(replicas[0], served{primary: 1}, "GET", "k:203") // the lag has passed the limit
-	network.DelayReplication(replicas[0], 0)
+	lag(100 * time.Millisecond)
 	c.awaitServed(replicas[0], served{local: 1}, "GET", "k:0")
+
+	reads = c.startReads(t, replicas...)
+	c.at(0).Must("KEYGROUP", "ADD", "g", "k:")
+	c.AwaitAll("all keys are in one shard", func(n *proc.Node) bool {
+		keys := n.Do("DBSIZE")
+		return n.Info("key_groups_changing") != "1" && (keys == "0" || keys == strconv.Itoa(readerKeys))
+	})
+	reads.awaitProgress()
 }

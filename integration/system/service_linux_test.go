@@ -95,7 +95,14 @@ func judgeDelays(w *world, _ keySet) {
 			waiting[q.client] = q.sent
 		}
 		limit := soak.Limit(w.delayLimit(q.lanes[0]))
-		if w.stalls.elapsed(waiting[q.client], earliest(q.done, q.lanes[0].affected)) > limit {
+		end := earliest(q.done, q.lanes[0].affected)
+		if q.anyCopy != nil {
+			limit += leaveFrozenCopy
+			for _, l := range w.lanes { // its attempts may have used any lane
+				end = earliest(end, l.affected)
+			}
+		}
+		if w.stalls.elapsed(waiting[q.client], end) > limit {
 			wrong.add(fmt.Sprint("requests to unaffected shards that waited for more than ", limit), q)
 		}
 		if q.outcome == acknowledged {

@@ -32,6 +32,7 @@ var workloads = []workload{
 	{"transactions", 120 * time.Millisecond, (*world).movableLanes, anyTransaction},
 	{"reads", 100 * time.Millisecond, (*world).movableLanes, readLatest},
 	{"fast reads", 30 * time.Millisecond, func(w *world) []*lane { return w.lanes[:1] }, readLatest},
+	{readers, 60 * time.Millisecond, readerLanes, readAnyCopy},
 }
 
 // readLatest reads the key of the lane's latest write, which may still be running.
@@ -89,8 +90,9 @@ const (
 type request struct {
 	commands [][]string
 	lanes    []*lane
-	keys     []string // of a write: one for each lane
-	reads    *request // of a read: the write whose key it asks for, or nil
+	keys     []string   // of a write: one for each lane
+	reads    *request   // of a read: the write whose key it asks for, or nil
+	anyCopy  []*request // of a read on the reader port: the write of each key
 
 	client     string // empty for the test's own probes and the impatient clients
 	via        *node
@@ -201,7 +203,11 @@ func (w *world) runConnection(name string, load workload, l *lane, n *node) (nex
 	}
 	opts := n.Client
 	opts.Timeout, opts.IOTimeout = time.Second, 3*time.Second
-	conn, err := client.Dial(w.t.Context(), n.entry, opts)
+	addr := n.entry
+	if load.name == readers {
+		addr = n.reader
+	}
+	conn, err := client.Dial(w.t.Context(), addr, opts)
 	if err != nil {
 		return nil
 	}

@@ -54,6 +54,7 @@ type node struct {
 	*proc.Node
 	name                      string
 	announced, entry, httpURL string // the addresses for other nodes, for the workloads and for probes
+	reader                    string // the address of its reader port
 	shard                     int    // -1 for a witness
 	paused                    atomic.Bool
 
@@ -210,6 +211,10 @@ func (w *world) addNode(directives ...string) *node {
 	if w.endpoint {
 		port := strconv.Itoa(httpPort + proc.Bus)
 		n.entry, n.Directives = net.JoinHostPort(n.Host, port), append(n.Directives, "--cluster-endpoint-port", port)
+	}
+	if w.hasReaders() {
+		port := strconv.Itoa(proc.FreePort(w.t))
+		n.reader, n.Directives = net.JoinHostPort(n.Host, port), append(n.Directives, "--cluster-endpoint-reader-port", port)
 	}
 	w.nodes = append(w.nodes, n)
 	return n
