@@ -3,6 +3,7 @@ package archive
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -268,6 +269,47 @@ func TestARefusedClaimChangesNothing(t *testing.T) {
 	again, err := other.Claim(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, id, again)
+}
+
+// hookedStorage is a brokenStorage that calls created after each Create, and whose Delete fails with deleteErr or as a bucket's does
+// after ctx has ended.
+type hookedStorage struct {
+	brokenStorage
+	created   func()
+	deleteErr error
+}
+
+func (s hookedStorage) Create(ctx context.Context, path string, size int64, contents func() io.Reader) error {
+	err := s.brokenStorage.Create(ctx, path, size, contents)
+	s.created()
+	return cmp.Or(err, ctx.Err())
+}
+
+func (s hookedStorage) Delete(ctx context.Context, path string) error {
+	if err := cmp.Or(s.deleteErr, ctx.Err()); err != nil {
+		return err
+	}
+	return s.brokenStorage.Delete(ctx, path)
+}
+
+func TestAnInterruptedClaimDeletesItsProbe(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var l Log
+	l.Path, l.Storage = t.TempDir(), hookedStorage{created: cancel}
+	_, err := l.Claim(ctx)
+	require.ErrorIs(t, err, context.Canceled)
+	names, err := l.Sub(logDir).list(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, names)
+}
+
+func TestARefusedClaimNamesTheProbeThatItCannotDelete(t *testing.T) {
+	var l Log
+	l.Path, l.Storage = t.TempDir(), hookedStorage{created: func() {}, deleteErr: fs.ErrPermission}
+	_, err := l.Claim(t.Context())
+	require.ErrorIs(t, err, ErrOverwrites)
+	require.ErrorContains(t, err, l.Sub(logDir).join(probePrefix))
 }
 
 func sampleRecords(value string) []Record {

@@ -16,12 +16,15 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 const (
 	idName      = "id"
 	idLength    = 26 // of rand.Text
 	probePrefix = "probe-"
+
+	probeDeleteTimeout = 5 * time.Second
 )
 
 var (
@@ -34,7 +37,7 @@ var (
 )
 
 // Claim returns the ID for a new log, which is the same for all writers. It fails with ErrOverwrites if the storage cannot hold one,
-// and then leaves the contents of the location as they were.
+// and then leaves the contents of the location as they were, or names the object that it could not delete.
 func (l Log) Claim(ctx context.Context) (string, error) {
 	if names, err := l.list(ctx); err != nil {
 		return "", err
@@ -80,15 +83,21 @@ func (l Log) expectConflict(ctx context.Context, name, text string) error {
 	return nil
 }
 
-// probe tests conditional writes with an object that no other writer uses, and deletes it again.
+// probe tests conditional writes with an object that no other writer uses. It then deletes the object, even if ctx has ended or a
+// request has failed, because an ordinary backup refuses a location that holds one.
 func (l Log) probe(ctx context.Context, name string) error {
 	err := l.createText(ctx, name, name)
-	if err != nil && !errors.Is(err, fs.ErrExist) { // a request that was sent twice finds its own object
-		return err
+	if err == nil || errors.Is(err, fs.ErrExist) { // a request that was sent twice finds its own object
+		err = l.expectConflict(ctx, name, name)
 	}
-	err = l.expectConflict(ctx, name, name)
-	_ = l.storage().Delete(ctx, l.Sub(logDir).join(name)) // an archiver needs no right to delete, and readers ignore the object
-	return err
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeDeleteTimeout)
+	defer cancel()
+	path := l.Sub(logDir).join(name)
+	deleteErr := l.storage().Delete(cleanup, path)
+	if deleteErr != nil && errors.Is(err, ErrOverwrites) {
+		return fmt.Errorf("%w; remove the test object %s before you use this location (%v)", err, path, deleteErr)
+	}
+	return err // an archiver needs no right to delete, and readers ignore the object
 }
 
 // Body collects the records of one object, and encodes them as they arrive. One goroutine uses it at a time.
