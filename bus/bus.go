@@ -262,6 +262,7 @@ const (
 	RowEndpoint                        // listens on a cluster endpoint port
 	RowFeatures2                       // supports FeatureLevel2
 	RowFeatures3                       // with RowFeatures2, supports FeatureLevel3
+	RowFeatures4                       // with RowFeatures2, supports FeatureLevel4
 )
 
 // Row is what a node says of itself; only the node itself makes new versions of it. The
