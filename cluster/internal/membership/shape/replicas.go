@@ -3,6 +3,8 @@ package shape
 import (
 	"fmt"
 	"slices"
+
+	"github.com/sextantdb/sextant/bus"
 )
 
 // This file has the rules that move replicas. They cannot oscillate: fill evens out the sizes of the shards, and separate, together
@@ -86,8 +88,11 @@ func (l *layout) bestTransfer(to *group, floor int) (best *transfer) {
 }
 
 // primariesBeside counts the kept primaries in n's failure domain. Primaries have most of the votes, so a domain with too many of
-// them takes the quorum with it.
+// them takes the quorum with it. It returns 0 beside earlier releases, because all nodes must choose the same actor.
 func (l *layout) primariesBeside(n *node) (primaries int) {
+	if !l.view.Supports(bus.FeatureLevel4) {
+		return 0
+	}
 	for _, g := range l.kept {
 		primaries += rank(domain(g.primary) == domain(n))
 	}
