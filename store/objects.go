@@ -77,6 +77,7 @@ func (st *stripe) putObject(o value.Object) uint32 {
 		st.objectSizes = append(st.objectSizes, objectSize{})
 	}
 	st.liveObjects++
+	st.listSeries(o)
 	st.measure(h)
 	return h
 }
@@ -100,6 +101,7 @@ func (st *stripe) measure(h uint32) {
 func (st *stripe) takeObject(h uint32) value.Object {
 	o := st.objects[h]
 	st.objects[h] = nil
+	st.unlistSeries(o)
 	st.measure(h)
 	st.liveObjects--
 	if limit := st.repacking.limit; limit == 0 || int(h) < limit {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/density"
 	"github.com/sextantdb/sextant/store/internal/dictionary"
@@ -132,7 +133,7 @@ type stripe struct {
 	freeObjects []uint32       // free handles
 	liveObjects int            // handles in use
 	objectBytes objectSize     // sum of objectSizes
-	goBytes     int64          // of the directories and ghosts
+	goBytes     int64          // of the directories, ghosts and labels
 	fixedBytes  int64          // of the parts; see exemptDatabases
 
 	pool         *pool.Pool   // for objects; nil without Options.PoolObjects
@@ -175,6 +176,9 @@ type stripe struct {
 	recompressed  atomic.Int64 // the request of the last complete pass
 	backlog       backlog
 	hot           hotSet
+
+	labels    series.Index // see series.go
+	hadSeries atomic.Bool
 
 	_ [64]byte // keep neighbours' locks off this one's cache line
 }

@@ -250,6 +250,7 @@ func (t *Txn) SetValue(key []byte, v *value.Value, at int64) bool {
 func (t *Txn) putObject(p *place, key []byte, o value.Object, at int64) bool {
 	sh := shape{typ: o.Type(), enc: o.Encoding(), flags: flagObject, expire: at, inline: 4}
 	payload, existed := t.put(p, key, &sh)
+	nameSeries(o, key)
 	binary.LittleEndian.PutUint32(payload, p.st.putObject(o))
 	t.s.noteFields(p)
 	t.noteWrite(p)
@@ -537,6 +538,7 @@ func (t *Txn) transfer(p *place, src []byte, dstDB int, dst []byte) {
 				q.st.compaction.requested = true
 			}
 		}
+		q.st.renameSeries(h, dst)
 		binary.LittleEndian.PutUint32(payload, h)
 	case sh.flags&flagOutline != 0:
 		r, n := get64(b, off), int(get64(b, off+8))
@@ -574,7 +576,11 @@ func (t *Txn) Copy(src, dst []byte, dstDB int) bool {
 	from, b, st := t.db, p.b, p.st
 	t.SelectDB(dstDB)
 	if o := (Entry{b, t, st}).Object(); o != nil {
-		t.putObject(&q, dst, o.Clone(), entryExpire(b))
+		o = o.Clone()
+		if s := value.SeriesOf(o); s != nil {
+			s.Unlink()
+		}
+		t.putObject(&q, dst, o, entryExpire(b))
 	} else {
 		compressed := entryFlags(b) & flagCompressed
 		if t.putBytes(&q, dst, entryType(b), entryEnc(b), compressed, st.payload(b), entryExpire(b)); compressed != 0 {

@@ -5,8 +5,11 @@ import (
 	"sync"
 
 	"github.com/sextantdb/sextant/cluster/internal/search"
+	"github.com/sextantdb/sextant/cluster/internal/timeseries"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/bitmap"
@@ -19,6 +22,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/sorting"
 	streams "github.com/sextantdb/sextant/resp/command/stream"
 	"github.com/sextantdb/sextant/resp/command/zset"
+	"github.com/sextantdb/sextant/store"
 	values "github.com/sextantdb/sextant/store/value"
 )
 
@@ -37,6 +41,7 @@ type collections struct {
 	filters        func() *admin.FilterDefaults
 	filtersIgnored func()
 
+	series timeseries.Options
 	stream streams.Options
 	pub    pubsub.Deps
 	mover  *migrate.Mover  // nil in a table that is only read
@@ -57,6 +62,7 @@ func (c collections) commands() [][]command.Command {
 		sorting.Commands(c.sort),
 		streams.Commands(c.stream),
 		admin.ConfiguredModules(c.filters, c.filtersIgnored),
+		timeseries.Commands(c.series),
 		search.Commands(c.search),
 		pubsub.Commands(c.pub),
 		migrate.Commands(c.mover),
@@ -84,6 +90,7 @@ func (n *Node) collections(p clustermode.Parts) collections {
 				"If Redis wrote the command, the filter may fill up sooner or be less accurate: use an RDB file or sextant cluster import.")
 		}),
 
+		series: seriesOptions(n.cfg, n.store),
 		stream: streams.Options{Limits: n.limits},
 		pub:    n.pubsubDeps(p),
 	}
@@ -105,4 +112,12 @@ func limitsOf(v *Values) values.Limits {
 		StreamBytes: int(v.StreamNodeMaxBytes), StreamEntries: int(v.StreamNodeMaxEntries),
 		StreamDedup: values.StreamDedupWindow{Seconds: v.StreamIdmpDuration, Messages: v.StreamIdmpMaxSize},
 	}
+}
+
+func seriesOptions(cfg *config.Config, s *store.Store) timeseries.Options {
+	o := timeseries.Options{Defaults: func() series.Settings { return cfg.Now().Series }}
+	if cfg.Now().ClusterEnabled {
+		o.Slot = s.Slot
+	}
+	return o
 }

@@ -18,7 +18,7 @@ import (
 // inexactTypes are the data types that can differ between Redis or Valkey and a Sextant replica although no command fails.
 var inexactTypes = [...]struct {
 	typ    value.Type
-	prefix string // of the commands that create such a value
+	prefix string // of the commands that create such a value; "" if the value alone is no reason to warn
 	reason string
 }{
 	{value.VectorSet, "VADD", "Redis does not replicate a VADD that replaces an element"},
@@ -27,6 +27,16 @@ var inexactTypes = [...]struct {
 	{value.Cuckoo, "CF.", "this replica creates filters without the primary's cf-* settings"},
 	{value.TopK, "TOPK.", "their counters decay at random"},
 	{value.TDigest, "TDIGEST.", "Redis also merges their centroids during reads"},
+	{value.TimeSeries, "", "Redis replicates TS.INCRBY and TS.DECRBY without their time, so this replica uses its own clock"},
+}
+
+// isUntimedIncrement recognizes the only commands that make a time series differ.
+func isUntimedIncrement(args [][]byte) bool {
+	if !is(args[0], "TS.INCRBY") && !is(args[0], "TS.DECRBY") {
+		return false
+	}
+	at := slices.IndexFunc(args, func(word []byte) bool { return is(word, "TIMESTAMP") })
+	return at < 0 || at+1 < len(args) && string(args[at+1]) == "*"
 }
 
 // inexactState is what a link knows about inexactTypes. It is safe for concurrent use.
@@ -54,6 +64,12 @@ func (s *inexactState) String() string {
 
 // noteType is called for each key of a full sync.
 func (l *link) noteType(t value.Type) {
+	if t != value.TimeSeries {
+		l.noteInexact(t)
+	}
+}
+
+func (l *link) noteInexact(t value.Type) {
 	for i := range inexactTypes {
 		if inexactTypes[i].typ == t && !l.e.deps.ClusterMode && !l.inexact.types[i].seen.Swap(true) {
 			l.inexact.pending.Add(1)
@@ -67,7 +83,12 @@ func (l *link) noteCommand(args [][]byte) {
 	if l.e.deps.ClusterMode { // the primary is Sextant
 		return
 	}
-	startsWith := func(prefix string) bool { return len(args[0]) >= len(prefix) && is(args[0][:len(prefix)], prefix) }
+	startsWith := func(prefix string) bool {
+		return prefix != "" && len(args[0]) >= len(prefix) && is(args[0][:len(prefix)], prefix)
+	}
+	if isUntimedIncrement(args) {
+		l.noteInexact(value.TimeSeries)
+	}
 	restored := ""
 	if len(args) > 3 && startsWith("RESTORE") {
 		restored = rdb.PayloadModule(args[3])

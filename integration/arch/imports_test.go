@@ -12,7 +12,7 @@ import (
 // groups are the directories of cluster/internal, lowest first.
 var groups = []string{
 	"cluster/internal/atomicfile", "cluster/internal/membership", "cluster/internal/shard", "cluster/internal/endpoint",
-	"cluster/internal/search", "cluster/internal/recovery", "cluster/internal/tools",
+	"cluster/internal/timeseries", "cluster/internal/search", "cluster/internal/recovery", "cluster/internal/tools",
 }
 
 // importGraph maps each non-test file to its imports. Paths within this module are relative to its root.

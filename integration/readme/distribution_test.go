@@ -78,7 +78,7 @@ var generatedCells = map[string]selector{
 	"local":         with(dist.Local),
 	"portable":      with(dist.Portable),
 	"sharded":       with(dist.Sharded),
-	"by key":        split(dist.ConcatByKey, dist.SumByKey, dist.SetByKey, dist.SetWithOptions, dist.ReadStreams),
+	"by key":        split(dist.ConcatByKey, dist.ConcatByItem, dist.SumByKey, dist.SetByKey, dist.SetWithOptions, dist.ReadStreams),
 	"paths":         split(dist.SetPaths),
 	"checked":       split(dist.SetIfAbsent, dist.ReadGroup, dist.PopFirst, dist.MoveElement, dist.MoveElements, dist.MoveMember),
 	"copied":        split(dist.Copy),

@@ -44,6 +44,8 @@ type Command struct {
 	Pattern func(argv [][]byte) []byte
 	// Inline is set if a call refers to state of its session. It returns an equivalent call that another session can run.
 	Inline func(s *session.Session, argv [][]byte) [][]byte
+	// Linked is set if some calls use the time series that compaction rules link to their keys, and says which. See Ctx.Reach.
+	Linked func(argv [][]byte) bool
 	// Module is set if Redis implements the command in a module. Subcommands inherit it. See NewFormat.
 	Module *Module
 	// Run executes the command; see Ctx for what it may do. Nil for a pure container.
@@ -141,6 +143,7 @@ const (
 	Stream       Group = "stream"
 	String       Group = "string"
 	TDigest      Group = "tdigest"
+	TimeSeries   Group = "timeseries"
 	TopK         Group = "topk"
 	Transactions Group = "transactions"
 	VectorSet    Group = "vector_set"
@@ -273,13 +276,14 @@ const (
 	CatTopK
 	CatTDigest
 	CatSearch
+	CatTimeSeries
 )
 
 // CategoryNames are the names ACL CAT prints, in bit order.
 var CategoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
-	"array", "json", "bloom", "cuckoo", "cms", "topk", "tdigest", "search",
+	"array", "json", "bloom", "cuckoo", "cms", "topk", "tdigest", "search", "timeseries",
 }
 
 // Names lists the categories in the order of CategoryNames.

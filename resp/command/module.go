@@ -56,7 +56,7 @@ func (t *Table) WriteModules(w *resp.Writer) {
 }
 
 // unsupportedModules maps the prefix of a module's commands to what the module provides.
-var unsupportedModules = map[string]string{"FT": "this search command", "TS": "time series"}
+var unsupportedModules = map[string]string{"FT": "this search command", "TS": "this time series command"}
 
 // unknownCommand adds the reason for the commands of an unsupported module. Clients test for the start of the message.
 func unknownCommand(argv [][]byte) resp.Error {

@@ -99,12 +99,12 @@ func (w *worker) keyspaceAccess(c *client, cmd *command.Command) (a barrier.Acce
 	return a
 }
 
-// mayUseMovingKey reports whether a request may use one of m. A script may use any key in its stripes.
+// mayUseMovingKey reports whether a request may use one of m. A script or a compaction rule may use any key in its stripes.
 func (w *worker) mayUseMovingKey(c *client, cmd *command.Command, flags command.Flags, m barrier.MovingKeys) bool {
 	if flags&command.WholeDB != 0 {
 		return m.Any()
 	}
-	if flags&command.RunsScript != 0 && m.InSlot(w.d.store.Groups(), func(s slot.Slot) bool { return w.txn.Holds(s) }) {
+	if (flags&command.RunsScript != 0 || w.mayHaveLinks(cmd)) && m.InSlot(w.d.store.Groups(), func(s slot.Slot) bool { return w.txn.Holds(s) }) {
 		return true
 	}
 	for call := range w.d.callsOf(c, cmd, w.argv) {

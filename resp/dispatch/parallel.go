@@ -127,6 +127,9 @@ func (w *worker) soleStripe(argv [][]byte) (stripe int, ok bool) {
 	if refusal != "" || cmd.FlagsOf(argv)&(special|command.Write) != command.Write {
 		return 0, false
 	}
+	if cmd.Linked != nil && w.d.router == nil { // a linked key may be in another lane
+		return 0, false
+	}
 	s := w.d.store
 	if k := cmd.SoleKey(); k > 0 && k < len(argv) {
 		return s.Stripe(s.Slot(argv[k])), true

@@ -33,6 +33,9 @@ func (r *Replayer) Replay(cmd *command.Command, argv [][]byte, encoded []byte) e
 	if cmd.Flags&command.NewFormat != 0 && w.MixedReleases() { // a replica of this node might lose the value
 		return resp.ErrMixedReleases
 	}
+	if cmd.WritesSeries() && w.RefusesSeries() {
+		return command.ErrNoSeries
+	}
 	db, off := w.txn.DB(), ctx.Effects.Off
 	r.client.sess.Select(db)
 	r.out.Truncate(0)

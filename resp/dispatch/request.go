@@ -282,6 +282,9 @@ func (w *worker) lockUnrouted(c *client, cmd *command.Command, flags command.Fla
 		w.txn.End()
 		locked = w.lock(flags)
 	}
+	if locked && w.mayHaveLinks(cmd) && w.d.router == nil {
+		locked = w.lockLinked(c, cmd, scoped)
+	}
 	if !locked {
 		return w.lockFailed(c, cmd)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/server"
@@ -118,6 +119,8 @@ func (w *worker) confirmRoute(c *client, cmd *command.Command, v command.Verdict
 		}
 	}
 	switch {
+	case missing == 0 && w.mayHaveLinks(cmd) && w.lacksLinkedKey(c, cmd):
+		return resp.ErrTryAgain
 	case missing == 0:
 		return ""
 	case v.Kind == command.Migrating && here == 0:
@@ -190,7 +193,9 @@ func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued
 			if w.slots[len(w.slots)-1] == sl {
 				continue
 			}
-			if one {
+			if one && cmd.Group == command.TimeSeries && cmd.Dist.Split == dist.Copy {
+				return command.ErrRuleAcrossSlots
+			} else if one {
 				return crossSlotError(w.d.router, w.slots[0])
 			}
 		}

@@ -17,6 +17,8 @@ import (
 // worker runs requests one at a time. Each event loop has one, and so has each other goroutine that runs commands, such as an Applier.
 // It is reused, so that a request allocates nothing. Between two requests it holds no stripe.
 type worker struct {
+	linkedKey []byte // scratch of linkedKeys
+
 	// Immutable.
 	d       *Dispatcher
 	index   int // of the loop; len(Dispatcher.workers) for background workers

@@ -21,10 +21,18 @@ type Effects struct {
 	Partly bool
 	// Apart says that the commands do not belong together: no MULTI around them.
 	Apart bool
+	// Links are the pairs of keys that the commands use together, although they may name only one.
+	Links []Link
 
 	// borrowed says that Buf is the caller's memory, and own is the buffer that Clear puts back. See AppendBorrowed.
 	borrowed bool
 	own      []byte
+}
+
+// Link names the two time series of a compaction rule.
+type Link struct {
+	DB   int
+	Keys [2]string
 }
 
 // EffectMark says which database a command in Effects.Buf is for and where it ends.
@@ -118,6 +126,10 @@ func (e *Effects) Clear() {
 	e.Buf = e.Buf[:0]
 	e.Marks = e.Marks[:0]
 	e.Withhold, e.Partly = 0, false
+	if len(e.Links) > 0 {
+		clear(e.Links)
+		e.Links = e.Links[:0]
+	}
 }
 
 // effectsKept is how many bytes of Buf Shrink leaves.

@@ -49,6 +49,7 @@ var codecs = []codec{
 	topKCodec,
 	tDigestCodec,
 	vectorSetCodec,
+	seriesCodec,
 }
 
 // codecFor maps RDB types to codecs: codecFor[t] is 0 or one more than an index of codecs.

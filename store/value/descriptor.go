@@ -23,6 +23,8 @@ var descriptors = [16]*descriptor{
 	TDigest:   &tDigestDescriptor,
 	VectorSet: &vectorSetDescriptor,
 	Array:     &arrayDescriptor,
+
+	TimeSeries: &seriesDescriptor,
 }
 
 // redisModuleType is the redisType of every type that Redis implements as a module.

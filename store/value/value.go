@@ -22,6 +22,8 @@ const (
 	TDigest   Type = 12
 	VectorSet Type = 13
 	Array     Type = 14
+
+	TimeSeries Type = 15
 )
 
 // NewFormat reports whether releases before 0.3.0 cannot load the type.

@@ -64,6 +64,8 @@ func (s *Service) handler(run func(*call) error) func(*command.Ctx) {
 		case s.cluster != nil && c.replayed: // a standalone server's AOF; a cluster takes its definitions from the shared state
 			s.deps.Skipped(fmt.Errorf("a cluster does not replay %s %.64q", c.cmd.Name, c.argv[1:min(2, len(c.argv))]))
 			host.Out.OK()
+		case s.cluster != nil && isSeriesQuery(c.cmd):
+			host.Fail(errNestedSeries)
 		case s.cluster != nil:
 			host.Fail(errNested)
 		default:
@@ -178,11 +180,11 @@ func (c *call) find(name []byte, missing resp.Error) (*catalog.Index, error) {
 	return def, nil
 }
 
-// interceptTransaction runs an endpoint client's transaction of only search commands in sequence. Some clients wrap every pipeline
+// interceptTransaction runs an endpoint client's transaction of only search commands and label queries in sequence. Some clients wrap every pipeline
 // in MULTI.
 func interceptTransaction(u *endpoint.Unit) endpoint.Handler {
 	for _, queued := range u.Commands {
-		if queued.Cmd.Group != command.Search {
+		if queued.Cmd.Group != command.Search && !isSeriesQuery(queued.Cmd) {
 			return nil
 		}
 	}

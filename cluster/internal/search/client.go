@@ -30,12 +30,16 @@ func (c *call) refuseClient(q *question) resp.Error {
 		return refusal
 	}
 	argv := append([][]byte{[]byte(q.Client.Command)}, q.args...)
+	in := c.in
+	if q.Op == opSeries { // answerSeries checks the keys
+		argv, in.DB, c.user = q.args, q.DB, user
+	}
 	cmd, refusal := c.s.cluster.Find(argv)
 	if refusal != "" {
 		return refusal
-	} else if !cmd.MayUsePrefixes(c.in, user, argv, nil, 0) {
+	} else if !cmd.MayUsePrefixes(in, user, argv, nil, 0) {
 		return resp.ErrNoPermCommand(user.Name, cmd.LowerName())
-	} else if q.Op == opCursor { // the shards checked the keys when the cursor was opened
+	} else if q.Op == opCursor || q.Op == opSeries { // the shards checked the keys of a cursor when it was opened
 		return ""
 	}
 	x, access := c.s.indexer.current.Load().byDigest[q.Digest], acl.Read

@@ -9,7 +9,7 @@ import (
 
 const shardCommand, unlinkCommand = "FT._SHARD", "FT._UNLINK"
 
-// Commands returns the FT commands. s is nil in a table that is only read.
+// Commands returns the FT commands and the label queries of time series. s is nil in a table that is only read.
 func Commands(s *Service) (all []command.Command) {
 	const (
 		read, write, grow = command.ReadOnly, command.Write, command.Write | command.DenyOOM
@@ -66,17 +66,24 @@ func Commands(s *Service) (all []command.Command) {
 			}
 			if name == shardCommand {
 				c.Dist.Place = dist.ClusterPort
-			} else if s != nil && s.cluster != nil {
-				// The entry node uses none of its own data, so it may be a replica or be loading.
-				c.Refine = func(_ [][]byte, f command.Flags) command.Flags { return f&^(read|grow|command.WholeDB) | anyState }
-				c.Scope = command.ScopeAll
+			} else {
+				s.coordinate(&c)
 			}
 			all = append(all, c)
 		}
 	}
-	return append(all, command.Command{
+	return append(append(all, seriesCommands(s)...), command.Command{
 		Name: unlinkCommand, Since: "8.0.0", Group: command.Search, Module: module, Arity: 3, Flags: write | command.Admin, ACL: command.CatSearch,
 		Args: "key digest", Reply: "int", Run: s.unlinkDocument, Keys: []command.KeySpec{command.At(1, command.RM|command.Delete)},
 		Doc: command.Doc{Summary: "Deletes a key if it is a document of an index. Only in Sextant.", Complexity: "O(N) for N indexed bytes", SysCmd: true},
 	})
+}
+
+// coordinate adapts a command to a cluster. The entry node uses none of its own data there, so it may be a replica or be loading.
+func (s *Service) coordinate(c *command.Command) {
+	const needsData = command.ReadOnly | command.Write | command.DenyOOM | command.WholeDB
+	if s != nil && s.cluster != nil {
+		c.Refine = func(_ [][]byte, f command.Flags) command.Flags { return f&^needsData | command.Loading | command.Stale }
+		c.Scope = command.ScopeAll
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -30,8 +31,11 @@ func retryable(err error) bool {
 }
 
 // gather returns parts that cover each slot once, or an error. It asks again for the slots that no node has answered for.
+// def is nil for a label query.
 func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error) {
-	q.Digest = def.Digest
+	if def != nil {
+		q.Digest = def.Digest
+	}
 	if q.args == nil {
 		q.args = c.args
 	}
@@ -56,7 +60,7 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 				return nil, err
 			}
 		}
-		if now := c.s.catalog().Find(def.Name); now == nil || now.Digest != def.Digest {
+		if def != nil && !c.s.defines(def) {
 			return nil, errRedefined
 		}
 		if c.ctx.Err() != nil || !sleep(c.ctx, min(time.Duration(round*round)*time.Millisecond/4, maxBackoff)) {
@@ -69,16 +73,23 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 	}
 }
 
+func (s *Service) defines(def *catalog.Index) bool {
+	now := s.catalog().Find(def.Name)
+	return now != nil && now.Digest == def.Digest
+}
+
 // askOwners runs one round, and moves the answered slots from left to parts. A node discards its answer if one of the slots leaves
 // meanwhile, so a retry splits each node's slots in two. A slow query then makes progress while slots keep moving.
 func (c *call) askOwners(q question, left *slot.Set, split bool, parts []*part) (_ []*part, worst error) {
-	x := c.s.indexer.current.Load().byDigest[q.Digest]
-	if x == nil {
+	rounds := c.s.seriesRounds
+	if x := c.s.indexer.current.Load().byDigest[q.Digest]; x != nil {
+		rounds = x.rounds
+	} else if q.Op != opSeries {
 		return parts, errRedefined
 	}
 	select {
-	case x.rounds <- struct{}{}:
-		defer func() { <-x.rounds }()
+	case rounds <- struct{}{}:
+		defer func() { <-rounds }()
 	case <-c.ctx.Done():
 		return parts, ft.ErrTimeout
 	}
@@ -143,6 +154,9 @@ func pieces(slots slot.Set, split bool) []slotList {
 func (c *call) askOwner(node *topology.Node, q question, slots slotList) (parts []*part, err error) {
 	if node.FeatureLevel == bus.FeatureLevel1 {
 		return nil, catalog.ErrMixedReleases
+	}
+	if q.Op == opSeries && node.FeatureLevel < bus.FeatureLevel4 {
+		return nil, command.ErrNoSeries
 	}
 	q.Slots = slots
 	p, err := c.ask(node.ID, q)

@@ -33,6 +33,7 @@ const (
 	opTags   operation = "tags"
 	opKeys   operation = "keys"
 	opCursor operation = "cursor"
+	opSeries operation = "series" // a label query, whose args begin with its name
 )
 
 // question is an operation on one index. Its exported fields travel between nodes; see docs/internals/formats.md.
@@ -50,6 +51,7 @@ type question struct {
 	Client    *client    `json:"client,omitempty"`    // nil from release 0.4.0
 	Groups    *uint64    `json:"groups,omitempty"`    // the digest of the key groups; nil from release 0.4.0
 	Window    *ft.Window `json:"window,omitempty"`    // of a cursor; release 0.4.0 ignores it
+	DB        int        `json:"db,omitempty"`        // of opSeries
 
 	args    [][]byte    // of the client's command
 	request *ft.Request // parsed from args, or nil
@@ -137,6 +139,9 @@ func (c *call) scope() ft.Scope {
 
 // answer runs a question on this node's index.
 func (c *call) answer(q *question, sc ft.Scope, p *part) error {
+	if q.Op == opSeries {
+		return c.answerSeries(q, sc, p)
+	}
 	latest := c.s.indexer.current.Load().byDigest[q.Digest]
 	if latest == nil {
 		return errRedefined
@@ -166,7 +171,13 @@ func (c *call) answer(q *question, sc ft.Scope, p *part) error {
 	} else if err != nil || q.Op == opStats {
 		return err
 	}
-	if err = c.s.deps.Commit(c.ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+	return c.awaitCommit()
+}
+
+// awaitCommit waits until an answer may reveal the writes so far.
+func (c *call) awaitCommit() error {
+	err := c.s.deps.Commit(c.ctx)
+	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return resp.ErrClusterDown
 	}
 	return err

@@ -79,6 +79,7 @@ type Service struct {
 	indexer             *indexer
 	turns               turns
 	queries, subqueries priority
+	seriesRounds        chan struct{} // see maxRounds
 
 	cursors cursors
 	claims  claims
@@ -90,6 +91,7 @@ type Service struct {
 // New returns a Service without indexes.
 func New(d Deps) *Service {
 	s := &Service{deps: d, turns: newTurns(), queries: make(priority, 1), subqueries: make(priority, 1)}
+	s.seriesRounds = make(chan struct{}, maxRounds)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.indexer = newIndexer(d, s.ctx.Done())
 	s.cursors.open, s.claims.open = map[int64]*cursor{}, map[*claim]bool{}

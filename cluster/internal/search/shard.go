@@ -232,6 +232,9 @@ func (c *call) answerSlots(q *question, slots *slot.Set, p *part) error {
 	// Both sides may list the same key, so opKeys needs no covered keys.
 	if err := c.answer(q, sc, p); err != nil || q.Side != source || q.Op == opKeys {
 		return err
+	} else if q.Op == opSeries {
+		c.coverUnconfirmed(q.DB, slots, p)
+		return overflow
 	}
 	x := c.s.indexer.current.Load().byDigest[q.Digest]
 	if x == nil {

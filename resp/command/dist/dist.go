@@ -92,6 +92,9 @@ const (
 	MoveElement  // "source destination [from to] [timeout]"
 	MoveElements // "source destination from to [timeout] [option...]"
 	MoveMember   // "source destination member"
+
+	// One call for each item.
+	ConcatByItem // "(key time value)...", with an array as the reply, in which items fail separately
 )
 
 // Script says how a command's first argument refers to a script, or that it changes the script cache.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/value"
@@ -33,6 +34,12 @@ const quickBytes = 4 << 10
 
 func answerDump(c *command.Ctx, e store.Entry, compress bool) {
 	v := e.Value()
+	// As in Redis, a client gets no compaction rules. A cross-shard transaction needs them for its copy.
+	if s := value.SeriesOf(v.Object); s != nil && s.Linked() && (!c.Sess.Has(session.Internal) || c.InScript) {
+		v.Object = v.Object.Clone()
+		defer value.Release(v.Object)
+		value.SeriesOf(v.Object).Unlink()
+	}
 	c.Scratch = rdb.Dumper{Compress: compress}.AppendDump(c.Scratch[:0], &v)
 	c.Out.Bulk(c.Scratch)
 }
@@ -216,8 +223,8 @@ func (f family) restoreValue(c *command.Ctx) {
 		}
 		c.Fail(resp.ErrBadDataFormat)
 		return
-	case v.Type.NewFormat() && c.MixedReleases():
-		c.Fail(resp.ErrMixedReleases)
+	case c.RefuseType(v.Type) != "":
+		c.Fail(c.RefuseType(v.Type))
 		return
 	}
 	mortal := at != 0

@@ -5,6 +5,7 @@
 package generic
 
 import (
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/value"
@@ -15,6 +16,8 @@ import (
 type Options struct {
 	// Cluster says that the node runs in cluster mode with one database.
 	Cluster bool
+	// Relink, if not nil, is called just before a key is renamed, and may refuse that. It updates the compaction rules of a time series.
+	Relink func(c *command.Ctx, from, to []byte) resp.Error
 	// LFU says that the maxmemory-policy in force counts accesses instead of timing them.
 	LFU func() bool
 	// Shared says that small numbers count as shared: nothing is kept about the use of single keys.
@@ -151,15 +154,17 @@ func Commands(o Options) []command.Command {
 			Doc: command.Doc{Summary: "Returns the Unix time in milliseconds at which a key expires.", Complexity: "O(1)"},
 		},
 		{
-			Name: "RENAME", Since: "1.0.0", Arity: 3, Flags: command.Write, Args: "key newkey:key", Reply: "OK", Run: rename,
-			Dist: dist.Spec{Split: dist.Copy},
-			Keys: []command.KeySpec{command.At(1, source), command.At(2, replace)},
-			Doc:  command.Doc{Summary: "Renames a key, replacing any key with the new name.", Complexity: "O(1), and freeing what was replaced"},
+			Name: "RENAME", Since: "1.0.0", Arity: 3, Flags: command.Write, Args: "key newkey:key", Reply: "OK", Run: f.rename,
+			Linked: anyCall,
+			Dist:   dist.Spec{Split: dist.Copy},
+			Keys:   []command.KeySpec{command.At(1, source), command.At(2, replace)},
+			Doc:    command.Doc{Summary: "Renames a key, replacing any key with the new name.", Complexity: "O(1), and freeing what was replaced"},
 		},
 		{
-			Name: "RENAMENX", Since: "1.0.0", Arity: 3, Flags: command.Write | command.Fast, Args: "key newkey:key", Reply: "int", Run: renamenx,
-			Dist: dist.Spec{Split: dist.Copy},
-			Keys: []command.KeySpec{command.At(1, source), command.At(2, command.OW|command.Insert)},
+			Name: "RENAMENX", Since: "1.0.0", Arity: 3, Flags: command.Write | command.Fast, Args: "key newkey:key", Reply: "int", Run: f.renamenx,
+			Linked: anyCall,
+			Dist:   dist.Spec{Split: dist.Copy},
+			Keys:   []command.KeySpec{command.At(1, source), command.At(2, command.OW|command.Insert)},
 			Doc: command.Doc{Summary: "Renames a key if the new name is not in use.", Complexity: "O(1)",
 				History: []string{"3.2.0: no error when both names are the same"}},
 		},
@@ -258,3 +263,5 @@ func propagateDeletion(c *command.Ctx, key []byte, lazy bool) {
 		c.PropagateAs(wordDel, key)
 	}
 }
+
+func anyCall([][]byte) bool { return true }

@@ -9,14 +9,14 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-func rename(c *command.Ctx) {
-	if done, ok := renameGeneric(c, true); ok && done {
+func (f family) rename(c *command.Ctx) {
+	if done, ok := f.renameGeneric(c, true); ok && done {
 		c.Out.OK()
 	}
 }
 
-func renamenx(c *command.Ctx) {
-	done, ok := renameGeneric(c, false)
+func (f family) renamenx(c *command.Ctx) {
+	done, ok := f.renameGeneric(c, false)
 	if !ok {
 		return
 	}
@@ -29,7 +29,7 @@ func renamenx(c *command.Ctx) {
 
 // renameGeneric renames argv[1] to argv[2]. done is false when a key of that name is in the
 // way; ok is false when the error is answered. A key renamed to its own name is done.
-func renameGeneric(c *command.Ctx, overwrite bool) (done, ok bool) {
+func (f family) renameGeneric(c *command.Ctx, overwrite bool) (done, ok bool) {
 	from, to := c.Argv[1], c.Argv[2]
 	if _, found := c.Write(from); !found {
 		c.Fail(resp.ErrNoSuchKey)
@@ -41,6 +41,12 @@ func renameGeneric(c *command.Ctx, overwrite bool) (done, ok bool) {
 	_, taken := c.Write(to)
 	if taken && !overwrite {
 		return false, true
+	}
+	if f.Relink != nil {
+		if err := f.Relink(c, from, to); err != "" {
+			c.Fail(err)
+			return false, false
+		}
 	}
 	c.Txn.Rename(from, to)
 	c.Created(to)

@@ -53,6 +53,9 @@ func (c *Mode) takeView(v *topology.View) {
 	c.Commits.SetQuorum(commit.OwnQuorum(v)) // the replicas that could succeed this node in async mode
 	c.agent.nextView.Store(v)
 	c.Search.ViewChanged(v)
+	if c.disp != nil { // Attach handles the first view
+		c.disp.AllowSeries(v.Supports(bus.FeatureLevel4))
+	}
 	c.feed.SetView(v)
 	c.endpoint.SetView(v)
 	c.shared.viewChanged()

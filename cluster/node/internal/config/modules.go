@@ -31,16 +31,16 @@ func (c *Config) loadModule(v *Values, path string, args []string, in setting) e
 			c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: %s is built in, and its arguments have no effect", file))
 		}
 		return nil
-	case !regexp.MustCompile(bloomModules).MatchString(file):
-		return errors.New("Modules are not supported, except the built-in JSON, Bloom, search and vector set modules")
+	case !regexp.MustCompile(bloomModules).MatchString(file) && !regexp.MustCompile(seriesModules).MatchString(file):
+		return errors.New("Modules are not supported, except the built-in JSON, Bloom, search, time series and vector set modules")
 	case len(args)%2 != 0:
 		return errArgCount
 	}
 	for ; len(args) > 0; args = args[2:] {
 		name := strings.ToLower(args[0])
-		name = cmp.Or(bloomArguments[name], name)
+		name = cmp.Or(bloomArguments[name], seriesArguments[name], name)
 		d := c.byName[name]
-		if d == nil || !strings.HasPrefix(name, "bf-") && !strings.HasPrefix(name, "cf-") {
+		if d == nil || !strings.HasPrefix(name, "bf-") && !strings.HasPrefix(name, "cf-") && !strings.HasPrefix(name, "ts-") {
 			return fmt.Errorf("unknown module argument '%s'", args[0])
 		}
 		if err := d.set(v, args[1:2], in); err != nil {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"math"
+	"slices"
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
@@ -783,5 +784,5 @@ func directives() []*directive {
 		text("cluster-bus-secret", "", "", fixed|unlisted|secret, validBusSecret,
 			func(v *Values) *string { return &v.ClusterBusSecret },
 			"Secret of at least 16 characters that all nodes share, for cluster-bus-auth hmac. If it is empty, the bus relies on client passwords."),
-	}, append(filterDirectives(), ignoredLaterDirectives()...)...)
+	}, slices.Concat(filterDirectives(), seriesDirectives(), ignoredLaterDirectives())...)
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/store/slot"
@@ -149,6 +150,7 @@ type Values struct {
 	StreamNodeMaxBytes            int64
 	StreamNodeMaxEntries          int64
 	Filters                       admin.FilterDefaults
+	Series                        series.Settings
 	StreamIdmpDuration            int64
 	StreamIdmpMaxSize             int64
 	HLLSparseMaxBytes             int64

@@ -33,6 +33,8 @@ type Node struct {
 	Loading   func() bool
 	// Level2 reports whether all members support bus.FeatureLevel2.
 	Level2 func() bool
+	// Level4 is the same for bus.FeatureLevel4.
+	Level4 func() bool
 }
 
 // entries are the entries of one kind that are in effect, by name.

@@ -12,7 +12,7 @@ import (
 // Set is a bit mask of gates, with ViewBits and RoleVersionBits. A gate whose bit is set is closed, and restricts commands.
 type Set uint32
 
-// resp/dispatch/admit.go exports and describes all gates except Standby.
+// resp/dispatch/admit.go exports and describes all gates except Standby and NoSeries.
 const (
 	Loading Set = 1 << iota
 	Stale
@@ -32,6 +32,8 @@ const (
 	MixedReleases
 	// Standby makes the whole cluster read-only. Writes are refused, and keys neither expire nor are evicted.
 	Standby
+	// NoSeries refuses to store time series, because a member of the cluster runs a release without them.
+	NoSeries
 
 	// Loads are the gates of which one is closed during a load.
 	Loads = Loading | Aside

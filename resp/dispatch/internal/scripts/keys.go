@@ -194,6 +194,9 @@ func (s *Runner) lockUndeclared(c *command.Ctx, at slot.Slot) bool {
 	return false
 }
 
+// LockLinked takes the stripe of a key that a call of the script uses without naming it.
+func (s *Runner) LockLinked(c *command.Ctx, at slot.Slot) bool { return s.lockUndeclared(c, at) }
+
 // seenAlive tells the Monitor that the script's loop is not stalled, and returns the time.
 func (s *Runner) seenAlive() int64 {
 	now := s.in.Monitor.clock()

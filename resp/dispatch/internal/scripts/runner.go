@@ -340,6 +340,9 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 	if gates&gate.MixedReleases != 0 && flags&command.NewFormat != 0 {
 		return resp.ErrMixedReleases
 	}
+	if gates&gate.NoSeries != 0 && cmd.WritesSeries() {
+		return command.ErrNoSeries
+	}
 	if err := s.host.Permit(cmd, argv); err != "" {
 		return err
 	}

@@ -82,6 +82,7 @@ func (s *Service) Serve(ctx context.Context, r *Request) ([]byte, error) {
 		r.Watched = append(r.Watched, w.Slot)
 	}
 	r.BelowLevel2 = !s.node.View().Supports(bus.FeatureLevel2)
+	r.BelowLevel4 = !s.node.View().Supports(bus.FeatureLevel4)
 	r.Groups = s.store.Groups()
 	p, refusal := s.planner.Plan(&r.Request)
 	switch {
@@ -119,7 +120,8 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 		res = s.runSplit(ctx, r, &p.Unit)
 	} else if len(p.Unit.Ops)+len(p.Unit.Watched) > 0 {
 		res = s.runBatched(ctx, r, p)
-		if groups := s.store.Groups(); res.Status == txn.Retry && !r.SameSlots(groups) {
+		lackedLinks := res.Status == txn.OK && p.LackedLinks
+		if groups := s.store.Groups(); res.Status == txn.Retry && !r.SameSlots(groups) || lackedLinks {
 			r.Groups = groups
 			replanned, refusal := s.planner.Plan(&r.Request)
 			if refusal != "" {

@@ -9,7 +9,9 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // This file plans commands that need the values of several slots in one place, such as ZUNIONSTORE or a script. They
@@ -80,6 +82,7 @@ func (b *builder) copyKeys(commands ...Command) *copies {
 			o.written, o.grows = o.written || writes, o.grows || writes && ref.Access&command.Delete == 0
 		})
 	}
+	cp.addLinked()
 	for _, o := range cp.operands {
 		if o.grows {
 			u.Grows = append(u.Grows, o.slot)
@@ -133,6 +136,11 @@ func (cp *copies) evaluate(probed [][]byte) (writes []txn.Op, outcomes []outcome
 		before, failed := cp.load(s, probed)
 		if failed != nil {
 			return failed
+		}
+		cp.plan.LackedLinks = cp.findLinked(s)
+		if cp.plan.LackedLinks {
+			failure = resp.ErrTryAgain
+			return nil
 		}
 		box := &sandbox{copies: cp, scratch: s, events: map[keyName][][]byte{}}
 		outcomes = box.run(cp.clock(probed))
@@ -215,6 +223,10 @@ func (x *sandbox) changes(before []keyState) (writes []txn.Op) {
 		after, events := x.state(o), x.events[keyName{o.db, string(o.key)}]
 		if len(events) == 0 && after.expireAt == before[i].expireAt && bytes.Equal(after.payload, before[i].payload) {
 			continue
+		}
+		if x.request.BelowLevel4 && rdb.PayloadModule(after.payload) == value.TimeSeries.String() {
+			x.fail(command.ErrNoSeries)
+			return nil
 		}
 		write := after.restore(o)
 		if !x.request.BelowLevel2 {

@@ -30,7 +30,7 @@ func (c Command) dependent() bool {
 		return false
 	}
 	switch c.Cmd.Dist.Split {
-	case dist.ConcatByKey, dist.SumByKey, dist.SetByKey, dist.ReadStreams:
+	case dist.ConcatByKey, dist.ConcatByItem, dist.SumByKey, dist.SetByKey, dist.ReadStreams:
 		return false
 	case dist.SetWithOptions:
 		options, ok := msetexOptions(c, keys)
@@ -44,6 +44,11 @@ func (c Command) usesWholeSlot() bool {
 	return c.runsScript() && !c.spans(keysOf(c)) || dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0
 }
 
+// usesRules reports whether c may use other time series of its slots.
+func (c Command) usesRules() bool {
+	return c.Cmd.Group == command.TimeSeries && c.Cmd.UsesLinks(c.Argv)
+}
+
 // footprint is the data that some commands may use. It ignores databases.
 type footprint struct {
 	keys         map[string]bool
@@ -54,14 +59,14 @@ func (f *footprint) add(c Command, whole bool) {
 	for _, key := range dataKeys(c) {
 		f.keys[string(c.Argv[key.Index])] = true
 		f.slots.Add(c.slot(key))
-		if whole {
+		if whole || c.usesRules() {
 			f.whole.Add(c.slot(key))
 		}
 	}
 }
 
 func (f *footprint) overlaps(c Command) bool {
-	whole := c.usesWholeSlot()
+	whole := c.usesWholeSlot() || c.usesRules()
 	return slices.ContainsFunc(dataKeys(c), func(key command.KeyRef) bool {
 		return f.keys[string(c.Argv[key.Index])] || f.whole.Has(c.slot(key)) || whole && f.slots.Has(c.slot(key))
 	})

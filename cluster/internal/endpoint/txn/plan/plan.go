@@ -54,6 +54,8 @@ type Request struct {
 	Scripts [][]byte
 	// BelowLevel2 says that a member of the cluster lacks the commands and options of Redis 8.10.
 	BelowLevel2 bool
+	// BelowLevel4 says that a member lacks time series.
+	BelowLevel4 bool
 	// Full says that a shard is out of memory. A script then runs as on a full server, so that it can still free memory.
 	// REQUIRES: the request is one script.
 	Full bool
@@ -64,6 +66,8 @@ type Request struct {
 
 	// CopiedBytes is the size of the values that the last attempt has copied to the entry node. The plan sets it.
 	CopiedBytes int64
+	// linked are the keys that compaction rules link to copied ones.
+	linked []linkedKey
 }
 
 // Plan is the way to run a Request.
@@ -76,6 +80,8 @@ type Plan struct {
 	Wait *Wait
 	// Splittable is set if a cache may run the Ops without isolation.
 	Splittable bool
+	// LackedLinks is set if the last attempt has had no effect, because the request needs a new plan with more copies.
+	LackedLinks bool
 }
 
 // Wait says how a blocking command continues after a null reply.
@@ -165,7 +171,7 @@ func (b *builder) command(c Command) resp.Error {
 	switch split {
 	case dist.Copy:
 		b.compute(c)
-	case dist.ConcatByKey, dist.SumByKey, dist.SetByKey:
+	case dist.ConcatByKey, dist.ConcatByItem, dist.SumByKey, dist.SetByKey:
 		b.plan.Reply, b.plan.Splittable = b.split(c, keys), c.Cmd.Dist.Has(dist.Relaxable)
 	case dist.SetWithOptions, dist.SetIfAbsent:
 		b.plan.Reply = b.split(c, keys)

@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -86,7 +87,7 @@ func (p *scratchPool) use(f func(*scratch) []byte) []byte {
 		}
 		s = &scratch{store: st}
 		d := dispatch.New(dispatch.Options{Table: p.table, Store: st, ACL: acl.NewList(), Events: &s.recorder})
-		s.client, s.exec = d.NewLocal(0, 0), d.NewExecutor()
+		s.client, s.exec = d.NewLocal(0, session.Internal), d.NewExecutor()
 	}
 	s.nowMs, s.proto = beforeAnyExpiry, resp.RESP2
 	reply := f(s)

@@ -40,6 +40,13 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 	case dist.ConcatByKey:
 		each(func(at int) [][]byte { return append([][]byte{name, c.Argv[at]}, afterKeys(c, keys)...) })
 		return parts(func(replies [][]byte) []byte { return concat('*', replies) })
+	case dist.ConcatByItem:
+		const itemWords = 3
+		if len(c.Argv)%itemWords != 1 {
+			return fixed(errorReply(resp.ErrWrongArgs(c.Cmd.LowerName())))
+		}
+		each(func(at int) [][]byte { return append([][]byte{name}, c.Argv[at:at+itemWords]...) })
+		return parts(func(replies [][]byte) []byte { return concat('*', replies) })
 	case dist.SumByKey:
 		each(func(at int) [][]byte { return [][]byte{name, c.Argv[at]} })
 		return parts(sum)

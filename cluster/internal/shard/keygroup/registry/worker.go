@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -155,7 +156,14 @@ func (w *worker) inspect(state keygroup.State) (refusal *keygroup.Refusal, done 
 	}
 	// The commit covers the fence, and the deletion of every key that the scan has not found.
 	done = ready && judge() && w.deps.Commit(ctx) && judge()
-	return refusal, done || refusal != nil
+	if !done {
+		return refusal, refusal != nil
+	}
+	if key, splits := w.regrouping.SplitsRule(); splits {
+		reason := fmt.Sprintf("the time series %.100q and the other key of its compaction rule would be in different slots", key)
+		return &keygroup.Refusal{Reason: reason}, true
+	}
+	return nil, true
 }
 
 // inspection describes the shard. REQUIRES: a scan has begun.

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -62,12 +63,28 @@ func newFeed(s *store.Store, table *command.Table, throttle func(on bool)) *feed
 func (f *feed) observe(e *command.Effects) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.keepLinksTogether(e.Links)
+	defer f.keepLinksTogether(e.Links) // a command may make one of their keys stale
 	from := 0
 	for _, mark := range e.Marks {
 		if encoded := e.Buf[from:mark.End]; !f.closed && f.forwards(mark.DB, encoded) {
 			f.addChange(mark.DB, encoded)
 		}
 		from = mark.End
+	}
+}
+
+// keepLinksTogether makes linked keys stale unless the target has either both or neither. It applies compaction rules itself.
+func (f *feed) keepLinksTogether(links []journal.Link) {
+	for before := -1; len(links) > 0 && before != len(f.stale); { // a key may be in several links
+		before = len(f.stale)
+		for _, l := range links {
+			a, b := []byte(l.Keys[0]), []byte(l.Keys[1])
+			apart := f.isStale(a) || f.isStale(b) || f.isBehind(l.DB, a) != f.isBehind(l.DB, b)
+			if apart && int(f.store.Slot(a)) == f.slot {
+				f.stale[l.Keys[0]], f.stale[l.Keys[1]] = struct{}{}, struct{}{}
+			}
+		}
 	}
 }
 

@@ -1,0 +1,114 @@
+package search
+
+import (
+	"errors"
+
+	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+	"github.com/sextantdb/sextant/cluster/internal/timeseries"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// This file runs the label queries of time series. They need no index definition, and share the coverage of slots, the memory budget
+// and the turns with search queries.
+
+const (
+	errSeriesMemory resp.Error = "OOM The result of the label query does not fit into the memory for queries; use a narrower filter or range"
+	errNestedSeries resp.Error = "ERR In a cluster, a label query cannot be part of a script or of a transaction with other commands"
+)
+
+func seriesCommands(s *Service) []command.Command {
+	all := timeseries.QueryCommands(s.handler((*call).querySeries))
+	for i := range all {
+		c := &all[i]
+		c.Flags, c.Scope, c.Dist.Place = c.Flags|command.WholeDB, command.ScopeKeyCount, dist.Entry
+		s.coordinate(c)
+	}
+	return all
+}
+
+func isSeriesQuery(cmd *command.Command) bool {
+	return cmd.Group == command.TimeSeries && !cmd.HasKeys()
+}
+
+func (c *call) querySeries() error {
+	argv := append([][]byte{[]byte(c.cmd.Name)}, c.args...) // rename-command may have changed the name
+	query, refusal := timeseries.ParseQuery(argv)
+	if refusal != "" {
+		return refusal
+	}
+	defer c.limit(0)()
+	mark := c.out.Len()
+	err := c.withMemory(c.s.queries, func() error {
+		c.out.Truncate(mark)
+		parts, err := c.gather(nil, question{Op: opSeries, DB: c.in.DB, args: argv})
+		if err != nil {
+			return err
+		}
+		results := make([][]byte, len(parts))
+		for i, p := range parts {
+			results[i] = p.encoded
+		}
+		if err = query.Write(c.out, results, c.budget.reserve); err == nil {
+			err = c.admitResult(int64(c.out.Len() - mark))
+		}
+		if err != nil {
+			c.out.Truncate(mark)
+		}
+		return err
+	})
+	if errors.Is(err, errQueryMemory) {
+		return errSeriesMemory
+	}
+	return err
+}
+
+// answerSeries is answer for a label query. With a user, it fails for a selected key that the user may not read.
+func (c *call) answerSeries(q *question, sc ft.Scope, p *part) error {
+	query, refusal := timeseries.ParseQuery(q.args)
+	if refusal != "" {
+		return refusal
+	} else if q.DB < 0 || q.DB >= c.s.deps.Store.Databases() {
+		return nil
+	}
+	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: c.txn, DB: q.DB, Now: sc.Now, Slots: sc.Slots, Open: q.Side != owner, Reserve: sc.Reserve}
+	scope.Admit = func(key []byte) (bool, error) {
+		if query.ReadsValues() && !mayRead(c.user, key) {
+			return false, timeseries.ErrHiddenKey
+		}
+		return sc.Admit == nil || sc.Admit(key), nil
+	}
+	collect := func(ft.Scope) (err error) {
+		p.encoded, err = query.Collect(c.ctx, scope)
+		return err
+	}
+	if c.txn != nil {
+		return collect(sc)
+	}
+	if err := c.s.turns.run(sc, collect); err != nil {
+		return err
+	}
+	return c.awaitCommit()
+}
+
+func mayRead(user *acl.User, key []byte) bool {
+	if user == nil || user.MayAll() {
+		return true
+	}
+	for _, s := range user.Selectors() {
+		if s.AllKeys() || s.MayTouch(key, acl.Read) {
+			return true
+		}
+	}
+	return false
+}
+
+// coverUnconfirmed keeps the target of a migration from answering with its stale copies.
+func (c *call) coverUnconfirmed(db int, slots *slot.Set, p *part) {
+	for s := range slots.All {
+		p.Covered = append(p.Covered, c.s.cluster.Unconfirmed(db, s)...)
+	}
+}
