@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -127,10 +128,40 @@ func TestReadsLeaveACopyWithoutTheFailureDetector(t *testing.T) {
 	assert.Zero(t, servedBy(entry, reads.awaitProgress).replica, "the connections keep their copy")
 
 	fromReplica()
+	if soak.Enabled() {
+		began := time.Now()
+		entry.AwaitWithin(2*time.Minute, "the connections return", func() bool { return servedBy(entry, reads.awaitProgress).primary == 0 })
+		require.Greater(t, time.Since(began), 50*time.Second)
+	}
 	primary.Freeze()
 	reads.requireNoWaitAbove(2500*time.Millisecond, "a frozen primary")
 	primary.Kill()
 	reads.requireNoWaitAbove(time.Second, "a crashed primary")
+}
+
+func TestSlowAndLargeReadsStayOnTheirCopy(t *testing.T) {
+	t.Parallel()
+	c := newReaderCluster(t)
+	for range 4 {
+		c.newNode().Start()
+	}
+	c.form(2)
+	entry, replica, large := c.Nodes[0], c.Nodes[3], strings.Repeat("x", 300<<10)
+	c.at(0).Must("MSET", "{k:0}", large, "{k:2}", large)
+	replica.AwaitCaughtUp(c.Nodes[1])
+	c.awaitServed(entry, served{replica: 1}, "GET", "k:0")
+
+	pipeline := slices.Repeat([][]string{{"MGET", "{k:0}", "{k:2}"}, {"GET", "{k:0}"}, {"GET", "k:3"}}, 40)
+	reads := servedBy(entry, func() {
+		for i, reply := range c.readers[entry].Send(pipeline...) {
+			require.True(t, proc.Text(reply) == []string{"[" + large + " " + large + "]", large, "3"}[i%3], "reply %d", i)
+		}
+	})
+	assert.Zero(t, reads.primary)
+
+	const slow = "local function now() local t = redis.call('TIME') return t[1] * 1e6 + t[2] end " +
+		"local began = now() while now() - began < 2e6 do end return redis.call('GET', KEYS[1])"
+	assert.Equal(t, served{replica: 1}, servedBy(entry, func() { assert.Equal(t, "0", c.readers[entry].Do("EVAL", slow, 1, "k:0")) }))
 }
 
 func TestReadsThroughFailoversAndAPartition(t *testing.T) {
