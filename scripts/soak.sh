@@ -336,7 +336,7 @@ go test ./integration/cluster -count=1 -timeout 0 -run 'Test(Import|Archive)OfRa
 go list ./... | grep -Ev '/integration/|/cluster/(core|sim)$' | CGO_ENABLED=1 xargs go test -race -count=1 -timeout 0 || status=1
 go test ./cluster/node -count=1 -run TestKillNine || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
-go test ./integration/{cluster,oneserver} -count=1 -p 1 -run 'TestFailoverUnderLoad|TestUnfitReplicasDelayNoCommand' || status=1
+go test ./integration/{cluster,oneserver} -count=1 -p 1 -run 'TestFailoverUnderLoad|TestUnfitReplicasDelayNoCommand|TestReadsLeaveACopy|TestReadsThroughFailovers' || status=1
 whole || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=1 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
