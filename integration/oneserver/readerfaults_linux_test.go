@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/internal/clustertest"
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/internal/soak"
 	"github.com/sextantdb/sextant/integration/proc"
 )
@@ -140,6 +141,7 @@ func TestReadsLeaveACopyWithoutTheFailureDetector(t *testing.T) {
 }
 
 func TestSlowAndLargeReadsStayOnTheirCopy(t *testing.T) {
+	quiet.Require(t) // a second of silence would move the reads
 	t.Parallel()
 	c := newReaderCluster(t)
 	for range 4 {
