@@ -87,7 +87,7 @@ func TestPurePackagesDoNoIO(t *testing.T) {
 	// These have locks or allocate memory, and are otherwise data structures.
 	inMemory := []string{
 		"store", "store/arena", "store/internal/dictionary", "store/internal/hnsw", "store/internal/pool", "store/internal/sketch",
-		"store/journal", "store/rdb", "resp/acl", "resp/session",
+		"internal/series", "store/journal", "store/rdb", "resp/acl", "resp/session",
 	}
 	forbid(t, "its package is pure", func(file, imported string) bool {
 		impure := banned[imported] != "" || all[imported] != nil && !slices.Contains(pure, imported) && !slices.Contains(inMemory, imported)

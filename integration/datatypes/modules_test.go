@@ -18,5 +18,6 @@ func TestClientsCanProbeForModules(t *testing.T) {
 	require.Contains(t, n.Must("ACL", "CAT", "json"), "json.set")
 	require.Contains(t, n.Must("MODULE", "LIST"), "name search ver 80000")
 	require.Regexp(t, `ERR unknown command 'FT.EXPLAIN'.* does not support this search command`, n.Do("FT.EXPLAIN", "index", "*"))
-	require.Regexp(t, `ERR unknown command 'ts.add'.* does not support time series`, n.Do("ts.add", "key", "*", "1"))
+	require.Regexp(t, `ERR unknown command 'ts.read'.* does not support this time series command`, n.Do("ts.read", "key", "-"))
+	require.Contains(t, n.Must("MODULE", "LIST"), "name timeseries ver 80800")
 }

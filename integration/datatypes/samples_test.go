@@ -2,6 +2,7 @@ package datatypes
 
 import (
 	"fmt"
+	"math"
 	"strings"
 )
 
@@ -251,5 +252,14 @@ var samples = []sample{
 		},
 		read:    []string{"TDIGEST.QUANTILE 0 0.1 0.5 0.99 1", "TDIGEST.RANK 1 500", "TDIGEST.TRIMMED_MEAN 0 1"},
 		changes: []string{"TDIGEST.ADD 1", "TDIGEST.RESET"},
+	},
+	{
+		typ: "TSDB-TYPE", module: true,
+		create: func(int) string { return "TS.CREATE $key CHUNK_SIZE 1024 LABELS room 1" },
+		element: func(i int) string { // irregular times and values, which compress badly
+			return fmt.Sprint("TS.ADD ", i<<40+i*i*i*7919%(1<<39), " ", math.Sin(float64(i)))
+		},
+		read:    []string{"TS.RANGE - +", "TS.GET"},
+		changes: []string{"TS.ADD 5 1", "TS.DEL 0 0", "TS.ALTER LABELS room 2"},
 	},
 }

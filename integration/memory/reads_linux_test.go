@@ -24,7 +24,7 @@ var fixtures = map[command.Group]string{
 	command.HyperLogLog: "PFADD hyperloglog #", command.JSON: `JSON.ARRAPPEND json $ "@"`, command.List: "RPUSH list @",
 	command.Set: "SADD set #@", command.SortedSet: "ZADD sorted_set 1 #@", command.Stream: "XADD stream * f @",
 	command.String: "APPEND string @", command.TDigest: "TDIGEST.ADD tdigest #", command.TopK: "TOPK.ADD topk #",
-	command.VectorSet: "VADD vector_set VALUES 2 1 # #@",
+	command.VectorSet: "VADD vector_set VALUES 2 1 # #@", command.TimeSeries: "TS.ADD timeseries #00 #",
 }
 
 const readScript = "return(redis.call('lrange','list',0,-1))"
@@ -34,6 +34,8 @@ var examples = map[string]string{
 	"EVAL_RO": readScript + " 1 list", "FCALL_RO": "read 1 list", "KEYS": "10*", "SORT_RO": "list ALPHA", "LCS": "a b",
 	"CLUSTERSCAN": "0-{b}-0 COUNT 1000",
 	"VSIM":        "vector_set VALUES 2 1 1 COUNT 100000", "FT.SEARCH": "1 *", "FT.AGGREGATE": "1 * LOAD *",
+	"TS.RANGE": "timeseries - + AGGREGATION avg,min,max 1 EMPTY", "TS.QUERYINDEX": "l=1", "TS.MGET": "WITHLABELS FILTER l=1",
+	"TS.MRANGE": "- + AGGREGATION avg,min,max 1 EMPTY FILTER l=1", "TS.MREVRANGE": "- + AGGREGATION avg 1 EMPTY FILTER l=1 GROUPBY l REDUCE sum",
 }
 
 // unavailable are the commands that a crowd cannot call as they are.
@@ -42,7 +44,7 @@ var unavailable = map[string]string{"FT._SHARD": "only nodes send it", "FT.CURSO
 func (c *cache) addFixtures() {
 	writer := c.dialClient()
 	c.clients.Must("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function{function_name='read', flags={'no-writes'}, callback=function() "+readScript+" end}")
-	writer.do("CMS.INITBYDIM cms 100 5", "TDIGEST.CREATE tdigest", "TOPK.RESERVE topk 10", "JSON.SET json $ []",
+	writer.do("CMS.INITBYDIM cms 100 5", "TDIGEST.CREATE tdigest", "TOPK.RESERVE topk 10", "JSON.SET json $ []", "TS.CREATE timeseries LABELS l 1",
 		"XGROUP CREATE stream 1 0 MKSTREAM", "GEOADD geo 1 1 1", "FT.CREATE 1 PREFIX 1 hash SCHEMA 1 TAG")
 	for i := range 256 * *scale {
 		element := strings.NewReplacer("#", fmt.Sprint(i), "@", filler[:4200])

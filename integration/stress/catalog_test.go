@@ -52,7 +52,7 @@ var exclusions = map[string]string{
 	"it is a step of a protocol between nodes, which send it themselves": `SYNC PSYNC REPLCONF CLUSTER|FORWARD CLUSTER|TRANSFERSLOTS
 		CLUSTER|TXNSTEP CLUSTER|TXNWAIT FT._SHARD FT._UNLINK`,
 	"it is a step of a tool, which needs the state or the payload of the steps before it": `CLUSTER|MOVESLOTSRANGE CLUSTER|RESOLVE
-		SHAREDSTATE|LOAD CLIENT|IMPORT-STREAM BF.LOADCHUNK CF.LOADCHUNK CMS.LOADCHUNK TDIGEST.LOADCHUNK TOPK.LOADCHUNK VLOADCHUNK`,
+		SHAREDSTATE|LOAD CLIENT|IMPORT-STREAM BF.LOADCHUNK CF.LOADCHUNK CMS.LOADCHUNK TDIGEST.LOADCHUNK TOPK.LOADCHUNK TS.LOADCHUNK VLOADCHUNK`,
 	"it switches the connection to the interactive protocol of the Lua debugger": "SCRIPT|DEBUG",
 	"the server loads no modules": "MODULE|LOAD MODULE|LOADEX MODULE|UNLOAD",
 }

@@ -33,6 +33,7 @@ var workloads = []workload{
 	{"reads", 100 * time.Millisecond, (*world).movableLanes, readLatest},
 	{"fast reads", 30 * time.Millisecond, func(w *world) []*lane { return w.lanes[:1] }, readLatest},
 	{readers, 60 * time.Millisecond, readerLanes, readAnyCopy},
+	{"samples", 80 * time.Millisecond, seriesLanes, writeSample},
 }
 
 // readLatest reads the key of the lane's latest write, which may still be running.

@@ -21,24 +21,22 @@ const (
 	compressedChunks = 2
 )
 
-var seriesCodec = codec{
-	typ: value.TimeSeries,
-	module: &moduleCodec{
+var (
+	seriesCodec  = codec{typ: value.TimeSeries, module: &seriesModule, header: appendSeriesHeader}
+	seriesModule = moduleCodec{
 		name: value.TimeSeries.String(), version: seriesWithNaN, read: readSeries,
 		write: func(e *Encoder, v *Value) { writeSeries(e, value.SeriesOf(v.Object)) },
-	},
-}
-
-func init() { // the function refers to codecs, which lists seriesCodec
-	writerOf(value.TimeSeries).header = appendSeriesHeader
-}
+	}
+)
 
 // appendSeriesHeader appends the payload of a series without its samples.
 func appendSeriesHeader(dst []byte, v *Value) []byte {
 	full := value.SeriesOf(v.Object)
 	s, o := value.NewSeries(full.Key, full.Settings)
 	s.Labels, s.Source, s.HasSource, s.Rules = full.Labels, full.Source, full.HasSource, full.Rules
-	return AppendPayload(dst, &Value{Type: value.TimeSeries, Encoding: value.Raw, Object: o}, WriterOptions{})
+	e := Encoder{buf: append(dst, TypeModule2)}
+	seriesModule.writeValue(&e, &Value{Object: o})
+	return appendFooter(e.buf, len(dst))
 }
 
 // seriesReader implements series.Fields.

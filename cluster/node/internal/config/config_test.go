@@ -248,7 +248,7 @@ func TestRefusalsHaveRedisText(t *testing.T) {
 		"proc-title-template {port":                      "template format is invalid or contains unknown variables",
 		"bind 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17": "Too many bind addresses specified.",
 		"user alice xyz":                                 "Error in user declaration 'xyz': Syntax error",
-		"loadmodule /x.so":                               "Modules are not supported, except the built-in JSON, Bloom, search and vector set modules",
+		"loadmodule /x.so":                               "Modules are not supported, except the built-in JSON, Bloom, search, time series and vector set modules",
 		"sentinel monitor":                               "sentinel directive while not in sentinel mode",
 		"include":                                        "Bad directive or wrong number of arguments",
 	} {

@@ -14,7 +14,7 @@ func TestLoadModule(t *testing.T) {
 		"libvalkey_bloom.so":                "",
 		"redisearch.so":                     "",
 		"libsearch.so":                      "",
-		"/redisbloom/redistimeseries.so":    "Modules are not supported",
+		"/redisbloom/redisgears.so":         "Modules are not supported",
 		"jsonschema.so":                     "Modules are not supported",
 		"redisbloom.so port 1":              "unknown module argument",
 		"redisbloom.so ERROR_RATE":          "wrong number",

@@ -72,17 +72,17 @@ func seriesDirectives() []*directive {
 				s.Uncompressed = word == "uncompressed"
 				return slices.Contains([]string{"compressed", "uncompressed"}, word)
 			}),
-		{
-			name: "ts-compaction-policy", flags: mutable, accepts: "only the empty string",
-			doc:     "Redis creates rules and their destinations for each new time series from this. Sextant does not: use TS.CREATERULE.",
-			initial: func(*Values) {},
-			get:     func(*Values) string { return "" },
-			set: func(_ *Values, words []string, _ setting) error {
-				if words[0] != "" {
-					return errors.New("Sextant does not create compaction rules by itself; use TS.CREATERULE")
-				}
-				return nil
-			},
-		},
+		integer("ts-num-threads", "", number, 1, 16, 3, fixed|unlisted|ignored,
+			func(v *Values) *int64 { return &v.SeriesThreads },
+			"Label queries need no threads of their own."),
+		text("ts-compaction-policy", "", "", mutable, refuseCompactionPolicy, func(v *Values) *string { return &v.SeriesCompactionPolicy },
+			"Must be empty. Redis creates rules and their destinations for each new time series from it."),
 	}
+}
+
+func refuseCompactionPolicy(policy string) error {
+	if policy != "" {
+		return errors.New("compaction rules are not created automatically; use TS.CREATERULE")
+	}
+	return nil
 }

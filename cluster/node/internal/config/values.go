@@ -151,6 +151,8 @@ type Values struct {
 	StreamNodeMaxEntries          int64
 	Filters                       admin.FilterDefaults
 	Series                        series.Settings
+	SeriesThreads                 int64
+	SeriesCompactionPolicy        string
 	StreamIdmpDuration            int64
 	StreamIdmpMaxSize             int64
 	HLLSparseMaxBytes             int64
