@@ -148,7 +148,7 @@ func TestReaderPort(t *testing.T) {
 			for _, line := range []string{
 				"SET k:2 x", "MSET k:2 x k:0 x", "FLUSHALL", "BLPOP list 0", "CONFIG SET maxmemory 1", "ACL SETUSER u", "FUNCTION FLUSH", "SCRIPT FLUSH",
 				"BGSAVE", "CLIENT PAUSE 1", "CLIENT KILL ID 1", "SLOWLOG RESET", "CONFIG RESETSTAT", "KEYGROUP ADD g k:", "SHAREDSTATE RELEASE user u",
-				"FT.CREATE i SCHEMA f TEXT", "FCALL set 1 k:2", "FCALL set 1 k:0",
+				"FT.CREATE i SCHEMA f TEXT", "FCALL set 1 k:2", "FCALL set 1 k:0", "ACL LOG RESET",
 			} {
 				assert.Regexp(t, "^-READONLY ", r.Do(strings.Fields(line)), line)
 			}
@@ -169,6 +169,30 @@ func TestReaderPort(t *testing.T) {
 		assert.Equal(t, "[0 2]", c.at(0).Do("MGET", "k:0", "k:2"))
 	})
 
+	t.Run("scripts that change a node", func(t *testing.T) {
+		call := func(words ...string) []string {
+			return append([]string{"EVAL", "return redis.call(unpack(ARGV))", "1", "k:2"}, words...)
+		}
+		for _, change := range [][]string{call("CLUSTER", "SAVECONFIG"), call("SLOWLOG", "RESET")} {
+			for _, requests := range [][][]string{
+				{change},
+				{{"WATCH", "k:2"}, {"GET", "k:2"}, change},
+				{{"WATCH", "k:2"}, {"MULTI"}, change, {"EXEC"}},
+				{{"MULTI"}, change, {"PING"}, {"EXEC"}},
+				{{"MULTI"}, change, {"GET", "k:0"}, {"EXEC"}},
+			} {
+				for _, n := range []*proc.Node{primary, replica} {
+					replies := c.readers[n].Send(requests...)
+					assert.Regexp(t, `^\[?-READONLY `, proc.Text(replies[len(replies)-1]), requests)
+				}
+			}
+			change[0] = "EVAL_RO"
+			assert.Equal(t, "OK", c.endpoints[replica].Do(change), "the endpoint shares links with the reader port")
+		}
+		assert.Equal(t, primary.ID, c.readers[primary].Do(call("CLUSTER", "MYID")))
+		assert.NotRegexp(t, "^-", c.readers[primary].Do(call("SLOWLOG", "LEN")))
+	})
+
 	t.Run("scripts and other reads", func(t *testing.T) {
 		const get = "return redis.call('GET', KEYS[1])"
 		r := c.readers[replica]
@@ -183,7 +207,7 @@ func TestReaderPort(t *testing.T) {
 		assert.Equal(t, "[k:17]", r.Do("KEYS", "k:17"))
 		for _, line := range []string{
 			"SCAN 0", "XREAD BLOCK 1 STREAMS s $", "PUBLISH c m", "PUBSUB CHANNELS", "FT._LIST", "COMMAND COUNT", "CLIENT SETNAME a", "CLIENT LIST",
-			"CONFIG GET maxmemory", "SELECT 0", "OBJECT HELP", "MEMORY USAGE k:2", "KEYGROUP LIST", "ACL WHOAMI", "TIME", "RESET",
+			"CONFIG GET maxmemory", "SELECT 0", "OBJECT HELP", "MEMORY USAGE k:2", "KEYGROUP LIST", "ACL WHOAMI", "ACL LOG", "TIME", "RESET",
 		} {
 			assert.NotRegexp(t, "^-", r.Do(strings.Fields(line)), line)
 		}
@@ -263,6 +287,8 @@ func TestReaderPortBesideAnEarlierRelease(t *testing.T) {
 	c.awaitServed(upgraded, served{primary: 2}, "MGET", "k:2", "k:0")
 	assert.Equal(t, "0", c.readers[entry].Do("EVAL", "return redis.call('GET', KEYS[1])", 1, "k:0"))
 	assert.Regexp(t, "^-READONLY ", c.readers[entry].Do("EVAL", "return redis.call('DEL', KEYS[1])", 1, "k:0"))
+	replies := c.readers[entry].Send([]string{"WATCH", "k:0"}, []string{"MULTI"}, []string{"GET", "k:0"}, []string{"EXEC"})
+	assert.Equal(t, "[0]", proc.Text(replies[3]))
 	for _, n := range old {
 		assert.NotRegexp(t, `cluster\|forward:.*failed_calls=[1-9]`, n.Must("INFO", "commandstats"))
 		assert.NotContains(t, n.Out.String(), "rotocol error")

@@ -23,19 +23,20 @@ type (
 
 // The version, replies, pushes and reasons for declining.
 const (
-	LinkVersion   = forwarding.LinkVersion
-	LinkDeclined  = forwarding.LinkDeclined
-	LinkOverflow  = forwarding.LinkOverflow
-	LinkParked    = forwarding.LinkParked
-	LinkPublished = forwarding.LinkPublished
-	LinkFromNode  = forwarding.LinkFromNode
-	LinkEvictable = forwarding.LinkEvictable
-	LinkForReads  = forwarding.LinkForReads
-	LinkReport    = forwarding.LinkReport
-	LinkMustWait  = forwarding.LinkMustWait
-	LinkHeld      = forwarding.LinkHeld
-	LinkSkipped   = forwarding.LinkSkipped
-	LinkClosing   = forwarding.LinkClosing
+	LinkVersion    = forwarding.LinkVersion
+	LinkDeclined   = forwarding.LinkDeclined
+	LinkOverflow   = forwarding.LinkOverflow
+	LinkParked     = forwarding.LinkParked
+	LinkPublished  = forwarding.LinkPublished
+	LinkFromNode   = forwarding.LinkFromNode
+	LinkEvictable  = forwarding.LinkEvictable
+	LinkForReads   = forwarding.LinkForReads
+	LinkFromReader = forwarding.LinkFromReader
+	LinkReport     = forwarding.LinkReport
+	LinkMustWait   = forwarding.LinkMustWait
+	LinkHeld       = forwarding.LinkHeld
+	LinkSkipped    = forwarding.LinkSkipped
+	LinkClosing    = forwarding.LinkClosing
 )
 
 // The LinkFlags.

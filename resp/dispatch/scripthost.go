@@ -62,7 +62,7 @@ func (w scriptHost) Caller() scripts.Caller {
 	c, p := w.client, w.client.policy
 	caller := scripts.Caller{
 		Checked: p.checked, Gated: p.gatedScripts, Routed: p.routed, Replayed: p.replays, Endpoint: c.hook().ForClient(),
-		Forwarded: c.hook().IsLink(), Room: w.room != housekeeping.Full, Slot: -1, StartNs: w.ended,
+		Forwarded: c.hook().IsLink(), Reader: c.hook().ForReader(), Room: w.room != housekeeping.Full, Slot: -1, StartNs: w.ended,
 	}
 	if p.routed && len(w.slots) > 0 {
 		caller.Slot = int(w.slots[0])

@@ -187,6 +187,16 @@ func (k *link) writeContext(x *dispatch.LinkContext) {
 	k.context = *x
 }
 
+// writeContextFor writes the context of a request, and tells the receiver if the request comes from the reader port.
+func (k *link) writeContextFor(r *request, x *dispatch.LinkContext) {
+	if c := r.client(); c != nil && c.reader != nil && !k.forReads {
+		mark := *x
+		mark.Addr = dispatch.LinkFromReader
+		k.writeContext(&mark)
+	}
+	k.writeContext(x)
+}
+
 // send sends a request that starts a batch.
 func (k *link) send(r *request, x *dispatch.LinkContext) {
 	if k.closed { // only a handler can hold a closed link
@@ -195,7 +205,7 @@ func (k *link) send(r *request, x *dispatch.LinkContext) {
 	}
 	k.batch = r.conn
 	k.load(r.scripts)
-	k.writeContext(x)
+	k.writeContextFor(r, x)
 	k.append(r)
 }
 
@@ -204,7 +214,7 @@ func (k *link) extend(r *request, x *dispatch.LinkContext) {
 	k.load(r.scripts)
 	if (x.Flags^k.context.Flags)&^dispatch.LinkChained != 0 || x.Login != k.context.Login || x.Flags&(dispatch.LinkMulti|dispatch.LinkSlot) != 0 {
 		x.Flags |= dispatch.LinkChained
-		k.writeContext(x)
+		k.writeContextFor(r, x)
 	}
 	k.append(r)
 }

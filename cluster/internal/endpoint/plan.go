@@ -45,10 +45,14 @@ func (e *Endpoint) planOf(cmd *command.Command, argv [][]byte) *plan {
 }
 
 func (c *conn) planOf(cmd *command.Command, argv [][]byte) *plan {
-	if c.reader != nil {
-		return &c.loop.e.readPlans[cmd.ID()]
+	if c.reader == nil {
+		return c.loop.e.planOf(cmd, argv)
 	}
-	return c.loop.e.planOf(cmd, argv)
+	p := &c.loop.e.readPlans[cmd.ID()]
+	if p.place == onEntry && cmd.Dist.ReportsIf != nil && !cmd.Dist.ReportsIf(argv) {
+		return &refusedForReaders
+	}
+	return p
 }
 
 func (e *Endpoint) planFor(cmd *command.Command) plan {

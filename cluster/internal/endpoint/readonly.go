@@ -13,8 +13,9 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 )
 
-// This file makes the reader port read-only. The entry node enforces that alone, because a request may run on a primary or on an
-// earlier release: it refuses writes, and sends scripts in their read-only form.
+// This file makes the reader port read-only. The entry node protects the data alone, because a request may run on a primary or on an
+// earlier release: it refuses writes, and sends scripts in their read-only form. That form still permits calls such as CLUSTER FORGET,
+// which the receiver refuses; see link.writeContextFor.
 
 // Ports are the ports on which the node takes clients, 0 for none.
 type Ports struct {
@@ -46,6 +47,9 @@ func (p Ports) primaryFor(socket *server.Conn) (addr netip.AddrPort, ok bool) {
 	return netip.AddrPortFrom(ip, uint16(port)), true
 }
 
+// refusedForReaders is the plan of a call that changes something.
+var refusedForReaders = plan{place: nowhere, refusal: resp.ErrReadOnly}
+
 // readerPlanFor is planFor for the reader port.
 func (e *Endpoint) readerPlanFor(cmd *command.Command) plan {
 	p := e.planFor(cmd)
@@ -58,7 +62,7 @@ func (e *Endpoint) readerPlanFor(cmd *command.Command) plan {
 		}
 		p.read, p.anyCopy, p.publishing, p.counting = true, true, publishesNothing, countsNowhere
 	case !allowedForReaders(cmd):
-		return plan{place: nowhere, refusal: resp.ErrReadOnly}
+		return refusedForReaders
 	default:
 		p.anyCopy = p.inPlace && cmd.HasKeys() && cmd.Flags&command.ReadOnly != 0
 	}

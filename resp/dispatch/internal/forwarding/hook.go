@@ -103,6 +103,9 @@ func (h *Hook) SetAnyCopy(on bool) { h.anyCopy = on }
 // AnyCopy reports whether the request is a read of the reader port that a replica may serve.
 func (h *Hook) AnyCopy() bool { return h != nil && h.anyCopy }
 
+// ForReader reports whether a link is serving a client of the reader port.
+func (h *Hook) ForReader() bool { return h.IsLink() && (h.anyCopy || h.link.reader) }
+
 // serveOrDecline runs a request that must not wait, because requests of other clients may be behind it.
 func (h *Hook) serveOrDecline(p Path, argv [][]byte) {
 	if !p.Serve(argv) {

@@ -29,6 +29,7 @@ type inboundLink struct {
 	user       *acl.Account // named by the last context that named an existing one
 	addr       []byte       // of the endpoint client
 	name       []byte       // of the endpoint client
+	reader     bool         // see LinkFromReader
 	batchStart int64        // outputEnd when the current batch began
 	batchNs    int64        // spent on the slow commands of the current batch
 	queued     int          // commands of the transaction that are still to come
@@ -177,6 +178,7 @@ func (h *Hook) setLinkContext(p Path, word []byte) {
 	if x.Flags&LinkChained == 0 {
 		h.declined, k.batchStart, k.batchNs, k.confined = false, outputEnd(h.conn), 0, false
 	}
+	k.reader = string(k.addr) == LinkFromReader
 	k.addr, k.name, k.queued, k.err = append(k.addr[:0], addr...), append(k.name[:0], name...), 0, ""
 	account, forClient := NodeAccount, x.Flags&LinkAsNode == 0
 	if forClient {

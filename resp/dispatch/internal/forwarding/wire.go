@@ -32,6 +32,9 @@ const (
 	// LinkForReads is the Addr of a context which says that a replica may serve all further requests of the link. Releases before 0.9.0
 	// redirect them.
 	LinkForReads = "reads"
+	// LinkFromReader is the Addr of a context which says that the next context is that of a client of the reader port. A link with
+	// LinkForReads does not need it. Releases before 0.9.0 ignore it.
+	LinkFromReader = "reader"
 	// LinkReport is the Addr of a context whose request is answered with the state of the receiver's copy. That request is a PING, which
 	// releases before 0.9.0 run.
 	LinkReport = "report"

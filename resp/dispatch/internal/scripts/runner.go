@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
@@ -53,6 +54,7 @@ type Caller struct {
 	Replayed  bool // the script has run elsewhere, and cannot be killed
 	Endpoint  bool // the client is connected to a cluster endpoint
 	Forwarded bool // the request came from an entry node, which can send it elsewhere
+	Reader    bool // the client is connected to a reader port
 	Room      bool // the node was within maxmemory at admission
 
 	Slot    int   // of the declared keys in cluster mode, or -1
@@ -346,7 +348,7 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 	if err := s.host.Permit(cmd, argv); err != "" {
 		return err
 	}
-	if s.readOnly && flags&(command.Write|command.MayReplicate) != 0 {
+	if s.readOnly && flags&(command.Write|command.MayReplicate) != 0 || s.caller.Reader && changesNode(cmd, argv) {
 		return resp.ErrScriptWrite
 	}
 	if flags&command.Write != 0 && !s.dirty {
@@ -384,6 +386,12 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 		s.dirty = true
 	}
 	return ""
+}
+
+// changesNode reports whether a call changes the node or the cluster, as CLUSTER FORGET and SLOWLOG RESET do. Redis permits these
+// calls in a read-only script.
+func changesNode(cmd *command.Command, argv [][]byte) bool {
+	return cmd.Flags&command.Admin != 0 && cmd.Dist.TraitsOf(argv)&dist.Reports == 0
 }
 
 // effectsOverLimit reports whether a script has buffered too many writes for the AOF, replicas, or blocked and tracking

@@ -54,6 +54,9 @@ func (s *Runner) confineToUnit(cmd *command.Command, argv [][]byte) resp.Error {
 	if s.unit.Intercept != nil {
 		return ""
 	}
+	if s.rules.ReadOnlyCall && changesNode(cmd, argv) { // the unit does not say whether it comes from a reader port
+		return resp.ErrScriptWrite
+	}
 	if cmd.Flags&command.WholeDB != 0 {
 		return s.outsideKeyspace(cmd, argv)
 	}
