@@ -114,7 +114,13 @@ func TestReaderPort(t *testing.T) {
 		c.awaitServed(primary, served{local: 1}, "GET", "k:2")
 		c.awaitServed(primary, served{replica: 1}, "GET", "k:0")
 		c.awaitServed(c.Nodes[2], served{primary: 1}, "GET", "k:0") // the primary is in its zone
-		c.awaitServed(c.Nodes[3], served{replica: 1}, "STRLEN", "k:2")
+		c.Await("the replica in the zone is fit", func() bool {
+			c.readers[c.Nodes[3]].Must("EXISTS", "k:2")
+			return strings.Contains(replica.Must("INFO", "commandstats"), "cmdstat_exists")
+		})
+		for range 4 {
+			c.awaitServed(c.Nodes[3], served{replica: 1}, "STRLEN", "k:2")
+		}
 		assert.Contains(t, replica.Must("INFO", "commandstats"), "cmdstat_strlen", "the replica in the zone")
 		assert.NotContains(t, c.Nodes[2].Must("INFO", "commandstats"), "cmdstat_strlen")
 	})
