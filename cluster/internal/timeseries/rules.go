@@ -48,7 +48,7 @@ func (l *links) mayLink(key string) bool {
 }
 
 func (l *links) find(key string) *series.Series {
-	if !l.mayLink(key) {
+	if !l.mayLink(key) || key == l.series.Key { // a payload may link a series to itself
 		return nil
 	}
 	return l.txn.Series([]byte(key))
@@ -205,7 +205,9 @@ func (o Options) Relink(c *command.Ctx, from, to []byte) resp.Error {
 		return command.ErrRuleAcrossSlots
 	}
 	for i := range outgoing {
-		l.Edit(&outgoing[i], false).Source = name
+		if destination := l.Edit(&outgoing[i], false); destination != nil { // Redis can save two rules with one destination
+			destination.Source = name
+		}
 	}
 	if hasSource {
 		c.Txn.Edit([]byte(s.Source))
