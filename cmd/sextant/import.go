@@ -78,7 +78,7 @@ func importCommand(t *terminal) *cobra.Command {
 	f.DurationVar(&o.MaxPause, "max-pause", admin.DefaultCutoverPause, "abandon a cutover that takes longer, and resume writes")
 	f.DurationVar(&o.Hold, "hold", admin.DefaultHold, "how long writes on the source stay paused after the cutover")
 	f.DurationVar(&o.MaxRecheck, "max-recheck", admin.DefaultMaxRecheck, "how long a cutover may wait for the verification of changed keys")
-	f.IntVar(&o.MaxAltered, "max-altered", admin.DefaultMaxAltered, "stop if a shard has more JSON documents that cannot be copied exactly")
+	f.IntVar(&o.MaxAltered, "max-altered", admin.DefaultMaxAltered, "stop if a shard has more keys that cannot be copied exactly")
 	_ = c.MarkFlagRequired("from") // fails only for an unknown flag
 	return c
 }

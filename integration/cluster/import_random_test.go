@@ -3,13 +3,13 @@
 package cluster
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
 	"io"
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -41,17 +41,20 @@ var writesOfEveryType = slices.Concat(importWrites, []string{
 	"BF.ADD @bf #", "BF.MADD @bf a# b#", "BF.INSERT @bf CAPACITY 4 ITEMS c#", "CF.ADD @cf #", "CF.ADDNX @cf a#", "CF.DEL @cf #",
 	"DEL @bf @cf;BF.ADD @bf #;CF.ADD @cf #",
 	"CMS.INITBYDIM @cms 9 2", "CMS.INCRBY @cms # 2", "TOPK.RESERVE @top 3", "TOPK.ADD @top #", "TDIGEST.CREATE @td", "TDIGEST.ADD @td #",
+	"TS.ADD {@}ts # # ON_DUPLICATE SUM", "TS.CREATE {@}tsd", "TS.CREATERULE {@}ts {@}tsd AGGREGATION sum 4", "TS.INCRBY @tsn #",
 })
 
 // typeReads has the commands that return a value, except for what contentsOf reads itself. @ stands for the key.
 var typeReads = map[string][]string{
 	"string": {"GET @"}, "list": {"LRANGE @ 0 -1"}, "stream": {"XRANGE @ - +", "XPENDING @ g"}, "array": {"ARSCAN @ 0 1000000", "ARNEXT @"},
 	"ReJSON-RL": {"JSON.GET @"}, "MBbloom--": {"DUMP @"}, "MBbloomCF": {"DUMP @"}, "CMSk-TYPE": {"DUMP @"},
-	"TopK-TYPE": {"TOPK.LIST @ WITHCOUNT"}, "TDIS-TYPE": {"TDIGEST.QUANTILE @ 0 0.3 0.5 0.9 1"},
+	"TopK-TYPE": {"TOPK.LIST @ WITHCOUNT"}, "TDIS-TYPE": {"TDIGEST.QUANTILE @ 0 0.3 0.5 0.9 1"}, "TSDB-TYPE": {"TS.RANGE @ - + LATEST"},
 }
 
-// disguise returns the address of a proxy that hides Sextant's name in INFO, so that the import accepts it as a source.
-func disguise(t *testing.T, n *proc.Node) string {
+// disguise returns the address of a proxy that hides Sextant's name in INFO, so that the import accepts it as a source. It also replaces
+// pairs of texts, which must have equal lengths.
+func disguise(t *testing.T, n *proc.Node, pairs ...string) string {
+	replacer := strings.NewReplacer(append(pairs, "server_name:sextant", "server_name:unknown")...)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
@@ -67,7 +70,7 @@ func disguise(t *testing.T, n *proc.Node) string {
 		}()
 		for buf, size := make([]byte, 64<<10), 0; err == nil; {
 			if size, err = server.Read(buf); err == nil {
-				_, err = client.Write(bytes.ReplaceAll(buf[:size], []byte("server_name:sextant"), []byte("server_name:unknown")))
+				_, err = io.WriteString(client, replacer.Replace(string(buf[:size])))
 			}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
+	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
@@ -72,6 +73,9 @@ type Contents struct {
 	sizedBy  *slot.Groups // the groups of SlotBytes
 	// selected, if set, limits the keys to restore; see KeysOf.
 	selected func(key []byte) bool
+	rules    *ruleHistory
+	skipped  map[replay.Key]bool // see SkipSplitSeries
+	resize   bool                // skipped has changed since SlotBytes was computed
 
 	compression store.CompressionEstimator
 }
@@ -119,6 +123,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 		return nil, err
 	}
 	c := &Contents{archive: a, Shared: items, Databases: map[int]bool{}, Libraries: map[string]string{}, Modules: map[string]int64{}}
+	c.rules = new(ruleHistory)
 	now, groupsSeq := time.Now().UnixMilli(), uint64(0)
 	for _, s := range a.Shards {
 		found, importing := shardContents{slots: s.Slots.set(), ledger: migrate.NewLedger(nil, nil)}, s.Importing.set()
@@ -137,6 +142,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				}
 				c.Databases[rec.DB] = true
 				c.Altered.add(rec)
+				c.rules.graph.AddRecord(rec)
 				c.occupied.Add(at)
 				c.addSize(at, rec, now)
 				c.Largest = max(c.Largest, rec.Size)
@@ -218,6 +224,8 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 				at := c.shards[i].slotOf(rec.Key)
 				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) || c.selected != nil && !c.selected(rec.Key) {
 					return nil
+				} else if c.skips(rec.DB, rec.Key) {
+					return nil
 				}
 				return visit(at, rec)
 			})
@@ -256,7 +264,7 @@ func (c *Contents) skipRepeats(visit func(slot.Slot, *rdb.Record) error) func(sl
 func (c *Contents) KeysOf(ctx context.Context, slots slot.Set, groups *slot.Groups) (*Contents, error) {
 	part := &Contents{
 		archive: c.archive, shards: c.shards, occupied: c.occupied, Largest: c.Largest, Databases: map[int]bool{}, KeyGroups: groups, sizedBy: groups,
-		selected: func(key []byte) bool { return slots.Has(groups.Of(key)) },
+		selected: func(key []byte) bool { return slots.Has(groups.Of(key)) }, rules: c.rules,
 	}
 	now := time.Now().UnixMilli()
 	return part, part.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {

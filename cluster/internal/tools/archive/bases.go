@@ -40,6 +40,8 @@ type Base struct {
 	IncompleteFor time.Duration
 
 	files []File
+
+	contents *Contents // see TrackRules
 }
 
 // skew returns how far the primaries' clocks were ahead of the archiver's.

@@ -27,11 +27,11 @@ func (c *Contents) addSize(at slot.Slot, rec *rdb.Record, nowMs int64) {
 
 // SizeBy computes SlotBytes for a cluster with these key groups. It reads the files again if the groups differ from the last ones.
 func (c *Contents) SizeBy(ctx context.Context, groups *slot.Groups) error {
-	if groups.Equal(c.sizedBy) {
+	if groups.Equal(c.sizedBy) && !c.resize {
 		return nil
 	}
 	c.sizedBy, c.SlotBytes, c.SlotSavings = groups, [slot.Count]float64{}, [slot.Count]float64{}
-	c.IndexBytes = nil
+	c.IndexBytes, c.resize = nil, false
 	now := time.Now().UnixMilli()
 	return c.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
 		c.addSize(groups.Of(rec.Key), rec, now)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Latest stands for the newest tick of a log.
@@ -123,6 +124,9 @@ func (p *Point) check(ctx context.Context, progress func(done, total Tick)) (err
 		if r.State != nil && r.State.Indexes != nil {
 			p.indexes = r.State.Indexes
 		}
+		if c := p.Base.contents; c != nil && r.Argv != nil {
+			c.rules.follow(r, p.keyGroups(c))
+		}
 		if r.Flush != nil {
 			p.commands["FLUSHDB"], p.commands["SCAN"] = true, true
 		} else if r.Argv != nil && !p.commands[r.Argv[0]] && len(p.commands) < maxCommandNames {
@@ -226,9 +230,15 @@ func (p *Point) Update(c *Contents) {
 	if p.indexes != nil {
 		c.Indexes, c.SkippedIndexes = catalog.Decode(p.indexes)
 	}
+	c.KeyGroups = p.keyGroups(c)
+}
+
+// keyGroups returns the last key groups that the log has shown, or else those of the base.
+func (p *Point) keyGroups(base *Contents) *slot.Groups {
 	if p.groups != nil {
-		c.KeyGroups = p.groups.Groups
+		return p.groups.Groups
 	}
+	return base.KeyGroups
 }
 
 // LibrariesByName returns the code of each library.

@@ -44,7 +44,8 @@ func planKeyGroups[T any](ctx context.Context, p *session.Plan[T], c *session.Cl
 }
 
 // sizeForTarget counts the keys of a backup in the slots that they will have in c, where a group can put all of them on one shard.
-func sizeForTarget(ctx context.Context, c *session.Cluster, contents *archive.Contents, keepsKeys bool) error {
+// It first checks that those slots keep the series of each compaction rule together.
+func (o RestoreOptions) sizeForTarget(ctx context.Context, c *session.Cluster, contents *archive.Contents, keepsKeys bool) error {
 	add, err := planKeyGroups(ctx, new(session.Plan[Restored]), c, contents.KeyGroups, keepsKeys)
 	if err != nil {
 		return err
@@ -53,10 +54,13 @@ func sizeForTarget(ctx context.Context, c *session.Cluster, contents *archive.Co
 	if err == nil {
 		groups, err = groups.WithLines(add)
 	}
+	if err == nil {
+		err = o.checkRules(contents, groups)
+	}
 	if err != nil {
 		return err
 	}
-	if !groups.Equal(contents.KeyGroups) {
+	if !groups.Equal(contents.KeyGroups) || contents.SkippedSeries() > 0 {
 		for _, r := range c.Remotes { // idle connections may time out while the files are read
 			r.Disconnect()
 		}

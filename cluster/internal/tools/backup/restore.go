@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
+	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
@@ -104,6 +105,10 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		return nil, err
 	}
 	plan := &session.Plan[Restored]{Session: s, Warnings: slices.Concat(info.Warnings, warnings, state.Warnings)}
+	if skipped := contents.SkippedSeries(); skipped > 0 {
+		info.Keys -= int64(skipped)
+		plan.Warnf("%s", compaction.DescribeSkipped(skipped))
+	}
 	if o.Flush || len(contents.Libraries) > 0 {
 		if err := CheckSharedLibraries(ctx, plan, c); err != nil {
 			return nil, err
@@ -291,7 +296,7 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	if err := o.checkPermissions(ctx, c, contents, keys); err != nil {
 		return 0, nil, err
 	}
-	if err := sizeForTarget(ctx, c, contents, keys > 0 && !o.Flush); err != nil {
+	if err := o.sizeForTarget(ctx, c, contents, keys > 0 && !o.Flush); err != nil {
 		return 0, nil, err
 	}
 	check := LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}

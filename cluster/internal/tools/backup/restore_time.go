@@ -114,6 +114,7 @@ func OpenPoint(ctx context.Context, s *session.Session, log archive.Log, tick ar
 	report := percentProgress(s, "verifying the log")
 	point, err := log.Locate(ctx, tick, func(b *archive.Base) (err error) {
 		base, contents, err = verifyBase(ctx, s, b)
+		b.TrackRules(contents)
 		return err
 	}, func(done, total archive.Tick) { report(int64(done), int64(total)) })
 	if err != nil {

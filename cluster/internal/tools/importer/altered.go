@@ -13,9 +13,16 @@ import (
 // alteredKeys are the keys whose values the target cannot represent exactly, each with its first difference.
 type alteredKeys map[replay.Key]string
 
-// withCopies replaces each step that involves an altered or copyOnly key with copies. That keeps the list of altered keys exact.
+// withCopies replaces each step that involves an altered, copyOnly or left-out key, or its family, with copies. That keeps the list of
+// altered keys exact.
 func (f *follower) withCopies(steps []replay.Step) []replay.Step {
-	replayable := func(key replay.Key) bool { return f.altered[key] == "" && !f.copyOnly[key] }
+	needsCopies := func(key replay.Key) bool { return f.altered[key] != "" || f.copyOnly[key] }
+	replayable := func(key replay.Key) bool {
+		if f.isLinked(key) {
+			return !f.isLeftOut(key) && !slices.ContainsFunc(f.rules.Family(key), needsCopies)
+		}
+		return !needsCopies(key)
+	}
 	for i, step := range steps {
 		if replayable(step.Key) && (step.Move == nil || replayable(step.Move.To)) {
 			continue
@@ -35,7 +42,7 @@ func (a alteredKeys) forget(db int) {
 
 func (a alteredKeys) checkLimit(limit int) error {
 	if len(a) > limit {
-		return session.Errorf("Raise --max-altered to accept them.", "more than %d JSON documents cannot be copied exactly", limit)
+		return session.Errorf("Raise --max-altered to accept them.", "more than %d keys cannot be copied exactly", limit)
 	}
 	return nil
 }

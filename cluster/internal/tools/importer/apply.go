@@ -1,11 +1,13 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strconv"
 
+	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/split"
@@ -24,6 +26,8 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 		effect, err := f.translate(ctx, c.Argv)
 		if err == nil && effect.Flush {
 			err = f.wipe(ctx, effect.FlushDB)
+		} else if err == nil {
+			err = f.followRules(ctx, c)
 		}
 		if err != nil {
 			return err
@@ -164,24 +168,59 @@ func (f *follower) isModuleCommand(ctx context.Context, name string) bool {
 
 // recopy copies all stale keys from the source. REQUIRES: nothing is queued for the target.
 func (f *follower) recopy(ctx context.Context) error {
-	for keys := f.exceptions.Stale(); len(keys) > 0; {
-		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
-			f.store(key, rec)
-			f.exceptions.Copied(key, offset)
-			f.status.Recopied++
-		})
-		if err == nil {
-			err = f.target.flush(ctx)
-		}
-		if err != nil {
+	for f.exceptions.StaleCount() > 0 { // a copy may show a new compaction rule
+		plain, families := f.staleKeys()
+		if err := f.recopyFamilies(ctx, families); err != nil {
 			return err
 		}
-		keys = keys[n:]
+		if err := f.recopyPlain(ctx, slices.DeleteFunc(plain, f.isLinked)); err != nil {
+			return err
+		}
 	}
 	if f.exceptions.Advance(f.pos.Offset) > maxAheadBytes {
 		return session.Errorf("Import when the source has fewer writes.", "the import is too far behind %s", f.status.Addr)
 	}
 	return f.altered.checkLimit(f.maxAltered)
+}
+
+// recopyPlain copies keys that have no known compaction rules.
+func (f *follower) recopyPlain(ctx context.Context, keys []replay.Key) error {
+	var named []compaction.Rule
+	for len(keys) > 0 {
+		var series []string
+		var copies []func()
+		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
+			if compaction.SeriesOf(rec) != nil {
+				series = append(series, key.Name)
+			}
+			copies = append(copies, func() { f.storeCopy(key, rec, offset) })
+		})
+		if err == nil { // the keys stay stale if this fails
+			named, err = f.source.rulesOf(ctx, keys[0].DB, series)
+		}
+		if err != nil {
+			return err
+		}
+		for _, store := range copies {
+			store()
+		}
+		learned, refusal := f.learnRules(named)
+		if err := cmp.Or(refusal, f.target.flush(ctx)); err != nil {
+			return err
+		}
+		keys = keys[n:]
+		if learned {
+			keys = slices.DeleteFunc(keys, f.isLinked)
+		}
+	}
+	return nil
+}
+
+// storeCopy queues the state that a stale key had at offset.
+func (f *follower) storeCopy(key replay.Key, rec *rdb.Record, offset int64) {
+	f.store(key, rec)
+	f.exceptions.Copied(key, offset)
+	f.status.Recopied++
 }
 
 // wipe deletes the shard's keys in one database of the target, or in replay.AllDatabases.
@@ -191,6 +230,7 @@ func (f *follower) wipe(ctx context.Context, db int) error {
 	}
 	err := f.target.wipe(ctx, db, &f.source.slots)
 	f.altered.forget(db)
+	f.rules.Forget(db)
 	if db == replay.AllDatabases {
 		f.exceptions = replay.Exceptions{}
 	} else {

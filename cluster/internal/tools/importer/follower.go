@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
+	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
@@ -37,26 +38,28 @@ type follower struct {
 	published       atomic.Pointer[ShardStatus]
 
 	// Owned by run.
-	source       *sourceShard
-	target       *targetWriter
-	status       ShardStatus
-	table        split.Table
-	pos          follow.Position // all commands up to here are applied or queued in target
-	db           int             // selected in the stream
-	syncStamp    string          // the source's snapshotStamp before the latest PSYNC
-	fullSyncs    int             // since the follower last caught up
-	exceptions   replay.Exceptions
-	vectors      vectorSets
-	indexes      atomic.Pointer[catalog.Catalog] // of the source shard; set by Load, and also read by the importer
-	skipped      []string                        // see noteSkipped
-	altered      alteredKeys
-	differed     map[replay.Key]bool // keys that an earlier verification repaired
-	copyOnly     map[replay.Key]bool // keys on which commands are no longer replayed; see repair
-	changes      replay.Changes
-	unreplicated replay.Unreplicated
-	modules      *replay.Modules
-	replayer     *replay.Replayer
-	verification *verification // nil if none is running
+	source        *sourceShard
+	target        *targetWriter
+	status        ShardStatus
+	table         split.Table
+	pos           follow.Position // all commands up to here are applied or queued in target
+	db            int             // selected in the stream
+	syncStamp     string          // the source's snapshotStamp before the latest PSYNC
+	fullSyncs     int             // since the follower last caught up
+	exceptions    replay.Exceptions
+	vectors       vectorSets
+	rules         compaction.Graph // at pos, and any later ones that a copy has shown
+	warnedOfRules bool
+	indexes       atomic.Pointer[catalog.Catalog] // of the source shard; set by Load, and also read by the importer
+	skipped       []string                        // see noteSkipped
+	altered       alteredKeys
+	differed      map[replay.Key]bool // keys that an earlier verification repaired
+	copyOnly      map[replay.Key]bool // keys on which commands are no longer replayed; see repair
+	changes       replay.Changes
+	unreplicated  replay.Unreplicated
+	modules       *replay.Modules
+	replayer      *replay.Replayer
+	verification  *verification // nil if none is running
 }
 
 // barrier asks a follower to apply all that the source has now.

@@ -154,6 +154,9 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	if err := im.checkTargetPermissions(ctx); err != nil {
 		return nil, err
 	}
+	if err := im.checkRules(ctx); err != nil {
+		return nil, err
+	}
 	warnings, err := im.checkSourcePermissions(ctx)
 	if err != nil {
 		return nil, err

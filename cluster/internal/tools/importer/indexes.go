@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
+	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 )
 
 // copiedIndexes is the importer's record of the definitions.
@@ -79,8 +80,13 @@ func (im *importer) copyIndexes(ctx context.Context) error {
 
 // describeOmissions returns what the target lacks, besides altered keys. REQUIRES: the followers have stopped.
 func (im *importer) describeOmissions() (lines []string) {
+	leftOut := 0
 	for _, f := range im.followers {
 		lines = append(lines, f.skipped...)
+		leftOut += len(f.rules.SplitKeys(f.target.groups))
+	}
+	if leftOut > 0 {
+		lines = append(lines, compaction.DescribeSkipped(leftOut))
 	}
 	if im.indexes.refusal != nil {
 		lines = append(lines, im.indexes.refusal.Error())

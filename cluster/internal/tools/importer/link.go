@@ -19,6 +19,7 @@ import (
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // run follows the shard, across reconnections and failovers, until ctx ends or the attempt fails.
@@ -131,6 +132,7 @@ func (f *follower) Load(ctx context.Context, body io.Reader) error {
 			if err := f.target.checkDatabase(ctx, rec.DB); err != nil {
 				return err
 			}
+			f.rules.AddRecord(rec)
 			f.store(replay.Key{DB: rec.DB, Name: string(rec.Key)}, rec)
 			f.status.Copied++
 		}
@@ -143,6 +145,10 @@ func (f *follower) Load(ctx context.Context, body io.Reader) error {
 	}
 	for _, warning := range backup.DescribeSkipped(modules) {
 		f.noteSkipped(warning)
+	}
+	f.source.foreignSeries = modules[value.TimeSeries.String()] > 0
+	if err := f.admitRules(f.rules.All()); err != nil {
+		return err
 	}
 	f.vectors.stamp = f.syncStamp
 	if f.verifyCopies {

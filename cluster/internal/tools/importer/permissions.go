@@ -34,6 +34,8 @@ var sourceRules = []ruleGroup{
 		"the import will stop if it has to read a key outside database 0"},
 	{"+type", "Without `--no-verify`, with `--skip-module-keys`",
 		func(o *ImportOptions, _ *sourceShard) bool { return !o.NoVerify && o.Source.SkipModuleKeys }, ""},
+	{"+ts.info +ts.get", "Without `--no-verify`, if the source has time series",
+		func(o *ImportOptions, s *sourceShard) bool { return !o.NoVerify && s.hasSeries }, ""},
 	{"+client|pause +client|unpause", "With `--cutover`; otherwise you can grant them until you send SIGUSR1",
 		func(o *ImportOptions, _ *sourceShard) bool { return o.AutoCutover }, "a cutover will fail"},
 	{"+ping +pubsub|numsub +client|no-touch", "Never", func(*ImportOptions, *sourceShard) bool { return false }, ""},

@@ -87,8 +87,12 @@ func (f *follower) noteChange(step replay.Step, offset int64) {
 		f.changes.Remove(step.Key)
 	default:
 		f.changes.Add(step.Key)
+		for _, r := range f.rules.Of(step.Key) {
+			_, destination := r.Keys()
+			f.changes.Add(destination)
+		}
 	}
-	if step.Move != nil {
+	if step.Move != nil && !f.isLeftOut(step.Move.To) {
 		f.changes.Add(step.Move.To)
 	}
 }

@@ -10,12 +10,14 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
+	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // One read of keys from the source stays within both limits, unless a single value is larger.
@@ -30,6 +32,9 @@ type sourceShard struct {
 	clustered bool
 	slots     slot.Set
 	databases []int // in use when the import was planned
+	hasSeries bool  // surveyRules has found one
+	// foreignSeries is set if the source's time series have a format that cannot be loaded.
+	foreignSeries bool
 
 	primary *session.Remote
 	locator follow.Locator
@@ -225,20 +230,35 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 	for i, key := range keys[:n] {
 		exec := replies[(i+1)*len(replies)/n-1].Elems
 		if len(exec) != 3 || len(exec[2].Elems) < 2 || exec[2].Elems[0].Text() != "master" {
-			return 0, errors.New("it is no longer a primary")
+			return 0, errNotPrimary
 		}
 		var rec *rdb.Record
 		if sizes[i] != skippedKey {
 			rec, err = decodeKey(key.Name, exec[0], exec[1])
-		} else if backup.IsCoreType(exec[0].Text()) { // it has been replaced, so the caller reads it again
+		} else if s.canCopy(exec[0].Text()) { // it has been replaced, so the caller reads it again
 			return i, nil
 		}
-		if err != nil && (!s.opts.SkipModuleKeys || !errors.Is(err, rdb.ErrModuleValue)) {
-			return 0, session.Errorf(strings.TrimSpace(backup.ModuleAdvice(err)), "%v", err)
+		if err = s.tolerate(err); err != nil {
+			return 0, err
 		}
 		visit(key, rec, exec[2].Elems[1].Int)
 	}
 	return n, nil
+}
+
+var errNotPrimary = errors.New("it is no longer a primary")
+
+// canCopy reports whether a reply to TYPE names something that the import does not skip.
+func (s *sourceShard) canCopy(typeName string) bool {
+	return backup.IsCoreType(typeName) && (!s.foreignSeries || typeName != value.TimeSeries.String())
+}
+
+// tolerate returns nil if a result of decodeKey is no error, or is about a key that the import skips.
+func (s *sourceShard) tolerate(err error) error {
+	if err == nil || s.opts.SkipModuleKeys && errors.Is(err, rdb.ErrModuleValue) {
+		return nil
+	}
+	return session.Errorf(strings.TrimSpace(backup.ModuleAdvice(err)), "%v", err)
 }
 
 // skippedKey is the size of a key that the import leaves out.
@@ -260,7 +280,7 @@ func (s *sourceShard) sizes(ctx context.Context, keys []replay.Key) ([]int64, er
 			return nil, err
 		}
 		for i := range types {
-			if !backup.IsCoreType(types[i].Text()) {
+			if !s.canCopy(types[i].Text()) {
 				sizes[i] = skippedKey
 			}
 		}
@@ -304,6 +324,9 @@ func decodeKey(key string, dump, expiry resp.Value) (*rdb.Record, error) {
 		return nil, fmt.Errorf("key %.100q holds unsupported data: %w", key, err)
 	}
 	rec.Key, rec.ExpireAt = []byte(key), max(expiry.Int, 0)
+	if s := compaction.SeriesOf(rec); s != nil { // Redis may include the rules while it saves a snapshot
+		s.Unlink()
+	}
 	return rec, nil
 }
 

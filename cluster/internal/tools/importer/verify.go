@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
@@ -41,6 +42,7 @@ type expectation struct {
 	repaired bool
 	// vectorSet describes the key at offset. When the target's reply arrives, later commands may have renamed or deleted it.
 	vectorSet bool
+	links     *compaction.Links // nil unless the key had compaction rules
 }
 
 // startScan starts a verification of all keys, or with r, of those in the overflow of f.changes.
@@ -144,14 +146,41 @@ func (f *follower) scanNext(ctx context.Context, v *verification) error {
 
 // expect reads some of keys from the source and returns the rest.
 func (f *follower) expect(ctx context.Context, keys []replay.Key, repaired bool) ([]replay.Key, error) {
+	var plain, linked []replay.Key
+	batch := firstBatch(keys)
+	for _, key := range batch {
+		switch {
+		case f.isLeftOut(key):
+			f.changes.Remove(key)
+		case f.isLinked(key):
+			linked = append(linked, key)
+		default:
+			plain = append(plain, key)
+		}
+	}
+	var plainRead, linkedRead int
+	var err error
+	if len(plain) > 0 {
+		plainRead, err = f.expectPlain(ctx, plain, repaired)
+	}
+	if len(linked) > 0 && err == nil {
+		linkedRead, err = f.expectLinked(ctx, linked, repaired)
+	}
+	unread := append(plain[plainRead:], linked[linkedRead:]...)
+	keys = keys[len(batch)-len(unread):]
+	copy(keys, unread)
+	return keys, err
+}
+
+// expectPlain returns how many of keys it has read.
+func (f *follower) expectPlain(ctx context.Context, keys []replay.Key, repaired bool) (int, error) {
 	v := f.verification
-	n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
+	return f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
 		if rec != nil && rec.Altered != f.altered[key] { // the digest cannot show this, and a copy records it
 			f.exceptions.MarkStale(key)
 		}
-		v.expected = append(v.expected, expectation{key, replay.DigestOf(rec), offset, repaired, isVectorSet(rec)})
+		v.expected = append(v.expected, expectation{key, replay.DigestOf(rec), offset, repaired, isVectorSet(rec), nil})
 	})
-	return keys[n:], err
 }
 
 // queueComparisons queues a read from the target for each expectation that the stream has reached.
@@ -159,22 +188,34 @@ func (f *follower) queueComparisons() {
 	for v := f.verification; v != nil && len(v.expected) > 0 && v.expected[0].offset <= f.pos.Offset; v.expected = v.expected[1:] {
 		want := v.expected[0]
 		f.changes.Remove(want.key)
+		reads := linkedReads(want.key.Name)
+		if want.links == nil {
+			reads = reads[:valueReads]
+		}
 		f.replayer.After(want.key, func() {
-			f.target.queue(want.key, func(replies []resp.Value, now int64) error { return f.compare(want, replies, now) },
-				[]string{"DUMP", want.key.Name}, []string{"PEXPIRETIME", want.key.Name})
+			f.target.queue(want.key, func(replies []resp.Value, now int64) error { return f.compare(want, replies, now) }, reads...)
 		})
 	}
 }
 
+// sameLinks compares the rules of a key, given the target's replies to the last linkedReads.
+func (f *follower) sameLinks(want expectation, replies []resp.Value) bool {
+	if want.links == nil {
+		return true
+	}
+	got := compaction.ParseLinks(replies[0], replies[1])
+	return got.SameRules(want.links) && (f.altered[want.key] != "" || want.links.SameLatest(&got))
+}
+
 func (f *follower) compare(want expectation, replies []resp.Value, now int64) error {
-	if err := session.FirstError(replies); err != nil {
+	if err := session.FirstError(replies[:valueReads]); err != nil {
 		return err
 	}
 	rec, err := decodeKey(want.key.Name, replies[0], replies[1])
 	switch got := replay.DigestOf(rec); {
 	case err != nil:
 		return err
-	case got == want.digest:
+	case got == want.digest && f.sameLinks(want, replies[valueReads:]):
 		switch {
 		case rec == nil || f.altered[want.key] != "":
 		case f.verification.recheck != nil:
@@ -182,7 +223,7 @@ func (f *follower) compare(want expectation, replies []resp.Value, now int64) er
 		default:
 			f.status.Verified++
 		}
-	case f.exceptions.Skips(want.key, want.offset+1): // a newer copy replaces it
+	case f.skipsFamily(want.key, want.offset+1): // a newer copy replaces it
 	case want.digest.ExpiresBy(now) || got.ExpiresBy(now+clockSkewMillis):
 		f.exceptions.MarkStale(want.key)
 	case want.vectorSet: // the source may have replaced an element

@@ -54,7 +54,7 @@ func (r *Replayer) compute(ctx context.Context, db int, argv []string) error {
 		return r.target.Queue(ctx, home, db, argv)
 	}
 	if slices.ContainsFunc(written, func(key string) bool { return remote[key] > 0 }) {
-		return resp.Errorf("ERR %.100q writes keys in several slots", argv[0])
+		return resp.Errorf("ERR %.100q writes the keys %.100q, which need a common key group on the target", argv[0], written)
 	}
 	operands, err := r.positions(ctx, argv, remote)
 	if err != nil {

@@ -57,6 +57,10 @@ func (t Table) Plan(argv []string) (p Plan) {
 		for triple := range slices.Chunk(args, 3) {
 			step(name, triple[0], triple[1], triple[2])
 		}
+	case name == "TS.MADD" && n%3 == 0:
+		for sample := range slices.Chunk(args, 3) {
+			step(name, sample[0], sample[1], sample[2])
+		}
 	case name == "SMOVE" && n == 3:
 		p = Plan{Kind: MoveMember, From: args[0], To: args[1]}
 		step("SADD", p.To, args[2])

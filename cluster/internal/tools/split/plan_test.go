@@ -57,7 +57,7 @@ func TestEveryWriteHasAPlan(t *testing.T) {
 	require.NoError(t, err)
 	kinds := map[dist.Split]split.Kind{
 		0: split.ByKey, dist.SumByKey: split.ByKey, dist.SetByKey: split.ByKey, dist.SetIfAbsent: split.ByKey, dist.SetPaths: split.SetPaths,
-		dist.MoveMember: split.MoveMember, dist.MoveElement: split.MoveElement,
+		dist.MoveMember: split.MoveMember, dist.MoveElement: split.MoveElement, dist.ConcatByItem: split.ByKey,
 	}
 	for _, c := range commands.All() {
 		if c.Flags&command.Write == 0 || !c.HasKeys() {
@@ -81,7 +81,8 @@ func TestEveryWriteHasAPlan(t *testing.T) {
 					written++
 				}
 			}
-			require.True(t, kind == split.MoveKey || kind == split.Compute && written <= 1, "%s writes %d keys", c.FullName(), written)
+			oneSlot := c.Group == command.TimeSeries // the keys of a compaction rule
+			require.True(t, kind == split.MoveKey || kind == split.Compute && (written <= 1 || oneSlot), "%s writes %d keys", c.FullName(), written)
 		default:
 			want, known := kinds[c.Dist.Split]
 			require.True(t, known, c.FullName())

@@ -41,6 +41,9 @@ func (m *Modules) Adapt(steps []Step) {
 
 func (m *Modules) equivalent(argv []string) []string {
 	name, key, args := argv[0], argv[1], argv[2:]
+	if strings.HasPrefix(name, "TS.") {
+		return equivalentForSeries(argv)
+	}
 	// The shape of a new filter depends on the source's configuration. The target rejects NOCREATE, and the filter is then copied.
 	insert := func(command string, items []string) []string {
 		return append([]string{command, key, "NOCREATE", "ITEMS"}, items...)

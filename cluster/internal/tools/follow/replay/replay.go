@@ -32,6 +32,7 @@ type Step struct {
 }
 
 // Move is the second half of a command that moves or copies data between two keys, which may be on different shards of the target.
+// A change of a compaction rule has only Both.
 type Move struct {
 	To   Key
 	Push string   // the command that adds the popped element to To; "" if the whole value moves
@@ -89,6 +90,9 @@ func Translate(t split.Table, db int, argv []string) (e Effect, err error) {
 		if db == e.Steps[0].Key.DB {
 			e.Steps[0].Move.Both = []string{"COPY", args[0], args[1], "REPLACE"}
 		}
+	case (name == "TS.CREATERULE" || name == "TS.DELETERULE") && n >= 2:
+		recopy(args[0]) // unless the target can run the command on both keys
+		e.Steps[0].Move = &Move{To: Key{db, args[1]}, Both: argv}
 	case roundsJSON(name, args), n > 0 && slices.Contains(irreproducible, name):
 		recopy(args[0])
 	case name == "RESTORE" && n > 2 && args[2] != "" && args[2][0] == rdb.TypeModule2: // the import inspects such values

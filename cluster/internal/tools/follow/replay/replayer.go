@@ -88,6 +88,9 @@ func (r *Replayer) Add(s Step, offset int64) {
 		r.After(s.Key, func() { r.apply(s.Key, s.Argv, offset) })
 	case m.Both != nil && r.Groups.OfString(s.Key.Name) == r.Groups.OfString(m.To.Name):
 		r.schedule(task{keys: []Key{s.Key, m.To}, run: func() { r.moveWithinSlot(s, offset) }})
+	case s.Argv == nil:
+		r.Add(Step{Key: s.Key}, offset)
+		r.Add(Step{Key: m.To}, offset)
 	default:
 		r.moveAcrossSlots(s, offset)
 	}
