@@ -10,9 +10,10 @@ const timeLabelWidth = 64; // a label at the right edge overhangs the plot by ha
 const ranges = {'5 min': 300, '15 min': 900, '1 hour': 3600};
 let range = '1 hour';
 const binarySteps = Array.from({length: 50}, (_, i) => 2 ** i);
+export const axis = {stroke: '#7d889e', font: '11px Inter, system-ui, sans-serif', ticks: {show: false}, grid: {stroke: '#8892a626', width: 1}};
 
 // isolated returns the samples that no line reaches.
-const isolated = ({data}, series) => data[series].flatMap((v, i, all) => (v != null && all[i - 1] == null && all[i + 1] == null ? [i] : []));
+export const isolated = ({data}, series) => data[series].flatMap((v, i, all) => (v != null && all[i - 1] == null && all[i + 1] == null ? [i] : []));
 
 // The figure beside a title is that of the highest line for these, because it does not add up.
 const highest = ['latency', 'lag'];
@@ -20,7 +21,6 @@ const highest = ['latency', 'lag'];
 // chart plots one figure of the points that source returns. ceiling fixes the top of the scale.
 function chart(title, source, figure, format, signal, ceiling) {
   const host = h('div.chart'), current = h('b'), readout = h('div.readout', {hidden: true});
-  const axis = {stroke: '#7d889e', font: '11px Inter, system-ui, sans-serif', ticks: {show: false}, grid: {stroke: '#8892a626', width: 1}};
   let plot, plotted;
 
   function showReadout({cursor: {idx}, data}) {

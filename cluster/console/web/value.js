@@ -7,6 +7,7 @@ import * as fmt from './format.js';
 import {groupsCard} from './groups.js';
 import {jsonTree} from './jsontree.js';
 import {model} from './model.js';
+import {seriesView} from './series.js';
 import {viewer} from './viewer.js';
 
 const maxCellBytes = 2 << 10; // maxTextBytes on the server; an abbreviated cell is longer, because of its suffix
@@ -61,6 +62,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
       if (page.text) {
         return viewer(fromEscaped(page.rows[0][0]), {offset: +trail.at(-1) || 0, state, loadAll: (trail.length > 1 || page.next) && loadAll});
       }
+      if (page.series) return seriesView(page, key => show({...address, key}, ['']), running);
       if (tree) return jsonTree(target, state, edit => (edit.keyDeleted ? deleted() : refresh()), running);
       const columns = page.columns.map((title, i) => ({title, value: row =>
         h('button.cell', {title: 'Open', onclick: () => attempt(message, () => openRow(row, i))}, h('code', row[i]))}));

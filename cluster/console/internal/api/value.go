@@ -46,6 +46,8 @@ type valuePage struct {
 	// Of a hash: the milliseconds that each row has left, or -1, or else why they are unknown.
 	FieldTTLs     []int64 `json:"field_ttls,omitempty"`
 	FieldTTLError string  `json:"field_ttl_error,omitempty"`
+
+	Series *seriesInfo `json:"series,omitempty"`
 }
 
 // pageReader reads about count rows. next is "" after the last page.
@@ -108,6 +110,10 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 	if !known { // the owner may run a later release
 		page.Opaque = true
 		return page, nil
+	}
+	if typ == value.TimeSeries {
+		err = readSeries(c, in, count, &page)
+		return page, err
 	}
 	view := typ.Info().View
 	if view.Paging == value.Whole {
