@@ -195,7 +195,15 @@ func (s *Series) append(x Sample) {
 		}
 		s.replace(0, s.chunkEndingFrom(s.Horizon()), nil)
 	}
+	s.reserve(1)
 	s.chunks, s.beforeLast = append(s.chunks, newChunk(x)), State{}
+}
+
+// reserve makes room for n more chunks. It leaves less spare room than append would.
+func (s *Series) reserve(n int) {
+	if needed := len(s.chunks) + n; needed > cap(s.chunks) {
+		s.chunks = append(make([]Chunk, 0, needed+needed/16), s.chunks...)
+	}
 }
 
 // extend writes a sample to the last chunk, whose block grows by doubling.
@@ -289,6 +297,7 @@ func (s *Series) replace(from, to int, with []Chunk) {
 	if to == len(s.chunks) {
 		s.beforeLast = State{}
 	}
+	s.reserve(len(with) - (to - from))
 	s.chunks = slices.Replace(s.chunks, from, to, with...)
 	if len(s.chunks) < cap(s.chunks)/4 {
 		s.chunks = slices.Clone(s.chunks)

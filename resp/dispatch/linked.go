@@ -60,6 +60,13 @@ func (w *worker) mayHaveLinks(cmd *command.Command) bool {
 // lockLinked adds the stripes of the linked keys to those that a standalone request holds. It starts over for them, because waiting
 // with stripes could deadlock. It returns false like lock.
 func (w *worker) lockLinked(c *client, cmd *command.Command, flags command.Flags) bool {
+	if w.sole > 0 { // most series have no rule
+		w.txn.SelectDB(c.sess.DB())
+		w.txn.SetView(store.ViewStream)
+		if s := w.txn.Series(w.argv[w.sole]); s == nil || !s.Linked() {
+			return true
+		}
+	}
 	for {
 		held := len(w.slots)
 		for key := range w.linkedKeys(c, cmd) {
