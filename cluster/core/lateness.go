@@ -103,9 +103,8 @@ func (l *leader) extendsWait(q *peer, spell *lateSpell) bool {
 	if spell.usedUp {
 		return false
 	}
-	voters := l.suspectedLinks(q.row.ID)
-	spell.excuse(voters)
-	return len(voters) > 0
+	spell.excuse(l.suspectedLinks(q.row.ID))
+	return len(spell.excusedBy) > 0 // a few probes that get through do not show that the loss has ended
 }
 
 // replicaFrozen reports whether q has long been silent on both of its connections, while a quorum has answered every probe within

@@ -198,9 +198,12 @@ func TestLastingPacketLossDoesNotUseUpTheExtension(t *testing.T) {
 const knownFailure = "known failure: "
 
 func TestLossyPrimaryWithAWitnessIsReplaced(t *testing.T) {
+	seeds := []uint64{1798936792000006} // here the probes get through again while the replica is still late
+	for i := range uint64(seedCount(2, 2)) {
+		seeds = append(seeds, *simSeed+i)
+	}
 	for _, loss := range []int{20, 40} {
-		for i := range uint64(seedCount(2, 2)) {
-			seed := *simSeed + i
+		for _, seed := range seeds {
 			o, primary, replica, _ := witnessedShard(t, seed)
 			w := o.w
 			w.net.packetLoss, primary.touched = map[*proc]int{primary: loss}, core.Never
