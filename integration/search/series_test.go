@@ -184,6 +184,10 @@ func TestRulesStayInOneSlot(t *testing.T) {
 	require.Equal(t, "[[0 3] [3 1]]", e.Must("TS.RANGE", "{a}copy", "-", "+"))
 	e.Must("DEL", "{a}copy")
 	m.check(e)
+	// A destination leads to its source, and that to a second destination.
+	e.Must("TS.CREATE", "{b}0:peaks")
+	e.Must("TS.CREATERULE", "{b}0", "{b}0:peaks", "AGGREGATION", "max", 3)
+	require.Equal(t, "1", e.Do("COPY", "{b}0:sums", "{a}copy"))
 }
 
 func TestLabelQueriesRespectKeyPermissionsAndDatabases(t *testing.T) {

@@ -120,9 +120,9 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 		res = s.runSplit(ctx, r, &p.Unit)
 	} else if len(p.Unit.Ops)+len(p.Unit.Watched) > 0 {
 		res = s.runBatched(ctx, r, p)
-		lackedLinks := res.Status == txn.OK && p.LackedLinks
+		lackedLinks := res.Status == txn.OK && r.LackedLinks
 		if groups := s.store.Groups(); res.Status == txn.Retry && !r.SameSlots(groups) || lackedLinks {
-			r.Groups = groups
+			r.Groups, r.LackedLinks = groups, false
 			replanned, refusal := s.planner.Plan(&r.Request)
 			if refusal != "" {
 				return nil, refusal

@@ -128,7 +128,7 @@ func (cp *copies) evaluate(probed [][]byte) (writes []txn.Op, outcomes []outcome
 	if cp.timedOut {
 		return nil, nil, errScriptTime
 	}
-	cp.request.CopiedBytes = 0
+	cp.request.CopiedBytes, cp.request.LackedLinks = 0, false
 	for _, o := range cp.operands {
 		cp.request.CopiedBytes += int64(len(probed[o.probe]))
 	}
@@ -137,8 +137,8 @@ func (cp *copies) evaluate(probed [][]byte) (writes []txn.Op, outcomes []outcome
 		if failed != nil {
 			return failed
 		}
-		cp.plan.LackedLinks = cp.findLinked(s)
-		if cp.plan.LackedLinks {
+		cp.request.LackedLinks = cp.findLinked(s)
+		if cp.request.LackedLinks {
 			failure = resp.ErrTryAgain
 			return nil
 		}

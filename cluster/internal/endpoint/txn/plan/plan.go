@@ -66,6 +66,8 @@ type Request struct {
 
 	// CopiedBytes is the size of the values that the last attempt has copied to the entry node. The plan sets it.
 	CopiedBytes int64
+	// LackedLinks says that the last attempt has had no effect, because it needs a new plan with more copies. The plan sets it.
+	LackedLinks bool
 	// linked are the keys that compaction rules link to copied ones.
 	linked []linkedKey
 }
@@ -80,8 +82,6 @@ type Plan struct {
 	Wait *Wait
 	// Splittable is set if a cache may run the Ops without isolation.
 	Splittable bool
-	// LackedLinks is set if the last attempt has had no effect, because the request needs a new plan with more copies.
-	LackedLinks bool
 }
 
 // Wait says how a blocking command continues after a null reply.
