@@ -26,7 +26,7 @@ type links struct {
 // linksOf makes the linked keys of s usable.
 func (o Options) linksOf(c *command.Ctx, s *series.Series) (*links, resp.Error) {
 	l := &links{c: c, txn: c.Txn, slotOf: o.Slot, series: s}
-	writes := c.Cmd.Flags&command.Write != 0 && !c.Effects.Off
+	writes := c.Cmd.Flags&command.Write != 0 // even with Effects.Off, because a standby journals the command itself
 	for key := range s.Links() {
 		if !l.mayLink(key) {
 			continue
@@ -36,14 +36,19 @@ func (o Options) linksOf(c *command.Ctx, s *series.Series) (*links, resp.Error) 
 			return nil, err
 		}
 		if writes {
-			c.Txn.Exists(c.Scratch) // the expiry of the key must be journaled before any effect of this command
+			// The lookup journals an expiry before any effect of this command. It also counts as a use, or a cache would evict the key.
+			c.Write(c.Scratch)
 			c.Effects.Links = append(c.Effects.Links, journal.Link{DB: c.Txn.DB(), Keys: [2]string{s.Key, key}})
 		}
 	}
 	return l, ""
 }
 
+// mayLink reports whether a rule between the series and a key can be in force. A payload may name any key.
 func (l *links) mayLink(key string) bool {
+	if key == l.series.Key {
+		return false
+	}
 	return l.slotOf == nil || l.slotOf([]byte(key)) == l.slotOf([]byte(l.series.Key))
 }
 

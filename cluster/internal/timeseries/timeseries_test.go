@@ -7,11 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/timeseries"
+	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/commandtest"
 	"github.com/sextantdb/sextant/resp/command/generic"
 	"github.com/sextantdb/sextant/resp/command/str"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 func setup(commandtest.Settings) [][]command.Command {
@@ -19,7 +22,7 @@ func setup(commandtest.Settings) [][]command.Command {
 	var o timeseries.Options
 	return [][]command.Command{
 		timeseries.Commands(o),
-		generic.Commands(generic.Options{LFU: no, Compress: no, LazyExpire: no, LazyServerDel: no, Relink: o.Relink}),
+		generic.Commands(generic.Options{LFU: no, Compress: no, LazyExpire: no, LazyServerDel: no, Shared: no, Relink: o.Relink}),
 		str.Commands(str.Options{MaxBulk: func() int64 { return 512 << 20 }, LazyExpire: no}),
 	}
 }
@@ -41,4 +44,35 @@ func FuzzQuery(f *testing.F) {
 			require.True(t, bytes.HasPrefix(w.Bytes(), []byte("*")))
 		}
 	})
+}
+
+// A payload may have rules that no command creates.
+func TestRenameSurvivesImpossibleRules(t *testing.T) {
+	for _, destinations := range [][]string{{"raw"}, {"sums", "sums"}} {
+		c := commandtest.New(t, setup(nil)...).Client(0)
+		for _, key := range []string{"raw", "sums"} {
+			s, object := value.NewSeries(key, series.DefaultSettings())
+			s.Source, s.HasSource = "raw", true
+			for _, name := range destinations {
+				rule := series.Rule{Destination: name, Buckets: series.Buckets{Duration: 1}, Aggregator: series.Sum, Open: series.NoBucket}
+				s.Rules = append(s.Rules, rule)
+			}
+			payload := rdb.Dumper{}.AppendDump(nil, &value.Value{Type: value.TimeSeries, Encoding: value.Raw, Object: object})
+			require.NoError(t, c.Do("RESTORE", key, "0", string(payload)).Reply.Err())
+		}
+		require.NoError(t, c.Do("RENAME", "raw", "renamed").Reply.Err())
+		require.NoError(t, c.Do("TS.ADD", "renamed", "1", "1").Reply.Err())
+	}
+}
+
+func TestAWriteCountsAsAUseOfItsDestinations(t *testing.T) {
+	b := commandtest.New(t, setup(nil)...)
+	c := b.Client(0)
+	c.Do("TS.CREATE", "raw")
+	c.Do("TS.CREATE", "sums")
+	c.Do("TS.CREATERULE", "raw", "sums", "AGGREGATION", "sum", "3600000")
+	b.Now += 60_000
+	require.EqualValues(t, 60, c.Do("OBJECT", "IDLETIME", "sums").Reply.Int)
+	c.Do("TS.ADD", "raw", "1", "1")
+	require.Zero(t, c.Do("OBJECT", "IDLETIME", "sums").Reply.Int)
 }

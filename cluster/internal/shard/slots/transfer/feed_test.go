@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/protocol"
+	"github.com/sextantdb/sextant/cluster/internal/timeseries"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -31,7 +32,8 @@ func (s *feedSink) Append(e *command.Effects) int64 {
 }
 
 func testTable(t testing.TB) *command.Table {
-	table, err := command.New(nil, str.Commands(str.Options{MaxBulk: func() int64 { return resp.DefaultMaxBulk }}), generic.Commands(generic.Options{}))
+	table, err := command.New(nil, str.Commands(str.Options{MaxBulk: func() int64 { return resp.DefaultMaxBulk }}), generic.Commands(generic.Options{}),
+		timeseries.Commands(timeseries.Options{}))
 	require.NoError(t, err)
 	return table
 }
