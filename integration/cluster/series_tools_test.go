@@ -171,3 +171,21 @@ func TestImportRepairsRulesAndOpenBuckets(t *testing.T) {
 	require.Contains(t, im.Out.String(), `"{a}d" differs`)
 	require.Equal(t, seriesOf(from), seriesOf(to.Nodes...))
 }
+
+func TestSeriesOfAnotherModuleAreSkippedOnRequest(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "otherseries")), newGrid(t, 3)
+	to.formOurs(0)
+	mustLines(from, "SET plain 1", "TS.ADD old 1 1", "SAVE")
+	const skipped = `1 keys of module type "TSDB-TYPE" are skipped`
+	restore := []string{"restore", to.Nodes[0].Addr(), filepath.Join(from.Dir, "dump.rdb"), "--yes"}
+	require.Contains(t, to.ToolFails(restore...), "--skip-module-keys")
+	require.Contains(t, to.Tool(append(restore, "--skip-module-keys")...), skipped)
+
+	im := startImport(to, from.Addr(), "--flush", "--skip-module-keys")
+	im.await(skipped, "Ready")
+	mustLines(from, "TS.ADD old 2 2", "TS.ADD new 1 1")
+	im.verifyAndCutOver()
+	require.Equal(t, map[string]string{"plain": "1 expires -1"}, contentsOf(t, to.Nodes...))
+	require.Contains(t, from.Info("cmdstat_dump"), "calls=2,", "each verification reads only the string")
+}

@@ -2,6 +2,12 @@
 // It looks up the few functions that it needs, so that it compiles without Redis's header.
 #include <stdint.h>
 
+#ifndef TYPE_NAME
+#define TYPE_NAME "opaque-ty"
+#define TYPE_VERSION 0
+#define SET_COMMAND "opaque.set"
+#endif
+
 static int (*get_api)(const char *, void *);
 static void *type;
 
@@ -38,6 +44,6 @@ int RedisModule_OnLoad(void *ctx, void **argv, int argc) {
 	} methods = {.version = 1, .load = load, .save = save, .release = release};
 	get_api = *(void **)ctx;
 	CALL(void, SetModuleAttribs, void *, const char *, int, int)(ctx, "opaque", 1, 1);
-	type = CALL(void *, CreateDataType, void *, const char *, int, void *)(ctx, "opaque-ty", 0, &methods);
-	return CALL(int, CreateCommand, void *, const char *, void *, const char *, int, int, int)(ctx, "opaque.set", set, "write", 1, 1, 1);
+	type = CALL(void *, CreateDataType, void *, const char *, int, void *)(ctx, TYPE_NAME, TYPE_VERSION, &methods);
+	return CALL(int, CreateCommand, void *, const char *, void *, const char *, int, int, int)(ctx, SET_COMMAND, set, "write", 1, 1, 1);
 }
