@@ -189,3 +189,16 @@ func TestSeriesOfAnotherModuleAreSkippedOnRequest(t *testing.T) {
 	require.Equal(t, map[string]string{"plain": "1 expires -1"}, contentsOf(t, to.Nodes...))
 	require.Contains(t, from.Info("cmdstat_dump"), "calls=2,", "each verification reads only the string")
 }
+
+func TestImportKeepsTheLastBucketOfADeletedSeries(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Binary()), newGrid(t, 3)
+	to.formOurs(0)
+	mustLines(from, "TS.CREATE {a}s", "TS.CREATE {a}d", "TS.CREATERULE {a}s {a}d AGGREGATION sum 10", "TS.ADD {a}s 1 7")
+	im := startImport(to, disguise(t, from, "TIMESTAMP", "NOTASTAMP"), "--no-verify")
+	im.await("Ready")
+	from.Must("EVAL", "redis.call('TS.INCRBY', KEYS[1], 1) redis.call('DEL', KEYS[1])", 1, "{a}s") // the rule ends while its source is stale
+	im.Signal(syscall.SIGUSR1)
+	im.await("[OK]")
+	require.Contains(t, seriesOf(to.Nodes...)["{a}d"], "[[0 7]]")
+}
