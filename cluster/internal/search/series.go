@@ -81,14 +81,15 @@ func (c *call) answerSeries(q *question, sc ft.Scope, p *part) error {
 		}
 		return sc.Admit == nil || sc.Admit(key), nil
 	}
-	collect := func(ft.Scope) (err error) {
+	collect := func(becomeLong func()) (err error) {
+		scope.BecomeLong = becomeLong
 		p.encoded, err = query.Collect(c.ctx, scope)
 		return err
 	}
 	if c.txn != nil {
-		return collect(sc)
+		return collect(nil)
 	}
-	if err := c.s.turns.run(sc, collect); err != nil {
+	if err := c.s.turns.with(sc.Done, collect); err != nil {
 		return err
 	}
 	return c.awaitCommit()

@@ -20,7 +20,8 @@ func newTurns() turns {
 	return turns{make(chan struct{}, n), make(chan struct{}, n)}
 }
 
-func (t turns) run(sc ft.Scope, query func(ft.Scope) error) error {
+// with runs a query in a short turn, from which it may move to a long one. done also ends a running query.
+func (t turns) with(done <-chan struct{}, query func(becomeLong func()) error) error {
 	var held chan struct{}
 	leave := func() {
 		if held != nil {
@@ -32,7 +33,7 @@ func (t turns) run(sc ft.Scope, query func(ft.Scope) error) error {
 		select {
 		case semaphore <- struct{}{}:
 			held = semaphore
-		case <-sc.Done: // this also ends a running query
+		case <-done:
 		}
 	}
 	enter(t.short)
@@ -40,16 +41,24 @@ func (t turns) run(sc ft.Scope, query func(ft.Scope) error) error {
 		return ft.ErrTimeout
 	}
 	defer leave()
-	load, loads := sc.Load, 0
-	sc.Load = func(key []byte, read func(ft.Source)) {
-		loads++
-		if loads == longQueryLoads {
-			leave()
-			enter(t.long)
-		} else if loads%loadsPerYield == 0 {
-			runtime.Gosched() // an event loop may share the processor
+	return query(func() {
+		leave()
+		enter(t.long)
+	})
+}
+
+func (t turns) run(sc ft.Scope, query func(ft.Scope) error) error {
+	return t.with(sc.Done, func(becomeLong func()) error {
+		load, loads := sc.Load, 0
+		sc.Load = func(key []byte, read func(ft.Source)) {
+			loads++
+			if loads == longQueryLoads {
+				becomeLong()
+			} else if loads%loadsPerYield == 0 {
+				runtime.Gosched() // an event loop may share the processor
+			}
+			load(key, read)
 		}
-		load(key, read)
-	}
-	return query(sc)
+		return query(sc)
+	})
 }

@@ -29,11 +29,15 @@ type Scope struct {
 	Admit func(key []byte) (bool, error)
 	// Reserve counts memory, or ends the query with an error.
 	Reserve func(bytes int64) error
+	// BecomeLong, if set, is called once if the query has much work. It may wait, and no stripe is held.
+	BecomeLong func()
 }
 
 const (
 	// lockedSamples is about how many samples a query decodes in one hold of a stripe. It reads a longer series from a clone.
 	lockedSamples = 8 << 10
+	// longWork is the work of a long query, in samples.
+	longWork = 256 << 10
 	// keyWork is what looking a key up costs, in samples.
 	keyWork = 32
 	// seenBytes is the memory of a candidate and of its entry in collector.seen.
@@ -50,6 +54,7 @@ type collector struct {
 
 	seen     map[string]struct{} // the keys of the current stripe
 	work     int                 // in the current hold of the stripe
+	worked   int                 // in the earlier holds
 	key      []byte
 	reader   series.Reader
 	result   []byte
@@ -76,12 +81,22 @@ func (q *Query) Collect(ctx context.Context, scope Scope) ([]byte, error) {
 // lock begins a hold that neither expires nor touches keys.
 func (c *collector) lock(stripe int) {
 	if c.Txn == nil {
+		c.worked += c.work
+		c.expect(0)
 		c.txn.BeginStripe(c.Store, c.Now, stripe)
 		c.txn.SelectDB(c.DB)
 		c.txn.ExpectReads()
 	}
 	c.txn.SetView(store.ViewReplica)
 	c.work = 0
+}
+
+// expect calls BecomeLong if the work so far and the next samples amount to a long query. REQUIRES: no stripe is held.
+func (c *collector) expect(samples int) {
+	if c.BecomeLong != nil && c.worked+samples >= longWork {
+		c.BecomeLong()
+		c.BecomeLong = nil
+	}
 }
 
 func (c *collector) unlock() {
@@ -142,6 +157,9 @@ func (c *collector) collectKey(key string) error {
 		defer value.Release(clone)
 		s = value.SeriesOf(clone)
 		c.unlock()
+		if long {
+			c.expect(s.Stored())
+		}
 	}
 	latest, hasLatest, err := c.openBucket(s)
 	if err != nil {
