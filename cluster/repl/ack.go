@@ -28,10 +28,18 @@ func (l *link) askAck() {
 // could block to runAcks.
 func (l *link) answerGetack() {
 	l.acks.requested.Store(l.e.Stream.Offset()) // first, or an fsync that ends right now would go unreported
+	l.eagerUntil = l.lastIO.Load() + eagerMs
 	if !l.tryAck() {
 		l.askAck()
 	}
 }
+
+// eagerMs is how long a replica expects another GETACK after the last one.
+const eagerMs = 10_000
+
+// expectsGetack reports whether WAITAOF may follow a write under appendfsync always. The client sends it only after the primary's
+// fsync, so a replica that waited for the GETACK would sync after the primary instead of at the same time.
+func (l *link) expectsGetack() bool { return l.lastIO.Load() < l.eagerUntil && l.e.commits.Fsync() }
 
 func (l *link) tryAck() bool {
 	if !l.out.TryLock() {

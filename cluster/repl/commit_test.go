@@ -54,4 +54,11 @@ func TestRequestsAndRecordsEndTheDelayOfTheAOF(t *testing.T) {
 	require.False(t, awaits(record))
 	require.True(t, awaits(resp.AppendCommandStrings(nil, "EXEC")), "the record is appended with its transaction")
 	require.False(t, awaits(set))
+
+	n.e.commits.SetFsync(true)
+	require.True(t, awaits(set), "WAITAOF is likely to follow")
+	l.lastIO.Add(eagerMs)
+	require.False(t, awaits(set))
+	require.True(t, awaits(getackBytes))
+	require.True(t, awaits(set))
 }

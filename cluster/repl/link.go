@@ -100,6 +100,7 @@ type link struct {
 	missingDB   bool  // the stream has selected a database that this node lacks
 	wasParallel bool  // the last batch was applied in parallel
 	hasRecord   bool  // a migration record has been applied; see streamAwaited
+	eagerUntil  int64 // see expectsGetack; compared with lastIO
 	batchStart  int64 // offset before the commands being applied
 	repair      repairBackoff
 }
@@ -792,7 +793,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	if askAck {
 		l.answerGetack()
 	}
-	if askAck || l.hasRecord {
+	if askAck || l.hasRecord || l.expectsGetack() {
 		l.hasRecord = l.hasRecord && l.inMulti // an open transaction is appended later
 		e.streamAwaited()
 	}
