@@ -95,7 +95,7 @@ func (l Log) probe(ctx context.Context, name string) error {
 	path := l.Sub(logDir).join(name)
 	deleteErr := l.storage().Delete(cleanup, path)
 	if deleteErr != nil && errors.Is(err, ErrOverwrites) {
-		return fmt.Errorf("%w; remove the test object %s before you use this location (%v)", err, path, deleteErr)
+		return fmt.Errorf("%w; remove the test object %s before you use this location (%w)", err, path, deleteErr)
 	}
 	return err // an archiver needs no right to delete, and readers ignore the object
 }
