@@ -77,8 +77,22 @@ func TestReportComparesWithTheBetterPeer(t *testing.T) {
 
 	rate := row("", "rate", 600, 200, 300)
 	rate.isRate = true
-	require.Equal(t, "\n| Title | ours | peer | Ratio |\n|---|--:|--:|--:|\n| fast | 1.0 | 8.0 | 8.0 (0.081–8.0) |\n| rate | 600 | 300† | 2.0 (0.33–2.0) |\n",
+	require.Equal(t, "\n| Title | ours | peer | Ratio |\n|---|--:|--:|--:|\n| fast | 1.0 | 8.0 | level (0.081–8.0) |\n| rate | 600 | 300† | level (0.33–2.0) |\n",
 		table("Title", results[0], rate))
+}
+
+func TestRatioIsLevelIfItsRangeIncludesOne(t *testing.T) {
+	for want, peer := range map[string][]float64{
+		"1.2 (1.1–1.3)":    {1.1, 1.2, 1.3},
+		"0.80 (0.70–0.90)": {0.7, 0.8, 0.9},
+		"level (0.90–1.3)": {0.9, 1.2, 1.3},
+		"level (1.0–1.3)":  {1.04, 1.2, 1.3},
+		"level (0.70–1.0)": {0.7, 0.8, 0.999},
+		"1.0":              {1},
+	} {
+		ours := []float64{1, 1, 1}[:len(peer)]
+		assert.Equal(t, want, result{series: []series{{values: ours}, {values: peer}}}.ratioCell())
+	}
 }
 
 func TestFiguresAreRoundedToTheNoise(t *testing.T) {

@@ -103,7 +103,20 @@ func (r result) cell(name string) string {
 	return text
 }
 
-// row returns the Markdown of a result. The ratio is followed by its range over the rounds.
+// ratioCell returns the ratio and its range over the rounds. If the printed range includes 1, the ratio is noise and reads "level".
+func (r result) ratioCell() string {
+	ratio, leads := r.format(r.ratio()), r.leads()
+	if len(leads) == 1 {
+		return ratio
+	}
+	low, high := r.format(slices.Min(leads)), r.format(slices.Max(leads))
+	if must(strconv.ParseFloat(low, 64)) <= 1 && must(strconv.ParseFloat(high, 64)) >= 1 {
+		ratio = "level"
+	}
+	return fmt.Sprintf("%s (%s–%s)", ratio, low, high)
+}
+
+// row returns the Markdown of a result.
 func (r result) row(names []string) string {
 	row := "| " + r.name + " |"
 	for _, name := range names {
@@ -112,11 +125,7 @@ func (r result) row(names []string) string {
 	if len(r.series) < 2 {
 		return row + " |"
 	}
-	row += " " + r.format(r.ratio())
-	if leads := r.leads(); len(leads) > 1 {
-		row += fmt.Sprintf(" (%s–%s)", r.format(slices.Min(leads)), r.format(slices.Max(leads)))
-	}
-	return row + " |"
+	return row + " " + r.ratioCell() + " |"
 }
 
 func namesOf(results ...result) (names []string) {
