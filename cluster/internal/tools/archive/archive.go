@@ -77,6 +77,9 @@ type Contents struct {
 	skipped  map[replay.Key]bool // see SkipSplitSeries
 	resize   bool                // skipped has changed since SlotBytes was computed
 
+	series         int64 // how many of the keys are time series, including skipped ones
+	skipsAllSeries bool
+
 	compression store.CompressionEstimator
 }
 
@@ -134,6 +137,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				switch {
 				case found.slots.Has(at):
 					found.keys++
+					c.countSeries(rec)
 				case importing.Has(at):
 					found.inTransit++
 				default:
@@ -224,7 +228,7 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 				at := c.shards[i].slotOf(rec.Key)
 				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) || c.selected != nil && !c.selected(rec.Key) {
 					return nil
-				} else if c.skips(rec.DB, rec.Key) {
+				} else if c.skips(rec) {
 					return nil
 				}
 				return visit(at, rec)
@@ -269,6 +273,7 @@ func (c *Contents) KeysOf(ctx context.Context, slots slot.Set, groups *slot.Grou
 	now := time.Now().UnixMilli()
 	return part, part.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
 		part.Keys++
+		part.countSeries(rec)
 		part.Databases[rec.DB] = true
 		part.addSize(groups.Of(rec.Key), rec, now)
 		return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -55,14 +56,47 @@ func (c *Contents) SkipSplitSeries(groups *slot.Groups) {
 			skipped[key] = true
 		}
 	}
-	c.resize = c.resize || !maps.Equal(skipped, c.skipped)
-	c.Keys += int64(len(c.skipped) - len(skipped))
-	c.skipped = skipped
+	c.skipSeries(skipped, false)
 }
 
-// SkippedSeries returns how many keys SkipSplitSeries has left out.
-func (c *Contents) SkippedSeries() int { return len(c.skipped) }
+// SkipAllSeries leaves out every time series, until the next call of SkipSplitSeries.
+func (c *Contents) SkipAllSeries() { c.skipSeries(nil, true) }
 
-func (c *Contents) skips(db int, key []byte) bool {
-	return len(c.skipped) > 0 && c.skipped[replay.Key{DB: db, Name: string(key)}]
+func (c *Contents) skipSeries(keys map[replay.Key]bool, all bool) {
+	c.resize = c.resize || all != c.skipsAllSeries || !maps.Equal(keys, c.skipped)
+	c.Keys += c.SkippedSeries()
+	c.skipped, c.skipsAllSeries = keys, all
+	c.Keys -= c.SkippedSeries()
+}
+
+// SkippedSeries returns how many time series are left out.
+func (c *Contents) SkippedSeries() int64 {
+	if c.skipsAllSeries {
+		return c.series
+	}
+	return int64(len(c.skipped))
+}
+
+// DescribeSkippedSeries returns the warning for SkippedSeries.
+func (c *Contents) DescribeSkippedSeries() string {
+	if c.skipsAllSeries {
+		return compaction.DescribeUnsupported(c.series)
+	}
+	return compaction.DescribeSkipped(len(c.skipped))
+}
+
+// HasSeries reports whether any key is a time series, even a skipped one.
+func (c *Contents) HasSeries() bool { return c.series > 0 }
+
+func (c *Contents) countSeries(rec *rdb.Record) {
+	if compaction.SeriesOf(rec) != nil {
+		c.series++
+	}
+}
+
+func (c *Contents) skips(rec *rdb.Record) bool {
+	if c.skipsAllSeries {
+		return compaction.SeriesOf(rec) != nil
+	}
+	return len(c.skipped) > 0 && c.skipped[replay.Key{DB: rec.DB, Name: string(rec.Key)}]
 }

@@ -55,7 +55,7 @@ func (o RestoreOptions) sizeForTarget(ctx context.Context, c *session.Cluster, c
 		groups, err = groups.WithLines(add)
 	}
 	if err == nil {
-		err = o.checkRules(contents, groups)
+		err = o.checkSeries(ctx, c, contents, groups)
 	}
 	if err != nil {
 		return err

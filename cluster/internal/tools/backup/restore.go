@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
@@ -106,8 +105,8 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	}
 	plan := &session.Plan[Restored]{Session: s, Warnings: slices.Concat(info.Warnings, warnings, state.Warnings)}
 	if skipped := contents.SkippedSeries(); skipped > 0 {
-		info.Keys -= int64(skipped)
-		plan.Warnf("%s", compaction.DescribeSkipped(skipped))
+		info.Keys -= skipped
+		plan.Warnf("%s", contents.DescribeSkippedSeries())
 	}
 	if o.Flush || len(contents.Libraries) > 0 {
 		if err := CheckSharedLibraries(ctx, plan, c); err != nil {

@@ -22,6 +22,9 @@ type ruleGroup struct {
 // readRule is the only rule that is not a command.
 const readRule = "%R~*"
 
+// seriesRules allow the commands that read compaction rules.
+const seriesRules = "+ts.info +ts.get"
+
 // sourceRules defines the check, and a test keeps the table in the manual equal to it.
 var sourceRules = []ruleGroup{
 	{"+info +command +replconf +psync +function|list", "Always", func(*ImportOptions, *sourceShard) bool { return true }, ""},
@@ -34,7 +37,7 @@ var sourceRules = []ruleGroup{
 		"the import will stop if it has to read a key outside database 0"},
 	{"+type", "Without `--no-verify`, with `--skip-module-keys`",
 		func(o *ImportOptions, _ *sourceShard) bool { return !o.NoVerify && o.Source.SkipModuleKeys }, ""},
-	{"+ts.info +ts.get", "Without `--no-verify`, if the source has time series",
+	{seriesRules, "Without `--no-verify`, if the source has time series",
 		func(o *ImportOptions, s *sourceShard) bool { return !o.NoVerify && s.hasSeries }, ""},
 	{"+client|pause +client|unpause", "With `--cutover`; otherwise you can grant them until you send SIGUSR1",
 		func(o *ImportOptions, _ *sourceShard) bool { return o.AutoCutover }, "a cutover will fail"},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
@@ -17,25 +18,35 @@ import (
 // inexactBucket describes a destination that compaction.Rebuild reports.
 const inexactBucket = "the open bucket of its compaction rule does not follow from the samples that the source series has"
 
-// checkRules refuses the rules that the target cannot hold, before anything is copied. The followers check again, so it can omit a
-// scan that is unlikely to find any.
+// checkRules refuses the series and rules that the target cannot hold, before anything is copied. It omits the scan of a source if no
+// result could make the plan fail.
 func (im *importer) checkRules(ctx context.Context) error {
 	groups, err := im.target.KeyGroups(ctx)
 	if err != nil {
 		return err
 	}
+	unsupported, err := backup.RefusesSeries(ctx, im.target)
+	if err != nil {
+		return err
+	}
 	var graph compaction.Graph
 	for _, source := range im.sources {
-		if im.Source.SkipModuleKeys || source.clustered && groups == nil {
+		source.dropsSeries = unsupported && im.Source.SkipModuleKeys
+		mayRefuse := !im.Source.SkipModuleKeys && (unsupported || !source.clustered || groups != nil)
+		if source.dropsSeries || !mayRefuse && im.NoVerify {
 			continue
 		}
-		err := source.surveyRules(ctx, &graph)
+		err := source.surveyRules(ctx, &graph, !mayRefuse)
 		source.primary.Disconnect()
 		if err != nil && !session.Rejected(err) {
 			return session.Errorf("Nothing was changed.", "the source cannot be imported: %s: %v", source.primary.Addr, err)
 		}
 	}
-	if refusal := compaction.Check(graph.All(), groups); refusal != nil {
+	refusal := compaction.Check(graph.All(), groups)
+	if unsupported && slices.ContainsFunc(im.sources, func(s *sourceShard) bool { return s.hasSeries }) {
+		refusal = &compaction.Unsupported
+	}
+	if refusal != nil && !im.Source.SkipModuleKeys {
 		return session.Errorf("Nothing was changed. "+refusal.Advice+" "+compaction.SkipAdvice, "the source cannot be imported: %s", refusal.Reason)
 	}
 	return nil
@@ -78,6 +89,9 @@ func (f *follower) skipsFamily(key replay.Key, offset int64) bool {
 
 // followRules applies a command's effect on the rules. Unless the target repeats it on all the families, they are copied again.
 func (f *follower) followRules(ctx context.Context, c replay.Command) error {
+	if f.source.dropsSeries {
+		return nil
+	}
 	change := f.rules.ChangeOf(f.db, c.Argv)
 	if len(change.Removed) > 0 { // a pending reply may still make a family stale
 		if err := f.flush(ctx); err != nil {

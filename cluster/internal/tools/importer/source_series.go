@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
@@ -15,16 +16,20 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// surveyKeys is the COUNT of the scan for time series.
-const surveyKeys = 4096
+// surveyKeys is the COUNT of the scan for time series. Each step blocks the source's clients.
+const surveyKeys = 1024
 
 func (s *sourceShard) owns(key string) bool { return s.slots.Has(slot.OfString(key)) }
 
-// surveyRules adds the shard's compaction rules to graph.
-func (s *sourceShard) surveyRules(ctx context.Context, graph *compaction.Graph) error {
+// surveyRules adds the shard's compaction rules to graph. With forPermissions, it does so only if the user lacks seriesRules, which
+// matters if the shard has series.
+func (s *sourceShard) surveyRules(ctx context.Context, graph *compaction.Graph, forPermissions bool) error {
 	known, err := s.primary.Call(ctx, session.ReplyTimeout, "COMMAND", "INFO", "TS.INFO")
 	if err != nil || len(known.Elems) == 0 || known.Elems[0].IsNull() {
 		return err
+	}
+	if forPermissions && s.checkRules(ctx, strings.Fields(seriesRules)) == nil {
+		return nil
 	}
 	for _, db := range s.databases {
 		for cursor, more := "0", true; more; more = cursor != "0" {
