@@ -309,7 +309,7 @@ func checkConsole(t *testing.T, in instance, c console) {
 	require.Contains(t, overview.Types, in.typ)
 
 	typ, _ := value.ParseType([]byte(in.typ))
-	summary := typ.Info().View.Unit == "field" && typ.Info().View.Paging == value.Whole
+	summary := typ.Info().View.Unit == "field" && typ.Info().View.Paging == value.Whole && typ != value.TimeSeries
 	var shown, length int
 	for cursor, pages := "", 0; pages == 0 || cursor != ""; pages++ {
 		var page struct {

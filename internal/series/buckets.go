@@ -117,7 +117,7 @@ func (r *Reader) planGap(first, next int64) error {
 		b.gap++
 	}
 	b.gap = min(max(b.gap, 0), r.left)
-	if b.gap > MaxEmptyBuckets-b.empties {
+	if b.gap > MaxEmptyBuckets/int64(q.Width())-b.empties {
 		return ErrTooManyBuckets
 	}
 	b.empties += b.gap

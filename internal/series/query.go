@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// MaxEmptyBuckets bounds the empty buckets in the result for one series, which no stored data bounds.
+// MaxEmptyBuckets bounds the values of the empty buckets in the result for one series, which no stored data bounds.
 const MaxEmptyBuckets = 10_000_000
 
 // ErrTooManyBuckets ends a query that exceeds MaxEmptyBuckets.

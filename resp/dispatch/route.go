@@ -193,7 +193,7 @@ func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued
 			if w.slots[len(w.slots)-1] == sl {
 				continue
 			}
-			if one && cmd.Group == command.TimeSeries && cmd.Dist.Split == dist.Copy {
+			if one && cmd.Group == command.TimeSeries && cmd.Dist.Split == dist.Refuse {
 				return command.ErrRuleAcrossSlots
 			} else if one {
 				return crossSlotError(w.d.router, w.slots[0])

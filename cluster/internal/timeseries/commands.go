@@ -65,7 +65,7 @@ func always([][]byte) bool { return true }
 func withLatest(argv [][]byte) bool { return options(argv[2:]).has("LATEST") }
 
 func ruleCommand(c command.Command) command.Command {
-	c.Keys, c.Linked, c.Dist.Split = []command.KeySpec{command.At(1, updates), command.At(2, updates)}, always, dist.Copy
+	c.Keys, c.Linked, c.Dist.Split = []command.KeySpec{command.At(1, updates), command.At(2, updates)}, always, dist.Refuse
 	return c
 }
 

@@ -27,7 +27,7 @@ const (
 )
 
 var errEmptyBuckets = tsdb + resp.Error("EMPTY would add more than "+strconv.Itoa(series.MaxEmptyBuckets)+
-	" buckets; use a shorter range, a longer bucket or COUNT")
+	" values; use a shorter range, a longer bucket or COUNT")
 
 // errorOf returns the reply for an error of package series.
 func errorOf(err error) resp.Error {

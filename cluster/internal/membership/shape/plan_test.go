@@ -38,7 +38,7 @@ type model struct {
 // newModel takes one word per shard, with the zone of each node. The primary comes first.
 func newModel(t *testing.T, shards string) *model {
 	words := strings.Fields(shards)
-	v := &topology.View{Self: bus.NodeID{1}, Complete: true, HasQuorum: true, FeatureLevel: bus.FeatureLevel2, Assigned: slot.Count, Size: len(words)}
+	v := &topology.View{Self: bus.NodeID{1}, Complete: true, HasQuorum: true, FeatureLevel: bus.FeatureLevel4, Assigned: slot.Count, Size: len(words)}
 	for i, r := range placement.Ranges(len(words)) {
 		for k, zone := range words[i] {
 			id := len(v.Nodes)

@@ -191,6 +191,9 @@ func (b *builder) command(c Command) resp.Error {
 	case dist.MoveMember:
 		b.moveMember(c)
 	default:
+		if c.Cmd.Group == command.TimeSeries {
+			return command.ErrRuleAcrossSlots
+		}
 		return errUnsupported
 	}
 	return ""
