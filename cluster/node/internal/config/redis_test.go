@@ -49,6 +49,9 @@ func notInTheirs(name string) bool {
 	case "bf-error-rate", "bf-initial-size", "bf-expansion-factor",
 		"cf-initial-size", "cf-bucket-size", "cf-max-iterations", "cf-expansion-factor", "cf-max-expansions":
 		return true // of RedisBloom
+	case "ts-retention-policy", "ts-duplicate-policy", "ts-chunk-size-bytes", "ts-encoding", "ts-compaction-policy",
+		"ts-ignore-max-time-diff", "ts-ignore-max-val-diff":
+		return true // of RedisTimeSeries
 	case "cluster-name", "requirepass-file", "requirepass-overlap", "aclfile-auto-reload":
 		return true
 	case "cluster-seeds", "cluster-shards", "cluster-replicas", "cluster-disposable-data":
