@@ -200,6 +200,7 @@ func (o operator) scaleOut() {
 	if o.r.pct(70) {
 		o.call(o.join(p), core.Admin{Kind: core.AdminReplicate, Node: p.id.String()})
 	}
+	from = o.w.byID(o.w.check.newest[from.insp.Shard].Primary.ID) // an earlier CLUSTER FAILOVER may have finished during the joins
 	o.call(from, core.Admin{Kind: core.AdminMoveSlots, Node: p.id.String(), Slots: owned[:len(owned)/2]})
 	o.w.until(o.w.p.T, p.serves)
 }
