@@ -46,6 +46,7 @@ type checker struct {
 	lostAt   map[bus.ShardID]core.Mono // when a shard last gave up a committed write
 	moved    map[bus.ShardID]slotMove
 	floors   map[bus.ShardID]bus.Position // of the last lease request that a voter received
+	renewals map[bus.ShardID]bus.Marker   // the newest marker in any lease request, even one without a floor
 
 	regrouped map[bus.ShardID]core.Mono // when a move of a key group last added a key to a shard, or deleted one from it
 
@@ -100,7 +101,7 @@ func (c *checker) init(w *World) {
 	c.owner, c.slotBy = make([]bus.ShardID, w.p.Keys), make([]slotServed, w.p.Keys)
 	c.last, c.sure = map[bus.ShardID]*write{}, make([]uint64, w.p.Keys)
 	c.moves, c.regrouped = make([]int, w.p.Keys), map[bus.ShardID]core.Mono{}
-	c.floors = map[bus.ShardID]bus.Position{}
+	c.floors, c.renewals = map[bus.ShardID]bus.Position{}, map[bus.ShardID]bus.Marker{}
 	c.handoffs, c.lostAt, c.moved = map[int]handoff{}, map[bus.ShardID]core.Mono{}, map[bus.ShardID]slotMove{}
 }
 

@@ -234,8 +234,13 @@ func (c *checker) received(p *proc, in *core.Input) {
 	if accept, ok := in.Msg.Body.(*bus.Accept); ok {
 		c.cloned.asked(p, &accept.Rec)
 	}
-	if req, ok := in.Msg.Body.(*bus.LeaseReq); ok && req.Floor > 0 {
-		c.floors[req.Shard] = bus.Position{Marker: req.Stat.Marker, Offset: req.Floor}
+	if req, ok := in.Msg.Body.(*bus.LeaseReq); ok {
+		if req.Floor > 0 {
+			c.floors[req.Shard] = bus.Position{Marker: req.Stat.Marker, Offset: req.Floor}
+		}
+		if req.Stat.Marker.Compare(c.renewals[req.Shard]) > 0 {
+			c.renewals[req.Shard] = req.Stat.Marker
+		}
 	}
 	if ping, ok := in.Msg.Body.(*bus.Ping); ok && ping.Stat.Shard == p.insp.Shard && ping.Stat.Flags&bus.StatStuck == 0 {
 		p.heard[in.From] = c.w.now

@@ -152,11 +152,13 @@ func (o operator) recover() {
 // requireProgress checks invariant 29 while nodes are down.
 func (o operator) requireProgress() {
 	w := o.w
-	stalled := func() (violation string, shard bus.ShardID) {
+	stalled := func() (violation string, stalled bus.ShardID) {
 		for _, shard := range w.check.shards {
 			running := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !p.up || p.insp.Shard != shard })
 			switch {
 			case len(running) == 0 || slices.ContainsFunc(running, (*proc).serves) || !w.hasQuorum(isUp):
+			case w.provablyComplete(shard, isUp) && w.waitsAtInheritedFloor(shard):
+				violation, stalled = inheritedFloor, shard // unless another shard has a different failure
 			case w.provablyComplete(shard, isUp):
 				return needlessWait, shard
 			case slices.ContainsFunc(running, func(p *proc) bool { return p.view.Wait.Node.IsZero() }),
@@ -164,7 +166,7 @@ func (o operator) requireProgress() {
 				return unexplainedWait, shard
 			}
 		}
-		return "", shard
+		return violation, stalled
 	}
 	// Probation and quarantine take T each, and silent nodes 2 T. The loads run in parallel.
 	w.until(5*w.p.T+w.p.LoadMax, func() bool { return w.slotsServed() == slot.Count })

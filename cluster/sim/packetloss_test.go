@@ -194,9 +194,6 @@ func TestLastingPacketLossDoesNotUseUpTheExtension(t *testing.T) {
 	require.Less(t, removed, samples/20, lastRemoval(w))
 }
 
-// knownFailure begins a line by which a test tells the sweep of a failure whose cause docs/internals/testing.md lists.
-const knownFailure = "known failure: "
-
 func TestLossyPrimaryWithAWitnessIsReplaced(t *testing.T) {
 	seeds := []uint64{1798936792000006} // here the probes get through again while the replica is still late
 	for i := range uint64(seedCount(2, 2)) {

@@ -80,7 +80,7 @@ func TestSharedStateNeedsJointConsensus(t *testing.T) {
 func TestSharedStateDuringOperations(t *testing.T) {
 	for seed := range uint64(seedCount(4, 1)) {
 		pl := OperatorPlan(*simSeed + seed).with(func(p *Params) { p.sharedState = true })
-		if r := RunOperations(pl, *simTrace); r.Violation != nil {
+		if r := RunOperations(pl, *simTrace); r.Violation != nil && !reportKnown(r.Violation) {
 			t.Errorf("seed %d: %s", pl.Seed, report(pl, r))
 		}
 	}

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // A plan's text lacks the parameters and the runner of the test that drew it, so the prefix of its file selects them.
@@ -64,4 +67,39 @@ func TestStrictShardBelowTheFloorWaitsForAFormerMember(t *testing.T) {
 	require.Equal(t, former.id, primary.view.Wait.Node, w.dump())
 	o.recover()
 	require.Nil(t, w.bad)
+}
+
+// The successor loses its data before it has sent a floor. Its predecessor has every write, but waits for the former member.
+func TestInheritedFloorIsAKnownFailure(t *testing.T) {
+	for name, remedy := range map[string]func(o operator, primary, former *proc){
+		"start": func(_ operator, _, former *proc) { former.start(true) },
+		"takeover": func(o operator, primary, _ *proc) {
+			o.call(primary, core.Admin{Kind: core.AdminFailover, Mode: core.FailoverTakeover})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			pl := outagePlan(2).with(func(p *Params) { p.persistence, p.saveMax, p.LoadMax, p.FsyncAlways = savePoints, 100*p.T, 0, false })
+			pl.Primaries, pl.Replicas, pl.Clients = 3, 2, 0
+			o := beginOperations(pl, *simTrace)
+			w := o.w
+			primary, former, successor := w.procs[0], w.procs[3], w.procs[6]
+			primary.data.append(op{})
+			primary.data.lastWrite = primary.data.offset
+			w.run(w.p.T)
+			o.stop(former)
+			o.stop(primary)
+			w.run(w.p.T / 2)
+			successor.kill(true)
+			successor.start(true)
+			primary.start(true)
+			o.requireProgress()
+			require.NotNil(t, w.bad)
+			require.Equal(t, inheritedFloor, w.bad.Name, w.bad.Text)
+			w.bad = nil
+			remedy(o, primary, former)
+			require.True(t, w.until(5*w.p.T, func() bool { return w.slotsServed() == slot.Count }), w.dump())
+			require.Nil(t, w.bad)
+			require.Zero(t, w.counts.LostWrites)
+		})
+	}
 }
