@@ -12,7 +12,20 @@ type cloneRecords struct {
 	unaware []proposalAt       // the proposals that reached a process before it had saved a record in their place
 	excused []bus.Rec
 	votes   map[*proc]*ballotBox // behind each process's last proposal of itself
-	met     [][2]*proc           // a process, and a twin that it connected to while it could not reach the other twin
+	met     []*twinMeeting
+}
+
+// twinMeeting is a connection that p made with twin while it could not reach the other twin. Its effect outlasts the partition, because
+// p then refuses the other twin as an older process.
+type twinMeeting struct {
+	p, twin *proc
+	later   []recKey // the records that the other twin has saved since, within p's reach; the meeting did not hide them
+}
+
+// cutOff reports whether p cannot reach the other twin, which is running.
+func (m *twinMeeting) cutOff() bool {
+	other, net := m.twin.twin, &m.p.w.net
+	return other != nil && other.up && (!net.passes(m.p, other) || !net.passes(other, m.p))
 }
 
 // proposalAt is a proposed primary and epoch, and the process that received them.
@@ -31,8 +44,14 @@ func (c *cloneRecords) excuses(p *proc, k recKey, first, second *bus.Rec) bool {
 }
 
 func (c *cloneRecords) note(p *proc, k recKey) {
-	if p.w.doubled && !slices.Contains(c.holders[k], p) {
-		c.holders[k] = append(c.holders[k], p)
+	if !p.w.doubled || slices.Contains(c.holders[k], p) {
+		return
+	}
+	c.holders[k] = append(c.holders[k], p)
+	for _, m := range c.met {
+		if m.twin != p && m.twin.id == p.id && !m.cutOff() {
+			m.later = append(m.later, k)
+		}
 	}
 }
 
@@ -65,9 +84,9 @@ func (c *cloneRecords) proposed(p *proc, votes *ballotBox) {
 
 // connected notes a new connection between x and y.
 func (c *cloneRecords) connected(x, y *proc) {
-	for _, pair := range [][2]*proc{{x, y}, {y, x}} {
-		if other := pair[1].twin; other != nil && other.up && (!x.w.net.passes(pair[0], other) || !x.w.net.passes(other, pair[0])) {
-			c.met = append(c.met, pair)
+	for _, m := range []twinMeeting{{p: x, twin: y}, {p: y, twin: x}} {
+		if m.cutOff() {
+			c.met = append(c.met, new(m))
 		}
 	}
 }
@@ -76,7 +95,8 @@ func (c *cloneRecords) connected(x, y *proc) {
 // twin while it was cut off from the other twin, which had saved base. The first twin never saw base. Every quorum needs its node's
 // vote, so that vote seemed to prove that base was not decided. p was a member of the record before base.
 func (c *checker) electedByStaleTwin(p *proc, base, won *bus.Rec) bool {
-	holders := c.cloned.holders[recKey{base.Shard, base.Epoch, base.Seq}]
+	key := recKey{base.Shard, base.Epoch, base.Seq}
+	holders := c.cloned.holders[key]
 	received := func(q *proc, r *bus.Rec) bool {
 		return slices.Contains(c.cloned.unaware, proposalAt{q, r.Primary, r.Epoch})
 	}
@@ -85,13 +105,13 @@ func (c *checker) electedByStaleTwin(p *proc, base, won *bus.Rec) bool {
 	if box == nil || base.Seq != 0 || slices.ContainsFunc(holders, knew) || !c.recordBefore(base).Has(bus.NewMember(p.id, p.insp.Inc)) {
 		return false
 	}
-	return slices.ContainsFunc(c.cloned.met, func(pair [2]*proc) bool {
-		stale := pair[1]
+	return slices.ContainsFunc(c.cloned.met, func(m *twinMeeting) bool {
+		stale := m.twin
 		vote := slices.Index(box.from, stale.id)
 		votedWithoutBase := vote >= 0 && base.Newer(&box.recs[vote]) && received(stale, won) && !received(stale, base)
 		twinHasBase := slices.ContainsFunc(holders, func(q *proc) bool { return q != stale && q.id == stale.id })
 		needed := !p.voterSet().quorum(func(id bus.NodeID) bool { return id != stale.id })
-		return pair[0] == p && votedWithoutBase && twinHasBase && needed
+		return m.p == p && !slices.Contains(m.later, key) && votedWithoutBase && twinHasBase && needed
 	})
 }
 
