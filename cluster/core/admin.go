@@ -158,7 +158,7 @@ func (m *Machine) forget(a *Admin) string {
 	case m.isReplica() && m.myPrimary() == p.row.ID && !a.Replaced:
 		return "ERR Can't forget my master!"
 	}
-	m.remove(p.row.ID, m.cfg.BanTime)
+	m.remove(p.row.ID, m.banTimeOf(p))
 	m.news.add(news{ban: p.row.ID}, true)
 	return ""
 }
