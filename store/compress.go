@@ -203,7 +203,7 @@ type nodeMigration struct {
 // firstMigrationBytes is the work that a pass spends on a list or stream when it reaches the key.
 const firstMigrationBytes = 8 << 10
 
-// ReviewDictionaries replaces an outdated dictionary, and requests a pass of Recompress if old ones are kept for only a few values.
+// ReviewDictionaries replaces an outdated dictionary, and requests a pass of Recompress if old ones may no longer be worth keeping.
 // It needs no Txn.
 func (s *Store) ReviewDictionaries() {
 	if s.codec.Drain(s.UsedBytes()) {
@@ -217,7 +217,7 @@ func (s *Store) RecompressDue(stripe int) bool {
 	return requested != 0 && s.stripes[stripe].recompressed.Load() != requested
 }
 
-// Recompress visits about budget keys of a stripe, which must be held. It moves values off wasteful dictionaries, and compresses plain
+// Recompress visits about budget keys of a stripe, which must be held. It moves values off old dictionaries, and compresses plain
 // values in the first pass after SetCompression. It reports whether the pass has more to do.
 func (t *Txn) Recompress(stripe, budget int) (more bool) {
 	t.rearranging()
@@ -247,8 +247,9 @@ func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
 	if entryFlags(b)&flagCompressed == 0 {
 		return t.beginMigration(st, space, b) + t.scanPlain(st, space, b)
 	}
-	if !st.codec.Draining(st.payload(b)) {
-		return 0
+	move, work := st.codec.ShouldMove(&t.compressed, st.payload(b))
+	if !move {
+		return work
 	}
 	var p place
 	t.s.findKey(&p, space, entryKey(b))
@@ -258,10 +259,10 @@ func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
 	} else {
 		p.recode(enc, text, 0)
 	}
-	return len(text)
+	return work + len(text)
 }
 
-// beginMigration moves the first nodes of b off wasteful dictionaries if b is a list or stream, and leaves the others to
+// beginMigration moves the first nodes of b off old dictionaries if b is a list or stream, and leaves the others to
 // resumeMigration. It returns the work done in bytes.
 func (t *Txn) beginMigration(st *stripe, space int, b block) (work int) {
 	next, work := t.migrateNodes(st, b, 0, firstMigrationBytes)

@@ -9,9 +9,9 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// pinDictionaries appends a few nodes to key with each of many dictionaries, which nothing else uses afterwards. It returns the elements.
-func pinDictionaries(r *records, key []byte) (model []string) {
-	const generations, perGeneration, records = 40, 80, 200
+// pinDictionaries appends elements to key with each of many dictionaries, which nothing else uses afterwards. It returns the elements.
+func pinDictionaries(r *records, key []byte, perGeneration int) (model []string) {
+	const generations, records = 40, 200
 	for range generations {
 		r.fill(records)
 		r.pass(2100)
@@ -40,7 +40,7 @@ func TestListsAndStreamsReleaseWastefulDictionaries(t *testing.T) {
 		t.Run(typ.String(), func(t *testing.T) {
 			r, key := newRecords(t, 9), []byte("key")
 			withAll(r.Store, func(x *Txn) { x.SetObject(key, emptyObject(typ), NoExpire) })
-			model := pinDictionaries(r, key)
+			model := pinDictionaries(r, key, 80)
 			var clone value.Object
 			withAll(r.Store, func(x *Txn) {
 				o, _ := x.Edit(key)
@@ -77,11 +77,34 @@ func TestListsAndStreamsReleaseWastefulDictionaries(t *testing.T) {
 	}
 }
 
+// Each dictionary saves more than its own size here, but the nodes also compress without one.
+func TestAuditReleasesTheDictionariesThatAStreamDoesNotNeed(t *testing.T) {
+	r, key := newRecords(t, 9), []byte("key")
+	withAll(r.Store, func(x *Txn) { x.SetObject(key, emptyObject(value.Stream), NoExpire) })
+	model := pinDictionaries(r, key, 1500)
+	before := r.CompressionStats()
+	require.Greater(t, before.SavedBytes, 2*before.Bytes)
+	used := r.UsedBytes() + before.Bytes
+
+	for range 2 { // the audit, and then the move
+		r.ReviewDictionaries()
+		r.pass(1100)
+	}
+
+	after := r.CompressionStats()
+	require.LessOrEqual(t, after.Dictionaries, int64(1))
+	require.Less(t, r.UsedBytes()+after.Bytes, used)
+	withAll(r.Store, func(x *Txn) {
+		o, _ := x.Edit(key)
+		require.Equal(t, model, elementsOf(o))
+	})
+}
+
 func TestMigrationOfNodesSurvivesEditsBetweenItsSteps(t *testing.T) {
 	for _, typ := range []value.Type{value.List, value.Stream} {
 		r, key := newRecords(t, 9), []byte("key")
 		withAll(r.Store, func(x *Txn) { x.SetObject(key, emptyObject(typ), NoExpire) })
-		model := pinDictionaries(r, key)
+		model := pinDictionaries(r, key, 80)
 		r.ReviewDictionaries()
 		stripe := int(r.SpotOf(key).Slot & r.stripeMask)
 		for r.RecompressDue(stripe) {

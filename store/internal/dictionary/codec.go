@@ -34,8 +34,6 @@ const (
 	maxDictionaries = 128
 	// One value in sampleEvery is sampled. After maxFailures samples in a row have not shrunk, other values of that size are not tried.
 	sampleEvery, maxFailures = 32, 256
-	// Wasteful dictionaries justify a pass over all values when they take drainBytes plus a drainShare of the data.
-	drainBytes, drainShare = 256 << 10, 2048
 	// turnoverFactor times the size of a dictionary must be deleted or overwritten before it is worth learning again.
 	turnoverFactor = 256
 )
@@ -45,11 +43,13 @@ type dictionary struct {
 	id       int                     // immutable
 	content  atomic.Pointer[content] // written under learner.mu, while the dictionary is current
 	draining atomic.Bool             // see Codec.Drain
+	audited  atomic.Bool             // set by Codec.Drain; see Codec.ShouldMove
 	_        [64]byte                // keeps the counters off the cache line that reads use
 
 	refs              atomic.Int64 // values, plus one while current. Zero is final.
 	saved             atomic.Int64 // bytes, over those values
 	written, released atomic.Int64 // compressed bytes, since its creation
+	measured, growth  atomic.Int64 // compressed bytes that the audit has seen, and how much longer they are without a dictionary
 }
 
 func newDictionary() *dictionary {
@@ -61,11 +61,14 @@ func newDictionary() *dictionary {
 
 func (d *dictionary) size() int64 { return d.content.Load().bytes() }
 
+// heldBytes returns the compressed bytes of the values that use d.
+func (d *dictionary) heldBytes() int64 { return d.written.Load() - d.released.Load() }
+
 func (d *dictionary) wasteful() bool { return d.saved.Load() < d.size() }
 
 // suits reports whether d has at least halved a value, and compressed it nearly as well as the values that it holds.
 func (d *dictionary) suits(original, compressed int) bool {
-	held := float64(d.written.Load() - d.released.Load())
+	held := float64(d.heldBytes())
 	usual := float64(original) * held / (held + float64(d.saved.Load()))
 	return 2*compressed <= original && float64(compressed) <= usual*1.25
 }
@@ -337,39 +340,6 @@ func (c *Codec) held(d *dictionary) bool { return d == c.plain || d == c.learner
 func (c *Codec) shouldReplace(d *dictionary) bool {
 	const mostCredits = 3 // a wasteful one stops growing at two, and its last step adds a quarter
 	return d.wasteful() && d.size() > mostCredits*c.credit() || d.outdated() && c.count.Load() < maxDictionaries/2
-}
-
-// Drain supersedes an outdated dictionary. It marks the superseded ones that save less than their own size, once there are enough of
-// them. If it reports true, the caller should replace all values that are Draining, which frees more memory than it can take.
-func (c *Codec) Drain(dataBytes int64) bool {
-	if d := c.learner.current.Load(); d != c.plain && c.shouldReplace(d) {
-		c.learner.restart(c)
-	}
-	if c.mode.Load() == retaining {
-		if values, _, _ := c.Usage(); values == 0 {
-			c.mode.CompareAndSwap(retaining, off)
-		}
-	}
-	var wasteful []*dictionary
-	var waste int64
-	for d := range c.all {
-		if !c.held(d) && !d.draining.Load() && d.wasteful() {
-			wasteful, waste = append(wasteful, d), waste+d.size()
-		}
-	}
-	if waste < drainBytes+dataBytes/drainShare && len(wasteful) < maxDictionaries/4 {
-		return false
-	}
-	for _, d := range wasteful {
-		d.draining.Store(true)
-	}
-	return true
-}
-
-// Draining reports whether Drain has marked the dictionary of a compressed value.
-func (c *Codec) Draining(data []byte) bool {
-	d, _ := c.split(data)
-	return d.draining.Load()
 }
 
 // Usage returns the number of compressed values, the bytes by which they are shorter, and the number of dictionaries.

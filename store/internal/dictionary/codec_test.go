@@ -116,6 +116,31 @@ func TestDrainThresholdRisesWithTheData(t *testing.T) {
 	require.True(t, c.Drain(1000))
 }
 
+func TestAuditKeepsDictionariesThatTheirValuesNeed(t *testing.T) {
+	k, r := newKeyspace(), rand.New(rand.NewPCG(1, 2))
+	for generation := range drainCount {
+		header := letters(r, 1000)
+		for i := range 300 {
+			k.set(300*generation+i, slices.Concat(header, letters(r, 20)))
+		}
+		k.learner.restart(k.Codec)
+	}
+	pass := func() (total int) {
+		for _, data := range k.data {
+			if data != nil {
+				move, work := k.ShouldMove(&k.buf, data)
+				require.False(t, move)
+				total += work
+			}
+		}
+		return total
+	}
+	require.True(t, k.Drain(0))
+	require.Positive(t, pass())
+	require.False(t, k.Drain(0))
+	require.Zero(t, pass(), "each dictionary gets one audit")
+}
+
 func TestACodecThatIsOffFindsTheDictionaryOfAValue(t *testing.T) {
 	k, r := newKeyspace(), rand.New(rand.NewPCG(1, 2))
 	var texts [][]byte

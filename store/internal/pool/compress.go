@@ -19,7 +19,7 @@ type Segmented interface {
 	EachPendingNode(fn func(text []byte))
 	// CompressNodes tries pending nodes of about budget bytes, and returns the work done in bytes. REQUIRES: the owner is attached.
 	CompressNodes(buf *dictionary.Buffer, budget int) (work int)
-	// MigrateNodes applies Owner.Migrate to the nodes whose dictionary is draining. It starts at a cursor (0 at first) and stops after
+	// MigrateNodes applies Owner.Migrate to the nodes that Codec.ShouldMove selects. It starts at a cursor (0 at first) and stops after
 	// about budget bytes. It returns the next cursor, or 0 at the end, and the work done in bytes. If nodes are removed between calls,
 	// it may skip others. REQUIRES: the owner is attached, and budget > 0.
 	MigrateNodes(buf *dictionary.Buffer, cursor uint64, budget int) (next uint64, work int)

@@ -90,7 +90,13 @@ func (l *List) MigrateNodes(buf *dictionary.Buffer, cursor uint64, budget int) (
 			return uint64(k), work
 		}
 		work += pool.NodeVisitBytes
-		if nd := l.row.at(k); nd.coded && l.owner.Codec().Draining(nd.mem) {
+		nd := l.row.at(k)
+		if !nd.coded {
+			continue
+		}
+		move, encoded := l.owner.Codec().ShouldMove(buf, nd.mem)
+		work += encoded
+		if move {
 			work += nd.size()
 			l.migrate(buf, k)
 		}

@@ -143,7 +143,12 @@ func (s *Stream) MigrateNodes(buf *dictionary.Buffer, cursor uint64, budget int)
 		}
 		work += pool.NodeVisitBytes
 		old := s.nodes.at(at)
-		if !old.compressed() || !s.owner.Codec().Draining(old.pack) {
+		if !old.compressed() {
+			continue
+		}
+		move, encoded := s.owner.Codec().ShouldMove(buf, old.pack)
+		work += encoded
+		if !move {
 			continue
 		}
 		pack, text, compressed := s.owner.Migrate(buf, old.pack)
