@@ -64,7 +64,7 @@ func TestOnlyLoadedScriptsArePinned(t *testing.T) {
 	loaded := endpoint.Must("SCRIPT", "LOAD", "return 'loaded'")
 	generateScripts(t, endpoint, 0, 1100) // more than an entry node remembers
 	for _, n := range c.Nodes {
-		require.LessOrEqual(t, n.Number("number_of_cached_scripts"), 501)
+		require.LessOrEqual(t, n.Number("number_of_cached_scripts"), 2*500+1)
 	}
 
 	t.Log("a new owner gets both kinds of script from the entry node")
@@ -84,6 +84,31 @@ func TestOnlyLoadedScriptsArePinned(t *testing.T) {
 	generateScripts(t, endpoint, 3000, 400)
 	for i := 3000; i < 3400; i += 7 {
 		require.Equal(t, strconv.Itoa(i), endpoint.Do("EVALSHA", lua.Digest(fmt.Append(nil, "return ", i)), 1, "b"))
+	}
+}
+
+// An application's script may be rare on one shard, where a standalone server would see it constantly and keep it.
+func TestScriptsThatRunOnceDoNotEvictReusedOnes(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	endpoint, keys := c.at(1), []string{"a", "b", "c"}
+	digest := lua.Digest([]byte("return 'reused'"))
+	conn := endpoint.Dial() // a new connection could use another link, which would load the script again
+	callOnEachShard := func() {
+		for _, key := range keys {
+			require.Equal(t, "reused", ask(t, conn, "EVALSHA", digest, 1, key), key)
+		}
+	}
+	endpoint.Must("EVAL", "return 'reused'", 1, "a")
+	callOnEachShard()
+	var generated [][]string
+	for i := range 600 * len(keys) {
+		generated = append(generated, []string{"EVAL", fmt.Sprint("return ", i), "1", keys[i%len(keys)]})
+	}
+	endpoint.Send(generated...)
+	callOnEachShard()
+	for _, n := range c.Nodes {
+		require.Equal(t, 501, n.Number("number_of_cached_scripts"))
 	}
 }
 

@@ -30,7 +30,7 @@ type Options struct {
 	// MemoryLimit is how many bytes the values of one machine may take; 0 is no bound.
 	MemoryLimit func() int64
 	// CacheLimit is how many bytes the compiled code of scripts and stateless libraries may take, and separately the source
-	// of the scripts sent with EVAL.
+	// of the scripts sent with EVAL, and that of the scripts of CompileReused.
 	// The newest script is kept even if it is larger. 0 is no bound.
 	CacheLimit func() int64
 	// Log takes what scripts say with redis.log.
@@ -51,9 +51,8 @@ type Engine struct {
 
 	mu               sync.Mutex
 	scripts          map[string]*Script // by SHA1 in lower-case hex
-	recent           Script             // ring of scripts that may be evicted: recent.next was used last
-	evictIt          int                // how many they are
-	evalBytes        int64              // of their source
+	evaluated        scriptLRU          // the scripts of EVAL
+	reused           scriptLRU          // see CompileReused
 	compiled         list.List          // of *code, oldest first; see compiled.go
 	codeBytes        int64              // of the scripts among it
 	libraryCodeBytes int64              // of the libraries among it
@@ -87,7 +86,8 @@ func New(o Options) *Engine {
 	}
 	e := &Engine{o: o, scripts: map[string]*Script{}}
 	e.libs.Store(noLibraries())
-	e.recent.prev, e.recent.next = &e.recent, &e.recent
+	e.evaluated.reset()
+	e.reused.reset()
 	return e
 }
 
@@ -108,7 +108,7 @@ func (e *Engine) CacheBytes() int64 { return e.bytes.Load() }
 func (e *Engine) LoadedBytes() int64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.bytes.Load() - e.codeBytes - e.evalBytes
+	return e.bytes.Load() - e.codeBytes - e.evaluated.bytes - e.reused.bytes
 }
 
 const shaLen = 40
@@ -135,32 +135,32 @@ func (e *Engine) Find(sha []byte) *Script {
 		return nil
 	}
 	e.cache.entry(low[:]).Store(s)
-	if !s.loaded && e.recent.next != s {
-		s.unlink()
-		e.linkLocked(s)
+	if lru := s.lru; lru != nil {
+		lru.remove(s)
+		lru.push(s)
 	}
 	return s
 }
 
-func (s *Script) unlink() {
-	s.prev.next, s.next.prev = s.next, s.prev
-	s.prev, s.next = nil, nil
-}
-
-// linkLocked makes s the script used last.
-func (e *Engine) linkLocked(s *Script) {
-	s.prev, s.next = &e.recent, e.recent.next
-	s.next.prev = s
-	e.recent.next = s
-}
-
 // Compile returns the script with this text, from the cache or new. load: it came by SCRIPT LOAD.
 func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
+	if load {
+		return e.add(body, nil)
+	}
+	return e.add(body, &e.evaluated)
+}
+
+// CompileReused is Compile for a script that a client has sent to another node with EVAL, and now calls by its digest. Only other such
+// scripts evict it. A script that is in constant use may be rare on this shard, where those that run once would soon displace it.
+func (e *Engine) CompileReused(body []byte) (*Script, resp.Error) { return e.add(body, &e.reused) }
+
+// add caches a script in a list, or pins it if that is nil. It never makes a cached script easier to evict.
+func (e *Engine) add(body []byte, to *scriptLRU) (*Script, resp.Error) {
 	sha := Digest(body)
 	if s := e.Find([]byte(sha)); s != nil {
-		if load {
+		if to != &e.evaluated {
 			e.mu.Lock()
-			e.pinLocked(s)
+			e.promoteLocked(s, to)
 			e.mu.Unlock()
 		}
 		return s, ""
@@ -172,43 +172,47 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if there := e.scripts[sha]; there != nil { // another loop was quicker
-		if load {
-			e.pinLocked(there)
+		if to != &e.evaluated {
+			e.promoteLocked(there, to)
 		}
 		return there, ""
 	}
 	e.scripts[sha] = s
 	e.bytes.Add(s.bytes())
-	if s.loaded = load; load {
+	if to == nil {
 		return s, "" // applications load many scripts that they never run, so the code is not kept yet
 	}
-	e.cache.clear()
-	e.linkLocked(s)
-	e.evictIt++
-	e.evalBytes += s.bytes()
-	for limit := e.cacheLimit(); e.evictIt > evalScripts || e.evictIt > 1 && e.evalBytes > limit; {
-		e.evictLocked(e.recent.prev)
-	}
+	e.insertLocked(s, to)
 	e.keepCodeLocked(&s.code, proto)
 	return s, ""
 }
 
+// insertLocked adds a script to a list, and evicts the oldest ones beyond the limits.
+func (e *Engine) insertLocked(s *Script, to *scriptLRU) {
+	e.cache.clear()
+	to.push(s)
+	for limit := e.cacheLimit(); to.count > evalScripts || to.count > 1 && to.bytes > limit; {
+		e.evictLocked(to.oldest())
+	}
+}
+
 func (e *Engine) evictLocked(s *Script) {
-	s.unlink()
+	s.lru.remove(s)
 	e.dropCodeLocked(&s.code)
 	delete(e.scripts, s.SHA)
 	e.bytes.Add(-s.bytes())
-	e.evalBytes -= s.bytes()
-	e.evictIt--
 	e.evicted++
 }
 
-// pinLocked exempts a script from eviction. A flushed script keeps its stale links, which must not be followed.
-func (e *Engine) pinLocked(s *Script) {
-	if s.loaded = true; s.prev != nil && e.scripts[s.SHA] == s {
-		s.unlink()
-		e.evictIt--
-		e.evalBytes -= s.bytes()
+// promoteLocked moves a script to another list, or pins it if that is nil. A flushed script keeps its stale links, which must not be
+// followed.
+func (e *Engine) promoteLocked(s *Script, to *scriptLRU) {
+	if s.lru == nil || s.lru == to || e.scripts[s.SHA] != s {
+		return
+	}
+	s.lru.remove(s)
+	if to != nil {
+		e.insertLocked(s, to)
 	}
 }
 
@@ -217,9 +221,9 @@ func (e *Engine) Flush() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.scripts = map[string]*Script{}
-	e.recent.prev, e.recent.next = &e.recent, &e.recent
+	e.evaluated.reset()
+	e.reused.reset()
 	e.dropCodeIfLocked(func(c *code) bool { return c.library == nil })
-	e.evictIt, e.evalBytes = 0, 0
 	e.bytes.Store(0)
 	e.cache.clear()
 	e.dropLocked(false)

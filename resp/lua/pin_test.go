@@ -32,7 +32,7 @@ func TestPinningAFlushedScriptKeepsEvictionIntact(t *testing.T) {
 	found, _ := e.Compile([]byte("return 'found'"), false)
 	e.Flush()
 	e.mu.Lock()
-	e.pinLocked(found)
+	e.promoteLocked(found, nil)
 	e.mu.Unlock()
 	for i := range 2 * evalScripts {
 		_, _ = e.Compile(fmt.Appendf(nil, "return %d", i), false)

@@ -60,8 +60,8 @@ type Script struct {
 	strays atomic.Bool // it touched slots other than that of its keys
 
 	// Guarded by Engine.mu.
-	loaded     bool    // by SCRIPT LOAD: never evicted
-	prev, next *Script // in the order of last use, when not loaded
+	lru        *scriptLRU // nil after SCRIPT LOAD, whose scripts are never evicted
+	prev, next *Script    // in lru
 }
 
 // Strays reports whether the script touched slots other than that of its keys.

@@ -41,12 +41,16 @@ func (f *family) noRoomForScript(c *command.Ctx, body []byte) bool {
 }
 
 func (f *family) scriptLoad(c *command.Ctx) {
-	pins := !loadsEvictable(c)
-	if pins && f.noRoomForScript(c, c.Argv[2]) {
-		c.Fail(resp.ErrOOM)
-		return
+	var s *lua.Script
+	var err resp.Error
+	switch body := c.Argv[2]; {
+	case loadsEvictable(c):
+		s, err = f.Engine.CompileReused(body)
+	case f.noRoomForScript(c, body):
+		err = resp.ErrOOM
+	default:
+		s, err = f.Engine.Compile(body, true)
 	}
-	s, err := f.Engine.Compile(c.Argv[2], pins)
 	if err != "" {
 		c.Fail(err)
 		return
