@@ -16,6 +16,9 @@ const (
 	// frozenAckTimeouts is the length, in ack timeouts, of a stall that ordinary packet loss does not explain. By default it is
 	// 3 s, in which TCP loses one segment four times.
 	frozenAckTimeouts = 6
+	// calmAckTimeouts is for how many ack timeouts of a stall the links must stay reliable to end the extension. A few probes get
+	// through despite packet loss, but the 50 of this period do not.
+	calmAckTimeouts = 2
 )
 
 // lateSpell is a series of stalls of one replica. They share one extension, so a replica that catches up between its stalls
@@ -29,6 +32,7 @@ type lateSpell struct {
 	countedFrom Mono // the start of the spell, or when the other voters last failed to answer in time
 
 	excusedBy []bus.NodeID // the voters whose unreliable links have extended the wait
+	excusedAt Mono         // when they last did
 	usedUp    bool         // the extension is over
 }
 
@@ -45,7 +49,8 @@ func (s *lateSpell) observe(late bool, now, ackTimeout Mono) {
 	s.late = late
 }
 
-func (s *lateSpell) excuse(voters []bus.NodeID) {
+func (s *lateSpell) excuse(voters []bus.NodeID, now Mono) {
+	s.excusedAt = now
 	s.excusedBy = append(s.excusedBy, voters...)
 	sortIDs(s.excusedBy)
 	s.excusedBy = slices.Compact(s.excusedBy)
@@ -103,8 +108,11 @@ func (l *leader) extendsWait(q *peer, spell *lateSpell) bool {
 	if spell.usedUp {
 		return false
 	}
-	spell.excuse(l.suspectedLinks(q.row.ID))
-	return len(spell.excusedBy) > 0 // a few probes that get through do not show that the loss has ended
+	if voters := l.suspectedLinks(q.row.ID); len(voters) > 0 {
+		spell.excuse(voters, l.now)
+	}
+	calm := l.now - max(spell.excusedAt, spell.stallSince)
+	return len(spell.excusedBy) > 0 && calm < calmAckTimeouts*l.ackTimeout()
 }
 
 // replicaFrozen reports whether q has long been silent on both of its connections, while a quorum has answered every probe within

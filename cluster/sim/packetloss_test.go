@@ -159,6 +159,20 @@ func TestFrozenReplicaIsRemovedDespiteABusyVoter(t *testing.T) {
 	}
 }
 
+func TestExtensionEndsSoonAfterOneLateProbe(t *testing.T) {
+	o, primary, replica, witness := witnessedShard(t, 1)
+	w := o.w
+	w.run(w.p.T)
+	w.net.stall[primary.i][replica.i] = core.Never
+	for _, voter := range []*proc{replica, witness} {
+		voter.paused, voter.touched = w.now+700*ms, core.Never
+	}
+	blocked := blockedTime(w, w.p.T)
+	require.Nil(t, w.bad)
+	require.Less(t, blocked, 3*core.Second)
+	require.Contains(t, lastRemoval(w), "extended the wait")
+}
+
 func TestStallingReplicaGetsOneExtension(t *testing.T) {
 	for name, c := range map[string]struct{ witnessStall, replicaStall, limit core.Mono }{
 		"short stalls": {150 * ms, 2 * core.Second, 18 * core.Second},
