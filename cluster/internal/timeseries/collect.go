@@ -109,6 +109,9 @@ func (c *collector) collectStripe(stripe int) error {
 	c.lock(stripe)
 	defer c.unlock()
 	candidates := c.txn.AppendLabeled(nil, stripe, c.filter)
+	if len(candidates) == 0 {
+		return nil
+	}
 	held := int64(len(candidates)) * seenBytes
 	if err := c.Reserve(held); err != nil {
 		return err
