@@ -65,6 +65,31 @@ func (t *Txn) Series(key []byte) *series.Series {
 	return nil
 }
 
+// RulesAcrossSlots counts the compaction rules whose keys are in different slots, and returns the keys of one. It needs no Txn.
+func (s *Store) RulesAcrossSlots(nowMs int64) (count int, source, destination string) {
+	var t Txn
+	for stripe := range s.stripes {
+		if !s.MayHaveSeries(stripe) {
+			continue
+		}
+		t.BeginStripe(s, nowMs, stripe)
+		groups := s.Groups()
+		for _, o := range s.stripes[stripe].objects {
+			x := value.SeriesOf(o)
+			if x == nil {
+				continue
+			}
+			for i := range x.Rules {
+				if to := x.Rules[i].Destination; groups.OfString(to) != groups.OfString(x.Key) {
+					count, source, destination = count+1, x.Key, to
+				}
+			}
+		}
+		t.End()
+	}
+	return count, source, destination
+}
+
 // SplitsRule returns a key that would leave the slot of a series to which a compaction rule links it. REQUIRES: Scan has returned true.
 func (r *Regrouping) SplitsRule() (key string, splits bool) {
 	r.Each(func(db int, e Entry) {

@@ -190,6 +190,28 @@ func TestRulesStayInOneSlot(t *testing.T) {
 	require.Equal(t, "1", e.Do("COPY", "{b}0:sums", "{a}copy"))
 }
 
+func TestLoadedRulesAcrossSlotsAreReported(t *testing.T) {
+	t.Parallel()
+	standalone := proc.NewNode(t, "--save", "").Start()
+	m := createMeters(standalone, 2, "g:%d")
+	createMeters(standalone, 1, "{tagged}%d")
+	standalone.Must("TS.ALTER", "{tagged}0:sums", "LABELS", "kind", "other")
+	standalone.Shutdown("SAVE")
+
+	n := proc.NewNode(t, "--save", "", "--cluster-enabled", "yes")
+	n.WriteFile("dump.rdb", standalone.ReadFile("dump.rdb"))
+	n.Start()
+	n.AwaitOutput("The loaded data has 2, such as the one from g:")
+	var claims [][]string // the node has claimed the slots of its keys
+	for s := range slot.Count {
+		claims = append(claims, proc.Words("CLUSTER", "ADDSLOTS", s))
+	}
+	n.Send(claims...)
+	n.MustRetry("KEYGROUP", "ADD", "g", "g:")
+	m.add(t, n)
+	m.check(n)
+}
+
 func TestLabelQueriesRespectKeyPermissionsAndDatabases(t *testing.T) {
 	t.Parallel()
 	_, endpoints := startShards(t, "--cluster-databases", "2")

@@ -250,6 +250,7 @@ func (c *Mode) Loaded() {
 	c.Spawn(func() { c.relay.run(c.disp, c.Quit) })
 	c.groups.Start()
 	c.Spawn(c.transfers.ClaimLoaded)
+	c.Spawn(c.warnOfRulesAcrossSlots)
 	c.Spawn(c.formation.run)
 	c.Spawn(func() { c.shape.Run(c.Quit) })
 }
