@@ -88,7 +88,7 @@ func TestOnlyLoadedScriptsArePinned(t *testing.T) {
 }
 
 // An application's script may be rare on one shard, where a standalone server would see it constantly and keep it.
-func TestScriptsThatRunOnceDoNotEvictReusedOnes(t *testing.T) {
+func TestScriptInUseSurvivesGeneratedOnes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0)
 	endpoint, keys := c.at(1), []string{"a", "b", "c"}
@@ -110,6 +110,15 @@ func TestScriptsThatRunOnceDoNotEvictReusedOnes(t *testing.T) {
 	for _, n := range c.Nodes {
 		require.Equal(t, 501, n.Number("number_of_cached_scripts"))
 	}
+
+	t.Log("the generated scripts are reused too")
+	endpoint.Must("EVAL", "return 'reused'", 1, "a") // the entry node has forgotten it
+	callOnEachShard()
+	for first := 2000; first < 4200; first += 100 {
+		generateScripts(t, endpoint, first, 100)
+		require.Equal(t, "reused", ask(t, conn, "EVALSHA", digest, 1, "a"))
+	}
+	callOnEachShard()
 }
 
 func TestScriptsBesideAMemberThatPinsAll(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"crypto/sha1" //nolint:gosec // EVALSHA names scripts by SHA-1
 	"encoding/hex"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/sextantdb/sextant/resp/command"
@@ -21,15 +23,20 @@ const (
 	maxScriptBytes = 8 << 20
 )
 
+// reloadAfter is the number of new scripts from EVAL after which the links carry an evictable script again. An owner may have evicted
+// it by then, although it is in constant use on other shards. Owners keep 500, but also get those of other entry nodes.
+const reloadAfter = 128
+
 type scriptID [sha1.Size]byte
 
-// script is immutable, except for used.
+// script is immutable, except for lastUse.
 type script struct {
-	id     scriptID
-	body   []byte
-	pinned bool   // a client has sent it with SCRIPT LOAD, so the owners must not evict it
-	serial uint64 // changes when the links must carry the script again
-	used   bool   // EVALSHA has named it since the last eviction; guarded by scriptCache.mu
+	id         scriptID
+	body       []byte
+	pinned     bool   // a client has sent it with SCRIPT LOAD, so the owners must not evict it
+	serial     uint64 // changes when the links must carry the script again
+	generation uint64 // scriptSet.generation when it got that serial number
+	lastUse    uint64 // see scriptCache.uses; guarded by scriptCache.mu
 }
 
 // scriptCache has a set for each way to send a script, so that scripts generated for EVAL do not displace those of SCRIPT LOAD.
@@ -37,33 +44,40 @@ type scriptCache struct {
 	mu                sync.Mutex // guards the rest
 	pinned, evictable scriptSet
 	serial            uint64
+	uses              uint64 // counts the calls that have sent or named a script
 }
 
 type scriptSet struct {
-	byID  map[scriptID]*script
-	bytes int
+	byID       map[scriptID]*script
+	bytes      int
+	generation uint64 // counts the scripts that were new to the set
 }
 
 // put adds a script, or replaces the entry for the same text.
 func (s *scriptSet) put(added *script) {
+	added.generation = s.generation
 	if s.byID[added.id] != nil {
 		s.byID[added.id] = added
 		return
 	}
 	for len(s.byID) >= maxScripts || s.bytes+len(added.body) > maxScriptBytes {
-		for _, old := range s.byID {
-			if !old.used {
-				delete(s.byID, old.id)
-				s.bytes -= len(old.body)
-			}
-			old.used = false
-		}
+		s.evictOldest()
 	}
 	if s.byID == nil {
 		s.byID = map[scriptID]*script{}
 	}
 	s.byID[added.id] = added
 	s.bytes += len(added.body)
+	s.generation++
+}
+
+// evictOldest removes the quarter of the scripts that have been unused for the longest time.
+func (s *scriptSet) evictOldest() {
+	byAge := slices.SortedFunc(maps.Values(s.byID), func(a, b *script) int { return cmp.Compare(a.lastUse, b.lastUse) })
+	for _, old := range byAge[:(len(byAge)+3)/4] {
+		delete(s.byID, old.id)
+		s.bytes -= len(old.body)
+	}
 }
 
 // observe learns from a command that the client may run, and returns the script that the command needs, or nil.
@@ -101,9 +115,16 @@ func (s *scriptCache) find(name []byte) *script {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	found := cmp.Or(s.pinned.byID[id], s.evictable.byID[id])
-	if found != nil {
-		found.used = true
+	if found == nil {
+		return nil
 	}
+	if !found.pinned && s.evictable.generation-found.generation > reloadAfter {
+		s.serial++
+		found = &script{id: id, body: found.body, serial: s.serial}
+		s.evictable.put(found)
+	}
+	s.uses++
+	found.lastUse = s.uses
 	return found
 }
 
@@ -119,9 +140,10 @@ func (s *scriptCache) add(body []byte, pinned bool) {
 		return
 	}
 	s.serial++
-	added := &script{id: id, pinned: pinned, serial: s.serial}
+	s.uses++
+	added := &script{id: id, pinned: pinned, serial: s.serial, lastUse: s.uses}
 	if old := s.evictable.byID[id]; old != nil {
-		added.body, added.used = old.body, old.used
+		added.body = old.body
 	} else {
 		added.body = bytes.Clone(body)
 	}
