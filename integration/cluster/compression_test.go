@@ -70,6 +70,7 @@ func TestDataThatFitsOnlyCompressed(t *testing.T) {
 	for _, load := range loads {
 		first.Must("CONFIG", "SET", "value-compression", "no")
 		require.Contains(t, g.ToolFails(load...), "would receive about")
+		require.Contains(t, g.Tool(append(load, "--ignore-capacity", "--dry-run")...), "its keys fit only compressed")
 		first.Must("CONFIG", "SET", "value-compression", "yes")
 		g.Tool(load...)
 		holds(first)
@@ -102,6 +103,26 @@ func TestDataThatFitsOnlyCompressed(t *testing.T) {
 	source.Restart()
 	holds(source)
 	source.Must("SET", "room", "left")
+}
+
+// The estimate measures a tenth of these keys, and all of them go to one shard.
+func TestImportEstimateFollowsAHashTag(t *testing.T) {
+	t.Parallel()
+	const keys, room = 200_000, 16 << 20
+	for prefix, fits := range map[string]bool{"key": true, inSlot0("key"): false} {
+		from, to := startPeer(t, proc.PinnedRedis(t), "--enable-debug-command", "yes"), newGrid(t, 3)
+		to.formOurs(0)
+		from.Must("DEBUG", "POPULATE", keys, prefix, 100)
+		for _, n := range to.Nodes {
+			n.Must("CONFIG", "SET", "maxmemory", n.Number("used_memory")+room)
+		}
+		plan := []string{"import", to.Nodes[0].Addr(), "--from", from.Addr(), "--dry-run"}
+		if fits {
+			to.Tool(plan...)
+		} else {
+			require.Contains(t, to.ToolFails(plan...), "would receive about")
+		}
+	}
 }
 
 func TestIdleTimeAfterLeavingAdaptiveEviction(t *testing.T) {

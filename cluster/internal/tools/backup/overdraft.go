@@ -95,7 +95,10 @@ func overdraftRisk(ctx context.Context, r *session.Remote) string {
 	info, err := r.ReadInfo(ctx)
 	memory := info.Memory()
 	room := memory.Max / overdraftShare
+	expansion := info.Number("compression_saved_bytes")
 	switch {
+	case !info.Compresses() && expansion > 0 && memory.Free() < expansion-memory.Evictable-room:
+		return "has value-compression off, and its keys fit only compressed"
 	case err != nil || memory.Free() > room+loadBuffers-memory.Evictable:
 	case memory.Free()+memory.Evictable < -room:
 		return "is far above its maxmemory"
