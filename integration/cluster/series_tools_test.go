@@ -238,3 +238,15 @@ func TestImportPlanChecksThePermissionsForSeries(t *testing.T) {
 	mustLines(from, "TS.ADD s 1 1")
 	require.Contains(t, to.ToolFails(plan...), "lacks +ts.info")
 }
+
+func TestImportPlanScansOnlyPartOfASourceWithoutSeries(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Binary(), "--enable-debug-command", "yes"), newGrid(t, 3)
+	to.formOurs(0)
+	from.Must("DEBUG", "POPULATE", 600_000)
+	to.Tool("import", to.Nodes[0].Addr(), "--from", disguise(t, from), "--dry-run")
+	var scans int
+	_, err := fmt.Sscanf(from.Info("cmdstat_scan"), "calls=%d", &scans)
+	require.NoError(t, err)
+	require.InDelta(t, 256, scans, 50)
+}

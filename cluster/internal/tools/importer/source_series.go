@@ -19,6 +19,9 @@ import (
 // surveyKeys is the COUNT of the scan for time series. Each step blocks the source's clients.
 const surveyKeys = 1024
 
+// surveySteps ends the scan of a database on a source that has shown no series. Every Redis 8 has the module, and few use it.
+const surveySteps = 256
+
 func (s *sourceShard) owns(key string) bool { return s.slots.Has(slot.OfString(key)) }
 
 // surveyRules adds the shard's compaction rules to graph. With forPermissions, it does so only if the user lacks seriesRules, which
@@ -32,7 +35,9 @@ func (s *sourceShard) surveyRules(ctx context.Context, graph *compaction.Graph, 
 		return nil
 	}
 	for _, db := range s.databases {
-		for cursor, more := "0", true; more; more = cursor != "0" {
+		steps := 0
+		for cursor, more := "0", true; more && (s.hasSeries || steps < surveySteps); more = cursor != "0" {
+			steps++
 			v, err := s.primary.CallIn(ctx, db, session.ReplyTimeout, "SCAN", cursor, "COUNT", strconv.Itoa(surveyKeys), "TYPE", value.TimeSeries.String())
 			if err != nil {
 				return err
