@@ -38,4 +38,20 @@ func testOneShard(t *testing.T, s *standIn) {
 		r.awaitHealthy(t)
 		r.useEndpoint(t)
 	})
+	r.scenario(t, "reader", func(t *testing.T) {
+		r.data.writeDuring(t, func() { r.upgrade(t, "reader.enabled=true") })
+		r.useReader(t)
+	})
+	r.scenario(t, "scale to three shards", func(t *testing.T) {
+		r.scale(t, 3)
+		r.useReader(t)
+	})
+}
+
+func (r *release) useReader(t *testing.T) {
+	addr := r.serviceAddr(t, r.name+"-reader")
+	for _, key := range r.data.acked[:20] {
+		require.Equal(t, valueOf(key), r.do(addr, "GET", key))
+	}
+	require.Contains(t, r.do(addr, "SET", "key", "value"), "READONLY")
 }
