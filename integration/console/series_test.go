@@ -5,6 +5,7 @@ package console_test
 import (
 	"net/http"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -43,6 +44,8 @@ func TestBrowserChartsASeries(t *testing.T) {
 	t.Parallel()
 	proc.SkipIfShort(t, "starts a browser")
 	b, n := startBrowser(t), startNodeWithSeries(t)
+	n.Must("TS.ADD", "nanos", "1700000000000000001", 1, "LABELS", "long", strings.Repeat("x", 1000))
+	n.Must("TS.ADD", "nanos", "1700000000000000300", 2)
 	b.call("Page.navigate", `{"url":`+quote(n.url+"/#keys")+`}`)
 	b.click("form button", "Log in")
 	b.click("td button, .leaf button", "unused")
@@ -53,4 +56,8 @@ func TestBrowserChartsASeries(t *testing.T) {
 	b.screenshot("series")
 	b.click(".value td button", "hourly")
 	b.see(".value small", "Compacted from")
+	b.click("td button, .leaf button", "nanos")
+	b.see(".value .badge", "long=")
+	b.see(".value .samples canvas", "")
+	require.Equal(t, "true", b.eval("document.documentElement.scrollWidth <= innerWidth"))
 }

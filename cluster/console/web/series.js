@@ -9,6 +9,12 @@ const date = ms => (ms > maxDate ? '–' : `${new Date(ms).toLocaleDateString('e
 const duration = ms => (ms % 1000 ? `${fmt.count(ms)} ms` : `${fmt.count(ms / 1000)} s`);
 const tick = n => (n && (Math.abs(n) >= 1e7 || Math.abs(n) < 1e-4) ? n.toExponential(2) : String(+n.toPrecision(7)));
 
+// widen extends a range of timestamps that is too narrow for distinct ticks. uPlot loops forever if adding a step leaves a tick unchanged.
+function widen(low, high) {
+  const missing = Math.max(high * 1e-13, 1) - (high - low);
+  return missing > 0 ? [low - missing / 2, high + missing / 2] : [low, high];
+}
+
 // chart plots rows of a time and a value, newest first. A value that is not finite leaves a gap.
 function chart(rows, signal) {
   const samples = rows.toReversed(), times = samples.map(([time]) => +time);
@@ -26,7 +32,7 @@ function chart(rows, signal) {
     if (!width) return;
     if (plot) return plot.setSize({width, height});
     plot = new uPlot({
-      width, height, ms: 1, legend: {show: false}, cursor: {y: false}, scales: {x: {time: isClock}},
+      width, height, ms: 1, legend: {show: false}, cursor: {y: false}, scales: {x: {time: isClock, ...(!isClock && {range: (_, low, high) => widen(low, high)})}},
       axes: [{...axis, space: 90, grid: {show: false}}, {...axis, size: 64, values: (_, ticks) => ticks.map(tick)}],
       series: [{}, {stroke: fmt.shardColor(0), width: 1.5, points: {show: false, size: 5, filter: isolated}}],
       hooks: {setCursor: [showReadout]},
@@ -47,7 +53,7 @@ function chart(rows, signal) {
 export function seriesView({series, rows}, open, signal) {
   const link = ({key, name}) => h('button.link', {onclick: () => open(key)}, h('code', name));
   return h('div.stack.viewer',
-    series.labels.length > 0 && h('div.row', series.labels.map(([name, value]) => badge('info', `${name}=${value}`))),
+    series.labels.length > 0 && h('div.row.labels', series.labels.map(([name, value]) => badge('info', `${name}=${value}`))),
     h('div.row', h('small', series.retention_ms ? `Samples are kept for ${duration(series.retention_ms)}.` : 'All samples are kept.'),
       series.source && [h('small', 'Compacted from'), link(series.source)]),
     rows ? chart(rows, signal) : empty('This series has no samples.'),
