@@ -97,7 +97,8 @@ func readSeries(d *Decoder, version int, v *Value) error {
 }
 
 func (r *seriesReader) rule() (rule series.Rule) {
-	rule.Destination, rule.Duration, rule.Alignment = string(r.string()), int64(r.uint()), int64(r.uint())
+	rule.Destination = string(r.string()) // alone, because Go may convert the bytes after the other calls of a statement
+	rule.Duration, rule.Alignment = int64(r.uint()), int64(r.uint())
 	aggregator := r.uint()
 	rule.Aggregator, rule.Open = series.Aggregator(aggregator), int64(r.uint())
 	hasSamples := rule.Open != series.NoBucket

@@ -1,14 +1,43 @@
 package rdb
 
 import (
+	"bytes"
 	"hash/maphash"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/store/value"
 )
+
+// A reader that gets one byte at a time overwrites its buffer for every item, as it does now and then in a large file.
+func TestSeriesSurvivesRefillsOfTheReadBuffer(t *testing.T) {
+	for _, settings := range []series.Settings{{ChunkBytes: 48}, {ChunkBytes: 64, Uncompressed: true}} {
+		s, o := value.NewSeries("minutes", settings)
+		s.Labels = series.Labels(series.AppendLabel(nil, "room", "kitchen"))
+		s.Source, s.HasSource = "seconds", true
+		for i := range int64(20) {
+			require.NoError(t, s.Add(series.Sample{Time: i * i, Value: float64(i) / 3}, series.Block, nil))
+		}
+		s.Rules = []series.Rule{{Destination: "hours", Buckets: series.Buckets{Duration: 3600000}, Aggregator: series.Min, Open: series.NoBucket}}
+		saved := &Value{Type: value.TimeSeries, Encoding: value.Raw, Object: o}
+		var file bytes.Buffer
+		w := NewWriter(&file, WriterOptions{})
+		w.Begin(Info{})
+		w.Select(0, 1, 0)
+		w.Entry(Attributes{}, []byte(s.Key), saved)
+		require.NoError(t, w.End())
+
+		r, loaded := NewReader(iotest.OneByteReader(&file), ReaderOptions{Databases: 1}), new(Record)
+		for loaded.Value.Object == nil {
+			require.NoError(t, r.Next(loaded))
+		}
+		require.Equal(t, "hours", value.SeriesOf(loaded.Value.Object).Rules[0].Destination)
+		require.Equal(t, AppendPayload(nil, saved, WriterOptions{}), AppendPayload(nil, &loaded.Value, WriterOptions{}))
+	}
+}
 
 // FuzzSeries requires that whatever loads can be saved and loaded again without a change.
 func FuzzSeries(f *testing.F) {
