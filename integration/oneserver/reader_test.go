@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -21,6 +22,9 @@ import (
 
 // readerKeys is the number of keys "k:N" that a readerCluster has. Each has the value N.
 const readerKeys = 300
+
+// reportDelay is ample time for a replica's state to reach the verdicts of an entry node. Each node takes one tick of 100 ms.
+const reportDelay = 500 * time.Millisecond
 
 // readerCluster is a cluster whose nodes have a reader port.
 type readerCluster struct {
@@ -61,8 +65,10 @@ func (c *readerCluster) form(shards int) {
 		n.MustRetry("CLUSTER", "REPLICATE", c.Nodes[i%shards].ID)
 		n.AwaitInfo("master_link_status", "up")
 	}
-	c.AwaitReady()
 	clustertest.AwaitSettled(c.Cluster)
+	c.AwaitReady()
+	// A replica is briefly not ready when the first voters take office. An entry node may act on that report after a successful read.
+	time.Sleep(reportDelay)
 	pairs := []string{"MSET"}
 	for i := range readerKeys {
 		pairs = append(pairs, fmt.Sprint("k:", i), strconv.Itoa(i))
