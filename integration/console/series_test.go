@@ -61,3 +61,15 @@ func TestBrowserChartsASeries(t *testing.T) {
 	b.see(".value .samples canvas", "")
 	require.Equal(t, "true", b.eval("document.documentElement.scrollWidth <= innerWidth"))
 }
+
+func TestBrowserChartsNearlyEqualValues(t *testing.T) {
+	t.Parallel()
+	proc.SkipIfShort(t, "starts a browser")
+	b, n := startBrowser(t), startNode(t, client.Options{})
+	n.Must("TS.ADD", "ratio", seriesStart, "1")
+	n.Must("TS.ADD", "ratio", seriesStart+1000, "1.0000001")
+	b.call("Page.navigate", `{"url":`+quote(n.url+"/#keys")+`}`)
+	b.click("form button", "Log in")
+	b.click("td button, .leaf button", "ratio")
+	b.see(".value .samples canvas", "")
+}

@@ -15,6 +15,13 @@ function widen(low, high) {
   return missing > 0 ? [low - missing / 2, high + missing / 2] : [low, high];
 }
 
+// valueRange treats values as equal if uPlot's rounding leaves no room between them, because it loops forever on an empty range.
+function valueRange(_, low, high) {
+  if (low == null) return [null, null];
+  const [bottom, top] = uPlot.rangeNum(low, high, 0.1, true);
+  return bottom < top ? [bottom, top] : uPlot.rangeNum(low, low, 0.1, true);
+}
+
 // chart plots rows of a time and a value, newest first. A value that is not finite leaves a gap.
 function chart(rows, signal) {
   const samples = rows.toReversed(), times = samples.map(([time]) => +time);
@@ -32,7 +39,8 @@ function chart(rows, signal) {
     if (!width) return;
     if (plot) return plot.setSize({width, height});
     plot = new uPlot({
-      width, height, ms: 1, legend: {show: false}, cursor: {y: false}, scales: {x: {time: isClock, ...(!isClock && {range: (_, low, high) => widen(low, high)})}},
+      width, height, ms: 1, legend: {show: false}, cursor: {y: false},
+      scales: {x: {time: isClock, ...(!isClock && {range: (_, low, high) => widen(low, high)})}, y: {range: valueRange}},
       axes: [{...axis, space: 90, grid: {show: false}}, {...axis, size: 64, values: (_, ticks) => ticks.map(tick)}],
       series: [{}, {stroke: fmt.shardColor(0), width: 1.5, points: {show: false, size: 5, filter: isolated}}],
       hooks: {setCursor: [showReadout]},
