@@ -125,6 +125,23 @@ func TestImportEstimateFollowsAHashTag(t *testing.T) {
 	}
 }
 
+// The estimate measures a tenth of these keys. The hash tag's only large values are among them.
+func TestImportEstimateCountsRareLargeValuesOnce(t *testing.T) {
+	t.Parallel()
+	const room = 24 << 20
+	from, to := startPeer(t, proc.PinnedRedis(t), "--enable-debug-command", "yes"), newGrid(t, 3)
+	to.formOurs(0)
+	from.Must("DEBUG", "POPULATE", 200_000, "key", 100)
+	from.Must("DEBUG", "POPULATE", 2_000, inSlot0("key"), 100)
+	const enlargeFirstKeys = `local keys = redis.call('SCAN', 0, 'MATCH', ARGV[1], 'COUNT', 5000)[2]
+		for i = 1, 4 do redis.call('SET', keys[i], string.rep('x', 900000)) end`
+	from.Must("EVAL", enlargeFirstKeys, 0, inSlot0("key")+"*")
+	for _, n := range to.Nodes {
+		n.Must("CONFIG", "SET", "maxmemory", n.Number("used_memory")+room)
+	}
+	require.NotContains(t, to.Tool("import", to.Nodes[0].Addr(), "--from", from.Addr(), "--dry-run"), "would receive about")
+}
+
 func TestIdleTimeAfterLeavingAdaptiveEviction(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "--maxmemory-policy", "allkeys-adaptive").Start()

@@ -28,6 +28,9 @@ const (
 // crowdedKeys is how many measured keys of one slot indicate a common hash tag. Chance puts about one in each slot.
 const crowdedKeys = 32
 
+// crowdedBytes is the size up to which the keys of such a slot are extrapolated. One rare larger value would distort the result.
+const crowdedBytes = 16 << 10
+
 // checkLoad checks the target against the coverage and the estimated size of the source.
 func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error) {
 	check := backup.LoadCheck{LoadOptions: im.LoadOptions, Sizes: new(manage.SlotLoads), Unsaved: slot.SetOf(slot.Range{Last: slot.Count - 1}), Flush: im.Flush}
@@ -138,7 +141,7 @@ func (m *measurement) scan(ctx context.Context, s *sourceShard, db int, total in
 				at = slot.OfString(key.Name)
 				m.bytes[at] += float64(max(sizes[i], 0))
 			}
-			if !grouped && sizes[i] > 0 && sizes[i] <= sampledBytes {
+			if !grouped && sizes[i] > 0 && sizes[i] <= crowdedBytes {
 				smallKeys[at]++
 				smallBytes[at] += float64(sizes[i])
 			}
