@@ -22,6 +22,7 @@ func TestKeptWithTheirParameters(t *testing.T) {
 			func(seed uint64) Plan { return unitPlan(seed, calmNet) },
 			func(pl Plan, traced bool) Result { return playBatches(pl, traced, new(batchCounts)) },
 		},
+		"archive":  {func(seed uint64) Plan { return archivePlan(seed, 0) }, runFaults},
 		"copies":   {minCopiesPlan, runFaults},
 		"handover": {func(seed uint64) Plan { return inStrictMode(handPlan(seed)) }, runFaults},
 		"founders": {FounderPlan, RunFounders},

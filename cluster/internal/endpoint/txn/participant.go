@@ -74,6 +74,7 @@ type Shard interface {
 type hold struct {
 	id       ID
 	lock     *Lock
+	epoch    uint64 // Shard.Epoch before the hold was granted
 	nowMs    int64
 	env      *ScriptEnv
 	since    time.Duration
@@ -215,12 +216,16 @@ func (p *Participant) grant() {
 // acquire reports whether w has left the queue.
 func (p *Participant) acquire(w *waiter) bool {
 	r := w.request
+	epoch := p.shard.Epoch()
 	granted, wait := p.shard.Acquire(r.ID, r.Lock)
 	if wait {
 		return false
 	}
 	if granted.Status == OK {
-		p.holds[r.ID] = &hold{id: r.ID, lock: r.Lock, nowMs: granted.NowMs, env: granted.Env, since: p.shard.Now(), deadline: p.holdDeadline(r.Lock)}
+		p.holds[r.ID] = &hold{
+			id: r.ID, lock: r.Lock, epoch: epoch, nowMs: granted.NowMs, env: granted.Env,
+			since: p.shard.Now(), deadline: p.holdDeadline(r.Lock),
+		}
 		p.locked.add(r.Lock)
 		granted.Epoch = p.shard.Epoch() + p.aborts
 	}
@@ -249,6 +254,9 @@ func (p *Participant) advance(step Kind, r *Request, reply func(Response)) {
 		reply(Response{Status: OK})
 	case h == nil || h.intent != nil:
 		reply(Response{Status: Retry})
+	case p.lostSlot(h):
+		p.release(h)
+		reply(Response{Status: Retry})
 	case step == Prepare && h.lock.Exclusive:
 		p.prepare(h, r, reply)
 	case step == Decide && h.lock.Exclusive:
@@ -260,6 +268,12 @@ func (p *Participant) advance(step Kind, r *Request, reply func(Response)) {
 		p.release(h)
 		reply(Response{Status: Failed, Err: "ERR invalid step of a cross-shard transaction"})
 	}
+}
+
+// lostSlot reports whether the shard no longer serves a held slot. A migration waits for holds, but an operator can also assign
+// the slot to another shard without one.
+func (p *Participant) lostSlot(h *hold) bool {
+	return h.epoch != p.shard.Epoch() && slices.ContainsFunc(h.lock.Slots, func(s slot.Slot) bool { return !p.shard.Serves(s) })
 }
 
 func (p *Participant) prepare(h *hold, r *Request, reply func(Response)) {
