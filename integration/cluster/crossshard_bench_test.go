@@ -5,6 +5,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"strconv"
 	"strings"
@@ -38,7 +39,7 @@ func BenchmarkCrossShard(b *testing.B) {
 				for _, clients := range []int{1, 50} {
 					b.Run(fmt.Sprintf("%s/clients=%d", c.name, clients), func(b *testing.B) {
 						entry.Must("CONFIG", "SET", "cluster-cross-shard-split", c.split)
-						benchmarkClients(b, g, net.JoinHostPort(entry.Host, port), c.command, clients)
+						benchmarkClients(b, g, net.JoinHostPort(entry.Host, port), clients, onOwnSlots(c.command))
 					})
 				}
 			}
@@ -46,9 +47,33 @@ func BenchmarkCrossShard(b *testing.B) {
 				entry.Must("CONFIG", "SET", "cluster-cross-shard-split", "no")
 				endpoint := net.JoinHostPort(entry.Host, port)
 				defer startWorkers(b, endpoint, "a", 50)()
-				benchmarkClients(b, g, endpoint, "multi;incr b;hset B f x;rpush a job;exec", 50)
+				benchmarkClients(b, g, endpoint, 50, onOwnSlots("multi;incr b;hset B f x;rpush a job;exec"))
 			})
 		})
+	}
+}
+
+// BenchmarkCrossShardHotKeys compares requests in one slot with the same requests across three shards. Fifty clients use the endpoint of
+// a primary, and all six nodes have an AOF.
+func BenchmarkCrossShardHotKeys(b *testing.B) {
+	g, port := newGrid(b, 0, "--appendonly", "yes"), strconv.Itoa(proc.FreePort(b))
+	entry := g.NewNode("--cluster-endpoint-port", port).Start()
+	g.StartNodes(5)
+	g.formOurs(1)
+	require.Equal(b, "master", proc.Field(entry.Must("INFO", "replication"), "role"))
+	value := strings.Repeat("v", 64)
+	for _, c := range []struct{ name, request string }{
+		{"MSET-4-random", "MSET" + strings.Repeat(" @k# "+value, 4)},
+		{"DEL-20-random", "DEL" + strings.Repeat(" @k#", 20)},
+		{"MSET-3-hot", fmt.Sprintf("MSET @a %[1]s @b %[1]s @c %[1]s", value)},
+		{"MULTI-hot", "MULTI;HSET @job# f " + value + ";ZADD @{a}jobs 1 job#;INCR @{c}total;EXEC"},
+		{"script-hot", "EVAL redis.call('INCR',KEYS[1])return(redis.call('INCR',KEYS[2])) 2 @user# @team"},
+	} {
+		for _, keys := range []struct{ name, tag string }{{"one-slot", "{a}"}, {"across-shards", ""}} {
+			b.Run(c.name+"/"+keys.name, func(b *testing.B) {
+				benchmarkClients(b, g, net.JoinHostPort(entry.Host, port), 50, onRandomKeys(c.request, keys.tag))
+			})
+		}
 	}
 }
 
@@ -85,22 +110,55 @@ func exchange(s dialogue, commands [][]string) (err error) {
 	return err
 }
 
-// benchmarkClients repeats a request, whose commands are separated by semicolons.
-func benchmarkClients(b *testing.B, g *grid, endpoint, command string, clients int) {
+// A requestSource generates the requests of one client. Each request is a list of commands.
+type requestSource func(client int) (next func() [][]string)
+
+// commandsOf splits a request whose commands are separated by semicolons.
+func commandsOf(request string) (commands [][]string) {
+	for line := range strings.SplitSeq(request, ";") {
+		commands = append(commands, strings.Fields(line))
+	}
+	return commands
+}
+
+// onOwnSlots repeats a request, with A, B and C replaced by the client's own key on each shard.
+func onOwnSlots(request string) requestSource {
+	return func(i int) func() [][]string {
+		const third = slot.Count/3 + 1
+		keys := strings.NewReplacer("A", keyOfSlot(i), "B", keyOfSlot(third+i), "C", keyOfSlot(2*third+i))
+		commands := commandsOf(keys.Replace(request))
+		return func() [][]string { return commands }
+	}
+}
+
+// onRandomKeys repeats a request, with "@" replaced by a hash tag and each final "#" by a new random number.
+func onRandomKeys(request, tag string) requestSource {
+	return func(i int) func() [][]string {
+		random := rand.New(rand.NewPCG(1, uint64(i)))
+		return func() [][]string {
+			commands := commandsOf(strings.ReplaceAll(request, "@", tag))
+			for _, argv := range commands {
+				for at, word := range argv {
+					if prefix, found := strings.CutSuffix(word, "#"); found {
+						argv[at] = prefix + strconv.Itoa(random.IntN(1e6))
+					}
+				}
+			}
+			return commands
+		}
+	}
+}
+
+// benchmarkClients sends b.N requests, one at a time on each client's connection.
+func benchmarkClients(b *testing.B, g *grid, endpoint string, clients int, work requestSource) {
 	var sent atomic.Int64
 	var all sync.WaitGroup
 	start := make(chan struct{})
 	for i := range clients {
-		const third = slot.Count/3 + 1
-		keys := strings.NewReplacer("A", keyOfSlot(i), "B", keyOfSlot(third+i), "C", keyOfSlot(2*third+i))
-		s := dialogueWith(b, endpoint)
-		var commands [][]string
-		for line := range strings.SplitSeq(keys.Replace(command), ";") {
-			commands = append(commands, strings.Fields(line))
-		}
+		s, next := dialogueWith(b, endpoint), work(i)
 		all.Go(func() {
 			for <-start; sent.Add(1) <= int64(b.N); {
-				if !assert.NoError(b, exchange(s, commands)) {
+				if !assert.NoError(b, exchange(s, next())) {
 					return
 				}
 			}

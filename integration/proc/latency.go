@@ -18,17 +18,24 @@ func (w *Network) DelayReplication(replica *Node, latency time.Duration) {
 	w.latency[replica.Host] = latency
 }
 
-func (w *Network) latencyOf(host string) time.Duration {
+// DelayReplies adds d to each round trip through the proxies, by delaying what a node sends on the connections that it accepts.
+func (w *Network) DelayReplies(d time.Duration) { w.roundTrip.Store(int64(d)) }
+
+func (w *Network) latencyOf(host string, streaming bool) time.Duration {
+	latency := time.Duration(w.roundTrip.Load())
+	if !streaming {
+		return latency
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.latency[host]
+	return latency + w.latency[host]
 }
 
-// replicationLink is a connection to a node. Once it has carried a PSYNC, it delays what the node sends. One goroutine may read
-// while another writes.
+// replicationLink is a connection to a node, which delays what the node sends. It is streaming once it has carried a PSYNC. One
+// goroutine may read while another writes.
 type replicationLink struct {
-	primary net.Conn             // immutable
-	latency func() time.Duration // immutable
+	primary net.Conn                           // immutable
+	latency func(streaming bool) time.Duration // immutable
 
 	streaming atomic.Bool
 	inTransit []segment // owned by the reader
@@ -53,7 +60,7 @@ func (l *replicationLink) Read(p []byte) (int, error) {
 		var deadline time.Time
 		if len(l.inTransit) > 0 {
 			first := &l.inTransit[0]
-			left := l.latency() - time.Since(first.sent)
+			left := l.latency(l.streaming.Load()) - time.Since(first.sent)
 			if left <= 0 {
 				n := copy(p, first.data)
 				first.data = first.data[n:]
@@ -66,9 +73,10 @@ func (l *replicationLink) Read(p []byte) (int, error) {
 		}
 		_ = l.primary.SetReadDeadline(deadline) // the read reports a closed connection
 		n, err := l.primary.Read(p)
+		direct := len(l.inTransit) == 0 && !l.streaming.Load() && l.latency(false) == 0
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-		case err != nil || !l.streaming.Load():
+		case err != nil || direct:
 			return n, err
 		default:
 			l.inTransit = append(l.inTransit, segment{time.Now(), bytes.Clone(p[:n])})

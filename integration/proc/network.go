@@ -17,9 +17,10 @@ import (
 // Network carries the traffic between cluster nodes through proxies, so that a test can partition them without privileges.
 // A partition holds bytes back and closes no connection. The test's own clients reach all nodes. It is safe for concurrent use.
 type Network struct {
-	t      testing.TB
-	prefix string       // of the nodes' loopback addresses
-	delay  atomic.Int64 // see Delay
+	t         testing.TB
+	prefix    string       // of the nodes' loopback addresses
+	delay     atomic.Int64 // see Delay
+	roundTrip atomic.Int64 // see DelayReplies
 
 	mu       sync.Mutex
 	healed   *sync.Cond
@@ -115,7 +116,7 @@ func (w *Network) forward(in net.Conn, host string, port int) {
 			}
 		}
 	}
-	link := &replicationLink{primary: out, latency: func() time.Duration { return w.latencyOf(source) }}
+	link := &replicationLink{primary: out, latency: func(streaming bool) time.Duration { return w.latencyOf(source, streaming) }}
 	go pipe(link, in)
 	go pipe(in, link)
 	<-done
