@@ -97,6 +97,22 @@ func TestChoosingACopy(t *testing.T) {
 			placeUnmarked(s.shardCopies, []bus.Stat{{Offset: 100}, {Offset: 90}, {Offset: 900}})
 			return s.primary
 		},
+		"an abandoned branch that extends an unmarked member loses": func(s shard) *rankedCopy {
+			old, successor := bus.ReplID{1}, bus.ReplID{2}
+			s.primary.position, s.member.position, s.outsider.position = bus.Position{Offset: 100}, bus.Position{Offset: 90}, bus.Position{Offset: 900}
+			placeUnmarked(s.shardCopies, []bus.Stat{{ReplID: successor, ReplID2: old, Offset: 100}, {ReplID: old, Offset: 90}, {ReplID: old, Offset: 900}})
+			return s.primary
+		},
+		"an unmarked outsider that extends a marked copy wins": func(s shard) *rankedCopy {
+			earlier, history := bus.ReplID{1}, bus.ReplID{2}
+			s.primary.position, s.outsider.position = positionAt(4, 50), bus.Position{Offset: 200}
+			placeUnmarked(s.shardCopies, []bus.Stat{
+				{ReplID: earlier, Marker: s.primary.position.Marker, Offset: 50},
+				{ReplID: history, Marker: s.member.position.Marker, Offset: 100},
+				{ReplID: history, Offset: 200},
+			})
+			return s.outsider
+		},
 		"deletions on an unmarked member count": func(s shard) *rankedCopy {
 			s.member.position, s.member.empty, s.member.intact = bus.Position{Offset: 200}, true, true
 			placeUnmarked(s.shardCopies, []bus.Stat{{Offset: 100}, {Offset: 200, Flags: bus.StatEmpty}, {Offset: 100}})

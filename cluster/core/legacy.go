@@ -483,7 +483,7 @@ func (r *shardRegister) prefer(q *peer, now Mono) {
 
 // placeUnmarked assigns markers to copies from earlier releases, which have none, so that choice.go can compare them.
 // If such a copy belongs to an in-sync member or continues the primary's history, it gets the shard's newest marker, so
-// offsets decide. Any other unmarked copy gets the marker of a copy that it extends, or else ranks below the marked ones.
+// offsets decide. Any other unmarked copy gets the marker of a marked copy that it extends, or else ranks below the marked ones.
 //
 // If the primary's own data is unmarked, the markers of earlier epochs are ignored. That does not apply while the
 // record has keepers, because the primary may just not have saved yet. stats is parallel to all.copies.
@@ -508,18 +508,18 @@ func placeUnmarked(all *shardCopies, stats []bus.Stat) {
 	for i, c := range all.copies {
 		// The offset of an empty node may come from before it joined the shard.
 		data := dataCopy{c.member.ID, stats[i]}
-		if unmarked(i) && view.current(data) && (!c.empty || newest.IsZero() || c.intact || data.continues(view.primary)) {
+		switch {
+		case !unmarked(i):
+		case view.current(data) && (!c.empty || newest.IsZero() || c.intact || data.continues(view.primary)):
 			c.position.Marker = cmp.Or(newest, bus.Marker{Boot: 1})
-		}
-	}
-	for i, c := range all.copies {
-		if !unmarked(i) || c.empty {
-			continue
-		}
-		for j, other := range all.copies {
-			extends := !stats[i].ReplID.IsZero() && stats[i].ReplID == stats[j].ReplID && c.position.Offset > other.position.Offset
-			if extends && other.position.Marker.Compare(c.position.Marker) > 0 {
-				c.position.Marker = other.position.Marker
+		case !c.empty:
+			for j, other := range all.copies {
+				extends := !stats[i].ReplID.IsZero() && stats[i].ReplID == stats[j].ReplID && c.position.Offset > other.position.Offset
+				// A marker that this function has assigned or discarded says nothing about the history of other.
+				reportedMarker := other.position.Marker == stats[j].Marker
+				if extends && reportedMarker && other.position.Marker.Compare(c.position.Marker) > 0 {
+					c.position.Marker = other.position.Marker
+				}
 			}
 		}
 	}
