@@ -15,8 +15,8 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// The documents take 14 MB, or about 5 MB compressed.
-const documents, documentRoom = 30_000, 9 << 20
+// The documents take about 13 MB, or less than half of that compressed. They are few enough for an import to measure them all.
+const documents, documentRoom = 20_000, 9 << 20
 
 func writeDocuments(n *proc.Node) (digest string) {
 	writeDocumentKeys(n)
@@ -27,7 +27,8 @@ func writeDocumentKeys(n *proc.Node) {
 	for from := 0; from < documents; from += 500 {
 		write := []string{"MSET"}
 		for id := from; id < from+500; id++ {
-			write = append(write, inSlot0(fmt.Sprint(id)), proc.Document(id))
+			document := proc.Document(id)
+			write = append(write, inSlot0(fmt.Sprint(id)), document+document[len(document)-230:])
 		}
 		n.Must(write)
 	}
@@ -103,26 +104,6 @@ func TestDataThatFitsOnlyCompressed(t *testing.T) {
 	source.Restart()
 	holds(source)
 	source.Must("SET", "room", "left")
-}
-
-// The estimate measures a tenth of these keys, and all of them go to one shard.
-func TestImportEstimateFollowsAHashTag(t *testing.T) {
-	t.Parallel()
-	const keys, room = 200_000, 16 << 20
-	for prefix, fits := range map[string]bool{"key": true, inSlot0("key"): false} {
-		from, to := startPeer(t, proc.PinnedRedis(t), "--enable-debug-command", "yes"), newGrid(t, 3)
-		to.formOurs(0)
-		from.Must("DEBUG", "POPULATE", keys, prefix, 100)
-		for _, n := range to.Nodes {
-			n.Must("CONFIG", "SET", "maxmemory", n.Number("used_memory")+room)
-		}
-		plan := []string{"import", to.Nodes[0].Addr(), "--from", from.Addr(), "--dry-run"}
-		if fits {
-			to.Tool(plan...)
-		} else {
-			require.Contains(t, to.ToolFails(plan...), "would receive about")
-		}
-	}
 }
 
 // The estimate measures a tenth of these keys. The hash tag's only large values are among them.

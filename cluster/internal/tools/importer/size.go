@@ -25,12 +25,6 @@ const (
 	sampleBytes  = 16 << 20
 )
 
-// crowdedKeys is how many measured keys of one slot indicate a common hash tag. Chance puts about one in each slot.
-const crowdedKeys = 32
-
-// crowdedBytes is the size up to which the keys of such a slot are extrapolated. One rare larger value would distort the result.
-const crowdedBytes = 16 << 10
-
 // checkLoad checks the target against the coverage and the estimated size of the source.
 func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error) {
 	check := backup.LoadCheck{LoadOptions: im.LoadOptions, Sizes: new(manage.SlotLoads), Unsaved: slot.SetOf(slot.Range{Last: slot.Count - 1}), Flush: im.Flush}
@@ -65,9 +59,8 @@ func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error
 	return append(warnings, more...), err
 }
 
-// estimate adds the memory that the shard's keys need on the target to sizes. Measured keys count in their own slots. Key groups
-// and crowded slots get their share of the other keys, and the rest of the shard's memory is spread evenly over its slots. A sample
-// of values converts the source's bytes to the target's.
+// estimate adds the memory that the shard's keys need on the target to sizes. Measured keys count in their own slots. The rest of
+// the shard's memory is spread evenly over its slots. A sample of values converts the source's bytes to the target's.
 func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, compresses bool, indexes indexEstimate, sizes *manage.SlotLoads) error {
 	info, err := s.primary.ReadInfo(ctx)
 	if err != nil {
@@ -77,7 +70,7 @@ func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, compres
 	before := new(*sizes)
 	dbs, keys := session.Keyspace(info)
 	for _, db := range dbs {
-		if err := m.scan(ctx, s, db, session.KeysIn(info, db)); err != nil {
+		if err := m.scan(ctx, s, db); err != nil {
 			return err
 		}
 	}
@@ -94,12 +87,11 @@ func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, compres
 		// The average misses rare large keys, and used_memory_dataset leaves out the source's overhead for each key.
 		measured := m.bytes.Sum(&s.slots)
 		byAverage := (measured - m.large) / float64(m.keys) * float64(keys-m.keys)
-		unmeasured := max(byAverage, float64(info.Number("used_memory_dataset"))-measured-grouped)
-		rest = max(unmeasured-m.crowded.Sum(&s.slots), 0) / float64(s.slots.Len())
+		rest = max(byAverage, float64(info.Number("used_memory_dataset"))-measured-grouped) / float64(s.slots.Len())
 		indexes.sourceBytes = 0 // Redis includes them in used_memory_dataset
 	}
 	for at := range s.slots.All {
-		sizes[at] += ratio * (m.bytes[at] + m.crowded[at] + rest)
+		sizes[at] += ratio * (m.bytes[at] + rest)
 	}
 	spread(sizes, before, indexes.Bytes(float64(keys)/float64(max(len(m.sample), 1)), 1)+float64(indexes.sourceBytes))
 	return nil
@@ -109,7 +101,6 @@ func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, compres
 type measurement struct {
 	keys    int64
 	bytes   manage.SlotLoads
-	crowded manage.SlotLoads     // the estimate for the unmeasured keys of the slots with crowdedKeys
 	large   float64              // the bytes of the keys above sampledBytes
 	sample  map[replay.Key]int64 // some of the other keys
 	sampled int64                // their bytes
@@ -120,10 +111,7 @@ type measurement struct {
 	indexes    indexEstimate
 }
 
-// scan measures the first keys of a database that has total keys.
-func (m *measurement) scan(ctx context.Context, s *sourceShard, db int, total int64) error {
-	var smallKeys, smallBytes manage.SlotLoads
-	before := m.keys
+func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
 	for cursor, more := "0", true; more && m.keys < measuredKeys; more = cursor != "0" {
 		next, keys, err := scan(ctx, s.primary, db, cursor, &s.slots)
 		if err != nil {
@@ -138,12 +126,7 @@ func (m *measurement) scan(ctx context.Context, s *sourceShard, db int, total in
 			if grouped {
 				m.grouped[at] += float64(max(sizes[i], 0))
 			} else {
-				at = slot.OfString(key.Name)
-				m.bytes[at] += float64(max(sizes[i], 0))
-			}
-			if !grouped && sizes[i] > 0 && sizes[i] <= crowdedBytes {
-				smallKeys[at]++
-				smallBytes[at] += float64(sizes[i])
+				m.bytes[slot.OfString(key.Name)] += float64(max(sizes[i], 0))
 			}
 			if sizes[i] > sampledBytes && !grouped {
 				m.large += float64(sizes[i])
@@ -152,15 +135,6 @@ func (m *measurement) scan(ctx context.Context, s *sourceShard, db int, total in
 			}
 		}
 		cursor, m.keys = next, m.keys+int64(len(keys))
-	}
-	if s.clustered { // a cluster node may scan slot by slot, so its first keys are no random sample
-		return nil
-	}
-	measured := m.keys - before
-	for at, n := range smallKeys {
-		if n >= crowdedKeys && measured < total {
-			m.crowded[at] += smallBytes[at] * float64(total-measured) / float64(measured)
-		}
 	}
 	return nil
 }

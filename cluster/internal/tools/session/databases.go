@@ -17,20 +17,15 @@ func SelectCommand(db int) []string { return []string{"SELECT", strconv.Itoa(db)
 // Keyspace returns the databases that have keys according to INFO, and their total. The list ascends and always includes 0.
 func Keyspace(info map[string]string) (dbs []int, keys int64) {
 	dbs = []int{0}
-	for name := range info {
+	for name, text := range info {
 		number, isDB := strings.CutPrefix(name, "db")
 		if db, err := strconv.Atoi(number); isDB && err == nil {
-			dbs, keys = append(dbs, db), keys+KeysIn(info, db)
+			n, _ := strconv.ParseInt(Attribute(text, "keys"), 10, 64)
+			dbs, keys = append(dbs, db), keys+n
 		}
 	}
 	slices.Sort(dbs)
 	return slices.Compact(dbs), keys
-}
-
-// KeysIn returns the number of keys that INFO reports for one database.
-func KeysIn(info map[string]string, db int) int64 {
-	n, _ := strconv.ParseInt(Attribute(info["db"+strconv.Itoa(db)], "keys"), 10, 64)
-	return n
 }
 
 // Databases returns 0 and the other databases that have keys.
