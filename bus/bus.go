@@ -263,6 +263,7 @@ const (
 	RowFeatures2                       // supports FeatureLevel2
 	RowFeatures3                       // with RowFeatures2, supports FeatureLevel3
 	RowFeatures4                       // with RowFeatures2, supports FeatureLevel4
+	RowFeatures5                       // with RowFeatures2, supports FeatureLevel5
 )
 
 // Row is what a node says of itself; only the node itself makes new versions of it. The

@@ -15,12 +15,16 @@ const (
 	FeatureLevel3
 	// FeatureLevel4 is the level of release 0.9.0, which has time series.
 	FeatureLevel4
+	// FeatureLevel5 is the level of release 0.10.0.
+	FeatureLevel5
 )
 
 // FeatureLevel returns the level that the row's node supports. A row carries it in flags, because earlier releases drop
 // unknown fields when they relay a row.
 func (r *Row) FeatureLevel() FeatureLevel {
 	switch {
+	case r.Flags&RowFeatures2 != 0 && r.Flags&RowFeatures5 != 0:
+		return FeatureLevel5
 	case r.Flags&RowFeatures2 != 0 && r.Flags&RowFeatures4 != 0:
 		return FeatureLevel4
 	case r.Flags&RowFeatures2 != 0 && r.Flags&RowFeatures3 != 0:

@@ -18,7 +18,7 @@ func TestFeatureLevelIsTheLowestOfAllMembers(t *testing.T) {
 			return !slices.ContainsFunc(n.nodes, func(x *tnode) bool { return x.up && x.view.FeatureLevel != level })
 		})
 	}
-	await(bus.FeatureLevel4)
+	await(bus.FeatureLevel5)
 
 	old := n.nodes[2]
 	old.kill()
@@ -34,5 +34,5 @@ func TestFeatureLevelIsTheLowestOfAllMembers(t *testing.T) {
 
 	old.cfg.Ablate = 0
 	old.start(false)
-	await(bus.FeatureLevel4)
+	await(bus.FeatureLevel5)
 }

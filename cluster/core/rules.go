@@ -256,7 +256,7 @@ func (r rules) featureFlags() bus.RowFlags {
 	if r.omits(RuleFeatures2) {
 		return 0
 	}
-	return bus.RowFeatures2 | bus.RowFeatures3 | bus.RowFeatures4
+	return bus.RowFeatures2 | bus.RowFeatures3 | bus.RowFeatures4 | bus.RowFeatures5
 }
 
 // compareVersions: requests and answers count only within one version of the voter configuration (R11).
