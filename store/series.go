@@ -1,7 +1,7 @@
 package store
 
 import (
-	"github.com/sextantdb/sextant/internal/series"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/value"
 )
 

@@ -5,12 +5,12 @@ import (
 	"math"
 	"sync/atomic"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/density"
 	"github.com/sextantdb/sextant/store/internal/dictionary"
 	"github.com/sextantdb/sextant/store/internal/lockqueue"
 	"github.com/sextantdb/sextant/store/internal/pool"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )

@@ -2,7 +2,7 @@ package agent
 
 import (
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/internal/monoclock"
+	"github.com/sextantdb/sextant/store/monoclock"
 )
 
 // BootTime is the clock of leases: monotonic, and running on while the machine is suspended. It is also the clock of

@@ -9,7 +9,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/bitmap"
@@ -23,6 +22,7 @@ import (
 	streams "github.com/sextantdb/sextant/resp/command/stream"
 	"github.com/sextantdb/sextant/resp/command/zset"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/series"
 	values "github.com/sextantdb/sextant/store/value"
 )
 

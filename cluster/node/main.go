@@ -24,10 +24,10 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
-	"github.com/sextantdb/sextant/internal/filesys"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/filesys"
 )
 
 // Main runs a server with the arguments of redis-server and returns its exit code.

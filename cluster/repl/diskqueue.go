@@ -10,7 +10,7 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/sextantdb/sextant/internal/filesys"
+	"github.com/sextantdb/sextant/store/filesys"
 )
 
 // queueFile is a temporary file of a diskQueue. Closing it frees its space.

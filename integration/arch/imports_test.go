@@ -49,7 +49,7 @@ func forbid(t *testing.T, rule string, breaks func(file, imported string) bool) 
 }
 
 func TestTreesImportOnlyLowerTrees(t *testing.T) {
-	trees := []string{"internal", "store", "resp", "bus", "cluster", "cmd", "integration"}
+	trees := []string{"store", "resp", "bus", "cluster", "cmd", "integration"}
 	forbid(t, "the order is "+strings.Join(trees, ", "), func(file, imported string) bool {
 		codec := imported == "resp" && within(file, "store/aof", "store/journal")
 		return rank(imported, trees...) > rank(file, trees...) && !codec
@@ -87,7 +87,7 @@ func TestPurePackagesDoNoIO(t *testing.T) {
 	// These have locks or allocate memory, and are otherwise data structures.
 	inMemory := []string{
 		"store", "store/arena", "store/internal/dictionary", "store/internal/hnsw", "store/internal/pool", "store/internal/sketch",
-		"internal/series", "store/journal", "store/rdb", "resp/acl", "resp/session",
+		"store/journal", "store/rdb", "store/series", "resp/acl", "resp/session",
 	}
 	forbid(t, "its package is pure", func(file, imported string) bool {
 		impure := banned[imported] != "" || all[imported] != nil && !slices.Contains(pure, imported) && !slices.Contains(inMemory, imported)

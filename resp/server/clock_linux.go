@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/internal/monoclock"
+	"github.com/sextantdb/sextant/store/monoclock"
 )
 
 // clocks is by how much other clocks are ahead of Go's monotonic one, all in nanoseconds.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/internal/monoclock"
+	"github.com/sextantdb/sextant/store/monoclock"
 )
 
 // A request compares Loop.Mono with the end of a lease, which is a time on monoclock.

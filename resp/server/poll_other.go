@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/internal/monoclock"
+	"github.com/sextantdb/sextant/store/monoclock"
 )
 
 // poller is the wait of a loop whose sockets are all streams: their goroutines wake it.

@@ -18,7 +18,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/sextantdb/sextant/internal/filesys"
+	"github.com/sextantdb/sextant/store/filesys"
 )
 
 // FS is a file system. Errors for files that are not there satisfy errors.Is(err, fs.ErrNotExist).

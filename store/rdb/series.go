@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/sextantdb/sextant/internal/series"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/value"
 )
 

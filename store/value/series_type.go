@@ -5,8 +5,8 @@ import (
 	"math"
 	"unsafe"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/store/internal/pool"
+	"github.com/sextantdb/sextant/store/series"
 )
 
 var seriesDescriptor = descriptor{

@@ -8,9 +8,9 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/copies"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/internal/monoclock"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store/monoclock"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

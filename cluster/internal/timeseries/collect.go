@@ -7,9 +7,9 @@ import (
 	"math"
 	"runtime"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )

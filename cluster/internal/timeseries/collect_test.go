@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/timeseries"
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/value"
 )
 

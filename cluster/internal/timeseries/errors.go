@@ -4,8 +4,8 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/series"
 )
 
 // Clients match these texts, so they are those of Redis, including the few that lack an error code.

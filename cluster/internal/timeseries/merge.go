@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/series"
 )
 
 const errRecords resp.Error = "ERR Another node sent damaged time series"

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/series"
 )
 
 // Query is a command that selects series by label. It is immutable.

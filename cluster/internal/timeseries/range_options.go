@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/series"
 )
 
 // maxListedTimes is the number of times after FILTER_BY_TS that count.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/series"
 )
 
 // writeValue writes a double in RESP3, and a simple string in RESP2.

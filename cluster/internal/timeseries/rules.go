@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -7,13 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/timeseries"
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/commandtest"
 	"github.com/sextantdb/sextant/resp/command/generic"
 	"github.com/sextantdb/sextant/resp/command/str"
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/value"
 )
 

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/value"
 )
 

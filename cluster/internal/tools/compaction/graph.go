@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/internal/series"
+	"github.com/sextantdb/sextant/store/series"
 )
 
 const seriesModules = `(?i)^(lib)?(redis)?timeseries([-.]|$)`

@@ -1,9 +1,9 @@
 package config
 
 import (
-	"github.com/sextantdb/sextant/internal/series"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
+	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/internal/filesys"
 	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/filesys"
 )
 
 var errCopyObsolete = errors.New("the copy is no longer needed")
