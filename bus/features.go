@@ -1,8 +1,10 @@
 package bus
 
+import "github.com/sextantdb/sextant/store/feature"
+
 // FeatureLevel identifies the stored formats and requests between nodes that a release understands. A feature that an
 // earlier release would lose or misread is enabled only while every member supports its level.
-type FeatureLevel uint8
+type FeatureLevel = feature.Level
 
 const (
 	// FeatureLevel0 is the level of releases 0.1.0 and 0.2.0.

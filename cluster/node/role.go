@@ -25,7 +25,7 @@ func dispatchAdmission(a shard.Admission, loadPatience time.Duration) dispatch.A
 		Loading: a.Loading, LoadingAside: a.LoadingAside, LoadPatience: loadPatience,
 		Replica: a.Replica, ReadOnly: a.ReadOnly, Promoting: a.Promoting, RoleVersion: a.RoleVersion,
 		Stale: a.Stale, FewReplicas: a.FewReplicas, Misconf: resp.Error(a.DiskError), Redirect: a.Redirect,
-		MixedReleases: a.MixedReleases, Standby: a.Standby,
+		Standby: a.Standby,
 	}
 	for reason, holder := range map[shard.HoldReason]dispatch.Holder{
 		shard.HoldHandover: dispatch.HoldHandover, shard.HoldShutdown: dispatch.HoldShutdown, shard.HoldFailover: dispatch.HoldFailover,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 // Command is one entry of the table: everything the node knows about a command. A fact
@@ -48,6 +49,8 @@ type Command struct {
 	Linked func(argv [][]byte) bool
 	// Module is set if Redis implements the command in a module. Subcommands inherit it. See NewFormat.
 	Module *Module
+	// Level is the feature level that all members of a cluster need before it runs the command. NewFormat implies at least 1.
+	Level feature.Level
 	// Run executes the command; see Ctx for what it may do. Nil for a pure container.
 	Run func(*Ctx)
 	// Sub are the subcommands of a container.

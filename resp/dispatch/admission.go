@@ -7,6 +7,8 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // Admission is the part of the gates that depends on the node's role and health. The zero value is a healthy primary.
@@ -27,7 +29,7 @@ type Admission struct {
 	// RoleVersion must change when a READONLY refusal becomes void. A request that was refused under
 	// another version is admitted again after routing.
 	RoleVersion uint8
-	// MixedReleases closes GateMixedReleases: a member of the cluster runs an earlier release.
+	// MixedReleases closes GateMixedReleases: a member of the cluster runs a release before 0.3.0. SetFeatureLevel covers all releases.
 	MixedReleases bool
 	// Standby refuses writes on every node, and leaves expiry and eviction to the cluster whose archive this one follows.
 	Standby bool
@@ -66,9 +68,26 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 // SetProtectedMode applies protected-mode.
 func (d *Dispatcher) SetProtectedMode(on bool) { d.gates.Set(GateProtected, on) }
 
-// MixedReleases implements command.FeatureGate. The replication stream and the AOF are never refused.
-func (w *worker) MixedReleases() bool {
-	return w.d.gates.Closed()&GateMixedReleases != 0 && !w.client.policy.anyFormat
+// SetFeatureLevel refuses the commands and data types that need a higher level. The initial level is feature.Latest.
+func (d *Dispatcher) SetFeatureLevel(l feature.Level) { d.gates.SetLevel(l) }
+
+// AllowSeries says whether all members of the cluster can load time series.
+//
+// Deprecated: use SetFeatureLevel.
+func (d *Dispatcher) AllowSeries(allowed bool) {
+	if allowed {
+		d.SetFeatureLevel(feature.Latest)
+	} else {
+		d.SetFeatureLevel(value.TimeSeries.Level() - 1)
+	}
+}
+
+// FeatureLevel returns the level that limits the running call. The replication stream and the AOF are never refused.
+func (w *worker) FeatureLevel() feature.Level {
+	if w.client.policy.anyFormat {
+		return feature.Latest
+	}
+	return w.d.gates.Closed().Level()
 }
 
 // dependsOnRole reports whether a refusal may no longer apply when the current pause ends.

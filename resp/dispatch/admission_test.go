@@ -88,4 +88,8 @@ func TestMixedReleasesRefuseNewFormats(t *testing.T) {
 	queued.send("EXEC").want("-" + string(resp.ErrExecAbortBecause(resp.ErrMixedReleases)))
 	r.d.SetAdmission(dispatch.Admission{})
 	c.send("NEWTYPE").want("+OK")
+	r.d.SetFeatureLevel(0)
+	c.send("NEWTYPE").want("-" + string(resp.ErrMixedReleases))
+	r.d.SetFeatureLevel(1)
+	c.send("NEWTYPE").want("+OK")
 }

@@ -110,11 +110,8 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 	if g&^(GateProtected|GatePause|GateMoving|gate.ViewBits|gate.RoleVersionBits) == 0 {
 		return ""
 	}
-	if g&GateMixedReleases != 0 && flags&command.NewFormat != 0 {
-		return resp.ErrMixedReleases
-	}
-	if g&gate.NoSeries != 0 && cmd.WritesSeries() {
-		return command.ErrNoSeries
+	if err := command.RefuseLevel(g.Level(), cmd.LevelOf(flags)); err != "" {
+		return err
 	}
 	if cmd.Group == command.Connection && c.hook().ForClient() {
 		return "" // the state of this node's data does not concern an endpoint client

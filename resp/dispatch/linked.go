@@ -7,7 +7,6 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/store"
 )
 
@@ -118,12 +117,4 @@ func (w *worker) Reach(key []byte) resp.Error {
 		}
 	}
 	return ""
-}
-
-// AllowSeries says whether all members of the cluster can load time series.
-func (d *Dispatcher) AllowSeries(allowed bool) { d.gates.Set(gate.NoSeries, !allowed) }
-
-// RefusesSeries reports whether the running call must not store a time series.
-func (w *worker) RefusesSeries() bool {
-	return w.d.gates.Closed()&gate.NoSeries != 0 && !w.client.policy.anyFormat
 }

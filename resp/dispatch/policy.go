@@ -16,7 +16,7 @@ type policy struct {
 	// replays marks commands that have already run elsewhere and must have the same result here. They see expired keys, block
 	// until they have their stripes, and cannot be killed.
 	replays bool
-	// anyFormat exempts it from GateMixedReleases, because its data is in the shard already.
+	// anyFormat exempts it from the cluster's feature level, because its data is in the shard already.
 	anyFormat bool
 	// preparesInline runs a command.Preparation on the caller's goroutine, with the stripes released.
 	preparesInline bool

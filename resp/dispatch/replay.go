@@ -30,11 +30,8 @@ func (d *Dispatcher) NewReplayer() *Replayer {
 // Replay runs one command; encoded is argv in RESP. REQUIRES: it is called within Run, on the slots of the command's keys.
 func (r *Replayer) Replay(cmd *command.Command, argv [][]byte, encoded []byte) error {
 	w, ctx := r.w, &r.w.ctx
-	if cmd.Flags&command.NewFormat != 0 && w.MixedReleases() { // a replica of this node might lose the value
-		return resp.ErrMixedReleases
-	}
-	if cmd.WritesSeries() && w.RefusesSeries() {
-		return command.ErrNoSeries
+	if err := command.RefuseLevel(w.FeatureLevel(), cmd.LevelOf(cmd.Flags)); err != "" { // a replica of this node might lose the value
+		return err
 	}
 	db, off := w.txn.DB(), ctx.Effects.Off
 	r.client.sess.Select(db)

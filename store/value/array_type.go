@@ -15,6 +15,7 @@ var arrayDescriptor = descriptor{
 	},
 	operations: arrayType{},
 	redisType:  7,
+	level:      1,
 }
 
 type arrayType struct{}

@@ -21,6 +21,7 @@ var jsonDescriptor = descriptor{
 	operations:   jsonType{},
 	redisType:    redisModuleType,
 	compressible: true,
+	level:        1,
 }
 
 type jsonType struct{}

@@ -13,6 +13,7 @@ var seriesDescriptor = descriptor{
 	TypeInfo:   TypeInfo{Name: "TSDB-TYPE", View: infoView("TS.INFO")},
 	operations: seriesType{},
 	redisType:  redisModuleType,
+	level:      4,
 }
 
 // seriesObject keeps the chunks of a series in the pool.

@@ -1,6 +1,10 @@
 package value
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/sextantdb/sextant/store/feature"
+)
 
 // Type is what TYPE names: the kind of value a key holds. Each has an entry in descriptors.
 // Up to Stream, the numbers are Redis's object types. Later numbers are never persisted, and must stay below 16.
@@ -28,6 +32,14 @@ const (
 
 // NewFormat reports whether releases before 0.3.0 cannot load the type.
 func (t Type) NewFormat() bool { return t > Stream }
+
+// Level returns the feature level that all members of a cluster need before it stores a value of the type.
+func (t Type) Level() feature.Level {
+	if !t.known() {
+		return 0
+	}
+	return descriptors[t].level
+}
 
 // String is the name TYPE answers.
 func (t Type) String() string {

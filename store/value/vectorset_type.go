@@ -16,6 +16,7 @@ var vectorSetDescriptor = descriptor{
 	},
 	operations: vectorSetType{},
 	redisType:  redisModuleType,
+	level:      1,
 }
 
 type vectorSetType struct{}

@@ -30,8 +30,8 @@ type Input interface {
 
 // View carries the fields of a topology.View. Step it before any request is routed by that view.
 type View struct {
-	Serving, Leading, MixedReleases bool
-	Marker                          bus.ShardMarker
+	Serving, Leading bool
+	Marker           bus.ShardMarker
 }
 
 // Role is a decision of the cluster machine. It replaces an earlier one that is still pending, but keeps its flushes.

@@ -164,7 +164,7 @@ func (c *Mode) ExtendDispatch(o *dispatch.Options) {
 // Attach gives the components the request path, and opens the bus port.
 func (c *Mode) Attach(table *command.Table, disp *dispatch.Dispatcher, srv *server.Server) error {
 	c.requestPath, c.lost.disp = requestPath{table, disp, srv}, disp
-	disp.AllowSeries(c.agent.View().Supports(bus.FeatureLevel4))
+	disp.SetFeatureLevel(c.agent.View().FeatureLevel)
 	c.transfers.Attach(c.agent.Agent, disp)
 	c.crossShard.Attach(disp)
 	c.feed.Attach(disp)
@@ -175,8 +175,7 @@ func (c *Mode) Attach(table *command.Table, disp *dispatch.Dispatcher, srv *serv
 	}
 	c.shared.attach(disp, c.tickets.IsMember, overlay.Node{
 		Table: table, Users: c.ACL, Scripts: c.Scripts, NewScripts: c.NewScripts, Loading: c.Shard.Filling, Enforce: c.EnforceACL,
-		Level4: func() bool { return c.agent.View().Supports(bus.FeatureLevel4) },
-		Level2: func() bool { return c.agent.View().Supports(bus.FeatureLevel2) },
+		Level: func() bus.FeatureLevel { return c.agent.View().FeatureLevel },
 		Exclusive: func(f func()) {
 			var t store.Txn
 			t.BeginAll(c.Store, time.Now().UnixMilli())

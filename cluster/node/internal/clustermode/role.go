@@ -46,7 +46,7 @@ func (c *Mode) agentOptions() agent.Options {
 
 // takeView runs for every view, before any request is routed by it.
 func (c *Mode) takeView(v *topology.View) {
-	e := c.Shard.Step(shard.View{Serving: v.Serving, Leading: v.Leading, MixedReleases: !v.Supports(bus.FeatureLevel1), Marker: v.Marker})
+	e := c.Shard.Step(shard.View{Serving: v.Serving, Leading: v.Leading, Marker: v.Marker})
 	if e.State.Unmarked {
 		c.Repl.Stream.SetMarker("")
 	}
@@ -54,7 +54,7 @@ func (c *Mode) takeView(v *topology.View) {
 	c.agent.nextView.Store(v)
 	c.Search.ViewChanged(v)
 	if c.disp != nil { // Attach handles the first view
-		c.disp.AllowSeries(v.Supports(bus.FeatureLevel4))
+		c.disp.SetFeatureLevel(v.FeatureLevel)
 	}
 	c.feed.SetView(v)
 	c.endpoint.SetView(v)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/observe"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 // directive is one entry of the table.
@@ -19,6 +20,9 @@ type directive struct {
 	name, alias, doc string
 	accepts          string // the valid values, for the reference page; may be empty
 	flags            directiveFlags
+	// level is the feature level that sharing the directive needs, or only its value levelValue if that is not empty.
+	level      feature.Level
+	levelValue string
 	// initial sets the default.
 	initial func(*Values)
 	// set parses the arguments. Error texts match Redis.

@@ -20,9 +20,6 @@ var seriesArguments = map[string]string{
 	"ignore_max_time_diff": "ts-ignore-max-time-diff", "ignore_max_val_diff": "ts-ignore-max-val-diff",
 }
 
-// NeedsLevel4 reports whether only a node of bus.FeatureLevel4 knows a directive.
-func NeedsLevel4(name string) bool { return strings.HasPrefix(name, "ts-") }
-
 // seriesDirective describes a directive with one word, whose initial value is that of series.DefaultSettings.
 func seriesDirective(name, accepts, doc string, get func(*series.Settings) string, set func(*series.Settings, string) bool) *directive {
 	return &directive{

@@ -1,10 +1,10 @@
 package config
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 // nodeSpecific lists the directives that describe one node: its addresses, files, placement and process. A trailing * matches any
@@ -15,17 +15,30 @@ var nodeSpecific = []string{
 	"proc-title-template", "replica-announce*", "replica-priority", "tls-*",
 }
 
-// level2Settings lists the shared settings that release 0.3.0 rejects, as patterns for a name and a value.
-var level2Settings = []string{
-	"backup-sealed-ttl *", "backupdirname *", "bf-*", "cf-*", "cluster-disposable-data *", "cluster-identity-login *",
-	"hash-max-template-*", "hash-min-template-*", "hash-rdb-load-*", "maxmemory-policy allkeys-adaptive", "repl-tail*",
-	"requirepass-overlap *", "value-compression *",
+// needs states the feature level of the first release that knows the directive.
+func (d *directive) needs(level feature.Level) *directive { return d.valueNeeds("", level) }
+
+// valueNeeds states the feature level of the first release that accepts one value of an older directive.
+func (d *directive) valueNeeds(value string, level feature.Level) *directive {
+	d.level = level
+	d.levelValue = value
+	return d
 }
 
-// NeedsLevel2 reports whether only a node of bus.FeatureLevel2 accepts the current value of a directive, given by its main name.
-func (c *Config) NeedsLevel2(name string) bool {
-	line := name + " " + c.Value(name)
-	return slices.ContainsFunc(level2Settings, func(pattern string) bool { return matchesDirective(pattern, line) })
+func allNeed(level feature.Level, all []*directive) []*directive {
+	for _, d := range all {
+		d.needs(level)
+	}
+	return all
+}
+
+// Level returns the feature level that a cluster needs to share the current value of a directive, given by its main name.
+func (c *Config) Level(name string) feature.Level {
+	d := c.byName[name]
+	if d.levelValue != "" && d.levelValue != c.Value(name) {
+		return 0
+	}
+	return d.level
 }
 
 func matchesDirective(pattern, name string) bool {

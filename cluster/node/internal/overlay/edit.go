@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
-	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -181,11 +180,10 @@ func (o *Overlay) editSettings(d *shared.Draft, params []admin.Param) resp.Error
 	if len(names) < len(params) {
 		return errMixedSettings
 	}
-	if i := slices.IndexFunc(names, scratch.NeedsLevel2); i >= 0 && !o.node.Level2() {
-		return resp.ErrConfigSet(names[i], "sharing this setting needs release 0.4.0 or later on every node")
-	}
-	if i := slices.IndexFunc(names, config.NeedsLevel4); i >= 0 && !o.node.Level4() {
-		return resp.ErrConfigSet(names[i], "sharing this setting needs release 0.9.0 or later on every node")
+	for _, name := range names {
+		if release, lacks := o.node.Level().Lacks(scratch.Level(name)); lacks {
+			return resp.ErrConfigSet(name, "sharing this setting needs release "+release+" or later on every node")
+		}
 	}
 	for _, name := range names {
 		d.Set(shared.Setting, name, scratch.Value(name))

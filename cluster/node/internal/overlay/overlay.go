@@ -16,6 +16,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/lua"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 const requirePass = "requirepass"
@@ -31,10 +32,8 @@ type Node struct {
 	// Exclusive runs f with all stripes held.
 	Exclusive func(f func())
 	Loading   func() bool
-	// Level2 reports whether all members support bus.FeatureLevel2.
-	Level2 func() bool
-	// Level4 is the same for bus.FeatureLevel4.
-	Level4 func() bool
+	// Level returns the cluster's feature level.
+	Level func() feature.Level
 }
 
 // entries are the entries of one kind that are in effect, by name.

@@ -7,12 +7,13 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
-// Set is a bit mask of gates, with ViewBits and RoleVersionBits. A gate whose bit is set is closed, and restricts commands.
+// Set is a bit mask of gates, with LevelBits, ViewBits and RoleVersionBits. A gate whose bit is set is closed, and restricts commands.
 type Set uint32
 
-// resp/dispatch/admit.go exports and describes all gates except Standby and NoSeries.
+// resp/dispatch/admit.go exports and describes all gates except Standby.
 const (
 	Loading Set = 1 << iota
 	Stale
@@ -32,12 +33,24 @@ const (
 	MixedReleases
 	// Standby makes the whole cluster read-only. Writes are refused, and keys neither expire nor are evicted.
 	Standby
-	// NoSeries refuses to store time series, because a member of the cluster runs a release without them.
-	NoSeries
 
 	// Loads are the gates of which one is closed during a load.
 	Loads = Loading | Aside
 )
+
+// LevelBits say how far the cluster's feature level is below the latest, so that they are zero unless a member is older.
+const (
+	levelShift     = 17
+	LevelBits  Set = 0x1f << levelShift
+)
+
+// Level returns the cluster's feature level.
+func (s Set) Level() feature.Level {
+	if s&MixedReleases != 0 {
+		return 0
+	}
+	return feature.Latest - feature.Level(s&LevelBits>>levelShift)
+}
 
 // A Set also carries the clients' store.View and the version of the node's role, so that both change with the gates.
 const (
@@ -72,6 +85,11 @@ func (w *Word) Replace(mask, closed Set) {
 	for old := w.Closed(); !w.closed.CompareAndSwap(uint32(old), uint32(old&^mask|closed)); {
 		old = w.Closed()
 	}
+}
+
+// SetLevel stores the cluster's feature level.
+func (w *Word) SetLevel(l feature.Level) {
+	w.Replace(LevelBits, Set(feature.Latest-min(l, feature.Latest))<<levelShift)
 }
 
 // NextRoleVersion increments RoleVersionBits.

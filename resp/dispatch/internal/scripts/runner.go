@@ -339,11 +339,8 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 	if gates&gate.Stale != 0 && flags&command.Stale == 0 {
 		return resp.ErrScriptStale
 	}
-	if gates&gate.MixedReleases != 0 && flags&command.NewFormat != 0 {
-		return resp.ErrMixedReleases
-	}
-	if gates&gate.NoSeries != 0 && cmd.WritesSeries() {
-		return command.ErrNoSeries
+	if err := command.RefuseLevel(gates.Level(), cmd.LevelOf(flags)); err != "" {
+		return err
 	}
 	if err := s.host.Permit(cmd, argv); err != "" {
 		return err

@@ -82,7 +82,7 @@ func (s *Service) Serve(ctx context.Context, r *Request) ([]byte, error) {
 		r.Watched = append(r.Watched, w.Slot)
 	}
 	r.BelowLevel2 = !s.node.View().Supports(bus.FeatureLevel2)
-	r.BelowLevel4 = !s.node.View().Supports(bus.FeatureLevel4)
+	r.Level = s.node.View().FeatureLevel
 	r.Groups = s.store.Groups()
 	p, refusal := s.planner.Plan(&r.Request)
 	switch {

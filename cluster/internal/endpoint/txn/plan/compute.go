@@ -224,8 +224,9 @@ func (x *sandbox) changes(before []keyState) (writes []txn.Op) {
 		if len(events) == 0 && after.expireAt == before[i].expireAt && bytes.Equal(after.payload, before[i].payload) {
 			continue
 		}
-		if x.request.BelowLevel4 && rdb.PayloadModule(after.payload) == value.TimeSeries.String() {
-			x.fail(command.ErrNoSeries)
+		t, _ := value.ParseType([]byte(rdb.PayloadModule(after.payload)))
+		if err := command.RefuseLevel(x.request.Level, t.Level()); err != "" {
+			x.fail(err)
 			return nil
 		}
 		write := after.restore(o)

@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -54,8 +55,8 @@ type Request struct {
 	Scripts [][]byte
 	// BelowLevel2 says that a member of the cluster lacks the commands and options of Redis 8.10.
 	BelowLevel2 bool
-	// BelowLevel4 says that a member lacks time series.
-	BelowLevel4 bool
+	// Level is the cluster's feature level, which limits the data types that the request may store.
+	Level feature.Level
 	// Full says that a shard is out of memory. A script then runs as on a full server, so that it can still free memory.
 	// REQUIRES: the request is one script.
 	Full bool
