@@ -136,9 +136,8 @@ func (l *leader) removalReason(rec *bus.Rec, x bus.Member) string {
 		return "it is shutting down"
 	case q != nil && l.exceedsValidity(q):
 		return "its data is older than cluster-replica-validity-factor allows"
-	case !l.dataSideReports(l.data.report.Late, x):
-	case !l.extendsWait(q, l.inSync.spells[x.ID]):
-		return l.inSync.spells[x.ID].describe()
+	case l.dataSideReports(l.data.report.Late, x):
+		return l.decideOnLate(x.ID)
 	}
 	return ""
 }

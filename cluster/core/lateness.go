@@ -36,25 +36,66 @@ type lateSpell struct {
 	usedUp    bool         // the extension is over
 }
 
-// observe records whether the replica is late, which it is after delaying a commit for ackTimeout.
-func (s *lateSpell) observe(late bool, now, ackTimeout Mono) {
-	if late && !s.late {
-		s.stallSince = max(now-ackTimeout, s.lateAt)
-		s.lateAt = s.stallSince
-	}
-	if late {
-		s.waited += now - s.lateAt
-		s.lateAt = now
-	}
-	s.late = late
+// lateObservation is what a primary knows about one replica and the other voters at one time.
+type lateObservation struct {
+	now, ackTimeout, nodeTimeout Mono
+
+	late           bool // the replica has delayed a commit for the ack timeout
+	votersTimedOut bool // no quorum without the replica has answered every probe within the ack timeout since countedFrom
+
+	// deciding is set if the primary would remove the replica now. Only then are the following fields read.
+	deciding     bool
+	mayExtend    bool         // the ack timeout is the default, and the replica is a known node that has not failed
+	silentFor    Mono         // of the replica, on the bus
+	votersSteady bool         // a quorum without the replica has answered every probe in time for frozenAckTimeouts
+	suspected    []bus.NodeID // see suspectedLinks
 }
 
-func (s *lateSpell) excuse(voters []bus.NodeID, now Mono) {
-	s.excusedAt = now
-	s.excusedBy = append(s.excusedBy, voters...)
-	sortIDs(s.excusedBy)
-	s.excusedBy = slices.Compact(s.excusedBy)
+// step records an observation, and reports whether the replica stays in the in-sync set. Repeating an observation changes nothing.
+func (s *lateSpell) step(o lateObservation) (keep bool) {
+	if o.late && !s.late {
+		s.stallSince = max(o.now-o.ackTimeout, s.lateAt)
+		s.lateAt = s.stallSince
+	}
+	if o.late {
+		s.waited += o.now - s.lateAt
+		s.lateAt = o.now
+	}
+	s.late = o.late
+	if o.votersTimedOut {
+		s.waited = 0
+		s.usedUp = false
+		s.countedFrom = o.now
+	}
+	if !o.late || !o.deciding {
+		return true
+	}
+	if !o.mayExtend {
+		return false
+	}
+
+	stall := o.now - s.stallSince
+	overLimit := max(s.waited, stall) >= o.nodeTimeout+o.ackTimeout
+	// Packet loss at this primary that stalled both of the replica's connections for so long would also have stalled a probe.
+	// Voters that are only short of CPU still count as steady.
+	frozen := o.votersSteady && min(stall, o.silentFor) >= frozenAckTimeouts*o.ackTimeout
+	s.usedUp = s.usedUp || overLimit || frozen
+	if s.usedUp {
+		return false
+	}
+
+	if len(o.suspected) > 0 {
+		s.excusedAt = o.now
+		s.excusedBy = append(s.excusedBy, o.suspected...)
+		sortIDs(s.excusedBy)
+		s.excusedBy = slices.Compact(s.excusedBy)
+	}
+	calm := o.now - max(s.excusedAt, s.stallSince)
+	return len(s.excusedBy) > 0 && calm < calmAckTimeouts*o.ackTimeout
 }
+
+// over reports whether the replica has been on time for long enough to get a new extension.
+func (s *lateSpell) over(now, nodeTimeout Mono) bool { return now-s.lateAt > spellTimeouts*nodeTimeout }
 
 // describe gives the reason for the replica's removal.
 func (s *lateSpell) describe() string {
@@ -80,48 +121,46 @@ func (l *leader) trackSpells() {
 		}
 	}
 	for id, spell := range s.spells {
-		late := slices.ContainsFunc(s.required.Members, func(x bus.Member) bool { return x.ID == id && l.dataSideReports(l.data.report.Late, x) })
-		spell.observe(late, l.now, l.ackTimeout())
-		if !l.quorumAnsweredSince(spell.countedFrom, id) {
-			spell.waited, spell.usedUp, spell.countedFrom = 0, false, l.now
-		}
-		if l.now-spell.lateAt > spellTimeouts*l.t() {
+		spell.step(l.observeLateness(id))
+		if spell.over(l.now, l.t()) {
 			delete(s.spells, id)
 		}
 	}
 }
 
-// quorumAnsweredSince reports whether a quorum without the replica has answered every probe within the ack timeout since then.
-func (l *leader) quorumAnsweredSince(since Mono, replica bus.NodeID) bool {
-	return l.chosen.quorumOf(func(id bus.NodeID) bool {
-		return id == l.self || id != replica && !l.roundTripsTo(id).timedOutSince(since, l.now, l.ackTimeout())
+// decideOnLate returns the reason to remove a late replica, or "" if this primary keeps waiting for it.
+func (l *leader) decideOnLate(replica bus.NodeID) string {
+	o := l.observeLateness(replica)
+	o.deciding = true
+	if q := l.members.find(replica); l.cfg.AckTimeout <= 0 && q != nil && !q.failed {
+		o.mayExtend = true
+		o.silentFor = l.members.silent(q)
+		o.suspected = l.suspectedLinks(replica)
+		o.votersSteady = l.quorumWithout(replica, func(r *roundTrips) bool {
+			return r.steadySince(l.now-frozenAckTimeouts*o.ackTimeout, l.now, o.ackTimeout)
+		})
+	}
+	spell := l.inSync.spells[replica]
+	if spell.step(o) {
+		return ""
+	}
+	return spell.describe()
+}
+
+// observeLateness returns the observation of a replica that has a spell, without the fields for a decision.
+func (l *leader) observeLateness(replica bus.NodeID) lateObservation {
+	o := lateObservation{now: l.now, ackTimeout: l.ackTimeout(), nodeTimeout: l.t()}
+	o.late = slices.ContainsFunc(l.inSync.required.Members, func(x bus.Member) bool {
+		return x.ID == replica && l.dataSideReports(l.data.report.Late, x)
 	})
+	since := l.inSync.spells[replica].countedFrom
+	o.votersTimedOut = !l.quorumWithout(replica, func(r *roundTrips) bool { return !r.timedOutSince(since, l.now, o.ackTimeout) })
+	return o
 }
 
-// extendsWait reports whether this primary keeps waiting for the late replica q, and notes the voters that are the reason.
-func (l *leader) extendsWait(q *peer, spell *lateSpell) bool {
-	if l.cfg.AckTimeout > 0 || q == nil || q.failed {
-		return false
-	}
-	waited := max(spell.waited, spell.lateAt-spell.stallSince)
-	spell.usedUp = spell.usedUp || waited >= l.t()+l.ackTimeout() || l.replicaFrozen(q, spell)
-	if spell.usedUp {
-		return false
-	}
-	if voters := l.suspectedLinks(q.row.ID); len(voters) > 0 {
-		spell.excuse(voters, l.now)
-	}
-	calm := l.now - max(spell.excusedAt, spell.stallSince)
-	return len(spell.excusedBy) > 0 && calm < calmAckTimeouts*l.ackTimeout()
-}
-
-// replicaFrozen reports whether q has long been silent on both of its connections, while a quorum has answered every probe within
-// the ack timeout. Packet loss at this primary that stalled two connections for so long would also have stalled a probe. Voters
-// that are only short of CPU pass this test.
-func (l *leader) replicaFrozen(q *peer, spell *lateSpell) bool {
-	window := frozenAckTimeouts * l.ackTimeout()
-	steady := func(id bus.NodeID) bool {
-		return id == l.self || id != q.row.ID && l.roundTripsTo(id).steadySince(l.now-window, l.now, l.ackTimeout())
-	}
-	return l.now-spell.stallSince >= window && l.members.silent(q) >= window && l.chosen.quorumOf(steady)
+// quorumWithout reports whether this primary and the voters with good links form a quorum without the replica.
+func (l *leader) quorumWithout(replica bus.NodeID, good func(*roundTrips) bool) bool {
+	return l.chosen.quorumOf(func(id bus.NodeID) bool {
+		return id == l.self || id != replica && good(l.roundTripsTo(id))
+	})
 }
