@@ -32,6 +32,8 @@ type op struct {
 	unit   *unitEntry
 	marker *bus.ShardMarker
 	write  *write // nil for a PING or a marker
+
+	mapVersion uint64 // of the primary, if the entry changes a transit state
 }
 
 // dataset models a node's keyspace and journal, and its link to a primary (link.go). It makes no decision about
@@ -45,7 +47,8 @@ type dataset struct {
 	changes  int64
 	last     *write // the write that produced these values
 
-	generation int // counts the flushes
+	generation int    // counts the flushes
+	transitMap uint64 // topology.Transit.MapVersion
 
 	marker    bus.ShardMarker
 	ownMarker bool  // this term has appended marker
@@ -92,6 +95,7 @@ func (d *dataset) init(p *proc) {
 // copyOf takes another process's data as it lies on disk.
 func (d *dataset) copyOf(o *dataset) {
 	copy(d.kv, o.kv)
+	d.transitMap = o.transitMap
 	d.replaceUnits(o.units.Snapshot())
 	d.keys, d.last, d.marker, d.unmarked = o.keys, o.last, o.marker, o.unmarked
 	d.replid, d.replid2, d.second, d.offset = o.replid, o.replid2, o.second, o.offset
@@ -126,6 +130,7 @@ func (d *dataset) boot() {
 func (d *dataset) flush() {
 	clear(d.kv)
 	d.generation++
+	d.transitMap = 0
 	d.keys, d.units, d.last = 0, txn.Ledger{}, nil
 	d.marker, d.unmarked = bus.ShardMarker{}, 0
 	d.changes++
@@ -182,7 +187,11 @@ func (d *dataset) held() core.Mono { return max(d.loaded, d.stuck, d.p.paused) }
 
 // write executes a local write.
 func (d *dataset) write(key int, val uint64) {
-	d.append(op{key: key, val: val})
+	o := op{key: key, val: val}
+	if key >= d.p.w.p.Keys {
+		o.mapVersion = d.p.view.SlotVer
+	}
+	d.append(o)
 	d.lastWrite = d.offset
 	d.p.srv.wrote(key)
 }
@@ -231,6 +240,7 @@ func (d *dataset) set(o op) {
 	d.kv[o.key] = o.val
 	d.versions[o.key]++
 	if o.key >= d.p.w.p.Keys {
+		d.transitMap = o.mapVersion
 		d.p.srv.migrator.transitChanged()
 		return
 	}

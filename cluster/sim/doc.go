@@ -19,6 +19,7 @@
 //   - shared.go: the shared state (cluster/internal/membership/shared) and its invariants
 //   - loss_test.go, losskinds_test.go: each way to lose a change of the shared state, with each kind of state
 //   - waits.go: the end of endpoint links (cluster/internal/endpoint/liveness)
+//   - readers.go: the slots that a replica serves for the reader port (cluster/internal/endpoint/copies)
 //   - net.go, disk.go, client.go: the environment
 //   - check.go, check_server.go: safety invariants
 //   - check_writes.go, check_election.go: which writes each copy holds, and which an election may give up
@@ -75,6 +76,7 @@
 //	31     A node that has caught up has each change that the voters it knows acknowledged before it started.
 //	32     After healing, all nodes have the same shared state, and a change succeeds.
 //	33     An owner ends the waits of a failed entry node within 2 T. After healing, no link ends.
+//	34     A replica never reports a key as missing to a reader if the key exists throughout.
 //
 // Machine.Check also runs after each step. 4, 10, 21, 26 and 27 do not cover a committed write that 20
 // lets an election give up. After quorum recovery, the invariants hold

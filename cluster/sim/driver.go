@@ -135,6 +135,7 @@ func (d driver) Perform(e *core.Effects) {
 	if e.View != nil {
 		p.srv.setView(e.View)
 		p.publish(e.View)
+		p.srv.monitor.changed()
 	}
 	if e.Role != nil {
 		p.srv.step(shard.Role(*e.Role))

@@ -41,7 +41,7 @@ func (p *proc) deleteFiles() {
 
 // snapshot returns what a file would hold: no backlog, and only one replication ID.
 func (d *dataset) snapshot() *dataset {
-	s := &dataset{p: d.p, kv: slices.Clone(d.kv), keys: d.keys, last: d.last}
+	s := &dataset{p: d.p, kv: slices.Clone(d.kv), keys: d.keys, last: d.last, transitMap: d.transitMap}
 	s.replid, s.offset, s.base, s.marker, s.unmarked = d.replid, d.offset, d.offset, d.marker, d.unmarked
 	s.replaceUnits(d.units.Snapshot())
 	return s

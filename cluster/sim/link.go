@@ -162,6 +162,8 @@ func (d *dataset) fullSync(l *feed) {
 		if moving {
 			p.srv.migrator.transitChanged()
 		}
+		p.srv.monitor.dataReplaced()
+		p.srv.monitor.changed()
 		d.readMarker()
 		d.replid2, d.second, d.changes = id2, second, d.changes+1
 		d.synced, d.damaged, d.unpositioned = true, false, false
@@ -203,6 +205,7 @@ func (d *dataset) discard() {
 		if r, ok := p.replies[tok]; ok && r.Err == "" && d.loading && d.link == nil {
 			d.flush()
 			d.reset(d.newReplID(), 0)
+			p.srv.monitor.dataReplaced()
 			p.dataLife++
 		}
 		d.setLoading(false)
@@ -249,6 +252,7 @@ func (d *dataset) arrive(l *feed, ops []op, id bus.ReplID) {
 		}
 		for _, o := range ops {
 			d.apply(o)
+			d.p.srv.monitor.changed()
 		}
 		d.p.grew = w.now
 		d.ack(l)

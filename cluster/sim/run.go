@@ -56,6 +56,9 @@ func play(pl Plan, traced bool) *World {
 		return w
 	}
 	w.phase, w.home = faulty, w.procs[0].view.Cluster
+	if w.p.readers {
+		w.startReaders()
+	}
 	w.addClients()
 	if w.p.Units {
 		w.startUnits()

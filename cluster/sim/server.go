@@ -28,6 +28,7 @@ type server struct {
 	units    *unitShard     // nil unless the node is a primary in a run with units
 	shared   *sharedReplica // nil unless Params.sharedState is set
 	migrator *migrator      // nil unless Params.Migrations is set
+	monitor  *copyMonitor   // nil unless Params.readers is set
 
 	routes       *route.Table
 	routeChanges uint64            // counts the values of routes
@@ -73,6 +74,9 @@ func newServer(p *proc) *server {
 	s.runSaves()
 	if w.p.Migrations {
 		s.migrator = newMigrator(s)
+	}
+	if w.p.readers {
+		s.monitor = newCopyMonitor(s)
 	}
 	if w.p.sharedState {
 		s.shared = newSharedReplica(s)
@@ -257,6 +261,7 @@ func (s *server) setView(v *topology.View) {
 		in.Marker = v.Marker
 	}
 	s.step(in)
+	s.monitor.beforeView(v)
 	s.commits.SetQuorum(commit.OwnQuorum(v))
 	s.advance()
 	if s.shared != nil {

@@ -146,6 +146,7 @@ func (c *Counts) add(o *Counts) {
 	c.UnitsInDoubt += o.UnitsInDoubt
 	c.ValidatedReads += o.ValidatedReads
 	c.InheritedIntents += o.InheritedIntents
+	c.replicaReads += o.replicaReads
 	c.cuts += o.cuts
 	c.Histories += o.Histories
 	c.Inherited += o.Inherited

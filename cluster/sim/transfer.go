@@ -56,7 +56,7 @@ func (m *migrator) input() slottable.Input {
 	if m.table.Newest() != m.p.view {
 		m.table.SetView(m.p.view)
 	}
-	m.transit = topology.Transit{}
+	m.transit = topology.Transit{MapVersion: m.d.transitMap}
 	for key := range w.p.Keys {
 		if m.d.transit(key)&incoming != 0 {
 			m.transit.Incoming.Add(w.slotOf(key))

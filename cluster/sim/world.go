@@ -57,6 +57,7 @@ const (
 	forMigrations uint64 = 1 << 32
 	forUnits      uint64 = 1 << 31 // and the next four
 	forShared     uint64 = 1 << 30
+	forReaders    uint64 = 1 << 34 // + index<<16 + life
 	forServers    uint64 = 1 << 33 // + index<<16 + life
 )
 
@@ -67,6 +68,7 @@ type World struct {
 	groups    groupsWorld
 	waits     []*wait
 	retriers  []*retrier
+	lasting   []bool    // by key: it has existed since the readers started
 	archiver  *archiver // nil unless Params.archive is set
 
 	history    history // of a run with units
@@ -138,6 +140,7 @@ type Counts struct {
 	droppedRequests uint64 // of endpoint clients
 	movedKeys       uint64 // copied for changes of the key groups
 	regroupings     uint64 // by any node
+	replicaReads    uint64 // of lasting keys
 	cuts            uint64 // of the archive
 }
 
