@@ -260,15 +260,23 @@ func (a *AOF) Written() int64 {
 	return a.written.Load()
 }
 
-// Overdue reports whether, under everysec, a write has been postponed for more than two seconds. Clients
-// must then be throttled. The fsync of a rotation does not count.
+// Overdue reports whether clients must be throttled: under everysec, a write has been postponed for more than two seconds, or under
+// always, replies have waited that long for one write or fsync. Under everysec, the fsync of a rotation does not count.
 func (a *AOF) Overdue() bool {
 	s := a.writer.Load()
 	if s == nil {
 		return false
 	}
-	since := s.pendingSince.Load()
-	return since != 0 && a.age()-since > int64(delayedAfter) && a.Lag() > 0 && a.o.Settings().Fsync == FsyncEverySec
+	late := func(since int64) bool { return since != 0 && a.age()-since > int64(delayedAfter) }
+	lateWrite := late(s.pendingSince.Load())
+	if !lateWrite && !late(s.syncingSince.Load()) {
+		return false
+	}
+	policy := a.o.Settings().Fsync
+	if policy == FsyncAlways {
+		return s.synced.Load().total < a.journal.Total()
+	}
+	return policy == FsyncEverySec && lateWrite && a.Lag() > 0
 }
 
 // age is a clock that never goes back and is above 0, in nanoseconds.

@@ -29,6 +29,7 @@ type session struct {
 	rotations    []*rotation           // guarded by a.mu; in journal order
 	synced       atomic.Pointer[place] // everything before it is on disk; written under io
 	pendingSince atomic.Int64          // AOF.age of the oldest unwritten bytes, or 0; written under io
+	syncingSince atomic.Int64          // AOF.age at the start of the running fsync, or 0; written by its caller
 
 	// Journal totals, guarded by a.mu. An fsync failed for bytes before suspectTo; the base covers those
 	// before baseTo. See needsRewrite.

@@ -55,7 +55,7 @@ func (s *session) sync() (more bool) {
 		}
 		s.awaitSync()
 		from, to := s.synced.Load(), s.at
-		err := s.log.Sync()
+		err := s.syncLog(s.log)
 		a.observer.Latency("aof-fsync-always", a.o.Now().Sub(now))
 		if err != nil {
 			s.syncFailed(err)
@@ -90,7 +90,7 @@ func (s *session) sync() (more bool) {
 		s.syncRunning, s.slowLogged, s.lastSync = true, false, now
 		a.syncing.Store(true)
 		log, at := s.log, s.at
-		go func() { s.syncDone <- syncResult{log, at, log.Sync()} }()
+		go func() { s.syncDone <- syncResult{log, at, s.syncLog(log)} }()
 	}
 	return false
 }
@@ -115,7 +115,7 @@ func (s *session) flush(sync bool) error {
 	}
 	s.awaitSync()
 	if !s.clean() {
-		if err := s.log.Sync(); err != nil {
+		if err := s.syncLog(s.log); err != nil {
 			s.syncFailed(err)
 			return err
 		}
@@ -128,6 +128,14 @@ func (s *session) flush(sync bool) error {
 		return errNeedsRewrite
 	}
 	return nil
+}
+
+// syncLog syncs log, and shows Overdue how long that takes. A session runs one fsync at a time.
+func (s *session) syncLog(log *aof.Log) error {
+	s.syncingSince.Store(s.a.age())
+	defer s.a.wrote()
+	defer s.syncingSince.Store(0)
+	return log.Sync()
 }
 
 // clean reports that nothing is to be synced.

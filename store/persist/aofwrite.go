@@ -73,7 +73,7 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 	age, enough := a.age(), end
 	s.pendingSince.CompareAndSwap(0, age)
 	defer func() {
-		if more {
+		if more && st.Fsync != FsyncAlways { // under always, an fsync follows, and is timed by itself
 			s.pendingSince.Store(age) // what is left came since
 		} else {
 			s.pendingSince.Store(0)
@@ -275,7 +275,7 @@ func (s *session) rotate(t *rotation) error {
 			return err
 		}
 		// Also if the session is clean, because a checksum line can follow the last fsync.
-		if err := s.log.Sync(); err != nil {
+		if err := s.syncLog(s.log); err != nil {
 			s.markSuspect()
 			return err
 		}
