@@ -287,6 +287,7 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 		m.savedTok = max(m.savedTok, in.Tok)
 		m.saves.persisted(in.Tok)
 		m.change.endLeases()
+		m.leader.askOnceSaved()
 	case InPing:
 		if p := m.members.find(in.From); p != nil && p.pinging && m.now-p.sentAt >= m.tickEvery() {
 			m.ping(p)

@@ -9,6 +9,7 @@ import (
 // This file is both sides of a handover (a planned failover). It uses a barrier in the replication
 // stream and a released lease, so no clock decides anything (H13):
 //
+//	replica   completes a save, which shows that its disk works
 //	replica   ASK ─────────────►  primary  pauses writes and waits for the data side's offset
 //	replica  ◄──────── BARRIER o  primary
 //	replica   waits for offset o, READY ─►
@@ -45,6 +46,7 @@ type handover struct {
 	replID      bus.ReplID // the history in which offset counts
 	until       Mono
 	sentAt      Mono
+	awaitedSave uint64 // on the replica, the save that must end before it sends ASK; 0 afterwards
 	retryUntil  Mono   // the deadline of a CLUSTER FAILOVER that has joined this attempt
 	epoch       uint64 // the primary's epoch; the replica learns it with the barrier
 	unchanged   uint64 // the primary's Local.Unchanged at the barrier
@@ -78,11 +80,25 @@ func (l *leader) sendHandover(step bus.HandoverStep, why string) {
 	l.out.send(h.peer, b)
 }
 
-// requestHandover starts an attempt on the replica.
+// requestHandover starts an attempt on the replica. It first saves its state, because a primary that released its lease to a replica
+// with a hung disk would leave the shard without a primary.
 func (l *leader) requestHandover(primary bus.NodeID) {
 	l.hand = handover{role: handReplica, peer: primary, tok: l.rng.next() | 1, step: bus.HandoverAsk,
 		until: l.now + l.cfg.HandoverTimeout, epoch: l.chosen.myRec().Epoch}
 	l.out.event(EvHandover, primary, l.hand.epoch, "asking the primary to hand over")
+	l.out.save("self")
+	l.hand.awaitedSave = l.out.nextSave()
+	l.askOnceSaved()
+}
+
+// askOnceSaved sends the first ASK. The handover's time counts from here, so that the save takes none from the election.
+func (l *leader) askOnceSaved() {
+	h := &l.hand
+	if h.awaitedSave == 0 || !l.out.durable(h.awaitedSave) || l.now >= h.until {
+		return
+	}
+	h.awaitedSave = 0
+	h.until = l.now + l.cfg.HandoverTimeout
 	l.sendHandover(bus.HandoverAsk, "")
 }
 
@@ -156,7 +172,7 @@ func (l *leader) tickHandover() {
 		l.abortHandover("timed out")
 		l.retryHandover(failed)
 		return
-	case l.now-h.sentAt < l.retryEvery():
+	case h.awaitedSave != 0, l.now-h.sentAt < l.retryEvery():
 	case h.at(handReplica, bus.HandoverAsk), h.at(handReplica, bus.HandoverReady), h.at(handPrimary, bus.HandoverBarrier):
 		l.sendHandover(h.step, "")
 	case h.at(handPrimary, bus.HandoverGo):
