@@ -344,7 +344,7 @@ const (
 	StatUnleased                            // is the primary of record, but holds no lease
 	StatResumed                             // kept its incarnation across a restart, and has neither led nor replicated since
 	StatDamaged                             // its copy is unusable until a full sync replaces it
-	StatSlowDisk                            // has been waiting for a save of its cluster state for a node timeout
+	StatSlowDisk                            // has been waiting for its disk for a node timeout
 	StatDetached                            // has neither led nor replicated since its start, or since it began a full sync
 )
 

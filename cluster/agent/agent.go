@@ -30,6 +30,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -63,6 +64,8 @@ type Options struct {
 	RestoredFrom, LedIn uint64
 	Core                core.Config
 	Endpoint            Endpoint
+	// Disk, if not nil, records the calls on the state file.
+	Disk *disk.Watch
 	// Strict is nil in async mode (cluster-consistency).
 	Strict *Strict
 
@@ -146,6 +149,7 @@ type Agent struct {
 
 	stats    counters
 	silences silences
+	held     heldMap
 
 	// Owned by the loop (by Open and Start before it runs).
 
@@ -220,6 +224,7 @@ func Open(o Options) (*Agent, error) {
 	}
 	a.timeout.Store(int64(o.Core.NodeTimeout))
 	a.stats.setFile(file)
+	file.watch = o.Disk
 	a.saver, a.outbox = newSaver(file, &a.stats), outbox.New(driver{a})
 	o.Core.Site, o.Core.AsyncSaves = site(path), true
 	boot := core.Boot{State: loaded, DataComplete: o.DataComplete, RestoredFrom: o.RestoredFrom, LedIn: o.LedIn, Local: o.Local(), WallMs: o.WallMs()}
@@ -577,6 +582,7 @@ func (a *Agent) flush() {
 		a.catchUp()
 	}
 	a.batch = 0
+	a.trackHeldMap()
 }
 
 // saved performs the effects of a completed save. It returns false if the save failed and the agent has stopped.

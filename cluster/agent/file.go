@@ -39,6 +39,7 @@ type stateFile struct {
 	// aside gets the outcome of an fsync that runs beside the loop; nil when none does.
 	aside chan error
 	wrote func(bytes int, whole bool)
+	watch *disk.Watch // may be nil
 }
 
 // compactSlack is how far a generation may outgrow four times its beginning. A new one takes three fsyncs, and a slot map in
@@ -187,7 +188,7 @@ func (s *stateFile) syncAside() {
 	}
 	f, aside := s.f, make(chan error, 1)
 	s.lagging, s.aside = false, aside
-	go func() { aside <- disk.Datasync(f) }()
+	go func() { aside <- s.watch.Do(filepath.Dir(s.path), func() error { return disk.Datasync(f) }) }()
 }
 
 // join waits for the fsync beside the loop.

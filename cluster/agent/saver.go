@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
@@ -65,7 +66,7 @@ func (s *saver) run() {
 
 func (s *saver) write(save *core.Save) error {
 	began := time.Now()
-	err := s.file.save(save)
+	err := s.file.watch.Do(filepath.Dir(s.file.path), func() error { return s.file.save(save) })
 	s.stats.saveMaxUsec.Max(time.Since(began).Microseconds())
 	s.stats.saves.Inc()
 	if err == nil {

@@ -216,6 +216,8 @@ type Local struct {
 	// stripe that is not let go. The bus has goroutines of its own and would keep a lease that
 	// nobody can serve under.
 	Silent Mono
+	// DiskWait is the age of the oldest unfinished call on the data files or the state file. It never ends a lease.
+	DiskWait Mono
 	// Starting is true while the data files are loaded at startup. The node votes, but does not serve.
 	Starting bool
 	// CannotPersist is true while a disk error makes the node refuse writes.

@@ -142,7 +142,7 @@ type nodeStatus struct {
 func (n nodeStatus) stat() bus.Stat {
 	d, c := n.data, n.data.chosen
 	s := d.stat()
-	s.Flags |= flagIf(n.saves.lag(d.now) > d.t(), bus.StatSlowDisk) |
+	s.Flags |= flagIf(max(n.saves.lag(d.now), d.report.DiskWait) > d.t(), bus.StatSlowDisk) |
 		flagIf(c.formed() && has(c.voters, d.self) && n.voter.lostPromises(d.cluster, c.voterVer), bus.StatForgot) |
 		flagIf(n.change.installPending(c.voterVer), bus.StatNewSet)
 	return s

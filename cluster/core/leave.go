@@ -227,8 +227,11 @@ func (ds *departures) replicaPrecedesBus() bool {
 	return ds.data.report.Attached > reached
 }
 
-// notJoinedYet is the one obstacle that does not prevent an offer, because the replica repeats its request until it has joined.
-const notJoinedYet = "the replica is not in the in-sync set yet"
+// These obstacles do not prevent an offer, because the replica's request waits for their end.
+const (
+	notJoinedYet = "the replica is not in the in-sync set yet"
+	diskStalled  = "the replica's disk is stalled"
+)
 
 // successorObstacle returns why the replica p cannot take over now, or "". passes is true if the obstacle may end by itself.
 func (ds *departures) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
@@ -254,20 +257,27 @@ func (ds *departures) successorObstacle(p *peer, rec *bus.Rec) (why string, pass
 		return "the replica has not synchronized yet", true
 	case !rec.Has(ds.members.incarnationOf(p)):
 		return notJoinedYet, true
+	case data.is(bus.StatSlowDisk):
+		return diskStalled, true
 	}
 	return "", false
 }
 
-// successors lists the replicas that could take this primary's shard, most advanced first.
+// successors lists the replicas that could take this primary's shard, most advanced first. One with a stalled disk is listed only
+// if there is no other, because it may only be busy with a large file.
 func (ds *departures) successors() (out []*peer) {
 	rec := ds.chosen.rec(ds.me.row.Shard)
 	if !ds.leader.leads(rec) || !ds.leader.lease.held {
 		return nil
 	}
 	for _, p := range ds.shardPeers() {
-		if why, _ := ds.successorObstacle(p, rec); why == "" || why == notJoinedYet {
+		if why, _ := ds.successorObstacle(p, rec); why == "" || why == notJoinedYet || why == diskStalled {
 			out = append(out, p)
 		}
+	}
+	stalled := func(p *peer) bool { return ds.copies.copyOf(p).is(bus.StatSlowDisk) }
+	if healthy := slices.DeleteFunc(slices.Clone(out), stalled); len(healthy) > 0 {
+		out = healthy
 	}
 	slices.SortStableFunc(out, func(a, b *peer) int { return cmp.Compare(b.stat.Offset, a.stat.Offset) })
 	return out

@@ -120,6 +120,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 	}
 	n.InSync, n.FeatureLevel, n.Endpoint = m.holdsCurrentCopy(p), r.FeatureLevel(), r.Flags&bus.RowEndpoint != 0
 	n.Leaving = p.leaving()
+	n.DiskStalled = p.stat.Flags&bus.StatSlowDisk != 0 && (p == m.me || m.now-p.statAt < m.t())
 	if n.IP == "" {
 		n.IP = p.seenIP
 	}

@@ -100,8 +100,13 @@ func (r *Report) adviseOnMembers(seen []Seen, view *Seen) {
 			r.advise("%s", advice)
 			continue
 		}
+		if slices.ContainsFunc(seen, func(s Seen) bool { return slices.Contains(s.Status.stalledDisks, n.ID) }) {
+			r.advise("%s", health.DiskAdvice)
+			continue
+		}
+		start := startAdvice(seen, n)
 		if waiter := waitingBeside(seen, view.Nodes, n); waiter != nil { // removing n or promoting just any replica could lose data
-			r.advise("Start %s. %s is %s.", n.Addr(), waiter.Addr, waiter.Status.Wait)
+			r.advise("%s. %s is %s.", start, waiter.Addr, waiter.Status.Wait)
 			continue
 		}
 		remedy := fmt.Sprintf("run: sextant cluster del-node %s %s", view.Addr, n.ID)
@@ -113,12 +118,21 @@ func (r *Report) adviseOnMembers(seen []Seen, view *Seen) {
 		case view.Status.Protocol == 1:
 			remedy = "restore its data directory from a backup."
 		default:
-			r.advise("Start %s: no running node serves slots %s, and its files may hold their keys. "+
-				"Only if no disk of that shard survives, see \"Recover a lost shard\" in the manual.", n.Addr(), primary.Slots.Brief())
+			r.advise("%s: no running node serves slots %s, and its files may hold their keys. "+
+				"Only if no disk of that shard survives, see \"Recover a lost shard\" in the manual.", start, primary.Slots.Brief())
 			continue
 		}
-		r.advise("Start %s. If it is gone for good, %s", n.Addr(), remedy)
+		r.advise("%s. If it is gone for good, %s", start, remedy)
 	}
+}
+
+// startAdvice asks the operator to start n, which needs another address if a different node has taken its own.
+func startAdvice(seen []Seen, n *Node) string {
+	i := slices.IndexFunc(seen, func(s Seen) bool { return s.Want == n.ID && s.Err == "" })
+	if i < 0 {
+		return "Start " + n.Addr()
+	}
+	return fmt.Sprintf("Another node (%s) answers at %s. If the directory of %s survives, start that node at a free address", self(seen[i].Nodes), n.Addr(), n.ID)
 }
 
 // loadingAdvice returns the next step for a node that runs but has no data to serve yet, or "".

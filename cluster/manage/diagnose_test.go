@@ -103,3 +103,17 @@ func TestReadyWaitsUntilAFailoverWouldWork(t *testing.T) {
 	assert.NoError(t, Status{Protocol: 1, InSync: 1}.Ready(alone))
 	assert.NoError(t, Status{}.Ready(replicated), "Redis does not report in-sync copies")
 }
+
+func TestNoAdviceStartsANodeThatRunsOrHasLostItsAddress(t *testing.T) {
+	hung := viewsWithout(t, "b", ParseStatus(map[string]string{"cluster_stalled_disks": "b"}))
+	assert.Regexp(t, "^Check the volume", Diagnose(hung).Advice[0])
+
+	replaced := viewsWithout(t, "r", Status{Protocol: 2})
+	stranger, err := ParseNodes("x r:1@2 myself,master - 0 0 0 connected\n")
+	require.NoError(t, err)
+	replaced[3].Err, replaced[3].Nodes = "", stranger
+	advice := fmt.Sprint(Diagnose(replaced).Advice)
+	assert.Contains(t, advice, "Another node (x) answers at r:1")
+	assert.Contains(t, advice, "del-node a:1 r")
+	assert.NotContains(t, advice, "Start r:1")
+}

@@ -32,6 +32,8 @@ type Status struct {
 	Loading, Damaged bool
 	Witness          bool
 	Seeded           bool // it has cluster-seeds, so it joins a cluster and replaces a member by itself
+
+	stalledDisks []string // see health.Report
 }
 
 // ParseStatus reads the fields of CLUSTER INFO.
@@ -49,6 +51,7 @@ func ParseStatus(info map[string]string) Status {
 	s.InSync, _ = strconv.Atoi(info["in_sync"])
 	report := health.ParseReport(info)
 	s.Down, s.NotServing = report.ClusterDown, report.NotServing
+	s.stalledDisks = report.StalledDisks
 	s.Wait, s.WaitsFor = report.Wait, info["cluster_election_waits_for"]
 	return s
 }

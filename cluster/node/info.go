@@ -17,7 +17,7 @@ func (f *front) infoSources() info.Frontend {
 func (n *Node) registerInfo() {
 	n.info = &info.Node{
 		Frontend: n.infoSources(),
-		Store:    n.store, Repl: n.repl, Snapshots: n.source, Persist: n.persist,
+		Store:    n.store, Repl: n.repl, Snapshots: n.source, Persist: n.persist, Disk: &n.diskCalls,
 		Scripts: n.scripts, Mover: n.mover, Modules: n.table.Modules(),
 
 		Memory:             n.memoryNow,

@@ -23,6 +23,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
+	"github.com/sextantdb/sextant/cluster/node/internal/diskhealth"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
@@ -39,6 +40,7 @@ import (
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/aof"
+	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/snapshot"
 	values "github.com/sextantdb/sextant/store/value"
@@ -50,29 +52,31 @@ type Node struct {
 	secretFiles *secretFiles // immutable after New
 
 	// Immutable after New.
-	mode      mode // standalone until New has built the cluster, so earlier components must not bind its methods
-	source    *snapshot.Source
-	persist   *persist.Manager // owns saver, loader and aof
-	saver     *persist.Saver
-	loader    *persist.Loader
-	aof       *persist.AOF
-	markers   *host.Markers
-	syncFiles syncFiles
-	diskWatch diskWatch
-	commits   *commit.Tracker
-	strict    bool                         // see host.IsStrict
-	aofNow    derived[persist.AOFSettings] // see aofSettings
-	limitsNow derived[values.Limits]       // see limits
-	shard     *host.ShardDriver
-	boot      shard.Config // the data files as they were before the load
-	pulse     host.Pulse
-	console   *console.Console // nil: http-port is 0
-	mover     *migrate.Mover
-	migration migration
-	search    *search.Service
-	units     *dispatch.Units // of mover
-	quit      chan struct{}   // closed when the node stops
-	over      chan int        // takes the exit code once
+	mode       mode // standalone until New has built the cluster, so earlier components must not bind its methods
+	source     *snapshot.Source
+	persist    *persist.Manager // owns saver, loader and aof
+	saver      *persist.Saver
+	loader     *persist.Loader
+	aof        *persist.AOF
+	markers    *host.Markers
+	syncFiles  syncFiles
+	diskWatch  diskWatch
+	diskCalls  disk.Watch
+	diskHealth *diskhealth.Monitor
+	commits    *commit.Tracker
+	strict     bool                         // see host.IsStrict
+	aofNow     derived[persist.AOFSettings] // see aofSettings
+	limitsNow  derived[values.Limits]       // see limits
+	shard      *host.ShardDriver
+	boot       shard.Config // the data files as they were before the load
+	pulse      host.Pulse
+	console    *console.Console // nil: http-port is 0
+	mover      *migrate.Mover
+	migration  migration
+	search     *search.Service
+	units      *dispatch.Units // of mover
+	quit       chan struct{}   // closed when the node stops
+	over       chan int        // takes the exit code once
 
 	saveDelay    func() int64 // rdb-key-save-delay
 	startupBytes int64
@@ -170,6 +174,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		return nil, err
 	}
 	n.commits = n.repl.Commits()
+	n.diskHealth = n.newDiskMonitor()
 	n.buildPersistence()
 	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
 	n.markers.Init(n.boot.Files, v.AppendOnly)
@@ -212,7 +217,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		return nil, err
 	}
 	n.loadACL = parts.LoadACL // only for ACL LOAD: Attach has applied the shared users to the first load
-	n.reportFindings(append(parts.Findings, n.search.Findings, n.diskWatch.findings)...)
+	n.reportFindings(append(parts.Findings, n.search.Findings, n.diskWatch.findings, n.diskHealth.Findings)...)
 	n.reportFindings(func() []health.Finding { return damageFindings(n.shard.State()) })
 	n.registerInfo()
 	n.bindConfig()
@@ -234,7 +239,7 @@ func (n *Node) clusterDeps(v *Values, savedShared clustermode.SavedSharedState) 
 	return clustermode.Deps{
 		Env: envOf(n),
 		TLS: n.tls, ACL: n.acl, Pulse: &n.pulse, Store: n.store, Scripts: n.scripts, Search: n.search,
-		Repl: n.repl, Commits: n.commits, Shard: n.shard, Markers: n.markers, Files: newDataFiles(n), Slowlog: n.slowlog,
+		Repl: n.repl, Commits: n.commits, Shard: n.shard, Markers: n.markers, Files: newDataFiles(n), Slowlog: n.slowlog, Disk: &n.diskCalls,
 		SavedShared: savedShared, Recovery: n.boot.Recovery, DataPresent: n.files.HasData(),
 		NewScripts: n.newScripts, EnforceACL: func(change acl.Change) { n.enforce(nil, change) },
 		OverheadBytes: n.besidesNow, StalledFor: n.stall.Duration, DataNotReady: n.dataNotReady, SampleReplication: n.sampleReplication,
@@ -381,6 +386,7 @@ func (n *Node) Start() error {
 	beat := n.pulse.Hear()
 	n.pulse.Call(n.srv.Probe)
 	n.pulse.Call(n.stall.Pulse)
+	n.pulse.Call(n.diskHealth.Tick)
 	n.mode.Start()
 	n.goes(n.pulse.Run)
 	loaded, err := n.loadOrAwaitCopy()
@@ -438,6 +444,9 @@ func (n *Node) load() (shard.Loaded, error) {
 	v := n.cfg.Now()
 	replica := v.ReplicaOf.Host != "" || n.isReplicaInView()
 	if v.AppendOnly {
+		if err := n.files.RewriteLostPages(); err != nil {
+			return shard.Loaded{}, err
+		}
 		got, err := n.loadAOF(n.loadCtx)
 		if err == nil {
 			n.resumeFromAOF(v, got.Replication, got.Failed == 0, replica)
@@ -570,6 +579,9 @@ func (n *Node) release() {
 	}
 	n.pulse.Close()
 	n.background.Wait()
+	if n.diskHealth != nil {
+		n.diskHealth.Close()
+	}
 	n.aofLock.Release()
 	n.tls.Close()
 	if n.store != nil {

@@ -20,8 +20,9 @@ import (
 
 func (n *Node) buildPersistence() {
 	n.source.Throttle = func(on bool) { n.disp.ThrottleWrites(on) }
+	fs := n.diskCalls.FS(n.cfg.Disk)
 	n.persist = persist.NewManager(persist.Options{
-		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
+		Store: n.store, Source: n.source, FS: fs, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
 		Ended:       func() { n.changed.Notify(); n.markers.FilesChanged(); n.search.FilesChanged() },
 		Settings:    func() persist.Settings { return n.saveSettings(n.cfg.Now()) },
 		Replication: n.repl.Position,
@@ -36,7 +37,7 @@ func (n *Node) buildPersistence() {
 		HideUserData:   func() bool { return n.cfg.Now().HideUserDataFromLog },
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
 	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
-	n.files.Open(n.cfg.Disk, func() datadir.Settings { return fileSettings(n.cfg.Now()) }, n.persist, n.log)
+	n.files.Open(fs, func() datadir.Settings { return fileSettings(n.cfg.Now()) }, n.persist, n.log)
 	n.markers = host.NewMarkers(envOf(n), n.repl, n.persist, &n.files, n.saveNow)
 }
 

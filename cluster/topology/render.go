@@ -282,6 +282,9 @@ func (v *View) Info() []Field {
 	if v.Nodes[v.Me].Witness {
 		out = append(out, Field{"cluster_witness", "1"})
 	}
+	if stalled := v.stalledDisks(); len(stalled) > 0 {
+		out = append(out, Field{"cluster_stalled_disks", joinIDs(stalled)})
+	}
 	if v.Reason != "" {
 		out = append(out, Field{"cluster_fail_reason", v.Reason})
 	}
@@ -292,6 +295,15 @@ func (v *View) Info() []Field {
 		out = append(out, Field{"cluster_refusal_" + r.Name, "count=" + num(r.Count) + "," + r.Detail})
 	}
 	return out
+}
+
+func (v *View) stalledDisks() (ids []bus.NodeID) {
+	for i := range v.Nodes {
+		if v.Nodes[i].DiskStalled {
+			ids = append(ids, v.Nodes[i].ID)
+		}
+	}
+	return ids
 }
 
 // InfoText renders Info with \r\n line ends. The link layer's counter, which a View does not

@@ -91,6 +91,8 @@ type Node struct {
 	Endpoint bool
 	// Leaving is true from the announcement of a graceful stop until the node runs again.
 	Leaving bool
+	// DiskStalled is true if the node has recently reported that it has waited for its disk for a node timeout.
+	DiskStalled bool
 }
 
 // Owns reports whether n owns s.

@@ -140,12 +140,21 @@ groups:
           description: The copies may differ. Read the log and resync the replica.
 
       - alert: SextantPersistenceFailing
-        expr: sextant_rdb_last_bgsave_ok == 0 or sextant_aof_last_write_ok == 0 or (sextant_aof_last_rewrite_ok == 0 and sextant_aof_enabled == 1)
+        expr: (sextant_rdb_last_bgsave_ok == 0 unless sextant_rdb_saves_abandoned == 1) or sextant_aof_last_write_ok == 0 or (sextant_aof_last_rewrite_ok == 0 and sextant_aof_enabled == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot save its data and may refuse writes."
           description: Check the log and the free disk space.
+
+      - alert: SextantDiskStalled
+        # Other nodes report the finding too. The second condition selects the node whose disk it is.
+        expr: sextant_health_findings{code="disk-stalled"} > 0 and on (job, instance) sextant_disk_wait_ms > 1000
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} does not answer, so the node can neither vote nor take over."
+          description: Check its volume, and stop no other node meanwhile. sextant cluster check and the log name the directory.
 
       - alert: SextantDiskTooSmall
         # The forecast is rough until the node has saved once.

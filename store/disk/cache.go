@@ -12,6 +12,9 @@ const maxReleaseBytes = 128 * releaseBytes
 //
 // What the file already holds stays cached: an earlier process may have failed to sync it, and a later sync does not report that.
 func Uncached(f File) File {
+	if watched, ok := f.(interface{ uncached() File }); ok {
+		return watched.uncached()
+	}
 	osFile, ok := f.(file)
 	if !ok {
 		return f

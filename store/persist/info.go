@@ -10,6 +10,9 @@ type Info struct {
 	CurrentBgsaveSeconds int64 // rdb_current_bgsave_time_sec, -1 when none runs
 	Saves                int64 // rdb_saves
 	LastPreImageBytes    int64 // rdb_last_cow_size: the peak of the last background save
+	// Abandoned is 0 unless the last save was abandoned because its disk stalled while writes waited. It is 1 for the first failure
+	// in a row, and grows with each further one.
+	Abandoned int64
 
 	// While a snapshot is read, for whatever purpose; 0 else.
 	PreImageBytes     int64 // current_cow_size
@@ -29,7 +32,8 @@ func (p *Saver) Info() Info {
 		ChangesSinceLastSave: changes - p.clean,
 		BgsaveInProgress:     p.job != nil,
 		LastSaveTime:         p.lastSave,
-		LastBgsaveOK:         !p.failed.Load(),
+		LastBgsaveOK:         !p.failed.Load() && p.abandoned == 0,
+		Abandoned:            p.abandoned,
 		LastBgsaveSeconds:    p.lastTook,
 		CurrentBgsaveSeconds: -1,
 		Saves:                p.saves,

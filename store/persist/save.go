@@ -103,6 +103,8 @@ type Saver struct {
 	lastTook  int64 // seconds the last background save took; -1: none yet
 	saves     int64 // since ResetStats
 	lastPeak  int64 // pre-image bytes
+	abandoned int64 // see Info.Abandoned
+	retryAt   int64 // on steady; no automatic save starts earlier after an abandoned one
 	scheduled bool
 	job       *job // nil: none
 	closed    bool
@@ -123,6 +125,8 @@ type job struct {
 	snap   *snapshot.Snapshot
 	cut    time.Time
 	covers uint64 // checkpoints.requested at the cut
+
+	stalled bool // owned by the goroutine of run
 }
 
 // NewSaver returns a Saver that counts everything now in the store as saved.
@@ -238,7 +242,8 @@ func (p *Saver) Cron() {
 	p.mu.Lock()
 	state := SaveState{Dirty: changes - p.clean, LastSave: p.savedAt, LastTry: p.lastTry, LastFailed: p.failed.Load()}
 	scheduled := p.scheduled && p.job == nil
-	idle := p.job == nil
+	idle := p.job == nil && (p.abandoned == 0 || now >= p.retryAt || p.scheduled)
+	retry := mustRetry(st.SavePoints, state) || p.abandoned > 0 && len(st.SavePoints) > 0
 	forced := p.checkpoints.done.Load() < p.checkpoints.forced.Load()
 	checkpoint := (forced || p.CheckpointPending() && len(st.SavePoints) > 0) && !p.o.Now().Before(p.checkpoints.retryAt)
 	p.mu.Unlock()
@@ -247,7 +252,7 @@ func (p *Saver) Cron() {
 	}
 	if point, due := Due(st.SavePoints, state, now); due {
 		p.o.Listener(SavePointReached{SavePoint: point})
-	} else if wanted := scheduled || mustRetry(st.SavePoints, state); !wanted || !mayTry(state, now) {
+	} else if wanted := scheduled || retry; !wanted || !mayTry(state, now) {
 		if checkpoint && !wanted {
 			_ = p.start(context.Background(), &job{background: true, checkpoint: true}) // the next Cron tries again
 		}
@@ -341,6 +346,7 @@ func (p *Saver) Adopt(changes int64, rename func() error) error {
 	now := p.o.Now()
 	p.clean, p.lastSave, p.savedAt = changes, now.Unix(), p.steady.seconds(now)
 	p.failed.Store(false)
+	p.abandoned = 0
 	return nil
 }
 
@@ -372,6 +378,7 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 	default:
 		p.job = j
 	}
+	patience := stallTimeout(p.abandoned)
 	p.mu.Unlock()
 	if refused != nil {
 		cancel(nil)
@@ -390,7 +397,7 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 		release = p.o.Quiesce()
 	}
 	snap, err := p.o.Source.Begin(snapshot.ForSave, j.started.UnixMilli(),
-		snapshot.Options{MaxPreImageBytes: st.MaxPreImageBytes, Lockstep: background && Lockstep()}, func(*store.Txn) {
+		snapshot.Options{MaxPreImageBytes: st.MaxPreImageBytes, Lockstep: background && Lockstep(), StallTimeout: patience}, func(*store.Txn) {
 			changes, j.cut, j.covers = p.o.Store.Stats().Changes, p.o.Now(), p.checkpoints.requested.Load()
 			if p.o.Replication != nil {
 				info.Replication = p.o.Replication()
@@ -427,22 +434,20 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 	}
 	p.mu.Unlock()
 
-	run := func() error {
+	save := func() error {
 		o := StreamOptions{
 			Info: info, Libraries: libraries, Compress: st.Compress, Checksum: st.Checksum, Policy: st.Policy,
 			Pace: st.Pace,
 		}
 		o.useDialect(p.o.ValkeyDialect, snap.MayHaveTimedFields())
-		err := p.save(ctx, st, snap, background, o)
-		p.finish(ctx, j, changes, err)
-		return err
+		return p.save(ctx, st, snap, background, o)
 	}
 	if background {
 		p.o.Listener(BackgroundStarted{PID: p.o.PID})
-		snapshot.Go(!Lockstep(), run) // finish tells its error
+		p.run(ctx, j, changes, save) // finish tells its error
 		return nil
 	}
-	return run()
+	return <-p.run(ctx, j, changes, save)
 }
 
 // finish records how a save ended.
@@ -467,10 +472,14 @@ func (p *Saver) finish(ctx context.Context, j *job, changes int64, err error) {
 		p.lastSave, p.savedAt = now.Unix(), p.steady.seconds(now)
 		p.failed.Store(false)
 		p.checkpoints.done.Store(j.covers)
+		p.abandoned = 0
+	} else if j.stalled {
+		p.retryAt = p.steady.seconds(now) + stallRetrySeconds(p.abandoned)
 	} else if j.checkpoint && !cancelled {
 		p.checkpoints.retryAt = now.Add(retryDelaySeconds * time.Second)
 	} else if j.background && !cancelled {
 		p.failed.Store(true)
+		p.abandoned = 0
 	}
 	if j.background {
 		p.lastTook = p.steady.seconds(now) - p.steady.seconds(j.started)
@@ -514,6 +523,7 @@ func (p *Saver) write(ctx context.Context, st Settings, snap *snapshot.Snapshot,
 		var broken *SnapshotError
 		switch {
 		case ctx.Err() != nil: // told by finish
+		case errors.Is(err, snapshot.ErrStalled): // told by noteAbandoned
 		case errors.As(err, &broken):
 			listener(SnapshotFailed{Reason: broken.Reason})
 		default:

@@ -18,6 +18,8 @@ var ErrStalled = errors.New("the destination accepts no data while writes wait f
 
 const (
 	defaultStallTimeout = time.Minute
+	// stallChecks is the number of checks in one stall timeout. Writers wait at most one check longer than the timeout.
+	stallChecks = 8
 	// resumeBytes bounds how far the memory must fall below the limit before writers continue, and so how long they wait.
 	resumeBytes = 1 << 20
 	// progressBytes bounds one write to the destination, so that a slow write of a large value is not taken for a stall.
@@ -113,7 +115,7 @@ func (sp *Snapshot) setLevelLocked(next level) {
 		m.pressure = make(chan struct{})
 	}
 	if old != throttled && next == throttled {
-		sp.watchLocked()
+		sp.watchLocked(0)
 		sp.source.setThrottled(true)
 	} else if old == throttled && next != throttled {
 		m.watchdog.Stop()
@@ -121,17 +123,22 @@ func (sp *Snapshot) setLevelLocked(next level) {
 	}
 }
 
-// watchLocked aborts the snapshot if writers wait for a whole stall timeout without any progress. REQUIRES: meter.mu.
-func (sp *Snapshot) watchLocked() {
+// watchLocked aborts the snapshot if writers wait for a whole stall timeout without any progress. idleChecks counts the preceding
+// checks that found none. REQUIRES: meter.mu.
+func (sp *Snapshot) watchLocked(idleChecks int) {
 	m := &sp.meter
 	before := m.progress.Load()
 	var timer *time.Timer
-	timer = time.AfterFunc(cmp.Or(sp.stallTimeout, defaultStallTimeout), func() {
+	timer = time.AfterFunc(cmp.Or(sp.stallTimeout, defaultStallTimeout)/stallChecks, func() {
 		m.mu.Lock()
 		waiting := m.watchdog == timer && sp.level() == throttled
-		stalled := waiting && m.progress.Load() == before
+		idleChecks++
+		if m.progress.Load() != before {
+			idleChecks = 0
+		}
+		stalled := waiting && idleChecks == stallChecks
 		if waiting && !stalled {
-			sp.watchLocked()
+			sp.watchLocked(idleChecks)
 		}
 		m.mu.Unlock()
 		if stalled {

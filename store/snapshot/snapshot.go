@@ -216,6 +216,15 @@ func (sp *Snapshot) Abort(reason error) {
 	})
 }
 
+// AwaitAbort returns the reason of an abort, even while the readers are blocked. It returns nil if done is closed without one.
+func (sp *Snapshot) AwaitAbort(done <-chan struct{}) error {
+	select {
+	case <-sp.aborted:
+	case <-done:
+	}
+	return sp.reason()
+}
+
 // reason is why the snapshot was aborted, or nil.
 func (sp *Snapshot) reason() error {
 	select {

@@ -101,6 +101,9 @@ func (c *conn) request(argv [][]byte) {
 		c.reject(cmd, argv, err)
 		return
 	}
+	if c.refuseIfRemoved(cmd, argv) {
+		return
+	}
 	switch p := c.planOf(cmd, argv); {
 	case p.place == nowhere:
 		c.reject(cmd, argv, p.refusal)

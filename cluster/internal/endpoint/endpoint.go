@@ -108,6 +108,8 @@ type Endpoint struct {
 	audience  audience
 	monitor   monitor
 
+	membership membership
+
 	serving  atomic.Int64 // clients that have not been abandoned
 	refusing atomic.Bool  // the second phase of Drain has begun
 

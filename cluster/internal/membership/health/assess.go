@@ -59,6 +59,7 @@ const (
 	Failed      Condition = "failed"
 	Unreachable Condition = "unreachable"
 	Suspected   Condition = "suspected"
+	Stalled     Condition = "disk-stalled"
 	LinkDown    Condition = "link-down"
 	Syncing     Condition = "syncing"
 	NoWrites    Condition = "no-writes"
@@ -77,7 +78,7 @@ func Assess(c Cluster) Verdict {
 		if m.Unreachable != "" {
 			findings = append(findings, m.UnreachableFinding())
 		}
-		findings = append(findings, c.brokenPaths(m)...)
+		findings = slices.Concat(findings, c.relayedDiskStall(m), c.brokenPaths(m))
 		for _, f := range m.judge(c.find(m.Primary), shard > 0) {
 			if slices.Contains(explainedByWait, f.Kind()) && c.waits(m) {
 				f.Advice = ""
@@ -136,8 +137,8 @@ func (c *Cluster) Tolerance() tolerance.Cluster {
 		t.Unassigned -= m.Slots.Len()
 		t.Nodes = append(t.Nodes, tolerance.Node{
 			ID: m.ID, Addr: m.Addr, Host: m.Host, Zone: m.Zone, Primary: m.Primary, OwnsSlots: !m.Slots.Empty(), Importing: m.Importing,
-			Witness: m.Witness,
-			Votes:   m.Votes, Up: m.up(), InSync: m.current(c.find(m.Primary)),
+			Witness: m.Witness, DiskStalled: c.diskStalled(m),
+			Votes: m.Votes, Up: m.up(), InSync: m.current(c.find(m.Primary)),
 			NoFailover: m.NoFailover || m.unfitToLead(c.find(m.Primary)), MinCopies: m.MinCopies, ReplicasBehind: m.report().ReplicasBehind,
 		})
 	}
@@ -208,6 +209,8 @@ func (m *Member) condition(shardHasSlots bool) Condition {
 		return Unreachable
 	case m.Suspected:
 		return Suspected
+	case r.diskStalled():
+		return Stalled
 	case m.Replica && r.LinkDown && !r.Syncing:
 		return LinkDown
 	case m.Replica && (r.LinkDown || shardHasSlots && !m.InSync):

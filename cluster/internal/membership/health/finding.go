@@ -115,6 +115,9 @@ var ShapeDegraded = Kind{"shape-degraded", Degraded}
 // DataDamaged is published by a node that could not load its files, and waits for a copy from its shard.
 var DataDamaged = Kind{"data-damaged", Degraded}
 
+// DiskStalled is published by a node that has waited for its disk for a node timeout.
+var DiskStalled = Kind{"disk-stalled", Degraded}
+
 // RepairAdvice is the next step for a node that publishes DataDamaged.
 const RepairAdvice = "It waits for a copy from its shard. If no other node has one, stop it, run sextant check-aof on its append-only " +
 	"directory, repair that with --fix, and start it again. Its log names the damaged file."
@@ -125,6 +128,7 @@ var Kinds = []Kind{
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
 	ArchiveLag, ArchiverFailing, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted, ReplicasBehind, EndpointCutOff, PeerUnreachable,
+	DiskStalled,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

@@ -57,8 +57,9 @@ type Report struct {
 	// ReplicasBehind is true on a primary whose eligible replicas have all been too far behind for a handover for a node timeout.
 	ReplicasBehind bool
 
-	CannotReach []string // the ids of the members that it has failed to reach for a node timeout
-	Endpoint    bool     // it has a cluster endpoint
+	CannotReach  []string // the ids of the members that it has failed to reach for a node timeout
+	Endpoint     bool     // it has a cluster endpoint
+	StalledDisks []string // the ids of the running members that report a stalled disk
 
 	UsedMemory  int64 // what counts toward MaxMemory
 	MaxMemory   int64
@@ -115,6 +116,9 @@ func ParseReport(f map[string]string) *Report {
 	if ids := f[FieldCannotReach]; ids != "" {
 		r.CannotReach = strings.Split(ids, ",")
 	}
+	if ids := f["cluster_stalled_disks"]; ids != "" {
+		r.StalledDisks = strings.Split(ids, ",")
+	}
 	if number(FieldStandbyReadOnly) == 1 {
 		r.Standby = &Standby{f[FieldStandbyRole], number(FieldStandbyLag), number(FieldStandbyLoading) == 1, f[FieldStandbyProblem]}
 		r.StandbySettings = f[FieldStandbySettings]
@@ -134,7 +138,7 @@ func ParseReport(f map[string]string) *Report {
 	switch {
 	case f["aof_last_write_status"] == "err":
 		r.SaveError = "the last AOF write failed"
-	case f["rdb_last_bgsave_status"] == "err":
+	case f["rdb_last_bgsave_status"] == "err" && number("rdb_saves_abandoned") != 1: // one pause of the disk needs no operator
 		r.SaveError = "the last snapshot failed"
 	}
 	for _, role := range []string{"server", "client", "CA"} {

@@ -53,6 +53,9 @@ func FromView(v *topology.View, own Report, minCopies int) Cluster {
 		if m.Replica {
 			m.Primary = n.Primary.String()
 		}
+		if n.DiskStalled {
+			own.StalledDisks = append(own.StalledDisks, m.ID)
+		}
 		if n.Myself {
 			m.Report = &own
 		}

@@ -47,7 +47,7 @@ func (l *layout) unfit(g *group) bool {
 	return slices.Contains(l.record.Unfit, g.primary.Shard.String())
 }
 
-func canLead(n *node) bool { return n.InSync && !n.NoFail }
+func canLead(n *node) bool { return n.InSync && !n.NoFail && !n.DiskStalled }
 
 func (l *layout) replaceRetiring() *Step {
 	for _, g := range l.kept {

@@ -37,6 +37,8 @@ type Node struct {
 	MinCopies  int  // the copies, its own included, that it needs to accept writes as a primary
 	// ReplicasBehind is true for a primary whose handover would time out. Its shard then waits for the writes that it has saved.
 	ReplicasBehind bool
+	// DiskStalled is true for a node that can neither vote in an election, win one nor hand over. It still grants and holds leases.
+	DiskStalled bool
 }
 
 // Quorum is the vote count.
@@ -87,7 +89,9 @@ func Assess(c Cluster) Report {
 			return r.Outage
 		case slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.ReplicasBehind && slices.Contains(ids, n.ID) }):
 			return "its replicas are too far behind for a handover"
-		case c.VoteHandover: // the new weights leave a quorum, because every shard has a running primary
+		case slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.DiskStalled && n.OwnsSlots && slices.Contains(ids, n.ID) }):
+			return "its disk is stalled, so it cannot hand over"
+		case c.VoteHandover && m.quorum(nil) == m.leaseQuorum(): // the new weights leave a quorum, because every shard has a running primary
 			return m.shardLoss(ids)
 		}
 		return m.afterCrash(ids)
@@ -129,11 +133,19 @@ func newModel(c Cluster) *model {
 
 func (n *Node) runsWithout(lost []string) bool { return n.Up && !slices.Contains(lost, n.ID) }
 
-func (m *model) quorum(lost []string) (q Quorum) {
+// quorum counts the votes that can elect a primary.
+func (m *model) quorum(lost []string) Quorum {
+	return m.count(func(n *Node) bool { return n.runsWithout(lost) && !n.DiskStalled })
+}
+
+// leaseQuorum counts the votes that keep the current primaries serving.
+func (m *model) leaseQuorum() Quorum { return m.count(func(n *Node) bool { return n.Up }) }
+
+func (m *model) count(counts func(*Node) bool) (q Quorum) {
 	for i := range m.Nodes {
 		n := &m.Nodes[i]
 		q.Total += n.Votes
-		if n.runsWithout(lost) {
+		if counts(n) {
 			q.Live += n.Votes
 		}
 	}
@@ -143,7 +155,7 @@ func (m *model) quorum(lost []string) (q Quorum) {
 }
 
 func (m *model) outage() string {
-	if reason := m.afterCrash(nil); reason != "" {
+	if reason := m.obstacle(m.leaseQuorum(), nil); reason != "" {
 		return reason
 	}
 	for _, shard := range m.shards {
@@ -154,11 +166,13 @@ func (m *model) outage() string {
 	return ""
 }
 
-func (m *model) afterCrash(lost []string) string {
+func (m *model) afterCrash(lost []string) string { return m.obstacle(m.quorum(lost), lost) }
+
+func (m *model) obstacle(q Quorum, lost []string) string {
 	if m.Unassigned > 0 {
 		return fmt.Sprintf("%d slots are unassigned", m.Unassigned)
 	}
-	if q := m.quorum(lost); q.Margin < 0 {
+	if q.Margin < 0 {
 		return fmt.Sprintf("no quorum: %d of %d votes left, %d needed", q.Live, q.Total, q.Needed)
 	}
 	return m.shardLoss(lost)
@@ -176,7 +190,7 @@ func (m *model) shardLoss(lost []string) string {
 		for _, n := range shard {
 			if n.InSync && n.runsWithout(lost) {
 				copies++
-				if leader == nil && (n.OwnsSlots || !n.NoFailover) {
+				if leader == nil && (n.OwnsSlots || !n.NoFailover && !n.DiskStalled) {
 					leader = n
 				}
 			}

@@ -60,6 +60,12 @@ func TestDegradedClusters(t *testing.T) {
 		"minimum copies":   {func(c *Cluster) { c.Nodes[0].MinCopies = 2 }, []string{"r0"}, []string{"r0"}},
 		"failover pending": {func(c *Cluster) { c.Nodes[0].Up = false }, []string{"r0"}, []string{"p1", "p2", "r0", "r1", "r2"}},
 		"first import":     {func(c *Cluster) { c.Nodes = append(c.Nodes, Node{ID: "n", Addr: "n", Up: true, Importing: true}) }, []string{"n"}, []string{"n"}},
+		"replica's disk":   {func(c *Cluster) { c.Nodes[1].DiskStalled = true }, []string{"p0"}, []string{"p0"}},
+		"primary's disk":   {func(c *Cluster) { c.Nodes[0].DiskStalled = true }, nil, []string{"p0"}},
+		"witness's disk": {func(c *Cluster) {
+			c.Nodes = append(c.Nodes[:2], Node{ID: "w", Addr: "w", Witness: true, Up: true, Votes: 1, DiskStalled: true})
+			c.Nodes[0].Votes = 1
+		}, []string{"p0", "r0"}, []string{"p0", "r0"}},
 		"single voter":     {singleShard, []string{"p0"}, nil},
 		"protocol 1":       {func(c *Cluster) { singleShard(c); c.VoteHandover = false }, []string{"p0"}, []string{"p0"}},
 		"unassigned slots": {func(c *Cluster) { singleShard(c); c.Unassigned = 1 }, []string{"p0", "r0"}, []string{"p0", "r0"}},
@@ -70,4 +76,15 @@ func TestDegradedClusters(t *testing.T) {
 		assert.Equal(t, tc.crash, failing(r.Nodes), name)
 		assert.Equal(t, tc.stop, failing(r.Stop), name)
 	}
+}
+
+func TestStalledDisksCostTheVotesButCauseNoOutage(t *testing.T) {
+	c := sixNodes()
+	for i := range c.Nodes {
+		c.Nodes[i].DiskStalled = true
+	}
+	r := Assess(c)
+	assert.Empty(t, r.Outage)
+	assert.Zero(t, r.Quorum.Live)
+	assert.Len(t, failing(r.Stop), 6)
 }

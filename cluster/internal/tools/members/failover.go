@@ -3,8 +3,6 @@ package members
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
@@ -18,13 +16,6 @@ const (
 	Handover FailoverMode = ""         // needs the primary and a quorum; loses no write
 	Force    FailoverMode = "FORCE"    // needs a quorum
 	Takeover FailoverMode = "TAKEOVER" // bypasses consensus
-)
-
-const (
-	// failoverAttempts is small because each attempt can pause the shard's writes.
-	failoverAttempts = 3
-	// handoverTimeout exceeds the five seconds after which the nodes abandon a handover.
-	handoverTimeout = 7 * time.Second
 )
 
 // Promoted is the result of a failover.
@@ -51,7 +42,8 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 	if err != nil {
 		return nil, err
 	}
-	if named := replica; !named.Replica() {
+	anyReplica := !replica.Replica()
+	if named := replica; anyReplica {
 		replica = bestReplica(o, named.ID)
 		if replica == nil {
 			return nil, session.Errorf(session.ListAdvice, "primary %s has no reachable replica that is allowed to fail over", named.Addr())
@@ -84,7 +76,13 @@ func PlanFailover(ctx context.Context, opts session.Options, addr, name string, 
 	plan.Stepf("%s (%s) replaces %s as the primary of slots %s", replica.Addr(), replica.ID, primary.Addr(), cmp.Or(primary.Slots.Brief(), "(none)"))
 	plan.Askf("Promote %s in place of %s?", replica.Addr(), primary.Addr())
 	plan.Run = func(ctx context.Context) (Promoted, error) {
-		if err := promote(ctx, s, o, replica, mode); err != nil {
+		var err error
+		if anyReplica && mode == Handover {
+			replica, err = handOverToAny(ctx, s, o, replica)
+		} else {
+			err = promote(ctx, s, o, replica, mode)
+		}
+		if err != nil {
 			return Promoted{}, session.Errorf("See sextant cluster status and the log of "+replica.Addr()+".", "%v", err)
 		}
 		return Promoted{replica.ID, replica.Addr(), primary.Addr()}, nil
@@ -154,14 +152,20 @@ func takeoverAdvice(o *session.Observation, replica, primary *manage.Node) strin
 }
 
 // bestReplica returns the replica that should replace a primary, or nil. It prefers one that is in
-// sync, then one that has built its search indexes, then the highest replication offset.
+// sync, then one whose disk answers, then one that has built its search indexes, then the highest replication offset.
 func bestReplica(o *session.Observation, primary string) (best *manage.Node) {
 	builds := func(n *manage.Node) bool { return o.Vitals[n.ID].BuildsIndexes() }
+	waits := func(n *manage.Node) bool { return waitsForDisk(o.Vitals[n.ID]) }
 	offset := func(n *manage.Node) int64 { return o.Vitals[n.ID].Number("slave_repl_offset") }
 	for _, n := range manage.SurvivingReplicas(o.Seen, o.Nodes, primary) {
+		interchangeable := best != nil && o.Up(primary) && o.InSync(n) && o.InSync(best) // a handover loses no write
 		switch {
 		case n.Has("nofailover"):
-		case best != nil && o.Up(primary) && o.InSync(n) && o.InSync(best) && builds(n) != builds(best): // a handover loses no write
+		case interchangeable && waits(n) != waits(best):
+			if waits(best) {
+				best = n
+			}
+		case interchangeable && builds(n) != builds(best):
 			if builds(best) {
 				best = n
 			}
@@ -170,40 +174,4 @@ func bestReplica(o *session.Observation, primary string) (best *manage.Node) {
 		}
 	}
 	return best
-}
-
-// promote makes a replica the primary of its shard, and waits until the connected members agree.
-func promote(ctx context.Context, s *session.Session, o *session.Observation, replica *manage.Node, mode FailoverMode) (err error) {
-	r, phase := o.Remotes[replica.ID], "promoting "+replica.Addr()
-	argv, patience := []string{"CLUSTER", "FAILOVER"}, handoverTimeout
-	if mode != Handover {
-		argv, patience = append(argv, string(mode)), failoverTimeout(ctx, o.Cluster)
-	}
-	promoted := inView(func(nodes []manage.Node) error {
-		if n := manage.Find(nodes, replica.ID); n == nil || n.Replica() {
-			return fmt.Errorf("it does not see %s as a primary", replica.Addr())
-		}
-		return nil
-	})
-	for range failoverAttempts {
-		if err := s.Run(ctx, r, argv...); err != nil && promoted(ctx, r) != nil {
-			return err
-		}
-		attempt, cancel := context.WithTimeout(ctx, patience)
-		err = s.Await(attempt, phase, []*session.Remote{r}, promoted)
-		cancel()
-		if err == nil || session.Expired(ctx) {
-			break
-		}
-	}
-	if err != nil {
-		return err
-	}
-	var connected []*session.Remote
-	for id, r := range o.Remotes {
-		if o.Up(id) {
-			connected = append(connected, r)
-		}
-	}
-	return s.Await(ctx, "waiting for agreement", connected, promoted, failedOver(replica.Primary))
 }

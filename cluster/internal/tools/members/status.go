@@ -46,7 +46,7 @@ type ClusterStatus struct {
 type NodeStatus struct {
 	session.Node
 	Shard     int    `json:"shard"`  // numbered from 1 by lowest slot; 0 if the shard has no slots
-	Health    string `json:"health"` // "ok", "no-writes", "syncing", "link-down", "suspected", "unreachable" or "failed"
+	Health    string `json:"health"` // "ok", "no-writes", "syncing", "link-down", "disk-stalled", "suspected", "unreachable" or "failed"
 	SlotCount int    `json:"slot_count"`
 	Votes     int    `json:"votes"`
 	*Usage           // nil if the node did not answer

@@ -34,6 +34,7 @@ import (
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -52,6 +53,7 @@ type Deps struct {
 	Markers *host.Markers
 	Files   transfer.Files
 	Slowlog *observe.Slowlog
+	Disk    *disk.Watch
 
 	// The files, as they were before the load.
 	SavedShared SavedSharedState

@@ -26,7 +26,7 @@ import (
 func (c *Mode) agentOptions() agent.Options {
 	v := c.Config.Now()
 	return agent.Options{
-		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: c.DataPresent,
+		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: c.DataPresent, Disk: c.Disk,
 		DataComplete: c.Recovery.Complete, RestoredFrom: c.Recovery.RestoredFrom, LedIn: c.Recovery.LedIn,
 		Core: coreConfig(v, host.RandomUint64()), Endpoint: preferredEndpoint(v), Strict: c.strictAgent(), InSync: c.require,
 		Pulse: c.Pulse.Hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.Config.Now().ClusterAllowPubsubshardWhenDown },
@@ -58,6 +58,7 @@ func (c *Mode) takeView(v *topology.View) {
 	}
 	c.feed.SetView(v)
 	c.endpoint.SetView(v)
+	c.endpoint.NoteMembership(v)
 	c.shared.viewChanged()
 }
 
@@ -100,6 +101,8 @@ func (c *Mode) localReport() core.Local {
 	}
 	report := c.Shard.Step(s).Report
 	report.Unarchived = c.feed.Unarchived()
+	_, diskWait := c.Disk.Oldest()
+	report.DiskWait = core.Mono(diskWait)
 	if r := c.shared.replica.Load(); r != nil {
 		report.SharedPending = r.Status().PendingVoterVersion
 	}

@@ -27,14 +27,31 @@ func (c *Mode) CatchingUp() bool { return c.shared.status().CatchingUp }
 
 // NotReady returns why the node is not a working member of its cluster, or "".
 func (c *Mode) NotReady() string {
-	return cmp.Or(c.formation.status().Reason, c.notServing(), c.notInSync())
+	return cmp.Or(c.formation.status().Reason, c.notRouting(), c.notServing(), c.notInSync())
+}
+
+// notRouting returns why the node cannot lead clients to the owners of their keys, or "".
+func (c *Mode) notRouting() string {
+	switch v := c.agent.View(); {
+	case v.Nodes[v.Me].Endpoint && c.endpoint.Removed():
+		return "this node has been removed from its cluster"
+	case c.agent.MapOverdue():
+		return "the disk is stalled, so this node cannot adopt the current slot map"
+	}
+	return ""
 }
 
 // notServing returns why the cluster keeps this node from serving its shard's slots, or "". A node that has not joined a cluster
 // counts as serving, so that tools can reach it.
 func (c *Mode) notServing() string {
 	v := c.agent.View()
-	if v.VoterVer == 0 || v.Primary < 0 || v.Nodes[v.Primary].SlotCount == 0 {
+	if v.VoterVer == 0 {
+		return ""
+	}
+	if v.Primary < 0 || v.Nodes[v.Primary].SlotCount == 0 {
+		if cutOff := !v.HasQuorum && v.State != topology.StateOK && !v.ReadsWhenDown; cutOff && v.Nodes[v.Me].Endpoint {
+			return "the cluster is down: " + v.Reason
+		}
 		return ""
 	}
 	if v.Role == topology.RolePrimary && !v.Serving {

@@ -62,7 +62,7 @@ func (f *MigrationFiles) Store(ctx context.Context) error {
 				return err
 			}
 		case saving:
-		case saveStarted && files.Saver.Failed():
+		case saveStarted && !files.Saver.Info().LastBgsaveOK:
 			return errors.New("the background save failed; see the log of the node")
 		default:
 			_, err := files.BGSave(false)

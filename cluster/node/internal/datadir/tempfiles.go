@@ -13,9 +13,10 @@ import (
 	"github.com/sextantdb/sextant/store/aof"
 )
 
-// The temporary files of saves and full syncs, of AOF rewrites, and of replaceDurably. The group is the writer's process ID.
+// The temporary files of saves and full syncs, of disk probes, of AOF rewrites, and of replaceDurably. The group is the writer's process ID.
 var (
 	tempRDBName    = regexp.MustCompile(`^temp-(?:sync-(?:to|from|spill|tail|base|old|copy)-)?([1-9]\d{0,6})\.rdb$`)
+	tempProbeName  = regexp.MustCompile(`^temp-probe-([1-9]\d{0,6})$`)
 	tempAOFName    = regexp.MustCompile(`^temp-rewriteaof-(?:bg-)?([1-9]\d{0,6})\.aof$`)
 	tempRecordName = regexp.MustCompile(`\.(?:complete|shutdown|exports)\.temp-([1-9]\d{0,6})$`)
 )
@@ -32,6 +33,7 @@ func (d *Dir) removeTempFiles() {
 	d.removeTempFilesIn(v.path("."), tempRDBName, v.DBFilename)
 	for _, dir := range recordDirs(v) {
 		d.removeTempFilesIn(dir, tempRecordName, v.DBFilename)
+		d.removeTempFilesIn(dir, tempProbeName, v.DBFilename)
 	}
 	dir := aof.Dir{Parent: v.Dir, Name: v.AppendDirname, Prefix: v.AppendFilename}
 	if removed, inUse := d.removeTempFilesIn(dir.Path("."), tempAOFName, ""); removed && !inUse {

@@ -16,6 +16,7 @@ import (
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/stat"
@@ -44,6 +45,7 @@ type Node struct {
 	Repl      *repl.Engine
 	Snapshots *snapshot.Source
 	Persist   *persist.Manager
+	Disk      *disk.Watch
 	Scripts   *lua.Engine
 	Mover     *migrate.Mover
 	Modules   []*command.Module

@@ -26,7 +26,7 @@ func (n *Node) registerPersistence(s *stat.Section) {
 	gauge("rdb_bgsave_in_progress", "", func() int64 { return boolInt(n.Persist.Saving() || n.Repl.Saving()) })
 	saver.Int("rdb_last_save_time", "Unix time", stat.Gauge, func(i persist.Info) int64 { return i.LastSaveTime })
 	s.Text("rdb_last_bgsave_status", "", func() string {
-		if n.Persist.Saver.Failed() {
+		if !n.Persist.Saver.Info().LastBgsaveOK {
 			return "err"
 		}
 		return "ok"
@@ -44,6 +44,11 @@ func (n *Node) registerPersistence(s *stat.Section) {
 	saver.Int("snapshot_retained_bytes", "deleted and flushed data that the running snapshot has yet to write", stat.Gauge, func(i persist.Info) int64 { return i.DetachedBytes })
 	s.Int("snapshot_spilled_bytes", "output of full syncs that was queued on disk", stat.Count, n.Snapshots.Spilled)
 	s.Int("snapshot_throttled_ms", "time for which writes waited at snapshot-memory-limit", stat.Count, func() int64 { return n.Snapshots.Throttled().Milliseconds() })
+	saver.Int("rdb_saves_abandoned", "consecutive saves that were abandoned because writes waited for a stalled disk", stat.Gauge, func(i persist.Info) int64 { return i.Abandoned })
+	gauge("disk_wait_ms", "age of the oldest unfinished call on the data files or the cluster state file", func() int64 {
+		_, age := n.Disk.Oldest()
+		return age.Milliseconds()
+	})
 	s.Rows("sizes of the append only file", n.aofSizes)
 	s.Rows("progress of loading", func(emit func(name, value string)) {
 		p := n.Persist.Loader.Progress()

@@ -31,7 +31,7 @@ func (d Data) collect(s sink) {
 	}
 
 	aof := d.Persist.AOF.Info()
-	s.flag("rdb_last_bgsave_ok", "0 if the last snapshot failed.", !d.Persist.Saver.Failed())
+	s.flag("rdb_last_bgsave_ok", "0 if the last snapshot failed.", d.Persist.Saver.Info().LastBgsaveOK)
 	s.flag("aof_last_write_ok", "0 if the last write to the append-only file failed.", aof.LastWriteOK)
 	s.flag("aof_last_rewrite_ok", "0 if the last rewrite of the append-only file failed.", aof.LastRewriteOK)
 	if aof.Enabled {
