@@ -112,7 +112,7 @@ func (w *world) givenUp(c *census, group []*node, q *request, key string) string
 // durable reports whether the key had to be in some node's files at a census.
 func (w *world) durable(c *census, group []*node, q *request, key string) bool {
 	slow := slices.ContainsFunc(w.faults, func(f *fault) bool {
-		return (f.kind == slowDisk || f.kind == fullDisk) && f.overlap(q.done, q.done.Add(2*time.Second)) > 0
+		return (f.kind == slowDisk || f.kind == hungDisk || f.kind == fullDisk) && f.overlap(q.done, q.done.Add(2*time.Second)) > 0
 	})
 	if w.disk == aofAlways || w.disk == aofEverysec && !slow && w.stalls.elapsed(q.done, c.at) > 2*time.Second {
 		return true

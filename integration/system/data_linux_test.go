@@ -13,7 +13,7 @@ import (
 )
 
 // judgements run at the end of each round, while the clients are stopped. They get the keys that the cluster serves.
-var judgements = []func(*world, keySet){judgeWrites, judgeReads, judgeReaders, judgeValues, judgeBackups, judgeDelays, judgeExpiry, judgeDocuments, judgeSeries, judgeSearch, judgeMovedKeys}
+var judgements = []func(*world, keySet){judgeWrites, judgeReads, judgeReaders, judgeValues, judgeBackups, judgeDelays, judgeExpiry, judgeDocuments, judgeSeries, judgeSearch, judgeMovedKeys, judgeReadiness}
 
 // awaitEqualCopies waits until no transaction is open and every replica equals its primary, and returns the keys.
 func (w *world) awaitEqualCopies() (data keySet) {

@@ -31,6 +31,30 @@ func (w *world) slowDisks(delay time.Duration, nodes ...*node) {
 	undo = proc.SlowDisks(delay, processes(nodes)...)
 }
 
+// overdueAfter is how long replies wait for the AOF before the primary counts as stalled.
+const overdueAfter = 2 * time.Second
+
+// hangDisk keeps each fsync of a node from returning. Under appendfsync always, a primary then fails as if it were paused.
+func (w *world) hangDisk(n *node) {
+	w.end(n, slowDisk)
+	c := w.takeCensus()
+	freezes := w.disk == aofAlways && !c.of[n].replica && n.shard >= 0
+	f := w.begin(hungDisk, n, c)
+	w.log(fmt.Sprint(n, ": ", hungDisk))
+	undo := proc.SlowDisks(proc.Forever, n.Node)
+	f.undo = func() {
+		undo()
+		if freezes {
+			n.paused.Store(false)
+		}
+	}
+	if freezes {
+		n.paused.Store(true)
+		c.of[n].paused = true
+		w.record(c)
+	}
+}
+
 // reservedBytes is the space that a node keeps behind nodes.conf. A limit on the size of files stands in for a full disk, and must
 // leave that space.
 const reservedBytes = 256 << 10

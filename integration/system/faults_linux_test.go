@@ -22,6 +22,7 @@ const (
 	paused      faultKind = "pause"
 	partitioned faultKind = "partition"
 	slowDisk    faultKind = "slow disk"
+	hungDisk    faultKind = "hung disk"
 	fullDisk    faultKind = "full disk"
 	lagging     faultKind = "lag"
 	joining     faultKind = "joining"
@@ -72,8 +73,12 @@ func (w *world) begin(kind faultKind, n *node, c *census) *fault {
 	return f
 }
 
-// end ends the node's faults of the given kinds.
+// end ends the node's faults of the given kinds. A hung disk ends with a pause, because it can also keep the node from answering,
+// and with a slow disk, because both use the one tracer that a process can have.
 func (w *world) end(n *node, kinds ...faultKind) {
+	if slices.Contains(kinds, paused) || slices.Contains(kinds, slowDisk) {
+		kinds = append(kinds, hungDisk)
+	}
 	for _, f := range w.activeFaults() {
 		if f.node == n && slices.Contains(kinds, f.kind) {
 			if f.undo != nil {

@@ -28,6 +28,8 @@ var operations = []operation{
 	{2, nil, onNode(anyRole, func(w *world, _ *rand.Rand, n *node) { w.crash(n); w.startSlowly(n) }, slowLoad)},
 	{3, nil, onNode(anyRole, func(w *world, _ *rand.Rand, n *node) { w.pause(n) }, paused)},
 	{2, nil, onNode(anyRole, func(w *world, r *rand.Rand, n *node) { w.slowDisks(w.timeout/oneOf[time.Duration](r, 5, 20), n) }, slowDisk)},
+	{4, nil, onNode(runsThisBuild, func(w *world, _ *rand.Rand, n *node) { w.hangDisk(n) }, hungDisk)},
+	{6, nil, stopIfSafe},
 	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.breakLink(n) }, brokenLink)},
 	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.syncSlowlyAfter(w.overflowBacklogIfServing, n) }, slowLoad)},
 	{4, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.handOver(n) }, handingOver)},
@@ -64,6 +66,8 @@ func drawOperation(s setup, r *rand.Rand) *operation {
 func nothing() {}
 
 func anyRole(*node) bool { return true }
+
+func runsThisBuild(n *node) bool { return n.Program == proc.Binary() }
 
 func isReplica(n *node) bool {
 	return n.shard >= 0 && proc.Field(proc.Text(n.ask([]string{"INFO", "replication"})[0]), "role") == "slave"

@@ -39,7 +39,11 @@ func (w *world) judgeService() {
 // requireService requires that all shards accept a write within a number of node timeouts.
 func (w *world) requireService(timeouts float64) {
 	shard, start := 0, time.Now()
-	w.within(time.Duration(timeouts*float64(w.timeout)), "all shards accept writes", func() bool {
+	limit := time.Duration(timeouts * float64(w.timeout))
+	if w.disk == aofAlways && slices.ContainsFunc(w.faults, func(f *fault) bool { return f.kind == hungDisk }) {
+		limit += overdueAfter
+	}
+	w.within(limit, "all shards accept writes", func() bool {
 		for shard < w.shards && w.serves(shard) {
 			shard++
 		}

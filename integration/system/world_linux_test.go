@@ -35,6 +35,7 @@ type world struct {
 	groups   [][]*node // the nodes of each shard, beginning with the primary at the start of the round
 	lanes    []*lane
 	traffic  traffic
+	visits   visits
 	stalls   *stallMeter
 	timeline []string
 	search   *searchModel // nil without an index
@@ -116,6 +117,7 @@ func newWorld(t *testing.T, s setup) *world {
 	w.awaitHealth()
 	w.beginRound()
 	w.startClients()
+	w.startVisits()
 	w.awaitClients()
 	return w
 }
