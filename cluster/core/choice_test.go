@@ -31,6 +31,23 @@ func (s *shardCopies) failCache(recent *rankedCopy) {
 	s.cache, s.needed, recent.recent = true, positionAt(5, 100), true
 }
 
+// placeWithIDs runs placeUnmarked on copies that report their positions under these replication IDs.
+func (s *shardCopies) placeWithIDs(ids ...bus.ReplID) {
+	stats := make([]bus.Stat, len(ids))
+	for i, c := range s.copies {
+		stats[i] = bus.Stat{ReplID: ids[i], Marker: c.position.Marker, Offset: c.position.Offset}
+	}
+	placeUnmarked(s, stats)
+}
+
+// placeBranch places three unmarked copies. The member is ahead of the primary, and the outsider extends the member.
+func (s *shardCopies) placeBranch() {
+	for i, offset := range []int64{80, 90, 900} {
+		s.copies[i].position = bus.Position{Offset: offset}
+	}
+	s.placeWithIDs(bus.ReplID{1}, bus.ReplID{2}, bus.ReplID{2})
+}
+
 func (s *shardCopies) winners() (all []*rankedCopy) {
 	for _, c := range s.copies {
 		if c.prospect == ready && s.awaited(c) == nil {
@@ -112,6 +129,42 @@ func TestChoosingACopy(t *testing.T) {
 				{ReplID: history, Offset: 200},
 			})
 			return s.outsider
+		},
+		"an unmarked outsider that extends the best unmarked copy wins": func(s shard) *rankedCopy {
+			s.placeBranch()
+			return s.outsider
+		},
+		"an outsider inherits nothing from an unmarked copy that cannot win": func(s shard) *rankedCopy {
+			s.member.prospect = never
+			s.placeBranch()
+			return s.primary
+		},
+		"an outsider inherits nothing from an unmarked copy below the floor": func(s shard) *rankedCopy {
+			s.floor = positionAt(5, 100)
+			s.placeBranch()
+			return s.member
+		},
+		"an unmarked member's files from before the epoch lose": func(s shard) *rankedCopy {
+			s.member.position, s.outsider.position = bus.Position{Offset: 900}, positionAt(5, 90)
+			s.placeWithIDs(bus.ReplID{2}, bus.ReplID{1}, bus.ReplID{2})
+			return s.primary
+		},
+		"an unmarked member's files from within the epoch win": func(s shard) *rankedCopy {
+			s.member.position = bus.Position{Offset: 900}
+			placeUnmarked(s.shardCopies, []bus.Stat{
+				{ReplID: bus.ReplID{3}, ReplID2: bus.ReplID{2}, Marker: s.primary.position.Marker, Offset: 100}, {ReplID: bus.ReplID{2}, Offset: 900}, {},
+			})
+			return s.member
+		},
+		"an unmarked member's files compete with markers of earlier epochs": func(s shard) *rankedCopy {
+			s.rec.Epoch, s.member.position = 6, bus.Position{Offset: 900}
+			s.placeWithIDs(bus.ReplID{1}, bus.ReplID{2}, bus.ReplID{1})
+			return s.member
+		},
+		"an intact unmarked member always competes": func(s shard) *rankedCopy {
+			s.member.position, s.member.intact = bus.Position{Offset: 900}, true
+			s.placeWithIDs(bus.ReplID{1}, bus.ReplID{2}, bus.ReplID{1})
+			return s.member
 		},
 		"deletions on an unmarked member count": func(s shard) *rankedCopy {
 			s.member.position, s.member.empty, s.member.intact = bus.Position{Offset: 200}, true, true

@@ -483,7 +483,8 @@ func (r *shardRegister) prefer(q *peer, now Mono) {
 
 // placeUnmarked assigns markers to copies from earlier releases, which have none, so that choice.go can compare them.
 // If such a copy belongs to an in-sync member or continues the primary's history, it gets the shard's newest marker, so
-// offsets decide. Any other unmarked copy gets the marker of a marked copy that it extends, or else ranks below the marked ones.
+// offsets decide. That excludes files that are known to predate the record's epoch. Any other unmarked copy gets the marker of a
+// copy that it extends, or else ranks below the marked ones.
 //
 // If the primary's own data is unmarked, the markers of earlier epochs are ignored. That does not apply while the
 // record has keepers, because the primary may just not have saved yet. stats is parallel to all.copies.
@@ -498,29 +499,62 @@ func placeUnmarked(all *shardCopies, stats []bus.Stat) {
 			oldest = firstMarker(all.rec)
 		}
 	}
-	for _, c := range all.copies {
+	var ofEpoch []dataCopy // the copies with a marker of the record's primary
+	for i, c := range all.copies {
 		if c.position.Marker.Compare(oldest) < 0 {
 			c.position.Marker = bus.Marker{}
 		} else if c.position.Marker.Compare(newest) > 0 {
 			newest = c.position.Marker
 		}
+		if c.position.Marker.Compare(firstMarker(all.rec)) >= 0 && !stats[i].ReplID.IsZero() {
+			ofEpoch = append(ofEpoch, dataCopy{c.member.ID, stats[i]})
+		}
 	}
+	var unplaced []int
 	for i, c := range all.copies {
-		// The offset of an empty node may come from before it joined the shard.
+		if !unmarked(i) {
+			continue
+		}
 		data := dataCopy{c.member.ID, stats[i]}
-		switch {
-		case !unmarked(i):
-		case view.current(data) && (!c.empty || newest.IsZero() || c.intact || data.continues(view.primary)):
+		// The offset of an empty node may come from before it joined the shard.
+		offsetCounts := !c.empty || newest.IsZero() || c.intact || data.continues(view.primary)
+		if view.current(data) && offsetCounts && (c.intact || !data.predates(ofEpoch)) {
 			c.position.Marker = cmp.Or(newest, bus.Marker{Boot: 1})
-		case !c.empty:
-			for j, other := range all.copies {
-				extends := !stats[i].ReplID.IsZero() && stats[i].ReplID == stats[j].ReplID && c.position.Offset > other.position.Offset
-				// A marker that this function has assigned or discarded says nothing about the history of other.
-				reportedMarker := other.position.Marker == stats[j].Marker
-				if extends && reportedMarker && other.position.Marker.Compare(c.position.Marker) > 0 {
-					c.position.Marker = other.position.Marker
-				}
+		} else if !c.empty {
+			unplaced = append(unplaced, i)
+		}
+	}
+	favorite := all.favorite()
+	for _, i := range unplaced {
+		c := all.copies[i]
+		for j, other := range all.copies {
+			extends := !stats[i].ReplID.IsZero() && stats[i].ReplID == stats[j].ReplID && c.position.Offset > other.position.Offset
+			// A marker that this function has assigned says nothing about the history of other, so c may be an abandoned branch.
+			// If other would win anyway, c still holds every write that would have survived.
+			inheritable := other.position.Marker == stats[j].Marker || other == favorite
+			if extends && inheritable && other.position.Marker.Compare(c.position.Marker) > 0 {
+				c.position.Marker = other.position.Marker
 			}
 		}
 	}
+}
+
+// predates reports whether c has a replication ID that is unrelated to those of the copies of the current epoch, if there are any.
+func (c dataCopy) predates(ofEpoch []dataCopy) bool {
+	related := func(o dataCopy) bool { return o.continues(c.stat.ReplID) || c.continues(o.stat.ReplID) }
+	return len(ofEpoch) > 0 && !c.stat.ReplID.IsZero() && !slices.ContainsFunc(ofEpoch, related)
+}
+
+// favorite returns the copy that reaches every position that an election can require, if its node may win. A higher position
+// therefore passes no check that this copy would fail.
+func (s *shardCopies) favorite() *rankedCopy {
+	if len(s.copies) == 0 {
+		return nil
+	}
+	best := slices.MaxFunc(s.copies, s.precedence)
+	reachesAll := best.position.Compare(s.floor) >= 0 && best.position.Compare(s.needed) >= 0
+	if !reachesAll || best.evidence != reported || best.prospect == never {
+		return nil
+	}
+	return best
 }
