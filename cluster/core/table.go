@@ -67,7 +67,11 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 		m.refute(row)
 		return
 	}
-	if row.ID.IsZero() || m.rules.keepsOut(&m.members, row.ID) {
+	if row.ID.IsZero() {
+		return
+	}
+	if m.rules.keepsOut(&m.members, row.ID) {
+		m.news.add(news{ban: row.ID}, false) // the sender has missed the ban, and would reintroduce the node after its end
 		return
 	}
 	p := m.members.find(row.ID)
