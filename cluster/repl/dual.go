@@ -2,7 +2,6 @@ package repl
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -162,9 +161,7 @@ func (l *link) dualSync(in *bufio.Reader, main io.Reader) (stream io.Reader, err
 // openSide makes the side channel. stop ends it as it does the first connection.
 func (l *link) openSide() (*timedConn, error) {
 	o := l.e.opts.Load()
-	ctx, cancel := context.WithTimeout(l.ctx, o.Timeout)
-	raw, err := l.e.dial(ctx, l.host, l.port)
-	cancel()
+	raw, err := l.e.dial(l.ctx, l.host, l.port, o.Timeout)
 	if err != nil {
 		return nil, fmt.Errorf("Error condition on socket for dual channel replication: %w", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
@@ -81,10 +82,13 @@ func (e *env) ensureBacklog() {
 	}
 }
 
-func (e *env) dial(ctx context.Context, host string, port int) (net.Conn, error) {
+// dial connects within timeout, which starts after the lookup of a host name.
+func (e *env) dial(ctx context.Context, host string, port int, timeout time.Duration) (net.Conn, error) {
 	o := e.opts.Load()
 	addr := net.JoinHostPort(host, strconv.Itoa(port))
 	if e.deps.Dial != nil {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
 		return e.deps.Dial(ctx, addr, o.BindSource)
 	}
 	primary := peers.Endpoint{Addr: addr}
@@ -94,7 +98,7 @@ func (e *env) dial(ctx context.Context, host string, port int) (net.Conn, error)
 	if e.deps.TLS != nil {
 		primary.TLS = e.deps.TLS()
 	}
-	conn, err := primary.Connect(ctx)
+	conn, err := primary.ConnectWithin(ctx, timeout)
 	if handshake, failed := errors.AsType[*peers.HandshakeError](err); failed {
 		return nil, fmt.Errorf("TLS handshake: %w", handshake.Err)
 	}

@@ -142,12 +142,12 @@ func (l *link) warnIfInexact(i int) {
 // They report a version of Redis that had no vector sets.
 func (l *link) primaryIsSextant() (bool, error) {
 	o := l.e.opts.Load()
-	ctx, cancel := context.WithTimeout(l.ctx, o.Timeout)
-	defer cancel()
-	conn, err := l.e.dial(ctx, l.host, l.port)
+	conn, err := l.e.dial(l.ctx, l.host, l.port, o.Timeout)
 	if err != nil {
 		return false, err
 	}
+	ctx, cancel := context.WithTimeout(l.ctx, o.Timeout)
+	defer cancel()
 	defer conn.Close()
 	c := respclient.New(conn, respclient.Options{})
 	if login := l.credentials(o); login.Password != "" {

@@ -96,12 +96,12 @@ const (
 
 // primaryInfo fetches INFO replication on a second connection, because the link carries the snapshot.
 func (l *link) primaryInfo() (string, error) {
-	ctx, cancel := context.WithTimeout(l.ctx, infoTimeout)
-	defer cancel()
-	conn, err := l.e.dial(ctx, l.host, l.port)
+	conn, err := l.e.dial(l.ctx, l.host, l.port, infoTimeout)
 	if err != nil {
 		return "", err
 	}
+	ctx, cancel := context.WithTimeout(l.ctx, infoTimeout)
+	defer cancel()
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	in := bufio.NewReader(conn)

@@ -246,13 +246,13 @@ func (l *link) attempt() error {
 	l.update((*progress.Link).Connect)
 	l.lastIO.Store(e.deps.Now())
 	l.since.Store(l.lastIO.Load())
-	ctx, cancel := context.WithTimeout(l.ctx, o.Timeout)
+	ctx, cancel := context.WithCancel(l.ctx)
 	l.interrupt.Store(new(func() {
 		cancel()
 		l.hangUp()
 	}))
 	defer l.interrupt.Store(nil)
-	raw, err := e.dial(ctx, l.host, l.port)
+	raw, err := e.dial(ctx, l.host, l.port, o.Timeout)
 	cancel()
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) {

@@ -19,6 +19,9 @@ func (m *Machine) judge(n *node) {
 		m.close(l.sub)
 	}
 
+	if n.addr.IP == "" && m.cfg.Resolving != nil && m.cfg.Resolving(n.addr.Host) { // the node has not been tried yet
+		l.unanswered = m.now
+	}
 	down := m.silence(n.link) > n.of.downAfter
 	if n.kind == ofPrimary {
 		// Nobody can write to a primary that says it is a replica. Two INFOs must have said so.

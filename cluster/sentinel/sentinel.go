@@ -37,7 +37,7 @@ import (
 // the machine sleeps, nor jump when somebody sets the time of day.
 type Millis int64
 
-// Config is what the machine is told once. All fields are required.
+// Config is what the machine is told once. All fields but Resolving are required.
 type Config struct {
 	// Seed feeds the machine's dice: Sentinels that do everything at the same moment would divide every vote.
 	Seed uint64
@@ -49,6 +49,8 @@ type Config struct {
 	Password string
 	// Resolve returns the IP address of a host name, "" when it is not known now. It may not take long.
 	Resolve func(host string) string
+	// Resolving reports whether the first lookup of a host name is still running.
+	Resolving func(host string) bool
 	// Executable reports whether a file can be run.
 	Executable func(path string) bool
 }

@@ -100,6 +100,11 @@ func (w *Watcher) Commands() []command.Command {
 func (w *Watcher) answer(c *command.Ctx, f func(*sentinel.Machine, sentinel.Millis) resp.Error) {
 	var refusal resp.Error
 	err := w.do(func(m *sentinel.Machine, now sentinel.Millis) { refusal = f(m, now) })
+	reply(c, refusal, err)
+}
+
+// reply answers with the machine's refusal, or else with the result of writing the file.
+func reply(c *command.Ctx, refusal resp.Error, err error) {
 	switch {
 	case refusal != "":
 		c.Fail(refusal)
@@ -147,9 +152,18 @@ func (w *Watcher) monitor(c *command.Ctx) {
 		c.Fail("ERR Invalid port")
 		return
 	}
-	w.answer(c, func(m *sentinel.Machine, now sentinel.Millis) resp.Error {
-		return m.Monitor(now, string(c.Argv[2]), string(c.Argv[3]), int(port), int(quorum))
+	host := string(c.Argv[3])
+	var refusal resp.Error
+	err := w.do(func(m *sentinel.Machine, now sentinel.Millis) {
+		refusal = m.Monitor(now, string(c.Argv[2]), host, int(port), int(quorum))
 	})
+	// The command runs once more, after a slow lookup has ended.
+	done := w.resolver.firstLookup(host)
+	retries := refusal == resp.ErrInvalidHost && done != nil && c.Prepared() == nil
+	if retries && c.Prepare(lookupWait(done)) {
+		return
+	}
+	reply(c, refusal, err)
 }
 
 func (w *Watcher) reset(c *command.Ctx) {

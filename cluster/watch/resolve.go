@@ -2,17 +2,22 @@ package watch
 
 import (
 	"context"
-	"net"
+	"net/netip"
 	"sync"
 	"time"
 )
 
-// resolver knows the addresses of host names. The machine asks while clients wait for it, so a name that is known is answered at once
-// and looked up again beside, and for a new one nobody waits long.
+// resolver knows the addresses of host names. Clients wait while the machine asks, so a known name is answered at once and looked up
+// again in the background. A lookup gets all the time that the system's resolver takes.
 type resolver struct {
+	lookupIP lookupFunc // immutable
+
 	mu    sync.Mutex
 	names map[string]*hostName // guarded by mu
+	slow  *hostName            // guarded by mu: the last name whose first lookup exceeded firstPatience
 }
+
+type lookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 type hostName struct {
 	ip      string        // guarded by resolver.mu: "" while it is not known
@@ -24,18 +29,18 @@ type hostName struct {
 const (
 	freshFor      = time.Second            // an address is not looked up again before
 	firstPatience = 500 * time.Millisecond // for a name that is new
-	lookupLimit   = 5 * time.Second
-	maxNames      = 4096 // then all are forgotten: they come from others
+	maxNames      = 4096                   // then all are forgotten: they come from others
 )
 
-// lookup returns the IP address of a host, "" when it is not known now.
+// lookup returns the IP address of a host, "" when it is not known now. While a first lookup is overdue, it waits for no name.
 func (r *resolver) lookup(host string) string {
 	r.mu.Lock()
 	if r.names == nil || len(r.names) > maxNames {
 		r.names = map[string]*hostName{}
 	}
 	n := r.names[host]
-	if n == nil {
+	isNew := n == nil
+	if isNew {
 		n = &hostName{first: make(chan struct{})}
 		r.names[host] = n
 	}
@@ -43,23 +48,44 @@ func (r *resolver) lookup(host string) string {
 		n.looking = true
 		go r.ask(host, n)
 	}
+	waits := isNew && (r.slow == nil || !r.slow.asked.IsZero())
 	r.mu.Unlock()
-	select {
-	case <-n.first:
-	case <-time.After(firstPatience):
+	if waits {
+		select {
+		case <-n.first:
+		case <-time.After(firstPatience):
+		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if waits && n.asked.IsZero() {
+		r.slow = n
+	}
 	return n.ip
+}
+
+// firstLookup returns a channel that is closed when the first lookup of host has ended, or nil if there has been none.
+func (r *resolver) firstLookup(host string) <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n := r.names[host]; n != nil {
+		return n.first
+	}
+	return nil
+}
+
+// pending reports whether the first lookup of host is running.
+func (r *resolver) pending(host string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.names[host] != nil && r.names[host].asked.IsZero()
 }
 
 // ask looks a name up. When that fails it keeps the address it had.
 func (r *resolver) ask(host string, n *hostName) {
-	ctx, cancel := context.WithTimeout(context.Background(), lookupLimit)
-	defer cancel()
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
+	found, err := r.lookupIP(context.Background(), "ip4", host)
 	if err != nil || len(found) == 0 {
-		found, err = net.DefaultResolver.LookupNetIP(ctx, "ip6", host)
+		found, err = r.lookupIP(context.Background(), "ip6", host)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -69,5 +95,18 @@ func (r *resolver) ask(host string, n *hostName) {
 	n.looking, n.asked = false, time.Now()
 	if err == nil && len(found) > 0 {
 		n.ip = found[0].Unmap().String()
+	}
+}
+
+// lookupWait is the command.Preparation of a command that needs the result of a first lookup.
+type lookupWait <-chan struct{}
+
+func (done lookupWait) Prepare(_ [][]byte, canceled func() bool) {
+	for !canceled() { // a cancellation has no signal
+		select {
+		case <-done:
+			return
+		case <-time.After(100 * time.Millisecond):
+		}
 	}
 }

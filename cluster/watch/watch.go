@@ -13,6 +13,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"sync"
 	"time"
@@ -67,12 +68,18 @@ type Watcher struct {
 
 // New reads the statements. It watches nothing before Start.
 func New(o Options) (*Watcher, *sentinel.StatementError) {
+	return newWatcher(o, net.DefaultResolver.LookupNetIP)
+}
+
+func newWatcher(o Options, lookupIP lookupFunc) (*Watcher, *sentinel.StatementError) {
 	w := &Watcher{o: o, quit: make(chan struct{}), wires: map[sentinel.ConnID]*wire{}, scripts: map[int]*os.Process{}}
 	if w.o.TLS == nil {
 		w.o.TLS = func() *tls.Config { return nil }
 	}
+	w.resolver.lookupIP = lookupIP
 	cfg := sentinel.Config{
 		Seed: o.Seed, ID: o.ID, Port: o.Port, Password: o.Password, Resolve: w.resolver.lookup, Executable: executable,
+		Resolving: w.resolver.pending,
 	}
 	var err *sentinel.StatementError
 	w.m, err = sentinel.New(cfg, o.Statements, o.Now())

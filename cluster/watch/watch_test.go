@@ -2,14 +2,17 @@ package watch
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -157,9 +160,48 @@ func TestAFileThatCannotBeWritten(t *testing.T) {
 }
 
 func TestNamesAreLookedUpBeside(t *testing.T) {
-	var r resolver
+	r := resolver{lookupIP: net.DefaultResolver.LookupNetIP}
 	require.Eventually(t, func() bool { return r.lookup("localhost") == "127.0.0.1" }, time.Minute, time.Millisecond)
 	begin := time.Now()
 	require.Empty(t, r.lookup("nowhere.invalid"))
 	require.Less(t, time.Since(begin), 10*firstPatience)
+}
+
+// slowLookup resolves every name to the loopback address after a delay.
+func slowLookup(delay time.Duration) lookupFunc {
+	return func(ctx context.Context, _, _ string) ([]netip.Addr, error) {
+		select {
+		case <-time.After(delay):
+			return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func TestSlowLookupsFinishAndDelayTheMachineOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, began := resolver{lookupIP: slowLookup(20 * time.Second)}, time.Now()
+		for _, host := range []string{"a", "b", "a", "c"} {
+			require.Empty(t, r.lookup(host))
+		}
+		require.Equal(t, firstPatience, time.Since(began))
+		lookupWait(r.firstLookup("c")).Prepare(nil, func() bool { return false })
+		require.Equal(t, "127.0.0.1", r.lookup("c"))
+	})
+}
+
+func TestPrimaryIsNotDownDuringItsFirstLookup(t *testing.T) {
+	port, stop := primary(t)
+	defer stop()
+	events := make(chan string, 100)
+	o := options(events, "resolve-hostnames yes", fmt.Sprintf("monitor m primary.test %d 1", port), "down-after-milliseconds m 1000")
+	w, wrong := newWatcher(o, slowLookup(2*time.Second))
+	require.Nil(t, wrong)
+	require.NoError(t, w.Start())
+	defer w.Stop()
+	<-w.resolver.firstLookup("primary.test")
+	for len(events) > 0 {
+		require.NotEqual(t, "+sdown", <-events)
+	}
 }

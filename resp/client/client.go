@@ -25,7 +25,7 @@ import (
 // Options say how to dial and to greet. The zero value dials plain TCP without a greeting.
 type Options struct {
 	Network string // "tcp" (default) or "unix"
-	// Timeout bounds dialling and the greeting together; 0 = 5 s. The context may end earlier.
+	// Timeout bounds dialling and the greeting together, but not the lookup of a name; 0 = 5 s. The context may end earlier.
 	Timeout time.Duration
 	// IOTimeout bounds each Send and Receive; 0 = none. See SetIOTimeout.
 	IOTimeout time.Duration
@@ -72,17 +72,13 @@ func Dial(ctx context.Context, addr string, opts Options) (*Client, error) {
 	if opts.Timeout <= 0 {
 		opts.Timeout = defaultTimeout
 	}
+	route, err := Resolve(ctx, opts.Network, addr, opts.LocalAddr)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, opts.Timeout)
 	defer cancel()
-	d := net.Dialer{KeepAlive: opts.KeepAlive}
-	if opts.LocalAddr != "" && opts.Network == "tcp" {
-		local, err := net.ResolveTCPAddr("tcp", net.JoinHostPort(opts.LocalAddr, "0"))
-		if err != nil {
-			return nil, fmt.Errorf("dial %s: source address: %w", addr, err)
-		}
-		d.LocalAddr = local
-	}
-	nc, err := d.DialContext(ctx, opts.Network, addr)
+	nc, err := route.Dial(ctx, opts.KeepAlive)
 	if err != nil {
 		return nil, err
 	}

@@ -33,16 +33,30 @@ func (e *HandshakeError) Unwrap() error { return e.Err }
 
 // Connect opens the connection and completes the TLS handshake. Only ctx limits the time that this takes.
 func (e Endpoint) Connect(ctx context.Context) (net.Conn, error) {
-	var d net.Dialer
-	network := cmp.Or(e.Network, "tcp")
-	if e.SourceAddr != "" && network == "tcp" {
-		source, err := net.ResolveTCPAddr(network, net.JoinHostPort(e.SourceAddr, "0"))
-		if err != nil {
-			return nil, fmt.Errorf("dial %s: source address: %w", e.Addr, err)
-		}
-		d.LocalAddr = source
+	route, err := e.resolve(ctx)
+	if err != nil {
+		return nil, err
 	}
-	conn, err := d.DialContext(ctx, network, e.Addr)
+	return e.connect(ctx, route)
+}
+
+// ConnectWithin is Connect with a timeout, which starts after the lookup of a host name.
+func (e Endpoint) ConnectWithin(ctx context.Context, timeout time.Duration) (net.Conn, error) {
+	route, err := e.resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return e.connect(ctx, route)
+}
+
+func (e Endpoint) resolve(ctx context.Context) (client.Route, error) {
+	return client.Resolve(ctx, cmp.Or(e.Network, "tcp"), e.Addr, e.SourceAddr)
+}
+
+func (e Endpoint) connect(ctx context.Context, route client.Route) (net.Conn, error) {
+	conn, err := route.Dial(ctx, 0)
 	if err != nil || e.TLS == nil {
 		return conn, err
 	}
@@ -54,12 +68,16 @@ func (e Endpoint) Connect(ctx context.Context) (net.Conn, error) {
 	return secure, nil
 }
 
-// Dial connects and logs in within timeout. The connection outlives ctx. If the server refuses the credentials, the error wraps
-// its resp.Error.
+// Dial connects and logs in within timeout, which starts after the lookup of a host name. The connection outlives ctx. If the server
+// refuses the credentials, the error wraps its resp.Error.
 func (e Endpoint) Dial(ctx context.Context, user Credentials, timeout time.Duration) (*client.Client, error) {
+	route, err := e.resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, err := e.Connect(ctx)
+	conn, err := e.connect(ctx, route)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ var ErrHostSilent = errors.New("its host has stopped answering")
 
 // WatchHost closes conn if the peer's host has stopped answering, as after a power failure, which sends no reset. While the host is
 // silent, it asks giveUp once a second on another goroutine. It ends when conn is closed, and ignores connections other than TCP.
-func WatchHost(conn net.Conn, giveUp func() bool) {
+func WatchHost(conn net.Conn, giveUp func(silence time.Duration) bool) {
 	switch c := conn.(type) {
 	case interface{ NetConn() net.Conn }:
 		WatchHost(c.NetConn(), giveUp)
@@ -28,7 +28,7 @@ func WatchHost(conn net.Conn, giveUp func() bool) {
 	}
 }
 
-func scheduleCheck(conn *net.TCPConn, giveUp func() bool) {
+func scheduleCheck(conn *net.TCPConn, giveUp func(silence time.Duration) bool) {
 	time.AfterFunc(watchInterval, func() {
 		var silence time.Duration
 		raw, err := conn.SyscallConn()
@@ -37,7 +37,7 @@ func scheduleCheck(conn *net.TCPConn, giveUp func() bool) {
 		}
 		switch {
 		case err != nil: // it is closed
-		case silence > 0 && giveUp():
+		case silence > 0 && giveUp(silence):
 			_ = conn.SetLinger(0) // unsent commands must not reach a host that returns
 			_ = conn.Close()
 		default:

@@ -17,12 +17,17 @@ import (
 
 type callFunc = func(ctx context.Context, argv ...string) (resp.Value, error)
 
-// caller returns a function that sends commands to addr through r. timeout includes the login.
+// caller returns a function that sends commands to addr through r. timeout applies to the login and to the reply, but not to the
+// lookup of a host name.
 func caller(r *session.Remote, addr string, timeout time.Duration) callFunc {
 	return func(ctx context.Context, argv ...string) (v resp.Value, err error) {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		if err = r.SetAddr(addr); err == nil {
+		err = r.SetAddr(addr)
+		if err == nil {
+			err = r.ConnectWithin(ctx, min(timeout, session.QueryTimeout))
+		}
+		if err == nil {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
 			v, err = r.Call(ctx, timeout, argv...)
 		}
 		if err != nil {

@@ -37,10 +37,14 @@ type Cluster struct {
 }
 
 // remote returns a client that has no address yet.
-func (c Cluster) remote() *session.Remote { return &session.Remote{Opts: c.Opts} }
+func (c Cluster) remote() *session.Remote {
+	return &session.Remote{Opts: c.Opts, SilenceLimit: silenceLimit}
+}
 
 const (
-	queryTimeout  = 2 * time.Second
-	readTimeout   = time.Minute // a read also ends when its shard has another primary
+	queryTimeout = 2 * time.Second
+	readTimeout  = time.Minute // a read also ends when its shard has another primary
+	// silenceLimit replaces a connection that a firewall has forgotten.
+	silenceLimit  = 5 * time.Second
 	retryInterval = 50 * time.Millisecond
 )

@@ -85,14 +85,16 @@ func FindNode(ctx context.Context, nodes []manage.Node, name string) (*manage.No
 	case manage.Find(nodes, name) != nil:
 		matches = func(n *manage.Node) bool { return n.ID == name || n.Addr() == name }
 	case strings.Contains(name, ":"):
-		r, err := new(Session).Resolve(ctx, name)
+		route, err := lookUp(ctx, name)
 		if err != nil && slices.ContainsFunc(nodes, announces) { // the name of a dead member may no longer resolve
 			matches = func(n *manage.Node) bool { return announces(*n) }
 			break
 		} else if err != nil {
 			return nil, err
 		}
-		matches = func(n *manage.Node) bool { return n.Host == r.IP && n.Port == r.Port }
+		matches = func(n *manage.Node) bool {
+			return slices.Contains(route.Addrs, net.JoinHostPort(n.Host, strconv.Itoa(n.Port)))
+		}
 	case len(name) < minIDPrefix:
 		return nil, Errorf(ListAdvice, "%q is too short: an id prefix needs %d characters", name, minIDPrefix)
 	}

@@ -39,6 +39,9 @@ type Remote struct {
 	IP   string
 	Port int
 	Opts *Options
+	// SilenceLimit, if positive, ends a connection on which the node's kernel has answered nothing for so long. A node that is only
+	// busy is never silent. The caller must be able to repeat its commands.
+	SilenceLimit time.Duration
 
 	Conn   *client.Client         // nil while disconnected
 	socket *timedSocket           // of Conn
@@ -64,11 +67,14 @@ func (r *Remote) SetAddr(addr string) error {
 	return err
 }
 
-func (r *Remote) Connect(ctx context.Context) (err error) {
+func (r *Remote) Connect(ctx context.Context) error { return r.ConnectWithin(ctx, QueryTimeout) }
+
+// ConnectWithin connects and logs in, unless r is connected. timeout starts after the lookup of a host name.
+func (r *Remote) ConnectWithin(ctx context.Context, timeout time.Duration) (err error) {
 	if r.Conn != nil {
 		return nil
 	}
-	opts := client.Options{Timeout: QueryTimeout, Username: r.Opts.User, TLS: r.Opts.TLS}
+	opts := client.Options{Timeout: timeout, Username: r.Opts.User, TLS: r.Opts.TLS}
 	r.Conn, opts.Password, err = r.login(ctx, opts)
 	if Unsupported(err) {
 		return resp.Error("ERR the server does not support AUTH") // its reply quotes the password
@@ -307,7 +313,7 @@ func Attribute(list, name string) string {
 
 // Clone returns another client of the same node.
 func (r *Remote) Clone() *Remote {
-	clone := &Remote{Addr: r.Addr, IP: r.IP, Port: r.Port, Opts: r.Opts}
+	clone := &Remote{Addr: r.Addr, IP: r.IP, Port: r.Port, Opts: r.Opts, SilenceLimit: r.SilenceLimit}
 	clone.membership.Store(r.membership.Load())
 	return clone
 }

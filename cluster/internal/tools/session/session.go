@@ -1,15 +1,19 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/sextantdb/sextant/resp/client"
 )
 
 const PollInterval = 50 * time.Millisecond
@@ -40,29 +44,64 @@ func splitAddr(addr string) (host string, port int, err error) {
 	return strings.Trim(addr[:colon], "[]"), port, nil
 }
 
+// lookUp returns the addresses of host:port. IPv4 comes first, because most nodes bind only that.
+func lookUp(ctx context.Context, addr string) (route client.Route, err error) {
+	host, port, err := splitAddr(addr)
+	if err != nil {
+		return route, err
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		host = ip.Unmap().String()
+	}
+	route, err = client.Resolve(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)), "")
+	if err != nil || host == "" {
+		return route, Errorf("Correct the name, or use the IP address.", "the host name %q cannot be resolved", host)
+	}
+	colons := func(addr string) int { return min(strings.Count(addr, ":"), 2) }
+	slices.SortStableFunc(route.Addrs, func(a, b string) int { return colons(a) - colons(b) })
+	return route, nil
+}
+
+// choose returns the first address of host:port that accepts a connection, or else its first address.
+func choose(ctx context.Context, addr string) (ip string, port int, err error) {
+	route, err := lookUp(ctx, addr)
+	if err != nil {
+		return "", 0, err
+	}
+	if len(route.Addrs) > 1 {
+		ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+		defer cancel()
+		if conn, err := route.Dial(ctx, 0); err == nil {
+			_ = conn.Close()
+			return splitAddr(conn.RemoteAddr().String())
+		}
+	}
+	return splitAddr(route.Addrs[0])
+}
+
 // Resolve parses host:port and looks up the IP address, which CLUSTER MEET needs.
 func (s *Session) Resolve(ctx context.Context, addr string) (*Remote, error) {
-	host, port, err := splitAddr(addr)
+	rs, err := s.ResolveAll(ctx, []string{addr})
 	if err != nil {
 		return nil, err
 	}
-	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
-	if err != nil || len(ips) == 0 {
-		return nil, Errorf("Correct the name, or use the IP address.", "the host name %q cannot be resolved", host)
-	}
-	v4 := slices.IndexFunc(ips, func(ip net.IP) bool { return ip.To4() != nil }) // most nodes bind IPv4
-	r := s.NewRemote(ips[max(v4, 0)].String(), port)
-	r.Addr = addr
-	return r, nil
+	return rs[0], nil
 }
 
-func (s *Session) ResolveAll(ctx context.Context, addrs []string) (rs []*Remote, err error) {
-	rs = make([]*Remote, len(addrs))
+// ResolveAll is Resolve for several addresses at once.
+func (s *Session) ResolveAll(ctx context.Context, addrs []string) ([]*Remote, error) {
+	rs, errs := make([]*Remote, len(addrs)), make([]error, len(addrs))
+	var lookups sync.WaitGroup
 	for i, addr := range addrs {
-		if rs[i], err = s.Resolve(ctx, addr); err != nil {
-			return nil, err
-		}
+		r := &Remote{Addr: addr, Opts: &s.Options}
+		rs[i] = r
+		lookups.Go(func() { r.IP, r.Port, errs[i] = choose(ctx, addr) })
 	}
+	lookups.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
+	}
+	s.Remotes = append(s.Remotes, rs...)
 	return rs, nil
 }
 

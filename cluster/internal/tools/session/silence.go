@@ -20,12 +20,15 @@ type membership struct {
 	members []manage.Node
 }
 
-// watch closes the socket of a new connection if the host is silent and the node has been replaced. Any other outage may pass.
+// watch closes the socket of a new connection if the host is silent and the node has been replaced, or after SilenceLimit. Any other
+// outage may pass.
 func (r *Remote) watch(socket *timedSocket) {
 	opts := &Options{User: r.Opts.User, Password: r.Opts.Password, PasswordFile: r.Opts.PasswordFile, TLS: r.Opts.TLS}
-	peers.WatchHost(socket.Conn, func() bool {
+	limit := r.SilenceLimit
+	peers.WatchHost(socket.Conn, func(silence time.Duration) bool {
 		m := r.membership.Load()
-		dead := m != nil && len(m.members) > 1 && m.replaced(opts)
+		overLimit := limit > 0 && silence >= limit
+		dead := overLimit || m != nil && len(m.members) > 1 && m.replaced(opts)
 		socket.silent.Store(dead)
 		return dead
 	})

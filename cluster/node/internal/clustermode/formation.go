@@ -95,6 +95,7 @@ func (f *formationDriver) run() {
 		surveying  bool
 		surveyedAt core.Mono
 	)
+	names := &seeds.Names{Lookup: net.DefaultResolver.LookupNetIP}
 	surveys := make(chan *formation.Survey, 1)
 	for {
 		changed, v := f.shard.Changed(), f.Config.Now()
@@ -108,7 +109,7 @@ func (f *formationDriver) run() {
 			f.publish(out.Status)
 			if !surveying && (surveyedAt == 0 || now-surveyedAt >= out.SurveyEvery) {
 				surveying = true
-				surveyor := f.surveyor(v, view, machine.Skips(view))
+				surveyor := f.surveyor(v, view, names, machine.Skips(view))
 				f.Spawn(func() { surveys <- surveyor.Survey(ctx, seedEntries(v)) })
 			}
 			f.perform(out.Commands)
@@ -191,11 +192,11 @@ func seedEntries(v *config.Values) (entries []seeds.Entry) {
 	return entries
 }
 
-func (f *formationDriver) surveyor(v *config.Values, view *topology.View, skip func(string, uint16) bool) *seeds.Surveyor {
+func (f *formationDriver) surveyor(v *config.Values, view *topology.View, names *seeds.Names, skip func(string, uint16) bool) *seeds.Surveyor {
 	isIPv4 := func(addr string) bool { return !strings.Contains(addr, ":") }
 	s := &seeds.Surveyor{
 		Self: view.Self, Endpoint: peers.Endpoint{SourceAddr: v.BindSourceAddr}, Login: host.PeerConfig(v).NodeCredentials(), Skip: skip,
-		Lookup: net.DefaultResolver.LookupNetIP, PreferIPv6: !isIPv4(v.ClusterAnnounceIP) || !slices.ContainsFunc(v.Bind, isIPv4),
+		Names: names, PreferIPv6: !isIPv4(v.ClusterAnnounceIP) || !slices.ContainsFunc(v.Bind, isIPv4),
 	}
 	s.Affiliation = affiliation(v)
 	if view.VoterVer > 0 {

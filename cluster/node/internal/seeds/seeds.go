@@ -23,9 +23,9 @@ import (
 )
 
 const (
-	// timeout bounds the lookup of one name, and the exchange with one address.
+	// timeout bounds the exchange with one address.
 	timeout = 3 * time.Second
-	// parallel bounds the lookups or connections in progress.
+	// parallel bounds the connections in progress.
 	parallel = 32
 )
 
@@ -69,7 +69,7 @@ type Surveyor struct {
 	Self     bus.NodeID
 	Endpoint peers.Endpoint // without Addr
 	Login    peers.Credentials
-	Lookup   func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	Names    *Names // the same for all surveys of a node
 	// PreferIPv6 selects the family for a name that has addresses of both, which lead to the same nodes.
 	PreferIPv6 bool
 	Skip       func(ip string, port uint16) bool
@@ -78,10 +78,14 @@ type Surveyor struct {
 	Cluster     string // the ID of the cluster that the node has joined, or ""
 }
 
-// Survey resolves the entries and asks all their addresses.
+// Survey resolves the entries and asks all their addresses. A node runs one survey at a time, and ctx must outlive it,
+// because a slow lookup continues for the next one.
 func (s *Surveyor) Survey(ctx context.Context, entries []Entry) *formation.Survey {
 	resolved := make([][]formation.Seed, len(entries))
-	each(len(entries), func(i int) { resolved[i] = s.resolve(ctx, entries[i]) })
+	s.Names.refresh(ctx, entries)
+	for i, e := range entries {
+		resolved[i] = s.resolve(e)
+	}
 	seeds := slices.DeleteFunc(slices.Concat(resolved...), func(x formation.Seed) bool { return s.Skip(x.Host, x.Port) })
 	order := func(a, b formation.Seed) int {
 		return cmp.Or(strings.Compare(a.Host, b.Host), cmp.Compare(a.Port, b.Port))
@@ -113,10 +117,11 @@ func each(n int, f func(i int)) {
 }
 
 // resolve returns at least one seed.
-func (s *Surveyor) resolve(ctx context.Context, e Entry) (seeds []formation.Seed) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	ips, err := s.Lookup(ctx, "ip", e.Host)
+func (s *Surveyor) resolve(e Entry) (seeds []formation.Seed) {
+	ips, err := s.Names.result(e.Host)
+	if errors.Is(err, errLookupPending) {
+		return []formation.Seed{{Host: e.Host, Port: e.Port, Unresolved: true, Err: err.Error()}}
+	}
 	if err != nil || len(ips) == 0 {
 		return []formation.Seed{{Host: e.Host, Port: e.Port, Unresolved: true, Err: "the name does not resolve"}}
 	}

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -49,7 +51,7 @@ func TestSurveyListsEveryAddressOnce(t *testing.T) {
 	records := map[string]string{"all": "127.0.0.3 ::1 127.0.0.2 127.0.0.1", "one": "127.0.0.2", "six": "::1"}
 	s := Surveyor{
 		Skip: func(ip string, _ uint16) bool { return ip == "127.0.0.3" },
-		Lookup: func(_ context.Context, _, host string) (ips []netip.Addr, err error) {
+		Names: &Names{Lookup: func(_ context.Context, _, host string) (ips []netip.Addr, err error) {
 			for text := range strings.FieldsSeq(records[host]) {
 				ips = append(ips, netip.MustParseAddr(text))
 			}
@@ -57,7 +59,7 @@ func TestSurveyListsEveryAddressOnce(t *testing.T) {
 				err = errors.New("no such host")
 			}
 			return ips, err
-		},
+		}},
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // nothing is dialled
@@ -67,4 +69,38 @@ func TestSurveyListsEveryAddressOnce(t *testing.T) {
 		hosts = append(hosts, seed.Host)
 	}
 	require.Equal(t, []string{"127.0.0.1", "127.0.0.2", "::1", "gone"}, hosts)
+}
+
+func TestSlowLookupFinishesAndDelaysNoOtherName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ips := map[string]netip.Addr{"fast": netip.MustParseAddr("127.0.0.1"), "slow": netip.MustParseAddr("127.0.0.2")}
+		s := Surveyor{Names: &Names{Lookup: func(ctx context.Context, _, host string) ([]netip.Addr, error) {
+			if host == "slow" {
+				select {
+				case <-time.After(20 * time.Second):
+				case <-ctx.Done():
+					return nil, ctx.Err()
+				}
+			}
+			return []netip.Addr{ips[host]}, nil
+		}}}
+		survey := func(wantTime time.Duration, wantHosts ...string) {
+			t.Helper()
+			var hosts []string
+			s.Skip = func(host string, _ uint16) bool { // nothing is dialled
+				hosts = append(hosts, host)
+				return true
+			}
+			began := time.Now()
+			s.Survey(t.Context(), []Entry{{"slow", 1}, {"fast", 1}})
+			require.Equal(t, wantHosts, hosts)
+			require.Equal(t, wantTime, time.Since(began))
+		}
+		survey(lookupPatience, "slow", "127.0.0.1")
+		survey(0, "slow", "127.0.0.1")
+		time.Sleep(20 * time.Second)
+		survey(lookupPatience, "127.0.0.2", "127.0.0.1")
+		ips["fast"] = netip.MustParseAddr("127.0.0.3")
+		survey(0, "127.0.0.2", "127.0.0.3")
+	})
 }

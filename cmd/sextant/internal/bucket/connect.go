@@ -80,6 +80,9 @@ func findCredentials(instance bool) (*credentials.Credentials, error) {
 	return static, nil
 }
 
+// dialTimeout starts after the lookup of the name.
+const dialTimeout = 30 * time.Second
+
 func newTransport() (*http.Transport, error) {
 	t, err := minio.DefaultTransport(true)
 	if err != nil {
@@ -90,9 +93,14 @@ func newTransport() (*http.Transport, error) {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 		}
 	}
-	dial := t.DialContext
 	t.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := dial(ctx, network, addr)
+		route, err := client.Resolve(ctx, network, addr, "")
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		conn, err := route.Dial(ctx, 0)
 		if err != nil {
 			return nil, err
 		}

@@ -84,7 +84,7 @@ func replaced(v *topology.View, id bus.NodeID) bool {
 // newLink gives up a silent host early only if its node has been replaced. Otherwise the job can continue after the outage.
 func (e *Engine) newLink(ctx context.Context, id bus.NodeID, peer string, conn net.Conn, in io.Reader) *link {
 	l := &link{ctx: ctx, conn: conn, in: bufio.NewReader(in), peer: peer}
-	peers.WatchHost(conn, func() bool {
+	peers.WatchHost(conn, func(time.Duration) bool {
 		l.silent.Store(replaced(e.cluster.View(), id))
 		return l.silent.Load()
 	})
