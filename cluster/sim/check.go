@@ -670,7 +670,8 @@ func (c *checker) executing(p *proc, key int, asking bool) {
 
 // calm: nothing has gone wrong at p for d.
 func (c *checker) calm(p *proc, d core.Mono) bool {
-	return p.running() && c.w.now-max(p.touched, p.data.loaded) > d && p.slow <= c.w.now && p.disk.slow <= c.w.now && p.busy <= c.w.now
+	return p.running() && c.w.now-max(p.touched, p.data.loaded) > d && p.slow <= c.w.now && p.disk.slow <= c.w.now && p.busy <= c.w.now &&
+		!p.diskHangs()
 }
 
 func (c *checker) calmVoters(p *proc, d core.Mono) bool {

@@ -18,6 +18,7 @@ type disk struct {
 	slow        core.Mono // fsyncs are slow until then
 	slowBy      core.Mono
 	slowAtLeast core.Mono
+	hang        hang
 	size0       int // bytes when this generation began
 	all         []topology.Record
 	at          map[string]int

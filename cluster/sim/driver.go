@@ -68,7 +68,13 @@ func (d driver) Save(save *core.Save) {
 	}
 	p.busy = w.now + took
 	state := p.insp
-	w.at(took, func() { d.saved(save, state) })
+	w.at(took, func() {
+		if save.Lazy && !p.disk.hang.blocksWrites {
+			d.saved(save, state)
+		} else if d.alive() {
+			p.afterDisk(func() { d.saved(save, state) })
+		}
+	})
 }
 
 // saved completes a save. state is what the machine held when the save began.
@@ -116,9 +122,11 @@ func (d driver) syncLater() {
 	p.w.at(core.Second, func() {
 		if d.alive() {
 			p.lazily = false
-			if p.unsaved == 0 {
-				p.disk.sync()
-			}
+			p.afterDisk(func() {
+				if p.unsaved == 0 {
+					p.disk.sync()
+				}
+			})
 		}
 	})
 }

@@ -66,6 +66,8 @@ const (
 	faultTwin
 	// Whoever founds the cluster next stops at one of the steps of that. Only formations know it.
 	faultFounder
+	// Calls on the disk wait, for Dur or until the faults end. Only the plans of hung_test.go draw it.
+	faultHungDisk
 	faultKinds
 )
 
@@ -75,7 +77,7 @@ var faultNames = [faultKinds]string{
 	"failover", "failover-force", "failover-takeover", "move-slot", "race-slots", "voters", "replicate", "replace-node", "add-node",
 	"soft-reset", "foreign-cluster", "bump-epoch", "swap-ip", "swap-disk", "forget",
 	"die-in-fsync", "die-after-save", "die-between-sends", "die-after-vote", "die-after-accept",
-	"stuck", "twin", "founder-stops",
+	"stuck", "twin", "founder-stops", "hung-disk",
 }
 
 func (k faultKind) String() string { return faultNames[k] }
@@ -153,6 +155,9 @@ func (w *World) strike(f Fault) {
 	case faultSlowFsync:
 		touch(a)
 		a.disk.slow, a.disk.slowBy = end, pick(r, w.p.T/20, w.p.T/2, 2*w.p.T)
+	case faultHungDisk:
+		a.hangDisk(pick(r, end, end, end+4*f.Dur, core.Never))
+		a.disk.hang.blocksWrites = r.pct(50)
 	case faultNoSpace:
 		touch(a)
 		a.disk.full = end

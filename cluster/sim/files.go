@@ -89,7 +89,7 @@ func (s *server) save() {
 	}
 	snapshot, cut, wanted := s.d.snapshot(), w.now, s.saves.wanted
 	s.saves.running = true
-	s.whenRunning(w.p.saveMax/pick[core.Mono](s.r, 20, 4, 1), func() {
+	s.whenStored(w.p.saveMax/pick[core.Mono](s.r, 20, 4, 1), func() {
 		p.files.snapshot, p.files.cut, s.saves.done, s.saves.running = snapshot, cut, wanted, false
 		if s.unsaved() {
 			s.save()

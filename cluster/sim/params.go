@@ -60,6 +60,7 @@ type Params struct {
 	saveMax                core.Mono // a background save takes up to this long
 	sharedState            bool      // clients also change the shared state
 	waits, ablateWaits     bool      // endpoint links with blocked commands; without the owner's rule
+	witness                bool      // the first spare node is a witness
 	readers                bool      // replicas prove which slots they may serve; needs Migrations
 	keyGroups              bool      // those changes are of the key groups
 	ablateGroups           groupsRule

@@ -131,6 +131,7 @@ func (w *World) add() *proc {
 	}
 	p.cfg = w.p.config(i)
 	p.cfg.Site = w.token()
+	p.cfg.Witness = w.p.witness && i == w.plan.Primaries*(1+w.plan.Replicas)
 	if w.p.MixedTimeouts && p.r.pct(30) {
 		p.cfg.NodeTimeout = p.r.in(w.p.T/2, w.p.T)
 	}
@@ -210,6 +211,7 @@ func (p *proc) crash(keep keepData, torn uint64, quietly bool) {
 	p.up = false
 	p.touched = p.w.now
 	p.disk.crash(torn)
+	p.disk.hang.calls = nil
 	p.hostDied = quietly
 	if quietly { // the host has gone down, so the next process runs in another boot
 		p.cfg.Site = p.w.token()

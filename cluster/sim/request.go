@@ -165,8 +165,8 @@ func (s *server) syncAOF() {
 	if !s.p.w.p.FsyncAlways || s.d.baseless || s.syncing || s.audit.synced >= end {
 		return
 	}
-	s.syncing = true
-	s.whenRunning(s.r.in(0, s.p.w.p.FsyncMax), func() {
+	s.syncing, s.syncBegan = true, s.p.w.now
+	s.whenStored(s.r.in(0, s.p.w.p.FsyncMax), func() {
 		s.syncing, s.audit.synced = false, end
 		s.commits.Synced(end)
 		s.commits.SetDisk(commit.Disk{Enabled: true, Written: end, Durable: end - s.d.shift})

@@ -158,11 +158,26 @@ func (w *World) form() bool {
 		}
 		ps[0].admin(a)
 	}
+	if w.p.witness && !w.addWitness(patience) {
+		return false
+	}
 	if !w.until(patience, func() bool { return w.unwell() == "" }) {
 		w.violated("not formed", "%s\n%s", w.unwell(), w.dump())
 		return false
 	}
 	return true
+}
+
+// addWitness joins the first spare node, which is a witness, and waits until it votes.
+func (w *World) addWitness(patience core.Mono) bool {
+	witness := w.procs[len(w.members())]
+	w.until(patience, func() bool { return w.unwell() == "" })
+	witness.admin(core.Admin{Kind: core.AdminMeet, IP: w.procs[0].ip, Port: 7000, CPort: 17000})
+	votes := w.until(patience, func() bool { return slices.Contains(w.procs[0].insp.Voters, witness.id) })
+	if !votes {
+		w.violated("not formed", "the witness has no vote\n%s", w.dump())
+	}
+	return votes
 }
 
 func handshakes(v *topology.View) bool {
@@ -227,6 +242,9 @@ func (w *World) unwell() string {
 			if v.Nodes[i].Health != topology.Online {
 				return fmt.Sprintf("%s holds %s for failed", p, w.name(v.Nodes[i].ID))
 			}
+		}
+		if p.cfg.Witness {
+			continue
 		}
 		if v.Role == topology.RolePrimary {
 			if v.Nodes[v.Me].SlotCount == 0 {
@@ -330,6 +348,7 @@ func (w *World) calm() {
 		p.paused, p.slow, p.disk.full, p.disk.slow = min(p.paused, w.now), 0, 0, 0
 		p.data.stuck = min(p.data.stuck, w.now)
 		p.armed = nil
+		p.endHang()
 		if p.up {
 			p.loop()
 		}
@@ -472,6 +491,9 @@ func (w *World) repair() (acted bool) {
 		}
 	}
 	for _, p := range w.joined() {
+		if p.cfg.Witness {
+			continue
+		}
 		if p.up && p.view != nil && len(p.view.Nodes) > 1 && p.view.Role == topology.RolePrimary && p.view.Nodes[p.view.Me].SlotCount == 0 && !w.ownsSlots(p) {
 			if to := w.fewest(p); to != nil {
 				p.data.flush() // the node must be empty

@@ -41,11 +41,12 @@ type server struct {
 	working  bool   // the worker is awake
 	shortage uint64 // the last shard.Health.Shortage
 
-	parked   []func() // requests that wait for a change of the admission
-	marks    []int64  // by key: the total that a reply about it needs
-	held     []reply
-	released int64
-	syncing  bool // an fsync of the AOF is running
+	parked    []func() // requests that wait for a change of the admission
+	marks     []int64  // by key: the total that a reply about it needs
+	held      []reply
+	released  int64
+	syncing   bool // an fsync of the AOF is running
+	syncBegan core.Mono
 }
 
 // reply is a reply that waits until the tracker releases need.
@@ -306,6 +307,12 @@ func (s *server) report() core.Local {
 	}
 	if d.stuck > now {
 		l.Silent = now - d.stuckSince
+	}
+	if s.p.diskHangs() {
+		l.DiskWait = s.p.diskWait()
+		if s.syncing { // replies wait for it
+			l.Silent = max(l.Silent, now-s.syncBegan)
+		}
 	}
 	if s.state.Started {
 		r := s.commits.Report(time.Duration(s.p.local()))

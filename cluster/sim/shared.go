@@ -122,7 +122,7 @@ func (r *sharedReplica) step(inputs ...func()) {
 		took += w.shared.r.in(0, p.disk.slowBy)
 	}
 	r.saving = true
-	r.srv.whenRunning(took, func() {
+	r.srv.whenStored(took, func() {
 		r.saving, p.disk.shared = false, r.m.Register()
 		r.perform(e)
 		r.step()

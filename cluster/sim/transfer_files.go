@@ -170,7 +170,7 @@ func (m *migrator) writeLog() {
 
 func (m *migrator) replaceLog(next, observed slot.Set) {
 	m.log.writing = true
-	m.whenRunning(m.r.in(0, m.p.w.p.FsyncMax), func() {
+	m.whenStored(m.r.in(0, m.p.w.p.FsyncMax), func() {
 		m.p.files.exports, m.log.writing = next, false
 		m.log.Written(&observed)
 	})
