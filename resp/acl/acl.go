@@ -15,6 +15,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
+	"slices"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp/glob"
@@ -60,6 +61,11 @@ func (u *User) Open() bool { return u.Enabled && u.NoPass }
 
 // MayAll reports whether u may do everything, so that nothing else needs to be asked.
 func (u *User) MayAll() bool { return u.all }
+
+// MayRead reports whether some selector lets the user read a key.
+func (u *User) MayRead(key []byte) bool {
+	return slices.ContainsFunc(u.selectors, func(s *Selector) bool { return s.MayTouch(key, Read) })
+}
 
 // Selectors are the sets of rules, of which one must allow all of a call.
 func (u *User) Selectors() []*Selector { return u.selectors }

@@ -6,7 +6,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
 	"github.com/sextantdb/sextant/cluster/internal/timeseries"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/slot"
@@ -76,7 +75,7 @@ func (c *call) answerSeries(q *question, sc ft.Scope, p *part) error {
 	}
 	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: c.txn, DB: q.DB, Now: sc.Now, Slots: sc.Slots, Open: q.Side != owner, Reserve: sc.Reserve}
 	scope.Admit = func(key []byte) (bool, error) {
-		if query.ReadsValues() && !mayRead(c.user, key) {
+		if query.ReadsValues() && c.user != nil && !c.user.MayRead(key) {
 			return false, timeseries.ErrHiddenKey
 		}
 		return sc.Admit == nil || sc.Admit(key), nil
@@ -93,18 +92,6 @@ func (c *call) answerSeries(q *question, sc ft.Scope, p *part) error {
 		return err
 	}
 	return c.awaitCommit()
-}
-
-func mayRead(user *acl.User, key []byte) bool {
-	if user == nil || user.MayAll() {
-		return true
-	}
-	for _, s := range user.Selectors() {
-		if s.AllKeys() || s.MayTouch(key, acl.Read) {
-			return true
-		}
-	}
-	return false
 }
 
 // coverUnconfirmed keeps the target of a migration from answering with its stale copies.

@@ -53,7 +53,7 @@ func (l *links) mayLink(key string) bool {
 }
 
 func (l *links) find(key string) *series.Series {
-	if !l.mayLink(key) || key == l.series.Key { // a payload may link a series to itself
+	if !l.mayLink(key) {
 		return nil
 	}
 	return l.txn.Series([]byte(key))

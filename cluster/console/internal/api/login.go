@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/resp/acl"
@@ -85,9 +84,7 @@ func (s *server) userOrGuest(r *http.Request) (credentials, error) {
 // mayRead returns a filter for key names. SCAN and HOTKEYS do not apply key patterns themselves.
 func (s *server) mayRead(c credentials) func(key []byte) bool {
 	user := s.aclUser(c)
-	return func(key []byte) bool {
-		return user != nil && slices.ContainsFunc(user.Selectors(), func(sel *acl.Selector) bool { return sel.MayTouch(key, acl.Read) })
-	}
+	return func(key []byte) bool { return user != nil && user.MayRead(key) }
 }
 
 type loginReply struct {
