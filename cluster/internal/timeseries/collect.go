@@ -181,7 +181,7 @@ func (c *collector) openBucket(s *series.Series) (x series.Sample, exists bool, 
 	if !c.latest || !s.HasSource {
 		return x, false, nil
 	}
-	l := links{txn: c.txn, series: s}
+	l := ruleKeys{txn: c.txn, series: s}
 	if c.Slots != nil {
 		l.slotOf = c.Store.Slot
 	}

@@ -15,7 +15,7 @@ func (o Options) openBucket(c *command.Ctx, s *series.Series) (x series.Sample, 
 	if !s.HasSource || !withLatest(c.Argv) {
 		return x, false, ""
 	}
-	l, err := o.linksOf(c, s)
+	l, err := o.ruleKeysOf(c, s)
 	if err == "" {
 		x, exists = l.latest()
 	}
@@ -56,7 +56,7 @@ func (o Options) info(c *command.Ctx) {
 		return
 	}
 	bytes := e.MemoryUsage()
-	l, err := o.linksOf(c, s)
+	l, err := o.ruleKeysOf(c, s)
 	if fail(c, err) {
 		return
 	}
@@ -102,7 +102,7 @@ func writeFigure(w *resp.Writer, name string, n int64) {
 	w.Int(n)
 }
 
-func writeRules(w *resp.Writer, l *links) {
+func writeRules(w *resp.Writer, l *ruleKeys) {
 	w.Simple("sourceKey")
 	if l.incoming() == nil {
 		w.Null()

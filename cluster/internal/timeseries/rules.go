@@ -15,17 +15,17 @@ import (
 // Deleting a key does not update the other end of its rules. That end stays without effect, until a new rule replaces it. So no
 // command drops a rule because the other key has yet to arrive, as during a restore or a slot migration.
 
-// links finds the other ends of one series' rules. It implements series.Destinations.
-type links struct {
+// ruleKeys finds the other ends of one series' rules. It implements series.Destinations.
+type ruleKeys struct {
 	c      *command.Ctx // nil in a label query
 	txn    *store.Txn
 	slotOf func([]byte) slot.Slot // see Options.Slot
 	series *series.Series
 }
 
-// linksOf makes the linked keys of s usable.
-func (o Options) linksOf(c *command.Ctx, s *series.Series) (*links, resp.Error) {
-	l := &links{c: c, txn: c.Txn, slotOf: o.Slot, series: s}
+// ruleKeysOf makes the linked keys of s usable.
+func (o Options) ruleKeysOf(c *command.Ctx, s *series.Series) (*ruleKeys, resp.Error) {
+	l := &ruleKeys{c: c, txn: c.Txn, slotOf: o.Slot, series: s}
 	writes := c.Cmd.Flags&command.Write != 0 // even with Effects.Off, because a standby journals the command itself
 	for key := range s.Links() {
 		if !l.mayLink(key) {
@@ -45,14 +45,14 @@ func (o Options) linksOf(c *command.Ctx, s *series.Series) (*links, resp.Error) 
 }
 
 // mayLink reports whether a rule between the series and a key can be in force. A payload may name any key.
-func (l *links) mayLink(key string) bool {
+func (l *ruleKeys) mayLink(key string) bool {
 	if key == l.series.Key {
 		return false
 	}
 	return l.slotOf == nil || l.slotOf([]byte(key)) == l.slotOf([]byte(l.series.Key))
 }
 
-func (l *links) find(key string) *series.Series {
+func (l *ruleKeys) find(key string) *series.Series {
 	if !l.mayLink(key) {
 		return nil
 	}
@@ -60,7 +60,7 @@ func (l *links) find(key string) *series.Series {
 }
 
 // destination returns nil unless the rule is in force.
-func (l *links) destination(r *series.Rule) *series.Series {
+func (l *ruleKeys) destination(r *series.Rule) *series.Series {
 	if s := l.find(r.Destination); l.series.RuleTo(s) != nil {
 		return s
 	}
@@ -68,7 +68,7 @@ func (l *links) destination(r *series.Rule) *series.Series {
 }
 
 // incoming returns the rule in force that writes to the series, or nil.
-func (l *links) incoming() *series.Rule {
+func (l *ruleKeys) incoming() *series.Rule {
 	if !l.series.HasSource {
 		return nil
 	}
@@ -76,12 +76,12 @@ func (l *links) incoming() *series.Rule {
 }
 
 // outgoing returns the rules in force that read the series.
-func (l *links) outgoing() []series.Rule {
+func (l *ruleKeys) outgoing() []series.Rule {
 	return slices.DeleteFunc(slices.Clone(l.series.Rules), func(r series.Rule) bool { return l.destination(&r) == nil })
 }
 
 // Edit implements series.Destinations.
-func (l *links) Edit(r *series.Rule, closed bool) *series.Series {
+func (l *ruleKeys) Edit(r *series.Rule, closed bool) *series.Series {
 	s := l.destination(r)
 	if s != nil {
 		key := []byte(r.Destination)
@@ -94,20 +94,20 @@ func (l *links) Edit(r *series.Rule, closed bool) *series.Series {
 }
 
 // latest returns the open bucket of the rule that writes to the series.
-func (l *links) latest() (series.Sample, bool) {
+func (l *ruleKeys) latest() (series.Sample, bool) {
 	if r := l.incoming(); r != nil {
 		return r.Latest()
 	}
 	return series.Sample{}, false
 }
 
-// open returns the links of an existing series that the command may change.
-func (o Options) open(c *command.Ctx, key []byte) (*links, resp.Error) {
+// open returns the ruleKeys of an existing series that the command may change.
+func (o Options) open(c *command.Ctx, key []byte) (*ruleKeys, resp.Error) {
 	s, err := seriesIn(c.Write(key))
 	if err != "" {
 		return nil, err
 	}
-	return o.linksOf(c, s)
+	return o.ruleKeysOf(c, s)
 }
 
 func parseRule(argv [][]byte) (r series.Rule, err resp.Error) {
@@ -198,7 +198,7 @@ func (o Options) Relink(c *command.Ctx, from, to []byte) resp.Error {
 	if s == nil || !s.Linked() {
 		return ""
 	}
-	l, err := o.linksOf(c, s)
+	l, err := o.ruleKeysOf(c, s)
 	if err != "" {
 		return err
 	}

@@ -134,7 +134,7 @@ func (o Options) apply(c *command.Ctx, a *addition) (time int64, stored bool, _ 
 	s := value.SeriesOf(a.entry.Object())
 	var rules series.Destinations
 	if len(s.Rules) > 0 {
-		l, err := o.linksOf(c, s)
+		l, err := o.ruleKeysOf(c, s)
 		if err != "" {
 			return 0, false, err
 		}
@@ -298,7 +298,7 @@ func (o Options) del(c *command.Ctx) {
 	if fail(c, cmp.Or(badBounds, absent)) {
 		return
 	}
-	l, err := o.linksOf(c, s)
+	l, err := o.ruleKeysOf(c, s)
 	if fail(c, err) {
 		return
 	}

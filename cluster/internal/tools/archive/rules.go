@@ -4,16 +4,16 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
 // ruleHistory has the compaction rules of a backup, and of the log that follows it.
 type ruleHistory struct {
-	graph compaction.Graph
-	ended map[compaction.Rule]bool // by the log; a replay still needs them
+	graph seriesrules.Graph
+	ended map[seriesrules.Rule]bool // by the log; a replay still needs them
 }
 
 // TrackRules makes Locate add the compaction rules in the log to the contents of the base.
@@ -23,10 +23,10 @@ func (b *Base) TrackRules(c *Contents) { b.contents = c }
 func (h *ruleHistory) follow(r *Record, groups *slot.Groups) {
 	change := h.graph.ChangeOf(r.DB, r.Argv)
 	// That cluster would have refused such a rule, so a flush or an overwrite has ended it.
-	change.Added = slices.DeleteFunc(change.Added, func(rule compaction.Rule) bool { return rule.SplitBy(groups) })
+	change.Added = slices.DeleteFunc(change.Added, func(rule seriesrules.Rule) bool { return rule.SplitBy(groups) })
 	for _, rule := range change.Removed {
 		if h.ended == nil {
-			h.ended = map[compaction.Rule]bool{}
+			h.ended = map[seriesrules.Rule]bool{}
 		}
 		h.ended[rule] = true
 	}
@@ -34,13 +34,13 @@ func (h *ruleHistory) follow(r *Record, groups *slot.Groups) {
 }
 
 // Rules returns the compaction rules of the keys to restore.
-func (c *Contents) Rules() []compaction.Rule {
+func (c *Contents) Rules() []seriesrules.Rule {
 	if c.rules == nil {
 		return nil
 	}
 	rules := slices.AppendSeq(c.rules.graph.All(), maps.Keys(c.rules.ended))
-	slices.SortFunc(rules, compaction.Rule.Compare)
-	return slices.DeleteFunc(slices.Compact(rules), func(r compaction.Rule) bool { return !c.selects(r.Source) && !c.selects(r.Destination) })
+	slices.SortFunc(rules, seriesrules.Rule.Compare)
+	return slices.DeleteFunc(slices.Compact(rules), func(r seriesrules.Rule) bool { return !c.selects(r.Source) && !c.selects(r.Destination) })
 }
 
 func (c *Contents) selects(key string) bool { return c.selected == nil || c.selected([]byte(key)) }
@@ -80,23 +80,23 @@ func (c *Contents) SkippedSeries() int64 {
 // DescribeSkippedSeries returns the warning for SkippedSeries.
 func (c *Contents) DescribeSkippedSeries() string {
 	if c.skipsAllSeries {
-		return compaction.DescribeUnsupported(c.series)
+		return seriesrules.DescribeUnsupported(c.series)
 	}
-	return compaction.DescribeSkipped(len(c.skipped))
+	return seriesrules.DescribeSkipped(len(c.skipped))
 }
 
 // HasSeries reports whether any key is a time series, even a skipped one.
 func (c *Contents) HasSeries() bool { return c.series > 0 }
 
 func (c *Contents) countSeries(rec *rdb.Record) {
-	if compaction.SeriesOf(rec) != nil {
+	if seriesrules.SeriesOf(rec) != nil {
 		c.series++
 	}
 }
 
 func (c *Contents) skips(rec *rdb.Record) bool {
 	if c.skipsAllSeries {
-		return compaction.SeriesOf(rec) != nil
+		return seriesrules.SeriesOf(rec) != nil
 	}
 	return len(c.skipped) > 0 && c.skipped[replay.Key{DB: rec.DB, Name: string(rec.Key)}]
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -32,23 +32,23 @@ func (o RestoreOptions) checkSeries(ctx context.Context, c *session.Cluster, con
 		}
 	}
 	hasLog := o.point != nil || o.standby
-	var refusal *compaction.Refusal
+	var refusal *seriesrules.Refusal
 	switch maySkip := contents.SkipsModuleKeys() && !hasLog; {
 	case maySkip && unsupported:
 		contents.SkipAllSeries()
 	case maySkip:
 		contents.SkipSplitSeries(groups)
 	case unsupported:
-		refusal = &compaction.Unsupported
+		refusal = &seriesrules.Unsupported
 	default:
-		refusal = compaction.Check(contents.Rules(), groups)
+		refusal = seriesrules.Check(contents.Rules(), groups)
 	}
 	if refusal == nil {
 		return nil
 	}
 	advice := "Nothing was changed. " + refusal.Advice
 	if !hasLog {
-		advice += " " + compaction.SkipAdvice
+		advice += " " + seriesrules.SkipAdvice
 	}
 	return session.Errorf(advice, "%s", refusal.Reason)
 }

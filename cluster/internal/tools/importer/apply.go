@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/resp"
@@ -185,12 +185,12 @@ func (f *follower) recopy(ctx context.Context) error {
 
 // recopyPlain copies keys that have no known compaction rules.
 func (f *follower) recopyPlain(ctx context.Context, keys []replay.Key) error {
-	var named []compaction.Rule
+	var named []seriesrules.Rule
 	for len(keys) > 0 {
 		var series []string
 		var copies []func()
 		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
-			if compaction.SeriesOf(rec) != nil {
+			if seriesrules.SeriesOf(rec) != nil {
 				series = append(series, key.Name)
 			}
 			copies = append(copies, func() { f.storeCopy(key, rec, offset) })

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 )
@@ -48,7 +48,7 @@ type follower struct {
 	fullSyncs     int             // since the follower last caught up
 	exceptions    replay.Exceptions
 	vectors       vectorSets
-	rules         compaction.Graph // at pos, and any later ones that a copy has shown
+	rules         seriesrules.Graph // at pos, and any later ones that a copy has shown
 	warnedOfRules bool
 	indexes       atomic.Pointer[catalog.Catalog] // of the source shard; set by Load, and also read by the importer
 	skipped       []string                        // see noteSkipped

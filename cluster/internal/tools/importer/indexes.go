@@ -8,7 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 )
 
 // copiedIndexes is the importer's record of the definitions.
@@ -86,7 +86,7 @@ func (im *importer) describeOmissions() (lines []string) {
 		leftOut += len(f.rules.SplitKeys(f.target.groups))
 	}
 	if leftOut > 0 {
-		lines = append(lines, compaction.DescribeSkipped(leftOut))
+		lines = append(lines, seriesrules.DescribeSkipped(leftOut))
 	}
 	if im.indexes.refusal != nil {
 		lines = append(lines, im.indexes.refusal.Error())

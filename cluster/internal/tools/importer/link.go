@@ -12,9 +12,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/resp/client"
@@ -151,7 +151,7 @@ func (f *follower) Load(ctx context.Context, body io.Reader) error {
 		f.noteSkipped(warning)
 	}
 	if droppedSeries > 0 {
-		f.noteSkipped(compaction.DescribeUnsupported(droppedSeries))
+		f.noteSkipped(seriesrules.DescribeUnsupported(droppedSeries))
 	}
 	f.source.foreignSeries = modules[value.TimeSeries.String()] > 0
 	if err := f.admitRules(f.rules.All()); err != nil {

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 )
 
@@ -15,7 +15,7 @@ import (
 // rules connect, a family, are stale together, and are copied at one offset. A family that has several slots on the target stops the
 // import, or with SkipModuleKeys is left out for as long as it has.
 
-// inexactBucket describes a destination that compaction.Rebuild reports.
+// inexactBucket describes a destination that seriesrules.Rebuild reports.
 const inexactBucket = "the open bucket of its compaction rule does not follow from the samples that the source series has"
 
 // checkRules refuses the series and rules that the target cannot hold, before anything is copied. It omits the scan of a source if no
@@ -29,7 +29,7 @@ func (im *importer) checkRules(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var graph compaction.Graph
+	var graph seriesrules.Graph
 	for _, source := range im.sources {
 		source.dropsSeries = unsupported && im.Source.SkipModuleKeys
 		mayRefuse := !im.Source.SkipModuleKeys && (unsupported || !source.clustered || groups != nil)
@@ -42,24 +42,24 @@ func (im *importer) checkRules(ctx context.Context) error {
 			return session.Errorf("Nothing was changed.", "the source cannot be imported: %s: %v", source.primary.Addr, err)
 		}
 	}
-	refusal := compaction.Check(graph.All(), groups)
+	refusal := seriesrules.Check(graph.All(), groups)
 	if unsupported && slices.ContainsFunc(im.sources, func(s *sourceShard) bool { return s.hasSeries }) {
-		refusal = &compaction.Unsupported
+		refusal = &seriesrules.Unsupported
 	}
 	if refusal != nil && !im.Source.SkipModuleKeys {
-		return session.Errorf("Nothing was changed. "+refusal.Advice+" "+compaction.SkipAdvice, "the source cannot be imported: %s", refusal.Reason)
+		return session.Errorf("Nothing was changed. "+refusal.Advice+" "+seriesrules.SkipAdvice, "the source cannot be imported: %s", refusal.Reason)
 	}
 	return nil
 }
 
 // admitRules fails if the target cannot hold some of the given rules of f.rules, unless the import may skip their series.
-func (f *follower) admitRules(rules []compaction.Rule) error {
-	if !slices.ContainsFunc(rules, func(r compaction.Rule) bool { return r.SplitBy(f.target.groups) }) {
+func (f *follower) admitRules(rules []seriesrules.Rule) error {
+	if !slices.ContainsFunc(rules, func(r seriesrules.Rule) bool { return r.SplitBy(f.target.groups) }) {
 		return nil
 	}
 	if !f.source.opts.SkipModuleKeys {
-		refusal := compaction.Check(f.rules.All(), f.target.groups)
-		return session.Errorf(refusal.Advice+" "+compaction.SkipAdvice, "%s", refusal.Reason)
+		refusal := seriesrules.Check(f.rules.All(), f.target.groups)
+		return session.Errorf(refusal.Advice+" "+seriesrules.SkipAdvice, "%s", refusal.Reason)
 	}
 	for _, r := range rules {
 		if source, _ := r.Keys(); r.SplitBy(f.target.groups) {
@@ -68,7 +68,7 @@ func (f *follower) admitRules(rules []compaction.Rule) error {
 	}
 	if !f.warnedOfRules {
 		f.warnedOfRules = true
-		f.eventf("warning: %s", compaction.DescribeSkipped(len(f.rules.SplitKeys(f.target.groups))))
+		f.eventf("warning: %s", seriesrules.DescribeSkipped(len(f.rules.SplitKeys(f.target.groups))))
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (f *follower) recopyFamilies(ctx context.Context, families [][]replay.Key) 
 		return true
 	})
 	for len(families) > 0 {
-		var named []compaction.Rule
+		var named []seriesrules.Rule
 		n, err := f.source.fetchLinked(ctx, families, func(keys []linkedKey, offset int64) {
 			rebuildRules(keys)
 			for _, k := range keys {
@@ -161,13 +161,13 @@ func (f *follower) recopyFamilies(ctx context.Context, families [][]replay.Key) 
 }
 
 func rebuildRules(keys []linkedKey) {
-	family := map[string]*compaction.Copy{}
+	family := map[string]*seriesrules.Copy{}
 	for _, k := range keys {
-		if s := compaction.SeriesOf(k.rec); s != nil {
-			family[k.key.Name] = &compaction.Copy{Series: s, Links: k.links}
+		if s := seriesrules.SeriesOf(k.rec); s != nil {
+			family[k.key.Name] = &seriesrules.Copy{Series: s, Links: k.links}
 		}
 	}
-	inexact := compaction.Rebuild(family)
+	inexact := seriesrules.Rebuild(family)
 	for _, k := range keys {
 		if slices.Contains(inexact, k.key.Name) {
 			k.rec.Altered = inexactBucket
@@ -176,8 +176,8 @@ func rebuildRules(keys []linkedKey) {
 }
 
 // learnRules makes the families stale that have gained a rule. The stream does not show those of the source's ts-compaction-policy.
-func (f *follower) learnRules(rules []compaction.Rule) (learned bool, _ error) {
-	var added []compaction.Rule
+func (f *follower) learnRules(rules []seriesrules.Rule) (learned bool, _ error) {
+	var added []seriesrules.Rule
 	for _, r := range rules {
 		if f.source.owns(r.Source) && f.source.owns(r.Destination) && f.rules.Add(r) {
 			source, _ := r.Keys()

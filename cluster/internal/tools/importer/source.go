@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
@@ -262,7 +262,7 @@ func (s *sourceShard) canCopy(typeName string) bool {
 }
 
 func (s *sourceShard) drops(rec *rdb.Record) bool {
-	return s.dropsSeries && compaction.SeriesOf(rec) != nil
+	return s.dropsSeries && seriesrules.SeriesOf(rec) != nil
 }
 
 // tolerate returns nil if a result of decodeKey is no error, or is about a key that the import skips.
@@ -336,7 +336,7 @@ func decodeKey(key string, dump, expiry resp.Value) (*rdb.Record, error) {
 		return nil, fmt.Errorf("key %.100q holds unsupported data: %w", key, err)
 	}
 	rec.Key, rec.ExpireAt = []byte(key), max(expiry.Int, 0)
-	if s := compaction.SeriesOf(rec); s != nil { // Redis may include the rules while it saves a snapshot
+	if s := seriesrules.SeriesOf(rec); s != nil { // Redis may include the rules while it saves a snapshot
 		s.Unlink()
 	}
 	return rec, nil

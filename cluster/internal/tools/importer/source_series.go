@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
@@ -26,7 +26,7 @@ func (s *sourceShard) owns(key string) bool { return s.slots.Has(slot.OfString(k
 
 // surveyRules adds the shard's compaction rules to graph. With forPermissions, it does so only if the user lacks seriesRules, which
 // matters if the shard has series.
-func (s *sourceShard) surveyRules(ctx context.Context, graph *compaction.Graph, forPermissions bool) error {
+func (s *sourceShard) surveyRules(ctx context.Context, graph *seriesrules.Graph, forPermissions bool) error {
 	known, err := s.primary.Call(ctx, session.ReplyTimeout, "COMMAND", "INFO", "TS.INFO")
 	if err != nil || len(known.Elems) == 0 || known.Elems[0].IsNull() {
 		return err
@@ -60,20 +60,20 @@ func (s *sourceShard) surveyRules(ctx context.Context, graph *compaction.Graph, 
 }
 
 // rulesOf returns the rules that name some keys now.
-func (s *sourceShard) rulesOf(ctx context.Context, db int, keys []string) (rules []compaction.Rule, _ error) {
+func (s *sourceShard) rulesOf(ctx context.Context, db int, keys []string) (rules []seriesrules.Rule, _ error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
 	var commands [][]string
 	for _, key := range keys {
-		commands = append(commands, compaction.InfoCommand(key))
+		commands = append(commands, seriesrules.InfoCommand(key))
 	}
 	replies, err := s.primary.ExchangeIn(ctx, db, session.ReplyTimeout, commands...)
 	for i, info := range replies {
 		if failure := info.Err(); failure != nil && !lacksSeries(failure) {
 			return nil, failure
 		}
-		links := compaction.ParseLinks(info, resp.Value{})
+		links := seriesrules.ParseLinks(info, resp.Value{})
 		rules = append(rules, links.Named(db, keys[i])...)
 	}
 	return rules, err
@@ -89,7 +89,7 @@ func lacksSeries(err error) bool {
 type linkedKey struct {
 	key   replay.Key
 	rec   *rdb.Record
-	links compaction.Links
+	links seriesrules.Links
 }
 
 // valueReads is how many of linkedReads do not concern rules.
@@ -97,7 +97,7 @@ const valueReads = 2
 
 // linkedReads returns the commands that read a linkedKey.
 func linkedReads(key string) [][]string {
-	return [][]string{{"DUMP", key}, {"PEXPIRETIME", key}, compaction.InfoCommand(key), compaction.LatestCommand(key)}
+	return [][]string{{"DUMP", key}, {"PEXPIRETIME", key}, seriesrules.InfoCommand(key), seriesrules.LatestCommand(key)}
 }
 
 // fetchLinked is fetch for groups of keys with rules, each of which it reads at one offset. The groups are ordered by database.
@@ -133,10 +133,10 @@ func (s *sourceShard) fetchLinked(ctx context.Context, groups [][]replay.Key, vi
 			if err = s.tolerate(err); err != nil {
 				return 0, err
 			}
-			if err := session.FirstError(r[:reads]); err != nil && compaction.SeriesOf(rec) != nil {
+			if err := session.FirstError(r[:reads]); err != nil && seriesrules.SeriesOf(rec) != nil {
 				return 0, session.Errorf("", "the rules of the time series %.100q cannot be read: %v", key.Name, err)
 			}
-			keys[j] = linkedKey{key, rec, compaction.ParseLinks(r[2], r[3])}
+			keys[j] = linkedKey{key, rec, seriesrules.ParseLinks(r[2], r[3])}
 		}
 		visit(keys, exec[0].Elems[1].Int)
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/compaction"
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
@@ -42,7 +42,7 @@ type expectation struct {
 	repaired bool
 	// vectorSet describes the key at offset. When the target's reply arrives, later commands may have renamed or deleted it.
 	vectorSet bool
-	links     *compaction.Links // nil unless the key had compaction rules
+	links     *seriesrules.Links // nil unless the key had compaction rules
 }
 
 // startScan starts a verification of all keys, or with r, of those in the overflow of f.changes.
@@ -203,7 +203,7 @@ func (f *follower) sameLinks(want expectation, replies []resp.Value) bool {
 	if want.links == nil {
 		return true
 	}
-	got := compaction.ParseLinks(replies[0], replies[1])
+	got := seriesrules.ParseLinks(replies[0], replies[1])
 	return got.SameRules(want.links) && (f.altered[want.key] != "" || want.links.SameLatest(&got))
 }
 

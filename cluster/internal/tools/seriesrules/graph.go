@@ -1,6 +1,6 @@
-// Package compaction tracks the compaction rules of time series for a restore or an import. It finds the rules that a cluster cannot
+// Package seriesrules tracks the compaction rules of time series for a restore or an import. It finds the rules that a cluster cannot
 // hold, and rebuilds those that DUMP omits. It opens no connections.
-package compaction
+package seriesrules
 
 import (
 	"cmp"

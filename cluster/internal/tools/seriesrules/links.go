@@ -1,4 +1,4 @@
-package compaction
+package seriesrules
 
 import (
 	"math"
