@@ -85,7 +85,10 @@ func TestKeyGroupsBeforeSecondShard(t *testing.T) {
 	c.want("1", takeJob)
 	require.Equal(t, "[jobs jobs:]", primary.Do("KEYGROUP", "PROPOSALS"))
 	move := []any{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot.OfString("jobs"), slot.OfString("jobs"), "NODE", second.ID}
-	require.Contains(t, primary.Do(move...), "KEYGROUP ADD jobs jobs:")
+	require.NotContains(t, primary.Do("INFO", "health"), "KEYGROUP")
+	const refusal = `script [0-9a-f]{40} \(key .?"jobs:1.*KEYGROUP DISMISS.*KEYGROUP ADD jobs jobs:`
+	require.Regexp(t, refusal, primary.Do(move...))
+	require.Regexp(t, "(?s)"+refusal, f.Tool("status", primary.Addr()))
 
 	f.Stop(away)
 	var stop atomic.Bool
@@ -201,10 +204,21 @@ func TestKeysDoNotMoveUnderAnArchiveOrInAStandby(t *testing.T) {
 	b.awaitCopy(a)
 }
 
+func TestScriptWithoutProposalHoldsBackASecondShard(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 2)
+	primary := f.Nodes[0]
+	f.dial(primary).want("0", `EVAL "return #redis.call('scan', 0)[2]" 0`)
+	move := []any{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", f.Join(f.add(), primary).ID}
+	require.Regexp(t, "the whole keyspace.*KEYGROUP DISMISS.*needs a hash tag", primary.Do(move...))
+	primary.Must("KEYGROUP", "DISMISS")
+	require.Equal(t, "OK", primary.Do(move...))
+}
+
 func TestPatternScriptNamesItsGroup(t *testing.T) {
 	t.Parallel()
 	const purge = `EVAL "local n = 0 for _, k in ipairs(redis.call('keys', ARGV[1])) do n = n + redis.call('del', k) end return n" 0 site:posts:*`
-	const advice = "KEYGROUP ADD site site:"
+	const advice = "KEYGROUP ADD site:posts site:posts:"
 	one := newForwarding(t, 3, 2)
 	one.dial(one.Nodes[0]).want("0", purge)
 	require.Contains(t, one.Nodes[0].Do("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", one.Join(one.add(), one.Nodes[0]).ID), advice)

@@ -1,7 +1,6 @@
 package keygroup
 
 import (
-	"bytes"
 	"encoding/json"
 	"testing"
 
@@ -22,20 +21,6 @@ func TestPresetsKeepALibrarysKeysTogether(t *testing.T) {
 		for _, key := range keys {
 			require.Equal(t, slot.OfString(name), g.OfString(key), key)
 		}
-	}
-}
-
-func TestForKeys(t *testing.T) {
-	mail, err := Add(nil, []string{"mail", "in:"})
-	require.NoError(t, err)
-	for keys, want := range map[string]string{
-		"shop_queues:default shop_queues:default:notify": "shop_queues shop_queues:",
-		"queues:default queues:default:reserved":         "laravel laravel-database-queues: laravel_database_queues: queues:",
-		"jobs done:1 failed:1":                           "jobs done: failed: jobs",
-		"out:1 in:1":                                     "mail in: out:",
-		"1 2":                                            "",
-	} {
-		require.Equal(t, want, ForKeys(mail, bytes.Fields([]byte(keys))), keys)
 	}
 }
 

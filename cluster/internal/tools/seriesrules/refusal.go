@@ -2,20 +2,11 @@ package seriesrules
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
-	"unicode"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/internal/tools/plural"
 	"github.com/sextantdb/sextant/store/slot"
-)
-
-const (
-	// groupName is the name of a suggested key group.
-	groupName = "series"
-	// A suggestion has at most maxPrefixes of maxPrefixBytes each.
-	maxPrefixes, maxPrefixBytes = 16, 64
 )
 
 // SkipAdvice names the flag that gets past a Refusal.
@@ -39,46 +30,25 @@ func Check(rules []Rule, groups *slot.Groups) *Refusal {
 		Advice: "Give both series of each rule a common hash tag on the source, or a common key group on the target.",
 	}
 	for _, grouped := range [][]Rule{split, rules} { // a group for some rules may split others
-		prefixes := prefixesOf(grouped)
-		with, err := groups.With(groupName, prefixes...)
-		if err == nil && len(prefixes) <= maxPrefixes && !slices.ContainsFunc(rules, func(r Rule) bool { return r.SplitBy(with) }) {
-			refusal.Advice = fmt.Sprintf("First run KEYGROUP ADD %s %s on the target, which puts all such keys on one shard, or give both series "+
-				"of each rule a common hash tag on the source.", groupName, strings.Join(prefixes, " "))
+		line := usageOf(grouped, groups).Proposal(groups, nil)
+		with, err := groups.WithLines([]string{line})
+		if err == nil && !slices.ContainsFunc(rules, func(r Rule) bool { return r.SplitBy(with) }) {
+			refusal.Advice = fmt.Sprintf("First run KEYGROUP ADD %s on the target, or give both series of each rule a common hash tag on the source. %s",
+				keygroup.Typed(line), keygroup.Irreversible)
 			break
 		}
 	}
 	return refusal
 }
 
-// prefixesOf returns the longest common prefix of the keys that start with the same word, for each word.
-func prefixesOf(rules []Rule) []string {
-	byWord := map[string]string{}
+func usageOf(rules []Rule, groups *slot.Groups) *keygroup.Usage {
+	usage := new(keygroup.Usage)
 	for _, r := range rules {
-		for _, key := range []string{r.Source, r.Destination} {
-			key = before(key[:min(len(key), maxPrefixBytes)], func(c rune) bool { return c <= ' ' || c > '~' || c == '"' || c == '\'' })
-			word := before(key, func(c rune) bool { return !unicode.IsLetter(c) })
-			if word == "" {
-				word = key[:min(len(key), 1)]
-			}
-			prefix, seen := byWord[word]
-			if !seen {
-				prefix = key
-			}
-			for !strings.HasPrefix(key, prefix) {
-				prefix = prefix[:len(prefix)-1]
-			}
-			byWord[word] = prefix
+		if keys := [][]byte{[]byte(r.Source), []byte(r.Destination)}; !usage.Covers(keys) {
+			usage = usage.With(groups, keys)
 		}
 	}
-	return slices.Sorted(maps.Values(byWord))
-}
-
-// before returns text up to the first character for which stop holds.
-func before(text string, stop func(rune) bool) string {
-	if i := strings.IndexFunc(text, stop); i >= 0 {
-		return text[:i]
-	}
-	return text
+	return usage
 }
 
 // DescribeSkipped returns the warning for series that are left out because of their rules.

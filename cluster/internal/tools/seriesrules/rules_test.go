@@ -30,9 +30,10 @@ func TestGraphFollowsCommands(t *testing.T) {
 
 func TestRefusalNamesAGroupThatHelps(t *testing.T) {
 	for advice, rules := range map[string][]Rule{
-		"ADD series temp: on":        {{0, "temp:1", "temp:1:avg"}, {0, "temp:2", "temp:2:avg"}, {0, "{x}a", "{x}b"}},
-		"ADD series hourly:7 raw:7 ": {{0, "raw:7", "hourly:7"}},
-		"ADD series a: b:{x} on":     {{0, "a:1", "a:2"}, {0, "a:{x}", "b:{x}"}},
+		"ADD temp temp: on":          {{0, "temp:1", "temp:1:avg"}, {0, "temp:2", "temp:2:avg"}, {0, "{x}a", "{x}b"}},
+		"ADD hourly hourly: raw: on": {{0, "raw:7", "hourly:7"}},
+		"ADD a a: b: on":             {{0, "a:1", "a:2"}, {0, "a:{x}", "b:{x}"}},
+		"Give both series of each":   {{0, "temp1", "temp1avg"}},
 		"Give both":                  {{0, " a", " b"}},
 	} {
 		require.Contains(t, Check(rules, nil).Advice, advice)

@@ -158,20 +158,26 @@ func (h crossSlotHandler) adviseGroup(r *plan.Request, took time.Duration, err e
 	if !tooLarge && r.CopiedBytes < costlyCopyBytes {
 		return err
 	}
-	script, line := r.ScriptGroup()
-	if line == "" {
+	script, found := r.ScriptAcrossSlots()
+	if !found {
 		return err
 	}
-	first := h.advisor.NoteCostly(line)
+	name, keys := script.Script()
+	line, first := h.advisor.NoteCostly(name, keys)
 	if first {
-		h.log.Warn("A script across slots copies large values on every call. To run it in place, run KEYGROUP ADD {group}", zap.String("group", line))
+		h.log.Warn("The script {script} has keys in several slots, and copies large values on every call.{advice}",
+			zap.String("script", name), zap.String("advice", keygroup.Advice(line)))
 	}
 	if h.slowlog.Slow(took.Microseconds()) || first && h.slowlog.Slower() >= 0 {
-		argv := append(slices.Clip(script.Argv[:min(len(script.Argv), 8)]), []byte("(copies its keys; KEYGROUP ADD "+line+")"))
+		note := "(copies its keys)"
+		if line != "" {
+			note = "(copies its keys; KEYGROUP ADD " + line + ")"
+		}
+		argv := append(slices.Clip(script.Argv[:min(len(script.Argv), 8)]), []byte(note))
 		h.slowlog.Add(time.Now().Unix(), took.Microseconds(), argv, "", "")
 	}
 	if tooLarge {
-		return refusal + "." + resp.Error(keygroup.AdviceToAdd(line))
+		return refusal + "." + resp.Error(keygroup.Advice(line))
 	}
 	return err
 }
@@ -180,6 +186,7 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	r := &crossshard.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Login: c.Login(), Proto: c.Proto()}, Client: c}
 	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
 	r.Caller = scriptCaller{h.census, h.users, r.User}
+	r.Advise = h.advisor.AdviseScript
 	r.Commands = make([]plan.Command, 0, len(u.Commands))
 	for _, cmd := range u.Commands {
 		r.Commands = append(r.Commands, plan.Command{Cmd: cmd.Cmd, Argv: cmd.Argv, DB: cmd.DB})

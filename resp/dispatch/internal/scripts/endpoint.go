@@ -23,6 +23,13 @@ type Advisor interface {
 	Advise(first, other []byte) string
 }
 
+// scriptAdvisor is an Advisor that also takes the name of the script, and all keys that it needs. The last is outside its slot. An
+// empty key stands for the whole keyspace. The methods do not keep keys.
+type scriptAdvisor interface {
+	ObserveScript(name string, keys [][]byte, declared bool)
+	AdviseScript(name string, keys [][]byte) string
+}
+
 // findFirstKey notes the key that has routed an endpoint client's script.
 func (s *Runner) findFirstKey(c *command.Ctx) {
 	s.declared, _ = c.Cmd.KeysOf(c.Argv, s.declared[:0], false)
@@ -89,40 +96,61 @@ func (s *Runner) servesNow(at slot.Slot) bool {
 
 // outsideSlot returns the error for a call whose key is not in the script's slot.
 func (s *Runner) outsideSlot(key []byte) resp.Error {
-	return errScriptSlots + s.advise(s.firstKey, key, s.declares(key))
+	return errScriptSlots + s.advise(key, s.declares(key))
 }
 
 // outsideKeyspace returns the error for a call that covers all slots. A group can confine KEYS or SCAN by the start of the pattern.
 func (s *Runner) outsideKeyspace(cmd *command.Command, argv [][]byte) resp.Error {
-	if cmd.Pattern == nil {
-		return errScriptKeyspace
+	var start []byte
+	if cmd.Pattern != nil {
+		start = cmd.Pattern(argv)
 	}
-	start := cmd.Pattern(argv)
 	if i := bytes.IndexAny(start, `*?[\`); i >= 0 {
 		start = start[:i]
 	}
-	first := s.firstKey
-	if first == nil {
-		first = start
-	}
-	if len(start) > 0 {
-		if advice := s.advise(first, start, false); advice != "" {
-			return errScriptKeyspace + "." + advice
-		}
+	if advice := s.advise(start, false); advice != "" {
+		return errScriptKeyspace + "." + advice
 	}
 	return errScriptKeyspace
 }
 
-// advise returns the advice for a script that is refused for using two keys. With one shard, it records the access instead.
-func (s *Runner) advise(first, other []byte, declared bool) resp.Error {
+// advise returns the advice for a script that is refused for using a key. With one shard, it records the access instead.
+func (s *Runner) advise(key []byte, declared bool) resp.Error {
+	works := s.unit == nil && s.anyKeyAllowed()
+	if a, ok := s.in.Advisor.(scriptAdvisor); ok {
+		s.needed = append(s.neededKeys(), key)
+		defer func() { s.needed = s.needed[:len(s.needed)-1] }()
+		if !works {
+			return resp.Error(a.AdviseScript(s.rules.Name, s.needed))
+		}
+		a.ObserveScript(s.rules.Name, s.needed, declared)
+		return ""
+	}
 	switch {
-	case s.in.Advisor == nil || first == nil:
-	case s.unit == nil && s.anyKeyAllowed():
-		s.in.Advisor.Observe(first, other, declared)
+	case s.in.Advisor == nil || s.firstKey == nil || len(key) == 0:
+	case works:
+		s.in.Advisor.Observe(s.firstKey, key, declared)
 	default:
-		return resp.Error(s.in.Advisor.Advise(first, other))
+		return resp.Error(s.in.Advisor.Advise(s.firstKey, key))
 	}
 	return ""
+}
+
+// neededKeys returns the keys that decide the script's slot. Beside grouped keys, a declared value such as a number does not.
+func (s *Runner) neededKeys() [][]byte {
+	if len(s.needed) > 0 {
+		return s.needed
+	}
+	s.needed = make([][]byte, 0, min(len(s.declared), maxSearchedKeys)+2)
+	for _, r := range s.declared[:min(len(s.declared), maxSearchedKeys)] {
+		if key := s.scriptArgv[r.Index]; !slot.IsValue(key) {
+			s.needed = append(s.needed, key)
+		}
+	}
+	if len(s.needed) == 0 && !s.unbound {
+		s.needed = append(s.needed, s.firstKey) // nil if the script began by publishing
+	}
+	return s.needed
 }
 
 // maxSearchedKeys bounds the work for each call. A script with more declared keys is assumed to declare all that it uses.

@@ -167,6 +167,7 @@ type scriptRun struct {
 	// For an endpoint client; see endpoint.go.
 	scriptArgv [][]byte
 	firstKey   []byte     // decides the slot
+	needed     [][]byte   // see neededKeys
 	unbound    bool       // it has declared no key, and has had no effect
 	repeatable bool       // the entry node can send it elsewhere
 	published  bool       // the entry node knows that it has published
@@ -271,6 +272,7 @@ func (s *Runner) EndScript(c *command.Ctx) (usedUndeclared bool) {
 	s.txn.SelectDB(s.db)
 	s.on, s.slow, s.withheld = false, nil, 0
 	s.scriptArgv, s.firstKey = nil, nil
+	s.needed = nil
 	if cap(s.out.Bytes()) > calls.KeptReply {
 		s.out.Swap(nil)
 	}

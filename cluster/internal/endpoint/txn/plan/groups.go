@@ -3,10 +3,10 @@ package plan
 import (
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -19,36 +19,42 @@ func (r *Request) SameSlots(g *slot.Groups) bool {
 	})
 }
 
-// groupAdvice names the group that would let a script use an undeclared key.
-func (cp *copies) groupAdvice(key []byte) resp.Error {
-	for _, o := range cp.operands[:min(len(cp.operands), 4)] { // the first may be an empty string or a number
-		if advice := keygroup.Advice(cp.request.Groups, o.key, key); advice != "" {
-			return resp.Error("." + advice)
+// advice returns the sentences for the error of a script that needs more than its declared keys.
+func (r *Request) advice(script Command, undeclared ...[]byte) resp.Error {
+	if r.Advise == nil {
+		return ""
+	}
+	name, keys := script.Script()
+	return resp.Error("." + r.Advise(name, append(keys, undeclared...)))
+}
+
+// Script returns the digest or the function's name of a command that runs a script, and the declared keys that need a slot.
+func (c Command) Script() (name string, keys [][]byte) {
+	name = string(c.Argv[1])
+	if c.Cmd.Name == "EVAL" || c.Cmd.Name == "EVAL_RO" {
+		name = lua.Digest(c.Argv[1])
+	}
+	var all [][]byte
+	for _, ref := range keysOf(c) {
+		key := c.Argv[ref.Index]
+		all = append(all, key)
+		if !slot.IsValue(key) {
+			keys = append(keys, key)
 		}
 	}
-	return ""
-}
-
-// scriptAdvice names the group that would let a script run in place.
-func (cp *copies) scriptAdvice() resp.Error {
-	if _, line := cp.request.ScriptGroup(); line != "" {
-		return resp.Error("." + keygroup.AdviceToAdd(line))
+	if len(keys) == 0 {
+		return name, all
 	}
-	return ""
+	return name, keys
 }
 
-// ScriptGroup returns the first script across slots in r, and the line of a group that would let it run in place. The line is empty
-// if there is none.
-func (r *Request) ScriptGroup() (script Command, line string) {
+// ScriptAcrossSlots returns the first script in r that has keys in several slots.
+func (r *Request) ScriptAcrossSlots() (_ Command, found bool) {
 	for _, c := range r.Commands {
 		c.groups = r.Groups
-		if refs := keysOf(c); c.runsScript() && c.spans(refs) {
-			var keys [][]byte
-			for _, ref := range refs {
-				keys = append(keys, c.Argv[ref.Index])
-			}
-			return c, keygroup.ForKeys(r.Groups, keys)
+		if c.runsScript() && c.spans(keysOf(c)) {
+			return c, true
 		}
 	}
-	return Command{}, ""
+	return Command{}, false
 }

@@ -55,6 +55,8 @@ type Request struct {
 	Scripts [][]byte
 	// BelowLevel2 says that a member of the cluster lacks the commands and options of Redis 8.10.
 	BelowLevel2 bool
+	// Advise, if set, returns the advice on key groups for a script that has failed because it needs these keys in one slot.
+	Advise func(script string, keys [][]byte) string
 	// Level is the cluster's feature level, which limits the data types that the request may store.
 	Level feature.Level
 	// Full says that a shard is out of memory. A script then runs as on a full server, so that it can still free memory.

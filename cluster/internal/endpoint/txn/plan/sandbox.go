@@ -37,6 +37,7 @@ type sandbox struct {
 	*copies
 	*scratch
 
+	script    Command          // that is running
 	declared  map[keyName]bool // by the running script
 	firstSlot slot.Slot        // of the running script
 	messages  []txn.Op         // of the running script
@@ -97,6 +98,7 @@ func (x *sandbox) run(nowMs int64) (outcomes []outcome) {
 
 // beginScript confines c to its keys. It returns the code of EVALSHA if the request has it.
 func (x *sandbox) beginScript(c Command) []byte {
+	x.script = c
 	x.declared, x.firstSlot = map[keyName]bool{}, c.slot(keysOf(c)[0])
 	x.eachKey(c, func(name keyName, _ command.KeyRef) { x.declared[name] = true })
 	x.exec.Sandbox(x.request.Caller.Account(), x.intercept)
@@ -106,6 +108,14 @@ func (x *sandbox) beginScript(c Command) []byte {
 		}
 	}
 	return nil
+}
+
+// scriptAdvice names the group that would let the running script run in place.
+func (x *sandbox) scriptAdvice() resp.Error {
+	if !x.script.spans(keysOf(x.script)) {
+		return ""
+	}
+	return x.request.advice(x.script)
 }
 
 // intercept sees each permitted call of a script. A refusal fails the request even if the script catches it.
@@ -119,7 +129,7 @@ func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte 
 	x.eachKey(c, func(name keyName, ref command.KeyRef) {
 		at = c.slot(ref)
 		if !x.declared[name] {
-			x.fail(errUndeclared(name.key) + x.groupAdvice([]byte(name.key)))
+			x.fail(errUndeclared(name.key) + x.request.advice(x.script, []byte(name.key)))
 		} else if at != x.byName[name].slot { // a shard channel does not follow its key into a group, so its slot is not held
 			x.fail(errUndeclared(name.key))
 		}

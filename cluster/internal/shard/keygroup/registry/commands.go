@@ -37,7 +37,7 @@ func Commands(s *Service) []command.Command {
 						"DEL <name>", "    Remove a group.",
 						"LIST", "    Return the name and the prefixes of each group.",
 						"PROPOSALS", "    Return the groups that the scripts on this node need with several shards.",
-						"DISMISS", "    Let this node give slots to a second shard without those groups.")
+						"DISMISS", "    Let this node give slots to a second shard although scripts would fail.")
 				},
 			},
 			sub("ADD", -3, changes, dist.Spec{Place: dist.Entry}, "name [prefix]...", "OK", "Keeps the keys with some prefixes in one slot.", scan, s.add),
@@ -45,9 +45,9 @@ func Commands(s *Service) []command.Command {
 			sub("LIST", 2, reports, dist.Spec{Place: dist.Entry, Traits: dist.Reports}, "", "[bulk...]", "Lists the key groups.", "O(1)",
 				func(c *command.Ctx) { writeLines(c.Out, s.known().Groups.Lines()) }),
 			sub("PROPOSALS", 2, reports|command.Admin, dist.Spec{Place: dist.NodePort, Traits: dist.Reports}, "", "[bulk...]", "Lists the key groups that the scripts on this node need.", "O(1)",
-				func(c *command.Ctx) { writeLines(c.Out, s.Advisor.proposals(false)) }),
+				func(c *command.Ctx) { writeLines(c.Out, s.Advisor.allProposals()) }),
 			sub("DISMISS", 2, changes, dist.Spec{Place: dist.NodePort}, "", "OK", "Allows a second shard without the proposed key groups.", "O(1)", func(c *command.Ctx) {
-				s.Advisor.dismissed.Store(true)
+				s.Advisor.dismiss()
 				c.Out.OK()
 			}),
 		},

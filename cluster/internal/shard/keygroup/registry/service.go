@@ -79,8 +79,7 @@ type Service struct {
 // New returns a Service that accepts inputs once the node has a view.
 func New(d Deps) *Service {
 	s := &Service{deps: d, Advisor: Advisor{groups: d.Store.Groups}}
-	s.Advisor.seen.Store(new([]access))
-	s.Advisor.costly.Store(new([]string))
+	s.Advisor.scripts.Store(new([]script))
 	s.life, s.stop = context.WithCancel(context.Background())
 	s.mu.changed, s.mu.announced = make(chan struct{}), d.Store.Groups()
 	return s
@@ -197,13 +196,24 @@ func (s *Service) RefuseMove() resp.Error {
 		return "TRYAGAIN The key groups are being changed"
 	case s.known().Groups != nil && !v.Supports(bus.FeatureLevel2):
 		return "ERR Slots cannot move while the cluster has key groups and a node runs a release before 0.4.0"
-	case v.Nodes[v.Me].SlotCount == slot.Count && !s.Advisor.dismissed.Load() && !s.deps.WasSharded():
-		if lines := s.Advisor.proposals(true); len(lines) > 0 {
-			return resp.Errorf("ERR Scripts use undeclared keys in several slots, and would fail with a second shard. First run KEYGROUP ADD %s (or KEYGROUP DISMISS on this node)",
-				strings.Join(lines, " and KEYGROUP ADD "))
-		}
+	}
+	if scripts := s.blockingScripts(); len(scripts) > 0 {
+		s.Advisor.refused.Store(true)
+		return resp.Errorf("ERR Undeclared keys would fail with a second shard: %s. %s", describe(scripts), s.adviseSecondShard(scripts))
 	}
 	return ""
+}
+
+// blockingScripts returns the scripts for which the only shard keeps its slots.
+func (s *Service) blockingScripts() []script {
+	if v := s.deps.View(); v.Nodes[v.Me].SlotCount < slot.Count || s.Advisor.dismissed.Load() || s.deps.WasSharded() {
+		return nil
+	}
+	return s.Advisor.open(undeclared)
+}
+
+func (s *Service) adviseSecondShard(scripts []script) string {
+	return "To add the shard anyway, send this node KEYGROUP DISMISS. " + s.Advisor.remedy(scripts)
 }
 
 // submit applies op to the register, and returns the result.
@@ -312,11 +322,19 @@ func (s *Service) Findings() (found []health.Finding) {
 			Advice: "Start them, or remove them with sextant cluster fix.",
 		})
 	}
-	if lines := s.Advisor.costlyGroups(); len(lines) > 0 {
+	if scripts := s.Advisor.open(costly); len(scripts) > 0 {
 		found = append(found, health.Finding{
 			Code: "script-copies-values", Severity: health.Warning,
 			Summary: "scripts across slots copy large values on every call, and fail above cluster-cross-shard-max-size",
-			Advice:  "Run KEYGROUP ADD " + strings.Join(lines, " and KEYGROUP ADD "),
+			Advice:  s.Advisor.remedy(scripts),
+		})
+	}
+	// Without a refusal, nobody may want a second shard.
+	if scripts := s.blockingScripts(); len(scripts) > 0 && s.Advisor.refused.Load() {
+		found = append(found, health.Finding{
+			Code: "script-needs-one-shard", Severity: health.Warning,
+			Summary: "the only shard keeps its slots, because undeclared keys would fail with a second one: " + describe(scripts),
+			Advice:  s.adviseSecondShard(scripts),
 		})
 	}
 	if s.known().Groups != nil && !s.deps.View().Supports(bus.FeatureLevel2) {
@@ -338,7 +356,7 @@ func (s *Service) Register(section, cluster *stat.Section) {
 		return 0
 	})
 	section.Int("key_groups", "key groups in effect on this node", stat.Gauge, func() int64 { return int64(len(s.deps.Store.Groups().Lines())) })
-	section.Int("key_groups_proposed", "groups that KEYGROUP PROPOSALS lists", stat.Gauge, func() int64 { return int64(len(s.Advisor.proposals(false))) })
+	section.Int("key_groups_proposed", "groups that KEYGROUP PROPOSALS lists", stat.Gauge, func() int64 { return int64(len(s.Advisor.allProposals())) })
 	section.Int("key_groups_changing", "1 while the key groups are being changed", stat.Gauge, func() int64 {
 		if s.Changing() {
 			return 1

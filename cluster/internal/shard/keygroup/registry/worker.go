@@ -202,7 +202,6 @@ func (w *worker) install() {
 		w.update(func(*keygroup.Machine) { w.mu.announced = w.deps.Store.Groups() })
 	})
 	w.regrouping = nil
-	w.Advisor.forgetGrouped()
 }
 
 // addMissing adds the configured and inherited groups to the cluster. It ends once the cluster has them or refuses them.
