@@ -428,7 +428,7 @@ func TestDirectivesAreNotIgnored(t *testing.T) {
 	checked := 0
 	ast.Inspect(table, func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)
-		if !ok || len(call.Args) < 2 {
+		if !ok || len(call.Args) < 3 { // a directive has more arguments than valueNeeds
 			return true
 		}
 		lit, ok := call.Args[0].(*ast.BasicLit)
