@@ -204,7 +204,9 @@ func (f *follower) sameLinks(want expectation, replies []resp.Value) bool {
 		return true
 	}
 	got := seriesrules.ParseLinks(replies[0], replies[1])
-	return got.SameRules(want.links) && (f.altered[want.key] != "" || want.links.SameLatest(&got))
+	// A repair has rebuilt the open bucket from LATEST, and has reported it if that failed.
+	rebuilt := want.repaired || f.altered[want.key] != ""
+	return got.SameRules(want.links) && (rebuilt || !want.links.Contradicts(&got))
 }
 
 func (f *follower) compare(want expectation, replies []resp.Value, now int64) error {

@@ -83,21 +83,38 @@ func (l *Links) SameRules(other *Links) bool {
 	return l.HasSource == other.HasSource && l.Source == other.Source && len(l.Rules) == len(other.Rules) && !differs
 }
 
-// SameLatest reports whether the target has the open bucket of l, which is from the source.
-func (l *Links) SameLatest(target *Links) bool { return l.shows(target.Latest, target.HasLatest) }
-
-// shows reports whether x is Latest, apart from the digits that an old module does not print.
-func (l *Links) shows(x series.Sample, exists bool) bool {
-	const tolerance = 1e-13
-	// Redis also shows a bucket in which the aggregator has seen nothing, such as one without a NaN for countnan.
-	mayBeEmpty := l.HasLatest && (l.Latest.Value == 0 || math.IsNaN(l.Latest.Value))
-	if mayBeEmpty && (!exists || x.Time < l.Latest.Time) {
-		return true
-	} else if !exists || !l.HasLatest {
-		return exists == l.HasLatest
+// Contradicts reports whether LATEST on the source, which l has, proves that the target has another open bucket. LATEST shows only a
+// part of that state, so the target's copy is kept in case of doubt.
+func (l *Links) Contradicts(target *Links) bool {
+	if target.HasLatest && l.showsResult(target.Latest, true) {
+		return false
+	} else if !l.HasLatest {
+		return target.HasLatest
 	}
-	a, b := x.Value, l.Latest.Value
-	return x.Time == l.Latest.Time && (a == b || math.IsNaN(a) && math.IsNaN(b) || math.Abs(a-b) <= tolerance*math.Abs(b))
+	// Redis also shows a bucket in which the aggregator has seen nothing. Its value is the aggregator's initial or previous one.
+	shown := l.Latest.Value
+	isInitial := shown == 0 || math.IsNaN(shown) || math.Abs(shown) >= math.MaxFloat64*(1-tolerance)
+	isPrevious := target.HasLatest && near(target.Latest.Value, shown)
+	lacksBucket := !target.HasLatest || target.Latest.Time < l.Latest.Time
+	return !lacksBucket || !isInitial && !isPrevious
+}
+
+// tolerance covers the digits that an old module does not print.
+const tolerance = 1e-13
+
+func near(own, shown float64) bool {
+	return own == shown || math.IsNaN(own) && math.IsNaN(shown) || math.Abs(own-shown) <= tolerance*math.Abs(own)
+}
+
+// shows reports whether x is Latest.
+func (l *Links) shows(x series.Sample) bool {
+	return l.HasLatest && x.Time == l.Latest.Time && near(x.Value, l.Latest.Value)
+}
+
+// showsResult is shows for the result of an aggregator. Rounding can give Redis a negative variance of equal samples, whose root is NaN.
+func (l *Links) showsResult(x series.Sample, mayBeVariance bool) bool {
+	flat := mayBeVariance && x.Value == 0 && !(l.Latest.Value > 0)
+	return l.shows(x) || flat && l.HasLatest && x.Time == l.Latest.Time
 }
 
 // Copy is a series without rules, and its links at the same moment.
@@ -132,23 +149,25 @@ const maxTriedSamples = 1 << 20
 // reopen returns r with the open bucket that the destination shows. A rule aggregates only the samples since its creation, so the
 // bucket may have seen any number of the newest ones.
 func reopen(s *series.Series, r series.Rule, destination *Copy) (_ series.Rule, exact bool) {
+	shown := &destination.Links
 	matches := func(r series.Rule) bool {
 		x, exists := r.Latest()
-		if !exists {
-			x, exists = destination.Series.Last()
-		}
-		return destination.Links.shows(x, exists)
+		return exists && shown.showsResult(x, r.Aggregator >= series.StdP && r.Aggregator <= series.VarS)
 	}
 	last, _ := s.Last()
-	samples := samplesFrom(s, r.Start(last.Time))
+	start, latest := r.Start(last.Time), shown.Latest
+	samples := samplesFrom(s, start)
 	whole := aggregate(r, samples)
-	latest := destination.Links.Latest
-	if !destination.Links.HasLatest || latest.Time != whole.Open {
-		if matches(r) { // it has seen no sample yet
-			return r, true
-		}
+	isOpen := shown.HasLatest && latest.Time == whole.Open
+	switch stored, exists := destination.Series.Last(); {
+	case !isOpen && (exists && shown.shows(stored) || !exists && !shown.HasLatest):
+		return r, true // the rule has seen no sample yet
+	case !whole.HasSamples():
+		// Redis shows an arbitrary value for such a bucket. It tells nothing about the samples that the retention period has removed.
+		return whole, start >= s.Horizon() || len(samples) > 0 && samples[0].Time <= start
+	case !isOpen:
 		return whole, false
-	} else if matches(whole) {
+	case matches(whole):
 		return whole, true
 	}
 	for first, tried := 1, 0; first < len(samples) && tried < maxTriedSamples; first++ {
@@ -156,6 +175,14 @@ func reopen(s *series.Series, r series.Rule, destination *Copy) (_ series.Rule, 
 			return part, true
 		}
 		tried += len(samples) - first
+	}
+	counts := r.Aggregator == series.Count || r.Aggregator == series.CountNaN || r.Aggregator == series.CountAll
+	if counts && latest.Value == 0 { // the samples that it would count preceded the rule
+		return r, true
+	}
+	// A rule that is newer than the last number has seen only NaN, and then the value may be arbitrary.
+	if math.IsNaN(last.Value) && !counts {
+		return whole, false
 	}
 	// The retention period may have removed samples. The result so far is the whole state of some aggregators.
 	result := r

@@ -1,6 +1,7 @@
 package seriesrules
 
 import (
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -87,11 +88,71 @@ func TestRebuiltRulesCloseTheSameBuckets(t *testing.T) {
 	}
 }
 
-func TestEmptyBucketOfRedisMatchesNone(t *testing.T) {
-	empty := Links{Latest: series.Sample{Time: 10}, HasLatest: true}
-	require.True(t, empty.SameLatest(&Links{}))
-	require.False(t, empty.SameLatest(&Links{Latest: series.Sample{Time: 10, Value: 1}, HasLatest: true}))
-	require.False(t, new(Links).SameLatest(&empty))
+// redisLatest returns what LATEST shows in Redis, which includes a bucket in which the aggregator has seen nothing.
+func redisLatest(r series.Rule, previous float64) series.Sample {
+	x, exists := r.Latest()
+	isRoot := r.Aggregator == series.StdP || r.Aggregator == series.StdS
+	arbitrary := map[series.Aggregator]float64{series.Min: math.MaxFloat64, series.Max: -math.MaxFloat64, series.Last: previous}
+	if value, has := arbitrary[r.Aggregator]; has && !exists {
+		x.Value = value
+	} else if isRoot && x.Value == 0 {
+		x.Value = math.NaN()
+	}
+	return x
+}
+
+func TestFlatAndNaNBucketsAreRebuiltExactly(t *testing.T) {
+	const flat = 20.25
+	nan := math.NaN()
+	for aggregator := series.Min; aggregator <= series.CountAll; aggregator++ {
+		for _, open := range [][]float64{{flat, flat, flat}, {nan, nan}, {flat, nan}, {}} {
+			for _, later := range [][]float64{{}, {30}} {
+				kept, rebuilt := newPair(), newPair()
+				listed := series.Rule{Destination: "d", Buckets: series.Buckets{Duration: 10}, Aggregator: aggregator, Open: series.NoBucket}
+				add := func(start int64, values ...float64) {
+					for i, v := range values {
+						for _, p := range []linkedPair{kept, rebuilt} {
+							require.NoError(t, p.source.Add(series.Sample{Time: start + int64(i), Value: v}, series.Block, p))
+						}
+					}
+				}
+				kept.source.Rules = []series.Rule{listed}
+				rebuilt.source.Rules = []series.Rule{listed}
+				if len(open) > 0 {
+					add(0, flat, flat)
+				}
+				add(10, open...)
+				shown := Links{Source: "s", HasSource: true, Latest: redisLatest(kept.source.Rules[0], flat), HasLatest: len(open) > 0}
+				own := Links{HasSource: true}
+				own.Latest, own.HasLatest = kept.source.Rules[0].Latest()
+				if !own.HasLatest {
+					own.Latest, own.HasLatest = kept.destination.Last()
+				}
+				require.False(t, shown.Contradicts(&own), "an exact copy must stay: %v %v", aggregator, open)
+				family := map[string]*Copy{"s": {rebuilt.source, Links{Rules: []series.Rule{listed}}}, "d": {rebuilt.destination, shown}}
+				require.Empty(t, Rebuild(family), "%v %v", aggregator, open)
+				add(15, later...)
+				add(20, 1)
+				require.Equal(t, samplesFrom(kept.destination, 0), samplesFrom(rebuilt.destination, 0), "%v %v %v", aggregator, open, later)
+			}
+		}
+	}
+}
+
+func TestLatestContradictsAnotherBucket(t *testing.T) {
+	source := Links{Latest: series.Sample{Time: 10, Value: 3}, HasLatest: true}
+	require.True(t, source.Contradicts(&Links{}))
+	require.True(t, source.Contradicts(&Links{Latest: series.Sample{Time: 10, Value: 1}, HasLatest: true}))
+	require.True(t, new(Links).Contradicts(&source))
+}
+
+func TestNaNBucketThatRetentionHasCutIsReported(t *testing.T) {
+	p := newPair()
+	p.source.Retention = 1
+	require.NoError(t, p.source.Add(series.Sample{Time: 9, Value: math.NaN()}, series.KeepLast, nil))
+	rule := series.Rule{Destination: "d", Buckets: series.Buckets{Duration: 25}, Aggregator: series.Last, Open: series.NoBucket}
+	p.source.Rules = []series.Rule{aggregate(rule, []series.Sample{{Time: 1, Value: 4}})}
+	require.Equal(t, []string{"d"}, p.rebuild())
 }
 
 func TestBucketWithoutItsSamples(t *testing.T) {
