@@ -90,7 +90,7 @@ func (n *Node) collections(p clustermode.Parts) collections {
 				"If Redis wrote the command, the filter may fill up sooner or be less accurate: use an RDB file or sextant cluster import.")
 		}),
 
-		series: seriesOptions(n.cfg, n.store),
+		series: seriesOptions(n.cfg, n.store, func() { n.repl.NoteNewSeries(func() map[string]string { return config.SeriesDefaults(n.cfg) }) }),
 		stream: streams.Options{Limits: n.limits},
 		pub:    n.pubsubDeps(p),
 	}
@@ -114,8 +114,8 @@ func limitsOf(v *Values) values.Limits {
 	}
 }
 
-func seriesOptions(cfg *config.Config, s *store.Store) timeseries.Options {
-	o := timeseries.Options{Defaults: func() series.Settings { return cfg.Now().Series }}
+func seriesOptions(cfg *config.Config, s *store.Store, replicated func()) timeseries.Options {
+	o := timeseries.Options{Replicated: replicated, Defaults: func() series.Settings { return cfg.Now().Series }}
 	if cfg.Now().ClusterEnabled {
 		o.Slot = s.Slot
 	}

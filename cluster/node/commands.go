@@ -71,7 +71,7 @@ func (n *Node) genericOptions(p clustermode.Parts) generic.Options {
 		Busy:          n.stall.LongWork,
 		ValkeyDialect: n.valkeyDialect,
 		DiscardCopy:   p.DiscardCopy,
-		Relink:        seriesOptions(n.cfg, n.store).Relink,
+		Relink:        seriesOptions(n.cfg, n.store, nil).Relink,
 		Validated:     n.payloadsValidated.Inc,
 		Refused:       func(why error) { n.log.Warn("RESTORE refused a payload: {error}", zap.Error(why)) },
 	}

@@ -27,10 +27,10 @@ var inexactTypes = [...]struct {
 	{value.Cuckoo, "CF.", "this replica creates filters without the primary's cf-* settings"},
 	{value.TopK, "TOPK.", "their counters decay at random"},
 	{value.TDigest, "TDIGEST.", "Redis also merges their centroids during reads"},
-	{value.TimeSeries, "", "Redis replicates TS.INCRBY and TS.DECRBY without their time, so this replica uses its own clock"},
+	{value.TimeSeries, "", "Redis replicates TS.INCRBY and TS.DECRBY without their time, and new series without its ts-* defaults"},
 }
 
-// isUntimedIncrement recognizes the only commands that make a time series differ.
+// isUntimedIncrement recognizes the commands for which a replica uses its own clock.
 func isUntimedIncrement(args [][]byte) bool {
 	if !is(args[0], "TS.INCRBY") && !is(args[0], "TS.DECRBY") {
 		return false
@@ -41,9 +41,10 @@ func isUntimedIncrement(args [][]byte) bool {
 
 // inexactState is what a link knows about inexactTypes. It is safe for concurrent use.
 type inexactState struct {
-	types   [len(inexactTypes)]struct{ seen, warned atomic.Bool }
-	pending atomic.Int32   // running checks that may add a warning
-	scan    sync.WaitGroup // the link awaits it, so that no scan outlives the store
+	types    [len(inexactTypes)]struct{ seen, warned atomic.Bool }
+	pending  atomic.Int32 // running checks that may add a warning
+	defaults defaultsCheck
+	scan     sync.WaitGroup // the link awaits it, so that no scan outlives the store
 }
 
 // identifyRetry is the delay between attempts to identify a primary that accepts no connection.
@@ -140,11 +141,20 @@ func (l *link) warnIfInexact(i int) {
 // primaryIsSextant asks the primary on a separate connection, with commands that a replication user may run. The version in HELLO
 // is configurable, so the sign is the reply to a capability that only Sextant knows. Releases before 0.5.0 lack that capability.
 // They report a version of Redis that had no vector sets.
-func (l *link) primaryIsSextant() (bool, error) {
+func (l *link) primaryIsSextant() (sextant bool, err error) {
+	err = l.askPrimary(func(ctx context.Context, c *respclient.Client) (err error) {
+		sextant, err = isSextant(ctx, c)
+		return err
+	})
+	return sextant, err
+}
+
+// askPrimary runs ask on a separate connection that has logged in.
+func (l *link) askPrimary(ask func(context.Context, *respclient.Client) error) error {
 	o := l.e.opts.Load()
 	conn, err := l.e.dial(l.ctx, l.host, l.port, o.Timeout)
 	if err != nil {
-		return false, err
+		return err
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, o.Timeout)
 	defer cancel()
@@ -152,9 +162,13 @@ func (l *link) primaryIsSextant() (bool, error) {
 	c := respclient.New(conn, respclient.Options{})
 	if login := l.credentials(o); login.Password != "" {
 		if err := peers.Login(ctx, c, login); err != nil {
-			return false, err
+			return err
 		}
 	}
+	return ask(ctx, c)
+}
+
+func isSextant(ctx context.Context, c *respclient.Client) (bool, error) {
 	hello, err := c.DoContext(ctx, "HELLO", "2")
 	isVectorSet := func(module resp.Value) bool { return fieldOf(module, "name").Text() == "vectorset" }
 	if err != nil || !slices.ContainsFunc(fieldOf(hello, "modules").Elems, isVectorSet) {

@@ -57,7 +57,8 @@ var additional = map[bool]string{
 		himport himport|discard himport|discardall himport|help himport|prepare himport|set json.debug|help json.debug|items
 		json.debug|length json.debug|memory json.peekmset keygroup keygroup|help keygroup|list lmovem script|show sdiffcard sharedstate
 		sharedstate|help sunioncard tdigest.loadchunk topk.loadchunk vloadchunk xpeekgroup ts.add ts.alter ts.create ts.createrule ts.decrby ts.del
-		ts.deleterule ts.get ts.incrby ts.info ts.loadchunk ts.madd ts.mget ts.mrange ts.mrevrange ts.queryindex ts.range ts.revrange`,
+		ts.deleterule ts.get ts.incrby ts.info ts.loadchunk ts.madd ts.mget ts.mrange ts.mrevrange ts.queryindex ts.range ts.revrange
+		timeseries.refreshcluster`,
 }
 
 // recordedTraits returns the flags and @categories of Redis's commands by name.

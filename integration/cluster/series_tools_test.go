@@ -172,6 +172,28 @@ func TestImportRepairsRulesAndOpenBuckets(t *testing.T) {
 	require.Equal(t, seriesOf(from), seriesOf(to.Nodes...))
 }
 
+func TestReplicaWarnsOfOtherDefaultsForNewSeries(t *testing.T) {
+	t.Parallel()
+	from := startPeer(t, proc.Binary(), "--rename-command", "HELLO", "") // so it does not pass for Sextant
+	mustLines(from, "TS.ADD old 1 1", "ACL SETUSER replica on >secret +ping +psync +replconf")
+	follow := func(directives ...string) *proc.Node {
+		return proc.NewNode(t, append(directives, "--replicaof", "127.0.0.1", strconv.Itoa(from.Port))...).Start()
+	}
+	same, other, blind := follow(), follow("--ts-retention-policy", "5"), follow("--masteruser", "replica", "--masterauth", "secret")
+	write := func(key string, time int, warnings ...string) {
+		from.Must("TS.ADD", key, time, 2)
+		for i, replica := range []*proc.Node{same, other, blind} {
+			replica.AwaitReply(from.Do("TS.GET", key), "TS.GET", key)
+			replica.AwaitInfo("slave_inexact_types", warnings[i])
+		}
+	}
+	write("old", 2, "", "", "")
+	write("new", 1, "", "TSDB-TYPE", "TSDB-TYPE")
+	other.AwaitOutput("ts-retention-policy")
+	from.Must("CONFIG", "SET", "ts-duplicate-policy", "max")
+	write("later", 1, "TSDB-TYPE", "TSDB-TYPE", "TSDB-TYPE")
+}
+
 func TestSeriesOfAnotherModuleAreSkippedOnRequest(t *testing.T) {
 	t.Parallel()
 	from, to := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "otherseries")), newGrid(t, 3)

@@ -12,7 +12,7 @@ type bucketState struct {
 
 	started, open bool
 	start, last   int64 // the times of the open bucket, or of the one that was closed last
-	summary       Summary
+	summary       summary
 
 	// behind and ahead are the nearest numbers outside that bucket. ahead is valid once it has been closed.
 	behind, ahead neighbour
@@ -27,15 +27,13 @@ type neighbour struct {
 	exists bool
 }
 
-func neighbourOf(x Sample, exists bool) neighbour { return neighbour{x, exists} }
-
 // aggregate makes progress on the batch, which is empty only after the last one. It returns the number of samples that it took.
 func (r *Reader) aggregate() (int, error) {
 	b, q := &r.buckets, r.query
 	if b.open {
 		n := 0
 		for ; n < len(r.batch) && r.batch[n].Time >= b.start && r.batch[n].Time <= b.last; n++ {
-			b.summary.Add(r.batch[n])
+			b.summary.add(r.batch[n])
 		}
 		r.batch = r.batch[n:]
 		if n == 0 {
@@ -65,28 +63,35 @@ func (r *Reader) aggregate() (int, error) {
 
 // findFirstNeighbours looks for the numbers on both sides of the start of the query, or of its first sample.
 func (r *Reader) findFirstNeighbours(first int64) {
-	b, s := &r.buckets, r.Series
+	b := &r.buckets
 	if len(r.batch) > 0 {
 		first = r.batch[0].Time
 	}
 	if r.query.Reverse {
-		b.behind = neighbourOf(s.numberAfter(first))
+		b.behind = r.numberBeyond(first, false)
 		b.ahead = r.numberAhead(addClamped(first, 1))
 	} else {
-		b.behind = neighbourOf(s.numberBefore(first))
+		b.behind = r.numberBeyond(first, true)
 		b.ahead = r.numberAhead(first - 1)
 	}
 }
 
-// numberAhead returns the next selected number. If the batch has none, it looks beyond a time without the query's filters.
+// numberAhead returns the next selected number. If the batch has none, it looks beyond a time.
 func (r *Reader) numberAhead(beyond int64) neighbour {
 	if i := slices.IndexFunc(r.batch, func(x Sample) bool { return !math.IsNaN(x.Value) }); i >= 0 {
 		return neighbour{r.batch[i], true}
 	}
-	if r.query.Reverse {
-		return neighbourOf(r.Series.numberBefore(beyond))
+	return r.numberBeyond(beyond, r.query.Reverse)
+}
+
+// numberBeyond returns the nearest number before or after a time that the filter of values selects. It may be outside the query's times.
+func (r *Reader) numberBeyond(time int64, before bool) neighbour {
+	for x := range r.Series.beyond(time, before) {
+		if !math.IsNaN(x.Value) && !r.query.rejectsValue(x.Value) {
+			return neighbour{x, true}
+		}
 	}
-	return neighbourOf(r.Series.numberAfter(beyond))
+	return neighbour{}
 }
 
 // planGap counts the empty buckets before the one that has the time next. At the end of the query, that one is empty too.
@@ -127,7 +132,7 @@ func (r *Reader) planGap(first, next int64) error {
 func (r *Reader) writeGapRow() {
 	b := &r.buckets
 	start, last := r.query.bounds(b.gapTime)
-	r.writeRow(&Summary{}, start, last)
+	r.writeRow(&summary{}, start, last)
 	b.gap, b.gapTime = b.gap-1, addClamped(last, 1)
 	if r.query.Reverse {
 		b.gapTime = start - 1
@@ -143,25 +148,28 @@ func (r *Reader) closeBucket() {
 	if b.needsNeighbours && b.summary.count > 0 { // otherwise the number ahead is still the same
 		b.ahead = r.numberAhead(near.Time)
 	}
-	if q.Empty || slices.ContainsFunc(q.Aggregators, b.summary.Has) {
+	if q.Empty || slices.ContainsFunc(q.Aggregators, b.summary.has) {
 		r.writeRow(&b.summary, b.start, b.last)
 	}
 	if b.summary.count > 0 {
 		b.behind = neighbour{near, true}
 	}
-	b.summary, b.open = Summary{}, false
+	b.summary, b.open = summary{}, false
 }
 
-func (r *Reader) writeRow(u *Summary, start, last int64) {
+func (r *Reader) writeRow(u *summary, start, last int64) {
+	r.left--
+	if r.counting {
+		return
+	}
 	q := r.query
 	earlier, later := r.buckets.behind, r.buckets.ahead
 	if q.Reverse {
 		earlier, later = later, earlier
 	}
 	r.Times = append(r.Times, addClamped(start, q.Offset))
-	r.left--
 	for _, a := range q.Aggregators {
-		value := u.Value(a)
+		value := u.value(a)
 		switch {
 		case a == TimeWeighted:
 			value = weightedMean(*u, earlier, later, max(start, q.From), min(addClamped(last, 1), q.To))
@@ -173,7 +181,7 @@ func (r *Reader) writeRow(u *Summary, start, last int64) {
 }
 
 // weightedMean returns the mean of the line through the samples, over as much of the time from start to end as it covers.
-func weightedMean(u Summary, earlier, later neighbour, start, end int64) float64 {
+func weightedMean(u summary, earlier, later neighbour, start, end int64) float64 {
 	if u.count == 0 && earlier.exists && later.exists {
 		return (interpolate(earlier.Sample, later.Sample, start).Value + interpolate(earlier.Sample, later.Sample, end).Value) / 2
 	}
@@ -183,5 +191,5 @@ func weightedMean(u Summary, earlier, later neighbour, start, end int64) float64
 	if u.count > 0 && later.exists {
 		u.extendForward(later.Sample, end)
 	}
-	return u.Value(TimeWeighted)
+	return u.value(TimeWeighted)
 }

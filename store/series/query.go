@@ -36,8 +36,12 @@ type Query struct {
 // Width returns the number of values in a row.
 func (q *Query) Width() int { return max(len(q.Aggregators), 1) }
 
+func (q *Query) rejectsValue(v float64) bool {
+	return q.ByValue && !(v >= q.MinValue && v <= q.MaxValue)
+}
+
 func (q *Query) rejects(x Sample) bool {
-	if q.ByValue && !(x.Value >= q.MinValue && x.Value <= q.MaxValue) {
+	if q.rejectsValue(x.Value) {
 		return true
 	}
 	_, listed := slices.BinarySearch(q.Times, x.Time)
@@ -55,6 +59,9 @@ type Reader struct {
 	query *Query
 	left  int64 // rows that the limit allows
 	ended bool
+	// counting is set during a first pass that writes no row. It only checks MaxEmptyBuckets, so that a refused query builds no result.
+	counting bool
+	included neighbour // see Include
 
 	scan     scan
 	work     *workspace
@@ -73,7 +80,24 @@ const (
 
 // Begin starts a query. Close must follow.
 func (r *Reader) Begin(s *Series, q *Query) {
-	*r = Reader{Series: s, Times: r.Times[:0], Values: r.Values[:0], query: q, left: math.MaxInt64, work: getWorkspace()}
+	r.work = getWorkspace()
+	r.restart(s, q)
+	r.counting = r.mayExceedEmptyBuckets()
+}
+
+// mayExceedEmptyBuckets compares the limit with all buckets between the samples, because no row lies outside them.
+func (r *Reader) mayExceedEmptyBuckets() bool {
+	q := r.query
+	if !q.Empty || len(q.Aggregators) == 0 || len(r.Series.chunks) == 0 {
+		return false
+	}
+	last, _ := r.Series.Last()
+	span := min(q.To, max(last.Time, r.included.Time)) - max(q.From, r.Series.chunks[0].First.Time)
+	return min(span/q.Duration, r.left) > MaxEmptyBuckets/int64(q.Width())-2
+}
+
+func (r *Reader) restart(s *Series, q *Query) {
+	*r = Reader{Series: s, Times: r.Times[:0], Values: r.Values[:0], query: q, left: math.MaxInt64, work: r.work}
 	if q.Limit > 0 {
 		r.left = q.Limit
 	}
@@ -91,6 +115,8 @@ func (r *Reader) Include(x Sample) {
 	last, exists := r.Series.Last()
 	inRange := x.Time >= r.query.From && x.Time <= r.query.To
 	r.extra[0], r.hasExtra = x, inRange && (!exists || x.Time > last.Time)
+	r.included = neighbour{x, true}
+	r.counting = r.mayExceedEmptyBuckets()
 }
 
 // Close frees the memory of the query.
@@ -106,6 +132,9 @@ func (r *Reader) Step() (done bool, err error) {
 	r.Times, r.Values = r.Times[:0], r.Values[:0]
 	for work := 0; !r.done() && err == nil && work+rowWork*len(r.Times) < stepWork; {
 		switch exhausted := r.scan.done() && !r.hasExtra; {
+		case r.buckets.gap > 0 && r.counting:
+			r.left -= r.buckets.gap
+			r.buckets.gap = 0
 		case r.buckets.gap > 0:
 			r.writeGapRow()
 		case len(r.batch) == 0 && !exhausted:
@@ -124,7 +153,19 @@ func (r *Reader) Step() (done bool, err error) {
 			r.batch, r.left = r.batch[n:], r.left-int64(n)
 		}
 	}
+	if r.counting && r.done() && err == nil {
+		r.endCounting()
+	}
 	return r.done(), err
+}
+
+func (r *Reader) endCounting() {
+	included := r.included
+	r.restart(r.Series, r.query)
+	if included.exists {
+		r.Include(included.Sample)
+	}
+	r.counting = false
 }
 
 func (r *Reader) done() bool { return r.left == 0 || r.ended && r.buckets.gap == 0 }

@@ -17,7 +17,7 @@ type Rule struct {
 	// Open is the start of the bucket that has not been written yet, or NoBucket.
 	Open int64
 
-	summary Summary // of the open bucket, from its start if a sample precedes it
+	summary summary // of the open bucket, from its start if a sample precedes it
 	// earlier is the last sample before the open bucket, until that bucket has one of its own. Only TimeWeighted has it.
 	earlier    Sample
 	hasEarlier bool
@@ -62,7 +62,7 @@ func (s *Series) RuleTo(destination *Series) *Rule {
 
 // Latest returns the result of the open bucket so far.
 func (r *Rule) Latest() (Sample, bool) {
-	return Sample{r.Open, r.summary.Value(r.Aggregator)}, r.Open != NoBucket && r.summary.Has(r.Aggregator)
+	return Sample{r.Open, r.summary.value(r.Aggregator)}, r.Open != NoBucket && r.summary.has(r.Aggregator)
 }
 
 // advance takes a sample that is newer than all others.
@@ -77,8 +77,8 @@ func (r *Rule) advance(x Sample, d Destinations) {
 // close writes the open bucket, which next follows.
 func (r *Rule) close(next Sample, d Destinations) {
 	ended := r.summary
-	r.summary = Summary{}
-	if r.Open == NoBucket || !ended.Has(r.Aggregator) {
+	r.summary = summary{}
+	if r.Open == NoBucket || !ended.has(r.Aggregator) {
 		return
 	}
 	if r.Aggregator == TimeWeighted {
@@ -88,7 +88,7 @@ func (r *Rule) close(next Sample, d Destinations) {
 		}
 	}
 	if destination := d.Edit(r, true); destination != nil {
-		_ = destination.put(Sample{r.Open, ended.Value(r.Aggregator)}, KeepLast) // the destination's retention period may exclude it
+		_ = destination.put(Sample{r.Open, ended.value(r.Aggregator)}, KeepLast) // the destination's retention period may exclude it
 	}
 }
 
@@ -99,7 +99,7 @@ func (r *Rule) end() int64 {
 }
 
 func (r *Rule) include(x Sample) {
-	r.summary.Add(x)
+	r.summary.add(x)
 	if r.hasEarlier && r.summary.count > 0 {
 		r.summary.extendBack(r.earlier, r.Open)
 		r.earlier, r.hasEarlier = Sample{}, false
@@ -109,7 +109,7 @@ func (r *Rule) include(x Sample) {
 // reopen makes the bucket that has a time the open one, and computes it from the samples of s.
 func (r *Rule) reopen(s *Series, time int64) {
 	start, last := r.bounds(time)
-	r.Open, r.summary = start, Summary{}
+	r.Open, r.summary = start, summary{}
 	if r.Aggregator == TimeWeighted {
 		r.earlier, r.hasEarlier = s.numberBefore(start)
 	}
@@ -122,7 +122,7 @@ func (r *Rule) reopen(s *Series, time int64) {
 func (r *Rule) rewrite(s *Series, time int64, destination *Series) {
 	bucket := *r
 	bucket.reopen(s, time)
-	if !bucket.summary.Has(r.Aggregator) {
+	if !bucket.summary.has(r.Aggregator) {
 		destination.remove(bucket.Open, bucket.Open)
 		return
 	}
@@ -131,7 +131,7 @@ func (r *Rule) rewrite(s *Series, time int64, destination *Series) {
 			bucket.summary.extendForward(later, bucket.end())
 		}
 	}
-	_ = destination.put(Sample{bucket.Open, bucket.summary.Value(r.Aggregator)}, KeepLast) // as in close
+	_ = destination.put(Sample{bucket.Open, bucket.summary.value(r.Aggregator)}, KeepLast) // as in close
 }
 
 // revise follows a write to s at a time that is not its newest, or that it had already.

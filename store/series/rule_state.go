@@ -19,7 +19,7 @@ func flag(f Fields, on bool) bool {
 }
 
 // HasSamples reports whether the aggregator has seen a sample in the open bucket.
-func (r *Rule) HasSamples() bool { return r.summary.Has(r.Aggregator) }
+func (r *Rule) HasSamples() bool { return r.summary.has(r.Aggregator) }
 
 // Exchange passes the state of the open bucket through f, in the layout of RDB files, and returns the rule with the result.
 // hasSamples is the HasSamples of the stored rule.
@@ -43,9 +43,9 @@ func (r Rule) Exchange(f Fields, hasSamples bool) Rule {
 			u.count = 1
 		}
 	case Count, CountNaN, CountAll:
-		count := u.Value(r.Aggregator)
+		count := u.value(r.Aggregator)
 		f.Float(&count)
-		*u = Summary{count: countOf(count)}
+		*u = summary{count: countOf(count)}
 		if r.Aggregator == CountNaN {
 			u.count, u.nans = 0, u.count
 		}
@@ -60,7 +60,7 @@ func (r Rule) Exchange(f Fields, hasSamples bool) Rule {
 	case NoAggregator:
 	}
 	if u.count <= 0 && u.nans == 0 {
-		*u = Summary{}
+		*u = summary{}
 	}
 	return r
 }
@@ -95,7 +95,7 @@ func (r *Rule) exchangeMean(f Fields) {
 	u := &r.summary
 	total, count, overflowed := u.sum, float64(u.count), math.IsInf(u.sum, 0)
 	if overflowed {
-		total = u.Value(Avg)
+		total = u.value(Avg)
 	}
 	f.Float(&total)
 	f.Float(&count)

@@ -58,18 +58,21 @@ func (s *Series) between(from, to int64, newestFirst bool) iter.Seq[Sample] {
 // All yields the samples within the retention period, oldest first.
 func (s *Series) All() iter.Seq[Sample] { return s.between(0, math.MaxInt64, false) }
 
-// numberBefore returns the last sample before a time whose value is not NaN.
-func (s *Series) numberBefore(time int64) (Sample, bool) {
-	return firstNumber(s.between(0, time-1, true))
+// beyond yields the samples before or after a time, nearest first.
+func (s *Series) beyond(time int64, before bool) iter.Seq[Sample] {
+	if before {
+		return s.between(0, time-1, true)
+	} else if time == math.MaxInt64 {
+		return func(func(Sample) bool) {}
+	}
+	return s.between(time+1, math.MaxInt64, false)
 }
 
+// numberBefore returns the last sample before a time whose value is not NaN.
+func (s *Series) numberBefore(time int64) (Sample, bool) { return firstNumber(s.beyond(time, true)) }
+
 // numberAfter returns the first sample after a time whose value is not NaN.
-func (s *Series) numberAfter(time int64) (Sample, bool) {
-	if time == math.MaxInt64 {
-		return Sample{}, false
-	}
-	return firstNumber(s.between(time+1, math.MaxInt64, false))
-}
+func (s *Series) numberAfter(time int64) (Sample, bool) { return firstNumber(s.beyond(time, false)) }
 
 func firstNumber(samples iter.Seq[Sample]) (Sample, bool) {
 	for x := range samples {

@@ -177,6 +177,27 @@ func TestQueriesMatchTheModel(t *testing.T) {
 	}
 }
 
+func TestFilteredSamplesHaveNoWeight(t *testing.T) {
+	for seed := range uint64(20) {
+		r, s, m, now := rand.New(rand.NewPCG(seed, 5)), newSeries(48<<(seed%4)), model{}, int64(0)
+		for range 100 {
+			mutate(t, r, s, m, nil, &now)
+			q := Query{From: r.Int64N(now + 1), Buckets: Buckets{1 + r.Int64N(40), r.Int64N(99)}, Reverse: r.IntN(2) == 0}
+			q.To = q.From + r.Int64N(300)
+			q.Aggregators = []Aggregator{TimeWeighted}
+			q.ByValue = true
+			q.MinValue, q.MaxValue = 0, 10
+			selected := maps.Clone(m)
+			maps.DeleteFunc(selected, func(_ int64, v float64) bool { return v < 0 || v > 10 })
+			want := selected.buckets(TimeWeighted, q.Buckets, q.From, q.To)
+			if q.Reverse {
+				slices.Reverse(want)
+			}
+			requireRows(t, want, run(t, s, q), seed, q)
+		}
+	}
+}
+
 // fieldList writes a rule's state, or reads it once reading is set.
 type fieldList struct {
 	items   []uint64
@@ -281,6 +302,31 @@ func TestEmptyBucketsAreBounded(t *testing.T) {
 		q.Limit = 3
 		require.Len(t, run(t, s, q), 3)
 	}
+}
+
+func TestManySmallGapsAreRefusedBeforeTheFirstRow(t *testing.T) {
+	const gap = 10_000
+	s := newSeries(4096)
+	for i := range int64(MaxEmptyBuckets/gap + 2) {
+		require.NoError(t, s.Add(Sample{i * gap, 1}, Block, nil))
+	}
+	q := Query{To: math.MaxInt64, Aggregators: []Aggregator{Avg}, Buckets: Buckets{Duration: 1}, Empty: true}
+	var r Reader
+	r.Begin(s, &q)
+	defer r.Close()
+	var err error
+	for err == nil {
+		_, err = r.Step()
+		require.Empty(t, r.Times)
+	}
+	require.ErrorIs(t, err, ErrTooManyBuckets)
+
+	// The same range is accepted if a filter leaves few buckets between the selected samples.
+	q.ByValue = true
+	q.MinValue, q.MaxValue = 2, 2
+	require.NoError(t, s.Add(Sample{1, 2}, Block, nil))
+	require.NoError(t, s.Add(Sample{3, 2}, Block, nil))
+	requireRows(t, []Sample{{1, 2}, {2, math.NaN()}, {3, 2}}, run(t, s, q))
 }
 
 func TestIndexFindsEachSelectedSeries(t *testing.T) {

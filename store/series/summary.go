@@ -34,8 +34,8 @@ func (a Aggregator) String() string { return aggregatorNames[a] }
 // ParseAggregator returns NoAggregator for an unknown name.
 func ParseAggregator(name []byte) Aggregator { return Aggregator(indexFold(aggregatorNames, name)) }
 
-// Summary has what any aggregator needs of some samples. The zero value has none.
-type Summary struct {
+// summary has what any aggregator needs of some samples. The zero value has none.
+type summary struct {
 	count, nans            int64 // count excludes nans
 	sum, squares, min, max float64
 	scaled                 float64 // sum times scale, which does not overflow
@@ -46,8 +46,8 @@ type Summary struct {
 
 const scale = 1.0 / (1 << 64)
 
-// Add includes a sample that is either newer or older than all others.
-func (u *Summary) Add(x Sample) {
+// add includes a sample that is either newer or older than all others.
+func (u *summary) add(x Sample) {
 	v := x.Value
 	switch {
 	case math.IsNaN(v):
@@ -84,26 +84,26 @@ func interpolate(a, b Sample, time int64) Sample {
 }
 
 // extendBack extends the area to the start of a bucket, toward an earlier sample. Only TimeWeighted is valid afterwards.
-func (u *Summary) extendBack(earlier Sample, start int64) {
+func (u *summary) extendBack(earlier Sample, start int64) {
 	edge := interpolate(earlier, u.first, start)
 	u.area += trapezoid(edge, u.first)
 	u.first = edge
 }
 
 // extendForward is extendBack for the end of a bucket.
-func (u *Summary) extendForward(later Sample, end int64) {
+func (u *summary) extendForward(later Sample, end int64) {
 	edge := interpolate(u.last, later, end)
 	u.area += trapezoid(u.last, edge)
 	u.last = edge
 }
 
-// Has reports whether an aggregator sees any of the samples.
-func (u *Summary) Has(a Aggregator) bool {
+// has reports whether an aggregator sees any of the samples.
+func (u *summary) has(a Aggregator) bool {
 	return u.count > 0 && a != CountNaN || u.nans > 0 && (a == CountNaN || a == CountAll)
 }
 
-// Value returns the result of an aggregator. Without samples, it is 0 for sums and counts, and otherwise NaN.
-func (u *Summary) Value(a Aggregator) float64 {
+// value returns the result of an aggregator. Without samples, it is 0 for sums and counts, and otherwise NaN.
+func (u *summary) value(a Aggregator) float64 {
 	switch {
 	case a == Sum:
 		return u.sum
@@ -138,7 +138,7 @@ func (u *Summary) Value(a Aggregator) float64 {
 }
 
 // variance uses the sums of the values and of their squares, because files have only those for an open bucket.
-func (u *Summary) variance(ofSample bool) float64 {
+func (u *summary) variance(ofSample bool) float64 {
 	n := float64(u.count)
 	mean := u.sum / n
 	population := max((u.squares-2*u.sum*u.sum/n+float64(mean*mean*n))/n, 0)

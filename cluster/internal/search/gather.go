@@ -159,6 +159,7 @@ func (c *call) askOwner(node *topology.Node, q question, slots slotList) (parts 
 		return nil, command.ErrNoSeries
 	}
 	q.Slots = slots
+	q.Fold = q.Fold && node.FeatureLevel >= bus.FeatureLevel5
 	p, err := c.ask(node.ID, q)
 	if err != nil {
 		return nil, err

@@ -52,6 +52,7 @@ type question struct {
 	Groups    *uint64    `json:"groups,omitempty"`    // the digest of the key groups; nil from release 0.4.0
 	Window    *ft.Window `json:"window,omitempty"`    // of a cursor; release 0.4.0 ignores it
 	DB        int        `json:"db,omitempty"`        // of opSeries
+	Fold      bool       `json:"fold,omitempty"`      // see timeseries.Scope.Fold
 
 	args    [][]byte    // of the client's command
 	request *ft.Request // parsed from args, or nil

@@ -30,7 +30,7 @@ func seriesCommands(s *Service) []command.Command {
 }
 
 func isSeriesQuery(cmd *command.Command) bool {
-	return cmd.Group == command.TimeSeries && !cmd.HasKeys()
+	return cmd.Group == command.TimeSeries && cmd.Flags&command.WholeDB != 0
 }
 
 func (c *call) querySeries() error {
@@ -43,7 +43,7 @@ func (c *call) querySeries() error {
 	mark := c.out.Len()
 	err := c.withMemory(c.s.queries, func() error {
 		c.out.Truncate(mark)
-		parts, err := c.gather(nil, question{Op: opSeries, DB: c.in.DB, args: argv})
+		parts, err := c.gather(nil, question{Op: opSeries, DB: c.in.DB, Fold: true, args: argv})
 		if err != nil {
 			return err
 		}
@@ -74,6 +74,7 @@ func (c *call) answerSeries(q *question, sc ft.Scope, p *part) error {
 		return nil
 	}
 	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: c.txn, DB: q.DB, Now: sc.Now, Slots: sc.Slots, Open: q.Side != owner, Reserve: sc.Reserve}
+	scope.Fold = q.Fold
 	scope.Admit = func(key []byte) (bool, error) {
 		if query.ReadsValues() && c.user != nil && !c.user.MayRead(key) {
 			return false, timeseries.ErrHiddenKey

@@ -25,6 +25,8 @@ type Scope struct {
 	Slots *slot.Set
 	// Open says that the slots migrate key by key.
 	Open bool
+	// Fold says that the entry node can reduce the cells of a group; see group.go.
+	Fold bool
 	// Admit is called for each selected key. It reports whether to include the key, or ends the query with an error.
 	Admit func(key []byte) (bool, error)
 	// Reserve counts memory, or ends the query with an error.
@@ -58,12 +60,17 @@ type collector struct {
 	key      []byte
 	reader   series.Reader
 	result   []byte
-	reserved int // the capacity of result that has been counted
+	groups   map[string]*group // by the value of the label; nil unless the collector folds
+	reserved int               // the capacity of result that has been counted
 }
 
 // Collect returns the records of the series in a scope. A series that exists throughout has exactly one.
 func (q *Query) Collect(ctx context.Context, scope Scope) ([]byte, error) {
 	c := &collector{Query: q, Scope: scope, ctx: ctx, txn: cmp.Or(scope.Txn, new(store.Txn)), seen: map[string]struct{}{}}
+	// The entry node drops the second record of a key that has migrated meanwhile, which it could not do with a cell.
+	if c.Fold && !c.Open && c.reducer != series.NoAggregator {
+		c.groups = map[string]*group{}
+	}
 	if c.Txn != nil {
 		defer c.Txn.SetView(c.Txn.View())
 	}
@@ -75,7 +82,8 @@ func (q *Query) Collect(ctx context.Context, scope Scope) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return c.result, nil
+	err := c.appendGroups()
+	return c.result, err
 }
 
 // lock begins a hold that neither expires nor touches keys.
@@ -153,6 +161,10 @@ func (c *collector) collectKey(key string) error {
 	if admitted, err := c.Admit(c.key); !admitted {
 		return err
 	}
+	name, hasGroup := s.Labels.Get(c.groupBy)
+	if c.reducer != series.NoAggregator && !hasGroup {
+		return nil
+	}
 	long := c.kind == ranges && (s.Stored() > lockedSamples || c.rows.Empty)
 	sourceElsewhere := c.latest && s.HasSource && !c.txn.Holds(c.Store.Slot([]byte(s.Source)))
 	if (long || sourceElsewhere) && c.Txn == nil {
@@ -172,6 +184,9 @@ func (c *collector) collectKey(key string) error {
 	start := len(c.result)
 	c.result = appendPart(c.result, "")
 	err = c.appendRows(s, latest, hasLatest)
+	if c.groups != nil && err == nil {
+		err = c.fold(name, start+lengthBytes)
+	}
 	binary.LittleEndian.PutUint32(c.result[start:], uint32(len(c.result)-start-lengthBytes))
 	return cmp.Or(err, c.count())
 }

@@ -14,6 +14,8 @@ var module = command.Module{Name: "timeseries", Version: 80800}
 type Options struct {
 	// Defaults returns the settings of a new series. Any event loop calls it.
 	Defaults func() series.Settings
+	// Replicated, if set, is called when the stream of a primary has created a series. The caller holds stripes.
+	Replicated func()
 	// Slot is set in a cluster, where both series of a rule need one slot.
 	Slot func(key []byte) slot.Slot
 }
@@ -33,6 +35,7 @@ const (
 
 	reads   = command.RO | command.ReadsValue
 	updates = command.RW | command.ReadsValue | command.Update
+	changes = command.RW | command.Update // the reply shows no value
 	inserts = command.RW | command.Insert
 
 	retentionArgs = " [RETENTION period:int]"
@@ -74,7 +77,7 @@ func ruleCommand(c command.Command) command.Command {
 	return c
 }
 
-// Commands returns the commands that name their keys.
+// Commands returns all commands but the label queries.
 func Commands(o Options) []command.Command {
 	madd := entry("TS.MADD", -4, grow, "(key timestamp value:double)...", "any", o.madd, "As TS.ADD for each sample",
 		"Adds samples to existing time series.")
@@ -82,6 +85,9 @@ func Commands(o Options) []command.Command {
 	load := keyed(inserts, nil, entry("TS.LOADCHUNK", 3, grow, "key data", "OK", loadChunk, "O(N) for N samples of the chunk",
 		"Appends an encoded chunk to a time series. Only in Sextant."))
 	load.Doc.SysCmd = true
+	refresh := entry("TIMESERIES.REFRESHCLUSTER", -1, read|command.NoScript, "", "OK", func(c *command.Ctx) { c.Out.OK() }, "O(1)",
+		"Has no effect, because label queries always use the current topology.")
+	refresh.Dist.Place = dist.Entry
 	const changeArgs = "key amount:double [TIMESTAMP timestamp]" + settingsArgs
 	return []command.Command{
 		keyed(inserts, nil, entry("TS.CREATE", -2, grow|fast, "key"+settingsArgs, "OK", o.create, "O(1)", "Creates a time series.")),
@@ -90,9 +96,9 @@ func Commands(o Options) []command.Command {
 		keyed(inserts, always, entry("TS.ADD", -4, grow, "key timestamp value:double [ON_DUPLICATE override]"+settingsArgs, "int", o.add,
 			perRule, "Adds a sample to a time series, which it creates if necessary.")),
 		madd,
-		keyed(updates, always, entry("TS.INCRBY", -3, grow, changeArgs, "int", o.change(1, "ts.incrby"), perRule,
+		keyed(changes, always, entry("TS.INCRBY", -3, grow, changeArgs, "int", o.change(1, "ts.incrby"), perRule,
 			"Adds a sample whose value is the newest one plus an amount.")),
-		keyed(updates, always, entry("TS.DECRBY", -3, grow, changeArgs, "int", o.change(-1, "ts.decrby"), perRule,
+		keyed(changes, always, entry("TS.DECRBY", -3, grow, changeArgs, "int", o.change(-1, "ts.decrby"), perRule,
 			"Adds a sample whose value is the newest one minus an amount.")),
 		keyed(command.RW|command.Delete, always, entry("TS.DEL", 4, shrink, "key from to", "int", o.del, "O(C) for C chunks in the range",
 			"Deletes the samples between two times.")),
@@ -108,13 +114,14 @@ func Commands(o Options) []command.Command {
 		keyed(reads, withLatest, entry("TS.REVRANGE", -4, read, "key "+selectArgs+bucketArgs, "any", o.readRange(true), perSample,
 			"Returns or aggregates the samples between two times, newest first.")),
 		load,
+		refresh,
 	}
 }
 
 // QueryCommands returns the commands that select series by label. run must pass their calls to ParseQuery.
 func QueryCommands(run func(*command.Ctx)) []command.Command {
 	const (
-		rangeArgs = selectArgs + shownArgs + bucketArgs + " FILTER [filter...] [GROUPBY label REDUCE reducer]"
+		rangeArgs = selectArgs + shownArgs + bucketArgs + " [EXCLUDEEMPTY] FILTER [filter...] [GROUPBY label REDUCE reducer]"
 		perSeries = "O(N) for N series with the rarest of the labels"
 		perRow    = perSeries + ", plus their samples in the range"
 	)

@@ -2,7 +2,6 @@ package timeseries
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -36,7 +35,8 @@ type replyWriter struct {
 	*Query
 	w       *resp.Writer
 	reserve func(bytes int64) error
-	counted int // the length of w so far
+	counted int                 // the length of w so far
+	folded  map[string][]record // the records with cells, by group
 	err     error
 }
 
@@ -59,7 +59,7 @@ func (r *replyWriter) proceed() bool {
 
 // Write merges the results of Collect into the reply, in the order of the keys. After an error, w has a part of it.
 func (q *Query) Write(w *resp.Writer, results [][]byte, reserve func(bytes int64) error) error {
-	r := &replyWriter{Query: q, w: w, reserve: reserve, counted: w.Len()}
+	r := &replyWriter{Query: q, w: w, reserve: reserve, counted: w.Len(), folded: map[string][]record{}}
 	records := r.sorted(results)
 	switch {
 	case r.err != nil:
@@ -87,8 +87,16 @@ func (r *replyWriter) sorted(results [][]byte) (records []record) {
 			x.key, rest, _ = cutPart(rest)
 			x.labels, rest, _ = cutPart(rest)
 			x.rows, rest, ok = cutPart(rest)
-			if !ok || len(x.rows)%r.rowBytes() != 0 {
+			if x.hasCells() && ok && len(x.rows)%cellBytes == 0 {
+				r.folded[string(x.key)] = append(r.folded[string(x.key)], x)
+				r.add(2*int64(unsafe.Sizeof(x)) + int64(len(x.key)))
+				continue
+			}
+			if !ok || x.hasCells() || len(x.rows)%r.rowBytes() != 0 {
 				r.err = errRecords
+			}
+			if r.excludeEmpty && len(x.rows) == 0 {
+				continue
 			}
 			before := cap(records)
 			records = append(records, x)
@@ -183,10 +191,11 @@ func (r *replyWriter) writeGroups(records []record) {
 }
 
 func (r *replyWriter) writeGroup(name string, members []record) {
-	w, keys, size := r.w, make([]string, len(members)), 0
+	w, keys := r.w, make([]string, len(members))
 	for i, x := range members {
-		keys[i], size = string(x.key), size+len(x.rows)
+		keys[i] = string(x.key)
 	}
+	size := rowBytesOf(members) + rowBytesOf(r.folded[name])
 	if !r.add(int64(size)) {
 		return
 	}
@@ -205,46 +214,15 @@ func (r *replyWriter) writeGroup(name string, members []record) {
 		writeList(w, "reducers", r.reducer.String())
 		writeList(w, "sources", keys...)
 	}
-	rows := r.reduce(members, size/series.RawSampleBytes)
-	w.Array(len(rows))
-	for i := 0; i < len(rows) && r.proceed(); i++ {
-		writeRow(w, rows[i].Time, rows[i].Value)
+	rows, count := r.newReduction(members, r.folded[name]), 0
+	for range rows.all() {
+		count++
 	}
-}
-
-// reduce returns one sample for each time. The first rows of a group derive from the first rows of its members, so the shards
-// could apply COUNT.
-func (q *Query) reduce(members []record, total int) []series.Sample {
-	samples := make([]series.Sample, 0, total)
-	for _, x := range members {
-		for row := range slices.Chunk(x.rows, series.RawSampleBytes) {
-			samples = append(samples, series.RawSample(row))
+	w.Array(count)
+	for x := range rows.all() {
+		if !r.proceed() {
+			return
 		}
+		writeRow(w, x.time, x.Value(r.reducer))
 	}
-	slices.SortFunc(samples, func(a, b series.Sample) int {
-		if a.Time != b.Time {
-			return cmp.Compare(a.Time, b.Time)
-		}
-		return cmp.Compare(a.Value, b.Value) // the order of additions must not depend on the shards
-	})
-	rows := samples[:0]
-	for len(samples) > 0 {
-		var u series.Summary
-		time := samples[0].Time
-		for ; len(samples) > 0 && samples[0].Time == time; samples = samples[1:] {
-			u.Add(samples[0])
-		}
-		result := u.Value(q.reducer)
-		if q.reducer == series.Sum && !u.Has(series.Sum) {
-			result = math.NaN()
-		}
-		rows = append(rows, series.Sample{Time: time, Value: result})
-	}
-	if q.rows.Reverse {
-		slices.Reverse(rows)
-	}
-	if q.rows.Limit > 0 {
-		rows = rows[:min(int64(len(rows)), q.rows.Limit)]
-	}
-	return rows
 }

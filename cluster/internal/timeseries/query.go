@@ -17,6 +17,8 @@ type Query struct {
 	filter series.Filter
 	latest bool
 	rows   series.Query
+	// excludeEmpty omits the series without rows. The entry node applies it, so that it needs nothing of the shards.
+	excludeEmpty bool
 
 	allLabels bool
 	shown     []string // the names after SELECTED_LABELS
@@ -74,6 +76,7 @@ func (q *Query) parseSelection(args options) resp.Error {
 	if filter < 0 {
 		return tsdb + "missing FILTER argument"
 	}
+	q.excludeEmpty = args[:filter].has("EXCLUDEEMPTY")
 	switch err := q.parseShown(args); {
 	case err != "":
 		return err
@@ -93,6 +96,8 @@ func (q *Query) parseSelection(args options) resp.Error {
 	switch {
 	case slices.Contains([]series.Aggregator{series.NoAggregator, series.First, series.Last, series.TimeWeighted}, q.reducer):
 		return tsdb + "Invalid reducer type"
+	case q.excludeEmpty:
+		return tsdb + "EXCLUDEEMPTY is not allowed with GROUPBY"
 	case len(q.rows.Aggregators) > 1:
 		return tsdb + "GROUPBY is not allowed when multiple aggregators are specified"
 	}
@@ -100,7 +105,7 @@ func (q *Query) parseSelection(args options) resp.Error {
 }
 
 // endsShown are the keywords that end the names after SELECTED_LABELS.
-var endsShown = []string{"AGGREGATION", "ALIGN", "COUNT", "FILTER", "FILTER_BY_TS", "FILTER_BY_VALUE", "GROUPBY", "REDUCE"}
+var endsShown = []string{"AGGREGATION", "ALIGN", "COUNT", "EXCLUDEEMPTY", "FILTER", "FILTER_BY_TS", "FILTER_BY_VALUE", "GROUPBY", "REDUCE"}
 
 func (q *Query) parseShown(args options) resp.Error {
 	q.allLabels = args.has("WITHLABELS")

@@ -1,6 +1,7 @@
 package timeseries
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"math"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/value"
@@ -33,6 +35,24 @@ func seriesIn(e store.Entry, found bool) (*series.Series, resp.Error) {
 
 func decimal(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 
+// portable returns the word of a sample's value in a form that Redis accepts, and reports whether that is the word itself. Redis
+// follows the grammar of JSON, and so refuses .5, 5., +5 and 007.
+func portable(word []byte, f float64) (_ []byte, asTyped bool) {
+	digits := bytes.TrimPrefix(word, []byte("-"))
+	whole, fraction, hasPoint := bytes.Cut(digits, []byte("."))
+	leadingZero := len(whole) > 1 && whole[0] == '0'
+	if isDigits(whole) && !leadingZero && (!hasPoint || isDigits(fraction)) {
+		return word, true
+	} else if math.IsNaN(f) {
+		return []byte("nan"), false
+	}
+	return strconv.AppendFloat(nil, f, 'g', -1, 64), false
+}
+
+func isDigits(word []byte) bool {
+	return len(word) > 0 && !slices.ContainsFunc(word, func(b byte) bool { return b < '0' || b > '9' })
+}
+
 // newSeries parses the options for a new series.
 func (o Options) newSeries(key []byte, words options) (value.Object, resp.Error) {
 	labels, badLabels := words.labels()
@@ -43,9 +63,12 @@ func (o Options) newSeries(key []byte, words options) (value.Object, resp.Error)
 }
 
 // storeNew gives a new series its key.
-func storeNew(c *command.Ctx, key []byte, object value.Object) {
+func (o Options) storeNew(c *command.Ctx, key []byte, object value.Object) {
 	c.Txn.SetObject(key, object, store.NoExpire)
 	c.Created(key)
+	if o.Replicated != nil && c.Sess.Any(session.Primary) {
+		o.Replicated()
+	}
 	if c.Effects.Off {
 		return
 	}
@@ -71,7 +94,7 @@ func (o Options) create(c *command.Ctx) {
 		c.Fail(tsdb + "key already exists")
 		return
 	}
-	storeNew(c, key, object)
+	o.storeNew(c, key, object)
 	c.Notify(command.EventModule, "ts.create", key)
 	c.Out.OK()
 }
@@ -160,8 +183,11 @@ func (o Options) addSample(c *command.Ctx, a *addition, words [][]byte, verbatim
 		a.policy, verbatim = o.defaults().Policy, false
 	}
 	time, stored, err := o.apply(c, a)
-	if stored && (!verbatim || isNow(words[1])) && !c.Effects.Off {
-		c.PropagateAs([]byte("TS.ADD"), a.key, decimal(time), words[2], []byte("ON_DUPLICATE"), []byte(a.policy.String()))
+	if stored && !c.Effects.Off {
+		number, asTyped := portable(words[2], a.sample.Value)
+		if !verbatim || !asTyped || isNow(words[1]) {
+			c.PropagateAs([]byte("TS.ADD"), a.key, decimal(time), number, []byte("ON_DUPLICATE"), []byte(a.policy.String()))
+		}
 	}
 	if stored {
 		c.Notify(command.EventModule, "ts.add", a.key)
@@ -173,7 +199,7 @@ func (o Options) addSample(c *command.Ctx, a *addition, words [][]byte, verbatim
 func (o Options) createFor(c *command.Ctx, a *addition, words options) resp.Error {
 	object, err := o.newSeries(a.key, words)
 	if err == "" {
-		storeNew(c, a.key, object)
+		o.storeNew(c, a.key, object)
 		a.entry, _ = c.Txn.Lookup(a.key, store.NoTouch|store.NoStats)
 	}
 	return err

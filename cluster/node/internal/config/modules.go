@@ -38,6 +38,9 @@ func (c *Config) loadModule(v *Values, path string, args []string, in setting) e
 	}
 	for ; len(args) > 0; args = args[2:] {
 		name := strings.ToLower(args[0])
+		if directive, known := seriesArguments[name]; known && directive == "" {
+			continue
+		}
 		name = cmp.Or(bloomArguments[name], seriesArguments[name], name)
 		d := c.byName[name]
 		if d == nil || !strings.HasPrefix(name, "bf-") && !strings.HasPrefix(name, "cf-") && !strings.HasPrefix(name, "ts-") {

@@ -13,11 +13,12 @@ import (
 
 const seriesModules = `(?i)^(lib)?(redis)?timeseries([-.]|$)`
 
-// seriesArguments maps the arguments of the time series module to directives.
+// seriesArguments maps the arguments of the time series module to directives, or to "" if they have no effect.
 var seriesArguments = map[string]string{
 	"retention_policy": "ts-retention-policy", "duplicate_policy": "ts-duplicate-policy", "chunk_size_bytes": "ts-chunk-size-bytes",
 	"encoding": "ts-encoding", "chunk_type": "ts-encoding", "compaction_policy": "ts-compaction-policy", "num_threads": "ts-num-threads",
 	"ignore_max_time_diff": "ts-ignore-max-time-diff", "ignore_max_val_diff": "ts-ignore-max-val-diff",
+	"libmr_protocol": "ts-libmr-protocol", "oss_global_password": "",
 }
 
 // seriesDirective describes a directive with one word, whose initial value is that of series.DefaultSettings.
@@ -72,9 +73,24 @@ func seriesDirectives() []*directive {
 		integer("ts-num-threads", "", number, 1, 16, 3, fixed|unlisted|ignored,
 			func(v *Values) *int64 { return &v.SeriesThreads },
 			"Label queries need no threads of their own."),
+		text("ts-libmr-protocol", "", "INTERNAL", fixed|unlisted|ignored, nil, func(v *Values) *string { return &v.seriesProtocol },
+			"Label queries use the links between nodes."),
+		flag("ts-topology-events", "", true, fixed|unlisted|ignored, func(v *Values) *bool { return &v.seriesTopologyEvents },
+			"Label queries always use the current topology."),
 		text("ts-compaction-policy", "", "", mutable, refuseCompactionPolicy, func(v *Values) *string { return &v.SeriesCompactionPolicy },
 			"Must be empty. Redis creates rules and their destinations for each new time series from it."),
 	}
+}
+
+// SeriesDefaults returns the directives that decide what a new time series gets, with their values.
+func SeriesDefaults(c *Config) map[string]string {
+	defaults := map[string]string{}
+	for _, d := range seriesDirectives() {
+		if d.flags&ignored == 0 {
+			defaults[d.name] = c.Value(d.name)
+		}
+	}
+	return defaults
 }
 
 func refuseCompactionPolicy(policy string) error {

@@ -153,6 +153,8 @@ type Values struct {
 	Series                        series.Settings
 	SeriesThreads                 int64
 	SeriesCompactionPolicy        string
+	seriesProtocol                string
+	seriesTopologyEvents          bool
 	StreamIdmpDuration            int64
 	StreamIdmpMaxSize             int64
 	HLLSparseMaxBytes             int64
