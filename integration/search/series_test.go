@@ -212,6 +212,15 @@ func TestLoadedRulesAcrossSlotsAreReported(t *testing.T) {
 	m.check(n)
 }
 
+func TestIncrementsNeedNoReadPermission(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "--save", "").Start()
+	n.Must("ACL", "SETUSER", "writer", "+@all", "%W~m:*")
+	for _, name := range []string{"TS.INCRBY", "TS.DECRBY"} {
+		require.Equal(t, "OK", n.Do("ACL", "DRYRUN", "writer", name, "m:1", 1))
+	}
+}
+
 func TestLabelQueriesRespectKeyPermissionsAndDatabases(t *testing.T) {
 	t.Parallel()
 	_, endpoints := startShards(t, "--cluster-databases", "2")
@@ -249,4 +258,27 @@ func TestSeriesWaitForTheLastOldMember(t *testing.T) {
 	upgrade(c.Nodes[1])
 	upgrade(c.Nodes[2])
 	first.AwaitReply("1", "TS.ADD", "b", 1, 1)
+}
+
+func TestGroupsAndExcludeEmptyBesideOldShards(t *testing.T) {
+	t.Parallel()
+	c := proc.NewCluster(t, "--save", "")
+	c.Program = proc.ReleaseOf(t, "0.9.0")
+	c.StartNodes(3)
+	c.Create(0)
+	for _, n := range c.Nodes[:2] {
+		n.Program = proc.Binary()
+		n.Restart()
+		c.AwaitReady()
+	}
+	for _, n := range c.Nodes { // the others redirect
+		for i := range 30 {
+			n.Reply("TS.ADD", i, 1, i, "LABELS", "a", "b")
+		}
+		n.Reply("TS.ADD", "late", 2, 7, "LABELS", "a", "b")
+	}
+	for _, n := range c.Nodes {
+		require.Equal(t, "[[a=b [] [[1 435] [2 7]]]]", n.Do("TS.MRANGE", "-", "+", "FILTER", "a=b", "GROUPBY", "a", "REDUCE", "sum"))
+	}
+	require.Equal(t, "[[late [[a b]] [[2 7]]]]", c.Nodes[0].Do("TS.MRANGE", 2, "+", "SELECTED_LABELS", "a", "EXCLUDEEMPTY", "FILTER", "a=b"))
 }
