@@ -40,6 +40,8 @@ const (
 	syncEvery    = time.Second
 	delayedAfter = 2 * time.Second
 	retryAfter   = time.Second
+	// maxExtraPatience bounds what alwaysPatience adds to delayedAfter.
+	maxExtraPatience = 10 * time.Second
 	// quickSync is what a sync under always takes at most for event loops to make the next one themselves: less than
 	// waking another goroutine, and being woken by it, is worth.
 	quickSync = time.Millisecond
@@ -260,23 +262,29 @@ func (a *AOF) Written() int64 {
 	return a.written.Load()
 }
 
-// Overdue reports whether clients must be throttled: under everysec, a write has been postponed for more than two seconds, or under
-// always, replies have waited that long for one write or fsync. Under everysec, the fsync of a rotation does not count.
+// Overdue reports whether clients must be throttled. Under everysec, a write has been postponed for more than two seconds, and
+// the fsync of a rotation does not count. Under always, replies have waited for one write or fsync for longer than alwaysPatience.
 func (a *AOF) Overdue() bool {
 	s := a.writer.Load()
 	if s == nil {
 		return false
 	}
-	late := func(since int64) bool { return since != 0 && a.age()-since > int64(delayedAfter) }
-	lateWrite := late(s.pendingSince.Load())
-	if !lateWrite && !late(s.syncingSince.Load()) {
+	late := func(since int64, patience time.Duration) bool { return since != 0 && a.age()-since > int64(patience) }
+	writing, syncing := s.pendingSince.Load(), s.syncingSince.Load()
+	if !late(writing, delayedAfter) && !late(syncing, delayedAfter) {
 		return false
 	}
 	policy := a.o.Settings().Fsync
 	if policy == FsyncAlways {
-		return s.synced.Load().total < a.journal.Total()
+		patience := alwaysPatience(time.Duration(s.lastSyncTook.Load()))
+		return (late(writing, patience) || late(syncing, patience)) && s.synced.Load().total < a.journal.Total()
 	}
-	return policy == FsyncEverySec && lateWrite && a.Lag() > 0
+	return policy == FsyncEverySec && late(writing, delayedAfter) && a.Lag() > 0
+}
+
+// alwaysPatience grows with the duration of the last fsync, so that a disk that is slow but moving does not count as hung.
+func alwaysPatience(lastSync time.Duration) time.Duration {
+	return delayedAfter + min(2*lastSync, maxExtraPatience)
 }
 
 // age is a clock that never goes back and is above 0, in nanoseconds.

@@ -30,6 +30,7 @@ type session struct {
 	synced       atomic.Pointer[place] // everything before it is on disk; written under io
 	pendingSince atomic.Int64          // AOF.age of the oldest unwritten bytes, or 0; written under io
 	syncingSince atomic.Int64          // AOF.age at the start of the running fsync, or 0; written by its caller
+	lastSyncTook atomic.Int64          // a time.Duration; written by the same
 
 	// Journal totals, guarded by a.mu. An fsync failed for bytes before suspectTo; the base covers those
 	// before baseTo. See needsRewrite.
@@ -60,7 +61,6 @@ type session struct {
 	writeErr  error
 	syncErr   error
 	gather    gathering
-	syncTook  time.Duration // the last sync under always
 }
 
 // place is a journal position, as an offset and as a total.

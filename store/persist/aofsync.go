@@ -27,7 +27,7 @@ func (a *AOF) SyncNow() (again bool) {
 		return false
 	}
 	defer s.io.Unlock()
-	if !s.canWriteInline() || s.syncTook > quickSync || a.sleep.Load() > 0 {
+	if !s.canWriteInline() || time.Duration(s.lastSyncTook.Load()) > quickSync || a.sleep.Load() > 0 {
 		a.Commit()
 		return false
 	}
@@ -63,7 +63,6 @@ func (s *session) sync() (more bool) {
 		}
 		s.syncRecovered()
 		ended := a.o.Now()
-		s.syncTook = ended.Sub(now)
 		s.gather.synced(from.total, to.total, a.journal.Total(), now, ended)
 		s.markSynced(to)
 		select {
@@ -132,10 +131,13 @@ func (s *session) flush(sync bool) error {
 
 // syncLog syncs log, and shows Overdue how long that takes. A session runs one fsync at a time.
 func (s *session) syncLog(log *aof.Log) error {
-	s.syncingSince.Store(s.a.age())
-	defer s.a.wrote()
-	defer s.syncingSince.Store(0)
-	return log.Sync()
+	began := s.a.age()
+	s.syncingSince.Store(began)
+	err := log.Sync()
+	s.syncingSince.Store(0)
+	s.lastSyncTook.Store(s.a.age() - began)
+	s.a.wrote()
+	return err
 }
 
 // clean reports that nothing is to be synced.

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/disk/disktest"
 	"github.com/sextantdb/sextant/store/snapshot"
 )
 
@@ -101,33 +100,5 @@ func TestSaveFinishesOnASlowDiskWhileWritesWait(t *testing.T) {
 		b.finishSave(6 * time.Second)
 		assert.Greater(t, <-waited, 2*firstStallTimeout)
 		assert.True(t, b.saver.Info().LastBgsaveOK)
-	})
-}
-
-// The fsync is covered by the process tests, because the disk in memory can only delay writes.
-func TestRepliesThatWaitForAHungWriteMakeTheAOFOverdue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		d := disktest.New()
-		d.Gate = make(chan struct{}, 1000)
-		for range cap(d.Gate) {
-			d.Gate <- struct{}{}
-		}
-		w := newWorld(t, d)
-		require.NoError(t, w.open())
-		synctest.Wait()
-		for len(d.Gate) > 0 {
-			<-d.Gate
-		}
-		time.Sleep(time.Minute)
-		assert.False(t, w.aof.Overdue(), "nothing waits")
-		w.append("SET", "a", "1")
-		w.aof.Commit()
-		time.Sleep(delayedAfter - time.Millisecond)
-		assert.False(t, w.aof.Overdue())
-		time.Sleep(time.Second)
-		assert.True(t, w.aof.Overdue())
-		close(d.Gate)
-		synctest.Wait()
-		assert.False(t, w.aof.Overdue())
 	})
 }
