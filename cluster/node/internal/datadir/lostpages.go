@@ -34,6 +34,10 @@ type cachedFile interface {
 // RewriteLostPages must run before the AOF is loaded. After an unclean exit, it writes again what the incremental files have only in
 // the page cache.
 func (d *Dir) RewriteLostPages() error {
+	return d.repairIncrementalFiles(func(path string) (int64, error) { return withCachedFile(path, rewriteLostPages) })
+}
+
+func (d *Dir) repairIncrementalFiles(repair func(path string) (rewritten int64, _ error)) error {
 	v := d.settings()
 	proof := d.lastRun.read(v).Proof
 	if stamp, _ := d.stamp(v); proof != "" && proof != shard.ProofAlways && proof == stamp {
@@ -46,7 +50,7 @@ func (d *Dir) RewriteLostPages() error {
 			continue
 		}
 		path := dir.Path(e.Name())
-		rewritten, err := withCachedFile(path, rewriteLostPages)
+		rewritten, err := repair(path)
 		if err != nil {
 			return fmt.Errorf("a part of %s is only in memory after a disk error, and cannot be written: %w", path, err)
 		}

@@ -82,3 +82,24 @@ func TestIntactFileIsNotWritten(t *testing.T) {
 	require.NoError(t, err)
 	assert.Zero(t, rewritten)
 }
+
+func TestIncrementalFilesAreComparedOnlyAfterAnUncleanExit(t *testing.T) {
+	for _, always := range []bool{false, true} {
+		v := Settings{
+			Dir: "/", DBFilename: "dump.rdb", AppendDirname: "aofdir", AppendFilename: "a.aof", StateFile: "/nodes.conf",
+			AppendOnly: true, FsyncAlways: always,
+		}
+		s, _ := start(t, newCrashDisk(), v, &promises{kept: []generation{{}}, exports: []string{""}})
+		compared := func() (paths []string) {
+			s.must(s.repairIncrementalFiles(func(path string) (int64, error) {
+				paths = append(paths, path)
+				return 0, nil
+			}))
+			return paths
+		}
+		s.write()
+		assert.Equal(t, []string{"/aofdir/a.aof.1.incr.aof"}, compared())
+		s.shutDown()
+		assert.Empty(t, compared())
+	}
+}
