@@ -54,6 +54,7 @@ type holding struct {
 	feeds   int // connected replicas
 
 	crashed  bool // the event erased the memory, and the node could neither save it nor hand over
+	left     bool // a replica that has stopped cleanly, and so has left the in-sync set
 	paused   bool
 	isolated bool // on the far side of a partition
 
@@ -150,7 +151,7 @@ func (w *world) record(c *census) {
 				n.awaited = h.from // later writes may belong to its successor's term
 			}
 			h.awaited = n.awaited
-			if w.strict && c.complete(group) {
+			if w.strict && c.complete(group) && (!h.left || w.disk != noFiles) { // with files, the primary has saved what it holds
 				h.awaited = c.at
 			}
 		}

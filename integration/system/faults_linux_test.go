@@ -142,6 +142,7 @@ func (w *world) stop(nodes ...*node) {
 		w.within(w.recoveryLimit(), fmt.Sprint(nodes, " exit"), func() bool { return all(nodes, (*node).HasEnded) })
 		for _, n := range nodes {
 			n.AwaitExit()
+			c.of[n].left = c.of[n].replica
 		}
 		if w.disk != noFiles || len(nodes) != 1 || nodes[0].shard < 0 {
 			return w.disk != noFiles
