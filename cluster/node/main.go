@@ -147,6 +147,10 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 	if !process.CapMaxClients(cfg, log, reservedFiles(v)) {
 		return 1
 	}
+	if v.ClusterEndpointTLSPort != 0 && v.ClusterEndpointReaderPort != 0 {
+		log.Warning("WARNING: The endpoint uses TLS, but the reader port takes passwords and data in plain text. " +
+			"Replace cluster-endpoint-reader-port with cluster-endpoint-reader-tls-port.")
+	}
 	if w := process.ThisSystem().BacklogWarning(v.TCPBacklog); w != "" && v.Port != 0 {
 		log.Warning("WARNING: %s", w)
 	}
