@@ -106,3 +106,15 @@ func TestExcludeEmpty(t *testing.T) {
 	reply, _ := ask(t, st, "TS.MRANGE 1 + SELECTED_LABELS a EXCLUDEEMPTY FILTER a=b", false)
 	require.Equal(t, "*1 *3 $1 1 *1 *2 $1 a $1 b *1 *2 :1 +NaN", strings.Join(strings.Fields(reply), " "))
 }
+
+func TestSeriesOnBothSidesOfAMigrationCountsOnce(t *testing.T) {
+	st := fleet(t, 9, func(int) []series.Sample { return []series.Sample{{Time: 1, Value: 1}} })
+	q, _ := timeseries.ParseQuery(bytes.Fields([]byte("TS.MRANGE - + FILTER a=b GROUPBY a REDUCE sum")))
+	reserve := func(int64) error { return nil }
+	admit := func([]byte) (bool, error) { return true, nil }
+	side, err := q.Collect(t.Context(), timeseries.Scope{Store: st, Open: true, Fold: true, Admit: admit, Reserve: reserve})
+	require.NoError(t, err)
+	w := resp.NewWriter(nil, resp.RESP2)
+	require.NoError(t, q.Write(w, [][]byte{side, side}, reserve))
+	require.Contains(t, string(w.Bytes()), ":1\r\n+9\r\n")
+}
