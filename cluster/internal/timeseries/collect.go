@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"math"
 	"runtime"
+	"slices"
+	"sort"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
@@ -165,7 +167,8 @@ func (c *collector) collectKey(key string) error {
 	if c.reducer != series.NoAggregator && !hasGroup {
 		return nil
 	}
-	long := c.kind == ranges && (s.Stored() > lockedSamples || c.rows.Empty)
+	samples := c.samplesToDecode(s)
+	long := c.kind == ranges && (samples > lockedSamples || c.rows.Empty)
 	sourceElsewhere := c.latest && s.HasSource && !c.txn.Holds(c.Store.Slot([]byte(s.Source)))
 	if (long || sourceElsewhere) && c.Txn == nil {
 		clone := e.Object().Clone()
@@ -173,7 +176,7 @@ func (c *collector) collectKey(key string) error {
 		s = value.SeriesOf(clone)
 		c.unlock()
 		if long {
-			c.expect(s.Stored())
+			c.expect(samples)
 		}
 	}
 	latest, hasLatest, err := c.openBucket(s)
@@ -183,12 +186,28 @@ func (c *collector) collectKey(key string) error {
 	c.result = appendPart(appendPart(c.result, key), string(c.neededLabels(s.Labels)))
 	start := len(c.result)
 	c.result = appendPart(c.result, "")
+	c.work += samples
 	err = c.appendRows(s, latest, hasLatest)
 	if c.groups != nil && err == nil {
 		err = c.fold(name, start+lengthBytes)
 	}
 	binary.LittleEndian.PutUint32(c.result[start:], uint32(len(c.result)-start-lengthBytes))
 	return cmp.Or(err, c.count())
+}
+
+// samplesToDecode bounds the work for one series.
+func (q *Query) samplesToDecode(s *series.Series) (n int) {
+	if q.kind != ranges {
+		return 0
+	} else if q.rows.Empty || slices.Contains(q.rows.Aggregators, series.TimeWeighted) { // they also read outside the range
+		return s.Stored()
+	}
+	chunks := s.Chunks()
+	first := sort.Search(len(chunks), func(i int) bool { return chunks[i].Time >= q.rows.From })
+	for i := first; i < len(chunks) && chunks[i].First.Time <= q.rows.To; i++ {
+		n += int(chunks[i].Count)
+	}
+	return n
 }
 
 // openBucket returns the sample that LATEST adds. If s is a clone, it locks the stripe of the source.
@@ -239,7 +258,6 @@ func (c *collector) appendRows(s *series.Series, latest series.Sample, hasLatest
 	if c.kind != ranges {
 		return nil
 	}
-	c.work += s.Stored()
 	c.reader.Begin(s, &c.rows)
 	defer c.reader.Close()
 	if hasLatest {

@@ -14,7 +14,7 @@ import (
 )
 
 func TestOnlyALongQueryLeavesItsShortTurn(t *testing.T) {
-	for _, c := range []struct{ keys, samples, moves int }{{100, 10, 0}, {20_000, 1, 1}, {1, 300_000, 1}} {
+	for _, c := range []struct{ keys, samples, from, moves int }{{100, 10, 0, 0}, {20_000, 1, 0, 1}, {1, 300_000, 0, 1}, {1, 300_000, 299_000, 0}} {
 		st, err := store.New(store.Options{Databases: 1})
 		require.NoError(t, err)
 		t.Cleanup(st.Close)
@@ -29,7 +29,7 @@ func TestOnlyALongQueryLeavesItsShortTurn(t *testing.T) {
 			txn.SetObject([]byte(s.Key), object, store.NoExpire)
 		}
 		txn.End()
-		q, _ := timeseries.ParseQuery(bytes.Fields([]byte("TS.MRANGE - + FILTER a=b")))
+		q, _ := timeseries.ParseQuery(bytes.Fields(fmt.Appendf(nil, "TS.MRANGE %d + FILTER a=b", c.from)))
 		moves := 0
 		_, err = q.Collect(t.Context(), timeseries.Scope{
 			Store: st, Admit: func([]byte) (bool, error) { return true, nil }, Reserve: func(int64) error { return nil },
