@@ -90,6 +90,9 @@ func (w *worker) FeatureLevel() feature.Level {
 	return w.d.gates.Closed().Level()
 }
 
+// MixedReleases implements command.FeatureGate, which a released handler may assert.
+func (w *worker) MixedReleases() bool { return w.FeatureLevel() == 0 }
+
 // dependsOnRole reports whether a refusal may no longer apply when the current pause ends.
 func dependsOnRole(refusal resp.Error, gates Gate) bool {
 	return refusal.Code() == resp.Redirect || gates&GatePromoting != 0 && refusal == resp.ErrReadOnly
