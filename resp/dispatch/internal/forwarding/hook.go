@@ -176,7 +176,7 @@ func (h *Hook) ClientAddr() string {
 }
 
 // LoadsEvictable reports whether the running SCRIPT LOAD stands for the EVAL of an endpoint client.
-func (h *Hook) LoadsEvictable() bool { return h.IsLink() && string(h.link.addr) == LinkEvictable }
+func (h *Hook) LoadsEvictable() bool { return h.IsLink() && h.link.mark == markEvictable }
 
 // ClientName returns the name of the endpoint client that a link is serving. ok is false for other connections.
 func (h *Hook) ClientName() (name string, ok bool) {

@@ -27,6 +27,7 @@ type inboundLink struct {
 
 	origin     string       // see LinkFromNode
 	user       *acl.Account // named by the last context that named an existing one
+	mark       mark         // of the last context
 	addr       []byte       // of the endpoint client
 	name       []byte       // of the endpoint client
 	reader     bool         // see LinkFromReader
@@ -139,7 +140,7 @@ func (h *Hook) serveLink(p Path, argv [][]byte) {
 		out.Error(resp.ErrExecAbortBecause(k.err))
 	case k.err != "":
 		out.Error(k.err)
-	case h.context.Flags&LinkAsNode != 0 && string(k.addr) == LinkReport:
+	case h.context.Flags&LinkAsNode != 0 && k.mark == markReport:
 		out.Simple(k.node.Report())
 	case len(argv) == 2 && string(argv[0]) == linkVersionWord:
 		h.serveVersion(p, argv[1])
@@ -169,16 +170,17 @@ func (h *Hook) setLinkContext(p Path, word []byte) {
 		h.conn.Close(server.ErrProtocol)
 		return
 	}
-	switch string(addr) {
-	case LinkFromNode:
+	k.reader = k.mark == markFromReader
+	k.mark = markOf(addr)
+	switch k.mark {
+	case markFromNode:
 		k.origin = string(name)
-	case LinkForReads:
+	case markForReads:
 		h.anyCopy = true
 	}
 	if x.Flags&LinkChained == 0 {
 		h.declined, k.batchStart, k.batchNs, k.confined = false, outputEnd(h.conn), 0, false
 	}
-	k.reader = string(k.addr) == LinkFromReader
 	k.addr, k.name, k.queued, k.err = append(k.addr[:0], addr...), append(k.name[:0], name...), 0, ""
 	account, forClient := NodeAccount, x.Flags&LinkAsNode == 0
 	if forClient {
@@ -242,7 +244,7 @@ func (h *Hook) loadForLink(p Path, body []byte) {
 	h.sess.SetAccount(account)
 	h.context, h.declined = context, declined
 	if h.LoadsEvictable() { // the mark applies to one script
-		h.link.addr = h.link.addr[:0]
+		h.link.mark = markNone
 	}
 }
 

@@ -49,6 +49,34 @@ const (
 	LinkClosing resp.Error = "CLUSTERDOWN the node is shutting down"
 )
 
+// mark is the meaning of a context's Addr.
+type mark uint8
+
+const (
+	markNone mark = iota // the address of a client
+	markFromNode
+	markEvictable
+	markForReads
+	markFromReader
+	markReport
+)
+
+func markOf(addr []byte) mark {
+	switch string(addr) {
+	case LinkFromNode:
+		return markFromNode
+	case LinkEvictable:
+		return markEvictable
+	case LinkForReads:
+		return markForReads
+	case LinkFromReader:
+		return markFromReader
+	case LinkReport:
+		return markReport
+	}
+	return markNone
+}
+
 // LinkFlags qualify the requests that follow a LinkContext.
 type LinkFlags uint16
 
