@@ -151,4 +151,6 @@ const (
 	// and builds all replies together, so the size of the request must bound both the added data and the reply. The command may wake
 	// blocked clients only by adding to a list or a sorted set.
 	Batchable
+	// ExpiresAt marks a command whose second argument is the Unix time at which its key expires.
+	ExpiresAt
 )

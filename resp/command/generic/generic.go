@@ -124,12 +124,12 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "EXPIREAT", Since: "1.2.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key unix-time-seconds:time" + conditions, Reply: "int", Run: f.expireat, Keys: oneUpdate,
-			Dist: dist.Spec{Traits: dist.Batchable},
+			Dist: dist.Spec{Traits: dist.Batchable | dist.ExpiresAt},
 			Doc:  command.Doc{Summary: "Expires a key at a Unix time in seconds.", Complexity: "O(1)", History: since7},
 		},
 		{
 			Name: "PEXPIREAT", Since: "2.6.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key unix-time-milliseconds:time" + conditions, Reply: "int", Run: f.pexpireat, Keys: oneUpdate,
-			Dist: dist.Spec{Traits: dist.Batchable},
+			Dist: dist.Spec{Traits: dist.Batchable | dist.ExpiresAt},
 			Doc:  command.Doc{Summary: "Expires a key at a Unix time in milliseconds.", Complexity: "O(1)", History: since7},
 		},
 		{

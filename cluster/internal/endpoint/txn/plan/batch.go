@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
 	"github.com/sextantdb/sextant/resp/command"
@@ -46,7 +45,7 @@ func (c Command) mayExpireAtOnce() bool {
 		return false
 	}
 	n, _ := value.ParseInt(c.Argv[2])
-	return n <= 0 || strings.Contains(c.Cmd.Args, ":time")
+	return n <= 0 || c.Cmd.Dist.Has(dist.ExpiresAt)
 }
 
 // batchable applies dist.Batchable, except to a call whose options make it read the value, such as SET with GET.
