@@ -23,7 +23,7 @@ import (
 // readerKeys is the number of keys "k:N" that a readerCluster has. Each has the value N.
 const readerKeys = 300
 
-// reportDelay is ample time for a replica's state to reach the verdicts of an entry node. Each node takes one tick of 100 ms.
+// reportDelay is ample time for a replica's state to reach an entry node. Each node takes one tick of 100 ms.
 const reportDelay = 500 * time.Millisecond
 
 // readerCluster is a cluster whose nodes have a reader port.

@@ -67,7 +67,7 @@ func (l *loop) open(entry *dispatch.Entry) *conn {
 	l.e.Stats.Clients.Add(1)
 	c := &conn{loop: l, entry: entry, sess: entry.Session(), socket: entry.Conn(), replyMax: initialReplyMax}
 	if primary, ok := l.e.deps.Ports.primaryFor(c.socket); ok {
-		c.reader = &reader{ticket: l.e.monitor.tickets.Add(1), choices: map[*shardCopies]*choice{}, maxRun: maxQueued}
+		c.reader = &reader{serial: l.e.monitor.serials.Add(1), choices: map[*shardCopies]*choice{}, maxRun: maxQueued}
 		c.sess.ReaderOf = primary
 		l.e.Stats.Readers.Add(1)
 	}

@@ -24,8 +24,8 @@ const (
 	probesLast = time.Minute
 	// silenceLimit is how long a node may owe a message on the bus before its reads go to another copy.
 	silenceLimit = time.Second
-	// verdictsLast bounds the use of old verdicts, as after a pause of this process.
-	verdictsLast = 2 * time.Second
+	// fitnessLasts bounds the use of an old fitnessTable, as after a pause of this process.
+	fitnessLasts = 2 * time.Second
 )
 
 // Data is the node's own copy of its shard. Any goroutine may call the methods.
@@ -42,9 +42,9 @@ type Data interface {
 
 // monitor is the node's knowledge about copies. Any goroutine may use it.
 type monitor struct {
-	verdicts atomic.Pointer[verdicts]    // nil without a reader port
-	served   atomic.Pointer[servedSlots] // nil unless this node is a ready replica; written under mu
-	tickets  atomic.Uint32               // counts the clients of the reader port
+	fitness atomic.Pointer[fitnessTable] // nil without a reader port
+	served  atomic.Pointer[servedSlots]  // nil unless this node is a ready replica; written under mu
+	serials atomic.Uint32                // counts the clients of the reader port
 
 	mu struct {
 		sync.Mutex
@@ -54,15 +54,15 @@ type monitor struct {
 		ready       bool   // the last result of Data.Ready
 		groups      uint32 // the epoch for which proof holds
 		slotVersion uint64
-		tickets     uint32 // at the last tick
+		serials     uint32 // at the last tick
 		tickAt      time.Duration
 		busyUntil   time.Duration // probes are frequent
 		wantedUntil time.Duration // another node is interested in this copy
 	}
 }
 
-type verdicts struct {
-	byNode map[bus.NodeID]copies.Verdict
+type fitnessTable struct {
+	byNode map[bus.NodeID]copies.Fitness
 	until  time.Duration
 }
 
@@ -144,7 +144,7 @@ func (m *monitor) replicaReportLocked(now time.Duration) copies.Report {
 	return copies.Report{}
 }
 
-// Tick renews the probes and the verdicts. One goroutine calls it ten times a second, after Start.
+// Tick renews the probes and the fitnessTable. One goroutine calls it ten times a second, after Start.
 func (e *Endpoint) Tick() {
 	m, v, now := &e.monitor, e.deps.View(), monotonicNow()
 	m.mu.Lock()
@@ -180,13 +180,16 @@ func (e *Endpoint) Tick() {
 
 func (e *Endpoint) sendProbesLocked(v *topology.View, now time.Duration, proves bool) {
 	m := &e.monitor
-	tickets := m.tickets.Load()
-	if e.Stats.Readers.Load() > 0 || tickets != m.mu.tickets || v.SlotVer != m.mu.slotVersion {
-		m.mu.busyUntil, m.mu.tickets, m.mu.slotVersion = now+probesLast, tickets, v.SlotVer
+	serials := m.serials.Load()
+	if e.Stats.Readers.Load() > 0 || serials != m.mu.serials || v.SlotVer != m.mu.slotVersion {
+		m.mu.busyUntil = now + probesLast
+		m.mu.serials = serials
+		m.mu.slotVersion = v.SlotVer
 	}
 	probes := make(map[bus.NodeID]*probeState, len(m.mu.probes))
 	for i := range v.Nodes {
-		n, asksPrimary := &v.Nodes[i], proves && i == v.Primary
+		n := &v.Nodes[i]
+		asksPrimary := proves && i == v.Primary
 		if n.Myself || n.Handshake || n.Witness || !asksPrimary && !e.deps.Ports.HasReader() {
 			continue
 		}
@@ -259,5 +262,5 @@ func (e *Endpoint) judgeLocked(v *topology.View, now time.Duration) {
 		}
 		return disconnected || silence >= silenceLimit
 	}
-	m.verdicts.Store(&verdicts{m.mu.table.Judge(v, silent, now), now + verdictsLast})
+	m.fitness.Store(&fitnessTable{m.mu.table.Judge(v, silent, now), now + fitnessLasts})
 }

@@ -16,12 +16,12 @@ import (
 // This file sends the reads of the reader port's clients to the copy that package copies chooses. They take the lanes for readers,
 // which carry nothing else and can therefore be closed at any time.
 
-// avoidFor is how long a loop avoids a node that could not take a read. By then the monitor has a verdict.
+// avoidFor is how long a loop avoids a node that could not take a read. By then the monitor has judged it.
 const avoidFor = 500 * time.Millisecond
 
 // reader is the state of a client of the reader port. Owned by its loop.
 type reader struct {
-	ticket  uint32
+	serial  uint32
 	choices map[*shardCopies]*choice
 	last    *choice        // saves a lookup in choices
 	doubted []*shardCopies // whose replica has declined a request that is still queued
@@ -41,13 +41,13 @@ type shardCopies struct {
 	all   []copies.Copy // parallel to peers
 }
 
-// copyTable is a loop's version of the monitor's verdicts. Owned by the loop.
+// copyTable is a loop's version of the monitor's fitnessTable. Owned by the loop.
 type copyTable struct {
 	shards map[bus.ShardID]*shardCopies
-	source *verdicts
+	source *fitnessTable
 	round  uint64 // counts the updates
 	until  int64  // when the next update is due; 0 for at once
-	stale  bool   // the verdicts have expired
+	stale  bool   // the source has expired
 }
 
 // readsCopies reports whether the client's plain reads may go to replicas now.
@@ -69,8 +69,9 @@ func (c *conn) target(s slot.Slot, anyCopy bool) *peer {
 	}
 	chosen := c.reader.choiceFor(shard)
 	if chosen.round != l.copies.round {
-		i := copies.Choose(shard.all, slices.Index(shard.peers, chosen.peer), c.reader.ticket)
-		chosen.round, chosen.peer = l.copies.round, nil
+		i := copies.Choose(shard.all, slices.Index(shard.peers, chosen.peer), c.reader.serial)
+		chosen.round = l.copies.round
+		chosen.peer = nil
 		if i != copies.None {
 			chosen.peer = shard.peers[i]
 		}
@@ -94,17 +95,21 @@ func (r *reader) choiceFor(shard *shardCopies) *choice {
 }
 
 func (l *loop) refreshCopies() {
-	if l.events.Mono >= l.copies.until || l.copies.source != l.e.monitor.verdicts.Load() {
+	if l.events.Mono >= l.copies.until || l.copies.source != l.e.monitor.fitness.Load() {
 		l.updateCopies()
 	}
 }
 
 func (l *loop) updateCopies() {
-	t, now, current := &l.copies, l.now(), l.e.monitor.verdicts.Load()
-	t.round, t.until, t.stale = t.round+1, l.events.Mono+int64(tickEvery), current == nil || now > current.until
+	t := &l.copies
+	now := l.now()
+	current := l.e.monitor.fitness.Load()
+	t.round++
+	t.until = l.events.Mono + int64(tickEvery)
 	t.source = current
+	t.stale = current == nil || now > current.until
 	if t.stale {
-		current = new(verdicts)
+		current = new(fitnessTable)
 	}
 	shards := make(map[bus.ShardID]*shardCopies, len(t.shards))
 	for _, p := range l.byIndex {
@@ -114,11 +119,14 @@ func (l *loop) updateCopies() {
 			if shard == nil {
 				shard = new(shardCopies)
 			}
-			shard.peers, shard.all, shards[n.Shard] = shard.peers[:0], shard.all[:0], shard
+			shard.peers, shard.all = shard.peers[:0], shard.all[:0]
+			shards[n.Shard] = shard
 		}
-		verdict := current.byNode[n.ID]
-		fitSince := max(verdict.FitSince, p.avoidUntil)
-		p.shard, p.fit, p.silent = shards[n.Shard], verdict.Fit && now >= p.avoidUntil, verdict.Silent
+		fitness := current.byNode[n.ID]
+		fitSince := max(fitness.FitSince, p.avoidUntil)
+		p.shard = shards[n.Shard]
+		p.fit = fitness.Fit && now >= p.avoidUntil
+		p.silent = fitness.Silent
 		if n.Witness || n.Handshake || n.Role == topology.RolePrimary && n.SlotCount == 0 {
 			continue
 		}
@@ -147,7 +155,8 @@ func (c *conn) reroute(from *peer, reason resp.Error) bool {
 	l.refreshCopies()
 	switch {
 	case unavailable(reason):
-		from.avoidUntil, l.copies.until = l.now()+avoidFor, 0
+		from.avoidUntil = l.now() + avoidFor
+		l.copies.until = 0
 		return true
 	case from.node.Role == topology.RolePrimary || reason == dispatch.LinkSkipped || reason == dispatch.LinkMustWait || reason.Code() == "ERR":
 		return false

@@ -36,15 +36,15 @@ func (c Copy) rank() int {
 	return rank
 }
 
-// Choose returns the index of the copy that a connection reads from. current is its previous result, or None. ticket is the
-// connection's serial number, which spreads connections over equal copies. If no copy is fit, the result is None, and the
+// Choose returns the index of the copy that a connection reads from. current is its previous result, or None. serial is the
+// connection's number, which spreads connections over equal copies. If no copy is fit, the result is None, and the
 // connection must wait for the primary.
-func Choose(all []Copy, current int, ticket uint32) int {
+func Choose(all []Copy, current int, serial uint32) int {
 	if current == None || !all[current].Fit {
-		best, _ := pick(all, ticket, 0)
+		best, _ := pick(all, serial, 0)
 		return best
 	}
-	best, home := pick(all, ticket, ReturnAfter)
+	best, home := pick(all, serial, ReturnAfter)
 	if best == None {
 		return current
 	}
@@ -54,9 +54,9 @@ func Choose(all []Copy, current int, ticket uint32) int {
 	return current
 }
 
-// pick returns a copy of the best rank among those that have been fit for at least fitFor. home says that the ticket would also get
+// pick returns a copy of the best rank among those that have been fit for at least fitFor. home says that this serial number would also get
 // that copy if all copies of the rank were fit.
-func pick(all []Copy, ticket uint32, fitFor time.Duration) (best int, home bool) {
+func pick(all []Copy, serial uint32, fitFor time.Duration) (best int, home bool) {
 	eligible := func(c Copy) bool { return c.Fit && c.FitFor >= fitFor }
 	best = None
 	for i, c := range all {
@@ -78,8 +78,8 @@ func pick(all []Copy, ticket uint32, fitFor time.Duration) (best int, home bool)
 		}
 	}
 	n := uint32(len(equals))
-	if i := equals[ticket%n]; eligible(all[i]) {
+	if i := equals[serial%n]; eligible(all[i]) {
 		return i, true
 	}
-	return usable[ticket/n%uint32(len(usable))], false
+	return usable[serial/n%uint32(len(usable))], false
 }

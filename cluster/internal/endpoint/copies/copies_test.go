@@ -24,8 +24,8 @@ func TestChooseFollowsTheOrderOfPreference(t *testing.T) {
 func TestConnectionsSpreadOverEqualCopies(t *testing.T) {
 	all := []Copy{{Primary: true, Fit: true}, {Fit: true}, {Fit: true}, {Fit: true}}
 	spread := func() (counts [4]int) {
-		for ticket := range uint32(60) {
-			counts[Choose(all, None, ticket)]++
+		for serial := range uint32(60) {
+			counts[Choose(all, None, serial)]++
 		}
 		return counts
 	}
@@ -35,7 +35,7 @@ func TestConnectionsSpreadOverEqualCopies(t *testing.T) {
 }
 
 func TestConnectionKeepsItsCopyUntilAPreferredOneHasBeenFitForAMinute(t *testing.T) {
-	for name, preferred := range map[string]Copy{"own": {Own: true}, "equal, and the ticket's": {}} {
+	for name, preferred := range map[string]Copy{"own": {Own: true}, "equal, and the serial's": {}} {
 		all := []Copy{preferred, {Fit: true, FitFor: time.Hour}}
 		require.Equal(t, 1, Choose(all, 0, 0), name)
 		all[0].Fit, all[0].FitFor = true, ReturnAfter-time.Second
@@ -128,8 +128,8 @@ func TestLagCountsOnlyWhileThePrimaryIsAlive(t *testing.T) {
 	var table Table
 	var dead bus.NodeID
 	fit := func(now time.Duration) [3]bool {
-		verdicts := table.Judge(v, func(n *topology.Node) bool { return n.ID == dead }, now)
-		return [3]bool{verdicts[primary].Fit, verdicts[near].Fit, verdicts[far].Fit}
+		byNode := table.Judge(v, func(n *topology.Node) bool { return n.ID == dead }, now)
+		return [3]bool{byNode[primary].Fit, byNode[near].Fit, byNode[far].Fit}
 	}
 	now := time.Hour
 	assert.Equal(t, [3]bool{true, false, false}, fit(now), "no reports")

@@ -22,8 +22,8 @@ type record struct {
 	fitSince  time.Duration // 0 while it is not fit
 }
 
-// Verdict is the judgement of one node.
-type Verdict struct {
+// Fitness says whether a node can serve readers.
+type Fitness struct {
 	Fit      bool
 	FitSince time.Duration
 	// Silent says that the node will not answer the reads that it has been sent.
@@ -58,35 +58,39 @@ func (t *Table) Paused(v *topology.View, d time.Duration) {
 	}
 }
 
-// Judge returns a verdict for each node of v. A replica's lag is measured against the most current copy of its shard, so it stops
+// Judge returns the fitness of each node of v. A replica's lag is measured against the most current copy of its shard, so it stops
 // growing when the primary dies.
-func (t *Table) Judge(v *topology.View, silent func(*topology.Node) bool, now time.Duration) map[bus.NodeID]Verdict {
-	verdicts, newest := make(map[bus.NodeID]Verdict, len(v.Nodes)), map[bus.ShardID]time.Duration{}
+func (t *Table) Judge(v *topology.View, silent func(*topology.Node) bool, now time.Duration) map[bus.NodeID]Fitness {
+	byNode := make(map[bus.NodeID]Fitness, len(v.Nodes))
+	newest := map[bus.ShardID]time.Duration{}
 	for i := range v.Nodes {
 		node := &v.Nodes[i]
-		at, gone := t.record(node.ID).currentAt, !node.Myself && (node.Health != topology.Online || silent(node))
+		at := t.record(node.ID).currentAt
+		gone := !node.Myself && (node.Health != topology.Online || silent(node))
 		if at == 0 && node.Role == topology.RolePrimary && !gone {
 			at = now
 		}
-		verdicts[node.ID], newest[node.Shard] = Verdict{Silent: gone}, max(newest[node.Shard], at)
+		byNode[node.ID] = Fitness{Silent: gone}
+		newest[node.Shard] = max(newest[node.Shard], at)
 	}
 	for i := range v.Nodes {
 		node := &v.Nodes[i]
-		n, verdict := t.record(node.ID), verdicts[node.ID]
+		n := t.record(node.ID)
+		fitness := byNode[node.ID]
 		recent := node.Role == topology.RolePrimary || n.currentAt != 0 && newest[node.Shard]-n.currentAt <= MaxLag
-		verdict.Fit = recent && !n.unready && !verdict.Silent && !node.Leaving
-		if !verdict.Fit {
+		fitness.Fit = recent && !n.unready && !fitness.Silent && !node.Leaving
+		if !fitness.Fit {
 			n.fitSince = 0
 		} else if n.fitSince == 0 {
 			n.fitSince = now
 		}
-		verdict.FitSince = n.fitSince
-		verdicts[node.ID] = verdict
+		fitness.FitSince = n.fitSince
+		byNode[node.ID] = fitness
 	}
 	for id := range t.nodes {
-		if _, member := verdicts[id]; !member {
+		if _, member := byNode[id]; !member {
 			delete(t.nodes, id)
 		}
 	}
-	return verdicts
+	return byNode
 }
