@@ -170,6 +170,8 @@ func TestReaderPort(t *testing.T) {
 			} {
 				assert.Regexp(t, "^-READONLY ", r.Do(call...), call)
 			}
+			assert.Regexp(t, "^READONLY ", r.Do("EVAL", "return redis.pcall('DEL', KEYS[1]).err", 1, "k:2"))
+			assert.Regexp(t, "^-ERR Write", c.endpoints[n].Do("EVAL_RO", set, 2, "k:2", "k:0"))
 			replies := r.Send([]string{"MULTI"}, []string{"SET", "k:2", "x"}, []string{"EXEC"})
 			assert.Equal(t, "-"+string(resp.ErrReadOnly), proc.Text(replies[1]))
 			assert.Contains(t, proc.Text(replies[2]), "EXECABORT")
@@ -298,7 +300,7 @@ func TestReaderPortBesideAnEarlierRelease(t *testing.T) {
 	c.awaitServed(entry, served{local: 1, primary: 1}, "MGET", "k:2", "k:0")
 	c.awaitServed(upgraded, served{primary: 2}, "MGET", "k:2", "k:0")
 	assert.Equal(t, "0", c.readers[entry].Do("EVAL", "return redis.call('GET', KEYS[1])", 1, "k:0"))
-	assert.Regexp(t, "^-READONLY ", c.readers[entry].Do("EVAL", "return redis.call('DEL', KEYS[1])", 1, "k:0"))
+	assert.Contains(t, c.readers[entry].Do("EVAL", "return redis.call('DEL', KEYS[1])", 1, "k:0"), "-"+string(resp.ErrScriptWrite))
 	replies := c.readers[entry].Send([]string{"WATCH", "k:0"}, []string{"MULTI"}, []string{"GET", "k:0"}, []string{"EXEC"})
 	assert.Equal(t, "[0]", proc.Text(replies[3]))
 	for _, n := range old {

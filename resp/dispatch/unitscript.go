@@ -40,6 +40,9 @@ func (x *Executor) Sandbox(account *acl.Account, intercept func(db int, cmd *com
 // In the sandbox, it runs as it would above maxmemory.
 func (x *Executor) AssumeFull(on bool) { x.script.Full = on }
 
+// ServeReader says whether the client is connected to a reader port, so that a script's write gets the error of a replica.
+func (x *Executor) ServeReader(on bool) { x.script.Reader = on }
+
 // TimedOut reports whether the last Call was a script that reached its time limit.
 func (x *Executor) TimedOut() bool { return x.script.Stopped }
 

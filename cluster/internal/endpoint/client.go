@@ -134,6 +134,9 @@ func (c *Client) User() string { return c.context.User }
 // Login says how this node admitted the client's user when the request began.
 func (c *Client) Login() dispatch.Login { return c.context.Login }
 
+// IsReader reports whether the client is connected to the reader port.
+func (c *Client) IsReader() bool { return c.primary.IsValid() }
+
 // ID is the client's CLIENT ID.
 func (c *Client) ID() int64 { return c.conn.sess.ID }
 

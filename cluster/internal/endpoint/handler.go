@@ -200,8 +200,6 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	} else if c.loop.drain.begun && bytes.Equal(reply, errorReply(resp.ErrUnblocked)) {
 		c.hangUp()
 		return
-	} else if !t.silent && c.reader != nil {
-		write(c.socket, withReplicaErrors(reply, t.unit.Multi))
 	} else if !t.silent {
 		write(c.socket, reply)
 	}

@@ -75,7 +75,7 @@ var offsetLine = regexp.MustCompile(`(?m)^master_repl_offset:(\d+)`)
 
 // PresentInfo turns the text of StandaloneInfo into that of a replica with a working link if the client is on the reader port.
 func (c *Client) PresentInfo(info string) string {
-	if !c.primary.IsValid() {
+	if !c.IsReader() {
 		return info
 	}
 	offset := "0"

@@ -446,9 +446,6 @@ func (c *conn) noteReply(size int) { c.replyMax = max(size, c.replyMax-c.replyMa
 func (c *conn) answer(r *request, res result) {
 	c.endTurn()
 	reply := res.reply
-	if c.reader != nil {
-		reply = withReplicaErrors(reply, r.flags&dispatch.LinkMulti != 0)
-	}
 	r.done = true
 	switch {
 	case r.silent:

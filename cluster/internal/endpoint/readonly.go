@@ -1,7 +1,6 @@
 package endpoint
 
 import (
-	"bytes"
 	"net"
 	"net/netip"
 	"slices"
@@ -15,7 +14,7 @@ import (
 
 // This file makes the reader port read-only. The entry node protects the data alone, because a request may run on a primary or on an
 // earlier release: it refuses writes, and sends scripts in their read-only form. That form still permits calls such as CLUSTER FORGET,
-// which the receiver refuses; see link.writeContextFor.
+// which the receiver refuses. The receiver also words a script's errors as a replica does; see link.writeContextFor.
 
 // Ports are the ports on which the node takes clients, 0 for none.
 type Ports struct {
@@ -104,34 +103,4 @@ func (p *plan) readOnly(cmd *command.Command, argv [][]byte) (*command.Command, 
 		return cmd, argv
 	}
 	return p.readOnlyForm, append([][]byte{[]byte(p.readOnlyForm.Name)}, argv[1:]...)
-}
-
-// replicaErrors pairs the errors of a script's read-only form with those that a replica gives to its ordinary form.
-var replicaErrors = [][2]resp.Error{{resp.ErrScriptWrite, resp.ErrReadOnly}, {resp.ErrScriptWriteRO, resp.ErrScriptReadOnly}}
-
-// withReplicaErrors applies replicaErrors to a reply, or to the elements of a transaction's reply.
-func withReplicaErrors(reply []byte, multi bool) []byte {
-	if multi && len(reply) > 0 && reply[0] == byte(resp.KindArray) && bytes.Contains(reply, []byte("\r\n-ERR ")) {
-		at := bytes.IndexByte(reply, '\n') + 1
-		out := slices.Clone(reply[:at])
-		for at < len(reply) {
-			var scanner replyScanner
-			n, complete, _ := scanner.scan(reply[at:])
-			if !complete { // the reply came in several pieces
-				return append(out, reply[at:]...)
-			}
-			out = append(out, withReplicaErrors(reply[at:at+n], false)...)
-			at += n
-		}
-		return out
-	}
-	if len(reply) == 0 || reply[0] != byte(resp.KindError) {
-		return reply
-	}
-	for _, pair := range replicaErrors {
-		if rest, ok := bytes.CutPrefix(reply[1:], []byte(pair[0])); ok {
-			return append([]byte("-"+pair[1]), rest...)
-		}
-	}
-	return reply
 }

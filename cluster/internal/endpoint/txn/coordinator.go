@@ -34,8 +34,8 @@ type Unit struct {
 	// Watched, Grows, Operands and Checks are distributed to the shards' locks by slot; see Lock.
 	Watched, Grows   []slot.Slot
 	Operands, Checks []Op
-	// Full is copied to Lock.Full for every shard.
-	Full bool
+	// Full and Reader are copied to the Lock of every shard.
+	Full, Reader bool
 	// Admit lists commands that are added to Lock.Checks for every shard.
 	Admit []Call
 	// Scripts go to every shard.
@@ -249,6 +249,7 @@ func (c *Coordinator) partOf(s slot.Slot) *part {
 	if i < 0 {
 		lock := Lock{Checks: slices.Clip(c.unit.Admit), Scripts: c.unit.Scripts, User: c.unit.User, Login: c.unit.Login, Proto: c.unit.Proto}
 		lock.Full = c.unit.Full
+		lock.Reader = c.unit.Reader
 		lock.Slots = make([]slot.Slot, 0, min(len(c.unit.Ops), 64))
 		i, c.parts = len(c.parts), append(c.parts, &part{Owner: owner, lock: lock})
 	}

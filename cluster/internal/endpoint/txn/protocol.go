@@ -53,6 +53,8 @@ type ScriptEnv struct {
 	// Permissions are the ACL rules of User, or empty if the user may do everything.
 	User        []byte `json:"user"`
 	Permissions []byte `json:"permissions,omitempty"`
+	// Reader is Lock.Reader. It is not stored, because it affects only a reply.
+	Reader bool `json:"-"`
 }
 
 // size returns the bytes in e, which may be nil.
@@ -131,6 +133,8 @@ type Lock struct {
 	// Full admits a script among the Checks even if the shard is out of memory. The entry node then runs the script on
 	// copies of its keys, with the restrictions of a server that is out of memory.
 	Full bool
+	// Reader says that the client is connected to a reader port.
+	Reader bool
 	// Scripts are the scripts of EVALSHA calls that the entry node knows.
 	Scripts [][]byte
 	Limits  Limits

@@ -183,7 +183,7 @@ func (h crossSlotHandler) adviseGroup(r *plan.Request, took time.Duration, err e
 }
 
 func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
-	r := &crossshard.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Login: c.Login(), Proto: c.Proto()}, Client: c}
+	r := &crossshard.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Login: c.Login(), Proto: c.Proto(), Reader: c.IsReader()}, Client: c}
 	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
 	r.Caller = scriptCaller{h.census, h.users, r.User}
 	r.Advise = h.advisor.AdviseScript

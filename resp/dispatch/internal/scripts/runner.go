@@ -238,7 +238,7 @@ func (s *Runner) refuseRun(r command.ScriptRules, gates gate.Set, oom bool) resp
 		switch err := s.in.Gates.RefuseWrite(gates); {
 		case err == resp.ErrStandby:
 			return err
-		case err == resp.ErrReadOnly:
+		case err == resp.ErrReadOnly || s.forReader():
 			return resp.ErrScriptReadOnly
 		case gates&gate.Disk != 0:
 			return scriptMisconf(err)
@@ -348,7 +348,7 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 		return err
 	}
 	if s.readOnly && flags&(command.Write|command.MayReplicate) != 0 || s.caller.Reader && changesNode(cmd, argv) {
-		return resp.ErrScriptWrite
+		return s.errReadOnly()
 	}
 	if flags&command.Write != 0 && !s.dirty {
 		if err := s.in.Gates.RefuseWrite(gates); err != "" {
@@ -385,6 +385,18 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 		s.dirty = true
 	}
 	return ""
+}
+
+// forReader reports whether the script's client is connected to a reader port.
+func (s *Runner) forReader() bool { return s.caller.Reader || s.unit != nil && s.unit.Reader }
+
+// errReadOnly refuses a write of a read-only script. An entry node sends all scripts of a reader in that form, but the reader expects
+// the error of a replica.
+func (s *Runner) errReadOnly() resp.Error {
+	if s.forReader() {
+		return resp.ErrReadOnly
+	}
+	return resp.ErrScriptWrite
 }
 
 // changesNode reports whether a call changes the node or the cluster, as CLUSTER FORGET and SLOWLOG RESET do. Redis permits these

@@ -15,6 +15,7 @@ type Transaction struct {
 	Stopped bool   // the running command is a script that has reached its time limit
 	Stops   uint   // the number of earlier such scripts in the transaction
 	Full    bool   // scripts run as they would above maxmemory
+	Reader  bool   // the client is connected to a reader port
 
 	// Intercept is set in a private store with one stripe, where scripts may use any slot. It sees each admitted call, and returns
 	// the reply, or nil to let the call run.
@@ -54,8 +55,8 @@ func (s *Runner) confineToUnit(cmd *command.Command, argv [][]byte) resp.Error {
 	if s.unit.Intercept != nil {
 		return ""
 	}
-	if s.rules.ReadOnlyCall && changesNode(cmd, argv) { // the unit does not say whether it comes from a reader port
-		return resp.ErrScriptWrite
+	if s.rules.ReadOnlyCall && changesNode(cmd, argv) { // an entry node of release 0.9.0 does not set Reader
+		return s.errReadOnly()
 	}
 	if cmd.Flags&command.WholeDB != 0 {
 		return s.outsideKeyspace(cmd, argv)

@@ -37,6 +37,7 @@ func (t *term) pinScripts(l *txn.Lock) (env *txn.ScriptEnv) {
 		if needsEnv && env == nil {
 			env = &txn.ScriptEnv{
 				Scripts: map[string][]byte{}, Libraries: map[string][]byte{}, User: []byte(l.User), Permissions: []byte(t.exec.Permissions()),
+				Reader: l.Reader,
 			}
 			sent = byDigests(l.Scripts)
 		}
@@ -87,6 +88,7 @@ func (t *term) begin(nowMs int64, slots []slot.Slot, calls []txn.Call, env *txn.
 	} else {
 		t.exec.SetCaller(string(env.User), string(env.Permissions))
 	}
+	t.exec.ServeReader(env != nil && env.Reader)
 	if env != nil && slices.ContainsFunc(calls, t.s.runsScript) {
 		t.exec.BeginScripts(nowMs, slots)
 	} else {

@@ -150,17 +150,24 @@ func (c *coder) request(r *txn.Request) {
 		number(c, limit, math.MaxInt64/2)
 	}
 	number(c, &l.Extension, math.MaxInt64)
-	if c.optional(l.Order != txn.InTurn || l.Groups != 0 || l.Login != 0 || l.Full) {
+	// A field is written if it or a later one is set.
+	hasFull := l.Full || l.Reader
+	hasLogin := l.Login != 0 || hasFull
+	hasGroups := l.Groups != 0 || hasLogin
+	if c.optional(l.Order != txn.InTurn || hasGroups) {
 		number(c, &l.Order, uint64(txn.AtOnce))
 	}
-	if c.optional(l.Groups != 0 || l.Login != 0 || l.Full) {
+	if c.optional(hasGroups) {
 		number(c, &l.Groups, math.MaxUint64)
 	}
-	if c.optional(l.Login != 0 || l.Full) {
+	if c.optional(hasLogin) {
 		number(c, &l.Login, math.MaxUint8)
 	}
-	if c.optional(l.Full) {
+	if c.optional(hasFull) {
 		c.flag(&l.Full)
+	}
+	if c.optional(l.Reader) {
+		c.flag(&l.Reader)
 	}
 	if c.reading && (len(l.Slots) == 0 || l.Proto < 2) {
 		c.bad = true

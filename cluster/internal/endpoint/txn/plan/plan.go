@@ -62,6 +62,8 @@ type Request struct {
 	// Full says that a shard is out of memory. A script then runs as on a full server, so that it can still free memory.
 	// REQUIRES: the request is one script.
 	Full bool
+	// Reader says that the client is connected to a reader port.
+	Reader bool
 	// RunOnEntry runs the command at an index of Commands as if the client had sent it alone, and returns the reply.
 	RunOnEntry func(index int) []byte
 	// Caller is required if a command runs a script.
@@ -131,7 +133,7 @@ type builder struct {
 func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 	b := &builder{Planner: p, request: r, proto: r.Proto, maxBytes: min(p.limit(), math.MaxInt64/2/readFactor)}
 	b.plan.Unit = txn.Unit{
-		Watched: r.Watched, Scripts: r.Scripts, User: r.User, Login: uint8(r.Login), Proto: r.Proto, Full: r.Full,
+		Watched: r.Watched, Scripts: r.Scripts, User: r.User, Login: uint8(r.Login), Proto: r.Proto, Full: r.Full, Reader: r.Reader,
 		MaxOperandBytes: b.maxBytes, MaxReadBytes: readFactor * b.maxBytes,
 	}
 	var size int64

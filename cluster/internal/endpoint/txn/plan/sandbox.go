@@ -67,6 +67,7 @@ func (x *sandbox) checkMemory() {
 func (x *sandbox) run(nowMs int64) (outcomes []outcome) {
 	x.recorder.box = x
 	x.exec.AssumeFull(x.request.Full)
+	x.exec.ServeReader(x.request.Reader)
 	x.exec.BeginScripts(nowMs, onlyStripe)
 	defer func() {
 		x.exec.End()
