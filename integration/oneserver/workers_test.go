@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // pops are blocking commands that take a job from the key b, on one shard and across shards. push adds the job, and count replies
@@ -114,6 +115,21 @@ func TestDepartedWorkersGetNoJob(t *testing.T) {
 			_, err := producer.Receive()
 			require.NoError(t, err)
 		})
+	}
+	for _, p := range pops {
+		t.Log(p.pop, "reaches an entry node that does not read")
+		worker := endpoint.Dial()
+		require.Equal(t, "(nil)", ask(t, worker, "BRPOP", "b", 0.001)) // leaves an open link
+		entry.Freeze()
+		_, err := worker.Conn().Write(encode(p.pop))
+		require.NoError(t, err)
+		require.NoError(t, worker.Close())
+		proc.Throughout(dist.PromptLimit+50*time.Millisecond, func() { require.Equal(t, "PONG", owner.Do("PING")) })
+		require.Equal(t, "1", replyTo(owner, p.push))
+		entry.Signal(syscall.SIGCONT)
+		entry.AwaitInfo("endpoint_clients", "0")
+		require.Equal(t, "1", replyTo(endpoint, p.count))
+		endpoint.Must("DEL", "a", "b")
 	}
 	require.Zero(t, entry.Number("endpoint_closed_in_doubt"))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -148,6 +149,7 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 	t.blocks = u.blocks()
 	if t.blocks {
 		c.beginWait(liveness.Blocking)
+		c.wait.Arrived(server.InputAge(c.socket))
 	} else {
 		c.beginWait(liveness.Handled)
 	}

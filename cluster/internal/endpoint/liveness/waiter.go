@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // This file decides whether a client's request is sent, waits or is dropped. A request is dropped only if the client's input has ended,
@@ -13,9 +14,6 @@ import (
 //   - The request has waited for an outage. Its client has usually timed out and sent it again on another connection, so the
 //     abandoned attempt must not run after the failover.
 //   - It is a blocking command that has not found its data at once. It would take an element that no worker receives.
-
-// promptLimit is the time in which a blocking command counts as finding its data at once.
-const promptLimit = 200 * time.Millisecond
 
 // After an outage, an entry node reads a throttled client's backlog to find the end of its input. A backlog arrives at the speed of the
 // network, and a live client's new requests are usually slower. Reading therefore ends when readAheadStep brings less than backlogBytes.
@@ -73,6 +71,8 @@ type Input struct {
 type Waiter struct {
 	kind  Kind
 	since time.Duration
+	// unread is how long the request had waited on the connection before since.
+	unread time.Duration
 
 	obstacle                  Obstacle
 	firstFailure, lastFailure time.Duration // of the consecutive attempts that met obstacle
@@ -98,6 +98,9 @@ func (w *Waiter) Begin(now time.Duration, kind Kind) {
 		w.obstacle = Delayed
 	}
 }
+
+// Arrived records that the request had reached the entry node at least that long before Begin.
+func (w *Waiter) Arrived(ago time.Duration) { w.unread = ago }
 
 // Answered records the reply to the oldest request. During an outage, the requests that are still in flight continue its wait,
 // because a deposed owner may answer one request and decline the next.
@@ -158,7 +161,7 @@ func (w *Waiter) NeedsClient(now time.Duration) bool {
 
 // late reports whether the request is a blocking command that has not found its data at once.
 func (w *Waiter) late(now time.Duration) bool {
-	return w.kind == Blocking && (w.blocked || w.stale || w.Age(now) >= promptLimit)
+	return w.kind == Blocking && (w.blocked || w.stale || w.unread+w.Age(now) >= dist.PromptLimit)
 }
 
 // Abandon drops the request if it needs its client and the input has ended, and reports whether it did.
@@ -174,7 +177,7 @@ func (w *Waiter) Review(now time.Duration, outage Outage, ended bool) (recall bo
 	if !ended {
 		return false
 	}
-	w.stale = w.stale || w.Age(now) >= promptLimit
+	w.stale = w.stale || w.Age(now) >= dist.PromptLimit
 	return w.Watchful() && (outage != NoOutage || w.late(now))
 }
 

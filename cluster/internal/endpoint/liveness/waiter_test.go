@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // start is when the waits of these tests begin.
@@ -36,6 +37,8 @@ func refusedFor(d time.Duration) event {
 func stalled(recovering bool) event {
 	return func(w *Waiter) { w.Stalled(&Survey{recovering: recovering}) }
 }
+
+func unreadFor(d time.Duration) event { return func(w *Waiter) { w.Arrived(d) } }
 
 func answered(inFlight bool) event { return func(w *Waiter) { w.Answered(start, inFlight) } }
 
@@ -80,12 +83,14 @@ func TestTheEndOfTheInputDropsOnlyRequestsThatNeedTheirClient(t *testing.T) {
 		"a transaction that has run":  {Handled, []event{ownerLost, (*Waiter).Committed}, 0, Send},
 		"a handler that shows a wait": {Handled, []event{(*Waiter).Blocked}, time.Minute, Send},
 
-		"a prompt pop":                   {Blocking, nil, promptLimit - 1, Send},
-		"a delayed pop":                  {Blocking, nil, promptLimit, Drop},
+		"a prompt pop":                   {Blocking, nil, dist.PromptLimit - 1, Send},
+		"a delayed pop":                  {Blocking, nil, dist.PromptLimit, Drop},
+		"a pop that was read promptly":   {Blocking, []event{unreadFor(dist.PromptLimit - 2)}, 1, Send},
+		"a pop that was read late":       {Blocking, []event{unreadFor(dist.PromptLimit - 1)}, 1, Drop},
 		"a pop that has blocked":         {Blocking, []event{(*Waiter).Blocked}, 0, Drop},
 		"a prompt pop in a crash":        {Blocking, []event{ownerLost}, 0, Drop},
-		"a pop behind a prompt request":  {Pipelined, []event{thenBlocking(promptLimit - 1)}, promptLimit, Send},
-		"a pop behind a delayed request": {Pipelined, []event{thenBlocking(promptLimit)}, promptLimit, Drop},
+		"a pop behind a prompt request":  {Pipelined, []event{thenBlocking(dist.PromptLimit - 1)}, dist.PromptLimit, Send},
+		"a pop behind a delayed request": {Pipelined, []event{thenBlocking(dist.PromptLimit)}, dist.PromptLimit, Drop},
 	} {
 		w := waiterAfter(c.kind, c.events...)
 		require.Equal(t, Send, w.Next(Input{Now: start + c.age}), "%s: the client is present", name)
@@ -138,8 +143,8 @@ func TestRecall(t *testing.T) {
 		"an outage":                  {waiterAfter(Pipelined, ownerLost), 0, Down, true},
 		"an outage that has ended":   {waiterAfter(Pipelined, ownerLost), 0, NoOutage, false},
 		"a transaction that has run": {waiterAfter(Handled, ownerLost, (*Waiter).Committed), 0, Down, false},
-		"a prompt pop":               {waiterAfter(Blocking), promptLimit - 1, NoOutage, false},
-		"a delayed pop":              {waiterAfter(Blocking), promptLimit, NoOutage, true},
+		"a prompt pop":               {waiterAfter(Blocking), dist.PromptLimit - 1, NoOutage, false},
+		"a delayed pop":              {waiterAfter(Blocking), dist.PromptLimit, NoOutage, true},
 	} {
 		require.False(t, c.w.Review(start+c.age, c.outage, false), "%s: the client is present", name)
 		require.Equal(t, c.want, c.w.Review(start+c.age, c.outage, true), name)

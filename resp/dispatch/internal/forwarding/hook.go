@@ -5,10 +5,10 @@ package forwarding
 
 import (
 	"slices"
-	"time"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
@@ -244,15 +244,12 @@ func (h *Hook) Postponed(held bool) {
 	}
 }
 
-// stalePop is the age from which a blocking command no longer counts as finding its data at once.
-const stalePop = 200 * time.Millisecond
-
-// ClientLeft reports whether a blocking command that removes data must not run. That is so if its client's input has ended and this
-// node was slow to reach it, because the data may have been pushed after the client left.
+// ClientLeft reports whether a blocking command that removes data must not run. That is so if its client's input has ended and
+// dist.PromptLimit has passed.
 func (h *Hook) ClientLeft(flags command.Flags) bool {
 	const pops = command.Blocking | command.Write
 	ownsLink := h.IsLink() && h.MayWait()
-	return ownsLink && flags&pops == pops && server.PeerClosed(h.conn) && inputAge(h.conn.FD()) >= stalePop
+	return ownsLink && flags&pops == pops && server.PeerClosed(h.conn) && server.InputAge(h.conn) >= dist.PromptLimit
 }
 
 // Parking subtracts the time that a retried command has already waited from its timeout.

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package forwarding
+package server
 
 import "time"
 
