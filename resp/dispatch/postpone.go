@@ -98,6 +98,10 @@ func (c *client) endWait() {
 
 // resume runs a request again, which may wait once more. REQUIRES: called inside a function given to the connection's Do.
 func (c *client) resume(p pending) {
+	if c.conn.Closing() { // it stays open only for the earlier replies
+		c.cancelWait()
+		return
+	}
 	w := c.w
 	w.enterRound(c.conn.Loop())
 	c.sess.Set(p.flags)

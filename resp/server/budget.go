@@ -187,7 +187,7 @@ func (c *Conn) mustDrain(input int) bool {
 func (l *Loop) reviewDrain(c *Conn) {
 	if c.draining && !c.mustDrain(len(c.in)) {
 		c.draining = false
-		c.SetOwed(c.owed) // reads the end of the input again
+		c.rereadEnd()
 		l.makeReady(c)
 	}
 }

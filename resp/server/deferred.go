@@ -11,8 +11,7 @@ import (
 // deferred is the state of such a connection. Owned by the loop.
 type deferred struct {
 	owed      bool       // see SetOwed
-	halfClose bool       // the client has closed its side while replies were owed
-	flushDue  bool       // the last owed replies have been written, and are sent before the end of the input counts
+	halfClose bool       // the input has ended, and the connection stays open for the replies; see endInput
 	malformed resp.Error // a protocol error to report after the owed replies
 	drained   func()     // see OnDrained
 	noRecant  bool       // see CloseOnDoubt
@@ -58,33 +57,15 @@ func (c *Conn) WriteShared(b []byte) {
 // SetOwed says whether the handler owes replies that will come in bounded time. Until they are written, the end of the client's
 // input and a protocol error do not close the connection, and it is not idle. On the loop.
 func (c *Conn) SetOwed(on bool) {
-	wasOwed := c.owed
 	c.owed = on
 	if on {
 		return
 	}
-	if wasOwed {
-		c.flushDue = true
-		c.loop.markDirty(c)
-	}
-	if c.halfClose {
-		c.halfClose = false
-		c.resumeReading()
-	}
+	c.rereadEnd()
 	if c.malformed != "" && !c.Closing() {
 		c.Write([]byte("-" + c.malformed + "\r\n"))
 		c.closeAfterReply(ErrProtocol)
 	}
-}
-
-// hasRequests reports whether requests that have been read are waiting for the server. They run even if the socket fails, so that timing does not
-// decide what becomes of a pipeline whose client does not wait for the replies. The sender on a shared connection has given up on them.
-func (c *Conn) hasRequests() bool { return (c.owed || c.ready || c.draining) && !c.shared }
-
-// hasOnlyReplies reports whether a shared connection has no request left, but has replies that are held or unsent. Its sender may have
-// closed only its sending side, and still needs the element that a blocking command has taken.
-func (c *Conn) hasOnlyReplies() bool {
-	return c.shared && c.paused == 0 && len(c.in) == 0 && c.Pending() > 0
 }
 
 // MoreInput reports whether input follows the running request. REQUIRES: called inside Handler.Command.

@@ -32,27 +32,3 @@ func TestOwedReplyIsSentIfTheInputEndsInTheSameRound(t *testing.T) {
 	peer.expect("+OK\r\n")
 	peer.expectEnd()
 }
-
-func TestSharedConnectionGetsItsHeldRepliesAfterItsInputHasEnded(t *testing.T) {
-	h, held := newToy(), make(chan *Conn, 1)
-	h.onCmd = func(c *Conn, _ [][]byte) bool {
-		c.SetShared()
-		c.Out.OK()
-		c.HoldUntil(1)
-		held <- c
-		return true
-	}
-	s := serve(t, h, nil)
-	peer := dial(t, s)
-	peer.send("pop\r\n")
-	c := <-held
-	require.NoError(t, peer.Conn.(*net.TCPConn).CloseWrite())
-	for ended := false; !ended; { // the loop has no signal for the end of the input
-		seen := make(chan bool)
-		c.Loop().Post(func() { seen <- c.InputEnded() || c.Closing() })
-		ended = <-seen
-	}
-	s.Release(1)
-	peer.expect("+OK\r\n")
-	peer.expectEnd()
-}

@@ -54,8 +54,7 @@ func (c *Conn) recant(err resp.Error) (replies int64) {
 	held := bytes.NewBuffer(c.cutOutput(c.holds[0].start))
 	c.holds, c.doubt = nil, err
 	if c.heldBack {
-		c.heldBack = false
-		c.Resume()
+		c.endHoldBack()
 	}
 	c.loop.acquireOutput(c)
 	in := resp.NewReader(held, resp.ReadLimits{})

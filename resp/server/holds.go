@@ -47,9 +47,15 @@ func (l *Loop) releaseUntil(c *Conn, released int64) {
 	}
 	c.holds = slices.Delete(c.holds, 0, n)
 	if c.heldBack && len(c.holds) < maxHolds/2 {
-		c.heldBack = false
-		c.Resume()
+		c.endHoldBack()
 	}
+}
+
+// endHoldBack resumes a connection that was paused at maxHolds.
+func (c *Conn) endHoldBack() {
+	c.heldBack = false
+	c.Resume()
+	c.rereadEnd()
 }
 
 // sendable returns the stream position up to which output may be sent.

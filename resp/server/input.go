@@ -1,7 +1,5 @@
 package server
 
-import "io"
-
 const (
 	batchReadSize = 4 << 10  // size of one read in an io_uring batch; a connection that fills it is read separately next time
 	readSize      = 64 << 10 // bytes read from a connection per turn
@@ -74,17 +72,8 @@ func (l *Loop) readable(c *Conn) {
 // recordRead accounts for a read and reports whether it returned data.
 func (l *Loop) recordRead(c *Conn, n int, err error) bool {
 	if err != nil {
-		if err == io.EOF && c.owed || err != errAgain && c.hasRequests() {
-			c.halfClose, c.reset = true, c.reset || err != io.EOF
-			c.watchReadable(false)
-		} else if err == io.EOF && c.flushDue {
-			return false // the poller reports it again
-		} else if err == io.EOF && c.hasOnlyReplies() {
-			c.halfClose, c.lingers = true, false
-			c.watchReadable(false)
-			c.closeAfterReply(err)
-		} else if err != errAgain {
-			c.Close(err)
+		if err != errAgain {
+			c.endInput(err)
 		}
 		return false
 	}

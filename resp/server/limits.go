@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"io"
 	"math"
 )
 
@@ -165,6 +166,10 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 	l.checkStall(c)
 	if c.lingers && c.Pending() == 0 && l.monoMs()-c.lastMs.Load() > lingerMs {
 		c.Close(c.afterReply)
+		return
+	}
+	if c.heldTooLong() {
+		c.Close(io.EOF)
 		return
 	}
 	if set.UnauthTimeout > 0 && c.unauth && (l.Mono-c.createdAt)/1e6 > int64(set.UnauthTimeout)*1000 {

@@ -30,7 +30,7 @@ func (l *Loop) flushDirty() {
 			waiting = append(waiting, c)
 			continue
 		}
-		c.dirty, c.flushDue = false, false
+		c.dirty = false
 		if !c.gone && c.closeWhy == nil {
 			l.flush(c)
 		}

@@ -1,0 +1,69 @@
+package server
+
+import (
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// halfClosed sends requests whose replies are held until Server.Release, and returns when the loop has read the end of the input.
+// The request "share" makes the connection shared, and "block" pauses it without a reply.
+func halfClosed(t *testing.T, requests string) (*Server, *Conn, *client) {
+	h, first := newToy(), make(chan *Conn, 1)
+	var offset int64
+	h.onCmd = func(c *Conn, argv [][]byte) bool {
+		offset++
+		if offset == 1 {
+			first <- c
+		}
+		switch string(argv[0]) {
+		case "block":
+			c.Pause()
+			return true
+		case "share":
+			c.SetShared()
+		}
+		c.Out.OK()
+		c.HoldUntil(offset)
+		return true
+	}
+	s := serve(t, h, nil)
+	peer := dial(t, s)
+	peer.send(requests)
+	c := <-first
+	require.NoError(t, peer.Conn.(*net.TCPConn).CloseWrite())
+	for ended := false; !ended; { // the loop has no signal for the end of the input
+		seen := make(chan bool)
+		c.Loop().Post(func() { seen <- c.InputEnded() || c.Closing() })
+		ended = <-seen
+	}
+	return s, c, peer
+}
+
+func TestHeldRepliesAreSentAfterTheInputHasEnded(t *testing.T) {
+	for name, c := range map[string]struct {
+		requests string
+		replies  int
+	}{
+		"one request":              {"set\r\n", 1},
+		"a shared connection":      {"share\r\n", 1},
+		"an incomplete request":    {"set\r\nse", 1},
+		"before a blocked command": {"set\r\nblock\r\nset\r\n", 1},
+		"more than may be held":    {strings.Repeat("set\r\n", maxHolds+100), maxHolds + 100},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, _, peer := halfClosed(t, c.requests)
+			s.Release(2 * maxHolds)
+			peer.expect(strings.Repeat("+OK\r\n", c.replies))
+			peer.expectEnd()
+		})
+	}
+}
+
+func TestClientWhoseInputHasEndedDoesNotWaitForHeldRepliesForEver(t *testing.T) {
+	_, c, peer := halfClosed(t, "set\r\n")
+	c.lastMs.Add(-heldAfterEndMs - 1)
+	peer.expectEnd()
+}
