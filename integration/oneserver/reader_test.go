@@ -227,6 +227,25 @@ func TestReaderPort(t *testing.T) {
 		}
 	})
 
+	t.Run("scans with a pool of connections", func(t *testing.T) {
+		const fill = "for i = 1, 1000 do redis.call('HSET', KEYS[1], i, 0) redis.call('SADD', KEYS[2], 'm' .. i) redis.call('ZADD', KEYS[3], 0, i) end"
+		c.at(0).Must("EVAL", fill, 3, "{k:2}HSCAN", "{k:2}SSCAN", "{k:2}ZSCAN")
+		defer c.at(0).Must("DEL", "{k:2}HSCAN", "{k:2}SSCAN", "{k:2}ZSCAN")
+		for _, scan := range []string{"HSCAN", "SSCAN", "ZSCAN"} {
+			members := map[string]bool{}
+			for calls, cursor := 0, "0"; calls == 0 || cursor != "0"; calls++ {
+				require.Less(t, calls, 50, scan)
+				page := c.readers[c.Nodes[calls%len(c.Nodes)]].MustReply(scan, "{k:2}"+scan, cursor, "COUNT", 100)
+				cursor = page.Elems[0].Text()
+				for _, member := range page.Elems[1].Texts() {
+					members[member] = true
+				}
+			}
+			delete(members, "0") // a value or a score
+			assert.Len(t, members, 1000, scan)
+		}
+	})
+
 	t.Run("tracking and WATCH", func(t *testing.T) {
 		for _, first := range [][]string{{"CLIENT", "TRACKING", "ON"}, {"WATCH", "k:2"}} {
 			reads := servedBy(replica, func() {

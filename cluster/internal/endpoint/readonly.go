@@ -63,7 +63,7 @@ func (e *Endpoint) readerPlanFor(cmd *command.Command) plan {
 	case !allowedForReaders(cmd):
 		return refusedForReaders
 	default:
-		p.anyCopy = p.inPlace && cmd.HasKeys() && cmd.Flags&command.ReadOnly != 0
+		p.anyCopy = p.inPlace && cmd.HasKeys() && cmd.Flags&command.ReadOnly != 0 && !cmd.Dist.Has(dist.ProcessCursor)
 	}
 	return p
 }

@@ -160,4 +160,6 @@ const (
 	Batchable
 	// ExpiresAt marks a command whose second argument is the Unix time at which its key expires.
 	ExpiresAt
+	// ProcessCursor marks a read whose cursor only the same process can continue, so the reader port sends it to the primary.
+	ProcessCursor
 )

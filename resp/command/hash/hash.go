@@ -124,6 +124,7 @@ func Commands(o Options) []command.Command {
 			Name: "HSCAN", Since: "2.8.0", Arity: -3, Flags: command.ReadOnly, Args: "key cursor:int [MATCH pattern:pattern] [COUNT count:int] [NOVALUES]",
 			Reply: "[bulk, [bulk...]]", Run: hscan,
 			Keys: []command.KeySpec{command.At(1, look)}, Tips: random,
+			Dist: dist.Spec{Traits: dist.ProcessCursor},
 			Doc: command.Doc{Summary: "Scans the fields of a hash with a cursor.", Complexity: "O(1) for a step, O(n) for all n fields",
 				History: []string{"7.4.0: NOVALUES"}},
 		},

@@ -149,7 +149,8 @@ func Commands(o Options) []command.Command {
 			Name: "SSCAN", Since: "2.8.0", Arity: -3, Flags: command.ReadOnly, Args: "key cursor:int [MATCH pattern:pattern] [COUNT count:int]",
 			Reply: "[bulk, [bulk...]]", Run: sscan,
 			Keys: []command.KeySpec{command.At(1, look)}, Tips: random,
-			Doc: command.Doc{Summary: "Scans the members of a set with a cursor.", Complexity: "O(1) for a step, O(n) for all n members"},
+			Dist: dist.Spec{Traits: dist.ProcessCursor},
+			Doc:  command.Doc{Summary: "Scans the members of a set with a cursor.", Complexity: "O(1) for a step, O(n) for all n members"},
 		},
 	}
 	for i := range entries {

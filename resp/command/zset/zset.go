@@ -179,6 +179,7 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "ZSCAN", Since: "2.8.0", Arity: -3, Flags: command.ReadOnly, Args: "key cursor:int [MATCH pattern:pattern] [COUNT count:int] [NOSCORES]", Reply: "[bulk, [bulk...]]", Run: zscan,
 			Keys: oneLook, Tips: []string{"nondeterministic_output"},
+			Dist: dist.Spec{Traits: dist.ProcessCursor},
 			Doc: command.Doc{Summary: "Scans the members and scores of a sorted set with a cursor.", Complexity: "O(1) for a call, O(n) for all calls over n members",
 				History: []string{"8.1.0: NOSCORES, in Valkey"}},
 		},
