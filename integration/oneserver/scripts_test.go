@@ -5,6 +5,7 @@ package oneserver
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -119,6 +120,60 @@ func TestScriptInUseSurvivesGeneratedOnes(t *testing.T) {
 		require.Equal(t, "reused", ask(t, conn, "EVALSHA", digest, 1, "a"))
 	}
 	callOnEachShard()
+}
+
+// The owner evicts a script while its entry node sees no other one.
+func TestEntryNodeSuppliesEvictedScripts(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--event-loops", "1")
+	owner, conn := c.Nodes[0], c.at(1).Dial()
+	const count = "return redis.call('INCR', KEYS[1])"
+	call := "EVALSHA " + lua.Digest([]byte(count)) + " 1 b"
+	require.Equal(t, "1", ask(t, conn, "EVAL", count, 1, "b"))
+	require.Equal(t, "2", replyTo(c.at(1), call))
+	unknown := "EVALSHA " + strings.Repeat("0", 40) + " 1 b"
+	for i, step := range []struct{ requests, want string }{
+		{"GET b;" + call + ";GET b;" + call, `^2;3;3;4$`},
+		{"MULTI;INCR b;" + call + ";EXEC", `;\[5 6\]$`},
+		{"MULTI;" + unknown + ";" + call + ";EXEC", `;\[-NOSCRIPT[^;]* 7\]$`},
+		{"WATCH b;MULTI;" + call + ";EXEC", `;\[8\]$`},
+		{call + ";" + unknown + ";" + call, `^9;-NOSCRIPT[^;]*;10$`},
+	} {
+		generateScripts(t, c.at(2), 1000*i, 501)
+		require.Equal(t, "[0]", owner.Do("SCRIPT", "EXISTS", lua.Digest([]byte(count))))
+		var requests [][]string
+		for request := range strings.SplitSeq(step.requests, ";") {
+			requests = append(requests, strings.Fields(request))
+		}
+		var got []string
+		for _, reply := range c.at(1).Send(requests...) {
+			got = append(got, proc.Text(reply))
+		}
+		require.Regexp(t, step.want, strings.Join(got, ";"), step.requests)
+	}
+
+	t.Log("a transaction calls more scripts than its owner caches")
+	transaction := [][]string{{"MULTI"}}
+	var want []string
+	for i := range 600 {
+		text := fmt.Sprint("return -", i+1)
+		want = append(want, ask(t, conn, "EVAL", text, 1, "a"))
+		transaction = append(transaction, []string{"EVALSHA", lua.Digest([]byte(text)), "1", "b"})
+	}
+	for range 2 {
+		replies := c.at(1).Send(append(transaction, []string{"EXEC"})...)
+		require.Equal(t, fmt.Sprint(want), proc.Text(replies[len(replies)-1]))
+	}
+	require.LessOrEqual(t, owner.Number("number_of_cached_scripts"), 2*500)
+
+	t.Log("an owner lacks a script that was loaded through another entry node")
+	loaded := c.at(2).Must("SCRIPT", "LOAD", "return 'loaded'")
+	owner.Must("SCRIPT", "FLUSH")
+	require.Equal(t, "loaded", ask(t, conn, "EVALSHA", loaded, 1, "b"))
+
+	t.Log("a script that does not compile stays unknown")
+	require.Regexp(t, "^-ERR", ask(t, conn, "EVAL", "return (", 1, "b"))
+	require.Regexp(t, "^-NOSCRIPT", ask(t, conn, "EVALSHA", lua.Digest([]byte("return (")), 1, "b"))
 }
 
 func TestScriptsBesideAMemberThatPinsAll(t *testing.T) {

@@ -39,6 +39,8 @@ type Endpoint struct {
 	ServedSlots func() *slot.Set
 	// Report returns one line about the node's copy, for the entry nodes with a reader port.
 	Report func() string
+	// Script returns the text of a cached script. Without it, a link declines every EVALSHA after LinkHasScripts.
+	Script func(digest []byte) (body string, cached bool)
 }
 
 // OverLink reports whether the running command came from an endpoint's link, whose redirections name node ids.

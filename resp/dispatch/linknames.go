@@ -33,6 +33,8 @@ const (
 	LinkForReads   = forwarding.LinkForReads
 	LinkFromReader = forwarding.LinkFromReader
 	LinkReport     = forwarding.LinkReport
+	LinkHasScripts = forwarding.LinkHasScripts
+	LinkNoScript   = forwarding.LinkNoScript
 	LinkMustWait   = forwarding.LinkMustWait
 	LinkHeld       = forwarding.LinkHeld
 	LinkSkipped    = forwarding.LinkSkipped

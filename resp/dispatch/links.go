@@ -32,11 +32,19 @@ func (d *Dispatcher) AcceptOwnLink(sc *server.Conn) {
 func (d *Dispatcher) startLink(c *client, login *acl.Account, mayForward func(*acl.User) bool) {
 	node := forwarding.Node{ACL: d.acl, Table: d.table, Store: d.store, Offset: func() int64 { return d.endpoint.Offset() }}
 	node.Report = d.copyReport
+	node.Script = d.cachedScript
 	c.forwarding.Store(forwarding.NewLink(node, c.conn, &c.sess, login, mayForward))
 	d.Stats.Links.Add(1)
 	if d.linksClosing.Load() { // CloseLinks may not have seen the hook
 		DeclineLink(c.conn)
 	}
+}
+
+func (d *Dispatcher) cachedScript(digest []byte) (body string, cached bool) {
+	if d.endpoint.Script == nil {
+		return "", false
+	}
+	return d.endpoint.Script(digest)
 }
 
 // LinkOrigin returns the id of the entry node that has opened a link, or "" if it has not given one. On the link's loop.

@@ -52,8 +52,14 @@ func (w *worker) ScriptRepl(c *command.Ctx, to command.Targets) { w.scripts.Scri
 func (w *worker) ScriptInterrupt(c *command.Ctx) string         { return w.scripts.ScriptInterrupt(c) }
 func (w *worker) KillScript(eval bool) resp.Error               { return w.scripts.KillScript(eval) }
 func (w *worker) SlowScript() (command.RunningScript, bool)     { return w.scripts.SlowScript() }
-func (w *worker) PinnedCode() []byte                            { return w.scripts.PinnedCode() }
 func (w *worker) LoadsEvictable() bool                          { return w.client.hook().LoadsEvictable() }
+
+func (w *worker) PinnedCode() []byte {
+	if body := w.client.hook().KeptScript(w.ctx.Cmd, w.ctx.Argv); body != nil {
+		return body
+	}
+	return w.scripts.PinnedCode()
+}
 
 // scriptHost implements scripts.Host.
 type scriptHost struct{ *worker }

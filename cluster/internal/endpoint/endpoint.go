@@ -63,6 +63,8 @@ type Deps struct {
 	AwaitDelivery func(ready func())
 	// FetchCounts calls ready on another goroutine, when this node has the subscriber counts for the messages that it may publish.
 	FetchCounts func(ready func())
+	// Script returns the text of a script in this node's own cache.
+	Script func(digest []byte) (body string, cached bool)
 	// NodeUser returns masteruser.
 	NodeUser  func() string
 	Databases int
@@ -122,6 +124,7 @@ type Endpoint struct {
 func New(deps Deps) *Endpoint {
 	e := &Endpoint{deps: deps, handlers: map[Strategy]Handler{}}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
+	e.scripts.local = deps.Script
 	e.announcer.wake = make(chan struct{}, 1)
 	e.addBuiltins()
 	return e

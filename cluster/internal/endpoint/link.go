@@ -36,7 +36,8 @@ type link struct {
 	batch   *conn          // whose batch the last request belongs to
 	context dispatch.LinkContext
 
-	scripts map[scriptID]uint64 // that were loaded over it, with script.serial
+	scripts       map[scriptID]uint64 // that were loaded over it, with script.serial
+	checksScripts bool                // dispatch.LinkHasScripts applies to context
 
 	scanner replyScanner
 	partial partialReply
@@ -185,16 +186,26 @@ func (k *link) writeContext(x *dispatch.LinkContext) {
 	l.scratch = x.Append(l.scratch[:0])
 	k.write(l.scratch)
 	k.context = *x
+	k.checksScripts = false
 }
 
-// writeContextFor writes the context of a request, and tells the receiver if the request comes from the reader port.
+// writeContextFor writes the context of a request, behind the marks that apply to it.
 func (k *link) writeContextFor(r *request, x *dispatch.LinkContext) {
+	if r.mayLackScripts() {
+		k.writeMark(dispatch.LinkHasScripts, x)
+	}
 	if c := r.client(); c != nil && c.reader != nil && !k.forReads {
-		mark := *x
-		mark.Addr = dispatch.LinkFromReader
-		k.writeContext(&mark)
+		k.writeMark(dispatch.LinkFromReader, x)
 	}
 	k.writeContext(x)
+	k.checksScripts = r.mayLackScripts()
+}
+
+// writeMark writes a context with a special address, which belongs to the same batch as x.
+func (k *link) writeMark(addr string, x *dispatch.LinkContext) {
+	mark := *x
+	mark.Addr = addr
+	k.writeContext(&mark)
 }
 
 // send sends a request that starts a batch.
@@ -204,15 +215,16 @@ func (k *link) send(r *request, x *dispatch.LinkContext) {
 		return
 	}
 	k.batch = r.conn
-	k.load(r.scripts)
+	k.load(r)
 	k.writeContextFor(r, x)
 	k.append(r)
 }
 
 // extend sends a request that must not run unless the previous one has.
 func (k *link) extend(r *request, x *dispatch.LinkContext) {
-	k.load(r.scripts)
-	if (x.Flags^k.context.Flags)&^dispatch.LinkChained != 0 || x.Login != k.context.Login || x.Flags&(dispatch.LinkMulti|dispatch.LinkSlot) != 0 {
+	k.load(r)
+	differs := (x.Flags^k.context.Flags)&^dispatch.LinkChained != 0 || x.Login != k.context.Login || r.mayLackScripts() && !k.checksScripts
+	if differs || x.Flags&(dispatch.LinkMulti|dispatch.LinkSlot) != 0 {
 		x.Flags |= dispatch.LinkChained
 		k.writeContextFor(r, x)
 	}

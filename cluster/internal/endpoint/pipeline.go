@@ -69,8 +69,9 @@ type request struct {
 	reply  []byte   // if it is long, or done before an earlier request
 	rest   [][]byte // see result.rest
 
-	publishing publishing
-	anyCopy    bool // it is a read of the reader port that a replica may serve
+	publishing     publishing
+	carriesScripts bool // an owner has lacked one of them
+	anyCopy        bool // it is a read of the reader port that a replica may serve
 
 	slots   []slot.Slot // with LinkSpan: those of a transaction, or that of each key of a command
 	splits  bool        // a transaction across shards would split it by key
@@ -514,7 +515,11 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	if r.to.mayWait && reason == dispatch.LinkClosing {
 		c.retry = retryState{} // the wait on the owner was not retry time
 	}
-	r.to = r.to.after(reason)
+	if reason == dispatch.LinkNoScript {
+		r.carriesScripts = true
+	} else {
+		r.to = r.to.after(reason)
+	}
 	if !first && c.queue.at(0) != r {
 		return // an earlier request sets the pace
 	}
@@ -525,7 +530,7 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	if r.to.held {
 		c.retry.since = time.Now() // the wait for a hold has no limit
 	}
-	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, bound || r.anyCopy || r.to.immediate())
+	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, bound || r.anyCopy || r.carriesScripts || r.to.immediate())
 	if !ok {
 		e.Stats.TimedOut.Inc()
 		c.answer(r, result{reply: errorReply(finalError(reason))})

@@ -148,6 +148,11 @@ func unavailable(reason resp.Error) bool {
 	return false
 }
 
+// concernsRequest reports whether a reason for a missing reply says nothing about the node or its data.
+func concernsRequest(reason resp.Error) bool {
+	return reason == dispatch.LinkSkipped || reason == dispatch.LinkMustWait || reason == dispatch.LinkNoScript || reason.Code() == "ERR"
+}
+
 // reroute makes the next attempt of a read leave a node that has not answered it. It reports whether another copy should get that
 // attempt. Otherwise the reason is handled as on the endpoint.
 func (c *conn) reroute(from *peer, reason resp.Error) bool {
@@ -158,7 +163,7 @@ func (c *conn) reroute(from *peer, reason resp.Error) bool {
 		from.avoidUntil = l.now() + avoidFor
 		l.copies.until = 0
 		return true
-	case from.node.Role == topology.RolePrimary || reason == dispatch.LinkSkipped || reason == dispatch.LinkMustWait || reason.Code() == "ERR":
+	case from.node.Role == topology.RolePrimary || concernsRequest(reason):
 		return false
 	}
 	if !slices.Contains(c.reader.doubted, from.shard) {

@@ -15,32 +15,31 @@ import (
 )
 
 // A client that has sent a script once expects EVALSHA to find it, on any shard and after a failover. The entry node therefore
-// remembers the scripts that pass through it, and loads one over a link before its first EVALSHA there.
+// remembers the scripts that pass through it, and loads one over a link before its first EVALSHA there. An owner that has evicted the
+// script since then declines the request with dispatch.LinkNoScript, and the next attempt carries its scripts.
 
 // Bounds of each scriptSet. Beyond them, EVALSHA may answer NOSCRIPT, as it may on a standalone server.
 const (
-	maxScripts     = 1024
-	maxScriptBytes = 8 << 20
+	maxScripts        = 1024
+	maxScriptBytes    = 8 << 20
+	maxOneScriptBytes = maxScriptBytes / 4
 )
-
-// reloadAfter is the number of new scripts from EVAL after which the links carry an evictable script again. An owner may have evicted
-// it by then, although it is in constant use on other shards. Owners keep 500, but also get those of other entry nodes.
-const reloadAfter = 128
 
 type scriptID [sha1.Size]byte
 
 // script is immutable, except for lastUse.
 type script struct {
-	id         scriptID
-	body       []byte
-	pinned     bool   // a client has sent it with SCRIPT LOAD, so the owners must not evict it
-	serial     uint64 // changes when the links must carry the script again
-	generation uint64 // scriptSet.generation when it got that serial number
-	lastUse    uint64 // see scriptCache.uses; guarded by scriptCache.mu
+	id      scriptID
+	body    []byte
+	pinned  bool   // a client has sent it with SCRIPT LOAD, so the owners must not evict it
+	serial  uint64 // changes when the links must carry the script again
+	lastUse uint64 // see scriptCache.uses; guarded by scriptCache.mu
 }
 
 // scriptCache has a set for each way to send a script, so that scripts generated for EVAL do not displace those of SCRIPT LOAD.
 type scriptCache struct {
+	local func(digest []byte) (body string, cached bool) // Deps.Script; immutable
+
 	mu                sync.Mutex // guards the rest
 	pinned, evictable scriptSet
 	serial            uint64
@@ -48,14 +47,12 @@ type scriptCache struct {
 }
 
 type scriptSet struct {
-	byID       map[scriptID]*script
-	bytes      int
-	generation uint64 // counts the scripts that were new to the set
+	byID  map[scriptID]*script
+	bytes int
 }
 
 // put adds a script, or replaces the entry for the same text.
 func (s *scriptSet) put(added *script) {
-	added.generation = s.generation
 	if s.byID[added.id] != nil {
 		s.byID[added.id] = added
 		return
@@ -68,7 +65,6 @@ func (s *scriptSet) put(added *script) {
 	}
 	s.byID[added.id] = added
 	s.bytes += len(added.body)
-	s.generation++
 }
 
 // evictOldest removes the quarter of the scripts that have been unused for the longest time.
@@ -98,12 +94,18 @@ func (s *scriptCache) observe(cmd *command.Command, argv [][]byte) *script {
 // FlushScripts forgets the scripts, because SCRIPT FLUSH has run on this node. Any goroutine.
 func (e *Endpoint) FlushScripts() { e.scripts.flush() }
 
+// CachedScript implements dispatch.Endpoint.Script.
+func (e *Endpoint) CachedScript(digest []byte) (body string, cached bool) {
+	return e.deps.Script(digest)
+}
+
 func (s *scriptCache) flush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pinned, s.evictable = scriptSet{}, scriptSet{}
 }
 
+// find also consults the node's own cache, which has the scripts that clients have loaded through other entry nodes.
 func (s *scriptCache) find(name []byte) *script {
 	var id scriptID
 	if len(name) != hex.EncodedLen(len(id)) {
@@ -116,11 +118,12 @@ func (s *scriptCache) find(name []byte) *script {
 	defer s.mu.Unlock()
 	found := cmp.Or(s.pinned.byID[id], s.evictable.byID[id])
 	if found == nil {
-		return nil
-	}
-	if !found.pinned && s.evictable.generation-found.generation > reloadAfter {
+		body, cached := s.local(name) // under mu, so that a concurrent SCRIPT FLUSH also removes this entry
+		if !cached || len(body) > maxOneScriptBytes {
+			return nil
+		}
 		s.serial++
-		found = &script{id: id, body: found.body, serial: s.serial}
+		found = &script{id: id, body: []byte(body), serial: s.serial}
 		s.evictable.put(found)
 	}
 	s.uses++
@@ -130,7 +133,7 @@ func (s *scriptCache) find(name []byte) *script {
 
 // add remembers a script. Each EVAL gives it a new serial number, because the client may have sent it after an owner had evicted it.
 func (s *scriptCache) add(body []byte, pinned bool) {
-	if len(body) > maxScriptBytes/4 {
+	if len(body) > maxOneScriptBytes {
 		return
 	}
 	id := scriptID(sha1.Sum(body)) //nolint:gosec // as above
@@ -164,10 +167,16 @@ func (s *scriptCache) needed(scripts []*script, cmd *command.Command, argv [][]b
 	return scripts
 }
 
-// load sends the scripts that the link has not carried yet. It may change the link's context, but does not end its batch.
-func (k *link) load(scripts []*script) {
-	for _, s := range scripts {
-		if k.scripts[s.id] >= s.serial {
+// mayLackScripts reports whether the request relies on scripts that its link has carried earlier. A handler's request never does,
+// because not every handler can repeat it.
+func (r *request) mayLackScripts() bool {
+	return len(r.scripts) > 0 && r.call == nil && !r.carriesScripts
+}
+
+// load sends the scripts that a request needs. It may change the link's context, but does not end its batch.
+func (k *link) load(r *request) {
+	for i, s := range r.scripts {
+		if r.mayLackScripts() && k.scripts[s.id] >= s.serial || slices.Contains(r.scripts[:i], s) {
 			continue
 		}
 		if k.scripts == nil || len(k.scripts) >= 2*maxScripts {

@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/journal"
 )
@@ -22,7 +23,9 @@ import (
 const minDrainTime = 2 * time.Second
 
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
-func newEndpoint(e host.Env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay, data endpoint.Data) *endpoint.Endpoint {
+func newEndpoint(
+	e host.Env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay, data endpoint.Data, scripts *lua.Engine,
+) *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
 		View:     func() *topology.View { return a.View() }, // the agent is not open yet
 		Settings: func() endpoint.Settings { return endpointSettings(e.Config.Now()) },
@@ -44,6 +47,12 @@ func newEndpoint(e host.Env, a *clusterAgent, dialer memberDialer, mayForward fu
 				relay().census.Prepare(a.View().MyShardOwns)
 				ready()
 			})
+		},
+		Script: func(digest []byte) (string, bool) {
+			if s := scripts.Find(digest); s != nil {
+				return s.Body, true
+			}
+			return "", false
 		},
 		Groups:    a.groups,
 		Ports:     EndpointPorts(e.Config.Now()),

@@ -123,7 +123,7 @@ func New(d Deps) (*Mode, error) {
 	dialer := memberDialer{d.Config, d.TLS, c.tickets, c.dials}
 	c.shared = newSharedState(d.Env, d.SavedShared, a, pubLinks{c.wire}, d.Shard.Filling)
 	data := &ownCopy{d.Config, d.Store, d.Repl.Stream, c.strict, c.servesReaders}
-	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay }, data)
+	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay }, data, d.Scripts)
 	c.relay = newRelay(a, pubLinks{c.wire}, d.Shard, c.endpoint, c.shared.receive, c.tickets)
 	c.crossShard = crossshard.New(&crossShardNode{cfg: d.Config, agent: a, commits: d.Commits, scripts: d.Scripts, endpoint: c.endpoint}, d.Store)
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.Repl.Stream.Append(e) })
@@ -157,6 +157,7 @@ func (c *Mode) ExtendDispatch(o *dispatch.Options) {
 	o.Endpoint.SoleDatabase = host.SoleDatabase(c.Config.Now(), c.Store, c.View)
 	o.Endpoint.MemberUser = c.tickets.ExpectedUser
 	o.Endpoint.ServedSlots, o.Endpoint.Report = c.endpoint.ServedSlots, c.endpoint.Report
+	o.Endpoint.Script = c.endpoint.CachedScript
 	o.Endpoint.Copied = c.transfers.Copied
 	o.Endpoint.Advisor = &c.groups.Advisor
 	o.Endpoint.ResendsScripts = func() bool { return c.agent.View().Supports(bus.FeatureLevel2) }

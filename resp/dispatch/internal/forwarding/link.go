@@ -36,6 +36,8 @@ type inboundLink struct {
 	queued     int          // commands of the transaction that are still to come
 	err        resp.Error   // fails the next request that gets a reply
 
+	scripts linkScripts
+
 	confined  bool        // the current batch has a version request
 	versioned *slot.Set   // the slots of that request
 	slots     []slot.Slot // scratch of serveVersion
@@ -48,6 +50,7 @@ type Node struct {
 	Store  *store.Store
 	Offset func() int64  // returns the end of the replication stream
 	Report func() string // returns the reply after LinkReport
+	Script func(digest []byte) (body string, cached bool)
 }
 
 // NewLink turns a connection into a link, which has all permissions. The link is closed at its next request if login is deleted, or
@@ -144,7 +147,11 @@ func (h *Hook) serveLink(p Path, argv [][]byte) {
 		out.Simple(k.node.Report())
 	case len(argv) == 2 && string(argv[0]) == linkVersionWord:
 		h.serveVersion(p, argv[1])
+	case k.scripts.checked && !h.keepScripts(argv):
+		s.EndMulti()
+		h.Decline(LinkNoScript)
 	default:
+		k.scripts.used = true
 		flags := h.context.Flags
 		if flags&LinkAsking != 0 {
 			s.Set(session.AskingOnce)
@@ -171,6 +178,8 @@ func (h *Hook) setLinkContext(p Path, word []byte) {
 		return
 	}
 	k.reader = k.mark == markFromReader
+	k.scripts.checked = k.mark == markHasScripts || k.reader && k.scripts.checked
+	k.scripts.dropUsed()
 	k.mark = markOf(addr)
 	switch k.mark {
 	case markFromNode:
@@ -230,21 +239,6 @@ func (h *Hook) setLinkContext(p Path, word []byte) {
 	if x.Flags&LinkMulti != 0 {
 		s.Set(session.Multi)
 		k.queued = x.Queued
-	}
-}
-
-// loadForLink runs SCRIPT LOAD. If that fails, the following EVALSHA answers NOSCRIPT.
-func (h *Hook) loadForLink(p Path, body []byte) {
-	account, mark := h.sess.Account(), h.conn.Out.Len()
-	context, declined := h.context, h.declined
-	h.context = LinkContext{}
-	h.sess.SetAccount(NodeAccount)
-	h.serveOrDecline(p, [][]byte{[]byte("SCRIPT"), []byte("LOAD"), body})
-	calls.DiscardReply(&h.conn.Out, mark)
-	h.sess.SetAccount(account)
-	h.context, h.declined = context, declined
-	if h.LoadsEvictable() { // the mark applies to one script
-		h.link.mark = markNone
 	}
 }
 

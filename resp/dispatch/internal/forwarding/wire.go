@@ -38,11 +38,16 @@ const (
 	// LinkReport is the Addr of a context whose request is answered with the state of the receiver's copy. That request is a PING, which
 	// releases before 0.9.0 run.
 	LinkReport = "report"
+	// LinkHasScripts is the Addr of a context which says that the entry node can send the scripts of the next client context, so the
+	// receiver answers LinkNoScript if it lacks one. It precedes LinkFromReader. Releases before 0.10.0 ignore it.
+	LinkHasScripts = "scripts"
 
 	// LinkMustWait declines a request that would have to wait, unless it has LinkMayWait.
 	LinkMustWait resp.Error = "TRYAGAIN the request would have to wait"
 	// LinkHeld replaces LinkMustWait after LinkReportHolds if the request would wait for a transaction on one of its slots.
 	LinkHeld resp.Error = "TRYAGAIN a transaction holds the slot"
+	// LinkNoScript declines a request after LinkHasScripts.
+	LinkNoScript resp.Error = "TRYAGAIN a script is missing"
 	// LinkSkipped declines a request that follows a declined one in its batch, or too many bytes of replies.
 	LinkSkipped resp.Error = "TRYAGAIN the rest of the batch was skipped"
 	// LinkClosing declines every unanswered request. The node discards all further input, and the entry node closes the link.
@@ -59,6 +64,7 @@ const (
 	markForReads
 	markFromReader
 	markReport
+	markHasScripts
 )
 
 func markOf(addr []byte) mark {
@@ -73,6 +79,8 @@ func markOf(addr []byte) mark {
 		return markFromReader
 	case LinkReport:
 		return markReport
+	case LinkHasScripts:
+		return markHasScripts
 	}
 	return markNone
 }
