@@ -25,6 +25,7 @@ func TestWithoutFaults(t *testing.T) {
 	run("MessagesOfOneClientArriveInOrder", testMessagesOfOneClientArriveInOrder)
 	run("LongCommandsThroughTheEndpoint", testLongCommandsThroughTheEndpoint)
 	run("ScriptFlushReachesAllEntryNodes", testScriptFlushReachesAllEntryNodes)
+	run("RedirectedScriptsCountNoError", testRedirectedScriptsCountNoError)
 	run("HalfClosedWorkersGetTheirJob", testHalfClosedWorkersGetTheirJob)
 	run("WaitsForOrderAreCounted", testWaitsForOrderAreCounted)
 	run("ConcurrentChangesAreAllKept", testConcurrentChangesAreAllKept)

@@ -40,6 +40,19 @@ func testScriptFlushReachesAllEntryNodes(t *testing.T, c *cluster) {
 	}
 }
 
+func testRedirectedScriptsCountNoError(t *testing.T, c *cluster) {
+	c.at(1).Must("CONFIG", "RESETSTAT")
+	for _, key := range []string{"a", "b", "c"} {
+		for _, call := range []string{"call", "pcall"} {
+			require.Equal(t, "0", c.at(1).Do("EVAL", "return redis."+call+"('EXISTS', ARGV[1])", 0, "{"+key+"}none"))
+		}
+	}
+	for _, n := range c.Nodes {
+		require.Zero(t, n.Number("total_error_replies"))
+		require.NotRegexp(t, `(failed|rejected)_calls=[1-9]`, n.Must("INFO", "commandstats"))
+	}
+}
+
 // generateScripts sends each of n new scripts with EVAL for one key, and then with EVALSHA for each of the three shards.
 func generateScripts(t *testing.T, endpoint *proc.Node, first, n int) {
 	var requests [][]string

@@ -31,6 +31,9 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 	} else {
 		cmd.Run(ctx)
 	}
+	if ctx.Err != "" && w.scripts.Abandoning() { // the script runs again, so no client gets this error
+		ctx.Err = ""
+	}
 	ctx.ReplyBytes = max(ctx.Out.Len()-mark, 0)
 	if w.client.sess.Any(session.Tracking) {
 		w.noteStale(w.client.cache.Load()) // before: what a reading call changes itself (PFCOUNT) is in its reply

@@ -138,6 +138,9 @@ func (s *Runner) Abandoned() (resendTo resp.Error, abandoned bool) {
 	return s.resendTo, true
 }
 
+// Abandoning is like Abandoned, but does not reset the state.
+func (s *Runner) Abandoning() bool { return s.abandoned }
+
 // Trim frees the memory that an unusually large request has left.
 func (s *Runner) Trim() {
 	calls.Trim(&s.admitted)
@@ -291,7 +294,9 @@ func (s *Runner) CallScript(c *command.Ctx, argv [][]byte, proto int) []byte {
 	cmd, refusal := s.finder.Find(argv)
 	defer s.txn.Forget() // the next call's arguments reuse the memory of these
 	if err := s.AdmitCall(c, cmd, refusal != "", argv); err != "" {
-		s.host.Refused(cmd, err)
+		if !s.abandoned {
+			s.host.Refused(cmd, err)
+		}
 		s.out.Error(err)
 		return s.out.Bytes()
 	}
