@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -96,7 +95,7 @@ func (n *Node) adminDeps(p clustermode.Parts) admin.Deps {
 		NowMicros:  func() int64 { return time.Now().UnixMicro() },
 		Loading:    n.shard.Filling,
 		AllowDebug: v.EnableDebugCommand, AllowModule: v.EnableModuleCommand, ClusterMode: v.ClusterEnabled,
-		Version: v.ReportedRedisVersion, SingleShard: p.SingleShard, EndpointInfo: endpoint.StandaloneInfo,
+		Version: v.ReportedRedisVersion, SingleShard: p.SingleShard, EndpointInfo: p.EndpointInfo,
 		LazyFlush: func() bool { return n.cfg.Now().LazyfreeLazyUserFlush },
 	}
 }

@@ -547,7 +547,7 @@ func (e *Engine) role(c *command.Ctx) {
 	m := out.Defer()
 	n := 0
 	for _, r := range e.asPrimary.standings() {
-		if !r.online {
+		if !r.online || c.Sess.Endpoint() { // a client of the endpoint must not be sent to a cluster node
 			continue
 		}
 		n++

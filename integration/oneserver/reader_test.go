@@ -272,6 +272,8 @@ func TestReaderPort(t *testing.T) {
 		assert.Contains(t, replica.Do("GET", "k:2"), "MOVED")
 	})
 
+	t.Run("one server", func(t *testing.T) { testEntryNodesDescribeOneServer(t, c) })
+
 	t.Run("permissions", func(t *testing.T) {
 		const get = "return redis.call('GET', KEYS[1])"
 		c.at(0).Must("ACL", "SETUSER", "app", "on", ">secret", "~k:[02]", "+get", "+eval", "+multi", "+exec")

@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"strings"
@@ -40,36 +41,39 @@ func (e *Endpoint) Register(s *stat.Section, inbound *dispatch.Stats) {
 // standaloneFields are the fields of INFO that differ for an endpoint client.
 var standaloneFields = map[string]string{
 	"redis_mode": "standalone", "server_mode": "standalone", "cluster_enabled": "0", "role": "master", "loading": "0", "async_loading": "0",
+	"connected_slaves": "0",
 }
 
-// replicaFields are the prefixes of the fields that only a replica has.
-var replicaFields = []string{
-	"master_host", "master_port", "master_link_", "master_last_io_", "master_sync_", "slave_read_", "slave_repl_", "slave_priority",
-	"replica_announced", "loading_",
-}
+// hiddenField matches the fields that only a replica has, and those that list client ports. Some clients connect to the replicas
+// in such a list, and would reach a cluster node.
+var hiddenField = regexp.MustCompile(`^(master_(host|port|link_|last_io_|sync_)|slave_(read_|repl_|priority)|replica_announced|loading_|slave\d|listener\d)`)
 
 // StandaloneInfo rewrites the text of INFO to that of a standalone primary.
-func StandaloneInfo(info []byte) []byte {
+func (e *Endpoint) StandaloneInfo(info []byte) []byte {
 	out := make([]byte, 0, len(info))
-lines:
 	for line := range bytes.Lines(info) {
 		name, _, _ := strings.Cut(string(line), ":")
-		if value, ok := standaloneFields[name]; ok {
+		switch value, differs := standaloneFields[name]; {
+		case differs:
 			out = append(out, name+":"+value+"\r\n"...)
-			continue
+		case name == "run_id":
+			out = append(out, e.runIDLine("endpoint")...)
+		case !hiddenField.MatchString(name):
+			out = append(out, line...)
 		}
-		for _, prefix := range replicaFields {
-			if strings.HasPrefix(name, prefix) {
-				continue lines
-			}
-		}
-		out = append(out, line...)
 	}
 	return out
 }
 
-// replicationLines matches the fields of a primary's INFO that a replica without replicas lacks, or has with another value.
-var replicationLines = regexp.MustCompile(`(?m)^(role|connected_slaves|slave\d+|slave_read_only):.*\n`)
+// runIDLine returns the run_id that all nodes of the cluster report on one kind of port. Behind a load balancer, a client may refuse
+// connections that report different ones.
+func (e *Endpoint) runIDLine(port string) string {
+	sum := sha256.Sum256([]byte(port + " " + e.deps.View().Cluster.String()))
+	return fmt.Sprintf("run_id:%x\r\n", sum[:20])
+}
+
+// readerLines matches the fields of INFO that differ on the reader port.
+var readerLines = regexp.MustCompile(`(?m)^(role|run_id):.*\n`)
 
 var offsetLine = regexp.MustCompile(`(?m)^master_repl_offset:(\d+)`)
 
@@ -82,12 +86,12 @@ func (c *Client) PresentInfo(info string) string {
 	if match := offsetLine.FindStringSubmatch(info); match != nil {
 		offset = match[1]
 	}
-	return replicationLines.ReplaceAllStringFunc(info, func(line string) string {
-		if !strings.HasPrefix(line, "role:") {
-			return ""
+	return readerLines.ReplaceAllStringFunc(info, func(line string) string {
+		if strings.HasPrefix(line, "run_id:") {
+			return c.loop.e.runIDLine("reader")
 		}
 		return fmt.Sprintf("role:slave\r\nmaster_host:%s\r\nmaster_port:%d\r\nmaster_link_status:up\r\nmaster_last_io_seconds_ago:0\r\n"+
-			"master_sync_in_progress:0\r\nslave_read_repl_offset:%[3]s\r\nslave_repl_offset:%[3]s\r\nslave_priority:0\r\nslave_read_only:1\r\n"+
-			"connected_slaves:0\r\n", c.primary.Addr(), c.primary.Port(), offset)
+			"master_sync_in_progress:0\r\nslave_read_repl_offset:%[3]s\r\nslave_repl_offset:%[3]s\r\nslave_priority:0\r\nslave_read_only:1\r\n",
+			c.primary.Addr(), c.primary.Port(), offset)
 	})
 }

@@ -36,6 +36,7 @@ type Parts struct {
 	DiscardCopy    func(c *command.Ctx, key []byte) bool
 	LoadACL        func(file, text string) ([]acl.Change, error)
 	ScriptsFlushed func()
+	EndpointInfo   func(info []byte) []byte
 	SharedLogin    func() bool // whether the shared state defines the default user
 
 	View     func() *topology.View
@@ -85,6 +86,7 @@ func (c *Mode) Parts() Parts {
 			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape, feed: c.feed, standby: c.standby,
 		},
 		ScriptsFlushed: c.endpoint.FlushScripts,
+		EndpointInfo:   c.endpoint.StandaloneInfo,
 		SharedLogin:    c.shared.overlay.SharesDefaultUser,
 		Mover:          c.moverCluster(), SingleShard: c.singleShard, DiscardCopy: c.transfers.DiscardCopy, LoadACL: c.shared.overlay.LoadUsers,
 		View:     c.agent.View,
