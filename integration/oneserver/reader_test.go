@@ -257,6 +257,31 @@ func TestReaderPort(t *testing.T) {
 		}
 	})
 
+	t.Run("tracking with OPTIN", func(t *testing.T) {
+		conn := c.readers[replica].Dial()
+		ask(t, conn, "HELLO", 3)
+		require.Equal(t, "OK", ask(t, conn, "CLIENT", "TRACKING", "ON", "OPTIN"))
+		send := func(requests string) (last string) {
+			_, err := conn.Conn().Write(encode(requests))
+			require.NoError(t, err)
+			for range strings.Count(requests, ";") + 1 {
+				reply, err := conn.Receive()
+				require.NoError(t, err)
+				last = proc.Text(reply)
+			}
+			return last
+		}
+		const plain = "GET k:2;GET k:0;MULTI;GET k:3;EXEC;MGET k:2 k:0"
+		assert.Equal(t, served{local: 3, replica: 2}, servedBy(replica, func() { assert.Equal(t, "[2 0]", send(plain)) }))
+		for tracked, key := range map[string]string{"GET k:2": "k:2", "MULTI;PTTL k:0;GET k:0;EXEC": "k:0"} {
+			assert.Equal(t, served{local: 3, replica: 2, primary: 1}, servedBy(replica, func() { send("CLIENT CACHING YES;" + tracked + ";" + plain) }))
+			c.at(0).Must("SET", key, key[len("k:"):])
+			push, err := conn.Receive()
+			require.NoError(t, err)
+			assert.Equal(t, "[invalidate ["+key+"]]", proc.Text(push))
+		}
+	})
+
 	t.Run("role", func(t *testing.T) {
 		for _, n := range []*proc.Node{primary, replica} {
 			r, port := c.readers[n], strconv.Itoa(c.endpoints[n].Port)

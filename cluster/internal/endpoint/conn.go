@@ -208,7 +208,7 @@ func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
 // forward sends a command to the owner of its slot.
 func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	l := c.loop
-	anyCopy := p.anyCopy && c.readsCopies()
+	anyCopy := p.anyCopy && c.nextReadsCopies()
 	// With one shard, the copy does not depend on the slot, so the key need not be hashed twice.
 	triedInPlace := anyCopy && l.single && cmd.SoleKey() > 0 && p.inPlace && c.target(0, true) == l.self
 	if triedInPlace && c.runInPlace(p, argv, true) {
@@ -218,15 +218,15 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	spans, plain := keys == severalSlots && !l.single, p.inPlace && keys != noKeys && usesOnlyItsKeys(cmd, argv)
 	var split dist.Split
 	if spans {
-		split = c.splitOf(p, cmd, argv)
+		split = c.splitOf(p, cmd, argv, anyCopy)
 		if split == 0 && (!plain || !shareShard(l.view, l.slots)) {
 			c.takeOver(l.e.forwardUnit, cmd, argv)
 			return
 		}
 	}
 	// Several requests may form a run. A request for this node then joins it, instead of waiting for the earlier ones.
-	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter() && (spans || anyCopy || p.read && !l.e.deps.Settings().Parallel)
-	if !triedInPlace && !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && c.target(s, anyCopy) == l.self && !c.sess.Any(session.Tracking) {
+	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter(anyCopy) && (spans || anyCopy || p.read && !l.e.deps.Settings().Parallel)
+	if !triedInPlace && !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && c.target(s, anyCopy) == l.self && !c.needsPin(anyCopy) {
 		if done := c.runInPlace(p, argv, anyCopy); done {
 			if keys == severalSlots && !c.paused {
 				l.e.Stats.MultiSlot.Inc()

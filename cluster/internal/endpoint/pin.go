@@ -22,6 +22,9 @@ type tracking struct {
 	slots                 []slot.Range // that the node owned when the client was last up to date
 }
 
+// needsPin reports whether a request must take the client's own link. anyCopy is request.anyCopy.
+func (c *conn) needsPin(anyCopy bool) bool { return !anyCopy && c.sess.Any(session.Tracking) }
+
 // pin returns the client's own link to a node.
 func (c *conn) pin(p *peer) *link {
 	for _, k := range c.pins {

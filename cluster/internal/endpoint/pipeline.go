@@ -218,8 +218,10 @@ func (c *conn) replyInOrder(silent bool, write func()) {
 }
 
 func (c *conn) parallel() bool {
-	// An invalidation must not reach a tracking client before the reply that it concerns.
-	return (c.readsCopies() || c.loop.e.deps.Settings().Parallel) && c.routedBy == c.loop.view.Owner && !c.sess.Any(session.Tracking)
+	// An invalidation must not reach a tracking client before the reply that it concerns. A reader's tracked request is the first of
+	// its queue, because CLIENT CACHING has waited for the earlier ones.
+	unordered := c.readsCopies() || c.loop.e.deps.Settings().Parallel && !c.sess.Any(session.Tracking)
+	return unordered && c.routedBy == c.loop.view.Owner
 }
 
 // mayOvertake reports whether a request for this node may run before the queued ones are answered.
@@ -372,7 +374,7 @@ func (c *conn) countOrderWait() {
 
 func (c *conn) linkTo(p *peer, r *request) *link {
 	switch {
-	case c.sess.Any(session.Tracking):
+	case c.needsPin(r.anyCopy):
 		return c.pin(p)
 	case r.to.held && (!r.anyCopy || p.node.Role == topology.RolePrimary):
 		if k := p.heldLink(r); k != nil {

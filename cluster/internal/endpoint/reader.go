@@ -52,8 +52,15 @@ type copyTable struct {
 
 // readsCopies reports whether the client's plain reads may go to replicas now.
 func (c *conn) readsCopies() bool {
-	return c.reader != nil && len(c.watches) == 0 && !c.sess.Any(session.Tracking) && c.loop.e.deps.Data.ReplicaReads()
+	if c.reader == nil || len(c.watches) > 0 {
+		return false
+	}
+	tracksPlainReads := c.sess.Any(session.Tracking) && !c.sess.Any(session.TrackOptIn)
+	return !tracksPlainReads && c.loop.e.deps.Data.ReplicaReads()
 }
+
+// nextReadsCopies is readsCopies for the request or transaction that has not been accepted yet. Only a primary can track it.
+func (c *conn) nextReadsCopies() bool { return c.readsCopies() && !c.sess.Any(session.TrackCaching) }
 
 // target returns the node that gets a request for a slot, or nil. anyCopy is request.anyCopy.
 func (c *conn) target(s slot.Slot, anyCopy bool) *peer {

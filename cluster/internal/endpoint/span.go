@@ -8,7 +8,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
-	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -30,15 +29,15 @@ func (u *Unit) fitsOneShard(v *topology.View) bool {
 	return u.Multi && shareShard(v, u.Slots) && !slices.ContainsFunc(u.Commands, func(c Command) bool { return !usesOnlyItsKeys(c.Cmd, c.Argv) })
 }
 
-// mayScatter reports whether the client's requests may be sent to several shards at once.
-func (c *conn) mayScatter() bool {
+// mayScatter reports whether the client's requests may be sent to several shards at once. anyCopy is request.anyCopy.
+func (c *conn) mayScatter(anyCopy bool) bool {
 	l := c.loop
-	return !l.single && l.view.Supports(bus.FeatureLevel2) && !c.sess.Any(session.Tracking)
+	return !l.single && l.view.Supports(bus.FeatureLevel2) && !c.needsPin(anyCopy)
 }
 
 // splitOf returns how a scatter divides a command, or 0 if it cannot.
-func (c *conn) splitOf(p *plan, cmd *command.Command, argv [][]byte) dist.Split {
-	if !cmd.Dist.Has(dist.Relaxable) || !c.mayScatter() || (len(argv)-1)%wordsPerKey(cmd.Dist.Split) != 0 ||
+func (c *conn) splitOf(p *plan, cmd *command.Command, argv [][]byte, anyCopy bool) dist.Split {
+	if !cmd.Dist.Has(dist.Relaxable) || !c.mayScatter(anyCopy) || (len(argv)-1)%wordsPerKey(cmd.Dist.Split) != 0 ||
 		!p.read && !c.loop.e.deps.Settings().Split {
 		return 0
 	}
@@ -79,7 +78,7 @@ func (c *conn) startRun(first *request, crosses bool) bool {
 	if first.anyCopy {
 		return c.startReaderRun(crosses)
 	}
-	if c.retrying || !crosses && c.queue.len()-c.unsent < minReadSteps || !c.mayScatter() {
+	if c.retrying || !crosses && c.queue.len()-c.unsent < minReadSteps || !c.mayScatter(false) {
 		return false
 	}
 	set := c.loop.e.deps.Settings()
@@ -96,7 +95,7 @@ func (c *conn) startRun(first *request, crosses bool) bool {
 // startReaderRun is startRun for reads that any copy may serve. They need no order between shards and no validation, so a run only
 // serves to divide the requests that have keys on several shards.
 func (c *conn) startReaderRun(crosses bool) bool {
-	if !c.mayScatter() || c.retrying && !crosses {
+	if !c.mayScatter(true) || c.retrying && !crosses {
 		return false
 	}
 	n, divides := 0, false

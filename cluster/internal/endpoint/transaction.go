@@ -134,6 +134,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 
 // forwardExec sends a transaction through the pipeline.
 func (c *conn) forwardExec(cmd *command.Command, u *Unit, read bool) {
+	readsCopies := c.nextReadsCopies()
 	r := c.newRequest(cmd, u.firstSlot(), keySpread(min(len(u.Slots), int(severalSlots))))
 	if len(u.Slots) > 1 && c.loop.single {
 		c.loop.e.Stats.MultiSlot.Inc()
@@ -151,7 +152,7 @@ func (c *conn) forwardExec(cmd *command.Command, u *Unit, read bool) {
 	r.raw = append(r.raw, execRequest...)
 	r.flags |= dispatch.LinkMulti
 	r.queued, r.read = len(u.Commands), read
-	r.anyCopy = c.readsCopies() && !slices.ContainsFunc(u.Commands, func(q Command) bool { return !c.planOf(q.Cmd, q.Argv).anyCopy })
+	r.anyCopy = readsCopies && !slices.ContainsFunc(u.Commands, func(q Command) bool { return !c.planOf(q.Cmd, q.Argv).anyCopy })
 	if u.mayPublish() {
 		r.publishing = publishesAlways
 	}
