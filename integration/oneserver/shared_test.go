@@ -133,6 +133,7 @@ func TestChangesContinueAfterTheOnlyVoterLeaves(t *testing.T) {
 }
 
 func testConcurrentChangesAreAllKept(t *testing.T, c *cluster) {
+	before := c.Nodes[0].Number("shared_state_version")
 	var wg sync.WaitGroup
 	for i := range 6 {
 		wg.Go(func() {
@@ -143,7 +144,7 @@ func testConcurrentChangesAreAllKept(t *testing.T, c *cluster) {
 	}
 	wg.Wait()
 	for _, n := range c.Nodes {
-		n.AwaitInfo("shared_state_version", "30")
+		n.AwaitInfo("shared_state_version", fmt.Sprint(before+30))
 		rules := n.Must("ACL", "GETUSER", "app")
 		for i := range 30 {
 			require.Contains(t, rules, fmt.Sprintf("~%d:%d:*", i/5, i%5))

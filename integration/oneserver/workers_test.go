@@ -184,6 +184,18 @@ func testWaitsForOrderAreCounted(t *testing.T, c *cluster) {
 	for _, other := range []string{"b", "c"} { // on another node, and on the entry node
 		require.Positive(t, waited(fmt.Sprint("INCR a;INCR ", other)), other)
 	}
+
+	t.Log("only the listed users give up the order")
+	c.at(2).Must("ACL", "SETUSER", "shipper", "on", "nopass", "~*", "+@all")
+	defer c.at(2).Must("ACL", "DELUSER", "shipper")
+	const login, writes = "AUTH shipper any;", "INCR a;INCR b;INCR c"
+	c.at(2).Must("CONFIG", "SET", "cluster-endpoint-parallel-users", "other shipper")
+	require.Zero(t, waited(login+writes))
+	require.Positive(t, waited(writes))
+	require.Positive(t, waited(login+writes+";RESET;"+writes), "the connection has changed its user")
+	c.at(2).Must("CONFIG", "SET", "cluster-endpoint-parallel-users", "")
+	require.Positive(t, waited(login+writes))
+
 	entry.Must("CONFIG", "SET", "cluster-endpoint-parallel", "yes")
 	defer entry.Must("CONFIG", "SET", "cluster-endpoint-parallel", "no")
 	require.Zero(t, waited("INCR a;INCR b;INCR c"), "parallel")

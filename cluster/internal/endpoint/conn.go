@@ -30,6 +30,7 @@ type conn struct {
 	inFlight   []flight            // links with unanswered requests of this client
 	routedBy   *topology.SlotTable // the slot map that those were sent by
 	replyMax   int                 // decaying maximum of the reply sizes
+	unordered  bool                // see parallelMode
 	recalling  bool                // a request of the queue was not answered, and others may still be in flight
 	retrying   bool                // a request of the queue has failed
 	stalled    bool                // see stall
@@ -225,7 +226,7 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		}
 	}
 	// Several requests may form a run. A request for this node then joins it, instead of waiting for the earlier ones.
-	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter(anyCopy) && (spans || anyCopy || p.read && !l.e.deps.Settings().Parallel)
+	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter(anyCopy) && (spans || anyCopy || p.read && !c.parallelMode())
 	if !triedInPlace && !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && c.target(s, anyCopy) == l.self && !c.needsPin(anyCopy) {
 		if done := c.runInPlace(p, argv, anyCopy); done {
 			if keys == severalSlots && !c.paused {

@@ -23,6 +23,8 @@ import (
 type Settings struct {
 	// Parallel lets the requests of a pipeline run on different shards at the same time.
 	Parallel bool
+	// ParallelUsers are the users for whom Parallel counts as set.
+	ParallelUsers []string
 	// RetryFor is how long a request is retried before it fails.
 	RetryFor time.Duration
 	// NodeTimeout is how long a node must be silent before its links are given up.

@@ -58,7 +58,7 @@ func (c *Client) NotePublish(id bus.NodeID) {
 func (c *conn) mayPublishOn(next bus.NodeID) bool {
 	l := c.loop
 	c.publishedOn = slices.DeleteFunc(c.publishedOn, func(id bus.NodeID) bool {
-		if id == next || l.e.deps.Settings().Parallel {
+		if id == next || c.parallelMode() {
 			return id != next
 		}
 		c.deliveries++

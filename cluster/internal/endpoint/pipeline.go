@@ -217,10 +217,26 @@ func (c *conn) replyInOrder(silent bool, write func()) {
 	out.Truncate(mark)
 }
 
+// parallelMode reports whether the settings let the client's pipeline run on several shards at once. The result does not change while
+// requests are queued.
+func (c *conn) parallelMode() bool {
+	if c.queue.len() == 0 {
+		c.chooseMode()
+	}
+	return c.unordered
+}
+
+func (c *conn) chooseMode() {
+	set := c.loop.e.deps.Settings()
+	account := c.sess.Account()
+	c.unordered = set.Parallel || account != nil && slices.Contains(set.ParallelUsers, account.Name)
+}
+
+// parallel reports whether the next request may be sent while others are unanswered on other links.
 func (c *conn) parallel() bool {
 	// An invalidation must not reach a tracking client before the reply that it concerns. A reader's tracked request is the first of
 	// its queue, because CLIENT CACHING has waited for the earlier ones.
-	unordered := c.readsCopies() || c.loop.e.deps.Settings().Parallel && !c.sess.Any(session.Tracking)
+	unordered := c.readsCopies() || c.parallelMode() && !c.sess.Any(session.Tracking)
 	return unordered && c.routedBy == c.loop.view.Owner
 }
 
@@ -241,6 +257,7 @@ func (c *conn) inFlightOn(k *link) *flight {
 
 func (c *conn) enqueue(r *request) {
 	if c.queue.len() == 0 {
+		c.chooseMode()
 		c.beginWait(liveness.Pipelined)
 	}
 	c.queue.push(r)
@@ -359,7 +376,7 @@ func (c *conn) maySend(k *link, f *flight) bool {
 
 // awaitOrder records that the client's next request waits for its earlier ones on another link.
 func (c *conn) awaitOrder() {
-	if c.orderSince == 0 && !c.loop.single && c.reader == nil && !c.loop.e.deps.Settings().Parallel {
+	if c.orderSince == 0 && !c.loop.single && c.reader == nil && !c.parallelMode() {
 		c.orderSince = c.loop.now()
 	}
 }

@@ -82,14 +82,14 @@ func (c *conn) startRun(first *request, crosses bool) bool {
 		return false
 	}
 	set := c.loop.e.deps.Settings()
-	if !crosses && set.Parallel {
+	if !crosses && c.parallelMode() {
 		return false
 	}
 	if first.split != 0 && !first.read {
 		return crosses && set.Split && c.startScatter(1, false)
 	}
 	n, steps := c.nextRun()
-	return steps >= minReadSteps && c.startScatter(n, !set.Split || n > 1 && !set.Parallel)
+	return steps >= minReadSteps && c.startScatter(n, !set.Split || n > 1 && !c.parallelMode())
 }
 
 // startReaderRun is startRun for reads that any copy may serve. They need no order between shards and no validation, so a run only

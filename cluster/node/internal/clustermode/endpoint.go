@@ -126,7 +126,8 @@ func endpointSettings(v *config.Values) endpoint.Settings {
 		retryFor = max(4*nodeTimeout, 10*time.Second)
 	}
 	return endpoint.Settings{
-		Parallel: v.ClusterEndpointParallel, RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: host.IsStrict(v),
+		Parallel: v.ClusterEndpointParallel, ParallelUsers: v.ClusterEndpointParallelUsers,
+		RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: host.IsStrict(v),
 		Split: v.ClusterCrossShardSplit, MaxBytes: v.ClusterCrossShardMaxSize,
 	}
 }

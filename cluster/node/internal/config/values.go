@@ -247,6 +247,7 @@ type Values struct {
 	ClusterEndpointReaderTLSPort    int64
 	ClusterKeyGroups                *slot.Groups
 	ClusterEndpointParallel         bool
+	ClusterEndpointParallelUsers    []string
 	ClusterEndpointRetryTimeout     int64
 	ClusterDatabases                int64
 	ClusterPingInterval             int64

@@ -1,0 +1,23 @@
+package config
+
+import "strings"
+
+func parallelUsersDirective() *directive {
+	d := &directive{
+		name: "cluster-endpoint-parallel-users", flags: mutable | multi | unlisted, accepts: "user ...",
+		doc:     "Like cluster-endpoint-parallel, only for the connections of these ACL users.",
+		initial: func(v *Values) { v.ClusterEndpointParallelUsers = nil },
+		get:     func(v *Values) string { return strings.Join(v.ClusterEndpointParallelUsers, " ") },
+		set: func(v *Values, words []string, _ setting) error {
+			v.ClusterEndpointParallelUsers = strings.Fields(strings.Join(words, " "))
+			return nil
+		},
+		lines: func(v *Values) ([]string, bool) {
+			if len(v.ClusterEndpointParallelUsers) == 0 {
+				return nil, false
+			}
+			return []string{JoinArgs(v.ClusterEndpointParallelUsers...)}, true
+		},
+	}
+	return d.needs(5)
+}
