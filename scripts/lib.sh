@@ -143,12 +143,24 @@ install_laravel() {
   chmod +x "$php/bin/laravel-php"
 }
 
+# install_nchan provides nchan-nginx, an nginx that loads the nchan module.
+install_nchan() {
+  local usr=$tools/libnginx-mod-nchan/root/usr
+  local module=$usr/lib/nginx/modules/ngx_nchan_module.so
+  debian_tool libnginx-mod-nchan nchan-nginx && mkdir -p "$usr/bin" || return 1
+  # The module always creates this directory, which needs root. The relative path has the same length.
+  LC_ALL=C sed -i 's|/var/lib/nginx/body|nchan-temporary-dir|' "$module" || return 1
+  # shellcheck disable=SC2016 # the wrapper expands PATH
+  printf '#!/bin/bash\nPATH=%q:$PATH:/usr/sbin exec nginx -g %q "$@"\n' "$usr/sbin" "load_module $module;" >"$usr/bin/nchan-nginx"
+  chmod +x "$usr/bin/nchan-nginx"
+}
+
 # install_apps provides all applications of integration/apps.
 install_apps() {
   local python=$tools/python-apps ruby=$tools/ruby-sidekiq/root/usr queues
   npm_tool bull@4.16.5 bee-queue@2.0.0 node-resque@9.7.1 rsmq@0.12.4 bottleneck@2.19.5 && queues=$NODE_PATH && install_node_apps || return 1
   queues+=:$NODE_PATH
-  install_search_apps && install_laravel || return 1
+  install_search_apps && install_laravel && install_nchan || return 1
   NODE_PATH+=:$queues
   debian_python python3-channels-redis channels-python && debian_python python3-django-cacheops cacheops-python || return 1
   [ -x "$python/bin/python3" ] || conda_install "$python" celery=5.6 rq=2.4 django=6.0 redis-py=7.4 || return 1

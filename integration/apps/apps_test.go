@@ -82,6 +82,7 @@ var applications = []application{
 	nodeApplication("redis-om", "", stored),
 	searchApplication("langchain", "@langchain/redis"),
 	searchApplication("langgraph", "@langchain/langgraph-checkpoint-redis"),
+	{"nchan", "", atLeastOnce, []string{"nchan-nginx", "-v"}, []string{"python3", "nchan_app.py", "produce"}, []string{"python3", "nchan_app.py", "work"}},
 	{"socketio", "", broadcast, []string{"node", "-e", `require.resolve("socket.io")`}, []string{"node", "socketio_app.cjs", "produce"},
 		[]string{"node", "socketio_app.cjs", "work"}},
 }
