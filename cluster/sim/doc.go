@@ -19,7 +19,7 @@
 //   - shared.go: the shared state (cluster/internal/membership/shared) and its invariants
 //   - loss_test.go, losskinds_test.go: each way to lose a change of the shared state, with each kind of state
 //   - waits.go: the end of endpoint links (cluster/internal/endpoint/liveness)
-//   - readers.go: the slots that a replica serves for the reader port (cluster/internal/endpoint/copies)
+//   - readers.go: the slots that a replica serves for the reader port (cluster/internal/endpoint/replicas)
 //   - net.go, disk.go, hung.go, client.go: the environment
 //   - check.go, check_server.go: safety invariants
 //   - check_writes.go, check_election.go: which writes each copy holds, and which an election may give up

@@ -4,11 +4,11 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/copies"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/replicas"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// This file runs the production copies.Proof on each replica, if Params.readers is set, and checks invariant 34. It gives the proof
+// This file runs the production replicas.Proof on each replica, if Params.readers is set, and checks invariant 34. It gives the proof
 // the same inputs as the endpoint's monitor does. A reader may ask at any time, so each change of a replica is followed by a read of
 // all keys.
 
@@ -46,7 +46,7 @@ func (p *proc) ownsSlotOf(key int) bool {
 type copyMonitor struct {
 	*server
 	r       *rng
-	proof   copies.Proof
+	proof   replicas.Proof
 	ready   bool // at the last tick
 	probing bool
 }
@@ -96,8 +96,8 @@ func (m *copyMonitor) readAll() {
 	}
 }
 
-func (m *copyMonitor) position() copies.Position {
-	return copies.Position{History: string(m.d.replid[:]), Offset: m.d.offset}
+func (m *copyMonitor) position() replicas.Position {
+	return replicas.Position{History: string(m.d.replid[:]), Offset: m.d.offset}
 }
 
 func (m *copyMonitor) tick() {
@@ -142,10 +142,10 @@ func (m *copyMonitor) probeDelay() core.Mono {
 
 // copyReport answers a probe. A key that the primary would report as missing to its own clients has not existed throughout.
 // Invariants 20 to 22 judge that loss.
-func (m *copyMonitor) copyReport() copies.Report {
+func (m *copyMonitor) copyReport() replicas.Report {
 	w, v := m.p.w, m.p.view
 	if !v.Leading {
-		return copies.Report{}
+		return replicas.Report{}
 	}
 	for key := range w.lasting {
 		_, open := v.OpenSlot(w.slotOf(key))
@@ -154,5 +154,5 @@ func (m *copyMonitor) copyReport() copies.Report {
 			w.lasting[key] = false
 		}
 	}
-	return copies.Report{State: copies.Leading, Position: m.position(), MapVersion: v.SlotVer}
+	return replicas.Report{State: replicas.Leading, Position: m.position(), MapVersion: v.SlotVer}
 }

@@ -23,7 +23,7 @@ const module = "github.com/sextantdb/sextant/"
 
 // pure lists the packages that have no I/O, lock, clock, goroutine or unseeded randomness.
 var pure = strings.Fields(`
-	bus cluster/agent/internal/redisconf cluster/core cluster/internal/endpoint/copies cluster/internal/endpoint/liveness cluster/internal/endpoint/txn cluster/internal/membership/capacity
+	bus cluster/agent/internal/redisconf cluster/core cluster/internal/endpoint/replicas cluster/internal/endpoint/liveness cluster/internal/endpoint/txn cluster/internal/membership/capacity
 	cluster/internal/membership/formation cluster/internal/membership/health cluster/internal/membership/nodelist
 	cluster/internal/membership/outbox cluster/internal/membership/placement cluster/internal/membership/shape
 	cluster/internal/membership/shared cluster/internal/membership/slotplan cluster/internal/membership/tolerance cluster/internal/recovery/cut

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/copies"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/replicas"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -14,7 +14,7 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file sends and answers the probes that feed package copies. A node with a reader port probes all members. A replica probes
+// This file sends and answers the probes that feed package replicas. A node with a reader port probes all members. A replica probes
 // its primary while some node probes the replica, so a cluster without reader ports has no probes.
 
 const (
@@ -33,7 +33,7 @@ type Data interface {
 	// Ready reports whether this replica may serve readers, apart from its lag and from slot moves.
 	Ready() bool
 	// Position returns the end of the replication stream, as far as it has been applied.
-	Position() copies.Position
+	Position() replicas.Position
 	// Groups returns a number that changes with the key groups, and whether keys may be changing their slots.
 	Groups() (epoch uint32, changing bool)
 	// ReplicaReads reports whether the consistency mode lets replicas serve reads.
@@ -48,8 +48,8 @@ type monitor struct {
 
 	mu struct {
 		sync.Mutex
-		proof       copies.Proof
-		table       copies.Table
+		proof       replicas.Proof
+		table       replicas.Table
 		probes      map[bus.NodeID]*probeState
 		ready       bool   // the last result of Data.Ready
 		groups      uint32 // the epoch for which proof holds
@@ -62,7 +62,7 @@ type monitor struct {
 }
 
 type fitnessTable struct {
-	byNode map[bus.NodeID]copies.Fitness
+	byNode map[bus.NodeID]replicas.Fitness
 	until  time.Duration
 }
 
@@ -92,18 +92,18 @@ func (e *Endpoint) ServedSlots() *slot.Set {
 
 // SetView must receive each view before requests are routed by it.
 func (e *Endpoint) SetView(v *topology.View) {
-	e.monitor.changeProof(func(p *copies.Proof) { p.SetView(v) })
+	e.monitor.changeProof(func(p *replicas.Proof) { p.SetView(v) })
 }
 
 // SetFrozen passes on the slots that atomic migration has frozen.
 func (e *Endpoint) SetFrozen(frozen slot.Set) {
-	e.monitor.changeProof(func(p *copies.Proof) { p.SetFrozen(frozen) })
+	e.monitor.changeProof(func(p *replicas.Proof) { p.SetFrozen(frozen) })
 }
 
 // DataReplaced must follow each load of a data set.
-func (e *Endpoint) DataReplaced() { e.monitor.changeProof((*copies.Proof).Reset) }
+func (e *Endpoint) DataReplaced() { e.monitor.changeProof((*replicas.Proof).Reset) }
 
-func (m *monitor) changeProof(change func(*copies.Proof)) {
+func (m *monitor) changeProof(change func(*replicas.Proof)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(&m.mu.proof)
@@ -129,7 +129,7 @@ func (e *Endpoint) Report() string {
 	report := m.replicaReportLocked(now)
 	m.mu.Unlock()
 	if e.deps.View().Leading {
-		report = copies.Report{State: copies.Leading, Position: e.deps.Data.Position()}
+		report = replicas.Report{State: replicas.Leading, Position: e.deps.Data.Position()}
 		// These follow the position, so that they cover the deletions before it.
 		_, report.Regrouping = e.deps.Data.Groups()
 		report.MapVersion = e.deps.View().SlotVer
@@ -137,11 +137,11 @@ func (e *Endpoint) Report() string {
 	return report.String()
 }
 
-func (m *monitor) replicaReportLocked(now time.Duration) copies.Report {
+func (m *monitor) replicaReportLocked(now time.Duration) replicas.Report {
 	if age, proved := m.mu.proof.Age(now); proved && m.mu.ready {
-		return copies.Report{State: copies.Replica, Age: age}
+		return replicas.Report{State: replicas.Replica, Age: age}
 	}
-	return copies.Report{}
+	return replicas.Report{}
 }
 
 // Tick renews the probes and the fitnessTable. One goroutine calls it ten times a second, after Start.
@@ -151,7 +151,7 @@ func (e *Endpoint) Tick() {
 	wanted := e.deps.Ports.HasReader() || now < m.mu.wantedUntil
 	m.mu.Unlock()
 
-	var position copies.Position
+	var position replicas.Position
 	proves := wanted && v.Role == topology.RoleReplica
 	ready := proves && e.deps.Data.Ready()
 	if ready {
@@ -218,13 +218,13 @@ func (e *Endpoint) sendProbesLocked(v *topology.View, now time.Duration, proves 
 var pingRequest = resp.AppendCommandStrings(nil, "PING")
 
 // probeLocked asks a node for its report, which completes sample unless that is nil.
-func (e *Endpoint) probeLocked(id bus.NodeID, p *probeState, now time.Duration, sample *copies.Sample) {
+func (e *Endpoint) probeLocked(id bus.NodeID, p *probeState, now time.Duration, sample *replicas.Sample) {
 	m, c := &e.monitor, e.NodeClient()
 	p.sentAt, p.pending = now, true
 	done := func(res result) {
-		report, understood := copies.Report{}, false
+		report, understood := replicas.Report{}, false
 		if len(res.reply) > 0 {
-			report, understood = copies.ParseReport(string(res.reply[1:]))
+			report, understood = replicas.ParseReport(string(res.reply[1:]))
 		}
 		v := e.deps.View()
 		i, member := v.Find(id)
@@ -235,7 +235,7 @@ func (e *Endpoint) probeLocked(id bus.NodeID, p *probeState, now time.Duration, 
 			sample.Answer(report, v.SlotVer)
 		}
 		if !understood && res.reply != nil && member && v.Nodes[i].Role == topology.RolePrimary {
-			report.State = copies.Leading // an earlier release
+			report.State = replicas.Leading // an earlier release
 		}
 		m.mu.table.Heard(id, report, monotonicNow())
 	}
@@ -252,7 +252,7 @@ func (e *Endpoint) judgeLocked(v *topology.View, now time.Duration) {
 	m.mu.tickAt = now
 	own := m.replicaReportLocked(now)
 	if v.Leading {
-		own = copies.Report{State: copies.Leading}
+		own = replicas.Report{State: replicas.Leading}
 	}
 	m.mu.table.Heard(v.Self, own, now)
 	silent := func(n *topology.Node) bool {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/copies"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/replicas"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -13,7 +13,7 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file sends the reads of the reader port's clients to the copy that package copies chooses. They take the lanes for readers,
+// This file sends the reads of the reader port's clients to the copy that package replicas chooses. They take the lanes for readers,
 // which carry nothing else and can therefore be closed at any time.
 
 // avoidFor is how long a loop avoids a node that could not take a read. By then the monitor has judged it.
@@ -35,10 +35,10 @@ type choice struct {
 	round uint64
 }
 
-// shardCopies is the input of copies.Choose for one shard. Owned by the loop.
+// shardCopies is the input of replicas.Choose for one shard. Owned by the loop.
 type shardCopies struct {
 	peers []*peer
-	all   []copies.Copy // parallel to peers
+	all   []replicas.Copy // parallel to peers
 }
 
 // copyTable is a loop's version of the monitor's fitnessTable. Owned by the loop.
@@ -76,10 +76,10 @@ func (c *conn) target(s slot.Slot, anyCopy bool) *peer {
 	}
 	chosen := c.reader.choiceFor(shard)
 	if chosen.round != l.copies.round {
-		i := copies.Choose(shard.all, slices.Index(shard.peers, chosen.peer), c.reader.serial)
+		i := replicas.Choose(shard.all, slices.Index(shard.peers, chosen.peer), c.reader.serial)
 		chosen.round = l.copies.round
 		chosen.peer = nil
-		if i != copies.None {
+		if i != replicas.None {
 			chosen.peer = shard.peers[i]
 		}
 	}
@@ -138,7 +138,7 @@ func (l *loop) updateCopies() {
 			continue
 		}
 		p.shard.peers = append(p.shard.peers, p)
-		p.shard.all = append(p.shard.all, copies.Copy{
+		p.shard.all = append(p.shard.all, replicas.Copy{
 			Own: n.Myself, SameZone: n.Zone != "" && n.Zone == l.self.node.Zone, Primary: n.Role == topology.RolePrimary,
 			Fit: p.fit, FitFor: max(now-fitSince, 0),
 		})
@@ -198,7 +198,7 @@ func (l *loop) leaveSilentCopies() {
 	}
 	l.refreshCopies()
 	for _, p := range l.byIndex {
-		hasOther := slices.ContainsFunc(p.shard.all, func(c copies.Copy) bool { return c.Fit })
+		hasOther := slices.ContainsFunc(p.shard.all, func(c replicas.Copy) bool { return c.Fit })
 		if !p.silent || p.node.SlotCount > 0 && !hasOther {
 			continue
 		}

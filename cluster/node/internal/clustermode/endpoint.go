@@ -10,7 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/copies"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/replicas"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -99,9 +99,9 @@ func (c *Mode) servesReaders() bool {
 
 func (o *ownCopy) Ready() bool { return o.ready() }
 
-func (o *ownCopy) Position() copies.Position {
+func (o *ownCopy) Position() replicas.Position {
 	history, offset, _ := o.stream.Position()
-	return copies.Position{History: history.ID, Offset: offset}
+	return replicas.Position{History: history.ID, Offset: offset}
 }
 
 func (o *ownCopy) Groups() (epoch uint32, changing bool) {

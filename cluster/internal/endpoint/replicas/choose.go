@@ -1,7 +1,7 @@
-// Package copies decides which copy of a shard serves a client of the reader port. A replica proves how recent and how complete its
+// Package replicas decides which copy of a shard serves a client of the reader port. A replica proves how recent and how complete its
 // data is (Proof), an entry node judges the copies by their reports (Table), and Choose picks one. The package is pure. All times are
 // on one monotonic clock.
-package copies
+package replicas
 
 import "time"
 
