@@ -39,7 +39,7 @@ var suites = map[string]func(*bench) string{
 	"broad": (*bench).broad, "paced": (*bench).paced, "production": (*bench).production, "standalone": (*bench).standalone,
 	"bullmq": (*bench).bullMQ, "persistence": (*bench).persistence, "idle": (*bench).idle, "costs": (*bench).costs,
 	"values": (*bench).values, "memory": (*bench).memory, "endpoint": (*bench).endpoint, "json": (*bench).json, "bloom": (*bench).bloom,
-	"loops": (*bench).loops,
+	"loops": (*bench).loops, "series": (*bench).timeSeries,
 }
 
 func main() {
@@ -54,7 +54,7 @@ func main() {
 	flag.IntVar(&b.ioThreads, "io-threads", min(max(runtime.NumCPU()/2, 2), 8), "I/O threads of a second instance of each peer; 1 omits it")
 	flag.IntVar(&b.firstPort, "port", 7900, "the first of 200 free ports")
 	flag.BoolVar(&b.train, "train", false, "omit the held-out workloads, and write the servers' CPU profiles to the directory")
-	flag.StringVar(&b.module, "module", "", "the `library` that the peers load for the suite json or bloom")
+	flag.StringVar(&b.module, "module", "", "the `library` that the peers load for the suite json, bloom or series")
 	flag.StringVar(&b.records, "records", "", "a Debian package list for the suite values; the default is that of apt-cache dumpavail")
 	flag.StringVar(&b.manual, "write", "", "replace the marked sections of this Markdown `file`")
 	flag.Parse()
