@@ -292,7 +292,8 @@ func (o Options) change(sign float64, event string) func(*command.Ctx) {
 			return
 		}
 		if stored {
-			c.PropagateAs(c.Argv[0], a.key, c.Argv[2], []byte("TIMESTAMP"), decimal(time))
+			number, _ := portable(c.Argv[2], amount)
+			c.PropagateAs(c.Argv[0], a.key, number, []byte("TIMESTAMP"), decimal(time))
 			c.Notify(command.EventGeneric, event, a.key)
 		}
 		c.Out.Int(time)
