@@ -10,9 +10,10 @@ cache=${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}
 tools=$cache/sextant-tools
 export SEXTANT_PEERS=${SEXTANT_PEERS:-$cache/sextant-peers}
 
-# With the same flags everywhere, all steps share compiled packages. Profile-guided optimization
-# would recompile every package.
-export GOFLAGS="${GOFLAGS:-} -trimpath -pgo=off -buildvcs=false" CGO_ENABLED=0
+# With the same flags everywhere, all steps share compiled packages.
+GOFLAGS=$(scripts/go.sh env GOFLAGS)
+CGO_ENABLED=$(scripts/go.sh env CGO_ENABLED)
+export GOFLAGS CGO_ENABLED
 
 have() { command -v "$1" >/dev/null 2>&1; }
 

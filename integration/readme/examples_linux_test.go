@@ -52,7 +52,7 @@ func TestCommandExamples(t *testing.T) {
 	proc.SkipIfShort(t, "starts a cluster")
 	port, endpoint := strconv.Itoa(proc.FreeRow(t, 6)), strconv.Itoa(proc.FreeRow(t, 6))
 	reader := strconv.Itoa(proc.FreeRow(t, 6))
-	quickStart := captures(`(?m)^(?:go run -pgo=off \./cmd/sextant|redis-cli) ([^#\n]+)`, read(t, "README.md"))
+	quickStart := captures(`(?m)^(?:scripts/go\.sh run \./cmd/sextant|redis-cli) ([^#\n]+)`, read(t, "README.md"))
 	require.Len(t, quickStart, 2)
 	argv := func(line string) []string {
 		return append([]string{proc.Binary()}, strings.Fields(strings.ReplaceAll(line, "7000", port))...)
