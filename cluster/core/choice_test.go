@@ -144,26 +144,9 @@ func TestChoosingACopy(t *testing.T) {
 			s.placeBranch()
 			return s.member
 		},
-		"an unmarked member's files from before the epoch lose": func(s shard) *rankedCopy {
+		"an unmarked member's files win under the ID of a restarted primary": func(s shard) *rankedCopy {
 			s.member.position, s.outsider.position = bus.Position{Offset: 900}, positionAt(5, 90)
 			s.placeWithIDs(bus.ReplID{2}, bus.ReplID{1}, bus.ReplID{2})
-			return s.primary
-		},
-		"an unmarked member's files from within the epoch win": func(s shard) *rankedCopy {
-			s.member.position = bus.Position{Offset: 900}
-			placeUnmarked(s.shardCopies, []bus.Stat{
-				{ReplID: bus.ReplID{3}, ReplID2: bus.ReplID{2}, Marker: s.primary.position.Marker, Offset: 100}, {ReplID: bus.ReplID{2}, Offset: 900}, {},
-			})
-			return s.member
-		},
-		"an unmarked member's files compete with markers of earlier epochs": func(s shard) *rankedCopy {
-			s.rec.Epoch, s.member.position = 6, bus.Position{Offset: 900}
-			s.placeWithIDs(bus.ReplID{1}, bus.ReplID{2}, bus.ReplID{1})
-			return s.member
-		},
-		"an intact unmarked member always competes": func(s shard) *rankedCopy {
-			s.member.position, s.member.intact = bus.Position{Offset: 900}, true
-			s.placeWithIDs(bus.ReplID{1}, bus.ReplID{2}, bus.ReplID{1})
 			return s.member
 		},
 		"deletions on an unmarked member count": func(s shard) *rankedCopy {

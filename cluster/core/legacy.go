@@ -483,8 +483,8 @@ func (r *shardRegister) prefer(q *peer, now Mono) {
 
 // placeUnmarked assigns markers to copies from earlier releases, which have none, so that choice.go can compare them.
 // If such a copy belongs to an in-sync member or continues the primary's history, it gets the shard's newest marker, so
-// offsets decide. That excludes files that are known to predate the record's epoch. Any other unmarked copy gets the marker of a
-// copy that it extends, or else ranks below the marked ones.
+// offsets decide. An unrelated replication ID does not show that its files are older, because a primary that restarts takes a new
+// ID within its epoch. Any other unmarked copy gets the marker of a copy that it extends, or else ranks below the marked ones.
 //
 // If the primary's own data is unmarked, the markers of earlier epochs are ignored. That does not apply while the
 // record has keepers, because the primary may just not have saved yet. stats is parallel to all.copies.
@@ -499,15 +499,11 @@ func placeUnmarked(all *shardCopies, stats []bus.Stat) {
 			oldest = firstMarker(all.rec)
 		}
 	}
-	var ofEpoch []dataCopy // the copies with a marker of the record's primary
-	for i, c := range all.copies {
+	for _, c := range all.copies {
 		if c.position.Marker.Compare(oldest) < 0 {
 			c.position.Marker = bus.Marker{}
 		} else if c.position.Marker.Compare(newest) > 0 {
 			newest = c.position.Marker
-		}
-		if c.position.Marker.Compare(firstMarker(all.rec)) >= 0 && !stats[i].ReplID.IsZero() {
-			ofEpoch = append(ofEpoch, dataCopy{c.member.ID, stats[i]})
 		}
 	}
 	var unplaced []int
@@ -518,7 +514,7 @@ func placeUnmarked(all *shardCopies, stats []bus.Stat) {
 		data := dataCopy{c.member.ID, stats[i]}
 		// The offset of an empty node may come from before it joined the shard.
 		offsetCounts := !c.empty || newest.IsZero() || c.intact || data.continues(view.primary)
-		if view.current(data) && offsetCounts && (c.intact || !data.predates(ofEpoch)) {
+		if view.current(data) && offsetCounts {
 			c.position.Marker = cmp.Or(newest, bus.Marker{Boot: 1})
 		} else if !c.empty {
 			unplaced = append(unplaced, i)
@@ -537,12 +533,6 @@ func placeUnmarked(all *shardCopies, stats []bus.Stat) {
 			}
 		}
 	}
-}
-
-// predates reports whether c has a replication ID that is unrelated to those of the copies of the current epoch, if there are any.
-func (c dataCopy) predates(ofEpoch []dataCopy) bool {
-	related := func(o dataCopy) bool { return o.continues(c.stat.ReplID) || c.continues(o.stat.ReplID) }
-	return len(ofEpoch) > 0 && !c.stat.ReplID.IsZero() && !slices.ContainsFunc(ofEpoch, related)
 }
 
 // favorite returns the copy that reaches every position that an election can require, if its node may win. A higher position
