@@ -20,7 +20,8 @@ func (n *Node) newDiskMonitor() *diskhealth.Monitor {
 		Settings: func() diskhealth.Settings {
 			v := n.cfg.Now()
 			s := diskhealth.Settings{NodeTimeout: clustermode.NodeTimeout(v), StateDir: stateDir}
-			if v.AppendOnly || len(v.Save) > 0 {
+			// A standalone server needs no disk for an election, and a hung probe would keep its process from ending.
+			if v.ClusterEnabled && (v.AppendOnly || len(v.Save) > 0) {
 				s.DataDir = filepath.Clean(v.Dir)
 			}
 			return s

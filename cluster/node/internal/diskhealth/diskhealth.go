@@ -20,10 +20,8 @@ const (
 // Settings may change while the node runs.
 type Settings struct {
 	NodeTimeout time.Duration
-	// DataDir holds the data files. It is "" if the node saves nothing.
-	DataDir string
-	// StateDir holds the cluster state. It is "" outside cluster mode.
-	StateDir string
+	// DataDir holds the data files, and StateDir the cluster state. Each is "" if it needs no probe.
+	DataDir, StateDir string
 }
 
 // Options are fixed for the life of a Monitor.
