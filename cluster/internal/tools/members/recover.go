@@ -157,7 +157,8 @@ func replacePrimary(ctx context.Context, s *session.Session, c *session.Cluster,
 	return err
 }
 
-// successorOf returns the most advanced replica of a primary, or nil if one has been promoted already.
+// successorOf returns the most advanced replica of a primary, or nil if one has been promoted already. Unlike bestReplica, it includes
+// replicas that must not fail over by themselves, because the primary is gone for good and they may hold the only copy.
 func successorOf(ctx context.Context, c *session.Cluster, primary string) (best *session.Remote) {
 	var bestOffset int64
 	for _, n := range manage.SurvivingReplicas(c.Seen, c.Nodes, primary) {
