@@ -139,6 +139,11 @@ func TestChoosingACopy(t *testing.T) {
 			s.placeBranch()
 			return s.primary
 		},
+		"an outsider inherits nothing from an unmarked copy that is still loading": func(s shard) *rankedCopy {
+			s.overdue, s.primary.intact, s.member.prospect = true, true, later
+			s.placeBranch()
+			return s.primary
+		},
 		"an outsider inherits nothing from an unmarked copy below the floor": func(s shard) *rankedCopy {
 			s.floor = positionAt(5, 100)
 			s.placeBranch()

@@ -535,7 +535,7 @@ func placeUnmarked(all *shardCopies, stats []bus.Stat) {
 	}
 }
 
-// favorite returns the copy that reaches every position that an election can require, if its node may win. A higher position
+// favorite returns the copy that reaches every position that an election can require, if its node can win now. A higher position
 // therefore passes no check that this copy would fail.
 func (s *shardCopies) favorite() *rankedCopy {
 	if len(s.copies) == 0 {
@@ -543,7 +543,7 @@ func (s *shardCopies) favorite() *rankedCopy {
 	}
 	best := slices.MaxFunc(s.copies, s.precedence)
 	reachesAll := best.position.Compare(s.floor) >= 0 && best.position.Compare(s.needed) >= 0
-	if !reachesAll || best.evidence != reported || best.prospect == never {
+	if !reachesAll || best.evidence != reported || best.prospect != ready {
 		return nil
 	}
 	return best
