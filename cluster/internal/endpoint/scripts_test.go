@@ -1,0 +1,30 @@
+package endpoint
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/resp/dispatch"
+)
+
+func TestRequestOmitsOnlyScriptsWhoseAbsenceIsHarmless(t *testing.T) {
+	for name, tc := range map[string]struct {
+		r      request
+		pinned bool
+		owner  bus.FeatureLevel
+		omits  bool
+	}{
+		"a transaction, which the owner declines": {request{flags: dispatch.LinkMulti}, false, bus.FeatureLevel5, true},
+		"a transaction on an earlier release":     {request{flags: dispatch.LinkMulti}, false, bus.FeatureLevel4, false},
+		"a single call on an earlier release":     {request{}, false, bus.FeatureLevel4, true},
+		"a handler's request":                     {request{call: new(callState)}, false, bus.FeatureLevel5, false},
+		"a handler's request with a pinned one":   {request{call: new(callState)}, true, bus.FeatureLevel5, true},
+		"the retry after the owner has declined":  {request{carriesScripts: true}, true, bus.FeatureLevel5, false},
+	} {
+		s := &script{pinned: tc.pinned}
+		tc.r.scripts = []*script{s}
+		assert.Equal(t, tc.omits, tc.r.mayOmit(s, tc.owner), name)
+	}
+}
