@@ -118,6 +118,9 @@ func (s *Runner) outsideKeyspace(cmd *command.Command, argv [][]byte) resp.Error
 func (s *Runner) advise(key []byte, declared bool) resp.Error {
 	works := s.unit == nil && s.anyKeyAllowed()
 	if a, ok := s.in.Advisor.(scriptAdvisor); ok {
+		if works && !s.observed.add(key, declared) {
+			return ""
+		}
 		s.needed = append(s.neededKeys(), key)
 		defer func() { s.needed = s.needed[:len(s.needed)-1] }()
 		if !works {

@@ -169,8 +169,9 @@ type scriptRun struct {
 
 	// For an endpoint client; see endpoint.go.
 	scriptArgv [][]byte
-	firstKey   []byte     // decides the slot
-	needed     [][]byte   // see neededKeys
+	firstKey   []byte   // decides the slot
+	needed     [][]byte // see neededKeys
+	observed   observations
 	unbound    bool       // it has declared no key, and has had no effect
 	repeatable bool       // the entry node can send it elsewhere
 	published  bool       // the entry node knows that it has published
