@@ -6,8 +6,8 @@ import "io"
 // therefore applies when the input ends: the requests that wait only for the server run, their replies are sent, and then the
 // connection closes. A request that waits for anything else, such as a blocked command, is dropped with those behind it.
 
-// heldAfterEndMs bounds how long a client whose input has ended waits for held replies. Otherwise the clients that time out and
-// reconnect while a disk hangs would use up maxclients.
+// heldAfterEndMs bounds how long a client whose input has ended waits for held replies, and it does not wait at all on a crowded
+// server. Otherwise the clients that time out and reconnect while a disk hangs would use up maxclients.
 const heldAfterEndMs = 10_000
 
 // endInput applies the rule. why is io.EOF, or the error of the socket.
@@ -15,7 +15,7 @@ func (c *Conn) endInput(why error) {
 	c.reset = c.reset || why != io.EOF
 	awaitsRequests := c.hasRequests() || c.owed && why == io.EOF
 	awaitsReplies := c.Pending() > 0 && !c.reset && c.receiver == nil // the output of a Receiver consists of requests
-	if !awaitsRequests && !awaitsReplies {
+	if !awaitsRequests && (!awaitsReplies || c.awaitsHeldReplies() && c.loop.srv.crowded()) {
 		c.Close(why)
 		return
 	}
@@ -41,7 +41,16 @@ func (c *Conn) rereadEnd() {
 	}
 }
 
-// heldTooLong reports whether heldAfterEndMs has passed. A shared connection waits on, because its reply may carry a popped element.
+// awaitsHeldReplies excludes a shared connection, which always waits, because its reply may carry a popped element.
+func (c *Conn) awaitsHeldReplies() bool { return len(c.holds) > 0 && !c.shared }
+
+// heldTooLong reports whether heldAfterEndMs has passed.
 func (c *Conn) heldTooLong() bool {
-	return c.halfClose && len(c.holds) > 0 && !c.shared && c.loop.monoMs()-c.lastMs.Load() > heldAfterEndMs
+	return c.halfClose && c.awaitsHeldReplies() && c.loop.monoMs()-c.lastMs.Load() > heldAfterEndMs
+}
+
+// crowded reports whether more than three quarters of maxclients are in use.
+func (s *Server) crowded() bool {
+	limit := int64(s.settings.Load().MaxClients)
+	return limit > 0 && 4*s.open.Load() > 3*limit
 }

@@ -10,7 +10,7 @@ import (
 
 // halfClosed sends requests whose replies are held until Server.Release, and returns when the loop has read the end of the input.
 // The request "share" makes the connection shared, and "block" pauses it without a reply.
-func halfClosed(t *testing.T, requests string) (*Server, *Conn, *client) {
+func halfClosed(t *testing.T, requests string, maxClients int) (*Server, *Conn, *client) {
 	h, first := newToy(), make(chan *Conn, 1)
 	var offset int64
 	h.onCmd = func(c *Conn, argv [][]byte) bool {
@@ -30,6 +30,9 @@ func halfClosed(t *testing.T, requests string) (*Server, *Conn, *client) {
 		return true
 	}
 	s := serve(t, h, nil)
+	settings := s.Settings()
+	settings.MaxClients = maxClients
+	require.NoError(t, s.Apply(settings))
 	peer := dial(t, s)
 	peer.send(requests)
 	c := <-first
@@ -54,7 +57,7 @@ func TestHeldRepliesAreSentAfterTheInputHasEnded(t *testing.T) {
 		"more than may be held":    {strings.Repeat("set\r\n", maxHolds+100), maxHolds + 100},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, _, peer := halfClosed(t, c.requests)
+			s, _, peer := halfClosed(t, c.requests, 2)
 			s.Release(2 * maxHolds)
 			peer.expect(strings.Repeat("+OK\r\n", c.replies))
 			peer.expectEnd()
@@ -63,7 +66,14 @@ func TestHeldRepliesAreSentAfterTheInputHasEnded(t *testing.T) {
 }
 
 func TestClientWhoseInputHasEndedDoesNotWaitForHeldRepliesForEver(t *testing.T) {
-	_, c, peer := halfClosed(t, "set\r\n")
+	_, c, peer := halfClosed(t, "set\r\n", 2)
 	c.lastMs.Add(-heldAfterEndMs - 1)
 	peer.expectEnd()
+}
+
+func TestClientWhoseInputHasEndedGivesUpItsPlaceOnACrowdedServer(t *testing.T) {
+	_, c, _ := halfClosed(t, "set\r\n", 1)
+	closing := make(chan bool)
+	c.Loop().Post(func() { closing <- c.gone || c.closeWhy != nil })
+	require.True(t, <-closing)
 }
