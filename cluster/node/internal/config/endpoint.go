@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 func parallelUsersDirective() *directive {
 	d := &directive{
@@ -9,7 +12,7 @@ func parallelUsersDirective() *directive {
 		initial: func(v *Values) { v.ClusterEndpointParallelUsers = nil },
 		get:     func(v *Values) string { return strings.Join(v.ClusterEndpointParallelUsers, " ") },
 		set: func(v *Values, words []string, _ setting) error {
-			v.ClusterEndpointParallelUsers = strings.Fields(strings.Join(words, " "))
+			v.ClusterEndpointParallelUsers = slices.Collect(strings.FieldsSeq(strings.Join(words, " ")))
 			return nil
 		},
 		lines: func(v *Values) ([]string, bool) {
