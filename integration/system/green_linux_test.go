@@ -72,18 +72,20 @@ func (w *world) visit(n *node, opts client.Options) visit {
 	for _, l := range w.lanes[:w.shards] {
 		reads = append(reads, []string{"EXISTS", l.tag})
 	}
-	ask := func(addr string) (replies []string) {
-		for _, reply := range proc.Send(addr, opts, reads...) {
-			replies = append(replies, proc.Text(reply))
-		}
-		return replies
-	}
 	if v.ready {
-		v.own = ask(n.Addr())
+		for _, reply := range proc.Send(n.Addr(), opts, reads...) {
+			v.own = append(v.own, proc.Text(reply))
+		}
 		v.entry = v.own
 	}
 	if v.ready && w.endpoint {
-		v.entry = ask(n.entry)
+		// Each shard has its own connection, because a reply waits for the earlier ones.
+		v.entry = make([]string, w.shards)
+		var asking sync.WaitGroup
+		for shard, read := range reads {
+			asking.Go(func() { v.entry[shard] = proc.Text(proc.Send(n.entry, opts, read)[0]) })
+		}
+		asking.Wait()
 	}
 	v.to = time.Now()
 	return v
