@@ -49,8 +49,9 @@ func (c *Conn) heldTooLong() bool {
 	return c.halfClose && c.awaitsHeldReplies() && c.loop.monoMs()-c.lastMs.Load() > heldAfterEndMs
 }
 
-// crowded reports whether more than three quarters of maxclients are in use.
+// crowded reports whether more than half of maxclients are in use. The rest is for clients that all reconnect at once, before the server
+// has seen their old connections close.
 func (s *Server) crowded() bool {
 	limit := int64(s.settings.Load().MaxClients)
-	return limit > 0 && 4*s.open.Load() > 3*limit
+	return limit > 0 && 2*s.open.Load() > limit
 }
