@@ -50,6 +50,7 @@ var own = map[string]string{
 	"long_command_clients":     "gauge of a bound",
 	"search_number_of_indexes": "of search", "search_indexes_building": "of search", "search_used_memory_indexes": "of search", "search_retries": "counter",
 	"search_queue_bytes": "gauge of a bound", "search_query_bytes": "gauge of a bound", "search_cursors": "gauge of a bound", "search_write_waits": "counter",
+	"rdb_saves_abandoned": "counter of a bound", "disk_wait_ms": "of our disk's health",
 	"log_lines_dropped":     "counter of a bound",
 	"repl_replicas_dropped": "counter", "expired_subkeys": "fields that expired, as Redis 7.4 and Valkey 9 count them",
 	"module":                     "names a built-in module",
