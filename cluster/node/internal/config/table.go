@@ -639,6 +639,7 @@ func directives() []*directive {
 			func(v *Values) *bool { return &v.ClusterEndpointParallel },
 			"Let the endpoint run a pipeline on several shards at once. Only the requests for one slot then keep their order."),
 		parallelUsersDirective(),
+		trustedProxiesDirective(),
 		integer("cluster-endpoint-retry-timeout", "", number, 0, math.MaxInt32, 0, mutable|unlisted,
 			func(v *Values) *int64 { return &v.ClusterEndpointRetryTimeout },
 			"Milliseconds for which the endpoint retries a request; 0 is four times cluster-node-timeout, and at least 10000."),

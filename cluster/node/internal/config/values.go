@@ -1,6 +1,8 @@
 package config
 
 import (
+	"net/netip"
+
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/store/series"
@@ -248,6 +250,7 @@ type Values struct {
 	ClusterKeyGroups                *slot.Groups
 	ClusterEndpointParallel         bool
 	ClusterEndpointParallelUsers    []string
+	ClusterEndpointTrustedProxies   []netip.Prefix
 	ClusterEndpointRetryTimeout     int64
 	ClusterDatabases                int64
 	ClusterPingInterval             int64
