@@ -33,6 +33,9 @@ func (s *Sentinel) openConsole(v *Values) (err error) {
 
 func (f *front) serveHTTP(v *Values, from console.Sources) (*console.Console, error) {
 	from.Backend = console.Backend{Settings: f.consoleSettings, Users: f.acl, Describe: f.describeCall, Health: f.healthReport}
+	if f.audit != nil {
+		from.Backend.Audit = f.audit
+	}
 	scheme := "http"
 	if v.HTTPTLS {
 		if f.tls.Dial() == nil {

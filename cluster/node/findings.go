@@ -58,6 +58,9 @@ func (n *Node) healthFields(emit func(name, value string)) {
 	if limit := n.pacing.cgroup.Load(); limit > 0 && limit < process.SystemMemory() {
 		emit(health.FieldMemoryLimit, strconv.FormatInt(limit, 10))
 	}
+	if n.audit != nil {
+		emit(health.FieldAudit, "1")
+	}
 	n.mode.HealthFields(emit)
 }
 

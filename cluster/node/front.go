@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/node/internal/audit"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
@@ -45,6 +46,7 @@ type front struct {
 	stats    stat.Registry
 	acl      *acl.List
 	aclLog   *acl.Log
+	audit    *audit.Log                                    // nil if audit-logfile is empty
 	loadACL  func(file, text string) ([]acl.Change, error) // replaces acl.Load in a cluster
 	store    *store.Store                                  // a Sentinel's stays empty
 	table    *command.Table

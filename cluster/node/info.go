@@ -9,7 +9,7 @@ func (f *front) infoSources() info.Frontend {
 	return info.Frontend{
 		Config: f.cfg, RunID: f.runID, Started: f.started, Loops: f.loops,
 		Server: f.srv, Dispatcher: f.disp, Channels: f.channels, Commands: f.commands, ACLLog: f.aclLog,
-		LogDropped: f.log.Dropped, PayloadsValidated: &f.payloadsValidated,
+		LogDropped: f.log.Dropped, Audit: f.audit, PayloadsValidated: &f.payloadsValidated,
 	}
 }
 

@@ -196,6 +196,9 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.makeTable(n.families(parts)); err != nil {
 		return nil, err
 	}
+	if err := n.openAuditLog(v, parts.View, parts.Tickets); err != nil {
+		return nil, err
+	}
 	n.secretFiles = newSecretFiles(&n.front, parts.SharedLogin)
 	if err := n.loadUsers(v); err != nil {
 		return nil, err
@@ -274,7 +277,7 @@ func (n *Node) buildDispatch(v *Values, remote *clustermode.KeyspaceFanout) {
 		LazyExpire: func() bool { return n.cfg.Now().LazyfreeLazyExpire },
 		LazyEvict:  func() bool { return n.cfg.Now().LazyfreeLazyEviction },
 		OtherBytes: n.besidesNow, Recount: n.recountBesides, Channels: n.channels, Events: &events{n.cfg, n.channels, remote}, Denied: n.denied, Fill: n.source.Gaps.Fill,
-		CertUser: n.certUser, Pace: n.awaitCollector,
+		CertUser: n.certUser, Pace: n.awaitCollector, Auditor: n.auditor(),
 		DropScript: scriptDropper{ending: &n.ending, source: n.source, shard: n.shard, repl: n.repl, view: n.mode.View, log: n.log}.drop,
 		ScriptSlow: func(name string, ms int64) {
 			n.log.Warn("Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: {script}.",
@@ -582,6 +585,7 @@ func (n *Node) release() {
 	if n.diskHealth != nil {
 		n.diskHealth.Close()
 	}
+	n.closeAuditLog()
 	n.aofLock.Release()
 	n.tls.Close()
 	if n.store != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/coalesce"
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/node/internal/audit"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/secrets"
 )
@@ -21,13 +22,14 @@ var errPasswordShared = errors.New("the shared state overrides it; release the d
 // secretFiles reloads requirepass-file and aclfile. Its fields are immutable.
 type secretFiles struct {
 	log   *Log
+	audit *audit.Log // may be nil
 	files []*secrets.File
 }
 
 // newSecretFiles must precede loadUsers, so that it misses no change. overridden reports whether the shared state defines the
 // default user, and is nil on a standalone node.
 func newSecretFiles(f *front, overridden func() bool) *secretFiles {
-	s, v := &secretFiles{log: f.log}, f.cfg.Now()
+	s, v := &secretFiles{log: f.log, audit: f.audit}, f.cfg.Now()
 	if v.RequirePassFile != "" {
 		s.files = append(s.files, passwordFile(f, v, overridden))
 	}
@@ -108,6 +110,9 @@ func (s *secretFiles) run(quit <-chan struct{}) {
 			before, directive := file.Problem(), zap.String("directive", file.Directive)
 			if file.Poll() {
 				s.log.Info("Reloaded {directive}", directive)
+				if s.audit != nil {
+					s.audit.Reloaded(file.Directive)
+				}
 			} else if problem := file.Problem(); problem != before {
 				s.log.Warn("Cannot reload {directive}: {error}", directive, zap.String("error", problem))
 			}

@@ -83,6 +83,9 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 	if err := s.makeTable(s.families()); err != nil {
 		return nil, err
 	}
+	if err := s.openAuditLog(v, nil, nil); err != nil {
+		return nil, err
+	}
 	if err := s.loadUsers(v); err != nil {
 		return nil, err
 	}
@@ -90,6 +93,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 		Table: s.table, Store: s.store, ACL: s.acl, Observer: observer{&s.front}, Loops: s.loops, Feed: s.feed, Channels: s.channels, Denied: s.denied,
 		ProtectedReply: remedy.ProtectedMode(),
 		CertUser:       s.certUser,
+		Auditor:        s.auditor(),
 	})
 	s.disp.SetProtectedMode(v.ProtectedMode)
 	if s.srv, err = server.New(s.serverOptions(v), s.disp); err != nil {
@@ -234,6 +238,7 @@ func (s *Sentinel) Stop() {
 		defer cancel()
 		_ = s.srv.Stop(ctx) // what is unsent after a second stays unsent
 	}
+	s.closeAuditLog()
 	s.tls.Close()
 	if s.watcher != nil {
 		s.watcher.Stop()

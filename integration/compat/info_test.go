@@ -52,6 +52,7 @@ var own = map[string]string{
 	"search_queue_bytes": "gauge of a bound", "search_query_bytes": "gauge of a bound", "search_cursors": "gauge of a bound", "search_write_waits": "counter",
 	"rdb_saves_abandoned": "counter of a bound", "disk_wait_ms": "of our disk's health",
 	"log_lines_dropped":     "counter of a bound",
+	"audit_records_written": "counter", "audit_records_dropped": "counter of a bound", "audit_queue_bytes": "gauge of a bound",
 	"repl_replicas_dropped": "counter", "expired_subkeys": "fields that expired, as Redis 7.4 and Valkey 9 count them",
 	"module":                     "names a built-in module",
 	"acl_access_denied_db":       "of Valkey 9.1",

@@ -26,9 +26,12 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 		w.showMonitors("", argv)
 	}
 	mark := ctx.Out.Len()
-	if w.d.Budget().Contended() {
+	switch c := w.client; {
+	case c.audit != nil && c.audit.mayConcern(&c.sess, cmd):
+		w.runAudited(cmd)
+	case w.d.Budget().Contended():
 		w.runContended(cmd)
-	} else {
+	default:
 		cmd.Run(ctx)
 	}
 	if ctx.Err != "" && w.scripts.Abandoning() { // the script runs again, so no client gets this error

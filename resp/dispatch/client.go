@@ -31,6 +31,7 @@ type client struct {
 	d      *Dispatcher
 	out    *resp.Writer
 	policy policy
+	audit  *clientAudit // nil if the client is not audited
 
 	blocked blocking.Client // has its own rules
 
@@ -122,6 +123,7 @@ func (d *Dispatcher) Opened(sc *server.Conn) {
 		f |= session.TLS
 	}
 	c.sess.Init(int64(sc.ID()), nil, f)
+	c.audit = d.newClientAudit(sc)
 	sc.Context = c
 	if sc.Endpoint() {
 		d.openEntry(c)
@@ -145,6 +147,9 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 		w.turn, w.ended, w.turnEnd = l.Turn, 0, 0
 	}
 	before := c.sess.Account()
+	if c.audit != nil {
+		c.audit.nextRequest()
+	}
 	c.out.Proto = c.sess.Proto()
 	w.noted, w.request.argv, w.request.encoded = l.Note, argv, l.Request
 	switch h := c.hook(); {
@@ -216,6 +221,7 @@ func (d *Dispatcher) Closed(sc *server.Conn, why error) {
 		d.Stats.Links.Add(-1)
 	}
 	c.hook().Closed()
+	c.audit.closed()
 	c.cancelWait()
 	c.w.discard(c)
 	d.EndMonitor(&c.sess)

@@ -28,6 +28,11 @@ func (d *Dispatcher) NewDebugger(caller *session.Session, noWrites bool, clock f
 	g.w = g.c.w
 	g.c.sess.Init(0, caller.Account(), session.Internal)
 	g.c.sess.Select(caller.DB())
+	if c := d.find(caller.ID); c != nil && c.audit != nil {
+		g.c.audit = d.newClientAudit(c.conn)
+		g.c.classify(caller.Account())
+		g.c.audit.loggedIn = caller.Account()
+	}
 	g.w.ctx.Sess = &g.c.sess
 	return g
 }

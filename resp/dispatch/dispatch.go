@@ -78,6 +78,8 @@ type Options struct {
 	Pace func()
 	// Endpoint connects the dispatcher to the cluster endpoint. It is nil outside cluster mode.
 	Endpoint *Endpoint
+	// Auditor is nil if the audit log is off.
+	Auditor Auditor
 }
 
 // Dispatcher is the server.Handler of a node. It owns the workers of the event loops, the list of clients, and the components that the
@@ -105,6 +107,9 @@ type Dispatcher struct {
 	workers  []*worker // one per loop
 
 	lazyExpire, lazyEvict func() bool
+
+	auditor     Auditor
+	administers []bool // by command ID; see Auditor.Administers
 
 	// The components are safe for concurrent use.
 	gates        gate.Word
@@ -219,6 +224,10 @@ func New(o Options) *Dispatcher {
 	})
 	d.scripts = scripts.NewMonitor(&d.gates, d.clock, scripts.Hooks{Slow: o.ScriptSlow, Drop: o.DropScript})
 	d.certUser = o.CertUser
+	if o.Auditor != nil {
+		d.auditor = o.Auditor
+		d.administers = administrative(o.Table, o.Auditor)
+	}
 	d.protectedReply = cmp.Or(o.ProtectedReply, resp.ErrDenied)
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}

@@ -209,6 +209,9 @@ func (j *job) reply(doubt resp.Error) {
 		c.out.Take(&j.body)
 	}
 	ctx.ReplyBytes = c.out.Len() - mark
+	if w.waker.Parked() == nil {
+		c.audit.answered(c.out, mark)
+	}
 	w.count(j.ns)
 	w.txn.End()
 	if t := w.waker.Parked(); t != nil {

@@ -34,6 +34,7 @@ func (d *Dispatcher) startLink(c *client, login *acl.Account, mayForward func(*a
 	node.Report = d.copyReport
 	node.Script = d.cachedScript
 	c.forwarding.Store(forwarding.NewLink(node, c.conn, &c.sess, login, mayForward))
+	c.auditLink(login)
 	d.Stats.Links.Add(1)
 	if d.linksClosing.Load() { // CloseLinks may not have seen the hook
 		DeclineLink(c.conn)

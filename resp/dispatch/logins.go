@@ -85,6 +85,9 @@ func (d *Dispatcher) loginImplicitly(c *client) {
 	if cert := sc.PeerCertificate(); cert != nil && d.certUser != nil {
 		if named := d.certUser(&c.sess, cert); named != nil {
 			account = named
+			if c.audit != nil {
+				c.audit.certified = named
+			}
 		}
 		if err := d.refuseLogin(&c.sess, account); err != "" { // a certificate is not presented again
 			sc.Out.Error(err)
@@ -114,9 +117,13 @@ func (d *Dispatcher) refuseLogin(s *session.Session, account *acl.Account) resp.
 	return errLoginsSuspended
 }
 
-// RefuseLogin implements command.LoginGate.
+// RefuseLogin implements command.LoginGate. A login that passes it has succeeded.
 func (w *worker) RefuseLogin(s *session.Session, account *acl.Account) resp.Error {
-	return w.d.refuseLogin(s, account)
+	err := w.d.refuseLogin(s, account)
+	if err == "" && account != nil && w.client.audit != nil {
+		w.client.auditLogin(account, "password")
+	}
+	return err
 }
 
 // refuseAnonymous returns the error for a command that would log a session in as the default user during a suspension.

@@ -33,7 +33,11 @@ func (w *worker) checkACL(s *session.Session, u *acl.User, in command.Selection,
 		if word > 0 {
 			object = string(argv[word])
 		}
-		w.d.denied(s, acl.Denial{Reason: why, Context: where, Object: object, User: u.Name})
+		denial := acl.Denial{Reason: why, Context: where, Object: object, User: u.Name}
+		w.d.denied(s, denial)
+		if w.d.auditor != nil {
+			w.auditDenial(cmd, argv, in.DB, denial)
+		}
 	}
 	return why
 }

@@ -33,6 +33,9 @@ func (e *Endpoint) memberUser(c *client) string {
 
 func (c *client) closeIfDenied() {
 	if c.sess.Account() == nil && !c.hook().IsLink() {
+		if c.audit != nil && !c.conn.Closing() {
+			c.d.auditor.Login(c.audited(nil, nil), "no-password", "protected-mode")
+		}
 		c.out.Error(c.d.protectedReply)
 		c.conn.CloseAfterReply()
 	}

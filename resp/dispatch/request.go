@@ -38,6 +38,9 @@ func (w *worker) serve(c *client, argv [][]byte) outcome {
 		}
 		switch result {
 		case yielded:
+			if c.audit != nil {
+				c.audit.yielded = true
+			}
 			if c.conn == nil {
 				w.endRound()
 				w.waits.sleep()

@@ -154,6 +154,7 @@ func (c ticketOwner) Answer(t *blocking.Ticket, reply func(w *resp.Writer)) {
 	out.Proto = c.sess.Proto()
 	mark := out.Len()
 	reply(out)
+	c.audit.answered(out, mark)
 	if t.Cmd == nil || !onlyReads(t.Cmd) {
 		c.conn.KeepReply()
 	}

@@ -156,6 +156,13 @@ groups:
           summary: "The disk of {{ $labels.instance }} does not answer, so the node can neither vote nor take over."
           description: Check its volume, and stop no other node meanwhile. sextant cluster check and the log name the directory.
 
+      - alert: SextantAuditLogFailing
+        expr: sextant_health_findings{code="audit-log-failing"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops audit records, or cannot write them."
+          description: Check the disk of audit-logfile. The metric sextant_audit_records_dropped counts the lost records.
+
       - alert: SextantDiskTooSmall
         # The forecast is rough until the node has saved once.
         expr: sextant_health_findings{code="disk-too-small"} > 0

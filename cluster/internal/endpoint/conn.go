@@ -43,6 +43,8 @@ type conn struct {
 	timer      *time.Timer   // delays the next attempt
 	orderSince time.Duration // see awaitOrder; 0 if no request waits for its order
 
+	audited func(reply []byte) // takes the reply of the running handler for the audit log; may be nil
+
 	task    *task // the running handler; nothing is in flight meanwhile
 	paused  bool
 	waitFor int  // the queue length at which a paused client resumes
@@ -203,6 +205,7 @@ func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
 	u.findSlots(c.loop)
 	c.loop.e.scripts.needed(nil, cmd, argv) // a handler may never forward SCRIPT LOAD or SCRIPT FLUSH as it is
 	silent, caching := c.entry.Accept(cmd)
+	c.audited = c.entry.Audit(cmd, argv)
 	c.start(h, u, silent, c.untracked(caching))
 }
 
@@ -239,6 +242,7 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		l.e.Stats.MultiSlot.Inc()
 	}
 	r := c.newRequest(cmd, s, keys)
+	r.audited = c.entry.Audit(cmd, argv)
 	r.read, r.publishing, r.scripts = p.read, p.publishing, l.e.scripts.needed(nil, cmd, argv)
 	r.anyCopy = anyCopy
 	if cmd.Inline != nil {

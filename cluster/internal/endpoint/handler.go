@@ -191,6 +191,10 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 		c.closeInDoubt()
 		return
 	}
+	if c.audited != nil {
+		c.audited(reply)
+		c.audited = nil
+	}
 	if t.unit.Multi {
 		c.finishExec(t.unit, reply)
 	}

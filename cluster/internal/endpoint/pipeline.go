@@ -69,6 +69,8 @@ type request struct {
 	reply  []byte   // if it is long, or done before an earlier request
 	rest   [][]byte // see result.rest
 
+	audited func(reply []byte) // takes the reply for the audit log; may be nil
+
 	publishing     publishing
 	carriesScripts bool // an owner has lacked one of them
 	anyCopy        bool // it is a read of the reader port that a replica may serve
@@ -467,6 +469,9 @@ func (c *conn) answer(r *request, res result) {
 	c.endTurn()
 	reply := res.reply
 	r.done = true
+	if r.audited != nil {
+		r.audited(reply)
+	}
 	switch {
 	case r.silent:
 	case res.owned && len(reply) >= bulkBytes:

@@ -116,7 +116,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	case len(u.Watches) > 0 || selects || spans && !l.single && !u.fitsOneShard(l.view):
 		h = e.forwardUnit
 	default:
-		c.forwardExec(cmd, u, read)
+		c.forwardExec(cmd, argv, u, read)
 		return
 	}
 	if !c.awaitQueue() || u.mayPublish() && !c.awaitMessages(bus.NodeID{}) {
@@ -128,14 +128,16 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 		return
 	}
 	silent, caching := c.entry.Accept(cmd)
+	c.audited = c.entry.Audit(cmd, argv)
 	c.sess.EndMulti()
 	c.start(h, u, silent, c.untracked(caching))
 }
 
 // forwardExec sends a transaction through the pipeline.
-func (c *conn) forwardExec(cmd *command.Command, u *Unit, read bool) {
+func (c *conn) forwardExec(cmd *command.Command, argv [][]byte, u *Unit, read bool) {
 	readsCopies := c.nextReadsCopies()
 	r := c.newRequest(cmd, u.firstSlot(), keySpread(min(len(u.Slots), int(severalSlots))))
+	r.audited = c.entry.Audit(cmd, argv)
 	if len(u.Slots) > 1 && c.loop.single {
 		c.loop.e.Stats.MultiSlot.Inc()
 	} else if len(u.Slots) > 1 {

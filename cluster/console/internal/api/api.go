@@ -42,6 +42,7 @@ type Backend struct {
 	Health   func() *health.Report // the node's own
 	// Describe looks up a call in the command table. It enables the command line.
 	Describe func(argv [][]byte) (Command, error)
+	Audit    Auditor // nil if the audit log is off
 }
 
 const (
@@ -99,16 +100,16 @@ func (s *server) handler() Handler {
 	mux.Handle("POST /api/element", query(s.user, queryTimeout, s.element))
 	mux.Handle("POST /api/groups", query(s.user, queryTimeout, s.groups))
 	mux.Handle("POST /api/group", query(s.user, queryTimeout, s.group))
-	mux.Handle("POST /api/edit", query(s.writer, queryTimeout, s.edit))
-	mux.Handle("POST /api/editgroup", query(s.writer, queryTimeout, s.editGroup))
+	mux.Handle("POST /api/edit", write(s, s.edit))
+	mux.Handle("POST /api/editgroup", write(s, s.editGroup))
 	mux.Handle("POST /api/command", route(s.command))
 	mux.Handle("POST /api/json", query(s.user, queryTimeout, s.jsonChildren))
 	mux.Handle("POST /api/decode", query(s.user, queryTimeout, s.decode))
 	mux.Handle("POST /api/index", query(s.user, queryTimeout, s.index))
 	mux.Handle("POST /api/search", query(s.user, queryTimeout, s.search))
-	mux.Handle("POST /api/purge", query(s.writer, queryTimeout, s.purge))
+	mux.Handle("POST /api/purge", write(s, s.purge))
 	mux.Handle("POST /api/channels", query(s.user, queryTimeout, s.channels))
-	mux.Handle("POST /api/publish", query(s.writer, queryTimeout, s.publish))
+	mux.Handle("POST /api/publish", write(s, s.publish))
 	mux.Handle("POST /api/subscribe", startFeed(s, 0, s.planSubscription))
 	mux.Handle("POST /api/profile", startFeed(s, profileTime, s.planProfile))
 	mux.Handle("POST /api/feed", query(s.user, queryTimeout, s.readFeed))

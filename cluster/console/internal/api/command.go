@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -100,7 +101,9 @@ func (s *server) command(r *http.Request, in commandRequest) (commandReply, erro
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), queryTimeout)
 	defer cancel()
+	finish := s.auditCommand(user, in.DB, call, args)
 	reply, at, err := s.send(ctx, user, in, call, args)
+	finish(cmp.Or(err, reply.Err()))
 	if err != nil && call.mayWrite() {
 		err = withUnknownOutcome(err)
 	}

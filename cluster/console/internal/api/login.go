@@ -14,6 +14,8 @@ const maxCredentialBytes = 4 << 10
 type credentials struct {
 	User     string `json:"user"`
 	Password string `json:"password"`
+
+	addr string // of the browser that has sent the current request
 }
 
 var (
@@ -56,6 +58,7 @@ func token(r *http.Request) string { return r.Header.Get("Sextant-Session") }
 func (s *server) user(r *http.Request) (credentials, error) {
 	c, ok := s.sessions.find(token(r), time.Now())
 	if ok && s.admit(r, c) == nil {
+		c.addr = r.RemoteAddr
 		return c, nil
 	}
 	s.sessions.end(token(r))
@@ -96,7 +99,9 @@ func (s *server) login(r *http.Request, c credentials) (loginReply, error) {
 	if len(c.User)+len(c.Password) > maxCredentialBytes {
 		return loginReply{}, statusError{http.StatusBadRequest, "The user name and password exceed 4 KiB."}
 	}
-	if err := s.admit(r, c); err != nil {
+	err := s.admit(r, c)
+	s.auditLogin(r, c.User, err)
+	if err != nil {
 		if s.Users != nil && s.aclUser(c) == nil { // repeat the attempt as a client, so that ACL LOG records it
 			ctx, cancel := context.WithTimeout(r.Context(), pollTimeout)
 			defer cancel()

@@ -86,7 +86,7 @@ func Assess(c Cluster) Verdict {
 			findings = append(findings, f)
 		}
 	}
-	findings = slices.Concat(c.Observed, findings, drift(c.Members),
+	findings = slices.Concat(c.Observed, findings, drift(c.Members), partialAudit(c.Members),
 		v.Archive.findings(), archiverFailure(c.Members), v.Standby.findings(), standbySettings(c.Members))
 	if outage := v.Tolerance.Outage; outage != "" {
 		findings = append(findings, SlotsUnavailable.Findingf("", "slots are unavailable: %s", outage))

@@ -65,6 +65,8 @@ type Report struct {
 	MaxMemory   int64
 	MemoryLimit int64 // of its container or host
 
+	Audits bool // it has an audit log
+
 	Certificates []Certificate
 	Settings     map[string]string // those of ComparedSettings that it revealed
 	// UsersDigest covers the ACL users without their passwords. Users, if the collector may list them, has the full rules by name.
@@ -113,6 +115,7 @@ func ParseReport(f map[string]string) *Report {
 
 		ArchiveProblem: f[FieldArchiveProblem], ReplicasBehind: f[FieldReplicasBehind] == "1", Endpoint: f[FieldEndpoint] == "1",
 	}
+	r.Audits = f[FieldAudit] == "1"
 	if ids := f[FieldCannotReach]; ids != "" {
 		r.CannotReach = strings.Split(ids, ",")
 	}

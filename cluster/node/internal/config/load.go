@@ -290,8 +290,10 @@ const endpointDatabases = 16
 
 // LogsToStdout reports whether logfile is empty or names standard output. The server uses its descriptor then, because it may be
 // unable to open the name: in a container the pipe belongs to root, and under systemd it is a socket.
-func LogsToStdout(v *Values) bool {
-	return slices.Contains([]string{"", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"}, v.LogFile)
+func LogsToStdout(v *Values) bool { return v.LogFile == "" || namesStdout(v.LogFile) }
+
+func namesStdout(path string) bool {
+	return slices.Contains([]string{"/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"}, path)
 }
 
 // validate runs the checks that involve more than one directive.
@@ -313,6 +315,9 @@ func (c *Config) validate(v *Values) error {
 			c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Changing databases number from %d to 1 since we are in cluster mode", v.Databases))
 		}
 		v.Databases = v.ClusterDatabases
+	}
+	if len(v.AuditUsers) > 0 && v.AuditLogFile == "" {
+		c.Warnings = append(c.Warnings, "WARNING: audit-users has no effect without audit-logfile")
 	}
 	v.Hz = min(max(v.Hz, 1), 500)
 	if err := c.loadPasswordFile(v); err != nil {

@@ -168,6 +168,8 @@ func directives() []*directive {
 		text("logfile", "", "", fixed, nil,
 			func(v *Values) *string { return &v.LogFile },
 			"File to log to; empty is standard output."),
+		auditLogFileDirective(),
+		auditUsersDirective(),
 		flag("syslog-enabled", "", false, fixed,
 			func(v *Values) *bool { return &v.SyslogEnabled },
 			"Log to the system log too."),

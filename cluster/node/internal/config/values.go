@@ -70,6 +70,8 @@ type Values struct {
 	LogFormat            LogFormat
 	LogTimestampFormat   LogTimestampFormat
 	LogFile              string
+	AuditLogFile         string
+	AuditUsers           []string
 	SyslogEnabled        bool
 	SyslogIdent          string
 	SyslogFacility       SyslogFacility

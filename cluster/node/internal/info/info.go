@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/node/internal/audit"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -33,6 +34,7 @@ type Frontend struct {
 	Channels   *channel.Registry
 	Commands   *observe.Commands
 	ACLLog     *acl.Log
+	Audit      *audit.Log // may be nil
 
 	LogDropped        func() int64
 	PayloadsValidated *stat.Counter

@@ -99,6 +99,9 @@ func (f *Frontend) registerConnections(s *stat.Section, lag ...*stat.Counter) {
 	net := &f.Server.Stats
 	s.Int("total_error_replies", "error replies sent", stat.Count, f.Commands.ErrorReplies)
 	s.Int("log_lines_dropped", "log lines lost because the destination was blocked or failing", stat.Count, f.LogDropped)
+	s.Int("audit_records_written", "records written to the audit log", stat.Count, func() int64 { return f.Audit.Stats().Written })
+	s.Int("audit_records_dropped", "audit records lost because the destination was blocked, slow or failing", stat.Count, func() int64 { return f.Audit.Stats().Dropped })
+	s.Int("audit_queue_bytes", "memory of the audit records that wait to be written", stat.Gauge, func() int64 { return f.Audit.Stats().QueuedBytes })
 	s.Counted("dump_payload_sanitizations", "RESTORE payloads validated", f.PayloadsValidated)
 	s.Counted("total_reads_processed", "reads from client sockets", &net.Reads)
 	s.Counted("total_writes_processed", "writes to client sockets", &net.Writes)
