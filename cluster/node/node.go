@@ -207,6 +207,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	ports := clustermode.EndpointPorts(v)
 	serverOptions.EndpointPort, serverOptions.EndpointTLSPort = ports.Plain, ports.TLS
 	serverOptions.ReaderPort, serverOptions.ReaderTLSPort = ports.Reader, ports.ReaderTLS
+	serverOptions.TrustedProxies = v.ClusterEndpointTrustedProxies
 	if n.srv, err = server.New(serverOptions, n.disp); err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ const (
 // admission says how a connection was accepted. Owned by the connection's loop.
 type admission struct {
 	endpoint  bool
+	trusted   bool // its peer is one of Options.TrustedProxies
 	overflow  bool // it is beyond the limits
 	unclaimed bool // it is beyond the limits, and has not sent REPLCONF
 }
@@ -26,7 +27,7 @@ type admission struct {
 // admit counts a new connection, or reports that the caller must reject it. fd is 0 if it is unknown.
 func (s *Server) admit(addr string, fd int, endpoint bool) (how admission, ok bool) {
 	limit, open := int64(s.settings.Load().MaxClients), s.open.Add(1)
-	how.endpoint = endpoint
+	how.endpoint, how.trusted = endpoint, endpoint && s.trusts(addr)
 	s.Stats.Accepted.Inc()
 	if limit > 0 && open > limit || s.inReserve(fd) {
 		s.open.Add(-1)
@@ -55,9 +56,16 @@ func (s *Server) release(how admission) {
 	}
 }
 
+// setAdmission must follow setTLS.
 func (c *Conn) setAdmission(how admission) {
 	c.admission = how
 	c.setEndpoint(how.endpoint)
+	switch {
+	case how.trusted && !c.tls: // with TLS, the header has preceded the handshake
+		c.header, c.unauth = headerAccepted, true // unauth keeps its input from the Foreseer
+	case how.endpoint:
+		c.header = headerRefused
+	}
 }
 
 // claimsOverflow judges the first request of a connection beyond the limits.

@@ -41,7 +41,7 @@ type Conn struct {
 	// Immutable after construction.
 	srv       *Server
 	id        uint64
-	addr      string
+	addr      string // a PROXY header can change it before Handler.Opened
 	localAddr string
 	unix, tls bool
 	endpoint  bool
@@ -102,6 +102,7 @@ type Conn struct {
 	deferred
 	timesharing
 	budgeted
+	proxied
 
 	// mu guards what other goroutines leave for the loop.
 	mu struct {
@@ -140,7 +141,8 @@ type Conn struct {
 // ID returns the connection's number, ascending from 1 over the server's life.
 func (c *Conn) ID() uint64 { return c.id }
 
-// Addr returns the peer as CLIENT LIST shows it: "ip:port", or "path:0" on a unix socket.
+// Addr returns the peer as CLIENT LIST shows it: "ip:port", or "path:0" on a unix socket. Behind a trusted proxy, it is the
+// source address of the PROXY header.
 func (c *Conn) Addr() string { return c.addr }
 
 // LocalAddr returns our end in the same form.

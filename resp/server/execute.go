@@ -91,6 +91,9 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 	if c.receiver != nil {
 		return c.receiver.Receive(buf)
 	}
+	if c.header != headerIgnored {
+		return l.firstTurn(c, buf, known)
+	}
 	set := l.srv.settings.Load()
 	lim := resp.Limits{MaxBulk: set.MaxBulk}
 	if c.duePushes() {

@@ -14,18 +14,23 @@ func (l *Loop) adopt(c *Conn) {
 	c.share = connShare{} // its first request may tie it to this loop
 	if c.receiver != nil {
 		c.receiver.Attached(c)
-	} else {
-		l.srv.mu.Lock()
-		l.srv.mu.conns[c.id] = c
-		l.srv.mu.Unlock()
-		l.srv.opts.Events(ConnAccepted{ID: c.id, Addr: c.addr})
-		l.srv.handler.Opened(c)
-		l.watchOverflow(c)
+	} else if c.opened() {
+		l.open(c)
 	}
 	l.markDirty(c)
 	if l.stopping {
 		c.Close(ErrStopped)
 	}
+}
+
+// open makes a client known to the handler and to other goroutines.
+func (l *Loop) open(c *Conn) {
+	l.srv.mu.Lock()
+	l.srv.mu.conns[c.id] = c
+	l.srv.mu.Unlock()
+	l.srv.opts.Events(ConnAccepted{ID: c.id, Addr: c.addr})
+	l.srv.handler.Opened(c)
+	l.watchOverflow(c)
 }
 
 func (l *Loop) scheduleClose(c *Conn) { l.toClose = append(l.toClose, c) }
@@ -69,7 +74,9 @@ func (l *Loop) closeConn(c *Conn, why error) {
 		c.receiver.Closed(why)
 	} else {
 		s.countClosed(why)
-		s.handler.Closed(c, why)
+		if c.opened() {
+			s.handler.Closed(c, why)
+		}
 	}
 	c.queueFull()
 	for _, next := range c.queue {
@@ -85,7 +92,9 @@ func (l *Loop) closeConn(c *Conn, why error) {
 	}
 	s.release(c.admission)
 	s.Stats.Connected.Add(-1)
-	s.opts.Events(ConnClosed{ID: c.id, Addr: c.addr, Why: why})
+	if c.opened() {
+		s.opts.Events(ConnClosed{ID: c.id, Addr: c.addr, Why: why})
+	}
 }
 
 func (s *Server) countClosed(why error) {

@@ -164,6 +164,7 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 		return
 	}
 	l.checkStall(c)
+	l.checkHeaderTime(c)
 	if c.lingers && c.Pending() == 0 && l.monoMs()-c.lastMs.Load() > lingerMs {
 		c.Close(c.afterReply)
 		return

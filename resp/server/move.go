@@ -74,7 +74,7 @@ func (l *Loop) release(c *Conn) {
 func (c *Conn) atRest() bool {
 	return !c.dirty && !c.ready && !c.holding && !c.busy() && !c.Closing() && c.paused == 0 && c.Out.Cap() == 0 && c.Pending() == 0 &&
 		!c.wantsWrite && !c.owed && !c.halfClose && c.waits == 0 && !c.awaitsInput && !c.draining &&
-		!c.shared && !c.admission.overflow && c.socketMovable()
+		!c.shared && !c.admission.overflow && c.opened() && c.socketMovable()
 }
 
 // move passes c to another loop, if it is released on from and no function is posted for it. Any goroutine.

@@ -537,7 +537,7 @@ func (l *Loop) accepted(ln *listener, fd int, peer netip.AddrPort) {
 		nc, err := net.FileConn(file) // duplicates the descriptor
 		file.Close()
 		if err == nil {
-			s.secure(nc, local, ln.endpoint)
+			s.secure(nc, addr, local, ln.endpoint)
 		}
 		return
 	}

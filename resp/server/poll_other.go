@@ -105,7 +105,7 @@ func (l *Loop) accept(ln *listener, nl net.Listener) {
 			tc.SetKeepAliveConfig(net.KeepAliveConfig{Enable: idle > 0, Idle: idle, Interval: idle / 3, Count: 3})
 		}
 		if ln.tls {
-			l.srv.secure(nc, ln.name(), ln.endpoint)
+			l.srv.secure(nc, nc.RemoteAddr().String(), ln.name(), ln.endpoint)
 		} else {
 			l.srv.admitStream(nc, descriptor(nc), ln.endpoint)
 		}

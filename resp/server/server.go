@@ -477,25 +477,26 @@ func (s *Server) admitStream(nc net.Conn, fd int, endpoint bool) error {
 		nc.Close()
 		return ErrStopped
 	}
-	how, ok := s.admit(peerName(nc.RemoteAddr(), nc.LocalAddr()), fd, endpoint)
+	addr := peerName(nc.RemoteAddr(), nc.LocalAddr())
+	how, ok := s.admit(addr, fd, endpoint)
 	if !ok {
 		nc.SetWriteDeadline(time.Now().Add(time.Second))
 		_, _ = nc.Write(s.rejection())
 		nc.Close()
 		return s.settings.Load().MaxClientsText
 	}
-	return s.adoptStream(nc, how)
+	return s.adoptStream(nc, addr, how)
 }
 
 // adoptStream serves a connection that was admitted.
-func (s *Server) adoptStream(nc net.Conn, how admission) error {
+func (s *Server) adoptStream(nc net.Conn, addr string, how admission) error {
 	sock := newStreamSocket(nc)
 	l := s.nextLoop()
-	c := s.newConn(l, sock, peerName(nc.RemoteAddr(), nc.LocalAddr()), peerName(nc.LocalAddr(), nc.LocalAddr()), nc.LocalAddr().Network() == "unix")
-	c.setAdmission(how)
+	c := s.newConn(l, sock, addr, peerName(nc.LocalAddr(), nc.LocalAddr()), nc.LocalAddr().Network() == "unix")
 	if tc, ok := nc.(*tls.Conn); ok {
 		c.setTLS(tc)
 	}
+	c.setAdmission(how)
 	if !l.postOpen(func() {
 		l.adopt(c)
 		sock.start(func() { l.wakeFor(c) })

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io/fs"
+	"net/netip"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/stat"
@@ -25,6 +26,8 @@ type Options struct {
 	EndpointPort, EndpointTLSPort int
 	// ReaderPort and ReaderTLSPort are a second pair of such ports.
 	ReaderPort, ReaderTLSPort int
+	// TrustedProxies are the networks from which these four ports accept a PROXY protocol header, which then sets Conn.Addr.
+	TrustedProxies []netip.Prefix
 
 	// UnixSocket is the path of a unix socket, or empty; UnixGroup the group it is given to, or empty; UnixPerm its mode, or 0
 	// for what umask leaves.

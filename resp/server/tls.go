@@ -18,10 +18,9 @@ const (
 func atOnceHandshakes() int { return max(1, runtime.NumCPU()/2) }
 
 // secure takes a connection to the TLS port through the handshake, on a goroutine of its own, and adopts it. It counts as a
-// client from the beginning.
-func (s *Server) secure(nc net.Conn, listener string, endpoint bool) {
-	addr := peerName(nc.RemoteAddr(), nc.LocalAddr())
-	how, ok := s.admit(addr, descriptor(nc), endpoint)
+// client from the beginning. peer comes from accept, because a socket that has been reset no longer names its peer.
+func (s *Server) secure(nc net.Conn, peer, listener string, endpoint bool) {
+	how, ok := s.admit(peer, descriptor(nc), endpoint)
 	if !ok && (s.refusals.Add(1) > maxRefusals || s.inReserve(descriptor(nc))) {
 		s.refusals.Add(-1)
 		nc.Close()
@@ -30,9 +29,16 @@ func (s *Server) secure(nc net.Conn, listener string, endpoint bool) {
 	go func() {
 		s.computing <- struct{}{}
 		defer func() { <-s.computing }()
-		c := &carrier{Conn: &greeted{Conn: nc, computing: s.computing, left: handshakeTime}}
+		g := &greeted{Conn: nc, computing: s.computing, left: handshakeTime}
+		c := &carrier{Conn: g}
 		tc := tls.Server(c, s.opts.TLS)
-		err := tc.Handshake()
+		addr, err := peer, error(nil)
+		if endpoint {
+			addr, err = s.readHeader(g, peer, how.trusted)
+		}
+		if err == nil {
+			err = tc.Handshake()
+		}
 		if !ok {
 			if err == nil {
 				_, _ = tc.Write(s.rejection())
@@ -42,14 +48,16 @@ func (s *Server) secure(nc net.Conn, listener string, endpoint bool) {
 			return
 		}
 		if err != nil {
-			s.opts.Events(HandshakeFailed{Listener: listener, Addr: addr, Err: err})
+			if !isHealthCheck(err, how.trusted) {
+				s.opts.Events(HandshakeFailed{Listener: listener, Addr: addr, Err: err})
+			}
 			nc.Close()
 			s.unadmit(how)
 			return
 		}
 		nc.SetDeadline(time.Time{})
 		c.Conn = nc
-		s.adoptTLS(tc, c, how)
+		s.adoptTLS(tc, c, addr, how)
 	}()
 }
 
@@ -61,9 +69,18 @@ type greeted struct {
 	net.Conn
 	computing chan struct{}
 	left      time.Duration
+	unread    []byte // the start of the handshake, which readHeader has received
 }
 
-func (g *greeted) Read(p []byte) (int, error)  { return g.wait(g.Conn.Read, p) }
+func (g *greeted) Read(p []byte) (int, error) {
+	if len(g.unread) == 0 {
+		return g.wait(g.Conn.Read, p)
+	}
+	n := copy(p, g.unread)
+	g.unread = g.unread[n:]
+	return n, nil
+}
+
 func (g *greeted) Write(p []byte) (int, error) { return g.wait(g.Conn.Write, p) }
 
 func (g *greeted) wait(act func([]byte) (int, error), p []byte) (int, error) {

@@ -136,10 +136,10 @@ func (c *carrier) deadline(set func() error) error {
 }
 
 // adoptTLS serves a connection that was admitted and whose handshake is done.
-func (s *Server) adoptTLS(tc *tls.Conn, under *carrier, how admission) {
+func (s *Server) adoptTLS(tc *tls.Conn, under *carrier, addr string, how admission) {
 	raw := under.Conn
 	under.names = [2]net.Addr{raw.LocalAddr(), raw.RemoteAddr()}
-	peer, local := peerName(raw.RemoteAddr(), raw.LocalAddr()), peerName(raw.LocalAddr(), raw.LocalAddr())
+	local := peerName(raw.LocalAddr(), raw.LocalAddr())
 	fd, err := ownDescriptor(raw)
 	raw.Close()
 	if err != nil {
@@ -150,9 +150,9 @@ func (s *Server) adoptTLS(tc *tls.Conn, under *carrier, how admission) {
 	l := s.nextLoop()
 	sock := &tlsSocket{fdSocket: fdSocket{num: fd, poll: l.poll}, tc: tc, carrier: under, more: true}
 	under.Conn, under.sock = nil, &sock.fdSocket
-	c := s.newConn(l, sock, peer, local, false)
-	c.setAdmission(how)
+	c := s.newConn(l, sock, addr, local, false)
 	c.setTLS(tc)
+	c.setAdmission(how)
 	if !l.postOpen(func() {
 		l.adoptFD(c)
 		l.wakeFor(c) // the first request may have come with the end of the handshake

@@ -10,4 +10,6 @@ import (
 // carrier is what is beneath a tls.Conn.
 type carrier struct{ net.Conn }
 
-func (s *Server) adoptTLS(tc *tls.Conn, _ *carrier, how admission) { s.adoptStream(tc, how) }
+func (s *Server) adoptTLS(tc *tls.Conn, _ *carrier, addr string, how admission) {
+	s.adoptStream(tc, addr, how)
+}
