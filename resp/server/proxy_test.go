@@ -256,6 +256,17 @@ func TestHealthCheckIsNoError(t *testing.T) {
 	})
 }
 
+func TestHealthCheckMayResetAHandshake(t *testing.T) {
+	b := newProxyBench(t, true, "127.0.0.0/8", nil)
+	c := dial(t, b.Server)
+	c.send(proxyLocal + "\x16\x03")
+	eventually(t, "accepted", func() bool { return b.Stats.Connected.Load() == 1 })
+	require.NoError(t, c.Conn.(*net.TCPConn).SetLinger(0))
+	require.NoError(t, c.Close())
+	eventually(t, "closed", func() bool { return b.Stats.Connected.Load() == 0 })
+	require.Empty(t, b.failures)
+}
+
 func TestProxyHeaderCannotMakeAClientLocal(t *testing.T) {
 	for _, test := range []struct{ peer, source, want string }{
 		{"10.0.0.9:1", "192.0.2.7:2", "192.0.2.7:2"},
