@@ -118,7 +118,7 @@ func send(addr, user, way string, call []string) bool {
 	if way == "queued" && len(last.Elems) == 1 {
 		last = last.Elems[0]
 	}
-	return last.Err() == nil
+	return last.Err() == nil && (way != "queued" || replies[2].Err() == nil)
 }
 
 func TestAuditLogHasEachAdministrativeCallOnceAndNoSecret(t *testing.T) {
