@@ -6,16 +6,19 @@ import "io"
 // therefore applies when the input ends: the requests that wait only for the server run, their replies are sent, and then the
 // connection closes. A request that waits for anything else, such as a blocked command, is dropped with those behind it.
 
-// heldAfterEndMs bounds how long a client whose input has ended waits for held replies, and it does not wait at all on a crowded
-// server. Otherwise the clients that time out and reconnect while a disk hangs would use up maxclients.
-const heldAfterEndMs = 10_000
+// These bound how long after its last request a client whose input has ended waits for held replies. Otherwise the clients that time out
+// and reconnect while a disk hangs would use up maxclients.
+const (
+	heldAfterEndMs        = 10_000
+	crowdedHeldAfterEndMs = 200
+)
 
 // endInput applies the rule. why is io.EOF, or the error of the socket.
 func (c *Conn) endInput(why error) {
 	c.reset = c.reset || why != io.EOF
 	awaitsRequests := c.hasRequests() || c.owed && why == io.EOF
 	awaitsReplies := c.Pending() > 0 && !c.reset && c.receiver == nil // the output of a Receiver consists of requests
-	if !awaitsRequests && (!awaitsReplies || c.awaitsHeldReplies() && c.loop.srv.crowded()) {
+	if !awaitsRequests && (!awaitsReplies || c.heldTooLong()) {
 		c.Close(why)
 		return
 	}
@@ -41,12 +44,13 @@ func (c *Conn) rereadEnd() {
 	}
 }
 
-// awaitsHeldReplies excludes a shared connection, which always waits, because its reply may carry a popped element.
-func (c *Conn) awaitsHeldReplies() bool { return len(c.holds) > 0 && !c.shared }
-
-// heldTooLong reports whether heldAfterEndMs has passed.
+// heldTooLong reports whether the bound has passed. A shared connection always waits, because its reply may carry a popped element.
 func (c *Conn) heldTooLong() bool {
-	return c.halfClose && c.awaitsHeldReplies() && c.loop.monoMs()-c.lastMs.Load() > heldAfterEndMs
+	if len(c.holds) == 0 || c.shared {
+		return false
+	}
+	waited := c.loop.monoMs() - c.lastMs.Load()
+	return waited > heldAfterEndMs || waited > crowdedHeldAfterEndMs && c.loop.srv.crowded()
 }
 
 // crowded reports whether more than half of maxclients are in use. The rest is for clients that all reconnect at once, before the server

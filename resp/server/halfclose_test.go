@@ -71,9 +71,20 @@ func TestClientWhoseInputHasEndedDoesNotWaitForHeldRepliesForEver(t *testing.T) 
 	peer.expectEnd()
 }
 
-func TestClientWhoseInputHasEndedGivesUpItsPlaceOnACrowdedServer(t *testing.T) {
-	_, c, _ := halfClosed(t, "set\r\n", 1)
-	closing := make(chan bool)
-	c.Loop().Post(func() { closing <- c.gone || c.closeWhy != nil })
-	require.True(t, <-closing)
+func TestCrowdedServerGivesUpOnlyOnRepliesThatAreLate(t *testing.T) {
+	_, c, _ := halfClosed(t, "set\r\n", 2)
+	late := make(chan []bool)
+	c.Loop().Post(func() {
+		var results []bool
+		for _, waited := range []int64{0, crowdedHeldAfterEndMs + 1} {
+			for _, others := range []int64{0, 1} {
+				c.lastMs.Store(c.loop.monoMs() - waited)
+				c.loop.srv.open.Add(others)
+				results = append(results, c.heldTooLong())
+				c.loop.srv.open.Add(-others)
+			}
+		}
+		late <- results
+	})
+	require.Equal(t, []bool{false, false, false, true}, <-late)
 }

@@ -169,7 +169,7 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 		c.Close(c.afterReply)
 		return
 	}
-	if c.heldTooLong() {
+	if c.halfClose && c.heldTooLong() {
 		c.Close(io.EOF)
 		return
 	}
