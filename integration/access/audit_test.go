@@ -190,6 +190,8 @@ func TestAuditLogHasTheConsolesChanges(t *testing.T) {
 	post("edit", create)
 	post("command", `{"line": "GET k"}`)
 	post("command", `{"line": "LPUSH k `+marker+`"}`)
+	post("command", `{"line": "EVAL 'return redis.error_reply(\"VALUE is wrong\")' 0"}`)
+	post("command", `{"line": "FT.DROPINDEX nope", "confirmed": true}`)
 	post("publish", `{"name": "Yw==", "message": "dg=="}`)
 	post("purge", `{"match": "k*"}`)
 	post("purge", `{"match": "k*", "confirm": "k*"}`)
@@ -207,6 +209,8 @@ func TestAuditLogHasTheConsolesChanges(t *testing.T) {
 		"console ok ops console edit|create k",
 		"console 409 ops console edit|create k",
 		"console WRONGTYPE ops console lpush k",
+		"console ERR ops console eval",
+		"console ERR ops console ft.dropindex nope",
 		"console ok ops console publish c",
 		"console ok ops console purge k*",
 	}, lines)

@@ -161,6 +161,7 @@ func TestAuditLogHasEachAdministrativeCallOnceAndNoSecret(t *testing.T) {
 			}
 		}
 	}
+	require.Equal(t, "[OK]", sendAs(addrs["endpoint"], "typist", "WATCH b", "MULTI", "EVAL return(redis.call('SLOWLOG','RESET')) 1 k", "EXEC"))
 	type sent struct{ user, command string }
 	succeeded := map[sent]bool{}
 	calls, names := sweptCalls(t, closedPort)
@@ -174,6 +175,9 @@ func TestAuditLogHasEachAdministrativeCallOnceAndNoSecret(t *testing.T) {
 		require.Zero(t, n.Number("audit_records_dropped"))
 	}
 	c.Stop(c.Nodes...)
+
+	acrossShards := slices.DeleteFunc(auditLines(t, c.Nodes...), func(line string) bool { return !strings.Contains(line, "typist link slowlog") })
+	assert.Equal(t, []string{"admin started typist link slowlog|reset script", "admin ok typist link slowlog|reset script"}, acrossShards)
 
 	started, others, results, shown := map[sent]int{}, map[sent]int{}, map[sent][]string{}, map[string]string{}
 	for _, r := range auditRecords(t, c.Nodes...) {

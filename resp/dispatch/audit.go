@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/sextantdb/sextant/resp"
@@ -57,13 +58,14 @@ const (
 
 // clientAudit is the audit state of a client, which has none if the log is off. Owned by the client's loop.
 type clientAudit struct {
-	conn        *server.Conn // immutable
+	conn        *server.Conn // immutable; nil for an Executor
 	administers []bool       // immutable; by command ID
 
 	classified *acl.Account // the account that member and watched describe
 	member     bool
 	watched    bool
 	linkUser   string
+	caller     string // the user of an Executor's scripts
 
 	loggedIn  *acl.Account // the last account whose login needs no further record; nil unless it is classified
 	certified *acl.Account // the account of the client's certificate
@@ -178,11 +180,14 @@ func (c *client) audited(cmd *command.Command, argv [][]byte) AuditedCall {
 	if account != nil {
 		call.User = account.Name
 	}
-	if a := c.audit; a != nil {
-		call.Conn = a.conn
-		call.Addr = a.conn.Addr()
-		call.LinkUser = a.linkUser
+	a := c.audit
+	if a.conn == nil {
+		call.User = cmp.Or(a.caller, call.User)
+		return call
 	}
+	call.Conn = a.conn
+	call.Addr = a.conn.Addr()
+	call.LinkUser = a.linkUser
 	if call.Link {
 		call.Addr = c.addr()
 	}
@@ -227,6 +232,16 @@ func (c *client) auditLink(login *acl.Account) {
 	c.classify(login)
 }
 
+// auditScriptsAs makes an Executor report the calls of a user's scripts, or none for "". The entry node has reported the other commands.
+func (c *client) auditScriptsAs(user string) {
+	if a := c.audit; a != nil {
+		a.member = true
+		a.caller = user
+		a.watched = user != "" && c.d.auditor.Watches(user)
+		a.loggedIn = c.sess.Account()
+	}
+}
+
 // auditLogin records that the client logs in as an account.
 func (c *client) auditLogin(account *acl.Account, method string) {
 	c.classify(account)
@@ -243,6 +258,9 @@ func (c *client) auditLogin(account *acl.Account, method string) {
 // and neither does a client that goes on to log in as another user.
 func (c *client) auditImplicitLogin(cmd *command.Command) {
 	a := c.audit
+	if a.conn == nil {
+		return
+	}
 	account := c.sess.Account()
 	c.classify(account)
 	switch {
@@ -258,7 +276,7 @@ func (c *client) auditImplicitLogin(cmd *command.Command) {
 func (c *client) auditCall(cmd *command.Command, argv [][]byte, db int, inScript bool) *auditResult {
 	a := c.audit
 	c.auditImplicitLogin(cmd)
-	membersOwn := a.member && (!inScript || !c.sess.Endpoint())
+	membersOwn := a.member && (!inScript || !c.sess.Endpoint() && a.caller == "")
 	if membersOwn || !a.watched && !a.administers[cmd.ID()] {
 		return nil
 	}
@@ -306,7 +324,7 @@ func (w *worker) runHandler(cmd *command.Command) {
 // auditDenial reports a call that the user's permissions refuse.
 func (w *worker) auditDenial(cmd *command.Command, argv [][]byte, db int, d acl.Denial) {
 	c := w.client
-	if c.audit != nil && !w.waker.Rerunning() {
+	if !w.waker.Rerunning() {
 		c.auditImplicitLogin(cmd)
 	}
 	call := c.audited(cmd, argv)

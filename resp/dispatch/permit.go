@@ -35,7 +35,7 @@ func (w *worker) checkACL(s *session.Session, u *acl.User, in command.Selection,
 		}
 		denial := acl.Denial{Reason: why, Context: where, Object: object, User: u.Name}
 		w.d.denied(s, denial)
-		if w.d.auditor != nil {
+		if w.client.audit != nil {
 			w.auditDenial(cmd, argv, in.DB, denial)
 		}
 	}

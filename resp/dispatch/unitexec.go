@@ -38,6 +38,8 @@ func (d *Dispatcher) NewExecutor() *Executor {
 	x.client = d.newInternalClient(executorPolicy, &x.out)
 	x.w = x.client.w
 	x.client.sess.Init(0, d.acl.Default(), session.Internal)
+	x.client.audit = d.newClientAudit(nil)
+	x.client.auditScriptsAs("")
 	x.w.scripts.ServeTransactions(&x.script)
 	return x
 }
@@ -68,6 +70,7 @@ func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows 
 		flags &^= command.DenyOOM
 	}
 	s.SetAccount(account)
+	x.client.auditScriptsAs("")
 	s.Select(db)
 	w.nowMs, w.room = nowMs, housekeeping.Fits
 	refusal = w.refusal(x.client, cmd, argv, flags, w.d.gates.Closed())

@@ -27,6 +27,7 @@ func (x *Executor) SetCaller(name, permissions string) {
 		account = x.w.d.acl.Detached(name, permissions)
 	}
 	x.client.sess.SetAccount(account)
+	x.client.auditScriptsAs(name)
 }
 
 // Sandbox replaces SetCaller in a private store with one stripe, where scripts may use any slot. intercept sees each call that the

@@ -59,7 +59,13 @@ func (s *server) auditCommand(user credentials, db int, call Command, argv [][]b
 		return func(error) {}
 	}
 	record := s.Audit.ConsoleCommand(user.User, user.addr, db, argv)
-	return func(err error) { record(outcomeOf(err)) }
+	return func(err error) {
+		if call.Dist.Script != 0 && errorCode(err) != "" { // a script chooses the first word of its error
+			record("ERR")
+			return
+		}
+		record(outcomeOf(err))
+	}
 }
 
 func (s *server) auditLogin(r *http.Request, user string, err error) {

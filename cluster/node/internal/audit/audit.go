@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -49,7 +50,7 @@ const warnFor = 5 * time.Minute
 
 // Open records the start. It fails if the file cannot be opened, unless the disk is full.
 func Open(o Options) (*Log, error) {
-	var to destination = stream{o.Stream}
+	var to destination = &stream{to: o.Stream}
 	if o.Path != "" {
 		f, err := openFile(o.Path)
 		if err != nil {
@@ -179,12 +180,18 @@ func (l *Log) Call(c dispatch.AuditedCall) (finish func(outcome string)) {
 	return nil
 }
 
+// knownOutcome matches our own words, an HTTP status and an error's code. Some errors have no code, and begin with an ordinary word.
+var knownOutcome = regexp.MustCompile(`^(ok|aborted|unknown|[0-9]{3}|[A-Z]+)$`)
+
 // begin writes r before the change is made, so that a shutdown or a crash leaves a trace.
 func (l *Log) begin(r record) (finish func(outcome string)) {
 	r.Outcome = outcomeStarted
 	l.queue.addAndWait(r)
 	return func(outcome string) {
-		r.Outcome = text(outcome)
+		r.Outcome = outcome
+		if !knownOutcome.MatchString(outcome) {
+			r.Outcome = "ERR"
+		}
 		l.queue.add(r)
 	}
 }

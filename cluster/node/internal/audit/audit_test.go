@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -246,6 +247,34 @@ func TestFileKeepsARenamedFileButNotADeletedOne(t *testing.T) {
 
 	_, err = Open(Options{Path: path})
 	require.ErrorContains(t, err, "Can't open the audit log: open "+path)
+}
+
+type shortWriter struct {
+	bytes.Buffer
+	room int
+}
+
+func (w *shortWriter) Write(p []byte) (int, error) {
+	n, _ := w.Buffer.Write(p[:min(len(p), w.room)])
+	w.room -= n
+	if n < len(p) {
+		return n, syscall.ENOSPC
+	}
+	return n, nil
+}
+
+func TestRecordAfterAnIncompleteLineStartsItsOwn(t *testing.T) {
+	to := &shortWriter{room: 6}
+	s := &stream{to: struct{ io.Writer }{to}}
+	n, err := s.write([]byte("one\ntwo\n"))
+	require.Error(t, err)
+	assert.Equal(t, 4, n)
+	to.room = 100
+	for range 2 {
+		_, err = s.write([]byte("next\n"))
+		require.NoError(t, err)
+	}
+	assert.Equal(t, "one\ntw\nnext\nnext\n", to.String())
 }
 
 func FuzzText(f *testing.F) {

@@ -17,21 +17,31 @@ type destination interface {
 
 func wholeLines(written []byte) int { return bytes.LastIndexByte(written, '\n') + 1 }
 
-// stream is standard output.
-type stream struct{ to io.Writer }
-
-func (s stream) write(lines []byte) (int, error) {
-	n, err := s.to.Write(lines)
-	return wholeLines(lines[:n]), err
+// stream writes to standard output or to an open file.
+type stream struct {
+	to   io.Writer
+	torn int // the length of the incomplete line at its end
 }
 
-func (stream) close() {}
+func (s *stream) write(lines []byte) (int, error) {
+	if s.torn > 0 {
+		if _, err := io.WriteString(s.to, "\n"); err != nil {
+			return 0, err
+		}
+	}
+	n, err := s.to.Write(lines)
+	whole := wholeLines(lines[:n])
+	s.torn = n - whole
+	return whole, err
+}
+
+func (*stream) close() {}
 
 // file appends to the file that has its path now, so that rotation needs no signal.
 type file struct {
 	path string
 	open *os.File // nil if a full disk has prevented its creation
-	torn bool     // it ends with a part of a line that could not be removed
+	out  stream   // to open
 }
 
 func openFile(path string) (*file, error) {
@@ -51,7 +61,7 @@ func (f *file) reopen() error {
 	}
 	f.close()
 	f.open = next
-	f.torn = false
+	f.out = stream{to: next}
 	return nil
 }
 
@@ -78,18 +88,11 @@ func (f *file) write(lines []byte) (int, error) {
 	if err := f.follow(); err != nil {
 		return 0, err
 	}
-	if f.torn {
-		if _, err := f.open.WriteString("\n"); err != nil {
-			return 0, err
-		}
-		f.torn = false
+	n, err := f.out.write(lines)
+	if f.out.torn > 0 && f.unwrite(int64(f.out.torn)) {
+		f.out.torn = 0
 	}
-	n, err := f.open.Write(lines)
-	whole := wholeLines(lines[:n])
-	if whole < n {
-		f.torn = !f.unwrite(int64(n - whole))
-	}
-	return whole, err
+	return n, err
 }
 
 // unwrite removes the last bytes that it has written, unless another process has written since.

@@ -32,7 +32,7 @@ var layouts = layoutsByName(map[string]layout{
 	cluster|delslotsrange cluster|flushslot cluster|forget cluster|meet cluster|migrateslots cluster|migration cluster|moveslotsrange
 	cluster|replicate cluster|set-config-epoch cluster|setslot cluster|shape cluster|voters`: identifiers,
 
-	`debug function|delete keygroup|del cluster|resolve sentinel|failover sentinel|remove sentinel|reset sentinel|set
+	`debug function|delete keygroup|del cluster|resolve sentinel|failover sentinel|remove sentinel|reset
 	ft.create ft._createifnx ft.alter ft._alterifnx ft.aliasdel ft._aliasdelifx`: names(1, nil),
 
 	`ft.drop ft._dropifx ft.dropindex ft._dropindexifx`: names(1, keywords),
@@ -42,6 +42,8 @@ var layouts = layoutsByName(map[string]layout{
 	`keygroup|add`:                    names(maxObjects, nil),
 	`sharedstate|release`:             sharedItem,
 	`sharedstate|load`:                sharedItems,
+	`sentinel|set`:                    names(1, sentinelLogins),
+	`sentinel|config`:                 sentinelLogins,
 	`config|set`:                      directives,
 	`acl|setuser`:                     userRules,
 	`acl|deluser`:                     users,
@@ -164,6 +166,17 @@ func (d describer) addDirective(r *record, word []byte) {
 		name = placeholder
 	}
 	r.addObject(name)
+}
+
+// sentinelLogins shows the options of a Sentinel that change its credentials.
+func sentinelLogins(_ describer, r *record, _ *command.Command, args [][]byte) {
+	for _, arg := range args {
+		for _, option := range []string{"auth-pass", "auth-user", "sentinel-pass", "sentinel-user"} {
+			if bytes.EqualFold(arg, []byte(option)) {
+				r.addObject(option)
+			}
+		}
+	}
 }
 
 // passwordRules has the first characters of the ACL rules that hold a password or its hash.
