@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"iter"
 	"slices"
 	"time"
 
@@ -13,32 +12,31 @@ import (
 // This file lets a command use linked keys: the series at the other ends of its keys' compaction rules, which it does not name. In a
 // cluster they are in the same slot, but a migration key by key can separate them. On a standalone server they may be in any stripe.
 
-// linkedKeys yields the linked keys of the running request, with their database selected. REQUIRES: its stripes are held.
-func (w *worker) linkedKeys(c *client, cmd *command.Command) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		t := &w.txn
-		defer t.SelectDB(t.DB())
-		defer t.SetView(t.View())
-		var room [4]command.KeyRef
-		for call := range w.d.callsOf(c, cmd, w.argv) {
-			if !call.cmd.UsesLinks(call.argv) {
-				continue
-			}
-			t.SelectDB(call.in.DB)
-			refs, _ := call.cmd.KeysOf(call.argv, room[:0], false)
-			for _, r := range refs {
-				t.SetView(store.ViewStream) // nobody would publish an expiry
-				s := t.Series(call.argv[r.Index])
-				if s == nil {
-					continue
-				}
-				for key := range s.Links() {
-					w.linkedKey = append(w.linkedKey[:0], key...)
-					if !yield(w.linkedKey) {
-						return
-					}
-				}
-			}
+// eachLinkedKey visits the linked keys of the running request, with their database selected. REQUIRES: its stripes are held.
+func (w *worker) eachLinkedKey(c *client, cmd *command.Command, visit func(key []byte)) {
+	for call := range w.d.callsOf(c, cmd, w.argv) {
+		if call.cmd.UsesLinks(call.argv) {
+			refs, _ := call.cmd.KeysOf(call.argv, nil, false)
+			w.visitLinks(call.in.DB, call.argv, refs, visit)
+		}
+	}
+}
+
+// visitLinks is eachLinkedKey for some keys of one call.
+func (w *worker) visitLinks(db int, argv [][]byte, refs []command.KeyRef, visit func(key []byte)) {
+	t := &w.txn
+	defer t.SelectDB(t.DB())
+	defer t.SetView(t.View())
+	t.SelectDB(db)
+	t.SetView(store.ViewStream) // nobody would publish an expiry
+	for _, r := range refs {
+		s := t.Series(argv[r.Index])
+		if s == nil || !s.Linked() {
+			continue
+		}
+		for key := range s.Links() {
+			w.linkedKey = append(w.linkedKey[:0], key...)
+			visit(w.linkedKey)
 		}
 	}
 }
@@ -59,19 +57,17 @@ func (w *worker) mayHaveLinks(cmd *command.Command) bool {
 // lockLinked adds the stripes of the linked keys to those that a standalone request holds. It starts over for them, because waiting
 // with stripes could deadlock. It returns false like lock.
 func (w *worker) lockLinked(c *client, cmd *command.Command, flags command.Flags) bool {
-	if w.sole > 0 { // most series have no rule
-		w.txn.SelectDB(c.sess.DB())
-		w.txn.SetView(store.ViewStream)
-		if s := w.txn.Series(w.argv[w.sole]); s == nil || !s.Linked() {
-			return true
+	add := func(key []byte) {
+		if sl := w.d.store.Slot(key); !w.txn.Holds(sl) {
+			w.slots = append(w.slots, sl)
 		}
 	}
 	for {
 		held := len(w.slots)
-		for key := range w.linkedKeys(c, cmd) {
-			if sl := w.d.store.Slot(key); !w.txn.Holds(sl) {
-				w.slots = append(w.slots, sl)
-			}
+		if cmd.Flags&command.Queued != 0 {
+			w.eachLinkedKey(c, cmd, add)
+		} else if cmd.UsesLinks(w.argv) {
+			w.visitLinks(c.sess.DB(), w.argv, w.refs, add) // collect has found the keys
 		}
 		if len(w.slots) == held {
 			return true
@@ -84,13 +80,11 @@ func (w *worker) lockLinked(c *client, cmd *command.Command, flags command.Flags
 }
 
 // lacksLinkedKey reports whether a linked key of a request in an open slot may be on the other node.
-func (w *worker) lacksLinkedKey(c *client, cmd *command.Command) bool {
-	for key := range w.linkedKeys(c, cmd) {
-		if slices.Contains(w.slots, w.d.store.Slot(key)) && !w.txn.Exists(key) {
-			return true
-		}
-	}
-	return false
+func (w *worker) lacksLinkedKey(c *client, cmd *command.Command) (lacks bool) {
+	w.eachLinkedKey(c, cmd, func(key []byte) {
+		lacks = lacks || slices.Contains(w.slots, w.d.store.Slot(key)) && !w.txn.Exists(key)
+	})
+	return lacks
 }
 
 // lateLinkWait bounds the wait for the stripe of a link that a transaction has itself restored.

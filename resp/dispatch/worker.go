@@ -17,7 +17,7 @@ import (
 // worker runs requests one at a time. Each event loop has one, and so has each other goroutine that runs commands, such as an Applier.
 // It is reused, so that a request allocates nothing. Between two requests it holds no stripe.
 type worker struct {
-	linkedKey []byte // scratch of linkedKeys
+	linkedKey []byte // scratch of visitLinks
 
 	// Immutable.
 	d       *Dispatcher
