@@ -144,44 +144,48 @@ func (d *decoder) read(dst []Sample, n uint32, until int64) (_ []Sample, ok bool
 		s = newChunk(c.First).State
 		dst = append(dst, c.First)
 	}
-	for data := c.Data; s.Count < end && s.Time <= until; s.Count++ {
-		if s.Bits >= c.Bits {
+	// The state is in separate variables, which the compiler keeps in registers.
+	data, limit, at := c.Data, c.Bits, s.Bits
+	time, delta, value, trailing, length := s.Time, s.Delta, s.Value, s.Trailing, 64-s.Leading-s.Trailing
+	left := end - min(s.Count, end)
+	for ; left > 0 && time <= until; left-- {
+		if at >= limit {
 			return dst, false
 		}
-		word := peekBits(data, s.Bits)
+		word := peekBits(data, at)
 		if word&1 == 0 {
-			s.Bits++
+			at++
 			word >>= 1
 		} else {
 			ones := min(bits.TrailingZeros64(^word), len(timeWidths)-1)
-			width, at := timeWidths[ones], s.Bits+uint32(min(ones+1, len(timeWidths)-1))
-			s.Bits = at + uint32(width)
-			if s.Bits >= c.Bits {
+			width, field := timeWidths[ones], at+uint32(min(ones+1, len(timeWidths)-1))
+			at = field + uint32(width)
+			if at >= limit {
 				return dst, false
 			}
-			s.Delta += int64(readBits(data, at, width)<<(64-width)) >> (64 - width)
-			word = peekBits(data, s.Bits)
+			delta += int64(readBits(data, field, width)<<(64-width)) >> (64 - width)
+			word = peekBits(data, at)
 		}
-		s.Time += s.Delta
-		s.Bits++
+		time += delta
+		at++
 		if word&1 != 0 {
-			s.Bits++
+			at++
 			if word&2 != 0 {
-				s.Leading = uint8(word >> 2 & maxLeading)
-				s.Trailing = 64 - s.Leading - uint8(word>>(2+leadingBits)&(1<<lengthBits-1)+1)
-				s.Bits += windowBits
+				length = uint8(word>>(2+leadingBits)&(1<<lengthBits-1) + 1)
+				trailing = 64 - uint8(word>>2&maxLeading) - length
+				at += windowBits
 			}
-			length := 64 - s.Leading - s.Trailing
-			if s.Trailing > 64 || s.Bits+uint32(length) > c.Bits {
+			if trailing > 64 || at+uint32(length) > limit {
 				return dst, false
 			}
-			s.Value ^= readBits(data, s.Bits, length) << s.Trailing
-			s.Bits += uint32(length)
+			value ^= readBits(data, at, length) << trailing
+			at += uint32(length)
 		}
-		dst = append(dst, Sample{s.Time, math.Float64frombits(s.Value)})
+		dst = append(dst, Sample{time, math.Float64frombits(value)})
 	}
-	d.State = s
-	return dst, s.Bits <= c.Bits
+	count := max(end, s.Count) - left
+	d.State = State{Time: time, Delta: delta, Value: value, Bits: at, Count: count, Leading: 64 - length - trailing, Trailing: trailing}
+	return dst, at <= limit
 }
 
 // AppendSamples appends all samples of a stored chunk.
@@ -189,9 +193,21 @@ func (c *Chunk) AppendSamples(dst []Sample) []Sample { return c.appendUntil(dst,
 
 // appendUntil appends the samples up to a time, and perhaps one more.
 func (c *Chunk) appendUntil(dst []Sample, until int64) []Sample {
+	c.warm()
 	d := decoder{chunk: c}
 	dst, _ = d.read(dst, c.Count, until)
 	return dst
+}
+
+// warm reads the first cache lines of the data at once. The decoder would wait for each in turn.
+//
+//go:noinline
+func (c *Chunk) warm() (sum byte) {
+	const line, lines = 64, 16
+	for at := 0; at < min(int(c.Bits/8), len(c.Data), line*lines); at += line {
+		sum += c.Data[at]
+	}
+	return sum
 }
 
 // AppendData appends the encoded samples as whole words, at least one, whose unused bits are zero.

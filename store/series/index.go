@@ -138,27 +138,51 @@ func (x *Index) setPosting(hash uint64, old, list []*Listing) {
 
 // Candidates appends the listings of all series that the filter selects, and perhaps of others. A key may be repeated.
 func (x *Index) Candidates(dst []*Listing, f Filter) []*Listing {
-	var best [][]*Listing
-	fewest := -1
-	for _, m := range f {
-		if !m.Selective() || x.postings == nil {
-			continue
-		}
-		var lists [][]*Listing
-		total := 0
-		for _, value := range m.Values {
-			if list := x.postings[hashLabel(m.Name, value)]; list != nil {
-				lists, total = append(lists, list), total+len(list)
-			}
-		}
-		if fewest < 0 || total < fewest {
-			best, fewest = lists, total
-		}
-	}
-	for _, list := range best {
-		dst = append(dst, list...)
+	hashes, _ := x.rarest(f.Probe())
+	for _, hash := range hashes {
+		dst = append(dst, x.postings[hash]...)
 	}
 	return dst
+}
+
+// Probe is a Filter in the form that an Index reads: for each selective matcher, the hashes of its name with each value.
+type Probe [][]uint64
+
+// Probe hashes the filter once, for use with many indexes.
+func (f Filter) Probe() (p Probe) {
+	for _, m := range f {
+		if !m.Selective() {
+			continue
+		}
+		hashes := make([]uint64, len(m.Values))
+		for i, value := range m.Values {
+			hashes[i] = hashLabel(m.Name, value)
+		}
+		p = append(p, hashes)
+	}
+	return p
+}
+
+// rarest returns the matcher with the fewest listings, and their number.
+func (x *Index) rarest(p Probe) (hashes []uint64, fewest int) {
+	for _, matcher := range p {
+		total := 0
+		for _, hash := range matcher {
+			total += len(x.postings[hash])
+		}
+		if total == 0 {
+			return nil, 0
+		} else if hashes == nil || total < fewest {
+			hashes, fewest = matcher, total
+		}
+	}
+	return hashes, fewest
+}
+
+// Count returns the number of listings that Candidates appends.
+func (x *Index) Count(p Probe) int {
+	_, n := x.rarest(p)
+	return n
 }
 
 func (m *Matcher) accepts(value string) bool {

@@ -18,13 +18,17 @@ func (p *Partial) Add(a Aggregator, v float64) {
 	if a != CountAll && math.IsNaN(v) != (a == CountNaN) {
 		return
 	}
-	second := float64(v * v)
 	if a.usesExtremes() {
-		second = v
-	} else if a == Avg {
-		second = float64(v * scale)
+		p.Merge(a, Partial{1, [2]float64{v, v}})
+		return
 	}
-	p.Merge(a, Partial{1, [2]float64{v, second}})
+	factor := v
+	if a == Avg {
+		factor = scale
+	}
+	p.Count++
+	p.State[0] += v
+	p.State[1] += float64(v * factor)
 }
 
 // Merge includes the values of other.

@@ -147,16 +147,22 @@ func (r *Reader) Step() (done bool, err error) {
 			r.ended = true
 		default:
 			n := int(min(int64(len(r.batch)), r.left, stepWork/rowWork))
-			for _, x := range r.batch[:n] {
-				r.Times, r.Values = append(r.Times, x.Time), append(r.Values, x.Value)
-			}
-			r.batch, r.left = r.batch[n:], r.left-int64(n)
+			r.writeSamples(n)
 		}
 	}
 	if r.counting && r.done() && err == nil {
 		r.endCounting()
 	}
 	return r.done(), err
+}
+
+// writeSamples turns the first n samples of the batch into rows.
+func (r *Reader) writeSamples(n int) {
+	times, values := r.Times, r.Values
+	for _, x := range r.batch[:n] {
+		times, values = append(times, x.Time), append(values, x.Value)
+	}
+	r.Times, r.Values, r.batch, r.left = times, values, r.batch[n:], r.left-int64(n)
 }
 
 func (r *Reader) endCounting() {
