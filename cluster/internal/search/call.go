@@ -36,6 +36,7 @@ type call struct {
 	out        *resp.Writer
 	budget     budget
 	dropping   *catalog.Index // the index whose documents the command has deleted, or nil
+	parsed     parsedRequest  // by an inline attempt
 
 	// Set if the command runs in place, with all stripes held.
 	host     *command.Ctx
@@ -43,8 +44,9 @@ type call struct {
 	replayed bool // it comes from the primary or the AOF
 }
 
-// handler runs a command on its own goroutine. It runs in place if the caller cannot wait, or if it writes to the journal.
-func (s *Service) handler(run func(*call) error) func(*command.Ctx) {
+// handler runs a command on its own goroutine, unless inline answers it. inline may be nil. The command runs in place if the caller
+// cannot wait, or if it writes to the journal.
+func (s *Service) handler(run func(*call) error, inline inlineAttempt) func(*command.Ctx) {
 	return func(host *command.Ctx) {
 		c := &call{s: s, ctx: s.ctx, cmd: host.Cmd, argv: host.Argv, in: host.Selection(), out: host.Out, budget: budget{s: s}}
 		c.replayed = host.Obeys()
@@ -60,7 +62,9 @@ func (s *Service) handler(run func(*call) error) func(*command.Ctx) {
 		case size > maxCallBytes && c.cmd.Flags&command.Admin == 0:
 			host.Fail(resp.Errorf("ERR the request exceeds the limit of %d bytes", ft.MaxRequestBytes))
 		case mayWait && (s.cluster != nil || c.cmd.Flags&command.Write == 0):
-			c.start(host, run, size)
+			if !c.runInline(host, inline, size) {
+				c.start(host, run, size)
+			}
 		case s.cluster != nil && c.replayed: // a standalone server's AOF; a cluster takes its definitions from the shared state
 			s.deps.Skipped(fmt.Errorf("a cluster does not replay %s %.64q", c.cmd.Name, c.argv[1:min(2, len(c.argv))]))
 			host.Out.OK()

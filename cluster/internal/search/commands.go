@@ -51,9 +51,13 @@ func Commands(s *Service) (all []command.Command) {
 			"Answers another node's query for some slots. Only in Sextant."},
 	} {
 		for i, name := range strings.Fields(e.names) {
+			var inline inlineAttempt
+			if name == "FT.SEARCH" {
+				inline = (*call).searchInline
+			}
 			c := command.Command{
 				Name: name, Since: "8.0.0", Group: command.Search, Module: module, Arity: e.arity, Flags: e.flags | command.WholeDB, ACL: command.CatSearch | e.acl,
-				Args: e.args, Reply: e.reply, Run: s.handler(e.run), Dist: dist.Spec{Place: dist.Entry},
+				Args: e.args, Reply: e.reply, Run: s.handler(e.run, inline), Dist: dist.Spec{Place: dist.Entry},
 				Doc: command.Doc{Summary: e.summary, Complexity: e.complexity, SysCmd: i > 0 || name == shardCommand},
 			}
 			if i > 0 {

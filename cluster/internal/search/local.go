@@ -130,12 +130,17 @@ func (c *call) scope() ft.Scope {
 			t.ExpectReads()
 			defer t.End()
 		}
-		defer t.SetView(t.View())
-		t.SetView(store.ViewReplica)
-		if e, found := t.Lookup(key, store.NoTouch|store.NoStats); found {
+		if e, found := peek(t, key); found {
 			read(sourceOf(e, now))
 		}
 	}}
+}
+
+// peek looks a key up, and neither expires nor touches it.
+func peek(t *store.Txn, key []byte) (store.Entry, bool) {
+	defer t.SetView(t.View())
+	t.SetView(store.ViewReplica)
+	return t.Lookup(key, store.NoTouch|store.NoStats)
 }
 
 // answer runs a question on this node's index.

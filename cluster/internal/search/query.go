@@ -14,7 +14,9 @@ func (c *call) aggregate() error { return c.query(question{Op: opRun, args: c.ar
 
 func (c *call) query(q question) error {
 	def, err := c.find(c.args[0], "")
-	if err == nil {
+	if err == nil && c.parsed.def == def {
+		q.request = c.parsed.request
+	} else if err == nil {
 		err = q.parse(def.Definition)
 	}
 	if err != nil {

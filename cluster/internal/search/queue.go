@@ -141,12 +141,16 @@ func (q *queue) reserved() int64 {
 	return q.reservation.bytes(q.size)
 }
 
+// idle reports whether the queue is open, and the index has all earlier writes.
+func (q *queue) idle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.weight == 0 && !isClosed(q.closed)
+}
+
 // drain waits for the tasks that are queued now. The caller may hold stripes.
 func (q *queue) drain(ctx context.Context) error {
-	q.mu.Lock()
-	idle := q.weight == 0 && !isClosed(q.closed)
-	q.mu.Unlock()
-	if idle {
+	if q.idle() {
 		return nil
 	}
 	done := make(chan struct{})

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -20,7 +21,7 @@ const (
 )
 
 func seriesCommands(s *Service) []command.Command {
-	all := timeseries.QueryCommands(s.handler((*call).querySeries))
+	all := timeseries.QueryCommands(s.handler((*call).querySeries, (*call).querySeriesInline))
 	for i := range all {
 		c := &all[i]
 		c.Flags, c.Scope, c.Dist.Place = c.Flags|command.WholeDB, command.ScopeKeyCount, dist.Entry
@@ -33,8 +34,32 @@ func isSeriesQuery(cmd *command.Command) bool {
 	return cmd.Group == command.TimeSeries && cmd.Flags&command.WholeDB != 0
 }
 
+// seriesArgv returns the call under its original name, which rename-command may have changed.
+func (c *call) seriesArgv() [][]byte {
+	return append(append(make([][]byte, 0, len(c.argv)), []byte(c.cmd.Name)), c.args...)
+}
+
+func (c *call) querySeriesInline(held *store.Txn) bool {
+	query, refusal := timeseries.ParseQuery(c.seriesArgv())
+	if refusal != "" {
+		return false
+	}
+	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: held, DB: c.in.DB, Now: held.Now(), Fold: true, Admit: c.admitSeries(query, nil)}
+	return query.RunInline(c.out, scope)
+}
+
+// admitSeries returns timeseries.Scope.Admit. include may be nil.
+func (c *call) admitSeries(query *timeseries.Query, include func(key []byte) bool) func([]byte) (bool, error) {
+	return func(key []byte) (bool, error) {
+		if query.ReadsValues() && c.user != nil && !c.user.MayRead(key) {
+			return false, timeseries.ErrHiddenKey
+		}
+		return include == nil || include(key), nil
+	}
+}
+
 func (c *call) querySeries() error {
-	argv := append([][]byte{[]byte(c.cmd.Name)}, c.args...) // rename-command may have changed the name
+	argv := c.seriesArgv()
 	query, refusal := timeseries.ParseQuery(argv)
 	if refusal != "" {
 		return refusal
@@ -47,9 +72,13 @@ func (c *call) querySeries() error {
 		if err != nil {
 			return err
 		}
-		results := make([][]byte, len(parts))
+		results, size := make([][]byte, len(parts)), 0
 		for i, p := range parts {
 			results[i] = p.encoded
+			size += len(p.encoded)
+		}
+		if c.txn == nil { // the call owns its writer, whose buffer would otherwise be copied many times as it grows
+			c.out.Swap(make([]byte, 0, min(size+size/2, resp.ChunkBytes)))
 		}
 		if err = query.Write(c.out, results, c.budget.reserve); err == nil {
 			err = c.admitResult(int64(c.out.Len() - mark))
@@ -74,13 +103,7 @@ func (c *call) answerSeries(q *question, sc ft.Scope, p *part) error {
 		return nil
 	}
 	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: c.txn, DB: q.DB, Now: sc.Now, Slots: sc.Slots, Open: q.Side != owner, Reserve: sc.Reserve}
-	scope.Fold = q.Fold
-	scope.Admit = func(key []byte) (bool, error) {
-		if query.ReadsValues() && c.user != nil && !c.user.MayRead(key) {
-			return false, timeseries.ErrHiddenKey
-		}
-		return sc.Admit == nil || sc.Admit(key), nil
-	}
+	scope.Fold, scope.Admit = q.Fold, c.admitSeries(query, sc.Admit)
 	collect := func(becomeLong func()) (err error) {
 		scope.BecomeLong = becomeLong
 		p.encoded, err = query.Collect(c.ctx, scope)

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"sort"
+	"sync"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
@@ -19,7 +20,7 @@ import (
 // Scope is the part of one node's keys that a query reads.
 type Scope struct {
 	Store *store.Store
-	// Txn is set if the caller holds all stripes. Otherwise the query holds one at a time, and briefly.
+	// Txn is set if the caller holds all stripes, or any for Query.RunInline. The query holds the others one at a time, and briefly.
 	Txn *store.Txn
 	DB  int
 	Now int64
@@ -44,6 +45,10 @@ const (
 	longWork = 256 << 10
 	// keyWork is what looking a key up costs, in samples.
 	keyWork = 32
+	// labelBytesPerSample is how many bytes of labels cost as much to match as one sample costs to decode.
+	labelBytesPerSample = 4
+	// keptResultBytes bounds the buffer of a result that another query uses again.
+	keptResultBytes = 512 << 10
 	// seenBytes is the memory of a candidate and of its entry in collector.seen.
 	seenBytes = 48
 )
@@ -53,52 +58,107 @@ const (
 type collector struct {
 	*Query
 	Scope
-	ctx context.Context
-	txn *store.Txn
+	ctx    context.Context
+	probe  series.Probe
+	txn    *store.Txn // Scope.Txn or own
+	own    store.Txn
+	inline inlineProgress
 
-	seen     map[string]struct{} // the keys of the current stripe
-	work     int                 // in the current hold of the stripe
-	worked   int                 // in the earlier holds
-	key      []byte
-	reader   series.Reader
-	result   []byte
-	groups   map[string]*group // by the value of the label; nil unless the collector folds
-	reserved int               // the capacity of result that has been counted
+	candidates []*series.Listing
+	seen       map[string]struct{} // the keys of the current stripe
+	work       int                 // in the current hold of the stripe
+	worked     int                 // in the earlier holds
+	key        []byte
+	reader     series.Reader
+	result     []byte
+	groups     map[string]*group // by the value of the label; nil unless the collector folds
+	reserved   int               // the memory of result that has been counted
 }
 
-// Collect returns the records of the series in a scope. A series that exists throughout has exactly one.
-func (q *Query) Collect(ctx context.Context, scope Scope) ([]byte, error) {
-	c := &collector{Query: q, Scope: scope, ctx: ctx, txn: cmp.Or(scope.Txn, new(store.Txn)), seen: map[string]struct{}{}}
+var collectors = sync.Pool{New: func() any { return new(collector) }}
+
+// newCollector returns a collector with the buffers of an earlier one. release must follow.
+func (q *Query) newCollector(ctx context.Context, scope Scope) *collector {
+	c := collectors.Get().(*collector)
+	c.Query, c.Scope, c.ctx, c.probe = q, scope, ctx, q.filter.Probe()
+	c.inline, c.work, c.worked, c.result, c.reserved = inlineProgress{}, 0, 0, c.result[:0], 0
+	if c.seen == nil {
+		c.seen = map[string]struct{}{}
+	}
 	// The entry node drops the second record of a key that has migrated meanwhile, which it could not do with a cell.
 	if c.Fold && !c.Open && c.reducer != series.NoAggregator {
 		c.groups = map[string]*group{}
 	}
+	return c
+}
+
+// release keeps only small buffers, because nothing counts them afterwards.
+func (c *collector) release() {
+	const keptCandidates = 1024
+	if cap(c.candidates) > keptCandidates {
+		c.candidates, c.seen = nil, nil
+	}
+	if cap(c.result) > keptResultBytes {
+		c.result = nil
+	}
+	c.Query, c.Scope, c.ctx, c.probe, c.txn, c.groups = nil, Scope{}, nil, nil, nil, nil
+	collectors.Put(c)
+}
+
+// Collect returns the records of the series in a scope. A series that exists throughout has exactly one.
+func (q *Query) Collect(ctx context.Context, scope Scope) ([]byte, error) {
+	c := q.newCollector(ctx, scope)
+	defer c.release()
 	if c.Txn != nil {
 		defer c.Txn.SetView(c.Txn.View())
 	}
 	for stripe := range c.Store.Stripes() {
-		if !c.Store.MayHaveSeries(stripe) {
+		if n, known := c.countCandidates(stripe); known && n == 0 {
 			continue
 		}
 		if err := c.collectStripe(stripe); err != nil {
 			return nil, err
 		}
 	}
-	err := c.appendGroups()
-	return c.result, err
+	if err := c.appendGroups(); err != nil {
+		return nil, err
+	}
+	if cap(c.result) <= keptResultBytes {
+		return slices.Clone(c.result), nil
+	}
+	return c.result, nil // release drops it
 }
 
-// lock begins a hold that neither expires nor touches keys.
-func (c *collector) lock(stripe int) {
-	if c.Txn == nil {
-		c.worked += c.work
+// countCandidates never waits. It reports false if another request holds the stripe.
+func (c *collector) countCandidates(stripe int) (n int, known bool) {
+	if c.callerHolds(stripe) {
+		return c.Txn.CountLabeled(stripe, c.probe), true
+	}
+	return c.Store.CountLabeled(stripe, c.probe)
+}
+
+func (c *collector) callerHolds(stripe int) bool { return c.Txn != nil && c.Txn.HoldsStripe(stripe) }
+
+// lock begins a hold that neither expires nor touches keys. It fails only in an inline query, which does not wait.
+func (c *collector) lock(stripe int) bool {
+	c.worked += c.work
+	c.work = 0
+	c.txn = &c.own
+	switch {
+	case c.callerHolds(stripe):
+		c.txn = c.Txn
+	case !c.inline.active:
 		c.expect(0)
-		c.txn.BeginStripe(c.Store, c.Now, stripe)
-		c.txn.SelectDB(c.DB)
-		c.txn.ExpectReads()
+		c.own.BeginStripe(c.Store, c.Now, stripe)
+	case !c.own.TryBegin(c.Store, c.Now, slot.Slot(stripe)):
+		return false
+	}
+	if c.txn == &c.own {
+		c.own.SelectDB(c.DB)
+		c.own.ExpectReads()
 	}
 	c.txn.SetView(store.ViewReplica)
-	c.work = 0
+	return true
 }
 
 // expect calls BecomeLong if the work so far and the next samples amount to a long query. REQUIRES: no stripe is held.
@@ -110,25 +170,29 @@ func (c *collector) expect(samples int) {
 }
 
 func (c *collector) unlock() {
-	if c.Txn == nil && c.txn.Open() {
-		c.txn.End()
+	if c.own.Open() {
+		c.own.End()
 	}
 }
 
 func (c *collector) collectStripe(stripe int) error {
-	c.lock(stripe)
-	defer c.unlock()
-	candidates := c.txn.AppendLabeled(nil, stripe, c.filter)
-	if len(candidates) == 0 {
-		return nil
+	if !c.lock(stripe) {
+		return errNotInline
 	}
+	defer c.unlock()
+	if c.inline.active && c.txn.CountLabeled(stripe, c.probe)*keyWork > inlineWork { // the stripe was busy when RunInline counted
+		return errNotInline
+	}
+	candidates := c.txn.AppendLabeled(c.candidates[:0], stripe, c.filter)
+	c.candidates = candidates
+	defer clear(candidates)
 	held := int64(len(candidates)) * seenBytes
 	if err := c.Reserve(held); err != nil {
 		return err
 	}
-	clear(c.seen)
+	defer clear(c.seen)
 	for _, listing := range candidates {
-		if c.work >= lockedSamples || !c.txn.Open() {
+		if !c.inline.active && (c.work >= lockedSamples || !c.txn.Open()) {
 			c.unlock()
 			runtime.Gosched() // an event loop may share the processor
 			if err := c.ctx.Err(); err != nil {
@@ -136,7 +200,7 @@ func (c *collector) collectStripe(stripe int) error {
 			}
 			c.lock(stripe)
 		}
-		if err := c.collectKey(listing.Key); err != nil {
+		if err := cmp.Or(c.collectKey(listing.Key), c.count()); err != nil {
 			return err
 		}
 	}
@@ -146,6 +210,7 @@ func (c *collector) collectStripe(stripe int) error {
 // collectKey may end the hold.
 func (c *collector) collectKey(key string) error {
 	c.work += keyWork
+	c.inline.visited++
 	c.key = append(c.key[:0], key...)
 	sl := c.Store.Slot(c.key)
 	if _, repeated := c.seen[key]; repeated || c.Slots != nil && !c.Slots.Has(sl) {
@@ -156,7 +221,13 @@ func (c *collector) collectKey(key string) error {
 	}
 	e, found := c.txn.Lookup(c.key, store.NoTouch|store.NoStats)
 	s, absent := seriesIn(e, found)
-	if absent != "" || !c.filter.Matches(s.Labels) {
+	if absent != "" {
+		return nil
+	}
+	c.work += len(c.filter) * len(s.Labels) / labelBytesPerSample
+	if c.exceedsInline() {
+		return errNotInline
+	} else if !c.filter.Matches(s.Labels) {
 		return nil
 	}
 	c.seen[key] = struct{}{}
@@ -170,29 +241,35 @@ func (c *collector) collectKey(key string) error {
 	samples := c.samplesToDecode(s)
 	long := c.kind == ranges && (samples > lockedSamples || c.rows.Empty)
 	sourceElsewhere := c.latest && s.HasSource && !c.txn.Holds(c.Store.Slot([]byte(s.Source)))
-	if (long || sourceElsewhere) && c.Txn == nil {
+	c.work += samples
+	switch {
+	case c.inline.active:
+		if c.rows.Empty || sourceElsewhere || c.exceedsInline() {
+			return errNotInline
+		}
+	case (long || sourceElsewhere) && c.Txn == nil:
 		clone := e.Object().Clone()
 		defer value.Release(clone)
 		s = value.SeriesOf(clone)
 		c.unlock()
 		if long {
-			c.expect(samples)
+			c.expect(c.work)
 		}
 	}
 	latest, hasLatest, err := c.openBucket(s)
 	if err != nil {
 		return err
 	}
-	c.result = appendPart(appendPart(c.result, key), string(c.neededLabels(s.Labels)))
+	c.result = appendPart(c.result, key)
+	c.appendLabels(s.Labels, name)
 	start := len(c.result)
 	c.result = appendPart(c.result, "")
-	c.work += samples
 	err = c.appendRows(s, latest, hasLatest)
 	if c.groups != nil && err == nil {
 		err = c.fold(name, start+lengthBytes)
 	}
-	binary.LittleEndian.PutUint32(c.result[start:], uint32(len(c.result)-start-lengthBytes))
-	return cmp.Or(err, c.count())
+	c.endPart(start)
+	return err
 }
 
 // samplesToDecode bounds the work for one series.
@@ -234,16 +311,21 @@ func (c *collector) openBucket(s *series.Series) (x series.Sample, exists bool, 
 	return x, exists, nil
 }
 
-// neededLabels returns those that the entry node needs for the reply.
-func (c *collector) neededLabels(all series.Labels) series.Labels {
+// appendLabels appends those that the entry node needs for the reply.
+func (c *collector) appendLabels(all series.Labels, group string) {
+	start := len(c.result)
+	c.result = appendPart(c.result, "")
 	if c.reducer != series.NoAggregator {
-		if text, found := all.Get(c.groupBy); found {
-			return series.Labels(series.AppendLabel(nil, c.groupBy, text))
-		}
+		c.result = series.AppendLabel(c.result, c.groupBy, group)
 	} else if c.allLabels || len(c.shown) > 0 {
-		return all
+		c.result = append(c.result, all...)
 	}
-	return ""
+	c.endPart(start)
+}
+
+// endPart sets the length of the last part of the result.
+func (c *collector) endPart(start int) {
+	binary.LittleEndian.PutUint32(c.result[start:], uint32(len(c.result)-start-lengthBytes))
 }
 
 func (c *collector) appendRows(s *series.Series, latest series.Sample, hasLatest bool) error {
@@ -268,25 +350,42 @@ func (c *collector) appendRows(s *series.Series, latest series.Sample, hasLatest
 		if err != nil {
 			return errorOf(err)
 		}
-		for i, time := range c.reader.Times {
-			c.result = binary.LittleEndian.AppendUint64(c.result, uint64(time))
-			for _, f := range c.reader.Values[i*width:][:width] {
-				c.result = binary.LittleEndian.AppendUint64(c.result, math.Float64bits(f))
-			}
-		}
+		c.result = appendEncodedRows(c.result, c.reader.Times, c.reader.Values, width)
 		if err = cmp.Or(c.count(), c.ctx.Err()); done || err != nil {
 			return err
 		}
 	}
 }
 
+func appendEncodedRows(dst []byte, times []int64, values []float64, width int) []byte {
+	start, size := len(dst), 8*(len(times)+len(values))
+	dst = slices.Grow(dst, size)[:start+size]
+	rows, rowBytes := dst[start:], 8*(1+width)
+	for i, time := range times {
+		binary.LittleEndian.PutUint64(rows[i*rowBytes:], uint64(time))
+	}
+	for column := range width {
+		for i := range times {
+			binary.LittleEndian.PutUint64(rows[i*rowBytes+8*(1+column):], math.Float64bits(values[i*width+column]))
+		}
+	}
+	return dst
+}
+
 // count reserves the growth of the result.
 func (c *collector) count() error {
-	grown := cap(c.result) - c.reserved
-	if grown == 0 {
+	if c.exceedsInline() {
+		return errNotInline
+	}
+	size := cap(c.result)
+	if size <= keptResultBytes { // Collect returns a copy
+		size = len(c.result)
+	}
+	grown := size - c.reserved
+	if grown <= 0 {
 		return nil
 	}
-	c.reserved = cap(c.result)
+	c.reserved = size
 	return c.Reserve(int64(grown))
 }
 

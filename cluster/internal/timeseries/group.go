@@ -68,6 +68,13 @@ func (c *collector) fold(name string, start int) error {
 	}
 	rows := c.result[start:]
 	count := len(rows) / series.RawSampleBytes
+	if sameTimes(g.cells, rows) {
+		for i := range g.cells {
+			g.cells[i].Add(c.reducer, series.RawSample(rows[i*series.RawSampleBytes:]).Value)
+		}
+		c.result = c.result[:start]
+		return nil
+	}
 	added := c.missingTimes(g.cells, rows)
 	if 2*added > count && 2*c.sharedTimes(c.result[g.unfolded[0]:g.unfolded[1]], rows) < count {
 		g.unfolded = [2]int{start, len(c.result)}
@@ -89,6 +96,19 @@ func (c *collector) fold(name string, start int) error {
 	}
 	c.result = c.result[:start]
 	return nil
+}
+
+// sameTimes reports whether there is exactly one row for each cell, as with the buckets of a fleet.
+func sameTimes(cells []cell, rows []byte) bool {
+	if len(rows) != len(cells)*series.RawSampleBytes {
+		return false
+	}
+	for i := range cells {
+		if cells[i].time != series.RawSample(rows[i*series.RawSampleBytes:]).Time {
+			return false
+		}
+	}
+	return true
 }
 
 // seek returns the position of a time in cells[from:], which is usually from.
@@ -160,10 +180,11 @@ func (c *collector) appendGroups() error {
 	for name, g := range c.groups {
 		if len(g.cells) > 0 {
 			c.result = appendPart(appendPart(c.result, name), cellsLabels)
-			c.result = binary.LittleEndian.AppendUint32(c.result, uint32(len(g.cells)*cellBytes))
+			result := binary.LittleEndian.AppendUint32(c.result, uint32(len(g.cells)*cellBytes))
 			for _, x := range g.cells {
-				c.result = x.appendTo(c.result)
+				result = x.appendTo(result)
 			}
+			c.result = result
 		}
 		delete(c.groups, name)
 		if err := cmp.Or(c.Reserve(-groupBytes-int64(len(name)+cap(g.cells)*cellBytes)), c.count()); err != nil {
@@ -183,7 +204,7 @@ type reduction struct {
 }
 
 // newReduction takes as many bytes as the records have in their rows.
-func (q *Query) newReduction(members, folded []record) *reduction {
+func (q *Query) newReduction(members, folded []*record) *reduction {
 	r := &reduction{Query: q}
 	r.samples = make([]series.Sample, 0, rowBytesOf(members)/series.RawSampleBytes)
 	for _, x := range members {
@@ -203,7 +224,7 @@ func (q *Query) newReduction(members, folded []record) *reduction {
 	return r
 }
 
-func rowBytesOf(records []record) (n int) {
+func rowBytesOf(records []*record) (n int) {
 	for _, x := range records {
 		n += len(x.rows)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"unsafe"
 
@@ -35,8 +36,8 @@ type replyWriter struct {
 	*Query
 	w       *resp.Writer
 	reserve func(bytes int64) error
-	counted int                 // the length of w so far
-	folded  map[string][]record // the records with cells, by group
+	counted int                  // the length of w so far
+	folded  map[string][]*record // the records with cells, by group
 	err     error
 }
 
@@ -59,7 +60,7 @@ func (r *replyWriter) proceed() bool {
 
 // Write merges the results of Collect into the reply, in the order of the keys. After an error, w has a part of it.
 func (q *Query) Write(w *resp.Writer, results [][]byte, reserve func(bytes int64) error) error {
-	r := &replyWriter{Query: q, w: w, reserve: reserve, counted: w.Len(), folded: map[string][]record{}}
+	r := &replyWriter{Query: q, w: w, reserve: reserve, counted: w.Len()}
 	records := r.sorted(results)
 	switch {
 	case r.err != nil:
@@ -79,7 +80,24 @@ func (q *Query) Write(w *resp.Writer, results [][]byte, reserve func(bytes int64
 	return r.err
 }
 
-func (r *replyWriter) sorted(results [][]byte) (records []record) {
+func countRecords(results [][]byte) (n int) {
+	const partsPerRecord = 3
+	for _, rest := range results {
+		for ; len(rest) > 0; n++ {
+			for range partsPerRecord {
+				_, rest, _ = cutPart(rest)
+			}
+		}
+	}
+	return n
+}
+
+func (r *replyWriter) sorted(results [][]byte) []record {
+	count := countRecords(results)
+	if !r.add(int64(count) * int64(unsafe.Sizeof(record{}))) {
+		return nil
+	}
+	records := make([]record, 0, count)
 	for _, rest := range results {
 		for len(rest) > 0 && r.err == nil {
 			var x record
@@ -88,7 +106,10 @@ func (r *replyWriter) sorted(results [][]byte) (records []record) {
 			x.labels, rest, _ = cutPart(rest)
 			x.rows, rest, ok = cutPart(rest)
 			if x.hasCells() && ok && len(x.rows)%cellBytes == 0 {
-				r.folded[string(x.key)] = append(r.folded[string(x.key)], x)
+				if r.folded == nil {
+					r.folded = map[string][]*record{}
+				}
+				r.folded[string(x.key)] = append(r.folded[string(x.key)], new(x))
 				r.add(2*int64(unsafe.Sizeof(x)) + int64(len(x.key)))
 				continue
 			}
@@ -98,11 +119,7 @@ func (r *replyWriter) sorted(results [][]byte) (records []record) {
 			if r.excludeEmpty && len(x.rows) == 0 {
 				continue
 			}
-			before := cap(records)
 			records = append(records, x)
-			if grown := cap(records) - before; grown > 0 {
-				r.add(int64(grown) * int64(unsafe.Sizeof(x)))
-			}
 		}
 	}
 	slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
@@ -115,7 +132,7 @@ func (r *replyWriter) writeSeries(x *record) {
 	if described {
 		items++
 	}
-	writeEntry(w, string(x.key), items)
+	writeEntry(w, x.key, items)
 	r.writeShown(series.Labels(x.labels))
 	if described {
 		names := make([]string, len(r.rows.Aggregators))
@@ -127,6 +144,10 @@ func (r *replyWriter) writeSeries(x *record) {
 	if r.kind == ranges || len(x.rows) == 0 {
 		w.Array(len(x.rows) / r.rowBytes())
 	}
+	if w.Proto == resp.RESP2 && r.rows.Width() == 1 {
+		r.writePlainRows(x.rows)
+		return
+	}
 	for rows := x.rows; len(rows) > 0 && r.proceed(); rows = rows[r.rowBytes():] {
 		w.Array(1 + r.rows.Width())
 		w.Int(int64(binary.LittleEndian.Uint64(rows)))
@@ -136,12 +157,30 @@ func (r *replyWriter) writeSeries(x *record) {
 	}
 }
 
-func writeList(w *resp.Writer, name string, items ...string) {
+// writePlainRows writes RESP2 rows with one value, several at a time.
+func (r *replyWriter) writePlainRows(rows []byte) {
+	const batchRows, maxRowBytes = 16, 64
+	var room [batchRows * maxRowBytes]byte
+	for batch := range slices.Chunk(rows, batchRows*series.RawSampleBytes) {
+		text := room[:0]
+		for ; len(batch) > 0; batch = batch[series.RawSampleBytes:] {
+			x := series.RawSample(batch)
+			text = strconv.AppendInt(append(text, "*2\r\n:"...), x.Time, 10)
+			text = append(appendValue(append(text, "\r\n+"...), x.Value), "\r\n"...)
+		}
+		r.w.Raw(text)
+		if !r.proceed() {
+			return
+		}
+	}
+}
+
+func writeList[T string | []byte](w *resp.Writer, name string, items ...T) {
 	w.Map(1)
 	w.BulkString(name)
 	w.Array(len(items))
 	for _, item := range items {
-		w.BulkString(item)
+		w.Bulk([]byte(item))
 	}
 }
 
@@ -166,34 +205,38 @@ func (r *replyWriter) writeShown(labels series.Labels) {
 
 // writeGroups leaves out the series that lack the label. The others have only that one.
 func (r *replyWriter) writeGroups(records []record) {
-	valueOf := func(x record) string {
-		text, _ := series.Labels(x.labels).Get(r.groupBy)
-		return text
+	type namedGroup struct {
+		name    string
+		members []*record
 	}
-	groups := map[string][]record{}
-	var names []string
-	for _, x := range records {
+	byLabel := map[string]*namedGroup{}
+	var groups []*namedGroup
+	for i := range records {
+		x := &records[i]
 		if len(x.labels) == 0 {
 			continue
 		}
-		name := valueOf(x)
-		if groups[name] == nil {
-			names = append(names, name)
+		g := byLabel[string(x.labels)]
+		if g == nil {
+			label := series.Labels(x.labels)
+			g = new(namedGroup)
+			g.name, _ = label.Get(r.groupBy)
+			byLabel[string(label)], groups = g, append(groups, g)
 		}
-		groups[name] = append(groups[name], x)
+		g.members = append(g.members, x)
 	}
-	slices.Sort(names)
-	writeEntries(r.w, len(names))
+	slices.SortFunc(groups, func(a, b *namedGroup) int { return strings.Compare(a.name, b.name) })
+	writeEntries(r.w, len(groups))
 	r.add(int64(len(records)) * int64(unsafe.Sizeof(record{})))
-	for i := 0; i < len(names) && r.proceed(); i++ {
-		r.writeGroup(names[i], groups[names[i]])
+	for i := 0; i < len(groups) && r.proceed(); i++ {
+		r.writeGroup(groups[i].name, groups[i].members)
 	}
 }
 
-func (r *replyWriter) writeGroup(name string, members []record) {
-	w, keys := r.w, make([]string, len(members))
+func (r *replyWriter) writeGroup(name string, members []*record) {
+	w, title, keys := r.w, []byte(r.groupBy+"="+name), make([][]byte, len(members))
 	for i, x := range members {
-		keys[i] = string(x.key)
+		keys[i] = x.key
 	}
 	size := rowBytesOf(members) + rowBytesOf(r.folded[name])
 	if !r.add(int64(size)) {
@@ -203,13 +246,13 @@ func (r *replyWriter) writeGroup(name string, members []record) {
 	labels := series.AppendLabel(nil, r.groupBy, name)
 	if w.Proto == resp.RESP2 || !r.allLabels {
 		labels = series.AppendLabel(labels, "__reducer__", r.reducer.String())
-		labels = series.AppendLabel(labels, "__source__", strings.Join(keys, ","))
+		labels = series.AppendLabel(labels, []byte("__source__"), bytes.Join(keys, []byte(",")))
 	}
 	if w.Proto == resp.RESP2 {
-		writeEntry(w, r.groupBy+"="+name, 2)
+		writeEntry(w, title, 2)
 		r.writeShown(series.Labels(labels))
 	} else {
-		writeEntry(w, r.groupBy+"="+name, 4)
+		writeEntry(w, title, 4)
 		r.writeShown(series.Labels(labels))
 		writeList(w, "reducers", r.reducer.String())
 		writeList(w, "sources", keys...)

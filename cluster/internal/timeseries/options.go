@@ -51,14 +51,38 @@ func parseTime(word []byte) (int64, bool) {
 
 // parseValue accepts decimal numbers and NaN, but not infinities.
 func parseValue(word []byte) (float64, bool) {
-	if n, ok := value.ParseInt(word); ok {
-		return float64(n), true
+	if f, ok := parseShortDecimal(word); ok {
+		return f, true
 	}
 	if command.Is(bytes.TrimLeft(word, "+-"), "NAN") {
 		return math.NaN(), true
 	}
 	f, err := strconv.ParseFloat(string(word), 64)
 	return f, err == nil && !math.IsInf(f, 0) && !bytes.ContainsAny(word, "xX_")
+}
+
+// parseShortDecimal reads digits with an optional minus sign and point. It takes only as many as a float64 holds exactly, so that the
+// one division rounds correctly.
+func parseShortDecimal(word []byte) (float64, bool) {
+	const maxBytes = 15
+	if len(word) > maxBytes {
+		return 0, false
+	}
+	var mantissa, divisor int64
+	sign, digits := 1.0, 0
+	for i, b := range word {
+		switch {
+		case b >= '0' && b <= '9':
+			mantissa, divisor, digits = 10*mantissa+int64(b-'0'), 10*divisor, digits+1
+		case b == '.' && divisor == 0:
+			divisor = 1
+		case b == '-' && i == 0:
+			sign = -1
+		default:
+			return 0, false
+		}
+	}
+	return sign * float64(mantissa) / float64(max(divisor, 1)), digits > 0
 }
 
 // policy returns the policy after a keyword, or fallback.

@@ -113,7 +113,7 @@ func writeRules(w *resp.Writer, l *ruleKeys) {
 	w.Simple("rules")
 	writeEntries(w, len(rules))
 	for _, r := range rules {
-		writeEntry(w, r.Destination, 3)
+		writeEntry(w, []byte(r.Destination), 3)
 		w.Int(r.Duration)
 		w.Simple(strings.ToUpper(r.Aggregator.String()))
 		w.Int(r.Alignment)

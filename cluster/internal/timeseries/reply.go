@@ -21,7 +21,10 @@ func writeValue(w *resp.Writer, f float64) {
 
 // appendValue appends the shortest text of a number. As in Redis, very large ones and fractions have an exponent, such as 5E-1.
 func appendValue(dst []byte, f float64) []byte {
-	const plainBelow = 1e16
+	const (
+		plainBelow  = 1e16
+		doubleBelow = 1e4 // resp.AppendDouble is faster than strconv, and writes no exponent below this
+	)
 	switch size := math.Abs(f); {
 	case math.IsNaN(f):
 		return append(dst, "NaN"...)
@@ -29,6 +32,8 @@ func appendValue(dst []byte, f float64) []byte {
 		return append(dst, "Infinity"...)
 	case math.IsInf(f, -1):
 		return append(dst, "-Infinity"...)
+	case size >= 1 && size < doubleBelow:
+		return resp.AppendDouble(dst, f)
 	case size >= 1 && size < plainBelow && f == math.Trunc(f):
 		return strconv.AppendInt(dst, int64(f), 10)
 	case size >= 1 && size < plainBelow, size == 0:
@@ -58,12 +63,12 @@ func writeEntries(w *resp.Writer, n int) {
 }
 
 // writeEntry begins an entry of writeEntries, whose value is an array of n items. RESP2 puts the name into that array.
-func writeEntry(w *resp.Writer, name string, n int) {
+func writeEntry(w *resp.Writer, name []byte, n int) {
 	if w.Proto == resp.RESP2 {
 		w.Array(1 + n)
-		w.BulkString(name)
+		w.Bulk(name)
 	} else {
-		w.BulkString(name)
+		w.Bulk(name)
 		w.Array(n)
 	}
 }

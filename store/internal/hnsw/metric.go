@@ -38,6 +38,12 @@ func (s *Set) Record(id ID) []byte { return s.record(id) }
 // DistanceTo returns the distance between an element and a record.
 func (s *Set) DistanceTo(id ID, encoded []byte) float32 { return s.distance(encoded, s.record(id)) }
 
+// Prefetch requests the record of an element ahead of DistanceTo.
+func (s *Set) Prefetch(id ID) {
+	r := s.prefetchRecord(id)
+	prefetch(r[len(r)-recordTrailer:]) // distance reads it first
+}
+
 // AddRecord adds an element. With an effort of 0 it gets no links, and the set then supports only exact searches.
 // REQUIRES: the name is new.
 func (s *Set) AddRecord(name, encoded, attributes []byte, effort int) {

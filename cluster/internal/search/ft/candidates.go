@@ -2,7 +2,10 @@ package ft
 
 import (
 	"cmp"
+	"encoding/binary"
+	"hash/maphash"
 	"math"
+	"slices"
 	"sort"
 	"unsafe"
 
@@ -15,6 +18,7 @@ import (
 const (
 	lookupCost               = 2 << 10 // of finding a vector by its key
 	minTurnCost, maxTurnCost = 128 << 10, 64 << 20
+	lookupBatch              = 16  // see compareLookedUp
 	maxGraphSteps            = 256 // of a value.VectorCursor; a longer search becomes a scan
 )
 
@@ -41,6 +45,7 @@ type vectorSearch struct {
 	// Scratch memory.
 	record, name []byte
 	next         candidate
+	lookedUp     []uint64 // hashes of names
 }
 
 // findCandidates leaves the nearest candidates in s.found, sorted. It uses the cheapest of four methods.
@@ -51,10 +56,14 @@ func (s *vectorSearch) findCandidates(limit int) {
 		s.listAllowed()
 		return
 	}
-	s.found.items, s.record = make([]candidate, 0, minEffort), v.graph.Encode(s.record, s.approx)
+	s.approx = slices.Grow(s.approx[:0], len(s.exact))[:len(s.exact)]
+	for i, x := range s.exact {
+		s.approx[i] = float32(x)
+	}
+	s.found.items, s.record = make([]candidate, 0, min(limit, minEffort)), v.graph.Encode(s.record, s.approx)
 	defer sort.Sort(&s.found)
-	v.mu.RLock()
-	defer v.mu.RUnlock()
+	s.readLock(&v.mu)
+	defer s.readUnlock(&v.mu)
 	linked, unlinked, replaced := v.graph.Len(), v.unlinked.Len(), v.replaced
 
 	// A graph search compares about M/2 vectors for each one that it keeps, and keeps only those that pass the filter.
@@ -71,6 +80,7 @@ func (s *vectorSearch) findCandidates(limit int) {
 				s.lookUp(s.views[i].keys.at(doc))
 			}
 		}
+		s.compareLookedUp()
 		return
 	}
 	// Vectors move from unlinked to the graph, so this order misses only those that are replaced meanwhile.
@@ -82,6 +92,7 @@ func (s *vectorSearch) findCandidates(limit int) {
 	for end := v.replaced; replaced != end; replaced = replaced.next {
 		s.lookUp(replaced.key)
 	}
+	s.compareLookedUp()
 }
 
 // listAllowed makes each allowed document a candidate, without an approximate distance.
@@ -101,9 +112,9 @@ func (s *vectorSearch) listAllowed() {
 func (s *vectorSearch) yield(cost int) {
 	s.turnCost += cost
 	if s.turnCost >= min(max(4*s.vectors.turnCost, minTurnCost), maxTurnCost) {
-		s.vectors.mu.RUnlock()
+		s.readUnlock(&s.vectors.mu)
 		s.turnCost = 0
-		s.vectors.mu.RLock()
+		s.readLock(&s.vectors.mu)
 	}
 }
 
@@ -172,14 +183,40 @@ func (s *vectorSearch) searchGraph(effort int) bool {
 	return true
 }
 
-// lookUp compares the vectors of a key.
+// lookUp queues the vectors of a key for compareLookedUp. It finds them by the hashes of their names alone: another vector with the
+// same hash only becomes one more candidate, if it is allowed.
 func (s *vectorSearch) lookUp(key []byte) {
-	s.yield(lookupCost + len(s.record))
-	for ordinal := 0; (ordinal == 0 || s.index.def.JSON) && s.spend(256) == nil; ordinal++ {
-		set, id, found := s.vectors.find(&s.name, key, ordinal)
-		if !found {
-			return
+	several := s.index.def.JSON
+	for ordinal := 0; (ordinal == 0 || several) && s.spend(256) == nil; ordinal++ {
+		s.name = binary.BigEndian.AppendUint32(append(s.name[:0], key...), uint32(ordinal))
+		hash := maphash.Bytes(s.vectors.seed, s.name)
+		if several && !s.vectors.names.has(hash) {
+			break
 		}
+		s.lookedUp = append(s.lookedUp, hash)
+	}
+	if len(s.lookedUp) >= lookupBatch {
+		s.compareLookedUp()
+	}
+}
+
+// compareLookedUp takes each step for all vectors before the next, so that their cache misses overlap.
+func (s *vectorSearch) compareLookedUp() {
+	var room [lookupBatch]uint64
+	positions := room[:0]
+	for _, hash := range s.lookedUp {
+		for position := range s.vectors.names.versions(hash) {
+			positions = append(positions, position)
+		}
+	}
+	for _, position := range positions {
+		set, id := s.vectors.at(position)
+		set.Prefetch(id)
+	}
+	for _, position := range positions {
+		set, id := s.vectors.at(position)
 		s.offer(set, id, set.DistanceTo(id, s.record))
 	}
+	s.yield(len(s.lookedUp) * (lookupCost + len(s.record)))
+	s.lookedUp = s.lookedUp[:0]
 }

@@ -31,6 +31,13 @@ func (k *keyTable) versions(hash uint64) iter.Seq[uint64] {
 	}
 }
 
+func (k *keyTable) has(hash uint64) bool {
+	for range k.versions(hash) {
+		return true
+	}
+	return false
+}
+
 func (t *probeTable) at(i uint64) *keyEntry { return &t.entries[i&uint64(len(t.entries)-1)] }
 
 // seek returns the position of a version, starting at a hash.

@@ -10,7 +10,6 @@ import (
 type vectorQuery struct {
 	field   *Field
 	exact   []float64
-	approx  []float32
 	k       int     // unlimited for a range
 	radius  float64 // infinite for KNN
 	effort  int
@@ -34,9 +33,12 @@ const (
 // among the results. visit gets no view in the hit if the document has changed, and reports whether the document matches.
 func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(candidate, hit) bool) {
 	s := vectorSearch{execution: e, vectorQuery: q, allowed: allowed}
-	s.vectors = e.index.vectors[slices.IndexFunc(e.index.vectors, func(v *vectorIndex) bool { return v.field.id == q.field.id })]
+	s.vectors = e.index.vectorsOf(q.field)
 	for _, b := range allowed {
 		s.passing += b.count()
+	}
+	if e.inline && !s.fitsInline() {
+		e.fail(errNotInline)
 	}
 	limit := minEffort
 	beyond := 0.0
@@ -90,6 +92,10 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(candida
 	}
 }
 
+func (x *Index) vectorsOf(f *Field) *vectorIndex {
+	return x.vectors[slices.IndexFunc(x.vectors, func(v *vectorIndex) bool { return v.field.id == f.id })]
+}
+
 // unchanged returns the document of a version if e.doc equals it.
 func (e *execution) unchanged(version uint64) (hit, bool) {
 	i, doc, found := e.locate(version)
@@ -108,8 +114,7 @@ func (e *execution) distanceTo(q *vectorQuery) (d float64, ok bool) {
 	d = math.Inf(1)
 	for input, blob := range e.doc.values {
 		if input == q.field.id {
-			e.floats = decodeVector(&q.field.vector, e.floats, blob)
-			d, ok = min(d, q.field.vector.distance(q.exact, e.floats)), true
+			d, ok = min(d, q.field.vector.distanceToBlob(q.exact, blob, &e.floats)), true
 		}
 	}
 	return d, ok

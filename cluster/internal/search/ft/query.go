@@ -203,7 +203,10 @@ func (p *queryParser) name() string {
 }
 
 // param returns the value of a parameter, which is never parsed as a query.
-func (p *queryParser) param(name string) string {
+func (p *queryParser) param(name string) string { return string(p.rawParam(name)) }
+
+// rawParam returns a value that the caller must not change.
+func (p *queryParser) rawParam(name string) []byte {
 	v, found := p.params[name]
 	if !found {
 		p.fail(fmt.Errorf("No such parameter `%.64s`", name))
@@ -213,7 +216,7 @@ func (p *queryParser) param(name string) string {
 			p.fail(errLimit("the size of the query with its parameters", MaxRequestBytes))
 		}
 	}
-	return string(v)
+	return v
 }
 
 func (p *queryParser) word() string {

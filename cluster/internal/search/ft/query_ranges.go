@@ -128,7 +128,7 @@ func (p *queryParser) circle(f *Field, args []string) *node {
 // vectorQuery reads the parameter that holds the vector.
 func (p *queryParser) vectorQuery(f *Field) *vectorQuery {
 	p.expect("$")
-	blob := []byte(p.param(p.name()))
+	blob := p.rawParam(p.name())
 	if !p.searchable(f, Vector) {
 		return &vectorQuery{}
 	}
@@ -138,7 +138,7 @@ func (p *queryParser) vectorQuery(f *Field) *vectorQuery {
 		return &vectorQuery{}
 	}
 	return &vectorQuery{
-		field: f, exact: decodeVector[float64](o, nil, blob), approx: decodeVector[float32](o, nil, blob), effort: o.searchEffort, epsilon: o.epsilon,
+		field: f, exact: decodeVector[float64](o, nil, blob), effort: o.searchEffort, epsilon: o.epsilon,
 	}
 }
 

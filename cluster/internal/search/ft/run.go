@@ -34,8 +34,18 @@ type execution struct {
 
 // scratch is memory that queries reuse. The dimension of a vector and the documents of a segment bound its size.
 type scratch struct {
-	floats []float64
-	sheet  scoreSheet
+	floats   []float64
+	approx   []float32
+	document []byte // for snapshot.doc
+	sheet    scoreSheet
+}
+
+// keepDocument keeps the buffer of the loaded document for another query, unless it is large.
+func (e *execution) keepDocument() {
+	const keptBytes = 64 << 10
+	if cap(e.doc.data) <= keptBytes {
+		e.document = e.doc.data[:0]
+	}
 }
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
@@ -51,7 +61,12 @@ type Result struct {
 func (x *Index) Run(r *Request, sc Scope, stats *Stats) (*Result, error) {
 	e := &execution{request: r, stats: stats, ranges: map[*vectorQuery]*rangeMatches{}, scratch: scratches.Get().(*scratch)}
 	defer scratches.Put(e.scratch)
+	e.doc.data = e.document
+	defer e.keepDocument()
 	e.take(x, sc)
+	if sc.inline && !e.filterFitsInline() {
+		return nil, errNotInline
+	}
 	if r.ranked && stats == nil {
 		e.stats = e.localStats()
 	}

@@ -185,4 +185,16 @@ func (o *vectorOptions) distance(a, b []float64) (d float64) {
 	return float64(float32(d))
 }
 
+// distanceToBlob is distance for a stored vector. It adds in the same order, and decodes the usual ones as it goes.
+func (o *vectorOptions) distanceToBlob(a []float64, blob []byte, scratch *[]float64) (d float64) {
+	if o.component != typeFloat32 || o.metric != metricL2 || o.dim%4 != 0 {
+		*scratch = decodeVector(o, *scratch, blob)
+		return o.distance(a, *scratch)
+	}
+	for ; len(a) >= 4 && len(blob) >= 16; a, blob = a[4:], blob[16:] {
+		d += (square(a[0]-float32At(blob, 0)) + square(a[1]-float32At(blob, 1))) + (square(a[2]-float32At(blob, 2)) + square(a[3]-float32At(blob, 3)))
+	}
+	return float64(float32(d))
+}
+
 func square(x float64) float64 { return float64(x * x) }

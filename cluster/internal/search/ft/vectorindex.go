@@ -111,12 +111,17 @@ func (v *vectorIndex) find(name *[]byte, key []byte, ordinal int) (value.Vectors
 
 func (v *vectorIndex) findName(name []byte) (value.Vectors, value.VectorID, bool) {
 	for position := range v.names.versions(maphash.Bytes(v.seed, name)) {
-		set, id := [...]value.Vectors{v.unlinked, v.graph}[position>>32-1], value.VectorID(position)
+		set, id := v.at(position)
 		if bytes.Equal(set.Name(id), name) {
 			return set, id, true
 		}
 	}
 	return value.Vectors{}, 0, false
+}
+
+// at returns the element at a position from names.
+func (v *vectorIndex) at(position uint64) (value.Vectors, value.VectorID) {
+	return [...]value.Vectors{v.unlinked, v.graph}[position>>32-1], value.VectorID(position)
 }
 
 // entry returns what names holds for an element.
