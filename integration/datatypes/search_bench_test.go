@@ -24,8 +24,8 @@ import (
 	"github.com/sextantdb/sextant/resp"
 )
 
-// searchBench runs each workload on Sextant and then on Redis with the module $SEXTANT_SEARCH_MODULE, if that is set. It prints
-// table rows, whatever b.N is.
+// searchBench runs each workload on Sextant and then on a peer: Redis with the module $SEXTANT_SEARCH_MODULE, or else the
+// Sextant binary $SEXTANT_SEARCH_BASELINE, if either is set. It prints table rows, whatever b.N is.
 type searchBench struct {
 	*testing.B
 	nodes []*proc.Node
@@ -36,6 +36,8 @@ func startSearchBench(b *testing.B, schema string) *searchBench {
 	s := &searchBench{B: b, nodes: []*proc.Node{proc.NewNode(b, directives...)}}
 	if module := os.Getenv("SEXTANT_SEARCH_MODULE"); module != "" {
 		s.nodes = append(s.nodes, proc.NewNodeOf(b, proc.PinnedRedis(b), "--save", "", "--loadmodule", module, "TIMEOUT", "0"))
+	} else if baseline := os.Getenv("SEXTANT_SEARCH_BASELINE"); baseline != "" {
+		s.nodes = append(s.nodes, proc.NewNodeOf(b, baseline, directives...))
 	}
 	for _, n := range s.nodes {
 		n.Patience = 10 * time.Minute
@@ -46,11 +48,18 @@ func startSearchBench(b *testing.B, schema string) *searchBench {
 	return s
 }
 
-// row prints a figure of each server, and their ratio.
-func (s *searchBench) row(name, unit string, measure func(at int, n *proc.Node) float64) {
+// row prints a figure of each server, and their ratio. A figure is the median of some rounds, in which the servers take turns.
+func (s *searchBench) row(name, unit string, rounds int, measure func(at int, n *proc.Node) float64) {
+	samples := make([][]float64, len(s.nodes))
+	for range rounds {
+		for at, n := range s.nodes {
+			samples[at] = append(samples[at], measure(at, n))
+		}
+	}
 	var figures []float64
-	for at, n := range s.nodes {
-		figures = append(figures, measure(at, n))
+	for at := range s.nodes {
+		slices.Sort(samples[at])
+		figures = append(figures, samples[at][rounds/2])
 		name += fmt.Sprintf(" | %.0f %s", figures[at], unit)
 	}
 	if len(figures) == 2 {
@@ -66,7 +75,12 @@ func (s *searchBench) cpu(name string, count, pipeline int, call func(i int) []s
 	for i := range calls {
 		calls[i] = call(i)
 	}
-	s.row(name, "µs", func(_ int, n *proc.Node) float64 {
+	rounds := 1
+	if calls[0][0] != "HSET" { // a query can be repeated
+		rounds = 3
+	}
+	all = make([][]resp.Value, len(s.nodes))
+	s.row(name, "µs", rounds, func(at int, n *proc.Node) float64 {
 		used := func() float64 { return number(s.B, n.Info("used_cpu_user")) + number(s.B, n.Info("used_cpu_sys")) }
 		before, replies := used(), make([]resp.Value, count)
 		var running sync.WaitGroup
@@ -88,7 +102,7 @@ func (s *searchBench) cpu(name string, count, pipeline int, call func(i int) []s
 		for _, reply := range replies {
 			require.NoError(s, reply.Err())
 		}
-		all = append(all, replies)
+		all[at] = replies
 		return (used() - before) * 1e6 / float64(count)
 	})
 	return all
@@ -96,7 +110,7 @@ func (s *searchBench) cpu(name string, count, pipeline int, call func(i int) []s
 
 func (s *searchBench) memory(name string, docs int) {
 	time.Sleep(3 * time.Second) // an idle server returns free memory
-	s.row(name, "bytes", func(at int, n *proc.Node) float64 { return float64((n.Memory("RssAnon") - s.empty[at]) / docs) })
+	s.row(name, "bytes", 1, func(at int, n *proc.Node) float64 { return float64((n.Memory("RssAnon") - s.empty[at]) / docs) })
 }
 
 // dataset reads a file of Debian's wordnet-base or dataset-fashion-mnist.
@@ -126,7 +140,7 @@ func BenchmarkSearchText(b *testing.B) {
 	}
 	s.cpu("`HSET` of a text, a tag and a number", docs, 32, func(i int) []string { return write(i, i) })
 	s.memory("Memory per text document", docs)
-	s.cpu("Two words, ranked", 15000, 1, func(i int) []string { return proc.Words("FT.SEARCH", "i", pairs[5*i]) })
+	s.cpu("Two words, ranked", 5000, 1, func(i int) []string { return proc.Words("FT.SEARCH", "i", pairs[15*i]) })
 	s.cpu("A tag and a range, sorted", 5000, 1, func(i int) []string {
 		return proc.Words("FT.SEARCH", "i", fmt.Sprintf("@g:{f%02d} @n:[%d %d]", 3+i%26, i, i+1000), "SORTBY", "n")
 	})
