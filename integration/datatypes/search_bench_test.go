@@ -28,12 +28,13 @@ import (
 // Sextant binary $SEXTANT_SEARCH_BASELINE, if either is set. It prints table rows, whatever b.N is.
 type searchBench struct {
 	*testing.B
-	nodes []*proc.Node
-	empty []int // resident bytes, by node
+	nodes       []*proc.Node
+	empty       []int // resident bytes, by node
+	queryRounds int
 }
 
 func startSearchBench(b *testing.B, schema string) *searchBench {
-	s := &searchBench{B: b, nodes: []*proc.Node{proc.NewNode(b, directives...)}}
+	s := &searchBench{B: b, queryRounds: 3, nodes: []*proc.Node{proc.NewNode(b, directives...)}}
 	if module := os.Getenv("SEXTANT_SEARCH_MODULE"); module != "" {
 		s.nodes = append(s.nodes, proc.NewNodeOf(b, proc.PinnedRedis(b), "--save", "", "--loadmodule", module, "TIMEOUT", "0"))
 	} else if baseline := os.Getenv("SEXTANT_SEARCH_BASELINE"); baseline != "" {
@@ -77,7 +78,7 @@ func (s *searchBench) cpu(name string, count, pipeline int, call func(i int) []s
 	}
 	rounds := 1
 	if calls[0][0] != "HSET" { // a query can be repeated
-		rounds = 3
+		rounds = s.queryRounds
 	}
 	all = make([][]resp.Value, len(s.nodes))
 	s.row(name, "µs", rounds, func(at int, n *proc.Node) float64 {
@@ -199,6 +200,7 @@ func BenchmarkSearchVectors(b *testing.B) {
 			search(fmt.Sprint("a filter passes ", float64(n)/10, " %"), fmt.Sprintf("@n:[0 (%d]", n), func(doc int) bool { return doc%1000 < n })
 		}
 		search("a filter passes five of ten classes", "@class:[0 4]", func(doc int) bool { return classes[first+doc] <= 4 })
+		s.queryRounds = 1 // the queries after the replacement mainly check recall
 	}
 }
 

@@ -9,8 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/timeseries"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/series"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // searchInline returns "" if the query has to leave the event loop. The caller holds the stripe of one key.
@@ -57,4 +60,21 @@ func TestOnlySmallSearchesThatNeedNoWaitRunInline(t *testing.T) {
 	r.want("HSET k7 text "+strings.Repeat("x", maxInlineDocumentBytes), ":1")
 	r.await(r.index("i").queue.idle)
 	require.Empty(t, r.searchInline(knn("few")+" NOCONTENT", "k6"), "a document is large")
+}
+
+func TestLabelQueryOutsideTheLoopWaitsForALockedStripe(t *testing.T) {
+	r, key := newRig(t), []byte("sensor")
+	s, object := value.NewSeries(string(key), series.DefaultSettings())
+	s.Labels = series.Labels(series.AppendLabel(nil, "a", "b"))
+	var other store.Txn
+	other.BeginKey(r.deps.Store, 0, key)
+	other.SetObject(key, object, store.NoExpire)
+	time.AfterFunc(20*time.Millisecond, other.End) // a query that skipped the stripe would usually have ended by then
+
+	q, _ := timeseries.ParseQuery(bytes.Fields([]byte("TS.QUERYINDEX a=b")))
+	result, err := q.Collect(t.Context(), timeseries.Scope{
+		Store: r.deps.Store, Admit: func([]byte) (bool, error) { return true, nil }, Reserve: func(int64) error { return nil },
+	})
+	require.NoError(t, err)
+	require.Contains(t, string(result), "sensor")
 }

@@ -28,8 +28,8 @@ func askInline(t *testing.T, held *store.Txn, line string) string {
 
 func ramp(n int) func(int) []series.Sample {
 	return func(i int) (samples []series.Sample) {
-		for time := range int64(n) {
-			samples = append(samples, series.Sample{Time: time, Value: float64(i)})
+		for at := range int64(n) {
+			samples = append(samples, series.Sample{Time: at, Value: float64(i)})
 		}
 		return samples
 	}
