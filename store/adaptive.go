@@ -52,13 +52,18 @@ func (t *Txn) evictToGhost(p *place) {
 // ghostHash distinguishes equal keys of different databases.
 func (p *place) ghostHash() uint64 { return p.hash + uint64(p.space)*0x9e3779b97f4a7c15 }
 
-// resizeGhosts fits the ghosts to the stripe's keys, or frees them under another policy. REQUIRES: the stripe's lock.
+// resizeGhosts fits the ghosts to the stripe's unprotected keys, or frees them under another policy. REQUIRES: the stripe's lock.
 func (s *Store) resizeGhosts(st *stripe, grow bool) {
 	var keys int64
 	if s.evictionNow().policy == AllKeysAdaptive {
 		keys = st.entries.Stats().Blocks
 	}
+	bytes := st.usedNow()
+	if keys > 0 && !s.EvictionScope().Caches.Empty() {
+		cached := min(s.evictableIn(st, AllKeysAdaptive), keys)
+		keys, bytes = cached, bytes/keys*cached
+	}
 	st.goBytes -= st.ghosts.Bytes()
-	s.density.Resize(&st.ghosts, keys, st.usedNow(), grow)
+	s.density.Resize(&st.ghosts, keys, bytes, grow)
 	st.goBytes += st.ghosts.Bytes()
 }

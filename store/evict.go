@@ -72,6 +72,14 @@ type eviction struct {
 // SetEviction sets the maxmemory-policy in force (it decides what touching does),
 // lfu-log-factor and lfu-decay-time (minutes). Any time, from anywhere.
 func (s *Store) SetEviction(p Policy, lfuLogFactor, lfuDecayMinutes int) {
+	s.SetEvictionScope(EvictionScope{Policy: p}, lfuLogFactor, lfuDecayMinutes)
+}
+
+// SetEvictionScope is SetEviction with cache databases.
+func (s *Store) SetEvictionScope(scope EvictionScope, lfuLogFactor, lfuDecayMinutes int) {
+	p := scope.Policy
+	s.scope.Store(&scope)
+	s.planCacheSurvey(scope.Caches)
 	old := s.eviction.Swap(uint64(p) | uint64(uint16(lfuDecayMinutes))<<8 | uint64(uint32(lfuLogFactor))<<32)
 	s.planClockConversion(Policy(old&0xff), p)
 	if p != AllKeysAdaptive && s.EvictionHistoryBytes() > 0 {
@@ -119,6 +127,8 @@ func (t *Txn) newClock(p *place) uint32 {
 	switch policy := t.s.evictionNow().policy; {
 	case policy.LFU():
 		return lfuMinutes(t.now)<<8 | lfuInit
+	case policy == AllKeysAdaptive && t.s.EvictionScope().protects(t.db): // it has no ghost
+		return t.s.density.Now(t.now).Stamp(0)
 	case policy == AllKeysAdaptive:
 		return t.s.density.Inserted(&t.accesses, &p.st.ghosts, p.ghostHash(), t.s.density.Now(t.now))
 	}
@@ -144,6 +154,9 @@ func (t *Txn) touchedClock(st *stripe, old uint32) uint32 {
 		return old
 	}
 	if ev.policy == AllKeysAdaptive {
+		if t.s.EvictionScope().protects(t.db) { // the model must learn only from the keys that it ranks
+			return t.s.density.Now(t.now).Stamp(old)
+		}
 		return t.s.density.Hit(&t.accesses, old, t.s.density.Now(t.now))
 	}
 	if !ev.policy.LFU() {
@@ -252,12 +265,16 @@ func (e *Evictor) MaySkip(s *Store, p Policy, stripe int) bool {
 	return keys >= 0 && bytes >= 0
 }
 
-// Evictable reports whether there is a key that p lets go.
+// Evictable reports whether there is a key that p lets go, outside the protected databases.
 func (s *Store) Evictable(p Policy) bool {
 	if p == NoEviction {
 		return false
 	}
+	scope := s.EvictionScope()
 	for db := range s.databases {
+		if scope.protects(db) {
+			continue
+		}
 		space := s.spaces[db].Load()
 		for i := range s.stripes {
 			if part := s.stripes[i].parts[space].Load(); part != nil && part.evictable(p) > 0 {
@@ -275,11 +292,25 @@ func (p *part) evictable(by Policy) int64 {
 	return p.keys()
 }
 
-// evictable is how many keys of a stripe p may evict.
-func (s *Store) evictable(stripe int, p Policy) (n int64) {
+// evictable is how many keys of a stripe p may evict, outside the protected databases.
+func (s *Store) evictable(stripe int, p Policy) int64 { return s.evictableIn(&s.stripes[stripe], p) }
+
+func (s *Store) evictableIn(st *stripe, p Policy) (n int64) {
+	scope := s.EvictionScope()
 	for db := range s.databases {
-		if part := s.stripes[stripe].parts[s.spaces[db].Load()].Load(); part != nil {
+		if part := st.parts[s.spaces[db].Load()].Load(); part != nil && !scope.protects(db) {
 			n += part.evictable(p)
+		}
+	}
+	return n
+}
+
+// evictableKeys counts the keys outside the protected databases. It takes no lock.
+func (s *Store) evictableKeys() (n int64) {
+	scope := s.EvictionScope()
+	for db := range s.databases {
+		if !scope.protects(db) {
+			n += s.DBSize(db)
 		}
 	}
 	return n
@@ -289,7 +320,7 @@ func (s *Store) evictable(stripe int, p Policy) (n int64) {
 // the best candidates under the policy in force. REQUIRES: t is begun, in the usual case
 // with BeginStripe.
 func (e *Evictor) Sample(t *Txn, n int) {
-	ev := t.s.evictionNow()
+	ev, scope := t.s.evictionNow(), t.s.EvictionScope()
 	if e.policy != ev.policy {
 		e.policy, e.n = ev.policy, 0
 	}
@@ -302,7 +333,7 @@ func (e *Evictor) Sample(t *Txn, n int) {
 	t.eachStripe(func(st *stripe) {
 		for db := range t.s.databases {
 			p := st.parts[t.s.spaces[db].Load()].Load()
-			if p == nil || p.evictable(ev.policy) == 0 {
+			if p == nil || scope.protects(db) || p.evictable(ev.policy) == 0 {
 				continue
 			}
 			tables, reach := t.s.tablesOf(p), int(p.keys())
@@ -489,11 +520,12 @@ func (e *Evictor) Best() (db int, key []byte, ok bool) {
 	return c.db, e.best, true
 }
 
-// Evict deletes key, if it is still there and the policy in force lets it go: since it was sampled it may have lost its
-// expiry. A large value counts in UsedBytes until Reclaim has freed it, so the caller should reclaim before it evicts again.
+// Evict deletes key, if it is still there and the scope in force allows it: since it was sampled, it may have lost its
+// expiry, or its database may have become protected. A large value counts in UsedBytes until Reclaim has freed it, so the caller should
+// reclaim before it evicts again.
 func (t *Txn) Evict(key []byte) bool {
 	var p place
-	if t.s.Hidden(t.s.Slot(key)) || !t.locate(&p, key) || t.s.evictionNow().policy.volatile() && entryFlags(p.b)&flagExpire == 0 {
+	if t.s.Hidden(t.s.Slot(key)) || !t.locate(&p, key) || !t.s.EvictionScope().Allows(t.db, entryFlags(p.b)&flagExpire != 0) {
 		return false
 	}
 	if t.s.evictionNow().policy == AllKeysAdaptive {

@@ -24,7 +24,11 @@ type volatileSurvey struct {
 // because they may be a few locks beside large persistent values. A pass leaves out the stripes that are locked. That can only
 // lower the result, which keeps hot values compressed until the next pass.
 func (s *Store) evictionCovers(bytes int64) bool {
-	policy := s.evictionNow().policy
+	scope := s.EvictionScope()
+	if !scope.Caches.Empty() {
+		return s.CacheBytes() >= marginSets*bytes
+	}
+	policy := scope.Policy
 	if !policy.volatile() {
 		return s.Evictable(policy)
 	}

@@ -108,6 +108,9 @@ type Store struct {
 	hot hotBudget
 
 	conversion atomic.Pointer[clockConversion] // the latest one, or nil
+
+	scope       atomic.Pointer[EvictionScope] // decides every eviction; eviction has a copy of its policy for the access clocks
+	cacheSurvey atomic.Pointer[cacheSurvey]   // nil without cache databases
 }
 
 // stripe is the unit of locking. Its lock guards all that is in it, but for the atomics,
@@ -213,7 +216,7 @@ func New(o Options) (*Store, error) {
 	}
 	s.hints = make([]tableHint, s.slotMask+1)
 	s.pool = pool.New(s.arena)
-	s.codec, s.density = s.pool.Codec, density.New(s.TotalKeys)
+	s.codec, s.density = s.pool.Codec, density.New(s.evictableKeys)
 	numbers := o.Databases
 	if o.Shadow {
 		numbers *= 2

@@ -36,7 +36,7 @@ func (n *Node) aofSettingsOf(v *Values) persist.AOFSettings {
 		LoadTruncated: v.AOFLoadTruncated, RDBPreamble: v.AOFUseRDBPreamble, IncrementalSync: v.AOFRewriteIncrementalFsync,
 		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, DeferRelayed: !n.strict,
 		Positions: v.ClusterEnabled || v.AOFChecksums, RecordChecksums: v.AOFChecksums, KeyAtStart: v.ClusterEnabled,
-		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
+		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: clockPolicy(v), Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),
 	}
 }
@@ -95,7 +95,7 @@ func (n *Node) loadAOF(ctx context.Context) (persist.AOFLoadResult, error) {
 		ClusterDatabases: clusterDatabases(v),
 		Loaded:           func() error { return n.libraries.replace(libs.code) },
 		Base: persist.LoadOptions{
-			SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy,
+			SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: clockPolicy(v),
 			Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),
 		},
 	})

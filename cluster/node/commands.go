@@ -58,8 +58,8 @@ func (n *Node) genericOptions(p clustermode.Parts) generic.Options {
 	var firstWarning sync.Once // a migration sends one payload for each key
 	return generic.Options{
 		Cluster:       n.cfg.Now().ClusterEnabled && n.cfg.Now().Databases == 1,
-		LFU:           func() bool { return n.cfg.Now().MaxMemoryPolicy.LFU() },
-		Shared:        func() bool { v := n.cfg.Now(); return v.MaxMemory == 0 || !v.MaxMemoryPolicy.Clocks() },
+		LFU:           func() bool { return clockPolicy(n.cfg.Now()).LFU() },
+		Shared:        func() bool { v := n.cfg.Now(); return v.MaxMemory == 0 || !clockPolicy(v).Clocks() },
 		Compress:      func() bool { return n.cfg.Now().RDBCompression },
 		LazyExpire:    func() bool { return n.cfg.Now().LazyfreeLazyExpire },
 		LazyServerDel: func() bool { return n.cfg.Now().LazyfreeLazyServerDel },

@@ -102,6 +102,14 @@ func (n *Node) memoryNow() (m info.Memory) {
 	m.UncountedWorking = n.disp.Budget().Uncounted(n.cfg.Now().MaxMemory)
 	overhead += n.disp.Budget().Retained()
 	m.Used = k.UsedBytes + overhead
+	if caches := n.store.EvictionScope().Caches; !caches.Empty() {
+		m.Caches = n.store.CacheBytes()
+		if caches.Has(0) { // the indexes shrink with their keys
+			m.Caches += n.search.IndexBytes()
+		}
+		transient := n.disp.Budget().Used() + max(m.Parts.Backlog-n.cfg.Now().ReplBacklogSize, 0)
+		m.Protected = max(m.Used-m.Caches-transient, 0)
+	}
 	m.Peak = n.peak.see(m.Used)
 	m.RSS = process.ResidentBytes()
 	m.Overhead = min(m.Used, overhead+n.mem().tables())

@@ -22,6 +22,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/diskhealth"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
@@ -298,14 +299,18 @@ func (n *Node) buildDispatch(v *Values, remote *clustermode.KeyspaceFanout) {
 }
 
 func memoryLimits(v *Values) dispatch.Memory {
+	scope := config.EvictionScope(v)
 	return dispatch.Memory{
-		MaxBytes: v.MaxMemory, Policy: v.MaxMemoryPolicy, Samples: int(v.MaxMemorySamples),
+		MaxBytes: v.MaxMemory, Policy: scope.Policy, Caches: scope.Caches, Samples: int(v.MaxMemorySamples),
 		EvictFor:     evictFor(v.MaxMemoryEvictionTenacity),
 		LFULogFactor: int(v.LFULogFactor), LFUDecay: int(v.LFUDecayTime),
 		Compression: v.ValueCompression,
 		OnReplica:   !v.ReplicaIgnoreMaxMemory && v.ClusterConsistency != ConsistencyStrict,
 	}
 }
+
+// clockPolicy returns the policy that defines the keys' access clocks.
+func clockPolicy(v *Values) store.Policy { return config.EvictionScope(v).Policy }
 
 // evictFor is what maxmemory-eviction-tenacity means: 50 µs a point up to 10, from there on 15 % more with each, and 100
 // is without end.
@@ -458,7 +463,7 @@ func (n *Node) load() (shard.Loaded, error) {
 	var libs collector
 	var dead command.Effects
 	got, err := n.loader.File(n.loadCtx, v.Path(v.DBFilename), persist.LoadOptions{
-		KeepExpired: replica, SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy, AtStart: true,
+		KeepExpired: replica, SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: clockPolicy(v), AtStart: true,
 		Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),
 		// The rest of the archive may extend the life of a standby's keys. The file has the role, before its keys.
 		KeepExpiredIf: func() bool { return n.shard.State().Admission.Standby },
@@ -528,6 +533,7 @@ func (n *Node) runCron(beat <-chan time.Time) {
 		}
 		n.refreshGates()
 		n.weighBesides()
+		n.store.SurveyCaches(nowMs())
 		n.search.TrimCursors()
 		n.info.SampleRates()
 		n.mode.Tick()

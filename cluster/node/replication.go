@@ -152,7 +152,7 @@ func (n *Node) writeRDB(ctx context.Context, w io.Writer, snap *snapshot.Snapsho
 	}
 	_, err := persist.WriteStream(ctx, w, snap, in, persist.StreamOptions{
 		Libraries: libs, SkipData: req.SkipData, Valkey: req.Valkey,
-		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
+		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: clockPolicy(v), Pace: n.savePace(),
 		Info: info,
 	})
 	return err

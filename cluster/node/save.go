@@ -44,7 +44,7 @@ func (n *Node) buildPersistence() {
 func (n *Node) saveSettings(v *Values) persist.Settings {
 	s := persist.Settings{
 		Dir: v.Dir, Filename: v.DBFilename, Compress: v.RDBCompression, Checksum: v.RDBChecksum,
-		IncrementalSync: v.RDBSaveIncrementalFsync, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
+		IncrementalSync: v.RDBSaveIncrementalFsync, Policy: clockPolicy(v), Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),
 	}
 	for _, p := range v.Save {
@@ -147,7 +147,7 @@ func (n *Node) reload(o admin.ReloadOptions) resp.Error {
 	}
 	var libs collector
 	_, err := n.loader.File(context.Background(), v.Path(v.DBFilename), persist.LoadOptions{
-		Library: libs.add, KeepExpired: true, SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy, Merge: o.NoFlush,
+		Library: libs.add, KeepExpired: true, SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: clockPolicy(v), Merge: o.NoFlush,
 		Pace: n.loadPace(), Limits: limitsOf(v),
 		Migration: func(record []byte) error { return standaloneMetadata(n.search).Apply(record, false) }, // the other sections stay
 	})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/search"
 	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
-	"github.com/sextantdb/sextant/store"
 )
 
 func newSearch(n *Node) *search.Service {
@@ -21,7 +20,7 @@ func newSearch(n *Node) *search.Service {
 		OutOfMemory: func() bool { return n.disp.OutOfMemory() },
 		MaxMemory:   func() int64 { return n.cfg.Now().MaxMemory },
 		Room:        func() int64 { return n.cfg.Now().MaxMemory - n.store.UsedBytes() - n.besidesNow() },
-		Policy:      func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
+		Eviction:    n.store.EvictionScope,
 		WorkingRoom: func() int64 { return n.disp.Budget().Room() },
 		DataRoom: func() int64 {
 			working, maxMemory := n.disp.Budget(), n.cfg.Now().MaxMemory
@@ -32,7 +31,7 @@ func newSearch(n *Node) *search.Service {
 		},
 		Evicts: func() bool {
 			v := n.cfg.Now()
-			return n.store.Evictable(v.MaxMemoryPolicy) && !v.ImportMode && !n.shard.State().Admission.Standby
+			return n.store.Evictable(n.store.EvictionScope().Policy) && !v.ImportMode && !n.shard.State().Admission.Standby
 		},
 		Writes: func() search.Writes { return n.disp },
 		Commit: func(ctx context.Context) error {

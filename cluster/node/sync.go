@@ -47,7 +47,7 @@ func (n *Node) replTarget() repl.Target {
 			}.KeepsOldData()
 		},
 		Limits: func() values.Limits { return limitsOf(n.cfg.Now()) },
-		Policy: func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
+		Policy: func() store.Policy { return clockPolicy(n.cfg.Now()) },
 		Loading: func(how repl.LoadHow, on bool) {
 			if how == repl.LoadAside {
 				n.setLoading(shard.LoadAside, on)

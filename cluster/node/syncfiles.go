@@ -40,7 +40,7 @@ func newSyncFiles(n *Node) syncFiles {
 		},
 		loadOptions: func(v *Values, libs *collector) persist.LoadOptions {
 			return persist.LoadOptions{
-				KeepExpired: true, SkipChecksum: !v.RDBChecksum, Policy: v.MaxMemoryPolicy,
+				KeepExpired: true, SkipChecksum: !v.RDBChecksum, Policy: clockPolicy(v),
 				Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),
 			}
 		},

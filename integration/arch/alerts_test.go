@@ -18,6 +18,7 @@ var alertedByMetric = map[string]string{
 	"archiver-failing":    "SextantArchiveLagging",
 	"no-replica":          "SextantNoFailureTolerance",
 	"persistence-failing": "SextantPersistenceFailing",
+	"protected-data-high": "SextantProtectedDataHigh",
 	"settings-differ":     "SextantSettingsDiffer",
 	"standby-lag":         "SextantStandbyLag",
 	"users-differ":        "SextantSettingsDiffer",

@@ -39,6 +39,8 @@ var own = map[string]string{
 	"mem_eviction_history": "of our memory",
 	"mem_clients_blocked":  "of our memory", "mem_tracking_table": "of our memory", "mem_stream_pending": "of our memory",
 	"mem_collection_headers": "of our memory", "mem_slab_slack": "of our memory", "mem_buffer_pools": "of our memory",
+	"mem_cache_databases": "of our memory", "mem_protected": "of our memory",
+	"maxmemory_cache_databases": "of our memory", "maxmemory_cache_policy": "of our memory",
 	"mem_working": "of our memory", "mem_working_waiters": "of our memory",
 	"mem_acl_users": "of our memory", "mem_reserve_used": "of our memory", "mem_logs": "of our memory", "mem_latency_histograms": "of our memory",
 	"snapshot_retained_bytes": "of our snapshots", "snapshot_spilled_bytes": "of our snapshots", "snapshot_throttled_ms": "of our snapshots",

@@ -173,6 +173,14 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory."
           description: Eviction or OOM errors are next. Raise the limit or add a shard.
 
+      - alert: SextantProtectedDataHigh
+        expr: sextant_mem_protected / (sextant_memory_max_bytes > 0) > 0.8 and sextant_is_primary == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data outside the cache databases takes {{ $value | humanizePercentage }} of maxmemory on {{ $labels.instance }}."
+          description: Writes fail once the caches are empty. Look for a growing queue, raise the limit or add a shard.
+
       - alert: SextantConnectionsRejected
         expr: increase(sextant_connections_rejected_total[5m]) > 0
         labels: {severity: warning}

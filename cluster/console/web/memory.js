@@ -1,10 +1,10 @@
 // Memory by key prefix, type and time to live, estimated from a sample of the keys.
 import {call, latestOnly, sleep} from './api.js';
-import {attempt, card, depthSelect, empty, failures, fill, h, meter, table, tabs} from './dom.js';
+import {attempt, card, depthSelect, empty, failures, fill, h, meter, patch, table, tabs} from './dom.js';
 import {estimate} from './estimate.js';
 import * as fmt from './format.js';
 import {browse, cursorsAfter, memoryColumn, scanPauseMs, searchForm, ttlColumn, typeColumn} from './keys.js';
-import {sum} from './model.js';
+import {labelOf, model, sum, watch} from './model.js';
 import {displayName, patternOf, segmentEnd} from './tree.js';
 import {valuePanel} from './value.js';
 
@@ -29,6 +29,20 @@ const groupings = {
 function roundDown(n) {
   const count = Math.round(n);
   return count - count % 10 ** Math.max(String(count).length - 2, 0);
+}
+
+// cacheTable shows how each primary with cache databases divides its memory.
+function cacheTable() {
+  const rows = model.shards.map(({nodes: [primary]}) => ({...model.stats.get(primary.id), label: labelOf(primary)})).filter(r => r.cache_databases);
+  const about = bytes => `≈ ${fmt.bytes(bytes ?? 0)}`;
+  return rows.length > 0 && table([
+    {title: 'Node', value: r => r.label},
+    {title: 'Cache databases', value: r => r.cache_databases},
+    {title: 'Caches', value: r => r.cache_memory ?? 0, number: true, format: about},
+    {title: 'Protected', value: r => r.protected_memory ?? 0, number: true, format: about},
+    {title: 'Protected share of maxmemory', value: r => 100 * (r.protected_memory ?? 0) / r.max_memory, number: true,
+      format: n => (Number.isFinite(n) ? fmt.percent(n) : '–')},
+  ], rows);
 }
 
 export function memoryPage(signal) {
@@ -124,5 +138,11 @@ export function memoryPage(signal) {
     grouping = name;
     draw();
   });
-  return h('div.split', card('Memory', h('div.row', depth, views), searchForm('Sample', start), progress, chart), h('div.stack', members, panel));
+  const caches = h('div.caches');
+  watch(() => {
+    const rows = cacheTable();
+    caches.hidden = !rows;
+    patch(caches, rows);
+  }, signal);
+  return h('div.split', card('Memory', h('div.row', depth, views), caches, searchForm('Sample', start), progress, chart), h('div.stack', members, panel));
 }

@@ -29,10 +29,10 @@ func (s *Service) ExemptBytes() int64 {
 	return bytes
 }
 
-// exemptsCursors reports whether cursors do not count. Under a volatile policy the exemption lasts until all cursors are closed.
-// Otherwise each new key with an expiry time would end it, and be evicted at once.
+// exemptsCursors reports whether cursors do not count. If only some keys can be evicted, the exemption lasts until all cursors are
+// closed. Otherwise each new evictable key would end it, and be evicted at once.
 func (s *Service) exemptsCursors() bool {
-	return s.memory.exempt.Load() && !s.deps.Policy().AllKeys() || !s.deps.Evicts()
+	return s.memory.exempt.Load() && !s.deps.Eviction().AllKeys() || !s.deps.Evicts()
 }
 
 // exemptLimit bounds the cursors while they are exempt.

@@ -50,7 +50,7 @@ func newRig(t *testing.T) *rig {
 		WorkingRoom: func() int64 { return r.working.Load() - r.QueryBytes() },
 		DataRoom:    r.dataRoom.Load, Evicts: r.evicts.Load,
 		Loading: func() bool { return false }, MaxMemory: r.limit.Load, Commit: func(context.Context) error { return nil },
-		Room: func() int64 { return r.limit.Load() - r.Bytes() }, Policy: func() store.Policy { return r.policy },
+		Room: func() int64 { return r.limit.Load() - r.Bytes() }, Eviction: func() store.EvictionScope { return store.EvictionScope{Policy: r.policy} },
 		GraphDir: func() (string, bool) { return r.graphs, true }, GraphFailed: func(error) { r.graphErrors.Add(1) },
 	})
 	t.Cleanup(func() { r.Close(); running.Wait() })

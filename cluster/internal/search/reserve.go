@@ -40,13 +40,13 @@ func (s *Service) Reserve() { s.indexer.reserve(s.ctx, s.indexer.current.Load().
 func (n *indexer) reserve(ctx context.Context, indexes []*index) {
 	n.reserving.Lock()
 	defer n.reserving.Unlock()
-	policy := n.deps.Policy()
-	if n.deps.MaxMemory() == 0 || policy.AllKeys() { // eviction makes room as an index grows
+	scope := n.deps.Eviction()
+	if n.deps.MaxMemory() == 0 || scope.AllKeys() { // eviction makes room as an index grows
 		return
 	}
 	// An altered index takes the memory of its predecessor if it must. An estimate for a new definition must not cause evictions.
 	indexes = slices.DeleteFunc(slices.Clone(indexes), func(x *index) bool {
-		return x.estimated || x.isBuilt() || x.predecessor.Load() != nil || !x.rebuild && policy != store.NoEviction
+		return x.estimated || x.isBuilt() || x.predecessor.Load() != nil || !x.rebuild && scope.Policy != store.NoEviction
 	})
 	if len(indexes) == 0 {
 		return

@@ -40,8 +40,8 @@ type Deps struct {
 	MaxMemory   func() int64
 	// Room is what the node leaves of maxmemory. It may be negative.
 	Room func() int64
-	// Policy is maxmemory-policy.
-	Policy func() store.Policy
+	// Eviction returns the keys that the node may evict.
+	Eviction func() store.EvictionScope
 	// WorkingRoom is the unused part of the node's budget of working memory. It may be negative.
 	WorkingRoom func() int64
 	// DataRoom is Room without the working memory. It is very large on a node that does not enforce maxmemory.

@@ -18,6 +18,9 @@ type nodeStats struct {
 	Memory     int64            `json:"memory"`
 	MaxMemory  int64            `json:"max_memory"`
 	Saved      int64            `json:"compression_saved,omitempty"`
+	Caches     string           `json:"cache_databases,omitempty"`
+	Cached     int64            `json:"cache_memory,omitempty"`
+	Protected  int64            `json:"protected_memory,omitempty"`
 	Clients    int64            `json:"clients"`
 	Keys       map[string]int64 `json:"keys"` // by database
 	Offset     int64            `json:"offset"`
@@ -52,7 +55,8 @@ func parseInfo(text string) nodeStats {
 	stats := nodeStats{
 		RunID: f["run_id"], Micros: number(f["server_time_usec"]), Version: f["sextant_version"],
 		Commands: number(f["total_commands_processed"]), Memory: number(f["used_memory"]), MaxMemory: number(f["maxmemory"]),
-		Saved:   number(f["compression_saved_bytes"]),
+		Saved:  number(f["compression_saved_bytes"]),
+		Caches: f["maxmemory_cache_databases"], Cached: number(f["mem_cache_databases"]), Protected: number(f["mem_protected"]),
 		Clients: max(number(f["connected_clients"])-1, 0), // without this connection
 		Offset:  number(f["master_repl_offset"]), Keys: map[string]int64{}, Replicas: map[string]int64{},
 	}

@@ -23,7 +23,7 @@ type Node struct {
 	Max       int64 // maxmemory; 0 is unlimited
 	Used      int64 // what counts toward Max
 	Evictable int64 // the part of Used that the eviction policy may free
-	Cache     bool  // the policy may evict any key, so also the incoming ones after their handoff
+	Cache     bool  // the node has an allkeys policy or cache databases, so it may evict incoming keys after their handoff
 }
 
 // Free returns how many bytes fit without eviction. It is negative above maxmemory.
@@ -52,6 +52,16 @@ func (n Node) MigrationRoom() int64 {
 		return math.MaxInt64
 	}
 	return max(n.Free()+n.Evictable/2, 0)
+}
+
+// MixedRoom is MigrationRoom for a move in jobs of JobBytes into a node with cache databases, whose keys of all databases take data
+// bytes. As in a cache, the move may displace half of that. It must also fit if every incoming key is protected, and then leave enough
+// of the caches for the last job to be admitted.
+func (n Node) MixedRoom(data int64) int64 {
+	if n.Max == 0 {
+		return math.MaxInt64
+	}
+	return max(n.MigrationRoom(), n.Free()+min(data/2, n.Evictable-2*n.JobBytes()))
 }
 
 // JobBytes returns the size of one migration job for a node that has to evict. It fits into the Allowance.

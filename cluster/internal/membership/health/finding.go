@@ -87,6 +87,7 @@ var (
 	PeerUnreachable     = Kind{"peer-unreachable", Warning}
 	NoReplica           = Kind{"no-replica", Warning}
 	PersistenceFailing  = Kind{"persistence-failing", Warning}
+	ProtectedDataHigh   = Kind{"protected-data-high", Warning}
 	SettingsDiffer      = Kind{"settings-differ", Warning}
 	ArchiveLag          = Kind{"archive-lag", Warning}
 	ArchiverFailing     = Kind{"archiver-failing", Warning}
@@ -128,7 +129,7 @@ var Kinds = []Kind{
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
 	ArchiveLag, ArchiverFailing, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted, ReplicasBehind, EndpointCutOff, PeerUnreachable,
-	DiskStalled,
+	DiskStalled, ProtectedDataHigh,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

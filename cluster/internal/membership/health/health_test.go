@@ -44,6 +44,8 @@ func TestAssess(t *testing.T) {
 		"healthy":           {nil, StateHealthy, nil, ""},
 		"OOM":               {info{"p1": FieldWriteError + "=OOM full"}, StateDown, []string{RefusesOOM.Code}, "p1:1 refuses writes: OOM full Raise maxmemory"},
 		"OOM on Redis":      {info{"p1": "used_memory=2000001;maxmemory_policy=noeviction"}, StateDown, []string{RefusesOOM.Code}, ""},
+		"full with caches":  {info{"p1": "used_memory=2000001;maxmemory_policy=noeviction;mem_cache_databases=400001;mem_protected=1600000"}, StateHealthy, nil, ""},
+		"protected data":    {info{"p1": "mem_protected=1700000", "r1": "mem_protected=1700000"}, StateHealthy, []string{ProtectedDataHigh.Code}, "1.7 MB on p1:1, over 80%"},
 		"MISCONF":           {info{"p1": FieldWriteError + "=MISCONF disk"}, StateDown, []string{RefusesMisconf.Code}, "CLUSTER FAILOVER"},
 		"MISCONF, replica":  {info{"r1": FieldWriteError + "=MISCONF disk"}, StateHealthy, []string{PersistenceFailing.Code}, ""},
 		"NOREPLICAS":        {info{"p1": FieldWriteError + "=NOREPLICAS few"}, StateDown, []string{RefusesNoReplicas.Code}, ""},

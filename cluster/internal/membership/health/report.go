@@ -33,8 +33,8 @@ var Sections = []string{"memory", "persistence", "replication", "health", "tls",
 // None may be a secret, because the metrics show their values.
 var ComparedSettings = []string{
 	"appendfsync", "appendonly", "cluster-allow-reads-when-down", "cluster-consistency", "cluster-node-timeout",
-	"cluster-require-full-coverage", "cluster-strict-min-in-sync", "maxmemory-policy", "min-replicas-max-lag", "min-replicas-to-write",
-	"notify-keyspace-events", "proto-max-bulk-len", "save", "value-compression",
+	"cluster-require-full-coverage", "cluster-strict-min-in-sync", "maxmemory-cache-databases", "maxmemory-policy", "min-replicas-max-lag",
+	"min-replicas-to-write", "notify-keyspace-events", "proto-max-bulk-len", "save", "value-compression",
 }
 
 // Report is what a node says about itself. The zero value of a field never indicates a problem.
@@ -64,6 +64,8 @@ type Report struct {
 	UsedMemory  int64 // what counts toward MaxMemory
 	MaxMemory   int64
 	MemoryLimit int64 // of its container or host
+	// On a node with cache databases, the estimated memory of those and of the other data. Otherwise both are 0.
+	CacheMemory, ProtectedMemory int64
 
 	Certificates []Certificate
 	Settings     map[string]string // those of ComparedSettings that it revealed
@@ -108,7 +110,8 @@ func ParseReport(f map[string]string) *Report {
 		NeverUp: f["master_link_down_since_seconds"] == "-1", Diverged: f["slave_diverged"] == "1", LinkError: f[FieldLinkError],
 		UsedMemory: number("used_memory") - number("mem_not_counted_for_evict"), MaxMemory: number("maxmemory"),
 		MemoryLimit: cmp.Or(number(FieldMemoryLimit), number("total_system_memory")),
-		Settings:    map[string]string{}, UsersDigest: f[FieldUsers], Wait: f["cluster_election_wait"],
+		CacheMemory: number("mem_cache_databases"), ProtectedMemory: number("mem_protected"),
+		Settings: map[string]string{}, UsersDigest: f[FieldUsers], Wait: f["cluster_election_wait"],
 		Archive: Archive{f[FieldArchiveID], number(FieldArchiveLag), number(FieldClockSkew), f[FieldArchiveWaiting]},
 
 		ArchiveProblem: f[FieldArchiveProblem], ReplicasBehind: f[FieldReplicasBehind] == "1", Endpoint: f[FieldEndpoint] == "1",
@@ -132,7 +135,8 @@ func ParseReport(f map[string]string) *Report {
 	if f["cluster_serving"] == "0" {
 		r.NotServing = cmp.Or(f["cluster_not_serving_reason"], "cluster_serving is 0")
 	}
-	if _, reported := f[FieldWriteError]; !reported && r.MaxMemory > 0 && r.UsedMemory > r.MaxMemory && f["maxmemory_policy"] == "noeviction" {
+	cannotEvict := f["maxmemory_policy"] == "noeviction" && r.CacheMemory == 0
+	if _, reported := f[FieldWriteError]; !reported && r.MaxMemory > 0 && r.UsedMemory > r.MaxMemory && cannotEvict {
 		r.WriteError = "OOM used memory is above maxmemory"
 	}
 	switch {

@@ -39,6 +39,9 @@ func (m *Member) UnreachableFinding() Finding {
 	return NodeUnreachable.Findingf(m.ID, "%s is unreachable: %s", m.Addr, m.Unreachable)
 }
 
+// maxProtectedPercent is the share of maxmemory that the data outside the cache databases may take without a warning.
+const maxProtectedPercent = 80
+
 // Serving returns the reasons for which a member refuses requests or does not persist its data.
 func (m *Member) Serving() (findings []Finding) {
 	r, primary := m.report(), !m.Slots.Empty()
@@ -69,6 +72,11 @@ func (m *Member) Serving() (findings []Finding) {
 		findings = append(findings, refusal(RefusesOOM).advise("Raise maxmemory on %s and its replicas, or move some of its slots to another shard.", m.Addr))
 	case primary && code == "NOREPLICAS":
 		findings = append(findings, refusal(RefusesNoReplicas).advise("Start or add a replica of %s.", m.Addr))
+	}
+	if primary && r.MaxMemory > 0 && r.ProtectedMemory > r.MaxMemory/100*maxProtectedPercent {
+		findings = append(findings, ProtectedDataHigh.Findingf(m.ID, "the data outside the cache databases takes about %s on %s, over %d%% of its maxmemory of %s",
+			megabytes(r.ProtectedMemory), m.Addr, maxProtectedPercent, megabytes(r.MaxMemory)).
+			advise("Writes fail once the caches are empty. Look for a growing queue, raise maxmemory on %s and its replicas, or add a shard.", m.Addr))
 	}
 	if why := r.persistError(); why != "" {
 		findings = append(findings, PersistenceFailing.Findingf(m.ID, "%s cannot persist its data: %s", m.Addr, why).advise("Free or repair the disk of %s.", m.Addr))
@@ -162,7 +170,11 @@ func (m *Member) capacity(primary *Member) []Finding {
 // unfitToLead reports whether a replica would refuse writes after its promotion, although its primary accepts them.
 func (m *Member) unfitToLead(primary *Member) bool {
 	r := m.report()
-	if limit, _ := m.shortage(primary); limit != "" && !strings.HasPrefix(r.Settings["maxmemory-policy"], "allkeys") {
+	evictsEnough := strings.HasPrefix(r.Settings["maxmemory-policy"], "allkeys")
+	if r.Settings["maxmemory-cache-databases"] != "" {
+		evictsEnough = r.ProtectedMemory < r.MaxMemory
+	}
+	if limit, _ := m.shortage(primary); limit != "" && !evictsEnough {
 		return primary == nil || primary.report().WriteError == ""
 	}
 	return r.misconf()

@@ -57,8 +57,9 @@ func (s *Step) Evacuates() bool { return s.urgent && s.empties }
 
 // FitCache is Fit for an evacuation that does not fit, if no copy of the shard has files. The keys would be lost in any case, and
 // the other shards would stop serving without the slots. So the slots that do not fit keep only the keys that the eviction policy
-// must not evict, whose bytes pinned gives. It fails, before any key is dropped, if even those do not fit.
-func (s *Step) FitCache(size, pinned func(slot.Slot) int64, room []int64) (*Step, error) {
+// must not evict, whose bytes pinned gives. If even those do not fit, they may displace half of the destinations' cache databases,
+// whose bytes caches gives. Otherwise it fails, before any key is dropped.
+func (s *Step) FitCache(size, pinned func(slot.Slot) int64, room, caches []int64) (*Step, error) {
 	var shed slot.Set
 	remaining := func(x slot.Slot) int64 {
 		if shed.Has(x) {
@@ -78,9 +79,18 @@ func (s *Step) FitCache(size, pinned func(slot.Slot) int64, room []int64) (*Step
 		whole.Subtract(&rest)
 	}
 	fitted, err := s.Fit(remaining, room)
+	evicts := err != nil
+	if evicts {
+		room = slices.Clone(room)
+		for i, bytes := range caches {
+			room[i] += bytes / 2
+		}
+		fitted, err = s.Fit(remaining, room)
+	}
 	if err != nil {
 		return s, err
 	}
+	fitted.Evicts = evicts && caches[slices.IndexFunc(s.Destinations, func(d Destination) bool { return d.Primary == fitted.Target })] > 0
 	for _, x := range fitted.Slots {
 		if shed.Has(x) {
 			fitted.Shed.Add(x)

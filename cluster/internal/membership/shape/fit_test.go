@@ -42,20 +42,23 @@ func TestStoppingShardMovesOnlyIfAllOfItFits(t *testing.T) {
 func TestStoppingCacheShedsOnlyWhatDoesNotFit(t *testing.T) {
 	const slotBytes = 100
 	for name, test := range map[string]struct {
-		room, pinned     int64
-		minKept, maxKept int // whole slots in the first of two moves
-		refused          bool
+		room, pinned, caches int64
+		minKept, maxKept     int // whole slots in the first of two moves
+		refused              bool
 	}{
 		"full targets":         {room: -5},
 		"some room":            {room: 1000 * slotBytes, minKept: 1000, maxKept: 1000},
 		"pinned keys that fit": {room: 1000 * slotBytes, pinned: 10, minKept: 500, maxKept: 1000},
 		"too many pinned keys": {room: 1000 * slotBytes, pinned: 40, refused: true},
+		"targets with caches":  {room: -5, pinned: 10, caches: 600 * slotBytes},
+		"too small caches":     {room: -5, pinned: 10, caches: 500 * slotBytes, refused: true},
 	} {
 		m := filled(t, "ab bc ca", 100)
 		m.stop(5, 4)
 		step := m.plan().step
 		require.True(t, step.Evacuates(), name)
-		s, err := step.FitCache(func(slot.Slot) int64 { return slotBytes }, func(slot.Slot) int64 { return test.pinned }, []int64{test.room, test.room})
+		s, err := step.FitCache(func(slot.Slot) int64 { return slotBytes }, func(slot.Slot) int64 { return test.pinned },
+			[]int64{test.room, test.room}, []int64{test.caches, test.caches})
 		if test.refused {
 			require.ErrorIs(t, err, ErrNoRoom, name)
 			require.True(t, s.Shed.Empty(), name)
@@ -65,7 +68,8 @@ func TestStoppingCacheShedsOnlyWhatDoesNotFit(t *testing.T) {
 		kept := len(s.Slots) - s.Shed.Len()
 		require.NotEmpty(t, s.Slots, name)
 		require.True(t, test.minKept <= kept && kept <= test.maxKept, "%s: %d slots keep their keys", name, kept)
-		require.LessOrEqual(t, int64(kept)*slotBytes+int64(s.Shed.Len())*test.pinned, max(test.room, 0), name)
+		require.LessOrEqual(t, int64(kept)*slotBytes+int64(s.Shed.Len())*test.pinned, max(test.room+test.caches/2, 0), name)
+		require.Equal(t, test.caches > 0, s.Evicts, name)
 
 		m.edit(s.CountDropped(m.v, 7))
 		require.Equal(t, map[string]int64{m.v.Nodes[4].ID.String(): 7, m.v.Nodes[5].ID.String(): 7}, m.plan().Record.Dropped, name)

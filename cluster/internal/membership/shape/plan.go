@@ -37,6 +37,8 @@ type Step struct {
 	Rate          int64
 	// Shed has those of Slots whose evictable keys the actor drops before the move; see FitCache.
 	Shed slot.Set
+	// Evicts lets Target evict from its cache databases during the move; see FitCache.
+	Evicts bool
 	// Destinations are set if the step depends on sizes. Its actor then calls Fit before it claims the step.
 	Destinations []Destination
 	// Copies is set if the actor joins or takes over the shard of this primary, which has slots. The actor then calls Admit.

@@ -53,7 +53,7 @@ func tryOOMScript(ctx context.Context, r *session.Remote) error {
 // a refusal or an eviction.
 func overdraftRoom(ctx context.Context, r *session.Remote, info session.Vitals, contents *archive.Contents) int64 {
 	limit := info.Memory().Max
-	if limit == 0 || info["maxmemory_policy"] != "noeviction" || contents.InTransit > 0 {
+	if limit == 0 || info.Evicts() || contents.InTransit > 0 {
 		return 0
 	}
 	scripts := session.Vitals{"limit": r.Setting(ctx, "script-memory-limit")}.Number("limit")

@@ -295,6 +295,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	if err := o.checkPermissions(ctx, c, contents, keys); err != nil {
 		return 0, nil, err
 	}
+	if err := o.checkProtectedKeys(ctx, c, contents.Shared); err != nil {
+		return 0, nil, err
+	}
 	if err := o.sizeForTarget(ctx, c, contents, keys > 0 && !o.Flush); err != nil {
 		return 0, nil, err
 	}

@@ -220,7 +220,7 @@ func (o RestoreOptions) restoredMaxmemory(saved []archive.Item) (limit int64) {
 
 // limitsAdvice names the saved limits, for an error about one of the target's limits.
 func limitsAdvice(saved []archive.Item) string {
-	limits := savedSettings(saved, "maxmemory", "maxmemory-policy", "proto-max-bulk-len", "client-query-buffer-limit", "value-compression")
+	limits := savedSettings(saved, "maxmemory", "maxmemory-policy", "maxmemory-cache-databases", "proto-max-bulk-len", "client-query-buffer-limit", "value-compression")
 	if len(limits) == 0 {
 		return ""
 	}

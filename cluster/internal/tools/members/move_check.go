@@ -154,12 +154,18 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *session.Cluster, id strin
 		oversized = cmp.Or(oversized, checkJobs(target.Addr, before, jobs[i], sizes))
 	}
 	memory.Used += info.BacklogGrowth(need)
-	if room := memory.MigrationRoom(); need > room && shrinks && memory.Evictable == 0 && !o.KeyByKey {
+	room := memory.MigrationRoom()
+	if info.CacheDatabases() != "" {
+		room = memory.MixedRoom(info.DataBytes())
+	}
+	if need > room && shrinks && memory.Evictable == 0 && !o.KeyByKey {
 		check.warnings = append(check.warnings, fmt.Sprintf("the keys fit on %s only if they compress from %s to %s; it refuses a job that does not fit", target.Addr, session.Megabytes(need), session.Megabytes(room)))
 		return nil
 	} else if need > room {
 		advice := "Raise its maxmemory, or move fewer slots to it." + replicaAdvice
-		if memory.Evictable > 0 {
+		if info.CacheDatabases() != "" {
+			advice += " This assumes that none of the incoming keys is in a cache database; if many are, add --ignore-capacity."
+		} else if memory.Evictable > 0 {
 			advice += " A move may evict half of the keys that the target's policy can evict; --ignore-capacity lets it evict more."
 		}
 		err := session.Shortage(target.Addr, need, room, advice)

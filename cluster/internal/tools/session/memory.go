@@ -16,6 +16,8 @@ import (
 func (v Vitals) Memory() capacity.Node {
 	n := capacity.Node{Max: v.Number("maxmemory"), Used: v.Number("used_memory") - v.Number("mem_not_counted_for_evict")}
 	switch policy := v["maxmemory_policy"]; {
+	case v.CacheDatabases() != "":
+		n.Evictable = min(v.Number("mem_cache_databases"), v.DataBytes())
 	case strings.HasPrefix(policy, "allkeys"):
 		n.Evictable = v.DataBytes()
 	case strings.HasPrefix(policy, "volatile"):
@@ -26,6 +28,14 @@ func (v Vitals) Memory() capacity.Node {
 		}
 	}
 	return n
+}
+
+// CacheDatabases returns the node's maxmemory-cache-databases.
+func (v Vitals) CacheDatabases() string { return v["maxmemory_cache_databases"] }
+
+// Evicts reports whether the node evicts any keys at maxmemory.
+func (v Vitals) Evicts() bool {
+	return v["maxmemory_policy"] != "noeviction" || v.CacheDatabases() != ""
 }
 
 // Compresses reports whether the node has value-compression on.

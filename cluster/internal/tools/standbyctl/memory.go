@@ -123,7 +123,7 @@ func (p *promoter) limitCache(ctx context.Context, at *archive.Header) error {
 		info, err := rs[j].ReadInfo(ctx)
 		if err != nil {
 			return err
-		} else if info["maxmemory_policy"] == "noeviction" {
+		} else if !info.Evicts() {
 			return nil
 		} else if !n.Slots.Empty() {
 			shards = append(shards, info.Memory())

@@ -7,9 +7,11 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store"
 )
 
 // newReconciler builds the component that keeps the cluster's shape after f has formed it.
@@ -29,7 +31,7 @@ func newReconciler(f *formationDriver, markers *host.Markers, shared *sharedStat
 			v, state := f.Config.Now(), f.status().State
 			return reconcile.Local{
 				Seeded: seeded(v), NodeTimeout: NodeTimeout(v), MaxMemory: v.MaxMemory, Compresses: v.ValueCompression,
-				Policy:   v.MaxMemoryPolicy,
+				Evicts:   config.EvictionScope(v).Policy != store.NoEviction,
 				Settings: shape.Settings{Replicas: int(v.ClusterReplicas), ReplicaMigration: v.ClusterAllowReplicaMigration},
 				Placed:   (state == formation.Member || state == formation.Syncing) && f.shard.State().Phase != shard.Stopping,
 			}

@@ -96,15 +96,21 @@ func (c *Mode) memoryForImport() capacity.Node {
 	if v.MaxMemory == 0 {
 		return capacity.Node{}
 	}
+	scope := c.Store.EvictionScope()
 	var keys, visible int64
 	for db := range c.Store.Databases() {
+		if !scope.Allows(db, true) {
+			continue
+		}
 		shown, _ := c.Store.VisibleCounts(db)
 		keys, visible = keys+c.Store.DBSize(db), visible+shown
 	}
 	used := c.Store.UsedBytes()
-	evictable := float64(max(used-c.Store.UnevictableBytes(v.MaxMemoryPolicy), 0)) * float64(visible) / float64(max(keys, 1))
-	evictable *= 1 + float64(c.Search.IndexBytes())/float64(max(used, 1))
-	return capacity.Node{Max: v.MaxMemory, Used: used + c.OverheadBytes(), Evictable: int64(evictable), Cache: v.MaxMemoryPolicy.AllKeys()}
+	evictable := float64(max(used-c.Store.UnevictableBytes(scope.Policy), 0)) * float64(visible) / float64(max(keys, 1))
+	if scope.Allows(0, true) { // only database 0 has indexes
+		evictable *= 1 + float64(c.Search.IndexBytes())/float64(max(used, 1))
+	}
+	return capacity.Node{Max: v.MaxMemory, Used: used + c.OverheadBytes(), Evictable: int64(evictable), Cache: scope.Policy.AllKeys()}
 }
 
 // clusterSink passes writes to the journal and to a running slot export.

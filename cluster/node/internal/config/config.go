@@ -164,6 +164,16 @@ func (c *Config) Get(patterns [][]byte) []admin.Param {
 
 // Set implements admin.Config.
 func (c *Config) Set(params []admin.Param, loading, local bool) resp.Error {
+	return c.set(params, loading, local, checkCaches)
+}
+
+// SetShared is Set for values that the cluster has already accepted. They may conflict with this node's own; see EvictionScope.
+func SetShared(c *Config, params []admin.Param, loading bool) resp.Error {
+	return c.set(params, loading, false, func([]assignment) (string, error) { return "", nil })
+}
+
+// set changes the values unless check, which sees all of them, returns an error and the directive at fault.
+func (c *Config) set(params []admin.Param, loading, local bool, check func([]assignment) (string, error)) resp.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.Now()
@@ -200,6 +210,9 @@ func (c *Config) Set(params []admin.Param, loading, local bool) resp.Error {
 		}
 		after.Hz = min(max(after.Hz, 1), 500)
 		assignments[i], before = assignment{d, before, &after}, &after
+	}
+	if name, err := check(assignments); err != nil {
+		return resp.ErrConfigSet(name, err.Error())
 	}
 	if name, err := c.publishLocked(assignments); err != nil {
 		return resp.ErrConfigSet(name, err.Error())

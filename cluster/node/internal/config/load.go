@@ -314,6 +314,12 @@ func (c *Config) validate(v *Values) error {
 		}
 		v.Databases = v.ClusterDatabases
 	}
+	if err := checkCachePolicy(v); err != nil {
+		return &FatalError{fatalHead + err.Error() + "\n", err}
+	}
+	if err := checkCachesExist(v); err != nil { // one file may serve nodes with different numbers of databases
+		c.Warnings = append(c.Warnings, "WARNING: "+err.Error())
+	}
 	v.Hz = min(max(v.Hz, 1), 500)
 	if err := c.loadPasswordFile(v); err != nil {
 		return &FatalError{fatalHead + err.Error() + "\n", err}

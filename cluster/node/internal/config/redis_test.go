@@ -54,6 +54,8 @@ func notInTheirs(name string) bool {
 		return true // of RedisTimeSeries
 	case "cluster-name", "requirepass-file", "requirepass-overlap", "aclfile-auto-reload":
 		return true
+	case "maxmemory-cache-databases", "maxmemory-cache-policy":
+		return true
 	case "cluster-seeds", "cluster-shards", "cluster-replicas", "cluster-disposable-data":
 		return true
 	case "commandlog-request-larger-than", "commandlog-large-request-max-len", "commandlog-reply-larger-than", "commandlog-large-reply-max-len",

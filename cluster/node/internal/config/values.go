@@ -3,6 +3,7 @@ package config
 import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -116,6 +117,8 @@ type Values struct {
 	Databases                     int64
 	MaxMemory                     int64
 	MaxMemoryPolicy               EvictionPolicy
+	MaxMemoryCacheDatabases       store.DatabaseSet
+	MaxMemoryCachePolicy          EvictionPolicy
 	MaxMemorySamples              int64
 	MaxMemoryEvictionTenacity     int64
 	LFULogFactor                  int64

@@ -1,6 +1,7 @@
 package info
 
 import (
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/store"
@@ -13,6 +14,7 @@ type Memory struct {
 	Allocated, Active, Resident        int64 // arena: live blocks, pages with live blocks, all pages
 	Clients, Replicas                  int64
 	UncountedWorking                   int64 // working memory in Used that maxmemory leaves out
+	Caches, Protected                  int64 // estimates of the cache databases, and of the rest without working memory; 0 without such databases
 	Parts                              Overhead
 }
 
@@ -66,7 +68,11 @@ func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[stor
 	engine.Text("used_memory_scripts_human", "", func(m lua.Numbers) string { return human(code(m)) })
 	s.Int("maxmemory", "bound of used_memory, 0 for none", stat.Gauge, func() int64 { return n.Config.Now().MaxMemory })
 	s.Text("maxmemory_human", "", func() string { return human(n.Config.Now().MaxMemory) })
-	s.Text("maxmemory_policy", "", func() string { return n.Config.Now().MaxMemoryPolicy.String() })
+	s.Text("maxmemory_policy", "", func() string { return config.ReportedPolicy(n.Config.Now()).String() })
+	s.Text("maxmemory_cache_databases", "", func() string { return n.Config.Now().MaxMemoryCacheDatabases.String() })
+	s.Text("maxmemory_cache_policy", "", func() string { return n.Config.Now().MaxMemoryCachePolicy.String() })
+	now.Int("mem_cache_databases", "estimated bytes of the keys in maxmemory-cache-databases", stat.Gauge, func(m Memory) int64 { return m.Caches })
+	now.Int("mem_protected", "estimated bytes of the other data on a node with cache databases", stat.Gauge, func(m Memory) int64 { return m.Protected })
 	now.Float("allocator_frag_ratio", "bytes of pages in use per byte of blocks", stat.Gauge, 2, func(m Memory) float64 { return ratio(m.Active, m.Allocated) })
 	now.Int("allocator_frag_bytes", "bytes of pages in use that are in no block", stat.Gauge, func(m Memory) int64 { return m.Active - m.Allocated })
 	now.Float("allocator_rss_ratio", "", stat.Gauge, 2, func(m Memory) float64 { return ratio(m.Resident, m.Active) })

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -37,7 +38,9 @@ func (o *Overlay) Load(d *shared.Draft, words []string) resp.Error {
 			if _, ok := o.cfg.Shared(name); !ok {
 				return resp.Errorf("ERR %q is not a shared setting", name)
 			}
-			if err := o.editSettings(d, []admin.Param{{Name: name, Value: value}}); err != "" {
+			params := []admin.Param{{Name: name, Value: value}}
+			set := func(scratch *config.Config) resp.Error { return config.SetShared(scratch, params, false) }
+			if err := o.shareSettings(d, params, set); err != "" {
 				return err
 			}
 		case kind == shared.Restore && name == shared.RestoreEntry:

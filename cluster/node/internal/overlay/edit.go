@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -158,7 +159,25 @@ func (o *Overlay) editUsers(d *shared.Draft, c Call, out *resp.Writer) {
 	}
 }
 
+// editSettings writes a client's CONFIG SET to a draft.
 func (o *Overlay) editSettings(d *shared.Draft, params []admin.Param) resp.Error {
+	return o.shareSettings(d, params, func(scratch *config.Config) resp.Error {
+		for _, name := range []string{config.MaxMemoryPolicy, config.CacheDatabases} { // each is checked against the other
+			restoreSetting(scratch, d, name)
+		}
+		return scratch.Set(params, false, false)
+	})
+}
+
+// restoreSetting gives a directive its value in the draft, if it has one.
+func restoreSetting(scratch *config.Config, d *shared.Draft, name string) {
+	if e, ok := d.Get(shared.Setting, name); ok {
+		_ = config.SetShared(scratch, []admin.Param{{Name: name, Value: string(e.Value)}}, false)
+	}
+}
+
+// shareSettings writes params to a draft. set must apply them to a copy of the node's configuration.
+func (o *Overlay) shareSettings(d *shared.Draft, params []admin.Param, set func(scratch *config.Config) resp.Error) resp.Error {
 	if params == nil {
 		return resp.ErrSyntax
 	}
@@ -170,11 +189,9 @@ func (o *Overlay) editSettings(d *shared.Draft, params []admin.Param) resp.Error
 			continue
 		}
 		names = append(names, name)
-		if e, ok := d.Get(shared.Setting, name); ok { // some directives change only a part of their value
-			_ = scratch.Set([]admin.Param{{Name: name, Value: string(e.Value)}}, false, false)
-		}
+		restoreSetting(scratch, d, name) // some directives change only a part of their value
 	}
-	if err := scratch.Set(params, false, false); err != "" {
+	if err := set(scratch); err != "" {
 		return err
 	}
 	if len(names) < len(params) {
@@ -187,6 +204,10 @@ func (o *Overlay) editSettings(d *shared.Draft, params []admin.Param) resp.Error
 	}
 	for _, name := range names {
 		d.Set(shared.Setting, name, scratch.Value(name))
+	}
+	if slices.Contains(names, config.CacheDatabases) && scratch.Value(config.CacheDatabases) != "" {
+		// A node that does not know the list must not evict by a policy in its own file.
+		d.Set(shared.Setting, config.MaxMemoryPolicy, store.NoEviction.String())
 	}
 	if slices.Contains(names, requirePass) {
 		list := o.scratchUsers()

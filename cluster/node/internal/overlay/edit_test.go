@@ -62,6 +62,8 @@ func TestSettingIsSharedOnlyAtItsLevel(t *testing.T) {
 		{"repl-tail-size", "1mb", "0.4.0", 2},
 		{"cf-bucket-size", "4", "0.4.0", 2},
 		{"backupdirname", "b", "0.4.0", 2},
+		{"maxmemory-cache-databases", "1", "0.10.0", 5},
+		{"maxmemory-cache-policy", "allkeys-lfu", "0.10.0", 5},
 		{"ts-encoding", "uncompressed", "0.9.0", 4},
 	} {
 		for level := range feature.Latest + 1 {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
@@ -108,26 +109,53 @@ func (o *Overlay) Apply(s shared.State) error {
 }
 
 func (o *Overlay) applySettings(s shared.State, loading bool) (passwordSet bool, err error) {
-	set := func(name shared.Text, value string) bool {
-		if refusal := o.cfg.Set([]admin.Param{{Name: string(name), Value: value}}, loading, false); refusal != "" {
-			err = errors.Join(err, fmt.Errorf("cannot apply the setting %s: %w", name, refusal))
-			return false
-		}
-		passwordSet = passwordSet || name == requirePass
-		return true
-	}
 	changed, released := o.settings.diff(s.Of(shared.Setting))
+	var updates []settingUpdate
 	for _, e := range changed {
-		if _, ok := o.cfg.Shared(string(e.Name)); !ok {
+		if _, ok := o.cfg.Shared(string(e.Name)); ok {
+			updates = append(updates, settingUpdate{admin.Param{Name: string(e.Name), Value: string(e.Value)}, &e})
+		} else {
 			err = errors.Join(err, fmt.Errorf("%q is not a shared setting in this release", e.Name))
-		} else if set(e.Name, string(e.Value)) {
-			o.settings[e.Name] = e
 		}
 	}
 	for _, name := range released {
-		if set(name, o.local.Value(string(name))) {
-			delete(o.settings, name)
+		updates = append(updates, settingUpdate{Param: admin.Param{Name: string(name), Value: o.local.Value(string(name))}})
+	}
+	var eviction []settingUpdate
+	for _, u := range updates {
+		if slices.Contains(config.EvictionDirectives, u.Name) {
+			eviction = append(eviction, u)
+			continue
+		}
+		refusal := o.applyTogether(loading, u)
+		passwordSet = passwordSet || refusal == nil && u.Name == requirePass
+		err = errors.Join(err, refusal)
+	}
+	return passwordSet, errors.Join(err, o.applyTogether(loading, eviction...))
+}
+
+// settingUpdate gives a directive the value of a shared entry or, if entry is nil, its local value.
+type settingUpdate struct {
+	admin.Param
+	entry *shared.Entry
+}
+
+// applyTogether makes all updates in one step, or none.
+func (o *Overlay) applyTogether(loading bool, updates ...settingUpdate) error {
+	var params []admin.Param
+	var names []string
+	for _, u := range updates {
+		params, names = append(params, u.Param), append(names, u.Name)
+	}
+	if refusal := config.SetShared(o.cfg, params, loading); refusal != "" {
+		return fmt.Errorf("cannot apply the setting %s: %w", strings.Join(names, ", "), refusal)
+	}
+	for _, u := range updates {
+		if u.entry == nil {
+			delete(o.settings, shared.Text(u.Name))
+		} else {
+			o.settings[u.entry.Name] = *u.entry
 		}
 	}
-	return passwordSet, err
+	return nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -25,6 +24,7 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 		return s, r.admit(ctx, s)
 	}
 	v, room, compresses := r.deps.View(), make([]int64, len(s.Destinations)), true
+	caches := make([]int64, len(s.Destinations))
 	for i, d := range s.Destinations {
 		nodes := []*topology.Node{d.Primary}
 		for k := range v.Nodes {
@@ -41,9 +41,10 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 			} else if err != nil {
 				return s, fmt.Errorf("reading the memory of node %s: %w", n.ID.Short(), err)
 			}
-			used := health.ParseReport(info).UsedMemory
+			report := health.ParseReport(info)
+			used := report.UsedMemory
 			if n == d.Primary {
-				primaryUsed = used
+				primaryUsed, caches[i] = used, report.CacheMemory
 			} else if !n.InSync { // it has yet to load the shard, or holds two copies
 				used = primaryUsed
 			}
@@ -61,14 +62,14 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 		return fitted, refusal
 	}
 	local, p := r.deps.Local(), r.plan()
-	if p == nil || local.Policy == store.NoEviction || !p.Record.HasNoFiles(v, s.Actor.Shard) {
+	if p == nil || !local.Evicts || !p.Record.HasNoFiles(v, s.Actor.Shard) {
 		return s, refusal
 	}
-	pinned, err := r.deps.PinnedBytes(ctx, &owned, compresses, local.Policy)
+	pinned, err := r.deps.PinnedBytes(ctx, &owned, compresses)
 	if err != nil {
 		return s, err
 	}
-	return s.FitCache(size, func(x slot.Slot) int64 { return pinned[x] }, room)
+	return s.FitCache(size, func(x slot.Slot) int64 { return pinned[x] }, room, caches)
 }
 
 // admit fails if the step gives this node a shard that exceeds its maxmemory. A replica ignores that limit until it is promoted.

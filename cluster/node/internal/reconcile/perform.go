@@ -31,7 +31,7 @@ func (r *Reconciler) perform(ctx context.Context, s *shape.Step) error {
 		for _, x := range s.Slots {
 			job.Add(x)
 		}
-		return r.deps.Export(ctx, s.Target.ID, job, s.Rate)
+		return r.deps.Export(ctx, s.Target.ID, job, s.Rate, s.Evicts)
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func (r *Reconciler) shed(ctx context.Context, s *shape.Step) error {
 	if s.Shed.Empty() {
 		return nil
 	}
-	dropped, err := r.deps.Shed(ctx, &s.Shed, r.deps.Local().Policy)
+	dropped, err := r.deps.Shed(ctx, &s.Shed)
 	if dropped > 0 {
 		r.deps.Listen(Event{Step: fmt.Sprintf("drop %d keys that do not fit into the other shards", dropped)})
 		_ = r.change(context.Background(), s.CountDropped(r.deps.View(), dropped)) // the log has the number too

@@ -18,7 +18,6 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -36,7 +35,7 @@ type Local struct {
 	NodeTimeout time.Duration
 	MaxMemory   int64
 	Compresses  bool // value-compression
-	Policy      store.Policy
+	Evicts      bool // it has an eviction policy or cache databases
 }
 
 // Event reports the start of a step or, with Err, its failure.
@@ -57,16 +56,16 @@ type Deps struct {
 	// Submit passes a command to the cluster machine.
 	Submit func(core.Admin) core.AdminReply
 	// Export runs an atomic migration to its end.
-	Export func(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64) error
+	Export func(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64, evict bool) error
 	Dial   func(context.Context, *topology.Node) (*client.Client, error)
 	// SlotBytes returns the memory that slots need on a target, indexed by slot.
 	SlotBytes func(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error)
-	// PinnedBytes is SlotBytes for the keys that the policy must not evict.
-	PinnedBytes func(ctx context.Context, slots *slot.Set, compresses bool, policy store.Policy) ([]int64, error)
+	// PinnedBytes is SlotBytes for the keys that the node must not evict.
+	PinnedBytes func(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error)
 	// Fileless reports whether the node has no save points, has written neither an AOF nor a snapshot, and will not save at its stop.
 	Fileless func() bool
 	// Shed evicts the other keys of slots, and returns their number.
-	Shed func(ctx context.Context, slots *slot.Set, policy store.Policy) (int64, error)
+	Shed func(ctx context.Context, slots *slot.Set) (int64, error)
 }
 
 // Reconciler is safe for concurrent use.

@@ -38,7 +38,6 @@ type Limits struct {
 	maxMemory atomic.Int64 // bytes; 0: no bound
 	allowance atomic.Int64 // see SetAllowance
 	samples   atomic.Int32 // maxmemory-samples
-	policy    atomic.Uint32
 	onReplica atomic.Bool
 	evictNs   atomic.Int64 // how long a call evicts at most
 	since     atomic.Int64 // when the current period above maxmemory began; 0 if there is none
@@ -68,8 +67,8 @@ func (l *Limits) Max() int64 { return l.maxMemory.Load() }
 // Allowance returns the argument of SetAllowance.
 func (l *Limits) Allowance() int64 { return l.allowance.Load() }
 
-// Policy returns maxmemory-policy.
-func (l *Limits) Policy() store.Policy { return store.Policy(l.policy.Load()) }
+// Policy returns the policy by which the node evicts.
+func (l *Limits) Policy() store.Policy { return l.in.Store.EvictionScope().Policy }
 
 // Samples returns maxmemory-samples.
 func (l *Limits) Samples() int { return int(l.samples.Load()) }
@@ -108,8 +107,9 @@ func (l *Limits) OverMemory() (current, total time.Duration) {
 type Settings struct {
 	MaxBytes     int64 // maxmemory; 0: no bound
 	Policy       store.Policy
-	Samples      int           // maxmemory-samples
-	EvictFor     time.Duration // how long one call, or one round of housekeeping, evicts at most
+	Caches       store.DatabaseSet // if it is not empty, Policy applies only to these databases
+	Samples      int               // maxmemory-samples
+	EvictFor     time.Duration     // how long one call, or one round of housekeeping, evicts at most
 	LFULogFactor int
 	LFUDecay     int  // minutes
 	OnReplica    bool // replica-ignore-maxmemory no
@@ -118,13 +118,12 @@ type Settings struct {
 
 // Set puts m in force, here and in the store, whose access clocks follow the policy.
 func (l *Limits) Set(m Settings) {
-	l.in.Store.SetEviction(m.Policy, m.LFULogFactor, m.LFUDecay)
+	l.in.Store.SetEvictionScope(store.EvictionScope{Policy: m.Policy, Caches: m.Caches}, m.LFULogFactor, m.LFUDecay)
 	l.in.Store.SetCompression(m.Compression)
 	l.maxMemory.Store(m.MaxBytes)
 	l.ReviewCompression()
 	l.onReplica.Store(m.OnReplica)
 	l.samples.Store(int32(m.Samples))
-	l.policy.Store(uint32(m.Policy))
 	l.evictNs.Store(int64(m.EvictFor))
 	l.in.Gates.Set(gate.Memory, m.MaxBytes > 0)
 	if m.MaxBytes == 0 {

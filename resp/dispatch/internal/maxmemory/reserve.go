@@ -96,10 +96,12 @@ func (l *Limits) MayAllocate(s *session.Session, txn *store.Txn, bytes int64) bo
 		return true
 	}
 	room := limit + l.allowance.Load() + l.overdraft(s) - l.in.Other()
-	switch {
+	switch scope := l.in.Store.EvictionScope(); {
 	case !l.canEvict():
 		room -= txn.UsedBytes()
-	case !l.Policy().AllKeys():
+	case !scope.Caches.Empty():
+		room = min(room, room-txn.UsedBytes()+l.in.Store.CacheBytes())
+	case !scope.AllKeys():
 		room = min(room, room-txn.UsedBytes()+limit/volatileShare)
 	}
 	return bytes <= room

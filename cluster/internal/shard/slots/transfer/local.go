@@ -9,13 +9,18 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Export is CLUSTER MIGRATESLOTS with NOEVICT for a caller in this process. It waits for the job, and cancels it if ctx ends.
-func (e *Engine) Export(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64) error {
+// Export is CLUSTER MIGRATESLOTS for a caller in this process, with NOEVICT unless evict is set. It waits for the job, and cancels it if
+// ctx ends.
+func (e *Engine) Export(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64, evict bool) error {
 	args := []byte("SLOTSRANGE")
 	for _, r := range slots.Ranges() {
 		args = fmt.Appendf(args, " %d %d", r.First, r.Last)
 	}
-	jobs, refusal := e.startExports(bytes.Fields(fmt.Appendf(args, " NODE %s RATE %d NOEVICT", to, rate)))
+	args = fmt.Appendf(args, " NODE %s RATE %d", to, rate)
+	if !evict {
+		args = append(args, " NOEVICT"...)
+	}
+	jobs, refusal := e.startExports(bytes.Fields(args))
 	if refusal != "" {
 		return refusal
 	}

@@ -22,16 +22,16 @@ func (e *Engine) SlotBytes(ctx context.Context, slots *slot.Set, compresses bool
 
 // measureSlots walks the keys in short steps, until ctx ends.
 func (e *Engine) measureSlots(ctx context.Context, slots *slot.Set, compresses bool, measured func(slot.Slot, slotSize)) {
-	e.measureKeys(ctx, slots, compresses, func(store.Entry) bool { return true }, measured)
+	e.measureKeys(ctx, slots, compresses, func(int, store.Entry) bool { return true }, measured)
 }
 
 // measureKeys is measureSlots for the keys that match.
-func (e *Engine) measureKeys(ctx context.Context, slots *slot.Set, compresses bool, match func(store.Entry) bool, measured func(slot.Slot, slotSize)) {
+func (e *Engine) measureKeys(ctx context.Context, slots *slot.Set, compresses bool, match func(int, store.Entry) bool, measured func(slot.Slot, slotSize)) {
 	var t store.Txn
 	var estimator store.CompressionEstimator
 	var size slotSize
 	count := func(entry store.Entry) {
-		if !match(entry) {
+		if !match(t.DB(), entry) {
 			return
 		}
 		size.keys, size.bytes = size.keys+1, size.bytes+entry.MemoryUsage()

@@ -11,24 +11,24 @@ import (
 
 // This file evicts the keys of a stopping cache that fit into no other shard.
 
-// mayEvict reports whether the policy may ever evict the key.
-func mayEvict(policy store.Policy, e store.Entry) bool {
-	return policy.AllKeys() || policy != store.NoEviction && e.ExpireAt() != store.NoExpire
+// mayEvict reports whether the node may evict a key of database db.
+func (e *Engine) mayEvict(db int, entry store.Entry) bool {
+	return e.Store.EvictionScope().Allows(db, entry.ExpireAt() != store.NoExpire)
 }
 
-// PinnedBytes is SlotBytes for the keys that the policy must not evict.
-func (e *Engine) PinnedBytes(ctx context.Context, slots *slot.Set, compresses bool, policy store.Policy) ([]int64, error) {
+// PinnedBytes is SlotBytes for the keys that the node must not evict.
+func (e *Engine) PinnedBytes(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error) {
 	bytes := make([]int64, slot.Count)
-	if !policy.AllKeys() {
-		pinned := func(entry store.Entry) bool { return !mayEvict(policy, entry) }
+	if !e.Store.EvictionScope().AllKeys() {
+		pinned := func(db int, entry store.Entry) bool { return !e.mayEvict(db, entry) }
 		e.measureKeys(ctx, slots, compresses, pinned, func(s slot.Slot, size slotSize) { bytes[s] = size.onTarget() })
 	}
 	return bytes, ctx.Err()
 }
 
-// Shed evicts every key of slots that the policy may evict, and returns their number, even after an error. It stops if this node
+// Shed evicts every key of slots that the node may evict, and returns their number, even after an error. It stops if this node
 // is demoted.
-func (e *Engine) Shed(ctx context.Context, slots *slot.Set, policy store.Policy) (dropped int64, err error) {
+func (e *Engine) Shed(ctx context.Context, slots *slot.Set) (dropped int64, err error) {
 	e.mu.Lock()
 	term, cancel := context.WithCancel(e.term)
 	e.mu.Unlock()
@@ -51,7 +51,7 @@ func (e *Engine) Shed(ctx context.Context, slots *slot.Set, policy store.Policy)
 				}
 				batch.begin("UNLINK")
 				pos = c.Txn.WalkSlot(s, pos, stepKeys, func(entry store.Entry) {
-					if mayEvict(policy, entry) {
+					if e.mayEvict(db, entry) {
 						batch.add(entry.Key())
 					}
 				})
