@@ -113,13 +113,18 @@ func TestApplications(t *testing.T) {
 	}
 }
 
-func testApplication(t *testing.T, app application) {
+// requireInstalled skips the test unless it can run app behind HAProxy.
+func requireInstalled(t *testing.T, app application) {
 	proc.SkipIfShort(t, "starts a cluster")
 	for _, argv := range [][]string{{"haproxy", "-v"}, app.installed} {
 		if err := exec.Command(argv[0], argv[1:]...).Run(); err != nil {
 			t.Skipf("%v: %v; scripts/soak.sh apps installs it", argv, err)
 		}
 	}
+}
+
+func testApplication(t *testing.T, app application) {
+	requireInstalled(t, app)
 	c := startCluster(t, *shards)
 	if app.name == "laravel" {
 		drainBacklog(newRun(c, app), c)

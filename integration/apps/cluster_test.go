@@ -38,8 +38,9 @@ type cluster struct {
 	replicas int        // per shard
 }
 
-func startCluster(t *testing.T, shards int) *cluster {
+func startCluster(t *testing.T, shards int, directives ...string) *cluster {
 	c := &cluster{replicas: 1, Cluster: proc.NewCluster(t, "--cluster-consistency", "strict", "--appendonly", "yes", "--cluster-node-timeout", "1000")}
+	c.Directives = append(c.Directives, directives...)
 	if *parallel {
 		c.Directives = append(c.Directives, "--cluster-endpoint-parallel", "yes")
 	}

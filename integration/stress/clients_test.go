@@ -37,6 +37,9 @@ func (o *round) prepare() {
 			if len(owned) > 0 && o.mix.has(hotKey) {
 				s.do(fmt.Sprintf("EVAL <fill> 1 hot{%d}", owned[0]))
 			}
+			if o.caches {
+				s.do("CONFIG SET maxmemory-cache-databases 1; SELECT 1")
+			}
 			if len(owned) > 0 && o.policy != "" {
 				s.fill(owned)
 			}

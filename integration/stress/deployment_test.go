@@ -22,6 +22,7 @@ type setup struct {
 	endpoint bool
 	loops    int    // 0 for proc.DefaultLoops
 	policy   string // of a full node, or empty if there is no maxmemory
+	caches   bool   // the policy applies only to cache databases, which the operator changes
 	config   []string
 }
 
@@ -33,6 +34,11 @@ func drawSetup(seed uint64, random *rand.Rand) setup {
 	}
 	s.endpoint = s.shards > 0 && random.IntN(3) > 0
 	s.policy = pick(random, "", pick(random, "allkeys-lru", "allkeys-lfu", "allkeys-adaptive", "volatile-lru", "noeviction"))
+	hasDatabases := s.endpoint || s.shards == 0
+	s.caches = s.policy != "" && hasDatabases && (seed%8 == 1 || seed%8 == 4) // a draw would change the other options
+	if s.caches && !strings.HasPrefix(s.policy, "allkeys") {
+		s.policy = "allkeys-lru"
+	}
 	options := []string{"appendonly yes", "value-compression yes", `save ""`, "repl-diskless-load swapdb", "repl-backlog-size 4mb",
 		"busy-reply-threshold 5"}
 	if s.shards > 0 {
@@ -89,7 +95,9 @@ func (d *deployment) start(n *proc.Node) *proc.Node {
 	if d.loops > 0 {
 		config = append(config, fmt.Sprint("event-loops ", d.loops))
 	}
-	if d.policy != "" {
+	if d.caches {
+		config = append(config, "maxmemory 16mb", "maxmemory-cache-databases 1", "maxmemory-cache-policy "+d.policy)
+	} else if d.policy != "" {
 		config = append(config, "maxmemory 16mb", "maxmemory-policy "+d.policy)
 	}
 	if d.endpoint {

@@ -21,6 +21,12 @@ func (o *round) startOperator() {
 				s.chore(s.calls(table()[pick(s.random, "BGSAVE", "BGREWRITEAOF", "CLIENT|PAUSE", "CONFIG|SET")]))
 			})
 		}
+		if o.mix.has(chores) && o.caches {
+			o.repeat(addr, pause, func(s *session) {
+				s.chore([][]string{{"CONFIG", "SET", "maxmemory-cache-databases", pick(s.random, "", "0", "1", "1", "0 1")}})
+				s.chore(s.calls(table()[pick(s.random, "MOVE", "SWAPDB")]))
+			})
+		}
 		if o.mix.has(resets) {
 			o.repeat(addr, 4*pause, func(s *session) { s.chore(s.draw(resets)) })
 		}

@@ -39,7 +39,8 @@ var operations = []operation{
 	{16, func(s setup) bool { return s.replicas > 0 }, failAtAChange},
 	// A self-forming node joins by itself, and a blank one does not know a password that was changed through the endpoint.
 	{5, func(s setup) bool { return s.replicas > 0 && !s.selfForming && !(s.passwords && s.endpoint) }, removeAndAddAgain},
-	{3, nil, churnCache},
+	{3, func(s setup) bool { return !s.caches }, churnCache},
+	{10, func(s setup) bool { return s.caches }, evictFromCacheDatabase},
 	{2, func(s setup) bool { return s.compact }, writeDocuments},
 	{2, nil, runLongCommands},
 	{7, nil, outage},

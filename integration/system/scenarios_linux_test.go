@@ -4,8 +4,11 @@ package system
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
@@ -24,6 +27,16 @@ var scenarios = []struct {
 		w.wait(1.5)
 		w.cutPower(func(n *node) powerLoss { return map[*node]powerLoss{a: {1, true}}[n] }, nothing, a, b)
 		w.start(a, c)
+	}},
+	{"cache databases change around a failover", setup{shape: oneShard, disk: aofEverysec, endpoint: true, caches: true}, func(w *world, a, _, _ *node) {
+		r := rand.New(rand.NewPCG(1, 2))
+		for range 2 {
+			evictFromCacheDatabase(w, r)
+		}
+		require.Positive(w.t, a.Number("evicted_keys"))
+		w.crash(a)
+		w.requireService(failoverLimit)
+		evictFromCacheDatabase(w, r)
 	}},
 	{"stopped primary boots last", setup{shape: sixNodes, disk: snapshots}, func(w *world, a, b, _ *node) {
 		w.slowSaves(b)

@@ -103,12 +103,16 @@ func (m *searchModel) edit(w *world) {
 func (m *searchModel) evict(w *world) {
 	l := oneOf(m.r, m.lanes...)
 	n := w.awaitPrimary(l)
-	policy, before := n.MustReply("CONFIG", "GET", "maxmemory-policy").Texts(), n.Number("evicted_keys")
+	policy, before := n.MustReply("CONFIG", "GET", "maxmemory-policy", "maxmemory-cache-databases").Texts(), n.Number("evicted_keys")
 	var commands [][]string
 	for _, i := range m.r.Perm(itemsPerLane)[:itemsPerLane/2] {
 		commands = append(commands, []string{"EXPIRE", itemKey(l, i), "5"})
 	}
-	n.Send(append(commands, proc.Words("CONFIG", "SET", "maxmemory-policy", "volatile-random", "maxmemory", 1), []string{"DEL", l.tag})...)
+	evict := proc.Words("CONFIG", "SET", "maxmemory-policy", "volatile-random", "maxmemory", 1)
+	if w.caches {
+		evict = append(evict, "maxmemory-cache-databases", "")
+	}
+	n.Send(append(commands, evict, []string{"DEL", l.tag})...)
 	n.MustRetry("CONFIG", "SET", "maxmemory", 0)
 	n.MustRetry("CONFIG", "SET", policy)
 	m.read(w)

@@ -141,6 +141,7 @@ type setup struct {
 	partialCoverage bool
 	passwords       bool
 	compact         bool   // value compression and adaptive eviction
+	caches          bool   // cache databases; see cacheDirectives
 	load            string // repl-diskless-load, if not the default
 	syncFromDisk    bool
 	proxied         bool             // allows partitions, but a dead node's address then accepts connections
@@ -165,7 +166,8 @@ func drawSetup(r *rand.Rand, seed uint64) setup {
 		syncFromDisk:    r.IntN(4) == 0,
 	}
 	s.compact = s.release == "" && s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
-	if seed%4 < 2 {                                                 // independent of the search index
+	s.caches = s.release == "" && s.shape != withSentinel && seed%3 != 0
+	if seed%4 < 2 { // independent of the search index
 		s.loops, s.defaultLoops = 0, true
 	}
 	s.moving = s.loops > 1 && s.proxied == s.passwords

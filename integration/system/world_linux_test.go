@@ -66,10 +66,12 @@ type node struct {
 
 func (n *node) String() string { return n.name }
 
+const askTimeout = 500 * time.Millisecond
+
 // ask is Send for a node that may hang.
 func (n *node) ask(commands ...[]string) []resp.Value {
 	opts := n.Client
-	opts.Timeout, opts.IOTimeout = 500*time.Millisecond, 500*time.Millisecond
+	opts.Timeout, opts.IOTimeout = askTimeout, askTimeout
 	return proc.Send(n.Addr(), opts, commands...)
 }
 
@@ -144,6 +146,12 @@ func (s setup) directives() []string {
 	list := proc.Words(s.dataDirectives(), "--cluster-node-timeout", s.timeout.Milliseconds(), "--enable-debug-command", "yes",
 		"--shutdown-timeout", int(shutdownTimeout.Seconds()), "--cluster-manual-failover-timeout", 2000, // in proportion to the node timeout
 		"--cluster-allow-replica-migration", "no") // the judgements assume that a node stays in its shard during a round
+	if s.caches {
+		list = append(list, cacheDirectives...)
+	}
+	if s.caches && s.compact {
+		list = append(list, "--maxmemory-cache-policy", "allkeys-adaptive")
+	}
 	if s.strict {
 		list = append(list, "--cluster-consistency", "strict")
 	}
