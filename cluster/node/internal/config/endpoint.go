@@ -19,7 +19,11 @@ func parallelUsersDirective() *directive {
 			if len(v.ClusterEndpointParallelUsers) == 0 {
 				return nil, false
 			}
-			return []string{JoinArgs(v.ClusterEndpointParallelUsers...)}, true
+			line := JoinArgs(v.ClusterEndpointParallelUsers...)
+			if len(v.ClusterEndpointParallelUsers) == 1 { // the parser splits a lone argument again
+				line = JoinArgs(line)
+			}
+			return []string{line}, true
 		},
 	}
 	return d.needs(5)
