@@ -34,7 +34,11 @@ func list[T any](name, accepts string, f directiveFlags, parse func(string) (T, 
 			if len(*at(v)) == 0 {
 				return nil, false
 			}
-			return []string{JoinArgs(words(v)...)}, true
+			line := JoinArgs(words(v)...)
+			if len(*at(v)) == 1 { // the parser splits a lone argument again
+				line = JoinArgs(line)
+			}
+			return []string{line}, true
 		},
 	}
 }
