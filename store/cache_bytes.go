@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 )
@@ -13,6 +14,9 @@ const (
 	// The stripes divide cacheSurveyKeys by their numbers of keys, within the bounds for one sample.
 	cacheSurveyKeys                = 8192
 	minCacheSample, maxCacheSample = 16, 2048
+	// A sample loses this share of its weight with each later one. A few large values can hold most of a cache's memory, and one
+	// sample has too few of them.
+	cacheSampleDecay = 1.0 / 16
 	// cacheSurveyStepKeys is about how many keys one call of SurveyCaches measures at most.
 	cacheSurveyStepKeys = 4096
 )
@@ -27,13 +31,29 @@ type cacheSurvey struct {
 }
 
 type cacheSample struct {
-	atMs, keys int64
-	meanBytes  atomic.Int64 // read without a lock
+	atMs, keys      int64
+	bytes, measured float64      // the decaying sums of the samples
+	meanBytes       atomic.Int64 // read without a lock
+}
+
+// resized reports whether the earlier samples describe too different a cache.
+func (c *cacheSample) resized(keys int64) bool { return keys > 2*c.keys || keys < c.keys/2 }
+
+func (c *cacheSample) add(bytes, measured, keys, nowMs int64) {
+	kept := 1 - cacheSampleDecay
+	if measured >= keys || c.resized(keys) {
+		kept = 0
+		c.keys = keys
+	}
+	c.atMs = nowMs
+	c.bytes = float64(kept*c.bytes) + float64(bytes)
+	c.measured = float64(kept*c.measured) + float64(measured)
+	c.meanBytes.Store(int64(math.Round(c.bytes / c.measured)))
 }
 
 func (c *cacheSample) due(keys, nowMs int64) bool {
 	age := nowMs - c.atMs
-	return age >= cacheSurveyMs || age < 0 || keys > 2*c.keys || keys < c.keys/2
+	return age >= cacheSurveyMs || age < 0 || c.resized(keys)
 }
 
 // planCacheSurvey discards the samples of other databases.
@@ -53,9 +73,9 @@ func (s *Store) CacheBytes() (bytes int64) {
 		return 0
 	}
 	for i := range s.stripes {
-		bytes += min(v.samples[i].meanBytes.Load()*s.evictable(i, AllKeysLRU), s.stripes[i].used.Load())
+		bytes += v.samples[i].meanBytes.Load() * s.evictable(i, AllKeysLRU)
 	}
-	return bytes
+	return min(bytes, s.UsedBytes()) // a bound for each stripe would keep only the errors that are too low
 }
 
 // SurveyCaches refreshes the samples behind CacheBytes. It leaves locked stripes to a later call. Call it several times a second.
@@ -81,17 +101,16 @@ func (s *Store) SurveyCaches(nowMs int64) {
 		bytes, measured := s.sampleCaches(&s.stripes[stripe], v.caches, int(max(keys/size, 1)))
 		t.End()
 		if measured > 0 {
-			sample.atMs, sample.keys = nowMs, keys
-			sample.meanBytes.Store((bytes + measured/2) / measured)
+			sample.add(bytes, measured, keys, nowMs)
 		}
 		left -= measured
 	}
 }
 
 // sampleCaches measures one in every stride keys of the cache databases in a held stripe. Each table contributes in proportion to its
-// keys. Their order is that of their hashes, so the first ones are a random sample.
+// keys. Their order is that of their hashes, so those after a random position are a random sample.
 func (s *Store) sampleCaches(st *stripe, caches DatabaseSet, stride int) (bytes, measured int64) {
-	credit, wanted := stride/2, 0
+	credit, wanted := st.random(stride), 0
 	measure := func(b block) {
 		if wanted > 0 {
 			wanted--
@@ -111,7 +130,11 @@ func (s *Store) sampleCaches(st *stripe, caches DatabaseSet, stride int) (bytes,
 			}
 			credit += st.keysOf(&tables[i])
 			wanted, credit = credit/stride, credit%stride
-			for pos, more := uint64(0), true; more && wanted > 0; more = pos != 0 {
+			var pos uint64
+			if stride > 1 {
+				pos = uint64(st.random(1<<30)) << 34
+			}
+			for wanted > 0 { // it wraps around at the end of the table
 				_, pos = st.scanStep(&tables[i], pos, wanted, measure)
 			}
 		}

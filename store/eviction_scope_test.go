@@ -67,6 +67,23 @@ func TestCandidateIsNotEvictedOnceItIsProtected(t *testing.T) {
 	}
 }
 
+func TestCacheBytesCountsRareLargeValues(t *testing.T) {
+	for _, noSlots := range []bool{false, true} {
+		s, err := store.New(store.Options{NoSlots: noSlots})
+		require.NoError(t, err)
+		t.Cleanup(s.Close)
+		fillDatabase(s, 0, "session", 1000, 100)
+		protected := s.UsedBytes()
+		fillDatabase(s, 1, "k", 100_000, 10)
+		fillDatabase(s, 1, "page", 200, 200<<10)
+		s.SetEvictionScope(onlyCache(store.AllKeysLRU, 1), 10, 1)
+		for tick := range int64(600) {
+			s.SurveyCaches(t0 + 100*tick)
+		}
+		require.InEpsilon(t, s.UsedBytes()-protected, s.CacheBytes(), 0.2)
+	}
+}
+
 func TestCacheBytesFollowsTheCacheDatabases(t *testing.T) {
 	for _, noSlots := range []bool{false, true} {
 		for _, prefix := range []string{"k", "{tag}"} {

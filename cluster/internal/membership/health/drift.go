@@ -84,7 +84,19 @@ func drift(all []Member) (findings []Finding) {
 			return strconv.FormatInt(r.MaxMemory, 10), r.UsedMemory > 0
 		}))
 	}
-	return append(findings, userDrift(members)...)
+	return slices.Concat(findings, hiddenPolicy(members), userDrift(members))
+}
+
+// hiddenPolicy warns of a shared maxmemory-policy that a member's own cache databases override. It applies on every other member.
+func hiddenPolicy(members []*Member) []Finding {
+	for _, m := range members {
+		policy, known := m.Report.Settings["maxmemory-policy"]
+		if known && policy != "noeviction" && m.Report.Settings["maxmemory-cache-databases"] != "" {
+			return []Finding{SettingsDiffer.Findingf("", "%s has cache databases, but the shared maxmemory-policy is %s, so a node without that list evicts any key", m.Addr, policy).
+				advise("Run CONFIG SET maxmemory-policy noeviction on the endpoint.")}
+		}
+	}
+	return nil
 }
 
 // userDrift names each user that differs. If the users could not be listed, it compares their digests.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,6 +22,9 @@ var EvictionDirectives = []string{"maxmemory", MaxMemoryPolicy, CacheDatabases, 
 
 var errCachesWithPolicy = errors.New("maxmemory-cache-databases needs maxmemory-policy noeviction. Set both together, and choose the " +
 	"caches' policy with maxmemory-cache-policy. To evict from all databases instead, set maxmemory-cache-databases to \"\"")
+
+var errHiddenPolicy = errors.New("without the list, this node's maxmemory-policy would evict the keys of all databases. " +
+	"Set maxmemory-policy in the same command")
 
 // EvictionScope returns the keys that the node may evict. Cache databases take precedence over maxmemory-policy, which the shared
 // settings can change on a node that has them in its file.
@@ -45,7 +49,7 @@ func policyDirective() *directive {
 		"Which keys are evicted when maxmemory is reached.")
 	d.lines = func(v *Values) ([]string, bool) { // a file with cache databases and another policy would not load
 		policy := ReportedPolicy(v)
-		return []string{policy.String()}, policy != store.NoEviction
+		return []string{policy.String()}, policy != store.NoEviction || !v.MaxMemoryCacheDatabases.Empty() // an included file may have one
 	}
 	return d.valueNeeds("allkeys-adaptive", 2)
 }
@@ -110,9 +114,9 @@ func checkCaches(assignments []assignment) (failed string, err error) {
 		v := assignments[len(assignments)-1].after
 		switch a.directive.name {
 		case CacheDatabases:
-			err = checkCachePolicy(v)
-			if err == nil {
-				err = checkCachesExist(v)
+			err = cmp.Or(checkCachePolicy(v), checkCachesExist(v))
+			if err == nil && checkCachePolicy(assignments[0].before) != nil && !slices.ContainsFunc(assignments, setsPolicy) {
+				err = errHiddenPolicy
 			}
 		case MaxMemoryPolicy:
 			err = checkCachePolicy(v)
@@ -123,3 +127,5 @@ func checkCaches(assignments []assignment) (failed string, err error) {
 	}
 	return "", nil
 }
+
+func setsPolicy(a assignment) bool { return a.directive.name == MaxMemoryPolicy }

@@ -48,6 +48,8 @@ func TestCacheDatabasesOverrideASharedPolicy(t *testing.T) {
 	require.Equal(t, want, EvictionScope(c.Now()))
 	require.Equal(t, store.NoEviction, ReportedPolicy(c.Now()))
 	require.Empty(t, c.Set([]admin.Param{{Name: "maxmemory", Value: "1gb"}}, false, false))
+	require.Contains(t, c.Set([]admin.Param{{Name: CacheDatabases, Value: ""}}, false, false), errHiddenPolicy.Error())
+	require.Contains(t, c.rewritten("", false), "maxmemory-policy noeviction\n")
 
 	restarted, err := Parse(c.rewritten(file, false), t.TempDir(), func(*Values) {})
 	require.NoError(t, err)
