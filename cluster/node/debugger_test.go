@@ -30,6 +30,22 @@ func debugWith(t *testing.T, c *client, script []string, dialogue ...string) str
 	return c.read()
 }
 
+func TestDebuggerAppliesTheRulesOfARestrictedUser(t *testing.T) {
+	s := serve(t)
+	require.Equal(t, "OK", s.dial().do("ACL", "SETUSER", "u", "on", "nopass", "+@all", "~a*", "db=1"))
+	for script, want := range map[string]string{
+		"return redis.acl_check_cmd('GET', 'a')":   "1",
+		"return redis.call('EXISTS', 'a')":         "0",
+		"return redis.pcall('GET', 'b').err ~= ''": "1",
+	} {
+		c := s.dial()
+		for _, request := range []string{"AUTH u x", "SELECT 1", "SCRIPT DEBUG SYNC"} {
+			require.Equal(t, "OK", c.do(strings.Fields(request)...))
+		}
+		assert.Equal(t, want, debugWith(t, c, []string{"EVAL", script, "0"}, "c", "[<endsession>]"), script)
+	}
+}
+
 func TestDebugger(t *testing.T) {
 	s := serve(t)
 	c, other := s.dial(), s.dial()

@@ -82,7 +82,7 @@ func (w scriptHost) Permit(cmd *command.Command, argv [][]byte) resp.Error {
 		return ""
 	}
 	if u := c.sess.User(); u != nil && !u.MayAll() {
-		if why := w.checkACL(&c.sess, u, w.ctx.Selection(), cmd, argv, acl.InScript); why != acl.Allowed {
+		if why := w.checkACL(&c.sess, u, w.d.selection(c.sess.DB()), cmd, argv, acl.InScript); why != acl.Allowed {
 			return resp.ErrNoPermScript(calls.Denial(u, cmd, why))
 		}
 	}

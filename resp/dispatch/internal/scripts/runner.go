@@ -433,7 +433,8 @@ func (s *Runner) ScriptAllowed(c *command.Ctx, argv [][]byte) (ok, known bool) {
 	if u == nil || !s.caller.Checked {
 		return true, true
 	}
-	why, _ := cmd.PermissionIn(c.Selection(), u, argv, &s.refs)
+	in := command.Selection{DB: c.Sess.DB(), Databases: s.in.Store.Databases()} // a debugger has no Txn between its calls
+	why, _ := cmd.PermissionIn(in, u, argv, &s.refs)
 	return why == acl.Allowed, true
 }
 
