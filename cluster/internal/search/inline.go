@@ -18,6 +18,13 @@ const (
 	maxInlineRequestBytes  = 16 << 10
 	maxInlineDocumentBytes = 64 << 10
 	maxInlineTime          = 500 * time.Microsecond
+
+	// The parser has no deadline, so these bound its input: a query's text, and the text with its parameters in place.
+	maxInlineQueryBytes    = 1 << 10
+	maxInlineExpandedBytes = 32 << 10
+
+	// inlinePauseMs is how long the queries of an index skip the attempt after one has met a large document.
+	inlinePauseMs = 1000
 )
 
 // inlineAttempt tries a command while the dispatcher holds some stripes for it. If it reports false, it has had no effect, and the
@@ -47,7 +54,7 @@ func (c *call) runInline(host *command.Ctx, attempt inlineAttempt, size int) boo
 
 // searchInline answers a KNN query whose filter passes few documents.
 func (c *call) searchInline(held *store.Txn) bool {
-	if !bytes.Contains(c.args[1], []byte("=>")) {
+	if !mayParseInline(c.args) {
 		return false
 	}
 	def, err := c.find(c.args[0], "")
@@ -58,6 +65,9 @@ func (c *call) searchInline(held *store.Txn) bool {
 	if x == nil || !x.isBuilt() || x.predecessor.Load() != nil || !x.queue.idle() {
 		return false
 	}
+	if since := held.Now() - x.largeDocumentMs.Load(); since >= 0 && since < inlinePauseMs {
+		return false
+	}
 	r, err := ft.ParseSearch(def.Definition, c.args)
 	if err != nil {
 		return false
@@ -66,7 +76,10 @@ func (c *call) searchInline(held *store.Txn) bool {
 	loader := &inlineLoader{held: held}
 	sc := ft.Scope{Now: held.Now(), Deadline: time.Now().Add(maxInlineTime), Load: loader.load, Reserve: loader.reserve}
 	result, ok := x.RunInline(r, sc)
-	if !ok || loader.failed || x.isRetired() {
+	if loader.large {
+		x.largeDocumentMs.Store(held.Now())
+	}
+	if !ok || x.isRetired() {
 		return false
 	}
 	loader.reserved = 0 // Merge counts the rows that it keeps
@@ -77,29 +90,37 @@ func (c *call) searchInline(held *store.Txn) bool {
 	return err == nil
 }
 
+func mayParseInline(args [][]byte) bool {
+	query, longest := args[1], 0
+	for _, arg := range args {
+		longest = max(longest, len(arg))
+	}
+	short := len(query) <= maxInlineQueryBytes && bytes.Count(query, []byte("$"))*longest <= maxInlineExpandedBytes
+	return short && bytes.Contains(query, []byte("=>"))
+}
+
 // inlineLoader gives an inline search its documents and its memory.
 type inlineLoader struct {
 	held     *store.Txn
 	own      store.Txn
 	reserved int64
-	failed   bool // a document was locked or too large, so the result is incomplete
+	large    bool // it has refused a document for its size
 }
 
-// load implements ft.Scope.Load.
+// load implements ft.Scope.Load. It skips a document that is locked or large, which ends an inline search.
 func (l *inlineLoader) load(key []byte, read func(ft.Source)) {
 	t, keys, now := l.held, l.held.Store(), l.held.Now()
 	if sl := keys.Slot(key); !t.Holds(sl) {
 		t = &l.own
 		if !t.TryBegin(keys, now, sl) {
-			l.failed = true
 			return
 		}
 		defer t.End()
 		t.ExpectReads()
 	}
 	e, found := peek(t, key)
-	l.failed = l.failed || found && e.MemoryUsage()+e.SavedBytes() > maxInlineDocumentBytes
-	if found && !l.failed {
+	l.large = found && e.MemoryUsage()+e.SavedBytes() > maxInlineDocumentBytes
+	if found && !l.large {
 		read(sourceOf(e, now))
 	}
 }

@@ -60,16 +60,31 @@ func TestOnlySmallSearchesThatNeedNoWaitRunInline(t *testing.T) {
 	r.want("HSET k7 text "+strings.Repeat("x", maxInlineDocumentBytes), ":1")
 	r.await(r.index("i").queue.idle)
 	require.Empty(t, r.searchInline(knn("few")+" NOCONTENT", "k6"), "a document is large")
+	require.NotZero(t, r.index("i").largeDocumentMs.Load())
+}
+
+func TestQueryThatIsSlowToParseLeavesTheLoop(t *testing.T) {
+	vector := strings.Repeat("x", 6<<10)
+	for filter, want := range map[string]bool{"@g:{$p}": true, strings.Repeat("word|", 300) + "a": false, strings.Repeat("$p|", 20) + "a": false} {
+		args := bytes.Fields([]byte("i (" + filter + ")=>[KNN$k@v$q] PARAMS 2 q " + vector))
+		require.Equal(t, want, mayParseInline(args), filter)
+	}
 }
 
 func TestLabelQueryOutsideTheLoopWaitsForALockedStripe(t *testing.T) {
 	r, key := newRig(t), []byte("sensor")
 	s, object := value.NewSeries(string(key), series.DefaultSettings())
 	s.Labels = series.Labels(series.AppendLabel(nil, "a", "b"))
-	var other store.Txn
-	other.BeginKey(r.deps.Store, 0, key)
-	other.SetObject(key, object, store.NoExpire)
-	time.AfterFunc(20*time.Millisecond, other.End) // a query that skipped the stripe would usually have ended by then
+	locked := make(chan struct{})
+	go func() {
+		var other store.Txn
+		other.BeginKey(r.deps.Store, 0, key)
+		defer other.End()
+		other.SetObject(key, object, store.NoExpire)
+		close(locked)
+		time.Sleep(20 * time.Millisecond) // a query that skipped the stripe would usually have ended by then
+	}()
+	<-locked
 
 	q, _ := timeseries.ParseQuery(bytes.Fields([]byte("TS.QUERYINDEX a=b")))
 	result, err := q.Collect(t.Context(), timeseries.Scope{

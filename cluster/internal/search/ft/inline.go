@@ -18,7 +18,7 @@ const (
 )
 
 // RunInline is Run for an event loop. It reports false unless the request is a small KNN query and no writer holds the index. It
-// keeps the index's locks throughout, so sc.Load must not wait.
+// keeps the index's locks throughout, so sc.Load must not wait. A key that sc.Load does not pass on ends the attempt.
 func (x *Index) RunInline(r *Request, sc Scope) (*Result, bool) {
 	if r.knn == nil || len(r.ranges) > 0 || !x.mu.TryRLock() {
 		return nil, false

@@ -17,7 +17,7 @@ func TestInlineSearchDoesNotWaitForTheWriter(t *testing.T) {
 	r, err := ParseSearch(s.def, bytes.Split([]byte("i,*=>[KNN 1 @v $q],PARAMS,2,q,b,DIALECT,2"), []byte(",")))
 	require.NoError(t, err)
 	runs := func() bool {
-		_, ok := s.RunInline(r, Scope{Load: func([]byte, func(Source)) {}})
+		_, ok := s.RunInline(r, s.scope())
 		return ok
 	}
 	for _, mu := range []*sync.RWMutex{&s.Index.mu, &s.vectors[0].mu} {
@@ -26,6 +26,8 @@ func TestInlineSearchDoesNotWaitForTheWriter(t *testing.T) {
 		mu.Unlock()
 		require.True(t, runs())
 	}
+	_, ok := s.RunInline(r, Scope{Load: func([]byte, func(Source)) {}})
+	require.False(t, ok, "a document was not loaded")
 }
 
 func TestDistanceToBlobEqualsThatToItsVector(t *testing.T) {

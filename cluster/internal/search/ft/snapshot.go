@@ -107,12 +107,17 @@ func (s *snapshot) load(key []byte, at slot.Slot, read func(Source)) bool {
 	if s.spend(256+len(s.doc.data)) != nil {
 		return false
 	}
+	loaded := false
 	s.Load(key, func(src Source) {
+		loaded = true
 		s.index.def.Extract(&s.doc, key, at, src)
 		if s.doc.exists && read != nil {
 			read(src)
 		}
 	})
+	if s.inline && !loaded {
+		s.fail(errNotInline)
+	}
 	return s.doc.exists && s.doc.err == nil
 }
 
