@@ -9,8 +9,10 @@ import (
 // The store does not count bytes by database, because that would cost every write. It estimates the size of the cache databases from
 // their key counts, which are current, and the mean size of a sample of their keys in each stripe.
 const (
-	// A stripe is sampled again after cacheSurveyMs, or when its number of cache keys has doubled or halved.
+	// A stripe is sampled again after cacheSurveyMs, or when its size has changed.
 	cacheSurveyMs = 2000
+	// The size has changed if the number of cache keys has doubled or halved, or if the stripe's bytes differ by one part in this many.
+	cacheResizeShare = 8
 	// The stripes divide cacheSurveyKeys by their numbers of keys, within the bounds for one sample.
 	cacheSurveyKeys                = 8192
 	minCacheSample, maxCacheSample = 16, 2048
@@ -31,19 +33,27 @@ type cacheSurvey struct {
 }
 
 type cacheSample struct {
-	atMs, keys      int64
+	atMs            int64
+	size            stripeSize   // at the oldest sample in the sums
 	bytes, measured float64      // the decaying sums of the samples
 	meanBytes       atomic.Int64 // read without a lock
 }
 
-// resized reports whether the earlier samples describe too different a cache.
-func (c *cacheSample) resized(keys int64) bool { return keys > 2*c.keys || keys < c.keys/2 }
+// stripeSize is a stripe's number of cache keys, and the bytes of all its databases.
+type stripeSize struct{ keys, used int64 }
 
-func (c *cacheSample) add(bytes, measured, keys, nowMs int64) {
+// resized reports whether the earlier samples describe too different a cache.
+func (c *cacheSample) resized(now stripeSize) bool {
+	keysDiffer := now.keys > 2*c.size.keys || now.keys < c.size.keys/2
+	bytesDiffer := max(now.used-c.size.used, c.size.used-now.used) > c.size.used/cacheResizeShare
+	return keysDiffer || bytesDiffer
+}
+
+func (c *cacheSample) add(bytes, measured int64, now stripeSize, nowMs int64) {
 	kept := 1 - cacheSampleDecay
-	if measured >= keys || c.resized(keys) {
+	if measured >= now.keys || c.resized(now) {
 		kept = 0
-		c.keys = keys
+		c.size = now
 	}
 	c.atMs = nowMs
 	c.bytes = float64(kept*c.bytes) + float64(bytes)
@@ -51,9 +61,9 @@ func (c *cacheSample) add(bytes, measured, keys, nowMs int64) {
 	c.meanBytes.Store(int64(math.Round(c.bytes / c.measured)))
 }
 
-func (c *cacheSample) due(keys, nowMs int64) bool {
+func (c *cacheSample) due(now stripeSize, nowMs int64) bool {
 	age := nowMs - c.atMs
-	return age >= cacheSurveyMs || age < 0 || c.resized(keys)
+	return age >= cacheSurveyMs || age < 0 || c.resized(now)
 }
 
 // planCacheSurvey discards the samples of other databases.
@@ -93,7 +103,8 @@ func (s *Store) SurveyCaches(nowMs int64) {
 		stripe := v.next
 		v.next = (stripe + 1) % len(s.stripes)
 		sample, keys := &v.samples[stripe], s.evictable(stripe, AllKeysLRU)
-		if keys == 0 || !sample.due(keys, nowMs) || !t.TryBeginStripe(s, 0, stripe) {
+		now := stripeSize{keys: keys, used: s.stripes[stripe].used.Load()}
+		if keys == 0 || !sample.due(now, nowMs) || !t.TryBeginStripe(s, 0, stripe) {
 			continue
 		}
 		t.ExpectReads()
@@ -101,7 +112,7 @@ func (s *Store) SurveyCaches(nowMs int64) {
 		bytes, measured := s.sampleCaches(&s.stripes[stripe], v.caches, int(max(keys/size, 1)))
 		t.End()
 		if measured > 0 {
-			sample.add(bytes, measured, keys, nowMs)
+			sample.add(bytes, measured, now, nowMs)
 		}
 		left -= measured
 	}

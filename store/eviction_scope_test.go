@@ -157,3 +157,36 @@ func TestProtectedKeysCostTheCacheNoHits(t *testing.T) {
 		require.InEpsilon(t, cacheMisses(t, p, 0), cacheMisses(t, p, 100_000), 0.02, p)
 	}
 }
+
+// A few large values change the size of a cache, but hardly its number of keys.
+func TestCacheBytesFollowsLargeValuesAtOnce(t *testing.T) {
+	const pages = 200
+	for _, noSlots := range []bool{false, true} {
+		s, err := store.New(store.Options{NoSlots: noSlots})
+		require.NoError(t, err)
+		t.Cleanup(s.Close)
+		s.SetEvictionScope(onlyCache(store.AllKeysLRU, 1), 10, 1)
+		now := int64(t0)
+		estimateAfter := func(seconds int) int64 {
+			for range 10 * seconds {
+				now += 100
+				s.SurveyCaches(now)
+			}
+			return s.CacheBytes()
+		}
+		fillDatabase(s, 1, "k", 20_000, 100)
+		small := estimateAfter(60)
+
+		fillDatabase(s, 1, "page", pages, 200<<10)
+		require.InEpsilon(t, s.UsedBytes(), estimateAfter(1), 0.5)
+		estimateAfter(60)
+
+		all(s, t0, func(x *store.Txn) {
+			x.SelectDB(1)
+			for i := range pages {
+				require.True(t, x.Evict(fmt.Append(nil, "page", i)))
+			}
+		})
+		require.InEpsilon(t, small, estimateAfter(1), 0.2)
+	}
+}
