@@ -90,7 +90,7 @@ func TestCacheBytesFollowsTheCacheDatabases(t *testing.T) {
 			s, err := store.New(store.Options{NoSlots: noSlots})
 			require.NoError(t, err)
 			t.Cleanup(s.Close)
-			now := int64(t0)
+			now := t0
 			estimate := func() int64 {
 				now += 2000
 				for range 5 {
@@ -166,7 +166,7 @@ func TestCacheBytesFollowsLargeValuesAtOnce(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(s.Close)
 		s.SetEvictionScope(onlyCache(store.AllKeysLRU, 1), 10, 1)
-		now := int64(t0)
+		now := t0
 		estimateAfter := func(seconds int) int64 {
 			for range 10 * seconds {
 				now += 100

@@ -156,9 +156,10 @@ func TestWrittenAndDroppedRecordsAddUpOnABlockedFile(t *testing.T) {
 	for lines := json.NewDecoder(pipe); reported < dropped || written+dropped < rounds*each; {
 		var r auditRecord
 		require.NoError(t, lines.Decode(&r))
-		if r.Event == "command" {
+		switch r.Event {
+		case "command":
 			written++
-		} else if r.Event == "dropped" {
+		case "dropped":
 			reported += r.Count
 		}
 	}
