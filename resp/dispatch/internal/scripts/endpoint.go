@@ -108,7 +108,8 @@ func (s *Runner) outsideKeyspace(cmd *command.Command, argv [][]byte) resp.Error
 	if i := bytes.IndexAny(start, `*?[\`); i >= 0 {
 		start = start[:i]
 	}
-	if advice := s.advise(start, false); advice != "" {
+	// Without a prefix, neither a key group nor a hash tag would help.
+	if advice := s.advise(start, false); advice != "" && len(start) > 0 {
 		return errScriptKeyspace + "." + advice
 	}
 	return errScriptKeyspace
