@@ -23,7 +23,9 @@ func (c *Cluster) AwaitReady() {
 	c.T.Helper()
 	AwaitEach(c.Nodes, "cluster_state:ok", func(n *Node) bool { return n.ClusterInfo("cluster_state") == "ok" })
 	AwaitEach(c.Nodes, "the replication link", func(n *Node) bool {
-		return n.Info("role") == "master" || n.Info("master_link_status") == "up"
+		// INFO reports a demotion later than CLUSTER NODES does.
+		isPrimary := n.Info("role") == "master" && !n.View(n).Has("slave")
+		return isPrimary || n.Info("master_link_status") == "up"
 	})
 	// A primary adds a replica to the in-sync set shortly after its first sync.
 	AwaitEach(c.Nodes, "a complete in-sync set", func(n *Node) bool {
