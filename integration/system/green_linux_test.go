@@ -217,7 +217,8 @@ func (w *world) requireStalledDisk(n *node) {
 	})
 }
 
-// stopBesideAHungReplica hangs the disk of one replica, which cannot be known yet, and stops the primary.
+// stopBesideAHungReplica hangs the disk of one replica, which cannot be known yet, and stops the primary. The cluster needs a quorum
+// without these two, or the successor's first lease is also its last.
 func stopBesideAHungReplica(w *world, a, b, c *node) {
 	w.hangDisk(b)
 	w.stop(a)
@@ -227,6 +228,7 @@ func stopBesideAHungReplica(w *world, a, b, c *node) {
 	}
 	w.requireService(failoverLimit)
 	w.requireStalledDisk(b)
+	w.requireService(failoverLimit)
 	w.end(b, hungDisk)
 }
 

@@ -123,7 +123,7 @@ var scenarios = []struct {
 	{"search through failovers and moves", setup{shape: sixNodes, disk: aofEverysec, timeout: 2 * time.Second}, searchThroughMoves},
 	{"entry node with blocked clients is lost", setup{shape: sixNodes, disk: aofEverysec, endpoint: true, proxied: true}, loseAnEntryNode},
 	{"target of a move crashes ahead of its replica", setup{shape: sixNodes, disk: noFiles, endpoint: true, proxied: true, latency: 10 * time.Millisecond}, crashTheTargetOfAMove},
-	{"primary stops beside a hung replica", setup{shape: oneShard, disk: aofEverysec}, stopBesideAHungReplica},
+	{"primary stops beside a hung replica", setup{shape: nineNodes, disk: aofEverysec}, stopBesideAHungReplica},
 	{"entry node cannot save the slot map", setup{shape: sixNodes, disk: noFiles, endpoint: true}, failOverBesideAHungEntryNode},
 	{"disk hangs under appendfsync always", setup{shape: sixNodes, disk: aofAlways, endpoint: true}, hangAPrimaryThatSyncsEachWrite},
 	{"all stop with snapshots", setup{shape: sixNodes, disk: snapshots}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
