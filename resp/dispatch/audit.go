@@ -357,7 +357,7 @@ func (e *Entry) Audit(cmd *command.Command, argv [][]byte) (answered func(reply 
 
 func (c *client) auditQueue() (answered func(reply []byte)) {
 	a, queue := c.audit, c.sess.Queue()
-	in := command.Selection{DB: c.sess.DB(), Databases: c.d.store.Databases()}
+	in := c.d.selection(c.sess.DB())
 	var results []*auditResult // by position in the queue
 	for i, queued := range queue {
 		cmd := queued.Cmd.(*command.Command)
