@@ -128,7 +128,7 @@ func (c *cluster) check(err error) {
 // write show that the remaining nodes have a quorum.
 func (c *cluster) outliveLeases() { time.Sleep(c.nodeTimeout * 5 / 4) }
 
-// awaitSettled waits until the voters match the roles. Only tests of simultaneous failures need it.
+// awaitSettled waits until the voters match the roles. Only tests that crash several nodes need it.
 func (c *cluster) awaitSettled() {
 	c.T.Helper()
 	c.AwaitAll("has settled on protocol 2", func(n *proc.Node) bool {

@@ -78,6 +78,7 @@ func TestPrimariesCrashInTurn(t *testing.T) {
 		c.Await("the replaced primary shows as master,fail", func() bool {
 			return slices.Equal(replicas[0].View(p).Flags, []string{"master", "fail"})
 		})
+		c.awaitSettled() // the successor serves a few disk syncs before it has a primary's votes
 	}
 	c.outliveLeases()
 	c.requireServing()
