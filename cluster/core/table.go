@@ -67,11 +67,7 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 		m.refute(row)
 		return
 	}
-	if row.ID.IsZero() {
-		return
-	}
-	if m.rules.keepsOut(&m.members, row.ID) {
-		m.news.add(news{ban: row.ID}, false) // the sender has missed the ban, and would reintroduce the node after its end
+	if row.ID.IsZero() || m.rules.keepsOut(&m.members, row.ID) {
 		return
 	}
 	p := m.members.find(row.ID)

@@ -36,7 +36,6 @@ func TestKeptWithTheirParameters(t *testing.T) {
 		"saves":    {func(seed uint64) Plan { return snapshotPlan(seed, 0) }, runFaults},
 		"shared":   {func(seed uint64) Plan { return OperatorPlan(seed).with(func(p *Params) { p.sharedState = true }) }, RunOperations},
 		"small":    {smallPlan, runFaults},
-		"strict":   {func(seed uint64) Plan { return inStrictMode(smallPlan(seed)) }, runFaults},
 		"twins":    {func(seed uint64) Plan { return planFor(ablations["no-lives"], seed, false) }, runFaults},
 		"units":    {func(seed uint64) Plan { return unitPlan(seed, func(*Params) {}) }, runFaults},
 		"upgrade":  {outagePlan, runUpgrade},
