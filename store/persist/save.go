@@ -378,7 +378,7 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 	default:
 		p.job = j
 	}
-	patience := stallTimeout(p.abandoned)
+	abandoned := p.abandoned
 	p.mu.Unlock()
 	if refused != nil {
 		cancel(nil)
@@ -386,6 +386,7 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 	}
 
 	st := p.o.Settings()
+	patience := stallTimeout(abandoned, st.SavePoints)
 	info := rdb.Info{CreatedUnix: j.started.Unix()}
 	if p.o.UsedMemory != nil {
 		info.UsedMemory = p.o.UsedMemory()

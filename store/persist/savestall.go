@@ -16,8 +16,12 @@ const (
 	maxStallDoublings = 6
 )
 
-// stallTimeout is how long writes wait for the disk after the given number of abandoned saves.
-func stallTimeout(abandoned int64) time.Duration {
+// stallTimeout is how long writes wait for the disk after the given number of abandoned saves. Without save points there is no
+// further attempt, so the first one waits longest.
+func stallTimeout(abandoned int64, points []SavePoint) time.Duration {
+	if len(points) == 0 {
+		return maxStallTimeout
+	}
 	return min(firstStallTimeout<<min(abandoned, maxStallDoublings), maxStallTimeout)
 }
 

@@ -102,3 +102,20 @@ func TestSaveFinishesOnASlowDiskWhileWritesWait(t *testing.T) {
 		assert.True(t, b.saver.Info().LastBgsaveOK)
 	})
 }
+
+func TestSaveWithoutSavePointsOutlastsAPauseOfTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newStallBench(t)
+		b.settings.SavePoints = nil
+		_, err := b.saver.Background(false)
+		require.NoError(t, err)
+		resumed := make(chan struct{})
+		time.AfterFunc(3*firstStallTimeout, func() {
+			defer close(resumed)
+			b.finishSave(time.Millisecond)
+		})
+		b.overwrite()
+		<-resumed
+		assert.True(t, b.saver.Info().LastBgsaveOK)
+	})
+}
