@@ -60,6 +60,7 @@ type departure struct {
 	began   Mono
 	until   Mono
 	awaited bus.NodeID // the last replica that was logged as catching up
+	asked   bool       // a replica has asked for the handover
 }
 
 // offer is a primary's invitation to a replica to ask for a handover.
@@ -157,9 +158,13 @@ func (ds *departures) repliesWaitForMe() bool {
 }
 
 // handShard reports whether a handover is running or may still begin. The time in which a replica catches up, at most
-// Admin.CatchUp, does not count against the handover's own limit.
+// Admin.CatchUp, does not count against the handover's own limit. Nor does the save that precedes the first request.
 func (ds *departures) handShard(d *departure) bool {
 	if ds.leader.inHandover() {
+		if !d.asked {
+			d.asked = true
+			d.until = ds.now + handoverWindow
+		}
 		return true
 	}
 	offered, rec := ds.offerHandover(), ds.chosen.myRec()

@@ -74,6 +74,17 @@ func TestStoppingPrimaryWaitsForAReplicaThatCatchesUp(t *testing.T) {
 	}
 }
 
+func TestStoppingPrimaryWaitsForTheElectionAfterItsReplicasSave(t *testing.T) {
+	n := newNet(t, 6, 15*Second)
+	n.create(3, 1)
+	n.run(Second)
+	primary, replica := n.nodes[0], n.nodes[3]
+	replica.sync = 1500 * Millisecond
+	primary.leave()
+	require.NotContains(t, strings.Join(n.events, "\n"), "given up")
+	require.True(t, replica.serves())
+}
+
 func TestStoppingPrimaryExplainsWhyItKeepsItsShard(t *testing.T) {
 	for why, c := range map[string]struct {
 		prepare func(replica *tnode)
