@@ -84,11 +84,17 @@ func (r *Reader) numberAhead(beyond int64) neighbour {
 	return r.numberBeyond(beyond, r.query.Reverse)
 }
 
-// numberBeyond returns the nearest number before or after a time that the filter of values selects. It may be outside the query's times.
+// numberBeyond returns the nearest number before or after a time that the filter of values selects. Outside the query's times, it looks
+// only at the first number, so that a short range does not decode a long series.
 func (r *Reader) numberBeyond(time int64, before bool) neighbour {
+	q := r.query
 	for x := range r.Series.beyond(time, before) {
-		if !math.IsNaN(x.Value) && !r.query.rejectsValue(x.Value) {
+		switch {
+		case math.IsNaN(x.Value):
+		case !q.rejectsValue(x.Value):
 			return neighbour{x, true}
+		case x.Time < q.From || x.Time > q.To:
+			return neighbour{}
 		}
 	}
 	return neighbour{}

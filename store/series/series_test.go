@@ -188,7 +188,15 @@ func TestFilteredSamplesHaveNoWeight(t *testing.T) {
 			q.ByValue = true
 			q.MinValue, q.MaxValue = 0, 10
 			selected := maps.Clone(m)
-			maps.DeleteFunc(selected, func(_ int64, v float64) bool { return v < 0 || v > 10 })
+			earliest, latest := int64(math.MinInt64), int64(math.MaxInt64) // the nearest numbers outside the range
+			for time, v := range m {
+				if !math.IsNaN(v) && time < q.From {
+					earliest = max(earliest, time)
+				} else if !math.IsNaN(v) && time > q.To {
+					latest = min(latest, time)
+				}
+			}
+			maps.DeleteFunc(selected, func(time int64, v float64) bool { return v < 0 || v > 10 || time < earliest || time > latest })
 			want := selected.buckets(TimeWeighted, q.Buckets, q.From, q.To)
 			if q.Reverse {
 				slices.Reverse(want)
