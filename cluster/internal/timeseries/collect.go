@@ -260,15 +260,16 @@ func (c *collector) collectKey(key string) error {
 	if err != nil {
 		return err
 	}
+	recordStart := len(c.result)
 	c.result = appendPart(c.result, key)
 	c.appendLabels(s.Labels, name)
 	start := len(c.result)
 	c.result = appendPart(c.result, "")
 	err = c.appendRows(s, latest, hasLatest)
-	if c.groups != nil && err == nil {
-		err = c.fold(name, start+lengthBytes)
-	}
 	c.endPart(start)
+	if c.groups != nil && err == nil {
+		err = c.fold(name, recordStart, start+lengthBytes)
+	}
 	return err
 }
 

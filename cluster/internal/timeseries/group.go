@@ -49,44 +49,90 @@ func (q *Query) order(a, b int64) int {
 // group is what a collector keeps of the series with one value of the label.
 type group struct {
 	cells []cell // in the order of the query
-	// unfolded are the bounds, in the collector's result, of the last rows that were not folded.
-	unfolded [2]int
+	// waiting is the record of the last series that was not folded, whose rows begin at waitingRows. It joins the result later, because
+	// the next series may share its times.
+	waiting     []byte
+	waitingRows int
 }
 
 // groupBytes is the memory of a group and of its entry in the collector's map.
 const groupBytes = int64(unsafe.Sizeof(group{})) + 32
 
-// fold moves the last rows of the result, from start, to the cells of their group if that saves memory.
-func (c *collector) fold(name string, start int) error {
+// maxMovesPerRow bounds the cells that move when a series adds its times.
+const maxMovesPerRow = 8
+
+// fold moves the rows of the result's last record to the cells of their group if that saves memory. The record begins at start, and
+// its rows at rowsStart.
+func (c *collector) fold(name string, start, rowsStart int) error {
 	g := c.groups[name]
+	var before int64
 	if g == nil {
 		g = new(group)
 		c.groups[name] = g
-		if err := c.Reserve(groupBytes + int64(len(name))); err != nil {
-			return err
-		}
+	} else {
+		before = g.bytes(name)
 	}
-	rows := c.result[start:]
-	count := len(rows) / series.RawSampleBytes
+	rows := c.result[rowsStart:]
+	switch {
+	case c.foldIfSmaller(g, rows):
+		c.dropRows(rowsStart)
+	case c.resemblesWaiting(g, rows):
+		c.addRows(g, rows, c.missingTimes(g.cells, rows))
+		c.dropRows(rowsStart)
+		if c.foldIfSmaller(g, g.waiting[g.waitingRows:]) {
+			c.result = append(c.result, g.waiting[:g.waitingRows]...)
+			c.dropRows(len(c.result))
+			g.waiting, g.waitingRows = nil, 0
+		}
+	default:
+		record := slices.Clone(c.result[start:])
+		c.result = append(c.result[:start], g.waiting...)
+		g.waiting, g.waitingRows = record, rowsStart-start
+	}
+	return c.Reserve(g.bytes(name) - before)
+}
+
+func (g *group) bytes(name string) int64 {
+	return groupBytes + int64(len(name)+cap(g.cells)*cellBytes+cap(g.waiting))
+}
+
+// dropRows removes the rows of the result's last record.
+func (c *collector) dropRows(rowsStart int) {
+	c.result = c.result[:rowsStart]
+	c.endPart(rowsStart - lengthBytes)
+}
+
+// mayInsert reports whether a series has enough rows to pay for moving the cells.
+func (g *group) mayInsert(rows []byte) bool {
+	return len(g.cells) <= maxMovesPerRow*len(rows)/series.RawSampleBytes
+}
+
+// foldIfSmaller adds rows to the cells, unless the new cells would take more memory than the rows.
+func (c *collector) foldIfSmaller(g *group, rows []byte) bool {
 	if sameTimes(g.cells, rows) {
 		for i := range g.cells {
 			g.cells[i].Add(c.reducer, series.RawSample(rows[i*series.RawSampleBytes:]).Value)
 		}
-		c.result = c.result[:start]
-		return nil
+		return true
 	}
-	added := c.missingTimes(g.cells, rows)
-	if 2*added > count && 2*c.sharedTimes(c.result[g.unfolded[0]:g.unfolded[1]], rows) < count {
-		g.unfolded = [2]int{start, len(c.result)}
-		return nil
+	missing := c.missingTimes(g.cells, rows)
+	if missing*cellBytes > len(rows) || missing > 0 && !g.mayInsert(rows) {
+		return false
 	}
-	if added > 0 {
-		before := cap(g.cells)
-		g.cells = c.insertTimes(g.cells, rows, added)
+	c.addRows(g, rows, missing)
+	return true
+}
+
+// resemblesWaiting reports whether the waiting series has at least half of the times of rows, so that further series are likely to.
+func (c *collector) resemblesWaiting(g *group, rows []byte) bool {
+	return g.mayInsert(rows) && 2*c.sharedTimes(g.waiting[g.waitingRows:], rows) >= len(rows)/series.RawSampleBytes
+}
+
+// addRows adds rows, of which the given number have no cell yet.
+func (c *collector) addRows(g *group, rows []byte, missing int) {
+	if missing > 0 {
+		g.cells = c.insertTimes(g.cells, rows, missing)
 		c.work += len(g.cells)
-		if err := c.Reserve(int64((cap(g.cells) - before) * cellBytes)); err != nil {
-			return err
-		}
 	}
 	for at := 0; len(rows) > 0; rows = rows[series.RawSampleBytes:] {
 		x := series.RawSample(rows)
@@ -94,8 +140,6 @@ func (c *collector) fold(name string, start int) error {
 		g.cells[at].Add(c.reducer, x.Value)
 		at++
 	}
-	c.result = c.result[:start]
-	return nil
 }
 
 // sameTimes reports whether there is exactly one row for each cell, as with the buckets of a fleet.
@@ -175,9 +219,10 @@ func (q *Query) insertTimes(cells []cell, rows []byte, missing int) []cell {
 	return cells
 }
 
-// appendGroups ends the result with the records of the cells.
+// appendGroups ends the result with the waiting records and those of the cells.
 func (c *collector) appendGroups() error {
 	for name, g := range c.groups {
+		c.result = append(c.result, g.waiting...)
 		if len(g.cells) > 0 {
 			c.result = appendPart(appendPart(c.result, name), cellsLabels)
 			result := binary.LittleEndian.AppendUint32(c.result, uint32(len(g.cells)*cellBytes))
@@ -187,7 +232,7 @@ func (c *collector) appendGroups() error {
 			c.result = result
 		}
 		delete(c.groups, name)
-		if err := cmp.Or(c.Reserve(-groupBytes-int64(len(name)+cap(g.cells)*cellBytes)), c.count()); err != nil {
+		if err := cmp.Or(c.Reserve(-g.bytes(name)), c.count()); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package timeseries_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -99,6 +100,53 @@ func TestMemoryOfAGroupFollowsItsResult(t *testing.T) {
 	require.Less(t, folded, unfolded/10)
 	folded, unfolded = peaks(func(host int) int { return host })
 	require.LessOrEqual(t, folded, unfolded, "series without common times must not take more")
+}
+
+// collectGroups returns the result of one shard for the three groups of a fleet.
+func collectGroups(t *testing.T, st *store.Store, fold bool) []byte {
+	q, _ := timeseries.ParseQuery(bytes.Fields([]byte("TS.MRANGE - + FILTER a=b GROUPBY dc REDUCE sum")))
+	admit := func([]byte) (bool, error) { return true, nil }
+	result, err := q.Collect(t.Context(), timeseries.Scope{Store: st, Fold: fold, Admit: admit, Reserve: func(int64) error { return nil }})
+	require.NoError(t, err)
+	return result
+}
+
+func evenSamples(count int) (samples []series.Sample) {
+	for i := range count {
+		samples = append(samples, series.Sample{Time: int64(2 * i)})
+	}
+	return samples
+}
+
+func TestSmallGroupsTakeNoMoreThanTheirRows(t *testing.T) {
+	const recordOverhead = 100
+	for members := 1; members <= 4; members++ {
+		st := fleet(t, 3*members, func(int) []series.Sample { return evenSamples(1000) })
+		require.LessOrEqual(t, len(collectGroups(t, st, true)), len(collectGroups(t, st, false))+recordOverhead, members)
+	}
+}
+
+func TestShortSeriesDoNotMoveManyCells(t *testing.T) {
+	const long, short, rows = 30, 600, 1000
+	st := fleet(t, long+short, func(i int) []series.Sample {
+		if i < long {
+			return evenSamples(rows)
+		}
+		return append(evenSamples(9), series.Sample{Time: int64(2*i + 1)}) // one time of its own
+	})
+	// Only the short series that the shard reads before the first two long ones of their group may add a cell.
+	result, cells := collectGroups(t, st, true), 0
+	for len(result) > 0 {
+		var parts [3][]byte
+		for i := range parts {
+			size := binary.LittleEndian.Uint32(result)
+			parts[i], result = result[4:4+size], result[4+size:]
+		}
+		if string(parts[1]) == "\x00" {
+			cells += len(parts[2]) / 32
+		}
+	}
+	require.InDelta(t, 3*rows, cells, short/2)
 }
 
 func TestExcludeEmpty(t *testing.T) {
