@@ -39,6 +39,14 @@ type Advisor struct {
 	scripts   atomic.Pointer[[]script] // copied on write
 	dismissed atomic.Bool              // by KEYGROUP DISMISS
 	refused   atomic.Bool              // a second shard has been refused
+	proposed  atomic.Pointer[proposed] // the last result of allProposals
+}
+
+// proposed has the proposals for one version of the scripts and the groups. It is immutable.
+type proposed struct {
+	scripts *[]script
+	groups  *slot.Groups
+	lines   []string
 }
 
 // note records the keys of a call, of which the last is outside its slot. It returns the record that has them, and whether that is new.
@@ -86,14 +94,25 @@ func count(all []script, k kind) (n int) {
 	return n
 }
 
+// hasRoom reports whether note could keep a record of a script. It does not allocate.
+func (a *Advisor) hasRoom(name string, k kind) bool {
+	all, g := *a.scripts.Load(), a.groups()
+	replaceable := func(s script) bool { return s.kind == k && (s.name == name || s.usage.Grouped(g)) }
+	return count(all, k) < maxScripts || slices.ContainsFunc(all, replaceable)
+}
+
 // ObserveScript records a call that works because there is only one shard. The last key is outside the script's slot.
 func (a *Advisor) ObserveScript(name string, keys [][]byte, isDeclared bool) {
+	k := undeclared
 	if isDeclared {
-		a.note(name, declared, keys)
+		k = declared
+	}
+	if !a.hasRoom(name, k) {
 		return
 	}
+	s, _ := a.note(name, k, keys)
 	// The call has used two slots, so no group can have cured it. Its keys are in two groups, or one is a shard channel.
-	if s, _ := a.note(name, undeclared, keys); s.usage.Grouped(a.groups()) {
+	if k == undeclared && s.usage.Grouped(a.groups()) {
 		a.note(name, undeclared, [][]byte{nil, keys[len(keys)-1]})
 	}
 }
@@ -148,9 +167,15 @@ func (a *Advisor) proposals(scripts []script) (lines []string, without []script)
 	return slices.Compact(lines), without
 }
 
+// allProposals keeps its result, because each INFO counts the lines. The caller must not change them.
 func (a *Advisor) allProposals() []string {
-	lines, _ := a.proposals(a.open(declared, undeclared, costly))
-	return lines
+	now := proposed{scripts: a.scripts.Load(), groups: a.groups()}
+	if last := a.proposed.Load(); last != nil && last.scripts == now.scripts && last.groups == now.groups {
+		return last.lines
+	}
+	now.lines, _ = a.proposals(a.open(declared, undeclared, costly))
+	a.proposed.Store(&now)
+	return now.lines
 }
 
 // remedy says what scripts need. It ends with the commands to run, if there are any.

@@ -69,3 +69,21 @@ func TestDeclaredScriptsDoNotCrowdOutOthers(t *testing.T) {
 	require.Len(t, r.open(declared), maxScripts)
 	require.Len(t, r.open(undeclared), 1)
 }
+
+func TestFullAdvisorRepeatsNoWork(t *testing.T) {
+	r := newAdvisorRig(t)
+	for i := range maxScripts {
+		r.ObserveScript(fmt.Sprint(i), keysIn(fmt.Sprintf("%c%c:a %[1]c%[2]c:b", 'a'+i/8, 'a'+i%8)), false)
+	}
+	require.Len(t, r.allProposals(), maxScripts)
+	keys := keysIn("late:a late:b")
+	require.Less(t, testing.AllocsPerRun(10, func() {
+		r.ObserveScript("late", keys, false)
+		r.allProposals()
+	}), 2.0)
+
+	r.add("aa aa:")
+	require.NotContains(t, r.allProposals(), "aa aa:")
+	r.ObserveScript("late", keys, false)
+	require.Contains(t, r.allProposals(), "late late:")
+}
