@@ -19,7 +19,7 @@ func (c *Client) Scripts(u *Unit) (bodies [][]byte) {
 	seen := map[*script]bool{}
 	for _, s := range needed {
 		if !seen[s] {
-			seen[s], bodies = true, append(bodies, s.body)
+			seen[s], bodies = true, append(bodies, []byte(s.body))
 		}
 	}
 	return bodies

@@ -1,7 +1,6 @@
 package endpoint
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha1" //nolint:gosec // EVALSHA names scripts by SHA-1
 	"encoding/hex"
@@ -31,7 +30,7 @@ type scriptID [sha1.Size]byte
 // script is immutable, except for lastUse.
 type script struct {
 	id      scriptID
-	body    []byte
+	body    string
 	pinned  bool   // a client has sent it with SCRIPT LOAD, so the owners must not evict it
 	serial  uint64 // changes when the links must carry the script again
 	lastUse uint64 // see scriptCache.uses; guarded by scriptCache.mu
@@ -106,7 +105,8 @@ func (s *scriptCache) flush() {
 	s.pinned, s.evictable = scriptSet{}, scriptSet{}
 }
 
-// find also consults the node's own cache, which has the scripts that clients have loaded through other entry nodes.
+// find also consults the node's own cache, which has the scripts that clients have loaded through other entry nodes. The owners usually
+// have those too, so their serial number is 0, which every link counts as carried.
 func (s *scriptCache) find(name []byte) *script {
 	var id scriptID
 	if len(name) != hex.EncodedLen(len(id)) {
@@ -123,8 +123,7 @@ func (s *scriptCache) find(name []byte) *script {
 		if !cached || len(body) > maxOneScriptBytes {
 			return nil
 		}
-		s.serial++
-		found = &script{id: id, body: []byte(body), serial: s.serial}
+		found = &script{id: id, body: body}
 		s.evictable.put(found)
 	}
 	s.uses++
@@ -149,7 +148,7 @@ func (s *scriptCache) add(body []byte, pinned bool) {
 	if old := s.evictable.byID[id]; old != nil {
 		added.body = old.body
 	} else {
-		added.body = bytes.Clone(body)
+		added.body = string(body)
 	}
 	if pinned {
 		s.pinned.put(added)
@@ -197,6 +196,6 @@ func (k *link) load(r *request) {
 		if !s.pinned {
 			k.writeContext(&dispatch.LinkContext{Flags: dispatch.LinkAsNode | dispatch.LinkChained, Addr: dispatch.LinkEvictable})
 		}
-		k.write(dispatch.AppendLinkScript(nil, s.body))
+		k.write(dispatch.AppendLinkScript(nil, []byte(s.body)))
 	}
 }

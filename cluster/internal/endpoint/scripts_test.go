@@ -1,11 +1,14 @@
 package endpoint
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
@@ -27,4 +30,13 @@ func TestRequestOmitsOnlyScriptsWhoseAbsenceIsHarmless(t *testing.T) {
 		tc.r.scripts = []*script{s}
 		assert.Equal(t, tc.omits, tc.r.mayOmit(s, tc.owner), name)
 	}
+}
+
+func TestLinkDoesNotCarryAScriptThatAnotherEntryNodeHasLoaded(t *testing.T) {
+	cache := scriptCache{local: func([]byte) (string, bool) { return "return 1", true }}
+	found := cache.find([]byte(strings.Repeat("a", 40)))
+	require.NotNil(t, found)
+	k := link{peer: &peer{node: &topology.Node{FeatureLevel: bus.FeatureLevel5}}}
+	k.load(&request{scripts: []*script{found}})
+	assert.Empty(t, k.scripts)
 }
