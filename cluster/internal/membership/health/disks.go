@@ -3,8 +3,8 @@ package health
 import "slices"
 
 // DiskAdvice is the next step for a node with the finding DiskStalled.
-const DiskAdvice = "Check the volume of the node whose disk is stalled, and stop no other node meanwhile. If the disk does not recover, " +
-	"kill that node and replace it."
+const DiskAdvice = "Check the volume of the node whose disk is stalled, and stop no other node meanwhile. Kill it only if its shard has " +
+	"another copy in sync; see \"A disk is stalled\" in the manual."
 
 // diskStalled reports whether m can neither vote nor be elected, because its disk does not answer. Other members report that for a
 // node that cannot be asked, unless their own disks keep their views from changing.
