@@ -274,8 +274,13 @@ config:
   maxmemory: 8000000000
   notify-keyspace-events: ""
   save: [3600 1, 60 10000]
+  maxmemory-cache-databases: [1, 2]
+  audit-users: [alice, bob]
 `)
-	for _, line := range []string{"appendonly no", "maxmemory 8000000000", `notify-keyspace-events ""`, "save 3600 1\nsave 60 10000"} {
+	for _, line := range []string{
+		"appendonly no", "maxmemory 8000000000", `notify-keyspace-events ""`, "save 3600 1\nsave 60 10000",
+		"maxmemory-cache-databases 1 2", "audit-users alice bob",
+	} {
 		assert.Contains(t, config, "\n"+line+"\n")
 	}
 }

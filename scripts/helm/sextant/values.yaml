@@ -14,7 +14,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # a list of {name: SECRET}
 
-# Directives, in redis.conf syntax. A list writes one line per item.
+# Directives, in redis.conf syntax. A list writes one line per item, except for lists of users, proxies and cache databases.
 config:
   cluster-node-timeout: 5000
   repl-backlog-size: 64mb

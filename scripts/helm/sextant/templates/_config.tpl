@@ -49,9 +49,14 @@
 {{- fail (printf "config.%s: the chart sets this directive; see values.yaml for the matching value" $name) -}}
 {{- end -}}
 {{- end -}}
+{{- /* A second line of these would replace the first. */ -}}
+{{- $oneLine := list "audit-users" "cluster-endpoint-parallel-users" "cluster-endpoint-trusted-proxies" "maxmemory-cache-databases" -}}
 include /etc/sextant/formation.conf
 {{- range $directives := list $fixed $defaults .Values.config }}
 {{- range $name, $value := $directives }}
+{{- if and (kindIs "slice" $value) (has (lower $name) $oneLine) }}
+{{- $value = join " " $value }}
+{{- end }}
 {{- range kindIs "slice" $value | ternary $value (list $value) }}
 {{ $name }} {{ include "sextant.directiveValue" . }}
 {{- end }}
