@@ -146,7 +146,7 @@ func (l *leader) awaitsMembers(rec *bus.Rec) bool {
 // It cannot act on any change of the cluster until the save ends. It yields only if an in-sync replica and a quorum
 // have working disks.
 func (l *leader) yieldsToWorkingDisk(rec *bus.Rec) bool {
-	if !l.rules.saveHangs(l.out.saves.lag(l.now), l.t()) {
+	if !l.rules.saveHangs(l.out.saves.lag(l.now), l.t(), l.me.leaving()) {
 		return false
 	}
 	works := func(id bus.NodeID) bool {

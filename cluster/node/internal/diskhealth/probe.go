@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/store/disk"
 )
 
-// prober overwrites and syncs one block of a file that has no name. That changes no metadata, and leaves nothing in the directory.
+// prober overwrites and syncs one block of a file that has no name. That allocates no block, and leaves nothing in the directory.
 type prober struct {
 	dir   string
 	file  *os.File // nil before the first probe, and after an error
