@@ -520,12 +520,13 @@ func (e *Evictor) Best() (db int, key []byte, ok bool) {
 	return c.db, e.best, true
 }
 
-// Evict deletes key, if it is still there and the scope in force allows it: since it was sampled, it may have lost its
-// expiry, or its database may have become protected. A large value counts in UsedBytes until Reclaim has freed it, so the caller should
+// Evict deletes key, if it is still there and the scope in force does not exempt it: since it was sampled, it may have lost its
+// expiry, or its database may have become protected. Under NoEviction, Sample offers no key, but the caller may choose one.
+// A large value counts in UsedBytes until Reclaim has freed it, so the caller should
 // reclaim before it evicts again.
 func (t *Txn) Evict(key []byte) bool {
 	var p place
-	if t.s.Hidden(t.s.Slot(key)) || !t.locate(&p, key) || !t.s.EvictionScope().Allows(t.db, entryFlags(p.b)&flagExpire != 0) {
+	if t.s.Hidden(t.s.Slot(key)) || !t.locate(&p, key) || t.s.EvictionScope().exempts(t.db, entryFlags(p.b)&flagExpire != 0) {
 		return false
 	}
 	if t.s.evictionNow().policy == AllKeysAdaptive {

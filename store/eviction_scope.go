@@ -56,7 +56,12 @@ func (e EvictionScope) protects(db int) bool { return !e.Caches.Empty() && !e.Ca
 
 // Allows reports whether a key of database db may be evicted. expires says whether the key has an expiry time.
 func (e EvictionScope) Allows(db int, expires bool) bool {
-	return e.Policy != NoEviction && !e.protects(db) && (expires || !e.Policy.volatile())
+	return e.Policy != NoEviction && !e.exempts(db, expires)
+}
+
+// exempts reports whether the list or a volatile policy keeps a key from eviction.
+func (e EvictionScope) exempts(db int, expires bool) bool {
+	return e.protects(db) || !expires && e.Policy.volatile()
 }
 
 // AllKeys reports whether every key may be evicted, so that eviction can make any room.

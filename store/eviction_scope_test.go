@@ -51,20 +51,34 @@ func TestEvictionEmptiesOnlyTheCacheDatabases(t *testing.T) {
 }
 
 func TestCandidateIsNotEvictedOnceItIsProtected(t *testing.T) {
-	for name, scope := range map[string]store.EvictionScope{"another list": onlyCache(store.AllKeysLRU, 0), "no list": {}} {
-		s := open(t)
-		s.SetEvictionScope(onlyCache(store.AllKeysLRU, 1), 10, 1)
-		fillDatabase(s, 1, "k", 1, 10)
-		all(s, t0, func(x *store.Txn) {
-			var e store.Evictor
-			e.Sample(x, 5)
-			s.SetEvictionScope(scope, 10, 1)
-			db, key, ok := e.Best()
-			require.True(t, ok, name)
-			x.SelectDB(db)
-			require.False(t, x.Evict(key), name)
-		})
-	}
+	s := open(t)
+	s.SetEvictionScope(onlyCache(store.AllKeysLRU, 1), 10, 1)
+	fillDatabase(s, 1, "k", 1, 10)
+	all(s, t0, func(x *store.Txn) {
+		var e store.Evictor
+		e.Sample(x, 5)
+		s.SetEvictionScope(onlyCache(store.AllKeysLRU, 0), 10, 1)
+		db, key, ok := e.Best()
+		require.True(t, ok)
+		x.SelectDB(db)
+		require.False(t, x.Evict(key))
+	})
+}
+
+func TestWithoutAPolicyOnlyTheCallerChoosesKeys(t *testing.T) {
+	s := open(t)
+	s.SetEvictionScope(onlyCache(store.AllKeysLRU, 1), 10, 1)
+	fillDatabase(s, 1, "k", 1, 10)
+	all(s, t0, func(x *store.Txn) {
+		var e store.Evictor
+		e.Sample(x, 5)
+		s.SetEvictionScope(store.EvictionScope{}, 10, 1)
+		e.Sample(x, 5)
+		_, _, ok := e.Best()
+		require.False(t, ok)
+		x.SetString([]byte("chosen"), nil, store.NoExpire)
+		require.True(t, x.Evict([]byte("chosen")))
+	})
 }
 
 func TestCacheBytesCountsRareLargeValues(t *testing.T) {

@@ -26,7 +26,6 @@ func newStore(t *testing.T) *store.Store {
 	s, err := store.New(store.Options{PoolObjects: true, Databases: 4, Stripes: 64, HashSeed: [2]uint64{1, 2}, RandSeed: 3})
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
-	s.SetEviction(store.AllKeysRandom, 10, 1)
 	return s
 }
 
