@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"sort"
 	"unsafe"
 
 	"github.com/sextantdb/sextant/store/series"
@@ -160,8 +161,8 @@ func (q *Query) seek(cells []cell, from int, time int64) (at int, found bool) {
 	if from < len(cells) && cells[from].time == time {
 		return from, true
 	}
-	at, found = slices.BinarySearchFunc(cells[from:], time, func(x cell, time int64) int { return q.order(x.time, time) })
-	return from + at, found
+	at = from + sort.Search(len(cells)-from, func(i int) bool { return q.order(cells[from+i].time, time) >= 0 })
+	return at, at < len(cells) && cells[at].time == time
 }
 
 // missingTimes counts the rows that have no cell.
