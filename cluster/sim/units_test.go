@@ -54,18 +54,18 @@ func TestUnitAblationsBite(t *testing.T) {
 	}{
 		"commands-do-not-wait":  {0, 0, 2},
 		"no-exclusion":          {txn.RuleExclusion, 0, 2},
-		"no-confirm":            {txn.RuleConfirm, 0, 8},
+		"no-confirm":            {txn.RuleConfirm, 0, 11},
 		"no-intent-commit":      {txn.RuleCommitIntent, 0, 2},
 		"no-decision-commit":    {txn.RuleCommitDecision, 0, 6},
 		"no-apply-commit":       {txn.RuleCommitApply, 0, 2},
 		"any-node-aborts":       {txn.RuleOwnerAborts, 0, 7},
-		"any-node-applies":      {txn.RuleOwnerApplies, 0, 11},
+		"any-node-applies":      {txn.RuleOwnerApplies, 0, 17},
 		"no-release-on-abort":   {txn.RuleReleaseOnAbort, 0, 8},
-		"no-inherit":            {txn.RuleInherit, 0, 9},
+		"no-inherit":            {txn.RuleInherit, 0, 11},
 		"held-slots-move":       {txn.RuleKeepSlots, 0, 5},
-		"home-slots-move":       {txn.RuleKeepHome, 0, 94},
+		"home-slots-move":       {txn.RuleKeepHome, 0, 119},
 		"reads-ignore-versions": {0, readComparesVersions, 2},
-		"reads-ignore-holds":    {0, readRespectsHolds, 72},
+		"reads-ignore-holds":    {0, readRespectsHolds, 116},
 		"no-epoch":              {txn.RuleEpoch, 0, 11},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -68,6 +69,7 @@ func startWriter(t *testing.T, endpoints []string, o client.Options) *writer {
 				w.acked = append(w.acked, y, z)
 				w.count.Add(1)
 			}
+			time.Sleep(10 * time.Millisecond) // each round is a TLS handshake, which would otherwise take a whole CPU
 		}
 	})
 	return w
