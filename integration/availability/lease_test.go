@@ -16,6 +16,20 @@ import (
 	"github.com/sextantdb/sextant/resp/client"
 )
 
+func TestReplacementJoinsBesideAStalledReplica(t *testing.T) {
+	t.Parallel()
+	proc.RequireStrace(t)
+	c, primaries, replicas := sixNodes(t, shortTimeout)
+	c.awaitSettled()
+	defer proc.SlowDisks(proc.Forever, replicas[0])()
+	c.Stop(replicas[1]) // the stalled node must save this change before it can list a new member
+	entry := primaries[2]
+	entry.Await("reports the stalled disk", func() bool { return entry.ClusterInfo("cluster_stalled_disks") == replicas[0].ID })
+	n := c.newNode().Start()
+	c.Tool("add-node", n.Addr(), entry.Addr(), "--replica-of", primaries[0].ID, "--yes")
+	require.True(t, n.Replicates(primaries[0]))
+}
+
 func TestPrimariesServeWhileTheVotersDisksAreSlow(t *testing.T) {
 	t.Parallel()
 	proc.RequireStrace(t)

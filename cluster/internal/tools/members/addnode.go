@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/health"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
@@ -40,7 +41,10 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 				"%s is still the address of node %s", newAddr, n.ID)
 		}
 	}
-	rs := append([]*session.Remote{newcomer, c.Entry}, c.Live(session.Myself(c.Nodes).ID, earlier.ID)...)
+	// A member with a stalled disk lists the new node only once it has saved it.
+	info, _ := c.Entry.Info(ctx, "CLUSTER", "INFO")
+	skipped := append(health.ParseReport(info).StalledDisks, session.Myself(c.Nodes).ID, earlier.ID)
+	rs := append([]*session.Remote{newcomer, c.Entry}, c.Live(skipped...)...)
 	facts, reach := survey(ctx, s, rs)
 	for i := range facts {
 		facts[i].Member = i > 0 || resumes
