@@ -256,6 +256,13 @@ func TestHealthCheckIsNoError(t *testing.T) {
 	})
 }
 
+func TestSilentVisitOfTheTLSClientPortIsNoError(t *testing.T) {
+	b := newProxyBench(t, true, "", func(o *Options) { o.TLSPort, o.EndpointTLSPort = -1, 0 })
+	require.NoError(t, dial(t, b.Server).Close())
+	eventually(t, "closed", func() bool { return b.Stats.Accepted.Load() == 1 && b.open.Load() == 0 })
+	require.Empty(t, b.failures)
+}
+
 func TestHealthCheckMayResetAHandshake(t *testing.T) {
 	b := newProxyBench(t, true, "127.0.0.0/8", nil)
 	c := dial(t, b.Server)

@@ -39,6 +39,9 @@ func (s *Server) secure(nc net.Conn, peer, listener string, endpoint bool) {
 		if err == nil {
 			err = tc.Handshake()
 		}
+		if peerLeft(err) && !g.heard {
+			err = errNoHandshake
+		}
 		if !ok {
 			if err == nil {
 				_, _ = tc.Write(s.rejection())
@@ -70,11 +73,14 @@ type greeted struct {
 	computing chan struct{}
 	left      time.Duration
 	unread    []byte // the start of the handshake, which readHeader has received
+	heard     bool   // the peer has sent something
 }
 
 func (g *greeted) Read(p []byte) (int, error) {
 	if len(g.unread) == 0 {
-		return g.wait(g.Conn.Read, p)
+		n, err := g.wait(g.Conn.Read, p)
+		g.heard = g.heard || n > 0
+		return n, err
 	}
 	n := copy(p, g.unread)
 	g.unread = g.unread[n:]
