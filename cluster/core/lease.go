@@ -144,9 +144,12 @@ func (l *leader) awaitsMembers(rec *bus.Rec) bool {
 
 // yieldsToWorkingDisk reports whether this primary should let its lease expire because a save of its state file hangs.
 // It cannot act on any change of the cluster until the save ends. It yields only if an in-sync replica and a quorum
-// have working disks.
+// have working disks. A stopping primary yields early only to a replica that keeps up.
 func (l *leader) yieldsToWorkingDisk(rec *bus.Rec) bool {
-	if !l.rules.saveHangs(l.out.saves.lag(l.now), l.t(), l.me.leaving()) {
+	age := l.out.saves.lag(l.now)
+	hung := l.rules.saveHangs(age, l.t())
+	holdsUpStop := l.me.leaving() && l.rules.saveHoldsUpStop(age, l.t())
+	if !hung && !holdsUpStop {
 		return false
 	}
 	works := func(id bus.NodeID) bool {
@@ -154,7 +157,8 @@ func (l *leader) yieldsToWorkingDisk(rec *bus.Rec) bool {
 	}
 	return l.chosen.quorumOf(works) && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
 		q := l.members.find(x.ID)
-		return works(x.ID) && l.members.incarnationOf(q) == x && l.copies.mayStand(q, rec) && q.stat.Flags&(bus.StatSynced|bus.StatStale) == bus.StatSynced
+		eligible := works(x.ID) && l.members.incarnationOf(q) == x && l.copies.mayStand(q, rec) && q.stat.Flags&(bus.StatSynced|bus.StatStale) == bus.StatSynced
+		return eligible && (hung || l.keepsUp(q))
 	})
 }
 

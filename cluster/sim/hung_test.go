@@ -132,15 +132,20 @@ func TestHandoverAvoidsAReplicaWithAHungDisk(t *testing.T) {
 }
 
 func TestStoppingPrimaryWithAHungDiskIsReplaced(t *testing.T) {
-	eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.persistence = memoryOnly }, func(t *testing.T, o operator) {
-		w := o.w
-		primary, replica := w.procs[0], w.procs[3]
-		primary.hangDisk(core.Never)
-		primary.disk.hang.blocksWrites = true
-		primary.admin(core.Admin{Kind: core.AdminLeave, Handover: true, CatchUp: 2 * w.p.T})
-		require.True(t, w.until(2*w.p.T, replica.serves), w.dump())
-		primary.exit(false)
-	})
+	for _, behindFor := range []core.Mono{0, 15 * core.Second} {
+		t.Run(fmt.Sprintf("replica behind for %d s", behindFor/core.Second), func(t *testing.T) {
+			eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.persistence = memoryOnly }, func(t *testing.T, o operator) {
+				w := o.w
+				primary, replica := w.procs[0], w.procs[3]
+				primary.hangDisk(core.Never)
+				primary.disk.hang.blocksWrites = true
+				w.net.stall[primary.i][replica.i] = w.now + behindFor
+				primary.admin(core.Admin{Kind: core.AdminLeave, Handover: true, CatchUp: 2 * w.p.T})
+				require.True(t, w.until(behindFor+2*w.p.T, replica.serves), w.dump())
+				primary.exit(false)
+			})
+		})
+	}
 }
 
 func TestFailoverCommandOnAHungReplicaPausesNoWrite(t *testing.T) {
