@@ -265,7 +265,12 @@ func (q *Query) newReduction(members, folded []*record) *reduction {
 		}
 	}
 	// The order of additions must not depend on which shard has answered first.
-	slices.SortFunc(r.samples, func(a, b series.Sample) int { return cmp.Or(q.order(a.Time, b.Time), cmp.Compare(a.Value, b.Value)) })
+	slices.SortFunc(r.samples, func(a, b series.Sample) int {
+		if a.Time != b.Time {
+			return q.order(a.Time, b.Time)
+		}
+		return cmp.Compare(a.Value, b.Value)
+	})
 	slices.SortFunc(r.cells, func(a, b cell) int { return cmp.Or(q.order(a.time, b.time), slices.Compare(a.State[:], b.State[:])) })
 	return r
 }
