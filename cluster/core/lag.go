@@ -41,7 +41,9 @@ func (l *leader) sampleLag() {
 }
 
 // keepsUp reports whether a member of the in-sync set has every acknowledged write, apart from those of the last two windows.
-func (l *leader) keepsUp(q *peer) bool { return l.cfg.Strict || q.stat.Offset >= l.inSync.joinLag.target }
+func (l *leader) keepsUp(q *peer) bool {
+	return l.cfg.Strict || q.stat.Offset >= l.inSync.joinLag.target
+}
 
 // tooFarToJoin reports whether a replica must catch up first. A successor need not, because a handover pauses writes for it.
 func (l *leader) tooFarToJoin(q *peer) bool {
