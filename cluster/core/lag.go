@@ -40,9 +40,11 @@ func (l *leader) sampleLag() {
 	l.inSync.validLag.sample(own, l.now, l.cfg.MaxDataAge)
 }
 
-// keepsUp reports whether a member of the in-sync set has every acknowledged write, apart from those of the last two windows.
+// keepsUp reports whether a member of the in-sync set will have every acknowledged write when it is elected. In async mode, a lag shows
+// up to two windows late. The election of a lagging replica takes about T, which must leave the primary time to renew its lease.
 func (l *leader) keepsUp(q *peer) bool {
-	return l.cfg.Strict || q.stat.Offset >= l.inSync.joinLag.target
+	noticesInTime := l.t() >= 4*asyncJoinLag
+	return l.cfg.Strict || noticesInTime && q.stat.Offset >= l.inSync.joinLag.target
 }
 
 // tooFarToJoin reports whether a replica must catch up first. A successor need not, because a handover pauses writes for it.

@@ -132,16 +132,23 @@ func TestHandoverAvoidsAReplicaWithAHungDisk(t *testing.T) {
 }
 
 func TestStoppingPrimaryWithAHungDiskIsReplaced(t *testing.T) {
-	for _, behindFor := range []core.Mono{0, 15 * core.Second} {
-		t.Run(fmt.Sprintf("replica behind for %d s", behindFor/core.Second), func(t *testing.T) {
-			eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.persistence = memoryOnly }, func(t *testing.T, o operator) {
+	const s = core.Second
+	for name, tc := range map[string]struct{ timeout, stallAt, stallFor, within core.Mono }{
+		"replica keeps up":       {15 * s, 0, 0, 30 * s},
+		"replica is behind":      {15 * s, 0, 40 * s, 70 * s},
+		"stall as a lease ends":  {15 * s, 15 * s, 25 * s, 70 * s},
+		"short timeout, a stall": {2 * s, 19 * s / 10, 6 * s, 16 * s},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cache := func(p *Params) { p.persistence, p.T = memoryOnly, tc.timeout }
+			eachMode(t, Plan{Primaries: 3, Replicas: 1}, cache, func(t *testing.T, o operator) {
 				w := o.w
 				primary, replica := w.procs[0], w.procs[3]
 				primary.hangDisk(core.Never)
 				primary.disk.hang.blocksWrites = true
-				w.net.stall[primary.i][replica.i] = w.now + behindFor
-				primary.admin(core.Admin{Kind: core.AdminLeave, Handover: true, CatchUp: 2 * w.p.T})
-				require.True(t, w.until(behindFor+2*w.p.T, replica.serves), w.dump())
+				w.at(tc.stallAt, func() { w.net.stall[primary.i][replica.i] = w.now + tc.stallFor })
+				primary.admin(core.Admin{Kind: core.AdminLeave, Handover: true, CatchUp: 10 * s})
+				require.True(t, w.until(tc.within, replica.serves), w.dump())
 				primary.exit(false)
 			})
 		})
