@@ -146,9 +146,7 @@ func (l *leader) awaitsMembers(rec *bus.Rec) bool {
 // It cannot act on any change of the cluster until the save ends. It yields only if an in-sync replica and a quorum
 // have working disks. A stopping primary yields early only to a replica that keeps up.
 func (l *leader) yieldsToWorkingDisk(rec *bus.Rec) bool {
-	age := l.out.saves.lag(l.now)
-	hung := l.rules.saveHangs(age, l.t())
-	holdsUpStop := l.me.leaving() && l.rules.saveHoldsUpStop(age, l.t())
+	hung, holdsUpStop := l.rules.saveHangs(l.out.saves.lag(l.now), l.t(), l.me.leaving())
 	if !hung && !holdsUpStop {
 		return false
 	}

@@ -212,14 +212,13 @@ func (r rules) renewalFutile(expired, reachesQuorum bool) bool {
 // hungSave is the number of node timeouts after which a pending save counts as hung.
 const hungSave = 5
 
-// saveHangs: a primary whose oldest pending save is this old makes way for a replica.
-func (r rules) saveHangs(age, timeout Mono) bool {
-	return age >= hungSave*timeout && !r.omits(RuleHungDisk)
-}
-
-// saveHoldsUpStop: a stopping primary does so much sooner, because the save holds back its handover, and it is about to stop serving.
-func (r rules) saveHoldsUpStop(age, timeout Mono) bool {
-	return age >= timeout/4 && !r.omits(RuleHungDisk)
+// saveHangs: a primary whose oldest pending save is this old makes way for a replica. A stopping primary may do so much sooner,
+// because the save holds back its handover, and it is about to stop serving.
+func (r rules) saveHangs(age, timeout Mono, stopping bool) (hung, holdsUpStop bool) {
+	if r.omits(RuleHungDisk) {
+		return false, false
+	}
+	return age >= hungSave*timeout, stopping && age >= timeout/4
 }
 
 // overtakesSaves: renewals and heartbeats do not wait for pending saves.
