@@ -43,6 +43,7 @@ cd "$(dirname "$0")/.."
 . scripts/lib.sh
 untagged_flags=$GOFLAGS
 GOFLAGS+=" -tags=integration,memory"
+[ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
 
 whole() { env -u SEXTANT_SOAK GOFLAGS="$untagged_flags" scripts/test.sh --whole integration memory; }
 
@@ -54,7 +55,7 @@ fi
 # Runs the simulator's seeded tests whose name matches $3 for the duration $1, from seed $2.
 sweep() {
   local dir=${SOAK_DIR:-$(mktemp -d /tmp/sextant-soak.XXXXXX)}
-  mkdir -p "$dir" && dir=$(cd "$dir" && pwd) || return
+  dir=$(cd "$dir" && pwd) || return
   echo "sweeping from seed $2 for $1; failures go to $dir"
   nice -n 19 go test ./cluster/sim -count=1 -v -timeout 0 -run '^TestSweep$' -sweep.duration="$1" -sim.seed="$2" -sweep.tests="$3" -sweep.dir="$dir"
 }
@@ -125,7 +126,6 @@ system() {
   local tests=.
   [ "$1" != 1 ] || tests=TestRandomRounds
   debian_tool strace strace && debian_tool iproute2 ip && debian_tool nftables nft || return
-  [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
   SEXTANT_SOAK=1 go test ./integration/system -count=1 -v -timeout 0 -run $tests -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -system.seeds="$1" -system.seed="$2"
 }
 
@@ -185,7 +185,6 @@ fi
 stress() (
   raced=$(($1 / 10)) failed=0
   [ "$3" != race ] || raced=$1
-  [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
   seeds() { go test ./integration/stress -count=1 -v -timeout 0 -run '^TestEverythingAtOnce$' -stress.seeds="$1" -stress.seed="$2" "${@:3}"; }
   [ "$raced" = "$1" ] || seeds $(($1 - raced)) "$2" || failed=1
   [ "$raced" != 0 ] || exit $failed
@@ -220,7 +219,6 @@ archive() {
   local rounds=5 restores=50
   [ "$3" -lt 100 ] || rounds=1 restores=2
   debian_tool strace strace && install_object_store || return
-  [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
   SEXTANT_SOAK=1 go test ./integration/system -count=1 -v -timeout 0 -run '^TestArchive$' -parallel "${SOAK_PARALLEL:-$(nproc)}" -archive.seeds="$1" \
     -system.seed="$2" -archive.mb="$3" -archive.rounds=$rounds -archive.restores=$restores -archive.outage=1m
 }
@@ -315,7 +313,6 @@ fi
 duration=${1:-10m}
 seed=${2:-$(date +%s)000000}
 export SEXTANT_SOAK=1 SOAK_DIR=${SOAK_DIR:-$(mktemp -d /tmp/sextant-soak.XXXXXX)}
-mkdir -p "$SOAK_DIR"
 install_peers
 echo "seeds from $seed for $duration; failures go to $SOAK_DIR"
 
