@@ -268,7 +268,8 @@ func (s *cacheShard) settle() (primary *proc.Node) {
 			return false
 		}
 		return !slices.ContainsFunc(s.sentinels, func(n *proc.Node) bool {
-			view := n.Do("SENTINEL", "REPLICAS", "m")
+			// Until a Sentinel has connected to a new primary, it counts that primary's silence from the failover.
+			view := n.Do("SENTINEL", "MASTER", "m") + n.Do("SENTINEL", "REPLICAS", "m")
 			return n.Info("master0") != fmt.Sprintf("name=m,status=ok,address=127.0.0.1:%d,slaves=%d,sentinels=%d", s.roads[primary].Port(), replicas, len(s.sentinels)) ||
 				strings.Contains(view, "s_down") || strings.Contains(view, "disconnected")
 		})
