@@ -178,6 +178,10 @@ func newRig(t *testing.T, router dispatch.Router, tickets chan command.Ticket) *
 }
 
 func newRigWithClock(t *testing.T, router dispatch.Router, tickets chan command.Ticket, clock func() int64) *rig {
+	return newRigWithEvents(t, router, tickets, clock, nil)
+}
+
+func newRigWithEvents(t *testing.T, router dispatch.Router, tickets chan command.Ticket, clock func() int64, events dispatch.Broadcaster) *rig {
 	r := &rig{t: t, acl: acl.NewList(), tape: new(tape), stall: make(chan chan func(), 4), probed: make(chan bool, 4)}
 	var err error
 	r.s, err = store.New(store.Options{PoolObjects: true, Databases: 16, RandSeed: 1})
@@ -189,7 +193,7 @@ func newRigWithClock(t *testing.T, router dispatch.Router, tickets chan command.
 		lists.Commands(lists.Options{Limits: limits}), lists.Blocking(lists.Options{Limits: limits}), zset.Commands(zset.Options{Limits: limits}), zset.Blocking(zset.Options{Limits: limits}), stream.Commands(stream.Options{Limits: limits}), extra(r, tickets), waitingCommands(r))
 	require.NoError(t, err)
 	r.d = dispatch.New(dispatch.Options{Table: table, Store: r.s, ACL: r.acl, Sink: r.tape, Shipper: r.tape, Router: router, Loops: 2,
-		Clock: clock, Endpoint: new(dispatch.Endpoint), OtherBytes: func() int64 { r.weighed.Add(1); return 0 }})
+		Clock: clock, Events: events, Endpoint: new(dispatch.Endpoint), OtherBytes: func() int64 { r.weighed.Add(1); return 0 }})
 	r.srv, err = server.New(server.Options{Bind: []string{"127.0.0.1"}, Port: -1, Loops: 2, Settings: server.DefaultSettings()}, r.d)
 	require.NoError(t, err)
 	require.NoError(t, r.srv.Listen())

@@ -107,7 +107,7 @@ func (c *client) resume(p pending) {
 	c.sess.Set(p.flags)
 	c.out.Proto = c.sess.Proto()
 	p.resumed = true
-	w.request, w.ended = p, 0
+	w.client, w.request, w.ended = c, p, 0
 	if w.serve(c, p.argv) != postponed {
 		c.endWait()
 	}
