@@ -151,7 +151,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 		c.audit.nextRequest()
 	}
 	c.out.Proto = c.sess.Proto()
-	w.client = c // admission may evict, and the events of that throttle this client
+	w.client = c // admission needs it, to audit a denial and to throttle after an eviction
 	w.noted, w.request.argv, w.request.encoded = l.Note, argv, l.Request
 	switch h := c.hook(); {
 	case h != nil:
