@@ -41,6 +41,7 @@ func awaitJob(p *proc.Node, state string) {
 
 func awaitClean(p *proc.Node) {
 	p.T.Helper()
+	p.Await("ends its job", func() bool { return p.Info("slot_migrations_active") == "0" })
 	p.Await("no slot in transit", func() bool { return p.Info("slot_migration_transit_slots") == "0" })
 }
 
@@ -187,7 +188,6 @@ func TestAtomicMigrationAborts(t *testing.T) {
 		t.Helper()
 		awaitJob(m.source, state)
 		require.Contains(t, lastJob(m.source, "message"), message)
-		m.target.Await("ends its job", func() bool { return m.target.Info("slot_migrations_active") == "0" })
 		awaitClean(m.target)
 		require.Empty(t, m.target.Info("db0"))
 		require.Equal(t, "5003", m.source.Do("DBSIZE"))
