@@ -58,7 +58,7 @@ func (v *voter) onLeaseReq(p *peer, b *bus.LeaseReq, inc uint64) {
 	case v.belowFloor(r, p, &b.Stat):
 		v.nack(p, r, b.Epoch, rolledBack)
 		return
-	case r.denyUntil > v.now, v.frozen && b.Epoch > r.Promised:
+	case v.suspendsLease(r, p), v.frozen && b.Epoch > r.Promised:
 		return
 	case v.leasedToOtherProcess(p, r), v.slotMapInDoubt(), r.holderLife != p.boot && v.mayHaveLostSlots(r.Shard):
 		return // a later request may succeed
@@ -78,6 +78,11 @@ func (v *voter) onLeaseReq(p *peer, b *bus.LeaseReq, inc uint64) {
 		return
 	}
 	v.out.sendUrgent(p.row.ID, ack, v.ver, r.savedBy)
+}
+
+// suspendsLease reports whether a forced failover keeps p from a lease. Its candidate is exempt, because it can win without this vote.
+func (v *voter) suspendsLease(r *shardRegister, p *peer) bool {
+	return r.denyUntil > v.now && r.forcedBy != p.row.ID
 }
 
 // onLeaseRelease ends the lease of a primary that hands its shard over.

@@ -74,6 +74,8 @@ type shardRegister struct {
 	quarantineUntil Mono
 	// denyUntil suspends renewals while an operator forces a failover.
 	denyUntil Mono
+	// forcedBy is the candidate of that failover.
+	forcedBy bus.NodeID
 	// reservedUntil is how long the promise to an operator's candidate holds against automatic ones.
 	reservedUntil Mono
 	// bumpFrom lets the lease holder keep renewing during a bump. If it is not 0, this voter has promised epochs above

@@ -126,6 +126,7 @@ func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
 	forced := v.hasPriority(r, b)
 	if forced {
 		r.denyUntil = v.now + 2*v.t() // let the current primary's lease expire
+		r.forcedBy = p.row.ID
 	}
 	if no := v.judgeVote(p, r, b); no != nil {
 		v.refuseVote(p, r, b, no)
@@ -191,7 +192,7 @@ func (v *voter) onAccept(p *peer, b *bus.Accept) {
 		return
 	}
 	ack := &bus.AcceptAck{Shard: b.Rec.Shard, Epoch: b.Rec.Epoch, Seq: b.Rec.Seq} // without TSend it grants no lease
-	if b.TSend != 0 && b.Rec.Epoch >= r.Promised && r.denyUntil <= v.now &&
+	if b.TSend != 0 && b.Rec.Epoch >= r.Promised && !v.suspendsLease(r, p) &&
 		!v.leasedToOtherProcess(p, r) && !v.slotMapInDoubt() && !v.belowFloor(r, p, &b.Stat) {
 		ack.TSend, ack.Duration = b.TSend, int64(v.grant(r, p, leaseRequest{b.Rec.Epoch, b.TSend, Mono(b.Duration), &b.Stat}))
 	}

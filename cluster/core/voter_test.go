@@ -80,6 +80,37 @@ func (f voterFixture) rollBack() bus.Stat {
 	return bus.Stat{Flags: bus.StatResumed, Offset: 99}
 }
 
+// leases reports whether the voter grants p the lease of a new epoch.
+func (f voterFixture) leases(p *peer, epoch uint64) bool {
+	return answerTo[*bus.LeaseAck](f, p, &bus.LeaseReq{Shard: f.r.Shard, Epoch: epoch, TSend: 1}) != nil
+}
+
+func TestWinnerOfAForcedElectionGetsItsLease(t *testing.T) {
+	eachVoterCase(t, map[string]func(voterFixture) bool{
+		"from a voter that refused the vote": func(f voterFixture) bool {
+			b := f.request(f.replica, bus.VoteForce)
+			refused := !f.approves(f.replica, b) && !f.renews()
+			f.endLease()
+			return refused && f.leases(f.replica, b.Epoch)
+		},
+		"with its first record": func(f voterFixture) bool {
+			b := f.request(f.replica, bus.VoteForce)
+			refused := !f.approves(f.replica, b)
+			f.endLease()
+			rec := f.r.Rec
+			rec.Epoch, rec.Primary = b.Epoch, b.Cand
+			ack := answerTo[*bus.AcceptAck](f, f.replica, &bus.Accept{Rec: rec, TSend: 1})
+			return refused && ack != nil && ack.TSend == 1
+		},
+		"after it repeated the request during the voter's save": func(f voterFixture) bool {
+			f.endLease()
+			f.cfg.AsyncSaves = true
+			b := f.request(f.replica, bus.VoteTakeover)
+			return f.approves(f.replica, b) && !f.approves(f.replica, b) && f.leases(f.replica, b.Epoch)
+		},
+	})
+}
+
 func TestVotesWaitForLeases(t *testing.T) {
 	eachVoterCase(t, map[string]func(voterFixture) bool{
 		"only a bump skips the primary's own lease": func(f voterFixture) bool {
