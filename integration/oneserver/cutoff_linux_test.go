@@ -27,7 +27,7 @@ func TestAnyFailureToOpenALinkCutsTheEndpointOff(t *testing.T) {
 	authority := tlstest.New(t)
 	files, renewed := authority.Files(t.TempDir(), "node"), authority.Files(t.TempDir(), "renewed")
 	c := proc.NewCluster(t, "--save", "", "--cluster-node-timeout", fmt.Sprint(timeout.Milliseconds()), "--protected-mode", "no",
-		"--cluster-endpoint-port", "6380", "--tls-port", "6390", "--tls-cluster", "yes",
+		"--cluster-endpoint-port", "6380", "--tls-port", "5390", "--tls-cluster", "yes",
 		"--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA)
 	for i := range 2 {
 		n := c.NewNode()
@@ -36,7 +36,7 @@ func TestAnyFailureToOpenALinkCutsTheEndpointOff(t *testing.T) {
 	}
 	owner, entry := c.Nodes[0], c.Nodes[1]
 	owner.Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-	entry.Must("CLUSTER", "MEET", owner.Host, 6390)
+	entry.Must("CLUSTER", "MEET", owner.Host, 5390)
 	c.Await("the nodes have met", func() bool { return entry.ClusterInfo("cluster_state") == "ok" })
 	cutOff := func() bool { return strings.Contains(entry.Must("INFO", "health"), "health_cannot_reach:"+owner.ID) }
 	// A blocking command needs a link of its own.
@@ -55,7 +55,7 @@ func TestAnyFailureToOpenALinkCutsTheEndpointOff(t *testing.T) {
 	}
 
 	table := "table ip mtu"
-	c.MustRun("nft", table+" { chain in { type filter hook input priority 0; tcp sport 6390 ip length > 300 drop; }; }")
+	c.MustRun("nft", table+" { chain in { type filter hook input priority 0; tcp sport 5390 ip length > 300 drop; }; }")
 	requireReported("a handshake that hangs", func() { c.MustRun("nft", "delete "+table) })
 
 	use := func(n *proc.Node, f tlstest.Files) {
