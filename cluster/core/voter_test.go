@@ -58,9 +58,7 @@ func (f voterFixture) votes(p *peer, why bus.VoteReason) bool {
 	return f.approves(p, f.request(p, why))
 }
 
-func (f voterFixture) renews() bool {
-	return answerTo[*bus.LeaseAck](f, f.primary, &bus.LeaseReq{Shard: f.r.Shard, Epoch: f.r.Rec.Epoch, TSend: 1}) != nil
-}
+func (f voterFixture) renews() bool { return f.leases(f.primary, f.r.Rec.Epoch) }
 
 func (f voterFixture) savesRegister() bool { return f.out.dirty["reg."+f.r.Shard.String()] }
 
@@ -80,7 +78,7 @@ func (f voterFixture) rollBack() bus.Stat {
 	return bus.Stat{Flags: bus.StatResumed, Offset: 99}
 }
 
-// leases reports whether the voter grants p the lease of a new epoch.
+// leases reports whether the voter grants p the lease of an epoch.
 func (f voterFixture) leases(p *peer, epoch uint64) bool {
 	return answerTo[*bus.LeaseAck](f, p, &bus.LeaseReq{Shard: f.r.Shard, Epoch: epoch, TSend: 1}) != nil
 }
