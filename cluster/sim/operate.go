@@ -160,11 +160,17 @@ func (o operator) join(via *proc) *proc {
 func (o operator) remove(p *proc) {
 	for _, q := range o.w.procs {
 		if _, known := q.view.Find(p.id); q != p && q.up && known {
-			o.call(q, core.Admin{Kind: core.AdminForget, Node: p.id.String()})
+			o.forget(q, p)
 		}
 	}
 	p.crash(keepAll, 0, false)
 	p.retired = true
+}
+
+// forget sends CLUSTER FORGET of p to q. A node that has just restarted may still follow p, and del-node waits for it to change.
+func (o operator) forget(q, p *proc) {
+	o.w.until(o.w.p.T, func() bool { return q.view.Nodes[q.view.Me].Primary != p.id })
+	o.call(q, core.Admin{Kind: core.AdminForget, Node: p.id.String()})
 }
 
 // replace swaps a replica, up or down, for a new node, in either order.

@@ -23,6 +23,11 @@ func TestOperationsWithADeferredColdStart(t *testing.T) {
 	require.Nil(t, RunOperations(OperatorPlan(1025), false).Violation)
 }
 
+// In this sequence the operator removes the former primary of a replica that has just restarted.
+func TestOperationsWithAReplicaThatMissedAFailover(t *testing.T) {
+	require.Nil(t, RunOperations(OperatorPlan(1799066036000022), false).Violation)
+}
+
 // operated replaces a drawn plan by an operator's, keeping the rule that is switched off.
 func operated(pl *Plan) {
 	ablate := pl.params().Ablate
