@@ -216,8 +216,10 @@ type Local struct {
 	// stripe that is not let go. The bus has goroutines of its own and would keep a lease that
 	// nobody can serve under.
 	Silent Mono
-	// DiskWait is the age of the oldest unfinished call on the data files or the state file. It never ends a lease.
+	// DiskWait is the age of the oldest unfinished call on the data files or the state file. It ends a lease only during FinalSave.
 	DiskWait Mono
+	// FinalSave is how long the last save of a shutdown has been running. The node accepts no write meanwhile.
+	FinalSave Mono
 	// Starting is true while the data files are loaded at startup. The node votes, but does not serve.
 	Starting bool
 	// CannotPersist is true while a disk error makes the node refuse writes.

@@ -142,11 +142,12 @@ func (l *leader) awaitsMembers(rec *bus.Rec) bool {
 	})
 }
 
-// yieldsToWorkingDisk reports whether this primary should let its lease expire because a save of its state file hangs.
-// It cannot act on any change of the cluster until the save ends. It yields only if an in-sync replica and a quorum
-// have working disks. A stopping primary yields early only to a replica that keeps up.
+// yieldsToWorkingDisk reports whether this primary should let its lease expire because a save hangs. A save of the state file
+// keeps it from acting on any change of the cluster, and the final save keeps it from accepting writes. It yields only if an
+// in-sync replica and a quorum have working disks. A stopping primary yields early only to a replica that keeps up.
 func (l *leader) yieldsToWorkingDisk(rec *bus.Rec) bool {
-	hung, holdsUpStop := l.rules.saveHangs(l.out.saves.lag(l.now), l.t(), l.me.leaving())
+	finalSaveWait := min(l.data.report.FinalSave, l.data.report.DiskWait)
+	hung, holdsUpStop := l.rules.saveHangs(max(l.out.saves.lag(l.now), finalSaveWait), l.t(), l.me.leaving())
 	if !hung && !holdsUpStop {
 		return false
 	}

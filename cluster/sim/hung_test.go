@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -150,6 +151,58 @@ func TestStoppingPrimaryWithAHungDiskIsReplaced(t *testing.T) {
 				primary.admin(core.Admin{Kind: core.AdminLeave, Handover: true, CatchUp: 10 * s})
 				require.True(t, w.until(tc.within, replica.serves), w.dump())
 				primary.exit(false)
+			})
+		})
+	}
+}
+
+// stopInFinalSave runs SHUTDOWN NOW on p up to its final save, which waits for p's hung disk.
+func stopInFinalSave(o operator, p *proc) {
+	o.call(p, core.Admin{Kind: core.AdminLeave})
+	o.w.run(o.w.p.T / 10) // the state file is saved
+	p.hangDisk(core.Never)
+	p.srv.step(shard.Stop{})
+	p.srv.finalSaveBegan = o.w.now
+	p.afterDisk(func() {})
+}
+
+func TestPrimaryThatHangsInItsFinalSaveIsReplaced(t *testing.T) {
+	const s = core.Second
+	for name, tc := range map[string]struct{ timeout, within core.Mono }{
+		"default timeout": {15 * s, 30 * s},
+		"short timeout":   {2 * s, 14 * s},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.T = tc.timeout }, func(t *testing.T, o operator) {
+				primary, replica := o.w.procs[0], o.w.procs[3]
+				stopInFinalSave(o, primary)
+				require.True(t, o.w.until(tc.within, replica.serves), o.w.dump())
+				primary.kill(false)
+			})
+		})
+	}
+}
+
+// Only the time for which the final save has waited for the disk counts. The primary otherwise keeps its lease, because its replica
+// may lack writes.
+func TestStoppingPrimaryKeepsItsLeaseUnlessItsFinalSaveHangs(t *testing.T) {
+	for name, tc := range map[string]struct{ hungDisk, saving bool }{
+		"a long save on a working disk": {saving: true},
+		"a hung probe before the save":  {hungDisk: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.persistence = savePoints }, func(t *testing.T, o operator) {
+				w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
+				o.call(primary, core.Admin{Kind: core.AdminLeave})
+				w.run(w.p.T / 10)
+				if tc.hungDisk {
+					primary.hangDisk(core.Never)
+				}
+				if tc.saving {
+					primary.srv.finalSaveBegan = w.now
+				}
+				require.False(t, w.until(8*w.p.T, replica.serves), w.dump())
+				primary.kill(false)
 			})
 		})
 	}

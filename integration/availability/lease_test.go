@@ -47,6 +47,25 @@ func TestPrimariesServeWhileTheVotersDisksAreSlow(t *testing.T) {
 	c.requireServing()
 }
 
+func TestPrimaryThatHangsInItsFinalSaveIsReplaced(t *testing.T) {
+	t.Parallel()
+	proc.RequireStrace(t)
+	c, primaries, replicas := sixNodes(t, shortTimeout, "--shutdown-on-sigterm", "now save")
+	primary, replica := primaries[0], replicas[0]
+	c.awaitSettled()
+	c.awaitInSync()
+	c.outliveLeases() // the saves of nodes.conf that follow the formation must end, because a hung one also ends the lease
+	primary.Must("SET", c.tags[0], "kept")
+	undo := proc.SlowDisks(proc.Forever, primary)
+	primary.Signal(syscall.SIGTERM)
+	c.Await("the replica serves", func() bool { return replica.Do("APPEND", c.tags[0], "!") == "5" })
+	undo()
+	primary.AwaitExit()
+	primary.Start()
+	c.AwaitReplicating(primary, replica)
+	assert.Equal(t, "kept!", replica.Do("GET", c.tags[0]))
+}
+
 func TestPrimaryThatReachesOnlyItsReplicaIsReplaced(t *testing.T) {
 	t.Parallel()
 	if !partitionable(t) {
