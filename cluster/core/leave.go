@@ -15,6 +15,9 @@ const (
 	// leaveNotice delays a handover on shutdown, while writes continue. When all nodes are stopped
 	// together, the replicas announce their own shutdown meanwhile and the roles stay as they are.
 	leaveNotice = 100 * Millisecond
+	// stopLead makes a stop give up before its handover times out, so that writes stay paused until the stop refuses them.
+	// A write in between could wait for a hung disk, and the stall would let a lagging replica win.
+	stopLead = 200 * Millisecond
 	// voteHandoverWindow bounds the wait for one configuration change.
 	voteHandoverWindow = Second
 	// sharedWindow bounds the wait of a reset or a removal for the shared state. A shutdown waits for the rest of Admin.CatchUp,
@@ -163,7 +166,7 @@ func (ds *departures) handShard(d *departure) bool {
 	if ds.leader.inHandover() {
 		if !d.asked {
 			d.asked = true
-			d.until = ds.now + handoverWindow
+			d.until = ds.now + handoverWindow - stopLead
 		}
 		return true
 	}
