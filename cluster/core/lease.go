@@ -144,11 +144,13 @@ func (l *leader) awaitsMembers(rec *bus.Rec) bool {
 
 // yieldsToWorkingDisk reports whether this primary should let its lease expire because a save hangs. A save of the state file
 // keeps it from acting on any change of the cluster, and the final save keeps it from accepting writes. It yields only if an
-// in-sync replica and a quorum have working disks. A stopping primary yields early only to a replica that keeps up.
+// in-sync replica and a quorum have working disks. A stopping primary yields early only to a replica that keeps up, and
+// for its final save only to one that has every write.
 func (l *leader) yieldsToWorkingDisk(rec *bus.Rec) bool {
+	hung, holdsUpStop := l.rules.saveHangs(l.out.saves.lag(l.now), l.t(), l.me.leaving())
 	finalSaveWait := min(l.data.report.FinalSave, l.data.report.DiskWait)
-	hung, holdsUpStop := l.rules.saveHangs(max(l.out.saves.lag(l.now), finalSaveWait), l.t(), l.me.leaving())
-	if !hung && !holdsUpStop {
+	_, holdsUpExit := l.rules.saveHangs(finalSaveWait, l.t(), true)
+	if !hung && !holdsUpStop && !holdsUpExit {
 		return false
 	}
 	works := func(id bus.NodeID) bool {
@@ -157,7 +159,7 @@ func (l *leader) yieldsToWorkingDisk(rec *bus.Rec) bool {
 	return l.chosen.quorumOf(works) && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
 		q := l.members.find(x.ID)
 		eligible := works(x.ID) && l.members.incarnationOf(q) == x && l.copies.mayStand(q, rec) && q.stat.Flags&(bus.StatSynced|bus.StatStale) == bus.StatSynced
-		return eligible && (hung || l.keepsUp(q))
+		return eligible && (hung || holdsUpStop && l.keepsUp(q) || holdsUpExit && q.stat.Offset >= l.data.finalOffset)
 	})
 }
 

@@ -156,6 +156,24 @@ func TestStoppingPrimaryWithAHungDiskIsReplaced(t *testing.T) {
 	}
 }
 
+func TestStopThatGivesUpItsHandoverAcceptsNoMoreWrites(t *testing.T) {
+	eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(*Params) {}, func(t *testing.T, o operator) {
+		if o.w.p.Strict {
+			t.Skip("a strict primary removes a lagging replica from the in-sync set")
+		}
+		w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
+		w.net.stall[primary.i][replica.i] = w.now + 2*w.p.T
+		w.run(w.p.T / 10)
+		tok := primary.admin(core.Admin{Kind: core.AdminLeave, Handover: true})
+		w.run(core.Second)
+		paused := primary.data.lastWrite
+		require.True(t, w.until(2*w.p.T, func() bool { _, ok := primary.replies[tok]; return ok }), w.dump())
+		require.Equal(t, paused, primary.data.lastWrite)
+		primary.exit(true)
+		primary.start(true)
+	})
+}
+
 // stopInFinalSave runs SHUTDOWN NOW on p up to its final save, which waits for p's hung disk.
 func stopInFinalSave(o operator, p *proc) {
 	o.call(p, core.Admin{Kind: core.AdminLeave})
@@ -168,33 +186,43 @@ func stopInFinalSave(o operator, p *proc) {
 
 func TestPrimaryThatHangsInItsFinalSaveIsReplaced(t *testing.T) {
 	const s = core.Second
-	for name, tc := range map[string]struct{ timeout, within core.Mono }{
-		"default timeout": {15 * s, 30 * s},
-		"short timeout":   {2 * s, 14 * s},
+	for name, tc := range map[string]struct{ timeout, behindFor core.Mono }{
+		"default timeout":   {15 * s, 0},
+		"short timeout":     {2 * s, 0},
+		"replica is behind": {5 * s, 40 * s},
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.T = tc.timeout }, func(t *testing.T, o operator) {
-				primary, replica := o.w.procs[0], o.w.procs[3]
+				w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
+				w.net.stall[primary.i][replica.i] = w.now + tc.behindFor
+				w.run(w.p.T / 2)
 				stopInFinalSave(o, primary)
-				require.True(t, o.w.until(tc.within, replica.serves), o.w.dump())
-				primary.kill(false)
+				lastWrite := primary.data.lastWrite
+				if w.p.Strict && tc.behindFor > 0 { // the replica has left the in-sync set
+					require.False(t, w.until(tc.behindFor/2, replica.serves), w.dump())
+				} else {
+					require.True(t, w.until(tc.behindFor+3*w.p.T, replica.serves), w.dump())
+					require.GreaterOrEqual(t, replica.data.offset, lastWrite)
+				}
+				primary.endHang()
+				primary.exit(true)
 			})
 		})
 	}
 }
 
-// Only the time for which the final save has waited for the disk counts. The primary otherwise keeps its lease, because its replica
-// may lack writes.
+// Only the time for which the final save has waited for the disk counts.
 func TestStoppingPrimaryKeepsItsLeaseUnlessItsFinalSaveHangs(t *testing.T) {
 	for name, tc := range map[string]struct{ hungDisk, saving bool }{
 		"a long save on a working disk": {saving: true},
 		"a hung probe before the save":  {hungDisk: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.persistence = savePoints }, func(t *testing.T, o operator) {
+			eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.persistence, p.StreamPing = savePoints, 0 }, func(t *testing.T, o operator) {
 				w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
 				o.call(primary, core.Admin{Kind: core.AdminLeave})
 				w.run(w.p.T / 10)
+				primary.srv.step(shard.Stop{})
 				if tc.hungDisk {
 					primary.hangDisk(core.Never)
 				}
