@@ -158,9 +158,6 @@ func TestStoppingPrimaryWithAHungDiskIsReplaced(t *testing.T) {
 
 func TestStopThatGivesUpItsHandoverAcceptsNoMoreWrites(t *testing.T) {
 	eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(*Params) {}, func(t *testing.T, o operator) {
-		if o.w.p.Strict {
-			t.Skip("a strict primary removes a lagging replica from the in-sync set")
-		}
 		w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
 		w.net.stall[primary.i][replica.i] = w.now + 2*w.p.T
 		w.run(w.p.T / 10)
