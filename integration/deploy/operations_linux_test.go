@@ -35,6 +35,7 @@ func TestOperationsOnKubernetes(t *testing.T) {
 		proc.ReleaseOf(t, "0.7.0")
 		proc.ReleaseOf(t, "0.8.0")
 		proc.ReleaseOf(t, "0.9.0")
+		proc.ReleaseOf(t, "0.10.0")
 	}
 	if !isolated(t, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm") {
 		return
@@ -56,7 +57,8 @@ func TestOperationsOnKubernetes(t *testing.T) {
 		{"previous-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.6.0", "persistence.enabled=true") }},
 		{"chart-0-7", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.7.0", "persistence.enabled=true") }},
 		{"chart-0-8", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.8.0", "persistence.enabled=true") }},
-		{"last-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.9.0", "persistence.enabled=true") }},
+		{"chart-0-9", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.9.0", "persistence.enabled=true") }},
+		{"last-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.10.0", "persistence.enabled=true") }},
 		{"grow-volumes", 2, 1, (*release).growVolumes},
 		{"generated-password", 1, 0, (*release).keepGeneratedPassword},
 		{"rollback", 3, 1, (*release).undoScaleOut},

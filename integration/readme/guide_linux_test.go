@@ -35,7 +35,7 @@ var walkthroughs = []struct {
 	{prepare: sixNodes, pages: []string{"scale"}},
 	{prepare: sixNodes, pages: []string{"replace-node"}},
 	{prepare: sixNodes, pages: []string{"backup", "standby"}},
-	{prepare: sixNodes, pages: []string{"upgrade"}, release: "0.9.0"},
+	{prepare: sixNodes, pages: []string{"upgrade"}, release: "0.10.0"},
 	{prepare: "machine cluster 10.0.0 3 0", pages: []string{"move-from-redis"}},
 }
 

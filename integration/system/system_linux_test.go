@@ -161,7 +161,7 @@ func drawSetup(r *rand.Rand, seed uint64) setup {
 		partialCoverage: r.IntN(2) == 0,
 		passwords:       r.IntN(2) == 0,
 		proxied:         r.IntN(2) == 0,
-		release:         oneOf(r, "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "", "", ""),
+		release:         oneOf(r, "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "", "", ""),
 		load:            oneOf(r, "", "", "on-empty-db", "swapdb", "flush-before-load"),
 		syncFromDisk:    r.IntN(4) == 0,
 	}
