@@ -27,7 +27,8 @@ type FS interface {
 	Create(path string) (File, error)
 	// Append opens a file to write behind its end, or makes an empty one, and tells its size.
 	Append(path string) (File, int64, error)
-	// Open opens a file for reading and tells its size.
+	// Open opens a file for reading and tells its size. The reader should be an io.Seeker: otherwise each
+	// read at an offset reads the file from its start.
 	Open(path string) (io.ReadCloser, int64, error)
 	// Size is the length of a file.
 	Size(path string) (int64, error)

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -99,7 +100,22 @@ func (f watchedFS) Open(path string) (io.ReadCloser, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	return watchedReader{reader, filepath.Dir(path), f.w}, size, nil
+	watched := watchedReader{reader, filepath.Dir(path), f.w}
+	if seeker, ok := reader.(io.Seeker); ok {
+		return watchedSeeker{watched, seeker}, size, nil
+	}
+	return watched, size, nil
+}
+
+// ReadDir lists a directory of the base. A base without this optional method is assumed to wrap OS.
+func (f watchedFS) ReadDir(dir string) ([]os.DirEntry, error) {
+	defer f.w.end(f.w.begin(dir))
+	if lister, ok := f.base.(interface {
+		ReadDir(dir string) ([]os.DirEntry, error)
+	}); ok {
+		return lister.ReadDir(dir)
+	}
+	return os.ReadDir(dir)
 }
 
 func (f watchedFS) Size(path string) (int64, error) {
@@ -132,6 +148,7 @@ func (f watchedFS) SyncDir(dir string) error {
 	return f.base.SyncDir(dir)
 }
 
+// watchedReader omits io.WriterTo on purpose: one call would last for a whole copy, and look like a hung disk.
 type watchedReader struct {
 	io.ReadCloser
 	dir string
@@ -141,6 +158,16 @@ type watchedReader struct {
 func (r watchedReader) Read(p []byte) (int, error) {
 	defer r.w.end(r.w.begin(r.dir))
 	return r.ReadCloser.Read(p)
+}
+
+type watchedSeeker struct {
+	watchedReader
+	seeker io.Seeker
+}
+
+func (r watchedSeeker) Seek(offset int64, whence int) (int64, error) {
+	defer r.w.end(r.w.begin(r.dir))
+	return r.seeker.Seek(offset, whence)
 }
 
 // file wraps base. The result is a VectorWriter if base is one.

@@ -1,6 +1,8 @@
 package disk
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -50,4 +52,17 @@ func TestWatchedFileKeepsTheOptimizationsOfItsBase(t *testing.T) {
 	assert.Zero(t, w.LastSync())
 	require.NoError(t, f.Sync())
 	assert.NotZero(t, w.LastSync())
+}
+
+// listingFS has the optional method ReadDir.
+type listingFS struct{ OS }
+
+func (listingFS) ReadDir(string) ([]os.DirEntry, error) { return nil, errors.ErrUnsupported }
+
+func TestWatchedFSListsTheDirectoriesOfItsBase(t *testing.T) {
+	var w Watch
+	_, err := w.FS(listingFS{}).(watchedFS).ReadDir(t.TempDir())
+	require.ErrorIs(t, err, errors.ErrUnsupported)
+	_, err = w.FS(nil).(watchedFS).ReadDir(t.TempDir())
+	require.NoError(t, err)
 }

@@ -120,8 +120,13 @@ func (m *Disk) Open(path string) (io.ReadCloser, int64, error) {
 	if f == nil {
 		return nil, 0, missing("open", path)
 	}
-	return io.NopCloser(bytes.NewReader(bytes.Clone(f.now))), int64(len(f.now)), nil
+	return reader{bytes.NewReader(bytes.Clone(f.now))}, int64(len(f.now)), nil
 }
+
+// reader can seek, like a real file.
+type reader struct{ io.ReadSeeker }
+
+func (reader) Close() error { return nil }
 
 // Size implements disk.FS.
 func (m *Disk) Size(path string) (int64, error) {
