@@ -16,6 +16,7 @@
 #   scripts/soak.sh compact [tests]             with value-compression and allkeys-adaptive
 #   scripts/soak.sh mutants [names]             e.g. scripts/soak.sh mutants early
 #   scripts/soak.sh budget [tests]              working memory on a full cache of 2 GB
+#   scripts/soak.sh costs [MB]                  the bytes, calls and memory of each operation, beside the last two releases
 #   scripts/soak.sh parity [seeds] [first seed] e.g. scripts/soak.sh parity 100 1
 #   scripts/soak.sh stress [seeds] [first seed] [race]  every kind of work at once; "race" uses the race detector for all seeds
 #   scripts/soak.sh valkey [seeds] [first seed] the same faults on caches of Sextant and of Valkey
@@ -157,6 +158,14 @@ budget() {
 
 if [ "${1:-}" = budget ]; then
   budget "${2:-.}"
+  exit
+fi
+
+# Counts the work of each operation with $1 MB of data and with a tenth of that, on this build and on the last two releases.
+costs() { go test ./integration/costs -count=1 -v -timeout 0 -costs.mb="$1" -costs.releases="$(tail -2 <<<"$releases" | xargs)"; }
+
+if [ "${1:-}" = costs ]; then
+  costs "${2:-400}"
   exit
 fi
 
@@ -340,6 +349,7 @@ go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 budget . || status=1
+costs 400 || status=1
 parity 100 "$seed" || status=1
 stress 200 "$seed" "" || status=1
 valkey 50 "$seed" || status=1

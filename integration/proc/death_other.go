@@ -5,3 +5,5 @@ package proc
 import "os/exec"
 
 func diesWithUs(*exec.Cmd) {}
+
+func awaitZombie(int) bool { return false }

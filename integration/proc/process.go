@@ -27,6 +27,8 @@ type Process struct {
 	Out, Err *Output
 	// Stdin is its standard input; nil is an empty one.
 	Stdin io.Reader
+	// BeforeReap, if set at a start, runs on Linux after the process has exited, while /proc still has its counters.
+	BeforeReap func()
 
 	t     testing.TB
 	cmd   *exec.Cmd     // nil before the first Start
@@ -68,8 +70,11 @@ func (p *Process) Start() {
 	if err := Start(p.cmd); err != nil {
 		p.t.Fatal(err)
 	}
-	cmd, ended := p.cmd, p.ended
+	cmd, ended, beforeReap := p.cmd, p.ended, p.BeforeReap
 	go func() {
+		if beforeReap != nil && awaitZombie(cmd.Process.Pid) {
+			beforeReap()
+		}
 		_ = cmd.Wait() // how it ended is told by ProcessState
 		close(ended)
 	}()
