@@ -88,3 +88,17 @@ func TestCrowdedServerGivesUpOnlyOnRepliesThatAreLate(t *testing.T) {
 	})
 	require.Equal(t, []bool{false, false, false, true}, <-late)
 }
+
+func TestLateRepliesDoNotDropTheRequestsBehindThem(t *testing.T) {
+	s, c, peer := halfClosed(t, strings.Repeat("set\r\n", maxHolds+100), 1)
+	closing := make(chan bool)
+	c.Loop().Post(func() {
+		c.lastMs.Add(-heldAfterEndMs - 1)
+		c.loop.checkConnTimeouts(c, s.settings.Load())
+		closing <- c.Closing()
+	})
+	require.False(t, <-closing)
+	s.Release(2 * maxHolds)
+	peer.expect(strings.Repeat("+OK\r\n", maxHolds+100))
+	peer.expectEnd()
+}

@@ -169,7 +169,7 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 		c.Close(c.afterReply)
 		return
 	}
-	if c.halfClose && c.heldTooLong() {
+	if c.halfClose && !c.hasRequests() && c.heldTooLong() {
 		c.Close(io.EOF)
 		return
 	}
