@@ -5,8 +5,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -41,7 +44,6 @@ func (e *Endpoint) Register(s *stat.Section, inbound *dispatch.Stats) {
 // standaloneFields are the fields of INFO that differ for an endpoint client.
 var standaloneFields = map[string]string{
 	"redis_mode": "standalone", "server_mode": "standalone", "cluster_enabled": "0", "role": "master", "loading": "0", "async_loading": "0",
-	"connected_slaves": "0",
 }
 
 // hiddenField matches the fields that only a replica has, and those that list client ports. Some clients connect to the replicas
@@ -56,6 +58,8 @@ func (e *Endpoint) StandaloneInfo(info []byte) []byte {
 		switch value, differs := standaloneFields[name]; {
 		case differs:
 			out = append(out, name+":"+value+"\r\n"...)
+		case name == "connected_slaves":
+			out = fmt.Appendf(out, "connected_slaves:%d\r\n", fewestReplicas(e.deps.View()))
 		case name == "run_id":
 			out = append(out, e.runIDLine("endpoint")...)
 		case !hiddenField.MatchString(name):
@@ -63,6 +67,27 @@ func (e *Endpoint) StandaloneInfo(info []byte) []byte {
 		}
 	}
 	return out
+}
+
+// fewestReplicas returns the lowest number of replicas that are not marked as failed, among the shards with slots. Libraries pass
+// connected_slaves to WAIT, so every shard must be able to reach the number, and they skip WAIT if it is 0.
+func fewestReplicas(v *topology.View) int {
+	replicas := map[bus.ShardID]int{}
+	for i := range v.Nodes {
+		if n := &v.Nodes[i]; n.Role == topology.RoleReplica && n.Health != topology.Failed && !n.Handshake && !n.Witness {
+			replicas[n.Shard]++
+		}
+	}
+	var counts []int
+	for i := range v.Nodes {
+		if n := &v.Nodes[i]; n.SlotCount > 0 {
+			counts = append(counts, replicas[n.Shard])
+		}
+	}
+	if len(counts) == 0 {
+		return 0
+	}
+	return slices.Min(counts)
 }
 
 // runIDLine returns the run_id that all nodes of the cluster report on one kind of port. Behind a load balancer, a client may refuse
@@ -73,7 +98,7 @@ func (e *Endpoint) runIDLine(port string) string {
 }
 
 // readerLines matches the fields of INFO that differ on the reader port.
-var readerLines = regexp.MustCompile(`(?m)^(role|run_id):.*\n`)
+var readerLines = regexp.MustCompile(`(?m)^(role|run_id|connected_slaves):.*\n`)
 
 var offsetLine = regexp.MustCompile(`(?m)^master_repl_offset:(\d+)`)
 
@@ -89,6 +114,9 @@ func (c *Client) PresentInfo(info string) string {
 	return readerLines.ReplaceAllStringFunc(info, func(line string) string {
 		if strings.HasPrefix(line, "run_id:") {
 			return c.loop.e.runIDLine("reader")
+		}
+		if strings.HasPrefix(line, "connected_slaves:") {
+			return "connected_slaves:0\r\n"
 		}
 		return fmt.Sprintf("role:slave\r\nmaster_host:%s\r\nmaster_port:%d\r\nmaster_link_status:up\r\nmaster_last_io_seconds_ago:0\r\n"+
 			"master_sync_in_progress:0\r\nslave_read_repl_offset:%[3]s\r\nslave_repl_offset:%[3]s\r\nslave_priority:0\r\nslave_read_only:1\r\n",
