@@ -99,6 +99,9 @@ func (f face) Push(b []byte)     { f.c.PushFrom(f.c.Loop(), b) }
 func (f face) TakePushes()       { f.c.TakePushes() }
 func (f face) SetProto(p int)    { f.c.SetProto(p) }
 
+// PeekRequests lets a subscription see those that follow it in a pipeline.
+func (f face) PeekRequests(visit func(argv [][]byte) bool) { server.PeekRequests(f.c, visit) }
+
 func (f face) SetPubSub(on bool) {
 	class := server.ClassNormal
 	if on {

@@ -182,12 +182,26 @@ func (c *conn) subscribeToShards(argv [][]byte) {
 	if !c.awaitQueue() {
 		return
 	}
-	if c.loop.e.claimShardChannels(argv[1:], func() { c.loop.events.Post(c.retryRequest) }) {
+	if c.loop.e.claimShardChannels(argv[1:], c.shardSlotsAhead, func() { c.loop.events.Post(c.retryRequest) }) {
 		c.entry.Run(argv)
 	} else {
 		c.postpone(-1, true)
 		c.setOwed(true)
 	}
+}
+
+// shardSlotsAhead returns the slots of the SSUBSCRIBE commands that directly follow the current request.
+func (c *conn) shardSlotsAhead() (slots []slot.Slot) {
+	server.PeekRequests(c.socket, func(argv [][]byte) bool {
+		if !command.Is(argv[0], "SSUBSCRIBE") {
+			return false
+		}
+		for _, name := range argv[1:] {
+			slots = append(slots, slot.Of(name))
+		}
+		return true
+	})
+	return slots
 }
 
 // retryRequest resumes a client that postpone has paused until further notice.

@@ -37,8 +37,8 @@ type announcer struct {
 }
 
 // claimShardChannels reports whether the other nodes already send the messages of these channels. If not, it calls ready on another
-// goroutine when they do. On a loop.
-func (e *Endpoint) claimShardChannels(names [][]byte, ready func()) bool {
+// goroutine when they do, and also announces the slots that ahead returns, so that a pipeline waits only once. On a loop.
+func (e *Endpoint) claimShardChannels(names [][]byte, ahead func() []slot.Slot, ready func()) bool {
 	a := &e.announcer
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -50,6 +50,9 @@ func (e *Endpoint) claimShardChannels(names [][]byte, ready func()) bool {
 	}
 	if known {
 		return true
+	}
+	for _, s := range ahead() {
+		a.mu.claimed[0].Add(s)
 	}
 	a.mu.waiting = append(a.mu.waiting, ready)
 	if !a.mu.running {

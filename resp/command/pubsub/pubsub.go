@@ -36,7 +36,7 @@ type Others interface {
 	// Claim says that names will have subscribers here. It returns nil when the others know that;
 	// else the function it returns runs ready, perhaps at once, perhaps on another goroutine, when
 	// a message published on any of them from now on will come here. names must not change.
-	// Every Claim is followed by one Release, after the subscription was made, or when it will
+	// Every claimed name is released once, after the subscription was made, or when it will
 	// not be.
 	Claim(k channel.Kind, names [][]byte) (await func(ready func()))
 	Release(k channel.Kind, names [][]byte)
@@ -53,11 +53,14 @@ type countingOthers interface {
 	Remote(name []byte, sharded bool) int
 }
 
-type family struct{ Deps }
+type family struct {
+	Deps
+	ahead claimsByClient
+}
 
 // Commands are the entries of the family.
 func Commands(d Deps) []command.Command {
-	f := &family{d}
+	f := &family{Deps: d}
 	const (
 		always    = command.PubSub | command.Loading | command.Stale
 		subscribe = always | command.NoScript | command.WhileSubscribed
@@ -178,8 +181,7 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 			return
 		}
 		s, names := f.Subscriber(c), c.Argv[1:]
-		growth := subscriptionGrowth(s, k, names)
-		if !c.MayKeep(growth) {
+		if !c.MayKeep(subscriptionGrowth(s, k, names)) {
 			c.Fail(command.ErrClientState)
 			return
 		}
@@ -187,26 +189,7 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 			join(s, k, names, c.Sess, c.Conn, c.Out)
 			return
 		}
-		names = cloned(names)
-		others := f.Others
-		if c.Sess.Endpoint() {
-			others = f.EndpointOthers
-		}
-		await := others.Claim(k, names)
-		if await == nil || c.Nested > 0 {
-			join(s, k, names, c.Sess, c.Conn, c.Out)
-			others.Release(k, names)
-			return
-		}
-		sess, conn := c.Sess, c.Conn
-		release := func() { others.Release(k, names) }
-		ticket := c.Park(command.Park{Gone: release, Bytes: growth})
-		await(func() {
-			ticket.Finish(func(w *resp.Writer) {
-				join(s, k, names, sess, conn, w)
-				release()
-			})
-		})
+		f.joinInCluster(c, s, k, cloned(names))
 	}
 }
 
