@@ -23,6 +23,7 @@ func TestWithoutFaults(t *testing.T) {
 	}
 	run("FirstMessageCountsSubscribersThatWereNotReported", testFirstMessageCountsSubscribersThatWereNotReported)
 	run("MessagesOfOneClientArriveInOrder", testMessagesOfOneClientArriveInOrder)
+	run("PipelinedSubscribersAreCounted", testPipelinedSubscribersAreCounted)
 	run("LongCommandsThroughTheEndpoint", testLongCommandsThroughTheEndpoint)
 	run("ScriptFlushReachesAllEntryNodes", testScriptFlushReachesAllEntryNodes)
 	run("RedirectedScriptsCountNoError", testRedirectedScriptsCountNoError)

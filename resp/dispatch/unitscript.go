@@ -3,6 +3,7 @@ package dispatch
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -43,6 +44,9 @@ func (x *Executor) AssumeFull(on bool) { x.script.Full = on }
 
 // ServeReader says whether the client is connected to a reader port, so that a script's write gets the error of a replica.
 func (x *Executor) ServeReader(on bool) { x.script.Reader = on }
+
+// ChargeScripts subtracts the time of earlier runs from the time limit of each later script.
+func (x *Executor) ChargeScripts(spent time.Duration) { x.script.SpentNs = int64(spent) }
 
 // TimedOut reports whether the last Call was a script that reached its time limit.
 func (x *Executor) TimedOut() bool { return x.script.Stopped }

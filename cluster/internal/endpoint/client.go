@@ -352,6 +352,8 @@ func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, err
 			return res, ErrOutcomeUnknown
 		case !e.mayRetry(res.reason):
 			return res, res.reason
+		case e.failsAtOnce(s, res.reason):
+			return res, errShardLost
 		}
 		if withError := c.unblocked.Load(); withError != nil && a.awaitsKeys {
 			return result{reply: unblockedReply(*withError, c.proto)}, nil

@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"bytes"
+	"context"
 	"strconv"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 func Commands(e *Endpoint) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: -4, Reply: "int | OK",
-		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots] [DELIVER] [COUNT] [DECLINE link-id:int]",
+		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots] [DELIVER] [COUNT] [DECLINE link-id:int] [report=SCRIPTS sender-id scripts]",
 		Flags: command.Admin | command.Loading | command.Stale | command.AllowBusy | command.NoScript | command.NoMulti,
 		Doc:   command.Doc{Summary: "Opens the internal connection over which an endpoint forwards requests. Only in Sextant.", Complexity: "O(1)"},
 		Dist:  dist.Spec{Traits: dist.Session},
@@ -46,6 +47,8 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 		e.deps.FetchCounts(func() { ticket.Finish((*resp.Writer).OK) })
 	case len(c.Argv) == 6 && command.Is(c.Argv[4], "DECLINE"):
 		e.declineLink(c)
+	case len(c.Argv) == 7 && command.Is(c.Argv[4], "SCRIPTS"):
+		e.takeScriptReport(c)
 	case len(c.Argv) > 4:
 		e.takeAnnouncement(c, c.Argv[4:])
 	case !e.disp.AcceptLink(c, mayForward):
@@ -67,6 +70,35 @@ func (e *Endpoint) declineLink(c *command.Ctx) {
 		dispatch.DeclineLink(socket)
 	}
 	c.Out.OK()
+}
+
+// HandleScriptReports sets the receiver of ReportScripts. It must be called before Start.
+func (e *Endpoint) HandleScriptReports(take func(from bus.NodeID, report []byte) error) {
+	e.takeReport = take
+}
+
+// ReportScripts sends another node the scripts that need one shard. An earlier release answers with an error.
+func (e *Endpoint) ReportScripts(ctx context.Context, to bus.NodeID, report []byte) error {
+	argv := [][]byte{
+		[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(dispatch.LinkVersion)), []byte(to.String()),
+		[]byte("SCRIPTS"), []byte(e.deps.View().Self.String()), report,
+	}
+	reply, err := e.NodeClient().ToNode(ctx, to, Call{Argv: argv, Dedicated: true, Idempotent: true})
+	if err != nil {
+		return err
+	}
+	return reply.Err()
+}
+
+func (e *Endpoint) takeScriptReport(c *command.Ctx) {
+	id, _ := bus.ParseNodeID(string(c.Argv[5]))
+	if _, member := e.deps.View().Find(id); !member {
+		c.Fail(errUnknownNode)
+	} else if err := e.takeReport(id, c.Argv[6]); err != nil {
+		c.Fail(resp.Errorf("ERR Invalid report of scripts: %v", err))
+	} else {
+		c.Out.OK()
+	}
 }
 
 func (e *Endpoint) takeAnnouncement(c *command.Ctx, words [][]byte) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/hangup"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/liveness"
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
@@ -51,7 +52,9 @@ type Deps struct {
 	View     func() *topology.View
 	Settings func() Settings
 	Groups   func() *slot.Groups
-	Connect  func(context.Context, *topology.Node) (Transport, error)
+	// Mono returns the time on the clock of topology.Node.HeardMs.
+	Mono    func() time.Duration
+	Connect func(context.Context, *topology.Node) (Transport, error)
 	// LinkFailed reports the first of a series of failures to open a link.
 	LinkFailed func(node *topology.Node, err error)
 	// OpenFailed reports every such failure to another node, with the time that the attempt took. It must not block.
@@ -105,6 +108,7 @@ type Endpoint struct {
 	handlers   map[Strategy]Handler
 	crossSlot  Handler
 	intercepts []func(*Unit) Handler
+	takeReport func(from bus.NodeID, report []byte) error // see HandleScriptReports
 
 	scripts   scriptCache
 	announcer announcer
@@ -113,6 +117,7 @@ type Endpoint struct {
 	monitor   monitor
 
 	membership membership
+	vacancies  atomic.Pointer[liveness.Vacancies] // nil if there are none; written only by SetView
 
 	serving  atomic.Int64 // clients that have not been abandoned
 	refusing atomic.Bool  // the second phase of Drain has begun

@@ -75,6 +75,10 @@ func (p *peer) newLink(shared bool) *link {
 		l.events.Post(func() { k.fail(reason) })
 		return k
 	}
+	if p.skipsDial() {
+		l.events.Post(func() { k.fail(errShardLost) })
+		return k
+	}
 	node := *p.node
 	l.e.running.Go(func() {
 		ctx, cancel := context.WithTimeout(l.e.ctx, peers.DefaultTimeout)

@@ -93,6 +93,7 @@ func (e *Endpoint) ServedSlots() *slot.Set {
 // SetView must receive each view before requests are routed by it.
 func (e *Endpoint) SetView(v *topology.View) {
 	e.monitor.changeProof(func(p *replicas.Proof) { p.SetView(v) })
+	e.noteVacancies(v)
 }
 
 // SetFrozen passes on the slots that atomic migration has frozen.

@@ -532,6 +532,10 @@ func (c *conn) failed(r *request, reason resp.Error) {
 		c.answer(r, result{reply: errorReply(reason)})
 		return
 	}
+	if e.failsAtOnce(r.slot, reason) {
+		c.answer(r, result{reply: errorReply(errShardLost)})
+		return
+	}
 	s, bound := dispatch.LinkScriptSlot(reason)
 	if bound {
 		r.slot = s

@@ -95,7 +95,7 @@ func waitOnShard(ctx context.Context, c *endpoint.Client, id bus.ShardID, call e
 				return reply, h, true
 			}
 		}
-		if backoff.Wait(ctx) != nil {
+		if c.ShardLost(shards[i].Slot) || backoff.Wait(ctx) != nil {
 			return nil, history{}, false
 		}
 	}

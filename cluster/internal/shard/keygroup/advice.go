@@ -49,6 +49,37 @@ type Usage struct {
 // member is the latest that had one, or "".
 type keyRange struct{ prefix, key, member string }
 
+// Sample is the form in which a Usage travels between nodes. Each range has a prefix, a key and a member.
+type Sample struct {
+	Ranges [][3]string `json:"ranges"`
+	Stray  *string     `json:"stray,omitempty"`
+}
+
+// Sample returns the observed keys of u.
+func (u *Usage) Sample() (s Sample) {
+	for _, r := range u.ranges {
+		s.Ranges = append(s.Ranges, [3]string{r.prefix, r.key, r.member})
+	}
+	if u.hasStray {
+		s.Stray = new(u.stray)
+	}
+	return s
+}
+
+// Usage is the inverse of Usage.Sample. It ignores the ranges that no Usage can have.
+func (s Sample) Usage() *Usage {
+	u := new(Usage)
+	for _, r := range s.Ranges {
+		if r[0] != "" && len(u.ranges) < maxPrefixes {
+			u.ranges = append(u.ranges, keyRange{prefix: r[0], key: r[1], member: r[2]})
+		}
+	}
+	if s.Stray != nil {
+		u.stray, u.hasStray = *s.Stray, true
+	}
+	return u
+}
+
 // prefixOf returns a preset's prefix, or else the longest start of key that has no digit and ends in its separator, or "".
 func prefixOf(key string) string {
 	if _, prefix := presetOf(key); prefix != "" {

@@ -55,6 +55,8 @@ func (c *crossShardNode) Settings() crossshard.Settings {
 func (c *crossShardNode) View() *topology.View { return c.agent.View() }
 func (c *crossShardNode) Waits() bool          { return host.IsStrict(c.cfg.Now()) || c.commits.Fsync() }
 
+func (c *crossShardNode) ShardLost(s slot.Slot) bool { return c.endpoint.ShardLost(s) }
+
 func (c *crossShardNode) Leased() bool { return c.agent.leased() }
 
 func (c *crossShardNode) Route(slots ...slot.Slot) (v command.Verdict, last slot.Slot) {

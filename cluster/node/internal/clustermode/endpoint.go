@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/replicas"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
@@ -54,6 +55,7 @@ func newEndpoint(
 			}
 			return "", false
 		},
+		Mono:      func() time.Duration { return time.Duration(agent.BootTime()) },
 		Groups:    a.groups,
 		Ports:     EndpointPorts(e.Config.Now()),
 		Data:      data,

@@ -15,7 +15,7 @@ import (
 
 func (c *Mode) newKeyGroups() *registry.Service {
 	primary := &transferShard{agent: c.agent, shard: c.Shard, repl: c.Repl, commits: c.Commits}
-	return registry.New(registry.Deps{
+	service := registry.New(registry.Deps{
 		Store: c.Store, Configured: c.Config.Now().ClusterKeyGroups, View: c.agent.nextView.Load,
 		Change: func(ctx context.Context, edit func(*shared.Draft) []byte) shared.Outcome {
 			return c.shared.replica.Load().Change(ctx, edit)
@@ -34,7 +34,10 @@ func (c *Mode) newKeyGroups() *registry.Service {
 			c.Log.Info("The key groups are now [{groups}]", zap.String("groups", strings.Join(g.Lines(), ", ")))
 		},
 		WasSharded: func() bool { return c.shape.WasSharded() },
+		Report:     c.endpoint.ReportScripts,
 	})
+	c.endpoint.HandleScriptReports(service.TakeReport)
+	return service
 }
 
 // slotConflict returns why a client may not reassign or open slots now. A key-by-key migration that has begun may finish.

@@ -17,7 +17,7 @@ import (
 // Advisor proposes key groups for scripts that use several slots. first is the key that decided a script's slot, and other is
 // a key in another slot. Any goroutine may call the methods.
 type Advisor interface {
-	// Observe records an access that works because there is only one shard. declared says whether the script declared other.
+	// Observe records an access that works because there is only one shard. declared says whether the script declared a key in the slot of other.
 	Observe(first, other []byte, declared bool)
 	// Advise returns a sentence to append to an error, or "".
 	Advise(first, other []byte) string
@@ -95,8 +95,8 @@ func (s *Runner) servesNow(at slot.Slot) bool {
 }
 
 // outsideSlot returns the error for a call whose key is not in the script's slot.
-func (s *Runner) outsideSlot(key []byte) resp.Error {
-	return errScriptSlots + s.advise(key, s.declares(key))
+func (s *Runner) outsideSlot(key []byte, at slot.Slot) resp.Error {
+	return errScriptSlots + s.advise(key, s.declaresSlot(at))
 }
 
 // outsideKeyspace returns the error for a call that covers all slots. A group can confine KEYS or SCAN by the start of the pattern.
@@ -157,10 +157,17 @@ func (s *Runner) neededKeys() [][]byte {
 	return s.needed
 }
 
-// maxSearchedKeys bounds the work for each call. A script with more declared keys is assumed to declare all that it uses.
+// maxSearchedKeys bounds the declared keys in a report to the advisor.
 const maxSearchedKeys = 64
 
-func (s *Runner) declares(key []byte) bool {
-	return len(s.declared) > maxSearchedKeys ||
-		slices.ContainsFunc(s.declared, func(r command.KeyRef) bool { return bytes.Equal(s.scriptArgv[r.Index], key) })
+// declaresSlot reports whether the script has declared a key in a slot. With several shards, it may then use any key there.
+func (s *Runner) declaresSlot(at slot.Slot) bool {
+	if s.declaredSlots == nil {
+		for _, r := range s.declared {
+			s.declaredSlots = append(s.declaredSlots, s.in.Store.Slot(s.scriptArgv[r.Index]))
+		}
+		slices.Sort(s.declaredSlots)
+	}
+	_, found := slices.BinarySearch(s.declaredSlots, at)
+	return found
 }

@@ -237,14 +237,17 @@ func (s *Runner) confineToSlot(cmd *command.Command, argv [][]byte) resp.Error {
 }
 
 // requireSlot refuses a script's call that has a key outside the slot of the declared keys.
-func (s *Runner) requireSlot(cmd *command.Command, argv [][]byte) resp.Error {
+func (s *Runner) requireSlot(cmd *command.Command, argv [][]byte) (refusal resp.Error) {
 	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true)
 	for _, r := range s.refs {
-		if int(calls.SlotOf(s.in.Store.Groups(), argv, r)) != s.slot {
-			return s.outsideSlot(argv[r.Index])
+		if at := calls.SlotOf(s.in.Store.Groups(), argv, r); int(at) != s.slot {
+			refusal = s.outsideSlot(argv[r.Index], at)
+			if s.unit != nil || !s.anyKeyAllowed() { // otherwise the call runs, and the advisor must learn of all its keys
+				break
+			}
 		}
 	}
-	return ""
+	return refusal
 }
 
 const errScriptHeld resp.Error = "ERR Script attempted to access a slot that it did not declare and that a cross-shard transaction holds"

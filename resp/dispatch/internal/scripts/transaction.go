@@ -14,6 +14,7 @@ type Transaction struct {
 	Code    []byte // of the running command: the script of EVALSHA or the library of FCALL
 	Stopped bool   // the running command is a script that has reached its time limit
 	Stops   uint   // the number of earlier such scripts in the transaction
+	SpentNs int64  // the time of earlier runs, which counts toward the limit
 	Full    bool   // scripts run as they would above maxmemory
 	Reader  bool   // the client is connected to a reader port
 
@@ -35,7 +36,7 @@ func (u *Transaction) interrupt(elapsed, threshold int64) string {
 	if threshold <= 0 {
 		threshold = defaultUnitScriptLimit
 	}
-	if elapsed < threshold>>u.Stops {
+	if elapsed+u.SpentNs < threshold>>u.Stops {
 		return ""
 	}
 	u.Stopped = true

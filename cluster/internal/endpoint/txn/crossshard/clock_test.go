@@ -35,6 +35,7 @@ func (n *isolatedPrimary) Settings() Settings {
 }
 func (n *isolatedPrimary) View() *topology.View                          { return &n.view }
 func (*isolatedPrimary) Route(...slot.Slot) (command.Verdict, slot.Slot) { return command.Verdict{}, 0 }
+func (*isolatedPrimary) ShardLost(slot.Slot) bool                        { return false }
 func (*isolatedPrimary) Leased() bool                                    { return true }
 func (*isolatedPrimary) Committed() bool                                 { return false }
 func (*isolatedPrimary) Waits() bool                                     { return false }

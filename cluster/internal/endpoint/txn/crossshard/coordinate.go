@@ -47,6 +47,7 @@ type Request struct {
 	batchable   bool          // it is a batch, or could be in one
 	arrival     uint64        // the place of its next ticket; see txn.Ticket.Arrival
 	maxHoldWait time.Duration // if not 0, the time after which an attempt is withdrawn
+	plan        *plan.Plan    // that execute runs
 }
 
 // Client is the connection of a Request.
@@ -119,15 +120,13 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 	if p.Splittable && s.node.Settings().Split {
 		res = s.runSplit(ctx, r, &p.Unit)
 	} else if len(p.Unit.Ops)+len(p.Unit.Watched) > 0 {
+		r.plan = p
 		res = s.runBatched(ctx, r, p)
-		lackedLinks := res.Status == txn.OK && r.LackedLinks
-		if groups := s.store.Groups(); res.Status == txn.Retry && !r.SameSlots(groups) || lackedLinks {
-			r.Groups, r.LackedLinks = groups, false
-			replanned, refusal := s.planner.Plan(&r.Request)
-			if refusal != "" {
+		if groups := s.store.Groups(); res.Status == txn.Retry && !r.SameSlots(groups) {
+			r.Groups = groups
+			if refusal := s.replan(r); refusal != "" {
 				return nil, refusal
 			}
-			*p = *replanned
 			return s.execute(ctx, r, p)
 		}
 	}
@@ -153,6 +152,21 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 		return nil, resp.Error(res.Err)
 	}
 	return nil, cmp.Or[error](ctx.Err(), cmp.Or(resp.Error(res.Err), errUnavailable))
+}
+
+// replan overwrites r.plan with a new plan.
+func (s *Service) replan(r *Request) resp.Error {
+	r.LackedCopies = false
+	p, refusal := s.planner.Plan(&r.Request)
+	if refusal == "" {
+		*r.plan = *p
+	}
+	return refusal
+}
+
+// needsLostShard reports whether u uses a slot for which requests no longer wait.
+func (s *Service) needsLostShard(u *txn.Unit) bool {
+	return slices.ContainsFunc(u.Ops, func(op txn.Op) bool { return s.node.ShardLost(op.Slot) }) || slices.ContainsFunc(u.Watched, s.node.ShardLost)
 }
 
 // run repeats attempts until one has a result. It waits for busy slots as an ordinary command does, and for an unavailable shard
@@ -191,6 +205,15 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		timeouts.Read = min(timeouts.Finish, giveUp-s.now())
 		res := s.attempt(ctx, r, u, order, timeouts)
 		timeouts = timeouts.Next(res)
+		if res.Status == txn.OK && r.LackedCopies {
+			// u becomes the new plan's unit, which has the same slots. The request keeps its place in the queue, so that the requests
+			// behind it cannot change the data from which a script derives its keys.
+			if refusal := s.replan(r); refusal != "" {
+				return txn.Result{Status: txn.Failed, Err: string(refusal)}
+			}
+			giveUp = s.now() + patience
+			continue
+		}
 		switch res.Status {
 		case txn.Busy: // it keeps its place
 			if len(res.Blocked) > 0 {
@@ -198,6 +221,9 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 			}
 			giveUp = s.now() + patience
 		case txn.Retry: // the units behind it may not need the unavailable shard
+			if s.needsLostShard(u) {
+				return res
+			}
 			s.outageUntil.Store(int64(s.now() + timeouts.Finish))
 			s.admission.leave(ticket)
 			ticket = nil

@@ -44,6 +44,8 @@ type Node interface {
 	View() *topology.View
 	// Route is the router's verdict on a write to each slot now. It stops at the first that is not Local, and returns that slot.
 	Route(slots ...slot.Slot) (command.Verdict, slot.Slot)
+	// ShardLost reports whether requests no longer wait for the shard of a slot.
+	ShardLost(slot.Slot) bool
 	// Leased reports whether the node is a primary with a valid lease.
 	Leased() bool
 	// Waits reports whether ordinary replies wait for a commit.

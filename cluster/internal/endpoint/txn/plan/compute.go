@@ -46,7 +46,7 @@ type copies struct {
 	commands []Command
 	operands []*operand
 	byName   map[keyName]*operand
-	timedOut bool // in an earlier attempt, whose holds have therefore expired
+	timeout  resp.Error // of an earlier attempt, whose holds have therefore expired
 }
 
 // outcome is the result of one command on copies.
@@ -83,6 +83,7 @@ func (b *builder) copyKeys(commands ...Command) *copies {
 		})
 	}
 	cp.addLinked()
+	cp.addDerived()
 	for _, o := range cp.operands {
 		if o.grows {
 			u.Grows = append(u.Grows, o.slot)
@@ -125,29 +126,36 @@ func overwrites(cmd *command.Command, key command.KeyRef) bool {
 
 // evaluate runs the commands. After a failure, the request must have no effect.
 func (cp *copies) evaluate(probed [][]byte) (writes []txn.Op, outcomes []outcome, failure resp.Error) {
-	if cp.timedOut {
-		return nil, nil, errScriptTime
+	if cp.timeout != "" {
+		return nil, nil, cp.timeout
 	}
-	cp.request.CopiedBytes, cp.request.LackedLinks = 0, false
+	cp.request.CopiedBytes, cp.request.LackedCopies = 0, false
 	for _, o := range cp.operands {
 		cp.request.CopiedBytes += int64(len(probed[o.probe]))
 	}
 	failed := cp.scratch.use(func(s *scratch) []byte {
+		began := time.Now()
 		before, failed := cp.load(s, probed)
 		if failed != nil {
 			return failed
 		}
-		cp.request.LackedLinks = cp.findLinked(s)
-		if cp.request.LackedLinks {
+		cp.request.LackedCopies = cp.findLinked(s)
+		if cp.request.LackedCopies {
 			failure = resp.ErrTryAgain
 			return nil
 		}
 		box := &sandbox{copies: cp, scratch: s, events: map[keyName][][]byte{}}
 		outcomes = box.run(cp.clock(probed))
-		if box.failure == "" {
+		switch {
+		case cp.timeout != "":
+			box.failure = cp.timeout
+		case box.trial:
+			cp.request.derived.spent += time.Since(began)
+			cp.request.LackedCopies, box.failure = true, resp.ErrTryAgain
+		case box.failure == "":
 			writes = box.changes(before)
 		}
-		failure, cp.timedOut = box.failure, box.failure == errScriptTime
+		failure = box.failure
 		return nil
 	})
 	if failed != nil {

@@ -63,9 +63,15 @@ func (f *footprint) add(c Command, whole bool) {
 			f.whole.Add(c.slot(key))
 		}
 	}
+	for _, name := range c.derivedNames() {
+		f.keys[name] = true
+	}
 }
 
 func (f *footprint) overlaps(c Command) bool {
+	if slices.ContainsFunc(c.derivedNames(), func(name string) bool { return f.keys[name] }) {
+		return true
+	}
 	whole := c.usesWholeSlot() || c.usesRules()
 	return slices.ContainsFunc(dataKeys(c), func(key command.KeyRef) bool {
 		return f.keys[string(c.Argv[key.Index])] || f.whole.Has(c.slot(key)) || whole && f.slots.Has(c.slot(key))

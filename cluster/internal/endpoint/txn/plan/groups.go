@@ -14,7 +14,14 @@ func (c Command) slot(key command.KeyRef) slot.Slot { return dispatch.SlotOf(c.g
 
 // SameSlots reports whether the keys of r have the same slots under g as under r.Groups.
 func (r *Request) SameSlots(g *slot.Groups) bool {
-	return g == r.Groups || !slices.ContainsFunc(r.Commands, func(c Command) bool {
+	if g == r.Groups {
+		return true
+	}
+	moves := func(k extraKey) bool { return g.OfString(k.name.key) != r.Groups.OfString(k.name.key) }
+	if slices.ContainsFunc(r.linked, moves) || slices.ContainsFunc(r.derived.keys, moves) {
+		return false
+	}
+	return !slices.ContainsFunc(r.Commands, func(c Command) bool {
 		return slices.ContainsFunc(keysOf(c), func(k command.KeyRef) bool { return g.Of(c.Argv[k.Index]) != r.Groups.Of(c.Argv[k.Index]) })
 	})
 }

@@ -9,8 +9,8 @@ import (
 // A command on a time series may use the series at the other ends of its compaction rules. The plan learns of them from the copies,
 // and the next plan copies them too.
 
-// linkedKey is such a series.
-type linkedKey struct {
+// extraKey is such a series, or a derived key of a script; see derived.go.
+type extraKey struct {
 	name    keyName
 	written bool
 }
@@ -18,13 +18,17 @@ type linkedKey struct {
 // addLinked adds the keys that earlier plans have found.
 func (cp *copies) addLinked() {
 	for _, l := range cp.request.linked {
-		o := cp.byName[l.name]
-		if o == nil {
-			o = &operand{db: l.name.db, key: []byte(l.name.key), slot: cp.request.Groups.OfString(l.name.key)}
-			cp.byName[l.name], cp.operands = o, append(cp.operands, o)
-		}
-		o.copied, o.written = true, o.written || l.written
+		cp.addExtra(l)
 	}
+}
+
+func (cp *copies) addExtra(key extraKey) {
+	o := cp.byName[key.name]
+	if o == nil {
+		o = &operand{db: key.name.db, key: []byte(key.name.key), slot: cp.request.Groups.OfString(key.name.key)}
+		cp.byName[key.name], cp.operands = o, append(cp.operands, o)
+	}
+	o.copied, o.written = true, o.written || key.written
 }
 
 // findLinked adds the linked keys that s lacks to the request, and reports whether there are any.
@@ -40,7 +44,7 @@ func (cp *copies) findLinked(s *scratch) (lacking bool) {
 			continue
 		}
 		for key := range series.Links() {
-			l := linkedKey{keyName{o.db, key}, o.written}
+			l := extraKey{keyName{o.db, key}, o.written}
 			other := cp.byName[l.name]
 			present := other != nil && other.copied && (other.written || !o.written)
 			if present || r.Groups.OfString(key) != o.slot {

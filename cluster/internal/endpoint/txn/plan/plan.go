@@ -39,7 +39,9 @@ type Command struct {
 	Argv [][]byte
 	DB   int
 
-	groups *slot.Groups // set by Plan
+	// Plan sets these.
+	groups  *slot.Groups
+	derived map[slot.Slot][]string // the derived keys of the whole request
 }
 
 // Request is a command, or a transaction with the slots of its watched keys.
@@ -71,10 +73,11 @@ type Request struct {
 
 	// CopiedBytes is the size of the values that the last attempt has copied to the entry node. The plan sets it.
 	CopiedBytes int64
-	// LackedLinks says that the last attempt has had no effect, because it needs a new plan with more copies. The plan sets it.
-	LackedLinks bool
+	// LackedCopies says that the last attempt has had no effect, because it needs a new plan with more copies. The plan sets it.
+	LackedCopies bool
 	// linked are the keys that compaction rules link to copied ones.
-	linked []linkedKey
+	linked  []extraKey
+	derived derivedKeys
 }
 
 // Plan is the way to run a Request.
@@ -136,7 +139,7 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 		Watched: r.Watched, Scripts: r.Scripts, User: r.User, Login: uint8(r.Login), Proto: r.Proto, Full: r.Full, Reader: r.Reader,
 		MaxOperandBytes: b.maxBytes, MaxReadBytes: readFactor * b.maxBytes,
 	}
-	var size int64
+	size := r.planDerived()
 	for i, c := range r.Commands {
 		r.Commands[i].groups = r.Groups
 		if c.Cmd.LowerName() == "restore" && len(c.Argv) > 4 { // the owner must not take a client's "EVENTS" for a write-back
@@ -273,7 +276,7 @@ func (b *builder) newOp(db int, name string, args ...[]byte) txn.Op {
 // command c.
 func (b *builder) planned(c Command, decide step) {
 	b.decideBy(decide)
-	b.plan.Unit.Admit = []txn.Call{check(c)}
+	b.plan.Unit.Admit = append(b.plan.Unit.Admit, check(c))
 }
 
 func (b *builder) decideBy(decide step) {

@@ -17,7 +17,8 @@ import (
 const errScriptTime resp.Error = "ERR A script across slots ran for more than 5 seconds, and was stopped without effect"
 
 func errUndeclared(key string) resp.Error {
-	return resp.Errorf("%s. A script across slots may use only its declared keys, and %.100q is not one. It had no effect", resp.ErrCrossSlot, key)
+	return resp.Errorf("%s. A script across slots may use only its declared keys and others in their slots, and %.100q is not one. It had no effect",
+		resp.ErrCrossSlot, key)
 }
 
 // scratchFactor times the size limit bounds a scratch store, which holds the operands, the arguments and the results.
@@ -39,12 +40,16 @@ type sandbox struct {
 
 	script    Command          // that is running
 	declared  map[keyName]bool // by the running script
+	slots     slot.Set         // of the declared keys
 	firstSlot slot.Slot        // of the running script
 	messages  []txn.Op         // of the running script
 
 	events  map[keyName][][]byte // as the arguments of RESTORE ... EVENTS
 	size    int64                // of all that will be written
 	failure resp.Error           // the first
+
+	trial      bool // a script has used a key that has no copy; see derived.go
+	trialCalls int
 }
 
 func (x *sandbox) fail(err resp.Error) { x.failure = cmp.Or(x.failure, err) }
@@ -68,6 +73,7 @@ func (x *sandbox) run(nowMs int64) (outcomes []outcome) {
 	x.recorder.box = x
 	x.exec.AssumeFull(x.request.Full)
 	x.exec.ServeReader(x.request.Reader)
+	x.exec.ChargeScripts(x.request.derived.spent)
 	x.exec.BeginScripts(nowMs, onlyStripe)
 	defer func() {
 		x.exec.End()
@@ -84,7 +90,8 @@ func (x *sandbox) run(nowMs int64) (outcomes []outcome) {
 		reply := x.exec.Call(c.DB, x.request.Proto, c.Argv, code, true, int(room)+1)
 		room -= int64(len(reply))
 		if x.exec.TimedOut() {
-			x.fail(errScriptTime)
+			x.timeout = x.timeoutError()
+			x.fail(x.timeout)
 		} else if reply == nil || room < 0 {
 			x.fail(ErrReplyTooLarge)
 		}
@@ -100,7 +107,7 @@ func (x *sandbox) run(nowMs int64) (outcomes []outcome) {
 // beginScript confines c to its keys. It returns the code of EVALSHA if the request has it.
 func (x *sandbox) beginScript(c Command) []byte {
 	x.script = c
-	x.declared, x.firstSlot = map[keyName]bool{}, c.slot(keysOf(c)[0])
+	x.declared, x.slots, x.firstSlot = map[keyName]bool{}, c.declaredSlots(), c.slot(keysOf(c)[0])
 	x.eachKey(c, func(name keyName, _ command.KeyRef) { x.declared[name] = true })
 	x.exec.Sandbox(x.request.Caller.Account(), x.intercept)
 	for _, code := range x.request.Scripts {
@@ -113,7 +120,7 @@ func (x *sandbox) beginScript(c Command) []byte {
 
 // scriptAdvice names the group that would let the running script run in place.
 func (x *sandbox) scriptAdvice() resp.Error {
-	if !x.script.spans(keysOf(x.script)) {
+	if x.trial || !x.script.spans(keysOf(x.script)) {
 		return ""
 	}
 	return x.request.advice(x.script)
@@ -121,7 +128,8 @@ func (x *sandbox) scriptAdvice() resp.Error {
 
 // intercept sees each permitted call of a script. A refusal fails the request even if the script catches it.
 func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte {
-	c := Command{cmd, argv, db, x.request.Groups}
+	c := Command{Cmd: cmd, Argv: argv, DB: db, groups: x.request.Groups}
+	x.countTrialCall()
 	if !dispatch.Executable(cmd) || c.usesWholeSlot() {
 		x.fail(resp.Errorf("%s. A script across slots cannot make this call of '%s'. It had no effect", resp.ErrCrossSlot, cmd.LowerName()) +
 			x.scriptAdvice())
@@ -129,11 +137,7 @@ func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte 
 	at := x.firstSlot
 	x.eachKey(c, func(name keyName, ref command.KeyRef) {
 		at = c.slot(ref)
-		if !x.declared[name] {
-			x.fail(errUndeclared(name.key) + x.request.advice(x.script, []byte(name.key)))
-		} else if at != x.byName[name].slot { // a shard channel does not follow its key into a group, so its slot is not held
-			x.fail(errUndeclared(name.key))
-		}
+		x.useKey(c, name, ref)
 	})
 	publishes := cmd.Flags&command.PubSub != 0
 	x.checkMemory()

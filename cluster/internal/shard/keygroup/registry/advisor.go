@@ -35,11 +35,12 @@ type script struct {
 
 // Advisor remembers the scripts that use several slots, and implements dispatch.ScriptAdvisor. Any goroutine may use it.
 type Advisor struct {
-	groups    func() *slot.Groups
-	scripts   atomic.Pointer[[]script] // copied on write
-	dismissed atomic.Bool              // by KEYGROUP DISMISS
-	refused   atomic.Bool              // a second shard has been refused
-	proposed  atomic.Pointer[proposed] // the last result of allProposals
+	groups       func() *slot.Groups
+	onUndeclared func()                   // if not nil, it is called after ObserveScript has seen an undeclared key
+	scripts      atomic.Pointer[[]script] // copied on write
+	dismissed    atomic.Bool              // by KEYGROUP DISMISS
+	refused      atomic.Bool              // a second shard has been refused
+	proposed     atomic.Pointer[proposed] // the last result of allProposals
 }
 
 // proposed has the proposals for one version of the scripts and the groups. It is immutable.
@@ -106,6 +107,8 @@ func (a *Advisor) ObserveScript(name string, keys [][]byte, isDeclared bool) {
 	k := undeclared
 	if isDeclared {
 		k = declared
+	} else if a.onUndeclared != nil {
+		defer a.onUndeclared()
 	}
 	if !a.hasRoom(name, k) {
 		return

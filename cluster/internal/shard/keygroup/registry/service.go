@@ -49,6 +49,8 @@ type Deps struct {
 	Spawn     func(func())
 	// WasSharded reports whether a single shard is only a stage of a repair, so that no script can depend on it.
 	WasSharded func() bool
+	// Report calls TakeReport on another node.
+	Report func(ctx context.Context, to bus.NodeID, report []byte) error
 }
 
 // Service is safe for concurrent use.
@@ -59,6 +61,9 @@ type Service struct {
 	life   context.Context
 	stop   context.CancelFunc
 	worker *worker // set by Attach
+
+	reports  reports
+	reporter reporter
 
 	// startup guards the worker until Start. It is taken before stripes.
 	startup sync.Mutex
@@ -80,6 +85,7 @@ type Service struct {
 func New(d Deps) *Service {
 	s := &Service{deps: d, Advisor: Advisor{groups: d.Store.Groups}}
 	s.Advisor.scripts.Store(new([]script))
+	s.Advisor.onUndeclared, s.reporter.wake = s.scriptObserved, make(chan struct{}, 1)
 	s.life, s.stop = context.WithCancel(context.Background())
 	s.mu.changed, s.mu.announced = make(chan struct{}), d.Store.Groups()
 	return s
@@ -209,7 +215,7 @@ func (s *Service) blockingScripts() []script {
 	if v := s.deps.View(); v.Nodes[v.Me].SlotCount < slot.Count || s.Advisor.dismissed.Load() || s.deps.WasSharded() {
 		return nil
 	}
-	return s.Advisor.open(undeclared)
+	return s.reports.appendOpen(s.Advisor.open(undeclared), s.deps.Store.Groups(), time.Now())
 }
 
 func (s *Service) adviseSecondShard(scripts []script) string {
