@@ -12,8 +12,4 @@ func (r *Replayer) Reply() []byte { return r.out.Bytes() }
 
 // NearLimit reports whether the node exceeds maxmemory by at most a sixteenth. A standby needs that margin, because its source
 // exceeds the limit before it evicts, and the evictions arrive after the writes. The tools predict it with capacity.StandbyLimit.
-func (r *Replayer) NearLimit() bool {
-	d := r.w.d
-	limit := d.limits.Max()
-	return d.limits.Used()-d.limits.Allowance()-limit <= limit/16
-}
+func (r *Replayer) NearLimit() bool { return r.w.d.limits.AdmitsStandbyWrite() }

@@ -43,6 +43,8 @@ type Limits struct {
 	since     atomic.Int64 // when the current period above maxmemory began; 0 if there is none
 	until     atomic.Int64 // when the last period above maxmemory ended
 	baseline  atomic.Pointer[baseline]
+
+	standbyRefused atomic.Bool // the last call of AdmitsStandbyWrite returned false
 }
 
 // New returns Limits without a bound.

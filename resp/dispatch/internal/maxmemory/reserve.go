@@ -54,15 +54,30 @@ func (l *Limits) canEvict() bool {
 func (l *Limits) Full() bool { return l.since.Load() != 0 && !l.canEvict() }
 
 // OutOfMemory reports whether clients' writes are failing for lack of memory. A full node falls below maxmemory whenever a buffer
-// is freed or a key expires, so it still counts while it stays within 1% of the limit and was above it recently. Any goroutine.
+// is freed or a key expires, so it still counts while it stays within 1% of the limit and was above it recently. On a standby, only
+// the writes of its follower count. Any goroutine.
 func (l *Limits) OutOfMemory() bool {
 	const recently = 30 * time.Second
 	limit, until := l.maxMemory.Load(), l.until.Load()
 	if limit == 0 || !l.Evicts() || l.canEvict() {
 		return false
 	}
+	appliesWrites := l.in.Gates.Closed()&gate.Standby != 0 && l.withinStandbyLimit() && !l.standbyRefused.Load()
+	if appliesWrites {
+		return false
+	}
 	free := limit + l.allowance.Load() - l.in.Store.UsedBytes() - l.in.Other()
 	return free < 0 || free < limit/100 && until != 0 && l.in.Clock()-until < int64(recently)
+}
+
+func (l *Limits) withinStandbyLimit() bool { return l.Used()-l.Allowance()-l.Max() <= l.Max()/16 }
+
+// AdmitsStandbyWrite reports whether a standby that is above maxmemory may apply a write. OutOfMemory remembers a refusal, because
+// the node falls below the standby's limit again when it frees the refused request. Any goroutine.
+func (l *Limits) AdmitsStandbyWrite() bool {
+	admitted := l.withinStandbyLimit()
+	l.standbyRefused.Store(!admitted)
+	return admitted
 }
 
 // Headroom is command.Ctx.Headroom for the client of s.
