@@ -56,7 +56,8 @@ func (n Node) MigrationRoom() int64 {
 
 // MixedRoom is MigrationRoom for a move in jobs of JobBytes into a node with cache databases, whose keys of all databases take data
 // bytes. As in a cache, the move may displace half of that. It must also fit if every incoming key is protected, and then leave enough
-// of the caches for the last job to be admitted.
+// of the caches for the last job to be admitted. It replaces Room if the source has other cache databases, or either node is too old
+// to measure its protected keys.
 func (n Node) MixedRoom(data int64) int64 {
 	if n.Max == 0 {
 		return math.MaxInt64

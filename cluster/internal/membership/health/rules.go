@@ -76,7 +76,8 @@ func (m *Member) Serving() (findings []Finding) {
 	if primary && r.MaxMemory > 0 && r.ProtectedMemory > r.MaxMemory/100*maxProtectedPercent {
 		findings = append(findings, ProtectedDataHigh.Findingf(m.ID, "the data outside the cache databases takes about %s on %s, over %d%% of its maxmemory of %s",
 			megabytes(r.ProtectedMemory), m.Addr, maxProtectedPercent, megabytes(r.MaxMemory)).
-			advise("Writes fail once the caches are empty. Look for a growing queue, raise maxmemory on %s and its replicas, or add a shard.", m.Addr))
+			advise("Writes fail once the caches are empty. Look for a growing queue, raise maxmemory on %s and its replicas, or add a shard. "+
+				"The estimate can miss a very large cache key; redis-cli --bigkeys finds one.", m.Addr))
 	}
 	if why := r.persistError(); why != "" {
 		findings = append(findings, PersistenceFailing.Findingf(m.ID, "%s cannot persist its data: %s", m.Addr, why).advise("Free or repair the disk of %s.", m.Addr))

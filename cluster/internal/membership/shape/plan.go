@@ -37,8 +37,10 @@ type Step struct {
 	Rate          int64
 	// Shed has those of Slots whose evictable keys the actor drops before the move; see FitCache.
 	Shed slot.Set
-	// Evicts lets Target evict from its cache databases during the move; see FitCache.
+	// Evicts lets Target evict from its cache databases during the move; see FitCache and FitProtected.
 	Evicts bool
+	// Jobs, if set, divides Slots into migrations that run in order; see FitProtected.
+	Jobs []slot.Set
 	// Destinations are set if the step depends on sizes. Its actor then calls Fit before it claims the step.
 	Destinations []Destination
 	// Copies is set if the actor joins or takes over the shard of this primary, which has slots. The actor then calls Admit.
@@ -53,6 +55,7 @@ type Step struct {
 	// What it was planned under.
 	spec, declared Spec
 	revision       uint64
+	evictionFailed bool // Record.Evicting
 }
 
 // Command returns the command for the actor's cluster machine, if the step is one.
@@ -134,6 +137,7 @@ func Next(v *topology.View, r Record, settings Settings) Plan {
 	p.Needed, p.Successor = l.needed(&v.Nodes[v.Me])
 	if s != nil {
 		s.spec, s.declared, s.revision, s.patient = l.spec, r.Spec, r.revision, s.patient || !s.urgent && l.outdated()
+		s.evictionFailed = r.Evicting
 		if !s.urgent {
 			s.Rate = r.Rate
 		}

@@ -70,6 +70,9 @@ type Record struct {
 	Dropped map[string]int64 `json:"dropped,omitempty"`
 	// FailedEvacuations counts the consecutive steps that could not move the slots of a stopping shard.
 	FailedEvacuations int `json:"failed_evacuations,omitempty"`
+	// Evicting is true from the start of a move that makes its target evict during the copy, until that move succeeds. No other such
+	// move starts meanwhile, so a failed one is repeated only after an operator declares the shape or resumes it.
+	Evicting bool `json:"evicting,omitempty"`
 
 	Holder string  `json:"holder,omitempty"` // ID of the node that has the lock; void while that node is down
 	Manual bool    `json:"manual,omitempty"` // the lock is held for a tool
@@ -137,6 +140,7 @@ func Declare(v *topology.View, version uint64, spec Spec, rate int64, retiring [
 		}
 		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || r.Uneven || v.Size != spec.Shards
 		r.Requested, r.KeepPlacement, r.Undersized, r.Last.Error = true, false, nil, ""
+		r.Evicting = false
 		return nil
 	}
 }
@@ -159,7 +163,7 @@ func Adopt(v *topology.View, version uint64, spec Spec, rate int64, retiring []s
 // Pause stops or resumes the steps.
 func Pause(paused bool) Edit {
 	return func(r *Record) error {
-		r.Paused = paused
+		r.Paused, r.Evicting = paused, r.Evicting && paused
 		return nil
 	}
 }
@@ -240,6 +244,14 @@ func (s *Step) Claim() Edit {
 				r.Version, r.Spec = 1, s.spec
 			}
 		}
+		return nil
+	}
+}
+
+// MarkEvicting sets Record.Evicting. An evacuation does not use it, and is repeated, because the shard's keys are at stake.
+func MarkEvicting(evicting bool) Edit {
+	return func(r *Record) error {
+		r.Evicting = evicting
 		return nil
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 const (
@@ -62,34 +61,45 @@ func findExport(ctx context.Context, source *session.Remote, b *manage.Transfers
 }
 
 // moveAtomically moves one batch. The plan has only estimates of the slots' sizes, so it halves a job for which the target would
-// have to evict. A single slot moves then only under IgnoreCapacity.
+// have to evict. A single slot moves then only under IgnoreCapacity, or if the target has the same cache databases.
 func (m *mover) moveAtomically(ctx context.Context, b manage.Transfers) error {
-	refusal := m.repeatJob(ctx, b, false)
+	refusal := m.repeatJob(ctx, b, evictNever)
 	if refusal == nil || !strings.Contains(refusal.Error(), capacity.WouldEvict) {
 		return refusal
 	}
 	if b.Slots.Len() > 1 {
-		halves := capacity.Split(&b.Slots, func(slot.Slot) int64 { return 1 }, int64(b.Slots.Len()+1)/2)
-		for _, b.Slots = range halves {
+		for _, b.Slots = range capacity.Halves(&b.Slots) {
 			if err := m.moveAtomically(ctx, b); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
+	if m.sharesCaches(ctx, &b) {
+		return m.repeatJob(ctx, b, evictOnce)
+	}
 	if !m.IgnoreCapacity {
 		return refusal
 	}
-	return m.repeatJob(ctx, b, true)
+	return m.repeatJob(ctx, b, evictAlways)
 }
 
+// eviction says whether the target of a job may evict during the copy.
+type eviction int
+
+const (
+	evictNever eviction = iota
+	evictOnce           // the job is not repeated once it has sent keys
+	evictAlways
+)
+
 // repeatJob moves slots in one job. It repeats failed jobs and follows failovers on both sides.
-func (m *mover) repeatJob(ctx context.Context, planned manage.Transfers, evict bool) error {
+func (m *mover) repeatJob(ctx context.Context, planned manage.Transfers, evict eviction) error {
 	b := planned
 	b.From, b.To = cmp.Or(m.successors[b.From], b.From), cmp.Or(m.successors[b.To], b.To)
 	defer func() { m.successors[planned.From], m.successors[planned.To] = b.From, b.To }()
 	for failures, active := 0, time.Now(); ; session.Pause(ctx) {
-		job, err := m.runJob(ctx, &b, evict)
+		job, err := m.runJob(ctx, &b, evict != evictNever)
 		if job.int("bytes_done") > 0 {
 			failures, active = failures+1, time.Now()
 		}
@@ -107,6 +117,8 @@ func (m *mover) repeatJob(ctx context.Context, planned manage.Transfers, evict b
 		case jobFailed && (failure.cancelled || strings.Contains(failure.message, "OOM") || strings.Contains(failure.message, "function library")),
 			session.Expired(ctx), failures == jobAttempts, stalled > stallTimeout, outcome == moveFailed && stalled > gossipTimeout:
 			return err
+		case evict == evictOnce && failures > 0:
+			return fmt.Errorf("%w; the job is not repeated, because its target may have evicted cache keys for it", err)
 		}
 		m.ReportProgress("moving slots, waiting: "+why, m.slots, m.total)
 		for range 4 { // each attempt is logged and stays in the source's history

@@ -3,6 +3,7 @@ package members
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -123,6 +124,7 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *session.Cluster, id strin
 	var oversized error
 	shrinks := false // the keys may need less memory on the target, and only the nodes can tell how much
 	jobs := map[int][]slot.Set{}
+	var incoming []incomingBatch
 	for i := range batches {
 		b := &batches[i]
 		if b.To != id {
@@ -136,11 +138,12 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *session.Cluster, id strin
 		if err != nil {
 			return err
 		}
-		if saved := source.Number("compression_saved_bytes"); saved > 0 && !compresses {
-			growth := 1 + float64(saved)/float64(max(source.DataBytes(), 1))
-			for s := range b.Slots.All {
-				sizes[s] *= growth
-			}
+		growth := 1.0
+		if !compresses {
+			growth += float64(max(source.Number("compression_saved_bytes"), 0)) / float64(max(source.DataBytes(), 1))
+		}
+		for s := range b.Slots.All {
+			sizes[s] *= growth
 		}
 		shrinks = shrinks || compresses && (!source.Compresses() || source["compression_scan_in_progress"] == "1")
 		before := memory
@@ -150,10 +153,16 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *session.Cluster, id strin
 			need -= job.int("bytes_done")
 			continue
 		}
+		incoming = append(incoming, incomingBatch{i, b, source, sizes, growth})
 		jobs[i] = capacity.Split(&b.Slots, func(s slot.Slot) int64 { return int64(sizes[s]) }, memory.JobBytes())
 		oversized = cmp.Or(oversized, checkJobs(target.Addr, before, jobs[i], sizes))
 	}
 	memory.Used += info.BacklogGrowth(need)
+	if need > memory.Free() {
+		if err := o.checkProtectedRoom(ctx, c, target, info, incoming, check); !errors.Is(err, session.ErrUnmeasured) {
+			return err
+		}
+	}
 	room := memory.MigrationRoom()
 	if info.CacheDatabases() != "" {
 		room = memory.MixedRoom(info.DataBytes())

@@ -10,10 +10,15 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// planSlots returns the moves that bring the shards to their goals. If the goals cannot be reached without eviction, or the sizes
-// cannot be read, it plans by slot counts. checkMoves then refuses the plan or reports the eviction.
+// planSlots returns the moves that bring the shards to their goals. If the goals cannot be reached without eviction, it plans by
+// the sizes of the protected keys, and failing that by slot counts. checkMoves then refuses the plan or reports the eviction.
 func planSlots(ctx context.Context, c *session.Cluster, shards []slotplan.Shard) []manage.Transfers {
-	if size, err := measureShards(ctx, c, shards); err == nil {
+	type measurement func(context.Context, *session.Cluster, []slotplan.Shard) (func(slot.Slot) int64, error)
+	for _, measure := range []measurement{measureShards, measureProtected} {
+		size, err := measure(ctx, c, shards)
+		if err != nil {
+			break
+		}
 		if transfers := slotplan.Plan(shards, size); slotplan.Reaches(shards, transfers) {
 			return batchesOf(transfers)
 		}

@@ -254,7 +254,8 @@ func (e *shapeEntry) checkSeeds(ctx context.Context, o ShapeOptions) error {
 	return nil
 }
 
-// checkShrink fails unless the keys fit into fewer shards without eviction. The nodes choose which shards stay, so it checks each.
+// checkShrink fails unless the keys fit into fewer shards, which may evict only from cache databases. The nodes choose which shards
+// stay, so it checks each.
 func checkShrink(ctx context.Context, c *session.Cluster, shards int) (err error) {
 	primaries := slices.DeleteFunc(slices.Clone(c.Nodes), func(n manage.Node) bool { return n.Slots.Empty() })
 	if len(primaries) <= shards {
@@ -274,6 +275,9 @@ func checkShrink(ctx context.Context, c *session.Cluster, shards int) (err error
 		need, memory := total/int64(shards)-info.DataBytes(), info.Memory()
 		memory.Used += info.BacklogGrowth(need)
 		if need > max(memory.SafeRoom(), 0) {
+			if err := checkProtectedShrink(ctx, c, primaries, infos, shards); !errors.Is(err, session.ErrUnmeasured) {
+				return err
+			}
 			advice := "Raise maxmemory, or keep more shards."
 			if memory.Evictable > 0 {
 				advice += " To shrink a cache by evicting keys, use sextant cluster scale."

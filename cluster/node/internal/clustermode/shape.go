@@ -32,6 +32,7 @@ func newReconciler(f *formationDriver, markers *host.Markers, shared *sharedStat
 			return reconcile.Local{
 				Seeded: seeded(v), NodeTimeout: NodeTimeout(v), MaxMemory: v.MaxMemory, Compresses: v.ValueCompression,
 				Evicts:   config.EvictionScope(v).Policy != store.NoEviction,
+				Caches:   v.MaxMemoryCacheDatabases.String(),
 				Settings: shape.Settings{Replicas: int(v.ClusterReplicas), ReplicaMigration: v.ClusterAllowReplicaMigration},
 				Placed:   (state == formation.Member || state == formation.Syncing) && f.shard.State().Phase != shard.Stopping,
 			}

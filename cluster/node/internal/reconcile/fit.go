@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
@@ -13,7 +14,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -23,33 +23,15 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 	if len(s.Destinations) == 0 {
 		return s, r.admit(ctx, s)
 	}
-	v, room, compresses := r.deps.View(), make([]int64, len(s.Destinations)), true
-	caches := make([]int64, len(s.Destinations))
+	shards := make([]shardMemory, len(s.Destinations))
+	room, caches, compresses := make([]int64, len(shards)), make([]int64, len(shards)), true
 	for i, d := range s.Destinations {
-		nodes := []*topology.Node{d.Primary}
-		for k := range v.Nodes {
-			if n := &v.Nodes[k]; n.ID != d.Primary.ID && n.Shard == d.Primary.Shard && n.Health == topology.Online && n.Linked {
-				nodes = append(nodes, n)
-			}
+		shard, err := r.readShard(ctx, d.Primary)
+		if err != nil {
+			return s, err
 		}
-		room[i] = math.MaxInt64
-		var primaryUsed int64
-		for _, n := range nodes {
-			info, err := r.readInfo(ctx, n)
-			if err != nil && n != d.Primary && !n.InSync { // it may still be starting
-				continue
-			} else if err != nil {
-				return s, fmt.Errorf("reading the memory of node %s: %w", n.ID.Short(), err)
-			}
-			report := health.ParseReport(info)
-			used := report.UsedMemory
-			if n == d.Primary {
-				primaryUsed, caches[i] = used, report.CacheMemory
-			} else if !n.InSync { // it has yet to load the shard, or holds two copies
-				used = primaryUsed
-			}
-			room[i], compresses = min(room[i], roomOf(info, used)), compresses && info["compression_enabled"] == "1"
-		}
+		shards[i], room[i], caches[i] = shard, shard.room(0), health.ParseReport(shard[0].info).CacheMemory
+		compresses = compresses && shard.allHave("compression_enabled", "1")
 	}
 	owned := slot.SetOf(s.Actor.Ranges...)
 	bytes, err := r.deps.SlotBytes(ctx, &owned, compresses)
@@ -57,11 +39,16 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 		return s, err
 	}
 	size := func(x slot.Slot) int64 { return bytes[x] }
+	if !s.Evacuates() && !s.FitsWithoutEviction(size, room) {
+		if fitted, err := r.fitProtected(ctx, s, shards, size, compresses); !errors.Is(err, errCachesStay) {
+			return fitted, err
+		}
+	}
 	fitted, refusal := s.Fit(size, room)
 	if refusal == nil || !s.Evacuates() {
 		return fitted, refusal
 	}
-	local, p := r.deps.Local(), r.plan()
+	v, local, p := r.deps.View(), r.deps.Local(), r.plan()
 	if p == nil || !local.Evicts || !p.Record.HasNoFiles(v, s.Actor.Shard) {
 		return s, refusal
 	}
@@ -70,6 +57,50 @@ func (r *Reconciler) fit(ctx context.Context, s *shape.Step) (*shape.Step, error
 		return s, err
 	}
 	return s.FitCache(size, func(x slot.Slot) int64 { return pinned[x] }, room, caches)
+}
+
+// shardMemory describes the nodes of a shard. The first is its primary.
+type shardMemory []nodeMemory
+
+type nodeMemory struct {
+	info map[string]string
+	used int64 // with the shard's data
+}
+
+func (r *Reconciler) readShard(ctx context.Context, primary *topology.Node) (shard shardMemory, _ error) {
+	v, nodes := r.deps.View(), []*topology.Node{primary}
+	for k := range v.Nodes {
+		if n := &v.Nodes[k]; n.ID != primary.ID && n.Shard == primary.Shard && n.Health == topology.Online && n.Linked {
+			nodes = append(nodes, n)
+		}
+	}
+	for _, n := range nodes {
+		info, err := r.readInfo(ctx, n)
+		if err != nil && n != primary && !n.InSync { // it may still be starting
+			continue
+		} else if err != nil {
+			return nil, fmt.Errorf("reading the memory of node %s: %w", n.ID.Short(), err)
+		}
+		used := health.ParseReport(info).UsedMemory
+		if n != primary && !n.InSync { // it has yet to load the shard, or holds two copies
+			used = shard[0].used
+		}
+		shard = append(shard, nodeMemory{info, used})
+	}
+	return shard, nil
+}
+
+// room returns how many bytes fit into the shard, if it evicts caches bytes.
+func (m shardMemory) room(caches int64) int64 {
+	room := int64(math.MaxInt64)
+	for _, n := range m {
+		room = min(room, roomOf(n.info, n.used, caches))
+	}
+	return room
+}
+
+func (m shardMemory) allHave(field, value string) bool {
+	return !slices.ContainsFunc(m, func(n nodeMemory) bool { return n.info[field] != value })
 }
 
 // admit fails if the step gives this node a shard that exceeds its maxmemory. A replica ignores that limit until it is promoted.
@@ -95,21 +126,21 @@ func (r *Reconciler) admit(ctx context.Context, s *shape.Step) error {
 func (r *Reconciler) AdmitReplica(ctx context.Context, primary *topology.Node) error {
 	v := r.deps.View()
 	err := r.admit(ctx, &shape.Step{Actor: &v.Nodes[v.Me], Copies: primary})
-	if reply, ok := errors.AsType[resp.Error](err); ok && (reply.Code() == resp.NoPerm || reply.Code() == "ERR") {
+	if isRefusal(err) {
 		return nil
 	}
 	return err
 }
 
 // roomOf reserves the replication backlog, which the move fills. Without maxmemory, it counts 80% of the node's memory.
-func roomOf(info map[string]string, used int64) int64 {
+func roomOf(info map[string]string, used, caches int64) int64 {
 	number := func(field string) int64 {
 		n, _ := strconv.ParseInt(info[field], 10, 64) // a missing field is 0
 		return n
 	}
 	report := health.ParseReport(info)
 	backlog := number("repl_backlog_active") * max(number("repl_backlog_size")-number("mem_replication_backlog"), 0)
-	room := capacity.Node{Max: cmp.Or(report.MaxMemory, report.MemoryLimit/5*4), Used: used}.SafeRoom()
+	room := capacity.Node{Max: cmp.Or(report.MaxMemory, report.MemoryLimit/5*4), Used: used, Evictable: caches}.Room()
 	return room - min(backlog, room/2) // the backlog grows by no more than the data
 }
 

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
@@ -27,13 +29,44 @@ func (r *Reconciler) perform(ctx context.Context, s *shape.Step) error {
 		if err := r.shed(ctx, s); err != nil {
 			return err
 		}
-		var job slot.Set
-		for _, x := range s.Slots {
-			job.Add(x)
-		}
-		return r.deps.Export(ctx, s.Target.ID, job, s.Rate, s.Evicts)
+		return r.export(ctx, s, s.Migrations())
 	}
 	return nil
+}
+
+// export runs the jobs of s. Clients can fill a target's cache databases after fit has measured it, so export halves a job for which
+// such a target would have to evict.
+func (r *Reconciler) export(ctx context.Context, s *shape.Step, jobs []slot.Set) error {
+	mayHalve := r.deps.Local().Caches != "" && !s.Evacuates()
+	for i := range jobs {
+		err := r.exportJob(ctx, s, &jobs[i])
+		wouldEvict := err != nil && strings.Contains(err.Error(), capacity.WouldEvict)
+		if wouldEvict && mayHalve && jobs[i].Len() > 1 {
+			err = r.export(ctx, s, capacity.Halves(&jobs[i]))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// exportJob marks a job that may evict before it starts, so that it is not repeated even if this node crashes.
+func (r *Reconciler) exportJob(ctx context.Context, s *shape.Step, slots *slot.Set) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	marks := s.Evicts && !s.Evacuates()
+	if marks {
+		if err := r.change(ctx, shape.MarkEvicting(true)); err != nil {
+			return err
+		}
+	}
+	copied, err := r.deps.Export(ctx, s.Target.ID, *slots, s.Rate, s.Evicts)
+	if marks && (err == nil || !copied) {
+		_ = r.change(context.Background(), shape.MarkEvicting(false)) // otherwise the next such job waits for the operator
+	}
+	return err
 }
 
 // shed drops the keys that s leaves behind. It records their number before the move, whose end releases prepare-stop.

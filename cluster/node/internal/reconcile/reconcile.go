@@ -34,8 +34,9 @@ type Local struct {
 	Settings    shape.Settings
 	NodeTimeout time.Duration
 	MaxMemory   int64
-	Compresses  bool // value-compression
-	Evicts      bool // it has an eviction policy or cache databases
+	Compresses  bool   // value-compression
+	Evicts      bool   // it has an eviction policy or cache databases
+	Caches      string // maxmemory-cache-databases
 }
 
 // Event reports the start of a step or, with Err, its failure.
@@ -55,8 +56,8 @@ type Deps struct {
 	Approval func(*command.Ctx) func(context.Context) resp.Error
 	// Submit passes a command to the cluster machine.
 	Submit func(core.Admin) core.AdminReply
-	// Export runs an atomic migration to its end.
-	Export func(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64, evict bool) error
+	// Export runs an atomic migration to its end. copied reports whether it has sent any keys.
+	Export func(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64, evict bool) (copied bool, _ error)
 	Dial   func(context.Context, *topology.Node) (*client.Client, error)
 	// SlotBytes returns the memory that slots need on a target, indexed by slot.
 	SlotBytes func(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error)

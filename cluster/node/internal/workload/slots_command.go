@@ -19,7 +19,7 @@ func (r *Recorder) SlotStatsCommand() command.Command {
 	return command.Command{
 		Container: "CLUSTER", Name: "SLOT-STATS", Since: "8.2.0", Group: command.Cluster, Arity: -4, Flags: command.Loading | command.Stale | command.WholeDB,
 		Dist:  dist.Spec{Traits: dist.Reports},
-		Args:  "(filter=(slotsrange=SLOTSRANGE start-slot:int end-slot:int)|(orderby=ORDERBY metric [LIMIT limit:int] [order=ASC|DESC])) [DETAILED] [BUDGET keys:int]",
+		Args:  "(filter=(slotsrange=SLOTSRANGE start-slot:int end-slot:int)|(orderby=ORDERBY metric [LIMIT limit:int] [order=ASC|DESC])) [DETAILED] [PROTECTED] [BUDGET keys:int]",
 		Reply: "[[int, {bulk: int}]...]", Tips: []string{"nondeterministic_output", "request_policy:all_shards"}, Run: r.slotStats,
 		Doc: command.Doc{Summary: "Returns usage statistics for the slots of this shard.", Complexity: "O(N log N), N slots"},
 	}
@@ -41,15 +41,19 @@ func perSlot(read func(slot.Slot) int64) func([]slot.Slot) []int64 {
 	}
 }
 
-func (r *Recorder) slotMetrics(t *store.Txn, detailed bool, budget int) (metrics []slotMetric) {
+func (r *Recorder) slotMetrics(t *store.Txn, detailed, protected bool, budget int) (metrics []slotMetric) {
 	enabled, table := r.slots.state()
 	add := func(name string, read func(slot.Slot) int64) {
 		metrics = append(metrics, slotMetric{name, perSlot(read)})
 	}
 	add("key-count", func(sl slot.Slot) int64 { return int64(t.TotalInSlot(sl)) })
-	if budget > 0 && (detailed || enabled&config.SlotStatsMemory != 0) {
-		metrics = append(metrics, slotMetric{"memory-bytes", func(slots []slot.Slot) []int64 {
-			return memoryOfSlots(t, slots, budget)
+	if budget > 0 && (detailed || protected || enabled&config.SlotStatsMemory != 0) {
+		name, except := "memory-bytes", store.DatabaseSet{}
+		if protected {
+			name, except = "protected-bytes", t.Store().EvictionScope().Caches
+		}
+		metrics = append(metrics, slotMetric{name, func(slots []slot.Slot) []int64 {
+			return memoryOfSlots(t, slots, budget, except)
 		}})
 	}
 	if enabled&config.SlotStatsCPU != 0 {
@@ -143,6 +147,14 @@ func (q slotQuery) rank(slots []slot.Slot, values []int64) ([]slot.Slot, []int64
 	return slots, perSlot(func(sl slot.Slot) int64 { return bySlot[sl] })(slots)
 }
 
+// cutLastOption removes the last argument of SLOT-STATS if it is the option name.
+func cutLastOption(argv [][]byte, name string) (rest [][]byte, found bool) {
+	if last := len(argv) - 1; last > 3 && command.Is(argv[last], name) {
+		return argv[:last], true
+	}
+	return argv, false
+}
+
 func (r *Recorder) slotStats(c *command.Ctx) {
 	if r.View == nil {
 		c.Fail(resp.ErrClusterDisabled)
@@ -157,11 +169,9 @@ func (r *Recorder) slotStats(c *command.Ctx) {
 		}
 		argv, budget = argv[:last-1], int(n)
 	}
-	detailed := len(argv) > 4 && command.Is(argv[len(argv)-1], "DETAILED")
-	if detailed {
-		argv = argv[:len(argv)-1]
-	}
-	metrics := r.slotMetrics(c.Txn, detailed, budget)
+	argv, protected := cutLastOption(argv, "PROTECTED")
+	argv, detailed := cutLastOption(argv, "DETAILED")
+	metrics := r.slotMetrics(c.Txn, detailed, protected, budget)
 	q, err := parseSlotQuery(argv, metrics)
 	if err != "" {
 		c.Fail(err)

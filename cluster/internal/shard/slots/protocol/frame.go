@@ -13,7 +13,7 @@ type FrameKind byte
 // The kinds of frames.
 const (
 	FrameBegin    FrameKind = 'B' // number: the source's map version; payload: the target's shard id
-	FrameSize     FrameKind = 'Z' // number: the memory that the keys take; payload: empty or "noevict"
+	FrameSize     FrameKind = 'Z' // number: the memory that the keys take; payload: empty, "noevict", or "caches" and a list
 	FrameLibrary  FrameKind = 'L' // payload: the code of a function library
 	FrameCommands FrameKind = 'C' // number: the database; payload: RESP commands
 	FrameSync     FrameKind = 'S' // acknowledged when the target's replicas have all earlier frames; number: see SyncLegacy

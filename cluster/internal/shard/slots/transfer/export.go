@@ -172,6 +172,8 @@ func (x *exporter) sendSize() error {
 	size := protocol.Frame{Kind: protocol.FrameSize, Number: uint64(need)}
 	if x.job.noEvict {
 		size.Payload = []byte(sizeNoEvict)
+	} else if caches := x.Store.EvictionScope().Caches; !caches.Empty() {
+		size.Payload = []byte(sizeCaches + caches.String())
 	}
 	return x.call(size)
 }

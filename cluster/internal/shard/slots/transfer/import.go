@@ -38,6 +38,7 @@ type importer struct {
 	generation uint64         // of the store when the import began
 	noEvict    bool           // the job fails rather than evict before the handoff
 	reserve    int64          // the evictable bytes that the import must leave to the node
+	cacheRoom  int64          // the bytes that it may bring in any case, if admit has measured the cache databases
 	mark       []byte         // see protocol.Input
 	next       call
 	storing    *task // the last request to store the copy
@@ -158,7 +159,7 @@ func (m *importer) receiveFrame() (err error) {
 func (m *importer) applyFrame(ctx context.Context, f protocol.Frame) error {
 	switch {
 	case f.Kind == protocol.FrameSize:
-		return m.admit(f.Number, string(f.Payload) == sizeNoEvict)
+		return m.admit(f.Number, string(f.Payload))
 	case f.Kind == protocol.FramePositions:
 		return m.adoptPositions(ctx, f.Payload)
 	case f.Kind == protocol.FrameLibrary:

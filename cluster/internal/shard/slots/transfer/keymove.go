@@ -113,7 +113,7 @@ func (m *importer) copyKeys(move keygroup.Move, offers []keygroup.Offer) error {
 	if err := m.replayer.Refusal(); err != nil {
 		return err
 	}
-	if err := m.admit(uint64(max(need, 0)), false); err != nil {
+	if err := m.admit(uint64(max(need, 0)), ""); err != nil {
 		return err
 	}
 	for _, o := range offers {

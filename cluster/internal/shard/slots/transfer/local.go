@@ -10,8 +10,8 @@ import (
 )
 
 // Export is CLUSTER MIGRATESLOTS for a caller in this process, with NOEVICT unless evict is set. It waits for the job, and cancels it if
-// ctx ends.
-func (e *Engine) Export(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64, evict bool) error {
+// ctx ends. copied reports whether the job has sent any keys.
+func (e *Engine) Export(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64, evict bool) (copied bool, _ error) {
 	args := []byte("SLOTSRANGE")
 	for _, r := range slots.Ranges() {
 		args = fmt.Appendf(args, " %d %d", r.First, r.Last)
@@ -22,9 +22,10 @@ func (e *Engine) Export(ctx context.Context, to bus.NodeID, slots slot.Set, rate
 	}
 	jobs, refusal := e.startExports(bytes.Fields(args))
 	if refusal != "" {
-		return refusal
+		return false, refusal
 	}
 	j := jobs[0]
 	defer context.AfterFunc(ctx, func() { j.cancel(errCancelled) })()
-	return <-j.result
+	err := <-j.result
+	return j.bytesDone.Load() > 0, err
 }

@@ -6,11 +6,16 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // sizeNoEvict is the payload of FrameSize if the target must not evict before the handoff. The source has to ask for this, because
 // a client that does not split its jobs could otherwise not move slots into a full cache. Release 0.2.0 ignores the payload.
 const sizeNoEvict = "noevict"
+
+// sizeCaches, followed by the source's cache databases, is the payload of FrameSize for a job that may evict. Releases before 0.11.0
+// ignore it.
+const sizeCaches = "caches "
 
 // ackCompresses is the payload with which a target with value-compression acknowledges FrameBegin. Older sources ignore it.
 const ackCompresses = "compresses"
@@ -22,7 +27,9 @@ var errWouldEvict = errors.New(capacity.WouldEvict)
 const evictAdvice = "Move fewer slots in one job, raise maxmemory, or accept the eviction with --ignore-capacity, which omits NOEVICT"
 
 // admit refuses an import of size bytes, before it has evicted anything, unless it fits together with the other running imports.
-func (m *importer) admit(size uint64, noEvict bool) error {
+// payload is that of FrameSize.
+func (m *importer) admit(size uint64, payload string) error {
+	noEvict := payload == sizeNoEvict
 	need := int64(min(size, math.MaxInt64/2))
 	m.job.reserved.Store(need) // first, so that one of two concurrent imports sees the other
 	for _, j := range m.running() {
@@ -31,7 +38,14 @@ func (m *importer) admit(size uint64, noEvict bool) error {
 		}
 	}
 	memory := m.Memory()
-	if room := memory.MigrationRoom(); need > room {
+	room := memory.MigrationRoom()
+	caches := m.Store.EvictionScope().Caches
+	mayDisplaceCaches := !caches.Empty() && (noEvict || payload == sizeCaches+caches.String())
+	if need > room && mayDisplaceCaches {
+		m.cacheRoom = m.measuredMemory().AdmissionRoom()
+		room = max(room, m.cacheRoom)
+	}
+	if need > room {
 		return fmt.Errorf("%w: %d more bytes are needed and %d are available", errNoMemory, need, room)
 	}
 	received, before := m.receivedBytes(), memory
@@ -43,6 +57,13 @@ func (m *importer) admit(size uint64, noEvict bool) error {
 	m.noEvict = noEvict
 	m.reserve = memory.Evictable / 4 // half of what admission leaves; the rest allows for writes to the slots during the copy
 	return nil
+}
+
+// measuredMemory is Memory with the true size of the cache databases. It walks the keys.
+func (m *importer) measuredMemory() capacity.Node {
+	protected := m.receivedBytes()
+	m.measureKeys(m.job.ctx, &allSlots, false, m.isPinned, func(_ slot.Slot, size slotSize) { protected += size.bytes })
+	return m.Memory().WithProtected(m.Store.UsedBytes(), protected)
 }
 
 // receivedBytes returns the memory that the running imports hold.
@@ -75,7 +96,7 @@ func (m *importer) checkRoom(size int64) error {
 	if m.noEvict && memory.Outgrown(received, size) {
 		return fmt.Errorf("%w: its memory is full after %d bytes of the copy. %s", errWouldEvict, received, evictAdvice)
 	}
-	if room := memory.CopyRoom(m.reserve); size > room {
+	if room := max(memory.CopyRoom(m.reserve), m.cacheRoom-m.job.received.Load()); size > room {
 		return fmt.Errorf("%w: %d more bytes are needed and %d are available", errNoMemory, size, room)
 	}
 	if m.noEvict {

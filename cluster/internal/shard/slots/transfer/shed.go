@@ -16,12 +16,13 @@ func (e *Engine) mayEvict(db int, entry store.Entry) bool {
 	return e.Store.EvictionScope().Allows(db, entry.ExpireAt() != store.NoExpire)
 }
 
+func (e *Engine) isPinned(db int, entry store.Entry) bool { return !e.mayEvict(db, entry) }
+
 // PinnedBytes is SlotBytes for the keys that the node must not evict.
 func (e *Engine) PinnedBytes(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error) {
 	bytes := make([]int64, slot.Count)
 	if !e.Store.EvictionScope().AllKeys() {
-		pinned := func(db int, entry store.Entry) bool { return !e.mayEvict(db, entry) }
-		e.measureKeys(ctx, slots, compresses, pinned, func(s slot.Slot, size slotSize) { bytes[s] = size.onTarget() })
+		e.measureKeys(ctx, slots, compresses, e.isPinned, func(s slot.Slot, size slotSize) { bytes[s] = size.onTarget() })
 	}
 	return bytes, ctx.Err()
 }
