@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -153,7 +154,8 @@ func restoreCommand(t *terminal) *cobra.Command {
 		Short: "Load a backup into a cluster with any number of shards",
 		Long: "Load a backup into a running cluster with any number of shards. The path is a directory written by\n" +
 			"sextant cluster backup or redis-cli --cluster backup, or one RDB file. The whole backup is verified\n" +
-			"before anything is written. The cluster must be empty, unless --flush, --replace or --lost-slots is given.\n\n" +
+			"before anything is written. The cluster must be empty, unless --flush, --replace, --lost-slots or\n" +
+			"--into-database is given.\n\n" +
 			"With --follow, make the cluster a read-only standby of a continuous archive, and keep running." + bucketHelp,
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -162,6 +164,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 			} else if o.AcceptGap != 0 {
 				return admin.Errorf("", "--accept-gap needs --follow")
 			}
+			v.intoDatabase = o.IntoDatabase
 			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Restored], error) {
 				if err := cmp.Or(checkLocalPath(o.UndoDir), storage.apply(&opts, args[1])); err != nil {
 					return nil, err
@@ -209,7 +212,15 @@ func restoreCommand(t *terminal) *cobra.Command {
 	}
 	v.flags(c, backupTimeout)
 	storage.add(c)
-	c.Flags().BoolVar(&o.Flush, "flush", false, "delete all keys and function libraries first")
+	c.Flags().BoolVar(&o.Flush, "flush", false, "delete the keys of all databases, and all function libraries and search indexes, first")
+	c.Flags().Func("into-database", "load a file whose keys are all in one database into database `N`, and leave the others alone", func(text string) error {
+		db, err := strconv.Atoi(text)
+		if err != nil {
+			return errors.New("expected the number of a database")
+		}
+		o.IntoDatabase = &db
+		return nil
+	})
 	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite keys that are in the backup and keep all others")
 	c.Flags().Func("lost-slots", "restore only these slot `ranges`, such as 0-99,5000-5460; existing keys stay, unless --replace is given", func(text string) error {
 		for part := range strings.SplitSeq(text, ",") {

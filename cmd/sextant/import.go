@@ -71,7 +71,7 @@ func importCommand(t *terminal) *cobra.Command {
 	f.StringVar(&source.cert, "from-cert", "", "like --cert, for the source")
 	f.StringVar(&source.certKey, "from-key", "", "like --key, for the source")
 	f.BoolVar(&source.anyone, "from-insecure", false, "like --insecure, for the source")
-	f.BoolVar(&o.Flush, "flush", false, "delete the target's keys and function libraries first")
+	f.BoolVar(&o.Flush, "flush", false, "delete the target's keys in all databases, and its function libraries and search indexes, first")
 	f.BoolVar(&o.NoVerify, "no-verify", false, "compare the data only on SIGUSR2")
 	f.BoolVar(&strict, "strict", false, "exit with status 3 after a cutover that leaves altered or unverified keys")
 	f.BoolVar(&o.AutoCutover, "cutover", false, "cut over as soon as all shards are ready")

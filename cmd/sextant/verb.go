@@ -26,6 +26,7 @@ type verb struct {
 	// interruptible turns the first SIGINT, SIGTERM or SIGHUP into a failure of the plan, so that it can roll back.
 	interruptible  bool
 	skipModuleKeys bool
+	intoDatabase   *int // of restore
 }
 
 func (v *verb) flags(c *cobra.Command, timeout time.Duration) {
@@ -48,9 +49,14 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 	opts.SkipModuleKeys = v.skipModuleKeys
 	opts.UndoSaved = func(entry, dir string) {
 		bar.clear()
+		if v.intoDatabase != nil {
+			fmt.Fprintf(t.err, ">>> If this command is killed, load the previous keys with: sextant cluster restore %s %s --into-database %d --replace --no-undo%s\n",
+				shellWord(entry), shellWord(dir), *v.intoDatabase, v.loginFlags())
+			return
+		}
 		fmt.Fprintf(t.err, ">>> If this command is killed, load the previous data with: sextant cluster restore %s %s --flush --no-undo --ignore-capacity%s\n",
 			shellWord(entry), shellWord(dir), v.loginFlags())
-		fmt.Fprintln(t.err, ">>> That would also delete whatever clients write from now on.")
+		fmt.Fprintln(t.err, ">>> That would also delete whatever clients write from now on, in all databases.")
 	}
 	deadline := time.Now().Add(v.timeout)
 	planning, cancel := context.WithDeadline(context.Background(), deadline)

@@ -222,6 +222,18 @@ func (c Catalog) Replaced(other Catalog) (indexes []*Index) {
 	return indexes
 }
 
+// NamedIn returns the indexes and aliases of c that c.With(other) replaces or removes, with those that they depend on.
+func (c Catalog) NamedIn(other Catalog) Catalog {
+	part := c.clone()
+	for name, x := range c.indexes {
+		affected := func(n string) bool { return c.Find(n) == x }
+		if !slices.ContainsFunc(other.names(), affected) {
+			part.drop(name)
+		}
+	}
+	return part
+}
+
 // CommandsTo returns repeatable commands that take a server from c to next, and leave its other indexes alone.
 func (c Catalog) CommandsTo(next Catalog) (commands [][]string) {
 	for _, name := range c.names() {

@@ -73,6 +73,8 @@ type Contents struct {
 	sizedBy  *slot.Groups // the groups of SlotBytes
 	// selected, if set, limits the keys to restore; see KeysOf.
 	selected func(key []byte) bool
+	into     *int              // see IntoDatabase
+	omitted  store.DatabaseSet // see WithoutDatabases
 	rules    *ruleHistory
 	skipped  map[replay.Key]bool // see SkipSplitSeries
 	resize   bool                // skipped has changed since SlotBytes was computed
@@ -211,6 +213,7 @@ func (c *Contents) addLibrary(code string) {
 // EachKey calls visit for the keys to restore. If a key is visited twice, the later value is the right one: keys in transit come
 // first, because the slot's owner serves a key for as long as it has it. The result of KeysOf visits only the right value.
 func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Record) error) error {
+	visit = c.mapDatabases(visit)
 	if c.selected != nil {
 		visit = c.skipRepeats(visit)
 	}

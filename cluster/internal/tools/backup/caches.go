@@ -2,13 +2,112 @@ package backup
 
 import (
 	"context"
+	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/archive"
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
+// cacheMap has the cache databases of each primary that has any, in the order of session.Cluster.Primaries.
+type cacheMap struct {
+	lists []store.DatabaseSet
+	owner map[slot.Slot]int // an index in lists
+	// otherEvictions sums the evicted_keys of the primaries without cache databases.
+	otherEvictions int64
+}
+
+// readCaches treats a primary that does not answer as one without cache databases.
+func readCaches(ctx context.Context, c *session.Cluster) cacheMap {
+	nodes, rs := c.Primaries()
+	m := cacheMap{lists: make([]store.DatabaseSet, len(rs)), owner: map[slot.Slot]int{}}
+	for i, r := range rs {
+		fields, _ := r.Info(ctx, "INFO", "memory", "stats")
+		info := session.Vitals(fields)
+		m.lists[i] = info.Caches()
+		if m.lists[i].Empty() {
+			m.otherEvictions += info.Number("evicted_keys")
+			continue
+		}
+		for s := range nodes[i].Slots.All {
+			m.owner[s] = i
+		}
+	}
+	return m
+}
+
+// at returns the cache databases of a slot's primary.
+func (m cacheMap) at(s slot.Slot) store.DatabaseSet {
+	if i, ok := m.owner[s]; ok {
+		return m.lists[i]
+	}
+	return store.DatabaseSet{}
+}
+
+// acceptsEvictions reports whether a restore may make a primary evict from these cache databases. It may not if it is going to apply
+// settings that protect other databases, or a log, whose writes would rebuild a part of an evicted value.
+func (o RestoreOptions) acceptsEvictions(caches store.DatabaseSet, saved []archive.Item) bool {
+	lists := savedSettings(saved, "maxmemory-cache-databases")
+	hasLog := o.standby || o.point != nil
+	replacesList := o.Settings && len(lists) > 0 && string(lists[0].Value) != caches.String()
+	return !caches.Empty() && !hasLog && !replacesList
+}
+
+// evictions describes what the primaries have evicted during a load.
+type evictions struct {
+	caches cacheMap // only the primaries that have evicted, and only from accepted cache databases
+	cached int64    // how many keys those have evicted
+	other  int64    // the keys that the other primaries have evicted
+}
+
+// classifyEvictions divides counts, which has the evictions of each primary. before is from the start of the load.
+func (o RestoreOptions) classifyEvictions(before, after cacheMap, counts []int64, saved []archive.Item) evictions {
+	e := evictions{caches: cacheMap{lists: slices.Clone(after.lists), owner: after.owner}}
+	for i, n := range counts {
+		if n > 0 && before.lists[i] == after.lists[i] && o.acceptsEvictions(after.lists[i], saved) {
+			e.cached += n
+		} else {
+			e.other += n
+			e.caches.lists[i] = store.DatabaseSet{}
+		}
+	}
+	return e
+}
+
+// missingCacheKeys returns how many of the loaded keys the caches no longer have. The nodes' counters cannot tell, because they
+// include keys that were there before, and those that clients have written meanwhile.
+func (e evictions) missingCacheKeys(ctx context.Context, c *session.Cluster, contents *archive.Contents) (int64, error) {
+	loadsCache := func(list store.DatabaseSet) bool {
+		return slices.ContainsFunc(slices.Collect(list.All), func(db int) bool { return contents.Databases[db] })
+	}
+	if !slices.ContainsFunc(e.caches.lists, loadsCache) {
+		return 0, nil
+	}
+	groups, err := c.KeyGroups(ctx)
+	if err != nil {
+		return 0, err
+	}
+	var asked, found int64
+	_, err = keyPass{
+		command: func(rec *rdb.Record) []string {
+			if hasExpired(rec) || !e.caches.at(groups.Of(rec.Key)).Has(rec.DB) {
+				return nil
+			}
+			asked++
+			return memoryUsage(rec)
+		},
+		exists: func(int, string) { found++ },
+	}.send(ctx, c, contents)
+	if Unavailable(err) { // a user who may not ask gets an upper bound
+		return min(e.cached, contents.Keys), nil
+	}
+	return asked - found, err
+}
+
 // checkProtectedKeys refuses a restore that would accept the eviction of keys which the backup's settings protect. Those settings take
-// effect only after the load. Without IgnoreCapacity, any eviction fails the restore, and a standby does not evict.
+// effect only after the load. Without IgnoreCapacity, any such eviction fails the restore, and a standby does not evict.
 func (o RestoreOptions) checkProtectedKeys(ctx context.Context, c *session.Cluster, saved []archive.Item) error {
 	lists := savedSettings(saved, "maxmemory-cache-databases")
 	if !o.Settings || !o.IgnoreCapacity || o.standby || len(lists) == 0 || lists[0].Value == "" {

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
@@ -9,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -36,11 +38,15 @@ type LoadCheck struct {
 	overwritten func(context.Context, *session.Cluster) ([]int64, error)
 	// overdrawing is the backup if its load uses an overdraft.
 	overdrawing *archive.Contents
+	replays     bool // a log follows the keys; see beginReplay
+	// protected, if set, returns the check for the keys outside a primary's cache databases, or nil if that primary must not evict.
+	protected func(caches store.DatabaseSet) (*LoadCheck, error)
+
+	overwrittenBytes []int64 // the result of overwritten, once Run has needed it
 }
 
 func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []string, err error) {
 	nodes, rs := c.Primaries()
-	var overwritten []int64
 	for i, r := range rs {
 		info, err := r.ReadInfo(ctx)
 		if err != nil {
@@ -51,52 +57,127 @@ func (l *LoadCheck) Run(ctx context.Context, c *session.Cluster) (warnings []str
 				return nil, err
 			}
 		}
-		memory, need := info.Memory(), int64(l.Sizes.Sum(&nodes[i].Slots))
-		compresses, replicaAdvice := c.ShardCompresses(ctx, nodes[i].ID, info)
-		if l.savings != nil && compresses {
-			need -= int64(l.savings.Sum(&nodes[i].Slots))
-		}
-		if l.nextMax > 0 && (memory.Max == 0 || l.nextMax < memory.Max) {
-			memory.Max = l.nextMax
+		t := loadTarget{index: i, node: nodes[i], Remote: r, info: info, memory: info.Memory()}
+		t.compresses, t.replicaAdvice = c.ShardCompresses(ctx, nodes[i].ID, info)
+		if l.nextMax > 0 && (t.memory.Max == 0 || l.nextMax < t.memory.Max) {
+			t.memory.Max = l.nextMax
 			warnings = append(warnings, fmt.Sprintf("the maxmemory of %s drops to %s after the load; evictions from then on are not counted", r.Addr, session.Megabytes(l.nextMax)))
 		}
-		if l.standby {
-			memory.Max = capacity.StandbyLimit(memory.Max)
+		more, err := l.checkMemory(ctx, c, t)
+		if errors.Is(err, errUnchecked) {
+			return append(warnings, more...), nil
+		} else if err != nil {
+			return nil, err
 		}
-		memory.Used += info.BacklogGrowth(need)
-		if l.Flush {
-			memory.Used -= info.DataBytes()
-		}
-		if need == 0 || need <= memory.Free() {
-			continue
-		}
-		if l.overdrawing != nil && need <= memory.Free()+overdraftRoom(ctx, r, info, l.overdrawing) {
-			warnings = append(warnings, fmt.Sprintf("the keys fill the maxmemory of %s, so it may refuse writes after the restore", r.Addr))
-			continue
-		}
-		if l.overwritten != nil && overwritten == nil {
-			if overwritten, err = l.overwritten(ctx, c); session.ErrorCode(err) == resp.NoPerm {
-				return append(warnings, fmt.Sprintf("the keys fit under the maxmemory of %s only if they replace others, which is not checked: %v", r.Addr, err)), nil
-			} else if err != nil {
-				return nil, err
-			}
-		}
-		if overwritten != nil {
-			memory.Used -= overwritten[i]
-		}
-		if need > memory.Free() {
-			advice := capacityAdvice
-			if l.compressed && !compresses {
-				advice = compressionAdvice
-			}
-			err := session.Shortage(r.Addr, need, memory.Free(), advice+replicaAdvice+l.advice)
-			if !l.IgnoreCapacity {
-				return nil, err
-			}
-			warnings = append(warnings, err.Error())
-		}
+		warnings = append(warnings, more...)
 	}
 	return warnings, nil
+}
+
+// errUnchecked ends a check that the user's permissions do not allow.
+var errUnchecked = errors.New("the memory is not checked")
+
+// loadTarget is one primary in a check.
+type loadTarget struct {
+	*session.Remote
+	index         int // in session.Cluster.Primaries
+	node          *manage.Node
+	info          session.Vitals
+	memory        capacity.Node
+	compresses    bool
+	replicaAdvice string
+	evictsCaches  bool // the check covers only protected keys, which may displace the cache databases
+}
+
+func (t loadTarget) room() int64 {
+	if t.evictsCaches {
+		return max(t.memory.Free(), t.memory.Room())
+	}
+	return t.memory.Free()
+}
+
+// need returns the memory of the keys that t receives.
+func (l *LoadCheck) need(t loadTarget) int64 {
+	need := int64(l.Sizes.Sum(&t.node.Slots))
+	if l.savings != nil && t.compresses {
+		need -= int64(l.savings.Sum(&t.node.Slots))
+	}
+	return need
+}
+
+func (l *LoadCheck) checkMemory(ctx context.Context, c *session.Cluster, t loadTarget) (warnings []string, err error) {
+	need := l.need(t)
+	if l.standby {
+		t.memory.Max = capacity.StandbyLimit(t.memory.Max)
+	}
+	t.memory.Used += t.info.BacklogGrowth(need)
+	if l.Flush {
+		t.memory.Used -= t.info.DataBytes()
+	}
+	if need == 0 || need <= t.room() {
+		return nil, nil
+	}
+	var protected *LoadCheck
+	if l.protected != nil {
+		if protected, err = l.protected(t.info.Caches()); err != nil {
+			return nil, err
+		}
+	}
+	if protected == nil {
+		return l.checkShortage(ctx, c, t)
+	}
+	t.evictsCaches, t.memory.Evictable = true, 0
+	if !l.Flush {
+		measured, err := t.MeasuredMemory(ctx, t.info)
+		if err != nil && !errors.Is(err, session.ErrUnmeasured) {
+			return nil, err
+		}
+		t.memory.Evictable = measured.Evictable
+	}
+	warnings, err = protected.checkShortage(ctx, c, t)
+	return append(warnings, t.Addr+" will evict keys from its cache databases to make room"), err
+}
+
+// checkShortage checks a primary whose free memory may not suffice.
+func (l *LoadCheck) checkShortage(ctx context.Context, c *session.Cluster, t loadTarget) (warnings []string, err error) {
+	need := l.need(t)
+	if need == 0 || need <= t.room() {
+		return nil, nil
+	}
+	hasCaches := !t.info.Caches().Empty()
+	if l.overdrawing != nil && (t.evictsCaches || !t.info.Evicts()) && need <= t.room()+overdraftRoom(ctx, t.Remote, t.info, l.overdrawing) {
+		return []string{fmt.Sprintf("the keys fill the maxmemory of %s, so it may refuse writes after the restore", t.Addr)}, nil
+	}
+	if l.replays && hasCaches && need <= t.room()+max(t.memory.Max/overdraftShare, minReplayOverdraft) {
+		return []string{fmt.Sprintf("%s may exceed maxmemory until the restore ends, and then evicts from its cache databases", t.Addr)}, nil
+	}
+	if l.overwritten != nil && l.overwrittenBytes == nil {
+		if l.overwrittenBytes, err = l.overwritten(ctx, c); session.ErrorCode(err) == resp.NoPerm {
+			return []string{fmt.Sprintf("the keys fit under the maxmemory of %s only if they replace others, which is not checked: %v", t.Addr, err)}, errUnchecked
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if l.overwrittenBytes != nil {
+		t.memory.Used -= l.overwrittenBytes[t.index]
+	}
+	if need <= t.room() {
+		return nil, nil
+	}
+	advice := capacityAdvice
+	switch {
+	case l.compressed && !t.compresses:
+		advice = compressionAdvice
+	case t.evictsCaches:
+		advice = protectedAdvice
+	case l.replays && hasCaches:
+		advice = replayAdvice
+	}
+	err = session.Shortage(t.Addr, need, t.room(), advice+t.replicaAdvice+l.advice)
+	if !l.IgnoreCapacity {
+		return nil, err
+	}
+	return []string{err.Error()}, nil
 }
 
 // checkDeletion checks a primary that has keys to lose.
@@ -118,5 +199,8 @@ const (
 	partialAdvice  = "If the other slots are all that you need, add --allow-partial."
 	capacityAdvice = "Raise maxmemory or add shards; the backup of a full cluster needs a little more than that cluster had. " +
 		"If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."
+	protectedAdvice = "Those figures cover only the keys outside the cache databases, and assume that the caches are evicted. " +
+		"Raise maxmemory or add shards. If the estimate is wrong, add --ignore-capacity."
+	replayAdvice      = "A node cannot evict while it replays a log, so the cache databases must fit too. Raise maxmemory for the restore."
 	compressionAdvice = "The source compressed its values. First run CONFIG SET value-compression yes on the endpoint, or on every node."
 )

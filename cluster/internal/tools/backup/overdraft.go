@@ -13,6 +13,8 @@ import (
 const (
 	// A primary's overdraft is its maxmemory divided by overdraftShare, plus loadBuffers for the memory of the load's connection.
 	overdraftShare, loadBuffers = 16, 1 << 20
+	// minReplayOverdraft is the least overdraft that a node grants to CLIENT IMPORT-STREAM OVERDRAFT.
+	minReplayOverdraft = 16 << 20
 	// oomScript runs RESTORE on a node that is above maxmemory.
 	oomScript = "#!lua flags=allow-oom\nif #KEYS > 0 then return redis.call('RESTORE', KEYS[1], unpack(ARGV)) end"
 	// scriptCopies is how many times a value must fit into script-memory-limit.
@@ -50,10 +52,10 @@ func tryOOMScript(ctx context.Context, r *session.Remote) error {
 }
 
 // overdraftRoom returns by how many bytes the keys of contents can exceed the maxmemory of a primary, whose INFO is info, without
-// a refusal or an eviction.
+// a refusal, once it has nothing to evict.
 func overdraftRoom(ctx context.Context, r *session.Remote, info session.Vitals, contents *archive.Contents) int64 {
 	limit := info.Memory().Max
-	if limit == 0 || info.Evicts() || contents.InTransit > 0 {
+	if limit == 0 || contents.InTransit > 0 {
 		return 0
 	}
 	scripts := session.Vitals{"limit": r.Setting(ctx, "script-memory-limit")}.Number("limit")

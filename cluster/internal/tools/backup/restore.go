@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/cluster/internal/tools/writer"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -25,6 +27,8 @@ type RestoreOptions struct {
 	LostSlots slot.Set
 	// ListExisting names a file for the keys that Restored.Existing counts. The plan writes it, and the restore writes it again.
 	ListExisting string
+	// IntoDatabase, if set, receives the keys of a backup that uses only one database. Other databases may have keys, and stay as they are.
+	IntoDatabase *int
 	LoadOptions
 	Wait time.Duration // how long to wait for the cluster to be reachable and healthy; 0 means not at all
 	// Once records the finished restore in the cluster, and skips the restore if the cluster has such a record.
@@ -48,7 +52,7 @@ type RestoreOptions struct {
 type Restored struct {
 	Keys    int64 `json:"keys"`
 	Expired int64 `json:"expired"`           // keys whose expiry time had passed; not counted in Keys
-	Evicted int64 `json:"evicted,omitempty"` // keys that the nodes evicted, with IgnoreCapacity; not counted in Keys
+	Evicted int64 `json:"evicted,omitempty"` // keys that the nodes evicted, from cache databases or with IgnoreCapacity; not counted in Keys
 	// Existing counts the keys of LostSlots that the cluster already had. They are counted in Keys only if Replace overwrote them.
 	Existing  int64   `json:"existing,omitempty"`
 	Libraries int     `json:"libraries"`
@@ -61,11 +65,13 @@ type Restored struct {
 	Skipped bool `json:"skipped,omitempty"`
 	// FullShards counts the primaries that the restore has left above maxmemory, so that they refuse writes.
 	FullShards int `json:"full_shards,omitempty"`
+
+	evictedFromCaches int64 // the part of Evicted that was in cache databases
 }
 
 // PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
 func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o RestoreOptions) (*session.Plan[Restored], error) {
-	if err := o.checkRefill(); err != nil {
+	if err := cmp.Or(o.checkInto(), o.checkRefill()); err != nil {
 		return nil, err
 	}
 	s := &session.Session{Options: opts}
@@ -84,6 +90,9 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	if err != nil {
 		return nil, err
 	}
+	if err := o.redirect(contents); err != nil {
+		return nil, err
+	}
 	o.point = point
 	s.Disconnect() // idle connections may have timed out during the verification
 	if c, err = s.Refresh(ctx, c, session.BusyTimeout); err != nil {
@@ -96,6 +105,10 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		info.Keys, info.Libraries, o.NoUndo = contents.Keys, 0, true // a rollback would revert the clients' writes
 	}
 	existing, warnings, err := PreflightRestore(ctx, o, c, contents)
+	if err != nil {
+		return nil, err
+	}
+	atRisk, err := o.keysAtRisk(ctx, c, existing)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +126,7 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 			return nil, err
 		}
 	}
-	if existing > 0 {
+	if atRisk > 0 {
 		if err := PlanUndo(ctx, plan, c, &o.LoadOptions, o.Flush || point != nil); err != nil {
 			return nil, err
 		}
@@ -124,10 +137,15 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		if err := o.planRefill(ctx, plan, c, contents); err != nil {
 			return nil, err
 		}
-	} else if existing > 0 {
+	} else if atRisk > 0 && o.IntoDatabase != nil {
+		plan.Warnf("%s has %d keys; those that are also in the backup will be overwritten", o.scope(), atRisk)
+	} else if atRisk > 0 {
 		plan.Warnf("the cluster has %d keys; those that are also in the backup will be overwritten. To restore only a lost shard, use --lost-slots", existing)
 	}
-	plan.Question = o.question(existing, info.Keys, info.Time)
+	if existing > 0 {
+		o.warnOfProtectedDatabase(ctx, plan, c, contents)
+	}
+	plan.Question = o.question(atRisk, info.Keys, info.Time)
 	groups, err := planKeyGroups(ctx, plan, c, contents.KeyGroups, existing > 0 && !o.Flush)
 	if err != nil {
 		return nil, err
@@ -135,7 +153,7 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	if !info.Time.IsZero() {
 		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
 	}
-	plan.Stepf(">>> Load %d keys and %d function libraries from %s into the cluster of %s.", info.Keys, info.Libraries, path, addr)
+	plan.Stepf(">>> Load %d keys and %d function libraries from %s into %s of %s.", info.Keys, info.Libraries, path, o.scope(), addr)
 	if err := planIndexes(ctx, plan, c, contents, o.Flush); err != nil {
 		return nil, err
 	}
@@ -176,10 +194,10 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		}
 		// Last, so that a rollback has nothing to undo here, and restored users never see partial data.
 		if err := replaceSharedLibraries(ctx, c, contents.Libraries, o.Flush); err != nil {
-			return result, session.Errorf(repeat+o.repeatWith("--replace or --flush"), "the keys are restored, but replacing the shared function libraries failed: %v", err)
+			return result, session.Errorf(repeat+o.repeatWith(true), "the keys are restored, but replacing the shared function libraries failed: %v", err)
 		}
 		if err := applyShared(ctx, s, c, o, contents.Shared, state); err != nil {
-			return result, session.Errorf(repeat+o.repeatWith("--replace"), "the keys are restored, but restoring the users and settings failed: %v", err)
+			return result, session.Errorf(repeat+o.repeatWith(false), "the keys are restored, but restoring the users and settings failed: %v", err)
 		}
 		result.Users, result.Settings = countItems(state.Items)
 		result.FullShards = countFull(ctx, c)
@@ -189,12 +207,16 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 	return plan, nil
 }
 
-// repeatWith ends the advice to repeat a restore with flags. A restore to a time refuses --replace, so it needs --flush.
-func (o RestoreOptions) repeatWith(flags string) string {
-	if o.point != nil {
-		flags = "--flush"
+// repeatWith ends the advice to repeat a restore with --replace, or also with --flush. A restore to a time refuses --replace, so it
+// needs --flush.
+func (o RestoreOptions) repeatWith(offerFlush bool) string {
+	switch {
+	case o.point != nil:
+		return " with --flush. " + session.FlushEffect
+	case offerFlush && o.IntoDatabase == nil:
+		return " with --replace or --flush. " + session.FlushEffect
 	}
-	return " with " + flags + "."
+	return " with --replace."
 }
 
 // question asks to confirm a restore of the data of a time, which may be zero, into a cluster with existing keys.
@@ -238,8 +260,11 @@ func AwaitTarget(ctx context.Context, s *session.Session, addr string, wait time
 func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Cluster, contents *archive.Contents, groups []string, o RestoreOptions, existing int64) (Restored, error) {
 	var u *Undo
 	if !o.NoUndo {
-		var err error
-		if u, err = SaveUndo(ctx, s, c, o.LoadOptions, existing); err != nil {
+		atRisk, err := o.keysAtRisk(ctx, c, existing)
+		if err != nil {
+			return Restored{}, err
+		}
+		if u, err = saveUndo(ctx, s, c, o.LoadOptions, atRisk, undoScope{o.IntoDatabase, contents}); err != nil {
 			return Restored{}, err
 		}
 		s.Disconnect() // idle connections may have timed out during the copy
@@ -266,7 +291,7 @@ func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Clust
 	case err != nil && o.refills():
 		return Restored{}, session.Errorf("No key was overwritten. "+repeatRefill, "%v", Interruption(ctx, err))
 	case err != nil:
-		return Restored{}, session.Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command"+o.repeatWith("--replace or --flush"),
+		return Restored{}, session.Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command"+o.repeatWith(true),
 			"%v", Interruption(ctx, err))
 	case u != nil:
 		u.Discard()
@@ -275,8 +300,9 @@ func restoreOrRollBack(ctx context.Context, s *session.Session, c *session.Clust
 }
 
 // checkEvictions decides whether a restore stands although the nodes evicted keys, as they do for the backup of a full cache.
-// A cluster that had keys before gives them up only for at least nine tenths of the backup.
+// A cluster that had keys before gives them up only for at least nine tenths of the backup. Evictions from cache databases do not count.
 func (o RestoreOptions) checkEvictions(r Restored, existing int64) error {
+	r.Keys, r.Evicted = r.Keys+r.evictedFromCaches, r.Evicted-r.evictedFromCaches
 	switch acceptable := existing == 0 || o.refills() || o.Flush && r.Keys >= 9*r.Evicted; {
 	case r.Evicted > 0 && o.point != nil: // later writes would rebuild a part of an evicted value
 	case r.Evicted == 0 || acceptable && o.IgnoreCapacity:
@@ -301,7 +327,31 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	if err := o.sizeForTarget(ctx, c, contents, keys > 0 && !o.Flush); err != nil {
 		return 0, nil, err
 	}
-	check := LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}
+	check, err := o.loadCheck(ctx, c, contents, keys)
+	if err != nil {
+		return 0, nil, err
+	}
+	parts := map[store.DatabaseSet]*LoadCheck{}
+	check.protected = func(caches store.DatabaseSet) (*LoadCheck, error) {
+		if !o.acceptsEvictions(caches, contents.Shared) || parts[caches] != nil {
+			return parts[caches], nil
+		}
+		for _, r := range c.Remotes { // idle connections may time out while the files are read
+			r.Disconnect()
+		}
+		part, err := contents.WithoutDatabases(ctx, caches)
+		if err == nil {
+			parts[caches], err = o.loadCheck(ctx, c, part, keys)
+		}
+		return parts[caches], err
+	}
+	warnings, err = check.Run(ctx, c)
+	return keys, warnings, err
+}
+
+// loadCheck returns the check for contents. The cluster has keys now.
+func (o RestoreOptions) loadCheck(ctx context.Context, c *session.Cluster, contents *archive.Contents, keys int64) (*LoadCheck, error) {
+	check := &LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}
 	check.savings = (*manage.SlotLoads)(&contents.SlotSavings)
 	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
 	check.compressed = slices.ContainsFunc(savedSettings(contents.Shared, "value-compression"), func(item archive.Item) bool { return item.Value == "yes" })
@@ -316,11 +366,8 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 			return sendPerKey(ctx, c, contents, memoryUsage)
 		}
 	}
-	if err := check.countIndexes(ctx, c, contents); err != nil {
-		return 0, nil, err
-	}
-	warnings, err = check.Run(ctx, c)
-	return keys, warnings, err
+	check.replays = o.point != nil
+	return check, check.countIndexes(ctx, c, contents)
 }
 
 // overdraws reports whether the restore uses an overdraft. The log of an archive and the batches of a standby cannot.
@@ -368,11 +415,7 @@ func (o RestoreOptions) checkTarget(ctx context.Context, c *session.Cluster, con
 	if report := manage.Check(c.Seen); !report.OK() {
 		return 0, session.Errorf("Nothing was changed. sextant cluster check lists the problems.", "the cluster is not healthy: %s", report.Problems[0])
 	}
-	notEmpty := "Nothing was changed. Add --flush to empty the cluster first, --replace to overwrite only what the backup has, " +
-		"or --lost-slots to restore a lost shard."
-	if o.point != nil {
-		notEmpty = "Nothing was changed. Add --flush to empty the cluster first."
-	}
+	notEmpty := o.notEmptyAdvice()
 	_, primaries := c.Primaries()
 	for _, r := range primaries {
 		size, err := r.TotalKeys(ctx)
@@ -407,10 +450,11 @@ func (o RestoreOptions) checkTarget(ctx context.Context, c *session.Cluster, con
 			}
 		}
 	}
-	if keys > 0 && !o.Flush && !o.Replace && !o.refills() {
-		return 0, session.Errorf(notEmpty, "the cluster is not empty: it has %d keys", keys)
+	atRisk, err := o.keysAtRisk(ctx, c, keys)
+	if atRisk > 0 && !o.Flush && !o.Replace && !o.refills() {
+		return 0, session.Errorf(notEmpty, "%s is not empty: it has %d keys", o.scope(), atRisk)
 	}
-	return keys, nil
+	return keys, err
 }
 
 // onPrimaries runs a command that may take long on every primary.
@@ -457,9 +501,10 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	if err := AddKeyGroups(ctx, c, groups); err != nil {
 		return Restored{}, err
 	}
+	caches := readCaches(ctx, c)
 	err := w.Mark(ctx)
 	if err == nil && o.point != nil {
-		err = beginReplay(ctx, c, o.IgnoreCapacity) // the log may extend the life of a key that has expired in the base
+		err = beginReplay(ctx, c, o.IgnoreCapacity, caches) // the log may extend the life of a key that has expired in the base
 	}
 	if err != nil {
 		return Restored{}, err
@@ -484,26 +529,32 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		return Restored{}, err
 	}
 	s.ReportProgress("waiting for replicas", 0, len(w.Primaries))
-	var evicted, keys atomic.Int64
-	err = w.Each(func(_ int, p *writer.Primary) error {
+	var keys atomic.Int64
+	counts := make([]int64, len(w.Primaries))
+	err = w.Each(func(i int, p *writer.Primary) error {
 		if err := session.AwaitReplicas(ctx, p.Remote); err != nil {
 			return err
 		}
 		n, err := p.Check(ctx)
-		evicted.Add(n)
+		counts[i] = n
 		if err == nil && o.point != nil {
 			n, err = p.Remote.TotalKeys(ctx)
 			keys.Add(n)
 		}
 		return err
 	})
+	evicted := o.classifyEvictions(caches, readCaches(ctx, c), counts, contents.Shared)
+	var missing int64
+	if err == nil && o.point == nil {
+		missing, err = evicted.missingCacheKeys(ctx, c, contents)
+	}
 	kept := existing
 	if o.Replace {
 		kept = 0
 	}
 	result := Restored{
-		Keys: max(l.keys.Load()-kept-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(), Existing: existing,
-		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(),
+		Keys: max(l.keys.Load()-kept-l.expired-evicted.other-missing, 0), Expired: l.expired, Evicted: evicted.other + missing, Existing: existing,
+		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(), evictedFromCaches: missing,
 	}
 	if o.point != nil {
 		result.Keys, result.Expired, result.Time = keys.Load(), 0, o.point.Tick.End()

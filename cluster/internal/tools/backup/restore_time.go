@@ -98,7 +98,7 @@ func openSource(ctx context.Context, s *session.Session, path string, o RestoreO
 		return nil, contents, info, err
 	}
 	if o.Replace { // a logged INCR must not find a key that the source did not have
-		return nil, nil, BackupInfo{}, session.Errorf("Restore into an empty cluster, or use --flush.", "--time cannot be combined with --replace")
+		return nil, nil, BackupInfo{}, session.Errorf("Restore into an empty cluster, or use --flush. "+session.FlushEffect, "--time cannot be combined with --replace")
 	}
 	return OpenPoint(ctx, s, log, tick)
 }
@@ -135,11 +135,12 @@ func checkReplayable(ctx context.Context, r *session.Remote) error {
 }
 
 // beginReplay makes the connections of c import streams. A node cannot evict during a replay, because later writes would rebuild a
-// part of an evicted value, and the log of a full cache keeps it at its limit. With overdraft, the streams may therefore exceed it.
-func beginReplay(ctx context.Context, c *session.Cluster, overdraft bool) error {
+// part of an evicted value, and the log of a full cache keeps it at its limit. With overdraft, the streams may therefore exceed it,
+// as they always may on a node with cache databases.
+func beginReplay(ctx context.Context, c *session.Cluster, overdraft bool, caches cacheMap) error {
 	_, rs := c.Primaries()
-	return session.OnAll(rs, func(_ int, r *session.Remote) error {
-		if overdraft {
+	return session.OnAll(rs, func(i int, r *session.Remote) error {
+		if overdraft || !caches.lists[i].Empty() {
 			if err := r.Do(ctx, "CLIENT", "IMPORT-STREAM", "OVERDRAFT"); session.ErrorCode(err) != "ERR" { // release 0.4.0 lacks the option
 				return err
 			}

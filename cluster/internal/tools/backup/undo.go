@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 const (
@@ -32,8 +33,15 @@ type Undo struct {
 	saved     *archive.Contents            // the backup in dir
 	libraries map[string]map[string]string // of each primary, by id
 	indexes   *catalog.Catalog             // nil if unknown
-	evicted   int64                        // the primaries' evicted_keys
-	lost      int64                        // the evictions during the rollback
+	caches    cacheMap                     // before the load
+	lost      int64                        // the evictions outside cache databases that the rollback has not repaired
+	scope     undoScope
+}
+
+// undoScope limits a rollback to what a restore into one database has changed. Without a database, there is no limit.
+type undoScope struct {
+	database *int
+	loaded   *archive.Contents
 }
 
 // Change is what a failed command may have done to the keys.
@@ -52,16 +60,6 @@ func Interruption(ctx context.Context, err error) error {
 		return context.Cause(ctx)
 	}
 	return err
-}
-
-// evictedKeys sums the counters of the primaries that answer.
-func evictedKeys(ctx context.Context, c *session.Cluster) (n int64) {
-	_, rs := c.Primaries()
-	for _, r := range rs {
-		info, _ := r.Info(ctx, "INFO", "stats")
-		n += session.Vitals(info).Number("evicted_keys")
-	}
-	return n
 }
 
 // findUndoDir returns the absolute path of the first of dirs in which it can create a directory. It skips empty names.
@@ -134,8 +132,12 @@ func rollbackRisks(ctx context.Context, c *session.Cluster, flush bool) (warning
 const undoAdvice = "Nothing was changed. Name a directory with enough space in --undo-dir, or add --no-undo."
 
 // SaveUndo records the state of c. The caller must call discard or RollBack.
-func SaveUndo(ctx context.Context, s *session.Session, c *session.Cluster, o LoadOptions, keys int64) (_ *Undo, err error) {
-	u := &Undo{session: s, cluster: c, libraries: map[string]map[string]string{}, evicted: evictedKeys(ctx, c)}
+func SaveUndo(ctx context.Context, s *session.Session, c *session.Cluster, o LoadOptions, keys int64) (*Undo, error) {
+	return saveUndo(ctx, s, c, o, keys, undoScope{})
+}
+
+func saveUndo(ctx context.Context, s *session.Session, c *session.Cluster, o LoadOptions, keys int64, scope undoScope) (_ *Undo, err error) {
+	u := &Undo{session: s, cluster: c, libraries: map[string]map[string]string{}, caches: readCaches(ctx, c), scope: scope}
 	nodes, rs := c.Primaries()
 	for i, r := range rs {
 		if u.libraries[nodes[i].ID], err = r.Libraries(ctx); err != nil && session.ErrorCode(err) != resp.NoPerm {
@@ -153,20 +155,36 @@ func SaveUndo(ctx context.Context, s *session.Session, c *session.Cluster, o Loa
 	if err == nil {
 		u.Dir, err = os.MkdirTemp(parent, undoPrefix)
 	}
+	whole := u.Dir
+	if scope.database != nil {
+		whole = filepath.Join(u.Dir, "all")
+	}
 	if err == nil {
-		w, err = archive.Create(ctx, archive.Location{Path: u.Dir})
+		w, err = archive.Create(ctx, archive.Location{Path: whole})
 	}
 	if err == nil {
 		u.saved, _, err = Take(ctx, s, c, w, BackupOptions{Wait: UndoWait, dataOnly: true})
+	}
+	if err == nil && scope.database != nil { // so that the operator can load the copy without touching the other databases
+		u.saved, err = u.saved.ExtractDatabase(ctx, *scope.database, u.path())
+		err = cmp.Or(err, os.RemoveAll(whole))
 	}
 	if err != nil {
 		u.Discard()
 		return nil, session.Errorf(undoAdvice, "the cluster's current data cannot be saved: %v", err)
 	}
 	if s.UndoSaved != nil {
-		s.UndoSaved(c.Entry.Addr, u.Dir)
+		s.UndoSaved(c.Entry.Addr, u.path())
 	}
 	return u, nil
+}
+
+// path returns the location of the copy, for a restore.
+func (u *Undo) path() string {
+	if u.scope.database != nil {
+		return filepath.Join(u.Dir, fmt.Sprintf("database-%d.rdb", *u.scope.database))
+	}
+	return u.Dir
 }
 
 func (u *Undo) Discard() {
@@ -185,7 +203,10 @@ func (u *Undo) Keep(reason string) (advice string) {
 }
 
 func (u *Undo) loadAdvice() string {
-	return "The previous data is in " + u.Dir + "; load it with sextant cluster restore --flush --no-undo --ignore-capacity."
+	if db := u.scope.database; db != nil {
+		return fmt.Sprintf("The previous keys of database %d are in %s; load them with sextant cluster restore --into-database %d --replace --no-undo.", *db, u.path(), *db)
+	}
+	return "The previous data is in " + u.Dir + "; load it with sextant cluster restore --flush --no-undo --ignore-capacity. " + session.FlushEffect
 }
 
 // RollBack returns the advice for the operator. It keeps the copy if it fails.
@@ -199,6 +220,9 @@ func (u *Undo) RollBack(ctx context.Context, done Change) (advice string) {
 		if u.lost > 0 {
 			return fmt.Sprintf("The cluster was rolled back to its previous data, but the nodes evicted %d keys to stay under maxmemory.", u.lost)
 		}
+		if len(u.caches.owner) > 0 {
+			return "The cluster was rolled back to its previous data. Keys that were evicted from cache databases do not return."
+		}
 		return "The cluster was rolled back to its previous data."
 	case u.Dir == "":
 		return fmt.Sprintf("The cluster may hold part of the new data, because the rollback failed: %v.", err)
@@ -211,7 +235,7 @@ func (u *Undo) revert(ctx context.Context, done Change) error {
 	c, err := AwaitPrimaries(ctx, u.session, u.cluster)
 	var indexErr error
 	if err == nil && u.indexes != nil { // first, because new indexes take memory that the old keys may need
-		indexErr = SetSearchIndexes(ctx, c, *u.indexes, true)
+		indexErr = u.revertIndexes(ctx, c)
 	}
 	switch {
 	case err != nil:
@@ -226,13 +250,39 @@ func (u *Undo) revert(ctx context.Context, done Change) error {
 	nodes, rs := c.Primaries()
 	err = session.OnAll(rs, func(i int, r *session.Remote) error {
 		if libraries := u.librariesOf(nodes[i].ID); libraries != nil {
-			if err := session.SetLibraries(ctx, r, libraries); err != nil {
+			if err := u.revertLibraries(ctx, r, libraries); err != nil {
 				return err
 			}
 		}
 		return session.AwaitReplicas(ctx, r)
 	})
 	return errors.Join(err, indexErr)
+}
+
+func (u *Undo) revertIndexes(ctx context.Context, c *session.Cluster) error {
+	if u.scope.database == nil {
+		return SetSearchIndexes(ctx, c, *u.indexes, true)
+	}
+	loaded := u.scope.loaded.Indexes
+	return ChangeIndexes(ctx, c, loaded.CommandsTo(u.indexes.NamedIn(loaded))...)
+}
+
+// revertLibraries gives a primary the libraries that it had before.
+func (u *Undo) revertLibraries(ctx context.Context, r *session.Remote, before map[string]string) error {
+	if u.scope.database == nil {
+		return session.SetLibraries(ctx, r, before)
+	}
+	want, err := r.Libraries(ctx)
+	if err != nil {
+		return err
+	}
+	for name := range u.scope.loaded.Libraries {
+		delete(want, name)
+		if code, existed := before[name]; existed {
+			want[name] = code
+		}
+	}
+	return session.SetLibraries(ctx, r, want)
 }
 
 func (u *Undo) revertAll(ctx context.Context, c *session.Cluster) error {
@@ -247,13 +297,14 @@ func (u *Undo) revertAll(ctx context.Context, c *session.Cluster) error {
 
 // load sends a RESTORE for the saved keys for which command returns one.
 func (u *Undo) load(ctx context.Context, c *session.Cluster, command func(*rdb.Record) []string) error {
-	before := evictedKeys(ctx, c)
+	before := readCaches(ctx, c).otherEvictions
 	_, err := keyPass{command: command, over: newOverdraft(ctx, c, u.saved)}.send(ctx, c, u.saved)
-	u.lost = evictedKeys(ctx, c) - before
+	u.lost += readCaches(ctx, c).otherEvictions - before
 	return err
 }
 
-// revertKeys keeps the writes of clients to keys that the load did not reach. If the load caused evictions, it also restores missing keys.
+// revertKeys keeps the writes of clients to keys that the load did not reach. If the load caused evictions, it also restores the
+// missing keys of primaries without cache databases. On the others, a missing key is either a cache entry or one that a client has deleted.
 func (u *Undo) revertKeys(ctx context.Context, c *session.Cluster, done Change) error {
 	deleted := keySet{}
 	_, err := sendPerKey(ctx, c, done.written, func(rec *rdb.Record) []string {
@@ -266,16 +317,25 @@ func (u *Undo) revertKeys(ctx context.Context, c *session.Cluster, done Change) 
 		}
 		return []string{"DEL", string(rec.Key)}
 	})
+	caches := readCaches(ctx, c)
+	evicted := caches.otherEvictions != u.caches.otherEvictions
+	if u.scope.database != nil { // it restores only the keys that the load has replaced
+		u.lost, evicted = max(caches.otherEvictions-u.caches.otherEvictions, 0), false
+	}
 	if err != nil || u.saved == nil {
 		return err
 	}
+	groups, err := c.KeyGroups(ctx)
+	if err != nil {
+		return err
+	}
+	evictsAnyKey := func(at slot.Slot) bool { return caches.at(at).Empty() || u.caches.at(at).Empty() }
 	var r Restorer
-	evicted := evictedKeys(ctx, c) != u.evicted
 	return u.load(ctx, c, func(rec *rdb.Record) []string {
 		switch {
 		case deleted.has(rec):
 			return r.Command(rec)
-		case evicted:
+		case evicted && evictsAnyKey(groups.Of(rec.Key)):
 			return r.commandIfMissing(rec)
 		}
 		return nil

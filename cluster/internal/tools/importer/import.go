@@ -194,6 +194,10 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	return plan, nil
 }
 
+const notEmptyAdvice = "Nothing was changed. To add a second server, save it with redis-cli --rdb FILE, and load that file into a database " +
+	"of its own with sextant cluster restore ENTRY FILE --into-database N. A cache can instead start empty in such a database. " +
+	"To replace the target's data, add --flush. " + session.FlushEffect
+
 // checkTarget returns how many keys the target has, provided that the import may use it.
 func (im *importer) checkTarget(ctx context.Context) (keys int64, err error) {
 	if report := manage.Check(im.target.Seen); !report.OK() {
@@ -223,7 +227,7 @@ func (im *importer) checkTarget(ctx context.Context) (keys int64, err error) {
 		case len(backup.ImportClients(replies[0])) > 0:
 			return 0, session.Errorf("Nothing was changed. CLIENT LIST shows its connections as "+backup.ImportClientName+".", "another import is writing to %s", r.Addr)
 		case !im.Flush && (size > 0 || len(libraries) > 0):
-			return 0, session.Errorf("Nothing was changed. Add --flush to empty it first.", "the target is not empty: %s has %d keys and %d function libraries", r.Addr, size, len(libraries))
+			return 0, session.Errorf(notEmptyAdvice, "the target is not empty: %s has %d keys and %d function libraries", r.Addr, size, len(libraries))
 		}
 		keys += size
 	}
@@ -258,7 +262,7 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 		result.Exact = len(result.Altered) == 0 && !slices.ContainsFunc(result.Shards, func(s ShardStatus) bool { return s.Unverified != 0 })
 		return result, nil
 	}
-	advice := "There was no cutover: keep using the source. To start again, repeat the command with --flush."
+	advice := "There was no cutover: keep using the source. To start again, repeat the command with --flush. " + session.FlushEffect
 	if e, ok := errors.AsType[*session.Error](err); ok && e.Advice != "" {
 		advice = e.Advice + "\n" + advice
 	}

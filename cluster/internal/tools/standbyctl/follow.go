@@ -97,6 +97,9 @@ func baseName(b *archive.Base) string { return path.Base(b.At.Path) }
 // PlanFollow plans to make the cluster at addr a standby of the archive at dir. The plan runs until its context ends, and waits
 // while the cluster is the active one. event gets lines for the operator.
 func PlanFollow(ctx context.Context, opts session.Options, addr, dir string, o backup.RestoreOptions, event func(string)) (*session.Plan[struct{}], error) {
+	if o.IntoDatabase != nil {
+		return nil, session.Errorf("", "--into-database cannot be combined with --follow")
+	}
 	opts.Progress = nil
 	f := &standbyFollower{options: o, cluster: &archiver.Source{Opts: opts, Entry: addr}, log: standbyclient.LogEnd{Log: backup.OpenLog(&opts, dir)}, events: &archiver.EventLog{Report: event}}
 	plan := &session.Plan[struct{}]{Session: &session.Session{Options: opts}, Run: func(ctx context.Context) (struct{}, error) { return struct{}{}, f.run(ctx) }}
@@ -292,7 +295,7 @@ func (f *standbyFollower) checkEmpty(keys int64) error {
 	case known:
 		return session.Permanent(session.Errorf("To make it a standby again, empty it with FLUSHALL.", "the cluster was detached from this archive"))
 	}
-	return session.Permanent(session.Errorf("Nothing was changed. Add --flush to delete them.", "the cluster is not empty: it has %d keys", keys))
+	return session.Permanent(session.Errorf("Nothing was changed. Add --flush to delete them. "+session.FlushEffect, "the cluster is not empty: it has %d keys", keys))
 }
 
 // verify finds a base that does not need the log before the object from, and checks it and the log after it.

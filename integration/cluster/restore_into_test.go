@@ -1,0 +1,136 @@
+//go:build integration
+
+package cluster
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+// savedServer returns the RDB file of a server that has run the commands.
+func savedServer(t *testing.T, commands ...[]string) string {
+	n := proc.NewNode(t, "--save", "").Start()
+	for _, reply := range n.Send(append(commands, []string{"SAVE"})...) {
+		require.NoError(t, reply.Err())
+	}
+	n.Stop()
+	return n.Path("dump.rdb")
+}
+
+func oneShardWithDatabases(t *testing.T, directives ...string) (*grid, *proc.Node) {
+	g := seededGrid(t, 1, 0, append([]string{"--cluster-databases", "4"}, directives...)...)
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	return g, g.Nodes[0]
+}
+
+func loadLibraryReturning(name, result string) []string {
+	return []string{"FUNCTION", "LOAD", "REPLACE", fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() return '%s' end)", name, result)}
+}
+
+func largeKeys(prefix string, count int) (commands [][]string) {
+	for i := range count {
+		commands = append(commands, []string{"SET", fmt.Sprint(prefix, i), strings.Repeat("v", 100_000)})
+	}
+	return commands
+}
+
+// failRestore runs a restore that must roll back. It calls meanwhile after the undo copy is taken.
+func failRestore(t *testing.T, n *proc.Node, file string, o admin.RestoreOptions, meanwhile func(undoCopy string)) {
+	o.Replace, o.IgnoreCapacity, o.UndoDir = true, true, t.TempDir()
+	plan, err := admin.PlanRestore(t.Context(), admin.Options{UndoSaved: func(_, path string) { meanwhile(path) }}, n.Addr(), file, o)
+	require.NoError(t, err)
+	_, err = plan.Apply(t.Context())
+	var failure *admin.Error
+	require.ErrorAs(t, err, &failure)
+	require.Contains(t, failure.Advice, "was rolled back")
+}
+
+func TestRollbackBesideACacheKeepsDeletedKeysDeleted(t *testing.T) {
+	t.Parallel()
+	g, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
+	n.Must("MSET", "{job}finished", 1, "{job}waiting", 1)
+	fillCacheDatabase(g.Nodes, 200, 50_000)
+	failRestore(t, n, savedServer(t, largeKeys("new", 200)...), admin.RestoreOptions{}, func(string) { n.Must("DEL", "{job}finished") })
+	require.Positive(t, n.Number("evicted_keys"))
+	require.Equal(t, "[{job}waiting]", n.Do("KEYS", "*"))
+}
+
+func TestRestoreCountsTheCacheKeysThatRemain(t *testing.T) {
+	t.Parallel()
+	g, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
+	fillCacheDatabase(g.Nodes, 400, 50_000)
+	out := g.Tool("restore", n.Addr(), savedServer(t, largeKeys("new", 200)...), "--into-database", "1", "--replace", "--yes")
+	var restored int
+	_, err := fmt.Sscan(regexp.MustCompile(`\[OK\] (\d+) keys`).FindStringSubmatch(out)[1], &restored)
+	require.NoError(t, err)
+	require.InDelta(t, len(proc.Send(n.Addr(), client.Options{DB: 1}, []string{"KEYS", "new*"})[0].Elems), restored, 3)
+	require.Less(t, restored, 200)
+}
+
+func TestRestoreIntoADatabase(t *testing.T) {
+	t.Parallel()
+	g, n := oneShardWithDatabases(t)
+	n.Must("SET", "k", "queue")
+	file := savedServer(t, []string{"SET", "k", "cache"})
+	restore := func(file string, flags ...string) []string {
+		return append([]string{"restore", n.Addr(), file, "--yes", "--into-database"}, flags...)
+	}
+	require.Contains(t, g.ToolFails("restore", n.Addr(), file, "--yes"), "--flush deletes the keys of all databases")
+	require.Contains(t, g.ToolFails("import", n.Addr(), "--from", proc.NewNode(t).Start().Addr(), "--yes"), "--into-database")
+	g.Tool(restore(file, "2")...)
+	require.Contains(t, g.ToolFails(restore(file, "2")...), "database 2 is not empty")
+	require.Contains(t, g.Tool(restore(file, "2", "--replace")...), "database-2.rdb --into-database 2 --replace")
+
+	for _, flags := range [][]string{{"--flush"}, {"--time", "latest"}, {"--follow"}, {"--lost-slots", "1"}} {
+		require.Contains(t, g.ToolFails(append(restore(file, "3"), flags...)...), "cannot be combined", flags)
+	}
+	require.Contains(t, g.ToolFails(restore(file, "-1")...), "must be between")
+	require.Contains(t, g.ToolFails(restore(file, "4")...), "cannot take the backup")
+	two := savedServer(t, []string{"SET", "a", "1"}, []string{"SELECT", "5"}, []string{"SET", "b", "1"})
+	require.Contains(t, g.ToolFails(restore(two, "3")...), "databases [0 5]")
+	indexed := savedServer(t, strings.Fields("FT.CREATE docs SCHEMA t TEXT"))
+	require.Contains(t, g.ToolFails(restore(indexed, "3")...), "only in database 0")
+
+	require.Equal(t, "queue", n.Do("GET", "k"))
+	require.Equal(t, "cache", n.DoIn(2, "GET", "k"))
+	require.Equal(t, "0", n.DoIn(3, "DBSIZE"))
+}
+
+func TestRollbackOfARestoreIntoADatabaseKeepsOtherChanges(t *testing.T) {
+	t.Parallel()
+	g, n := oneShardWithDatabases(t, "--maxmemory", "16mb")
+	index := func(name, field string) []string { return []string{"FT.CREATE", name, "SCHEMA", field, "TEXT"} }
+	n.Must("SET", "replaced", "old")
+	n.Must(loadLibraryReturning("replaced", "old"))
+	n.MustRetry(index("replaced", "old"))
+	n.MustRetry(index("dropped", "old"))
+	n.DoIn(1, "SET", "deleted", "old")
+	file := savedServer(t, append(largeKeys("new", 200), []string{"SET", "replaced", "new"}, loadLibraryReturning("replaced", "new"),
+		loadLibraryReturning("added", "new"), index("replaced", "new"), index("added", "new"))...)
+
+	failRestore(t, n, file, admin.RestoreOptions{IntoDatabase: new(0)}, func(undoCopy string) {
+		require.Contains(t, g.Tool("restore", n.Addr(), undoCopy, "--into-database", "3", "--yes"), "[OK] 1 keys")
+		n.DoIn(1, "DEL", "deleted")
+		n.Must(loadLibraryReturning("concurrent", "kept"))
+		n.Must(index("concurrent", "kept"))
+		n.Must("FT.DROPINDEX", "dropped")
+	})
+	require.Equal(t, "[replaced]", n.Do("KEYS", "*"))
+	require.Equal(t, "old", n.Do("GET", "replaced"))
+	require.Equal(t, "0", n.DoIn(1, "DBSIZE"))
+	require.Equal(t, "old", n.DoIn(3, "GET", "replaced"))
+	require.Equal(t, "old", n.Do("FCALL", "replaced", 0))
+	require.Equal(t, "kept", n.Do("FCALL", "concurrent", 0))
+	require.NotContains(t, n.Do("FUNCTION", "LIST"), "added")
+	require.ElementsMatch(t, []string{"replaced", "concurrent"}, n.MustReply("FT._LIST").Texts())
+	require.Contains(t, n.Do("FT.INFO", "replaced"), "old")
+}
