@@ -7,6 +7,8 @@
 //
 //	go test -tags memory ./integration/busy -run Matrix/bgsave/flush -busy.seed 7
 //	go test -tags memory ./integration/busy -v -timeout 0 -busy.full
+//
+// The load full-cache has its own jobs, which are the cluster tools; see toolCell.
 package busy_test
 
 import (
@@ -112,6 +114,7 @@ func TestMatrix(t *testing.T) {
 			})
 		}
 	}
+	runToolCells(t)
 }
 
 func (c *cell) run(j job, l load) {
