@@ -37,6 +37,7 @@ var walkthroughs = []struct {
 	{prepare: sixNodes, pages: []string{"backup", "standby"}},
 	{prepare: sixNodes, pages: []string{"upgrade"}, release: "0.10.0"},
 	{prepare: "machine cluster 10.0.0 3 0", pages: []string{"move-from-redis"}},
+	{prepare: "machine cluster 10.0.0 3 0", pages: []string{"caches"}},
 }
 
 // loseEachZone kills the zones of six machines in turn, and writes to all three shards meanwhile.
