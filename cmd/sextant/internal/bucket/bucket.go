@@ -35,6 +35,7 @@ type Bucket struct {
 
 	credentials *credentials.Credentials
 	encryption  encrypt.ServerSide // nil for the bucket's default
+	partBytes   int                // see partSize
 }
 
 func (b *Bucket) key(path string) string {

@@ -29,6 +29,14 @@ const stallTimeout = 30 * time.Second
 // New returns the bucket of a URL, configured by the AWS environment variables. It asks the platform for credentials only with
 // instanceCredentials. Its errors do not quote URLs, which may contain keys.
 func New(location string, instanceCredentials bool) (*Bucket, error) {
+	transport, err := newTransport()
+	if err != nil {
+		return nil, err
+	}
+	return newWithTransport(location, instanceCredentials, transport)
+}
+
+func newWithTransport(location string, instanceCredentials bool, transport http.RoundTripper) (*Bucket, error) {
 	name, _, _ := strings.Cut(strings.TrimPrefix(location, Scheme), "/")
 	if s3utils.CheckValidBucketName(name) != nil || strings.Contains(name, ":") || strings.Contains(location, "?") {
 		return nil, errors.New("a bucket URL has the form s3://bucket/prefix, without credentials, a port or parameters")
@@ -39,19 +47,23 @@ func New(location string, instanceCredentials bool) (*Bucket, error) {
 	}
 	o := minio.Options{
 		Secure: endpoint.Scheme == "https", Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Transport:  transport,
 		MaxRetries: 2, // the second attempt follows a redirection to the bucket's region; Bucket.retry makes any others
 	}
 	if o.Creds, err = findCredentials(instanceCredentials); err != nil {
 		return nil, err
 	}
-	if o.Transport, err = newTransport(); err != nil {
+	if o.BucketLookup, err = addressingSetting(); err != nil {
 		return nil, err
 	}
 	b := &Bucket{name: name, credentials: o.Creds}
 	if b.encryption, err = serverSideEncryption(os.Getenv("SEXTANT_S3_SSE"), os.Getenv("SEXTANT_S3_SSE_KMS_KEY_ID")); err != nil {
 		return nil, err
 	}
-	first, err := newRegionalClient(endpoint.Host, o)
+	if b.partBytes, err = partBytesSetting(); err != nil {
+		return nil, err
+	}
+	first, err := newRegionalClient(endpoint.Host, ipv4OnlySetting(), o)
 	b.client.Store(first)
 	return b, err
 }

@@ -11,13 +11,17 @@ import (
 // regionalClient signs its requests for one region. It is immutable.
 type regionalClient struct {
 	*minio.Core
-	host    string
-	options minio.Options
+	host     string
+	ipv4Only bool // it avoids the dual-stack names of Amazon S3, which a private endpoint may not cover
+	options  minio.Options
 }
 
-func newRegionalClient(host string, o minio.Options) (*regionalClient, error) {
+func newRegionalClient(host string, ipv4Only bool, o minio.Options) (*regionalClient, error) {
 	core, err := minio.NewCore(host, &o)
-	return &regionalClient{core, host, o}, err
+	if err == nil && ipv4Only {
+		core.SetS3EnableDualstack(false)
+	}
+	return &regionalClient{core, host, ipv4Only, o}, err
 }
 
 // regionName restricts the region of a reply, which becomes part of a host name.
@@ -35,7 +39,7 @@ func (b *Bucket) inRegion(request func() error) error {
 	}
 	o := used.options
 	o.Region = reply.Region
-	moved, err := newRegionalClient(used.host, o)
+	moved, err := newRegionalClient(used.host, used.ipv4Only, o)
 	if err != nil {
 		return err
 	}

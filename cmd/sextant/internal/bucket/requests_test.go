@@ -118,7 +118,7 @@ func TestUploadsShareTheirBuffers(t *testing.T) {
 		case query.Has("uploads"):
 			fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
 		case query.Has("partNumber"):
-			assert.LessOrEqual(t, unsent.Add(-n)+n, int64(maxBufferedParts*partSize(1)))
+			assert.LessOrEqual(t, unsent.Add(-n)+n, int64(maxBufferedParts*defaultPartBytes))
 			if strings.HasSuffix(r.URL.Path, "/0") && query.Get("partNumber") == "2" {
 				w.WriteHeader(http.StatusBadRequest)
 			}
@@ -131,7 +131,7 @@ func TestUploadsShareTheirBuffers(t *testing.T) {
 	var uploads sync.WaitGroup
 	for i := range 2 * maxBufferedParts {
 		uploads.Go(func() {
-			err := b.Put(t.Context(), fmt.Sprint("s3://backups/", i), io.LimitReader(countingReader{&unsent}, int64(partSize(1)+1)))
+			err := b.Put(t.Context(), fmt.Sprint("s3://backups/", i), io.LimitReader(countingReader{&unsent}, int64(defaultPartBytes+1)))
 			assert.Equal(t, i == 0, err != nil, "upload %d: %v", i, err)
 		})
 	}
@@ -160,7 +160,7 @@ func TestEveryUploadRequestsServerSideEncryption(t *testing.T) {
 			}
 		})
 		require.NoError(t, b.Put(t.Context(), "s3://backups/small", strings.NewReader("data")))
-		require.NoError(t, b.Put(t.Context(), "s3://backups/large", bytes.NewReader(make([]byte, partSize(1)))))
+		require.NoError(t, b.Put(t.Context(), "s3://backups/large", bytes.NewReader(make([]byte, defaultPartBytes))))
 		require.NoError(t, b.Create(t.Context(), "s3://backups/log", 4, func() io.Reader { return strings.NewReader("data") }))
 	}
 	t.Setenv("SEXTANT_S3_SSE", "AES256")

@@ -7,6 +7,7 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -20,9 +21,23 @@ import (
 // abortTimeout bounds the cleanup of a failed upload.
 const abortTimeout = 5 * time.Second
 
-// partSize is constant for the first 64 GiB, because Cloudflare R2 requires equal parts. It then doubles every 256 parts up to
+// partSize is constant for the first 8,192 parts, because Cloudflare R2 requires equal parts. It then doubles every 256 parts up to
 // 1 GiB, so that the 10,000 parts that S3 allows hold more than 500 GiB.
-func partSize(number int) int { return 8 << 20 << min(max(number-8192+255, 0)/256, 7) }
+func (b *Bucket) partSize(number int) int {
+	doublings := max(number-8192+255, 0) / 256
+	return max(b.partBytes, min(b.partBytes<<doublings, 1<<30))
+}
+
+// fewestParts is the lowest known limit on the parts of an upload, which is Scaleway's.
+const fewestParts = 1000
+
+// explainPartLimit adds the remedy if a service may have refused a part for its number.
+func explainPartLimit(err error, number int) error {
+	if reply, _ := errors.AsType[minio.ErrorResponse](err); number <= fewestParts || reply.StatusCode != http.StatusBadRequest {
+		return err
+	}
+	return fmt.Errorf("%w (the service refused part %d; if it limits the number of parts, raise SEXTANT_S3_MULTIPART_CHUNKSIZE)", err, number)
+}
 
 // maxBufferedParts bounds the memory of all uploads of the process. No upload waits for a buffer while it keeps an idle one.
 const maxBufferedParts = 8
@@ -33,7 +48,7 @@ var (
 )
 
 // readPart returns the next part, which is short at the end of the input. Unless it fails, the caller must call releasePart.
-func readPart(ctx context.Context, from io.Reader, number int) (*bytes.Buffer, error) {
+func readPart(ctx context.Context, from io.Reader, size int) (*bytes.Buffer, error) {
 	select {
 	case bufferedParts <- struct{}{}:
 	case <-ctx.Done():
@@ -41,8 +56,8 @@ func readPart(ctx context.Context, from io.Reader, number int) (*bytes.Buffer, e
 	}
 	buffer := partBuffers.Get().(*bytes.Buffer)
 	buffer.Reset()
-	buffer.Grow(partSize(number) + bytes.MinRead)
-	if _, err := buffer.ReadFrom(io.LimitReader(from, int64(partSize(number)))); err != nil {
+	buffer.Grow(size + bytes.MinRead)
+	if _, err := buffer.ReadFrom(io.LimitReader(from, int64(size))); err != nil {
 		releasePart(buffer)
 		return nil, err
 	}
@@ -63,11 +78,11 @@ func contentMD5(data []byte) string {
 // Put uploads a stream of unknown length. It holds up to two parts in memory.
 func (b *Bucket) Put(ctx context.Context, path string, from io.Reader) error {
 	key := b.key(path)
-	first, err := readPart(ctx, from, 1)
+	first, err := readPart(ctx, from, b.partSize(1))
 	if err != nil {
 		return err
 	}
-	if data := first.Bytes(); len(data) < partSize(1) {
+	if data := first.Bytes(); len(data) < b.partSize(1) {
 		defer releasePart(first)
 		return b.retry(ctx, "write", path, func() error { return b.putObject(ctx, key, data) })
 	}
@@ -138,8 +153,8 @@ func (b *Bucket) putParts(ctx context.Context, path, id string, current *bytes.B
 			})
 		}()
 		var readErr error
-		current, readErr = readPart(ctx, from, number+1)
-		if err := cmp.Or(<-sent, readErr); err != nil {
+		current, readErr = readPart(ctx, from, b.partSize(number+1))
+		if err := cmp.Or(explainPartLimit(<-sent, number), readErr); err != nil {
 			if readErr == nil {
 				releasePart(current)
 			}

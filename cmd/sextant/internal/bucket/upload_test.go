@@ -15,12 +15,13 @@ import (
 )
 
 func TestPartSizes(t *testing.T) {
+	b := &Bucket{partBytes: defaultPartBytes}
 	var total int64
 	for number := 1; number <= 10000; number++ {
 		if total < 64<<30 {
-			require.Equal(t, partSize(1), partSize(number))
+			require.Equal(t, b.partSize(1), b.partSize(number))
 		}
-		total += int64(partSize(number))
+		total += int64(b.partSize(number))
 	}
 	require.Greater(t, total, int64(500<<30))
 }
@@ -37,9 +38,9 @@ func TestCancelledPutWaitsForItsResponse(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	core, err := newRegionalClient(server.Listener.Addr().String(), minio.Options{Creds: credentials.NewStaticV4("key", "secret", ""), Region: "us-east-1"})
+	core, err := newRegionalClient(server.Listener.Addr().String(), false, minio.Options{Creds: credentials.NewStaticV4("key", "secret", ""), Region: "us-east-1"})
 	require.NoError(t, err)
-	b := &Bucket{name: "backups"}
+	b := &Bucket{name: "backups", partBytes: defaultPartBytes}
 	b.client.Store(core)
 	require.NoError(t, b.Put(ctx, "s3://backups/first", strings.NewReader("data")))
 	require.ErrorIs(t, b.Put(ctx, "s3://backups/second", strings.NewReader("data")), context.Canceled)
