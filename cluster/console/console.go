@@ -31,6 +31,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/console/internal/timeline"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/server"
 )
 
 // Sources is where the console has it all from. Any goroutine may call its functions.
@@ -78,6 +79,7 @@ func Start(addr string, from Sources, fail func(error)) (*Console, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listening for HTTP: %w", err)
 	}
+	l = server.SkipProxyHeaders(l) // some load balancers send a header with each health check
 	if from.TLS != nil {
 		l = tls.NewListener(l, from.TLS)
 	}

@@ -113,6 +113,7 @@ func TestClientAddressBehindHAProxy(t *testing.T) {
 		b := &backends[i]
 		b.front = "127.0.0.1:" + strconv.Itoa(proc.FreePort(t))
 		config += fmt.Sprintf("listen l%d\n bind %s\n server n 127.0.0.1:%d %s check inter 100ms fall 1000\n", i, b.front, ports[b.port], b.options)
+		config += " force-persist if TRUE\n use-server n if TRUE\n" // a first check that takes over 100 ms marks the server as down
 	}
 	file := filepath.Join(dir, "haproxy.cfg")
 	require.NoError(t, os.WriteFile(file, []byte(config), 0o600))
