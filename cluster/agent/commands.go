@@ -63,8 +63,12 @@ func Commands(a *Agent) []command.Command {
 	}
 	sub := func(name, since string, arity int, flags command.Flags, args, reply, summary, complexity string,
 		tips []string, run func(*Agent, *command.Ctx)) command.Command {
-		return command.Command{Name: name, Since: since, Group: command.Cluster, Arity: arity, Flags: flags, Args: args,
+		c := command.Command{Name: name, Since: since, Group: command.Cluster, Arity: arity, Flags: flags, Args: args,
 			Reply: reply, Tips: tips, Doc: command.Doc{Summary: summary, Complexity: complexity}, Run: on(run)}
+		if flags&command.Admin != 0 {
+			c.Audit = command.Shows(command.AuditIdentifiers)
+		}
+		return c
 	}
 	const id = "node-id"
 	slaves := reports(sub("SLAVES", "3.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas))
@@ -78,6 +82,8 @@ func Commands(a *Agent) []command.Command {
 	meet.Doc.History = []string{"4.0.0: the port of the bus"}
 	voters := sub("VOTERS", "7.2.0", -2, admin, "[voters=AUTO|RECOVER|node-id...]", "OK | [bulk...]", "Lists or sets the nodes that vote on failovers. Only in Sextant.", "O(N), N nodes", unstable, clusterVoters)
 	voters.Dist.ReportsIf = func(argv [][]byte) bool { return len(argv) == 2 }
+	probe := sub("PROBE", "7.2.0", -4, admin, "ip port:int [cluster-bus-port:int]", "[bulk, bulk]", "Checks whether this node can reach the client and bus port of an address. Only in Sextant.", "O(1)", unstable, clusterProbe)
+	probe.Audit.Kind = command.AuditOrdinary
 	perClient := func(name, since string, flags command.Flags, summary string, run func(*command.Ctx)) command.Command {
 		return command.Command{Name: name, Since: since, Group: command.Cluster, Arity: 1, Flags: flags, Reply: "OK",
 			ACL: command.CatConnection, Doc: command.Doc{Summary: summary, Complexity: "O(1)"}, Run: run, Dist: dist.Spec{Traits: dist.Session}}
@@ -121,7 +127,7 @@ func Commands(a *Agent) []command.Command {
 				reports(sub("MYID", "3.0.0", 2, command.Stale, "", "bulk", "Returns this node's id.", "O(1)", nil, clusterMyID)),
 				reports(sub("MYSHARDID", "7.2.0", 2, command.Stale, "", "bulk", "Returns the id of this node's shard.", "O(1)", unstable, clusterMyShardID)),
 				text(sub("NODES", "3.0.0", 2, command.Stale, "", "bulk", "Lists the nodes as this node sees them.", "O(N), N nodes", unstable, clusterNodes)),
-				sub("PROBE", "7.2.0", -4, admin, "ip port:int [cluster-bus-port:int]", "[bulk, bulk]", "Checks whether this node can reach the client and bus port of an address. Only in Sextant.", "O(1)", unstable, clusterProbe),
+				probe,
 				reports(sub("REPLICAS", "5.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas)),
 				sub("REPLICATE", "3.0.0", -3, setup|command.WholeDB, "(target=node-id|(no-one=NO ONE))", "OK", "Makes this node a replica of a primary, or an empty primary.", "O(1)", nil, clusterReplicate),
 				sub("RESET", "3.0.0", -2, admin|command.NoScript|command.WholeDB, "[reset-type=HARD|SOFT]", "OK", "Resets the cluster state of this node.", "O(N), N nodes", nil, clusterReset),

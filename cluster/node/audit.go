@@ -29,6 +29,7 @@ func (f *front) openAuditLog(v *Values, view func() *topology.View, tickets *ide
 		IsMember:    func(u *acl.User) bool { return tickets != nil && tickets.IsMember(u) },
 		IsDirective: func(name string) bool { return config.IsDirective(f.cfg, name) },
 		HideKeys:    func() bool { return f.cfg.Now().HideUserDataFromLog },
+		CertName:    f.certName,
 		Failed: func(err error) {
 			f.log.Warn("Cannot write the audit log, so its records are dropped: {error}", zap.Error(err))
 		},
@@ -55,18 +56,21 @@ func (f *front) auditor() dispatch.Auditor {
 }
 
 func (f *front) closeAuditLog() {
-	if f.audit != nil {
-		f.audit.Close()
+	if f.audit == nil {
+		return
+	}
+	if lost := f.audit.Close(); lost > 0 {
+		f.log.Warn("Stopping without up to {count} audit records, because the audit log is blocked or cannot be written.", zap.Int64("count", lost))
 	}
 }
 
-// auditFailedLogin records a login that the node has refused.
-func (f *front) auditFailedLogin(s *session.Session, user, method string) {
+// auditFailedLogin records a login with a password that the node has refused.
+func (f *front) auditFailedLogin(s *session.Session, user string) {
 	if f.audit == nil {
 		return
 	}
 	if _, conn, found := f.disp.Client(s.ID); found {
-		f.audit.Login(dispatch.AuditedCall{Sess: s, Conn: conn, User: user, Addr: conn.Addr()}, method, "credentials")
+		f.audit.Login(dispatch.AuditedCall{Sess: s, Conn: conn, User: user, Addr: conn.Addr()}, "password", "credentials")
 	}
 }
 

@@ -60,6 +60,7 @@ func (n *Node) healthFields(emit func(name, value string)) {
 	}
 	if n.audit != nil {
 		emit(health.FieldAudit, "1")
+		emit(health.FieldAuditUsers, health.DigestOfUsers(n.cfg.Now().AuditUsers))
 	}
 	n.mode.HealthFields(emit)
 }

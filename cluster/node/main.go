@@ -57,6 +57,11 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "Can't find the working directory: %v. Use absolute paths for 'dir' and the configuration file.\n", cwdErr)
 		return 1
 	}
+	if v.Daemonize && process.Supervisor(v) == "no" && config.AuditsToStdout(v) {
+		const warning = "WARNING: audit-logfile is standard output, which daemonize discards. Name a file instead."
+		cfg.Warnings = append(cfg.Warnings, warning)
+		fmt.Fprintln(stderr, warning) // the server's log may be discarded too
+	}
 	if process.ShouldDaemonize(v) {
 		return process.Daemonize(given.Bytes(), stderr)
 	}

@@ -146,7 +146,7 @@ func (k clients) AuthFailed(c *command.Ctx, user []byte) {
 		where = acl.InMulti
 	}
 	k.f.denied(c.Sess, acl.Denial{Reason: acl.DeniedAuth, Context: where, Object: string(c.Argv[0]), User: string(user)})
-	k.f.auditFailedLogin(c.Sess, k.f.knownUser(string(user)), "password")
+	k.f.auditFailedLogin(c.Sess, k.f.knownUser(string(user)))
 }
 
 // certUser implements tls-auth-clients-user. It returns nil if the certificate names no enabled user.
@@ -161,9 +161,16 @@ func (f *front) certUser(s *session.Session, cert *x509.Certificate) *acl.Accoun
 	}
 	if len(names) > 0 {
 		f.denied(s, acl.Denial{Reason: acl.DeniedTLSCert, User: names[0]})
-		f.auditFailedLogin(s, names[0], "certificate")
 	}
 	return nil
+}
+
+// certName implements audit.Options.CertName.
+func (f *front) certName(cert *x509.Certificate) string {
+	if names := tlsconf.UserNames(cert, f.cfg.Now().TLSAuthClientsUser); len(names) > 0 {
+		return names[0]
+	}
+	return ""
 }
 
 // memberUsers adds the logins of members to the node's users.

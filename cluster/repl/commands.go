@@ -22,6 +22,7 @@ func (e *Engine) Commands() []command.Command {
 	return []command.Command{
 		{
 			Name: "PSYNC", Since: "2.8.0", Group: command.Server, Arity: -3,
+			Audit: command.Audit{Probe: []string{"?", "invalid"}},
 			Dist:  dist.Spec{Place: dist.NodePort, Traits: dist.Session},
 			Flags: command.NoAsyncLoading | command.Admin | command.NoMulti | command.NoScript,
 			Args:  "replicationid offset:int", Reply: "none",
@@ -38,6 +39,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "REPLCONF", Since: "3.0.0", Group: command.Server, Arity: -1,
+			Audit: command.Audit{Kind: command.AuditOrdinary},
 			Dist:  dist.Spec{Place: dist.NodePort, Traits: dist.Session},
 			Flags: command.Admin | command.NoScript | command.Loading | command.Stale | command.AllowBusy,
 			Reply: "simple",
@@ -56,6 +58,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "REPLICAOF", Since: "5.0.0", Group: command.Server, Arity: 3,
+			Audit: command.Shows(command.AuditHosts, command.AuditIdentifiers),
 			Dist:  dist.Spec{Place: dist.NodePort},
 			Flags: command.NoAsyncLoading | command.Admin | command.NoScript | command.Stale,
 			Args:  replicaofArgs, Reply: "simple",
@@ -64,6 +67,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "SLAVEOF", Since: "1.0.0", Group: command.Server, Arity: 3,
+			Audit: command.Shows(command.AuditHosts, command.AuditIdentifiers),
 			Dist:  dist.Spec{Place: dist.NodePort},
 			Flags: command.NoAsyncLoading | command.Admin | command.NoScript | command.Stale,
 			Args:  replicaofArgs, Reply: "simple",
@@ -72,6 +76,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "FAILOVER", Since: "6.2.0", Group: command.Server, Arity: -1,
+			Audit: command.Shows(command.AuditIdentifiers),
 			Dist:  dist.Spec{Place: dist.NodePort},
 			Flags: command.Admin | command.NoScript | command.Stale,
 			Args:  "[target=TO host port:int [FORCE]] [ABORT] [TIMEOUT milliseconds:int]", Reply: "OK",

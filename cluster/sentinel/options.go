@@ -288,6 +288,16 @@ var timeTable = []struct {
 	{"script-retry-delay", func(t *Times) *Millis { return &t.ScriptRetry }, 30000},
 }
 
+// IsOption reports whether SENTINEL SET, CONFIG or DEBUG knows a name in lower case.
+func IsOption(name string) bool {
+	for _, row := range timeTable {
+		if row.name == name {
+			return true
+		}
+	}
+	return findOption(name) != nil || findGlobal(name) != nil
+}
+
 // DefaultTimes are those of Redis.
 func DefaultTimes() (t Times) {
 	for _, row := range timeTable {

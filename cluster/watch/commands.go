@@ -36,10 +36,12 @@ func (w *Watcher) Commands() []command.Command {
 		{Name: "CKQUORUM", Since: "2.8.4", Arity: 3, Args: named, Reply: "simple", Run: w.quorum, Dist: reports,
 			Doc: doc("Checks whether enough Sentinels are reachable to declare a primary down and to authorize its failover.", "O(n) for n Sentinels")},
 		{Name: "CONFIG", Since: "6.2.0", Arity: -4, Args: "(action=SET (set=parameter value)...|GET parameter...)", Reply: "OK | " + fieldsReply, Run: w.config,
+			Audit: command.Audit{Objects: []command.AuditObject{command.AuditOptions}, IsOption: isOption, Actions: map[string]command.AuditKind{"GET": command.AuditOrdinary}},
 			Doc: command.Doc{Summary: "Changes or returns options of this Sentinel.", Complexity: "O(n) for n options",
 				History: []string{"7.2.0: Several options can be set and got in one call."}}},
 		{Name: "DEBUG", Since: "7.0.0", Arity: -2, Args: "[data=parameter value]...", Reply: "OK | " + fieldsReply, Run: w.debug,
-			Doc: doc("Changes or returns the periods and time limits of this Sentinel, in milliseconds.", "O(n) for n of them")},
+			Audit: command.Audit{Objects: []command.AuditObject{command.AuditOptions}, IsOption: isOption},
+			Doc:   doc("Changes or returns the periods and time limits of this Sentinel, in milliseconds.", "O(n) for n of them")},
 		{Name: "FAILOVER", Since: "2.8.4", Arity: 3, Args: named, Reply: "OK", Run: w.failover,
 			Doc: doc("Promotes a replica without asking other Sentinels, whether or not the primary is down.", change)},
 		{Name: "FLUSHCONFIG", Since: "2.8.4", Arity: 2, Reply: "OK", Run: w.flush,
@@ -47,21 +49,26 @@ func (w *Watcher) Commands() []command.Command {
 		{Name: "GET-MASTER-ADDR-BY-NAME", Since: "2.8.4", Arity: 3, Args: named, Reply: "[bulk, bulk] | nil", Run: w.address, Dist: reports,
 			Doc: doc("Returns host and port of a primary.", "O(1)")},
 		{Name: "GET-PRIMARY-ADDR-BY-NAME", Since: "8.0.0", Arity: 3, Args: "primary-name", Reply: "[bulk, bulk] | nil", Run: w.address, Dist: reports,
-			Doc: doc("Returns host and port of a primary.", "O(1)")},
+			Audit: command.Shows(command.AuditNames),
+			Doc:   doc("Returns host and port of a primary.", "O(1)")},
 		{Name: "HELP", Since: "6.2.0", Arity: 2, Flags: command.Loading | command.Stale | command.InSentinel | command.OnlySentinel, Reply: "[simple...]", Run: help,
 			Doc: doc("Lists the subcommands.", "O(1)")},
 		{Name: "INFO-CACHE", Since: "3.2.0", Arity: -3, Args: "nodename...", Reply: "[bulk | [[int, bulk | nil]...]...]", Run: w.infoCache, Dist: reports,
-			Doc: doc("Returns the last INFO of primaries and their replicas, with its age.", "O(n) for n servers")},
+			Audit: command.Shows(command.AuditNames),
+			Doc:   doc("Returns the last INFO of primaries and their replicas, with its age.", "O(n) for n servers")},
 		{Name: "IS-MASTER-DOWN-BY-ADDR", Since: "2.8.4", Arity: 6, Args: "ip port:int current-epoch:int runid", Reply: "[int, bulk, int]", Run: w.isDown,
-			Doc: doc("Reports whether a primary is down, and votes for a leader. Used between Sentinels.", "O(1)")},
+			Audit: command.Audit{Kind: command.AuditRoutine, Objects: []command.AuditObject{command.AuditHosts, command.AuditIdentifiers}},
+			Doc:   doc("Reports whether a primary is down, and votes for a leader. Used between Sentinels.", "O(1)")},
 		{Name: "IS-PRIMARY-DOWN-BY-ADDR", Since: "8.0.0", Arity: 6, Args: "ip port:int current-epoch:int runid", Reply: "[int, bulk, int]", Run: w.isDown,
-			Doc: doc("Reports whether a primary is down, and votes for a leader. Used between Sentinels.", "O(1)")},
+			Audit: command.Audit{Kind: command.AuditRoutine, Objects: []command.AuditObject{command.AuditHosts, command.AuditIdentifiers}},
+			Doc:   doc("Reports whether a primary is down, and votes for a leader. Used between Sentinels.", "O(1)")},
 		{Name: "MASTER", Since: "2.8.4", Arity: 3, Args: named, Reply: fieldsReply, Run: w.primary, Dist: reports,
 			Doc: doc("Describes a primary.", "O(1)")},
 		{Name: "MASTERS", Since: "2.8.4", Arity: 2, Reply: listReply, Run: w.primaries, Dist: reports,
 			Doc: doc("Describes all primaries that are watched.", "O(n) for n primaries")},
 		{Name: "MONITOR", Since: "2.8.4", Arity: 6, Args: "name ip port:int quorum:int", Reply: "OK", Run: w.monitor,
-			Doc: doc("Begins to watch a primary.", "O(1)")},
+			Audit: command.Shows(command.AuditNames, command.AuditHosts, command.AuditIdentifiers),
+			Doc:   doc("Begins to watch a primary.", "O(1)")},
 		{Name: "MYID", Since: "6.2.0", Arity: 2, Reply: "bulk", Run: w.myID, Dist: reports,
 			Doc: doc("Returns the id of this Sentinel.", "O(1)")},
 		{Name: "PENDING-SCRIPTS", Since: "2.8.4", Arity: 2, Reply: "[{bulk: bulk | [bulk...]}...]", Run: w.pendingScripts, Dist: reports,
@@ -69,23 +76,29 @@ func (w *Watcher) Commands() []command.Command {
 		{Name: "PRIMARIES", Since: "8.0.0", Arity: 2, Reply: listReply, Run: w.primaries, Dist: reports,
 			Doc: doc("Describes all primaries that are watched.", "O(n) for n primaries")},
 		{Name: "PRIMARY", Since: "8.0.0", Arity: 3, Args: "primary-name", Reply: fieldsReply, Run: w.primary, Dist: reports,
-			Doc: doc("Describes a primary.", "O(1)")},
+			Audit: command.Shows(command.AuditNames),
+			Doc:   doc("Describes a primary.", "O(1)")},
 		{Name: "REMOVE", Since: "2.8.4", Arity: 3, Args: named, Reply: "OK", Run: w.remove,
 			Doc: doc("Stops watching a primary.", "O(1)")},
 		{Name: "REPLICAS", Since: "5.0.0", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Replicas), Dist: reports,
 			Doc: doc("Describes the replicas of a primary.", "O(n) for n replicas")},
 		{Name: "RESET", Since: "2.8.4", Arity: 3, Args: "pattern:pattern", Reply: "int", Run: w.reset,
-			Doc: doc("Forgets and rediscovers the replicas and the other Sentinels of the primaries whose names match.", "O(n) for n primaries")},
+			Audit: command.Shows(command.AuditNames),
+			Doc:   doc("Forgets and rediscovers the replicas and the other Sentinels of the primaries whose names match.", "O(n) for n primaries")},
 		{Name: "SENTINELS", Since: "2.8.4", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Peers), Dist: reports,
 			Doc: doc("Describes the other Sentinels that watch a primary.", "O(n) for n Sentinels")},
 		{Name: "SET", Since: "2.8.4", Arity: -5, Args: "master-name (data=option value)...", Reply: "OK", Run: w.set,
-			Doc: doc("Changes options of a primary.", "O(1)")},
+			Audit: command.Audit{Objects: []command.AuditObject{command.AuditNames, command.AuditOptions}, IsOption: isOption},
+			Doc:   doc("Changes options of a primary.", "O(1)")},
 		{Name: "SIMULATE-FAILURE", Since: "3.2.0", Arity: -3, Args: "(mode=CRASH-AFTER-ELECTION|CRASH-AFTER-PROMOTION|HELP)...", Reply: "OK | [bulk...]", Run: w.simulate,
 			Doc: doc("Crashes this Sentinel at a given stage of a failover, for tests.", "O(1)")},
 		{Name: "SLAVES", Since: "2.8.0", Arity: 3, Args: named, Reply: listReply, Dist: reports, Run: w.list((*sentinel.Machine).Replicas), Doc: replaced},
 	}
 	for i := range sub {
 		sub[i].Group = command.Sentinel
+		if sub[i].Args == named {
+			sub[i].Audit = command.Shows(command.AuditNames)
+		}
 		if sub[i].Flags == 0 {
 			sub[i].Flags = only
 		}
@@ -195,6 +208,8 @@ func (w *Watcher) config(c *command.Ctx) {
 
 // logLevel is the one option of SENTINEL CONFIG that is the server's.
 const logLevel = "loglevel"
+
+func isOption(name string) bool { return name == logLevel || sentinel.IsOption(name) }
 
 // configure changes all options or none.
 func (w *Watcher) configure(m *sentinel.Machine, now sentinel.Millis, words []string) resp.Error {

@@ -33,7 +33,7 @@ var nameArguments = strings.Fields(`alias channel id index library-name name pat
 var mistyped = []string{
 	"AUTH $ default", "AUHT $", "HELLO 2 AUTH $ x", "HELLO $", "CONFIG $", "CONFIG SET $ 1", "CONFIG SET hz requirepass $ 1",
 	"CONFIG SET tls-key-file-pass $ x", "ACL SETUSER >$ on", "ACL SETUSER n $", "ACL SETUSER n >$ <$ #$ !$ +$", "ACL SETUSER n '(~a >x ~$)'",
-	"ACL SETUSER 'n >$'", "ACL DELUSER >$", "ACL DRYRUN default AUTH $", "MIGRATE 127.0.0.1 PORT '' 0 1 KEYS k AUTH $", "CLUSTER FORGET $",
+	"ACL SETUSER 'n >$'", "ACL SETUSER n &gt;$", "REPLICAOF redis://:$@127.0.0.1 PORT", "ACL DELUSER >$", "ACL DRYRUN default AUTH $", "MIGRATE 127.0.0.1 PORT '' 0 1 KEYS k AUTH $", "CLUSTER FORGET $",
 	"CLIENT KILL $", "SHAREDSTATE LOAD APPLY setting $ masterauth user n $", "SHAREDSTATE LOAD APPLY n user >$", "COMMAND GETKEYS AUTH $",
 	`FUNCTION LOAD "#!lua name=lib\n--$"`, `EVAL "return redis.error_reply('$')" 0`, "FLUSHDB $",
 }

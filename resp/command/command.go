@@ -59,6 +59,8 @@ type Command struct {
 	Container string
 	// Dist says how a cluster distributes the command. New fills in what follows from the other fields.
 	Dist dist.Spec
+	// Audit says how the audit log records the command.
+	Audit Audit
 
 	// The rest is derived by New and immutable afterwards.
 

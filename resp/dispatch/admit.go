@@ -84,6 +84,7 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 		// Whoever came when a password was needed may go on when none is needed any more.
 		def := d.acl.Default()
 		if u = def.User(); !u.Open() {
+			c.audit.reportCertificateBefore(cmd)
 			return resp.ErrNoAuth
 		}
 		s.SetAccount(def)

@@ -24,7 +24,8 @@ type Auditor interface {
 	Watches(user string) bool
 	// Administers reports whether some calls of cmd are recorded for every user. The result must not change.
 	Administers(cmd *command.Command) bool
-	// Login records a login. refusal is "" if it succeeded.
+	// Login records a login. refusal is "" if it succeeded. If Options.CertUser has found no user for a certificate, c.User is "", and
+	// the Auditor must decide whether the certificate of c.Conn asks for one.
 	Login(c AuditedCall, method, refusal string)
 	// Denial records a call that the user's permissions refuse.
 	Denial(c AuditedCall, why acl.Reason)
@@ -67,8 +68,9 @@ type clientAudit struct {
 	linkUser   string
 	caller     string // the user of an Executor's scripts
 
-	loggedIn  *acl.Account // the last account whose login needs no further record; nil unless it is classified
-	certified *acl.Account // the account of the client's certificate
+	loggedIn  *acl.Account        // the last account whose login needs no further record; nil unless it is classified
+	certified *acl.Account        // the account of the client's certificate
+	refusal   *certificateRefusal // nil unless one waits for its record
 
 	reported bool         // the current request has been reported, but may run again
 	yielded  bool         // the event loop passes the current request again
@@ -103,6 +105,9 @@ func (a *clientAudit) mayConcern(s *session.Session, cmd *command.Command) bool 
 func (a *clientAudit) nextRequest() {
 	a.reported = a.reported && a.yielded
 	a.yielded = false
+	if a.refusal != nil {
+		a.refusal.hasRequests = true
+	}
 }
 
 func (a *clientAudit) await(finish func(outcome string)) *auditResult {
@@ -132,6 +137,9 @@ func (a *clientAudit) answered(out *resp.Writer, mark int) {
 
 // closed ends the calls that have no reply. a may be nil.
 func (a *clientAudit) closed() {
+	if a != nil && a.refusal != nil && a.refusal.hasRequests {
+		a.reportCertificate()
+	}
 	for a != nil && len(a.open) > 0 {
 		a.end(a.open[0], outcomeUnknown)
 	}
@@ -246,6 +254,7 @@ func (c *client) auditScriptsAs(user string) {
 func (c *client) auditLogin(account *acl.Account, method string) {
 	c.classify(account)
 	c.audit.loggedIn = account
+	c.audit.refusal = nil
 	if c.audit.member {
 		return
 	}
@@ -261,6 +270,7 @@ func (c *client) auditImplicitLogin(cmd *command.Command) {
 	if a.conn == nil {
 		return
 	}
+	a.reportCertificateBefore(cmd)
 	account := c.sess.Account()
 	c.classify(account)
 	switch {
@@ -322,15 +332,11 @@ func (w *worker) runHandler(cmd *command.Command) {
 }
 
 // auditDenial reports a call that the user's permissions refuse.
-func (w *worker) auditDenial(cmd *command.Command, argv [][]byte, db int, d acl.Denial) {
-	c := w.client
-	if !w.waker.Rerunning() {
-		c.auditImplicitLogin(cmd)
-	}
-	call := c.audited(cmd, argv)
-	call.DB = db
-	call.InScript = d.Context == acl.InScript
-	w.d.auditor.Denial(call, d.Reason)
+func (c *client) auditDenial(denied DeniedCall) {
+	call := c.audited(denied.Cmd, denied.Argv)
+	call.DB = denied.DB
+	call.InScript = denied.Denial.Context == acl.InScript
+	c.d.auditor.Denial(call, denied.Denial.Reason)
 }
 
 // Audit reports a request that the Forwarder is about to run without Run, and the queued commands of EXEC. It returns nil, or a

@@ -64,6 +64,8 @@ type Options struct {
 	DropScript func(halfway bool) bool
 	// Denied is told of every call that ACL rules refuse, on the client's loop. nil: nobody is.
 	Denied func(s *session.Session, d acl.Denial)
+	// DeniedCall is like Denied, but also gets the call, whose words are valid until it returns. It may be nil.
+	DeniedCall func(DeniedCall)
 	// ProtectedReply is sent to a client that protected mode refuses. Empty: resp.ErrDenied.
 	ProtectedReply resp.Error
 	// CertUser, if set, returns the user that a new client's certificate authenticates, or nil.
@@ -126,8 +128,9 @@ type Dispatcher struct {
 
 	imports importState
 
-	certUser func(*session.Session, *x509.Certificate) *acl.Account
-	denied   func(*session.Session, acl.Denial)
+	certUser   func(*session.Session, *x509.Certificate) *acl.Account
+	denied     func(*session.Session, acl.Denial)
+	deniedCall func(DeniedCall)
 
 	protectedReply resp.Error
 
@@ -229,6 +232,7 @@ func New(o Options) *Dispatcher {
 		d.administers = administrative(o.Table, o.Auditor)
 	}
 	d.protectedReply = cmp.Or(o.ProtectedReply, resp.ErrDenied)
+	d.deniedCall = o.DeniedCall
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}
 	}

@@ -88,6 +88,8 @@ func (d *Dispatcher) loginImplicitly(c *client) {
 			if c.audit != nil {
 				c.audit.certified = named
 			}
+		} else {
+			c.deferCertificateRefusal()
 		}
 		if err := d.refuseLogin(&c.sess, account); err != "" { // a certificate is not presented again
 			sc.Out.Error(err)

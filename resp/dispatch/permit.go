@@ -35,11 +35,35 @@ func (w *worker) checkACL(s *session.Session, u *acl.User, in command.Selection,
 		}
 		denial := acl.Denial{Reason: why, Context: where, Object: object, User: u.Name}
 		w.d.denied(s, denial)
-		if w.client.audit != nil {
-			w.auditDenial(cmd, argv, in.DB, denial)
+		call := DeniedCall{Denial: denial, DB: in.DB, Cmd: cmd, Argv: argv}
+		if w.d.deniedCall != nil {
+			w.d.deniedCall(call)
+		}
+		if c := w.client; c.audit != nil {
+			if !w.waker.Rerunning() {
+				c.auditImplicitLogin(cmd)
+			}
+			c.auditDenial(call)
 		}
 	}
 	return why
+}
+
+// DeniedCall is a call that a user's permissions have refused.
+type DeniedCall struct {
+	Denial acl.Denial
+	DB     int
+	Cmd    *command.Command
+	Argv   [][]byte
+}
+
+// LogDenial adds a call of the client that another dispatcher has refused to ACL LOG and the audit log.
+func (e *Entry) LogDenial(call DeniedCall) {
+	c := e.c
+	c.d.denied(&c.sess, call.Denial)
+	if c.audit != nil {
+		c.auditDenial(call)
+	}
 }
 
 // permitted checks a call without logging a refusal.

@@ -19,6 +19,7 @@ func Commands(e *Endpoint) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: -4, Reply: "int | OK",
 		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots] [DELIVER] [COUNT] [DECLINE link-id:int] [report=SCRIPTS sender-id scripts]",
+		Audit: command.Audit{Kind: command.AuditRoutine, Objects: []command.AuditObject{command.AuditIdentifiers}},
 		Flags: command.Admin | command.Loading | command.Stale | command.AllowBusy | command.NoScript | command.NoMulti,
 		Doc:   command.Doc{Summary: "Opens the internal connection over which an endpoint forwards requests. Only in Sextant.", Complexity: "O(1)"},
 		Dist:  dist.Spec{Traits: dist.Session},

@@ -45,6 +45,9 @@ type Transport struct {
 	Login peers.Credentials
 	// RetryLogin says that the next connection will have other credentials, so a refusal of these is not final.
 	RetryLogin bool
+	// Superseded is set if Login is a password that stands in for a ticket which the node has not answered. It reports whether the
+	// node answers by now, and may take a second.
+	Superseded func(context.Context, *topology.Node) bool
 }
 
 // Deps is what the endpoint needs from the node. All fields are required.

@@ -26,6 +26,7 @@ type link struct {
 	login   []byte       // the requests that open the link
 	logins  int          // their replies that are still to come
 	retry   bool         // Transport.RetryLogin
+	standIn standIn
 	ready   bool
 	closed  bool
 	backlog []byte // requests that wait for the login
@@ -93,6 +94,8 @@ func (p *peer) newLink(shared bool) *link {
 			var t Transport
 			if t, err = l.e.deps.Connect(ctx, &node); err == nil {
 				k.retry = t.RetryLogin
+				superseded := t.Superseded
+				l.events.Post(func() { k.standIn.superseded = superseded })
 				k.login, k.logins = loginRequests(t.Login, node.ID.String()) // the loop reads them after Attach
 				err = l.events.Attach(ctx, t.Conn, t.TLS, k)
 			}
@@ -443,7 +446,7 @@ func (k *link) release() {
 	p := k.peer
 	switch {
 	case k.closed:
-	case k.sent.len() > 0 || k.tracking.on || k.retired || len(p.idle) >= maxIdleLinks:
+	case k.sent.len() > 0 || k.tracking.on || k.retired || k.standIn.replaced || len(p.idle) >= maxIdleLinks:
 		k.close()
 	default:
 		k.pooled, k.idleFrom = true, p.loop.events.Mono

@@ -50,14 +50,15 @@ type peer struct {
 	loop *loop
 	node *topology.Node
 
-	links     map[*link]struct{}
-	byLane    [lanes]*link
-	held      []*link    // see heldLink
-	idle      []*link    // pooled dedicated links, oldest first
-	failure   resp.Error // of the last attempt to open a link; empty if it succeeded
-	redialAt  int64
-	stoppedAt int64 // when the node was last seen leaving, on the loop's monotonic clock; 0 if never
-	downSince int64 // when the node was first seen as unreachable; 0 while it is reachable
+	links      map[*link]struct{}
+	byLane     [lanes]*link
+	held       []*link    // see heldLink
+	idle       []*link    // pooled dedicated links, oldest first
+	failure    resp.Error // of the last attempt to open a link; empty if it succeeded
+	redialAt   int64
+	loginCheck loginCheck
+	stoppedAt  int64 // when the node was last seen leaving, on the loop's monotonic clock; 0 if never
+	downSince  int64 // when the node was first seen as unreachable; 0 while it is reachable
 
 	// For the reader port. updateCopies sets the first three.
 	shard       *shardCopies

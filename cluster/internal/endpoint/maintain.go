@@ -46,11 +46,12 @@ func (l *loop) maintain() {
 			state.Node = nil
 		}
 		for k := range p.links {
+			p.reviewLogin(k)
 			if k.loginOverdue() {
 				k.reportOpenFailure()
 			}
 			silent := probes && k.ready && peerIsSilent(k.socket.FD(), rules.NodeTimeout) || k.loginOverdue()
-			if rules.AtEntry(liveness.Link{Unused: k.unused(), Silent: silent}, state) != liveness.Keep {
+			if rules.AtEntry(liveness.Link{Unused: k.unused(), Silent: silent}, state) != liveness.Keep || k.replaceable() {
 				doomed = append(doomed, k)
 			}
 		}

@@ -58,7 +58,8 @@ func Commands(s *Service) (all []command.Command) {
 			c := command.Command{
 				Name: name, Since: "8.0.0", Group: command.Search, Module: module, Arity: e.arity, Flags: e.flags | command.WholeDB, ACL: command.CatSearch | e.acl,
 				Args: e.args, Reply: e.reply, Run: s.handler(e.run, inline), Dist: dist.Spec{Place: dist.Entry},
-				Doc: command.Doc{Summary: e.summary, Complexity: e.complexity, SysCmd: i > 0 || name == shardCommand},
+				Audit: auditOf(e.args),
+				Doc:   command.Doc{Summary: e.summary, Complexity: e.complexity, SysCmd: i > 0 || name == shardCommand},
 			}
 			if i > 0 {
 				c.Doc.Summary += " Succeeds if that is already done."
@@ -90,4 +91,16 @@ func (s *Service) coordinate(c *command.Command) {
 		c.Refine = func(_ [][]byte, f command.Flags) command.Flags { return f&^needsData | command.Loading | command.Stale }
 		c.Scope = command.ScopeAll
 	}
+}
+
+// auditOf makes the audit log show the indexes and aliases in a grammar, and its keywords.
+func auditOf(args string) (audit command.Audit) {
+	for arg := range strings.FieldsSeq(args) {
+		object := command.AuditKeywords
+		if arg == "index" || arg == "alias" {
+			object = command.AuditNames
+		}
+		audit.Objects = append(audit.Objects, object)
+	}
+	return audit
 }

@@ -10,7 +10,8 @@ func (f *family) configEntry() command.Command {
 	return container("CONFIG", "2.0.0", "the configuration",
 		command.Command{
 			Name: "GET", Since: "2.0.0", Arity: -3, Flags: operator | always, Args: "parameter...", Reply: "{bulk: bulk}", Run: f.configGet,
-			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+			Audit: command.Shows(command.AuditDirectives),
+			Dist:  dist.Spec{Place: dist.Entry, Traits: dist.Reports},
 			Doc: command.Doc{Summary: "Returns the values of the directives that match the patterns.", Complexity: "O(n) for n directives",
 				History: []string{"7.0.0: Added the ability to pass multiple pattern parameters in one call"}},
 		},
@@ -36,7 +37,8 @@ func (f *family) configEntry() command.Command {
 		},
 		command.Command{
 			Name: "SET", Since: "2.0.0", Arity: -4, Flags: operator | always, Args: "(data=parameter value)...", Reply: "OK", Tips: everyNode, Run: f.configSet,
-			Dist: dist.Spec{Place: dist.SharedState},
+			Audit: command.Shows(command.AuditAssignments),
+			Dist:  dist.Spec{Place: dist.SharedState},
 			Doc: command.Doc{Summary: "Changes directives, all or none.", Complexity: "O(n) for n directives",
 				History: []string{"7.0.0: Added the ability to set multiple parameters in one call."}},
 		},

@@ -23,8 +23,9 @@ import (
 func (f *family) debugEntry() command.Command {
 	return command.Command{
 		Name: "DEBUG", Since: "1.0.0", Arity: -2, Flags: operator | always | command.Protected | command.WholeDB,
-		Dist: dist.Spec{Place: dist.OnlyShard},
-		Args: "subcommand [arg...]", Reply: "any | none", Run: f.debug,
+		Audit: command.Shows(command.AuditNames, command.AuditNothing),
+		Dist:  dist.Spec{Place: dist.OnlyShard},
+		Args:  "subcommand [arg...]", Reply: "any | none", Run: f.debug,
 		Doc: command.Doc{Summary: "Inspects the node or injects faults, for tests.", Complexity: "Depends on subcommand.", SysCmd: true},
 	}
 }

@@ -79,8 +79,9 @@ func Commands(d Deps) []command.Command {
 		},
 		{
 			Name: "FLUSHALL", Since: "1.0.0", Arity: -1, Flags: command.Write | command.WholeDB, Args: "[flush-type=ASYNC@4.0.0|SYNC@6.2.0]", Reply: "OK",
-			Dist: dist.Spec{Place: dist.AllSlots},
-			ACL:  dangerous, Tips: everyShard, Run: f.flushAll,
+			Audit: command.Audit{Probe: []string{"invalid"}},
+			Dist:  dist.Spec{Place: dist.AllSlots},
+			ACL:   dangerous, Tips: everyShard, Run: f.flushAll,
 			Doc: command.Doc{Summary: "Removes every key of every database.", Complexity: "O(n) for n keys",
 				History: []string{"4.0.0: Added the ASYNC flushing mode modifier.", "6.2.0: Added the SYNC flushing mode modifier."}},
 		},
@@ -128,8 +129,9 @@ func Commands(d Deps) []command.Command {
 		},
 		{
 			Name: "SWAPDB", Since: "4.0.0", Arity: 3, Flags: command.Write | command.Fast | command.WholeDB, Args: "index1:int index2:int", Reply: "OK",
-			Dist: dist.Spec{Place: dist.OnlyShard},
-			ACL:  dangerous, Run: f.swapDB,
+			Audit: command.Shows(command.AuditIdentifiers),
+			Dist:  dist.Spec{Place: dist.OnlyShard},
+			ACL:   dangerous, Run: f.swapDB,
 			Doc: doc("Exchanges two databases.", "O(n) for n clients that watch or wait for keys of them"),
 		},
 		{

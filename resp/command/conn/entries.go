@@ -30,8 +30,9 @@ func Commands(d Deps) []command.Command {
 		},
 		{
 			Name: "HELLO", Since: "6.0.0", Arity: -1, Flags: auth | command.InSentinel, Reply: "{bulk: any}", Run: f.hello,
-			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
-			Args: "[arguments=protover:int [AUTH (auth=username password)] [SETNAME clientname]]",
+			Audit: command.Audit{Tool: announcedTool},
+			Dist:  dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Args:  "[arguments=protover:int [AUTH (auth=username password)] [SETNAME clientname]]",
 			Doc: command.Doc{Summary: "Chooses the protocol, and may authenticate and name the connection.", Complexity: "O(1)",
 				History: []string{"6.2.0: protover made optional; when called without arguments the command reports the current connection's context."}},
 		},
@@ -82,15 +83,17 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "KILL", Since: "2.4.0", Arity: -3, Flags: admin, Reply: "OK | int", Run: f.kill,
-					Dist: dist.Spec{Place: dist.EntryNodes, Merge: dist.ClientsKilled, Traits: dist.Local},
-					Args: "(filter=old-format@-2.8.12|(new-format=ID client-id:int@2.8.12...|TYPE (client-type@2.8.12=NORMAL|MASTER@3.2.0|PRIMARY|SLAVE|REPLICA@5.0.0|PUBSUB)|USER username|ADDR addr|LADDR laddr@6.2.0|SKIPME (skipme=YES|NO)|MAXAGE maxage:int|" + laterFilterArgs + ")...)",
+					Audit: command.Shows(command.AuditIdentifiers),
+					Dist:  dist.Spec{Place: dist.EntryNodes, Merge: dist.ClientsKilled, Traits: dist.Local},
+					Args:  "(filter=old-format@-2.8.12|(new-format=ID client-id:int@2.8.12...|TYPE (client-type@2.8.12=NORMAL|MASTER@3.2.0|PRIMARY|SLAVE|REPLICA@5.0.0|PUBSUB)|USER username|ADDR addr|LADDR laddr@6.2.0|SKIPME (skipme=YES|NO)|MAXAGE maxage:int|" + laterFilterArgs + ")...)",
 					Doc: command.Doc{Summary: "Closes the connections that match an address or all given filters.", Complexity: "O(n) for n connections",
 						History: []string{"2.8.12: Added new filter format.", "2.8.12: ID option.", "3.2.0: Added MASTER type in for TYPE option.",
 							"5.0.0: Replaced SLAVE TYPE with REPLICA. SLAVE still supported for backward compatibility.", "6.2.0: LADDR option."}},
 				},
 				{
 					Name: "LIST", Since: "2.4.0", Arity: -2, Flags: admin, Reply: "bulk", Tips: varying, Run: f.list,
-					Dist: dist.Spec{Place: dist.EntryNodes, Merge: dist.ClientLines, Traits: dist.Reports | dist.Text | dist.Local},
+					Audit: command.Shows(command.AuditIdentifiers),
+					Dist:  dist.Spec{Place: dist.EntryNodes, Merge: dist.ClientLines, Traits: dist.Reports | dist.Text | dist.Local},
 					Args: "[TYPE (client-type@5.0.0=NORMAL|MASTER|REPLICA|PUBSUB)] [ID client-id:int@6.2.0...] " +
 						"[filter=USER username|ADDR addr|LADDR laddr|SKIPME (skipme=YES|NO)|MAXAGE maxage:int|" + laterFilterArgs + "]...",
 					Doc: command.Doc{Summary: "Describes the connections, one per line.", Complexity: "O(n) for n connections",
@@ -110,8 +113,9 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "NO-EVICT", Since: "7.0.0", Arity: 3, Flags: admin, Args: "(enabled=ON|OFF)", Reply: "OK", Run: flagCommand(noEvict),
-					Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
-					Doc:  command.Doc{Summary: "Keeps the connection from being closed for the memory it uses.", Complexity: "O(1)"},
+					Audit: command.Audit{Kind: command.AuditOrdinary},
+					Dist:  dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+					Doc:   command.Doc{Summary: "Keeps the connection from being closed for the memory it uses.", Complexity: "O(1)"},
 				},
 				{
 					Name: "NO-TOUCH", Since: "7.2.0", Arity: 3, Flags: command.NoScript | always, Args: "(enabled=ON|OFF)", Reply: "OK", Run: flagCommand(noTouch),
@@ -120,7 +124,8 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "PAUSE", Since: "3.0.0", Arity: -3, Flags: admin, Args: "timeout:int [mode@6.2.0=WRITE|ALL]", Reply: "OK", Run: f.pause,
-					Dist: dist.Spec{Place: dist.PrimariesInTurn, Traits: dist.Local},
+					Audit: command.Audit{Objects: []command.AuditObject{command.AuditIdentifiers}, Probe: []string{"invalid"}},
+					Dist:  dist.Spec{Place: dist.PrimariesInTurn, Traits: dist.Local},
 					Doc: command.Doc{Summary: "Pauses all requests, or only writes, for a number of milliseconds.", Complexity: "O(1)",
 						History: []string{"6.2.0: CLIENT PAUSE WRITE mode added along with the mode option."}},
 				},
@@ -167,8 +172,9 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "UNBLOCK", Since: "5.0.0", Arity: -3, Flags: admin, Args: "client-id:int [unblock-type=TIMEOUT|ERROR]", Reply: "int", Run: f.unblock,
-					Dist: dist.Spec{Place: dist.EntryNodes, Merge: dist.Sum, Traits: dist.Local},
-					Doc:  command.Doc{Summary: "Wakes a connection that waits in a blocking command.", Complexity: "O(1)"},
+					Audit: command.Shows(command.AuditIdentifiers),
+					Dist:  dist.Spec{Place: dist.EntryNodes, Merge: dist.Sum, Traits: dist.Local},
+					Doc:   command.Doc{Summary: "Wakes a connection that waits in a blocking command.", Complexity: "O(1)"},
 				},
 				{
 					Name: "UNPAUSE", Since: "6.2.0", Arity: 2, Flags: admin, Reply: "OK", Run: f.unpause,

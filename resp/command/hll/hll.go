@@ -59,8 +59,9 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "PFSELFTEST", Since: "2.8.9", Arity: 1, Flags: command.Admin, Reply: "OK", Run: f.pfselftest,
-			Dist: dist.Spec{Place: dist.Entry},
-			Doc:  command.Doc{Summary: "Runs the HyperLogLog self-test.", Complexity: "O(1), of a fraction of a second", SysCmd: true},
+			Audit: command.Audit{Kind: command.AuditOrdinary},
+			Dist:  dist.Spec{Place: dist.Entry},
+			Doc:   command.Doc{Summary: "Runs the HyperLogLog self-test.", Complexity: "O(1), of a fraction of a second", SysCmd: true},
 		},
 	}
 	for i := range entries {

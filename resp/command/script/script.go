@@ -125,9 +125,10 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "KILL", Since: "2.6.0", Arity: 2, Flags: command.NoScript | command.AllowBusy, ACL: command.CatScripting, Reply: "OK", Tips: one,
-					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.AnySuccess, Traits: dist.Sharded},
-					Run:  func(c *command.Ctx) { kill(c, true) },
-					Doc:  command.Doc{Summary: "Stops a long-running script that has not written.", Complexity: "O(1)"},
+					Audit: command.Audit{Kind: command.AuditChange},
+					Dist:  dist.Spec{Place: dist.PresentNodes, Merge: dist.AnySuccess, Traits: dist.Sharded},
+					Run:   func(c *command.Ctx) { kill(c, true) },
+					Doc:   command.Doc{Summary: "Stops a long-running script that has not written.", Complexity: "O(1)"},
 				},
 				{
 					Name: "LOAD", Since: "2.6.0", Arity: 3, Flags: command.NoScript | command.Stale, ACL: command.CatScripting, Args: "script", Reply: "bulk",
@@ -148,9 +149,10 @@ func Commands(d Deps) []command.Command {
 			Sub: []command.Command{
 				{
 					Name: "DELETE", Since: "7.0.0", Arity: 3, Flags: library, ACL: command.CatScripting, Args: "library-name", Reply: "OK", Tips: allShards,
-					Dist: dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
-					Run:  f.functionDelete,
-					Doc:  command.Doc{Summary: "Deletes a library with its functions.", Complexity: "O(1)"},
+					Audit: command.Shows(command.AuditNames),
+					Dist:  dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
+					Run:   f.functionDelete,
+					Doc:   command.Doc{Summary: "Deletes a library with its functions.", Complexity: "O(1)"},
 				},
 				{
 					Name: "DUMP", Since: "7.0.0", Arity: 2, Flags: command.NoScript, ACL: command.CatScripting, Reply: "bulk", Run: f.functionDump,
@@ -159,9 +161,10 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "FLUSH", Since: "7.0.0", Arity: -2, Flags: library, ACL: command.CatScripting, Args: "[flush-type=ASYNC|SYNC]", Reply: "OK", Tips: allShards,
-					Dist: dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
-					Run:  f.functionFlush,
-					Doc:  command.Doc{Summary: "Deletes all libraries.", Complexity: "O(n) for n functions"},
+					Audit: command.Audit{Probe: []string{"invalid"}},
+					Dist:  dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
+					Run:   f.functionFlush,
+					Doc:   command.Doc{Summary: "Deletes all libraries.", Complexity: "O(n) for n functions"},
 				},
 				{
 					Name: "HELP", Since: "7.0.0", Arity: 2, Flags: command.Loading | command.Stale, ACL: command.CatScripting, Reply: "[simple...]", Run: functionHelp,
@@ -169,9 +172,10 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "KILL", Since: "7.0.0", Arity: 2, Flags: command.NoScript | command.AllowBusy, ACL: command.CatScripting, Reply: "OK", Tips: one,
-					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.AnySuccess, Traits: dist.Sharded},
-					Run:  func(c *command.Ctx) { kill(c, false) },
-					Doc:  command.Doc{Summary: "Stops a long-running function that has not written.", Complexity: "O(1)"},
+					Audit: command.Audit{Kind: command.AuditChange},
+					Dist:  dist.Spec{Place: dist.PresentNodes, Merge: dist.AnySuccess, Traits: dist.Sharded},
+					Run:   func(c *command.Ctx) { kill(c, false) },
+					Doc:   command.Doc{Summary: "Stops a long-running function that has not written.", Complexity: "O(1)"},
 				},
 				{
 					Name: "LIST", Since: "7.0.0", Arity: -2, Flags: command.NoScript, ACL: command.CatScripting, Args: "[LIBRARYNAME library-name-pattern] [WITHCODE]",
@@ -181,8 +185,9 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "LOAD", Since: "7.0.0", Arity: -3, Flags: library | command.DenyOOM, ACL: command.CatScripting, Args: "[REPLACE] function-code", Reply: "bulk",
-					Dist: dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
-					Tips: allShards, Run: f.functionLoad,
+					Audit: command.Audit{Objects: []command.AuditObject{command.AuditLibrary}, Probe: []string{""}},
+					Dist:  dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
+					Tips:  allShards, Run: f.functionLoad,
 					Doc: command.Doc{Summary: "Loads a function library from its source code.", Complexity: "O(1) for the load, and what the code does"},
 				},
 				{

@@ -52,13 +52,15 @@ func Commands(d Deps) []command.Command {
 			},
 			{
 				Name: "DELUSER", Since: "6.0.0", Arity: -3, Flags: operator, Args: "username...", Reply: "int", Tips: everywhere, Run: f.delUser,
-				Dist: dist.Spec{Place: dist.SharedState},
-				Doc:  command.Doc{Summary: "Deletes users and ends their connections.", Complexity: "O(n) for n connections, for each user"},
+				Audit: command.Shows(command.AuditUsers),
+				Dist:  dist.Spec{Place: dist.SharedState},
+				Doc:   command.Doc{Summary: "Deletes users and ends their connections.", Complexity: "O(n) for n connections, for each user"},
 			},
 			{
 				Name: "DRYRUN", Since: "7.0.0", Arity: -4, Flags: operator, Args: "username command [arg...]", Reply: "OK | bulk", Run: f.dryRun,
-				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
-				Doc:  command.Doc{Summary: "Checks whether a user may run a command, without running it.", Complexity: "O(1)"},
+				Audit: command.Shows(command.AuditUsers, command.AuditNothing),
+				Dist:  dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+				Doc:   command.Doc{Summary: "Checks whether a user may run a command, without running it.", Complexity: "O(1)"},
 			},
 			{
 				Name: "GENPASS", Since: "6.0.0", Arity: -2, Flags: everyone, Args: "[bits:int]", Reply: "bulk", Run: f.genPass,
@@ -67,7 +69,8 @@ func Commands(d Deps) []command.Command {
 			},
 			{
 				Name: "GETUSER", Since: "6.0.0", Arity: 3, Flags: operator, Args: "username", Reply: "{bulk: any} | nil", Run: f.getUser,
-				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+				Audit: command.Shows(command.AuditUsers),
+				Dist:  dist.Spec{Place: dist.Entry, Traits: dist.Reports},
 				Doc: command.Doc{Summary: "Returns the rules of a user.", Complexity: "O(n) for n passwords and rules",
 					History: []string{"6.2.0: Added Pub/Sub channel patterns.", "7.0.0: Added selectors and changed the format of key and channel patterns from a list to their rule representation."}},
 			},
@@ -100,7 +103,8 @@ func Commands(d Deps) []command.Command {
 			},
 			{
 				Name: "SETUSER", Since: "6.0.0", Arity: -3, Flags: operator, Args: "username [rule...]", Reply: "OK", Tips: everywhere, Run: f.setUser,
-				Dist: dist.Spec{Place: dist.SharedState},
+				Audit: command.Shows(command.AuditUsers, command.AuditRules),
+				Dist:  dist.Spec{Place: dist.SharedState},
 				Doc: command.Doc{Summary: "Creates a user or changes its permissions.", Complexity: "O(n) for n rules",
 					History: []string{"6.2.0: Added Pub/Sub channel patterns.", "7.0.0: Added selectors and key based permissions."}},
 			},

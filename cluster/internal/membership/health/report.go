@@ -67,7 +67,8 @@ type Report struct {
 	// On a node with cache databases, the estimated memory of those and of the other data. Otherwise both are 0.
 	CacheMemory, ProtectedMemory int64
 
-	Audits bool // it has an audit log
+	Audits     bool   // it has an audit log
+	AuditUsers string // see FieldAuditUsers
 
 	Certificates []Certificate
 	Settings     map[string]string // those of ComparedSettings that it revealed
@@ -119,6 +120,7 @@ func ParseReport(f map[string]string) *Report {
 		ArchiveProblem: f[FieldArchiveProblem], ReplicasBehind: f[FieldReplicasBehind] == "1", Endpoint: f[FieldEndpoint] == "1",
 	}
 	r.Audits = f[FieldAudit] == "1"
+	r.AuditUsers = f[FieldAuditUsers]
 	if ids := f[FieldCannotReach]; ids != "" {
 		r.CannotReach = strings.Split(ids, ",")
 	}

@@ -20,6 +20,13 @@ const maxTextBytes = 1024
 func Commands(s *Service) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "ARCHIVE", Since: "7.2.0", Group: command.Cluster, Arity: -3,
+		Audit: command.Audit{
+			Objects: []command.AuditObject{command.AuditKeywords, command.AuditNothing},
+			Actions: map[string]command.AuditKind{
+				"STATUS": command.AuditOrdinary,
+				"READ":   command.AuditRoutine, "RETAINED": command.AuditRoutine, "CUT": command.AuditRoutine, "ACK": command.AuditRoutine, "REPORT": command.AuditRoutine,
+			},
+		},
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Stale,
 		Args:  "(action=STATUS|REGISTER|UNREGISTER|READ|RETAINED|CUT|ACK|REPORT) [argument]...", Reply: "OK | int | bulk | [bulk, int, int, bulk]",
 		Doc: command.Doc{Summary: "Registers an archive and serves its feed. Used by sextant cluster backup. Only in Sextant.", Complexity: "O(n) for n bytes to send"},

@@ -181,6 +181,8 @@ func PlanRestore(ctx context.Context, opts session.Options, addr, path string, o
 		if existing, _, err = PreflightRestore(ctx, o, c, contents); err != nil {
 			return Restored{}, err
 		}
+		_, primaries := c.Primaries()
+		session.Announce(ctx, primaries, "restore")
 		result, err := restoreOrRollBack(ctx, s, c, contents, groups, o, existing)
 		if err != nil {
 			return result, err

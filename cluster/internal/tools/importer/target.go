@@ -87,6 +87,7 @@ func newTargetWriter(c *session.Cluster, slots *slot.Set, groups *slot.Groups) *
 // open makes the primaries apply commands as a replica would. Only the source then decides when a key or field expires, so a
 // delayed command has the same result on both sides. Release 0.2.0 cannot do that, and an ACL may forbid it.
 func (w *targetWriter) open(ctx context.Context) error {
+	session.Announce(ctx, w.Remotes(), "import")
 	var refused atomic.Bool
 	err := w.Each(func(_ int, p *writer.Primary) error {
 		replies, err := p.Remote.Exchange(ctx, session.ReplyTimeout, []string{"CLIENT", "SETNAME", backup.ImportClientName}, []string{"CLIENT", "IMPORT-STREAM"})

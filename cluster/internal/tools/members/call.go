@@ -82,6 +82,7 @@ func PlanCall(ctx context.Context, opts session.Options, addr string, sel Select
 	}
 	plan.Askf("Run %s on %s?", name, plural.Count(len(rs), "node"))
 	plan.Run = func(ctx context.Context) ([]Reply, error) {
+		session.Announce(ctx, rs, "call")
 		s.Each("running "+name, rs, func(i int, r *session.Remote) {
 			switch v, err := r.Call(ctx, 0, argv...); {
 			case err == nil:

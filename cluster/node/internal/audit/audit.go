@@ -4,6 +4,7 @@
 package audit
 
 import (
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -30,6 +31,8 @@ type Options struct {
 	IsMember    func(*acl.User) bool
 	IsDirective func(name string) bool
 	HideKeys    func() bool
+	// CertName returns the user that a certificate asks for, or "".
+	CertName func(*x509.Certificate) string
 	// Failed is called when a write fails after one that has succeeded.
 	Failed func(error)
 }
@@ -84,12 +87,13 @@ func (l *Log) flushRepeats() {
 	}
 }
 
-// Close records the stop, and waits a bounded time for the queued records.
-func (l *Log) Close() {
+// Close records the stop, and waits a bounded time for the queued records. It returns how many records the log lacks without
+// saying so.
+func (l *Log) Close() (lost int64) {
 	close(l.quit)
 	l.flusher.Wait()
 	l.queue.add(record{Event: "stop", Outcome: outcomeOK})
-	l.queue.close()
+	return l.queue.close()
 }
 
 // Stats returns the counters. l may be nil.
@@ -123,10 +127,18 @@ func (l *Log) IsMember(u *acl.User) bool { return l.o.IsMember(u) }
 func (l *Log) Watches(user string) bool { return slices.Contains(l.o.Users, user) }
 
 // Administers implements dispatch.Auditor.
-func (l *Log) Administers(cmd *command.Command) bool { return administers(cmd) }
+func (l *Log) Administers(cmd *command.Command) bool {
+	return administers(cmd) || cmd.Audit.Tool != nil
+}
 
 // Login implements dispatch.Auditor. REQUIRES: c.User is "" unless the user exists, because a mistyped password can take its place.
 func (l *Log) Login(c dispatch.AuditedCall, method, refusal string) {
+	if method == "certificate" && c.User == "" {
+		c.User = l.o.CertName(c.Conn.PeerCertificate())
+		if c.User == "" {
+			return
+		}
+	}
 	l.login(recordOf(c), method, refusal)
 }
 
@@ -157,9 +169,10 @@ func (l *Log) Denial(c dispatch.AuditedCall, why acl.Reason) {
 
 // Call implements dispatch.Auditor.
 func (l *Log) Call(c dispatch.AuditedCall) (finish func(outcome string)) {
+	l.noteTool(c)
 	kind := kindOf(c.Cmd, c.Argv)
 	watched := l.Watches(c.User) || c.LinkUser != "" && l.Watches(c.LinkUser)
-	if kind == ordinary && !watched {
+	if kind == command.AuditOrdinary && !watched {
 		return nil
 	}
 	r := recordOf(c)
@@ -167,17 +180,36 @@ func (l *Log) Call(c dispatch.AuditedCall) (finish func(outcome string)) {
 	r.Event = "admin"
 	r.Outcome = outcomeAllowed
 	switch kind {
-	case change:
+	case command.AuditChange:
 		return l.begin(r)
-	case ordinary:
+	case command.AuditOrdinary:
 		r.Event = eventCommand
 		l.queue.add(r)
-	case routine:
+	case command.AuditRoutine:
 		if l.repeats.first(r) {
 			l.queue.add(r)
 		}
 	}
 	return nil
+}
+
+// noteTool records the tool that a call announces, if any. Every user can send that call, so equal ones are counted.
+func (l *Log) noteTool(c dispatch.AuditedCall) {
+	if c.Cmd.Audit.Tool == nil || c.User == "" {
+		return
+	}
+	name := c.Cmd.Audit.Tool(c.Argv)
+	if name == "" {
+		return
+	}
+	r := recordOf(c)
+	r.Event = eventTool
+	r.Outcome = outcomeAllowed
+	r.Command = name
+	r.DB = nil
+	if l.repeats.first(r) {
+		l.queue.add(r)
+	}
 }
 
 // knownOutcome matches our own words, an HTTP status and an error's code. Some errors have no code, and begin with an ordinary word.
@@ -220,7 +252,7 @@ func (l *Log) ConsoleEdit(user, addr string, db int, action string, names ...[]b
 // ConsoleCommand is ConsoleEdit for a valid call of the console's command line.
 func (l *Log) ConsoleCommand(user, addr string, db int, argv [][]byte) (finish func(outcome string)) {
 	cmd, _ := l.o.Table.Find(argv)
-	r := consoleRecord(user, addr, db, cmd.LowerName())
+	r := consoleRecord(user, addr, db, commandName(cmd, argv))
 	l.calls.addObjects(&r, cmd, argv)
 	return l.begin(r)
 }
@@ -232,7 +264,7 @@ func consoleRecord(user, addr string, db int, action string) record {
 func recordOf(c dispatch.AuditedCall) record {
 	r := record{User: text(c.User), Addr: text(c.Addr), Port: portOf(c), Script: c.InScript}
 	if c.Cmd != nil {
-		r.Command = c.Cmd.LowerName()
+		r.Command = commandName(c.Cmd, c.Argv)
 		r.DB = new(c.DB)
 	}
 	switch {
@@ -243,6 +275,13 @@ func recordOf(c dispatch.AuditedCall) record {
 		r.ClientID = int64(c.Conn.ID())
 	}
 	return r
+}
+
+func commandName(cmd *command.Command, argv [][]byte) string {
+	if isProbe(cmd, argv) {
+		return probeCommand
+	}
+	return cmd.LowerName()
 }
 
 const portConsole = "console"

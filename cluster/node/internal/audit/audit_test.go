@@ -111,7 +111,7 @@ func TestBlockedDestinationDelaysOnceAndKeepsTheChanges(t *testing.T) {
 		close(gate)
 		time.Sleep(warnFor)
 		assert.Empty(t, l.Findings())
-		l.Close()
+		assert.Zero(t, l.Close(), "the log itself reports the drops")
 
 		records := parse(t, disk.data)
 		written, _ := count(records, eventCommand)
@@ -131,8 +131,9 @@ func TestBlockedDestinationIsReportedBeforeADropAndDoesNotPreventTheStop(t *test
 		l := open(t, Options{Stream: disk})
 		time.Sleep(blockedAfter)
 		assert.Len(t, l.Findings(), 1)
+		l.Reloaded("aclfile")
 		start := time.Now()
-		l.Close()
+		assert.EqualValues(t, 3, l.Close(), "the start, the reload and the stop are lost")
 		assert.Equal(t, closeTimeout, time.Since(start))
 	})
 }
@@ -229,7 +230,7 @@ func TestRotationLosesNoRecord(t *testing.T) {
 	}
 	assert.Len(t, parse(t, all), rotations*each+2)
 	assert.EqualValues(t, 0o640, mode(t, files[0]))
-	assert.EqualValues(t, 0o600, mode(t, path))
+	assert.EqualValues(t, 0o640, mode(t, path))
 }
 
 func TestFileKeepsARenamedFileButNotADeletedOne(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"syscall"
 )
@@ -55,14 +56,44 @@ func openFile(path string) (*file, error) {
 
 func (f *file) reopen() error {
 	// Without O_NONBLOCK, a named pipe without a reader would block the start.
-	next, err := os.OpenFile(f.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE|syscall.O_NONBLOCK, 0o600)
+	const flags = os.O_WRONLY | os.O_APPEND | os.O_CREATE | syscall.O_NONBLOCK
+	next, err := os.OpenFile(f.path, flags|os.O_EXCL, 0o600)
+	created := err == nil
+	if errors.Is(err, fs.ErrExist) {
+		_, missing := os.Stat(f.path) // the path may be a symbolic link to a file that was renamed
+		created = errors.Is(missing, fs.ErrNotExist)
+		next, err = os.OpenFile(f.path, flags, 0o600)
+	}
 	if err != nil {
 		return err
+	}
+	if created && f.open != nil {
+		copyAccess(f.open, next)
 	}
 	f.close()
 	f.open = next
 	f.out = stream{to: next}
 	return nil
+}
+
+// accessControl is the part of a file that copyAccess changes.
+type accessControl interface {
+	Chown(uid, gid int) error
+	Chmod(mode fs.FileMode) error
+}
+
+// copyAccess lets the readers of a regular file read its successor. After a failure, the successor is no more readable than before.
+func copyAccess(from *os.File, to accessControl) {
+	info, err := from.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	const keepOwner, groupBits = -1, 0o070
+	mode := info.Mode().Perm()
+	if status, ok := info.Sys().(*syscall.Stat_t); !ok || to.Chown(keepOwner, int(status.Gid)) != nil {
+		mode &^= groupBits
+	}
+	_ = to.Chmod(mode) // some file systems have no modes
 }
 
 // follow opens the path again if it names another file. If that fails, it keeps a renamed file, but not a deleted one.

@@ -8,66 +8,46 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
-// kind says how a call is recorded.
-type kind uint8
-
-const (
-	ordinary kind = iota // only for the users in audit-users
-	change               // before it runs, and again with its outcome
-	routine              // a step that tools and other servers repeat, so equal ones are counted
-)
-
-// exceptions are the commands whose kind does not follow from their flags.
-var exceptions = map[string]kind{
-	"client|no-evict": ordinary,
-	"cluster|probe":   ordinary,
-	"pfselftest":      ordinary,
-	"replconf":        ordinary,
-
-	"function|kill": change,
-	"script|kill":   change,
-
-	"cluster|forward":                  routine,
-	"cluster|txnstep":                  routine,
-	"cluster|txnwait":                  routine,
-	"sentinel|is-master-down-by-addr":  routine,
-	"sentinel|is-primary-down-by-addr": routine,
-}
-
-// actions are the exceptions that depend on the first argument.
-var actions = map[string]map[kind][]string{
-	"cluster|archive":  {ordinary: {"STATUS"}, routine: {"READ", "RETAINED", "CUT", "ACK", "REPORT"}},
-	"cluster|shape":    {routine: {"HOLD"}},
-	"cluster|standby":  {ordinary: {"STATUS"}, routine: {"APPLY", "INDEXES", "REPORT", "SETTINGS"}},
-	"sentinel|config":  {ordinary: {"GET"}},
-	"sharedstate|load": {ordinary: {"CHECK"}},
-}
-
-func commandKind(cmd *command.Command) kind {
-	if k, listed := exceptions[cmd.LowerName()]; listed {
-		return k
+// commandKind returns the kind of a command's calls, apart from its actions. It is never command.AuditByFlags.
+func commandKind(cmd *command.Command) command.AuditKind {
+	if cmd.Audit.Kind != command.AuditByFlags {
+		return cmd.Audit.Kind
 	}
 	// A write without keys is a flush, or changes a function, an index or a whole database.
 	changes := cmd.Flags&(command.Admin|command.Write) != 0 || cmd.Dist.Script == dist.FlushesScripts
 	reports := cmd.Flags&command.ReadOnly != 0 || cmd.Dist.Has(dist.Reports)
 	if cmd.Run == nil || cmd.HasKeys() || !changes || reports {
-		return ordinary
+		return command.AuditOrdinary
 	}
-	return change
+	return command.AuditChange
 }
 
-func administers(cmd *command.Command) bool { return commandKind(cmd) != ordinary }
+func administers(cmd *command.Command) bool { return commandKind(cmd) != command.AuditOrdinary }
 
 // kindOf returns the kind of a call with a valid arity.
-func kindOf(cmd *command.Command, argv [][]byte) kind {
-	k := commandKind(cmd)
-	if k == ordinary || cmd.Dist.TraitsOf(argv)&dist.Reports != 0 {
-		return ordinary
+func kindOf(cmd *command.Command, argv [][]byte) command.AuditKind {
+	kind := commandKind(cmd)
+	if kind == command.AuditOrdinary || cmd.Dist.TraitsOf(argv)&dist.Reports != 0 || isProbe(cmd, argv) {
+		return command.AuditOrdinary
 	}
-	for exception, words := range actions[cmd.LowerName()] {
-		if slices.Contains(words, strings.ToUpper(string(argv[2]))) {
-			return exception
+	if args := argumentsOf(cmd, argv); cmd.Audit.Actions != nil && len(args) > 0 {
+		if action, listed := cmd.Audit.Actions[strings.ToUpper(string(args[0]))]; listed {
+			return action
 		}
 	}
-	return k
+	return kind
+}
+
+// isProbe reports whether a call only tests the permission for its command.
+func isProbe(cmd *command.Command, argv [][]byte) bool {
+	equal := func(arg []byte, word string) bool { return string(arg) == word }
+	return cmd.Audit.Probe != nil && slices.EqualFunc(argumentsOf(cmd, argv), cmd.Audit.Probe, equal)
+}
+
+// argumentsOf returns the words that follow the command's name.
+func argumentsOf(cmd *command.Command, argv [][]byte) [][]byte {
+	if cmd.Parent() != nil {
+		return argv[2:]
+	}
+	return argv[1:]
 }

@@ -2,6 +2,8 @@ package audit
 
 import (
 	"bytes"
+	"fmt"
+	"html"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -11,8 +13,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-// This file chooses the arguments that a record shows. A client can put a password in any place by mistake, so an argument appears
-// only if it has the place of a name, or if its form proves what it is. A command that is not listed here shows only its keywords.
+// This file chooses the arguments that a record shows, as the command's entry directs; see command.AuditObject.
 
 // describer finds the objects of calls. It is immutable.
 type describer struct {
@@ -24,62 +25,74 @@ type describer struct {
 // placeholder stands for an argument that may be a secret.
 const placeholder = "(hidden)"
 
-// layout adds the objects of a call to r. args follow the command's name, and there are as many as its arity requires.
-type layout func(d describer, r *record, cmd *command.Command, args [][]byte)
-
-var layouts = layoutsByName(map[string]layout{
-	`swapdb failover client|kill client|pause client|unblock trimslots cluster|addslots cluster|addslotsrange cluster|delslots
-	cluster|delslotsrange cluster|flushslot cluster|forget cluster|meet cluster|migrateslots cluster|migration cluster|moveslotsrange
-	cluster|replicate cluster|set-config-epoch cluster|setslot cluster|shape cluster|voters`: identifiers,
-
-	`debug function|delete keygroup|del cluster|resolve sentinel|failover sentinel|remove sentinel|reset
-	ft.create ft._createifnx ft.alter ft._alterifnx ft.aliasdel ft._aliasdelifx`: names(1, nil),
-
-	`ft.drop ft._dropifx ft.dropindex ft._dropindexifx`: names(1, keywords),
-	`ft.aliasadd ft._aliasaddifnx ft.aliasupdate`:       names(2, nil),
-	`replicaof slaveof`:               names(1, identifiers),
-	`sentinel|monitor`:                names(2, identifiers),
-	`keygroup|add`:                    names(maxObjects, nil),
-	`sharedstate|release`:             sharedItem,
-	`sharedstate|load`:                sharedItems,
-	`sentinel|set`:                    names(1, sentinelLogins),
-	`sentinel|config`:                 sentinelLogins,
-	`config|set`:                      directives,
-	`acl|setuser`:                     userRules,
-	`acl|deluser`:                     users,
-	`function|load`:                   library,
-	`cluster|txnstep cluster|txnwait`: names(0, nil),
-	`cluster|archive cluster|standby cluster|transferslots`: action,
-})
-
-func layoutsByName(lists map[string]layout) map[string]layout {
-	byName := map[string]layout{}
-	for list, l := range lists {
-		for name := range strings.FieldsSeq(list) {
-			byName[name] = l
-		}
-	}
-	return byName
-}
+// probeCommand replaces the command in the record of a call that only tests a permission, so that it does not pass for a flush.
+const probeCommand = "permission-test"
 
 // addObjects adds the objects of a call with a valid arity.
 func (d describer) addObjects(r *record, cmd *command.Command, argv [][]byte) {
-	args := argv[1:]
-	if cmd.Parent() != nil {
-		args = argv[2:]
-	}
-	switch l := layouts[cmd.LowerName()]; {
-	case l != nil:
-		l(d, r, cmd, args)
+	args := argumentsOf(cmd, argv)
+	switch objects := cmd.Audit.Objects; {
+	case isProbe(cmd, argv):
+		r.addObject(cmd.LowerName())
+	case objects != nil:
+		single := min(len(objects)-1, len(args))
+		for i := range single {
+			d.add(r, cmd, objects[i], args[i:i+1])
+		}
+		if rest := args[single:]; len(rest) > 0 {
+			d.add(r, cmd, objects[single], rest)
+		}
 	case administers(cmd):
-		keywords(d, r, cmd, args)
+		keywords(r, cmd, args)
 	case d.hideKeys():
 	case cmd.Channels == command.PublishesTo:
 		r.addWord(args[0])
 	case cmd.Channels != command.NoChannels:
-		names(len(args), nil)(d, r, cmd, args)
+		for _, channel := range args {
+			r.addWord(channel)
+		}
 	default:
 		keys(r, cmd, argv)
+	}
+}
+
+// add adds what a record may show of arguments of one kind. REQUIRES: there is at least one.
+func (d describer) add(r *record, cmd *command.Command, kind command.AuditObject, args [][]byte) {
+	each := func(add func(*record, []byte)) {
+		for _, arg := range args {
+			add(r, arg)
+		}
+	}
+	switch kind {
+	case command.AuditNothing:
+	case command.AuditKeywords:
+		keywords(r, cmd, args)
+	case command.AuditIdentifiers:
+		identifiers(r, cmd, args)
+	case command.AuditNames:
+		each(addName)
+	case command.AuditHosts:
+		each(addHost)
+	case command.AuditUsers:
+		each(addUser)
+	case command.AuditRules:
+		d.rules(r, args)
+	case command.AuditDirectives:
+		each(d.addDirective)
+	case command.AuditAssignments:
+		for pair := range slices.Chunk(args, 2) {
+			d.addDirective(r, pair[0])
+		}
+	case command.AuditOptions:
+		options(r, cmd, args)
+	case command.AuditSharedItems:
+		for item := range slices.Chunk(args, 3) {
+			d.sharedItem(r, item)
+		}
+	case command.AuditLibrary:
+		library(r, cmd, args)
+	default:
+		panic(fmt.Sprintf("audit: %s has the unknown kind of argument %d", cmd.LowerName(), kind))
 	}
 }
 
@@ -95,18 +108,22 @@ func keys(r *record, cmd *command.Command, argv [][]byte) {
 	}
 }
 
-// names shows the first n arguments, and passes the others to rest.
-func names(n int, rest layout) layout {
-	return func(d describer, r *record, cmd *command.Command, args [][]byte) {
-		named := min(n, len(args))
-		for _, arg := range args[:named] {
-			r.addWord(arg)
-		}
-		if rest != nil {
-			rest(d, r, cmd, args[named:])
-		}
+func addIf(r *record, shown bool, word []byte) {
+	if shown {
+		r.addWord(word)
+	} else {
+		r.addObject(placeholder)
 	}
 }
+
+// isURL reports whether a word has the form of a connection URL, which may contain a password.
+func isURL(word []byte) bool { return bytes.Contains(word, []byte("://")) }
+
+func addName(r *record, name []byte) { addIf(r, !isURL(name), name) }
+
+var hostName = regexp.MustCompile(`^[\w.-]{1,253}$`)
+
+func addHost(r *record, host []byte) { addIf(r, isIdentifier(host) || hostName.Match(host), host) }
 
 func isKeyword(grammar []command.Arg, word []byte) bool {
 	return slices.ContainsFunc(grammar, func(arg command.Arg) bool {
@@ -114,17 +131,12 @@ func isKeyword(grammar []command.Arg, word []byte) bool {
 	})
 }
 
-func keywords(_ describer, r *record, cmd *command.Command, args [][]byte) {
+func keywords(r *record, cmd *command.Command, args [][]byte) {
 	for _, arg := range args {
 		if isKeyword(cmd.Grammar(), arg) {
 			r.addWord(bytes.ToUpper(arg))
 		}
 	}
-}
-
-// action shows the keyword that precedes a payload.
-func action(d describer, r *record, cmd *command.Command, args [][]byte) {
-	keywords(d, r, cmd, args[:min(len(args), 2)])
 }
 
 var numberOrNodeID = regexp.MustCompile(`^(-?[0-9]{1,19}|[0-9a-f]{40})$`)
@@ -138,8 +150,8 @@ func isIdentifier(word []byte) bool {
 	return addrErr == nil || portErr == nil || numberOrNodeID.Match(word)
 }
 
-// identifiers shows keywords, numbers, node IDs and addresses, and the name after the keyword USER.
-func identifiers(_ describer, r *record, cmd *command.Command, args [][]byte) {
+// identifiers shows keywords, numbers, node IDs and addresses, and the names after the keywords USER and TO.
+func identifiers(r *record, cmd *command.Command, args [][]byte) {
 	for i, arg := range args {
 		switch {
 		case isKeyword(cmd.Grammar(), arg):
@@ -148,33 +160,30 @@ func identifiers(_ describer, r *record, cmd *command.Command, args [][]byte) {
 			r.addWord(arg)
 		case i > 0 && command.Is(args[i-1], "USER"):
 			addUser(r, arg)
+		case i > 0 && command.Is(args[i-1], "TO"):
+			addHost(r, arg)
 		default:
 			r.addObject(placeholder)
 		}
 	}
 }
 
-func directives(d describer, r *record, _ *command.Command, args [][]byte) {
-	for pair := range slices.Chunk(args, 2) {
-		d.addDirective(r, pair[0])
-	}
+func lowerName(word []byte) string {
+	return strings.ToLower(string(word[:min(len(word), maxNameBytes)]))
 }
 
 func (d describer) addDirective(r *record, word []byte) {
-	name := strings.ToLower(string(word[:min(len(word), maxNameBytes)]))
-	if !d.isDirective(name) {
-		name = placeholder
-	}
-	r.addObject(name)
+	name := lowerName(word)
+	addIf(r, d.isDirective(name), []byte(name))
 }
 
-// sentinelLogins shows the options of a Sentinel that change its credentials.
-func sentinelLogins(_ describer, r *record, _ *command.Command, args [][]byte) {
+// options does not rely on pairs, because an option may have several values.
+func options(r *record, cmd *command.Command, args [][]byte) {
 	for _, arg := range args {
-		for _, option := range []string{"auth-pass", "auth-user", "sentinel-pass", "sentinel-user"} {
-			if bytes.EqualFold(arg, []byte(option)) {
-				r.addObject(option)
-			}
+		if name := lowerName(arg); cmd.Audit.IsOption(name) {
+			r.addObject(name)
+		} else if isKeyword(cmd.Grammar(), arg) {
+			r.addWord(bytes.ToUpper(arg))
 		}
 	}
 }
@@ -182,26 +191,28 @@ func sentinelLogins(_ describer, r *record, _ *command.Command, args [][]byte) {
 // passwordRules has the first characters of the ACL rules that hold a password or its hash.
 const passwordRules = "><#!"
 
+// unescape undoes the HTML escaping of a template, even if it was applied repeatedly. "&gt;secret" is a valid channel pattern, but
+// its author has meant a password.
+func unescape(word []byte) string {
+	text := string(word[:min(len(word), maxNameBytes+1)])
+	for {
+		plain := html.UnescapeString(text)
+		if plain == text {
+			return text
+		}
+		text = plain
+	}
+}
+
 func addUser(r *record, name []byte) {
-	if bytes.ContainsAny(name, passwordRules+" ") {
-		r.addObject(placeholder)
-		return
-	}
-	r.addWord(name)
+	addIf(r, !strings.ContainsAny(unescape(name), passwordRules+" ") && !isURL(name), name)
 }
 
-func users(_ describer, r *record, _ *command.Command, args [][]byte) {
-	for _, name := range args {
-		addUser(r, name)
-	}
-}
-
-// userRules shows the user and the rules that are valid.
-func userRules(d describer, r *record, _ *command.Command, args [][]byte) {
-	addUser(r, args[0])
+// rules shows the ACL rules that are valid.
+func (d describer) rules(r *record, args [][]byte) {
 	trial := acl.NewList()
 	trial.SetCatalog(d.table.Catalog())
-	for _, arg := range args[1:] {
+	for _, arg := range args {
 		for word := range bytes.FieldsSeq(arg) { // a selector has several rules
 			if !addRule(r, trial, word) {
 				break // the rest may belong to a password with spaces
@@ -211,13 +222,13 @@ func userRules(d describer, r *record, _ *command.Command, args [][]byte) {
 }
 
 func addRule(r *record, trial *acl.List, word []byte) (shown bool) {
-	if len(r.Objects) == maxObjects {
+	if r.full() {
 		r.Omitted++
 		return true
 	}
 	rule := strings.Trim(string(word[:min(len(word), maxNameBytes+1)]), "()")
-	if rule != "" && strings.ContainsAny(rule[:1], passwordRules) {
-		r.addObject(rule[:1] + placeholder)
+	if meant := unescape([]byte(rule)); meant != "" && strings.ContainsAny(meant[:1], passwordRules) {
+		r.addObject(meant[:1] + placeholder)
 		return false
 	}
 	if _, err := trial.SetUser("trial", []string{"reset", rule}); err != nil {
@@ -229,7 +240,7 @@ func addRule(r *record, trial *acl.List, word []byte) (shown bool) {
 }
 
 // sharedItem shows the kind and the name of a shared user, library or setting.
-func sharedItem(d describer, r *record, _ *command.Command, item [][]byte) {
+func (d describer) sharedItem(r *record, item [][]byte) {
 	switch kind := item[0]; {
 	case len(item) < 2:
 	case command.Is(kind, "SETTING"):
@@ -241,18 +252,12 @@ func sharedItem(d describer, r *record, _ *command.Command, item [][]byte) {
 	}
 }
 
-func sharedItems(d describer, r *record, cmd *command.Command, args [][]byte) {
-	for item := range slices.Chunk(args[1:], 3) {
-		sharedItem(d, r, cmd, item)
-	}
-}
-
 var libraryName = regexp.MustCompile(`^#![^\n]*?\bname=(\w+)`)
 
 // library shows the name in the first line of a library's code.
-func library(d describer, r *record, cmd *command.Command, args [][]byte) {
+func library(r *record, cmd *command.Command, args [][]byte) {
 	last := len(args) - 1
-	keywords(d, r, cmd, args[:last])
+	keywords(r, cmd, args[:last])
 	code := args[last]
 	if match := libraryName.FindSubmatch(code[:min(len(code), 2*maxNameBytes)]); match != nil {
 		r.addWord(match[1])

@@ -2,8 +2,8 @@ package audit
 
 import (
 	"bytes"
-	"encoding/json"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -42,6 +42,10 @@ type queue struct {
 	hurry  chan struct{} // a caller waits for one; capacity 1
 	quit   chan struct{}
 	done   chan struct{} // closed when the writer has ended
+
+	// numbered counts the records that were added or dropped. accounted counts those that the destination has, as lines or in
+	// the count of a report of drops.
+	numbered, accounted atomic.Int64
 
 	// Owned by the writer.
 	to         destination
@@ -82,6 +86,7 @@ func (q *queue) add(r record) {
 }
 
 func (q *queue) addLocked(r record, now time.Time) (added bool) {
+	q.numbered.Add(1)
 	size, limit := int64(r.size()), int64(maxQueuedBytes)
 	if r.Event == eventCommand {
 		limit /= 2
@@ -140,13 +145,15 @@ func (q *queue) snapshot() Stats {
 	return q.stats
 }
 
-// close waits up to closeTimeout for the queued records.
-func (q *queue) close() {
+// close waits up to closeTimeout for the queued records. It returns the number of records that the destination neither has nor
+// reports as dropped. A write that still hangs counts as lost, although a part of it may have arrived.
+func (q *queue) close() (lost int64) {
 	close(q.quit)
 	select {
 	case <-q.done:
 	case <-time.After(closeTimeout):
 	}
+	return q.numbered.Load() - q.accounted.Load()
 }
 
 func (q *queue) run() {
@@ -221,7 +228,7 @@ func (q *queue) reportDrops(batch []queued, now time.Time) bool {
 	if len(batch) > 0 {
 		now = batch[0].at
 	}
-	report := queued{record{Event: "dropped", Outcome: "lost", Count: q.unreported}, now}
+	report := queued{record{Event: eventDropped, Outcome: "lost", Count: q.unreported}, now}
 	if q.write([]queued{report}, q.seq+q.unreported+1) == 0 {
 		return false
 	}
@@ -233,8 +240,6 @@ func (q *queue) reportDrops(batch []queued, now time.Time) bool {
 func (q *queue) write(batch []queued, firstSeq int64) (written int) {
 	const chunkBytes = 64 << 10
 	var lines bytes.Buffer
-	encoder := json.NewEncoder(&lines)
-	encoder.SetEscapeHTML(false)
 	node := q.node()
 	for i := range batch {
 		r := &batch[i].record
@@ -242,13 +247,15 @@ func (q *queue) write(batch []queued, firstSeq int64) (written int) {
 		r.Time = batch[i].at.UTC().Format(timeLayout)
 		r.Node = node
 		r.Seq = firstSeq + int64(i)
-		_ = encoder.Encode(r) // strings and integers cannot fail
+		r.appendLine(&lines)
 		if lines.Len() < chunkBytes && i < len(batch)-1 {
 			continue
 		}
 		n, err := q.to.write(lines.Bytes())
 		if n > 0 {
-			written += bytes.Count(lines.Bytes()[:n], []byte{'\n'})
+			end := written + bytes.Count(lines.Bytes()[:n], []byte{'\n'})
+			q.account(batch[written:end])
+			written = end
 			q.seq = firstSeq + int64(written) - 1
 		}
 		if err != nil && !q.failing {
@@ -261,4 +268,14 @@ func (q *queue) write(batch []queued, firstSeq int64) (written int) {
 		lines.Reset()
 	}
 	return written
+}
+
+func (q *queue) account(written []queued) {
+	for i := range written {
+		if r := &written[i]; r.Event == eventDropped {
+			q.accounted.Add(r.Count)
+		} else {
+			q.accounted.Add(1)
+		}
+	}
 }

@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"bytes"
+	"encoding/json"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -11,9 +13,15 @@ const (
 	timeLayout    = "2006-01-02T15:04:05.000Z"
 	maxNameBytes  = 256 // of a name before it is escaped
 	maxObjects    = 64
+	// maxLineBytes includes the line break. Log shippers split or refuse longer lines, some from 16 KB.
+	maxLineBytes = 8000
 )
 
-const eventCommand = "command"
+const (
+	eventCommand = "command"
+	eventDropped = "dropped"
+	eventTool    = "tool"
+)
 
 const (
 	outcomeOK      = "ok"
@@ -48,14 +56,37 @@ type record struct {
 	Script  bool     `json:"script,omitempty"`
 	Count   int64    `json:"count,omitempty"`
 	Version string   `json:"version,omitempty"`
+
+	objectBytes int // the total length of Objects
 }
 
+// full reports whether further objects are only counted. appendLine may omit more.
+func (r *record) full() bool { return len(r.Objects) == maxObjects || r.objectBytes > maxLineBytes }
+
 func (r *record) addObject(name string) {
-	if len(r.Objects) == maxObjects {
+	if r.full() {
 		r.Omitted++
 		return
 	}
-	r.Objects = append(r.Objects, text(name))
+	object := text(name)
+	r.Objects = append(r.Objects, object)
+	r.objectBytes += len(object)
+}
+
+// appendLine encodes r, without the last objects if the line would be too long. The other fields always fit, because text cuts them.
+func (r record) appendLine(lines *bytes.Buffer) {
+	start := lines.Len()
+	encoder := json.NewEncoder(lines)
+	encoder.SetEscapeHTML(false)
+	for {
+		_ = encoder.Encode(r) // strings and integers cannot fail
+		if lines.Len()-start <= maxLineBytes || len(r.Objects) == 0 {
+			return
+		}
+		lines.Truncate(start)
+		r.Objects = r.Objects[:len(r.Objects)-1]
+		r.Omitted++
+	}
 }
 
 // addWord is addObject for an argument, of which it copies only the part that it keeps.

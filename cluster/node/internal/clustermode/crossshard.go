@@ -201,6 +201,7 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	began := time.Now()
 	reply, err := h.service.Serve(ctx, r)
 	err = h.adviseGroup(&r.Request, time.Since(began), err)
+	c.LogDenials(r.Denied)
 	out.Raw(reply)
 	c.Untracked(u)
 	return err

@@ -84,6 +84,14 @@ func (m memberDialer) connectLink(ctx context.Context, member *topology.Node) (e
 	t.RetryLogin = !errors.Is(err, identity.ErrDeclined)
 	if err == nil {
 		t.Login = ticket
+	} else if errors.Is(err, identity.ErrUnanswered) {
+		t.Superseded = m.answersTickets
 	}
 	return t, nil
+}
+
+// answersTickets reports whether a member grants or declines a ticket.
+func (m memberDialer) answersTickets(ctx context.Context, member *topology.Node) bool {
+	_, err := ticketFor(ctx, m.tickets, member)
+	return !errors.Is(err, identity.ErrUnanswered)
 }

@@ -197,14 +197,19 @@ func sharedCommands(s *sharedState) []command.Command {
 			},
 			{
 				Name: "LOAD", Since: "7.2.0", Group: command.Server, Arity: -6, Flags: flags | command.NoMulti, Run: inCluster((*sharedState).load),
+				Audit: command.Audit{
+					Objects: []command.AuditObject{command.AuditKeywords, command.AuditSharedItems},
+					Actions: map[string]command.AuditKind{"CHECK": command.AuditOrdinary},
+				},
 				Dist: dist.Spec{Place: dist.Entry},
 				Args: "(mode=CHECK|APPLY) (item=kind name value)...", Reply: "OK",
 				Doc: command.Doc{Summary: "Validates or writes shared users and settings from a backup. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
 			},
 			{
 				Name: "RELEASE", Since: "7.2.0", Group: command.Server, Arity: 4, Flags: flags | command.NoMulti, Run: inCluster((*sharedState).release),
-				Dist: dist.Spec{Place: dist.Entry},
-				Args: "(kind=USER|LIBRARY|SETTING) name", Reply: "int",
+				Audit: command.Shows(command.AuditSharedItems),
+				Dist:  dist.Spec{Place: dist.Entry},
+				Args:  "(kind=USER|LIBRARY|SETTING) name", Reply: "int",
 				Doc: command.Doc{Summary: "Returns a shared item to the control of each node. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
 			},
 		},

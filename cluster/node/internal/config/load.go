@@ -217,6 +217,7 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 			}
 		}
 		c.named[d.name] = true
+		c.noteReplacedAuditUsers(v, d, args)
 		return d.set(v, args, in)
 	}
 	switch {
@@ -316,9 +317,7 @@ func (c *Config) validate(v *Values) error {
 		}
 		v.Databases = v.ClusterDatabases
 	}
-	if len(v.AuditUsers) > 0 && v.AuditLogFile == "" {
-		c.Warnings = append(c.Warnings, "WARNING: audit-users has no effect without audit-logfile")
-	}
+	c.checkAudit(v)
 	if err := checkCachePolicy(v); err != nil {
 		return &FatalError{fatalHead + err.Error() + "\n", err}
 	}

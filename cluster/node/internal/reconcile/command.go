@@ -25,6 +25,11 @@ const declarationNumbers = 5
 func Commands(r *Reconciler) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "SHAPE", Since: "7.2.0", Group: command.Cluster, Arity: -3,
+		Audit: command.Audit{
+			Objects: []command.AuditObject{command.AuditIdentifiers},
+			Actions: map[string]command.AuditKind{"HOLD": command.AuditRoutine},
+			Probe:   []string{"invalid"},
+		},
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Stale | command.Loading,
 		Args:  "(action=SET|ADOPT|PAUSE|RESUME|HOLD|STOPPING|LEAVING) [number:int]... [node-id]...", Reply: "OK",
 		Doc: command.Doc{Summary: "Changes the declared shape of a self-forming cluster. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},

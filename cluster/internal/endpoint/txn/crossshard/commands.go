@@ -35,15 +35,16 @@ func Commands(s *Service) []command.Command {
 	list := entry("TRANSACTIONS", 2, 0, "", "[{'id': bulk, 'age-ms': int, 'home-slot': int, 'slots': [int...], 'commands': [bulk...]}...]",
 		"Lists the prepared cross-shard transactions of this primary.", "O(N), N transactions", (*Service).list)
 	list.Dist.Traits = dist.Reports
-	return []command.Command{
-		entry("RESOLVE", 4, command.NoMulti, "id (outcome=COMMIT|ABORT)", "OK",
-			"Applies or discards a prepared cross-shard transaction on this shard.", "That of its commands", (*Service).resolve),
-		list,
-		entry("TXNSTEP", -3, internal, "request...", "bulk",
-			"Runs one internal step of a cross-shard transaction.", "That of its commands", (*Service).step),
-		entry("TXNWAIT", -5, internal, "token db:int name...", "OK",
-			"Waits for the keys of a blocking command on another node to change.", "O(N), N keys", (*Service).awaitKeys),
-	}
+	resolve := entry("RESOLVE", 4, command.NoMulti, "id (outcome=COMMIT|ABORT)", "OK",
+		"Applies or discards a prepared cross-shard transaction on this shard.", "That of its commands", (*Service).resolve)
+	resolve.Audit = command.Shows(command.AuditNames, command.AuditKeywords)
+	step := entry("TXNSTEP", -3, internal, "request...", "bulk",
+		"Runs one internal step of a cross-shard transaction.", "That of its commands", (*Service).step)
+	step.Audit = command.Audit{Kind: command.AuditRoutine, Objects: []command.AuditObject{command.AuditNothing}}
+	wait := entry("TXNWAIT", -5, internal, "token db:int name...", "OK",
+		"Waits for the keys of a blocking command on another node to change.", "O(N), N keys", (*Service).awaitKeys)
+	wait.Audit = step.Audit
+	return []command.Command{resolve, list, step, wait}
 }
 
 // park runs work outside the event loop and answers the client with the function that it returns.

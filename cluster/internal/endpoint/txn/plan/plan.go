@@ -70,6 +70,8 @@ type Request struct {
 	RunOnEntry func(index int) []byte
 	// Caller is required if a command runs a script.
 	Caller Caller
+	// Denied receives the different calls that the permissions have refused in scripts on copies, up to maxDenials.
+	Denied []dispatch.DeniedCall
 
 	// CopiedBytes is the size of the values that the last attempt has copied to the entry node. The plan sets it.
 	CopiedBytes int64

@@ -158,6 +158,27 @@ func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte 
 // recorder is the dispatch.FieldBroadcaster of a scratch store.
 type recorder struct{ box *sandbox } // nil while keys are loaded or dumped
 
+// maxDenials bounds the denials that one request reports, because a script can catch each of them and go on.
+const maxDenials = 16
+
+// denied keeps a denial for the entry node's logs. An attempt that runs again repeats it, and a trial may not make the same calls as the real run.
+func (r *recorder) denied(call dispatch.DeniedCall) {
+	if r.box == nil || r.box.trial {
+		return
+	}
+	request := r.box.request
+	known := slices.ContainsFunc(request.Denied, func(other dispatch.DeniedCall) bool { return other.Denial == call.Denial })
+	if known || len(request.Denied) == maxDenials {
+		return
+	}
+	call.Argv = slices.Clone(call.Argv)
+	for i, word := range call.Argv {
+		const loggedBytes = 512 // more than the audit log shows of a word
+		call.Argv[i] = bytes.Clone(word[:min(len(word), loggedBytes)])
+	}
+	request.Denied = append(request.Denied, call)
+}
+
 func (r *recorder) Wants() command.EventClass {
 	if r.box == nil {
 		return 0

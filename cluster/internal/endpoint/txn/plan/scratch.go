@@ -86,7 +86,7 @@ func (p *scratchPool) use(f func(*scratch) []byte) []byte {
 			return errorReply(resp.Errorf("ERR cannot create a scratch store: %v", err))
 		}
 		s = &scratch{store: st}
-		d := dispatch.New(dispatch.Options{Table: p.table, Store: st, ACL: acl.NewList(), Events: &s.recorder})
+		d := dispatch.New(dispatch.Options{Table: p.table, Store: st, ACL: acl.NewList(), Events: &s.recorder, DeniedCall: s.recorder.denied})
 		s.client, s.exec = d.NewLocal(0, session.Internal), d.NewExecutor()
 	}
 	s.nowMs, s.proto = beforeAnyExpiry, resp.RESP2

@@ -22,6 +22,13 @@ const maxProblemBytes = 1024
 func Commands(s *Service) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "STANDBY", Since: "7.2.0", Group: command.Cluster, Arity: -3,
+		Audit: command.Audit{
+			Objects: []command.AuditObject{command.AuditKeywords, command.AuditNothing},
+			Actions: map[string]command.AuditKind{
+				"STATUS": command.AuditOrdinary,
+				"APPLY":  command.AuditRoutine, "INDEXES": command.AuditRoutine, "REPORT": command.AuditRoutine, "SETTINGS": command.AuditRoutine,
+			},
+		},
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Stale,
 		Args:  "(action=STATUS|ROLE|APPLY|INDEXES|REPORT|SETTINGS) [argument]...", Reply: "OK | bulk",
 		Doc: command.Doc{

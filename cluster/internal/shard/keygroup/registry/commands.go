@@ -25,6 +25,10 @@ func Commands(s *Service) []command.Command {
 			Doc: command.Doc{Summary: summary + " Only in Sextant.", Complexity: complexity}, Run: run,
 		}
 	}
+	add := sub("ADD", -3, changes, dist.Spec{Place: dist.Entry}, "name [prefix]...", "OK", "Keeps the keys with some prefixes in one slot.", scan, s.add)
+	add.Audit = command.Audit{Objects: []command.AuditObject{command.AuditNames}, Probe: []string{" "}}
+	del := sub("DEL", 3, changes, dist.Spec{Place: dist.Entry}, "name", "OK", "Removes a key group.", scan, s.del)
+	del.Audit = command.Shows(command.AuditNames)
 	return []command.Command{{
 		Name: "KEYGROUP", Since: "7.2.0", Group: command.Server, Arity: -2,
 		Doc: command.Doc{Summary: "A container for commands about the key prefixes that share a slot.", Complexity: "Depends on subcommand."},
@@ -40,8 +44,8 @@ func Commands(s *Service) []command.Command {
 						"DISMISS", "    Let this node give slots to a second shard although scripts would fail.")
 				},
 			},
-			sub("ADD", -3, changes, dist.Spec{Place: dist.Entry}, "name [prefix]...", "OK", "Keeps the keys with some prefixes in one slot.", scan, s.add),
-			sub("DEL", 3, changes, dist.Spec{Place: dist.Entry}, "name", "OK", "Removes a key group.", scan, s.del),
+			add,
+			del,
 			sub("LIST", 2, reports, dist.Spec{Place: dist.Entry, Traits: dist.Reports}, "", "[bulk...]", "Lists the key groups.", "O(1)",
 				func(c *command.Ctx) { writeLines(c.Out, s.known().Groups.Lines()) }),
 			sub("PROPOSALS", 2, reports|command.Admin, dist.Spec{Place: dist.NodePort, Traits: dist.Reports}, "", "[bulk...]", "Lists the key groups that the scripts on this node need.", "O(1)",

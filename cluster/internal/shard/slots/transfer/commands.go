@@ -33,7 +33,7 @@ const (
 func Commands(e *Engine) []command.Command {
 	entry := func(name string, arity int, flags command.Flags, args, reply, summary, complexity string, run func(*Engine, *command.Ctx)) command.Command {
 		return command.Command{Container: "CLUSTER", Name: name, Since: "7.2.0", Group: command.Cluster, Arity: arity, Flags: flags, Args: args, Reply: reply,
-			Doc: command.Doc{Summary: summary, Complexity: complexity}, Run: func(c *command.Ctx) {
+			Doc: command.Doc{Summary: summary, Complexity: complexity}, Audit: command.Shows(command.AuditIdentifiers), Run: func(c *command.Ctx) {
 				if e == nil {
 					c.Fail(resp.ErrClusterDisabled)
 					return

@@ -1,0 +1,171 @@
+//go:build integration
+
+package access
+
+import (
+	"crypto/tls"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/resp/client/tlstest"
+)
+
+func linesOf(t *testing.T, user string, nodes ...*proc.Node) (lines []string) {
+	for _, r := range auditRecords(t, nodes...) {
+		if r.User == user && r.Event != "login" {
+			lines = append(lines, r.String())
+		}
+	}
+	return lines
+}
+
+func TestToolsLeaveARecordOfTheirChangesButNotOfTheirPermissionTests(t *testing.T) {
+	t.Parallel()
+	c := proc.NewCluster(t, "--audit-logfile", auditFile, "--audit-users", "listed")
+	n := c.StartNodes(1)[0]
+	n.Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	c.AwaitReady()
+	for user, rules := range map[string]string{"rehearser": "", "listed": "", "restorer": "-hello -client|setname", "caller": "", "weak": "-flushall"} {
+		n.Must("ACL", "SETUSER", user, "on", ">"+marker, "~*", "+@all", strings.Fields(rules))
+	}
+	n.Must("SET", "k", "v")
+	n.Must("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)")
+	backup := filepath.Join(t.TempDir(), "backup")
+	c.Tool("backup", n.Addr(), backup)
+	restore := func(user string, flags ...string) []string {
+		return append([]string{"restore", n.Addr(), backup, "--user", user, "--pass", marker}, flags...)
+	}
+	c.Tool(restore("rehearser", "--flush", "--dry-run")...)
+	c.Tool(restore("listed", "--flush", "--dry-run")...)
+	require.Contains(t, c.ToolFails(restore("weak", "--flush", "--dry-run")...), "+flushall")
+	c.Tool(restore("restorer", "--replace", "--no-undo", "--yes")...)
+	c.Tool("call", "--user", "caller", "--pass", marker, "--yes", n.Addr(), "DEL", "k")
+	sendAs(n.Addr(), "caller", "FLUSHALL now")
+	n.Stop()
+
+	assert.Empty(t, linesOf(t, "rehearser", n))
+	assert.Contains(t, linesOf(t, "listed", n), "command allowed listed client permission-test flushall")
+	assert.Contains(t, linesOf(t, "weak", n), "denied denied weak client command permission-test flushall")
+	assert.Contains(t, linesOf(t, "restorer", n), "tool allowed restorer client cluster restore")
+	assert.Equal(t, []string{"tool allowed caller client cluster call", "admin started caller client flushall", "admin ERR caller client flushall"},
+		linesOf(t, "caller", n))
+	for _, r := range auditRecords(t, n) {
+		if r.User != "caller" {
+			assert.NotEqual(t, "flushall", r.Command, r)
+			assert.NotEqual(t, "ERR", r.Outcome, r)
+		}
+	}
+}
+
+func TestCertificateIsAFailedLoginOnlyIfTheClientReliesOnIt(t *testing.T) {
+	t.Parallel()
+	authority, port := tlstest.New(t), strconv.Itoa(proc.FreePort(t))
+	n := proc.NewNode(t, append(tlsFiles(t, authority), "--tls-port", port, "--tls-auth-clients-user", "CN", "--audit-logfile", auditFile, "--requirepass", marker)...)
+	n.Client.Password = marker
+	n.Start()
+	addr := "127.0.0.1:" + port
+	as := func(name string) *tls.Config {
+		config := authority.Config(name)
+		config.ServerName = "node"
+		return config
+	}
+	proc.Send(addr, client.Options{TLS: as("member")}, proc.Words("PING"), proc.Words("AUTH", marker), proc.Words("GET", "k"))
+	proc.Send(addr, client.Options{TLS: as("pinger")}, proc.Words("PING"))
+	portCheck, err := tls.Dial("tcp", addr, as("port-check"))
+	require.NoError(t, err)
+	require.NoError(t, portCheck.Close())
+	stays, err := client.Dial(t.Context(), addr, client.Options{TLS: as("reader")})
+	require.NoError(t, err)
+	defer stays.Close()
+	_, _ = stays.Do("GET", "k") // NOAUTH
+	want := []string{"login denied pinger client certificate credentials", "login denied reader client certificate credentials"}
+	denied := func() []string {
+		return slices.Sorted(slices.Values(slices.DeleteFunc(auditLines(t, n), func(line string) bool { return !strings.Contains(line, "denied") })))
+	}
+	n.Await("the failed logins", func() bool { return len(denied()) >= len(want) })
+	n.Stop()
+	assert.Equal(t, want, denied())
+}
+
+func TestLinkThatOpensDuringAStallIsReplaced(t *testing.T) {
+	t.Parallel()
+	c, port := proc.NewCluster(t, "--audit-logfile", auditFile, "--audit-users", "default"), strconv.Itoa(proc.FreePort(t))
+	c.NewNode("--cluster-endpoint-port", port).Start()
+	owner := c.StartNodes(2)[1] // of the key foo
+	c.Create(0)
+	c.AwaitReady()
+	endpoint := "127.0.0.1:" + port
+	owner.Await("the user is shared", func() bool {
+		return proc.Send(endpoint, client.Options{}, proc.Words("ACL", "SETUSER", "app", "on", ">"+marker, "~*", "+@all"))[0].Err() == nil
+	})
+	app, err := client.Dial(t.Context(), endpoint, client.Options{Username: "app", Password: marker})
+	require.NoError(t, err)
+	defer app.Close()
+	count := 0
+	pipeline := func() { // its replies also show that the replacement keeps the order, and loses and repeats nothing
+		replies, err := app.Pipeline(slices.Repeat([][]string{{"INCR", "foo"}}, 20))
+		require.NoError(t, err)
+		for _, reply := range replies {
+			count++
+			require.Equal(t, strconv.Itoa(count), proc.Text(reply))
+		}
+	}
+	recorded := func() int { return strings.Count(owner.ReadFile(auditFile), `"command":"incr"`) }
+
+	owner.Freeze()
+	time.AfterFunc(2*time.Second, func() { owner.Signal(syscall.SIGCONT) }) // a ticket may take one second
+	pipeline()
+	owner.Await("the records of the link without a ticket", func() bool { return recorded() > 0 })
+	owner.Await("the end of the records", func() bool {
+		before := recorded()
+		for end := time.Now().Add(500 * time.Millisecond); time.Now().Before(end); {
+			pipeline()
+		}
+		return recorded() == before
+	})
+}
+
+func TestSettingsThatRecordNobodyCauseAWarning(t *testing.T) {
+	t.Parallel()
+	for want, users := range map[string][]string{
+		`takes "alice,bob" for one name`:        {"alice,bob"},
+		`the last list does not have ["alice"]`: {"alice", "bob"},
+	} {
+		n := proc.NewNode(t, "--audit-logfile", auditFile)
+		for _, list := range users {
+			n.Directives = append(n.Directives, "--audit-users", list)
+		}
+		n.Start().AwaitOutput(want)
+	}
+	n := proc.NewNode(t, "--audit-logfile", auditFile, "--audit-users", "alice", "--audit-users", "alice bob").Start()
+	assert.NotContains(t, fmt.Sprint(n.Out), "audit-users")
+}
+
+func TestDenialInAScriptAcrossShardsIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	c, port := proc.NewCluster(t, "--audit-logfile", auditFile), strconv.Itoa(proc.FreePort(t))
+	entry := c.NewNode("--cluster-endpoint-port", port).Start()
+	c.StartNodes(2)
+	c.Create(0)
+	c.AwaitReady()
+	endpoint := "127.0.0.1:" + port
+	entry.Await("the user is shared", func() bool {
+		return proc.Send(endpoint, client.Options{}, proc.Words("ACL", "SETUSER", "app", "on", ">"+marker, "~*", "+@all", "-del"))[0].Err() == nil
+	})
+	const script = "redis.pcall('DEL',KEYS[1]);redis.call('GET','{a}derived');return(redis.call('DEL',KEYS[2]))" // it runs twice
+	require.Contains(t, sendAs(endpoint, "app", "EVAL "+script+" 2 a b"), "ACL failure in script")
+	assert.Contains(t, entry.Must("ACL", "LOG"), "count 1 reason command context lua object del username app")
+	c.Stop(c.Nodes...)
+	assert.Equal(t, []string{"denied denied app endpoint command del a script"}, linesOf(t, "app", c.Nodes...))
+}
