@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -105,13 +106,7 @@ func (w *wire) listen(v *config.Values) error {
 		if optional {
 			addr = addr[1:]
 		}
-		network := "tcp"
-		switch addr {
-		case "*":
-			addr, network = "0.0.0.0", "tcp4"
-		case "::*":
-			addr, network = "::", "tcp6"
-		}
+		network, addr := listenAddress(addr)
 		l, err := net.Listen(network, net.JoinHostPort(addr, port))
 		if err != nil {
 			if optional {
@@ -123,6 +118,22 @@ func (w *wire) listen(v *config.Values) error {
 		w.listeners = append(w.listeners, busListener{l.(*net.TCPListener)})
 	}
 	return nil
+}
+
+// listenAddress returns the network and the host for one word of the bind directive, as the client port chooses them. An IP address
+// selects its own family, because Go opens a wildcard of the network "tcp" for both.
+func listenAddress(word string) (network, host string) {
+	switch {
+	case word == "*":
+		return "tcp4", "0.0.0.0"
+	case word == "::*":
+		return "tcp6", "::"
+	case net.ParseIP(word) == nil:
+		return "tcp", word
+	case strings.Contains(word, ":"):
+		return "tcp6", word
+	}
+	return "tcp4", word
 }
 
 // busListener frees its port when it is closed, even if a child process still has the descriptor.
