@@ -12,7 +12,7 @@ import (
 
 // Ensure makes the nodes at addrs one working cluster and returns them in that order. It is for a
 // supervisor that owns all the nodes: without asking, it resets a partly formed cluster that has no
-// keys, and turns a node that lost its cluster state into a replica. Formed says that an earlier
+// keys, completes one that has keys, and turns a node that lost its cluster state into a replica. Formed says that an earlier
 // call succeeded for the same data directories.
 func Ensure(ctx context.Context, opts session.Options, addrs []string, replicas int, formed bool) ([]session.Node, error) {
 	s := &session.Session{Options: opts}
@@ -22,18 +22,23 @@ func Ensure(ctx context.Context, opts session.Options, addrs []string, replicas 
 		return nil, err
 	}
 	facts, _ := survey(ctx, s, rs)
-	begun, hasKeys, complete := false, false, true
+	begun, hasKeys, served, ownersMet := false, false, false, true
 	for _, f := range facts {
 		if f.Err != "" || f.Loading { // its empty facts would make it look like a new node
 			return nil, preflightError(manage.Preflight([]manage.Fact{f}, nil))
 		}
 		begun = begun || f.Known > 1 || f.Slots > 0
 		hasKeys = hasKeys || f.Keys > 0
-		complete = complete && f.Known >= len(facts) && f.Slots == slot.Count
+		served = served || f.Slots == slot.Count
+		ownersMet = ownersMet && (f.Known > 1 || f.Slots == 0)
 	}
 	switch {
-	case formed && begun, complete && hasKeys:
-		if err := resume(ctx, s, rs, facts); err != nil {
+	case formed && begun, hasKeys && served && ownersMet:
+		err := resume(ctx, s, rs, facts)
+		if err == nil && !formed {
+			err = assignReplicas(ctx, s, rs, facts)
+		}
+		if err != nil {
 			return nil, err
 		}
 		return listMembers(ctx, rs[0], facts)
@@ -95,6 +100,30 @@ func resume(ctx context.Context, s *session.Session, rs []*session.Remote, facts
 		}
 	}
 	return s.Await(ctx, "resuming", rs, synchronized, ready)
+}
+
+// assignReplicas completes an interrupted creation: each primary without slots becomes a replica.
+func assignReplicas(ctx context.Context, s *session.Session, rs []*session.Remote, facts []manage.Fact) error {
+	if err := s.Await(ctx, "joining", rs, connectedTo(facts)); err != nil {
+		return err
+	}
+	for _, r := range rs {
+		nodes, err := r.Nodes(ctx)
+		if err != nil {
+			return fmt.Errorf("%s: %s", r.Addr, session.Explain(err))
+		}
+		self, primary := session.Myself(nodes), manage.Home(nodes, r.IP)
+		if self.Replica() || !self.Slots.Empty() || primary == nil {
+			continue
+		}
+		if err := s.Run(ctx, r, "CLUSTER", "REPLICATE", primary.ID); err != nil {
+			return err
+		}
+		if err := s.Await(ctx, "assigning replicas", rs, seesReplicas(map[string]string{self.ID: primary.ID})); err != nil {
+			return err
+		}
+	}
+	return s.Await(ctx, "synchronizing", rs, synchronized, ready)
 }
 
 // forgetOldIdentity removes the member whose address stray now has, once a replica has taken over
