@@ -304,6 +304,9 @@ func (m *Machine) onTable(p *peer, b *bus.Table) {
 	for i := range b.Fails {
 		m.learnFail(&b.Fails[i])
 	}
+	if missed := m.members.missedBans(b.Rows); len(missed) > 0 { // p would bring these nodes back when the bans end
+		m.send(p.row.ID, &bus.Ping{Reply: true, Stat: m.stat(), Bans: missed})
+	}
 	if p.ver > 0 && b.Want != 0 { // the last piece of a whole table, or of all the buckets that differed
 		m.sawWholeTable()
 	}

@@ -129,7 +129,8 @@ func (p *peer) unserving() bool { return p.stat.Flags&bus.StatStuck != 0 }
 type ban struct {
 	id     bus.NodeID
 	until  Mono
-	lifted bool // by a MEET; the entry only filters late notices of the removal
+	rowVer uint64 // of the node's row at its removal; 0 if the node was unknown
+	lifted bool   // by a MEET; the entry only filters late notices of the removal
 }
 
 // maxNodes bounds the table.
@@ -197,6 +198,21 @@ func (t *membership) ban(id bus.NodeID, d Mono) {
 		t.bans[i] = ban{id: id}
 	}
 	t.bans[i].until = max(t.bans[i].until, t.now+d)
+	if p := t.find(id); p != nil {
+		t.bans[i].rowVer = p.row.Ver
+	}
+}
+
+// missedBans returns the bans that the sender of these rows has missed. A newer row shows that the node has run since its removal,
+// and that the sender may have added it again.
+func (t *membership) missedBans(rows []bus.Row) (missed []bus.Ban) {
+	for i := range rows {
+		at, exists := t.banIndex(rows[i].ID)
+		if left := t.banLeft(rows[i].ID); exists && left > 0 && rows[i].Ver <= t.bans[at].rowVer {
+			missed = append(missed, bus.Ban{ID: rows[i].ID, LeftMs: uint32(left / Millisecond)})
+		}
+	}
+	return missed
 }
 
 // banNoticeDelay allows for network delay. Gossip carries the remaining time of a ban, so the receiver computes an end

@@ -348,6 +348,9 @@ func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
 		m.save("node." + row.ID.String())
 		return // a repeat: the table is on its way
 	}
+	if m.formed() && m.members.find(row.ID) != nil {
+		m.changed(func(*bus.Row) {}) // the other node may have forgotten this one; see missedBans
+	}
 	m.learn(row, true)
 	p := m.members.find(row.ID)
 	if p == nil {

@@ -1,0 +1,60 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// forgetEverywhere sends CLUSTER FORGET of x to the other running nodes.
+func (n *net) forgetEverywhere(x *tnode, id string) {
+	for _, member := range n.nodes {
+		if member != x && member.up {
+			member.ok(Admin{Kind: AdminForget, Node: id})
+		}
+	}
+}
+
+func TestMemberThatMissedABanLearnsOfItWhileItLasts(t *testing.T) {
+	for _, away := range []Mono{10 * Second, banTime - 10*Second} {
+		n := newNet(t, 6, 15*Second)
+		n.create(3, 1)
+		dead, restarted := n.nodes[3], n.nodes[4]
+		id := dead.m.self
+		n.run(5 * Second)
+		dead.kill()
+		restarted.kill()
+		n.forgetEverywhere(dead, id.String())
+		n.run(away)
+		restarted.start(true)
+		n.run(2 * banTime)
+		for _, x := range n.nodes {
+			require.True(t, x == dead || x.m.members.find(id) == nil, "node %d lists it after %d s", x.i, away/Second)
+		}
+	}
+}
+
+// The member that has added the node again restarts, so it no longer knows that it has lifted the ban.
+func TestNodeThatIsAddedAgainOutlastsTheBansOfOtherMembers(t *testing.T) {
+	for _, memberMeets := range []bool{false, true} {
+		n := newNet(t, 6, 2*Second)
+		n.create(3, 1)
+		added, member := n.nodes[3], n.nodes[4]
+		id := added.m.self
+		n.run(5 * Second)
+		n.forgetEverywhere(added, id.String())
+		n.run(10 * Second)
+		from, to := added, member
+		if memberMeets {
+			from, to = member, added
+		}
+		from.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: to.cfg.Port, CPort: to.cfg.CPort})
+		n.run(5 * Second)
+		member.kill()
+		member.start(true)
+		n.run(2 * banTime)
+		for _, x := range n.nodes {
+			require.NotNil(t, x.m.members.find(id), "node %d", x.i)
+		}
+	}
+}
