@@ -17,7 +17,7 @@ type voteRefusal struct {
 // judgeVote returns nil if the candidate may have the vote.
 func (v *voter) judgeVote(p *peer, r *shardRegister, b *bus.VoteReq) *voteRefusal {
 	otherProcess := v.leasedToOtherProcess(p, r)
-	incumbent := b.Reason == bus.VoteBump && r.Rec.Primary == b.Cand && !otherProcess && r.denyUntil <= v.now
+	incumbent := b.Reason == bus.VoteBump && r.Rec.Primary == b.Cand && !otherProcess && !v.suspendsLease(r, p)
 	released := b.Released != 0 && b.Released >= r.leaseEpoch && !otherProcess
 	if !released {
 		lease := v.leaseLeft(r)

@@ -21,3 +21,17 @@ func TestOnlyTheReleaseOfTheLeasedEpochEndsTheWait(t *testing.T) {
 		require.Equal(t, granted, v.judgeVote(p, r, request) == nil, "released epoch %d", released)
 	}
 }
+
+func TestWinnerOfAForcedElectionMayRaiseItsEpoch(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	v := n.nodes[1].m.voter
+	p := v.members.find(n.nodes[0].id)
+	r := v.register(p.row.Shard)
+	request := &bus.VoteReq{Shard: r.Shard, Epoch: 50, Cand: r.Rec.Primary, Reason: bus.VoteBump, Surveyed: true}
+	r.denyUntil = v.now + Second
+	for forcedBy, granted := range map[bus.NodeID]bool{p.row.ID: true, n.nodes[3].id: false} {
+		r.forcedBy = forcedBy
+		require.Equal(t, granted, v.judgeVote(p, r, request) == nil)
+	}
+}
