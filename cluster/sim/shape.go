@@ -137,12 +137,14 @@ func (r *reconciler) perform(s *shape.Step) {
 		c.Kind, c.Slots, isCommand = core.AdminMoveSlots, s.Slots, true
 	}
 	var token uint64
-	if isCommand {
+	var err error
+	if s.Kind == shape.Move && !r.prepareImport(s.Target.ID) {
+		err = errors.New("the target does not lead its shard yet")
+	} else if isCommand {
 		token = p.admin(c)
 	}
 	p.srv.whenRunning(r.f.r.in(50*ms, p.w.p.T/2), func() {
-		var err error
-		if refusal := p.replies[token].Err; isCommand && refusal != "" {
+		if refusal := p.replies[token].Err; refusal != "" {
 			err = errors.New(refusal)
 		}
 		if s.Kind == shape.Move && r.f.room(s.Target.Shard) < 0 {
@@ -150,6 +152,19 @@ func (r *reconciler) perform(s *shape.Step) {
 		}
 		r.finish(s.Release(p.view, err))
 	})
+}
+
+// prepareImport reports whether the target of a move has a shard record, and requests one if not. A migration waits for it.
+func (r *reconciler) prepareImport(id bus.NodeID) bool {
+	target := r.p.w.byID(id)
+	if target == nil || target.view == nil {
+		return false
+	}
+	if target.view.Rec.IsZero() {
+		target.admin(core.Admin{Kind: core.AdminPrepareImport})
+		return false
+	}
+	return true
 }
 
 // checkSpareCopy requires that a synchronized replica leaves two members behind, by their own views. They may have failed since.

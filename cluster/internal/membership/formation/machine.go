@@ -110,7 +110,7 @@ const (
 type Machine struct {
 	// What has happened in this process. None of these is ever cleared.
 	joined   bool // the node has known of voters
-	placed   bool // it has been a replica or has owned slots; later changes of role are the operator's
+	placed   bool // it has been a replica or has led a shard; later changes of role are the operator's
 	returned bool // it has started as a member that the cluster had forgotten
 	ready    bool // it has been a Member
 
@@ -210,7 +210,8 @@ func (m *Machine) note(s *step) {
 		return
 	}
 	m.joined = true
-	hasRole := v.Role == topology.RoleReplica || s.me.SlotCount > 0
+	// A shard gets its record before its first slots, and a restarted node's map may not show those yet.
+	hasRole := v.Role == topology.RoleReplica || s.me.SlotCount > 0 || v.Rec.Primary.ID == s.me.ID
 	m.placed = m.placed || v.Complete && (hasRole || s.me.Witness || s.Keys > 0)
 }
 

@@ -90,3 +90,19 @@ func TestUndersizedNodeDoesNotBecomeAReplica(t *testing.T) {
 		require.NotEmpty(t, out.Status.Reason, name)
 	}
 }
+
+func TestPrimaryOfRecordWithoutSlotsBecomesNoReplica(t *testing.T) {
+	for _, recorded := range []bool{false, true} {
+		v := &topology.View{VoterVer: 1, Complete: true, HasQuorum: true, Assigned: slot.Count, Role: topology.RolePrimary, Primary: -1}
+		for i := range byte(2) {
+			v.Nodes = append(v.Nodes, topology.Node{ID: bus.NodeID{i + 1}, Shard: bus.ShardID{i + 1}, IP: fmt.Sprint("10.0.0.", i), Port: 6379,
+				Role: topology.RolePrimary, Myself: i == 0, Linked: true, PongMs: 1, SlotCount: int(i) * slot.Count})
+		}
+		if recorded {
+			v.Rec.Primary = bus.NewMember(v.Nodes[0].ID, 1)
+		}
+		out := new(Machine).Step(Input{View: v, Admit: func(*topology.Node) error { return nil }})
+		replicates := slices.ContainsFunc(out.Commands, func(a core.Admin) bool { return a.Kind == core.AdminReplicate })
+		require.Equal(t, !recorded, replicates, out.Status)
+	}
+}
