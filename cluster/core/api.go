@@ -241,6 +241,8 @@ type Local struct {
 	Unarchived bool
 	// FullSync is true while a replica receives a full copy.
 	FullSync bool
+	// Handshaking is true while a replica is connected to its primary, and waits for a sync to begin.
+	Handshaking bool
 	// Shard is RoleChange.Shard of the last role that the data side has taken; zero if unknown.
 	Shard bus.ShardID
 	// Floor is bus.LeaseReq.Floor.

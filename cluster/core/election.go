@@ -112,7 +112,16 @@ func (l *leader) candidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
 // forceCanWin reports whether CLUSTER FAILOVER FORCE can make this node the successor of base. If it cannot, the node must not request
 // votes, because the requests suspend the primary's lease and the promises hold back other candidates.
 func (l *leader) forceCanWin(base *bus.Rec) bool {
-	return base.IsZero() || l.rules.eligible(base, l.member()) || l.forceTakesOver(base)
+	return base.IsZero() || !l.syncsFromWorkingPrimary(base) && (l.rules.eligible(base, l.member()) || l.forceTakesOver(base))
+}
+
+// syncsFromWorkingPrimary reports whether this async replica awaits or receives a full sync from the primary of base, which is
+// connected and reports no stall. The replica's present copy is obsolete, and may be of any age.
+func (l *leader) syncsFromWorkingPrimary(base *bus.Rec) bool {
+	const impaired = bus.StatStuck | bus.StatSlowDisk | bus.StatLoading | bus.StatUnleased
+	p, report := l.members.find(base.Primary.ID), &l.data.report
+	works := p != nil && p != l.me && l.members.responsive(p.row.ID) && p.stat.Flags&impaired == 0
+	return !l.cfg.Strict && works && (report.FullSync || report.Handshaking)
 }
 
 // newestRecord returns the newest record that a voter has reported, chosen or not, if that is newer than rec. Otherwise

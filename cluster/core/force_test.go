@@ -98,3 +98,37 @@ func TestForceWinsByARecordThatOnlyTheVotersKnow(t *testing.T) {
 	replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
 	n.until(Second, "promoted", replica.serves)
 }
+
+func TestForceDuringAFullSync(t *testing.T) {
+	receives := func(l *Local) { l.FullSync = true }
+	for name, tc := range map[string]struct {
+		replica  func(*Local)
+		primary  func(*tnode)
+		promoted bool
+	}{
+		"receives it":              {replica: receives},
+		"awaits it":                {replica: func(l *Local) { l.Handshaking = true }},
+		"cannot connect":           {replica: func(*Local) {}, promoted: true},
+		"the primary's disk hangs": {replica: receives, primary: func(x *tnode) { x.local.DiskWait = 10 * Second }, promoted: true},
+		"the primary has died":     {replica: receives, primary: (*tnode).crash, promoted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNet(t, 6, 2*Second)
+			n.create(3, 1)
+			n.run(4 * Second)
+			primary, replica := n.nodes[0], n.nodes[3]
+			replica.unfed = true
+			tc.replica(&replica.local)
+			n.run(200 * Millisecond)
+			primary.local.Offset += 1000
+			if tc.primary != nil {
+				tc.primary(primary)
+			}
+			n.run(Second)
+			replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+			n.run(10 * Second)
+			require.Equal(t, tc.promoted, replica.serves(), n.dump())
+			require.Equal(t, !tc.promoted, primary.serves(), n.dump())
+		})
+	}
+}

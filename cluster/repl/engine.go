@@ -152,6 +152,8 @@ type Status struct {
 	// Syncing: a full sync is being received; Loading: and our data is gone until it is done;
 	// Beside: it is being loaded while our data is still there.
 	Syncing, Loading, Beside bool
+	// Handshaking: the replica is connected, and waits for a sync to begin.
+	Handshaking bool
 	// Diverged: a command of the primary has failed here. Synced is false, and Offset stays before that command.
 	Diverged bool
 	// Reverted: the data was reloaded from files after a failed full sync, and may lack acknowledged writes.

@@ -251,6 +251,7 @@ func (e *replicaSide) describe(st *Status) {
 		s := e.link.status()
 		st.LinkUp, st.Syncing, st.CatchingUp = s.Phase() >= progress.CatchingUp, s.Phase() == progress.Syncing, s.Behind()
 		st.Loading, st.Beside = s.Load == progress.LoadBlocking, s.Load == progress.LoadBeside
+		st.Handshaking = s.Step == progress.Greeting
 		st.Synced = s.HasCopy() && !st.Diverged
 	}
 }
