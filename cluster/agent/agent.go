@@ -602,6 +602,7 @@ type driver struct{ a *Agent }
 func (d driver) Save(s *core.Save)       { d.a.saver.requests <- s }
 func (d driver) Send(e *core.Envelope)   { d.a.send(e) }
 func (d driver) SetLease(l core.Mono)    { d.a.lease.Store(int64(l)) }
+func (d driver) Pause(p core.Pause)      { d.a.opt.Pause(p) }
 func (d driver) Perform(e *core.Effects) { d.a.apply(e) }
 
 func (a *Agent) apply(e *core.Effects) {

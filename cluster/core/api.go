@@ -216,9 +216,11 @@ type Local struct {
 	// stripe that is not let go. The bus has goroutines of its own and would keep a lease that
 	// nobody can serve under.
 	Silent Mono
-	// DiskWait is the age of the oldest unfinished call on the data files or the state file. It ends a lease only during FinalSave.
+	// DiskWait is the age of the oldest unfinished call on the data files or the state file.
 	DiskWait Mono
-	// FinalSave is how long the last save of a shutdown has been running. The node accepts no write meanwhile.
+	// FinalSave is ignored.
+	//
+	// Deprecated: the machine knows from AdminLeave that the node is stopping.
 	FinalSave Mono
 	// Starting is true while the data files are loaded at startup. The node votes, but does not serve.
 	Starting bool
@@ -282,7 +284,7 @@ type Effects struct {
 	View *topology.View
 	// Role, when not nil, is what the data side must be from now on.
 	Role *RoleChange
-	// Pause, when not nil, stops or releases client writes for a manual failover.
+	// Pause, when not nil, stops or releases client writes, for a handover or because the primary must leave.
 	Pause *Pause
 	// HangUp: close all connections. Another process is this node, and others should find it.
 	HangUp bool
@@ -336,7 +338,11 @@ type RoleChange struct {
 }
 
 // Pause of client writes. Tok 0 releases.
-type Pause struct{ Tok uint64 }
+type Pause struct {
+	Tok uint64
+	// Urgent says that the pause depends on no pending save. It may overtake them, and then replaces every Pause that waits.
+	Urgent bool
+}
 
 // InSync is who, besides this primary, must acknowledge a commit: in strict mode every write. A strict node that has not
 // been told any must not answer at all as a primary.

@@ -29,8 +29,6 @@ type copyStatus struct {
 	ledIn    uint64 // Boot.LedIn
 	lastFed  lastFed
 	move     lastMove
-	// finalOffset follows the offset until the final save has run for a second. It then covers every write, but no later ping.
-	finalOffset int64
 }
 
 // foreignCopy describes the data that this node held when it last changed shards.
@@ -95,9 +93,6 @@ func (d *localData) update(report Local, leased bool) {
 	}
 	old, now := d.report, d.ownCopy(report)
 	d.report = now
-	if old.FinalSave < Second {
-		d.finalOffset = now.Offset
-	}
 	// Reports are samples. If the link came up and broke between two of them, only the change of Synced shows it.
 	streamed := now.LinkUp || now.Synced && !old.Synced
 	// LinkUp stays true for a while after the primary becomes unreachable, so also require progress or a responsive

@@ -40,13 +40,6 @@ func (l *leader) sampleLag() {
 	l.inSync.validLag.sample(own, l.now, l.cfg.MaxDataAge)
 }
 
-// keepsUp reports whether a member of the in-sync set will have every acknowledged write when it is elected. In async mode, a lag shows
-// up to two windows late. The election of a lagging replica takes about T, which must leave the primary time to renew its lease.
-func (l *leader) keepsUp(q *peer) bool {
-	noticesInTime := l.t() >= 4*asyncJoinLag
-	return l.cfg.Strict || noticesInTime && q.stat.Offset >= l.inSync.joinLag.target
-}
-
 // tooFarToJoin reports whether a replica must catch up first. A successor need not, because a handover pauses writes for it.
 func (l *leader) tooFarToJoin(q *peer) bool {
 	s := &l.inSync

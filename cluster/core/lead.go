@@ -19,6 +19,7 @@ type leader struct {
 	data    *localData
 	copies  *copyJudge
 	marks   *migrationMarks // a handover carries them
+	pause   *writePause     // read only
 	status  nodeStatus
 	survey  surveyor
 	notice  waitNotice
@@ -307,7 +308,7 @@ func (l *leader) propose(rec *bus.Rec) {
 // acceptRequest also asks for a lease, unless this node could not serve under it or has released its lease to a successor.
 func (l *leader) acceptRequest(rec *bus.Rec) *bus.Accept {
 	a := &bus.Accept{Rec: *rec, TSend: int64(l.now), Stat: l.stat(), Duration: int64(l.t())}
-	if l.lease.released || l.data.stuck() || l.me.exit() != nil || l.data.resumed && rec.Seq > 0 {
+	if l.lease.released || l.wantsNoLease() || l.data.resumed && rec.Seq > 0 {
 		a.TSend = 0
 	}
 	return a

@@ -129,8 +129,12 @@ func (l *leader) requestLease(voter bus.NodeID, req *bus.LeaseReq) {
 
 // withholdsRenewal reports whether this primary could not serve under a lease, or would only delay its successor.
 func (l *leader) withholdsRenewal(rec *bus.Rec) bool {
-	return l.data.stuck() || l.me.exit() != nil || l.awaitsMembers(rec) || l.yieldsToWorkingDisk(rec) ||
-		l.rules.renewalFutile(l.now >= l.lease.expires, l.chosen.quorumOf(l.members.available))
+	return l.wantsNoLease() || l.awaitsMembers(rec) || l.rules.renewalFutile(l.now >= l.lease.expires, l.chosen.quorumOf(l.members.available))
+}
+
+// wantsNoLease reports whether this node cannot serve, or is leaving its shard to a replica.
+func (l *leader) wantsNoLease() bool {
+	return l.data.stuck() || l.me.exit() != nil || l.pause.yielded()
 }
 
 // awaitsMembers reports whether a restarted strict primary still waits, for up to T/2, for an in-sync member to report
@@ -139,27 +143,6 @@ func (l *leader) awaitsMembers(rec *bus.Rec) bool {
 	return l.data.resumed && l.cfg.Strict && l.now-l.listeningSince < l.t()/2 && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
 		q := l.members.find(x.ID)
 		return q != nil && q != l.me && !q.failed && !q.leaving() && q.statAt == 0
-	})
-}
-
-// yieldsToWorkingDisk reports whether this primary should let its lease expire because a save hangs. A save of the state file
-// keeps it from acting on any change of the cluster, and the final save keeps it from accepting writes. It yields only if an
-// in-sync replica and a quorum have working disks. A stopping primary yields early only to a replica that keeps up, and
-// for its final save only to one that has every write.
-func (l *leader) yieldsToWorkingDisk(rec *bus.Rec) bool {
-	hung, holdsUpStop := l.rules.saveHangs(l.out.saves.lag(l.now), l.t(), l.me.leaving())
-	finalSaveWait := min(l.data.report.FinalSave, l.data.report.DiskWait)
-	_, holdsUpExit := l.rules.saveHangs(finalSaveWait, l.t(), true)
-	if !hung && !holdsUpStop && !holdsUpExit {
-		return false
-	}
-	works := func(id bus.NodeID) bool {
-		return id != l.self && l.members.responsive(id) && l.members.find(id).stat.Flags&bus.StatSlowDisk == 0
-	}
-	return l.chosen.quorumOf(works) && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
-		q := l.members.find(x.ID)
-		eligible := works(x.ID) && l.members.incarnationOf(q) == x && l.copies.mayStand(q, rec) && q.stat.Flags&(bus.StatSynced|bus.StatStale) == bus.StatSynced
-		return eligible && (hung || holdsUpStop && l.keepsUp(q) || holdsUpExit && q.stat.Offset >= l.data.finalOffset)
 	})
 }
 

@@ -15,9 +15,6 @@ const (
 	// leaveNotice delays a handover on shutdown, while writes continue. When all nodes are stopped
 	// together, the replicas announce their own shutdown meanwhile and the roles stay as they are.
 	leaveNotice = 100 * Millisecond
-	// stopLead makes a stop give up before its handover times out, so that writes stay paused until the stop refuses them.
-	// A write in between could wait for a hung disk, and the stall would let a lagging replica win.
-	stopLead = 200 * Millisecond
 	// voteHandoverWindow bounds the wait for one configuration change.
 	voteHandoverWindow = Second
 	// sharedWindow bounds the wait of a reset or a removal for the shared state. A shutdown waits for the rest of Admin.CatchUp,
@@ -26,23 +23,22 @@ const (
 	minSharedWindow = 2 * Second
 )
 
-// departures delays a shutdown, reset or removal until the cluster no longer depends on the departing node. It also offers this
-// primary's shard to its replicas, on shutdown or after a disk error. Machine owns it, and carries out each command that is ready.
+// departures delays a shutdown, reset or removal until the cluster no longer depends on the departing node. Machine owns it, and
+// carries out each command that is ready.
 //
 // Commands become ready in arrival order, and only the oldest makes progress. Every wait has a deadline. The state is volatile.
 type departures struct {
 	*env
-	members *membership  // read only
-	chosen  *chosenState // read only
-	data    *localData   // read only
-	copies  *copyJudge   // read only
-	leader  *leader      // read only
-	change  *changeState // read only
-	plan    *voterPlanner
-	out     *output
+	members  *membership  // read only
+	chosen   *chosenState // read only
+	data     *localData   // read only
+	leader   *leader      // read only
+	change   *changeState // read only
+	plan     *voterPlanner
+	stepDown *stepDown
+	out      *output
 
 	queue departureQueue
-	offer offer // restoreStep also paces its handover requests by nextAt
 }
 
 // departureQueue holds the waiting departures, oldest first.
@@ -63,20 +59,16 @@ type departure struct {
 	began   Mono
 	until   Mono
 	awaited bus.NodeID // the last replica that was logged as catching up
-	asked   bool       // a replica has asked for the handover
-}
-
-// offer is a primary's invitation to a replica to ask for a handover.
-type offer struct {
-	nextAt Mono
-	turn   int // rotates over the replicas when one does not take it up
 }
 
 // add queues a command.
 func (ds *departures) add(a *Admin) {
 	d := departure{cmd: *a, step: settling, began: ds.now, until: ds.now + voteHandoverWindow}
+	if a.Kind == AdminLeave {
+		ds.stepDown.stop = stopState{cause: causeStop, handover: a.Handover}
+	}
 	if a.Kind == AdminLeave && a.Handover {
-		d.step, d.until, ds.offer.nextAt = handingShard, ds.now+handoverWindow, ds.now+leaveNotice
+		d.step, d.until, ds.stepDown.offer.nextAt = handingShard, ds.now+handoverWindow, ds.now+leaveNotice
 	}
 	ds.queue = append(ds.queue, d)
 }
@@ -90,6 +82,7 @@ func (pl *voterPlanner) mustGiveUpVote() bool {
 
 // stay cancels AdminLeave.
 func (ds *departures) stay() {
+	ds.stepDown.stop = stopState{}
 	ds.queue = slices.DeleteFunc(ds.queue, func(d departure) bool {
 		if d.cmd.Kind == AdminLeave {
 			ds.out.reply(d.cmd.Tok, "ERR the shutdown was cancelled")
@@ -113,6 +106,9 @@ func (ds *departures) confirm() {
 
 // finish replies to the oldest departure and drops it.
 func (ds *departures) finish(refusal string) {
+	if ds.queue[0].cmd.Kind == AdminLeave {
+		ds.stepDown.stop.cause = causeExit
+	}
 	ds.out.reply(ds.queue[0].cmd.Tok, refusal)
 	ds.queue = ds.queue[1:]
 }
@@ -163,21 +159,22 @@ func (ds *departures) repliesWaitForMe() bool {
 // handShard reports whether a handover is running or may still begin. The time in which a replica catches up, at most
 // Admin.CatchUp, does not count against the handover's own limit. Nor does the save that precedes the first request.
 func (ds *departures) handShard(d *departure) bool {
+	stop := &ds.stepDown.stop
 	if ds.leader.inHandover() {
-		if !d.asked {
-			d.asked = true
-			d.until = ds.now + handoverWindow - stopLead
+		if !stop.asked {
+			stop.asked = true
+			d.until = ds.now + handoverWindow
 		}
 		return true
 	}
-	offered, rec := ds.offerHandover(), ds.chosen.myRec()
+	offered, rec := ds.stepDown.offerHandover(), ds.chosen.myRec()
 	if ds.now-d.began >= d.cmd.CatchUp || !ds.mayHandOver(rec) {
 		return offered
 	}
 	var awaited *peer
 	var reason string
-	for _, p := range ds.shardPeers() {
-		if why, passes := ds.successorObstacle(p, rec); why == "" {
+	for _, p := range ds.stepDown.shardPeers() {
+		if why, passes := ds.stepDown.successorObstacle(p, rec); why == "" {
 			return true
 		} else if passes {
 			awaited, reason = p, why
@@ -186,7 +183,7 @@ func (ds *departures) handShard(d *departure) bool {
 	if awaited == nil {
 		return false
 	}
-	d.until = ds.now + handoverWindow
+	d.until, stop.asked = ds.now+handoverWindow, false // writes continue during the wait
 	if d.awaited != awaited.row.ID {
 		d.awaited = awaited.row.ID
 		ds.out.event(EvHandover, d.awaited, rec.Epoch, "waiting up to shutdown-timeout, because %s", reason)
@@ -205,8 +202,8 @@ func (ds *departures) explainKeptShard() {
 	if rec.Primary.ID != ds.self {
 		return
 	}
-	for _, p := range ds.shardPeers() {
-		why, passes := ds.successorObstacle(p, rec)
+	for _, p := range ds.stepDown.shardPeers() {
+		why, passes := ds.stepDown.successorObstacle(p, rec)
 		switch {
 		case why != "" && !passes:
 		case !ds.members.quorumResponsive():
@@ -217,93 +214,5 @@ func (ds *departures) explainKeptShard() {
 			why = "this primary holds no lease"
 		}
 		ds.out.event(EvHandover, p.row.ID, rec.Epoch, "given up, because %s", why)
-	}
-}
-
-// shardPeers lists the other nodes of this node's shard.
-func (ds *departures) shardPeers() []*peer {
-	return slices.DeleteFunc(slices.Clone(ds.members.nodes), func(p *peer) bool { return p == ds.me || p.row.Shard != ds.shard() })
-}
-
-// replicaPrecedesBus reports whether more replicas are attached to this primary than the bus reaches. After a restart, the replication
-// link can open first.
-func (ds *departures) replicaPrecedesBus() bool {
-	reached := 0
-	for _, p := range ds.shardPeers() {
-		reached += b2i(ds.members.responsive(p.row.ID))
-	}
-	return ds.data.report.Attached > reached
-}
-
-// These obstacles do not prevent an offer, because the replica's request waits for their end.
-const (
-	notJoinedYet = "the replica is not in the in-sync set yet"
-	diskStalled  = "the replica's disk is stalled"
-)
-
-// successorObstacle returns why the replica p cannot take over now, or "". passes is true if the obstacle may end by itself.
-func (ds *departures) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
-	justConnected := p.linked && !p.suspect && (p.statAt <= p.closedAt || p.row.Life < p.boot)
-	switch data := ds.copies.copyOf(p); {
-	case p.row.Flags&bus.RowNoFailover != 0:
-		return "the replica has cluster-replica-no-failover set", false
-	case p.row.Flags&bus.RowProtocol2 == 0:
-		return "the replica runs release 0.1.0", false
-	case !justConnected && !ds.members.responsive(p.row.ID):
-		return "the replica is unreachable", ds.replicaPrecedesBus()
-	case justConnected, !ds.members.reportsCopy(p, rec.Shard):
-		return "the replica has not reported its state yet", true
-	case p.leaving():
-		return "the replica is shutting down", false
-	case data.is(bus.StatCannotPersist):
-		return "the replica cannot write its data files", false
-	case data.is(bus.StatLoading):
-		return "the replica is loading data", true
-	case data.is(bus.StatStuck):
-		return "the replica is stalled", true
-	case !data.is(bus.StatLinkUp), data.is(bus.StatStale | bus.StatDamaged):
-		return "the replica has not synchronized yet", true
-	case !rec.Has(ds.members.incarnationOf(p)):
-		return notJoinedYet, true
-	case data.is(bus.StatSlowDisk):
-		return diskStalled, true
-	}
-	return "", false
-}
-
-// successors lists the replicas that could take this primary's shard, most advanced first. One with a stalled disk is listed only
-// if there is no other, because it may only be busy with a large file.
-func (ds *departures) successors() (out []*peer) {
-	rec := ds.chosen.rec(ds.me.row.Shard)
-	if !ds.leader.leads(rec) || !ds.leader.lease.held {
-		return nil
-	}
-	for _, p := range ds.shardPeers() {
-		if why, _ := ds.successorObstacle(p, rec); why == "" || why == notJoinedYet || why == diskStalled {
-			out = append(out, p)
-		}
-	}
-	stalled := func(p *peer) bool { return ds.copies.copyOf(p).is(bus.StatSlowDisk) }
-	if healthy := slices.DeleteFunc(slices.Clone(out), stalled); len(healthy) > 0 {
-		out = healthy
-	}
-	slices.SortStableFunc(out, func(a, b *peer) int { return cmp.Compare(b.stat.Offset, a.stat.Offset) })
-	return out
-}
-
-// offerHandover invites a replica to take the shard. It reports whether there is one to invite.
-func (ds *departures) offerHandover() bool {
-	all := ds.successors()
-	if len(all) > 0 && ds.now >= ds.offer.nextAt {
-		ds.out.send(all[ds.offer.turn%len(all)].row.ID, &bus.Handover{Step: bus.HandoverOffer, Shard: ds.me.row.Shard})
-		ds.offer = offer{nextAt: ds.now + ds.retryEvery(), turn: ds.offer.turn + 1}
-	}
-	return len(all) > 0
-}
-
-// tickPersistence hands the shard over while this primary refuses writes because of its disk.
-func (ds *departures) tickPersistence() {
-	if ds.data.report.CannotPersist && !ds.leader.inHandover() {
-		ds.offerHandover()
 	}
 }

@@ -30,7 +30,8 @@
 //	former           form.go        the choice of the first voters
 //	voterPlanner     policy.go      the voter configuration that the topology calls for
 //	changer          change.go      changes of the voter configuration
-//	departures       leave.go       the waits before a shutdown, reset or removal, and offers of the shard
+//	stepDown         stepdown.go    the write pause and the end of the lease, when a primary must leave
+//	departures       leave.go       the waits before a shutdown, reset or removal
 //
 // Machine itself runs the protocols that span components: joining and gossip (table.go, gossip.go), duplicate
 // processes (life.go, probation.go), slot claims before there are voters (claims.go), recovery from a lost quorum
@@ -90,6 +91,7 @@ type Machine struct {
 	form       former
 	plan       voterPlanner
 	change     changer
+	stepDown   stepDown
 	departures departures
 
 	// Joining and gossip.
@@ -401,7 +403,7 @@ func (m *Machine) tick() {
 	m.tickForgotten()
 	m.tickRejoin()
 	m.tickSearch()
-	m.departures.tickPersistence()
+	m.pingAll(m.stepDown.tick())
 	m.change.tick()
 	m.leader.tickHandover()
 	m.tickOrphans()
@@ -597,6 +599,7 @@ func (m *Machine) finish() Effects {
 	m.countSave()
 	m.effects.Save = m.takeSave()
 	m.leader.publishRequired()
+	m.stepDown.publishPause()
 	if m.peersDirt {
 		m.peersDirt = false
 		m.effects.Peers = m.peerList()

@@ -67,7 +67,7 @@ type slotActivity struct {
 func (l *leader) inHandover() bool { return l.hand.role != handNone }
 
 // handingOver reports whether this primary has paused writes for a replica.
-func (l *leader) handingOver() bool { return l.hand.role == handPrimary }
+func (l *leader) handingOver() bool { return l.hand.role == handPrimary || l.pause.tok != 0 }
 
 func (l *leader) sendHandover(step bus.HandoverStep, why string) {
 	h := &l.hand
@@ -129,7 +129,6 @@ func (l *leader) endHandover(why string) {
 	}
 	l.out.event(EvHandover, h.peer, h.epoch, "ended: %s", why)
 	if h.role == handPrimary {
-		l.out.effects.Pause = &Pause{}
 		if l.lease.released {
 			l.lease.released, l.lease.expires, l.fence = false, 0, fence
 			l.out.viewDirty = true
@@ -186,7 +185,7 @@ func (l *leader) tickHandover() {
 func (l *leader) advanceHandover() {
 	h, report, restoring := &l.hand, &l.data.report, l.data.restoring()
 	switch {
-	case h.at(handPrimary, bus.HandoverAsk) && report.Paused == h.tok:
+	case h.at(handPrimary, bus.HandoverAsk) && l.pause.inForce(report):
 		h.step, h.offset, h.replID = bus.HandoverBarrier, report.Offset, report.ReplID
 		l.out.event(EvHandover, h.peer, h.epoch, "writes paused at offset %d", h.offset)
 		l.sendHandover(bus.HandoverBarrier, "")
@@ -251,7 +250,7 @@ func (l *leader) onHandoverOffer(p *peer) {
 
 // onHandoverRequest pauses writes on the primary, or refuses.
 func (l *leader) onHandoverRequest(p *peer, b *bus.Handover, slots slotActivity) {
-	if l.handingOver() && l.hand.tok == b.Tok {
+	if l.hand.role == handPrimary && l.hand.tok == b.Tok {
 		return // a repeat
 	}
 	if why := l.handoverRefusal(p, b, slots); why != "" {
@@ -267,7 +266,6 @@ func (l *leader) onHandoverRequest(p *peer, b *bus.Handover, slots slotActivity)
 	l.endHandover("superseded by a new request")
 	l.hand = handover{role: handPrimary, peer: p.row.ID, tok: b.Tok, step: bus.HandoverAsk,
 		until: l.now + l.cfg.HandoverTimeout, sentAt: l.now, epoch: l.chosen.myRec().Epoch}
-	l.out.effects.Pause = &Pause{Tok: b.Tok}
 	l.out.event(EvHandover, p.row.ID, l.hand.epoch, "requested by the replica; pausing writes")
 }
 

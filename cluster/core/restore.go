@@ -69,8 +69,8 @@ func (m *Machine) restoreStep() {
 		m.event(EvRestore, rec.Primary.ID, rec.Epoch, "the replaced data files are not served, because this primary may have accepted writes "+
 			"since the shutdown. To restore the shard, stop its replicas, then its primary, and replace the primary's files")
 	default:
-		if path == restoreByHandover && !m.leader.inHandover() && m.now >= m.departures.offer.nextAt && !m.me.leaving() {
-			m.departures.offer.nextAt = m.now + m.retryEvery()
+		if path == restoreByHandover && !m.leader.inHandover() && m.now >= m.stepDown.offer.nextAt && !m.me.leaving() {
+			m.stepDown.offer.nextAt = m.now + m.retryEvery()
 			m.leader.requestHandover(rec.Primary.ID)
 		}
 		return

@@ -214,11 +214,8 @@ const hungSave = 5
 
 // saveHangs: a primary whose oldest pending save is this old makes way for a replica. A stopping primary may do so much sooner,
 // because the save holds back its handover, and it is about to stop serving.
-func (r rules) saveHangs(age, timeout Mono, stopping bool) (hung, holdsUpStop bool) {
-	if r.omits(RuleHungDisk) {
-		return false, false
-	}
-	return age >= hungSave*timeout, stopping && age >= timeout/4
+func (r rules) saveHangs(age, timeout Mono, stopping bool) bool {
+	return !r.omits(RuleHungDisk) && (age >= hungSave*timeout || stopping && age >= timeout/4)
 }
 
 // overtakesSaves: renewals and heartbeats do not wait for pending saves.

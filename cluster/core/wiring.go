@@ -22,6 +22,7 @@ func newMachine(cfg Config, now Mono) *Machine {
 	m.copies = copyJudge{env: e, members: members, chosen: chosen, data: &m.data, leases: &m.voter.voterState}
 	m.voter = voter{env: e, members: members, chosen: chosen, copies: &m.copies, hints: &m.leader.hints, out: out}
 	m.leader = leader{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, marks: &m.marks, out: out,
+		pause:  &m.stepDown.pause,
 		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change.changeState},
 		survey: surveyor{env: e, members: members, chosen: chosen, copies: &m.copies, out: out},
 		notice: waitNotice{env: e, members: members, out: out}}
@@ -32,7 +33,8 @@ func newMachine(cfg Config, now Mono) *Machine {
 	m.form = former{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, out: out}
 	m.plan = voterPlanner{env: e, members: members, chosen: chosen, owners: &m.owners, voter: &m.voter.voterState, departures: &m.departures.queue}
 	m.change = changer{env: e, members: members, chosen: chosen, voter: &m.voter, plan: &m.plan, out: out}
-	m.departures = departures{env: e, members: members, chosen: chosen, data: &m.data, copies: &m.copies, leader: &m.leader,
+	m.stepDown = stepDown{env: e, members: members, chosen: chosen, data: &m.data, copies: &m.copies, leader: &m.leader, out: out}
+	m.departures = departures{env: e, members: members, chosen: chosen, data: &m.data, leader: &m.leader, stepDown: &m.stepDown,
 		change: &m.change.changeState, plan: &m.plan, out: out}
 	return m
 }
@@ -133,6 +135,7 @@ func (m *Machine) leadStep() {
 	l := &m.leader
 	if !m.formed() {
 		l.trackClaimLease()
+		m.stepDown.step()
 		return
 	}
 	l.convertClaimLease(m.form.lockAt)
@@ -143,6 +146,7 @@ func (m *Machine) leadStep() {
 		}
 	}
 	leading := l.syncRole(rec)
+	m.stepDown.step()
 	if leading {
 		l.endSurvey()
 		m.primaryStep(rec)

@@ -248,7 +248,7 @@ func (n *Node) clusterDeps(v *Values, savedShared clustermode.SavedSharedState) 
 		SavedShared: savedShared, Recovery: n.boot.Recovery, DataPresent: n.files.HasData(),
 		NewScripts: n.newScripts, EnforceACL: func(change acl.Change) { n.enforce(nil, change) },
 		OverheadBytes: n.besidesNow, StalledFor: n.stall.Duration, DataNotReady: n.dataNotReady, SampleReplication: n.sampleReplication,
-		TopologyChanged: n.workload.TopologyChanged, UpdateTimeline: n.updateTimeline, FinalSaveFor: n.ending.finalSaveFor, Exit: n.finish,
+		TopologyChanged: n.workload.TopologyChanged, UpdateTimeline: n.updateTimeline, Exit: n.finish,
 	}
 }
 

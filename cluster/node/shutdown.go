@@ -35,9 +35,6 @@ type ending struct {
 	deadlineMs atomic.Int64 // Unix time until which replicas are waited for; 0: none are
 	patience   atomic.Int64 // the time.Duration for which the endpoint may drain
 
-	// finalSave is when the running final save began, or nil. The goroutine of the attempt sets it.
-	finalSave atomic.Pointer[time.Time]
-
 	// drain is the parent context of the endpoint's drain, and cancelDrain ends it for good. Immutable.
 	drain       context.Context
 	cancelDrain context.CancelFunc
@@ -113,14 +110,6 @@ func (e *ending) underWay() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.abort != nil
-}
-
-// finalSaveFor returns how long the final save has been running, or 0.
-func (e *ending) finalSaveFor() time.Duration {
-	if began := e.finalSave.Load(); began != nil {
-		return time.Since(*began)
-	}
-	return 0
 }
 
 // decided says that the end is not waited with any more. It reports false when it was aborted.
@@ -271,9 +260,6 @@ func (n *Node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
 // saveAtEnd saves as SHUTDOWN's words say, and leaves the mark that proves the file complete. saved reports that the files
 // which the next start loads hold every write.
 func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
-	began := time.Now()
-	n.ending.finalSave.Store(&began)
-	defer n.ending.finalSave.Store(nil)
 	v := n.cfg.Now()
 	save := o.Save != admin.SaveNever && (o.Save != admin.SaveIfConfigured || len(v.Save) > 0)
 	if !save && !v.AppendOnly {

@@ -41,6 +41,12 @@ func (d driver) SetLease(l core.Mono) {
 	}
 }
 
+func (d driver) Pause(pause core.Pause) {
+	if d.alive() {
+		d.p.srv.step(shard.Pause(pause))
+	}
+}
+
 func (d driver) Send(e *core.Envelope) {
 	if d.alive() {
 		d.p.w.net.send(d.p, e)
@@ -149,7 +155,7 @@ func (d driver) Perform(e *core.Effects) {
 		p.srv.step(shard.Role(*e.Role))
 	}
 	if e.Pause != nil {
-		p.srv.step(shard.Pause(*e.Pause))
+		d.Pause(*e.Pause)
 	}
 	p.srv.finishLoad()
 	if e.HangUp {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -129,107 +128,6 @@ func TestHandoverAvoidsAReplicaWithAHungDisk(t *testing.T) {
 				})
 			})
 		}
-	}
-}
-
-func TestStoppingPrimaryWithAHungDiskIsReplaced(t *testing.T) {
-	const s = core.Second
-	for name, tc := range map[string]struct{ timeout, stallAt, stallFor, within core.Mono }{
-		"replica keeps up":       {15 * s, 0, 0, 30 * s},
-		"replica is behind":      {15 * s, 0, 40 * s, 70 * s},
-		"stall as a lease ends":  {15 * s, 15 * s, 25 * s, 70 * s},
-		"short timeout, a stall": {2 * s, 19 * s / 10, 6 * s, 16 * s},
-	} {
-		t.Run(name, func(t *testing.T) {
-			cache := func(p *Params) { p.persistence, p.T = memoryOnly, tc.timeout }
-			eachMode(t, Plan{Primaries: 3, Replicas: 1}, cache, func(t *testing.T, o operator) {
-				w := o.w
-				primary, replica := w.procs[0], w.procs[3]
-				primary.hangDisk(core.Never)
-				primary.disk.hang.blocksWrites = true
-				w.at(tc.stallAt, func() { w.net.stall[primary.i][replica.i] = w.now + tc.stallFor })
-				primary.admin(core.Admin{Kind: core.AdminLeave, Handover: true, CatchUp: 10 * s})
-				require.True(t, w.until(tc.within, replica.serves), w.dump())
-				primary.exit(false)
-			})
-		})
-	}
-}
-
-func TestStopThatGivesUpItsHandoverAcceptsNoMoreWrites(t *testing.T) {
-	eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(*Params) {}, func(t *testing.T, o operator) {
-		w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
-		w.net.stall[primary.i][replica.i] = w.now + 2*w.p.T
-		w.run(w.p.T / 10)
-		tok := primary.admin(core.Admin{Kind: core.AdminLeave, Handover: true})
-		w.run(core.Second)
-		paused := primary.data.lastWrite
-		require.True(t, w.until(2*w.p.T, func() bool { _, ok := primary.replies[tok]; return ok }), w.dump())
-		require.Equal(t, paused, primary.data.lastWrite)
-		primary.exit(true)
-		primary.start(true)
-	})
-}
-
-// stopInFinalSave runs SHUTDOWN NOW on p up to its final save, which waits for p's hung disk.
-func stopInFinalSave(o operator, p *proc) {
-	o.call(p, core.Admin{Kind: core.AdminLeave})
-	o.w.run(o.w.p.T / 10) // the state file is saved
-	p.hangDisk(core.Never)
-	p.srv.step(shard.Stop{})
-	p.srv.finalSaveBegan = o.w.now
-	p.afterDisk(func() {})
-}
-
-func TestPrimaryThatHangsInItsFinalSaveIsReplaced(t *testing.T) {
-	const s = core.Second
-	for name, tc := range map[string]struct{ timeout, behindFor core.Mono }{
-		"default timeout":   {15 * s, 0},
-		"short timeout":     {2 * s, 0},
-		"replica is behind": {5 * s, 40 * s},
-	} {
-		t.Run(name, func(t *testing.T) {
-			eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.T = tc.timeout }, func(t *testing.T, o operator) {
-				w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
-				w.net.stall[primary.i][replica.i] = w.now + tc.behindFor
-				w.run(w.p.T / 2)
-				stopInFinalSave(o, primary)
-				lastWrite := primary.data.lastWrite
-				if w.p.Strict && tc.behindFor > 0 { // the replica has left the in-sync set
-					require.False(t, w.until(tc.behindFor/2, replica.serves), w.dump())
-				} else {
-					require.True(t, w.until(tc.behindFor+3*w.p.T, replica.serves), w.dump())
-					require.GreaterOrEqual(t, replica.data.offset, lastWrite)
-				}
-				primary.endHang()
-				primary.exit(true)
-			})
-		})
-	}
-}
-
-// Only the time for which the final save has waited for the disk counts.
-func TestStoppingPrimaryKeepsItsLeaseUnlessItsFinalSaveHangs(t *testing.T) {
-	for name, tc := range map[string]struct{ hungDisk, saving bool }{
-		"a long save on a working disk": {saving: true},
-		"a hung probe before the save":  {hungDisk: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(p *Params) { p.persistence, p.StreamPing = savePoints, 0 }, func(t *testing.T, o operator) {
-				w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
-				o.call(primary, core.Admin{Kind: core.AdminLeave})
-				w.run(w.p.T / 10)
-				primary.srv.step(shard.Stop{})
-				if tc.hungDisk {
-					primary.hangDisk(core.Never)
-				}
-				if tc.saving {
-					primary.srv.finalSaveBegan = w.now
-				}
-				require.False(t, w.until(8*w.p.T, replica.serves), w.dump())
-				primary.kill(false)
-			})
-		})
 	}
 }
 

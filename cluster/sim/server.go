@@ -30,8 +30,6 @@ type server struct {
 	migrator *migrator      // nil unless Params.Migrations is set
 	monitor  *copyMonitor   // nil unless Params.readers is set
 
-	finalSaveBegan core.Mono // 0 unless the final save of a shutdown is running
-
 	routes       *route.Table
 	routeChanges uint64            // counts the values of routes
 	epochs       map[string]uint64 // see txn.Network.Epoch
@@ -309,9 +307,6 @@ func (s *server) report() core.Local {
 	}
 	if d.stuck > now {
 		l.Silent = now - d.stuckSince
-	}
-	if s.finalSaveBegan != 0 {
-		l.FinalSave = now - s.finalSaveBegan
 	}
 	if s.p.diskHangs() {
 		l.DiskWait = s.p.diskWait()

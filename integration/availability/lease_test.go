@@ -66,6 +66,23 @@ func TestPrimaryThatHangsInItsFinalSaveIsReplaced(t *testing.T) {
 	assert.Equal(t, "kept!", replica.Do("GET", c.tags[0]))
 }
 
+func TestReplicaWhoseDiskRecoversTakesOverDuringTheFinalSave(t *testing.T) {
+	t.Parallel()
+	proc.RequireStrace(t)
+	c, primaries, replicas := sixNodes(t, proc.Forever, "--shutdown-on-sigterm", "save", "--shutdown-timeout", "1")
+	primary, replica := primaries[0], replicas[0]
+	c.awaitSettled()
+	c.awaitInSync()
+	primary.Must("SET", c.tags[0], "kept")
+	primary.Must("CONFIG", "SET", "rdb-key-save-delay", strconv.FormatInt(proc.Forever.Microseconds(), 10))
+	undo := proc.SlowDisks(proc.Forever, replica)
+	primary.Signal(syscall.SIGTERM)
+	primary.Await("the final save runs", func() bool { return strings.Contains(primary.ReadFile("log"), "Saving the final RDB snapshot") })
+	undo()
+	c.Await("the replica serves", func() bool { return replica.Do("APPEND", c.tags[0], "!") == "5" })
+	assert.Equal(t, "PONG", primary.Do("PING"), "the save is still running")
+}
+
 func TestPrimaryThatReachesOnlyItsReplicaIsReplaced(t *testing.T) {
 	t.Parallel()
 	if !partitionable(t) {

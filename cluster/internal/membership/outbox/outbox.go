@@ -1,6 +1,6 @@
 // Package outbox orders the effects of a cluster machine whose state is saved in the background.
-// An effect waits until the saves of its own and all earlier steps are complete. Lease deadlines
-// and urgent messages do not wait, so a slow disk costs no lease. The agent and the simulator share
+// An effect waits until the saves of its own and all earlier steps are complete. Lease deadlines, urgent
+// pauses and urgent messages do not wait, so a slow disk costs no lease. The agent and the simulator share
 // this code. It must not know files, sockets or clocks.
 package outbox
 
@@ -16,6 +16,8 @@ type Driver interface {
 	Send(*core.Envelope)
 	// SetLease changes the lease deadline between two calls of Perform.
 	SetLease(core.Mono)
+	// Pause starts or ends a write pause that is Urgent.
+	Pause(core.Pause)
 	// Perform does everything that is left of a step, in field order.
 	Perform(*core.Effects)
 }
@@ -31,6 +33,7 @@ type Outbox struct {
 	saving  []step // their saves are in progress
 	waiting []step // they follow; their saves will share one fsync
 	urgent  []core.Envelope
+	pause   *core.Pause // the urgent pause that the next Flush performs, or nil
 
 	performed, latest lease
 }
@@ -58,6 +61,11 @@ func (o *Outbox) Len() int { return len(o.saving) + len(o.waiting) }
 func (o *Outbox) Add(e core.Effects, done func()) {
 	o.latest = lease{e.Tenure, e.Lease}
 	o.performed = o.performed.follow(o.latest)
+	if e.Pause != nil && e.Pause.Urgent {
+		o.pause, e.Pause = e.Pause, nil
+		dropPauses(o.saving)
+		dropPauses(o.waiting)
+	}
 	held := e.Send[:0:0]
 	for _, env := range e.Send {
 		if env.Urgent {
@@ -74,6 +82,12 @@ func (o *Outbox) Add(e core.Effects, done func()) {
 	o.waiting = append(o.waiting, step{e, done})
 }
 
+func dropPauses(steps []step) {
+	for i := range steps {
+		steps[i].effects.Pause = nil
+	}
+}
+
 func idle(e *core.Effects) bool {
 	return e.Save == nil && e.InSync == nil && e.View == nil && e.Role == nil && e.Pause == nil && !e.HangUp &&
 		e.Peers == nil && len(e.Send) == 0 && len(e.Events) == 0 && len(e.Replies) == 0
@@ -82,6 +96,10 @@ func idle(e *core.Effects) bool {
 // Flush performs whatever need not wait, and starts the next save.
 func (o *Outbox) Flush() {
 	o.driver.SetLease(o.performed.deadline)
+	if o.pause != nil {
+		o.driver.Pause(*o.pause)
+		o.pause = nil
+	}
 	for len(o.saving) == 0 && len(o.waiting) > 0 && o.waiting[0].effects.Save == nil {
 		o.sendEarly(&o.waiting[0].effects)
 		o.perform(&o.waiting[0])

@@ -17,10 +17,14 @@ type recorder struct {
 
 func (r *recorder) Save(s *core.Save)     { r.log = append(r.log, fmt.Sprint("save ", s.Tok)) }
 func (r *recorder) Send(e *core.Envelope) { r.log = append(r.log, e.IP) }
+func (r *recorder) Pause(p core.Pause)    { r.log = append(r.log, fmt.Sprint("pause ", p.Tok)) }
 func (r *recorder) SetLease(l core.Mono)  { r.lease = l }
 
 func (r *recorder) Perform(e *core.Effects) {
 	r.lease = e.Lease
+	if e.Pause != nil {
+		r.Pause(*e.Pause)
+	}
 	for _, env := range e.Send {
 		if !env.Early {
 			r.log = append(r.log, env.IP)
@@ -69,4 +73,22 @@ func TestLeaseGrowsOnlyWithinItsTenure(t *testing.T) {
 	o.Saved()
 	o.Flush()
 	require.EqualValues(t, 40, r.lease)
+}
+
+func TestUrgentPauseOvertakesASaveAndReplacesEarlierPauses(t *testing.T) {
+	r := new(recorder)
+	o := New(r)
+	o.Add(core.Effects{Save: &core.Save{Tok: 1}, Pause: &core.Pause{Tok: 1}}, nil)
+	o.Flush()
+	o.Add(core.Effects{Pause: &core.Pause{}}, nil)
+	o.Flush()
+	require.Equal(t, []string{"save 1"}, r.take())
+
+	o.Add(core.Effects{Pause: &core.Pause{Tok: 2, Urgent: true}}, nil)
+	o.Add(core.Effects{Pause: &core.Pause{Tok: 3}}, nil)
+	o.Flush()
+	require.Equal(t, []string{"pause 2"}, r.take())
+	o.Saved()
+	o.Flush()
+	require.Equal(t, []string{"pause 3"}, r.take())
 }

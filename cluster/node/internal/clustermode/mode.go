@@ -64,7 +64,6 @@ type Deps struct {
 	EnforceACL        func(acl.Change)
 	OverheadBytes     func() int64 // memory that counts towards maxmemory beside the keyspace
 	StalledFor        func() time.Duration
-	FinalSaveFor      func() time.Duration // see core.Local.FinalSave
 	DataNotReady      func() string
 	SampleReplication func()
 	TopologyChanged   func()             // called on the agent's loop

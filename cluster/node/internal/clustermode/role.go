@@ -103,7 +103,6 @@ func (c *Mode) localReport() core.Local {
 	report.Unarchived = c.feed.Unarchived()
 	_, diskWait := c.Disk.Oldest()
 	report.DiskWait = core.Mono(diskWait)
-	report.FinalSave = core.Mono(c.FinalSaveFor())
 	if r := c.shared.replica.Load(); r != nil {
 		report.SharedPending = r.Status().PendingVoterVersion
 	}

@@ -1,0 +1,93 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// The simulator has the departures that need a hung disk or clients.
+
+func TestPrimaryInItsFinalSaveYieldsOnlyToAFitReplicaWithItsLastWrite(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(n *net, replica *tnode)
+		yields bool
+	}{
+		"fit":           {func(*net, *tnode) {}, true},
+		"lacks a write": {func(_ *net, x *tnode) { x.behind = 1 }, false},
+		"is in another history": {func(n *net, x *tnode) {
+			x.behind = 1
+			n.at(2*Second, func() { x.unfed, x.local.ReplID, x.local.Offset = true, bus.ReplID{9}, 1000 })
+		}, false},
+		"has a full disk":       {func(_ *net, x *tnode) { x.local.CannotPersist = true }, false},
+		"has a stalled disk":    {func(_ *net, x *tnode) { x.local.DiskWait = 10 * Second }, false},
+		"is stopping":           {func(_ *net, x *tnode) { x.leave() }, false},
+		"loses its link later":  {func(n *net, x *tnode) { n.at(2*Second, func() { x.unfed = true }) }, true},
+		"has no working quorum": {func(n *net, _ *tnode) { n.nodes[1].local.DiskWait, n.nodes[2].local.DiskWait = 10*Second, 10*Second }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, primary, replica := sixWithData(t)
+			tc.change(n, replica)
+			n.run(Second)
+			primary.ok(Admin{Kind: AdminLeave})
+			n.run(5 * Second)
+			require.Equal(t, tc.yields, replica.serves(), n.dump())
+			require.Equal(t, !tc.yields, primary.serves(), n.dump())
+		})
+	}
+}
+
+func TestChangeOfTheInSyncSetRenewsNoYieldedLease(t *testing.T) {
+	n := newNet(t, 9, 2*Second)
+	n.create(3, 2)
+	n.run(2 * Second)
+	primary := n.nodes[0]
+	primary.ok(Admin{Kind: AdminLeave})
+	n.until(Second, "yielded", primary.m.stepDown.pause.yielded)
+	n.run(500 * Millisecond)
+	expiry, seq := primary.m.leader.lease.expires, primary.m.myRec().Seq
+	n.nodes[1].ok(Admin{Kind: AdminForget, Node: n.nodes[6].id.String()})
+	n.until(500*Millisecond, "the set has changed", func() bool { return primary.m.myRec().Seq > seq })
+	require.Equal(t, expiry, primary.m.leader.lease.expires)
+}
+
+func TestStopAcceptsWritesWhileItWaitsForAFullSync(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	replica.behind = 1
+	primary.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminLeave, Handover: true, CatchUp: 10 * Second}})
+	n.until(Second, "paused", func() bool { return primary.pause != 0 })
+	replica.unfed, replica.local.Loading = true, true
+	n.run(500 * Millisecond)
+	replica.ok(Admin{Kind: AdminFailover, Mode: FailoverAbort})
+	n.until(Second, "resumed", func() bool { return primary.pause == 0 })
+	n.run(5 * Second)
+	require.Zero(t, primary.pause)
+}
+
+// A late answer to the last renewal could otherwise revive the lease of a primary that has resumed writes.
+func TestYieldedPrimaryStaysPausedForAWholeLease(t *testing.T) {
+	n, primary, _ := sixWithData(t)
+	primary.ok(Admin{Kind: AdminLeave})
+	n.until(Second, "yielded", primary.m.stepDown.pause.yielded)
+	refusal := primary.admin(Admin{Kind: AdminSetSlotMigrating, Slot: 1, Node: n.nodes[1].id.String()}).Err
+	require.Contains(t, refusal, "TRYAGAIN", "the paused stream could not carry the mark")
+	yieldedAt := primary.m.stepDown.pause.yieldedAt
+	n.until(3*Second, "resumed", func() bool { return primary.pause == 0 })
+	require.GreaterOrEqual(t, primary.m.now-yieldedAt, n.cfg.NodeTimeout)
+	require.False(t, primary.serves())
+}
+
+// The replica has the last write of an earlier pause, but the running writes of this one have not ended.
+func TestPrimaryYieldsOnlyAfterItsWritesHaveDrained(t *testing.T) {
+	n, primary, _ := sixWithData(t)
+	primary.ok(Admin{Kind: AdminLeave})
+	n.until(Second, "yielded", primary.m.stepDown.pause.yielded)
+	primary.ok(Admin{Kind: AdminStay})
+	n.run(Second)
+	n.check = func(*tnode) { primary.pause = 0 }
+	primary.ok(Admin{Kind: AdminLeave})
+	n.run(5 * Second)
+	require.True(t, primary.serves())
+}

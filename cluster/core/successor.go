@@ -1,0 +1,105 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// This file decides which replicas are fit to succeed a primary that must leave, and offers them the shard.
+
+// offer is a primary's invitation to a replica to ask for a handover.
+type offer struct {
+	nextAt Mono
+	turn   int // rotates over the replicas when one does not take it up
+}
+
+// shardPeers lists the other nodes of this node's shard.
+func (s *stepDown) shardPeers() []*peer {
+	return slices.DeleteFunc(slices.Clone(s.members.nodes), func(p *peer) bool { return p == s.me || p.row.Shard != s.shard() })
+}
+
+// replicaPrecedesBus reports whether more replicas are attached to this primary than the bus reaches. After a restart, the replication
+// link can open first.
+func (s *stepDown) replicaPrecedesBus() bool {
+	reached := 0
+	for _, p := range s.shardPeers() {
+		reached += b2i(s.members.responsive(p.row.ID))
+	}
+	return s.data.report.Attached > reached
+}
+
+// These obstacles do not prevent an offer, because the replica's request waits for their end.
+const (
+	notJoinedYet = "the replica is not in the in-sync set yet"
+	diskStalled  = "the replica's disk is stalled"
+)
+
+// successorObstacle returns why the replica p is not fit to take over, or "". passes is true if the obstacle may end by itself.
+func (s *stepDown) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
+	justConnected := p.linked && !p.suspect && (p.statAt <= p.closedAt || p.row.Life < p.boot)
+	switch data := s.copies.copyOf(p); {
+	case p.row.Flags&bus.RowNoFailover != 0:
+		return "the replica has cluster-replica-no-failover set", false
+	case p.row.Flags&bus.RowProtocol2 == 0:
+		return "the replica runs release 0.1.0", false
+	case !justConnected && !s.members.responsive(p.row.ID):
+		return "the replica is unreachable", s.replicaPrecedesBus()
+	case justConnected, !s.members.reportsCopy(p, rec.Shard):
+		return "the replica has not reported its state yet", true
+	case p.leaving():
+		return "the replica is shutting down", false
+	case data.is(bus.StatCannotPersist):
+		return "the replica cannot write its data files", false
+	case data.is(bus.StatLoading):
+		return "the replica is loading data", true
+	case data.is(bus.StatStuck):
+		return "the replica is stalled", true
+	case !data.is(bus.StatLinkUp) && !s.hasLastWrite(p), data.is(bus.StatStale | bus.StatDamaged):
+		return "the replica has not synchronized yet", true
+	case !rec.Has(s.members.incarnationOf(p)):
+		return notJoinedYet, true
+	case data.is(bus.StatSlowDisk):
+		return diskStalled, true
+	}
+	return "", false
+}
+
+// fitReplicas lists the replicas that have no obstacle.
+func (s *stepDown) fitReplicas() []*peer {
+	return slices.DeleteFunc(s.shardPeers(), func(p *peer) bool {
+		why, _ := s.successorObstacle(p, s.chosen.myRec())
+		return why != ""
+	})
+}
+
+// successors lists the replicas that could take this primary's shard, most advanced first. One with a stalled disk is listed only
+// if there is no other, because it may only be busy with a large file.
+func (s *stepDown) successors() (out []*peer) {
+	rec := s.chosen.rec(s.me.row.Shard)
+	if !s.leader.leads(rec) || !s.leader.lease.held {
+		return nil
+	}
+	for _, p := range s.shardPeers() {
+		if why, _ := s.successorObstacle(p, rec); why == "" || why == notJoinedYet || why == diskStalled {
+			out = append(out, p)
+		}
+	}
+	stalled := func(p *peer) bool { return s.copies.copyOf(p).is(bus.StatSlowDisk) }
+	if healthy := slices.DeleteFunc(slices.Clone(out), stalled); len(healthy) > 0 {
+		out = healthy
+	}
+	slices.SortStableFunc(out, func(a, b *peer) int { return cmp.Compare(b.stat.Offset, a.stat.Offset) })
+	return out
+}
+
+// offerHandover invites a replica to take the shard. It reports whether there is one to invite.
+func (s *stepDown) offerHandover() bool {
+	all := s.successors()
+	if len(all) > 0 && s.now >= s.offer.nextAt {
+		s.out.send(all[s.offer.turn%len(all)].row.ID, &bus.Handover{Step: bus.HandoverOffer, Shard: s.me.row.Shard})
+		s.offer = offer{nextAt: s.now + s.retryEvery(), turn: s.offer.turn + 1}
+	}
+	return len(all) > 0
+}
