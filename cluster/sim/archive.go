@@ -124,7 +124,7 @@ func (j *job) recordHandoff(payload []byte) error {
 
 func (a *archiver) run() {
 	for _, p := range a.w.joined() {
-		if p.data.answers() && p.srv.units != nil && p.srv.units.leased() && a.r.pct(80) {
+		if p.data.answers() && p.srv.units != nil && p.srv.units.leased() && a.r.pct(80) && p.view.Cluster == a.w.home {
 			a.fetch(p.srv)
 		}
 	}

@@ -108,48 +108,9 @@ func (w *World) requireAvailable(limit core.Mono, wasServed bool) bool {
 	// A strict primary outside the part may have removed a member since, and acknowledged writes without it.
 	incomplete := func(shard bus.ShardID) bool { return w.p.Strict && !w.provablyComplete(shard, part) }
 	if expected && !served && !slices.ContainsFunc(w.check.shards, incomplete) {
-		w.violated(w.outageName(), "%d slots served after %d ms where Redis Cluster serves all\n%s", w.slotsServed(), limit/ms, w.dump())
+		w.violated(w.outageName("unavailable"), "%d slots served after %d ms where Redis Cluster serves all\n%s", w.slotsServed(), limit/ms, w.dump())
 	}
 	return served
-}
-
-// inheritedFloor is a known failure of availability; see waitsAtInheritedFloor.
-const inheritedFloor = "a strict shard waits for a former member because of an inherited floor"
-
-// outageName names the violation of unserved slots. It is the known failure only if that explains every shard that does not serve.
-func (w *World) outageName() string {
-	down := slices.DeleteFunc(slices.Clone(w.check.shards), func(shard bus.ShardID) bool {
-		return slices.ContainsFunc(w.procs, func(p *proc) bool { return p.insp.Shard == shard && p.serves() })
-	})
-	if len(down) == 0 || slices.ContainsFunc(down, func(shard bus.ShardID) bool { return !w.waitsAtInheritedFloor(shard) }) {
-		return "unavailable"
-	}
-	return inheritedFloor
-}
-
-// waitsAtInheritedFloor reports whether a strict shard waits only because the voters report an earlier primary's floor with the marker
-// of the last primary, which sent no floor of its own. No running copy has that marker, so all seem to lack committed writes, although
-// one reaches the real floor. They wait for a stopped node that is neither a member nor a keeper.
-func (w *World) waitsAtInheritedFloor(shard bus.ShardID) bool {
-	rec, floor, marker := w.check.newest[shard], w.check.floors[shard], w.check.renewals[shard]
-	if !w.p.Strict || floor.Offset == 0 || marker.Epoch != rec.Epoch || marker.Compare(floor.Marker) <= 0 {
-		return false
-	}
-	reachesFloor := false
-	for _, p := range w.procs {
-		if !p.up || p.clone || p.insp.Shard != shard {
-			continue
-		}
-		own, awaited := bus.Position{Marker: p.data.marker.Marker, Offset: p.data.offset}, w.byID(p.view.Wait.Node)
-		if awaited == nil || awaited.up || own.Marker.Compare(marker) >= 0 {
-			return false
-		}
-		if _, member := rec.HasID(awaited.id); member || slices.Contains(rec.Keepers, awaited.id) {
-			return false
-		}
-		reachesFloor = reachesFloor || own.Compare(floor) >= 0
-	}
-	return reachesFloor
 }
 
 func (w *World) newestVoters() voterSet {

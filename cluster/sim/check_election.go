@@ -39,15 +39,19 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 	}
 	round.judged, p.claimedAt = true, c.w.now
 	if x := firstOwed(p.data.lacks(c.last[rec.Shard])); x != nil && !c.w.p.waives(p) {
-		var objection string
+		objection, name := "", staleCopyWon
 		for i := range bases {
-			objection = (loss{c, p, &bases[i], x}).objection()
+			l := loss{c, p, &bases[i], x}
+			if l.cannotOrderUnmarkedFiles() {
+				name = unmarkedFiles
+			}
+			objection = l.objection()
 			if objection == "" {
 				break
 			}
 		}
 		if objection != "" {
-			c.w.violated(staleCopyWon, "%s claims epoch %d (%s) without %s, %s", p, rec.Epoch, round.reason, x, objection)
+			c.w.violated(name, "%s claims epoch %d (%s) without %s, %s", p, rec.Epoch, round.reason, x, objection)
 		}
 	}
 	c.w.counts.ColdStarts += uint64(b2i(round.reason == bus.VoteCold))
@@ -186,7 +190,8 @@ func (l loss) couldWin(q *proc) bool {
 	if w.operated && !q.hostDied {
 		d = w.p.T / 4
 	}
-	return w.p.quiet() && l.calm(q, d) && l.calm(l.winner, d) && l.calmVoters(l.winner, d) && w.now-max(q.grew, w.partitioned) > w.p.T/5
+	stoppingReplica := q.id != l.base.Primary.ID && q.view != nil && q.view.Nodes[q.view.Me].Leaving
+	return w.p.quiet() && !stoppingReplica && l.calm(q, d) && l.calm(l.winner, d) && l.calmVoters(l.winner, d) && w.now-max(q.grew, w.partitioned) > w.p.T/5
 }
 
 // silent reports whether the winner has waited 2 T for q.

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -31,7 +32,8 @@ type op struct {
 	val    uint64 // 0 deletes
 	unit   *unitEntry
 	marker *bus.ShardMarker
-	write  *write // nil for a PING or a marker
+	marks  *topology.Marks // only with Params.readers
+	write  *write          // nil for a PING or a marker
 
 	mapVersion uint64 // of the primary, if the entry changes a transit state
 }

@@ -132,7 +132,7 @@ func RunFounders(pl Plan, traced bool) Result {
 	}
 	for end := w.now + foundersLimit(w.p); w.bad == nil && !w.allServed(); w.run(w.p.T / 4) {
 		if w.now > end {
-			w.violated("not formed", "without its founders\n%s", w.dump())
+			w.violated(w.outageName("not formed"), "without its founders\n%s", w.dump())
 		}
 	}
 	w.run(max(0, w.stopped-w.now))

@@ -20,6 +20,9 @@ type feed struct {
 	last   core.Mono // when the last batch arrives
 	heard  core.Mono
 
+	received   []op   // entries that wait for inheriting
+	inheriting uint64 // the token of an AdminInheritMarks that has no reply yet, or 0
+
 	acked   int64  // the offset that the primary knows to be applied
 	ackLost bool   // the replica must repeat its acknowledgement
 	ackedAs uint64 // its incarnation in the last one
@@ -124,6 +127,7 @@ func (d *dataset) connect(y *proc) {
 		w.counts.Partials++
 		d.replid, d.replid2, d.second = s.replid, s.replid2, s.second
 		d.synced, l.up, l.sent, d.unmarked = true, true, d.offset, 0
+		p.linkedAt = w.now
 		d.ack(l)
 		p.poke()
 		return
@@ -140,6 +144,7 @@ func (d *dataset) connect(y *proc) {
 func (d *dataset) fullSync(l *feed) {
 	w, p, s := d.p.w, d.p, &l.y.data
 	snapshot, offset, id2, second := s.snapshot(), s.offset, s.replid2, s.second
+	marks := l.y.srv.marksWritten
 	took := max(p.r.in(w.p.FullMin, w.p.FullMax), d.slowSync)
 	l.sent, l.heard = offset, w.now+took
 	d.slowSync, p.syncedLife = 0, 0
@@ -167,7 +172,10 @@ func (d *dataset) fullSync(l *feed) {
 		d.readMarker()
 		d.replid2, d.second, d.changes = id2, second, d.changes+1
 		d.synced, d.damaged, d.unpositioned = true, false, false
-		l.up, l.heard = true, w.now
+		l.up, l.heard, p.linkedAt = true, w.now, w.now
+		if w.p.readers {
+			l.inherit(marks)
+		}
 		p.srv.step(shard.Load{Kind: shard.LoadDamaged})
 		p.srv.saveSoon()
 		d.p.grew = w.now
@@ -250,13 +258,26 @@ func (d *dataset) arrive(l *feed, ops []op, id bus.ReplID) {
 			d.arrive(l, ops, id)
 			return
 		}
-		for _, o := range ops {
-			d.apply(o)
-			d.p.srv.monitor.changed()
-		}
-		d.p.grew = w.now
-		d.ack(l)
+		l.received = append(l.received, ops...)
+		d.applyReceived(l)
 	})
+}
+
+// applyReceived applies the stream up to the next marks of open slots, which the cluster machine must have before any later entry.
+func (d *dataset) applyReceived(l *feed) {
+	for len(l.received) > 0 && l.inheriting == 0 {
+		o := l.received[0]
+		l.received = l.received[1:]
+		d.apply(o)
+		d.p.srv.monitor.changed()
+		if o.marks != nil {
+			l.inherit(o.marks)
+		}
+	}
+	if d.p.up { // a trap may have ended the process
+		d.p.grew = d.p.w.now
+		d.ack(l)
+	}
 }
 
 // ack reports the replica's offset to the primary's commit tracker.

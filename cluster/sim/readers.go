@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
@@ -103,7 +104,7 @@ func (m *copyMonitor) position() replicas.Position {
 func (m *copyMonitor) tick() {
 	w, v := m.p.w, m.p.view
 	replica := v != nil && v.Role == topology.RoleReplica
-	m.ready = replica && m.loaded && m.d.synced && !m.d.loading
+	m.ready = replica && m.loaded && m.d.synced && !m.d.loading && (m.ready || m.d.link == nil || m.d.link.inheriting == 0)
 	if m.ready {
 		m.proof.Applied(m.position())
 	}
@@ -155,4 +156,35 @@ func (m *copyMonitor) copyReport() replicas.Report {
 		}
 	}
 	return replicas.Report{State: replicas.Leading, Position: m.position(), MapVersion: v.SlotVer}
+}
+
+// writeMarks puts the marks of open slots into the stream if they have changed, as transfer.Engine.WriteMarks does.
+func (s *server) writeMarks(v *topology.View) {
+	var written []topology.Open
+	if s.marksWritten != nil {
+		written = s.marksWritten.Open
+	}
+	writable := s.state.Term != 0 && s.state.Paused == 0 && v.Role == topology.RolePrimary
+	if s.p.w.p.readers && writable && !slices.Equal(v.OpenSlots, written) {
+		s.marksWritten = &topology.Marks{Primary: v.Self, Shard: v.Shard, MapVersion: v.SlotVer, Open: v.OpenSlots}
+		s.d.append(op{key: -1, marks: s.marksWritten})
+	}
+}
+
+// inherit gives marks from the stream to the replica's cluster machine. The link continues after the reply.
+func (l *feed) inherit(marks *topology.Marks) {
+	p := l.x
+	l.inheriting = p.admin(core.Admin{Kind: core.AdminInheritMarks, Marks: marks})
+	var poll func()
+	poll = func() {
+		switch _, answered := p.replies[l.inheriting]; {
+		case l.dead || p.data.link != l:
+		case answered:
+			l.inheriting = 0
+			p.data.applyReceived(l)
+		default:
+			p.srv.whenRunning(ms, poll)
+		}
+	}
+	p.srv.whenRunning(0, poll)
 }

@@ -30,6 +30,8 @@ type server struct {
 	migrator *migrator      // nil unless Params.Migrations is set
 	monitor  *copyMonitor   // nil unless Params.readers is set
 
+	marksWritten *topology.Marks // the last that this term has put into the stream, or nil
+
 	routes       *route.Table
 	routeChanges uint64            // counts the values of routes
 	epochs       map[string]uint64 // see txn.Network.Epoch
@@ -161,6 +163,7 @@ func (s *server) perform(t shard.Task) {
 			d.relaying, d.synced, d.upstream = false, false, core.RoleChange{}
 			s.lead()
 			s.reportJournal()
+			s.writeMarks(s.p.view)
 		}
 	case shard.TaskFollow:
 		if t.Role.IP != d.upstream.IP {
@@ -191,7 +194,9 @@ func (s *server) perform(t shard.Task) {
 	case shard.TaskFailWrites:
 		s.failReplies()
 		s.commits.Excuse(t.Shortage)
-	case shard.TaskNone, shard.TaskDrain, shard.TaskResume, shard.TaskEndRestore:
+	case shard.TaskResume:
+		s.writeMarks(s.p.view)
+	case shard.TaskNone, shard.TaskDrain, shard.TaskEndRestore:
 		// Simulated commands are instantaneous.
 	}
 	s.advance()
@@ -216,6 +221,7 @@ func (s *server) lead() {
 func (s *server) relay() {
 	s.audit.settle()
 	s.commits.Follow()
+	s.marksWritten = nil
 	s.d.relaying, s.d.resumed, s.d.lastWrite = true, false, 0
 }
 
@@ -263,6 +269,7 @@ func (s *server) setView(v *topology.View) {
 	}
 	s.step(in)
 	s.monitor.beforeView(v)
+	s.writeMarks(v)
 	s.commits.SetQuorum(commit.OwnQuorum(v))
 	s.advance()
 	if s.shared != nil {

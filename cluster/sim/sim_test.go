@@ -39,7 +39,7 @@ const knownFailure = "known failure: "
 
 // reportKnown reports whether v is a known failure in a run of one seed, and then tells the sweep. The usual seeds must all pass.
 func reportKnown(v *Violation) bool {
-	known := v.Name == inheritedFloor && *simSeeds == 1
+	known := v.known() && *simSeeds == 1
 	if known {
 		fmt.Println(knownFailure + v.Name)
 	}

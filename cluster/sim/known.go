@@ -1,0 +1,153 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// This file recognizes the failures whose causes docs/internals/testing.md lists. They remain violations, under names of their own,
+// so that the sweep can tell them from new ones.
+
+const (
+	inheritedFloor = "a strict shard waits for a former member because of an inherited floor"
+	diedBeforeJoin = "a shard waits for a primary that died before its replica joined the in-sync set"
+	outlivedBan    = "a forgotten node is listed again because the members that banned it have restarted"
+	unmarkedFiles  = "files without a marker, as of release 0.3.0, won a cold start"
+)
+
+// known reports whether the violation has a recognized cause.
+func (v *Violation) known() bool {
+	return slices.Contains([]string{inheritedFloor, diedBeforeJoin, outlivedBan, unmarkedFiles}, v.Name)
+}
+
+// outageName names the violation of unserved slots. It is a known failure only if that explains every shard without a primary.
+func (w *World) outageName(otherwise string) string {
+	down := slices.DeleteFunc(slices.Clone(w.check.shards), func(shard bus.ShardID) bool {
+		return slices.ContainsFunc(w.procs, func(p *proc) bool { return p.insp.Shard == shard && p.running() && p.view != nil && p.view.Serving })
+	})
+	explains := func(cause func(bus.ShardID) bool) bool {
+		return len(down) > 0 && !slices.ContainsFunc(down, func(shard bus.ShardID) bool { return !cause(shard) })
+	}
+	switch {
+	case explains(w.waitsAtInheritedFloor):
+		return inheritedFloor
+	case explains(w.waitsForJoin):
+		return diedBeforeJoin
+	}
+	return otherwise
+}
+
+// waitsForJoin reports whether each running replica of a shard is outside the in-sync set and waits for the dead primary, and one had
+// too little time to join: the primary died within T/4 of its election or of that replica's sync.
+func (w *World) waitsForJoin(shard bus.ShardID) (tooLate bool) {
+	rec := w.check.newest[shard]
+	primary := w.byID(rec.Primary.ID)
+	if primary == nil || primary.up {
+		return false
+	}
+	for _, p := range w.replicasOf(primary) {
+		if !p.up {
+			continue
+		}
+		if _, member := rec.HasID(p.id); member || p.view == nil || p.view.Wait.Node != primary.id {
+			return false
+		}
+		tooLate = tooLate || p.syncedLife == p.life && primary.diedAt-max(primary.ledSince, p.linkedAt) < w.p.T/4
+	}
+	return tooLate
+}
+
+// waitsAtInheritedFloor reports whether a strict shard waits only because the voters report an earlier primary's floor with the marker
+// of the last primary, which sent no floor of its own. No running copy has that marker, so all seem to lack committed writes, although
+// one reaches the real floor. They wait for a stopped node that is neither a member nor a keeper.
+func (w *World) waitsAtInheritedFloor(shard bus.ShardID) bool {
+	rec, floor, marker := w.check.newest[shard], w.check.floors[shard], w.check.renewals[shard]
+	if !w.p.Strict || floor.Offset == 0 || marker.Epoch != rec.Epoch || marker.Compare(floor.Marker) <= 0 {
+		return false
+	}
+	reachesFloor := false
+	for _, p := range w.procs {
+		if !p.up || p.clone || p.insp.Shard != shard {
+			continue
+		}
+		own, awaited := bus.Position{Marker: p.data.marker.Marker, Offset: p.data.offset}, w.byID(p.view.Wait.Node)
+		if awaited == nil || awaited.up || own.Marker.Compare(marker) >= 0 {
+			return false
+		}
+		if _, member := rec.HasID(awaited.id); member || slices.Contains(rec.Keepers, awaited.id) {
+			return false
+		}
+		reachesFloor = reachesFloor || own.Compare(floor) >= 0
+	}
+	return reachesFloor
+}
+
+// cannotOrderUnmarkedFiles reports whether the winner of a cold start has files without a marker, and the election had nothing to
+// show that they are older than any copy with the write. A member's files compete with marked ones by their offset, and the unmarked
+// files of a node outside the set do not name the history from which they were forked.
+func (l loss) cannotOrderUnmarkedFiles() bool {
+	own := &l.winner.data
+	if !l.w.p.upgrading || l.winner.round.reason != bus.VoteCold || !own.isUnmarked() {
+		return false
+	}
+	_, winnerListed := l.base.HasID(l.winner.id)
+	return !slices.ContainsFunc(l.w.replicasOf(l.winner), func(q *proc) bool {
+		_, listed := l.base.HasID(q.id)
+		outranked := winnerListed && !q.data.isUnmarked() && own.offset >= q.data.offset
+		forked := !listed && q.data.isUnmarked() && q.data.replid != own.replid
+		return l.survives(q) && !outranked && !forked
+	})
+}
+
+// noteView follows the views of p for the functions of this file. old is nil for the first view of a process.
+func (c *checker) noteView(p *proc, old, v *topology.View) {
+	if v.Leading && (old == nil || !old.Leading) {
+		p.ledSince = c.w.now
+	}
+	if old == nil || len(old.Nodes) == len(v.Nodes) {
+		return
+	}
+	for i := range old.Nodes {
+		if _, kept := v.Find(old.Nodes[i].ID); !kept && !old.Nodes[i].Handshake {
+			c.bans[bannedBy{old.Nodes[i].ID, p}] = p.life
+		}
+	}
+}
+
+// bannedBy names the ban of a node on one member.
+type bannedBy struct {
+	id     bus.NodeID
+	member *proc
+}
+
+// listsOnlyOutlivedBans reports whether the members list nodes that do not exist, and each of those was forgotten only by processes
+// that have ended since.
+func (w *World) listsOnlyOutlivedBans() (found bool) {
+	for _, p := range w.joined() {
+		if !p.up || p.view == nil || p.view.State != topology.StateOK {
+			return false
+		}
+		for i := range p.view.Nodes {
+			if id := p.view.Nodes[i].ID; w.byID(id) == nil {
+				if !w.banWasOutlived(id) {
+					return false
+				}
+				found = true
+			}
+		}
+	}
+	return found
+}
+
+func (w *World) banWasOutlived(id bus.NodeID) (banned bool) {
+	for _, p := range w.procs {
+		life, removed := w.check.bans[bannedBy{id, p}]
+		if removed && life == p.life {
+			return false
+		}
+		banned = banned || removed
+	}
+	return banned
+}
