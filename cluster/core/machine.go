@@ -37,6 +37,18 @@
 // processes (life.go, probation.go), slot claims before there are voters (claims.go), recovery from a lost quorum
 // (recover.go, era.go), admin commands (admin.go), views (view.go) and the state file (persist.go, saves.go).
 //
+// # Jobs
+//
+//	grant or hold a lease            grant.go, leases.go, lease.go
+//	elect a primary                  election.go, failover.go, ranking.go, choice.go, judge.go, wait.go; legacy.go below feature level 2
+//	keep the in-sync set             insync.go, lag.go, lateness.go, roundtrips.go
+//	leave a shard                    stepdown.go (the rule), successor.go (fit replicas), manual.go (the handover), leave.go (the waits)
+//	take a shard back by a restore   restore.go, intact.go
+//	reassign slots                   slotmap.go, assign.go, giving.go, open.go; handoff.go for an atomic migration
+//	choose the voters                form.go, seeded.go, policy.go, weights.go, change.go; protocol1.go for release 0.1.0
+//	move a replica                   orphan.go, detach.go
+//	switch a rule off in a test      rules.go
+//
 // # Two regimes
 //
 // Before a voter set exists, rows claim slots and the greater epoch wins, as in Redis. From
