@@ -100,6 +100,12 @@ func TestCertificateIsAFailedLoginOnlyIfTheClientReliesOnIt(t *testing.T) {
 
 func TestLinkThatOpensDuringAStallIsReplaced(t *testing.T) {
 	t.Parallel()
+	t.Run("shared", func(t *testing.T) { replaceLinkAfterStall(t, "OFF") })
+	t.Run("of a tracking client", func(t *testing.T) { replaceLinkAfterStall(t, "ON") })
+}
+
+func replaceLinkAfterStall(t *testing.T, tracking string) {
+	t.Parallel()
 	c, port := proc.NewCluster(t, "--audit-logfile", auditFile, "--audit-users", "default"), strconv.Itoa(proc.FreePort(t))
 	c.NewNode("--cluster-endpoint-port", port).Start()
 	owner := c.StartNodes(2)[1] // of the key foo
@@ -112,6 +118,8 @@ func TestLinkThatOpensDuringAStallIsReplaced(t *testing.T) {
 	app, err := client.Dial(t.Context(), endpoint, client.Options{Username: "app", Password: marker})
 	require.NoError(t, err)
 	defer app.Close()
+	_, err = app.Do("CLIENT", "TRACKING", tracking)
+	require.NoError(t, err)
 	count := 0
 	pipeline := func() { // its replies also show that the replacement keeps the order, and loses and repeats nothing
 		replies, err := app.Pipeline(slices.Repeat([][]string{{"INCR", "foo"}}, 20))
