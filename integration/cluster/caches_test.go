@@ -60,7 +60,11 @@ func TestRestoreOfAFullNodeEvictsNoProtectedKey(t *testing.T) {
 	restore := []string{"restore", n.Addr(), dir, "--settings", "--ignore-capacity", "--yes"}
 	require.Contains(t, g.ToolFails(restore...), "could evict keys during the load")
 
-	n.Must("CONFIG", "SET", "maxmemory-cache-databases", "1", "maxmemory-policy", "noeviction")
+	n.Must("CONFIG", "SET", "maxmemory-cache-databases", "0", "maxmemory-policy", "noeviction")
+	restore = []string{"restore", n.Addr(), dir, "--settings", "--yes"}
+	require.Contains(t, g.ToolFails(restore...), "Nothing was changed")
+
+	n.Must("CONFIG", "SET", "maxmemory-cache-databases", "1")
 	g.Tool(restore...)
 	require.Positive(t, n.Number("evicted_keys"))
 	require.Equal(t, "80", n.Do("DBSIZE"))
