@@ -173,7 +173,11 @@ groups:
           description: Enlarge the disk or free some space. sextant cluster check and the log give the sizes.
 
       - alert: SextantMemoryNearLimit
-        expr: sextant_memory_used_bytes / (sextant_memory_max_bytes > 0) > 0.9 and sextant_is_primary == 1 unless increase(sextant_evicted_keys_total[1h]) > 0
+        # The standby of a full cache stays at its limit without evicting, and applies writes up to a sixteenth above it.
+        expr: >-
+          sextant_memory_used_bytes / (sextant_memory_max_bytes > 0) > 0.9 and sextant_is_primary == 1
+          unless increase(sextant_evicted_keys_total[1h]) > 0
+          unless (sextant_standby_read_only == 1 and sextant_memory_used_bytes / sextant_memory_max_bytes < 1.03)
         for: 10m
         labels: {severity: warning}
         annotations:
