@@ -63,14 +63,15 @@ func compare(t *testing.T, current map[string]cost, dataBytes int) {
 	fmt.Fprintf(table, "with %d bytes\tcount\t%s\tthis build\t\n", dataBytes, strings.Join(versions, "\t"))
 	for _, b := range bounds {
 		now := current[b.name]
-		noise := bound{fixedBytes: 64 * kb, fixedMemory: 16 * mb}.limits(0, now.elapsed.Seconds())
+		noise := bound{fixedBytes: b.fixedBytes, fixedMemory: 16 * mb}.limits(0, now.elapsed.Seconds())
 		for i, name := range countNames {
 			fmt.Fprintf(table, "%s\t%s\t", b.name, name)
 			var note string
 			for r, version := range versions {
 				before := earlier[r][b.name].of[i]
 				fmt.Fprintf(table, "%d\t", before)
-				if now.of[i] > before*3/2+noise[i] {
+				known := count(i) != peakMemory || !earlier[r][b.name].peakHidden
+				if known && now.of[i] > before*3/2+noise[i] {
 					key := version + "/" + b.name + "/" + name
 					note = "grown by half: " + explained[key]
 					assert.NotEmpty(t, explained[key], "%s has grown from %d to %d", key, before, now.of[i])

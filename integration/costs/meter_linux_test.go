@@ -37,6 +37,8 @@ var countNames = [counts]string{"bytes read", "bytes written", "read calls", "wr
 type cost struct {
 	of      [counts]int
 	elapsed time.Duration
+	// peakHidden says that the process has exited below the peak of the test itself, which hides its own.
+	peakHidden bool
 }
 
 // meter measures one process. The test's goroutine owns it, except for atExit.
@@ -96,6 +98,7 @@ func (m *meter) begin() {
 // end returns the cost since begin or launch.
 func (m *meter) end() cost {
 	c := cost{of: m.totals(), elapsed: time.Since(m.began)}
+	c.peakHidden = c.of[peakMemory] == 0
 	for i := range c.of {
 		c.of[i] = max(0, c.of[i]-m.base[i])
 	}

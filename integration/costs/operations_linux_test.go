@@ -182,7 +182,9 @@ func (r *run) replication(c *proc.Cluster, primary, replica *meter) {
 		primary.node.Must("CLIENT", "KILL", "TYPE", "replica")
 		r.set(primary.node, r.keys/100)
 		primary.node.Await("a partial sync", func() bool { return primary.node.Number("sync_partial_ok") > resumed })
-		replica.node.AwaitCaughtUp(primary.node)
+		// The replica delays its AOF writes, which would otherwise count as idle work.
+		synced := primary.node.Send(proc.Words("APPEND", "key:0", "x"), proc.Words("WAITAOF", 1, 1, 0))[1]
+		require.NoError(r.t, synced.Err())
 	}, rows{"partial sync: primary": primary, "partial sync: replica": replica})
 
 	r.during(func() { time.Sleep(time.Second) }, rows{"idle: primary": primary, "idle: replica": replica})
