@@ -20,6 +20,7 @@ var presets = []preset{
 	// The default queue is named like the group, so it has the group's slot without the prefix "celery", which results share.
 	{words: []string{"celery", "_kombu.", "celery\x06\x16", "unacked"}},
 	{words: []string{"channels", "asgi"}},
+	{words: []string{"docket", "docket:"}},
 	{words: []string{"dramatiq", "dramatiq"}},
 	{words: []string{"laravel", "laravel-database-queues:", "laravel_database_queues:", "queues:"}},
 	{words: []string{"limits", "LIMITER", "LIMITS:"}},

@@ -12,6 +12,7 @@ import (
 func TestPresetsKeepALibrarysKeysTogether(t *testing.T) {
 	for name, keys := range map[string][]string{
 		"celery":            {"celery", "celery\x06\x163", "unacked", "unacked_index", "_kombu.binding.celery"},
+		"docket":            {"docket:stream", "docket:queue", "docket:runs:1"},
 		"laravel":           {"queues:default", "laravel_database_queues:default:reserved", "laravel-database-queues:mail:notify"},
 		"limits":            {"LIMITS:*", "LIMITS:{LIMITER/user/5/1/minute}", "LIMITER/user/5/1/minute"},
 		"python-redis-lock": {"lock:report", "lock-signal:report"},
