@@ -184,6 +184,57 @@ install_search_apps() {
   mkdir -p "$python/wrapper" && ln -sf ../bin/python3 "$python/wrapper/redisvl-python" && PATH=$python/wrapper:$PATH
 }
 
+# install_java provides a JDK, and in $SEXTANT_JARS the directory with the libraries of integration/apps/testdata/java/pom.xml.
+install_java() {
+  local pom=integration/apps/testdata/java/pom.xml
+  { have javac && have mvn; } || conda_tool maven=3.9 || return 1
+  SEXTANT_JARS=$tools/jars-$(cksum <$pom | cut -d' ' -f1)
+  export SEXTANT_JARS
+  [ ! -d "$SEXTANT_JARS" ] || return 0
+  echo "== installing the Java libraries with Maven"
+  MAVEN_OPTS="${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1" mvn -q -B -f $pom -Dmaven.repo.local="$tools/maven-repository" \
+    -DoutputDirectory="$SEXTANT_JARS.part" org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies || return 1
+  mv "$SEXTANT_JARS.part" "$SEXTANT_JARS"
+}
+
+# install_programs provides the libraries of TestPrograms in integration/apps. programs-python is a Python that finds them.
+install_programs() {
+  local python=$tools/python-programs
+  install_java || return 1
+  PATH=$python/wrapper:$PATH
+  [ ! -d "$python/wrapper" ] || return 0
+  [ -x "$python/bin/python3" ] || conda_install "$python" python=3.13 pip || return 1
+  "$python/bin/python3" -m pip install -q --no-compile pydocket==0.36.4 valkey-glide-sync==2.7.0 || return 1
+  mkdir "$python/wrapper" && ln -s ../bin/python3 "$python/wrapper/programs-python"
+}
+
+# install_suites provides suites-python, and in $SEXTANT_SUITES the source packages whose tests integration/suites runs.
+install_suites() {
+  local package sources=(redis==8.2.1 celery==5.7.0 rq==3.1.0 django-redis==7.0.0)
+  local dir
+  dir=$tools/suites-$(cksum <<<"${sources[*]}" | cut -d' ' -f1)
+  local pip=("$dir/python/bin/python3" -m pip -q)
+  export SEXTANT_SUITES=$dir/sources
+  PATH=$dir/wrapper:$PATH
+  [ ! -d "$dir/wrapper" ] || return 0
+  rm -rf "$dir"
+  conda_install "$dir/python" python=3.13 pip || return 1
+  for package in "${sources[@]}"; do
+    echo "== installing $package from its source package"
+    "${pip[@]}" download --no-deps --no-binary "${package%==*}" -d "$dir/archives/${package%==*}" "$package" || return 1
+    mkdir -p "$SEXTANT_SUITES/${package%==*}" || return 1
+    tar -xzf "$dir/archives/${package%==*}"/*.tar.gz --strip-components=1 -C "$SEXTANT_SUITES/${package%==*}" || return 1
+  done
+  "${pip[@]}" install "$dir"/archives/*/*.tar.gz pytest==9.1.1 pytest-{asyncio,timeout,mock,xdist,rerunfailures} \
+    'django>=6.1,<6.2' lz4 msgpack pyzstd psutil numpy ujson xxhash pybreaker aiohttp pyjwt requests cryptography pydantic sqlalchemy \
+    redis-entraid opentelemetry-sdk || return 1
+  # With redis-py 8.2, a worker of RQ can take a minute to stop on any server. RQ's tests find this copy first, in their directory.
+  "${pip[@]}" install --no-deps --target "$SEXTANT_SUITES/rq" redis==7.4.0 || return 1
+  # shellcheck disable=SC2016 # the wrapper expands PATH
+  mkdir "$dir/wrapper" && printf '#!/bin/bash\nPATH=%q:$PATH exec python3 "$@"\n' "$dir/python/bin" >"$dir/wrapper/suites-python"
+  chmod +x "$dir/wrapper/suites-python"
+}
+
 # commit_of VERSION
 commit_of() { awk -v version="$1" '$1 == version { print $2; found = 1 } END { exit !found }' scripts/releases.txt; }
 

@@ -10,6 +10,7 @@
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #   scripts/soak.sh apps [names] [shards] [parallel]  e.g. scripts/soak.sh apps 'sidekiq|celery' 1
+#   scripts/soak.sh suites [runs]               the libraries' own tests, e.g. scripts/soak.sh suites rq/endpoint
 #   scripts/soak.sh clients [rounds]            client libraries with default settings, through failovers and a reshard
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
 #   scripts/soak.sh containers [tests]          the image under Docker or Podman, e.g. scripts/soak.sh containers Swap
@@ -86,9 +87,9 @@ fuzz() {
 
 # Runs the applications whose name matches $1 on the endpoint of a cluster with $2 shards (default: 3). A third
 # argument sets cluster-endpoint-parallel.
-# The name "manual" selects the manual's long examples. The Java one needs Jedis and its dependencies on CLASSPATH.
+# The name "manual" selects the manual's long examples.
 apps() (
-  install_apps && install_peers || exit
+  install_apps && install_programs && install_peers || exit
   failed=0
   SEXTANT_SOAK=1 go test ./integration/apps -count=1 -v -timeout 0 -apps="$1" -apps.shards="$2" ${3:+-apps.parallel} -caches.turnovers=10 || failed=1
   [[ ! manual =~ $1 ]] || go test ./integration/readme -count=1 -v -timeout 0 -run TestLong -long || failed=1
@@ -97,6 +98,20 @@ apps() (
 
 if [ "${1:-}" = apps ]; then
   apps "${2:-.}" "${3:-3}" "${4:-}"
+  exit
+fi
+
+# Runs the libraries' own tests on Redis and on Sextant, for the runs whose name matches $1. They need unprivileged user namespaces.
+# $SOAK_DIR keeps the reports, and a run whose report is there is not repeated.
+suites() {
+  local dir=${SOAK_DIR:-$(mktemp -d /tmp/sextant-soak.XXXXXX)}
+  dir=$(cd "$dir" && pwd) && install_suites && install_peers && debian_tool iproute2 ip || return
+  echo "the reports go to $dir"
+  go test ./integration/suites -count=1 -v -timeout 0 -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -suites="$1" -suites.dir="$dir"
+}
+
+if [ "${1:-}" = suites ]; then
+  suites "${2:-.}"
   exit
 fi
 
@@ -356,6 +371,7 @@ valkey 50 "$seed" || status=1
 search 100 || status=1
 compact . || status=1
 clients 5 || status=1
+suites . || status=1
 apps . 1 || status=1
 apps '^[^m]' 3 || status=1 # all but "manual"
 system 200 "$seed" || status=1
