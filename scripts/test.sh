@@ -193,6 +193,7 @@ prepare_integration() {
   install_object_store
   install_node_apps
   install_redis_py
+  install_java
   debian_tool nftables nft
   debian_tool prometheus prometheus
   debian_tool strace strace

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -57,8 +56,9 @@ func TestLongClientPrograms(t *testing.T) {
 		t.Run(language.label, func(t *testing.T) {
 			t.Parallel()
 			c, endpoint := startLongExample(t, 0)
-			if language.label == "java" && exec.Command("javap", "redis.clients.jedis.RedisClient").Run() != nil {
-				t.Skip("needs a JDK, and Jedis with its dependencies on CLASSPATH")
+			argv := strings.Fields(language.run)
+			if language.label == "java" {
+				argv = javaCommand(t)
 			}
 			ports := []string{"11000", endpoint}
 			for i, n := range c.Nodes {
@@ -68,7 +68,7 @@ func TestLongClientPrograms(t *testing.T) {
 			require.Len(t, programs, 1)
 			file := filepath.Join(t.TempDir(), language.file)
 			require.NoError(t, os.WriteFile(file, []byte(strings.NewReplacer(ports...).Replace(programs[0])), 0o600))
-			argv := append(strings.Fields(language.run), file)
+			argv = append(argv, file)
 			require.Equal(t, "hello\n1 2\n", output(t, "", argv...))
 
 			owner := c.Nodes[2]
@@ -77,6 +77,18 @@ func TestLongClientPrograms(t *testing.T) {
 			require.Equal(t, "hello\n1 2\n", output(t, "", argv...))
 		})
 	}
+}
+
+// javaCommand returns the command that compiles and runs a source file with the libraries of the guide.
+func javaCommand(t *testing.T) []string {
+	jars := os.Getenv("SEXTANT_JARS")
+	if jars == "" {
+		t.Skip("needs the Java libraries, which scripts/test.sh installs")
+	}
+	// By default, the logging library of Spring Boot prints to the standard output.
+	logging := filepath.Join(t.TempDir(), "logback.xml")
+	require.NoError(t, os.WriteFile(logging, []byte(`<configuration><root level="OFF"/></configuration>`), 0o600))
+	return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlogback.configurationFile=" + logging, "-cp", filepath.Join(jars, "*")}
 }
 
 func isDjangoSetting(block string) bool { return strings.HasPrefix(block, "CACHES") }

@@ -11,11 +11,12 @@ def record(name, job):
         file.write(f"{job}\n")
 
 
-def produce(submit):
+def produce(submit, while_paused=lambda: None):
     for job in itertools.count(1):
         time.sleep(0.02)
         if os.path.exists(os.path.join(os.environ["APP_DIR"], "pause")):
             record("paused", job)
+            while_paused()
             continue
         try:
             submit(job)
@@ -24,3 +25,29 @@ def produce(submit):
             record("failed", job)
         else:
             record("accepted", job)
+
+
+def settings():
+    """Returns "cluster" or "endpoint", and an address; see programs_test.go."""
+    with open(os.environ["APP_SETTINGS"]) as file:
+        return file.read().split()
+
+
+def produce_and_verify(submit, verify):
+    """Is produce, but at the pause it verifies each accepted job and records it as done."""
+    accepted = []
+
+    def submit_and_note(job):
+        submit(job)
+        accepted.append(job)
+
+    def verify_all():
+        while accepted:
+            try:
+                verify(accepted[-1])
+            except Exception as error:
+                print(f"job {accepted[-1]} could not be read: {error!r}", flush=True)
+                return
+            record("done", accepted.pop())
+
+    produce(submit_and_note, verify_all)
