@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -92,7 +93,7 @@ var suites = []suite{
 	{name: "rq", arguments: []string{"tests"}, preset: "rq", readsVersion: true},
 	{
 		name:      "django-redis", // the last of the excluded tests depends on the one before it, on any server
-		arguments: []string{"tests", "--override-ini=addopts=--numprocesses=5", "-k", "not (sentinel or usock or settings_default_scan_count)"},
+		arguments: []string{"tests", "--override-ini=addopts=", "-k", "not (sentinel or usock or settings_default_scan_count)"},
 	},
 	{
 		name: "celery", env: []string{"TEST_BROKER=redis://", "TEST_BACKEND=redis://"},
@@ -154,6 +155,9 @@ func TestSuites(t *testing.T) {
 	}
 }
 
+// runPytest exits without waiting for the workers that a failed test has left running.
+const runPytest = "import os, sys, pytest; code = pytest.main(); sys.stdout.flush(); os._exit(code)"
+
 // run starts the server and writes the report. It repeats the failed tests once, because many depend on timing.
 func (s suite) run(t *testing.T, server target) {
 	var directives []string
@@ -172,13 +176,16 @@ func (s suite) run(t *testing.T, server target) {
 	}
 	report := s.report(server.name)
 	pytest := func(output string, options ...string) {
-		common := []string{"-m", "pytest", "-q", "--tb=native", "--timeout=300", "--continue-on-collection-errors", "--junitxml=" + output}
+		common := []string{"-c", runPytest, "-q", "--tb=native", "--timeout=300", "--continue-on-collection-errors", "--junitxml=" + output}
 		cmd := exec.CommandContext(t.Context(), "suites-python", slices.Concat(common, arguments, options)...)
 		log, err := os.Create(output + ".log")
 		require.NoError(t, err)
 		defer log.Close()
 		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, append(os.Environ(), s.env...), log, log
-		err = cmd.Run()
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		require.NoError(t, cmd.Start())
+		err = cmd.Wait()
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)                                                     // it fails if no worker is left
 		require.Contains(t, []int{0, 1, 5}, cmd.ProcessState.ExitCode(), "pytest: %v; see %s", err, log.Name()) // passed, failed, or none selected
 	}
 	pytest(report + ".first")
