@@ -10,6 +10,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -223,4 +224,33 @@ func TestHandoverWaitsForHeldReplies(t *testing.T) {
 	successor.MustRetry("CLUSTER", "FAILOVER")
 	c.requireWait(behind, func() bool { return successor.Info("role") == "master" })
 	require.Equal(t, "OK", <-reply)
+}
+
+func TestLabelQueryOfASoleShardShowsOnlyCommittedWrites(t *testing.T) {
+	c := newCluster(t, 1, 2, "--cluster-consistency", "strict")
+	primary := c.shards[0].primary
+	primary.MustRetry("TS.CREATE", "first")
+	write := sync.OnceFunc(func() { go primary.Do("TS.CREATE", "second", "LABELS", "a", "b") })
+	c.requireWait(c.shards[0].replicas[0], func() bool {
+		write()
+		return primary.Do("TS.QUERYINDEX", "a=b") == "[second]"
+	})
+}
+
+// A node answers for its own slots without FT._SHARD, unless the dispatcher must make the query wait.
+func TestOwnPartOfAQueryWaitsForATransaction(t *testing.T) {
+	c := newCluster(t, 3, 1)
+	entry := c.shards[0].primary
+	entry.MustRetry("TS.QUERYINDEX", "a=b")
+	entry.Must("CONFIG", "RESETSTAT")
+	entry.Must("TS.QUERYINDEX", "a=b")
+	require.Empty(t, entry.Info("cmdstat_ft._shard"))
+
+	write := sync.OnceFunc(func() {
+		go proc.Send(entry.endpoint, client.Options{}, []string{"MSET", firstKey, "1", secondKey, "1"})
+	})
+	c.requireWait(c.shards[1].replicas[0], func() bool { // the transaction holds the entry node's slot while it waits
+		write()
+		return entry.Do("TS.QUERYINDEX", "a=b") == "[]" && entry.Info("cmdstat_ft._shard") != ""
+	})
 }

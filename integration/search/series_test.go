@@ -8,12 +8,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/internal/clustertest"
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -281,4 +283,23 @@ func TestGroupsAndExcludeEmptyBesideOldShards(t *testing.T) {
 		require.Equal(t, "[[a=b [] [[1 435] [2 7]]]]", n.Do("TS.MRANGE", "-", "+", "FILTER", "a=b", "GROUPBY", "a", "REDUCE", "sum"))
 	}
 	require.Equal(t, "[[late [[a b]] [[2 7]]]]", c.Nodes[0].Do("TS.MRANGE", 2, "+", "SELECTED_LABELS", "a", "EXCLUDEEMPTY", "FILTER", "a=b"))
+}
+
+func TestSoleShardWithoutALeaseAnswersNoLabelQuery(t *testing.T) {
+	t.Parallel()
+	c := proc.NewCluster(t, "--save", "", "--cluster-node-timeout", "2000")
+	c.StartNodes(3)
+	c.Create(2)
+	c.AwaitReady()
+	primary := c.Nodes[0]
+	primary.MustRetry("TS.CREATE", "sensor", "LABELS", "a", "b")
+	primary.AwaitReply("[sensor]", "TS.QUERYINDEX", "a=b")
+	c.AwaitAll("has three voters", func(n *proc.Node) bool { return clustertest.VotersSettled(n) })
+	c.Nodes[1].Freeze()
+	c.Nodes[2].Freeze()
+	primary.Await("the lease has ended", func() bool { return strings.HasPrefix(primary.Do("TS.GET", "sensor"), "-CLUSTERDOWN") })
+	for range 5 { // a busy event loop passes a query on to the general path
+		reply := proc.Send(primary.Addr(), client.Options{IOTimeout: 200 * time.Millisecond}, []string{"TS.QUERYINDEX", "a=b"})[0]
+		require.Error(t, reply.Err(), proc.Text(reply))
+	}
 }

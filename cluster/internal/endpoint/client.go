@@ -239,9 +239,31 @@ func (c *Client) ToSlot(ctx context.Context, s slot.Slot, call Call) (Reply, err
 
 // ToNode makes one attempt to run a call on a node, which may be this one.
 func (c *Client) ToNode(ctx context.Context, id bus.NodeID, call Call) (Reply, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return c.StartOnNode(id, call).Wait(ctx)
+}
+
+// Started is a call that is under way.
+type Started struct {
+	client  *Client
+	attempt attempt
+	request *request
+	done    chan result
+}
+
+// StartOnNode is the first half of ToNode, so that one goroutine can wait for several nodes. Wait must follow.
+func (c *Client) StartOnNode(id bus.NodeID, call Call) *Started {
 	a := c.prepare(call)
 	a.node = id
-	res, err := c.try(ctx, a)
+	return c.start(a)
+}
+
+// Wait is the second half of ToNode.
+func (s *Started) Wait(ctx context.Context) (Reply, error) {
+	c, a := s.client, s.attempt
+	res, err := s.result(ctx)
 	if err == nil && res.reason == dispatch.LinkMustWait {
 		a.dedicated = true
 		res, err = c.try(ctx, a)
@@ -395,15 +417,23 @@ func (c *Client) try(ctx context.Context, a attempt) (result, error) {
 	if err := ctx.Err(); err != nil {
 		return result{}, err
 	}
-	done := make(chan result, 1)
-	r := &request{raw: a.raw, scripts: a.scripts, call: &callState{task: c.task, admit: a.admit, done: func(res result) { done <- res }}}
-	l := c.loop
-	l.events.Post(func() { c.send(r, a) })
+	return c.start(a).result(ctx)
+}
+
+func (c *Client) start(a attempt) *Started {
+	s := &Started{client: c, attempt: a, done: make(chan result, 1)}
+	s.request = &request{raw: a.raw, scripts: a.scripts, call: &callState{task: c.task, admit: a.admit, done: func(res result) { s.done <- res }}}
+	c.loop.events.Post(func() { c.send(s.request, s.attempt) })
+	return s
+}
+
+func (s *Started) result(ctx context.Context) (result, error) {
+	l := s.client.loop
 	select {
-	case res := <-done:
+	case res := <-s.done:
 		return res, nil
 	case <-ctx.Done():
-		l.events.Post(r.abandon)
+		l.events.Post(s.request.abandon)
 		return result{}, ctx.Err()
 	case <-l.e.ctx.Done():
 		return result{}, l.e.ctx.Err()

@@ -36,7 +36,6 @@ type call struct {
 	out        *resp.Writer
 	budget     budget
 	dropping   *catalog.Index // the index whose documents the command has deleted, or nil
-	parsed     parsedRequest  // by an inline attempt
 
 	// Set if the command runs in place, with all stripes held.
 	host     *command.Ctx
@@ -93,8 +92,7 @@ func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
 	var cancel context.CancelFunc
 	c.ctx, cancel = context.WithCancel(c.ctx)
 	client, ticket := host.Conn.Addr(), host.Park(command.Park{Gone: cancel, Bytes: int64(size)})
-	c.s.deps.Spawn(func() {
-		growStack()
+	c.s.runners.run(func() {
 		defer cancel()
 		began := time.Now()
 		if refusal := c.finish(run); refusal != "" {

@@ -52,8 +52,8 @@ func Commands(s *Service) (all []command.Command) {
 	} {
 		for i, name := range strings.Fields(e.names) {
 			var inline inlineAttempt
-			if name == "FT.SEARCH" {
-				inline = (*call).searchInline
+			if name == shardCommand {
+				inline = (*call).shardInline
 			}
 			c := command.Command{
 				Name: name, Since: "8.0.0", Group: command.Search, Module: module, Arity: e.arity, Flags: e.flags | command.WholeDB, ACL: command.CatSearch | e.acl,

@@ -202,8 +202,10 @@ func (c *call) cursor() error {
 	nodes := c.s.cluster.View().Nodes
 	for i := 0; i < len(nodes) && errors.Is(err, errNoCursor); i++ {
 		if n := &nodes[i]; !n.Myself && nodeTag(n.ID) == id>>serialBits {
+			s := &subquery{node: n.ID}
+			c.send(s, question{Op: opCursor, User: []byte(c.userName()), args: c.args}, nil)
 			var reply []byte
-			if reply, err = c.send(n.ID, question{Op: opCursor, User: []byte(c.userName()), args: c.args}, nil); err == nil {
+			if reply, err = c.reply(s); err == nil {
 				c.out.Raw(reply)
 			}
 		}

@@ -2,13 +2,11 @@ package search
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"sync"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/membership/refusal"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
@@ -19,8 +17,7 @@ import (
 )
 
 const (
-	errMalformed resp.Error = "ERR Another node sent an unexpected reply"
-	maxBackoff              = 100 * time.Millisecond
+	maxBackoff = 100 * time.Millisecond
 	// maxRounds bounds the concurrent rounds for one index, because each takes a connection to every shard.
 	maxRounds = 64
 )
@@ -51,7 +48,7 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 			if err = c.answer(&q, c.scope(), p); err == nil || c.txn != nil {
 				return []*part{p}, err
 			}
-		} else if parts, err = c.askOwners(q, &left, round > 0, parts); left.Empty() {
+		} else if parts, err = c.askOwners(q, &left, round == 0, parts); left.Empty() {
 			return parts, nil
 		}
 		if c.ctx.Err() == nil || errors.Is(err, errBuilding) {
@@ -78,9 +75,10 @@ func (s *Service) defines(def *catalog.Index) bool {
 	return now != nil && now.Digest == def.Digest
 }
 
-// askOwners runs one round, and moves the answered slots from left to parts. A node discards its answer if one of the slots leaves
-// meanwhile, so a retry splits each node's slots in two. A slow query then makes progress while slots keep moving.
-func (c *call) askOwners(q question, left *slot.Set, split bool, parts []*part) (_ []*part, worst error) {
+// askOwners runs one round, and moves the answered slots from left to parts. The first round asks each primary for all its slots. A node
+// discards its answer if one of the slots leaves meanwhile, so a retry splits each node's slots in two. A slow query then makes
+// progress while slots keep moving.
+func (c *call) askOwners(q question, left *slot.Set, first bool, parts []*part) (_ []*part, worst error) {
 	rounds := c.s.seriesRounds
 	if x := c.s.indexer.current.Load().byDigest[q.Digest]; x != nil {
 		rounds = x.rounds
@@ -97,45 +95,111 @@ func (c *call) askOwners(q question, left *slot.Set, split bool, parts []*part) 
 	if v.Assigned == 0 || v.FullCoverage && v.Assigned < slot.Count {
 		return parts, resp.ErrClusterDownUnbound
 	}
-	var mu sync.Mutex // guards left, parts and worst
-	var asking sync.WaitGroup
-	wanted, assigned := *left, slot.Set{}
-	for i := range v.Nodes {
-		node := &v.Nodes[i]
-		if node.Role != topology.RolePrimary {
-			continue
+	all := c.s.coverageOf(v)
+	holders := all.primaries
+	if !first {
+		holders = halves(holders, left)
+	}
+	for _, a := range c.askEach(holders, q, first) {
+		for _, p := range a.parts {
+			answered := p.Slots.set()
+			left.Subtract(&answered)
 		}
-		owned := slot.SetOf(node.Ranges...)
-		assigned.Union(&owned)
-		intersect(&owned, &wanted)
-		for _, slots := range pieces(owned, split) {
-			asking.Go(func() {
-				found, err := c.askOwner(node, q, slots)
-				mu.Lock()
-				defer mu.Unlock()
-				for _, p := range found {
-					left.Subtract(p.Slots.set())
-				}
-				parts = append(parts, found...)
-				if err != nil && (worst == nil || !retryable(err)) {
-					worst = err
-				}
-			})
+		parts = append(parts, a.parts...)
+		if a.err != nil && (worst == nil || !retryable(a.err)) {
+			worst = a.err
 		}
 	}
-	asking.Wait()
-	if assigned.Len() == v.Assigned { // unassigned slots have no keys
-		intersect(left, &assigned)
+	if !left.Empty() && all.assigned.Len() == v.Assigned { // unassigned slots have no keys
+		intersect(left, &all.assigned)
 	}
 	return parts, worst
 }
 
-// pieces returns a set or its two halves, but no empty set.
-func pieces(slots slot.Set, split bool) []slotList {
+// answer is what a holder has answered. The parts are valid even with an error.
+type answer struct {
+	parts []*part
+	err   error
+}
+
+// askEach asks the holders in parallel. In the first round, this node answers for itself while the others work. The dispatcher has
+// just admitted the command, and FT._SHARD would only add the wait for transactions across shards.
+func (c *call) askEach(holders []holder, q question, first bool) []answer {
+	answers, sent, own := make([]answer, len(holders)), make([]*subquery, len(holders)), -1
+	for i, h := range holders {
+		answers[i].err = h.refusal(&q)
+		switch {
+		case answers[i].err != nil:
+		case first && h.node.Myself && !c.s.cluster.ScansWait():
+			own = i
+		default:
+			sent[i] = c.begin(h.node.ID, h.question(q))
+		}
+	}
+	var following sync.WaitGroup
+	take := func(i int, p *part, err error) {
+		a := &answers[i]
+		a.err = err
+		if err != nil {
+			return
+		} else if len(p.Slots) > 0 {
+			a.parts = []*part{p}
+		}
+		if len(p.Open) > 0 {
+			h, q := holders[i], holders[i].question(q)
+			following.Go(func() { a.parts, a.err = c.askMigrations(h.node.ID, q, p.Open, a.parts) })
+		}
+	}
+	if own >= 0 {
+		p, err := c.askSelf(holders[own].node.ID, holders[own].question(q))
+		take(own, p, err)
+	}
+	for i, s := range sent {
+		if s != nil {
+			p, err := c.receive(s)
+			take(i, p, err)
+		}
+	}
+	following.Wait()
+	return answers
+}
+
+// refusal returns an error if the holder's release cannot answer a question.
+func (h holder) refusal(q *question) error {
+	switch level := h.node.FeatureLevel; {
+	case level == bus.FeatureLevel1:
+		return catalog.ErrMixedReleases
+	case q.Op == opSeries && level < bus.FeatureLevel4:
+		return command.ErrNoSeries
+	}
+	return nil
+}
+
+// question returns q for the holder's slots and release.
+func (h holder) question(q question) question {
+	q.Slots, q.Fold = h.slots, q.Fold && h.node.FeatureLevel >= bus.FeatureLevel5
+	return q
+}
+
+// halves divides the wanted slots of each holder in two.
+func halves(holders []holder, wanted *slot.Set) (divided []holder) {
+	for _, h := range holders {
+		owned := h.slots.set()
+		intersect(&owned, wanted)
+		for _, slots := range pieces(owned) {
+			divided = append(divided, holder{h.node, slots})
+		}
+	}
+	return divided
+}
+
+// pieces returns the two halves of a set, but no empty set.
+func pieces(slots slot.Set) []slotList {
 	n := slots.Len()
-	if n == 0 {
+	switch n {
+	case 0:
 		return nil
-	} else if n == 1 || !split {
+	case 1:
 		return []slotList{listOf(&slots)}
 	}
 	var half slot.Set
@@ -149,36 +213,21 @@ func pieces(slots slot.Set, split bool) []slotList {
 	return []slotList{listOf(&half), listOf(&slots)}
 }
 
-// askOwner also covers the slots that migrate key by key. It asks the source before the target, because a key reaches the target
-// before it leaves the source. The parts are valid even with an error.
-func (c *call) askOwner(node *topology.Node, q question, slots slotList) (parts []*part, err error) {
-	if node.FeatureLevel == bus.FeatureLevel1 {
-		return nil, catalog.ErrMixedReleases
-	}
-	if q.Op == opSeries && node.FeatureLevel < bus.FeatureLevel4 {
-		return nil, command.ErrNoSeries
-	}
-	q.Slots = slots
-	q.Fold = q.Fold && node.FeatureLevel >= bus.FeatureLevel5
-	p, err := c.ask(node.ID, q)
-	if err != nil {
-		return nil, err
-	} else if len(p.Slots) > 0 {
-		parts = append(parts, p)
-	}
-	if sides := int64(2 * len(p.Open)); sides > 0 { // they share one allowance
-		q.MaxBytes = (q.MaxBytes + sides - 1) / sides
-	}
-	for peer, open := range p.Open {
+// askMigrations adds the parts for the slots that migrate key by key from a node, by their targets. It asks the source before the
+// target, because a key reaches the target before it leaves the source.
+func (c *call) askMigrations(node bus.NodeID, q question, migrating map[string]slotList, parts []*part) ([]*part, error) {
+	sides := int64(2 * len(migrating)) // they share one allowance
+	q.MaxBytes = (q.MaxBytes + sides - 1) / sides
+	for peer, open := range migrating {
 		q.Slots, q.Side, q.Except = open, source, nil
-		from, err := c.ask(node.ID, q)
+		from, err := c.ask(node, q)
 		if err != nil || len(from.Slots) == 0 {
 			return parts, err
 		}
 		id, _ := bus.ParseNodeID(peer)
 		q.Slots, q.Side, q.Except = from.Slots, target, from.Covered
 		to, err := c.ask(primaryOf(c.s.cluster.View(), id), q)
-		if err != nil || *to.Slots.set() != *from.Slots.set() {
+		if err != nil || to.Slots.set() != from.Slots.set() {
 			return parts, err
 		}
 		parts = append(parts, from, to)
@@ -192,40 +241,4 @@ func primaryOf(v *topology.View, id bus.NodeID) bus.NodeID {
 		return cmp.Or(v.Nodes[i].Primary, id)
 	}
 	return id
-}
-
-func (c *call) ask(node bus.NodeID, q question) (*part, error) {
-	arrival := arrival{budget: &c.budget}
-	reply, err := c.send(node, q, arrival.admit)
-	if err = cmp.Or(arrival.end(int64(len(reply))), err); err != nil {
-		return nil, err
-	}
-	p, fields := &part{node: node.String()}, reply.Value().Elems
-	if len(fields) != 2 || json.Unmarshal(fields[0].Str, p) != nil || q.Op == opInfo && len(p.Slots) > 0 && p.Info == nil {
-		return nil, errMalformed
-	}
-	p.encoded = fields[1].Str
-	return p, nil
-}
-
-// send makes one attempt. It also uses a link to reach this node, so that every shard's dispatcher admits the request.
-func (c *call) send(node bus.NodeID, q question, admit func(bytes int64) bool) (endpoint.Reply, error) {
-	deadline, _ := c.ctx.Deadline()
-	q.TimeoutMs = max(time.Until(deadline).Milliseconds(), 0) + 1
-	if q.Client == nil {
-		q.Client = c.client()
-	}
-	header, err := json.Marshal(q)
-	if err != nil {
-		return nil, err
-	}
-	argv := append([][]byte{[]byte(shardCommand), header}, q.args...)
-	request := endpoint.Call{Argv: argv, AsNode: true, Dedicated: true, Proto: c.out.Proto, Admit: admit}
-	reply, err := c.s.cluster.Endpoint.NodeClient().ToNode(c.ctx, node, request)
-	if refusal := endpoint.Refusal(err); refusal != "" {
-		return nil, refusal
-	} else if err != nil {
-		return nil, resp.Errorf("CLUSTERDOWN Node %s did not answer: %v", node, err)
-	}
-	return reply, reply.Err()
 }

@@ -34,8 +34,6 @@ type index struct {
 
 	sinceCompaction int64 // the weight of the tasks since the last compaction; owned by the worker
 
-	largeDocumentMs atomic.Int64 // when an inline search last met one, in Unix time
-
 	estimated bool         // guarded by indexer.reserving
 	promised  atomic.Int64 // its estimate, if it follows a load or has fit into maxmemory
 

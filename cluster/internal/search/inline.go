@@ -1,48 +1,40 @@
 package search
 
 import (
-	"bytes"
+	"encoding/json"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
-	"github.com/sextantdb/sextant/cluster/internal/search/ft"
+	"github.com/sextantdb/sextant/cluster/internal/timeseries"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
 )
 
-// This file answers the small queries of a standalone server on the client's event loop, because leaving the loop costs more than they
-// do. An attempt never waits for a lock, and gives up before it has used a client's turn. Its memory is small, and free by its end.
+// This file answers small label queries on the client's event loop, because leaving the loop costs more than they do. An attempt
+// never waits for a lock, and gives up before it has used a client's turn. Its memory is small, and free by its end.
 
 const (
-	maxInlineRequestBytes  = 16 << 10
-	maxInlineDocumentBytes = 64 << 10
-	maxInlineTime          = 500 * time.Microsecond
-
-	// The parser has no deadline, so these bound its input: a query's text, and the text with its parameters in place.
-	maxInlineQueryBytes    = 1 << 10
-	maxInlineExpandedBytes = 32 << 10
-
-	// inlinePauseMs is how long the queries of an index skip the attempt after one has met a large document.
-	inlinePauseMs = 1000
+	maxInlineRequestBytes = 16 << 10
+	// maxInlineRoundMs bounds the sum of the attempts: once a round of the loop has lasted this long, by a clock that counts whole
+	// milliseconds, its other queries leave the loop.
+	maxInlineRoundMs = 2
 )
 
-// inlineAttempt tries a command while the dispatcher holds some stripes for it. If it reports false, it has had no effect, and the
-// command runs on a goroutine, which also finds any error again.
+// inlineAttempt tries a command while the dispatcher may hold stripes for it. If it reports false, the command runs on a goroutine,
+// which also finds any error again.
 type inlineAttempt func(c *call, held *store.Txn) (answered bool)
 
-// parsedRequest is a request with the definition that it was parsed for.
-type parsedRequest struct {
-	def     *catalog.Index
-	request *ft.Request
-}
-
 // runInline reports whether it has answered the command. The reply needs no awaitCommit: if replies wait for commits, the dispatcher
-// holds all stripes, and delays it.
+// holds all stripes for a command that reads them, and delays it.
 func (c *call) runInline(host *command.Ctx, attempt inlineAttempt, size int) bool {
 	c.args = c.argv[1:]
-	mark := c.out.Len()
-	if attempt == nil || c.s.cluster != nil || size > maxInlineRequestBytes || !attempt(c, host.Txn) {
+	if attempt == nil || size > maxInlineRequestBytes || time.Now().UnixMilli()-host.Txn.Now() >= maxInlineRoundMs {
+		return false
+	}
+	mark, user := c.out.Len(), c.user
+	if !attempt(c, host.Txn) {
+		c.out.Truncate(mark)
+		c.user = user // refuseClient replaces it
 		return false
 	}
 	if c.s.deps.Partial() { // see finish
@@ -52,84 +44,45 @@ func (c *call) runInline(host *command.Ctx, attempt inlineAttempt, size int) boo
 	return true
 }
 
-// searchInline answers a KNN query whose filter passes few documents.
-func (c *call) searchInline(held *store.Txn) bool {
-	if !mayParseInline(c.args) {
-		return false
-	}
-	def, err := c.find(c.args[0], "")
-	if err != nil {
-		return false
-	}
-	x := c.s.indexer.current.Load().byDigest[def.Digest]
-	if x == nil || !x.isBuilt() || x.predecessor.Load() != nil || !x.queue.idle() {
-		return false
-	}
-	if since := held.Now() - x.largeDocumentMs.Load(); since >= 0 && since < inlinePauseMs {
-		return false
-	}
-	r, err := ft.ParseSearch(def.Definition, c.args)
-	if err != nil {
-		return false
-	}
-	c.parsed = parsedRequest{def, r}
-	loader := &inlineLoader{held: held}
-	sc := ft.Scope{Now: held.Now(), Deadline: time.Now().Add(maxInlineTime), Load: loader.load, Reserve: loader.reserve}
-	result, ok := x.RunInline(r, sc)
-	if loader.large {
-		x.largeDocumentMs.Store(held.Now())
-	}
-	if !ok || x.isRetired() {
-		return false
-	}
-	loader.reserved = 0 // Merge counts the rows that it keeps
-	answer, err := r.Merge([]*ft.Result{result}, sc)
-	if err == nil {
-		answer.Write(c.out)
-	}
-	return err == nil
-}
-
-func mayParseInline(args [][]byte) bool {
-	query, longest := args[1], 0
-	for _, arg := range args {
-		longest = max(longest, len(arg))
-	}
-	short := len(query) <= maxInlineQueryBytes && bytes.Count(query, []byte("$"))*longest <= maxInlineExpandedBytes
-	return short && bytes.Contains(query, []byte("=>"))
-}
-
-// inlineLoader gives an inline search its documents and its memory.
-type inlineLoader struct {
-	held     *store.Txn
-	own      store.Txn
-	reserved int64
-	large    bool // it has refused a document for its size
-}
-
-// load implements ft.Scope.Load. It skips a document that is locked or large, which ends an inline search.
-func (l *inlineLoader) load(key []byte, read func(ft.Source)) {
-	t, keys, now := l.held, l.held.Store(), l.held.Now()
-	if sl := keys.Slot(key); !t.Holds(sl) {
-		t = &l.own
-		if !t.TryBegin(keys, now, sl) {
-			return
+// querySeriesInline answers a client's query if this node has all the keys.
+func (c *call) querySeriesInline(held *store.Txn) bool {
+	q := question{DB: c.in.DB, Fold: true}
+	if cluster := c.s.cluster; cluster != nil {
+		own := c.s.coverageOf(cluster.View())
+		if !own.whole || cluster.RepliesWait() || cluster.ScansWait() {
+			return false
 		}
-		defer t.End()
-		t.ExpectReads()
+		q.Slots, q.Groups = own.list, new(c.s.deps.Store.Groups().Digest())
 	}
-	e, found := peek(t, key)
-	l.large = found && e.MemoryUsage()+e.SavedBytes() > maxInlineDocumentBytes
-	if found && !l.large {
-		read(sourceOf(e, now))
-	}
+	query, refusal := timeseries.ParseQuery(c.seriesArgv())
+	return refusal == "" && c.collectInline(&q, query, held, func(result []byte) bool {
+		return query.Write(c.out, [][]byte{result}, func(int64) error { return nil }) == nil
+	})
 }
 
-// reserve implements ft.Scope.Reserve.
-func (l *inlineLoader) reserve(bytes int64) error {
-	l.reserved += bytes
-	if l.reserved > smallQueryBytes {
-		return errQueryMemory
+// shardInline answers an entry node's label query for slots that are all this node's.
+func (c *call) shardInline(held *store.Txn) bool {
+	q := question{args: c.args[1:]}
+	if c.s.cluster == nil || !namesSeriesQuery(q.args) || c.readQuestion(&q) != nil || q.Op != opSeries || q.Side != owner {
+		return false
 	}
-	return nil
+	query, refusal := timeseries.ParseQuery(q.args)
+	return refusal == "" && q.DB >= 0 && q.DB < c.s.deps.Store.Databases() && c.collectInline(&q, query, held, func(result []byte) bool {
+		header, err := json.Marshal(part{Slots: q.Slots})
+		writePart(c.out, header, result)
+		return err == nil
+	})
+}
+
+// collectInline passes the records of a small query to use. In a cluster it reports false unless this node has kept all of q.Slots.
+func (c *call) collectInline(q *question, query *timeseries.Query, held *store.Txn, use func(result []byte) bool) bool {
+	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: held, DB: q.DB, Now: held.Now(), Fold: q.Fold, Admit: c.admitSeries(query, nil)}
+	if c.s.cluster == nil {
+		return query.RunInline(scope, use)
+	}
+	q.cannotWait = true
+	claim := c.s.claim(q)
+	scope.Slots = claim.slots
+	answered := claim.whole && c.s.refuseSlots(claim.slots) == "" && query.RunInline(scope, use)
+	return c.s.release(claim, q) && answered
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
@@ -54,8 +55,9 @@ type question struct {
 	DB        int        `json:"db,omitempty"`        // of opSeries
 	Fold      bool       `json:"fold,omitempty"`      // see timeseries.Scope.Fold
 
-	args    [][]byte    // of the client's command
-	request *ft.Request // parsed from args, or nil
+	args       [][]byte    // of the client's command
+	request    *ft.Request // parsed from args, or nil
+	cannotWait bool        // it runs on an event loop
 }
 
 // part is one node's answer for some slots.
@@ -67,9 +69,16 @@ type part struct {
 	Names   [][]byte            `json:"names,omitempty"` // tags or keys
 	More    bool                `json:"more,omitempty"`  // opKeys stopped before the last key
 
-	node    string
+	node    bus.NodeID
 	encoded []byte     // statistics, or the result of another node
 	result  *ft.Result // on the node that computed it
+}
+
+// encode replaces a result by its encoding.
+func (p *part) encode() {
+	if p.result != nil {
+		p.encoded, p.result = p.result.Encode(), nil
+	}
 }
 
 func (q *question) parse(d *ft.Definition) (err error) {
@@ -244,14 +253,13 @@ func listOf(s *slot.Set) (l slotList) {
 }
 
 // set ignores invalid ranges.
-func (l slotList) set() *slot.Set {
-	var s slot.Set
+func (l slotList) set() (s slot.Set) {
 	for _, r := range l {
 		if r[0] <= r[1] && r[1] < slot.Count {
 			s.AddRange(slot.Range{First: r[0], Last: r[1]})
 		}
 	}
-	return &s
+	return s
 }
 
 func intersect(s, other *slot.Set) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -14,9 +15,7 @@ func (c *call) aggregate() error { return c.query(question{Op: opRun, args: c.ar
 
 func (c *call) query(q question) error {
 	def, err := c.find(c.args[0], "")
-	if err == nil && c.parsed.def == def {
-		q.request = c.parsed.request
-	} else if err == nil {
+	if err == nil {
 		err = q.parse(def.Definition)
 	}
 	if err != nil {
@@ -116,7 +115,7 @@ func (c *call) info() error {
 	if err != nil {
 		return err
 	}
-	sum, seen := ft.Info{Cursors: c.s.cursors.count(def)}, map[string]bool{}
+	sum, seen := ft.Info{Cursors: c.s.cursors.count(def)}, map[bus.NodeID]bool{}
 	for _, p := range parts {
 		i := *p.Info
 		if seen[p.node] { // the other figures describe the whole node

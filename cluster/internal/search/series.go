@@ -1,6 +1,7 @@
 package search
 
 import (
+	"bytes"
 	"errors"
 
 	"github.com/sextantdb/sextant/cluster/internal/search/ft"
@@ -8,7 +9,6 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
-	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -39,13 +39,9 @@ func (c *call) seriesArgv() [][]byte {
 	return append(append(make([][]byte, 0, len(c.argv)), []byte(c.cmd.Name)), c.args...)
 }
 
-func (c *call) querySeriesInline(held *store.Txn) bool {
-	query, refusal := timeseries.ParseQuery(c.seriesArgv())
-	if refusal != "" {
-		return false
-	}
-	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: held, DB: c.in.DB, Now: held.Now(), Fold: true, Admit: c.admitSeries(query, nil)}
-	return query.RunInline(c.out, scope)
+// namesSeriesQuery reports whether the arguments of a question may be those of a label query, without decoding the question.
+func namesSeriesQuery(args [][]byte) bool {
+	return len(args) > 0 && bytes.HasPrefix(args[0], []byte("TS."))
 }
 
 // admitSeries returns timeseries.Scope.Admit. include may be nil.

@@ -78,14 +78,16 @@ type Service struct {
 	stop                context.CancelFunc
 	indexer             *indexer
 	turns               turns
+	runners             *runners
 	queries, subqueries priority
 	seriesRounds        chan struct{} // see maxRounds
 
-	cursors cursors
-	claims  claims
-	memory  queryMemory
-	waiters atomic.Int64 // queries that wait for memory
-	retries stat.Counter
+	cursors  cursors
+	claims   claims
+	coverage atomic.Pointer[coverage] // of the last view that a query has used
+	memory   queryMemory
+	waiters  atomic.Int64 // queries that wait for memory
+	retries  stat.Counter
 }
 
 // New returns a Service without indexes.
@@ -93,8 +95,9 @@ func New(d Deps) *Service {
 	s := &Service{deps: d, turns: newTurns(), queries: make(priority, 1), subqueries: make(priority, 1)}
 	s.seriesRounds = make(chan struct{}, maxRounds)
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.runners = &runners{spawn: d.Spawn, done: s.ctx.Done(), jobs: make(chan func())}
 	s.indexer = newIndexer(d, s.ctx.Done())
-	s.cursors.open, s.claims.open = map[int64]*cursor{}, map[*claim]bool{}
+	s.cursors.open, s.claims.open = map[int64]*cursor{}, map[*claim]struct{}{}
 	return s
 }
 

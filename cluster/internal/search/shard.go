@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"sync"
 	"time"
+
+	jsonv2 "github.com/go-json-experiment/json"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
@@ -28,7 +29,11 @@ type Cluster struct {
 	Refusal func(slot.Slot) resp.Error
 	// Frozen returns the slots that an atomic migration is handing off.
 	Frozen func() slot.Set
-	// Groups returns the digest of the node's key groups. It reports false if they are not the cluster's.
+	// ScansWait reports whether the dispatcher would delay a read of all keys for a transaction across shards.
+	ScansWait func() bool
+	// RepliesWait reports whether Deps.Commit can wait.
+	RepliesWait func() bool
+	// Groups returns the digest of the node's key groups, after any change of them has ended. It reports false if they are not the cluster's.
 	Groups func() (digest uint64, ok bool)
 	// Unconfirmed returns the keys of which a migration's target may have a stale copy.
 	Unconfirmed func(db int, s slot.Slot) [][]byte
@@ -46,167 +51,72 @@ func (s *Service) Join(c Cluster) {
 	c.Endpoint.Intercept(interceptTransaction)
 }
 
-// side says whether this node is the owner, migration source or migration target of the slots that a subquery reads.
-type side string
-
-const (
-	owner  side = ""       // it has all their keys
-	source side = "source" // it migrates them key by key
-	target side = "target" // it imports them key by key, or has finished that
-)
-
-// slotsOf returns the slots for which a view puts this node on a side.
-func slotsOf(v *topology.View, want side) (slots slot.Set) {
-	if !v.Leading {
-		return slots
-	}
-	if want != source {
-		slots = slot.SetOf(v.Nodes[v.Me].Ranges...)
-	}
-	for _, o := range v.OpenSlots {
-		migrating := !o.Importing && v.MyShardOwns(o.Slot)
-		if migrating && want == source || o.Importing && want == target {
-			slots.Add(o.Slot)
-		} else if migrating {
-			slots.Remove(o.Slot)
-		}
-	}
-	if v.Giving != nil {
-		slots.Subtract(&v.Giving.Hold)
-	}
-	return slots
-}
-
-// claim is the slots that a running question answers for.
-type claim struct {
-	slots slot.Set
-	side  side
-}
-
-// claims records for each claim whether all views since its start have upheld it. A slot can leave and return during a query.
-type claims struct {
-	mu   sync.Mutex
-	open map[*claim]bool // guarded by mu
-}
-
-// ViewChanged must follow each change of Cluster.NextView.
-func (s *Service) ViewChanged(v *topology.View) {
-	s.claims.mu.Lock()
-	defer s.claims.mu.Unlock()
-	for c := range s.claims.open {
-		lost := c.slots
-		lost.Subtract(new(slotsOf(v, c.side)))
-		if !lost.Empty() {
-			s.claims.open[c] = false
-		}
-	}
-}
-
-// served returns those of the slots that this node can answer for now.
-func (s *Service) served(slots slot.Set, as side) slot.Set {
-	slots.Subtract(new(s.cluster.Frozen())) // before the views, because a slot is unfrozen after it has a new owner
-	intersect(&slots, new(slotsOf(s.cluster.View(), as)))
-	intersect(&slots, new(slotsOf(s.cluster.NextView(), as)))
-	for _, r := range slots.Ranges() {
-		if first, found := s.deps.Store.NextHidden(r.First); found {
-			for at := first; at <= r.Last; at++ {
-				if s.deps.Store.Hidden(at) {
-					slots.Remove(at)
-				}
-			}
-		}
-	}
-	return slots
-}
-
-// claim returns the slots that this node answers for, and a function that reports whether it has kept them since.
-func (s *Service) claim(q *question) (slots *slot.Set, release func() bool) {
-	s.claims.mu.Lock()
-	defer s.claims.mu.Unlock()
-	c := &claim{s.served(*q.Slots.set(), q.Side), q.Side}
-	if s.otherGroups(q) {
-		c.slots = slot.Set{}
-	}
-	s.claims.open[c] = true
-	return &c.slots, func() bool {
-		s.claims.mu.Lock()
-		defer s.claims.mu.Unlock()
-		defer delete(s.claims.open, c)
-		return s.claims.open[c] && s.served(c.slots, c.side) == c.slots && (c.slots.Empty() || !s.otherGroups(q))
-	}
-}
-
-// otherGroups reports whether this node and the entry node are on different sides of a change of the key groups. Shards switch at
-// different moments, so answers from both sides could have a moved key twice or not at all.
-func (s *Service) otherGroups(q *question) bool {
-	own := s.groups()
-	return own != nil && q.Groups != nil && *own != *q.Groups
-}
-
-// groups returns the digest of the cluster's key groups as this node has installed them, or nil.
-func (s *Service) groups() *uint64 {
-	if s.cluster != nil {
-		if digest, ok := s.cluster.Groups(); ok {
-			return &digest
-		}
-	}
-	return nil
-}
-
 // shard serves FT._SHARD, the request of an entry node.
 func (c *call) shard() error {
 	q := question{args: c.args[1:]}
-	switch {
-	case c.s.cluster == nil:
-		return resp.ErrClusterDisabled
-	case !c.permits([]string{""}, acl.Read):
-		return resp.ErrNoPermKey
-	case json.Unmarshal(c.args[0], &q) != nil || len(q.args) == 0:
-		return resp.ErrSyntax
-	}
-	if refusal := c.refuseClient(&q); refusal != "" {
-		return refusal
+	if err := c.readQuestion(&q); err != nil {
+		return err
 	} else if q.Op == opCursor {
 		// The read must end before the entry node stops waiting, or its page would be lost.
 		defer c.limit(time.Duration(q.TimeoutMs) * time.Millisecond / 10 * 9)()
 		return c.useCursor(string(q.User), q.Client, q.args)
 	}
 	defer c.limit(time.Duration(q.TimeoutMs) * time.Millisecond)()
-	slots, release := c.s.claim(&q)
-	var p part
-	err := c.withMemory(c.s.subqueries, func() error {
-		p = part{Slots: listOf(slots), Open: map[string]slotList{}}
-		return c.answerSlots(&q, slots, &p)
-	})
-	if !release() {
-		return errSlotsMoved
-	} else if err != nil {
+	p, err := c.answerAsShard(&q)
+	if err != nil {
 		return err
+	}
+	p.encode()
+	header, err := json.Marshal(p)
+	writePart(c.out, header, p.encoded)
+	return err
+}
+
+// readQuestion decodes the question of FT._SHARD, and checks the permissions of its sender and its client.
+func (c *call) readQuestion(q *question) error {
+	switch {
+	case c.s.cluster == nil:
+		return resp.ErrClusterDisabled
+	case !c.permits([]string{""}, acl.Read):
+		return resp.ErrNoPermKey
+	case jsonv2.Unmarshal(c.args[0], q) != nil || len(q.args) == 0:
+		return resp.ErrSyntax
+	}
+	if refusal := c.refuseClient(q); refusal != "" {
+		return refusal
+	}
+	return nil
+}
+
+// answerAsShard answers for those of the question's slots that this node serves throughout.
+func (c *call) answerAsShard(q *question) (*part, error) {
+	claim, p := c.s.claim(q), new(part)
+	err := c.withMemory(c.s.subqueries, func() error {
+		*p = part{Slots: claim.list}
+		return c.answerSlots(q, claim.slots, p)
+	})
+	if !c.s.release(claim, q) {
+		return nil, errSlotsMoved
+	} else if err != nil {
+		return nil, err
 	}
 	if open := c.s.cluster.View().OpenSlots; q.Side == owner && len(open) > 0 {
 		asked := q.Slots.set()
+		p.Open = map[string]slotList{}
 		for _, o := range open {
-			if peer := o.Peer.String(); !o.Importing && asked.Has(o.Slot) && !slots.Has(o.Slot) {
+			if peer := o.Peer.String(); !o.Importing && asked.Has(o.Slot) && !claim.slots.Has(o.Slot) {
 				p.Open[peer] = append(p.Open[peer], [2]slot.Slot{o.Slot, o.Slot})
 			}
 		}
 	}
-	if p.result != nil {
-		p.encoded = p.result.Encode()
-	}
-	header, err := json.Marshal(p)
-	c.out.Array(2)
-	c.out.Bulk(header)
-	c.out.Bulk(p.encoded)
-	return err
+	return p, nil
 }
 
 func (c *call) answerSlots(q *question, slots *slot.Set, p *part) error {
-	first, found := slots.Next(0)
-	if !found {
+	if len(p.Slots) == 0 {
 		return nil
 	}
-	if refusal := c.s.cluster.Refusal(first); refusal != "" {
+	if refusal := c.s.refuseSlots(slots); refusal != "" {
 		return refusal
 	}
 	sc := c.scope()

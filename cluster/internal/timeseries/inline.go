@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
 )
 
@@ -27,11 +26,11 @@ type inlineProgress struct {
 	visited, expected int
 }
 
-// RunInline answers a small query on an event loop, whose stripes are in scope.Txn. It reports false, and has written nothing, if the
-// query is too large, would have to wait for a stripe, or fails. The caller then uses Collect. The scope needs no Reserve.
-func (q *Query) RunInline(w *resp.Writer, scope Scope) bool {
-	unlimited := func(int64) error { return nil }
-	scope.Reserve = unlimited
+// RunInline answers a small query on an event loop, whose stripes are in scope.Txn. It passes the records to use, which must not keep them,
+// and returns its result. It reports false if the query is too large, would have to wait for a stripe, or fails. The caller then uses
+// Collect. The scope needs no Reserve.
+func (q *Query) RunInline(scope Scope, use func(result []byte) bool) bool {
+	scope.Reserve = func(int64) error { return nil }
 	c := q.newCollector(context.Background(), scope)
 	defer c.release()
 	defer c.Txn.SetView(c.Txn.View())
@@ -57,7 +56,7 @@ func (q *Query) RunInline(w *resp.Writer, scope Scope) bool {
 			return false
 		}
 	}
-	return c.appendGroups() == nil && q.Write(w, [][]byte{c.result}, unlimited) == nil
+	return c.appendGroups() == nil && use(c.result)
 }
 
 // exceedsInline extrapolates the work so far to all candidates, so that a large query gives up early. A byte of the result counts as

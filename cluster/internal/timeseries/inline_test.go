@@ -20,7 +20,7 @@ func askInline(t *testing.T, held *store.Txn, line string) string {
 	require.Empty(t, refusal)
 	w := resp.NewWriter(nil, resp.RESP2)
 	scope := timeseries.Scope{Store: held.Store(), Txn: held, Fold: true, Admit: func([]byte) (bool, error) { return true, nil }}
-	answered := q.RunInline(w, scope)
+	answered := q.RunInline(scope, func(result []byte) bool { return q.Write(w, [][]byte{result}, func(int64) error { return nil }) == nil })
 	require.Equal(t, answered, w.Len() > 0, line)
 	require.Equal(t, store.ViewPrimary, held.View())
 	return string(w.Bytes())

@@ -62,8 +62,8 @@ func (s *vectorSearch) findCandidates(limit int) {
 	}
 	s.found.items, s.record = make([]candidate, 0, min(limit, minEffort)), v.graph.Encode(s.record, s.approx)
 	defer sort.Sort(&s.found)
-	s.readLock(&v.mu)
-	defer s.readUnlock(&v.mu)
+	v.mu.RLock()
+	defer v.mu.RUnlock()
 	linked, unlinked, replaced := v.graph.Len(), v.unlinked.Len(), v.replaced
 
 	// A graph search compares about M/2 vectors for each one that it keeps, and keeps only those that pass the filter.
@@ -112,9 +112,9 @@ func (s *vectorSearch) listAllowed() {
 func (s *vectorSearch) yield(cost int) {
 	s.turnCost += cost
 	if s.turnCost >= min(max(4*s.vectors.turnCost, minTurnCost), maxTurnCost) {
-		s.readUnlock(&s.vectors.mu)
+		s.vectors.mu.RUnlock()
 		s.turnCost = 0
-		s.readLock(&s.vectors.mu)
+		s.vectors.mu.RLock()
 	}
 }
 

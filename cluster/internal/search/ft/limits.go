@@ -63,8 +63,6 @@ type Scope struct {
 	Load func(key []byte, read func(Source))
 	// Reserve, if set, is called as the query's memory grows. The caller releases the sum when it has discarded the result.
 	Reserve func(bytes int64) error
-
-	inline bool // see RunInline
 }
 
 // meter enforces the deadline and the memory limit of one query.

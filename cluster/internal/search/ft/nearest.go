@@ -37,9 +37,6 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(candida
 	for _, b := range allowed {
 		s.passing += b.count()
 	}
-	if e.inline && !s.fitsInline() {
-		e.fail(errNotInline)
-	}
 	limit := minEffort
 	beyond := 0.0
 	if q.k != unlimited {

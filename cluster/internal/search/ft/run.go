@@ -64,9 +64,6 @@ func (x *Index) Run(r *Request, sc Scope, stats *Stats) (*Result, error) {
 	e.doc.data = e.document
 	defer e.keepDocument()
 	e.take(x, sc)
-	if sc.inline && !e.filterFitsInline() {
-		return nil, errNotInline
-	}
 	if r.ranked && stats == nil {
 		e.stats = e.localStats()
 	}

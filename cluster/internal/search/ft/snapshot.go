@@ -25,7 +25,7 @@ type snapshot struct {
 
 func (s *snapshot) take(x *Index, sc Scope) {
 	s.index, s.Scope = x, sc
-	s.readLock(&x.mu)
+	x.mu.RLock()
 	s.version, s.views = x.version, make([]view, 0, len(x.parts))
 	var filter *slotFilter
 	if sc.Slots != nil {
@@ -44,7 +44,7 @@ func (s *snapshot) take(x *Index, sc Scope) {
 		}
 		s.views = append(s.views, v)
 	}
-	s.readUnlock(&x.mu)
+	x.mu.RUnlock()
 	s.indexed = len(s.views)
 	var stale []hit
 	for i := 0; i < s.indexed && s.spend(s.views[i].count) == nil; i++ {
@@ -107,17 +107,12 @@ func (s *snapshot) load(key []byte, at slot.Slot, read func(Source)) bool {
 	if s.spend(256+len(s.doc.data)) != nil {
 		return false
 	}
-	loaded := false
 	s.Load(key, func(src Source) {
-		loaded = true
 		s.index.def.Extract(&s.doc, key, at, src)
 		if s.doc.exists && read != nil {
 			read(src)
 		}
 	})
-	if s.inline && !loaded {
-		s.fail(errNotInline)
-	}
 	return s.doc.exists && s.doc.err == nil
 }
 
@@ -141,8 +136,8 @@ func (s *segment) seekTerm(term string) int {
 // lookup returns the postings of a term. They may include documents that are newer than the view.
 func (s *snapshot) lookup(v *view, term string) postingList {
 	if v.open != nil {
-		s.readLock(&s.index.mu)
-		defer s.readUnlock(&s.index.mu)
+		s.index.mu.RLock()
+		defer s.index.mu.RUnlock()
 		if i, found := v.open.ids[term]; found {
 			return v.list(int(i))
 		}
@@ -177,8 +172,8 @@ func hasPrefix(term []byte, prefix string) bool {
 // list is lookup by the number of a term.
 func (s *snapshot) list(v *view, term int) postingList {
 	if v.open != nil {
-		s.readLock(&s.index.mu)
-		defer s.readUnlock(&s.index.mu)
+		s.index.mu.RLock()
+		defer s.index.mu.RUnlock()
 	}
 	return v.list(term)
 }
