@@ -8,7 +8,7 @@
 #   SERVER    binaries to compare with; by default the Redis and Valkey that scripts/test.sh installs
 #
 # Environment: SEXTANT (binary), ROUNDS, MILLISECONDS (per turn), KEYS, IO_THREADS, PORT (first of 200),
-#   SUITES    any of: broad paced production standalone loops bullmq persistence idle costs values memory endpoint json bloom series
+#   SUITES    any of: broad paced production standalone loops bullmq persistence idle costs values memory endpoint queries json bloom series
 #   ONLY      a regular expression that selects workloads
 #   MODULE    the peer's module for the suite json, bloom or series; these run only on request
 #   RECORDS   a Debian package list for the suite values; by default that of `apt-cache dumpavail`

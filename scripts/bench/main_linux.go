@@ -39,13 +39,13 @@ var suites = map[string]func(*bench) string{
 	"broad": (*bench).broad, "paced": (*bench).paced, "production": (*bench).production, "standalone": (*bench).standalone,
 	"bullmq": (*bench).bullMQ, "persistence": (*bench).persistence, "idle": (*bench).idle, "costs": (*bench).costs,
 	"values": (*bench).values, "memory": (*bench).memory, "endpoint": (*bench).endpoint, "json": (*bench).json, "bloom": (*bench).bloom,
-	"loops": (*bench).loops, "series": (*bench).timeSeries,
+	"loops": (*bench).loops, "series": (*bench).timeSeries, "queries": (*bench).queries,
 }
 
 func main() {
 	log.SetFlags(0)
 	var b bench
-	selected := flag.String("suites", "broad paced production standalone loops bullmq persistence idle costs values memory endpoint", "the suites to run")
+	selected := flag.String("suites", "broad paced production standalone loops bullmq persistence idle costs values memory endpoint queries", "the suites to run")
 	only := flag.String("only", "", "run the workloads whose `KIND: NAME` matches this regular expression")
 	milliseconds := flag.Int("milliseconds", 300, "length of a turn under full load")
 	flag.StringVar(&b.dir, "dir", "", "an empty `directory` for the servers' files")

@@ -46,19 +46,25 @@ func (b *bench) broad() string {
 	return text
 }
 
+const deepPipeline = 256
+
 // common returns a workload of 50 clients on b.keys keys of 16 bytes, with values of 64 bytes.
 func (b *bench) common(name string, pipeline int) workload {
 	w := workload{kind: "Common", name: name, keys: b.keys, valueBytes: 64, clients: 50, pipeline: pipeline}
 	w.unit = map[string]string{
 		"GET": "GET key:$r", "SET": "SET key:$r $v", "SET EX": "SET ttl:$r $v EX 9999", "HSET": "HSET map:$r field $v",
 		"MSET": "MSET" + strings.Repeat(" {m}:$r $v", 10), "MGET": "MGET" + strings.Repeat(" {m}:$r", 10),
-		"Lua token bucket": "EVALSHA $bucket 1 bucket:$k 10 100 1700000000", "Lua table loop": "EVALSHA $loop 1 key:$r",
+		"MGET of 10 random keys": "MGET" + strings.Repeat(" key:$r", 10),
+		"Lua token bucket":       "EVALSHA $bucket 1 bucket:$k 10 100 1700000000", "Lua table loop": "EVALSHA $loop 1 key:$r",
 	}[name]
 	if name == "Lua token bucket" {
 		w.keys = 10_000
 	}
-	if pipeline == 1 {
+	switch pipeline {
+	case 1:
 		w.name += ", no pipeline"
+	case deepPipeline:
+		w.name += fmt.Sprint(", pipelines of ", pipeline)
 	}
 	return w
 }
@@ -107,7 +113,7 @@ func (b *bench) standalone() string {
 	preload(b.common("SET", 64), subjects...)
 	var t tables
 	b.saturateEach(&t, subjects, b.common("SET", 16), b.common("GET", 16), b.common("Lua token bucket", 16), b.common("Lua table loop", 16),
-		b.common("SET", 1), b.common("GET", 1))
+		b.common("SET", 1), b.common("GET", 1), b.common("MGET of 10 random keys", 16), b.common("SET", deepPipeline), b.common("GET", deepPipeline))
 	t.rate = nil // the suite loops has the rates of standalone servers
 	return b.print(&t)
 }
@@ -145,20 +151,15 @@ func (b *bench) endpoint() string {
 	if len(b.programs) < 2 {
 		log.Fatal("the suite endpoint needs a peer")
 	}
-	var nodes, backends []*server
+	var backends []*server
 	for range 3 {
-		s := b.reserve(b.programs[0])
-		nodes = append(nodes, b.launch(s, "--cluster-enabled", "yes", "--cluster-endpoint-port", strconv.Itoa(s.port+secondPort)))
 		backends = append(backends, b.start(b.programs[1]))
 	}
-	assignSlotsAndMeet(nodes, 3)
-	attachReplicas(nodes, 3)
-	subjects := []subject{subjectOf(nodes...), subjectOf(append([]*server{b.startNutcracker(backends)}, backends...)...)}
-	subjects[0].port += secondPort
+	subjects := []subject{b.startEndpoint(3), subjectOf(append([]*server{b.startNutcracker(backends)}, backends...)...)}
 	preload(b.common("SET", 64), subjects...)
 	var t tables
 	b.saturateEach(&t, subjects, b.common("GET", 1), b.common("SET", 1), b.common("GET", 16), b.common("SET", 16))
-	for _, s := range nodes {
+	for _, s := range subjects[0].servers {
 		s.do("CONFIG", "SET", "cluster-endpoint-parallel", "yes")
 	}
 	for _, w := range []workload{b.common("GET", 16), b.common("SET", 16)} {

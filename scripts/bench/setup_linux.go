@@ -79,6 +79,20 @@ func (b *bench) startNodes(p program, count int, flags ...string) (nodes []*serv
 	return nodes
 }
 
+// startEndpoint starts a cluster of Sextant without replicas. Clients use the endpoint of its first node.
+func (b *bench) startEndpoint(shards int) subject {
+	var nodes []*server
+	for range shards {
+		s := b.reserve(b.programs[0])
+		nodes = append(nodes, b.launch(s, "--cluster-enabled", "yes", "--cluster-endpoint-port", strconv.Itoa(s.port+secondPort)))
+	}
+	assignSlotsAndMeet(nodes, shards)
+	attachReplicas(nodes, shards)
+	entry := subjectOf(nodes...)
+	entry.port += secondPort
+	return entry
+}
+
 // firstSlot is the first slot of a shard, or slot.Count after the last shard.
 func firstSlot(shard, shards int) int { return (slot.Count*shard + shards - 1) / shards }
 
