@@ -27,7 +27,7 @@ var deliberate = []struct{ difference, reason, commands string }{
 	{"+@slow", "Every command without the flag fast is in @slow.",
 		`bf.add bf.insert bf.loadchunk bf.madd cf.add cf.addnx cf.compact cf.insert cf.insertnx cf.loadchunk cms.incrby cms.merge cms.query
 		ft._aliasaddifnx ft._aliasdelifx ft._alterifnx ft._createifnx ft._dropifx ft.aggregate ft.aliasadd ft.aliasdel ft.aliasupdate
-		ft.alter ft.create ft.cursor ft.info ft.search json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim
+		ft.alter ft.create ft.cursor ft.hybrid ft.info ft.search json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim
 		json.clear json.debug json.del json.forget json.get json.merge json.mget json.mset json.numincrby json.nummultby json.objkeys
 		json.objlen json.resp json.set json.strappend json.strlen json.toggle json.type tdigest.add tdigest.merge tdigest.trimmed_mean
 		topk.add topk.count topk.incrby topk.list topk.query vadd vismember vrandmember vrange vrem vsim`},

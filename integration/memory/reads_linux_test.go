@@ -33,6 +33,7 @@ const readScript = "return(redis.call('lrange','list',0,-1))"
 var examples = map[string]string{
 	"EVAL_RO": readScript + " 1 list", "FCALL_RO": "read 1 list", "KEYS": "10*", "SORT_RO": "list ALPHA", "LCS": "a b",
 	"CLUSTERSCAN": "0-{b}-0 COUNT 1000",
+	"FT.HYBRID":   "1 SEARCH * VSIM @v $q LOAD * PARAMS 2 q ab",
 	"VSIM":        "vector_set VALUES 2 1 1 COUNT 100000", "FT.SEARCH": "1 *", "FT.AGGREGATE": "1 * LOAD *",
 	"TS.RANGE": "timeseries - + AGGREGATION avg,min,max 1 EMPTY", "TS.QUERYINDEX": "l=1", "TS.MGET": "WITHLABELS FILTER l=1",
 	"TS.MRANGE": "- + AGGREGATION avg,min,max 1 EMPTY FILTER l=1", "TS.MREVRANGE": "- + AGGREGATION avg 1 EMPTY FILTER l=1 GROUPBY l REDUCE sum",
@@ -45,7 +46,7 @@ func (c *cache) addFixtures() {
 	writer := c.dialClient()
 	c.clients.Must("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function{function_name='read', flags={'no-writes'}, callback=function() "+readScript+" end}")
 	writer.do("CMS.INITBYDIM cms 100 5", "TDIGEST.CREATE tdigest", "TOPK.RESERVE topk 10", "JSON.SET json $ []", "TS.CREATE timeseries LABELS l 1",
-		"XGROUP CREATE stream 1 0 MKSTREAM", "GEOADD geo 1 1 1", "FT.CREATE 1 PREFIX 1 hash SCHEMA 1 TAG")
+		"XGROUP CREATE stream 1 0 MKSTREAM", "GEOADD geo 1 1 1", "FT.CREATE 1 PREFIX 1 hash SCHEMA 1 TAG v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
 	for i := range 256 * *scale {
 		element := strings.NewReplacer("#", fmt.Sprint(i), "@", filler[:4200])
 		for _, add := range fixtures {

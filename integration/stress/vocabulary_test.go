@@ -35,7 +35,7 @@ var preludes = map[string]string{
 	"FT.CURSOR": "HSET hash{<tag>}0 n 1; FT.AGGREGATE docs * LOAD 1 @n WITHCURSOR COUNT 1 MAXIDLE 2000",
 }
 
-const indexDefinition = "docs ON HASH PREFIX 1 hash SCHEMA n NUMERIC t TAG m1 TEXT"
+const indexDefinition = "docs ON HASH PREFIX 1 hash SCHEMA n NUMERIC t TAG m1 TEXT vector VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
 
 // forms replaces the grammar of the commands that name an address, that take free-form arguments, or that have options which would
 // break the deployment.
@@ -58,6 +58,7 @@ var forms = map[string]string{
 	"FT.AGGREGATE":        "docs <query> LOAD 1 @n|docs * GROUPBY 1 @t REDUCE COUNT 0",
 	"FT.ALTER":            "docs SCHEMA ADD f<n> TAG",
 	"FT.CREATE":           indexDefinition,
+	"FT.HYBRID":           "docs SEARCH <query> VSIM @vector $q LOAD 1 @n PARAMS 2 q ab",
 	"FT.SEARCH":           "docs <query>|docs <query> SORTBY n NOCONTENT",
 	"FT.TAGVALS":          "docs t",
 	"FT._ALTERIFNX":       "docs SCHEMA ADD f<n> TAG",

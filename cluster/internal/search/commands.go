@@ -39,6 +39,7 @@ func Commands(s *Service) (all []command.Command) {
 		{"FT.ALIASDEL FT._ALIASDELIFX", 2, write, 0, (*call).define, "alias", "OK", definitions, "Deletes an alias."},
 		{"FT.SEARCH", -3, read, 0, (*call).search, "index query [option...]", "any", matches, "Returns the documents that match a query."},
 		{"FT.AGGREGATE", -3, read, 0, (*call).aggregate, "index query [step...]", "any", matches, "Groups, sorts and transforms the matches of a query."},
+		{"FT.HYBRID", -7, read, 0, (*call).hybrid, "index SEARCH query VSIM field vector [option...]", "any", matches, "Combines a text search and a vector search into one ranking."},
 		{"FT.CURSOR", -4, read, 0, (*call).cursor, "(action=READ|DEL) index cursor:int [COUNT count:int]", "any", "O(N) for N rows", "Reads or deletes a cursor of FT.AGGREGATE."},
 		{"FT.INFO", 2, read, 0, (*call).info, "index", "any", documents, "Returns the definition, size and progress of an index."},
 		{"FT.TAGVALS", 3, read, dangerous, (*call).tagValues, "index field", "<bulk>", "O(N) for N tags", "Returns the distinct values of a tag field."},

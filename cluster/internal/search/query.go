@@ -30,16 +30,7 @@ func (c *call) attemptQuery(def *catalog.Index, q question) error {
 	if r.Streams() {
 		return c.openStream(def, q)
 	}
-	parts, err := c.gatherRanked(def, q)
-	if err != nil {
-		return err
-	}
-	results, err := resultsOf(r, parts)
-	if err != nil {
-		return err
-	}
-	c.budget.release() // Merge counts the rows that it keeps
-	answer, err := r.Merge(results, c.scope())
+	answer, err := c.gatherAnswer(def, q, 0)
 	if err != nil {
 		return err
 	} else if r.Cursor {
@@ -49,6 +40,21 @@ func (c *call) attemptQuery(def *catalog.Index, q question) error {
 		answer.Write(c.out)
 	}
 	return err
+}
+
+// gatherAnswer merges the results of all shards. The command's earlier answers keep their share of the budget, which is kept bytes.
+func (c *call) gatherAnswer(def *catalog.Index, q question, kept int64) (*ft.Answer, error) {
+	parts, err := c.gatherRanked(def, q)
+	if err != nil {
+		return nil, err
+	}
+	results, err := resultsOf(q.request, parts)
+	if err != nil {
+		return nil, err
+	}
+	c.budget.release() // Merge counts the rows that it keeps
+	c.budget.add(kept)
+	return q.request.Merge(results, c.scope())
 }
 
 func resultsOf(r *ft.Request, parts []*part) (results []*ft.Result, err error) {
@@ -79,7 +85,7 @@ func (c *call) gatherRanked(def *catalog.Index, q question) ([]*part, error) {
 
 // gatherStats returns the encoded statistics of all shards for a query.
 func (c *call) gatherStats(def *catalog.Index, q question) ([]byte, error) {
-	parts, err := c.gather(def, question{Op: opStats, Aggregate: q.Aggregate})
+	parts, err := c.gather(def, question{Op: opStats, Aggregate: q.Aggregate, args: q.args})
 	if err != nil {
 		return nil, err
 	}

@@ -57,6 +57,9 @@ func (s *shard) execute(t testing.TB, line string) (reply string, err error) {
 	}
 	sc := s.scope()
 	sc.Deadline = time.Now().Add(time.Minute)
+	if string(args[0]) == "HYBRID" {
+		return s.hybrid(t, sc, proto, args)
+	}
 	a, err := s.answer(sc, args)
 	if err != nil {
 		return "", err

@@ -138,10 +138,14 @@ func (m *model) condition(depth int) condition {
 	return all[m.IntN(len(all))]
 }
 
-// gather asks each shard for some slots, and two of them for the same open slots.
 func (m *model) gather(command, query, options string) resp.Value {
 	r, err := m.shards[0].parse(slices.Concat(argv(command, query), argv(options+" DIALECT 2 PARAMS 2 q", blobOf(m.target...))))
 	require.NoError(m.t, err, query)
+	return readReply(m.t, 2, m.merge(r).Write)
+}
+
+// merge asks each shard for some slots, and two of them for the same open slots.
+func (m *model) merge(r *Request) *Answer {
 	cuts := []int{0, 1 + m.IntN(8000), 9000, 15000, slot.Count}
 	part := func(i int) (*shard, Scope) {
 		s, at := m.shards[i%3], min(i, 3)
@@ -168,7 +172,7 @@ func (m *model) gather(command, query, options string) resp.Value {
 	}
 	a, err := r.Merge(results, Scope{})
 	require.NoError(m.t, err)
-	return readReply(m.t, 2, a.Write)
+	return a
 }
 
 func (m *model) matches(c condition, by func(*modelDoc) float64) []*modelDoc {
@@ -247,6 +251,7 @@ func FuzzAgainstModel(f *testing.F) {
 			m.tick()
 			m.check(m.condition(m.IntN(4)))
 			m.checkBM25(m.words(1)[0])
+			m.checkHybrid(m.conditionWithoutVectors(), m.conditionWithoutVectors())
 			require.EqualValues(t, len(m.docs), m.shards[0].Info(m.shards[0].scope()).Docs)
 		}
 	})

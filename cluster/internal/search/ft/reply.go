@@ -99,17 +99,21 @@ func (l *layout) writeRow(w *resp.Writer, r *row, parts int) {
 		}
 	}
 	if !l.noContent {
-		n := 0
-		l.eachField(r, func([]byte, *expr.Value) { n++ })
-		label(w, "extra_attributes").Map(n)
-		l.eachField(r, func(name []byte, v *expr.Value) {
-			w.Bulk(name)
-			writeValue(w, v)
-		})
+		l.writeFields(label(w, "extra_attributes"), r)
 	}
 	if w.Proto == 3 {
 		label(w, "values").Array(0)
 	}
+}
+
+func (l *layout) writeFields(w *resp.Writer, r *row) {
+	n := 0
+	l.eachField(r, func([]byte, *expr.Value) { n++ })
+	w.Map(n)
+	l.eachField(r, func(name []byte, v *expr.Value) {
+		w.Bulk(name)
+		writeValue(w, v)
+	})
 }
 
 func (l *layout) eachField(r *row, visit func(name []byte, v *expr.Value)) {

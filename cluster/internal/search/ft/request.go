@@ -41,6 +41,7 @@ type planner struct {
 	scorer          string
 	loadsAll        bool
 	grouped         bool
+	sorted, limited bool // since the last GROUPBY
 	expressionBytes int
 }
 
@@ -131,6 +132,12 @@ func (p *planner) finish() (*Request, error) {
 		p.last().order, p.last().count = []sortKey{{column: p.addDistance(r.knn)}}, r.knn.k
 		p.startPhase().counts = true
 	}
+	return p.planSteps()
+}
+
+// planSteps adds the deferred steps to the first phases.
+func (p *planner) planSteps() (*Request, error) {
+	r := p.r
 	for i := 0; i < len(p.deferred) && p.err == nil; i++ {
 		p.deferred[i]()
 	}
@@ -191,11 +198,16 @@ func (p *planner) bind(name string, at int) int {
 	return at
 }
 
-func (p *planner) addDistance(q *vectorQuery) int {
-	if _, taken := p.names[q.alias]; taken || p.def.field(q.alias) != nil {
-		p.fail(fmt.Errorf("Property `%.64s` already exists in schema", q.alias))
+// bindNew is bind for a name that no attribute and no other column may have.
+func (p *planner) bindNew(name string, at int) int {
+	if _, taken := p.names[name]; taken || p.def.field(name) != nil {
+		p.fail(fmt.Errorf("Property `%.64s` already exists in schema", name))
 	}
-	return p.bind(q.alias, p.addColumn(column{kind: distanceColumn, vector: q}))
+	return p.bind(name, at)
+}
+
+func (p *planner) addDistance(q *vectorQuery) int {
+	return p.bindNew(q.alias, p.addColumn(column{kind: distanceColumn, vector: q}))
 }
 
 func (p *planner) addScore() int {

@@ -15,52 +15,60 @@ func ParseAggregate(d *Definition, args [][]byte) (*Request, error) {
 			p.bind("__score", p.addScore())
 		}
 	})
-	sorted, limited := false, false // since the last GROUPBY
 	for p.more() {
 		switch p.keyword() {
 		case "ADDSCORES":
 			scores = true
-		case "LOAD":
-			p.parseLoad()
-		case "APPLY":
-			source := p.next()
-			alias := source
-			if p.accept("AS") {
-				alias = p.next()
-			}
-			p.later(func() {
-				s := p.addStep(source)
-				s.column = p.bind(alias, p.addColumn(column{}))
-			})
-		case "FILTER":
-			source := p.next()
-			p.later(func() {
-				p.addStep(source)
-				p.last().counts = true
-			})
-		case "GROUPBY":
-			p.parseGroup()
-			sorted, limited = false, false
-		case "SORTBY":
-			p.parseSort()
-			sorted = true
-			if p.accept("MAX") {
-				p.limit(0, cmp.Or(p.integer(0, math.MaxInt), unlimited))
-				limited = true
-			}
-		case "LIMIT":
-			p.limit(p.page())
-			limited = true
 		case "WITHCURSOR":
 			p.parseCursor()
 		default:
-			p.commonOption()
+			if !p.parseStep() {
+				p.commonOption()
+			}
 		}
 	}
-	if sorted && !limited && !p.r.Cursor {
+	if p.sorted && !p.limited && !p.r.Cursor {
 		p.limit(0, defaultCount)
 	}
 	return p.finish()
+}
+
+// parseStep parses a step of the pipeline. It reports false if the keyword that was just read starts none.
+func (p *planner) parseStep() bool {
+	switch p.option {
+	case "LOAD":
+		p.parseLoad()
+	case "APPLY":
+		source := p.next()
+		alias := source
+		if p.accept("AS") {
+			alias = p.next()
+		}
+		p.later(func() {
+			s := p.addStep(source)
+			s.column = p.bind(alias, p.addColumn(column{}))
+		})
+	case "FILTER":
+		source := p.next()
+		p.later(func() {
+			p.addStep(source)
+			p.last().counts = true
+		})
+	case "GROUPBY":
+		p.parseGroup()
+		p.sorted, p.limited = false, false
+	case "SORTBY":
+		p.parseSort()
+		p.sorted = true
+		if p.accept("MAX") {
+			p.limit(0, cmp.Or(p.integer(0, math.MaxInt), unlimited))
+		}
+	case "LIMIT":
+		p.limit(p.page())
+	default:
+		return false
+	}
+	return true
 }
 
 func (p *planner) parseCursor() {
@@ -118,6 +126,7 @@ func (p *planner) addStep(source string) *step {
 }
 
 func (p *planner) limit(offset, count int) {
+	p.limited = true
 	p.later(func() {
 		last := p.last()
 		last.offset, last.count, last.arranged = min(offset, unlimited), min(count, unlimited), true
