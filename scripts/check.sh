@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the static checks: the named ones, or all except vuln, which downloads the Go vulnerability database.
 #
-#   scripts/check.sh [format] [vet] [mutants] [lint] [shell] [js] [workflows] [api] [cross] [vuln]
+#   scripts/check.sh [format] [vet] [mutants] [lint] [shell] [js] [python] [workflows] [api] [cross] [vuln]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -9,6 +9,7 @@ cd "$(dirname "$0")/.."
 golangci_lint_version=v2.12.2
 actionlint_version=v1.7.12
 govulncheck_version=v1.11.0
+ruff_version=0.16.9
 eslint_packages=(eslint@9.39.1 @eslint/js@9.39.1 globals@16.5.0)
 
 work=$(mktemp -d)
@@ -60,6 +61,13 @@ check_js() {
   xargs eslint --config scripts/eslint.config.cjs --max-warnings 0 <"$work/added"
 }
 
+# Django's applications must configure it before they import their models, which E402 forbids.
+check_python() {
+  list_added '*.py' || return 0
+  conda_tool ruff=$ruff_version || return
+  xargs ruff check --no-cache --select E,F,W --ignore E402 --line-length 150 <"$work/added"
+}
+
 # Also fails if the hosted tests omit a step of scripts/test.sh. actionlint runs shellcheck on the commands of a workflow.
 check_workflows() {
   debian_tool shellcheck shellcheck || return
@@ -91,7 +99,7 @@ check_api() {
 # A type check does not read assembly, so the package with arm64 assembly is also built. scripts/package.sh builds every target.
 check_cross() { apicheck types "$PWD" linux/arm64 darwin/arm64 && GOARCH=arm64 go build ./store/arena; }
 
-[ $# -gt 0 ] || set -- format vet mutants lint shell js workflows api cross
+[ $# -gt 0 ] || set -- format vet mutants lint shell js python workflows api cross
 failed=
 for name; do
   have "check_$name" || { echo "unknown check: $name" >&2; exit 2; }

@@ -42,7 +42,10 @@ def start_nginx():
     config = os.path.join(directory, "nginx.conf")
     with open(config, "w") as file:
         file.write(CONFIG % {"dir": directory, "url": URL, "port": port})
-    end_with_parent = lambda: ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+
+    def end_with_parent():
+        ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+
     return subprocess.Popen(["nchan-nginx", "-p", directory, "-c", config], preexec_fn=end_with_parent), port
 
 
