@@ -203,6 +203,10 @@ func TestStandbyDeletesNothingByItself(t *testing.T) {
 	a.must("SET {b}2 3")
 	b.Nodes[0].AwaitReply("3", "GET", "{b}2")
 	require.NotContains(t, b.Nodes[0].Do("INFO", "health"), "OOM", "a standby that applies writes is healthy above maxmemory")
+	require.NotContains(t, b.run(0, "promote", "--force", "--dry-run"), "will refuse writes")
+	b.Nodes[0].Must("CONFIG", "SET", "maxmemory-policy", "noeviction")
+	require.Contains(t, b.run(0, "promote", "--force", "--dry-run"), "will refuse writes")
+	b.Nodes[0].Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
 	a.must("SET {b}2 2;DEL {b}large") // as a full cache evicts
 	b.Nodes[0].AwaitReply("2", "DBSIZE")
 	b.Nodes[0].Must("CONFIG", "SET", "maxmemory", 0)

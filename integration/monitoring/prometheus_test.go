@@ -5,6 +5,8 @@ package monitoring
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"os/exec"
@@ -160,4 +162,30 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 
 	cluster.Kill(cluster.Running()...)
 	p.await(`ALERTS{alertstate="firing", alertname="SextantClusterUnreachable", severity="critical", job="sextant"}`)
+}
+
+func TestMemoryAlertExemptsOnlyStandbysThatCanEvict(t *testing.T) {
+	t.Parallel()
+	program, err := exec.LookPath("prometheus")
+	if err != nil {
+		t.Skip("no prometheus (scripts/test.sh installs it)")
+	}
+	standby := func(percent, evicts int) *node {
+		exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/plain; version=0.0.4")
+			_, _ = fmt.Fprintf(w, "sextant_is_primary 1\nsextant_standby_read_only 1\nsextant_memory_max_bytes 100\n"+
+				"sextant_memory_used_bytes %d\nsextant_eviction_enabled %d\n", percent, evicts)
+		}))
+		t.Cleanup(exporter.Close)
+		return &node{http: exporter.Listener.Addr().String()}
+	}
+	cache, overfullCache, queue := standby(101, 1), standby(105, 1), standby(95, 0)
+	p := startPrometheus(t, program, []*node{cache, overfullCache, queue}, standby(0, 0))
+	alert := func(n *node) string {
+		return fmt.Sprintf(`ALERTS{alertname="SextantMemoryNearLimit", instance=%q}`, n.http)
+	}
+	p.await(fmt.Sprintf("count_over_time(sextant_is_primary{instance=%q}[1m]) > 2", cache.http))
+	p.await(alert(queue))
+	p.await(alert(overfullCache))
+	p.await("absent(" + alert(cache) + ")")
 }

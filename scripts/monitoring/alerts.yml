@@ -177,7 +177,8 @@ groups:
         expr: >-
           sextant_memory_used_bytes / (sextant_memory_max_bytes > 0) > 0.9 and sextant_is_primary == 1
           unless increase(sextant_evicted_keys_total[1h]) > 0
-          unless (sextant_standby_read_only == 1 and sextant_memory_used_bytes / sextant_memory_max_bytes < 1.03)
+          unless (sextant_standby_read_only == 1 and sextant_eviction_enabled == 1
+          and sextant_memory_used_bytes / sextant_memory_max_bytes < 1.03)
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -191,3 +191,20 @@ func excessMemory(ctx context.Context, c *session.Cluster) (bytes int64) {
 	}
 	return bytes
 }
+
+// memoryWarnings names the primaries that will refuse writes after a promotion. It delays a promotion only briefly.
+func (p *promoter) memoryWarnings(ctx context.Context) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, session.QueryTimeout)
+	defer cancel()
+	_, rs := p.target.cluster.Primaries()
+	for _, r := range rs {
+		if info, err := r.ReadInfo(ctx); err == nil && staysFull(info.Memory()) {
+			warnings = append(warnings, fmt.Sprintf("%s uses %s of its maxmemory of %s and has too little to evict, so it will refuse writes with OOM; raise its maxmemory",
+				r.Addr, session.Megabytes(info.Memory().Used), session.Megabytes(info.Memory().Max)))
+		}
+	}
+	return warnings
+}
+
+// staysFull reports whether a node has less than 1% of its maxmemory free, even after it has evicted all that it may.
+func staysFull(n capacity.Node) bool { return n.Max > 0 && n.Free()+n.Evictable < n.Max/100 }

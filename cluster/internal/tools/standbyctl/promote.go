@@ -140,7 +140,7 @@ func PlanPromote(ctx context.Context, opts session.Options, addr, dir string, o 
 		plan.Askf("Stop the writes on the cluster of %s, and promote the cluster of %s?", o.From, addr)
 	}
 	if len(plan.Steps) > 0 {
-		plan.Warnings = slices.Concat(plan.Warnings, p.clockWarnings(ctx), p.settingsWarnings(ctx))
+		plan.Warnings = slices.Concat(plan.Warnings, p.clockWarnings(ctx), p.settingsWarnings(ctx), p.memoryWarnings(ctx))
 	}
 	plan.Run = func(ctx context.Context) (Promotion, error) {
 		defer p.disconnect()

@@ -38,6 +38,7 @@ func (p *promoter) planDetach(ctx context.Context, plan *session.Plan[Promotion]
 	}
 	if !p.target.role.Writable() {
 		plan.Warnf("no other cluster is fenced")
+		plan.Warnings = append(plan.Warnings, p.memoryWarnings(ctx)...)
 		plan.Stepf(">>> Let the cluster of %s accept writes, without changing the archive.", p.target.Entry)
 		plan.Askf("Detach the cluster of %s from the archive, and make it writable?", p.target.Entry)
 	}

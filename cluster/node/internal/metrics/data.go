@@ -22,6 +22,7 @@ func (d Data) collect(s sink) {
 			s.gauge("db_expiring_keys", "Keys that have a TTL.", float64(expires), "db", strconv.Itoa(db))
 		}
 	}
+	s.flag("eviction_enabled", "1 if the node has an eviction policy or cache databases.", d.Store.EvictionScope().Policy != store.NoEviction)
 
 	status := d.Repl()
 	s.flag("is_primary", "1 on a primary, 0 on a replica.", !status.Replica)
