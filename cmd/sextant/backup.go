@@ -187,6 +187,9 @@ func restoreCommand(t *terminal) *cobra.Command {
 				fmt.Fprintf(t.err, "[WARNING] %d keys already existed, and may lack their contents from before the loss\n", done.Existing)
 				caveats = fmt.Sprintf(" %d keys already existed, and were not restored.", done.Existing)
 			}
+			if done.Inexact {
+				caveats += " More keys may have been restored; counting them needs the rule +exists."
+			}
 			if done.FullShards > 0 {
 				fmt.Fprintf(t.err, "[WARNING] %d shards are above maxmemory; raise it, add shards or delete keys\n", done.FullShards)
 				caveats += fmt.Sprintf(" %d shards are above maxmemory, and refuse writes.", done.FullShards)

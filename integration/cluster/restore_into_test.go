@@ -68,12 +68,30 @@ func TestRestoreCountsTheCacheKeysThatRemain(t *testing.T) {
 	t.Parallel()
 	g, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
 	fillCacheDatabase(g.Nodes, 400, 50_000)
-	out := g.Tool("restore", n.Addr(), savedServer(t, largeKeys("new", 200)...), "--into-database", "1", "--replace", "--yes")
+	n.Must("ACL", "SETUSER", "ops", "on", ">secret", "~*", "&*", "+@all", "-memory")
+	restore := []string{"restore", n.Addr(), savedServer(t, largeKeys("new", 200)...), "--into-database", "1", "--replace", "--yes", "--user", "ops", "-a", "secret"}
+	out := g.Tool(restore...)
 	var restored int
 	_, err := fmt.Sscan(regexp.MustCompile(`\[OK\] (\d+) keys`).FindStringSubmatch(out)[1], &restored)
 	require.NoError(t, err)
 	require.InDelta(t, len(proc.Send(n.Addr(), client.Options{DB: 1}, []string{"KEYS", "new*"})[0].Elems), restored, 3)
 	require.Less(t, restored, 200)
+
+	n.Must("ACL", "SETUSER", "ops", "-exists")
+	require.Contains(t, g.Tool(restore...), "More keys may have been restored")
+}
+
+func TestRestoreToATimeGrantsTheOverdraftOnlyToCaches(t *testing.T) {
+	t.Parallel()
+	from := newArchivedGrid(t, 1)
+	proc.Send(from.endpoint, client.Options{IOTimeout: proc.Patience}, largeKeys("k", 200)...)
+	from.follow()
+	from.awaitArchived()
+	g, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
+	restore := []string{"restore", n.Addr(), from.dir, "--time", "latest", "--flush", "--yes"}
+	require.Contains(t, g.ToolFails(restore...), "only the keys outside the cache databases")
+	n.Must("CONFIG", "SET", "maxmemory-cache-databases", "0")
+	require.Contains(t, g.Tool(restore...), "may exceed maxmemory until the restore ends")
 }
 
 func TestRestoreIntoADatabase(t *testing.T) {

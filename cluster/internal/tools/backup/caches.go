@@ -49,10 +49,15 @@ func (m cacheMap) at(s slot.Slot) store.DatabaseSet {
 // acceptsEvictions reports whether a restore may make a primary evict from these cache databases. It may not if it is going to apply
 // settings that protect other databases, or a log, whose writes would rebuild a part of an evicted value.
 func (o RestoreOptions) acceptsEvictions(caches store.DatabaseSet, saved []archive.Item) bool {
-	lists := savedSettings(saved, "maxmemory-cache-databases")
 	hasLog := o.standby || o.point != nil
+	return !hasLog && o.keepsCaches(caches, saved)
+}
+
+// keepsCaches reports whether a primary has cache databases, and has the same ones after the restore.
+func (o RestoreOptions) keepsCaches(caches store.DatabaseSet, saved []archive.Item) bool {
+	lists := savedSettings(saved, "maxmemory-cache-databases")
 	replacesList := o.Settings && len(lists) > 0 && string(lists[0].Value) != caches.String()
-	return !caches.Empty() && !hasLog && !replacesList
+	return !caches.Empty() && !replacesList
 }
 
 // evictions describes what the primaries have evicted during a load.
@@ -77,17 +82,18 @@ func (o RestoreOptions) classifyEvictions(before, after cacheMap, counts []int64
 }
 
 // missingCacheKeys returns how many of the loaded keys the caches no longer have. The nodes' counters cannot tell, because they
-// include keys that were there before, and those that clients have written meanwhile.
-func (e evictions) missingCacheKeys(ctx context.Context, c *session.Cluster, contents *archive.Contents) (int64, error) {
+// include keys that were there before, and those that clients have written meanwhile. If the user may not run EXISTS, the
+// result is only an upper bound, and exact is false.
+func (e evictions) missingCacheKeys(ctx context.Context, c *session.Cluster, contents *archive.Contents) (missing int64, exact bool, _ error) {
 	loadsCache := func(list store.DatabaseSet) bool {
 		return slices.ContainsFunc(slices.Collect(list.All), func(db int) bool { return contents.Databases[db] })
 	}
 	if !slices.ContainsFunc(e.caches.lists, loadsCache) {
-		return 0, nil
+		return 0, true, nil
 	}
 	groups, err := c.KeyGroups(ctx)
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	var asked, found int64
 	_, err = keyPass{
@@ -96,14 +102,14 @@ func (e evictions) missingCacheKeys(ctx context.Context, c *session.Cluster, con
 				return nil
 			}
 			asked++
-			return memoryUsage(rec)
+			return []string{"EXISTS", string(rec.Key)}
 		},
 		exists: func(int, string) { found++ },
 	}.send(ctx, c, contents)
-	if Unavailable(err) { // a user who may not ask gets an upper bound
-		return min(e.cached, contents.Keys), nil
+	if Unavailable(err) {
+		return min(e.cached, contents.Keys), false, nil
 	}
-	return asked - found, err
+	return asked - found, true, err
 }
 
 // checkProtectedKeys refuses a restore that would accept the eviction of keys which the backup's settings protect. Those settings take

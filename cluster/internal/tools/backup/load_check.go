@@ -118,7 +118,8 @@ func (l *LoadCheck) checkMemory(ctx context.Context, c *session.Cluster, t loadT
 		return nil, nil
 	}
 	var protected *LoadCheck
-	if l.protected != nil {
+	exceedsOverdraft := l.replays && need > t.room()+max(t.memory.Max/overdraftShare, minReplayOverdraft)
+	if l.protected != nil && !exceedsOverdraft {
 		if protected, err = l.protected(t.info.Caches()); err != nil {
 			return nil, err
 		}
@@ -135,6 +136,9 @@ func (l *LoadCheck) checkMemory(ctx context.Context, c *session.Cluster, t loadT
 		t.memory.Evictable = measured.Evictable
 	}
 	warnings, err = protected.checkShortage(ctx, c, t)
+	if l.replays {
+		return append(warnings, t.Addr+" may exceed maxmemory until the restore ends, and then evicts from its cache databases"), err
+	}
 	return append(warnings, t.Addr+" will evict keys from its cache databases to make room"), err
 }
 
@@ -147,9 +151,6 @@ func (l *LoadCheck) checkShortage(ctx context.Context, c *session.Cluster, t loa
 	hasCaches := !t.info.Caches().Empty()
 	if l.overdrawing != nil && (t.evictsCaches || !t.info.Evicts()) && need <= t.room()+overdraftRoom(ctx, t.Remote, t.info, l.overdrawing) {
 		return []string{fmt.Sprintf("the keys fill the maxmemory of %s, so it may refuse writes after the restore", t.Addr)}, nil
-	}
-	if l.replays && hasCaches && need <= t.room()+max(t.memory.Max/overdraftShare, minReplayOverdraft) {
-		return []string{fmt.Sprintf("%s may exceed maxmemory until the restore ends, and then evicts from its cache databases", t.Addr)}, nil
 	}
 	if l.overwritten != nil && l.overwrittenBytes == nil {
 		if l.overwrittenBytes, err = l.overwritten(ctx, c); session.ErrorCode(err) == resp.NoPerm {

@@ -65,6 +65,8 @@ type Restored struct {
 	Skipped bool `json:"skipped,omitempty"`
 	// FullShards counts the primaries that the restore has left above maxmemory, so that they refuse writes.
 	FullShards int `json:"full_shards,omitempty"`
+	// Inexact reports that Keys is a lower bound and Evicted an upper bound, because the user may not run EXISTS.
+	Inexact bool `json:"inexact,omitempty"`
 
 	evictedFromCaches int64 // the part of Evicted that was in cache databases
 }
@@ -335,7 +337,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	}
 	parts := map[store.DatabaseSet]*LoadCheck{}
 	check.protected = func(caches store.DatabaseSet) (*LoadCheck, error) {
-		if !o.acceptsEvictions(caches, contents.Shared) || parts[caches] != nil {
+		evictsAfterReplay := check.replays && o.keepsCaches(caches, contents.Shared)
+		mayEvict := evictsAfterReplay || o.acceptsEvictions(caches, contents.Shared)
+		if !mayEvict || parts[caches] != nil {
 			return parts[caches], nil
 		}
 		for _, r := range c.Remotes { // idle connections may time out while the files are read
@@ -546,9 +550,9 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 		return err
 	})
 	evicted := o.classifyEvictions(caches, readCaches(ctx, c), counts, contents.Shared)
-	var missing int64
+	missing, exact := int64(0), true
 	if err == nil && o.point == nil {
-		missing, err = evicted.missingCacheKeys(ctx, c, contents)
+		missing, exact, err = evicted.missingCacheKeys(ctx, c, contents)
 	}
 	kept := existing
 	if o.Replace {
@@ -556,7 +560,7 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	}
 	result := Restored{
 		Keys: max(l.keys.Load()-kept-l.expired-evicted.other-missing, 0), Expired: l.expired, Evicted: evicted.other + missing, Existing: existing,
-		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(), evictedFromCaches: missing,
+		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(), evictedFromCaches: missing, Inexact: !exact,
 	}
 	if o.point != nil {
 		result.Keys, result.Expired, result.Time = keys.Load(), 0, o.point.Tick.End()

@@ -21,6 +21,9 @@ func (o RestoreOptions) checkInto() error {
 		return session.Errorf("", "--into-database must be between 0 and %d", store.MaxDatabases-1)
 	case o.Flush || o.Latest || !o.Time.IsZero() || o.refills():
 		return session.Errorf("", "--into-database cannot be combined with --flush, --time or --lost-slots")
+	case o.Settings || o.ReplaceUsers:
+		return session.Errorf("Settings and users apply to all databases. Change them with CONFIG SET and ACL SETUSER.",
+			"--into-database cannot be combined with --settings or --replace-users")
 	}
 	return nil
 }

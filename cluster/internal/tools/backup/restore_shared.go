@@ -106,12 +106,16 @@ func (t sharedTarget) Plan(saved []archive.Item, o RestoreOptions) (change Share
 			differs := fmt.Sprintf("is %q, and %q in the backup; ", local, item.Value)
 			if name == "protected-mode" || strings.HasPrefix(name, "cluster-bus-") {
 				warn(differs + "it is not restored, because it could lock out the nodes")
+			} else if o.IntoDatabase != nil {
+				warn(differs + "it is left unchanged")
 			} else if !o.Settings {
 				warn(differs + "--settings restores it")
 			} else {
 				change.Items = append(change.Items, item)
 			}
 		case o.SkipUsers, !isShared && local == item.Value:
+		case (isShared || local != "") && o.IntoDatabase != nil:
+			warn("differs from the backup and is left unchanged")
 		case (isShared || local != "") && !o.ReplaceUsers:
 			warn("differs from the backup and is left unchanged; see --replace-users")
 		case !slices.Contains(t.logins, name):
