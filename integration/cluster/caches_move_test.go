@@ -99,3 +99,29 @@ func TestShapeDoesNotRepeatAMoveThatHasEvicted(t *testing.T) {
 	g.Tool(append(shrink, "--yes")...)
 	require.Equal(t, fmt.Sprint(backlogKeys), target.Do("DBSIZE"))
 }
+
+func TestProtectedBytesCountEveryKey(t *testing.T) {
+	t.Parallel()
+	_, n := oneShardWithDatabases(t, "--maxmemory-cache-databases", "1")
+	const keys = 5000
+	n.Must("EVAL", "for i = 1, ARGV[1] do redis.call('SET', string.format('{q}%04d', i), 'v') end", 1, "{q}", keys)
+	n.Must("SETRANGE", "{q}large", 5_000_000, "v")
+	n.DoIn(1, "SET", "{q}0001", "v")
+	small, at := n.MustReply("MEMORY", "USAGE", "{q}0001").Int, n.Do("CLUSTER", "KEYSLOT", "{q}")
+	protected := keys*small + n.MustReply("MEMORY", "USAGE", "{q}large").Int
+	require.Equal(t, fmt.Sprintf("[[%s [key-count %d memory-bytes %d protected-bytes %d]]]", at, keys+2, protected+small, protected),
+		n.Do("CLUSTER", "SLOT-STATS", "ORDERBY", "protected-bytes", "LIMIT", 1, "DETAILED", "PROTECTED", "BUDGET", 10))
+}
+
+func TestDrainNamesTheSlotWhoseCacheDoesNotFit(t *testing.T) {
+	t.Parallel()
+	g, source, target := backlogBesideAFullCache(t)
+	tag := tagOn(source)
+	source.Must("FLUSHALL", "SYNC")
+	proc.Send(source.Addr(), client.Options{DB: 1}, largeKeys(tag, backlogKeys)...)
+	target.Send(largeKeys(tagOn(target), backlogKeys)...)
+	drain := []string{"del-node", target.Addr(), source.ID, "--drain", "--yes"}
+	require.Contains(t, g.ToolFails(drain...), "The protected keys fit, but slot "+source.Do("CLUSTER", "KEYSLOT", tag))
+	source.DoIn(1, "FLUSHDB", "SYNC")
+	g.Tool(drain...)
+}

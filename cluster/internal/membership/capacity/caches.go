@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/sextantdb/sextant/store/slot"
@@ -56,4 +57,17 @@ func (z Sizes) Jobs(slots *slot.Set, jobBytes int64) (jobs []slot.Set, need int6
 // Halves divides slots into two jobs, for a target that has refused them as one. REQUIRES: there are at least two slots.
 func Halves(slots *slot.Set) []slot.Set {
 	return Split(slots, func(slot.Slot) int64 { return 1 }, int64(slots.Len()+1)/2)
+}
+
+// CacheAdvice names the slot above jobBytes that has the most cache keys, for slots whose protected keys alone would fit. It returns
+// "" if no such slot has any.
+func (z Sizes) CacheAdvice(slots *slot.Set, jobBytes int64) (advice string) {
+	var most int64
+	for s := range slots.All {
+		if cached := z.Total(s) - z.Protected(s); cached > most && z.Total(s) > jobBytes {
+			most = cached
+			advice = fmt.Sprintf("slot %d has %.1f MB of cache keys, which need room until the slot has moved; clear that cache first", s, float64(cached)/1e6)
+		}
+	}
+	return advice
 }

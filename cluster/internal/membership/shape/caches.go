@@ -8,6 +8,15 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
+// evictionFailedError refuses to repeat a move that has evicted. The keys may fit, but the planner waits as it does for ErrNoRoom.
+type evictionFailedError struct{}
+
+func (evictionFailedError) Error() string {
+	return "an earlier move has evicted cache keys and then failed; to retry it, run sextant cluster shape --resume or declare the shape again"
+}
+
+func (evictionFailedError) Unwrap() error { return ErrNoRoom }
+
 // FitsWithoutEviction reports whether room suffices for all the slots that s should move. The arguments are those of Fit.
 func (s *Step) FitsWithoutEviction(size func(slot.Slot) int64, room []int64) bool {
 	_, rest := s.pack(size, room)
@@ -31,6 +40,10 @@ func (s *Step) FitProtected(size capacity.Sizes, room []int64, jobBytes int64) (
 	}
 	fitted, err := s.Fit(lasting, room)
 	if err != nil {
+		advice := size.CacheAdvice(new(slot.SetOf(s.Actor.Ranges...)), jobBytes)
+		if advice != "" && s.FitsWithoutEviction(size.Protected, room) {
+			err = fmt.Errorf("%w: %s", ErrNoRoom, advice)
+		}
 		return s, err
 	}
 	fitted.Jobs, _ = size.Jobs(new(fitted.slotSet()), jobBytes)
@@ -39,7 +52,7 @@ func (s *Step) FitProtected(size capacity.Sizes, room []int64, jobBytes int64) (
 		return fitted, nil
 	}
 	if s.evictionFailed {
-		return s, fmt.Errorf("%w: an earlier move has evicted cache keys and then failed; declare the shape again to retry it", ErrNoRoom)
+		return s, evictionFailedError{}
 	}
 	fitted.Slots, fitted.Jobs, fitted.Evicts = slices.Collect(first.All), nil, true
 	return fitted, nil

@@ -1,6 +1,7 @@
 package shape
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -62,6 +63,7 @@ func TestLargeSlotNeedsRoomForItsCacheKeys(t *testing.T) {
 	size := sizesWith(x, 5*testJobBytes, 1)
 	_, err := step.FitProtected(size, []int64{3 * testJobBytes, 3 * testJobBytes}, testJobBytes)
 	require.ErrorIs(t, err, ErrNoRoom)
+	require.ErrorContains(t, err, fmt.Sprintf("slot %d has", x))
 
 	s, err := step.FitProtected(size, []int64{4 * testJobBytes, 4 * testJobBytes}, testJobBytes)
 	require.NoError(t, err)
@@ -83,8 +85,18 @@ func TestMoveThatHasEvictedWaitsForTheOperator(t *testing.T) {
 		m.edit(MarkEvicting(true))
 		_, err = fit()
 		require.ErrorIs(t, err, ErrNoRoom, name)
+		require.ErrorContains(t, err, "--resume", name)
+		require.NotContains(t, err.Error(), ErrNoRoom.Error(), name)
 		request(m)
 		_, err = fit()
 		require.NoError(t, err, name)
+	}
+}
+
+func TestResumeContinuesAGrowthThatHasEvicted(t *testing.T) {
+	for _, evicting := range []bool{false, true} {
+		r := Record{Uneven: true, Evicting: evicting}
+		require.NoError(t, Pause(false)(&r))
+		require.Equal(t, evicting, r.Resharding)
 	}
 }

@@ -163,6 +163,9 @@ func Adopt(v *topology.View, version uint64, spec Spec, rate int64, retiring []s
 // Pause stops or resumes the steps.
 func Pause(paused bool) Edit {
 	return func(r *Record) error {
+		if r.Evicting && !paused { // the refusal to repeat the move has ended a growth as uneven
+			r.Resharding, r.Last.Error = r.Resharding || r.Uneven, ""
+		}
 		r.Paused, r.Evicting = paused, r.Evicting && paused
 		return nil
 	}

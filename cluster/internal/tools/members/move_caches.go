@@ -36,6 +36,7 @@ func (o MoveOptions) checkProtectedRoom(ctx context.Context, c *session.Cluster,
 		return err
 	}
 	var total, kept, need int64
+	var cacheAdvice string // for the batch that needs the most room
 	jobs := map[int][]slot.Set{}
 	for _, b := range batches {
 		protected, err := c.Remotes[b.From].ProtectedSizes(ctx, b.source, &b.Slots)
@@ -47,6 +48,9 @@ func (o MoveOptions) checkProtectedRoom(ctx context.Context, c *session.Cluster,
 			Protected: func(s slot.Slot) int64 { return int64(protected[s] * b.growth) },
 		}
 		parts, peak := sizes.Jobs(&b.Slots, memory.JobBytes())
+		if kept+peak > need {
+			cacheAdvice = cmp.Or(sizes.CacheAdvice(&b.Slots, memory.JobBytes()), cacheAdvice)
+		}
 		jobs[b.index], need = parts, max(need, kept+peak)
 		kept += capacity.Bytes(&b.Slots, sizes.Protected)
 		total += capacity.Bytes(&b.Slots, sizes.Total)
@@ -54,6 +58,9 @@ func (o MoveOptions) checkProtectedRoom(ctx context.Context, c *session.Cluster,
 	memory.Used += info.BacklogGrowth(total)
 	if room := max(memory.Room(), memory.MigrationRoom()); need > room {
 		err := session.Shortage(target.Addr, need, room, "That room includes its cache databases. Raise its maxmemory, or move fewer slots to it.")
+		if kept <= room && cacheAdvice != "" {
+			err = session.Shortage(target.Addr, need, room, "The protected keys fit, but "+cacheAdvice+", or raise the target's maxmemory.")
+		}
 		if !o.IgnoreCapacity {
 			return err
 		}

@@ -39,9 +39,12 @@ func SameCaches(nodes ...Vitals) bool {
 	return true
 }
 
+// protectedBytes is the metric that the option PROTECTED adds to CLUSTER SLOT-STATS.
+const protectedBytes = "protected-bytes"
+
 func (r *Remote) protectedKeyBytes(ctx context.Context, slots *slot.Set) (*manage.SlotLoads, error) {
 	sizes := new(manage.SlotLoads)
-	_, err := r.SlotStats(ctx, slots, sizes, "protected-bytes", StatsSlots, "PROTECTED")
+	_, err := r.SlotStats(ctx, slots, sizes, protectedBytes, StatsSlots, "PROTECTED")
 	if code := ErrorCode(err); code == "ERR" || code == resp.NoPerm {
 		return nil, ErrUnmeasured
 	}

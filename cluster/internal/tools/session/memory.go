@@ -85,6 +85,11 @@ func (v Vitals) BacklogGrowth(size int64) int64 {
 // at its average size.
 func (r *Remote) SlotSizes(ctx context.Context, info Vitals, slots *slot.Set) (*manage.SlotLoads, error) {
 	sizes := new(manage.SlotLoads)
+	if info.CacheDatabases() != "" { // with PROTECTED, the node measures every key instead of a sample
+		if measured, err := r.SlotStats(ctx, slots, sizes, "memory-bytes", StatsSlots, "PROTECTED"); err == nil && measured == slots.Len() {
+			return sizes, r.addIndexSizes(ctx, info, slots, sizes)
+		}
+	}
 	if measured, err := r.SlotStats(ctx, slots, sizes, "memory-bytes", StatsSlots); err == nil && measured == slots.Len() {
 		return sizes, r.addIndexSizes(ctx, info, slots, sizes)
 	}
@@ -135,7 +140,10 @@ const StatsSlots = 64
 func (r *Remote) SlotStats(ctx context.Context, slots *slot.Set, loads *manage.SlotLoads, metric string, step int, options ...string) (n int, _ error) {
 	for first, more := slots.Next(0); more; first, more = slots.Next(int(first) + step) {
 		last := min(int(first)+step, slot.Count) - 1
-		argv := []string{"CLUSTER", "SLOT-STATS", "SLOTSRANGE", strconv.Itoa(int(first)), strconv.Itoa(last), "DETAILED"}
+		argv := []string{"CLUSTER", "SLOT-STATS", "SLOTSRANGE", strconv.Itoa(int(first)), strconv.Itoa(last)}
+		if metric != protectedBytes { // DETAILED would also measure the caches
+			argv = append(argv, "DETAILED")
+		}
 		reply, err := r.Call(ctx, ReplyTimeout, append(argv, options...)...)
 		if err != nil {
 			return 0, err

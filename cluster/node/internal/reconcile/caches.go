@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/membership/health"
@@ -16,8 +17,11 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// slotsPerRequest is how many slots one CLUSTER SLOT-STATS covers. The command blocks its node, and samples the keys of larger requests.
+// slotsPerRequest is how many slots one CLUSTER SLOT-STATS covers.
 const slotsPerRequest = 64
+
+// measureTimeout limits one such request, which visits every protected key of its slots.
+const measureTimeout = time.Minute
 
 // errCachesStay means that a step must not evict from the cache databases of its destinations.
 var errCachesStay = errors.New("the destinations do not share this node's cache databases")
@@ -65,7 +69,7 @@ func (r *Reconciler) readProtectedBytes(ctx context.Context, n *topology.Node) (
 	}
 	defer func() { _ = c.Close() }()
 	for first := 0; first < slot.Count; first += slotsPerRequest {
-		request, cancel := context.WithTimeout(ctx, peers.DefaultTimeout)
+		request, cancel := context.WithTimeout(ctx, measureTimeout)
 		reply, err := c.DoContext(request, "CLUSTER", "SLOT-STATS", "SLOTSRANGE", strconv.Itoa(first), strconv.Itoa(first+slotsPerRequest-1), "PROTECTED")
 		cancel()
 		if err != nil {

@@ -104,23 +104,17 @@ func slotMemory(t *store.Txn, sl slot.Slot, limit int) int64 {
 	return int64(float64(bytes) / float64(seen) * float64(t.CountInSlot(sl)))
 }
 
-// memoryOfSlots divides budget among the slots by their key counts. The result is exact if they hold no more keys than that. It
-// leaves out the databases in except.
-func memoryOfSlots(t *store.Txn, slots []slot.Slot, budget int, except store.DatabaseSet) []int64 {
+// memoryOfSlots divides budget among the slots by their key counts. The result is exact if they hold no more keys than that.
+func memoryOfSlots(t *store.Txn, slots []slot.Slot, budget int) []int64 {
 	keys := 0
 	for range t.EachDB {
-		if except.Has(t.DB()) {
-			continue
-		}
 		for _, sl := range slots {
 			keys += t.CountInSlot(sl)
 		}
 	}
 	return perSlot(func(sl slot.Slot) (bytes int64) {
 		for range t.EachDB {
-			if !except.Has(t.DB()) {
-				bytes += slotMemory(t, sl, 1+t.CountInSlot(sl)*budget/max(keys, 1))
-			}
+			bytes += slotMemory(t, sl, 1+t.CountInSlot(sl)*budget/max(keys, 1))
 		}
 		return bytes
 	})(slots)

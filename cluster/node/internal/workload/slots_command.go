@@ -41,19 +41,21 @@ func perSlot(read func(slot.Slot) int64) func([]slot.Slot) []int64 {
 	}
 }
 
-func (r *Recorder) slotMetrics(t *store.Txn, detailed, protected bool, budget int) (metrics []slotMetric) {
+func (r *Recorder) slotMetrics(t *store.Txn, detailed bool, budget int, walk *memoryWalk) (metrics []slotMetric) {
 	enabled, table := r.slots.state()
 	add := func(name string, read func(slot.Slot) int64) {
 		metrics = append(metrics, slotMetric{name, perSlot(read)})
 	}
-	add("key-count", func(sl slot.Slot) int64 { return int64(t.TotalInSlot(sl)) })
-	if budget > 0 && (detailed || protected || enabled&config.SlotStatsMemory != 0) {
-		name, except := "memory-bytes", store.DatabaseSet{}
-		if protected {
-			name, except = "protected-bytes", t.Store().EvictionScope().Caches
-		}
-		metrics = append(metrics, slotMetric{name, func(slots []slot.Slot) []int64 {
-			return memoryOfSlots(t, slots, budget, except)
+	if walk != nil {
+		add("key-count", func(sl slot.Slot) int64 { return walk.slots[sl].keys })
+	} else {
+		add("key-count", func(sl slot.Slot) int64 { return int64(t.TotalInSlot(sl)) })
+	}
+	if walk != nil {
+		metrics = append(metrics, walk.metrics()...)
+	} else if budget > 0 && (detailed || enabled&config.SlotStatsMemory != 0) {
+		metrics = append(metrics, slotMetric{"memory-bytes", func(slots []slot.Slot) []int64 {
+			return memoryOfSlots(t, slots, budget)
 		}})
 	}
 	if enabled&config.SlotStatsCPU != 0 {
@@ -171,7 +173,11 @@ func (r *Recorder) slotStats(c *command.Ctx) {
 	}
 	argv, protected := cutLastOption(argv, "PROTECTED")
 	argv, detailed := cutLastOption(argv, "DETAILED")
-	metrics := r.slotMetrics(c.Txn, detailed, protected, budget)
+	var walk *memoryWalk
+	if protected {
+		walk = &memoryWalk{caches: c.Txn.Store().EvictionScope().Caches, withCaches: detailed}
+	}
+	metrics := r.slotMetrics(c.Txn, detailed, budget, walk)
 	q, err := parseSlotQuery(argv, metrics)
 	if err != "" {
 		c.Fail(err)
@@ -184,6 +190,14 @@ func (r *Recorder) slotStats(c *command.Ctx) {
 			slots = append(slots, sl)
 		}
 	}
+	if walk == nil {
+		q.reply(c, slots, metrics)
+		return
+	}
+	walk.run(c, slots, func(c *command.Ctx) { q.reply(c, slots, metrics) })
+}
+
+func (q slotQuery) reply(c *command.Ctx, slots []slot.Slot, metrics []slotMetric) {
 	columns := make([][]int64, len(metrics))
 	if q.orderBy >= 0 {
 		slots, columns[q.orderBy] = q.rank(slots, metrics[q.orderBy].read(slots))
