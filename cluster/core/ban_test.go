@@ -58,3 +58,25 @@ func TestNodeThatIsAddedAgainOutlastsTheBansOfOtherMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeThatIsAddedAgainOutlastsABanThatAFrozenMemberReadsLate(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	added, frozen, member := n.nodes[3], n.nodes[4], n.nodes[0]
+	id := added.m.self
+	n.run(5 * Second)
+	frozen.stop()
+	for _, x := range []*tnode{member, n.nodes[1], n.nodes[2], n.nodes[5]} {
+		x.ok(Admin{Kind: AdminForget, Node: id.String()})
+	}
+	n.run(Second)
+	member.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: added.cfg.Port, CPort: added.cfg.CPort})
+	n.run(5 * Second)
+	frozen.resume()
+	n.run(5 * Second)
+	require.NotNil(t, member.m.members.find(id))
+	n.run(2 * banTime)
+	for _, x := range n.nodes {
+		require.NotNil(t, x.m.members.find(id), "node %d", x.i)
+	}
+}

@@ -28,7 +28,9 @@ type copyStatus struct {
 	resumed  bool   // see bus.StatResumed
 	ledIn    uint64 // Boot.LedIn
 	lastFed  lastFed
-	move     lastMove
+	// syncingAt is when this replica last awaited or received a sync, or when the process started. It is 0 after the stream has arrived.
+	syncingAt Mono
+	move      lastMove
 }
 
 // foreignCopy describes the data that this node held when it last changed shards.
@@ -102,7 +104,18 @@ func (d *localData) update(report Local, leased bool) {
 	}
 	d.synced = (d.synced || streamed || leased) && !d.rules.copyBeingReplaced(&now)
 	d.resumed = d.resumed && !streamed
+	if now.FullSync || now.Handshaking {
+		d.syncingAt = d.now
+	} else if streamed || leased {
+		d.syncingAt = 0
+	}
 	d.trackCache(leased, streamed)
+}
+
+// awaitsSync reports whether this replica awaits or receives a sync. That includes the time before its first attempt to connect, and
+// between two attempts.
+func (d *localData) awaitsSync() bool {
+	return d.report.FullSync || d.report.Handshaking || d.syncingAt != 0 && d.now-d.syncingAt < d.t()
 }
 
 // stat describes the copy. It lacks the flags that nodeStatus and leader add.

@@ -119,9 +119,9 @@ func (l *leader) forceCanWin(base *bus.Rec) bool {
 // connected and reports no stall. The replica's present copy is obsolete, and may be of any age.
 func (l *leader) syncsFromWorkingPrimary(base *bus.Rec) bool {
 	const impaired = bus.StatStuck | bus.StatSlowDisk | bus.StatLoading | bus.StatUnleased
-	p, report := l.members.find(base.Primary.ID), &l.data.report
+	p := l.members.find(base.Primary.ID)
 	works := p != nil && p != l.me && l.members.responsive(p.row.ID) && p.stat.Flags&impaired == 0
-	return !l.cfg.Strict && works && (report.FullSync || report.Handshaking)
+	return !l.cfg.Strict && works && l.data.awaitsSync()
 }
 
 // newestRecord returns the newest record that a voter has reported, chosen or not, if that is newer than rec. Otherwise

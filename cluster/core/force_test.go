@@ -132,3 +132,25 @@ func TestForceDuringAFullSync(t *testing.T) {
 		})
 	}
 }
+
+func TestForceWaitsBetweenTwoAttemptsOfAFullSync(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		n := newNet(t, 6, 2*Second)
+		n.create(3, 1)
+		n.run(4 * Second)
+		primary, replica := n.nodes[0], n.nodes[3]
+		replica.unfed, replica.local.FullSync = true, !restarts
+		if restarts { // the first attempt is still to come
+			replica.kill()
+			replica.start(true)
+		}
+		n.run(500 * Millisecond)
+		primary.local.Offset += 1000
+		replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+		replica.local.FullSync, replica.local.LinkUp = false, false
+		n.run(Second)
+		replica.local.FullSync = true
+		n.run(10 * Second)
+		require.True(t, primary.serves(), n.dump())
+	}
+}

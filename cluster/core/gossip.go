@@ -178,7 +178,8 @@ func (m *Machine) learnBan(b *bus.Ban) {
 	if b.ID == m.self || m.members.banned(b.ID) {
 		return
 	}
-	left := min(Mono(b.LeftMs)*Millisecond, m.cfg.BanTime)
+	// A ban that ended later than the sender's would look like a new one to a member that has added the node again.
+	left := min(Mono(b.LeftMs)*Millisecond, m.cfg.BanTime) - m.pausedFor
 	if left <= 0 || m.members.readmitted(b.ID, left) {
 		return
 	}

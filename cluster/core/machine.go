@@ -216,6 +216,7 @@ func New(cfg Config, boot Boot, now Mono) (*Machine, Effects) {
 	}
 	m.voter.startedAt = now
 	m.listeningSince, m.data.ledIn = now, boot.LedIn
+	m.data.syncingAt = now
 	m.tickAt = now
 	m.saveAll = true
 	m.me.boot, m.me.site = m.life, m.cfg.Site
@@ -275,7 +276,9 @@ func (m *Machine) announce(p *peer) {
 // makes it panic. Time never runs backwards; an earlier now counts as the last one.
 func (m *Machine) Step(now Mono, in Input) Effects {
 	if now-m.now > m.t()/2 {
-		m.wokenAt = now
+		m.wokenAt, m.pausedFor = now, now-m.now
+	} else if !m.catchingUp() {
+		m.pausedFor = 0
 	}
 	m.now = max(m.now, now)
 	if in.WallMs > 0 {
