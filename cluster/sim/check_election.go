@@ -190,8 +190,7 @@ func (l loss) couldWin(q *proc) bool {
 	if w.operated && !q.hostDied {
 		d = w.p.T / 4
 	}
-	stoppingReplica := q.id != l.base.Primary.ID && q.view != nil && q.view.Nodes[q.view.Me].Leaving
-	return w.p.quiet() && !stoppingReplica && l.calm(q, d) && l.calm(l.winner, d) && l.calmVoters(l.winner, d) && w.now-max(q.grew, w.partitioned) > w.p.T/5
+	return w.p.quiet() && l.calm(q, d) && l.calm(l.winner, d) && l.calmVoters(l.winner, d) && w.now-max(q.grew, w.partitioned) > w.p.T/5
 }
 
 // silent reports whether the winner has waited 2 T for q.
