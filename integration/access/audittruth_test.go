@@ -51,6 +51,7 @@ func TestToolsLeaveARecordOfTheirChangesButNotOfTheirPermissionTests(t *testing.
 	require.Contains(t, c.ToolFails(restore("weak", "--flush", "--dry-run")...), "+flushall")
 	c.Tool(restore("restorer", "--replace", "--no-undo", "--yes")...)
 	c.Tool("call", "--user", "caller", "--pass", marker, "--yes", n.Addr(), "DEL", "k")
+	sendAs(n.Addr(), "rehearser", "BGSAVE invalid") // a backup sends it before it cancels a save
 	sendAs(n.Addr(), "caller", "FLUSHALL now")
 	n.Stop()
 

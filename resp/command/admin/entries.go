@@ -67,8 +67,9 @@ func Commands(d Deps) []command.Command {
 		},
 		{
 			Name: "BGSAVE", Since: "1.0.0", Arity: -1, Flags: disk, Args: "[operation=SCHEDULE@3.2.2|CANCEL]", Reply: "simple", Run: f.bgsave,
-			Dist: dist.Spec{Place: dist.PrimariesInTurn},
-			Doc:  command.Doc{Summary: "Saves a snapshot in the background.", Complexity: "O(1)", History: []string{"3.2.2: Added the SCHEDULE option."}},
+			Dist:  dist.Spec{Place: dist.PrimariesInTurn},
+			Audit: command.Audit{Probe: []string{"invalid"}},
+			Doc:   command.Doc{Summary: "Saves a snapshot in the background.", Complexity: "O(1)", History: []string{"3.2.2: Added the SCHEDULE option."}},
 		},
 		{
 			Name: "DBSIZE", Since: "1.0.0", Arity: 1, Flags: command.ReadOnly | command.Fast | command.WholeDB, Scope: command.ScopeKeyCount,
