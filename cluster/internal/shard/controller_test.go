@@ -123,11 +123,11 @@ func TestTaskOrder(t *testing.T) {
 		{"an undecided replica keeps its link", clustered, true, nil, []Input{undecided}, nil},
 		{"a flush closes the link first", clustered, true, nil, []Input{reset}, []TaskKind{TaskPromote, TaskFlush, TaskFlushFiles, TaskPromote}},
 		{"a replaced role keeps its flush", clustered, false, nil, []Input{reset, follow}, []TaskKind{TaskFlush, TaskFlushFiles, TaskFollow}},
-		{"writes drain before a role change", clustered, false, nil, []Input{follow, Pause{1}}, []TaskKind{TaskDrain, TaskFollow}},
-		{"writes resume after a role change", clustered, false, []Input{Pause{1}}, []Input{Pause{}, follow}, []TaskKind{TaskFollow, TaskResume}},
-		{"a new token drains again", clustered, false, []Input{Pause{1}}, []Input{Pause{2}}, []TaskKind{TaskDrain}},
-		{"a cancelled pause", clustered, false, nil, []Input{Pause{1}, Pause{}}, nil},
-		{"a demotion fails replies before writes resume", strict, false, []Input{Pause{1}}, []Input{follow, Pause{}}, []TaskKind{TaskFollow, TaskFailReplies, TaskResume}},
+		{"writes drain before a role change", clustered, false, nil, []Input{follow, Pause{Tok: 1}}, []TaskKind{TaskDrain, TaskFollow}},
+		{"writes resume after a role change", clustered, false, []Input{Pause{Tok: 1}}, []Input{Pause{}, follow}, []TaskKind{TaskFollow, TaskResume}},
+		{"a new token drains again", clustered, false, []Input{Pause{Tok: 1}}, []Input{Pause{Tok: 2}}, []TaskKind{TaskDrain}},
+		{"a cancelled pause", clustered, false, nil, []Input{Pause{Tok: 1}, Pause{}}, nil},
+		{"a demotion fails replies before writes resume", strict, false, []Input{Pause{Tok: 1}}, []Input{follow, Pause{}}, []TaskKind{TaskFollow, TaskFailReplies, TaskResume}},
 		{"a replica has no replies to fail", strict, true, nil, []Input{follow}, []TaskKind{TaskFollow}},
 		{"shortage", strict, false, nil, []Input{Health{Shortage: 1}}, []TaskKind{TaskFailWrites}},
 		{"the same shortage", strict, false, []Input{Health{Shortage: 1}}, []Input{Health{Shortage: 1}}, nil},
@@ -177,7 +177,7 @@ func TestReport(t *testing.T) {
 	require.Equal(t, live.Offset, r.report(live).Offset)
 
 	before := r.State()
-	r.Step(Pause{7})
+	r.Step(Pause{Tok: 7})
 	r.work()
 	require.Zero(t, r.Step(Sample{Since: before}).Report.Paused, "the offset may predate the last write")
 	require.EqualValues(t, 7, r.report(live).Paused)

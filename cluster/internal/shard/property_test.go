@@ -61,7 +61,7 @@ func (w *world) decide() {
 		w.step(w.role)
 	case 3, 4:
 		w.pause = w.counter * w.rnd.Uint64N(2)
-		w.step(Pause{w.pause})
+		w.step(Pause{Tok: w.pause})
 	case 5:
 		w.health = Health{Seq: w.counter, Shortage: w.counter * w.rnd.Uint64N(2), Stale: w.rnd.IntN(2) == 0}
 		w.step(w.health)
