@@ -1,6 +1,9 @@
 package server
 
-import "io"
+import (
+	"errors"
+	"io"
+)
 
 // A client may close its sending side and still read, as nc -N does, and the server cannot tell that from a disconnect. One rule
 // therefore applies when the input ends: the requests that wait only for the server run, their replies are sent, and then the
@@ -12,6 +15,8 @@ const (
 	heldAfterEndMs        = 10_000
 	crowdedHeldAfterEndMs = 200
 )
+
+var errLeftNearMaxClients = errors.New("it has left, and its remaining requests are dropped because nearly all of maxclients are in use")
 
 // endInput applies the rule. why is io.EOF, or the error of the socket.
 func (c *Conn) endInput(why error) {
@@ -58,4 +63,11 @@ func (c *Conn) heldTooLong() bool {
 func (s *Server) crowded() bool {
 	limit := int64(s.settings.Load().MaxClients)
 	return limit > 0 && 2*s.open.Load() > limit
+}
+
+// nearlyFull reports whether more than three quarters of maxclients are in use. The requests of a client that has left must then give
+// way, because each can wait for a slow commit, and the node would soon refuse the clients that are still there.
+func (s *Server) nearlyFull() bool {
+	limit := int64(s.settings.Load().MaxClients)
+	return limit > 0 && 4*s.open.Load() > 3*limit
 }

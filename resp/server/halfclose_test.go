@@ -90,15 +90,27 @@ func TestCrowdedServerGivesUpOnlyOnRepliesThatAreLate(t *testing.T) {
 }
 
 func TestLateRepliesDoNotDropTheRequestsBehindThem(t *testing.T) {
-	s, c, peer := halfClosed(t, strings.Repeat("set\r\n", maxHolds+100), 1)
+	s, c, peer := halfClosed(t, strings.Repeat("set\r\n", maxHolds+100), 10)
+	require.False(t, closesLateClient(s, c, 6))
+	s.Release(2 * maxHolds)
+	peer.expect(strings.Repeat("+OK\r\n", maxHolds+100))
+	peer.expectEnd()
+}
+
+func TestNearlyFullServerDropsTheRequestsOfAClientThatHasLeft(t *testing.T) {
+	s, c, _ := halfClosed(t, strings.Repeat("set\r\n", maxHolds+100), 10)
+	require.True(t, closesLateClient(s, c, 7))
+}
+
+// closesLateClient reports whether the timeouts close c beside a number of other clients, once its replies are late.
+func closesLateClient(s *Server, c *Conn, others int64) bool {
 	closing := make(chan bool)
 	c.Loop().Post(func() {
+		s.open.Add(others)
+		defer s.open.Add(-others)
 		c.lastMs.Add(-heldAfterEndMs - 1)
 		c.loop.checkConnTimeouts(c, s.settings.Load())
 		closing <- c.Closing()
 	})
-	require.False(t, <-closing)
-	s.Release(2 * maxHolds)
-	peer.expect(strings.Repeat("+OK\r\n", maxHolds+100))
-	peer.expectEnd()
+	return <-closing
 }

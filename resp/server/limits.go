@@ -173,6 +173,10 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 		c.Close(io.EOF)
 		return
 	}
+	if c.halfClose && c.heldTooLong() && l.srv.nearlyFull() {
+		l.limitHit(c, errLeftNearMaxClients, l.srv.open.Load(), int64(set.MaxClients))
+		return
+	}
 	if set.UnauthTimeout > 0 && c.unauth && (l.Mono-c.createdAt)/1e6 > int64(set.UnauthTimeout)*1000 {
 		l.limitHit(c, ErrUnauthTimeout, 0, int64(set.UnauthTimeout))
 		return
