@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
@@ -41,7 +42,21 @@ func (c Command) dependent() bool {
 
 // usesWholeSlot reports whether c may use keys that it does not name.
 func (c Command) usesWholeSlot() bool {
-	return c.runsScript() && !c.spans(keysOf(c)) || dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0
+	return c.runsScript() && !c.spans(keysOf(c)) || dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0 || c.sortsByPattern()
+}
+
+// sortsByPattern reports whether c is a SORT that reads other keys. It lacks the flag WholeDB if they are in the slot of its source.
+func (c Command) sortsByPattern() bool {
+	if name := c.Cmd.LowerName(); name != "sort" && name != "sort_ro" {
+		return false
+	}
+	for i := 2; i+1 < len(c.Argv); i++ {
+		takesPattern := bytes.EqualFold(c.Argv[i], []byte("by")) || bytes.EqualFold(c.Argv[i], []byte("get"))
+		if takesPattern && bytes.ContainsRune(c.Argv[i+1], '*') {
+			return true
+		}
+	}
+	return false
 }
 
 // usesRules reports whether c may use other time series of its slots.

@@ -171,7 +171,7 @@ func (b *builder) command(c Command) resp.Error {
 		return errBelowLevel2
 	case !dispatch.Executable(c.Cmd) || len(keys) == 0:
 		return errUnsupported
-	case dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0:
+	case dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0, c.sortsByPattern():
 		return errPattern
 	}
 	split := c.Cmd.Dist.Split
