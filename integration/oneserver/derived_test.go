@@ -80,10 +80,18 @@ return redis.call('publish', 'news', ARGV[1])`
 		require.Equal(t, "1", endpoint.Do("EVAL", "return redis.call('incr', redis.call('get', '{a}name') or 'c')", 2, "a", "b"))
 	})
 	run("other slots and whole slots stay refused", func(t *testing.T) {
-		for _, call := range []string{"'get', 'c'", "'keys', '{a}*'", "'scan', 0, 'match', '{a}*'"} {
+		for _, call := range []string{"'get', 'c'", "'keys', '{a}*'", "'scan', 0, 'match', '{a}*'", "'sort', '{a}l', 'by', '{a}*'"} {
 			require.Regexp(t, "^-CROSSSLOT.*no effect", endpoint.Do("EVAL", "redis.call('set', '{a}x', 1) redis.pcall("+call+")", 2, "a", "b"))
 		}
 		require.Equal(t, "0", endpoint.Do("DBSIZE"))
+	})
+	run("SORT does not run on copies that lack the keys of its pattern", func(t *testing.T) {
+		endpoint.Must("RPUSH", "{a}list", 1)
+		endpoint.Must("SET", "{a}name1", "x")
+		store := []string{"SORT", "{a}list", "GET", "{a}name*", "STORE", "b"}
+		require.Regexp(t, "^-CROSSSLOT", endpoint.Do(store))
+		require.Regexp(t, "^-CROSSSLOT", proc.Text(endpoint.Send([]string{"MULTI"}, store, []string{"EXEC"})[2]))
+		require.Equal(t, "1", endpoint.Do("SORT", "{a}list", "BY", "nosort", "GET", "#", "STORE", "b"))
 	})
 	run("copies count toward the size limit", func(t *testing.T) {
 		endpoint.Must("SET", "{a}large", strings.Repeat("x", 3<<20))
@@ -144,7 +152,6 @@ func TestGuardKnowsTheScriptsOfReplicas(t *testing.T) {
 		call = append(call, fmt.Sprint("jobs:{x}", i))
 	}
 	c.readers[replica].Must(call...)
-	c.at(0).Must("EVAL", "return redis.call('get', '{b}derived')", 2, "a", "b") // it works with several shards
 	primary.Await("knows the script", func() bool { return refusal() != "OK" })
 	require.Regexp(t, "jobs:total.*KEYGROUP ADD jobs jobs:", refusal())
 	require.NotContains(t, primary.Do("KEYGROUP", "PROPOSALS"), "jobs", "the script has run only on the replica")
@@ -154,6 +161,13 @@ func TestGuardKnowsTheScriptsOfReplicas(t *testing.T) {
 	primary.Await("skips the replica", func() bool { return refusal() == "OK" })
 	replica.Signal(syscall.SIGCONT)
 	primary.Await("hears from the replica", func() bool { return refusal() != "OK" })
+
+	t.Log("an undeclared key in a declared slot counts too, because its name may never settle")
+	c.at(0).Must("EVAL", "return redis.call('get', '{b}' .. redis.call('time')[2])", 2, "a", "b")
+	replica.Freeze()
+	primary.Await("skips the replica", func() bool { return !strings.Contains(refusal(), "jobs:total") })
+	require.Contains(t, refusal(), "{b}")
+	replica.Signal(syscall.SIGCONT)
 
 	primary.Must("KEYGROUP", "DISMISS")
 	require.Equal(t, "OK", refusal())

@@ -17,7 +17,7 @@ import (
 // Advisor proposes key groups for scripts that use several slots. first is the key that decided a script's slot, and other is
 // a key in another slot. Any goroutine may call the methods.
 type Advisor interface {
-	// Observe records an access that works because there is only one shard. declared says whether the script declared a key in the slot of other.
+	// Observe records an access that works because there is only one shard. declared says whether the script declared other.
 	Observe(first, other []byte, declared bool)
 	// Advise returns a sentence to append to an error, or "".
 	Advise(first, other []byte) string
@@ -95,8 +95,8 @@ func (s *Runner) servesNow(at slot.Slot) bool {
 }
 
 // outsideSlot returns the error for a call whose key is not in the script's slot.
-func (s *Runner) outsideSlot(key []byte, at slot.Slot) resp.Error {
-	return errScriptSlots + s.advise(key, s.declaresSlot(at))
+func (s *Runner) outsideSlot(key []byte) resp.Error {
+	return errScriptSlots + s.advise(key, s.declares(key))
 }
 
 // outsideKeyspace returns the error for a call that covers all slots. A group can confine KEYS or SCAN by the start of the pattern.
@@ -160,14 +160,15 @@ func (s *Runner) neededKeys() [][]byte {
 // maxSearchedKeys bounds the declared keys in a report to the advisor.
 const maxSearchedKeys = 64
 
-// declaresSlot reports whether the script has declared a key in a slot. With several shards, it may then use any key there.
-func (s *Runner) declaresSlot(at slot.Slot) bool {
-	if s.declaredSlots == nil {
+// declares reports whether the script has declared a key. With several shards, it can use other keys of those slots only if their
+// names settle and their values are small, which one shard cannot tell.
+func (s *Runner) declares(key []byte) bool {
+	if s.declaredKeys == nil {
 		for _, r := range s.declared {
-			s.declaredSlots = append(s.declaredSlots, s.in.Store.Slot(s.scriptArgv[r.Index]))
+			s.declaredKeys = append(s.declaredKeys, s.scriptArgv[r.Index])
 		}
-		slices.Sort(s.declaredSlots)
+		slices.SortFunc(s.declaredKeys, bytes.Compare)
 	}
-	_, found := slices.BinarySearch(s.declaredSlots, at)
+	_, found := slices.BinarySearchFunc(s.declaredKeys, key, bytes.Compare)
 	return found
 }

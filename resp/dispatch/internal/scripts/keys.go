@@ -241,7 +241,7 @@ func (s *Runner) requireSlot(cmd *command.Command, argv [][]byte) (refusal resp.
 	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true)
 	for _, r := range s.refs {
 		if at := calls.SlotOf(s.in.Store.Groups(), argv, r); int(at) != s.slot {
-			refusal = s.outsideSlot(argv[r.Index], at)
+			refusal = s.outsideSlot(argv[r.Index])
 			if s.unit != nil || !s.anyKeyAllowed() { // otherwise the call runs, and the advisor must learn of all its keys
 				break
 			}

@@ -168,15 +168,15 @@ type scriptRun struct {
 	out            resp.Writer
 
 	// For an endpoint client; see endpoint.go.
-	scriptArgv    [][]byte
-	firstKey      []byte   // decides the slot
-	needed        [][]byte // see neededKeys
-	observed      observations
-	declaredSlots []slot.Slot // sorted; see declaresSlot
-	unbound       bool        // it has declared no key, and has had no effect
-	repeatable    bool        // the entry node can send it elsewhere
-	published     bool        // the entry node knows that it has published
-	resendTo      resp.Error  // with abandoned, the reason for declining it
+	scriptArgv   [][]byte
+	firstKey     []byte   // decides the slot
+	needed       [][]byte // see neededKeys
+	observed     observations
+	declaredKeys [][]byte   // sorted; see declares
+	unbound      bool       // it has declared no key, and has had no effect
+	repeatable   bool       // the entry node can send it elsewhere
+	published    bool       // the entry node knows that it has published
+	resendTo     resp.Error // with abandoned, the reason for declining it
 }
 
 // BeginScript implements command.Scripts: the reasons to refuse a run, in Redis' order.
