@@ -26,6 +26,7 @@ func TestLostShardDoesNotBlockASharedConnection(t *testing.T) {
 	before, conn := retries(), endpoint.Dial()
 	for _, request := range [][]any{
 		{"GET", "b"}, {"INCR", "b"}, {"BLPOP", "b", 0}, {"MGET", "a", "b"}, {"MSET", "a", 0, "b", 0}, {"EVAL", "return 1", 2, "a", "b"}, {"DBSIZE"},
+		{"TS.QUERYINDEX", "a=b"},
 	} {
 		require.Regexp(t, "^-CLUSTERDOWN", ask(t, conn, request...), request)
 		require.Equal(t, "[1 3]", ask(t, conn, "MGET", "a", "c"))

@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,8 @@ const (
 	// maxRounds bounds the concurrent rounds for one index, because each takes a connection to every shard.
 	maxRounds = 64
 )
+
+const errShardLost resp.Error = "CLUSTERDOWN A shard has had no serving node for longer than cluster-endpoint-retry-timeout"
 
 func retryable(err error) bool {
 	reply, _ := errors.AsType[resp.Error](err)
@@ -55,6 +58,8 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 			obstacle = err
 			if err != nil && !retryable(err) {
 				return nil, err
+			} else if c.s.hasLostShard(&left) {
+				return nil, errShardLost
 			}
 		}
 		if def != nil && !c.s.defines(def) {
@@ -68,6 +73,19 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 		}
 		c.s.retries.Inc()
 	}
+}
+
+// hasLostShard reports whether requests no longer wait for the shard of one of the slots.
+func (s *Service) hasLostShard(slots *slot.Set) bool {
+	if s.cluster == nil {
+		return false
+	}
+	return slices.ContainsFunc(s.coverageOf(s.cluster.View()).primaries, func(h holder) bool {
+		owned := h.slots.set()
+		intersect(&owned, slots)
+		first, found := owned.Next(0)
+		return found && s.cluster.Endpoint.ShardLost(first)
+	})
 }
 
 func (s *Service) defines(def *catalog.Index) bool {
