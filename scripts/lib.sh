@@ -184,6 +184,18 @@ install_search_apps() {
   mkdir -p "$python/wrapper" && ln -sf ../bin/python3 "$python/wrapper/redisvl-python" && PATH=$python/wrapper:$PATH
 }
 
+# install_embeddings provides in $SEXTANT_EMBEDDINGS the vectors of scripts/embed.py, which takes a few minutes of CPU time.
+install_embeddings() {
+  local python=$tools/python-embeddings
+  export SEXTANT_EMBEDDINGS=$tools/glosses.f32
+  [ ! -f "$SEXTANT_EMBEDDINGS" ] || return 0
+  debian_tool wordnet-base wordnet-data || return 1
+  [ -x "$python/bin/python3" ] || conda_install "$python" python=3.13 pip || return 1
+  "$python/bin/python3" -m pip install -q onnxruntime==1.32.0 tokenizers==0.22.1 huggingface_hub || return 1
+  "$python/bin/python3" scripts/embed.py "$tools/wordnet-base/root/usr/share/wordnet/data.noun" "$SEXTANT_EMBEDDINGS.part" || return 1
+  mv "$SEXTANT_EMBEDDINGS.part" "$SEXTANT_EMBEDDINGS"
+}
+
 # install_java provides a JDK, and in $SEXTANT_JARS the directory with the libraries of integration/apps/testdata/java/pom.xml.
 install_java() {
   local pom=integration/apps/testdata/java/pom.xml

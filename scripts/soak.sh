@@ -22,6 +22,7 @@
 #   scripts/soak.sh stress [seeds] [first seed] [race]  every kind of work at once; "race" uses the race detector for all seeds
 #   scripts/soak.sh valkey [seeds] [first seed] the same faults on caches of Sextant and of Valkey
 #   scripts/soak.sh search [percent]            a shard with 100,000 embeddings and 500,000 texts, or a part of that
+#   scripts/soak.sh embeddings                  the recall of vector search on embedded texts; it downloads a model of 90 MB
 #   scripts/soak.sh whole                       the process tests of CI with their whole matrices, on a server built as for a release
 #   scripts/soak.sh arm64
 #
@@ -190,6 +191,12 @@ search() { SEXTANT_SOAK=1 go test ./integration/search -count=1 -v -timeout 0 -r
 
 if [ "${1:-}" = search ]; then
   search "${2:-100}"
+  exit
+fi
+
+if [ "${1:-}" = embeddings ]; then
+  install_embeddings
+  go test ./integration/datatypes -timeout 0 -run '^$' -bench RecallOfEmbeddings -benchtime 1x
   exit
 fi
 
