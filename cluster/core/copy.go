@@ -28,7 +28,7 @@ type copyStatus struct {
 	resumed  bool   // see bus.StatResumed
 	ledIn    uint64 // Boot.LedIn
 	lastFed  lastFed
-	// syncingAt is when this replica last awaited or received a sync, or when the process started. It is 0 after the stream has arrived.
+	// syncingAt is when this replica last received a full sync, or when the process started. It is 0 after the stream has arrived.
 	syncingAt Mono
 	move      lastMove
 }
@@ -104,7 +104,7 @@ func (d *localData) update(report Local, leased bool) {
 	}
 	d.synced = (d.synced || streamed || leased) && !d.rules.copyBeingReplaced(&now)
 	d.resumed = d.resumed && !streamed
-	if now.FullSync || now.Handshaking {
+	if now.FullSync { // a primary can reject each handshake for ever
 		d.syncingAt = d.now
 	} else if streamed || leased {
 		d.syncingAt = 0

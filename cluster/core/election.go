@@ -120,7 +120,8 @@ func (l *leader) forceCanWin(base *bus.Rec) bool {
 func (l *leader) syncsFromWorkingPrimary(base *bus.Rec) bool {
 	const impaired = bus.StatStuck | bus.StatSlowDisk | bus.StatLoading | bus.StatUnleased
 	p := l.members.find(base.Primary.ID)
-	works := p != nil && p != l.me && l.members.responsive(p.row.ID) && p.stat.Flags&impaired == 0
+	tooEarlyToTell := l.now-l.listeningSince < l.t()/2
+	works := p != nil && p != l.me && (tooEarlyToTell || l.members.responsive(p.row.ID)) && p.stat.Flags&impaired == 0
 	return !l.cfg.Strict && works && l.data.awaitsSync()
 }
 

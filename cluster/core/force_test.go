@@ -154,3 +154,41 @@ func TestForceWaitsBetweenTwoAttemptsOfAFullSync(t *testing.T) {
 		require.True(t, primary.serves(), n.dump())
 	}
 }
+
+func TestForceWaitsToHearThePrimaryAfterAStart(t *testing.T) {
+	n := newNet(t, 6, 4*Second)
+	n.create(3, 1)
+	n.run(8 * Second)
+	primary, replica := n.nodes[0], n.nodes[3]
+	replica.unfed = true
+	replica.kill()
+	primary.local.Offset += 1000
+	primary.stop()
+	replica.start(true)
+	n.run(200 * Millisecond)
+	replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+	n.run(Second)
+	primary.resume()
+	replica.local.FullSync = true
+	n.run(20 * Second)
+	require.True(t, primary.serves(), n.dump())
+}
+
+func TestForceReplacesAPrimaryThatRejectsEachHandshake(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	n.run(4 * Second)
+	replica := n.nodes[3]
+	replica.unfed = true
+	n.nodes[0].local.Offset += 1000 // so that no handover can succeed
+	for attempt := range 6 { // FORCE lasts for 3 T
+		replica.local.Handshaking = true
+		n.run(400 * Millisecond)
+		replica.local.Handshaking = false
+		n.run(600 * Millisecond)
+		if attempt == 1 {
+			replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+		}
+	}
+	require.True(t, replica.serves(), n.dump())
+}
