@@ -12,7 +12,7 @@ import (
 type evictionFailedError struct{}
 
 func (evictionFailedError) Error() string {
-	return "an earlier move has evicted cache keys and then failed; to retry it, run sextant cluster shape --resume or declare the shape again"
+	return "an earlier move has evicted cache keys and then failed; to retry it, declare the shape again, or use --resume if the shape is still declared"
 }
 
 func (evictionFailedError) Unwrap() error { return ErrNoRoom }
