@@ -181,7 +181,7 @@ func TestForceReplacesAPrimaryThatRejectsEachHandshake(t *testing.T) {
 	replica := n.nodes[3]
 	replica.unfed = true
 	n.nodes[0].local.Offset += 1000 // so that no handover can succeed
-	for attempt := range 6 { // FORCE lasts for 3 T
+	for attempt := range 6 {        // FORCE lasts for 3 T
 		replica.local.Handshaking = true
 		n.run(400 * Millisecond)
 		replica.local.Handshaking = false
