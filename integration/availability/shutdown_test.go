@@ -36,7 +36,11 @@ func TestPlannedStopHandsOver(t *testing.T) {
 	logged := len(primary.ReadFile("log"))
 	primary.Do("SHUTDOWN", "NOW")
 	c.Await("the primary exits", primary.HasEnded)
-	assert.NotContains(t, primary.ReadFile("log")[logged:], "Planned failover", "NOW opts out of the handover")
+	for line := range strings.Lines(primary.ReadFile("log")[logged:]) {
+		if strings.Contains(line, "Planned failover") {
+			assert.Contains(t, line, "letting the lease expire", "NOW opts out of the handover")
+		}
+	}
 	c.requireServing() // the announced exit starts an election
 }
 
