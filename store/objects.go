@@ -86,6 +86,7 @@ func (st *stripe) putObject(o value.Object) uint32 {
 func (st *stripe) measure(h uint32) {
 	var n objectSize
 	if o := st.objects[h]; o != nil {
+		st.noteRules(o)
 		n.blocks = o.MemBytes()
 		if c := st.pooled(o); c != nil {
 			blocks := c.Owner().Bytes()

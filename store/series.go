@@ -2,6 +2,7 @@ package store
 
 import (
 	"github.com/sextantdb/sextant/store/series"
+	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -51,6 +52,17 @@ func (t *Txn) SetLabels(e Entry, labels series.Labels) {
 
 // MayHaveSeries reports whether a stripe has ever held a time series. The result is exact while the stripe is held.
 func (s *Store) MayHaveSeries(stripe int) bool { return s.stripes[stripe].hadSeries.Load() }
+
+// noteRules records that o is a time series with compaction rules, if it is one. The store calls it for each new or edited object.
+func (st *stripe) noteRules(o value.Object) {
+	if s := value.SeriesOf(o); s != nil && s.Linked() {
+		st.hadRules = true
+	}
+}
+
+// MayHaveRules reports whether the stripe of a slot has ever held a time series at either end of a compaction rule. It leaves out the
+// edits of the open Txn. REQUIRES: the stripe is held.
+func (t *Txn) MayHaveRules(sl slot.Slot) bool { return t.s.stripes[sl&t.s.stripeMask].hadRules }
 
 // AppendLabeled appends the listings of a stripe's series that a filter may select. REQUIRES: the stripe is held.
 func (t *Txn) AppendLabeled(dst []*series.Listing, stripe int, f series.Filter) []*series.Listing {

@@ -182,6 +182,7 @@ type stripe struct {
 
 	labels    series.Index // see series.go
 	hadSeries atomic.Bool
+	hadRules  bool // guarded by mu
 
 	_ [64]byte // keep neighbours' locks off this one's cache line
 }

@@ -57,6 +57,9 @@ func (w *worker) mayHaveLinks(cmd *command.Command) bool {
 // lockLinked adds the stripes of the linked keys to those that a standalone request holds. It starts over for them, because waiting
 // with stripes could deadlock. It returns false like lock.
 func (w *worker) lockLinked(c *client, cmd *command.Command, flags command.Flags) bool {
+	if !slices.ContainsFunc(w.slots, w.txn.MayHaveRules) { // saves a second lookup of each key
+		return true
+	}
 	add := func(key []byte) {
 		if sl := w.d.store.Slot(key); !w.txn.Holds(sl) {
 			w.slots = append(w.slots, sl)
