@@ -134,6 +134,26 @@ func TestDepartedWorkersGetNoJob(t *testing.T) {
 	require.Zero(t, entry.Number("endpoint_closed_in_doubt"))
 }
 
+// The entry node's loop can notice that a worker has left before its relay does.
+func TestOwnerLearnsOfADepartureWithTheEntryNode(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--event-loops", "1")
+	owner, entry := c.Nodes[0].Dial(), c.Nodes[1].Dial()
+	awaitInfo := func(field string) {
+		for deadline := time.Now().Add(10 * time.Second); !strings.Contains(ask(t, entry, "INFO", "clients", "endpoint"), field+"\r\n"); {
+			require.True(t, time.Now().Before(deadline), field)
+		}
+	}
+	for round := range 100 {
+		worker := sendRaw(t, c.at(1), "BRPOP b 0")
+		awaitInfo("blocked_clients:1")
+		require.NoError(t, worker.Close())
+		awaitInfo("endpoint_clients:0")
+		require.Equal(t, "1", ask(t, owner, "LPUSH", "b", "job"))
+		require.Equal(t, "job", ask(t, owner, "RPOP", "b"), "round %d", round)
+	}
+}
+
 // testHalfClosedWorkersGetTheirJob allows for a busy machine: a pop that has not run within the limit is dropped without effect.
 func testHalfClosedWorkersGetTheirJob(t *testing.T, c *cluster) {
 	const rounds = 20

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint/hangup"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/liveness"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -63,7 +64,8 @@ type conn struct {
 
 	bytes, published int64 // memory of the queue, the task and the watches; its last reported value
 
-	hangupWatched bool // see request.tieToClient
+	hangupWatched bool        // see request.tieToClient
+	tie           *hangup.Tie // that of the latest blocking command, which may have ended
 }
 
 func (l *loop) open(entry *dispatch.Entry) *conn {
@@ -402,6 +404,7 @@ func (c *conn) abandon() {
 	}
 	if t := c.task; t != nil {
 		c.setBlocked(t, false)
+		c.loop.e.hangups.Cut(c.tie) // the handler closes the link only later, and the owner would meanwhile give it a job
 		t.cancel()
 		// The handler may still send a WATCH or an EXEC over these links, so they must not reach the pool.
 		for _, k := range c.pins {

@@ -158,6 +158,7 @@ func (r *request) tieToClient() {
 		return
 	}
 	s.tie = relay.Tie(socket.FD(), k.socket.FD(), func() bool { return server.PeerClosed(socket) })
+	c.tie = s.tie
 	if server.PeerClosed(socket) {
 		relay.HungUp(socket.FD())
 	}

@@ -62,9 +62,25 @@ func (r *Relay) HungUp(client int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t := r.ties[client]; t != nil && t.left() {
-		t.cut = true
-		_ = syscall.Shutdown(t.link, syscall.SHUT_WR) // it fails only if the link has ended already
+		t.cutLink()
 	}
+}
+
+// Cut cuts the link of t, unless t has ended or is nil. Call it when closing the client, because the watcher ignores a closed socket.
+func (r *Relay) Cut(t *Tie) {
+	if t == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ties[t.client] == t {
+		t.cutLink()
+	}
+}
+
+func (t *Tie) cutLink() {
+	t.cut = true
+	_ = syscall.Shutdown(t.link, syscall.SHUT_WR) // it fails only if the link has ended already
 }
 
 // Close stops the goroutine.
