@@ -45,11 +45,12 @@ func TestReplicatedBitfieldsNeedNoScanAtTheCutover(t *testing.T) {
 func TestRestoreOfAFullCacheToATime(t *testing.T) {
 	t.Parallel()
 	g := newArchivedGrid(t, 3)
-	limit := g.Nodes[0].Number("used_memory") + 3<<20
+	// The reply to an archiver that catches up may evict keys for a quarter of maxmemory, and the backlog takes 1 MB.
+	limit := g.Nodes[0].Number("used_memory") + 6<<20
 	g.configure(fmt.Sprint("CONFIG SET maxmemory-policy allkeys-lru maxmemory ", limit))
 	fill := func(prefix string) {
 		for i := range 600 {
-			g.must(fmt.Sprint("SET ", prefix, i, " ", strings.Repeat("v", 20_000)))
+			g.must(fmt.Sprint("SET ", prefix, i, " ", strings.Repeat("v", 40_000)))
 		}
 	}
 	fill("base")
