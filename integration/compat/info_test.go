@@ -45,6 +45,7 @@ var own = map[string]string{
 	"mem_acl_users": "of our memory", "mem_reserve_used": "of our memory", "mem_logs": "of our memory", "mem_latency_histograms": "of our memory",
 	"snapshot_retained_bytes": "of our snapshots", "snapshot_spilled_bytes": "of our snapshots", "snapshot_throttled_ms": "of our snapshots",
 	"accept_failures": "counter of a bound", "client_idle_disconnections": "counter of a bound", "client_protocol_errors": "counter of a bound",
+	"client_departed_disconnections":        "counter of a bound",
 	"client_unauthenticated_disconnections": "counter of a bound", "dropped_pushes": "counter of a bound", "io_uring_requests": "of our network", "pubsub_subscription_bytes": "gauge of a bound",
 	"repl_tail_bytes": "gauge of a bound", "repl_tail_absent_replicas": "gauge of a bound", "repl_tail_written_bytes": "counter", "repl_tail_errors": "counter",
 	"repl_sync_errors": "counter", "repl_last_sync_error": "for the backup tool", "slave_inexact_types": "for a move from Redis or Valkey",

@@ -100,6 +100,7 @@ func TestLateRepliesDoNotDropTheRequestsBehindThem(t *testing.T) {
 func TestNearlyFullServerDropsTheRequestsOfAClientThatHasLeft(t *testing.T) {
 	s, c, _ := halfClosed(t, strings.Repeat("set\r\n", maxHolds+100), 10)
 	require.True(t, closesLateClient(s, c, 7))
+	eventually(t, "the drop is counted", func() bool { return s.Stats.DepartedClosed.Load() == 1 })
 }
 
 // closesLateClient reports whether the timeouts close c beside a number of other clients, once its replies are late.

@@ -107,6 +107,8 @@ func (s *Server) countClosed(why error) {
 		s.Stats.UnauthLimit.Inc()
 	case ErrIdle:
 		s.Stats.IdleClosed.Inc()
+	case errLeftNearMaxClients:
+		s.Stats.DepartedClosed.Inc()
 	case ErrProtocol:
 		s.Stats.BadProtocol.Inc()
 	}

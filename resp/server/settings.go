@@ -162,6 +162,7 @@ type Stats struct {
 	OutputLimit    stat.Counter // client_output_buffer_limit_disconnections
 	UnauthLimit    stat.Counter // closed for unsent output or time before AUTH
 	IdleClosed     stat.Counter // closed by timeout
+	DepartedClosed stat.Counter // closed with waiting requests, because they had left a nearly full server
 	BadProtocol    stat.Counter // closed after a protocol error
 	AcceptFails    stat.Counter // failed accepts
 	PushDropped    stat.Counter // pushes to connections that were closing

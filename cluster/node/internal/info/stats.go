@@ -112,6 +112,7 @@ func (f *Frontend) registerConnections(s *stat.Section, lag ...*stat.Counter) {
 	s.Int("io_threaded_writes_processed", "socket writes, if there are several event loops", stat.Count, func() int64 { return threaded * net.Writes.Load() })
 	s.Counted("client_query_buffer_limit_disconnections", "clients closed for too long a request", &net.QueryLimit)
 	s.Counted("client_output_buffer_limit_disconnections", "clients closed for unread replies, and replicas for their lag", append([]*stat.Counter{&net.OutputLimit}, lag...)...)
+	s.Counted("client_departed_disconnections", "clients whose waiting requests were dropped because they left while nearly all of maxclients were in use", &net.DepartedClosed)
 	s.Counted("client_idle_disconnections", "clients closed by timeout", &net.IdleClosed)
 	s.Counted("client_unauthenticated_disconnections", "clients disconnected before authentication", &net.UnauthLimit)
 	s.Counted("client_protocol_errors", "clients closed for a protocol error", &net.BadProtocol)
