@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/internal/tools/split"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/slot"
@@ -162,38 +163,46 @@ func (g *Graph) SplitKeys(groups *slot.Groups) (keys []replay.Key) {
 // Change is the effect of a command on a Graph.
 type Change struct{ Removed, Added []Rule }
 
+// setOnly lets replay.Translate describe SET. It describes deletions, renames, moves and rules without a table.
+var setOnly = split.Table{"SET": {SoleKey: 1}}
+
 // ChangeOf returns the effect of a command that has succeeded. Its name is in upper case. If a rarer command overwrites a series,
 // the graph keeps its rules.
 func (g *Graph) ChangeOf(db int, argv []string) (c Change) {
-	name, args := argv[0], argv[1:]
-	drop := func(key string) { c.Removed = append(c.Removed, g.rules[replay.Key{DB: db, Name: key}]...) }
-	switch {
-	case name == "TS.CREATERULE" && len(args) >= 2:
-		c.Added = []Rule{{db, args[0], args[1]}}
-	case len(g.rules) == 0 || len(args) == 0:
-	case name == "TS.DELETERULE" && len(args) == 2:
-		c.Removed = []Rule{{db, args[0], args[1]}}
-	case name == "DEL" || name == "UNLINK":
-		for _, key := range args {
-			drop(key)
+	if argv[0] == "TS.CREATERULE" && len(argv) >= 3 {
+		return Change{Added: []Rule{{db, argv[1], argv[2]}}}
+	} else if len(g.rules) == 0 {
+		return c
+	} else if argv[0] == "TS.DELETERULE" && len(argv) == 3 {
+		return Change{Removed: []Rule{{db, argv[1], argv[2]}}}
+	}
+	effect, _ := replay.Translate(setOnly, db, argv) // a command that cannot be replayed changes no rule
+	for _, s := range effect.Steps {
+		if !s.EndsValue() {
+			continue
 		}
-	case name == "SET" || name == "MOVE":
-		drop(args[0])
-	case (name == "RENAME" || name == "RENAMENX") && len(args) == 2 && args[0] != args[1]:
-		drop(args[0])
-		for _, r := range c.Removed {
-			if r.Source == args[0] {
-				r.Source = args[1]
-			} else {
-				r.Destination = args[1]
-			}
-			if r.Source != r.Destination {
-				c.Added = append(c.Added, r)
-			}
+		c.Removed = append(c.Removed, g.rules[s.Key]...)
+		if s.Move != nil && s.Move.To.DB == db {
+			c.Added = g.renamed(s.Key, s.Move.To.Name)
+			c.Removed = append(c.Removed, g.rules[s.Move.To]...)
 		}
-		drop(args[1])
 	}
 	return c
+}
+
+// renamed returns the rules of a key as they are after it has got another name.
+func (g *Graph) renamed(key replay.Key, to string) (rules []Rule) {
+	for _, r := range g.rules[key] {
+		if r.Source == key.Name {
+			r.Source = to
+		} else {
+			r.Destination = to
+		}
+		if r.Source != r.Destination {
+			rules = append(rules, r)
+		}
+	}
+	return rules
 }
 
 // Apply makes a change.

@@ -24,7 +24,8 @@ func TestGraphFollowsCommands(t *testing.T) {
 	require.Equal(t, []Rule{{0, "t", "b"}, {0, "t", "c"}}, run("TS.CREATERULE s a", "TS.CREATERULE s b", "RENAME a c", "RENAME s t", "RENAME t t"))
 	require.Len(t, g.Family(replay.Key{Name: "b"}), 3)
 	require.Equal(t, []Rule{{0, "c", "b"}}, run("RENAME t c"))
-	for _, line := range []string{"DEL x b", "SET c 1", "TS.DELETERULE c b", "RENAME x b", "MOVE c 1"} {
+	require.Equal(t, []Rule{{0, "c", "b"}}, run("COPY c x", "TS.ADD c 1 1", "DEL x", "SWAPDB 0 1"))
+	for _, line := range []string{"DEL x b", "SET c 1", "MSET x 1 b 1", "TS.DELETERULE c b", "RENAME x b", "MOVE c 1"} {
 		require.Empty(t, run("TS.CREATERULE c b", line), line)
 	}
 }

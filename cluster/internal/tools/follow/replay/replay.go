@@ -31,6 +31,11 @@ type Step struct {
 	Move *Move    // set if data of Key also goes to another key
 }
 
+// EndsValue reports whether the step deletes its key or stores a string there.
+func (s Step) EndsValue() bool {
+	return len(s.Argv) > 0 && (s.Argv[0] == "UNLINK" || s.Argv[0] == "SET")
+}
+
 // Move is the second half of a command that moves or copies data between two keys, which may be on different shards of the target.
 // A change of a compaction rule has only Both.
 type Move struct {
