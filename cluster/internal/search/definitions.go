@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
 	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
@@ -118,7 +117,7 @@ func (c *call) define() error {
 }
 
 func (c *call) defineShared() error {
-	if !c.s.cluster.View().Supports(bus.FeatureLevel2) {
+	if !c.s.cluster.View().Supports(searchLevel) {
 		return catalog.ErrMixedReleases
 	}
 	failure, refusal := c.s.cluster.Change(c.ctx, func(d *shared.Draft) []byte {

@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 const (
@@ -182,12 +183,23 @@ func (c *call) askEach(holders []holder, q question, first bool) []answer {
 	return answers
 }
 
+// The feature levels that a shard needs. Label queries need that of the type TimeSeries.
+const (
+	searchLevel = bus.FeatureLevel2
+	foldLevel   = bus.FeatureLevel5 // see question.Fold
+)
+
+func lacks(level, needed bus.FeatureLevel) bool {
+	_, lacks := level.Lacks(needed)
+	return lacks
+}
+
 // refusal returns an error if the holder's release cannot answer a question.
 func (h holder) refusal(q *question) error {
 	switch level := h.node.FeatureLevel; {
-	case level == bus.FeatureLevel1:
+	case level != bus.FeatureLevel0 && lacks(level, searchLevel):
 		return catalog.ErrMixedReleases
-	case q.Op == opSeries && level < bus.FeatureLevel4:
+	case q.Op == opSeries && lacks(level, value.TimeSeries.Level()):
 		return command.ErrNoSeries
 	}
 	return nil
@@ -195,7 +207,7 @@ func (h holder) refusal(q *question) error {
 
 // question returns q for the holder's slots and release.
 func (h holder) question(q question) question {
-	q.Slots, q.Fold = h.slots, q.Fold && h.node.FeatureLevel >= bus.FeatureLevel5
+	q.Slots, q.Fold = h.slots, q.Fold && !lacks(h.node.FeatureLevel, foldLevel)
 	return q
 }
 

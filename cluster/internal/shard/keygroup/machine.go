@@ -198,7 +198,7 @@ func (c *Change) Judge(v *topology.View, found Inspection) *Refusal {
 	switch {
 	case found.Migrating || v.SlotVer != c.MapVersion || len(v.OpenSlots) > 0 || v.Giving != nil:
 		return &Refusal{Reason: "slots are being moved", Temporary: true}
-	case !v.Supports(bus.FeatureLevel2):
+	case !v.Supports(GroupsLevel):
 		return &Refusal{Reason: "a node runs a release before 0.4.0", Temporary: true}
 	case c.MoveTo == "" && len(c.Shards) > 1 && found.Keys > 0:
 		return &Refusal{HasKeys: true, Reason: fmt.Sprintf("existing keys such as %.100q would change their slot. "+
@@ -206,7 +206,7 @@ func (c *Change) Judge(v *topology.View, found Inspection) *Refusal {
 	case found.Keys > maxMovedKeys:
 		return tooManyKeys()
 	case c.MoveTo == "":
-	case !v.Supports(bus.FeatureLevel3):
+	case !v.Supports(MovesLevel):
 		return &Refusal{Reason: "existing keys would move between shards, which needs release 0.5.0 on every node"}
 	case found.Inherited:
 		return &Refusal{Reason: "the cluster lacks the key groups of a node's data files. See sextant cluster status"}

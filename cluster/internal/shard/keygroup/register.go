@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
@@ -171,14 +170,14 @@ func MayPropose(v *topology.View) error {
 	switch {
 	case v.VoterVer == 0 || v.State != topology.StateOK || v.Assigned < slot.Count:
 		return &Refusal{Reason: "the cluster does not serve all slots", Temporary: true}
-	case !v.Supports(bus.FeatureLevel2):
+	case !v.Supports(GroupsLevel):
 		return &Refusal{Reason: "key groups need release 0.4.0 or later on every node", Temporary: true}
 	}
 	return nil
 }
 
 // Propose begins a change, unless edit leaves the groups as they are. If moveTo is not empty, existing keys move to the group of that
-// name. REQUIRES: MayPropose(v) is nil. With moveTo, v supports bus.FeatureLevel3, and edit moves keys only to that group.
+// name. REQUIRES: MayPropose(v) is nil. With moveTo, v supports MovesLevel, and edit moves keys only to that group.
 func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error), moveTo string) Op {
 	return func(r *Register) error {
 		if r.Head.Change != nil {
@@ -188,7 +187,7 @@ func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error), mo
 		if err != nil || next.Equal(r.Head.Groups) {
 			return err
 		}
-		if !Printable(strings.Join(next.Lines(), " ")) && !v.Supports(bus.FeatureLevel3) {
+		if !Printable(strings.Join(next.Lines(), " ")) && !v.Supports(BinaryLevel) {
 			return &Refusal{Reason: "the preset celery needs release 0.5.0 on every node", Temporary: true}
 		}
 		c := &Change{Groups: next, MapVersion: v.SlotVer, MoveTo: moveTo}

@@ -3,7 +3,6 @@ package registry
 import (
 	"errors"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/resp"
@@ -87,7 +86,7 @@ func (s *Service) changeAndReply(c *command.Ctx, edit func(*slot.Groups) (*slot.
 			return
 		}
 		err := s.change(edit, "")
-		if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && refusal.HasKeys && moveTo != "" && s.deps.View().Supports(bus.FeatureLevel3) {
+		if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && refusal.HasKeys && moveTo != "" && s.deps.View().Supports(keygroup.MovesLevel) {
 			err = s.change(edit, moveTo)
 		}
 		ticket.Finish(func(w *resp.Writer) {

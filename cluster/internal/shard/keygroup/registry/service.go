@@ -200,7 +200,7 @@ func (s *Service) RefuseMove() resp.Error {
 	switch v := s.deps.View(); {
 	case s.Changing():
 		return "TRYAGAIN The key groups are being changed"
-	case s.known().Groups != nil && !v.Supports(bus.FeatureLevel2):
+	case s.known().Groups != nil && !v.Supports(keygroup.GroupsLevel):
 		return "ERR Slots cannot move while the cluster has key groups and a node runs a release before 0.4.0"
 	}
 	if scripts := s.blockingScripts(); len(scripts) > 0 {
@@ -343,7 +343,7 @@ func (s *Service) Findings() (found []health.Finding) {
 			Advice:  s.adviseSecondShard(scripts),
 		})
 	}
-	if s.known().Groups != nil && !s.deps.View().Supports(bus.FeatureLevel2) {
+	if s.known().Groups != nil && !s.deps.View().Supports(keygroup.GroupsLevel) {
 		found = append(found, health.Finding{
 			Code: "key-group-unsupported", Severity: health.Degraded, ClusterWide: true,
 			Summary: "a node runs a release that does not know key groups, and looks for grouped keys in the wrong slots",

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -224,7 +223,7 @@ func (s *Service) addMissing() {
 			return
 		}
 		readable := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !keygroup.Printable(line) })
-		partial := len(readable) > 0 && len(readable) < len(lines) && !v.Supports(bus.FeatureLevel3)
+		partial := len(readable) > 0 && len(readable) < len(lines) && !v.Supports(keygroup.BinaryLevel)
 		if partial { // these need not wait for the upgrade
 			lines = readable
 		}
