@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the static checks: the named ones, or all except vuln, which downloads the Go vulnerability database.
 #
-#   scripts/check.sh [format] [vet] [mutants] [lint] [shell] [js] [python] [workflows] [api] [cross] [vuln]
+#   scripts/check.sh [format] [vet] [mutants] [lint] [shell] [js] [python] [java] [rust] [workflows] [api] [cross] [vuln]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -68,6 +68,14 @@ check_python() {
   xargs ruff check --no-cache --select E,F,W --ignore E402 --line-length 150 <"$work/added"
 }
 
+# The compiler's warnings about the libraries' own class files are left out.
+check_java() {
+  install_java || return
+  javac -J-XX:TieredStopAtLevel=1 -proc:none -Xlint:all,-classfile,-path -Werror -cp "$SEXTANT_JARS/*" -d "$work" integration/apps/testdata/java/*.java
+}
+
+check_rust() { cargo_app fmt --check && cargo_app clippy -- -D warnings; }
+
 # Also fails if the hosted tests omit a step of scripts/test.sh. actionlint runs shellcheck on the commands of a workflow.
 check_workflows() {
   debian_tool shellcheck shellcheck || return
@@ -99,7 +107,7 @@ check_api() {
 # A type check does not read assembly, so the package with arm64 assembly is also built. scripts/package.sh builds every target.
 check_cross() { apicheck types "$PWD" linux/arm64 darwin/arm64 && GOARCH=arm64 go build ./store/arena; }
 
-[ $# -gt 0 ] || set -- format vet mutants lint shell js python workflows api cross
+[ $# -gt 0 ] || set -- format vet mutants lint shell js python java rust workflows api cross
 failed=
 for name; do
   have "check_$name" || { echo "unknown check: $name" >&2; exit 2; }

@@ -98,6 +98,18 @@ npm_tool() {
   npm install --silent --prefix "$dir" --ignore-scripts --no-audit --no-fund "$@" || { rm -rf "$dir"; return 1; }
 }
 
+# python_tool PROGRAM PACKAGE==VERSION... puts a program on PATH that runs a Python with those packages.
+python_tool() {
+  local dir
+  dir=$tools/$1-$(cksum <<<"${*:2}" | cut -d' ' -f1)
+  PATH=$dir/wrapper:$PATH
+  [ ! -d "$dir/wrapper" ] || return 0
+  [ -x "$dir/bin/python3" ] || conda_install "$dir" python=3.13 pip || return 1
+  echo "== installing $2 with pip"
+  "$dir/bin/python3" -m pip install -q --root-user-action ignore "${@:2}" || return 1
+  mkdir "$dir/wrapper" && ln -s ../bin/python3 "$dir/wrapper/$1"
+}
+
 # install_peers provides the servers and clients that the tests compare with.
 install_peers() {
   local peer
@@ -114,20 +126,16 @@ install_node_apps() {
     npm_tool bullmq@6.9.0 ioredis@6.2.0 socket.io@4.8.4 socket.io-client@4.8.4 @socket.io/redis-adapter@8.3.0
 }
 
-# install_redis_py provides redis-python, a Python that finds redis-py.
-install_redis_py() {
-  local version=7.4.0
-  local python=$tools/redis-py-$version
-  [ -x "$python/bin/python3" ] || conda_install "$python" "redis-py=$version" || return 1
-  mkdir -p "$python/wrapper" && ln -sf ../bin/python3 "$python/wrapper/redis-python" && PATH=$python/wrapper:$PATH
-}
+redis_py=redis==8.2.1
 
-# debian_python PACKAGE PROGRAM puts a program on PATH that runs Debian's Python with that package.
-debian_python() {
-  local usr=$tools/$1/root/usr
-  debian_tool "$1" "$2" && mkdir -p "$usr/bin" || return 1
-  printf '#!/bin/bash\nPYTHONPATH=%q PATH=%q exec python3 "$@"\n' "$usr/lib/python3/dist-packages" "$usr/bin:/usr/bin" >"$usr/bin/$2"
-  chmod +x "$usr/bin/$2"
+# install_redis_py provides redis-python, a Python that finds only redis-py, and so is quick to install.
+install_redis_py() { python_tool redis-python $redis_py; }
+
+# install_python_apps provides a python3 that finds the libraries of the Python applications and of the manual's examples.
+install_python_apps() {
+  python_tool python3 $redis_py celery==5.7.0 rq==3.1.0 dramatiq==2.2.1 pydocket==0.36.4 valkey-glide-sync==2.7.0 \
+    django==6.1.4 channels-redis==4.3.0 django-cacheops==7.2 \
+    redisvl==0.30.0 langchain-redis==0.2.6 langgraph==1.3.6 langgraph-checkpoint-redis==0.5.2
 }
 
 # install_laravel provides laravel-php, a PHP that finds Laravel and Predis.
@@ -158,15 +166,12 @@ install_nchan() {
 
 # install_apps provides all applications of integration/apps.
 install_apps() {
-  local python=$tools/python-apps ruby=$tools/ruby-sidekiq/root/usr queues
+  local ruby=$tools/ruby-sidekiq/root/usr queues
   npm_tool bull@4.16.5 bee-queue@2.0.0 node-resque@9.7.1 rsmq@0.12.4 bottleneck@2.19.5 && queues=$NODE_PATH && install_node_apps || return 1
   queues+=:$NODE_PATH
-  install_search_apps && install_laravel && install_nchan || return 1
+  npm_tool redis-om@0.4.7 redis@4.7 @langchain/core@1 @langchain/redis@1.1 @langchain/langgraph-checkpoint-redis@1 || return 1
   NODE_PATH+=:$queues
-  debian_python python3-channels-redis channels-python && debian_python python3-django-cacheops cacheops-python || return 1
-  [ -x "$python/bin/python3" ] || conda_install "$python" celery=5.6 rq=2.4 django=6.0 redis-py=7.4 || return 1
-  PATH=$python/bin:$PATH
-  python3 -c 'import dramatiq' 2>/dev/null || python3 -m pip install -q --retries 0 dramatiq==2.2.1 || echo "pip could not install Dramatiq, so its test is skipped"
+  install_laravel && install_nchan && install_python_apps && install_java && install_rust_app || return 1
   # sidekiq-ruby is a Ruby that finds Sidekiq. Debian's has absolute load paths, so an unpacked one needs them replaced.
   debian_tool ruby-sidekiq sidekiq-ruby || return 1
   # shellcheck disable=SC2016 # the wrapper expands PATH
@@ -174,14 +179,6 @@ install_apps() {
     "$(printf '%s:' "$ruby"/lib/{,*/}ruby/{vendor_ruby,vendor_ruby/[0-9]*,[0-9]*})" \
     "$(printf '%s:' "$ruby"/share/rubygems-integration/* "$ruby"/lib/ruby/gems/*)" "$ruby/bin" >"$ruby/bin/sidekiq-ruby"
   chmod +x "$ruby/bin/sidekiq-ruby"
-}
-
-# install_search_apps provides the libraries that use search indexes.
-install_search_apps() {
-  local python=$tools/python-redisvl
-  npm_tool redis-om@0.4.7 redis@4.7 @langchain/core@1 @langchain/redis@1.1 @langchain/langgraph-checkpoint-redis@1 || return 1
-  [ -x "$python/bin/python3" ] || conda_install "$python" redisvl=0.16 || return 1
-  mkdir -p "$python/wrapper" && ln -sf ../bin/python3 "$python/wrapper/redisvl-python" && PATH=$python/wrapper:$PATH
 }
 
 # install_embeddings provides in $SEXTANT_EMBEDDINGS the vectors of scripts/embed.py, which takes a few minutes of CPU time.
@@ -209,16 +206,16 @@ install_java() {
   mv "$SEXTANT_JARS.part" "$SEXTANT_JARS"
 }
 
-# install_programs provides the libraries of TestPrograms in integration/apps. programs-python is a Python that finds them.
-install_programs() {
-  local python=$tools/python-programs
-  install_java || return 1
-  PATH=$python/wrapper:$PATH
-  [ ! -d "$python/wrapper" ] || return 0
-  [ -x "$python/bin/python3" ] || conda_install "$python" python=3.13 pip || return 1
-  "$python/bin/python3" -m pip install -q --no-compile pydocket==0.36.4 valkey-glide-sync==2.7.0 || return 1
-  mkdir "$python/wrapper" && ln -s ../bin/python3 "$python/wrapper/programs-python"
+# cargo_app COMMAND ARGUMENT... runs Cargo on a copy of the redis-rs program in $rust_app, which keeps its output out of the repository.
+rust_app=$tools/redis-rs-app
+cargo_app() {
+  { cargo clippy --version && cargo fmt --version; } >/dev/null 2>&1 || conda_tool rust=1.95.0 || return 1
+  mkdir -p "$rust_app" && cp -R integration/apps/testdata/rust/. "$rust_app" || return 1
+  (cd "$rust_app" && CARGO_TARGET_DIR=target cargo -q "$@")
 }
+
+# install_rust_app builds the redis-rs program, and puts it on PATH as redis-rs-app.
+install_rust_app() { cargo_app build && PATH=$rust_app/target/debug:$PATH; }
 
 # install_suites provides suites-python, and in $SEXTANT_SUITES the source packages whose tests integration/suites runs.
 install_suites() {

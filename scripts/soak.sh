@@ -90,7 +90,7 @@ fuzz() {
 # argument sets cluster-endpoint-parallel.
 # The name "manual" selects the manual's long examples.
 apps() (
-  install_apps && install_programs && install_peers || exit
+  install_apps && install_peers || exit
   failed=0
   SEXTANT_SOAK=1 go test ./integration/apps -count=1 -v -timeout 0 -apps="$1" -apps.shards="$2" ${3:+-apps.parallel} -caches.turnovers=10 || failed=1
   [[ ! manual =~ $1 ]] || go test ./integration/readme -count=1 -v -timeout 0 -run TestLong -long || failed=1

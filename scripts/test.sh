@@ -228,7 +228,7 @@ step_failures() {
   postponed "$work/after-long" failures
 }
 
-step_linters() { step linters scripts/check.sh lint shell js python workflows api cross; }
+step_linters() { step linters scripts/check.sh lint shell js python java rust workflows api cross; }
 
 step_race() {
   # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.

@@ -63,22 +63,22 @@ var applications = []application{
 	{"celery", "celery", popped, []string{"python3", "-c", "import celery, redis"}, []string{"python3", "celery_app.py"},
 		[]string{"python3", "-m", "celery", "-A", "celery_app", "worker"}},
 	{"rq", "rq", popped, []string{"python3", "-c", "import rq"}, []string{"python3", "rq_app.py"}, []string{"python3", "-m", "rq.cli", "worker"}},
-	{"django", "", stored, []string{"python3", "-c", "import django, redis"}, []string{"python3", "django_app.py", "produce"},
-		[]string{"python3", "django_app.py", "work"}},
+	pythonApplication("django", "", stored, "django"),
 	{"dramatiq", "dramatiq", popped, []string{"python3", "-c", "import dramatiq"}, []string{"python3", "dramatiq_app.py"},
 		[]string{"python3", "-m", "dramatiq", "dramatiq_app", "--processes", "1"}},
 	{"laravel", "laravel", atLeastOnce, []string{"laravel-php", "-r", `require "Illuminate/autoload.php";`},
 		[]string{"laravel-php", "laravel_app.php", "produce"}, []string{"laravel-php", "laravel_app.php", "work"}},
-	debianApplication("channels", popped),
-	debianApplication("cacheops", broadcast),
+	pythonApplication("channels", "channels", popped, "channels_redis"),
+	pythonApplication("cacheops", "cacheops", broadcast, "django"),
 	nodeApplication("bullmq", "bull", atLeastOnce),
 	nodeApplication("bull", "bull", atLeastOnce),
 	nodeApplication("bee-queue", "bee-queue", atLeastOnce),
 	nodeApplication("node-resque", "resque", popped),
 	nodeApplication("rsmq", "rsmq", atLeastOnce),
 	nodeApplication("bottleneck", "bottleneck", broadcast),
-	{"redisvl", "", stored, []string{"redisvl-python", "-c", "import redisvl"}, []string{"redisvl-python", "redisvl_app.py", "produce"},
-		[]string{"redisvl-python", "redisvl_app.py", "work"}},
+	pythonApplication("redisvl", "", stored, "redisvl"),
+	pythonApplication("langchain-redis", "", stored, "langchain_redis"),
+	pythonApplication("langgraph-checkpointer", "", stored, "langgraph.checkpoint.redis"),
 	nodeApplication("redis-om", "", stored),
 	searchApplication("langchain", "@langchain/redis"),
 	searchApplication("langgraph", "@langchain/langgraph-checkpoint-redis"),
@@ -98,10 +98,10 @@ func searchApplication(name, library string) application {
 	return app
 }
 
-// debianApplication runs on the Python that install_apps provides for it.
-func debianApplication(name string, d delivery) application {
-	python, file := name+"-python", name+"_app.py"
-	return application{name, name, d, []string{python, "-c", "import django, redis"}, []string{python, file, "produce"}, []string{python, file, "work"}}
+// pythonApplication runs if Python can import the module.
+func pythonApplication(name, preset string, d delivery, module string) application {
+	file := name + "_app.py"
+	return application{name, preset, d, []string{"python3", "-c", "import " + module}, []string{"python3", file, "produce"}, []string{"python3", file, "work"}}
 }
 
 func TestApplications(t *testing.T) {

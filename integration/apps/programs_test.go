@@ -33,6 +33,7 @@ var programs = []program{
 	javaProgram("spring-jedis", "properties", "SpringApp", "-Dspring.data.redis.client-type=jedis"),
 	pythonProgram("glide", "glide_sync", ""),
 	pythonProgram("docket", "docket", "docket"),
+	{name: "redis-rs", installed: []string{"which", "redis-rs-app"}, command: func(*testing.T) []string { return []string{"redis-rs-app"} }},
 }
 
 func javaProgram(name, label, class string, options ...string) program {
@@ -49,8 +50,8 @@ func javaProgram(name, label, class string, options ...string) program {
 }
 
 func pythonProgram(name, module, preset string) program {
-	command := func(*testing.T) []string { return []string{"programs-python", "testdata/" + name + "_app.py"} }
-	return program{name: name, preset: preset, installed: []string{"programs-python", "-c", "import " + module}, command: command}
+	command := func(*testing.T) []string { return []string{"python3", "testdata/" + name + "_app.py"} }
+	return program{name: name, preset: preset, installed: []string{"python3", "-c", "import " + module}, command: command}
 }
 
 // settings returns the text of $APP_SETTINGS.

@@ -1,6 +1,8 @@
 """The protocol between the Python applications and apps_test.go."""
 import itertools
 import os
+import signal
+import sys
 import time
 
 URL = os.environ["REDIS_URL"]
@@ -51,3 +53,18 @@ def produce_and_verify(submit, verify):
             record("done", accepted.pop())
 
     produce(submit_and_note, verify_all)
+
+
+def store_and_find(store, find):
+    """Runs the producer or the worker of an application that stores its jobs. A stored job that is not found at once ends the producer."""
+    def submit(job):
+        store(job)
+        if not find(job):
+            sys.exit(f"VIOLATION: job {job} was stored, but is not found")
+
+    if sys.argv[1] == "produce":
+        produce(submit)
+    with open(os.path.join(os.environ["APP_DIR"], "accepted")) as accepted:
+        for job in filter(find, map(int, accepted)):
+            record("done", job)
+    signal.pause()
