@@ -130,6 +130,18 @@ redis.get(":1:key:1").then((value) => redis.del("k").catch((error) => {
 	require.NotContains(t, output(t, "INFO endpoint\n", proc.Binary(), "cli", "-p", reader), "endpoint_reader_local_reads:0")
 }
 
+// TestLongHybridSearch runs the guide's RedisVL program twice, and compares its output with the page.
+func TestLongHybridSearch(t *testing.T) {
+	const page = "docs/guide/data-types.md"
+	_, endpoint := startLongExample(t, 0)
+	programs, shown := codeBlocks(t, page, "python"), codeBlocks(t, page, "text")
+	require.Len(t, programs, 1)
+	require.Len(t, shown, 1)
+	for range 2 {
+		require.Equal(t, shown[0], output(t, strings.ReplaceAll(programs[0], "11000", endpoint), "python3", "-"))
+	}
+}
+
 // TestLongReshardingPage runs the commands of docs/reference/shape.md#move-slots in order.
 func TestLongReshardingPage(t *testing.T) {
 	c, endpoint := startLongExample(t, 2)
