@@ -11,7 +11,6 @@ func (d *Dispatcher) Changed(nowMs int64) {
 	w := d.newBackgroundWorker()
 	w.nowMs = nowMs
 	w.waker.ServeAll(nowMs)
-	w.tellStale()
 }
 
 // UnblockAll answers err to every client that waits for data and closes it, because the node's role has changed. No client that

@@ -39,7 +39,6 @@ func (w *worker) conclude() {
 	}
 	w.noteStale(nil) // changes made outside a command
 	w.waker.ServeTouched()
-	w.tellStale()
 }
 
 // wakeHost implements blocking.Host.
@@ -67,6 +66,7 @@ func (w wakeHost) Unlock() {
 		w.txn.End()
 	}
 	w.tracked = 0
+	w.tellStale()
 }
 
 func (w wakeHost) Advance() {
@@ -80,7 +80,6 @@ func (w wakeHost) Later(f func()) {
 		w.enterRound(w.loop)
 		w.ended = 0
 		f()
-		w.tellStale()
 	})
 }
 

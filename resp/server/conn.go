@@ -109,10 +109,12 @@ type Conn struct {
 		sync.Mutex
 		chunks   []chunk // pushed before what is in pushed
 		pushed   []byte
-		bytes    int  // len of all of chunks and of pushed
-		inBlocks int  // the part of bytes that refers to shared messages
-		proto    int  // the protocol that Messages are pushed in
-		dropped  bool // no more pushes are taken
+		bytes    int   // len of all of chunks and of pushed
+		inBlocks int   // the part of bytes that refers to shared messages
+		taken    int64 // bytes of all pushes that the loop has taken
+		sealed   int64 // see sealPushesLocked
+		proto    int   // the protocol that Messages are pushed in
+		dropped  bool  // no more pushes are taken
 		tenure   tenure
 	}
 	class      atomic.Uint32         // Class; written by the loop
@@ -290,7 +292,8 @@ func (c *Conn) pushLocked(from *Loop, b []byte, topic budget.Topic) bool {
 	}
 	if shared {
 		inBlock, block := s.budget.Share(topic, b)
-		if next := (chunk{inBlock, chunkMessages, block}); !joinLast(c.mu.chunks, next) {
+		next := chunk{inBlock, chunkMessages, block}
+		if c.pushEndLocked() == c.mu.sealed || !joinLast(c.mu.chunks, next) {
 			c.mu.chunks = append(c.mu.chunks, next)
 		}
 		c.mu.inBlocks += len(b)
@@ -328,6 +331,22 @@ func (c *Conn) pushLocked(from *Loop, b []byte, topic budget.Topic) bool {
 	return true
 }
 
+// pushEndLocked returns the position after the last push, counted in bytes of pushes. REQUIRES: mu.
+func (c *Conn) pushEndLocked() int64 { return c.mu.taken + int64(c.mu.bytes) }
+
+// sealPushesLocked makes the pending pushes end at a chunk boundary, so that the loop can take them without later ones. It returns
+// that position, or 0 if no push is pending. REQUIRES: mu.
+func (c *Conn) sealPushesLocked() int64 {
+	if c.mu.bytes == 0 {
+		return 0
+	}
+	if len(c.mu.pushed) > 0 {
+		c.mu.chunks, c.mu.pushed = append(c.mu.chunks, chunk{b: c.mu.pushed, kind: chunkPush}), nil
+	}
+	c.mu.sealed = c.pushEndLocked()
+	return c.mu.sealed
+}
+
 // dropPushesLocked forgets what was pushed and takes no more. REQUIRES: mu.
 func (c *Conn) dropPushesLocked() {
 	c.mu.dropped = true
@@ -339,28 +358,32 @@ func (c *Conn) dropPushesLocked() {
 	c.mu.chunks, c.mu.pushed, c.mu.bytes, c.mu.inBlocks = nil, nil, 0, 0
 }
 
-// Do runs f on the connection's loop, soon, unless the connection is closed before. f may write to c.Out. Pushes that are
-// made from now on come behind what f writes.
+// Do runs f on the connection's loop, soon, unless the connection is closed before. f may write to c.Out. Earlier pushes
+// precede what f writes, unless the connection is suspended, and later pushes follow it.
 func (c *Conn) Do(f func()) { c.Post(func() { c.DoNow(f) }) }
 
 // Post is Loop.Post on the connection's loop, where the connection stays until f has run. f also runs if it has been closed.
 func (c *Conn) Post(f func()) {
-	l, post := c.preparePost(f)
+	l, post, _ := c.preparePost(f)
 	l.Post(post)
 }
 
-// preparePost keeps the connection on its loop until post has run there.
-func (c *Conn) preparePost(f func()) (_ *Loop, post func()) {
+// preparePost keeps the connection on its loop until post has run there. pushes reports that post may also append earlier pushes.
+func (c *Conn) preparePost(f func()) (_ *Loop, post func(), pushes bool) {
 	c.mu.Lock()
 	c.posted.Add(1)
+	pushEnd := c.sealPushesLocked()
 	l := c.Loop()
 	c.mu.Unlock()
 	return l, func() {
 		l.claim(c)
 		c.posted.Add(-1)
+		if pushEnd > 0 && !c.suspended && !c.busy() && !c.gone {
+			c.takePushesBefore(pushEnd)
+		}
 		f()
 		l.markDirty(c)
-	}
+	}, pushEnd > 0
 }
 
 // DoNow is Do without the delay. REQUIRES: called inside a function given to Post, or to Loop.Post while the connection is paused.

@@ -24,7 +24,11 @@ func (s *Server) SendReplies(f func()) {
 
 // Reply is Do for a function that only writes a reply and resumes the connection. It must not block or run a command.
 func (c *Conn) Reply(f func()) {
-	l, post := c.preparePost(func() { c.DoNow(f) })
+	l, post, pushes := c.preparePost(func() { c.DoNow(f) })
+	if pushes { // they must follow Handler.BeforeWrite, which only the loop calls
+		l.Post(post)
+		return
+	}
 	l.mailbox.Lock()
 	if !l.mailbox.closed {
 		l.mailbox.posts = append(l.mailbox.posts, post)

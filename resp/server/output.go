@@ -211,21 +211,11 @@ func (c *Conn) duePushes() bool { return c.hasPush.Load() && c.posted.Load() == 
 func (c *Conn) takePushes() {
 	c.loop.acquireOutput(c)
 	c.mu.Lock()
-	if c.Pending()+c.mu.bytes > idleBuffers {
-		c.unsentPushes.Add(int64(c.mu.bytes))
-	}
+	end := c.pushEndLocked()
+	c.countUnsentPushes(c.mu.bytes)
 	if len(c.mu.chunks) > 0 {
-		c.toQueue()
-		c.loop.acquireOutput(c)
-		for _, next := range c.mu.chunks {
-			if joinLast(c.queue, next) {
-				c.queueBytes += len(next.b)
-				c.countChunk(next, 1)
-			} else {
-				c.enqueue(next)
-			}
-		}
-		c.mu.chunks, c.mu.inBlocks = nil, 0
+		c.takeChunksLocked(end)
+		c.mu.chunks = nil
 	}
 	limit := c.Out.Max
 	c.Out.Max = 0 // pushes were checked against the limit when they were queued
@@ -240,7 +230,49 @@ func (c *Conn) takePushes() {
 	if kept := int64(cap(c.mu.pushed)); kept != c.pushCap.Load() {
 		c.pushCap.Store(kept)
 	}
-	c.mu.bytes = 0
+	c.mu.taken, c.mu.bytes = end, 0
 	c.hasPush.Store(false)
 	c.mu.Unlock()
+}
+
+// takePushesBefore appends the pending pushes to the output, up to a position that sealPushesLocked has returned.
+func (c *Conn) takePushesBefore(end int64) {
+	c.loop.acquireOutput(c)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.taken >= end || c.mu.dropped {
+		return
+	}
+	c.countUnsentPushes(int(end - c.mu.taken))
+	c.takeChunksLocked(end)
+	c.hasPush.Store(c.mu.bytes > 0)
+}
+
+// countUnsentPushes is called before size bytes of pushes are appended to the output.
+func (c *Conn) countUnsentPushes(size int) {
+	if c.Pending()+size > idleBuffers {
+		c.unsentPushes.Add(int64(size))
+	}
+}
+
+// takeChunksLocked moves the chunks of pushes that begin before the position end to the output. REQUIRES: mu.
+func (c *Conn) takeChunksLocked(end int64) {
+	c.toQueue()
+	c.loop.acquireOutput(c)
+	for len(c.mu.chunks) > 0 && c.mu.taken < end {
+		next := c.mu.chunks[0]
+		c.mu.chunks[0] = chunk{}
+		c.mu.chunks = c.mu.chunks[1:]
+		c.mu.taken += int64(len(next.b))
+		c.mu.bytes -= len(next.b)
+		if next.kind == chunkMessages {
+			c.mu.inBlocks -= len(next.b)
+		}
+		if joinLast(c.queue, next) {
+			c.queueBytes += len(next.b)
+			c.countChunk(next, 1)
+		} else {
+			c.enqueue(next)
+		}
+	}
 }

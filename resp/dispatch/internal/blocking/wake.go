@@ -26,7 +26,7 @@ type Host interface {
 	Lock(slots ...slot.Slot) bool
 	// Extend adds the stripes of slots to the open Txn. It may return false instead of waiting.
 	Extend(slots []slot.Slot) bool
-	// Unlock ends the Txn if it is open.
+	// Unlock ends the Txn if it is open, and sends the invalidations of its writes. They must precede the replies to woken clients.
 	Unlock()
 	// Advance moves the time of the open Txn to the present.
 	Advance()

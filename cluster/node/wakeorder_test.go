@@ -1,0 +1,31 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A worker that pops a job must not read the job's data from a stale cache.
+func TestInvalidationsPrecedeTheReplyToAWokenClient(t *testing.T) {
+	s := serve(t)
+	for name, commands := range map[string][]string{
+		"pipeline":    {"SET data new", "LPUSH queue job"},
+		"transaction": {"MULTI", "SET data new", "LPUSH queue job", "EXEC"},
+		"script":      {"EVAL redis.call('SET',KEYS[1],'new');redis.call('LPUSH',KEYS[2],'job') 2 data queue"},
+	} {
+		worker, producer := s.dial(), s.dial()
+		require.Equal(t, "OK", producer.do("SET", "data", "old"))
+		require.Contains(t, worker.do("HELLO", "3"), "proto 3")
+		require.Equal(t, "OK", worker.do("CLIENT", "TRACKING", "ON"))
+		require.Equal(t, "old", worker.do("GET", "data"))
+		worker.send("BLPOP", "queue", "0")
+		eventually(t, func() bool { return producer.info("blocked_clients") == "1" }, "the worker waits")
+		for _, command := range commands {
+			producer.send(strings.Fields(command)...)
+		}
+		require.Equal(t, "[invalidate [data]]", worker.read(), name)
+		require.Equal(t, "[queue job]", worker.read(), name)
+	}
+}
