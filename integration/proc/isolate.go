@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -30,7 +31,8 @@ func Isolated(t *testing.T) bool {
 	if out, err := inNamespace("true"); err != nil {
 		t.Skipf("cannot create a network namespace with unshare and ip: %v %s", err, out)
 	}
-	argv := []string{os.Args[0], "-test.run=^" + t.Name() + "$", "-test.v"}
+	levels := strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") // each level of -test.run is matched on its own
+	argv := []string{os.Args[0], "-test.run=^" + levels + "$", "-test.v"}
 	flag.Visit(func(f *flag.Flag) {
 		if !strings.HasPrefix(f.Name, "test.") || f.Name == "test.short" {
 			argv = append(argv, "-"+f.Name+"="+f.Value.String())
