@@ -244,6 +244,28 @@ install_suites() {
   chmod +x "$dir/wrapper/suites-python"
 }
 
+# install_redisvl_suite adds RedisVL's source package to $SEXTANT_SUITES, and provides redisvl-suite-python with PyTorch and a model.
+install_redisvl_suite() {
+  local version=0.30.0 model=sentence-transformers/all-mpnet-base-v2
+  local dir=$tools/redisvl-suite-$version
+  local pip=("$dir/python/bin/python3" -m pip -q)
+  PATH=$dir/wrapper:$PATH
+  ln -sfn "$dir/source" "$SEXTANT_SUITES/redisvl" || return 1
+  [ ! -d "$dir/wrapper" ] || return 0
+  rm -rf "$dir"
+  conda_install "$dir/python" python=3.13 pip pytorch-cpu=2.14 || return 1
+  echo "== installing RedisVL from its source package, and a model of 420 MB"
+  "${pip[@]}" download --no-deps --no-binary redisvl -d "$dir" "redisvl==$version" && mkdir "$dir/source" || return 1
+  tar -xzf "$dir/redisvl-$version.tar.gz" --strip-components=1 -C "$dir/source" || return 1
+  # One model serves all tests. It has as many dimensions as the semantic cache's own.
+  sed -i "s|redis/langcache-embed-v1|$model|" "$dir"/source/{redisvl/extensions/cache/llm/semantic.py,tests/integration/test_llmcache.py} || return 1
+  "${pip[@]}" install "$dir/source[mcp,sentence-transformers,sql-redis]" redis==8.2.1 sql-redis==0.7.1 pytest==9.1.1 pytest-{asyncio,timeout} || return 1
+  "$dir/python/bin/hf" download --quiet --cache-dir "$dir/models" "$model" --include '*.json' --include '*.txt' --include model.safetensors || return 1
+  # The tests run in a network namespace, which cannot reach the model hub.
+  mkdir "$dir/wrapper" && printf '#!/bin/bash\nHF_HUB_CACHE=%q HF_HUB_OFFLINE=1 exec %q "$@"\n' "$dir/models" "${pip[0]}" >"$dir/wrapper/redisvl-suite-python"
+  chmod +x "$dir/wrapper/redisvl-suite-python"
+}
+
 # commit_of VERSION
 commit_of() { awk -v version="$1" '$1 == version { print $2; found = 1 } END { exit !found }' scripts/releases.txt; }
 

@@ -106,7 +106,7 @@ fi
 # $SOAK_DIR keeps the reports, and a run whose report is there is not repeated.
 suites() {
   local dir=${SOAK_DIR:-$(mktemp -d /tmp/sextant-soak.XXXXXX)}
-  dir=$(cd "$dir" && pwd) && install_suites && install_peers && debian_tool iproute2 ip || return
+  dir=$(cd "$dir" && pwd) && install_suites && install_redisvl_suite && install_peers && debian_tool iproute2 ip || return
   echo "the reports go to $dir"
   go test ./integration/suites -count=1 -v -timeout 0 -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -suites="$1" -suites.dir="$dir"
 }

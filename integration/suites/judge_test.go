@@ -72,16 +72,29 @@ func (s suite) results(t *testing.T, server string) map[string]result {
 	return results
 }
 
+// baseline returns the results on Redis. Without a run there, it assumes that each test passes.
+func (s suite) baseline(t *testing.T, server target) map[string]result {
+	if !s.needsSearch {
+		return s.results(t, server.baseline)
+	}
+	assumed := map[string]result{}
+	for name := range s.results(t, server.name) {
+		assumed[name] = result{outcome: passed}
+	}
+	return assumed
+}
+
 // expectation is a line of a file in testdata: the tests that match a pattern fail for a reason.
 type expectation struct {
 	pattern string
 	reason  string
+	names   *regexp.Regexp
 }
 
-// matches treats a star as any text. The pattern must match the end of the name, without the parameters unless it has some.
-func (e expectation) matches(name string) bool {
-	expression := strings.ReplaceAll(regexp.QuoteMeta(e.pattern), `\*`, ".*")
-	return regexp.MustCompile(`(^|\.)` + expression + `(\[.*\])?$`).MatchString(name)
+// newExpectation treats a star as any text. The pattern must match the end of the name, without the parameters unless it has some.
+func newExpectation(pattern, reason string) expectation {
+	expression := strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*")
+	return expectation{pattern, reason, regexp.MustCompile(`(^|\.)` + expression + `(\[.*\])?$`)}
 }
 
 // parseExpectations returns those for a target. A line "targets: reason" begins a group, and each indented line below it is a pattern.
@@ -100,7 +113,7 @@ func parseExpectations(text, server string) (expected []expectation, _ error) {
 		case reason == "":
 			return nil, fmt.Errorf("%s has no reason", trimmed)
 		case applies:
-			expected = append(expected, expectation{trimmed, reason})
+			expected = append(expected, newExpectation(trimmed, reason))
 		}
 	}
 	return expected, nil
@@ -115,7 +128,7 @@ func compare(redis, own map[string]result, expected []expectation) (problems []s
 		}
 		got, reported := own[name]
 		counts[got.outcome]++
-		i := slices.IndexFunc(expected, func(e expectation) bool { return e.matches(name) })
+		i := slices.IndexFunc(expected, func(e expectation) bool { return e.names.MatchString(name) })
 		switch {
 		case !reported:
 			problems = append(problems, name+" did not run")
@@ -143,8 +156,8 @@ func (s suite) judge(t *testing.T, server target) {
 	}
 	expected, err := parseExpectations(string(text), server.name)
 	require.NoError(t, err)
-	problems, counts := compare(s.results(t, server.baseline), s.results(t, server.name), expected)
-	t.Logf("of %d tests that pass on Redis, %d pass, %d fail and %d are skipped",
+	problems, counts := compare(s.baseline(t, server), s.results(t, server.name), expected)
+	t.Logf("of %d tests that should pass, %d pass, %d fail and %d are skipped",
 		counts[passed]+counts[failed]+counts[skipped], counts[passed], counts[failed], counts[skipped])
 	require.NotZero(t, counts[passed])
 	for _, problem := range problems {

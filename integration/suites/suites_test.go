@@ -66,10 +66,15 @@ type suite struct {
 	// arguments and clusterArguments are those of pytest. The latter are nil if the library's tests cannot use a cluster.
 	arguments, clusterArguments []string
 	env                         []string
+	// python is the interpreter that has the library, or empty for suites-python.
+	python string
 	// preset is the key group that the library needs on the endpoint, or empty.
 	preset string
 	// readsVersion says that the library or its tests depend on redis_version.
 	readsVersion bool
+	// needsSearch says that the tests need the search commands of Redis 8.4. The installed Redis lacks them, so there is no baseline,
+	// and every test must pass unless it is listed.
+	needsSearch bool
 }
 
 // redisPy leaves out the tests that need TLS, a cloud service or several clusters, those that use no server, and those of the modules
@@ -82,6 +87,7 @@ func redisPy(markers string) []string {
 	}
 	random := strings.Join([]string{
 		"test_only_a_stored_read_enters_the_invalidation_table", // reads the entry node's counter for a random key
+		"test_can_run_concurrent_pipelines",                     // expects that no other client's command runs between those of a pipeline
 		"test_vsim_with_filter",                                 // expects an approximate search of random vectors to miss
 		"(test_slowlog_get and not limit)",                      // expects an order among the entries of several shards within one second
 	}, " or ")
@@ -101,11 +107,23 @@ var suites = []suite{
 			"t/integration/test_canvas.py", "t/integration/test_group_chains.py", "t/integration/test_inspect.py",
 			"t/integration/test_redis_backend.py", "t/integration/test_tasks.py",
 			"-p", "celery.contrib.pytest", "-p", "no:asyncio", "-m", "not amqp",
+			"-k", "not test_mutable_errback_called_by_chord_from_group_fail_multiple_on_body_failure", // it allows a second for 41 tasks
+		},
+	},
+	{
+		name: "redisvl", python: "redisvl-suite-python", readsVersion: true, needsSearch: true,
+		env: []string{"OMP_NUM_THREADS=1"}, // several runs share the CPUs
+		arguments: []string{ // the unit tests and the ignored files use no server
+			"tests/integration", "--override-ini=log_cli=false", "--ignore-glob=*vectorizer*", "--ignore-glob=*reranker*", "--ignore-glob=*langcache*",
+			"-k", "not test_transport_security", // these compare the HTTP errors of an older FastMCP
 		},
 	},
 }
 
 func (s suite) runsOn(server target) bool {
+	if s.needsSearch && server.version == "" {
+		return false
+	}
 	return (!server.cluster || s.clusterArguments != nil) && (server.version == "" || s.readsVersion)
 }
 
@@ -115,7 +133,7 @@ func (s suite) runs() (runs []target) {
 		return *selected != "" && s.runsOn(server) && regexp.MustCompile(*selected).MatchString(s.name+"/"+server.name)
 	}
 	for _, server := range targets() {
-		needs := func(other target) bool { return other.baseline == server.name && wanted(other) }
+		needs := func(other target) bool { return !s.needsSearch && other.baseline == server.name && wanted(other) }
 		if wanted(server) || slices.ContainsFunc(targets(), needs) {
 			runs = append(runs, server)
 		}
@@ -137,7 +155,7 @@ func TestSuites(t *testing.T) {
 				if _, err := os.Stat(s.report(server.name)); err == nil {
 					continue
 				}
-				t.Run(s.name+"_"+server.name+"_", func(t *testing.T) { // with the last underscore, no name begins with another
+				t.Run(s.name+"_"+server.name, func(t *testing.T) {
 					t.Parallel()
 					if proc.Isolated(t) {
 						s.run(t, server)
@@ -174,14 +192,17 @@ func (s suite) run(t *testing.T, server target) {
 	if server.cluster {
 		arguments = s.clusterArguments
 	}
+	replacements, err := filepath.Abs(filepath.Join("testdata", "python"))
+	require.NoError(t, err)
+	env := slices.Concat(os.Environ(), s.env, []string{"PYTHONPATH=" + replacements})
 	report := s.report(server.name)
 	pytest := func(output string, options ...string) {
 		common := []string{"-c", runPytest, "-q", "--tb=native", "--timeout=300", "--continue-on-collection-errors", "--junitxml=" + output}
-		cmd := exec.CommandContext(t.Context(), "suites-python", slices.Concat(common, arguments, options)...)
+		cmd := exec.CommandContext(t.Context(), cmp.Or(s.python, "suites-python"), slices.Concat(common, arguments, options)...)
 		log, err := os.Create(output + ".log")
 		require.NoError(t, err)
 		defer log.Close()
-		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, append(os.Environ(), s.env...), log, log
+		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, env, log, log
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		require.NoError(t, cmd.Start())
 		err = cmd.Wait()
