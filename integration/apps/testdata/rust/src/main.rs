@@ -26,13 +26,28 @@ fn record(dir: &Path, name: &str, job: u32) -> io::Result<()> {
     file.write_all(format!("{job}\n").as_bytes())
 }
 
-/// Writes with a command for two slots, a transaction and a script.
-async fn submit(connection: &mut impl AsyncCommands, job: u32) -> RedisResult<()> {
+/// The port that the program connects to.
+#[derive(Clone, Copy)]
+enum Port {
+    Cluster,
+    Endpoint,
+}
+
+/// Writes two strings, and then runs a transaction and a script.
+async fn submit(connection: &mut impl AsyncCommands, port: Port, job: u32) -> RedisResult<()> {
     let strings = [
         (format!("title:{job}"), format!("job {job}")),
         (format!("owner:{job}"), "ada".into()),
     ];
-    let () = connection.mset(&strings).await?;
+    match port {
+        Port::Endpoint => connection.mset(&strings).await?,
+        // The cluster client splits MSET by slot, skips the nodes to which it has no connection, and reports success.
+        Port::Cluster => {
+            for (key, value) in strings {
+                let () = connection.set(key, value).await?;
+            }
+        }
+    }
     let state = format!("state:{job}");
     redis::pipe()
         .atomic()
@@ -60,11 +75,11 @@ async fn read(connection: &mut impl AsyncCommands, job: u32) -> RedisResult<Stor
     Ok([title, owner, step, result])
 }
 
-async fn run(mut connection: impl AsyncCommands, dir: &Path) -> io::Result<()> {
+async fn run(mut connection: impl AsyncCommands, port: Port, dir: &Path) -> io::Result<()> {
     let mut accepted = Vec::new();
     for job in (1..).take_while(|_| !dir.join("pause").exists()) {
         sleep(Duration::from_millis(20)).await;
-        match submit(&mut connection, job).await {
+        match submit(&mut connection, port, job).await {
             Ok(()) => {
                 accepted.push(job);
                 record(dir, "accepted", job)?;
@@ -111,13 +126,19 @@ async fn connect_and_run() -> Result<(), Box<dyn Error>> {
         let client = ClusterClient::builder([url])
             .response_timeout(RESPONSE_TIMEOUT)
             .build()?;
-        run(client.get_async_connection().await?, Path::new(&dir)).await?;
+        run(
+            client.get_async_connection().await?,
+            Port::Cluster,
+            Path::new(&dir),
+        )
+        .await?;
     } else {
         let config = ConnectionManagerConfig::new().set_response_timeout(Some(RESPONSE_TIMEOUT));
         run(
             Client::open(url)?
                 .get_connection_manager_with_config(config)
                 .await?,
+            Port::Endpoint,
             Path::new(&dir),
         )
         .await?;
