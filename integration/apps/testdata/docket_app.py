@@ -24,7 +24,7 @@ async def work():
                 async with Worker(own, redelivery_timeout=timedelta(seconds=10)) as worker:
                     await worker.run_forever()
         except Exception as error:
-            print(f"the worker has failed: {error!r}", flush=True)
+            print(f"the worker has failed: {type(error).__name__}: {error}", flush=True)
             await asyncio.sleep(1)
 
 

@@ -23,7 +23,7 @@ def produce(submit, while_paused=lambda: None):
         try:
             submit(job)
         except Exception as error:
-            print(f"job {job} failed: {error!r}", flush=True)
+            print(f"job {job} failed: {type(error).__name__}: {error}", flush=True)
             record("failed", job)
         else:
             record("accepted", job)
@@ -48,7 +48,7 @@ def produce_and_verify(submit, verify):
             try:
                 verify(accepted[-1])
             except Exception as error:
-                print(f"job {accepted[-1]} could not be read: {error!r}", flush=True)
+                print(f"job {accepted[-1]} could not be read: {type(error).__name__}: {error}", flush=True)
                 return
             record("done", accepted.pop())
 
