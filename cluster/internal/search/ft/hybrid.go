@@ -41,6 +41,13 @@ func (o *vectorOptions) similarity(distance float64) float64 {
 	return 1 - distance/2
 }
 
+func (h *Hybrid) textScore(score float64) float64 {
+	if h.Text.onlyFilters {
+		return 0
+	}
+	return score
+}
+
 // Timeout is 0 if the command sets none.
 func (h *Hybrid) Timeout() time.Duration { return h.final.Timeout }
 
@@ -48,7 +55,7 @@ func (h *Hybrid) Timeout() time.Duration { return h.final.Timeout }
 // number of shards. A document that both searches have found takes its fields from the text search.
 func (h *Hybrid) Fuse(text, vector *Answer, sc Scope) (*Answer, error) {
 	f := fuser{Hybrid: h, meter: meter{Scope: sc}, positions: map[string]int{}}
-	f.add(&h.Text, text.rows, h.fusion.alpha, func(score float64) float64 { return score })
+	f.add(&h.Text, text.rows, h.fusion.alpha, h.textScore)
 	f.add(&h.Vector, vector.rows, h.fusion.beta, h.Vector.Request.vectorQueries()[0].field.vector.similarity)
 	if f.err != nil {
 		return nil, f.err

@@ -28,6 +28,9 @@ type Search struct {
 
 	score int // the column of the score or the distance
 	yield int // the column of the fused rows for this search's score, or -1
+	// onlyFilters says that the text search scores no word. Its matches then add nothing to LINEAR, although FT.AGGREGATE gives each
+	// its document's score.
+	onlyFilters bool
 }
 
 // commonArguments returns the arguments that both searches have. They load each source of final under the number of its column.
@@ -92,7 +95,8 @@ func best(window int, name, direction string) []string {
 func (s *Search) planText(d *Definition, index []byte, query, scorer string, window int, common []string) error {
 	err := s.parseWithoutVectors(d, index, query, []string{"ADDSCORES", "SCORER", scorer}, common, best(window, scoreName, "DESC"))
 	if err == nil {
-		s.score = s.column(scoreName)
+		r := s.Request
+		s.score, s.onlyFilters = s.column(scoreName), !r.ranked && scorer != "DOCSCORE" && r.root.kind != allNode
 	}
 	return err
 }

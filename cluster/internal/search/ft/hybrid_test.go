@@ -65,10 +65,16 @@ func (m *model) checkHybrid(text, filter condition) {
 		}
 		want[key] += weighted
 	}
+	ordinary, err := ParseAggregate(m.shards[0].def, slices.Concat(argv("i", text.query), argv("ADDSCORES DIALECT 2")))
+	require.NoError(m.t, err)
+	alpha := 0.25
+	if !ordinary.NeedsStats() && ordinary.root.kind != allNode { // it has no words
+		alpha = 0
+	}
 	found := m.gather("SEARCH", text.query, fmt.Sprint("NOCONTENT WITHSCORES LIMIT 0 ", window)).Texts()[1:]
 	for i := 0; i < len(found); i += 2 {
 		score, _ := parseNumber(found[i+1])
-		add(found[i], 1+i/2, 0.25*score)
+		add(found[i], 1+i/2, alpha*score)
 	}
 	nearest := fmt.Sprintf("(%s)=>[KNN %d @v $q]", filter.query, min(k, window))
 	for i, key := range m.gather("SEARCH", nearest, "NOCONTENT LIMIT 0 99").Texts()[1:] {
