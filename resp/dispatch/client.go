@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
@@ -169,11 +170,17 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	if w.ended > w.turnEnd {
 		sc.EndTurn()
 	}
-	if now := c.sess.Account(); before != now {
-		sc.SetUnauthenticated(now == nil && !c.hook().IsLink())
-	}
+	c.updateLoginLimits(before)
 	if c.sessionChanged() {
 		c.updateCost()
+	}
+}
+
+// updateLoginLimits lifts or restores the limits of an unauthenticated connection if a request has logged the client in or out.
+// before is the account that the client had before the request.
+func (c *client) updateLoginLimits(before *acl.Account) {
+	if now := c.sess.Account(); before != now {
+		c.conn.SetUnauthenticated(now == nil && !c.hook().IsLink())
 	}
 }
 

@@ -116,6 +116,10 @@ func extra(r *rig, tickets chan command.Ticket) []command.Command {
 				Data: true, TimeoutMs: ms, TimedOut: func(w *resp.Writer) { w.Simple("TIMEOUT") }, Gone: func() { r.gone.Add(1) },
 			})
 		}},
+		{Name: "LOGIN", Since: "1", Group: command.Connection, Arity: 1, Reply: "OK", Flags: command.NoAuth, Doc: doc, Run: func(c *command.Ctx) {
+			c.Sess.SetAccount(r.acl.Default())
+			c.Out.Simple("OK")
+		}},
 		{Name: "NEWTYPE", Since: "1", Group: command.Generic, Arity: 1, Reply: "OK", Flags: command.NewFormat, Doc: doc, Run: func(c *command.Ctx) {
 			c.Out.Simple("OK")
 		}},

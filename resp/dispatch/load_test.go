@@ -1,6 +1,8 @@
 package dispatch_test
 
 import (
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,6 +39,19 @@ func TestCallsWaitForAShortLoad(t *testing.T) {
 	b.send("DISCARD").want("+OK")
 	r.d.SetLoading(dispatch.GateLoading, false, 0)
 	a.send("GET k").want("$1", "v")
+}
+
+func TestPostponedLoginLiftsTheLimitsOfAnUnauthenticatedClient(t *testing.T) {
+	r := newRig(t, nil, nil)
+	r.acl.RequirePass("secret")
+	r.d.SetLoading(dispatch.GateLoading, true, time.Hour)
+	c := r.dial().send("LOGIN")
+	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
+	r.d.SetLoading(dispatch.GateLoading, false, 0)
+	c.want("+OK")
+
+	size := resp.MaxUnauthBulk + 1
+	c.send("*3", "$3", "SET", "$1", "k", "$"+strconv.Itoa(size), strings.Repeat("v", size)).want("+OK")
 }
 
 // While old data is served beside a load, only what would be in the way of that waits.

@@ -108,9 +108,11 @@ func (c *client) resume(p pending) {
 	c.out.Proto = c.sess.Proto()
 	p.resumed = true
 	w.client, w.request, w.ended = c, p, 0
+	before := c.sess.Account()
 	if w.serve(c, p.argv) != postponed {
 		c.endWait()
 	}
+	c.updateLoginLimits(before)
 	w.request = pending{}
 	w.holdReply(c)
 	if c.waitsFor != forRetry { // that wait has counted the request once
