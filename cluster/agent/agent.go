@@ -102,6 +102,8 @@ type Options struct {
 	Removed func() bool
 	// InUse, if not nil, reports whether a cross-shard transaction needs the slot to stay here. Command handlers call it.
 	InUse func(slot.Slot) bool
+	// OwnAddress, if not nil, reports whether this node's cluster bus listens on an address. Command handlers call it.
+	OwnAddress func(ip string, cport int) bool
 
 	// Pulse brings a beat at each whole multiple of sampleEvery on Clock, shortly after it: the loop sets no timer of its
 	// own for what is not due before the next. nil: it always does.

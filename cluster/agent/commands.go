@@ -399,9 +399,16 @@ func address(c *command.Ctx) (ip string, port, cport int, ok bool) {
 }
 
 func clusterMeet(a *Agent, c *command.Ctx) {
-	if ip, port, cport, ok := address(c); ok {
-		a.ask(c, core.Admin{Kind: core.AdminMeet, IP: ip, Port: uint16(port), CPort: uint16(cport)})
+	ip, port, cport, ok := address(c)
+	if !ok {
+		return
 	}
+	// A node refuses a bus connection from itself, so the handshake would stay in CLUSTER NODES until it times out.
+	if a.opt.OwnAddress != nil && a.opt.OwnAddress(ip, cport) {
+		c.Out.OK()
+		return
+	}
+	a.ask(c, core.Admin{Kind: core.AdminMeet, IP: ip, Port: uint16(port), CPort: uint16(cport)})
 }
 
 func clusterProbe(a *Agent, c *command.Ctx) {

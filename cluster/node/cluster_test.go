@@ -197,6 +197,16 @@ func TestManualFailoverUnderWrites(t *testing.T) {
 	all[0].awaitLog("Configuration change detected. Reconfiguring myself as a replica of " + heir)
 }
 
+// Scripts and test suites send every node's address to every node, and then wait for the number of nodes.
+func TestMeetingItselfAddsNoNode(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "cluster-enabled", "yes", "cluster-node-timeout", patienceMs)
+	c := s.dial()
+	require.Equal(t, "OK", c.do("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(s.port)))
+	require.Equal(t, "OK", c.do("CLUSTER", "SAVECONFIG")) // the view now includes any handshake
+	require.NotContains(t, c.do("CLUSTER", "NODES"), "handshake")
+}
+
 // DEBUG makes a node deaf to kinds of messages, by Redis' numbers or our names, and breaks its links: they come back.
 func TestDebugOfTheBus(t *testing.T) {
 	t.Parallel()

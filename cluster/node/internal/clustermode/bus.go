@@ -3,6 +3,7 @@ package clustermode
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -134,6 +135,27 @@ func listenAddress(word string) (network, host string) {
 		return "tcp6", word
 	}
 	return "tcp4", word
+}
+
+// listensOn reports whether a connection to this address would reach one of the node's bus listeners.
+func (w *wire) listensOn(ip net.IP, port int) bool {
+	return slices.ContainsFunc(w.listeners, func(l net.Listener) bool {
+		bound, ok := l.Addr().(*net.TCPAddr)
+		if !ok || bound.Port != port {
+			return false
+		}
+		sameFamily := (bound.IP.To4() == nil) == (ip.To4() == nil)
+		return bound.IP.Equal(ip) || bound.IP.IsUnspecified() && sameFamily && isLocalIP(ip)
+	})
+}
+
+// isLocalIP reports whether ip belongs to this host. It returns false if the interfaces cannot be listed.
+func isLocalIP(ip net.IP) bool {
+	addrs, _ := net.InterfaceAddrs()
+	return ip.IsLoopback() || slices.ContainsFunc(addrs, func(a net.Addr) bool {
+		own, ok := a.(*net.IPNet)
+		return ok && own.IP.Equal(ip)
+	})
 }
 
 // busListener frees its port when it is closed, even if a child process still has the descriptor.

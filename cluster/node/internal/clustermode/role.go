@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"go.uber.org/zap"
@@ -35,6 +36,7 @@ func (c *Mode) agentOptions() agent.Options {
 		RefuseOpen: func() resp.Error { return cmp.Or(c.feed.RefuseOpen(), c.standby.RefuseOpen()) },
 		Info:       func() []topology.Field { return append(c.formation.fields(), c.shape.Fields()...) },
 		InUse:      func(s slot.Slot) bool { return c.disp.HasHold(s) },
+		OwnAddress: func(ip string, cport int) bool { return c.wire.listensOn(net.ParseIP(ip), cport) },
 		Role:       func(r core.RoleChange) { c.Shard.Step(shard.Role(r)) },
 		Pause:      func(p core.Pause) { c.Shard.Step(shard.Pause(p)) },
 		Fatal: func(err error) {
