@@ -1006,3 +1006,10 @@ func TestLongerPauseStays(t *testing.T) {
 		r.d.Unpause()
 	}
 }
+
+// The reply to the later REPLY ON completes the array of EXEC, as in Redis.
+func TestExecThatTurnsRepliesOffStillReplies(t *testing.T) {
+	c := newRig(t, nil, nil).dial()
+	c.send("MULTI", "SET a 1", "REPLY off", "EXEC", "GET a", "REPLY on", "GET a").want(
+		"+OK", "+QUEUED", "+QUEUED", "*2", "+OK", "+OK", "$1", "1")
+}

@@ -28,7 +28,7 @@ const (
 
 // serve takes one request through the whole path: parse, admit, route, lock, execute, journal, reply.
 func (w *worker) serve(c *client, argv [][]byte) outcome {
-	mark, caching := c.out.Len(), c.sess.Any(session.TrackCaching)
+	mark, caching, muted := c.out.Len(), c.sess.Any(session.TrackCaching), c.sess.Any(session.ReplyOff)
 	cmd, flags, result := w.parse(c, argv)
 	for result == proceed {
 		gates := w.d.gates.Closed()
@@ -61,7 +61,7 @@ func (w *worker) serve(c *client, argv [][]byte) outcome {
 		c.lockWait = lockWait{}
 	}
 	if w.asking || caching || c.sess.Any(session.ReplySkipping|session.ReplyOff) {
-		w.finishReply(c, result, mark, caching)
+		w.finishReply(c, result, mark, caching, muted)
 	}
 	return result
 }
@@ -361,8 +361,9 @@ func (w *worker) journal(c *client, cmd *command.Command) {
 }
 
 // finishReply applies CLIENT REPLY to the reply that starts at mark. It ends the session flags that last for one request, unless
-// that request will be retried.
-func (w *worker) finishReply(c *client, result outcome, mark int, caching bool) {
+// that request will be retried. muted says that replies were off before the request: as in Redis, an EXEC that turns them off still
+// replies, which Redisson's atomic batches without results depend on.
+func (w *worker) finishReply(c *client, result outcome, mark int, caching, muted bool) {
 	s := &c.sess
 	if w.asking && (result == yielded || s.Any(session.Multi)) { // ASKING before MULTI lasts for the whole transaction
 		s.Set(session.AskingOnce)
@@ -377,7 +378,7 @@ func (w *worker) finishReply(c *client, result outcome, mark int, caching bool) 
 	if caching && !s.Any(session.Multi) && (w.found == nil || w.found.Flags&command.KeepsCaching == 0) {
 		s.Clear(session.TrackCaching)
 	}
-	if s.Any(session.ReplySkipping | session.ReplyOff) {
+	if s.Any(session.ReplySkipping) || muted && s.Any(session.ReplyOff) {
 		s.Clear(session.ReplySkipping)
 		calls.DiscardReply(c.out, mark)
 	}
