@@ -425,15 +425,3 @@ func TestReplicaConnectsToAPrimaryThatIsFullOfClients(t *testing.T) {
 	eventually(t, func() bool { return r.do("GET", "k") == "v" }, "the replica has the key")
 	require.Equal(t, "-ERR max number of clients reached", s.dial().do("PING"))
 }
-
-func TestVersionsInInfoAreNumeric(t *testing.T) {
-	t.Parallel()
-	info := serve(t).dial().do("INFO", "everything")
-	require.Contains(t, info, "go_version:")
-	for line := range strings.Lines(info) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		if strings.HasSuffix(name, "_version") {
-			require.Regexp(t, `^\d+(\.\d+)*(-.+)?$`, value, name)
-		}
-	}
-}

@@ -36,7 +36,7 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 		poller = "epoll"
 	}
 	s.Constant("multiplexing_api", poller)
-	s.Constant("go_version", strings.TrimPrefix(runtime.Version(), "go")) // redis-rs's tests parse every *_version field as numbers
+	s.Constant("go_version", runtime.Version())
 	pid := int64(os.Getpid())
 	s.Int("process_id", "pid of the node", stat.Gauge, func() int64 { return pid })
 	s.Text("process_supervised", "", func() string { return process.Supervisor(f.Config.Now()) })
