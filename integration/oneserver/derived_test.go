@@ -92,6 +92,12 @@ return redis.call('publish', 'news', ARGV[1])`
 		require.Regexp(t, "^-CROSSSLOT", endpoint.Do(store))
 		require.Regexp(t, "^-CROSSSLOT", proc.Text(endpoint.Send([]string{"MULTI"}, store, []string{"EXEC"})[2]))
 		require.Equal(t, "1", endpoint.Do("SORT", "{a}list", "BY", "nosort", "GET", "#", "STORE", "b"))
+		execAfterSort := func(command string) string {
+			replies := endpoint.Send([]string{"MULTI"}, strings.Fields("SORT {a}list BY nosort GET {a}data:*"), strings.Fields(command), []string{"EXEC"})
+			return proc.Text(replies[3])
+		}
+		require.NotContains(t, execAfterSort("SUNION {a}set {b}set"), "CROSSSLOT", "the pattern cannot match a copied key")
+		require.Contains(t, execAfterSort("SUNIONSTORE {a}data:set {b}set"), "CROSSSLOT")
 	})
 	run("copies count toward the size limit", func(t *testing.T) {
 		endpoint.Must("SET", "{a}large", strings.Repeat("x", 3<<20))

@@ -3,6 +3,7 @@ package plan
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
 	"github.com/sextantdb/sextant/resp"
@@ -40,23 +41,26 @@ func (c Command) dependent() bool {
 	return true
 }
 
-// usesWholeSlot reports whether c may use keys that it does not name.
+// usesWholeSlot reports whether c may use any key of its slots.
 func (c Command) usesWholeSlot() bool {
-	return c.runsScript() && !c.spans(keysOf(c)) || dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0 || c.sortsByPattern()
+	return c.runsScript() && !c.spans(keysOf(c)) || dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0
 }
 
 // sortsByPattern reports whether c is a SORT that reads other keys. It lacks the flag WholeDB if they are in the slot of its source.
-func (c Command) sortsByPattern() bool {
+func (c Command) sortsByPattern() bool { return len(c.patternPrefixes()) > 0 }
+
+// patternPrefixes returns the text before the star of each pattern of a SORT.
+func (c Command) patternPrefixes() (prefixes []string) {
 	if name := c.Cmd.LowerName(); name != "sort" && name != "sort_ro" {
-		return false
+		return nil
 	}
 	for i := 2; i+1 < len(c.Argv); i++ {
 		takesPattern := bytes.EqualFold(c.Argv[i], []byte("by")) || bytes.EqualFold(c.Argv[i], []byte("get"))
-		if takesPattern && bytes.ContainsRune(c.Argv[i+1], '*') {
-			return true
+		if prefix, _, found := bytes.Cut(c.Argv[i+1], []byte("*")); takesPattern && found {
+			prefixes = append(prefixes, string(prefix))
 		}
 	}
-	return false
+	return prefixes
 }
 
 // usesRules reports whether c may use other time series of its slots.
@@ -83,7 +87,19 @@ func (f *footprint) add(c Command, whole bool) {
 	}
 }
 
+func (f *footprint) hasPrefix(prefix string) bool {
+	for key := range f.keys {
+		if strings.HasPrefix(key, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
 func (f *footprint) overlaps(c Command) bool {
+	if slices.ContainsFunc(c.patternPrefixes(), f.hasPrefix) {
+		return true
+	}
 	if slices.ContainsFunc(c.derivedNames(), func(name string) bool { return f.keys[name] }) {
 		return true
 	}
@@ -127,7 +143,7 @@ func (b *builder) dependentTransaction(anchor slot.Slot) resp.Error {
 	steps, written := make([]step, len(commands)), footprint{keys: map[string]bool{}}
 	for i, onCopies := range chooseCopies(commands) {
 		switch c, at := commands[i], len(copied); {
-		case onCopies && c.usesWholeSlot() && !c.runsScript():
+		case onCopies && (c.sortsByPattern() || c.usesWholeSlot() && !c.runsScript()):
 			return errPattern
 		case onCopies:
 			copied = append(copied, c)

@@ -130,7 +130,7 @@ func (x *sandbox) scriptAdvice() resp.Error {
 func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte {
 	c := Command{Cmd: cmd, Argv: argv, DB: db, groups: x.request.Groups}
 	x.countTrialCall()
-	if !dispatch.Executable(cmd) || c.usesWholeSlot() {
+	if !dispatch.Executable(cmd) || c.usesWholeSlot() || c.sortsByPattern() {
 		x.fail(resp.Errorf("%s. A script across slots cannot make this call of '%s'. It had no effect", resp.ErrCrossSlot, cmd.LowerName()) +
 			x.scriptAdvice())
 	}
