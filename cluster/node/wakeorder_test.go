@@ -29,3 +29,25 @@ func TestInvalidationsPrecedeTheReplyToAWokenClient(t *testing.T) {
 		require.Equal(t, "[queue job]", worker.read(), name)
 	}
 }
+
+// A client that caches the reply would otherwise keep it for ever, because the server forgets a key when it invalidates it.
+func TestAWokenReadIsInvalidatedOnlyAfterItsReply(t *testing.T) {
+	s := serve(t)
+	reader, consumer, producer := s.dial(), s.dial(), s.dial()
+	require.Equal(t, "OK", producer.do("XGROUP", "CREATE", "events", "group", "0", "MKSTREAM"))
+	require.Contains(t, reader.do("HELLO", "3"), "proto 3")
+	require.Equal(t, "OK", reader.do("CLIENT", "TRACKING", "ON"))
+	reader.send("XREAD", "BLOCK", "0", "STREAMS", "events", "$")
+	eventually(t, func() bool { return producer.info("blocked_clients") == "1" }, "the reader waits")
+	consumer.send("XREADGROUP", "GROUP", "group", "c", "BLOCK", "0", "STREAMS", "events", ">")
+	eventually(t, func() bool { return producer.info("blocked_clients") == "2" }, "the consumer waits")
+	require.Equal(t, "1-1", producer.do("XADD", "events", "1-1", "field", "first"))
+	require.Contains(t, consumer.read(), "first")
+	reply := reader.read()
+	for strings.Contains(reply, "invalidate") {
+		reply = reader.read()
+	}
+	require.Contains(t, reply, "first")
+	require.Equal(t, "1-2", producer.do("XADD", "events", "1-2", "field", "second"))
+	require.Equal(t, "[invalidate [events]]", reader.do("PING"))
+}
