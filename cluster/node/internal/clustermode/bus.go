@@ -137,7 +137,8 @@ func listenAddress(word string) (network, host string) {
 	return "tcp4", word
 }
 
-// listensOn reports whether a connection to this address would reach one of the node's bus listeners.
+// listensOn reports whether a connection to this address would reach one of the node's bus listeners. A wildcard listener counts only
+// for loopback, because a load balancer such as IPVS can forward another local address to a different node.
 func (w *wire) listensOn(ip net.IP, port int) bool {
 	return slices.ContainsFunc(w.listeners, func(l net.Listener) bool {
 		bound, ok := l.Addr().(*net.TCPAddr)
@@ -145,16 +146,7 @@ func (w *wire) listensOn(ip net.IP, port int) bool {
 			return false
 		}
 		sameFamily := (bound.IP.To4() == nil) == (ip.To4() == nil)
-		return bound.IP.Equal(ip) || bound.IP.IsUnspecified() && sameFamily && isLocalIP(ip)
-	})
-}
-
-// isLocalIP reports whether ip belongs to this host. It returns false if the interfaces cannot be listed.
-func isLocalIP(ip net.IP) bool {
-	addrs, _ := net.InterfaceAddrs()
-	return ip.IsLoopback() || slices.ContainsFunc(addrs, func(a net.Addr) bool {
-		own, ok := a.(*net.IPNet)
-		return ok && own.IP.Equal(ip)
+		return bound.IP.Equal(ip) || bound.IP.IsUnspecified() && sameFamily && ip.IsLoopback()
 	})
 }
 
