@@ -44,7 +44,7 @@ func startWithoutGroup(r *run, c *cluster) {
 	}
 	require.Regexp(r.t, `^\[`+r.app.preset+" ", c.endpoint.Do("KEYGROUP", "LIST"))
 	r.producer.Kill()
-	r.worker.Kill()
+	r.stopWorker()
 }
 
 // drainBacklog starts Laravel's worker on a long queue. With several shards, the queue is too large to copy until it has its group.
@@ -63,5 +63,5 @@ func drainBacklog(r *run, c *cluster) {
 			return len(done) >= min(before+1000, *backlog)
 		})
 	}
-	r.worker.Kill()
+	r.stopWorker()
 }

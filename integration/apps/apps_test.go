@@ -15,7 +15,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -175,7 +177,17 @@ func newRun(c *cluster, app application) *run {
 	env := []string{"REDIS_URL=" + c.url, "RQ_REDIS_URL=" + c.url, "APP_DIR=" + r.dir, "PYTHONDONTWRITEBYTECODE=1"}
 	r.producer, r.worker = proc.Prepare(c.T, app.producer...), proc.Prepare(c.T, app.worker...)
 	r.producer.Env, r.worker.Env = env, env
+	c.T.Cleanup(r.stopWorker)
 	return r
+}
+
+// stopWorker lets the worker end its child processes. Those of Dramatiq would survive a SIGKILL of their parent.
+func (r *run) stopWorker() {
+	if r.worker.Running() {
+		r.worker.Signal(syscall.SIGTERM)
+		proc.Poll(10*time.Second, r.worker.HasEnded)
+	}
+	r.worker.Kill()
 }
 
 func (r *run) jobs(file string) []string {
