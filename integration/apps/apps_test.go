@@ -232,13 +232,19 @@ func (r *run) drain() {
 	if r.app.delivery == stored {
 		r.worker.Start()
 	}
-	var lost []string
-	r.await(func() bool {
-		done := r.jobs("done")
-		lost = slices.DeleteFunc(r.jobs("accepted"), func(job string) bool { return slices.Contains(done, job) })
-		return len(lost) == 0
-	})
-	require.Empty(r.t, lost, "accepted jobs were lost")
+	for left := r.unfinished(); len(left) > 0; left = r.unfinished() { // the time limit is on progress, because the backlog can be long
+		progressed := r.await(func() bool { return len(r.unfinished()) < len(left) })
+		require.True(r.t, progressed, "accepted jobs were lost: %v", left)
+	}
+}
+
+// unfinished returns the jobs that were accepted and are not done.
+func (r *run) unfinished() []string {
+	done := map[string]bool{}
+	for _, job := range r.jobs("done") {
+		done[job] = true
+	}
+	return slices.DeleteFunc(r.jobs("accepted"), func(job string) bool { return done[job] })
 }
 
 func (r *run) resume() { require.NoError(r.t, os.RemoveAll(filepath.Join(r.dir, "pause"))) }
