@@ -1,6 +1,7 @@
 package node
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -48,6 +49,34 @@ func TestAWokenReadIsInvalidatedOnlyAfterItsReply(t *testing.T) {
 		reply = reader.read()
 	}
 	require.Contains(t, reply, "first")
+	require.Equal(t, "1-2", producer.do("XADD", "events", "1-2", "field", "second"))
+	require.Equal(t, "[invalidate [events]]", reader.do("PING"))
+}
+
+func TestAWokenTrackingClientGetsAnEntryThatIsDeletedNext(t *testing.T) {
+	s := serve(t)
+	reader, producer := s.dial(), s.dial()
+	require.Contains(t, reader.do("HELLO", "3"), "proto 3")
+	require.Equal(t, "OK", reader.do("CLIENT", "TRACKING", "ON"))
+	reader.send("XREAD", "BLOCK", "3000", "STREAMS", "events", "$")
+	eventually(t, func() bool { return producer.info("blocked_clients") == "1" }, "the reader waits")
+	_, err := io.WriteString(producer, request("XADD", "events", "1-1", "field", "last")+request("DEL", "events"))
+	require.NoError(t, err)
+	require.Equal(t, "[invalidate [events]]", reader.read())
+	require.Contains(t, reader.read(), "last")
+}
+
+func TestAWokenReadWithOptInIsInvalidatedAfterItsReply(t *testing.T) {
+	s := serve(t)
+	reader, producer := s.dial(), s.dial()
+	require.Contains(t, reader.do("HELLO", "3"), "proto 3")
+	require.Equal(t, "OK", reader.do("CLIENT", "TRACKING", "ON", "OPTIN"))
+	require.Equal(t, "OK", reader.do("CLIENT", "CACHING", "YES"))
+	reader.send("XREAD", "BLOCK", "0", "STREAMS", "events", "0")
+	eventually(t, func() bool { return producer.info("blocked_clients") == "1" }, "the reader waits")
+	require.Equal(t, "1-1", producer.do("XADD", "events", "1-1", "field", "first"))
+	require.Equal(t, "[invalidate [events]]", reader.read())
+	require.Contains(t, reader.read(), "first")
 	require.Equal(t, "1-2", producer.do("XADD", "events", "1-2", "field", "second"))
 	require.Equal(t, "[invalidate [events]]", reader.do("PING"))
 }

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/resp/tracking"
@@ -89,14 +90,33 @@ func (d *Dispatcher) TrackedPrefixes(c *command.Ctx) []string {
 	return nil
 }
 
-// remember notes what a tracking client has read by a call. REQUIRES: stripes held.
-func (w *worker) remember(cmd *command.Command, argv [][]byte) {
-	s := &w.client.sess
+// tracksKeys reports whether the table records the keys of a tracking client's command. caching says that CLIENT CACHING preceded it.
+func tracksKeys(s *session.Session, cmd *command.Command, caching bool) bool {
 	switch {
 	case cmd.Flags&command.ReadOnly == 0 || cmd.Flags&command.PubSub != 0 || cmd.Group == command.Scripting,
 		s.Any(session.TrackBroadcast),
-		s.Any(session.TrackOptIn) && !s.Any(session.TrackCaching),
-		s.Any(session.TrackOptOut) && s.Any(session.TrackCaching):
+		s.Any(session.TrackOptIn) && !caching,
+		s.Any(session.TrackOptOut) && caching:
+		return false
+	}
+	return true
+}
+
+// invalidateForgotten follows the reply to a blocked read with an invalidation of each key that is no longer tracked for the client.
+// The first invalidation may have preceded the reply, and the client would then cache the reply for ever. On the client's loop.
+func (c *client) invalidateForgotten(t *blocking.Ticket) {
+	if !c.sess.Any(session.Tracking) || !tracksKeys(&c.sess, t.Cmd, t.Caching) {
+		return
+	}
+	keys, _ := t.Cmd.KeysOf(t.Argv, nil, false)
+	for _, key := range keys {
+		c.d.tracking.InvalidateIfForgotten(c.conn.Loop(), c.cache.Load(), t.Argv[key.Index])
+	}
+}
+
+// remember notes what a tracking client has read by a call. REQUIRES: stripes held.
+func (w *worker) remember(cmd *command.Command, argv [][]byte) {
+	if s := &w.client.sess; !tracksKeys(s, cmd, s.Any(session.TrackCaching)) {
 		return
 	}
 	w.reads, _ = cmd.KeysOf(argv, w.reads[:0], false)

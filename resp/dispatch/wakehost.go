@@ -9,7 +9,6 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
-	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -111,8 +110,6 @@ func (w wakeHost) Run(t *blocking.Ticket, out *resp.Writer) bool {
 	switch {
 	case err != "":
 		w.Refuse(t, out, err)
-	case cmd.Flags&command.ReadOnly != 0 && c.sess.Any(session.Tracking):
-		return false // the client's own loop runs it, so that no invalidation of what it reads can overtake the reply
 	case w.awaitSlots(c, cmd, cmd.Flags, t.Slots, nil, 0) || w.awaitKeys(c, cmd, cmd.Flags, gates):
 		return false
 	default:
@@ -171,6 +168,9 @@ func (c ticketOwner) Answer(t *blocking.Ticket, reply func(w *resp.Writer)) {
 	}
 	if t.Silent {
 		calls.DiscardReply(out, mark)
+	}
+	if t.Keyed() {
+		c.invalidateForgotten(t)
 	}
 	if t.ForData() || t.Cmd.Flags&command.Write != 0 {
 		d.hold(c.client)

@@ -311,6 +311,19 @@ func (t *Table) Changed(key []byte, by *Client) *Readers {
 // Tell tells r that key has changed.
 func (t *Table) Tell(from any, key []byte, r *Readers, by *Client) { t.tell(from, key, r.all, by) }
 
+// InvalidateIfForgotten sends the client an invalidation of key, unless the table still lists the client as a reader of it.
+func (t *Table) InvalidateIfForgotten(from any, c *Client, key []byte) {
+	st, found := &t.stripes[t.stripeOf(key)], false
+	st.mu.Lock()
+	if r := st.keys.Entries[string(key)]; r != nil {
+		_, found = r.find(c)
+	}
+	st.mu.Unlock()
+	if !found {
+		t.tell(from, key, c.alone.all, nil)
+	}
+}
+
 // take removes a key. REQUIRES: the stripe's mu.
 func (t *Table) take(stripe int, key string, r *Readers) {
 	t.stripes[stripe].keys.Delete(key)

@@ -67,6 +67,7 @@ type Ticket struct {
 	Argv     [][]byte    // own copy of the call to be run again
 	Slots    []slot.Slot // of all keys the call names
 	Asking   bool        // the call came with ASKING
+	Caching  bool        // the call came after CLIENT CACHING
 	readOnly bool        // the client is in READONLY mode
 	seq      uint64      // order of parking
 
@@ -95,6 +96,7 @@ func (w *Waker) Park(c *command.Ctx, p command.Park, from Origin) *Ticket {
 	t := &Ticket{
 		w: w, Client: client, p: p, until: until, bytes: p.Bytes, Cmd: c.Cmd, DB: c.Txn.DB(), Asking: from.Asking,
 		readOnly: client.Sess.Any(session.ReadOnly), Silent: client.Sess.Any(session.ReplySkipping | session.ReplyOff),
+		Caching: client.Sess.Any(session.TrackCaching),
 	}
 	w.parked, client.ticket = t, t
 	client.Waiting.Store(p.Data || len(p.Keys) > 0)

@@ -35,7 +35,7 @@ type Host interface {
 	// Route returns the verdict on a blocked command.
 	Route(t *Ticket) command.Verdict
 	// Run admits, routes and executes a blocked command, and writes its reply or refusal to out. It returns false, and has had no
-	// effect, if the barrier delays the command or the client's own loop must run it. REQUIRES: the stripes of t are held.
+	// effect, if the barrier delays the command. REQUIRES: the stripes of t are held.
 	Run(t *Ticket, out *resp.Writer) bool
 	// Journal appends the effects of Run, and returns the offset after them, or 0 if there are none.
 	Journal() int64
