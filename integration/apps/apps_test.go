@@ -133,6 +133,7 @@ func testApplication(t *testing.T, app application) {
 	} else if *shards > 1 && app.preset != "" {
 		startWithoutGroup(newRun(c, app), c)
 	}
+	c.AwaitAll("has applied the key groups", func(n *proc.Node) bool { return n.Info("key_groups_changing") == "0" })
 	c.endpoint.Must("FLUSHALL") // the next run numbers its jobs from the start
 	r := newRun(c, app)
 	r.producer.Start()
