@@ -8,6 +8,7 @@ package suites
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"os"
 	"os/exec"
@@ -18,6 +19,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -107,7 +109,10 @@ var suites = []suite{
 			"t/integration/test_canvas.py", "t/integration/test_group_chains.py", "t/integration/test_inspect.py",
 			"t/integration/test_redis_backend.py", "t/integration/test_tasks.py",
 			"-p", "celery.contrib.pytest", "-p", "no:asyncio", "-m", "not amqp",
-			"-k", "not test_mutable_errback_called_by_chord_from_group_fail_multiple_on_body_failure", // it allows a second for 41 tasks
+			"-k", "not (" + strings.Join([]string{
+				"test_mutable_errback_called_by_chord_from_group_fail_multiple_on_body_failure", // it allows a second for 41 tasks
+				"test_trace_log_arguments", // these fail on Redis too, and hang when repeated, because they start no worker
+			}, " or ") + ")",
 		},
 	},
 	{
@@ -176,6 +181,9 @@ func TestSuites(t *testing.T) {
 // runPytest exits without waiting for the workers that a failed test has left running.
 const runPytest = "import os, sys, pytest; code = pytest.main(); sys.stdout.flush(); os._exit(code)"
 
+// passTimeout ends a pytest that hangs. Its own timeout does not cover a test that a suite repeats itself.
+const passTimeout = 2 * time.Hour
+
 // run starts the server and writes the report. It repeats the failed tests once, because many depend on timing.
 func (s suite) run(t *testing.T, server target) {
 	var directives []string
@@ -198,7 +206,9 @@ func (s suite) run(t *testing.T, server target) {
 	report := s.report(server.name)
 	pytest := func(output string, options ...string) {
 		common := []string{"-c", runPytest, "-q", "--tb=native", "--timeout=300", "--continue-on-collection-errors", "--junitxml=" + output}
-		cmd := exec.CommandContext(t.Context(), cmp.Or(s.python, "suites-python"), slices.Concat(common, arguments, options)...)
+		ctx, cancel := context.WithTimeout(t.Context(), passTimeout)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, cmp.Or(s.python, "suites-python"), slices.Concat(common, arguments, options)...)
 		log, err := os.Create(output + ".log")
 		require.NoError(t, err)
 		defer log.Close()
