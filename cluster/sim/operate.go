@@ -184,10 +184,18 @@ func (o operator) replace() {
 		o.remove(pick(o.r, old...))
 		old = nil
 	}
-	o.call(o.join(primary), core.Admin{Kind: core.AdminReplicate, Node: primary.id.String()})
+	added := o.join(primary)
+	primary = o.primaryOf(primary)
+	o.call(added, core.Admin{Kind: core.AdminReplicate, Node: primary.id.String()})
+	old = slices.DeleteFunc(old, func(p *proc) bool { return p == primary })
 	if len(old) > 0 {
 		o.remove(pick(o.r, old...))
 	}
+}
+
+// primaryOf returns the present primary of p's shard. An earlier CLUSTER FAILOVER may finish while a node joins.
+func (o operator) primaryOf(p *proc) *proc {
+	return o.w.byID(o.w.check.newest[p.insp.Shard].Primary.ID)
 }
 
 func slotsOf(v *topology.View) (out []slot.Slot) {
@@ -206,7 +214,7 @@ func (o operator) scaleOut() {
 	if o.r.pct(70) {
 		o.call(o.join(p), core.Admin{Kind: core.AdminReplicate, Node: p.id.String()})
 	}
-	from = o.w.byID(o.w.check.newest[from.insp.Shard].Primary.ID) // an earlier CLUSTER FAILOVER may have finished during the joins
+	from = o.primaryOf(from)
 	o.call(from, core.Admin{Kind: core.AdminMoveSlots, Node: p.id.String(), Slots: owned[:len(owned)/2]})
 	o.w.until(o.w.p.T, p.serves)
 }
