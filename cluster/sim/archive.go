@@ -27,9 +27,10 @@ type archiver struct {
 	r        *rng
 	skews    []core.Mono // by process
 	journals map[string]*archivedJournal
-	stored   []byte   // a cut.Position
-	values   []uint64 // by key, at that position
-	failure  error    // the first; it counts only if the cluster has lost no committed write
+	owned    map[string]uint64 // by shard: the last version of the slot map in which it had slots
+	stored   []byte            // a cut.Position
+	values   []uint64          // by key, at that position
+	failure  error             // the first; it counts only if the cluster has lost no committed write
 }
 
 // archivedJournal is what the reader has received from a shard.
@@ -55,6 +56,7 @@ func fromJSON[T cut.Position | cut.Mark | cut.TxnRecord](b []byte) (v T) {
 
 func (w *World) startArchiver() {
 	a := &archiver{w: w, r: stream(w.plan.Seed, forUnits+3), journals: map[string]*archivedJournal{}, values: make([]uint64, w.p.Keys)}
+	a.owned, w.archiver = map[string]uint64{}, a
 	var pos cut.Position
 	most := pick(a.r, 0, w.p.T/4, 2*w.p.T)
 	for _, p := range w.procs {
@@ -63,7 +65,7 @@ func (w *World) startArchiver() {
 			pos.Shards = append(pos.Shards, &cut.Shard{ID: p.view.Shard.String(), Cursor: p.srv.journalEnd(), Layout: p.srv.layout()})
 		}
 	}
-	a.stored, w.archiver = toJSON(&pos), a
+	a.stored = toJSON(&pos)
 	a.run()
 }
 
@@ -81,7 +83,21 @@ func (s *server) layout() *cut.Layout {
 			l.Owned.Add(w.slotOf(key))
 		}
 	}
+	if shard := s.p.view.Shard.String(); !l.Owned.Empty() {
+		w.archiver.owned[shard] = max(w.archiver.owned[shard], l.Version)
+	}
 	return l
+}
+
+// draining models the feed server's wait for the archive, from a shard's loss of its last slot until the reader has retired it.
+func (s *server) draining() bool {
+	a, shard := s.p.w.archiver, s.p.view.Shard.String()
+	version, hadSlots := a.owned[shard]
+	if !hadSlots || !s.layout().Owned.Empty() {
+		return false
+	}
+	read := fromJSON[cut.Position](a.stored).Shard(shard)
+	return read == nil || read.Retired == 0 || read.Layout.Version <= version
 }
 
 // stampBefore precedes a local write. As in the server, the layout already shows a change of the transit state.
@@ -115,6 +131,8 @@ func (j *job) recordHandoff(payload []byte) error {
 	if peer := fromJSON[cut.Mark](payload); j.d.transit(j.key)&outgoing != 0 {
 		stamp, _ = j.stamper.Stamp(j.clockTick(), j.layout())
 		stamp.Join = &peer
+	} else if j.draining() {
+		return errors.New("the archive has not read the target's last writes")
 	} else {
 		stamp, j.join = j.stamper.Accept(j.clockTick(), j.layout(), &peer, j.p.view.Shard.String(), j.journalEnd())
 	}

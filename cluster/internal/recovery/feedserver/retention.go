@@ -108,13 +108,16 @@ func (d *drain) archived(vacantAt uint64) {
 	}
 }
 
+// pending reports whether the shard has lost its last slot, and the archive still needs its journal.
+func (d *drain) pending() bool { return time.Now().Before(d.until) }
+
 func (s *Service) drainState() (owning, draining bool) {
 	if s.archive.Load() == nil {
 		return false, false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mu.owning, time.Now().Before(s.mu.until)
+	return s.mu.owning, s.mu.drain.pending()
 }
 
 // Unarchived returns core.Local.Unarchived.

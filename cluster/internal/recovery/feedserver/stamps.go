@@ -121,17 +121,24 @@ func (s *Service) Mark() []byte {
 	return encode(s.mu.stamper.Mark(s.view.Load().Shard.String(), s.end()))
 }
 
+var errDraining = errors.New("the target has just given away its last slot, and the archive has not read its last writes yet; try again")
+
 // RecordHandoff implements transfer.Archive.
 func (s *Service) RecordHandoff(exporting bool, peerMark []byte) (reply []byte, _ error) {
 	var peer, join *cut.Mark
 	if err := json.Unmarshal(peerMark, &peer); err != nil {
 		return nil, fmt.Errorf("invalid archive mark: %w", err)
 	}
-	stamps := s.stamp(func(st *cut.Stamper, clock cut.Tick, l *cut.Layout) (stamp cut.Stamp, _ bool) {
-		if exporting {
+	var refusal error
+	stamps := s.stamp(func(st *cut.Stamper, clock cut.Tick, l *cut.Layout) (stamp cut.Stamp, due bool) {
+		switch {
+		case exporting:
 			stamp, _ = st.Stamp(clock, l)
 			stamp.Join = peer
-		} else {
+		case s.mu.drain.pending(): // a reader could take the new Join first, and skip the writes before it
+			refusal = errDraining
+			return st.Stamp(clock, l)
+		default:
 			s.mu.drain.read = true
 			stamp, join = st.Accept(clock, l, peer, s.view.Load().Shard.String(), s.end())
 		}
@@ -140,5 +147,5 @@ func (s *Service) RecordHandoff(exporting bool, peerMark []byte) (reply []byte, 
 	if !stamps {
 		return nil, errors.New("the node has not learned of the cluster's archive yet")
 	}
-	return encode(join), nil
+	return encode(join), refusal
 }
