@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -56,7 +57,7 @@ func TestHungDisks(t *testing.T) {
 func eachMode(t *testing.T, shape Plan, tune func(*Params), scenario func(*testing.T, operator)) {
 	for _, strict := range []bool{false, true} {
 		t.Run(fmt.Sprint("strict=", strict), func(t *testing.T) {
-			shape.Seed, shape.Clients = *simSeed, 2
+			shape.Seed, shape.Clients = cmp.Or(shape.Seed, *simSeed), 2
 			shape.Tune = func(p *Params) {
 				*p = calmParams()
 				p.T, p.ReplTimeout = 5*core.Second, 60*core.Second

@@ -27,6 +27,15 @@ func hangStateSave(p *proc) {
 	p.admin(core.Admin{Kind: core.AdminSaveConfig})
 }
 
+// faultAt injects a fault after d, unless the faults have ended by then. Nothing would end a later fault while the cluster must converge.
+func (w *World) faultAt(d core.Mono, inject func()) {
+	w.at(d, func() {
+		if w.phase == faulty {
+			inject()
+		}
+	})
+}
+
 // beginFinalSave runs a shutdown of p up to its final save, which lasts until the test calls exit.
 func beginFinalSave(o operator, p *proc, handover bool) {
 	tok := p.admin(core.Admin{Kind: core.AdminLeave, Handover: handover, CatchUp: 10 * core.Second})
@@ -44,42 +53,51 @@ func (w *World) pausedFor(p *proc, d core.Mono) (paused core.Mono) {
 	return paused
 }
 
-// The replica's link stalls at a random time around the departure, and so do the disks.
 func TestDeparturesLoseNoWrite(t *testing.T) {
-	const s = core.Second
 	for seed := *simSeed; seed < *simSeed+uint64(seedCount(200, 16)); seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := stream(seed, forFaults)
-			timeout, cause := pick(r, 2*s, 5*s, 15*s), r.n(4)
-			stallAt, stallFor, hangAt := r.in(0, 7*timeout), r.in(0, 4*timeout), r.in(0, 2*s)
-			if cause != 0 {
-				stallAt /= 4
-			}
-			eachMode(t, threeShards, asCache(timeout), func(t *testing.T, o operator) {
-				w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
-				w.at(stallAt, func() { w.net.stall[primary.i][replica.i] = w.now + stallFor })
-				w.run(timeout / 2)
-				switch cause {
-				case 0:
-					hangStateSave(primary)
-				case 1:
-					w.at(hangAt, func() { hangStateSave(primary) })
-					beginFinalSave(o, primary, true)
-				case 2:
-					replica.hangDisk(w.now + 4*hangAt)
-					beginFinalSave(o, primary, true)
-				default:
-					beginFinalSave(o, primary, false)
-				}
-				replaced := w.until(15*timeout+20*s, replica.serves)
-				require.True(t, replaced || w.p.Strict, w.dump()) // a hung strict primary cannot readmit a replica that it has removed
-				primary.endHang()
-				if cause != 0 {
-					primary.exit(false)
-				}
-			})
-		})
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkDeparture(t, threeShards, seed) })
 	}
+}
+
+// With this seed, the primary has exited and restarted before its disk is due to hang.
+func TestDepartureEndsBeforeItsFault(t *testing.T) {
+	shape := threeShards
+	shape.Seed = 1799119648000061
+	checkDeparture(t, shape, shape.Seed)
+}
+
+// checkDeparture runs the departure that seed selects. The replica's link stalls at a random time around it, and so do the disks.
+func checkDeparture(t *testing.T, shape Plan, seed uint64) {
+	const s = core.Second
+	r := stream(seed, forFaults)
+	timeout, cause := pick(r, 2*s, 5*s, 15*s), r.n(4)
+	stallAt, stallFor, hangAt := r.in(0, 7*timeout), r.in(0, 4*timeout), r.in(0, 2*s)
+	if cause != 0 {
+		stallAt /= 4
+	}
+	eachMode(t, shape, asCache(timeout), func(t *testing.T, o operator) {
+		w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
+		w.faultAt(stallAt, func() { w.net.stall[primary.i][replica.i] = w.now + stallFor })
+		w.run(timeout / 2)
+		switch cause {
+		case 0:
+			hangStateSave(primary)
+		case 1:
+			w.faultAt(hangAt, func() { hangStateSave(primary) })
+			beginFinalSave(o, primary, true)
+		case 2:
+			replica.hangDisk(w.now + 4*hangAt)
+			beginFinalSave(o, primary, true)
+		default:
+			beginFinalSave(o, primary, false)
+		}
+		replaced := w.until(15*timeout+20*s, replica.serves)
+		require.True(t, replaced || w.p.Strict, w.dump()) // a hung strict primary cannot readmit a replica that it has removed
+		primary.endHang()
+		if cause != 0 {
+			primary.exit(false)
+		}
+	})
 }
 
 func TestPrimaryWithAHungStateSaveWaitsForItsReplica(t *testing.T) {
