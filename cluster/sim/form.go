@@ -175,13 +175,15 @@ func (w *World) allServed() bool {
 }
 
 // awaitsFirstPrimary reports whether the replica p waits for a primary that stopped before there were voters, when failover is
-// manual, and the founder has left p out of the first in-sync set.
+// manual, and p is not an intact member of the first in-sync set: the founder has left it out, or its full sync was interrupted.
 func (w *World) awaitsFirstPrimary(p *proc) bool {
 	primary, rec := w.byID(p.view.Wait.Node), p.view.Rec
 	if primary == nil || primary.running() || primary.view != nil && primary.view.VoterVer > 0 { // the view shows only saved voters
 		return false
 	}
-	return p.view.Primary >= 0 && rec.Primary.ID == primary.id && len(rec.ISR) == 1
+	leftOut := len(rec.ISR) == 1
+	syncInterrupted := !w.p.Strict && p.syncedLife != p.life
+	return p.view.Primary >= 0 && rec.Primary.ID == primary.id && (leftOut || syncInterrupted)
 }
 
 // unformed: some node does not know of voters.
