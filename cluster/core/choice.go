@@ -75,6 +75,9 @@ type shardCopies struct {
 	strict bool
 	floor  bus.Position // after the last committed write that the voters know of
 
+	// newcomer is a node outside copies that may have joined the shard, or nil; see surveyor.possibleNewcomer.
+	newcomer *rankedCopy
+
 	// lastPrimary is the primary of the last record that is known to be chosen. rec may be a proposal that only some
 	// candidates count, and two candidates that broke a tie by it could each give way to the other.
 	lastPrimary bus.NodeID
@@ -113,7 +116,7 @@ func (s *shardCopies) awaited(c *rankedCopy) *rankedCopy {
 			return o
 		}
 	}
-	return nil
+	return s.newcomer
 }
 
 // complete reports whether c is intact or reaches an intact copy.

@@ -76,6 +76,11 @@ func TestChoosingACopy(t *testing.T) {
 		"validity factor 0 gives up a primary": func(s shard) *rankedCopy { s.anyAge = true; s.primary.silence(); return s.member },
 		"a node that just fell silent delays":  func(s shard) *rankedCopy { s.outsider.silence(); s.outsider.mayReturn = true; return nil },
 		"a relayed position proves nothing":    func(s shard) *rankedCopy { s.primary.evidence, s.primary.prospect = indirect, later; return nil },
+		"a possible new replica delays":        func(s shard) *rankedCopy { s.newcomer = &rankedCopy{}; return nil },
+		"an intact copy ignores a possible new replica": func(s shard) *rankedCopy {
+			s.newcomer, s.member.intact = &rankedCopy{}, true
+			return s.member
+		},
 		"a failed cache is given up at once": func(s shard) *rankedCopy {
 			s.failCache(s.member)
 			s.primary.mayReturn = true

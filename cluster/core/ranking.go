@@ -40,8 +40,27 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 	// A node that joined through cluster-seeds got its role automatically, so it must have a copy before it may ignore
 	// the copy's age.
 	all.anyAge = !s.cfg.Strict && s.cfg.MaxDataAge == 0 && (!s.cfg.Seeded || !s.copies.copyOf(s.me).blank())
+	all.newcomer = s.possibleNewcomer(rec)
 	placeUnmarked(all, stats)
 	return all
+}
+
+// possibleNewcomer returns a node that may be a replica of this shard although its row does not say so, or nil. A new replica can
+// complete its sync before the primary has saved its row, and then holds the only other copy if the primary is alone in the
+// in-sync set. Such a node has a short time to report its shard.
+func (s *surveyor) possibleNewcomer(rec *bus.Rec) *rankedCopy {
+	if len(rec.ISR) > 1 || s.now-s.quorumSince >= s.shortestPatience() {
+		return nil
+	}
+	for _, p := range s.members.nodes {
+		ownsSlots := s.chosen.ownsSlots(p.row.Shard) && !s.chosen.replicaNode(p)
+		couldReplicate := !ownsSlots && p.row.Flags&bus.RowWitness == 0
+		unheard := p.pinging && p.statAt == 0
+		if p.row.Shard != s.shard() && couldReplicate && (unheard || p.stat.Shard == s.shard()) {
+			return &rankedCopy{member: s.members.incarnationOf(p), empty: true}
+		}
+	}
+	return nil
 }
 
 // fenced reports whether the primary of rec is unable to commit once a quorum has promised a higher epoch. That is
@@ -115,8 +134,10 @@ func (s *surveyor) patience(p *peer, last lastRenewal) Mono {
 	if absent >= s.t()/2 && last.floor.Offset > 0 && s.copies.data.stat().Position().Compare(last.floor) >= 0 {
 		return 0 // this copy has every write from before p failed
 	}
-	return max(2*s.t()-absent, min(2*s.t(), startupGrace))
+	return max(2*s.t()-absent, s.shortestPatience())
 }
+
+func (s *surveyor) shortestPatience() Mono { return min(2*s.t(), startupGrace) }
 
 // couldJoin reports whether an async replica outside the in-sync set counts as intact: it was replicating, and lacks at
 // most the writes since the last lease renewal. Async mode may lose those writes, unless they belong to a slot
