@@ -44,6 +44,8 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 			l := loss{c, p, &bases[i], x}
 			if l.cannotOrderUnmarkedFiles() {
 				name = unmarkedFiles
+			} else if l.cannotDetectAbandonedFiles() {
+				name = abandonedFiles
 			}
 			objection = l.objection()
 			if objection == "" {
@@ -127,12 +129,16 @@ func (l loss) unordered(q *proc) bool {
 	return l.w.p.upgrading && l.winner.round.reason == bus.VoteCold && (a.isUnmarked() || l.outdatedMarker()) && b.isUnmarked() && !related
 }
 
-// outdatedMarker reports whether the winner is the last primary, and a node of release 0.3.0 has led the shard in a later epoch than
-// that of the winner's marker.
+// outdatedMarker reports whether the winner is the last primary, and its marker precedes a term of release 0.3.0.
 func (l loss) outdatedMarker() bool {
+	return l.winner.id == l.base.Primary.ID && l.markerPrecedesLegacyTerm()
+}
+
+// markerPrecedesLegacyTerm reports whether a node of release 0.3.0 has led the shard in a later epoch than that of the winner's marker.
+func (l loss) markerPrecedesLegacyTerm() bool {
 	marker := l.winner.data.marker.Marker
 	ledSince := func(p *proc) bool { return p.legacyEpoch > marker.Epoch }
-	return l.winner.id == l.base.Primary.ID && !marker.IsZero() && slices.ContainsFunc(l.w.shardOf(l.winner), ledSince)
+	return !marker.IsZero() && slices.ContainsFunc(l.w.shardOf(l.winner), ledSince)
 }
 
 // givesUpCache reports whether the winner may take over from the async primary q, because q keeps no files and cannot serve.

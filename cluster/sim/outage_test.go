@@ -64,3 +64,45 @@ func TestSimulatedColdStartWithOutdatedVoter(t *testing.T) {
 		})
 	})
 }
+
+// A primary of release 0.3.0 abandons a marked branch, and the shard fails before a replica has replaced its files of that branch.
+func TestAbandonedFilesAreAKnownFailure(t *testing.T) {
+	pl := outagePlan(2).with(func(p *Params) {
+		p.Omit, p.upgrading = core.RuleFeatures2, true
+		p.persistence, p.saveMax, p.LoadMax, p.FsyncAlways = savePoints, 1000*p.T, 0, false
+	})
+	pl.Primaries, pl.Replicas, pl.Clients = 1, 2, 2
+	o := beginOperations(pl, *simTrace)
+	w := o.w
+	successor, replica, legacy := w.procs[0], w.procs[1], w.procs[2]
+	upgrade := func(p *proc) {
+		o.stop(p)
+		p.cfg.Omit = 0
+		o.recover()
+	}
+	promote := func(p *proc, mode core.FailoverMode) {
+		p.admin(core.Admin{Kind: core.AdminFailover, Mode: mode})
+		require.True(t, w.until(5*w.p.T, p.serves), w.dump())
+	}
+	upgrade(replica)
+	upgrade(successor)
+	promote(successor, core.FailoverPlain)
+
+	o.cut(func(x, _ *proc) bool { return x == legacy })
+	w.run(10 * w.p.T)
+	replica.saveNow()
+	legacy.data.slowSync = 100 * w.p.T
+	o.heal()
+	promote(legacy, core.FailoverTakeover)
+	o.recover()
+	promote(successor, core.FailoverPlain)
+	upgrade(legacy)
+	require.Nil(t, w.bad)
+
+	for _, p := range w.procs {
+		p.kill(true)
+	}
+	o.recover()
+	require.NotNil(t, w.bad)
+	require.Equal(t, abandonedFiles, w.bad.Name, w.bad.Text)
+}
