@@ -50,16 +50,23 @@ func testPipelinedSubscribersAreCounted(t *testing.T, c *cluster) {
 			require.NoError(t, err)
 		}
 		for i := channels - 1; i >= 0; i -= 7 {
-			count := ask(t, publisher, publish, fmt.Sprint(command, i), "x")
-			if publish == "PUBLISH" {
-				require.Equal(t, "1", count, command)
-			}
+			require.Equal(t, "1", ask(t, publisher, publish, fmt.Sprint(command, i), "x"), command)
 			message, err := subscriber.Receive()
 			require.NoError(t, err)
 			require.Contains(t, proc.Text(message), fmt.Sprint(command, i, " x"))
 		}
 		require.NoError(t, subscriber.Close())
 		c.at(1).AwaitReply("0", publish, command+"299", "x")
+	}
+}
+
+func testConfirmedShardSubscribersAreCounted(t *testing.T, c *cluster) {
+	publisher := c.at(0).Dial()
+	for i := range 30 {
+		subscriber, name := c.at(0).Dial(), fmt.Sprintf("{%c}confirmed%d", "abc"[i%3], i)
+		require.Contains(t, ask(t, subscriber, "SSUBSCRIBE", name), name)
+		require.Equal(t, "1", ask(t, publisher, "SPUBLISH", name, "x"), name)
+		require.NoError(t, subscriber.Close())
 	}
 }
 

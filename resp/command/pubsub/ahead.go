@@ -98,10 +98,15 @@ func namesAhead(c *command.Ctx) map[channel.Kind][][]byte {
 	}
 	ahead := map[channel.Kind][][]byte{}
 	conn.PeekRequests(func(argv [][]byte) bool {
-		k := channel.Channel
-		if command.Is(argv[0], "PSUBSCRIBE") {
+		var k channel.Kind
+		switch {
+		case command.Is(argv[0], "SUBSCRIBE"):
+			k = channel.Channel
+		case command.Is(argv[0], "PSUBSCRIBE"):
 			k = channel.Pattern
-		} else if !command.Is(argv[0], "SUBSCRIBE") {
+		case command.Is(argv[0], "SSUBSCRIBE") && c.Sess.Endpoint():
+			k = channel.Shard
+		default:
 			return false
 		}
 		for _, name := range argv[1:] {

@@ -112,7 +112,8 @@ func (k *KeyspaceFanout) Vanished(kind channel.Kind, name string) {
 	}
 }
 
-// endpointOthers confirms a subscription when both fan-outs and the census have announced it.
+// endpointOthers confirms a subscription when both fan-outs and the census have announced it. Shard channels need only the census,
+// because the endpoint announces their slots itself.
 type endpointOthers struct {
 	*fanout.Fanout
 	keyspace *KeyspaceFanout
@@ -126,6 +127,9 @@ func eventNames(kind channel.Kind, names [][]byte) [][]byte {
 }
 
 func (o endpointOthers) Claim(kind channel.Kind, names [][]byte) func(ready func()) {
+	if kind == channel.Shard {
+		return o.census.Claim(kind, names)
+	}
 	messages, events := o.Fanout.Claim(kind, names), o.keyspace.Claim(kind, eventNames(kind, names))
 	return awaitBoth(o.census.Claim(kind, names), awaitBoth(messages, events))
 }
@@ -141,7 +145,9 @@ func awaitBoth(first, second func(ready func())) func(ready func()) {
 }
 
 func (o endpointOthers) Release(kind channel.Kind, names [][]byte) {
-	o.Fanout.Release(kind, names)
 	o.census.Release(kind, names)
-	o.keyspace.Release(kind, eventNames(kind, names))
+	if kind != channel.Shard {
+		o.Fanout.Release(kind, names)
+		o.keyspace.Release(kind, eventNames(kind, names))
+	}
 }
