@@ -55,7 +55,7 @@ func (s *surveyor) possibleNewcomer(rec *bus.Rec) *rankedCopy {
 	for _, p := range s.members.nodes {
 		ownsSlots := s.chosen.ownsSlots(p.row.Shard) && !s.chosen.replicaNode(p)
 		couldReplicate := !ownsSlots && p.row.Flags&bus.RowWitness == 0
-		unheard := p.pinging && p.statAt == 0
+		unheard := p.pinging && p.statAt == 0 && !p.failed
 		if p.row.Shard != s.shard() && couldReplicate && (unheard || p.stat.Shard == s.shard()) {
 			return &rankedCopy{member: s.members.incarnationOf(p), empty: true}
 		}
