@@ -90,6 +90,7 @@ func redisPy(markers string) []string {
 	random := strings.Join([]string{
 		"test_only_a_stored_read_enters_the_invalidation_table", // reads the entry node's counter for a random key
 		"test_can_run_concurrent_pipelines",                     // expects that no other client's command runs between those of a pipeline
+		"test_invalidation_burst_during_a_blocking_command",     // expects a pop's reply to follow the invalidations of other shards
 		"test_vsim_with_filter",                                 // expects an approximate search of random vectors to miss
 		"(test_slowlog_get and not limit)",                      // expects an order among the entries of several shards within one second
 	}, " or ")
