@@ -2,10 +2,12 @@ package pubsub
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/glob"
@@ -148,12 +150,22 @@ func (f *family) joinInCluster(c *command.Ctx, s *channel.Subscriber, k channel.
 	ticket := c.Park(command.Park{Gone: p.releaseAll, Bytes: held})
 	await(func() {
 		ticket.Finish(func(w *resp.Writer) {
+			if !mayListen(sess.User(), k, names) { // a change of the ACL disconnects only the clients that have already subscribed
+				w.Error(resp.ErrNoPermChannel)
+				p.releaseAll()
+				return
+			}
 			taken, _ := p.take(s, k, names)
 			join(s, k, names, sess, conn, w)
 			p.others.Release(k, taken)
 			f.keep(s, p)
 		})
 	})
+}
+
+// mayListen reports whether user may subscribe to all of names. user is nil if the account was deleted.
+func mayListen(user *acl.User, k channel.Kind, names [][]byte) bool {
+	return user != nil && !slices.ContainsFunc(names, func(name []byte) bool { return !user.MayListen(name, k == channel.Pattern) })
 }
 
 // inTurn combines two waits. second may be nil.

@@ -61,6 +61,10 @@ func (o *others) awaitNoClaims(t *testing.T) {
 
 // pipeline starts a server, and sends it requests in one write.
 func pipeline(t *testing.T, requests string) (*others, net.Conn) {
+	return pipelineWithUsers(t, acl.NewList(), requests)
+}
+
+func pipelineWithUsers(t *testing.T, users *acl.List, requests string) (*others, net.Conn) {
 	o := &others{waits: make(chan func(), 8), claims: map[string]int{}}
 	s, err := store.New(store.Options{Databases: 1})
 	require.NoError(t, err)
@@ -71,7 +75,7 @@ func pipeline(t *testing.T, requests string) (*others, net.Conn) {
 		Origin:     dispatch.Origin, Others: o, EndpointOthers: o,
 	}))
 	require.NoError(t, err)
-	d = dispatch.New(dispatch.Options{Table: table, Store: s, ACL: acl.NewList(), Loops: 1})
+	d = dispatch.New(dispatch.Options{Table: table, Store: s, ACL: users, Loops: 1})
 	srv, err := server.New(server.Options{Bind: []string{"127.0.0.1"}, Port: -1, Loops: 1, Settings: server.DefaultSettings()}, d)
 	require.NoError(t, err)
 	require.NoError(t, srv.Listen())
@@ -139,4 +143,17 @@ func TestSubscriptionWithoutAClaimWaits(t *testing.T) {
 	for lines := bufio.NewScanner(conn); lines.Text() != ":3"; {
 		require.True(t, lines.Scan())
 	}
+}
+
+func TestWaitingSubscriptionLosesARevokedChannel(t *testing.T) {
+	users := acl.NewList()
+	o, conn := pipelineWithUsers(t, users, "SUBSCRIBE a\r\n")
+	ready := <-o.waits
+	_, err := users.SetUser("default", []string{"resetchannels"})
+	require.NoError(t, err)
+	ready()
+	reply, err := bufio.NewReader(conn).ReadString('\n')
+	require.NoError(t, err)
+	require.Contains(t, reply, "-NOPERM")
+	o.awaitNoClaims(t)
 }
