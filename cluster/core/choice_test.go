@@ -361,6 +361,33 @@ func TestRestartedPrimaryWaitsForADeadReplica(t *testing.T) {
 	}
 }
 
+func TestRestartedPrimaryWaitsOnlyForASpareThatHasNotFailed(t *testing.T) {
+	const timeout = 10 * Second
+	for name, c := range map[string]struct {
+		spareDown Mono
+		waits     bool
+	}{
+		"the spare has just stopped": {waits: true},
+		"the spare has failed":       {spareDown: 3 * timeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNet(t, 4, timeout)
+			n.create(3, 0)
+			primary, spare := n.nodes[0], n.nodes[3]
+			spare.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: 7000, CPort: 17000})
+			primary.local.Offset, primary.local.Keys, primary.local.Empty = 100, 1, false
+			n.run(timeout)
+			spare.crash()
+			n.run(c.spareDown)
+			primary.crash()
+			primary.local.Offset = 50
+			primary.start(false)
+			waited := n.until(timeout, "the primary serves", primary.serves)
+			require.Equal(t, c.waits, waited >= startupGrace, "waited %d ms", waited/Millisecond)
+		})
+	}
+}
+
 // One replica builds on the chosen record, and the other on a proposal that was never chosen.
 func TestCandidatesWithDifferentBasesDoNotBothGiveWay(t *testing.T) {
 	for _, proposed := range []bool{false, true} {
