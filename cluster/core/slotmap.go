@@ -203,6 +203,7 @@ type slotOp struct {
 
 	ifVersion uint64 // of a handoff: the only version that it applies to
 	fence     bool   // raises the version
+	read      bool   // queued by readMap, and dropped when it is no longer needed
 }
 
 // done: the map already says what the operation wants.
@@ -409,6 +410,9 @@ func (sp *slotProposer) tick() {
 			op.tok, op.void = 0, true
 		}
 		if op.void && (!op.offered || op.counted.Empty()) {
+			continue
+		}
+		if op.read && !sp.needsRead() { // all voters may read at once, and their retries would preempt real changes
 			continue
 		}
 		kept = append(kept, op)
@@ -651,12 +655,16 @@ func (sp *slotProposer) voterGone() bool {
 	return false
 }
 
+// needsRead reports whether a voter may have accepted a map whose outcome this node has to establish.
+func (sp *slotProposer) needsRead() bool {
+	return sp.voter.slotMapInDoubt() || sp.voter.slotMapAbandoned() || sp.voterGone()
+}
+
 // readMap has the register decided anew, without a change of its own.
 func (sp *slotProposer) readMap() {
-	if (sp.voter.slotMapInDoubt() || sp.voter.slotMapAbandoned() || sp.voterGone()) &&
-		sp.phase == slotIdle && len(sp.queue) == 0 && sp.now >= sp.retryAt {
+	if sp.needsRead() && sp.phase == slotIdle && len(sp.queue) == 0 && sp.now >= sp.retryAt {
 		sp.by = bus.NodeID{} // who holds the ballot may be what is the matter
-		sp.wantSlots(slotOp{to: sp.me.row.Shard})
+		sp.wantSlots(slotOp{to: sp.me.row.Shard, read: true})
 	}
 }
 

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -261,6 +262,25 @@ func TestNobodyBeginsToServeWhatMayHaveLeft(t *testing.T) {
 	voter.m.slots = next
 	require.Equal(t, bus.KindVoteAck, answer(heir, heir.m.life, vote))
 	require.Equal(t, bus.KindLeaseAck, answer(from, from.m.life+1, &bus.LeaseReq{Shard: shard, Epoch: 50, TSend: int64(n.now)}))
+}
+
+// All voters notice an abandoned map at the same time. Those that lose the race must not repeat their reads.
+func TestVotersStopReadingOnceTheMapIsChosen(t *testing.T) {
+	n := newNet(t, 9, 2*Second)
+	n.create(3, 2)
+	n.run(Second)
+	n.delay = 50 * Millisecond
+	next := n.nodes[0].m.slots
+	next.ver++
+	for _, x := range n.nodes {
+		x.m.voter.slots.Ver, x.m.voter.slots.Spans, x.m.voter.slotsAt = next.ver, next.spans(), n.now
+	}
+	n.until(10*Second, "the map is chosen", func() bool {
+		return !slices.ContainsFunc(n.nodes, func(x *tnode) bool { return x.m.slots.ver < next.ver })
+	})
+	prepares := n.sent[bus.KindSlotPrepare]
+	n.run(10 * Second)
+	require.Equal(t, prepares, n.sent[bus.KindSlotPrepare])
 }
 
 // Under one ballot a voter never goes back to an older version, and the merge of a new voter set
