@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // checker watches the whole world from outside. Numbers in comments are those of the invariants in doc.go.
@@ -40,6 +41,7 @@ type checker struct {
 	last   map[bus.ShardID]*write // the newest write of each shard that owns slots
 	sure   []uint64               // by key: newest write that an answer of strict mode has told
 	moves  []int                  // by key: how often it has gone to another shard
+	seized slot.Set               // an operator has assigned these without a migration
 	taken  bool                   // a TAKEOVER was ordered: it may lose data
 	era    uint64                 // the newest: what is done in others is void
 

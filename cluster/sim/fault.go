@@ -228,6 +228,7 @@ func (w *World) strike(f Fault) {
 		for _, x := range []*proc{a, b} {
 			s := w.slotOf(r.n(w.p.Keys))
 			to := w.procs[r.n(len(w.procs))]
+			w.check.seized.Add(s)
 			x.admin(core.Admin{Kind: core.AdminSetSlotNode, Slot: s, Node: to.id.String()})
 		}
 	case faultVoters:

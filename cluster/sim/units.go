@@ -155,7 +155,9 @@ func (u *unitShard) run(calls []txn.Call) (replies [][]byte, writes []op) {
 				found = earlier.val
 			}
 		}
-		w.check.executing(p, key, false)
+		// SETSLOT NODE on another node discards a slot's keys without asking the owner. A unit that holds the slot still ends there.
+		discarded := w.check.seized.Has(w.slotOf(key)) && !p.view.MyShardOwns(w.slotOf(key))
+		w.check.executing(p, key, discarded)
 		if c.Argv[0][0] == verbWrite {
 			w.lastVal++
 			writes = append(writes, op{key: key, val: w.lastVal})
