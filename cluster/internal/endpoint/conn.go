@@ -192,11 +192,11 @@ func (c *conn) subscribeToShards(argv [][]byte) {
 	}
 }
 
-// shardSlotsAhead returns the slots of the SSUBSCRIBE commands that directly follow the current request.
+// shardSlotsAhead returns the slots of the SSUBSCRIBE commands that follow the current request.
 func (c *conn) shardSlotsAhead() (slots []slot.Slot) {
 	server.PeekRequests(c.socket, func(argv [][]byte) bool {
 		if !command.Is(argv[0], "SSUBSCRIBE") {
-			return false
+			return true
 		}
 		for _, name := range argv[1:] {
 			slots = append(slots, slot.Of(name))

@@ -70,9 +70,12 @@ func pipelineWithUsers(t *testing.T, users *acl.List, requests string) (*others,
 	require.NoError(t, err)
 	var d *dispatch.Dispatcher
 	table, err := command.New(nil, pubsub.Commands(pubsub.Deps{
-		Channels:   func() *channel.Registry { return d.Channels() },
-		Subscriber: func(c *command.Ctx) *channel.Subscriber { return d.Subscriber(c) },
-		Origin:     dispatch.Origin, Others: o, EndpointOthers: o,
+		Channels: func() *channel.Registry { return d.Channels() },
+		Subscriber: func(c *command.Ctx) *channel.Subscriber {
+			c.Sess.SetEndpoint(true)
+			return d.Subscriber(c)
+		},
+		Origin: dispatch.Origin, Others: o, EndpointOthers: o,
 	}))
 	require.NoError(t, err)
 	d = dispatch.New(dispatch.Options{Table: table, Store: s, ACL: users, Loops: 1})
@@ -115,8 +118,21 @@ func TestPipelineOfSubscriptionsWaitsOnce(t *testing.T) {
 	o.awaitNoClaims(t)
 }
 
+func TestLookaheadSkipsUnsubscriptions(t *testing.T) {
+	o, _ := pipeline(t, "SUBSCRIBE a\r\nUNSUBSCRIBE a\r\nPUNSUBSCRIBE p\r\nPING\r\nSUBSCRIBE b\r\n")
+	<-o.waits
+	require.Equal(t, map[string]int{"a": 1, "b": 1}, o.claimed())
+}
+
+// A websocket server joins and leaves rooms faster than one round trip between the nodes.
+func TestOnlyTheLastShardSubscriptionWaits(t *testing.T) {
+	o, _ := pipeline(t, "SSUBSCRIBE a\r\nSUNSUBSCRIBE a\r\nSSUBSCRIBE b\r\nPING\r\nSSUBSCRIBE c\r\n")
+	<-o.waits
+	require.Equal(t, map[string]int{"c": 1}, o.claimed())
+}
+
 func TestOtherCommandEndsTheLookahead(t *testing.T) {
-	o, _ := pipeline(t, "SUBSCRIBE a\r\nUNSUBSCRIBE a\r\nSUBSCRIBE b\r\n")
+	o, _ := pipeline(t, "SUBSCRIBE a\r\nPUBLISH b x\r\nSUBSCRIBE b\r\n")
 	for _, name := range []string{"a", "b"} {
 		ready := <-o.waits
 		require.Equal(t, map[string]int{name: 1}, o.claimed())

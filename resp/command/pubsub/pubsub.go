@@ -185,7 +185,7 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 			c.Fail(command.ErrClientState)
 			return
 		}
-		if f.Others == nil || k == channel.Shard && !c.Sess.Endpoint() {
+		if f.Others == nil || k == channel.Shard && !waitsForShardCount(c) {
 			join(s, k, names, c.Sess, c.Conn, c.Out)
 			return
 		}
