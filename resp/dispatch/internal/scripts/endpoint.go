@@ -163,6 +163,14 @@ const maxSearchedKeys = 64
 // declares reports whether the script has declared a key. With several shards, it can use other keys of those slots only if their
 // names settle and their values are small, which one shard cannot tell.
 func (s *Runner) declares(key []byte) bool {
+	const nearby = 3 // the same key, the next one, or one more if that is in the script's own slot
+	// Most scripts use KEYS in order, which spares them the sort.
+	for i := s.lastDeclared; i < min(s.lastDeclared+nearby, len(s.declared)); i++ {
+		if bytes.Equal(s.scriptArgv[s.declared[i].Index], key) {
+			s.lastDeclared = i
+			return true
+		}
+	}
 	if s.declaredKeys == nil {
 		for _, r := range s.declared {
 			s.declaredKeys = append(s.declaredKeys, s.scriptArgv[r.Index])

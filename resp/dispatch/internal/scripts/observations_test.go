@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/sextantdb/sextant/resp/command"
 )
 
 func TestRunReportsEachKindOfKeyOnce(t *testing.T) {
@@ -20,4 +22,18 @@ func TestRunReportsEachKindOfKeyOnce(t *testing.T) {
 	assert.Equal(t, []string{"a:1"}, reported("a:1 b:2", true))
 	assert.Equal(t, []string{"job:1", "lock:1", "7:total"}, reported("job:1 job:2 lock:1 job:3:logs 7:total 8:total", false))
 	assert.Len(t, reported("a b c d e f g h i j", false), maxStems-3)
+}
+
+func TestKeysUsedInOrderAreNotSorted(t *testing.T) {
+	var s Runner
+	for i, key := range strings.Fields("e d c b a") {
+		s.scriptArgv = append(s.scriptArgv, []byte(key))
+		s.declared = append(s.declared, command.KeyRef{Index: i})
+	}
+	for _, key := range strings.Fields("d d c a") {
+		assert.True(t, s.declares([]byte(key)))
+	}
+	assert.Nil(t, s.declaredKeys)
+	assert.True(t, s.declares([]byte("e")))
+	assert.False(t, s.declares([]byte("f")))
 }

@@ -173,6 +173,7 @@ type scriptRun struct {
 	needed       [][]byte // see neededKeys
 	observed     observations
 	declaredKeys [][]byte   // sorted; see declares
+	lastDeclared int        // the index in declared that declares has found last without declaredKeys
 	unbound      bool       // it has declared no key, and has had no effect
 	repeatable   bool       // the entry node can send it elsewhere
 	published    bool       // the entry node knows that it has published
