@@ -4,7 +4,9 @@ package cluster
 
 import (
 	"fmt"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,6 +81,25 @@ func TestRestoreCountsTheCacheKeysThatRemain(t *testing.T) {
 
 	n.Must("ACL", "SETUSER", "ops", "-exists")
 	require.Contains(t, g.Tool(restore...), "More keys may have been restored")
+}
+
+func TestRestoreIntoAnEmptyCacheCountsWithoutTheBackup(t *testing.T) {
+	t.Parallel()
+	_, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
+	file := savedServer(t, slices.Concat(largeKeys("job", 20), [][]string{{"SELECT", "1"}}, largeKeys("page", 200))...)
+	removeAfterLoad := func(phase string, _, _ int) {
+		if phase == "waiting for replicas" {
+			_ = os.Remove(file)
+		}
+	}
+	plan, err := admin.PlanRestore(t.Context(), admin.Options{Progress: removeAfterLoad}, n.Addr(), file, admin.RestoreOptions{})
+	require.NoError(t, err)
+	restored, err := plan.Apply(t.Context())
+	require.NoError(t, err)
+	require.NoFileExists(t, file)
+	require.Positive(t, restored.Evicted)
+	require.Equal(t, "20", n.Do("DBSIZE"))
+	require.InDelta(t, proc.Send(n.Addr(), client.Options{DB: 1}, []string{"DBSIZE"})[0].Int+20, restored.Keys, 3)
 }
 
 func TestRestoreToATimeGrantsTheOverdraftOnlyToCaches(t *testing.T) {

@@ -12,14 +12,21 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
+type databaseSlot struct {
+	db   int
+	slot slot.Slot
+}
+
+// keySizes has the sums of Footprint and Saving for some keys.
+type keySizes struct{ bytes, savings float64 }
+
 // IntoDatabase makes EachKey report all keys in database db. REQUIRES: at most one database has keys.
 func (c *Contents) IntoDatabase(db int) {
 	c.into, c.Databases, c.IndexBytes = &db, map[int]bool{db: true}, nil
 }
 
-// WithoutDatabases returns a copy of c whose EachKey and sizes leave out some databases. Its counts of keys are those of c. It reads
-// the files again if they have keys both inside and outside those databases.
-func (c *Contents) WithoutDatabases(ctx context.Context, omit store.DatabaseSet) (*Contents, error) {
+// WithoutDatabases returns a copy of c whose EachKey and sizes leave out some databases. Its counts of keys are those of c.
+func (c *Contents) WithoutDatabases(omit store.DatabaseSet) *Contents {
 	kept := map[int]bool{}
 	for db := range c.Databases {
 		if !omit.Has(db) {
@@ -27,21 +34,19 @@ func (c *Contents) WithoutDatabases(ctx context.Context, omit store.DatabaseSet)
 		}
 	}
 	if len(kept) == len(c.Databases) {
-		return c, nil
+		return c
 	}
 	part := &Contents{
 		Keys: c.Keys, InTransit: c.InTransit, Largest: c.Largest, Databases: kept, Indexes: c.Indexes, KeyGroups: c.KeyGroups,
 		archive: c.archive, shards: c.shards, occupied: c.occupied, sizedBy: c.sizedBy, selected: c.selected, into: c.into, omitted: omit,
 		rules: c.rules, skipped: c.skipped, skipsAllSeries: c.skipsAllSeries,
 	}
-	if len(kept) == 0 {
-		return part, nil
+	for place, sizes := range c.byDatabase {
+		if kept[place.db] {
+			part.addToSlot(place.slot, sizes)
+		}
 	}
-	now := time.Now().UnixMilli()
-	return part, part.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
-		part.addSize(part.sizedBy.Of(rec.Key), rec, now)
-		return nil
-	})
+	return part
 }
 
 // mapDatabases applies IntoDatabase and WithoutDatabases to the keys that visit gets.

@@ -20,9 +20,20 @@ func (s *shardContents) slotOf(key []byte) slot.Slot {
 
 func (c *Contents) addSize(at slot.Slot, rec *rdb.Record, nowMs int64) {
 	if rec.ExpireAt == 0 || rec.ExpireAt > nowMs {
-		c.SlotBytes[at] = max(c.SlotBytes[at], slotFootprint) + float64(Footprint(rec))
-		c.SlotSavings[at] += float64(Saving(&c.compression, rec))
+		added := keySizes{float64(Footprint(rec)), float64(Saving(&c.compression, rec))}
+		c.addToSlot(at, added)
+		if c.byDatabase == nil {
+			c.byDatabase = map[databaseSlot]keySizes{}
+		}
+		place := databaseSlot{rec.DB, at}
+		before := c.byDatabase[place]
+		c.byDatabase[place] = keySizes{before.bytes + added.bytes, before.savings + added.savings}
 	}
+}
+
+func (c *Contents) addToSlot(at slot.Slot, added keySizes) {
+	c.SlotBytes[at] = max(c.SlotBytes[at], slotFootprint) + added.bytes
+	c.SlotSavings[at] += added.savings
 }
 
 // SizeBy computes SlotBytes for a cluster with these key groups. It reads the files again if the groups differ from the last ones.
@@ -31,7 +42,7 @@ func (c *Contents) SizeBy(ctx context.Context, groups *slot.Groups) error {
 		return nil
 	}
 	c.sizedBy, c.SlotBytes, c.SlotSavings = groups, [slot.Count]float64{}, [slot.Count]float64{}
-	c.IndexBytes, c.resize = nil, false
+	c.IndexBytes, c.byDatabase, c.resize = nil, nil, false
 	now := time.Now().UnixMilli()
 	return c.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
 		c.addSize(groups.Of(rec.Key), rec, now)

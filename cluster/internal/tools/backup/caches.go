@@ -81,15 +81,27 @@ func (o RestoreOptions) classifyEvictions(before, after cacheMap, counts []int64
 	return e
 }
 
-// missingCacheKeys returns how many of the loaded keys the caches no longer have. The nodes' counters cannot tell, because they
-// include keys that were there before, and those that clients have written meanwhile. If the user may not run EXISTS, the
-// result is only an upper bound, and exact is false.
-func (e evictions) missingCacheKeys(ctx context.Context, c *session.Cluster, contents *archive.Contents) (missing int64, exact bool, _ error) {
+// missingCacheKeys returns how many of the loaded keys the caches no longer have. If the nodes have had other keys too, their
+// counters cannot tell, and it reads the files again to ask for each key. If the user may not run EXISTS, the result is then only
+// an upper bound, and exact is false.
+func (e evictions) missingCacheKeys(ctx context.Context, c *session.Cluster, contents *archive.Contents, loaded int64) (missing int64, exact bool, _ error) {
 	loadsCache := func(list store.DatabaseSet) bool {
 		return slices.ContainsFunc(slices.Collect(list.All), func(db int) bool { return contents.Databases[db] })
 	}
 	if !slices.ContainsFunc(e.caches.lists, loadsCache) {
 		return 0, true, nil
+	}
+	seen := e.cached + e.other
+	_, primaries := c.Primaries()
+	for _, r := range primaries {
+		present, err := r.TotalKeys(ctx)
+		if err != nil {
+			return 0, false, err
+		}
+		seen += present
+	}
+	if seen <= loaded {
+		return e.cached, true, nil
 	}
 	groups, err := c.KeyGroups(ctx)
 	if err != nil {

@@ -342,14 +342,12 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 		if !mayEvict || parts[caches] != nil {
 			return parts[caches], nil
 		}
-		for _, r := range c.Remotes { // idle connections may time out while the files are read
+		for _, r := range c.Remotes { // idle connections may time out while the files are read for the size of indexes
 			r.Disconnect()
 		}
-		part, err := contents.WithoutDatabases(ctx, caches)
-		if err == nil {
-			parts[caches], err = o.loadCheck(ctx, c, part, keys)
-		}
-		return parts[caches], err
+		part, err := o.loadCheck(ctx, c, contents.WithoutDatabases(caches), keys)
+		parts[caches] = part
+		return part, err
 	}
 	warnings, err = check.Run(ctx, c)
 	return keys, warnings, err
@@ -552,7 +550,7 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	evicted := o.classifyEvictions(caches, readCaches(ctx, c), counts, contents.Shared)
 	missing, exact := int64(0), true
 	if err == nil && o.point == nil {
-		missing, exact, err = evicted.missingCacheKeys(ctx, c, contents)
+		missing, exact, err = evicted.missingCacheKeys(ctx, c, contents, l.keys.Load()-l.expired)
 	}
 	kept := existing
 	if o.Replace {
