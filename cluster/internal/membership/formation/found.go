@@ -107,8 +107,8 @@ func (m *Machine) found(s *step) Status {
 			return st
 		case n == nil || !alive(n) || !r.KnowsCaller:
 			unmet = append(unmet, seed)
-		case !heard(n) && n.IP != seed.Host:
-			s.do(seed.meet()) // in a partial mesh, a seed that has moved appears alive at its old address
+		case !heard(n):
+			s.do(seed.meet()) // in a partial mesh, a seed appears alive although it or this node's neighbors have moved
 		}
 		ids = append(ids, r.ID)
 	}
