@@ -38,7 +38,9 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 		return
 	}
 	round.judged, p.claimedAt = true, c.w.now
-	if x := firstOwed(p.data.lacks(c.last[rec.Shard])); x != nil && !c.w.p.waives(p) {
+	// A takeover without a quorum can discard the removal from the in-sync set that let an earlier write commit.
+	lacking := slices.DeleteFunc(p.data.lacks(c.last[rec.Shard]), func(x *write) bool { return c.void(x.voters) })
+	if x := firstOwed(lacking); x != nil && !c.w.p.waives(p) {
 		objection, name := "", staleCopyWon
 		for i := range bases {
 			l := loss{c, p, &bases[i], x}

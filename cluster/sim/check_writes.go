@@ -23,7 +23,8 @@ type write struct {
 	count  int // of writes up to this one
 	op     op
 	at     core.Mono
-	offset int64 // in its primary's journal
+	offset int64  // in its primary's journal
+	voters uint64 // the version of the voter set that its primary knew
 
 	acknowledged bool // to a client
 	committed    bool // a strict reply, a unit or a migration relies on it

@@ -209,6 +209,9 @@ func (d *dataset) append(o op) {
 	if o.key >= 0 || o.unit != nil {
 		d.p.srv.stampBefore(o)
 		o.write = &write{prev: d.last, count: d.last.length() + 1, op: o, at: d.p.w.now, offset: d.offset + 1}
+		if v := d.p.view; v != nil {
+			o.write.voters = v.VoterVer
+		}
 	}
 	if d.ownMarker = d.ownMarker || o.marker != nil; !d.ownMarker && !d.marker.Marker.IsZero() {
 		d.unmarked++
