@@ -120,8 +120,11 @@ func (l *leader) forceCanWin(base *bus.Rec) bool {
 func (l *leader) syncsFromWorkingPrimary(base *bus.Rec) bool {
 	const impaired = bus.StatStuck | bus.StatSlowDisk | bus.StatLoading | bus.StatUnleased
 	p := l.members.find(base.Primary.ID)
+	if p == nil || p == l.me || p.failed {
+		return false
+	}
 	tooEarlyToTell := l.now-l.listeningSince < l.t()/2
-	works := p != nil && p != l.me && (tooEarlyToTell || l.members.responsive(p.row.ID)) && p.stat.Flags&impaired == 0
+	works := (tooEarlyToTell || l.members.responsive(p.row.ID)) && p.stat.Flags&impaired == 0
 	return !l.cfg.Strict && works && l.data.awaitsSync()
 }
 

@@ -174,6 +174,20 @@ func TestForceWaitsToHearThePrimaryAfterAStart(t *testing.T) {
 	require.True(t, primary.serves(), n.dump())
 }
 
+func TestForceAfterAStartDoesNotWaitForAFailedPrimary(t *testing.T) {
+	n := newNet(t, 6, 4*Second)
+	n.create(3, 1)
+	n.run(8 * Second)
+	primary, replica := n.nodes[0], n.nodes[3]
+	replica.kill()
+	primary.crash()
+	n.run(8 * Second)
+	replica.start(false)
+	n.run(200 * Millisecond)
+	replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+	n.until(Second, "promoted", replica.serves)
+}
+
 func TestForceReplacesAPrimaryThatRejectsEachHandshake(t *testing.T) {
 	n := newNet(t, 6, 2*Second)
 	n.create(3, 1)
