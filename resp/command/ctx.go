@@ -235,7 +235,8 @@ type Park struct {
 	// the client's loop. Nil when neither can happen.
 	TimedOut func(w *resp.Writer)
 	// Gone, if not nil, is told that the ticket ended in any way but Finish, so that whoever
-	// holds it can forget it. It runs on the client's loop and must not block.
+	// holds it can forget it. Without Data, it is also told if the client leaves before the reply
+	// function of Finish has run. It runs on the client's loop and must not block.
 	Gone func()
 	// Bytes is the memory that the call holds while it waits, in addition to what Keys need.
 	Bytes int64

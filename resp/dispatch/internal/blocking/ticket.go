@@ -300,8 +300,12 @@ func (t *Ticket) Abandon() {
 }
 
 func (t *Ticket) forsake() {
-	if _, later := t.claim(); later {
+	won, later := t.claim()
+	resultDropped := !won && !t.ForData() // Finish came first, but the reply function will not run
+	if later {
 		t.w.host.Later(t.forsake)
+	} else if resultDropped && t.p.Gone != nil {
+		t.p.Gone()
 	}
 }
 
