@@ -197,7 +197,7 @@ func unescape(word []byte) string {
 	text := string(word[:min(len(word), maxNameBytes+1)])
 	for {
 		plain := html.UnescapeString(text)
-		if plain == text {
+		if plain == text || !strings.Contains(text, ";") { // without one, &gtfs is a channel
 			return text
 		}
 		text = plain

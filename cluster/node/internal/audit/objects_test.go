@@ -19,6 +19,7 @@ func TestMisplacedPasswordsAreHidden(t *testing.T) {
 		{addHost, "redis://:secret@db :secret@db user:secret@db:6379", "(hidden) (hidden) (hidden)"},
 		{addName, "orders idx:a@b rediss://user:secret@db", "orders idx:a@b (hidden)"},
 		{addUser, "r&d &gt;secret redis://user:secret@db", "r&d (hidden) (hidden)"},
+		{rule, "&gtfs:* &ltv:*", "&gtfs:* &ltv:*"},
 		{rule, "&news.* &* &gt;secret &lt;secret &#62;secret &#x3E;secret &amp;gt;secret", "&news.* &* >(hidden) <(hidden) >(hidden) >(hidden) >(hidden)"},
 	} {
 		var r record
