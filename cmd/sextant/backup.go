@@ -188,7 +188,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 				caveats = fmt.Sprintf(" %d keys already existed, and were not restored.", done.Existing)
 			}
 			if done.Inexact {
-				caveats += " More keys may have been restored; counting them needs the rule +exists."
+				caveats += " More keys may have been restored; counting them failed, or needs the rule +exists."
 			}
 			if done.FullShards > 0 {
 				fmt.Fprintf(t.err, "[WARNING] %d shards are above maxmemory; raise it, add shards or delete keys\n", done.FullShards)

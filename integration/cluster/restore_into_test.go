@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -83,23 +84,55 @@ func TestRestoreCountsTheCacheKeysThatRemain(t *testing.T) {
 	require.Contains(t, g.Tool(restore...), "More keys may have been restored")
 }
 
-func TestRestoreIntoAnEmptyCacheCountsWithoutTheBackup(t *testing.T) {
-	t.Parallel()
-	_, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
-	file := savedServer(t, slices.Concat(largeKeys("job", 20), [][]string{{"SELECT", "1"}}, largeKeys("page", 200))...)
+func replacing(t *testing.T) (o admin.RestoreOptions) {
+	o.Replace, o.UndoDir = true, t.TempDir()
+	return o
+}
+
+// restoreAndRemove restores a file, and removes it as soon as its keys are loaded.
+func restoreAndRemove(t *testing.T, n *proc.Node, file string, o admin.RestoreOptions) admin.Restored {
 	removeAfterLoad := func(phase string, _, _ int) {
 		if phase == "waiting for replicas" {
 			_ = os.Remove(file)
 		}
 	}
-	plan, err := admin.PlanRestore(t.Context(), admin.Options{Progress: removeAfterLoad}, n.Addr(), file, admin.RestoreOptions{})
+	plan, err := admin.PlanRestore(t.Context(), admin.Options{Progress: removeAfterLoad}, n.Addr(), file, o)
 	require.NoError(t, err)
 	restored, err := plan.Apply(t.Context())
 	require.NoError(t, err)
 	require.NoFileExists(t, file)
+	return restored
+}
+
+func TestRestoreIntoAnEmptyCacheCountsWithoutTheBackup(t *testing.T) {
+	t.Parallel()
+	_, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
+	file := savedServer(t, slices.Concat(largeKeys("job", 20), [][]string{{"SELECT", "1"}}, largeKeys("page", 200))...)
+	restored := restoreAndRemove(t, n, file, admin.RestoreOptions{})
+	require.False(t, restored.Inexact)
 	require.Positive(t, restored.Evicted)
 	require.Equal(t, "20", n.Do("DBSIZE"))
 	require.InDelta(t, proc.Send(n.Addr(), client.Options{DB: 1}, []string{"DBSIZE"})[0].Int+20, restored.Keys, 3)
+}
+
+func TestFailedCountOfCacheKeysKeepsTheRestore(t *testing.T) {
+	t.Parallel()
+	g, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
+	fillCacheDatabase(g.Nodes, 400, 50_000)
+	file := savedServer(t, slices.Concat(largeKeys("job", 20), [][]string{{"SELECT", "1"}}, largeKeys("page", 200))...)
+	require.True(t, restoreAndRemove(t, n, file, replacing(t)).Inexact)
+	require.Equal(t, "20", n.Do("DBSIZE"))
+}
+
+func TestRestoreBesideACacheNeedsRoomForItsLargestKey(t *testing.T) {
+	t.Parallel()
+	_, n := oneShardWithDatabases(t, "--maxmemory", "60mb", "--maxmemory-cache-databases", "1")
+	value := make([]byte, 33<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it never fails
+	n.Must("SETRANGE", "jobs", len(value)-1, "x")
+	file := savedServer(t, []string{"SET", "jobs", string(value)})
+	_, err := admin.PlanRestore(t.Context(), admin.Options{}, n.Addr(), file, replacing(t))
+	require.ErrorContains(t, err, "maxmemory")
 }
 
 func TestRestoreToATimeGrantsTheOverdraftOnlyToCaches(t *testing.T) {

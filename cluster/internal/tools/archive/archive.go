@@ -64,6 +64,8 @@ type Contents struct {
 	SlotBytes [slot.Count]float64
 	// SlotSavings is the part of SlotBytes that value-compression would save.
 	SlotSavings [slot.Count]float64
+	// SlotLargest is the stored size of the largest of those keys.
+	SlotLargest [slot.Count]int64
 	// IndexBytes is the memory of the keys in search indexes, once a caller has measured it. SizeBy discards it.
 	IndexBytes *IndexBytes
 

@@ -17,8 +17,11 @@ type databaseSlot struct {
 	slot slot.Slot
 }
 
-// keySizes has the sums of Footprint and Saving for some keys.
-type keySizes struct{ bytes, savings float64 }
+// keySizes has the sums of Footprint and Saving for some keys, and the stored size of the largest.
+type keySizes struct {
+	bytes, savings float64
+	largest        int64
+}
 
 // IntoDatabase makes EachKey report all keys in database db. REQUIRES: at most one database has keys.
 func (c *Contents) IntoDatabase(db int) {

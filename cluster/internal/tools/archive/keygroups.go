@@ -20,20 +20,21 @@ func (s *shardContents) slotOf(key []byte) slot.Slot {
 
 func (c *Contents) addSize(at slot.Slot, rec *rdb.Record, nowMs int64) {
 	if rec.ExpireAt == 0 || rec.ExpireAt > nowMs {
-		added := keySizes{float64(Footprint(rec)), float64(Saving(&c.compression, rec))}
+		added := keySizes{float64(Footprint(rec)), float64(Saving(&c.compression, rec)), rec.Size}
 		c.addToSlot(at, added)
 		if c.byDatabase == nil {
 			c.byDatabase = map[databaseSlot]keySizes{}
 		}
 		place := databaseSlot{rec.DB, at}
 		before := c.byDatabase[place]
-		c.byDatabase[place] = keySizes{before.bytes + added.bytes, before.savings + added.savings}
+		c.byDatabase[place] = keySizes{before.bytes + added.bytes, before.savings + added.savings, max(before.largest, added.largest)}
 	}
 }
 
 func (c *Contents) addToSlot(at slot.Slot, added keySizes) {
 	c.SlotBytes[at] = max(c.SlotBytes[at], slotFootprint) + added.bytes
 	c.SlotSavings[at] += added.savings
+	c.SlotLargest[at] = max(c.SlotLargest[at], added.largest)
 }
 
 // SizeBy computes SlotBytes for a cluster with these key groups. It reads the files again if the groups differ from the last ones.
@@ -42,7 +43,7 @@ func (c *Contents) SizeBy(ctx context.Context, groups *slot.Groups) error {
 		return nil
 	}
 	c.sizedBy, c.SlotBytes, c.SlotSavings = groups, [slot.Count]float64{}, [slot.Count]float64{}
-	c.IndexBytes, c.byDatabase, c.resize = nil, nil, false
+	c.SlotLargest, c.IndexBytes, c.byDatabase, c.resize = [slot.Count]int64{}, nil, nil, false
 	now := time.Now().UnixMilli()
 	return c.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
 		c.addSize(groups.Of(rec.Key), rec, now)

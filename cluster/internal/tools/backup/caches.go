@@ -81,31 +81,39 @@ func (o RestoreOptions) classifyEvictions(before, after cacheMap, counts []int64
 	return e
 }
 
-// missingCacheKeys returns how many of the loaded keys the caches no longer have. If the nodes have had other keys too, their
-// counters cannot tell, and it reads the files again to ask for each key. If the user may not run EXISTS, the result is then only
-// an upper bound, and exact is false.
-func (e evictions) missingCacheKeys(ctx context.Context, c *session.Cluster, contents *archive.Contents, loaded int64) (missing int64, exact bool, _ error) {
+// missingCacheKeys returns how many of the loaded keys the caches no longer have. The restore is complete by now, so a failure to
+// count them only makes the result an upper bound.
+func (e evictions) missingCacheKeys(ctx context.Context, c *session.Cluster, contents *archive.Contents, loaded int64) (missing int64, exact bool) {
+	missing, err := e.countMissing(ctx, c, contents, loaded)
+	if err != nil {
+		return min(e.cached, contents.Keys), false
+	}
+	return missing, true
+}
+
+// countMissing uses the nodes' counters if they have had no other keys. Otherwise it reads the files again to ask for each key.
+func (e evictions) countMissing(ctx context.Context, c *session.Cluster, contents *archive.Contents, loaded int64) (int64, error) {
 	loadsCache := func(list store.DatabaseSet) bool {
 		return slices.ContainsFunc(slices.Collect(list.All), func(db int) bool { return contents.Databases[db] })
 	}
 	if !slices.ContainsFunc(e.caches.lists, loadsCache) {
-		return 0, true, nil
+		return 0, nil
 	}
 	seen := e.cached + e.other
 	_, primaries := c.Primaries()
 	for _, r := range primaries {
 		present, err := r.TotalKeys(ctx)
 		if err != nil {
-			return 0, false, err
+			return 0, err
 		}
 		seen += present
 	}
 	if seen <= loaded {
-		return e.cached, true, nil
+		return e.cached, nil
 	}
 	groups, err := c.KeyGroups(ctx)
 	if err != nil {
-		return 0, false, err
+		return 0, err
 	}
 	var asked, found int64
 	_, err = keyPass{
@@ -118,10 +126,7 @@ func (e evictions) missingCacheKeys(ctx context.Context, c *session.Cluster, con
 		},
 		exists: func(int, string) { found++ },
 	}.send(ctx, c, contents)
-	if Unavailable(err) {
-		return min(e.cached, contents.Keys), false, nil
-	}
-	return asked - found, true, err
+	return asked - found, err
 }
 
 // checkProtectedKeys refuses a restore that would accept the eviction of keys which the backup's settings protect. Those settings take

@@ -27,9 +27,10 @@ type LoadOptions struct {
 // LoadCheck checks that a cluster can take the keys of a restore or an import. It changes nothing.
 type LoadCheck struct {
 	LoadOptions
-	Sizes      *manage.SlotLoads // the memory that the keys need
-	savings    *manage.SlotLoads // the part of sizes that value-compression saves, or nil
-	Unsaved    slot.Set          // the slots that the data does not cover
+	Sizes      *manage.SlotLoads  // the memory that the keys need
+	savings    *manage.SlotLoads  // the part of sizes that value-compression saves, or nil
+	largest    *[slot.Count]int64 // see archive.Contents.SlotLargest; may be nil
+	Unsaved    slot.Set           // the slots that the data does not cover
 	Flush      bool
 	nextMax    int64  // the maxmemory that takes effect after the load, or 0
 	advice     string // added to the advice for a memory shortage
@@ -105,6 +106,17 @@ func (l *LoadCheck) need(t loadTarget) int64 {
 	return need
 }
 
+// largestKey returns the stored size of the largest key that t receives, or 0 if that is unknown.
+func (l *LoadCheck) largestKey(t loadTarget) (size int64) {
+	if l.largest == nil {
+		return 0
+	}
+	for at := range t.node.Slots.All {
+		size = max(size, l.largest[at])
+	}
+	return size
+}
+
 func (l *LoadCheck) checkMemory(ctx context.Context, c *session.Cluster, t loadTarget) (warnings []string, err error) {
 	need := l.need(t)
 	if l.standby {
@@ -159,7 +171,9 @@ func (l *LoadCheck) checkShortage(ctx context.Context, c *session.Cluster, t loa
 			return nil, err
 		}
 	}
-	if l.overwrittenBytes != nil {
+	if largest := l.largestKey(t); t.evictsCaches && largest > t.room() { // the node holds the request beside the value that it replaces
+		need = largest
+	} else if l.overwrittenBytes != nil {
 		t.memory.Used -= l.overwrittenBytes[t.index]
 	}
 	if need <= t.room() {

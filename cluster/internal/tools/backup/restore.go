@@ -65,7 +65,7 @@ type Restored struct {
 	Skipped bool `json:"skipped,omitempty"`
 	// FullShards counts the primaries that the restore has left above maxmemory, so that they refuse writes.
 	FullShards int `json:"full_shards,omitempty"`
-	// Inexact reports that Keys is a lower bound and Evicted an upper bound, because the user may not run EXISTS.
+	// Inexact reports that Keys is a lower bound and Evicted an upper bound, because counting failed, for example without +exists.
 	Inexact bool `json:"inexact,omitempty"`
 
 	evictedFromCaches int64 // the part of Evicted that was in cache databases
@@ -356,7 +356,7 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 // loadCheck returns the check for contents. The cluster has keys now.
 func (o RestoreOptions) loadCheck(ctx context.Context, c *session.Cluster, contents *archive.Contents, keys int64) (*LoadCheck, error) {
 	check := &LoadCheck{LoadOptions: o.LoadOptions, Sizes: (*manage.SlotLoads)(&contents.SlotBytes), Unsaved: contents.Unsaved(), Flush: o.Flush}
-	check.savings = (*manage.SlotLoads)(&contents.SlotSavings)
+	check.savings, check.largest = (*manage.SlotLoads)(&contents.SlotSavings), &contents.SlotLargest
 	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
 	check.compressed = slices.ContainsFunc(savedSettings(contents.Shared, "value-compression"), func(item archive.Item) bool { return item.Value == "yes" })
 	if o.standby {
@@ -550,7 +550,7 @@ func restoreKeys(ctx context.Context, s *session.Session, c *session.Cluster, co
 	evicted := o.classifyEvictions(caches, readCaches(ctx, c), counts, contents.Shared)
 	missing, exact := int64(0), true
 	if err == nil && o.point == nil {
-		missing, exact, err = evicted.missingCacheKeys(ctx, c, contents, l.keys.Load()-l.expired)
+		missing, exact = evicted.missingCacheKeys(ctx, c, contents, l.keys.Load()-l.expired)
 	}
 	kept := existing
 	if o.Replace {
