@@ -670,6 +670,9 @@ func (sp *slotProposer) readMap() {
 
 // mapAnnounced records that p has sent a newer map, and so may hold its ballot.
 func (sp *slotProposer) mapAnnounced(p *peer) {
+	if limit := 2 * sp.t(); sp.retryAt > sp.now+limit { // the voters answer again, so a backoff from a slow period ends
+		sp.retryAt = sp.now + sp.rng.upTo(limit)
+	}
 	sp.by = bus.NodeID{}
 	if sp.members.fullMesh { // else p may only be passing it on
 		sp.by = p.row.ID

@@ -31,6 +31,7 @@ func TestKeptWithTheirParameters(t *testing.T) {
 		"voters":   {func(seed uint64) Plan { return voterChangePlan(seed, 0) }, runFaults},
 		"groups":   {func(seed uint64) Plan { return keyGroupsPlan(seed, 0) }, runFaults},
 		"harsh":    {HarshPlan, RunOperations},
+		"hung":     {hungDiskPlan, runFaults},
 		"waits":    {func(seed uint64) Plan { return waitsPlan(seed, false) }, runFaults},
 		"seeded":   {seededPlan, runSeeded},
 		"saves":    {func(seed uint64) Plan { return snapshotPlan(seed, 0) }, runFaults},
