@@ -14,7 +14,7 @@ import (
 )
 
 // A subscription in a cluster waits for the other nodes. A client that reconnects sends thousands in one pipeline, so the one that
-// waits also claims the names of those that follow it. They then run as ordinary commands, but need no wait of their own.
+// waits also claims the names of those that directly follow it. They then run as ordinary commands, but need no wait of their own.
 
 // aheadLasts is how long after the wait an unused claim is kept. Its command may never run, as when the client disconnects.
 const aheadLasts = time.Second
@@ -91,8 +91,7 @@ func (p *claims) releaseAll() {
 	}
 }
 
-// namesAhead returns copies of the names in the subscriptions that follow c, by kind. It stops at one that will be refused, and at
-// a command that could notice the claims.
+// namesAhead returns copies of the names in the subscriptions that directly follow c, by kind. It stops at one that will be refused.
 func namesAhead(c *command.Ctx) map[channel.Kind][][]byte {
 	conn, ok := c.Conn.(pipelined)
 	user := c.Sess.User()
@@ -107,8 +106,6 @@ func namesAhead(c *command.Ctx) map[channel.Kind][][]byte {
 			k = channel.Channel
 		case command.Is(argv[0], "PSUBSCRIBE"):
 			k = channel.Pattern
-		case command.Is(argv[0], "UNSUBSCRIBE"), command.Is(argv[0], "PUNSUBSCRIBE"), command.Is(argv[0], "PING"):
-			return true
 		default:
 			return false
 		}

@@ -118,12 +118,6 @@ func TestPipelineOfSubscriptionsWaitsOnce(t *testing.T) {
 	o.awaitNoClaims(t)
 }
 
-func TestLookaheadSkipsUnsubscriptions(t *testing.T) {
-	o, _ := pipeline(t, "SUBSCRIBE a\r\nUNSUBSCRIBE a\r\nPUNSUBSCRIBE p\r\nPING\r\nSUBSCRIBE b\r\n")
-	<-o.waits
-	require.Equal(t, map[string]int{"a": 1, "b": 1}, o.claimed())
-}
-
 // A websocket server joins and leaves rooms faster than one round trip between the nodes.
 func TestOnlyTheLastShardSubscriptionWaits(t *testing.T) {
 	o, _ := pipeline(t, "SSUBSCRIBE a\r\nSUNSUBSCRIBE a\r\nSSUBSCRIBE b\r\nPING\r\nSSUBSCRIBE c\r\n")
@@ -132,7 +126,7 @@ func TestOnlyTheLastShardSubscriptionWaits(t *testing.T) {
 }
 
 func TestOtherCommandEndsTheLookahead(t *testing.T) {
-	o, _ := pipeline(t, "SUBSCRIBE a\r\nPUBLISH b x\r\nSUBSCRIBE b\r\n")
+	o, _ := pipeline(t, "SUBSCRIBE a\r\nUNSUBSCRIBE a\r\nSUBSCRIBE b\r\n")
 	for _, name := range []string{"a", "b"} {
 		ready := <-o.waits
 		require.Equal(t, map[string]int{name: 1}, o.claimed())
