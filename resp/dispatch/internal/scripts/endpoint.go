@@ -163,9 +163,13 @@ const maxSearchedKeys = 64
 // declares reports whether the script has declared a key. With several shards, it can use other keys of those slots only if their
 // names settle and their values are small, which one shard cannot tell.
 func (s *Runner) declares(key []byte) bool {
-	const nearby = 3 // the same key, the next one, or one more if that is in the script's own slot
-	// Most scripts use KEYS in order, which spares them the sort.
-	for i := s.lastDeclared; i < min(s.lastDeclared+nearby, len(s.declared)); i++ {
+	n := len(s.declared)
+	if n == 0 {
+		return false
+	}
+	// Most scripts pass over KEYS in either direction, which spares them the sort. A step of two passes a key in the script's own slot.
+	for _, step := range [...]int{1, 0, -1, 2, -2} {
+		i := (s.lastDeclared + step + 2*n) % n
 		if bytes.Equal(s.scriptArgv[s.declared[i].Index], key) {
 			s.lastDeclared = i
 			return true

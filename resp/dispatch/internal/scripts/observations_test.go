@@ -26,14 +26,14 @@ func TestRunReportsEachKindOfKeyOnce(t *testing.T) {
 
 func TestKeysUsedInOrderAreNotSorted(t *testing.T) {
 	var s Runner
-	for i, key := range strings.Fields("e d c b a") {
+	for i, key := range strings.Fields("h g f e d c b a") {
 		s.scriptArgv = append(s.scriptArgv, []byte(key))
 		s.declared = append(s.declared, command.KeyRef{Index: i})
 	}
-	for _, key := range strings.Fields("d d c a") {
+	for _, key := range strings.Fields("g g f d c b a g f g a b") {
 		assert.True(t, s.declares([]byte(key)))
 	}
 	assert.Nil(t, s.declaredKeys)
 	assert.True(t, s.declares([]byte("e")))
-	assert.False(t, s.declares([]byte("f")))
+	assert.False(t, s.declares([]byte("z")))
 }
