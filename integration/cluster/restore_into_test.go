@@ -127,12 +127,16 @@ func TestFailedCountOfCacheKeysKeepsTheRestore(t *testing.T) {
 func TestRestoreBesideACacheNeedsRoomForItsLargestKey(t *testing.T) {
 	t.Parallel()
 	_, n := oneShardWithDatabases(t, "--maxmemory", "60mb", "--maxmemory-cache-databases", "1")
-	value := make([]byte, 33<<20)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it never fails
-	n.Must("SETRANGE", "jobs", len(value)-1, "x")
-	file := savedServer(t, []string{"SET", "jobs", string(value)})
-	_, err := admin.PlanRestore(t.Context(), admin.Options{}, n.Addr(), file, replacing(t))
-	require.ErrorContains(t, err, "maxmemory")
+	plan := func(size int) error {
+		value := make([]byte, size)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it never fails
+		n.Must("DEL", "jobs")
+		n.Must("SETRANGE", "jobs", size-1, "x")
+		_, err := admin.PlanRestore(t.Context(), admin.Options{}, n.Addr(), savedServer(t, []string{"SET", "jobs", string(value)}), replacing(t))
+		return err
+	}
+	require.NoError(t, plan(28<<20))
+	require.ErrorContains(t, plan(40<<20), "maxmemory")
 }
 
 func TestRestoreToATimeGrantsTheOverdraftOnlyToCaches(t *testing.T) {

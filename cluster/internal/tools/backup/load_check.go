@@ -171,9 +171,9 @@ func (l *LoadCheck) checkShortage(ctx context.Context, c *session.Cluster, t loa
 			return nil, err
 		}
 	}
-	if largest := l.largestKey(t); t.evictsCaches && largest > t.room() { // the node holds the request beside the value that it replaces
-		need = largest
-	} else if l.overwrittenBytes != nil {
+	// The node holds a request beside the value that it replaces, and counts it up to a quarter of maxmemory.
+	requestsFit := !t.evictsCaches || min(l.largestKey(t), t.memory.Max/4) <= t.room()
+	if l.overwrittenBytes != nil && requestsFit {
 		t.memory.Used -= l.overwrittenBytes[t.index]
 	}
 	if need <= t.room() {
