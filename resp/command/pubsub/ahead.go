@@ -123,6 +123,9 @@ func namesAhead(c *command.Ctx) map[channel.Kind][][]byte {
 // waitsForShardCount reports whether an SSUBSCRIBE waits until the other nodes count it. Delivery does not need that wait, so it
 // must not delay a later request.
 func waitsForShardCount(c *command.Ctx) bool {
+	if !c.Sess.Endpoint() {
+		return false
+	}
 	last := true
 	if conn, ok := c.Conn.(pipelined); ok {
 		conn.PeekRequests(func([][]byte) bool {
@@ -130,7 +133,7 @@ func waitsForShardCount(c *command.Ctx) bool {
 			return false
 		})
 	}
-	return last && c.Sess.Endpoint()
+	return last
 }
 
 // joinInCluster subscribes once the other nodes know of names.
