@@ -23,7 +23,7 @@ type confirmation struct {
 func (l *leader) failoverCandidacy() (bus.VoteReason, obstacle) {
 	l.survey.poll()
 	base := l.survey.expectedBase()
-	if base == nil {
+	if base == nil || l.survey.awaitsFirstAnswers() {
 		l.notice.expire()
 		return 0, awaitsCopy
 	}

@@ -164,6 +164,10 @@ func (s *surveyor) shardAnswered(since uint64) bool {
 	})
 }
 
+// awaitsFirstAnswers reports whether a running node of the shard has not answered the first survey, and that survey has not been
+// repeated yet. The node's last ping may show an older position than it has, so two equal replicas could both stand and split the vote.
+func (s *surveyor) awaitsFirstAnswers() bool { return s.seq == s.first && !s.shardAnswered(0) }
+
 // lastRenewal is what the primary told the voters when it last renewed its lease.
 type lastRenewal struct {
 	known      bool         // the voters that remember a renewal intersect every quorum
