@@ -53,6 +53,8 @@ type checker struct {
 
 	regrouped map[bus.ShardID]core.Mono // when a move of a key group last added a key to a shard, or deleted one from it
 
+	lastOfEra map[shardEra]bus.Rec // the newest decided record, also of a void era
+
 	rounds map[round]*ballotBox // votes that candidates have been given
 
 	codec *bus.Codec
@@ -105,6 +107,7 @@ func (c *checker) init(w *World) {
 	c.owner, c.slotBy = make([]bus.ShardID, w.p.Keys), make([]slotServed, w.p.Keys)
 	c.last, c.sure = map[bus.ShardID]*write{}, make([]uint64, w.p.Keys)
 	c.moves, c.regrouped = make([]int, w.p.Keys), map[bus.ShardID]core.Mono{}
+	c.lastOfEra = map[shardEra]bus.Rec{}
 	c.floors, c.renewals = map[bus.ShardID]bus.Position{}, map[bus.ShardID]bus.Marker{}
 	c.handoffs, c.lostAt, c.moved = map[int]handoff{}, map[bus.ShardID]core.Mono{}, map[bus.ShardID]slotMove{}
 }
@@ -401,6 +404,7 @@ func (c *checker) unpack(s string) bus.Body {
 // record: 1, 7.
 func (c *checker) record(p *proc, r *bus.Rec) {
 	w := c.w
+	c.noteLastOfEra(r)
 	if c.void(r.VoterVer) {
 		return
 	}

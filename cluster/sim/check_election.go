@@ -38,8 +38,7 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 		return
 	}
 	round.judged, p.claimedAt = true, c.w.now
-	// A takeover without a quorum can discard the removal from the in-sync set that let an earlier write commit.
-	lacking := slices.DeleteFunc(p.data.lacks(c.last[rec.Shard]), func(x *write) bool { return c.void(x.voters) })
+	lacking := slices.DeleteFunc(p.data.lacks(c.last[rec.Shard]), func(x *write) bool { return c.removalDiscarded(p, rec.Shard, x) })
 	if x := firstOwed(lacking); x != nil && !c.w.p.waives(p) {
 		objection, name := "", staleCopyWon
 		for i := range bases {
@@ -60,6 +59,34 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 	}
 	c.w.counts.ColdStarts += uint64(b2i(round.reason == bus.VoteCold))
 	c.giveUp(rec.Shard, &p.data)
+}
+
+// shardEra names the records of a shard that the voters of one era decided.
+type shardEra struct {
+	shard bus.ShardID
+	era   uint64
+}
+
+func (c *checker) noteLastOfEra(r *bus.Rec) {
+	key := shardEra{r.Shard, core.Era(r.VoterVer)}
+	if last := c.lastOfEra[key]; last.IsZero() || r.Newer(&last) {
+		c.lastOfEra[key] = *r
+	}
+}
+
+// removalDiscarded reports whether the voters of an earlier era left p outside the in-sync set that committed x, and the present era
+// began from an older record that has p in the set. An operator who replaces the voters without a quorum gives up their latest decisions.
+func (c *checker) removalDiscarded(p *proc, shard bus.ShardID, x *write) bool {
+	last := c.lastOfEra[shardEra{shard, core.Era(x.voters)}]
+	if _, member := last.HasID(p.id); member || !c.void(x.voters) {
+		return false
+	}
+	for _, r := range c.decided {
+		if _, member := r.HasID(p.id); member && r.Shard == shard && last.Newer(&r) {
+			return true
+		}
+	}
+	return false
 }
 
 // takeoverProposed reports whether a node without a value has proposed to replace p by TAKEOVER. Until that is decided, p can still
@@ -102,7 +129,7 @@ func (l loss) objection() string {
 			role = "has handed over"
 		case primary && !q.up && slices.Contains(q.sawExit, l.winner.srv):
 			role = "saved it at a clean stop"
-		case unreplicated && l.couldWin(q):
+		case unreplicated && l.couldWin(q) && (primary || !q.stopping()):
 			role = "could win instead"
 		case unreplicated, primary && l.givesUpCache(q):
 		case l.needed(q):
@@ -200,6 +227,9 @@ func (l loss) couldWin(q *proc) bool {
 	}
 	return w.p.quiet() && l.calm(q, d) && l.calm(l.winner, d) && l.calmVoters(l.winner, d) && w.now-max(q.grew, w.partitioned) > w.p.T/5
 }
+
+// stopping reports whether p has begun to shut down, after which it does not stand for election.
+func (p *proc) stopping() bool { return p.view != nil && p.view.Nodes[p.view.Me].Leaving }
 
 // silent reports whether the winner has waited 2 T for q.
 func (l loss) silent(q *proc) bool {

@@ -266,7 +266,7 @@ func (w *World) lostFormerVoters(p *proc) bool {
 			weight := c.Weights[q.id.String()]
 			total += weight
 			_, forgotten := w.check.forgotten[q.id]
-			if !forgotten && !q.up && q.touched <= replacedAt+followTime && q.view != nil && !q.view.Nodes[q.view.Me].Leaving {
+			if !forgotten && !q.up && q.touched <= replacedAt+followTime && q.view != nil && !q.stopping() {
 				crashed += weight
 			}
 		}

@@ -32,6 +32,7 @@ func TestKeptWithTheirParameters(t *testing.T) {
 		"groups":   {func(seed uint64) Plan { return keyGroupsPlan(seed, 0) }, runFaults},
 		"harsh":    {HarshPlan, RunOperations},
 		"hung":     {hungDiskPlan, runFaults},
+		"outage":   {outagePlan, runOutages},
 		"waits":    {func(seed uint64) Plan { return waitsPlan(seed, false) }, runFaults},
 		"seeded":   {seededPlan, runSeeded},
 		"saves":    {func(seed uint64) Plan { return snapshotPlan(seed, 0) }, runFaults},
