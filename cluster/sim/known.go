@@ -86,7 +86,7 @@ func (w *World) waitsAtInheritedFloor(shard bus.ShardID) bool {
 }
 
 // cannotOrderUnmarkedFiles reports whether the winner of a cold start has files without a marker, and the election had nothing to
-// show that they are older than any copy with the write. A member's files compete with marked ones by their offset, and the unmarked
+// show that they are older than any copy with the write. A member's files compete with the others by their offset, and the unmarked
 // files of a node outside the set do not name the history from which they were forked.
 func (l loss) cannotOrderUnmarkedFiles() bool {
 	own := &l.winner.data
@@ -96,7 +96,7 @@ func (l loss) cannotOrderUnmarkedFiles() bool {
 	_, winnerListed := l.base.HasID(l.winner.id)
 	return !slices.ContainsFunc(l.w.replicasOf(l.winner), func(q *proc) bool {
 		_, listed := l.base.HasID(q.id)
-		outranked := winnerListed && !q.data.isUnmarked() && own.offset >= q.data.offset
+		outranked := winnerListed && own.offset >= q.data.offset
 		forked := !listed && q.data.isUnmarked() && q.data.replid != own.replid
 		return l.survives(q) && !outranked && !forked
 	})
