@@ -1,6 +1,7 @@
 package proc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 // error reply that begins with IOERR. The timeouts of opts default to Patience.
 func Send(addr string, opts client.Options, commands ...[]string) (replies []resp.Value) {
 	if opts.Timeout == 0 {
-		opts.Timeout, opts.IOTimeout = Patience, Patience
+		opts.Timeout, opts.IOTimeout = Patience, cmp.Or(opts.IOTimeout, Patience)
 	}
 	conn, err := client.Dial(context.Background(), addr, opts)
 	if err == nil {
