@@ -485,6 +485,7 @@ func (w *World) moveSlot(r *rng, a, to *proc, step core.Mono) {
 		if from.data.kv[key] != 0 {
 			return
 		}
+		w.noteAssignment(key, from, to)
 		to.admin(core.Admin{Kind: core.AdminSetSlotNode, Slot: s, Node: dst})
 		w.at(step/2, func() { from.admin(core.Admin{Kind: core.AdminSetSlotNode, Slot: s, Node: dst}) })
 	})

@@ -37,6 +37,14 @@ func (w *World) startReaders() {
 	}
 }
 
+// noteAssignment runs when an operator ends a key-by-key migration. If the source has meanwhile given the slot to a third shard, the
+// operator takes the slot from that shard without its key, so readers may miss the key.
+func (w *World) noteAssignment(key int, from, to *proc) {
+	if w.lasting != nil && from.view != nil && !from.ownsSlotOf(key) && to.data.kv[key] == 0 {
+		w.lasting[key] = false
+	}
+}
+
 // ownsSlotOf reports whether p's view gives the slot of key to p's shard.
 func (p *proc) ownsSlotOf(key int) bool {
 	owner, owned := p.view.OwnerOf(p.w.slotOf(key))

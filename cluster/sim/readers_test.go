@@ -41,16 +41,19 @@ func TestReadersMissNoLastingKey(t *testing.T) {
 	require.Positive(t, total.Elections)
 }
 
-func TestReadersMissNoKeyOfAnOpenSlot(t *testing.T) {
-	runSeeds(t, seedCount(50, 3), func(seed uint64) Plan {
-		pl := newPlan(seed, 12, func(p *Params) {
-			calmNet(p)
-			p.On = [faultKinds]bool{faultMoveSlot: true, faultFailover: true, faultReplStall: true}
-			p.FaultEvery = p.T / 3
-			p.Migrations, p.readers = true, true
-			p.Keys = 8
-		})
-		pl.Clients = 1
-		return pl
+// openSlotReadersPlan mixes key-by-key and atomic migrations with failovers and stalled streams.
+func openSlotReadersPlan(seed uint64) Plan {
+	pl := newPlan(seed, 12, func(p *Params) {
+		calmNet(p)
+		p.On = [faultKinds]bool{faultMoveSlot: true, faultFailover: true, faultReplStall: true}
+		p.FaultEvery = p.T / 3
+		p.Migrations, p.readers = true, true
+		p.Keys = 8
 	})
+	pl.Clients = 1
+	return pl
+}
+
+func TestReadersMissNoKeyOfAnOpenSlot(t *testing.T) {
+	runSeeds(t, seedCount(50, 3), openSlotReadersPlan)
 }

@@ -33,6 +33,7 @@ func TestKeptWithTheirParameters(t *testing.T) {
 		"harsh":    {HarshPlan, RunOperations},
 		"hung":     {hungDiskPlan, runFaults},
 		"outage":   {outagePlan, runOutages},
+		"readers":  {openSlotReadersPlan, runFaults},
 		"waits":    {func(seed uint64) Plan { return waitsPlan(seed, false) }, runFaults},
 		"seeded":   {seededPlan, runSeeded},
 		"saves":    {func(seed uint64) Plan { return snapshotPlan(seed, 0) }, runFaults},
