@@ -139,6 +139,23 @@ func TestRestoreBesideACacheNeedsRoomForItsLargestKey(t *testing.T) {
 	require.ErrorContains(t, plan(40<<20), "maxmemory")
 }
 
+func TestRestoreReplacesSmallKeysOfAnAlmostFullNode(t *testing.T) {
+	t.Parallel()
+	g, n := oneShardWithDatabases(t, "--maxmemory-cache-databases", "1")
+	file := savedServer(t, largeKeys("job", 400)...)
+	n.Send(largeKeys("job", 400)...)
+	for i := range 40 {
+		n.Must("APPEND", fmt.Sprint("job", i), strings.Repeat("v", 100_000))
+	}
+	n.Must("CONFIG", "SET", "maxmemory", n.Number("used_memory")*104/100) // the cache gets less than the margin of a migration
+	fillCacheDatabase(g.Nodes, 2000, 2000)
+	plan, err := admin.PlanRestore(t.Context(), admin.Options{}, n.Addr(), file, replacing(t))
+	require.NoError(t, err)
+	_, err = plan.Apply(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, "100000", n.Do("STRLEN", "job0"))
+}
+
 func TestRestoreToATimeGrantsTheOverdraftOnlyToCaches(t *testing.T) {
 	t.Parallel()
 	from := newArchivedGrid(t, 1)

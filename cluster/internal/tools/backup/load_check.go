@@ -172,7 +172,7 @@ func (l *LoadCheck) checkShortage(ctx context.Context, c *session.Cluster, t loa
 		}
 	}
 	// The node holds a request beside the value that it replaces, and counts it up to a quarter of maxmemory.
-	requestsFit := !t.evictsCaches || min(l.largestKey(t), t.memory.Max/4) <= t.room()
+	requestsFit := !t.evictsCaches || min(l.largestKey(t), t.memory.Max/4) <= t.memory.Free()+t.memory.Evictable
 	if l.overwrittenBytes != nil && requestsFit {
 		t.memory.Used -= l.overwrittenBytes[t.index]
 	}
