@@ -427,10 +427,12 @@ func (t *membership) markPartialMesh(founder bool) {
 		}
 		p.pinging = p.pinging || !t.chosen.formed() && t.neededToForm(p)
 	}
-	// If none of these answers, their addresses may be outdated. A connected node can supply the new ones.
+	// If none of these answers, their addresses may be outdated. A connected node can supply the new ones. A node that has not
+	// learned the voters yet, and suspects all of these, may know no address of theirs, so it tries every address that it has.
 	if !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.pinging && p != t.me && p.heardAt != 0 && !p.suspect }) {
+		stranded := !t.chosen.formed() && !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.pinging && p != t.me && !p.suspect })
 		for _, p := range t.nodes {
-			p.pinging = p.pinging || p.linked
+			p.pinging = p.pinging || p.linked || stranded && p.row.IP != ""
 		}
 	}
 }
