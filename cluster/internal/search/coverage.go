@@ -171,12 +171,12 @@ func (s *Service) refuseSlots(slots *slot.Set) resp.Error {
 // different moments, so answers from both sides could have a moved key twice or not at all.
 func (s *Service) otherGroups(q *question) bool {
 	switch {
-	case q.Groups == nil || *q.Groups == s.deps.Store.Groups().Digest():
+	case q.Groups == nil:
 		return false
-	case q.cannotWait:
-		return true
+	case q.cannotWait: // a label query reads under the stripes, which a switch holds
+		return *q.Groups != s.deps.Store.Groups().Digest()
 	}
-	own := s.groups()
+	own := s.groups() // the store shows new groups before the indexes have the new slots
 	return own != nil && *own != *q.Groups
 }
 
