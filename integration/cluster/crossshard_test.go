@@ -202,8 +202,14 @@ func TestCrossShardCommands(t *testing.T) {
 				s.do("MULTI;LPUSH "+other+" x;"+set+" 1 b {b}undeclared;"+set+" 1 b "+other+";"+set+" 0 "+other+";EVAL return(redis.pcall('FLUSHALL')) 1 b;EXEC"))
 			require.Equal(t, "[list 1]", s.do("MULTI;TYPE "+other+";GET {b}undeclared;EXEC"))
 		}
-		require.Regexp(t, `^\[list -ERR.*whole keyspace\]$`, s.do("MULTI;TYPE c;EVAL return(redis.pcall('CLUSTER','LOCALSTATE','MOVING')) 1 b;EXEC"))
 		require.Regexp(t, `^\[1 OK \[w\] -ERR BY option.*\]$`, s.do("MULTI;RPUSH a 1;SET {a}1 w;SORT a GET {a}*;SORT c BY {k}*;EXEC"))
+	})
+	run("a script in a transaction lists no moving keys of other slots", func(t *testing.T, s dialogue) {
+		const listMoving = "MULTI;TYPE c;EVAL return(redis.pcall('CLUSTER','LOCALSTATE','MOVING')) 1 b;EXEC"
+		require.Regexp(t, `^\[none \[\d* \]\]$`, s.do(listMoving))
+		c.Nodes[0].MustRetry("CLUSTER", "SETSLOT", slot.OfString("f"), "MIGRATING", c.Nodes[2].ID)
+		defer c.Nodes[0].MustRetry("CLUSTER", "SETSLOT", slot.OfString("f"), "STABLE")
+		require.Regexp(t, `^\[none -TRYAGAIN.*other slots.*\]$`, s.do(listMoving))
 	})
 	run("a script is found on the entry node or on the owner", func(t *testing.T, s dialogue) {
 		s.do("SCRIPT LOAD return(1)")

@@ -23,10 +23,16 @@ const (
 	movingKeyBytes = 4 + 8 + 1
 
 	errTooManyMoving resp.Error = "TRYAGAIN The keys cannot be counted while a large slot is migrated key by key"
+	errSlotNotHeld   resp.Error = "TRYAGAIN A script in a transaction across shards cannot list the keys of other slots while they are migrated"
 )
 
-// ListMovingKeys encodes the keys of the open slots for CLUSTER LOCALSTATE MOVING. REQUIRES: t holds all stripes.
+// ListMovingKeys encodes the keys of the open slots for CLUSTER LOCALSTATE MOVING. It refuses if t does not hold one of them.
 func ListMovingKeys(t *store.Txn, databases int, open *slot.Set) (list []byte, refusal resp.Error) {
+	for s := range open.All {
+		if !t.Holds(s) {
+			return nil, errSlotNotHeld
+		}
+	}
 	defer t.SelectDB(t.DB())
 	total := 0
 	for db := range databases {

@@ -375,7 +375,7 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 		}
 	}
 	if s.unit != nil {
-		if err := s.confineToUnit(cmd, argv, flags); err != "" {
+		if err := s.confineToUnit(cmd, argv); err != "" {
 			return err
 		}
 	} else if !s.stepping {

@@ -52,15 +52,14 @@ func (s *Runner) PinnedCode() []byte {
 }
 
 // confineToUnit keeps a script within the slot of its declared keys, which the unit holds.
-func (s *Runner) confineToUnit(cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
+func (s *Runner) confineToUnit(cmd *command.Command, argv [][]byte) resp.Error {
 	if s.unit.Intercept != nil {
 		return ""
 	}
 	if s.rules.ReadOnlyCall && changesNode(cmd, argv) { // an entry node of release 0.9.0 does not set Reader
 		return s.errReadOnly()
 	}
-	wholeByArguments := flags&command.WholeDB != 0 && !cmd.HasKeys() // SORT, which has keys, refuses the patterns of other slots itself
-	if cmd.Flags&command.WholeDB != 0 || wholeByArguments {
+	if cmd.Flags&command.WholeDB != 0 {
 		return s.outsideKeyspace(cmd, argv)
 	}
 	return s.requireSlot(cmd, argv)
