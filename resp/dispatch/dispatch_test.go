@@ -95,7 +95,8 @@ type rig struct {
 	srv  *server.Server
 	tape *tape
 
-	weighed atomic.Int64 // how often memory beside the keys was asked for
+	weighed atomic.Int64           // how often memory beside the keys was asked for
+	onWeigh atomic.Pointer[func()] // runs in each call of weigh
 
 	long   longJobs
 	probed chan bool        // see waitingCommands
@@ -177,6 +178,15 @@ func extra(r *rig, tickets chan command.Ticket) []command.Command {
 	}
 }
 
+// weigh reports that there is no memory outside the keyspace.
+func (r *rig) weigh() int64 {
+	r.weighed.Add(1)
+	if f := r.onWeigh.Load(); f != nil {
+		(*f)()
+	}
+	return 0
+}
+
 func newRig(t *testing.T, router dispatch.Router, tickets chan command.Ticket) *rig {
 	return newRigWithClock(t, router, tickets, nil)
 }
@@ -197,7 +207,7 @@ func newRigWithEvents(t *testing.T, router dispatch.Router, tickets chan command
 		lists.Commands(lists.Options{Limits: limits}), lists.Blocking(lists.Options{Limits: limits}), zset.Commands(zset.Options{Limits: limits}), zset.Blocking(zset.Options{Limits: limits}), stream.Commands(stream.Options{Limits: limits}), extra(r, tickets), waitingCommands(r))
 	require.NoError(t, err)
 	r.d = dispatch.New(dispatch.Options{Table: table, Store: r.s, ACL: r.acl, Sink: r.tape, Shipper: r.tape, Router: router, Loops: 2,
-		Clock: clock, Events: events, Endpoint: new(dispatch.Endpoint), OtherBytes: func() int64 { r.weighed.Add(1); return 0 }})
+		Clock: clock, Events: events, Endpoint: new(dispatch.Endpoint), OtherBytes: r.weigh})
 	r.srv, err = server.New(server.Options{Bind: []string{"127.0.0.1"}, Port: -1, Loops: 2, Settings: server.DefaultSettings()}, r.d)
 	require.NoError(t, err)
 	require.NoError(t, r.srv.Listen())

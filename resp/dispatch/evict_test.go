@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -160,6 +161,64 @@ func TestWriteWaitsForEvictableKeysThatOthersHold(t *testing.T) {
 			writer.want("+OK")
 			reader.send("EXISTS v0").want(":0")
 		})
+	}
+}
+
+// The store counts the memory of deleted keys until the command that deletes them has ended.
+func TestWriteWaitsForTheDeletionOfTheLastEvictableKeys(t *testing.T) {
+	for name, remove := range map[string]func(*store.Txn){
+		"asynchronous flush": func(x *store.Txn) { x.FlushAll() },
+		"synchronous flush": func(x *store.Txn) {
+			x.FlushAll()
+			x.ReclaimNow()
+		},
+		"one key": func(x *store.Txn) { x.Evict([]byte("v0")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, nil, nil)
+			writer := r.dial()
+			storeStrings(r.s, "v", 1, 8<<20, store.NoExpire)
+			r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() + 1000, Policy: store.AllKeysLRU, Samples: 5})
+			r.awaitTicks(2)
+			var deleter store.Txn
+			deleter.BeginAll(r.s, 0)
+			end := sync.OnceFunc(deleter.End)
+			defer end()
+			remove(&deleter)
+			r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() - 1, Policy: store.AllKeysLRU, Samples: 5})
+			writer.send("SET a 1")
+			r.awaitTicks(2)
+			end()
+			writer.want("+OK")
+		})
+	}
+}
+
+func TestWriteIsRefusedOnceNoKeyIsLeftToEvict(t *testing.T) {
+	r := newRig(t, nil, nil)
+	c := r.dial()
+	storeStrings(r.s, "k", 1, 1<<20, store.NoExpire)
+	storeStrings(r.s, "v", 10, 100, time.Now().Add(time.Hour).UnixMilli())
+	r.d.SetMemory(dispatch.Memory{MaxBytes: 1 << 19, Policy: store.VolatileLRU, Samples: 5, EvictFor: time.Minute})
+	r.awaitTicks(3)
+	c.send("SET a 1").want("-" + string(resp.ErrOOM))
+
+	var busy store.Txn
+	busy.Begin(r.s, 0, slot.OfString("k0"))
+	defer busy.End()
+	c.send("SET a 1").want("-" + string(resp.ErrOOM)) // it does not wait for a later holder of a stripe
+}
+
+func TestWriteDuringADemotionIsRefusedAsOnAStandby(t *testing.T) {
+	r := newRig(t, nil, nil)
+	c := r.dial()
+	storeStrings(r.s, "k", 1, 1<<20, store.NoExpire)
+	r.d.SetMemory(dispatch.Memory{MaxBytes: 1 << 19, Policy: store.VolatileLRU, Samples: 5})
+	for range 20 { // housekeeping may weigh the memory before the request does
+		demote := sync.OnceFunc(func() { r.d.SetAdmission(dispatch.Admission{Standby: true}) })
+		r.onWeigh.Store(&demote)
+		c.send("SET a 1").want("-" + string(resp.ErrStandby))
+		r.d.SetAdmission(dispatch.Admission{})
 	}
 }
 

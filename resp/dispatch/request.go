@@ -190,6 +190,8 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 	switch {
 	case gates&GatePause != 0 && (refusal == "" || dependsOnRole(refusal, gates)) && w.awaitPause(c, argv, flags):
 		return postponed
+	case refusal == resp.ErrOOM && w.d.gates.Closed() != gates: // a gate that has closed meanwhile may have suspended eviction
+		return restart
 	case refusal != "":
 		return w.refuseOrRedirect(c, cmd, argv, flags, refusal, gates)
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
