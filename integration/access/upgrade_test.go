@@ -102,6 +102,7 @@ func (c *tlsCluster) awaitForwarding() {
 func probe(from, to *proc.Node) string { return from.Do("CLUSTER", "PROBE", to.Host, to.Port) }
 
 func TestTLSClusterUpgradesNodeByNode(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]struct{ production, staging []string }{
 		"secret": {
 			[]string{"--requirepass", password, "--cluster-bus-secret", secret},
@@ -110,6 +111,7 @@ func TestTLSClusterUpgradesNodeByNode(t *testing.T) {
 		"password": {[]string{"--requirepass", password}, []string{"--requirepass", "staging"}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			old, authority := proc.ReleaseOf(t, "0.4.0"), tlstest.New(t)
 			c := newTLSCluster(t, authority, old, proc.Words(config.production, "--masterauth", password)...)
 			for range 6 {

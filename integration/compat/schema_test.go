@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/internal/quiet"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
@@ -148,6 +149,7 @@ func (s *schemaScript) filled(text string) string {
 }
 
 func TestEveryReplyFitsItsSchema(t *testing.T) {
+	quiet.Require(t) // its last part has a short node timeout
 	tab, err := table()
 	require.NoError(t, err)
 	for _, proto := range []int{resp.RESP2, resp.RESP3} {
