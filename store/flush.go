@@ -15,6 +15,8 @@ func (t *Txn) FlushDB(db int) (n int64) {
 	if o := t.reportKeys(); o != nil {
 		o.Flushed(db)
 	}
+	t.flushed = true
+	t.s.totals.flushing.Store(true)
 	t.s.generation.Add(1)
 	space := int(t.s.spaces[db].Load())
 	for _, l := range t.s.keyLists.all() {

@@ -157,11 +157,12 @@ func (st *stripe) freeDying(budget int, background bool) int {
 	return st.visitor.Budget
 }
 
-// AnyReclaimable reports whether any stripe was Reclaimable after its last transaction.
-func (s *Store) AnyReclaimable() bool { return s.totals.unfreed.Load() > 0 }
+// AnyReclaimable reports whether any stripe was Reclaimable after its last transaction, or a flush is in progress.
+func (s *Store) AnyReclaimable() bool { return s.totals.flushing.Load() || s.totals.unfreed.Load() > 0 }
 
-// Reclaimable reports whether a stripe holds deleted data that Reclaim has not freed yet.
+// Reclaimable reports whether a stripe holds deleted data that Reclaim has not freed yet. That is true of every stripe until the
+// transaction of a flush ends, because UsedBytes still includes the flushed data.
 func (s *Store) Reclaimable(stripe int) bool {
 	st := &s.stripes[stripe]
-	return st.garbageKeys.Load()+st.dyingObjects.Load() > 0
+	return s.totals.flushing.Load() || st.garbageKeys.Load()+st.dyingObjects.Load() > 0
 }

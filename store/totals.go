@@ -10,7 +10,9 @@ type totals struct {
 
 	retired atomic.Int64 // of stripe.retired.counted
 	unfreed atomic.Int64 // of stripe.unfreed
-	_       [64]byte
+
+	flushing atomic.Bool // the transaction that holds all stripes has flushed a database, which the sums do not show yet
+	_        [64]byte
 }
 
 // updateTotals adds the transaction's changes in one step, so that readers never see a part of them.

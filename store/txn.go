@@ -51,6 +51,7 @@ type Txn struct {
 	locker  stripeLocker
 	reading bool // see ExpectReads
 	mutated bool // memory or key counts may have changed since Begin
+	flushed bool // it has set totals.flushing
 
 	hits, misses, dirty int64
 
@@ -312,6 +313,10 @@ func (t *Txn) End() {
 	}
 	if !t.reading || t.mutated || t.dirty != 0 || t.hiddenCountsStale() {
 		t.account()
+	}
+	if t.flushed {
+		t.flushed = false
+		t.s.totals.flushing.Store(false)
 	}
 	if st := t.only; st != nil {
 		t.count(st)

@@ -164,15 +164,14 @@ func TestWriteWaitsForEvictableKeysThatOthersHold(t *testing.T) {
 	}
 }
 
-// The store counts the memory of deleted keys until the command that deletes them has ended.
-func TestWriteWaitsForTheDeletionOfTheLastEvictableKeys(t *testing.T) {
-	for name, remove := range map[string]func(*store.Txn){
-		"asynchronous flush": func(x *store.Txn) { x.FlushAll() },
-		"synchronous flush": func(x *store.Txn) {
+// The store counts the memory of flushed keys until the command has ended.
+func TestWriteWaitsForTheFlushOfAFullCache(t *testing.T) {
+	for name, flush := range map[string]func(*store.Txn){
+		"asynchronous": func(x *store.Txn) { x.FlushAll() },
+		"synchronous": func(x *store.Txn) {
 			x.FlushAll()
 			x.ReclaimNow()
 		},
-		"one key": func(x *store.Txn) { x.Evict([]byte("v0")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, nil, nil)
@@ -180,11 +179,11 @@ func TestWriteWaitsForTheDeletionOfTheLastEvictableKeys(t *testing.T) {
 			storeStrings(r.s, "v", 1, 8<<20, store.NoExpire)
 			r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() + 1000, Policy: store.AllKeysLRU, Samples: 5})
 			r.awaitTicks(2)
-			var deleter store.Txn
-			deleter.BeginAll(r.s, 0)
-			end := sync.OnceFunc(deleter.End)
+			var flusher store.Txn
+			flusher.BeginAll(r.s, 0)
+			end := sync.OnceFunc(flusher.End)
 			defer end()
-			remove(&deleter)
+			flush(&flusher)
 			r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() - 1, Policy: store.AllKeysLRU, Samples: 5})
 			writer.send("SET a 1")
 			r.awaitTicks(2)
@@ -194,19 +193,19 @@ func TestWriteWaitsForTheDeletionOfTheLastEvictableKeys(t *testing.T) {
 	}
 }
 
-func TestWriteIsRefusedOnceNoKeyIsLeftToEvict(t *testing.T) {
+func TestFullNodeRefusesAWriteWithoutWaitingForOtherStripes(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c := r.dial()
-	storeStrings(r.s, "k", 1, 1<<20, store.NoExpire)
-	storeStrings(r.s, "v", 10, 100, time.Now().Add(time.Hour).UnixMilli())
-	r.d.SetMemory(dispatch.Memory{MaxBytes: 1 << 19, Policy: store.VolatileLRU, Samples: 5, EvictFor: time.Minute})
-	r.awaitTicks(3)
-	c.send("SET a 1").want("-" + string(resp.ErrOOM))
-
 	var busy store.Txn
+	busy.BeginAll(r.s, 0)
+	busy.FlushAll()
+	busy.End()
+	storeStrings(r.s, "k", 1, 1<<20, store.NoExpire)
+	storeStrings(r.s, "v", 1, 100, time.Now().Add(time.Hour).UnixMilli())
 	busy.Begin(r.s, 0, slot.OfString("k0"))
 	defer busy.End()
-	c.send("SET a 1").want("-" + string(resp.ErrOOM)) // it does not wait for a later holder of a stripe
+	r.d.SetMemory(dispatch.Memory{MaxBytes: 1 << 19, Policy: store.VolatileLRU, Samples: 5, EvictFor: time.Minute})
+	c.send("DEL v0", "SET a 1").want(":0", "-"+string(resp.ErrOOM))
 }
 
 func TestWriteDuringADemotionIsRefusedAsOnAStandby(t *testing.T) {

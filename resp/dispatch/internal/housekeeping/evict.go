@@ -1,8 +1,6 @@
 package housekeeping
 
 import (
-	"sync/atomic"
-
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
@@ -36,10 +34,9 @@ const (
 // backlog to the loop's Keeper. A write that is more than a small overshoot ahead of eviction waits for it, unless a
 // pause keeps eviction from making progress.
 type Evictor struct {
-	host      Host
-	in        *Inputs
-	notices   *noticeSources
-	unsettled *atomic.Int64 // see Shared
+	host    Host
+	in      *Inputs
+	notices *noticeSources
 
 	scheduled bool // housekeeping calls step
 	enforces  bool // it also evicts while no command does
@@ -57,37 +54,13 @@ type Evictor struct {
 
 // NewEvictor returns an Evictor.
 func (s *Shared) NewEvictor(host Host) *Evictor {
-	return &Evictor{host: host, in: &s.in, notices: &s.notices, unsettled: &s.unsettled}
+	return &Evictor{host: host, in: &s.in, notices: &s.notices}
 }
 
 func (e *Evictor) tick() {
 	e.noteLevel()
 	e.couldEvict = e.maxMemory > 0 && e.in.Limits.Evicts() && e.in.Gates.Closed()&(gate.Loading|gate.Pause|gate.Import|gate.Standby) == 0 &&
-		e.evictable(e.in.Limits.Policy())
-}
-
-// evictable reports whether the policy allows a key to be evicted.
-func (e *Evictor) evictable(policy store.Policy) bool {
-	if !e.in.Store.Evictable(policy) {
-		return false
-	}
-	if stripes := int64(e.in.Store.Stripes()); e.unsettled.Load() != stripes {
-		e.unsettled.Store(stripes)
-	}
-	return true
-}
-
-// settle reports whether the command that deleted the last evictable keys has ended. Until then, the store still counts their memory.
-func (e *Evictor) settle() bool {
-	for n := e.unsettled.Load(); n > 0; n = e.unsettled.Load() {
-		txn := e.host.LockStripe(int(n - 1))
-		if txn == nil {
-			return false
-		}
-		txn.End()
-		e.unsettled.CompareAndSwap(n, n-1)
-	}
-	return true
+		e.in.Store.Evictable(e.in.Limits.Policy())
 }
 
 // reclaim frees one step of deleted data and reports whether it did. If not, locked reports whether there is deleted data in a
@@ -231,7 +204,10 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 		if !e.in.Limits.Evicts() {
 			return Fits
 		}
-		settled := e.unsettled.Load() == 0 // read before reclaim, which misses the data of a command that has not ended
+		policy := e.in.Limits.Policy()
+		searched := tries > 2*e.in.Store.Stripes()
+		// This check avoids a search in each call. It precedes reclaim, which then notices a flush that has removed the keys.
+		noKeys := (tries == 0 || searched) && !e.in.Store.Evictable(policy)
 		// Deleted data, including the rest of a large evicted value, goes before live keys.
 		switch freed, locked := e.reclaim(); {
 		case freed:
@@ -244,18 +220,9 @@ func (e *Evictor) evictDownTo(limit int64) Room {
 		case locked:
 			return held()
 		}
-		policy := e.in.Limits.Policy()
 		suspended := e.in.Gates.Closed()&(gate.Import|gate.Standby) != 0
-		searched := tries > 2*e.in.Store.Stripes()
 		// Waiting for held keys is futile if they could not make room either.
 		futile := searched && e.in.Limits.Used()-e.in.Store.UsedBytes() > limit
-		noKeys := !suspended && !futile && (tries == 0 || searched) && !e.evictable(policy) // checking first avoids a search in each call
-		if noKeys && !settled {
-			if !e.settle() {
-				return Held // without an overshoot, because the node may turn out to be full
-			}
-			continue
-		}
 		if suspended || futile || noKeys {
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
 			e.in.Recount()

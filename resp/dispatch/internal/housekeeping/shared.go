@@ -34,7 +34,6 @@ type Shared struct {
 
 	expire       atomic.Bool  // see SetActiveExpire
 	expireBudget atomic.Int64 // nanoseconds per tick; see SetExpireEffort
-	unsettled    atomic.Int64 // the stripes below this number have not been seen unlocked since a key was evictable
 	own          ownExpiry
 	notices      noticeSources
 	defrag       defragTimer
