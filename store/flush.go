@@ -15,8 +15,6 @@ func (t *Txn) FlushDB(db int) (n int64) {
 	if o := t.reportKeys(); o != nil {
 		o.Flushed(db)
 	}
-	t.flushed = true
-	t.s.totals.flushing.Store(true)
 	t.s.generation.Add(1)
 	space := int(t.s.spaces[db].Load())
 	for _, l := range t.s.keyLists.all() {
@@ -30,6 +28,8 @@ func (t *Txn) FlushDB(db int) (n int64) {
 		if p == nil {
 			return
 		}
+		t.flushed = true
+		t.s.totals.flushing.Store(true)
 		n += p.keys()
 		for _, tab := range t.s.tablesOf(p) {
 			if tab.used() {

@@ -208,6 +208,18 @@ func TestFullNodeRefusesAWriteWithoutWaitingForOtherStripes(t *testing.T) {
 	c.send("DEL v0", "SET a 1").want(":0", "-"+string(resp.ErrOOM))
 }
 
+func TestFlushOfAnEmptyDatabaseMakesNoRoom(t *testing.T) {
+	r := newRig(t, nil, nil)
+	c := r.dial()
+	storeStrings(r.s, "k", 1, 1<<20, store.NoExpire)
+	r.d.SetMemory(dispatch.Memory{MaxBytes: 1 << 19, Policy: store.NoEviction})
+	var flusher store.Txn
+	flusher.BeginAll(r.s, 0)
+	defer flusher.End()
+	flusher.FlushDB(1)
+	c.send("SET a 1").want("-" + string(resp.ErrOOM))
+}
+
 func TestWriteDuringADemotionIsRefusedAsOnAStandby(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c := r.dial()
