@@ -196,9 +196,11 @@ func TestWriteWaitsForTheFlushOfAFullCache(t *testing.T) {
 func TestFullNodeRefusesAWriteWithoutWaitingForOtherStripes(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c := r.dial()
+	storeKey(r.s, "flushed", 1)
 	var busy store.Txn
 	busy.BeginAll(r.s, 0)
 	busy.FlushAll()
+	busy.ReclaimNow()
 	busy.End()
 	storeStrings(r.s, "k", 1, 1<<20, store.NoExpire)
 	storeStrings(r.s, "v", 1, 100, time.Now().Add(time.Hour).UnixMilli())
