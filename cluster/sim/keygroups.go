@@ -251,7 +251,13 @@ func (w *World) runKeyGroups() {
 
 // checkKeyGroups requires that every change ends, and that all nodes then use the same groups.
 func (w *World) checkKeyGroups() {
-	if !w.until(2*core.Mono(keygroup.VoteTimeout), func() bool {
+	timeout := keygroup.VoteTimeout
+	for _, p := range w.joined() {
+		if change := p.srv.shared.groups.machine.Known().Change; change != nil {
+			timeout = max(timeout, change.Timeout())
+		}
+	}
+	if !w.until(core.Mono(timeout+keygroup.VoteTimeout), func() bool {
 		return !slices.ContainsFunc(w.joined(), func(p *proc) bool {
 			n := &p.srv.shared.groups
 			return n.changing() || !n.installed.Equal(w.joined()[0].srv.shared.groups.installed)
