@@ -41,7 +41,7 @@ func (w *World) outageName(otherwise string) string {
 }
 
 // waitsForJoin reports whether each running replica of a shard is outside the in-sync set and waits for the dead primary, and one had
-// too little time to join: the primary died within T/4 of its election or of that replica's sync.
+// too little time to join: the primary died within T/4 of the cluster's formation, its election or that replica's sync.
 func (w *World) waitsForJoin(shard bus.ShardID) (tooLate bool) {
 	rec := w.check.newest[shard]
 	primary := w.byID(rec.Primary.ID)
@@ -55,7 +55,9 @@ func (w *World) waitsForJoin(shard bus.ShardID) (tooLate bool) {
 		if _, member := rec.HasID(p.id); member || p.view == nil || p.view.Wait.Node != primary.id {
 			return false
 		}
-		tooLate = tooLate || p.syncedLife == p.life && primary.diedAt-max(primary.ledSince, p.linkedAt) < w.p.T/4
+		formedAt := w.check.setAt[verKey{p.insp.Cluster, 1}]
+		timeToJoin := primary.diedAt - max(formedAt, primary.ledSince, p.linkedAt)
+		tooLate = tooLate || p.syncedLife == p.life && timeToJoin < w.p.T/4
 	}
 	return tooLate
 }
