@@ -227,8 +227,10 @@ func (c *checker) voterStep(p *proc, old *core.Inspect, e *core.Effects, changed
 	if !changed {
 		return
 	}
-	if !old.IsVoter && p.insp.IsVoter && slices.ContainsFunc(e.Events, func(ev core.Event) bool { return ev.Kind == core.EvVoterSet && ev.Node == p.id }) && old.VoterVer == p.insp.VoterVer {
+	rebuilt := slices.ContainsFunc(e.Events, func(ev core.Event) bool { return ev.Kind == core.EvVoterSet && ev.Node == p.id })
+	if rebuilt && p.insp.IsVoter && old.VoterVer == p.insp.VoterVer {
 		c.recalled(p)
+		p.rebuiltIn = p.insp.Installed
 	}
 	j := 0
 	for i := range p.insp.Regs {
@@ -611,6 +613,10 @@ func (c *checker) remember(p *proc) {
 	w := c.w
 	if c.void(p.insp.VoterVer) {
 		return
+	}
+	if p.rebuiltIn != 0 && p.insp.Installed >= p.rebuiltIn { // a rebuild drops the promises of earlier versions; recalled checks it
+		p.rebuiltIn = 0
+		delete(c.regs, p.id)
 	}
 	mem := c.regs[p.id]
 	if mem == nil {
