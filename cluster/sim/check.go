@@ -614,7 +614,7 @@ func (c *checker) remember(p *proc) {
 	if c.void(p.insp.VoterVer) {
 		return
 	}
-	if p.rebuiltIn != 0 && p.insp.Installed >= p.rebuiltIn { // a rebuild drops the promises of earlier versions; recalled checks it
+	if p.rebuiltIn != 0 && p.insp.Installed >= p.rebuiltIn { // an exemption: a rebuild drops the promises of earlier versions
 		p.rebuiltIn = 0
 		delete(c.regs, p.id)
 	}
