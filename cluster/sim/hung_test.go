@@ -163,3 +163,25 @@ func TestHungDiskOfAnyRoleIsReportedAndCostsACacheNothing(t *testing.T) {
 		})
 	}
 }
+
+// The pings that wait for the hung save arrive after the heartbeats that have overtaken them.
+func TestRecoveredDiskReportsNoOutdatedPosition(t *testing.T) {
+	eachMode(t, Plan{Primaries: 3, Replicas: 1}, func(*Params) {}, func(t *testing.T, o operator) {
+		w := o.w
+		replica := w.procs[3]
+		var offsets []int64
+		w.tap = func(msg *bus.Msg) {
+			if ping, ok := msg.Body.(*bus.Ping); ok && msg.From == replica.id {
+				offsets = append(offsets, ping.Stat.Offset)
+			}
+		}
+		replica.hangDisk(core.Never)
+		w.procs[1].admin(core.Admin{Kind: core.AdminBumpEpoch}) // the replica must save its vote
+		w.run(2 * w.p.T)
+		require.NotZero(t, replica.unsaved)
+		replica.endHang()
+		w.run(w.p.T)
+		require.Less(t, offsets[0], offsets[len(offsets)-1])
+		require.True(t, slices.IsSorted(offsets), "%v", slices.Compact(slices.Clone(offsets)))
+	})
+}

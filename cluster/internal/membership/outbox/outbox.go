@@ -5,6 +5,7 @@
 package outbox
 
 import (
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 )
 
@@ -23,6 +24,7 @@ type Driver interface {
 }
 
 type step struct {
+	number  uint64
 	effects core.Effects
 	done    func() // may be nil
 }
@@ -34,6 +36,10 @@ type Outbox struct {
 	waiting []step // they follow; their saves will share one fsync
 	urgent  []core.Envelope
 	pause   *core.Pause // the urgent pause that the next Flush performs, or nil
+
+	steps  uint64   // the number of the last step
+	stat   bus.Stat // of the last urgent ping
+	statAt uint64   // the number of its step
 
 	performed, latest lease
 }
@@ -59,6 +65,7 @@ func (o *Outbox) Len() int { return len(o.saving) + len(o.waiting) }
 
 // Add queues the effects of a step. done, if not nil, is called after they have been performed.
 func (o *Outbox) Add(e core.Effects, done func()) {
+	o.steps++
 	o.latest = lease{e.Tenure, e.Lease}
 	o.performed = o.performed.follow(o.latest)
 	if e.Pause != nil && e.Pause.Urgent {
@@ -68,10 +75,13 @@ func (o *Outbox) Add(e core.Effects, done func()) {
 	}
 	held := e.Send[:0:0]
 	for _, env := range e.Send {
-		if env.Urgent {
-			o.urgent = append(o.urgent, env)
-		} else {
+		if !env.Urgent {
 			held = append(held, env)
+			continue
+		}
+		o.urgent = append(o.urgent, env)
+		if ping, ok := env.Msg.Body.(*bus.Ping); ok {
+			o.stat, o.statAt = ping.Stat, o.steps
 		}
 	}
 	e.Send = held
@@ -79,7 +89,7 @@ func (o *Outbox) Add(e core.Effects, done func()) {
 		o.waiting[n-1].effects.Lease = e.Lease // keeps the queue short behind a hung disk
 		return
 	}
-	o.waiting = append(o.waiting, step{e, done})
+	o.waiting = append(o.waiting, step{o.steps, e, done})
 }
 
 func dropPauses(steps []step) {
@@ -147,9 +157,25 @@ func (o *Outbox) perform(s *step) {
 	e := &s.effects
 	o.performed = lease{e.Tenure, e.Lease}.follow(o.latest)
 	e.Lease = o.performed.deadline
+	if s.number < o.statAt {
+		updatePings(e.Send, o.stat)
+	}
 	o.driver.Perform(e)
 	if s.done != nil {
 		s.done()
 	}
 	*s = step{}
+}
+
+// updatePings gives delayed pings the Stat of a ping that has overtaken them. The receiver keeps the last Stat that arrives, so an
+// older one would make an election mistake the sender's copy for a shorter or empty one. The machine's messages remain unchanged.
+func updatePings(send []core.Envelope, stat bus.Stat) {
+	for i, env := range send {
+		if old, ok := env.Msg.Body.(*bus.Ping); ok {
+			msg, ping := *env.Msg, *old
+			ping.Stat = stat
+			msg.Body = &ping
+			send[i].Msg = &msg
+		}
+	}
 }

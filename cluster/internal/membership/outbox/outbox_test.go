@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 )
 
@@ -13,6 +14,7 @@ import (
 type recorder struct {
 	log   []string
 	lease core.Mono
+	held  []core.Envelope // sent by Perform
 }
 
 func (r *recorder) Save(s *core.Save)     { r.log = append(r.log, fmt.Sprint("save ", s.Tok)) }
@@ -27,7 +29,7 @@ func (r *recorder) Perform(e *core.Effects) {
 	}
 	for _, env := range e.Send {
 		if !env.Early {
-			r.log = append(r.log, env.IP)
+			r.log, r.held = append(r.log, env.IP), append(r.held, env)
 		}
 	}
 }
@@ -44,7 +46,8 @@ func TestOnlyUrgentMessagesOvertakeASave(t *testing.T) {
 	o.Flush()
 	require.Equal(t, []string{"prepare", "save 1"}, r.take())
 
-	o.Add(core.Effects{Save: &core.Save{Tok: 2}, Send: []core.Envelope{{IP: "accept", Early: true}, {IP: "renewal", Urgent: true}}}, nil)
+	renewal := &bus.Msg{Body: &bus.LeaseReq{}}
+	o.Add(core.Effects{Save: &core.Save{Tok: 2}, Send: []core.Envelope{{IP: "accept", Early: true}, {IP: "renewal", Msg: renewal, Urgent: true}}}, nil)
 	o.Add(core.Effects{Save: &core.Save{Tok: 3}, Send: []core.Envelope{{IP: "ping"}}}, nil)
 	o.Flush()
 	require.Equal(t, []string{"renewal"}, r.take())
@@ -91,4 +94,23 @@ func TestUrgentPauseOvertakesASaveAndReplacesEarlierPauses(t *testing.T) {
 	o.Saved()
 	o.Flush()
 	require.Equal(t, []string{"pause 3"}, r.take())
+}
+
+func TestOvertakenPingsCarryTheNewerStat(t *testing.T) {
+	r := new(recorder)
+	o := New(r)
+	ping := func(offset int64, address string) *bus.Msg {
+		return &bus.Msg{Body: &bus.Ping{Stat: bus.Stat{Offset: offset}, YouAre: address}}
+	}
+	first, vote := ping(1, "first"), &bus.Msg{Body: &bus.VoteAck{Epoch: 7}}
+	o.Add(core.Effects{Save: &core.Save{Tok: 1}, Send: []core.Envelope{{Msg: first}, {Msg: vote}}}, nil)
+	o.Flush()
+	o.Add(core.Effects{Send: []core.Envelope{{Msg: ping(2, "second")}}}, nil)
+	o.Add(core.Effects{Send: []core.Envelope{{Msg: ping(3, "heartbeat"), Urgent: true}}}, nil)
+	o.Add(core.Effects{Send: []core.Envelope{{Msg: ping(4, "last")}}}, nil)
+	o.Flush()
+	o.Saved()
+	o.Flush()
+	require.Equal(t, []core.Envelope{{Msg: ping(3, "first")}, {Msg: vote}, {Msg: ping(3, "second")}, {Msg: ping(4, "last")}}, r.held)
+	require.Equal(t, ping(1, "first"), first)
 }
