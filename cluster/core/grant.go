@@ -101,7 +101,8 @@ func (v *voter) belowFloor(r *shardRegister, p *peer, s *bus.Stat) bool {
 
 // grant gives p the lease and returns its duration. It need not consider the leases of other primaries, which had ended
 // when p was elected. If an earlier lease of p ends later, the voter still honors it for up to req.duration, the
-// longest time that p relies on. A request that arrives out of order never shortens the lease.
+// longest time that p relies on. A request that arrives out of order never shortens the lease. Its description of the data
+// is outdated, and could let an election give up a primary that is no longer empty or a cache.
 func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
 	granted := v.t()
 	if req.duration > 0 {
@@ -112,13 +113,13 @@ func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
 		until = max(until, earlier)
 	} else {
 		until = max(until, min(earlier, v.now+req.duration))
-		r.requestedAt = req.sentAt
+		r.requestedAt, r.leaseStat = req.sentAt, *req.stat
 		if req.stat.Offset < r.floor { // the shard has continued from a shorter copy
 			r.floor = 0
 		}
 	}
 	r.leaseEpoch, r.quarantineUntil, r.renewedAt, r.preferredAt = req.epoch, 0, v.now, nil
-	r.leaseUntil, r.holder, r.holderLife, r.holderSite, r.leaseStat = until, p.row.ID, p.boot, p.site, *req.stat
+	r.leaseUntil, r.holder, r.holderLife, r.holderSite = until, p.row.ID, p.boot, p.site
 	return granted
 }
 
