@@ -551,7 +551,7 @@ func (m *Machine) reset(a *Admin) string {
 		m.epoch = 0
 		m.voter.lostSeats, m.newer = nil, superseded{}
 	}
-	m.me = &peer{row: row, addedAt: m.now}
+	m.me = &peer{row: row, addedAt: m.now, boot: m.life, site: m.cfg.Site}
 	m.members.keepOnlySelf()
 	m.announce(m.me)
 	m.saveAll = true

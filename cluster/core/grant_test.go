@@ -26,3 +26,33 @@ func TestOvertakenAcceptKeepsTheLastRenewalsStat(t *testing.T) {
 	m.voter.onAccept(primary, &bus.Accept{Rec: r.Rec, TSend: sentAt + 3, Stat: after})
 	require.Equal(t, after, r.leaseStat)
 }
+
+// The primary is the only voter, so the next voters know its lease only from its own register.
+func TestNewVotersHonorTheLeaseOfAPrimaryThatWasReset(t *testing.T) {
+	for _, hard := range []bool{false, true} {
+		n := newNet(t, 6, 2*Second)
+		primary, replica := n.nodes[0], n.nodes[3]
+		primary.ok(Admin{Kind: AdminReset, Hard: hard})
+		primary.id = primary.m.self
+		n.create(3, 1)
+		n.pin(0)
+		for range 3 {
+			voter := n.addNode()
+			voter.cfg.AutoVoters = false
+			voter.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: 7000, CPort: 17000})
+		}
+		n.run(10 * Second)
+		n.lag = map[bus.Kind]Mono{bus.KindLeaseReq: 20 * Second, bus.KindAccept: 20 * Second}
+		n.pin(6, 7, 8)
+		n.isolate(0, true)
+		n.lag = nil
+		require.True(t, primary.serves())
+
+		replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+		for end := n.now + 6*Second; n.now < end && !replica.serves(); {
+			n.run(5 * Millisecond)
+		}
+		require.True(t, replica.serves())
+		require.False(t, primary.serves(), "hard: %v", hard)
+	}
+}
