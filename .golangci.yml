@@ -32,3 +32,5 @@ linters:
     rules:
       - text: field _struct is unused # it tells the codec how to write the struct
         linters: [unused]
+      - text: age\.(ParseRecipients|GenerateX25519Identity) is deprecated # backups must keep accepting X25519 keys
+        linters: [staticcheck]

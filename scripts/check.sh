@@ -6,11 +6,11 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
-golangci_lint_version=v2.12.2
+golangci_lint_version=v2.16.0
 actionlint_version=v1.7.12
 govulncheck_version=v1.11.0
-ruff_version=0.16.9
-eslint_packages=(eslint@9.39.1 @eslint/js@9.39.1 globals@16.5.0)
+ruff_version=0.17.9
+eslint_packages=(eslint@10.17.0 @eslint/js@10.0.1 globals@17.16.0)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -42,7 +42,7 @@ list_added() {
 check_lint() {
   local file module modules=(scripts/apicheck scripts/vectorgen) # these have their own go.mod
   list_added '*.go' || return 0
-  go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint $golangci_lint_version conda || return
+  go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint $golangci_lint_version || return
   while read -r file; do diff -u -L /dev/null -L "b/$file" /dev/null "$file" || true; done <"$work/added" >"$work/added.patch"
   sed 's|^|./|; s|/[^/]*$||' "$work/added" | sort -u | grep -v -e /testdata/ "${modules[@]/#/-e^./}" |
     xargs golangci-lint run --allow-parallel-runners --new-from-patch "$work/added.patch" --whole-files || return
@@ -64,14 +64,14 @@ check_js() {
 # Django's applications must configure it before they import their models, which E402 forbids.
 check_python() {
   list_added '*.py' || return 0
-  conda_tool ruff=$ruff_version || return
-  xargs ruff check --no-cache --select E,F,W --ignore E402 --line-length 150 <"$work/added"
+  python_tool ruff-python "$default_python" ruff==$ruff_version || return
+  xargs ruff-python -m ruff check --no-cache --select E,F,W --ignore E402 --line-length 150 <"$work/added"
 }
 
 # The compiler's warnings about the libraries' own class files are left out.
 check_java() {
   install_java || return
-  javac -J-XX:TieredStopAtLevel=1 -proc:none -Xlint:all,-classfile,-path -Werror -cp "$SEXTANT_JARS/*" -d "$work" integration/apps/testdata/java/*.java
+  javac -J-XX:TieredStopAtLevel=1 --release 25 -proc:none -Xlint:all,-classfile,-path -Werror -cp "$SEXTANT_JARS/*" -d "$work" integration/apps/testdata/java/*.java
 }
 
 check_rust() { cargo_app fmt --check && cargo_app clippy -- -D warnings; }

@@ -98,15 +98,19 @@ npm_tool() {
   npm install --silent --prefix "$dir" --ignore-scripts --no-audit --no-fund "$@" || { rm -rf "$dir"; return 1; }
 }
 
-# python_tool PROGRAM PACKAGE==VERSION... puts a program on PATH that runs a Python with those packages.
+# RedisVL and ONNX Runtime have no build for a Python after the default, and langchain-redis and sql-redis none after the older one.
+default_python=python=$(cat .python-version)
+older_python=python=3.13
+
+# python_tool PROGRAM python=VERSION PACKAGE==VERSION... puts a program on PATH that runs that Python with those packages.
 python_tool() {
   local dir
   dir=$tools/$1-$(cksum <<<"${*:2}" | cut -d' ' -f1)
   PATH=$dir/wrapper:$PATH
   [ ! -d "$dir/wrapper" ] || return 0
-  [ -x "$dir/bin/python3" ] || conda_install "$dir" python=3.13 pip || return 1
-  echo "== installing $2 with pip"
-  "$dir/bin/python3" -m pip install -q --root-user-action ignore "${@:2}" || return 1
+  [ -x "$dir/bin/python3" ] || conda_install "$dir" "$2" pip || return 1
+  echo "== installing $3 with pip"
+  "$dir/bin/python3" -m pip install -q --root-user-action ignore "${@:3}" || return 1
   mkdir "$dir/wrapper" && ln -s ../bin/python3 "$dir/wrapper/$1"
 }
 
@@ -123,19 +127,19 @@ install_peers() {
 # install_node_apps provides HAProxy and the Node.js applications of integration/apps.
 install_node_apps() {
   debian_tool haproxy haproxy &&
-    npm_tool bullmq@6.9.0 ioredis@6.2.0 socket.io@4.8.4 socket.io-client@4.8.4 @socket.io/redis-adapter@8.3.0
+    npm_tool bullmq@6.9.14 ioredis@6.2.0 socket.io@4.8.4 socket.io-client@4.8.4 @socket.io/redis-adapter@8.3.0
 }
 
 redis_py=redis==8.2.1
 
 # install_redis_py provides redis-python, a Python that finds only redis-py, and so is quick to install.
-install_redis_py() { python_tool redis-python $redis_py; }
+install_redis_py() { python_tool redis-python "$default_python" $redis_py; }
 
 # install_python_apps provides a python3 that finds the libraries of the Python applications and of the manual's examples.
 install_python_apps() {
-  python_tool python3 $redis_py celery==5.7.0 rq==3.1.0 dramatiq==2.2.1 pydocket==0.36.4 valkey-glide-sync==2.7.0 \
+  python_tool python3 $older_python $redis_py celery==5.7.0 rq==3.1.0 dramatiq==2.2.1 pydocket==0.36.5 valkey-glide-sync==2.7.0 \
     django==6.1.4 channels-redis==4.3.0 django-cacheops==7.2 \
-    redisvl==0.30.0 langchain-redis==0.2.6 langgraph==1.3.6 langgraph-checkpoint-redis==0.5.2
+    redisvl==0.30.0 langchain-redis==0.2.6 langgraph==1.3.7 langgraph-checkpoint-redis==0.5.2
 }
 
 # install_laravel provides laravel-php, a PHP that finds Laravel and Predis.
@@ -167,7 +171,7 @@ install_nchan() {
 # install_apps provides all applications of integration/apps.
 install_apps() {
   local ruby=$tools/ruby-sidekiq/root/usr queues
-  npm_tool bull@4.16.5 bee-queue@2.0.0 node-resque@9.7.1 rsmq@0.12.4 bottleneck@2.19.5 && queues=$NODE_PATH && install_node_apps || return 1
+  npm_tool bull@4.16.5 bee-queue@2.0.0 node-resque@9.8.0 rsmq@0.12.4 bottleneck@2.19.5 && queues=$NODE_PATH && install_node_apps || return 1
   queues+=:$NODE_PATH
   npm_tool redis-om@0.4.7 redis@4.7 @langchain/core@1 @langchain/redis@1.1 @langchain/langgraph-checkpoint-redis@1 || return 1
   NODE_PATH+=:$queues
@@ -187,29 +191,29 @@ install_embeddings() {
   export SEXTANT_EMBEDDINGS=$tools/glosses.f32
   [ ! -f "$SEXTANT_EMBEDDINGS" ] || return 0
   debian_tool wordnet-base wordnet-data || return 1
-  [ -x "$python/bin/python3" ] || conda_install "$python" python=3.13 pip || return 1
-  "$python/bin/python3" -m pip install -q onnxruntime==1.32.0 tokenizers==0.22.1 huggingface_hub || return 1
+  [ -x "$python/bin/python3" ] || conda_install "$python" "$default_python" pip || return 1
+  "$python/bin/python3" -m pip install -q onnxruntime==1.32.0 tokenizers==1.0.1 huggingface_hub || return 1
   "$python/bin/python3" scripts/embed.py "$tools/wordnet-base/root/usr/share/wordnet/data.noun" "$SEXTANT_EMBEDDINGS.part" || return 1
   mv "$SEXTANT_EMBEDDINGS.part" "$SEXTANT_EMBEDDINGS"
 }
 
-# install_java provides a JDK, and in $SEXTANT_JARS the directory with the libraries of integration/apps/testdata/java/pom.xml.
+# install_java provides in $SEXTANT_JARS the directory with the libraries of integration/apps/testdata/java/pom.xml.
 install_java() {
   local pom=integration/apps/testdata/java/pom.xml
-  { have javac && have mvn; } || conda_tool maven=3.9 || return 1
+  needs_program mvn "the Java libraries" || return 1
   SEXTANT_JARS=$tools/jars-$(cksum <$pom | cut -d' ' -f1)
   export SEXTANT_JARS
   [ ! -d "$SEXTANT_JARS" ] || return 0
   echo "== installing the Java libraries with Maven"
   MAVEN_OPTS="${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1" mvn -q -B -f $pom -Dmaven.repo.local="$tools/maven-repository" \
-    -DoutputDirectory="$SEXTANT_JARS.part" org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies || return 1
+    -DoutputDirectory="$SEXTANT_JARS.part" org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies || return 1
   mv "$SEXTANT_JARS.part" "$SEXTANT_JARS"
 }
 
 # cargo_app COMMAND ARGUMENT... runs Cargo on a copy of the redis-rs program in $rust_app, which keeps its output out of the repository.
 rust_app=$tools/redis-rs-app
 cargo_app() {
-  { cargo clippy --version && cargo fmt --version; } >/dev/null 2>&1 || conda_tool rust=1.95.0 || return 1
+  needs_program cargo redis-rs || return 1
   mkdir -p "$rust_app" && cp -R integration/apps/testdata/rust/. "$rust_app" || return 1
   (cd "$rust_app" && CARGO_TARGET_DIR=target cargo -q "$@")
 }
@@ -221,20 +225,20 @@ install_rust_app() { cargo_app build && PATH=$rust_app/target/debug:$PATH; }
 install_suites() {
   local package sources=(redis==8.2.1 celery==5.7.0 rq==3.1.0 django-redis==7.0.0)
   local dir
-  dir=$tools/suites-$(cksum <<<"${sources[*]}" | cut -d' ' -f1)
+  dir=$tools/suites-$(cksum <<<"$default_python ${sources[*]}" | cut -d' ' -f1)
   local pip=("$dir/python/bin/python3" -m pip -q)
   export SEXTANT_SUITES=$dir/sources
   PATH=$dir/wrapper:$PATH
   [ ! -d "$dir/wrapper" ] || return 0
   rm -rf "$dir"
-  conda_install "$dir/python" python=3.13 pip || return 1
+  conda_install "$dir/python" "$default_python" pip || return 1
   for package in "${sources[@]}"; do
     echo "== installing $package from its source package"
     "${pip[@]}" download --no-deps --no-binary "${package%==*}" -d "$dir/archives/${package%==*}" "$package" || return 1
     mkdir -p "$SEXTANT_SUITES/${package%==*}" || return 1
     tar -xzf "$dir/archives/${package%==*}"/*.tar.gz --strip-components=1 -C "$SEXTANT_SUITES/${package%==*}" || return 1
   done
-  "${pip[@]}" install "$dir"/archives/*/*.tar.gz pytest==9.1.1 pytest-{asyncio,timeout,mock,xdist,rerunfailures} \
+  "${pip[@]}" install "$dir"/archives/*/*.tar.gz pytest==9.2.0 pytest-{asyncio,timeout,mock,xdist,rerunfailures} \
     'django>=6.1,<6.2' lz4 msgpack pyzstd psutil numpy ujson xxhash pybreaker aiohttp pyjwt requests cryptography pydantic sqlalchemy \
     redis-entraid opentelemetry-sdk || return 1
   # With redis-py 8.2, a worker of RQ can take a minute to stop on any server. RQ's tests find this copy first, in their directory.
@@ -253,13 +257,13 @@ install_redisvl_suite() {
   ln -sfn "$dir/source" "$SEXTANT_SUITES/redisvl" || return 1
   [ ! -d "$dir/wrapper" ] || return 0
   rm -rf "$dir"
-  conda_install "$dir/python" python=3.13 pip pytorch-cpu=2.14 || return 1
+  conda_install "$dir/python" $older_python pip pytorch-cpu=2.14 || return 1
   echo "== installing RedisVL from its source package, and a model of 420 MB"
   "${pip[@]}" download --no-deps --no-binary redisvl -d "$dir" "redisvl==$version" && mkdir "$dir/source" || return 1
   tar -xzf "$dir/redisvl-$version.tar.gz" --strip-components=1 -C "$dir/source" || return 1
   # One model serves all tests. It has as many dimensions as the semantic cache's own.
   sed -i "s|redis/langcache-embed-v1|$model|" "$dir"/source/{redisvl/extensions/cache/llm/semantic.py,tests/integration/test_llmcache.py} || return 1
-  "${pip[@]}" install "$dir/source[mcp,sentence-transformers,sql-redis]" redis==8.2.1 sql-redis==0.7.1 pytest==9.1.1 pytest-{asyncio,timeout} || return 1
+  "${pip[@]}" install "$dir/source[mcp,sentence-transformers,sql-redis]" redis==8.2.1 sql-redis==0.7.1 pytest==9.2.0 pytest-{asyncio,timeout} || return 1
   "$dir/python/bin/hf" download --quiet --cache-dir "$dir/models" "$model" --include '*.json' --include '*.txt' --include model.safetensors || return 1
   # The tests run in a network namespace, which cannot reach the model hub.
   mkdir "$dir/wrapper" && printf '#!/bin/bash\nHF_HUB_CACHE=%q HF_HUB_OFFLINE=1 exec %q "$@"\n' "$dir/models" "${pip[0]}" >"$dir/wrapper/redisvl-suite-python"

@@ -32,7 +32,7 @@ out=$(cd "$out" && pwd)
 
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
-go_tool github.com/goreleaser/nfpm/v2/cmd/nfpm v2.45.2
+go_tool github.com/goreleaser/nfpm/v2/cmd/nfpm v2.49.2
 [ -z "$image" ] || install_renderers
 
 stage=$(mktemp -d)

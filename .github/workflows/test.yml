@@ -36,14 +36,27 @@ jobs:
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: dtolnay/rust-toolchain@master
+        with:
+          toolchain: '1.100'
+          components: clippy, rustfmt
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      - name: Install GCC and Maven
+        run: |
+          micromamba create -y -q -p /opt/gcc --override-channels -c conda-forge gcc=16
+          curl -fsS https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/3.10.3/apache-maven-3.10.3-bin.tar.gz | tar -xz -C /opt
+          printf '%s\n' /opt/gcc/bin /opt/apache-maven-3.10.3/bin >>"$GITHUB_PATH"
       - run: scripts/test.sh ${{ matrix.step }}
 
   readme:
@@ -52,8 +65,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {os: ubuntu-24.04-arm, go: '1.26'}
-          - {os: macos-15, go: '1.26'}
+          - {os: ubuntu-24.04-arm, go: '1.27'}
+          - {os: macos-15, go: '1.27'}
           - {os: ubuntu-24.04, go: stable}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
@@ -79,7 +92,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
       - uses: mamba-org/setup-micromamba@v3
         with:
@@ -95,6 +108,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
       - run: scripts/check.sh vuln

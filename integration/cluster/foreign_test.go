@@ -68,7 +68,7 @@ func buildModule(t *testing.T, name string) string {
 		t.Skip("no C compiler is installed")
 	}
 	library := filepath.Join(t.TempDir(), name+".so")
-	out, err := proc.Run("cc", "-shared", "-fPIC", "-o", library, "testdata/"+name+".c")
+	out, err := proc.Run("cc", "-std=c23", "-shared", "-fPIC", "-o", library, "testdata/"+name+".c")
 	require.NoError(t, err, out)
 	return library
 }

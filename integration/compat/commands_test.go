@@ -204,8 +204,8 @@ func TestCommandGetKeys(t *testing.T) {
 // keysOtherwise are calls whose keys 7.0 tells otherwise, and why.
 var keysOtherwise = map[string]string{
 	"PING": "arity of COMMAND GETKEYS, of 7.2", "GET": "arity of COMMAND GETKEYS, of 7.2", "FLUSHALL": "arity of COMMAND GETKEYS, of 7.2",
-	"PFMERGE d":                               "7.0 does not find the destination if nothing is behind it",
-	"MIGRATE h 1 k 0 1 KEYS a":                "a syntax error: the key is told all the same",
+	"PFMERGE d":                "7.0 does not find the destination if nothing is behind it",
+	"MIGRATE h 1 k 0 1 KEYS a": "a syntax error: the key is told all the same",
 	"GEORADIUS k 1 1 1 m STORE d STOREDIST e": "only the last one is written, and no other is locked",
 }
 

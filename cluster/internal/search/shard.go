@@ -4,9 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"time"
-
-	jsonv2 "github.com/go-json-experiment/json"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/membership/shared"

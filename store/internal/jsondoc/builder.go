@@ -3,12 +3,11 @@ package jsondoc
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // ErrTooDeep refuses nesting beyond MaxDepth.

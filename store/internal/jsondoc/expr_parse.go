@@ -1,11 +1,10 @@
 package jsondoc
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"regexp"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // This file parses the extended syntax of Redis 8.10. Compile tries it only if the basic syntax fails or is ambiguous; see

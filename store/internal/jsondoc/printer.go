@@ -2,9 +2,9 @@ package jsondoc
 
 import (
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"slices"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/zeebo/xxh3"
 )
 

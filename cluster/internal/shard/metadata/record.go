@@ -2,11 +2,10 @@ package metadata
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // member is one member of a record. A map would lose their order, which is part of the format.

@@ -56,7 +56,7 @@ func (k *baseKeeper) awaits(tick archive.Tick) bool { return int64(tick) < k.new
 func (k *baseKeeper) stop() {
 	if k.cancel != nil {
 		k.cancel()
-		<-k.done
+		<-k.done //nolint:errcheck // launch has reported a failure of the job
 		k.cancel = nil
 	}
 }

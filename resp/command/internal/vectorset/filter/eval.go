@@ -2,11 +2,10 @@ package filter
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"math"
 	"slices"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/internal/work"
