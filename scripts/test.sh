@@ -236,7 +236,8 @@ step_race() {
   prepare_checks
   find_instrumented
   mapfile -t packages <"$work/concurrent"
-  local -x CGO_ENABLED=1 GORACE=atexit_sleep_ms=0
+  # Uninstrumented code would call Go's specialized allocators, which the race detector does not see. It then reports reused memory.
+  local -x CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOEXPERIMENT=nosizespecializedmalloc
   crowded "$work/after-race" tests race "${flags[@]}" -tags integration -p $((3 * factor)) -parallel 3 "${packages[@]}"
   postponed "$work/after-race" race-failures "${flags[@]}"
 }
