@@ -64,9 +64,8 @@ func (pl *voterPlanner) votingShards() (shards []votingShard, witnesses []nomine
 	index := map[bus.ShardID]int{}
 	for _, shard := range pl.chosen.slots.owners() {
 		p := pl.members.primaryOf(shard)
-		// The register may show another node's promotion that gossip has not delivered yet. This node's own is only a proposal,
-		// and a change of the voters would keep it from being chosen.
-		if r := pl.voter.findRegister(shard); r != nil && r.Rec.Newer(pl.chosen.rec(shard)) && r.Rec.Primary.ID != pl.self {
+		// The register may show a promotion that gossip has not delivered yet.
+		if r := pl.voter.findRegister(shard); r != nil && r.Rec.Newer(pl.chosen.rec(shard)) {
 			p = pl.members.find(r.Rec.Primary.ID)
 		}
 		if p != nil && p.row.Shard == shard {

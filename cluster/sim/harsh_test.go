@@ -126,23 +126,31 @@ func TestCandidatesOnSlowDisksDoNotDuel(t *testing.T) {
 	}
 }
 
-// The candidate has accepted its own record, and its request to the other voters waits for that save.
-func TestCandidateOnASlowDiskDoesNotKeepChangingTheVoters(t *testing.T) {
-	seeds := []uint64{230} // the candidate learns of the primary's failure during that save
-	for i := range uint64(seedCount(8, 2)) {
-		seeds = append(seeds, *simSeed+i)
-	}
-	for _, seed := range seeds {
-		pl := HarshPlan(seed)
-		pl.Primaries, pl.Replicas = 3, 1
-		o := beginOperations(pl, *simTrace)
-		primary, replica := o.pair()
-		fsync := pick(o.r, o.w.p.T/3, o.w.p.T, 2*o.w.p.T)
-		replica.disk.slow, replica.disk.slowAtLeast, replica.disk.slowBy = core.Never, fsync, fsync
-		o.kill(primary)
-		o.w.requireAvailable(3*o.w.p.T+30*fsync, true)
-		if o.w.bad != nil {
-			t.Errorf("seed %d: %s", pl.Seed, report(pl, o.w.result()))
+// The other voters accept the candidate's record and give it the primary's weight, while the candidate does not learn that it has won.
+func TestCandidateThatMissesItsResultIsElected(t *testing.T) {
+	pl := HarshPlan(9)
+	pl.Primaries, pl.Replicas = 3, 1
+	o := beginOperations(pl, *simTrace)
+	w := o.w
+	primary, replica := o.pair()
+	fsync := 2 * w.p.T
+	replica.disk.slow, replica.disk.slowAtLeast, replica.disk.slowBy = core.Never, fsync, fsync
+	proposed := false
+	w.tap = func(m *bus.Msg) {
+		accept, ok := m.Body.(*bus.Accept)
+		if proposed || !ok || accept.Rec.Primary.ID != replica.insp.Self {
+			return
 		}
+		proposed = true
+		w.at(1, func() {
+			for _, p := range w.procs {
+				w.net.cutOff(p, replica, w.now+2*w.p.T)
+			}
+		})
+	}
+	primary.crash(keepAll, 0, false)
+	w.requireAvailable(6*w.p.T+60*fsync, false)
+	if !proposed || w.bad != nil {
+		t.Errorf("proposed: %v; %s", proposed, report(pl, w.result()))
 	}
 }
