@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Runs tests, one step at a time. It installs the programs that a step needs into the user's cache directory, and fails if it cannot.
+# It does not install the toolchains that docs/internals/testing.md lists.
 # A test fails its step by skipping, unless scripts/skips.txt lists it.
 #
 #   scripts/test.sh [--whole] [TIER|STEP...]   by default all tiers, in this order. Only a failure of static stops it.
