@@ -187,13 +187,11 @@ install_apps() {
 
 # install_embeddings provides in $SEXTANT_EMBEDDINGS the vectors of scripts/embed.py, which takes a few minutes of CPU time.
 install_embeddings() {
-  local python=$tools/python-embeddings
   export SEXTANT_EMBEDDINGS=$tools/glosses.f32
   [ ! -f "$SEXTANT_EMBEDDINGS" ] || return 0
   debian_tool wordnet-base wordnet-data || return 1
-  [ -x "$python/bin/python3" ] || conda_install "$python" "$default_python" pip || return 1
-  "$python/bin/python3" -m pip install -q onnxruntime==1.32.0 tokenizers==1.0.1 huggingface_hub || return 1
-  "$python/bin/python3" scripts/embed.py "$tools/wordnet-base/root/usr/share/wordnet/data.noun" "$SEXTANT_EMBEDDINGS.part" || return 1
+  python_tool embed-python "$default_python" onnxruntime==1.32.0 tokenizers==1.0.1 huggingface_hub || return 1
+  embed-python scripts/embed.py "$tools/wordnet-base/root/usr/share/wordnet/data.noun" "$SEXTANT_EMBEDDINGS.part" || return 1
   mv "$SEXTANT_EMBEDDINGS.part" "$SEXTANT_EMBEDDINGS"
 }
 
@@ -251,19 +249,21 @@ install_suites() {
 # install_redisvl_suite adds RedisVL's source package to $SEXTANT_SUITES, and provides redisvl-suite-python with PyTorch and a model.
 install_redisvl_suite() {
   local version=0.30.0 model=sentence-transformers/all-mpnet-base-v2
-  local dir=$tools/redisvl-suite-$version
+  local conda=("$older_python" pip pytorch-cpu=2.14) packages=("$redis_py" sql-redis==0.7.1 pytest==9.2.0 pytest-{asyncio,timeout})
+  local dir
+  dir=$tools/redisvl-suite-$(cksum <<<"$version $model ${conda[*]} ${packages[*]}" | cut -d' ' -f1)
   local pip=("$dir/python/bin/python3" -m pip -q)
   PATH=$dir/wrapper:$PATH
   ln -sfn "$dir/source" "$SEXTANT_SUITES/redisvl" || return 1
   [ ! -d "$dir/wrapper" ] || return 0
   rm -rf "$dir"
-  conda_install "$dir/python" $older_python pip pytorch-cpu=2.14 || return 1
+  conda_install "$dir/python" "${conda[@]}" || return 1
   echo "== installing RedisVL from its source package, and a model of 420 MB"
   "${pip[@]}" download --no-deps --no-binary redisvl -d "$dir" "redisvl==$version" && mkdir "$dir/source" || return 1
   tar -xzf "$dir/redisvl-$version.tar.gz" --strip-components=1 -C "$dir/source" || return 1
   # One model serves all tests. It has as many dimensions as the semantic cache's own.
   sed -i "s|redis/langcache-embed-v1|$model|" "$dir"/source/{redisvl/extensions/cache/llm/semantic.py,tests/integration/test_llmcache.py} || return 1
-  "${pip[@]}" install "$dir/source[mcp,sentence-transformers,sql-redis]" redis==8.2.1 sql-redis==0.7.1 pytest==9.2.0 pytest-{asyncio,timeout} || return 1
+  "${pip[@]}" install "$dir/source[mcp,sentence-transformers,sql-redis]" "${packages[@]}" || return 1
   "$dir/python/bin/hf" download --quiet --cache-dir "$dir/models" "$model" --include '*.json' --include '*.txt' --include model.safetensors || return 1
   # The tests run in a network namespace, which cannot reach the model hub.
   mkdir "$dir/wrapper" && printf '#!/bin/bash\nHF_HUB_CACHE=%q HF_HUB_OFFLINE=1 exec %q "$@"\n' "$dir/models" "${pip[0]}" >"$dir/wrapper/redisvl-suite-python"
