@@ -27,6 +27,9 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 			how = reported // a newer incarnation has acknowledged nothing as a member of rec, so an outdated position is safe
 		}
 		c := s.describe(p, rec, known, how, last)
+		if p.row.ID == all.lastPrimary {
+			s.applyReplicated(c, p)
+		}
 		if p.row.ID == rec.Primary.ID {
 			all.overdue = s.now-max(p.leasedAt, s.listeningSince) >= s.t()
 			s.applyExit(c, p, rec)
@@ -167,6 +170,17 @@ func (s *surveyor) prospectOf(p *peer, known bus.Copy, rec *bus.Rec) prospect {
 		return later
 	}
 	return ready
+}
+
+// applyReplicated raises the position of the last primary p to this node's, if p's current process wrote the stream that this node has.
+// A primary without a lease still appends pings, so its last report can be older than a replica's copy. The replica would then
+// stand after each ping and lose the tie at the next report. On slow disks, that interrupts every round of the primary.
+func (s *surveyor) applyReplicated(c *rankedCopy, p *peer) {
+	own, running := s.copies.data.stat().Position(), firstMarker(s.chosen.myRec())
+	running.Boot = p.boot >> 32
+	if own.Marker == running && c.position.Marker == running {
+		c.position.Offset = max(c.position.Offset, own.Offset)
+	}
 }
 
 // applyExit takes the announced exit of the primary p as its report.

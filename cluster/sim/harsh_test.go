@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 func TestHarshOperations(t *testing.T) {
@@ -124,6 +125,32 @@ func TestCandidatesOnSlowDisksDoNotDuel(t *testing.T) {
 			t.Errorf("seed %d: %s", pl.Seed, report(pl, o.w.result()))
 		}
 	}
+}
+
+// The handover times out during its election. The old primary then stands too, while its stream still carries pings to the replica.
+func TestShardRecoversFromAHandoverOnSlowDisks(t *testing.T) {
+	released := 0
+	for i := range uint64(seedCount(24, 4)) {
+		pl := HarshPlan(*simSeed + i)
+		pl.Primaries, pl.Replicas = 3, 1
+		o := beginOperations(pl, *simTrace)
+		w := o.w
+		_, replica := o.pair()
+		fsync := pick(o.r, w.p.T, 2*w.p.T)
+		for _, p := range w.procs {
+			p.disk.slow, p.disk.slowAtLeast, p.disk.slowBy = core.Never, fsync, fsync
+		}
+		replica.admin(core.Admin{Kind: core.AdminFailover})
+		if w.until(3*fsync, func() bool { return w.slotsServed() < slot.Count }) {
+			released++
+		}
+		w.requireAvailable(3*w.p.T+30*fsync, false)
+		if w.bad != nil {
+			t.Errorf("seed %d: %s", pl.Seed, report(pl, w.result()))
+		}
+	}
+	needManySeeds(t)
+	require.NotZero(t, released, "no handover got as far as releasing the lease")
 }
 
 // The other voters accept the candidate's record and give it the primary's weight, while the candidate does not learn that it has won.
