@@ -191,6 +191,22 @@ func TestRestoreChecksCapacityByTargetGroups(t *testing.T) {
 	require.Contains(t, f.ToolFails("restore", f.Nodes[0].Addr(), backup, "--yes"), "If the estimate is wrong")
 }
 
+// Release 0.10.0 accepts characters after Unicode 15.0 if Go 1.27 has built it.
+func TestRestoreKeepsTheKeysOfAGroupThatNodesRefuse(t *testing.T) {
+	t.Parallel()
+	const older, newer, checksumBytes = "\U0001F600:", "\U0001FAE9:", 8
+	f := newForwarding(t, 3, 2)
+	node := f.Nodes[0]
+	node.Must("KEYGROUP", "ADD", "g", older)
+	node.Must("SET", older+"1", "kept")
+	node.Must("SAVE")
+	file := strings.ReplaceAll(node.ReadFile("dump.rdb"), older, newer)
+	node.WriteFile("newer.rdb", file[:len(file)-checksumBytes]+strings.Repeat("\x00", checksumBytes))
+
+	require.Contains(t, f.Tool("restore", node.Addr(), node.Path("newer.rdb"), "--flush", "--yes"), "Unicode 15.0")
+	require.Equal(t, "kept", node.Do("GET", newer+"1"))
+}
+
 func TestKeysDoNotMoveUnderAnArchiveOrInAStandby(t *testing.T) {
 	t.Parallel()
 	a, b := newSites(t, 3)
