@@ -19,6 +19,7 @@ func outliveTheSource(w *world, a, b, _ *node) {
 		return b.Number("loading")+b.Number("aof_rewrite_scheduled")+b.Number("aof_rewrite_in_progress") == 0
 	})
 	require.Zero(w.t, b.Number("aof_rewrites"))
+	b.Must("CLIENT", "PAUSE", 600_000, "WRITE") // the replica may be promoted before its crash
 	keys := keysOf(b.MustReply("KEYS", writtenKeys))
 	require.NotEmpty(w.t, keys)
 	w.crash(b)
