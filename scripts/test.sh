@@ -74,7 +74,7 @@ tests_that() { sed -n 's/.*"Action":"'"$1"'","Package":"\([^"]*\)","Test":"\(.*\
 # output_of PACKAGE TEST prints what a test of the last step has printed.
 output_of() {
   grep -F "\"Package\":\"$1\",\"Test\":\"$2\",\"Output\"" "$work/events" |
-    sed 's/.*"Output":"//; s/\(\\n\)\{0,1\}"}$//; s/\\t/ /g; s/\\u003c/</g; s/\\u003e/>/g; s/\\\(["\\]\)/\1/g' || true
+    sed 's/,"OutputType":"[a-z-]*"}$/}/; s/.*"Output":"//; s/\(\\n\)\{0,1\}"}$//; s/\\t/ /g; s/\\u003c/</g; s/\\u003e/>/g; s/\\\(["\\]\)/\1/g' || true
 }
 
 # failure_reasons prints what each failed test has printed last, without the logs of its processes, which would bury the assertion.
