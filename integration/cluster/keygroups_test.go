@@ -192,19 +192,16 @@ func TestRestoreChecksCapacityByTargetGroups(t *testing.T) {
 }
 
 // Release 0.10.0 accepts characters after Unicode 15.0 if Go 1.27 has built it.
-func TestRestoreKeepsTheKeysOfAGroupThatNodesRefuse(t *testing.T) {
+func TestGroupWithARecentCharacterIsConfiguredAndRestored(t *testing.T) {
 	t.Parallel()
-	const older, newer, checksumBytes = "\U0001F600:", "\U0001FAE9:", 8
-	f := newForwarding(t, 3, 2)
-	node := f.Nodes[0]
-	node.Must("KEYGROUP", "ADD", "g", older)
-	node.Must("SET", older+"1", "kept")
-	node.Must("SAVE")
-	file := strings.ReplaceAll(node.ReadFile("dump.rdb"), older, newer)
-	node.WriteFile("newer.rdb", file[:len(file)-checksumBytes]+strings.Repeat("\x00", checksumBytes))
-
-	require.Contains(t, f.Tool("restore", node.Addr(), node.Path("newer.rdb"), "--flush", "--yes"), "Unicode 15.0")
-	require.Equal(t, "kept", node.Do("GET", newer+"1"))
+	const prefix = "\U0001FAE9:"
+	source := newForwarding(t, 3, 0, "--cluster-key-group", "g", prefix).Nodes[0]
+	source.AwaitReply("[g "+prefix+"]", "KEYGROUP", "LIST")
+	target := newForwarding(t, 3, 0)
+	backup := filepath.Join(t.TempDir(), "backup")
+	target.Tool("backup", source.Addr(), backup)
+	target.Tool("restore", target.Nodes[0].Addr(), backup, "--yes")
+	target.Nodes[0].AwaitReply("[g "+prefix+"]", "KEYGROUP", "LIST")
 }
 
 func TestKeysDoNotMoveUnderAnArchiveOrInAStandby(t *testing.T) {

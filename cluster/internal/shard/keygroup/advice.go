@@ -96,9 +96,9 @@ func prefixOf(key string) string {
 	return prefix
 }
 
-// endsPrefix also excludes the characters that an operator could not type without quoting, and those that Add refuses.
+// endsPrefix also excludes the characters that an operator could not type without quoting.
 func endsPrefix(r rune) bool {
-	return unicode.IsDigit(r) || !unicode.IsPrint(r) || isNewCharacter(r) || r == utf8.RuneError || strings.ContainsRune(` "'\`, r)
+	return unicode.IsDigit(r) || !unicode.IsPrint(r) || r == utf8.RuneError || strings.ContainsRune(` "'\`, r)
 }
 
 func separatorOf(key string) byte {

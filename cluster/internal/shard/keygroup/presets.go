@@ -7,25 +7,11 @@ import (
 	"strings"
 	"unicode"
 
-	"golang.org/x/text/unicode/rangetable"
-
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// unicodeVersion is the oldest version of Unicode that a release is built with. A node refuses the data of a group that it finds
-// unprintable, so new groups must not depend on the tables of the Go toolchain.
-const unicodeVersion = "15.0.0"
-
-// isNewCharacter reports whether r is printable only in a version after unicodeVersion.
-func isNewCharacter(r rune) bool {
-	return unicode.IsPrint(r) && !unicode.Is(rangetable.Assigned(unicodeVersion), r)
-}
-
 // Add returns g with the group that words define: a name and prefixes, or the name of a preset.
 func Add(g *slot.Groups, words []string) (*slot.Groups, error) {
-	if strings.ContainsFunc(strings.Join(words, " "), isNewCharacter) {
-		return nil, fmt.Errorf("the name and prefixes of a key group must have only characters of Unicode %s", unicodeVersion)
-	}
 	if len(words) > 1 {
 		return g.With(words[0], words[1:]...)
 	}

@@ -2,9 +2,7 @@ package keygroup
 
 import (
 	"encoding/json"
-	"hash/crc32"
 	"testing"
-	"unicode"
 
 	"github.com/stretchr/testify/require"
 
@@ -52,25 +50,4 @@ func TestRewrittenConfigurationNamesTheCeleryPreset(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"celery"}, Configured(g.Lines()[0]))
 	require.Equal(t, []string{"rq", "rq:"}, Configured("rq rq:"))
-}
-
-// The count and the checksum are those of unicode.IsPrint in Go 1.26.8, with which release 0.10.0 reads groups.
-func TestNewGroupsHaveTheCharactersThatEarlierReleasesRead(t *testing.T) {
-	var accepted []rune
-	for r := range unicode.MaxRune + 1 {
-		if unicode.IsPrint(r) && !isNewCharacter(r) {
-			accepted = append(accepted, r)
-		}
-	}
-	require.Equal(t, [2]uint32{148998, 0x49de62f9}, [2]uint32{uint32(len(accepted)), crc32.ChecksumIEEE([]byte(string(accepted)))})
-
-	const older, newer = "\U0001F600", "\U0001FAE9"
-	_, err := Add(nil, []string{older, older + ":"})
-	require.NoError(t, err)
-	for _, words := range [][]string{{"g", "a:", newer + ":"}, {newer, "a:"}} {
-		_, err = Add(nil, words)
-		require.ErrorContains(t, err, "Unicode 15.0")
-	}
-	require.Equal(t, "a:", prefixOf("a:"+newer+":b"))
-	require.NoError(t, new(slot.Groups).UnmarshalText([]byte("g "+newer+":")), "release 0.10.0 can store this if Go 1.27 built it")
 }

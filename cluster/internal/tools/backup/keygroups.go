@@ -26,7 +26,7 @@ func planKeyGroups[T any](ctx context.Context, p *session.Plan[T], c *session.Cl
 		return nil, err
 	}
 	for _, line := range keygroup.Missing(have, saved) {
-		switch _, conflict := keygroup.Add(have, strings.Split(line, " ")); {
+		switch _, conflict := have.WithLines([]string{line}); {
 		case conflict != nil:
 			p.Warnf("the key group %q is not restored: %v", line, conflict)
 		case session.Vitals(info).Number("cluster_feature_level") < 2:
