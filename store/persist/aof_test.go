@@ -667,6 +667,7 @@ func TestAOFAfterTheDataWasReplaced(t *testing.T) {
 	n := w.again(w.disk.PowerCut(func(int) int { return 0 }))
 	require.NoError(t, n.load())
 	require.Equal(t, map[string]string{"new": "2"}, n.state())
+	require.NotContains(t, w.said(), AOFWriteWorks{}.String())
 }
 
 func TestAOFFilesThatAreNoGood(t *testing.T) {

@@ -243,6 +243,7 @@ func (a *AOF) commitBase(j *rewrite, temp string, isRDB bool, next *aof.Log) err
 	a.mu.Unlock()
 	a.Commit() // the writer may have waited for a disk that works
 	if completed {
+		j.sess.clearOldError()
 		j.sess.publishDurable()
 		a.observer.Complete(true)
 	}

@@ -23,6 +23,7 @@ type session struct {
 	stopOnce sync.Once
 	done     chan struct{}
 	timer    *time.Timer // wakes run for the next fsync or retry; reset under io
+	oldError *error      // AOF.failed at the start, which an earlier session has left; see clearOldError
 
 	inline journal.WriteGroup // the callers of WriteNow; its leader takes io
 
@@ -77,7 +78,7 @@ func (a *AOF) begin(tap Tap, db int, log *aof.Log, key aof.Key) {
 	s := &session{
 		a: a, tap: tap, log: log, key: key, whole: true, firstDB: db,
 		flushes: make(chan flushRequest), stop: make(chan struct{}), done: make(chan struct{}), syncDone: make(chan syncResult, 1),
-		lastSync: a.o.Now(), timer: time.NewTimer(time.Hour),
+		lastSync: a.o.Now(), timer: time.NewTimer(time.Hour), oldError: a.failed.Load(),
 	}
 	s.at.pos, s.at.total = tap.Place()
 	at := s.at
@@ -91,6 +92,14 @@ func (a *AOF) begin(tap Tap, db int, log *aof.Log, key aof.Key) {
 	a.cursor.Store(cursor)
 	a.writer.Store(s)
 	go s.run()
+}
+
+// clearOldError accepts writes again once a base has replaced the files of the session that failed. It keeps an error of s itself.
+func (s *session) clearOldError() {
+	if s.oldError != nil && s.a.failed.CompareAndSwap(s.oldError, nil) {
+		s.a.o.Listener(AOFWriteWorks{})
+		s.a.observer.HealthChanged()
+	}
 }
 
 // lost schedules a new base after a session ended because it could not follow the journal.
@@ -266,4 +275,7 @@ func (s *session) close() {
 	}
 	s.rotations = nil
 	s.a.mu.Unlock()
+	if !s.a.on.Load() {
+		s.a.fail(nil) // the last flush can fail after Disable has cleared the error
+	}
 }

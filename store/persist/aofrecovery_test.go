@@ -1,0 +1,98 @@
+package persist
+
+import (
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/disk/disktest"
+	"github.com/sextantdb/sextant/store/journal"
+)
+
+// failingWorld returns a world whose AOF has failed because the disk refuses op.
+func failingWorld(t *testing.T, op string) *world {
+	w := newWorld(t, disktest.New(), func(st *AOFSettings) { st.Fsync = FsyncEverySec })
+	require.NoError(t, w.open())
+	w.disk.Fail(op, syscall.EIO)
+	w.set("old", "1")
+	require.True(t, <-w.trouble)
+	return w
+}
+
+// resetJournal starts another history, as a full sync does, and calls cut under all stripes.
+func (w *world) resetJournal(cut func()) {
+	var t store.Txn
+	t.BeginAll(w.store, 1000)
+	defer t.End()
+	w.journal.Reset(journal.History{ID: "second"}, 500, false)
+	cut()
+}
+
+func TestAOFErrorEndsWithTheBaseOfAFullSync(t *testing.T) {
+	for _, op := range []string{"write", "sync"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := failingWorld(t, op)
+			w.resetJournal(func() {})
+			w.await(func() bool {
+				w.aof.Cron()
+				return !w.aof.Info().LastRewriteOK
+			})
+			require.ErrorIs(t, w.aof.Failed(), syscall.EIO, "the disk still fails")
+
+			w.disk.Fail(op, nil)
+			w.await(func() bool {
+				w.aof.Cron()
+				return !w.aof.Waiting()
+			})
+			synctest.Wait()
+			require.NoError(t, w.aof.Failed(), op)
+			require.Contains(t, w.said(), AOFWriteWorks{}.String())
+		})
+	}
+}
+
+func TestAdoptedBaseEndsOnlyTheErrorOfTheOldFiles(t *testing.T) {
+	for _, newError := range []error{nil, syscall.ENOSPC} {
+		synctest.Test(t, func(t *testing.T) {
+			w := failingWorld(t, "write")
+			w.disk.Put("/d/received", []byte("REDIS0010\xff\x00\x00\x00\x00\x00\x00\x00\x00"))
+			// The disk recovers after the old files are closed.
+			w.aof.dir.FS = steppedFS{w.disk, func() { w.disk.Fail("write", nil) }}
+			require.NoError(t, w.aof.AdoptBase("/d/received", func(cut func()) error {
+				require.ErrorIs(t, w.aof.Failed(), syscall.EIO)
+				w.disk.Fail("write", newError)
+				w.resetJournal(cut)
+				w.set("new", "1")
+				require.ErrorIs(t, w.aof.Flush(true), newError)
+				return nil
+			}))
+			require.False(t, w.aof.Waiting())
+			require.ErrorIs(t, w.aof.Failed(), newError)
+			require.Equal(t, newError != nil, w.lastTrouble(), "the observer knows the result")
+		})
+	}
+}
+
+// lastTrouble returns what the observer has heard last, given that the AOF had failed.
+func (w *world) lastTrouble() bool {
+	failed := true
+	for len(w.trouble) > 0 {
+		failed = <-w.trouble
+	}
+	return failed
+}
+
+func TestAOFErrorEndsWhenTheAOFIsSwitchedOff(t *testing.T) {
+	for _, op := range []string{"write", "sync"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := failingWorld(t, op)
+			w.aof.Disable()
+			synctest.Wait()
+			require.NoError(t, w.aof.Failed(), op)
+			require.False(t, w.lastTrouble())
+		})
+	}
+}
