@@ -60,6 +60,7 @@ func TestKeysOfOthersSlotsWaitForFix(t *testing.T) {
 
 	out := g.Tool("fix", b.Addr(), "--yes")
 	assert.Contains(t, out, "1 keys moved")
+	assert.Contains(t, out, "deleted keys reappear")
 	assert.Equal(t, "of "+others, b.Do("GET", others))
 	assert.Equal(t, "1", a.Do("DBSIZE"))
 	assert.False(t, strings.Contains(a.Do("CLUSTER", "NODES"), "["))

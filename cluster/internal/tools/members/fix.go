@@ -3,6 +3,7 @@ package members
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,6 +70,10 @@ func planRepairs(ctx context.Context, s *session.Session, c *session.Cluster, o 
 		return nil, err
 	}
 	plan.Warnings = check.warnings
+	if slices.ContainsFunc(repairs, func(r manage.Repair) bool { return r.Do == manage.Return }) {
+		plan.Warnf("if a node restarted from data older than a finished move of these slots, the keys that it returns are stale: " +
+			"deleted keys reappear, and --replace overwrites newer values")
+	}
 	for _, problem := range stuck {
 		plan.Warnf("cannot be fixed: %s", problem)
 	}
