@@ -198,15 +198,17 @@ func (a *AOF) Failed() error {
 }
 
 func (a *AOF) fail(err error) {
-	old := a.Failed()
-	if err == nil {
-		a.failed.Store(nil)
-	} else {
-		a.failed.Store(&err)
-	}
-	if (old == nil) != (err == nil) {
+	if a.swapFailed(err) {
 		a.observer.HealthChanged()
 	}
+}
+
+// swapFailed stores err, and reports whether the AOF has failed or recovered with that.
+func (a *AOF) swapFailed(err error) bool {
+	if err == nil {
+		return a.failed.Swap(nil) != nil
+	}
+	return a.failed.Swap(&err) == nil
 }
 
 // Commit tells the writer that clients wait for what is in the stream by now. Any goroutine; it

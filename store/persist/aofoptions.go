@@ -82,7 +82,7 @@ type AOFOptions struct {
 type AOFObserver interface {
 	// Synced reports that replies up to a journal total need not wait for the disk. Calls may be out of order.
 	Synced(total int64)
-	// HealthChanged reports that the result of AOF.Failed or AOF.BaseFailed may have changed.
+	// HealthChanged reports that the AOF has failed or recovered, or, while AOF.Failed is nil, that AOF.BaseFailed may have changed.
 	HealthChanged()
 	// Complete reports that the files no longer hold the node's data, or that they hold it again.
 	Complete(complete bool)

@@ -41,6 +41,8 @@ func TestAOFErrorEndsWithTheBaseOfAFullSync(t *testing.T) {
 				return !w.aof.Info().LastRewriteOK
 			})
 			require.ErrorIs(t, w.aof.Failed(), syscall.EIO, "the disk still fails")
+			synctest.Wait()
+			require.Empty(t, w.trouble, "a replica exits on a new error")
 
 			w.disk.Fail(op, nil)
 			w.await(func() bool {
@@ -92,7 +94,8 @@ func TestAOFErrorEndsWhenTheAOFIsSwitchedOff(t *testing.T) {
 			w.aof.Disable()
 			synctest.Wait()
 			require.NoError(t, w.aof.Failed(), op)
-			require.False(t, w.lastTrouble())
+			require.False(t, <-w.trouble)
+			require.Empty(t, w.trouble, "a replica exits on a new error")
 		})
 	}
 }

@@ -94,6 +94,17 @@ func (a *AOF) begin(tap Tap, db int, log *aof.Log, key aof.Key) {
 	go s.run()
 }
 
+// fail sets or clears the AOF's error. It does nothing once the AOF has given up s, whose last flush can still fail.
+func (s *session) fail(err error) {
+	a := s.a
+	a.mu.Lock()
+	changed := a.sess == s && a.swapFailed(err)
+	a.mu.Unlock()
+	if changed {
+		a.observer.HealthChanged()
+	}
+}
+
 // clearOldError accepts writes again once a base has replaced the files of the session that failed. It keeps an error of s itself.
 func (s *session) clearOldError() {
 	if s.oldError != nil && s.a.failed.CompareAndSwap(s.oldError, nil) {
@@ -275,7 +286,4 @@ func (s *session) close() {
 	}
 	s.rotations = nil
 	s.a.mu.Unlock()
-	if !s.a.on.Load() {
-		s.a.fail(nil) // the last flush can fail after Disable has cleared the error
-	}
 }

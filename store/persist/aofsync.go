@@ -226,7 +226,7 @@ func (s *session) syncFailed(err error) {
 	}
 	s.markSuspect()
 	s.syncErr, s.lastFail = err, a.o.Now()
-	a.fail(err)
+	s.fail(err)
 	if a.o.Settings().Fsync == FsyncAlways {
 		a.o.Listener(AOFFatal{Text: fmt.Sprintf("Can't persist AOF for fsync error when the AOF fsync policy is 'always': %v. Exiting...", err)})
 		a.observer.Fatal(err)
@@ -240,7 +240,7 @@ func (s *session) syncRecovered() {
 	}
 	s.syncErr = nil
 	s.a.o.Listener(AOFWriteWorks{})
-	s.a.fail(s.writeErr)
+	s.fail(s.writeErr)
 }
 
 // childActive reports whether a snapshot is being written to a file.

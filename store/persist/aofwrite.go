@@ -289,7 +289,7 @@ func (s *session) rotate(t *rotation) error {
 	if s.writeErr != nil || s.syncErr != nil {
 		s.writeErr, s.syncErr = nil, nil // they were the old file's
 		s.a.o.Listener(AOFWriteWorks{})
-		s.a.fail(nil)
+		s.fail(nil)
 	}
 	return nil
 }
@@ -301,7 +301,7 @@ func (s *session) writeFailed(err error) {
 		a.o.Listener(AOFWriteFailed{Err: err})
 	}
 	s.writeErr, s.lastFail = err, a.o.Now()
-	a.fail(err)
+	s.fail(err)
 	if a.o.Settings().Fsync == FsyncAlways {
 		a.o.Listener(AOFFatal{Text: "Can't recover from AOF write error when the AOF fsync policy is 'always'. Exiting..."})
 		a.observer.Fatal(err)
@@ -314,5 +314,5 @@ func (s *session) writeRecovered() {
 	}
 	s.writeErr = nil
 	s.a.o.Listener(AOFWriteWorks{})
-	s.a.fail(s.syncErr)
+	s.fail(s.syncErr)
 }
