@@ -1,13 +1,16 @@
 package persist
 
 import (
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/disk/disktest"
 	"github.com/sextantdb/sextant/store/journal"
 )
@@ -98,4 +101,47 @@ func TestAOFErrorEndsWhenTheAOFIsSwitchedOff(t *testing.T) {
 			require.Empty(t, w.trouble, "a replica exits on a new error")
 		})
 	}
+}
+
+// A pending rotation makes the session write in several steps, of which the first can fit.
+func TestAOFErrorLastsUntilAllPendingBytesAreWritten(t *testing.T) {
+	const size = 200_000
+	for name, valueIsBeforeTheCut := range map[string]bool{"in the old file": true, "in the new file": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := failingWorld(t, "write")
+				if valueIsBeforeTheCut {
+					w.set("large", strings.Repeat("v", size))
+				}
+				w.disk.Fail("write", nil)
+				w.disk.SetSpace(size / 2)
+				w.rewriteWithoutBase()
+				if !valueIsBeforeTheCut {
+					w.set("large", strings.Repeat("v", size))
+				}
+				time.Sleep(3 * retryAfter)
+				require.Empty(t, w.trouble, "clients would be told OK for writes that reach no file")
+
+				w.disk.SetSpace(-1)
+				require.False(t, <-w.trouble)
+				n := w.again(w.disk.Kill())
+				require.NoError(t, n.load())
+				require.Equal(t, w.state(), n.state())
+			})
+		})
+	}
+}
+
+// noBaseFS cannot create the base of a rewrite.
+type noBaseFS struct{ disk.FS }
+
+func (noBaseFS) Create(string) (disk.File, error) { return nil, syscall.ENOSPC }
+
+// rewriteWithoutBase runs a rewrite that fails after it has requested a rotation.
+func (w *world) rewriteWithoutBase() {
+	w.aof.o.FS = noBaseFS{w.disk}
+	_, err := w.aof.Rewrite(false)
+	require.NoError(w.t, err)
+	synctest.Wait()
+	require.False(w.t, w.aof.Info().LastRewriteOK)
 }

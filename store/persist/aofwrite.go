@@ -150,7 +150,6 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 			s.writeFailed(err)
 			return true, false
 		}
-		s.writeRecovered()
 	}
 }
 
@@ -286,11 +285,7 @@ func (s *session) rotate(t *rotation) error {
 	_ = s.log.Close() // it is on disk, or of no use
 	s.log, s.firstDB, s.second, s.whole, s.head = t.log, t.db, 0, true, nil
 	s.position, s.key, s.sum, s.anchored = aof.Position{}, 0, aof.Summer{}, 0
-	if s.writeErr != nil || s.syncErr != nil {
-		s.writeErr, s.syncErr = nil, nil // they were the old file's
-		s.a.o.Listener(AOFWriteWorks{})
-		s.fail(nil)
-	}
+	s.syncRecovered() // a write error lasts until seal, because the pending bytes may not fit into the new file either
 	return nil
 }
 
