@@ -24,6 +24,15 @@ func (f steppedFS) Rename(from, to string) error          { f.step(); return f.F
 func (f steppedFS) Remove(path string) error              { f.step(); return f.FS.Remove(path) }
 func (f steppedFS) SyncDir(dir string) error              { f.step(); return f.FS.SyncDir(dir) }
 
+// resetJournal starts another history, as a full sync does, and calls cut under all stripes.
+func (w *world) resetJournal(cut func()) {
+	var t store.Txn
+	t.BeginAll(w.store, 1000)
+	defer t.End()
+	w.journal.Reset(journal.History{ID: "second"}, 500, false)
+	cut()
+}
+
 // adopt writes the key "old", and replaces it by a full sync of the key "new".
 func (w *world) adopt(step func()) {
 	require.NoError(w.t, w.open())
@@ -33,11 +42,7 @@ func (w *world) adopt(step func()) {
 	require.NoError(w.t, w.aof.AdoptBase("/d/received", func(cut func()) error {
 		w.loader.empty(1000)
 		w.put("new", "2")
-		var t store.Txn
-		t.BeginAll(w.store, 1000)
-		defer t.End()
-		w.journal.Reset(journal.History{ID: "second"}, 500, false)
-		cut()
+		w.resetJournal(cut)
 		return nil
 	}))
 	w.aof.dir.FS = w.disk

@@ -9,10 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/disk/disktest"
-	"github.com/sextantdb/sextant/store/journal"
 )
 
 // failingWorld returns a world whose AOF has failed because the disk refuses op.
@@ -25,20 +23,11 @@ func failingWorld(t *testing.T, op string) *world {
 	return w
 }
 
-// resetJournal starts another history, as a full sync does, and calls cut under all stripes.
-func (w *world) resetJournal(cut func()) {
-	var t store.Txn
-	t.BeginAll(w.store, 1000)
-	defer t.End()
-	w.journal.Reset(journal.History{ID: "second"}, 500, false)
-	cut()
-}
-
 func TestAOFErrorEndsWithTheBaseOfAFullSync(t *testing.T) {
 	for _, op := range []string{"write", "sync"} {
 		synctest.Test(t, func(t *testing.T) {
 			w := failingWorld(t, op)
-			w.resetJournal(func() {})
+			w.resetAsByFullSync()
 			w.await(func() bool {
 				w.aof.Cron()
 				return !w.aof.Info().LastRewriteOK
