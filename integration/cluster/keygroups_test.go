@@ -195,13 +195,15 @@ func TestRestoreChecksCapacityByTargetGroups(t *testing.T) {
 func TestGroupWithARecentCharacterIsConfiguredAndRestored(t *testing.T) {
 	t.Parallel()
 	const prefix = "\U0001FAE9:"
-	source := newForwarding(t, 3, 0, "--cluster-key-group", "g", prefix).Nodes[0]
-	source.AwaitReply("[g "+prefix+"]", "KEYGROUP", "LIST")
+	source := newForwarding(t, 3, 0, "--cluster-key-group", "g", prefix)
+	source.Nodes[0].AwaitReply("[g "+prefix+"]", "KEYGROUP", "LIST")
+	source.dial(source.Nodes[0]).want("OK", "SET "+prefix+"1 kept")
 	target := newForwarding(t, 3, 0)
 	backup := filepath.Join(t.TempDir(), "backup")
-	target.Tool("backup", source.Addr(), backup)
+	target.Tool("backup", source.Nodes[0].Addr(), backup)
 	target.Tool("restore", target.Nodes[0].Addr(), backup, "--yes")
 	target.Nodes[0].AwaitReply("[g "+prefix+"]", "KEYGROUP", "LIST")
+	target.dial(target.Nodes[0]).want("kept", "GET "+prefix+"1")
 }
 
 func TestKeysDoNotMoveUnderAnArchiveOrInAStandby(t *testing.T) {
