@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs tests, one step at a time. It installs the programs that a step needs into the user's cache directory, and fails if it cannot.
+# Runs tests in steps. It installs the programs that a step needs into the user's cache directory, and fails if it cannot.
 # It does not install the toolchains that docs/internals/testing.md lists.
 # A test fails its step by skipping, unless scripts/skips.txt lists it.
 #
@@ -8,8 +8,9 @@
 #   TIER         STEP
 #   static       static         formatting, vet, and that the patches in scripts/mutants apply
 #   go           go             the tests without a build tag, with only Go, a shell and coreutils on PATH
-#   integration  long           the tests with the tag integration: peers, browser, bucket, earlier releases, processes, simulations
+#   integration  long           the tests with the tag integration: peers, browser, bucket, earlier releases and processes
 #                failures       those that the harness postponed because they need a quiet machine, one package at a time; implies long
+#                simulator      the simulator's tests with that tag
 #   checks       linters        the linters, the API comparison and a type check for other systems
 #                race           the race detector, on the packages in scripts/race.txt
 #                invariants     the checking allocator and the portable vector kernels
@@ -18,6 +19,7 @@
 #                one-loop-node  crash recovery and forwarding with one event loop
 #   memory       memory         the tests with the tag memory: memory bounds
 #
+# Steps run one at a time, except that linters runs beside long, and simulator beside failures, on the CPU time that those leave idle.
 # Large matrices run in part. With --whole they run whole, on a server built as for a release, with profile-guided optimization.
 # The number of tests that run at once follows the available CPUs, or GOMAXPROCS if that is set.
 set -euo pipefail
@@ -43,9 +45,15 @@ tiers=(static go integration checks memory)
 declare -A steps_of=(
   [static]=static
   [go]=go
-  [integration]="long failures"
+  [integration]="long failures simulator"
   [checks]="linters race invariants portable one-loop one-loop-node"
   [memory]=memory
+)
+
+# Process tests spend much of their time waiting. The steps that run beside them must not depend on the clock.
+declare -A idle_step_of=(
+  [long]=linters
+  [failures]=simulator
 )
 
 # step NAME COMMAND... runs a command, and records its time and a failure.
@@ -202,8 +210,9 @@ prepare_integration() {
   [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
   scripts/release-binary.sh >/dev/null
   find_instrumented
-  sed 's/$/ /' "$work/concurrent" "$work/sequential" >"$work/instrumented" # the tier checks runs their tagged tests
-  tagged_tests integration | grep -vFf "$work/instrumented" >"$work/integration"
+  # Other steps run the tagged tests of these packages.
+  echo "$simulator" | cat - "$work/concurrent" "$work/sequential" | sed 's/$/ /' >"$work/elsewhere"
+  tagged_tests integration | grep -vFf "$work/elsewhere" >"$work/integration"
 }
 
 step_static() { step static scripts/check.sh format vet mutants; }
@@ -227,6 +236,11 @@ step_long() {
 step_failures() {
   [ -e "$work/after-long" ] || name=long step_long
   postponed "$work/after-long" failures
+}
+
+step_simulator() {
+  tagged_tests integration | grep "^$simulator " >"$work/simulations"
+  listed simulator -tags integration <"$work/simulations"
 }
 
 step_linters() { step linters scripts/check.sh lint shell js python java rust workflows api cross; }
@@ -275,22 +289,55 @@ step_memory() {
   listed memory -tags memory -p 1 -parallel $((4 * factor)) <"$work/memory"
 }
 
+# idle_step NAME runs a step at the idle priority, with its own records in $work/NAME. Call it in a subshell.
+idle_step() {
+  trap - INT # a background job would ignore Ctrl-C
+  chrt --idle --pid 0 $BASHPID
+  local work=$work/$1 failed=
+  "step_$1"
+  [ -z "$failed" ]
+}
+
+# side_by_side STEP IDLE runs an integration step and, beside it, an idle step, whose output follows when both have ended.
+side_by_side() {
+  local pid record
+  prepare_integration # first, because both steps may install the same program
+  mkdir -p "$work/$2"
+  idle_step "$2" >"$work/$2/output" 2>&1 &
+  pid=$!
+  "step_$1"
+  wait $pid || failed+=" $2"
+  cat "$work/$2/output"
+  for record in times test-times reasons; do
+    [ ! -e "$work/$2/$record" ] || cat "$work/$2/$record" >>"$work/$record"
+  done
+}
+
 declare -A tier_of
 for tier in "${tiers[@]}"; do
   for name in ${steps_of[$tier]}; do tier_of[$name]=$tier; done
 done
 
 [ $# -gt 0 ] || set -- "${tiers[@]}"
+steps=
 for argument; do
   [[ -n $argument && -n ${steps_of[$argument]:-}${tier_of[$argument]:-} ]] ||
     { echo "unknown tier or step: $argument (the top of scripts/test.sh lists them)" >&2; exit 2; }
+  steps+=" ${steps_of[$argument]:-$argument}"
 done
 module=$(go list -m)
+simulator=$module/cluster/sim
 factor=$(parallelism_factor)
 go_tool gotest.tools/gotestsum v1.13.0
-for argument; do
-  for name in ${steps_of[$argument]:-$argument}; do "step_$name"; done
-  [[ $failed != *static* ]] || break
+while [[ -n $steps && $failed != *static* ]]; do
+  read -r name steps <<<"$steps"
+  idle=${idle_step_of[$name]:-}
+  if [[ -n $idle && " $steps " == *" $idle "* ]]; then
+    side_by_side "$name" "$idle"
+    steps=$(tr ' ' '\n' <<<"$steps" | sed "/^$idle\$/d" | xargs)
+  else
+    "step_$name"
+  fi
 done
 if [ -s "$work/test-times" ]; then
   echo "== slowest tests"

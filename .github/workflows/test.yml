@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [static, go, long failures, linters, race, invariants, portable, one-loop, one-loop-node, memory]
+        step: [static, go, long failures simulator, linters, race, invariants, portable, one-loop, one-loop-node, memory]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     # The tests use Debian 12's packages, including its Redis 7.0. They need privileges for namespaces, nftables and strace.
