@@ -20,11 +20,11 @@ have() { command -v "$1" >/dev/null 2>&1; }
 # needs_program PROGRAM PURPOSE fails with a message if the program is missing.
 needs_program() { have "$1" || { echo "$1 is needed to install $2" >&2; return 1; }; }
 
-# conda_install DIR PACKAGE=VERSION...
+# conda_install DIR PACKAGE=VERSION... The time limit allows for an installation at the idle priority, beside other tests.
 conda_install() {
   needs_program micromamba "$2" || return 1
   echo "== installing $2 from conda-forge"
-  timeout 300 micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}" >/dev/null || { rm -rf "$1"; return 1; }
+  timeout 1200 micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}" >/dev/null || { rm -rf "$1"; return 1; }
 }
 
 # conda_tool PACKAGE=VERSION puts the programs of a conda-forge package on PATH.
