@@ -19,7 +19,8 @@
 #                one-loop-node  crash recovery and forwarding with one event loop
 #   memory       memory         the tests with the tag memory: memory bounds
 #
-# Steps run one at a time, except that linters runs beside long, and simulator beside failures, on the CPU time that those leave idle.
+# Steps run one at a time. If they are named in this order, linters runs on the CPU time that long leaves idle, and simulator on that
+# of failures.
 # Large matrices run in part. With --whole they run whole, on a server built as for a release, with profile-guided optimization.
 # The number of tests that run at once follows the available CPUs, or GOMAXPROCS if that is set.
 set -euo pipefail
@@ -50,7 +51,7 @@ declare -A steps_of=(
   [memory]=memory
 )
 
-# Process tests spend much of their time waiting. The steps that run beside them must not depend on the clock.
+# Process tests spend much of their time waiting. The steps that run beside them must tolerate long delays.
 declare -A idle_step_of=(
   [long]=linters
   [failures]=simulator
