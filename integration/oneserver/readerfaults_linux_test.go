@@ -249,7 +249,10 @@ func TestNoKeyIsMissingOnLaggingReplicasWhileSlotsMove(t *testing.T) {
 	// An operator moves a slot without waiting for the replicas, which learn of the new owner long before they get the key.
 	source, target := c.Nodes[1], c.Nodes[0]
 	at := source.Must("CLUSTER", "KEYSLOT", "k:0")
+	reads.stop() // awaitServed would count these reads too
 	c.awaitServed(replicas[0], served{local: 1, replica: 1}, "MGET", "k:203", "k:0")
+	reads = c.startReads(t, replicas...)
+	reads.awaitProgress()
 	target.Must("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+restore-asking", "+select")
 	network.DelayReplication(replicas[0], time.Hour)
 	target.Must("CLUSTER", "SETSLOT", at, "IMPORTING", source.ID)
