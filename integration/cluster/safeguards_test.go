@@ -22,12 +22,15 @@ import (
 
 // writeKeys sets the keys prefix0 to prefix(n-1) to a value of size bytes.
 func (g *grid) writeKeys(prefix string, n, size int) {
+	const batchBytes = 1 << 20 // the client's timeouts apply to a whole pipeline
 	pipe := g.client().Pipeline()
 	for i := range n {
 		pipe.Set(g.T.Context(), prefix+strconv.Itoa(i), strings.Repeat(prefix[:1], size), 0)
+		if i == n-1 || pipe.Len()*size >= batchBytes {
+			_, err := pipe.Exec(g.T.Context())
+			require.NoError(g.T, err)
+		}
 	}
-	_, err := pipe.Exec(g.T.Context())
-	require.NoError(g.T, err)
 }
 
 func (g *grid) configure(line string) {
