@@ -239,9 +239,10 @@ step_failures() {
   postponed "$work/after-long" failures
 }
 
+# The time limit includes the wait for the CPU while the step failures runs.
 step_simulator() {
   tagged_tests integration | grep "^$simulator " >"$work/simulations"
-  listed simulator -tags integration <"$work/simulations"
+  listed simulator -tags integration -timeout 1h <"$work/simulations"
 }
 
 step_linters() { step linters scripts/check.sh lint shell js python java rust workflows api cross; }
