@@ -9,6 +9,9 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
+# A test in the step race passes on that step's GOEXPERIMENT, with which Go would compile every release a second time.
+unset GOEXPERIMENT
+
 src=$tools/source.$$
 trap 'rm -rf "$src"' EXIT
 

@@ -1,6 +1,7 @@
 package proc
 
 import (
+	"debug/buildinfo"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -75,5 +76,11 @@ func buildRelease(t testing.TB, args ...string) string {
 	if len(out) == 0 {
 		t.Skipf("the git history lacks release %s", args[0])
 	}
-	return strings.TrimSpace(string(out))
+	path := strings.TrimSpace(string(out))
+	if experiment := os.Getenv("GOEXPERIMENT"); experiment != "" {
+		info, err := buildinfo.ReadFile(path)
+		require.NoError(t, err)
+		require.NotContains(t, info.GoVersion, experiment, "%s was built with the test's GOEXPERIMENT; delete it", path)
+	}
+	return path
 }
