@@ -24,7 +24,10 @@ for release in ${1:-$releases}; do
     unpack_release "$release" "$src"
     program=./cmd/sextant
     [ $# -lt 2 ] || { program=program.go && cp "$2" "$src/$program"; }
-    go -C "$src" build -o sextant "$program"
+    # A release compiles faster without inlining. A baseline keeps inlining, because tests compare its speed and memory.
+    flags=()
+    grep -qxF "$release" <<<"$baselines" || flags=('-gcflags=./...=-l -dwarf=false')
+    go -C "$src" build "${flags[@]}" -o sextant "$program"
     mv "$src/sextant" "$binary"
     rm -rf "$src"
   fi

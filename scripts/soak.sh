@@ -178,7 +178,7 @@ if [ "${1:-}" = budget ]; then
 fi
 
 # Counts the work of each operation with $1 MB of data and with a tenth of that, on this build and on the last two releases.
-costs() { go test ./integration/costs -count=1 -v -timeout 0 -costs.mb="$1" -costs.releases="$(tail -2 <<<"$releases" | xargs)"; }
+costs() { go test ./integration/costs -count=1 -v -timeout 0 -costs.mb="$1" -costs.releases="$(xargs <<<"$baselines")"; }
 
 if [ "${1:-}" = costs ]; then
   costs "${2:-400}"

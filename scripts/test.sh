@@ -198,6 +198,9 @@ prepare_checks() {
 # prepare_integration provides the programs of the tier integration, and lists its tests in $work/integration.
 prepare_integration() {
   [ ! -e "$work/integration" ] || return 0
+  # The releases compile while the installations wait for the network. A background job would ignore Ctrl-C.
+  (trap - INT && scripts/release-binary.sh >/dev/null) &
+  local release_builds=$!
   prepare_checks
   install_renderers
   install_object_store
@@ -209,7 +212,7 @@ prepare_integration() {
   debian_tool strace strace
   debian_tool systemd systemd-analyze
   [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
-  scripts/release-binary.sh >/dev/null
+  wait $release_builds
   find_instrumented
   # Other steps run the tagged tests of these packages.
   echo "$simulator" | cat - "$work/concurrent" "$work/sequential" | sed 's/$/ /' >"$work/elsewhere"
