@@ -28,7 +28,8 @@ cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+release_builds= # the process ID of the job that builds the releases, while it runs
+trap 'rm -rf "$work"; [ -z "$release_builds" ] || kill "$release_builds" 2>/dev/null || true' EXIT
 failed=
 
 export SEXTANT_TEST_SAMPLE=1
@@ -199,8 +200,8 @@ prepare_checks() {
 prepare_integration() {
   [ ! -e "$work/integration" ] || return 0
   # The releases compile while the installations wait for the network. A background job would ignore Ctrl-C.
-  (trap - INT && scripts/release-binary.sh >/dev/null) &
-  local release_builds=$!
+  (trap - INT && exec scripts/release-binary.sh >/dev/null) &
+  release_builds=$!
   prepare_checks
   install_renderers
   install_object_store
@@ -212,7 +213,8 @@ prepare_integration() {
   debian_tool strace strace
   debian_tool systemd systemd-analyze
   [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
-  wait $release_builds
+  wait "$release_builds"
+  release_builds=
   find_instrumented
   # Other steps run the tagged tests of these packages.
   echo "$simulator" | cat - "$work/concurrent" "$work/sequential" | sed 's/$/ /' >"$work/elsewhere"
