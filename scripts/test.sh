@@ -172,7 +172,7 @@ postponed() {
 # find_instrumented lists the packages of the steps race and invariants in $work/concurrent and $work/sequential.
 find_instrumented() {
   sed "/^#/d; s|^|$module/|" scripts/race.txt >"$work/concurrent"
-  go list ./store/... ./resp/command/... ./cluster/internal/search/... | grep -vxFf "$work/concurrent" >"$work/sequential"
+  go list ./store/... ./resp/command/... ./cluster/search/... | grep -vxFf "$work/concurrent" >"$work/sequential"
 }
 
 # build_server builds the server for the process tests.

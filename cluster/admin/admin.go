@@ -10,7 +10,7 @@ package admin
 import (
 	"context"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/session"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // Plan is a change that has been checked but not yet made. It holds no connections.

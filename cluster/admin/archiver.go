@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/archiver"
+	"github.com/sextantdb/sextant/cluster/tools/archiver"
 )
 
 // ArchiveOptions configure a continuous backup.

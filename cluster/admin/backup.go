@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/backup"
+	"github.com/sextantdb/sextant/cluster/tools/backup"
 )
 
 // BackupOptions bound a backup's effect on clients.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/follow"
+	"github.com/sextantdb/sextant/cluster/tools/follow"
 	"github.com/sextantdb/sextant/resp/client"
 )
 

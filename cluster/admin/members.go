@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/members"
-	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/cluster/tools/manage"
+	"github.com/sextantdb/sextant/cluster/tools/members"
 )
 
 // AddOptions choose the role of a new node. The default is a primary without slots.

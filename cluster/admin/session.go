@@ -3,8 +3,8 @@ package admin
 import (
 	"context"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/session"
-	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/cluster/tools/manage"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // DefaultPort is the port of a URL that names none.

@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/sextantdb/sextant/cluster/internal/tools/standbyctl"
+	"github.com/sextantdb/sextant/cluster/tools/standbyctl"
 )
 
 const (

@@ -25,8 +25,8 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/membership/outbox"
-	"github.com/sextantdb/sextant/cluster/internal/shard/route"
+	"github.com/sextantdb/sextant/cluster/membership/outbox"
+	"github.com/sextantdb/sextant/cluster/shard/route"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"

@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/sextantdb/sextant/cluster/agent/internal/redisconf"
-	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
+	"github.com/sextantdb/sextant/cluster/atomicfile"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/disk"
 )

@@ -1,7 +1,7 @@
 package agent
 
 import (
-	"github.com/sextantdb/sextant/cluster/internal/shard/route"
+	"github.com/sextantdb/sextant/cluster/shard/route"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 )

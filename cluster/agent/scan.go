@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/scancursor"
+	"github.com/sextantdb/sextant/cluster/endpoint/scancursor"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/glob"

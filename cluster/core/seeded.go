@@ -7,7 +7,7 @@ import (
 )
 
 // This file supports nodes that form a cluster by themselves from cluster-seeds (Config.Seeded), directed by
-// cluster/internal/membership/formation.
+// cluster/membership/formation.
 //
 // Only one first voter configuration may be chosen. These nodes can disagree about which of them own slots, so two
 // proposers could each find a majority of the owners that they know. Every seed must therefore accept the proposal as

@@ -2,7 +2,7 @@ package migrate
 
 import (
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

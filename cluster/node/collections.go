@@ -4,11 +4,11 @@ import (
 	"math/rand/v2"
 	"sync"
 
-	"github.com/sextantdb/sextant/cluster/internal/search"
-	"github.com/sextantdb/sextant/cluster/internal/timeseries"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/search"
+	"github.com/sextantdb/sextant/cluster/timeseries"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/bitmap"

@@ -9,7 +9,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
-	"github.com/sextantdb/sextant/cluster/watch"
+	"github.com/sextantdb/sextant/cluster/sentinel/watch"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/conn"

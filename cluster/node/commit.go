@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/store/persist"
 )
 

@@ -4,8 +4,8 @@
 // process of its own. Both build on [Load], [New], [Node.Start] and [Node.Stop].
 //
 // The package builds the components, gives them their inputs and performs their effects; none of them
-// imports it. cluster/internal/shard decides the role and which commands are admitted,
-// cluster/internal/shard/commit when a reply may leave, and cluster/internal/shard/slots which keys may be deleted.
+// imports it. cluster/shard decides the role and which commands are admitted,
+// cluster/shard/commit when a reply may leave, and cluster/shard/slots which keys may be deleted.
 // This package itself decides the order of startup and shutdown. The rules for data files, configuration,
 // logging, process management, INFO and TLS are in packages under internal.
 //

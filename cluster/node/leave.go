@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/shard"
 )
 
 // farewellLinger lets the bus send the node's last row before the links close.

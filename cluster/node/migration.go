@@ -1,8 +1,8 @@
 package node
 
 import (
-	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
-	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
+	"github.com/sextantdb/sextant/cluster/search/catalog"
+	"github.com/sextantdb/sextant/cluster/shard/metadata"
 )
 
 // shardMetadata is the state that a shard replicates and persists beside its keys. See metadata.Set.

@@ -3,7 +3,7 @@ package node
 import (
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/resp/command"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/cluster/internal/search"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/search"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 )
 
 func newSearch(n *Node) *search.Service {

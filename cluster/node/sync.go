@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/store"
 	values "github.com/sextantdb/sextant/store/value"
 )

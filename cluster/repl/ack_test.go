@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+	"github.com/sextantdb/sextant/cluster/shard/progress"
 )
 
 type syncedStorage struct {

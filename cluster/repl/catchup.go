@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
-	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/progress"
 )
 
 // This file lets a replica know when it has caught up. PSYNC does not say how far behind it is, and the tail can hold

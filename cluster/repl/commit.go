@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 )
 
 // This file connects replication and the AOF to commit.Tracker, which decides when a delayed reply may be sent.

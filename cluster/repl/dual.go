@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus/wire"
-	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 )

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
-	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/stat"
 )

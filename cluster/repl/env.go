@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/membership/peers"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 )
 
 // env is what the Engine and both of its sides share: the node's services, the journal and the lifetime. It has no lock.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/resp"
 	respclient "github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/rdb"

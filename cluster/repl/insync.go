@@ -3,7 +3,7 @@ package repl
 import (
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 )
 
 // Strict is what strict mode needs beside replication itself: a client is told nothing that a replica which may lead next

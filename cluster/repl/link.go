@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus/wire"
-	"github.com/sextantdb/sextant/cluster/internal/membership/coalesce"
-	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
-	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+	"github.com/sextantdb/sextant/cluster/membership/coalesce"
+	"github.com/sextantdb/sextant/cluster/membership/peers"
+	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"

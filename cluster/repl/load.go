@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 

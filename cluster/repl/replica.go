@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus/wire"
-	"github.com/sextantdb/sextant/cluster/internal/shard/progress"
+	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/journal"

@@ -1,6 +1,6 @@
 package repl
 
-import "github.com/sextantdb/sextant/cluster/internal/shard/progress"
+import "github.com/sextantdb/sextant/cluster/shard/progress"
 
 // reconnectIfStarved ends a connection that delivers nothing although the primary has more. Only the engine's cron calls it.
 func (l *link) reconnectIfStarved(now int64) {

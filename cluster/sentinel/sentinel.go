@@ -1,5 +1,5 @@
 // Package sentinel is the logic of Sentinel mode as one pure machine: it watches primaries with their replicas, agrees with
-// other Sentinels that a primary is down, has one of them elected, and that one promotes a replica. cluster/watch drives it.
+// other Sentinels that a primary is down, has one of them elected, and that one promotes a replica. cluster/sentinel/watch drives it.
 // It must not know sockets, files, clocks or clients.
 //
 // The protocol is that of Redis' own Sentinels, so that theirs and ours watch and vote together: everyone publishes what

@@ -9,13 +9,13 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
-	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/endpoint/txn"
+	"github.com/sextantdb/sextant/cluster/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file runs the production stamper and merger of the archive feed (cluster/internal/recovery/cut), and checks every cut. It applies
+// This file runs the production stamper and merger of the archive feed (cluster/recovery/cut), and checks every cut. It applies
 // if Params.archive is set, which needs Units and Migrations. A journal is the chain of its writes, and an offset is their number.
 // Layouts have only the slots with a key, so shards often become vacant.
 

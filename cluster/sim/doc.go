@@ -1,8 +1,8 @@
 // Package sim runs the production state machines on a virtual network, clocks, disks and processes: the
-// cluster machine (cluster/core), the shard controller (cluster/internal/shard), the commit tracker
-// (cluster/internal/shard/commit), routing (cluster/internal/shard/route), the slot table and migration jobs
-// (cluster/internal/shard/slots and its protocol), the shared state (cluster/internal/membership/shared) and formation
-// from seeds (cluster/internal/membership/formation). A run is single-threaded and
+// cluster machine (cluster/core), the shard controller (cluster/shard), the commit tracker
+// (cluster/shard/commit), routing (cluster/shard/route), the slot table and migration jobs
+// (cluster/shard/slots and its protocol), the shared state (cluster/membership/shared) and formation
+// from seeds (cluster/membership/formation). A run is single-threaded and
 // determined by its seed. Product code must not import this package, which uses no sockets, files,
 // goroutines or real time.
 //
@@ -15,11 +15,11 @@
 //   - data.go, link.go, request.go: models of the journal, the replication link and the request path
 //   - files.go: data files, saves, crashes and clean stops
 //   - transfer.go, transfer_job.go, transfer_files.go: the driver of atomic slot migration
-//   - units.go, units_client.go, check_units.go: cross-shard units (cluster/internal/endpoint/txn) and their invariants
-//   - shared.go: the shared state (cluster/internal/membership/shared) and its invariants
+//   - units.go, units_client.go, check_units.go: cross-shard units (cluster/endpoint/txn) and their invariants
+//   - shared.go: the shared state (cluster/membership/shared) and its invariants
 //   - loss_test.go, losskinds_test.go: each way to lose a change of the shared state, with each kind of state
-//   - waits.go: the end of endpoint links (cluster/internal/endpoint/liveness)
-//   - readers.go: the slots that a replica serves for the reader port (cluster/internal/endpoint/replicas)
+//   - waits.go: the end of endpoint links (cluster/endpoint/liveness)
+//   - readers.go: the slots that a replica serves for the reader port (cluster/endpoint/replicas)
 //   - net.go, disk.go, hung.go, client.go: the environment
 //   - check.go, check_server.go: safety invariants
 //   - check_writes.go, check_election.go: which writes each copy holds, and which an election may give up

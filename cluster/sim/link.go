@@ -5,8 +5,8 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/shard"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 )
 
 // feed models a replication connection. It carries journal entries in order, and acknowledgements back.

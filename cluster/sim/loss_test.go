@@ -9,7 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/membership/shared"
 )
 
 // This file makes the shared state lose acknowledged changes, in each of the four ways that docs/internals/cluster-protocol.md lists.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 )
 
 // committingCluster has three shards with the default node timeout, whose clients write across shards.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/membership/outbox"
+	"github.com/sextantdb/sextant/cluster/membership/outbox"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

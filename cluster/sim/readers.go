@@ -6,7 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/replicas"
+	"github.com/sextantdb/sextant/cluster/endpoint/replicas"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

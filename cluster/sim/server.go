@@ -6,10 +6,10 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
-	"github.com/sextantdb/sextant/cluster/internal/shard"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
-	"github.com/sextantdb/sextant/cluster/internal/shard/route"
+	"github.com/sextantdb/sextant/cluster/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/shard"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/route"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

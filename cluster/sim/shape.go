@@ -6,15 +6,15 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
-	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
-	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
-	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/membership/formation"
+	"github.com/sextantdb/sextant/cluster/membership/shape"
+	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file runs the production shape planner (cluster/internal/membership/shape) in a fleet, on the production machine of the shared state.
+// This file runs the production shape planner (cluster/membership/shape) in a fleet, on the production machine of the shared state.
 // Slots change their owner without their keys; transfer.go covers the copy.
 
 // reconciler drives the planner for one life of a process, like cluster/node/internal/reconcile.

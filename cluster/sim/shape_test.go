@@ -10,8 +10,8 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
-	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
+	"github.com/sextantdb/sextant/cluster/membership/formation"
+	"github.com/sextantdb/sextant/cluster/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )

@@ -10,11 +10,11 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// This file runs the production machine of the shared state (cluster/internal/membership/shared) beside the cluster machine, and checks
+// This file runs the production machine of the shared state (cluster/membership/shared) beside the cluster machine, and checks
 // invariants 30 to 32. It applies if Params.sharedState is set. Each change appends a unique token to one entry, the log.
 
 const (

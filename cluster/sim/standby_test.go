@@ -8,9 +8,9 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
-	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
-	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/membership/shared"
+	"github.com/sextantdb/sextant/cluster/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/shard"
 )
 
 // This file runs the production rules for promotions on two simulated clusters, with their elections, leases and shared state.

@@ -6,13 +6,13 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	slottable "github.com/sextantdb/sextant/cluster/internal/shard/slots"
-	"github.com/sextantdb/sextant/cluster/internal/shard/slots/protocol"
+	slottable "github.com/sextantdb/sextant/cluster/shard/slots"
+	"github.com/sextantdb/sextant/cluster/shard/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file drives the production slot table (cluster/internal/shard/slots) as cluster/internal/shard/slots/transfer does, starts migration
+// This file drives the production slot table (cluster/shard/slots) as cluster/shard/slots/transfer does, starts migration
 // jobs, and checks invariant 21. A key's transit state is stored as a second key, so that it is replicated, persisted and lost with
 // the data.
 

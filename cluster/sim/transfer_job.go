@@ -8,13 +8,13 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
-	"github.com/sextantdb/sextant/cluster/internal/shard/slots/protocol"
+	"github.com/sextantdb/sextant/cluster/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/slots/protocol"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file performs the actions of the production machines of atomic migration (cluster/internal/shard/slots/protocol). A job moves one
+// This file performs the actions of the production machines of atomic migration (cluster/shard/slots/protocol). A job moves one
 // key, and FrameCommands carries that key's value.
 
 var (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/slots/protocol"
+	"github.com/sextantdb/sextant/cluster/shard/slots/protocol"
 )
 
 func TestAtomicMigration(t *testing.T) {

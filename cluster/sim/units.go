@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
-	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
+	"github.com/sextantdb/sextant/cluster/endpoint/txn"
+	"github.com/sextantdb/sextant/cluster/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file runs the production participant of cross-shard units (cluster/internal/endpoint/txn) on the models of the journal and the
+// This file runs the production participant of cross-shard units (cluster/endpoint/txn) on the models of the journal and the
 // request path. It applies if Params.Units is set.
 
 // A call reads or writes one key. Its arguments are a verb, the key, and the number of the client's operation.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
+	"github.com/sextantdb/sextant/cluster/endpoint/txn"
 )
 
 // This file runs the production group commit beside the other units.

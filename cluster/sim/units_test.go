@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn"
+	"github.com/sextantdb/sextant/cluster/endpoint/txn"
 )
 
 // unitPlan runs cross-shard units on three shards while slots move. Most seeds leave out the faults that give up data by design,

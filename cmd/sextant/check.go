@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/cluster/tools/manage"
 )
 
 const checkTimeout = 30 * time.Second

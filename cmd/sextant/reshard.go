@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/cluster/tools/manage"
 )
 
 // moveVerb holds the flags of the commands that move keys.

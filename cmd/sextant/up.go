@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sextantdb/sextant/cluster/admin"
-	"github.com/sextantdb/sextant/cluster/local"
+	"github.com/sextantdb/sextant/cluster/tools/local"
 )
 
 // duplicateSignalWindow is how long further signals count as the first one: timeout(1) and

@@ -23,14 +23,14 @@ const module = "github.com/sextantdb/sextant/"
 
 // pure lists the packages that have no I/O, lock, clock, goroutine or unseeded randomness.
 var pure = strings.Fields(`
-	bus cluster/agent/internal/redisconf cluster/core cluster/internal/endpoint/replicas cluster/internal/endpoint/liveness cluster/internal/endpoint/txn cluster/internal/membership/capacity
-	cluster/internal/membership/formation cluster/internal/membership/health cluster/internal/membership/nodelist
-	cluster/internal/membership/outbox cluster/internal/membership/placement cluster/internal/membership/shape
-	cluster/internal/membership/shared cluster/internal/membership/slotplan cluster/internal/membership/tolerance cluster/internal/recovery/cut
-	cluster/internal/recovery/standby cluster/internal/shard cluster/internal/shard/commit cluster/internal/shard/keygroup
-	cluster/internal/shard/metadata cluster/internal/shard/progress
-	cluster/internal/shard/route cluster/internal/shard/slots cluster/internal/shard/slots/protocol
-	cluster/manage cluster/sentinel cluster/sim cluster/topology resp resp/command resp/command/dist resp/command/expr
+	bus cluster/agent/internal/redisconf cluster/core cluster/endpoint/replicas cluster/endpoint/liveness cluster/endpoint/txn cluster/membership/capacity
+	cluster/membership/formation cluster/membership/health cluster/membership/nodelist
+	cluster/membership/outbox cluster/membership/placement cluster/membership/shape
+	cluster/membership/shared cluster/membership/slotplan cluster/membership/tolerance cluster/recovery/cut
+	cluster/recovery/standby cluster/shard cluster/shard/commit cluster/shard/keygroup
+	cluster/shard/metadata cluster/shard/progress
+	cluster/shard/route cluster/shard/slots cluster/shard/slots/protocol
+	cluster/tools/manage cluster/sentinel cluster/sim cluster/topology resp resp/command resp/command/dist resp/command/expr
 	resp/command/internal/keysort resp/command/internal/vectorset/filter resp/command/internal/work resp/glob resp/internal/compactmap
 	resp/internal/balance resp/internal/housekeep resp/internal/prefixmap resp/internal/proxyheader resp/lua/internal/libm resp/lua/lib resp/lua/vm store/internal/jsondoc
 	store/feature store/internal/keyset store/internal/sparse store/slot store/value store/value/internal/grisu store/value/internal/intset
@@ -55,7 +55,7 @@ var outside = []struct{ pkg, homes, why string }{
 }
 
 // shells are the files of pure packages that add a lock and a clock around the pure part.
-var shells = map[string]bool{"cluster/internal/shard/commit/tracker.go": true, "cluster/internal/membership/shared/replica.go": true}
+var shells = map[string]bool{"cluster/shard/commit/tracker.go": true, "cluster/membership/shared/replica.go": true}
 
 // banned are imports a pure package may not have, and why.
 var banned = map[string]string{

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// groups are the directories of cluster/internal, lowest first.
+// groups are the directories of cluster that lie between the cluster protocol and the node, lowest first.
 var groups = []string{
-	"cluster/internal/atomicfile", "cluster/internal/membership", "cluster/internal/shard", "cluster/internal/endpoint",
-	"cluster/internal/timeseries", "cluster/internal/search", "cluster/internal/recovery", "cluster/internal/tools",
+	"cluster/atomicfile", "cluster/membership", "cluster/shard", "cluster/endpoint",
+	"cluster/timeseries", "cluster/search", "cluster/recovery", "cluster/tools",
 }
 
 // importGraph maps each non-test file to its imports. Paths within this module are relative to its root.
@@ -29,9 +29,14 @@ func importGraph(t *testing.T) map[string][]string {
 	return graph
 }
 
-// rank returns the index of the first tree that contains name, or -1.
+// rank returns the index of the last tree that contains name, or -1.
 func rank(name string, trees ...string) int {
-	return slices.IndexFunc(trees, func(tree string) bool { return strings.HasPrefix(name+"/", tree+"/") })
+	for i, tree := range slices.Backward(trees) {
+		if strings.HasPrefix(name+"/", tree+"/") {
+			return i
+		}
+	}
+	return -1
 }
 
 func within(name string, trees ...string) bool { return rank(name, trees...) >= 0 }
@@ -64,17 +69,15 @@ func TestGroupsFormNoCycle(t *testing.T) {
 	for _, group := range groups {
 		assert.Contains(t, all[group].files, "doc.go", group)
 	}
-	for dir := range all {
-		assert.Equal(t, within(dir, "cluster/internal"), within(dir, groups...), "%s must be in a group", dir)
-	}
-	order := slices.Concat([]string{"cluster/topology", "cluster/core"}, groups, []string{"cluster/node"})
+	// Package local configures and starts nodes, so it is the one tool above them.
+	order := slices.Concat([]string{"cluster/topology", "cluster/core"}, groups, []string{"cluster/node", "cluster/tools/local"})
 	forbid(t, "the order is "+strings.Join(order, ", "), func(file, imported string) bool {
 		return within(file, order...) && rank(imported, order...) > rank(file, order...)
 	})
 }
 
 func TestServerImportsNoTool(t *testing.T) {
-	tools := []string{"cluster/internal/tools", "cluster/admin", "cluster/manage", "cluster/local", "cmd"}
+	tools := []string{"cluster/tools", "cluster/admin", "cmd"}
 	forbid(t, "the server never imports a tool", func(file, imported string) bool {
 		// The embedded cluster is a tool that was released as part of package node.
 		return within(imported, tools...) && !within(file, tools...) && file != "cluster/node/embedcluster.go"

@@ -17,7 +17,7 @@ var startsGoroutine = regexp.MustCompile(`(?m)^\s*go [a-z]|\.(Go|AfterFunc)\(`)
 
 // withoutRaceDetector matches the packages that CI keeps from the race detector. The keyspace and its indexes are too slow under it, and
 // get it in scripts/soak.sh. The simulator is single-threaded, and its sweep only starts processes.
-var withoutRaceDetector = regexp.MustCompile(`^(store|store/value(/.*)?|cluster/internal/search/ft|cluster/sim)$`)
+var withoutRaceDetector = regexp.MustCompile(`^(store|store/value(/.*)?|cluster/search/ft|cluster/sim)$`)
 
 func TestRaceListHasThePackagesThatStartGoroutines(t *testing.T) {
 	root := os.DirFS("../..")

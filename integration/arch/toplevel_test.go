@@ -24,7 +24,7 @@ func TestTopLevelIsFixed(t *testing.T) {
 		}
 	}
 	assert.ElementsMatch(t, strings.Fields("cmd cluster store resp bus scripts integration docs"), trees,
-		"put a new package under the internal directory of a tree")
+		"put a new package in one of these trees, by its job")
 }
 
 func hasSources(t *testing.T, dir string) bool {

@@ -44,7 +44,7 @@ func queued(reply []byte) bool { return string(reply) == "+QUEUED\r\n" }
 // onlyErrors are commands that cannot succeed, and why.
 var onlyErrors = map[string]string{
 	"MODULE|LOAD": "there are no modules", "MODULE|LOADEX": "there are no modules", "MODULE|UNLOAD": "there are no modules",
-	"CLUSTER|ARCHIVE": "cluster/internal/tools/feed tests it",
+	"CLUSTER|ARCHIVE": "cluster/tools/feed tests it",
 	"CLUSTER|STANDBY": "integration/cluster tests it",
 	"CLUSTER|SHAPE":   "needs cluster-seeds",
 	"CLUSTER|RESOLVE": "needs a shard that is down",

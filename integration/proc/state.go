@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/cluster/tools/manage"
 )
 
 // Info returns a field of INFO, or "" if the field is missing or the node does not answer.

@@ -11,7 +11,7 @@
 // A caller's policy (policy.go) says which rules apply to it. A long command continues as a job between the requests of other clients
 // (job.go, jobqueue.go). An Applier, a Replayer, an Executor and Units send the node's own work through parts of the same path.
 //
-// The components are packages under internal, which cannot import this one. Each is connected in one file:
+// The components are resp/forwarding and the packages under internal, which cannot import this one. Each is connected in one file:
 //
 //	gate          the states that keep commands out           admission.go
 //	barrier       commands that wait before they run          checkpoint.go

@@ -1,7 +1,7 @@
 package dispatch
 
 import (
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/internal/calls"
 )
 
 // trimScratch frees what an unusually large request has left with the worker. REQUIRES: no call is running.

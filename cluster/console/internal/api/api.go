@@ -15,7 +15,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/console/internal/live"
 	"github.com/sextantdb/sextant/cluster/console/internal/timeline"
-	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

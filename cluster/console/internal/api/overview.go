@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/console/internal/timeline"
-	"github.com/sextantdb/sextant/cluster/internal/membership/health"
-	"github.com/sextantdb/sextant/cluster/internal/membership/tolerance"
+	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

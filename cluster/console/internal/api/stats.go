@@ -5,7 +5,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/resp"
 )
 

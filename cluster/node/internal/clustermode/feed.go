@@ -6,9 +6,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
-	"github.com/sextantdb/sextant/cluster/internal/recovery/feedserver"
-	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
+	"github.com/sextantdb/sextant/cluster/membership/shared"
+	"github.com/sextantdb/sextant/cluster/recovery/feedserver"
+	"github.com/sextantdb/sextant/cluster/shard/keygroup"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/endpoint/census"
 	"github.com/sextantdb/sextant/cluster/fanout"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/census"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/resp/channel"
 )

@@ -3,7 +3,7 @@ package clustermode
 import (
 	"strconv"
 
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/gather"
+	"github.com/sextantdb/sextant/cluster/endpoint/gather"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"

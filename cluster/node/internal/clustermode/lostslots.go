@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/slots"
+	"github.com/sextantdb/sextant/cluster/shard/slots"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"

@@ -1,13 +1,13 @@
 package clustermode
 
 import (
-	"github.com/sextantdb/sextant/cluster/internal/endpoint/txn/crossshard"
-	"github.com/sextantdb/sextant/cluster/internal/recovery/cut"
-	"github.com/sextantdb/sextant/cluster/internal/recovery/standby"
-	"github.com/sextantdb/sextant/cluster/internal/search/catalog"
-	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
-	"github.com/sextantdb/sextant/cluster/internal/shard/metadata"
-	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/endpoint/txn/crossshard"
+	"github.com/sextantdb/sextant/cluster/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/search/catalog"
+	"github.com/sextantdb/sextant/cluster/shard/keygroup"
+	"github.com/sextantdb/sextant/cluster/shard/metadata"
+	"github.com/sextantdb/sextant/cluster/shard/slots/transfer"
 )
 
 // newMetadata lists the sections of a shard's replicated metadata.

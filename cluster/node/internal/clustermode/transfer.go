@@ -5,12 +5,12 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/capacity"
-	"github.com/sextantdb/sextant/cluster/internal/recovery/feedserver"
-	"github.com/sextantdb/sextant/cluster/internal/shard/commit"
-	"github.com/sextantdb/sextant/cluster/internal/shard/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/membership/capacity"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
+	"github.com/sextantdb/sextant/cluster/recovery/feedserver"
 	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/cluster/shard/commit"
+	"github.com/sextantdb/sextant/cluster/shard/slots/transfer"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 )

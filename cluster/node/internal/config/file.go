@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
+	"github.com/sextantdb/sextant/cluster/atomicfile"
 	"github.com/sextantdb/sextant/store/disk"
 )
 

@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/shard/keygroup"
+	"github.com/sextantdb/sextant/cluster/shard/keygroup"
 )
 
 // keyGroupDirective returns cluster-key-group. Each line adds to the earlier ones.

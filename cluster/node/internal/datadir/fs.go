@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/sextantdb/sextant/cluster/internal/atomicfile"
+	"github.com/sextantdb/sextant/cluster/atomicfile"
 	"github.com/sextantdb/sextant/store/disk"
 )
 

@@ -4,7 +4,7 @@ package diskspace
 import (
 	"fmt"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/health"
 )
 
 // Sample is the state of a node's data and files. All sizes are in bytes.

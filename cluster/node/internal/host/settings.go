@@ -1,7 +1,7 @@
 package host
 
 import (
-	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 )
 

@@ -1,8 +1,8 @@
 package metrics
 
 import (
-	"github.com/sextantdb/sextant/cluster/internal/membership/health"
-	"github.com/sextantdb/sextant/cluster/internal/membership/tolerance"
+	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

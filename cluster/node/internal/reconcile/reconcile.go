@@ -1,4 +1,4 @@
-// Package reconcile runs the planner of cluster/internal/membership/shape on one node, performs that node's steps, and serves CLUSTER SHAPE. It
+// Package reconcile runs the planner of cluster/membership/shape on one node, performs that node's steps, and serves CLUSTER SHAPE. It
 // does not choose steps.
 package reconcile
 
@@ -11,9 +11,9 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/membership/coalesce"
-	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
-	"github.com/sextantdb/sextant/cluster/internal/membership/shared"
+	"github.com/sextantdb/sextant/cluster/membership/coalesce"
+	"github.com/sextantdb/sextant/cluster/membership/shape"
+	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"

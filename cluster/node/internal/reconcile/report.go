@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/membership/health"
-	"github.com/sextantdb/sextant/cluster/internal/membership/shape"
+	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/stat"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
+	"github.com/sextantdb/sextant/cluster/membership/formation"
 )
 
 func TestAffiliation(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package seeds resolves cluster-seeds and asks each address about its cluster. It uses CLUSTER INFO and CLUSTER NODES, so a seed
-// may run an earlier release. It rejects the answers of other clusters' nodes, and cluster/internal/membership/formation interprets the rest.
+// may run an earlier release. It rejects the answers of other clusters' nodes, and cluster/membership/formation interprets the rest.
 package seeds
 
 import (
@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/internal/membership/formation"
-	"github.com/sextantdb/sextant/cluster/internal/membership/nodelist"
-	"github.com/sextantdb/sextant/cluster/internal/membership/peers"
+	"github.com/sextantdb/sextant/cluster/membership/formation"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
+	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 

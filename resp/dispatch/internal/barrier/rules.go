@@ -4,7 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
+	"github.com/sextantdb/sextant/resp/internal/calls"
 )
 
 // Reasons is a set of conditions that can delay a command. Of several, the lowest bit decides what the command waits for.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/calls"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/forwarding"
+	"github.com/sextantdb/sextant/resp/forwarding"
+	"github.com/sextantdb/sextant/resp/internal/calls"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -1,0 +1,203 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/endpoint"
+	"github.com/sextantdb/sextant/cluster/search/catalog"
+	"github.com/sextantdb/sextant/cluster/search/ft"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/store"
+)
+
+const (
+	errDatabase resp.Error = "Cannot create index on db != 0"
+	errNested   resp.Error = "ERR In a cluster, a search command cannot be part of a script or of a transaction with other commands"
+
+	maxCallBytes = 2 * ft.MaxRequestBytes // refused before it is copied
+)
+
+// call is one running command. Only gather uses it from several goroutines, which change nothing but the budget.
+type call struct {
+	s          *Service
+	ctx        context.Context
+	cmd        *command.Command
+	argv, args [][]byte
+	user       *acl.User // nil if the caller has all permissions
+	in         command.Selection
+	out        *resp.Writer
+	budget     budget
+	dropping   *catalog.Index // the index whose documents the command has deleted, or nil
+
+	// Set if the command runs in place, with all stripes held.
+	host     *command.Ctx
+	txn      *store.Txn
+	replayed bool // it comes from the primary or the AOF
+}
+
+// handler runs a command on its own goroutine, unless inline answers it. inline may be nil. The command runs in place if the caller
+// cannot wait, or if it writes to the journal.
+func (s *Service) handler(run func(*call) error, inline inlineAttempt) func(*command.Ctx) {
+	return func(host *command.Ctx) {
+		c := &call{s: s, ctx: s.ctx, cmd: host.Cmd, argv: host.Argv, in: host.Selection(), out: host.Out, budget: budget{s: s}}
+		c.replayed = host.Obeys()
+		if !c.replayed {
+			c.user = host.Sess.User()
+		}
+		size := 0
+		for _, word := range c.argv {
+			size += len(word) + 24
+		}
+		mayWait := host.Nested == 0 && !host.InScript && host.Conn != nil
+		switch {
+		case size > maxCallBytes && c.cmd.Flags&command.Admin == 0:
+			host.Fail(resp.Errorf("ERR the request exceeds the limit of %d bytes", ft.MaxRequestBytes))
+		case mayWait && (s.cluster != nil || c.cmd.Flags&command.Write == 0):
+			if !c.runInline(host, inline, size) {
+				c.start(host, run, size)
+			}
+		case s.cluster != nil && c.replayed: // a standalone server's AOF; a cluster takes its definitions from the shared state
+			s.deps.Skipped(fmt.Errorf("a cluster does not replay %s %.64q", c.cmd.Name, c.argv[1:min(2, len(c.argv))]))
+			host.Out.OK()
+		case s.cluster != nil && isSeriesQuery(c.cmd):
+			host.Fail(errNestedSeries)
+		case s.cluster != nil:
+			host.Fail(errNested)
+		default:
+			c.host, c.txn = host, host.Txn
+			if refusal := c.finish(run); refusal != "" {
+				host.Fail(refusal)
+			}
+		}
+	}
+}
+
+func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
+	c.argv, c.out = make([][]byte, len(host.Argv)), resp.NewWriter(nil, host.Out.Proto)
+	c.out.Chunk = func() []byte { return make([]byte, 0, resp.ChunkBytes+resp.ChunkBytes/8) }
+	for i, word := range host.Argv {
+		c.argv[i] = bytes.Clone(word)
+	}
+	if c.s.cluster != nil && c.cmd.Dist.Place == dist.SharedState {
+		run = afterApproval(c.s.cluster.Approval(host), run)
+	}
+	var cancel context.CancelFunc
+	c.ctx, cancel = context.WithCancel(c.ctx)
+	client, ticket := host.Conn.Addr(), host.Park(command.Park{Gone: cancel, Bytes: int64(size)})
+	c.s.runners.run(func() {
+		defer cancel()
+		began := time.Now()
+		if refusal := c.finish(run); refusal != "" {
+			c.out.Error(refusal)
+		}
+		c.holdReply()
+		if c.cmd.Name != shardCommand {
+			c.s.deps.Finished(c.argv, client, time.Since(began))
+		}
+		if !ticket.Finish(func(w *resp.Writer) { w.Take(c.out); c.budget.release() }) {
+			c.budget.release()
+		}
+	})
+}
+
+// holdReply counts a large reply until its event loop takes it. The loop drops it without a signal if the client has just left.
+func (c *call) holdReply() {
+	if n := int64(c.out.Len()); n > smallQueryBytes {
+		c.budget.add(n)
+		time.AfterFunc(time.Second, c.budget.release)
+	}
+}
+
+// afterApproval precedes the whole command with the approval, because DD deletes documents before it changes the catalog.
+func afterApproval(approve func(context.Context) resp.Error, run func(*call) error) func(*call) error {
+	return func(c *call) error {
+		if refusal := approve(c.ctx); refusal != "" {
+			return refusal
+		}
+		return run(c)
+	}
+}
+
+// finish runs the command. It leaves no reply if it returns an error.
+func (c *call) finish(run func(*call) error) resp.Error {
+	defer c.budget.release()
+	c.args = c.argv[1:]
+	mark := c.out.Len()
+	err := run(c)
+	for errors.Is(err, errRedefined) && c.cmd.Name != shardCommand && c.txn == nil && c.ctx.Err() == nil {
+		c.budget.release()
+		err = run(c)
+	}
+	if err == nil && c.cmd.Flags&command.ReadOnly != 0 && c.s.deps.Partial() { // it may have waited for that script's stripes
+		err = resp.ErrBusyScript
+	}
+	if err == nil {
+		return ""
+	}
+	c.out.Truncate(mark)
+	refusal, ok := errors.AsType[resp.Error](err)
+	switch {
+	case c.s.ctx.Err() != nil:
+		return "TRYAGAIN The node is shutting down"
+	case ok:
+		return refusal
+	case errors.Is(err, context.DeadlineExceeded):
+		return ft.ErrTimeout
+	}
+	return resp.Errorf("ERR %v", err)
+}
+
+// limit sets a deadline until end is called. A timeout of 0 selects the default, which outlasts a failover.
+func (c *call) limit(timeout time.Duration) (end func()) {
+	if timeout == 0 && c.s.cluster != nil {
+		timeout = max(c.s.cluster.RetryFor(), defaultTimeout)
+	}
+	outer := c.ctx
+	ctx, cancel := context.WithTimeout(outer, min(cmp.Or(timeout, defaultTimeout), maxTimeout))
+	c.ctx = ctx
+	return func() { cancel(); c.ctx = outer }
+}
+
+func (c *call) permits(prefixes []string, access acl.Access) bool {
+	return c.user == nil || c.cmd.MayUsePrefixes(c.in, c.user, c.argv, prefixes, access)
+}
+
+// find returns an index if the user may read all the keys that it can contain.
+func (c *call) find(name []byte, missing resp.Error) (*catalog.Index, error) {
+	def := c.s.catalog().Find(string(name))
+	switch {
+	case def == nil || c.in.DB != 0:
+		return nil, cmp.Or(missing, resp.Errorf("%.256s: no such index", name))
+	case !c.permits(def.Prefixes, acl.Read):
+		return nil, resp.ErrNoPermKey
+	}
+	return def, nil
+}
+
+// interceptTransaction runs an endpoint client's transaction of only search commands and label queries in sequence. Some clients wrap every pipeline
+// in MULTI.
+func interceptTransaction(u *endpoint.Unit) endpoint.Handler {
+	for _, queued := range u.Commands {
+		if queued.Cmd.Group != command.Search && !isSeriesQuery(queued.Cmd) {
+			return nil
+		}
+	}
+	if len(u.Commands) == 0 || len(u.Watches) > 0 {
+		return nil
+	}
+	return func(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+		out.Array(len(u.Commands))
+		for _, queued := range u.Commands {
+			out.Raw(c.RunAlone(ctx, queued))
+		}
+		return nil
+	}
+}

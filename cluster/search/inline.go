@@ -1,0 +1,88 @@
+package search
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/timeseries"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store"
+)
+
+// This file answers small label queries on the client's event loop, because leaving the loop costs more than they do. An attempt
+// never waits for a lock, and gives up before it has used a client's turn. Its memory is small, and free by its end.
+
+const (
+	maxInlineRequestBytes = 16 << 10
+	// maxInlineRoundMs bounds the sum of the attempts: once a round of the loop has lasted this long, by a clock that counts whole
+	// milliseconds, its other queries leave the loop.
+	maxInlineRoundMs = 2
+)
+
+// inlineAttempt tries a command while the dispatcher may hold stripes for it. If it reports false, the command runs on a goroutine,
+// which also finds any error again.
+type inlineAttempt func(c *call, held *store.Txn) (answered bool)
+
+// runInline reports whether it has answered the command. The reply needs no awaitCommit: if replies wait for commits, the dispatcher
+// holds all stripes for a command that reads them, and delays it.
+func (c *call) runInline(host *command.Ctx, attempt inlineAttempt, size int) bool {
+	c.args = c.argv[1:]
+	if attempt == nil || size > maxInlineRequestBytes || time.Now().UnixMilli()-host.Txn.Now() >= maxInlineRoundMs {
+		return false
+	}
+	mark, user := c.out.Len(), c.user
+	if !attempt(c, host.Txn) {
+		c.out.Truncate(mark)
+		c.user = user // refuseClient replaces it
+		return false
+	}
+	if c.s.deps.Partial() { // see finish
+		c.out.Truncate(mark)
+		host.Fail(resp.ErrBusyScript)
+	}
+	return true
+}
+
+// querySeriesInline answers a client's query if this node has all the keys.
+func (c *call) querySeriesInline(held *store.Txn) bool {
+	q := question{DB: c.in.DB, Fold: true}
+	if cluster := c.s.cluster; cluster != nil {
+		own := c.s.coverageOf(cluster.View())
+		if !own.whole || cluster.RepliesWait() || cluster.ScansWait() {
+			return false
+		}
+		q.Slots, q.Groups = own.list, new(c.s.deps.Store.Groups().Digest())
+	}
+	query, refusal := timeseries.ParseQuery(c.seriesArgv())
+	return refusal == "" && c.collectInline(&q, query, held, func(result []byte) bool {
+		return query.Write(c.out, [][]byte{result}, func(int64) error { return nil }) == nil
+	})
+}
+
+// shardInline answers an entry node's label query for slots that are all this node's.
+func (c *call) shardInline(held *store.Txn) bool {
+	q := question{args: c.args[1:]}
+	if c.s.cluster == nil || !namesSeriesQuery(q.args) || c.readQuestion(&q) != nil || q.Op != opSeries || q.Side != owner {
+		return false
+	}
+	query, refusal := timeseries.ParseQuery(q.args)
+	return refusal == "" && q.DB >= 0 && q.DB < c.s.deps.Store.Databases() && c.collectInline(&q, query, held, func(result []byte) bool {
+		header, err := json.Marshal(part{Slots: q.Slots})
+		writePart(c.out, header, result)
+		return err == nil
+	})
+}
+
+// collectInline passes the records of a small query to use. In a cluster it reports false unless this node has kept all of q.Slots.
+func (c *call) collectInline(q *question, query *timeseries.Query, held *store.Txn, use func(result []byte) bool) bool {
+	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: held, DB: q.DB, Now: held.Now(), Fold: q.Fold, Admit: c.admitSeries(query, nil)}
+	if c.s.cluster == nil {
+		return query.RunInline(scope, use)
+	}
+	q.cannotWait = true
+	claim := c.s.claim(q)
+	scope.Slots = claim.slots
+	answered := claim.whole && c.s.refuseSlots(claim.slots) == "" && query.RunInline(scope, use)
+	return c.s.release(claim, q) && answered
+}

@@ -1,0 +1,76 @@
+package importer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/tools/session"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// alteredKeys are the keys whose values the target cannot represent exactly, each with its first difference.
+type alteredKeys map[replay.Key]string
+
+// withCopies replaces each step that involves an altered, copyOnly or left-out key, or its family, with copies. That keeps the list of
+// altered keys exact.
+func (f *follower) withCopies(steps []replay.Step) []replay.Step {
+	needsCopies := func(key replay.Key) bool { return f.altered[key] != "" || f.copyOnly[key] }
+	replayable := func(key replay.Key) bool {
+		if f.isLinked(key) {
+			return !f.isLeftOut(key) && !slices.ContainsFunc(f.rules.Family(key), needsCopies)
+		}
+		return !needsCopies(key)
+	}
+	for i, step := range steps {
+		if replayable(step.Key) && (step.Move == nil || replayable(step.Move.To)) {
+			continue
+		}
+		steps[i] = (replay.Step{Key: step.Key})
+		if step.Move != nil {
+			steps = append(steps, replay.Step{Key: step.Move.To})
+		}
+	}
+	return steps
+}
+
+// forget drops the keys of one database, or of replay.AllDatabases.
+func (a alteredKeys) forget(db int) {
+	maps.DeleteFunc(a, func(key replay.Key, _ string) bool { return db == replay.AllDatabases || key.DB == db })
+}
+
+func (a alteredKeys) checkLimit(limit int) error {
+	if len(a) > limit {
+		return session.Errorf("Raise --max-altered to accept them.", "more than %d keys cannot be copied exactly", limit)
+	}
+	return nil
+}
+
+func (a alteredKeys) describe(key replay.Key) string {
+	return fmt.Sprintf("key %q in database %d is not copied exactly: %s", key.Name, key.DB, a[key])
+}
+
+func (a alteredKeys) describeAll() (lines []string) {
+	for key := range a {
+		lines = append(lines, a.describe(key))
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// store queues a key's whole state for the target. rec is nil for a missing key.
+func (f *follower) store(key replay.Key, rec *rdb.Record) {
+	f.target.store(key, rec)
+	f.vectors.copied(key, rec)
+	f.changes.Remove(key)
+	known := f.altered[key] != ""
+	if rec == nil || rec.Altered == "" {
+		delete(f.altered, key)
+		return
+	}
+	f.altered[key] = rec.Altered
+	if !known && len(f.altered) <= namedRepairs {
+		f.eventf("warning: %s", f.altered.describe(key))
+	}
+}
