@@ -5,7 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -131,7 +131,7 @@ func (r *request) postpone(size int64) bool {
 // discarded handles the outcome of a request while the client waits for its turn. The later reads are repeated too, so that they
 // do not return older data than the first.
 func (c *conn) discarded(r *request) {
-	c.failed(r, dispatch.LinkSkipped)
+	c.failed(r, forwarding.LinkSkipped)
 	if len(c.inFlight) == 0 {
 		c.awaitTurn(c.advance)
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 // This file serves a handler that reaches the owners of keys without the client's session, as a cross-shard transaction does.
@@ -22,7 +22,7 @@ func (c *Client) NoteWrite(id bus.NodeID) {
 // Untracked says that no owner tracks what u has read. A client that would cache those keys gets their invalidation right after
 // the reply. The handler must call it on its own goroutine.
 func (c *Client) Untracked(u *Unit) {
-	if !c.tracking || c.context.Flags&dispatch.LinkUntracked != 0 {
+	if !c.tracking || c.context.Flags&forwarding.LinkUntracked != 0 {
 		return
 	}
 	for _, cmd := range u.Commands {

@@ -14,7 +14,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -87,7 +87,7 @@ func (r Reply) Err() error {
 type Client struct {
 	// Immutable.
 	loop     *loop
-	context  dispatch.LinkContext
+	context  forwarding.LinkContext
 	proto    int
 	tracking bool
 	writes   Writes
@@ -107,11 +107,11 @@ type Client struct {
 
 // NodeClient returns a Client that acts as this node, for work that no endpoint client waits for. It may be used after Attach.
 func (e *Endpoint) NodeClient() *Client {
-	return &Client{loop: e.loops[0], context: dispatch.LinkContext{Flags: dispatch.LinkAsNode}, proto: resp.RESP2}
+	return &Client{loop: e.loops[0], context: forwarding.LinkContext{Flags: forwarding.LinkAsNode}, proto: resp.RESP2}
 }
 
 // ClientOf is NodeClient for a user that has logged in on either port. Its calls must set AsNode and For.
-func (e *Endpoint) ClientOf(user string, login dispatch.Login) *Client {
+func (e *Endpoint) ClientOf(user string, login forwarding.Login) *Client {
 	c := e.NodeClient()
 	c.context.User, c.context.Login = user, login
 	return c
@@ -123,7 +123,7 @@ func (c *conn) client(untracked bool) *Client {
 		writes: Writes{slices.Clone(c.writes.List), c.writes.InDoubt}, unblock: make(chan struct{}), primary: c.sess.ReaderOf,
 	}
 	if untracked {
-		cl.context.Flags |= dispatch.LinkUntracked
+		cl.context.Flags |= forwarding.LinkUntracked
 	}
 	return cl
 }
@@ -132,7 +132,7 @@ func (c *conn) client(untracked bool) *Client {
 func (c *Client) User() string { return c.context.User }
 
 // Login says how this node admitted the client's user when the request began.
-func (c *Client) Login() dispatch.Login { return c.context.Login }
+func (c *Client) Login() forwarding.Login { return c.context.Login }
 
 // IsReader reports whether the client is connected to the reader port.
 func (c *Client) IsReader() bool { return c.primary.IsValid() }
@@ -264,7 +264,7 @@ func (c *Client) StartOnNode(id bus.NodeID, call Call) *Started {
 func (s *Started) Wait(ctx context.Context) (Reply, error) {
 	c, a := s.client, s.attempt
 	res, err := s.result(ctx)
-	if err == nil && res.reason == dispatch.LinkMustWait {
+	if err == nil && res.reason == forwarding.LinkMustWait {
 		a.dedicated = true
 		res, err = c.try(ctx, a)
 	}
@@ -276,7 +276,7 @@ func (s *Started) Wait(ctx context.Context) (Reply, error) {
 
 // attempt is an encoded Call and its destination.
 type attempt struct {
-	context    dispatch.LinkContext
+	context    forwarding.LinkContext
 	raw        []byte
 	scripts    []*script
 	admit      func(bytes int64) bool
@@ -310,17 +310,17 @@ func (c *Client) prepare(call Call) attempt {
 		a.dedicated = a.dedicated || call.Multi == nil && mayBlock(cmd, argv)
 		a.awaitsKeys = call.Multi == nil && cmd.Flags&command.Blocking != 0 && cmd.HasKeys()
 		if isWait(cmd) {
-			a.context.Flags |= dispatch.LinkAllWrites
+			a.context.Flags |= forwarding.LinkAllWrites
 		}
 	}
 	if call.Multi != nil {
 		a.raw = append(a.raw, execRequest...)
-		a.context.Flags |= dispatch.LinkMulti
+		a.context.Flags |= forwarding.LinkMulti
 		a.context.Queued = len(commands)
 	}
 	a.idempotent = a.idempotent || call.Idempotent
 	if call.AsNode {
-		a.context.Flags |= dispatch.LinkAsNode
+		a.context.Flags |= forwarding.LinkAsNode
 		if call.For != nil {
 			a.context.Command = call.For.LowerName()
 		} else {
@@ -332,7 +332,7 @@ func (c *Client) prepare(call Call) attempt {
 		a.context.DB = *call.DB
 	}
 	if call.Proto != 0 {
-		a.context.Flags = a.context.Flags&^dispatch.LinkRESP3 | protoFlag(call.Proto)
+		a.context.Flags = a.context.Flags&^forwarding.LinkRESP3 | protoFlag(call.Proto)
 	}
 	return a
 }
@@ -342,7 +342,7 @@ const execRequest = "*1\r\n$4\r\nEXEC\r\n"
 // route is the retry loop of ToSlot.
 func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, error) {
 	e, backoff, began := c.loop.e, c.Backoff(), time.Now().Add(-time.Duration(a.context.ElapsedMs)*time.Millisecond)
-	a.context.Flags |= dispatch.LinkSlot | dispatch.LinkReportHolds
+	a.context.Flags |= forwarding.LinkSlot | forwarding.LinkReportHolds
 	a.context.Slot = s
 	var to redirect
 	for {
@@ -351,9 +351,9 @@ func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, err
 		if a.node.IsZero() {
 			a.node = ownerOf(c.View(), s)
 		}
-		a.context.Flags &^= dispatch.LinkAsking
+		a.context.Flags &^= forwarding.LinkAsking
 		if to.asking {
-			a.context.Flags |= dispatch.LinkAsking
+			a.context.Flags |= forwarding.LinkAsking
 		}
 		if !a.node.IsZero() {
 			var err error
@@ -386,7 +386,7 @@ func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, err
 		if res.resume != nil {
 			a.raw = res.resume
 		}
-		if at, bound := dispatch.LinkScriptSlot(res.reason); bound {
+		if at, bound := forwarding.LinkScriptSlot(res.reason); bound {
 			s, a.context.Slot = at, at
 		}
 		to = to.after(res.reason)
@@ -465,7 +465,7 @@ func (c *Client) send(r *request, a attempt) {
 		}
 	}
 	// A call that is addressed to a node changes no keys there, and the node may be a replica, so WAIT must not cover it.
-	r.call.conn, r.call.routed = c.conn, a.link != nil || a.context.Flags&dispatch.LinkSlot != 0
+	r.call.conn, r.call.routed = c.conn, a.link != nil || a.context.Flags&forwarding.LinkSlot != 0
 	if c.conn != nil && !a.idempotent && r.call.routed {
 		r.writesTo = k.peer.node
 	}
@@ -473,7 +473,7 @@ func (c *Client) send(r *request, a attempt) {
 		c.conn.notePublish(k.peer.node.ID)
 	}
 	if !k.shared {
-		a.context.Flags |= dispatch.LinkMayWait
+		a.context.Flags |= forwarding.LinkMayWait
 	}
 	k.send(r, &a.context)
 	k.tieWhenWritten()

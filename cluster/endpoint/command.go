@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -32,9 +33,9 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 		c.Fail(resp.ErrClusterDisabled)
 		return
 	}
-	mayForward := dispatch.MayForward(c.Cmd, c.Argv[:4], e.deps.NodeUser)
+	mayForward := forwarding.MayForward(c.Cmd, c.Argv[:4], e.deps.NodeUser)
 	switch user := c.Sess.User(); {
-	case string(c.Argv[2]) != strconv.Itoa(dispatch.LinkVersion):
+	case string(c.Argv[2]) != strconv.Itoa(forwarding.LinkVersion):
 		c.Fail("ERR Unsupported version of the link protocol")
 	case string(c.Argv[3]) != e.deps.View().Self.String():
 		c.Fail("TRYAGAIN Another node has this address")
@@ -81,7 +82,7 @@ func (e *Endpoint) HandleScriptReports(take func(from bus.NodeID, report []byte)
 // ReportScripts sends another node the scripts that need one shard. An earlier release answers with an error.
 func (e *Endpoint) ReportScripts(ctx context.Context, to bus.NodeID, report []byte) error {
 	argv := [][]byte{
-		[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(dispatch.LinkVersion)), []byte(to.String()),
+		[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(forwarding.LinkVersion)), []byte(to.String()),
 		[]byte("SCRIPTS"), []byte(e.deps.View().Self.String()), report,
 	}
 	reply, err := e.NodeClient().ToNode(ctx, to, Call{Argv: argv, Dedicated: true, Idempotent: true})

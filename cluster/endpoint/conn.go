@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
@@ -81,7 +82,7 @@ func (l *loop) open(entry *dispatch.Entry) *conn {
 	return c
 }
 
-// Request implements dispatch.Forwarder.
+// Request implements forwarding.Forwarder.
 func (c *conn) Request(argv [][]byte) {
 	c.request(argv)
 	if c.paused || !c.socket.MoreInput() {
@@ -269,7 +270,7 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		r.raw = resp.AppendCommand(r.raw, argv...)
 	}
 	if spans {
-		r.slots, r.flags = append(r.slots, l.slots...), r.flags|dispatch.LinkSpan
+		r.slots, r.flags = append(r.slots, l.slots...), r.flags|forwarding.LinkSpan
 		r.splits = cmd.Dist.Has(dist.Relaxable)
 		if int64(len(r.raw)) <= min(l.e.deps.Settings().MaxBytes, maxQueuedBytes) {
 			r.split = split
@@ -342,28 +343,28 @@ func (l *loop) slotOf(cmd *command.Command, argv [][]byte) (s slot.Slot, keys ke
 	return s, keys
 }
 
-func (c *conn) linkContext() dispatch.LinkContext {
-	x := dispatch.LinkContext{Flags: protoFlag(c.sess.Proto()), DB: c.sess.DB(), Addr: c.socket.Addr(), Name: c.sess.Name()}
+func (c *conn) linkContext() forwarding.LinkContext {
+	x := forwarding.LinkContext{Flags: protoFlag(c.sess.Proto()), DB: c.sess.DB(), Addr: c.socket.Addr(), Name: c.sess.Name()}
 	if account := c.sess.Account(); account != nil {
-		x.User, x.Login = account.Name, dispatch.LoginOf(account.User())
+		x.User, x.Login = account.Name, forwarding.LoginOf(account.User())
 	}
 	if c.sess.Any(session.NoTouch) {
-		x.Flags |= dispatch.LinkNoTouch
+		x.Flags |= forwarding.LinkNoTouch
 	}
 	if c.sess.Any(session.NoEvict) {
-		x.Flags |= dispatch.LinkNoEvict
+		x.Flags |= forwarding.LinkNoEvict
 	}
 	return x
 }
 
-func protoFlag(proto int) dispatch.LinkFlags {
+func protoFlag(proto int) forwarding.LinkFlags {
 	if proto == resp.RESP3 {
-		return dispatch.LinkRESP3
+		return forwarding.LinkRESP3
 	}
 	return 0
 }
 
-// Unblock implements dispatch.Forwarder.
+// Unblock implements forwarding.Forwarder.
 func (c *conn) Unblock(withError bool) {
 	t := c.task
 	if t == nil || !t.client.unblocked.CompareAndSwap(nil, &withError) {
@@ -375,7 +376,7 @@ func (c *conn) Unblock(withError bool) {
 	}
 }
 
-// Closed implements dispatch.Forwarder.
+// Closed implements forwarding.Forwarder.
 func (c *conn) Closed() {
 	c.abandon()
 	c.loop.e.Stats.Clients.Add(-1)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 )
@@ -20,7 +20,7 @@ func TestExecOfClosedClientIsNotSentWithoutItsWatches(t *testing.T) {
 
 	c.abandon()
 	done := make(chan result, 1)
-	k.send(&request{raw: []byte(execRequest), call: &callState{done: func(res result) { done <- res }}}, new(dispatch.LinkContext))
+	k.send(&request{raw: []byte(execRequest), call: &callState{done: func(res result) { done <- res }}}, new(forwarding.LinkContext))
 
 	require.Empty(t, p.idle)
 	require.Len(t, done, 1)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 // A node gets the subscriber counts of the others only while it needs them, and a script cannot wait for them once it runs. So the
@@ -106,7 +106,7 @@ func (l *loop) fetchCounts(where counting, now time.Time) {
 				l.e.deps.FetchCounts(done)
 				continue
 			}
-			argv := [][]byte{[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(dispatch.LinkVersion)), []byte(n.ID.String()), []byte("COUNT")}
+			argv := [][]byte{[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(forwarding.LinkVersion)), []byte(n.ID.String()), []byte("COUNT")}
 			l.e.Begin(n.ID, argv, countsTimeout, func(Reply, error) { done() })
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/endpoint/liveness"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/server"
 )
 
@@ -172,7 +172,7 @@ func (l *loop) recall(departed map[*conn]bool) {
 		lost := l.currentSurvey().Lost(p.node)
 		for k := range p.links {
 			// A step of a transaction across shards runs as the node, and only its coordinator may end it.
-			waitsOnOwner := !lost && !k.retired && k.context.Flags&(dispatch.LinkMayWait|dispatch.LinkAsNode) == dispatch.LinkMayWait
+			waitsOnOwner := !lost && !k.retired && k.context.Flags&(forwarding.LinkMayWait|forwarding.LinkAsNode) == forwarding.LinkMayWait
 			if (k.ready && waitsOnOwner || !k.ready && lost) && k.carries(departed) {
 				links = append(links, k)
 			}
@@ -184,9 +184,9 @@ func (l *loop) recall(departed map[*conn]bool) {
 			continue
 		}
 		k.retired = true
-		raw := resp.AppendCommandStrings(nil, "CLUSTER", "FORWARD", strconv.Itoa(dispatch.LinkVersion), k.peer.node.ID.String(),
+		raw := resp.AppendCommandStrings(nil, "CLUSTER", "FORWARD", strconv.Itoa(forwarding.LinkVersion), k.peer.node.ID.String(),
 			"DECLINE", strconv.FormatInt(k.remote, 10))
-		k.peer.shared(laneCalls).send(&request{raw: raw, call: &callState{done: func(result) {}}}, &dispatch.LinkContext{Flags: dispatch.LinkAsNode})
+		k.peer.shared(laneCalls).send(&request{raw: raw, call: &callState{done: func(result) {}}}, &forwarding.LinkContext{Flags: forwarding.LinkAsNode})
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
@@ -159,7 +160,7 @@ func (e *Endpoint) Start() {
 }
 
 // Open implements dispatch.Endpoint.Open.
-func (e *Endpoint) Open(entry *dispatch.Entry) dispatch.Forwarder {
+func (e *Endpoint) Open(entry *dispatch.Entry) forwarding.Forwarder {
 	return e.loops[entry.Conn().Loop().Index()].open(entry)
 }
 

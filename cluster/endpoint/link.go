@@ -11,7 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/membership/refusal"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/server"
 )
 
@@ -35,10 +35,10 @@ type link struct {
 	written int64          // position behind the last request, where 0 is the end of the login
 	sent    fifo[*request] // unanswered requests
 	batch   *conn          // whose batch the last request belongs to
-	context dispatch.LinkContext
+	context forwarding.LinkContext
 
 	scripts       map[scriptID]uint64 // that were loaded over it, with script.serial
-	checksScripts bool                // dispatch.LinkHasScripts applies to context
+	checksScripts bool                // forwarding.LinkHasScripts applies to context
 
 	scanner replyScanner
 	partial partialReply
@@ -111,7 +111,7 @@ func loginRequests(user peers.Credentials, id string) (requests []byte, n int) {
 	if user != (peers.Credentials{}) {
 		requests, n = resp.AppendCommandStrings(nil, user.Command()...), 1
 	}
-	return resp.AppendCommandStrings(requests, "CLUSTER", "FORWARD", strconv.Itoa(dispatch.LinkVersion), id), n + 1
+	return resp.AppendCommandStrings(requests, "CLUSTER", "FORWARD", strconv.Itoa(forwarding.LinkVersion), id), n + 1
 }
 
 // refused fails a link that could not be opened. The code decides whether its requests are retried.
@@ -149,10 +149,10 @@ func (k *link) open() {
 		return
 	}
 	k.ready, k.peer.failure = true, ""
-	origin := dispatch.LinkContext{Flags: dispatch.LinkAsNode, Addr: dispatch.LinkFromNode, Name: k.peer.loop.view.Self.String()}
+	origin := forwarding.LinkContext{Flags: forwarding.LinkAsNode, Addr: forwarding.LinkFromNode, Name: k.peer.loop.view.Self.String()}
 	introduction := origin.Append(nil)
 	if k.forReads {
-		introduction = (&dispatch.LinkContext{Flags: dispatch.LinkAsNode, Addr: dispatch.LinkForReads}).Append(introduction)
+		introduction = (&forwarding.LinkContext{Flags: forwarding.LinkAsNode, Addr: forwarding.LinkForReads}).Append(introduction)
 	}
 	k.socket.Write(introduction)
 	k.login = append(k.login, introduction...)
@@ -188,7 +188,7 @@ func (k *link) write(b []byte) {
 	}
 }
 
-func (k *link) writeContext(x *dispatch.LinkContext) {
+func (k *link) writeContext(x *forwarding.LinkContext) {
 	l := k.peer.loop
 	l.scratch = x.Append(l.scratch[:0])
 	k.write(l.scratch)
@@ -197,26 +197,26 @@ func (k *link) writeContext(x *dispatch.LinkContext) {
 }
 
 // writeContextFor writes the context of a request, behind the marks that apply to it.
-func (k *link) writeContextFor(r *request, x *dispatch.LinkContext) {
+func (k *link) writeContextFor(r *request, x *forwarding.LinkContext) {
 	if r.mayLackScripts() {
-		k.writeMark(dispatch.LinkHasScripts, x)
+		k.writeMark(forwarding.LinkHasScripts, x)
 	}
 	if c := r.client(); c != nil && c.reader != nil && !k.forReads {
-		k.writeMark(dispatch.LinkFromReader, x)
+		k.writeMark(forwarding.LinkFromReader, x)
 	}
 	k.writeContext(x)
 	k.checksScripts = r.mayLackScripts()
 }
 
 // writeMark writes a context with a special address, which belongs to the same batch as x.
-func (k *link) writeMark(addr string, x *dispatch.LinkContext) {
+func (k *link) writeMark(addr string, x *forwarding.LinkContext) {
 	mark := *x
 	mark.Addr = addr
 	k.writeContext(&mark)
 }
 
 // send sends a request that starts a batch.
-func (k *link) send(r *request, x *dispatch.LinkContext) {
+func (k *link) send(r *request, x *forwarding.LinkContext) {
 	if k.closed { // only a handler can hold a closed link
 		r.call.finish(k, result{reason: errLinkLost})
 		return
@@ -228,11 +228,11 @@ func (k *link) send(r *request, x *dispatch.LinkContext) {
 }
 
 // extend sends a request that must not run unless the previous one has.
-func (k *link) extend(r *request, x *dispatch.LinkContext) {
+func (k *link) extend(r *request, x *forwarding.LinkContext) {
 	k.load(r)
-	differs := (x.Flags^k.context.Flags)&^dispatch.LinkChained != 0 || x.Login != k.context.Login || r.mayLackScripts() && !k.checksScripts
-	if differs || x.Flags&(dispatch.LinkMulti|dispatch.LinkSlot) != 0 {
-		x.Flags |= dispatch.LinkChained
+	differs := (x.Flags^k.context.Flags)&^forwarding.LinkChained != 0 || x.Login != k.context.Login || r.mayLackScripts() && !k.checksScripts
+	if differs || x.Flags&(forwarding.LinkMulti|forwarding.LinkSlot) != 0 {
+		x.Flags |= forwarding.LinkChained
 		k.writeContextFor(r, x)
 	}
 	k.append(r)
@@ -294,13 +294,13 @@ func (k *link) replied(res result) {
 		k.loginReplied(reply)
 	case reply[0] == byte(resp.KindPush):
 		k.pushed(reply.Value().Elems)
-	case reply[0] == dispatch.LinkDeclined:
-		if reason := resp.Error(reply[1 : len(reply)-2]); reason == dispatch.LinkClosing {
+	case reply[0] == forwarding.LinkDeclined:
+		if reason := resp.Error(reply[1 : len(reply)-2]); reason == forwarding.LinkClosing {
 			k.fail(reason)
 		} else {
 			k.complete(result{reason: reason})
 		}
-	case reply[0] == dispatch.LinkOverflow:
+	case reply[0] == forwarding.LinkOverflow:
 		k.retired = true // what was too long may be the push of a request that is still blocked
 		k.complete(result{reason: resp.Error(reply[1 : len(reply)-2]), lost: true})
 	case k.sent.len() > 0 && k.sent.at(0).overflows(res.size()):
@@ -374,13 +374,13 @@ func (k *link) pushed(words []resp.Value) {
 			keys = append(keys, key.Str)
 		}
 		k.pinnedBy.invalidate(keys)
-	case len(words) == 1 && words[0].Text() == dispatch.LinkPublished && k.sent.len() > 0:
+	case len(words) == 1 && words[0].Text() == forwarding.LinkPublished && k.sent.len() > 0:
 		if r := k.sent.at(0); r.conn != nil {
 			r.conn.notePublish(k.peer.node.ID)
 		} else if r.call != nil && r.call.conn != nil {
 			r.call.conn.notePublish(k.peer.node.ID)
 		}
-	case len(words) > 0 && words[0].Text() == dispatch.LinkParked && k.sent.len() > 0 && k.sent.at(0).call != nil:
+	case len(words) > 0 && words[0].Text() == forwarding.LinkParked && k.sent.len() > 0 && k.sent.at(0).call != nil:
 		s := k.sent.at(0).call
 		s.parked = true
 		if len(words) > 1 {

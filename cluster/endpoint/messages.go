@@ -7,7 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -23,7 +23,7 @@ type publishing uint8
 
 const (
 	publishesNothing    publishing = iota
-	publishesIfReported            // a script outside a transaction; see dispatch.LinkPublished
+	publishesIfReported            // a script outside a transaction; see forwarding.LinkPublished
 	publishesAlways                // as far as the entry node can tell
 )
 
@@ -62,7 +62,7 @@ func (c *conn) mayPublishOn(next bus.NodeID) bool {
 			return id != next
 		}
 		c.deliveries++
-		argv := [][]byte{[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(dispatch.LinkVersion)), []byte(id.String()), []byte("DELIVER")}
+		argv := [][]byte{[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(forwarding.LinkVersion)), []byte(id.String()), []byte("DELIVER")}
 		l.e.Begin(id, argv, deliveryTimeout, func(Reply, error) {
 			l.events.Post(func() {
 				c.deliveries--

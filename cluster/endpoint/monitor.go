@@ -9,7 +9,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/endpoint/replicas"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store/monoclock"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -241,7 +241,7 @@ func (e *Endpoint) probeLocked(id bus.NodeID, p *probeState, now time.Duration, 
 		m.mu.table.Heard(id, report, monotonicNow())
 	}
 	a := attempt{context: c.context, node: id, probe: true}
-	a.context.Addr = dispatch.LinkReport
+	a.context.Addr = forwarding.LinkReport
 	c.loop.events.Post(func() { c.send(&request{raw: pingRequest, call: &callState{done: done}}, a) })
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/endpoint/liveness"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -29,7 +29,7 @@ func (c *conn) beginWait(kind liveness.Kind) {
 
 // noteFailure records why an attempt has no reply. to is the node that it was sent to, or nil.
 func (c *conn) noteFailure(to *topology.Node, reason resp.Error) {
-	if c.closed || reason == "" || reason == dispatch.LinkSkipped {
+	if c.closed || reason == "" || reason == forwarding.LinkSkipped {
 		return
 	}
 	obstacle := liveness.Refused
@@ -37,7 +37,7 @@ func (c *conn) noteFailure(to *topology.Node, reason resp.Error) {
 	case "MOVED", "ASK", "TRYAGAIN", "CROSSSLOT":
 		obstacle = liveness.Delayed
 	}
-	if reason == dispatch.LinkHeld {
+	if reason == forwarding.LinkHeld {
 		obstacle = liveness.Held
 	}
 	c.wait.Failed(c.loop.now(), obstacle)

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -132,7 +132,7 @@ func (c *conn) setUpTracking(k *link) {
 	}
 	k.tracking = want
 	x := c.linkContext()
-	x.Flags |= dispatch.LinkMayWait
+	x.Flags |= forwarding.LinkMayWait
 	k.send(&request{raw: resp.AppendCommandStrings(nil, argv...), call: new(callState)}, &x)
 }
 
@@ -203,5 +203,5 @@ func (k *link) unblock(withError bool) {
 	}
 	k.retired = true // the command may arrive late, and must not hit the link's next user
 	r := &request{raw: resp.AppendCommandStrings(nil, argv...), call: &callState{done: func(result) {}}}
-	k.peer.shared(laneCalls).send(r, &dispatch.LinkContext{Flags: dispatch.LinkAsNode})
+	k.peer.shared(laneCalls).send(r, &forwarding.LinkContext{Flags: forwarding.LinkAsNode})
 }

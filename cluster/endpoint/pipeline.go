@@ -10,7 +10,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
@@ -59,7 +59,7 @@ type request struct {
 
 	conn   *conn
 	slot   slot.Slot
-	flags  dispatch.LinkFlags
+	flags  forwarding.LinkFlags
 	queued int // commands of a transaction
 	read   bool
 	silent bool
@@ -109,10 +109,10 @@ func (c *conn) newRequest(cmd *command.Command, s slot.Slot, keys keySpread) *re
 	silent, caching := c.entry.Accept(cmd)
 	r.conn, r.slot, r.silent = c, s, silent
 	if keys == noKeys {
-		r.flags |= dispatch.LinkSlot
+		r.flags |= forwarding.LinkSlot
 	}
 	if c.untracked(caching) {
-		r.flags |= dispatch.LinkUntracked
+		r.flags |= forwarding.LinkUntracked
 	}
 	return r
 }
@@ -410,12 +410,12 @@ func (c *conn) linkTo(p *peer, r *request) *link {
 
 func (c *conn) send(r *request, k *link, f *flight) {
 	x := c.linkContext()
-	x.Flags, x.Slot, x.Queued = x.Flags|r.flags|dispatch.LinkReportHolds, r.slot, r.queued
+	x.Flags, x.Slot, x.Queued = x.Flags|r.flags|forwarding.LinkReportHolds, r.slot, r.queued
 	if r.to.asking {
-		x.Flags |= dispatch.LinkAsking
+		x.Flags |= forwarding.LinkAsking
 	}
 	if r.to.mayWait || !k.shared {
-		x.Flags |= dispatch.LinkMayWait
+		x.Flags |= forwarding.LinkMayWait
 	}
 	if !r.read {
 		r.writesTo = k.peer.node
@@ -497,7 +497,7 @@ func write(socket *server.Conn, b []byte) {
 // handOver passes the first request of the queue to the handler for units that span shards.
 func (c *conn) handOver(r *request) {
 	e := c.loop.e
-	u := &Unit{Multi: r.flags&dispatch.LinkMulti != 0}
+	u := &Unit{Multi: r.flags&forwarding.LinkMulti != 0}
 	var parser resp.Parser
 	for rest := r.raw; len(u.Commands) < max(r.queued, 1); {
 		argv, n, _ := parser.Next(rest, nil, resp.Limits{MaxBulk: len(rest)})
@@ -509,7 +509,7 @@ func (c *conn) handOver(r *request) {
 	if r.anyCopy && r.split != 0 {
 		h = e.readByKey
 	}
-	c.start(h, u, r.silent, r.flags&dispatch.LinkUntracked != 0)
+	c.start(h, u, r.silent, r.flags&forwarding.LinkUntracked != 0)
 	c.task.request = r
 }
 
@@ -517,13 +517,13 @@ func (c *conn) handOver(r *request) {
 func (c *conn) failed(r *request, reason resp.Error) {
 	e := c.loop.e
 	c.recalling, c.unsent = true, 0
-	if reason == dispatch.LinkSkipped {
+	if reason == forwarding.LinkSkipped {
 		return
 	}
 	first := !c.retrying
 	c.retrying = true
 	// A command waits for one held slot at a time, so one with many slots could starve. A transaction queues for all of them.
-	queues := reason == dispatch.LinkHeld && r.splits
+	queues := reason == forwarding.LinkHeld && r.splits
 	r.spread = (reason == resp.ErrCrossSlot || queues) && e.crossSlot != nil
 	if r.spread {
 		return
@@ -536,14 +536,14 @@ func (c *conn) failed(r *request, reason resp.Error) {
 		c.answer(r, result{reply: errorReply(errShardLost)})
 		return
 	}
-	s, bound := dispatch.LinkScriptSlot(reason)
+	s, bound := forwarding.LinkScriptSlot(reason)
 	if bound {
 		r.slot = s
 	}
-	if r.to.mayWait && reason == dispatch.LinkClosing {
+	if r.to.mayWait && reason == forwarding.LinkClosing {
 		c.retry = retryState{} // the wait on the owner was not retry time
 	}
-	if reason == dispatch.LinkNoScript {
+	if reason == forwarding.LinkNoScript {
 		r.carriesScripts = true
 	} else {
 		r.to = r.to.after(reason)

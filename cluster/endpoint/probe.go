@@ -13,7 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 // This file lets the node follow a member to which links cannot be opened, whether or not requests still need that member.
@@ -47,7 +47,7 @@ func (t Transport) Probe(ctx context.Context, member *topology.Node) error {
 }
 
 func requestLink(ctx context.Context, c *client.Client, id bus.NodeID) error {
-	reply, err := c.DoContext(ctx, "CLUSTER", "FORWARD", strconv.Itoa(dispatch.LinkVersion), id.String())
+	reply, err := c.DoContext(ctx, "CLUSTER", "FORWARD", strconv.Itoa(forwarding.LinkVersion), id.String())
 	if err != nil {
 		return err
 	}

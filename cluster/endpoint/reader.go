@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/endpoint/replicas"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -157,7 +157,7 @@ func unavailable(reason resp.Error) bool {
 
 // concernsRequest reports whether a reason for a missing reply says nothing about the node or its data.
 func concernsRequest(reason resp.Error) bool {
-	return reason == dispatch.LinkSkipped || reason == dispatch.LinkMustWait || reason == dispatch.LinkNoScript || reason.Code() == "ERR"
+	return reason == forwarding.LinkSkipped || reason == forwarding.LinkMustWait || reason == forwarding.LinkNoScript || reason.Code() == "ERR"
 }
 
 // reroute makes the next attempt of a read leave a node that has not answered it. It reports whether another copy should get that
@@ -184,7 +184,7 @@ const errOtherCopy resp.Error = "TRYAGAIN the replica cannot serve the slot now"
 
 // readFailed is failed for a request that any copy may serve.
 func (c *conn) readFailed(r *request, from *peer, reason resp.Error) {
-	s, bound := dispatch.LinkScriptSlot(reason)
+	s, bound := forwarding.LinkScriptSlot(reason)
 	if (!bound || s == r.slot) && c.reroute(from, reason) && !unavailable(reason) {
 		reason = errOtherCopy
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/refusal"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -83,8 +83,8 @@ type redirect struct {
 // after returns the destination that follows a declined attempt.
 func (to redirect) after(reason resp.Error) redirect {
 	switch code := reason.Code(); {
-	case reason == dispatch.LinkMustWait || reason == dispatch.LinkHeld:
-		to.mayWait, to.held = true, reason == dispatch.LinkHeld
+	case reason == forwarding.LinkMustWait || reason == forwarding.LinkHeld:
+		to.mayWait, to.held = true, reason == forwarding.LinkHeld
 		return to
 	case code == "MOVED" || code == "ASK":
 		id, _ := bus.ParseNodeID(string(reason[strings.LastIndexByte(string(reason), ' ')+1:]))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 func TestRedirectAfter(t *testing.T) {
@@ -20,7 +20,7 @@ func TestRedirectAfter(t *testing.T) {
 	for reason, want := range map[resp.Error]redirect{
 		resp.Error("MOVED 7 " + name): {node: id},
 		resp.Error("ASK 7 " + name):   asked,
-		dispatch.LinkMustWait:         {node: id, asking: true, mayWait: true},
+		forwarding.LinkMustWait:       {node: id, asking: true, mayWait: true},
 		resp.ErrTryAgain:              {},
 		errLinkLost:                   {},
 	} {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 var errMalformedReply = errors.New("malformed reply")
@@ -51,7 +51,7 @@ func (s *replyScanner) scan(in []byte) (used int, complete bool, err error) {
 
 func (s *replyScanner) header(line []byte) error {
 	switch line[0] {
-	case '+', '-', ':', '_', ',', '#', '(', dispatch.LinkDeclined, dispatch.LinkOverflow:
+	case '+', '-', ':', '_', ',', '#', '(', forwarding.LinkDeclined, forwarding.LinkOverflow:
 		return nil
 	}
 	if string(line[1:]) == "-1" {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/dist"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -123,12 +123,12 @@ func (s *scatter) assign(owner *peer, at slot.Slot) {
 
 func (s *scatter) beginRound() {
 	l, x := s.conn.loop, s.conn.linkContext()
-	x.Flags |= dispatch.LinkSpan
+	x.Flags |= forwarding.LinkSpan
 	for _, p := range s.parts {
 		p.link.batch = nil
 		p.link.writeContext(&x)
 		if s.validate {
-			l.scratch = dispatch.AppendVersionRequest(l.scratch[:0], p.slots)
+			l.scratch = forwarding.AppendVersionRequest(l.scratch[:0], p.slots)
 			p.send(l.scratch)
 		}
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 // A client that has sent a script once expects EVALSHA to find it, on any shard and after a failover. The entry node therefore
 // remembers the scripts that pass through it, and loads one over a link before its first EVALSHA there. An owner that has evicted the
-// script since then declines the request with dispatch.LinkNoScript, and the next attempt carries its scripts.
+// script since then declines the request with forwarding.LinkNoScript, and the next attempt carries its scripts.
 
 // Bounds of each scriptSet. Beyond them, EVALSHA may answer NOSCRIPT, as it may on a standalone server.
 const (
@@ -179,7 +179,7 @@ func (r *request) mayOmit(s *script, owner bus.FeatureLevel) bool {
 	if s.pinned {
 		return !r.carriesScripts
 	}
-	return r.mayLackScripts() && (owner >= bus.FeatureLevel5 || r.flags&dispatch.LinkMulti == 0)
+	return r.mayLackScripts() && (owner >= bus.FeatureLevel5 || r.flags&forwarding.LinkMulti == 0)
 }
 
 // load sends the scripts that a request needs. It may change the link's context, but does not end its batch.
@@ -194,8 +194,8 @@ func (k *link) load(r *request) {
 		}
 		k.scripts[s.id] = s.serial
 		if !s.pinned {
-			k.writeContext(&dispatch.LinkContext{Flags: dispatch.LinkAsNode | dispatch.LinkChained, Addr: dispatch.LinkEvictable})
+			k.writeContext(&forwarding.LinkContext{Flags: forwarding.LinkAsNode | forwarding.LinkChained, Addr: forwarding.LinkEvictable})
 		}
-		k.write(dispatch.AppendLinkScript(nil, []byte(s.body)))
+		k.write(forwarding.AppendLinkScript(nil, []byte(s.body)))
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 func TestRequestOmitsOnlyScriptsWhoseAbsenceIsHarmless(t *testing.T) {
@@ -19,8 +19,8 @@ func TestRequestOmitsOnlyScriptsWhoseAbsenceIsHarmless(t *testing.T) {
 		owner  bus.FeatureLevel
 		omits  bool
 	}{
-		"a transaction, which the owner declines": {request{flags: dispatch.LinkMulti}, false, bus.FeatureLevel5, true},
-		"a transaction on an earlier release":     {request{flags: dispatch.LinkMulti}, false, bus.FeatureLevel4, false},
+		"a transaction, which the owner declines": {request{flags: forwarding.LinkMulti}, false, bus.FeatureLevel5, true},
+		"a transaction on an earlier release":     {request{flags: forwarding.LinkMulti}, false, bus.FeatureLevel4, false},
 		"a single call on an earlier release":     {request{}, false, bus.FeatureLevel4, true},
 		"a handler's request":                     {request{call: new(callState)}, false, bus.FeatureLevel5, false},
 		"a handler's request with a pinned one":   {request{call: new(callState)}, true, bus.FeatureLevel5, true},

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -120,7 +120,7 @@ func (e *Endpoint) announce() (more bool) {
 	var calls sync.WaitGroup
 	for i := range v.Nodes {
 		if n := &v.Nodes[i]; !n.Myself && !n.Handshake && n.Health == topology.Online {
-			argv := [][]byte{[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(dispatch.LinkVersion)), []byte(n.ID.String()),
+			argv := [][]byte{[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(forwarding.LinkVersion)), []byte(n.ID.String()),
 				[]byte("SHARDCHANNELS"), []byte(v.Self.String()), bitmap}
 			calls.Go(func() {
 				ctx, cancel := c.UntilAbsent(ctx, n.ID)

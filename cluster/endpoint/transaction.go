@@ -11,7 +11,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -141,7 +141,7 @@ func (c *conn) forwardExec(cmd *command.Command, argv [][]byte, u *Unit, read bo
 	if len(u.Slots) > 1 && c.loop.single {
 		c.loop.e.Stats.MultiSlot.Inc()
 	} else if len(u.Slots) > 1 {
-		r.slots, r.flags = u.Slots, r.flags|dispatch.LinkSpan
+		r.slots, r.flags = u.Slots, r.flags|forwarding.LinkSpan
 		r.splits = !slices.ContainsFunc(u.Commands, func(q Command) bool {
 			_, keys := c.loop.slotOf(q.Cmd, q.Argv)
 			return keys == severalSlots && !q.Cmd.Dist.Has(dist.Relaxable)
@@ -152,7 +152,7 @@ func (c *conn) forwardExec(cmd *command.Command, argv [][]byte, u *Unit, read bo
 		r.scripts = c.loop.e.scripts.needed(r.scripts, queued.Cmd, queued.Argv)
 	}
 	r.raw = append(r.raw, execRequest...)
-	r.flags |= dispatch.LinkMulti
+	r.flags |= forwarding.LinkMulti
 	r.queued, r.read = len(u.Commands), read
 	r.anyCopy = readsCopies && !slices.ContainsFunc(u.Commands, func(q Command) bool { return !c.planOf(q.Cmd, q.Argv).anyCopy })
 	if u.mayPublish() {
@@ -175,7 +175,7 @@ func (c *conn) finishExec(u *Unit, reply []byte) {
 func (e *Endpoint) forwardUnit(ctx context.Context, c *Client, u *Unit, out *resp.Writer) error {
 	spans := len(u.Slots) > 1
 	if spans && !e.hasOneShard() && u.fitsOneShard(c.View()) {
-		spans, c.context.Flags = false, c.context.Flags|dispatch.LinkSpan
+		spans, c.context.Flags = false, c.context.Flags|forwarding.LinkSpan
 	}
 	var reply Reply
 	var err error
@@ -218,7 +218,7 @@ func execWatched(ctx context.Context, c *Client, u *Unit) (Reply, error) {
 		}
 	}
 	if first.asking {
-		a.context.Flags |= dispatch.LinkAsking
+		a.context.Flags |= forwarding.LinkAsking
 	}
 	res, err := c.try(ctx, a)
 	switch {
@@ -282,7 +282,7 @@ func (c *conn) dropWatches() {
 		c.account(-watchBytes - int64(len(w.Key)))
 		if k := w.Link.link; k.watched && !k.closed {
 			k.watched, k.batch = false, nil
-			k.writeContext(&dispatch.LinkContext{Flags: dispatch.LinkUnwatch | dispatch.LinkAsNode})
+			k.writeContext(&forwarding.LinkContext{Flags: forwarding.LinkUnwatch | forwarding.LinkAsNode})
 		}
 	}
 	c.watches = nil

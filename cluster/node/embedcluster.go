@@ -12,8 +12,9 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // ClusterOptions configure an embedded cluster. The zero value is three shards of two nodes each.
@@ -73,8 +74,8 @@ func (c *Cluster) form(ctx context.Context, shards, perShard int) error {
 		}
 		c.nodes = append(c.nodes, in)
 	}
-	login := admin.Options{Password: c.nodes[0].node.cfg.Now().RequirePass}
-	if _, err := admin.Ensure(ctx, login, c.Addrs(), perShard-1, formed); err != nil {
+	login := session.Options{Password: c.nodes[0].node.cfg.Now().RequirePass}
+	if _, err := members.Ensure(ctx, login, c.Addrs(), perShard-1, formed); err != nil {
 		return fmt.Errorf("forming the cluster: %w", cmp.Or(ctx.Err(), err))
 	}
 	return config.ReplaceFile(path, shape)

@@ -3,21 +3,21 @@ package search
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 // client identifies the caller of a query to the shards, which check it against their own users.
 type client struct {
-	User    []byte         `json:"user"`
-	Login   dispatch.Login `json:"login"`
-	Command string         `json:"command"`
+	User    []byte           `json:"user"`
+	Login   forwarding.Login `json:"login"`
+	Command string           `json:"command"`
 }
 
 func (c *call) client() *client {
 	if c.user == nil {
 		return nil
 	}
-	return &client{User: []byte(c.user.Name), Login: dispatch.LoginOf(c.user), Command: c.cmd.Name}
+	return &client{User: []byte(c.user.Name), Login: forwarding.LoginOf(c.user), Command: c.cmd.Name}
 }
 
 // refuseClient returns the error that the question's client would get for its command on this node, or "".
@@ -25,7 +25,7 @@ func (c *call) refuseClient(q *question) resp.Error {
 	if q.Client == nil {
 		return ""
 	}
-	user, refusal := dispatch.RemoteUser(c.s.cluster.Users, string(q.Client.User), q.Client.Login)
+	user, refusal := forwarding.RemoteUser(c.s.cluster.Users, string(q.Client.User), q.Client.Login)
 	if refusal != "" || user.MayAll() {
 		return refusal
 	}

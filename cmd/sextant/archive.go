@@ -16,7 +16,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/archiver"
+	"github.com/sextantdb/sextant/cluster/tools/backup"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // period is a flag for a positive duration, which may be a number of days such as 7d.
@@ -49,7 +51,7 @@ func (p *period) Set(text string) error {
 // archiveFlags are the flags of backup --follow.
 type archiveFlags struct {
 	follow  bool
-	options admin.ArchiveOptions
+	options archiver.ArchiveOptions
 }
 
 func (f *archiveFlags) add(c *cobra.Command) {
@@ -80,7 +82,7 @@ func limitGarbage() {
 	}
 }
 
-// membersFile returns the admin.Options.MembersFile of a command that keeps running, or "" if the user has no directory for it.
+// membersFile returns the session.Options.MembersFile of a command that keeps running, or "" if the user has no directory for it.
 // systemd sets STATE_DIRECTORY.
 func membersFile(entry, location string) string {
 	dir, _, _ := strings.Cut(os.Getenv("STATE_DIRECTORY"), ":")
@@ -107,7 +109,7 @@ func printEvents(t *terminal, asJSON bool) func(string) {
 }
 
 // restoreTime is the flag --time.
-type restoreTime admin.RestoreOptions
+type restoreTime backup.RestoreOptions
 
 func (r *restoreTime) Type() string   { return "time" }
 func (r *restoreTime) String() string { return "" }
@@ -120,20 +122,20 @@ func (r *restoreTime) Set(text string) (err error) {
 	return err
 }
 
-func timeFlag(c *cobra.Command, o *admin.RestoreOptions) {
+func timeFlag(c *cobra.Command, o *backup.RestoreOptions) {
 	c.Flags().Var((*restoreTime)(o), "time", "restore a continuous archive as of this time, such as 2027-01-31T12:00:05Z, or latest")
 }
 
 // printTimeline prints what verify-backup has found in a continuous archive, also if it has failed.
-func printTimeline(t *terminal, info admin.BackupInfo, asJSON bool, failure error) error {
+func printTimeline(t *terminal, info backup.BackupInfo, asJSON bool, failure error) error {
 	timeline := info.Timeline
 	printLines(t.err, "[WARNING] ", append(info.Warnings, timeline.Gaps...))
 	if asJSON {
-		detail, _ := errors.AsType[*admin.Error](failure)
+		detail, _ := errors.AsType[*session.Error](failure)
 		printJSON(t, struct {
 			OK bool `json:"ok"`
-			*admin.Error
-			admin.BackupInfo
+			*session.Error
+			backup.BackupInfo
 		}{failure == nil, detail, info})
 		if failure != nil {
 			return errReported
@@ -152,7 +154,7 @@ func printTimeline(t *terminal, info admin.BackupInfo, asJSON bool, failure erro
 	return failure
 }
 
-func printFlushes(t *terminal, flushes []admin.FlushTime) {
+func printFlushes(t *terminal, flushes []backup.FlushTime) {
 	for _, f := range flushes {
 		command := "FLUSHALL"
 		if f.DB >= 0 {
@@ -162,15 +164,15 @@ func printFlushes(t *terminal, flushes []admin.FlushTime) {
 	}
 }
 
-func listFlushes(t *terminal, opts admin.Options, path string, asJSON bool) error {
-	flushes, err := admin.ListFlushes(context.Background(), opts, path)
+func listFlushes(t *terminal, opts session.Options, path string, asJSON bool) error {
+	flushes, err := backup.ListFlushes(context.Background(), opts, path)
 	switch {
 	case err != nil:
-		return admin.Errorf("", "the archive cannot be read: %v", err)
+		return session.Errorf("", "the archive cannot be read: %v", err)
 	case asJSON:
 		printJSON(t, struct {
-			OK      bool              `json:"ok"`
-			Flushes []admin.FlushTime `json:"flushes"`
+			OK      bool               `json:"ok"`
+			Flushes []backup.FlushTime `json:"flushes"`
 		}{true, flushes})
 	case len(flushes) == 0:
 		fmt.Fprintln(t.out, "The archive has no flush.")
@@ -187,8 +189,8 @@ func stopArchiveCommand(t *terminal) *cobra.Command {
 		Short: "End a continuous backup, so that the nodes stop retaining writes for it",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			stopped, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[bool], error) {
-				return admin.PlanStopArchive(ctx, opts, args[0])
+			stopped, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[bool], error) {
+				return archiver.PlanStopArchive(ctx, opts, args[0])
 			})
 			if err == nil && v.json {
 				printJSON(t, map[string]bool{"ok": true, "stopped": stopped})

@@ -11,7 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/archiver"
+	"github.com/sextantdb/sextant/cluster/tools/backup"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -22,7 +24,7 @@ const bucketHelp = "\n\nThe location can be s3://bucket/prefix. Set AWS_ACCESS_K
 
 func backupCommand(t *terminal) *cobra.Command {
 	var v verb
-	var o admin.BackupOptions
+	var o backup.BackupOptions
 	var continuous archiveFlags
 	storage := storageFlags{writes: true}
 	c := &cobra.Command{
@@ -37,7 +39,7 @@ func backupCommand(t *terminal) *cobra.Command {
 				return err
 			}
 			if o.MaxPause < time.Millisecond {
-				return admin.Errorf("", "--max-pause must be at least 1ms")
+				return session.Errorf("", "--max-pause must be at least 1ms")
 			}
 			dir, bar := args[1], &progress{t: t}
 			opts, err := v.options(t, bar)
@@ -55,19 +57,19 @@ func backupCommand(t *terminal) *cobra.Command {
 				limitGarbage()
 				opts.MembersFile = membersFile(args[0], dir)
 				continuous.options.BackupOptions, continuous.options.Event = o, printEvents(t, v.json)
-				return admin.Archive(ctx, opts, args[0], dir, continuous.options)
+				return archiver.Archive(ctx, opts, args[0], dir, continuous.options)
 			}
 			ctx, cancel := context.WithTimeout(ctx, v.timeout)
 			defer cancel()
 			if v.dryRun {
-				steps, err := admin.PreviewBackup(ctx, opts, args[0], dir, o)
+				steps, err := backup.PreviewBackup(ctx, opts, args[0], dir, o)
 				bar.clear()
 				if err != nil {
 					return err
 				}
 				return printDryRun(t, v.json, nil, steps)
 			}
-			info, err := admin.Backup(ctx, opts, args[0], dir, o)
+			info, err := backup.Backup(ctx, opts, args[0], dir, o)
 			bar.clear()
 			if info.Path == "" {
 				return err
@@ -86,7 +88,7 @@ func backupCommand(t *terminal) *cobra.Command {
 	_ = c.Flags().MarkHidden("yes") // accepted like everywhere else, but a backup asks nothing
 	c.Flags().UintVar(&o.Keep, "keep", 0, "write to a new dated subdirectory, then delete all but the newest `N` and the last before a data loss")
 	c.Flags().BoolVar(&o.SkipUsers, "skip-users", false, "omit the shared users and their password hashes")
-	c.Flags().DurationVar(&o.MaxPause, "max-pause", admin.DefaultMaxPause, "longest write pause, enforced by the nodes")
+	c.Flags().DurationVar(&o.MaxPause, "max-pause", backup.DefaultMaxPause, "longest write pause, enforced by the nodes")
 	c.Flags().BoolVar(&o.FromReplicas, "from-replicas", false, "read each shard from a replica, or from the primary if no replica is in sync")
 	c.Flags().DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for a failover or another snapshot to end")
 	return c
@@ -101,14 +103,14 @@ func verifyBackupCommand(t *terminal) *cobra.Command {
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			bar := &progress{t: t}
-			opts := admin.Options{Progress: bar.set, SkipModuleKeys: skipModuleKeys}
+			opts := session.Options{Progress: bar.set, SkipModuleKeys: skipModuleKeys}
 			if err := storage.apply(&opts, args[0]); err != nil {
 				return err
 			}
 			if onlyFlushes {
 				return listFlushes(t, opts, args[0], asJSON)
 			}
-			info, err := admin.VerifyBackup(context.Background(), opts, args[0])
+			info, err := backup.VerifyBackup(context.Background(), opts, args[0])
 			bar.clear()
 			if info.Timeline != nil {
 				return printTimeline(t, info, asJSON, err)
@@ -125,12 +127,12 @@ func verifyBackupCommand(t *terminal) *cobra.Command {
 	return c
 }
 
-func printBackup(t *terminal, info admin.BackupInfo, asJSON bool, outcome string) {
+func printBackup(t *terminal, info backup.BackupInfo, asJSON bool, outcome string) {
 	printLines(t.err, "[WARNING] ", info.Warnings)
 	if asJSON {
 		printJSON(t, struct {
 			OK bool `json:"ok"`
-			admin.BackupInfo
+			backup.BackupInfo
 		}{true, info})
 		return
 	}
@@ -146,7 +148,7 @@ func printShared(t *terminal, users, settings int) {
 
 func restoreCommand(t *terminal) *cobra.Command {
 	var v verb
-	var o admin.RestoreOptions
+	var o backup.RestoreOptions
 	var follow bool
 	var storage storageFlags
 	c := &cobra.Command{
@@ -162,17 +164,17 @@ func restoreCommand(t *terminal) *cobra.Command {
 			if follow {
 				return followArchive(t, &v, &storage, args, o)
 			} else if o.AcceptGap != 0 {
-				return admin.Errorf("", "--accept-gap needs --follow")
+				return session.Errorf("", "--accept-gap needs --follow")
 			}
 			v.intoDatabase = o.IntoDatabase
-			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Restored], error) {
+			done, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[backup.Restored], error) {
 				if err := cmp.Or(checkLocalPath(o.UndoDir), storage.apply(&opts, args[1])); err != nil {
 					return nil, err
 				}
 				if o.Latest || !o.Time.IsZero() {
 					limitGarbage()
 				}
-				return admin.PlanRestore(ctx, opts, args[0], args[1], o)
+				return backup.PlanRestore(ctx, opts, args[0], args[1], o)
 			})
 			if done.Evicted > 0 {
 				fmt.Fprintf(t.err, "[WARNING] the nodes evicted %d keys to stay under maxmemory\n", done.Evicted)
@@ -199,7 +201,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 			case v.json:
 				printJSON(t, struct {
 					OK bool `json:"ok"`
-					admin.Restored
+					backup.Restored
 				}{true, done})
 			case done.Skipped:
 				fmt.Fprintln(t.out, "[OK] The cluster has already been restored with --once. Nothing was changed.")
@@ -251,7 +253,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 }
 
 // loadFlags adds the flags that restore and import share.
-func (v *verb) loadFlags(c *cobra.Command, o *admin.LoadOptions) {
+func (v *verb) loadFlags(c *cobra.Command, o *backup.LoadOptions) {
 	v.interruptible = true
 	c.Flags().BoolVar(&o.AllowPartial, "allow-partial", false, "accept data that lacks some slots")
 	c.Flags().BoolVar(&o.NoUndo, "no-undo", false, "do not save the cluster's current data, and do not roll back after a failure")

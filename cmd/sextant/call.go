@@ -7,12 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 func callCommand(t *terminal) *cobra.Command {
 	v := verb{unprompted: true}
-	var sel admin.Selection
+	var sel members.Selection
 	c := &cobra.Command{
 		Use:   "call ENTRY [--] COMMAND [ARGUMENT ...]",
 		Short: "Run a command on every node",
@@ -22,17 +23,17 @@ func callCommand(t *terminal) *cobra.Command {
 			"  sextant cluster call 10.0.0.1:6379 -- CONFIG SET slowlog-log-slower-than -1",
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
-			replies, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[[]admin.Reply], error) {
-				return admin.PlanCall(ctx, opts, args[0], sel, args[1:])
+			replies, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[[]members.Reply], error) {
+				return members.PlanCall(ctx, opts, args[0], sel, args[1:])
 			})
 			if err != nil {
 				return err
 			}
-			ok := !slices.ContainsFunc(replies, func(r admin.Reply) bool { return r.Error != "" })
+			ok := !slices.ContainsFunc(replies, func(r members.Reply) bool { return r.Error != "" })
 			if v.json {
 				printJSON(t, struct {
-					OK    bool          `json:"ok"`
-					Nodes []admin.Reply `json:"nodes"`
+					OK    bool            `json:"ok"`
+					Nodes []members.Reply `json:"nodes"`
 				}{ok, replies})
 			} else {
 				printReplies(t, replies)
@@ -49,7 +50,7 @@ func callCommand(t *terminal) *cobra.Command {
 	return c
 }
 
-func selectionFlags(c *cobra.Command, sel *admin.Selection) {
+func selectionFlags(c *cobra.Command, sel *members.Selection) {
 	c.Flags().BoolVar(&sel.Primaries, "only-primaries", false, "select only primaries")
 	c.Flags().BoolVar(&sel.Replicas, "only-replicas", false, "select only replicas")
 	c.Flags().StringSliceVar(&sel.Nodes, "only", nil, "select only these comma-separated addresses or id prefixes")
@@ -57,7 +58,7 @@ func selectionFlags(c *cobra.Command, sel *admin.Selection) {
 }
 
 // printReplies prefixes every line with its node, so that the output can be filtered with grep.
-func printReplies(t *terminal, replies []admin.Reply) {
+func printReplies(t *terminal, replies []members.Reply) {
 	for _, r := range replies {
 		lines := []string{"(error) " + printable(r.Error)}
 		if r.Value != nil {

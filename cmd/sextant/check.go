@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 const checkTimeout = 30 * time.Second
@@ -39,7 +39,7 @@ func check(t *terminal, addr string, l *login, asJSON bool) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
-	report, nodes, err := admin.Check(ctx, opts, addr)
+	report, nodes, err := session.Check(ctx, opts, addr)
 	bar.clear()
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func check(t *terminal, addr string, l *login, asJSON bool) error {
 	}
 	printLines(t.out, "[ERR] ", report.Problems)
 	if !report.OK() {
-		return admin.Errorf(strings.Join(report.Advice, "\n"), "problems found: %d", len(report.Problems))
+		return session.Errorf(strings.Join(report.Advice, "\n"), "problems found: %d", len(report.Problems))
 	}
 	printLines(t.out, "Next: ", report.Advice)
 	return nil

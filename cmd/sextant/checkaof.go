@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/cmd/sextant/internal/aofcheck"
 )
 
@@ -35,13 +35,13 @@ func checkAOFCommand(t *terminal) *cobra.Command {
 func (c *aofCheck) check(path string) error {
 	files, err := aofcheck.Open(path)
 	if err != nil {
-		return admin.Errorf("", "%v", err)
+		return session.Errorf("", "%v", err)
 	}
 	unlock, err := files.Lock(func(why error) {
 		fmt.Fprintf(c.t.err, "[WARNING] Cannot lock the AOF, so a server may be using it: %v\n", why)
 	})
 	if err != nil {
-		return admin.Errorf("Stop the server, or check a copy of the directory.", "%v", err)
+		return session.Errorf("Stop the server, or check a copy of the directory.", "%v", err)
 	}
 	defer unlock()
 	report, err := files.Check(c.acceptEdits)
@@ -53,7 +53,7 @@ func (c *aofCheck) check(path string) error {
 		}
 	}
 	if err != nil {
-		return admin.Errorf("--fix cannot repair this. Restore a backup, or move the AOF away so that the node copies its shard.", "%v", err)
+		return session.Errorf("--fix cannot repair this. Restore a backup, or move the AOF away so that the node copies its shard.", "%v", err)
 	}
 	damaged := report.Damaged()
 	if len(damaged) == 0 && (!c.fix || !report.HasSkippedChecksums()) {
@@ -68,7 +68,7 @@ func (c *aofCheck) check(path string) error {
 		}
 	}
 	if !c.fix {
-		return admin.Errorf("Add --fix to repair it. If you edited it on purpose, add --accept-edits too.", "the AOF is damaged")
+		return session.Errorf("Add --fix to repair it. If you edited it on purpose, add --accept-edits too.", "the AOF is damaged")
 	}
 	return c.repair(files, report)
 }
@@ -84,15 +84,15 @@ func (c *aofCheck) repair(files *aofcheck.AOF, report aofcheck.Report) error {
 		}
 	}
 	if err := files.CheckNoWriter(); err != nil {
-		return admin.Errorf("Stop the server, and run the command again.", "%v; nothing was changed", err)
+		return session.Errorf("Stop the server, and run the command again.", "%v; nothing was changed", err)
 	}
 	copied, err := files.Copy()
 	if err != nil {
-		return admin.Errorf("Free enough space for a copy of the AOF.", "keeping a copy: %v; nothing was changed", err)
+		return session.Errorf("Free enough space for a copy of the AOF.", "keeping a copy: %v; nothing was changed", err)
 	}
 	fmt.Fprintf(c.t.out, "The original is in %s.\n", copied)
 	if err := files.Repair(report); err != nil {
-		return admin.Errorf("Run the command again.", "the repair is incomplete: %v", err)
+		return session.Errorf("Run the command again.", "the repair is incomplete: %v", err)
 	}
 	fmt.Fprintln(c.t.out, "The AOF is repaired.")
 	return nil

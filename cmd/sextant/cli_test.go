@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -131,7 +131,7 @@ func TestMistakesAreExplained(t *testing.T) {
 		})
 	}
 	_, out, _ := sextant("", "cluster", "check", "127.0.0.1:1", "--json")
-	var f admin.Error
+	var f session.Error
 	require.NoError(t, json.Unmarshal([]byte(out), &f))
 	assert.Contains(t, f.Message, "connection refused")
 	assert.NotEmpty(t, f.Advice)

@@ -21,8 +21,8 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/node"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/cmd/sextant/internal/cli"
 )
 
@@ -112,7 +112,7 @@ func (f *clientFlags) define(flags *pflag.FlagSet) {
 	flags.Bool("help", false, "show this help") // frees -h
 	flags.BoolVarP(&f.version, "version", "v", false, "print the version")
 	flags.StringVarP(&f.entry.host, "host", "h", "127.0.0.1", "server host")
-	flags.IntVarP(&f.entry.port, "port", "p", admin.DefaultPort, "server port")
+	flags.IntVarP(&f.entry.port, "port", "p", session.DefaultPort, "server port")
 	flags.StringVarP(&f.entry.url, "url", "u", "", "redis://[[user:]password@]host[:port][/db], or rediss:// for TLS")
 	flags.StringVarP(&f.socket, "socket", "s", "", "Unix socket, instead of host and port")
 	flags.Float64VarP(&f.timeout, "connect-timeout", "t", 0, "connection timeout in `seconds`")
@@ -223,7 +223,7 @@ func (f *clientFlags) resolveServer(flags *pflag.FlagSet, t *terminal) error {
 				f.opts.DB, _ = strconv.Atoi(m[2]) // the pattern admits only digits
 			}
 		}
-		target, err := admin.ParseTarget(url)
+		target, err := session.ParseTarget(url)
 		if err != nil {
 			return err
 		}
@@ -247,7 +247,7 @@ func (f *clientFlags) resolveServer(flags *pflag.FlagSet, t *terminal) error {
 		f.opts.Network, f.opts.Addr = "unix", f.socket
 	}
 	f.opts.User, f.opts.Password, f.opts.TLS = f.user, cmp.Or(f.pass, os.Getenv("VALKEYCLI_AUTH")), f.tls
-	if passwords := admin.PasswordCandidates(f.pass); f.passFile != "" && len(passwords) > 1 {
+	if passwords := session.PasswordCandidates(f.pass); f.passFile != "" && len(passwords) > 1 {
 		f.opts.SecondPassword = passwords[1]
 	}
 	f.opts.ConnectTimeout = time.Duration(f.timeout * float64(time.Second))

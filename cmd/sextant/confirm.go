@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // pipedAnswerTimeout bounds the wait for an answer that does not come from a terminal. A script's input may stay open and silent.
@@ -23,7 +23,7 @@ func confirm(t *terminal, question string) error {
 	if t.asks {
 		fmt.Fprint(t.err, question+prompt)
 		if <-answer != "yes" {
-			return admin.Errorf("", "the plan was not accepted; nothing was changed")
+			return session.Errorf("", "the plan was not accepted; nothing was changed")
 		}
 		return nil
 	}
@@ -35,5 +35,5 @@ func confirm(t *terminal, question string) error {
 		}
 	case <-time.After(pipedAnswerTimeout):
 	}
-	return admin.Errorf("Review the plan, then add --yes to accept it.", "confirmation is required, but there is no terminal to ask on; nothing was changed")
+	return session.Errorf("Review the plan, then add --yes to accept it.", "confirmation is required, but there is no terminal to ask on; nothing was changed")
 }

@@ -8,7 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 func createCommand(t *terminal) *cobra.Command {
@@ -24,8 +25,8 @@ func createCommand(t *terminal) *cobra.Command {
 			"If the command is interrupted, run it again with the same arguments.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, addrs []string) error {
-			nodes, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[[]admin.Node], error) {
-				return admin.PlanCreate(ctx, opts, addrs, replicas)
+			nodes, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[[]session.Node], error) {
+				return members.PlanCreate(ctx, opts, addrs, replicas)
 			})
 			if err != nil {
 				return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // entry describes how a command names the node that it contacts first.
@@ -45,7 +45,7 @@ func (l *login) acceptEntry(c *cobra.Command) {
 			return err
 		}
 		if err := validate(c, args); err != nil {
-			return admin.Errorf("Usage: "+c.UseLine(), "%s %v", c.Name(), err)
+			return session.Errorf("Usage: "+c.UseLine(), "%s %v", c.Name(), err)
 		}
 		return run(c, args)
 	}
@@ -94,7 +94,7 @@ func (l *login) addresses(args []string) (_ []string, err error) {
 	case e.url != "":
 		args = slices.Insert(args, at, e.url)
 	case hostFlags:
-		args = slices.Insert(args, at, net.JoinHostPort(cmp.Or(e.host, "127.0.0.1"), strconv.Itoa(cmp.Or(e.port, admin.DefaultPort))))
+		args = slices.Insert(args, at, net.JoinHostPort(cmp.Or(e.host, "127.0.0.1"), strconv.Itoa(cmp.Or(e.port, session.DefaultPort))))
 	default:
 		args = joinHostPort(args, at)
 	}
@@ -108,13 +108,13 @@ func (l *login) addresses(args []string) (_ []string, err error) {
 
 // adopt takes the credentials and the TLS setting from an address that is a URL, and returns host:port.
 func (l *login) adopt(address string) (string, error) {
-	target, err := admin.ParseTarget(address)
+	target, err := session.ParseTarget(address)
 	if err != nil {
 		return "", err
 	}
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
 	if differ(l.user, target.User) || differ(l.pass, target.Password) {
-		return "", admin.Errorf("All nodes use one login. Give it once.", "the URL of %s conflicts with the user or password given elsewhere", target.Addr)
+		return "", session.Errorf("All nodes use one login. Give it once.", "the URL of %s conflicts with the user or password given elsewhere", target.Addr)
 	}
 	l.user, l.pass, l.secure = cmp.Or(l.user, target.User), cmp.Or(l.pass, target.Password), l.secure || target.TLS
 	return target.Addr, nil

@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 func failoverCommand(t *terminal) *cobra.Command {
@@ -21,7 +22,7 @@ func failoverCommand(t *terminal) *cobra.Command {
 			"to ENTRY. Without --force or --takeover, the primary hands over and no write is lost.",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(_ *cobra.Command, args []string) error {
-			name, mode := "", admin.Handover
+			name, mode := "", members.Handover
 			if len(args) == 2 {
 				name = args[1]
 				if name == "" {
@@ -29,19 +30,19 @@ func failoverCommand(t *terminal) *cobra.Command {
 				}
 			}
 			if force {
-				mode = admin.Force
+				mode = members.Force
 			} else if takeover {
-				mode = admin.Takeover
+				mode = members.Takeover
 			}
-			promoted, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Promoted], error) {
-				return admin.PlanFailover(ctx, opts, args[0], name, mode)
+			promoted, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[members.Promoted], error) {
+				return members.PlanFailover(ctx, opts, args[0], name, mode)
 			})
 			switch {
 			case err != nil:
 			case v.json:
 				printJSON(t, struct {
 					OK bool `json:"ok"`
-					admin.Promoted
+					members.Promoted
 				}{true, promoted})
 			default:
 				printPromoted(t, promoted)
@@ -56,6 +57,6 @@ func failoverCommand(t *terminal) *cobra.Command {
 	return c
 }
 
-func printPromoted(t *terminal, promoted admin.Promoted) {
+func printPromoted(t *terminal, promoted members.Promoted) {
 	fmt.Fprintf(t.out, "[OK] %s has replaced %s as primary.\n", promoted.Addr, promoted.Replaced)
 }

@@ -6,7 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 func fixCommand(t *terminal) *cobra.Command {
@@ -22,8 +23,8 @@ func fixCommand(t *terminal) *cobra.Command {
 			"a surviving copy come back empty. Accept this only if the missing nodes are gone for good.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			fixed, err := execute(t, &v.verb, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Fixed], error) {
-				return admin.PlanFix(ctx, opts, args[0], v.moveOptions())
+			fixed, err := execute(t, &v.verb, func(ctx context.Context, opts session.Options) (*session.Plan[members.Fixed], error) {
+				return members.PlanFix(ctx, opts, args[0], v.moveOptions())
 			})
 			if err != nil {
 				return err
@@ -35,7 +36,7 @@ func fixCommand(t *terminal) *cobra.Command {
 	return c
 }
 
-func printFixed(t *terminal, fixed admin.Fixed, asJSON bool) error {
+func printFixed(t *terminal, fixed members.Fixed, asJSON bool) error {
 	ok := len(fixed.Stuck) == 0
 	if len(fixed.Steps) == 0 {
 		fmt.Fprintln(t.err, ">>> Nothing to fix.")
@@ -45,7 +46,7 @@ func printFixed(t *terminal, fixed admin.Fixed, asJSON bool) error {
 	if asJSON {
 		printJSON(t, struct {
 			OK bool `json:"ok"`
-			admin.Fixed
+			members.Fixed
 		}{ok, fixed})
 	}
 	switch {
@@ -54,5 +55,5 @@ func printFixed(t *terminal, fixed admin.Fixed, asJSON bool) error {
 	case asJSON:
 		return errReported
 	}
-	return admin.Errorf("", "problems remaining: %d; the first: %s", len(fixed.Stuck), fixed.Stuck[0])
+	return session.Errorf("", "problems remaining: %d; the first: %s", len(fixed.Stuck), fixed.Stuck[0])
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -27,10 +27,10 @@ func newFleet(t *testing.T, n int, directives ...string) *fleet {
 	return f
 }
 
-func (f *fleet) create(replicas int) *admin.ClusterStatus {
+func (f *fleet) create(replicas int) *members.ClusterStatus {
 	must(f.T, append([]string{"cluster", "create", "--cluster-yes", "--cluster-replicas", strconv.Itoa(replicas)}, f.Addrs()...)...)
-	return f.awaitStatus(func(s *admin.ClusterStatus) bool { // replicas get their votes last
-		return s.State == "healthy" && !slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool { return n.Votes == 0 })
+	return f.awaitStatus(func(s *members.ClusterStatus) bool { // replicas get their votes last
+		return s.State == "healthy" && !slices.ContainsFunc(s.Nodes, func(n members.NodeStatus) bool { return n.Votes == 0 })
 	})
 }
 
@@ -40,13 +40,13 @@ func (f *fleet) node(addr string) *proc.Node { return f.Nodes[slices.Index(f.Add
 // entry returns the address of a running node.
 func (f *fleet) entry() string { return f.Running()[0].Addr() }
 
-func (f *fleet) awaitStatus(accept func(*admin.ClusterStatus) bool) (status *admin.ClusterStatus) {
+func (f *fleet) awaitStatus(accept func(*members.ClusterStatus) bool) (status *members.ClusterStatus) {
 	f.T.Helper()
 	var out string
 	accepted := proc.Poll(proc.Patience, func() bool {
 		var code int
 		code, out, _ = sextant("", "cluster", "status", f.entry(), "--json")
-		status = new(admin.ClusterStatus)
+		status = new(members.ClusterStatus)
 		require.NoError(f.T, json.Unmarshal([]byte(out), status))
 		return code == 0 && accept(status)
 	})
@@ -54,9 +54,9 @@ func (f *fleet) awaitStatus(accept func(*admin.ClusterStatus) bool) (status *adm
 	return status
 }
 
-func (f *fleet) awaitState(state string) *admin.ClusterStatus {
+func (f *fleet) awaitState(state string) *members.ClusterStatus {
 	f.T.Helper()
-	return f.awaitStatus(func(s *admin.ClusterStatus) bool { return s.State == state })
+	return f.awaitStatus(func(s *members.ClusterStatus) bool { return s.State == state })
 }
 
 // fails runs a command that must exit with status 1, and returns its output.

@@ -9,7 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/importer"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 const importTimeout = 7 * 24 * time.Hour
@@ -19,7 +20,7 @@ func importCommand(t *terminal) *cobra.Command {
 	var source login
 	var from string
 	var strict bool
-	var o admin.ImportOptions
+	var o importer.ImportOptions
 	c := &cobra.Command{
 		Use:   "import ENTRY --from host:port",
 		Short: "Copy a running Redis or Valkey and follow its writes until the cutover",
@@ -29,7 +30,7 @@ func importCommand(t *terminal) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if o.MaxRecheck <= 0 || o.MaxAltered <= 0 {
-				return admin.Errorf("", "--max-recheck and --max-altered must be positive")
+				return session.Errorf("", "--max-recheck and --max-altered must be positive")
 			}
 			if err := checkLocalPath(o.UndoDir); err != nil {
 				return err
@@ -42,15 +43,15 @@ func importCommand(t *terminal) *cobra.Command {
 				return err
 			}
 			if err := source.readCertificates(); err != nil {
-				return admin.Errorf("The source's TLS flags are --from-tls, --from-cacert, --from-cert, --from-key and --from-insecure.", "source: %v", err)
+				return session.Errorf("The source's TLS flags are --from-tls, --from-cacert, --from-cert, --from-key and --from-insecure.", "source: %v", err)
 			}
-			o.Source = admin.Options{User: source.user, Password: source.pass, TLS: source.tls}
+			o.Source = session.Options{User: source.user, Password: source.pass, TLS: source.tls}
 			running, stop := context.WithCancel(context.Background())
 			defer stop()
 			o.Cutover, o.Verify = requestsBy(running, syscall.SIGUSR1), requestsBy(running, syscall.SIGUSR2)
 			o.Status = importReporter(t, v.json)
-			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Imported], error) {
-				return admin.PlanImport(ctx, opts, args[0], from, o)
+			done, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[importer.Imported], error) {
+				return importer.PlanImport(ctx, opts, args[0], from, o)
 			})
 			if err == nil {
 				return printImported(t, done, v.json, strict)
@@ -75,10 +76,10 @@ func importCommand(t *terminal) *cobra.Command {
 	f.BoolVar(&o.NoVerify, "no-verify", false, "compare the data only on SIGUSR2")
 	f.BoolVar(&strict, "strict", false, "exit with status 3 after a cutover that leaves altered or unverified keys")
 	f.BoolVar(&o.AutoCutover, "cutover", false, "cut over as soon as all shards are ready")
-	f.DurationVar(&o.MaxPause, "max-pause", admin.DefaultCutoverPause, "abandon a cutover that takes longer, and resume writes")
-	f.DurationVar(&o.Hold, "hold", admin.DefaultHold, "how long writes on the source stay paused after the cutover")
-	f.DurationVar(&o.MaxRecheck, "max-recheck", admin.DefaultMaxRecheck, "how long a cutover may wait for the verification of changed keys")
-	f.IntVar(&o.MaxAltered, "max-altered", admin.DefaultMaxAltered, "stop if a shard has more keys that cannot be copied exactly")
+	f.DurationVar(&o.MaxPause, "max-pause", importer.DefaultCutoverPause, "abandon a cutover that takes longer, and resume writes")
+	f.DurationVar(&o.Hold, "hold", importer.DefaultHold, "how long writes on the source stay paused after the cutover")
+	f.DurationVar(&o.MaxRecheck, "max-recheck", importer.DefaultMaxRecheck, "how long a cutover may wait for the verification of changed keys")
+	f.IntVar(&o.MaxAltered, "max-altered", importer.DefaultMaxAltered, "stop if a shard has more keys that cannot be copied exactly")
 	_ = c.MarkFlagRequired("from") // fails only for an unknown flag
 	return c
 }

@@ -8,15 +8,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/importer"
 )
 
 // importReporter prints events, and the shards whose status has changed, on standard error. A line with the state of the whole
 // import follows them, so that the end of the log always says whether it is ready.
-func importReporter(t *terminal, asJSON bool) func(admin.ImportStatus) {
-	var shards []admin.ShardStatus
+func importReporter(t *terminal, asJSON bool) func(importer.ImportStatus) {
+	var shards []importer.ShardStatus
 	var lastLine string // if it was the state
-	return func(status admin.ImportStatus) {
+	return func(status importer.ImportStatus) {
 		switch {
 		case asJSON:
 			printJSON(&terminal{out: t.err}, status)
@@ -39,7 +39,7 @@ func importReporter(t *terminal, asJSON bool) func(admin.ImportStatus) {
 	}
 }
 
-func printShard(t *terminal, s admin.ShardStatus) {
+func printShard(t *terminal, s importer.ShardStatus) {
 	lag := "unknown"
 	if s.LagBytes >= 0 {
 		lag = fmt.Sprintf("%d bytes", s.LagBytes)
@@ -48,7 +48,7 @@ func printShard(t *terminal, s admin.ShardStatus) {
 		s.Addr, s.Phase, lag, s.Copied, s.Commands, s.Recopied, s.Verified, s.Repaired, s.Rechecked)
 }
 
-func importState(status admin.ImportStatus) string {
+func importState(status importer.ImportStatus) string {
 	switch {
 	case status.CutoverRequested && status.Ready:
 		return "Cutting over."
@@ -72,7 +72,7 @@ var errInexact = errors.New("inexact import")
 const inexactStatus = 3
 
 // printImported prints the result in the last line.
-func printImported(t *terminal, done admin.Imported, asJSON, strict bool) (err error) {
+func printImported(t *terminal, done importer.Imported, asJSON, strict bool) (err error) {
 	if strict && !done.Exact {
 		err = errInexact
 	}
@@ -80,7 +80,7 @@ func printImported(t *terminal, done admin.Imported, asJSON, strict bool) (err e
 	if asJSON {
 		printJSON(t, struct {
 			OK bool `json:"ok"`
-			admin.Imported
+			importer.Imported
 		}{err == nil, done})
 		return err
 	}
@@ -97,7 +97,7 @@ func printImported(t *terminal, done admin.Imported, asJSON, strict bool) (err e
 	return err
 }
 
-func printUnverified(t *terminal, done admin.Imported) {
+func printUnverified(t *terminal, done importer.Imported) {
 	for _, s := range done.Shards {
 		if s.Unverified > 0 {
 			fmt.Fprintf(t.err, ">>> %s: the latest writes to %d keys were applied but not verified, which is normal for keys that are written constantly\n", s.Addr, s.Unverified)
@@ -125,12 +125,12 @@ func nameOmissions(skipped []string) string {
 }
 
 // importCaveats returns a sentence about what may differ from the source, with a space in front, or "".
-func importCaveats(done admin.Imported) string {
+func importCaveats(done importer.Imported) string {
 	var caveats []string
 	if len(done.Altered) > 0 {
 		caveats = append(caveats, counted(len(done.Altered), "key")+" altered")
 	}
-	if slices.ContainsFunc(done.Shards, func(s admin.ShardStatus) bool { return s.Unverified < 0 }) {
+	if slices.ContainsFunc(done.Shards, func(s importer.ShardStatus) bool { return s.Unverified < 0 }) {
 		caveats = append(caveats, "an unknown number of keys not verified")
 	} else if len(done.Unverified) > 0 {
 		caveats = append(caveats, counted(len(done.Unverified), "key")+" not verified")

@@ -7,13 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/importer"
 )
 
 func TestImportResultFollowsABoundedKeyList(t *testing.T) {
 	var out strings.Builder
 	term := &terminal{out: &out, err: &out}
-	done := admin.Imported{Altered: []string{"rounded"}, Unverified: slices.Repeat([]string{"stale"}, maxUnverifiedLines+7)}
+	done := importer.Imported{Altered: []string{"rounded"}, Unverified: slices.Repeat([]string{"stale"}, maxUnverifiedLines+7)}
 	require.NoError(t, printImported(term, done, false, false))
 	require.Regexp(t, `(?s)7 more keys.*\n\[OK\][^\n]*1 key altered, 107 keys not verified\.\n$`, out.String())
 	require.Equal(t, maxUnverifiedLines, strings.Count(out.String(), "stale"))
@@ -22,9 +22,9 @@ func TestImportResultFollowsABoundedKeyList(t *testing.T) {
 	require.Regexp(t, `\n\[ERR\][^\n]*1 key altered[^\n]*\n$`, out.String())
 	require.ErrorIs(t, printImported(term, done, true, true), errInexact)
 	require.Regexp(t, `\{"ok":false,.*"exact":false\}\n$`, out.String())
-	require.NoError(t, printImported(term, admin.Imported{Skipped: []string{"the search indexes are skipped"}}, false, false))
+	require.NoError(t, printImported(term, importer.Imported{Skipped: []string{"the search indexes are skipped"}}, false, false))
 	require.Regexp(t, `\n\[OK\][^\n]*the search indexes are skipped[^\n]*\n$`, out.String())
-	require.NoError(t, printImported(term, admin.Imported{Exact: true}, false, true))
+	require.NoError(t, printImported(term, importer.Imported{Exact: true}, false, true))
 	require.Regexp(t, `Switch the applications now\.\n$`, out.String())
 }
 
@@ -32,7 +32,7 @@ func TestImportLogEndsWithItsState(t *testing.T) {
 	var out strings.Builder
 	report := importReporter(&terminal{err: &out}, false)
 	for commands, want := range []string{"Not ready", "Ready", "Ready", "Not ready"} {
-		status := admin.ImportStatus{Ready: want == "Ready", Shards: []admin.ShardStatus{{Commands: int64(commands)}}}
+		status := importer.ImportStatus{Ready: want == "Ready", Shards: []importer.ShardStatus{{Commands: int64(commands)}}}
 		report(status)
 		require.Regexp(t, `>>> `+want+`.*\n$`, out.String())
 		length := out.Len()

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
@@ -25,7 +25,7 @@ func TestUpDryRunCreatesNothing(t *testing.T) {
 
 func TestRepliesStayText(t *testing.T) {
 	bulk := func(s string) resp.Value { return resp.Value{Kind: resp.KindBulk, Str: []byte(s)} }
-	v := admin.Value{Kind: resp.KindArray, Elems: []resp.Value{bulk("a\r\nb\r\n"), bulk("\x1b\xff"), {Kind: resp.KindNull}, {Kind: resp.KindInt, Int: 7}, {Kind: resp.KindArray}}}
+	v := members.Value{Kind: resp.KindArray, Elems: []resp.Value{bulk("a\r\nb\r\n"), bulk("\x1b\xff"), {Kind: resp.KindNull}, {Kind: resp.KindInt, Int: 7}, {Kind: resp.KindArray}}}
 	assert.Equal(t, []string{"1) a", "   b", `2) "\x1b\xff"`, "3) (nil)", "4) 7", "5) (empty array)"}, v.Lines(printable))
 	encoded, err := v.MarshalJSON()
 	assert.NoError(t, err)

@@ -7,13 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 func addNodeCommand(t *terminal) *cobra.Command {
 	v := verb{planOnStdout: true}
 	v.entry.position = 1
-	var role admin.AddOptions
+	var role members.AddOptions
 	c := &cobra.Command{
 		Use:   "add-node host:port ENTRY [--replica | --replica-of NODE]",
 		Short: "Add a running node to a cluster, as a primary or a replica",
@@ -21,13 +22,13 @@ func addNodeCommand(t *terminal) *cobra.Command {
 			"as a replica. Other nodes may be down or run another version.",
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
-			n, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Node], error) {
-				return admin.PlanAddNode(ctx, opts, args[1], args[0], role)
+			n, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[session.Node], error) {
+				return members.PlanAddNode(ctx, opts, args[1], args[0], role)
 			})
 			switch {
 			case err != nil:
 			case v.json:
-				printJSON(t, nodeList{true, []admin.Node{n}})
+				printJSON(t, nodeList{true, []session.Node{n}})
 			case n.Primary != "":
 				fmt.Fprintf(t.out, "[OK] %s has joined the cluster as a replica of %s.\n", n.Addr, n.Primary)
 			case n.Witness:
@@ -47,7 +48,7 @@ func addNodeCommand(t *terminal) *cobra.Command {
 
 func delNodeCommand(t *terminal) *cobra.Command {
 	var v verb
-	var o admin.DelOptions
+	var o members.DelOptions
 	c := &cobra.Command{
 		Use:   "del-node ENTRY NODE",
 		Short: "Remove a node from a cluster",
@@ -59,15 +60,15 @@ func delNodeCommand(t *terminal) *cobra.Command {
 			if o.Drain && !c.Flags().Changed("timeout") {
 				v.timeout = time.Hour
 			}
-			removed, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Removed], error) {
-				return admin.PlanDelNode(ctx, opts, args[0], args[1], o)
+			removed, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[members.Removed], error) {
+				return members.PlanDelNode(ctx, opts, args[0], args[1], o)
 			})
 			switch {
 			case err != nil:
 			case v.json:
 				printJSON(t, struct {
 					OK bool `json:"ok"`
-					admin.Removed
+					members.Removed
 				}{true, removed})
 			default:
 				fmt.Fprintf(t.out, "[OK] %s has left the cluster.\n", removed.Addr)

@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -54,7 +55,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	out, _ = must(t, "cluster", "add-node", fifth, first, "--yes", "--json", "--replica-of", id)
 	var res nodeList
 	require.NoError(t, json.Unmarshal([]byte(out), &res), out)
-	assert.Equal(t, []admin.Node{{Addr: fifth, ID: nodes[4].MustRetry("CLUSTER", "MYID"), Role: "replica", Primary: fourth}}, res.Nodes)
+	assert.Equal(t, []session.Node{{Addr: fifth, ID: nodes[4].MustRetry("CLUSTER", "MYID"), Role: "replica", Primary: fourth}}, res.Nodes)
 	assert.Equal(t, nodes[3].MustRetry("DBSIZE"), nodes[4].MustRetry("DBSIZE"), "it has the data")
 	out, _ = must(t, "cluster", "add-node", nodes[5].Addr(), first, "--yes", "--replica")
 	assert.NotContains(t, out, "as a replica of "+fourth, "that one has a replica")
@@ -122,7 +123,7 @@ func TestFixClosesAndCovers(t *testing.T) {
 	assert.Contains(t, errs, "there is no terminal to ask on; nothing was changed")
 	code, out, errs := sextant("yes\n", "cluster", "fix", c.Addr(), "--json")
 	require.Equal(t, 0, code, out+errs)
-	var res admin.Fixed
+	var res members.Fixed
 	require.NoError(t, json.Unmarshal([]byte(out), &res), out)
 	assert.ElementsMatch(t, []string{
 		c.Addr() + ": assign uncovered slot 16000",

@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 func prepareStopCommand(t *terminal) *cobra.Command {
@@ -28,15 +29,15 @@ func prepareStopCommand(t *terminal) *cobra.Command {
 			if err := l.complete(t); err != nil {
 				return err
 			}
-			opts := admin.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls}
+			opts := session.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
 			defer time.Sleep(linger) // no signal says that all clients have followed
-			switch announced, err := admin.AnnounceStop(ctx, opts, args[0], drain, linger); {
+			switch announced, err := members.AnnounceStop(ctx, opts, args[0], drain, linger); {
 			case err != nil:
 				return err
 			case announced:
-				if shape, err := admin.ReadShape(ctx, opts, args[0], nil); err == nil && shape.DroppedKeys > 0 {
+				if shape, err := members.ReadShape(ctx, opts, args[0], nil); err == nil && shape.DroppedKeys > 0 {
 					fmt.Fprintf(t.out, "[WARNING] The shard dropped %d keys that did not fit into the other shards.\n", shape.DroppedKeys)
 				}
 				fmt.Fprintf(t.out, "[OK] %s is ready to stop.\n", args[0])
@@ -52,10 +53,10 @@ func prepareStopCommand(t *terminal) *cobra.Command {
 	return c
 }
 
-func handOver(ctx context.Context, t *terminal, opts admin.Options, addr string) error {
+func handOver(ctx context.Context, t *terminal, opts session.Options, addr string) error {
 	conn, err := dial(ctx, opts, addr)
 	if err != nil {
-		return admin.Errorf("", "%v", err)
+		return session.Errorf("", "%v", err)
 	}
 	defer func() { _ = conn.Close() }()
 	role, err := conn.DoContext(ctx, "ROLE")
@@ -63,16 +64,16 @@ func handOver(ctx context.Context, t *terminal, opts admin.Options, addr string)
 		err = role.Err()
 	}
 	if err != nil {
-		return admin.Errorf("", "reading the role of %s: %v", addr, err)
+		return session.Errorf("", "reading the role of %s: %v", addr, err)
 	}
 	if len(role.Elems) == 0 || role.Elems[0].Text() != "master" {
 		fmt.Fprintf(t.out, "[OK] %s is not a primary.\n", addr)
 		return nil
 	}
-	if err := admin.AwaitSuccessor(ctx, opts, addr); err != nil {
+	if err := members.AwaitSuccessor(ctx, opts, addr); err != nil {
 		return err
 	}
-	plan, err := admin.PlanFailover(ctx, opts, addr, "", admin.Handover)
+	plan, err := members.PlanFailover(ctx, opts, addr, "", members.Handover)
 	if err != nil {
 		return err
 	}

@@ -11,14 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // moveVerb holds the flags of the commands that move keys.
 type moveVerb struct {
 	verb
-	move             admin.MoveOptions
+	move             members.MoveOptions
 	keyTimeoutMillis int64
 }
 
@@ -26,8 +27,8 @@ func (v *moveVerb) flags(c *cobra.Command) {
 	v.verb.flags(c, time.Hour)
 	capacityFlag(c, &v.move.IgnoreCapacity)
 	c.Flags().BoolVar(&v.move.Replace, "replace", false, "overwrite keys that already exist on the target")
-	c.Flags().Int64Var(&v.keyTimeoutMillis, "key-timeout", admin.DefaultKeyTimeout.Milliseconds(), "milliseconds a MIGRATE may wait for the target")
-	c.Flags().IntVar(&v.move.Pipeline, "pipeline", admin.DefaultPipeline, "keys per MIGRATE")
+	c.Flags().Int64Var(&v.keyTimeoutMillis, "key-timeout", members.DefaultKeyTimeout.Milliseconds(), "milliseconds a MIGRATE may wait for the target")
+	c.Flags().IntVar(&v.move.Pipeline, "pipeline", members.DefaultPipeline, "keys per MIGRATE")
 }
 
 // capacityFlag adds the flag of the commands that check the target's memory before they move or load keys.
@@ -36,7 +37,7 @@ func capacityFlag(c *cobra.Command, ignore *bool) {
 }
 
 // migrationFlags adds the flags of the commands that can migrate atomically.
-func migrationFlags(c *cobra.Command, o *admin.MoveOptions) {
+func migrationFlags(c *cobra.Command, o *members.MoveOptions) {
 	c.Flags().BoolVar(&o.KeyByKey, "key-by-key", false, "move keys with MIGRATE instead of atomically")
 	c.Flags().Func("rate", "limit the copy to this many `MB` per second", func(text string) error {
 		mb, err := strconv.ParseFloat(text, 64)
@@ -48,14 +49,14 @@ func migrationFlags(c *cobra.Command, o *admin.MoveOptions) {
 	})
 }
 
-func (v *moveVerb) moveOptions() admin.MoveOptions {
+func (v *moveVerb) moveOptions() members.MoveOptions {
 	o := v.move
 	o.KeyTimeout = time.Duration(v.keyTimeoutMillis) * time.Millisecond
 	return o
 }
 
 // run executes a reshard or rebalance and prints the result.
-func (v *moveVerb) run(t *terminal, plan func(context.Context, admin.Options) (*admin.Plan[admin.Moved], error)) error {
+func (v *moveVerb) run(t *terminal, plan func(context.Context, session.Options) (*session.Plan[members.Moved], error)) error {
 	v.interruptible = true
 	moved, err := execute(t, &v.verb, plan)
 	if err != nil {
@@ -83,8 +84,8 @@ func reshardCommand(t *terminal) *cobra.Command {
 			"slots in proportion to how many it has. The slots of one source change owner atomically.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return v.run(t, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Moved], error) {
-				return admin.PlanReshard(ctx, opts, args[0], strings.Split(from, ","), to, count, v.moveOptions())
+			return v.run(t, func(ctx context.Context, opts session.Options) (*session.Plan[members.Moved], error) {
+				return members.PlanReshard(ctx, opts, args[0], strings.Split(from, ","), to, count, v.moveOptions())
 			})
 		},
 	}
@@ -109,25 +110,25 @@ func rebalanceCommand(t *terminal) *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			for _, pair := range args[1:] { // redis-cli separates weights with spaces
 				if len(weights) == 0 || c.Flags().Set("weight", pair) != nil {
-					return admin.Errorf("Usage: "+c.UseLine(), "too many arguments")
+					return session.Errorf("Usage: "+c.UseLine(), "too many arguments")
 				}
 			}
 			for id, text := range weights {
 				weight, err := strconv.ParseFloat(text, 32)
 				if err != nil {
-					return admin.Errorf("Example: --weight <node-id>=0.5", "the weight %q of %s is not a number", text, id)
+					return session.Errorf("Example: --weight <node-id>=0.5", "the weight %q of %s is not a number", text, id)
 				}
 				goal.Weights[id] = float32(weight)
 			}
-			return v.run(t, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Moved], error) {
-				return admin.PlanRebalance(ctx, opts, args[0], goal, v.moveOptions())
+			return v.run(t, func(ctx context.Context, opts session.Options) (*session.Plan[members.Moved], error) {
+				return members.PlanRebalance(ctx, opts, args[0], goal, v.moveOptions())
 			})
 		},
 	}
 	v.flags(c)
 	migrationFlags(c, &v.move)
-	c.Flags().StringVar((*string)(&v.move.By), "by", string(admin.BySlots), "what to even out: slots, memory or ops")
-	c.Flags().DurationVar(&v.move.Sample, "sample", admin.DefaultSample, "how long --by ops counts commands")
+	c.Flags().StringVar((*string)(&v.move.By), "by", string(members.BySlots), "what to even out: slots, memory or ops")
+	c.Flags().DurationVar(&v.move.Sample, "sample", members.DefaultSample, "how long --by ops counts commands")
 	c.Flags().StringToStringVar(&weights, "weight", nil, "weights by address or id prefix; the default is 1")
 	c.Flags().Float32Var(&goal.Threshold, "threshold", 2, "tolerated imbalance in percent")
 	c.Flags().BoolVar(&goal.UseEmpty, "use-empty-masters", false, "also give slots to primaries that have none")

@@ -12,12 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 func rollingRestartCommand(t *terminal) *cobra.Command {
 	var v verb
-	var o admin.RestartOptions
+	var o members.RestartOptions
 	var script string
 	c := &cobra.Command{
 		Use:   "rolling-restart ENTRY --exec COMMAND",
@@ -36,18 +37,18 @@ func rollingRestartCommand(t *terminal) *cobra.Command {
 			if o.Wait <= 0 {
 				return errors.New("--wait must be positive")
 			}
-			o.Restart = func(ctx context.Context, n admin.RestartTarget) error { return runRestartScript(ctx, t, script, n) }
+			o.Restart = func(ctx context.Context, n members.RestartTarget) error { return runRestartScript(ctx, t, script, n) }
 			lines := *t
 			lines.draws = false // the command's output would break a progress bar
-			nodes, err := execute(&lines, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[[]admin.Restarted], error) {
-				return admin.PlanRollingRestart(ctx, opts, args[0], o)
+			nodes, err := execute(&lines, &v, func(ctx context.Context, opts session.Options) (*session.Plan[[]members.Restarted], error) {
+				return members.PlanRollingRestart(ctx, opts, args[0], o)
 			})
 			switch {
 			case err != nil:
 			case v.json:
 				printJSON(t, struct {
-					OK    bool              `json:"ok"`
-					Nodes []admin.Restarted `json:"nodes"`
+					OK    bool                `json:"ok"`
+					Nodes []members.Restarted `json:"nodes"`
 				}{true, nodes})
 			default:
 				fmt.Fprintf(t.out, "[OK] %s restarted. The cluster is healthy.\n", counted(len(nodes), "node"))
@@ -61,13 +62,13 @@ func rollingRestartCommand(t *terminal) *cobra.Command {
 	v.flags(c, 24*time.Hour)
 	selectionFlags(c, &o.Selection)
 	c.Flags().StringVar(&script, "exec", "", "shell command that restarts one node")
-	c.Flags().DurationVar(&o.Wait, "wait", admin.DefaultRestartWait, "time limit for one node, until the cluster is healthy again")
+	c.Flags().DurationVar(&o.Wait, "wait", members.DefaultRestartWait, "time limit for one node, until the cluster is healthy again")
 	c.Flags().BoolVar(&o.AllowDowntime, "allow-downtime", false, "also restart nodes that are not safe to stop; COMMAND must stop them cleanly")
 	return c
 }
 
 // runRestartScript passes the node in the environment, so that the shell never parses text from a server.
-func runRestartScript(ctx context.Context, t *terminal, script string, n admin.RestartTarget) error {
+func runRestartScript(ctx context.Context, t *terminal, script string, n members.RestartTarget) error {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script)
 	cmd.Env = append(os.Environ(), "SEXTANT_NODE_ID="+n.ID, "SEXTANT_NODE_ADDR="+n.Addr, "SEXTANT_NODE_HOST="+n.Host,
 		"SEXTANT_NODE_PORT="+strconv.Itoa(n.Port), "SEXTANT_NODE_ZONE="+n.Zone, "SEXTANT_NODE_PID="+strconv.Itoa(n.PID))

@@ -7,12 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 func scaleCommand(t *terminal) *cobra.Command {
 	var v verb
-	var goal admin.ScaleOptions
+	var goal members.ScaleOptions
 	c := &cobra.Command{
 		Use:   "scale ENTRY --shards N [--replicas R]",
 		Short: "Add or drain shards and balance the replicas, online",
@@ -23,12 +24,12 @@ func scaleCommand(t *terminal) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !c.Flags().Changed("replicas") {
-				goal.Replicas = admin.AllNodes
+				goal.Replicas = members.AllNodes
 			} else if goal.Replicas < 0 {
-				return admin.Errorf("Leave out --replicas to keep all nodes.", "a shard cannot have %d replicas", goal.Replicas)
+				return session.Errorf("Leave out --replicas to keep all nodes.", "a shard cannot have %d replicas", goal.Replicas)
 			}
-			scaled, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Scaled], error) {
-				return admin.PlanScale(ctx, opts, args[0], goal)
+			scaled, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[members.Scaled], error) {
+				return members.PlanScale(ctx, opts, args[0], goal)
 			})
 			if err != nil {
 				return err
@@ -36,7 +37,7 @@ func scaleCommand(t *terminal) *cobra.Command {
 			if v.json {
 				printJSON(t, struct {
 					OK bool `json:"ok"`
-					admin.Scaled
+					members.Scaled
 				}{true, scaled})
 				return nil
 			}

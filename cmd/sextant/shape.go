@@ -7,19 +7,20 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // shapeWaits are the values of --wait.
-var shapeWaits = map[string]func(admin.ShapeStatus) bool{
-	"none":    func(admin.ShapeStatus) bool { return true },
-	"drained": func(s admin.ShapeStatus) bool { return s.Drained },
-	"settled": func(s admin.ShapeStatus) bool { return s.Drained && s.NextStep == "" },
+var shapeWaits = map[string]func(members.ShapeStatus) bool{
+	"none":    func(members.ShapeStatus) bool { return true },
+	"drained": func(s members.ShapeStatus) bool { return s.Drained },
+	"settled": func(s members.ShapeStatus) bool { return s.Drained && s.NextStep == "" },
 }
 
 type shapeVerb struct {
 	verb
-	goal          admin.ShapeOptions
+	goal          members.ShapeOptions
 	wait          string
 	megabytes     float64
 	pause, resume bool
@@ -66,23 +67,23 @@ func shapeCommand(t *terminal) *cobra.Command {
 	return c
 }
 
-func (v *shapeVerb) declare(t *terminal, addr string) (admin.ShapeStatus, error) {
+func (v *shapeVerb) declare(t *terminal, addr string) (members.ShapeStatus, error) {
 	v.goal.Until, v.goal.Rate = shapeWaits[v.wait], int64(v.megabytes*1e6)
 	if v.goal.Until == nil {
-		return admin.ShapeStatus{}, admin.Errorf("Use none, drained or settled.", "cannot wait for %q", v.wait)
+		return members.ShapeStatus{}, session.Errorf("Use none, drained or settled.", "cannot wait for %q", v.wait)
 	}
-	return execute(t, &v.verb, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.ShapeStatus], error) {
-		return admin.PlanShape(ctx, opts, addr, v.goal)
+	return execute(t, &v.verb, func(ctx context.Context, opts session.Options) (*session.Plan[members.ShapeStatus], error) {
+		return members.PlanShape(ctx, opts, addr, v.goal)
 	})
 }
 
-func (v *shapeVerb) show(t *terminal, addr string) (admin.ShapeStatus, error) {
+func (v *shapeVerb) show(t *terminal, addr string) (members.ShapeStatus, error) {
 	if v.goal.Spares != 0 || v.megabytes != 0 || len(v.goal.Retire) > 0 {
-		return admin.ShapeStatus{}, admin.Errorf("Add --shards and --replicas.", "--spares, --rate and --retire are part of a declaration")
+		return members.ShapeStatus{}, session.Errorf("Add --shards and --replicas.", "--spares, --rate and --retire are part of a declaration")
 	}
 	opts, err := v.options(t, nil)
 	if err != nil {
-		return admin.ShapeStatus{}, err
+		return members.ShapeStatus{}, err
 	}
 	var paused *bool
 	opts.Progress = nil
@@ -91,15 +92,15 @@ func (v *shapeVerb) show(t *terminal, addr string) (admin.ShapeStatus, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), v.timeout)
 	defer cancel()
-	return admin.ReadShape(ctx, opts, addr, paused)
+	return members.ReadShape(ctx, opts, addr, paused)
 }
 
-func (v *shapeVerb) print(t *terminal, s admin.ShapeStatus) {
+func (v *shapeVerb) print(t *terminal, s members.ShapeStatus) {
 	switch {
 	case v.json:
 		printJSON(t, struct {
 			OK bool `json:"ok"`
-			admin.ShapeStatus
+			members.ShapeStatus
 		}{true, s})
 	case s.State == "":
 		fmt.Fprintln(t.out, "[OK] Nothing was declared: the cluster is not running, has not formed, has no quorum, or has a member of an earlier release.")

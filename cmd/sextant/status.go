@@ -12,7 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 const clearScreen = "\x1b[H\x1b[J"
@@ -42,7 +43,7 @@ func statusCommand(t *terminal) *cobra.Command {
 				return err
 			}
 			opts.Progress = nil
-			return v.run(t, admin.NewMonitor(opts, args[0]))
+			return v.run(t, members.NewMonitor(opts, args[0]))
 		},
 	}
 	v.flags(c)
@@ -52,7 +53,7 @@ func statusCommand(t *terminal) *cobra.Command {
 	return c
 }
 
-func (v *statusVerb) run(t *terminal, monitor *admin.Monitor) error {
+func (v *statusVerb) run(t *terminal, monitor *members.Monitor) error {
 	ctx, prefix := context.Background(), ""
 	if v.watch {
 		var stop context.CancelFunc
@@ -70,7 +71,7 @@ func (v *statusVerb) run(t *terminal, monitor *admin.Monitor) error {
 		case err != nil && first:
 			return err
 		case err != nil && v.json:
-			printJSON(t, admin.Error{Message: err.Error()})
+			printJSON(t, session.Error{Message: err.Error()})
 		case err != nil:
 			fmt.Fprintf(t.out, "%sCannot read the status at %s: %v\n", prefix, time.Now().Format(time.TimeOnly), err)
 		case v.json:

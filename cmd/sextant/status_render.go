@@ -10,13 +10,14 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // maxFindings keeps the status on one screen when every node reports the same problem.
 const maxFindings = 6
 
-func renderStatus(s *admin.ClusterStatus) string {
+func renderStatus(s *members.ClusterStatus) string {
 	var b strings.Builder
 	var shards int
 	var keys, ops int64
@@ -45,9 +46,9 @@ func renderStatus(s *admin.ClusterStatus) string {
 	return b.String()
 }
 
-func renderNodes(w io.Writer, nodes []admin.NodeStatus) {
+func renderNodes(w io.Writer, nodes []members.NodeStatus) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	named := slices.ContainsFunc(nodes, func(n admin.NodeStatus) bool { return n.Hostname != "" })
+	named := slices.ContainsFunc(nodes, func(n members.NodeStatus) bool { return n.Hostname != "" })
 	nameCell := func(hostname string) string { // the first label, which is a Pod's name
 		if !named {
 			return ""
@@ -72,7 +73,7 @@ func renderNodes(w io.Writer, nodes []admin.NodeStatus) {
 	_ = table.Flush() // w is in memory
 }
 
-func usageCells(u *admin.Usage) string {
+func usageCells(u *members.Usage) string {
 	if u == nil {
 		return "-\t-\t-\t-\t-"
 	}
@@ -86,7 +87,7 @@ func usageCells(u *admin.Usage) string {
 	return fmt.Sprintf("%s\t%d\t%s\t%d\t%s", printable(u.Version), u.Keys, memory, u.OpsPerSec, lag)
 }
 
-func renderMigrations(w io.Writer, migrations []admin.MigrationStatus) {
+func renderMigrations(w io.Writer, migrations []session.MigrationStatus) {
 	if len(migrations) == 0 {
 		fmt.Fprintln(w, "Migrations: none")
 	}
@@ -109,7 +110,7 @@ func renderFindings(w io.Writer, prefix string, findings []string) {
 	}
 }
 
-func renderTolerance(w io.Writer, t *admin.Tolerance) {
+func renderTolerance(w io.Writer, t *members.Tolerance) {
 	if t.Outage != "" {
 		fmt.Fprintf(w, "\nSlots are unavailable now: %s\nSafe to stop: no node\n", t.Outage)
 		return
@@ -121,7 +122,7 @@ func renderTolerance(w io.Writer, t *admin.Tolerance) {
 	renderVerdicts(w, "Safe to stop, one at a time", "node", t.Stop)
 }
 
-func renderVerdicts(w io.Writer, question, kind string, verdicts []admin.Verdict) {
+func renderVerdicts(w io.Writer, question, kind string, verdicts []members.Verdict) {
 	var exceptions []string
 	for _, v := range verdicts {
 		if !v.OK {

@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -27,7 +28,7 @@ func (f *fleet) acceptsAllWrites() bool {
 }
 
 // lose kills the nodes of a verdict and checks its prediction with real writes.
-func (f *fleet) lose(status *admin.ClusterStatus, v admin.Verdict) {
+func (f *fleet) lose(status *members.ClusterStatus, v members.Verdict) {
 	f.T.Helper()
 	for _, n := range status.Nodes {
 		if slices.Contains(v.Nodes, n.ID) {
@@ -38,14 +39,14 @@ func (f *fleet) lose(status *admin.ClusterStatus, v admin.Verdict) {
 		require.Eventually(f.T, f.acceptsAllWrites, proc.Patience, 50*time.Millisecond, "%+v", v)
 		return
 	}
-	f.awaitStatus(func(s *admin.ClusterStatus) bool {
+	f.awaitStatus(func(s *members.ClusterStatus) bool {
 		return s.State == "down" && strings.Contains(strings.Join(s.Problems, " "), "reports the cluster as down")
 	})
 	proc.Throughout(time.Second, func() { require.False(f.T, f.acceptsAllWrites(), "%+v", v) }) // time for an election
 }
 
-func verdictOf(verdicts []admin.Verdict, name string) admin.Verdict {
-	return verdicts[slices.IndexFunc(verdicts, func(v admin.Verdict) bool { return v.Name == name })]
+func verdictOf(verdicts []members.Verdict, name string) members.Verdict {
+	return verdicts[slices.IndexFunc(verdicts, func(v members.Verdict) bool { return v.Name == name })]
 }
 
 func TestTolerancePredictsRealKills(t *testing.T) {
@@ -62,11 +63,11 @@ func TestTolerancePredictsRealKills(t *testing.T) {
 	assert.Zero(t, watch.Code(proc.Patience))
 
 	// The votes have followed the promotion. One shard still has two copies.
-	status = f.awaitStatus(func(s *admin.ClusterStatus) bool {
+	status = f.awaitStatus(func(s *members.ClusterStatus) bool {
 		_, infos, _ := sextant("", "cluster", "call", f.entry(), "cluster", "info")
 		return s.State == "degraded" && s.Tolerance.Quorum.Live == 7 && strings.Count(infos, "cluster_voters_settled:1") == 4
 	})
-	replica := status.Nodes[slices.IndexFunc(status.Nodes, func(n admin.NodeStatus) bool { return n.Role == "replica" && n.Health == "ok" })]
+	replica := status.Nodes[slices.IndexFunc(status.Nodes, func(n members.NodeStatus) bool { return n.Role == "replica" && n.Health == "ok" })]
 	for _, v := range slices.Concat(status.Tolerance.Nodes, status.Tolerance.Stop) {
 		assert.Equal(t, v.Name == replica.Addr || v.Name == replica.Primary, v.OK, "%+v", v)
 	}
@@ -79,13 +80,13 @@ func TestTolerancePredictsALostQuorum(t *testing.T) {
 	f := newFleet(t, 6, "--cluster-node-timeout", "3000")
 	f.create(1)
 	must(t, "cluster", "call", f.entry(), "--cluster-only-masters", "config", "set", "availability-zone", "primaries")
-	status := f.awaitStatus(func(s *admin.ClusterStatus) bool { // zones spread by gossip
-		return s.State == "healthy" && slices.ContainsFunc(s.Tolerance.Zones, func(v admin.Verdict) bool { return len(v.Nodes) == 3 })
+	status := f.awaitStatus(func(s *members.ClusterStatus) bool { // zones spread by gossip
+		return s.State == "healthy" && slices.ContainsFunc(s.Tolerance.Zones, func(v members.Verdict) bool { return len(v.Nodes) == 3 })
 	})
 	verdict := verdictOf(status.Tolerance.Zones, "primaries")
 	require.Contains(t, verdict.Reason, "no quorum")
 	f.lose(status, verdict)
-	f.awaitStatus(func(s *admin.ClusterStatus) bool {
+	f.awaitStatus(func(s *members.ClusterStatus) bool {
 		return strings.Contains(strings.Join(s.Problems, " "), "lost its quorum")
 	})
 	assert.Contains(t, fails(t, "cluster", "failover", f.entry(), "--force", "--yes"), "no quorum")
@@ -134,16 +135,16 @@ func TestInterruptedCreateAndDryRuns(t *testing.T) {
 	assert.Contains(t, renderStatus(f.awaitState("healthy")), n[0].Addr+" -> "+n[1].Addr+", slots 3000-3400")
 	assert.Contains(t, fails(t, append(restart, "--wait", "200ms")...), "is migrating slots")
 	f.Nodes[1].MustRetry("CLIENT", "UNPAUSE")
-	f.awaitStatus(func(s *admin.ClusterStatus) bool { return s.State == "healthy" && len(s.Migrations) == 0 })
+	f.awaitStatus(func(s *members.ClusterStatus) bool { return s.State == "healthy" && len(s.Migrations) == 0 })
 
 	closed := proc.FreePort(t)
 	f.Nodes[2].MustRetry("CONFIG", "SET", "cluster-announce-client-port", strconv.Itoa(closed))
-	f.awaitStatus(func(s *admin.ClusterStatus) bool {
+	f.awaitStatus(func(s *members.ClusterStatus) bool {
 		return strings.Contains(renderStatus(s), addrOf(closed)+" counts as down, but is still connected")
 	})
 	f.Nodes[2].MustRetry("CONFIG", "SET", "cluster-announce-client-port", "0")
 	f.awaitState("healthy")
 
 	f.Nodes[0].MustRetry("CLUSTER", "SETSLOT", "7", "MIGRATING", n[1].ID)
-	assert.Equal(t, []admin.MigrationStatus{{From: n[0].Addr, To: n[1].Addr, Slots: "7", State: "open"}}, f.awaitState("degraded").Migrations)
+	assert.Equal(t, []session.MigrationStatus{{From: n[0].Addr, To: n[1].Addr, Slots: "7", State: "open"}}, f.awaitState("degraded").Migrations)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/cmd/sextant/internal/bucket"
 	"github.com/sextantdb/sextant/cmd/sextant/internal/codec"
 )
@@ -17,7 +17,7 @@ var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]+:/+`)
 // checkLocalPath refuses a URL, which the file system would accept as a relative path. The error omits any credentials in it.
 func checkLocalPath(path string) error {
 	if scheme := urlScheme.FindString(path); scheme != "" {
-		return admin.Errorf("A backup is at a local path or at s3://bucket/prefix. --undo-dir is a local path.", "%s URLs are not supported here", scheme)
+		return session.Errorf("A backup is at a local path or at s3://bucket/prefix. --undo-dir is a local path.", "%s URLs are not supported here", scheme)
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ func (f *storageFlags) add(c *cobra.Command) {
 }
 
 // apply sets the storage and the codec for the backup at path.
-func (f *storageFlags) apply(opts *admin.Options, path string) (err error) {
+func (f *storageFlags) apply(opts *session.Options, path string) (err error) {
 	inBucket := strings.HasPrefix(path, bucket.Scheme)
 	if inBucket {
 		opts.Storage, err = bucket.New(path, f.instanceCredentials)

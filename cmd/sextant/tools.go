@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -40,9 +40,9 @@ func runTools(args []string, t *terminal) int {
 	} else if errors.Is(err, errInexact) {
 		return inexactStatus
 	}
-	var f *admin.Error
+	var f *session.Error
 	if !errors.As(err, &f) {
-		f = &admin.Error{Message: err.Error(), Advice: "See " + cmd.CommandPath() + " --help."} // cobra's own
+		f = &session.Error{Message: err.Error(), Advice: "See " + cmd.CommandPath() + " --help."} // cobra's own
 	}
 	f.Message, f.Advice = redact(f.Message, args), redact(f.Advice, args)
 	if asJSON, _ := cmd.Flags().GetBool("json"); asJSON {
@@ -97,7 +97,7 @@ func tools(t *terminal) *cobra.Command {
 			"NODE is a member's address, id or id prefix. The flag names of redis-cli --cluster also work.",
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return admin.Errorf("sextant cluster --help lists the commands.", "unknown command %q", "cluster "+args[0])
+				return session.Errorf("sextant cluster --help lists the commands.", "unknown command %q", "cluster "+args[0])
 			}
 			return c.Help()
 		}}
@@ -156,9 +156,9 @@ func (l *login) credentialFlags(c *cobra.Command) {
 }
 
 // options returns the connection options that the flags describe.
-func (l *login) options(t *terminal, bar *progress) (admin.Options, error) {
+func (l *login) options(t *terminal, bar *progress) (session.Options, error) {
 	err := l.complete(t)
-	return admin.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls, Progress: bar.set}, err
+	return session.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls, Progress: bar.set}, err
 }
 
 // complete fills the password in from the terminal or the environment, and reads the certificates.
@@ -169,7 +169,7 @@ func (l *login) complete(t *terminal) error {
 	if file := os.Getenv("SEXTANT_PASSWORD_FILE"); file != "" && l.pass == "" {
 		password, err := os.ReadFile(file)
 		if err != nil {
-			return admin.Errorf("Correct SEXTANT_PASSWORD_FILE.", "reading the password: %v", err)
+			return session.Errorf("Correct SEXTANT_PASSWORD_FILE.", "reading the password: %v", err)
 		}
 		l.pass, l.passFile = string(password), file
 	}
@@ -177,10 +177,10 @@ func (l *login) complete(t *terminal) error {
 }
 
 // dial logs in to one node.
-func dial(ctx context.Context, opts admin.Options, addr string) (conn *client.Client, err error) {
+func dial(ctx context.Context, opts session.Options, addr string) (conn *client.Client, err error) {
 	passwords := []string{opts.Password}
 	if opts.PasswordFile != "" {
-		passwords = admin.PasswordCandidates(opts.Password)
+		passwords = session.PasswordCandidates(opts.Password)
 	}
 	for _, password := range passwords {
 		conn, err = client.Dial(ctx, addr, client.Options{Username: opts.User, Password: password, TLS: opts.TLS})
@@ -196,13 +196,13 @@ func (l *login) readPassword(t *terminal, variable, prompt string) error {
 	if l.ask {
 		f, ok := t.in.(*os.File)
 		if !ok || !t.asks {
-			return admin.Errorf("Set "+variable+" instead.", "--askpass needs a terminal")
+			return session.Errorf("Set "+variable+" instead.", "--askpass needs a terminal")
 		}
 		fmt.Fprint(t.err, "Please input "+prompt+": ")
 		b, err := term.ReadPassword(int(f.Fd()))
 		fmt.Fprintln(t.err)
 		if err != nil {
-			return admin.Errorf("", "reading the password: %v", err)
+			return session.Errorf("", "reading the password: %v", err)
 		}
 		l.pass = string(b)
 	}
@@ -215,7 +215,7 @@ func (l *login) readPassword(t *terminal, variable, prompt string) error {
 func (l *login) readCertificates() error {
 	if !l.secure {
 		if l.ca+l.caDir+l.cert+l.certKey+l.sni != "" || l.anyone {
-			return admin.Errorf("Add --tls.", "--cacert, --cacertdir, --sni, --cert, --key and --insecure are for TLS only")
+			return session.Errorf("Add --tls.", "--cacert, --cacertdir, --sni, --cert, --key and --insecure are for TLS only")
 		}
 		return nil
 	}
@@ -223,14 +223,14 @@ func (l *login) readCertificates() error {
 	if !l.anyone {
 		roots, err := client.Authorities(l.ca, l.caDir)
 		if err != nil {
-			return admin.Errorf("Name a PEM file with --cacert.", "%v", err)
+			return session.Errorf("Name a PEM file with --cacert.", "%v", err)
 		}
 		client.Trust(l.tls, roots)
 	}
 	if l.cert != "" || l.certKey != "" {
 		pair, err := tls.LoadX509KeyPair(l.cert, l.certKey)
 		if err != nil {
-			return admin.Errorf("Name the PEM files of a certificate and its key with --cert and --key.", "the certificate cannot be used: %v", err)
+			return session.Errorf("Name the PEM files of a certificate and its key with --cert and --key.", "the certificate cannot be used: %v", err)
 		}
 		l.tls.Certificates = []tls.Certificate{pair}
 		l.tls.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {

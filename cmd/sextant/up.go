@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/tools/local"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // duplicateSignalWindow is how long further signals count as the first one: timeout(1) and
@@ -33,7 +33,7 @@ func upCommand(t *terminal) *cobra.Command {
 			"With -- --cluster-endpoint-reader-port N, the nodes also have reader ports, from N on.",
 		RunE: func(c *cobra.Command, directives []string) (err error) {
 			if len(directives) > 0 && !strings.HasPrefix(directives[0], "--") {
-				return admin.Errorf("Directives begin with two dashes: sextant cluster up -- --maxmemory 1gb", "unexpected argument %q", directives[0])
+				return session.Errorf("Directives begin with two dashes: sextant cluster up -- --maxmemory 1gb", "unexpected argument %q", directives[0])
 			}
 			o.Directives = directives
 			t.hideDirectives(&o)
@@ -46,7 +46,7 @@ func upCommand(t *terminal) *cobra.Command {
 				return printDryRun(t, asJSON, nil, steps)
 			}
 			if o.Executable, err = os.Executable(); err != nil {
-				return admin.Errorf("", "cannot locate this program: %v", err)
+				return session.Errorf("", "cannot locate this program: %v", err)
 			}
 			return up(t, o, timeout, asJSON)
 		},
@@ -102,7 +102,7 @@ func up(t *terminal, o local.Options, timeout time.Duration, asJSON bool) error 
 	}
 	switch stopErr := cluster.Stop(second); {
 	case err != nil && stopErr != nil:
-		return admin.Errorf("", "%v\n%v", err, stopErr)
+		return session.Errorf("", "%v\n%v", err, stopErr)
 	case err != nil:
 		return err
 	case stopErr != nil:
@@ -198,5 +198,5 @@ func printExits(ctx context.Context, t *terminal, cluster *local.Cluster, asJSON
 			}
 		}
 	}
-	return admin.Errorf("Start the cluster again with the same command.", "all nodes have exited")
+	return session.Errorf("Start the cluster again with the same command.", "all nodes have exited")
 }

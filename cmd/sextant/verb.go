@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // verb holds the flags shared by the commands that change a cluster.
@@ -38,7 +38,7 @@ func (v *verb) flags(c *cobra.Command, timeout time.Duration) {
 }
 
 // execute makes a plan, shows it, asks for confirmation and applies it.
-func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.Options) (*admin.Plan[R], error)) (none R, err error) {
+func execute[R any](t *terminal, v *verb, makePlan func(context.Context, session.Options) (*session.Plan[R], error)) (none R, err error) {
 	surviveClosedOutput()
 	bar := &progress{t: t}
 	defer bar.clear()
@@ -124,11 +124,11 @@ func printLines(w io.Writer, prefix string, lines []string) {
 
 // nodeList is the JSON output of create and add-node.
 type nodeList struct {
-	OK    bool         `json:"ok"`
-	Nodes []admin.Node `json:"nodes"`
+	OK    bool           `json:"ok"`
+	Nodes []session.Node `json:"nodes"`
 }
 
-func printNodes(w io.Writer, nodes ...admin.Node) {
+func printNodes(w io.Writer, nodes ...session.Node) {
 	for _, n := range nodes {
 		detail := "slots " + cmp.Or(n.SlotSummary, "none")
 		if n.Role == "replica" {

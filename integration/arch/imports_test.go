@@ -77,7 +77,7 @@ func TestGroupsFormNoCycle(t *testing.T) {
 }
 
 func TestServerImportsNoTool(t *testing.T) {
-	tools := []string{"cluster/tools", "cluster/admin", "cmd"}
+	tools := []string{"cluster/tools", "cmd"}
 	forbid(t, "the server never imports a tool", func(file, imported string) bool {
 		// The embedded cluster is a tool that was released as part of package node.
 		return within(imported, tools...) && !within(file, tools...) && file != "cluster/node/embedcluster.go"

@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -192,9 +193,9 @@ func TestNodeThatReturnsBeforeConfirmationIsKept(t *testing.T) {
 	ctx, entry := t.Context(), nodes[0].Addr()
 	c.Kill(nodes[1:]...)
 	c.AwaitSuspected(nodes[1:]...)
-	fix, err := admin.PlanFix(ctx, admin.Options{}, entry, admin.MoveOptions{})
+	fix, err := members.PlanFix(ctx, session.Options{}, entry, members.MoveOptions{})
 	require.NoError(t, err)
-	removal, err := admin.PlanDelNode(ctx, admin.Options{}, entry, nodes[1].ID, admin.DelOptions{DropSlots: true})
+	removal, err := members.PlanDelNode(ctx, session.Options{}, entry, nodes[1].ID, members.DelOptions{DropSlots: true})
 	require.NoError(t, err)
 
 	c.Start(nodes[1:]...)

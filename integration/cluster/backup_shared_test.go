@@ -10,7 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/backup"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -116,11 +117,11 @@ func TestRestoreWaitsAndReconnects(t *testing.T) {
 	g, dir := newGrid(t, 3), t.TempDir()
 	g.formOurs(0)
 	entry := g.Nodes[0]
-	_, err := admin.Backup(t.Context(), admin.Options{Codec: hookCodec(func() {})}, entry.Addr(), dir, admin.BackupOptions{MaxPause: proc.Patience, Wait: proc.Patience})
+	_, err := backup.Backup(t.Context(), session.Options{Codec: hookCodec(func() {})}, entry.Addr(), dir, backup.BackupOptions{MaxPause: proc.Patience, Wait: proc.Patience})
 	require.NoError(t, err)
 
 	entry.Must("ACL", "SETUSER", "default", "-cluster")
-	_, err = admin.PlanRestore(t.Context(), admin.Options{
+	_, err = backup.PlanRestore(t.Context(), session.Options{
 		Progress: func(phase string, _, _ int) {
 			if phase == "waiting for a healthy cluster" {
 				entry.Must("ACL", "SETUSER", "default", "+cluster")
@@ -129,6 +130,6 @@ func TestRestoreWaitsAndReconnects(t *testing.T) {
 		Codec: hookCodec(func() { // like an idle timeout during the verification
 			proc.Send(entry.Addr(), client.Options{Timeout: proc.Patience}, []string{"CLIENT", "KILL", "TYPE", "normal"})
 		}),
-	}, entry.Addr(), dir, admin.RestoreOptions{Wait: proc.Patience})
+	}, entry.Addr(), dir, backup.RestoreOptions{Wait: proc.Patience})
 	require.NoError(t, err)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// session runs commands, separated by semicolons, on one connection and returns the last reply. @ stands for the tag of slot 0.
-func session(p *proc.Node, commands string) (reply string) {
+// inSession runs commands, separated by semicolons, on one connection and returns the last reply. @ stands for the tag of slot 0.
+func inSession(p *proc.Node, commands string) (reply string) {
 	c := dial(p)
 	defer func() { _ = c.Close() }()
 	for line := range strings.SplitSeq(strings.ReplaceAll(commands, "@", inSlot0("")), ";") {
@@ -35,8 +35,8 @@ func stringsOf(nodes ...*proc.Node) map[string]string {
 	for _, p := range nodes {
 		for db := range 4 {
 			in := fmt.Sprintf("READONLY; SELECT %d;", db)
-			for key := range strings.FieldsSeq(strings.Trim(session(p, in+"KEYS *"), "[]")) {
-				all[fmt.Sprint(db, " ", key)] += session(p, in+"GET "+key)
+			for key := range strings.FieldsSeq(strings.Trim(inSession(p, in+"KEYS *"), "[]")) {
+				all[fmt.Sprint(db, " ", key)] += inSession(p, in+"GET "+key)
 			}
 		}
 	}
@@ -48,20 +48,20 @@ func TestScriptOnAReplicaDoesNotReadAKeyThatMayHaveMigrated(t *testing.T) {
 	m := newSlotMove(t, 1, "--cluster-databases", "2")
 	m.open()
 	replica := m.ReplicaOf(m.source)
-	replica.Await("redirects a missing key", func() bool { return strings.HasPrefix(session(replica, "READONLY; GET @absent"), "-ASK") })
-	replica.Await("has the key", func() bool { return session(replica, "READONLY; GET @moved") == "old" })
-	require.Contains(t, session(replica, "READONLY; EVAL_RO redis.call('SELECT',1)return(redis.call('GET',KEYS[1])) 1 @moved"), "rehashing")
+	replica.Await("redirects a missing key", func() bool { return strings.HasPrefix(inSession(replica, "READONLY; GET @absent"), "-ASK") })
+	replica.Await("has the key", func() bool { return inSession(replica, "READONLY; GET @moved") == "old" })
+	require.Contains(t, inSession(replica, "READONLY; EVAL_RO redis.call('SELECT',1)return(redis.call('GET',KEYS[1])) 1 @moved"), "rehashing")
 }
 
 func TestDatabasesSurviveMigrationAndRestore(t *testing.T) {
 	t.Parallel()
 	m := newSlotMove(t, 0, "--cluster-databases", "4", "--appendonly", "yes")
 	door, dir := m.source.Addr(), filepath.Join(t.TempDir(), "backup")
-	require.Equal(t, "OK", session(m.source, "FLUSHALL; SELECT 1; SET @k one; SELECT 3; MSET @k three @other x"))
+	require.Equal(t, "OK", inSession(m.source, "FLUSHALL; SELECT 1; SET @k one; SELECT 3; MSET @k three @other x"))
 	want := stringsOf(m.source)
 	require.Len(t, want, 3)
 	require.Contains(t, m.source.Do("CLUSTER", "SETSLOT", 0, "NODE", m.target.ID), "still hold keys")
-	require.Equal(t, "OK", session(m.source, "SELECT 2; SET @k deleted"))
+	require.Equal(t, "OK", inSession(m.source, "SELECT 2; SET @k deleted"))
 
 	m.open()
 	for commands, reply := range map[string]string{
@@ -72,14 +72,14 @@ func TestDatabasesSurviveMigrationAndRestore(t *testing.T) {
 		"SELECT 1; EVAL redis.call('MOVE',KEYS[1],0) 1 @k":                     "-ERR",
 		"SELECT 1; EVAL redis.call('SELECT',0)redis.call('INCR',KEYS[1]) 1 @k": "-ERR",
 	} {
-		require.Contains(t, session(m.source, commands), reply, commands)
+		require.Contains(t, inSession(m.source, commands), reply, commands)
 	}
 	// The target gets a copy that the source then deletes, which leaves only a tombstone in database 2.
 	m.db = 2
 	m.interrupt("k")()
-	require.Equal(t, "deleted", session(m.target, "SELECT 2; ASKING; GET @k"))
-	require.Equal(t, "1", session(m.source, "SELECT 2; DEL @k"))
-	require.Contains(t, session(m.source, "GET @k"), "-ASK")
+	require.Equal(t, "deleted", inSession(m.target, "SELECT 2; ASKING; GET @k"))
+	require.Equal(t, "1", inSession(m.source, "SELECT 2; DEL @k"))
+	require.Contains(t, inSession(m.source, "GET @k"), "-ASK")
 	m.Tool("backup", door, dir)
 	m.Tool("fix", door, "--yes")
 	require.Equal(t, want, stringsOf(m.target))
@@ -124,7 +124,7 @@ func TestReplicaNeedsAllDatabasesAndCanDetach(t *testing.T) {
 	quiet.Require(t) // it shortens the node timeout with CONFIG SET
 	t.Parallel()
 	m := newSlotMove(t, 0, "--cluster-databases", "4")
-	require.Equal(t, "OK", session(m.source, "FLUSHALL; SELECT 3; SET @k snapshot"))
+	require.Equal(t, "OK", inSession(m.source, "FLUSHALL; SELECT 3; SET @k snapshot"))
 	replica := newGrid(t, 1, "--appendonly", "yes").Nodes[0]
 	mustLines(replica, fmt.Sprint("CLUSTER MEET 127.0.0.1 ", m.source.Port))
 	follow := func() {
@@ -136,9 +136,9 @@ func TestReplicaNeedsAllDatabasesAndCanDetach(t *testing.T) {
 	replica.Directives = append(replica.Directives, "--cluster-databases", "4")
 	replica.Start()
 	replica.AwaitCaughtUp(m.source)
-	require.Equal(t, "1", session(m.source, "SELECT 1; SET @k stream; MOVE @k 2"))
+	require.Equal(t, "1", inSession(m.source, "SELECT 1; SET @k stream; MOVE @k 2"))
 	replica.Await("has both", func() bool {
-		return session(replica, "READONLY; MULTI; SELECT 2; GET @k; SELECT 3; GET @k; EXEC") == "[OK stream OK snapshot]"
+		return inSession(replica, "READONLY; MULTI; SELECT 2; GET @k; SELECT 3; GET @k; EXEC") == "[OK stream OK snapshot]"
 	})
 
 	mustLines(replica, "SAVE", "CLUSTER REPLICATE NO ONE")
@@ -165,11 +165,11 @@ func TestImportKeepsDatabases(t *testing.T) {
 	t.Parallel()
 	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3, "--cluster-databases", "4")
 	to.formOurs(0)
-	require.Equal(t, "OK", session(from, "MSET a 0 b 0; SELECT 1; MSET a 1 b 1 c 1; SELECT 2; MSET a 2 z 2"))
+	require.Equal(t, "OK", inSession(from, "MSET a 0 b 0; SELECT 1; MSET a 1 b 1 c 1; SELECT 2; MSET a 2 z 2"))
 	im := startImport(to, from.Addr())
 	im.await("Ready")
-	require.Equal(t, "1", session(from, "SELECT 1; INCR a; MOVE b 3; RENAME c d; COPY a e DB 0; SELECT 2; FLUSHDB; INCR a"))
-	require.Equal(t, "OK", session(to.Nodes[0], "SELECT 1; SET @extra 1"))
+	require.Equal(t, "1", inSession(from, "SELECT 1; INCR a; MOVE b 3; RENAME c d; COPY a e DB 0; SELECT 2; FLUSHDB; INCR a"))
+	require.Equal(t, "OK", inSession(to.Nodes[0], "SELECT 1; SET @extra 1"))
 	im.verifyAndCutOver()
 	require.Contains(t, im.Out.String(), " 1 repaired")
 	require.Equal(t, stringsOf(from), stringsOf(to.Nodes...))

@@ -9,7 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -32,7 +33,7 @@ func TestEnsureCompletesAnInterruptedCreationThatHasKeys(t *testing.T) {
 		formed   bool
 		replicas int
 	}{{formed: true, replicas: 0}, {formed: false, replicas: 3}} { // a cluster that was once complete keeps its roles
-		_, err := admin.Ensure(t.Context(), admin.Options{}, addrs, 1, step.formed)
+		_, err := members.Ensure(t.Context(), session.Options{}, addrs, 1, step.formed)
 		require.NoError(t, err)
 		require.Equal(t, step.replicas, strings.Count(owner.Do("CLUSTER", "NODES"), "slave"))
 		require.Equal(t, "bar", owner.Do("GET", "foo"))

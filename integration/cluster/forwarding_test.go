@@ -23,20 +23,20 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 // With three shards, the tags {b}, {c} and {a} belong to the first, second and third.
 
-// forwarding is a cluster in which every node has an endpoint.
-type forwarding struct {
+// endpointCluster is a cluster in which every node has an endpoint.
+type endpointCluster struct {
 	*proc.Cluster
 	t     *testing.T
 	ports map[*proc.Node]string
 }
 
-func newForwarding(t *testing.T, nodes, replicas int, directives ...string) *forwarding {
-	f := &forwarding{t: t, ports: map[*proc.Node]string{}}
+func newForwarding(t *testing.T, nodes, replicas int, directives ...string) *endpointCluster {
+	f := &endpointCluster{t: t, ports: map[*proc.Node]string{}}
 	f.Cluster = proc.NewCluster(t, append([]string{"--save", "", "--cluster-databases", "2"}, directives...)...)
 	for range nodes {
 		f.add()
@@ -46,7 +46,7 @@ func newForwarding(t *testing.T, nodes, replicas int, directives ...string) *for
 	return f
 }
 
-func (f *forwarding) add() *proc.Node {
+func (f *endpointCluster) add() *proc.Node {
 	port := strconv.Itoa(proc.FreePort(f.t))
 	n := f.NewNode("--cluster-endpoint-port", port).Start()
 	f.ports[n] = port
@@ -59,9 +59,9 @@ type plainClient struct {
 	t *testing.T
 }
 
-func (f *forwarding) addr(n *proc.Node) string { return net.JoinHostPort(n.Host, f.ports[n]) }
+func (f *endpointCluster) addr(n *proc.Node) string { return net.JoinHostPort(n.Host, f.ports[n]) }
 
-func (f *forwarding) dial(n *proc.Node) plainClient {
+func (f *endpointCluster) dial(n *proc.Node) plainClient {
 	return dialPlain(f.t, f.addr(n), client.Options{})
 }
 
@@ -246,7 +246,7 @@ func TestEndpointForwardsCommands(t *testing.T) {
 			third.Must("ACL", "SETUSER", "peer", "on", ">pw", "~*", "&*", "+@all")
 			link := dialPlain(t, third.Addr(), client.Options{Username: "peer", Password: "pw"})
 			link.do("CLUSTER FORWARD 1 " + third.ID)
-			require.NoError(t, link.SendRaw((&dispatch.LinkContext{Flags: dispatch.LinkAsNode}).Append(nil)))
+			require.NoError(t, link.SendRaw((&forwarding.LinkContext{Flags: forwarding.LinkAsNode}).Append(nil)))
 			link.want("OK", "SET {a}revoked before")
 			dialPlain(t, third.Addr(), client.Options{}).do(revoke)
 			link.send("SET {a}revoked after")
@@ -336,7 +336,7 @@ func TestEndpointForwardsCommands(t *testing.T) {
 		link, other := dialPlain(t, third.Addr(), client.Options{}), dialPlain(t, third.Addr(), client.Options{})
 		link.do("SETRANGE {a}large "+strconv.Itoa(size-1)+" x", "CLUSTER FORWARD 1 "+third.ID)
 		for _, line := range append(slices.Repeat([]string{"GET {a}large"}, gets), "INCR {a}behind") {
-			require.NoError(t, link.SendRaw((&dispatch.LinkContext{Flags: dispatch.LinkAsNode}).Append(nil)))
+			require.NoError(t, link.SendRaw((&forwarding.LinkContext{Flags: forwarding.LinkAsNode}).Append(nil)))
 			link.send(line)
 		}
 		for range 2 * gets { // each takes a round of an event loop, as does each GET of the link
@@ -356,7 +356,7 @@ type orderedWriters struct {
 	work               sync.WaitGroup
 }
 
-func (f *forwarding) write(entries ...*proc.Node) *orderedWriters {
+func (f *endpointCluster) write(entries ...*proc.Node) *orderedWriters {
 	w := new(orderedWriters)
 	for i := range 2 * len(entries) {
 		addr := f.addr(entries[i/2])

@@ -8,7 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/backup"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -26,16 +27,16 @@ func TestFailedRestoreOfLostSlotsKeepsTheClientsWrites(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	var job string
-	opts := admin.Options{Progress: func(phase string, _, _ int) {
+	opts := session.Options{Progress: func(phase string, _, _ int) {
 		if phase == "waiting for replicas" && job == "" { // all keys have been sent
 			job = n.Do("LPOP", "{b}jobs")
 			interrupt()
 		}
 	}}
-	var refill admin.RestoreOptions
+	var refill backup.RestoreOptions
 	refill.LostSlots.Add(slot.OfString("b"))
 	refill.UndoDir = t.TempDir()
-	plan, err := admin.PlanRestore(ctx, opts, n.Addr(), dir, refill)
+	plan, err := backup.PlanRestore(ctx, opts, n.Addr(), dir, refill)
 	require.NoError(t, err)
 	_, err = plan.Apply(ctx)
 	require.Error(t, err)

@@ -13,7 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/backup"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -47,12 +48,12 @@ func largeKeys(prefix string, count int) (commands [][]string) {
 }
 
 // failRestore runs a restore that must roll back. It calls meanwhile after the undo copy is taken.
-func failRestore(t *testing.T, n *proc.Node, file string, o admin.RestoreOptions, meanwhile func(undoCopy string)) {
+func failRestore(t *testing.T, n *proc.Node, file string, o backup.RestoreOptions, meanwhile func(undoCopy string)) {
 	o.Replace, o.IgnoreCapacity, o.UndoDir = true, true, t.TempDir()
-	plan, err := admin.PlanRestore(t.Context(), admin.Options{UndoSaved: func(_, path string) { meanwhile(path) }}, n.Addr(), file, o)
+	plan, err := backup.PlanRestore(t.Context(), session.Options{UndoSaved: func(_, path string) { meanwhile(path) }}, n.Addr(), file, o)
 	require.NoError(t, err)
 	_, err = plan.Apply(t.Context())
-	var failure *admin.Error
+	var failure *session.Error
 	require.ErrorAs(t, err, &failure)
 	require.Contains(t, failure.Advice, "was rolled back")
 }
@@ -62,7 +63,7 @@ func TestRollbackBesideACacheKeepsDeletedKeysDeleted(t *testing.T) {
 	g, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
 	n.Must("MSET", "{job}finished", 1, "{job}waiting", 1)
 	fillCacheDatabase(g.Nodes, 200, 50_000)
-	failRestore(t, n, savedServer(t, largeKeys("new", 200)...), admin.RestoreOptions{}, func(string) { n.Must("DEL", "{job}finished") })
+	failRestore(t, n, savedServer(t, largeKeys("new", 200)...), backup.RestoreOptions{}, func(string) { n.Must("DEL", "{job}finished") })
 	require.Positive(t, n.Number("evicted_keys"))
 	require.Equal(t, "[{job}waiting]", n.Do("KEYS", "*"))
 }
@@ -84,19 +85,19 @@ func TestRestoreCountsTheCacheKeysThatRemain(t *testing.T) {
 	require.Contains(t, g.Tool(restore...), "More keys may have been restored")
 }
 
-func replacing(t *testing.T) (o admin.RestoreOptions) {
+func replacing(t *testing.T) (o backup.RestoreOptions) {
 	o.Replace, o.UndoDir = true, t.TempDir()
 	return o
 }
 
 // restoreAndRemove restores a file, and removes it as soon as its keys are loaded.
-func restoreAndRemove(t *testing.T, n *proc.Node, file string, o admin.RestoreOptions) admin.Restored {
+func restoreAndRemove(t *testing.T, n *proc.Node, file string, o backup.RestoreOptions) backup.Restored {
 	removeAfterLoad := func(phase string, _, _ int) {
 		if phase == "waiting for replicas" {
 			_ = os.Remove(file)
 		}
 	}
-	plan, err := admin.PlanRestore(t.Context(), admin.Options{Progress: removeAfterLoad}, n.Addr(), file, o)
+	plan, err := backup.PlanRestore(t.Context(), session.Options{Progress: removeAfterLoad}, n.Addr(), file, o)
 	require.NoError(t, err)
 	restored, err := plan.Apply(t.Context())
 	require.NoError(t, err)
@@ -108,7 +109,7 @@ func TestRestoreIntoAnEmptyCacheCountsWithoutTheBackup(t *testing.T) {
 	t.Parallel()
 	_, n := oneShardWithDatabases(t, "--maxmemory", "16mb", "--maxmemory-cache-databases", "1")
 	file := savedServer(t, slices.Concat(largeKeys("job", 20), [][]string{{"SELECT", "1"}}, largeKeys("page", 200))...)
-	restored := restoreAndRemove(t, n, file, admin.RestoreOptions{})
+	restored := restoreAndRemove(t, n, file, backup.RestoreOptions{})
 	require.False(t, restored.Inexact)
 	require.Positive(t, restored.Evicted)
 	require.Equal(t, "20", n.Do("DBSIZE"))
@@ -132,7 +133,7 @@ func TestRestoreBesideACacheNeedsRoomForItsLargestKey(t *testing.T) {
 		_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it never fails
 		n.Must("DEL", "jobs")
 		n.Must("SETRANGE", "jobs", size-1, "x")
-		_, err := admin.PlanRestore(t.Context(), admin.Options{}, n.Addr(), savedServer(t, []string{"SET", "jobs", string(value)}), replacing(t))
+		_, err := backup.PlanRestore(t.Context(), session.Options{}, n.Addr(), savedServer(t, []string{"SET", "jobs", string(value)}), replacing(t))
 		return err
 	}
 	require.NoError(t, plan(28<<20))
@@ -149,7 +150,7 @@ func TestRestoreReplacesSmallKeysOfAnAlmostFullNode(t *testing.T) {
 	}
 	n.Must("CONFIG", "SET", "maxmemory", n.Number("used_memory")*104/100) // the cache gets less than the margin of a migration
 	fillCacheDatabase(g.Nodes, 2000, 2000)
-	plan, err := admin.PlanRestore(t.Context(), admin.Options{}, n.Addr(), file, replacing(t))
+	plan, err := backup.PlanRestore(t.Context(), session.Options{}, n.Addr(), file, replacing(t))
 	require.NoError(t, err)
 	_, err = plan.Apply(t.Context())
 	require.NoError(t, err)
@@ -210,7 +211,7 @@ func TestRollbackOfARestoreIntoADatabaseKeepsOtherChanges(t *testing.T) {
 	file := savedServer(t, append(largeKeys("new", 200), []string{"SET", "replaced", "new"}, loadLibraryReturning("replaced", "new"),
 		loadLibraryReturning("added", "new"), index("replaced", "new"), index("added", "new"))...)
 
-	failRestore(t, n, file, admin.RestoreOptions{IntoDatabase: new(0)}, func(undoCopy string) {
+	failRestore(t, n, file, backup.RestoreOptions{IntoDatabase: new(0)}, func(undoCopy string) {
 		require.Contains(t, g.Tool("restore", n.Addr(), undoCopy, "--into-database", "3", "--yes"), "[OK] 1 keys")
 		n.DoIn(1, "DEL", "deleted")
 		n.Must(loadLibraryReturning("concurrent", "kept"))

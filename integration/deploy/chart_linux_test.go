@@ -21,7 +21,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/backup"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
@@ -118,7 +120,7 @@ func (r *release) do(addr string, argv ...string) string {
 }
 
 // awaitHealthy waits until all Pods are ready and are the members of a healthy cluster of the expected shape.
-func (r *release) awaitHealthy(t *testing.T) (status admin.ClusterStatus) {
+func (r *release) awaitHealthy(t *testing.T) (status members.ClusterStatus) {
 	t.Helper()
 	args := []string{"cluster", "status", "127.0.0.1:6379", "--json"}
 	if r.tls != nil {
@@ -132,7 +134,7 @@ func (r *release) awaitHealthy(t *testing.T) (status admin.ClusterStatus) {
 			return false
 		}
 		out, _ := r.worker(pods[0]).started.Load().command(args...).Output() // as kubectl exec would
-		last, status = string(out), admin.ClusterStatus{}
+		last, status = string(out), members.ClusterStatus{}
 		if json.Unmarshal(out, &status) != nil || status.State != "healthy" || len(status.Nodes) != len(pods) {
 			return false
 		}
@@ -140,7 +142,7 @@ func (r *release) awaitHealthy(t *testing.T) (status admin.ClusterStatus) {
 		for _, n := range status.Nodes {
 			copies[n.Shard]++
 		}
-		return !slices.ContainsFunc(status.Nodes, func(n admin.NodeStatus) bool { return n.Shard == 0 || copies[n.Shard] != 1+r.replicas })
+		return !slices.ContainsFunc(status.Nodes, func(n members.NodeStatus) bool { return n.Shard == 0 || copies[n.Shard] != 1+r.replicas })
 	})
 	require.True(t, healthy, "the cluster did not become healthy: %s", last)
 	return status
@@ -149,7 +151,7 @@ func (r *release) awaitHealthy(t *testing.T) (status admin.ClusterStatus) {
 // shard returns the Pods of the first shard's primary and replica.
 func (r *release) shard(t *testing.T) (primary, replica pod) {
 	nodes, pods := r.awaitHealthy(t).Nodes, r.pods(t)
-	podOf := func(n admin.NodeStatus) pod {
+	podOf := func(n members.NodeStatus) pod {
 		i := slices.Index(addresses(pods), strings.TrimSuffix(n.Addr, ":6379"))
 		require.GreaterOrEqual(t, i, 0, "no Pod has the address %s", n.Addr)
 		return pods[i]
@@ -303,7 +305,7 @@ func testWithVolumes(t *testing.T, s *standIn) {
 		backups, err := os.ReadDir(dir)
 		require.NoError(t, err)
 		require.Len(t, backups, 1)
-		info, err := admin.VerifyBackup(t.Context(), admin.Options{}, filepath.Join(dir, backups[0].Name()))
+		info, err := backup.VerifyBackup(t.Context(), session.Options{}, filepath.Join(dir, backups[0].Name()))
 		require.NoError(t, err)
 		assert.GreaterOrEqual(t, int(info.Keys), len(r.data.acked))
 	})

@@ -13,14 +13,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
 
 type overview struct {
 	Status   string
-	Findings []admin.Finding
+	Findings []members.Finding
 	Nodes    []struct {
 		ID    string
 		Shard int `json:"shard_number"`
@@ -53,12 +53,12 @@ func TestAllViewsGiveOneVerdict(t *testing.T) {
 	}
 
 	// expect waits for a state and a finding in status and the console of entry, and in the metrics of subject unless that is nil.
-	expect := func(state, code string, subject *node) (status admin.ClusterStatus) {
+	expect := func(state, code string, subject *node) (status members.ClusterStatus) {
 		t.Helper()
 		eventually(t, func(c *assert.CollectT) {
 			out, err := exec.Command(proc.Binary(), "cluster", "status", entry.Addr(), "--json").Output()
 			require.NoError(c, err)
-			status = admin.ClusterStatus{}
+			status = members.ClusterStatus{}
 			require.NoError(c, json.Unmarshal(out, &status))
 			console := entry.overview(c)
 			require.Equal(c, []string{state, state}, []string{status.State, console.Status}, "%v %v", status.Findings, console.Findings)

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/members"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -78,7 +78,7 @@ func TestEveryViewNamesTheNodeThatAShardWaitsFor(t *testing.T) {
 			wait := replica.ClusterInfo("cluster_election_wait")
 			require.Contains(c, wait, primary.Addr())
 			out, _ := exec.Command(proc.Binary(), "cluster", "status", entry.Addr(), "--json").Output()
-			var status admin.ClusterStatus
+			var status members.ClusterStatus
 			require.NoError(c, json.Unmarshal(out, &status))
 			require.Equal(c, "down", status.State)
 			require.Contains(c, fmt.Sprint(status.Findings), wait)

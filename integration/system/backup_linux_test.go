@@ -35,7 +35,7 @@ func (w *world) newBackupFormat(compress, encrypt bool) (f backupFormat, flags [
 }
 
 // readBackup decodes the shards without the tool's code, and returns their keys.
-func (w *world) readBackup(b *backup) keySet {
+func (w *world) readBackup(b *takenBackup) keySet {
 	files, err := filepath.Glob(filepath.Join(b.dir, "shard-*"))
 	require.NoError(w.t, err)
 	saved := keySet{}

@@ -192,7 +192,7 @@ func (w *world) moveLane(l *lane, source *node, shard int) {
 	}
 }
 
-type backup struct {
+type takenBackup struct {
 	tool   *proc.Process
 	dir    string
 	format backupFormat
@@ -204,7 +204,7 @@ func takeBackup(w *world, r *rand.Rand) func() {
 		choice := r.IntN(12)
 		format, flags := w.newBackupFormat(choice&1 != 0, choice&2 != 0)
 		flags = append(flags, fmt.Sprint("--from-replicas=", choice < 4))
-		b := &backup{dir: w.newDir("backup"), format: format, began: time.Now()}
+		b := &takenBackup{dir: w.newDir("backup"), format: format, began: time.Now()}
 		w.log(fmt.Sprint("backup through ", entry, " ", flags))
 		b.tool = proc.Prepare(w.t, append(w.tool("backup", entry.announced, b.dir, "--wait", "10s"), flags...)...)
 		b.tool.Start()

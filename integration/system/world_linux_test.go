@@ -46,7 +46,7 @@ type round struct {
 	began    time.Time
 	faults   []*fault
 	censuses []*census
-	backups  []*backup
+	backups  []*takenBackup
 	moved    []string // the keys that changeKeyGroups has written
 	oldest   string   // the release that some node ran when the round began, or ""
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/internal/budget"
 	"github.com/sextantdb/sextant/resp/internal/calls"
 	"github.com/sextantdb/sextant/resp/session"
@@ -22,7 +23,7 @@ func (w *worker) awaitEviction(c *client, cmd *command.Command, argv [][]byte, f
 	case !grows || gates&(GatePause|GateBusy) != 0 || w.within || !same(w.request.argv, argv):
 		return proceed
 	case w.room == housekeeping.Held && c.hook().Declines(): // the request that releases the keys may follow on the same link
-		w.reject(c, cmd, LinkMustWait)
+		w.reject(c, cmd, forwarding.LinkMustWait)
 		return answered
 	case w.request.resumed:
 		w.loop.WakeAt(w.mono + int64(calls.MaxBackoff))

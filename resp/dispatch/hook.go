@@ -17,7 +17,7 @@ import (
 // Endpoint is what the dispatcher needs from the cluster endpoint. Open, SingleShard, Offset and Subscriptions are required.
 type Endpoint struct {
 	// Open returns the Forwarder of a new endpoint client. It is called on the client's loop.
-	Open func(*Entry) Forwarder
+	Open func(*Entry) forwarding.Forwarder
 	// SingleShard reports whether one shard owns all slots and none of them is being moved.
 	SingleShard func() bool
 	// Copied reports whether a migration has begun to copy a slot.

@@ -6,6 +6,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/blocking"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/internal/calls"
 	"github.com/sextantdb/sextant/resp/session"
 )
@@ -142,7 +143,7 @@ func (w *worker) runAgain(mode waitMode, j *job) {
 		return
 	}
 	w.unfinished = true
-	w.client.hook().Decline(LinkMustWait)
+	w.client.hook().Decline(forwarding.LinkMustWait)
 }
 
 func (w *worker) suspend(j *job) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -105,7 +106,7 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 	case w.request.resumed:
 		w.waits.ahead |= c.stripes
 	case c.hook().Declines(): // the entry node sends it over a link
-		w.reject(c, cmd, LinkMustWait)
+		w.reject(c, cmd, forwarding.LinkMustWait)
 		return answered
 	}
 	return c.retryLater(w.keep(c, w.argv), cmd)

@@ -221,9 +221,9 @@ func (x *Executor) End() {
 // Ship sends the journal to the replicas. Any goroutine may call it.
 func (x *Executor) Ship() { x.w.d.shipper.Ship() }
 
-// AdmitLogin returns the error of RemoteUser for the client of a unit.
-func (x *Executor) AdmitLogin(user string, entry Login) resp.Error {
-	_, err := RemoteUser(x.w.d.acl, user, entry)
+// AdmitLogin returns the error of forwarding.RemoteUser for the client of a unit.
+func (x *Executor) AdmitLogin(user string, entry forwarding.Login) resp.Error {
+	_, err := forwarding.RemoteUser(x.w.d.acl, user, entry)
 	return err
 }
 

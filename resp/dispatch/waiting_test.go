@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -185,8 +186,8 @@ func TestVersionRequestWaitsForItsStripes(t *testing.T) {
 	link.send("LINK").want("+OK")
 	release := r.lockKey("k")
 	defer release()
-	context := dispatch.LinkContext{Flags: dispatch.LinkAsNode}
-	_, err := link.Write(dispatch.AppendVersionRequest(context.Append(nil), []slot.Slot{slot.OfString("k")}))
+	context := forwarding.LinkContext{Flags: forwarding.LinkAsNode}
+	_, err := link.Write(forwarding.AppendVersionRequest(context.Append(nil), []slot.Slot{slot.OfString("k")}))
 	require.NoError(t, err)
 	r.awaitLockWaits(1)
 	release()
@@ -198,10 +199,10 @@ func TestVersionRequestDoesNotWaitForAScript(t *testing.T) {
 	link := r.dialFirstLoop()
 	link.send("LINK").want("+OK")
 	defer obstacles["script"](r, r.dialOtherLoop())()
-	context := dispatch.LinkContext{Flags: dispatch.LinkAsNode}
-	_, err := link.Write(dispatch.AppendVersionRequest(context.Append(nil), []slot.Slot{slot.OfString("k")}))
+	context := forwarding.LinkContext{Flags: forwarding.LinkAsNode}
+	_, err := link.Write(forwarding.AppendVersionRequest(context.Append(nil), []slot.Slot{slot.OfString("k")}))
 	require.NoError(t, err)
-	link.want("^" + string(dispatch.LinkMustWait))
+	link.want("^" + string(forwarding.LinkMustWait))
 }
 
 func TestResumedRequestsKeepTheirOrderBehindALock(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package standby has the rules for clusters that share one continuous archive: which of them accepts writes, how that changes,
-// and which batches of the archive a shard may apply. It is pure. Package applier is the node's side, and cluster/admin has the tools.
+// and which batches of the archive a shard may apply. It is pure. Package applier is the node's side, and cluster/tools has the tools.
 //
 // The archive is the arbiter. Each generation of its log belongs to one cluster, and ends with a seal that names the next.
 package standby

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/node"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // consoleOffset is the default distance from a node's client port to its http-port.
@@ -37,7 +37,7 @@ func planConsoles(s Shape, directives []string) ([]console, error) {
 	}
 	ports, err := pickPorts(v.HTTPBind, first, s.Nodes, first == preferred)
 	if err != nil {
-		return nil, admin.Errorf("Choose another --http-port after --, or 0 for no console.", "the console of node %d cannot listen: %v", s.Port+len(ports), err)
+		return nil, session.Errorf("Choose another --http-port after --, or 0 for no console.", "the console of node %d cannot listen: %v", s.Port+len(ports), err)
 	}
 	for i, port := range ports {
 		consoles[i] = console{port, scheme + net.JoinHostPort(host, strconv.Itoa(port))}

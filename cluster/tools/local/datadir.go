@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 const (
@@ -34,7 +34,7 @@ type dataDir struct {
 }
 
 func unusableDir(err error) error {
-	return admin.Errorf("Choose another directory with --dir.", "the directory cannot be used: %v", err)
+	return session.Errorf("Choose another directory with --dir.", "the directory cannot be used: %v", err)
 }
 
 func defaultDir(port int) string {
@@ -86,7 +86,7 @@ func openDataDir(o Options) (*dataDir, error) {
 func (d *dataDir) loadShape(o Options) error {
 	err := d.readManifest()
 	if err == nil && o.RequireShape && d.Shape != o.Shape {
-		return admin.Errorf("Omit these flags to start that cluster, or choose another directory with --dir.",
+		return session.Errorf("Omit these flags to start that cluster, or choose another directory with --dir.",
 			"the directory %s has a cluster of --nodes %d --replicas %d --port %d", d.path, d.Nodes, d.Replicas, d.Port)
 	}
 	return err
@@ -97,7 +97,7 @@ func (d *dataDir) acquireLock() error {
 	if err := syscall.Flock(int(d.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		content, _ := os.ReadFile(d.lock.Name())
 		pid := strings.TrimSpace(string(content))
-		return admin.Errorf("Stop it (kill "+pid+"), or choose another --dir and --port.",
+		return session.Errorf("Stop it (kill "+pid+"), or choose another --dir and --port.",
 			"the directory %s is locked by another sextant cluster up (pid %s)", d.path, pid)
 	}
 	err := d.lock.Truncate(0)
@@ -119,7 +119,7 @@ func (d *dataDir) readManifest() error {
 		err = json.Unmarshal(content, &d.manifest)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return admin.Errorf("Repair or delete the file, or choose another directory with --dir.", "%s is not readable: %v", path, err)
+		return session.Errorf("Repair or delete the file, or choose another directory with --dir.", "%s is not readable: %v", path, err)
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ func (d *dataDir) checkUniqueIDs() error {
 			continue
 		}
 		if first, ok := paths[match[1]]; ok {
-			return admin.Errorf("Delete the copy, and that node rejoins as a new replica.", "%s and %s hold the same node id %s", first, path, match[1])
+			return session.Errorf("Delete the copy, and that node rejoins as a new replica.", "%s and %s hold the same node id %s", first, path, match[1])
 		}
 		paths[match[1]] = path
 	}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/node"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // endpointOffset is the default distance from a node's client port to its cluster-endpoint-port.
@@ -25,7 +25,7 @@ func planEndpoints(s Shape, directives []string) ([]int, error) {
 	first := int(conf.Now().ClusterEndpointPort)
 	ports, err := pickPorts("127.0.0.1", first, s.Nodes, first == preferred)
 	if err != nil {
-		return nil, admin.Errorf("Choose another --cluster-endpoint-port after --, or 0 for no endpoint.", "the endpoint of node %d cannot listen: %v", s.Port+len(ports), err)
+		return nil, session.Errorf("Choose another --cluster-endpoint-port after --, or 0 for no endpoint.", "the endpoint of node %d cannot listen: %v", s.Port+len(ports), err)
 	}
 	return ports, nil
 }
@@ -44,7 +44,7 @@ func planReaders(s Shape, directives []string, endpoints []int) ([]int, error) {
 		ports, err = ports[:i], fmt.Errorf("the cluster already uses port %d", ports[i])
 	}
 	if err != nil {
-		return nil, admin.Errorf("Choose another --cluster-endpoint-reader-port after --.", "the reader port of node %d cannot listen: %v", s.Port+len(ports), err)
+		return nil, session.Errorf("Choose another --cluster-endpoint-reader-port after --.", "the reader port of node %d cannot listen: %v", s.Port+len(ports), err)
 	}
 	return ports, nil
 }

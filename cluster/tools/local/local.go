@@ -1,7 +1,7 @@
 // Package local supervises a cluster on this machine, with one process per node. It implements
 // `sextant cluster up`. The data stays in one directory, so the same cluster can be started again.
 //
-// The package prints nothing and handles no signals. Package admin forms the cluster.
+// The package prints nothing and handles no signals. Package members forms the cluster.
 package local
 
 import (
@@ -13,9 +13,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/node"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
+	"github.com/sextantdb/sextant/cluster/tools/members"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // Shape is the size and the ports of a cluster.
@@ -40,7 +41,7 @@ type Options struct {
 
 // Node is a member of the cluster and its process.
 type Node struct {
-	admin.Node
+	session.Node
 	Pid int    `json:"pid,omitempty"`
 	Log string `json:"log,omitempty"`
 	// Console is the URL of the node's console, if it has one.
@@ -90,7 +91,7 @@ func Open(o Options) (*Cluster, error) {
 // checkStart verifies the shape, the ports and the node ids.
 func (d *dataDir) checkStart() error {
 	if _, err := manage.Create(make([]manage.Place, min(max(d.Nodes, 0), maxPort)), d.Replicas); err != nil {
-		return admin.Errorf("Use more --nodes, or fewer --replicas.", "%v", err)
+		return session.Errorf("Use more --nodes, or fewer --replicas.", "%v", err)
 	}
 	if err := checkPorts(d.Shape); err != nil {
 		return err
@@ -149,7 +150,7 @@ func (c *Cluster) Start(ctx context.Context) ([]Node, error) {
 			return nil, err
 		}
 	}
-	members, err := admin.Ensure(ctx, admin.Options{Password: c.password, Progress: c.opts.Progress}, addrs, c.dir.Replicas, c.dir.Formed)
+	members, err := members.Ensure(ctx, session.Options{Password: c.password, Progress: c.opts.Progress}, addrs, c.dir.Replicas, c.dir.Formed)
 	if err != nil {
 		return nil, c.explain(err)
 	}
@@ -170,13 +171,13 @@ func (c *Cluster) Start(ctx context.Context) ([]Node, error) {
 func (c *Cluster) explain(err error) error {
 	for _, p := range c.procs {
 		if p.exited() {
-			return admin.Errorf(p.advice(), "node %d exited: %s\n%s\n(%v)", p.port, p.exitCause(), p.lastOutput(), err)
+			return session.Errorf(p.advice(), "node %d exited: %s\n%s\n(%v)", p.port, p.exitCause(), p.lastOutput(), err)
 		}
 	}
-	if advised, ok := errors.AsType[*admin.Error](err); ok {
+	if advised, ok := errors.AsType[*session.Error](err); ok {
 		return advised
 	}
-	return admin.Errorf("See the logs of the nodes. To start over, delete the directory "+c.dir.path, "%v", err)
+	return session.Errorf("See the logs of the nodes. To start over, delete the directory "+c.dir.path, "%v", err)
 }
 
 // Stop shuts all nodes down and unlocks the directory. If ctx ends first, it kills them. An error
@@ -204,7 +205,7 @@ func (c *Cluster) Stop(ctx context.Context) error {
 		}
 	}
 	if len(unsaved) > 0 {
-		return admin.Errorf("", "all nodes have stopped, but writes since the last save may be lost: %s", strings.Join(unsaved, "; "))
+		return session.Errorf("", "all nodes have stopped, but writes since the last save may be lost: %s", strings.Join(unsaved, "; "))
 	}
 	return nil
 }

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/node"
+	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -95,7 +95,7 @@ func (c *Cluster) startProcess(port, httpPort, endpointPort, readerPort int) (*p
 		c.exits <- exit
 	}()
 	if err := <-started; err != nil {
-		return nil, admin.Errorf("", "node %d cannot be started: %v", port, err)
+		return nil, session.Errorf("", "node %d cannot be started: %v", port, err)
 	}
 	return p, nil
 }
@@ -136,14 +136,14 @@ func (p *process) awaitReady(ctx context.Context) error {
 		if reply, ok := errors.AsType[resp.Error](err); ok {
 			state = reply.Error()
 			if reply.Code() == "NOAUTH" || reply.Code() == "WRONGPASS" {
-				return admin.Errorf("Pass the password after -- as --requirepass.", "node %d: %s", p.port, state)
+				return session.Errorf("Pass the password after -- as --requirepass.", "node %d: %s", p.port, state)
 			}
 		}
 		select {
 		case <-p.done:
-			return admin.Errorf(p.advice(), "node %d exited during startup: %s\n%s", p.port, p.exitCause(), p.lastOutput())
+			return session.Errorf(p.advice(), "node %d exited during startup: %s\n%s", p.port, p.exitCause(), p.lastOutput())
 		case <-ctx.Done():
-			return admin.Errorf("Its log is "+p.log, "timed out waiting for node %d (pid %d): %s", p.port, p.cmd.Process.Pid, state)
+			return session.Errorf("Its log is "+p.log, "timed out waiting for node %d (pid %d): %s", p.port, p.cmd.Process.Pid, state)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -194,7 +195,7 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 		return r, true
 	}
 	if l.Login != 0 {
-		if err := t.exec.AdmitLogin(l.User, dispatch.Login(l.Login)); err != "" {
+		if err := t.exec.AdmitLogin(l.User, forwarding.Login(l.Login)); err != "" {
 			return txn.Response{Status: txn.Failed, Err: string(err)}, false
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -50,7 +51,7 @@ type Request struct {
 	Multi    bool
 	Watched  []slot.Slot
 	User     string
-	Login    dispatch.Login
+	Login    forwarding.Login
 	Proto    int
 	Groups   *slot.Groups
 	// Scripts are the scripts of its EVALSHA commands, as far as the entry node knows them.

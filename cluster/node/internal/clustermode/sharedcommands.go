@@ -15,7 +15,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
-	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/forwarding"
 )
 
 const errSharedInMulti resp.Error = "ERR on the cluster endpoint, a transaction that changes shared users, libraries or settings can contain nothing else"
@@ -113,7 +113,7 @@ func (s *sharedState) approve(ctx context.Context, c *endpoint.Client, cmd *comm
 func (s *sharedState) approval(c *command.Ctx) func(context.Context) resp.Error {
 	client, cmd := s.endpoint.NodeClient(), c.Cmd
 	if u := c.Sess.User(); u != nil {
-		client = s.endpoint.ClientOf(u.Name, dispatch.LoginOf(u))
+		client = s.endpoint.ClientOf(u.Name, forwarding.LoginOf(u))
 	}
 	waits := c.Sess.Endpoint()
 	return func(ctx context.Context) resp.Error {

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/tools/follow"
 )
 
 // SaveRDB writes a snapshot of the server to path, or to the output if path is "-". It replaces a regular file only after a
@@ -38,7 +38,7 @@ func (s *Session) receiveSnapshot(ctx context.Context, w io.Writer) (int64, erro
 	if err := s.connect(ctx); err != nil {
 		return 0, err
 	}
-	return admin.CopySnapshot(ctx, s.conn, w)
+	return follow.CopySnapshot(ctx, s.conn, w)
 }
 
 // replaceFile writes a temporary file and renames it to path. It writes directly to a device or a pipe.
