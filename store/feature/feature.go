@@ -6,6 +6,9 @@ package feature
 // lowest level of its members.
 type Level uint8
 
+// OldestPeer is the oldest release from which a cluster upgrades to this one node by node.
+const OldestPeer = "0.11.0"
+
 // firstReleases has the first release of each level.
 var firstReleases = [...]string{"0.1.0", "0.3.0", "0.4.0", "0.5.0", "0.9.0", "0.10.0"}
 
