@@ -4,9 +4,6 @@
 # The releases that programs and data must stay compatible with, oldest first.
 # shellcheck disable=SC2034 # for the scripts that source this file
 releases=$(cut -d' ' -f1 scripts/releases.txt)
-# The releases whose costs the tests compare with those of the current version.
-# shellcheck disable=SC2034 # for the scripts that source this file
-baselines=$(tail -2 <<<"$releases")
 
 # Everything the scripts download or build goes here. They change nothing else on the machine.
 cache=${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}

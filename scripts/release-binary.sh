@@ -1,35 +1,21 @@
 #!/usr/bin/env bash
-# Prints the path of a release's binary, which it builds from the git history once. Prints nothing
-# if the history is not available.
-#
-#   scripts/release-binary.sh                  the server of every release
-#   scripts/release-binary.sh VERSION          the server of one release
-#   scripts/release-binary.sh VERSION FILE.go  a program compiled against that release's packages
+# Prints the path of the previous release's server, which it builds from the git history once. That release is the last line of
+# scripts/releases.txt. Prints nothing if the history is not available.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
-# A test in the step race passes on that step's GOEXPERIMENT, with which Go would compile every release a second time.
+# A test in the step race passes on that step's GOEXPERIMENT, with which Go would compile the release a second time.
 unset GOEXPERIMENT
 
-src=$tools/source.$$
-trap 'rm -rf "$src"' EXIT
-
-for release in ${1:-$releases}; do
-  commit=$(commit_of "$release") || { echo "unknown release: $release" >&2; exit 2; }
-  have_release "$release" || continue
-  binary=$tools/sextant-$commit
-  [ $# -lt 2 ] || binary+=-$(git hash-object "$2")
-  if [ ! -x "$binary" ]; then
-    unpack_release "$release" "$src"
-    program=./cmd/sextant
-    [ $# -lt 2 ] || { program=program.go && cp "$2" "$src/$program"; }
-    # A release compiles faster without inlining. A baseline keeps inlining, because tests compare its speed and memory.
-    flags=()
-    grep -qxF "$release" <<<"$baselines" || flags=('-gcflags=./...=-l -dwarf=false')
-    go -C "$src" build "${flags[@]}" -o sextant "$program"
-    mv "$src/sextant" "$binary"
-    rm -rf "$src"
-  fi
-  echo "$binary"
-done
+read -r release commit < <(tail -1 scripts/releases.txt)
+have_release "$release" || exit 0
+binary=$tools/sextant-$commit
+if [ ! -x "$binary" ]; then
+  src=$tools/source.$$
+  trap 'rm -rf "$src"' EXIT
+  unpack_release "$release" "$src"
+  go -C "$src" build -o sextant ./cmd/sextant
+  mv "$src/sextant" "$binary"
+fi
+echo "$binary"

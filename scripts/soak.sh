@@ -17,7 +17,7 @@
 #   scripts/soak.sh compact [tests]             with value-compression and allkeys-adaptive
 #   scripts/soak.sh mutants [names]             e.g. scripts/soak.sh mutants early
 #   scripts/soak.sh budget [tests]              working memory on a full cache of 2 GB
-#   scripts/soak.sh costs [MB]                  the bytes, calls and memory of each operation, beside the last two releases
+#   scripts/soak.sh costs [MB]                  the bytes, calls and memory of each operation, beside the last release
 #   scripts/soak.sh parity [seeds] [first seed] e.g. scripts/soak.sh parity 100 1
 #   scripts/soak.sh stress [seeds] [first seed] [race]  every kind of work at once; "race" uses the race detector for all seeds
 #   scripts/soak.sh valkey [seeds] [first seed] the same faults on caches of Sextant and of Valkey
@@ -177,8 +177,8 @@ if [ "${1:-}" = budget ]; then
   exit
 fi
 
-# Counts the work of each operation with $1 MB of data and with a tenth of that, on this build and on the last two releases.
-costs() { go test ./integration/costs -count=1 -v -timeout 0 -costs.mb="$1" -costs.releases="$(xargs <<<"$baselines")"; }
+# Counts the work of each operation with $1 MB of data and with a tenth of that, on this build and on the last release.
+costs() { go test ./integration/costs -count=1 -v -timeout 0 -costs.mb="$1" -costs.compare; }
 
 if [ "${1:-}" = costs ]; then
   costs "${2:-400}"

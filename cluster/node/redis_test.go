@@ -207,7 +207,7 @@ func TestRoleInsideTransaction(t *testing.T) {
 var roleState = regexp.MustCompile(`(master|slave 127.0.0.1 [0-9]+|^127.0.0.1 [0-9]+)(?: connect| connecting| handshake)? -?[0-9]+`)
 
 func TestOtherServersIgnoreMarkers(t *testing.T) {
-	proc.SkipIfShort(t, "builds the earlier releases")
+	proc.SkipIfShort(t, "starts other servers")
 	check := func(t *testing.T, program string) {
 		s := serve(t, "cluster-enabled", "yes", "appendonly", "yes")
 		c := s.dial()
@@ -237,5 +237,4 @@ func TestOtherServersIgnoreMarkers(t *testing.T) {
 			}
 		})
 	}
-	proc.EachRelease(t, "0.1.0", func(t *testing.T, version string) { check(t, proc.ReleaseOf(t, version)) })
 }

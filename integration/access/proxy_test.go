@@ -51,11 +51,11 @@ func sendProxied(t *testing.T, peer, port, source, command string) string {
 
 func TestProxyHeaderGainsNoPrivilege(t *testing.T) {
 	t.Parallel()
-	release := proc.ReleaseOf(t, "0.9.0") // it judges a client by the forwarded address
+	release := proc.PreviousRelease(t) // the build may need the network
 	if !proc.Isolated(t) {
 		return
 	}
-	for name, program := range map[string]string{"current": proc.Binary(), "0.9.0": release} {
+	for name, program := range map[string]string{"current": proc.Binary(), "previous": release} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			port := strconv.Itoa(proc.FreePort(t))

@@ -7,59 +7,34 @@ import (
 	"hash/crc32"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
-// releaseCluster is sixNodes with a release. Nodes added later run the current version.
-func releaseCluster(t *testing.T, version string, directives ...string) (c *cluster, primaries, replicas []*proc.Node) {
+// releaseCluster is sixNodes with the previous release. Nodes added later run the current version.
+func releaseCluster(t *testing.T, directives ...string) (c *cluster, primaries, replicas []*proc.Node) {
 	c = newCluster(t, shortTimeout, directives...)
-	c.Program = proc.ReleaseOf(t, version)
+	c.Program = proc.PreviousRelease(t)
 	c.startNodes(6)
 	nodes := c.create(1)
 	c.Program = proc.Binary()
 	return c, nodes[:3:3], nodes[3:]
 }
 
-// upgrade starts a stopped node with the current version.
-func upgrade(n *proc.Node) *proc.Node {
-	id := n.ID
-	n.Program = proc.Binary()
-	require.Equal(n.T, id, n.Start().ID)
-	return n
-}
-
-// requireUpgraded checks that the new protocol is in effect: release 0.1.0 cannot survive this failure.
-func (c *cluster) requireUpgraded() {
-	c.T.Helper()
-	c.requireServing()
-	c.AwaitAll("has its shard in sync", func(n *proc.Node) bool {
-		return n.ClusterInfo("in_sync") == "2" && n.Info("master_link_status") != "down"
-	})
-	c.write()
-	c.awaitSettled()
-	c.Kill(c.primaryOf(c.tags[0]), c.primaryOf(c.tags[1]))
-	c.requireServing()
-}
-
+// TestRollingUpgradeUnderLoad upgrades a cluster of the previous release node by node, and rolls it back.
 func TestRollingUpgradeUnderLoad(t *testing.T) {
 	t.Parallel()
-	sample.Releases(t, "0.1.0", testRollingUpgradeUnderLoad)
-}
-
-func testRollingUpgradeUnderLoad(t *testing.T, version string) {
 	for _, mode := range []string{"async", "strict"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			c, primaries, replicas := releaseCluster(t, version, "--appendonly", "yes", "--cluster-consistency", mode)
+			c, primaries, replicas := releaseCluster(t, "--appendonly", "yes", "--cluster-consistency", mode)
 			restartReplica := func(i int, program string) {
-				c.stopAnyRelease(replicas[i])
+				c.Stop(replicas[i])
 				replicas[i].Program = program
 				c.rejoin(replicas[i], primaries[i])
 			}
@@ -83,37 +58,17 @@ func testRollingUpgradeUnderLoad(t *testing.T, version string) {
 			}
 
 			c.underLoad(func() { restartReplica(0, proc.Binary()) })
-			if version == "0.1.0" {
-				assert.Equal(t, "1", replicas[0].ClusterInfo("cluster_protocol"), "an old node is still a member")
-			}
 			crashPrimary() // the current version replaces the release
 			crashPrimary() // and the reverse
 			c.underLoad(func() { roll(proc.Binary()) })
-			if version == "0.1.0" { // it cannot read the state file of an upgraded cluster
-				c.requireUpgraded()
-				return
-			}
 			crashPrimary()
-			c.underLoad(func() { roll(proc.ReleaseOf(t, version)) })
+			c.underLoad(func() { roll(proc.PreviousRelease(t)) })
 			crashPrimary()
 		})
 	}
 }
 
-// stopAnyRelease is Stop, but repeats the signal for release 0.1.0, which refuses it during the AOF rewrite after a full sync.
-func (c *cluster) stopAnyRelease(n *proc.Node) {
-	c.T.Helper()
-	if n.Program != proc.Release(c.T) {
-		c.Stop(n)
-		return
-	}
-	n.Await("the exit", func() bool {
-		n.Signal(syscall.SIGTERM)
-		return n.HasEnded()
-	})
-}
-
-// rejoin starts a stopped node of any release, and waits until it could replace its primary.
+// rejoin starts a stopped node, and waits until it could replace its primary.
 func (c *cluster) rejoin(replica, primary *proc.Node) {
 	c.T.Helper()
 	id := replica.ID
@@ -125,32 +80,9 @@ func (c *cluster) rejoin(replica, primary *proc.Node) {
 	c.requireServing()
 }
 
-func TestColdUpgrade(t *testing.T) {
-	t.Parallel()
-	proc.EachRelease(t, "0.1.0", testColdUpgrade)
-}
-
-func testColdUpgrade(t *testing.T, version string) {
-	for sig, persistence := range map[syscall.Signal][]string{syscall.SIGTERM: {"--save", "3600 1"}, syscall.SIGKILL: durable} {
-		t.Run(sig.String(), func(t *testing.T) {
-			t.Parallel()
-			c, _, _ := releaseCluster(t, version, persistence...)
-			c.Signal(sig, c.Nodes...)
-			for _, n := range c.Nodes {
-				upgrade(n)
-			}
-			c.requireUpgraded()
-		})
-	}
-}
-
 func TestToolsManageAClusterOfTheRelease(t *testing.T) {
 	t.Parallel()
-	sample.Releases(t, "0.1.0", testToolsManageAClusterOfTheRelease)
-}
-
-func testToolsManageAClusterOfTheRelease(t *testing.T, version string) {
-	c, primaries, replicas := releaseCluster(t, version)
+	c, primaries, replicas := releaseCluster(t)
 	entry := primaries[2].Addr()
 	for i := range 2 { // the demoted nodes hold two of the three votes
 		c.Failover(primaries[i], replicas[i])
@@ -196,22 +128,38 @@ func TestStateFileOfALaterVersionIsRefused(t *testing.T) {
 	}
 }
 
-func TestNodeOfTheReleaseJoinsANewCluster(t *testing.T) {
-	t.Parallel()
-	release := proc.Release(t)
-	c, primaries, _ := sixNodes(t, shortTimeout)
-	old, entry := c.newNode(), primaries[0].Addr()
-	old.Program = release
-	c.Tool("add-node", old.Start().Addr(), entry, "--replica-of", entry, "--yes")
-	c.AwaitAll("falls back to protocol 1", func(n *proc.Node) bool {
-		return n.ClusterInfo("cluster_protocol") != "2" && n.ClusterInfo("cluster_state") == "ok"
+// moveAtomically migrates the slot of a tag and waits until both sides have finished the job.
+func (c *cluster) moveAtomically(tag string, from, to *proc.Node) {
+	c.T.Helper()
+	c.AwaitAll("is up", func(n *proc.Node) bool { return n.ClusterInfo("cluster_state") == "ok" })
+	c.awaitSettled()
+	from.MustRetry("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slotOf(tag), slotOf(tag), "NODE", to.ID)
+	c.AwaitAll("sees the new owner of {"+tag+"}", func(n *proc.Node) bool { return n.View(to).Slots.Has(slot.OfString(tag)) })
+	c.AwaitAll("has no job", func(n *proc.Node) bool {
+		status := n.Do("CLUSTER", "MIGRATION", "STATUS", "ALL")
+		return strings.Count(status, " state ") == strings.Count(status, " state completed")
 	})
-	c.Await("the old node is in sync", func() bool { return primaries[0].ClusterInfo("in_sync") == "3" }) // 0.1.0 does not retry a handover
-	c.Failover(primaries[0], old)
-	c.outliveLeases()
+}
+
+func TestAtomicMoveAndFailoverInAMixedCluster(t *testing.T) {
+	t.Parallel()
+	c, primaries, replicas := releaseCluster(t, "--save", "3600 1", "--cluster-consistency", "strict")
+	// Shard 0 has an old primary and a new replica, and shard 1 the reverse.
+	for i := range 2 {
+		c.Stop(replicas[i])
+		replicas[i].Program = proc.Binary()
+		c.rejoin(replicas[i], primaries[i])
+	}
+	c.Failover(primaries[1], replicas[1])
+	oldPrimary, newPrimary := primaries[0], replicas[1]
+	c.underLoad(func() {
+		c.moveAtomically(c.tags[0], oldPrimary, newPrimary)
+		c.moveAtomically(c.tags[1], newPrimary, oldPrimary)
+	})
 	c.requireServing()
-	c.Failover(old, primaries[0])
-	c.Tool("del-node", entry, old.ID, "--yes")
-	c.Kill(old)
-	c.requireUpgraded()
+	c.awaitSettled()
+	c.Kill(oldPrimary, newPrimary)
+	c.requireServing()
+	assert.Equal(t, replicas[0], c.primaryOf(c.tags[1]))
+	assert.Equal(t, primaries[1], c.primaryOf(c.tags[0]))
 }

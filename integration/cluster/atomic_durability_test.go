@@ -5,12 +5,10 @@ package cluster
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -186,30 +184,6 @@ func TestMoveNeedsNoSnapshotUnderAnyFsyncPolicy(t *testing.T) {
 	crash(m.source, m.target)
 	m.source.AwaitReply("old", "GET", inSlot0("moved"))
 	m.AwaitHealthy(m.source)
-}
-
-func TestMoveWithAPeerOfTheReleaseIsSaved(t *testing.T) {
-	t.Parallel()
-	sample.Releases(t, "0.2.0", func(t *testing.T, version string) {
-		m := newSlotMove(t, 0, "--save", "")
-		m.target.Program = proc.ReleaseOf(t, version)
-		crash(m.target)
-		m.AwaitHealthy(m.source)
-		saveOnce(m.source)
-		m.move()
-		crash(m.target)
-		m.target.AwaitReply("old", "GET", inSlot0("moved"))
-		m.AwaitHealthy(m.source)
-
-		require.Equal(t, "OK", m.target.Do("SET", inSlot0("moved"), "written by the release"))
-		m.source, m.target = m.target, m.source
-		awaitClean(m.source)
-		m.move()
-		m.target.Await("has saved the copy", func() bool {
-			file, _ := os.ReadFile(filepath.Join(m.target.Dir, "dump.rdb"))
-			return strings.Contains(string(file), "written by the release")
-		})
-	})
 }
 
 func TestExportLogForgetsSlotsThatReturn(t *testing.T) {

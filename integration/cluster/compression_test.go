@@ -155,27 +155,6 @@ func TestBitopOfManyCompressedOperands(t *testing.T) {
 	require.Equal(t, digests[0], digests[1])
 }
 
-// A shared setting that one member cannot apply would make every later change of the shared state report an error.
-func TestNewSharedSettingsWaitForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	release := proc.ReleaseOf(t, "0.3.0")
-	c := newShards(t, "--cluster-node-timeout", "1000")
-	crashInto(release, c.Nodes[1])
-	s := dialogueWith(t, c.endpoint)
-	c.Await("the old member is known", func() bool {
-		return strings.Contains(s.do("SHAREDSTATE LOAD CHECK setting repl-tail no"), "needs release 0.4.0")
-	})
-	for _, setting := range []string{"value-compression yes", "maxmemory-policy ALLKEYS-ADAPTIVE"} {
-		require.Contains(t, s.do("CONFIG SET maxmemory-samples 9 "+setting), "needs release 0.4.0")
-	}
-	require.Equal(t, "[]", s.do("SHAREDSTATE LIST"))
-	c.Await("an old setting is shared", func() bool { return s.do("CONFIG SET maxmemory-policy allkeys-lru") == "OK" })
-	crashInto(proc.Binary(), c.Nodes[1])
-	c.Await("the new settings are shared", func() bool {
-		return s.do("CONFIG SET value-compression yes maxmemory-policy allkeys-adaptive") == "OK"
-	})
-}
-
 // The values that wait for compression are in other stripes than the large writes, and housekeeping is too slow to make room.
 func TestWaitingValuesAreCompressedBeforeEviction(t *testing.T) {
 	t.Parallel()

@@ -444,21 +444,6 @@ func TestPreparedTransactionWithoutItsHome(t *testing.T) {
 	owner.AwaitReply("0", "EXISTS", "g") // the home has no decision, so the second one is aborted
 }
 
-func TestTransactionsStartWhenAllMembersSupportThem(t *testing.T) {
-	t.Parallel()
-	release := proc.ReleaseOf(t, "0.2.0")
-	c := newShards(t)
-	old := c.NewNode()
-	old.Program = release
-	c.Join(old.Start(), c.Nodes[0])
-	s := dialogueWith(t, c.endpoint)
-	c.Await("the refusal", func() bool { return strings.Contains(s.do("MSET b 1 c 1"), "without cross-shard transactions") })
-	old.Stop()
-	old.Program = proc.Binary()
-	old.Start()
-	c.Await("the transaction", func() bool { return s.do("MSET b 2 c 2") == "OK" })
-}
-
 // Every backup that is taken during transfers has the sum 0.
 func testBackupHasNoHalfTransaction(t *testing.T, c *shards) {
 	w, dir := startWorkload(t, []string{c.endpoint}), t.TempDir()

@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -338,36 +337,6 @@ func TestImportKeepsACopyThatMayBeNeeded(t *testing.T) {
 	left, err := os.ReadDir(undoDir)
 	require.NoError(t, err)
 	require.Len(t, left, 1)
-}
-
-func TestImportIntoAClusterOfTheRelease(t *testing.T) {
-	t.Parallel()
-	sample.Releases(t, "0.2.0", func(t *testing.T, version string) {
-		from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
-		to.formOurs(0)
-		for _, p := range to.Nodes[1:] { // as during an upgrade
-			p.Program = proc.ReleaseOf(t, version)
-			crash(p)
-		}
-		to.AwaitHealthy(to.Nodes[0])
-		mustLines(from, "RPUSH done a b c")
-		im := startImport(to, from.Addr(), "--no-verify")
-		im.await("Ready")
-		require.Equal(t, version == "0.2.0", strings.Contains(im.Out.String(), "refuses CLIENT IMPORT-STREAM"))
-		im.Freeze()
-		for i := range 20 {
-			for _, line := range smallWrites {
-				from.Do(strings.Fields(strings.ReplaceAll(line, "#", strconv.Itoa(i))))
-			}
-			mustLines(from, fmt.Sprintf("SET timed%d 41 PX 1000", i), fmt.Sprintf("INCR timed%d", i), fmt.Sprintf("PERSIST timed%d", i))
-		}
-		mustLines(from, "SET clock 1 PX 1000")
-		from.AwaitReply("0", "EXISTS", "clock")
-		im.Signal(syscall.SIGCONT)
-		im.Signal(syscall.SIGUSR1)
-		im.await("[OK]")
-		require.Equal(t, contentsOf(t, from), contentsOf(t, to.Nodes...))
-	})
 }
 
 func TestRollbackLeavesTheKeysThatTheRestoreDidNotReach(t *testing.T) {

@@ -225,29 +225,6 @@ func TestImportKeepsTheLastBucketOfADeletedSeries(t *testing.T) {
 	require.Contains(t, seriesOf(to.Nodes...)["{a}d"], "[[0 7]]")
 }
 
-func TestSeriesAreRefusedOrSkippedForAnOlderTarget(t *testing.T) {
-	t.Parallel()
-	from, to := startPeer(t, proc.Binary()), newGrid(t, 0)
-	to.Program = proc.ReleaseOf(t, "0.8.0")
-	to.StartNodes(3)
-	to.formOurs(0)
-	mustLines(from, "SET plain 1", "TS.ADD {a}s 1 1", "TS.CREATE {a}d", "TS.CREATERULE {a}s {a}d AGGREGATION sum 10", "SAVE")
-	address := disguise(t, from)
-	const refusal, skipped = "Nothing was changed. Upgrade the target first.", "2 time series are skipped"
-	restore := []string{"restore", to.Nodes[0].Addr(), filepath.Join(from.Dir, "dump.rdb"), "--yes"}
-	require.Contains(t, to.ToolFails(restore...), refusal)
-	require.Contains(t, to.ToolFails("import", to.Nodes[0].Addr(), "--from", address, "--dry-run"), refusal)
-
-	onlyPlain := map[string]string{"plain": "1 expires -1"}
-	require.Contains(t, to.Tool(append(restore, "--skip-module-keys")...), skipped)
-	require.Equal(t, onlyPlain, contentsOf(t, to.Nodes...))
-	im := startImport(to, address, "--flush", "--skip-module-keys")
-	im.await(skipped, "Ready")
-	mustLines(from, "TS.ADD {a}s 20 2", "TS.CREATE {a}e", "TS.CREATERULE {a}s {a}e AGGREGATION max 10", "RENAME {a}d {a}f")
-	im.verifyAndCutOver()
-	require.Equal(t, onlyPlain, contentsOf(t, to.Nodes...))
-}
-
 func TestImportPlanChecksThePermissionsForSeries(t *testing.T) {
 	t.Parallel()
 	from, to := startPeer(t, proc.Binary()), newGrid(t, 3)

@@ -67,18 +67,6 @@ func TestVersionCheckOfLoadsAndRestore(t *testing.T) {
 	replica.Await("has the key although it is strict", func() bool { return replica.Do("GET", "k") == "w" })
 }
 
-func TestEarlierReplicaAppliesThePayloadsOfVersion17(t *testing.T) {
-	t.Parallel()
-	n := startPeer(t, proc.Binary())
-	replica := proc.NewNodeOf(t, proc.ReleaseOf(t, "0.5.0"), "--replicaof", "127.0.0.1", strconv.Itoa(n.Port)).Start()
-	replica.AwaitInfo("master_link_status", "up")
-	const code = "#!lua name=l\nredis.register_function('f', function() end)"
-	n.Must("FUNCTION", "RESTORE", payloadOf(17, "\xf5"+string([]byte{byte(len(code))})+code))
-	n.Must("RESTORE", "k", 0, payloadOf(17, "\x00\x01w"))
-	replica.Await("has the key", func() bool { return replica.Do("GET", "k") == "w" })
-	require.Len(t, replica.MustReply("FUNCTION", "LIST").Elems, 1)
-}
-
 func payloadOf(version uint16, body string) string {
 	p := binary.LittleEndian.AppendUint16([]byte(body), version)
 	return string(binary.LittleEndian.AppendUint64(p, rdb.CRC64(0, p)))

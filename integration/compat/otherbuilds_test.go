@@ -20,7 +20,7 @@ import (
 
 var arm64 = flag.String("arm64", "", "a program that runs the arm64 binary; scripts/soak.sh arm64 provides it")
 
-// Writes that are journaled in another form. The second group needs the data types of release 0.3.0.
+// Writes that are journaled in another form. The second group needs the module types.
 const (
 	rewrittenWrites = `RPUSH a 1 2 3 4
 		LMOVEM a b LEFT LEFT COUNT 3 BULK
@@ -61,16 +61,10 @@ func requireSameAfter(t *testing.T, primary, replica *proc.Node, writes string) 
 	require.Contains(t, primary.Must("INFO", "stats"), "sync_full:1\r")
 }
 
-func TestEarlierReleasesApplyNewWrites(t *testing.T) {
+func TestPreviousReleaseAppliesNewWrites(t *testing.T) {
 	t.Parallel()
-	proc.EachRelease(t, "0.1.0", func(t *testing.T, version string) {
-		writes := rewrittenWrites
-		if version != "0.1.0" && version != "0.2.0" {
-			writes += rewrittenModuleWrites
-		}
-		replica := proc.NewNodeOf(t, proc.ReleaseOf(t, version), replicable...).Start()
-		requireSameAfter(t, proc.NewNode(t, replicable...).Start(), replica, writes)
-	})
+	replica := proc.NewNodeOf(t, proc.PreviousRelease(t), replicable...).Start()
+	requireSameAfter(t, proc.NewNode(t, replicable...).Start(), replica, rewrittenWrites+rewrittenModuleWrites)
 }
 
 // floatWrites are replicated as they are, so each node does the arithmetic.

@@ -10,8 +10,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/sextantdb/sextant/integration/proc"
 )
 
 const (
@@ -154,18 +152,4 @@ func TestNewerStreamStateSurvives(t *testing.T) {
 		s.Restart()
 		assert.Equal(t, want, state(s), "restart after %s", step)
 	}
-}
-
-func TestReleaseFollowsNewerWrites(t *testing.T) {
-	t.Parallel()
-	primary, old := sextantServer(t), serverOf(t, "release", nil, proc.Release(t), "server")
-	writes := strings.ReplaceAll(newerStreamState, " g ", " group ") + `; XCFGSET s IDMP-MAXSIZE 5; INCREX i EX 1000; INCREX i BYFLOAT 0.5;
-		SET k 1 IFNE 2 EX 1000; SET k 2 IFDNE 0000000000000000 KEEPTTL; DELEX text IFNE 2; HSETEX h NX EX 1000 FIELDS 1 a 1`
-	for _, phase := range []string{"full sync", "stream"} {
-		primary.mustRun(t, writes)
-		old.mustRun(t, "REPLICAOF 127.0.0.1 "+strconv.Itoa(primary.Port))
-		old.inSync(primary)
-		sameEverything(t, primary, old, phase)
-	}
-	assert.Equal(t, "0", old.info("everything")["repl_apply_errors"])
 }

@@ -16,8 +16,8 @@ import (
 )
 
 var (
-	largeMB  = flag.Int("costs.mb", 40, "megabytes of data in the larger run; the smaller one has a tenth")
-	releases = flag.String("costs.releases", "", "space-separated releases to compare with")
+	largeMB     = flag.Int("costs.mb", 40, "megabytes of data in the larger run; the smaller one has a tenth")
+	withRelease = flag.Bool("costs.compare", false, "compare with the previous release")
 )
 
 func TestMain(m *testing.M) { proc.Main(m) }
@@ -37,47 +37,35 @@ func TestEachOperationCostsOnlyWhatItsJobNeeds(t *testing.T) {
 					}
 				}
 			}
-			if *releases != "" {
+			if *withRelease {
 				compare(t, costs, dataBytes)
 			}
 		})
 	}
 }
 
-// explained has the reason for each count that is meant to exceed that of a release by half. The keys have the form
-// "0.9.0/operation/count".
-var explained = map[string]string{
-	"0.9.0/start after a crash/bytes read":      checksPages,
-	"0.9.0/start with a torn record/bytes read": checksPages,
-}
+// explained has the reason for each count that is meant to exceed that of the previous release by half. The keys have the form
+// "version/operation/count".
+var explained = map[string]string{}
 
-// compare prints the counts beside those of the releases. It fails for one that has grown by half without an explanation.
+// compare prints the counts beside those of the previous release. It fails for one that has grown by half without an explanation.
 func compare(t *testing.T, current map[string]cost, dataBytes int) {
-	versions := strings.Fields(*releases)
-	var earlier []map[string]cost
-	for _, version := range versions {
-		earlier = append(earlier, measure(t, proc.ReleaseOf(t, version), dataBytes))
-	}
+	version, earlier := proc.PreviousVersion(t), measure(t, proc.PreviousRelease(t), dataBytes)
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "with %d bytes\tcount\t%s\tthis build\t\n", dataBytes, strings.Join(versions, "\t"))
+	fmt.Fprintf(table, "with %d bytes\tcount\t%s\tthis build\t\n", dataBytes, version)
 	for _, b := range bounds {
-		now := current[b.name]
+		before, now := earlier[b.name], current[b.name]
 		noise := bound{fixedBytes: b.fixedBytes, fixedMemory: 16 * mb}.limits(0, now.elapsed.Seconds())
 		for i, name := range countNames {
-			fmt.Fprintf(table, "%s\t%s\t", b.name, name)
 			var note string
-			for r, version := range versions {
-				before := earlier[r][b.name].of[i]
-				fmt.Fprintf(table, "%d\t", before)
-				known := count(i) != peakMemory || !earlier[r][b.name].peakHidden
-				if known && now.of[i] > before*3/2+noise[i] {
-					key := version + "/" + b.name + "/" + name
-					note = "grown by half: " + explained[key]
-					assert.NotEmpty(t, explained[key], "%s has grown from %d to %d", key, before, now.of[i])
-				}
+			known := count(i) != peakMemory || !before.peakHidden
+			if known && now.of[i] > before.of[i]*3/2+noise[i] {
+				key := version + "/" + b.name + "/" + name
+				note = "grown by half: " + explained[key]
+				assert.NotEmpty(t, explained[key], "%s has grown from %d to %d", key, before.of[i], now.of[i])
 			}
-			fmt.Fprintf(table, "%d\t%s\n", now.of[i], note)
+			fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\n", b.name, name, before.of[i], now.of[i], note)
 		}
 	}
 	require.NoError(t, table.Flush())

@@ -28,14 +28,7 @@ const quick = "minReadySeconds=0,"
 func TestOperationsOnKubernetes(t *testing.T) {
 	t.Parallel()
 	if soak.Enabled() {
-		proc.ReleaseOf(t, "0.3.0") // the builds may need the network
-		proc.ReleaseOf(t, "0.4.0")
-		proc.ReleaseOf(t, "0.5.0")
-		proc.ReleaseOf(t, "0.6.0")
-		proc.ReleaseOf(t, "0.7.0")
-		proc.ReleaseOf(t, "0.8.0")
-		proc.ReleaseOf(t, "0.9.0")
-		proc.ReleaseOf(t, "0.10.0")
+		proc.PreviousRelease(t) // the build may need the network
 	}
 	if !isolated(t, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm") {
 		return
@@ -50,15 +43,8 @@ func TestOperationsOnKubernetes(t *testing.T) {
 		{"unready", 1, 0, (*release).keepUnreadyPods},
 		{"stale-dns", 2, 0, (*release).ignoreStaleDNS},
 		{"secrets", 2, 1, (*release).changeSecrets},
-		{"old-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.3.0", "persistence.enabled=true") }},
-		{"old-chart-memory", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.3.0", "persistence.enabled=false") }},
-		{"older-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.4.0", "persistence.enabled=true") }},
-		{"recent-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.5.0", "persistence.enabled=true") }},
-		{"previous-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.6.0", "persistence.enabled=true") }},
-		{"chart-0-7", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.7.0", "persistence.enabled=true") }},
-		{"chart-0-8", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.8.0", "persistence.enabled=true") }},
-		{"chart-0-9", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.9.0", "persistence.enabled=true") }},
-		{"last-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "0.10.0", "persistence.enabled=true") }},
+		{"old-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "persistence.enabled=true") }},
+		{"old-chart-memory", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "persistence.enabled=false") }},
 		{"grow-volumes", 2, 1, (*release).growVolumes},
 		{"generated-password", 1, 0, (*release).keepGeneratedPassword},
 		{"rollback", 3, 1, (*release).undoScaleOut},
@@ -241,10 +227,10 @@ func (r *release) changeSecrets(t *testing.T) {
 	})
 }
 
-// oldChart returns the directory of a release's chart.
-func oldChart(t *testing.T, version string) string {
+// oldChart returns the directory of the previous release's chart.
+func oldChart(t *testing.T) string {
 	dir := t.TempDir()
-	require.NoError(t, shell(`cd ../..; git archive "$(sed -n "s/^$2 //p" scripts/releases.txt)" scripts | tar -x --no-same-owner -C "$1"`, dir, version))
+	require.NoError(t, shell(`cd ../..; git archive "$(sed -n '$s/.* //p' scripts/releases.txt)" scripts | tar -x --no-same-owner -C "$1"`, dir))
 	return dir + "/scripts/helm/sextant"
 }
 
@@ -257,7 +243,7 @@ func (r *release) keepGeneratedPassword(t *testing.T) {
 		_, err = r.api.run("kubectl", "apply", "--filename", file)
 		return err
 	}
-	for _, first := range []string{chart, oldChart(t, "0.3.0")} {
+	for _, first := range []string{chart, oldChart(t)} {
 		require.NoError(t, apply(first))
 		require.ErrorContains(t, apply(chart), "immutable")
 		r.api.must(t, "kubectl", "delete", "secret", r.name)
@@ -285,9 +271,9 @@ func (r *release) growVolumes(t *testing.T) {
 	assert.Equal(t, slices.Repeat([]string{"20Gi"}, 6), strings.Fields(sizes))
 }
 
-func (r *release) upgradeOldChart(t *testing.T, version, values string) {
-	r.images.Store("sextant:"+version+"-dev", proc.ReleaseOf(t, version)) // that commit's appVersion
-	r.startInstall(t, oldChart(t, version), r.values(values, "config.slowlog-max-len=77"))()
+func (r *release) upgradeOldChart(t *testing.T, values string) {
+	r.images.Store("sextant:"+proc.PreviousVersion(t)+"-dev", proc.PreviousRelease(t)) // that commit's appVersion
+	r.startInstall(t, oldChart(t), r.values(values, "config.slowlog-max-len=77"))()
 	slots := func() (ranges []string) {
 		for _, n := range r.awaitHealthy(t).Nodes {
 			ranges = append(ranges, n.Slots)

@@ -6,10 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
@@ -111,25 +109,4 @@ func TestLatencyDirectivesApplyAtStartup(t *testing.T) {
 	require.NotContains(t, n.Do("INFO", "latencystats"), "latency_percentiles")
 	n.Do("CONFIG", "SET", "latency-tracking", "yes")
 	require.Contains(t, n.Do("INFO", "latencystats"), ":p75=")
-}
-
-func TestReleasedMetricsRemain(t *testing.T) {
-	t.Parallel()
-	scrape := func(t *testing.T, program string) string {
-		n := withHTTP(proc.NewNodeOf(t, program, "--cluster-enabled", "yes", "--cluster-consistency", "strict"))
-		n.Do("GET", "key")
-		_, text := get(t, n.http+"/metrics")
-		return text
-	}
-	current := scrape(t, proc.Binary())
-	proc.EachRelease(t, "0.1.0", func(t *testing.T, version string) {
-		released, checked := scrape(t, proc.ReleaseOf(t, version)), 0
-		for line := range strings.Lines(released) {
-			if words := strings.Fields(line); words[1] == "TYPE" && strings.Contains(released, line+words[2]) {
-				assert.True(t, strings.Contains(current, "# TYPE "+words[2]+" "), words[2])
-				checked++
-			}
-		}
-		require.Greater(t, checked, 200)
-	})
 }

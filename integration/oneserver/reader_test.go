@@ -333,24 +333,3 @@ func TestReaderPortInStrictModeOverTLS(t *testing.T) {
 	assert.Equal(t, "1", proc.Text(replies[0]))
 	assert.Equal(t, "-"+string(resp.ErrReadOnly), proc.Text(replies[1]))
 }
-
-func TestReaderPortBesideAnEarlierRelease(t *testing.T) {
-	t.Parallel()
-	c := newReaderCluster(t)
-	entry := c.newNode().Start()
-	c.Program = proc.ReleaseOf(t, "0.8.0")
-	old := []*proc.Node{c.cluster.newNode().Start(), c.cluster.newNode().Start()}
-	c.Program = proc.Binary()
-	upgraded := c.newNode().Start()
-	c.form(2) // each shard has one node of each release
-	c.awaitServed(entry, served{local: 1, primary: 1}, "MGET", "k:2", "k:0")
-	c.awaitServed(upgraded, served{primary: 2}, "MGET", "k:2", "k:0")
-	assert.Equal(t, "0", c.readers[entry].Do("EVAL", "return redis.call('GET', KEYS[1])", 1, "k:0"))
-	assert.Contains(t, c.readers[entry].Do("EVAL", "return redis.call('DEL', KEYS[1])", 1, "k:0"), "-"+string(resp.ErrScriptWrite))
-	replies := c.readers[entry].Send([]string{"WATCH", "k:0"}, []string{"MULTI"}, []string{"GET", "k:0"}, []string{"EXEC"})
-	assert.Equal(t, "[0]", proc.Text(replies[3]))
-	for _, n := range old {
-		assert.NotRegexp(t, `cluster\|forward:.*failed_calls=[1-9]`, n.Must("INFO", "commandstats"))
-		assert.NotContains(t, n.Out.String(), "rotocol error")
-	}
-}

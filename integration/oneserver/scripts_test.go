@@ -188,17 +188,3 @@ func TestEntryNodeSuppliesEvictedScripts(t *testing.T) {
 	require.Regexp(t, "^-ERR", ask(t, conn, "EVAL", "return (", 1, "b"))
 	require.Regexp(t, "^-NOSCRIPT", ask(t, conn, "EVALSHA", lua.Digest([]byte("return (")), 1, "b"))
 }
-
-func TestScriptsBesideAMemberThatPinsAll(t *testing.T) {
-	t.Parallel()
-	c := &cluster{proc.NewCluster(t), map[*proc.Node]*proc.Node{}}
-	for _, program := range []string{proc.Binary(), proc.Binary(), proc.ReleaseOf(t, "0.8.0")} {
-		c.Program = program
-		c.newNode().Start()
-	}
-	c.CreateWithRedisCLI(0) // our tool refuses a mix of releases
-	c.AwaitReady()
-	generateScripts(t, c.at(2), 0, 10)
-	generateScripts(t, c.at(1), 10, 600)
-	require.Equal(t, 510, c.Nodes[0].Number("number_of_cached_scripts"), "an older entry node does not say which scripts may be evicted")
-}

@@ -17,7 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -48,7 +47,7 @@ func TestAgainstRedis(t *testing.T) {
 // TestAgainstLastRelease adds the clients that Redis cannot serve.
 func TestAgainstLastRelease(t *testing.T) {
 	t.Parallel()
-	release := proc.ReleaseOf(t, sample.NewestRelease(t))
+	release := proc.PreviousRelease(t)
 	eachSeed(t, *releaseSeeds, func(t *testing.T, seed uint64) {
 		reference, subject := drawMix(seed, sextantWorkloads), drawMix(seed, sextantWorkloads)
 		compare(t, startSextant(t, release, reference), startSextant(t, proc.Binary(), subject))

@@ -31,14 +31,7 @@ const moveVariable = "SEXTANT_TEST_MOVE_CONNECTIONS"
 
 // Main runs the tests of a package that starts nodes, and exits. Call it from TestMain. Unless SEXTANT_EVENT_LOOPS is set, the nodes
 // get three event loops on any machine, because most users run several.
-func Main(m *testing.M) { runMain(m, func() {}) }
-
-// MainWithSextant is Main, and stores the result of Binary in binary first.
-//
-// Deprecated: Use Main and Binary.
-func MainWithSextant(m *testing.M, binary *string) { runMain(m, func() { *binary = Binary() }) }
-
-func runMain(m *testing.M, setup func()) {
+func Main(m *testing.M) {
 	if err := os.Setenv(loopsVariable, cmp.Or(os.Getenv(loopsVariable), "3")); err != nil {
 		panic(err)
 	}
@@ -49,7 +42,6 @@ func runMain(m *testing.M, setup func()) {
 	if err := os.Setenv("STATE_DIRECTORY", buildDir); err != nil { // keeps the tools' files out of the home directory
 		panic(err)
 	}
-	setup()
 	code := m.Run()
 	_ = os.RemoveAll(buildDir)
 	os.Exit(code)

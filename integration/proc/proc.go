@@ -2,7 +2,7 @@
 //
 // A Process is any program. A Node is a server that a test starts, stops, kills, restarts and sends
 // commands to, and a Cluster is a set of nodes. Binary is the sextant under test, and Await waits for a
-// state for at most Patience. The package also hands out ports, builds earlier releases, finds Redis and
+// state for at most Patience. The package also hands out ports, builds the previous release, finds Redis and
 // Valkey, and provides a TCP proxy that can be cut (Road), partitions and slow replication (Network),
 // slow disks (SlowDisks) and a network namespace (Isolated).
 //

@@ -179,6 +179,9 @@ func TestMetricsPageIsCurrent(t *testing.T) {
 	start(sentinel)("sextant_sentinel_primary_up")
 
 	assert.Subset(t, slices.Collect(maps.Keys(help)), captures("`(sextant_\\w+)`", read(t, "docs/guide/monitoring.md")))
+	for name := range strings.FieldsSeq(read(t, "integration/readme/testdata/released-metrics.txt")) {
+		assert.NotEmpty(t, help[name], "the manual of a release shows the metric %s", name)
+	}
 	table := "| Metric | Meaning |\n|---|---|\n"
 	var undescribed []string
 	for _, name := range slices.Sorted(maps.Keys(help)) {

@@ -24,7 +24,7 @@ const sixNodes = "machine cluster 10.0.0 6 1"
 
 // walkthroughs list the guide's pages that have "console" blocks. The pages of one walkthrough share a shell and a cluster.
 var walkthroughs = []struct {
-	release string // what the machines run at first; empty for this build
+	upgrade bool // the machines run the previous release at first
 	prepare string
 	pages   []string
 	then    []step // checks what the pages promise
@@ -35,7 +35,7 @@ var walkthroughs = []struct {
 	{prepare: sixNodes, pages: []string{"scale"}},
 	{prepare: sixNodes, pages: []string{"replace-node"}},
 	{prepare: sixNodes, pages: []string{"backup", "standby"}},
-	{prepare: sixNodes, pages: []string{"upgrade"}, release: "0.10.0"},
+	{prepare: sixNodes, pages: []string{"upgrade"}, upgrade: true},
 	{prepare: "machine cluster 10.0.0 3 0", pages: []string{"move-from-redis"}},
 	{prepare: "machine cluster 10.0.0 3 0", pages: []string{"caches"}},
 }
@@ -174,8 +174,8 @@ func TestGuide(t *testing.T) {
 		t.Run(w.pages[0], func(t *testing.T) {
 			t.Parallel()
 			installed := proc.Binary()
-			if w.release != "" {
-				installed = proc.ReleaseOf(t, w.release)
+			if w.upgrade {
+				installed = proc.PreviousRelease(t)
 			}
 			term := newTerminal(t, installed)
 			if w.prepare != "" {

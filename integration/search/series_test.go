@@ -237,54 +237,6 @@ func TestLabelQueriesRespectKeyPermissionsAndDatabases(t *testing.T) {
 	require.Regexp(t, "^-NOPERM", e.Do("TS.MRANGE", "-", "+", "FILTER", "all=1"))
 }
 
-func TestSeriesWaitForTheLastOldMember(t *testing.T) {
-	t.Parallel()
-	c := proc.NewCluster(t, "--save", "")
-	c.Program = proc.ReleaseOf(t, "0.8.0")
-	c.StartNodes(3)
-	c.Create(0)
-	upgrade := func(n *proc.Node) {
-		n.Program = proc.Binary()
-		n.Restart()
-		c.AwaitReady()
-	}
-	standalone := proc.NewNode(t, "--save", "").Start()
-	standalone.Must("TS.CREATE", "b")
-	first := c.Nodes[0]
-	upgrade(first)
-	for _, call := range [][]any{
-		{"TS.ADD", "b", 1, 1}, {"RESTORE", "b", 0, standalone.Must("DUMP", "b")}, {"EVAL", "return redis.call('TS.CREATE', KEYS[1])", 1, "b"},
-	} {
-		require.Contains(t, first.Do(call...), "need release 0.9.0")
-	}
-	upgrade(c.Nodes[1])
-	upgrade(c.Nodes[2])
-	first.AwaitReply("1", "TS.ADD", "b", 1, 1)
-}
-
-func TestGroupsAndExcludeEmptyBesideOldShards(t *testing.T) {
-	t.Parallel()
-	c := proc.NewCluster(t, "--save", "")
-	c.Program = proc.ReleaseOf(t, "0.9.0")
-	c.StartNodes(3)
-	c.Create(0)
-	for _, n := range c.Nodes[:2] {
-		n.Program = proc.Binary()
-		n.Restart()
-		c.AwaitReady()
-	}
-	for _, n := range c.Nodes { // the others redirect
-		for i := range 30 {
-			n.Reply("TS.ADD", i, 1, i, "LABELS", "a", "b")
-		}
-		n.Reply("TS.ADD", "late", 2, 7, "LABELS", "a", "b")
-	}
-	for _, n := range c.Nodes {
-		require.Equal(t, "[[a=b [] [[1 435] [2 7]]]]", n.Do("TS.MRANGE", "-", "+", "FILTER", "a=b", "GROUPBY", "a", "REDUCE", "sum"))
-	}
-	require.Equal(t, "[[late [[a b]] [[2 7]]]]", c.Nodes[0].Do("TS.MRANGE", 2, "+", "SELECTED_LABELS", "a", "EXCLUDEEMPTY", "FILTER", "a=b"))
-}
-
 func TestSoleShardWithoutALeaseAnswersNoLabelQuery(t *testing.T) {
 	t.Parallel()
 	c := proc.NewCluster(t, "--save", "", "--cluster-node-timeout", "2000")

@@ -52,9 +52,6 @@ func (w *world) unreplicated(c *census, group []*node, q *request, key string) b
 // writes of one lease. A member of the in-sync set may also lack those since its first fault, for the validity time. So may
 // any replica of a primary without files, which the shard does not wait for.
 func (w *world) mayLack(c *census, replica, primary *node, q *request) bool {
-	if w.oldest == "0.3.0" {
-		return true
-	}
 	if q.crossesShards() && !w.givesUpPrimary(c, replica, primary) { // its steps were committed
 		return false
 	}

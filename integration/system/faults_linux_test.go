@@ -149,7 +149,7 @@ func (w *world) stop(nodes ...*node) {
 		}
 		h, others := c.of[nodes[0]], except(w.groups[nodes[0].shard], nodes[0])
 		fed := h.serving && h.feeds == len(others) && all(others, w.unimpaired) && time.Since(began) < shutdownTimeout
-		return len(others) > 0 && (first || fed && w.oldest == "")
+		return len(others) > 0 && (first || fed)
 	})
 }
 

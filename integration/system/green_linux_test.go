@@ -95,9 +95,6 @@ func (w *world) visit(n *node, opts client.Options) visit {
 // the client port it may redirect to that primary. One failed visit is not enough, because a connection can fail for other reasons.
 func judgeReadiness(w *world, _ keySet) {
 	record := w.visits.take()
-	if w.oldest != "" {
-		return
-	}
 	for _, n := range w.nodes {
 		for shard := range w.shards {
 			for i := 1; i < len(record[n]); i++ {
@@ -152,7 +149,7 @@ func (w *world) wasBlank(n *node, during interval) bool {
 // stopIfSafe stops a node that the tools call safe to stop, once the faults are old enough for them to know.
 func stopIfSafe(w *world, r *rand.Rand) func() {
 	entry := w.pick(r, func(n *node) bool { return !w.has(n, joining) })
-	if entry == nil || w.oldest != "" || !all(filter(w.nodes, (*node).Running), (*node).responsive) { // the tool would wait
+	if entry == nil || !all(filter(w.nodes, (*node).Running), (*node).responsive) { // the tool would wait
 		return nothing
 	}
 	quiet := time.Now()

@@ -83,9 +83,6 @@ func judgeMovedKeys(w *world, _ keySet) {
 }
 
 func (w *world) addLaneGroup() {
-	if w.release != "" {
-		return
-	}
 	w.movableLanes()[0].tag = groupedLane
 	for _, n := range w.nodes {
 		n.AwaitReply("OK", "KEYGROUP", "ADD", laneGroup, groupedLane)

@@ -21,7 +21,7 @@ func writeOnCopies(w *world, l *lane) *request {
 	return q
 }
 
-// anyTransaction mixes both kinds, so that its client also succeeds while an earlier release refuses one of them.
+// anyTransaction mixes both kinds.
 func anyTransaction(w *world, l *lane) *request {
 	if rand.IntN(3) == 0 {
 		return writeOnCopies(w, l)

@@ -242,8 +242,8 @@ func changePassword(w *world, r *rand.Rand) func() {
 	return nothing
 }
 
-// upgrade replaces the release with the binary under test, on all nodes at once or one by one. Members of release 0.3.0 lose
-// writes when faults overlap, so only later releases get a round of faults in the middle.
+// upgrade replaces the release with the binary under test, on all nodes at once or one by one.
+// A round of faults may come in the middle.
 func upgrade(w *world, r *rand.Rand) {
 	affect(w.lanes...)
 	left := 1 + r.IntN(len(w.nodes)-1)
@@ -266,7 +266,7 @@ func upgrade(w *world, r *rand.Rand) {
 		w.judgeService()
 		w.awaitHealth()
 		left -= len(batch)
-		if left == 0 && w.release != "0.3.0" {
+		if left == 0 {
 			w.endRound()
 			playRound(w, r)
 			w.endRound()

@@ -18,11 +18,8 @@ const (
 	maxReaderLag = 8 * time.Second
 )
 
-// hasReaders excludes a cluster that starts with an earlier release, which would refuse the directive.
-func (w *world) hasReaders() bool { return w.endpoint && w.release == "" }
-
 func readerLanes(w *world) []*lane {
-	if !w.hasReaders() {
+	if !w.endpoint {
 		return nil
 	}
 	return w.movableLanes()[:1]

@@ -19,13 +19,7 @@ const addSample = `
 
 func (l *lane) series() (source, destination string) { return l.tag + "samples", l.tag + "sums" }
 
-// seriesLanes excludes a cluster that starts with an earlier release.
-func seriesLanes(w *world) []*lane {
-	if w.release != "" {
-		return nil
-	}
-	return w.movableLanes()[:1]
-}
+func seriesLanes(w *world) []*lane { return w.movableLanes()[:1] }
 
 func writeSample(_ *world, l *lane) *request {
 	source, destination := l.series()

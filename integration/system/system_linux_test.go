@@ -46,7 +46,7 @@ func TestRandomRounds(t *testing.T) {
 				return
 			}
 			w := newWorld(t, s)
-			if w.release != "" {
+			if w.upgrades {
 				upgrade(w, fork(r))
 			}
 			if seed%2 == 0 { // an index makes replicas apply their stream serially, so half of the seeds have none
@@ -146,7 +146,7 @@ type setup struct {
 	syncFromDisk    bool
 	proxied         bool             // allows partitions, but a dead node's address then accepts connections
 	latency         time.Duration    // of all replication links; needs proxied
-	release         string           // the release that the cluster starts with, if not the binary under test
+	upgrades        bool             // the cluster starts with the previous release
 	timeout         time.Duration    // the node timeout; 0 is one second, or two for nine nodes
 	prepare         func(*proc.Node) // if set, it adjusts each node before its first start
 }
@@ -161,12 +161,12 @@ func drawSetup(r *rand.Rand, seed uint64) setup {
 		partialCoverage: r.IntN(2) == 0,
 		passwords:       r.IntN(2) == 0,
 		proxied:         r.IntN(2) == 0,
-		release:         oneOf(r, "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "", "", ""),
+		upgrades:        r.IntN(2) == 0,
 		load:            oneOf(r, "", "", "on-empty-db", "swapdb", "flush-before-load"),
 		syncFromDisk:    r.IntN(4) == 0,
 	}
-	s.compact = s.release == "" && s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
-	s.caches = s.release == "" && s.shape != withSentinel && seed%3 != 0
+	s.compact = s.partialCoverage == s.passwords // half of the seeds, without a draw that would change the others
+	s.caches = s.shape != withSentinel && seed%3 != 0
 	if seed%4 < 2 { // independent of the search index
 		s.loops, s.defaultLoops = 0, true
 	}

@@ -48,7 +48,6 @@ type round struct {
 	censuses []*census
 	backups  []*takenBackup
 	moved    []string // the keys that changeKeyGroups has written
-	oldest   string   // the release that some node ran when the round began, or ""
 }
 
 type node struct {
@@ -103,8 +102,8 @@ func newWorld(t *testing.T, s setup) *world {
 	w := &world{setup: s, t: t, cluster: proc.NewCluster(t, s.directives()...)}
 	w.cluster.Env = s.env()
 	proc.RequireStrace(t)
-	if s.release != "" {
-		w.cluster.Program = proc.ReleaseOf(t, s.release)
+	if s.upgrades {
+		w.cluster.Program = proc.PreviousRelease(t)
 	}
 	var err error
 	w.cluster.Dir, err = os.MkdirTemp(os.Getenv("SOAK_DIR"), "system-"+strings.ReplaceAll(t.Name(), "/", "-")+"-")
@@ -221,9 +220,7 @@ func (w *world) addNode(directives ...string) *node {
 	if w.endpoint {
 		port := strconv.Itoa(httpPort + proc.Bus)
 		n.entry, n.Directives = net.JoinHostPort(n.Host, port), append(n.Directives, "--cluster-endpoint-port", port)
-	}
-	if w.hasReaders() {
-		port := strconv.Itoa(proc.FreePort(w.t))
+		port = strconv.Itoa(proc.FreePort(w.t))
 		n.reader, n.Directives = net.JoinHostPort(n.Host, port), append(n.Directives, "--cluster-endpoint-reader-port", port)
 	}
 	w.nodes = append(w.nodes, n)
@@ -285,9 +282,6 @@ func (w *world) beginRound() {
 		n.awaited = time.Time{}
 	}
 	w.round = round{began: time.Now()}
-	if !all(w.nodes, func(n *node) bool { return n.Program == proc.Binary() }) {
-		w.oldest = w.release
-	}
 	w.log(fmt.Sprint("a round begins with the shards ", w.groups))
 }
 

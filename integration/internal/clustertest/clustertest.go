@@ -1,4 +1,4 @@
-// Package clustertest has the cluster helpers that several test packages share. Unlike those of package proc, they are not public API.
+// Package clustertest has the cluster helpers that several test packages share.
 package clustertest
 
 import (
