@@ -10,17 +10,17 @@ import (
 // both derive from it. docs/reference/memory.md lists every structure that can grow, and a new one belongs in both places.
 
 // liveHeapBytes is the overhead on the Go heap that clients can increase quickly. Reading it takes no lock.
-func (n *Node) liveHeapBytes() int64 {
+func (n *node) liveHeapBytes() int64 {
 	return n.disp.Budget().ClientBytes() + n.search.QueryBytes() + n.registryBytes()
 }
 
 // registryBytes is the part of liveHeapBytes that the budget of working memory does not know.
-func (n *Node) registryBytes() int64 {
+func (n *node) registryBytes() int64 {
 	return n.channels.Bytes() + n.disp.Tracking().Bytes() + n.scripts.CacheBytes() + n.search.Bytes()
 }
 
 // slowOverhead returns the rest of the overhead, which takes locks to read.
-func (n *Node) slowOverhead() info.Overhead {
+func (n *node) slowOverhead() info.Overhead {
 	lua := n.scripts.Numbers()
 	return info.Overhead{
 		Startup:      n.startupBytes,
@@ -35,12 +35,12 @@ func (n *Node) slowOverhead() info.Overhead {
 }
 
 // besidesNow is what counts towards maxmemory beside the keyspace.
-func (n *Node) besidesNow() int64 {
+func (n *node) besidesNow() int64 {
 	return n.besides.Load() + n.registryBytes() + n.store.ExcessSlackBytes() + n.disp.Budget().Counted(n.cfg.Now().MaxMemory)
 }
 
 // weighBesides refreshes the slow part of besidesNow. The cron calls it.
-func (n *Node) weighBesides() {
+func (n *node) weighBesides() {
 	v := n.cfg.Now()
 	if v.MaxMemory == 0 {
 		n.store.SetCompressionLimit(math.MaxInt64)
@@ -55,7 +55,7 @@ func (n *Node) weighBesides() {
 }
 
 // recountBesides is weighBesides before a command is refused, at most once a millisecond.
-func (n *Node) recountBesides() {
+func (n *node) recountBesides() {
 	if now := nowMs(); n.weighedMs.Swap(now) != now {
 		n.weighBesides()
 	}
@@ -71,7 +71,7 @@ const (
 )
 
 // scriptCacheLimit is lua.Options.CacheLimit.
-func (n *Node) scriptCacheLimit() int64 {
+func (n *node) scriptCacheLimit() int64 {
 	maxMemory := n.cfg.Now().MaxMemory
 	if maxMemory == 0 {
 		return 0

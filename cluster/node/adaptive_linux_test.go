@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 )
 
@@ -23,7 +24,7 @@ func withCPUs(t *testing.T, cpus int) {
 func TestDefaultLoops(t *testing.T) {
 	for cpus, loops := range map[int]int{1: 1, 3: 1, 4: 3, 8: 6, 16: 12, 64: 32} {
 		withCPUs(t, cpus)
-		require.Equal(t, loops, loopCount(&Values{IOThreads: 1}), "%d CPUs", cpus)
+		require.Equal(t, loops, loopCount(&config.Values{IOThreads: 1}), "%d CPUs", cpus)
 	}
 	c := serve(t, "event-loops", "3").dial()
 	require.Equal(t, []string{"3", "0"}, []string{c.info("event_loops_active"), c.info("event_loop_moves")})
@@ -32,14 +33,14 @@ func TestDefaultLoops(t *testing.T) {
 func TestMaxmemoryLimitsTheDefaultLoops(t *testing.T) {
 	withCPUs(t, 64)
 	for megabytes, loops := range map[int64]int{1: 6, 20: 6, 100: 12, 256: 32, 1 << 20: 32} {
-		v := &Values{MaxMemory: megabytes << 20}
+		v := &config.Values{MaxMemory: megabytes << 20}
 		require.Equal(t, loops, loopCount(v), "%d MB", megabytes)
-		require.Equal(t, reservedFiles(&Values{}), reservedFiles(v))
+		require.Equal(t, reservedFiles(&config.Values{}), reservedFiles(v))
 	}
-	require.Equal(t, 20, loopCount(&Values{MaxMemory: 1 << 20, EventLoops: 20}))
-	require.Equal(t, 20, loopCount(&Values{MaxMemory: 1 << 20, IOThreads: 20}))
+	require.Equal(t, 20, loopCount(&config.Values{MaxMemory: 1 << 20, EventLoops: 20}))
+	require.Equal(t, 20, loopCount(&config.Values{MaxMemory: 1 << 20, IOThreads: 20}))
 	withCPUs(t, 4)
-	require.Equal(t, 3, loopCount(&Values{MaxMemory: 1 << 20}))
+	require.Equal(t, 3, loopCount(&config.Values{MaxMemory: 1 << 20}))
 }
 
 func TestLogNamesLoopsThatTakeMuchOfMaxmemory(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/resp"
@@ -21,7 +23,7 @@ import (
 // the clients that wait.
 
 // aofSettings is what the append only file asks for at every write.
-func (n *Node) aofSettings(v *Values) persist.AOFSettings {
+func (n *node) aofSettings(v *config.Values) persist.AOFSettings {
 	st := *n.aofNow.from(v, n.aofSettingsOf)
 	if st.Fsync == persist.FsyncAlways && n.files.FsyncRelaxed() {
 		st.Fsync = persist.FsyncEverySec
@@ -29,7 +31,7 @@ func (n *Node) aofSettings(v *Values) persist.AOFSettings {
 	return st
 }
 
-func (n *Node) aofSettingsOf(v *Values) persist.AOFSettings {
+func (n *node) aofSettingsOf(v *config.Values) persist.AOFSettings {
 	return persist.AOFSettings{
 		Dir: v.Dir, DirName: v.AppendDirname, Filename: v.AppendFilename, Fsync: fsyncPolicies[v.AppendFsync],
 		NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
@@ -41,12 +43,12 @@ func (n *Node) aofSettingsOf(v *Values) persist.AOFSettings {
 	}
 }
 
-var fsyncPolicies = map[AppendFsync]persist.FsyncPolicy{
-	FsyncAlways: persist.FsyncAlways, FsyncEverySecond: persist.FsyncEverySec, FsyncNo: persist.FsyncNo,
+var fsyncPolicies = map[config.AppendFsync]persist.FsyncPolicy{
+	config.FsyncAlways: persist.FsyncAlways, config.FsyncEverySecond: persist.FsyncEverySec, config.FsyncNo: persist.FsyncNo,
 }
 
 // aofObserver implements persist.AOFObserver and persist.AOFWriteObserver.
-type aofObserver struct{ n *Node }
+type aofObserver struct{ n *node }
 
 func (o aofObserver) Synced(total int64) {
 	o.n.commits.Synced(total)
@@ -85,7 +87,7 @@ func (o aofObserver) HealthChanged() {
 }
 
 // loadAOF loads the append only file. The error is persist.ErrNoAOF when there is none.
-func (n *Node) loadAOF(ctx context.Context) (persist.AOFLoadResult, error) {
+func (n *node) loadAOF(ctx context.Context) (persist.AOFLoadResult, error) {
 	v := n.cfg.Now()
 	var libs collector
 	applier := n.disp.NewApplier(session.InReplay)
@@ -107,7 +109,7 @@ func (n *Node) loadAOF(ctx context.Context) (persist.AOFLoadResult, error) {
 }
 
 // startAOF begins to write it, behind what was loaded.
-func (n *Node) startAOF(v *Values) error {
+func (n *node) startAOF(v *config.Values) error {
 	if !v.AppendOnly {
 		return nil
 	}
@@ -120,7 +122,7 @@ func (n *Node) startAOF(v *Values) error {
 	return nil
 }
 
-func lockAOF(lock *aof.Lock, v *Values, log *Log) error {
+func lockAOF(lock *aof.Lock, v *config.Values, log *logging.Log) error {
 	return lock.AcquireOrWarn(v.Dir, v.AppendDirname, v.AppendFilename, func(why error) {
 		advice := cmp.Or(remedy.Unwritable(v.Dir), "If another user owns the lock file, delete it and restart")
 		log.Warning("The append only file is not locked against a second server: %v. %s", why, advice)
@@ -128,7 +130,7 @@ func lockAOF(lock *aof.Lock, v *Values, log *Log) error {
 }
 
 // switchAOF is CONFIG SET appendonly.
-func (n *Node) switchAOF(v *Values) error {
+func (n *node) switchAOF(v *config.Values) error {
 	if v.AppendOnly {
 		if err := lockAOF(&n.aofLock, v, n.log); err != nil {
 			return err
@@ -155,8 +157,8 @@ func (n *Node) switchAOF(v *Values) error {
 }
 
 // fsyncChanged is CONFIG SET appendfsync.
-func (n *Node) fsyncChanged(v *Values) error {
-	if !v.AppendOnly || v.AppendFsync != FsyncAlways {
+func (n *node) fsyncChanged(v *config.Values) error {
+	if !v.AppendOnly || v.AppendFsync != config.FsyncAlways {
 		// Before anything is acknowledged that the mark would vouch for.
 		if err := n.files.RenewProof(); err != nil {
 			return err
@@ -173,7 +175,7 @@ const maxDeferredBytes = 256 << 10
 
 // awaitApplying returns when more of our primary's stream may be applied, or done is closed. The stream stops for a slow disk
 // before event loops do, so that a replica goes on answering.
-func (n *Node) awaitApplying(done <-chan struct{}) {
+func (n *node) awaitApplying(done <-chan struct{}) {
 	n.changed.Await(done, func() bool { return !n.holdsStream() })
 	if n.aof.Lag() > maxDeferredBytes {
 		n.aof.Commit()
@@ -196,7 +198,7 @@ func (s saver) LoadAOF(done func(resp.Error)) {
 
 // reloadAOF is DEBUG LOADAOF. The node ends when the file cannot be loaded, as Redis does: there is nothing to
 // go on with.
-func (n *Node) reloadAOF() resp.Error {
+func (n *node) reloadAOF() resp.Error {
 	n.reloadMu.Lock()
 	defer n.reloadMu.Unlock()
 	thaw := n.repl.Freeze()
@@ -221,7 +223,7 @@ func (n *Node) reloadAOF() resp.Error {
 func (d debugger) SetAOFFlushSleep(t time.Duration) { d.n.aof.SetFlushSleep(t) }
 
 // clusterDatabases is the number of databases, or 0 outside cluster mode.
-func clusterDatabases(v *Values) int {
+func clusterDatabases(v *config.Values) int {
 	if !v.ClusterEnabled {
 		return 0
 	}

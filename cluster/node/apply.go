@@ -23,8 +23,8 @@ import (
 // The listeners come before the other components, so that the node never announces a port that it could not open.
 // Every component that can refuse a value comes before watchDispatch, because a rollback cannot undo all effects of the later ones:
 // requirepass replaces the default user's passwords, and a lower maxmemory evicts keys.
-func (n *Node) bindConfig() {
-	config.Watch(n.cfg, func(v *Values) *Values { return v }, func(*Values) { n.changed.Notify() }) // first, so that it sees every rollback
+func (n *node) bindConfig() {
+	config.Watch(n.cfg, func(v *config.Values) *config.Values { return v }, func(*config.Values) { n.changed.Notify() }) // first, so that it sees every rollback
 	n.watchListeners()
 	n.watchReplication()
 	n.watchPersistence()
@@ -34,10 +34,10 @@ func (n *Node) bindConfig() {
 	n.mode.WatchConfig()
 }
 
-func (n *Node) watchListeners() {
+func (n *node) watchListeners() {
 	c := n.cfg
 	type fileBudget struct{ clients, reserved int64 }
-	config.WatchErr(c, func(v *Values) fileBudget { return fileBudget{v.MaxClients, reservedFiles(v)} }, func(b fileBudget) error {
+	config.WatchErr(c, func(v *config.Values) fileBudget { return fileBudget{v.MaxClients, reservedFiles(v)} }, func(b fileBudget) error {
 		if room := process.RaiseFileLimit(b.clients, b.reserved); room < b.clients {
 			return fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", max(room, 1))
 		}
@@ -52,17 +52,17 @@ func (n *Node) watchListeners() {
 		}
 		return n.refuseTLS(errors.New("tls-cluster cannot be changed on a running cluster node: set it in the configuration file and restart"))
 	})
-	config.WatchTransition(c, tlsconf.SettingsOf, func(_, v *Values) error {
+	config.WatchTransition(c, tlsconf.SettingsOf, func(_, v *config.Values) error {
 		if err := n.tls.Load(v); err != nil {
 			return n.refuseTLS(err)
 		}
 		return nil
 	})
-	config.WatchTransition(c, listenersOf, func(old, v *Values) error { return n.rebind(listenersOf(old), listenersOf(v)) })
+	config.WatchTransition(c, listenersOf, func(old, v *config.Values) error { return n.rebind(listenersOf(old), listenersOf(v)) })
 }
 
 // refuseTLS logs the reason, which may name files, and returns the error for the client.
-func (n *Node) refuseTLS(reason error) error {
+func (n *node) refuseTLS(reason error) error {
 	n.log.Warn("Failed to configure TLS: {error}", zap.Error(reason))
 	return errors.New("Unable to update TLS configuration. Check server logs.")
 }
@@ -73,9 +73,9 @@ type listeners struct {
 	port, tlsPort int
 }
 
-func listenersOf(v *Values) listeners { return listeners{v.Bind, tcpPort(v), tlsPort(v)} }
+func listenersOf(v *config.Values) listeners { return listeners{v.Bind, tcpPort(v), tlsPort(v)} }
 
-func (n *Node) rebind(old, now listeners) error {
+func (n *node) rebind(old, now listeners) error {
 	err := n.srv.Rebind(now.bind, now.port, now.tlsPort)
 	if err == nil {
 		return nil
@@ -91,27 +91,27 @@ func (n *Node) rebind(old, now listeners) error {
 	return errors.New("Unable to listen on this port. Check server logs.")
 }
 
-func (n *Node) watchDispatch() {
+func (n *node) watchDispatch() {
 	c := n.cfg
 	config.Watch(c, memoryLimits, func(m dispatch.Memory) {
 		n.weighBesides()
 		n.disp.SetMemory(m)
 	})
 	warnOfLoopMemory(n.log, n.loops, c.Now().MaxMemory)
-	config.Watch(c, func(v *Values) int64 { return v.MaxMemory }, func(limit int64) { warnOfLoopMemory(n.log, n.loops, limit) })
-	config.Watch(c, func(v *Values) int64 { return v.BusyReplyThreshold }, n.disp.SetScriptLimit)
-	config.Watch(c, func(v *Values) int64 { return v.TrackingTableMaxKeys }, func(keys int64) {
+	config.Watch(c, func(v *config.Values) int64 { return v.MaxMemory }, func(limit int64) { warnOfLoopMemory(n.log, n.loops, limit) })
+	config.Watch(c, func(v *config.Values) int64 { return v.BusyReplyThreshold }, n.disp.SetScriptLimit)
+	config.Watch(c, func(v *config.Values) int64 { return v.TrackingTableMaxKeys }, func(keys int64) {
 		n.disp.Tracking().SetMax(keys)
 		n.disp.Tracking().Trim(nil) // housekeeping trims the rest
 	})
-	config.Watch(c, func(v *Values) int64 { return v.ActiveExpireEffort }, n.disp.SetExpireEffort)
-	config.Watch(c, func(v *Values) bool { return v.ImportMode }, n.disp.SetImportMode)
-	config.Watch(c, func(v *Values) bool { return v.ProtectedMode }, n.disp.SetProtectedMode)
-	config.Watch(c, func(v *Values) string { return v.RequirePass }, n.acl.RequirePass)
-	config.Watch(c, func(v *Values) bool { return v.ACLPubsubDefault == ACLAllChannels }, n.acl.SetOpen)
+	config.Watch(c, func(v *config.Values) int64 { return v.ActiveExpireEffort }, n.disp.SetExpireEffort)
+	config.Watch(c, func(v *config.Values) bool { return v.ImportMode }, n.disp.SetImportMode)
+	config.Watch(c, func(v *config.Values) bool { return v.ProtectedMode }, n.disp.SetProtectedMode)
+	config.Watch(c, func(v *config.Values) string { return v.RequirePass }, n.acl.RequirePass)
+	config.Watch(c, func(v *config.Values) bool { return v.ACLPubsubDefault == config.ACLAllChannels }, n.acl.SetOpen)
 }
 
-func (n *Node) watchReplication() {
+func (n *node) watchReplication() {
 	config.WatchErr(n.cfg, replOptions, func(o repl.Options) error {
 		if err := n.repl.Configure(o); err != nil {
 			return err
@@ -119,40 +119,42 @@ func (n *Node) watchReplication() {
 		n.refreshGates() // the next command must see the effect
 		return nil
 	})
-	config.Watch(n.cfg, func(v *Values) shard.ReadOnly { return shard.ReadOnly(v.ReplicaReadOnly) }, func(in shard.ReadOnly) { n.shard.Step(in) })
+	config.Watch(n.cfg, func(v *config.Values) shard.ReadOnly { return shard.ReadOnly(v.ReplicaReadOnly) }, func(in shard.ReadOnly) { n.shard.Step(in) })
 }
 
 // stopsWritesOnSaveError reports whether the node refuses writes after a failed snapshot.
-func stopsWritesOnSaveError(v *Values) bool { return v.StopWritesOnBgsaveError && len(v.Save) > 0 }
+func stopsWritesOnSaveError(v *config.Values) bool {
+	return v.StopWritesOnBgsaveError && len(v.Save) > 0
+}
 
-func (n *Node) watchPersistence() {
+func (n *node) watchPersistence() {
 	c := n.cfg
 	config.Watch(c, stopsWritesOnSaveError, func(bool) { n.refreshGates() })
-	config.WatchTransition(c, func(v *Values) bool { return v.AppendOnly }, func(_, v *Values) error { return n.switchAOF(v) })
-	config.WatchTransition(c, func(v *Values) AppendFsync { return v.AppendFsync }, func(_, v *Values) error { return n.fsyncChanged(v) })
-	config.Watch(c, func(v *Values) bool { return v.AOFDisableAutoGC }, func(keep bool) {
+	config.WatchTransition(c, func(v *config.Values) bool { return v.AppendOnly }, func(_, v *config.Values) error { return n.switchAOF(v) })
+	config.WatchTransition(c, func(v *config.Values) config.AppendFsync { return v.AppendFsync }, func(_, v *config.Values) error { return n.fsyncChanged(v) })
+	config.Watch(c, func(v *config.Values) bool { return v.AOFDisableAutoGC }, func(keep bool) {
 		if !keep {
 			n.aof.CollectHistory()
 		}
 	})
-	config.WatchTransition(c, func(v *Values) string { return v.Dir }, n.changeDir)
+	config.WatchTransition(c, func(v *config.Values) string { return v.Dir }, n.changeDir)
 }
 
-func (n *Node) watchProcess() {
+func (n *node) watchProcess() {
 	c := n.cfg
-	config.Watch(c, func(v *Values) string { return config.Title(c, v, "") }, func(string) { n.showTitle(c.Now()) })
-	config.WatchTransition(c, process.OOMPolicyOf, func(_, v *Values) error { return n.oomScore.Apply(v, n.repl.IsReplica()) })
+	config.Watch(c, func(v *config.Values) string { return config.Title(c, v, "") }, func(string) { n.showTitle(c.Now()) })
+	config.WatchTransition(c, process.OOMPolicyOf, func(_, v *config.Values) error { return n.oomScore.Apply(v, n.repl.IsReplica()) })
 }
 
-func (n *Node) watchMonitoring() {
+func (n *node) watchMonitoring() {
 	c := n.cfg
-	config.Watch(c, func(v *Values) string { return v.LogLevel.String() }, n.log.SetLevel)
+	config.Watch(c, func(v *config.Values) string { return v.LogLevel.String() }, n.log.SetLevel)
 	config.Watch(c, logging.FormatOf, n.log.SetFormat)
-	config.Watch(c, func(v *Values) bool { return v.CrashLogEnabled }, n.log.KeepCrashes)
+	config.Watch(c, func(v *config.Values) bool { return v.CrashLogEnabled }, n.log.KeepCrashes)
 	config.Watch(c, aclLogMax, n.aclLog.SetMax)
-	config.Watch(c, func(v *Values) int64 { return v.SlowlogLogSlowerThan }, n.slowlog.SetSlower)
-	config.Watch(c, func(v *Values) int64 { return v.SlowlogMaxLen }, n.slowlog.SetMaxLen)
-	config.Watch(c, func(v *Values) int64 { return v.LatencyMonitorThreshold }, n.latency.SetThreshold)
-	config.Watch(c, func(v *Values) bool { return v.LatencyTracking }, n.commands.SetTracking)
-	config.Watch(c, func(v *Values) []float64 { return v.LatencyTrackingInfoPercentiles }, n.commands.SetPercentiles)
+	config.Watch(c, func(v *config.Values) int64 { return v.SlowlogLogSlowerThan }, n.slowlog.SetSlower)
+	config.Watch(c, func(v *config.Values) int64 { return v.SlowlogMaxLen }, n.slowlog.SetMaxLen)
+	config.Watch(c, func(v *config.Values) int64 { return v.LatencyMonitorThreshold }, n.latency.SetThreshold)
+	config.Watch(c, func(v *config.Values) bool { return v.LatencyTracking }, n.commands.SetTracking)
+	config.Watch(c, func(v *config.Values) []float64 { return v.LatencyTrackingInfoPercentiles }, n.commands.SetPercentiles)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // openAuditLog opens audit-logfile, if that is set. view and tickets are nil outside cluster mode. REQUIRES: the command table exists.
-func (f *front) openAuditLog(v *Values, view func() *topology.View, tickets *identity.Tickets) (err error) {
+func (f *front) openAuditLog(v *config.Values, view func() *topology.View, tickets *identity.Tickets) (err error) {
 	if v.AuditLogFile == "" {
 		return nil
 	}

@@ -124,7 +124,7 @@ func (k clients) Reset(c *command.Ctx) {
 }
 
 // clientBytes is the memory of clients and of replicas' connections.
-func (n *Node) clientBytes() (normal, replicas int64) {
+func (n *node) clientBytes() (normal, replicas int64) {
 	normal = n.disp.Budget().ClientBytes() + n.channels.Bytes()
 	n.repl.EachConn(func(c *repl.Conn) {
 		if c.Sess.Has(session.Replica) {

@@ -69,7 +69,7 @@ func (c collections) commands() [][]command.Command {
 	}
 }
 
-func (n *Node) collections(p clustermode.Parts) collections {
+func (n *node) collections(p clustermode.Parts) collections {
 	return collections{
 		mover: n.mover, search: n.search,
 		hash: hash.Options{Limits: n.limits, Rand: rand.Uint64},
@@ -96,13 +96,13 @@ func (n *Node) collections(p clustermode.Parts) collections {
 	}
 }
 
-func (n *Node) maxBulk() int64 { return n.cfg.Now().ProtoMaxBulkLen }
+func (n *node) maxBulk() int64 { return n.cfg.Now().ProtoMaxBulkLen }
 
 // limits are what limitsOf says now.
-func (n *Node) limits() *values.Limits { return n.limitsNow.from(n.cfg.Now(), limitsOf) }
+func (n *node) limits() *values.Limits { return n.limitsNow.from(n.cfg.Now(), limitsOf) }
 
 // limitsOf are the sizes up to which collections are kept compact.
-func limitsOf(v *Values) values.Limits {
+func limitsOf(v *config.Values) values.Limits {
 	return values.Limits{
 		HashEntries: int(v.HashMaxListpackEntries), HashValue: int(v.HashMaxListpackValue),
 		SetIntset: int(v.SetMaxIntsetEntries), SetEntries: int(v.SetMaxListpackEntries), SetValue: int(v.SetMaxListpackValue),

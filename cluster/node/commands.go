@@ -21,8 +21,8 @@ import (
 	"github.com/sextantdb/sextant/resp/observe"
 )
 
-// families are the node's families, as New puts them into the table.
-func (n *Node) families(p clustermode.Parts) [][]command.Command {
+// families are the node's families, as newNode puts them into the table.
+func (n *node) families(p clustermode.Parts) [][]command.Command {
 	connections := n.connDeps(n.role)
 	connections.Users = memberUsers{connections.Users, p.Tickets}
 	all := families(n.strOptions(), n.genericOptions(p), connections, n.adminDeps(p), n.repl, p.Commands, n.collections(p), n.scriptDeps(p), n.userDeps())
@@ -47,14 +47,14 @@ func DocTable() (*command.Table, error) {
 	all := families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), clustermode.Commands{}, collections{}, script.Deps{}, users.Deps{})
 	return command.New(nil, append(all, diagnosticCommands(new(workload.Recorder)), new(watch.Watcher).Commands())...)
 }
-func (n *Node) strOptions() str.Options {
+func (n *node) strOptions() str.Options {
 	return str.Options{
 		MaxBulk:    n.maxBulk,
 		LazyExpire: func() bool { return n.cfg.Now().LazyfreeLazyExpire },
 	}
 }
 
-func (n *Node) genericOptions(p clustermode.Parts) generic.Options {
+func (n *node) genericOptions(p clustermode.Parts) generic.Options {
 	var firstWarning sync.Once // a migration sends one payload for each key
 	return generic.Options{
 		Cluster:       n.cfg.Now().ClusterEnabled && n.cfg.Now().Databases == 1,
@@ -77,14 +77,14 @@ func (n *Node) genericOptions(p clustermode.Parts) generic.Options {
 }
 
 // role returns the role that HELLO reports.
-func (n *Node) role() string {
+func (n *node) role() string {
 	if n.repl.IsReplica() {
 		return "replica"
 	}
 	return "master"
 }
 
-func (n *Node) adminDeps(p clustermode.Parts) admin.Deps {
+func (n *node) adminDeps(p clustermode.Parts) admin.Deps {
 	v := n.cfg.Now()
 	return admin.Deps{
 		Table: func() *command.Table { return n.table }, Stats: &n.stats, Config: n.cfg, Saver: saver{n}, Flushed: n.search.Clear,

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/store/persist"
 )
@@ -8,7 +9,7 @@ import (
 // This file connects the commit tracker to the dispatcher, the server and the AOF.
 
 // replReplies implements repl.Replies and repl.InSyncObserver.
-type replReplies struct{ n *Node }
+type replReplies struct{ n *node }
 
 func (r replReplies) Release(total int64)  { r.n.srv.Release(total) }
 func (r replReplies) SendReplies(f func()) { r.n.srv.SendReplies(f) }
@@ -17,10 +18,10 @@ func (r replReplies) FlushAOF()            { r.n.aof.Expedite() }
 func (r replReplies) InSyncChanged()       { r.n.mode.Poke() }
 
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
-func (n *Node) commitFollows(v *Values) {
+func (n *node) commitFollows(v *config.Values) {
 	n.commitMu.Lock()
 	defer n.commitMu.Unlock()
-	fsync := v.AppendOnly && v.AppendFsync == FsyncAlways && !n.files.FsyncRelaxed()
+	fsync := v.AppendOnly && v.AppendFsync == config.FsyncAlways && !n.files.FsyncRelaxed()
 	n.commits.SetFsync(fsync)
 	if !v.AppendOnly && !n.strict {
 		n.disp.SetCommit(nil, false)
@@ -33,7 +34,7 @@ func (n *Node) commitFollows(v *Values) {
 // groupCommit implements dispatch.Commit.
 type groupCommit struct {
 	*commit.Tracker
-	n *Node
+	n *node
 }
 
 // RoundEnded performs one write, or one fsync, for all clients of the round. It blocks the event loop while the AOF
@@ -54,7 +55,7 @@ func (c *groupCommit) RoundEnded() (again bool) {
 }
 
 // awaitAOF applies backpressure. It blocks while a working AOF is behind, or until done is closed.
-func (n *Node) awaitAOF(done <-chan struct{}, behind func() bool) {
+func (n *node) awaitAOF(done <-chan struct{}, behind func() bool) {
 	blocked := func() bool { return behind() && n.aof.Failed() == nil && !n.stopping() }
 	for blocked() {
 		wrote, changed := n.aofWrote.Next(), n.changed.Next()

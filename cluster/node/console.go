@@ -9,10 +9,11 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 )
 
 // openConsole serves http-port.
-func (n *Node) openConsole(v *Values, p clustermode.Parts) error {
+func (n *node) openConsole(v *config.Values, p clustermode.Parts) error {
 	if v.HTTPPort == 0 {
 		return nil
 	}
@@ -23,7 +24,7 @@ func (n *Node) openConsole(v *Values, p clustermode.Parts) error {
 }
 
 // openConsole serves http-port.
-func (s *Sentinel) openConsole(v *Values) (err error) {
+func (s *sentinelNode) openConsole(v *config.Values) (err error) {
 	if v.HTTPPort != 0 {
 		from := console.Sources{Metrics: s.exportMetrics(s.stallReason, s.stallReason, nil), Value: s.stats.Value, Live: s.stallReason, Ready: s.stallReason}
 		s.console, err = s.serveHTTP(v, from)
@@ -31,7 +32,7 @@ func (s *Sentinel) openConsole(v *Values) (err error) {
 	return err
 }
 
-func (f *front) serveHTTP(v *Values, from console.Sources) (*console.Console, error) {
+func (f *front) serveHTTP(v *config.Values, from console.Sources) (*console.Console, error) {
 	from.Backend = console.Backend{Settings: f.consoleSettings, Users: f.acl, Describe: f.describeCall, Health: f.healthReport}
 	if f.audit != nil {
 		from.Backend.Audit = f.audit

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/membership/peers"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/resp/command"
 )
@@ -17,7 +18,7 @@ func (f *front) consoleSettings() console.Settings {
 	tlsOnly := tcpPort(v) == 0 && tlsPort(v) != 0
 	s := console.Settings{
 		Network: "tcp", Addr: clientAddr(v), SelfTLS: tlsOnly, PreferTLS: host.PeerConfig(v).UsesTLS(peers.Member), TLS: f.tls.Dial(),
-		SourceAddr: v.BindSourceAddr, CertRequired: tlsOnly && v.TLSAuthClients == TLSAuthYes,
+		SourceAddr: v.BindSourceAddr, CertRequired: tlsOnly && v.TLSAuthClients == config.TLSAuthYes,
 		Hosts:     append(strings.Fields(v.HTTPAllowedHosts), v.HTTPBind, v.ClusterAnnounceHostname),
 		MinCopies: f.requiredCopies(), Sentinel: f.modeName == "sentinel", Writes: v.HTTPConsoleWrites,
 	}
@@ -55,7 +56,7 @@ func (f *front) describeCall(argv [][]byte) (console.Command, error) {
 }
 
 // updateTimeline runs on the agent's loop.
-func (n *Node) updateTimeline(events []core.Event) {
+func (n *node) updateTimeline(events []core.Event) {
 	if n.console == nil {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // canReplace reports whether err means damaged data files that another node of the shard may be able to replace.
-func (n *Node) canReplace(err error) bool {
+func (n *node) canReplace(err error) bool {
 	v := n.mode.View()
 	if v == nil || !errors.Is(err, persist.ErrDamaged) {
 		return false
@@ -25,7 +25,7 @@ func (n *Node) canReplace(err error) bool {
 }
 
 // loadOrAwaitCopy loads the data files. If they are damaged, the node waits for a full sync instead.
-func (n *Node) loadOrAwaitCopy() (shard.Loaded, error) {
+func (n *node) loadOrAwaitCopy() (shard.Loaded, error) {
 	loaded, err := n.load()
 	if !n.canReplace(err) {
 		return loaded, err
@@ -40,7 +40,7 @@ func (n *Node) loadOrAwaitCopy() (shard.Loaded, error) {
 //
 // Until a full sync completes, shard.LoadDamaged is set and n.loading reports true: clients get LOADING, and no save
 // point, rewrite or shutdown touches the files. Start can continue as after a successful load.
-func (n *Node) discardDamagedLoad() error {
+func (n *node) discardDamagedLoad() error {
 	n.setLoading(shard.LoadDamaged, true)
 	n.empty()
 	n.migration.clear()
@@ -49,7 +49,7 @@ func (n *Node) discardDamagedLoad() error {
 
 // resumePersistence ends the state that discardDamagedLoad began, once the data in memory is authoritative
 // and the damaged files are kept. It does nothing on any other node.
-func (n *Node) resumePersistence() {
+func (n *node) resumePersistence() {
 	if !n.shard.State().Damaged {
 		return
 	}

@@ -16,7 +16,7 @@ import (
 
 // debugger implements the DEBUG subcommands that act on the node.
 type debugger struct {
-	n *Node
+	n *node
 	clustermode.BusDebugger
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/sextantdb/sextant/bus/link"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/resp/server"
 )
@@ -14,12 +15,12 @@ const (
 
 // reservedFiles returns the number of descriptors that maxclients must leave to the node. It does not depend on maxmemory, which
 // can change while the loops stay.
-func reservedFiles(v *Values) int64 {
+func reservedFiles(v *config.Values) int64 {
 	return int64(process.BaseFiles + mostLoops(v)*filesPerLoop(v) + socketFiles(v, plannedPeers))
 }
 
 // spareFiles returns the number of descriptors that the node may still need.
-func (n *Node) spareFiles() int {
+func (n *node) spareFiles() int {
 	peers := 0
 	if v := n.mode.View(); v != nil {
 		peers = len(v.Nodes) - 1
@@ -28,7 +29,7 @@ func (n *Node) spareFiles() int {
 }
 
 // socketFiles returns the most descriptors that the bus and the console use.
-func socketFiles(v *Values, peers int) (files int) {
+func socketFiles(v *config.Values, peers int) (files int) {
 	if v.ClusterEnabled {
 		files += link.Descriptors(peers)
 	}
@@ -39,7 +40,7 @@ func socketFiles(v *Values, peers int) (files int) {
 }
 
 // filesPerLoop includes the descriptor that server.Options.Adaptive takes.
-func filesPerLoop(v *Values) int {
+func filesPerLoop(v *config.Values) int {
 	if exactLoops(v) == 0 && mostLoops(v) > 1 {
 		return server.FilesPerLoop + 1
 	}

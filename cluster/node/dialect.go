@@ -7,19 +7,19 @@ import (
 )
 
 // valkeyDialect reports whether the node's files encode hash field expiry as Valkey does.
-func (n *Node) valkeyDialect() bool {
+func (n *node) valkeyDialect() bool {
 	dialect := n.cfg.Now().RDBDialect
 	return dialect == config.DialectValkey || dialect == config.DialectAuto && n.loader.AdoptedValkey()
 }
 
-func acceptsNewerRDB(cfg *Config) func() bool {
+func acceptsNewerRDB(cfg *config.Config) func() bool {
 	return func() bool { return cfg.Now().RDBVersionCheck == config.VersionRelaxed }
 }
 
 // moduleTarget treats the module data in a full sync like that in a file.
 type moduleTarget struct {
 	repl.Target
-	n *Node
+	n *node
 }
 
 func (t moduleTarget) Reading() rdb.ReaderOptions {

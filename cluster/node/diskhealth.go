@@ -10,7 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/diskhealth"
 )
 
-func (n *Node) newDiskMonitor() *diskhealth.Monitor {
+func (n *node) newDiskMonitor() *diskhealth.Monitor {
 	stateDir := "" // the state file stays where it is after CONFIG SET dir
 	if v := n.cfg.Now(); v.ClusterEnabled {
 		stateDir = filepath.Dir(v.Path(v.ClusterConfigFile))

@@ -8,8 +8,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/diskspace"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/persist"
 )
@@ -31,7 +33,7 @@ func (w *diskWatch) findings() []health.Finding {
 	return nil
 }
 
-func (w *diskWatch) run(quit <-chan struct{}, log *Log, config func() *Values, data *store.Store, files *persist.Manager) {
+func (w *diskWatch) run(quit <-chan struct{}, log *logging.Log, config func() *config.Values, data *store.Store, files *persist.Manager) {
 	var forecast diskspace.Forecast
 	var logged time.Time
 	for ticks := time.Tick(diskCheckEvery); ; {
@@ -51,7 +53,7 @@ func (w *diskWatch) run(quit <-chan struct{}, log *Log, config func() *Values, d
 	}
 }
 
-func sampleDisk(v *Values, data *store.Store, files *persist.Manager) (s diskspace.Sample, err error) {
+func sampleDisk(v *config.Values, data *store.Store, files *persist.Manager) (s diskspace.Sample, err error) {
 	aof := files.AOF.Info()
 	s = diskspace.Sample{
 		Data:     data.UsedBytes() + data.CompressionStats().SavedBytes,

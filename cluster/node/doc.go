@@ -1,7 +1,8 @@
 // Package node assembles a Sextant server and manages its lifecycle.
 //
 // To embed Sextant in a Go program or test, use [StartNode] or [StartCluster]. [Main] runs a server as a
-// process of its own. Both build on [Load], [New], [Node.Start] and [Node.Stop].
+// process of its own. Only StartNode, StartCluster and the types that they use are a stable API. The other exported names serve the
+// sextant command, and may change in any release.
 //
 // The package builds the components, gives them their inputs and performs their effects; none of them
 // imports it. cluster/shard decides the role and which commands are admitted,
@@ -27,7 +28,7 @@
 //
 // # Lifecycle
 //
-// New builds the components and opens the state file and the sockets; on failure it releases them all.
+// newNode builds the components and opens the state file and the sockets; on failure it releases them all.
 // Start accepts clients, which wait or receive LOADING until the data is loaded and replication has
 // started in the right role. A graceful shutdown runs while every component still works: it hands the
 // shard over, pauses writes, waits for replicas, freezes the replication link and saves. Stop then closes
@@ -35,8 +36,8 @@
 //
 // # Concurrency
 //
-// Any goroutine may step the shard controller or read its state (Node.shard), and one worker performs
-// its blocking tasks. The journal changes its mode with all stripes locked (Node.exclusive). Command
-// handlers hold stripes, so work that blocks or opens a transaction runs on a goroutine (Node.goes),
+// Any goroutine may step the shard controller or read its state (node.shard), and one worker performs
+// its blocking tasks. The journal changes its mode with all stripes locked (node.exclusive). Command
+// handlers hold stripes, so work that blocks or opens a transaction runs on a goroutine (node.goes),
 // which Stop waits for. docs/internals/locks.md has the lock order.
 package node

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -25,7 +26,7 @@ type scriptDropper struct {
 	shard  *host.ShardDriver
 	repl   *repl.Engine
 	view   func() *topology.View // returns nil outside cluster mode
-	log    *Log
+	log    *logging.Log
 }
 
 // drop implements dispatch.Options.DropScript.

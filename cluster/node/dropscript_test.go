@@ -296,7 +296,7 @@ func TestScriptFinishesBesideOtherShutdowns(t *testing.T) {
 		runner, operator, release := startHeldScript(t, s)
 		operator.send("SHUTDOWN", "NOSAVE")
 		s.awaitLog(requestedByUser)
-		require.True(t, shutdown{s.Node}.Abort())
+		require.True(t, shutdown{s.node}.Abort())
 		finish(t, s, runner, release)
 		require.Contains(t, operator.read(), "Errors trying to SHUTDOWN")
 		require.Equal(t, "whole", operator.do("GET", "k"))
@@ -352,7 +352,7 @@ func TestShutdownAfterAnAbortedOneSucceeds(t *testing.T) {
 	_, operator, _ := startHeldScript(t, s)
 	operator.send("SHUTDOWN", "NOSAVE")
 	s.awaitLog(requestedByUser)
-	require.True(t, shutdown{s.Node}.Abort()) // the attempt still waits for the script
+	require.True(t, shutdown{s.node}.Abort()) // the attempt still waits for the script
 	s.disp.SetScriptLimit(1)
 	second := s.dial()
 	awaitBusy(t, second)

@@ -23,7 +23,7 @@ type Options struct {
 
 // Instance is a node that runs inside the calling process. It is safe for concurrent use.
 type Instance struct {
-	node      *Node
+	node      *node
 	kill      context.CancelFunc
 	shutdowns chan chan<- error // requests, each with a channel for its failure
 	done      chan struct{}
@@ -88,7 +88,7 @@ func (in *Instance) run(kill <-chan struct{}) error {
 }
 
 // interrupt ends running scripts and any graceful shutdown. Both use the store, which Stop frees.
-func (n *Node) interrupt() {
+func (n *node) interrupt() {
 	isolateData(n.source, n.shard, errEnding)
 	n.disp.EndScripts()
 	n.saver.Close()

@@ -50,7 +50,7 @@ const (
 )
 
 // newEmbedded builds a node, choosing any ports that o leaves open.
-func newEmbedded(o Options, dir dataDir, clustered bool) (*Node, error) {
+func newEmbedded(o Options, dir dataDir, clustered bool) (*node, error) {
 	if err := os.MkdirAll(dir.path, 0o700); err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func newEmbedded(o Options, dir dataDir, clustered bool) (*Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		cfg.Change(func(v *Values) {
+		cfg.Change(func(v *config.Values) {
 			if v.Port == autoPort {
 				v.Port = ports[0]
 				if v.ClusterEnabled {
@@ -77,7 +77,7 @@ func newEmbedded(o Options, dir dataDir, clustered bool) (*Node, error) {
 		})
 		v := cfg.Now()
 		log := logging.FromZap(cmp.Or(o.Logger, zap.NewNop()).With(zap.String("node", clientAddr(v))), v.LogLevel.String())
-		n, err := New(cfg, log)
+		n, err := newNode(cfg, log)
 		if errors.Is(err, syscall.EADDRINUSE) && attempt < portAttempts {
 			continue
 		}
@@ -96,8 +96,8 @@ func newEmbedded(o Options, dir dataDir, clustered bool) (*Node, error) {
 	}
 }
 
-func embeddedConfig(text string, dir dataDir, clustered bool) (*Config, error) {
-	cfg, err := config.Parse(text, dir.path, func(v *Values) {
+func embeddedConfig(text string, dir dataDir, clustered bool) (*config.Config, error) {
+	cfg, err := config.Parse(text, dir.path, func(v *config.Values) {
 		v.Bind, v.Port = []string{"127.0.0.1"}, autoPort
 		if dir.temporary {
 			v.Save = nil
@@ -109,14 +109,14 @@ func embeddedConfig(text string, dir dataDir, clustered bool) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v := cfg.Now(); v.Daemonize || v.Supervised != SupervisedNo || v.PIDFile != "" || v.LogFile != "" || v.SyslogEnabled {
+	if v := cfg.Now(); v.Daemonize || v.Supervised != config.SupervisedNo || v.PIDFile != "" || v.LogFile != "" || v.SyslogEnabled {
 		return nil, errors.New("an embedded node does not support daemonize, supervised, pidfile, logfile or syslog-enabled")
 	}
 	if cfg.Now().Dir != dir.path {
 		return nil, errors.New("an embedded node takes its directory from Options.Dir, not from the dir directive")
 	}
 	cfg.Embedded = true
-	cfg.Change(func(v *Values) {
+	cfg.Change(func(v *config.Values) {
 		if v.UnixSocket != "" {
 			v.UnixSocket = v.Path(v.UnixSocket)
 		}
@@ -140,7 +140,7 @@ func freePorts() (ports [2]int64, err error) {
 	return ports, nil
 }
 
-func clientAddr(v *Values) string {
+func clientAddr(v *config.Values) string {
 	port := cmp.Or(tcpPort(v), tlsPort(v))
 	if port == 0 {
 		return v.UnixSocket

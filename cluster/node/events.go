@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
@@ -63,7 +64,7 @@ func (f *front) warnCrossProtocol(addr string) {
 		zap.String("client_addr", addr))
 }
 
-func (n *Node) persistEvent(e persist.Event) {
+func (n *node) persistEvent(e persist.Event) {
 	level := [...]zapcore.Level{persist.Debug: logging.Debug, persist.Notice: logging.Notice, persist.Warning: logging.Warning}[e.Level()]
 	n.log.Emit(level, e.String(), persistFields(e)...)
 	err := datadir.WriteError(e)
@@ -97,7 +98,7 @@ func persistFields(e persist.Event) []zap.Field {
 	return fields
 }
 
-func (n *Node) replEvent(e repl.Event) {
+func (n *node) replEvent(e repl.Event) {
 	level := logging.Notice
 	if e.Warning {
 		level = logging.Warning
@@ -110,7 +111,7 @@ func (n *Node) replEvent(e repl.Event) {
 	if e.Kind == repl.EvReplicaOnline || e.Kind == repl.EvReplicaLost || e.Kind == repl.EvLinkUp {
 		n.refreshGates() // min-replicas-to-write and replica-serve-stale-data
 	}
-	if v := n.cfg.Now(); e.Kind == repl.EvApplyError && v.ReplicaReadOnly && v.PropagationErrorBehavior != PropagationIgnore {
+	if v := n.cfg.Now(); e.Kind == repl.EvApplyError && v.ReplicaReadOnly && v.PropagationErrorBehavior != config.PropagationIgnore {
 		n.log.Flush()
 		panic("This replica panicked sending an error to its master: " + e.Text) // it was asked for: the data differs
 	}

@@ -15,15 +15,15 @@ import (
 
 // This file gives datadir.Dir its inputs, and passes its decisions to replication and admission.
 
-func fileSettings(v *Values) datadir.Settings {
+func fileSettings(v *config.Values) datadir.Settings {
 	return datadir.Settings{
 		Dir: v.Dir, DBFilename: v.DBFilename, AppendDirname: v.AppendDirname, AppendFilename: v.AppendFilename,
 		StateFile: v.Path(v.ClusterConfigFile), Cluster: v.ClusterEnabled, AppendOnly: v.AppendOnly,
-		FsyncAlways: v.AppendFsync == FsyncAlways, NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, SavePoints: len(v.Save) > 0,
+		FsyncAlways: v.AppendFsync == config.FsyncAlways, NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, SavePoints: len(v.Save) > 0,
 	}
 }
 
-func newDataFiles(n *Node) *datadir.MigrationFiles {
+func newDataFiles(n *node) *datadir.MigrationFiles {
 	return &datadir.MigrationFiles{
 		Dir: &n.files, Changed: n.changed.Next,
 		Busy:      func() bool { return n.shard.Filling() || n.stopping() },
@@ -45,7 +45,7 @@ func (s replStorage) KeepFiles(current *rdb.Replication, primaryHas func(*rdb.Re
 func (s replStorage) SyncFailed(err error) { s.n.files.ReleaseKeptIfFull(err) }
 
 // saveResumePoint runs at shutdown, after the AOF was made durable up to the journal total flushed.
-func (n *Node) saveResumePoint(flushed int64) {
+func (n *node) saveResumePoint(flushed int64) {
 	release := n.repl.Quiesce()
 	var t store.Txn
 	t.BeginAll(n.store, nowMs())
@@ -59,7 +59,7 @@ func (n *Node) saveResumePoint(flushed int64) {
 
 // resumeFromAOF tells replication about the loaded AOF, whose annotations end at position at (nil if unknown).
 // replayed means that every command in it succeeded.
-func (n *Node) resumeFromAOF(v *Values, at *rdb.Replication, replayed, replica bool) {
+func (n *node) resumeFromAOF(v *config.Values, at *rdb.Replication, replayed, replica bool) {
 	if at != nil && v.ClusterEnabled {
 		at.Offset = max(at.Offset, n.boot.Recovery.Offset)
 	}
@@ -73,7 +73,7 @@ func (n *Node) resumeFromAOF(v *Values, at *rdb.Replication, replayed, replica b
 }
 
 // openAOF starts the AOF. On a full disk the node refuses writes until there is space.
-func (n *Node) openAOF() error {
+func (n *node) openAOF() error {
 	if err := n.files.OpenAOF(n.loadCtx); err != nil || n.files.Full() == nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (n *Node) openAOF() error {
 }
 
 // aofError is the reason why clients' writes cannot go to the AOF, or nil.
-func (n *Node) aofError() error {
+func (n *node) aofError() error {
 	if err := n.files.Full(); err != nil {
 		return err
 	}
@@ -97,16 +97,16 @@ func (n *Node) aofError() error {
 }
 
 // holdsStream reports whether a replica must wait for disk space before it applies its primary's writes.
-func (n *Node) holdsStream() bool {
+func (n *node) holdsStream() bool {
 	if n.files.Full() == nil {
 		return false
 	}
 	v := n.cfg.Now()
-	return !v.ReplicaIgnoreDiskWriteErrors || v.AppendFsync == FsyncAlways
+	return !v.ReplicaIgnoreDiskWriteErrors || v.AppendFsync == config.FsyncAlways
 }
 
 // changeDir applies CONFIG SET dir.
-func (n *Node) changeDir(old, v *Values) error {
+func (n *node) changeDir(old, v *config.Values) error {
 	if !n.cfg.Embedded {
 		if err := os.Chdir(v.Dir); err != nil {
 			return config.Strerror(err)

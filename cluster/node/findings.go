@@ -52,7 +52,7 @@ func (f *front) registerHealth(fields func(emit func(name, value string))) {
 	})
 }
 
-func (n *Node) healthFields(emit func(name, value string)) {
+func (n *node) healthFields(emit func(name, value string)) {
 	emit(health.FieldWriteError, n.writeError())
 	emit(health.FieldLinkError, n.repl.LinkError())
 	if limit := n.pacing.cgroup.Load(); limit > 0 && limit < process.SystemMemory() {
@@ -66,7 +66,7 @@ func (n *Node) healthFields(emit func(name, value string)) {
 }
 
 // writeError returns the error with which the node refuses writes for a lasting reason, or "".
-func (n *Node) writeError() string {
+func (n *node) writeError() string {
 	switch a := n.shard.State().Admission; {
 	case a.DiskError != "":
 		return a.DiskError
@@ -79,7 +79,7 @@ func (n *Node) writeError() string {
 }
 
 // primaryFindings describes the primaries that a Sentinel monitors.
-func (s *Sentinel) primaryFindings() (findings []health.Finding) {
+func (s *sentinelNode) primaryFindings() (findings []health.Finding) {
 	for _, p := range s.watcher.Summary().Primaries {
 		if p.Status != "ok" {
 			findings = append(findings, health.Finding{

@@ -36,8 +36,8 @@ import (
 // counted of that.
 type front struct {
 	// Immutable once it serves.
-	cfg      *Config
-	log      *Log
+	cfg      *config.Config
+	log      *logging.Log
 	modeName string // redis_mode
 	runID    string
 	started  time.Time
@@ -74,7 +74,7 @@ type front struct {
 }
 
 // begin makes what needs nothing else.
-func (f *front) begin(cfg *Config, log *Log) {
+func (f *front) begin(cfg *config.Config, log *logging.Log) {
 	v := cfg.Now()
 	f.cfg, f.log, f.modeName, f.runID, f.started, f.loops = cfg, log, cfg.Mode(), randomHex(20), time.Now(), loopCount(v)
 	f.acl, f.aclLog, f.feed = acl.NewList(), acl.NewLog(aclLogMax(v)), new(observe.Feed)
@@ -85,7 +85,7 @@ func (f *front) begin(cfg *Config, log *Log) {
 	config.WarnIgnored(cfg, func(name, problem string) {
 		log.Emit(logging.Warning, name+" "+problem, append(logging.EventFields("config", "directive-ignored"), zap.String("directive", name))...)
 	})
-	f.acl.SetOpen(v.ACLPubsubDefault == ACLAllChannels)
+	f.acl.SetOpen(v.ACLPubsubDefault == config.ACLAllChannels)
 	f.acl.RequirePass(v.RequirePass)
 }
 
@@ -136,7 +136,7 @@ func (f *front) eachLink(do func(*repl.Conn)) {
 func (f *front) dropLink(id int64) bool { return f.repl != nil && f.repl.DropConn(id) }
 
 // showTitle updates the process title if this server owns the process.
-func (f *front) showTitle(v *Values) {
+func (f *front) showTitle(v *config.Values) {
 	if f.title != nil && v.SetProcTitle {
 		f.title.Set(config.Title(f.cfg, v, f.title.Program))
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/disk"
@@ -54,7 +55,7 @@ func cleanUp(t testing.TB, f func()) {
 
 // testNode is a Node in this process.
 type testNode struct {
-	*Node
+	*node
 	t    testing.TB
 	port int
 	dir  string
@@ -103,7 +104,7 @@ func buildOn(t testing.TB, d disk.FS, dir string, port int, directives ...string
 	if d != nil {
 		cfg.Disk = d
 	}
-	s.Node, err = New(cfg, NewLog(s.out, "", "verbose", false))
+	s.node, err = newNode(cfg, logging.New(s.out, "", "verbose", false))
 	require.NoError(t, err)
 	cleanUp(t, func() {
 		s.Stop()

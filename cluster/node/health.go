@@ -19,7 +19,7 @@ func (f *front) stallReason() string {
 }
 
 // notLive returns why the process should be restarted, or "".
-func (n *Node) notLive() string {
+func (n *node) notLive() string {
 	if n.stopping() || n.loading() { // a restart would lose the final save or repeat the load
 		return ""
 	}
@@ -27,7 +27,7 @@ func (n *Node) notLive() string {
 }
 
 // notReady returns why clients should not be sent to this node, or "".
-func (n *Node) notReady() string {
+func (n *node) notReady() string {
 	if reason := n.dataNotReady(); reason != "" {
 		return reason
 	}
@@ -35,7 +35,7 @@ func (n *Node) notReady() string {
 }
 
 // dataNotReady is the part of notReady that concerns the node's data and users.
-func (n *Node) dataNotReady() string {
+func (n *node) dataNotReady() string {
 	switch {
 	case n.stopping():
 		return "shutting down"
@@ -60,7 +60,7 @@ func (n *Node) dataNotReady() string {
 }
 
 // replStatus also counts a cluster replica that has not started to follow its primary as a replica.
-func (n *Node) replStatus() repl.Status {
+func (n *node) replStatus() repl.Status {
 	status, v := n.repl.Status(), n.mode.View()
 	status.Replica = status.Replica || v != nil && v.Role == topology.RoleReplica
 	return status

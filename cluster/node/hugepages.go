@@ -10,7 +10,7 @@ import (
 const collapseBudget = host.PulseEvery / 5
 
 // collapsePages moves the keyspace to huge pages until the node stops.
-func (n *Node) collapsePages(step <-chan time.Time) {
+func (n *node) collapsePages(step <-chan time.Time) {
 	for {
 		select {
 		case <-n.quit:

@@ -14,7 +14,7 @@ func (f *front) infoSources() info.Frontend {
 }
 
 // registerInfo connects INFO to the node's components.
-func (n *Node) registerInfo() {
+func (n *node) registerInfo() {
 	n.info = &info.Node{
 		Frontend: n.infoSources(),
 		Store:    n.store, Repl: n.repl, Snapshots: n.source, Persist: n.persist, Disk: &n.diskCalls,
@@ -42,7 +42,7 @@ func (n *Node) registerInfo() {
 	n.registerHealth(n.healthFields)
 }
 
-func (s *Sentinel) registerInfo() {
+func (s *sentinelNode) registerInfo() {
 	info.RegisterSentinel(&s.stats, s.infoSources())
 	s.watcher.Register(s.stats.Section("sentinel", "Sentinel", stat.Default))
 	s.reportFindings(s.primaryFindings)

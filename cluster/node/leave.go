@@ -11,7 +11,7 @@ import (
 const farewellLinger = 50 * time.Millisecond
 
 // finishLeaving runs when the shutdown can no longer fail and writes have ended.
-func (n *Node) finishLeaving(final bus.Position, saved bool) {
+func (n *node) finishLeaving(final bus.Position, saved bool) {
 	_, offset, marker := n.repl.Stream.Position()
 	if n.aof.Waiting() {
 		offset = 0 // the files hold earlier data, which must not rank at this offset
@@ -26,7 +26,7 @@ func (n *Node) finishLeaving(final bus.Position, saved bool) {
 
 // cancelShutdown resumes service after a shutdown has failed or was aborted. A node that cannot serve again keeps leaving, so that
 // it is not elected.
-func (n *Node) cancelShutdown() {
+func (n *node) cancelShutdown() {
 	if n.shard.Partial() {
 		return
 	}

@@ -20,7 +20,7 @@ import (
 // libraryLoadLimit is how long the code of a library may run when it is loaded, as in Redis.
 const libraryLoadLimit = 500 * time.Millisecond
 
-func (n *Node) newScripts() *lua.Engine {
+func (n *node) newScripts() *lua.Engine {
 	start := time.Now()
 	return lua.New(lua.Options{
 		MemoryLimit: func() int64 { return n.cfg.Now().ScriptMemoryLimit },
@@ -42,14 +42,14 @@ func (n *Node) newScripts() *lua.Engine {
 	})
 }
 
-func (n *Node) scriptDeps(p clustermode.Parts) script.Deps {
+func (n *node) scriptDeps(p clustermode.Parts) script.Deps {
 	return script.Deps{
 		Engine: n.scripts, OneLoop: n.loops == 1, Debug: n.debugScript, Flushed: p.ScriptsFlushed,
 	}
 }
 
 // debugScript gives a session a goroutine of its own, with the client's connection.
-func (n *Node) debugScript(c *command.Ctx, s script.DebugSession) error {
+func (n *node) debugScript(c *command.Ctx, s script.DebugSession) error {
 	d, err := dispatch.Detach(c)
 	if err != nil {
 		return err

@@ -6,6 +6,9 @@ import (
 	"strconv"
 
 	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 )
 
 // processors is how many this process may use.
@@ -22,7 +25,7 @@ const (
 )
 
 // loopCount returns the number of event loops for a node that starts with v.
-func loopCount(v *Values) int {
+func loopCount(v *config.Values) int {
 	if n := exactLoops(v); n > 0 {
 		return n
 	}
@@ -38,7 +41,7 @@ func loopsWithin(maxMemory int64) int {
 }
 
 // warnOfLoopMemory logs if the running loops take more of maxmemory than the default would.
-func warnOfLoopMemory(log *Log, loops int, maxMemory int64) {
+func warnOfLoopMemory(log *logging.Log, loops int, maxMemory int64) {
 	if fit := loopsWithin(maxMemory); loops > fit {
 		log.Warn("WARNING: The {loops} event loops take about {loops_mb} MB, which counts towards maxmemory ({maxmemory_mb} MB). "+
 			"To leave more for data, restart with 'event-loops {advised_loops}'.", zap.Int("loops", loops),
@@ -48,7 +51,7 @@ func warnOfLoopMemory(log *Log, loops int, maxMemory int64) {
 
 // mostLoops is loopCount for any maxmemory. The default leaves a quarter of the processors to the kernel's network work, the
 // collector and snapshots. It leaves half where connections cannot move, because every loop then has clients even at light load.
-func mostLoops(v *Values) int {
+func mostLoops(v *config.Values) int {
 	if n := exactLoops(v); n > 0 {
 		return n
 	}
@@ -60,7 +63,7 @@ func mostLoops(v *Values) int {
 
 // exactLoops returns event-loops, else io-threads above 1, else SEXTANT_EVENT_LOOPS. It returns 0 if the number of active loops
 // follows the load.
-func exactLoops(v *Values) int {
+func exactLoops(v *config.Values) int {
 	if v.EventLoops > 0 {
 		return int(v.EventLoops)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
@@ -24,9 +25,9 @@ import (
 
 func TestLoopCountPrecedence(t *testing.T) {
 	t.Setenv("SEXTANT_EVENT_LOOPS", "5")
-	require.Equal(t, 1, loopCount(&Values{EventLoops: 1, IOThreads: 8}))
-	require.Equal(t, 8, loopCount(&Values{IOThreads: 8}))
-	require.Equal(t, 5, loopCount(&Values{IOThreads: 1}))
+	require.Equal(t, 1, loopCount(&config.Values{EventLoops: 1, IOThreads: 8}))
+	require.Equal(t, 8, loopCount(&config.Values{IOThreads: 8}))
+	require.Equal(t, 5, loopCount(&config.Values{IOThreads: 1}))
 	require.Equal(t, 128, serve(t).store.Stripes())
 }
 

@@ -50,7 +50,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		return 1
 	}
 	if cfg.Sentinel && cfg.Now().Dir == "" { // a Sentinel stores no data, so any directory will do
-		cfg.Change(func(v *Values) { v.Dir = filepath.Dir(cfg.File()) })
+		cfg.Change(func(v *config.Values) { v.Dir = filepath.Dir(cfg.File()) })
 	}
 	v := cfg.Now()
 	if cwdErr != nil && (!filepath.IsAbs(v.Dir) || cfg.File() != "" && !filepath.IsAbs(cfg.File())) {
@@ -123,15 +123,15 @@ type program interface {
 	obey(<-chan os.Signal)
 }
 
-func compose(cfg *Config, log *Log) (program, error) {
+func compose(cfg *config.Config, log *logging.Log) (program, error) {
 	if cfg.Sentinel {
-		return NewSentinel(cfg, log)
+		return newSentinel(cfg, log)
 	}
-	return New(cfg, log)
+	return newNode(cfg, log)
 }
 
 // run is a program's life from construction to exit.
-func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr io.Writer) int {
+func run(cfg *config.Config, log *logging.Log, title *process.Title, stdinConfig []byte, stderr io.Writer) int {
 	// Signals queue from before the first port or state file is opened.
 	signals := make(chan os.Signal, 4)
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
@@ -176,7 +176,7 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 		log.Warn("{error}", zap.Error(err))
 	}
 	go n.obey(signals)
-	if node, ok := n.(*Node); ok {
+	if node, ok := n.(*node); ok {
 		go node.paceCollector(node.pulse.Hear())
 		go node.collapsePages(node.pulse.Hear())
 	}
@@ -201,7 +201,7 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 }
 
 // warnOfUnsyncedDirectories logs once that the file system cannot sync a directory, if that happens before quit is closed.
-func warnOfUnsyncedDirectories(quit <-chan struct{}, log *Log) {
+func warnOfUnsyncedDirectories(quit <-chan struct{}, log *logging.Log) {
 	if err := filesys.SyncUnsupported(quit); err != nil {
 		log.Warn("The file system cannot sync directories ({error}). Saving continues, but a power failure may lose a file that "+
 			"was just created or renamed.", zap.Error(err))
@@ -209,7 +209,7 @@ func warnOfUnsyncedDirectories(quit <-chan struct{}, log *Log) {
 }
 
 // explain says why a node cannot start, in the words tools look for.
-func explain(err error, log *Log, stderr io.Writer) {
+func explain(err error, log *logging.Log, stderr io.Writer) {
 	var bind *server.BindError
 	var used *agent.InUseError
 	switch {
@@ -230,7 +230,7 @@ func explain(err error, log *Log, stderr io.Writer) {
 }
 
 // advise follows the report of a failed start with the remedy, if file permissions caused it. log is nil until it has been opened.
-func advise(err error, dataDir string, log *Log, stderr io.Writer) {
+func advise(err error, dataDir string, log *logging.Log, stderr io.Writer) {
 	if bind, ok := errors.AsType[*server.BindError](err); ok && bind.Port == 0 {
 		err = &fs.PathError{Op: "bind", Path: bind.Addr, Err: bind.Err}
 	}

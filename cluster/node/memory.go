@@ -28,7 +28,7 @@ func (m *memSample) tables() int64 { return m.Tables.Block + m.Directories }
 // sampler keeps the newest sample.
 type sampler struct{ p atomic.Pointer[memSample] }
 
-func (n *Node) mem() *memSample {
+func (n *node) mem() *memSample {
 	if m := n.sample.p.Load(); m != nil {
 		return m
 	}
@@ -36,13 +36,13 @@ func (n *Node) mem() *memSample {
 }
 
 // moved is how many blocks defragmentation moved.
-func (n *Node) moved() int64 {
+func (n *node) moved() int64 {
 	m := n.mem()
 	return m.Entries.Moves + m.Values.Moves + m.Tables.Moves
 }
 
 // stalePercent estimates the share of keys with an expiry time that have expired but are not deleted yet.
-func (n *Node) stalePercent() float64 {
+func (n *node) stalePercent() float64 {
 	m := n.mem()
 	return 100 * float64(m.stale) / float64(max(m.volatile, 1))
 }
@@ -51,14 +51,14 @@ func (n *Node) stalePercent() float64 {
 const idleCodeMs = 30_000
 
 // dropIdleCode frees the compiled code of unused scripts when that is due. The cron calls it.
-func (n *Node) dropIdleCode(round int) {
+func (n *node) dropIdleCode(round int) {
 	if round%int(idleCodeMs/host.PulseEvery.Milliseconds()) == 0 {
 		n.scripts.DropIdleCode()
 	}
 }
 
 // sampleMemory adds up the stripes, one after the other.
-func (n *Node) sampleMemory() {
+func (n *node) sampleMemory() {
 	var t store.Txn
 	sum := new(memSample)
 	now := nowMs()
@@ -94,7 +94,7 @@ func (p *memoryPeak) see(n int64) int64 {
 	}
 }
 
-func (n *Node) memoryNow() (m info.Memory) {
+func (n *node) memoryNow() (m info.Memory) {
 	k := n.store.Stats()
 	m.Parts = n.slowOverhead()
 	m.Clients, m.Replicas = n.clientBytes()
@@ -121,7 +121,7 @@ func (n *Node) memoryNow() (m info.Memory) {
 }
 
 // memoryAdmin implements the MEMORY subcommands that act on the node.
-type memoryAdmin struct{ n *Node }
+type memoryAdmin struct{ n *node }
 
 func (m memoryAdmin) Stats() (s admin.MemoryStats) {
 	n := m.n

@@ -23,7 +23,7 @@ func (f *front) exportMetrics(notLive, notReady func() string, view func() *topo
 	}
 }
 
-func (n *Node) metricsText(p clustermode.Parts) func() []byte {
+func (n *node) metricsText(p clustermode.Parts) func() []byte {
 	sources := []metrics.Source{metrics.Data{Store: n.store, Persist: n.persist, Repl: n.replStatus}}
 	return n.exportMetrics(n.notLive, n.notReady, p.View, append(sources, p.Metrics...)...)
 }
@@ -34,7 +34,7 @@ func (f *front) requiredCopies() int {
 	if v.MinReplicasMaxLag > 0 {
 		copies += v.MinReplicasToWrite
 	}
-	if v.ClusterConsistency == ConsistencyStrict {
+	if v.ClusterConsistency == config.ConsistencyStrict {
 		copies = max(copies, v.ClusterStrictMinInSync)
 	}
 	return int(copies)

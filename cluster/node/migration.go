@@ -23,7 +23,7 @@ func (noMetadata) Clear()                   {}
 
 // migration gives replication and persistence, which are built before the mode, access to the mode's metadata.
 type migration struct {
-	metadata shardMetadata // immutable after New
+	metadata shardMetadata // immutable after newNode
 }
 
 // apply applies a record from the replication stream or a data file.

@@ -8,7 +8,7 @@ import (
 )
 
 // newMover joins MIGRATE to the walk of a request, which does not exist yet.
-func (n *Node) newMover(cluster *migrate.Cluster) *migrate.Mover {
+func (n *node) newMover(cluster *migrate.Cluster) *migrate.Mover {
 	return migrate.New(migrate.Options{
 		Hold:  func(db int, keys [][]byte) { n.disp.HoldKeys(db, keys) },
 		LetGo: func(db int, keys [][]byte) { n.disp.LetKeysGo(db, keys) },

@@ -24,6 +24,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/diskhealth"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -47,13 +48,13 @@ import (
 	values "github.com/sextantdb/sextant/store/value"
 )
 
-// Node is one running server.
-type Node struct {
+// node is one running server.
+type node struct {
 	front
-	secretFiles *secretFiles // immutable after New
+	secretFiles *secretFiles // immutable after newNode
 
-	// Immutable after New.
-	mode       mode // standalone until New has built the cluster, so earlier components must not bind its methods
+	// Immutable after newNode.
+	mode       mode // standalone until newNode has built the cluster, so earlier components must not bind its methods
 	source     *snapshot.Source
 	persist    *persist.Manager // owns saver, loader and aof
 	saver      *persist.Saver
@@ -119,14 +120,14 @@ func randomHex(bytes int) string {
 
 func nowMs() int64 { return time.Now().UnixMilli() }
 
-// New builds a node from the bottom up and opens what can be refused: the cluster state and
+// newNode builds a node from the bottom up and opens what can be refused: the cluster state and
 // the sockets. Nothing is served before Start.
-func New(cfg *Config, log *Log) (_ *Node, err error) {
+func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 	v := cfg.Now()
 	if err := notYet(v); err != nil {
 		return nil, err
 	}
-	n := &Node{quit: make(chan struct{}), over: make(chan int, 1), loadPatience: loadingPatience}
+	n := &node{quit: make(chan struct{}), over: make(chan int, 1), loadPatience: loadingPatience}
 	n.ending.drain, n.ending.cancelDrain = context.WithCancel(context.Background())
 	var savedShared clustermode.SavedSharedState
 	if v.ClusterEnabled {
@@ -236,11 +237,11 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	return n, nil
 }
 
-func envOf(n *Node) host.Env {
+func envOf(n *node) host.Env {
 	return host.Env{Config: n.cfg, Log: n.log, Spawn: n.goes, Quit: n.quit}
 }
 
-func (n *Node) clusterDeps(v *Values, savedShared clustermode.SavedSharedState) clustermode.Deps {
+func (n *node) clusterDeps(v *config.Values, savedShared clustermode.SavedSharedState) clustermode.Deps {
 	return clustermode.Deps{
 		Env: envOf(n),
 		TLS: n.tls, ACL: n.acl, Pulse: &n.pulse, Store: n.store, Scripts: n.scripts, Search: n.search,
@@ -254,9 +255,9 @@ func (n *Node) clusterDeps(v *Values, savedShared clustermode.SavedSharedState) 
 
 // notYet refuses what the configuration asks for and this version cannot do: nobody shall
 // believe in a protection that is not there. A node that nobody can reach is refused too.
-func notYet(v *Values) error {
+func notYet(v *config.Values) error {
 	switch {
-	case v.ClusterConsistency == ConsistencyStrict && !v.ClusterEnabled:
+	case v.ClusterConsistency == config.ConsistencyStrict && !v.ClusterEnabled:
 		return errors.New("cluster-consistency strict needs cluster-enabled yes: only a cluster can fence a former primary")
 	case (v.ClusterEndpointPort != 0 || v.ClusterEndpointTLSPort != 0) && !v.ClusterEnabled:
 		return errors.New("cluster-endpoint-port and cluster-endpoint-tls-port need cluster-enabled yes")
@@ -273,7 +274,7 @@ func notYet(v *Values) error {
 	return nil
 }
 
-func (n *Node) buildDispatch(v *Values, remote *clustermode.KeyspaceFanout) {
+func (n *node) buildDispatch(v *config.Values, remote *clustermode.KeyspaceFanout) {
 	o := dispatch.Options{
 		Table: n.table, Store: n.store, ACL: n.acl, Sink: n.repl.Stream, Shipper: n.repl, Observer: observer{&n.front}, Loops: n.loops, Feed: n.feed,
 		LazyExpire: func() bool { return n.cfg.Now().LazyfreeLazyExpire },
@@ -302,19 +303,19 @@ func (n *Node) buildDispatch(v *Values, remote *clustermode.KeyspaceFanout) {
 	n.disp.SetImportMode(v.ImportMode)
 }
 
-func memoryLimits(v *Values) dispatch.Memory {
+func memoryLimits(v *config.Values) dispatch.Memory {
 	scope := config.EvictionScope(v)
 	return dispatch.Memory{
 		MaxBytes: v.MaxMemory, Policy: scope.Policy, Caches: scope.Caches, Samples: int(v.MaxMemorySamples),
 		EvictFor:     evictFor(v.MaxMemoryEvictionTenacity),
 		LFULogFactor: int(v.LFULogFactor), LFUDecay: int(v.LFUDecayTime),
 		Compression: v.ValueCompression,
-		OnReplica:   !v.ReplicaIgnoreMaxMemory && v.ClusterConsistency != ConsistencyStrict,
+		OnReplica:   !v.ReplicaIgnoreMaxMemory && v.ClusterConsistency != config.ConsistencyStrict,
 	}
 }
 
 // clockPolicy returns the policy that defines the keys' access clocks.
-func clockPolicy(v *Values) store.Policy { return config.EvictionScope(v).Policy }
+func clockPolicy(v *config.Values) store.Policy { return config.EvictionScope(v).Policy }
 
 // evictFor is what maxmemory-eviction-tenacity means: 50 µs a point up to 10, from there on 15 % more with each, and 100
 // is without end.
@@ -325,7 +326,7 @@ func evictFor(tenacity int64) time.Duration {
 	return time.Duration(50e3 * float64(min(tenacity, 10)) * math.Pow(1.15, float64(max(tenacity-10, 0))))
 }
 
-func (f *front) serverOptions(v *Values) server.Options {
+func (f *front) serverOptions(v *config.Values) server.Options {
 	return server.Options{
 		Bind: v.Bind, Port: tcpPort(v), TLSPort: tlsPort(v), TLS: f.tls.Clients(),
 		UnixSocket: v.UnixSocket, UnixGroup: v.UnixSocketGroup, UnixPerm: fs.FileMode(v.UnixSocketPerm),
@@ -334,7 +335,7 @@ func (f *front) serverOptions(v *Values) server.Options {
 }
 
 // tcpPort is the port to listen on, 0 for none: bind "" leaves only the unix socket.
-func tcpPort(v *Values) int {
+func tcpPort(v *config.Values) int {
 	if len(v.Bind) == 0 {
 		return 0
 	}
@@ -342,14 +343,14 @@ func tcpPort(v *Values) int {
 }
 
 // tlsPort is tcpPort for clients that speak TLS.
-func tlsPort(v *Values) int {
+func tlsPort(v *config.Values) int {
 	if len(v.Bind) == 0 {
 		return 0
 	}
 	return int(v.TLSPort)
 }
 
-func serverSettings(v *Values) server.Settings {
+func serverSettings(v *config.Values) server.Settings {
 	s := server.DefaultSettings()
 	s.MaxClients = int(v.MaxClients)
 	if v.ClusterEnabled {
@@ -367,7 +368,7 @@ func serverSettings(v *Values) server.Settings {
 	s.CountMemory = true
 	s.PoolMemory = bufferPoolLimit(v.MaxMemory)
 	s.Hz = int(v.Hz)
-	limit := func(o OutputLimit) server.OutputLimit {
+	limit := func(o config.OutputLimit) server.OutputLimit {
 		return server.OutputLimit{Hard: o.HardBytes, Soft: o.SoftBytes, SoftSeconds: int(o.SoftSeconds)}
 	}
 	s.Output[server.ClassNormal] = limit(v.ClientOutputBufferLimit.Normal)
@@ -383,7 +384,7 @@ const loadingPatience = 500 * time.Millisecond
 
 // Start serves, which means at first that clients wait or are told LOADING, and loads the data set; then replication and the
 // cluster begin. An error means the node cannot run.
-func (n *Node) Start() error {
+func (n *node) Start() error {
 	n.log.Notice("Server initialized")
 	if err := n.aof.Bad(); err != nil && !n.canReplace(err) {
 		return fmt.Errorf("*** FATAL AOF MANIFEST FILE ERROR *** %w", err)
@@ -438,7 +439,7 @@ func (n *Node) Start() error {
 	return nil
 }
 
-func (n *Node) goes(f func()) {
+func (n *node) goes(f func()) {
 	n.background.Add(1)
 	go func() {
 		defer n.background.Done()
@@ -449,7 +450,7 @@ func (n *Node) goes(f func()) {
 // load reads the append only file when it is on, else the RDB file, when there is one. Redis starts
 // empty when the append only file was switched on in the configuration and there is none yet; here the RDB file
 // becomes its base, because whoever switches on more safety does not mean to lose everything.
-func (n *Node) load() (shard.Loaded, error) {
+func (n *node) load() (shard.Loaded, error) {
 	v := n.cfg.Now()
 	replica := v.ReplicaOf.Host != "" || n.isReplicaInView()
 	if v.AppendOnly {
@@ -497,22 +498,22 @@ func (n *Node) load() (shard.Loaded, error) {
 }
 
 // loadPace is key-load-delay, as it stands at each key.
-func (n *Node) loadPace() persist.Pace {
+func (n *node) loadPace() persist.Pace {
 	return persist.Pace{Micros: func() int64 { return n.cfg.Now().KeyLoadDelay }}
 }
 
 // savePace is rdb-key-save-delay in the same way.
-func (n *Node) savePace() persist.Pace {
+func (n *node) savePace() persist.Pace {
 	return persist.Pace{Micros: n.saveDelay}
 }
 
 // isReplicaInView reports whether the cluster sees this node as a replica.
-func (n *Node) isReplicaInView() bool {
+func (n *node) isReplicaInView() bool {
 	view := n.mode.View()
 	return view != nil && view.Primary >= 0 && view.Primary != view.Me
 }
 
-func (f *front) ready(v *Values) {
+func (f *front) ready(v *config.Values) {
 	if v.Port != 0 {
 		f.log.Notice("Ready to accept connections tcp")
 	}
@@ -525,7 +526,7 @@ func (f *front) ready(v *Values) {
 }
 
 // runCron does what happens some times a second: save points, gates that depend on time, rates.
-func (n *Node) runCron(beat <-chan time.Time) {
+func (n *node) runCron(beat <-chan time.Time) {
 	for round := 0; ; round++ {
 		select {
 		case <-n.quit:
@@ -557,11 +558,11 @@ func (n *Node) runCron(beat <-chan time.Time) {
 }
 
 // Stop ends everything in the reverse order of Start. It does not save.
-func (n *Node) Stop() { n.stopped.Do(n.release) }
+func (n *node) Stop() { n.stopped.Do(n.release) }
 
-// release gives up whatever New and Start have made, in an order in which nobody calls what is
+// release gives up whatever newNode and Start have made, in an order in which nobody calls what is
 // gone already: first the clients, who begin everything else.
-func (n *Node) release() {
+func (n *node) release() {
 	close(n.quit)
 	if n.console != nil {
 		n.console.Close()
@@ -601,4 +602,4 @@ func (n *Node) release() {
 }
 
 // Over returns the channel that takes the exit code when the node has ended.
-func (n *Node) Over() <-chan int { return n.over }
+func (n *node) Over() <-chan int { return n.over }

@@ -44,7 +44,7 @@ func (p *pacing) guardLoad(s *store.Store) func(bytes int64) error {
 }
 
 // paceCollector paces the garbage collector until the node stops. REQUIRES: the node owns the process.
-func (n *Node) paceCollector(step <-chan time.Time) {
+func (n *node) paceCollector(step <-chan time.Time) {
 	var (
 		pacer   memlimit.Pacer
 		checked [3]int64 // the last maxmemory, cgroup limit and memory.high that were compared
@@ -76,7 +76,7 @@ func (n *Node) paceCollector(step <-chan time.Time) {
 	}
 }
 
-func (n *Node) usage(budget int64) memlimit.Usage {
+func (n *node) usage(budget int64) memlimit.Usage {
 	k := n.store.Stats()
 	return memlimit.Usage{
 		Budget: budget, Dataset: k.UsedBytes, Overhead: n.besides.Load() + n.liveHeapBytes(),
@@ -108,7 +108,7 @@ const (
 
 // awaitCollector applies backpressure when new data fills memory that the Go heap has yet to return, as after many clients
 // have disconnected or many collections were evicted. Event loops call it between rounds.
-func (n *Node) awaitCollector() {
+func (n *node) awaitCollector() {
 	maxMemory, step := n.cfg.Now().MaxMemory, n.pacing.step.Load()
 	if maxMemory == 0 || step == nil {
 		return
@@ -131,7 +131,7 @@ func (n *Node) awaitCollector() {
 	n.pacing.arena.Store(arena)
 }
 
-func (n *Node) checkCgroupLimit(maxMemory, limit int64) {
+func (n *node) checkCgroupLimit(maxMemory, limit int64) {
 	switch need := memlimit.Footprint(maxMemory); {
 	case limit == memlimit.Unlimited:
 	case maxMemory == 0:

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -147,7 +148,7 @@ func TestFailedStartKeepsTheMark(t *testing.T) {
 	require.NoError(t, err)
 	cfg, err := Load([]string{"--port", strconv.Itoa(s.port), "--bind", "127.0.0.1", "--dir", s.dir}, s.dir, strings.NewReader(""))
 	require.NoError(t, err)
-	_, err = New(cfg, NewLog(s.out, "", "notice", false))
+	_, err = newNode(cfg, logging.New(s.out, "", "notice", false))
 	require.Error(t, err)
 	require.NoError(t, taken.Close())
 	again := s.again()

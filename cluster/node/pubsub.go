@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/clustermode"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/pubsub"
@@ -11,7 +12,7 @@ import (
 )
 
 // pubsubDeps is what the pub/sub family needs.
-func (n *Node) pubsubDeps(p clustermode.Parts) pubsub.Deps {
+func (n *node) pubsubDeps(p clustermode.Parts) pubsub.Deps {
 	return pubsub.Deps{
 		Channels:   func() *channel.Registry { return n.channels },
 		Subscriber: func(c *command.Ctx) *channel.Subscriber { return n.disp.Subscriber(c) },
@@ -22,7 +23,7 @@ func (n *Node) pubsubDeps(p clustermode.Parts) pubsub.Deps {
 
 // events publishes keyspace events; see clustermode.KeyspaceFanout.
 type events struct {
-	cfg      *Config
+	cfg      *config.Config
 	channels *channel.Registry
 	remote   *clustermode.KeyspaceFanout // nil outside cluster mode
 }

@@ -136,9 +136,9 @@ func TestFullSyncKeepsDivergedFiles(t *testing.T) {
 
 			require.Equal(t, "[1 1]", a.serveKept().dial().do("MGET", "shared", "lost"))
 
-			replStorage{a.Node}.SyncFailed(syscall.EIO)
+			replStorage{a.node}.SyncFailed(syscall.EIO)
 			require.DirExists(t, kept)
-			replStorage{a.Node}.SyncFailed(syscall.ENOSPC)
+			replStorage{a.node}.SyncFailed(syscall.ENOSPC)
 			require.NoDirExists(t, kept)
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/membership/peers"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -24,7 +25,7 @@ import (
 )
 
 // replDeps is what replication needs.
-func (n *Node) replDeps() repl.Deps {
+func (n *node) replDeps() repl.Deps {
 	pause := func() {
 		n.log.Flush() // the log must show how far the stopped process has come
 		process.Suspend()
@@ -50,9 +51,9 @@ func (n *Node) replDeps() repl.Deps {
 }
 
 // primaryChanged updates the configuration and the gates for a new primary; host is "" on promotion.
-func (n *Node) primaryChanged(host string, port int) {
+func (n *node) primaryChanged(host string, port int) {
 	// CONFIG GET shows it and CONFIG REWRITE keeps it.
-	n.cfg.Change(func(v *Values) { v.ReplicaOf = HostPort{Host: host, Port: port} })
+	n.cfg.Change(func(v *config.Values) { v.ReplicaOf = config.HostPort{Host: host, Port: port} })
 	n.shard.Step(shard.Upstream{Addr: primaryAddr(host, port)})
 	n.sampleReplication() // the new link is not up yet
 	n.aof.Expedite()
@@ -72,7 +73,7 @@ type replApplier struct{ *dispatch.Applier }
 func (a replApplier) Apply(argv [][]byte, ran func()) error { return a.ApplyWith(argv, ran) }
 
 // replDispatcher implements repl.Dispatcher.
-type replDispatcher struct{ n *Node }
+type replDispatcher struct{ n *node }
 
 func (d replDispatcher) HoldWrites(on bool) { d.n.holdWrites(shard.HoldFailover, on) }
 
@@ -100,7 +101,7 @@ func (d replDispatcher) CommandName(argv [][]byte) string {
 }
 
 // replStorage implements repl.Storage.
-type replStorage struct{ n *Node }
+type replStorage struct{ n *node }
 
 func (s replStorage) Exclusive(f func())     { s.n.exclusive(f) }
 func (s replStorage) Fsynced() (int64, bool) { return s.n.aof.Fsynced() }
@@ -144,7 +145,7 @@ func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest
 }
 
 // writeRDB encodes the snapshot for a full sync.
-func (n *Node) writeRDB(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, info rdb.Info, req repl.SaveRequest) error {
+func (n *node) writeRDB(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, info rdb.Info, req repl.SaveRequest) error {
 	v := n.cfg.Now()
 	var libs [][]byte
 	if !req.SkipFunctions {
@@ -158,7 +159,7 @@ func (n *Node) writeRDB(ctx context.Context, w io.Writer, snap *snapshot.Snapsho
 	return err
 }
 
-func replOptions(v *Values) repl.Options {
+func replOptions(v *config.Values) repl.Options {
 	o := repl.DefaultOptions()
 	o.BacklogBytes = v.ReplBacklogSize
 	o.BacklogTTL = time.Duration(v.ReplBacklogTTL) * time.Second

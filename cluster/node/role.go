@@ -15,7 +15,7 @@ import (
 // This file gives the shard controller its inputs and applies its state to the dispatcher. roletasks.go performs its tasks.
 
 // admit is the only writer of the dispatcher's admission state.
-func (n *Node) admit(a shard.Admission) {
+func (n *node) admit(a shard.Admission) {
 	n.log.SetReplica(a.Replica)
 	n.disp.SetAdmission(dispatchAdmission(a, n.loadPatience))
 }
@@ -39,15 +39,15 @@ func dispatchAdmission(a shard.Admission, loadPatience time.Duration) dispatch.A
 }
 
 // loading reports whether the data set is incomplete.
-func (n *Node) loading() bool { return n.shard.State().Admission.Loading }
+func (n *node) loading() bool { return n.shard.State().Admission.Loading }
 
 // stopping reports whether a shutdown has ended writes.
-func (n *Node) stopping() bool { return n.shard.State().Phase == shard.Stopping }
+func (n *node) stopping() bool { return n.shard.State().Phase == shard.Stopping }
 
-func (n *Node) setLoading(kind shard.LoadKind, on bool) { n.shard.Step(shard.Load{Kind: kind, On: on}) }
+func (n *node) setLoading(kind shard.LoadKind, on bool) { n.shard.Step(shard.Load{Kind: kind, On: on}) }
 
 // holdWrites starts or ends a write pause. With on, it returns when no write is running.
-func (n *Node) holdWrites(reason shard.HoldReason, on bool) {
+func (n *node) holdWrites(reason shard.HoldReason, on bool) {
 	n.shard.Step(shard.Hold{Reason: reason, On: on})
 	if on {
 		n.disp.Fence(nowMs())
@@ -55,7 +55,7 @@ func (n *Node) holdWrites(reason shard.HoldReason, on bool) {
 }
 
 // exclusive runs f, which may change the journal's mode, with every stripe held.
-func (n *Node) exclusive(f func()) {
+func (n *node) exclusive(f func()) {
 	var t store.Txn
 	t.BeginAll(n.store, nowMs())
 	f()
@@ -75,13 +75,13 @@ func (n *Node) exclusive(f func()) {
 }
 
 // refreshGates samples the conditions that depend on time and on other goroutines' work.
-func (n *Node) refreshGates() {
+func (n *node) refreshGates() {
 	n.sampleReplication()
 	n.sampleDisk()
 }
 
 // sampleReplication does not wait for the disk, so the agent's loop may call it.
-func (n *Node) sampleReplication() {
+func (n *node) sampleReplication() {
 	h := shard.Health{Seq: n.shard.NextSeq()}
 	h.Stale, h.FewReplicas = n.repl.Stale(), !n.repl.EnoughReplicas()
 	if n.strict {
@@ -90,7 +90,7 @@ func (n *Node) sampleReplication() {
 	n.shard.Step(h)
 }
 
-func (n *Node) sampleDisk() {
+func (n *node) sampleDisk() {
 	d := shard.Disk{Seq: n.shard.NextSeq()}
 	if stopsWritesOnSaveError(n.cfg.Now()) && n.saver.Failed() {
 		d.Error = string(resp.ErrMisconfRDB)

@@ -10,7 +10,7 @@ import (
 // This file performs the shard controller's tasks, such as the promotion of a replica. clustermode.Mode.Perform has the others.
 
 // runRoleWorker is the shard controller's worker after Start.
-func (n *Node) runRoleWorker() {
+func (n *node) runRoleWorker() {
 	for {
 		select {
 		case <-n.shard.Wake():
@@ -22,14 +22,14 @@ func (n *Node) runRoleWorker() {
 }
 
 // performTasks returns when the controller has no task left.
-func (n *Node) performTasks() {
+func (n *node) performTasks() {
 	for n.perform(n.shard.Step(shard.Next{}).Task) {
 	}
 	n.mode.Poke()
 }
 
 // perform reports whether there was a task. See shard.TaskKind.
-func (n *Node) perform(t shard.Task) bool {
+func (n *node) perform(t shard.Task) bool {
 	switch t.Kind {
 	case shard.TaskNone:
 		return false

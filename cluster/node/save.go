@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
@@ -18,7 +19,7 @@ import (
 	"github.com/sextantdb/sextant/store/snapshot"
 )
 
-func (n *Node) buildPersistence() {
+func (n *node) buildPersistence() {
 	n.source.Throttle = func(on bool) { n.disp.ThrottleWrites(on) }
 	fs := n.diskCalls.FS(n.cfg.Disk)
 	n.persist = persist.NewManager(persist.Options{
@@ -41,7 +42,7 @@ func (n *Node) buildPersistence() {
 	n.markers = host.NewMarkers(envOf(n), n.repl, n.persist, &n.files, n.saveNow)
 }
 
-func (n *Node) saveSettings(v *Values) persist.Settings {
+func (n *node) saveSettings(v *config.Values) persist.Settings {
 	s := persist.Settings{
 		Dir: v.Dir, Filename: v.DBFilename, Compress: v.RDBCompression, Checksum: v.RDBChecksum,
 		IncrementalSync: v.RDBSaveIncrementalFsync, Policy: clockPolicy(v), Pace: n.savePace(),
@@ -54,7 +55,7 @@ func (n *Node) saveSettings(v *Values) persist.Settings {
 }
 
 // preImageBound returns the limit on a snapshot's copy-on-write memory; 0 derives it from the data size.
-func preImageBound(v *Values) int64 {
+func preImageBound(v *config.Values) int64 {
 	if v.SnapshotMemoryLimit == 0 && v.MaxMemory > 0 {
 		return snapshot.PreImageBound(v.MaxMemory)
 	}
@@ -62,7 +63,7 @@ func preImageBound(v *Values) int64 {
 }
 
 // saver implements admin.Saver. Handlers call it with stripes locked, so blocking work runs on goroutines.
-type saver struct{ n *Node }
+type saver struct{ n *node }
 
 func (s saver) LastSave() int64 { return s.n.saver.LastSave() }
 
@@ -119,7 +120,7 @@ func (s saver) Reload(o admin.ReloadOptions, done func(resp.Error)) {
 }
 
 // reload is DEBUG RELOAD.
-func (n *Node) reload(o admin.ReloadOptions) resp.Error {
+func (n *node) reload(o admin.ReloadOptions) resp.Error {
 	n.reloadMu.Lock()
 	defer n.reloadMu.Unlock()
 	v := n.cfg.Now()
@@ -170,7 +171,7 @@ func (n *Node) reload(o admin.ReloadOptions) resp.Error {
 	return ""
 }
 
-func (n *Node) empty() {
+func (n *node) empty() {
 	var t store.Txn
 	t.BeginAll(n.store, nowMs())
 	t.FlushAll()
@@ -180,7 +181,7 @@ func (n *Node) empty() {
 }
 
 // emptyFiles makes empty durable, so that a restart does not bring the old keys back. The saver logs a failure.
-func (n *Node) emptyFiles() {
+func (n *node) emptyFiles() {
 	if n.shard.State().Damaged {
 		n.files.KeepDamaged()
 		n.resumePersistence()

@@ -12,7 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/shard/commit"
 )
 
-func newSearch(n *Node) *search.Service {
+func newSearch(n *node) *search.Service {
 	return search.New(search.Deps{
 		Store: n.store, Spawn: n.goes,
 		Loading:     func() bool { return n.shard.State().Admission.Loading },

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/node/internal/audit"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/secrets"
 )
 
@@ -21,7 +22,7 @@ var errPasswordShared = errors.New("the shared state overrides it; release the d
 
 // secretFiles reloads requirepass-file and aclfile. Its fields are immutable.
 type secretFiles struct {
-	log   *Log
+	log   *logging.Log
 	audit *audit.Log // may be nil
 	files []*secrets.File
 }
@@ -55,7 +56,7 @@ func reloadFindings(directive, problem string) []health.Finding {
 		Advice: "Remove the cause before the node restarts."}}
 }
 
-func passwordFile(f *front, v *Values, overridden func() bool) *secrets.File {
+func passwordFile(f *front, v *config.Values, overridden func() bool) *secrets.File {
 	var history secrets.History
 	history.Add(v.RequirePass, time.Now())
 	f.acl.Aliases = func(given []byte) [][]byte {
@@ -77,7 +78,7 @@ func passwordFile(f *front, v *Values, overridden func() bool) *secrets.File {
 	return file
 }
 
-func aclFile(f *front, v *Values) *secrets.File {
+func aclFile(f *front, v *config.Values) *secrets.File {
 	file := &secrets.File{Directive: "aclfile"}
 	file.Read = func() (string, error) { return config.ReadText(v.Path(v.ACLFile)) }
 	file.Apply = func(text string) error {

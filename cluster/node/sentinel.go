@@ -37,8 +37,8 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// Sentinel is a process in Sentinel mode: a front without data behind it, and a Watcher.
-type Sentinel struct {
+// sentinelNode is a process in Sentinel mode: a front without data behind it, and a Watcher.
+type sentinelNode struct {
 	front
 	watcher *watch.Watcher
 	console *console.Console // nil if http-port is 0
@@ -47,8 +47,8 @@ type Sentinel struct {
 	stopChecks func() // ends the stall detector and waits for it; set by Start
 }
 
-// NewSentinel builds a Sentinel and opens its sockets. Nothing is served, and nobody watched, before Start.
-func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
+// newSentinel builds a Sentinel and opens its sockets. Nothing is served, and nobody watched, before Start.
+func newSentinel(cfg *config.Config, log *logging.Log) (_ *sentinelNode, err error) {
 	v := cfg.Now()
 	if cfg.File() == "" {
 		return nil, errors.New("Sentinel needs config file on disk to save state. Exiting...")
@@ -60,7 +60,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 	if err := notYet(v); err != nil {
 		return nil, err
 	}
-	s := &Sentinel{over: make(chan int, 1)}
+	s := &sentinelNode{over: make(chan int, 1)}
 	s.begin(cfg, log)
 	s.stall = s.newStallDetector(0, func() {})
 	log.SetSentinel()
@@ -110,7 +110,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 }
 
 // watchOptions are what the directives mean to the Watcher.
-func (s *Sentinel) watchOptions(v *Values) watch.Options {
+func (s *sentinelNode) watchOptions(v *config.Values) watch.Options {
 	o := watch.Options{
 		Statements: s.cfg.Statements, Seed: host.RandomUint64(), ID: randomHex(20), Port: int(v.Port), Password: v.RequirePass,
 		Now:  func() sentinel.Millis { return sentinel.Millis(time.Duration(agent.BootTime()).Milliseconds()) },
@@ -132,7 +132,7 @@ func (s *Sentinel) watchOptions(v *Values) watch.Options {
 	return o
 }
 
-func (s *Sentinel) logEvent(l sentinel.Level, text string) {
+func (s *sentinelNode) logEvent(l sentinel.Level, text string) {
 	level := map[sentinel.Level]zapcore.Level{
 		sentinel.Debug: logging.Debug, sentinel.Verbose: logging.Verbose, sentinel.Notice: logging.Notice, sentinel.Warning: logging.Warning,
 	}[l]
@@ -143,7 +143,7 @@ func (s *Sentinel) logEvent(l sentinel.Level, text string) {
 	s.log.Emit(level, text, logging.EventFields("sentinel", event)...)
 }
 
-func (s *Sentinel) setLogLevel(level string) bool {
+func (s *sentinelNode) setLogLevel(level string) bool {
 	if err := s.cfg.Set([]admin.Param{{Name: "loglevel", Value: level}}, false, true); err != "" {
 		return false
 	}
@@ -152,7 +152,7 @@ func (s *Sentinel) setLogLevel(level string) bool {
 }
 
 // families are those of a server that exist in Sentinel mode, and the Watcher's.
-func (s *Sentinel) families() [][]command.Command {
+func (s *sentinelNode) families() [][]command.Command {
 	return inSentinel(map[string]func(*command.Ctx){"PUBLISH": s.watcher.Publish, "ROLE": s.watcher.Role},
 		conn.Commands(s.connDeps(func() string { return "master" })),
 		users.Commands(s.userDeps()),
@@ -209,7 +209,7 @@ func (e end) Begin(admin.ShutdownOptions, func(resp.Error)) {
 func (e end) Abort() bool { return false }
 
 // Start serves and begins to watch.
-func (s *Sentinel) Start() error {
+func (s *sentinelNode) Start() error {
 	s.srv.Start()
 	var checks sync.WaitGroup
 	ctx, cancel := context.WithCancel(context.Background())
@@ -223,10 +223,10 @@ func (s *Sentinel) Start() error {
 }
 
 // Over returns the channel that takes the exit code when the Sentinel has ended.
-func (s *Sentinel) Over() <-chan int { return s.over }
+func (s *sentinelNode) Over() <-chan int { return s.over }
 
 // Stop ends everything.
-func (s *Sentinel) Stop() {
+func (s *sentinelNode) Stop() {
 	if s.stopChecks != nil {
 		s.stopChecks()
 	}
@@ -249,7 +249,7 @@ func (s *Sentinel) Stop() {
 }
 
 // obey ends the Sentinel at the first signal.
-func (s *Sentinel) obey(signals <-chan os.Signal) {
+func (s *sentinelNode) obey(signals <-chan os.Signal) {
 	for sig := range signals {
 		s.log.Info("Received {signal}, shutting down...", zap.String("signal", map[bool]string{true: "SIGINT", false: "SIGTERM"}[sig == syscall.SIGINT]))
 		end{s.over}.Begin(admin.ShutdownOptions{}, nil)

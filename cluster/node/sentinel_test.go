@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/sentinel"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/command"
@@ -41,7 +43,7 @@ func TestASentinelsFileIsRewritten(t *testing.T) {
 	require.EqualValues(t, 26379, mustLoad(t, "--sentinel").Now().Port)
 }
 
-func mustLoad(t *testing.T, args ...string) *Config {
+func mustLoad(t *testing.T, args ...string) *config.Config {
 	c, err := Load(args, t.TempDir(), nil)
 	require.NoError(t, err)
 	return c
@@ -55,7 +57,7 @@ func TestSentinelsInOneProcess(t *testing.T) {
 		ports[i] = proc.FreePort(t)
 		file := conf(t, "port "+strconv.Itoa(ports[i]), "bind 127.0.0.1", fmt.Sprintf("sentinel monitor m 127.0.0.1 %d 2", primary.port),
 			"sentinel down-after-milliseconds m 500")
-		s, err := NewSentinel(mustLoad(t, file, "--sentinel"), NewLog(new(proc.Output), "", "notice", false))
+		s, err := newSentinel(mustLoad(t, file, "--sentinel"), logging.New(new(proc.Output), "", "notice", false))
 		require.NoError(t, err)
 		require.NoError(t, s.Start())
 		t.Cleanup(s.Stop)
@@ -85,17 +87,17 @@ func TestSentinelsInOneProcess(t *testing.T) {
 
 // What a Sentinel cannot be started with is said as of any other line.
 func TestWhatASentinelDoesNotStartWith(t *testing.T) {
-	log := NewLog(new(strings.Builder), "", "notice", false)
-	_, err := NewSentinel(mustLoad(t, "--sentinel"), log)
+	log := logging.New(new(strings.Builder), "", "notice", false)
+	_, err := newSentinel(mustLoad(t, "--sentinel"), log)
 	require.ErrorContains(t, err, "Sentinel needs config file on disk")
-	_, err = NewSentinel(mustLoad(t, conf(t, "port 0", "unixsocket s", "sentinel monitor m 10.0.0.1 6379 0"), "--sentinel"), log)
+	_, err = newSentinel(mustLoad(t, conf(t, "port 0", "unixsocket s", "sentinel monitor m 10.0.0.1 6379 0"), "--sentinel"), log)
 	require.EqualError(t, err, "\n*** FATAL CONFIG FILE ERROR (Redis 7.2.4) ***\nReading the configuration file, at line 3\n"+
 		">>> 'sentinel monitor m 10.0.0.1 6379 0'\nQuorum must be 1 or greater.\n")
 }
 
 // A server has no SENTINEL command, and a Sentinel none that needs data: the table of each is made by flags.
 func TestTablesOfServerAndSentinel(t *testing.T) {
-	s := new(Sentinel)
+	s := new(sentinelNode)
 	s.cfg, s.watcher = mustLoad(t, "--sentinel"), nil
 	table, err := command.New(nil, s.families()...)
 	require.NoError(t, err)

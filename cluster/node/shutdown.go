@@ -23,7 +23,7 @@ import (
 )
 
 // shutdown is the end of the node as the server family sees it.
-type shutdown struct{ n *Node }
+type shutdown struct{ n *node }
 
 var (
 	errEnding     = errors.New("the node is shutting down")
@@ -122,7 +122,7 @@ func (e *ending) decided(ctx context.Context) bool {
 
 // beginShutdown starts the orderly end on a goroutine of its own. failed is told when it did not
 // come to that. A request joins a running attempt; if that has other options and fails, the request gets its own attempt.
-func (n *Node) beginShutdown(why string, o admin.ShutdownOptions, failed func(resp.Error)) {
+func (n *node) beginShutdown(why string, o admin.ShutdownOptions, failed func(resp.Error)) {
 	e := &n.ending
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -131,7 +131,7 @@ func (n *Node) beginShutdown(why string, o admin.ShutdownOptions, failed func(re
 }
 
 // serveShutdownsLocked starts or shortens an attempt for the unanswered requests. REQUIRES: ending.mu.
-func (n *Node) serveShutdownsLocked() {
+func (n *node) serveShutdownsLocked() {
 	e := &n.ending
 	if e.abort == nil && len(e.requests) > 0 {
 		n.attemptShutdownLocked(e.requests[0])
@@ -142,7 +142,7 @@ func (n *Node) serveShutdownsLocked() {
 }
 
 // attemptShutdownLocked starts an attempt. REQUIRES: ending.mu.
-func (n *Node) attemptShutdownLocked(first shutdownRequest) {
+func (n *node) attemptShutdownLocked(first shutdownRequest) {
 	e := &n.ending
 	ctx, cancel := context.WithCancel(context.Background())
 	aofWait, skipAOF := context.WithCancel(ctx)
@@ -181,7 +181,7 @@ func (n *Node) attemptShutdownLocked(first shutdownRequest) {
 
 // shutDown waits for the replicas and saves. While it works no write is accepted, so that
 // what is on disk and at the replicas at the end is everything.
-func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) error {
+func (n *node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) error {
 	for n.cronPaused.Load() { // DEBUG PAUSE-CRON: a shutdown is periodic work too
 		select {
 		case <-ctx.Done():
@@ -225,7 +225,7 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 }
 
 // awaitReplicas waits until every replica has acknowledged the whole stream, at most for limit.
-func (n *Node) awaitReplicas(ctx context.Context, limit time.Duration) {
+func (n *node) awaitReplicas(ctx context.Context, limit time.Duration) {
 	if n.repl.Behind() == 0 || n.repl.IsReplica() {
 		return
 	}
@@ -247,7 +247,7 @@ func (n *Node) awaitReplicas(ctx context.Context, limit time.Duration) {
 }
 
 // awaitInitialAOF waits, at most for limit, for the rewrite that follows a full sync or turns the AOF on.
-func (n *Node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
+func (n *node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
 	_ = n.aof.Flush(false) // makes the AOF notice a full sync that has just ended
 	if n.aof.Waiting() && !n.filesAhead() {
 		n.log.Notice("Waiting for the initial AOF rewrite before shutting down.")
@@ -259,7 +259,7 @@ func (n *Node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
 
 // saveAtEnd saves as SHUTDOWN's words say, and leaves the mark that proves the file complete. saved reports that the files
 // which the next start loads hold every write.
-func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
+func (n *node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
 	v := n.cfg.Now()
 	save := o.Save != admin.SaveNever && (o.Save != admin.SaveIfConfigured || len(v.Save) > 0)
 	if !save && !v.AppendOnly {
@@ -295,7 +295,7 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
 
 // freezeUnlessLoading freezes replication. It returns nil if a load begins first, because Freeze would wait for its end.
 // The node must then stop, which cancels the load.
-func (n *Node) freezeUnlessLoading() (thaw func()) {
+func (n *node) freezeUnlessLoading() (thaw func()) {
 	result, frozen := make(chan func(), 1), make(chan struct{})
 	go func() {
 		result <- n.repl.Freeze()
@@ -311,7 +311,7 @@ func (n *Node) freezeUnlessLoading() (thaw func()) {
 
 // endAOF makes the append only file durable for good. One whose first base is not complete proves
 // nothing, so that the end is refused unless it is forced.
-func (n *Node) endAOF(v *Values, o admin.ShutdownOptions) error {
+func (n *node) endAOF(v *config.Values, o admin.ShutdownOptions) error {
 	if !v.AppendOnly {
 		return nil
 	}
@@ -334,7 +334,7 @@ func (n *Node) endAOF(v *Values, o admin.ShutdownOptions) error {
 }
 
 // saveNow saves in the foreground. It aborts any other snapshot with the given reason.
-func (n *Node) saveNow(reason error) error {
+func (n *node) saveNow(reason error) error {
 	for {
 		n.saver.Cancel()
 		err := n.saver.Save(context.Background())
@@ -349,7 +349,7 @@ func (n *Node) saveNow(reason error) error {
 }
 
 // finish ends the node with an exit code; the first one counts. A load under way is given up.
-func (n *Node) finish(code int) {
+func (n *node) finish(code int) {
 	n.ending.signalled.withdraw()
 	n.endLoad(errEnding)
 	select {
@@ -365,7 +365,7 @@ const duplicateSignalWindow = time.Second
 // obey starts a graceful shutdown on SIGINT or SIGTERM, and retries it until it succeeds.
 // During a shutdown, SIGINT ends the node at once. A repeated SIGTERM ends
 // only the endpoint's drain, when the data is already saved, because init systems repeat it on their own.
-func (n *Node) obey(signals <-chan os.Signal) {
+func (n *node) obey(signals <-chan os.Signal) {
 	pause := func(ctx context.Context, delay time.Duration) {
 		n.log.Warn("The shutdown will be retried within {seconds} seconds. SHUTDOWN ABORT cancels it, and SHUTDOWN FORCE exits even if data is lost.",
 			zap.Int64("seconds", int64(delay.Seconds())))
@@ -398,7 +398,7 @@ func (n *Node) obey(signals <-chan os.Signal) {
 }
 
 // released reports whether Stop has begun.
-func (n *Node) released() bool {
+func (n *node) released() bool {
 	select {
 	case <-n.quit:
 		return true

@@ -11,15 +11,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/disk"
 )
 
-func recordPath(v *Values) string { return v.Path(v.ClusterConfigFile) + ".shutdown" }
-func proofPath(v *Values) string  { return v.Path(v.DBFilename) + ".complete" }
-func keptDir(v *Values) string    { return v.Path(v.DBFilename) + ".replaced" }
+func recordPath(v *config.Values) string { return v.Path(v.ClusterConfigFile) + ".shutdown" }
+func proofPath(v *config.Values) string  { return v.Path(v.DBFilename) + ".complete" }
+func keptDir(v *config.Values) string    { return v.Path(v.DBFilename) + ".replaced" }
 
 // stoppedClusterNode returns a cluster node that has saved one key and shut down, and its directives.
 func stoppedClusterNode(t *testing.T) (*testNode, []string) {
@@ -76,7 +77,7 @@ func TestShutdownFilesOfTheReleasesAreRead(t *testing.T) {
 }
 
 // dropSaveCount rewrites the state file as a release would.
-func dropSaveCount(t *testing.T, v *Values) {
+func dropSaveCount(t *testing.T, v *config.Values) {
 	path := v.Path(v.ClusterConfigFile)
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
@@ -108,7 +109,7 @@ func TestStandaloneRunRetractsTheClustersAlwaysProof(t *testing.T) {
 func TestNoAlwaysProofBeforeTheAOFIsEnabled(t *testing.T) {
 	t.Parallel()
 	s := serve(t, "appendfsync", "always")
-	s.cfg.Change(func(v *Values) { v.AppendOnly = true })
+	s.cfg.Change(func(v *config.Values) { v.AppendOnly = true })
 	s.files.MarkAlways()
 	require.NoFileExists(t, proofPath(s.cfg.Now()))
 }

@@ -57,7 +57,7 @@ func TestForceOverridesAWaitingShutdown(t *testing.T) {
 
 func TestRefusedAbortKeepsTheSignal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{ending: ending{abort: func() {}}} // in the final save
+		n := &node{ending: ending{abort: func() {}}} // in the final save
 		var attempts atomic.Int64
 		n.ending.signalled.start(func(failed func()) { attempts.Add(1); failed() }, func(ctx context.Context, _ time.Duration) { <-ctx.Done() })
 		defer n.ending.signalled.withdraw()

@@ -5,7 +5,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/repl"
 )
 
-func (n *Node) newStrict() *repl.Strict {
+func (n *node) newStrict() *repl.Strict {
 	if !n.strict {
 		return nil
 	}

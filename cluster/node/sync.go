@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/shard"
@@ -22,20 +23,20 @@ import (
 // meanwhile costs nothing; swapdb lets them read only if that data is of the same history, as Redis does. In place
 // they are answered LOADING once it takes longer than loadingPatience.
 
-func loadModes() map[DisklessLoad]repl.LoadMode {
-	return map[DisklessLoad]repl.LoadMode{
-		DisklessLoadDisabled: repl.LoadFile, DisklessLoadOnEmptyDB: repl.LoadOnEmpty, DisklessLoadSwapDB: repl.LoadShadow,
-		DisklessLoadFlush: repl.LoadFlush,
+func loadModes() map[config.DisklessLoad]repl.LoadMode {
+	return map[config.DisklessLoad]repl.LoadMode{
+		config.DisklessLoadDisabled: repl.LoadFile, config.DisklessLoadOnEmptyDB: repl.LoadOnEmpty, config.DisklessLoadSwapDB: repl.LoadShadow,
+		config.DisklessLoadFlush: repl.LoadFlush,
 	}
 }
 
 // withinBound reports whether the configuration allows two copies of the data that take bytes together.
-func withinBound(v *Values, bytes int64) bool {
-	return v.ReplDisklessLoad == DisklessLoadSwapDB || v.MaxMemory == 0 || bytes <= v.MaxMemory
+func withinBound(v *config.Values, bytes int64) bool {
+	return v.ReplDisklessLoad == config.DisklessLoadSwapDB || v.MaxMemory == 0 || bytes <= v.MaxMemory
 }
 
 // replTarget is the keyspace as the goal of full syncs.
-func (n *Node) replTarget() repl.Target {
+func (n *node) replTarget() repl.Target {
 	target := repl.StoreTarget{
 		Store: n.store, Now: nowMs, Libraries: n.libraries.replace, Migration: n.migration.replace,
 		Room: func(bytes int64) bool {
@@ -43,7 +44,7 @@ func (n *Node) replTarget() repl.Target {
 			headroom, _ := systemHeadroom()
 			return memlimit.Sync{
 				Bytes: bytes, Used: used, Headroom: headroom, BothFit: withinBound(v, used+bytes) && roomFor(bytes),
-				Swap: v.ReplDisklessLoad == DisklessLoadSwapDB, Refused: n.pacing.refusedLoad.Load(),
+				Swap: v.ReplDisklessLoad == config.DisklessLoadSwapDB, Refused: n.pacing.refusedLoad.Load(),
 			}.KeepsOldData()
 		},
 		Limits: func() values.Limits { return limitsOf(n.cfg.Now()) },
@@ -72,4 +73,4 @@ func (n *Node) replTarget() repl.Target {
 }
 
 // filesAhead reports whether the data files hold more than memory does, so that no automatic save may replace them.
-func (n *Node) filesAhead() bool { return n.loading() || n.repl.Flushed() }
+func (n *node) filesAhead() bool { return n.loading() || n.repl.Flushed() }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/integration/proc"
@@ -167,11 +168,11 @@ func TestRoomForTwoDataSets(t *testing.T) {
 }
 
 func TestBoundOfPreImages(t *testing.T) {
-	require.Zero(t, preImageBound(&Values{}), "the size of the data decides")
-	require.EqualValues(t, 256<<20, preImageBound(&Values{MaxMemory: 1 << 20}))
-	require.EqualValues(t, 5<<20, preImageBound(&Values{MaxMemory: 1 << 40, SnapshotMemoryLimit: 5 << 20}))
-	require.EqualValues(t, 256<<20, preImageBound(&Values{MaxMemory: 1 << 30}))
-	require.EqualValues(t, 1<<30, preImageBound(&Values{MaxMemory: 10 << 30}))
+	require.Zero(t, preImageBound(&config.Values{}), "the size of the data decides")
+	require.EqualValues(t, 256<<20, preImageBound(&config.Values{MaxMemory: 1 << 20}))
+	require.EqualValues(t, 5<<20, preImageBound(&config.Values{MaxMemory: 1 << 40, SnapshotMemoryLimit: 5 << 20}))
+	require.EqualValues(t, 256<<20, preImageBound(&config.Values{MaxMemory: 1 << 30}))
+	require.EqualValues(t, 1<<30, preImageBound(&config.Values{MaxMemory: 10 << 30}))
 }
 
 const library = "#!lua name=lib\nredis.register_function('f', function() return 'from f' end)"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/shard"
@@ -12,7 +13,7 @@ import (
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
-// syncFiles implements repl.SyncFiles. Its fields are immutable after New.
+// syncFiles implements repl.SyncFiles. Its fields are immutable after newNode.
 type syncFiles struct {
 	// autoSave is held from the check that memory is complete until an automatic save or rewrite has started.
 	autoSave sync.Mutex
@@ -20,17 +21,17 @@ type syncFiles struct {
 	files  *persist.Manager
 	dir    *datadir.Dir
 	shard  *host.ShardDriver
-	config func() *Values
+	config func() *config.Values
 
 	// The data in memory.
 	clear       func() error
 	loadAOF     func(context.Context) (persist.AOFLoadResult, error)
-	loadOptions func(*Values, *collector) persist.LoadOptions
+	loadOptions func(*config.Values, *collector) persist.LoadOptions
 	libraries   libraries
 	changed     func()
 }
 
-func newSyncFiles(n *Node) syncFiles {
+func newSyncFiles(n *node) syncFiles {
 	return syncFiles{
 		files: n.persist, dir: &n.files, shard: n.shard, config: n.cfg.Now, loadAOF: n.loadAOF, libraries: n.libraries,
 		clear: func() error {
@@ -38,7 +39,7 @@ func newSyncFiles(n *Node) syncFiles {
 			n.migration.clear()
 			return n.libraries.replace(nil)
 		},
-		loadOptions: func(v *Values, libs *collector) persist.LoadOptions {
+		loadOptions: func(v *config.Values, libs *collector) persist.LoadOptions {
 			return persist.LoadOptions{
 				KeepExpired: true, SkipChecksum: !v.RDBChecksum, Policy: clockPolicy(v),
 				Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/sentinel"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -29,7 +31,7 @@ func awkwardText(rnd *rand.Rand) (s string) {
 func TestDirectivesRoundTrip(t *testing.T) {
 	t.Parallel()
 	rnd, dir := rand.New(rand.NewPCG(1, 1)), t.TempDir()
-	load := func() *Config {
+	load := func() *config.Config {
 		c, err := Load([]string{confName, "--sentinel"}, dir, nil)
 		require.NoError(t, err)
 		return c
@@ -39,8 +41,8 @@ func TestDirectivesRoundTrip(t *testing.T) {
 		for _, d := range c.Describe() {
 			_ = c.Set([]admin.Param{{Name: d.Name, Value: awkwardText(rnd)}}, false, true) // most directives refuse it
 		}
-		c.Change(func(v *Values) {
-			v.ReplicaOf, v.Save = HostPort{Host: "h" + awkwardText(rnd), Port: 1}, load().Now().Save
+		c.Change(func(v *config.Values) {
+			v.ReplicaOf, v.Save = config.HostPort{Host: "h" + awkwardText(rnd), Port: 1}, load().Now().Save
 		})
 		require.NoError(t, c.Keep([]sentinel.Statement{{"auth-pass", awkwardText(rnd), awkwardText(rnd)}}))
 		again, all := load(), [][]byte{[]byte("*")}
@@ -77,7 +79,7 @@ func TestLogMessageIsOneLine(t *testing.T) {
 	for range 500 {
 		var out strings.Builder
 		text := strings.NewReplacer(`\`, "", `"`, "").Replace(awkwardText(rnd))
-		NewLog(&out, "", "notice", false).Notice(`"%s"`, text)
+		logging.New(&out, "", "notice", false).Notice(`"%s"`, text)
 		require.Regexp(t, `^[^\n\r\x00\x1b\x{85}\x{2028}]*\n$`, out.String())
 		_, logged, _ := strings.Cut(strings.TrimSpace(out.String()), " * ")
 		got, err := strconv.Unquote(logged)

@@ -32,10 +32,10 @@ func (f *front) userDeps() users.Deps {
 	}
 }
 
-func aclLogMax(v *Values) int { return int(min(v.ACLLogMaxLen, 1<<30)) }
+func aclLogMax(v *config.Values) int { return int(min(v.ACLLogMaxLen, 1<<30)) }
 
 // loadUsers makes the users of the configuration or of the ACL file, before anybody is served.
-func (f *front) loadUsers(v *Values) error {
+func (f *front) loadUsers(v *config.Values) error {
 	if v.ACLFile != "" && len(f.cfg.Users) > 0 {
 		return errors.New("Configuring Redis with users defined in redis.conf and at the same setting an ACL file path is invalid. This setup is very likely to lead to configuration errors and security holes, please define either an ACL file or declare users directly in your redis.conf, but not both.")
 	}

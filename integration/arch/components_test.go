@@ -33,7 +33,7 @@ func TestComponentsDoNotPointToTheNode(t *testing.T) {
 				continue
 			}
 			for part := range ast.Preorder(spec.Type) {
-				if field, ok := part.(*ast.Field); ok && (names(field.Type, "Node") || names(field.Type, "Mode") || names(field.Type, "clustermode.Mode")) {
+				if field, ok := part.(*ast.Field); ok && (names(field.Type, "node") || names(field.Type, "Mode") || names(field.Type, "clustermode.Mode")) {
 					holders = append(holders, spec.Name.Name)
 				}
 			}
