@@ -237,7 +237,6 @@ const (
 	ErrMisconfRDB      Error = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error."
 	ErrOOM             Error = "OOM command not allowed when used memory > 'maxmemory'."
 	ErrNoReplicas      Error = "NOREPLICAS Not enough good replicas to write."
-	ErrMixedReleases   Error = "ERR this feature needs release 0.3.0 or later on every node of the cluster; upgrade or forget the other nodes"
 	ErrReplicaKeyspace Error = "ERR Replica can't interact with the keyspace"
 	ErrMaxClients      Error = "ERR max number of clients reached"
 	ErrMaxClientsBus   Error = "ERR max number of clients + cluster connections reached"

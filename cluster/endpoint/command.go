@@ -79,7 +79,7 @@ func (e *Endpoint) HandleScriptReports(take func(from bus.NodeID, report []byte)
 	e.takeReport = take
 }
 
-// ReportScripts sends another node the scripts that need one shard. An earlier release answers with an error.
+// ReportScripts sends another node the scripts that need one shard.
 func (e *Endpoint) ReportScripts(ctx context.Context, to bus.NodeID, report []byte) error {
 	argv := [][]byte{
 		[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(forwarding.LinkVersion)), []byte(to.String()),

@@ -83,7 +83,7 @@ func hasNewPublishers(old, now *topology.View) bool {
 	})
 }
 
-// fetchCounts ignores errors: release 0.4.0 always has the counts, and a node that does not answer cannot run the request either.
+// fetchCounts ignores errors, because a node that does not answer cannot run the request either.
 func (l *loop) fetchCounts(where counting, now time.Time) {
 	f := &l.counts[where]
 	f.began, f.view = now, l.view

@@ -228,15 +228,11 @@ func (e *Endpoint) probeLocked(id bus.NodeID, p *probeState, now time.Duration, 
 			report, understood = replicas.ParseReport(string(res.reply[1:]))
 		}
 		v := e.deps.View()
-		i, member := v.Find(id)
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		p.pending = false
 		if understood && sample != nil {
 			sample.Answer(report, v.SlotVer)
-		}
-		if !understood && res.reply != nil && member && v.Nodes[i].Role == topology.RolePrimary {
-			report.State = replicas.Leading // an earlier release
 		}
 		m.mu.table.Heard(id, report, monotonicNow())
 	}

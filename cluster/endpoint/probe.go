@@ -24,8 +24,8 @@ func (k *link) reportOpenFailure() {
 	}
 }
 
-// Probe takes the steps that open a link to member, and closes the connection. It returns nil if they succeed, if the member only
-// asks to try again later, or if its release has no links.
+// Probe takes the steps that open a link to member, and closes the connection. It returns nil if they succeed, or if the member
+// only asks to try again later.
 func (t Transport) Probe(ctx context.Context, member *topology.Node) error {
 	conn := t.Conn
 	if t.TLS != nil {
@@ -40,7 +40,7 @@ func (t Transport) Probe(ctx context.Context, member *topology.Node) error {
 	if err == nil || errorCode(err) == "ERR" { // the member has no password
 		err = requestLink(ctx, c, member.ID)
 	}
-	if code := errorCode(err); refusal.Login.Has(code) || code != "" && member.FeatureLevel == bus.FeatureLevel0 {
+	if refusal.Login.Has(errorCode(err)) {
 		return nil
 	}
 	return err

@@ -12,8 +12,8 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 )
 
-// This file makes the reader port read-only. The entry node protects the data alone, because a request may run on a primary or on an
-// earlier release: it refuses writes, and sends scripts in their read-only form. That form still permits calls such as CLUSTER FORGET,
+// This file makes the reader port read-only. The entry node protects the data alone, because a request may run on a primary:
+// it refuses writes, and sends scripts in their read-only form. That form still permits calls such as CLUSTER FORGET,
 // which the receiver refuses. The receiver also words a script's errors as a replica does; see link.writeContextFor.
 
 // Ports are the ports on which the node takes clients, 0 for none.

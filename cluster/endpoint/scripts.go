@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/forwarding"
@@ -173,20 +172,19 @@ func (r *request) mayLackScripts() bool {
 	return len(r.scripts) > 0 && r.call == nil && !r.carriesScripts
 }
 
-// mayOmit reports whether the request can do without a script that its link has carried to an owner of the given level. No owner evicts
-// a pinned script. One below level 5 answers NOSCRIPT instead of declining the request, and would run the rest of a transaction.
-func (r *request) mayOmit(s *script, owner bus.FeatureLevel) bool {
+// mayOmit reports whether the request can do without a script that its link has carried. No owner evicts a pinned script.
+func (r *request) mayOmit(s *script) bool {
 	if s.pinned {
 		return !r.carriesScripts
 	}
-	return r.mayLackScripts() && (owner >= bus.FeatureLevel5 || r.flags&forwarding.LinkMulti == 0)
+	return r.mayLackScripts()
 }
 
 // load sends the scripts that a request needs. It may change the link's context, but does not end its batch.
 func (k *link) load(r *request) {
 	for i, s := range r.scripts {
 		carried := k.scripts[s.id] >= s.serial
-		if carried && r.mayOmit(s, k.peer.node.FeatureLevel) || slices.Contains(r.scripts[:i], s) {
+		if carried && r.mayOmit(s) || slices.Contains(r.scripts[:i], s) {
 			continue
 		}
 		if k.scripts == nil || len(k.scripts) >= 2*maxScripts {

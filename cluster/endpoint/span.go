@@ -3,7 +3,6 @@ package endpoint
 import (
 	"slices"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
@@ -20,8 +19,7 @@ func usesOnlyItsKeys(cmd *command.Command, argv [][]byte) bool {
 
 // shareShard reports whether one shard owns all slots and can run a request on them.
 func shareShard(v *topology.View, slots []slot.Slot) bool {
-	return v.Supports(bus.FeatureLevel2) && v.Owner != nil &&
-		!slices.ContainsFunc(slots, func(s slot.Slot) bool { return v.Owner[s] != v.Owner[slots[0]] })
+	return v.Owner != nil && !slices.ContainsFunc(slots, func(s slot.Slot) bool { return v.Owner[s] != v.Owner[slots[0]] })
 }
 
 // fitsOneShard reports whether a transaction can be forwarded as it is.
@@ -31,8 +29,7 @@ func (u *Unit) fitsOneShard(v *topology.View) bool {
 
 // mayScatter reports whether the client's requests may be sent to several shards at once. anyCopy is request.anyCopy.
 func (c *conn) mayScatter(anyCopy bool) bool {
-	l := c.loop
-	return !l.single && l.view.Supports(bus.FeatureLevel2) && !c.needsPin(anyCopy)
+	return !c.loop.single && !c.needsPin(anyCopy)
 }
 
 // splitOf returns how a scatter divides a command, or 0 if it cannot.

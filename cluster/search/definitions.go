@@ -117,9 +117,6 @@ func (c *call) define() error {
 }
 
 func (c *call) defineShared() error {
-	if !c.s.cluster.View().Supports(searchLevel) {
-		return catalog.ErrMixedReleases
-	}
 	failure, refusal := c.s.cluster.Change(c.ctx, func(d *shared.Draft) []byte {
 		e, _ := d.Get(shared.Search, shared.SearchEntry)
 		old, err := catalog.Decode([]byte(e.Value))

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -87,7 +86,7 @@ func TestClusterDropComparesTheSharedDefinition(t *testing.T) {
 		draft, encoded := shared.State{}.Edit(), string(r.catalog().Encode())
 		draft.Set(shared.Search, shared.SearchEntry, encoded)
 		member := &Service{cluster: &Cluster{
-			View:   func() *topology.View { return &topology.View{FeatureLevel: bus.FeatureLevel2} },
+			View:   func() *topology.View { return &topology.View{} },
 			Change: func(_ context.Context, edit func(*shared.Draft) []byte) ([]byte, resp.Error) { return edit(draft), "" },
 		}}
 		c := call{s: member, cmd: table.Get("FT.DROPINDEX"), args: bytes.Fields([]byte("a DD")), out: resp.NewWriter(nil, 2)}

@@ -13,9 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/search/ft"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 const (
@@ -146,12 +144,9 @@ type answer struct {
 func (c *call) askEach(holders []holder, q question, first bool) []answer {
 	answers, sent, own := make([]answer, len(holders)), make([]*subquery, len(holders)), -1
 	for i, h := range holders {
-		answers[i].err = h.refusal(&q)
-		switch {
-		case answers[i].err != nil:
-		case first && h.node.Myself && !c.s.cluster.ScansWait():
+		if first && h.node.Myself && !c.s.cluster.ScansWait() {
 			own = i
-		default:
+		} else {
 			sent[i] = c.begin(h.node.ID, h.question(q))
 		}
 	}
@@ -183,31 +178,9 @@ func (c *call) askEach(holders []holder, q question, first bool) []answer {
 	return answers
 }
 
-// The feature levels that a shard needs. Label queries need that of the type TimeSeries.
-const (
-	searchLevel = bus.FeatureLevel2
-	foldLevel   = bus.FeatureLevel5 // see question.Fold
-)
-
-func lacks(level, needed bus.FeatureLevel) bool {
-	_, lacks := level.Lacks(needed)
-	return lacks
-}
-
-// refusal returns an error if the holder's release cannot answer a question.
-func (h holder) refusal(q *question) error {
-	switch level := h.node.FeatureLevel; {
-	case level != bus.FeatureLevel0 && lacks(level, searchLevel):
-		return catalog.ErrMixedReleases
-	case q.Op == opSeries && lacks(level, value.TimeSeries.Level()):
-		return command.ErrNoSeries
-	}
-	return nil
-}
-
-// question returns q for the holder's slots and release.
+// question returns q for the holder's slots.
 func (h holder) question(q question) question {
-	q.Slots, q.Fold = h.slots, q.Fold && !lacks(h.node.FeatureLevel, foldLevel)
+	q.Slots = h.slots
 	return q
 }
 

@@ -1,15 +1,11 @@
 package search
 
 import (
-	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/search/catalog"
 	"github.com/sextantdb/sextant/cluster/search/ft"
-	"github.com/sextantdb/sextant/resp"
 )
-
-const errHybridUpgrade resp.Error = "ERR A user with restricted permissions can run FT.HYBRID only after all primaries have release 0.11.0 or later"
 
 // hybrid serves FT.HYBRID. The shards see two ordinary aggregations, which share one timeout and one budget.
 func (c *call) hybrid() error {
@@ -40,9 +36,7 @@ func (c *call) gatherHybrid(def *catalog.Index, h *ft.Hybrid) (*ft.Answer, error
 		return c.gatherAnswer(def, question{Op: opRun, Aggregate: true, args: s.Args, request: s.Request}, kept)
 	}
 	text, err := ask(&h.Text, 0)
-	if err != nil && strings.HasPrefix(err.Error(), "ERR unknown command") { // an older shard could not check the user's permission
-		return nil, errHybridUpgrade
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	vector, err := ask(&h.Vector, text.Bytes())

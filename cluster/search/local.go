@@ -49,11 +49,11 @@ type question struct {
 	Except    [][]byte   `json:"except,omitempty"`    // the keys that the source has answered for
 	User      []byte     `json:"user,omitempty"`      // of opCursor
 	MaxBytes  int64      `json:"max_bytes,omitempty"` // if positive, opKeys stops once the encoded keys reach it
-	Client    *client    `json:"client,omitempty"`    // nil from release 0.4.0
-	Groups    *uint64    `json:"groups,omitempty"`    // the digest of the key groups; nil from release 0.4.0
-	Window    *ft.Window `json:"window,omitempty"`    // of a cursor; release 0.4.0 ignores it
-	DB        int        `json:"db,omitempty"`        // of opSeries
-	Fold      bool       `json:"fold,omitempty"`      // see timeseries.Scope.Fold
+	Client    *client    `json:"client,omitempty"`
+	Groups    *uint64    `json:"groups,omitempty"` // the digest of the key groups
+	Window    *ft.Window `json:"window,omitempty"` // of a cursor
+	DB        int        `json:"db,omitempty"`     // of opSeries
+	Fold      bool       `json:"fold,omitempty"`   // see timeseries.Scope.Fold
 
 	args       [][]byte    // of the client's command
 	request    *ft.Request // parsed from args, or nil

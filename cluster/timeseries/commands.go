@@ -5,7 +5,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/series"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 var module = command.Module{Name: "timeseries", Version: 80800}
@@ -52,14 +51,10 @@ const (
 )
 
 func entry(name string, arity int, flags command.Flags, args, reply string, run func(*command.Ctx), complexity, summary string) command.Command {
-	c := command.Command{
+	return command.Command{
 		Name: name, Since: "8.0.0", Group: command.TimeSeries, Module: &module, ACL: command.CatTimeSeries, Arity: arity, Flags: flags,
 		Args: args, Reply: reply, Run: run, Doc: command.Doc{Summary: summary, Complexity: complexity},
 	}
-	if flags&command.Write != 0 {
-		c.Level = value.TimeSeries.Level()
-	}
-	return c
 }
 
 // keyed gives a command one key, and says which of its calls use linked keys.

@@ -47,9 +47,9 @@ type Command struct {
 	Inline func(s *session.Session, argv [][]byte) [][]byte
 	// Linked is set if some calls use the time series that compaction rules link to their keys, and says which. See Ctx.Reach.
 	Linked func(argv [][]byte) bool
-	// Module is set if Redis implements the command in a module. Subcommands inherit it. See NewFormat.
+	// Module is set if Redis implements the command in a module. Subcommands inherit it.
 	Module *Module
-	// Level is the feature level that all members of a cluster need before it runs the command. NewFormat implies at least 1.
+	// Level is the feature level that all members of a cluster need before it runs the command. It is 0 up to feature.Floor.
 	Level feature.Level
 	// Run executes the command; see Ctx for what it may do. Nil for a pure container.
 	Run func(*Ctx)
@@ -208,9 +208,6 @@ const (
 	// Health asks whether the server is well: as long as the data set cannot be saved, the reply is why (PING). Sentinel and
 	// others who watch a server go by it.
 	Health
-	// NewFormat marks a command whose values or effects earlier releases cannot load. A cluster refuses it while a member
-	// runs such a release. The writes of modules and arrays get it automatically, and gateRead checks their reads.
-	NewFormat
 )
 
 // flagNames are the names COMMAND prints, in Redis' order.

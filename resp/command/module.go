@@ -13,20 +13,6 @@ type Module struct {
 	Version int
 }
 
-// deriveFromModule makes a cluster of mixed releases refuse the commands of modules and of arrays.
-func (c *Command) deriveFromModule() {
-	if c.parent != nil {
-		c.Module = c.parent.Module
-	}
-	switch {
-	case c.Module == nil && c.Group != Array:
-	case c.Flags&Write != 0:
-		c.Flags |= NewFormat
-	case c.Run != nil && c.HasKeys():
-		c.Run = gateRead(c.Run)
-	}
-}
-
 func modulesOf(commands []*Command) (modules []*Module) {
 	for _, c := range commands {
 		if c.Module != nil && !slices.ContainsFunc(modules, func(m *Module) bool { return *m == *c.Module }) {

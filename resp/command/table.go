@@ -126,7 +126,9 @@ func (t *Table) adopt(c, parent *Command) error {
 			return fmt.Errorf("command %s: %w", c.full, err)
 		}
 	}
-	c.deriveFromModule()
+	if c.parent != nil {
+		c.Module = c.parent.Module
+	}
 	c.deriveCategories()
 	c.deriveSoleKey()
 	c.deriveDistribution()

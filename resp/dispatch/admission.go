@@ -4,11 +4,12 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
+	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/feature"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 // Admission is the part of the gates that depends on the node's role and health. The zero value is a healthy primary.
@@ -29,14 +30,12 @@ type Admission struct {
 	// RoleVersion must change when a READONLY refusal becomes void. A request that was refused under
 	// another version is admitted again after routing.
 	RoleVersion uint8
-	// MixedReleases closes GateMixedReleases: a member of the cluster runs a release before 0.3.0. SetFeatureLevel covers all releases.
-	MixedReleases bool
 	// Standby refuses writes on every node, and leaves expiry and eviction to the cluster whose archive this one follows.
 	Standby bool
 }
 
 // admissionGates are the gates that SetAdmission controls.
-const admissionGates = gate.Loads | GateReadOnly | GatePromoting | GateStale | GateReplicas | GateDisk | GateRedirect | GateMixedReleases |
+const admissionGates = gate.Loads | GateReadOnly | GatePromoting | GateStale | GateReplicas | GateDisk | GateRedirect |
 	gate.Standby | gate.ViewBits | gate.RoleVersionBits
 
 // SetAdmission replaces the admission state in one atomic step. It does not wait for running commands, so the caller
@@ -49,7 +48,7 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 	}{
 		{GateLoading, a.Loading}, {GateAside, a.LoadingAside}, {Gate(store.ViewReplica) << gate.ViewShift, a.Replica},
 		{GateReadOnly, a.ReadOnly}, {GatePromoting, a.Promoting}, {GateStale, a.Stale}, {GateReplicas, a.FewReplicas},
-		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""}, {GateMixedReleases, a.MixedReleases}, {gate.Standby, a.Standby},
+		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""}, {gate.Standby, a.Standby},
 	} {
 		if g.on {
 			closed |= g.gate
@@ -68,30 +67,28 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 // SetProtectedMode applies protected-mode.
 func (d *Dispatcher) SetProtectedMode(on bool) { d.gates.Set(GateProtected, on) }
 
-// SetFeatureLevel refuses the commands and data types that need a higher level. The initial level is feature.Latest.
+// SetFeatureLevel refuses the commands that need a higher level. The initial level is feature.Latest.
 func (d *Dispatcher) SetFeatureLevel(l feature.Level) { d.gates.SetLevel(l) }
 
-// AllowSeries says whether all members of the cluster can load time series.
-//
-// Deprecated: use SetFeatureLevel.
-func (d *Dispatcher) AllowSeries(allowed bool) {
-	if allowed {
-		d.SetFeatureLevel(feature.Latest)
-	} else {
-		d.SetFeatureLevel(value.TimeSeries.Level() - 1)
-	}
-}
-
-// FeatureLevel returns the level that limits the running call. The replication stream and the AOF are never refused.
-func (w *worker) FeatureLevel() feature.Level {
+// featureLevel returns the level that limits the running call. The replication stream and the AOF are never refused.
+func (w *worker) featureLevel() feature.Level {
 	if w.client.policy.anyFormat {
 		return feature.Latest
 	}
 	return w.d.gates.Closed().Level()
 }
 
-// MixedReleases implements command.FeatureGate, which a released handler may assert.
-func (w *worker) MixedReleases() bool { return w.FeatureLevel() == 0 }
+// refuseLevel applies the cluster's feature level to a call. EXEC is refused if the level has fallen since a command was queued.
+func refuseLevel(s *session.Session, cmd *command.Command, level feature.Level) resp.Error {
+	if cmd.Flags&command.Queued != 0 && level < feature.Latest {
+		for _, q := range s.Queue() {
+			if err := q.Cmd.(*command.Command).RefuseAt(level); err != "" {
+				return err
+			}
+		}
+	}
+	return cmd.RefuseAt(level)
+}
 
 // dependsOnRole reports whether a refusal may no longer apply when the current pause ends.
 func dependsOnRole(refusal resp.Error, gates Gate) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 // promoter is a Router that owns every slot. Once armed, it changes the admission while a request is being routed.
@@ -77,19 +78,16 @@ func TestWaitingWritesGetTheNextAdmission(t *testing.T) {
 	}
 }
 
-func TestMixedReleasesRefuseNewFormats(t *testing.T) {
+// NEWTYPE needs feature.Latest, as the next new command will while a member runs the previous release.
+func TestAMemberOfALowerLevelRefusesNewCommands(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c, queued := r.dial(), r.dial()
 	queued.send("MULTI").want("+OK")
 	queued.send("NEWTYPE").want("+QUEUED")
-	r.d.SetAdmission(dispatch.Admission{MixedReleases: true})
-	c.send("NEWTYPE").want("-" + string(resp.ErrMixedReleases))
+	r.d.SetFeatureLevel(feature.Latest - 1)
+	c.send("NEWTYPE").want("-" + string(command.ErrFeatureLevel))
 	c.send("SET k v").want("+OK")
-	queued.send("EXEC").want("-" + string(resp.ErrExecAbortBecause(resp.ErrMixedReleases)))
-	r.d.SetAdmission(dispatch.Admission{})
-	c.send("NEWTYPE").want("+OK")
-	r.d.SetFeatureLevel(0)
-	c.send("NEWTYPE").want("-" + string(resp.ErrMixedReleases))
-	r.d.SetFeatureLevel(1)
+	queued.send("EXEC").want("-" + string(resp.ErrExecAbortBecause(command.ErrFeatureLevel)))
+	r.d.SetFeatureLevel(feature.Latest)
 	c.send("NEWTYPE").want("+OK")
 }

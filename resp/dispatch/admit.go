@@ -46,8 +46,6 @@ const (
 	GateImport = gate.Import
 	// GatePromoting: this replica has been elected, so writes wait instead of being refused.
 	GatePromoting = gate.Promoting
-	// GateMixedReleases: a member of the cluster runs an earlier release; NewFormat is refused.
-	GateMixedReleases = gate.MixedReleases
 )
 
 // sentAway reports whether a client that can be redirected is to take this call to the primary.
@@ -111,7 +109,7 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 	if g&^(GateProtected|GatePause|GateMoving|gate.ViewBits|gate.RoleVersionBits) == 0 {
 		return ""
 	}
-	if err := command.RefuseLevel(g.Level(), cmd.LevelOf(flags)); err != "" {
+	if err := refuseLevel(s, cmd, g.Level()); err != "" {
 		return err
 	}
 	if cmd.Group == command.Connection && c.hook().ForClient() {

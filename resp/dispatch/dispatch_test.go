@@ -27,6 +27,7 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -121,7 +122,7 @@ func extra(r *rig, tickets chan command.Ticket) []command.Command {
 			c.Sess.SetAccount(r.acl.Default())
 			c.Out.Simple("OK")
 		}},
-		{Name: "NEWTYPE", Since: "1", Group: command.Generic, Arity: 1, Reply: "OK", Flags: command.NewFormat, Doc: doc, Run: func(c *command.Ctx) {
+		{Name: "NEWTYPE", Since: "1", Group: command.Generic, Arity: 1, Reply: "OK", Level: feature.Latest, Doc: doc, Run: func(c *command.Ctx) {
 			c.Out.Simple("OK")
 		}},
 		{Name: "WELL", Since: "1", Group: command.Generic, Arity: 1, Reply: "simple", Flags: command.Health, Doc: doc, Run: func(c *command.Ctx) {

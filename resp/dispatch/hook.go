@@ -32,8 +32,6 @@ type Endpoint struct {
 	MemberUser func() string
 	// Advisor proposes key groups.
 	Advisor ScriptAdvisor
-	// ResendsScripts reports whether all entry nodes understand LinkScriptSlot.
-	ResendsScripts func() bool
 	// ServedSlots returns the slots in which this replica may serve the reader port, or nil. The set is immutable. A slot leaves it before
 	// a migration deletes any of its keys.
 	ServedSlots func() *slot.Set

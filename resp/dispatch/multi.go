@@ -86,7 +86,7 @@ func watchedSlots(slots []slot.Slot, s *session.Session) []slot.Slot {
 func (w *worker) execFlags(c *client, f command.Flags) command.Flags {
 	for _, q := range c.sess.Queue() {
 		queued := q.Cmd.(*command.Command).FlagsOf(q.Argv)
-		f |= queued & (command.Write | command.DenyOOM | command.MayReplicate | command.WholeDB | command.RunsScript | command.NewFormat)
+		f |= queued & (command.Write | command.DenyOOM | command.MayReplicate | command.WholeDB | command.RunsScript)
 		f &= queued | ^(command.Stale | command.Loading)
 	}
 	return f

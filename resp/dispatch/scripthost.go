@@ -24,7 +24,7 @@ func newScriptRunner(w *worker) *scripts.Runner {
 		in.RoutesVersion = d.router.Version
 	}
 	if d.endpoint != nil {
-		in.Advisor, in.Resends = d.endpoint.Advisor, d.endpoint.ResendsScripts
+		in.Advisor = d.endpoint.Advisor
 	}
 	return scripts.NewRunner(in, scriptHost{w}, w.index, &w.txn, &w.finder)
 }

@@ -23,23 +23,20 @@ const (
 	LinkParked = "parked"
 	// LinkPublished is the push which says that the running script has published a message. A script in a transaction sends none.
 	LinkPublished = "published"
-	// LinkFromNode is the Addr of a context whose Name is the id of the entry node. No client has this address, and releases before
-	// 0.5.0 ignore a context that no request follows.
+	// LinkFromNode is the Addr of a context whose Name is the id of the entry node. No client has this address.
 	LinkFromNode = "node"
 	// LinkEvictable is the Addr of a context which says that a client has sent the following script with EVAL, so that the receiver may
-	// evict it. Releases before 0.9.0 keep the script until SCRIPT FLUSH.
+	// evict it.
 	LinkEvictable = "eval"
-	// LinkForReads is the Addr of a context which says that a replica may serve all further requests of the link. Releases before 0.9.0
-	// redirect them.
+	// LinkForReads is the Addr of a context which says that a replica may serve all further requests of the link.
 	LinkForReads = "reads"
 	// LinkFromReader is the Addr of a context which says that the next context is that of a client of the reader port. A link with
-	// LinkForReads does not need it. Releases before 0.9.0 ignore it.
+	// LinkForReads does not need it.
 	LinkFromReader = "reader"
-	// LinkReport is the Addr of a context whose request is answered with the state of the receiver's copy. That request is a PING, which
-	// releases before 0.9.0 run.
+	// LinkReport is the Addr of a context whose request is answered with the state of the receiver's copy. That request is a PING.
 	LinkReport = "report"
 	// LinkHasScripts is the Addr of a context which says that the entry node can send the scripts of the next client context, so the
-	// receiver answers LinkNoScript if it lacks one. It precedes LinkFromReader. Releases before 0.10.0 ignore it.
+	// receiver answers LinkNoScript if it lacks one. It precedes LinkFromReader.
 	LinkHasScripts = "scripts"
 
 	// LinkMustWait declines a request that would have to wait, unless it has LinkMayWait.
@@ -103,13 +100,13 @@ const (
 	LinkNoEvict                         // as after CLIENT NO-EVICT ON
 )
 
-// Release 0.3.0 ignores these flags.
+// These flags lie above the bits of LinkContext.Login.
 const (
 	LinkReportHolds LinkFlags = 1 << 14 // see LinkHeld
 	LinkSpan        LinkFlags = 1 << 15 // they may use any slots that the receiver owns
 )
 
-// loginShift locates LinkContext.Login, which has two bits, in the encoded flags. Releases before 0.5.0 ignore those bits.
+// loginShift locates LinkContext.Login, which has two bits, in the encoded flags.
 const loginShift = 12
 
 // LinkContext says on whose behalf and how the following requests of a link run.

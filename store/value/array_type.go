@@ -15,7 +15,6 @@ var arrayDescriptor = descriptor{
 	},
 	operations: arrayType{},
 	redisType:  7,
-	level:      1,
 }
 
 type arrayType struct{}

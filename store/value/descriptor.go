@@ -3,7 +3,6 @@ package value
 import (
 	"fmt"
 
-	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
@@ -40,8 +39,6 @@ type descriptor struct {
 	redisType uint32
 	// compressible says that value-compression applies to the payloads of the type.
 	compressible bool
-	// level is the feature level of the first release that can load the type.
-	level feature.Level
 }
 
 // operations is an interface so that a type that omits one does not compile.

@@ -21,7 +21,6 @@ var jsonDescriptor = descriptor{
 	operations:   jsonType{},
 	redisType:    redisModuleType,
 	compressible: true,
-	level:        1,
 }
 
 type jsonType struct{}

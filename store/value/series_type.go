@@ -13,7 +13,6 @@ var seriesDescriptor = descriptor{
 	TypeInfo:   TypeInfo{Name: "TSDB-TYPE", View: infoView("TS.INFO")},
 	operations: seriesType{},
 	redisType:  redisModuleType,
-	level:      4,
 }
 
 // seriesObject keeps the chunks of a series in the pool.

@@ -13,7 +13,7 @@ var (
 )
 
 func sketchDescriptor(name, loadChunk string, view View) descriptor {
-	return descriptor{TypeInfo: TypeInfo{Name: name, View: view}, operations: sketchType{loadChunk}, redisType: redisModuleType, level: 1}
+	return descriptor{TypeInfo: TypeInfo{Name: name, View: view}, operations: sketchType{loadChunk}, redisType: redisModuleType}
 }
 
 func infoView(command string) View {

@@ -2,8 +2,6 @@ package value
 
 import (
 	"strings"
-
-	"github.com/sextantdb/sextant/store/feature"
 )
 
 // Type is what TYPE names: the kind of value a key holds. Each has an entry in descriptors.
@@ -29,17 +27,6 @@ const (
 
 	TimeSeries Type = 15
 )
-
-// NewFormat reports whether releases before 0.3.0 cannot load the type.
-func (t Type) NewFormat() bool { return t > Stream }
-
-// Level returns the feature level that all members of a cluster need before it stores a value of the type.
-func (t Type) Level() feature.Level {
-	if !t.known() {
-		return 0
-	}
-	return descriptors[t].level
-}
 
 // String is the name TYPE answers.
 func (t Type) String() string {

@@ -16,7 +16,6 @@ var vectorSetDescriptor = descriptor{
 	},
 	operations: vectorSetType{},
 	redisType:  redisModuleType,
-	level:      1,
 }
 
 type vectorSetType struct{}

@@ -24,8 +24,6 @@ type Links interface {
 	Standing(bus.NodeID) uint64
 	// SendControl sends over one connection, or with serial 0 opens one. It may drop the message.
 	SendControl(serial uint64, to bus.NodeID, m bus.Body)
-	// NeedsAll reports whether an entry node of release 0.4.0 may forward a message without a call of Prepare.
-	NeedsAll() bool
 }
 
 // Census is safe for concurrent use.
@@ -54,7 +52,7 @@ type Census struct {
 // table is the counts that came over one connection.
 type table struct {
 	serial   uint64
-	channels [topicCount]map[uint64]uint32 // release 0.4.0 sends all in topic 0
+	channels [topicCount]map[uint64]uint32
 	patterns channel.PatternCounts
 
 	omitted  topics    // their counts are incomplete

@@ -17,10 +17,9 @@ import (
 )
 
 type connection struct {
-	serial   atomic.Uint64
-	hung     atomic.Bool
-	sent     atomic.Int64
-	onDemand bool
+	serial atomic.Uint64
+	hung   atomic.Bool
+	sent   atomic.Int64
 }
 
 type end struct {
@@ -30,8 +29,6 @@ type end struct {
 
 func (end) Peers() []bus.NodeID          { return []bus.NodeID{{}} }
 func (e end) Standing(bus.NodeID) uint64 { return e.serial.Load() }
-
-func (e end) NeedsAll() bool { return !e.onDemand }
 
 func (e end) SendControl(_ uint64, id bus.NodeID, m bus.Body) {
 	e.sent.Add(1)
@@ -54,6 +51,7 @@ func TestCountsPrecedeTheConfirmationAndFollowTheConnection(t *testing.T) {
 			<-confirmed
 			return time.Since(start)
 		}
+		b.Prepare(func(slot.Slot) bool { return true })
 		names := make([][]byte, 2*updateBytes/countBytes+1)
 		for i := range names {
 			names[i] = []byte(strconv.Itoa(i))
@@ -79,7 +77,7 @@ func TestCountsPrecedeTheConfirmationAndFollowTheConnection(t *testing.T) {
 func TestCountsAreSentOnlyWhileTheyAreNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var a, b *Census
-		conn := &connection{onDemand: true}
+		conn := new(connection)
 		a, b = New(end{conn, &b}, channel.New(nil)), New(end{conn, &a}, channel.New(nil))
 		go a.Run(t.Context().Done())
 		go b.Run(t.Context().Done())

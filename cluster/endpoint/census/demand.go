@@ -43,9 +43,6 @@ func (c *Census) use(set topics) {
 
 // unneeded returns the topics that this node does without.
 func (c *Census) unneeded() topics {
-	if c.links.NeedsAll() {
-		return 0
-	}
 	return allTopics &^ (c.used.Load() | c.usedBefore.Load())
 }
 

@@ -139,7 +139,7 @@ type peer struct {
 	knows    uint64 // the last round of which it has all changes
 	overdue  bool
 
-	omit    topics // that it does not need; release 0.4.0 needs all
+	omit    topics // that it does not need
 	drop    topics // omitted since the last update
 	filling topics // some of their counts are unsent since it began to need them
 	asked   bool   // it waits for an update, even without counts

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/endpoint"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -18,10 +17,9 @@ import (
 // The CLIENT commands reach every entry node, including this one, over a link. No node can recognize the caller there, so the
 // handlers apply SKIPME. Another node shows only its endpoint clients, whose ids are unique in the cluster.
 
-// otherEntryNodes leaves out the nodes of release 0.3.0, which would match their links and ordinary clients.
 func otherEntryNodes(v *topology.View) []topology.Node {
 	return slices.DeleteFunc(slices.Clone(v.Nodes), func(n topology.Node) bool {
-		return n.Myself || !n.Endpoint || n.FeatureLevel < bus.FeatureLevel2
+		return n.Myself || !n.Endpoint
 	})
 }
 

@@ -3,7 +3,6 @@ package gather
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"hash/fnv"
 	"slices"
 
@@ -80,10 +79,8 @@ func countKeys(ctx context.Context, c *endpoint.Client, cmd *command.Command, ar
 		agreed := true
 		settled, err := withCoverage(ctx, c, func(shards []endpoint.Shard, open bool) (err error) {
 			if open && exact {
-				// A node before release 0.6.0 cannot list its moving keys.
-				if result, agreed, err = countMoving(ctx, c, shards, cmd, argv); !errors.Is(err, resp.ErrSyntax) {
-					return err
-				}
+				result, agreed, err = countMoving(ctx, c, shards, cmd, argv)
+				return err
 			}
 			replies, err := toShards(ctx, c, shards, endpoint.Call{Argv: argv, Idempotent: true})
 			result, agreed = census{}, true

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/endpoint"
 	"github.com/sextantdb/sextant/cluster/endpoint/scancursor"
 	"github.com/sextantdb/sextant/resp"
@@ -75,10 +74,7 @@ func (g GroupCommits) scan(ctx context.Context, c *endpoint.Client, u *endpoint.
 		return err
 	}
 	commits, _ := g()
-	stamps := c.View().Supports(bus.FeatureLevel3) // release 0.4.0 takes the stamp for a part of the position
-	if stamps {
-		number = scancursor.Unstamp(number, commits)
-	}
+	number = scancursor.Unstamp(number, commits)
 	var keys elements
 	for hops, cursor := 0, scancursor.FromNumber(number); !done; hops++ {
 		var page endpoint.Reply
@@ -100,11 +96,11 @@ func (g GroupCommits) scan(ctx context.Context, c *endpoint.Client, u *endpoint.
 			return err
 		}
 		number = 0
-		if changed && stamps {
+		if changed {
 			number = 1 // any cursor with the old stamp
 		}
 	}
-	if stamps && number != 0 {
+	if number != 0 {
 		number = scancursor.Stamp(number, commits)
 	}
 	out.Array(2)

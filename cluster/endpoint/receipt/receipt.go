@@ -25,8 +25,8 @@ type Links interface {
 	// SendInOrder sends a message behind the queued frames, and SendControl ahead of them. Both may drop it.
 	SendInOrder(to bus.NodeID, m bus.Body)
 	SendControl(serial uint64, to bus.NodeID, m bus.Body)
-	// Level returns the feature level of a node, or false if it is not a member.
-	Level(bus.NodeID) (bus.FeatureLevel, bool)
+	// IsMember reports whether a node belongs to the cluster.
+	IsMember(bus.NodeID) bool
 }
 
 // Ledger is safe for concurrent use. It has at most one entry of each kind for each member.
@@ -101,22 +101,15 @@ func (l *Ledger) countLocked(to bus.NodeID, frames int, queued bool) {
 	o.sent, o.last, o.overdue = o.sent+uint64(frames), time.Now(), o.overdue || !queued
 }
 
-// askLocked requests a receipt, and reports whether the node's release will reply.
-func (l *Ledger) askLocked(to bus.NodeID, o *outbound) bool {
-	if level, _ := l.links.Level(to); level < bus.FeatureLevel3 {
-		return false
-	}
+// askLocked requests a receipt.
+func (l *Ledger) askLocked(to bus.NodeID, o *outbound) {
 	o.asked = o.sent
 	l.links.SendInOrder(to, &bus.Receipt{Sent: o.sent, Confirmed: o.confirmed, AgeMs: time.Since(o.last).Milliseconds(), Series: o.series})
-	return true
 }
 
 // Tick requests the outstanding receipts, and forgets former members. Call it about once a second.
 func (l *Ledger) Tick() {
-	gone := func(id bus.NodeID) bool {
-		_, member := l.links.Level(id)
-		return !member
-	}
+	gone := func(id bus.NodeID) bool { return !l.links.IsMember(id) }
 	l.out.Lock()
 	for id, o := range l.out.nodes {
 		if gone(id) {
@@ -139,8 +132,11 @@ func (l *Ledger) AwaitDelivery(ready func()) {
 	pending := map[*outbound]struct{}{} // guarded by l.out
 	var timer *time.Timer
 	for id, o := range l.out.nodes {
-		if o.confirmed == o.sent || o.overdue || o.asked < o.sent && !l.askLocked(id, o) {
+		if o.confirmed == o.sent || o.overdue {
 			continue
+		}
+		if o.asked < o.sent {
+			l.askLocked(id, o)
 		}
 		pending[o] = struct{}{}
 		o.waiters = append(o.waiters, waiter{o.sent, func() {

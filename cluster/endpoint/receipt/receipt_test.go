@@ -14,14 +14,13 @@ import (
 // pair is a sender and a receiver whose traffic travels when the test calls deliver.
 type pair struct {
 	sender, receiver *Ledger
-	level            bus.FeatureLevel
 	serial           uint64
 	transit          []func()
 	missed           []time.Time
 }
 
 func newPair() *pair {
-	p := &pair{level: bus.FeatureLevel3, serial: 1}
+	p := &pair{serial: 1}
 	p.sender = New(p, nil)
 	p.restartReceiver()
 	return p
@@ -32,9 +31,9 @@ func (p *pair) restartReceiver() {
 	p.reconnect()
 }
 
-func (p *pair) reconnect()                                { p.serial, p.transit = p.serial+1, nil }
-func (p *pair) publish()                                  { p.sender.Queue(bus.NodeID{}, make([][]byte, 2)) }
-func (p *pair) Level(bus.NodeID) (bus.FeatureLevel, bool) { return p.level, true }
+func (p *pair) reconnect()               { p.serial, p.transit = p.serial+1, nil }
+func (p *pair) publish()                 { p.sender.Queue(bus.NodeID{}, make([][]byte, 2)) }
+func (p *pair) IsMember(bus.NodeID) bool { return true }
 
 func (p *pair) Queue(to bus.NodeID, frames [][]byte) (queued, full bool) {
 	for range frames {
@@ -130,8 +129,5 @@ func TestAwaitDelivery(t *testing.T) {
 		require.EqualValues(t, 3, await(), "only one call waits for a hung node")
 		p.deliver()
 		require.EqualValues(t, 3, await(), "the node has replied")
-		p.deliver()
-		p.level = bus.FeatureLevel2
-		require.EqualValues(t, 5, await(), "an earlier release sends no receipts")
 	})
 }

@@ -40,7 +40,7 @@ func (r Report) String() string {
 	return fmt.Sprintf(reportFormat, r.State, r.Age.Milliseconds(), r.Position.Offset, r.MapVersion, r.Regrouping, "#"+r.Position.History)
 }
 
-// ParseReport decodes a report, and ignores further words. It fails for the reply of a release before 0.9.0.
+// ParseReport decodes a report, and ignores further words.
 func ParseReport(line string) (r Report, ok bool) {
 	var ageMs int64
 	var history string

@@ -86,8 +86,7 @@ func Unstamp(number, changes uint64) uint64 {
 	return number % (1 << stampShift)
 }
 
-// Number returns the numeric cursor. Release 0.4.0 can stop at a position for which FitsDouble is false. Bits beyond the 64th
-// are the finest of the position, so losing them only repeats keys.
+// Number returns the numeric cursor. Bits beyond the 64th are the finest of the position, so losing them only repeats keys.
 func (c Cursor) Number() uint64 {
 	n := uint64(c.Slot)
 	if c.AtTarget {

@@ -184,7 +184,6 @@ type Response struct {
 	Env *ScriptEnv
 	// Epoch is set when a hold is granted, and is unrelated to the epoch of elections. It changes when this primary
 	// answers an Inquire with Aborted, and whenever another primary may have done so for its slots; see holdAtOnce.
-	// Release 0.3.0 leaves it 0.
 	Epoch uint64
 	// Blocked has the slot, if there is one, for which a Hold has waited in vain.
 	Blocked []slot.Slot

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
@@ -190,8 +189,6 @@ func (l *layout) awaitCluster() *Step {
 	switch v := l.view; {
 	case !v.Complete || !v.HasQuorum:
 		return wait("a quorum")
-	case !v.Supports(bus.FeatureLevel2):
-		return wait("the upgrade of all members")
 	case v.Assigned < slot.Count || slices.ContainsFunc(l.serving, func(g *group) bool { return !alive(g.primary) }):
 		return wait("all slots to be served")
 	case len(l.staying) == 0 || len(l.serving) == 0:

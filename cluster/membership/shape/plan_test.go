@@ -38,7 +38,7 @@ type model struct {
 // newModel takes one word per shard, with the zone of each node. The primary comes first.
 func newModel(t *testing.T, shards string) *model {
 	words := strings.Fields(shards)
-	v := &topology.View{Self: bus.NodeID{1}, Complete: true, HasQuorum: true, FeatureLevel: bus.FeatureLevel4, Assigned: slot.Count, Size: len(words)}
+	v := &topology.View{Self: bus.NodeID{1}, Complete: true, HasQuorum: true, Assigned: slot.Count, Size: len(words)}
 	for i, r := range placement.Ranges(len(words)) {
 		for k, zone := range words[i] {
 			id := len(v.Nodes)
@@ -260,11 +260,10 @@ func TestSupersededRequestsDoNothing(t *testing.T) {
 
 func TestNoStepStarts(t *testing.T) {
 	for reason, prepare := range map[string]func(*model){
-		"paused":          func(m *model) { m.edit(Pause(true)) },
-		"held":            func(m *model) { m.edit(Hold(m.v.Self, 0)) },
-		"earlier release": func(m *model) { m.v.FeatureLevel = bus.FeatureLevel1 },
-		"no quorum":       func(m *model) { m.v.HasQuorum = false },
-		"failover":        func(m *model) { m.v.Nodes[1].Health = topology.Suspect },
+		"paused":    func(m *model) { m.edit(Pause(true)) },
+		"held":      func(m *model) { m.edit(Hold(m.v.Self, 0)) },
+		"no quorum": func(m *model) { m.v.HasQuorum = false },
+		"failover":  func(m *model) { m.v.Nodes[1].Health = topology.Suspect },
 	} {
 		m := newModel(t, "a bc cab")
 		require.True(t, m.plan().ready)

@@ -55,8 +55,6 @@ type Record struct {
 	WasSharded bool `json:"was_sharded,omitempty"`
 	// Requested lasts from an operator's declaration until the shape is reached. It permits slot moves that improve the placement.
 	Requested bool `json:"requested,omitempty"`
-	// KeepPlacement forbids those moves on nodes of release 0.4.0. Later releases only preserve it, until the next request.
-	KeepPlacement bool `json:"keep_placement,omitempty"`
 
 	Retiring []string `json:"retiring,omitempty"` // names of the nodes beyond Spec.Nodes
 	Stopping []string `json:"stopping,omitempty"` // IDs of the nodes that have announced a stop
@@ -139,7 +137,7 @@ func Declare(v *topology.View, version uint64, spec Spec, rate int64, retiring [
 			r.Spec, r.Draining = spec, nil
 		}
 		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || r.Uneven || v.Size != spec.Shards
-		r.Requested, r.KeepPlacement, r.Undersized, r.Last.Error = true, false, nil, ""
+		r.Requested, r.Undersized, r.Last.Error = true, nil, ""
 		r.Evicting = false
 		return nil
 	}
@@ -154,7 +152,7 @@ func Adopt(v *topology.View, version uint64, spec Spec, rate int64, retiring []s
 			return err
 		}
 		if v.Size == spec.Shards && (before.Version == 0 || before.Spec == spec) {
-			r.Resharding, r.Requested, r.KeepPlacement = before.Resharding, before.Requested, before.KeepPlacement || before.Version == 0
+			r.Resharding, r.Requested = before.Resharding, before.Requested
 		}
 		return nil
 	}

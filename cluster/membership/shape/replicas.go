@@ -3,8 +3,6 @@ package shape
 import (
 	"fmt"
 	"slices"
-
-	"github.com/sextantdb/sextant/bus"
 )
 
 // This file has the rules that move replicas. They cannot oscillate: fill evens out the sizes of the shards, and separate, together
@@ -88,11 +86,8 @@ func (l *layout) bestTransfer(to *group, floor int) (best *transfer) {
 }
 
 // primariesBeside counts the kept primaries in n's failure domain. Primaries have most of the votes, so a domain with too many of
-// them takes the quorum with it. It returns 0 beside earlier releases, because all nodes must choose the same actor.
+// them takes the quorum with it.
 func (l *layout) primariesBeside(n *node) (primaries int) {
-	if !l.view.Supports(bus.FeatureLevel4) {
-		return 0
-	}
 	for _, g := range l.kept {
 		primaries += rank(domain(g.primary) == domain(n))
 	}
@@ -218,7 +213,7 @@ func (l *layout) separate() *Step {
 func (l *layout) regroup() *Step {
 	g := l.crowded()
 	switch {
-	case g == nil && l.record.Requested: // any node may take this step, because release 0.4.0 does not know it
+	case g == nil && l.record.Requested: // any node may take this step
 		return &Step{Kind: EndRequest, Actor: &l.view.Nodes[l.view.Me], Text: "finish the requested change"}
 	case g == nil:
 		return nil

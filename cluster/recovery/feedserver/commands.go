@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/recovery/cut"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -182,11 +181,8 @@ func (s *Service) status() *cut.Status {
 
 // register adds or removes the registration of the archive id.
 func (s *Service) register(id string, add bool) resp.Error {
-	switch {
-	case id == "" || len(id) > maxTextBytes || strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' }):
+	if id == "" || len(id) > maxTextBytes || strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "ERR The id of an archive consists of 1 to 1024 printable ASCII characters"
-	case add && !s.view.Load().Supports(bus.FeatureLevel2):
-		return "ERR An archive needs release 0.4.0 or later on all nodes"
 	}
 	outcome := s.deps.Change(s.life, func(d *shared.Draft) (other []byte) {
 		switch e, _ := d.Get(shared.Archive, entryName); {

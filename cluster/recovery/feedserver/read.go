@@ -30,7 +30,6 @@ const (
 	errNotPrimary  resp.Error = "TRYAGAIN This node is not the serving primary of the shard"
 	errUncommitted resp.Error = "TRYAGAIN A replica has not acknowledged the journal"
 	errForked      resp.Error = cut.GapCode + " its primary has another history: it has restarted, made a full sync or lost committed writes"
-	errUnstamped   resp.Error = cut.GapCode + " it has had a primary of a release before 0.4.0"
 	errTrimmed     resp.Error = cut.GapCode + " its primary no longer has that part of the journal; see repl-tail-size"
 )
 
@@ -82,8 +81,6 @@ func (s *Service) readRetained(shard string, from cut.Cursor, limit int64) (*hor
 	switch history, continues := s.deps.Journal.Continues(from.History, from.Offset); {
 	case !continues || v.Shard.String() != shard:
 		return nil, nil, errForked
-	case followsOlderRelease(v):
-		return nil, nil, errUnstamped
 	case h.History != history || h.Offset <= from.Offset:
 		return nil, nil, "TRYAGAIN This node has not received that part of the journal"
 	}
@@ -94,11 +91,7 @@ func (s *Service) readRetained(shard string, from cut.Cursor, limit int64) (*hor
 func (s *Service) readUpTo(h *horizon, from cut.Cursor, limit int64) (_ *horizon, data []byte, _ resp.Error) {
 	s.mu.Lock()
 	s.mu.retention.markRead(from.Offset)
-	unstamped := from.Offset < s.mu.unstamped
 	s.mu.Unlock()
-	if unstamped {
-		return nil, nil, errUnstamped
-	}
 	cursor, _, err := s.deps.Journal.Resume(h.History, from.Offset)
 	if errors.Is(err, journal.ErrNotInBacklog) {
 		return nil, nil, errTrimmed

@@ -16,7 +16,6 @@ type retention struct {
 	archived  int64
 	announced int64 // to the replicas
 	readTo    int64
-	unstamped int64 // the end of the writes of a primary whose release has no stamps
 }
 
 func (r *retention) advance(offset int64) {

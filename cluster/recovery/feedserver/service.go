@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/recovery/cut"
 	"github.com/sextantdb/sextant/cluster/shard/commit"
@@ -104,14 +103,8 @@ func (s *Service) Close() { s.stop() }
 func (s *Service) SetView(v *topology.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if old := s.view.Swap(v); old != nil && s.mu.hold != nil && followsOlderRelease(old) {
-		s.mu.unstamped = s.deps.Journal.Offset()
-	}
+	s.view.Store(v)
 	s.mu.drain.setView(v, s.archive.Load() != nil)
-}
-
-func followsOlderRelease(v *topology.View) bool {
-	return v.Primary >= 0 && v.Primary != v.Me && v.Nodes[v.Primary].FeatureLevel < bus.FeatureLevel2
 }
 
 // SetTerm follows shard.State.Term, which is 0 on a replica. REQUIRES: all stripes are held.

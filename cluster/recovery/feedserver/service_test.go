@@ -17,11 +17,9 @@ import (
 	"github.com/sextantdb/sextant/store/journal"
 )
 
-// viewWithPrimary describes a shard of this node, 0, and a node of release 0.3.0.
-func viewWithPrimary(i int) *topology.View {
-	v := &topology.View{Primary: i, Nodes: []topology.Node{{FeatureLevel: bus.FeatureLevel2}, {FeatureLevel: bus.FeatureLevel1}}}
-	v.Nodes[i].SlotCount, v.Nodes[1-i].Role = 1, topology.RoleReplica
-	return v
+// primaryView describes a shard that this node leads.
+func primaryView() *topology.View {
+	return &topology.View{Nodes: []topology.Node{{SlotCount: 1}, {Role: topology.RoleReplica}}}
 }
 
 // newPrimary returns a service with a megabyte of committed journal.
@@ -32,7 +30,7 @@ func newPrimary() (_ *Service, read func(offset int64) resp.Error) {
 	d := shared.State{}.Edit()
 	d.Set(shared.Archive, entryName, "test")
 	s.Accepted(d.State)
-	s.SetView(viewWithPrimary(0))
+	s.SetView(primaryView())
 	s.SetTerm(1)
 	s.Tick()
 	j.AppendControl(make([]byte, 1<<20))
@@ -50,15 +48,6 @@ func TestAnOverflowSparesARunningReader(t *testing.T) {
 	require.True(t, s.deps.Journal.EvictHold(io.ErrShortWrite))
 	require.Empty(t, read(500_001))
 	require.Equal(t, errTrimmed, read(0))
-}
-
-func TestWritesOfAnOlderReleaseAreAGap(t *testing.T) {
-	s, read := newPrimary()
-	s.SetView(viewWithPrimary(1))
-	_, _, refusal := s.readRetained(bus.ShardID{}.String(), cut.Cursor{History: "h"}, 1)
-	require.Equal(t, errUnstamped, refusal)
-	s.SetView(viewWithPrimary(0))
-	require.Equal(t, errUnstamped, read(0))
 }
 
 func TestACutInTheFutureCountsAsLag(t *testing.T) {

@@ -31,7 +31,7 @@ func TestAnEmptiedShardRefusesAHandoffUntilItIsArchived(t *testing.T) {
 				_, err := s.RecordHandoff(false, source)
 				require.NoError(t, err)
 
-				emptied := viewWithPrimary(0)
+				emptied := primaryView()
 				emptied.SlotVer, emptied.Nodes[0].SlotCount = 1, 0
 				s.SetView(emptied)
 				_, err = s.RecordHandoff(false, source)

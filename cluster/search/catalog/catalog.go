@@ -36,9 +36,6 @@ const (
 	errUnknownAlias resp.Error = "Alias does not exist"
 )
 
-// ErrMixedReleases refuses search in a cluster with an older member.
-const ErrMixedReleases resp.Error = "ERR Search needs release 0.4.0 or later on every node; upgrade or forget the other nodes"
-
 // Index is an immutable definition.
 type Index struct {
 	*ft.Definition

@@ -91,8 +91,7 @@ func (s *Stream) Next(wanted, most int) Window {
 	return Window{max(min(wanted, s.limits[0].offset+s.limits[0].count, MaxResults), 1), s.after}
 }
 
-// Add consumes the results for a window, as Request.Merge does. A shard of release 0.4.0 ignores the window and returns all rows.
-// After an error, the stream is unchanged.
+// Add consumes the results for a window, as Request.Merge does. After an error, the stream is unchanged.
 func (s *Stream) Add(w Window, parts []*Result, sc Scope) error {
 	r, err := s.request.Within(w)
 	if err != nil {

@@ -3,7 +3,6 @@ package keygroup
 import (
 	"slices"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
@@ -32,13 +31,8 @@ func (r *Register) firstStep() uint64 {
 	return r.Branch << shared.BranchShift
 }
 
-// unconfirmed reports whether the register waits for confirmations. Releases 0.3.0 and 0.4.0 neither send them nor wait for them.
-func (r *Register) unconfirmed(v *topology.View) bool {
-	earlier := func(n topology.Node) bool {
-		return n.FeatureLevel == bus.FeatureLevel1 || n.FeatureLevel == bus.FeatureLevel2
-	}
-	return r.Head.Seq < r.firstStep() && !slices.ContainsFunc(v.Nodes, earlier)
-}
+// unconfirmed reports whether the register waits for confirmations.
+func (r *Register) unconfirmed() bool { return r.Head.Seq < r.firstStep() }
 
 // awaitsEarlierState reports whether a provisional register lacks a step. The silent member that has it may also have a later one.
 func (r *Register) awaitsEarlierState(known State) bool {
@@ -67,7 +61,7 @@ func (r *Register) awaitsAny(v *topology.View) bool {
 
 // mayConfirm reports whether confirm would change the register. A joining node may not know all shards yet.
 func (r *Register) mayConfirm(v *topology.View) bool {
-	return v.Complete && v.Serving && r.unconfirmed(v) && (r.awaits(v, &v.Nodes[v.Me]) || !r.awaitsAny(v))
+	return v.Complete && v.Serving && r.unconfirmed() && (r.awaits(v, &v.Nodes[v.Me]) || !r.awaitsAny(v))
 }
 
 // confirm records the confirmation of the view's node. The last one ends a pending change, because no shard has an outcome for it.

@@ -26,9 +26,7 @@ func TestRegisterAwaitsEveryShardInANewBranch(t *testing.T) {
 		"a shard that was forgotten":   {unassigned: 1},
 		"a replica of such a shard":    {third: topology.Node{Role: topology.RoleReplica}, unassigned: 1, waits: true},
 		"a replica without a shard":    {third: topology.Node{Role: topology.RoleReplica}},
-		"a member of release 0.4.0":    {third: topology.Node{SlotCount: 1, FeatureLevel: bus.FeatureLevel2}},
 		"an incomplete view":           {joining: true, waits: true},
-		"a member of release 0.3.0":    {third: topology.Node{SlotCount: 1, FeatureLevel: bus.FeatureLevel1}},
 		"an edit of an earlier branch": {staleCopy: true, waits: true},
 	} {
 		c.third.ID = bus.NodeID{3}

@@ -116,7 +116,7 @@ func (m *Machine) Changing(installed *slot.Groups) bool {
 func (m *Machine) Awaited(v *topology.View) (ids []string) {
 	for i := range v.Nodes {
 		r, n := &m.register, &v.Nodes[i]
-		if m.known.Change != nil && (r.unconfirmed(v) && r.awaits(v, n) || r.awaitsEarlierState(m.known) && n.Health != topology.Online) {
+		if m.known.Change != nil && (r.unconfirmed() && r.awaits(v, n) || r.awaitsEarlierState(m.known) && n.Health != topology.Online) {
 			ids = append(ids, n.ID.String())
 		}
 	}
@@ -124,7 +124,7 @@ func (m *Machine) Awaited(v *topology.View) (ids []string) {
 }
 
 // Unconfirmed reports whether the node's copy of the register refuses each Op with ErrUnconfirmed.
-func (m *Machine) Unconfirmed(v *topology.View) bool { return m.register.unconfirmed(v) }
+func (m *Machine) Unconfirmed() bool { return m.register.unconfirmed() }
 
 // Action is what a node does next.
 type Action uint8
@@ -166,7 +166,7 @@ func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Grou
 		return Sweep
 	case change == nil && !ended:
 		return Idle
-	case change == nil, r.unconfirmed(v):
+	case change == nil, r.unconfirmed():
 		return Wait
 	case now-m.since >= change.Timeout() && r.mayAbort(v):
 		return Abort
@@ -198,16 +198,12 @@ func (c *Change) Judge(v *topology.View, found Inspection) *Refusal {
 	switch {
 	case found.Migrating || v.SlotVer != c.MapVersion || len(v.OpenSlots) > 0 || v.Giving != nil:
 		return &Refusal{Reason: "slots are being moved", Temporary: true}
-	case !v.Supports(GroupsLevel):
-		return &Refusal{Reason: "a node runs a release before 0.4.0", Temporary: true}
 	case c.MoveTo == "" && len(c.Shards) > 1 && found.Keys > 0:
 		return &Refusal{HasKeys: true, Reason: fmt.Sprintf("existing keys such as %.100q would change their slot. "+
-			"With several shards, only KEYGROUP ADD moves keys, and it needs release 0.5.0 on every node", found.Example)}
+			"With several shards, only KEYGROUP ADD moves keys", found.Example)}
 	case found.Keys > maxMovedKeys:
 		return tooManyKeys()
 	case c.MoveTo == "":
-	case !v.Supports(MovesLevel):
-		return &Refusal{Reason: "existing keys would move between shards, which needs release 0.5.0 on every node"}
 	case found.Inherited:
 		return &Refusal{Reason: "the cluster lacks the key groups of a node's data files. See sextant cluster status"}
 	case found.Stray:

@@ -58,7 +58,7 @@ type Key struct {
 	Name []byte
 }
 
-// moving reports whether the register is at step seq, and that step has a move. Release 0.4.0 drops MoveTo when it edits the register.
+// moving reports whether the register is at step seq, and that step has a move.
 func (r *Register) moving(seq uint64) bool {
 	return r.Head.Seq == seq && r.Head.Change != nil && r.Head.Change.MoveTo != ""
 }

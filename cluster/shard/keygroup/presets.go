@@ -33,7 +33,7 @@ func uncovered(g *slot.Groups, words []string) []string {
 	})
 }
 
-// Configured returns the line of a group as the arguments of cluster-key-group. It names a preset that release 0.4.0 could not read.
+// Configured returns the line of a group as the arguments of cluster-key-group. A preset with control characters goes by its name.
 func Configured(line string) []string {
 	words := strings.Fields(line)
 	if preset, err := Add(nil, words[:1]); err == nil && !Printable(line) && preset.Lines()[0] == line {
@@ -42,7 +42,7 @@ func Configured(line string) []string {
 	return words
 }
 
-// Printable reports whether release 0.4.0 can read text as a list of groups.
+// Printable reports whether text has no control characters.
 func Printable(text string) bool { return !strings.ContainsFunc(text, unicode.IsControl) }
 
 // Typed returns the line of a group as the arguments of KEYGROUP ADD in an interactive client.

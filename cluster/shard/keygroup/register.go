@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -33,7 +32,7 @@ type State struct {
 	Refusal *Refusal     `json:"refusal,omitempty"` // of the change in the previous step
 	// Committed says that some change has succeeded, so that Groups overrides the groups of another cluster's data files.
 	Committed bool `json:"committed,omitempty"`
-	// Commits counts the successful changes. Release 0.4.0 resets it.
+	// Commits counts the successful changes.
 	Commits uint64 `json:"commits,omitempty"`
 }
 
@@ -61,7 +60,7 @@ type Register struct {
 	Ready  []string `json:"ready,omitempty"` // the shards that have voted for Head.Change
 	Chosen State    `json:"chosen"`          // the Head that a completed proposal has returned
 
-	// Offers replace Ready if Head.Change has MoveTo, so that no vote of release 0.4.0 can commit a move.
+	// Offers replace Ready if Head.Change has MoveTo.
 	Offers  []Offer `json:"offers,omitempty"`
 	Copying bool    `json:"copying,omitempty"` // see BeginCopy
 
@@ -148,7 +147,7 @@ func (m *Machine) Edit(v *topology.View, op Op) func(*shared.Draft) []byte {
 			if branch == r.Branch && r.mayConfirm(v) { // known counts only if it was read in this branch
 				r.confirm(v)
 			}
-			if op != nil && r.unconfirmed(v) {
+			if op != nil && r.unconfirmed() {
 				err = new(ErrUnconfirmed)
 			} else if op != nil {
 				err = op(&r)
@@ -167,17 +166,14 @@ func (m *Machine) Edit(v *topology.View, op Op) func(*shared.Draft) []byte {
 
 // MayPropose returns why the cluster cannot change its groups now, or nil.
 func MayPropose(v *topology.View) error {
-	switch {
-	case v.VoterVer == 0 || v.State != topology.StateOK || v.Assigned < slot.Count:
+	if v.VoterVer == 0 || v.State != topology.StateOK || v.Assigned < slot.Count {
 		return &Refusal{Reason: "the cluster does not serve all slots", Temporary: true}
-	case !v.Supports(GroupsLevel):
-		return &Refusal{Reason: "key groups need release 0.4.0 or later on every node", Temporary: true}
 	}
 	return nil
 }
 
 // Propose begins a change, unless edit leaves the groups as they are. If moveTo is not empty, existing keys move to the group of that
-// name. REQUIRES: MayPropose(v) is nil. With moveTo, v supports MovesLevel, and edit moves keys only to that group.
+// name. REQUIRES: MayPropose(v) is nil. With moveTo, edit moves keys only to that group.
 func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error), moveTo string) Op {
 	return func(r *Register) error {
 		if r.Head.Change != nil {
@@ -186,9 +182,6 @@ func Propose(v *topology.View, edit func(*slot.Groups) (*slot.Groups, error), mo
 		next, err := edit(r.Head.Groups)
 		if err != nil || next.Equal(r.Head.Groups) {
 			return err
-		}
-		if !Printable(strings.Join(next.Lines(), " ")) && !v.Supports(BinaryLevel) {
-			return &Refusal{Reason: "the preset celery needs release 0.5.0 on every node", Temporary: true}
 		}
 		c := &Change{Groups: next, MapVersion: v.SlotVer, MoveTo: moveTo}
 		for i := range v.Nodes {

@@ -18,7 +18,7 @@ func KeptIndexes(ctx context.Context, c *session.Cluster, flush bool) (catalog.C
 		return catalog.Catalog{}, nil
 	}
 	encoded, err := DumpIndexes(ctx, c)
-	if err != nil && !RefusesIndexes(err) {
+	if err != nil && !Unavailable(err) {
 		return catalog.Catalog{}, err
 	}
 	kept, _ := catalog.Decode(encoded) // an estimate can do without the definitions of a later release

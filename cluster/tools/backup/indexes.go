@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/sextantdb/sextant/cluster/search/catalog"
@@ -52,7 +51,7 @@ func SetSearchIndexes(ctx context.Context, c *session.Cluster, want catalog.Cata
 	if have == nil {
 		have = new(catalog.Catalog)
 	}
-	if err = ChangeIndexes(ctx, c, have.CommandsTo(want)...); want.Len() == 0 && RefusesIndexes(err) {
+	if err = ChangeIndexes(ctx, c, have.CommandsTo(want)...); want.Len() == 0 && Unavailable(err) {
 		return nil
 	}
 	return err
@@ -71,11 +70,6 @@ func ChangeIndexes(ctx context.Context, c *session.Cluster, commands ...[]string
 	return nil
 }
 
-// RefusesIndexes reports whether the user or a member's release rules out definitions. The keys are then loaded without them.
-func RefusesIndexes(err error) bool {
-	return Unavailable(err) || errors.Is(err, catalog.ErrMixedReleases)
-}
-
 // planIndexes removes the definitions from contents if the cluster refuses them.
 func planIndexes[R any](ctx context.Context, p *session.Plan[R], c *session.Cluster, contents *archive.Contents, flush bool) error {
 	if flush {
@@ -88,7 +82,7 @@ func planIndexes[R any](ctx context.Context, p *session.Plan[R], c *session.Clus
 		return nil
 	}
 	err := ChangeIndexes(ctx, c, []string{"FT._RESTORE", "[]"}) // changes nothing
-	if RefusesIndexes(err) {
+	if Unavailable(err) {
 		p.Warnf("%d search indexes are not restored: %v", n, err)
 		contents.Indexes = catalog.Catalog{}
 		return nil

@@ -317,7 +317,7 @@ func (im *importer) attempt(ctx context.Context) (Imported, error) {
 		return Imported{}, err
 	}
 	if im.Flush {
-		if err := backup.SetSearchIndexes(ctx, im.target, im.indexes.sent, true); err != nil && !backup.RefusesIndexes(err) {
+		if err := backup.SetSearchIndexes(ctx, im.target, im.indexes.sent, true); err != nil && !backup.Unavailable(err) {
 			return Imported{}, targetError(err)
 		}
 	}

@@ -69,7 +69,7 @@ func (im *importer) copyIndexes(ctx context.Context) error {
 	switch err := backup.ChangeIndexes(ctx, im.target, im.indexes.sent.CommandsTo(want)...); {
 	case err == nil:
 		im.indexes.sent, im.indexes.refusal = want, nil
-	case !backup.RefusesIndexes(err):
+	case !backup.Unavailable(err):
 		return err
 	case im.indexes.refusal == nil:
 		im.indexes.refusal = fmt.Errorf("the search indexes are not copied: %.160w", err)

@@ -111,7 +111,7 @@ func dbIndex(word []byte) (int, bool) {
 }
 
 func (f *family) swapDB(c *command.Ctx) {
-	oneShard := c.Sess.Endpoint() && f.SingleShard != nil && f.SingleShard() && !c.MixedReleases()
+	oneShard := c.Sess.Endpoint() && f.SingleShard != nil && f.SingleShard()
 	if f.ClusterMode && !oneShard && !c.Propagated() {
 		c.Fail(resp.ErrSwapDBInCluster)
 		return

@@ -223,9 +223,6 @@ func (f family) restoreValue(c *command.Ctx) {
 		}
 		c.Fail(resp.ErrBadDataFormat)
 		return
-	case c.RefuseType(v.Type) != "":
-		c.Fail(c.RefuseType(v.Type))
-		return
 	}
 	mortal := at != 0
 	if mortal && !o.absTTL {

@@ -166,7 +166,7 @@ func (f family) parse(c *command.Ctx, s *call, readOnly bool) bool {
 
 // elsewhere reports whether keys of a pattern may be on other nodes than the key that is sorted.
 func (f family) elsewhere(c *command.Ctx, pattern []byte) bool {
-	if !f.Cluster || f.SingleShard != nil && (c.Obeys() || c.Sess.Endpoint() && f.SingleShard() && !c.MixedReleases()) {
+	if !f.Cluster || f.SingleShard != nil && (c.Obeys() || c.Sess.Endpoint() && f.SingleShard()) {
 		return false
 	}
 	sl, ok := c.Txn.Store().Groups().OfPattern(pattern)

@@ -168,7 +168,7 @@ func (s *Service) attemptBatch(members []member) txn.Result {
 	if stalled || s.life.Err() != nil {
 		return txn.Result{Status: txn.Retry}
 	}
-	if uncontended && v.Supports(bus.FeatureLevel2) {
+	if uncontended {
 		if res := s.attempt(s.life, r, u, txn.AtOnce, timeouts); res.Status != txn.Busy {
 			return res
 		}

@@ -27,7 +27,6 @@ var ErrInDoubt = errors.New("the result of a cross-shard transaction is unknown"
 
 const (
 	errUnavailable resp.Error = "CLUSTERDOWN A shard of this cross-shard command is unavailable"
-	errOldMembers             = resp.ErrCrossSlot + ", and some members of the cluster run a release without cross-shard transactions"
 )
 
 // Watch is a watched slot and the connection whose session on the owner has the watch.
@@ -82,15 +81,10 @@ func (s *Service) Serve(ctx context.Context, r *Request) ([]byte, error) {
 	for _, w := range r.Watches {
 		r.Watched = append(r.Watched, w.Slot)
 	}
-	r.BelowLevel2 = !s.node.View().Supports(bus.FeatureLevel2)
-	r.Level = s.node.View().FeatureLevel
 	r.Groups = s.store.Groups()
 	p, refusal := s.planner.Plan(&r.Request)
-	switch {
-	case refusal != "":
+	if refusal != "" {
 		return nil, refusal
-	case !s.node.View().Supports(bus.FeatureLevel1):
-		return nil, errOldMembers
 	}
 	began := time.Now()
 	reply, err := s.execute(ctx, r, p)
@@ -192,7 +186,7 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 			if r.batchable {
 				ticket.Arrival, r.arrival = r.arrival, 0
 			}
-			if s.admission.enter(ctx, ticket, timeouts.Hold, whileQueued) && first && v.Supports(bus.FeatureLevel2) {
+			if s.admission.enter(ctx, ticket, timeouts.Hold, whileQueued) && first {
 				order = txn.AtOnce
 			}
 			if first && !overdue() {

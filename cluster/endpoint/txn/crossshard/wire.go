@@ -189,7 +189,7 @@ func (c *coder) response(r *txn.Response) {
 	}
 }
 
-// optional reports whether to code the trailing fields, which release 0.3.0 lacks.
+// optional reports whether to code the trailing fields, which a sender may omit.
 func (c *coder) optional(write bool) bool {
 	return c.reading && len(c.buf) > 0 || !c.reading && write
 }

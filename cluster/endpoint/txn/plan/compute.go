@@ -9,9 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
-	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 // This file plans commands that need the values of several slots in one place, such as ZUNIONSTORE or a script. They
@@ -232,15 +230,7 @@ func (x *sandbox) changes(before []keyState) (writes []txn.Op) {
 		if len(events) == 0 && after.expireAt == before[i].expireAt && bytes.Equal(after.payload, before[i].payload) {
 			continue
 		}
-		t, _ := value.ParseType([]byte(rdb.PayloadModule(after.payload)))
-		if err := command.RefuseLevel(x.request.Level, t.Level()); err != "" {
-			x.fail(err)
-			return nil
-		}
-		write := after.restore(o)
-		if !x.request.BelowLevel2 {
-			write = o.write("RESTORE", slices.Concat([][]byte{o.key, decimal(after.expireAt), after.payload, []byte("EVENTS")}, events)...)
-		}
+		write := o.write("RESTORE", slices.Concat([][]byte{o.key, decimal(after.expireAt), after.payload, []byte("EVENTS")}, events)...)
 		writes = append(writes, write)
 		if !x.spend(o.key, after.payload) {
 			return nil

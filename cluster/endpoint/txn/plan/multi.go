@@ -8,7 +8,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 // transaction plans EXEC. PUBLISH, a script without keys and the simplest other commands without keys run in the slot of the first
@@ -21,9 +20,6 @@ func (b *builder) transaction(r *Request) resp.Error {
 		anchor = r.Watched[0]
 	}
 	if slices.ContainsFunc(r.Commands, Command.dependent) {
-		if r.BelowLevel2 {
-			return errBelowLevel2
-		}
 		return b.dependentTransaction(anchor)
 	}
 	b.reserve(len(r.Commands))
@@ -49,8 +45,6 @@ func (b *builder) queued(i int, anchor slot.Slot) (merge, resp.Error) {
 			return nil, resp.Errorf("%s. '%s' cannot be in a transaction across slots, because %s", resp.ErrCrossSlot, c.Cmd.LowerName(), why)
 		}
 		return func([][]byte) []byte { return r.RunOnEntry(i) }, ""
-	case r.BelowLevel2 && needsLevel2(c, keys):
-		return nil, errBelowLevel2
 	case len(keys) == 0:
 		return pick(b.run(c, anchor, c.Argv)), ""
 	case c.spans(keys):
@@ -73,22 +67,6 @@ func array(merges []merge) merge {
 		}
 		return out
 	}
-}
-
-// needsLevel2 reports whether a replica of an earlier release could not run a write that it finds in an intent after a failover.
-func needsLevel2(c Command, keys []command.KeyRef) bool {
-	if c.Cmd.Dist.Split == dist.ReadGroup && len(keys) > 0 {
-		return streamOptionsOf(c, keys).limited()
-	}
-	if c.Cmd.Group == command.JSON && c.writes() {
-		return slices.ContainsFunc(c.Argv[2:], isExtendedPath)
-	}
-	return c.Cmd.Since == "8.10.0" && c.writes()
-}
-
-func isExtendedPath(arg []byte) bool {
-	var path value.JSONPath
-	return path.Compile(arg) == nil && path.Extended && !path.Computed()
 }
 
 // whyNotOnEntry returns why the entry node cannot run a command after the unit, or "".

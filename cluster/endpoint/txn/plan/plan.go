@@ -15,7 +15,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/forwarding"
-	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -23,7 +22,6 @@ import (
 const (
 	errUnsupported = resp.ErrCrossSlot + ". This command cannot span shards: give its keys a common hash tag"
 	errPattern     = resp.ErrCrossSlot + ". SORT with a pattern cannot pass its result to another slot"
-	errBelowLevel2 = resp.ErrCrossSlot + ". Across slots, this request needs release 0.4.0 or later on every node"
 	// ErrTooLarge refuses a unit whose arguments or operands exceed the limit.
 	ErrTooLarge = resp.ErrCrossSlot + ", and their data exceeds cluster-cross-shard-max-size: give them a common hash tag"
 	// ErrReplyTooLarge refuses a unit whose reads return too much, or replaces the reply of a read that follows a write.
@@ -56,12 +54,8 @@ type Request struct {
 	Groups   *slot.Groups
 	// Scripts are the scripts of its EVALSHA commands, as far as the entry node knows them.
 	Scripts [][]byte
-	// BelowLevel2 says that a member of the cluster lacks the commands and options of Redis 8.10.
-	BelowLevel2 bool
 	// Advise, if set, returns the advice on key groups for a script that has failed because it needs these keys in one slot.
 	Advise func(script string, keys [][]byte) string
-	// Level is the cluster's feature level, which limits the data types that the request may store.
-	Level feature.Level
 	// Full says that a shard is out of memory. A script then runs as on a full server, so that it can still free memory.
 	// REQUIRES: the request is one script.
 	Full bool
@@ -166,20 +160,14 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 }
 
 func (b *builder) command(c Command) resp.Error {
-	keys, belowLevel2 := keysOf(c), b.request.BelowLevel2
+	keys := keysOf(c)
 	switch {
-	case c.runsScript() && belowLevel2:
-		return errBelowLevel2
 	case !dispatch.Executable(c.Cmd) || len(keys) == 0:
 		return errUnsupported
 	case dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0, c.sortsByPattern():
 		return errPattern
 	}
-	split := c.Cmd.Dist.Split
-	if belowLevel2 && c.Cmd.Group == command.JSON { // an owner may lack the dry run or the path's syntax
-		split = dist.Copy
-	}
-	switch split {
+	switch c.Cmd.Dist.Split {
 	case dist.Copy:
 		b.compute(c)
 	case dist.ConcatByKey, dist.ConcatByItem, dist.SumByKey, dist.SetByKey:

@@ -26,8 +26,7 @@ func (h identityHost) SharesLogin() bool        { return h.shared.SharesDefaultU
 func (h identityHost) Revoke(change acl.Change) { h.revoke(change) }
 
 func (h identityHost) Send(to bus.NodeID, m *bus.Ticket) {
-	v := h.agent.View()
-	if i, member := v.Find(to); m.Reply || member && v.Nodes[i].FeatureLevel >= bus.FeatureLevel2 {
+	if _, member := h.agent.View().Find(to); m.Reply || member {
 		h.links.SendControl(h.links.Standing(to), to, m)
 	}
 }

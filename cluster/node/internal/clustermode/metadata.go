@@ -13,7 +13,7 @@ import (
 // newMetadata lists the sections of a shard's replicated metadata.
 func newMetadata(transfers *transfer.Engine, transactions *crossshard.Service, groups, move, stamps, positions, indexes metadata.Section) *metadata.Set {
 	return metadata.New(transfers,
-		metadata.Named{Name: crossshard.SectionName, Section: transactions}, // release 0.3.0 reads it only as the first member
+		metadata.Named{Name: crossshard.SectionName, Section: transactions},
 		metadata.Named{Name: keygroup.SectionName, Section: groups},
 		metadata.Named{Name: keygroup.MoveSectionName, Section: move},
 		metadata.Named{Name: cut.SectionName, Section: stamps},

@@ -160,7 +160,6 @@ func (c *Mode) ExtendDispatch(o *dispatch.Options) {
 	o.Endpoint.Script = c.endpoint.CachedScript
 	o.Endpoint.Copied = c.transfers.Copied
 	o.Endpoint.Advisor = &c.groups.Advisor
-	o.Endpoint.ResendsScripts = func() bool { return c.agent.View().Supports(bus.FeatureLevel2) }
 	o.Sink = &clusterSink{c.Repl.Stream, c.transfers, c.feed}
 }
 

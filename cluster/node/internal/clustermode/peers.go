@@ -25,11 +25,6 @@ type memberDialer struct {
 
 // ticketFor returns credentials for one login by this node's identity, or an error of package identity.
 func ticketFor(ctx context.Context, tickets *identity.Tickets, member *topology.Node) (peers.Credentials, error) {
-	if member.FeatureLevel == 0 { // its release may not be known yet
-		return peers.Credentials{}, identity.ErrUnanswered
-	} else if member.FeatureLevel < bus.FeatureLevel2 {
-		return peers.Credentials{}, identity.ErrDeclined
-	}
 	password, err := tickets.Request(ctx, member.ID)
 	return peers.Credentials{User: identity.User, Password: password}, err
 }

@@ -221,24 +221,19 @@ type receiptLinks struct{ pubLinks }
 
 func (l receiptLinks) SendInOrder(to bus.NodeID, m bus.Body) { l.SendControl(0, to, m) }
 
-func (l receiptLinks) Level(id bus.NodeID) (bus.FeatureLevel, bool) {
-	v := l.wire.agent.View()
-	if i, member := v.Find(id); member {
-		return v.Nodes[i].FeatureLevel, true
-	}
-	return 0, false
+func (l receiptLinks) IsMember(id bus.NodeID) bool {
+	_, member := l.wire.agent.View().Find(id)
+	return member
 }
 
 // censusLinks implements census.Links.
 type censusLinks struct{ pubLinks }
 
-func (l censusLinks) NeedsAll() bool { return !l.wire.agent.View().Supports(bus.FeatureLevel3) }
-
 // Peers includes nodes without an endpoint, because they run the scripts and transactions of endpoint clients.
 func (l censusLinks) Peers() (ids []bus.NodeID) {
 	v := l.wire.agent.View()
 	for i := 0; v.Endpoints > 0 && i < len(v.Nodes); i++ {
-		if p := &v.Nodes[i]; i != v.Me && p.Linked && p.FeatureLevel >= bus.FeatureLevel2 {
+		if p := &v.Nodes[i]; i != v.Me && p.Linked {
 			ids = append(ids, p.ID)
 		}
 	}

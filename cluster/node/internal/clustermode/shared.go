@@ -148,8 +148,7 @@ func (s *sharedState) Membership() shared.Membership {
 
 // Send drops a message that the link cannot take, because the protocol repeats it.
 func (s *sharedState) Send(to bus.NodeID, parts []*bus.SharedPart) {
-	v := s.agent.View()
-	if i, member := v.Find(to); !member || v.Nodes[i].FeatureLevel < bus.FeatureLevel1 {
+	if _, member := s.agent.View().Find(to); !member {
 		return
 	}
 	s.agent.Ping(to) // for Member.Absent

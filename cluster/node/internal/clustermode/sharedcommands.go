@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/endpoint"
 	"github.com/sextantdb/sextant/cluster/endpoint/gather"
 	"github.com/sextantdb/sextant/cluster/membership/shared"
@@ -98,7 +97,7 @@ func awaitFormation(ctx context.Context, c *endpoint.Client) {
 // client could otherwise create a user that they all accept. After such a loss it asks for every client, because an anonymous one may
 // have set the password that it logs in with.
 func (s *sharedState) approve(ctx context.Context, c *endpoint.Client, cmd *command.Command) resp.Error {
-	if !c.Login().Open() && !s.tickets.MayHaveLostPassword() || !c.View().Supports(bus.FeatureLevel1) { // change refuses the latter
+	if !c.Login().Open() && !s.tickets.MayHaveLostPassword() {
 		return ""
 	}
 	err := gather.Approve(ctx, c, cmd, NodeTimeout(s.Config.Now()))
@@ -138,10 +137,7 @@ func (s *sharedState) setLocally(call overlay.Call, out *resp.Writer) error {
 }
 
 func (s *sharedState) change(ctx context.Context, edit func(*shared.Draft) []byte) (reply []byte, refusal resp.Error) {
-	switch v := s.agent.View(); {
-	case !v.Supports(bus.FeatureLevel1):
-		return nil, resp.ErrMixedReleases
-	case v.VoterVer == 0:
+	if s.agent.View().VoterVer == 0 {
 		return nil, "CLUSTERDOWN The cluster has not formed yet"
 	}
 	switch outcome := s.replica.Load().Change(ctx, edit); {

@@ -51,7 +51,7 @@ func policyDirective() *directive {
 		policy := ReportedPolicy(v)
 		return []string{policy.String()}, policy != store.NoEviction || !v.MaxMemoryCacheDatabases.Empty() // an included file may have one
 	}
-	return d.valueNeeds("allkeys-adaptive", 2)
+	return d
 }
 
 func cacheDatabasesDirective() *directive {
@@ -81,14 +81,14 @@ func cacheDatabasesDirective() *directive {
 			return []string{v.MaxMemoryCacheDatabases.String()}, true
 		},
 	}
-	return d.needs(5)
+	return d
 }
 
 func cachePolicyDirective() *directive {
 	names := slices.DeleteFunc(slices.Clone(evictionPolicyNames), func(n named[EvictionPolicy]) bool { return !n.value.AllKeys() })
 	return choice(cachePolicy, "", names, "allkeys-lru", mutable,
 		func(v *Values) *EvictionPolicy { return &v.MaxMemoryCachePolicy },
-		"Which keys are evicted from maxmemory-cache-databases.").needs(5)
+		"Which keys are evicted from maxmemory-cache-databases.")
 }
 
 func checkCachePolicy(v *Values) error {

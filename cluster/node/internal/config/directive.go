@@ -20,9 +20,8 @@ type directive struct {
 	name, alias, doc string
 	accepts          string // the valid values, for the reference page; may be empty
 	flags            directiveFlags
-	// level is the feature level that sharing the directive needs, or only its value levelValue if that is not empty.
-	level      feature.Level
-	levelValue string
+	// level is the feature level that sharing the directive needs. It is 0 up to feature.Floor.
+	level feature.Level
 	// initial sets the default.
 	initial func(*Values)
 	// set parses the arguments. Error texts match Redis.

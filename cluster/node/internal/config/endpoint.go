@@ -8,7 +8,7 @@ import (
 func parallelUsersDirective() *directive {
 	return userList("cluster-endpoint-parallel-users", mutable|unlisted,
 		func(v *Values) *[]string { return &v.ClusterEndpointParallelUsers },
-		"Like cluster-endpoint-parallel, only for the connections of these ACL users.").needs(5)
+		"Like cluster-endpoint-parallel, only for the connections of these ACL users.")
 }
 
 func trustedProxiesDirective() *directive {

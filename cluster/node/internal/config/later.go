@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -58,9 +57,6 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"vset-force-single-threaded-execution", "no", "vector set commands always run on an event loop"},
 }
 
-// laterAtLevel2 are the patterns of the laterDirectives that release 0.3.0 does not know.
-var laterAtLevel2 = []string{"backup*", "hash-max-template-*", "hash-min-template-*", "hash-rdb-load-*"}
-
 // newestDirectives continues laterDirectives, whose length is fixed. With defaultOnly, another value is refused, because ignoring it
 // would change data or weaken security.
 var newestDirectives = [...]struct {
@@ -82,9 +78,6 @@ func ignoredLaterDirectives() (all []*directive) {
 	}
 	for i, d := range laterDirectives {
 		add(d.name, d.initial, d.why, nil, func(v *Values) *string { return &v.Later[i] })
-		if slices.ContainsFunc(laterAtLevel2, func(pattern string) bool { return matchesDirective(pattern, d.name) }) {
-			all[i].needs(2)
-		}
 	}
 	for i, d := range newestDirectives {
 		add(d.name, d.initial, d.why, func(s string) error {

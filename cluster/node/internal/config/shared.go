@@ -3,6 +3,7 @@ package config
 import (
 	"strings"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/feature"
 )
@@ -15,30 +16,12 @@ var nodeSpecific = []string{
 	"proc-title-template", "replica-announce*", "replica-priority", "tls-*",
 }
 
-// needs states the feature level of the first release that knows the directive.
-func (d *directive) needs(level feature.Level) *directive { return d.valueNeeds("", level) }
-
-// valueNeeds states the feature level of the first release that accepts one value of an older directive.
-func (d *directive) valueNeeds(value string, level feature.Level) *directive {
-	d.level = level
-	d.levelValue = value
-	return d
-}
-
-func allNeed(level feature.Level, all []*directive) []*directive {
-	for _, d := range all {
-		d.needs(level)
+// RefuseSharing returns the error for sharing a directive, given by its main name, in a cluster of the given feature level, or "".
+func (c *Config) RefuseSharing(name string, cluster feature.Level) resp.Error {
+	if cluster < c.byName[name].level {
+		return resp.ErrConfigSet(name, "sharing this setting needs a release after "+feature.OldestPeer+" on every node")
 	}
-	return all
-}
-
-// Level returns the feature level that a cluster needs to share the current value of a directive, given by its main name.
-func (c *Config) Level(name string) feature.Level {
-	d := c.byName[name]
-	if d.levelValue != "" && d.levelValue != c.Value(name) {
-		return 0
-	}
-	return d.level
+	return ""
 }
 
 func matchesDirective(pattern, name string) bool {

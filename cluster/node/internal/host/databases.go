@@ -1,15 +1,14 @@
 package host
 
 import (
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store"
 )
 
-// SoleDatabase returns nil unless the node has several databases only because it has an endpoint. A member without one, or of an
-// earlier release, could not replicate them. The function reports whether the node must keep to database 0 for such a member of its
-// shard. Once another database has keys, that member is refused as a replica instead.
+// SoleDatabase returns nil unless the node has several databases only because it has an endpoint. A member without one could
+// not replicate them. The function reports whether the node must keep to database 0 for such a member of its shard. Once another
+// database has keys, that member is refused as a replica instead.
 func SoleDatabase(v *config.Values, s *store.Store, view func() *topology.View) func() bool {
 	if !v.ClusterEnabled || v.Databases <= v.ClusterDatabases {
 		return nil
@@ -18,7 +17,7 @@ func SoleDatabase(v *config.Values, s *store.Store, view func() *topology.View) 
 		v := view()
 		for i := range v.Nodes {
 			n := &v.Nodes[i]
-			if n.Shard == v.Shard && !n.Myself && !n.Handshake && !n.Witness && (!n.Endpoint || n.FeatureLevel < bus.FeatureLevel2) {
+			if n.Shard == v.Shard && !n.Myself && !n.Handshake && !n.Witness && !n.Endpoint {
 				return !usesOtherDatabases(s)
 			}
 		}

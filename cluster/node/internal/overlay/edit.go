@@ -198,8 +198,8 @@ func (o *Overlay) shareSettings(d *shared.Draft, params []admin.Param, set func(
 		return errMixedSettings
 	}
 	for _, name := range names {
-		if release, lacks := o.node.Level().Lacks(scratch.Level(name)); lacks {
-			return resp.ErrConfigSet(name, "sharing this setting needs release "+release+" or later on every node")
+		if err := scratch.RefuseSharing(name, o.node.Level()); err != "" {
+			return err
 		}
 	}
 	for _, name := range names {

@@ -11,11 +11,9 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/script"
 	"github.com/sextantdb/sextant/resp/command/users"
 	"github.com/sextantdb/sextant/resp/lua"
-	"github.com/sextantdb/sextant/store/feature"
 )
 
 // The node applies the first attempt of each call, and then edits a competing state that lacks it.
@@ -46,34 +44,6 @@ func TestRepeatedAttemptDoesNotSeeItsOwnEffect(t *testing.T) {
 			o.Edit(d, call, out)
 			require.Equal(t, step.reply, string(out.Bytes()), step.words)
 			require.NoError(t, o.Apply(d.State))
-		}
-	}
-}
-
-func TestSettingIsSharedOnlyAtItsLevel(t *testing.T) {
-	cfg, err := config.Load(nil, t.TempDir(), nil)
-	require.NoError(t, err)
-	for _, c := range []struct {
-		name, value, release string
-		level                feature.Level
-	}{
-		{"maxmemory-policy", "allkeys-lru", "", 0},
-		{"maxmemory-policy", "allkeys-adaptive", "0.4.0", 2},
-		{"repl-tail-size", "1mb", "0.4.0", 2},
-		{"cf-bucket-size", "4", "0.4.0", 2},
-		{"backupdirname", "b", "0.4.0", 2},
-		{"maxmemory-cache-databases", "1", "0.10.0", 5},
-		{"maxmemory-cache-policy", "allkeys-lfu", "0.10.0", 5},
-		{"ts-encoding", "uncompressed", "0.9.0", 4},
-	} {
-		for level := range feature.Latest + 1 {
-			o := New(cfg, shared.State{})
-			o.node.Level = func() feature.Level { return level }
-			var want resp.Error
-			if level < c.level {
-				want = resp.ErrConfigSet(c.name, "sharing this setting needs release "+c.release+" or later on every node")
-			}
-			require.Equal(t, want, o.editSettings(shared.State{}.Edit(), []admin.Param{{Name: c.name, Value: c.value}}), "%v at %d", c, level)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/shape"
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/resp"
@@ -106,8 +105,6 @@ func (r *Reconciler) request(action string, n []int64, nodes []string) (shape.Ed
 		return nil, "ERR This node has no cluster-seeds"
 	case p == nil || !v.HasQuorum:
 		return nil, "CLUSTERDOWN The cluster has not formed yet, or has no quorum"
-	case !v.Supports(bus.FeatureLevel2):
-		return nil, "ERR A member runs a release without a declared shape"
 	case (action == "SET" || action == "ADOPT") && len(n) == declarationNumbers:
 		spec := shape.Spec{Shards: int(n[1]), Replicas: int(n[2]), Spares: int(n[3])}
 		if !spec.Valid() {

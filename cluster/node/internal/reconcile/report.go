@@ -5,20 +5,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/health"
-	"github.com/sextantdb/sextant/cluster/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/stat"
 )
-
-// reported returns nil while the cluster cannot have a declared shape.
-func (r *Reconciler) reported() *shape.Plan {
-	if p := r.plan(); p != nil && r.deps.View().Supports(bus.FeatureLevel2) {
-		return p
-	}
-	return nil
-}
 
 // WasSharded reports whether the running change began with several shards. It takes no lock.
 func (r *Reconciler) WasSharded() bool {
@@ -28,7 +18,7 @@ func (r *Reconciler) WasSharded() bool {
 
 // Fields returns the additions to CLUSTER INFO.
 func (r *Reconciler) Fields() (fields []topology.Field) {
-	p := r.reported()
+	p := r.plan()
 	if p == nil {
 		return nil
 	}
@@ -67,7 +57,7 @@ func (r *Reconciler) Fields() (fields []topology.Field) {
 
 // Findings reports a cluster that is not at its shape.
 func (r *Reconciler) Findings() (findings []health.Finding) {
-	p := r.reported()
+	p := r.plan()
 	if p == nil {
 		return nil
 	}
@@ -97,14 +87,14 @@ func (r *Reconciler) Findings() (findings []health.Finding) {
 // Register adds the metrics.
 func (r *Reconciler) Register(s *stat.Section) {
 	s.Labelled("cluster_shape", "The version, shards and replicas of the cluster's target shape.", stat.Gauge, "field", func(emit func(string, float64)) {
-		if p := r.reported(); p != nil {
+		if p := r.plan(); p != nil {
 			emit("version", float64(p.Record.Version))
 			emit("shards", float64(p.Spec.Shards))
 			emit("replicas", float64(p.Spec.Replicas))
 		}
 	})
 	s.Labelled("cluster_shape_state", "Always 1; the label is settled, changing, waiting or paused.", stat.Gauge, "state", func(emit func(string, float64)) {
-		if p := r.reported(); p != nil {
+		if p := r.plan(); p != nil {
 			emit(string(p.State), 1)
 		}
 	})

@@ -22,7 +22,7 @@ const (
 // node of another cluster may have received it.
 type Affiliation struct {
 	Name, Hostname string
-	Seeds          []Entry // nil also for a release before 0.4.0
+	Seeds          []Entry
 }
 
 // Fields renders a for CLUSTER INFO.

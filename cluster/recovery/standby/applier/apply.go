@@ -152,7 +152,7 @@ func (s *Service) replay(c *command.Ctx, p *plan) (replies []byte, err error) {
 // failureCode returns ERR if a command would fail again, so that the follower gives up.
 func failureCode(err error) string {
 	switch reply, _ := errors.AsType[resp.Error](err); {
-	case reply == resp.ErrMixedReleases, reply == command.ErrNoSeries:
+	case reply == command.ErrFeatureLevel:
 		return resp.ErrTryAgain.Code()
 	case reply.Code() == resp.ErrOOM.Code(), reply.Code() == resp.ErrTryAgain.Code():
 		return reply.Code()

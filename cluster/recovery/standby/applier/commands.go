@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/recovery/standby"
 	"github.com/sextantdb/sextant/cluster/search/catalog"
@@ -114,8 +113,6 @@ func (s *Service) swap(next standby.Role) ([]byte, error) {
 	switch v := s.deps.View(); {
 	case v.VoterVer == 0:
 		return nil, errors.New("the cluster has not formed yet")
-	case !v.Supports(bus.FeatureLevel2) && (role.Epoch == 0 || next.State == standby.Demoted):
-		return nil, resp.Error("ERR A standby cluster needs release 0.4.0 or later on all nodes")
 	case len(v.OpenSlots) > 0 && role.Writable() && !next.Writable() && next.State != standby.Fenced:
 		return nil, errors.New("a slot is being moved key by key")
 	}

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/recovery/standby"
@@ -268,9 +267,6 @@ func (s *Service) report() health.Standby {
 	}
 	if time.Since(s.mu.problemAt) < problemLife {
 		r.Problem = s.mu.problem
-	}
-	if r.Problem == "" && !s.deps.View().Supports(bus.FeatureLevel2) {
-		r.Problem = "a node runs a release before 0.4.0, and would accept writes as a primary; upgrade or remove it"
 	}
 	if v := s.deps.View(); v.Primary != v.Me { // a replica has no positions during a full sync
 		return r

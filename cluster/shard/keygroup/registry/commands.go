@@ -86,7 +86,7 @@ func (s *Service) changeAndReply(c *command.Ctx, edit func(*slot.Groups) (*slot.
 			return
 		}
 		err := s.change(edit, "")
-		if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && refusal.HasKeys && moveTo != "" && s.deps.View().Supports(keygroup.MovesLevel) {
+		if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && refusal.HasKeys && moveTo != "" {
 			err = s.change(edit, moveTo)
 		}
 		ticket.Finish(func(w *resp.Writer) {

@@ -197,11 +197,8 @@ func (s *Service) Changing() bool {
 
 // RefuseMove returns why this node must not begin to give away or take slots, or "".
 func (s *Service) RefuseMove() resp.Error {
-	switch v := s.deps.View(); {
-	case s.Changing():
+	if s.Changing() {
 		return "TRYAGAIN The key groups are being changed"
-	case s.known().Groups != nil && !v.Supports(keygroup.GroupsLevel):
-		return "ERR Slots cannot move while the cluster has key groups and a node runs a release before 0.4.0"
 	}
 	if scripts := s.blockingScripts(); len(scripts) > 0 {
 		s.Advisor.refused.Store(true)
@@ -253,7 +250,7 @@ func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error), moveTo s
 	}
 	result, err := s.submit(keygroup.Propose(v, edit, moveTo))
 	if refusal, ok := errors.AsType[*keygroup.Refusal](err); ok && *refusal == keygroup.ErrUnconfirmed &&
-		s.await(keygroup.VoteTimeout, func(m *keygroup.Machine) bool { return !m.Unconfirmed(s.deps.View()) }) {
+		s.await(keygroup.VoteTimeout, func(m *keygroup.Machine) bool { return !m.Unconfirmed() }) {
 		v = s.deps.View()
 		if keygroup.MayPropose(v) == nil {
 			result, err = s.submit(keygroup.Propose(v, edit, moveTo))
@@ -341,13 +338,6 @@ func (s *Service) Findings() (found []health.Finding) {
 			Code: "script-needs-one-shard", Severity: health.Warning,
 			Summary: "the only shard keeps its slots, because undeclared keys would fail with a second one: " + describe(scripts),
 			Advice:  s.adviseSecondShard(scripts),
-		})
-	}
-	if s.known().Groups != nil && !s.deps.View().Supports(keygroup.GroupsLevel) {
-		found = append(found, health.Finding{
-			Code: "key-group-unsupported", Severity: health.Degraded, ClusterWide: true,
-			Summary: "a node runs a release that does not know key groups, and looks for grouped keys in the wrong slots",
-			Advice:  "Upgrade or remove that node.",
 		})
 	}
 	return found

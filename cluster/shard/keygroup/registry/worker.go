@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/shard/keygroup"
@@ -222,16 +221,9 @@ func (s *Service) addMissing() {
 		if len(lines) == 0 {
 			return
 		}
-		readable := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !keygroup.Printable(line) })
-		partial := len(readable) > 0 && len(readable) < len(lines) && !v.Supports(keygroup.BinaryLevel)
-		if partial { // these need not wait for the upgrade
-			lines = readable
-		}
 		err := s.change(func(g *slot.Groups) (*slot.Groups, error) { return g.WithLines(lines) }, "")
 		attempts++
-		if err == nil && partial {
-			continue
-		} else if err == nil {
+		if err == nil {
 			return
 		}
 		refusal, refused := errors.AsType[*keygroup.Refusal](err)

@@ -30,7 +30,6 @@ const (
 	Fresh
 	Import
 	Promoting
-	MixedReleases
 	// Standby makes the whole cluster read-only. Writes are refused, and keys neither expire nor are evicted.
 	Standby
 
@@ -46,9 +45,6 @@ const (
 
 // Level returns the cluster's feature level.
 func (s Set) Level() feature.Level {
-	if s&MixedReleases != 0 {
-		return 0
-	}
 	return feature.Latest - feature.Level(s&LevelBits>>levelShift)
 }
 

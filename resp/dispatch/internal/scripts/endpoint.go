@@ -54,7 +54,7 @@ func (s *Runner) bindTo(c *command.Ctx, key []byte, at slot.Slot) resp.Error {
 	s.unbound, s.firstKey = false, bytes.Clone(key)
 	switch {
 	case s.anyKeyAllowed() && s.lockUndeclared(c, at) && s.anyKeyAllowed():
-	case !s.repeatable || s.in.Resends == nil || !s.in.Resends():
+	case !s.repeatable:
 		return ""
 	case !s.servesNow(at) || !s.lockUndeclared(c, at) || !s.servesNow(at): // the last check is under the stripe
 		s.abandoned, s.resendTo = true, forwarding.ScriptSlotError(at)

@@ -73,7 +73,6 @@ type Inputs struct {
 	// These are nil outside cluster mode.
 	RoutesVersion func() uint64
 	Advisor       Advisor
-	Resends       func() bool // reports whether all entry nodes can send a script to the slot that it names
 
 	MultiSlot *stat.Counter // counts the scripts of endpoint clients that need one shard to own all slots
 }
@@ -349,7 +348,7 @@ func (s *Runner) AdmitCall(c *command.Ctx, cmd *command.Command, malformed bool,
 	if gates&gate.Stale != 0 && flags&command.Stale == 0 {
 		return resp.ErrScriptStale
 	}
-	if err := command.RefuseLevel(gates.Level(), cmd.LevelOf(flags)); err != "" {
+	if err := cmd.RefuseAt(gates.Level()); err != "" {
 		return err
 	}
 	if err := s.host.Permit(cmd, argv); err != "" {
