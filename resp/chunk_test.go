@@ -23,7 +23,7 @@ func TestAWriterInChunksReadsAsOneInASlice(t *testing.T) {
 		loans := 0
 		var marks []Mark
 		var counts []int
-		var sent []byte // what TakeFull returned
+		var sent []byte // what TakePieces returned
 		each := func(f func(w *Writer)) { f(plain); f(chunked) }
 		for range 60 {
 			switch r.IntN(12) {
@@ -45,8 +45,8 @@ func TestAWriterInChunksReadsAsOneInASlice(t *testing.T) {
 				require.True(t, bytes.Equal(plain.From(at), chunked.From(at)))
 			case 4:
 				if len(marks) == 0 && r.IntN(4) == 0 { // as a loop takes what is full, and later the rest
-					for _, b := range chunked.TakeFull() {
-						sent = append(sent, b...)
+					for _, piece := range chunked.TakePieces() {
+						sent = append(sent, piece.Bytes...)
 					}
 					sent = append(sent, chunked.Swap(nil)...)
 					require.True(t, bytes.Equal(plain.Swap(nil), sent))

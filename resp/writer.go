@@ -114,20 +114,6 @@ func (w *Writer) Swap(buf []byte) []byte {
 	return old
 }
 
-// TakeFull returns the slices that are full and forgets them: what is left begins behind them. Nil is the rule.
-//
-// Deprecated: Use TakePieces, which does not copy borrowed bytes.
-func (w *Writer) TakeFull() (full [][]byte) {
-	for _, piece := range w.TakePieces() {
-		if piece.Loan != nil {
-			piece.Bytes = slices.Clone(piece.Bytes)
-			piece.Loan.Return()
-		}
-		full = append(full, piece.Bytes)
-	}
-	return full
-}
-
 // goOn begins another slice if the present one is long enough.
 func (w *Writer) goOn() {
 	if len(w.buf) >= ChunkBytes && w.Chunk != nil {

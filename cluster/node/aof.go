@@ -47,7 +47,7 @@ var fsyncPolicies = map[config.AppendFsync]persist.FsyncPolicy{
 	config.FsyncAlways: persist.FsyncAlways, config.FsyncEverySecond: persist.FsyncEverySec, config.FsyncNo: persist.FsyncNo,
 }
 
-// aofObserver implements persist.AOFObserver and persist.AOFWriteObserver.
+// aofObserver implements persist.AOFObserver.
 type aofObserver struct{ n *node }
 
 func (o aofObserver) Synced(total int64) {
@@ -69,12 +69,17 @@ func (o aofObserver) Latency(event string, took time.Duration) {
 
 func (o aofObserver) Fatal(error) { o.n.finish(1) }
 
-// HealthChanged refuses client writes while the file cannot be written. A replica cannot refuse its
-// primary's writes, so it exits unless replica-ignore-disk-write-errors is set.
+// HealthChanged refuses client writes while the file cannot be written, and accepts them again afterwards.
 func (o aofObserver) HealthChanged() {
+	o.n.refreshGates()
+	o.n.changed.Notify()
+}
+
+// WriteFailed refuses client writes. A replica cannot refuse its primary's writes, so it exits unless
+// replica-ignore-disk-write-errors is set.
+func (o aofObserver) WriteFailed() {
+	o.HealthChanged()
 	n := o.n
-	n.refreshGates()
-	n.changed.Notify()
 	if n.aof.Failed() == nil || !n.repl.IsReplica() || n.holdsStream() {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 
 // This file connects the commit tracker to the dispatcher, the server and the AOF.
 
-// replReplies implements repl.Replies and repl.InSyncObserver.
+// replReplies implements repl.Replies.
 type replReplies struct{ n *node }
 
 func (r replReplies) Release(total int64)  { r.n.srv.Release(total) }

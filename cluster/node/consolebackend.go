@@ -39,7 +39,7 @@ func (f *front) describeCall(argv [][]byte) (console.Command, error) {
 	}
 	call := console.Command{
 		Name: c.LowerName(), ReadOnly: c.Flags&command.ReadOnly != 0, Dangerous: c.Categories()&command.CatDangerous != 0,
-		Protected: c.Flags&command.Protected != 0, Dist: &c.Dist,
+		Protected: c.Flags&command.Protected != 0, Dist: c.Dist,
 	}
 	if call.Name == "config|set" {
 		for _, d := range f.cfg.Describe() {

@@ -374,15 +374,3 @@ func TestNodeServesAgainIfTheDroppedScriptHasNotWritten(t *testing.T) {
 	require.Equal(t, "OK", runner.do("SET", "k", "w"))
 	require.Equal(t, "OK", runner.do("SAVE"))
 }
-
-//nolint:staticcheck // programs for earlier releases call the deprecated method
-func TestDropScriptsEndsOnlyASlowScript(t *testing.T) {
-	t.Parallel()
-	s := scriptNode(t)
-	runner := s.dial()
-	s.disp.DropScripts()
-	runner.send(evalHalf...)
-	awaitBusy(t, s.dial())
-	s.disp.DropScripts()
-	require.Contains(t, runner.read(), "-ERR Script killed")
-}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
-	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -30,8 +29,6 @@ func newDataFiles(n *node) *datadir.MigrationFiles {
 		Restoring: func() bool { return n.shard.State().Restoring },
 	}
 }
-
-var _ repl.FileKeeper = replStorage{}
 
 func (s replStorage) KeepFiles(current *rdb.Replication, primaryHas func(*rdb.Replication) bool) {
 	switch n := s.n; {

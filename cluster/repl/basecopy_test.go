@@ -6,17 +6,19 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 func TestBaseIsNotCopiedFromAnOverwrittenFile(t *testing.T) {
 	dir := t.TempDir()
 	o := &Options{RDBPath: filepath.Join(dir, "dump.rdb"), TempDir: dir}
-	received, err := createRDB(osDisk{}, o, "sync-from", true)
+	received, err := createRDB(disk.OS{}, o, "sync-from", true)
 	require.NoError(t, err)
 	defer received.Close()
 	_, err = received.Write([]byte("the received data"))
 	require.NoError(t, err)
-	verified, err := received.Stat()
+	verified, err := received.Info()
 	require.NoError(t, err)
 	require.NoError(t, received.rename(o.RDBPath))
 

@@ -13,6 +13,7 @@ import (
 
 // storeApplier puts SETs into a store, as dispatch's Applier does with more ado.
 type storeApplier struct {
+	serialApplier
 	s   *store.Store
 	txn store.Txn
 	now int64
@@ -80,7 +81,7 @@ func BenchmarkApply(b *testing.B) {
 	run("store", &storeApplier{s: newStore(b, false), now: wallMs()})
 }
 
-type nothing struct{}
+type nothing struct{ serialApplier }
 
 func (nothing) Reset()                       {}
 func (nothing) Select(int)                   {}

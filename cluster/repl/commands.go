@@ -464,21 +464,13 @@ func laterThan(c *command.Ctx) func(func()) {
 	return nil
 }
 
-// scriptExcluder is an optional interface of Dispatcher. A change of role needs every stripe, and an event loop must not wait for
-// them behind a script.
-type scriptExcluder interface {
-	ExcludeScripts(c *command.Ctx) resp.Error
-}
-
 // excludeScripts reports whether the handler of c may change the role. If not, it has answered BUSY.
 func excludeScripts(d Dispatcher, c *command.Ctx) bool {
-	if x, ok := d.(scriptExcluder); ok {
-		if busy := x.ExcludeScripts(c); busy != "" {
-			c.Fail(busy)
-			return false
-		}
+	busy := d.ExcludeScripts(c)
+	if busy != "" {
+		c.Fail(busy)
 	}
-	return true
+	return busy == ""
 }
 
 func (e *Engine) replicaof(c *command.Ctx) {

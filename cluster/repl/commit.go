@@ -18,33 +18,15 @@ type Replies interface {
 	Written() int64
 	// FlushAOF asks the AOF to write what the journal holds.
 	FlushAOF()
-}
-
-// InSyncObserver is an optional interface of Replies.
-type InSyncObserver interface {
-	// InSyncChanged announces a new result of Engine.InSync, in either consistency mode. It must not block.
+	// InSyncChanged announces a new result of Engine.InSync, in either consistency mode.
 	InSyncChanged()
-}
-
-// replySender is a Replies that can send replies on the goroutine that releases them.
-type replySender interface {
-	// SendReplies calls f, and sends the replies that f has released. The caller holds no lock.
+	// SendReplies calls f, and sends the replies that f has released on the same goroutine. The caller holds no lock.
 	SendReplies(f func())
-}
-
-// deferringStorage is a Storage whose AOF may put off writing the primary's stream.
-type deferringStorage interface {
-	// StreamAwaited announces that something may depend on the stream so far being in the AOF. It must not block.
-	StreamAwaited()
 }
 
 // streamAwaited follows the append of a GETACK, a marker, or a record of a slot move or a cross-shard transaction. A GETACK
 // does not say whether it is for WAITAOF.
-func (e *replicaSide) streamAwaited() {
-	if s, ok := e.storage.(deferringStorage); ok {
-		s.StreamAwaited()
-	}
-}
+func (e *replicaSide) streamAwaited() { e.storage.StreamAwaited() }
 
 // Commits returns the tracker of the engine's journal. The engine reports its role and its replicas to it.
 func (e *Engine) Commits() *commit.Tracker { return e.commits }
@@ -71,8 +53,8 @@ func (h commitHost) Release(total int64) {
 }
 
 func (h commitHost) ReportChanged() {
-	if o, ok := h.e.deps.Replies.(InSyncObserver); ok {
-		o.InSyncChanged()
+	if r := h.e.deps.Replies; r != nil {
+		r.InSyncChanged()
 	}
 	if s := h.e.deps.Strict; s != nil && s.Changed != nil {
 		s.Changed()

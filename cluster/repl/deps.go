@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/value"
@@ -69,18 +70,6 @@ type Deps struct {
 	Strict *Strict
 	// Migration applies a slot migration record from the primary or from the append-only file. May be nil.
 	Migration func(record []byte, fromPrimary bool) error
-
-	// The 0.1.0 form of Storage, used when that is nil. Supersede and Fsynced are optional.
-	Exclusive func(f func())
-	Save      func(ctx context.Context, w io.Writer, req SaveRequest) error
-	Supersede func(rename func() error) error
-	Fsynced   func() (int64, bool)
-
-	// The 0.1.0 form of Dispatcher, used unless Attach is called. AwaitUnpaused and Name are optional.
-	Detach        func(c *command.Ctx) (conn net.Conn, unread, unsent []byte, err error)
-	HoldWrites    func(on bool)
-	AwaitUnpaused func(done <-chan struct{})
-	Name          func(argv [][]byte) string
 }
 
 // Storage is the node's data, in memory and on disk.
@@ -94,6 +83,15 @@ type Storage interface {
 	Supersede(rename func() error) error
 	// Fsynced returns the offset up to which the append-only file is durable, and whether it is enabled.
 	Fsynced() (offset int64, on bool)
+	// StreamAwaited announces that something may depend on the stream so far being in the AOF, which may otherwise put off writing
+	// the primary's stream. It must not block.
+	StreamAwaited()
+	// KeepFiles is called before a full sync changes the node's data or files, to preserve those that it would destroy. primaryHas
+	// reports whether the primary is known to have every write up to a position; it may query the primary.
+	// current is the position of the data in memory, or nil.
+	KeepFiles(current *rdb.Replication, primaryHas func(*rdb.Replication) bool)
+	// SyncFailed reports the error of a disk-based sync, which may be a full disk.
+	SyncFailed(err error)
 }
 
 // Dispatcher controls the node's clients.
@@ -104,6 +102,9 @@ type Dispatcher interface {
 	HoldWrites(on bool)
 	// AwaitUnpaused blocks while CLIENT PAUSE or disk backpressure is in effect, or until done is closed.
 	AwaitUnpaused(done <-chan struct{})
+	// ExcludeScripts returns BUSY if the handler of c may not change the role now. A change of role needs every stripe, and an
+	// event loop must not wait for them behind a script.
+	ExcludeScripts(c *command.Ctx) resp.Error
 	// CommandName returns the name of a command for the log.
 	CommandName(argv [][]byte) string
 }
@@ -156,6 +157,9 @@ type Applier interface {
 	// valid only during the call. An error means that the command failed on this replica. If ran is not nil, Apply must
 	// call it after the change and before it unlocks the stripes, so that no client has seen the change yet.
 	Apply(argv [][]byte, ran func()) error
+	// ApplyParallel applies complete units from the start of stream on several goroutines, and returns their length, which may be 0.
+	// They select no database and all belong in the append-only file.
+	ApplyParallel(stream []byte, failed func(argv [][]byte, err error)) int
 	// Ahead is a prefetch hint, and has no visible effect. next lists the coming commands, as the same slices that
 	// Apply will receive. It may include commands that the link handles without calling Apply, and is nil if no command
 	// is known.

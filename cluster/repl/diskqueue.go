@@ -136,7 +136,7 @@ func (e *primarySide) createQueueFile(purpose string) (queueFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.syncFile, nil
+	return f.RandomFile, nil
 }
 
 // diskReserve is the space that queues always leave free, or a tenth of a smaller disk.

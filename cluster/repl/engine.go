@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/cluster/shard/progress"
+	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -50,13 +51,9 @@ func New(d Deps, o Options) (*Engine, error) {
 	}
 	wall, origin, began := d.Now, d.Now(), time.Now()
 	d.Now = func() int64 { return origin + time.Since(began).Milliseconds() }
-	e := &Engine{env: &env{deps: d, wall: wall, quit: make(chan struct{}), disk: osDisk{}}}
+	e := &Engine{env: &env{deps: d, storage: d.Storage, wall: wall, quit: make(chan struct{}), disk: disk.OS{}}}
 	e.roleState.env, e.replica = e.env, roleView{&e.roleState.replica}
 	e.life, e.endLife = context.WithCancel(context.Background())
-	e.disp, e.storage = callbacks{&e.deps}, d.Storage
-	if e.storage == nil {
-		e.storage = callbacks{&e.deps}
-	}
 	e.opts.Store(&o)
 	id, err := e.randomHex()
 	if err != nil {

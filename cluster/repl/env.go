@@ -14,6 +14,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/shard/commit"
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 // env is what the Engine and both of its sides share: the node's services, the journal and the lifetime. It has no lock.
@@ -25,7 +26,7 @@ type env struct {
 	wall    func() int64    // immutable: the caller's Deps.Now
 	disp    Dispatcher      // immutable after Start
 	storage Storage         // immutable
-	disk    syncDisk        // immutable after Start
+	disk    disk.FS         // immutable after Start
 	commits *commit.Tracker // immutable
 	opts    atomic.Pointer[Options]
 

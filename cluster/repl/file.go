@@ -13,27 +13,27 @@ import (
 // Options.RDBPath says so it becomes the node's own RDB file once it is whole; else it never has a name, and is gone
 // with the last who has it open.
 type rdbFile struct {
-	syncFile
-	disk syncDisk
-	out  io.Writer // syncFile, synced in steps if it is to stay
+	disk.RandomFile
+	disk disk.FS
+	out  io.Writer // RandomFile, synced in steps if it is to stay
 	temp string    // its name while it has only this one; "" when it has none, or its final one
 }
 
 // freeTempName returns the temporary name for a purpose, and removes any file that an earlier process with our ID left there.
-func freeTempName(d syncDisk, o *Options, purpose string) string {
+func freeTempName(d disk.FS, o *Options, purpose string) string {
 	name := filepath.Join(o.TempDir, fmt.Sprintf("temp-%s-%d.rdb", purpose, os.Getpid()))
 	_ = d.Remove(name)
 	return name
 }
 
 // createRDB opens an empty one for writing and reading. There may be one of each purpose at a time.
-func createRDB(d syncDisk, o *Options, purpose string, keep bool) (*rdbFile, error) {
+func createRDB(d disk.FS, o *Options, purpose string, keep bool) (*rdbFile, error) {
 	name := freeTempName(d, o, purpose)
-	f, err := d.createNew(name)
+	f, err := d.CreateNew(name)
 	if err != nil {
 		return nil, err
 	}
-	out := &rdbFile{syncFile: f, disk: d, out: disk.Paced(f, keep && o.IncrementalSync), temp: name}
+	out := &rdbFile{RandomFile: f, disk: d, out: disk.Paced(f, keep && o.IncrementalSync), temp: name}
 	if !keep {
 		if err := out.unname(); err != nil {
 			_ = f.Close()

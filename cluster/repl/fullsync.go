@@ -111,15 +111,15 @@ func (t *transfer) sendFile(r *Replica, timed func([]byte) error, newline <-chan
 	r.e.mu.Lock()
 	r.progress.SendFile()
 	r.e.mu.Unlock()
-	info, err := f.Stat()
+	info, err := f.Info()
 	if err != nil {
 		return err
 	}
-	if err := timed(fmt.Appendf(nil, "$%d\r\n", info.Size())); err != nil {
+	if err := timed(fmt.Appendf(nil, "$%d\r\n", info.Size)); err != nil {
 		return err
 	}
 	buf := make([]byte, 64<<10)
-	for at := int64(0); at < info.Size(); {
+	for at := int64(0); at < info.Size; {
 		n, err := f.ReadAt(buf, at) // the file is shared: no common place in it
 		if n == 0 && err != nil {
 			r.e.syncFailures.note("%v", err)
@@ -464,11 +464,11 @@ func (g *group) whole() error {
 	if g.file == nil {
 		return nil
 	}
-	info, err := g.file.f.Stat()
+	info, err := g.file.f.Info()
 	if err != nil {
 		return err
 	}
-	if info.Size() != g.bytes {
+	if info.Size != g.bytes {
 		return io.ErrShortWrite
 	}
 	if g.keep == "" {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 // repl-timeout is for one chunk, and the queue counts chunks: neither may stand for a value of any size.
@@ -28,7 +30,7 @@ func TestHugeValueGoesInChunks(t *testing.T) {
 // A file that has no name need never reach the disk.
 func TestOnlyFilesThatStayAreSyncedInSteps(t *testing.T) {
 	for _, c := range []struct{ directive, keep, want bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
-		f, err := createRDB(osDisk{}, &Options{TempDir: t.TempDir(), IncrementalSync: c.directive}, "test", c.keep)
+		f, err := createRDB(disk.OS{}, &Options{TempDir: t.TempDir(), IncrementalSync: c.directive}, "test", c.keep)
 		require.NoError(t, err)
 		_, plain := f.out.(*os.File)
 		require.Equal(t, c.want, !plain, "%+v", c)

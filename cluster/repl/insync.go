@@ -16,7 +16,7 @@ type Strict struct {
 	Led func(barrier func() int64)
 	// Committed is optional. It reports that replies up to total, as Stream.Need counts, may leave.
 	Committed func(total int64)
-	// Changed is optional. It is called like InSyncObserver.InSyncChanged.
+	// Changed is optional. It is called like Replies.InSyncChanged.
 	Changed func()
 	// Discard is called before our data is given up for a copy. After an error it must be kept.
 	Discard func() error

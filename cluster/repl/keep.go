@@ -13,16 +13,6 @@ import (
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
-// FileKeeper is an optional part of Storage. It preserves data files that a full sync would destroy.
-type FileKeeper interface {
-	// KeepFiles is called before a full sync changes the node's data or files. primaryHas reports whether
-	// the primary is known to have every write up to a position; it may query the primary.
-	// current is the position of the data in memory, or nil.
-	KeepFiles(current *rdb.Replication, primaryHas func(*rdb.Replication) bool)
-	// SyncFailed reports the error of a disk-based sync, which may be a full disk.
-	SyncFailed(err error)
-}
-
 // Flushed reports whether a full sync has removed the data from memory, and no complete sync, reload or
 // promotion has followed. The data files are then the node's only copy, and must not be overwritten from memory.
 func (e *Engine) Flushed() bool { return e.data.get().flushed }
@@ -55,12 +45,8 @@ func parseLineage(info, id string) lineage {
 	return g
 }
 
-// preserveFiles notifies the FileKeeper of a full sync to offset in history id.
+// preserveFiles notifies the Storage of a full sync to offset in history id.
 func (l *link) preserveFiles(id string, offset int64) {
-	keeper, ok := l.e.storage.(FileKeeper)
-	if !ok {
-		return
-	}
 	earlier := sync.OnceValue(func() lineage {
 		info, err := l.primaryInfo()
 		if err != nil {
@@ -68,7 +54,7 @@ func (l *link) preserveFiles(id string, offset int64) {
 		}
 		return parseLineage(info, id)
 	})
-	keeper.KeepFiles(l.e.dataPosition(), func(at *rdb.Replication) bool {
+	l.e.storage.KeepFiles(l.e.dataPosition(), func(at *rdb.Replication) bool {
 		switch {
 		case at == nil:
 			return false
@@ -122,13 +108,6 @@ func (l *link) primaryInfo() (string, error) {
 		return "", err
 	}
 	return string(text), nil
-}
-
-// syncFailed passes a failed transfer to the FileKeeper.
-func (l *link) syncFailed(err error) {
-	if keeper, ok := l.e.storage.(FileKeeper); ok {
-		keeper.SyncFailed(err)
-	}
 }
 
 // SetAncestor records the position of data that was loaded without resuming its history. INFO reports it,

@@ -96,7 +96,7 @@ func (l *link) fullSync(in *bufio.Reader, id string, offset int64) (rest []byte,
 	src := &bulk{in: in, l: l, marked: marked, mark: mark, left: size}
 	if viaFile {
 		if err = l.loadFile(src, id, offset); err != nil {
-			l.syncFailed(err)
+			l.e.storage.SyncFailed(err)
 		}
 	} else {
 		l.preserveFiles(id, offset)
@@ -341,7 +341,7 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 		defer removeLink(l.e.disk, old)
 		in.rejected = func() { l.restoreFile(f, old, o.RDBPath) }
 	}
-	verified, err := f.Stat() // other programs can open the file once it has its name
+	verified, err := f.Info() // other programs can open the file once it has its name
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,11 @@ type testStorage struct {
 
 func (s *testStorage) Exclusive(f func())                { s.exclusive(f) }
 func (*testStorage) Supersede(rename func() error) error { return rename() }
+func (*testStorage) StreamAwaited()                      {}
+func (*testStorage) SyncFailed(error)                    {}
 func (*testStorage) Fsynced() (int64, bool)              { return 0, false }
+
+func (*testStorage) KeepFiles(*rdb.Replication, func(*rdb.Replication) bool) {}
 
 func (s *testStorage) Save(ctx context.Context, w io.Writer, req SaveRequest) error {
 	return s.save(ctx, w, req)
@@ -218,9 +222,10 @@ func (c *testConn) SetPubSub(bool)    {}
 // testDispatcher implements Dispatcher for clients that are never paused.
 type testDispatcher struct{}
 
-func (testDispatcher) HoldWrites(bool)                  {}
-func (testDispatcher) AwaitUnpaused(<-chan struct{})    {}
-func (testDispatcher) CommandName(argv [][]byte) string { return strings.ToLower(string(argv[0])) }
+func (testDispatcher) HoldWrites(bool)                        {}
+func (testDispatcher) AwaitUnpaused(<-chan struct{})          {}
+func (testDispatcher) ExcludeScripts(*command.Ctx) resp.Error { return "" }
+func (testDispatcher) CommandName(argv [][]byte) string       { return strings.ToLower(string(argv[0])) }
 
 func (testDispatcher) Detach(c *command.Ctx) (net.Conn, []byte, []byte, error) {
 	tc, ok := c.Conn.(*testConn)
@@ -407,6 +412,7 @@ func (n *testNode) exec(db int, args [][]byte) error {
 
 // testApplier executes a primary's stream. One goroutine.
 type testApplier struct {
+	serialApplier
 	n     *testNode
 	db    int
 	multi bool
@@ -726,3 +732,8 @@ func effects(db int, commands ...[]string) *command.Effects {
 	}
 	return e
 }
+
+// serialApplier gives an Applier an ApplyParallel that leaves all commands to Apply.
+type serialApplier struct{}
+
+func (serialApplier) ApplyParallel([]byte, func([][]byte, error)) int { return 0 }

@@ -20,12 +20,12 @@ import (
 
 // mirroredDisk is the real disk, and repeats each change on a model that shows what survives a power cut.
 type mirroredDisk struct {
-	osDisk
+	disk.OS
 	model *disktest.Disk
 }
 
-func (d mirroredDisk) createNew(path string) (syncFile, error) {
-	f, err := d.osDisk.createNew(path)
+func (d mirroredDisk) CreateNew(path string) (disk.RandomFile, error) {
+	f, err := d.OS.CreateNew(path)
 	if err != nil {
 		return nil, err
 	}
@@ -34,17 +34,17 @@ func (d mirroredDisk) createNew(path string) (syncFile, error) {
 }
 
 func (d mirroredDisk) Rename(from, to string) error {
-	return errors.Join(d.osDisk.Rename(from, to), d.model.Rename(from, to))
+	return errors.Join(d.OS.Rename(from, to), d.model.Rename(from, to))
 }
 
 func (d mirroredDisk) Remove(path string) error {
-	return errors.Join(d.osDisk.Remove(path), d.model.Remove(path))
+	return errors.Join(d.OS.Remove(path), d.model.Remove(path))
 }
 
 func (d mirroredDisk) SyncDir(dir string) error { return d.model.SyncDir(dir) }
 
 type mirroredFile struct {
-	syncFile
+	disk.RandomFile
 	model disk.File
 }
 
@@ -52,11 +52,11 @@ func (f mirroredFile) Write(p []byte) (int, error) {
 	if _, err := f.model.Write(p); err != nil {
 		return 0, err
 	}
-	return f.syncFile.Write(p)
+	return f.RandomFile.Write(p)
 }
 
 func (f mirroredFile) Truncate(size int64) error {
-	return errors.Join(f.syncFile.Truncate(size), f.model.Truncate(size))
+	return errors.Join(f.RandomFile.Truncate(size), f.model.Truncate(size))
 }
 
 func (f mirroredFile) Sync() error { return f.model.Sync() }

@@ -246,7 +246,7 @@ func (r *Replica) read(buf []byte) {
 	}
 	var listening bool
 	hear := func() { listening = r.said(argv) }
-	sender, _ := r.e.deps.Replies.(replySender)
+	sender := r.e.deps.Replies
 	for {
 		for {
 			args, n, bad := p.Next(buf, argv, resp.Limits{MaxBulk: most})

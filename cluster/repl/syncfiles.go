@@ -6,8 +6,8 @@ import (
 	"errors"
 	"io"
 	"math"
-	"os"
 
+	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -43,9 +43,9 @@ func (e *Engine) FileAhead() bool {
 }
 
 // tempLink returns a temporary hard link to path, or "" if there is no such file or it cannot be linked.
-func tempLink(d syncDisk, o *Options, purpose, path string) string {
+func tempLink(d disk.FS, o *Options, purpose, path string) string {
 	name := freeTempName(d, o, purpose)
-	if d.link(path, name) != nil {
+	if d.Link(path, name) != nil {
 		return ""
 	}
 	return name
@@ -108,14 +108,14 @@ func (t *baseTee) close() {
 
 // baseCopy is a run of copyForBase beside the load.
 type baseCopy struct {
-	disk   syncDisk           // immutable
+	disk   disk.FS            // immutable
 	cancel context.CancelFunc // immutable
 	done   chan struct{}      // immutable
 	name   string             // owned by the copying goroutine until done is closed; "" after a failure
 }
 
 // startBaseCopy starts a copy that outlives the link, as a load in place does. The caller must close it before it closes received.
-func (e *replicaSide) startBaseCopy(o *Options, received *rdbFile, was os.FileInfo) *baseCopy {
+func (e *replicaSide) startBaseCopy(o *Options, received *rdbFile, was disk.Info) *baseCopy {
 	ctx, cancel := context.WithCancel(e.life)
 	c := &baseCopy{disk: e.disk, cancel: cancel, done: make(chan struct{})}
 	go func() {
@@ -146,7 +146,7 @@ func (c *baseCopy) close() {
 // copyForBase returns the name of a synced copy of the received file. A hard link would be unsafe: backup jobs
 // overwrite the RDB file in place, and the AOF's commands would then be replayed on other data. For the same reason,
 // the copy fails if the file's size or modification time differs from that in was.
-func copyForBase(ctx context.Context, o *Options, received *rdbFile, was os.FileInfo) (name string, _ error) {
+func copyForBase(ctx context.Context, o *Options, received *rdbFile, was disk.Info) (name string, _ error) {
 	base, err := createRDB(received.disk, o, "sync-base", true)
 	if err != nil {
 		return "", err
@@ -168,16 +168,16 @@ func copyForBase(ctx context.Context, o *Options, received *rdbFile, was os.File
 	return base.temp, nil
 }
 
-func checkUnchanged(f *rdbFile, was os.FileInfo) error {
-	now, err := f.Stat()
-	if err == nil && (now.Size() != was.Size() || !now.ModTime().Equal(was.ModTime())) {
+func checkUnchanged(f *rdbFile, was disk.Info) error {
+	now, err := f.Info()
+	if err == nil && (now.Size != was.Size || now.Modified != was.Modified) {
 		return errors.New("another program has overwritten the RDB file")
 	}
 	return err
 }
 
 // removeLink removes the result of tempLink or copyForBase, unless it has been renamed.
-func removeLink(d syncDisk, name string) {
+func removeLink(d disk.FS, name string) {
 	if name != "" {
 		_ = d.Remove(name)
 	}
@@ -186,11 +186,11 @@ func removeLink(d syncDisk, name string) {
 // restoreFile renames old back to path, unless a save has already replaced the rejected file there.
 func (l *link) restoreFile(rejected *rdbFile, old, path string) {
 	err := l.e.storage.Supersede(func() error {
-		received, err := rejected.Stat()
+		received, err := rejected.Info()
 		if err != nil {
 			return err
 		}
-		if current, err := l.e.disk.stat(path); err != nil || !os.SameFile(received, current) {
+		if current, err := l.e.disk.Stat(path); err != nil || !received.SameFile(current) {
 			return err
 		}
 		return l.e.disk.Rename(old, path)

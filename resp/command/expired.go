@@ -6,15 +6,8 @@ import "github.com/sextantdb/sextant/store"
 // keys with a deletion and "expired"; fields of hashes with an HDEL, which deletes the key with
 // the last of them, and "hexpired".
 
-// EachExpired visits the keyspace events of what t has noted.
-//
-// Deprecated: Use EachExpiredWithFields.
-func EachExpired(t *store.Txn, fn func(class EventClass, event string, db int, key []byte)) {
-	EachExpiredWithFields(t, func(class EventClass, event string, db int, key []byte, _ ...[]byte) { fn(class, event, db, key) })
-}
-
-// EachExpiredWithFields is EachExpired with the fields of each "hexpired".
-func EachExpiredWithFields(t *store.Txn, fn func(class EventClass, event string, db int, key []byte, fields ...[]byte)) {
+// EachExpired visits the keyspace events of what t has noted, with the fields of each "hexpired".
+func EachExpired(t *store.Txn, fn func(class EventClass, event string, db int, key []byte, fields ...[]byte)) {
 	for _, k := range t.Expired() {
 		fn(EventExpired, "expired", k.DB, k.Key)
 	}

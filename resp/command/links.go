@@ -21,8 +21,3 @@ func (c *Ctx) Reach(key []byte) resp.Error {
 
 // UsesLinks reports whether a call with a valid arity uses linked keys.
 func (c *Command) UsesLinks(argv [][]byte) bool { return c.Linked != nil && c.Linked(argv) }
-
-// WritesSeries reports whether the command needs a cluster whose members all know time series.
-//
-// Deprecated: use Level.
-func (c *Command) WritesSeries() bool { return c.Group == TimeSeries && c.Flags&Write != 0 }

@@ -98,13 +98,6 @@ func (a Access) permission() (need acl.Access) {
 	return need
 }
 
-// MayReadAll is MayReadAllIn on a server with one database.
-//
-// Deprecated: Use MayReadAllIn.
-func (c *Command) MayReadAll(u *acl.User, argv [][]byte) bool {
-	return c.MayReadAllIn(Selection{Databases: 1}, u, argv)
-}
-
 // MayReadAllIn reports whether one set of u's rules allows the call and the reading of any key too: for
 // commands that find keys in data (SORT BY).
 func (c *Command) MayReadAllIn(in Selection, u *acl.User, argv [][]byte) bool {

@@ -126,7 +126,7 @@ func (w *worker) settleExpired(base, events int) {
 	}
 	later := append([]keyEvent(nil), w.events[events:]...)
 	w.events = w.events[:events]
-	command.EachExpiredWithFields(&w.txn, w.note)
+	command.EachExpired(&w.txn, w.note)
 	w.events = append(w.events, later...)
 	w.txn.ClearExpired()
 }

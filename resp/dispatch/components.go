@@ -182,15 +182,6 @@ func (d *Dispatcher) SetScriptLimit(ms int64) { d.scripts.SetScriptLimit(ms) }
 // SetScriptsAllowAll lets scripts run commands with the NoScript flag (DEBUG SET-DISABLE-DENY-SCRIPTS).
 func (d *Dispatcher) SetScriptsAllowAll(on bool) { d.scripts.SetScriptsAllowAll(on) }
 
-// DropScripts ends all slow scripts, even those that have written. The node must end without saving.
-//
-// Deprecated: Use Options.DropScript, which also ends a script that becomes slow later.
-func (d *Dispatcher) DropScripts() {
-	if d.Busy() != "" {
-		d.EndScripts()
-	}
-}
-
 // EndScripts interrupts every script from now on, however long it has run. The node must end without saving.
 func (d *Dispatcher) EndScripts() { d.scripts.EndScripts() }
 

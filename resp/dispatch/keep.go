@@ -72,7 +72,7 @@ func (w keeperHost) CommitExpired() {
 	e.Clear()
 	e.Off = !w.d.sink.Active()
 	e.AppendExpired(&w.txn, w.d.deletion())
-	command.EachExpiredWithFields(&w.txn, w.note)
+	command.EachExpired(&w.txn, w.note)
 	w.txn.ClearExpired()
 	if !e.Empty() {
 		e.Apart = true

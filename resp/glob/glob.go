@@ -23,14 +23,6 @@ import (
 // Text is what patterns and names are made of.
 type Text interface{ ~string | ~[]byte }
 
-// The former limits of a match.
-//
-// Deprecated: Match has no limits. Refuse a pattern that is TooComplex.
-const (
-	MaxSteps = 1 << 24
-	MaxStars = 1000
-)
-
 // maxSearchedPart bounds the parts for searchInParallel, which then takes at most 16 steps for each byte of a name.
 const maxSearchedPart = 1 << 10
 

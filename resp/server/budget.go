@@ -137,11 +137,6 @@ func (c *Conn) LacksMemoryFor(size int64) bool {
 	return !c.shared && c.loop.srv.budget.MustWait(&c.charges, size)
 }
 
-// AwaitMemory is AwaitMemoryFor a megabyte or more.
-//
-// Deprecated: Use AwaitMemoryFor, so that a smaller transfer does not wait behind larger ones.
-func (c *Conn) AwaitMemory(f func()) { c.AwaitMemoryFor(budget.Large, f) }
-
 // AwaitMemoryFor is Do, but f runs when it is the client's turn to use size bytes of working memory. On the loop.
 func (c *Conn) AwaitMemoryFor(size int64, f func()) {
 	b := c.loop.srv.budget

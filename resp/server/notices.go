@@ -60,11 +60,6 @@ func (c *Conn) settlePushes() {
 // UnsentNoticeBytes is the size of all unsent notices. Any goroutine.
 func (s *Server) UnsentNoticeBytes() int64 { return s.notices.Load() }
 
-// ClientNoticeBytes is the part of ClientBytes that holds notices. Any goroutine.
-//
-// Deprecated: Notices are working memory, and need no account of their own.
-func (s *Server) ClientNoticeBytes() int64 { return min(s.notices.Load(), s.ClientBytes()) }
-
 // ShedNotices closes the connections with the most unsent notices or other pushes until the rest fit in limit, or in the hard
 // output limit of one subscriber if that is higher. Any goroutine.
 func (s *Server) ShedNotices(limit int64) {

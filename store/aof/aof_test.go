@@ -153,13 +153,12 @@ func TestLogCutsWhatItCouldNotWrite(t *testing.T) {
 	require.Equal(t, int64(8), l.Size())
 }
 
-// What an event loop writes and what others write stand one behind the other in a real file, and a failure says so.
-func TestQuickWritesAreWrites(t *testing.T) {
+func TestLogWritesToARealFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x")
 	l, err := CreateLog(disk.OS{}, path, File{Name: "x"})
 	require.NoError(t, err)
-	for _, write := range []func([]byte) (int, error){l.QuickWrite, l.Write, l.QuickWrite} {
-		n, err := write([]byte("some"))
+	for range 3 {
+		n, err := l.Write([]byte("some"))
 		require.NoError(t, err)
 		require.Equal(t, 4, n)
 	}
@@ -168,23 +167,16 @@ func TestQuickWritesAreWrites(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "somesomesome", string(got))
 	require.NoError(t, l.Close())
-	n, err := l.QuickWrite([]byte("late"))
+	n, err := l.Write([]byte("late"))
 	require.Error(t, err)
 	require.Zero(t, n)
 	require.Equal(t, int64(12), l.Size())
 
 	if full, err := CreateLog(disk.OS{}, "/dev/full", File{Name: "full"}); err == nil {
-		_, err = full.QuickWrite([]byte("much"))
+		_, err = full.Write([]byte("much"))
 		require.ErrorIs(t, err, syscall.ENOSPC)
 		require.NoError(t, full.Close())
 	}
-	// A file that cannot do it is written to as ever.
-	d := disktest.New()
-	l, err = CreateLog(d, "/d/x", File{Name: "x"})
-	require.NoError(t, err)
-	_, err = l.QuickWrite([]byte("some"))
-	require.NoError(t, err)
-	require.Equal(t, "some", string(d.Content("/d/x")))
 }
 
 func TestUpgrade(t *testing.T) {

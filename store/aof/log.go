@@ -15,7 +15,7 @@ type Log struct {
 
 	f      disk.File
 	size   int64
-	joined *[maxJoinBytes]byte // see WriteVector; a slice would make Log incomparable
+	joined []byte // see WriteVector
 }
 
 // CreateLog makes an empty file.
@@ -62,7 +62,7 @@ func (l *Log) WriteVector(parts [][]byte) (n int, err error) {
 		return l.settle(w.WriteVector(parts))
 	}
 	if l.joined == nil {
-		l.joined = new([maxJoinBytes]byte)
+		l.joined = make([]byte, maxJoinBytes)
 	}
 	joined := slices.Grow(l.joined[:0], size)
 	for _, p := range parts {
@@ -92,9 +92,3 @@ func (l *Log) Sync() error { return l.f.Sync() }
 
 // Close closes the file without syncing it.
 func (l *Log) Close() error { return l.f.Close() }
-
-// QuickWrite is Write; see disk.QuickWriter.
-func (l *Log) QuickWrite(p []byte) (n int, err error) { return l.Write(p) }
-
-// QuickSync is Sync; see disk.QuickWriter.
-func (l *Log) QuickSync() error { return l.Sync() }

@@ -34,12 +34,7 @@ func (s Source) OpenAt(offset int64) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	if seeker, ok := f.(io.Seeker); ok {
-		_, err = seeker.Seek(offset, io.SeekStart)
-	} else {
-		_, err = io.CopyN(io.Discard, f, offset)
-	}
-	if err != nil {
+	if _, err := f.Seek(offset, io.SeekStart); err != nil {
 		_ = f.Close()
 		return nil, err
 	}

@@ -17,6 +17,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"syscall"
 
 	"github.com/sextantdb/sextant/store/filesys"
 )
@@ -27,15 +29,25 @@ type FS interface {
 	Create(path string) (File, error)
 	// Append opens a file to write behind its end, or makes an empty one, and tells its size.
 	Append(path string) (File, int64, error)
-	// Open opens a file for reading and tells its size. The reader should be an io.Seeker: otherwise each
-	// read at an offset reads the file from its start.
-	Open(path string) (io.ReadCloser, int64, error)
+	// CreateNew makes a file for writing and reading. It fails if the name exists, even as a symbolic link.
+	CreateNew(path string) (RandomFile, error)
+	// CreatePrivate makes a new file that will replace target. It has target's permissions, or else only its owner may use it.
+	CreatePrivate(path, target string) (File, error)
+	// Open opens a file for reading and tells its size.
+	Open(path string) (io.ReadSeekCloser, int64, error)
+	// Stat follows symbolic links.
+	Stat(path string) (Info, error)
+	// ReadDir lists a directory, sorted by name.
+	ReadDir(dir string) ([]fs.DirEntry, error)
 	// Size is the length of a file.
 	Size(path string) (int64, error)
 	// Truncate cuts a file, durably.
 	Truncate(path string, size int64) error
 	Rename(from, to string) error
+	// Link creates a hard link. It follows a symbolic link at from.
+	Link(from, to string) error
 	Remove(path string) error
+	RemoveAll(path string) error
 	// Mkdir makes a directory if there is none.
 	Mkdir(dir string) error
 	// SyncDir makes the names in a directory durable.
@@ -50,21 +62,28 @@ type File interface {
 	Truncate(size int64) error
 }
 
+// RandomFile is a File that can be read and written at any offset. It stays usable after its name is removed.
+type RandomFile interface {
+	File
+	io.ReaderAt
+	io.WriterAt
+	Info() (Info, error)
+}
+
+// Info describes a file.
+type Info struct {
+	Size, Modified       int64 // bytes; Unix nanoseconds
+	Device, Inode, Links uint64
+}
+
+// SameFile reports whether both describe one file.
+func (i Info) SameFile(other Info) bool { return i.Device == other.Device && i.Inode == other.Inode }
+
 // VectorWriter is a File that can write several buffers with one system call.
 type VectorWriter interface {
 	// WriteVector is Write for the concatenation of parts.
 	WriteVector(parts [][]byte) (int, error)
 }
-
-// QuickWriter is kept for programs written against release 0.1.0. Its methods are now the same as Write and
-// Sync: file I/O that bypasses the Go scheduler stalls the whole process when the disk hangs.
-type QuickWriter interface {
-	QuickWrite(p []byte) (int, error)
-	QuickSync() error
-}
-
-func (f file) QuickWrite(p []byte) (int, error) { return f.Write(p) }
-func (f file) QuickSync() error                 { return f.Sync() }
 
 // OS is the real FS.
 type OS struct{}
@@ -98,7 +117,49 @@ func (o OS) Append(path string) (File, int64, error) {
 	return f, size, nil
 }
 
-func (OS) Open(path string) (io.ReadCloser, int64, error) {
+type randomFile struct{ *os.File }
+
+func (f randomFile) Info() (Info, error) { return infoOf(f.Stat()) }
+
+func (OS) CreateNew(path string) (RandomFile, error) {
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	return randomFile{f}, nil
+}
+
+func (OS) CreatePrivate(path, target string) (File, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(target); err == nil {
+		_ = f.Chmod(info.Mode().Perm()) // some file systems have no modes
+	}
+	return f, nil
+}
+
+func (OS) Stat(path string) (Info, error) { return infoOf(os.Stat(path)) }
+
+func infoOf(info fs.FileInfo, err error) (Info, error) {
+	if err != nil {
+		return Info{}, err
+	}
+	st := info.Sys().(*syscall.Stat_t)
+	//nolint:unconvert // the types of Dev and Nlink depend on the platform
+	return Info{Size: info.Size(), Modified: info.ModTime().UnixNano(), Device: uint64(st.Dev), Inode: st.Ino, Links: uint64(st.Nlink)}, nil
+}
+
+func (OS) Link(from, to string) error {
+	file, err := filepath.EvalSymlinks(from)
+	if err != nil {
+		return err
+	}
+	return os.Link(file, to)
+}
+
+func (OS) Open(path string) (io.ReadSeekCloser, int64, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, 0, err
@@ -136,8 +197,10 @@ func (OS) Truncate(path string, size int64) error {
 	return err
 }
 
-func (OS) Rename(from, to string) error { return os.Rename(from, to) }
-func (OS) Remove(path string) error     { return os.Remove(path) }
+func (OS) ReadDir(dir string) ([]fs.DirEntry, error) { return os.ReadDir(dir) }
+func (OS) RemoveAll(path string) error               { return os.RemoveAll(path) }
+func (OS) Rename(from, to string) error              { return os.Rename(from, to) }
+func (OS) Remove(path string) error                  { return os.Remove(path) }
 
 func (OS) Mkdir(dir string) error {
 	err := os.Mkdir(dir, 0o755)

@@ -71,14 +71,16 @@ func (w *Watch) FS(base FS) FS {
 	return watchedFS{base, w}
 }
 
+// watchedFS does not record Stat, Link, RemoveAll, CreateNew and CreatePrivate, nor calls on the files of the last two.
+// One RemoveAll can take so long that it would look like a hung disk.
 type watchedFS struct {
-	base FS
-	w    *Watch
+	FS
+	w *Watch
 }
 
 func (f watchedFS) Create(path string) (File, error) {
 	defer f.w.end(f.w.begin(filepath.Dir(path)))
-	file, err := f.base.Create(path)
+	file, err := f.FS.Create(path)
 	if err != nil {
 		return nil, err
 	}
@@ -87,87 +89,72 @@ func (f watchedFS) Create(path string) (File, error) {
 
 func (f watchedFS) Append(path string) (File, int64, error) {
 	defer f.w.end(f.w.begin(filepath.Dir(path)))
-	file, size, err := f.base.Append(path)
+	file, size, err := f.FS.Append(path)
 	if err != nil {
 		return nil, 0, err
 	}
 	return f.w.file(filepath.Dir(path), file), size, nil
 }
 
-func (f watchedFS) Open(path string) (io.ReadCloser, int64, error) {
+func (f watchedFS) Open(path string) (io.ReadSeekCloser, int64, error) {
 	defer f.w.end(f.w.begin(filepath.Dir(path)))
-	reader, size, err := f.base.Open(path)
+	reader, size, err := f.FS.Open(path)
 	if err != nil {
 		return nil, 0, err
 	}
-	watched := watchedReader{reader, filepath.Dir(path), f.w}
-	if seeker, ok := reader.(io.Seeker); ok {
-		return watchedSeeker{watched, seeker}, size, nil
-	}
-	return watched, size, nil
+	return watchedReader{reader, filepath.Dir(path), f.w}, size, nil
 }
 
-// ReadDir lists a directory of the base. A base without this optional method is assumed to wrap OS.
 func (f watchedFS) ReadDir(dir string) ([]os.DirEntry, error) {
 	defer f.w.end(f.w.begin(dir))
-	if lister, ok := f.base.(interface {
-		ReadDir(dir string) ([]os.DirEntry, error)
-	}); ok {
-		return lister.ReadDir(dir)
-	}
-	return os.ReadDir(dir)
+	return f.FS.ReadDir(dir)
 }
 
 func (f watchedFS) Size(path string) (int64, error) {
 	defer f.w.end(f.w.begin(filepath.Dir(path)))
-	return f.base.Size(path)
+	return f.FS.Size(path)
 }
 
 func (f watchedFS) Truncate(path string, size int64) error {
 	defer f.w.end(f.w.begin(filepath.Dir(path)))
-	return f.base.Truncate(path, size)
+	return f.FS.Truncate(path, size)
 }
 
 func (f watchedFS) Rename(from, to string) error {
 	defer f.w.end(f.w.begin(filepath.Dir(to)))
-	return f.base.Rename(from, to)
+	return f.FS.Rename(from, to)
 }
 
 func (f watchedFS) Remove(path string) error {
 	defer f.w.end(f.w.begin(filepath.Dir(path)))
-	return f.base.Remove(path)
+	return f.FS.Remove(path)
 }
 
 func (f watchedFS) Mkdir(dir string) error {
 	defer f.w.end(f.w.begin(dir))
-	return f.base.Mkdir(dir)
+	return f.FS.Mkdir(dir)
 }
 
 func (f watchedFS) SyncDir(dir string) error {
 	defer f.w.end(f.w.begin(dir))
-	return f.base.SyncDir(dir)
+	return f.FS.SyncDir(dir)
 }
 
 // watchedReader omits io.WriterTo on purpose: one call would last for a whole copy, and look like a hung disk.
 type watchedReader struct {
-	io.ReadCloser
+	io.ReadSeekCloser
 	dir string
 	w   *Watch
 }
 
 func (r watchedReader) Read(p []byte) (int, error) {
 	defer r.w.end(r.w.begin(r.dir))
-	return r.ReadCloser.Read(p)
+	return r.ReadSeekCloser.Read(p)
 }
 
-type watchedSeeker struct {
-	watchedReader
-	seeker io.Seeker
-}
-
-func (r watchedSeeker) Seek(offset int64, whence int) (int64, error) {
+func (r watchedReader) Seek(offset int64, whence int) (int64, error) {
 	defer r.w.end(r.w.begin(r.dir))
-	return r.seeker.Seek(offset, whence)
+	return r.ReadSeekCloser.Seek(offset, whence)
 }
 
 // file wraps base. The result is a VectorWriter if base is one.

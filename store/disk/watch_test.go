@@ -54,15 +54,15 @@ func TestWatchedFileKeepsTheOptimizationsOfItsBase(t *testing.T) {
 	assert.NotZero(t, w.LastSync())
 }
 
-// listingFS has the optional method ReadDir.
+// listingFS replaces ReadDir.
 type listingFS struct{ OS }
 
 func (listingFS) ReadDir(string) ([]os.DirEntry, error) { return nil, errors.ErrUnsupported }
 
 func TestWatchedFSListsTheDirectoriesOfItsBase(t *testing.T) {
 	var w Watch
-	_, err := w.FS(listingFS{}).(watchedFS).ReadDir(t.TempDir())
+	_, err := w.FS(listingFS{}).ReadDir(t.TempDir())
 	require.ErrorIs(t, err, errors.ErrUnsupported)
-	_, err = w.FS(nil).(watchedFS).ReadDir(t.TempDir())
+	_, err = w.FS(nil).ReadDir(t.TempDir())
 	require.NoError(t, err)
 }

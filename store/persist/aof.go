@@ -12,7 +12,6 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/disk"
-	"github.com/sextantdb/sextant/store/journal"
 )
 
 // AOFState is whether there is an append only file.
@@ -71,7 +70,6 @@ type AOF struct {
 	o        AOFOptions
 	journal  writeLog
 	observer AOFObserver
-	wrote    func()        // AOFWriteObserver.Wrote
 	born     time.Time     // immutable; see age
 	now      chan struct{} // capacity 1: a round has ended, clients wait
 	urgent   chan struct{} // capacity 1: see Expedite
@@ -86,7 +84,7 @@ type AOF struct {
 	failed  atomic.Pointer[error]
 	sleep   atomic.Int64 // DEBUG AOF-FLUSH-SLEEP, ns
 
-	cursor atomic.Pointer[journal.Cursor] // the tap of the last session, if it is one; written under mu
+	tap atomic.Pointer[Tap] // of the last session; written under mu
 
 	loadedEnd atomic.Pointer[fileEnd] // of the last file with data that Load has read; nil if its position is unknown
 
@@ -132,16 +130,6 @@ func NewAOF(o AOFOptions) *AOF {
 	a := &AOF{o: o, born: o.Now(), stats: rewriteStats{took: -1}, ended: make(chan struct{})}
 	a.now, a.urgent = make(chan struct{}, 1), make(chan struct{}, 1)
 	a.journal, a.observer = journalLog{o.Journal}, o.Observer
-	if o.Journal == nil {
-		a.journal = callbacks{&a.o}
-	}
-	if o.Observer == nil {
-		a.observer = callbacks{&a.o}
-	}
-	a.wrote = func() {}
-	if w, ok := o.Observer.(AOFWriteObserver); ok {
-		a.wrote = w.Wrote
-	}
 	var err error
 	if a.dir, err = a.openDir(); err != nil {
 		a.bad.Store(new(markCorrupt(err)))
@@ -183,7 +171,7 @@ func (a *AOF) Fsynced() (pos int64, on bool) {
 		return 0, false
 	}
 	// After a full sync, durable is an offset in the old history until the session notices, which a slow disk can delay.
-	if c := a.cursor.Load(); c != nil && c.Stranded() {
+	if tap := a.tap.Load(); tap != nil && (*tap).Stranded() {
 		return -1, true
 	}
 	return a.durable.Load(), true
@@ -197,8 +185,9 @@ func (a *AOF) Failed() error {
 	return nil
 }
 
-func (a *AOF) fail(err error) {
-	if a.swapFailed(err) {
+// clearError discards the error of a session that the AOF has given up.
+func (a *AOF) clearError() {
+	if a.swapFailed(nil) {
 		a.observer.HealthChanged()
 	}
 }
@@ -232,12 +221,12 @@ func (a *AOF) Expedite() {
 }
 
 // relays reports whether bytes can reach the journal without an event loop that writes them.
-func (a *AOF) relays() bool { return a.o.Journal == nil || a.o.Journal.RelayedFrom() != math.MaxInt64 }
+func (a *AOF) relays() bool { return a.o.Journal.RelayedFrom() != math.MaxInt64 }
 
 // deferrable reports whether all unwritten bytes come from this node's primary, and no reply of this node depends on them.
 func (a *AOF) deferrable() bool {
 	j := a.o.Journal
-	if j == nil || a.written.Load() < j.RelayedFrom() || !a.o.Settings().DeferRelayed {
+	if a.written.Load() < j.RelayedFrom() || !a.o.Settings().DeferRelayed {
 		return false
 	}
 	durable, _ := a.Fsynced() // -1 after a full sync, which the session must notice at once
@@ -385,7 +374,7 @@ func (a *AOF) Enable() error {
 	}
 	a.scheduled = true
 	a.mu.Unlock()
-	a.fail(nil)
+	a.clearError()
 	a.o.Listener(AOFEnabled{})
 	a.tryScheduled()
 	return nil
@@ -417,7 +406,7 @@ func (a *AOF) Disable() {
 	if s != nil {
 		s.end()
 	}
-	a.fail(nil)
+	a.clearError()
 	a.observer.Synced(a.journal.Total()) // WAITAOF must hear that there is nothing to wait for
 }
 

@@ -1,7 +1,6 @@
 package persist
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 )
@@ -20,7 +19,7 @@ func (a *AOF) Paths() (paths []string) {
 }
 
 // WithFiles calls f with the manifest and all data files, while no rewrite can rename or delete them. It lists
-// the directory, so it also works if the manifest is damaged. An FS without a ReadDir method must wrap the real one.
+// the directory, so it also works if the manifest is damaged.
 func (a *AOF) WithFiles(f func(paths []string) error) error {
 	a.dirMu.Lock()
 	defer a.dirMu.Unlock()
@@ -32,13 +31,7 @@ func (a *AOF) WithFiles(f func(paths []string) error) error {
 			named[file.Name] = true
 		}
 	}
-	readDir := os.ReadDir
-	if lister, ok := a.o.FS.(interface {
-		ReadDir(string) ([]os.DirEntry, error)
-	}); ok {
-		readDir = lister.ReadDir
-	}
-	entries, err := readDir(dir)
+	entries, err := a.o.FS.ReadDir(dir)
 	if err != nil {
 		return err
 	}

@@ -125,7 +125,14 @@ func (w *world) Synced(total int64) {
 	w.moved.Broadcast()
 }
 
-func (w *world) HealthChanged()                { w.trouble <- w.aof.Failed() != nil }
+func (w *world) HealthChanged() {
+	if w.aof.Failed() == nil {
+		w.trouble <- false
+	}
+}
+
+func (w *world) WriteFailed()                  { w.trouble <- true }
+func (w *world) Wrote()                        {}
 func (w *world) Complete(complete bool)        { w.whole <- complete }
 func (w *world) Fatal(error)                   { w.fatal.Add(1) }
 func (w *world) Latency(string, time.Duration) {}

@@ -163,7 +163,7 @@ func TestEveryCutLoadsAndPeeksAlike(t *testing.T) {
 	}
 }
 
-// countingFS counts the bytes that are read. Its files can seek.
+// countingFS counts the bytes that are read.
 type countingFS struct {
 	*disktest.Disk
 	read int
@@ -174,7 +174,7 @@ type countingFile struct {
 	fs *countingFS
 }
 
-func (c *countingFS) Open(path string) (io.ReadCloser, int64, error) {
+func (c *countingFS) Open(path string) (io.ReadSeekCloser, int64, error) {
 	size, err := c.Size(path)
 	return countingFile{bytes.NewReader(c.Content(path)), c}, size, err
 }

@@ -31,10 +31,10 @@ type AOFSettings struct {
 	RDBPreamble            bool  // aof-use-rdb-preamble
 	IncrementalSync        bool  // aof-rewrite-incremental-fsync
 	Timestamps             bool  // aof-timestamp-enabled
-	Positions              bool  // record replication positions; needs AOFOptions.Journal
+	Positions              bool  // record replication positions
 	RecordChecksums        bool  // write checksum annotations; Checksum is for a base in RDB form
 	KeyAtStart             bool  // Open begins a new file if the last one does not start with a checksum key, which PeekPosition needs
-	DeferRelayed           bool  // a replica may leave its primary's stream unwritten for 100 ms, until AOF.Commit; needs AOFOptions.Journal
+	DeferRelayed           bool  // a replica may leave its primary's stream unwritten for 100 ms, until AOF.Commit
 	KeepHistory            bool  // aof-disable-auto-gc
 	Compress, Checksum     bool
 	Policy                 store.Policy
@@ -63,26 +63,17 @@ type AOFOptions struct {
 	Ended         func()
 	// Saving reports whether an RDB file is being written, for no-appendfsync-on-rewrite. NewManager sets it.
 	Saving func() bool
-
-	// The 0.1.0 form of Journal, used when that is nil. db is as for Stream.TapDB. Quiesce is optional.
-	Tap     func() (t Tap, db int)
-	Mark    func() (total int64, db int)
-	Quiesce func() (release func())
-	Total   func() int64
-
-	// The 0.1.0 form of Observer, used when that is nil. Trouble, Whole and Slow are optional.
-	Synced  func(total int64)
-	Trouble func()
-	Whole   func(whole bool)
-	Fatal   func(err error)
-	Slow    func(event string, took time.Duration)
 }
 
 // AOFObserver is notified of changes that affect clients. Its methods may be called from any goroutine.
 type AOFObserver interface {
 	// Synced reports that replies up to a journal total need not wait for the disk. Calls may be out of order.
 	Synced(total int64)
-	// HealthChanged reports that the AOF has failed or recovered, or, while AOF.Failed is nil, that AOF.BaseFailed may have changed.
+	// Wrote reports that the result of AOF.Written or AOF.Overdue may have changed. Event loops call it, so it must be cheap.
+	Wrote()
+	// WriteFailed reports a new error: AOF.Failed has changed from nil to a failed write or fsync.
+	WriteFailed()
+	// HealthChanged reports that such an error has ended, or that AOF.BaseFailed may have changed.
 	HealthChanged()
 	// Complete reports that the files no longer hold the node's data, or that they hold it again.
 	Complete(complete bool)
@@ -92,18 +83,13 @@ type AOFObserver interface {
 	Latency(event string, took time.Duration)
 }
 
-// AOFWriteObserver is an optional extension of AOFObserver.
-type AOFWriteObserver interface {
-	// Wrote reports that the result of AOF.Written or AOF.Overdue may have changed. Event loops call it, so it must be cheap.
-	Wrote()
-}
-
 // Tap reads the journal. See journal.Cursor for its methods.
 type Tap interface {
 	Look() (p []byte, whole, ok bool)
 	Ready() <-chan struct{}
 	Advance(n int)
 	Place() (pos, total int64)
+	Stranded() bool
 	Close()
 }
 

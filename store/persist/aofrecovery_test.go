@@ -92,6 +92,24 @@ func TestAOFErrorEndsWhenTheAOFIsSwitchedOff(t *testing.T) {
 	}
 }
 
+func TestAOFLogsRecoveryOnlyWhenNoErrorIsLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := failingWorld(t, "sync")
+		w.disk.Fail("write", syscall.ENOSPC)
+		w.set("new", "1")
+		time.Sleep(3 * retryAfter)
+		w.disk.Fail("write", nil)
+		time.Sleep(3 * retryAfter)
+		require.Zero(t, w.aof.Lag(), "the write has been repeated")
+		require.ErrorIs(t, w.aof.Failed(), syscall.EIO)
+		require.NotContains(t, w.said(), AOFWriteWorks{}.String())
+
+		w.disk.Fail("sync", nil)
+		require.False(t, <-w.trouble)
+		require.Contains(t, w.said(), AOFWriteWorks{}.String())
+	})
+}
+
 // A pending rotation makes the session write in several steps, of which the first can fit.
 func TestAOFErrorLastsUntilAllPendingBytesAreWritten(t *testing.T) {
 	const size = 200_000

@@ -440,7 +440,7 @@ func (a *AOF) finish(j *rewrite, err error) {
 	}
 	off, healthChanged := a.state == AOFOff, (failures == 0) != (a.failures == 0)
 	a.mu.Unlock()
-	if healthChanged && a.Failed() == nil { // otherwise the observer would take the earlier error for a new one
+	if healthChanged {
 		a.observer.HealthChanged()
 	}
 	if temp != nil {

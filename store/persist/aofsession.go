@@ -88,8 +88,7 @@ func (a *AOF) begin(tap Tap, db int, log *aof.Log, key aof.Key) {
 		a.durable.Store(at.pos)
 	}
 	a.sess = s
-	cursor, _ := tap.(*journal.Cursor)
-	a.cursor.Store(cursor)
+	a.tap.Store(&tap)
 	a.writer.Store(s)
 	go s.run()
 }
@@ -100,17 +99,25 @@ func (s *session) fail(err error) {
 	a.mu.Lock()
 	changed := a.sess == s && a.swapFailed(err)
 	a.mu.Unlock()
-	if changed {
-		a.observer.HealthChanged()
+	switch {
+	case changed && err != nil:
+		a.observer.WriteFailed()
+	case changed:
+		a.announceRecovery()
 	}
 }
 
 // clearOldError accepts writes again once a base has replaced the files of the session that failed. It keeps an error of s itself.
 func (s *session) clearOldError() {
 	if s.oldError != nil && s.a.failed.CompareAndSwap(s.oldError, nil) {
-		s.a.o.Listener(AOFWriteWorks{})
-		s.a.observer.HealthChanged()
+		s.a.announceRecovery()
 	}
+}
+
+// announceRecovery reports that the AOF's last error has ended.
+func (a *AOF) announceRecovery() {
+	a.o.Listener(AOFWriteWorks{})
+	a.observer.HealthChanged()
 }
 
 // lost schedules a new base after a session ended because it could not follow the journal.

@@ -136,7 +136,7 @@ func (s *session) syncLog(log *aof.Log) error {
 	err := log.Sync()
 	s.syncingSince.Store(0)
 	s.lastSyncTook.Store(s.a.age() - began)
-	s.a.wrote()
+	s.a.observer.Wrote()
 	return err
 }
 
@@ -239,7 +239,6 @@ func (s *session) syncRecovered() {
 		return
 	}
 	s.syncErr = nil
-	s.a.o.Listener(AOFWriteWorks{})
 	s.fail(s.writeErr)
 }
 

@@ -78,7 +78,7 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 		} else {
 			s.pendingSince.Store(0)
 		}
-		a.wrote()
+		a.observer.Wrote()
 	}()
 	if st.Fsync == FsyncAlways {
 		enough = min(end, s.at.total+batchBytes)
@@ -97,7 +97,7 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 			return true, true
 		case t != nil:
 			s.pendingSince.Store(0) // that syncs, beside a rewrite: no loop shall stand still for it
-			a.wrote()
+			a.observer.Wrote()
 			err := s.rotate(t)
 			age = a.age()
 			s.pendingSince.Store(age)
@@ -198,7 +198,7 @@ func (s *session) advance(n int, whole bool) {
 	s.at.pos, s.at.total = s.tap.Place()
 	s.whole = whole
 	s.a.written.Store(s.at.total)
-	s.a.wrote()
+	s.a.observer.Wrote()
 }
 
 // moved records the tap's position after it skipped replica-only bytes.
@@ -308,6 +308,5 @@ func (s *session) writeRecovered() {
 		return
 	}
 	s.writeErr = nil
-	s.a.o.Listener(AOFWriteWorks{})
 	s.fail(s.syncErr)
 }

@@ -7,10 +7,6 @@ const (
 
 	// Version is what is written.
 	Version = 10
-	// MaxVersion is the version of Redis 8.8.
-	//
-	// Deprecated: Later versions are read too.
-	MaxVersion = 14
 
 	// The newest versions that are known: those of Redis 8.12 and Valkey 9.2.
 	newestRedis  = 17

@@ -84,10 +84,6 @@ const (
 func PreImageBound(dataBytes int64) int64 { return max(256<<20, dataBytes/10) }
 
 var (
-	// ErrPreImages is no longer returned.
-	//
-	// Deprecated: at its memory limit a snapshot slows the writers down; see Source.Throttle.
-	ErrPreImages = errors.New("copy-on-write memory reached its limit")
 	// ErrNoReader aborts a snapshot that all readers have left, or that none has joined.
 	ErrNoReader = errors.New("no reader is left")
 	// ErrStarted refuses a reader that comes after Run has begun.

@@ -143,22 +143,6 @@ func FoldBits(op BitOp, dst []byte, operands [][]byte) int {
 	return len(dst)
 }
 
-// OnceBits adds src to the bitmaps of the bits that have been set once at least and twice at least. REQUIRES: as CombineBits.
-//
-// Deprecated: use CombineBitsInto on blocks, which needs no second bitmap.
-func OnceBits(once, twice, src []byte) {
-	var buf [4 * stride]byte
-	for ; len(src) > 0; once, twice, src = once[len(buf):], twice[len(buf):], src[len(buf):] {
-		n := min(len(src), len(buf))
-		vector.Combine(vector.And, buf[:n], once[:n], src[:n])
-		vector.Combine(vector.Or, twice[:n], twice[:n], buf[:n])
-		vector.Combine(vector.Or, once[:n], once[:n], src[:n])
-		if n < len(buf) {
-			return
-		}
-	}
-}
-
 // BitField is the type of an integer of BITFIELD, 1 to 64 bits wide; unsigned ones have at most
 // 63, so that an int64 holds them all.
 type BitField struct {

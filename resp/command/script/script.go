@@ -29,10 +29,6 @@ import (
 // Deps are what the family fronts and reads.
 type Deps struct {
 	Engine *lua.Engine
-	// Narrow is ignored: every script comes with the stripes of the keys that it declares.
-	//
-	// Deprecated: leave it unset.
-	Narrow bool
 	// OneLoop says that the node has a single event loop.
 	OneLoop bool
 	// Debug takes the client's connection away and runs the session on a goroutine of its own. nil: nothing is debugged.

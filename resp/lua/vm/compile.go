@@ -17,7 +17,7 @@ type Proto struct {
 	argCell  bool
 	body     []stmtFn
 	chunk    *chunk
-	debug    bool     // made by CompileDebug
+	debug    bool     // CompileOptions.Debug
 	effects  *effects // nil without CompileOptions.Analyze
 }
 
@@ -55,13 +55,6 @@ func runBlock(f *frame, body []stmtFn) signal {
 
 // Compile compiles a chunk. source is its name as PUC has it: "@file", "=name", or the text itself.
 func Compile(src, source string) (p *Proto, err error) { return compile(src, source, false, &chunk{}) }
-
-// CompileDebug is Compile for a debugger: the code tells VM.Line where it is.
-//
-// Deprecated: Use CompileWith and CompileOptions.Debug.
-func CompileDebug(src, source string) (p *Proto, err error) {
-	return compile(src, source, true, &chunk{})
-}
 
 func compile(src, source string, debug bool, k *chunk) (p *Proto, err error) {
 	defer func() {

@@ -2,7 +2,7 @@ package vm
 
 import "unsafe"
 
-// What a debugger sees of a machine whose code was compiled with CompileDebug, from inside VM.Line or VM.Interrupt.
+// What a debugger sees of a machine whose code was compiled with CompileOptions.Debug, from inside VM.Line or VM.Interrupt.
 
 func (c *compiler) at(s *stmtAt) stmtFn {
 	inner := func(*frame) signal { return sigNext }
@@ -23,7 +23,7 @@ func (c *compiler) at(s *stmtAt) stmtFn {
 	}
 }
 
-// Level is one running function of code compiled with CompileDebug.
+// Level is one running function of code compiled with CompileOptions.Debug.
 type Level struct {
 	Name string // how its caller names it; "" at the top, or when it has no name
 	Line int

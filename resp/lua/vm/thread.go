@@ -25,7 +25,7 @@ type VM struct {
 	Clock func() float64
 	// Caught, if not nil, says what pcall returns behind false for an error.
 	Caught func(Value) []Value
-	// Line, if not nil, is called where code of CompileDebug comes to another line.
+	// Line, if not nil, is called where code compiled with CompileOptions.Debug comes to another line.
 	Line func(line int)
 	// Roots are values that Go holds for the script.
 	Roots []Value
@@ -106,7 +106,7 @@ type frame struct {
 	tailBase int
 	call     Call
 
-	// Only of code of CompileDebug.
+	// Only of code compiled with CompileOptions.Debug.
 	atLine int32    // told last
 	scope  []*local // the locals there
 }

@@ -222,7 +222,7 @@ end
 while a > 100 do a = a - 1 end
 repeat local z = a until z
 a = 0`
-	p, err := vm.CompileDebug(src, "@chunk")
+	p, err := vm.CompileWith(src, "@chunk", vm.CompileOptions{Debug: true})
 	require.NoError(t, err)
 	m := vm.New(0)
 	var lines []string

@@ -113,7 +113,7 @@ func (m *Disk) Append(path string) (disk.File, int64, error) {
 }
 
 // Open implements disk.FS.
-func (m *Disk) Open(path string) (io.ReadCloser, int64, error) {
+func (m *Disk) Open(path string) (io.ReadSeekCloser, int64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := m.names[path]

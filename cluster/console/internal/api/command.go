@@ -24,8 +24,7 @@ type Command struct {
 	// Protected means that the node may accept the call only from loopback, as it does with enable-debug-command local.
 	Protected bool
 	Keys      [][]byte
-	// Dist comes from the table entry. If it is nil, the console classifies the command by Name.
-	Dist *dist.Spec
+	Dist      dist.Spec // from the table entry
 }
 
 // describe returns a Command whose Dist has the traits of this call.
@@ -34,12 +33,7 @@ func (s *server) describe(args [][]byte) (Command, error) {
 	if err != nil {
 		return call, err
 	}
-	if call.Dist == nil {
-		call.Dist = legacySpec(call.Name)
-	}
-	spec := *call.Dist
-	spec.Traits = spec.TraitsOf(args)
-	call.Dist = &spec
+	call.Dist.Traits = call.Dist.TraitsOf(args)
 	return call, nil
 }
 

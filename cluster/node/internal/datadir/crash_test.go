@@ -56,6 +56,8 @@ type server struct {
 func (s *server) Complete(complete bool)      { s.AOFComplete(complete) }
 func (s *server) Fatal(err error)             { s.t.Error(err) }
 func (*server) Synced(int64)                  {}
+func (*server) Wrote()                        {}
+func (*server) WriteFailed()                  {}
 func (*server) HealthChanged()                {}
 func (*server) Latency(string, time.Duration) {}
 

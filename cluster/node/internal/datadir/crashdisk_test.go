@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"io/fs"
 	"maps"
@@ -129,10 +130,16 @@ func (c *crashDisk) Create(path string) (disk.File, error) {
 
 func (c *crashDisk) CreatePrivate(path, _ string) (disk.File, error) { return c.Create(path) }
 
-func (c *crashDisk) Open(path string) (io.ReadCloser, int64, error) {
+func (c *crashDisk) CreateNew(string) (disk.RandomFile, error) { return nil, errors.ErrUnsupported }
+
+type crashReader struct{ io.ReadSeeker }
+
+func (crashReader) Close() error { return nil }
+
+func (c *crashDisk) Open(path string) (io.ReadSeekCloser, int64, error) {
 	var data []byte
 	err := c.do("", path, func(n int) { data = c.inodes[n].data })
-	return io.NopCloser(bytes.NewReader(data)), int64(len(data)), err
+	return crashReader{bytes.NewReader(data)}, int64(len(data)), err
 }
 
 func (c *crashDisk) Size(path string) (int64, error) {
@@ -150,9 +157,9 @@ func (c *crashDisk) links(dir, file int) (count uint64) {
 	return count
 }
 
-func (c *crashDisk) Stat(path string) (info fileInfo, err error) {
+func (c *crashDisk) Stat(path string) (info disk.Info, err error) {
 	err = c.do("", path, func(n int) {
-		info = fileInfo{int64(len(c.inodes[n].data)), c.inodes[n].modified, uint64(n), c.links(1, n)}
+		info = disk.Info{Size: int64(len(c.inodes[n].data)), Modified: c.inodes[n].modified, Inode: uint64(n), Links: c.links(1, n)}
 	})
 	return info, err
 }

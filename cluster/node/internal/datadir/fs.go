@@ -14,69 +14,14 @@ import (
 	"github.com/sextantdb/sextant/store/disk"
 )
 
-// tree holds the operations that the released disk.FS lacks. A disk.FS that does not implement them is assumed to wrap disk.OS.
-type tree interface {
-	Stat(path string) (fileInfo, error)
-	ReadDir(dir string) ([]fs.DirEntry, error)
-	// Link creates a hard link. It follows a symbolic link at from.
-	Link(from, to string) error
-	RemoveAll(path string) error
-	// CreatePrivate creates a new file that will replace target. It has target's permissions, or else only its owner may use it.
-	CreatePrivate(path, target string) (disk.File, error)
-}
-
-type fileInfo struct {
-	size, modified int64 // bytes; Unix nanoseconds
-	inode, links   uint64
-}
-
-type osTree struct{}
-
-func (osTree) ReadDir(dir string) ([]fs.DirEntry, error) { return os.ReadDir(dir) }
-func (osTree) RemoveAll(path string) error               { return os.RemoveAll(path) }
-
-func (osTree) Stat(path string) (fileInfo, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return fileInfo{}, err
-	}
-	st := info.Sys().(*syscall.Stat_t)
-	return fileInfo{info.Size(), info.ModTime().UnixNano(), st.Ino, uint64(st.Nlink)}, nil //nolint:unconvert // Nlink's type depends on the platform
-}
-
-func (osTree) Link(from, to string) error {
-	file, err := filepath.EvalSymlinks(from)
-	if err != nil {
-		return err
-	}
-	return os.Link(file, to)
-}
-
-func (osTree) CreatePrivate(path, target string) (disk.File, error) {
-	file, err := atomicfile.CreatePrivate(path)
-	if err != nil {
-		return nil, err
-	}
-	if info, err := os.Stat(target); err == nil {
-		_ = file.Chmod(info.Mode().Perm()) // some file systems have no modes
-	}
-	return file, nil
-}
-
 // fileSystem performs all file operations of this package.
-type fileSystem struct {
-	disk.FS
-	tree
-}
+type fileSystem struct{ disk.FS }
 
 func newFileSystem(base disk.FS) fileSystem {
 	if base == nil {
 		base = disk.OS{}
 	}
-	if t, ok := base.(tree); ok {
-		return fileSystem{base, t}
-	}
-	return fileSystem{base, osTree{}}
+	return fileSystem{base}
 }
 
 // missing reports whether path is known not to exist.

@@ -38,9 +38,9 @@ func (d *Dir) identify(v Settings) (id identity, isAOF bool, err error) {
 	for _, path := range paths {
 		info, statErr := d.fs.Stat(path)
 		if statErr != nil {
-			info.size, err = -1, cmp.Or(err, statErr)
+			info.Size, err = -1, cmp.Or(err, statErr)
 		}
-		id = append(id, fileIdentity{filepath.Base(path), info.size, info.modified, path})
+		id = append(id, fileIdentity{filepath.Base(path), info.Size, info.Modified, path})
 	}
 	return id, isAOF, err
 }

@@ -120,14 +120,14 @@ func (k *keptFiles) takesSpace(dir string) bool {
 			return k.takesSpace(path)
 		}
 		info, err := k.fs.Stat(path)
-		return err == nil && e.Type().IsRegular() && info.links == 1
+		return err == nil && e.Type().IsRegular() && info.Links == 1
 	})
 }
 
 // KeepDamaged keeps files that could not be loaded.
 func (d *Dir) KeepDamaged() { d.Keep("are damaged") }
 
-// KeepIfDiverged keeps the files if they may hold writes that the primary lacks. The arguments are those of repl.FileKeeper.
+// KeepIfDiverged keeps the files if they may hold writes that the primary lacks. The arguments are those of repl.Storage.
 func (d *Dir) KeepIfDiverged(current *rdb.Replication, primaryHas func(*rdb.Replication) bool) {
 	if !d.HasData() {
 		return

@@ -30,13 +30,13 @@ func (d *Dir) SeparateBase(quit <-chan struct{}) {
 		exclusive = func(rename func() error) error { return d.aof.WithFiles(func([]string) error { return rename() }) }
 	}
 	linked, err := d.fs.Stat(path)
-	if err != nil || linked.links < 2 || !d.fs.unchanged(other, linked) {
+	if err != nil || linked.Links < 2 || !d.fs.unchanged(other, linked) {
 		return
 	}
 	d.log.Notice("The RDB file is a hard link to the base of the AOF. Replacing {file} with a copy.", zap.String("file", path))
 	temp := v.path(fmt.Sprintf("temp-sync-copy-%d.rdb", os.Getpid()))
 	defer func() { _ = d.fs.Remove(temp) }()
-	if err = checkSpace(v.path("."), 2*linked.size); err == nil { // leave room for a save or a rewrite
+	if err = checkSpace(v.path("."), 2*linked.Size); err == nil { // leave room for a save or a rewrite
 		err = d.fs.copyFile(path, temp, quit)
 	}
 	if err == nil {
@@ -59,9 +59,9 @@ func (d *Dir) SeparateBase(quit <-chan struct{}) {
 }
 
 // unchanged reports whether path names the file that was describes, with the same size and modification time.
-func (f fileSystem) unchanged(path string, was fileInfo) bool {
+func (f fileSystem) unchanged(path string, was disk.Info) bool {
 	now, err := f.Stat(path)
-	return err == nil && now.inode == was.inode && now.size == was.size && now.modified == was.modified
+	return err == nil && now.Inode == was.Inode && now.Size == was.Size && now.Modified == was.Modified
 }
 
 // FreeBytes returns the space that the file system of dir has left.
