@@ -24,9 +24,8 @@ func TestManyDatabasesCountAsUsedMemoryUntilTheyAreEmpty(t *testing.T) {
 			x.Rename(key, other)
 			require.True(t, x.Delete(other))
 		}),
-		"expire":    func(x *Txn) { x.Advance(3000); x.ActiveExpire(1 << 20) },
-		"drop slot": func(x *Txn) { x.DropSlot(slot.Of(key)) },
-		"flush":     func(x *Txn) { x.FlushAll() },
+		"expire": func(x *Txn) { x.Advance(3000); x.ActiveExpire(1 << 20) },
+		"flush":  func(x *Txn) { x.FlushAll() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := New(Options{Databases: databases, Stripes: stripes})

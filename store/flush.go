@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/store/arena"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // FlushDB empties database db and returns how many keys there were. It detaches tables in
@@ -49,60 +48,6 @@ func (t *Txn) FlushAll() (n int64) {
 		n += t.FlushDB(db)
 	}
 	t.s.timed.Store(false)
-	return n
-}
-
-// DropSlot removes every key of slot sl in every database, O(databases) but for keys under
-// WATCH; Reclaim frees them.
-//
-// Deprecated: The server hides a lost slot with Store.Hide, and deletes its keys in steps.
-func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
-	t.rearranging()
-	if o := t.reportKeys(); o != nil {
-		o.SlotDropped(sl)
-	}
-	st := &t.s.stripes[sl&t.s.stripeMask]
-	*t.s.versionOf(sl)++
-	for rec := range st.watches.All() {
-		if t.s.Groups().OfString(rec.key)&t.s.slotMask == sl {
-			var p place
-			if t.s.findKey(&p, int(t.s.spaces[rec.db].Load()), []byte(rec.key)); p.b != nil && !t.expired(p.b) {
-				rec.version++
-			}
-		}
-	}
-	for db := range t.s.databases {
-		space := int(t.s.spaces[db].Load())
-		p := st.parts[space].Load()
-		tab := t.s.table(p, sl)
-		if tab == nil {
-			continue
-		}
-		for _, l := range t.s.keyLists.all() {
-			l.dropSlot(space, sl)
-		}
-		keys := int64(st.keysOf(tab))
-		n += keys
-		p.addKeys(-keys)
-		if hides(st.hidden, sl) {
-			p.addHidden(st, tab, -1)
-		}
-		st.eachSegment(tab, 0, func(_ arena.Ref, g *segment) bool {
-			if g.volatile > 0 {
-				p.timed().expiring.Add(-int64(g.volatile))
-				for _, w := range g.all() {
-					if at := entryExpire(st.entryAt(w)); at != NoExpire {
-						p.timed().sumExpire.Add(-at)
-					}
-				}
-			}
-			return true
-		})
-		t.detach(st, space, *tab)
-		t.s.unlinkTable(st, space, sl)
-		t.noteDatabase(db)
-	}
-	t.dirty += n
 	return n
 }
 

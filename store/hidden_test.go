@@ -97,8 +97,6 @@ func TestVisibleCountsFollowWritesAndHiding(t *testing.T) {
 				txn.FlushDB(0)
 			case 1:
 				txn.SwapDB(0, 1)
-			case 2, 3:
-				txn.DropSlot(slot.OfString(tag()))
 			case 4, 5, 6:
 				hide() // while the stripes are locked
 			}

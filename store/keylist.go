@@ -70,13 +70,6 @@ func (l *KeyList) Bytes() int64 { return l.bytes.Load() }
 // Flushed reports whether keys have been removed or moved in bulk, which makes the list invalid.
 func (l *KeyList) Flushed() bool { return l.flushed.Load() }
 
-// dropSlot invalidates the list if it has yet to visit sl. REQUIRES: the slot's stripe is held.
-func (l *KeyList) dropSlot(space int, sl slot.Slot) {
-	if space == l.space && int(sl) >= l.stripes[l.s.Stripe(sl)].passed.slot && !hides(l.hidden, sl) {
-		l.flushed.Store(true)
-	}
-}
-
 // Step visits about count keys in the stripes that t holds. Unless it is done, it returns the stripe that it needs next.
 func (l *KeyList) Step(t *Txn, count int, fn func(key []byte)) (stripe int, done bool) {
 	for l.at.slot < slot.Count {

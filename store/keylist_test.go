@@ -74,20 +74,3 @@ func TestKeyListIgnoresLaterWrites(t *testing.T) {
 		s.Close()
 	}
 }
-
-func TestKeyListNoticesADroppedSlot(t *testing.T) {
-	s, err := New(Options{Stripes: 4, Databases: 1})
-	require.NoError(t, err)
-	defer s.Close()
-	var txn Txn
-	txn.BeginAll(s, 1)
-	defer txn.End()
-	txn.SetString([]byte("key"), nil, NoExpire)
-	l := txn.ListKeys()
-	l.Detach()
-	defer l.Close()
-	txn.DropSlot(s.Slot([]byte("other")))
-	require.False(t, l.Flushed())
-	txn.DropSlot(s.Slot([]byte("key")))
-	require.True(t, l.Flushed())
-}

@@ -62,7 +62,6 @@ func TestLookupOfAKnownKeyAfterAChangeThatNamesNoKey(t *testing.T) {
 	key := b("k")
 	for name, remove := range map[string]func(x *store.Txn){
 		"FlushDB":      func(x *store.Txn) { x.FlushDB(0) },
-		"DropSlot":     func(x *store.Txn) { x.DropSlot(slot.Of(key)) },
 		"ActiveExpire": func(x *store.Txn) { x.Advance(t0 + 2); x.ActiveExpire(100); x.SetView(store.ViewStream) },
 	} {
 		t.Run(name, func(t *testing.T) {

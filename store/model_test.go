@@ -9,11 +9,12 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
-	"github.com/stretchr/testify/require"
 )
 
 // toy is the least Object: a growing set of strings.
@@ -438,18 +439,6 @@ func (z *sim) rare(all func(), db int, key []byte) {
 			swapped[id] = it
 		}
 		z.m = swapped
-	case 2:
-		all()
-		sl := slot.Of(key) & z.slotMask
-		x.DropSlot(sl)
-		for id, it := range z.m {
-			if slot.OfString(id.key)&z.slotMask == sl {
-				if !z.dead(it) {
-					z.touch(id.db, []byte(id.key))
-				}
-				delete(z.m, id)
-			}
-		}
 	case 6:
 		all()
 		require.Equal(z.t, int64(len(z.shadow)), x.FlushShadow())

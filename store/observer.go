@@ -14,8 +14,6 @@ type Observer interface {
 	KeyChanged(db int, e Entry)
 	// KeyRemoved may name a key that the same transaction created.
 	KeyRemoved(db int, key []byte)
-	// SlotDropped removes a slot's keys from all databases outside the shadow.
-	SlotDropped(sl slot.Slot)
 	Flushed(db int)
 	Swapped(a, b int)
 	// SlotsHidden gives the argument of Store.Hide, before it takes effect. No stripe need be held.

@@ -5,7 +5,7 @@ package store
 //
 // Shadow databases have the numbers from Options.Databases on, which only this file gives to
 // anyone. Nothing that a client, housekeeping or a snapshot sees includes them: sizes,
-// FlushAll, DropSlot, expiry, eviction, cuts. Their memory counts like any other (UsedBytes).
+// FlushAll, expiry, eviction, cuts. Their memory counts like any other (UsedBytes).
 // The changes made in them count as changes, since what is on disk will differ from them.
 
 // HasShadow reports whether the store was made with Options.Shadow.

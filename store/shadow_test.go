@@ -3,9 +3,10 @@ package store_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/stretchr/testify/require"
 )
 
 // shadowed makes a store of two databases with old keys, and a shadow with new ones, half of
@@ -39,7 +40,6 @@ func TestNobodySeesTheShadow(t *testing.T) {
 		n, more := x.ActiveExpire(1 << 20)
 		require.Zero(t, n, "keys of the shadow do not expire")
 		require.False(t, more)
-		x.DropSlot(slot.OfString("a"))
 		c := &collector{seen: model{}}
 		sn := x.Cut(c)
 		require.Equal(t, int64(100), sn.Keys(0))

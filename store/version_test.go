@@ -18,7 +18,6 @@ func TestVersionChangesWithEachKindOfWrite(t *testing.T) {
 		"in place": func(e Entry) { x.EditInt(e, key, 2) },
 		"amend":    func(e Entry) { x.AmendedEntry(e, key) },
 		"append":   func(Entry) { x.Append(key, key) },
-		"drop":     func(Entry) { x.DropSlot(at) },
 		"flush":    func(Entry) { x.FlushAll() },
 		"expire": func(Entry) {
 			x.Advance(100)

@@ -33,11 +33,12 @@ type shell struct {
 
 // parkHost is a dispatch that keeps parked clients' replies.
 type parkHost struct {
+	command.Host
 	replies chan func(*resp.Writer)
 	gone    func()
 }
 
-func (*parkHost) Call(*command.Ctx, *command.Command, [][]byte)           {}
+func (*parkHost) OverLink() bool                                          { return false }
 func (*parkHost) Notify(*command.Ctx, command.EventClass, string, []byte) {}
 func (h *parkHost) Park(_ *command.Ctx, p command.Park) command.Ticket    { h.gone = p.Gone; return h }
 func (h *parkHost) Finish(reply func(w *resp.Writer)) bool                { h.replies <- reply; return true }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"maps"
 	"net"
 	"os"
@@ -300,7 +301,8 @@ func (m *member) Links() (out []Link) {
 	return out
 }
 
-func (m *member) OverLimit() uint64 { return 0 }
+func (*member) Probe(context.Context, string) error { return nil }
+func (m *member) OverLimit() uint64                 { return 0 }
 
 // What operators do.
 

@@ -48,16 +48,11 @@ func (a *Agent) prober() {
 	}
 }
 
-// Prober is a Transport that can test whether a peer would accept this node.
-type Prober interface {
-	Probe(ctx context.Context, addr string) error
-}
-
 // reachBus is like reach, and also reports a refused handshake.
 func (a *Agent) reachBus(ip string, port int) string {
 	result := reach(ip, port)
-	if prober, ok := a.links.(Prober); ok && result == "ok" {
-		if err := prober.Probe(context.Background(), net.JoinHostPort(ip, strconv.Itoa(port))); err != nil {
+	if result == "ok" {
+		if err := a.links.Probe(context.Background(), net.JoinHostPort(ip, strconv.Itoa(port))); err != nil {
 			return "handshake failed: " + strings.TrimPrefix(err.Error(), "link: ")
 		}
 	}

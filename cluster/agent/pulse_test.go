@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,12 +21,13 @@ func TestNextBeat(t *testing.T) {
 // silence is a Transport without connections.
 type silence struct{}
 
-func (silence) Identify(bus.NodeID, bus.ClusterID) {}
-func (silence) SetPeers([]core.Peer)               {}
-func (silence) HangUp()                            {}
-func (silence) Send(*core.Envelope)                {}
-func (silence) Links() []Link                      { return nil }
-func (silence) OverLimit() uint64                  { return 0 }
+func (silence) Identify(bus.NodeID, bus.ClusterID)  {}
+func (silence) SetPeers([]core.Peer)                {}
+func (silence) HangUp()                             {}
+func (silence) Send(*core.Envelope)                 {}
+func (silence) Links() []Link                       { return nil }
+func (silence) Probe(context.Context, string) error { return nil }
+func (silence) OverLimit() uint64                   { return 0 }
 
 // startReporting starts an agent without peers. The channel gets the time of each report that follows the first turn of its loop.
 func startReporting(t *testing.T, beat <-chan time.Time, clock func() core.Mono) (*Agent, <-chan core.Mono) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -130,7 +130,7 @@ func shape(v resp.Value) string {
 			parts = append(parts, s)
 		}
 	}
-	sort.Strings(parts)
+	slices.Sort(parts)
 	return fmt.Sprintf("%v[%s]", v.Kind, strings.Join(parts, " "))
 }
 
@@ -152,6 +152,6 @@ func pattern(text string) []string {
 			out = append(out, l)
 		}
 	}
-	sort.Strings(out)
+	slices.Sort(out)
 	return out
 }

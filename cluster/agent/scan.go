@@ -114,21 +114,17 @@ func (s *scanner) scan(a *Agent, c *command.Ctx) {
 	}
 }
 
-// linkHost is a command.Host that serves the links of endpoints.
-type linkHost interface{ OverLink() bool }
-
 // page answers one step of a scan. A migrating slot is scanned on its source and then, through ASK, on its target. Keys move in
 // the same direction, so none is missed.
 func (s *scanner) page(c *command.Ctx, current func() *routes, o *scanOptions, cursor scancursor.Cursor, oneSlot bool) {
 	r, data := current(), c.Txn.Store()
-	link, ok := c.Host.(linkHost)
-	v, _ := r.Open(true, &command.RouteQuery{Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6), NodeIDs: ok && link.OverLink()})
+	v, _ := r.Open(true, &command.RouteQuery{Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6), NodeIDs: c.Host.OverLink()})
 	migrating := v.Kind == command.Migrating
 	if cursor.AtTarget && migrating {
 		c.Fail(v.Err)
 		return
 	}
-	if data.Hidden(cursor.Slot) || data.HasOtherGroups() && ok && link.OverLink() { // the entry node may know the new groups already
+	if data.Hidden(cursor.Slot) || data.HasOtherGroups() && c.Host.OverLink() { // the entry node may know the new groups already
 		c.Fail(resp.ErrTryAgain)
 		return
 	}

@@ -80,7 +80,7 @@ func TestScanPageSkipsNoSlotThatLeftMeanwhile(t *testing.T) {
 			}
 			return r
 		}
-		c := command.Ctx{Txn: new(store.Txn), Out: new(resp.Writer), Sess: new(session.Session)}
+		c := command.Ctx{Txn: new(store.Txn), Out: new(resp.Writer), Sess: new(session.Session), Host: new(parkHost)}
 		c.Txn.Begin(data, 1, first)
 		newScanner().page(&c, current, &scanOptions{count: 10}, scancursor.Cursor{Slot: first}, false)
 		c.Txn.End()

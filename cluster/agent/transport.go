@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"context"
+
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 )
@@ -21,6 +23,8 @@ type Transport interface {
 	Links() []Link
 	// OverLimit counts connections dropped for a full send buffer. Any goroutine.
 	OverLimit() uint64
+	// Probe tests whether a peer would accept this node. It alone blocks, so the loop does not call it.
+	Probe(ctx context.Context, addr string) error
 }
 
 // Link is one connection as CLUSTER LINKS shows it.

@@ -178,8 +178,7 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	c.setBlocked(t, false)
 	c.task = nil
 	c.account(-t.bytes)
-	var refusal resp.Error
-	if errors.As(err, &refusal) && c.wait.Dropped() {
+	if refusal, refused := errors.AsType[resp.Error](err); refused && c.wait.Dropped() {
 		c.drop()
 		return
 	} else if refusal != "" {

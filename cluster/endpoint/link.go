@@ -163,8 +163,7 @@ func (k *link) open() {
 
 func (k *link) loginReplied(reply Reply) {
 	k.logins--
-	var reason resp.Error
-	switch failed := errors.As(reply.Err(), &reason); {
+	switch reason, failed := errors.AsType[resp.Error](reply.Err()); {
 	case failed && k.logins > 0 && reason.Code() == "ERR":
 		// The node has no password. If it needs one after all, the next reply says so.
 	case failed && (refusal.Login.Has(reason.Code()) || reason == resp.ErrMaxClientsBus):

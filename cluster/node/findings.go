@@ -20,7 +20,7 @@ func (f *front) reportFindings(sources ...func() []health.Finding) {
 
 // healthReport returns what a tool would read from this process's INFO.
 func (f *front) healthReport() *health.Report {
-	return health.ParseReport(health.ParseFields(string(f.stats.Info(health.Sections...))))
+	return health.ParseReport(resp.ParseInfo(string(f.stats.Info(health.Sections...))))
 }
 
 // registerHealth adds INFO tls and INFO health. fields emits those that only a data node has.

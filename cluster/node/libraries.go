@@ -88,6 +88,8 @@ type debugHost struct {
 
 func (h debugHost) SetRepl(flags int) { h.SetTargets(command.Targets(flags)) }
 
+func (debugHost) LoopIndex() int { return 0 }
+
 func (h debugHost) Interrupt() string {
 	select {
 	case <-h.quit:

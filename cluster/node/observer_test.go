@@ -70,10 +70,6 @@ func (m *mirror) KeyRemoved(db int, key []byte) {
 	m.update(func() { delete(m.keys, mirrorKey{db, string(key)}) })
 }
 
-func (m *mirror) SlotDropped(sl slot.Slot) {
-	m.drop(func(k mirrorKey) bool { return slot.OfString(k.key) == sl })
-}
-
 func (m *mirror) Flushed(db int) { m.drop(func(k mirrorKey) bool { return k.db == db }) }
 
 func (m *mirror) Swapped(a, b int) {

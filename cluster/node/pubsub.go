@@ -66,5 +66,5 @@ func (e *events) publish(from any, key, name, payload []byte) {
 	e.remote.Forward(name, payload)
 }
 
-// Congested implements dispatch.ThrottlingBroadcaster.
+// Congested implements dispatch.Broadcaster.
 func (e *events) Congested() func(ready func()) { return e.remote.TakeBackpressure() }

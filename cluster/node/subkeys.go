@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
-var _ dispatch.FieldBroadcaster = (*events)(nil)
+var _ dispatch.Broadcaster = (*events)(nil)
 
 // Fields publishes a hash event on Redis 8.8's subkey channels.
 func (e *events) Fields(from any, event string, db int, key []byte, fields [][]byte) {

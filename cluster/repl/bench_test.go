@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -24,7 +25,7 @@ func (a *storeApplier) Select(int)       {}
 func (a *storeApplier) Ahead([][][]byte) {}
 func (a *storeApplier) Lasting() bool    { return true }
 func (a *storeApplier) Apply(argv [][]byte, ran func()) error {
-	if is(argv[0], "SET") {
+	if command.Is(argv[0], "SET") {
 		a.txn.Begin(a.s, a.now, slot.Of(argv[1]))
 		a.txn.SetView(store.ViewStream)
 		a.txn.SetString(argv[1], argv[2], store.NoExpire)

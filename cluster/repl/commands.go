@@ -156,7 +156,7 @@ func (e *Engine) psync(c *command.Ctx) {
 	if c.Sess.Any(session.Replica | session.Monitor) {
 		return
 	}
-	if len(c.Argv) > 3 && equalFold(string(c.Argv[3]), "failover") {
+	if len(c.Argv) > 3 && command.Is(c.Argv[3], "failover") {
 		id := string(c.Argv[1])
 		e.emit(EvRole, "Failover request received for replid %s.", id)
 		h, _ := e.Stream.History()
@@ -164,7 +164,7 @@ func (e *Engine) psync(c *command.Ctx) {
 		case !e.replica.Load():
 			c.Fail(errFailoverToPrimary)
 			return
-		case e.deps.ClusterMode || !equalFold(id, h.ID):
+		case e.deps.ClusterMode || !command.Is([]byte(id), h.ID):
 			c.Fail(errFailoverReplID)
 			return
 		}
@@ -334,16 +334,16 @@ func (e *Engine) replconf(c *command.Ctx) {
 	}
 	reply := "OK"
 	for i := 1; i < len(c.Argv); i += 2 {
-		option, value := string(c.Argv[i]), c.Argv[i+1]
+		option, value := c.Argv[i], c.Argv[i+1]
 		switch {
-		case equalFold(option, "ack"):
+		case command.Is(option, "ack"):
 			return // only a replica's own connection may say this; it is answered with silence
-		case equalFold(option, "getack"):
+		case command.Is(option, "getack"):
 			if l := e.asReplica.currentLink(); l != nil {
 				l.askAck()
 			}
 			return
-		case equalFold(option, memberOption):
+		case command.Is(option, memberOption):
 			if err := e.vouch(string(value)); err != "" {
 				c.Fail(err)
 				return
@@ -361,12 +361,12 @@ func (e *Engine) replconf(c *command.Ctx) {
 	c.Out.Simple(reply)
 }
 
-func announcesRounds(option string, value []byte) bool {
-	return equalFold(option, "capa") && string(value) == roundsCapa
+func announcesRounds(option, value []byte) bool {
+	return command.Is(option, "capa") && string(value) == roundsCapa
 }
 
 // setOption adds one option of REPLCONF to a client's handshake.
-func (e *primarySide) setOption(sessionID int64, option string, value []byte) resp.Error {
+func (e *primarySide) setOption(sessionID int64, option, value []byte) resp.Error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	h := e.shakeOf(sessionID)
@@ -399,52 +399,52 @@ func setFlag(flag *bool, value []byte) resp.Error {
 }
 
 // set takes one option of REPLCONF.
-func (h *handshake) set(option string, value []byte) resp.Error {
+func (h *handshake) set(option, value []byte) resp.Error {
 	switch {
-	case equalFold(option, "listening-port"):
+	case command.Is(option, "listening-port"):
 		port, err := strconv.ParseInt(string(value), 10, 64)
 		if err != nil {
 			return resp.ErrNotInteger
 		}
 		h.port = int(port)
-	case equalFold(option, "ip-address"):
+	case command.Is(option, "ip-address"):
 		if len(value) >= 256 {
 			return resp.Errorf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value))
 		}
 		h.ip = string(value)
-	case equalFold(option, "capa"):
-		h.eof = h.eof || equalFold(string(value), "eof")
-		h.psync2 = h.psync2 || equalFold(string(value), "psync2")
-		h.dual = h.dual || equalFold(string(value), "dual-channel")
-		h.ours = h.ours || equalFold(string(value), oursCapa)
+	case command.Is(option, "capa"):
+		h.eof = h.eof || command.Is(value, "eof")
+		h.psync2 = h.psync2 || command.Is(value, "psync2")
+		h.dual = h.dual || command.Is(value, "dual-channel")
+		h.ours = h.ours || command.Is(value, oursCapa)
 		if n, ok := strings.CutPrefix(string(value), databasesCapa); ok {
 			h.databases, _ = strconv.Atoi(n)
 		}
-	case equalFold(option, "set-rdb-client-id"):
+	case command.Is(option, "set-rdb-client-id"):
 		id, err := strconv.ParseInt(string(value), 10, 64)
 		if err != nil {
 			return resp.ErrNotInteger
 		}
 		h.sideID = id
-	case equalFold(option, "version"):
+	case command.Is(option, "version"):
 		major, _, _ := strings.Cut(string(value), ".")
 		n, err := strconv.Atoi(major)
 		if err != nil {
 			return resp.Errorf("ERR Unrecognized version format: %s", value)
 		}
 		h.valkey = n >= 9 // only Valkeys say it
-	case equalFold(option, "rdb-only"):
+	case command.Is(option, "rdb-only"):
 		return setFlag(&h.rdbOnly, value)
-	case equalFold(option, "rdb-channel"):
+	case command.Is(option, "rdb-channel"):
 		return setFlag(&h.side, value)
-	case equalFold(option, "rdb-filter-only"):
+	case command.Is(option, "rdb-filter-only"):
 		words, ok := resp.SplitArgs(value, nil)
 		if !ok {
 			return errFilterMissing
 		}
 		h.skipData, h.skipFunc = true, true
 		for _, w := range words {
-			if !equalFold(string(w), "functions") {
+			if !command.Is(w, "functions") {
 				return resp.Errorf("ERR Unsupported rdb-filter-only option: %s", w)
 			}
 			h.skipFunc = false
@@ -487,7 +487,7 @@ func (e *Engine) replicaof(c *command.Ctx) {
 	}
 	host := string(c.Argv[1])
 	later := laterThan(c)
-	if equalFold(host, "no") && equalFold(string(c.Argv[2]), "one") {
+	if command.Is([]byte(host), "no") && command.Is(c.Argv[2], "one") {
 		if later != nil {
 			before := c.Txn.Dirty()
 			later(func() { e.asReplica.wroteBehind(c.Txn.Dirty() != before) }) // before the promotion

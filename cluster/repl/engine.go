@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/cluster/shard/progress"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/stat"
@@ -201,7 +202,7 @@ func (e *Engine) Mark() (total int64, db int) { return e.Stream.Mark(), e.Stream
 // of ours stay: they are disconnected only when our history turns out to be another one.
 // later is not nil when the caller holds stripes: it is given what to do once they are free.
 func (e *Engine) Follow(host string, port int, later func(func())) bool {
-	if told := e.asReplica.toldLink(); told != nil && told.port == port && equalFold(told.host, host) {
+	if told := e.asReplica.toldLink(); told != nil && told.port == port && command.Is([]byte(told.host), host) {
 		return false
 	}
 	if later != nil {

@@ -39,7 +39,7 @@ func parseFailover(argv [][]byte, now int64) (f failover, err resp.Error) {
 	for i := 1; i < len(argv); i++ {
 		left := len(argv) - 1 - i
 		switch {
-		case is(argv[i], "TIMEOUT") && left >= 1 && timeout == 0:
+		case command.Is(argv[i], "TIMEOUT") && left >= 1 && timeout == 0:
 			n, bad := strconv.ParseInt(string(argv[i+1]), 10, 64)
 			if bad != nil {
 				return f, resp.ErrNotInteger
@@ -50,14 +50,14 @@ func parseFailover(argv [][]byte, now int64) (f failover, err resp.Error) {
 			timeout = n
 			f.deadline = now + min(n, 1<<62)
 			i++
-		case is(argv[i], "TO") && left >= 2 && f.host == "":
+		case command.Is(argv[i], "TO") && left >= 2 && f.host == "":
 			n, bad := strconv.ParseInt(string(argv[i+2]), 10, 64)
 			if bad != nil {
 				return f, resp.ErrNotInteger
 			}
 			f.host, f.port = string(argv[i+1]), int(n)
 			i += 2
-		case is(argv[i], "FORCE") && !f.force:
+		case command.Is(argv[i], "FORCE") && !f.force:
 			f.force = true
 		default:
 			return f, resp.ErrSyntax
@@ -96,7 +96,7 @@ func (f *failover) refuse(replicas []standing) resp.Error {
 // target is the replica that was named, nil if it is not there.
 func (f *failover) target(replicas []standing) *standing {
 	for i := range replicas {
-		if r := &replicas[i]; r.port == f.port && equalFold(r.host, f.host) {
+		if r := &replicas[i]; r.port == f.port && command.Is([]byte(r.host), f.host) {
 			return r
 		}
 	}
@@ -159,7 +159,7 @@ func (e *Engine) failoverCommand(c *command.Ctx) {
 		c.Fail(resp.ErrFailoverInCluster)
 		return
 	}
-	if len(c.Argv) == 2 && is(c.Argv[1], "ABORT") {
+	if len(c.Argv) == 2 && command.Is(c.Argv[1], "ABORT") {
 		if !e.handover.abort("Failover manually aborted") {
 			c.Fail(resp.ErrFailoverNone)
 			return

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/resp"
 	respclient "github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -32,10 +33,10 @@ var inexactTypes = [...]struct {
 
 // isUntimedIncrement recognizes the commands for which a replica uses its own clock.
 func isUntimedIncrement(args [][]byte) bool {
-	if !is(args[0], "TS.INCRBY") && !is(args[0], "TS.DECRBY") {
+	if !command.Is(args[0], "TS.INCRBY") && !command.Is(args[0], "TS.DECRBY") {
 		return false
 	}
-	at := slices.IndexFunc(args, func(word []byte) bool { return is(word, "TIMESTAMP") })
+	at := slices.IndexFunc(args, func(word []byte) bool { return command.Is(word, "TIMESTAMP") })
 	return at < 0 || at+1 < len(args) && string(args[at+1]) == "*"
 }
 
@@ -85,7 +86,7 @@ func (l *link) noteCommand(args [][]byte) {
 		return
 	}
 	startsWith := func(prefix string) bool {
-		return prefix != "" && len(args[0]) >= len(prefix) && is(args[0][:len(prefix)], prefix)
+		return prefix != "" && len(args[0]) >= len(prefix) && command.Is(args[0][:len(prefix)], prefix)
 	}
 	if isUntimedIncrement(args) {
 		l.noteInexact(value.TimeSeries)

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -27,11 +27,7 @@ func (g lineage) has(at *rdb.Replication) bool {
 
 // parseLineage returns the earlier histories in a primary's INFO replication, if its current ID is still id.
 func parseLineage(info, id string) lineage {
-	fields := map[string]string{}
-	for line := range strings.Lines(info) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		fields[name] = value
-	}
+	fields := resp.ParseInfo(info)
 	g := lineage{}
 	if fields["master_replid"] != id {
 		return g

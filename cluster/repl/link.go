@@ -20,6 +20,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/journal"
@@ -828,7 +829,7 @@ func (l *link) append(units []byte) {
 func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 	e := l.e
 	switch name := args[0]; {
-	case is(name, "SELECT") && len(args) == 2:
+	case command.Is(name, "SELECT") && len(args) == 2:
 		db, err := strconv.Atoi(string(args[1]))
 		if err == nil {
 			l.missingDB = db >= e.databases()
@@ -836,27 +837,27 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 				l.db = db
 			}
 		}
-	case is(name, "MULTI"):
+	case command.Is(name, "MULTI"):
 		l.inMulti = true
 		l.multiDB = -1
-	case is(name, "EXEC"), is(name, "DISCARD"):
-		if l.inMulti && l.multiDB >= 0 && is(name, "EXEC") {
+	case command.Is(name, "EXEC"), command.Is(name, "DISCARD"):
+		if l.inMulti && l.multiDB >= 0 && command.Is(name, "EXEC") {
 			l.db = l.multiDB
 		}
 		l.inMulti = false
-	case is(name, "PING"):
+	case command.Is(name, "PING"):
 		return false, false
-	case is(name, "BLESS"):
+	case command.Is(name, "BLESS"):
 		if !l.warnedNoEvict {
 			l.warnedNoEvict = true
 			e.warn(EvLink, "MASTER <-> REPLICA sync: %s", rdb.NoEvictWarning)
 		}
 		return false, false
-	case is(name, "REPLCONF") && rdb.MigrationRecord(args) == nil:
-		return len(args) > 1 && is(args[1], "GETACK"), false
+	case command.Is(name, "REPLCONF") && rdb.MigrationRecord(args) == nil:
+		return len(args) > 1 && command.Is(args[1], "GETACK"), false
 	case l.missingDB: // SELECT has failed, so the command would change another database
 		return false, false
-	case is(name, "REPLCONF"):
+	case command.Is(name, "REPLCONF"):
 		l.hasRecord = true
 	}
 	l.noteCommand(args)
@@ -873,39 +874,4 @@ func (l *link) resetApplier(db int) {
 		l.e.deps.Apply.Select(db)
 	}
 	l.db, l.inMulti, l.passing = db, false, nil
-}
-
-// is compares a word of a request with an upper-case name.
-func is(word []byte, name string) bool {
-	if len(word) != len(name) {
-		return false
-	}
-	for i, c := range word {
-		if 'a' <= c && c <= 'z' {
-			c -= 'a' - 'A'
-		}
-		if c != name[i] {
-			return false
-		}
-	}
-	return true
-}
-
-func equalFold(a, b string) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range len(a) {
-		x, y := a[i], b[i]
-		if 'A' <= x && x <= 'Z' {
-			x += 'a' - 'A'
-		}
-		if 'A' <= y && y <= 'Z' {
-			y += 'a' - 'A'
-		}
-		if x != y {
-			return false
-		}
-	}
-	return true
 }

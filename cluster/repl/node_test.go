@@ -211,13 +211,15 @@ type testConn struct {
 	unread   []byte
 }
 
-func (c *testConn) Addr() string      { return c.RemoteAddr().String() }
-func (c *testConn) LocalAddr() string { return c.Conn.LocalAddr().String() }
-func (c *testConn) CloseAfterReply()  {}
-func (c *testConn) Push([]byte)       {}
-func (c *testConn) TakePushes()       {}
-func (c *testConn) SetProto(int)      {}
-func (c *testConn) SetPubSub(bool)    {}
+func (c *testConn) Addr() string                     { return c.RemoteAddr().String() }
+func (c *testConn) LocalAddr() string                { return c.Conn.LocalAddr().String() }
+func (c *testConn) CloseAfterReply()                 {}
+func (c *testConn) Push([]byte)                      {}
+func (c *testConn) TakePushes()                      {}
+func (c *testConn) SetProto(int)                     {}
+func (c *testConn) Throttle() func()                 { return nil }
+func (c *testConn) PeekRequests(func([][]byte) bool) {}
+func (c *testConn) SetPubSub(bool)                   {}
 
 // testDispatcher implements Dispatcher for clients that are never paused.
 type testDispatcher struct{}
@@ -237,6 +239,7 @@ func (testDispatcher) Detach(c *command.Ctx) (net.Conn, []byte, []byte, error) {
 }
 
 type testHost struct {
+	command.Host
 	c *testConn
 	p command.Park
 	t *testTicket
@@ -255,8 +258,6 @@ func (t *testTicket) Finish(f func(*resp.Writer)) bool {
 	return true
 }
 
-func (h *testHost) Call(*command.Ctx, *command.Command, [][]byte)           {}
-func (h *testHost) Notify(*command.Ctx, command.EventClass, string, []byte) {}
 func (h *testHost) Park(_ *command.Ctx, p command.Park) command.Ticket {
 	h.p = p
 	h.t = &testTicket{ch: make(chan func(*resp.Writer), 1)}
@@ -431,17 +432,17 @@ func (a *testApplier) Apply(argv [][]byte, ran func()) error {
 		ran = func() {}
 	}
 	switch {
-	case is(argv[0], "MULTI"):
+	case command.Is(argv[0], "MULTI"):
 		a.multi = true
 		return nil
-	case is(argv[0], "EXEC"):
+	case command.Is(argv[0], "EXEC"):
 		a.multi = false
 		q := a.queue
 		a.queue = nil
 		a.n.mu.Lock()
 		defer a.n.mu.Unlock()
 		for _, args := range q {
-			if is(args[0], "SELECT") {
+			if command.Is(args[0], "SELECT") {
 				a.db, _ = strconv.Atoi(string(args[1]))
 				continue
 			}
@@ -458,7 +459,7 @@ func (a *testApplier) Apply(argv [][]byte, ran func()) error {
 		}
 		a.queue = append(a.queue, own)
 		return nil
-	case is(argv[0], "SELECT"):
+	case command.Is(argv[0], "SELECT"):
 		a.db, _ = strconv.Atoi(string(argv[1]))
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/bus/wire"
 	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/journal"
 )
@@ -287,7 +288,7 @@ func (r *Replica) said(args [][]byte) bool {
 		e.mu.Unlock()
 		return true
 	}
-	if len(args) == 3 && is(args[0], "REPLCONF") && string(args[1]) == identity {
+	if len(args) == 3 && command.Is(args[0], "REPLCONF") && string(args[1]) == identity {
 		m, ok := parseMember(string(args[2]))
 		e.mu.Lock()
 		r.member = m
@@ -296,8 +297,8 @@ func (r *Replica) said(args [][]byte) bool {
 		e.mu.Unlock()
 		return ok
 	}
-	if len(args) < 3 || !is(args[0], "REPLCONF") || !is(args[1], "ACK") {
-		if len(args) > 1 && is(args[0], "REPLCONF") && is(args[1], "GETACK") {
+	if len(args) < 3 || !command.Is(args[0], "REPLCONF") || !command.Is(args[1], "ACK") {
+		if len(args) > 1 && command.Is(args[0], "REPLCONF") && command.Is(args[1], "GETACK") {
 			return true
 		}
 		e.warn(EvReplicaDropped, "Replica generated a reply to command '%s', disconnecting it: %s", e.disp.CommandName(args), r.name())
@@ -308,13 +309,13 @@ func (r *Replica) said(args [][]byte) bool {
 		return true
 	}
 	fack := int64(-1)
-	if len(args) > 4 && is(args[3], "FACK") {
+	if len(args) > 4 && command.Is(args[3], "FACK") {
 		if fack, err = strconv.ParseInt(string(args[4]), 10, 64); err != nil {
 			return true
 		}
 	}
 	e.mu.Lock()
-	r.progress.Ack(off, fack, is(args[len(args)-2], divergedOption), e.deps.Now())
+	r.progress.Ack(off, fack, command.Is(args[len(args)-2], divergedOption), e.deps.Now())
 	if r.hold != nil {
 		r.hold.Ack(r.progress.Applied)
 	}

@@ -24,13 +24,11 @@ type index struct {
 	built   chan struct{} // closed by the worker
 	rounds  chan struct{} // a semaphore for the rounds that this node gathers
 
-	queue       queue                    // closed when the index is dropped or replaced
-	predecessor atomic.Pointer[index]    // see alter.go; written under indexer.mu
-	following   atomic.Bool              // the observer feeds it; set before its scan begins
-	scanned     atomic.Int32             // tables of the store
-	dropped     atomic.Pointer[slot.Set] // slots whose documents await deletion, or nil; written by the worker
-	purge       *purge                   // owned by the worker
-	staging     staging                  // owned by the worker
+	queue       queue                 // closed when the index is dropped or replaced
+	predecessor atomic.Pointer[index] // see alter.go; written under indexer.mu
+	following   atomic.Bool           // the observer feeds it; set before its scan begins
+	scanned     atomic.Int32          // tables of the store
+	staging     staging               // owned by the worker
 
 	sinceCompaction int64 // the weight of the tasks since the last compaction; owned by the worker
 
@@ -214,14 +212,5 @@ func (n *indexer) Flushed(db int) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.replaceLocked(n.current.Load().catalog, true)
-	}
-}
-
-func (n *indexer) SlotDropped(s slot.Slot) {
-	for _, x := range n.current.Load().fed {
-		x.queue.push(task{run: func() {
-			n.flush(x)
-			x.dropSlot(s)
-		}})
 	}
 }

@@ -173,10 +173,6 @@ func (c *call) answer(q *question, sc ft.Scope, p *part) error {
 		progress := c.s.indexer.progress(latest)
 		p.Info = &ft.Info{Indexing: progress < 1, Progress: progress}
 	}
-	if dropped := x.dropped.Load(); dropped != nil && sc.Slots != nil {
-		sc.Slots = new(*sc.Slots)
-		sc.Slots.Subtract(dropped)
-	}
 	if c.txn != nil {
 		return c.evaluate(x, q, sc, p)
 	}

@@ -1,11 +1,9 @@
 package search
 
 import (
-	"iter"
 	"runtime"
 
 	"github.com/sextantdb/sextant/cluster/search/ft"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // batchTasks is how many documents the worker writes or purges between two steps of maintenance.
@@ -19,7 +17,6 @@ const compactionWeight = maxQueueWeight / 2
 func (n *indexer) work(x *index) {
 	const supersedeEvery = 64 // steps
 	defer x.queue.close()
-	defer x.endPurge()
 	batch := make([]task, 0, batchTasks)
 	for step := 0; !x.isRetired() && !isClosed(n.stopped); step++ {
 		n.working <- struct{}{}
@@ -82,11 +79,6 @@ func (n *indexer) perform(x *index, t task) {
 			n.stage(x, task{doc: doc})
 		}
 	default:
-		if dropped := x.dropped.Load(); dropped != nil && dropped.Has(t.doc.Slot()) { // the slot has returned
-			x.endPurge()
-			x.DeleteSlots(dropped)
-			x.dropped.Store(nil)
-		}
 		if x.isBuilt() {
 			x.Put(t.doc)
 		} else {
@@ -95,70 +87,15 @@ func (n *indexer) perform(x *index, t task) {
 	}
 }
 
-const (
-	purgeStepsPerMerge = 32   // more merges would rewrite the same segments many times
-	maxPurgeSteps      = 2048 // a purge then starts again, because its snapshot keeps the old segments in memory
-)
-
-// purge deletes the documents of dropped slots in steps, because a migration drops millions at once.
-type purge struct {
-	slots *slot.Set
-	next  func() ([]byte, bool)
-	stop  func()
-	steps int
-}
-
-func (x *index) dropSlot(s slot.Slot) {
-	if x.HasSlot(s) {
-		var dropped slot.Set
-		if old := x.dropped.Load(); old != nil {
-			dropped = *old
-		}
-		dropped.Add(s)
-		x.dropped.Store(&dropped)
-	}
-}
-
-func (x *index) endPurge() {
-	if x.purge != nil {
-		x.purge.stop()
-		x.purge = nil
-	}
-}
-
 // maintain takes one step, and reports whether more work may remain. The step is short while tasks keep arriving.
 func (x *index) maintain(busy bool) bool {
-	dropped := x.dropped.Load()
-	if dropped == nil && busy {
-		if x.sinceCompaction >= compactionWeight {
-			x.sinceCompaction = 0
-			x.Compact()
-		}
-		return x.MaintainBriefly()
-	} else if dropped == nil {
+	if !busy {
 		x.sinceCompaction = 0
 		return x.Maintain()
 	}
-	if x.purge == nil {
-		x.purge = &purge{slots: dropped}
-		x.purge.next, x.purge.stop = iter.Pull(x.Keys(ft.Scope{Slots: dropped}))
-	}
-	for range batchTasks {
-		key, more := x.purge.next()
-		if !more {
-			x.dropped.CompareAndSwap(x.purge.slots, nil) // otherwise more slots were dropped meanwhile
-			x.endPurge()
-			return true
-		}
-		x.Delete(key)
-	}
-	x.purge.steps++
-	if x.purge.steps%purgeStepsPerMerge == 0 {
+	if x.sinceCompaction >= compactionWeight {
+		x.sinceCompaction = 0
 		x.Compact()
-		x.MaintainBriefly()
 	}
-	if x.purge.steps == maxPurgeSteps {
-		x.endPurge()
-	}
-	return true
+	return x.MaintainBriefly()
 }

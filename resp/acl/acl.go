@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp/glob"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // DefaultName is the user a connection begins as.
@@ -155,7 +156,7 @@ func (s *Selector) MayRun(id int, first []byte) bool {
 		return false
 	}
 	for _, a := range s.firstArgs[id] {
-		if foldEqual(first, a) {
+		if value.EqualFold(first, a) {
 			return true
 		}
 	}
@@ -209,18 +210,6 @@ func (s *Selector) MayUse(name []byte, pattern bool) bool {
 
 func (s *Selector) bit(id int) bool {
 	return id>>6 < len(s.commands) && s.commands[id>>6]&(1<<(id&63)) != 0
-}
-
-func foldEqual(b []byte, s string) bool {
-	if len(b) != len(s) {
-		return false
-	}
-	for i, c := range b {
-		if lower(c) != lower(s[i]) {
-			return false
-		}
-	}
-	return true
 }
 
 func lower(c byte) byte {

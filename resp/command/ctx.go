@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -80,6 +81,11 @@ type Conn interface {
 	SetProto(proto int)
 	// SetPubSub moves the connection to the output limits of clients with subscriptions, or back.
 	SetPubSub(on bool)
+	// PeekRequests shows the requests behind the running one; see server.PeekRequests.
+	PeekRequests(visit func(argv [][]byte) bool)
+	// Throttle stops reading the client's requests until release is called, once, from any goroutine. The running command,
+	// transaction or script finishes. It returns nil if the client is already throttled.
+	Throttle() (release func())
 }
 
 // Host is what a handler needs of the one who called it.
@@ -91,6 +97,26 @@ type Host interface {
 	Park(c *Ctx, p Park) Ticket
 	// Notify publishes a keyspace event; see Ctx.Notify.
 	Notify(c *Ctx, class EventClass, event string, key []byte)
+
+	// These implement the methods of Ctx that have the same names.
+	Headroom(held, wanted int64) int64
+	MayKeep(bytes int64) bool
+	MayAllocate(bytes int64) bool
+	RunJob(j Job, o JobOptions)
+	Prepare(p Preparation) bool
+	Prepared() Preparation
+	Reach(key []byte) resp.Error
+
+	// OutOfMemory reports whether the running call would have been refused if it added data.
+	OutOfMemory() bool
+	// RefuseLogin returns the error for a login, or "". account is nil if the credentials match no user.
+	RefuseLogin(s *session.Session, account *acl.Account) resp.Error
+	// OverLink reports whether the running call came from an endpoint's link.
+	OverLink() bool
+	// Participates reports whether the running call is an owner's part of a cross-shard transaction.
+	Participates() bool
+
+	Scripts
 }
 
 // Fail answers an error. The handler returns right after it.

@@ -43,39 +43,12 @@ type Preparation interface {
 	Prepare(argv [][]byte, canceled func() bool)
 }
 
-// jobHost is a Host that can serve other clients during a command.
-type jobHost interface {
-	RunJob(j Job, o JobOptions)
-	Prepare(p Preparation) bool
-	Prepared() Preparation
-}
-
 // RunJob leaves the rest of the command to j. The handler must have written no reply, and returns right after it.
-func (c *Ctx) RunJob(j Job, o JobOptions) {
-	if h, ok := c.Host.(jobHost); ok {
-		h.RunJob(j, o)
-		return
-	}
-	defer j.Close()
-	body := resp.NewWriter(nil, c.Out.Proto)
-	for next := JobUnlocked; next != JobDone; {
-		next = j.Step(c.Txn, body)
-	}
-	j.Reply(c)
-	c.Out.Take(body)
-}
+func (c *Ctx) RunJob(j Job, o JobOptions) { c.Host.RunJob(j, o) }
 
 // Prepare reports whether the host will run p and then admit, route and run the command again. If so, the handler returns without a
 // reply or a change. Otherwise, as in a transaction, it does the work itself.
-func (c *Ctx) Prepare(p Preparation) bool {
-	h, ok := c.Host.(jobHost)
-	return ok && h.Prepare(p)
-}
+func (c *Ctx) Prepare(p Preparation) bool { return c.Host.Prepare(p) }
 
 // Prepared returns the finished Preparation of this call, or nil.
-func (c *Ctx) Prepared() Preparation {
-	if h, ok := c.Host.(jobHost); ok {
-		return h.Prepared()
-	}
-	return nil
-}
+func (c *Ctx) Prepared() Preparation { return c.Host.Prepared() }

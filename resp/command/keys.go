@@ -199,34 +199,18 @@ func (k *KeySpec) find(argv [][]byte, refs []KeyRef) ([]KeyRef, bool) {
 func (k *KeySpec) keyword(argv [][]byte) int {
 	if k.From < 0 {
 		for i := len(argv) + k.From; i >= 1; i-- {
-			if foldEqual(argv[i], k.Keyword) {
+			if Is(argv[i], k.Keyword) {
 				return i + 1
 			}
 		}
 		return 0
 	}
 	for i := k.From; i < len(argv)-1; i++ {
-		if foldEqual(argv[i], k.Keyword) {
+		if Is(argv[i], k.Keyword) {
 			return i + 1
 		}
 	}
 	return 0
-}
-
-// foldEqual compares without regard to ASCII case; upper is upper case.
-func foldEqual(b []byte, upper string) bool {
-	if len(b) != len(upper) {
-		return false
-	}
-	for i, c := range b {
-		if 'a' <= c && c <= 'z' {
-			c -= 'a' - 'A'
-		}
-		if c != upper[i] {
-			return false
-		}
-	}
-	return true
 }
 
 // FlagsOf are the flags of the call argv: those of the entry, and WholeDB if the call uses keys

@@ -104,8 +104,8 @@ func (c *Ctx) IntIn(i int, low, high int64) (int64, bool) {
 	return n, ok
 }
 
-// Is reports whether word is the option upper, in any letter case.
-func Is(word []byte, upper string) bool { return foldEqual(word, upper) }
+// Is reports whether word is the given option, in any letter case.
+func Is(word []byte, option string) bool { return value.EqualFold(word, option) }
 
 // Help answers a container's HELP: the lines, between the head and the foot that all share.
 func (c *Ctx) Help(lines ...string) {

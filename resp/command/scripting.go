@@ -33,7 +33,7 @@ func (r RunningScript) BusyError() resp.Error {
 	return resp.ErrBusyFunction
 }
 
-// Scripts is what a Host offers to the family of scripts besides Host.
+// Scripts is the part of Host that runs scripts.
 type Scripts interface {
 	// BeginScript refuses a run, or makes ready for it; then EndScript must follow.
 	BeginScript(c *Ctx, r ScriptRules) resp.Error
@@ -48,6 +48,13 @@ type Scripts interface {
 	ScriptRepl(c *Ctx, to Targets)
 	// ScriptInterrupt is asked now and then while the script runs; a text ends it.
 	ScriptInterrupt(c *Ctx) string
+	// PinnedCode returns the script or library that EVALSHA or FCALL referred to when it was accepted, possibly on another node,
+	// or nil.
+	PinnedCode() []byte
+	// LoadsEvictable reports whether the running SCRIPT LOAD stands for an EVAL on another node, whose script may be evicted.
+	LoadsEvictable() bool
+	// LoopIndex identifies the caller's event loop.
+	LoopIndex() int
 	// KillScript ends the script (eval) or the function that runs over its time.
 	KillScript(eval bool) resp.Error
 	// SlowScript tells of a script that runs over its time.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/dispatch/internal/barrier"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
@@ -61,7 +60,7 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 		d.gates.SetPrimary(a.Redirect)
 	}
 	d.housekeeping.TrackOwnExpiry(a.Replica && !a.ReadOnly)
-	d.barrier.SwapGates(admissionGates, closed, barrier.AllHolders, a.Holds, a.LoadPatience)
+	d.barrier.SwapGates(admissionGates, closed, a.Holds, a.LoadPatience)
 }
 
 // SetProtectedMode applies protected-mode.

@@ -29,15 +29,10 @@ func TestPromotionBetweenAdmissionAndRouting(t *testing.T) {
 	router := &promoter{}
 	r := newRig(t, router, nil)
 	c := r.dial()
-	for _, promote := range []func(){
-		func() { r.d.SetAdmission(dispatch.Admission{RoleVersion: 1}) },
-		func() { r.d.SetGate(dispatch.GateReadOnly, false) },
-	} {
-		r.d.SetAdmission(dispatch.Admission{ReadOnly: true})
-		c.send("SET k v").want("-" + string(resp.ErrReadOnly))
-		router.armed.Store(&promote)
-		c.send("SET k v").want("+OK")
-	}
+	r.d.SetAdmission(dispatch.Admission{ReadOnly: true})
+	c.send("SET k v").want("-" + string(resp.ErrReadOnly))
+	router.armed.Store(new(func() { r.d.SetAdmission(dispatch.Admission{RoleVersion: 1}) }))
+	c.send("SET k v").want("+OK")
 }
 
 func TestAdmissionRefusesWrites(t *testing.T) {

@@ -74,7 +74,7 @@ func (c *client) addr() string { return cmp.Or(c.hook().ClientAddr(), c.conn.Add
 // view is how the client sees expired keys. While clients are paused nothing may change, so
 // keys whose time has come are hidden as on a replica and stay.
 func (c *client) view(d *Dispatcher, gates Gate) store.View {
-	if c.policy.replays {
+	if c.policy.seesExpired {
 		return store.ViewStream
 	}
 	v := d.gates.View()

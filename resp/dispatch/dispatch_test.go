@@ -222,15 +222,19 @@ func newRigWithEvents(t *testing.T, router dispatch.Router, tickets chan command
 	return r
 }
 
+// holdWrites replaces the holders of writes, and returns when no write is running.
+func (r *rig) holdWrites(holders dispatch.Holder) {
+	r.d.SetAdmission(dispatch.Admission{Holds: holders})
+	r.d.Fence(time.Now().UnixMilli())
+}
+
 // awaitTicks waits until every event loop has ticked n more times.
 func (r *rig) awaitTicks(n int) {
 	for range n {
-		began := time.Now()
-		require.Eventually(r.t, func() bool {
-			waited := time.Since(began)
-			age, _ := r.srv.SinceTick()
-			return age < waited
-		}, time.Minute, time.Millisecond)
+		for _, l := range r.srv.Loops() {
+			before := l.Ticked()
+			require.Eventually(r.t, func() bool { return l.Ticked() > before }, time.Minute, time.Millisecond)
+		}
 	}
 }
 
@@ -373,7 +377,7 @@ func TestActiveExpiryIsPublished(t *testing.T) {
 		told += r.tape.take()
 		return r.s.DBSize(0) == 0 && strings.HasSuffix(told, "DEL k\n--")
 	}, time.Minute, time.Millisecond)
-	r.d.SetView(store.ViewReplica)
+	r.d.SetAdmission(dispatch.Admission{Replica: true})
 	c.send("SET k v PX 1").want("+OK")
 	r.awaitTicks(3) // housekeeping must leave the key alone
 	c.send("GET k").want("$-1")
@@ -416,24 +420,23 @@ func TestGates(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c := r.dial()
 	for _, g := range []struct {
-		gate        dispatch.Gate
+		state       dispatch.Admission
 		write, read string
 	}{
-		{dispatch.GateReadOnly, "-" + string(resp.ErrReadOnly), "$-1"},
-		{dispatch.GateReplicas, "-" + string(resp.ErrNoReplicas), "$-1"},
-		{dispatch.GateStale, "-" + string(resp.ErrMasterDown), "-" + string(resp.ErrMasterDown)},
-		{dispatch.GateLoading, "-" + string(resp.ErrLoading), "-" + string(resp.ErrLoading)},
+		{dispatch.Admission{ReadOnly: true}, "-" + string(resp.ErrReadOnly), "$-1"},
+		{dispatch.Admission{FewReplicas: true}, "-" + string(resp.ErrNoReplicas), "$-1"},
+		{dispatch.Admission{Stale: true}, "-" + string(resp.ErrMasterDown), "-" + string(resp.ErrMasterDown)},
+		{dispatch.Admission{Loading: true}, "-" + string(resp.ErrLoading), "-" + string(resp.ErrLoading)},
 	} {
-		r.d.SetGate(g.gate, true)
+		r.d.SetAdmission(g.state)
 		c.send("SET k v", "GET k").want(g.write, g.read)
-		r.d.SetGate(g.gate, false)
 	}
-	r.d.SetMisconf(resp.ErrMisconfRDB)
+	r.d.SetAdmission(dispatch.Admission{Misconf: resp.ErrMisconfRDB})
 	c.send("SET k v", "GET k", "WELL").want("-"+string(resp.ErrMisconfRDB), "$-1", "-"+string(resp.ErrMisconfRDB))
-	r.d.SetMisconf("")
+	r.d.SetAdmission(dispatch.Admission{})
 	c.send("WELL").want("+YES")
 	c.send("MULTI", "SET k v").want("+OK", "+QUEUED")
-	r.d.SetGate(dispatch.GateReadOnly, true)
+	r.d.SetAdmission(dispatch.Admission{ReadOnly: true})
 	c.send("EXEC", "GET k").want("-EXECABORT Transaction discarded because of: "+strings.TrimPrefix(string(resp.ErrReadOnly), "ERR "), "$-1")
 }
 
@@ -541,11 +544,11 @@ func TestParkedClient(t *testing.T) {
 func TestPauseHoldsWritesAndLetsThemGo(t *testing.T) {
 	r := newRig(t, nil, nil)
 	a, b := r.dial(), r.dial()
-	r.d.HoldWrites(dispatch.HoldHandover, true, time.Now().UnixMilli())
+	r.holdWrites(dispatch.HoldHandover)
 	a.send("SET k v", "GET k")
 	b.send("GET k").want("$-1")
 	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
-	r.d.HoldWrites(dispatch.HoldHandover, false, time.Now().UnixMilli())
+	r.d.SetAdmission(dispatch.Admission{})
 	a.want("+OK", "$1", "v")
 	r.d.Pause(dispatch.PauseAll, 30)
 	b.send("GET k").want("$1", "v") // answered when the pause ends by itself
@@ -592,9 +595,9 @@ func TestKeysUnderWay(t *testing.T) {
 	var slots slot.Set
 	slots.Add(slot.Of([]byte("k")))
 	units := r.d.NewUnits()
-	r.d.HoldWrites(dispatch.HoldHandover, true, time.Now().UnixMilli())
+	r.holdWrites(dispatch.HoldHandover)
 	assert.False(t, units.Run(time.Now().UnixMilli(), 0, &slots, func(*command.Ctx) { t.Error("while writes are held") }))
-	r.d.HoldWrites(dispatch.HoldHandover, false, time.Now().UnixMilli())
+	r.d.SetAdmission(dispatch.Admission{})
 	require.True(t, units.Run(time.Now().UnixMilli(), 0, &slots, func(c *command.Ctx) {
 		assert.True(t, c.Txn.Delete([]byte("k")))
 		c.PropagateAs([]byte("DEL"), []byte("k"))
@@ -635,8 +638,7 @@ func TestReplicaAppliesAfterThePause(t *testing.T) {
 // A replica leaves its primary's keys alone; those its own clients made go when their time comes.
 func TestWritableReplicaExpiresItsOwnKeys(t *testing.T) {
 	r := newRig(t, nil, nil)
-	r.d.SetView(store.ViewReplica)
-	r.d.TrackOwnExpiry(true)
+	r.d.SetAdmission(dispatch.Admission{Replica: true})
 	a := r.d.NewApplier(session.Primary)
 	for _, key := range []string{"theirs", "both"} {
 		require.NoError(t, a.Apply([][]byte{[]byte("SET"), []byte(key), []byte("v"), []byte("PX"), []byte("1")}))
@@ -646,7 +648,7 @@ func TestWritableReplicaExpiresItsOwnKeys(t *testing.T) {
 	require.Eventually(t, func() bool { return r.s.DBSize(0) == 3 && r.d.Stats.OwnExpires.Load() == 1 }, time.Minute, time.Millisecond)
 	c.send("EXISTS mine both kept later theirs").want(":2")
 	assert.EqualValues(t, 2, r.s.Stats().ExpiredKeys)
-	r.d.TrackOwnExpiry(false) // a primary again, or read-only
+	r.d.SetAdmission(dispatch.Admission{Replica: true, ReadOnly: true})
 	require.Eventually(t, func() bool { return r.d.Stats.OwnExpires.Load() == 0 }, time.Minute, time.Millisecond)
 }
 
@@ -673,11 +675,11 @@ func TestHoldWritesIsAFence(t *testing.T) {
 		}()
 	}
 	for range 50 {
-		r.d.HoldWrites(dispatch.HoldHandover, true, time.Now().UnixMilli())
+		r.holdWrites(dispatch.HoldHandover)
 		before := r.s.Stats().Changes
 		time.Sleep(time.Millisecond) // gives a write that slipped through the time to show
 		assert.Equal(t, before, r.s.Stats().Changes)
-		r.d.HoldWrites(dispatch.HoldHandover, false, time.Now().UnixMilli())
+		r.d.SetAdmission(dispatch.Admission{})
 		time.Sleep(time.Millisecond)
 	}
 	close(stop)
@@ -720,7 +722,7 @@ func TestExecIsRefusedLikeItsCommands(t *testing.T) {
 	c := r.dial()
 	c.send("EXEC now").want("-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command")
 	c.send("MULTI", "GET k").want("+OK", "+QUEUED")
-	r.d.SetGate(dispatch.GateStale, true)
+	r.d.SetAdmission(dispatch.Admission{Stale: true})
 	c.send("EXEC", "EXEC").want("-EXECABORT Transaction discarded because of: "+string(resp.ErrMasterDown), "-ERR EXEC without MULTI")
 }
 
@@ -837,8 +839,7 @@ func TestViewIsComparedUnderTheLock(t *testing.T) {
 
 func TestApplierObeysWithoutPropagating(t *testing.T) {
 	r := newRig(t, nil, nil)
-	r.d.SetGate(dispatch.GateReadOnly, true)
-	r.d.SetView(store.ViewReplica)
+	r.d.SetAdmission(dispatch.Admission{Replica: true, ReadOnly: true})
 	a := r.d.NewApplier(session.Primary)
 	argv := func(s string) (out [][]byte) {
 		for _, w := range strings.Fields(s) {
@@ -900,12 +901,11 @@ func TestRedirectionBeforeRefusal(t *testing.T) {
 	r := newRig(t, sb, nil)
 	sb.set(command.Verdict{Kind: command.Refuse, Err: resp.ErrMoved(7, "h", 1)})
 	c := r.dial()
-	for _, g := range []dispatch.Gate{dispatch.GateReadOnly, dispatch.GateLoading, dispatch.GateReplicas, dispatch.GateStale} {
-		r.d.SetGate(g, true)
+	for _, a := range []dispatch.Admission{{ReadOnly: true}, {Loading: true}, {FewReplicas: true}, {Stale: true}} {
+		r.d.SetAdmission(a)
 		c.send("SET k v").want("-MOVED 7 h:1")
-		r.d.SetGate(g, false)
 	}
-	r.d.SetGate(dispatch.GateReadOnly, true)
+	r.d.SetAdmission(dispatch.Admission{ReadOnly: true})
 	c.send("MSET a 1 b 2", "MULTI", "SET k v", "EXEC").want("-"+string(resp.ErrCrossSlot), "+OK", "-MOVED 7 h:1",
 		"-EXECABORT Transaction discarded because of previous errors.")
 }
@@ -915,8 +915,7 @@ func TestReplicaIgnoresMaxmemory(t *testing.T) {
 	c := r.dial()
 	c.send("SET a " + strings.Repeat("x", 3000)).want("+OK")
 	r.d.SetMemory(dispatch.Memory{MaxBytes: 1, Policy: store.AllKeysLRU, Samples: 5})
-	r.d.SetView(store.ViewReplica)
-	r.d.SetGate(dispatch.GateReadOnly, true)
+	r.d.SetAdmission(dispatch.Admission{Replica: true, ReadOnly: true})
 	c.send("SET b 1", "STRLEN a").want("-"+string(resp.ErrReadOnly), ":3000")
 	assert.Zero(t, r.d.Stats.Evicted.Load())
 }
@@ -928,7 +927,7 @@ func TestNothingIsEvictedOrExpiredWhileWritesAreHeld(t *testing.T) {
 	c := r.dial()
 	c.send("SET a "+strings.Repeat("x", 3000), "SET e v PX 1").want("+OK", "+OK")
 	r.tape.take()
-	r.d.HoldWrites(dispatch.HoldHandover, true, time.Now().UnixMilli())
+	r.holdWrites(dispatch.HoldHandover)
 	r.d.SetActiveExpire(true)
 	r.d.SetMemory(dispatch.Memory{MaxBytes: 1, Policy: store.AllKeysLRU, Samples: 5})
 	c.send("STRLEN a").want(":3000")
@@ -940,29 +939,27 @@ func TestNothingIsEvictedOrExpiredWhileWritesAreHeld(t *testing.T) {
 func TestHoldersOfWritesDoNotReleaseEachOther(t *testing.T) {
 	r := newRig(t, nil, nil)
 	a := r.dial()
-	now := time.Now().UnixMilli()
-	r.d.HoldWrites(dispatch.HoldHandover, true, now)
-	r.d.HoldWrites(dispatch.HoldShutdown, true, now)
+	r.holdWrites(dispatch.HoldHandover | dispatch.HoldShutdown)
 	a.send("SET k v")
 	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
-	r.d.HoldWrites(dispatch.HoldHandover, false, now)
+	r.holdWrites(dispatch.HoldShutdown)
 	b := r.dial()
 	b.send("GET k").want("$-1")
 	mode, _ := r.d.Paused()
 	assert.Equal(t, dispatch.PauseWrites, mode)
-	r.d.HoldWrites(dispatch.HoldShutdown, false, now)
+	r.d.SetAdmission(dispatch.Admission{})
 	a.want("+OK")
 }
 
 func TestHeldClientThatLeavesIsForgotten(t *testing.T) {
 	r := newRig(t, nil, nil)
 	a := r.dial()
-	r.d.HoldWrites(dispatch.HoldHandover, true, time.Now().UnixMilli())
+	r.holdWrites(dispatch.HoldHandover)
 	a.send("SET k v")
 	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
 	require.NoError(t, a.Close())
 	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 0 }, time.Minute, time.Millisecond)
-	r.d.HoldWrites(dispatch.HoldHandover, false, time.Now().UnixMilli())
+	r.d.SetAdmission(dispatch.Admission{})
 	b := r.dial()
 	b.send("GET k").want("$-1")
 }

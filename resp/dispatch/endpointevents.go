@@ -2,20 +2,13 @@ package dispatch
 
 import "github.com/sextantdb/sextant/resp/channel"
 
-// ThrottlingBroadcaster is a Broadcaster that sends events to other nodes, and applies backpressure.
-type ThrottlingBroadcaster interface {
-	// Congested returns nil, or a function that calls ready when the writer may continue.
-	Congested() (await func(ready func()))
-}
-
 // throttleEvents stops reading from the client whose request has filled a queue of events. Background work and woken clients are
 // not throttled.
 func (w *worker) throttleEvents() {
-	b, ok := w.d.events.(ThrottlingBroadcaster)
-	if !ok || w.request.argv == nil || w.waker.Rerunning() || w.client.w != w || w.client.conn == nil {
+	if w.request.argv == nil || w.waker.Rerunning() || w.client.w != w || w.client.conn == nil {
 		return
 	}
-	if await := b.Congested(); await != nil {
+	if await := w.d.events.Congested(); await != nil {
 		if release := (face{w.client.conn}).Throttle(); release != nil {
 			await(release)
 		}

@@ -16,6 +16,7 @@ type congestedEvictions chan func()
 
 func (congestedEvictions) Wants() command.EventClass { return command.EventEvicted }
 
+func (congestedEvictions) Fields(any, string, int, []byte, [][]byte)             {}
 func (congestedEvictions) Keyspace(any, command.EventClass, string, int, []byte) {}
 
 func (e congestedEvictions) Congested() func(func()) {

@@ -6,12 +6,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-// FieldBroadcaster is a Broadcaster that also publishes the hash fields of an event.
-type FieldBroadcaster interface {
-	// Fields follows Keyspace for the same event if Wants includes one of command.EventSubkeys.
-	Fields(from any, event string, db int, key []byte, fields [][]byte)
-}
-
 // keyEvent is a keyspace event that waits for the end of its command.
 type keyEvent struct {
 	class      command.EventClass
@@ -61,8 +55,8 @@ func (w *worker) broadcastEvents() {
 	for _, e := range w.events {
 		key := w.names[e.begin:e.end]
 		w.d.events.Keyspace(w.loop, e.class, e.event, e.db, key)
-		if b, ok := w.d.events.(FieldBroadcaster); ok && e.fields != nil {
-			b.Fields(w.loop, e.event, e.db, key, e.fields)
+		if e.fields != nil {
+			w.d.events.Fields(w.loop, e.event, e.db, key, e.fields)
 		}
 	}
 	w.throttleEvents()

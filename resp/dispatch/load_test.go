@@ -21,33 +21,33 @@ func TestCallsWaitForAShortLoad(t *testing.T) {
 		t.Helper()
 		require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == n }, time.Minute, time.Millisecond)
 	}
-	r.d.SetLoading(dispatch.GateLoading, true, time.Hour)
+	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadPatience: time.Hour})
 	a.send("GET k", "GET k")
 	b.send("MULTI")
 	gone.send("GET k")
 	waiting(3)
 	require.NoError(t, gone.Close())
 	waiting(2)
-	r.d.SetLoading(dispatch.GateLoading, false, time.Hour)
+	r.d.SetAdmission(dispatch.Admission{})
 	a.want("$1", "v", "$1", "v")
 	b.want("+OK")
 	waiting(0)
 
-	r.d.SetLoading(dispatch.GateLoading, true, 10*time.Millisecond)
-	r.d.SetLoading(dispatch.GateLoading, true, time.Hour) // the same load
+	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadPatience: 10 * time.Millisecond})
+	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadPatience: time.Hour}) // the same load
 	a.send("GET k").want("-" + string(resp.ErrLoading))
 	b.send("DISCARD").want("+OK")
-	r.d.SetLoading(dispatch.GateLoading, false, 0)
+	r.d.SetAdmission(dispatch.Admission{})
 	a.send("GET k").want("$1", "v")
 }
 
 func TestPostponedLoginLiftsTheLimitsOfAnUnauthenticatedClient(t *testing.T) {
 	r := newRig(t, nil, nil)
 	r.acl.RequirePass("secret")
-	r.d.SetLoading(dispatch.GateLoading, true, time.Hour)
+	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadPatience: time.Hour})
 	c := r.dial().send("LOGIN")
 	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
-	r.d.SetLoading(dispatch.GateLoading, false, 0)
+	r.d.SetAdmission(dispatch.Admission{})
 	c.want("+OK")
 
 	size := resp.MaxUnauthBulk + 1
@@ -58,12 +58,12 @@ func TestPostponedLoginLiftsTheLimitsOfAnUnauthenticatedClient(t *testing.T) {
 func TestOldDataIsReadWithoutWaiting(t *testing.T) {
 	r := newRig(t, nil, nil)
 	a, b := r.dial(), r.dial()
-	r.d.SetLoading(dispatch.GateAside, true, time.Hour)
+	r.d.SetAdmission(dispatch.Admission{LoadingAside: true, LoadPatience: time.Hour})
 	a.send("SET k v", "GET k").want("+OK", "$1", "v")
 	b.send("TURN")
 	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
-	r.d.SetLoading(dispatch.GateAside, false, time.Hour)
+	r.d.SetAdmission(dispatch.Admission{})
 	b.want("+OK")
-	r.d.SetLoading(dispatch.GateAside, true, 0)
+	r.d.SetAdmission(dispatch.Admission{LoadingAside: true})
 	b.send("TURN").want("-" + string(resp.ErrLoading))
 }

@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -17,7 +16,9 @@ type Local struct {
 // NewLocal returns a client that is authenticated as the default user.
 func (d *Dispatcher) NewLocal(id int64, flags session.Flags) *Local {
 	l := &Local{}
-	l.client = d.newInternalClient(localPolicy, &l.out)
+	p := localPolicy
+	p.seesExpired = flags&(session.Primary|session.InReplay) != 0
+	l.client = d.newInternalClient(p, &l.out)
 	l.client.sess.Init(id, d.acl.Default(), flags)
 	return l
 }
@@ -36,9 +37,6 @@ func (l *Local) Do(argv [][]byte, nowMs int64) []byte {
 
 // Session returns the client's session.
 func (l *Local) Session() *session.Session { return &l.client.sess }
-
-// Host returns the host that the client's command handlers see.
-func (l *Local) Host() command.Host { return l.client.w }
 
 // Close discards the client's open transaction and its watches.
 func (l *Local) Close() { l.client.w.discard(l.client) }

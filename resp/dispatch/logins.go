@@ -119,7 +119,7 @@ func (d *Dispatcher) refuseLogin(s *session.Session, account *acl.Account) resp.
 	return errLoginsSuspended
 }
 
-// RefuseLogin implements command.LoginGate. A login that passes it has succeeded.
+// RefuseLogin implements command.Host. A login that passes it has succeeded.
 func (w *worker) RefuseLogin(s *session.Session, account *acl.Account) resp.Error {
 	err := w.d.refuseLogin(s, account)
 	if err == "" && account != nil && w.client.audit != nil {

@@ -13,9 +13,11 @@ type policy struct {
 	mayPark bool
 	// gatedScripts applies the gates to each call of a script.
 	gatedScripts bool
-	// replays marks commands that have already run elsewhere and must have the same result here. They see expired keys, block
-	// until they have their stripes, and cannot be killed.
+	// replays marks commands that have already run elsewhere and must have the same result here. They block until they have their
+	// stripes, and cannot be killed.
 	replays bool
+	// seesExpired treats expired keys as present, as the primary or the AOF's writer did.
+	seesExpired bool
 	// anyFormat exempts it from the cluster's feature level, because its data is in the shard already.
 	anyFormat bool
 	// preparesInline runs a command.Preparation on the caller's goroutine, with the stripes released.
@@ -28,10 +30,10 @@ var (
 	debuggerPolicy   = policy{checked: true, routed: true, journaled: true, gatedScripts: true}
 	// A cross-shard transaction passes the gates before it is decided, and must not be refused afterwards.
 	executorPolicy = policy{checked: true, routed: true, journaled: true}
-	primaryPolicy  = policy{replays: true, anyFormat: true, preparesInline: true}
-	loaderPolicy   = policy{replays: true, anyFormat: true}
+	primaryPolicy  = policy{replays: true, seesExpired: true, anyFormat: true, preparesInline: true}
+	loaderPolicy   = policy{replays: true, seesExpired: true, anyFormat: true}
 	// A Replayer journals the original bytes of each command itself.
-	replayerPolicy = policy{replays: true}
+	replayerPolicy = policy{replays: true, seesExpired: true}
 )
 
 // newClient returns a client that w serves. The caller must initialize its session.

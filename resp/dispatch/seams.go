@@ -55,6 +55,10 @@ type Broadcaster interface {
 	Wants() command.EventClass
 	// Keyspace publishes one event. from says who publishes, for channel.Receiver.
 	Keyspace(from any, class command.EventClass, event string, db int, key []byte)
+	// Fields follows Keyspace for the same event if Wants includes one of command.EventSubkeys.
+	Fields(from any, event string, db int, key []byte, fields [][]byte)
+	// Congested returns nil, or a function that calls ready when other nodes have taken enough events for the writer to continue.
+	Congested() (await func(ready func()))
 }
 
 // Commit is what replies wait for beyond being computed: that the stream is on disk, on replicas, or wherever else it
@@ -141,4 +145,6 @@ func (noObserver) Worked(string, int64)                       {}
 type noBroadcaster struct{}
 
 func (noBroadcaster) Wants() command.EventClass                             { return 0 }
+func (noBroadcaster) Congested() func(func())                               { return nil }
+func (noBroadcaster) Fields(any, string, int, []byte, [][]byte)             {}
 func (noBroadcaster) Keyspace(any, command.EventClass, string, int, []byte) {}

@@ -2,9 +2,9 @@ package dispatch
 
 import "github.com/sextantdb/sextant/resp/command"
 
-var _ command.Throttler = face{}
+var _ command.Conn = face{}
 
-// Throttle implements command.Throttler.
+// Throttle implements command.Conn.
 func (f face) Throttle() (release func()) {
 	if f.c.Throttled() {
 		return nil

@@ -195,10 +195,10 @@ func TestWokenCallIsAdmittedAndRoutedAgain(t *testing.T) {
 	w, c := r.dial().waits(r, "BLPOP k 0"), r.dial()
 	a := r.d.NewApplier(session.Primary)
 	push := func() { require.NoError(t, a.Apply([][]byte{[]byte("RPUSH"), []byte("k"), []byte("x")})) }
-	r.d.SetGate(dispatch.GateReadOnly, true)
+	r.d.SetAdmission(dispatch.Admission{ReadOnly: true})
 	push()
 	w.want("-" + string(resp.ErrReadOnly))
-	r.d.SetGate(dispatch.GateReadOnly, false)
+	r.d.SetAdmission(dispatch.Admission{})
 	c.send("DEL k").want(":1")
 
 	w.waits(r, "BLPOP k 0")

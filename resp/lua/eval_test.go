@@ -21,6 +21,7 @@ func (h *alone) Call(argv [][]byte, _ int) []byte {
 }
 func (*alone) Allowed([][]byte) (ok, known bool) { return false, false }
 func (*alone) SetRepl(int)                       {}
+func (*alone) LoopIndex() int                    { return 0 }
 func (*alone) Interrupt() string                 { return "" }
 
 // eval runs one script on a machine of its own and returns its reply.

@@ -17,6 +17,8 @@ type Host interface {
 	SetRepl(flags int)
 	// Interrupt is asked now and then while the script runs; a text other than "" ends it.
 	Interrupt() string
+	// LoopIndex identifies the caller's event loop. Scripts of one loop reuse one interpreter.
+	LoopIndex() int
 }
 
 // interp is one machine with the server's globals.

@@ -25,12 +25,6 @@ func (c *scriptCache) clear() {
 	}
 }
 
-// LoopHost is a Host that knows its event loop. Scripts of one loop reuse one interpreter.
-type LoopHost interface {
-	Host
-	LoopIndex() int
-}
-
 // reserved holds the idle interpreter of one event loop.
 type reserved struct {
 	idle  atomic.Pointer[interp]
@@ -39,14 +33,11 @@ type reserved struct {
 }
 
 func (e *Engine) reservedFor(h Host) *reserved {
-	if h, ok := h.(LoopHost); ok {
-		i := int32(h.LoopIndex() % len(e.reserved))
-		for last := e.lastReserved.Load(); last < i; last = e.lastReserved.Load() {
-			e.lastReserved.CompareAndSwap(last, i)
-		}
-		return &e.reserved[i]
+	i := int32(h.LoopIndex() % len(e.reserved))
+	for last := e.lastReserved.Load(); last < i; last = e.lastReserved.Load() {
+		e.lastReserved.CompareAndSwap(last, i)
 	}
-	return &e.reserved[0]
+	return &e.reserved[i]
 }
 
 func (e *Engine) takeReserved(r *reserved) *interp {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/lua/vm"
-	"github.com/sextantdb/sextant/resp/observe"
 )
 
 // maxShownDepth is how deep tables are shown.
@@ -22,7 +21,7 @@ func appendShown(b []byte, v vm.Value, depth int) []byte {
 		return append(b, "<max recursion level reached! Nested table?>"...)
 	}
 	if s, ok := v.AsString(); ok {
-		return observe.AppendQuoted(b, []byte(s))
+		return resp.AppendQuoted(b, []byte(s))
 	}
 	if f, ok := v.AsNumber(); ok {
 		return append(b, vm.FormatG(f, 6)...)
@@ -101,9 +100,9 @@ func appendReply(b, reply []byte) (shown, rest []byte) {
 			b = append(b, "NULL"...)
 			break
 		}
-		b, rest = observe.AppendQuoted(b, rest[:n]), rest[n+2:]
+		b, rest = resp.AppendQuoted(b, rest[:n]), rest[n+2:]
 	case resp.KindSimple, resp.KindError:
-		b = observe.AppendQuoted(b, reply[:len(head)+1])
+		b = resp.AppendQuoted(b, reply[:len(head)+1])
 	case resp.KindArray, resp.KindPush:
 		list("[", "]", 1, "")
 	case resp.KindSet:

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+
+	"github.com/sextantdb/sextant/resp"
 )
 
 // Feed hands every executed call to the clients in MONITOR mode.
@@ -66,37 +68,7 @@ func appendMonitor(b []byte, micros int64, db int, from string, argv [][]byte) [
 	b = append(b, ']')
 	for _, a := range argv {
 		b = append(b, ' ')
-		b = AppendQuoted(b, a)
+		b = resp.AppendQuoted(b, a)
 	}
 	return append(b, '\r', '\n')
-}
-
-// AppendQuoted appends s between double quotes, with every byte that is not printable ASCII
-// escaped, as Redis shows strings to people.
-func AppendQuoted(b, s []byte) []byte {
-	const hex = "0123456789abcdef"
-	b = append(b, '"')
-	for _, c := range s {
-		switch c {
-		case '\\', '"':
-			b = append(b, '\\', c)
-		case '\n':
-			b = append(b, '\\', 'n')
-		case '\r':
-			b = append(b, '\\', 'r')
-		case '\t':
-			b = append(b, '\\', 't')
-		case '\a':
-			b = append(b, '\\', 'a')
-		case '\b':
-			b = append(b, '\\', 'b')
-		default:
-			if c >= ' ' && c <= '~' {
-				b = append(b, c)
-			} else {
-				b = append(b, '\\', 'x', hex[c>>4], hex[c&15])
-			}
-		}
-	}
-	return append(b, '"')
 }

@@ -27,7 +27,6 @@ const pausedScatterMs = 5 * 60 * 1000
 type balancer struct {
 	// Immutable after construction.
 	srv     *Server
-	handler mover
 	shuffle bool
 	// order lists the loops as they are activated. Loop 0 is last, so that it can accept clients during a long command. The first is
 	// the leader: it makes the plans, and has the only tick timer.
@@ -70,12 +69,11 @@ type connShare struct {
 
 // newBalancer returns nil if connections stay on their loops.
 func newBalancer(s *Server) *balancer {
-	handler, ok := s.handler.(mover)
 	shuffle := os.Getenv(shuffleVariable) != ""
-	if !ok || !socketsMove || len(s.loops) == 1 || !s.opts.Adaptive && !shuffle {
+	if !socketsMove || len(s.loops) == 1 || !s.opts.Adaptive && !shuffle {
 		return nil
 	}
-	b := &balancer{srv: s, handler: handler, shuffle: shuffle, sampledAt: s.loops[0].Mono, cpu: processCPU()}
+	b := &balancer{srv: s, shuffle: shuffle, sampledAt: s.loops[0].Mono, cpu: processCPU()}
 	for rank := range s.loops {
 		l := s.loops[len(s.loops)-1-rank]
 		l.share.rank, b.order = rank, append(b.order, l)

@@ -22,9 +22,6 @@ const (
 	probeMs   = 1_000 // without progress, after which checkStall tries to send
 )
 
-// budgeter is a Handler that limits working memory.
-type budgeter interface{ Budget() *budget.Budget }
-
 // budgeted is a connection's use of the budget. Owned by the loop, unless a field is atomic.
 type budgeted struct {
 	charges     budget.Account

@@ -248,6 +248,8 @@ func (c *Conn) PushFrom(from *Loop, b []byte) bool {
 // says that a client of this protocol does not get it.
 type Message interface {
 	Form(proto int) []byte
+	// Topic identifies the series of messages that several connections receive, or is 0 if there is none.
+	Topic() uintptr
 }
 
 // PushMessage is PushFrom in the protocol that SetProto named last. from is nil for a caller that runs on no loop.
@@ -261,9 +263,6 @@ func (c *Conn) PushMessage(from *Loop, m Message) bool {
 	return c.pushLocked(from, b, c.topicLocked(m, b, budget.Push))
 }
 
-// topical is a Message of a series that several connections receive. Topic identifies the series, or is 0 if there is none.
-type topical interface{ Topic() uintptr }
-
 // topicLocked returns the topic under which c shares the form b of m with other listeners, or the zero Topic if c gets a copy. A copy of
 // a short message is cheaper, so only a listener that is behind shares it. REQUIRES: mu.
 func (c *Conn) topicLocked(m Message, b []byte, kind budget.Kind) budget.Topic {
@@ -271,9 +270,7 @@ func (c *Conn) topicLocked(m Message, b []byte, kind budget.Kind) budget.Topic {
 		return budget.Topic{ID: uintptr(unsafe.Pointer(&b[0])), Kind: kind}
 	}
 	if int64(c.mu.bytes)+c.outBytes.Load() >= chunkBytes && len(b) > 0 && c.srv.budget.Limited() && c.closable() {
-		if t, ok := m.(topical); ok {
-			return budget.Topic{ID: t.Topic(), Proto: c.mu.proto, Kind: kind}
-		}
+		return budget.Topic{ID: m.Topic(), Proto: c.mu.proto, Kind: kind}
 	}
 	return budget.Topic{}
 }

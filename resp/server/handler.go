@@ -1,6 +1,9 @@
 package server
 
-import "github.com/sextantdb/sextant/resp"
+import (
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/internal/budget"
+)
 
 // Handler is what stands behind the sockets. All its methods run on a loop's goroutine, so calls about one connection, and
 // calls about one loop, never overlap; calls of different loops do. No method may block longer than a command may take.
@@ -20,6 +23,15 @@ type Handler interface {
 	// Housekeeping is called between the writes of a round and the next poll, with tick false, and Settings.Hz times a
 	// second, busy or idle, with tick true (also between writes and poll, in place of the other call).
 	Housekeeping(l *Loop, tick bool)
+
+	// Movable reports whether the handler has no state of c on its loop, so that c may change loops. It is called between requests.
+	Movable(c *Conn) bool
+
+	// Moved is the first call about c on its new loop.
+	Moved(c *Conn)
+
+	// Budget returns the limit of the connections' working memory. It is called once.
+	Budget() *budget.Budget
 
 	// Closed is the last call about c. Its descriptor is still open but already forgotten by the loop; c.Out goes nowhere.
 	// why is one of the Err… values of this package, or the error of the socket.

@@ -5,14 +5,6 @@ package server
 // Between requests, a connection without state on its loop is released: the loop does not touch it again before claim has succeeded.
 // Any goroutine may move a released connection, so it can also leave a loop that is running a long command.
 
-// mover is a Handler whose connections may change loops. Both methods run on the connection's loop.
-type mover interface {
-	// Movable reports whether the handler has no state of c on its loop. It is called between requests.
-	Movable(c *Conn) bool
-	// Moved is the first call about c on its new loop.
-	Moved(c *Conn)
-}
-
 // tenure says whether a connection's loop may use the fields that it owns.
 type tenure uint8
 
@@ -37,7 +29,7 @@ func (l *Loop) claim(c *Conn) bool {
 	if here && was == arriving {
 		c.loop, c.Out.Chunk, c.readIn, c.requeuedIn = l, l.chunkFunc, 0, 0
 		c.share.countedIn, c.share.plannedIn = l.share.interval, l.share.interval
-		l.srv.balancer.handler.Moved(c)
+		l.srv.handler.Moved(c)
 		if err := l.poll.attach(c); err != nil {
 			c.Close(err)
 		}
@@ -55,7 +47,7 @@ func (l *Loop) release(c *Conn) {
 		c.share.uncounted = false
 		b.count(l, c)
 	}
-	if !c.atRest() || !b.handler.Movable(c) {
+	if !c.atRest() || !b.srv.handler.Movable(c) {
 		return
 	}
 	var to *Loop

@@ -147,10 +147,7 @@ func New(opts Options, h Handler) (*Server, error) {
 		}
 	}
 	s := &Server{handler: h, opts: opts, computing: make(chan struct{}, atOnceHandshakes())}
-	s.budget = new(budget.Budget)
-	if b, ok := h.(budgeter); ok {
-		s.budget = b.Budget()
-	}
+	s.budget = h.Budget()
 	s.mu.conns = make(map[uint64]*Conn)
 	set := opts.Settings.withDefaults()
 	s.settings.Store(&set)

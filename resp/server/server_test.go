@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/internal/budget"
 )
 
 // toy is a handler with a map behind it, and a few commands that pull the server's levers.
@@ -54,8 +55,9 @@ func (t *toy) Closed(c *Conn, why error) {
 	}
 }
 
-func (t *toy) Movable(c *Conn) bool { return c.Context == nil }
-func (t *toy) Moved(*Conn)          {}
+func (t *toy) Budget() *budget.Budget { return new(budget.Budget) }
+func (t *toy) Movable(c *Conn) bool   { return c.Context == nil }
+func (t *toy) Moved(*Conn)            {}
 
 func (t *toy) BeforeWrite(l *Loop) {
 	if t.onWrite != nil {
@@ -572,6 +574,7 @@ func TestPushDuringACommandComesBehindItsReply(t *testing.T) {
 // twoForms is a Message.
 type twoForms [2][]byte
 
+func (twoForms) Topic() uintptr          { return 0 }
 func (m twoForms) Form(proto int) []byte { return m[max(proto, 2)-2] }
 
 // Whoever gets a reply from Do, a client that was blocked, gets it before what was pushed after.

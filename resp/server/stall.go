@@ -36,12 +36,6 @@ func (s *Server) Progressed() int64 {
 // SinceProgress returns the time since Progressed, and false while that is 0. Any goroutine.
 func (s *Server) SinceProgress() (time.Duration, bool) { return s.since(s.Progressed()) }
 
-// SinceTick returns how long ago the slowest event loop completed a tick. It reports false until every loop has completed one.
-// Any goroutine.
-//
-// Deprecated: Use Probe and SinceProgress, which distinguish a busy loop from a stalled one.
-func (s *Server) SinceTick() (time.Duration, bool) { return s.since(s.oldest((*Loop).Ticked)) }
-
 func (s *Server) oldest(timeOf func(*Loop) int64) int64 {
 	oldest := timeOf(s.loops[0])
 	for _, l := range s.loops[1:] {

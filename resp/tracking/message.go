@@ -43,6 +43,9 @@ func (m *Message) list(w *resp.Writer) {
 	}
 }
 
+// Topic implements server.Message. Invalidations form no series.
+func (*Message) Topic() uintptr { return 0 }
+
 // Form is the message in a protocol; nil when it cannot be said there. Every call for one
 // protocol returns the same bytes.
 func (m *Message) Form(proto int) []byte {

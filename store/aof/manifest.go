@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sextantdb/sextant/resp"
 )
 
 // Type is what a file is for.
@@ -85,7 +87,7 @@ func ParseManifest(text []byte) (*Manifest, error) {
 		if len(line) >= maxLine || !ended {
 			return fail(errLongLine)
 		}
-		f, err := parseLine(string(bytes.Trim(line, " \t\r")))
+		f, err := parseLine(line)
 		if err == nil {
 			err = m.add(f)
 		}
@@ -96,13 +98,13 @@ func ParseManifest(text []byte) (*Manifest, error) {
 	return m, nil
 }
 
-func parseLine(line string) (f File, err error) {
+func parseLine(line []byte) (f File, err error) {
 	words, ok := splitWords(line)
 	if !ok || len(words) < 6 || len(words)%2 != 0 {
 		return f, errManifest
 	}
 	for i := 0; i < len(words); i += 2 {
-		switch val := words[i+1]; strings.ToLower(words[i]) {
+		switch val := string(words[i+1]); strings.ToLower(string(words[i])) {
 		case "file":
 			if f.Name = val; strings.ContainsAny(val, "/\\") || val == "." || val == ".." {
 				return f, errPath
@@ -238,113 +240,23 @@ func (m *Manifest) retire(keep int64) {
 	m.Incr = kept
 }
 
-// splitWords splits a line as Redis splits the lines of its configuration: words between blanks, or in
-// double quotes with escapes, or in single quotes.
-func splitWords(s string) (words []string, ok bool) {
-	for i := 0; ; {
-		for i < len(s) && isBlank(s[i]) {
-			i++
-		}
-		if i == len(s) {
-			return words, true
-		}
-		var w []byte
-		switch q := s[i]; q {
-		case '"', '\'':
-			i++
-			for ; ; i++ {
-				if i >= len(s) {
-					return nil, false
-				}
-				if s[i] == q {
-					break
-				}
-				if s[i] != '\\' || i+1 >= len(s) || q == '\'' && s[i+1] != '\'' {
-					w = append(w, s[i])
-					continue
-				}
-				i++
-				switch c := s[i]; {
-				case q == '"' && c == 'x' && i+2 < len(s) && isHex(s[i+1]) && isHex(s[i+2]):
-					n, _ := strconv.ParseUint(s[i+1:i+3], 16, 8)
-					w = append(w, byte(n))
-					i += 2
-				case q == '"':
-					w = append(w, unescaped(c))
-				default:
-					w = append(w, c)
-				}
-			}
-			i++
-			if i < len(s) && !isBlank(s[i]) {
-				return nil, false
-			}
-		default:
-			for i < len(s) && !isBlank(s[i]) {
-				w = append(w, s[i])
-				i++
-			}
-		}
-		words = append(words, string(w))
+// splitWords splits a line by the rules of resp.SplitArgs, with two exceptions.
+func splitWords(line []byte) (words [][]byte, ok bool) {
+	if bytes.IndexByte(line, 0) >= 0 { // damage; SplitArgs would ignore the rest, which may name other files
+		return nil, false
 	}
-}
-
-func isBlank(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
-
-func isHex(c byte) bool {
-	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
-}
-
-func unescaped(c byte) byte {
-	switch c {
-	case 'n':
-		return '\n'
-	case 'r':
-		return '\r'
-	case 't':
-		return '\t'
-	case 'b':
-		return '\b'
-	case 'a':
-		return '\a'
+	words, ok = resp.SplitArgs(line, nil)
+	if !ok && bytes.IndexByte(line, '"') < 0 { // Redis does not quote a name because of an apostrophe
+		return bytes.Fields(line), true
 	}
-	return c
+	return words, ok
 }
 
 // quoted is a name as a word of a line.
 func quoted(s string) string {
-	plain := s != ""
-	for i := range len(s) {
-		if c := s[i]; c <= ' ' || c >= 0x7f || c == '"' || c == '\'' || c == '\\' {
-			plain = false
-		}
-	}
-	if plain {
+	needsQuotes := func(c rune) bool { return c <= ' ' || c >= 0x7f || c == '"' || c == '\'' || c == '\\' }
+	if s != "" && !strings.ContainsFunc(s, needsQuotes) {
 		return s
 	}
-	var b strings.Builder
-	b.WriteByte('"')
-	for i := range len(s) {
-		switch c := s[i]; {
-		case c == '"' || c == '\\':
-			b.WriteByte('\\')
-			b.WriteByte(c)
-		case c == '\n':
-			b.WriteString(`\n`)
-		case c == '\r':
-			b.WriteString(`\r`)
-		case c == '\t':
-			b.WriteString(`\t`)
-		case c == '\a':
-			b.WriteString(`\a`)
-		case c == '\b':
-			b.WriteString(`\b`)
-		case c < ' ' || c >= 0x7f:
-			fmt.Fprintf(&b, `\x%02x`, c)
-		default:
-			b.WriteByte(c)
-		}
-	}
-	b.WriteByte('"')
-	return b.String()
+	return string(resp.AppendQuoted(nil, []byte(s)))
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/sextantdb/sextant/store/disk/disktest"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 const firstIncr = "/d/aofdir/a.aof.1.incr.aof"
@@ -59,7 +60,7 @@ func replayed(w *world, d *disktest.Disk) (commands string, got AOFLoadResult, e
 		Known: func(name []byte) bool { return strings.Contains(" SET SELECT MULTI EXEC ", " "+string(name)+" ") },
 		Apply: func(argv [][]byte) error {
 			all = append(append(all, bytes.Join(argv, []byte{' '})...), '\n')
-			multi = isWord(argv[0], "multi") || multi && !isWord(argv[0], "exec")
+			multi = value.EqualFold(argv[0], "multi") || multi && !value.EqualFold(argv[0], "exec")
 			if !multi {
 				done = len(all)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // AOFLoad says how an append only file is loaded.
@@ -266,7 +267,7 @@ const toldFailures = 10
 // command executes the one at that offset.
 func (l *aofFile) command(ctx context.Context, argv [][]byte, at int64) error {
 	if len(l.known) == 0 || !bytes.Equal(l.known, argv[0]) {
-		if isWord(argv[0], "bless") && !l.o.Known(argv[0]) {
+		if value.EqualFold(argv[0], "bless") && !l.o.Known(argv[0]) {
 			if !l.warnedNoEvict {
 				l.warnedNoEvict = true
 				l.a.o.Listener(blessIgnored{})
@@ -281,9 +282,9 @@ func (l *aofFile) command(ctx context.Context, argv [][]byte, at int64) error {
 	switch db := namedDatabase(argv); {
 	case l.o.ClusterDatabases > 0 && db >= l.o.ClusterDatabases:
 		return fmt.Errorf("the append only file %s uses database %d (at offset %d), but cluster-databases is %d", l.f.Name, db, at, l.o.ClusterDatabases)
-	case isWord(argv[0], "multi"):
+	case value.EqualFold(argv[0], "multi"):
 		l.multi = at
-	case isWord(argv[0], "exec"):
+	case value.EqualFold(argv[0], "exec"):
 		l.multi = -1
 	}
 	if err := l.o.Apply(argv); err != nil {
@@ -369,10 +370,6 @@ func (l *aofFile) zeroTail(offset int64) bool {
 	defer src.Close() //nolint:errcheck // only read
 	_, err := aof.NewReader(io.LimitReader(src, end), offset).Next()
 	return errors.Is(err, aof.ErrTruncated) || errors.Is(err, io.EOF)
-}
-
-func isWord(b []byte, lower string) bool {
-	return len(b) == len(lower) && strings.EqualFold(string(b), lower)
 }
 
 // cut ends the file at offset because what follows is not whole, if that may be.

@@ -26,12 +26,10 @@ func damaged(err error) error { return damageError{err} }
 
 // markCorrupt makes the corruption errors of the file formats match ErrDamaged.
 func markCorrupt(err error) error {
-	var (
-		corrupt  *rdb.CorruptError
-		mismatch *aof.ChecksumError
-		manifest *aof.ManifestError
-	)
-	if errors.As(err, &corrupt) || errors.As(err, &mismatch) || errors.As(err, &manifest) {
+	_, corrupt := errors.AsType[*rdb.CorruptError](err)
+	_, mismatch := errors.AsType[*aof.ChecksumError](err)
+	_, badManifest := errors.AsType[*aof.ManifestError](err)
+	if corrupt || mismatch || badManifest {
 		return damaged(err)
 	}
 	return err
@@ -40,8 +38,8 @@ func markCorrupt(err error) error {
 // classifyRDB marks a load error as damage if the file fails its checksum. A flipped bit can look like
 // unsupported data, which ends the load before the checksum is reached.
 func classifyRDB(ctx context.Context, src aof.Source, err error, o LoadOptions) error {
-	var ioErr *fs.PathError
-	if ctx.Err() != nil || o.SkipChecksum || errors.Is(err, ErrDamaged) || errors.Is(err, ErrNotEmpty) || errors.As(err, &ioErr) {
+	_, ioFailed := errors.AsType[*fs.PathError](err)
+	if ctx.Err() != nil || o.SkipChecksum || errors.Is(err, ErrDamaged) || errors.Is(err, ErrNotEmpty) || ioFailed {
 		return err
 	}
 	if failsCRC64(src) {
@@ -97,8 +95,8 @@ func (l *aofFile) stopError(b *aof.Batch) error {
 			return nil
 		}
 	}
-	var mismatch *aof.ChecksumError
-	if !errors.As(err, &mismatch) {
+	mismatch, ok := errors.AsType[*aof.ChecksumError](err)
+	if !ok {
 		return l.unreadable(err)
 	}
 	return damaged(fmt.Errorf("%w %s: %w; %s. If you edited the file on purpose, add --accept-edits", aof.ErrFormat, l.f.Name, mismatch, advice))

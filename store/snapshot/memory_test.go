@@ -227,8 +227,6 @@ func (w *workload) step() {
 		x.FlushDB(db)
 	case op < 5:
 		x.SwapDB(0, 1)
-	case op < 7:
-		x.DropSlot(slot.Of(key)) //nolint:staticcheck // the deprecated form must keep working
 	case op < 9:
 		x.Check()
 	case op < 40:

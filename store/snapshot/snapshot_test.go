@@ -264,11 +264,6 @@ func TestChangesAfterTheCutDoNotShow(t *testing.T) {
 				set(s, i%4, fmt.Sprint("key:", i), "swapped again", store.NoExpire)
 			}
 		},
-		"dropping slots": func(s *store.Store) {
-			for i := range 300 {
-				update(s, 0, fmt.Sprint("key:", i), func(t *store.Txn, k []byte) { t.DropSlot(slot.Of(k)) })
-			}
-		},
 		"defragmentation": func(s *store.Store) {
 			for i := range 2000 {
 				if i%4 != 0 {

@@ -147,16 +147,13 @@ func CompactLen(t Type, enc Encoding, payload []byte) int {
 	return t.descriptor().compactLen(enc, payload)
 }
 
-// EqualFold reports whether s, in any letter case, is lower.
-func EqualFold(s []byte, lower string) bool {
-	if len(s) != len(lower) {
+// EqualFold reports whether a and b are equal if the case of ASCII letters is ignored.
+func EqualFold(a []byte, b string) bool {
+	if len(a) != len(b) {
 		return false
 	}
-	for i, c := range s {
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		if c != lower[i] {
+	for i, c := range a {
+		if diff := c ^ b[i]; diff != 0 && (diff != 'a'-'A' || (c|diff)-'a' > 'z'-'a') {
 			return false
 		}
 	}

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/resp"
 )
 
 func TestArchiveFindingsUseTheWorstReport(t *testing.T) {
-	member := func(info string) Member { return Member{Report: ParseReport(ParseFields(info))} }
+	member := func(info string) Member { return Member{Report: ParseReport(resp.ParseInfo(info))} }
 	require.Nil(t, archiveOf([]Member{member("archive_id:\n"), {}}))
 	current := member("archive_id:x\narchive_lag_ms:1500\n")
 	require.Empty(t, archiveOf([]Member{current}).findings())

@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -22,7 +23,7 @@ func sixNodes(info map[string]string) (c Cluster) {
 		primary := Member{ID: fmt.Sprint("p", i), Slots: slot.SetOf(slots), Votes: 2}
 		for _, m := range []Member{primary, {ID: fmt.Sprint("r", i), Replica: true, Primary: primary.ID, Votes: 1}} {
 			fields := map[string]string{"used_memory": "1000000", "maxmemory": "2000000", "maxmemory-policy": "noeviction", FieldUsers: "a"}
-			maps.Copy(fields, ParseFields(strings.NewReplacer(";", "\n", "=", ":").Replace(info[m.ID])))
+			maps.Copy(fields, resp.ParseInfo(strings.NewReplacer(";", "\n", "=", ":").Replace(info[m.ID])))
 			m.Addr, m.InSync, m.MinCopies, m.Report = m.ID+":1", true, 1, ParseReport(fields)
 			c.Members = append(c.Members, m)
 		}

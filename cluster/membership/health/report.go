@@ -90,17 +90,6 @@ type Certificate struct {
 	ExpiresIn time.Duration
 }
 
-// ParseFields splits the reply of INFO or CLUSTER INFO.
-func ParseFields(text string) map[string]string {
-	fields := map[string]string{}
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
-			fields[name] = value
-		}
-	}
-	return fields
-}
-
 // ParseReport reads the fields of INFO, CLUSTER INFO and CONFIG GET. It accepts any subset, from any release, Redis or Valkey.
 func ParseReport(f map[string]string) *Report {
 	number := func(name string) int64 {

@@ -13,8 +13,8 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Index holds one node's documents of a Definition. One goroutine at a time, the writer, may call Put, PutAll, Delete,
-// DeleteSlots and Maintain. The other methods are safe for concurrent use.
+// Index holds one node's documents of a Definition. One goroutine at a time, the writer, may call Put, PutAll, Delete
+// and Maintain. The other methods are safe for concurrent use.
 type Index struct {
 	// Immutable.
 	def      *Definition
@@ -244,18 +244,6 @@ func (x *Index) Delete(key []byte) {
 	x.publishMemory()
 }
 
-// DeleteSlots removes the documents of some slots. It reads the entries of all documents, so pass many slots at once.
-func (x *Index) DeleteSlots(slots *slot.Set) {
-	for i := 0; i < len(x.parts) && x.occupied.Intersects(slots); i++ {
-		p := x.parts[i]
-		for doc := range p.live.all {
-			if slots.Has(p.docs[doc].slot) {
-				x.Delete(p.keys.at(doc))
-			}
-		}
-	}
-}
-
 func (x *Index) removeLocked(p *part, doc int) {
 	const worthPacking = 64 << 10
 	e := &p.docs[doc]
@@ -283,6 +271,3 @@ func (x *Index) Len() (n int) {
 	}
 	return n
 }
-
-// HasSlot reports whether a slot has documents. Only the writer may call it.
-func (x *Index) HasSlot(s slot.Slot) bool { return x.occupied.Has(s) }

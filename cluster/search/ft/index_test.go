@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 func heapBytes() int64 {
@@ -46,8 +45,9 @@ func TestMemoryIsCountedAndReturned(t *testing.T) {
 	used, _ := s.Memory()
 	assert.InEpsilon(t, withReserve(heapBytes()-before), used, 0.2)
 
-	all := slot.SetOf(slot.Range{Last: slot.Count - 1})
-	s.DeleteSlots(&all)
+	for i := range 5000 {
+		s.Delete(fmt.Append(nil, "key", i))
+	}
 	_, reclaimable := s.Memory()
 	assert.Greater(t, reclaimable, first/2)
 	assert.Empty(t, slices.Collect(s.Keys(Scope{})))

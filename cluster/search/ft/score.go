@@ -3,7 +3,6 @@ package ft
 import (
 	"math"
 	"slices"
-	"sort"
 )
 
 // The parameters of BM25.
@@ -127,7 +126,8 @@ func (e *execution) addScores(sheet *scoreSheet, n *node, v *view, within bitset
 			if sheet.docs[at] != doc {
 				at, frequency = at+1, 0
 				if sheet.docs[at] != doc {
-					at += sort.SearchInts(sheet.docs[at:], doc)
+					skipped, _ := slices.BinarySearch(sheet.docs[at:], doc)
+					at += skipped
 				}
 			}
 			switch d := e.index.def; {

@@ -5,7 +5,7 @@
 package manage
 
 import (
-	"sort"
+	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/membership/nodelist"
@@ -29,6 +29,6 @@ func Signature(nodes []Node) string {
 			lines = append(lines, n.ID+":"+strings.ReplaceAll(n.Slots.String(), " ", ","))
 		}
 	}
-	sort.Strings(lines)
+	slices.Sort(lines)
 	return strings.Join(lines, "|")
 }

@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
@@ -194,7 +193,7 @@ func (r *Remote) Info(ctx context.Context, argv ...string) (map[string]string, e
 }
 
 // ParseInfo returns the fields of a reply to INFO or CLUSTER INFO.
-func ParseInfo(v resp.Value) Vitals { return health.ParseFields(v.Text()) }
+func ParseInfo(v resp.Value) Vitals { return resp.ParseInfo(v.Text()) }
 
 // Status runs CLUSTER INFO.
 func (r *Remote) Status(ctx context.Context) (manage.Status, error) {
@@ -279,7 +278,7 @@ func IsBusy(err error) bool { return IsLoading(err) || ErrorCode(err) == resp.Er
 
 // Explain describes an error without the names of system calls.
 func Explain(err error) string {
-	var netErr net.Error
+	netErr, isNet := errors.AsType[net.Error](err)
 	switch {
 	case errors.Is(err, errDamaged):
 		return "its data files are damaged"
@@ -291,7 +290,7 @@ func Explain(err error) string {
 		return "authentication failed (WRONGPASS): wrong user or password, or the user is disabled"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused"
-	case errors.As(err, &netErr) && netErr.Timeout():
+	case isNet && netErr.Timeout():
 		return "timed out"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
 		return "no route to host"

@@ -268,9 +268,12 @@ func TestSaving(t *testing.T) {
 }
 
 // host lets a test park a call and finish it.
-type host struct{ finished func(*resp.Writer) }
+type host struct {
+	command.Host
+	finished func(*resp.Writer)
+}
 
-func (h *host) Call(*command.Ctx, *command.Command, [][]byte)           {}
+func (h *host) SlowScript() (command.RunningScript, bool)               { return command.RunningScript{}, false }
 func (h *host) Park(*command.Ctx, command.Park) command.Ticket          { return h }
 func (h *host) Notify(*command.Ctx, command.EventClass, string, []byte) {}
 func (h *host) Finish(reply func(*resp.Writer)) bool                    { h.finished = reply; return true }

@@ -267,11 +267,9 @@ func (f *family) shutdown(c *command.Ctx) {
 	case abort:
 		c.Fail(resp.ErrNoShutdown)
 	default:
-		if s, ok := c.Host.(command.Scripts); ok && o.Save != SaveNever {
-			if running, busy := s.SlowScript(); busy { // what it has done so far would be saved by half
-				c.Fail(running.BusyError())
-				return
-			}
+		if running, busy := c.Host.SlowScript(); busy && o.Save != SaveNever { // what it has done so far would be saved by half
+			c.Fail(running.BusyError())
+			return
 		}
 		wait(c, func(failed func(resp.Error)) { f.Shutdown.Begin(o, failed) })
 	}

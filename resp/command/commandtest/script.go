@@ -182,25 +182,10 @@ func (e Event) String() string {
 
 // word leaves plain words as they are and quotes the others.
 func word(s string) string {
-	if q := quote([]byte(s)); s == "" || len(q) != len(s)+2 || strings.Contains(s, " ") {
+	if q := string(resp.AppendQuoted(nil, []byte(s))); s == "" || len(q) != len(s)+2 || strings.Contains(s, " ") {
 		return q
 	}
 	return s
-}
-
-// quote quotes as redis-cli does, byte by byte.
-func quote(s []byte) string {
-	b := []byte{'"'}
-	for _, c := range s {
-		if i := strings.IndexByte("\"\\\n\r\t\a\b", c); i >= 0 {
-			b = append(b, '\\', "\"\\nrtab"[i])
-		} else if c < ' ' || c > '~' {
-			b = fmt.Appendf(b, "\\x%02x", c)
-		} else {
-			b = append(b, c)
-		}
-	}
-	return string(append(b, '"'))
 }
 
 func render(v resp.Value) string {
@@ -214,7 +199,7 @@ func render(v resp.Value) string {
 	case resp.KindError:
 		return "-" + string(v.Str)
 	case resp.KindBulk:
-		return quote(v.Str)
+		return string(resp.AppendQuoted(nil, v.Str))
 	case resp.KindNull:
 		return "nil"
 	case resp.KindArray:

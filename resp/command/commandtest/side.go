@@ -78,11 +78,12 @@ func (be *backend) Called(_ int, c *command.Ctx, _ int64) { be.ran = c.Cmd }
 func (*backend) Ran(int, *command.Command, int64, int64)    {}
 func (*backend) Failed(int, *command.Command, resp.Error)   {}
 func (*backend) Rejected(int, *command.Command, resp.Error) {}
+func (*backend) Congested() func(func())                    { return nil }
+func (*backend) Fields(any, string, int, []byte, [][]byte)  {}
 func (*backend) Worked(string, int64)                       {}
 
 // Side is a client of one of a bench's two stores.
 type Side struct {
-	command.Host
 	backend *backend
 	client  *dispatch.Local
 }
@@ -90,7 +91,7 @@ type Side struct {
 func newSide(be *backend, id int64, flags session.Flags, proto int) *Side {
 	client := be.dispatcher.NewLocal(id, flags)
 	client.Session().SetProto(proto)
-	return &Side{Host: client.Host(), backend: be, client: client}
+	return &Side{backend: be, client: client}
 }
 
 // Run runs argv, a call of cmd, without recording its results. It is for measurements.
@@ -103,11 +104,6 @@ func (s *Side) Run(cmd *command.Command, argv [][]byte, now int64) {
 func (s *Side) do(argv [][]byte, now int64, record bool) []byte {
 	be := s.backend
 	be.recording, be.effects, be.events, be.ran = record, nil, nil, nil
-	view := store.ViewPrimary
-	if s.client.Session().Any(session.Primary | session.InReplay) {
-		view = store.ViewStream
-	}
-	be.dispatcher.SetView(view) //nolint:staticcheck // Admission cannot select ViewStream, which no real client has
 	return s.client.Do(argv, now)
 }
 

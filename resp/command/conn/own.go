@@ -39,14 +39,12 @@ func (f *family) auth(c *command.Ctx) {
 // authenticate makes the client the named user, or answers the error.
 func (f *family) authenticate(c *command.Ctx, name, password []byte) bool {
 	u, ok := f.Users.Authenticate(name, password)
-	if gate, gated := c.Host.(command.LoginGate); gated {
-		if !ok {
-			u = nil
-		}
-		if err := gate.RefuseLogin(c.Sess, u); err != "" {
-			c.Fail(err)
-			return false
-		}
+	if !ok {
+		u = nil
+	}
+	if err := c.Host.RefuseLogin(c.Sess, u); err != "" {
+		c.Fail(err)
+		return false
 	}
 	if !ok {
 		f.Clients.AuthFailed(c, name)

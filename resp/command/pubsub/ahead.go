@@ -19,11 +19,6 @@ import (
 // aheadLasts is how long after the wait an unused claim is kept. Its command may never run, as when the client disconnects.
 const aheadLasts = time.Second
 
-// pipelined is a command.Conn that shows the requests behind the running one; see server.PeekRequests.
-type pipelined interface {
-	PeekRequests(visit func(argv [][]byte) bool)
-}
-
 type subscription struct {
 	kind channel.Kind
 	name string
@@ -93,13 +88,12 @@ func (p *claims) releaseAll() {
 
 // namesAhead returns copies of the names in the subscriptions that directly follow c, by kind. It stops at one that will be refused.
 func namesAhead(c *command.Ctx) map[channel.Kind][][]byte {
-	conn, ok := c.Conn.(pipelined)
 	user := c.Sess.User()
-	if !ok || user == nil {
+	if c.Conn == nil || user == nil {
 		return nil
 	}
 	ahead := map[channel.Kind][][]byte{}
-	conn.PeekRequests(func(argv [][]byte) bool {
+	c.Conn.PeekRequests(func(argv [][]byte) bool {
 		var k channel.Kind
 		switch {
 		case command.Is(argv[0], "SUBSCRIBE"):
@@ -127,8 +121,8 @@ func waitsForShardCount(c *command.Ctx) bool {
 		return false
 	}
 	last := true
-	if conn, ok := c.Conn.(pipelined); ok {
-		conn.PeekRequests(func([][]byte) bool {
+	if c.Conn != nil {
+		c.Conn.PeekRequests(func([][]byte) bool {
 			last = false
 			return false
 		})

@@ -31,7 +31,8 @@ type others struct {
 	claims map[string]int
 }
 
-func (*others) Publish(_, _ []byte, _ bool) {}
+func (*others) Offer(_, _ []byte, _ bool) func(func()) { return nil }
+func (*others) Remote([]byte, bool) int                { return 0 }
 
 func (o *others) Claim(_ channel.Kind, names [][]byte) func(func()) {
 	o.count(names, 1)

@@ -26,13 +26,14 @@ type Deps struct {
 	// replication stream does it.
 	Others Others
 	// EndpointOthers replaces Others for the subscriptions of endpoint clients, including those to shard channels. It is set with Others.
-	EndpointOthers Others
+	EndpointOthers EndpointOthers
 }
 
 // Others are the other nodes of a cluster. No method waits for one of them.
 type Others interface {
-	// Publish sends a message to those who may have subscribers.
-	Publish(name, payload []byte, sharded bool)
+	// Offer sends a message to those who may have subscribers. Unless it returns nil, the publisher must pause until the returned
+	// function calls ready.
+	Offer(name, payload []byte, sharded bool) (await func(ready func()))
 	// Claim says that names will have subscribers here. It returns nil when the others know that;
 	// else the function it returns runs ready, perhaps at once, perhaps on another goroutine, when
 	// a message published on any of them from now on will come here. names must not change.
@@ -42,14 +43,9 @@ type Others interface {
 	Release(k channel.Kind, names [][]byte)
 }
 
-// throttlingOthers are Others that apply backpressure.
-type throttlingOthers interface {
-	// Offer is Publish. Unless it returns nil, the publisher must pause until the returned function calls ready.
-	Offer(name, payload []byte, sharded bool) (await func(ready func()))
-}
-
-// countingOthers know the subscribers of the other nodes.
-type countingOthers interface {
+// EndpointOthers are Others that also count their subscribers.
+type EndpointOthers interface {
+	Others
 	Remote(name []byte, sharded bool) int
 }
 
@@ -279,18 +275,13 @@ func (f *family) spublish(c *command.Ctx) {
 // pass hands a message on to other nodes, and replies with the number of receivers. Only for an endpoint client or a cross-shard
 // transaction does that include the other nodes'.
 func (f *family) pass(c *command.Ctx, sharded bool, receivers int64) {
-	if others, ok := f.EndpointOthers.(countingOthers); ok && (c.Sess.Endpoint() || c.Sess.Has(session.Internal)) {
-		receivers += int64(others.Remote(c.Argv[1], sharded))
+	if f.EndpointOthers != nil && (c.Sess.Endpoint() || c.Sess.Has(session.Internal)) {
+		receivers += int64(f.EndpointOthers.Remote(c.Argv[1], sharded))
 	}
-	switch others := f.Others.(type) {
-	case nil:
+	if f.Others == nil {
 		c.Propagate()
-	case throttlingOthers:
-		if await := others.Offer(c.Argv[1], c.Argv[2], sharded); await != nil && throttle(c, await, receivers) {
-			return
-		}
-	default:
-		others.Publish(c.Argv[1], c.Argv[2], sharded)
+	} else if await := f.Others.Offer(c.Argv[1], c.Argv[2], sharded); await != nil && throttle(c, await, receivers) {
+		return
 	}
 	c.Out.Int(receivers)
 }
@@ -298,11 +289,10 @@ func (f *family) pass(c *command.Ctx, sharded bool, receivers int64) {
 // throttle stops reading from a publisher until await is done. Outside a transaction or script it also defers the reply, which
 // slows clients that connect for each message, and then returns true.
 func throttle(c *command.Ctx, await func(ready func()), receivers int64) (deferred bool) {
-	conn, ok := c.Conn.(command.Throttler)
-	if !ok {
+	if c.Conn == nil {
 		return false
 	}
-	release := conn.Throttle()
+	release := c.Conn.Throttle()
 	if release == nil {
 		return false
 	}

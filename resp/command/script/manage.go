@@ -29,22 +29,16 @@ const (
 // set of scripts need, so they can still load those that free memory.
 const scriptAllowance = 4 << 20
 
-// memoryHost is a Host that enforces maxmemory.
-type memoryHost interface {
-	// OutOfMemory reports whether the running call would have been refused if it added data.
-	OutOfMemory() bool
-}
-
 func (f *family) noRoomForScript(c *command.Ctx, body []byte) bool {
-	h, ok := c.Host.(memoryHost)
-	return ok && h.OutOfMemory() && f.Engine.LoadedBytes()+int64(len(body)) > scriptAllowance && f.Engine.Find([]byte(lua.Digest(body))) == nil
+	return c.Host.OutOfMemory() && f.Engine.LoadedBytes()+int64(len(body)) > scriptAllowance &&
+		f.Engine.Find([]byte(lua.Digest(body))) == nil
 }
 
 func (f *family) scriptLoad(c *command.Ctx) {
 	var s *lua.Script
 	var err resp.Error
 	switch body := c.Argv[2]; {
-	case loadsEvictable(c):
+	case c.Host.LoadsEvictable():
 		s, err = f.Engine.CompileReused(body)
 	case f.noRoomForScript(c, body):
 		err = resp.ErrOOM
@@ -113,7 +107,7 @@ func scriptDebug(c *command.Ctx) {
 }
 
 func kill(c *command.Ctx, eval bool) {
-	if err := c.Host.(command.Scripts).KillScript(eval); err != "" {
+	if err := c.Host.KillScript(eval); err != "" {
 		c.Fail(err)
 		return
 	}
@@ -277,7 +271,7 @@ func library(w *resp.Writer, l *lua.Library, withCode bool) {
 }
 
 func (f *family) functionStats(c *command.Ctx) {
-	s, running := c.Host.(command.Scripts).SlowScript()
+	s, running := c.Host.SlowScript()
 	if running && s.Eval {
 		c.Fail(resp.ErrBusyScript)
 		return

@@ -344,13 +344,13 @@ func split(c *command.Ctx) (keys, args [][]byte, ok bool) {
 
 func (f *family) run(c *command.Ctx, s *lua.Script, readOnly bool, keys, args [][]byte) {
 	h := host{c}
-	if err := h.scripts().BeginScript(c, f.rules(s.SHA, true, readOnly, s.Flags)); err != "" {
+	if err := h.c.Host.BeginScript(c, f.rules(s.SHA, true, readOnly, s.Flags)); err != "" {
 		c.Fail(err)
 		return
 	}
 	out := c.Out
 	o := f.Engine.Eval(s, keys, args, h, out)
-	if h.scripts().EndScript(c) {
+	if h.c.Host.EndScript(c) {
 		f.Engine.MarkStray(s)
 	}
 	h.done(o)
@@ -379,12 +379,12 @@ func (f *family) fcall(c *command.Ctx, readOnly bool) {
 		return
 	}
 	h := host{c}
-	if err := h.scripts().BeginScript(c, f.rules(fn.Name, false, readOnly, fn.Flags)); err != "" {
+	if err := h.c.Host.BeginScript(c, f.rules(fn.Name, false, readOnly, fn.Flags)); err != "" {
 		c.Fail(err)
 		return
 	}
 	o := engine.Call(fn, keys, args, h, c.Out)
-	h.scripts().EndScript(c)
+	h.c.Host.EndScript(c)
 	h.done(o)
 }
 
@@ -396,20 +396,11 @@ const (
 // host is a run's way out.
 type host struct{ c *command.Ctx } // one pointer, so that it becomes a lua.Host without an allocation
 
-func (h host) scripts() command.Scripts { return h.c.Host.(command.Scripts) }
-
-// LoopIndex implements lua.LoopHost.
-func (h host) LoopIndex() int {
-	if w, ok := h.c.Host.(interface{ LoopIndex() int }); ok {
-		return w.LoopIndex()
-	}
-	return 0
-}
-
-func (h host) Call(argv [][]byte, proto int) []byte   { return h.scripts().CallScript(h.c, argv, proto) }
-func (h host) Allowed(argv [][]byte) (ok, known bool) { return h.scripts().ScriptAllowed(h.c, argv) }
-func (h host) SetRepl(flags int)                      { h.scripts().ScriptRepl(h.c, command.Targets(flags)) }
-func (h host) Interrupt() string                      { return h.scripts().ScriptInterrupt(h.c) }
+func (h host) Call(argv [][]byte, proto int) []byte   { return h.c.Host.CallScript(h.c, argv, proto) }
+func (h host) Allowed(argv [][]byte) (ok, known bool) { return h.c.Host.ScriptAllowed(h.c, argv) }
+func (h host) SetRepl(flags int)                      { h.c.Host.ScriptRepl(h.c, command.Targets(flags)) }
+func (h host) LoopIndex() int                         { return h.c.Host.LoopIndex() }
+func (h host) Interrupt() string                      { return h.c.Host.ScriptInterrupt(h.c) }
 
 // done tells the statistics of the error a run answered, and whether they know it from inside.
 func (h host) done(o lua.Outcome) {

@@ -46,7 +46,7 @@ func (s *server) channels(ctx context.Context, user credentials, in channelsRequ
 	return gather(ctx, s, user, members, func(c *conn, _ member) (channelList, error) {
 		list := channelList{Channels: []channelInfo{}, Listed: in.List}
 		if reply, err := c.do("INFO", "stats"); err == nil {
-			info := parseFields(reply.Text(), "\r\n", ":")
+			info := resp.ParseInfo(reply.Text())
 			list.Total = new(number(info["pubsub_channels"]) + number(info["pubsubshard_channels"]))
 			list.Patterns = new(number(info["pubsub_patterns"]))
 			list.Listed = in.List || *list.Total <= maxChannelsPerNode

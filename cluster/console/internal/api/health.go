@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 )
 
 const (
@@ -106,7 +107,7 @@ func readReport(c *conn, _ member) (*health.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	return health.ParseReport(health.ParseFields(replies[0].Text() + replies[1].Text())), nil
+	return health.ParseReport(resp.ParseInfo(replies[0].Text() + replies[1].Text())), nil
 }
 
 func (s *server) ownReport() *health.Report {

@@ -72,7 +72,7 @@ func (s *server) planProfile(ctx context.Context, user credentials, in profileRe
 // freeMemory returns the distance to maxmemory.
 func freeMemory(c *conn, _ member) (int64, error) {
 	reply, err := c.do("INFO", "memory")
-	info := parseFields(reply.Text(), "\r\n", ":")
+	info := resp.ParseInfo(reply.Text())
 	if number(info["maxmemory"]) == 0 {
 		return math.MaxInt64, err
 	}

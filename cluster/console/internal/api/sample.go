@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/glob"
 )
 
@@ -25,7 +26,7 @@ func drawSample(c *conn, in keysRequest, draws int, mayRead func([]byte) bool) (
 	if err != nil {
 		return nil, err
 	}
-	sample := &randomSample{TotalKeys: totals[0].Int, DataBytes: number(parseFields(totals[1].Text(), "\r\n", ":")["used_memory_dataset"])}
+	sample := &randomSample{TotalKeys: totals[0].Int, DataBytes: number(resp.ParseInfo(totals[1].Text())["used_memory_dataset"])}
 	var names [][]byte
 	for more := sample.TotalKeys > 0; more && sample.Draws < draws; {
 		replies, err := c.pipeline(slices.Repeat([][]string{{"RANDOMKEY"}}, min(draws-sample.Draws, drawsPerStep))...)

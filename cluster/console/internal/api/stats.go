@@ -51,7 +51,7 @@ func (s *server) stats(ctx context.Context, user credentials, _ none) ([]nodeRes
 }
 
 func parseInfo(text string) nodeStats {
-	f := parseFields(text, "\r\n", ":")
+	f := resp.ParseInfo(text)
 	stats := nodeStats{
 		RunID: f["run_id"], Micros: number(f["server_time_usec"]), Version: f["sextant_version"],
 		Commands: number(f["total_commands_processed"]), Memory: number(f["used_memory"]), MaxMemory: number(f["maxmemory"]),

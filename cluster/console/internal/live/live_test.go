@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/observe"
 )
 
 // node is the far end of a Source.
@@ -173,7 +172,7 @@ func whole(text string) Part { return Part{Data: []byte(text), Size: len(text)} 
 func monitorCall(t *testing.T, args ...string) Call {
 	line := []byte(`+1.5 [2 [::1]:3]`)
 	for _, arg := range args {
-		line = observe.AppendQuoted(append(line, ' '), []byte(arg))
+		line = resp.AppendQuoted(append(line, ' '), []byte(arg))
 	}
 	parts, err := readFrame(bufio.NewReader(iotest.OneByteReader(strings.NewReader(string(line) + "\r\n"))))
 	require.NoError(t, err)

@@ -155,7 +155,7 @@ func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte 
 	return nil
 }
 
-// recorder is the dispatch.FieldBroadcaster of a scratch store.
+// recorder is the dispatch.Broadcaster of a scratch store.
 type recorder struct{ box *sandbox } // nil while keys are loaded or dumped
 
 // maxDenials bounds the denials that one request reports, because a script can catch each of them and go on.
@@ -192,6 +192,8 @@ func (r *recorder) Keyspace(_ any, class command.EventClass, event string, db in
 		r.box.events[name] = append(r.box.events[name], words...)
 	}
 }
+
+func (*recorder) Congested() func(func()) { return nil }
 
 func (r *recorder) Fields(_ any, _ string, db int, key []byte, fields [][]byte) {
 	if name := (keyName{db, string(key)}); r.box.spend(fields...) {

@@ -112,5 +112,5 @@ func (w *wire) keylessMembers() int64 {
 	return int64(w.access.Keys.Keyless())
 }
 
-// Probe implements agent.Prober.
+// Probe implements agent.Transport.
 func (w *wire) Probe(ctx context.Context, addr string) error { return w.net.Probe(ctx, addr) }

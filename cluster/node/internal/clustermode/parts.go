@@ -24,9 +24,10 @@ import (
 // Parts are a mode's inputs to the node's other components. Those components accept nil for every field except Channels,
 // Metadata and SingleShard.
 type Parts struct {
-	Channels               *channel.Registry
-	Others, EndpointOthers pubsub.Others
-	Keyspace               *KeyspaceFanout
+	Channels       *channel.Registry
+	Others         pubsub.Others
+	EndpointOthers pubsub.EndpointOthers
+	Keyspace       *KeyspaceFanout
 
 	Tickets        *identity.Tickets
 	Metadata       *metadata.Set

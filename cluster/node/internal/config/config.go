@@ -4,7 +4,7 @@ package config
 
 import (
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -158,7 +158,7 @@ func (c *Config) Get(patterns [][]byte) []admin.Param {
 	for _, p := range found {
 		params = append(params, p)
 	}
-	sort.Slice(params, func(i, j int) bool { return params[i].Name < params[j].Name })
+	slices.SortFunc(params, func(a, b admin.Param) int { return strings.Compare(a.Name, b.Name) })
 	return params
 }
 

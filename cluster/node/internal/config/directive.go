@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/store/feature"
 )
 
@@ -199,7 +199,7 @@ func text(name, alias, initial string, f directiveFlags, valid func(string) erro
 	}
 }
 
-func quote(s string) string { return string(observe.AppendQuoted(nil, []byte(s))) }
+func quote(s string) string { return string(resp.AppendQuoted(nil, []byte(s))) }
 
 func choice[T ~uint8](name, alias string, names []named[T], initial string, f directiveFlags, at func(*Values) *T, doc string) *directive {
 	d := &directive{name: name, alias: alias, doc: doc, flags: f, accepts: joinNames(names)}

@@ -30,8 +30,7 @@ func ReplaceFile(path, text string) error {
 // Strerror strips the operation and path from err and capitalizes it, like strerror(3). The result still wraps err.
 func Strerror(err error) error {
 	cause := err
-	var path *os.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*os.PathError](err); ok {
 		err = path.Err
 	}
 	s := err.Error()

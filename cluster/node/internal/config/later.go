@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -15,6 +16,8 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"array-sparse-kmin", "5", "the layout of arrays is not configurable"},
 	{"backup-sealed-ttl", "0", "there is no BACKUP command; use sextant cluster backup"},
 	{"backupdirname", "backupdir", "there is no BACKUP command; use sextant cluster backup"},
+	{"bgsave-default-method", "fork", "the node never forks"},
+	{"bitmap-default-roaring", "no", "bitmaps are always strings"},
 	{"cluster-compatibility-sample-ratio", "0", "nothing is sampled"},
 	{"cluster-config-save-behavior", "sync", "votes are always made durable"},
 	{"cluster-message-gossip-perc", "10", "the amount of gossip is not configurable"},
@@ -25,6 +28,8 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"cluster-slot-migration-write-pause-timeout", "10000", "the limits of slot migration are not configurable"},
 	{"debug-context", "", "crash reports do not include it"},
 	{"extended-redis-compatibility", "no", "the node always reports itself as Redis, with reported-redis-version"},
+	{"forkless-infrastructure-enabled", "no", "the node never forks"},
+	{"forkless-policy", "require-fork", "the node never forks"},
 	{"hash-max-template-entries", "0", "hashes do not share field names"},
 	{"hash-min-template-entries", "0", "hashes do not share field names"},
 	{"hash-rdb-load-max-template-entries", "0", "hashes do not share field names"},
@@ -32,6 +37,7 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"hash-rdb-load-template-disassembly-threshold", "0", "hashes do not share field names"},
 	{"hash-seed", "", "seeds are chosen at the start"},
 	{"io-threads-always-active", "no", "set event-loops to keep all event loops active"},
+	{"json-auto-create-deep-paths", "no", "JSON writes never create missing parents"},
 	{"key-memory-histograms", "no", "INFO keysizes counts elements"},
 	{"lazyexpire-nested-arbitrary-keys", "yes", "lazy expiry is not configurable"},
 	{"lookahead", "16", "pipelined requests are always prefetched"},
@@ -48,44 +54,30 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"rdma-completion-vector", "-1", "there is no RDMA"},
 	{"rdma-port", "0", "there is no RDMA"},
 	{"rdma-rx-size", "1048576", "there is no RDMA"},
+	{"repl-compression", "no", "replication is not compressed"},
 	{"repl-mptcp", "no", "replicas use plain TCP"},
 	{"repl-rdb-channel", "yes", "use dual-channel-replication-enabled"},
 	{"replica-full-sync-buffer-limit", "0", "see client-output-buffer-limit"},
 	{"slot-migration-max-failover-repl-bytes", "0", "the limits of slot migration are not configurable"},
 	{"slowlog-entry-max-argc", "32", "the limit is always 32 arguments"},
 	{"slowlog-entry-max-string-len", "128", "the limit is always 128 bytes"},
+	{"tls-groups", "", "the key exchange groups are not configurable"},
 	{"vset-force-single-threaded-execution", "no", "vector set commands always run on an event loop"},
 }
 
-// newestDirectives continues laterDirectives, whose length is fixed. With defaultOnly, another value is refused, because ignoring it
-// would change data or weaken security.
-var newestDirectives = [...]struct {
-	name, initial, why string
-	defaultOnly        bool
-}{
-	{"bgsave-default-method", "fork", "the node never forks", false},
-	{"bitmap-default-roaring", "no", "bitmaps are always strings", false},
-	{"forkless-infrastructure-enabled", "no", "the node never forks", false},
-	{"forkless-policy", "require-fork", "the node never forks", false},
-	{"json-auto-create-deep-paths", "no", "JSON writes never create missing parents", true},
-	{"repl-compression", "no", "replication is not compressed", false},
-	{"tls-groups", "", "the key exchange groups are not configurable", true},
-}
+// defaultOnly lists the laterDirectives that refuse another value, because ignoring it would change data or weaken security.
+var defaultOnly = []string{"json-auto-create-deep-paths", "tls-groups"}
 
 func ignoredLaterDirectives() (all []*directive) {
-	add := func(name, initial, why string, valid func(string) error, value func(*Values) *string) {
-		all = append(all, text(name, "", initial, mutable|hidden|ignored, valid, value, strings.ToUpper(why[:1])+why[1:]+"."))
-	}
 	for i, d := range laterDirectives {
-		add(d.name, d.initial, d.why, nil, func(v *Values) *string { return &v.Later[i] })
-	}
-	for i, d := range newestDirectives {
-		add(d.name, d.initial, d.why, func(s string) error {
-			if d.defaultOnly && !strings.EqualFold(s, d.initial) {
+		valid := func(s string) error {
+			if slices.Contains(defaultOnly, d.name) && !strings.EqualFold(s, d.initial) {
 				return fmt.Errorf("only %q is supported: %s", d.initial, d.why)
 			}
 			return nil
-		}, func(v *Values) *string { return &v.newest[i] })
+		}
+		value := func(v *Values) *string { return &v.later[i] }
+		all = append(all, text(d.name, "", d.initial, mutable|hidden|ignored, valid, value, strings.ToUpper(d.why[:1])+d.why[1:]+"."))
 	}
 	return all
 }

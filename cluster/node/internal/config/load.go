@@ -168,8 +168,7 @@ func (c *Config) parse(v *Values, text string, in setting) error {
 			continue
 		}
 		if err := c.parseLine(v, line, in); err != nil {
-			var fatal *FatalError
-			if errors.As(err, &fatal) {
+			if fatal, ok := errors.AsType[*FatalError](err); ok {
 				return fatal
 			}
 			return lineError(lineAt(i, line), err)
@@ -250,8 +249,7 @@ func (c *Config) declare(words []string) error {
 	}
 	u, err := acl.Declare(words)
 	if err != nil {
-		var rule *acl.RuleError
-		if errors.As(err, &rule) {
+		if rule, ok := errors.AsType[*acl.RuleError](err); ok {
 			return fmt.Errorf("Error in user declaration '%s': %w", rule.Rule, rule.Why)
 		}
 		return fmt.Errorf("Error in user declaration '%s': %w", words[0], err)

@@ -306,7 +306,5 @@ type Values struct {
 	HTTPAllowedHosts          string
 	HTTPBind                  string
 
-	// Later holds the values of laterDirectives, by index. Its length is part of the released API.
-	Later  [48]string
-	newest [len(newestDirectives)]string
+	later [len(laterDirectives)]string // by index
 }

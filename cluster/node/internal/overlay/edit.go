@@ -93,10 +93,15 @@ func (o *Overlay) Edit(d *shared.Draft, c Call, out *resp.Writer) {
 	}
 }
 
+// scratchHost has the one method that the handlers of runOn call. The memory limit of this node does not apply to scratch objects.
+type scratchHost struct{ command.Host }
+
+func (scratchHost) Headroom(_, wanted int64) int64 { return wanted }
+
 // runOn runs a call with the handler of a family that is bound to scratch objects, so that it replies as it does on the ordinary
 // port. It reports whether the call succeeded.
 func runOn(family []command.Command, c Call, out *resp.Writer) bool {
-	ctx := command.Ctx{Sess: new(session.Session), Txn: new(store.Txn), Out: out}
+	ctx := command.Ctx{Sess: new(session.Session), Txn: new(store.Txn), Out: out, Host: scratchHost{}}
 	ctx.Effects.Off = true
 	ctx.Reset(c.Cmd, slices.Clone(c.Argv))
 	for _, container := range family {

@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/membership/shape"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -156,5 +157,5 @@ func (r *Reconciler) readInfo(ctx context.Context, n *topology.Node) (map[string
 	if err != nil {
 		return nil, err
 	}
-	return health.ParseFields(reply.Text()), reply.Err()
+	return resp.ParseInfo(reply.Text()), reply.Err()
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 )
 
 const (
@@ -158,23 +159,14 @@ func (s *Surveyor) ask(ctx context.Context, seed *formation.Seed) (formation.Rep
 	}
 	r, err := parseReport(texts[0], texts[1], s.Self)
 	if err == nil && r.Cluster != s.Cluster {
-		err = s.Affiliation.check(seed, parseAffiliation(parseInfo(texts[1])), s.Cluster != "")
+		err = s.Affiliation.check(seed, parseAffiliation(resp.ParseInfo(texts[1])), s.Cluster != "")
 	}
 	return r, err
 }
 
-func parseInfo(text string) map[string]string {
-	info := map[string]string{}
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		info[name] = value
-	}
-	return info
-}
-
 // parseReport reads the replies to CLUSTER NODES and CLUSTER INFO.
 func parseReport(nodesText, infoText string, caller bus.NodeID) (r formation.Report, err error) {
-	info := parseInfo(infoText)
+	info := resp.ParseInfo(infoText)
 	voters, ours := info["cluster_voter_set_version"]
 	if !ours {
 		return r, errors.New("it is not a Sextant node")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/membership/formation"
+	"github.com/sextantdb/sextant/resp"
 )
 
 var (
@@ -41,7 +42,7 @@ func TestReportRoundTrip(t *testing.T) {
 func FuzzReport(f *testing.F) {
 	f.Add(nodesText, "cluster_voter_set_version:0\r\n")
 	f.Fuzz(func(t *testing.T, nodes, info string) {
-		parseAffiliation(parseInfo(info))
+		parseAffiliation(resp.ParseInfo(info))
 		r, err := parseReport(nodes, info, id(callerID))
 		require.True(t, err != nil || !r.ID.IsZero())
 	})

@@ -126,16 +126,6 @@ func (a *Advisor) AdviseScript(name string, keys [][]byte) string {
 	return keygroup.Advice(a.proposal(s))
 }
 
-// Observe implements dispatch.ScriptAdvisor. The dispatcher prefers ObserveScript.
-func (a *Advisor) Observe(first, other []byte, isDeclared bool) {
-	a.ObserveScript("", [][]byte{first, other}, isDeclared)
-}
-
-// Advise implements dispatch.ScriptAdvisor. The dispatcher prefers AdviseScript.
-func (a *Advisor) Advise(first, other []byte) string {
-	return a.AdviseScript("", [][]byte{first, other})
-}
-
 // NoteCostly records a script that copies large values. It returns the line of its group or "", and reports whether the script is new.
 func (a *Advisor) NoteCostly(name string, keys [][]byte) (line string, first bool) {
 	s, first := a.note(name, costly, keys)

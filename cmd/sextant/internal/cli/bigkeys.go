@@ -97,7 +97,7 @@ func (v *survey) addPage(keys []resp.Value) error {
 		case err == nil:
 			v.add(kinds[i].Text(), key.Str, sizes[i].Int)
 		default:
-			err := fmt.Errorf("cannot measure %s: %w", appendQuoted(nil, key.Str), err)
+			err := fmt.Errorf("cannot measure %s: %w", resp.AppendQuoted(nil, key.Str), err)
 			if !keyChanged(kinds[i]) && !keyChanged(sizes[i]) {
 				return err
 			}
@@ -116,7 +116,7 @@ func keyChanged(reply resp.Value) bool {
 func (v *survey) add(kind string, key []byte, size int64) {
 	t := v.types[kind]
 	if size > t.largest {
-		t.largest, t.largestKey = size, appendQuoted(nil, key)
+		t.largest, t.largestKey = size, resp.AppendQuoted(nil, key)
 		_, unit := v.measure(kind, "")
 		fmt.Fprintf(v.session.out, "[%05.2f%%] Biggest %-6s found so far %s with %d %s\n", v.progress(), kind, t.largestKey, size, unit)
 	}

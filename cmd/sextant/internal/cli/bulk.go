@@ -45,7 +45,7 @@ func (s *Session) Scan(ctx context.Context, pattern string, count int) error {
 		var lines []byte
 		for _, key := range keys {
 			if s.opts.Style.Format == Standard {
-				lines = appendQuoted(lines, key.Str)
+				lines = resp.AppendQuoted(lines, key.Str)
 			} else {
 				lines = append(lines, key.Str...)
 			}

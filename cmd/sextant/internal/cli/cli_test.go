@@ -115,7 +115,7 @@ func TestParseRedirect(t *testing.T) {
 func FuzzQuotedTextReadsBack(f *testing.F) {
 	f.Add("é \"q\" \\ \x00\a\b\f\t\r\n\x7f\xff")
 	f.Fuzz(func(t *testing.T, text string) {
-		argv, ok := SplitLine(string(appendQuoted(nil, []byte(text))))
+		argv, ok := SplitLine(string(resp.AppendQuoted(nil, []byte(text))))
 		require.True(t, ok)
 		require.Equal(t, []string{text}, argv)
 	})

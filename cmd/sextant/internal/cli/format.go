@@ -76,7 +76,7 @@ func appendStandard(b []byte, v resp.Value, indent string) []byte {
 	case v.Kind == resp.KindBool:
 		b = fmt.Appendf(b, "(%s)", v.Text())
 	case v.Kind == resp.KindBulk:
-		b = appendQuoted(b, v.Str)
+		b = resp.AppendQuoted(b, v.Str)
 	default:
 		b = append(b, v.Str...)
 	}
@@ -151,13 +151,13 @@ func appendCSV(b []byte, v resp.Value) []byte {
 		}
 		return b
 	case v.Err() != nil:
-		return appendQuoted(append(b, "ERROR,"...), v.Str)
+		return resp.AppendQuoted(append(b, "ERROR,"...), v.Str)
 	case v.IsNull():
 		return append(b, "NULL"...)
 	case isNumeric(v) || v.Kind == resp.KindBool:
 		return append(b, v.Text()...)
 	}
-	return appendQuoted(b, v.Str)
+	return resp.AppendQuoted(b, v.Str)
 }
 
 func (s Style) appendJSON(b []byte, v resp.Value) []byte {
@@ -192,7 +192,7 @@ func (s Style) appendJSON(b []byte, v resp.Value) []byte {
 		b = append(b, "error:"...)
 	}
 	if s.Format == QuotedJSON {
-		quoted := appendQuoted(nil, v.Str)
+		quoted := resp.AppendQuoted(nil, v.Str)
 		return appendJSONString(b, quoted[1:len(quoted)-1])
 	}
 	return appendJSONString(b, v.Str)
@@ -213,22 +213,6 @@ func appendJSONString(b, text []byte) []byte {
 	return append(b, '"')
 }
 
-// appendQuoted appends text as a printable ASCII string that resp.SplitArgs reads back.
-func appendQuoted(b, text []byte) []byte {
-	const digits = "0123456789abcdef"
-	b = append(b, '"')
-	for _, c := range text {
-		if i := strings.IndexByte("\\\"\n\r\t\a\b", c); i >= 0 {
-			b = append(b, '\\', `\"nrtab`[i])
-		} else if c < ' ' || c > '~' {
-			b = append(b, '\\', 'x', digits[c>>4], digits[c&15])
-		} else {
-			b = append(b, c)
-		}
-	}
-	return append(b, '"')
-}
-
 // appendPush appends a RESP3 message that is not the reply to a command.
 func (s Style) appendPush(b []byte, v resp.Value) []byte {
 	if s.Format != Standard || len(v.Elems) != 2 || v.Elems[0].Text() != "invalidate" || !isAggregate(v.Elems[1]) {
@@ -236,7 +220,7 @@ func (s Style) appendPush(b []byte, v resp.Value) []byte {
 	}
 	var keys [][]byte
 	for _, key := range v.Elems[1].Elems {
-		quoted := appendQuoted(nil, key.Str)
+		quoted := resp.AppendQuoted(nil, key.Str)
 		keys = append(keys, fmt.Appendf(nil, "'%s'", quoted[1:len(quoted)-1]))
 	}
 	return fmt.Appendf(b, "-> invalidate: %s\n", bytes.Join(keys, []byte(", ")))

@@ -84,7 +84,8 @@ func (s *Session) Stat(ctx context.Context) error {
 	const linesPerHeader = 20
 	var lines, previous int64
 	return s.sample(ctx, "INFO", s.period(), func(reply resp.Value, _ time.Duration) (bool, error) {
-		info, keys := parseInfo(reply.Text())
+		info := resp.ParseInfo(reply.Text())
+		keys := countKeys(info)
 		requests, _ := strconv.ParseInt(info["total_commands_processed"], 10, 64) // 0 if the server omits it
 		if lines == 0 || requests < previous {
 			previous = requests
@@ -100,17 +101,15 @@ func (s *Session) Stat(ctx context.Context) error {
 	})
 }
 
-// parseInfo returns the fields of INFO, and the number of keys in all databases.
-func parseInfo(text string) (fields map[string]string, keys int64) {
-	fields = map[string]string{}
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		fields[name] = value
+// countKeys returns the number of keys in all databases, given the fields of INFO.
+func countKeys(info map[string]string) (keys int64) {
+	for name, value := range info {
 		var db, n int64
-		fmt.Sscanf(line, "db%d:keys=%d", &db, &n)
-		keys += n
+		if _, err := fmt.Sscanf(name+":"+value, "db%d:keys=%d", &db, &n); err == nil {
+			keys += n
+		}
 	}
-	return fields, keys
+	return keys
 }
 
 func backgroundWork(info map[string]string) string {

@@ -60,8 +60,7 @@ func compileRegexp(pattern []byte, noCase bool, budget *int) (*syntax.Prog, resp
 }
 
 func regexpError(err error) resp.Error {
-	var invalid *syntax.Error
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
 		return errRegexp + resp.Error(invalid.Code) // without the expression, which the client would not recognize
 	}
 	return errRegexp + resp.Error(err.Error())

@@ -34,15 +34,9 @@ func Of(c *command.Ctx, position uint64) uint64 {
 	return encode(position, ownMark)
 }
 
-// transactionHost is a command.Host that can run an owner's part of a transaction across shards.
-type transactionHost interface{ Participates() bool }
-
 // onOwner reports whether the call runs for an endpoint client on the owner of its key. Any other walk may alternate between
 // processes, such as replicas or the entry nodes that run a script on copies, and would never end if it started again each time.
-func onOwner(c *command.Ctx) bool {
-	host, ok := c.Host.(transactionHost)
-	return c.Sess.Endpoint() || ok && host.Participates()
-}
+func onOwner(c *command.Ctx) bool { return c.Sess.Endpoint() || c.Host.Participates() }
 
 func encode(position, mark uint64) uint64 {
 	switch {

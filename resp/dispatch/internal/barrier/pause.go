@@ -41,9 +41,6 @@ const (
 	HoldFlush                        // CLUSTER RESET is about to delete the keys
 	holdPromotion                    // follows gate.Promoting
 	HoldMarker                       // a new primary has yet to append its marker
-
-	// AllHolders is the mask of every Holder.
-	AllHolders = ^Holder(0)
 )
 
 // Pause holds clients back for ms milliseconds (CLIENT PAUSE). A longer pause in force stays,
@@ -159,14 +156,13 @@ func (b *Barrier) retryPausedLocked() {
 	}
 }
 
-// SwapGates gives the gates in mask the values in closed, and the holders in holdMask those in holds, in one atomic step. It then
+// SwapGates gives the gates in mask the values in closed, and replaces the holders, in one atomic step. It then
 // retries the commands that waited for the old state.
-func (b *Barrier) SwapGates(mask, closed gate.Set, holdMask, holds Holder, patience time.Duration) {
+func (b *Barrier) SwapGates(mask, closed gate.Set, holds Holder, patience time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	old, p := b.gates.Closed(), &b.mu.pause
 	next := old&^mask | closed
-	holds |= p.node &^ holdMask
 	holds &^= holdPromotion
 	if next&gate.Promoting != 0 {
 		holds |= holdPromotion

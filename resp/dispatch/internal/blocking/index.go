@@ -1,8 +1,8 @@
 package blocking
 
 import (
+	"cmp"
 	"slices"
-	"sort"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp"
@@ -175,6 +175,6 @@ func (l *stripeWaiters) tickets(wanted func(*Ticket) bool) (all []*Ticket) {
 			}
 		}
 	}
-	sort.Slice(all, func(i, j int) bool { return all[i].seq < all[j].seq })
+	slices.SortFunc(all, func(a, b *Ticket) int { return cmp.Compare(a.seq, b.seq) })
 	return slices.Compact(all) // those of several keys stand in several queues
 }

@@ -2,7 +2,8 @@ package blocking
 
 import (
 	"bytes"
-	"sort"
+	"cmp"
+	"slices"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -205,9 +206,7 @@ func (w *Waker) noteDatabase(db int) {
 			}
 		}
 	}
-	sort.Slice(all, func(i, j int) bool {
-		return all[i].oldest() < all[j].oldest()
-	})
+	slices.SortFunc(all, func(a, b *queue) int { return cmp.Compare(a.oldest(), b.oldest()) })
 	for _, q := range all {
 		q.noted = w
 		w.ready = append(w.ready, readyKey{q.id(), w.store.Groups().OfString(q.key), true})

@@ -88,9 +88,6 @@ func (w *Word) SetLevel(l feature.Level) {
 	w.Replace(LevelBits, Set(feature.Latest-min(l, feature.Latest))<<levelShift)
 }
 
-// NextRoleVersion increments RoleVersionBits.
-func (w *Word) NextRoleVersion() { w.closed.Add(1 << RoleVersionShift) }
-
 // View returns how ordinary clients see expired keys.
 func (w *Word) View() store.View { return store.View(w.Closed() & ViewBits >> ViewShift) }
 

@@ -27,9 +27,6 @@ func TestReplaceKeepsTheOtherGates(t *testing.T) {
 	w.Set(Busy|Loading, true)
 	replica := Set(store.ViewReplica) << ViewShift
 	w.Replace(Loads|ViewBits, replica)
-	for range 256 {
-		w.NextRoleVersion()
-	}
 	require.Equal(t, Busy|replica, w.Closed())
 	require.Equal(t, store.ViewReplica, w.View())
 }

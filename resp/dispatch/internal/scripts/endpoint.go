@@ -14,19 +14,12 @@ import (
 // An endpoint client's script that declares no key gets its slot from the first key that it uses. If this node cannot serve that
 // slot at once, it abandons the run, which has had no effect, and the entry node sends the script to the slot's owner.
 
-// Advisor proposes key groups for scripts that use several slots. first is the key that decided a script's slot, and other is
-// a key in another slot. Any goroutine may call the methods.
+// Advisor proposes key groups for scripts that use several slots. Its methods take the name of the script, and all keys that it needs.
+// The last is outside its slot, and an empty key stands for the whole keyspace. Any goroutine may call them. They do not keep keys.
 type Advisor interface {
-	// Observe records an access that works because there is only one shard. declared says whether the script declared other.
-	Observe(first, other []byte, declared bool)
-	// Advise returns a sentence to append to an error, or "".
-	Advise(first, other []byte) string
-}
-
-// scriptAdvisor is an Advisor that also takes the name of the script, and all keys that it needs. The last is outside its slot. An
-// empty key stands for the whole keyspace. The methods do not keep keys.
-type scriptAdvisor interface {
+	// ObserveScript records an access that works because there is only one shard. declared says whether the script declared the last key.
 	ObserveScript(name string, keys [][]byte, declared bool)
+	// AdviseScript returns a sentence to append to an error, or "".
 	AdviseScript(name string, keys [][]byte) string
 }
 
@@ -118,25 +111,15 @@ func (s *Runner) outsideKeyspace(cmd *command.Command, argv [][]byte) resp.Error
 // advise returns the advice for a script that is refused for using a key. With one shard, it records the access instead.
 func (s *Runner) advise(key []byte, declared bool) resp.Error {
 	works := s.unit == nil && s.anyKeyAllowed()
-	if a, ok := s.in.Advisor.(scriptAdvisor); ok {
-		if works && !s.observed.add(key, declared) {
-			return ""
-		}
-		s.needed = append(s.neededKeys(), key)
-		defer func() { s.needed = s.needed[:len(s.needed)-1] }()
-		if !works {
-			return resp.Error(a.AdviseScript(s.rules.Name, s.needed))
-		}
-		a.ObserveScript(s.rules.Name, s.needed, declared)
+	if s.in.Advisor == nil || works && !s.observed.add(key, declared) {
 		return ""
 	}
-	switch {
-	case s.in.Advisor == nil || s.firstKey == nil || len(key) == 0:
-	case works:
-		s.in.Advisor.Observe(s.firstKey, key, declared)
-	default:
-		return resp.Error(s.in.Advisor.Advise(s.firstKey, key))
+	s.needed = append(s.neededKeys(), key)
+	defer func() { s.needed = s.needed[:len(s.needed)-1] }()
+	if !works {
+		return resp.Error(s.in.Advisor.AdviseScript(s.rules.Name, s.needed))
 	}
+	s.in.Advisor.ObserveScript(s.rules.Name, s.needed, declared)
 	return ""
 }
 
