@@ -147,13 +147,6 @@ func (l *Ledger) Clear() {
 	clear(l.keys)
 }
 
-// Writer returns the id of the primary that last changed the unconfirmed keys.
-func (l *Ledger) Writer() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.writer
-}
-
 // Snapshot returns the whole state as one record, or nil if it is empty.
 // REQUIRES: all stripes are held, and the snapshot's stream offset has been read already (marks are written without stripes).
 func (l *Ledger) Snapshot() []byte {
@@ -216,7 +209,7 @@ func (l *Ledger) Maintain(gone func(slot.Slot) bool) {
 	}
 }
 
-// adoptLocked restates inherited keys under this node's id, which tells replicas that their new primary maintains the ledger.
+// adoptLocked restates inherited keys under this node's id, because a replica of release 0.11.0 otherwise drops them.
 func (l *Ledger) adoptLocked() {
 	if self := l.self(); l.writer != self && len(l.keys) > 0 {
 		l.writeLocked(record{Writer: self, Reset: true}.withKeys(l.namesLocked(everySlot), nil), 0)

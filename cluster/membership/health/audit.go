@@ -10,7 +10,7 @@ import (
 // FieldAudit is the field of INFO health that is 1 on a node with an audit log.
 const FieldAudit = "health_audit"
 
-// FieldAuditUsers is the field of INFO health that has the DigestOfUsers of audit-users. Release 0.10.0 lacks it.
+// FieldAuditUsers is the field of INFO health that has the DigestOfUsers of audit-users.
 const FieldAuditUsers = "health_audit_users"
 
 // DigestOfUsers identifies a set of users. INFO must not name them, because the users may read it.

@@ -108,6 +108,7 @@ var (
 	ZoneHoldsQuorum = Kind{"zone-holds-quorum", Warning}
 	NodeInHandshake = Kind{"node-in-handshake", Warning}
 	ObserverLimited = Kind{"observer-limited", Warning}
+	UpgradeNeeded   = Kind{"upgrade-needed", Warning}
 )
 
 // ShapeDegraded is published by the members of a self-forming cluster that lacks replicas or shards, or could separate copies better.

@@ -83,9 +83,6 @@ type Contents struct {
 	skipped  map[replay.Key]bool // see SkipSplitSeries
 	resize   bool                // skipped has changed since SlotBytes was computed
 
-	series         int64 // how many of the keys are time series, including skipped ones
-	skipsAllSeries bool
-
 	compression store.CompressionEstimator
 }
 
@@ -143,7 +140,6 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				switch {
 				case found.slots.Has(at):
 					found.keys++
-					c.countSeries(rec)
 				case importing.Has(at):
 					found.inTransit++
 				default:
@@ -280,7 +276,6 @@ func (c *Contents) KeysOf(ctx context.Context, slots slot.Set, groups *slot.Grou
 	now := time.Now().UnixMilli()
 	return part, part.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
 		part.Keys++
-		part.countSeries(rec)
 		part.Databases[rec.DB] = true
 		part.addSize(groups.Of(rec.Key), rec, now)
 		return nil

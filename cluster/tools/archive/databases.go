@@ -42,7 +42,7 @@ func (c *Contents) WithoutDatabases(omit store.DatabaseSet) *Contents {
 	part := &Contents{
 		Keys: c.Keys, InTransit: c.InTransit, Largest: c.Largest, Databases: kept, Indexes: c.Indexes, KeyGroups: c.KeyGroups,
 		archive: c.archive, shards: c.shards, occupied: c.occupied, sizedBy: c.sizedBy, selected: c.selected, into: c.into, omitted: omit,
-		rules: c.rules, skipped: c.skipped, skipsAllSeries: c.skipsAllSeries,
+		rules: c.rules, skipped: c.skipped,
 	}
 	for place, sizes := range c.byDatabase {
 		if kept[place.db] {

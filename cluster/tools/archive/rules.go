@@ -56,47 +56,22 @@ func (c *Contents) SkipSplitSeries(groups *slot.Groups) {
 			skipped[key] = true
 		}
 	}
-	c.skipSeries(skipped, false)
-}
-
-// SkipAllSeries leaves out every time series, until the next call of SkipSplitSeries.
-func (c *Contents) SkipAllSeries() { c.skipSeries(nil, true) }
-
-func (c *Contents) skipSeries(keys map[replay.Key]bool, all bool) {
-	c.resize = c.resize || all != c.skipsAllSeries || !maps.Equal(keys, c.skipped)
+	c.resize = c.resize || !maps.Equal(skipped, c.skipped)
 	c.Keys += c.SkippedSeries()
-	c.skipped, c.skipsAllSeries = keys, all
+	c.skipped = skipped
 	c.Keys -= c.SkippedSeries()
 }
 
 // SkippedSeries returns how many time series are left out.
 func (c *Contents) SkippedSeries() int64 {
-	if c.skipsAllSeries {
-		return c.series
-	}
 	return int64(len(c.skipped))
 }
 
 // DescribeSkippedSeries returns the warning for SkippedSeries.
 func (c *Contents) DescribeSkippedSeries() string {
-	if c.skipsAllSeries {
-		return seriesrules.DescribeUnsupported(c.series)
-	}
 	return seriesrules.DescribeSkipped(len(c.skipped))
 }
 
-// HasSeries reports whether any key is a time series, even a skipped one.
-func (c *Contents) HasSeries() bool { return c.series > 0 }
-
-func (c *Contents) countSeries(rec *rdb.Record) {
-	if seriesrules.SeriesOf(rec) != nil {
-		c.series++
-	}
-}
-
 func (c *Contents) skips(rec *rdb.Record) bool {
-	if c.skipsAllSeries {
-		return seriesrules.SeriesOf(rec) != nil
-	}
 	return len(c.skipped) > 0 && c.skipped[replay.Key{DB: rec.DB, Name: string(rec.Key)}]
 }

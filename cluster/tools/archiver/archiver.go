@@ -139,7 +139,7 @@ func checkPermissions(ctx context.Context, c *session.Cluster) error {
 // RejectionAdvice is the advice of a tool that has given up because of session.Rejections.
 const RejectionAdvice = "Remove the cause, then start the command again. It continues where it has stopped."
 
-const archiveAdvice = "An archive needs release 0.4.0 on every node, a user with +cluster|archive, and a location of its own. " +
+const archiveAdvice = "An archive needs a user with +cluster|archive, and a location of its own. " +
 	"sextant cluster stop-archive ends the cluster's previous archive."
 
 // attempt continues the log from its newest object.

@@ -71,7 +71,7 @@ type BackupInfo struct {
 func Backup(ctx context.Context, opts session.Options, addr, dir string, o BackupOptions) (BackupInfo, error) {
 	s := &session.Session{Options: opts}
 	defer s.Disconnect()
-	c, err := s.Inspect(ctx, addr, session.BusyTimeout)
+	c, err := s.InspectAnyRelease(ctx, addr, session.BusyTimeout)
 	if err != nil {
 		return BackupInfo{}, err
 	}
@@ -115,7 +115,7 @@ func backupAdvice(err error) string {
 	case errors.Is(err, rdb.ErrModuleValue):
 		return strings.TrimSpace(ModuleAdvice(err))
 	case session.ErrorCode(err) == resp.NoPerm:
-		return "The user needs +client|pause +client|unpause +replconf +psync, and +cluster|standby on a standby that runs release 0.4.0."
+		return "The user needs +client|pause +client|unpause +replconf +psync."
 	case errors.Is(err, standbyclient.ErrLoading), errors.Is(err, standbyclient.ErrNoCut):
 		return "Repeat the command when sextant cluster restore --follow has caught up, or back up the active cluster."
 	}
@@ -129,7 +129,7 @@ const DirectoryAdvice = "Name a new or empty directory that you can write to; a 
 func PreviewBackup(ctx context.Context, opts session.Options, addr, dir string, o BackupOptions) (steps []string, err error) {
 	s := &session.Session{Options: opts}
 	defer s.Disconnect()
-	c, err := s.Inspect(ctx, addr, session.BusyTimeout)
+	c, err := s.InspectAnyRelease(ctx, addr, session.BusyTimeout)
 	if err != nil {
 		return nil, err
 	}

@@ -21,18 +21,10 @@ func planKeyGroups[T any](ctx context.Context, p *session.Plan[T], c *session.Cl
 	if err != nil {
 		return nil, err
 	}
-	info, err := c.Entry.Info(ctx, "CLUSTER", "INFO")
-	if err != nil {
-		return nil, err
-	}
 	for _, line := range keygroup.Missing(have, saved) {
 		switch _, conflict := have.WithLines([]string{line}); {
 		case conflict != nil:
 			p.Warnf("the key group %q is not restored: %v", line, conflict)
-		case session.Vitals(info).Number("cluster_feature_level") < 2:
-			p.Warnf("the key group %q is not restored: it needs release 0.4.0 or later on every node", line)
-		case !keygroup.Printable(line) && session.Vitals(info).Number("cluster_feature_level") < 3:
-			p.Warnf("the key group %q is not restored: it needs release 0.5.0 or later on every node", line)
 		case keepsKeys:
 			p.Warnf("the key group %q is not restored, because the cluster has keys. To keep it, first run KEYGROUP ADD %s", line, keygroup.Typed(line))
 		default:
@@ -55,7 +47,7 @@ func (o RestoreOptions) sizeForTarget(ctx context.Context, c *session.Cluster, c
 		groups, err = groups.WithLines(add)
 	}
 	if err == nil {
-		err = o.checkSeries(ctx, c, contents, groups)
+		err = o.checkSeries(contents, groups)
 	}
 	if err != nil {
 		return err

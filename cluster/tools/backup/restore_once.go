@@ -43,7 +43,7 @@ func alreadyRestored(ctx context.Context, s *session.Session, c *session.Cluster
 	}
 	exists, err := retryRestoreRecord(ctx, s, c, "CHECK", wait)
 	if err != nil {
-		return false, session.Errorf("Nothing was changed. --once needs a quorum, release 0.5.0 on this node, and the permissions to restore the shared state.",
+		return false, session.Errorf("Nothing was changed. --once needs a quorum and the permissions to restore the shared state.",
 			"cannot tell whether the cluster has been restored: %v", err)
 	}
 	return exists, nil

@@ -141,9 +141,7 @@ func beginReplay(ctx context.Context, c *session.Cluster, overdraft bool, caches
 	_, rs := c.Primaries()
 	return session.OnAll(rs, func(i int, r *session.Remote) error {
 		if overdraft || !caches.lists[i].Empty() {
-			if err := r.Do(ctx, "CLIENT", "IMPORT-STREAM", "OVERDRAFT"); session.ErrorCode(err) != "ERR" { // release 0.4.0 lacks the option
-				return err
-			}
+			return r.Do(ctx, "CLIENT", "IMPORT-STREAM", "OVERDRAFT")
 		}
 		return r.Do(ctx, "CLIENT", "IMPORT-STREAM")
 	})

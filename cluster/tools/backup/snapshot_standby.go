@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -30,26 +29,18 @@ func (s *snapshot) dataTime(ctx context.Context) (time.Time, error) {
 		return time.Time{}, standbyclient.ErrLoading
 	}
 	lanes, roles, err := parsePositions(infos)
-	if errors.Is(err, errNoPositionField) {
-		s.discardPrefetched()                                    // the offsets must be read after the survey
-		lanes, roles, err = standbyclient.Survey(ctx, s.cluster) // needs +cluster|standby
-	}
 	if err != nil {
 		return time.Time{}, fmt.Errorf("reading the position of the standby: %w", err)
 	}
 	return standbyTime(lanes, roles)
 }
 
-var errNoPositionField = errors.New("a primary runs release 0.4.0")
-
 // parsePositions is Survey for the INFO of all primaries. It fails unless the reported positions cover all slots.
 func parsePositions(infos []session.Vitals) (lanes []*standbyclient.Lane, roles []standby.Role, _ error) {
 	covered := 0
 	for _, info := range infos {
-		text, ok := info[health.FieldStandbyPosition]
-		if !ok {
-			return nil, nil, errNoPositionField
-		} else if text == "" {
+		text := info[health.FieldStandbyPosition]
+		if text == "" {
 			continue
 		}
 		var at standby.Position

@@ -51,8 +51,6 @@ func TestReportedPositionsMustCoverAllSlots(t *testing.T) {
 
 	_, _, err = parsePositions([]session.Vitals{half, empty})
 	require.ErrorIs(t, err, standbyclient.ErrNoCut)
-	_, _, err = parsePositions([]session.Vitals{half, {}})
-	require.ErrorIs(t, err, errNoPositionField)
 }
 
 func TestASlowAttemptDoesNotStallTheBackupOfAStandby(t *testing.T) {

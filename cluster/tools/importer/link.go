@@ -14,7 +14,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/cluster/tools/follow"
 	"github.com/sextantdb/sextant/cluster/tools/follow/replay"
-	"github.com/sextantdb/sextant/cluster/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/cluster/tools/split"
 	"github.com/sextantdb/sextant/resp/client"
@@ -108,7 +107,6 @@ func (f *follower) Reset(ctx context.Context, at follow.Position) error {
 // Load implements follow.Consumer.
 func (f *follower) Load(ctx context.Context, body io.Reader) error {
 	modules := map[string]int64{}
-	var droppedSeries int64
 	rec, hasIndexes := new(rdb.Record), false
 	file := rdb.NewReader(body, rdb.ReaderOptions{
 		Databases: math.MaxInt32, SkipModuleKeys: f.source.opts.SkipModuleKeys, SkippedModule: archive.CountModules(modules),
@@ -130,8 +128,6 @@ func (f *follower) Load(ctx context.Context, body io.Reader) error {
 		case rec.Kind == rdb.KindEnd && !hasIndexes:
 			f.setIndexes(catalog.Catalog{}, nil)
 		case rec.Kind != rdb.KindKey:
-		case f.source.drops(rec):
-			droppedSeries++
 		case f.source.slots.Has(slot.Of(rec.Key)): // clients cannot see any other key
 			if err := f.target.checkDatabase(ctx, rec.DB); err != nil {
 				return err
@@ -149,9 +145,6 @@ func (f *follower) Load(ctx context.Context, body io.Reader) error {
 	}
 	for _, warning := range backup.DescribeSkipped(modules) {
 		f.noteSkipped(warning)
-	}
-	if droppedSeries > 0 {
-		f.noteSkipped(seriesrules.DescribeUnsupported(droppedSeries))
 	}
 	f.source.foreignSeries = modules[value.TimeSeries.String()] > 0
 	if err := f.admitRules(f.rules.All()); err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/cluster/tools/follow/replay"
 	"github.com/sextantdb/sextant/cluster/tools/seriesrules"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -18,22 +17,17 @@ import (
 // inexactBucket describes a destination that seriesrules.Rebuild reports.
 const inexactBucket = "the open bucket of its compaction rule does not follow from the samples that the source series has"
 
-// checkRules refuses the series and rules that the target cannot hold, before anything is copied. It omits the scan of a source if no
+// checkRules refuses the rules that the target cannot hold, before anything is copied. It omits the scan of a source if no
 // result could make the plan fail.
 func (im *importer) checkRules(ctx context.Context) error {
 	groups, err := im.target.KeyGroups(ctx)
 	if err != nil {
 		return err
 	}
-	unsupported, err := backup.RefusesSeries(ctx, im.target)
-	if err != nil {
-		return err
-	}
 	var graph seriesrules.Graph
 	for _, source := range im.sources {
-		source.dropsSeries = unsupported && im.Source.SkipModuleKeys
-		mayRefuse := !im.Source.SkipModuleKeys && (unsupported || !source.clustered || groups != nil)
-		if source.dropsSeries || !mayRefuse && im.NoVerify {
+		mayRefuse := !im.Source.SkipModuleKeys && (!source.clustered || groups != nil)
+		if !mayRefuse && im.NoVerify {
 			continue
 		}
 		err := source.surveyRules(ctx, &graph, !mayRefuse)
@@ -43,9 +37,6 @@ func (im *importer) checkRules(ctx context.Context) error {
 		}
 	}
 	refusal := seriesrules.Check(graph.All(), groups)
-	if unsupported && slices.ContainsFunc(im.sources, func(s *sourceShard) bool { return s.hasSeries }) {
-		refusal = &seriesrules.Unsupported
-	}
 	if refusal != nil && !im.Source.SkipModuleKeys {
 		return session.Errorf("Nothing was changed. "+refusal.Advice+" "+seriesrules.SkipAdvice, "the source cannot be imported: %s", refusal.Reason)
 	}
@@ -89,9 +80,6 @@ func (f *follower) skipsFamily(key replay.Key, offset int64) bool {
 
 // followRules applies a command's effect on the rules. Unless the target repeats it on all the families, they are copied again.
 func (f *follower) followRules(ctx context.Context, c replay.Command) error {
-	if f.source.dropsSeries {
-		return nil
-	}
 	change := f.rules.ChangeOf(f.db, c.Argv)
 	if len(change.Removed) > 0 { // a pending reply may still make a family stale
 		if err := f.flush(ctx); err != nil {

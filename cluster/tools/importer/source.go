@@ -35,8 +35,6 @@ type sourceShard struct {
 	hasSeries bool  // surveyRules has found one
 	// foreignSeries is set if the source's time series have a format that cannot be loaded.
 	foreignSeries bool
-	// dropsSeries is set by the plan if the import skips all time series, because the target cannot store them.
-	dropsSeries bool
 
 	primary *session.Remote
 	locator follow.Locator
@@ -243,9 +241,6 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 		if err = s.tolerate(err); err != nil {
 			return 0, err
 		}
-		if s.drops(rec) { // it has replaced another type since sizes
-			rec = nil
-		}
 		visit(key, rec, exec[2].Elems[1].Int)
 	}
 	return n, nil
@@ -256,13 +251,9 @@ var errNotPrimary = errors.New("it is no longer a primary")
 // canCopy reports whether a reply to TYPE names something that the import does not skip.
 func (s *sourceShard) canCopy(typeName string) bool {
 	if typeName == value.TimeSeries.String() {
-		return !s.foreignSeries && !s.dropsSeries
+		return !s.foreignSeries
 	}
 	return backup.IsCoreType(typeName)
-}
-
-func (s *sourceShard) drops(rec *rdb.Record) bool {
-	return s.dropsSeries && seriesrules.SeriesOf(rec) != nil
 }
 
 // tolerate returns nil if a result of decodeKey is no error, or is about a key that the import skips.

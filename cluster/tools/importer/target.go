@@ -85,7 +85,7 @@ func newTargetWriter(c *session.Cluster, slots *slot.Set, groups *slot.Groups) *
 }
 
 // open makes the primaries apply commands as a replica would. Only the source then decides when a key or field expires, so a
-// delayed command has the same result on both sides. Release 0.2.0 cannot do that, and an ACL may forbid it.
+// delayed command has the same result on both sides. An ACL may forbid it.
 func (w *targetWriter) open(ctx context.Context) error {
 	session.Announce(ctx, w.Remotes(), "import")
 	var refused atomic.Bool

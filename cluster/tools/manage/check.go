@@ -16,6 +16,8 @@ type Seen struct {
 	Err    string // why it could not be asked
 	Nodes  []Node
 	Status Status
+	// Release is the version of a Sextant node. It is empty for Redis and Valkey, and if the node does not answer INFO.
+	Release string
 }
 
 // Report is the outcome of a check.

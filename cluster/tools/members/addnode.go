@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 // AddOptions choose the role of a new node. The default is a primary without slots.
@@ -28,6 +29,9 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 	}
 	c, err := s.Inspect(ctx, addr, session.BusyTimeout)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.RequirePeers(); err != nil {
 		return nil, err
 	}
 	earlier, resumes := earlierJoin(ctx, c, newcomer, role)
@@ -54,7 +58,9 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 		return nil, session.Errorf(fmt.Sprintf("Name the new node first: sextant cluster add-node %s %s", addr, newAddr),
 			"the arguments appear to be swapped: %s belongs to a cluster, and %s does not", newAddr, addr)
 	}
-	ignoreOlderDialers(ctx, rs, facts, reach)
+	if err := requireRelease(facts, feature.OldestPeer); err != nil {
+		return nil, err
+	}
 	if problems := manage.Preflight(facts, reach); len(problems) > 0 {
 		return nil, preflightError(problems)
 	}

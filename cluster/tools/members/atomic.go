@@ -140,11 +140,9 @@ func (m *mover) runJob(ctx context.Context, b *manage.Transfers, evict bool) (la
 		argv := session.AppendRanges([]string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}, b.Slots.Ranges()...)
 		argv = append(argv, "NODE", b.To, "RATE", strconv.FormatInt(m.Rate, 10))
 		if !evict {
-			err = source.Do(ctx, append(argv, "NOEVICT")...)
+			argv = append(argv, "NOEVICT")
 		}
-		if evict || errors.Is(err, resp.ErrSyntax) { // release 0.2.0 does not know the option
-			err = source.Do(ctx, argv...)
-		}
+		err = source.Do(ctx, argv...)
 	}
 	reported := time.Now()
 	for delay := jobPoll; err == nil; delay = min(delay+time.Millisecond, session.PollInterval) {

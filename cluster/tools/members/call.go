@@ -52,7 +52,7 @@ func PlanCall(ctx context.Context, opts session.Options, addr string, sel Select
 	}
 	s := &session.Session{Options: opts}
 	defer s.Disconnect()
-	c, err := s.Inspect(ctx, addr, session.QueryTimeout)
+	c, err := s.InspectAnyRelease(ctx, addr, session.QueryTimeout)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
-// maxNamedVoters is the largest voter set that every release accepts in CLUSTER VOTERS.
+// maxNamedVoters is the largest voter set that CLUSTER VOTERS accepts in a new cluster.
 const maxNamedVoters = 7
 
 // PlanCreate plans a cluster of the running, empty nodes at addrs, with the given number of
@@ -47,6 +47,9 @@ type creation struct {
 
 func newCreation(ctx context.Context, s *session.Session, rs []*session.Remote, replicas int) (*creation, error) {
 	facts, reach := survey(ctx, s, rs)
+	if err := requireRelease(facts, session.OldestManaged); err != nil {
+		return nil, err
+	}
 	places, zones := make([]manage.Place, len(rs)), make([]string, len(rs))
 	for i, r := range rs {
 		places[i], zones[i] = manage.Place{Host: r.IP, Port: r.Port}, facts[i].Zone

@@ -60,26 +60,14 @@ func probe(ctx context.Context, r *session.Remote, to *session.Remote, busPort i
 	return v.Elems[0].Text(), v.Elems[1].Text(), true
 }
 
-// ignoreOlderDialers clears the failed handshakes from older members to the new node, rs[0], if the reverse probe succeeds. The new
-// node refuses a dialer without a node key until it knows that dialer as a member. The reverse probe is sent here, because the survey
-// of a large cluster omits it.
-func ignoreOlderDialers(ctx context.Context, rs []*session.Remote, facts []manage.Fact, reach []manage.Reach) {
-	for i, r := range reach {
-		if r.To != 0 || !strings.HasPrefix(r.Bus, "handshake failed") || !olderRelease(facts[r.From].Version, facts[0].Version) {
-			continue
-		}
-		if _, bus, _ := probe(ctx, rs[0], rs[r.From], facts[r.From].CPort); bus == "ok" {
-			reach[i].Bus = bus
+// requireRelease fails if a surveyed Sextant node runs a release before oldest.
+func requireRelease(facts []manage.Fact, oldest string) error {
+	for _, f := range facts {
+		if err := session.RequireRelease(f.Addr, f.Version, oldest); err != nil && f.Server == "sextant" {
+			return err
 		}
 	}
-}
-
-// olderRelease compares the major and minor numbers of two versions. It is false if either is malformed.
-func olderRelease(a, b string) bool {
-	var x, y [2]int
-	_, errA := fmt.Sscanf(a, "%d.%d", &x[0], &x[1])
-	_, errB := fmt.Sscanf(b, "%d.%d", &y[0], &y[1])
-	return errA == nil && errB == nil && slices.Compare(x[:], y[:]) < 0
+	return nil
 }
 
 func readFact(ctx context.Context, r *session.Remote, f *manage.Fact) error {

@@ -64,11 +64,18 @@ func PlanRollingRestart(ctx context.Context, opts session.Options, addr string, 
 	if r.now, err = r.ObserveAt(ctx, addr); err != nil {
 		return nil, err
 	}
+	if err := r.now.RequirePeers(); err != nil {
+		return nil, err
+	}
 	r.members = r.now.Nodes
 	grace, cancel := context.WithTimeout(ctx, min(r.Wait, session.QueryTimeout)) // a recent change may still be spreading
 	defer cancel()
-	if err := r.until(grace, r.healthy); err != nil {
-		return nil, session.Errorf("Nothing was changed. See sextant cluster status.", "the cluster is not healthy: %v", err)
+	unhealthy := r.until(grace, r.healthy)
+	if err := r.now.RequireFloor(); err != nil {
+		return nil, err
+	}
+	if unhealthy != nil {
+		return nil, session.Errorf("Nothing was changed. See sextant cluster status.", "the cluster is not healthy: %v", unhealthy)
 	}
 	nodes, err := o.choose(ctx, r.now.Nodes)
 	if err != nil {

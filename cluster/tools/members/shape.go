@@ -121,12 +121,20 @@ func declare(ctx context.Context, r *session.Remote, replaces int64, s Shape, ra
 	return r.Do(ctx, append(shapeArgs(action, replaces, int64(s.Shards), int64(s.Replicas), int64(s.Spares), rate), retiring...)...)
 }
 
+// requireManaged is Cluster.RequireManaged. It passes if the user may not list the members.
+func (e *shapeEntry) requireManaged(ctx context.Context) error {
+	if c, err := e.Refresh(ctx, &session.Cluster{Entry: e.remote}, 0); err == nil {
+		return c.RequireManaged()
+	}
+	return nil
+}
+
 // noShape explains why a node reports no shape.
 func (e *shapeEntry) noShape(info session.Vitals) error {
 	if info["cluster_formation_state"] == "" {
 		return session.Errorf("Use sextant cluster scale.", "%s has no cluster-seeds", e.addr)
 	}
-	return session.Errorf("", "the cluster cannot take a shape at present: %s", cmp.Or(info["cluster_formation_reason"], "a member runs release 0.3.0 or earlier, or there is no quorum"))
+	return session.Errorf("", "the cluster cannot take a shape at present: %s", cmp.Or(info["cluster_formation_reason"], "there is no quorum"))
 }
 
 // ReadShape returns the shape of the cluster of the node at addr. Unless paused is nil, it first pauses or resumes the reconciliation.
@@ -136,6 +144,9 @@ func ReadShape(ctx context.Context, opts session.Options, addr string, paused *b
 	info, err := e.read(ctx)
 	if err == nil && shapeOf(info).State == "" {
 		return ShapeStatus{}, e.noShape(info)
+	}
+	if err == nil && paused != nil {
+		err = e.requireManaged(ctx)
 	}
 	if err == nil && paused != nil {
 		if err = shapeCommand(ctx, e.remote, map[bool]string{true: "PAUSE", false: "RESUME"}[*paused]); err == nil {
@@ -162,6 +173,9 @@ func PlanShape(ctx context.Context, opts session.Options, addr string, o ShapeOp
 	}
 	c, err := e.Refresh(ctx, &session.Cluster{Entry: e.remote}, 0)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.RequireManaged(); err != nil {
 		return nil, err
 	}
 	if err := session.RequireCommands(ctx, []*session.Remote{e.remote}, "cluster|shape"); err != nil {

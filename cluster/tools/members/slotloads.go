@@ -56,7 +56,7 @@ func slotStats(ctx context.Context, c *session.Cluster, metric string, step int,
 		return err
 	})
 	if err != nil {
-		return nil, session.Errorf("All primaries must run Sextant later than 0.1.0, and --by ops needs cluster-slot-stats-enabled yes.", "CLUSTER SLOT-STATS: %v", err)
+		return nil, session.Errorf("All primaries must run Sextant, and --by ops needs cluster-slot-stats-enabled yes.", "CLUSTER SLOT-STATS: %v", err)
 	}
 	return loads, nil
 }

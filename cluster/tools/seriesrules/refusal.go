@@ -55,11 +55,3 @@ func usageOf(rules []Rule, groups *slot.Groups) *keygroup.Usage {
 func DescribeSkipped(keys int) string {
 	return fmt.Sprintf("%d time series are skipped, because their compaction rules join keys in different slots of the target", keys)
 }
-
-// Unsupported is the Refusal for a cluster whose feature level is too low for time series.
-var Unsupported = Refusal{Reason: "time series need release 0.9.0 or later on every node of the target", Advice: "Upgrade the target first."}
-
-// DescribeUnsupported returns the warning for series that are left out because of Unsupported.
-func DescribeUnsupported(keys int64) string {
-	return fmt.Sprintf("%d time series are skipped, because %s", keys, Unsupported.Reason)
-}

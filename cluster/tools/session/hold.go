@@ -70,8 +70,8 @@ type shapeHold struct{ nodes []*Remote }
 
 var errNoShape = errors.New("the cluster is not self-forming")
 
-// acquire asks each node in turn. It also succeeds if the nodes take no steps for now, because they lack a quorum or some run an
-// earlier release. A renewal takes the hold when that changes.
+// acquire asks each node in turn. It also succeeds if the nodes take no steps for now, because they lack a quorum. A renewal
+// takes the hold when that changes.
 func (h *shapeHold) acquire(ctx context.Context) (err error) {
 	idle := false
 	for range h.nodes {

@@ -35,8 +35,20 @@ type Cluster struct {
 }
 
 // Inspect queries the node at addr and every node that it knows. It waits up to patience for a
-// node that is loading.
+// node that is loading. It refuses a cluster that the tools must not change; see Cluster.RequireManaged.
 func (s *Session) Inspect(ctx context.Context, addr string, patience time.Duration) (*Cluster, error) {
+	c, err := s.InspectAnyRelease(ctx, addr, patience)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.RequireManaged(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// InspectAnyRelease is Inspect for the commands that an operator needs before upgrading an old cluster: check, backup and call.
+func (s *Session) InspectAnyRelease(ctx context.Context, addr string, patience time.Duration) (*Cluster, error) {
 	entry, err := s.Resolve(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -94,12 +106,9 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 			seen.Nodes, seen.Err = nil, Explain(err)
 			seen.Status.Loading, seen.Status.Damaged = IsLoading(err), errors.Is(err, errDamaged)
 		} else if info, clock, err := r.readServer(ctx, seen.Want); err == nil {
-			c.clocks[i] = clock
+			c.clocks[i], seen.Release = clock, info.Release()
 			n := manage.Find(c.Nodes, seen.Want)
 			n.Zone, n.Witness = info["availability_zone"], seen.Status.Witness
-			if !n.Witness && !n.Replica() && n.Slots.Empty() { // release 0.2.0 does not report it in CLUSTER INFO
-				n.Witness = r.Setting(ctx, "cluster-witness") == "yes"
-			}
 		}
 	})
 	return c, nil
@@ -108,7 +117,7 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 // errDamaged is the LOADING of a node that has failed to load its files. It may pass, because the node can copy its shard.
 var errDamaged = fmt.Errorf("damaged data files: %w", resp.ErrLoading)
 
-// detectDamage returns err, or errDamaged if that is its cause. Older releases do not report the damage.
+// detectDamage returns err, or errDamaged if that is its cause.
 func (r *Remote) detectDamage(ctx context.Context, err error) error {
 	if !IsLoading(err) {
 		return err
@@ -219,7 +228,7 @@ func (s *Session) Settle(ctx context.Context, c *Cluster, judge func([]manage.Se
 func Check(ctx context.Context, opts Options, addr string) (*manage.Report, []Node, error) {
 	s := &Session{Options: opts}
 	defer s.Disconnect()
-	c, err := s.Inspect(ctx, addr, QueryTimeout)
+	c, err := s.InspectAnyRelease(ctx, addr, QueryTimeout)
 	if err != nil {
 		return nil, nil, err
 	}

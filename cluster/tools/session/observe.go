@@ -173,7 +173,7 @@ func (o *Observation) Up(id string) bool {
 func (o *Observation) Votes() map[string]int {
 	votes, weights := map[string]int{}, o.Vitals[Myself(o.Nodes).ID].Pairs("cluster_voter_weights")
 	for _, id := range o.Status().Voters {
-		votes[id] = max(int(weights.Number(id)), 1) // release 0.1.0 reports no weights
+		votes[id] = max(int(weights.Number(id)), 1) // the first voters of a cluster have no weights
 	}
 	if len(votes) == 0 { // Redis, or a cluster that is still forming
 		for i := range o.Nodes {
@@ -189,7 +189,7 @@ func (o *Observation) Votes() map[string]int {
 func (o *Observation) InSync(n *manage.Node) bool {
 	v := o.Vitals[n.ID]
 	switch {
-	case v == nil || v["in_sync_member"] == "0": // Redis and release 0.1.0 lack the field
+	case v == nil || v["in_sync_member"] == "0": // Redis lacks the field
 		return false
 	case !n.Replica() || v.LinkUp():
 		return true
@@ -241,6 +241,7 @@ func (o *Observation) Assess() (health.Verdict, *manage.Report) {
 		}
 	}
 	c.Observed = append(c.Observed, o.clockFindings()...)
+	c.Observed = append(c.Observed, o.releaseFindings()...)
 	c.Observed = append(c.Observed, o.zoneFindings(&c, nil)...)
 	verdict := health.Assess(c)
 	report := &manage.Report{Agree: views.Agree, Covered: views.Covered, Missing: views.Missing, Problems: []string{}, Warnings: []string{}, Advice: views.Advice}

@@ -10,7 +10,7 @@ import (
 
 // zoneFindings reports a zone that holds too many votes once change, which may be nil, has edited the nodes of model.
 func (o *Observation) zoneFindings(model *health.Cluster, change func([]tolerance.Node) []tolerance.Node) []health.Finding {
-	if o.Status().Protocol < 2 { // Redis and release 0.1.0 choose their voters differently
+	if o.Status().Protocol < 2 { // Redis and a cluster that is still forming have no weighted voters
 		return nil
 	}
 	c := model.Tolerance()

@@ -88,7 +88,7 @@ func Open(ctx context.Context, c *session.Cluster, role standby.Role) (*Target, 
 		}
 	}
 	if t.Groups, err = c.KeyGroups(ctx); role.State != standby.Standby && session.ErrorCode(err) == resp.NoPerm {
-		return t, nil // a drain routes no keys, and only release 0.4.0 compares its groups
+		return t, nil // a drain routes no keys
 	}
 	return t, err
 }

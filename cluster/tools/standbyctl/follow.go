@@ -159,7 +159,7 @@ func (f *standbyFollower) checkEnrolment(ctx context.Context, s *session.Session
 
 var errOtherArchive = session.Permanent(session.Errorf("Check the location, or run sextant cluster stop-archive first.", "the cluster is the source of another archive"))
 
-const followAdvice = "A standby needs release 0.4.0 on every node, and a user with +cluster|standby +psync +flushall."
+const followAdvice = "A standby needs a user with +cluster|standby +psync +flushall."
 
 func (f *standbyFollower) run(ctx context.Context) error {
 	for ctx.Err() == nil {

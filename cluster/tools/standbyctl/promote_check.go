@@ -85,11 +85,6 @@ func (p *promoter) checkTarget(ctx context.Context) error {
 	}
 	_, rs := p.target.cluster.Primaries()
 	err := session.OnAll(rs, func(_ int, r *session.Remote) error {
-		if info, err := r.Info(ctx, "CLUSTER", "INFO"); err != nil {
-			return err
-		} else if session.Vitals(info).Number("cluster_feature_level") < 2 {
-			return session.Permanent(errors.New("a promotion needs release 0.4.0 on every node; upgrade or remove the older nodes"))
-		}
 		return r.Do(ctx, "CLUSTER", "ARCHIVE", "STATUS")
 	})
 	if err != nil || p.Force {

@@ -43,8 +43,6 @@ const (
 	Flush
 	// AwaitStored forwards writes until the target acknowledges with AckStored.
 	AwaitStored
-	// SaveLegacyTarget forwards writes while a target of release 0.2.0 runs SAVE.
-	SaveLegacyTarget
 	// LogExport pins the slots in the export logs of this node and of Action.Replicas until the job ends.
 	LogExport
 	// Converge forwards writes until their backlog is small.
@@ -78,8 +76,6 @@ const (
 	Apply
 	// StartStore begins to bring the data files of Action.Replicas up to date, and those of this node if Action.Local is set.
 	StartStore
-	// DelayLegacySource waits for StartStore for as long as a source of release 0.2.0 tolerates.
-	DelayLegacySource
 	// SyncTail waits briefly for an fsync of the append-only file. If the disk is slow, appendfsync covers the writes instead.
 	SyncTail
 	// HangUp closes the link, with Action.Err as the reason. It cannot fail.

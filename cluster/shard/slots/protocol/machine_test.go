@@ -11,7 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// These tests cover what the simulator lacks: peers of release 0.2.0, malformed streams, disk errors and shutdowns.
+// These tests cover what the simulator lacks: malformed streams, disk errors and shutdowns.
 
 var errTest = errors.New("test")
 
@@ -62,11 +62,11 @@ func begunTarget(t *testing.T) *script {
 	return s
 }
 
-func TestSourceWithLegacyTargetAndUnansweredProposals(t *testing.T) {
+func TestSourceWithUnansweredProposals(t *testing.T) {
 	s := newScript(t, NewSource, 0)
 	s.after(nil, AwaitRelease, Connect, Call, Copy)
 	for range StoreRounds {
-		s.after(nil, Flush, Call, SaveLegacyTarget, Flush)
+		s.after(nil, Flush, Call, AwaitStored, Flush)
 	}
 	s.after(nil, LogExport, Commit, Call, Converge, DrainTransactions, Freeze, SendLibraries, Flush, Call, CommitFrozen, Propose)
 	s.after(errTest, Fence)
@@ -77,9 +77,9 @@ func TestSourceWithLegacyTargetAndUnansweredProposals(t *testing.T) {
 	require.NoError(t, s.after(errTest, Finish).Err)
 }
 
-func TestTargetWithLegacySourceFencesUntilShutdown(t *testing.T) {
+func TestTargetFencesUntilShutdown(t *testing.T) {
 	s, shutdown := begunTarget(t), errors.New("shutdown")
-	s.receive(Frame{Kind: FrameSync}, StartStore, DelayLegacySource, Commit, Reply)
+	s.receive(Frame{Kind: FrameSync, Number: SyncVolatile}, StartStore, Commit, Reply)
 	s.receive(Frame{Kind: FrameCommands, Payload: make([]byte, SyncBytes)}, Apply, Commit, Reply)
 	s.receive(Frame{Kind: FrameReady, Number: 1}, AwaitMap, CheckWritable, SyncTail, CommitFrozen)
 	s.after(errTest, HangUp, AwaitDecision, Fence)

@@ -39,10 +39,8 @@ func Unsupported(v *topology.View) resp.Error {
 	switch {
 	case v.SlotVer == 0:
 		return "TRYAGAIN Atomic slot migration needs voters, which are chosen when all slots are assigned."
-	case v.Protocol < int(bus.Protocol2) && !v.VotersSettled: // for example just after the cluster was created
+	case v.Protocol < int(bus.Protocol2): // for example just after the cluster was created
 		return "TRYAGAIN Atomic slot migration is unavailable until the voter configuration has settled."
-	case v.Protocol < int(bus.Protocol2):
-		return "ERR Atomic slot migration needs cluster protocol 2. Upgrade or forget all nodes of release 0.1.0."
 	}
 	return ""
 }

@@ -18,10 +18,9 @@ type source struct {
 	target bus.ShardID
 
 	// The current round of storing the copy.
-	round      int
-	began      time.Time
-	forwarded  int64
-	persistent bool
+	round     int
+	began     time.Time
+	forwarded int64
 
 	version uint64 // the map version of the handoff
 	chosen  bool   // the voters have confirmed it
@@ -61,21 +60,12 @@ func (s *source) beginRound(in Input) Action {
 }
 
 func (s *source) requestStore(in Input) Action {
-	s.forwarded, s.persistent = in.Forwarded, s.Files.Persistent()
-	if s.persistent {
-		return s.run(s.awaitStored, call(FrameSync, SyncPersistent))
+	s.forwarded = in.Forwarded
+	request := call(FrameSync, SyncVolatile)
+	if s.Files.Persistent() {
+		request = call(FrameSync, SyncPersistent)
 	}
-	return s.run(s.awaitStored, call(FrameSync, SyncVolatile))
-}
-
-func (s *source) awaitStored(in Input) Action {
-	switch {
-	case in.Frame.Number != AckLegacy:
-		return s.run(s.endRound, Action{Op: AwaitStored}, Action{Op: Flush})
-	case s.persistent:
-		return s.run(s.endRound, Action{Op: SaveLegacyTarget}, Action{Op: Flush})
-	}
-	return s.run(s.endRound, Action{Op: Flush})
+	return s.run(s.endRound, request, Action{Op: AwaitStored}, Action{Op: Flush})
 }
 
 // endRound repeats the round if this node's files may hold a write to the slots that the target's files lack.

@@ -120,9 +120,6 @@ func (t *target) store(in Input) Action {
 	if t.Off != RuleReplicaStore {
 		start.Replicas = replicas(in.View)
 	}
-	if in.Frame.Number == SyncLegacy {
-		return t.run(t.acknowledge, start, Action{Op: DelayLegacySource}, Action{Op: Commit})
-	}
 	return t.run(t.acknowledge, start, Action{Op: Commit})
 }
 

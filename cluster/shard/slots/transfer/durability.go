@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/shard/slots/protocol"
@@ -17,9 +16,6 @@ import (
 const (
 	// tailTimeout bounds the part of the freeze that the target spends on syncing the last writes to its append-only file.
 	tailTimeout = time.Second
-	// legacyStoreTimeout bounds how long a source of release 0.2.0 is kept waiting for the copy to be stored. It forwards no writes
-	// meanwhile, and fails the job after pauseTimeout.
-	legacyStoreTimeout = 2 * time.Second
 	// replicaDialTimeout bounds the login to a replica.
 	replicaDialTimeout = 5 * time.Second
 	// forwardInterval is how long the source collects writes while it waits for a disk.
@@ -98,41 +94,6 @@ func (x *exporter) forwardUntil(done func() (bool, error)) error {
 	}
 }
 
-// saveLegacyTarget runs SAVE on a target of release 0.2.0 that has no append-only file, because it does not store the copy itself.
-func (e *Engine) saveLegacyTarget(j *job) error {
-	v := e.cluster.View()
-	at, known := v.Find(j.peer)
-	if !known {
-		return protocol.ErrNoTarget
-	}
-	c, err := e.Dial(j.ctx, &v.Nodes[at])
-	if err != nil {
-		return fmt.Errorf("cannot connect to node %s: %w", j.peer, err)
-	}
-	defer func() { _ = c.Close() }()
-	reply, err := c.DoContext(j.ctx, "INFO", "persistence")
-	if err == nil && strings.Contains(reply.Text(), "aof_enabled:1") {
-		return nil
-	}
-	for err == nil {
-		if reply, err = c.DoContext(j.ctx, "SAVE"); err != nil {
-			break
-		}
-		switch refusal := reply.Err(); {
-		case refusal == nil:
-			return nil
-		case strings.HasPrefix(refusal.Error(), "NOPERM"):
-			e.Listen(Event{Kind: NotStored, Job: j.id, Peer: j.peer.String(), Err: refusal})
-			return nil
-		case strings.Contains(refusal.Error(), "in progress"):
-			err = sleep(j.ctx, retryInterval)
-		default:
-			err = refusal
-		}
-	}
-	return fmt.Errorf("the target cannot save the copy: %w", err)
-}
-
 // logExport puts the slots in the export logs of the shard until the job ends.
 func (x *exporter) logExport(replicas []*topology.Node) error {
 	j := x.job
@@ -159,16 +120,6 @@ func (m *importer) startStore(local bool, replicas []*topology.Node) {
 	})
 }
 
-func (m *importer) delayLegacySource() {
-	limit := legacyStoreTimeout
-	if m.Files.Logged() { // release 0.2.0 waits for an fsync too
-		limit = peerTimeout
-	}
-	if finished, _ := m.storing.within(limit); !finished {
-		m.Listen(Event{Kind: NotStored, Job: m.job.id, Peer: m.cluster.View().Self.String(), Err: errors.New("the source runs release 0.2.0")})
-	}
-}
-
 // withReplicas runs own while replicas carry out role, and waits for all of them.
 func (e *Engine) withReplicas(ctx context.Context, j *job, replicas []*topology.Node, role string, own func() error) error {
 	var tasks []*task
@@ -187,8 +138,8 @@ func (e *Engine) withReplicas(ctx context.Context, j *job, replicas []*topology.
 	return context.Cause(ctx)
 }
 
-// askReplica fails only if the replica reports that its disk does. A replica that is down, not synchronized or of release 0.2.0
-// keeps its older files, which rank below this node's.
+// askReplica fails only if the replica reports that its disk does. A replica that is down or not synchronized keeps
+// its older files, which rank below this node's.
 func (e *Engine) askReplica(ctx context.Context, j *job, replica *topology.Node, role string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	request := e.spawn(func() error { return e.requestOfReplica(ctx, j, replica, role) })

@@ -93,8 +93,6 @@ func (x *exporter) perform(a protocol.Action) error {
 		return x.drain()
 	case protocol.AwaitStored:
 		return x.forwardUntil(func() (bool, error) { return x.lastAck.Number == protocol.AckStored, nil })
-	case protocol.SaveLegacyTarget:
-		return x.forwardDuring(x.spawn(func() error { return x.saveLegacyTarget(j) }))
 	case protocol.LogExport:
 		return x.logExport(a.Replicas)
 	case protocol.Commit:

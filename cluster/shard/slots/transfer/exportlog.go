@@ -106,7 +106,7 @@ func (e *Engine) pin(slots slot.Set) (unpin func(), _ error) {
 }
 
 // logOutgoing adds the outgoing slots to the export log in the background. A replica calls it for each record, because a primary
-// of release 0.2.0, or one that cannot log in to the replica, does not announce its exports.
+// that cannot log in to the replica does not announce its exports.
 func (e *Engine) logOutgoing() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

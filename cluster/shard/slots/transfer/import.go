@@ -124,8 +124,6 @@ func (m *importer) perform(a protocol.Action) (err error) {
 		m.mark, err = m.recordHandoff(ctx, m.job, m.generation, a.Frame.Payload)
 	case protocol.StartStore:
 		m.startStore(a.Local, a.Replicas)
-	case protocol.DelayLegacySource:
-		m.delayLegacySource()
 	case protocol.SyncTail:
 		_, err = m.spawn(func() error { return m.Files.Store(ctx) }).within(tailTimeout)
 	case protocol.HangUp:

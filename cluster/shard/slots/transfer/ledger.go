@@ -12,10 +12,6 @@ import (
 
 // This file keeps the migration ledger in step with the cluster view and the replication stream.
 
-// restateTicks is how many ticks a replica gives a new primary to restate the unconfirmed keys. Release 0.1.0 never does, and moves
-// keys without settling them, so under such a primary the entries would turn into false tombstones.
-const restateTicks = 10
-
 // WriteMarks replicates the marks of open slots if they have changed. During a handover the stream must not advance and no slot
 // can be opened, so call it again when the handover ends.
 func (e *Engine) WriteMarks() {
@@ -84,7 +80,6 @@ func (e *Engine) DiscardCopy(c *command.Ctx, key []byte) bool {
 // ticker is the state of the periodic work. The caller of Tick owns it.
 type ticker struct {
 	units     *dispatch.Units
-	orphaned  int       // consecutive ticks in which the primary had not restated the unconfirmed keys
 	storedFor time.Time // the last change that storeWhenIdle has acted on
 }
 
@@ -113,32 +108,14 @@ func (e *Engine) storeWhenIdle() {
 	}
 }
 
-// maintainUnconfirmed drops the unconfirmed keys that no primary will settle.
+// maintainUnconfirmed makes a primary drop the unconfirmed keys of the slots that it no longer has.
 func (e *Engine) maintainUnconfirmed() {
-	orphaned := e.ticker.orphaned
-	e.ticker.orphaned = 0
-	if e.Ledger.Len() == 0 {
+	if e.Ledger.Len() == 0 || !e.Shard.Leading() {
 		return
 	}
-	e.mu.Lock()
-	v := e.inputLocked().View
-	e.mu.Unlock()
-	switch {
-	case e.Shard.Leading():
-		anySlot := oneSlot(0)
-		e.ticker.units.Run(nowMs(), 0, &anySlot, func(*command.Ctx) {
-			v := e.cluster.View()
-			e.Ledger.Maintain(func(s slot.Slot) bool { return v.Leading && slots.Elsewhere(v, s) })
-		})
-	case v.Primary >= 0 && v.Nodes[v.Primary].ID.String() != e.Ledger.Writer() && e.following():
-		e.ticker.orphaned = orphaned + 1
-		if orphaned >= restateTicks {
-			e.Ledger.Clear()
-		}
-	}
-}
-
-func (e *Engine) following() bool {
-	_, following := e.Shard.Position()
-	return following
+	anySlot := oneSlot(0)
+	e.ticker.units.Run(nowMs(), 0, &anySlot, func(*command.Ctx) {
+		v := e.cluster.View()
+		e.Ledger.Maintain(func(s slot.Slot) bool { return v.Leading && slots.Elsewhere(v, s) })
+	})
 }

@@ -10,14 +10,13 @@ import (
 )
 
 // sizeNoEvict is the payload of FrameSize if the target must not evict before the handoff. The source has to ask for this, because
-// a client that does not split its jobs could otherwise not move slots into a full cache. Release 0.2.0 ignores the payload.
+// a client that does not split its jobs could otherwise not move slots into a full cache.
 const sizeNoEvict = "noevict"
 
-// sizeCaches, followed by the source's cache databases, is the payload of FrameSize for a job that may evict. Releases before 0.11.0
-// ignore it.
+// sizeCaches, followed by the source's cache databases, is the payload of FrameSize for a job that may evict.
 const sizeCaches = "caches "
 
-// ackCompresses is the payload with which a target with value-compression acknowledges FrameBegin. Older sources ignore it.
+// ackCompresses is the payload with which a target with value-compression acknowledges FrameBegin.
 const ackCompresses = "compresses"
 
 var errNoMemory = errors.New("OOM the slots do not fit under maxmemory")

@@ -56,9 +56,6 @@ func (s *Runner) confineToUnit(cmd *command.Command, argv [][]byte) resp.Error {
 	if s.unit.Intercept != nil {
 		return ""
 	}
-	if s.rules.ReadOnlyCall && changesNode(cmd, argv) { // an entry node of release 0.9.0 does not set Reader
-		return s.errReadOnly()
-	}
 	if cmd.Flags&command.WholeDB != 0 {
 		return s.outsideKeyspace(cmd, argv)
 	}

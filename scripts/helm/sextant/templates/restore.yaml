@@ -11,8 +11,8 @@
 {{- if $restore.identitySecret }}
 {{- $args = concat $args (list "--identity" "/identity/key.txt") }}
 {{- end }}
-{{- /* Argo CD renders the chart without a cluster, and runs this hook after every sync. Releases before 0.5.0 lack the flag. */}}
-{{- if and (include "sextant.offline" $) (not (regexMatch "^v?0[.][1-4]([^0-9]|$)" (toString $.Values.image.tag))) }}
+{{- /* Argo CD renders the chart without a cluster, and runs this hook after every sync. */}}
+{{- if include "sextant.offline" $ }}
 {{- $args = append $args "--once" }}
 {{- end }}
 {{- $args = concat $args ($restore.extraArgs | default list) }}
