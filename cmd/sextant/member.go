@@ -19,7 +19,7 @@ func addNodeCommand(t *terminal) *cobra.Command {
 		Use:   "add-node host:port ENTRY [--replica | --replica-of NODE]",
 		Short: "Add a running node to a cluster, as a primary or a replica",
 		Long: "Add a running, empty node that has cluster-enabled yes to a cluster, as a primary without slots or\n" +
-			"as a replica. Other nodes may be down or run another version.",
+			"as a replica. Other nodes may be down or run the previous release.",
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
 			n, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[session.Node], error) {

@@ -51,12 +51,12 @@ func TestMigrateSlotsArguments(t *testing.T) {
 	}
 }
 
-func TestOldProtocolIsBlamedOnlyOnceVotersHaveSettled(t *testing.T) {
+func TestMigrationWaitsForWeightedVoters(t *testing.T) {
 	v := twoShards()
 	v.Protocol = 1
 	require.Contains(t, protocol.Unsupported(v), "TRYAGAIN")
-	v.VotersSettled = true
-	require.Contains(t, protocol.Unsupported(v), "release 0.1.0")
+	v.Protocol = 2
+	require.Empty(t, protocol.Unsupported(v))
 }
 
 func FuzzMigrateSlots(f *testing.F) {
